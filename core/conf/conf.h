@@ -81,12 +81,17 @@ struct conf_key {
 	const char *help;
 };
 
+enum { CONF_MAX_CHAIN = 256 };
+
 struct conf_section {
 	const char *name; /* for the reference page: "pools[]" */
 	size_t struct_size;
 	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
 	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
 	size_t key_offset; /* in a MAP's item: of the const char * that receives the key */
+	/* Not 0: a SECTION may also be a list of up to CONF_MAX_CHAIN sections. The first is the
+	 * embedded struct, and the pointer at this offset leads from each to the next. */
+	size_t next_offset;
 	const struct conf_layers *layers; /* of a daemon's root; NULL: a single, literal file */
 	const char *help;
 };
@@ -204,6 +209,9 @@ bool conf_parse_rate(struct span text, double *ret_per_s);
 
 /* The key's preferred name: its alias, if it has one. */
 const char *conf_key_name(const struct conf_section *section, const struct conf_key *key);
+
+/* Whether the key takes a section or a list of them; see `next_offset`. */
+bool conf_key_is_chain(const struct conf_key *key);
 
 /* Prints the Markdown reference: each key's type, range, default and help, under its section. */
 void conf_print_reference(const struct conf_section *section, struct buf *out);

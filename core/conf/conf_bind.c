@@ -369,6 +369,11 @@ static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct spa
 	return false;
 }
 
+bool conf_key_is_chain(const struct conf_key *key)
+{
+	return key->type == CONF_TYPE_SECTION && key->section->next_offset;
+}
+
 static bool type_is_container(enum conf_type type)
 {
 	return type == CONF_TYPE_SECTION || type == CONF_TYPE_LIST || type == CONF_TYPE_MAP;
@@ -545,6 +550,34 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 	}
 	conf->depth--;
 	conf->current = outer;
+}
+
+/* A list in the place of a section that has `next_offset`. */
+static void bind_chain(struct conf *conf, const struct conf_section *section, struct node_ref ref,
+		       uint8_t *at)
+{
+	const yaml_node_item_t *items = ref.node->data.sequence.items.start;
+	size_t n_items = (size_t)(ref.node->data.sequence.items.top - items);
+
+	if (n_items > CONF_MAX_CHAIN) {
+		bind_error(conf, ref.mark, "expected at most %d items, found %zu", CONF_MAX_CHAIN,
+			   n_items);
+		return;
+	}
+	for (size_t i = 0; i < n_items && may_bind(conf, ref, section->struct_size); i++) {
+		yaml_node_t *node = doc_node(conf, items[i]);
+
+		if (i > 0) {
+			uint8_t *next = bind_alloc(conf, 1, section->struct_size);
+
+			if (!next)
+				return;
+			conf_bind_defaults(conf, section, next);
+			memcpy(at + section->next_offset, &next, sizeof(next));
+			at = next;
+		}
+		bind_struct(conf, section, (struct node_ref){ node, node->start_mark }, at);
+	}
 }
 
 static size_t list_item_size(const struct conf_key *key)
@@ -742,7 +775,9 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct nod
 		return;
 	if (key->set_offset)
 		*(bool *)((uint8_t *)base + key->set_offset) = true;
-	if (key->type == CONF_TYPE_SECTION)
+	if (ref.node->type == YAML_SEQUENCE_NODE && conf_key_is_chain(key))
+		bind_chain(conf, key->section, ref, at);
+	else if (key->type == CONF_TYPE_SECTION)
 		bind_struct(conf, key->section, ref, at);
 	else if (key->type == CONF_TYPE_LIST)
 		bind_list(conf, key, ref, base);

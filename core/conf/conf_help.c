@@ -60,6 +60,8 @@ static void print_value_type(struct buf *out, const struct conf_key *key, enum c
 {
 	if (type == CONF_TYPE_SECTION) {
 		section_link(out, key->section);
+		if (conf_key_is_chain(key))
+			buf_add_str(out, ", or a list of them");
 		return;
 	}
 	if (type == CONF_TYPE_CHOICE) {

@@ -327,7 +327,8 @@ static int normalize_value(struct composer *c, const struct conf_key *key, int i
 
 	if (key->type == CONF_TYPE_MAP)
 		return normalize_map(c, key, index, path);
-	if (key->type != CONF_TYPE_LIST || node.type != YAML_SEQUENCE_NODE)
+	if ((key->type != CONF_TYPE_LIST && !conf_key_is_chain(key)) ||
+	    node.type != YAML_SEQUENCE_NODE)
 		return normalize_item(c, key, index, path);
 	if (!begin_collection(c, index, node.type, node_n_entries(&node), &out))
 		return index;

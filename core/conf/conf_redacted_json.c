@@ -119,9 +119,9 @@ static json_t *section_to_json(struct json_walk walk, const struct conf_section 
 static json_t *item_to_json(struct json_walk walk, const struct conf_key *key,
 			    const yaml_node_t *node)
 {
-	walk.is_secret &= key->item == CONF_TYPE_SECTION; /* scalar lists hold only names */
-	return key->item == CONF_TYPE_SECTION ? section_to_json(walk, key->section, node)
-					      : scalar_to_json(walk, key, node);
+	walk.is_secret &= key->section != NULL; /* scalar lists hold only names */
+	return key->section ? section_to_json(walk, key->section, node)
+			    : scalar_to_json(walk, key, node);
 }
 
 static json_t *list_to_json(struct json_walk walk, const struct conf_key *key,
@@ -158,6 +158,8 @@ static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
 {
 	walk.is_secret =
 		holds_secrets(key->name) || (walk.is_secret && strcmp(key->name, "name") != 0);
+	if (conf_key_is_chain(key) && node->type == YAML_SEQUENCE_NODE)
+		return list_to_json(walk, key, node);
 	if (key->type == CONF_TYPE_SECTION)
 		return section_to_json(walk, key->section, node);
 	if (key->type == CONF_TYPE_LIST)

@@ -390,6 +390,19 @@ static void digest_items(struct digest_walk walk, const struct conf_key *key, co
 	}
 }
 
+/* A section, and those that follow it in a list. */
+static void digest_chain(struct digest_walk walk, const struct conf_section *section,
+			 const uint8_t *base)
+{
+	while (base) {
+		digest_struct(walk, section, base);
+		if (!section->next_offset)
+			return;
+		memcpy(&base, base + section->next_offset, sizeof(base));
+		walk.place = hash_number(1, walk.place);
+	}
+}
+
 static void look_up_rules(struct key_rules *rules, const struct conf_key *key)
 {
 	rules->flags = may_hold_secret(key->name) ? SECRET : 0u;
@@ -449,7 +462,7 @@ static void digest_key(struct digest_walk walk, const struct conf_key *key, cons
 	if (is_list)
 		digest_items(walk, key, base);
 	else if (key->type == CONF_TYPE_SECTION)
-		digest_struct(walk, key->section, base + key->offset);
+		digest_chain(walk, key->section, base + key->offset);
 	else
 		(void)digest_scalar(walk, key, base + key->offset);
 }

@@ -3,6 +3,8 @@
  * guard_forward_auth: keys and validation of a guard's `forward_auth`.
  */
 #include "edge/conf/conf_priv.h"
+#include "edge/http/header_validation.h"
+#include "edge/log/variables.h"
 
 /* clang-format off */
 static const struct conf_choice on_error_choices[] = { { "refuse", FORWARD_AUTH_REFUSE }, { "pass", FORWARD_AUTH_PASS }, { NULL, 0 } };
@@ -18,11 +20,13 @@ static const struct conf_section claims_section = {
 static const struct conf_key forward_auth_keys[] = {
 	CONF_STRING  (struct forward_auth_conf, name, CONF_OPTIONAL, "ask", "The rule's name in the access log's `guard` field and in the `rule` label of metrics."),
 	CONF_STRING  (struct forward_auth_conf, pool, CONF_REQUIRED, CONF_NO_INITIAL, "The name of the pool that runs the authentication service."),
-	CONF_STRING  (struct forward_auth_conf, path, CONF_OPTIONAL, "/", "The path of the GET subrequest, optionally with a query string. Variables are not expanded."),
+	CONF_TEMPLATE(struct forward_auth_conf, path, CONF_OPTIONAL, "/", "The path of the GET subrequest, optionally with a query string. It may use variables, such as `/verify?url=$url_encoded`."),
+	CONF_SECTION (struct forward_auth_conf, request_headers, &request_headers_section, CONF_OPTIONAL, "Changes the headers of the subrequest, including `Host`. The `request_headers` of services and routes do not apply to it."),
+	CONF_TEMPLATE(struct forward_auth_conf, sign_in, CONF_OPTIONAL, CONF_NO_INITIAL, "Turns a 401 into a 302 redirect to this URL, such as `/oauth2/start?rd=$url_encoded`. If the URL expands to nothing, the client gets the 401."),
 	CONF_DURATION(struct forward_auth_conf, "timeout", timeout_ms, 10, 60 * S, "5s", "How long the edge waits for the authentication service's response before it applies `on_error`."),
 	CONF_CHOICE  (struct forward_auth_conf, when_unheard, on_error_choices, "refuse", "What happens if the authentication service fails, times out or returns an unexpected status. `refuse` responds with 503 (fail closed), and `pass` allows the request (fail open)."),
 	CONF_STRING  (struct forward_auth_conf, user, CONF_OPTIONAL, CONF_NO_INITIAL, "The header of the authentication service's 2xx response whose value becomes `$user`."),
-	CONF_MAP     (struct forward_auth_conf, claims, n_claims, &claims_section, "Maps claim names to headers of the authentication service's 2xx response. `{email: X-Auth-Email}` sets `$claim_email`."),
+	CONF_MAP     (struct forward_auth_conf, claims, n_claims, &claims_section, "Maps claim names to headers of the authentication service's 2xx or 401 response. `{email: X-Auth-Email}` sets `$claim_email`."),
 	CONF_BOOL    (struct forward_auth_conf, dry_run, "false", "Dry run: lets every request pass, but logs and counts the requests that the rule would refuse."),
 	CONF_END
 };
@@ -37,6 +41,40 @@ const struct conf_section forward_auth_section = {
 		"401, 403 or a redirect.",
 };
 
+/* A path that is not a valid template is literal, so that a "$" needs no escaping. */
+static void subrequest_path_check(struct conf *conf, const char *const *path)
+{
+	struct var_template *template = NULL;
+	char reterr[HEADER_RULES_TEXT] = "out of memory";
+
+	url_path_check(conf, path, "path");
+	if (!*path)
+		return;
+	if (var_compile(edge_vars, span_str(*path), &template, reterr) == 0) {
+		template_check(conf, path);
+	} else {
+		(void)unknown_variable_explain(reterr, false);
+		conf_warn(conf, path,
+			  "this path is sent as literal text (%s): correct the variable, or write "
+			  "\"$$\" for a dollar sign",
+			  reterr);
+	}
+	var_free(template);
+}
+
+static void sign_in_check(struct conf *conf, const char *const *url)
+{
+	if (!*url)
+		return;
+	template_check(conf, url);
+	if (!http_value_is_valid(span_str(*url)))
+		conf_error(conf, url, "expected a URL on one line, without control characters");
+	else if ((*url)[0] != '/' && (*url)[0] != '$' && !strstr(*url, "://"))
+		conf_error(conf, url,
+			   "expected the URL of the sign-in page, beginning with \"https://\" or "
+			   "\"/\"");
+}
+
 void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
 			      const struct forward_auth_conf *auth, struct name_set **rules)
 {
@@ -44,12 +82,11 @@ void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
 		return;
 	unique_name_check(conf, rules, &auth->name, "rule");
 	pool_name_check(conf, edge, &auth->pool);
-	url_path_check(conf, &auth->path, "path");
-	if (auth->path && strchr(auth->path, '$'))
-		conf_warn(conf, &auth->path,
-			  "variables are not expanded in this path; the service finds the client's "
-			  "URL "
-			  "in X-Forwarded-Uri");
+	subrequest_path_check(conf, &auth->path);
+	sign_in_check(conf, &auth->sign_in);
+	headers_check(conf, &auth->request_headers, HEADERS_OF_REQUEST);
+	if (conf_n_errors(conf) == 0)
+		headers_warn(conf, &auth->request_headers);
 	if (auth->user)
 		header_name_check(conf, &auth->user);
 	for (size_t i = 0; i < auth->n_claims; i++)

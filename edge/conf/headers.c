@@ -28,18 +28,20 @@ static const struct conf_key request_headers_keys[] = {
 	CONF_END
 };
 const struct conf_section request_headers_section = {
-	.name = "request_headers", .struct_size = sizeof(struct header_rules_conf), .keys = request_headers_keys,
-	.help = "Changes to request headers before they reach the cache and the origin (nginx `proxy_set_header`). The service's changes apply first, then the route's. `Host` can be set.",
+	.name = "request_headers", .struct_size = sizeof(struct header_rules_conf), .keys = request_headers_keys, .next_offset = offsetof(struct header_rules_conf, next),
+	.help = "Changes to request headers before they reach the cache and the origin (nginx `proxy_set_header`). The service's changes apply first, then the route's. `Host` can be set. A list of these sections is applied in order.",
 };
 
+static const struct conf_choice header_sources[] = { { "any", HEADER_SOURCE_ANY }, { "origin", HEADER_SOURCE_ORIGIN }, { "edge", HEADER_SOURCE_EDGE }, { NULL, 0 } };
 static const struct conf_key response_headers_keys[] = {
 	HEADER_RULE_KEYS,
 	CONF_BOOL(struct header_rules_conf, on_errors, "true", "Also changes responses with status 400 or above, from origins or from the edge."),
+	CONF_CHOICE(struct header_rules_conf, source, header_sources, "any", "Limits the section to responses of origins, including cache hits (`origin`), or to the edge's own files, direct responses, redirects and errors (`edge`)."),
 	CONF_END
 };
 const struct conf_section response_headers_section = {
-	.name = "response_headers", .struct_size = sizeof(struct header_rules_conf), .keys = response_headers_keys,
-	.help = "Changes to the headers of every response, including cache hits, redirects and errors (nginx `add_header`). The service's changes apply first, then the route's. Cached copies are not changed.",
+	.name = "response_headers", .struct_size = sizeof(struct header_rules_conf), .keys = response_headers_keys, .next_offset = offsetof(struct header_rules_conf, next),
+	.help = "Changes to the headers of every response, including cache hits, redirects and errors (nginx `add_header`). The service's changes apply first, then the route's. Cached copies are not changed. A list of these sections is applied in order.",
 };
 /* clang-format on */
 
@@ -123,8 +125,8 @@ static void host_header_reject(struct conf *conf, const struct header_conf *valu
 	}
 }
 
-void headers_check(struct conf *conf, const struct header_rules_conf *headers,
-		   enum headers_side side)
+static void header_section_check(struct conf *conf, const struct header_rules_conf *headers,
+				 enum headers_side side)
 {
 	for (size_t i = 0; i < headers->n_remove; i++) {
 		const char *const *name = &headers->remove[i];
@@ -140,6 +142,13 @@ void headers_check(struct conf *conf, const struct header_rules_conf *headers,
 	host_header_reject(conf, headers->add, headers->n_add);
 	if (side == HEADERS_OF_RESPONSE)
 		host_header_reject(conf, headers->set, headers->n_set);
+}
+
+void headers_check(struct conf *conf, const struct header_rules_conf *headers,
+		   enum headers_side side)
+{
+	for (; headers; headers = headers->next)
+		header_section_check(conf, headers, side);
 }
 
 void wildcards_warn(struct conf *conf, const char *const *names, size_t n)
@@ -169,7 +178,7 @@ static void host_header_warn(struct conf *conf, const struct header_conf *header
 			  "optional port");
 }
 
-void headers_warn(struct conf *conf, const struct header_rules_conf *headers)
+static void header_section_warn(struct conf *conf, const struct header_rules_conf *headers)
 {
 	wildcards_warn(conf, headers->remove, headers->n_remove);
 	for (size_t i = 0; i < headers->n_set; i++) {
@@ -183,5 +192,21 @@ void headers_warn(struct conf *conf, const struct header_rules_conf *headers)
 					  "case-insensitive: use `add` for a second value",
 					  header->name, headers->set[k].name);
 		}
+	}
+}
+
+void headers_warn(struct conf *conf, const struct header_rules_conf *headers)
+{
+	for (; headers; headers = headers->next)
+		header_section_warn(conf, headers);
+}
+
+void headers_source_warn(struct conf *conf, const struct header_rules_conf *headers)
+{
+	for (; headers; headers = headers->next) {
+		if (headers->source == HEADER_SOURCE_ORIGIN)
+			conf_warn(conf, &headers->source,
+				  "`source: origin` matches no response without `proxy`: remove "
+				  "`source`, or the section");
 	}
 }

@@ -23,18 +23,19 @@ static const struct {
 	{ "remote_addr", "client_address" },      { "binary_remote_addr", "client_address" },
 	{ "remote_port", "client_port" },         { "remote_user", "user" },
 	{ "realip_remote_addr", "peer_address" }, { "proxy_protocol_addr", "client_address" },
-	{ "server_addr", "server_address" },      { "server_name", "host" },
+	{ "server_addr", "server_ip" },           { "server_name", "host" },
 	{ "server_protocol", "version" },         { "hostname", "node" },
 	{ "http_host", "authority" },             { "request_method", "method" },
 	{ "request_uri", "target" },              { "request", "method $target $version" },
 	{ "uri", "path" },                        { "document_uri", "path" },
 	{ "args", "query" },                      { "time_local", "time_log" },
-	{ "time_iso8601", "time" },               { "request_time", "duration_ms" },
+	{ "time_iso8601", "time" },               { "request_time", "duration_s" },
 	{ "body_bytes_sent", "response_body_bytes" }, { "bytes_sent", "response_body_bytes" },
 	{ "request_length", "request_body_bytes" },   { "content_length", "request_body_bytes" },
 	{ "content_type", "header_content_type" },    { "upstream_addr", "origin" },
 	{ "upstream_status", "status" },          { "upstream_cache_status", "cache_status" },
-	{ "upstream_response_time", "duration_ms" },  { "upstream_header_time", "first_byte_ms" },
+	{ "upstream_response_time", "duration_s" },   { "upstream_header_time", "first_byte_s" },
+	{ "msec", "time_unix" },                  { "escaped_request_uri", "url_encoded" },
 	{ "ssl_protocol", "tls_version" },        { "ssl_cipher", "tls_cipher" },
 	{ "ssl_server_name", "tls_server_name" }, { "ssl_client_verify", "tls_client_verify" },
 	{ "ssl_client_s_dn", "tls_client_subject" },  { "ssl_client_i_dn", "tls_client_issuer" },
@@ -46,8 +47,6 @@ static const struct {
 	{ "proxy_add_x_forwarded_for", "remove the header; the edge appends to X-Forwarded-For by default" },
 	{ "http_upgrade", "remove the header; `proxy.upgrade` controls WebSocket upgrades" },
 	{ "connection_upgrade", "remove the header; `proxy.upgrade` controls WebSocket upgrades" },
-	{ "is_args", "$target is the path with its query, and `rewrite` keeps the query" },
-	{ "server_port", "$server_address has the address and the port" },
 	{ "https", "use $scheme, which is http or https" },
 	{ "proxy_host", "write the origin's host name" },
 };
@@ -349,13 +348,16 @@ static void header_templates_warn(struct conf *conf, const struct route_conf *ro
 		route_template_warn(conf, route, &headers->append[i].value, phase);
 	for (size_t i = 0; i < headers->n_add; i++)
 		route_template_warn(conf, route, &headers->add[i].value, phase);
+	if (headers->next)
+		header_templates_warn(conf, route, headers->next, phase);
 }
 
 void route_variables_warn(struct conf *conf, const struct route_conf *route)
 {
-	const char *const *const early[] = { &route->rewrite.prefix, &route->rewrite.path,
-					     &route->redirect.location, &route->redirect.host,
-					     &route->proxy.split.by };
+	const char *const *const early[] = {
+		&route->rewrite.prefix, &route->rewrite.path,   &route->redirect.location,
+		&route->redirect.host,  &route->proxy.split.by, &route->rewrite.query.replace
+	};
 
 	for (size_t i = 0; i < ARRAY_LEN(early); i++)
 		route_template_warn(conf, route, early[i], BEFORE_RESPONSE);

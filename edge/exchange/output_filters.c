@@ -38,6 +38,7 @@ enum {
 	/* when      head hook  finish hook  describe hook */ \
 	X(ON_FETCHED, invalidate_on_response, NONE, NONE) \
 	X(ON_RESCUED, rescue_out_on_head, rescue_out_count, rescue_out_describe) \
+	X(ON_SERVED, rewrite_origin_headers, NONE, NONE) \
 	X(ON_ORIGIN, add_proxy_headers, NONE, NONE) \
 	X(ON_ORIGIN, serve_add_cache_status, lookup_count, lookup_describe) \
 	X(ON_ORIGIN, sticky_add_cookie, NONE, NONE) \
@@ -46,6 +47,7 @@ enum {
 	X(ON_ANY, guard_stage_add_headers, NONE, guard_stage_describe) \
 	X(ON_SERVED, apply_header_policy, NONE, NONE) \
 	X(ON_SERVED, rewrite_response_headers, NONE, NONE) \
+	X(ON_EDGE, guard_stage_forbid_caching, NONE, NONE) \
 	X(ON_SERVED, rescue_in_on_head, rescue_in_count, rescue_in_describe) \
 	X(ON_FETCHED, response_buffer_on_head, NONE, NONE) \
 	X(ON_SEND, outcome_on_head, outcome_on_finish, NONE) \

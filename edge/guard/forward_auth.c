@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * forward_auth: `guards[].ask`: an external service authorizes each request. A 2xx response allows
- * it; a challenge, a redirect to a login page or a 403 is passed on to the client.
+ * it; a challenge, a redirect to a login page or a 403 is passed on to the client. `sign_in` turns
+ * a 401 into a redirect.
  */
 #include <stdlib.h>
 
@@ -9,20 +10,26 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "edge/guard/rule.h"
+#include "edge/http/uri_escape.h"
+#include "edge/log/variables.h"
 
 struct forward_auth {
 	struct guard_rule rule;
 	const struct forward_auth_conf *conf; /* borrowed */
 	const struct guard_label *label;
+	struct var_template *path;    /* owned; NULL: the configured text is literal */
+	struct var_template *sign_in; /* owned; NULL: none */
+	struct header_rules *headers; /* owned; NULL: none */
 };
 
-/* Copies all headers with this name to the client's response. */
+/* Copies all headers with this name to the client's response. The last goes first, because
+ * guard_add_header() prepends, and a later Set-Cookie overrides an earlier one. */
 static int forward_auth_copy_headers(struct guard_request *req, const struct http_head *response,
 				     struct span name)
 {
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < response->n_headers; i++) {
+	for (size_t i = response->n_headers; r == 0 && i-- > 0;) {
 		if (!span_ieq(response->headers[i].name, name))
 			continue;
 		struct span value = arena_copy(req->arena, response->headers[i].value);
@@ -40,18 +47,12 @@ static struct span first_header_value(const struct http_head *response, const ch
 	return SPAN_NONE;
 }
 
-/* Sets the user, and adds claims to those that earlier rules found. */
-static int forward_auth_identify(const struct forward_auth_conf *conf, struct guard_request *req,
-				 const struct http_head *response)
+/* Adds claims to those that earlier rules found. */
+static int forward_auth_add_claims(const struct forward_auth_conf *conf, struct guard_request *req,
+				   const struct http_head *response)
 {
-	struct span user = first_header_value(response, conf->user);
 	struct buf claims;
 
-	if (user.len) {
-		req->identity.user = arena_copy(req->arena, user);
-		if (!req->identity.user.at)
-			return err_new(-ENOBUFS);
-	}
 	if (conf->n_claims == 0)
 		return 0;
 	buf_init(&claims, req->arena->max_bytes);
@@ -70,6 +71,55 @@ static int forward_auth_identify(const struct forward_auth_conf *conf, struct gu
 	return 0;
 }
 
+static int forward_auth_identify(const struct forward_auth_conf *conf, struct guard_request *req,
+				 const struct http_head *response)
+{
+	struct span user = first_header_value(response, conf->user);
+
+	if (user.len) {
+		req->identity.user = arena_copy(req->arena, user);
+		if (!req->identity.user.at)
+			return err_new(-ENOBUFS);
+	}
+	return err_pass(forward_auth_add_claims(conf, req, response));
+}
+
+/* Turns the refusal into a redirect, unless the URL is empty. As in a route's `redirect`, a
+ * variable can neither end the header nor turn a path into "//host". Errors: -ENOBUFS. */
+static int forward_auth_sign_in(const struct forward_auth *auth, struct guard_request *req)
+{
+	struct span url = var_expand(auth->sign_in, req->info, req->arena);
+
+	if (!span_starts(span_str(auth->conf->sign_in), SPAN_LIT("//")))
+		url = uri_one_slash(url);
+	url = uri_encode(url, URI_FULL, req->arena);
+	if (!url.at)
+		return err_new(-ENOBUFS);
+	if (url.len == 0)
+		return 0;
+	req->refusal.status = 302;
+	req->refusal.no_store = true;
+	return err_pass(guard_set_header(req, SPAN_LIT("Location"), url));
+}
+
+/* Builds the client's response from the service's. Errors: -ENOBUFS. */
+static int forward_auth_relay(const struct forward_auth *auth, struct guard_request *req,
+			      const struct http_head *response)
+{
+	int r = forward_auth_copy_headers(req, response, SPAN_LIT("Set-Cookie"));
+
+	req->refusal.status = response->status;
+	if (r == 0 && response->status == 401)
+		r = forward_auth_add_claims(auth->conf, req, response);
+	if (r == 0 && response->status == 401 && auth->sign_in)
+		r = forward_auth_sign_in(auth, req);
+	if (r < 0 || req->refusal.status != response->status)
+		return err_pass(r);
+	r = forward_auth_copy_headers(req, response, SPAN_LIT("WWW-Authenticate"));
+	return r < 0 ? err_pass(r)
+		     : err_pass(forward_auth_copy_headers(req, response, SPAN_LIT("Location")));
+}
+
 static enum guard_outcome forward_auth_failed(const struct forward_auth *auth,
 					      struct guard_request *req, unsigned status)
 {
@@ -86,12 +136,8 @@ static enum guard_outcome forward_auth_refuse(const struct forward_auth *auth,
 {
 	enum guard_outcome outcome = guard_refuse(req, auth->label, REASON_AUTH_DENIED);
 
-	if (outcome != GUARD_REFUSED)
-		return outcome;
-	req->refusal.status = response->status;
-	if (forward_auth_copy_headers(req, response, SPAN_LIT("WWW-Authenticate")) < 0 ||
-	    forward_auth_copy_headers(req, response, SPAN_LIT("Location")) < 0 ||
-	    forward_auth_copy_headers(req, response, SPAN_LIT("Set-Cookie")) < 0)
+	/* A dry run passes the request, which must not get the claims of a refusal. */
+	if (outcome == GUARD_REFUSED && forward_auth_relay(auth, req, response) < 0)
 		return guard_refuse(req, auth->label, REASON_CLIENT_HEAD_LARGE);
 	return outcome;
 }
@@ -115,16 +161,43 @@ static enum guard_outcome on_forward_auth_response(struct guard_request *req,
 	return forward_auth_failed(auth, req, status);
 }
 
+/* Expands the target and Host. Returns REASON_DONE, or the reason to refuse the request. */
+static enum close_reason forward_auth_address(const struct forward_auth *auth,
+					      struct guard_request *req,
+					      struct guard_subrequest *subrequest)
+{
+	int r = header_rules_expand_host(auth->headers, req->info, req->arena,
+					 &subrequest->authority);
+
+	if (r != HTTP_HOST_OK)
+		return r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED;
+	if (!auth->path || var_constant(auth->path, &subrequest->target))
+		return REASON_DONE;
+	struct span target =
+		uri_encode(var_expand(auth->path, req->info, req->arena), URI_TARGET, req->arena);
+	if (!target.at)
+		return REASON_CLIENT_HEAD_LARGE;
+	subrequest->target = target;
+	/* With "..", a client could select an endpoint of the service that always returns 200. */
+	return uri_path_has_dotdot(span_first(target, span_find(target, '?')))
+		       ? REASON_CLIENT_MALFORMED
+		       : REASON_DONE;
+}
+
 static enum guard_outcome forward_auth_admit(struct guard_rule *rule, struct guard_request *req)
 {
 	struct forward_auth *auth = CONTAINER_OF(rule, struct forward_auth, rule);
-	const struct guard_subrequest subrequest = {
+	struct guard_subrequest subrequest = {
 		.pool = auth->conf->pool,
 		.target = span_str(auth->conf->path),
+		.headers = auth->headers,
 		.timeout_ms = auth->conf->timeout_ms,
 		.on_response = on_forward_auth_response,
 	};
+	enum close_reason reason = forward_auth_address(auth, req, &subrequest);
 
+	if (reason != REASON_DONE)
+		return guard_refuse(req, auth->label, reason);
 	req->waiting = auth;
 	if (req->subrequest(req, &subrequest) < 0)
 		return guard_refuse(req, auth->label, REASON_MEMORY);
@@ -139,13 +212,34 @@ static void forward_auth_cancel(struct guard_rule *rule, struct guard_request *r
 
 static void forward_auth_free(struct guard_rule *rule)
 {
-	free(CONTAINER_OF(rule, struct forward_auth, rule));
+	struct forward_auth *auth = CONTAINER_OF(rule, struct forward_auth, rule);
+
+	var_free(auth->path);
+	var_free(auth->sign_in);
+	header_rules_free(auth->headers);
+	free(auth);
 }
 
 static const struct guard_kind forward_auth_kind = { .name = "forward_auth",
 						     .admit = forward_auth_admit,
 						     .cancel = forward_auth_cancel,
 						     .free = forward_auth_free };
+
+static int forward_auth_compile(struct forward_auth *auth, struct guard_builder *builder)
+{
+	const struct forward_auth_conf *conf = auth->conf;
+	char ignored[sizeof(builder->error)];
+	int r = var_compile(edge_vars, span_str(conf->path), &auth->path, ignored);
+
+	if (r == -EINVAL) /* a path may have a literal "$" */
+		r = 0;
+	if (r == 0 && conf->sign_in)
+		r = var_compile(edge_vars, span_str(conf->sign_in), &auth->sign_in, builder->error);
+	if (r == 0)
+		r = header_rules_new(&conf->request_headers, &auth->headers, &builder->place,
+				     builder->error);
+	return err_pass(r);
+}
 
 int forward_auth_rules_make(struct guard_builder *builder)
 {
@@ -159,9 +253,10 @@ int forward_auth_rules_make(struct guard_builder *builder)
 	auth->rule = (struct guard_rule){ &forward_auth_kind, GUARD_STAGE_FORWARD_AUTH };
 	auth->conf = conf;
 	auth->label = guard_label_new(builder, conf->name, conf->dry_run);
-	if (!auth->label) {
+	int r = auth->label ? forward_auth_compile(auth, builder) : err_new(-ENOMEM);
+	if (r < 0) {
 		forward_auth_free(&auth->rule);
-		return err_new(-ENOMEM);
+		return err_pass(r);
 	}
 	return err_pass(guard_add(builder, &auth->rule));
 }

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "edge/filter/header_rules.h"
 #include "edge/match/match.h"
 
 /* ---- `access[]`: allow and deny rules ---- */
@@ -131,7 +132,10 @@ struct forward_auth_claim_conf {
 struct forward_auth_conf {
 	bool set;
 	const char *name; /* of the rule */
-	const char *pool, *path;
+	const char *pool;
+	const char *path;    /* a template of edge_vars; literal if it does not compile */
+	const char *sign_in; /* a template of the URL for a 401; NULL: none */
+	struct header_rules_conf request_headers; /* of the subrequest */
 	int64_t timeout_ms;
 	const char *user; /* the response header with the user name; NULL: none */
 	struct forward_auth_claim_conf *claims;

@@ -124,6 +124,7 @@ struct guard_refusal {
 	unsigned status;                /* 0: the reason's default */
 	struct span content_type, body; /* in the arena or static; empty: the default page */
 	bool silent;                    /* close the connection without a response */
+	bool no_store;                  /* no cache may store the response */
 };
 
 /* A header for the response, wherever the response comes from. */
@@ -158,6 +159,8 @@ typedef enum guard_outcome (*guard_response_fn)(struct guard_request *req,
 struct guard_subrequest {
 	const char *pool; /* the name of a configured pool */
 	struct span target;
+	struct span authority;              /* for Host; empty: the client's */
+	const struct header_rules *headers; /* applied last; NULL: none */
 	int64_t timeout_ms;
 	guard_response_fn on_response;
 };

@@ -4,6 +4,8 @@
  */
 #include "edge/http/uri_escape.h"
 
+#include <ctype.h>
+
 #include "edge/http/http_char.h"
 
 static uint8_t uri_hex_value(uint8_t digit)
@@ -22,6 +24,8 @@ static bool uri_allows_byte(struct span text, size_t at, enum uri_part part)
 {
 	uint8_t byte = text.at[at];
 
+	if (part == URI_OPAQUE) /* the unreserved characters (RFC 3986 2.3) */
+		return byte < 0x7f && (isalnum(byte) || (byte && strchr("-._~", byte)));
 	switch (byte) {
 	case '%':
 		return part != URI_FILE_PATH && is_encoded(text, at);

@@ -12,6 +12,8 @@ enum uri_part {
 	URI_PATH,
 	URI_FILE_PATH, /* a path of raw file names, in which '%' is literal */
 	URI_PARAMETER, /* a name or a value in a query */
+	URI_TARGET,    /* a path with a query, or a whole query */
+	URI_OPAQUE,    /* any text as one value: '%' is literal, and no delimiter remains */
 };
 
 /* Encodes the bytes that `part` does not allow (RFC 3986 2.1), and keeps existing escapes. Returns

@@ -8,9 +8,11 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "core/base/clock.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/http/query_cookies.h"
+#include "edge/http/uri_escape.h"
 
 /* Defines a getter that returns `value`, an expression of `info`, `rest` and `arena`. */
 #define GETTER(name, value)                                                                        \
@@ -86,6 +88,23 @@ static struct span get_server_address(void *subject, struct span rest, struct ar
 	return copy_var_text(arena, addr_text(conn_info_local_addr(request->conn), text));
 }
 
+/* Both are empty on a Unix socket. */
+static struct span format_server_ip(const struct addr *local, struct arena *arena)
+{
+	char text[IP_TEXT_MAX];
+
+	return addr_ip(local).len ? copy_var_text(arena, addr_ip_text(local, text)) : SPAN_NONE;
+}
+
+static struct span format_server_port(const struct addr *local, struct arena *arena)
+{
+	return addr_ip(local).len ? var_text(arena_printf(arena, "%u", addr_port(local)))
+				  : SPAN_NONE;
+}
+
+GETTER(get_server_ip, format_server_ip(conn_info_local_addr(info->conn), arena))
+GETTER(get_server_port, format_server_port(conn_info_local_addr(info->conn), arena))
+
 /* Returns the member of struct tls_peer at `offset`; empty without a client certificate. */
 static struct span client_cert_member(const struct request_info *info, size_t offset,
 				      struct arena *arena)
@@ -148,6 +167,27 @@ static struct span get_query(void *subject, struct span rest, struct arena *aren
 	if (request->redact)
 		query = redact_query(request->redact, query, arena);
 	return sanitize_value(request, query, arena);
+}
+
+GETTER(get_is_args, info->request->query.len ? SPAN_LIT("?") : SPAN_NONE)
+
+/* The target is redacted first, because encoding hides the names of its secrets. */
+static struct span get_url_encoded(void *subject, struct span rest, struct arena *arena)
+{
+	const struct request_info *info = subject;
+	const struct http_head *request = info->request;
+	struct span scheme = info->is_secure ? SPAN_LIT("https") : request->scheme;
+	struct span authority = request->authority.len ? request->authority
+						       : get_server_address(subject, rest, arena);
+	struct span target = request->target;
+
+	if (!span_starts(target, SPAN_LIT("/")))
+		return SPAN_NONE;
+	if (info->redact)
+		target = redact_text(info->redact, target, arena);
+	struct span url = var_text(arena_printf(arena, "%.*s://%.*s%.*s", SPAN_FMT(scheme),
+						SPAN_FMT(authority), SPAN_FMT(target)));
+	return sanitize_value(info, uri_encode(url, URI_OPAQUE, arena), arena);
 }
 
 static struct span get_version(void *subject, struct span rest, struct arena *arena)
@@ -378,6 +418,21 @@ static struct span get_first_byte_ms(void *subject, struct span rest, struct are
 					   : SPAN_LIT("-1");
 }
 
+static struct span format_us_as_s(struct arena *arena, int64_t us)
+{
+	return us < 0 ? SPAN_LIT("-") : format_us_as_ms(arena, us / 1000);
+}
+
+GETTER(get_duration_s, format_us_as_s(arena, info->duration_us))
+GETTER(get_first_byte_s, format_us_as_s(arena, info->first_byte_us))
+
+static struct span get_time_unix(void *subject, struct span rest, struct arena *arena)
+{
+	(void)subject;
+	(void)rest;
+	return format_us_as_s(arena, wall_read_us());
+}
+
 static struct span get_time(void *subject, struct span rest, struct arena *arena)
 {
 	time_t at = ((const struct request_info *)subject)->wall_s;
@@ -415,6 +470,8 @@ const struct var_def edge_vars[] = {
 	{ "span_id",              get_span_id,         "The ID of this edge's span in the trace." },
 	{ "client_port",          get_client_port,     "The source port of the client's connection." },
 	{ "server_address",       get_server_address,  "The address and port that the client connected to." },
+	{ "server_ip",            get_server_ip,       "The IP address that the client connected to (nginx `$server_addr`). It is empty on a Unix socket." },
+	{ "server_port",          get_server_port,     "The port that the client connected to. It is empty on a Unix socket." },
 	{ "tls_version",          get_tls_version,     "The TLS version, such as `TLSv1.3`. It is empty without TLS." },
 	{ "tls_client_verify",    get_tls_client_verify, "`success` if the client presented a certificate, otherwise `none`. An invalid certificate fails the handshake." },
 	{ "tls_client_subject",   get_tls_client_subject, "The subject of the client certificate in RFC 4514 form, such as `CN=alice,O=Example`." },
@@ -430,6 +487,8 @@ const struct var_def edge_vars[] = {
 	{ "target",               get_target,          "The path and query, as the client sent them (nginx `$request_uri`)." },
 	{ "path",                 get_path,            "The path, as the client sent it, without decoding." },
 	{ "query",                get_query,           "The query string, without the question mark." },
+	{ "is_args",              get_is_args,         "`?` if the request has a query string, otherwise empty." },
+	{ "url_encoded",          get_url_encoded,     "The request's whole URL, percent-encoded as one query value, such as `https%3A%2F%2Fexample.com%2Fa%3Fb`. A trusted proxy can report the scheme." },
 	{ "version",              get_version,         "The client's HTTP version, such as `HTTP/1.1`." },
 	{ "header_*",             get_header,          "The first request header of that name, such as `$header_user_agent`." },
 	{ "response_header_*",    get_response_header, "The first response header of that name." },
@@ -442,6 +501,9 @@ const struct var_def edge_vars[] = {
 	{ "response_body_bytes",  get_response_bytes,  "The size of the response body, in bytes." },
 	{ "duration_ms",          get_duration_ms,     "Milliseconds from the request headers to the end of the response." },
 	{ "first_byte_ms",        get_first_byte_ms,   "Milliseconds from the request headers to the origin's response headers, or -1 if none arrived." },
+	{ "duration_s",           get_duration_s,      "`$duration_ms` in seconds, with three decimals (nginx `$request_time`)." },
+	{ "first_byte_s",         get_first_byte_s,    "`$first_byte_ms` in seconds, with three decimals, or `-` if no response headers arrived." },
+	{ "time_unix",            get_time_unix,       "The Unix time in seconds, with three decimals (nginx `$msec`)." },
 	{ "time",                 get_time,            "The time in ISO 8601 form, such as `2026-01-31T23:59:59Z`." },
 	{ "time_log",             get_time_log,        "The time in common log format, such as `31/Jan/2026:23:59:59 +0000`." },
 	{ "service",              get_service,         "The name of the service." },
@@ -477,6 +539,8 @@ static bool variable_varies(const struct var_def *def, struct span rest)
 		"service",        "pool",
 		"node",           "region",
 		"trace_id",       "span_id",
+		"server_ip",      "server_port",
+		"time_unix",
 	};
 	uint64_t number;
 

@@ -79,6 +79,18 @@ static void groups_translate(const struct regex *regex, struct span text, struct
 	}
 }
 
+int map_template_compile(const struct regex *regex, struct span text,
+			 struct var_template **ret_template, char *reterr)
+{
+	CLEANUP(buf_fini) struct buf translated;
+
+	buf_init(&translated, ENTRIES_MAX_BYTES);
+	groups_translate(regex, text, &translated);
+	if (translated.failed)
+		return err_new(-ENOMEM);
+	return err_pass(var_compile(edge_vars, buf_span(&translated), ret_template, reterr));
+}
+
 /* A value names only earlier maps, so that no lookup can loop. */
 static int map_check_variables(const struct map_conf *confs, size_t at, const struct regex *regex,
 			       const struct var_template *template, char *reterr)
@@ -110,16 +122,11 @@ static int map_check_variables(const struct map_conf *confs, size_t at, const st
 int map_value_compile(const struct map_conf *confs, size_t at, const struct regex *regex,
 		      const char *text, struct var_template **ret_template, char *reterr)
 {
-	CLEANUP(buf_fini) struct buf translated;
 	struct var_template *template = NULL;
 
-	buf_init(&translated, ENTRIES_MAX_BYTES);
 	if (!text || !strchr(text, '$'))
 		return 0;
-	groups_translate(regex, span_str(text), &translated);
-	if (translated.failed)
-		return err_new(-ENOMEM);
-	int r = var_compile(edge_vars, buf_span(&translated), &template, reterr);
+	int r = map_template_compile(regex, span_str(text), &template, reterr);
 	if (r == 0)
 		r = map_check_variables(confs, at, regex, template, reterr);
 	if (r == 0)

@@ -23,6 +23,9 @@ struct map_conf {
 	bool is_used; /* by a template; set by the configuration check */
 };
 
+/* Like var_compile(), but `$1` and `$NAME` are groups of `regex`, which may be NULL. */
+int map_template_compile(const struct regex *regex, struct span text,
+			 struct var_template **ret_template, char *reterr);
 /* Compiles a value of map `at`. `$1` and `$NAME` are groups of the entry's `regex`, which may be
  * NULL. *ret_template stays NULL without a dollar sign. Errors: -ENOMEM; -EINVAL, with the reason
  * in `reterr` (REGEX_ERROR_BYTES), after which a set uses the value as literal text. */

@@ -10,11 +10,19 @@
 #include "edge/log/variables.h"
 
 struct rewrite {
-	const struct rewrite_conf *conf; /* borrowed */
-	struct span prefix;              /* borrowed; the route's, without a trailing slash */
-	struct var_template *path;       /* owned; the replacement; NULL: unchanged */
-	struct var_template **values;    /* owned; one for each parameter in `set` */
+	const struct rewrite_conf *conf;   /* borrowed */
+	struct span prefix;                /* borrowed; the route's, without a trailing slash */
+	struct var_template *path;         /* owned; the replacement; NULL: unchanged */
+	struct var_template **values;      /* owned; one for each parameter in `set` */
+	struct var_template *query;        /* owned; `query.replace`; NULL: none */
+	struct response_rewrite *response; /* owned; NULL: none */
 };
+
+bool rewrite_changes_url(const struct rewrite_conf *conf)
+{
+	return conf->prefix || conf->path || conf->query.replace || conf->query.n_remove ||
+	       conf->query.n_set;
+}
 
 static int compile_rewrite_template(const char *const *text, struct var_template **ret_template,
 				    const void **ret_place, char *reterr)
@@ -46,6 +54,11 @@ static int rewrite_compile(struct rewrite *rewrite, const void **ret_place, char
 	for (size_t i = 0; r == 0 && i < conf->query.n_set; i++)
 		r = compile_rewrite_template(&conf->query.set[i].value, &rewrite->values[i],
 					     ret_place, reterr);
+	if (r == 0 && conf->query.replace)
+		r = compile_rewrite_template(&conf->query.replace, &rewrite->query, ret_place,
+					     reterr);
+	if (r == 0)
+		r = response_rewrite_new(conf->response, &rewrite->response, ret_place, reterr);
 	return err_pass(r);
 }
 
@@ -55,20 +68,16 @@ int rewrite_new(const struct rewrite_conf *conf, struct span prefix, struct rewr
 	struct rewrite *rewrite;
 
 	*ret_rewrite = NULL;
-	if (!conf->path && !conf->prefix && !conf->query.n_remove && !conf->query.n_set)
-		return 0;
 	rewrite = calloc(1, sizeof(*rewrite));
 	if (!rewrite)
 		return err_new(-ENOMEM);
 	rewrite->conf = conf;
 	rewrite->prefix = span_first(prefix, len_without_slash(prefix));
 	int r = rewrite_compile(rewrite, ret_place, reterr);
-	if (r < 0) {
-		rewrite_free(rewrite);
-		return err_pass(r);
-	}
-	*ret_rewrite = rewrite;
-	return 0;
+	if (r == 0 && (rewrite->response || rewrite_changes_url(conf)))
+		*ret_rewrite = TAKE(rewrite);
+	rewrite_free(rewrite);
+	return err_pass(r);
 }
 
 void rewrite_free(struct rewrite *rewrite)
@@ -79,7 +88,14 @@ void rewrite_free(struct rewrite *rewrite)
 		var_free(rewrite->values[i]);
 	free(rewrite->values);
 	var_free(rewrite->path);
+	var_free(rewrite->query);
+	response_rewrite_free(rewrite->response);
 	free(rewrite);
+}
+
+const struct response_rewrite *rewrite_response_rules(const struct rewrite *rewrite)
+{
+	return rewrite ? rewrite->response : NULL;
 }
 
 void rewrite_key_vars(const struct rewrite *rewrite, struct buf *out)
@@ -88,6 +104,8 @@ void rewrite_key_vars(const struct rewrite *rewrite, struct buf *out)
 		return;
 	if (rewrite->path)
 		edge_vars_vary_key(rewrite->path, out);
+	if (rewrite->query)
+		edge_vars_vary_key(rewrite->query, out);
 	for (size_t i = 0; i < rewrite->conf->query.n_set; i++)
 		edge_vars_vary_key(rewrite->values[i], out);
 }
@@ -179,11 +197,27 @@ static int expand_parameters(const struct rewrite *rewrite, struct request_info 
 	return 0;
 }
 
-static int rewrite_query(const struct rewrite *rewrite, const struct http_head *request,
-			 struct request_info *info, struct arena *arena, struct span *ret_query)
+/* An empty variable leaves an "&" at either end, as in "a=1&$query". Errors: -ENOBUFS. */
+static int replace_query(const struct rewrite *rewrite, struct request_info *info,
+			 struct arena *arena, struct span *ret_query)
+{
+	struct span query = uri_encode(var_expand(rewrite->query, info, arena), URI_TARGET, arena);
+
+	if (!query.at)
+		return err_new(-ENOBUFS);
+	while (span_starts(query, SPAN_LIT("&")))
+		query = span_from(query, 1);
+	while (span_ends(query, SPAN_LIT("&")))
+		query.len--;
+	*ret_query = query;
+	return 0;
+}
+
+static int rewrite_query(const struct rewrite *rewrite, struct span rest, struct request_info *info,
+			 struct arena *arena, struct span *ret_query)
 {
 	const struct rewrite_query_conf *conf = &rewrite->conf->query;
-	struct span rest = request->query, parameter;
+	struct span parameter;
 	struct span *values = arena_take(arena, (conf->n_set + 1) * sizeof(*values));
 	struct query_buf query = { 0 };
 	size_t n_bytes;
@@ -218,10 +252,14 @@ int rewrite_target(const struct rewrite *rewrite, const struct http_head *reques
 {
 	const struct rewrite_query_conf *query = &rewrite->conf->query;
 	struct url_target to = { .path = request->path, .query = request->query };
-	int r = rewrite->path ? rewrite_path(rewrite, request, info, arena, &to) : REWRITE_DONE;
 
+	if (!rewrite_changes_url(rewrite->conf))
+		return REWRITE_DONE;
+	int r = rewrite->path ? rewrite_path(rewrite, request, info, arena, &to) : REWRITE_DONE;
+	if (r == REWRITE_DONE && rewrite->query)
+		r = replace_query(rewrite, info, arena, &to.query);
 	if (r == REWRITE_DONE && (query->n_remove || query->n_set))
-		r = rewrite_query(rewrite, request, info, arena, &to.query);
+		r = rewrite_query(rewrite, to.query, info, arena, &to.query);
 	if (r != REWRITE_DONE)
 		return r < 0 ? err_pass(r) : r;
 	to.target = span_str(arena_printf(arena, "%.*s%s%.*s", SPAN_FMT(to.path),

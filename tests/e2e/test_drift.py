@@ -99,6 +99,16 @@ def test_a_shared_header_that_names_one_region_is_not_drift(site, change):
     expect(site)
 
 
+def test_every_header_section_of_a_list_counts(site, change):
+    def set_sections(*more):
+        return lambda config: config["services"][0].update(response_headers=[{"set": {"X-Edge": "by us-east-1", "X-A": "b"}}, *more])
+
+    change("us-east-1", set_sections({"remove": ["X-A"]}))
+    expect(site, ("services", "settings", ["us-east-1"]))
+    change("us-east-1", set_sections())
+    expect(site)
+
+
 def test_a_route_of_a_regions_only_edge(site, change):
     def restyle(config):
         config["timeouts"].update(drain="10000ms", client_body="1m")

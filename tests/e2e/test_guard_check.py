@@ -78,7 +78,9 @@ ROWS = [
     ({"jwt": URL | {"query": "?token"}}, "no query parameter can be named"),
     ({"signed_url": {"keys": "colon"}}, "line 1: the secret ends at the second colon"),
     ({"signed_url": {"keys": "spaced"}}, "line 1: the key ID cannot appear in a URL"),
-    ({"ask": {"pool": "app", "path": "/verify?u=$target"}}, "variables are not expanded"),
+    ({"ask": {"pool": "app", "path": "/verify?u=$url_encoded", "sign_in": "/login"}}, None),
+    ({"ask": {"pool": "app", "path": "/verify?u=$request_uri"}}, "use $target"),
+    ({"ask": {"pool": "app", "path": "/$metadata"}}, "sent as literal text"),
 ]
 WAF = {"core_rules": False, "rules": ["rules"]}
 WAF_ROWS = [

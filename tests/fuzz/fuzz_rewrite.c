@@ -22,6 +22,7 @@ static const struct rewrite_conf rewrites[] = {
 	{ .prefix = "/in/" },
 	{ .path = "/$header_x$path" },
 	{ .path = "$header_x" },
+	{ .query = { .replace = "$header_x&$query" } },
 	{ .query = { .remove = removed, .n_remove = 2, .set = set, .n_set = 2 } },
 };
 static const struct route_redirect_conf redirects[] = {
@@ -32,6 +33,19 @@ static const struct route_redirect_conf redirects[] = {
 	{ .set = true, .host = "$header_x" },
 };
 
+static struct response_rule_conf response_rules[] = {
+	{ .from = "/a/", .to = "/" },
+	{ .from = "b", .to = "$path" },
+	{ .regex = "^c(.*)", .to = "$1" },
+};
+static const struct response_rules_conf response_confs[RESPONSE_N_PARTS] = {
+	{ response_rules, ARRAY_LEN(response_rules) },
+	{ response_rules, ARRAY_LEN(response_rules) },
+	{ response_rules, ARRAY_LEN(response_rules) },
+};
+
+static struct response_rewrite *response_rewrite;
+static struct regex_scratch *scratch;
 static struct rewrite *rewrite[ARRAY_LEN(rewrites)];
 static struct direct_response *answer[ARRAY_LEN(redirects)];
 
@@ -45,6 +59,24 @@ static void open_all(void)
 		MUST(rewrite_new(&rewrites[i], SPAN_LIT("/a/"), &rewrite[i], &place, reterr) == 0);
 	for (size_t i = 0; i < ARRAY_LEN(redirects) && !answer[i]; i++)
 		MUST(direct_response_new(&no_text, &redirects[i], &answer[i], &place, reterr) == 0);
+	if (scratch)
+		return;
+	MUST(response_rewrite_new(response_confs, &response_rewrite, &place, reterr) == 0);
+	MUST(regex_scratch_new(UINT32_MAX, &scratch) == 0);
+}
+
+/* The value is both a Location and a Set-Cookie. */
+static void response_rules_fuzz(struct span value, const struct request_info *info,
+				struct arena *arena)
+{
+	const struct response_context context = { info, arena, scratch, NULL };
+	struct span url = value, cookie = value;
+
+	if (response_rewrite_url(response_rewrite, &context, &url) == RESPONSE_REWRITTEN)
+		MUST(http_value_is_valid(url) && !span_starts(url, SPAN_LIT("//")));
+	if (response_rewrite_cookie(response_rewrite, &context, &cookie) == RESPONSE_REWRITTEN)
+		MUST(http_value_is_valid(cookie) &&
+		     span_starts(cookie, span_first(value, span_find(value, ';') + 1)));
 }
 
 static void rewrites_check(const struct http_head *request, struct request_info *facts,
@@ -125,8 +157,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		MUST(http_head_add_other(&head, SPAN_LIT("X"), line) == 0);
 	rewrites_check(&head, &facts, &arena);
 	redirects_check(&head, &facts, &arena);
-	if (line.len && http_value_is_valid(line))
+	if (line.len && http_value_is_valid(line)) {
 		turned_check(line, &arena);
+		response_rules_fuzz(line, &facts, &arena);
+	}
 	arena_fini(&arena);
 	return 0;
 }

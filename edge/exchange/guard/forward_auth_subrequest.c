@@ -146,8 +146,10 @@ static int auth_set_header(struct http_head *head, struct span name, struct span
 	return err_pass(http_head_add_other(head, name, value));
 }
 
-static int auth_build_request(struct exchange *x, struct span target, struct http_head *ret_head)
+static int auth_build_request(struct exchange *x, struct request_info *info,
+			      const struct guard_subrequest *subrequest, struct http_head *ret_head)
 {
+	struct span target = subrequest->target;
 	int r = forward_request(x->config->forward, x->request, &x->client, x->conn, x->arena,
 				ret_head);
 
@@ -157,6 +159,10 @@ static int auth_build_request(struct exchange *x, struct span target, struct htt
 	r = auth_set_header(ret_head, SPAN_LIT("X-Forwarded-Method"), x->request->method_text);
 	if (r == 0)
 		r = auth_set_header(ret_head, SPAN_LIT("X-Forwarded-Uri"), x->request->target);
+	if (r == 0)
+		r = header_rules_apply(subrequest->headers, info, ret_head);
+	if (subrequest->authority.len)
+		ret_head->authority = subrequest->authority;
 	ret_head->method = HTTP_METHOD_GET;
 	ret_head->method_text = http_method_text(HTTP_METHOD_GET);
 	ret_head->target = target;
@@ -195,7 +201,7 @@ int auth_request_begin(struct exchange *x, struct guard_request *req,
 				       .req = req,
 				       .on_response = subrequest->on_response,
 				       .task = { .fn = on_auth_task, .arg = auth } };
-	int r = auth_build_request(x, subrequest->target, &auth->request);
+	int r = auth_build_request(x, req->info, subrequest, &auth->request);
 	if (r < 0)
 		return err_pass(r);
 	uint32_t pool = auth_find_pool(x->config, subrequest->pool);

@@ -190,6 +190,16 @@ int guard_stage_add_headers(const struct exchange *x, struct http_head *head)
 	return err_pass(r);
 }
 
+int guard_stage_forbid_caching(const struct exchange *x, struct http_head *head)
+{
+	if (!x->guards || !x->guards->req.refusal.no_store)
+		return 0;
+	/* A CDN prefers these to Cache-Control. */
+	http_head_remove_other(head, SPAN_LIT("CDN-Cache-Control"));
+	http_head_remove_other(head, SPAN_LIT("Surrogate-Control"));
+	return err_pass(http_head_set(head, HTTP_NAME_CACHE_CONTROL, SPAN_LIT("no-store")));
+}
+
 void guard_stage_describe(const struct exchange *x, struct request_info *info)
 {
 	if (!x->guards)

@@ -25,3 +25,5 @@ void guard_stage_describe(const struct exchange *x, struct request_info *info);
 const struct request_identity *guard_stage_identity(const struct exchange *x);
 /* The names of all its guards, each ending in NUL; .at is NULL if the arena is full. */
 struct span guard_stage_names(const struct exchange *x);
+/* Marks a sign-in redirect as no-store, whatever `response_headers` has set. Errors: -ENOBUFS. */
+int guard_stage_forbid_caching(const struct exchange *x, struct http_head *head);

@@ -178,25 +178,51 @@ static struct span rewrite_redirect_url(const struct exchange *x, struct span ur
 	return location_rewrite(&rule, full, arena);
 }
 
+/* The configured rules come first. `context->info` is set only with `rules`. */
+static int rewrite_url_header(const struct exchange *x, const struct response_rewrite *rules,
+			      const struct response_context *context, struct http_header *header)
+{
+	const struct rewrite_conf *conf = &x->route->conf->rewrite;
+	size_t at = header->id == HTTP_NAME_LOCATION ? 0 : location_refresh_offset(header->value);
+	struct span lead = span_first(header->value, at), url = span_from(header->value, at);
+
+	if (url.len == 0)
+		return 0;
+	int r = rules ? response_rewrite_url(rules, context, &url) : RESPONSE_UNCHANGED;
+	if (r < 0)
+		return err_pass(r);
+	if (r == RESPONSE_UNCHANGED && conf->redirects &&
+	    (conf->redirects_set || !conf->response[RESPONSE_LOCATION].n))
+		url = rewrite_redirect_url(x, url, context->arena);
+	if (url.at && at)
+		url = span_trim(span_str(
+			arena_printf(context->arena, "%.*s%.*s", SPAN_FMT(lead), SPAN_FMT(url))));
+	if (!url.at)
+		return err_new(-ENOBUFS);
+	header->value = url;
+	return 0;
+}
+
 int rewrite_redirect_headers(const struct exchange *x, struct http_head *head)
 {
-	for (uint16_t i = 0; i < head->n_headers; i++) {
-		struct http_header *header = &head->headers[i];
-		bool is_location = header->id == HTTP_NAME_LOCATION;
-		if (!is_location && !span_ieq(header->name, SPAN_LIT("Refresh")))
-			continue;
-		size_t at = is_location ? 0 : location_refresh_offset(header->value);
-		if (at == header->value.len)
-			continue;
-		struct span url =
-			rewrite_redirect_url(x, span_from(header->value, at), head->arena);
-		if (url.at && at)
-			url = span_str(arena_printf(head->arena, "%.*s%.*s",
-						    SPAN_FMT(span_first(header->value, at)),
-						    SPAN_FMT(url)));
-		if (!url.at)
-			return err_new(-ENOBUFS);
-		header->value = url;
+	const struct response_rewrite *rules = rewrite_response_rules(x->route->rewrite);
+	struct request_info info;
+	const struct response_context context = { &info, head->arena, x->config->scratch,
+						  x->ctx->metrics };
+	int r = 0;
+
+	if (rules) {
+		exchange_info(x, &info);
+		info.response = head;
+		info.status = head->status;
 	}
-	return 0;
+	for (uint16_t i = 0; r >= 0 && i < head->n_headers; i++) {
+		struct http_header *header = &head->headers[i];
+
+		if (header->id == HTTP_NAME_LOCATION || span_ieq(header->name, SPAN_LIT("Refresh")))
+			r = rewrite_url_header(x, rules, &context, header);
+		else if (rules && header->id == HTTP_NAME_SET_COOKIE)
+			r = response_rewrite_cookie(rules, &context, &header->value);
+	}
+	return r < 0 ? err_pass(r) : 0;
 }

@@ -28,5 +28,6 @@ struct span location_rewrite(const struct location_mapping *mapping, struct span
 struct exchange;
 struct http_head;
 
-/* Location and Refresh, like nginx's `proxy_redirect default`. Errors: -ENOBUFS. */
+/* Rewrites an origin's Location, Refresh and Set-Cookie as the route's `rewrite` specifies. Errors:
+ * -ENOBUFS. */
 int rewrite_redirect_headers(const struct exchange *x, struct http_head *head);

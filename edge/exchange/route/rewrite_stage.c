@@ -37,25 +37,18 @@ static int apply_request_rules(const struct exchange *x, struct http_head *head)
 /* Expands a configured Host header. An empty result keeps the client's. */
 static int rewrite_host(struct exchange *x)
 {
-	const struct var_template *host = header_rules_host(x->route->request_rules);
-	struct http_host parsed;
+	const struct header_rules *rules = x->route->request_rules;
 	struct request_info info;
 
-	if (!host)
-		host = header_rules_host(x->service->request_rules);
-	if (!host)
+	if (!header_rules_host(rules))
+		rules = x->service->request_rules;
+	if (!header_rules_host(rules))
 		return REWRITE_STAGE_OK;
 	info_with_pool(x, &info);
-	struct span text = var_expand(host, &info, x->arena);
-	if (!text.at)
-		return err_new(-ENOBUFS);
-	if (text.len == 0)
-		return REWRITE_STAGE_OK;
-	int r = http_host_parse(text, x->arena, &parsed);
-	if (r != HTTP_HOST_OK)
-		return r < 0 ? err_pass(r) : REWRITE_STAGE_INVALID;
-	x->authority = parsed.authority;
-	return REWRITE_STAGE_OK;
+	int r = header_rules_expand_host(rules, &info, x->arena, &x->authority);
+	if (r < 0)
+		return err_pass(r);
+	return r == HTTP_HOST_OK ? REWRITE_STAGE_OK : REWRITE_STAGE_INVALID;
 }
 
 /* Builds the request as the cache sees it. */
@@ -178,10 +171,17 @@ int rewrite_for_origin(struct exchange *x, struct http_head *ret_head)
 
 /* ---- the response ---- */
 
-static bool rewrites_redirects(const struct exchange *x)
+static bool response_is_from_origin(const struct exchange *x)
 {
-	return x->service && x->route && (x->fetch || x->lookup) &&
-	       x->route->conf->rewrite.redirects;
+	return !x->is_local && (x->fetch || x->lookup);
+}
+
+int rewrite_origin_headers(const struct exchange *x, struct http_head *head)
+{
+	if (!x->service || !x->route || !response_is_from_origin(x) ||
+	    (!x->route->conf->rewrite.redirects && !x->route->rewrite))
+		return 0;
+	return err_pass(rewrite_redirect_headers(x, head));
 }
 
 int rewrite_response_headers(const struct exchange *x, struct http_head *head)
@@ -189,13 +189,14 @@ int rewrite_response_headers(const struct exchange *x, struct http_head *head)
 	const struct header_rules *of_service = x->service ? x->service->response_rules : NULL;
 	const struct header_rules *of_route = x->route ? x->route->response_rules : NULL;
 	struct request_info info;
-	int r = rewrites_redirects(x) ? rewrite_redirect_headers(x, head) : 0;
 
-	if (r < 0 || (!of_service && !of_route))
-		return err_pass(r);
+	if (!of_service && !of_route)
+		return 0;
 	exchange_info(x, &info);
 	info.response = head;
 	info.status = head->status;
-	r = header_rules_apply(of_service, &info, head);
+	info.duration_us = exchange_elapsed_us(x);
+	info.is_from_origin = response_is_from_origin(x);
+	int r = header_rules_apply(of_service, &info, head);
 	return r < 0 ? err_pass(r) : err_pass(header_rules_apply(of_route, &info, head));
 }

@@ -27,5 +27,7 @@ int rewrite_cache_key(const struct exchange *x, const struct route *route, uint3
 int rewrite_request_headers(const struct exchange *x, struct http_head *upstream);
 /* The request as an origin receives it. It borrows from the client's head. Errors: -ENOBUFS. */
 int rewrite_for_origin(struct exchange *x, struct http_head *ret_head);
-/* Applies Location rewriting and the header rules to the response. Errors: -ENOBUFS. */
+/* Rewrites an origin's redirects and cookies, before the edge adds its own. Errors: -ENOBUFS. */
+int rewrite_origin_headers(const struct exchange *x, struct http_head *head);
+/* Applies the header rules to the response. Errors: -ENOBUFS. */
 int rewrite_response_headers(const struct exchange *x, struct http_head *head);

@@ -90,9 +90,9 @@ enum exchange_step deliver_local_head(struct exchange *x, int r, struct http_hea
 		if (cleanup->cancel)
 			cleanup->cancel(cleanup->arg);
 	}
+	x->is_local = true;
 	if (r < 0 || m->pipeline->filter_head(x, head, ON_EDGE) < 0)
 		return exchange_drop(x, REASON_MEMORY);
-	x->is_local = true;
 	m->response = head;
 	m->local_body = head->body == HTTP_BODY_LENGTH ? body : SPAN_NONE;
 	return exchange_deliver(x, &local_source);

@@ -41,6 +41,9 @@ static void each_variable_says_what_it_is(void **state)
 		{ "[$header_x_empty][$header_none][$response_header_date]", "[][][]" },
 		{ "$status $request_body_bytes $response_body_bytes", "200 5 1024" },
 		{ "$duration_ms $first_byte_ms", "1234.567 -1" },
+		{ "$duration_s $first_byte_s", "1.234 -" },
+		{ "$is_args[$server_ip$server_port]", "?[]" }, /* a Unix socket */
+		{ "$url_encoded", "http%3A%2F%2FWww.Example%3A80%2Fa%3Fb%3D%22" },
 		{ "$time", "2026-01-31T23:59:59Z" },
 		{ "$time_log", "31/Jan/2026:23:59:59 +0000" },
 		{ "$service $pool $origin $tries", "web app 192.0.2.1:8080 2" },

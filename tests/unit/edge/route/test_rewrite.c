@@ -161,9 +161,35 @@ static void what_is_wrong_is_said_and_nothing_is_nothing(void **state)
 	rewrite_free(NULL);
 }
 
+static void query_is_replaced(void **state)
+{
+	static const char *removed[] = { "b" };
+	static const char *const rows[][3] = {
+		{ "", "/a?b=c", "/a" },
+		{ "x=1&$query", "/a?b=c", "/a?x=1&b=c" },
+		{ "x=1&$query", "/a", "/a?x=1" },
+		{ "$query&x=1", "/a", "/a?x=1" },
+		{ "x=$header_user_agent#", "/a", "/a?x=a%20%22b%22%23" },
+	};
+	struct rewrite_conf conf = { .query = { .remove = removed } };
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage);
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		conf.query.replace = rows[i][0];
+		expect(&stage, &conf, "/", rows[i][1], rows[i][2]);
+	}
+	conf.query.replace = "x=1&$query";
+	conf.query.n_remove = 1;
+	expect(&stage, &conf, "/", "/a?b=c&d", "/a?x=1&d");
+	stage_close(&stage);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(query_is_replaced),
 		cmocka_unit_test(prefix_takes_the_place_of_the_routes),
 		cmocka_unit_test(whole_path_is_what_a_template_says),
 		cmocka_unit_test(parameters_are_removed_and_set),

@@ -5,7 +5,7 @@
 #include "tests/unit/edge/route/facts_sample.h"
 
 #include "core/base/buf.h"
-#include "edge/route/header_rules.h"
+#include "edge/filter/header_rules.h"
 
 static const char *removed[] = { "server", "X-Debug-*" };
 static struct header_conf set[] = { { "X-Region", "$region" }, { "Vary", "" } };
@@ -187,9 +187,36 @@ static void what_is_wrong_is_said_and_nothing_is_nothing(void **state)
 	header_rules_free(NULL);
 }
 
+static void sections_apply_in_order_to_their_source(void **state)
+{
+	static struct header_conf a[] = { { "X", "a" } }, b[] = { { "X", "b" } };
+	static const char *name[] = { "X" };
+	const struct header_rules_conf of_edge = { .remove = name,
+						   .n_remove = 1,
+						   .source = HEADER_SOURCE_EDGE };
+	const struct header_rules_conf of_origin = {
+		.append = b, .n_append = 1, .source = HEADER_SOURCE_ORIGIN, .next = &of_edge
+	};
+	const struct header_rules_conf first = { .add = a, .n_add = 1, .next = &of_origin };
+	struct header_rules *rules = made(&first);
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage);
+	for (int is_from_origin = 0; is_from_origin < 2; is_from_origin++) {
+		stage.head.n_headers = 0;
+		stage.sample.facts.is_from_origin = is_from_origin;
+		assert_int_equal(header_rules_apply(rules, &stage.sample.facts, &stage.head), 0);
+		assert_string_equal(said(&stage), is_from_origin ? "X: a, b|" : "");
+	}
+	stage_close(&stage);
+	header_rules_free(rules);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(sections_apply_in_order_to_their_source),
 		cmocka_unit_test(each_change_does_what_it_says),
 		cmocka_unit_test(name_with_an_underscore_does_not_stay_beside_ours),
 		cmocka_unit_test(errors_are_left_alone_where_it_says_so),

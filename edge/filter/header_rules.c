@@ -2,7 +2,7 @@
  *
  * header_rules: the rules are compiled into one list, which is applied in order.
  */
-#include "edge/route/header_rules.h"
+#include "edge/filter/header_rules.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -23,12 +23,12 @@ struct header_rule {
 	enum header_op kind;
 	enum http_name id;
 	struct span name;
-	struct var_template *value; /* owned; NULL for a removal */
+	struct var_template *value;              /* owned; NULL for a removal */
+	const struct header_rules_conf *section; /* borrowed */
 };
 
 struct header_rules {
 	struct var_template *host; /* owned; NULL: none */
-	bool on_errors;
 	size_t n;
 	struct header_rule list[];
 };
@@ -74,13 +74,37 @@ static int compile_value_rules(struct header_rules *rules, const struct header_v
 	return 0;
 }
 
-int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules,
-		     const void **ret_place, char *reterr)
+static int compile_header_section(struct header_rules *rules, const struct header_rules_conf *conf,
+				  const void **ret_place, char *reterr)
 {
 	const struct header_values values[] = { { HEADER_OP_SET, conf->set, conf->n_set },
 						{ HEADER_OP_APPEND, conf->append, conf->n_append },
 						{ HEADER_OP_ADD, conf->add, conf->n_add } };
-	size_t n = conf->n_remove + conf->n_set + conf->n_append + conf->n_add;
+	size_t first = rules->n;
+	int r = 0;
+
+	for (size_t i = 0; i < conf->n_remove; i++)
+		compile_remove_rule(rules, conf->remove[i]);
+	for (size_t i = 0; r == 0 && i < ARRAY_LEN(values); i++)
+		r = compile_value_rules(rules, &values[i], ret_place, reterr);
+	for (size_t i = first; i < rules->n; i++)
+		rules->list[i].section = conf;
+	return err_pass(r);
+}
+
+size_t header_rules_count(const struct header_rules_conf *conf)
+{
+	size_t n = 0;
+
+	for (; conf; conf = conf->next)
+		n += conf->n_remove + conf->n_set + conf->n_append + conf->n_add;
+	return n;
+}
+
+int header_rules_new(const struct header_rules_conf *conf, struct header_rules **ret_rules,
+		     const void **ret_place, char *reterr)
+{
+	size_t n = header_rules_count(conf);
 	struct header_rules *rules;
 	int r = 0;
 
@@ -90,11 +114,8 @@ int header_rules_new(const struct header_rules_conf *conf, struct header_rules *
 	rules = calloc(1, sizeof(*rules) + n * sizeof(rules->list[0]));
 	if (!rules)
 		return err_new(-ENOMEM);
-	rules->on_errors = conf->on_errors;
-	for (size_t i = 0; i < conf->n_remove; i++)
-		compile_remove_rule(rules, conf->remove[i]);
-	for (size_t i = 0; r == 0 && i < ARRAY_LEN(values); i++)
-		r = compile_value_rules(rules, &values[i], ret_place, reterr);
+	for (; r == 0 && conf; conf = conf->next)
+		r = compile_header_section(rules, conf, ret_place, reterr);
 	if (r < 0) {
 		header_rules_free(rules);
 		return err_pass(r);
@@ -126,6 +147,24 @@ void header_rules_key_vars(const struct header_rules *rules, struct buf *out)
 const struct var_template *header_rules_host(const struct header_rules *rules)
 {
 	return rules ? rules->host : NULL;
+}
+
+int header_rules_expand_host(const struct header_rules *rules, struct request_info *info,
+			     struct arena *arena, struct span *authority)
+{
+	struct http_host parsed;
+
+	if (!header_rules_host(rules))
+		return HTTP_HOST_OK;
+	struct span text = var_expand(rules->host, info, arena);
+	if (!text.at)
+		return err_new(-ENOBUFS);
+	if (text.len == 0)
+		return HTTP_HOST_OK;
+	int r = http_host_parse(text, arena, &parsed);
+	if (r == HTTP_HOST_OK)
+		*authority = parsed.authority;
+	return err_pass(r);
 }
 
 /* Defence in depth: the parsers already reject control bytes. .at is NULL if the arena is full. */
@@ -199,12 +238,20 @@ static int apply_header_rule(const struct header_rule *rule, struct request_info
 	return value.len ? err_pass(add_rule_header(head, rule, value)) : 0;
 }
 
+static bool header_section_applies(const struct header_rules_conf *section,
+				   const struct request_info *info, const struct http_head *head)
+{
+	return (head->status < STATUS_ERROR || section->on_errors) &&
+	       (section->source == HEADER_SOURCE_ANY ||
+		(section->source == HEADER_SOURCE_ORIGIN) == info->is_from_origin);
+}
+
 int header_rules_apply(const struct header_rules *rules, struct request_info *info,
 		       struct http_head *head)
 {
-	if (!rules || (head->status >= STATUS_ERROR && !rules->on_errors))
-		return 0;
-	for (size_t i = 0; i < rules->n; i++) {
+	for (size_t i = 0; rules && i < rules->n; i++) {
+		if (!header_section_applies(rules->list[i].section, info, head))
+			continue;
 		int r = apply_header_rule(&rules->list[i], info, head);
 		if (r < 0)
 			return err_pass(r);
