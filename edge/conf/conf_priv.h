@@ -149,6 +149,8 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 		const struct service_conf *service, const struct route_conf *route);
 void cache_warn(struct conf *conf, const struct route_conf *route);
 void headers_warn(struct conf *conf, const struct header_rules_conf *headers);
+/* For the `response_headers` of a route or service that has no `proxy`. */
+void headers_source_warn(struct conf *conf, const struct header_rules_conf *headers);
 void security_headers_warn(struct conf *conf, const struct listener_summary *listeners,
 			   const struct header_policy_conf *security);
 void maps_warn(struct conf *conf, const struct edge_conf *edge);

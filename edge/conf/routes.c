@@ -463,7 +463,8 @@ static bool sets_location(const struct header_rules_conf *headers)
 {
 	return has_location_header(headers->set, headers->n_set) ||
 	       has_location_header(headers->add, headers->n_add) ||
-	       has_location_header(headers->append, headers->n_append);
+	       has_location_header(headers->append, headers->n_append) ||
+	       (headers->next && sets_location(headers->next));
 }
 
 static void respond_warn(struct conf *conf, const struct service_conf *service,

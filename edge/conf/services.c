@@ -269,7 +269,7 @@ static void hsts_warn(struct conf *conf, const struct listener_summary *listener
 
 static bool has_header_rules(const struct header_rules_conf *headers)
 {
-	return headers->n_remove || headers->n_set || headers->n_append || headers->n_add;
+	return header_rules_count(headers) > 0;
 }
 
 /* For a service that has only `pools`. */
@@ -345,11 +345,15 @@ static void service_warn(struct conf *conf, const struct listener_summary *liste
 
 		route_warn(conf, listeners, service, route);
 		proxies |= route->proxy.set;
+		if (!route->proxy.set)
+			headers_source_warn(conf, &route->response_headers);
 		if (!route->proxy.set && has_header_rules(&route->request_headers))
 			conf_warn(conf, &route->request_headers,
 				  "`request_headers` has no effect without `proxy`: use "
 				  "`response_headers` for what the client receives");
 	}
+	if (!proxies)
+		headers_source_warn(conf, &service->response_headers);
 	if (!proxies && has_header_rules(&service->request_headers))
 		conf_warn(conf, &service->request_headers,
 			  "`request_headers` has no effect, because no route has `proxy`: use "
