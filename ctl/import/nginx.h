@@ -225,6 +225,8 @@ json_t *nginx_redirect(struct nginx *nginx, struct nginx_request request, struct
 void nginx_locate(struct nginx *nginx, struct nginx_request request);
 /* The path of an exact or prefix location; NULL for a regular expression or a name. */
 const char *nginx_location_path(struct directive *block);
+/* Whether another location may match the path of an index file below the request's prefix. */
+bool nginx_may_reroute_index(struct nginx *nginx, const struct nginx_request *request);
 /* nginx_content.c */
 void nginx_content(struct nginx *nginx, struct nginx_request request);
 /* Adds the scope's response settings and appends the route, which it takes. A route without an

@@ -65,6 +65,10 @@ static void add_response_header(struct nginx *nginx, const struct nginx_request 
 	else if (strcasecmp(rule.name, "Content-Type") == 0 && tree_get(route, "respond") &&
 		 !strchr(add->args[1], '$'))
 		tree_set_text(route, "respond.content_type", add->args[1]);
+	else if (rule.value && strcmp(rule.value, "$claim_set_cookie") == 0)
+		import_report(
+			nginx->import, add, FINDING_IGNORED,
+			"the edge passes on the cookies of the authentication service itself");
 	else if (rule.value && rule.value[0])
 		tree_add_header_rule(route, "response_headers", rule);
 }

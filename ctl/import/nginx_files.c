@@ -188,6 +188,19 @@ static void add_sections_from(json_t *merged, const json_t *route, const char *s
 			      "source", source);
 }
 
+/* The edge does not run guards again for the file that it serves instead. */
+static bool has_more_guards(const json_t *other, const json_t *route)
+{
+	CLEANUP(json_drop) json_t *all = json_object();
+
+	JSON_EACH (guard, tree_get(route, "guards"))
+		tree_append_text(all, "guards", json_string_value(guard));
+	JSON_EACH (guard, tree_get(other, "guards"))
+		tree_append_text(all, "guards", json_string_value(guard));
+	return json_array_size(tree_get(all, "guards")) >
+	       json_array_size(tree_get(route, "guards"));
+}
+
 /* One route serves the file or else proxies, each with the headers of its own location. */
 static json_t *merge_with_proxy(struct nginx *nginx, struct directive *from, json_t *files,
 				const json_t *proxy)
@@ -204,8 +217,7 @@ static json_t *merge_with_proxy(struct nginx *nginx, struct directive *from, jso
 	}
 	JSON_EACH (guard, tree_get(files, "guards"))
 		tree_append_text(merged, "guards", json_string_value(guard));
-	if (json_array_size(tree_get(merged, "guards")) >
-	    json_array_size(tree_get(files, "guards")))
+	if (has_more_guards(proxy, files))
 		NGINX_WARN(nginx, from,
 			   "the access rules and limits of the fallback also apply to files");
 	tree_set(merged, "files", json_deep_copy(tree_get(files, "files")));
@@ -220,7 +232,24 @@ static json_t *merge_with_proxy(struct nginx *nginx, struct directive *from, jso
 	return merged;
 }
 
-static json_t *merge_with_fallback(struct nginx *nginx, struct directive *from, json_t *files,
+static void add_fallback_file(struct nginx *nginx, struct directive *scope, struct directive *from, json_t *route,
+			      const json_t *fallback)
+{
+	const char *target = from->args[from->n_args - 1];
+	const char *path = import_copy(nginx->import, span_of(target, strcspn(target, "?")));
+
+	if (has_more_guards(fallback, route))
+		nginx_refuse(nginx, from,
+			     "%s has other access rules or limits; give both locations the same",
+			     path);
+	CLEANUP(json_drop) json_t *direct = json_array();
+	nginx_locate(nginx, (struct nginx_request){ .scope = scope, .routes = direct, .prefix = "/", .exact = path, .is_subrequest = true });
+	if (!tree_get(json_array_get(direct, json_array_size(direct) - 1), "files"))
+		nginx_refuse(nginx, from, "the edge cannot serve %s from an internal location; remove `internal`", path);
+	tree_set_text(route, "files.fallback", path);
+}
+
+static json_t *merge_with_fallback(struct nginx *nginx, struct directive *scope, struct directive *from, json_t *files,
 				   const json_t *fallback)
 {
 	const char *target = from->args[from->n_args - 1], *rest;
@@ -232,8 +261,7 @@ static json_t *merge_with_fallback(struct nginx *nginx, struct directive *from, 
 	tree_set(merged, "match", json_incref(tree_get(fallback, "match")));
 	if (tree_get(fallback, "files") && target[0] == '/' && path[0] && !rest[0] &&
 	    !strchr(target, '$')) {
-		tree_set_text(merged, "files.fallback",
-			      import_copy(nginx->import, span_of(target, strcspn(target, "?"))));
+		add_fallback_file(nginx, scope, from, merged, fallback);
 	} else if (tree_text(fallback, "respond.status")[0] >= '4' &&
 		   !tree_get(fallback, "guards")) {
 		if (!tree_get(merged, "files.try"))
@@ -264,7 +292,7 @@ static void add_file_fallback(struct nginx *nginx, struct nginx_request request,
 	json_t *fallbacks = nginx_redirect(nginx, request, from, from->args[from->n_args - 1]);
 	JSON_EACH (fallback, fallbacks) {
 		if (json_array_append_new(merged,
-					  merge_with_fallback(nginx, from, files, fallback)) < 0)
+					  merge_with_fallback(nginx, request.scope, from, files, fallback)) < 0)
 			return;
 	}
 	if (json_array_size(merged) && json_array_remove(request.routes, last) == 0)
@@ -309,6 +337,9 @@ void nginx_files(struct nginx *nginx, struct nginx_request request)
 		mapped.query = NULL;
 		nginx_add_rewrite(&mapped, route);
 		add_file_settings(nginx, request.scope, route);
+		if (!request.is_subrequest && !request.is_fallback && !mapped.uri &&
+		    nginx_may_reroute_index(nginx, &request))
+			tree_set_text(route, "files.reroute_index", "true");
 		fallback = find_file_fallback(&request, try_files, route);
 	}
 	nginx_add_guards(nginx, &request, route);

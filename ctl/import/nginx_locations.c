@@ -310,3 +310,44 @@ void nginx_locate(struct nginx *nginx, struct nginx_request request)
 	    !visit_prefixes(nginx, &request, &list, list.has_regex))
 		nginx_content(nginx, request);
 }
+
+static bool other_location_matches(struct nginx *nginx, const struct nginx_request *request,
+				   struct directive *block, const char *index)
+{
+	struct location_list list = list_locations(nginx, block);
+
+	for (size_t i = 0; i < list.n && import_step(nginx->import, 1); i++) {
+		const struct location *location = &list.at[i];
+		struct nginx_request inner = { .uri = import_literal(nginx->import, index) };
+		struct span text = span_str(location->text);
+		if (other_location_matches(nginx, request, location->block, index))
+			return true;
+		if (location->block == request->scope || location->kind == LOCATION_NAMED)
+			continue;
+		if (location->kind == LOCATION_REGEX
+			    ? assume_location(nginx, &inner, location) != NGINX_NEVER
+			    : span_starts(text, span_str(request->prefix)) &&
+				      span_ends(text, span_str(strrchr(index, '/'))))
+			return true;
+	}
+	return false;
+}
+
+bool nginx_may_reroute_index(struct nginx *nginx, const struct nginx_request *request)
+{
+	static const char *usual[] = { "index.html", NULL };
+	struct directive *server = nginx_enclosing(request->scope, "server"),
+			 *index = nginx_find(request->scope, "index");
+	const char *directory = request->exact ? request->exact : request->prefix;
+	const char *slash = span_ends(span_str(directory), SPAN_LIT("/")) ? "" : "/";
+
+	do {
+		for (const char **name = index ? index->args : usual; *name; name++) {
+			if (other_location_matches(nginx, request, server,
+						   import_printf(nginx->import, "%s%s%s", directory,
+								 slash, *name)))
+				return true;
+		}
+	} while ((index = nginx_next(index)));
+	return false;
+}

@@ -26,8 +26,10 @@ static const struct conf_key files_keys[] = {
 	{ .name = "index", .type = CONF_TYPE_LIST, .offset = offsetof(struct files_conf, index), .n_offset = offsetof(struct files_conf, n_index), .item = CONF_TYPE_STRING,
 	  .set_offset = offsetof(struct files_conf, index_set), .max_items = 16, .help = "Index file names for a directory; the first that exists is served. The default is `index.html`. `[]` serves no index." },
 	CONF_LIST_OF (struct files_conf, try, n_try, CONF_TYPE_STRING, CONF_OPTIONAL, "Paths to try in order, like nginx's `try_files`: `$path` for the file, `$path/` for a directory index, or others such as `/index.html`. The last entry may be a status. The default is `[$path, $path/]`."),
+	CONF_STRING  (struct files_conf, fallback, CONF_OPTIONAL, CONF_NO_INITIAL, "A path such as `/index.html` to serve when no file is found. Unlike an entry of `try`, it is served by the `files` route that matches it, with that route's root and headers."),
+	CONF_BOOL    (struct files_conf, reroute_index, "false", "Serves an index file by the `files` route that matches its path, such as `/docs/index.html` for `/docs/`, as nginx does."),
 	CONF_DURATION(struct files_conf, "expires", expires_ms, 0, 3650.0 * DAY_MS, "0s", "How long clients and caches may keep a file, sent as Expires and Cache-Control `max-age`. 0s sends neither."),
-	CONF_STRING  (struct files_conf, cache_control, CONF_OPTIONAL, CONF_NO_INITIAL, "Cache-Control directives to send before the `max-age` of `expires`, such as `public, immutable`. With `expires`, the default is `public`."),
+	CONF_STRING  (struct files_conf, cache_control, CONF_OPTIONAL, CONF_NO_INITIAL, "Cache-Control directives to send before the `max-age` of `expires`, such as `public, immutable`. With `expires`, the default is `public`, and an empty string sends only `max-age`."),
 	CONF_LIST_OF (struct files_conf, precompressed, n_precompressed, CONF_TYPE_STRING, CONF_OPTIONAL, "Encodings of precompressed copies, in order of preference: `br` (`a.js.br`), `gzip` (`a.js.gz`) and `zstd` (`a.js.zst`). A copy that is older than its original is ignored."),
 	CONF_CHOICE  (struct files_conf, symlinks, files_symlinks, "inside", "Which symbolic links are followed. `inside` follows relative links that stay below the root, `none` refuses all, and `anywhere` follows all. The root itself may always be a link."),
 	CONF_BOOL    (struct files_conf, hidden, "false", "Serves dotfiles, whose names begin with a dot. `/.well-known/` is always served."),
@@ -83,7 +85,8 @@ static void file_types_check(struct conf *conf, const struct files_conf *files)
 	if (files->default_type && files->default_type[0])
 		header_value_check(conf, &files->default_type);
 	header_value_check(conf, &files->charset);
-	header_value_check(conf, &files->cache_control);
+	if (files->cache_control && files->cache_control[0])
+		header_value_check(conf, &files->cache_control);
 }
 
 /* A missing root is only a warning, because a mount or a deployment may create it later. */
@@ -116,6 +119,14 @@ void files_check(struct conf *conf, const struct route_conf *route)
 	index_names_check(conf, files->index, files->n_index);
 	precompressed_check(conf, files);
 	file_types_check(conf, files);
+	if (files->fallback && (files->fallback[0] != '/' || strpbrk(files->fallback, "$?%") ||
+				strstr(files->fallback, "..")))
+		conf_error(conf, &files->fallback,
+			   "expected a path that begins with \"/\", without variables, a query, "
+			   "escapes or \"..\"");
+	if (files->fallback && route->proxy.set)
+		conf_error(conf, &files->fallback,
+			   "`fallback` and `proxy` both answer for missing files: remove one");
 	if (files->strip_prefix && !route->path.prefix)
 		conf_error(conf, &files->strip_prefix,
 			   "\"strip_prefix\" needs a route with \"path.prefix\"");

@@ -138,9 +138,10 @@ static int files_build_cache_control(struct document_root *files)
 	int n = 0;
 
 	if (conf->expires_ms)
-		n = asprintf(&files->cache_control, "%s, max-age=%lld", directive,
-			     (long long)(conf->expires_ms / 1000));
-	else if (conf->cache_control)
+		n = asprintf(&files->cache_control, "%s%smax-age=%lld", directive,
+			     directive[0] ? ", " : "", (long long)(conf->expires_ms / 1000));
+	else if (conf->cache_control && directive[0])
+
 		n = asprintf(&files->cache_control, "%s", directive);
 	if (n >= 0)
 		return 0;
@@ -207,6 +208,7 @@ struct file_search {
 	struct file_cache *cache; /* NULL: the search may block */
 	struct file *root;        /* a reference */
 	struct span path;
+	const char *index; /* the name that was tried last */
 	bool refused;
 	size_t len; /* of the name */
 	uint8_t key[sizeof(uint64_t) + PATH_MAX];
@@ -376,6 +378,7 @@ static int search_index(struct file_search *search, struct file **ret_file)
 		if (!search_append(search, len, SPAN_LIT("/")) ||
 		    !search_append(search, search->len, span_str(names[i])))
 			continue;
+		search->index = names[i];
 		r = search_outcome(search, search_file(search, ret_file));
 	}
 	if (r != FILES_NOT_FOUND)
@@ -439,6 +442,7 @@ int files_find(const struct document_root *files, struct span path, struct file_
 	struct file_search search;
 
 	ret_found->status = files->status;
+	ret_found->index = NULL;
 	if (!files_strip_prefix(files, &path) || (!files->conf->hidden && path_is_hidden(path)))
 		return FILES_NOT_FOUND;
 	search.files = files;
@@ -451,8 +455,11 @@ int files_find(const struct document_root *files, struct span path, struct file_
 	if (r != FILES_FOUND)
 		return err_pass(r);
 	r = FILES_NOT_FOUND;
-	for (size_t i = 0; i < files->n_tries && r == FILES_NOT_FOUND; i++)
+	for (size_t i = 0; i < files->n_tries && r == FILES_NOT_FOUND; i++) {
+		search.index = NULL;
 		r = search_try(&search, &files->tries[i], &ret_found->file);
+		ret_found->index = files->tries[i].has_path ? search.index : NULL;
+	}
 	file_unref(search.root);
 	return r == FILES_NOT_FOUND && search.refused && files->status == 404 ? FILES_FORBIDDEN
 									      : err_pass(r);

@@ -18,6 +18,8 @@ struct files_conf {
 	bool index_set;
 	const char **try; /* default: $path, $path/ */
 	size_t n_try;
+	const char *fallback;       /* a path, served by the route that matches it; may be NULL */
+	bool reroute_index;         /* likewise for an index file */
 	int64_t expires_ms;         /* 0: no max-age */
 	const char *cache_control;  /* NULL: "public" if `expires` is set */
 	const char **precompressed; /* content codings; the first wins a tie */
@@ -56,6 +58,8 @@ enum files_outcome {
 struct files_found {
 	struct file *file; /* FILES_FOUND: a reference */
 	unsigned status;   /* FILES_NOT_FOUND */
+	const char
+		*index; /* FILES_FOUND: its name, if the file is the index of the path; or NULL */
 };
 
 /* `path` must be normalized (path_normalize). With a cache the call never blocks. Without one it

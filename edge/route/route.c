@@ -561,3 +561,15 @@ bool route_is_before(const struct route *a, const struct route *b)
 		return a->path.len > b->path.len;
 	return a_n != b_n ? a_n > b_n : compare_positions(a, b) < 0;
 }
+
+bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other)
+{
+	for (size_t i = 0; i < other->n_guards; i++) {
+		size_t k = 0;
+		while (k < route->n_guards && strcmp(route->guards[k], other->guards[i]) != 0)
+			k++;
+		if (k == route->n_guards)
+			return false;
+	}
+	return true;
+}

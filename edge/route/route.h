@@ -157,3 +157,5 @@ const struct route_path *route_path_find(const struct route_table *table, struct
 bool route_matches_path(const struct route *route, struct match_request *request);
 /* Tests whether `a` takes precedence over `b` for a path that matches both. */
 bool route_is_before(const struct route *a, const struct route *b);
+/* Tests whether `route` lists every guard that `other` lists. */
+bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other);

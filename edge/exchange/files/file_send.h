@@ -21,6 +21,7 @@ struct file_send {
 	struct selected_parts *parts; /* in the arena; NULL: a single range */
 	struct chain body;            /* read, but not yet sent */
 	bool ended;                   /* the responder has all of it */
+	bool is_rerouted;             /* by `fallback` or `reroute_index`; this happens once */
 	struct loop_timer retry;      /* runs when no block was available */
 	struct exchange_cleanup cleanup;
 };

@@ -76,27 +76,77 @@ static enum exchange_step redirect_to_directory(struct exchange *x)
 	return exchange_refuse(x, REASON_MEMORY);
 }
 
+/* Selects the route for another path, as if the client had asked for it. Returns REASON_DONE, or
+ * why it cannot serve the file. Guards do not run again, so the request must have passed them. */
+static enum close_reason select_file_route(struct exchange *x, struct span path)
+{
+	struct match_request request = exchange_match_request(x);
+	struct http_head head = *x->request;
+	struct request_captures captures;
+	const struct route *route;
+	struct request_info info;
+
+	head.path = uri_encode(path, URI_FILE_PATH, x->arena);
+	request.head = &head;
+	request.path = path;
+	request.is_decoded = true;
+	int r = head.path.at ? route_find(&x->service->routes, &request, &route, &captures)
+			     : -ENOBUFS;
+	if (r != ROUTE_FOUND)
+		return r < 0 ? REASON_MEMORY : REASON_NO_ROUTE;
+	if (!route->files || !route_has_guards_of(x->route->conf, route->conf))
+		return REASON_FILE_REFUSED;
+	if (!captures_encode(&captures, x->arena))
+		return REASON_MEMORY;
+	x->route = route;
+	x->captures = captures;
+	x->file->path = path;
+	x->url = (struct url_target){ 0 };
+	exchange_info(x, &info);
+	info.request = &head;
+	r = route->rewrite ? rewrite_target(route->rewrite, &head, &info, x->arena, &x->url)
+			   : REWRITE_DONE;
+	return r == REWRITE_DONE ? REASON_DONE : r < 0 ? REASON_MEMORY : REASON_FILE_REFUSED;
+}
+
+static enum exchange_step reroute_file(struct exchange *x, const char *path)
+{
+	enum close_reason reason = path ? select_file_route(x, span_str(path)) : REASON_MEMORY;
+
+	x->file->is_rerouted = true;
+	return reason == REASON_DONE ? STEP_AGAIN : exchange_refuse(x, reason);
+}
+
 /* `r` is the result of files_find(). */
 static enum exchange_step on_file_result(struct exchange *x, int r, const struct files_found *found)
 {
-	bool proxied = x->route->conf->proxy.set;
+	const struct files_conf *conf = &x->route->conf->files;
+	bool is_first = !x->file->is_rerouted;
 
 	if (r < 0) {
 		if (r == -EMFILE || r == -ENFILE)
 			file_cache_clear(x->ctx->open_files);
-		LOG_WARN("files.open", kv_str("root", x->route->conf->files.root), kv_err(r));
+		LOG_WARN("files.open", kv_str("root", conf->root), kv_err(r));
 		return exchange_refuse(x, REASON_FILE_FAILED);
 	}
 	switch ((enum files_outcome)r) {
 	case FILES_FOUND:
+		if (is_first && found->index && conf->reroute_index &&
+		    span_ends(x->file->path, SPAN_LIT("/"))) {
+			file_unref(found->file);
+			return reroute_file(x, arena_printf(x->arena, "%.*s%s",
+							    SPAN_FMT(x->file->path), found->index));
+		}
 		x->file->file = found->file;
 		return exchange_deliver(x, &file_response_source);
 	case FILES_ADD_SLASH:
 		return redirect_to_directory(x);
 	case FILES_NOT_FOUND:
 	case FILES_FORBIDDEN:
-		if (proxied)
+		if (is_first && x->route->conf->proxy.set)
 			return STEP_NEXT;
+		if (is_first && conf->fallback && r == FILES_NOT_FOUND)
+			return reroute_file(x, conf->fallback);
 		if (r == FILES_FORBIDDEN)
 			return exchange_refuse(x, REASON_FILE_REFUSED);
 		return exchange_refuse_as(x, REASON_FILE_NONE, found->status);

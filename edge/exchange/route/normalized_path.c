@@ -35,18 +35,6 @@ const struct http_head *normalized_path_request(const struct exchange *x)
 	return head->path.at ? head : NULL;
 }
 
-static bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other)
-{
-	for (size_t i = 0; i < other->n_guards; i++) {
-		size_t k = 0;
-		while (k < route->n_guards && strcmp(route->guards[k], other->guards[i]) != 0)
-			k++;
-		if (k == route->n_guards)
-			return false;
-	}
-	return true;
-}
-
 static bool reading_evades_guard(const struct exchange *x, struct match_request *request,
 				 struct span path)
 {
