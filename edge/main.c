@@ -4,6 +4,8 @@
  */
 #include "core/process/cli.h"
 #include "edge/conf/compiled.h"
+#include "edge/conf/proxy_flags.h"
+#include "edge/conf/state_directory.h"
 #include "edge/control/control.h"
 #include "edge/log/variables.h"
 
@@ -11,6 +13,15 @@ static int read_edge_config(const char *path, struct buf *errors, void **ret_con
 {
 	struct edge_config *config = NULL;
 	int r = edge_config_read(path, NULL, errors, &config);
+
+	*ret_config = config;
+	return r;
+}
+
+static int compile_edge_config(struct conf *conf, struct buf *errors, void **ret_config)
+{
+	struct edge_config *config = NULL;
+	int r = edge_config_compile(conf, NULL, (struct edge_certs_reload){ 0 }, errors, &config);
 
 	*ret_config = config;
 	return r;
@@ -33,11 +44,19 @@ static enum process_exit run_edge(const struct program_start *start)
 
 int main(int argc, char **argv)
 {
+	static const struct cli_generator generator = {
+		.usage = "--from ADDRESS --to ORIGIN",
+		.flags = proxy_flag_table,
+		.generate = proxy_flags_generate,
+		.compile = compile_edge_config,
+		.prepare = state_directory_create,
+	};
 	static const struct program program = {
 		.name = "meridian-edge",
 		.section = &edge_section,
 		.variables = edge_vars,
 		.read = read_edge_config,
+		.generator = &generator,
 		.log = edge_log_section,
 		.unref = unref_edge_config,
 		.serve = run_edge,

@@ -57,10 +57,10 @@ static const struct conf_section capacity_section = {
 };
 
 static const struct conf_key node_keys[] = {
-	CONF_STRING(struct node_conf, name, CONF_REQUIRED, CONF_NO_INITIAL,
-		    "The member's name. In a cluster, it must match the member certificate. A change needs a restart."),
-	CONF_STRING(struct node_conf, region, CONF_REQUIRED, CONF_NO_INITIAL,
-		    "The member's region. In a cluster, it must match the member certificate. A change needs a restart."),
+	CONF_STRING(struct node_conf, name, CONF_OPTIONAL, CONF_NO_INITIAL,
+		    "The member's name. It is required, except on an edge without `cluster`, which defaults to the host name. In a cluster, it must match the member certificate. A change needs a restart."),
+	CONF_STRING(struct node_conf, region, CONF_OPTIONAL, CONF_NO_INITIAL,
+		    "The member's region. It is required, except on an edge without `cluster`, which defaults to `local`. In a cluster, it must match the member certificate. A change needs a restart."),
 	CONF_STRING(struct node_conf, zone, CONF_OPTIONAL, CONF_NO_INITIAL,
 		    "The availability zone within the region. An edge prefers origins in the same zone."),
 	CONF_SECTION_OPTIONAL(struct node_conf, location, &location_section, "The member's coordinates, for display only. A change needs a restart."),
@@ -113,6 +113,11 @@ void node_section_check(struct conf *conf, const struct node_conf *node)
 {
 	const struct node_metric *metric = &node->capacity.metric;
 
+	if (!node->name || !node->region)
+		conf_error(conf, node,
+			   "\"%s\" is missing: a GTM or a cluster member needs `node: {name: NAME, "
+			   "region: REGION}`",
+			   node->name ? "region" : "name");
 	if (metric->set && !metric->name == !metric->file)
 		conf_error(conf, metric, "expected either `name` or `file`");
 	if (metric->labels && !metric->name)

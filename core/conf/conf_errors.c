@@ -227,6 +227,31 @@ const char *conf_quote(struct span text, char *out)
 	return out;
 }
 
+/* Counts the sections, exactly `depth` levels below, that have the key. */
+static size_t count_key_homes(const struct conf_section *section, struct span name, unsigned depth,
+			      const struct conf_section **ret_home)
+{
+	size_t n = 0;
+
+	if (depth == 0 && conf_key_find(section, name)) {
+		*ret_home = section;
+		return 1;
+	}
+	for (const struct conf_key *key = section->keys; depth && key->type != CONF_TYPE_END; key++)
+		n += key->section ? count_key_homes(key->section, name, depth - 1, ret_home) : 0;
+	return n;
+}
+
+const struct conf_section *conf_key_home(const struct conf_section *section, struct span name)
+{
+	const struct conf_section *home = NULL;
+	size_t n = count_key_homes(section, name, 1, &home);
+
+	if (n == 0)
+		n = count_key_homes(section, name, 2, &home);
+	return n == 1 ? home : NULL;
+}
+
 /* The current row of the edit distance matrix, and the two before it. */
 struct edit_matrix {
 	const char *a, *b;
@@ -285,8 +310,12 @@ const char *conf_nearest(const char *word, const char *const *words, size_t n_wo
 
 	for (size_t i = 0; i < n_words; i++) {
 		unsigned distance = words[i] ? conf_distance(word, words[i]) : UINT_MAX;
+		bool wins_tie = nearest && distance == best &&
+				span_starts(span_str(words[i]), span_str(word)) &&
+				!span_starts(span_str(nearest), span_str(word));
+
 		/* With as many edits as letters, nothing of the word would remain. */
-		if (distance < best && distance < strlen(words[i])) {
+		if ((distance < best || wins_tie) && distance < strlen(words[i])) {
 			best = distance;
 			nearest = words[i];
 		}

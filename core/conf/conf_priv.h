@@ -143,6 +143,8 @@ const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at)
 __attribute__((format(printf, 4, 5))) void conf_report(struct conf *conf, struct conf_errors *list,
 						       struct conf_pos pos, const char *fmt, ...);
 void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
+/* The only section, one or else two levels below this one, that has the key. NULL: none. */
+const struct conf_section *conf_key_home(const struct conf_section *section, struct span name);
 /* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */
 const char *conf_quote(struct span text, char *out);
 

@@ -68,7 +68,8 @@ struct reload {
 	const struct reload_program *program;
 	void *arg;
 	char path[PATH_MAX - sizeof(RELOAD_STAGED)]; /* absolute */
-	uint64_t exe_version;                        /* of the running executable */
+	struct span text;     /* borrowed; read in place of `path`, unless it is empty */
+	uint64_t exe_version; /* of the running executable */
 	uint8_t salt[SIPHASH_KEY_BYTES];
 	const struct conf *first, *running;  /* borrowed from the compiled configurations */
 	json_t *first_tree, *tree, *restart; /* owned */
@@ -151,7 +152,7 @@ static int read_attempt_conf(const struct reload *reload, struct reload_attempt 
 {
 	const struct conf_source source = {
 		.path = attempt->file,
-		.text = buf_span(&attempt->text),
+		.text = attempt->text.len ? buf_span(&attempt->text) : reload->text,
 		.is_sealed = attempt->is_remote,
 		.has_revision = attempt->has_revision,
 		.revision_dir = attempt->revision_dir[0] ? attempt->revision_dir : NULL,
@@ -161,7 +162,7 @@ static int read_attempt_conf(const struct reload *reload, struct reload_attempt 
 	if (attempt->text.failed)
 		return err_new(-ENOMEM);
 	/* A FIFO would block all later reloads. */
-	if (!attempt->text.len && small_file_check_regular(attempt->file) < 0)
+	if (!source.text.len && small_file_check_regular(attempt->file) < 0)
 		return err_new(-ESPIPE);
 	return err_pass(conf_read(&source, reload->program->section, &attempt->conf, &root));
 }
@@ -729,6 +730,12 @@ int reload_new(struct loop *loop, const struct reload_program *program, const ch
 		file_settle_accept(&reload->settle);
 	*ret_reload = reload;
 	return 0;
+}
+
+void reload_use_text(struct reload *reload, const char *name, struct span text)
+{
+	snprintf(reload->path, sizeof(reload->path), "%s", name);
+	reload->text = text;
 }
 
 void reload_start(struct reload *reload)

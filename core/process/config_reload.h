@@ -40,6 +40,8 @@ struct reload_program {
 /* All arguments are borrowed until reload_free(). Errors: -ENOMEM. */
 int reload_new(struct loop *loop, const struct reload_program *program, const char *path,
 	       const struct conf *first, void *arg, struct reload **ret_reload);
+/* For a configuration that has no file: reloads read `text`, which is borrowed. */
+void reload_use_text(struct reload *reload, const char *name, struct span text);
 void reload_free(struct reload *reload); /* before admin_close(); NULL is fine */
 /* Registers /config, /config/check and /config/apply. */
 int reload_add_routes(struct reload *reload, struct admin *admin);

@@ -256,6 +256,8 @@ static int init_process(struct daemon *daemon)
 	if (r == 0)
 		r = reload_new(daemon->start.loop, ops->reload, daemon->start.path,
 			       daemon->conf.file, daemon->arg, &daemon->reload);
+	if (r == 0 && daemon->start.text.len)
+		reload_use_text(daemon->reload, daemon->start.path, daemon->start.text);
 	if (r == 0)
 		r = conn_counts_new(&daemon->conn_counts);
 	process_raise_fd_limit();

@@ -34,6 +34,7 @@ class Program:
         self.path = self.folder / f"{program}.yaml"
         self.log_path = self.folder / "log"
         self.prefix: list[str] = []  # a command that becomes the program: prlimit, say
+        self.flags: list[str] = []  # in place of the file
         self._process: Child | None = None
         self.unchecked: list[Child] = []  # a binary upgrade or a restart adds one
         self.n_upgrades, self.n_log_checked = 0, 0
@@ -58,7 +59,8 @@ class Program:
         reading, writing = os.pipe()
         with open(self.log_path, "ab") as log:
             self.process = Child(
-                [*self.prefix, BIN / self.program, "--ready-fd", str(writing), self.path], pass_fds=[writing],
+                [*self.prefix, BIN / self.program, "--ready-fd", str(writing), *(self.flags or [self.path])],
+                pass_fds=[writing],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.folder)
         os.close(writing)
         try:

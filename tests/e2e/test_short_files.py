@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Configuration files without a node, names, hosts, paths or pools."""
+import json
+import signal
+import socket
+
+import pytest
+
+from clients import admin_get, curl
+from origin import Origin
+from ports import free_port
+from program import Program, run_tool
+from wait import until
+
+LISTENER = 'listeners: [":8080"]\n'
+SERVICE = "services: [{routes: [{proxy: 8000}]}]\n"
+
+
+def with_route(route: str) -> str:
+    return f"{LISTENER}services: [{{routes: [{{{route}}}]}}]\n"
+
+
+def check(tmp_path, text: str, status: int) -> str:
+    (tmp_path / "edge.yaml").write_text(text)
+    return run_tool("meridian-edge", "--check", tmp_path / "edge.yaml", status=status)
+
+
+@pytest.mark.parametrize("text", [
+    LISTENER + SERVICE,
+    "listeners: 8080\nservices: {routes: {proxy: 8000}}",
+    "listeners:\n- :8080\n- localhost:8081\nservices:\n- routes:\n  - proxy: :8000",
+    "node: {name: a}\n" + LISTENER + SERVICE,
+    "node: {zone: a}\n" + LISTENER + SERVICE,
+    with_route('proxy: "http://app:8000/"'),
+    with_route("path: /api/*, proxy: {origin: 'https://app', upgrade: []}"),
+    "pools: [{origins: [a:1]}]\n" + with_route("proxy: {}"),
+    "pools: [{name: app, origins: [a:1]}]\n" + with_route("proxy: app"),
+    LISTENER + "services: [{hosts: a.example, routes: {proxy: 1}}, {hosts: '*', routes: {proxy: 2}}]",
+])
+def test_a_natural_spelling_is_valid(tmp_path, text):
+    assert check(tmp_path, text, 0).endswith("the configuration is valid\n")
+
+
+@pytest.mark.parametrize("text, error", [
+    ("listen: 8080\n" + SERVICE, 'did you mean "listeners"?'),
+    (LISTENER + "routes: [{proxy: 8000}]", "it belongs in `services[]`"),
+    (LISTENER + "services: [{proxy: 8000}]", "it belongs in `services[].routes[]`"),
+    ("listeners: [8080, 8080]\n" + SERVICE, "another listener has the address :8080"),
+    (with_route("proxy: app"), "it has no port"),
+    (with_route("proxy: {}"), "proxy: 127.0.0.1:8000"),
+    (with_route("proxy: [a:1, 'https://b']"), "or none does"),
+    (with_route("proxy: 'user:SECRET@a:1'"), "password"),
+    (with_route("path: /api/, proxy: 'http://a/'"), "rewrite: {prefix: /}"),
+    ("pools: [{name: app, origins: [a:1]}]\n" + with_route("proxy: ap"), 'did you mean "app"?'),
+    ("pools: [{name: app, origins: [a:1]}]\n" + with_route("proxy: []"), "expected either"),
+    ("pools: [{name: app, origins: [a:1]}]\n" + with_route("proxy: {pool: app, origin: a:1}"), "only one of"),
+    ("pools: [{name: 'a:1', origins: [b:1]}]\n" + with_route("proxy: 'http://a:1'"), "rename that one"),
+    ("pools: [{name: a, origins: [a:1]}, {origins: [a:1]}]\n" + with_route("proxy: a"), "more than one pool"),
+    (LISTENER + "services: [{hosts: [], routes: {proxy: 1}}]", "at least one host"),
+    (LISTENER + "services: [{hosts: a, routes: {proxy: 1}}, {routes: {proxy: 2}}]", "at least one host"),
+    ("interpolate: true\n" + with_route("respond: {body: '${node.name}'}"), "set `node.name`"),
+])
+def test_a_mistake_gets_one_error(tmp_path, text, error):
+    report = check(tmp_path, text, 78)
+    assert error in report and report.endswith(": 1 error\n") and "SECRET" not in report
+
+
+def test_a_cluster_member_needs_its_names(tmp_path):
+    report = check(tmp_path, "cluster: {listen: '127.0.0.1:7946', keyring: k, identity: i}\n" + LISTENER + SERVICE, 78)
+    assert "needs `node: {name" in report and "each listener needs one" in report and "each service needs one" in report
+
+
+def test_a_service_with_only_pools_takes_no_requests(tmp_path):
+    port = free_port()
+    edge = Program("edge", "meridian-edge", {
+        "workers": 1, "listeners": [f"127.0.0.1:{port}"], "pools": [{"name": "db", "origins": ["127.0.0.1:1"]}],
+        "services": [{"name": "db", "pools": ["db"]}]}, tmp_path).start()
+    assert curl(f"http://127.0.0.1:{port}/").status == 421
+    assert edge.stop() == 0
+
+
+def test_implicit_pools_can_be_operated_and_survive_a_reload(tmp_path):
+    a, b, port, admin = Origin("a"), Origin("b"), free_port(), f"127.0.0.1:{free_port()}"
+    routes = [{"proxy": [a.address, b.address]}, {"path": "/b/", "proxy": f"http://{b.address}"},
+              {"path": "/node", "respond": {"body": "$node $region $service"}}]
+    edge = Program("edge", "meridian-edge", {
+        "workers": 1, "timeouts": {"drain_notice": "0s"}, "admin": {"listen": admin, "socket": "admin.sock"},
+        "state_directory": ".", "listeners": [f"127.0.0.1:{port}"], "services": [{"routes": routes}]}, tmp_path).start()
+    url, both = f"http://127.0.0.1:{port}", ",".join(sorted([a.address, b.address]))
+
+    def ctl(*words: object) -> str:
+        return run_tool("meridianctl", "--admin", edge.folder / "admin.sock", *words)
+
+    def only_b_answers(path: str) -> bool:
+        return all(curl(url + path).status == 200 for _ in range(4)) and not a.requests(path)
+
+    try:
+        assert curl(f"{url}/node").body == f"{socket.gethostname().lower()} local default"
+        assert only_b_answers("/b/") and not only_b_answers("/")
+        assert f'pool="{both}"' in admin_get(admin, "/metrics") and both in ctl("pool", "list")
+        shown = json.loads(ctl("--json", "config", "show"))["config"]
+        assert shown["listeners"] == [{"address": f"127.0.0.1:{port}"}] and "pools" not in shown
+        assert shown["services"][0]["routes"][1] == {"path": {"prefix": "/b/"}, "proxy": {"origins": [f"http://{b.address}"]}}
+
+        ctl("pool", "drain", both, a.address)
+        routes[0]["proxy"].reverse()
+        routes.insert(0, {"path": "/new", "proxy": a.address})
+        edge.write_config()
+        edge.signal(signal.SIGHUP)
+        until(lambda: curl(f"{url}/new") and a.requests("/new"), "the reload")
+        assert only_b_answers("/reloaded") and not edge.says("restart-needed")
+    finally:
+        assert edge.stop() == 0
+        a.stop()
+        b.stop()
