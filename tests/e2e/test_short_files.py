@@ -65,9 +65,24 @@ def test_a_mistake_gets_one_error(tmp_path, text, error):
     assert error in report and report.endswith(": 1 error\n") and "SECRET" not in report
 
 
+def test_a_thousand_implicit_pools(tmp_path):
+    routes = "".join(f"  - {{path: /{n}/, proxy: 'app:{n}'}}\n" for n in range(1, 1001))
+    assert check(tmp_path, f"{LISTENER}services:\n- routes:\n{routes}", 0).endswith("the configuration is valid\n")
+
+
 def test_a_cluster_member_needs_its_names(tmp_path):
     report = check(tmp_path, "cluster: {listen: '127.0.0.1:7946', keyring: k, identity: i}\n" + LISTENER + SERVICE, 78)
     assert "needs `node: {name" in report and "each listener needs one" in report and "each service needs one" in report
+
+
+def test_a_bundle_cannot_name_a_socket_outside_its_directories(tmp_path):
+    revision = tmp_path / "state/rollout/current"
+    revision.mkdir(parents=True)
+    (revision / "edge.yaml").write_text(
+        f"listeners: [{{name: a, address: 8080}}]\nservices: [{{name: a, routes: [{{proxy: 'unix:{tmp_path}/app.sock'}}]}}]")
+    local = ("node: {name: a, region: b}\ncluster: {listen: '127.0.0.1:7946', keyring: k, identity: i}\n"
+             "state_directory: state\nrollout: {}\n")
+    assert "rollout.directories" in check(tmp_path, local, 78)
 
 
 def test_a_service_with_only_pools_takes_no_requests(tmp_path):
@@ -89,7 +104,7 @@ def test_implicit_pools_can_be_operated_and_survive_a_reload(tmp_path):
     url, both = f"http://127.0.0.1:{port}", ",".join(sorted([a.address, b.address]))
 
     def ctl(*words: object) -> str:
-        return run_tool("meridianctl", "--admin", edge.folder / "admin.sock", *words)
+        return run_tool("meridianctl", "--admin", f"unix:{edge.folder}/admin.sock", *words)
 
     def only_b_answers(path: str) -> bool:
         return all(curl(url + path).status == 200 for _ in range(4)) and not a.requests(path)
@@ -102,7 +117,7 @@ def test_implicit_pools_can_be_operated_and_survive_a_reload(tmp_path):
         assert shown["listeners"] == [{"address": f"127.0.0.1:{port}"}] and "pools" not in shown
         assert shown["services"][0]["routes"][1] == {"path": {"prefix": "/b/"}, "proxy": {"origins": [f"http://{b.address}"]}}
 
-        ctl("pool", "drain", both, a.address)
+        ctl("drain", "origin", both, a.address)
         routes[0]["proxy"].reverse()
         routes.insert(0, {"path": "/new", "proxy": a.address})
         edge.write_config()

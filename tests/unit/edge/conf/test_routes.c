@@ -30,7 +30,7 @@ static void each_mistake_is_told_at_its_line(void **state)
 	static const struct {
 		const char *routes, *line, *word;
 	} rows[] = {
-		{ "{path: {}, respond: {}}", ":5:", "expected either \"exact\"" },
+		{ "{path: api, respond: {}}", ":5:", "a prefix that begins with \"/\"" },
 		{ "{path: {exact: /a, prefix: /a}, respond: {}}",
 		  ":5:", "expected either \"exact\"" },
 		{ "{path: {exact: a}, respond: {}}", ":5:", "a path that begins with \"/\"" },
@@ -54,7 +54,7 @@ static void each_mistake_is_told_at_its_line(void **state)
 		{ "{path: {prefix: /},\nmatch: {clients: [10.0.0.1/8]}, respond: {}}",
 		  ":6:", "10.0.0.1/8" },
 		{ "{path: {prefix: /}, proxy: {\npool: ap}}", ":6:", "did you mean \"app\"" },
-		{ "{path: {prefix: /},\nproxy: {}}", ":6:", "either \"pool\" or \"split\"" },
+		{ "{path: {prefix: /},\nproxy: []}", ":6:", "either \"pool\" or \"split\"" },
 		{ "{path: {prefix: /},\nproxy: {pool: app, split: {app: 1}}}",
 		  ":6:", "either \"pool\" or \"split\"" },
 		{ "{path: {prefix: /}, proxy: {split: {\nap: 1}}}", ":6:", "unknown pool" },
