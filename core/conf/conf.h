@@ -86,7 +86,8 @@ struct conf_section {
 	size_t struct_size;
 	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
 	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
-	size_t key_offset; /* in a MAP's item: of the const char * that receives the key */
+	const char *shorthand; /* the key that takes a value written without keys; NULL: none */
+	size_t key_offset;     /* in a MAP's item: of the const char * that receives the key */
 	const struct conf_layers *layers; /* of a daemon's root; NULL: a single, literal file */
 	const char *help;
 };

@@ -346,9 +346,13 @@ static const struct conf_key *report_unknown_key(struct conf *conf,
 	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
 	const char *nearest = conf_nearest(word, words, n);
 	const struct conf_key *meant = nearest ? conf_key_find(section, span_str(nearest)) : NULL;
+	const struct conf_section *home = conf_key_home(section, name);
 	if (meant)
 		bind_error(conf, mark, "unknown key %s: did you mean \"%s\"?",
 			   conf_quote(name, quote), conf_key_name(section, meant));
+	else if (home)
+		bind_error(conf, mark, "unknown key %s: it belongs in `%s`",
+			   conf_quote(name, quote), home->name);
 	else
 		bind_error(conf, mark, "unknown key %s: expected one of %.*s%s",
 			   conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
@@ -514,6 +518,10 @@ const struct conf_key *conf_direct_key(const struct conf_section *section, const
 
 	if (key->type == CONF_TYPE_END)
 		return NULL;
+	if (section->shorthand) {
+		key = conf_key_find(section, span_str(section->shorthand));
+		return node->type == YAML_MAPPING_NODE || conf_node_is_null(node) ? NULL : key;
+	}
 	if (key->name[0])
 		return node->type == YAML_SCALAR_NODE && requires_only_address(section) ? key
 											: NULL;

@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_derived.h"
 #include "core/geo/country_map.h"
 #include "core/log/log.h"
 #include "edge/exchange/route/drill_brownout.h"
@@ -469,10 +470,10 @@ static int compile_listener_guards(struct edge_config *config)
 static int compile_sections(struct edge_config *config, const struct edge_config *before,
 			    struct edge_certs_reload certs)
 {
+	edge_conf_check(config->conf, conf_root_mutable(config->conf)); /* it adds pools */
 	config->pool_tls = calloc(config->edge->n_pools + 1, sizeof(struct tls_context *));
 	if (!config->pool_tls)
 		return err_new(-ENOMEM);
-	edge_conf_check(config->conf, config->edge);
 	int r = compile_pool_tls(config);
 	if (r == 0)
 		r = compile_hash_keys(config);

@@ -10,6 +10,7 @@
 
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/shorthand.h"
 #include "edge/http/header_validation.h"
 
 /* clang-format off */
@@ -33,7 +34,7 @@ static const struct conf_key timeouts_keys[] = {
 	CONF_DURATION(struct timeouts_conf, "linger",        linger_ms,        0,  600 * S,  "5s",  "Time to wait for the client to close after the last response (lingering close). Data that arrives meanwhile is read and discarded."),
 	CONF_DURATION(struct timeouts_conf, "total",         total_ms,         0,  DAY_MS,   "0s",  "Total request timeout: the longest time for a whole request and its response. Tunnels such as WebSocket are exempt. 0s means no limit."),
 	CONF_DURATION(struct timeouts_conf, "tunnel_idle",   tunnel_idle_ms,   10, 7 * DAY_MS, "1h", "Time to wait for data in either direction of a WebSocket or other tunnel before it is closed."),
-	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   "5s",  "Time after SIGTERM during which the edge keeps serving, while it waits for GTMs to move clients away."),
+	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   "5s",  "Time after SIGTERM during which the edge keeps serving, while it waits for GTMs to move clients away. Without `node.name` and `admin`, the default is 0s."),
 	CONF_DURATION(struct timeouts_conf, "drain",         drain_ms,         0,  DAY_MS,   "30s", "Time to wait for requests in flight, tunnels and TCP connections during a graceful shutdown or binary upgrade. At a shutdown it follows `drain_notice`."),
 	CONF_END
 };
@@ -122,7 +123,7 @@ static const struct conf_section resolver_section = {
 };
 
 static const struct conf_key edge_keys[] = {
-	CONF_SECTION(struct edge_conf, node, &node_section, CONF_REQUIRED, "The name, region and public addresses of this edge."),
+	CONF_SECTION(struct edge_conf, node, &node_section, CONF_OPTIONAL, "The name, region and public addresses of this edge. It is required in a cluster."),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct edge_conf, cluster.conf), .section = &cluster_section,
 	  .set_offset = offsetof(struct edge_conf, cluster.set), .help = "Cluster membership. Without this section, the edge runs as a standalone reverse proxy." },
 	CONF_SECTION(struct edge_conf, drift, &drift_section, CONF_OPTIONAL, "Intentional differences from other members, which are not reported as drift."),
@@ -215,8 +216,9 @@ static void node_addresses_warn(struct conf *conf, const struct node_conf *node)
 	}
 }
 
-void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
+void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 {
+	shorthand_expand(conf, edge);
 	node_section_check(conf, &edge->node);
 	if (edge->cluster.set) {
 		cluster_section_check(conf, &edge->cluster.conf);

@@ -152,7 +152,7 @@ extern const struct conf_section edge_section;
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
 /* The ports that the default probe connects to. */
 struct public_ports edge_conf_public_ports(const struct edge_conf *edge);
-/* Adds errors and warnings to `conf`. */
-void edge_conf_check(struct conf *conf, const struct edge_conf *edge);
+/* Fills in what the file leaves out, and adds errors and warnings to `conf`. Call it once. */
+void edge_conf_check(struct conf *conf, struct edge_conf *edge);
 /* Warns of unreachable routes. `table` must have been built from `conf`. */
 void routes_warn(struct conf *conf, const struct route_table *table, struct regex_scratch *scratch);

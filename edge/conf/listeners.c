@@ -62,7 +62,7 @@ static const struct conf_section proxy_protocol_section = {
 };
 
 static const struct conf_key listener_keys[] = {
-	CONF_STRING(struct listener_section, name, CONF_REQUIRED, CONF_NO_INITIAL, "Unique name of the listener, used in logs."),
+	CONF_STRING(struct listener_section, name, CONF_OPTIONAL, CONF_NO_INITIAL, "Unique name of the listener, used in logs. It is required in a cluster. Otherwise the default is the address."),
 	CONF_SCALAR(struct listener_section, CONF_TYPE_LISTEN, address, CONF_REQUIRED, "Address and port to listen on. `:443` is all IPv4 and IPv6 addresses, `0.0.0.0:443` only IPv4, and `[::]:443` only IPv6."),
 	CONF_CHOICE(struct listener_section, http, listener_https, "both", "HTTP versions that clients may use. With `both`, ALPN selects the version over TLS, and the HTTP/2 preface selects it without TLS (h2c)."),
 	CONF_LIST_OF(struct listener_section, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of `guards` that check each new connection before the TLS handshake, by client address and country only."),
@@ -77,8 +77,8 @@ static const struct conf_key listener_keys[] = {
 	CONF_END
 };
 const struct conf_section listener_section = {
-	.name = "listeners[]", .struct_size = sizeof(struct listener_section), .keys = listener_keys,
-	.help = "An address and port on which the edge accepts connections.",
+	.name = "listeners[]", .struct_size = sizeof(struct listener_section), .keys = listener_keys, .shorthand = "address",
+	.help = "An address and port on which the edge accepts connections. A listener may be written as its address alone.",
 };
 
 static const struct conf_key tls_keys[] = {

@@ -30,7 +30,7 @@ static const struct conf_section pool_tls_section = {
 };
 
 static const struct conf_key pool_keys[] = {
-	CONF_STRING  (struct pool_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The pool's name, which routes, logs and metrics use."),
+	CONF_STRING  (struct pool_conf, name, CONF_OPTIONAL, CONF_NO_INITIAL, "The pool's name, which routes, logs and metrics use. It is required, except for a single pool without `cluster`, which is named `default`."),
 	CONF_CHOICE  (struct pool_conf, balance, balance_policies, "round_robin", "The load balancing algorithm: weighted `round_robin`; `least_connections` (fewest requests in flight per weight); `random_two` (the faster, less busy of two random origins); `client_hash` or `hash` (consistent hashing); `first_available` (fills origins in order)."),
 	CONF_SECTION (struct pool_conf, hash, &pool_hash_section, CONF_OPTIONAL, "Consistent hashing options for `balance: hash` and `balance: client_hash`."),
 	CONF_SECTION_OPTIONAL(struct pool_conf, sticky, &pool_sticky_section, "Enables sticky sessions (session affinity) with a cookie that the edge sets."),

@@ -18,7 +18,7 @@ static const struct conf_key path_keys[] = {
 	CONF_END
 };
 static const struct conf_section path_section = {
-	.name = "services[].routes[].path", .struct_size = sizeof(struct route_path_conf), .keys = path_keys,
+	.name = "services[].routes[].path", .struct_size = sizeof(struct route_path_conf), .keys = path_keys, .shorthand = "prefix",
 	.help = "The paths that a route matches: either `exact`, or one or both of `prefix` and `regex`. See docs/guides/proxy/routing.md for the order of precedence.",
 };
 
@@ -58,7 +58,10 @@ static const struct conf_section match_section = {
 };
 
 static const struct conf_key proxy_keys[] = {
-	CONF_STRING(struct route_proxy_conf, pool, CONF_OPTIONAL, CONF_NO_INITIAL, "Name of the pool that receives the requests. Set either this or `split`."),
+	CONF_STRING(struct route_proxy_conf, pool, CONF_OPTIONAL, CONF_NO_INITIAL, "Name of the pool that receives the requests. Set one of `pool`, `origins` and `split`, unless `pools` has only one pool."),
+	{ .name = "origins", .type = CONF_TYPE_LIST, CONF_AT(struct route_proxy_conf, origins), .n_offset = offsetof(struct route_proxy_conf, n_origins), .item = CONF_TYPE_STRING, .max_items = ROUTE_MAX_ORIGINS,
+	  .help = "Origins that receive the requests, as a pool with default settings: `host:port`, `http://host[:port]`, `https://host[:port]` or `unix:/path`." },
+	CONF_STRING(struct route_proxy_conf, origin, CONF_OPTIONAL, CONF_NO_INITIAL, "A single origin, as an alternative to `origins`."),
 	{ .name = "split", .type = CONF_TYPE_MAP, .offset = offsetof(struct route_proxy_conf, split.parts), .n_offset = offsetof(struct route_proxy_conf, split.n_parts), .section = &split_section,
 	  .help = "Splits traffic between pools by weight, such as `{app: 95, app-next: 5}`, for canary releases. A client gets the same pool on all edges. See docs/guides/proxy/canary.md." },
 	{ .name = "split_by", .type = CONF_TYPE_STRING, .offset = offsetof(struct route_proxy_conf, split.by), .is_template = true, .help = "Text with variables, such as `$cookie_user`, whose hash selects the pool of a `split`. If it is absent or empty, the client's address is used." },
@@ -70,7 +73,7 @@ static const struct conf_key proxy_keys[] = {
 	CONF_END
 };
 static const struct conf_section proxy_section = {
-	.name = "services[].routes[].proxy", .struct_size = sizeof(struct route_proxy_conf), .keys = proxy_keys,
+	.name = "services[].routes[].proxy", .struct_size = sizeof(struct route_proxy_conf), .keys = proxy_keys, .shorthand = "origins",
 	.help = "Forwards requests to the origins of a pool (nginx `proxy_pass`).",
 };
 
@@ -87,9 +90,9 @@ static const struct conf_section respond_section = {
 
 static const struct conf_choice priorities[] = { { "low", LOAD_SHED_LOW }, { "normal", LOAD_SHED_NORMAL }, { "high", LOAD_SHED_HIGH }, { NULL, 0 } };
 static const struct conf_key route_keys[] = {
-	CONF_SECTION(struct route_conf, path, &path_section, CONF_REQUIRED, "The paths that this route matches."),
+	CONF_SECTION(struct route_conf, path, &path_section, CONF_OPTIONAL, "The paths that this route matches. `path: /api/` is short for `{prefix: /api/}`. The default is all paths."),
 	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query or cookies."),
-	CONF_SECTION_OPTIONAL(struct route_conf, proxy,   &proxy_section,   "Forwards requests to the origins of a pool."),
+	CONF_SECTION_OPTIONAL(struct route_conf, proxy,   &proxy_section,   "Forwards requests to origins. The value may also be just an origin, a list of origins or the name of a pool."),
 	CONF_SECTION_OPTIONAL(struct route_conf, respond, &respond_section, "Sends a fixed response from the edge."),
 	CONF_SECTION_OPTIONAL(struct route_conf, files,   &files_section,   "Serves static files from a directory."),
 	CONF_SECTION_OPTIONAL(struct route_conf, redirect, &redirect_section, "Redirects clients to another URL."),
@@ -237,7 +240,7 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		mirror_check(conf, edge, route);
 		redirect_warn(conf, edge, service, route);
 		compress_check(conf, &route->compress);
-		if (route->proxy.set)
+		if (route->proxy.pool || route->proxy.split.n_parts)
 			proxy_pools_check(conf, edge, &route->proxy);
 	}
 	if (service->n_routes == 0)

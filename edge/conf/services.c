@@ -44,8 +44,8 @@ const struct conf_section error_page_section = {
 };
 
 static const struct conf_key service_keys[] = {
-	CONF_STRING (struct service_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "Unique name of the service. Use the same name on all edges, because GTMs steer by it."),
-	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `*` or `_` matches all other hosts."),
+	CONF_STRING (struct service_conf, name, CONF_OPTIONAL, CONF_NO_INITIAL, "Unique name of the service. A cluster requires it, and GTMs steer by it, so use the same name on all edges. Otherwise the default is the first host, or `default`."),
+	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `*` or `_` matches all other hosts. A single service without this key matches every host."),
 	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "The routes of the service. At least one is required, unless the service only has `pools`."),
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools of TCP listeners whose health determines this service's health for GTMs. Such a service needs no hosts or routes."),
 	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "The request rate that the service can handle. Above it, DNS moves clients to other regions (spillover)."),
@@ -112,7 +112,8 @@ static void service_hosts_check(struct conf *conf, const struct service_conf *se
 				*host);
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
-		conf_error(conf, &service->hosts, "expected at least one host");
+		conf_error(conf, &service->hosts,
+			   "expected at least one host; \"*\" matches all other hosts");
 }
 
 static bool has_http_listener(const struct edge_conf *edge)

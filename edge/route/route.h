@@ -17,8 +17,12 @@
 #include "edge/route/rewrite.h"
 #include "edge/route/traffic_split.h"
 
+enum { ROUTE_MAX_ORIGINS = 256 };
+
 struct route_proxy_conf {
 	bool set;
+	const char *origin, **origins; /* as written; the check then sets `pool` */
+	size_t n_origins;
 	const char *pool; /* NULL: split */
 	struct split_conf split;
 	const char **upgrade; /* allowed protocols; unset: "websocket" */
