@@ -47,8 +47,8 @@ const struct conf_section error_page_section = {
 
 static const struct conf_choice route_orders[] = { { "specific", ROUTE_ORDER_SPECIFIC }, { "file", ROUTE_ORDER_FILE }, { NULL, 0 } };
 static const struct conf_key service_keys[] = {
-	CONF_STRING (struct service_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "Unique name of the service. Use the same name on all edges, because GTMs steer by it."),
-	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `www.example.*` matches any ending, and `~` starts a regular expression. `*` or `_` matches all other hosts."),
+	CONF_STRING (struct service_conf, name, CONF_OPTIONAL, CONF_NO_INITIAL, "Unique name of the service. A cluster requires it, and GTMs steer by it, so use the same name on all edges. Otherwise the default is the first host, or `default`."),
+	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `www.example.*` matches any ending, and `~` starts a regular expression. `*` or `_` matches all other hosts. A single service without this key matches every host."),
 	CONF_LIST_OF(struct service_conf, listeners, n_listeners, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of the listeners on which the service is reachable. The default is all. Services on different listeners may have the same host."),
 	CONF_CHOICE (struct service_conf, route_order, route_orders, "specific", "Which of several matching routes wins: the most `specific` one, as in nginx, or the first in the `file`, as in HAProxy."),
 	CONF_BOOL   (struct service_conf, normalize_paths, "false", "Routes match the path after percent-decoding, merging slashes and resolving `.` and `..`, as in nginx. The origin receives the client's spelling, unless the route rewrites the path."),
@@ -129,7 +129,8 @@ static void service_hosts_check(struct conf *conf, const struct service_conf *se
 				   *host);
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
-		conf_error(conf, &service->hosts, "expected at least one host");
+		conf_error(conf, &service->hosts,
+			   "expected at least one host; \"*\" matches all other hosts");
 }
 
 static bool has_http_listener(const struct edge_conf *edge)
