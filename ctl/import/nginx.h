@@ -71,6 +71,7 @@ struct nginx_directive {
 	UT_hash_handle hh;               /* in nginx.definitions */
 	struct location_list *locations; /* of a block; made on first use */
 	bool is_used;
+	bool lacks_types;        /* of the root: mime.types is included, but missing */
 	bool is_redirect_target; /* a location that an internal redirect reaches */
 	bool lost_access;        /* a block in which an access rule may have been lost */
 };

@@ -107,7 +107,14 @@ static void add_forward_auth(struct nginx *nginx, const struct nginx_request *re
 		section, "path",
 		path[0] ? import_printf(nginx->import, "%s%s%s", path, query[0] ? "?" : "", query)
 			: "$target");
-	tree_set(section, "request_headers", json_incref(tree_get(route, "request_headers")));
+	/* The edge adds these itself, and nginx does not. */
+	tree_add_header_rule(section, "request_headers",
+			     (struct tree_header_rule){ .op = "remove", .name = "X-Forwarded-*" });
+	json_t *rules = tree_get(section, "request_headers");
+	(void)json_array_extend(rules, tree_get(route, "request_headers"));
+	if (!tree_get(json_array_get(rules, 1), "remove") &&
+	    json_object_update(json_array_get(rules, 0), json_array_get(rules, 1)) == 0)
+		(void)json_array_remove(rules, 1);
 	NGINX_EACH(set, nginx_find(request->scope, "auth_request_set"))
 	{
 		size_t len = strlen(NGINX_AUTH_HEADER);

@@ -82,7 +82,7 @@ static void add_compressed_types(struct directive *types, json_t *route)
 		tree_append_text(route, "compress.types", type);
 		/* This is the built-in type of .js files. */
 		if (strcmp(type, "application/javascript") == 0 && tree_get(route, "files") &&
-		    !tree_get(route, "files.types_file"))
+		    !tree_get(route, "files.types_file") && !tree_get(route, "files.builtin_types"))
 			tree_append_text(route, "compress.types", "text/javascript");
 	}
 }

@@ -42,6 +42,7 @@ const char *nginx_content_type(struct nginx *nginx, const struct nginx_request *
 static void add_file_types(struct nginx *nginx, struct directive *scope, json_t *route)
 {
 	struct directive *first = nginx_find(scope, "types");
+	bool is_table_unknown = nginx->is_fragment || nginx_of(nginx->root)->lacks_types;
 
 	NGINX_EACH(types, first)
 	{
@@ -55,9 +56,16 @@ static void add_file_types(struct nginx *nginx, struct directive *scope, json_t 
 				tree_set_entry(route, "files.types", entry->args[i], entry->name);
 		}
 	}
-	if (first && !tree_get(route, "files.types_file"))
-		NGINX_WARN(nginx, first,
-			   "other extensions get the edge's built-in types, not default_type");
+	if (!first && !is_table_unknown) {
+		NGINX_WARN(nginx, nginx_enclosing(scope, "server"),
+			   "without mime.types, only .html, .gif and .jpg files have a type; "
+			   "to serve others with theirs, remove `builtin_types` from the result");
+		tree_set(route, "files.types",
+			 TREE_OF("html", "text/html", "gif", "image/gif", "jpg", "image/jpeg"));
+	}
+	if ((!is_table_unknown || (first && nginx_enclosing(first, "server"))) &&
+	    !tree_get(route, "files.types_file"))
+		tree_set_text(route, "files.builtin_types", "false");
 	nginx_apply(nginx, scope, NGINX_TO_FILES, route);
 	if (!nginx->is_fragment && !tree_get(route, "files.default_type"))
 		tree_set_text(route, "files.default_type", "text/plain");
@@ -232,8 +240,8 @@ static json_t *merge_with_proxy(struct nginx *nginx, struct directive *from, jso
 	return merged;
 }
 
-static void add_fallback_file(struct nginx *nginx, struct directive *scope, struct directive *from, json_t *route,
-			      const json_t *fallback)
+static void add_fallback_file(struct nginx *nginx, struct directive *scope, struct directive *from,
+			      json_t *route, const json_t *fallback)
 {
 	const char *target = from->args[from->n_args - 1];
 	const char *path = import_copy(nginx->import, span_of(target, strcspn(target, "?")));
@@ -243,14 +251,21 @@ static void add_fallback_file(struct nginx *nginx, struct directive *scope, stru
 			     "%s has other access rules or limits; give both locations the same",
 			     path);
 	CLEANUP(json_drop) json_t *direct = json_array();
-	nginx_locate(nginx, (struct nginx_request){ .scope = scope, .routes = direct, .prefix = "/", .exact = path, .is_subrequest = true });
+	nginx_locate(nginx, (struct nginx_request){ .scope = scope,
+						    .routes = direct,
+						    .prefix = "/",
+						    .exact = path,
+						    .is_subrequest = true });
 	if (!tree_get(json_array_get(direct, json_array_size(direct) - 1), "files"))
-		nginx_refuse(nginx, from, "the edge cannot serve %s from an internal location; remove `internal`", path);
+		nginx_refuse(
+			nginx, from,
+			"the edge cannot serve %s from an internal location; remove `internal`",
+			path);
 	tree_set_text(route, "files.fallback", path);
 }
 
-static json_t *merge_with_fallback(struct nginx *nginx, struct directive *scope, struct directive *from, json_t *files,
-				   const json_t *fallback)
+static json_t *merge_with_fallback(struct nginx *nginx, struct directive *scope,
+				   struct directive *from, json_t *files, const json_t *fallback)
 {
 	const char *target = from->args[from->n_args - 1], *rest;
 	const char *path = nginx_literal_start(nginx, tree_text(fallback, "rewrite.path"), &rest);
@@ -291,8 +306,8 @@ static void add_file_fallback(struct nginx *nginx, struct nginx_request request,
 	CLEANUP(json_drop)
 	json_t *fallbacks = nginx_redirect(nginx, request, from, from->args[from->n_args - 1]);
 	JSON_EACH (fallback, fallbacks) {
-		if (json_array_append_new(merged,
-					  merge_with_fallback(nginx, request.scope, from, files, fallback)) < 0)
+		if (json_array_append_new(merged, merge_with_fallback(nginx, request.scope, from,
+								      files, fallback)) < 0)
 			return;
 	}
 	if (json_array_size(merged) && json_array_remove(request.routes, last) == 0)

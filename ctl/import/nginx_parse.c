@@ -196,6 +196,7 @@ static bool include_nginx_files(struct nginx_parser *parser, const struct direct
 		if (span_ends(span_str(path), SPAN_LIT("/mime.types")) && access(path, F_OK) < 0) {
 			import_report(parser->import, include, FINDING_WARNING,
 				      "%s is missing, so the edge's built-in types are used", path);
+			nginx_of(nginx_enclosing(parser->block, ""))->lacks_types = true;
 			return true;
 		}
 		return include_nginx_file(parser, include, path);

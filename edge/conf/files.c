@@ -36,6 +36,7 @@ static const struct conf_key files_keys[] = {
 	CONF_BOOL    (struct files_conf, growing, "false", "Allows files to grow during a download, as logs do; the client gets the length at the time of its request. Otherwise any change aborts the download."),
 	CONF_MAP     (struct files_conf, types, n_types, &file_type_section, "MIME types by file extension, which take precedence over the built-in table and `types_file`: `{mjs: text/javascript}`."),
 	CONF_PATH    (struct files_conf, types_file, CONF_OPTIONAL, CONF_NO_INITIAL, "A `mime.types` file in nginx's or Apache's format, which replaces the built-in table of MIME types. It is read at start and at each reload."),
+	CONF_BOOL    (struct files_conf, builtin_types, "true", "Uses the built-in table of MIME types, unless `types_file` replaces it. With `false`, only `types` and `default_type` apply."),
 	CONF_STRING  (struct files_conf, default_type, CONF_OPTIONAL, "application/octet-stream", "Content-Type of files with an unknown extension. An empty string sends no Content-Type."),
 	CONF_STRING  (struct files_conf, charset, CONF_OPTIONAL, CONF_NO_INITIAL, "Charset to add to text content types, such as `utf-8`. Without this key, none is added."),
 	CONF_END

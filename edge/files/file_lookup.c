@@ -165,8 +165,9 @@ int files_new(const struct files_conf *conf, struct span prefix, struct document
 	if (r == 0)
 		r = files_build_cache_control(files);
 	if (r == 0) {
-		const struct mime_types_conf types = { conf->types_file, conf->types, conf->n_types,
-						       conf->charset, conf->default_type };
+		const struct mime_types_conf types = { conf->types_file,   conf->types,
+						       conf->n_types,      conf->charset,
+						       conf->default_type, !conf->builtin_types };
 
 		r = mime_types_new(&types, &files->types, reterr);
 		if (r == -EINVAL)

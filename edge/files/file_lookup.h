@@ -19,6 +19,7 @@ struct files_conf {
 	const char **try; /* default: $path, $path/ */
 	size_t n_try;
 	const char *fallback;       /* a path, served by the route that matches it; may be NULL */
+	bool builtin_types;         /* without `types_file` */
 	bool reroute_index;         /* likewise for an index file */
 	int64_t expires_ms;         /* 0: no max-age */
 	const char *cache_control;  /* NULL: "public" if `expires` is set */

@@ -124,7 +124,8 @@ int mime_types_new(const struct mime_types_conf *conf, struct mime_types **ret_t
 	buf_init(&types->table, TABLE_MAX_BYTES);
 	types->charset = conf->charset;
 	int r = conf->file ? mime_add_file(types, conf->file, reterr)
-			   : mime_add_confs(types, builtin_types, ARRAY_LEN(builtin_types));
+			   : mime_add_confs(types, builtin_types,
+					    conf->skips_builtin ? 0 : ARRAY_LEN(builtin_types));
 
 	if (r == 0)
 		r = mime_add_confs(types, conf->types, conf->n_types);

@@ -20,6 +20,7 @@ struct mime_types_conf {
 	size_t n_types;
 	const char *charset;      /* appended to text types without parameters; may be NULL */
 	const char *default_type; /* for unknown extensions; NULL: they get no type */
+	bool skips_builtin;
 };
 
 enum { MIME_TYPES_ERROR_BYTES = 384 };

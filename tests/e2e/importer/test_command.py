@@ -59,7 +59,7 @@ def test_text_stays_text(tmp_path, text):
     ("location / { return 200 $nginx_version; }", "$nginx_version has no equivalent"),
     ("location / { rewrite ^/(.*) /a$1 last; }", "rewritten again and again"),
     ("location / { content_by_lua_block { ngx.say('x') } }", "scripts are not supported"),
-    ("location / { return 200 a; add_header 'a b' c; }", "the edge refuses the translation"),
+    ("location / { return 200 a; add_header 'a b' c; } location /b { return 204; }", "the edge refuses the translation"),
     ("include missing.conf;", "cannot read"),
 ])
 def test_an_untranslated_directive_is_reported(tmp_path, body, message):

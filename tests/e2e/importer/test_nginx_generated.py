@@ -38,7 +38,7 @@ def test_location_precedence(tmp_path, seed):
     rng, ids = random.Random(seed), itertools.count()
     hosts = [f"s{i}.example.com" for i in range(12)]
     file = tmp_path / "generated.conf"
-    file.write_text("".join(f"server {{ listen 80; server_name {host}; root /var/www/empty;\n"
+    file.write_text("".join(f"server {{\nlisten 80; server_name {host}; root /var/www/empty;\n"
                             f"rewrite {rng.choice(REWRITES)};\n{locations(rng, ids, '')}\n}}\n" for host in hosts))
     print(file.read_text())
     assert_same(Case(file, [Request(f"http://{host}{target}") for host in hosts for target in TARGETS],
