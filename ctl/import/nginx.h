@@ -193,6 +193,8 @@ void nginx_bind(struct nginx *nginx, struct nginx_request *request, const char *
 
 /* Binds the groups of a regular expression that the edge evaluates beside the template. */
 void nginx_bind_own_groups(struct nginx *nginx, struct nginx_request *request, const char *regex);
+/* A rewritten query, in which `&` precedes the client's query only if there is one. */
+const char *nginx_query_text(struct nginx *nginx, const char *query);
 /* Binds the named groups of the server's names. */
 void nginx_bind_host_groups(struct nginx *nginx, struct nginx_request *request);
 /* The name of the next variable in nginx's text, or NULL. Advances *text. */

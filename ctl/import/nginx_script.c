@@ -154,28 +154,14 @@ static bool apply_rewrite_target(struct nginx *nginx, struct nginx_request *requ
 	return true;
 }
 
-/* A new query is followed by `&` only if the client sent one, which takes two routes. */
-static void add_rewrite_redirect(struct nginx *nginx, const struct nginx_request *request,
-				 struct directive *rewrite, const char *status)
+static const char *rewritten_url(struct nginx *nginx, const struct nginx_request *request)
 {
-	const char *url = request->uri, *query = request->query;
-
-	if (!query) {
-		nginx_add_return(nginx, request, rewrite, status,
-				 nginx_join(nginx, url, "$is_args$query"));
-		return;
-	}
-	if (span_ends(span_str(query), SPAN_LIT("&$query"))) {
-		struct nginx_request with_query = *request;
-		if (nginx_assume(nginx, &with_query, rewrite,
-				 (struct nginx_condition){ .subject = "$is_args" }) != NGINX_NEVER)
-			nginx_add_return(nginx, &with_query, rewrite, status,
-					 import_printf(nginx->import, "%s?%s", url, query));
-		query = import_copy(nginx->import,
-				    span_of(query, strlen(query) - strlen("&$query")));
-	}
-	nginx_add_return(nginx, request, rewrite, status,
-			 query[0] ? import_printf(nginx->import, "%s?%s", url, query) : url);
+	if (!request->query)
+		return nginx_join(nginx, request->uri, "$is_args$query");
+	if (!request->query[0])
+		return request->uri;
+	return import_printf(nginx->import, "%s?%s", request->uri,
+			     nginx_query_text(nginx, request->query));
 }
 
 static bool run_rewrite(struct nginx *nginx, struct nginx_request request,
@@ -195,7 +181,8 @@ static bool run_rewrite(struct nginx *nginx, struct nginx_request request,
 	if (!apply_rewrite_target(nginx, &request, rewrite, rewrite->args[1], true))
 		deny_request(nginx, &request, rewrite);
 	else if (word_list_has("redirect permanent", flag) || is_absolute_url(rewrite->args[1]))
-		add_rewrite_redirect(nginx, &request, rewrite, flag[0] == 'p' ? "301" : "302");
+		nginx_add_return(nginx, &request, rewrite, flag[0] == 'p' ? "301" : "302",
+				 rewritten_url(nginx, &request));
 	else if (flag[0])
 		end_script(nginx, request);
 	else

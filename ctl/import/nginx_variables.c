@@ -231,6 +231,17 @@ static const char *map_template(struct nginx *nginx, struct directive *user,
 			    "the map $%s has an error or depends on itself; fix it first", name);
 }
 
+const char *nginx_query_text(struct nginx *nginx, const char *query)
+{
+	struct span text = span_str(query);
+
+	if (!span_ends(text, SPAN_LIT("&$query")))
+		return query;
+	json_t *map = TREE_OF(TREE_SOURCE, "", "from", "$is_args", "exact.?", "&");
+	return import_printf(nginx->import, "%.*s%s$query", (int)(text.len - strlen("&$query")),
+			     query, add_edge_map(nginx, "ampersand", map));
+}
+
 void nginx_bind_host_groups(struct nginx *nginx, struct nginx_request *request)
 {
 	NGINX_EACH(names, nginx_own(request->scope, "server_name"))
@@ -332,7 +343,7 @@ static const char *scoped_variable(struct nginx *nginx, const struct nginx_reque
 	if (word_list_has("uri document_uri", name))
 		return nginx_uri(nginx, request);
 	if (word_list_has("args query_string", name))
-		return request->query ? request->query : "$query";
+		return request->query ? nginx_query_text(nginx, request->query) : "$query";
 	if (strcasecmp(name, "is_args") == 0)
 		return !request->query ? "$is_args" : request->query[0] ? "?" : "";
 	if (strcasecmp(name, "server_name") == 0 && server) {
