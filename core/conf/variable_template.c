@@ -221,6 +221,22 @@ int var_compile(const struct var_def *defs, struct span text, struct var_templat
 	return 0;
 }
 
+int var_literal(struct span text, struct var_template **ret_template)
+{
+	struct var_template *template =
+		calloc(1, sizeof(*template) + sizeof(struct var_part) + text.len);
+
+	if (!template)
+		return err_new(-ENOMEM);
+	template->kind = VAR_TEMPLATE_KIND;
+	template->parts = (struct var_part *)(void *)(template + 1);
+	struct var_compiler c = { .text = (uint8_t *)(template->parts + 1), .template = template };
+	for (size_t i = 0; i < text.len; i++)
+		constant_add(&c, text.at[i]);
+	*ret_template = template;
+	return 0;
+}
+
 void var_free(struct var_template *template)
 {
 	if (!template)

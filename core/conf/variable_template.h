@@ -28,6 +28,8 @@ struct var_template; /* immutable; any thread */
  * names an unknown variable and the nearest known one. Errors: -EINVAL, -ENOMEM. */
 int var_compile(const struct var_def *defs, struct span text, struct var_template **ret_template,
 		char *reterr);
+/* A template without variables, in which "$" is ordinary text. Errors: -ENOMEM. */
+int var_literal(struct span text, struct var_template **ret_template);
 void var_free(struct var_template *template); /* NULL is fine */
 /* Sets the text for variables that have no value. It must outlive the template. Call it before the
  * first expansion. */

@@ -32,6 +32,7 @@ enum digest_flag {
 	WATCHED = 256,    /* the edge reads the file again without a reload */
 	EACH_ZONE = 512,
 	SECRET = 1024,
+	REGEX_ORDER = 2048, /* strings that begin with "~" are tried in the order of the file */
 };
 
 /* clang-format off */
@@ -57,6 +58,7 @@ static const struct digest_rule {
 	{ "pools.health_check.http.host",     PER_HOST, NULL },
 	{ "pools.health_check.grpc.host",     PER_HOST, NULL },
 	{ "services",                         ANY_ORDER, NULL },
+	{ "services.hosts",                   REGEX_ORDER, NULL },
 	{ "services.listeners",               ANY_ORDER, NULL },
 	{ "services.capacity",                PER_HOST, NULL },
 	{ "services.routes.files.root",       BASE_NAME, NULL },
@@ -74,6 +76,7 @@ static const struct digest_rule {
 	{ "services.routes.files.types_file", FILE_BYTES, NULL },
 	{ "error_pages.file",                 FILE_BYTES, NULL },
 	{ "services.error_pages.file",        FILE_BYTES, NULL },
+	{ "services.routes.error_pages.file", FILE_BYTES, NULL },
 	{ "limits.buffers",                   PER_HOST, NULL },
 	{ "limits.compression",               PER_HOST, NULL },
 	{ "limits.connections",               PER_HOST, NULL },
@@ -166,7 +169,7 @@ static void add_to_digest(struct digest_walk walk, uint64_t hash)
 static bool may_hold_secret(const char *name)
 {
 	static const char *const ends[] = { "secret",  "password", "token", "headers",
-					    "cookies", "query",    "send" };
+					    "cookies", "query",    "send",  "variables" };
 
 	for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
 		if (span_ends(span_str(name), span_str(ends[i])))
@@ -375,6 +378,8 @@ static void digest_items(struct digest_walk walk, const struct conf_key *key, co
 		struct digest_walk inner = walk;
 
 		inner.place = hash_number(is_ordered ? i : 0, walk.place);
+		if ((walk.flags & REGEX_ORDER) && **(const char *const *)(const void *)item == '~')
+			inner.place = hash_number(++walk.digest->n_regex_hosts, walk.place);
 		if (!key->section) {
 			item += digest_scalar(inner, key, item);
 			continue;

@@ -20,7 +20,7 @@ struct config_digest {
 	uint64_t sums[CONFIG_MAX_SECTIONS], public_sum; /* without the files */
 	struct digest_file *files;                      /* whose content counts */
 	uint32_t *zone_settings;                        /* for each entry of `dns.zones` */
-	size_t n_zones;
+	size_t n_zones, n_regex_hosts;
 };
 
 /* `conf` must be valid, and bound to `root`. Errors: -ENOMEM. The digest needs config_digest_fini()

@@ -99,6 +99,9 @@ void stores_check(struct conf *conf, const struct edge_conf *edge);
 void cache_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route);
 /* Checks the conditions of a route's `match` or of an access rule. */
 void match_values_check(struct conf *conf, const struct match_value_conf *values, size_t n);
+/* Warns of each `files.fallback` that no route can serve. */
+void fallbacks_warn(struct conf *conf, const struct route_table *table,
+		    struct regex_scratch *scratch);
 void files_check(struct conf *conf, const struct route_conf *route);
 void compress_check(struct conf *conf, const struct compress_conf *compress);
 void routes_check(struct conf *conf, const struct edge_conf *edge,

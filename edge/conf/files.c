@@ -102,6 +102,55 @@ static void files_root_check(struct conf *conf, const struct files_conf *files)
 			   "allow the call in the container's seccomp profile");
 }
 
+/* The path is used as it is, so it must be normalized. */
+static void fallback_check(struct conf *conf, const struct route_conf *route)
+{
+	const char *const *path = &route->files.fallback;
+
+	if ((*path)[0] != '/' || strpbrk(*path, "$?%") || strstr(*path, "//") ||
+	    strstr(*path, "..") || strstr(*path, "/./") ||
+	    span_ends(span_str(*path), SPAN_LIT("/.")))
+		conf_error(
+			conf, path,
+			"\"%.80s\" is not a valid fallback: expected a path such as /index.html, "
+			"without variables, a query, escapes, \"//\" or dot segments",
+			*path);
+	if (route->proxy.set)
+		conf_error(conf, path,
+			   "`fallback` and `proxy` both answer for missing files: remove one");
+}
+
+/* Conditions depend on the request, so each route up to the first without any may be selected. */
+static bool fallback_is_served(const struct route_table *table, const struct route_conf *from,
+			       struct regex_scratch *scratch)
+{
+	struct match_request request = { .path = span_str(from->files.fallback),
+					 .scratch = scratch };
+	const struct route *last = route_last_reachable(table, &request);
+
+	for (const struct route *to = table->routes; to < table->routes + table->n_routes; to++) {
+		if (to->files && route_has_guards_of(from, to->conf) &&
+		    route_is_reachable(to, last, &request))
+			return true;
+	}
+	return false;
+}
+
+void fallbacks_warn(struct conf *conf, const struct route_table *table,
+		    struct regex_scratch *scratch)
+{
+	for (size_t i = 0; i < table->n_routes; i++) {
+		const struct route_conf *route = table->routes[i].conf;
+
+		if (route->files.fallback && !table->routes[i].alias &&
+		    !fallback_is_served(table, route, scratch))
+			conf_warn(conf, &route->files.fallback,
+				  "%.80s is never served: its route needs `files`, and no guard "
+				  "that this route lacks",
+				  route->files.fallback);
+	}
+}
+
 void files_check(struct conf *conf, const struct route_conf *route)
 {
 	const struct files_conf *files = &route->files;
@@ -120,14 +169,8 @@ void files_check(struct conf *conf, const struct route_conf *route)
 	index_names_check(conf, files->index, files->n_index);
 	precompressed_check(conf, files);
 	file_types_check(conf, files);
-	if (files->fallback && (files->fallback[0] != '/' || strpbrk(files->fallback, "$?%") ||
-				strstr(files->fallback, "..")))
-		conf_error(conf, &files->fallback,
-			   "expected a path that begins with \"/\", without variables, a query, "
-			   "escapes or \"..\"");
-	if (files->fallback && route->proxy.set)
-		conf_error(conf, &files->fallback,
-			   "`fallback` and `proxy` both answer for missing files: remove one");
+	if (files->fallback)
+		fallback_check(conf, route);
 	if (files->strip_prefix && !route->path.prefix)
 		conf_error(conf, &files->strip_prefix,
 			   "\"strip_prefix\" needs a route with \"path.prefix\"");

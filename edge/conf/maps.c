@@ -76,13 +76,43 @@ static void map_entries_check(struct conf *conf, const struct map_entry_conf *en
 	}
 }
 
+static void map_key_check_unique(struct conf *conf, struct name_set **keys, struct span key,
+				 const struct map_entry_conf *entry)
+{
+	if (!name_set_add(conf, keys, key))
+		conf_error(conf, &entry->value,
+			   "\"%.64s\" is listed already, in another spelling: remove one",
+			   entry->key);
+}
+
+static void map_case_check(struct conf *conf, const struct map_entry_conf *entries, size_t n)
+{
+	CLEANUP(name_set_free) struct name_set *keys = NULL;
+
+	for (size_t i = 0; i < n; i++) {
+		struct span key = span_str(entries[i].key);
+		uint8_t *lower = conf_alloc(conf, key.len + 1);
+
+		if (!lower)
+			return;
+		for (size_t k = 0; k < key.len; k++)
+			lower[k] = (uint8_t)tolower(key.at[k]);
+		map_key_check_unique(conf, &keys, span_of(lower, key.len), &entries[i]);
+	}
+}
+
 static void map_networks_check(struct conf *conf, const struct map_conf *map)
 {
-	struct prefix network;
+	CLEANUP(name_set_free) struct name_set *keys = NULL;
+	struct prefix *networks =
+		map->n_networks ? conf_alloc(conf, map->n_networks * sizeof(*networks)) : NULL;
 
 	map_entries_check(conf, map->networks, map->n_networks, SPAN_LIT(""));
-	for (size_t i = 0; i < map->n_networks; i++) {
-		if (!prefix_parse(span_str(map->networks[i].key), &network))
+	for (size_t i = 0; networks && i < map->n_networks; i++) {
+		if (prefix_parse(span_str(map->networks[i].key), &networks[i]))
+			map_key_check_unique(conf, &keys, span_of(&networks[i], sizeof(*networks)),
+					     &map->networks[i]);
+		else
 			conf_error(conf, &map->networks[i].value,
 				   "\"%.64s\" is not a CIDR prefix: expected a network such as "
 				   "10.0.0.0/8, without host bits",
@@ -138,5 +168,10 @@ void maps_check(struct conf *conf, const struct edge_conf *edge)
 		map_entries_check(conf, map->regexes, map->n_regexes, SPAN_LIT(""));
 		map_networks_check(conf, map);
 		map_value_check(conf, &map->otherwise);
+		if (map->ignore_case) {
+			map_case_check(conf, map->exact, map->n_exact);
+			map_case_check(conf, map->wildcards, map->n_wildcards);
+			map_case_check(conf, map->prefixes, map->n_prefixes);
+		}
 	}
 }

@@ -284,6 +284,7 @@ static void on_unreachable_route(void *arg, enum route_shadow reason, const void
 void routes_warn(struct conf *conf, const struct route_table *table, struct regex_scratch *scratch)
 {
 	route_shadows_find(table, scratch, on_unreachable_route, conf);
+	fallbacks_warn(conf, table, scratch);
 }
 
 static bool text_is_ascii(const char *text)
@@ -525,11 +526,24 @@ static void files_warn(struct conf *conf, const struct route_conf *route)
 			  "`expires` adds a second max-age to Cache-Control: remove one of them");
 	for (size_t i = 0; i < files->n_try; i++) {
 		tries_directory |= span_ends(span_str(files->try[i]), SPAN_LIT("/"));
-		if (route->proxy.set && isdigit((unsigned char)files->try[i][0]))
+		if ((route->proxy.set || files->fallback) &&
+		    isdigit((unsigned char)files->try[i][0]))
 			conf_warn(conf, &files->try[i],
-				  "this status is never sent, because `proxy` answers for missing "
-				  "files: remove it");
+				  "this status is never sent, because `%s` answers for missing "
+				  "files: remove it",
+				  files->fallback ? "fallback" : "proxy");
 	}
+	if (files->reroute_index && (!tries_directory || (files->index_set && !files->n_index)))
+		conf_warn(conf, &files->reroute_index,
+			  "`reroute_index` has no effect, because this route serves no index file: "
+			  "remove it");
+	if (files->types_file && files->builtin_types && conf_is_set(conf, &files->builtin_types))
+		conf_warn(conf, &files->builtin_types,
+			  "`builtin_types` has no effect, because `types_file` replaces the "
+			  "built-in table: remove one of them");
+	if (files->cache_control && !files->cache_control[0] && !files->expires_ms)
+		conf_warn(conf, &files->cache_control,
+			  "an empty `cache_control` has no effect without `expires`: remove it");
 	if (files->n_index && !tries_directory)
 		conf_warn(conf, &files->index,
 			  "`index` has no effect, because `try` has no directory: add \"$path/\"");

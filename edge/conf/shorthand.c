@@ -59,9 +59,16 @@ static void name_default(struct conf *conf, const struct edge_conf *edge, const 
 static void service_expand(struct conf *conf, struct edge_conf *edge, struct service_conf *service)
 {
 	bool is_single = edge->n_services == 1;
+	const char *host = service->n_hosts ? service->hosts[0] : NULL;
 
+	/* Services on different listeners may have the same host. */
+	for (const struct service_conf *at = edge->services;
+	     !service->name && service->n_listeners && at < service; at++) {
+		if (host && at->name && strcmp(at->name, host) == 0)
+			host = NULL;
+	}
 	if (service->n_hosts)
-		name_default(conf, edge, &service->name, "service", service->hosts[0]);
+		name_default(conf, edge, &service->name, "service", host);
 	else if (is_single || !service->n_routes) /* otherwise the missing hosts are the error */
 		name_default(conf, edge, &service->name, "service", is_single ? "default" : NULL);
 	if (is_single && service->n_routes && !service->n_hosts &&

@@ -369,6 +369,10 @@ void route_variables_warn(struct conf *conf, const struct route_conf *route)
 		route_template_warn(conf, route, &route->cache.bypass[i], BEFORE_RESPONSE);
 	for (size_t i = 0; i < route->cache.n_no_store; i++)
 		route_template_warn(conf, route, &route->cache.no_store[i], BEFORE_RESPONSE);
+	for (size_t i = 0; i < route->match.n_variables; i++)
+		route_template_warn(conf, route, &route->match.variables[i].name, BEFORE_RESPONSE);
+	for (size_t i = 0; i < route->n_error_pages; i++)
+		route_template_warn(conf, route, &route->error_pages[i].body, WITH_RESPONSE);
 	route_template_warn(conf, route, &route->respond.body, WITH_RESPONSE);
 	header_templates_warn(conf, route, &route->request_headers, BEFORE_RESPONSE);
 	header_templates_warn(conf, route, &route->response_headers, WITH_RESPONSE);
@@ -416,8 +420,9 @@ static void map_entries_warn(struct conf *conf, const struct map_conf *map,
 		const char *const *key = &entries[i].key;
 
 		map_value_warn(conf, map, NULL, &entries[i].value);
-		if (is_host && (strpbrk(*key, "ABCDEFGHIJKLMNOPQRSTUVWXYZ/") ||
-				((*key)[0] != '[' && strchr(*key, ':'))))
+		if (is_host &&
+		    (strpbrk(*key, map->ignore_case ? "/" : "ABCDEFGHIJKLMNOPQRSTUVWXYZ/") ||
+		     ((*key)[0] != '[' && strchr(*key, ':'))))
 			conf_warn(conf, key,
 				  "\"%.80s\" can never match $host: write it in lower case, "
 				  "without a port",
@@ -446,6 +451,12 @@ void maps_warn(struct conf *conf, const struct edge_conf *edge)
 		map_entries_warn(conf, map, map->exact, map->n_exact);
 		map_entries_warn(conf, map, map->wildcards, map->n_wildcards);
 		map_entries_warn(conf, map, map->prefixes, map->n_prefixes);
+		if (map->ignore_case && !map->n_exact && !map->n_wildcards && !map->n_prefixes)
+			conf_warn(conf, &map->ignore_case,
+				  "`ignore_case` applies only to `exact`, `wildcard` and `prefix`: "
+				  "remove it, and begin a regular expression with \"(?i)\"");
+		for (size_t k = 0; k < map->n_networks; k++)
+			map_value_warn(conf, map, NULL, &map->networks[k].value);
 		map_value_warn(conf, map, NULL, &map->otherwise);
 		for (size_t k = 0; k < map->n_regexes; k++) {
 			const struct map_entry_conf *entry = &map->regexes[k];

@@ -227,42 +227,17 @@ static bool prefix_may_match(const struct route *route, struct span path)
 	       (route->kind != ROUTE_EXACT && span_starts(path, route->path));
 }
 
-/* The first route that matches this path unconditionally, or NULL. No later route is reached. */
-static const struct route *last_reachable_route(const struct route_table *table,
-						struct match_request *request)
-{
-	const struct route *last = NULL;
-
-	for (size_t i = 0; i < table->n_routes; i++) {
-		const struct route *route = &table->routes[i];
-		if (!route->match && (!last || route_is_before(route, last)) &&
-		    route_matches_path(route, request))
-			last = route;
-	}
-	return last;
-}
-
-/* The original request is unknown, so a route's other conditions are assumed to have matched. */
-static bool url_may_match(const struct route *route, const struct route *last,
-			  struct match_request *request)
-{
-	if (route == last)
-		return true;
-	return route->match && (!last || route_is_before(route, last)) &&
-	       route_matches_path(route, request);
-}
-
 static int purge_matching_routes(const struct service *service, const struct edge_purge *purge,
 				 struct match_request *request, unsigned *n)
 {
 	const struct route_table *table = &service->routes;
-	const struct route *last = last_reachable_route(table, request);
+	const struct route *last = route_last_reachable(table, request);
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < table->n_routes; i++) {
 		const struct route *route = &table->routes[i];
 		if (route->cache &&
-		    (purge->kind == PURGE_URL ? url_may_match(route, last, request)
+		    (purge->kind == PURGE_URL ? route_is_reachable(route, last, request)
 					      : prefix_may_match(route, request->path)))
 			r = purge_each_scheme(route->cache, purge, request->head, request->arena,
 					      n);

@@ -141,7 +141,6 @@ static int files_build_cache_control(struct document_root *files)
 		n = asprintf(&files->cache_control, "%s%smax-age=%lld", directive,
 			     directive[0] ? ", " : "", (long long)(conf->expires_ms / 1000));
 	else if (conf->cache_control && directive[0])
-
 		n = asprintf(&files->cache_control, "%s", directive);
 	if (n >= 0)
 		return 0;

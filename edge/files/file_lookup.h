@@ -19,8 +19,8 @@ struct files_conf {
 	const char **try; /* default: $path, $path/ */
 	size_t n_try;
 	const char *fallback;       /* a path, served by the route that matches it; may be NULL */
-	bool builtin_types;         /* without `types_file` */
 	bool reroute_index;         /* likewise for an index file */
+	bool builtin_types;         /* without `types_file` */
 	int64_t expires_ms;         /* 0: no max-age */
 	const char *cache_control;  /* NULL: "public" if `expires` is set */
 	const char **precompressed; /* content codings; the first wins a tie */
@@ -59,8 +59,7 @@ enum files_outcome {
 struct files_found {
 	struct file *file; /* FILES_FOUND: a reference */
 	unsigned status;   /* FILES_NOT_FOUND */
-	const char
-		*index; /* FILES_FOUND: its name, if the file is the index of the path; or NULL */
+	const char *index; /* FILES_FOUND: the name of the directory's index, or NULL */
 };
 
 /* `path` must be normalized (path_normalize). With a cache the call never blocks. Without one it

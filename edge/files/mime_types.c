@@ -53,7 +53,8 @@ static bool mime_is_text(struct span type)
 static int mime_add(struct span extension, struct span type, void *arg)
 {
 	struct mime_types *types = arg;
-	bool has_charset = types->charset && mime_is_text(type) && span_find(type, ';') == type.len;
+	bool has_charset = types->charset && mime_is_text(type) &&
+			   !memmem(type.at, type.len, "charset=", strlen("charset="));
 	const struct mime_entry entry = {
 		.extension = arena_printf(&types->arena, "%.*s", SPAN_FMT(extension)),
 		.type = arena_printf(&types->arena, "%.*s%s%s", SPAN_FMT(type),

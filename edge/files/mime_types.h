@@ -18,7 +18,7 @@ struct mime_types_conf {
 	const char *file; /* a mime.types file; NULL: the built-in table */
 	const struct file_type_conf *types;
 	size_t n_types;
-	const char *charset;      /* appended to text types without parameters; may be NULL */
+	const char *charset;      /* appended to text types that have none; may be NULL */
 	const char *default_type; /* for unknown extensions; NULL: they get no type */
 	bool skips_builtin;
 };

@@ -101,8 +101,11 @@ static bool is_client_cert_header(struct span name)
 static bool is_spoofed_header(const struct forward_builder *builder, struct span name)
 {
 	const struct span forwarded = SPAN_LIT("x-forwarded-");
+	const char *own = builder->conf->client.header;
 	uint8_t first = name.len ? name.at[0] | 0x20 : 0;
 
+	if (own && http_name_reads_as(name, span_str(own)))
+		return !builder->client->trusted || !span_ieq(name, span_str(own));
 	if (first != 'x' && first != 'c')
 		return false;
 	if (http_name_reads_as(span_first(name, forwarded.len), forwarded))

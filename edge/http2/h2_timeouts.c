@@ -25,10 +25,8 @@ void h2_stream_set_write_timeout(struct h2_stream *stream, int64_t timeout_ms)
 	struct h2_session *session = stream->session;
 	int64_t usual_ms = session->shared->limits.write.timeout_ms;
 
-	if (!timeout_ms || timeout_ms == usual_ms)
-		return;
-	stream->write_timeout_ms = timeout_ms;
-	if (!session->write_timeout_ms)
+	stream->write_timeout_ms = timeout_ms == usual_ms ? 0 : timeout_ms;
+	if (stream->write_timeout_ms && !session->write_timeout_ms)
 		session->write_timeout_ms = usual_ms;
 }
 

@@ -42,9 +42,8 @@ struct match_request {
 	/* Supplies the values of variables. Called only for a condition that has them. */
 	void (*describe)(const void *subject, struct request_info *ret_info);
 	const void *subject;
-	struct request_captures
-		captures; /* of the route that is being tried; .n 0: the subject's */
-	bool is_decoded;  /* `path`, and so its captures */
+	struct request_captures captures; /* of the candidate route; .n 0: the subject's */
+	bool is_decoded;                  /* `path`, and so its captures */
 };
 
 /* Percent-encodes the captures of a decoded path. False: the arena is full. */

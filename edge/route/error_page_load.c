@@ -54,21 +54,6 @@ static int error_page_check_size(const struct var_template *body, size_t n_bytes
 	return err_new(-EFBIG);
 }
 
-static int escape_dollar_signs(struct buf *text)
-{
-	struct buf escaped;
-
-	buf_init(&escaped, 2 * text->len + 1);
-	for (size_t i = 0; i < text->len; i++) {
-		buf_add_byte(&escaped, text->at[i]);
-		if (text->at[i] == '$')
-			buf_add_byte(&escaped, '$');
-	}
-	buf_fini(text);
-	*text = escaped;
-	return text->failed ? err_new(-ENOMEM) : 0;
-}
-
 static int error_page_compile(const struct error_page_conf *conf,
 			      struct var_template **ret_template, char *reterr)
 {
@@ -80,10 +65,9 @@ static int error_page_compile(const struct error_page_conf *conf,
 		r = error_page_read(conf->file, &text, reterr);
 	else if (conf->body)
 		buf_add_str(&text, conf->body);
-	if (r == 0 && conf->literal)
-		r = escape_dollar_signs(&text);
 	if (r == 0)
-		r = var_compile(edge_vars, buf_span(&text), ret_template, reterr);
+		r = conf->literal ? var_literal(buf_span(&text), ret_template)
+				  : var_compile(edge_vars, buf_span(&text), ret_template, reterr);
 	if (r == 0)
 		r = error_page_check_size(*ret_template, text.len, reterr);
 	buf_fini(&text);

@@ -562,6 +562,29 @@ bool route_is_before(const struct route *a, const struct route *b)
 	return a_n != b_n ? a_n > b_n : compare_positions(a, b) < 0;
 }
 
+const struct route *route_last_reachable(const struct route_table *table,
+					 struct match_request *request)
+{
+	const struct route *last = NULL;
+
+	for (size_t i = 0; i < table->n_routes; i++) {
+		const struct route *route = &table->routes[i];
+		if (!route->match && (!last || route_is_before(route, last)) &&
+		    route_matches_path(route, request))
+			last = route;
+	}
+	return last;
+}
+
+bool route_is_reachable(const struct route *route, const struct route *last,
+			struct match_request *request)
+{
+	if (route == last)
+		return true;
+	return route->match && (!last || route_is_before(route, last)) &&
+	       route_matches_path(route, request);
+}
+
 bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other)
 {
 	for (size_t i = 0; i < other->n_guards; i++) {

@@ -161,5 +161,11 @@ const struct route_path *route_path_find(const struct route_table *table, struct
 bool route_matches_path(const struct route *route, struct match_request *request);
 /* Tests whether `a` takes precedence over `b` for a path that matches both. */
 bool route_is_before(const struct route *a, const struct route *b);
+/* The first route that matches this path unconditionally, or NULL. No later route is reached. */
+const struct route *route_last_reachable(const struct route_table *table,
+					 struct match_request *request);
+/* Tests whether a request for this path can select `route`. `last` is the result of the above. */
+bool route_is_reachable(const struct route *route, const struct route *last,
+			struct match_request *request);
 /* Tests whether `route` lists every guard that `other` lists. */
 bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other);

@@ -109,6 +109,26 @@ def test_every_header_section_of_a_list_counts(site, change):
     expect(site)
 
 
+@pytest.mark.parametrize("edit", [
+    lambda services, _: services.reverse(), lambda services, _: services[-1]["routes"].reverse(),
+    lambda _, page: page.write_text("changed")], ids=["regex hosts", "routes", "error page"])
+def test_order_and_a_routes_error_page_count(site, change, edit):
+    def add_services(config):
+        page = site.folder / config["node"]["name"] / "page"
+        page.write_text("missing")
+        config["services"] += [{"name": name, "hosts": [f"~^{name}"], "route_order": "file", "routes": [
+            {"path": path, "respond": {"status": 204}, "error_pages": [{"status": [404], "file": str(page)}]}
+            for path in ("/a", "/b")]} for name in ("a", "b")]
+        if config["node"]["name"] == "us-east-1":
+            edit(config["services"], page)
+
+    before = members(site)[EDGES[0]]["config_hash"]
+    for name in EDGES:
+        change(name, add_services)
+    until(lambda: all(members(site)[name]["config_hash"] != before for name in EDGES), "all have published")
+    expect(site, ("services", "settings", ["us-east-1"]))
+
+
 def test_a_route_of_a_regions_only_edge(site, change):
     def restyle(config):
         config["timeouts"].update(drain="10000ms", client_body="1m")

@@ -7,6 +7,7 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "edge/exchange/files/file_send.h"
+#include "edge/http/edge_metrics.h"
 #include "edge/http/path_normalize.h"
 #include "edge/http/uri_escape.h"
 
@@ -92,13 +93,16 @@ static enum close_reason select_file_route(struct exchange *x, struct span path)
 	request.is_decoded = true;
 	int r = head.path.at ? route_find(&x->service->routes, &request, &route, &captures)
 			     : -ENOBUFS;
+	metric_add(x->ctx->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
 	if (r != ROUTE_FOUND)
 		return r < 0 ? REASON_MEMORY : REASON_NO_ROUTE;
 	if (!route->files || !route_has_guards_of(x->route->conf, route->conf))
 		return REASON_FILE_REFUSED;
 	if (!captures_encode(&captures, x->arena))
 		return REASON_MEMORY;
+	x->split_is_new &= route == x->route; /* the cookie's name is the route's */
 	x->route = route;
+	exchange_apply_timeouts(x);
 	x->captures = captures;
 	x->file->path = path;
 	x->url = (struct url_target){ 0 };

@@ -32,8 +32,7 @@ struct exchange {
 
 	const struct service *service; /* in `config` */
 	const struct route *route;     /* in `config` */
-	struct span
-		path; /* decoded, with `normalize_paths`; .at NULL: routes match the request's */
+	struct span path;              /* decoded, with `normalize_paths`; else .at is NULL */
 	struct request_captures captures;
 	struct map_view *maps;
 	uint32_t pool;        /* an index into `config` */
@@ -85,6 +84,8 @@ static inline int64_t exchange_elapsed_us(const struct exchange *x)
 {
 	return mono_diff_us(loop_now(x->ctx->loop), x->began_at);
 }
+/* Applies the route's total timeout and its timeouts for the client, in place of earlier ones. */
+void exchange_apply_timeouts(struct exchange *x);
 /* The client, as the owner of private origin connections. Not x->conn, which for a rescued request
  * only describes a connection to another edge. */
 struct pin_client exchange_pin_client(const struct exchange *x);

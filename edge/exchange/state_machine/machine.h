@@ -69,8 +69,6 @@ static inline const struct exchange_machine *machine_of_const(const struct excha
 
 void machine_goto(struct exchange *x, enum exchange_state next);
 void machine_run_cleanups(struct exchange *x);
-/* Applies a route's total timeout and its timeouts for the client. */
-void machine_set_timeouts(struct exchange *x, const struct request_timeouts *timeouts);
 /* The DELIVER stage. */
 enum exchange_step machine_deliver(struct exchange *x);
 /* Restarts a tunnel's idle timeout. Does nothing in other states. */
