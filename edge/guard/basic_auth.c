@@ -120,13 +120,20 @@ int basic_rules_make(struct guard_builder *builder)
 {
 	const struct basic_conf *conf = &builder->conf->basic;
 	struct guard_rule *before = guard_previous_rule(builder, &basic_kind, 0);
+	const void *place = conf->users ? (const void *)&conf->users : conf->accounts;
+	CLEANUP(buf_fini) struct buf accounts;
+
+	buf_init(&accounts, MAX_FILE_BYTES);
+	for (size_t i = 0; i < conf->n_accounts; i++)
+		buf_printf(&accounts, "%s\n", conf->accounts[i]);
 	const struct cred_setup setup = { .read = htpasswd_read,
 					  .file = conf->users,
+					  .text = conf->n_accounts ? buf_text(&accounts) : NULL,
 					  .max_bytes = MAX_FILE_BYTES };
 
 	if (!conf->set)
 		return 0;
-	struct basic *basic = calloc(1, sizeof(*basic));
+	struct basic *basic = accounts.failed ? NULL : calloc(1, sizeof(*basic));
 	if (!basic)
 		return err_new(-ENOMEM);
 	basic->rule = (struct guard_rule){ &basic_kind, GUARD_STAGE_IDENTITY };
@@ -138,10 +145,10 @@ int basic_rules_make(struct guard_builder *builder)
 					      builder->error)
 			     : err_new(-ENOMEM);
 	if (r < 0) {
-		builder->place = &conf->users;
+		builder->place = place;
 		basic_free(&basic->rule);
 		return err_pass(r);
 	}
-	cred_source_warn(auth_cache_source(basic->cache), &conf->users, builder->warnings);
+	cred_source_warn(auth_cache_source(basic->cache), place, builder->warnings);
 	return err_pass(guard_add(builder, &basic->rule));
 }

@@ -56,7 +56,9 @@ struct cred_fetch {
 
 static const char *source_location(const struct cred_source *source)
 {
-	return source->setup.file ? source->setup.file : source->setup.url;
+	return source->setup.file  ? source->setup.file
+	       : source->setup.url ? source->setup.url
+				   : "the list";
 }
 
 static bool optional_str_eq(const char *a, const char *b)
@@ -66,6 +68,10 @@ static bool optional_str_eq(const char *a, const char *b)
 
 static bool source_matches(const struct cred_source *source, const struct cred_setup *setup)
 {
+	/* A rejected reload must not change the content of the running source. */
+	if (setup->text)
+		return source->setup.read == setup->read && !source->file && !source->url &&
+		       source->hash == hash_keyed(span_str(setup->text));
 	return source->setup.read == setup->read && source->setup.arg == setup->arg &&
 	       optional_str_eq(source->setup.file, setup->file) &&
 	       optional_str_eq(source->setup.url, setup->url) &&
@@ -122,11 +128,11 @@ void cred_source_warn(struct cred_source *source, const void *place,
 		      struct guard_warnings *warnings)
 {
 	pthread_mutex_lock(&source->read_lock); /* no other thread replaces the data meanwhile */
-	const struct cred_data *text = source->setup.file ? cred_source_data(source) : NULL;
+	const struct cred_data *text = source->setup.url ? NULL : cred_source_data(source);
 	size_t n = text ? guard_warnings_stored(&text->warnings) : 0;
 
 	for (size_t i = 0; i < n; i++)
-		guard_warn(warnings, place, "%s: %s", basename(source->setup.file),
+		guard_warn(warnings, place, "%s: %s", basename(source_location(source)),
 			   text->warnings.at[i].text);
 	if (text)
 		warnings->n += text->warnings.n - n;
@@ -343,7 +349,7 @@ bool cred_source_update(struct cred_source *source, struct cred_updater *updater
 
 	if (source->setup.file)
 		is_pending = source_poll_file(source, updater);
-	else
+	else if (source->setup.url)
 		source_poll_url(source, updater);
 	source_release_old(source, updater);
 	return is_pending;
@@ -406,6 +412,7 @@ static struct cred_source *cred_source_alloc(const struct cred_setup *setup)
 		return NULL;
 	}
 	source->setup = *setup;
+	source->setup.text = NULL;
 	source->setup.file = source->file;
 	source->setup.url = source->url;
 	source->setup.ca_file = source->ca_file;
@@ -425,7 +432,9 @@ int cred_source_new(const struct cred_setup *setup, struct cred_source *previous
 	pthread_mutex_lock(&source->lock);
 	source->setup.refresh_ms = setup->refresh_ms;
 	pthread_mutex_unlock(&source->lock);
-	int r = setup->file ? source_load_file(source, text) : 0;
+	int r = setup->file   ? source_load_file(source, text)
+		: setup->text ? source_publish(source, span_str(setup->text), text)
+			      : 0;
 	if (r < 0) {
 		size_t len = strlen(source_location(source)),
 		       cut = len > 60 ? len - 60 : 0; /* keeps the end */

@@ -30,6 +30,7 @@ struct cred_setup {
 	int arg;          /* passed to read(); part of the source's identity */
 	const char *file; /* either a file or a URL; all strings are copied */
 	const char *url;
+	const char *text; /* instead of both: the content itself, read only by cred_source_new() */
 	const char *ca_file; /* for the URL; NULL: the system's */
 	int64_t refresh_ms;  /* of the URL */
 	size_t max_bytes;

@@ -1,0 +1,500 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * haproxy_pool: a backend becomes a pool. HAProxy sets TLS and health checks for each server, and
+ * the edge for the whole pool, so the servers must agree.
+ */
+#include <ctype.h>
+#include <regex.h>
+
+#include "ctl/import/haproxy.h"
+
+enum { POOL_MINUTE_MS = 60000, POOL_DAY_MS = 86400000, POOL_MAX_RETRIES = 8 };
+
+/* ---- health checks ---- */
+
+static void refuse_check_line(struct haproxy *hap, const struct hap_line *line)
+{
+	import_report(hap->import, &line->at, FINDING_ERROR,
+		      "a health check has one request, and expects a status or a text; see "
+		      "`pools[].health_check`");
+}
+
+static void set_check_header(json_t *http, const char *name, const char *value)
+{
+	if (strcasecmp(name, "Host") == 0)
+		tree_set_text(http, "host", value);
+	else if (strcasecmp(name, "Connection") != 0)
+		tree_set_entry(http, "headers", name, value);
+}
+
+static bool read_check_request(const char *const *args, json_t *http)
+{
+	for (; args[0] && args[1]; args += 2) {
+		if (hap_is(args[0], "hdr") && args[2] && !strchr(args[2], '%')) {
+			set_check_header(http, args[1], args[2]);
+			args++;
+		} else if (word_list_has("meth uri", args[0])) {
+			tree_set_text(http, args[0][0] == 'm' ? "method" : "path", args[1]);
+		} else if (!word_list_has("ver comment", args[0])) {
+			return false;
+		}
+	}
+	return !args[0];
+}
+
+/* Lists the statuses as ranges. */
+static bool expect_statuses(struct import *import, const char *regex, bool is_negated, json_t *http)
+{
+	regex_t compiled;
+	unsigned first = 0;
+
+	/* Counted repetition can take the C library unlimited time and memory. */
+	if (strlen(regex) > 64 || strpbrk(regex, "{\\+*") ||
+	    regcomp(&compiled, regex, REG_EXTENDED | REG_NOSUB))
+		return false;
+	for (unsigned status = 200; status <= 600 && import_step(import, 1); status++) {
+		bool passes =
+			status < 600 && !regexec(&compiled, import_printf(import, "%u", status), 0,
+						 NULL, 0) != is_negated;
+		if (!passes && first)
+			tree_append_text(http, "expect",
+					 first == status - 1 ? import_printf(import, "%u", first)
+							     : import_printf(import, "%u-%u", first,
+									     status - 1));
+		first = !passes ? 0 : first ? first : status;
+	}
+	regfree(&compiled);
+	return tree_get(http, "expect") != NULL;
+}
+
+static bool read_check_expectation(struct import *import, const char *const *args, json_t *http)
+{
+	bool is_negated = hap_is(args[0], "!");
+
+	args += is_negated;
+	if (!args[0] || !args[1] || args[2] ||
+	    tree_get(http, hap_is(args[0], "string") ? "body" : "expect"))
+		return false;
+	if (hap_is(args[0], "rstatus") ||
+	    (hap_is(args[0], "status") && is_negated && !strpbrk(args[1], ",-")))
+		return expect_statuses(import, args[1], is_negated, http);
+	if (hap_is(args[0], "string"))
+		tree_set_text(http, "body", args[1]);
+	struct span rest = span_str(args[1]), status;
+	while (hap_is(args[0], "status") && span_cut(&rest, ',', &status))
+		tree_append_text(http, "expect", import_copy(import, status));
+	return !is_negated && word_list_has("status string", args[0]);
+}
+
+static json_t *http_check_of(struct haproxy *hap, const struct hap_section *backend,
+			     const struct directive *option)
+{
+	const char *const *args = option->args;
+	json_t *http = TREE_OF("method", option->n_args > 1 ? args[0] : "OPTIONS", "path",
+			       args[option->n_args > 1]);
+	struct span rest = span_str(option->n_args > 2 ? args[2] : ""), header, name;
+	size_t n_requests = 0;
+
+	/* Headers used to be written after the version. */
+	while (span_cut(&rest, '\n', &header)) {
+		header = span_first(header, span_find(header, '\r'));
+		if (span_cut(&header, ':', &name) && header.at)
+			set_check_header(http, import_copy(hap->import, name),
+					 import_copy(hap->import, span_trim(header)));
+	}
+	HAP_EACH(line, backend, "http-check")
+	{
+		args = line->at.args;
+		bool is_read = hap_is(args[0], "send")
+				       ? !n_requests++ && read_check_request(args + 1, http)
+			       : hap_is(args[0], "expect")
+				       ? read_check_expectation(hap->import, args + 1, http)
+				       : hap_is(args[0], "comment") ||
+						 (hap_is(args[0], "connect") && !args[1]);
+		if (!is_read)
+			refuse_check_line(hap, line);
+	}
+	if (tree_get(http, "body") && !tree_get(http, "expect"))
+		tree_append_text(http, "expect", "200-599");
+	if (hap_is(tree_text(http, "method"), "GET"))
+		(void)json_object_del(http, "method");
+	return http;
+}
+
+static json_t *tcp_check_of(struct haproxy *hap, const struct hap_section *backend, json_t *check)
+{
+	json_t *tcp = json_object();
+
+	HAP_EACH(line, backend, "tcp-check")
+	{
+		const char *const *args = line->at.args;
+		if (hap_is(args[0], "send") && !json_object_size(tcp))
+			tree_set_text(tcp, "send", args[1]);
+		else if (hap_is(args[0], "expect") && hap_is(args[1], "string") &&
+			 !tree_get(tcp, "expect"))
+			tree_set_text(tcp, "expect", args[2]);
+		else if (hap_is(args[0], "connect") && hap_is(args[1], "port") &&
+			 line->at.n_args == 3 && !tree_get(check, "port"))
+			tree_set_text(check, "port", args[2]);
+		else if (!hap_is(args[0], "comment") && !(hap_is(args[0], "connect") && !args[1]))
+			refuse_check_line(hap, line);
+	}
+	return tcp;
+}
+
+static void complete_health_check(struct haproxy *hap, const struct hap_section *backend,
+				  json_t *pool)
+{
+	const struct hap_line *option = hap_setting(backend, "check");
+	const char *name = option ? option->at.name : "";
+	json_t *check = tree_get(pool, "health_check");
+	const char *kind = tree_get(pool, "tls") && !tree_get(check, "port") ? "tls" : "tcp";
+
+	if (hap_is(name, "option httpchk"))
+		tree_set(check, "http", http_check_of(hap, backend, &option->at));
+	else if (hap_is(name, "option redis-check"))
+		tree_set(check, kind, TREE_OF("send", "PING\r\n", "expect", "+PONG"));
+	else
+		tree_set(check, kind,
+			 tcp_check_of(hap, hap_is(name, "option tcp-check") ? backend : NULL,
+				      check));
+	tree_set_text(check, "timeout",
+		      hap_timeout(hap, hap_setting(backend, "timeout check"), POOL_MINUTE_MS));
+}
+
+/* ---- servers ---- */
+
+/* NULL: an error. */
+static const char *origin_address(struct hap_flow *flow, const char *text)
+{
+	struct import *import = flow->hap->import;
+	const char *root = hap_value(&flow->hap->global, "chroot");
+
+	if (hap_after(text, "unix@") || hap_after(text, "ipv4@") || hap_after(text, "ipv6@"))
+		text = strchr(text, '@') + 1;
+	if (text[0] == '/')
+		return import_printf(import, "unix:%s%s", root ? root : "", text);
+	const char *colon = strrchr(text, ':'), *port = colon && colon[1] ? colon + 1 : flow->port;
+	int len = (int)(colon ? (size_t)(colon - text) : strlen(text));
+	bool needs_brackets = text[0] != '[' && memchr(text, ':', (size_t)len);
+
+	if (port && isdigit((unsigned char)port[0]) && len && !strpbrk(text, "@*"))
+		return import_printf(import, needs_brackets ? "[%.*s]:%s" : "%.*s:%s", len, text,
+				     port);
+	import_report(
+		import, flow->at, FINDING_ERROR,
+		"the address \"%.100s\" is not translated; write HOST:PORT or a socket's path",
+		text);
+	return NULL;
+}
+
+static void set_origin_tls(struct hap_flow *flow, json_t *options, json_t *settings)
+{
+	struct haproxy *hap = flow->hap;
+	const char *verify = tree_text(options, "verify"), *sni = tree_text(options, "sni");
+	const char *ca = tree_text(options, "ca-file"), *alpn = tree_text(options, "alpn");
+	json_t *tls = tree_get(settings, "tls") ? tree_get(settings, "tls")
+						: tree_set(settings, "tls", json_object());
+	struct hap_sample name;
+
+	if (sni[0] && hap_sample(flow, sni, &name, NULL)) {
+		if (name.subject == HAP_TEXT && !strchr(name.text, '$') &&
+		    !tree_get(tls, "server_name"))
+			tree_set_text(tls, "server_name", name.text);
+		else if (!hap_is(name.text, tree_text(tls, "server_name")))
+			import_report(hap->import, flow->at, FINDING_ERROR,
+				      "a pool has one name for SNI and verification; write `sni "
+				      "str(NAME)`");
+	}
+	if (hap_is(verify[0] ? verify : hap_value(&hap->global, "ssl-server-verify"), "none")) {
+		tree_set_text(tls, "verify", "false");
+	} else {
+		tree_set_text(tls, "ca",
+			      hap_is(ca, "@system-ca") ? NULL : hap_tls_path(hap, "ca-base", ca));
+		if (!tree_get(tls, "server_name"))
+			import_report(
+				hap->import, flow->at, FINDING_WARNING,
+				"the edge also verifies that the certificate names this host; "
+				"`tls.server_name` sets another name");
+	}
+	tree_set_text(tls, "certificate", hap_tls_path(hap, "crt-base", tree_text(options, "crt")));
+	if (flow->is_tcp)
+		tree_set_text(settings, "protocol", "tcp");
+	else if (strstr(alpn, "h2"))
+		tree_set_text(settings, "protocol", hap_is(alpn, "h2") ? "http2" : "auto");
+}
+
+/* The pool's keys, as one server's options would have them. */
+static json_t *server_settings(struct hap_flow *flow, json_t *options)
+{
+	json_t *settings = json_object();
+	const char *protocol = tree_text(options, "proto");
+
+	hap_apply_options(flow->hap, HAP_SERVER, options, settings);
+	if (tree_get(options, "ssl"))
+		set_origin_tls(flow, options, settings);
+	else
+		(void)json_object_del(settings, "tls");
+	if (hap_is(protocol, "h2"))
+		tree_set_text(settings, "protocol", "http2");
+	else if (protocol[0] && !hap_is(protocol, "h1"))
+		import_report(
+			flow->hap->import, flow->at, FINDING_ERROR,
+			"proto %.60s is not supported; put an HTTP server in front of the origin",
+			protocol);
+	if (!tree_get(options, "check"))
+		(void)json_object_del(settings, "health_check");
+	else if (!tree_get(settings, "health_check"))
+		tree_set(settings, "health_check", json_object());
+	if (tree_get(options, "check") && tree_get(options, "check-ssl") &&
+	    !tree_get(options, "ssl")) {
+		import_report(flow->hap->import, flow->at, FINDING_WARNING,
+			      "check-ssl: without `ssl`, the health check only opens a connection");
+		tree_set(settings, "health_check.tcp", json_object());
+	}
+	return settings;
+}
+
+static void use_resolvers(struct haproxy *hap, const char *name)
+{
+	HAP_EACH(line, name[0] ? hap_section_find(hap, "resolvers", name) : NULL, "nameserver")
+	{
+		if (import_step(hap->import, 1) && line->at.n_args == 2)
+			tree_append_text(hap->import->config, "resolver.servers", line->at.args[1]);
+	}
+}
+
+/* `shared` receives the first server's settings. */
+static void share_settings(struct hap_flow *flow, json_t *settings, json_t *shared, bool is_first)
+{
+	static const char *const keys[] = { "tls", "protocol", "proxy_protocol", "health_check",
+					    "slow_start" };
+
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+		json_t *own = tree_get(settings, keys[i]), *first = tree_get(shared, keys[i]);
+		/* Another port would report the health of another server. */
+		bool is_essential = i < 3 ||
+				    !hap_is(tree_text(own, "port"), tree_text(first, "port")) ||
+				    !hap_is(tree_text(own, "address"), tree_text(first, "address"));
+		if (!is_first && (own || first) && !json_equal(own, first)) {
+			import_report(flow->hap->import, flow->at,
+				      is_essential ? FINDING_ERROR : FINDING_WARNING,
+				      "a pool has one `%s`, but the servers differ; %s", keys[i],
+				      is_essential ? "split the backend"
+						   : "the first that is set applies to all");
+			flow->backend->is_closed |= i < 3;
+		}
+		if (!first)
+			tree_set(shared, keys[i], json_incref(own));
+	}
+}
+
+static void add_server(struct hap_flow *flow, const struct hap_line *line, json_t *options,
+		       json_t *pool)
+{
+	struct haproxy *hap = flow->hap;
+	size_t at = hap_is(line->at.name, "server") ? 1 : 2;
+	bool is_first = !tree_get(pool, "origins") && !tree_get(pool, "discover");
+
+	flow->at = &line->at;
+	const char *text = line->at.n_args > at ? line->at.args[at] : "";
+	if (text[0] &&
+	    !hap_read_options(hap, flow->at, HAP_SERVER, line->at.args + at + 1, options))
+		flow->backend->is_closed = true;
+	if (tree_get(options, "disabled"))
+		return;
+	CLEANUP(json_drop) json_t *settings = server_settings(flow, options);
+	const char *colon = strrchr(text, ':');
+	if (colon && hap_is(colon + 1, tree_text(settings, "health_check.port")))
+		(void)json_object_del(tree_get(settings, "health_check"), "port");
+	share_settings(flow, settings, pool, is_first);
+	use_resolvers(hap, tree_text(options, "resolvers"));
+	if (text[0] == '_' && !tree_get(pool, "discover")) {
+		tree_set_text(pool, "discover.srv",
+			      import_copy(hap->import, span_of(text, strcspn(text, ":"))));
+		return;
+	}
+	const char *address = origin_address(flow, text);
+	if (address)
+		(void)json_object_update(tree_append(pool, "origins", TREE_OF("address", address)),
+					 tree_get(settings, "origin"));
+}
+
+/* A `default-server` line applies to the servers after it. */
+static void add_servers(struct hap_flow *flow, json_t *pool)
+{
+	struct haproxy *hap = flow->hap;
+	struct hap_section *backend = flow->backend;
+	const struct hap_line *defaults = hap_lines(backend, "default-server");
+	CLEANUP(json_drop) json_t *inherited = json_object();
+	size_t n_backups = 0;
+
+	HAP_EACH(line, &hap->global, "ssl-default-server-options")
+	backend->is_closed |=
+		!hap_read_options(hap, &line->at, HAP_SERVER, line->at.args, inherited);
+	HAP_EACH(line, backend, "server")
+	{
+		for (; defaults && defaults->at.line < line->at.line; defaults = defaults->next)
+			backend->is_closed |= !hap_read_options(hap, &defaults->at, HAP_SERVER,
+								defaults->at.args, inherited);
+		CLEANUP(json_drop) json_t *options = json_copy(inherited);
+		if (!import_step(hap->import, 10))
+			return;
+		add_server(flow, line, options, pool);
+		if (tree_get(options, "backup") && ++n_backups == 2 &&
+		    !hap_setting(backend, "option allbackups"))
+			import_report(hap->import, &line->at, FINDING_WARNING,
+				      "all backup servers share the requests, as with `option "
+				      "allbackups`");
+	}
+}
+
+/* ---- balancing ---- */
+
+static void balance_by_sample(struct hap_flow *flow, const char *expression, json_t *pool)
+{
+	struct hap_sample key;
+
+	if (!hap_format(flow, import_printf(flow->hap->import, "%%[%s]", expression),
+			HAP_FOR_OUTPUT, &key))
+		return;
+	bool is_client = hap_is(key.text, "$client_address");
+	tree_set_text(pool, "balance", is_client ? "client_hash" : "hash");
+	tree_set(pool, "hash", TREE_OF("key", is_client ? NULL : key.text, "load_factor", "0"));
+}
+
+static void set_balance(struct hap_flow *flow, const struct hap_line *line, json_t *pool)
+{
+	struct import *import = flow->hap->import;
+	const char *name = line->at.n_args ? line->at.args[0] : "roundrobin",
+		   *argument = line->at.args[1];
+
+	flow->at = &line->at;
+	if (hap_is(name, "leastconn"))
+		tree_set_text(pool, "balance", "least_connections");
+	else if (hap_is(name, "first"))
+		tree_set_text(pool, "balance", "first_available");
+	else if (hap_after(name, "random"))
+		tree_set_text(pool, "balance", "random_two");
+	else if (hap_is(name, "source"))
+		balance_by_sample(flow, "src", pool);
+	else if (hap_is(name, "uri") && (!argument || word_list_has("whole path-only", argument)))
+		balance_by_sample(flow, hap_is(argument, "whole") ? "url" : "path", pool);
+	else if (hap_is(name, "url_param") && line->at.n_args == 2)
+		balance_by_sample(flow, import_printf(import, "urlp(%s)", argument), pool);
+	else if (hap_after(name, "hdr(") ? !argument : hap_is(name, "hash") && argument)
+		balance_by_sample(flow, argument ? argument : name, pool);
+	else if (!word_list_has("roundrobin static-rr", name))
+		import_report(
+			import, flow->at, FINDING_ERROR,
+			"this form of %.60s is not translated; use `balance: hash` with `hash.key`",
+			name);
+}
+
+static void set_sticky_cookie(struct haproxy *hap, const struct directive *at, json_t *pool)
+{
+	const char *const *args = at->args + 1, *life = hap_word_after(args, "maxlife");
+	bool is_own = hap_has_word(args, "insert");
+
+	tree_set(pool, "sticky",
+		 TREE_OF("cookie",
+			 import_printf(hap->import, "%s%s", at->args[0], is_own ? "" : "_origin"),
+			 "http_only", hap_has_word(args, "httponly") ? NULL : "false", "secure",
+			 hap_has_word(args, "secure") ? "true" : NULL));
+	if (life && life[0])
+		tree_set_text(
+			pool, "sticky.ttl",
+			import_printf(hap->import, "%s%s", life,
+				      isdigit((unsigned char)life[strlen(life) - 1]) ? "s" : ""));
+	import_report(hap->import, at, FINDING_WARNING,
+		      "the edge sets %s, with its own values and attributes, so each client is "
+		      "balanced once more; set `sticky.secret` to keep sessions across restarts",
+		      is_own ? "the cookie" : "a separate cookie");
+}
+
+static void set_retries(struct haproxy *hap, const struct hap_section *backend, json_t *pool)
+{
+	static const char *const causes[][2] = {
+		{ "conn-failure all-retryable-errors", "connect_failure" },
+		{ "conn-failure all-retryable-errors", "refused_stream" },
+		{ "empty-response all-retryable-errors", "reset" },
+		{ "response-timeout all-retryable-errors", "timeout" },
+		{ "all-retryable-errors", "500" },
+		{ "all-retryable-errors", "502-504" },
+	};
+	const struct hap_line *line = hap_setting(backend, "retry-on");
+	const char *retries = hap_value(backend, "retries");
+	uint64_t n;
+
+	if (span_to_u64(span_str(retries), UINT32_MAX, &n) && n > POOL_MAX_RETRIES) {
+		import_report(hap->import, &hap_setting(backend, "retries")->at, FINDING_WARNING,
+			      "the edge retries at most %d times", POOL_MAX_RETRIES);
+		retries = import_printf(hap->import, "%d", POOL_MAX_RETRIES);
+	}
+	tree_set_text(pool, "retries", line && hap_has_word(line->at.args, "none") ? "0" : retries);
+	for (size_t i = 0; line && i < line->at.n_args; i++) {
+		const char *cause = line->at.args[i];
+		for (size_t k = 0; k < ARRAY_LEN(causes); k++)
+			tree_append_text(pool, "retry.on",
+					 word_list_has(causes[k][0], cause) ? causes[k][1] : NULL);
+		tree_append_text(pool, "retry.on", isdigit((unsigned char)cause[0]) ? cause : NULL);
+		import_report(
+			hap->import, &line->at, FINDING_WARNING,
+			"the edge never retries an invalid response, and repeats only the methods "
+			"in `retry.methods` once an origin has received them");
+	}
+}
+
+static void set_pool_policies(struct hap_flow *flow, json_t *pool)
+{
+	struct haproxy *hap = flow->hap;
+	const struct hap_section *backend = flow->backend;
+	const struct hap_line *line;
+
+	if ((line = hap_setting(backend, "balance")))
+		set_balance(flow, line, pool);
+	if ((line = hap_setting(backend, "stick")) && line->at.n_args) {
+		flow->at = &line->at;
+		balance_by_sample(flow, line->at.args[0], pool);
+		import_report(hap->import, flow->at, FINDING_WARNING,
+			      "a hash of the sample selects the origin for all requests, instead "
+			      "of a table");
+	}
+	if ((line = hap_setting(backend, "cookie")) && line->at.n_args && !flow->is_tcp)
+		set_sticky_cookie(hap, &line->at, pool);
+	set_retries(hap, backend, pool);
+	const struct hap_line *connect = hap_setting(backend, "timeout connect");
+	tree_set_text(pool, "connect_timeout", hap_timeout(hap, connect, 10ULL * POOL_MINUTE_MS));
+	line = hap_setting(backend, "timeout queue");
+	JSON_EACH (origin, tree_get(pool, "origins")) {
+		if (tree_get(origin, "max_connections"))
+			tree_set_text(pool, "queue.timeout",
+				      hap_timeout(hap, line ? line : connect, POOL_DAY_MS));
+	}
+	if (hap_setting(backend, "option accept-invalid-http-response"))
+		tree_set_text(pool, "accept_invalid_responses", "true");
+}
+
+const char *hap_pool(struct hap_flow *flow)
+{
+	struct import *import = flow->hap->import;
+	struct hap_section *backend = flow->backend;
+	const char *port = flow->port ? flow->port : "";
+
+	if (hap_is(backend->pool_port, port))
+		return backend->pool;
+	/* Routes share the pool, so it does not see what their rules have changed. */
+	struct hap_flow fresh = *flow;
+	fresh.values = NULL;
+	CLEANUP(json_drop) json_t *pool = import_node(import, &backend->at);
+	add_servers(&fresh, pool);
+	set_pool_policies(&fresh, pool);
+	if (tree_get(pool, "health_check") && !tree_get(pool, "health_check.tcp"))
+		complete_health_check(flow->hap, backend, pool);
+	backend->pool_port = port;
+	backend->pool =
+		tree_get(pool, "origins") || tree_get(pool, "discover")
+			? import_add_named(import, "pools", backend->name, json_incref(pool))
+			: NULL;
+	return backend->pool;
+}

@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: Apache-2.0
+"""HAProxy configurations: the imported edge behaves as HAProxy does."""
+import pytest
+
+from differential import assert_same
+from origin import plain
+from scenario import HERE, YARDSTICK, Case, Down, Request, basic
+
+OFFICE, ELSEWHERE, BLOCKED = "192.168.1.7", "192.168.2.7", "192.168.66.1"
+PROXY = b"PROXY TCP4 192.168.1.1 192.168.1.2 1234 443\r\n"
+WWW = "http://www.example.com"
+
+
+def case(name, steps, **details):
+    return Case(HERE / f"haproxy/{name}.cfg", steps, **details)
+
+
+def get(site, status, *targets):
+    return [Request(site + target, status) for target in targets]
+
+
+CASES = [
+    Case(YARDSTICK / "haproxy_site.cfg", [
+        *get("https://www.example.com", 200, "/", "/api/users?a=1", "/apiary", "/API"),
+        Request("https://www.example.com/api", 200, method="POST", body=b"a=1"),
+        Down("api-1.internal:8080"),
+        Request("https://www.example.com/api", 200, until="api-2.internal:8080"),
+    ], pools=[("api-1.internal:8080", "api-2.internal:8080")], health_path="/health"),
+    Case(YARDSTICK / "haproxy_tcp.cfg", [
+        Request("tcp://db:5432", body=b"select 1", times=2),
+        Request("https://mail.example.com/", 200, preamble=PROXY),
+        Request("https://www.example.com/", 200, preamble=PROXY),
+        Down("db-1.internal:5432"),
+        Request("tcp://db:5432", body=b"select 2", until="db-2.internal:5432"),
+    ]),
+    case("debian", [
+        Request(WWW + "/a%20b?c=d", 301),
+        Request(WWW + "/.well-known/acme-challenge/token", 200),
+        Request(WWW + "/.env", 403),
+        Request("https://www.example.com/a?b", 200, {"X-Forwarded-Proto": "gopher"}),
+        Request("https://www.example.com/a", 200, http2=True),
+        Down("app.internal:8080"),
+        Request("https://www.example.com/a", 503),
+    ]),
+    case("acls", [
+        Request(WWW + "/", 503),
+        *get(WWW, 200, "/css/a", "/A.PNG", "/x/media/y", "/media"),
+        *get(WWW, 503, "/multimedia", "/admin/ping"),
+        Request(WWW + "/css/a", 503, method="POST"),
+        Request(WWW + "/old", 302),
+        Request(WWW + "/old", 405, method="PUT"),
+        Request(WWW + "/", 200, {"X-Track": "a, canary"}),
+        Request(WWW + "/", 503, {"X-Track": "canary2"}),
+        Request(WWW + "/", 429, {"User-Agent": "A (b, c) Spider/1"}),
+        Request(WWW + "/", 0, client=BLOCKED),
+        Request(WWW + "/", 200, {"Host": "Blog.Example.com"}),
+        Request(WWW + "/js/a", 200, {"Host": "a.blog.example.com"}),
+        Request(WWW + "/wp-login.php", 403, {"Host": "a.blog.example.com"}),
+        Request(WWW + "/", 503, {"Host": "blog.example.com:8080"}),
+        *get("http://www.shop.example.com", 200, "/", "/?beta=", "/?a=1&beta=2", "/?nobeta=1", "/admin/ping"),
+        Request("http://shop.example/", 200, {"Cookie": "a=b; beta=1"}),
+        Request("http://myshop.example/", 503),
+        Request("http://shop.example/admin/users", 403, client=ELSEWHERE),
+        Request("http://shop.example/admin/users", 200, client=OFFICE),
+    ]),
+    case("redirects", [
+        Request("http://example.com/a?b=%2F", 301),
+        Request(WWW + "/docs/a%20b/c?d", 308),
+        *get(WWW, 302, "/v1/a?b", "/first"),
+        *get(WWW, 301, "/wiki", "/wiki/a?b"),
+        *get(WWW, 200, "/wiki/a/", "/wiki/a.png", "/robots.txt", "/me", "/up", "/"),
+        Request(WWW + "/pay?a", 307),
+        Request(WWW + "/logout", 303),
+        Request(WWW + "/", 204, method="OPTIONS"),
+    ]),
+    case("gateway", [
+        *get(WWW, 200, "/users/a%20b/c%2Fd?e=f", "/me/photo", "/search?q=a%26b", "/item/42", "/other?a=1", "/framed"),
+        Request(WWW + "/users/", 200, {"X-User": "root", "X-Debug-Sql": "1", "X-Tag": "mine", "X-Real-IP": "1.1.1.1"}),
+        Request(WWW + "/other", 200, {"X-Version": "v2"}),
+        Request(WWW + "/other", 200, {"X-Version": "3"}),
+        Request(WWW + "/users/moved", 302),
+        Request(WWW + "/missing", 404),
+    ], answers={"/moved": plain("", "302 Found", Location="http://users.svc/new?a=b", X_Powered_By="PHP"),
+                "/missing": plain("", "404 Not Found"), "/framed": plain("", X_Frame_Options="SAMEORIGIN")}),
+    case("maps", [
+        *get(WWW, 301, "/about.html", "/shop"),
+        *get("http://API.example.com", 200, "/orders/1", "/wiki/a", "/wiki"),
+        *(Request(WWW + "/", 200, {"Host": host}) for host in ("Wiki.example.com", "old.example.com", "other")),
+        Request(WWW + "/", 403, client=BLOCKED),
+        Request(WWW + "/", 403, {"User-Agent": "a bad bot"}),
+    ]),
+    case("protected", [
+        *get(WWW, 401, "/admin", "/wiki"),
+        Request(WWW + "/", 200),
+        Request(WWW + "/admin", 200, basic()),
+        Request(WWW + "/admin", 401, basic(password="wrong")),
+        Request(WWW + "/admin", 401, basic("bob", "hunter2")),
+        Request(WWW + "/wiki", 200, basic("bob", "hunter2")),
+        Request(WWW + "/wiki", 200, basic("carol", "hunter3")),
+        Request(WWW + "/wiki", 200, client=OFFICE),
+        Request(WWW + "/login", 429, times=5),
+        Request(WWW + "/login", 200, client=OFFICE),
+    ]),
+    case("balancing", [
+        Request(WWW + "/", 200, times=8, balanced=True),
+        *get(WWW, 200, "/secure", "/proxied", "/local", "/failover"),
+        Request(WWW + "/empty", 503),
+        Request("ws://www.example.com/chat", 101, body=b"hello"),
+        Down("main.internal:80"),
+        Request(WWW + "/failover", 200, until="spare.internal:80"),
+    ], health_path="/health"),
+    case("passthrough", [
+        *(Request(f"https://{host}.example.com/", 200) for host in ("git", "code", "a.apps", "apps", "www")),
+        *(Request("tcp://db:5432", body=b"select 1", client=client)
+          for client in (OFFICE, ELSEWHERE, "192.168.1.66", "192.168.2.2")),
+    ]),
+    case("cached", [
+        Request(WWW + "/static/a.js", 200, times=2),
+        Request(WWW + "/page", 200, times=2),
+        Request(WWW + "/page", 200, {"Accept-Encoding": "gzip"}),
+        Request(WWW + "/other", 200, {"Accept-Encoding": "gzip"}),
+    ], answers={"/static/a.js": plain("a()", Content_Type="text/javascript", Cache_Control="max-age=30"),
+                "/page": plain("<p>text</p>" * 50, Content_Type="text/html")}),
+]
+
+
+@pytest.mark.parametrize("site", CASES, ids=lambda site: site.name)
+def test_the_imported_edge_equals_haproxy(site):
+    assert_same(site)

@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`meridianctl import haproxy`: what it reports, and what --partial prints."""
+import os
+import subprocess
+
+import pytest
+import yaml
+
+from program import BIN, run_tool
+
+SITE = """defaults
+    mode http
+frontend web
+    bind 127.0.0.1:8080
+    {frontend}
+    use_backend admin if {{ path_beg /admin }}
+    default_backend app
+backend admin
+    {backend}
+    server one 127.0.0.1:9001
+backend app
+    server one 127.0.0.1:9002
+{rest}
+"""
+WHOLE = {"/admin": "admin", "/": "app"}
+
+
+@pytest.fixture
+def translate(tmp_path):
+    def run(text, *options, **environment):
+        (tmp_path / "a.cfg").write_bytes(text.encode())
+        done = subprocess.run([BIN / "meridianctl", "import", "haproxy", tmp_path / "a.cfg", *options],
+                              env=os.environ | environment, capture_output=True, text=True, timeout=60)
+        if done.stdout:
+            (tmp_path / "edge.yaml").write_text(done.stdout)
+            run_tool("meridian-edge", "--check", tmp_path / "edge.yaml")
+        return done
+    return run
+
+
+def site(frontend="", backend="", rest=""):
+    return SITE.format(frontend=frontend, backend=backend, rest=rest)
+
+
+def routes(done):
+    return yaml.safe_load(done.stdout)["services"][0]["routes"]
+
+
+def outcomes(done):
+    """Each route's pool or status, by its path."""
+    def path(route):
+        value = route.get("path", "/")
+        return value if isinstance(value, str) else next(iter(value.values()))
+    return {path(route): route["respond"]["status"] if "respond" in route else route["proxy"]["pool"]
+            for route in routes(done)}
+
+
+@pytest.mark.parametrize("parts, message, expected", [
+    ({"frontend": "http-request deny if { path_beg /a/ } { date gt 1 }"}, "5: error: http-request: date: unknown",
+     {"/a/": 403} | WHOLE),
+    ({"frontend": "http-request deny if nowhere"}, 'no ACL "nowhere"', {"/": 403}),
+    ({"frontend": "http-request allow if { rand(2) 1 }\nhttp-request deny if { path /x }"}, "proxy.split", {"/": 403}),
+    ({"frontend": "http-request lua.check if { path_beg /a/ }"}, "forward_auth", {"/a/": 403} | WHOLE),
+    ({"frontend": "tcp-request connection reject if { src -f none.lst }"}, "cannot read none.lst", {"/": 403}),
+    ({"frontend": "http-request deny if { src example.com }"}, "not an address", {"/": 403}),
+    ({"frontend": "use_backend gone if { path_beg /a/ }"}, 'no backend "gone"', {"/a/": 403} | WHOLE),
+    ({"frontend": "frobnicate"}, "5: error: frobnicate: unknown", {"/": 403}),
+    ({"frontend": 'http-request deny if { src "${MERIDIAN_UNSET}" }'}, "MERIDIAN_UNSET is not set", {"/": 403}),
+    ({"frontend": "http-request set-src hdr(x-forwarded-for)"}, "forwarded.trusted", {"/": 403}),
+    ({"backend": ".if defined(A)\nhttp-request allow\n.endif"}, "9: error: .if", WHOLE | {"/admin": 403}),
+    ({"backend": "http-request auth unless { http_auth(none) }"}, "userlist is missing", WHOLE | {"/admin": 403}),
+    ({"backend": "http-request auth unless { http_auth(u) }", "rest": "userlist u\nuser a password abJnggxhB/yWI"},
+     "openssl passwd -6", WHOLE | {"/admin": 403}),
+    ({"backend": "http-request deny if { src_conn_rate gt 9 }"}, "src_conn_rate", WHOLE | {"/admin": 403}),
+    ({"backend": "http-response deny if { status 500 }"}, "test of the response", WHOLE | {"/admin": 403}),
+    ({"backend": "server two 127.0.0.1:9003 ssl verify none"}, "servers differ", WHOLE | {"/admin": 403}),
+    ({"backend": "filter spoe config a.conf"}, "guards[].waf", WHOLE | {"/admin": 403}),
+    ({"backend": "errorloc 503 http://example.com/"}, "error_pages", WHOLE),
+    ({"backend": "timeout server soon"}, '"soon" is not a time', WHOLE),
+    ({"rest": "global\nfrobnicate"}, "frobnicate", {"/": 403}),
+])
+def test_an_error_refuses_the_requests_that_it_may_concern(translate, parts, message, expected):
+    whole, partial = translate(site(**parts)), translate(site(**parts), "--partial")
+    assert (whole.returncode, whole.stdout, partial.returncode) == (78, "", 78)
+    assert message in whole.stderr and message in partial.stdout
+    assert outcomes(partial) == expected
+
+
+def test_a_header_that_cannot_be_set_is_removed(translate):
+    done = translate(site(backend="http-request set-header X-User %[ssl_c_s_dn(cn)]"), "--partial")
+    assert routes(done)[0]["request_headers"] == {"remove": ["X-User"]}
+
+
+@pytest.mark.parametrize("rule", ["tcp-request content reject if { req.len 0 }", "use_backend b if { src 10.0.0.0/8 }"])
+def test_a_tcp_listener_with_an_error_refuses_everyone(translate, rule):
+    done = translate(f"listen a\nbind 127.0.0.1:8080\n{rule}\nserver s 127.0.0.1:1\nbackend b\nserver s 127.0.0.1:2",
+                     "--partial")
+    config = yaml.safe_load(done.stdout)
+    assert done.returncode == 78 and config["listeners"][0]["guards"] == ["a"]
+    assert config["guards"][0]["access"] == [{"name": "rule-1", "action": "deny"}]
+
+
+@pytest.mark.parametrize("parts, path", [
+    ({"frontend": "stats uri /stats"}, "/stats"),
+    ({"backend": "stats uri /admin/stats\nstats auth a:b"}, "/admin/stats"),
+    ({"frontend": "http-request use-service prometheus-exporter if { path /metrics }"}, "/metrics"),
+])
+def test_the_stats_page_is_not_proxied(translate, parts, path):
+    done = translate(site(**parts))
+    assert done.returncode == 0 and "warning" in done.stderr
+    assert outcomes(done) == WHOLE | {path: 404}
+
+
+def test_quoting_escapes_comments_and_line_ends(translate):
+    line = r"""http-request set-header X-A a\ b"#${MERIDIAN_A}${MERIDIAN_B-b}"'\n$c'\x41%% # comment"""
+    done = translate("\ufeff" + site(backend=line).replace("\n", "\r\n"), MERIDIAN_A="1")
+    assert routes(done)[0]["request_headers"] == {"set": {"X-A": r"a b#1b\n$$cA%"}}
+
+
+def test_a_password_is_not_printed(translate):
+    done = translate(site(backend="http-request allow if { http_auth(u) }\nhttp-request auth realm R",
+                          rest="userlist u\nuser a insecure-password opensesame"))
+    assert done.returncode == 0 and "opensesame" not in done.stdout + done.stderr
+    assert routes(done)[0]["guards"] == ["u"]
+
+
+def test_set_src_trusts_the_listed_proxies(translate):
+    done = translate(site("http-request set-src req.hdr_ip(CF-Connecting-IP) if { src 10.0.0.0/8 }"))
+    forwarded = yaml.safe_load(done.stdout)["forwarded"]
+    assert (forwarded["trusted"], forwarded["client_header"]) == (["10.0.0.0/8"], "CF-Connecting-IP")
+
+
+@pytest.mark.parametrize("text, message", [
+    ("", "no frontend"),
+    ("server {\n}\n", "expected a section"),
+    (site('http-request deny if { path "/a }'), "5: error: a quote is not closed"),
+    (site("acl a path " + "/a " * 300), "more than 256 words"),
+    (site("\n".join(f"http-request set-header X-{i} 1 if {{ hdr(a{i}) 1 }}" for i in range(40))), "too large"),
+])
+def test_nothing_is_printed_for_an_unreadable_file(translate, text, message):
+    done = translate(text, "--partial")
+    assert (done.returncode, done.stdout) == (78, "") and message in done.stderr
+
+
+def test_a_thousand_sites_are_imported(translate):
+    rules = "".join(f"acl h{i} hdr(host) -i {i}.example.com\nuse_backend b{i} if h{i}\n" for i in range(1000))
+    done = translate(site(rules, rest="".join(f"backend b{i}\nserver s 127.0.0.1:{i + 1}\n" for i in range(1000))))
+    assert done.returncode == 0 and len(routes(done)) == 1002
