@@ -410,6 +410,8 @@ static void translate_haproxy(struct import *import, const char *file, struct sp
 	tree_set_text(import->config, "limits.connections", hap_value(&hap.global, "maxconn"));
 	add_frontends(&hap);
 	separate_address_families(import);
+	if (!tree_get(import->config, "services"))
+		(void)json_object_del(import->config, "maps");
 	report_unused_sections(&hap);
 	if (!tree_get(import->config, "listeners"))
 		import_report(import, &(struct directive){ .name = "", .file = file, .line = 1 },

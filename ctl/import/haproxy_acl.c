@@ -90,7 +90,7 @@ static bool read_flags_and_patterns(struct acl_reader *reader, const char *const
 			words++;
 			break;
 		}
-		if (hap_is(flag, "-i")) {
+		if (hap_is(flag, "-i") && !json_array_size(reader->patterns)) {
 			reader->sample.ignores_case = true;
 			reader->is_lowered = false;
 		} else if (hap_is(flag, "-f") && words[1]) {
@@ -100,7 +100,9 @@ static bool read_flags_and_patterns(struct acl_reader *reader, const char *const
 			if (!read_match_method(reader, *++words))
 				return false;
 		} else if (!hap_is(flag, "-n")) {
-			return refuse_acl(reader, flag, "is not translated; use -i, -m or -f FILE");
+			return refuse_acl(
+				reader, flag,
+				"is not translated here; use -i, -m and -f FILE, in this order");
 		}
 	}
 	for (; *words && !hap_is(*words, "}"); words++)
@@ -201,6 +203,8 @@ static const struct hap_term *pattern_condition(struct acl_reader *reader, const
 			HAP_FOUND, "");
 	if (hap_is(sample.text, "$host") && !has_upper && reader->method != HAP_REG)
 		sample.ignores_case = false;
+	if (hap_is(sample.text, "$target") && reader->method == HAP_BEG && !strchr(pattern, '?'))
+		sample.text = "$path";
 	sample.is_list &= reader->method <= HAP_END;
 	return hap_text_is(import, sample, reader->method, import_copy(import, text));
 }
@@ -228,9 +232,12 @@ static bool read_acl_words(struct acl_reader *reader, const char *const *words,
 	}
 	if (reader->sample.truth && !reduce_number_patterns(reader))
 		return false;
-	JSON_EACH (item, reader->patterns)
-		*ret_condition = hap_or(import, *ret_condition,
-					pattern_condition(reader, json_string_value(item)));
+	JSON_EACH (item, reader->patterns) {
+		const char *pattern = json_string_value(item);
+		if (hap_is(reader->sample.text, "$server_ip") && strchr(pattern, '/'))
+			return refuse_acl(reader, pattern, "is a network; list the addresses");
+		*ret_condition = hap_or(import, *ret_condition, pattern_condition(reader, pattern));
+	}
 	return true;
 }
 

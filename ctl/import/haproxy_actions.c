@@ -340,21 +340,20 @@ static const char *replaced_header(struct hap_flow *flow, const struct hap_rule 
 			   replacement);
 }
 
-/* A header with an empty value is not sent. */
-static const char *conditional_header(struct hap_flow *flow, const struct hap_rule *rule,
-				      const struct tree_header_rule *change)
+/* The value that the rule gives the header: "" removes it, and NULL follows an error. */
+static const char *changed_header(struct hap_flow *flow, const struct hap_rule *rule, bool adds)
 {
-	const char *unchanged = hap_is(change->op, "add") ? "" : present_header(flow, change->name);
+	const char *name = rule->args[0], *value = "";
 
-	if (hap_has_word(rule->args, "-m")) {
-		(void)refuse_action(flow, "-m",
-				    "it is not translated with a condition on the response; remove "
-				    "one of them");
-		return NULL;
-	}
-	return unchanged ? hap_choose(flow, rule->only_if, change->value ? change->value : "",
-				      unchanged)
-			 : NULL;
+	if (hap_after(rule->action, "replace-"))
+		value = replaced_header(flow, rule);
+	else if (!hap_is(rule->action, "del-header"))
+		value = generalize_scheme(flow, name,
+					  format_text(flow, rule->args[1], HAP_FOR_OUTPUT));
+	if (!value || !rule->only_if)
+		return value;
+	const char *unchanged = adds ? "" : present_header(flow, name);
+	return unchanged ? hap_choose(flow, rule->only_if, value, unchanged) : NULL;
 }
 
 static bool act_header(struct hap_flow *flow, const struct hap_rule *rule)
@@ -362,35 +361,28 @@ static bool act_header(struct hap_flow *flow, const struct hap_rule *rule)
 	const char *name = rule->args[0],
 		   *method = name ? hap_word_after(rule->args + 1, "-m") : NULL;
 	struct tree_header_rule change = { .op = "set", .name = name, .source = rule->source };
-	bool is_removal = hap_is(rule->action, "del-header");
 
-	if (!name || (method && !hap_is(method, "str") && !hap_is(method, "beg")))
+	if (!name || (method && (rule->only_if || !word_list_has("str beg", method))))
 		return refuse_action(flow, rule->action,
-				     "expected a name, and no method except `-m beg`");
+				     "expected a name, and no method except `-m beg` without a "
+				     "test of the response");
 	if (word_list_has("Connection Keep-Alive Proxy-Connection Upgrade", name)) {
 		import_report(flow->hap->import, flow->at, FINDING_IGNORED,
 			      "the edge manages the %s header", name);
 		return true;
 	}
 	const char *key = hap_header_key(flow, name);
-	if (hap_after(rule->action, "replace-"))
-		change.value = replaced_header(flow, rule);
-	else if (!is_removal)
-		change.value = generalize_scheme(flow, name,
-						 format_text(flow, rule->args[1], HAP_FOR_OUTPUT));
-	if (hap_is(rule->action, "add-header") &&
-	    !hap_is(json_string_value(json_object_get(flow->values, key)), ""))
-		change.op = "add";
-	if (rule->only_if && (is_removal || change.value)) {
-		change.value = conditional_header(flow, rule, &change);
-		is_removal = false;
-	}
-	store_value(flow, key, is_removal ? "" : hap_is(change.op, "add") ? NULL : change.value);
-	if (!is_removal && !change.value && flow->is_response)
+	bool adds = hap_is(rule->action, "add-header") &&
+		    !hap_is(json_string_value(json_object_get(flow->values, key)), "");
+	change.value = changed_header(flow, rule, adds);
+	store_value(flow, key, adds ? NULL : change.value);
+	if (!change.value && flow->is_response)
 		return true;
 	/* After an error, the client's header must not pass for the proxy's. */
-	if (!change.value)
+	if (!change.value || (!change.value[0] && !adds))
 		change.op = "remove";
+	else if (adds)
+		change.op = "add";
 	if (hap_is(method, "beg")) {
 		change.name = import_printf(flow->hap->import, "%s*", name);
 		tree_append_text(flow->values, "removed", key);

@@ -86,6 +86,21 @@ static bool read_check_expectation(struct import *import, const char *const *arg
 	return !is_negated && word_list_has("status string", args[0]);
 }
 
+static bool is_plain_check_line(const char *const *args)
+{
+	return hap_is(args[0], "comment") || (hap_is(args[0], "connect") && !args[1]);
+}
+
+static bool read_http_check_line(struct import *import, const char *const *args, json_t *http,
+				 size_t *n_requests)
+{
+	if (hap_is(args[0], "send"))
+		return ++*n_requests == 1 && read_check_request(args + 1, http);
+	if (hap_is(args[0], "expect"))
+		return read_check_expectation(import, args + 1, http);
+	return is_plain_check_line(args);
+}
+
 static json_t *http_check_of(struct haproxy *hap, const struct hap_section *backend,
 			     const struct directive *option)
 {
@@ -104,14 +119,7 @@ static json_t *http_check_of(struct haproxy *hap, const struct hap_section *back
 	}
 	HAP_EACH(line, backend, "http-check")
 	{
-		args = line->at.args;
-		bool is_read = hap_is(args[0], "send")
-				       ? !n_requests++ && read_check_request(args + 1, http)
-			       : hap_is(args[0], "expect")
-				       ? read_check_expectation(hap->import, args + 1, http)
-				       : hap_is(args[0], "comment") ||
-						 (hap_is(args[0], "connect") && !args[1]);
-		if (!is_read)
+		if (!read_http_check_line(hap->import, line->at.args, http, &n_requests))
 			refuse_check_line(hap, line);
 	}
 	if (tree_get(http, "body") && !tree_get(http, "expect"))
@@ -136,7 +144,7 @@ static json_t *tcp_check_of(struct haproxy *hap, const struct hap_section *backe
 		else if (hap_is(args[0], "connect") && hap_is(args[1], "port") &&
 			 line->at.n_args == 3 && !tree_get(check, "port"))
 			tree_set_text(check, "port", args[2]);
-		else if (!hap_is(args[0], "comment") && !(hap_is(args[0], "connect") && !args[1]))
+		else if (!is_plain_check_line(args))
 			refuse_check_line(hap, line);
 	}
 	return tcp;

@@ -135,32 +135,49 @@ static void enter_default_backend(struct hap_flow *flow)
 	}
 }
 
+/* Whether the map can give this value. `ret_keys`, unless NULL, receives a test of its keys. */
+static bool map_has_value(struct import *import, json_t *map, const char *wanted,
+			  const struct hap_term **ret_keys)
+{
+	const struct hap_sample input = { .text = tree_text(map, "from") };
+	bool has_value = hap_is(tree_text(map, "default"), wanted);
+	const char *kind, *key;
+	json_t *entries, *value;
+
+	json_object_foreach (map, kind, entries) {
+		(void)import_step(import, json_object_size(entries) / 16);
+		json_object_foreach (entries, key, value) {
+			if (!hap_is(json_string_value(value), wanted))
+				continue;
+			has_value = true;
+			if (ret_keys)
+				*ret_keys = hap_or(import, *ret_keys,
+						   hap_text_is(import, input, HAP_STR, key));
+		}
+	}
+	return has_value;
+}
+
 /* The condition under which a name with variables selects this backend. */
 static const struct hap_term *backend_condition(struct hap_flow *flow,
 						const struct hap_sample *name, const char *backend)
 {
 	struct import *import = flow->hap->import;
-	/* A TCP listener has no maps, so it tests the map's keys. */
-	bool is_inverted = flow->is_tcp && tree_get(name->map, "exact") &&
-			   !hap_is(tree_text(name->map, "default"), backend);
-	bool is_result = hap_is(tree_text(name->map, "default"), backend) ||
-			 (!name->map && !strncmp(name->text, backend, strcspn(name->text, "$")));
-	const struct hap_sample input = { .text = tree_text(name->map, "from") };
-	const struct hap_term *any = NULL;
-	const char *kind, *key;
-	json_t *entries, *value;
+	const struct hap_term *keys = NULL;
 
-	json_object_foreach (name->map, kind, entries) {
-		(void)import_step(import, json_object_size(entries) / 16);
-		json_object_foreach (entries, key, value) {
-			is_result |= hap_is(json_string_value(value), backend);
-			if (is_inverted && hap_is(json_string_value(value), backend))
-				any = hap_or(import, any, hap_text_is(import, input, HAP_STR, key));
-		}
+	/* A TCP listener has no maps. It tests their keys instead. */
+	if (flow->is_tcp && tree_get(name->map, "exact")) {
+		(void)map_has_value(import, name->map, backend, &keys);
+		return keys;
 	}
-	for (const char *at = backend; *at && name->ignores_case && name->text[0] == '$'; at++)
-		is_result &= !isupper((unsigned char)*at);
-	return is_result && !is_inverted ? hap_text_is(import, *name, HAP_STR, backend) : any;
+	if (name->map ? !map_has_value(import, name->map, backend, NULL)
+		      : strncmp(name->text, backend, strcspn(name->text, "$")) != 0)
+		return NULL;
+	for (const char *at = backend; *at && name->ignores_case && name->text[0] == '$'; at++) {
+		if (isupper((unsigned char)*at))
+			return NULL;
+	}
+	return hap_text_is(import, *name, HAP_STR, backend);
 }
 
 /* A name that no backend has selects the default backend. */
@@ -182,7 +199,10 @@ static void switch_by_format(struct hap_flow *flow, const char *format, struct r
 		    split_flow(flow, backend_condition(flow, &name, section->name), &rule, routes))
 			return;
 	}
-	enter_default_backend(flow);
+	if (flow->is_tcp && tree_get(name.map, "exact") && tree_get(name.map, "default"))
+		enter_named_backend(flow, tree_text(name.map, "default"));
+	else
+		enter_default_backend(flow);
 }
 
 /* ---- one rule ---- */

@@ -249,11 +249,20 @@ static bool fetch_source(struct hap_flow *flow, struct hap_sample *sample)
 			     "frontends separately");
 }
 
+/* A TCP listener reads the ClientHello only if it does not terminate TLS. */
+static bool tls_fetch_is_empty(const struct hap_flow *flow, const char *name, const char *variable)
+{
+	bool reads_hello = hap_after(name, "req") && strstr(name, "ssl_");
+
+	if (!flow->is_tcp)
+		return reads_hello;
+	return word_list_has(HAP_SNI " " HAP_HELLO, variable) && reads_hello == flow->is_tls;
+}
+
 static bool fetch_variable(struct hap_flow *flow, const struct sample_call *call,
 			   struct hap_sample *sample)
 {
 	const char *variable = sample->text;
-	bool reads_hello = hap_after(call->name, "req") && strstr(call->name, "ssl_");
 
 	if (!fetch_is_available(flow, call->name, variable))
 		return refuse_sample(flow, call->name,
@@ -280,9 +289,7 @@ static bool fetch_variable(struct hap_flow *flow, const struct sample_call *call
 		tree_set_text(flow->hap->import->config, "forwarded.request_id", "true");
 	else if (hap_is(variable, "$server_port") && flow->is_tcp && !flow->has_proxy_protocol)
 		sample->text = flow->port;
-	else if (flow->is_tcp ? word_list_has(HAP_SNI " " HAP_HELLO, variable) &&
-					reads_hello == flow->is_tls
-			      : reads_hello)
+	else if (tls_fetch_is_empty(flow, call->name, variable))
 		sample->text = "";
 	return true;
 }

@@ -9,26 +9,30 @@
 
 enum { TCP_WEEK_MS = 7 * 86400000, NETWORKS_PER_STEP = 8 };
 
+static bool test_has_network(const struct hap_test *test, const char *network)
+{
+	struct prefix client, listed;
+
+	if (!network || !prefix_parse(span_str(network), &client))
+		return false;
+	for (size_t i = 0; i < test->n_patterns; i++) {
+		const char *pattern = test->patterns[i];
+		if (hap_is(pattern, network) ||
+		    (strchr(pattern, '/') && prefix_parse(span_str(pattern), &listed) &&
+		     prefix_covers(&listed, &client)))
+			return true;
+	}
+	return false;
+}
+
 /* A NULL network stands for all clients outside those that the routes mention. */
 static bool route_admits_network(struct import *import, const struct hap_route *route,
 				 const char *network)
 {
-	struct prefix client, listed;
-	bool is_listed = network && prefix_parse(span_str(network), &client);
-
 	for (const struct hap_literal *fact = route->facts; fact; fact = fact->next) {
-		const struct hap_test *test = fact->test;
-		if (test->sample.subject != HAP_CLIENT)
-			continue;
-		bool matches = false;
-		for (size_t i = 0; is_listed && !matches && i < test->n_patterns; i++)
-			matches = test->patterns[i] == network ||
-				  (strchr(test->patterns[i], '/')
-					   ? prefix_parse(span_str(test->patterns[i]), &listed) &&
-						     prefix_covers(&listed, &client)
-					   : hap_is(test->patterns[i], network));
-		if (!import_step(import, test->n_patterns / NETWORKS_PER_STEP) ||
-		    matches == fact->is_negated)
+		if (fact->test->sample.subject == HAP_CLIENT &&
+		    (!import_step(import, fact->test->n_patterns / NETWORKS_PER_STEP) ||
+		     test_has_network(fact->test, network) == fact->is_negated))
 			return false;
 	}
 	return true;
