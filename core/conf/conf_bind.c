@@ -162,6 +162,29 @@ static void report_out_of_range(struct conf *conf, const struct conf_key *key, e
 	buf_fini(&range);
 }
 
+static bool node_names_socket(const yaml_node_t *node)
+{
+	return node->type == YAML_SCALAR_NODE &&
+	       span_starts(conf_node_text(node), SPAN_LIT("unix:"));
+}
+
+static void report_bad_socket(struct conf *conf, const struct conf_key *key, struct node_ref ref)
+{
+	struct span text = span_first(conf_node_text(ref.node), 200);
+
+	if (key->allows_socket)
+		bind_error(
+			conf, ref.mark,
+			"\"%.*s\" is not a valid Unix socket: expected a file whose absolute path "
+			"has at most %d bytes, such as unix:/run/app.sock",
+			SPAN_FMT(text), ADDR_UNIX_PATH_MAX);
+	else
+		bind_error(conf, ref.mark,
+			   "\"%.*s\" is a Unix socket, which only the configuration file can name: "
+			   "expected a host and port",
+			   SPAN_FMT(text));
+}
+
 static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			      struct node_ref ref)
 {
@@ -170,6 +193,8 @@ static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enu
 		report_bad_choice(conf, key, ref);
 	else if (type == CONF_TYPE_COUNT && key->has_range)
 		report_out_of_range(conf, key, type, ref);
+	else if (type == CONF_TYPE_ENDPOINT && node_names_socket(ref.node))
+		report_bad_socket(conf, key, ref);
 	else
 		report_wrong_type(conf, ref, type);
 }
@@ -178,9 +203,13 @@ static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enu
 static bool confine_bound_value(struct conf *conf, const struct conf_key *key, enum conf_type type,
 				yaml_mark_t mark, const void *value)
 {
-	const struct addr *addr = value;
+	struct addr endpoint = { .len = 0 };
+	const struct addr *addr = key->allows_socket ? &endpoint : value;
+
+	if (key->allows_socket)
+		addr_parse(span_str(*(const char *const *)value), &endpoint);
 	bool is_socket = (type == CONF_TYPE_ADDRESS || type == CONF_TYPE_LISTEN ||
-			  type == CONF_TYPE_NAME_SERVER) &&
+			  type == CONF_TYPE_NAME_SERVER || key->allows_socket) &&
 			 addr->any.sa_family == AF_UNIX;
 
 	if (!conf->files || !conf->files[mark.index]->is_bundle ||
@@ -346,9 +375,13 @@ static const struct conf_key *report_unknown_key(struct conf *conf,
 	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
 	const char *nearest = conf_nearest(word, words, n);
 	const struct conf_key *meant = nearest ? conf_key_find(section, span_str(nearest)) : NULL;
+	const struct conf_section *home = conf_key_home(section, name);
 	if (meant)
 		bind_error(conf, mark, "unknown key %s: did you mean \"%s\"?",
 			   conf_quote(name, quote), conf_key_name(section, meant));
+	else if (home)
+		bind_error(conf, mark, "unknown key %s: it belongs in `%s`",
+			   conf_quote(name, quote), home->name);
 	else
 		bind_error(conf, mark, "unknown key %s: expected one of %.*s%s",
 			   conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
@@ -367,6 +400,11 @@ static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct spa
 	}
 	bind_error(conf, key_node->start_mark, "expected a key");
 	return false;
+}
+
+bool conf_key_is_chain(const struct conf_key *key)
+{
+	return key->type == CONF_TYPE_SECTION && key->section->next_offset;
 }
 
 static bool type_is_container(enum conf_type type)
@@ -514,6 +552,10 @@ const struct conf_key *conf_direct_key(const struct conf_section *section, const
 
 	if (key->type == CONF_TYPE_END)
 		return NULL;
+	if (section->shorthand) {
+		key = conf_key_find(section, span_str(section->shorthand));
+		return node->type == YAML_MAPPING_NODE || conf_node_is_null(node) ? NULL : key;
+	}
 	if (key->name[0])
 		return node->type == YAML_SCALAR_NODE && requires_only_address(section) ? key
 											: NULL;
@@ -545,6 +587,34 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 	}
 	conf->depth--;
 	conf->current = outer;
+}
+
+/* A list in the place of a section that has `next_offset`. */
+static void bind_chain(struct conf *conf, const struct conf_section *section, struct node_ref ref,
+		       uint8_t *at)
+{
+	const yaml_node_item_t *items = ref.node->data.sequence.items.start;
+	size_t n_items = (size_t)(ref.node->data.sequence.items.top - items);
+
+	if (n_items > CONF_MAX_CHAIN) {
+		bind_error(conf, ref.mark, "expected at most %d items, found %zu", CONF_MAX_CHAIN,
+			   n_items);
+		return;
+	}
+	for (size_t i = 0; i < n_items && may_bind(conf, ref, section->struct_size); i++) {
+		yaml_node_t *node = doc_node(conf, items[i]);
+
+		if (i > 0) {
+			uint8_t *next = bind_alloc(conf, 1, section->struct_size);
+
+			if (!next)
+				return;
+			conf_bind_defaults(conf, section, next);
+			memcpy(at + section->next_offset, &next, sizeof(next));
+			at = next;
+		}
+		bind_struct(conf, section, (struct node_ref){ node, node->start_mark }, at);
+	}
 }
 
 static size_t list_item_size(const struct conf_key *key)
@@ -742,7 +812,9 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct nod
 		return;
 	if (key->set_offset)
 		*(bool *)((uint8_t *)base + key->set_offset) = true;
-	if (key->type == CONF_TYPE_SECTION)
+	if (ref.node->type == YAML_SEQUENCE_NODE && conf_key_is_chain(key))
+		bind_chain(conf, key->section, ref, at);
+	else if (key->type == CONF_TYPE_SECTION)
 		bind_struct(conf, key->section, ref, at);
 	else if (key->type == CONF_TYPE_LIST)
 		bind_list(conf, key, ref, base);

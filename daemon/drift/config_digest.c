@@ -57,6 +57,7 @@ static const struct digest_rule {
 	{ "pools.health_check.http.host",     PER_HOST, NULL },
 	{ "pools.health_check.grpc.host",     PER_HOST, NULL },
 	{ "services",                         ANY_ORDER, NULL },
+	{ "services.listeners",               ANY_ORDER, NULL },
 	{ "services.capacity",                PER_HOST, NULL },
 	{ "services.routes.files.root",       BASE_NAME, NULL },
 	{ "guards",                           ANY_ORDER, NULL },
@@ -70,6 +71,7 @@ static const struct digest_rule {
 	{ "guards.waf.audit_log",             PER_HOST, NULL },
 	{ "maps",                             ANY_ORDER, NULL },
 	{ "maps.regex",                       IN_ORDER, NULL },
+	{ "services.routes.files.types_file", FILE_BYTES, NULL },
 	{ "error_pages.file",                 FILE_BYTES, NULL },
 	{ "services.error_pages.file",        FILE_BYTES, NULL },
 	{ "limits.buffers",                   PER_HOST, NULL },
@@ -390,6 +392,19 @@ static void digest_items(struct digest_walk walk, const struct conf_key *key, co
 	}
 }
 
+/* A section, and those that follow it in a list. */
+static void digest_chain(struct digest_walk walk, const struct conf_section *section,
+			 const uint8_t *base)
+{
+	while (base) {
+		digest_struct(walk, section, base);
+		if (!section->next_offset)
+			return;
+		memcpy(&base, base + section->next_offset, sizeof(base));
+		walk.place = hash_number(1, walk.place);
+	}
+}
+
 static void look_up_rules(struct key_rules *rules, const struct conf_key *key)
 {
 	rules->flags = may_hold_secret(key->name) ? SECRET : 0u;
@@ -449,7 +464,7 @@ static void digest_key(struct digest_walk walk, const struct conf_key *key, cons
 	if (is_list)
 		digest_items(walk, key, base);
 	else if (key->type == CONF_TYPE_SECTION)
-		digest_struct(walk, key->section, base + key->offset);
+		digest_chain(walk, key->section, base + key->offset);
 	else
 		(void)digest_scalar(walk, key, base + key->offset);
 }

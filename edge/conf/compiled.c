@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_derived.h"
 #include "core/geo/country_map.h"
 #include "core/log/log.h"
 #include "edge/exchange/route/drill_brownout.h"
@@ -351,6 +352,13 @@ static int compile_error_pages(struct edge_config *config)
 		const struct service_conf *service = &edge->services[i];
 		r = compile_page_list(config, service->error_pages, service->n_error_pages,
 				      &config->error_pages[i + 1]);
+		/* A route loads its own pages. This reports their errors with a position. */
+		for (size_t k = 0; r == 0 && k < service->n_routes; k++) {
+			struct error_pages *pages = NULL;
+			r = compile_page_list(config, service->routes[k].error_pages,
+					      service->routes[k].n_error_pages, &pages);
+			error_pages_free(pages);
+		}
 	}
 	return err_pass(r);
 }
@@ -469,10 +477,10 @@ static int compile_listener_guards(struct edge_config *config)
 static int compile_sections(struct edge_config *config, const struct edge_config *before,
 			    struct edge_certs_reload certs)
 {
+	edge_conf_check(config->conf, conf_root_mutable(config->conf)); /* it adds pools */
 	config->pool_tls = calloc(config->edge->n_pools + 1, sizeof(struct tls_context *));
 	if (!config->pool_tls)
 		return err_new(-ENOMEM);
-	edge_conf_check(config->conf, config->edge);
 	int r = compile_pool_tls(config);
 	if (r == 0)
 		r = compile_hash_keys(config);

@@ -24,7 +24,7 @@ extern const struct conf_section access_log_section, tracing_section, listener_s
 	guard_section, guard_access_section, limit_section, cors_section, cookies_section,
 	jwt_section, route_section, match_headers_section, forward_auth_section, waf_section,
 	request_headers_section, response_headers_section, rewrite_section, split_section,
-	mirror_section, redirect_section;
+	mirror_section, redirect_section, request_timeouts_section;
 
 /* The keys of a service or route that are bound to its security header settings. */
 /* clang-format off */
@@ -123,6 +123,9 @@ void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
 		       size_t n);
 void services_check(struct conf *conf, const struct edge_conf *edge);
+void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n);
+/* Sets each route's `merged_timeouts`, and warns of timeouts that have no effect. */
+void request_timeouts_derive(struct conf *conf, const struct edge_conf *edge);
 void error_pages_check(struct conf *conf, const struct error_page_conf *pages, size_t n);
 
 /* Converts to lower case and removes a final dot. The new string is allocated from `conf`. */
@@ -142,6 +145,9 @@ struct listener_summary {
 	bool may_be_secure; /* a request can count as HTTPS, also behind a trusted proxy */
 };
 struct listener_summary listeners_summarize(const struct edge_conf *edge);
+/* The same for the listeners of one service. NULL: all. */
+struct listener_summary listeners_summarize_for(const struct edge_conf *edge,
+						const struct service_conf *service);
 
 void listeners_warn(struct conf *conf, const struct edge_conf *edge);
 void services_warn_ignored(struct conf *conf, const struct edge_conf *edge);
@@ -149,6 +155,8 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 		const struct service_conf *service, const struct route_conf *route);
 void cache_warn(struct conf *conf, const struct route_conf *route);
 void headers_warn(struct conf *conf, const struct header_rules_conf *headers);
+/* For the `response_headers` of a route or service that has no `proxy`. */
+void headers_source_warn(struct conf *conf, const struct header_rules_conf *headers);
 void security_headers_warn(struct conf *conf, const struct listener_summary *listeners,
 			   const struct header_policy_conf *security);
 void maps_warn(struct conf *conf, const struct edge_conf *edge);

@@ -10,6 +10,7 @@
 
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/shorthand.h"
 #include "edge/http/header_validation.h"
 
 /* clang-format off */
@@ -33,13 +34,13 @@ static const struct conf_key timeouts_keys[] = {
 	CONF_DURATION(struct timeouts_conf, "linger",        linger_ms,        0,  600 * S,  "5s",  "Time to wait for the client to close after the last response (lingering close). Data that arrives meanwhile is read and discarded."),
 	CONF_DURATION(struct timeouts_conf, "total",         total_ms,         0,  DAY_MS,   "0s",  "Total request timeout: the longest time for a whole request and its response. Tunnels such as WebSocket are exempt. 0s means no limit."),
 	CONF_DURATION(struct timeouts_conf, "tunnel_idle",   tunnel_idle_ms,   10, 7 * DAY_MS, "1h", "Time to wait for data in either direction of a WebSocket or other tunnel before it is closed."),
-	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   "5s",  "Time after SIGTERM during which the edge keeps serving, while it waits for GTMs to move clients away."),
+	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   "5s",  "Time after SIGTERM during which the edge keeps serving, while it waits for GTMs to move clients away. Without `node.name` and `admin`, the default is 0s."),
 	CONF_DURATION(struct timeouts_conf, "drain",         drain_ms,         0,  DAY_MS,   "30s", "Time to wait for requests in flight, tunnels and TCP connections during a graceful shutdown or binary upgrade. At a shutdown it follows `drain_notice`."),
 	CONF_END
 };
 static const struct conf_section timeouts_section = {
 	.name = "timeouts", .struct_size = sizeof(struct timeouts_conf), .keys = timeouts_keys,
-	.help = "Timeouts for clients and for shutdown. Timeouts for origins are set in `pools[]`.",
+	.help = "Timeouts for clients and for shutdown. Timeouts for origins are set in `pools[]`. Services and routes can override both.",
 };
 
 static const struct conf_key limits_keys[] = {
@@ -90,6 +91,7 @@ static const struct conf_choice client_froms[] = {
 };
 static const struct conf_key forwarded_keys[] = {
 	{ .name = "trusted", .type = CONF_TYPE_LIST, CONF_AT(struct forward_conf, client.trusted), .n_offset = offsetof(struct forward_conf, client.n_trusted), .item = CONF_TYPE_PREFIX, .help = "Addresses (CIDR) of trusted proxies in front of the edge. Their forwarding headers give the real client IP and are passed on. Forwarding headers from other senders are dropped." },
+	{ .name = "client_header", .type = CONF_TYPE_STRING, CONF_AT(struct forward_conf, client.header), .help = "Another header in which trusted proxies name the client, such as `CF-Connecting-IP` or `X-Real-IP` (nginx `real_ip_header`). It cannot be combined with `client_from`." },
 	{ .name = "client_from", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.from), .choices = client_froms, .initial = "any", .help = "Header in which trusted proxies name the client. `any` reads X-Forwarded-For, or Forwarded if that is absent. If the proxies set only one of the two, name it, or clients can spoof their address in the other." },
 	CONF_CHOICE(struct forward_conf, x_forwarded_for, forward_choices, "append", "How the address of the connecting client or proxy is sent in X-Forwarded-For. `append` adds it to a trusted proxy's list, `replace` sends it alone, and `off` adds nothing."),
 	CONF_BOOL  (struct forward_conf, x_forwarded_proto, "true", "Sends the client's scheme, `http` or `https`, to origins in X-Forwarded-Proto. A trusted proxy's value is kept."),
@@ -122,7 +124,7 @@ static const struct conf_section resolver_section = {
 };
 
 static const struct conf_key edge_keys[] = {
-	CONF_SECTION(struct edge_conf, node, &node_section, CONF_REQUIRED, "The name, region and public addresses of this edge."),
+	CONF_SECTION(struct edge_conf, node, &node_section, CONF_OPTIONAL, "The name, region and public addresses of this edge. It is required in a cluster."),
 	{ .name = "cluster", .type = CONF_TYPE_SECTION, .offset = offsetof(struct edge_conf, cluster.conf), .section = &cluster_section,
 	  .set_offset = offsetof(struct edge_conf, cluster.set), .help = "Cluster membership. Without this section, the edge runs as a standalone reverse proxy." },
 	CONF_SECTION(struct edge_conf, drift, &drift_section, CONF_OPTIONAL, "Intentional differences from other members, which are not reported as drift."),
@@ -178,6 +180,18 @@ static void via_check(struct conf *conf, const struct forward_conf *forwarded)
 	}
 }
 
+static void client_header_check(struct conf *conf, const struct client_conf *client)
+{
+	header_name_check(conf, &client->header);
+	if (client->header && client->from != CLIENT_FROM_ANY)
+		conf_error(conf, &client->header,
+			   "`client_header` and `client_from` both name the header: remove one");
+	else if (client->header && !client->n_trusted)
+		conf_error(conf, &client->header,
+			   "`client_header` has no effect without `forwarded.trusted`: list the "
+			   "prefixes of the proxies there");
+}
+
 /* A header with another meaning would be removed and added by two parts of the edge. */
 static void request_id_check(struct conf *conf, const struct forward_conf *forwarded)
 {
@@ -215,8 +229,9 @@ static void node_addresses_warn(struct conf *conf, const struct node_conf *node)
 	}
 }
 
-void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
+void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 {
+	shorthand_expand(conf, edge);
 	node_section_check(conf, &edge->node);
 	if (edge->cluster.set) {
 		cluster_section_check(conf, &edge->cluster.conf);
@@ -250,8 +265,10 @@ void edge_conf_check(struct conf *conf, const struct edge_conf *edge)
 	tracing_check(conf, edge);
 	via_check(conf, &edge->forwarded);
 	request_id_check(conf, &edge->forwarded);
+	client_header_check(conf, &edge->forwarded.client);
 	if (conf_n_errors(conf) > 0)
 		return;
+	request_timeouts_derive(conf, edge);
 	listeners_warn(conf, edge);
 	services_warn_ignored(conf, edge);
 	maps_warn(conf, edge);

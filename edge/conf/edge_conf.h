@@ -24,6 +24,7 @@
 
 struct certificate_conf {
 	const char *certificate, *key; /* NULL `key`: it is in the certificate file */
+	const char *directory;
 	const char *acme; /* the check then sets `certificate`, which may not exist yet */
 };
 
@@ -32,6 +33,7 @@ enum client_verify { CLIENT_VERIFY_REQUIRED, CLIENT_VERIFY_OPTIONAL };
 /* TLS settings that all listeners share. */
 struct tls_section_conf {
 	int64_t session_timeout_ms, ticket_rotation_ms;
+	bool session_tickets;
 	const char *key_log; /* may be NULL */
 };
 
@@ -152,7 +154,7 @@ extern const struct conf_section edge_section;
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
 /* The ports that the default probe connects to. */
 struct public_ports edge_conf_public_ports(const struct edge_conf *edge);
-/* Adds errors and warnings to `conf`. */
-void edge_conf_check(struct conf *conf, const struct edge_conf *edge);
+/* Fills in what the file leaves out, and adds errors and warnings to `conf`. Call it once. */
+void edge_conf_check(struct conf *conf, struct edge_conf *edge);
 /* Warns of unreachable routes. `table` must have been built from `conf`. */
 void routes_warn(struct conf *conf, const struct route_table *table, struct regex_scratch *scratch);

@@ -6,6 +6,7 @@
 #include "core/conf/path_check.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/listen/listener.h"
+#include "edge/route/host_table.h"
 
 /* clang-format off */
 const struct conf_choice tls_versions[] = { { "1.2", 0x0303 }, { "1.3", 0x0304 }, { "TLSv1.2", 0x0303 }, { "TLSv1.3", 0x0304 }, { NULL, 0 } };
@@ -13,6 +14,7 @@ const struct conf_choice tls_versions[] = { { "1.2", 0x0303 }, { "1.3", 0x0304 }
 static const struct conf_key certificate_keys[] = {
 	CONF_PATH(struct certificate_conf, certificate, CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file with the server certificate, followed by its intermediate certificates (the chain)."),
 	CONF_PATH(struct certificate_conf, key,         CONF_OPTIONAL, CONF_NO_INITIAL, "PEM file with the private key. Without this key, the private key is read from the `certificate` file."),
+	CONF_PATH(struct certificate_conf, directory,   CONF_OPTIONAL, CONF_NO_INITIAL, "Directory whose certificates are all served, in the order of their file names, like HAProxy's `crt DIR`. It may also be certbot's `live` directory, or hold Kubernetes TLS secrets."),
 	CONF_STRING(struct certificate_conf, acme,      CONF_OPTIONAL, CONF_NO_INITIAL, "Name of an entry in `acme.certificates` to serve instead of certificate files."),
 	CONF_END
 };
@@ -62,7 +64,7 @@ static const struct conf_section proxy_protocol_section = {
 };
 
 static const struct conf_key listener_keys[] = {
-	CONF_STRING(struct listener_section, name, CONF_REQUIRED, CONF_NO_INITIAL, "Unique name of the listener, used in logs."),
+	CONF_STRING(struct listener_section, name, CONF_OPTIONAL, CONF_NO_INITIAL, "Unique name of the listener, used in logs. It is required in a cluster. Otherwise the default is the address."),
 	CONF_SCALAR(struct listener_section, CONF_TYPE_LISTEN, address, CONF_REQUIRED, "Address and port to listen on. `:443` is all IPv4 and IPv6 addresses, `0.0.0.0:443` only IPv4, and `[::]:443` only IPv6."),
 	CONF_CHOICE(struct listener_section, http, listener_https, "both", "HTTP versions that clients may use. With `both`, ALPN selects the version over TLS, and the HTTP/2 preface selects it without TLS (h2c)."),
 	CONF_LIST_OF(struct listener_section, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of `guards` that check each new connection before the TLS handshake, by client address and country only."),
@@ -77,12 +79,13 @@ static const struct conf_key listener_keys[] = {
 	CONF_END
 };
 const struct conf_section listener_section = {
-	.name = "listeners[]", .struct_size = sizeof(struct listener_section), .keys = listener_keys,
-	.help = "An address and port on which the edge accepts connections.",
+	.name = "listeners[]", .struct_size = sizeof(struct listener_section), .keys = listener_keys, .shorthand = "address",
+	.help = "An address and port on which the edge accepts connections. A listener may be written as its address alone.",
 };
 
 static const struct conf_key tls_keys[] = {
 	CONF_DURATION(struct tls_section_conf, "session_timeout", session_timeout_ms, 1 * S, 7 * DAY_MS, "2h", "How long a client may resume a TLS session without a full handshake."),
+	CONF_BOOL    (struct tls_section_conf, session_tickets, "true", "Issues TLS session tickets to clients. With `false`, TLS 1.3 sessions are never resumed, and TLS 1.2 sessions only by session ID."),
 	CONF_DURATION(struct tls_section_conf, "ticket_rotation", ticket_rotation_ms, 1 * S, 7 * DAY_MS, "8h", "Interval at which the session ticket key is replaced. Tickets of the previous key are still accepted. A change needs a restart."),
 	CONF_PATH    (struct tls_section_conf, key_log, CONF_OPTIONAL, CONF_NO_INITIAL, "File that receives the TLS secrets of all connections, for debugging with Wireshark (SSLKEYLOGFILE format). Any reader can decrypt the traffic, so never set it in production. A change needs a restart."),
 	CONF_END
@@ -98,9 +101,11 @@ static void listener_certificates_check(struct conf *conf, const struct edge_con
 {
 	for (size_t i = 0; i < listener->tls.n_certificates; i++) {
 		const struct certificate_conf *at = &listener->tls.certificates[i];
-		if (at->acme ? at->certificate || at->key : !at->certificate)
+		if (!!at->certificate + !!at->acme + !!at->directory != 1 ||
+		    (at->key && !at->certificate))
 			conf_error(conf, &at->certificate,
-				   "expected either \"certificate\" with its \"key\", or \"acme\"");
+				   "expected either \"certificate\" with its \"key\", or \"acme\", "
+				   "or \"directory\"");
 		if (at->acme)
 			acme_name_check(conf, edge, &at->acme);
 		secret_file_check(conf, at->key ? &at->key : &at->certificate);
@@ -199,11 +204,19 @@ enum {
 
 struct listener_summary listeners_summarize(const struct edge_conf *edge)
 {
+	return listeners_summarize_for(edge, NULL);
+}
+
+struct listener_summary listeners_summarize_for(const struct edge_conf *edge,
+						const struct service_conf *service)
+{
 	struct listener_summary all = { .may_be_secure = edge->forwarded.client.n_trusted > 0 };
 
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 
+		if (service && !service_uses_listener(service, span_str(listener->name)))
+			continue;
 		all.has_client_certificates |= listener->tls.client_certificate.set;
 		if (listener->tcp.set)
 			continue;
@@ -321,7 +334,12 @@ void listeners_warn(struct conf *conf, const struct edge_conf *edge)
 	request_limits_warn(conf, &edge->limits);
 	path_output_warn(conf, &edge->tls.key_log, "key_log");
 	whole_seconds_warn(conf, &edge->tls.session_timeout_ms);
-	if (edge->tls.session_timeout_ms > N_TICKET_KEYS * edge->tls.ticket_rotation_ms)
+	if (!edge->tls.session_tickets && conf_is_set(conf, &edge->tls.ticket_rotation_ms))
+		conf_warn(
+			conf, &edge->tls.ticket_rotation_ms,
+			"`ticket_rotation` has no effect with `session_tickets: false`: remove it");
+	if (edge->tls.session_tickets &&
+	    edge->tls.session_timeout_ms > N_TICKET_KEYS * edge->tls.ticket_rotation_ms)
 		conf_warn(conf, &edge->tls.session_timeout_ms,
 			  "session tickets expire before `session_timeout`, after at most %d times "
 			  "`ticket_rotation`: raise that, or lower `session_timeout`",

@@ -6,6 +6,7 @@
 
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/route_matching.h"
 #include "edge/guard/load_shed.h"
 #include "edge/http/header_validation.h"
 
@@ -13,12 +14,12 @@
 static const struct conf_key path_keys[] = {
 	CONF_STRING(struct route_path_conf, exact, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches this whole path. `/über` also matches its percent-encoded form."),
 	CONF_STRING(struct route_path_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths that begin with this text. Characters that need percent-encoding, such as `ü`, also match in their encoded form. `/api/*` is the same as `/api/`."),
-	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths by an unanchored PCRE2 regular expression, without decoding them. `(?i)` ignores case. With `prefix`, both must match. Groups become `$capture_1` and `$capture_NAME`."),
+	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths by an unanchored PCRE2 regular expression, without decoding them unless the service has `normalize_paths`. `(?i)` ignores case. With `prefix`, both must match. Groups become `$capture_1` and `$capture_NAME`."),
 	CONF_BOOL  (struct route_path_conf, before_regex, "false", "Gives this `prefix` precedence over routes with a `regex`, like nginx's `^~`."),
 	CONF_END
 };
 static const struct conf_section path_section = {
-	.name = "services[].routes[].path", .struct_size = sizeof(struct route_path_conf), .keys = path_keys,
+	.name = "services[].routes[].path", .struct_size = sizeof(struct route_path_conf), .keys = path_keys, .shorthand = "prefix",
 	.help = "The paths that a route matches: either `exact`, or one or both of `prefix` and `regex`. See docs/guides/proxy/routing.md for the order of precedence.",
 };
 
@@ -47,9 +48,11 @@ static const struct conf_key match_keys[] = {
 	CONF_LIST_OF(struct match_conf, methods, n_methods, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches requests with one of these methods, such as `[GET, HEAD]`. Standard methods may be written in lower case."),
 	CONF_CHOICE (struct match_conf, scheme, schemes, "any", "Matches requests by their scheme. Behind a `forwarded.trusted` proxy, X-Forwarded-Proto gives the scheme."),
 	CONF_LIST_OF(struct match_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients in one of these networks, such as `[10.0.0.0/8]`. Behind a `forwarded.trusted` proxy, the real client IP is used."),
+	CONF_LIST_OF(struct match_conf, except_clients, n_except_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients outside all of these networks. It takes precedence over `clients`."),
 	CONF_LIST   (struct match_conf, headers, n_headers, &match_headers_section, CONF_OPTIONAL, "Conditions on request headers, all of which must match."),
 	CONF_LIST   (struct match_conf, query,   n_query,   &match_query_section,   CONF_OPTIONAL, "Conditions on query parameters, all of which must match."),
 	CONF_LIST   (struct match_conf, cookies, n_cookies, &match_cookies_section, CONF_OPTIONAL, "Conditions on cookies, all of which must match."),
+	CONF_LIST   (struct match_conf, variables, n_variables, &match_variables_section, CONF_OPTIONAL, "Conditions on variables, all of which must match."),
 	CONF_END
 };
 static const struct conf_section match_section = {
@@ -58,7 +61,10 @@ static const struct conf_section match_section = {
 };
 
 static const struct conf_key proxy_keys[] = {
-	CONF_STRING(struct route_proxy_conf, pool, CONF_OPTIONAL, CONF_NO_INITIAL, "Name of the pool that receives the requests. Set either this or `split`."),
+	CONF_STRING(struct route_proxy_conf, pool, CONF_OPTIONAL, CONF_NO_INITIAL, "Name of the pool that receives the requests. Set one of `pool`, `origins` and `split`, unless `pools` has only one pool."),
+	{ .name = "origins", .type = CONF_TYPE_LIST, CONF_AT(struct route_proxy_conf, origins), .n_offset = offsetof(struct route_proxy_conf, n_origins), .item = CONF_TYPE_STRING, .max_items = ROUTE_MAX_ORIGINS,
+	  .help = "Origins that receive the requests, as a pool with default settings: `host:port`, `http://host[:port]`, `https://host[:port]` or `unix:/path`." },
+	CONF_STRING(struct route_proxy_conf, origin, CONF_OPTIONAL, CONF_NO_INITIAL, "A single origin, as an alternative to `origins`."),
 	{ .name = "split", .type = CONF_TYPE_MAP, .offset = offsetof(struct route_proxy_conf, split.parts), .n_offset = offsetof(struct route_proxy_conf, split.n_parts), .section = &split_section,
 	  .help = "Splits traffic between pools by weight, such as `{app: 95, app-next: 5}`, for canary releases. A client gets the same pool on all edges. See docs/guides/proxy/canary.md." },
 	{ .name = "split_by", .type = CONF_TYPE_STRING, .offset = offsetof(struct route_proxy_conf, split.by), .is_template = true, .help = "Text with variables, such as `$cookie_user`, whose hash selects the pool of a `split`. If it is absent or empty, the client's address is used." },
@@ -70,7 +76,7 @@ static const struct conf_key proxy_keys[] = {
 	CONF_END
 };
 static const struct conf_section proxy_section = {
-	.name = "services[].routes[].proxy", .struct_size = sizeof(struct route_proxy_conf), .keys = proxy_keys,
+	.name = "services[].routes[].proxy", .struct_size = sizeof(struct route_proxy_conf), .keys = proxy_keys, .shorthand = "origins",
 	.help = "Forwards requests to the origins of a pool (nginx `proxy_pass`).",
 };
 
@@ -87,9 +93,9 @@ static const struct conf_section respond_section = {
 
 static const struct conf_choice priorities[] = { { "low", LOAD_SHED_LOW }, { "normal", LOAD_SHED_NORMAL }, { "high", LOAD_SHED_HIGH }, { NULL, 0 } };
 static const struct conf_key route_keys[] = {
-	CONF_SECTION(struct route_conf, path, &path_section, CONF_REQUIRED, "The paths that this route matches."),
-	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query or cookies."),
-	CONF_SECTION_OPTIONAL(struct route_conf, proxy,   &proxy_section,   "Forwards requests to the origins of a pool."),
+	CONF_SECTION(struct route_conf, path, &path_section, CONF_OPTIONAL, "The paths that this route matches. `path: /api/` is short for `{prefix: /api/}`. The default is all paths."),
+	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query, cookies or variables."),
+	CONF_SECTION_OPTIONAL(struct route_conf, proxy,   &proxy_section,   "Forwards requests to origins. The value may also be just an origin, a list of origins or the name of a pool."),
 	CONF_SECTION_OPTIONAL(struct route_conf, respond, &respond_section, "Sends a fixed response from the edge."),
 	CONF_SECTION_OPTIONAL(struct route_conf, files,   &files_section,   "Serves static files from a directory."),
 	CONF_SECTION_OPTIONAL(struct route_conf, redirect, &redirect_section, "Redirects clients to another URL."),
@@ -102,6 +108,8 @@ static const struct conf_key route_keys[] = {
 	CONF_SECTION_OPTIONAL(struct route_conf, mirror,  &mirror_section,  "Sends copies of the proxied requests to another pool."),
 	CONF_SECTION_OPTIONAL(struct route_conf, cache,   &cache_section,   "Caches the responses of `proxy` in a cache store."),
 	CONF_SECTION_OPTIONAL(struct route_conf, compress, &compress_section, "Compresses responses. Give a list of encodings, such as `[zstd, br, gzip]`, or a section with further options."),
+	CONF_LIST   (struct route_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for this route. For other statuses, the service's pages apply."),
+	CONF_SECTION_OPTIONAL(struct route_conf, timeouts, &request_timeouts_section, "Timeouts for this route. Each overrides the service's, the pool's or the top-level one."),
 	CONF_CHOICE (struct route_conf, priority, priorities, "normal", "Load shedding priority of this route. Above `limits.max_queue_delay`, `low` requests are refused first and `high` requests last."),
 	{ .name = "max_body", .type = CONF_TYPE_SIZE, CONF_AT(struct route_conf, max_body_bytes), .has_range = true, .min = 0, .max = 1ULL << 50, .set_offset = offsetof(struct route_conf, max_body_set),
 	  .help = "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. The default is the service's `max_body`." },
@@ -188,6 +196,7 @@ static void route_match_check(struct conf *conf, const struct match_conf *match,
 	match_values_check(conf, match->headers, match->n_headers);
 	match_values_check(conf, match->query, match->n_query);
 	match_values_check(conf, match->cookies, match->n_cookies);
+	match_variables_check(conf, match->variables, match->n_variables, MATCH_WHILE_ROUTING);
 	for (size_t i = 0; i < match->n_headers; i++)
 		header_name_check(conf, &match->headers[i].name);
 }
@@ -226,18 +235,20 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		spelling_fix_prefix(conf, &route->path.prefix);
 		spelling_fix_methods(route->match.methods, route->match.n_methods);
 		route_path_check(conf, &route->path);
+		route_matching_derive(conf, service, route);
 		route_match_check(conf, &route->match, service->trace);
 		route_action_check(conf, route);
 		headers_check(conf, &route->request_headers, HEADERS_OF_REQUEST);
 		headers_check(conf, &route->response_headers, HEADERS_OF_RESPONSE);
 		security_headers_check(conf, &route->security);
 		guard_names_check(conf, edge, route->guards, route->n_guards);
+		error_pages_check(conf, route->error_pages, route->n_error_pages);
 		cache_check(conf, edge, route);
 		files_check(conf, route);
 		mirror_check(conf, edge, route);
 		redirect_warn(conf, edge, service, route);
 		compress_check(conf, &route->compress);
-		if (route->proxy.set)
+		if (route->proxy.pool || route->proxy.split.n_parts)
 			proxy_pools_check(conf, edge, &route->proxy);
 	}
 	if (service->n_routes == 0)
@@ -372,7 +383,7 @@ static void route_path_warn(struct conf *conf, const struct service_conf *servic
 			  "\"\\?\" never matches, because the path excludes the query: use "
 			  "`match.query`");
 	/* Paths of files are matched again after decoding. */
-	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') &&
+	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') && !service->normalize_paths &&
 	    !service_serves_files(service))
 		conf_warn(conf, &path->regex,
 			  "a regular expression sees the path percent-encoded, as clients send it: "
@@ -463,7 +474,8 @@ static bool sets_location(const struct header_rules_conf *headers)
 {
 	return has_location_header(headers->set, headers->n_set) ||
 	       has_location_header(headers->add, headers->n_add) ||
-	       has_location_header(headers->append, headers->n_append);
+	       has_location_header(headers->append, headers->n_append) ||
+	       (headers->next && sets_location(headers->next));
 }
 
 static void respond_warn(struct conf *conf, const struct service_conf *service,
@@ -564,6 +576,7 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 	match_scheme_warn(conf, listeners, service, route);
 	redirect_target_warn(conf, &route->redirect);
 	respond_warn(conf, service, route);
+	error_pages_warn(conf, route->error_pages, route->n_error_pages);
 	wildcards_warn(conf, route->rewrite.query.remove, route->rewrite.query.n_remove);
 	headers_warn(conf, &route->request_headers);
 	headers_warn(conf, &route->response_headers);

@@ -6,6 +6,7 @@
 #include "core/base/clock.h"
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/service_hosts.h"
 #include "edge/http/host.h"
 
 /* clang-format off */
@@ -34,22 +35,28 @@ static const struct conf_key error_page_keys[] = {
 	  .item = CONF_TYPE_COUNT, .has_range = true, .min = 400, .max = 599, .max_items = 64, .required = true, .help = "The HTTP status codes that use this page." },
 	CONF_PATH  (struct error_page_conf, file, CONF_OPTIONAL, CONF_NO_INITIAL, "File with the page, read at start and at each reload. Variables in it are expanded and HTML-escaped. Write `$$` for a dollar sign."),
 	CONF_TEMPLATE(struct error_page_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text of the page, with variables, as an alternative to `file`."),
+	CONF_BOOL  (struct error_page_conf, literal, "false", "Sends `file` as it is, without expanding variables. Use it for a page whose scripts contain `$`."),
 	CONF_STRING(struct error_page_conf, content_type, CONF_OPTIONAL, "text/html; charset=utf-8", "Content-Type header of the page."),
 	CONF_BOOL  (struct error_page_conf, intercept, "false", "Also replaces an origin's response with this status, except for gRPC (nginx `proxy_intercept_errors`). The origin's WWW-Authenticate, Allow and Retry-After headers are kept."),
 	CONF_END
 };
 const struct conf_section error_page_section = {
 	.name = "error_pages[]", .struct_size = sizeof(struct error_page_conf), .keys = error_page_keys,
-	.help = "A custom error page. A service's pages take precedence over the top-level ones. Without a page, the body is one line of text.",
+	.help = "A custom error page. A route's pages take precedence over its service's, and those over the top-level ones. Without a page, the body is one line of text.",
 };
 
+static const struct conf_choice route_orders[] = { { "specific", ROUTE_ORDER_SPECIFIC }, { "file", ROUTE_ORDER_FILE }, { NULL, 0 } };
 static const struct conf_key service_keys[] = {
-	CONF_STRING (struct service_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "Unique name of the service. Use the same name on all edges, because GTMs steer by it."),
-	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `*` or `_` matches all other hosts."),
+	CONF_STRING (struct service_conf, name, CONF_OPTIONAL, CONF_NO_INITIAL, "Unique name of the service. A cluster requires it, and GTMs steer by it, so use the same name on all edges. Otherwise the default is the first host, or `default`."),
+	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `www.example.*` matches any ending, and `~` starts a regular expression. `*` or `_` matches all other hosts. A single service without this key matches every host."),
+	CONF_LIST_OF(struct service_conf, listeners, n_listeners, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of the listeners on which the service is reachable. The default is all. Services on different listeners may have the same host."),
+	CONF_CHOICE (struct service_conf, route_order, route_orders, "specific", "Which of several matching routes wins: the most `specific` one, as in nginx, or the first in the `file`, as in HAProxy."),
+	CONF_BOOL   (struct service_conf, normalize_paths, "false", "Routes match the path after percent-decoding, merging slashes and resolving `.` and `..`, as in nginx. The origin receives the client's spelling, unless the route rewrites the path."),
 	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "The routes of the service. At least one is required, unless the service only has `pools`."),
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools of TCP listeners whose health determines this service's health for GTMs. Such a service needs no hosts or routes."),
 	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "The request rate that the service can handle. Above it, DNS moves clients to other regions (spillover)."),
 	CONF_SIZE   (struct service_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. Like nginx's `client_max_body_size`."),
+	CONF_SECTION_OPTIONAL(struct service_conf, timeouts, &request_timeouts_section, "Timeouts for all routes of the service. Each overrides the pool's or the top-level one."),
 	CONF_LIST_OF(struct service_conf, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of `guards` that apply to all routes of the service."),
 	CONF_SECTION_OPTIONAL(struct service_conf, hsts, &hsts_section, "Sends the Strict-Transport-Security (HSTS) header over TLS."),
 	CONF_BOOL   (struct service_conf, https_only, "false", "Redirects HTTP requests to the same URL over HTTPS, with status 308. ACME challenges under `/.well-known/acme-challenge/` are exempt."),
@@ -81,38 +88,49 @@ void error_pages_check(struct conf *conf, const struct error_page_conf *pages, s
 	for (size_t i = 0; i < n; i++) {
 		if (!pages[i].file == !pages[i].body)
 			conf_error(conf, &pages[i].status, "expected either \"file\" or \"body\"");
+		if (pages[i].literal && !pages[i].file)
+			conf_error(conf, &pages[i].literal,
+				   "`literal` applies only to `file`: in `body`, write \"$$\" for "
+				   "a dollar sign");
 		header_value_check(conf, &pages[i].content_type);
 		template_check(conf, &pages[i].body);
 	}
 }
 
-/* Accepts a name, an IP address, "*.name" or "*". */
+/* Accepts a name, an IP address, "*.name", "name.*" or "*". */
 static bool is_service_host(struct span host)
 {
+	if (span_ends(host, SPAN_LIT(".*")))
+		return host.at[0] != '.' && host_is_valid(span_first(host, host.len - 2));
 	return span_eq(host, SPAN_LIT("*")) || host_pattern_is_valid(host);
 }
 
 static void service_hosts_check(struct conf *conf, const struct service_conf *service,
-				struct name_set **hosts)
+				struct host_claims *hosts)
 {
 	for (size_t i = 0; i < service->n_hosts; i++) {
 		const char **host = &service->hosts[i];
 		if (!*host)
 			continue;
-		spelling_fix_host(conf, host);
-		if (!is_service_host(span_str(*host)))
+		bool is_regex = (*host)[0] == '~';
+		if (is_regex)
+			host_regex_check(conf, host);
+		else
+			spelling_fix_host(conf, host);
+		if (!is_regex && !is_service_host(span_str(*host)))
 			conf_error(conf, host, "\"%s\" is not a valid host: %s", *host,
 				   spelling_host_advice(*host)
 					   ?: "expected a name without port, \"*.example.com\" or "
 					      "\"*\"");
-		else if (!name_set_add(conf, hosts, span_str(*host)))
-			conf_error(
-				conf, host,
-				"the host \"%s\" is listed already: a host belongs to one service",
-				*host);
+		else if (!host_claims_add(conf, hosts, service, span_str(*host)))
+			conf_error(conf, host,
+				   "the host \"%s\" is listed already: a host belongs to one "
+				   "service, unless the services have different `listeners`",
+				   *host);
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
-		conf_error(conf, &service->hosts, "expected at least one host");
+		conf_error(conf, &service->hosts,
+			   "expected at least one host; \"*\" matches all other hosts");
 }
 
 static bool has_http_listener(const struct edge_conf *edge)
@@ -159,11 +177,12 @@ static void report_limits_check(struct conf *conf, const struct edge_conf *edge)
 void services_check(struct conf *conf, const struct edge_conf *edge)
 {
 	CLEANUP(name_set_free) struct name_set *names = NULL;
-	CLEANUP(name_set_free) struct name_set *hosts = NULL;
+	CLEANUP(host_claims_fini) struct host_claims hosts = { 0 };
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
 		unique_name_check(conf, &names, &service->name, "service");
+		service_listeners_check(conf, edge, service);
 		service_hosts_check(conf, service, &hosts);
 		headers_check(conf, &service->request_headers, HEADERS_OF_REQUEST);
 		headers_check(conf, &service->response_headers, HEADERS_OF_RESPONSE);
@@ -203,12 +222,14 @@ bool authority_is_valid(struct span text, uint16_t *ret_port)
 }
 
 /* `wildcards` has the hosts that begin with an asterisk, without it. */
-static void service_host_warn(struct conf *conf, const char *const *host,
-			      struct name_set *wildcards)
+static void service_host_warn(struct conf *conf, const struct service_conf *service,
+			      const char *const *host, const struct host_claims *wildcards)
 {
 	struct span text = span_str(*host);
 	uint16_t port;
 
+	if (text.at[0] == '~')
+		return;
 	if (!authority_is_valid(span_from(text, text.at[0] == '.'), &port))
 		conf_warn(conf, host,
 			  "the host \"%s\" can never match: write a DNS name, an IPv4 address, or "
@@ -216,14 +237,15 @@ static void service_host_warn(struct conf *conf, const char *const *host,
 			  *host);
 	else if (port || span_ends(text, SPAN_LIT(":")))
 		conf_warn(conf, host,
-			  "the host \"%s\" can never match: hosts are compared without the port, "
-			  "on all listeners; remove the port",
+			  "the host \"%s\" can never match: hosts are compared without the port; "
+			  "remove the port, and select it with `listeners`",
 			  *host);
-	else if (span_eq(text, SPAN_LIT("_")) && name_set_has(wildcards, SPAN_LIT("")))
+	else if (span_eq(text, SPAN_LIT("_")) &&
+		 host_claims_overlap(conf, wildcards, service, SPAN_LIT("")))
 		conf_warn(conf, host,
 			  "the host \"_\" has no effect, because \"*\" takes all other hosts: "
 			  "remove one of them");
-	else if (text.at[0] == '.' && name_set_has(wildcards, text))
+	else if (text.at[0] == '.' && host_claims_overlap(conf, wildcards, service, text))
 		conf_warn(
 			conf, host,
 			"the host \"%s\" matches no subdomain, because \"*%s\" takes them: remove "
@@ -231,7 +253,7 @@ static void service_host_warn(struct conf *conf, const char *const *host,
 			*host, *host);
 }
 
-static void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n)
+void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n)
 {
 	bool seen[MAX_STATUS + 1] = { false };
 
@@ -269,7 +291,7 @@ static void hsts_warn(struct conf *conf, const struct listener_summary *listener
 
 static bool has_header_rules(const struct header_rules_conf *headers)
 {
-	return headers->n_remove || headers->n_set || headers->n_append || headers->n_add;
+	return header_rules_count(headers) > 0;
 }
 
 /* For a service that has only `pools`. */
@@ -282,6 +304,9 @@ static void http_keys_warn(struct conf *conf, const struct service_conf *service
 		const char *key;
 	} keys[] = {
 		{ service->n_guards, &service->guards, "guards" },
+		{ service->n_listeners, &service->listeners, "listeners" },
+		{ service->route_order, &service->route_order, "route_order" },
+		{ service->normalize_paths, &service->normalize_paths, "normalize_paths" },
 		{ service->max_body_bytes, &service->max_body_bytes, "max_body" },
 		{ service->hsts.set, &service->hsts, "hsts" },
 		{ service->https_only, &service->https_only, "https_only" },
@@ -345,11 +370,15 @@ static void service_warn(struct conf *conf, const struct listener_summary *liste
 
 		route_warn(conf, listeners, service, route);
 		proxies |= route->proxy.set;
+		if (!route->proxy.set)
+			headers_source_warn(conf, &route->response_headers);
 		if (!route->proxy.set && has_header_rules(&route->request_headers))
 			conf_warn(conf, &route->request_headers,
 				  "`request_headers` has no effect without `proxy`: use "
 				  "`response_headers` for what the client receives");
 	}
+	if (!proxies)
+		headers_source_warn(conf, &service->response_headers);
 	if (!proxies && has_header_rules(&service->request_headers))
 		conf_warn(conf, &service->request_headers,
 			  "`request_headers` has no effect, because no route has `proxy`: use "
@@ -358,21 +387,26 @@ static void service_warn(struct conf *conf, const struct listener_summary *liste
 
 void services_warn_ignored(struct conf *conf, const struct edge_conf *edge)
 {
-	const struct listener_summary listeners = listeners_summarize(edge);
-	CLEANUP(name_set_free) struct name_set *wildcards = NULL;
+	CLEANUP(host_claims_fini) struct host_claims wildcards = { 0 };
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++) {
 			const char *host = edge->services[i].hosts[k];
 
 			if (host[0] == '*')
-				(void)name_set_add(conf, &wildcards, span_str(host + 1));
+				(void)host_claims_add(conf, &wildcards, &edge->services[i],
+						      span_str(host + 1));
 		}
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
+		const struct listener_summary listeners =
+			listeners_summarize_for(edge, &edge->services[i]);
+
 		service_warn(conf, &listeners, &edge->services[i]);
 		for (size_t k = 0; k < edge->services[i].n_hosts; k++)
-			service_host_warn(conf, &edge->services[i].hosts[k], wildcards);
+			service_host_warn(conf, &edge->services[i], &edge->services[i].hosts[k],
+					  &wildcards);
 	}
+	service_listeners_warn(conf, edge);
 	error_pages_warn(conf, edge->error_pages, edge->n_error_pages);
 }

@@ -18,6 +18,8 @@ struct files_conf {
 	bool index_set;
 	const char **try; /* default: $path, $path/ */
 	size_t n_try;
+	const char *fallback;       /* a path, served by the route that matches it; may be NULL */
+	bool reroute_index;         /* likewise for an index file */
 	int64_t expires_ms;         /* 0: no max-age */
 	const char *cache_control;  /* NULL: "public" if `expires` is set */
 	const char **precompressed; /* content codings; the first wins a tie */
@@ -27,12 +29,13 @@ struct files_conf {
 	bool growing; /* files may grow while they are sent */
 	struct file_type_conf *types;
 	size_t n_types;
+	const char *types_file; /* NULL: the built-in types */
 	const char *default_type, *charset;
 };
 
 struct document_root;
 
-enum { FILES_ERROR_BYTES = 160 };
+enum { FILES_ERROR_BYTES = MIME_TYPES_ERROR_BYTES };
 
 /* Borrows `conf`. `prefix` is stripped from request paths, and may be empty. On error, `reterr`
  * (FILES_ERROR_BYTES) has the message and *ret_place the invalid value. Errors: -EINVAL, -ENOMEM.
@@ -55,6 +58,8 @@ enum files_outcome {
 struct files_found {
 	struct file *file; /* FILES_FOUND: a reference */
 	unsigned status;   /* FILES_NOT_FOUND */
+	const char
+		*index; /* FILES_FOUND: its name, if the file is the index of the path; or NULL */
 };
 
 /* `path` must be normalized (path_normalize). With a cache the call never blocks. Without one it

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "edge/filter/header_rules.h"
 #include "edge/match/match.h"
 
 /* ---- `access[]`: allow and deny rules ---- */
@@ -36,8 +37,10 @@ struct access_conf {
 	size_t n_lists;
 	const char **countries; /* two capital letters each; "ZZ": unknown */
 	size_t n_countries;
-	struct match_value_conf *headers;
-	size_t n_headers;
+	const char **methods;
+	size_t n_methods;
+	struct match_value_conf *headers, *variables;
+	size_t n_headers, n_variables;
 	struct access_certificate_conf certificate;
 	int64_t hold_ms;   /* ACCESS_TARPIT: the delay */
 	uint32_t max_held; /* concurrent delayed requests; more are rejected at once */
@@ -131,7 +134,10 @@ struct forward_auth_claim_conf {
 struct forward_auth_conf {
 	bool set;
 	const char *name; /* of the rule */
-	const char *pool, *path;
+	const char *pool;
+	const char *path;    /* a template of edge_vars; literal if it does not compile */
+	const char *sign_in; /* a template of the URL for a 401; NULL: none */
+	struct header_rules_conf request_headers; /* of the subrequest */
 	int64_t timeout_ms;
 	const char *user; /* the response header with the user name; NULL: none */
 	struct forward_auth_claim_conf *claims;

@@ -18,11 +18,15 @@ struct map_entry_conf {
 struct map_conf {
 	const char *name, *from;
 	const char *otherwise; /* NULL: empty */
-	struct map_entry_conf *exact, *wildcards, *prefixes, *regexes;
-	size_t n_exact, n_wildcards, n_prefixes, n_regexes;
-	bool is_used; /* by a template; set by the configuration check */
+	struct map_entry_conf *exact, *wildcards, *prefixes, *regexes, *networks;
+	size_t n_exact, n_wildcards, n_prefixes, n_regexes, n_networks;
+	bool ignore_case; /* except for `regexes` */
+	bool is_used;     /* by a template; set by the configuration check */
 };
 
+/* Like var_compile(), but `$1` and `$NAME` are groups of `regex`, which may be NULL. */
+int map_template_compile(const struct regex *regex, struct span text,
+			 struct var_template **ret_template, char *reterr);
 /* Compiles a value of map `at`. `$1` and `$NAME` are groups of the entry's `regex`, which may be
  * NULL. *ret_template stays NULL without a dollar sign. Errors: -ENOMEM; -EINVAL, with the reason
  * in `reterr` (REGEX_ERROR_BYTES), after which a set uses the value as literal text. */

@@ -45,7 +45,8 @@ static int route_init_path(struct route *route)
 		      : path->regex        ? ROUTE_REGEX
 		      : path->before_regex ? ROUTE_PREFIX_FIRST
 					   : ROUTE_PREFIX;
-	route->path = span_str(route->alias ?: path->exact ?: path->prefix);
+	route->url_path = span_str(route->alias ?: path->exact ?: path->prefix);
+	route->path = path->decoded ? span_str(path->decoded) : route->url_path;
 	if (!path->regex)
 		return 0;
 	return err_pass(regex_new(span_str(path->regex), &route->regex, reterr));
@@ -57,8 +58,7 @@ static int route_init_match(struct route *route)
 	const void *place;
 	char reterr[REGEX_ERROR_BYTES];
 
-	if (!conf->n_methods && conf->scheme == SCHEME_ANY && !conf->n_clients &&
-	    !conf->n_headers && !conf->n_query && !conf->n_cookies)
+	if (match_conf_is_empty(conf))
 		return 0;
 	return err_pass(match_new(conf, &route->match, &place, reterr));
 }
@@ -100,13 +100,22 @@ static int route_init_rewrites(struct route *route)
 		r = header_rules_new(&conf->response_headers, &route->response_rules, &place,
 				     reterr);
 	if (r == 0)
-		r = rewrite_new(&conf->rewrite, route->path, &route->rewrite, &place, reterr);
+		r = rewrite_new(&conf->rewrite, route->url_path, &route->rewrite, &place, reterr);
 	if (r < 0)
 		return err_pass(r);
 	match_vary_key(route->match, &text);
 	header_rules_key_vars(route->request_rules, &text);
 	rewrite_key_vars(route->rewrite, &text);
 	return err_pass(edge_vars_vary_key_new(&text, &route->key_vars));
+}
+
+static int route_init_error_pages(struct route *route)
+{
+	char reterr[ERROR_PAGE_TEXT];
+	size_t item;
+
+	return err_pass(error_pages_new(route->conf->error_pages, route->conf->n_error_pages,
+					&route->error_pages, &item, reterr));
 }
 
 static int route_find_pool(const struct route_pools *pools, const char *name, uint32_t *ret_pool)
@@ -168,6 +177,8 @@ static int route_init(struct route *route, const struct route_pools *pools)
 		r = route_init_captures(route);
 	if (r == 0)
 		r = route_init_rewrites(route);
+	if (r == 0 && route->conf->n_error_pages)
+		r = route_init_error_pages(route);
 	return r < 0 ? err_pass(r) : err_pass(route_init_action(route, pools));
 }
 
@@ -201,6 +212,8 @@ static struct span path_decoded(struct span path, struct arena *arena)
 
 static bool has_aliases(const struct route_conf *conf)
 {
+	if (conf->path.decoded)
+		return false;
 	for (const char *at = conf->path.exact ?: conf->path.prefix; at && *at; at++) {
 		if (!isalnum((unsigned char)*at) && !strchr("/-._~", *at))
 			return true;
@@ -248,7 +261,7 @@ static int compare_spans(struct span a, struct span b)
 /* Regular expressions keep the file's order. A configured spelling precedes an alias. */
 static int compare_positions(const struct route *a, const struct route *b)
 {
-	if (a->kind == ROUTE_REGEX && a->conf != b->conf)
+	if ((a->kind == ROUTE_REGEX || a->conf->in_file_order) && a->conf != b->conf)
 		return a->conf < b->conf ? -1 : 1;
 	return (a > b) - (a < b);
 }
@@ -262,6 +275,8 @@ static int compare_routes(const void *left, const void *right)
 	uint32_t a_n = match_n_conditions(a->match), b_n = match_n_conditions(b->match);
 	int r = 0;
 
+	if (a->conf->in_file_order)
+		return compare_positions(a, b);
 	if (a_regex != b_regex)
 		return a_regex ? 1 : -1;
 	if (!a_regex)
@@ -319,8 +334,6 @@ static void index_route_paths(struct route_table *table)
 		}
 		route_list_add(route_list_for(last, route->kind), &table->order[i]);
 		table->has_first |= route->kind == ROUTE_PREFIX_FIRST;
-		table->caches |= route->cache != NULL;
-		table->guarded |= route->conf->n_guards > 0;
 	}
 }
 
@@ -340,10 +353,14 @@ static int compile_routes(struct route_table *table, const struct route_conf *co
 			return err_pass(r);
 		table->order[i] = route;
 		table->max_captures = MAX(table->max_captures, route->n_captures);
+		table->caches |= route->cache != NULL;
+		table->guarded |= route->conf->n_guards > 0;
+		table->in_file_order = route->conf->in_file_order;
 	}
 	if (table->n_routes)
 		qsort(table->order, table->n_routes, sizeof(const struct route *), compare_routes);
-	index_route_paths(table);
+	if (!table->in_file_order)
+		index_route_paths(table);
 	return 0;
 }
 
@@ -374,6 +391,7 @@ void route_table_fini(struct route_table *table)
 		cache_rules_free(route->cache);
 		direct_response_free(route->direct);
 		rewrite_free(route->rewrite);
+		error_pages_free(route->error_pages);
 		free(route->split_pools);
 		var_free(route->split_by);
 		var_free(route->key_vars);
@@ -424,6 +442,24 @@ static bool route_regex_matches(const struct route *route, struct match_request 
 	return outcome == REGEX_MATCH;
 }
 
+static struct request_captures route_captures(const struct route *route, const struct span *groups)
+{
+	return (struct request_captures){ .names = route->captures,
+					  .values = groups,
+					  .n = route->n_captures,
+					  .n_numbered = route->n_path_captures };
+}
+
+/* A condition on a variable sees the groups of the path and of earlier conditions. */
+static bool route_conditions_hold(const struct route *route, struct match_request *request,
+				  struct span *groups)
+{
+	for (uint32_t i = route->n_path_captures; i < route->n_captures; i++)
+		groups[i] = SPAN_NONE;
+	request->captures = route_captures(route, groups);
+	return match_evaluate(route->match, request, groups + route->n_path_captures);
+}
+
 /* Returns the first route whose conditions match, or NULL. */
 static const struct route *route_list_find(const struct route_list *list,
 					   struct match_request *request, struct span *groups)
@@ -432,8 +468,7 @@ static const struct route *route_list_find(const struct route_list *list,
 		const struct route *route = list->at[i];
 		if (route->regex && !route_regex_matches(route, request, groups))
 			continue;
-		if (!route->match ||
-		    match_evaluate(route->match, request, groups + route->n_path_captures))
+		if (!route->match || route_conditions_hold(route, request, groups))
 			return route;
 	}
 	return NULL;
@@ -466,6 +501,20 @@ static const struct route *route_table_find(const struct route_table *table,
 	return route ? route : route_find_prefix(path, false, request, groups);
 }
 
+static const struct route *route_find_in_file_order(const struct route_table *table,
+						    struct match_request *request,
+						    struct span *groups)
+{
+	const struct route *route = NULL;
+
+	for (size_t i = 0; !route && i < table->n_routes; i++) {
+		const struct route_list one = { &table->order[i], 1 };
+		if (table->order[i]->regex || route_matches_path(table->order[i], request))
+			route = route_list_find(&one, request, groups);
+	}
+	return route;
+}
+
 int route_find(const struct route_table *table, struct match_request *request,
 	       const struct route **ret_route, struct request_captures *ret_captures)
 {
@@ -476,14 +525,13 @@ int route_find(const struct route_table *table, struct match_request *request,
 		if (!groups)
 			return err_new(-ENOBUFS);
 	}
-	const struct route *route = route_table_find(table, request, groups);
+	const struct route *route = table->in_file_order
+					    ? route_find_in_file_order(table, request, groups)
+					    : route_table_find(table, request, groups);
 	if (!route)
 		return ROUTE_NONE;
 	*ret_route = route;
-	*ret_captures = (struct request_captures){ .names = route->captures,
-						   .values = groups,
-						   .n = route->n_captures,
-						   .n_numbered = route->n_path_captures };
+	*ret_captures = route_captures(route, groups);
 	return ROUTE_FOUND;
 }
 
@@ -505,9 +553,23 @@ bool route_is_before(const struct route *a, const struct route *b)
 {
 	uint32_t a_n = match_n_conditions(a->match), b_n = match_n_conditions(b->match);
 
+	if (a->conf->in_file_order)
+		return compare_positions(a, b) < 0;
 	if (a->kind != b->kind)
 		return a->kind < b->kind;
 	if (a->kind != ROUTE_REGEX && a->path.len != b->path.len)
 		return a->path.len > b->path.len;
 	return a_n != b_n ? a_n > b_n : compare_positions(a, b) < 0;
+}
+
+bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other)
+{
+	for (size_t i = 0; i < other->n_guards; i++) {
+		size_t k = 0;
+		while (k < route->n_guards && strcmp(route->guards[k], other->guards[i]) != 0)
+			k++;
+		if (k == route->n_guards)
+			return false;
+	}
+	return true;
 }

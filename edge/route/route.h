@@ -2,23 +2,30 @@
  *
  * route: selects a service's route for a request. The most specific match wins: first by path
  * (exact, the longest `before_regex` prefix, a regular expression, the longest prefix), then by the
- * number of conditions, then by position in the file. A table is immutable once built; any thread.
+ * number of conditions, then by position in the file. With `route_order: file`, the first match
+ * wins. A table is immutable once built; any thread.
  */
 #pragma once
 
 #include "edge/cache/cacheability_rules.h"
 #include "edge/files/file_lookup.h"
 #include "edge/filter/compress_eligibility.h"
+#include "edge/filter/header_rules.h"
 #include "edge/filter/security_headers.h"
 #include "edge/guard/guard.h"
+#include "edge/http/request_timeouts.h"
 #include "edge/match/match.h"
-#include "edge/route/header_rules.h"
+#include "edge/route/error_page_load.h"
 #include "edge/route/redirect_respond.h"
 #include "edge/route/rewrite.h"
 #include "edge/route/traffic_split.h"
 
+enum { ROUTE_MAX_ORIGINS = 256 };
+
 struct route_proxy_conf {
 	bool set;
+	const char *origin, **origins; /* as written; the check then sets `pool` */
+	size_t n_origins;
 	const char *pool; /* NULL: split */
 	struct split_conf split;
 	const char **upgrade; /* allowed protocols; unset: "websocket" */
@@ -39,8 +46,10 @@ struct route_conf {
 	/* Either `exact`, or `prefix`, `regex` or both; a path must then match both. */
 	struct route_path_conf {
 		const char *prefix, *exact, *regex;
-		bool before_regex; /* only with `prefix` alone */
+		bool before_regex;   /* only with `prefix` alone */
+		const char *decoded; /* derived: `exact` or `prefix`, with `normalize_paths` */
 	} path;
+	bool in_file_order; /* derived from the service's `route_order` */
 	struct match_conf match;
 	/* Exactly one is set, except that `proxy` may be the fallback of `files`. */
 	struct route_proxy_conf proxy;
@@ -56,9 +65,13 @@ struct route_conf {
 	struct mirror_conf mirror;     /* with `proxy` */
 	struct cache_rules_conf cache; /* with `proxy` */
 	struct compress_conf compress;
-	uint64_t max_body_bytes; /* of a request; 0: no limit */
-	bool max_body_set;       /* else the service's limit applies */
-	int priority;            /* enum load_shed_priority */
+	struct error_page_conf *error_pages;
+	size_t n_error_pages;
+	struct request_timeouts timeouts;
+	const struct request_timeouts *merged_timeouts; /* with the service's; NULL: none */
+	uint64_t max_body_bytes;                        /* of a request; 0: no limit */
+	bool max_body_set;                              /* else the service's limit applies */
+	int priority;                                   /* enum load_shed_priority */
 	bool access_log;
 	bool access_log_set; /* else the service's setting applies */
 };
@@ -72,6 +85,7 @@ struct route {
 	const struct route_conf *conf; /* borrowed */
 	enum route_path_kind kind;
 	struct span path;      /* the exact path or the prefix; empty: any */
+	struct span url_path;  /* `path`, but percent-encoded with `normalize_paths` */
 	char *alias;           /* owned; `path` in another percent-encoding; NULL: as configured */
 	struct regex *regex;   /* owned; ROUTE_REGEX */
 	struct match *match;   /* owned; NULL: no other conditions */
@@ -89,6 +103,7 @@ struct route {
 	struct direct_response *direct; /* owned; with ROUTE_RESPOND and ROUTE_REDIRECT */
 	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
 	struct rewrite *rewrite;                             /* owned; NULL: none */
+	struct error_pages *error_pages;                     /* owned; NULL: none */
 	/* Owned; NULL: none. The request variables that the route's conditions and rewrites make
 	 * the response depend on. The cache key includes them. */
 	struct var_template *key_vars;
@@ -114,9 +129,10 @@ struct route_table {
 	struct route_path *paths;   /* owned, sorted by their text */
 	size_t n_paths;
 	struct route_list regexes;
-	bool has_first; /* some route is ROUTE_PREFIX_FIRST */
-	bool caches;    /* some route has a cache */
-	bool guarded;   /* some route has its own guards */
+	bool in_file_order; /* `order` is then searched from its start */
+	bool has_first;     /* some route is ROUTE_PREFIX_FIRST */
+	bool caches;        /* some route has a cache */
+	bool guarded;       /* some route has its own guards */
 	uint32_t max_captures;
 };
 
@@ -145,3 +161,5 @@ const struct route_path *route_path_find(const struct route_table *table, struct
 bool route_matches_path(const struct route *route, struct match_request *request);
 /* Tests whether `a` takes precedence over `b` for a path that matches both. */
 bool route_is_before(const struct route *a, const struct route *b);
+/* Tests whether `route` lists every guard that `other` lists. */
+bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other);

@@ -164,6 +164,11 @@ bool exchange_is_probe(const struct exchange *x)
 	return false;
 }
 
+static void exchange_describe_for_match(const void *x, struct request_info *ret_info)
+{
+	exchange_info(x, ret_info);
+}
+
 struct match_request exchange_match_request(const struct exchange *x)
 {
 	/* "OPTIONS *" asks about the whole server. */
@@ -171,11 +176,16 @@ struct match_request exchange_match_request(const struct exchange *x)
 
 	return (struct match_request){
 		.head = x->request,
-		.path = has_path ? x->request->path : SPAN_LIT("/"),
+		.path = x->path.at ? x->path
+			: has_path ? x->request->path
+				   : SPAN_LIT("/"),
 		.client = x->client.addr,
 		.secure = x->client.secure,
 		.scratch = x->config->scratch,
 		.arena = x->arena,
+		.describe = exchange_describe_for_match,
+		.subject = x,
+		.is_decoded = x->path.at != NULL,
 	};
 }
 
@@ -203,7 +213,20 @@ void exchange_info(const struct exchange *x, struct request_info *ret_info)
 		.wall_s = loop_wall_s(x->ctx->loop),
 		.first_byte_us = x->first_byte_us,
 		.n_tries = x->fetch ? fetch_n_tries(x->fetch) : 0,
+		.is_secure = x->client.secure,
 		.reason = x->reason,
 	};
 	m->pipeline->describe(x, ret_info);
+}
+
+void machine_set_timeouts(struct exchange *x, const struct request_timeouts *timeouts)
+{
+	struct exchange_machine *m = machine_of(x);
+
+	if (timeouts->total_ms)
+		loop_timer_set(&m->timeout, mono_add_ms(x->began_at, timeouts->total_ms));
+	else if (timeouts->total_set)
+		loop_timer_stop(&m->timeout);
+	m->responder->ops->set_timeouts(m->responder, timeouts->client_body_ms,
+					timeouts->client_write_ms);
 }
