@@ -110,22 +110,6 @@ static bool read_flags_and_patterns(struct acl_reader *reader, const char *const
 	return true;
 }
 
-/* HAProxy ignores host bits, and the edge refuses them. */
-static const char *canonical_network(struct import *import, const char *text)
-{
-	struct span rest = span_str(text), ip;
-	char canonical[PREFIX_TEXT_MAX];
-	uint64_t bits = 128;
-	struct addr addr;
-
-	if (!span_cut(&rest, '/', &ip) || !addr_parse_ip(ip, &addr) ||
-	    (rest.at && !span_to_u64(rest, 8 * addr_ip(&addr).len, &bits)))
-		return NULL;
-	struct prefix prefix = prefix_of(&addr, (uint8_t)bits);
-	return import_copy(import, span_str(rest.at ? prefix_text(&prefix, canonical)
-						    : addr_ip_text(&addr, canonical)));
-}
-
 /* One test with all patterns, for addresses and for what only a guard can test. */
 static bool whole_test(struct acl_reader *reader, const struct hap_term **ret_condition)
 {
@@ -137,9 +121,10 @@ static bool whole_test(struct acl_reader *reader, const struct hap_term **ret_co
 
 	for (size_t i = 0; patterns && i < n; i++) {
 		const char *text = json_string_value(json_array_get(reader->patterns, i));
-		patterns[i] = is_client ? canonical_network(import, text)
-					: import_copy(import, span_str(text));
-		if (!patterns[i])
+		struct prefix network;
+		patterns[i] = import_copy(
+			import, span_str(is_client ? import_network(import, text) : text));
+		if (is_client && !prefix_parse(span_str(patterns[i]), &network))
 			return refuse_acl(reader, text,
 					  "is not an address; write it as IP or IP/BITS");
 	}

@@ -114,6 +114,9 @@ static void add_error_pages(struct hap_flow *flow)
 				"the errorfile for %s is sent with that status, not with its own",
 				status);
 		tree_set(page, "status", json_pack("[s]", status));
+		/* A failed connection, which HAProxy answers with 503, gets 502. */
+		if (hap_is(status, "503") && !json_object_get(pages, "502"))
+			tree_append_text(page, "status", "502");
 		tree_append(flow->route, "error_pages", json_incref(page));
 	}
 }

@@ -150,6 +150,11 @@ static bool fetch_header(struct hap_flow *flow, const struct sample_call *call,
 		return fetch_stored(flow, key, name, sample);
 	sample->text = import_printf(import, "$%sheader_%s", flow->is_response ? "response_" : "",
 				     variable_suffix(import, name));
+	if (hap_after(sample->text, "$header_x_forwarded_"))
+		import_report(import, flow->at, FINDING_WARNING,
+			      "origins receive a client's %.60s only if `forwarded.trusted` lists "
+			      "that client",
+			      name);
 	if (hap_is(sample->text, "$header_host")) {
 		sample->text = "$authority";
 	} else {

@@ -18,7 +18,7 @@ static bool test_has_network(const struct hap_test *test, const char *network)
 	for (size_t i = 0; i < test->n_patterns; i++) {
 		const char *pattern = test->patterns[i];
 		if (hap_is(pattern, network) ||
-		    (strchr(pattern, '/') && prefix_parse(span_str(pattern), &listed) &&
+		    (strpbrk(pattern, "/:") && prefix_parse(span_str(pattern), &listed) &&
 		     prefix_covers(&listed, &client)))
 			return true;
 	}
@@ -79,11 +79,11 @@ static int add_tcp_route(struct import *import, const struct hap_route *route, j
 	*has_refused |= !pool[0];
 	if (!pool[0])
 		return takes_all;
-	if (!is_possible) {
+	if (!is_possible || (!takes_all && !tree_get(item, "server_names"))) {
 		import_report(
 			import, route->source, FINDING_ERROR,
-			"a TCP listener selects a pool only by whole SNI names or domains, and "
-			"refuses only the rest; see `listeners[].tcp.routes`");
+			"a TCP listener selects a pool by SNI names or domains, and then accepts "
+			"or refuses all other connections; see `listeners[].tcp.routes`");
 		return -1;
 	}
 	tree_set_text(takes_all ? tcp : item, "pool", pool);

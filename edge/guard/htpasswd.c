@@ -188,7 +188,8 @@ static const char *user_error(const struct secret_entry *user)
 	char hash[CRYPT_OUTPUT_SIZE];
 
 	htpasswd_copy_hash(user, hash);
-	if (apr1_is_hash(hash))
+	/* libxcrypt counts SHA-256 as legacy, but it is stronger than apr1. */
+	if (apr1_is_hash(hash) || span_starts(user->secret, SPAN_LIT("$5$")))
 		return NULL;
 	return hash[0] == '$' && crypt_checksalt(hash) == CRYPT_SALT_OK
 		       ? NULL

@@ -51,6 +51,7 @@ CASES = [
         Request(WWW + "/old", 405, method="PUT"),
         Request(WWW + "/", 200, {"X-Track": "a, canary"}),
         Request(WWW + "/", 503, {"X-Track": "canary2"}),
+        Request(WWW + "/", 200, {"X-Forwarded-Proto": "https"}),
         Request(WWW + "/", 429, {"User-Agent": "A (b, c) Spider/1"}),
         Request(WWW + "/", 0, client=BLOCKED),
         Request(WWW + "/", 200, {"Host": "Blog.Example.com"}),
@@ -67,7 +68,7 @@ CASES = [
         Request("http://example.com/a?b=%2F", 301),
         Request(WWW + "/docs/a%20b/c?d", 308),
         *get(WWW, 302, "/v1/a?b", "/first"),
-        *get(WWW, 301, "/wiki", "/wiki/a?b"),
+        *get(WWW, 301, "/wikis", "/wiki/a?b"),
         *get(WWW, 200, "/wiki/a/", "/wiki/a.png", "/robots.txt", "/me", "/up", "/"),
         Request(WWW + "/pay?a", 307),
         Request(WWW + "/logout", 303),
@@ -110,7 +111,9 @@ CASES = [
         Request(WWW + "/failover", 200, until="spare.internal:80"),
     ], health_path="/health"),
     case("passthrough", [
-        *(Request(f"https://{host}.example.com/", 200) for host in ("git", "code", "a.apps", "apps", "www")),
+        *(Request(f"https://{host}.example.com/", 200) for host in ("git", "code", "a.apps")),
+        Request("https://apps.example.com/", 0),
+        Request("tcp://www.example.com:443", body=b"not TLS, but long enough to tell"),
         *(Request("tcp://db:5432", body=b"select 1", client=client)
           for client in (OFFICE, ELSEWHERE, "192.168.1.66", "192.168.2.2")),
     ]),
