@@ -606,8 +606,13 @@ static void add_compression(struct hap_flow *flow)
 		return;
 	}
 	tree_append_text(flow->route, "compress.encodings", "gzip");
-	for (size_t i = 0; i < (types ? types->at.n_args : 1); i++)
-		tree_append_text(flow->route, "compress.types", types ? types->at.args[i] : "*");
+	for (size_t i = 0; i < (types ? types->at.n_args : 1); i++) {
+		const char *type = types ? types->at.args[i] : "*";
+		/* HAProxy compares only the start of a type, as in `text/`. */
+		if (span_ends(span_str(type), SPAN_LIT("/")))
+			type = import_printf(flow->hap->import, "%s*", type);
+		tree_append_text(flow->route, "compress.types", type);
+	}
 	tree_set_text(flow->route, "compress.min_size", "1B");
 }
 

@@ -43,6 +43,7 @@ static const struct hap_keyword keywords[] = {
 	KEYWORD(GLOBAL, IGNORED, "tune.*, nbproc, cpu-map, thread-groups, spread-checks, max-spread-checks, maxpipes, maxsslconn, maxcompcpuusage, maxcomprate, maxzlibmem, nosplice, noepoll, nopoll, nokqueue, noreuseport, busy-polling, ssl-mode-async, ssl-engine, fd-hard-limit, httpclient.*", TUNING),
 	KEYWORD(GLOBAL, IGNORED, "stats *, server-state-file, server-state-base, localpeer, node, description", "use `admin` and meridianctl for the runtime API"),
 	KEYWORD(GLOBAL, IGNORED, "log-tag, log-send-hostname", LOGGING),
+	KEYWORD(GLOBAL, IGNORED, "default-path", "relative paths are resolved from `--prefix`, or from the directory of the file"),
 	KEYWORD(GLOBAL, IGNORED, "ssl-dh-param-file, ssl-default-server-ciphers, ssl-default-server-ciphersuites, ssl-default-server-curves, ssl-load-extra-files, ssl-load-extra-del-ext", "the edge has no DHE ciphers, offers modern ciphers to origins, and fetches OCSP responses"),
 	KEYWORD(GLOBAL, LOST, "maxconnrate, maxsessrate, maxsslrate", "use `guards[].limits` or `limits.max_queue_delay`"),
 	KEYWORD(GLOBAL, LOST, "lua-load, lua-load-per-thread, lua-prepend-path", SCRIPTS),

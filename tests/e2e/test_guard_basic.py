@@ -2,6 +2,7 @@
 """A guard asks for a name and its password. The hashes are those of others: crypt(3), openssl."""
 import base64
 import concurrent.futures
+import json
 import socket
 import struct
 import subprocess
@@ -190,3 +191,30 @@ def test_a_bad_file_is_an_error_with_its_place(edge, line, text):
         edge.program.config["guards"][0]["basic"]["users"] = "users"
         edge.program.write_config()
     assert text in said and "meridian-edge.yaml:" in said and "plain" not in said
+
+
+def test_accounts_replace_the_file_and_follow_a_reload(tmp_path):
+    edge = OneEdge(tmp_path, [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}, "guards": ["staff"]}])
+    basic = {"accounts": ["old:" + crypt.crypt("first", crypt.mksalt(crypt.METHOD_SHA256))]}
+    edge.program.config["guards"] = [{"name": "staff", "basic": basic}]
+    edge.program.write_config()
+    edge.start()
+    try:
+        assert [status(ask(edge, "/", login("old", word))) for word in ("first", "second")] == [200, 401]
+        basic["accounts"] = ["old:" + bcrypt("second")]
+        edge.reload()
+        assert [status(ask(edge, "/", login("old", word))) for word in ("first", "second")] == [401, 200]
+    finally:
+        edge.stop()
+
+
+@pytest.mark.parametrize("basic, message", [
+    ({"realm": "Staff"}, "expected either"),
+    ({"users": "users", "accounts": ["a:" + HASHES["bcrypt"]]}, "expected either"),
+    ({"accounts": ["a:plain"]}, "line 1: expected a bcrypt"),
+])
+def test_invalid_accounts_are_refused(tmp_path, basic, message):
+    (tmp_path / "edge.yaml").write_text(json.dumps({
+        "listeners": ["127.0.0.1:8080"], "guards": [{"name": "staff", "basic": basic}],
+        "services": [{"guards": ["staff"], "routes": [{"respond": {"status": 200}}]}]}))
+    assert message in run_tool("meridian-edge", "--check", tmp_path / "edge.yaml", status=78)
