@@ -194,16 +194,17 @@ def test_a_bad_file_is_an_error_with_its_place(edge, line, text):
 
 
 def test_accounts_replace_the_file_and_follow_a_reload(tmp_path):
-    edge = OneEdge(tmp_path, [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}, "guards": ["staff"]}])
+    edge = OneEdge(tmp_path, [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
+                              {"path": {"prefix": "/a"}, "proxy": {"pool": "app"}, "guards": ["staff"]}])
     basic = {"accounts": ["old:" + crypt.crypt("first", crypt.mksalt(crypt.METHOD_SHA256))]}
     edge.program.config["guards"] = [{"name": "staff", "basic": basic}]
     edge.program.write_config()
     edge.start()
     try:
-        assert [status(ask(edge, "/", login("old", word))) for word in ("first", "second")] == [200, 401]
+        assert [status(ask(edge, "/a", login("old", word))) for word in ("first", "second")] == [200, 401]
         basic["accounts"] = ["old:" + bcrypt("second")]
         edge.reload()
-        assert [status(ask(edge, "/", login("old", word))) for word in ("first", "second")] == [401, 200]
+        assert [status(ask(edge, "/a", login("old", word))) for word in ("first", "second")] == [401, 200]
     finally:
         edge.stop()
 
