@@ -24,7 +24,7 @@ static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
 static bool holds_secrets(const char *name)
 {
 	static const char *const ends[] = { "secret",  "password", "token", "headers",
-					    "cookies", "query",    "send" };
+					    "cookies", "query",    "send",  "accounts" };
 
 	for (size_t i = 0; i < ARRAY_LEN(ends); i++)
 		if (span_ends(span_str(name), span_str(ends[i])))

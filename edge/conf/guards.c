@@ -8,7 +8,8 @@
 static const struct conf_key basic_keys[] = {
 	CONF_STRING(struct basic_conf, name, CONF_OPTIONAL, "basic", "The rule's name in the access log's `guard` field and in the `rule` label of metrics."),
 	CONF_STRING(struct basic_conf, realm, CONF_OPTIONAL, "restricted", "The realm in the `WWW-Authenticate` header, which a browser may show in its password prompt."),
-	CONF_PATH  (struct basic_conf, users, CONF_REQUIRED, CONF_NO_INITIAL, "An htpasswd file of `NAME:HASH` lines, as `htpasswd -B` writes it. The edge rereads it when it changes."),
+	CONF_PATH  (struct basic_conf, users, CONF_OPTIONAL, CONF_NO_INITIAL, "An htpasswd file of `NAME:HASH` lines, as `htpasswd -B` writes it. The edge rereads it when it changes. Set either this or `accounts`."),
+	CONF_LIST_OF(struct basic_conf, accounts, n_accounts, CONF_TYPE_STRING, CONF_OPTIONAL, "The users as `NAME:HASH` entries, instead of a file, like an HAProxy `userlist`. The admin API hides them."),
 	CONF_BOOL  (struct basic_conf, forward, "true", "Passes the `Authorization` header, with the user name and password, to the origin."),
 	CONF_BOOL  (struct basic_conf, dry_run, "false", "Dry run: lets every request pass, but logs and counts the requests that the rule would refuse."),
 	CONF_END
@@ -73,6 +74,10 @@ static void guard_auth_check(struct conf *conf, const struct guard_conf *guard,
 	if (guard->basic.set) {
 		unique_name_check(conf, rules, &guard->basic.name, "rule");
 		realm_check(conf, &guard->basic.realm);
+		if (!guard->basic.users == !guard->basic.n_accounts)
+			conf_error(conf, &guard->basic,
+				   "expected either \"users\", an htpasswd file, or \"accounts\", "
+				   "a list of NAME:HASH");
 		secret_file_check(conf, &guard->basic.users);
 	}
 	if (guard->jwt.set) {

@@ -76,10 +76,12 @@ enum { LIMIT_MAX_WINDOW_S = 31 * 86400 };
 
 struct basic_conf {
 	bool set;
-	const char *name;  /* of the rule */
-	const char *realm; /* shown in the client's password prompt */
-	const char *users; /* file of NAME:HASH lines */
-	bool forward;      /* forwards the password to the origin */
+	const char *name;      /* of the rule */
+	const char *realm;     /* shown in the client's password prompt */
+	const char *users;     /* file of NAME:HASH lines */
+	const char **accounts; /* NAME:HASH, instead of the file */
+	size_t n_accounts;
+	bool forward; /* forwards the password to the origin */
 	bool dry_run;
 };
 

@@ -49,6 +49,7 @@ def send(request: Request, placement: Placement) -> Exchange:
     if url.scheme.startswith("http") and (request.body or request.method in ("POST", "PUT", "PATCH")):
         headers["Content-Length"] = str(len(request.body))
     with contextlib.ExitStack() as stack:
+        stack.enter_context(contextlib.suppress(ConnectionResetError))  # HAProxy can reset before connect() returns
         sock = stack.enter_context(
             socket.create_connection((loopback(request.to), port), TIMEOUT_S, (loopback(request.client), 0)))
         stack.enter_context(contextlib.suppress(EOFError, ConnectionError, ssl.SSLError))

@@ -147,6 +147,16 @@ def is_error_after_try_files(d: Difference) -> bool:
         and bool(re.search(rf"(?is)add_header {d.name} .*try_files [^;]*@", d.case.file.read_text()))
 
 
+def is_unreachable_origin(d: Difference) -> bool:
+    return d.part == "status" and d.case.dialect == "haproxy" and (d.expected, d.actual) == (503, 502) \
+        and not d.theirs.received
+
+
+def is_untrusted_forwarding_header(d: Difference) -> bool:
+    return d.is_origin_header("x-forwarded-proto") and d.actual is None \
+        and d.expected == [d.theirs.request.headers.get("X-Forwarded-Proto")]
+
+
 RULES: dict[str, Callable[[Difference], bool]] = {
     "Date and Expires": is_clock,
     "Server": is_server,
@@ -166,6 +176,8 @@ RULES: dict[str, Callable[[Difference], bool]] = {
     "Ambiguous paths": is_ambiguous_path,
     "Type of a fixed response": is_fixed_type,
     "Errors after try_files": is_error_after_try_files,
+    "Unreachable origin": is_unreachable_origin,
+    "Untrusted forwarding headers": is_untrusted_forwarding_header,
 }
 
 
