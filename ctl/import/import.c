@@ -220,7 +220,7 @@ void import_report(struct import *import, const struct directive *directive, enu
 		       directive->name[0] ? ": " : "", message);
 	/* The line goes to a terminal and into a YAML comment. */
 	for (char *at = line; *at; at++)
-		*at = *at >= ' ' && *at <= '~' ? *at : '?';
+		*at = (char)(*at >= ' ' && *at <= '~' ? *at : '?');
 	import->n_errors += kind == FINDING_ERROR;
 	if (import_step(import, 1) &&
 	    json_object_set_new(import->findings, line, json_integer(kind)) < 0)

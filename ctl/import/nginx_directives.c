@@ -97,7 +97,8 @@ const struct nginx_rule nginx_rules[] = {
 	CODE("proxy_cache_valid proxy_cache_bypass proxy_no_cache proxy_cache_use_stale proxy_ignore_headers", IN_HTTP, 1, NGINX_MANY, "`cache`: `valid`, `bypass`, `no_store`, `stale_if_error`, `stale_while_revalidate`, `ignore`"),
 	KEY("proxy_cache_min_uses", IN_HTTP, CACHE, NUMBER, "cache.min_uses"),
 
-	CODE("root alias", IN_HTTP_IF, 1, 1, "`files.root`, `files.strip_prefix`"),
+	CODE("root", IN_HTTP_IF, 1, 1, "`files.root`"),
+	CODE("alias", NGINX_LOCATION, 1, 1, "`files.root` with `strip_prefix` or `rewrite`"),
 	CODE("index try_files", IN_HTTP, 1, NGINX_MANY, "`files`: `index`, `try`, `fallback`; `proxy` for a named location"),
 	CODE("types", IN_HTTP, 0, 0, "`files.types_file`, `files.types`", BLOCK),
 	KEY("default_type", IN_HTTP, FILES, TEXT, "files.default_type"),

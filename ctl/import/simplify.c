@@ -29,7 +29,7 @@ static int step_sends_header(json_t *step, const struct forwarding_header *heade
 	json_object_foreach (step, name, value) {
 		if (strcasecmp(name, header->name) != 0)
 			continue;
-		if (strcmp(json_string_value(value), header->value) != 0)
+		if (!span_eq(span_str(json_string_value(value)), span_str(header->value)))
 			return -1;
 		return !erase || json_object_del(step, name) == 0;
 	}

@@ -3,7 +3,6 @@
 request ends as expected only if the override applies."""
 import copy
 import socket
-import time
 
 import pytest
 import yaml
@@ -11,6 +10,7 @@ import yaml
 from deaf import Deaf
 from h2_origin import H2Origin
 from h2_wire import H2, window_update
+from mix import pause
 from one_edge import HOST, OneEdge, rest
 from origin import plain
 from program import run_tool
@@ -94,7 +94,7 @@ def reason(edge, path: str) -> str:
 def pausing(before: bytes, after: bytes):
     def answer(_, peer):
         peer.sock.sendall(before)
-        time.sleep(PAUSE_S)
+        pause(PAUSE_S)
         peer.sock.sendall(after)
     return answer
 
@@ -172,7 +172,7 @@ def test_an_http2_client_that_stops_reading_its_socket(lowered, raised):
         assert reason(lowered, "/client_write/socket") == "client-write-timeout"
     with open_windows(H2(raised.at, window=1 << 30)) as client:
         stream = client.ask("/client_write/socket")
-        time.sleep(PAUSE_S)
+        pause(PAUSE_S)
         assert client.result(stream).ended
 
 
@@ -210,7 +210,7 @@ def test_the_read_timeout_does_not_end_a_tunnel_to_an_http2_origin(raised):
                              "the origin has the request")[0]
         conn.say(conn.head_of(stream, (":status", "200")))
         assert b" 101 " in tunnel.until(b"\r\n\r\n")
-        time.sleep(PAUSE_S)
+        pause(PAUSE_S)
         conn.data(stream, b"late")
         assert tunnel.exactly(4) == b"late"
 
@@ -222,7 +222,7 @@ def test_rescue_waits_as_long_as_the_route(tmp_path):
         edge.config["services"][0]["routes"][0]["timeouts"] = {"first_byte": LONG}
 
     def late(_, peer):
-        time.sleep(3.5)  # beyond the pool's timeouts and the 2 s that rescue adds
+        pause(3.5)  # beyond the pool's timeouts and the 2 s that rescue adds
         peer.sock.sendall(plain("late"))
     cluster.origins["us-east-origin-1"].answers["/late"] = late
     try:
