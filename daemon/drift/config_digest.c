@@ -168,8 +168,8 @@ static void add_to_digest(struct digest_walk walk, uint64_t hash)
 /* At least the keys that `meridianctl config` hides. */
 static bool may_hold_secret(const char *name)
 {
-	static const char *const ends[] = { "secret",  "password", "token", "headers",
-					    "cookies", "query",    "send",  "variables" };
+	static const char *const ends[] = { "secret", "password", "token",     "headers", "cookies",
+					    "query",  "send",     "variables", "accounts" };
 
 	for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
 		if (span_ends(span_str(name), span_str(ends[i])))

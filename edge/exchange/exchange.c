@@ -154,8 +154,11 @@ static bool select_route(struct exchange *x)
 		return false;
 	bool evades = r == ROUTE_FOUND && (x->path.at ? normalized_path_evades_guard(x, &request)
 						      : guard_stage_is_evaded(x, &request));
-	if (request.n_limits)
+	if (request.n_limits) {
 		metric_add(x->ctx->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
+		/* In such a service, the skipped route may be one that refuses the request. */
+		evades |= x->path.at || service->route_order == ROUTE_ORDER_FILE;
+	}
 	if (r != ROUTE_FOUND)
 		exchange_refuse(x, r < 0 ? REASON_MEMORY : REASON_NO_ROUTE);
 	else if (evades)

@@ -22,6 +22,7 @@ def site(tmp_path_factory):
         service("file", ["file"], says("post", "/a", match={"methods": ["POST"]}), says("short", "/a/b"),
                 says("regex $capture_1", {"regex": "^/a/(.)"}), says("long", "/a/long"), says("umlaut", "/über"),
                 says("exact", {"exact": "/e"}), says("late", {"regex": "(?i)^/%c3|^/e"}), proxies("/app/"),
+                says("slow", {"regex": "^/o/(a+)+$"}),
                 proxies("/o/admin", guards=["deny"]), proxies("/o"), route_order="file"),
         service("regex", ["regex"], proxies({"regex": "^/admin"}, guards=["deny"]), proxies()),
         service("variables", ["*"], says("host", match=when("$host", value="a.test")),
@@ -46,6 +47,10 @@ def site(tmp_path_factory):
 def test_the_first_route_in_the_file_wins(site, path, word):
     assert site.get(path, host="file") == word
     assert site.get("/a/bc", host="file", method="POST") == "post"
+
+
+def test_a_route_at_the_step_limit_is_not_skipped(site):
+    assert [site.get("/o/aaa", host="file"), site.get("/o/" + "a" * 40 + "b", host="file")] == ["slow", 400]
 
 
 def test_file_order_adds_no_slash(site):
