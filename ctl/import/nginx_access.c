@@ -6,24 +6,40 @@
 
 /* ---- allow and deny ---- */
 
+/* The first `allow` or `deny` of the nearest block that has one. */
+static struct directive *first_access_rule(struct directive *scope)
+{
+	while (scope && !nginx_peek(scope, "allow") && !nginx_peek(scope, "deny"))
+		scope = scope->parent;
+	struct directive *rule = scope ? scope->children : NULL;
+	while (rule && !(nginx_of(rule)->rule && word_list_has("allow deny", rule->name)))
+		rule = rule->next;
+	return rule;
+}
+
+struct directive *nginx_denial(struct directive *scope)
+{
+	struct directive *rule = first_access_rule(scope);
+
+	if (!rule || strcmp(rule->name, "deny") != 0 || strcmp(rule->args[0], "all") != 0 ||
+	    nginx_is(scope, "satisfy", "any"))
+		return NULL;
+	return nginx_own(rule->parent, "deny");
+}
+
 /* With `satisfy any`, an allowed client needs no password, and a denied one may still give one. */
 static void add_access_rules(struct nginx *nginx, struct directive *scope, bool is_any,
 			     json_t *guard)
 {
 	json_t *last = NULL;
 
-	while (scope && !nginx_peek(scope, "allow") && !nginx_peek(scope, "deny"))
-		scope = scope->parent;
-	for (struct directive *rule = scope ? scope->children : NULL;
+	for (struct directive *rule = first_access_rule(scope);
 	     rule && import_step(nginx->import, 1); rule = rule->next) {
 		if (!nginx_of(rule)->rule || !word_list_has("allow deny", rule->name))
 			continue;
 		bool allows = rule->name[0] == 'a', is_all = strcmp(rule->args[0], "all") == 0;
 		const char *action = is_any ? (allows ? "exempt" : "allow") : rule->name;
 		nginx_of(rule)->is_used = true;
-		tree_set_text(guard, TREE_SOURCE,
-			      last ? NULL
-				   : import_printf(nginx->import, "%s:%u", rule->file, rule->line));
 		if (strcmp(rule->args[0], "unix:") == 0)
 			continue;
 		if (is_all && strcmp(action, "allow") == 0)
@@ -43,6 +59,15 @@ static void add_access_rules(struct nginx *nginx, struct directive *scope, bool 
 }
 
 /* ---- authentication ---- */
+
+/* The auth_basic that applies, or NULL. Its realm may be a variable that is set to "off". */
+static struct directive *find_basic_auth(struct nginx *nginx, const struct nginx_request *request)
+{
+	struct directive *basic = nginx_find(request->scope, "auth_basic");
+	const char *realm = basic ? nginx_constant(nginx, request, basic, basic->args[0]) : NULL;
+
+	return realm && strcmp(realm, "off") != 0 ? basic : NULL;
+}
 
 static void add_basic_auth(struct nginx *nginx, const struct nginx_request *request,
 			   struct directive *realm, json_t *guard)
@@ -130,13 +155,32 @@ static void add_forward_auth(struct nginx *nginx, const struct nginx_request *re
 
 /* ---- limits ---- */
 
-static void add_named_guard(struct nginx *nginx, const char *name, json_t *guard, json_t *node)
+/* Takes `guard`. Returns its name, or NULL if it is empty or the route is denied anyway. */
+static const char *add_named_guard(struct nginx *nginx, const char *name, json_t *guard,
+				   json_t *node)
 {
-	if (json_object_size(guard) > 1 && !nginx->lost_access)
-		tree_append_text(node, "guards",
-				 import_add_named(nginx->import, "guards", name, guard));
-	else
+	if (json_object_size(guard) <= 1 || nginx->lost_access) {
 		json_decref(guard);
+		return NULL;
+	}
+	name = import_add_named(nginx->import, "guards", name, guard);
+	tree_append_text(node, "guards", name);
+	return name;
+}
+
+/* A long blocklist that many routes inherit is translated once. */
+static void add_address_guard(struct nginx *nginx, struct directive *scope, json_t *node)
+{
+	struct directive *first = first_access_rule(scope);
+	const char *key = import_printf(nginx->import, "%p", (void *)first);
+
+	if (tree_get(nginx->zones, key)) {
+		tree_append_text(node, "guards", tree_text(nginx->zones, key));
+	} else if (first) {
+		json_t *guard = import_node(nginx->import, first);
+		add_access_rules(nginx, scope, false, guard);
+		tree_set_text(nginx->zones, key, add_named_guard(nginx, "access", guard, node));
+	}
 }
 
 static void add_request_rate(struct nginx *nginx, struct directive *use, struct directive *zone,
@@ -183,8 +227,13 @@ static void add_zone_limit(struct nginx *nginx, struct directive *scope, struct 
 		add_request_rate(nginx, use, zone, limit);
 	else
 		tree_set_text(limit, "concurrent", use->args[1]);
-	tree_set_text(limit, "status",
-		      nginx_value(scope, import_printf(import, "%s_status", use->name), "503"));
+	const char *status =
+		nginx_value(scope, import_printf(import, "%s_status", use->name), "503");
+	if (strcmp(status, "444") == 0)
+		NGINX_WARN(nginx, use,
+			   "an excess request gets 429, whereas nginx closes the connection");
+	else
+		tree_set_text(limit, "status", status);
 	tree_set_text(limit, "ratelimit_headers", "never");
 	tree_set_text(limit, "dry_run",
 		      nginx_is(scope, import_printf(import, "%s_dry_run", use->name), "on") ? "true"
@@ -230,26 +279,39 @@ static void refuse_real_ip_of_location(struct nginx *nginx, struct directive *sc
 	}
 }
 
+static bool is_restricted(struct directive *scope)
+{
+	const struct directive *rule = first_access_rule(scope);
+
+	return (rule && (strcmp(rule->name, "allow") != 0 || strcmp(rule->args[0], "all") != 0)) ||
+	       strcmp(nginx_value(scope, "auth_basic", "off"), "off") != 0 ||
+	       strcmp(nginx_value(scope, "auth_request", "off"), "off") != 0;
+}
+
 void nginx_add_guards(struct nginx *nginx, const struct nginx_request *request, json_t *node)
 {
 	struct directive *scope = request->scope;
 
-	if (request->is_subrequest)
+	if (request->is_subrequest) {
+		tree_set_text(node, NGINX_RESTRICTED, is_restricted(scope) ? "true" : NULL);
 		return;
+	}
 	refuse_real_ip_of_location(nginx, scope);
-	struct directive *basic =
-		nginx_is(scope, "auth_basic", "off") ? NULL : nginx_find(scope, "auth_basic");
+	struct directive *basic = find_basic_auth(nginx, request);
 	struct directive *auth =
 		nginx_is(scope, "auth_request", "off") ? NULL : nginx_find(scope, "auth_request");
 	bool is_any = nginx_is(scope, "satisfy", "any") && (basic || auth);
-	json_t *guard = import_node(nginx->import, basic ? basic : auth ? auth : scope);
 
 	NGINX_EACH(use, nginx_find(scope, "limit_req"))
 	add_zone_limit(nginx, scope, use, node);
 	NGINX_EACH(use, nginx_find(scope, "limit_conn"))
 	add_zone_limit(nginx, scope, use, node);
 	add_bandwidth_limit(nginx, scope, node);
-	add_access_rules(nginx, scope, is_any, guard);
+	if (!is_any)
+		add_address_guard(nginx, scope, node);
+	json_t *guard = import_node(nginx->import, basic ? basic : auth ? auth : scope);
+	if (is_any)
+		add_access_rules(nginx, scope, true, guard);
 	if (basic)
 		add_basic_auth(nginx, request, basic, guard);
 	if (auth)
@@ -258,5 +320,5 @@ void nginx_add_guards(struct nginx *nginx, const struct nginx_request *request, 
 		nginx_refuse(nginx, auth,
 			     "a guard requires both auth_basic and auth_request; keep one, or use "
 			     "`satisfy all`");
-	add_named_guard(nginx, basic || auth ? "login" : "access", guard, node);
+	add_named_guard(nginx, "login", guard, node);
 }

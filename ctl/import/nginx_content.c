@@ -9,6 +9,7 @@
 #include "ctl/import/nginx.h"
 
 #define NGINX_EXPIRES_MAX "3650d"
+static const int64_t MAX_FILE_EXPIRY_MS = INT64_C(3650) * 86400000;
 
 /* ---- response headers ---- */
 
@@ -32,7 +33,7 @@ static void add_expiry(struct nginx *nginx, struct directive *expires, json_t *r
 			return;
 		control = import_printf(nginx->import, "max-age=%" PRId64, ms / 1000);
 	}
-	if (ms && tree_get(route, "files")) {
+	if (ms && ms <= MAX_FILE_EXPIRY_MS && tree_get(route, "files")) {
 		tree_set_text(route, "files.expires", value);
 		tree_set_text(route, "files.cache_control", "");
 		return;
@@ -49,8 +50,11 @@ static void add_expiry(struct nginx *nginx, struct directive *expires, json_t *r
 static void add_response_header(struct nginx *nginx, const struct nginx_request *request,
 				struct directive *add, json_t *route)
 {
+	bool replaces = word_list_has("ETag Last-Modified", add->args[0]);
 	const struct tree_header_rule rule = {
-		.op = "add",
+		.op = !replaces         ? "add"
+		      : add->args[1][0] ? "set"
+					: "remove",
 		.name = add->args[0],
 		.value = nginx_template(nginx, request, add, add->args[1]),
 		.skips_errors = add->n_args < 3,
@@ -69,15 +73,15 @@ static void add_response_header(struct nginx *nginx, const struct nginx_request 
 		import_report(
 			nginx->import, add, FINDING_IGNORED,
 			"the edge passes on the cookies of the authentication service itself");
-	else if (rule.value && rule.value[0])
+	else if (rule.value && (rule.value[0] || replaces))
 		tree_add_header_rule(route, "response_headers", rule);
 }
 
 /* ---- compression ---- */
 
-static void add_compressed_types(struct directive *types, json_t *route)
+static void add_compressed_types(struct nginx *nginx, struct directive *types, json_t *route)
 {
-	for (size_t i = 0; types && i < types->n_args; i++) {
+	for (size_t i = 0; i < types->n_args && import_step(nginx->import, 1); i++) {
 		const char *type = types->args[i];
 		tree_append_text(route, "compress.types", type);
 		/* This is the built-in type of .js files. */
@@ -97,9 +101,9 @@ static void add_compression(struct nginx *nginx, struct directive *scope, json_t
 	tree_append_text(route, "compress.encodings", has_gzip ? "gzip" : NULL);
 	tree_append_text(route, "compress.types", "text/html");
 	NGINX_EACH(types, has_gzip ? nginx_find(scope, "gzip_types") : NULL)
-	add_compressed_types(types, route);
+	add_compressed_types(nginx, types, route);
 	NGINX_EACH(types, has_brotli ? nginx_find(scope, "brotli_types") : NULL)
-	add_compressed_types(types, route);
+	add_compressed_types(nginx, types, route);
 	struct directive *min = nginx_find(scope, "gzip_min_length");
 	const char *size = min ? nginx_convert(nginx, min, NGINX_SIZE, min->args[0]) : "20B";
 	tree_set_text(route, "compress.min_size", size && strcmp(size, "0") == 0 ? "1B" : size);
@@ -161,6 +165,7 @@ static bool continues_at_error_page(struct nginx *nginx, const struct nginx_requ
 	struct directive *page = nginx_error_page(request->scope, status);
 
 	if (!page || !nginx_option(page, "") || nginx_option(page, "")[0] ||
+	    !strchr("/@", page->args[page->n_args - 1][0]) ||
 	    nginx_lost_access(nginx, request->scope))
 		return false;
 	CLEANUP(json_drop)
@@ -171,6 +176,8 @@ static bool continues_at_error_page(struct nginx *nginx, const struct nginx_requ
 void nginx_add_return(struct nginx *nginx, const struct nginx_request *request,
 		      struct directive *source, const char *status, const char *template)
 {
+	if (template && !template[0] && status[0] >= '4')
+		template = NULL; /* nginx sends its error page */
 	if (!template && continues_at_error_page(nginx, request, status))
 		return;
 	json_t *route = nginx_route_new(nginx, request, source);
@@ -196,7 +203,12 @@ void nginx_add_return(struct nginx *nginx, const struct nginx_request *request,
 void nginx_content(struct nginx *nginx, struct nginx_request request)
 {
 	struct directive *location = nginx_enclosing(request.scope, "location"), *pass = NULL;
+	struct directive *denial = request.is_subrequest ? NULL : nginx_denial(request.scope);
 
+	if (denial) {
+		nginx_add_return(nginx, &request, denial, "403", NULL);
+		return;
+	}
 	if (!request.is_subrequest &&
 	    strcmp(nginx_value(request.scope, "auth_request", "off"), "off") != 0)
 		request.auth_scope = request.scope;

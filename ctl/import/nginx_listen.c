@@ -71,7 +71,7 @@ static void add_client_certificate(struct nginx *nginx, struct directive *server
 {
 	struct directive *verify = nginx_find(server, "ssl_verify_client");
 
-	if (!verify || strcmp(verify->args[0], "off") == 0)
+	if (!verify || nginx_is(server, "ssl_verify_client", "off"))
 		return;
 	struct directive *ca = nginx_find(server, "ssl_client_certificate"),
 			 *crl = nginx_find(server, "ssl_crl");
@@ -81,7 +81,11 @@ static void add_client_certificate(struct nginx *nginx, struct directive *server
 			     "with ssl_client_certificate");
 		return;
 	}
-	bool is_required = nginx_enclosing(server, "stream") && strcmp(verify->args[0], "on") == 0;
+	bool is_required =
+		nginx_enclosing(server, "stream") && nginx_is(server, "ssl_verify_client", "on");
+	if (nginx_is(server, "ssl_verify_depth", "0"))
+		nginx_refuse(nginx, nginx_find(server, "ssl_verify_depth"),
+			     "the edge allows at least one intermediate CA; use 1");
 	json_t *section = TREE_OF("ca", nginx_convert(nginx, ca, NGINX_PATH, ca->args[0]), "verify",
 				  is_required ? NULL : "optional", "crl",
 				  crl ? nginx_convert(nginx, crl, NGINX_PATH, crl->args[0]) : NULL,
@@ -111,13 +115,14 @@ static void add_listener_tls(struct nginx *nginx, struct directive *server, json
 	nginx_apply(nginx, server, NGINX_TO_TLS, tree_get(listener, "tls"));
 	if (is_default && nginx_is(server, "ssl_stapling", "off"))
 		tree_set_text(listener, "tls.ocsp_stapling", "false");
-	if (reject && strcmp(reject->args[0], "on") == 0) {
+	if (nginx_is(server, "ssl_reject_handshake", "on")) {
 		if (is_default)
 			tree_set_text(listener, "tls.strict_sni", "true");
 		else
 			nginx_refuse(
 				nginx, reject,
 				"it is supported only in the default server; use `return 444`");
+		nginx->lost_access |= !is_default;
 	}
 	add_client_certificate(nginx, server, listener);
 }
@@ -171,8 +176,7 @@ void nginx_configure_listener(struct nginx *nginx, struct directive *server,
 	if (port->has_tls)
 		add_listener_tls(nginx, server, listener, server == port->default_server);
 	add_trusted_proxies(nginx, server, listener, port->proxy_protocol != NULL);
-	if (port->proxy_protocol && !tree_get(listener, "proxy_protocol") &&
-	    server == port->default_server) {
+	if (port->proxy_protocol && !tree_get(listener, "proxy_protocol")) {
 		nginx_refuse(nginx, port->proxy_protocol,
 			     "the edge needs the senders of the PROXY protocol; add "
 			     "set_real_ip_from, and in http `real_ip_header proxy_protocol`");

@@ -5,7 +5,7 @@
 #include "ctl/import/nginx.h"
 
 static const char STANDARD_STREAMS[] =
-	"stderr /dev/stderr /dev/stdout /proc/self/fd/1 /proc/self/fd/2";
+	"stderr /dev/stderr /dev/stdout /dev/fd/1 /dev/fd/2 /proc/self/fd/1 /proc/self/fd/2";
 
 /* Sets `syslog` or `file`. Neither means standard error. */
 static void set_log_target(struct nginx *nginx, struct directive *log, json_t *node)
@@ -25,7 +25,7 @@ static void set_log_target(struct nginx *nginx, struct directive *log, json_t *n
 			import_copy(nginx->import, span_from(option, span_find(option, '=') + 1));
 		if (span_starts(option, SPAN_LIT("server=")))
 			tree_set_text(node, "syslog.server",
-				      strchr(value, ':')
+				      strchr(value, ':') && !span_ends(option, SPAN_LIT("]"))
 					      ? value
 					      : import_printf(nginx->import, "%s:514", value));
 		else if (span_starts(option, SPAN_LIT("facility=")))
@@ -54,9 +54,18 @@ void nginx_error_log(struct nginx *nginx)
 		tree_set(nginx->import->config, "log", TAKE(node));
 }
 
-static bool is_log_off(const struct directive *log)
+/* One `access_log off` disables all logs of its block. */
+static bool are_logs_off(struct directive *first)
 {
-	return word_list_has("off /dev/null", log->args[0]);
+	bool is_discarded = true;
+
+	NGINX_EACH(log, first)
+	{
+		if (strcmp(log->args[0], "off") == 0)
+			return true;
+		is_discarded &= strcmp(log->args[0], "/dev/null") == 0;
+	}
+	return is_discarded;
 }
 
 static void set_log_format(struct nginx *nginx, struct directive *log, json_t *node)
@@ -85,10 +94,10 @@ static void set_log_format(struct nginx *nginx, struct directive *log, json_t *n
 
 void nginx_access_logs(struct nginx *nginx, struct directive *server, const char *service)
 {
-	NGINX_EACH(log, nginx_find(server, "access_log"))
+	struct directive *first = nginx_find(server, "access_log");
+
+	NGINX_EACH(log, are_logs_off(first) ? NULL : first)
 	{
-		if (is_log_off(log))
-			continue;
 		CLEANUP(json_drop) json_t *node = import_node(nginx->import, log);
 		set_log_target(nginx, log, node);
 		set_log_format(nginx, log, node);
@@ -112,7 +121,7 @@ void nginx_route_access_log(struct nginx *nginx, struct directive *scope, json_t
 
 	if (log == of_server)
 		return;
-	if (is_log_off(log))
+	if (are_logs_off(log))
 		tree_set_text(route, "access_log", "false");
 	else
 		NGINX_WARN(nginx, log,

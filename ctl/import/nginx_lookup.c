@@ -88,26 +88,47 @@ static const char *directive_fault(const struct directive *directive, const stru
 	return NULL;
 }
 
+/* Whether a line continues the directive with the name of another, which would then be lost. */
+static bool lacks_semicolon(struct directive *directive)
+{
+	const char *word = nginx_of(directive)->wrapped;
+	const struct nginx_rule *rule = word && !strchr(word, '.') ? find_nginx_rule(word) : NULL;
+
+	return rule && (rule->kind != FINDING_ERROR || rule->is_access);
+}
+
 /* Reports a directive that is not translated. It is then missing from the index. */
 static bool accept_directive(struct nginx *nginx, struct directive *directive, unsigned context)
 {
 	const struct nginx_rule *rule = find_nginx_rule(directive->name);
 	const char *fault = "unknown directive; see the tables in docs/guides/proxy/migrating.md";
 
+	if (lacks_semicolon(directive)) {
+		import_report(nginx->import, directive, FINDING_ERROR,
+			      "expected \";\" before %s; if that is an argument, put it in quotes",
+			      nginx_of(directive)->wrapped);
+		nginx->import->unreadable = true;
+		return false;
+	}
 	if (rule && directive->n_args && word_list_has(rule->harmless, directive->args[0])) {
 		import_report(nginx->import, directive, FINDING_IGNORED,
 			      "this is the edge's default");
 		return false;
 	}
 	if (rule && rule->kind == FINDING_IGNORED) {
-		import_report(nginx->import, directive, FINDING_IGNORED, "%s", rule->text);
+		import_report(nginx->import, directive,
+			      rule->has_effect ? FINDING_WARNING : FINDING_IGNORED, "%s",
+			      rule->text);
 		return false;
 	}
 	if (rule)
 		fault = directive_fault(directive, rule, context);
 	if (fault) {
 		import_report(nginx->import, directive, FINDING_ERROR, "%s", fault);
-		nginx_of(directive->parent)->lost_access |= !rule || rule->is_access;
+		/* A malformed directive may have an access rule among its arguments. */
+		nginx_of(directive->parent)->lost_access |=
+			!rule || rule->is_access ||
+			(rule->kind != FINDING_ERROR && directive->n_args > rule->max_args);
 		return false;
 	}
 	nginx_of(directive)->rule = rule;

@@ -118,14 +118,21 @@ static enum nginx_token read_nginx_directive(struct nginx_parser *parser,
 					     struct directive **ret_directive)
 {
 	CLEANUP(buf_fini) struct buf words;
-	const char *word = NULL;
+	const char *word = NULL, *wrapped = NULL;
 	enum nginx_token token;
 
 	buf_init(&words, IMPORT_MAX_MEMORY_BYTES);
 	skip_nginx_spaces(parser);
 	unsigned line = parser->line;
-	while ((token = read_nginx_token(parser, &word)) == NGINX_TOKEN_WORD)
+	bool is_wrapped = false;
+	while ((token = read_nginx_token(parser, &word)) == NGINX_TOKEN_WORD) {
+		unsigned end_line = parser->line;
 		buf_add(&words, span_of(&word, sizeof(word)));
+		wrapped = is_wrapped ? word : wrapped;
+		skip_nginx_spaces(parser);
+		is_wrapped = parser->line > end_line && parser->rest.len &&
+			     !strchr("\"'", parser->rest.at[0]);
+	}
 	parser->import->exhausted |= words.failed;
 	if (!words.len)
 		return token;
@@ -142,19 +149,21 @@ static enum nginx_token read_nginx_directive(struct nginx_parser *parser,
 					      .parent = parser->block,
 					      .is_block = token == NGINX_TOKEN_OPEN };
 	directive->path = parser->path;
+	directive->wrapped = wrapped;
 	*ret_directive = &directive->base;
 	return token;
 }
 
 static bool parse_nginx_block(struct nginx_parser *parser, const struct directive *opened);
 
-/* A file that cannot be read may have held access rules. */
+/* A file that cannot be read may have held access rules, or entries of a map that one tests. */
 static void refuse_include(struct nginx_parser *parser, const struct directive *include,
 			   const char *path, const char *cause)
 {
 	import_report(parser->import, include, FINDING_ERROR,
 		      "cannot read %s: %s; copy the file here, or set --prefix", path, cause);
-	nginx_of(parser->block)->lost_access = true;
+	bool is_map = word_list_has("map geo", parser->block->name);
+	nginx_of(is_map ? parser->block->parent : parser->block)->lost_access = true;
 }
 
 static bool include_nginx_file(struct nginx_parser *parser, const struct directive *include,
@@ -201,6 +210,8 @@ static bool include_nginx_files(struct nginx_parser *parser, const struct direct
 		}
 		return include_nginx_file(parser, include, path);
 	}
+	if (!import_step(parser->import, IMPORT_MAX_STEPS / IMPORT_MAX_FILES))
+		return false;
 	/* NOLINTNEXTLINE(concurrency-mt-unsafe): meridianctl has one thread here */
 	int r = glob(path, GLOB_ERR, NULL, &found);
 	if (r && r != GLOB_NOMATCH && errno != ENOENT)

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * nginx_servers: makes listeners and services from the server blocks of `http`. A server whose
- * names differ between its addresses, because it is the default on only some, becomes several
- * services.
+ * addresses differ in their names or in the need for a client certificate becomes several services.
  */
 #include "core/conf/conf.h"
 #include "ctl/import/nginx.h"
@@ -21,11 +20,16 @@ struct http_section {
 	struct nginx *nginx;
 	struct nginx_port *ports, **last_port;
 	struct server_port *uses, **last_use;
-	json_t *taken; /* "ADDRESS HOST" of each name that a server has claimed, and each service's
-			  name */
+	json_t *taken; /* "LISTENER HOST" of each claimed name, and each service's first host */
 };
 
 /* ---- listeners ---- */
+
+/* One `ipv6only=off` applies to every `listen` for [::] on that port. */
+static const char *socket_address(const char *address)
+{
+	return address + (strncmp(address, "[::]:", strlen("[::]:")) == 0 ? strlen("[::]") : 0);
+}
 
 static struct nginx_port *port_for_address(struct http_section *http, struct directive *listen,
 					   const char *address)
@@ -34,8 +38,11 @@ static struct nginx_port *port_for_address(struct http_section *http, struct dir
 	struct nginx_port *port = http->ports;
 
 	while (port && import_step(import, 1) &&
-	       strcmp(tree_text(port->listener, "address"), address) != 0)
+	       strcmp(socket_address(tree_text(port->listener, "address")),
+		      socket_address(address)) != 0)
 		port = port->next;
+	if (port && address[0] == ':')
+		tree_set_text(port->listener, "address", address);
 	if (port || !(port = import_alloc(import, sizeof(*port))))
 		return port;
 	port->listener = import_node(import, listen);
@@ -91,12 +98,28 @@ static void add_http_listeners(struct http_section *http)
 
 /* ---- services ---- */
 
+/* Other names, such as `_` or one with a port or a final dot, match no request. */
 static bool is_host_pattern(const char *name)
 {
-	return name[0] == '~' ||
-	       (strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789._-*") == strlen(name) &&
-		strpbrk(name, "abcdefghijklmnopqrstuvwxyz0123456789")) ||
-	       (name[0] == '[' && name[strlen(name) - 1] == ']');
+	struct span text = span_str(name);
+
+	return name[0] == '~' || (name[0] == '[' && span_ends(text, SPAN_LIT("]"))) ||
+	       (strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789._-*") == text.len &&
+		strpbrk(name, "abcdefghijklmnopqrstuvwxyz0123456789") &&
+		!span_ends(text, SPAN_LIT(".")));
+}
+
+/* False if an earlier name has it. `.example.com` needs both example.com and *.example.com. */
+static bool claim_host(struct http_section *http, const struct nginx_port *port, const char *name)
+{
+	struct import *import = http->nginx->import;
+
+	if (name[0] == '.' && name[1] != '.')
+		return claim_host(http, port, name + 1) &&
+		       claim_host(http, port, import_printf(import, "*%s", name));
+	const char *key = import_printf(import, "%s %s", port->name, name);
+	return !json_object_get(http->taken, key) &&
+	       json_object_set_new_nocheck(http->taken, key, json_true()) == 0;
 }
 
 static json_t *claim_server_hosts(struct http_section *http, const struct server_port *use)
@@ -106,23 +129,20 @@ static json_t *claim_server_hosts(struct http_section *http, const struct server
 
 	NGINX_EACH(names, nginx_own(use->server, "server_name"))
 	{
-		for (size_t i = 0; i < names->n_args; i++) {
+		for (size_t i = 0; i < names->n_args && import_step(nginx->import, 1); i++) {
 			const char *name = names->args[i][0] == '~'
 						   ? names->args[i]
 						   : nginx_lower_case(nginx, names->args[i]);
-			const char *key =
-				import_printf(nginx->import, "%s %s", use->port->name, name);
 			if (name[0] == '$')
 				nginx_refuse(nginx, names, "%s depends on the host; write the name",
 					     name);
 			if (!is_host_pattern(name))
 				continue;
-			if (json_object_get(http->taken, key))
-				import_report(nginx->import, names, FINDING_IGNORED,
-					      "an earlier server on this address has %s", name);
-			else
+			if (claim_host(http, use->port, name))
 				(void)json_array_append_new(hosts, json_string_nocheck(name));
-			(void)json_object_set_new_nocheck(http->taken, key, json_true());
+			else
+				import_report(nginx->import, names, FINDING_IGNORED,
+					      "an earlier name on this address covers %s", name);
 		}
 	}
 	if (use->port->default_server == use->server)
@@ -171,15 +191,17 @@ static void add_server_settings(struct nginx *nginx, struct directive *server, j
 		      tree_get(inherited, "max_body") ? tree_text(inherited, "max_body") : "1MiB");
 	tree_set_text(service, "ignore_client_abort",
 		      nginx_is(server, "proxy_ignore_client_abort", "on") ? "true" : NULL);
-	if (nginx_is(server, "ssl_verify_client", "on")) {
-		json_t *guard = import_node(nginx->import, nginx_find(server, "ssl_verify_client"));
-		tree_append(guard, "access",
-			    TREE_OF("name", "missing", "action", "deny", "certificate.missing",
-				    "true"));
-		tree_append_text(
-			service, "guards",
-			import_add_named(nginx->import, "guards", "client-certificate", guard));
-	}
+}
+
+static void require_client_certificate(struct nginx *nginx, struct directive *server,
+				       json_t *service)
+{
+	json_t *guard = import_node(nginx->import, nginx_find(server, "ssl_verify_client"));
+
+	tree_append(guard, "access",
+		    TREE_OF("name", "missing", "action", "deny", "certificate.missing", "true"));
+	tree_append_text(service, "guards",
+			 import_add_named(nginx->import, "guards", "client-certificate", guard));
 }
 
 /* nginx hides these headers of an origin. */
@@ -201,19 +223,21 @@ static void hide_origin_headers(struct directive *server, json_t *service)
 	}
 }
 
-/* An internal location that nothing in the file leads to waits for the origin's X-Accel-Redirect.
- */
+/* An internal location that nothing in the file leads to may wait for an origin's X-Accel-Redirect.
+ * With its own directory, it has no other use. An exact one is rather an unused error page. */
 static void refuse_unreached_internal(struct nginx *nginx, struct directive *block)
 {
 	for (struct nginx_directive *location = nginx_peek(block, "location"); location;
 	     location = location->same) {
 		struct nginx_directive *internal = nginx_peek(&location->base, "internal");
-		if (internal && !location->is_redirect_target && location->base.args[0][0] != '@' &&
-		    (nginx_peek(&location->base, "alias") || nginx_peek(&location->base, "root")))
-			import_report(nginx->import, &internal->base, FINDING_ERROR,
+		bool has_directory =
+			nginx_peek(&location->base, "alias") || nginx_peek(&location->base, "root");
+		if (internal && !location->is_redirect_target &&
+		    !strchr("@=", location->base.args[0][0]))
+			import_report(nginx->import, &internal->base,
+				      has_directory ? FINDING_ERROR : FINDING_WARNING,
 				      "X-Accel-Redirect is not supported; let the application send "
-				      "the files, "
-				      "or use `files` with a `signed_url` guard");
+				      "the files, or use `files` with a `signed_url` guard");
 		refuse_unreached_internal(nginx, &location->base);
 	}
 }
@@ -259,13 +283,17 @@ static const struct server_port *add_server_services(struct http_section *http,
 	const char *text;
 	json_t *group;
 
-	for (; use && use->server == server; use = use->next) {
+	for (; use && use->server == server && !nginx->import->exhausted; use = use->next) {
 		CLEANUP(json_drop) json_t *hosts = claim_server_hosts(http, use);
-		text = tree_flow(nginx->import, hosts);
+		bool verifies = use->port->has_tls && nginx_is(server, "ssl_verify_client", "on");
+		text = import_printf(nginx->import, "%d %s", verifies,
+				     tree_flow(nginx->import, hosts));
 		if (json_array_size(hosts) && !json_object_get(groups, text))
 			(void)json_object_set_new_nocheck(groups, text,
 							  json_pack("{s:O}", "hosts", hosts));
 		tree_append_text(json_object_get(groups, text), "listeners", use->port->name);
+		if (verifies && json_array_size(hosts))
+			require_client_certificate(nginx, server, json_object_get(groups, text));
 	}
 	nginx_of(server)->is_used = json_object_size(groups) > 0;
 	json_object_foreach (groups, text, group) {

@@ -10,7 +10,7 @@
 #include "edge/match/match.h"
 
 struct route_respond_conf {
-	bool set;
+	bool set, error_page;
 	uint32_t status;
 	const char *body; /* NULL: none; may contain variables */
 	const char *content_type;

@@ -16,6 +16,8 @@ enum exchange_step respond_by_route(struct exchange *x)
 	const struct route_respond_conf *respond = &x->route->conf->respond;
 	struct request_info info;
 
+	if (respond->error_page && exchange_send_error_page(x, respond->status))
+		return STEP_WAIT;
 	exchange_info(x, &info);
 	info.status = respond->status;
 	struct span body = direct_response_body(x->route->direct, &info, x->arena);

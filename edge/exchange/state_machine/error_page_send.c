@@ -65,6 +65,11 @@ static bool send_error_page(struct exchange *x, const struct error_page *page,
 	return true;
 }
 
+bool exchange_send_error_page(struct exchange *x, unsigned status)
+{
+	return send_error_page(x, find_error_page(x, status), NULL);
+}
+
 /* A gRPC client reads no error page. Nor does a client in the middle of an NTLM handshake, whose
  * origin connection would close if the response were not read to its end. */
 bool exchange_intercept(struct exchange *x, const struct http_head *head)
@@ -106,7 +111,7 @@ enum exchange_step exchange_refuse_as(struct exchange *x, enum close_reason reas
 
 	MUST(status != 0);
 	x->reason = reason;
-	if (send_error_page(x, find_error_page(x, status), NULL))
+	if (exchange_send_error_page(x, status))
 		return STEP_WAIT;
 	return exchange_respond(x, status, SPAN_LIT("text/plain; charset=utf-8"),
 				page ? span_str(page) : SPAN_NONE);
