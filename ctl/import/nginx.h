@@ -55,7 +55,8 @@ struct nginx_rule {
 	enum nginx_type type;
 	uint8_t min_args, max_args;
 	bool is_block;
-	bool is_access; /* without it, a request could be admitted wrongly */
+	bool is_access;  /* without it, a request could be admitted wrongly */
+	bool has_effect; /* it is ignored with a warning */
 };
 extern const struct nginx_rule nginx_rules[]; /* ends with .names NULL */
 
@@ -65,7 +66,8 @@ extern const struct nginx_rule nginx_rules[]; /* ends with .names NULL */
 struct nginx_directive {
 	struct directive base;
 	const struct nginx_rule *rule;
-	const char *path; /* of an included file; NULL: the main file */
+	const char *path;    /* of an included file; NULL: the main file */
+	const char *wrapped; /* the last unquoted argument that starts a line, or NULL */
 	/* A block lists the first child of each name, which lists the others. */
 	struct nginx_directive *firsts, *next_first, *same, *last_same;
 	UT_hash_handle hh;               /* in nginx.definitions */
@@ -248,6 +250,7 @@ void nginx_files(struct nginx *nginx, struct nginx_request request);
 const char *nginx_content_type(struct nginx *nginx, const struct nginx_request *request);
 /* nginx_error_pages.c */
 struct directive *nginx_error_page(struct directive *scope, const char *status); /* or NULL */
+bool nginx_page_is_fallback(const struct directive *page); /* it has `=` or `=200`; accepts NULL */
 void nginx_add_error_pages(struct nginx *nginx, const struct nginx_request *request, json_t *route);
 /* nginx_cache.c */
 void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, json_t *route);
@@ -255,7 +258,11 @@ void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, j
 json_t *nginx_pool(struct nginx *nginx, const struct nginx_request *request, struct directive *pass,
 		   const char *scheme, const char *host);
 void nginx_add_tls_versions(struct nginx *nginx, struct directive *protocols, json_t *tls);
-/* nginx_access.c. Adds `guards` to a route or a TCP listener. */
+/* nginx_access.c. The `deny all` that refuses every request in the scope, or NULL. */
+struct directive *nginx_denial(struct directive *scope);
+/* Adds `guards` to a route or a TCP listener. A subrequest's route is never printed, and instead
+ * gets the key NGINX_RESTRICTED if it has access rules or authentication. */
+#define NGINX_RESTRICTED "restricted"
 void nginx_add_guards(struct nginx *nginx, const struct nginx_request *request, json_t *node);
 
 /* ---- listeners (nginx_listen.c) ---- */

@@ -24,6 +24,7 @@ enum {
 #define CODE(names_, contexts_, min_, max_, text_, ...) \
 	{ .names = names_, .kind = FINDING_WARNING, .contexts = contexts_, .min_args = min_, .max_args = max_, .text = text_, __VA_ARGS__ }
 #define IGNORED(names_, reason_) { .names = names_, .kind = FINDING_IGNORED, .text = reason_ }
+#define WARNED(names_, reason_, ...) { .names = names_, .kind = FINDING_IGNORED, .text = reason_, .has_effect = true, __VA_ARGS__ }
 #define REFUSED(names_, alternative_, ...) { .names = names_, .kind = FINDING_ERROR, .text = alternative_, __VA_ARGS__ }
 #define BLOCK  .is_block = true
 #define ACCESS .is_access = true
@@ -129,17 +130,21 @@ const struct nginx_rule nginx_rules[] = {
 	IGNORED("types_hash_* server_names_hash_* variables_hash_* map_hash_* proxy_headers_hash_* zone", "the edge sizes its own tables"),
 	IGNORED("server_tokens", "the edge sends no Server header of its own"),
 	IGNORED("proxy_http_version chunked_transfer_encoding", "the edge uses HTTP/1.1 with origins"),
-	IGNORED("absolute_redirect port_in_redirect server_name_in_redirect", "the edge's own redirects keep the client's host and port"),
+	IGNORED("absolute_redirect port_in_redirect", "the edge's own redirects keep the client's host and port"),
+	WARNED("server_name_in_redirect", "the edge's own redirects keep the client's host", .harmless = "off"),
+	IGNORED("http3* quic_*", "HTTP/3 is not supported, so clients use HTTP/2"),
 	IGNORED("underscores_in_headers ignore_invalid_headers", "the edge forwards every valid header name"),
 	IGNORED("log_not_found log_subrequest rewrite_log uninitialized_variable_warn limit_req_log_level limit_conn_log_level", "the access log's `reason` field reports this"),
 	IGNORED("ssl_session_cache proxy_ssl_session_reuse", "sessions are shared automatically"),
 	IGNORED("ssl_prefer_server_ciphers ssl_dhparam", "the edge prefers its own cipher order, and has no DHE ciphers"),
-	IGNORED("ssl_stapling_verify ssl_trusted_certificate", "OCSP responses are verified with the certificate's chain"),
+	IGNORED("ssl_stapling_verify ssl_trusted_certificate", "OCSP responses are verified with the certificate's chain, and clients only with ssl_client_certificate"),
 	IGNORED("ssl_early_data", "the edge accepts no 0-RTT data"),
 	IGNORED("proxy_ssl_verify_depth resolver_timeout proxy_next_upstream_timeout", "the edge's own limit applies"),
 	IGNORED("gzip_vary gzip_proxied gzip_http_version gzip_disable brotli_comp_level brotli_min_length brotli_window msie_padding", "the edge compresses for every client that accepts it, and sends Vary"),
 	IGNORED("proxy_cache_lock* proxy_cache_revalidate proxy_cache_background_update proxy_cache_convert_head", "the cache always collapses and revalidates requests"),
-	IGNORED("charset_types recursive_error_pages if_modified_since max_ranges", "the edge's fixed behaviour applies"),
+	WARNED("charset_types", "the edge adds the charset to every text type"),
+	WARNED("recursive_error_pages", "an error page never leads to another one", .harmless = "off"),
+	WARNED("if_modified_since max_ranges", "the edge always answers conditional and range requests", .harmless = "before"),
 
 	REFUSED("fastcgi_pass uwsgi_pass scgi_pass memcached_pass passenger_*", "only HTTP and TCP origins are supported; run the application behind an HTTP server, and use `proxy`", ACCESS),
 	IGNORED("fastcgi_* uwsgi_* scgi_*", "it applies only to FastCGI, uwsgi or SCGI"),
@@ -152,7 +157,8 @@ const struct nginx_rule nginx_rules[] = {
 	REFUSED("geoip* valid_referers", "use an `access` rule with `countries` or `headers`"),
 	REFUSED("secure_link* auth_jwt* auth_pam* auth_ldap* modsecurity*", "use a guard's `signed_url`, `jwt`, `forward_auth` or `waf`", .harmless = "off", ACCESS),
 	REFUSED("health_check match check* sticky queue least_time ntlm", "use the pool's `health_check`, `sticky`, `queue` or `balance: random_two`"),
-	REFUSED("more_set_headers more_clear_headers more_set_input_headers more_clear_input_headers add_trailer", "use `response_headers` or `request_headers`"),
+	REFUSED("more_set_headers more_clear_headers add_trailer", "use `response_headers`"),
+	REFUSED("more_set_input_headers more_clear_input_headers", "use `request_headers`", ACCESS),
 	REFUSED("proxy_cookie_flags", "use `cookies`", .harmless = "off"),
 	REFUSED("proxy_method proxy_set_body proxy_pass_request_headers proxy_bind proxy_store* proxy_force_ranges", "the edge forwards the client's request; change it at the origin"),
 	REFUSED("slice", "remove it and the Range header, import again, and set `cache.slice`", .harmless = "0"),

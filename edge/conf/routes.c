@@ -84,6 +84,7 @@ static const struct conf_key respond_keys[] = {
 	CONF_COUNT (struct route_respond_conf, status, 200, 599, "200", "HTTP status code of the response."),
 	CONF_TEMPLATE(struct route_respond_conf, body, CONF_OPTIONAL, "", "Response body, with variables. Their values are escaped if `content_type` is HTML, XML, JSON or JavaScript."),
 	CONF_STRING(struct route_respond_conf, content_type, CONF_OPTIONAL, "text/plain; charset=utf-8", "Content-Type header of the response."),
+	CONF_BOOL  (struct route_respond_conf, error_page, "false", "Sends the page that `error_pages` has for `status`, such as a maintenance page for 503. `body` is sent only if there is no such page."),
 	CONF_END
 };
 static const struct conf_section respond_section = {

@@ -149,6 +149,8 @@ enum exchange_step exchange_drop(struct exchange *x, enum close_reason reason);
 /* Refuses the request if it has no response yet. Otherwise it aborts the response, which ends the
  * exchange. Returns STEP_WAIT. */
 enum exchange_step exchange_fail(struct exchange *x, enum close_reason reason);
+/* Returns false, and sends nothing, if no error page is configured for the status. */
+bool exchange_send_error_page(struct exchange *x, unsigned status);
 /* Returns true if an error page with `intercept` has replaced this origin response. */
 bool exchange_intercept(struct exchange *x, const struct http_head *head);
 
