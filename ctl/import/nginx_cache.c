@@ -35,6 +35,9 @@ static void add_cache_lifetimes(struct nginx *nginx, struct directive *valid, js
 	const char *time = nginx_convert(nginx, valid, NGINX_TIME, valid->args[valid->n_args - 1]);
 	const char *const *statuses = valid->n_args > 1 ? valid->args : usual;
 
+	/* nginx takes the first entry that matches, and the edge the most specific. */
+	if (tree_get(route, "cache.valid.any"))
+		return;
 	for (size_t i = 0; i < (valid->n_args > 1 ? valid->n_args - 1 : ARRAY_LEN(usual)); i++) {
 		if (!json_object_get(tree_get(route, "cache.valid"), statuses[i]))
 			tree_set_entry(route, "cache.valid", statuses[i], time);
@@ -42,29 +45,34 @@ static void add_cache_lifetimes(struct nginx *nginx, struct directive *valid, js
 }
 
 /* The edge's key always has the scheme, host, path and query, so only other parts are added. */
-static bool add_cache_key(struct nginx *nginx, struct directive *key, json_t *route)
+static bool add_cache_key(struct nginx *nginx, struct nginx_request request, struct directive *key,
+			  json_t *route)
 {
 	static const char implied[] =
-		"scheme host http_host proxy_host server_name server_port uri request_uri "
-		"document_uri args query_string is_args request_method";
-	const char *at = key->args[0], *name;
+		"scheme host authority server_port normalized_path target query is_args method";
 
+	request.uri = request.query = NULL;
+	nginx_bind(nginx, &request, "proxy_host", "");
+	const char *template = nginx_template(nginx, &request, key, key->args[0]), *at = template,
+		   *name;
+	if (!template)
+		return false;
 	while ((name = nginx_next_variable(nginx, &at))) {
-		if (word_list_has(implied, name) || strncmp(name, "arg_", strlen("arg_")) == 0)
+		if (word_list_has(implied, name) || strncmp(name, "query_", strlen("query_")) == 0)
 			continue;
-		if (strncmp(name, "http_", strlen("http_")) == 0)
+		if (strncmp(name, "header_", strlen("header_")) == 0)
 			tree_append_text(route, "cache.key.headers",
-					 nginx_header_name(nginx, name + strlen("http_")));
+					 nginx_header_name(nginx, name + strlen("header_")));
 		else if (strncmp(name, "cookie_", strlen("cookie_")) == 0)
 			tree_append_text(route, "cache.key.cookies", name + strlen("cookie_"));
 		else
-			return nginx_refuse(
-				nginx, key,
-				"$%s cannot be part of `cache.key`; use a header or a cookie",
-				name);
+			return nginx_refuse(nginx, key,
+					    "the edge's $%s cannot be part of `cache.key`; use a "
+					    "header or a cookie",
+					    name);
 	}
-	if (!strstr(key->args[0], "request_uri") && !strstr(key->args[0], "args") &&
-	    !strstr(key->args[0], "query_string"))
+	if (!strstr(template, "target") &&
+	    (!strstr(template, "query") || strstr(template, "query_")))
 		NGINX_WARN(nginx, key,
 			   "the edge's key also has the whole query; see `cache.key.query`");
 	return true;
@@ -73,21 +81,27 @@ static bool add_cache_key(struct nginx *nginx, struct directive *key, json_t *ro
 static bool add_cache_conditions(struct nginx *nginx, const struct nginx_request *request,
 				 const char *name, const char *key, json_t *route)
 {
+	struct nginx_request early = *request;
+
+	early.is_early = true;
 	NGINX_EACH(directive, nginx_find(request->scope, name))
 	{
-		for (size_t i = 0; i < directive->n_args; i++) {
-			const char *template =
-				nginx_template(nginx, request, directive, directive->args[i]);
-			if (!template)
+		for (const char **text = directive->args; *text; text++) {
+			const char *template = nginx_template(nginx, &early, directive, *text);
+			const char *late =
+				strcmp(name, "proxy_no_cache") == 0
+					? nginx_template(nginx, request, directive, *text)
+					: template;
+			if (!template || !late)
 				return false;
-			if (strncmp(template, "$response_header_", strlen("$response_header_")) ==
-			    0)
-				return nginx_refuse(nginx, directive,
-						    "the edge decides this before the response; "
-						    "let the origin send Cache-Control: no-store");
+			if (strcmp(template, late) != 0)
+				return nginx_refuse(
+					nginx, directive,
+					"%s depends on the response, and the edge decides "
+					"before it; let the origin send Cache-Control: no-store",
+					*text);
 			/* The cache never handles an upgrade. */
-			if (template[0] && strcmp(template, "0") != 0 &&
-			    strcmp(template, "$header_upgrade") != 0)
+			if (template[0] && !word_list_has("0 $header_upgrade", template))
 				tree_append_text(route, key, template);
 		}
 	}
@@ -112,16 +126,21 @@ void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, j
 {
 	struct directive *scope = request->scope, *cache = nginx_find(scope, "proxy_cache");
 
-	if (!cache || strcmp(cache->args[0], "off") == 0)
+	if (!cache || nginx_is(scope, "proxy_buffering", "off"))
 		return;
-	struct directive *zone = nginx_definition(nginx, cache, "proxy_cache_path", cache->args[0]);
+	const char *name = nginx_constant(nginx, request, cache, cache->args[0]);
+	if (!name || strcmp(name, "off") == 0)
+		return;
+	struct directive *zone = nginx_definition(nginx, cache, "proxy_cache_path", name);
 	if (!zone) {
 		nginx_refuse(nginx, cache,
 			     "no proxy_cache_path defines the zone %s; import the file that does",
-			     cache->args[0]);
+			     name);
 		return;
 	}
-	tree_set_text(route, "cache.store", add_cache_store(nginx, zone, cache->args[0]));
+	tree_set_text(route, "cache.store", add_cache_store(nginx, zone, name));
+	NGINX_EACH(methods, nginx_find(scope, "proxy_cache_methods"))
+	nginx_check_options(nginx, methods, 0, "GET HEAD");
 	NGINX_EACH(valid, nginx_find(scope, "proxy_cache_valid"))
 	add_cache_lifetimes(nginx, valid, route);
 	NGINX_EACH(ignore, nginx_find(scope, "proxy_ignore_headers"))
@@ -133,12 +152,16 @@ void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, j
 	    (stale->n_args == 1 && nginx_option(stale, "updating")))
 		tree_set_text(route, "cache.stale_if_error", "0s");
 	if (nginx_option(stale, "updating"))
-		tree_set_text(route, "cache.stale_while_revalidate", "1m");
+		NGINX_WARN(
+			nginx, stale,
+			"`updating` is left out, so requests wait for the update; "
+			"`cache.stale_while_revalidate` would also share responses without a TTL");
+	tree_set(route, "cache.targets", json_array());
 	tree_set_text(route, "cache.client_cache_control", "false");
 	tree_set_text(route, "cache.heuristic_pct", "0");
 	tree_set_text(route, "cache.status_header", "false");
 	/* With a part of its rules missing, the cache could share private responses. */
-	if ((key && !add_cache_key(nginx, key, route)) ||
+	if ((key && !add_cache_key(nginx, *request, key, route)) ||
 	    !add_cache_conditions(nginx, request, "proxy_cache_bypass", "cache.bypass", route) ||
 	    !add_cache_conditions(nginx, request, "proxy_no_cache", "cache.no_store", route))
 		(void)json_object_del(route, "cache");

@@ -305,7 +305,7 @@ void nginx_locate(struct nginx *nginx, struct nginx_request request)
 	struct location_list list = list_locations(nginx, server);
 
 	request.scope = server;
-	request.is_rerouted = request.has_break = false;
+	request.is_rerouted = false;
 	if (!visit_exact_and_regex(nginx, &request, &list, list.has_regex) &&
 	    !visit_prefixes(nginx, &request, &list, list.has_regex))
 		nginx_content(nginx, request);

@@ -4,6 +4,7 @@
  * of redirects and cookies.
  */
 #include "ctl/import/nginx.h"
+#include "ctl/lib/command.h"
 
 struct proxy_url {
 	struct directive *pass;
@@ -12,6 +13,24 @@ struct proxy_url {
 	const char *base;          /* the plain text up to the URI */
 	bool has_variables, is_grpc;
 };
+
+static bool uses_grpc(struct directive *scope)
+{
+	while (scope && !nginx_peek(scope, "proxy_pass") && !nginx_peek(scope, "grpc_pass"))
+		scope = scope->parent;
+	return scope && !nginx_peek(scope, "proxy_pass");
+}
+
+bool nginx_is_other_module(struct directive *scope, struct span name)
+{
+	return span_starts(name, span_str(uses_grpc(scope) ? "proxy_" : "grpc_"));
+}
+
+struct directive *nginx_find_for_pass(struct nginx *nginx, struct directive *scope,
+				      const char *suffix)
+{
+	return nginx_find(scope, nginx_join(nginx, uses_grpc(scope) ? "grpc_" : "proxy_", suffix));
+}
 
 /* False if the scheme or the host depends on the request. */
 static bool split_proxy_url(struct nginx *nginx, const char *template, struct proxy_url *url)
@@ -37,6 +56,18 @@ static bool split_proxy_url(struct nginx *nginx, const char *template, struct pr
 
 /* ---- the URI ---- */
 
+/* Whether a variable in the template may contain a "?". */
+static bool may_contain_query(struct nginx *nginx, const struct nginx_request *request,
+			      const char *template)
+{
+	for (const char *name; (name = nginx_next_variable(nginx, &template));) {
+		if (!nginx_is_path_variable(nginx, request->conditions, name) &&
+		    !word_list_has("path host scheme method", name))
+			return true;
+	}
+	return false;
+}
+
 /* With variables, the URI part replaces the path and the query. */
 static void use_whole_uri(struct nginx *nginx, struct nginx_request *request, const char *uri)
 {
@@ -55,6 +86,10 @@ static void use_whole_uri(struct nginx *nginx, struct nginx_request *request, co
 				      (int)(text.len - strlen(endings[i][0])), uri, endings[i][1]);
 		request->query = NULL;
 	}
+	if (may_contain_query(nginx, request, request->uri)) {
+		request->uri = nginx_extract(nginx, "origin_path", uri, "^([^?]*)");
+		request->query = nginx_extract(nginx, "origin_query", uri, "\\?(.*)");
+	}
 }
 
 const char *nginx_after_location(struct nginx *nginx, struct nginx_request *request,
@@ -66,7 +101,7 @@ const char *nginx_after_location(struct nginx *nginx, struct nginx_request *requ
 	if (strncmp(uri, literal, strlen(literal)) == 0)
 		return uri + strlen(literal);
 	if (!request->uri && !request->regex) {
-		request->regex = import_printf(nginx->import, "^%s(.*)",
+		request->regex = import_printf(nginx->import, "(?s)^%s(.*)",
 					       import_regex_literal(nginx->import, path));
 		return "$capture_1";
 	}
@@ -84,24 +119,26 @@ static bool replace_location_prefix(struct nginx *nginx, struct nginx_request *r
 
 	if (!path)
 		return nginx_refuse(nginx, url->pass, "nginx allows no URI part here; remove it");
-	if (strcmp(path, url->uri) == 0 || (request->uri && request->has_break))
+	/* nginx sends the normalized path, even if the URI part changes nothing. */
+	if (strcmp(path, url->uri) == 0 || request->has_break) {
+		request->uri = nginx_uri(nginx, request);
 		return true;
+	}
 	bool has_slashes = span_ends(span_str(path), SPAN_LIT("/")) &&
 			   span_ends(span_str(url->uri), SPAN_LIT("/"));
 	if (!request->uri && !request->exact && strcmp(request->prefix, path) == 0 &&
-	    (has_slashes || strcmp(url->uri, "/") == 0)) {
+	    !strchr(url->uri, '?') && (has_slashes || strcmp(url->uri, "/") == 0)) {
 		*ret_prefix = url->uri;
 		return true;
 	}
-	const char *rest = nginx_after_location(nginx, request, url->pass), *query = request->query;
-	if (rest && strchr(url->uri, '?') && !rest[0])
-		use_whole_uri(nginx, request, url->uri);
-	else if (rest)
-		request->uri = nginx_join(nginx, url->uri, rest);
-	if (request->query && request->query != query && !request->is_subrequest)
-		NGINX_WARN(nginx, url->pass,
-			   "the client's query is dropped; nginx adds it after a second \"?\"");
-	return rest != NULL;
+	const char *rest = nginx_after_location(nginx, request, url->pass);
+	const char *query = nginx_template(nginx, request, url->pass, "$is_args$args");
+	if (!rest || !query)
+		return false;
+	request->uri = nginx_join(nginx, url->uri, rest);
+	if (strchr(url->uri, '?'))
+		use_whole_uri(nginx, request, nginx_join(nginx, request->uri, query));
+	return true;
 }
 
 /* ---- headers ---- */
@@ -116,6 +153,17 @@ static const char *default_proxy_host(const struct proxy_url *url, struct nginx 
 	if (span_ends(host, port))
 		host.len -= port.len;
 	return import_literal(nginx->import, import_copy(nginx->import, host));
+}
+
+static const char *proxy_port(const struct proxy_url *url)
+{
+	const char *colon = strrchr(url->host, ':');
+
+	if (strncmp(url->host, "unix:", strlen("unix:")) == 0)
+		return "";
+	if (colon && !strchr(colon, ']'))
+		return colon + 1;
+	return strchr(url->scheme, 's') ? "443" : "80";
 }
 
 static void add_proxy_header(struct nginx *nginx, const struct nginx_request *request,
@@ -135,9 +183,11 @@ static void add_proxy_header(struct nginx *nginx, const struct nginx_request *re
 		return;
 	}
 	if (strcmp(key, "upgrade") == 0 || strcmp(key, "host") == 0) {
-		tree_set_text(seen, key, rule.value);
+		tree_set_text(seen, key, rule.value[0] ? rule.value : NULL);
 		return;
 	}
+	if (!rule.value[0] && json_object_get(seen, key))
+		return;
 	if (!rule.value[0])
 		rule.op = "remove";
 	else if (strcmp(set->args[1], "$proxy_add_x_forwarded_for") == 0 &&
@@ -158,11 +208,12 @@ static void add_proxy_headers(struct nginx *nginx, struct nginx_request request,
 	CLEANUP(json_drop) json_t *seen = TREE_OF("host", host);
 
 	nginx_bind(nginx, &request, "proxy_host", host);
-	NGINX_EACH(set,
-		   nginx_find(request.scope, url->is_grpc ? "grpc_set_header" : "proxy_set_header"))
+	nginx_bind(nginx, &request, "proxy_port", proxy_port(url));
+	request.is_early = true;
+	NGINX_EACH(set, nginx_find_for_pass(nginx, request.scope, "set_header"))
 	add_proxy_header(nginx, &request, set, route, seen);
 	host = tree_text(seen, "host");
-	if (host[0] && strcmp(host, "$authority") != 0)
+	if (strcmp(host, "$authority") != 0)
 		tree_add_header_rule(
 			route, "request_headers",
 			(struct tree_header_rule){ .op = "set", .name = "Host", .value = host });
@@ -171,8 +222,7 @@ static void add_proxy_headers(struct nginx *nginx, struct nginx_request request,
 			 json_incref(tree_get(route, "timeouts.read")));
 	else if (!url->is_grpc)
 		tree_set(route, "proxy.upgrade", json_array());
-	NGINX_EACH(hide, nginx_find(request.scope,
-				    url->is_grpc ? "grpc_hide_header" : "proxy_hide_header"))
+	NGINX_EACH(hide, nginx_find_for_pass(nginx, request.scope, "hide_header"))
 	tree_add_header_rule(route, "response_headers",
 			     (struct tree_header_rule){ .op = "remove", .name = hide->args[0] });
 }
@@ -274,7 +324,8 @@ static void add_proxy_route(struct nginx *nginx, struct nginx_request request,
 	json_t *route = nginx_route_new(nginx, &sent, request.scope);
 	if (ok && add_proxy_pool(nginx, &request, url, route)) {
 		struct directive *body = nginx_find(request.scope, "proxy_pass_request_body");
-		if (body && !request.is_subrequest && strcmp(body->args[0], "off") == 0)
+		if (body && !request.is_subrequest && !url->is_grpc &&
+		    strcmp(body->args[0], "off") == 0)
 			NGINX_WARN(nginx, body,
 				   "the edge forwards the body of a client's own request to this "
 				   "location");
@@ -291,52 +342,82 @@ static void add_proxy_route(struct nginx *nginx, struct nginx_request request,
 	nginx_finish_route(nginx, &request, route);
 }
 
-/* A route for each value of the first map in the URL. False: there is no such map. */
-static bool proxy_by_map(struct nginx *nginx, struct nginx_request request, struct directive *pass)
+/* The constant results of a variable, as keys. NULL: they are not known. */
+static json_t *variable_values(struct nginx *nginx, const char *name, const char **ret_default)
 {
 	CLEANUP(json_drop) json_t *values = json_object();
-	const char *variable = NULL, *otherwise = "", *value;
-	struct directive *map = nginx_first_map(nginx, &request, pass, &variable);
-	const char *subject = map ? nginx_template(nginx, &request, pass, variable) : NULL;
+	const char *kind, *key;
+	json_t *map = NULL, *entries, *value;
+
+	*ret_default = "http";
+	if (strcmp(name, "scheme") == 0)
+		return TREE_OF("https", "");
+	if (strncmp(name, "map_", strlen("map_")) != 0)
+		return NULL;
+	JSON_EACH (item, tree_get(nginx->import->config, "maps")) {
+		if (import_step(nginx->import, 1) &&
+		    strcmp(tree_text(item, "name"), name + strlen("map_")) == 0)
+			map = item;
+	}
+	*ret_default = import_copy(nginx->import, span_str(tree_text(map, "default")));
+	json_object_foreach (map, kind, entries) {
+		json_object_foreach (entries, key, value) {
+			if (strchr(json_string_value(value), '$') || !import_step(nginx->import, 1))
+				return NULL;
+			(void)json_object_set_nocheck(values, json_string_value(value), value);
+		}
+	}
+	(void)json_object_del(values, *ret_default);
+	return map ? TAKE(values) : NULL;
+}
+
+static void proxy_to_url(struct nginx *nginx, struct nginx_request request, struct directive *pass,
+			 const char *template);
+
+/* A route for each value of the first variable in the URL. False: its values are not known. */
+static bool proxy_by_value(struct nginx *nginx, struct nginx_request request,
+			   struct directive *pass, const char *template)
+{
+	const char *after, *start = import_literal(nginx->import,
+						   nginx_literal_start(nginx, template, &after));
+	bool is_braced = after[1] == '{';
+	const char *name = nginx_next_variable(nginx, &after), *otherwise, *value;
+	CLEANUP(json_drop) json_t *values = variable_values(nginx, name, &otherwise);
 	json_t *unused;
 
-	if (!subject)
+	if (!values)
 		return false;
-	for (const struct directive *entry = map->children; entry; entry = entry->next) {
-		if (entry->n_args && strchr(entry->args[0], '$'))
-			return false;
-		if (entry->n_args && strcmp(entry->name, "default") == 0)
-			otherwise = entry->args[0];
-		else if (entry->n_args)
-			(void)json_object_set_new_nocheck(values, entry->args[0], json_true());
-	}
-	(void)json_object_del(values, otherwise);
+	after += is_braced;
+	nginx->import->exhausted |= ++request.n_forks > NGINX_MAX_FORKS;
 	json_object_foreach (values, value, unused) {
 		struct nginx_request inner = request;
-		const struct nginx_condition is_value = { .subject = subject,
+		const struct nginx_condition is_value = { .subject = import_printf(nginx->import,
+										   "$%s", name),
 							  .op = "value",
 							  .text = value };
-		nginx_bind(nginx, &inner, variable + 1, value);
-		if (nginx_assume(nginx, &inner, pass, is_value) != NGINX_NEVER)
-			nginx_proxy(nginx, inner, pass);
+		enum nginx_truth truth = nginx_assume(nginx, &inner, pass, is_value);
+		if (truth != NGINX_NEVER)
+			proxy_to_url(nginx, inner, pass,
+				     import_printf(nginx->import, "%s%s%s", start, value, after));
+		if (truth == NGINX_ALWAYS)
+			return true;
 	}
-	nginx_bind(nginx, &request, variable + 1, otherwise);
-	nginx->import->exhausted |= ++request.n_forks > NGINX_MAX_FORKS;
-	nginx_proxy(nginx, request, pass);
+	proxy_to_url(nginx, request, pass,
+		     nginx_join(nginx, nginx_join(nginx, start, otherwise), after));
 	return true;
 }
 
-void nginx_proxy(struct nginx *nginx, struct nginx_request request, struct directive *pass)
+static void proxy_to_url(struct nginx *nginx, struct nginx_request request, struct directive *pass,
+			 const char *template)
 {
 	struct proxy_url url = { .pass = pass,
 				 .has_variables = strchr(pass->args[0], '$') != NULL,
 				 .is_grpc = strcmp(pass->name, "grpc_pass") == 0 };
-	const char *template = nginx_template(nginx, &request, pass, pass->args[0]);
 
 	if (!import_step(nginx->import, 1))
 		return;
 	if (template && !split_proxy_url(nginx, template, &url)) {
-		if (proxy_by_map(nginx, request, pass))
+		if (proxy_by_value(nginx, request, pass, template))
 			return;
 		nginx_refuse(nginx, pass,
 			     "the origin depends on the request; list the origins in a `map`");
@@ -351,4 +432,9 @@ void nginx_proxy(struct nginx *nginx, struct nginx_request request, struct direc
 		return;
 	}
 	nginx_finish_route(nginx, &request, nginx_route_new(nginx, &request, request.scope));
+}
+
+void nginx_proxy(struct nginx *nginx, struct nginx_request request, struct directive *pass)
+{
+	proxy_to_url(nginx, request, pass, nginx_template(nginx, &request, pass, pass->args[0]));
 }

@@ -38,10 +38,29 @@ static void end_script(struct nginx *nginx, struct nginx_request request)
 {
 	if (!nginx_enclosing(request.scope, "location"))
 		nginx_locate(nginx, request);
-	else if (request.is_rerouted && !request.has_break)
+	else if (request.is_rerouted)
 		locate_again(nginx, request);
 	else
 		nginx_content(nginx, request);
+}
+
+/* The location stays, even if the URI has changed. */
+static void run_break(struct nginx *nginx, struct nginx_request request)
+{
+	request.has_break |= request.is_rerouted;
+	request.is_rerouted = false;
+	end_script(nginx, request);
+}
+
+/* The value that the text has now, which later rewrites and the response do not change. */
+static const char *current_value(struct nginx *nginx, struct nginx_request *request,
+				 struct directive *directive, const char *text)
+{
+	request->is_early = true;
+	nginx_bind_maps(nginx, request, directive, text);
+	const char *template = nginx_template(nginx, request, directive, text);
+	request->is_early = false;
+	return template;
 }
 
 /* After the last directive of an `if` block comes the one after the block. */
@@ -79,7 +98,7 @@ static size_t condition_words(struct nginx *nginx, const struct directive *block
 	return n;
 }
 
-static bool parse_condition(struct nginx *nginx, const struct nginx_request *request,
+static bool parse_condition(struct nginx *nginx, struct nginx_request *request,
 			    struct directive *block, struct nginx_condition *ret_condition)
 {
 	const char *words[3] = { "", "", "" };
@@ -91,7 +110,7 @@ static bool parse_condition(struct nginx *nginx, const struct nginx_request *req
 		return nginx_refuse(nginx, block,
 				    "expected ($variable), or ($variable OPERATOR value)");
 	*ret_condition = (struct nginx_condition){
-		.subject = nginx_template(nginx, request, block, words[0]),
+		.subject = current_value(nginx, request, block, words[0]),
 		.text = words[2],
 		.is_negated = words[1][0] == '!',
 	};
@@ -106,24 +125,58 @@ static bool parse_condition(struct nginx *nginx, const struct nginx_request *req
 	return ret_condition->subject && ret_condition->text;
 }
 
-/* These return true if the script goes on for some requests. */
-static bool run_if(struct nginx *nginx, struct nginx_request request, struct directive *block)
+/* Whether `route` differs from the later one only by further conditions. */
+static bool is_redundant_route(json_t *route, json_t *later)
 {
+	CLEANUP(json_drop) json_t *relaxed = json_deep_copy(route);
+	json_t *variables = tree_get(relaxed, "match.variables");
+	size_t n = json_array_size(tree_get(later, "match.variables"));
+
+	while (json_array_size(variables) > n)
+		(void)json_array_remove(variables, n);
+	return json_equal(relaxed, later);
+}
+
+/* A chain of `if` blocks that set one flag would otherwise give a route for each combination. */
+static void drop_redundant_routes(json_t *routes)
+{
+	size_t n = json_array_size(routes);
+
+	for (; n > 1 &&
+	       is_redundant_route(json_array_get(routes, n - 2), json_array_get(routes, n - 1));
+	     n--)
+		(void)json_array_remove(routes, n - 2);
+}
+
+/* These return true if the script goes on, at *next, for the remaining requests. */
+static bool run_if(struct nginx *nginx, struct nginx_request *request, struct directive *block,
+		   struct directive **next)
+{
+	struct directive *first = block->children ? block->children : block->next;
 	struct nginx_condition condition = { 0 };
 
-	if (!parse_condition(nginx, &request, block, &condition)) {
-		deny_request(nginx, &request, block);
+	if (!parse_condition(nginx, request, block, &condition)) {
+		deny_request(nginx, request, block);
 		return false;
 	}
-	enum nginx_truth truth = nginx_assume(nginx, &request, block, condition);
+	if (condition.op && strcmp(condition.op, "regex") == 0)
+		nginx_unbind_groups(nginx, request);
+	struct nginx_request inner = *request;
+	enum nginx_truth truth = nginx_assume(nginx, &inner, block, condition);
 	if (truth == NGINX_NEVER)
 		return true;
+	inner.scope = block;
 	if (nginx_of(block)->lost_access) {
-		deny_request(nginx, &request, block);
+		deny_request(nginx, &inner, block);
+	} else if (truth == NGINX_ALWAYS) {
+		*request = inner;
+		*next = first;
+		return true;
 	} else {
-		request.scope = block;
-		run_script_from(nginx, request, block->children ? block->children : block->next);
+		run_script_from(nginx, inner, first);
+		drop_redundant_routes(request->routes);
 	}
+	nginx_exclude(nginx, request, condition);
 	return truth == NGINX_MAYBE;
 }
 
@@ -176,13 +229,14 @@ static bool run_rewrite(struct nginx *nginx, struct nginx_request request,
 		return true;
 	nginx_check_options(nginx, rewrite, 2, "last break redirect permanent");
 	request.is_rerouted = true;
-	request.has_break = strcmp(flag, "break") == 0;
 	nginx->import->exhausted |= ++request.n_forks > NGINX_MAX_FORKS;
 	if (!apply_rewrite_target(nginx, &request, rewrite, rewrite->args[1], true))
 		deny_request(nginx, &request, rewrite);
 	else if (word_list_has("redirect permanent", flag) || is_absolute_url(rewrite->args[1]))
 		nginx_add_return(nginx, &request, rewrite, flag[0] == 'p' ? "301" : "302",
 				 rewritten_url(nginx, &request));
+	else if (strcmp(flag, "break") == 0)
+		run_break(nginx, request);
 	else if (flag[0])
 		end_script(nginx, request);
 	else
@@ -209,7 +263,7 @@ static void run_return(struct nginx *nginx, const struct nginx_request *request,
 
 static bool run_set(struct nginx *nginx, struct nginx_request *request, struct directive *set)
 {
-	const char *value = nginx_template(nginx, request, set, set->args[1]);
+	const char *value = current_value(nginx, request, set, set->args[1]);
 
 	if (set->args[0][0] != '$' || strcmp(set->args[0], "$limit_rate") == 0)
 		value = nginx_refuse(nginx, set,
@@ -227,26 +281,28 @@ static bool run_set(struct nginx *nginx, struct nginx_request *request, struct d
 static void run_script_from(struct nginx *nginx, struct nginx_request request,
 			    struct directive *directive)
 {
-	for (; directive; directive = following_directive(directive)) {
+	for (struct directive *next; directive; directive = next) {
 		const char *name = directive->name;
 		bool goes_on = false;
+		next = following_directive(directive);
 		if (!import_step(nginx->import, 1))
 			return;
 		if (!nginx_of(directive)->rule ||
 		    !word_list_has("if rewrite set return break", name))
 			continue;
 		nginx_of(directive)->is_used = true;
-		request.has_break = strcmp(name, "break") == 0;
-		if (request.has_break)
-			break;
-		if (strcmp(name, "if") == 0)
-			goes_on = run_if(nginx, request, directive);
-		else if (strcmp(name, "rewrite") == 0)
+		if (strcmp(name, "rewrite") == 0) {
+			nginx_unbind_groups(nginx, &request);
 			goes_on = run_rewrite(nginx, request, directive);
-		else if (strcmp(name, "set") == 0)
+		} else if (strcmp(name, "if") == 0) {
+			goes_on = run_if(nginx, &request, directive, &next);
+		} else if (strcmp(name, "set") == 0) {
 			goes_on = run_set(nginx, &request, directive);
-		else
+		} else if (strcmp(name, "break") == 0) {
+			run_break(nginx, request);
+		} else {
 			run_return(nginx, &request, directive);
+		}
 		if (!goes_on)
 			return;
 	}
@@ -276,13 +332,12 @@ json_t *nginx_redirect(struct nginx *nginx, struct nginx_request request, struct
 		       const char *target)
 {
 	struct span text = span_str(target);
-	struct directive *named = NULL;
+	struct directive *server = nginx_enclosing(request.scope, "server"), *named = NULL;
 
 	request.routes = json_array();
 	request.is_rerouted = request.has_break = false;
 	if (target[0] == '@')
-		named = find_named_location(nginx, nginx_enclosing(request.scope, "server"),
-					    target);
+		named = find_named_location(nginx, server, target);
 	if (span_ends(text, SPAN_LIT("$is_args$args")))
 		target = import_printf(nginx->import, "%.*s?$args",
 				       (int)(text.len - strlen("$is_args$args")), target);
@@ -292,7 +347,11 @@ json_t *nginx_redirect(struct nginx *nginx, struct nginx_request request, struct
 		nginx_run(nginx, request, named);
 	else if (target[0] == '@')
 		nginx_refuse(nginx, from, "there is no location %s; add it", target);
-	else if (apply_rewrite_target(nginx, &request, from, target, false))
+	else if (!apply_rewrite_target(nginx, &request, from, target, false))
+		return request.routes;
+	else if (request.is_subrequest)
 		nginx_locate(nginx, request);
+	else
+		nginx_run(nginx, request, server);
 	return request.routes;
 }

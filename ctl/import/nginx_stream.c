@@ -38,7 +38,8 @@ static void add_server_name_route(json_t *listener, const char *name, const char
 		routes ? routes : tree_set(listener, "tcp.routes", json_array()), at, route);
 }
 
-static bool add_server_name_routes(struct nginx *nginx, struct directive *pass, json_t *listener)
+static bool add_server_name_routes(struct nginx *nginx, struct directive *pass, json_t *listener,
+				   bool has_tls)
 {
 	struct directive *map = nginx_definition(nginx, pass, "map", pass->args[0]);
 	bool has_hostnames = false;
@@ -47,18 +48,24 @@ static bool add_server_name_routes(struct nginx *nginx, struct directive *pass, 
 		return nginx_refuse(
 			nginx, pass,
 			"expected an upstream, an address, or a map of $ssl_preread_server_name");
-	(void)nginx_find(pass->parent, "ssl_preread");
+	/* Otherwise the variable is empty, and only the default applies. */
+	bool has_name = strstr(map->args[0], "preread")
+				? !has_tls && nginx_is(pass->parent, "ssl_preread", "on")
+				: has_tls;
 	for (struct directive *entry = map->children; entry; entry = entry->next) {
 		has_hostnames |= !entry->n_args && strcmp(entry->name, "hostnames") == 0;
-		if (!entry->n_args ||
+		bool is_default = strcmp(entry->name, "default") == 0;
+		if (!entry->n_args || (!has_name && !is_default && entry->name[0]) ||
 		    !import_step(nginx->import,
 				 1 + json_array_size(tree_get(listener, "tcp.routes")) / 8))
 			continue;
-		if (entry->name[0] == '~' || strchr(entry->args[0], '$'))
-			return nginx_refuse(nginx, entry,
-					    "`tcp.routes` takes names and wildcards; use those, "
-					    "with `hostnames`");
-		if (strcmp(entry->name, "default") == 0)
+		if (strchr("~", entry->name[0]) || strchr(entry->args[0], '$') ||
+		    (!is_default && !entry->args[0][0]))
+			return nginx_refuse(
+				nginx, entry,
+				"`tcp.routes` maps names and wildcards to fixed origins; "
+				"use those, with `hostnames`");
+		if (is_default)
 			tree_set_text(listener, "tcp.pool",
 				      entry->args[0][0]
 					      ? add_stream_pool(nginx, pass, entry->args[0])
@@ -86,7 +93,7 @@ static void add_stream_listener(struct nginx *nginx, struct directive *listen,
 	nginx_configure_listener(nginx, server, &port);
 	if (!strchr(pass->args[0], '$'))
 		tree_set_text(listener, "tcp.pool", add_stream_pool(nginx, pass, pass->args[0]));
-	else if (!add_server_name_routes(nginx, pass, listener))
+	else if (!add_server_name_routes(nginx, pass, listener, port.has_tls))
 		return;
 	if (!tree_get(listener, "tcp"))
 		return;

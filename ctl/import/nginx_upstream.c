@@ -24,6 +24,21 @@ static const char *with_default_port(struct nginx *nginx, const char *address, c
 					     : import_printf(nginx->import, "%s:%s", address, port);
 }
 
+/* nginx queries these servers only for a name in a URL with variables, or with `resolve`. */
+static void add_resolver(struct nginx *nginx, struct directive *resolver)
+{
+	struct addr address;
+
+	for (size_t i = 0; resolver && i < resolver->n_args; i++) {
+		const char *server = with_default_port(nginx, resolver->args[i], "53");
+		if (addr_parse(span_str(server), &address))
+			tree_append_text(nginx->import->config, "resolver.servers", server);
+		else if (!strchr(server, '='))
+			nginx_refuse(nginx, resolver, "expected an IP address, not \"%s\"",
+				     resolver->args[i]);
+	}
+}
+
 static void add_upstream_server(struct nginx *nginx, struct directive *server, json_t *pool,
 				bool is_alone)
 {
@@ -39,6 +54,8 @@ static void add_upstream_server(struct nginx *nginx, struct directive *server, j
 			    nginx_option(server, "weight"), "max_connections",
 			    nginx_option(server, "max_conns"), "backup",
 			    nginx_option(server, "backup") ? "true" : NULL));
+	if (nginx_option(server, "resolve"))
+		add_resolver(nginx, nginx_find(server->parent, "resolver"));
 	/* nginx never ejects a lone server. */
 	if (is_alone)
 		return;
@@ -55,7 +72,8 @@ static void add_upstream_server(struct nginx *nginx, struct directive *server, j
 		nginx_convert(nginx, server, NGINX_TIME, nginx_option(server, "slow_start")));
 }
 
-static void add_upstream_block(struct nginx *nginx, struct directive *upstream, json_t *pool)
+static void add_upstream_block(struct nginx *nginx, struct nginx_request request,
+			       struct directive *upstream, json_t *pool)
 {
 	static const char *const methods[][2] = { { "least_conn", "least_connections" },
 						  { "ip_hash", "client_hash" },
@@ -70,9 +88,8 @@ static void add_upstream_block(struct nginx *nginx, struct directive *upstream, 
 		if (nginx_own(upstream, methods[i][0]))
 			tree_set_text(pool, "balance", methods[i][1]);
 	}
-	const char *key = hash ? nginx_template(nginx, &(struct nginx_request){ .scope = upstream },
-						hash, hash->args[0])
-			       : NULL;
+	request.exact = NULL; /* so that all routes share the pool */
+	const char *key = hash ? nginx_template(nginx, &request, hash, hash->args[0]) : NULL;
 	if (key && strcmp(key, "$client_address") == 0)
 		tree_set_text(pool, "balance", "client_hash");
 	else
@@ -118,9 +135,10 @@ static void add_pool_retries(struct nginx *nginx, struct directive *scope, json_
 
 	if (n_origins < 2)
 		return;
-	struct directive *next = nginx_find(scope, "proxy_next_upstream");
-	(void)span_to_u64(span_str(nginx_value(scope, "proxy_next_upstream_tries", "0")),
-			  UINT32_MAX, &tries);
+	struct directive *next = nginx_find_for_pass(nginx, scope, "next_upstream"),
+			 *limit = nginx_find_for_pass(nginx, scope, "next_upstream_tries");
+	if (limit && nginx_convert(nginx, limit, NGINX_NUMBER, limit->args[0]))
+		(void)span_to_u64(span_str(limit->args[0]), UINT32_MAX, &tries);
 	tries = nginx_option(next, "off") ? 1 : MIN(tries ? tries : n_origins, n_origins);
 	if (tries == 1 || tries > 3 || tries < n_origins)
 		tree_set_text(pool, "retries",
@@ -152,14 +170,15 @@ void nginx_add_tls_versions(struct nginx *nginx, struct directive *protocols, js
 static void add_pool_tls(struct nginx *nginx, const struct nginx_request *request, const char *host,
 			 json_t *pool)
 {
-	struct directive *scope = request->scope, *name = nginx_find(scope, "proxy_ssl_name");
+	struct directive *scope = request->scope,
+			 *name = nginx_find_for_pass(nginx, scope, "ssl_name");
 
 	nginx_apply(nginx, scope, NGINX_TO_POOL_TLS, pool);
 	if (!tree_get(pool, "tls.verify"))
 		tree_set_text(pool, "tls.verify", "false");
-	nginx_add_tls_versions(nginx, nginx_find(scope, "proxy_ssl_protocols"),
+	nginx_add_tls_versions(nginx, nginx_find_for_pass(nginx, scope, "ssl_protocols"),
 			       tree_get(pool, "tls"));
-	if (!nginx_is(scope, "proxy_ssl_server_name", "on") &&
+	if (!nginx_option(nginx_find_for_pass(nginx, scope, "ssl_server_name"), "on") &&
 	    strcmp(tree_text(pool, "tls.verify"), "true") != 0)
 		return;
 	if (name && strcmp(name->args[0], "$proxy_host") != 0)
@@ -167,21 +186,6 @@ static void add_pool_tls(struct nginx *nginx, const struct nginx_request *reques
 	if (host)
 		tree_set_text(pool, "tls.server_name",
 			      import_copy(nginx->import, span_of(host, host_length(host))));
-}
-
-/* nginx asks these servers only for a name in a URL with variables, or with `resolve`. */
-static void add_resolver(struct nginx *nginx, struct directive *resolver)
-{
-	struct addr address;
-
-	for (size_t i = 0; resolver && i < resolver->n_args; i++) {
-		const char *server = with_default_port(nginx, resolver->args[i], "53");
-		if (addr_parse(span_str(server), &address))
-			tree_append_text(nginx->import->config, "resolver.servers", server);
-		else if (!strchr(server, '='))
-			nginx_refuse(nginx, resolver, "expected an IP address, not \"%s\"",
-				     resolver->args[i]);
-	}
 }
 
 json_t *nginx_pool(struct nginx *nginx, const struct nginx_request *request, struct directive *pass,
@@ -194,9 +198,7 @@ json_t *nginx_pool(struct nginx *nginx, const struct nginx_request *request, str
 	struct addr address;
 
 	if (upstream) {
-		add_upstream_block(nginx, upstream, pool);
-		if (nginx_option(nginx_own(upstream, "server"), "resolve"))
-			add_resolver(nginx, nginx_find(upstream, "resolver"));
+		add_upstream_block(nginx, *request, upstream, pool);
 	} else {
 		const char *origin = with_default_port(nginx, host, has_tls ? "443" : "80");
 		tree_append(pool, "origins", TREE_OF("address", origin));

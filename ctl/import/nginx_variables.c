@@ -13,46 +13,46 @@
 static const struct nginx_variable {
 	const char *names; /* a final `_` makes a family, whose suffix follows the template */
 	const char *template;
+	bool is_late; /* it is empty before the response */
 } nginx_variables[] = {
-	{ "remote_addr binary_remote_addr proxy_protocol_addr proxy_add_x_forwarded_for", "$client_address" },
-	{ "realip_remote_addr", "$peer_address" },
-	{ "remote_port", "$client_port" },
-	{ "remote_user", "$user" },
-	{ "server_addr", "$server_ip" },
-	{ "server_port", "$server_port" },
-	{ "server_protocol", "$version" },
-	{ "scheme", "$scheme" },
-	{ "host", "$host" },
-	{ "http_host", "$authority" },
-	{ "hostname", "$node" },
-	{ "request", "$method $target $version" },
-	{ "request_method", "$method" },
-	{ "request_uri", "$target" },
-	{ "request_id", "$request_id" },
-	{ "request_time", "$duration_s" },
-	{ "request_length", "$request_body_bytes" },
-	{ "content_type", "$header_content_type" },
-	{ "content_length", "$header_content_length" },
-	{ "status upstream_status", "$status" },
-	{ "body_bytes_sent bytes_sent upstream_response_length", "$response_body_bytes" },
-	{ "time_local", "$time_log" },
-	{ "time_iso8601", "$time" },
-	{ "msec", "$time_unix" },
-	{ "upstream_addr", "$origin" },
-	{ "upstream_header_time", "$first_byte_s" },
-	{ "upstream_response_time", "$duration_s" },
-	{ "ssl_protocol", "$tls_version" },
-	{ "ssl_cipher", "$tls_cipher" },
-	{ "ssl_server_name", "$tls_server_name" },
-	{ "ssl_client_s_dn", "$tls_client_subject" },
-	{ "ssl_client_i_dn", "$tls_client_issuer" },
-	{ "ssl_client_serial", "$tls_client_serial" },
-	{ "ssl_early_data http3", "" },
-	{ "http_", "$header_" },
-	{ "cookie_", "$cookie_" },
-	{ "arg_", "$query_" },
-	{ "sent_http_", "$response_header_" },
-	{ "upstream_http_", "$response_header_" },
+	{ "remote_addr binary_remote_addr proxy_protocol_addr proxy_add_x_forwarded_for", "$client_address", false },
+	{ "realip_remote_addr", "$peer_address", false },
+	{ "remote_port", "$client_port", false },
+	{ "remote_user", "$user", false },
+	{ "server_addr", "$server_ip", false },
+	{ "server_port", "$server_port", false },
+	{ "server_protocol", "$version", false },
+	{ "scheme", "$scheme", false },
+	{ "host", "$host", false },
+	{ "http_host", "$authority", false },
+	{ "hostname", "$node", false },
+	{ "request", "$method $target $version", false },
+	{ "request_method", "$method", false },
+	{ "request_uri", "$target", false },
+	{ "request_id", "$request_id", false },
+	{ "request_time", "$duration_s", false },
+	{ "request_length", "$request_body_bytes", false },
+	{ "content_type", "$header_content_type", false },
+	{ "content_length", "$header_content_length", false },
+	{ "status upstream_status", "$status", true },
+	{ "body_bytes_sent bytes_sent upstream_response_length", "$response_body_bytes", true },
+	{ "time_local", "$time_log", false },
+	{ "time_iso8601", "$time", false },
+	{ "msec", "$time_unix", false },
+	{ "upstream_addr", "$origin", true },
+	{ "upstream_header_time", "$first_byte_s", true },
+	{ "upstream_response_time", "$duration_s", true },
+	{ "ssl_protocol", "$tls_version", false },
+	{ "ssl_cipher", "$tls_cipher", false },
+	{ "ssl_server_name", "$tls_server_name", false },
+	{ "ssl_client_s_dn", "$tls_client_subject", false },
+	{ "ssl_client_i_dn", "$tls_client_issuer", false },
+	{ "ssl_client_serial", "$tls_client_serial", false },
+	{ "ssl_early_data http3", "", false },
+	{ "http_", "$header_", false },
+	{ "cookie_", "$cookie_", false },
+	{ "sent_http_", "$response_header_", true },
+	{ "upstream_http_", "$response_header_", true },
 };
 
 /* Variables whose values the edge spells differently. Each becomes a map. */
@@ -111,6 +111,25 @@ void nginx_bind(struct nginx *nginx, struct nginx_request *request, const char *
 	request->bindings = binding;
 }
 
+/* A binding without a name hides the numbered groups before it. */
+void nginx_unbind_groups(struct nginx *nginx, struct nginx_request *request)
+{
+	if (!request->bindings || request->bindings->name[0])
+		nginx_bind(nginx, request, "", "");
+}
+
+static const char *bound_template(struct nginx *nginx, const struct nginx_request *request,
+				  const char *name)
+{
+	for (const struct nginx_binding *binding = request->bindings;
+	     binding && import_step(nginx->import, 1); binding = binding->previous) {
+		if (binding->name[0] ? strcasecmp(binding->name, name) == 0
+				     : isdigit((unsigned char)name[0]))
+			return binding->template;
+	}
+	return NULL;
+}
+
 /* ---- maps ---- */
 
 const char *nginx_lower_case(struct nginx *nginx, const char *text)
@@ -127,6 +146,15 @@ static const char *add_edge_map(struct nginx *nginx, const char *name, json_t *m
 	return import_printf(
 		nginx->import, "$map_%s",
 		import_add_named(nginx->import, "maps", nginx_lower_case(nginx, name), map));
+}
+
+const char *nginx_extract(struct nginx *nginx, const char *name, const char *from,
+			  const char *regex)
+{
+	json_t *map = TREE_OF(TREE_SOURCE, "", "from", from);
+
+	tree_set_entry(map, "regex", regex, "$1");
+	return add_edge_map(nginx, name, map);
 }
 
 void nginx_bind_own_groups(struct nginx *nginx, struct nginx_request *request, const char *regex)
@@ -155,52 +183,71 @@ static void add_map_name(struct nginx *nginx, json_t *map, const char *key, cons
 	} else if (has_hostnames && key[0] == '.') {
 		tree_set_entry(map, "exact", key + 1, value);
 		tree_set_entry(map, "wildcard", import_printf(nginx->import, "*%s", key), value);
-	} else if (!len) {
-		tree_set_entry(map, "regex", "^$", value);
-	} else {
+	} else if (len) {
 		tree_set_entry(map, has_hostnames && key[0] == '*' ? "wildcard" : "exact", key,
 			       value);
 	}
 }
 
-static bool add_map_entry(struct nginx *nginx, json_t *map, struct directive *entry,
-			  bool has_hostnames)
+static bool add_map_entry(struct nginx *nginx, struct nginx_request request, json_t *map,
+			  struct directive *entry, bool has_hostnames)
 {
-	struct nginx_request request = { .scope = entry->parent };
 	const char *key = entry->name;
-	bool is_geo = strcmp(entry->parent->name, "geo") == 0;
+	bool is_geo = strcmp(entry->parent->name, "geo") == 0, is_regex = key[0] == '~';
 
 	if (entry->n_args != 1 || entry->is_block || (is_geo && word_list_has("proxy delete", key)))
 		return nginx_refuse(nginx, entry,
 				    "expected a key and one value; remove this entry");
-	if (key[0] == '~')
+	if (is_regex)
 		nginx_bind_own_groups(nginx, &request, key);
 	const char *value = is_geo ? import_literal(nginx->import, entry->args[0])
 				   : nginx_template(nginx, &request, entry, entry->args[0]);
-	if (strcmp(key, "default") == 0)
-		tree_set_text(map, "default", value && value[0] ? value : NULL);
+	key = is_regex && key[1] == '*' ? nginx_join(nginx, "(?i)", key + 2)
+					: key + (is_regex || key[0] == '\\');
+	key = nginx_compared_text(nginx, &request, entry,
+				  (struct nginx_condition){ .subject = tree_text(map, "from"),
+							    .op = is_regex ? "regex" : "value",
+							    .text = key });
+	if (!key || !value)
+		return false;
+	if (strcmp(entry->name, "default") == 0)
+		tree_set_text(map, "default", value[0] ? value : NULL);
 	else if (is_geo)
 		tree_set_entry(map, "networks", import_network(nginx->import, key), value);
-	else if (key[0] == '~')
-		tree_set_entry(map, "regex",
-			       key[1] == '*' ? import_printf(nginx->import, "(?i)%s", key + 2)
-					     : key + 1,
-			       value);
-	else
-		add_map_name(nginx, map, nginx_lower_case(nginx, key + (key[0] == '\\')), value,
-			     has_hostnames);
-	return value != NULL;
+	else if (!key[0] && !is_regex)
+		tree_set_text(map, "empty", value);
+	else if (!is_regex)
+		add_map_name(nginx, map, nginx_lower_case(nginx, key), value, has_hostnames);
+	else if (!json_object_get(tree_get(map, "regex"), key))
+		tree_set_entry(map, "regex", key, value);
+	return true;
 }
 
-static const char *translate_map_block(struct nginx *nginx, struct directive *block,
-				       const char *name)
+/* For an empty text, nginx skips the regular expressions, and the edge has no exact entry. */
+static void add_empty_map_entry(struct nginx *nginx, struct directive *block, json_t *map)
 {
-	const struct nginx_request request = { .scope = block };
+	CLEANUP(json_drop) json_t *others = json_incref(tree_get(map, "regex"));
+	const char *key = tree_get(map, "empty") ? "empty" : NULL, *regex;
+	json_t *value;
+
+	json_object_foreach (others, regex, value) {
+		const struct nginx_condition matches = { .subject = "",
+							 .op = "regex",
+							 .text = regex };
+		if (!key && nginx_assume(nginx, &(struct nginx_request){ 0 }, block, matches))
+			key = "default";
+	}
+	if (key)
+		(void)json_object_update_missing(
+			tree_set(map, "regex", TREE_OF("^$", tree_text(map, key))), others);
+	(void)json_object_del(map, "empty");
+}
+
+static const char *translate_map_block(struct nginx *nginx, const struct nginx_request *request,
+				       struct directive *block, const char *name, const char *from)
+{
 	CLEANUP(json_drop) json_t *map = import_node(nginx->import, block);
-	const char *from = block->n_args == 2
-				   ? nginx_template(nginx, &request, block, block->args[0])
-				   : "$client_address";
-	bool ok = from && !nginx_of(block)->lost_access, has_hostnames = false;
+	bool ok = !nginx_of(block)->lost_access, has_hostnames = false;
 
 	tree_set_text(map, "from", from);
 	for (struct directive *entry = block->children; entry && import_step(nginx->import, 1);
@@ -208,27 +255,93 @@ static const char *translate_map_block(struct nginx *nginx, struct directive *bl
 		if (!entry->n_args && word_list_has("hostnames volatile", entry->name))
 			has_hostnames |= entry->name[0] == 'h';
 		else
-			ok &= add_map_entry(nginx, map, entry, has_hostnames);
+			ok &= add_map_entry(nginx, *request, map, entry, has_hostnames);
 	}
+	/* The source is a variable that this route has not set. */
+	if (ok && !from[0])
+		return import_copy(
+			nginx->import,
+			span_str(tree_text(map, tree_get(map, "empty") ? "empty" : "default")));
+	add_empty_map_entry(nginx, block, map);
 	return ok ? add_edge_map(nginx, name, TAKE(map)) : NULL;
 }
 
-/* A map is translated at its first use, so it follows the maps that it uses. */
-static const char *map_template(struct nginx *nginx, struct directive *user,
-				struct directive *block, const char *name)
+/* If one of the map's values may differ between routes, the result is reused only in the same
+ * state. */
+static const char *cached_map(struct nginx *nginx, const struct nginx_request *request,
+			      struct directive *block, const char *name)
 {
+	const char *from = block->n_args == 2
+				   ? nginx_template(nginx, request, block, block->args[0])
+				   : "$client_address";
+
+	if (!from)
+		return NULL;
+	if (request->is_fallback && !request->is_early && strstr(block->args[0], "$uri"))
+		NGINX_WARN(nginx, block,
+			   "for the fallback file of try_files, the edge looks up the client's "
+			   "path instead of the file's");
+	const char *shared = import_printf(nginx->import, "%s %s", name, from);
+	const char *scoped = import_printf(
+		nginx->import, "%s %p %p %p %p %p %d %d", shared, (const void *)request->uri,
+		(const void *)request->query, (const void *)request->bindings,
+		(void *)request->auth_scope, (void *)nginx_enclosing(request->scope, "server"),
+		request->is_early, !request->routes);
+	const json_t *known = json_object_get(nginx->maps, shared);
+	if (known || (known = json_object_get(nginx->maps, scoped)))
+		return json_string_value(known);
+	size_t n_reads = nginx->n_scoped_reads;
+	const char *template = translate_map_block(nginx, request, block, name, from);
+	(void)json_object_set_new_nocheck(nginx->maps,
+					  nginx->n_scoped_reads == n_reads ? shared : scoped,
+					  template ? json_string_nocheck(template) : json_false());
+	return template;
+}
+
+/* A map is translated where it is used, so it follows the maps that it uses, and it sees the
+ * results of `set` and `rewrite`. */
+static const char *map_template(struct nginx *nginx, struct nginx_request request,
+				struct directive *user, struct directive *block, const char *name)
+{
+	const char *template = NULL;
+
 	name = nginx_lower_case(nginx, name);
+	request.exact = request.unknown_variable = NULL;
 	if (!json_object_get(nginx->maps, name) && nginx->n_open_maps < IMPORT_MAX_DEPTH) {
 		(void)json_object_set_new(nginx->maps, name, json_null());
 		nginx->n_open_maps++;
-		tree_set_text(nginx->maps, name, translate_map_block(nginx, block, name));
+		template = cached_map(nginx, &request, block, name);
 		nginx->n_open_maps--;
+		(void)json_object_del(nginx->maps, name);
 	}
-	const char *template = json_string_value(json_object_get(nginx->maps, name));
 	if (template)
 		return template;
 	return nginx_refuse(nginx, user,
 			    "the map $%s has an error or depends on itself; fix it first", name);
+}
+
+static bool is_volatile_map(struct nginx *nginx, const struct directive *map)
+{
+	const struct directive *entry = map->children;
+
+	while (entry && import_step(nginx->import, 1) &&
+	       (entry->n_args || strcmp(entry->name, "volatile") != 0))
+		entry = entry->next;
+	return entry != NULL;
+}
+
+void nginx_bind_maps(struct nginx *nginx, struct nginx_request *request,
+		     struct directive *directive, const char *text)
+{
+	for (const char *name; (name = nginx_next_variable(nginx, &text));) {
+		const char *variable = import_printf(nginx->import, "$%s", name);
+		struct directive *map = nginx_definition(nginx, directive, "map", variable);
+		const char *template = map && !is_volatile_map(nginx, map)
+					       ? nginx_template(nginx, request, directive, variable)
+					       : NULL;
+		if (template)
+			nginx_bind(nginx, request, name, template);
+	}
 }
 
 const char *nginx_query_text(struct nginx *nginx, const char *query)
@@ -242,24 +355,29 @@ const char *nginx_query_text(struct nginx *nginx, const char *query)
 			     query, add_edge_map(nginx, "ampersand", map));
 }
 
-void nginx_bind_host_groups(struct nginx *nginx, struct nginx_request *request)
+/* A group of the regular expressions in server_name, or NULL. */
+static const char *host_group(struct nginx *nginx, struct directive *server, const char *name)
 {
-	NGINX_EACH(names, nginx_own(request->scope, "server_name"))
+	bool is_number = isdigit((unsigned char)name[0]), is_found = false;
+	const char *opening = is_number ? "(" : import_printf(nginx->import, "<%s>", name);
+	const char *value = import_printf(nginx->import, "$%s", name);
+	CLEANUP(json_drop) json_t *map = TREE_OF(TREE_SOURCE, "", "from", "$host");
+
+	NGINX_EACH(names, nginx_own(server, "server_name"))
 	{
-		for (const char **host = names->args; *host; host++) {
-			for (const char *at = *host; **host == '~' && (at = strchr(at, '<'));
-			     at++) {
-				const char *name = import_copy(
-					nginx->import,
-					span_of(at + 1, strspn(at + 1, NAME_CHARACTERS)));
-				json_t *map = import_node(nginx->import, names);
-				tree_set_text(map, "from", "$host");
-				tree_set_entry(map, "regex", *host + 1,
-					       import_printf(nginx->import, "$%s", name));
-				nginx_bind(nginx, request, name, add_edge_map(nginx, name, map));
-			}
+		for (const char **host = names->args; *host && import_step(nginx->import, 1);
+		     host++) {
+			bool has_group = strstr(*host, opening) != NULL;
+			if (**host == '~')
+				tree_set_entry(map, "regex", *host + 1, has_group ? value : "");
+			else
+				add_map_name(nginx, map, nginx_lower_case(nginx, *host), "", true);
+			is_found |= has_group;
 		}
 	}
+	return is_found ? add_edge_map(nginx, nginx_join(nginx, is_number ? "host_" : "", name),
+				       TAKE(map))
+			: NULL;
 }
 
 /* ---- variables ---- */
@@ -288,40 +406,21 @@ const char *nginx_next_variable(struct nginx *nginx, const char **text)
 	return import_copy(nginx->import, span_of(name, (size_t)(*text - name)));
 }
 
-static const char *bound_template(struct nginx *nginx, const struct nginx_request *request,
-				  const char *name)
-{
-	const struct nginx_binding *binding = request->bindings;
-
-	while (binding && import_step(nginx->import, 1) && strcasecmp(binding->name, name) != 0)
-		binding = binding->previous;
-	return binding ? binding->template : NULL;
-}
-
-struct directive *nginx_first_map(struct nginx *nginx, const struct nginx_request *request,
-				  struct directive *directive, const char **ret_variable)
-{
-	const char *text = directive->args[0], *name;
-	struct directive *map = NULL;
-
-	while (!map && (name = nginx_next_variable(nginx, &text))) {
-		*ret_variable = import_printf(nginx->import, "$%s", name);
-		if (!bound_template(nginx, request, name))
-			map = nginx_definition(nginx, directive, "map", *ret_variable);
-	}
-	return map;
-}
-
-static const char *listed_variable(struct nginx *nginx, const char *name)
+static const char *listed_variable(struct nginx *nginx, const struct nginx_request *request,
+				   const char *name)
 {
 	for (size_t i = 0; i < ARRAY_LEN(nginx_variables); i++) {
 		const struct nginx_variable *known = &nginx_variables[i];
 		size_t len = strlen(known->names);
-		if (known->names[len - 1] != '_' && word_list_has(known->names, name))
-			return known->template;
-		if (known->names[len - 1] == '_' && strncasecmp(name, known->names, len) == 0)
-			return import_printf(nginx->import, "%s%s", known->template,
-					     nginx_lower_case(nginx, name + len));
+		bool is_family = known->names[len - 1] == '_';
+		if (is_family ? strncasecmp(name, known->names, len) != 0
+			      : !word_list_has(known->names, name))
+			continue;
+		nginx->n_scoped_reads += known->is_late;
+		if (known->is_late && request->is_early)
+			return "";
+		return import_printf(nginx->import, "%s%s", known->template,
+				     is_family ? nginx_lower_case(nginx, name + len) : "");
 	}
 	for (size_t i = 0; i < ARRAY_LEN(respelled_variables); i++) {
 		const struct respelled_variable *known = &respelled_variables[i];
@@ -334,24 +433,64 @@ static const char *listed_variable(struct nginx *nginx, const char *name)
 	return NULL;
 }
 
+/* $args, $is_args and $arg_NAME, which follow rewrites; NULL for other names. */
+static const char *query_variable(struct nginx *nginx, const char *query, const char *name)
+{
+	bool is_clients = !query || strcmp(query, "$query") == 0;
+
+	if (word_list_has("args query_string", name))
+		return is_clients ? "$query" : nginx_query_text(nginx, query);
+	if (strcmp(name, "is_args") != 0 && strncmp(name, "arg_", strlen("arg_")) != 0)
+		return NULL;
+	if (is_clients)
+		return name[0] == 'i'
+			       ? "$is_args"
+			       : import_printf(nginx->import, "$query_%s", name + strlen("arg_"));
+	if (!query[0])
+		return "";
+	if (name[0] == 'a')
+		return nginx_extract(nginx, name, query,
+				     import_printf(nginx->import, "(?i)(?:^|&)%s=([^&]*)",
+						   name + strlen("arg_")));
+	if (query[0] != '$')
+		return "?";
+	json_t *map = TREE_OF(TREE_SOURCE, "", "from", query, "regex.^$", "", "default", "?");
+	return add_edge_map(nginx, name, map);
+}
+
 /* Variables whose value follows from the configuration, or from earlier rewrites. */
 static const char *scoped_variable(struct nginx *nginx, const struct nginx_request *request,
 				   const char *name)
 {
 	struct directive *server = nginx_enclosing(request->scope, "server");
+	const char *template = query_variable(nginx, request->query, nginx_lower_case(nginx, name));
 
+	if (template)
+		return template;
 	if (word_list_has("uri document_uri", name))
 		return nginx_uri(nginx, request);
-	if (word_list_has("args query_string", name))
-		return request->query ? nginx_query_text(nginx, request->query) : "$query";
-	if (strcasecmp(name, "is_args") == 0)
-		return !request->query ? "$is_args" : request->query[0] ? "?" : "";
 	if (strcasecmp(name, "server_name") == 0 && server) {
 		const char *host = nginx_value(server, "server_name", "");
 		return import_literal(nginx->import,
 				      nginx_lower_case(nginx, host + (host[0] == '.')));
 	}
-	return isdigit((unsigned char)name[0]) ? "" : NULL;
+	return NULL;
+}
+
+/* Whether the variable reads a header of the origin that the edge has removed by then. */
+static bool reads_hidden_header(struct nginx *nginx, const struct nginx_request *request,
+				const char *variable)
+{
+	size_t len = strlen(NGINX_AUTH_HEADER);
+
+	if (!request->routes || request->is_early || strncmp(variable, NGINX_AUTH_HEADER, len) != 0)
+		return false;
+	NGINX_EACH(hide, nginx_find_for_pass(nginx, request->scope, "hide_header"))
+	{
+		if (strcasecmp(hide->args[0], nginx_header_name(nginx, variable + len)) == 0)
+			return true;
+	}
+	return false;
 }
 
 /* nginx_access.c makes a claim of each header that auth_request_set reads. */
@@ -382,16 +521,30 @@ static const char *variable_template(struct nginx *nginx, const struct nginx_req
 	const char *variable = import_printf(nginx->import, "$%s", name);
 	const char *template = auth_variable(nginx, request, variable);
 
-	if (template || (template = bound_template(nginx, request, name)))
+	if (template || (template = bound_template(nginx, request, name))) {
+		/* A map entry's own group is the same on every route. */
+		nginx->n_scoped_reads += strcmp(template, variable) != 0;
 		return template;
+	}
+	if (reads_hidden_header(nginx, request, variable))
+		return nginx_refuse(nginx, user,
+				    "%s would be empty, because the edge hides that header first; "
+				    "stop hiding it",
+				    variable);
 	struct directive *block = nginx_definition(nginx, user, "map", variable);
-	if (block || (block = nginx_definition(nginx, user, "geo", variable)))
-		return map_template(nginx, user, block, name);
-	if ((template = scoped_variable(nginx, request, name)) ||
-	    (template = listed_variable(nginx, name))) {
+	block = block ? block : nginx_definition(nginx, user, "geo", variable);
+	if (!block && (template = listed_variable(nginx, request, name))) {
 		nginx->needs_request_id |= strcmp(template, "$request_id") == 0;
 		return template;
 	}
+	nginx->n_scoped_reads++;
+	if (block)
+		return map_template(nginx, *request, user, block, name);
+	if ((template = scoped_variable(nginx, request, name)) ||
+	    (template = host_group(nginx, nginx_enclosing(request->scope, "server"), name)))
+		return template;
+	if (isdigit((unsigned char)name[0]))
+		return "";
 	/* On a route, it is known that nothing has set the variable. */
 	if (request->routes && (nginx_definition(nginx, user, "set", variable) ||
 				nginx_definition(nginx, user, "auth_request_set", variable)))
