@@ -80,10 +80,11 @@ struct nginx {
 	struct import *import;
 	struct directive *root;
 	struct nginx_directive *definitions;
-	json_t *maps; /* a variable maps to its template, or to null while it is translated */
+	json_t *maps; /* the templates of translated maps; null for one that is being translated */
 	json_t *logs; /* an access log's text maps to its item in the configuration */
 	json_t *pages, *zones, *certificates; /* what is already translated */
 	size_t n_routes, n_open_maps;
+	size_t n_scoped_reads; /* of variables whose template may differ between routes */
 	bool needs_request_id;
 	bool is_fragment; /* the file is the inside of an `http` block */
 	bool lost_access; /* by the route that is being translated */
@@ -146,6 +147,8 @@ struct nginx_condition {
 	const char *subject; /* a template */
 	const char *op;      /* "value", "prefix", "regex", or NULL for neither empty nor "0" */
 	const char *text;
+	const char *written;      /* `text` as the route has it; NULL: the route need not test it */
+	const char *group_prefix; /* of the names that numbered groups have in `written` */
 	bool is_negated;
 	const struct nginx_condition *previous;
 };
@@ -169,7 +172,8 @@ struct nginx_request {
 	const char *unknown_variable;         /* its text; NULL: it is an error */
 	unsigned n_forks, n_redirects;
 	bool is_rerouted;   /* `uri` changed after the location was selected */
-	bool has_break;     /* the location stays, although `uri` changed */
+	bool has_break;     /* after a rewrite, so proxy_pass sends the whole of `uri` */
+	bool is_early;      /* variables of the response are still empty */
 	bool is_subrequest; /* for authentication or an error page: only the action matters */
 	bool is_fallback;   /* the last entry of try_files, which is assumed to exist */
 };
@@ -195,13 +199,16 @@ void nginx_bind(struct nginx *nginx, struct nginx_request *request, const char *
 void nginx_bind_own_groups(struct nginx *nginx, struct nginx_request *request, const char *regex);
 /* A rewritten query, in which `&` precedes the client's query only if there is one. */
 const char *nginx_query_text(struct nginx *nginx, const char *query);
-/* Binds the named groups of the server's names. */
-void nginx_bind_host_groups(struct nginx *nginx, struct nginx_request *request);
+/* Empties $1 to $9. */
+void nginx_unbind_groups(struct nginx *nginx, struct nginx_request *request);
+/* Binds the maps that the text uses, because nginx evaluates a map once for each request. */
+void nginx_bind_maps(struct nginx *nginx, struct nginx_request *request,
+		     struct directive *directive, const char *text);
+/* A template for the first group of `regex` in the template `from`, by way of a map. */
+const char *nginx_extract(struct nginx *nginx, const char *name, const char *from,
+			  const char *regex);
 /* The name of the next variable in nginx's text, or NULL. Advances *text. */
 const char *nginx_next_variable(struct nginx *nginx, const char **text);
-/* The first map in the directive's value that is not bound, and its variable with the `$`. */
-struct directive *nginx_first_map(struct nginx *nginx, const struct nginx_request *request,
-				  struct directive *directive, const char **ret_variable);
 const char *nginx_lower_case(struct nginx *nginx, const char *text);
 const char *nginx_header_name(struct nginx *nginx, const char *variable); /* x_user: X-User */
 
@@ -211,6 +218,15 @@ enum nginx_truth { NGINX_NEVER, NGINX_MAYBE, NGINX_ALWAYS };
 /* Adds the condition to what is known, and binds its groups. A NULL subject is the current URI. */
 enum nginx_truth nginx_assume(struct nginx *nginx, struct nginx_request *request,
 			      struct directive *directive, struct nginx_condition condition);
+/* Records that a condition is false, because earlier routes take the requests that meet it. */
+void nginx_exclude(struct nginx *nginx, struct nginx_request *request,
+		   struct nginx_condition condition);
+/* Whether the edge's variable is a part of the path, which the edge percent-encodes. */
+bool nginx_is_path_variable(struct nginx *nginx, const struct nginx_condition *conditions,
+			    const char *name);
+/* The condition's text in the spelling that its subject has in the edge. NULL after an error. */
+const char *nginx_compared_text(struct nginx *nginx, const struct nginx_request *request,
+				struct directive *directive, struct nginx_condition condition);
 /* nginx writes paths decoded. This escapes what the edge would read differently. */
 const char *nginx_encoded_path(struct nginx *nginx, const char *path);
 /* A new route for the requests that match what is known. */
@@ -240,6 +256,11 @@ void nginx_add_return(struct nginx *nginx, const struct nginx_request *request,
 void nginx_add_rewrite(const struct nginx_request *request, json_t *route);
 /* nginx_proxy.c */
 void nginx_proxy(struct nginx *nginx, struct nginx_request request, struct directive *pass);
+/* Whether the name is a proxy_* directive and `scope` uses grpc_pass, or the reverse. */
+bool nginx_is_other_module(struct directive *scope, struct span name);
+/* nginx_find() for proxy_SUFFIX or grpc_SUFFIX, whichever applies in `scope`. */
+struct directive *nginx_find_for_pass(struct nginx *nginx, struct directive *scope,
+				      const char *suffix);
 /* A template for what follows the prefix of the directive's location; NULL after an error. */
 const char *nginx_after_location(struct nginx *nginx, struct nginx_request *request,
 				 struct directive *directive);

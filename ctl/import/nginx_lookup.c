@@ -410,7 +410,9 @@ void nginx_apply(struct nginx *nginx, struct directive *scope, enum nginx_group 
 		struct span names = span_str(rule->names), name;
 		struct directive *directive = NULL;
 		while (rule->group == group && !directive && span_cut(&names, ' ', &name))
-			directive = find_inherited(scope, name);
+			directive = nginx_is_other_module(scope, name)
+					    ? NULL
+					    : find_inherited(scope, name);
 		if (directive)
 			apply_nginx_rule(nginx, directive, node);
 	}

@@ -227,7 +227,6 @@ static json_t *translate_server(struct nginx *nginx, struct directive *server)
 
 	if (!request.routes)
 		return service;
-	nginx_bind_host_groups(nginx, &request);
 	add_server_settings(nginx, server, service);
 	nginx_run(nginx, request, server);
 	hide_origin_headers(server, service);
