@@ -36,10 +36,10 @@ static void translate_nginx(struct import *import, const char *file, struct span
 	nginx_error_log(&nginx);
 	if (nginx.is_fragment)
 		nginx_http(&nginx, nginx.root);
-	NGINX_EACH(http, nginx_own(nginx.root, "http"))
-	nginx_http(&nginx, http);
-	NGINX_EACH(stream, nginx_own(nginx.root, "stream"))
-	nginx_stream(&nginx, stream);
+	NGINX_EACH (http, nginx_own(nginx.root, "http"))
+		nginx_http(&nginx, http);
+	NGINX_EACH (stream, nginx_own(nginx.root, "stream"))
+		nginx_stream(&nginx, stream);
 	tree_set_text(import->config, "forwarded.request_id",
 		      nginx.needs_request_id ? "true" : NULL);
 	if (tree_get(import->config, "listeners"))

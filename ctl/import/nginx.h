@@ -172,6 +172,7 @@ struct nginx_request {
 	const struct nginx_binding *bindings; /* of `set`, and of captured groups */
 	const char *uri, *query;              /* templates; NULL: the client's */
 	const char *unknown_variable;         /* its text; NULL: it is an error */
+	const struct directive *rewritten_in; /* the location of the last `rewrite ... last` */
 	unsigned n_forks, n_redirects;
 	bool is_rerouted;   /* `uri` changed after the location was selected */
 	bool has_break;     /* after a rewrite, so proxy_pass sends the whole of `uri` */

@@ -140,8 +140,7 @@ static void add_forward_auth(struct nginx *nginx, const struct nginx_request *re
 	if (!tree_get(json_array_get(rules, 1), "remove") &&
 	    json_object_update(json_array_get(rules, 0), json_array_get(rules, 1)) == 0)
 		(void)json_array_remove(rules, 1);
-	NGINX_EACH(set, nginx_find(request->scope, "auth_request_set"))
-	{
+	NGINX_EACH (set, nginx_find(request->scope, "auth_request_set")) {
 		size_t len = strlen(NGINX_AUTH_HEADER);
 		if (set->n_args == 2 && strncmp(set->args[1], NGINX_AUTH_HEADER, len) == 0)
 			tree_set_entry(section, "claims",
@@ -302,10 +301,10 @@ void nginx_add_guards(struct nginx *nginx, const struct nginx_request *request, 
 		nginx_is(scope, "auth_request", "off") ? NULL : nginx_find(scope, "auth_request");
 	bool is_any = nginx_is(scope, "satisfy", "any") && (basic || auth);
 
-	NGINX_EACH(use, nginx_find(scope, "limit_req"))
-	add_zone_limit(nginx, scope, use, node);
-	NGINX_EACH(use, nginx_find(scope, "limit_conn"))
-	add_zone_limit(nginx, scope, use, node);
+	NGINX_EACH (use, nginx_find(scope, "limit_req"))
+		add_zone_limit(nginx, scope, use, node);
+	NGINX_EACH (use, nginx_find(scope, "limit_conn"))
+		add_zone_limit(nginx, scope, use, node);
 	add_bandwidth_limit(nginx, scope, node);
 	if (!is_any)
 		add_address_guard(nginx, scope, node);

@@ -84,8 +84,7 @@ static bool add_cache_conditions(struct nginx *nginx, const struct nginx_request
 	struct nginx_request early = *request;
 
 	early.is_early = true;
-	NGINX_EACH(directive, nginx_find(request->scope, name))
-	{
+	NGINX_EACH (directive, nginx_find(request->scope, name)) {
 		for (const char **text = directive->args; *text; text++) {
 			const char *template = nginx_template(nginx, &early, directive, *text);
 			const char *late =
@@ -139,12 +138,12 @@ void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, j
 		return;
 	}
 	tree_set_text(route, "cache.store", add_cache_store(nginx, zone, name));
-	NGINX_EACH(methods, nginx_find(scope, "proxy_cache_methods"))
-	nginx_check_options(nginx, methods, 0, "GET HEAD");
-	NGINX_EACH(valid, nginx_find(scope, "proxy_cache_valid"))
-	add_cache_lifetimes(nginx, valid, route);
-	NGINX_EACH(ignore, nginx_find(scope, "proxy_ignore_headers"))
-	add_ignored_headers(nginx, ignore, route);
+	NGINX_EACH (methods, nginx_find(scope, "proxy_cache_methods"))
+		nginx_check_options(nginx, methods, 0, "GET HEAD");
+	NGINX_EACH (valid, nginx_find(scope, "proxy_cache_valid"))
+		add_cache_lifetimes(nginx, valid, route);
+	NGINX_EACH (ignore, nginx_find(scope, "proxy_ignore_headers"))
+		add_ignored_headers(nginx, ignore, route);
 	nginx_apply(nginx, scope, NGINX_TO_CACHE, route);
 	struct directive *stale = nginx_find(scope, "proxy_cache_use_stale"),
 			 *key = nginx_find(scope, "proxy_cache_key");

@@ -13,33 +13,65 @@ static const int64_t MAX_FILE_EXPIRY_MS = INT64_C(3650) * 86400000;
 
 /* ---- response headers ---- */
 
-static void add_expiry(struct nginx *nginx, struct directive *expires, json_t *route)
+/* The Cache-Control for a value of `expires`. NULL: none, or an error. */
+static const char *expiry_control(struct nginx *nginx, struct directive *directive,
+				  const char *value, int64_t *ret_ms)
 {
-	const char *value = expires->args[0], *control = "no-cache";
-	int64_t ms = 0;
+	if (strcmp(value, "off") == 0 || !value[0])
+		return NULL;
+	if (strchr("$@", value[0]))
+		return nginx_refuse(
+			nginx, directive,
+			"expected a period, or a map of periods; use one location for each value");
+	if (value[0] == '-' || strcmp(value, "epoch") == 0)
+		return "no-cache";
+	value = strcmp(value, "max") == 0
+			? NGINX_EXPIRES_MAX
+			: nginx_convert(nginx, directive, NGINX_TIME, value + (value[0] == '+'));
+	if (!value || !conf_parse_duration_ms(span_str(value), ret_ms))
+		return NULL;
+	return import_printf(nginx->import, "max-age=%" PRId64, *ret_ms / 1000);
+}
 
-	if (strcmp(value, "off") == 0)
-		return;
-	if (strchr("$@", value[0])) {
-		nginx_refuse(nginx, expires,
-			     "only a fixed period is supported; use one location for each");
-		return;
+/* A second map turns the periods of the first into values of Cache-Control. */
+static const char *mapped_expiry_control(struct nginx *nginx, const struct nginx_request *request,
+					 struct directive *expires, struct directive *periods)
+{
+	const char *from = nginx_template(nginx, request, expires, expires->args[0]);
+	int64_t ms;
+
+	if (!from)
+		return NULL;
+	json_t *map = import_node(nginx->import, expires);
+	tree_set_text(map, "from", from);
+	for (struct directive *entry = periods->children; entry && import_step(nginx->import, 1);
+	     entry = entry->next) {
+		if (entry->n_args)
+			tree_set_entry(map, "exact", entry->args[0],
+				       expiry_control(nginx, entry, entry->args[0], &ms));
 	}
-	if (value[0] != '-' && strcmp(value, "epoch") != 0) {
-		value = strcmp(value, "max") == 0 ? NGINX_EXPIRES_MAX
-						  : nginx_convert(nginx, expires, NGINX_TIME,
-								  value + (value[0] == '+'));
-		if (!value || !conf_parse_duration_ms(span_str(value), &ms))
-			return;
-		control = import_printf(nginx->import, "max-age=%" PRId64, ms / 1000);
-	}
+	tree_set_text(map, "default", "$response_header_cache_control");
+	return import_printf(nginx->import, "$map_%s",
+			     import_add_named(nginx->import, "maps", "cache_control", map));
+}
+
+static void add_expiry(struct nginx *nginx, const struct nginx_request *request,
+		       struct directive *expires, json_t *route)
+{
+	struct directive *periods = nginx_definition(nginx, expires, "map", expires->args[0]);
+	int64_t ms = 0;
+	const char *control = periods ? mapped_expiry_control(nginx, request, expires, periods)
+				      : expiry_control(nginx, expires, expires->args[0], &ms);
+
+	if (!control)
+		return;
 	if (ms && ms <= MAX_FILE_EXPIRY_MS && tree_get(route, "files")) {
-		tree_set_text(route, "files.expires", value);
+		tree_set_text(route, "files.expires", import_duration(nginx->import, (uint64_t)ms));
 		tree_set_text(route, "files.cache_control", "");
 		return;
 	}
 	struct tree_header_rule rule = { .op = "remove", .name = "Expires", .skips_errors = true };
-	if (tree_get(route, "proxy"))
+	if (tree_get(route, "proxy") && !periods)
 		tree_add_header_rule(route, "response_headers", rule);
 	rule = (struct tree_header_rule){
 		.op = "set", .name = "Cache-Control", .value = control, .skips_errors = true
@@ -100,10 +132,10 @@ static void add_compression(struct nginx *nginx, struct directive *scope, json_t
 	tree_append_text(route, "compress.encodings", has_brotli ? "br" : NULL);
 	tree_append_text(route, "compress.encodings", has_gzip ? "gzip" : NULL);
 	tree_append_text(route, "compress.types", "text/html");
-	NGINX_EACH(types, has_gzip ? nginx_find(scope, "gzip_types") : NULL)
-	add_compressed_types(nginx, types, route);
-	NGINX_EACH(types, has_brotli ? nginx_find(scope, "brotli_types") : NULL)
-	add_compressed_types(nginx, types, route);
+	NGINX_EACH (types, has_gzip ? nginx_find(scope, "gzip_types") : NULL)
+		add_compressed_types(nginx, types, route);
+	NGINX_EACH (types, has_brotli ? nginx_find(scope, "brotli_types") : NULL)
+		add_compressed_types(nginx, types, route);
 	struct directive *min = nginx_find(scope, "gzip_min_length");
 	const char *size = min ? nginx_convert(nginx, min, NGINX_SIZE, min->args[0]) : "20B";
 	tree_set_text(route, "compress.min_size", size && strcmp(size, "0") == 0 ? "1B" : size);
@@ -119,9 +151,9 @@ static void add_response_settings(struct nginx *nginx, const struct nginx_reques
 	struct directive *scope = request->scope, *expires = nginx_find(scope, "expires");
 
 	if (expires)
-		add_expiry(nginx, expires, route);
-	NGINX_EACH(add, nginx_find(scope, "add_header"))
-	add_response_header(nginx, request, add, route);
+		add_expiry(nginx, request, expires, route);
+	NGINX_EACH (add, nginx_find(scope, "add_header"))
+		add_response_header(nginx, request, add, route);
 	if (tree_get(route, "proxy") || tree_get(route, "files") || tree_get(route, "respond.body"))
 		add_compression(nginx, scope, route);
 	nginx_apply(nginx, scope, NGINX_TO_ROUTE, route);

@@ -142,7 +142,7 @@ const struct nginx_rule nginx_rules[] = {
 	IGNORED("ssl_prefer_server_ciphers ssl_dhparam", "the edge prefers its own cipher order, and has no DHE ciphers"),
 	IGNORED("ssl_stapling_verify ssl_trusted_certificate", "OCSP responses are verified with the certificate's chain, and clients only with ssl_client_certificate"),
 	IGNORED("ssl_early_data", "the edge accepts no 0-RTT data"),
-	IGNORED("proxy_ssl_verify_depth grpc_ssl_verify_depth resolver_timeout proxy_next_upstream_timeout grpc_next_upstream_timeout", "the edge's own limit applies"),
+	WARNED("proxy_ssl_verify_depth grpc_ssl_verify_depth resolver_timeout proxy_next_upstream_timeout grpc_next_upstream_timeout", "the edge's own limit applies", .harmless = "0"),
 	IGNORED("gzip_vary gzip_proxied gzip_http_version gzip_disable brotli_comp_level brotli_min_length brotli_window msie_padding", "the edge compresses for every client that accepts it, and sends Vary"),
 	IGNORED("proxy_cache_lock* proxy_cache_revalidate proxy_cache_background_update proxy_cache_convert_head", "the cache always collapses and revalidates requests"),
 	WARNED("charset_types", "the edge adds the charset to every text type"),

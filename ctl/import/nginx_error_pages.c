@@ -10,8 +10,7 @@
 
 struct directive *nginx_error_page(struct directive *scope, const char *status)
 {
-	NGINX_EACH(page, nginx_find(scope, "error_page"))
-	{
+	NGINX_EACH (page, nginx_find(scope, "error_page")) {
 		if (nginx_option(page, status))
 			return page;
 	}
@@ -154,6 +153,6 @@ void nginx_add_error_pages(struct nginx *nginx, const struct nginx_request *requ
 	    (tree_get(route, "respond") && tree_text(route, "respond.status")[0] < '4'))
 		return;
 	CLEANUP(json_drop) json_t *seen = json_object();
-	NGINX_EACH(page, nginx_find(request->scope, "error_page"))
-	add_error_page(nginx, request, page, seen, route);
+	NGINX_EACH (page, nginx_find(request->scope, "error_page"))
+		add_error_page(nginx, request, page, seen, route);
 }

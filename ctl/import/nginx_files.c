@@ -12,8 +12,7 @@ static const char *type_of_extension(struct nginx *nginx, struct directive *scop
 {
 	const char *dot = strrchr(path, '.');
 
-	NGINX_EACH(types, dot ? nginx_find(scope, "types") : NULL)
-	{
+	NGINX_EACH (types, dot ? nginx_find(scope, "types") : NULL) {
 		for (struct directive *entry = types->children;
 		     entry && import_step(nginx->import, 1 + entry->n_args); entry = entry->next) {
 			if (nginx_option(entry, dot + 1))
@@ -45,8 +44,7 @@ static void add_file_types(struct nginx *nginx, struct directive *scope, json_t 
 	struct directive *first = nginx_find(scope, "types");
 	bool is_table_unknown = nginx->is_fragment || nginx_of(nginx->root)->lacks_types;
 
-	NGINX_EACH(types, first)
-	{
+	NGINX_EACH (types, first) {
 		const char *path = nginx_of(types)->path;
 		if (span_ends(span_str(path), SPAN_LIT("mime.types"))) {
 			tree_set_text(route, "files.types_file", path);
@@ -234,8 +232,7 @@ static void add_index_files(struct nginx *nginx, const struct nginx_request *req
 {
 	CLEANUP(json_drop) json_t *all = json_object();
 
-	NGINX_EACH(index, nginx_find(request->scope, "index"))
-	{
+	NGINX_EACH (index, nginx_find(request->scope, "index")) {
 		for (size_t i = 0; i < index->n_args && import_step(nginx->import, 1); i++)
 			tree_append_text(all, "names",
 					 nginx_constant(nginx, request, index, index->args[i]));

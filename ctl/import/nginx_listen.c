@@ -48,8 +48,7 @@ static void add_listener_certificates(struct nginx *nginx, struct directive *ser
 {
 	struct directive *key = nginx_find(server, "ssl_certificate_key");
 
-	NGINX_EACH(certificate, nginx_find(server, "ssl_certificate"))
-	{
+	NGINX_EACH (certificate, nginx_find(server, "ssl_certificate")) {
 		const char *path =
 			nginx_convert(nginx, certificate, NGINX_PATH, certificate->args[0]);
 		const char *known = import_printf(nginx->import, "%s\n%s",
@@ -143,11 +142,11 @@ static void add_trusted_proxies(struct nginx *nginx, struct directive *server, j
 
 	if (!first || (is_by_protocol && !has_proxy_protocol))
 		return;
-	NGINX_EACH(from, first)
-	tree_append_text(section, "trusted",
-			 strcmp(from->args[0], "unix:") == 0
-				 ? NULL
-				 : import_network(nginx->import, from->args[0]));
+	NGINX_EACH (from, first)
+		tree_append_text(section, "trusted",
+				 strcmp(from->args[0], "unix:") == 0
+					 ? NULL
+					 : import_network(nginx->import, from->args[0]));
 	if (strcasecmp(header, "X-Forwarded-For") == 0)
 		tree_set_text(section, "client_from", "x_forwarded_for");
 	else if (!is_by_protocol)

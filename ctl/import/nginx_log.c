@@ -59,8 +59,7 @@ static bool are_logs_off(struct directive *first)
 {
 	bool is_discarded = true;
 
-	NGINX_EACH(log, first)
-	{
+	NGINX_EACH (log, first) {
 		if (strcmp(log->args[0], "off") == 0)
 			return true;
 		is_discarded &= strcmp(log->args[0], "/dev/null") == 0;
@@ -96,8 +95,7 @@ void nginx_access_logs(struct nginx *nginx, struct directive *server, const char
 {
 	struct directive *first = nginx_find(server, "access_log");
 
-	NGINX_EACH(log, are_logs_off(first) ? NULL : first)
-	{
+	NGINX_EACH (log, are_logs_off(first) ? NULL : first) {
 		CLEANUP(json_drop) json_t *node = import_node(nginx->import, log);
 		set_log_target(nginx, log, node);
 		set_log_format(nginx, log, node);

@@ -210,8 +210,8 @@ static void add_proxy_headers(struct nginx *nginx, struct nginx_request request,
 	nginx_bind(nginx, &request, "proxy_host", host);
 	nginx_bind(nginx, &request, "proxy_port", proxy_port(url));
 	request.is_early = true;
-	NGINX_EACH(set, nginx_find_for_pass(nginx, request.scope, "set_header"))
-	add_proxy_header(nginx, &request, set, route, seen);
+	NGINX_EACH (set, nginx_find_for_pass(nginx, request.scope, "set_header"))
+		add_proxy_header(nginx, &request, set, route, seen);
 	host = tree_text(seen, "host");
 	if (strcmp(host, "$authority") != 0)
 		tree_add_header_rule(
@@ -222,9 +222,10 @@ static void add_proxy_headers(struct nginx *nginx, struct nginx_request request,
 			 json_incref(tree_get(route, "timeouts.read")));
 	else if (!url->is_grpc)
 		tree_set(route, "proxy.upgrade", json_array());
-	NGINX_EACH(hide, nginx_find_for_pass(nginx, request.scope, "hide_header"))
-	tree_add_header_rule(route, "response_headers",
-			     (struct tree_header_rule){ .op = "remove", .name = hide->args[0] });
+	NGINX_EACH (hide, nginx_find_for_pass(nginx, request.scope, "hide_header"))
+		tree_add_header_rule(
+			route, "response_headers",
+			(struct tree_header_rule){ .op = "remove", .name = hide->args[0] });
 }
 
 /* ---- redirects and cookies ---- */
@@ -276,8 +277,7 @@ static void add_response_rewrites(struct nginx *nginx, const struct nginx_reques
 	if (!nginx_find(request->scope, "proxy_redirect"))
 		add_default_redirect(nginx, url, route);
 	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-		NGINX_EACH(rule, nginx_find(request->scope, kinds[i][0]))
-		{
+		NGINX_EACH (rule, nginx_find(request->scope, kinds[i][0])) {
 			if (i == 0 && strcmp(rule->args[0], "default") == 0)
 				add_default_redirect(nginx, url, route);
 			else if (strcmp(rule->args[0], "off") != 0)

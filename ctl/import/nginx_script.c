@@ -24,6 +24,16 @@ static bool is_absolute_url(const char *text)
 
 static void locate_again(struct nginx *nginx, struct nginx_request request)
 {
+	struct directive *location = nginx_enclosing(request.scope, "location");
+
+	if (request.rewritten_in == location) {
+		NGINX_WARN(nginx, location,
+			   "a URI that this location rewrites twice in a row gets 500, whereas "
+			   "nginx allows 10 rewrites");
+		nginx_add_return(nginx, &request, location, "500", NULL);
+		return;
+	}
+	request.rewritten_in = location;
 	if (request.n_redirects++ < MAX_INTERNAL_REDIRECTS) {
 		nginx_locate(nginx, request);
 		return;

@@ -127,8 +127,7 @@ static json_t *claim_server_hosts(struct http_section *http, const struct server
 	struct nginx *nginx = http->nginx;
 	json_t *hosts = json_array();
 
-	NGINX_EACH(names, nginx_own(use->server, "server_name"))
-	{
+	NGINX_EACH (names, nginx_own(use->server, "server_name")) {
 		for (size_t i = 0; i < names->n_args && import_step(nginx->import, 1); i++) {
 			const char *name = names->args[i][0] == '~'
 						   ? names->args[i]
@@ -214,8 +213,9 @@ static void hide_origin_headers(struct directive *server, json_t *service)
 		proxies |= tree_get(route, "proxy") != NULL;
 	for (size_t i = 0; proxies && i < ARRAY_LEN(names); i++) {
 		bool is_passed = false;
-		NGINX_EACH(pass, nginx_find(server, "proxy_pass_header"))
-		is_passed |= strncasecmp(pass->args[0], names[i], strcspn(names[i], "*")) == 0;
+		NGINX_EACH (pass, nginx_find(server, "proxy_pass_header"))
+			is_passed |=
+				strncasecmp(pass->args[0], names[i], strcspn(names[i], "*")) == 0;
 		if (!is_passed)
 			tree_add_header_rule(
 				service, "response_headers",
@@ -313,12 +313,11 @@ void nginx_http(struct nginx *nginx, struct directive *block)
 		.nginx = nginx, .last_port = &http.ports, .last_use = &http.uses, .taken = taken
 	};
 
-	NGINX_EACH(server, nginx_own(block, "server"))
-	{
+	NGINX_EACH (server, nginx_own(block, "server")) {
 		if (!nginx_peek(server, "listen"))
 			add_server_port(&http, server, server, "0.0.0.0:80");
-		NGINX_EACH(listen, nginx_own(server, "listen"))
-		add_server_port(&http, server, listen, nginx_listen_address(nginx, listen));
+		NGINX_EACH (listen, nginx_own(server, "listen"))
+			add_server_port(&http, server, listen, nginx_listen_address(nginx, listen));
 	}
 	add_http_listeners(&http);
 	for (const struct server_port *use = http.uses; use && !nginx->import->exhausted;)

@@ -116,13 +116,16 @@ static void add_stream_listener(struct nginx *nginx, struct directive *listen,
 
 void nginx_stream(struct nginx *nginx, struct directive *stream)
 {
-	NGINX_EACH(server, nginx_own(stream, "server"))
-	{
-		struct directive *pass = nginx_own(server, "proxy_pass");
+	NGINX_EACH (server, nginx_own(stream, "server")) {
+		struct directive *pass = nginx_own(server, "proxy_pass"),
+				 *log = nginx_find(server, "access_log");
+		if (log && strcmp(log->args[0], "off") != 0)
+			NGINX_WARN(nginx, log,
+				   "it is left out; TCP connections go to each `access_log` "
+				   "without `services`");
 		if (!pass)
 			nginx_refuse(nginx, server, "there is no proxy_pass; add one");
-		NGINX_EACH(listen, pass ? nginx_own(server, "listen") : NULL)
-		{
+		NGINX_EACH (listen, pass ? nginx_own(server, "listen") : NULL) {
 			const char *address = nginx_listen_address(nginx, listen);
 			if (address)
 				add_stream_listener(nginx, listen, pass, address);

@@ -96,8 +96,7 @@ static void add_upstream_block(struct nginx *nginx, struct nginx_request request
 		tree_set_text(pool, "hash.key", key);
 	if (hash || nginx_own(upstream, "ip_hash"))
 		tree_set_text(pool, "hash.load_factor", "0");
-	NGINX_EACH(server, first)
-	{
+	NGINX_EACH (server, first) {
 		if (import_step(nginx->import, 1))
 			add_upstream_server(nginx, server, pool, !nginx_next(first));
 	}

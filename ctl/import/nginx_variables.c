@@ -363,8 +363,7 @@ static const char *host_group(struct nginx *nginx, struct directive *server, con
 	const char *value = import_printf(nginx->import, "$%s", name);
 	CLEANUP(json_drop) json_t *map = TREE_OF(TREE_SOURCE, "", "from", "$host");
 
-	NGINX_EACH(names, nginx_own(server, "server_name"))
-	{
+	NGINX_EACH (names, nginx_own(server, "server_name")) {
 		for (const char **host = names->args; *host && import_step(nginx->import, 1);
 		     host++) {
 			bool has_group = strstr(*host, opening) != NULL;
@@ -485,8 +484,7 @@ static bool reads_hidden_header(struct nginx *nginx, const struct nginx_request 
 
 	if (!request->routes || request->is_early || strncmp(variable, NGINX_AUTH_HEADER, len) != 0)
 		return false;
-	NGINX_EACH(hide, nginx_find_for_pass(nginx, request->scope, "hide_header"))
-	{
+	NGINX_EACH (hide, nginx_find_for_pass(nginx, request->scope, "hide_header")) {
 		if (strcasecmp(hide->args[0], nginx_header_name(nginx, variable + len)) == 0)
 			return true;
 	}
@@ -500,8 +498,7 @@ static const char *auth_variable(struct nginx *nginx, const struct nginx_request
 	struct nginx_request before = *request;
 
 	before.auth_scope = NULL;
-	NGINX_EACH(set, nginx_find(request->auth_scope, "auth_request_set"))
-	{
+	NGINX_EACH (set, nginx_find(request->auth_scope, "auth_request_set")) {
 		if (set->n_args != 2 || strcasecmp(set->args[0], variable) != 0)
 			continue;
 		if (strncmp(set->args[1], NGINX_AUTH_HEADER, strlen(NGINX_AUTH_HEADER)) == 0)

@@ -57,7 +57,7 @@ def test_text_stays_text(tmp_path, text):
     (f"location / {{ {PROXY} proxy_read_timeout soon; }}", 'expected a time such as 30s, not "soon"'),
     ("location /files/ { internal; alias /srv/files/; }", "X-Accel-Redirect is not supported"),
     ("location / { return 200 $nginx_version; }", "$nginx_version has no equivalent"),
-    ("location / { rewrite ^/(.*) /a$1 last; }", "rewritten again and again"),
+    ("location /a { rewrite ^ /b last; } location /b { rewrite ^ /a last; }", "rewritten again and again"),
     ("location / { content_by_lua_block { ngx.say('x') } }", "scripts are not supported"),
     ("location / { return 200 a; add_header 'a b' c; } location /b { return 204; }", "the edge refuses the translation"),
     ("include missing.conf;", "cannot read"),

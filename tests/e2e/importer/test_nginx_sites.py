@@ -29,6 +29,12 @@ CASES = [
                    "/srv/app.v2/index.html", "/srv/homes/ann/public/a.txt", "/srv/example.com/hosts/a.txt",
                    "/srv/www/retired/index.html")),
 
+    case("computed", [
+        *get(SITE, 200, "/a.css", "/index.html", "/a.txt", "/v1/a.css", "/v1/api/a?b", "/api/own"),
+        Request(SITE + "/v1/api", 301),
+    ], files=named("/srv/www/a.css", "/srv/www/index.html", "/srv/www/a.txt"),
+        answers={"/api/own": plain("own", Cache_Control="private")}),
+
     case("indexes", [
         *get(SITE, 200, "/", "/docs/v1/"),
         *get(SITE, 403, "/admin/users/", "/tool/"),
