@@ -23,7 +23,7 @@ enum {
 	{ .names = names_, .kind = FINDING_WARNING, .contexts = contexts_, .min_args = 1, .max_args = 1, .group = NGINX_TO_##group_, .type = NGINX_##type_, .text = keys_, __VA_ARGS__ }
 #define CODE(names_, contexts_, min_, max_, text_, ...) \
 	{ .names = names_, .kind = FINDING_WARNING, .contexts = contexts_, .min_args = min_, .max_args = max_, .text = text_, __VA_ARGS__ }
-#define IGNORED(names_, reason_) { .names = names_, .kind = FINDING_IGNORED, .text = reason_ }
+#define IGNORED(names_, reason_) { .names = (names_), .kind = FINDING_IGNORED, .text = (reason_) }
 #define WARNED(names_, reason_, ...) { .names = names_, .kind = FINDING_IGNORED, .text = reason_, .has_effect = true, __VA_ARGS__ }
 #define REFUSED(names_, alternative_, ...) { .names = names_, .kind = FINDING_ERROR, .text = alternative_, __VA_ARGS__ }
 #define BLOCK  .is_block = true

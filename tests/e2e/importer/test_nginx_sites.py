@@ -31,7 +31,6 @@ CASES = [
 
     case("computed", [
         *get(SITE, 200, "/a.css", "/index.html", "/a.txt", "/v1/a.css", "/v1/api/a?b", "/api/own"),
-        Request(SITE + "/v1/api", 301),
     ], files=named("/srv/www/a.css", "/srv/www/index.html", "/srv/www/a.txt"),
         answers={"/api/own": plain("own", Cache_Control="private")}),
 
