@@ -9,8 +9,6 @@
 
 #include "core/base/addr.h"
 
-enum { LONGEST_TIMEOUT_MS = 86400000, MAX_PORTS_IN_RANGE = 256 };
-
 /* ---- TLS ---- */
 
 static mode_t file_type(const struct import *import, const char *path)
@@ -104,8 +102,8 @@ static json_t *bind_settings(struct haproxy *hap, struct hap_section *frontend,
 			options, inherited[i],
 			hap_value(&hap->global,
 				  import_printf(hap->import, "ssl-default-bind-%s", inherited[i])));
-	HAP_EACH(line, &hap->global, "ssl-default-bind-options")
-	is_safe &= hap_read_options(hap, &line->at, HAP_BIND, line->at.args, options);
+	HAP_EACH (line, &hap->global, "ssl-default-bind-options")
+		is_safe &= hap_read_options(hap, &line->at, HAP_BIND, line->at.args, options);
 	is_safe &= hap_read_options(hap, at, HAP_BIND, at->args + 1, options);
 	if (tree_get(options, "ssl"))
 		is_safe &= set_listener_tls(hap, at, options, listener);
@@ -113,8 +111,13 @@ static json_t *bind_settings(struct haproxy *hap, struct hap_section *frontend,
 	if (tree_get(options, "accept-proxy"))
 		tree_set(listener, "proxy_protocol.trusted",
 			 json_pack("[ss]", "0.0.0.0/0", "::/0"));
-	if (!hap_is(hap_value(frontend, "mode"), "http"))
+	if (!hap_is(hap_value(frontend, "mode"), "http")) {
+		if (tree_get(options, "alpn"))
+			import_report(hap->import, at, FINDING_WARNING,
+				      "alpn: a TCP listener negotiates only the protocols in "
+				      "`tcp.routes[].alpn`");
 		return listener;
+	}
 	if (hap_is(tree_text(options, "proto"), "h2"))
 		tree_set_text(listener, "http", "http2");
 	else if (tree_get(options, "alpn") && !strstr(tree_text(options, "alpn"), "h2"))
@@ -153,29 +156,22 @@ static void add_bind_address(struct haproxy *hap, const struct directive *at, co
 		colon ? listener_host(import, span_of(address, (size_t)(colon - address)),
 				      is_v6_only)
 		      : NULL;
-	struct span range = span_str(colon ? colon + 1 : ""), start = SPAN_NONE;
-	uint64_t first, last;
+	uint64_t port;
 
-	(void)span_cut(&range, '-', &start);
 	if (hap_after(address, "quic")) {
 		import_report(import, at, FINDING_WARNING,
 			      "the edge has no HTTP/3, so this address is left out; remove any "
 			      "Alt-Svc header");
-	} else if (!host || !span_to_u64(start, UINT16_MAX, &first) ||
-		   !span_to_u64(range.at ? range : start, UINT16_MAX, &last) ||
-		   last - first >= MAX_PORTS_IN_RANGE) {
+	} else if (!host || !span_to_u64(span_str(colon + 1), UINT16_MAX, &port)) {
 		import_report(
 			import, at, FINDING_ERROR,
-			"the address \"%.100s\" is not translated; write IP:PORT, or a range of "
-			"at most %d ports",
-			address, MAX_PORTS_IN_RANGE);
-	} else {
-		for (uint64_t port = first; port <= last && import_step(import, 100); port++) {
-			json_t *listener = json_deep_copy(settings);
-			tree_set_text(listener, "address",
-				      import_printf(import, "%s:%u", host, (unsigned)port));
-			(void)json_array_append_new(listeners, listener);
-		}
+			"the address \"%.100s\" is not translated; write IP:PORT for each port",
+			address);
+	} else if (import_step(import, 100)) {
+		json_t *listener = json_deep_copy(settings);
+		tree_set_text(listener, "address",
+			      import_printf(import, "%s:%u", host, (unsigned)port));
+		(void)json_array_append_new(listeners, listener);
 	}
 }
 
@@ -183,8 +179,7 @@ static json_t *frontend_listeners(struct haproxy *hap, struct hap_section *front
 {
 	json_t *listeners = json_array();
 
-	HAP_EACH(line, frontend, "bind")
-	{
+	HAP_EACH (line, frontend, "bind") {
 		struct span rest = span_str(line->at.args[0]), address;
 		CLEANUP(json_drop) json_t *options = json_object();
 		CLEANUP(json_drop)
@@ -259,7 +254,7 @@ static void raise_client_timeout(struct haproxy *hap, const char *key, const str
 			      "`%s` applies to all listeners, so the longest value is used", key);
 	if (ms > *longest_ms) {
 		*longest_ms = ms;
-		tree_set_text(hap->import->config, key, hap_timeout(hap, line, LONGEST_TIMEOUT_MS));
+		tree_set_text(hap->import->config, key, hap_timeout(hap, line, HAP_DAY_MS));
 	}
 }
 
@@ -297,12 +292,10 @@ static void add_access_log(struct haproxy *hap, const struct hap_line *line)
 
 static void add_frontend_logs(struct haproxy *hap, const struct hap_section *frontend)
 {
-	HAP_EACH(line, hap_setting(frontend, "log") ? frontend : NULL, "log")
-	{
+	HAP_EACH (line, hap_setting(frontend, "log") ? frontend : NULL, "log") {
 		if (!hap_is(line->at.args[0], "global") && line->at.n_args)
 			add_access_log(hap, line);
-		HAP_EACH(global, hap_is(line->at.args[0], "global") ? &hap->global : NULL, "log")
-		{
+		HAP_EACH (global, hap_is(line->at.args[0], "global") ? &hap->global : NULL, "log") {
 			if (import_step(hap->import, 1) && global->at.n_args)
 				add_access_log(hap, global);
 		}
@@ -314,6 +307,7 @@ static void add_service(struct hap_flow *start, json_t *names)
 	struct import *import = start->hap->import;
 	struct hap_route *routes = hap_routes(start);
 	json_t *service = import_node(import, &start->frontend->at);
+	bool has_regex = false;
 
 	tree_append_text(service, "hosts", "*");
 	tree_set(service, "listeners", json_incref(names));
@@ -321,7 +315,11 @@ static void add_service(struct hap_flow *start, json_t *names)
 		json_t *item = tree_append(service, "routes", import_node(import, route->source));
 		hap_write_match(import, route->facts, item);
 		(void)json_object_update(item, route->action);
+		has_regex |= tree_get(item, "path.regex") != NULL;
 	}
+	/* The default path is left out, unless a route may need `path.before_regex`. */
+	JSON_EACH (item, has_regex ? tree_get(service, "routes") : NULL)
+		tree_set_text(item, "path.prefix", tree_get(item, "path") ? NULL : "/");
 	hap_routes_free(routes);
 	(void)import_add_named(import, "services", start->frontend->name, service);
 }

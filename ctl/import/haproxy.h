@@ -20,10 +20,16 @@
 #include "ctl/lib/command.h"
 
 enum { HAP_MAX_WORDS = 256 }; /* on one line */
+enum { HAP_MINUTE_MS = 60000, HAP_DAY_MS = 86400000, HAP_WEEK_MS = 7 * HAP_DAY_MS };
 
 static inline bool hap_is(const char *a, const char *b)
 {
 	return a && b && strcmp(a, b) == 0;
+}
+
+static inline bool hap_has_upper(const char *text)
+{
+	return strpbrk(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL;
 }
 
 /* The rest of `text` after `prefix`, or NULL. */
@@ -31,6 +37,8 @@ static inline const char *hap_after(const char *text, const char *prefix)
 {
 	return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
+
+struct hap_flow;
 
 /* ---- keywords ---- */
 
@@ -85,9 +93,9 @@ struct hap_section {
 	const char *name;
 	struct hap_group *groups; /* including the lines of its `defaults` */
 	struct hap_section *next;
-	bool is_closed; /* it lost something that may restrict access */
+	bool is_closed; /* an untranslated line may restrict access, so all requests get 403 */
 	bool is_used;
-	const char *pool, *pool_port; /* the latest result of hap_pool() */
+	const char *pool, *pool_key; /* the latest result of hap_pool(), and what it depends on */
 };
 
 struct haproxy {
@@ -106,6 +114,9 @@ const struct hap_keyword *hap_keyword_find(struct haproxy *hap, enum hap_scope s
 /* Reports what the table says about a keyword, which may be NULL. `word` is for the message. */
 enum hap_support hap_keyword_report(struct haproxy *hap, const struct directive *at,
 				    const struct hap_keyword *keyword, const char *word);
+/* Reports an error at the current rule, after `word` unless that is NULL. Returns false. */
+bool hap_error(const struct hap_flow *flow, const char *word, const char *why);
+void hap_warn(const struct hap_flow *flow, const char *text);
 void hap_keywords_print(struct buf *out, enum finding_kind kind, bool translated);
 
 void hap_parse(struct haproxy *hap, const char *file, struct span text);
@@ -165,6 +176,7 @@ struct hap_sample {
 	const char *table; /* of a counter */
 	json_t *map;       /* borrowed; the item of `maps` that gives `text` */
 	bool ignores_case; /* the `lower` converter or -i */
+	bool needs_group;  /* http_auth_group */
 	bool is_list;      /* each comma-separated value is matched */
 };
 
@@ -253,6 +265,7 @@ enum hap_format_use { HAP_FOR_OUTPUT, HAP_FOR_REPLACEMENT, HAP_FOR_COMPARISON };
 bool hap_format(struct hap_flow *flow, const char *format, enum hap_format_use use,
 		struct hap_sample *ret_sample);
 const char *hap_join(struct import *import, const char *a, const char *b);
+
 /* A variable with `replacement` if the text matches, and otherwise the text. */
 const char *hap_replace(struct hap_flow *flow, const char *text, const char *regex,
 			const char *replacement);

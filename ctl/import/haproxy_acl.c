@@ -3,7 +3,6 @@
  * haproxy_acl: reads a rule's condition. An ACL is read at each use, because earlier rules may have
  * changed what it tests.
  */
-#include <ctype.h>
 
 #include "core/base/addr.h"
 #include "ctl/import/haproxy.h"
@@ -49,13 +48,6 @@ bool hap_method_named(const char *name, enum hap_method *ret_method)
 	return false;
 }
 
-static bool refuse_acl(struct acl_reader *reader, const char *word, const char *why)
-{
-	import_report(reader->flow->hap->import, reader->flow->at, FINDING_ERROR, "\"%.60s\" %s",
-		      word ? word : "", why);
-	return false;
-}
-
 static bool read_pattern_file(struct acl_reader *reader, const char *path)
 {
 	struct haproxy *hap = reader->flow->hap;
@@ -63,7 +55,7 @@ static bool read_pattern_file(struct acl_reader *reader, const char *path)
 
 	for (struct span rest = span_str(text); text && (entry = hap_next_entry(hap, &rest));) {
 		if (!import_word_is_text(span_str(entry)))
-			return refuse_acl(reader, path, "is not UTF-8 text; convert it");
+			return hap_error(reader->flow, path, "it is not UTF-8 text; convert it");
 		(void)json_array_append_new(reader->patterns, json_string(entry));
 	}
 	return text != NULL;
@@ -76,10 +68,10 @@ static bool read_match_method(struct acl_reader *reader, const char *name)
 							      : false;
 
 	return is_native || hap_method_named(name, &reader->method) ||
-	       refuse_acl(
-		       reader, name,
-		       "is not a translated match method here; use str, beg, end, sub, dir, dom, "
-		       "reg or found");
+	       hap_error(reader->flow, name,
+			 "it is not a translated match method here; use str, beg, end, sub, dir, "
+			 "dom, "
+			 "reg or found");
 }
 
 static bool read_flags_and_patterns(struct acl_reader *reader, const char *const *words)
@@ -100,9 +92,9 @@ static bool read_flags_and_patterns(struct acl_reader *reader, const char *const
 			if (!read_match_method(reader, *++words))
 				return false;
 		} else if (!hap_is(flag, "-n")) {
-			return refuse_acl(
-				reader, flag,
-				"is not translated here; use -i, -m and -f FILE, in this order");
+			return hap_error(
+				reader->flow, flag,
+				"it is not translated here; use -i, -m and -f FILE, in this order");
 		}
 	}
 	for (; *words && !hap_is(*words, "}"); words++)
@@ -125,10 +117,10 @@ static bool whole_test(struct acl_reader *reader, const struct hap_term **ret_co
 		patterns[i] = import_copy(
 			import, span_str(is_client ? import_network(import, text) : text));
 		if (is_client && !prefix_parse(span_str(patterns[i]), &network))
-			return refuse_acl(reader, text,
-					  "is not an address; write it as IP or IP/BITS");
+			return hap_error(reader->flow, text,
+					 "it is not an address; write it as IP or IP/BITS");
 	}
-	if (!test || !patterns || (is_client && !n))
+	if (!test || !patterns || (!n && (is_client || reader->sample.needs_group)))
 		return true;
 	*test = (struct hap_test){ reader->sample, HAP_STR, patterns, n };
 	bool has_passed = reader->sample.subject == HAP_AUTH && !n &&
@@ -151,9 +143,9 @@ static bool reduce_number_patterns(struct acl_reader *reader)
 	JSON_EACH (item, reader->patterns) {
 		const char *text = json_string_value(item);
 		if (text[strspn(text, "0123456789")] || (truth[0] && !hap_is(truth, "1")))
-			return refuse_acl(reader, text,
-					  "is not translated: ranges and operators are not; list "
-					  "the values");
+			return hap_error(
+				reader->flow, text,
+				"ranges and operators are not translated; list the values");
 	}
 	return true;
 }
@@ -166,12 +158,10 @@ static const struct hap_term *pattern_condition(struct acl_reader *reader, const
 				 : reader->method == HAP_DOM ? "/?.:"
 							     : "";
 	struct span text = span_from(span_str(pattern), strspn(pattern, separators));
-	bool has_upper = false;
 
 	while (text.len && strchr(separators, text.at[text.len - 1]))
 		text.len--;
-	for (size_t i = 0; i < text.len; i++)
-		has_upper |= isupper(text.at[i]) != 0;
+	bool has_upper = hap_has_upper(pattern);
 	if (has_upper && reader->is_lowered && reader->method != HAP_REG)
 		return NULL;
 	if (sample.is_list && reader->method != HAP_REG && strchr(pattern, ','))
@@ -200,9 +190,15 @@ static bool read_acl_words(struct acl_reader *reader, const char *const *words,
 	struct import *import = reader->flow->hap->import;
 
 	if (!words[0])
-		return refuse_acl(reader, "", "is not an ACL; add a sample fetch");
+		return hap_error(reader->flow, NULL, "the ACL is empty; add a sample fetch");
 	if (!hap_sample(reader->flow, words[0], &reader->sample, &reader->method))
 		return false;
+	/* The origin receives a rewritten path with exactly one leading slash, so that is tested.
+	 */
+	const char *text = reader->sample.text, *start = hap_after(hap_path(reader->flow), "/");
+	if (hap_is(text, hap_path(reader->flow)) && !hap_is(text, "$path") &&
+	    (!start || start[0] == '/' || start[0] == '$'))
+		reader->sample.text = hap_replace(reader->flow, text, "^/*(.*)", "/$1");
 	reader->is_lowered = reader->sample.ignores_case;
 	if (!read_flags_and_patterns(reader, words + 1))
 		return false;
@@ -220,7 +216,8 @@ static bool read_acl_words(struct acl_reader *reader, const char *const *words,
 	JSON_EACH (item, reader->patterns) {
 		const char *pattern = json_string_value(item);
 		if (hap_is(reader->sample.text, "$server_ip") && strchr(pattern, '/'))
-			return refuse_acl(reader, pattern, "is a network; list the addresses");
+			return hap_error(reader->flow, pattern,
+					 "it is a network; list the addresses");
 		*ret_condition = hap_or(import, *ret_condition, pattern_condition(reader, pattern));
 	}
 	return true;
@@ -254,8 +251,7 @@ static const struct hap_term *named_condition(struct hap_flow *flow, const char 
 	bool is_defined = false;
 	size_t n = 0;
 
-	HAP_EACH(line, flow->owner, "acl")
-	{
+	HAP_EACH (line, flow->owner, "acl") {
 		if (!import_step(import, ++n % LINES_PER_STEP == 0) ||
 		    !hap_is(line->at.args[0], name))
 			continue;
@@ -285,8 +281,7 @@ static const struct hap_term *operand_condition(struct hap_flow *flow, const cha
 		++*words;
 	if (hap_is(**words, "}"))
 		return acl_condition(flow, flow->at, first);
-	import_report(flow->hap->import, flow->at, FINDING_ERROR,
-		      "a `{` is not closed; add `}` with a space before it");
+	hap_error(flow, NULL, "a `{` is not closed; add `}` with a space before it");
 	return unreadable_condition(flow->hap->import);
 }
 

@@ -4,21 +4,13 @@
  */
 #include "ctl/import/haproxy.h"
 
-enum { MINUTE_MS = 60000, DAY_MS = 86400000 };
-
-static bool refuse_action(struct hap_flow *flow, const char *word, const char *why)
-{
-	import_report(flow->hap->import, flow->at, FINDING_ERROR, "%.60s: %s", word, why);
-	return false;
-}
-
 /* NULL: an error. */
 static const char *format_text(struct hap_flow *flow, const char *format, enum hap_format_use use)
 {
 	struct hap_sample sample;
 
 	if (!format)
-		(void)refuse_action(flow, "an argument is missing", "add it");
+		hap_error(flow, "an argument is missing", "add it");
 	return format && hap_format(flow, format, use, &sample) ? sample.text : NULL;
 }
 
@@ -69,8 +61,7 @@ static json_t *read_errorfile(struct haproxy *hap, const struct directive *at, c
 static void collect_errorfiles(struct haproxy *hap, const struct hap_section *section,
 			       const char *const *statuses, json_t *pages)
 {
-	HAP_EACH(line, section, "errorfile")
-	{
+	HAP_EACH (line, section, "errorfile") {
 		const char *const *args = line->at.args;
 		if (!args[0] || !import_step(hap->import, 1))
 			continue;
@@ -162,7 +153,7 @@ static const char *reply_body(struct hap_flow *flow, const char *kind, const cha
 				   : argument;
 
 	if (text && !import_word_is_text(span_str(text))) {
-		(void)refuse_action(flow, argument, "it is not UTF-8 text; serve it with `files`");
+		hap_error(flow, argument, "it is not UTF-8 text; serve it with `files`");
 		return NULL;
 	}
 	if (!text)
@@ -189,9 +180,9 @@ static size_t read_reply_option(struct hap_flow *flow, const char *const *args)
 				    text = format_text(flow, args[2], HAP_FOR_OUTPUT));
 		return text ? 3 : 0;
 	} else if (!text || !word_list_has("status deny_status", args[0])) {
-		return refuse_action(flow, args[0],
-				     "it is not translated; use `status`, `content-type`, "
-				     "`string`, `file` or `hdr`");
+		return hap_error(flow, args[0],
+				 "it is not translated; use `status`, `content-type`, "
+				 "`string`, `file` or `hdr`");
 	}
 	return text ? 2 : 0;
 }
@@ -225,10 +216,9 @@ static bool act_drop(struct hap_flow *flow, const struct hap_rule *rule)
 			access, "tarpit_delay",
 			hap_timeout(flow->hap,
 				    delay ? delay : hap_setting(flow->owner, "timeout connect"),
-				    10ULL * MINUTE_MS));
+				    10ULL * HAP_MINUTE_MS));
 		if (!hap_is(hap_deny_status(rule), "403"))
-			import_report(flow->hap->import, flow->at, FINDING_WARNING,
-				      "the edge's tarpit ends with status 403");
+			hap_warn(flow, "the edge's tarpit ends with status 403");
 	}
 	hap_add_guard(flow, action, guard);
 	return true;
@@ -241,9 +231,8 @@ static bool act_page(struct hap_flow *flow, const struct hap_rule *rule)
 		return true;
 	}
 	if (hap_is(rule->action, "use-service") && !hap_is(rule->args[0], "prometheus-exporter"))
-		return refuse_action(flow, rule->action, "the edge runs no services; proxy to one");
-	import_report(flow->hap->import, flow->at, FINDING_WARNING,
-		      "this page answers 404; `admin.listen` serves the dashboard and /metrics");
+		return hap_error(flow, rule->action, "the edge runs no services; proxy to one");
+	hap_warn(flow, "this page answers 404; `admin.listen` serves the dashboard and /metrics");
 	answer_locally(flow, "respond", TREE_OF("status", "404"));
 	return true;
 }
@@ -285,7 +274,7 @@ static bool act_redirect(struct hap_flow *flow, const struct hap_rule *rule)
 			continue;
 		if (!args[1] ||
 		    !word_list_has("location prefix scheme code set-cookie clear-cookie", *args))
-			return refuse_action(flow, *args, "it is not translated; remove it");
+			return hap_error(flow, *args, "it is not translated; remove it");
 		if (strstr(*args++, "-cookie"))
 			add_response_header(
 				flow, "Set-Cookie",
@@ -315,16 +304,17 @@ static const char *generalize_scheme(struct hap_flow *flow, const char *name, co
 static const char *present_header(struct hap_flow *flow, const char *name)
 {
 	if (strcasecmp(name, "Set-Cookie") == 0) {
-		(void)refuse_action(
-			flow, name,
-			"use `cookies`, `rewrite.cookie_paths` or `rewrite.cookie_domains`");
+		hap_error(flow, name,
+			  "use `cookies`, `rewrite.cookie_paths` or `rewrite.cookie_domains`");
 		return NULL;
 	}
 	if (!word_list_has("Host Location", name))
-		import_report(flow->hap->import, flow->at, FINDING_WARNING,
-			      "the header's first line is read as a whole, and replaces all of its "
-			      "lines");
-	return format_text(flow, import_printf(flow->hap->import, "%%[hdr(%s)]", name),
+		hap_warn(flow,
+			 "the header's first line is read as a whole, and replaces all of its "
+			 "lines");
+	return format_text(flow,
+			   import_printf(flow->hap->import, "%%[%s.fhdr(%s)]",
+					 flow->is_response ? "res" : "req", name),
 			   HAP_FOR_OUTPUT);
 }
 
@@ -366,12 +356,15 @@ static bool act_header(struct hap_flow *flow, const struct hap_rule *rule)
 	struct tree_header_rule change = { .op = "set", .name = name, .source = rule->source };
 
 	if (!name || (method && (rule->only_if || !word_list_has("str beg", method))))
-		return refuse_action(flow, rule->action,
-				     "expected a name, and no method except `-m beg` without a "
-				     "test of the response");
+		return hap_error(flow, rule->action,
+				 "expected a name, and no method except `-m beg` without a "
+				 "test of the response");
 	if (word_list_has("Connection Keep-Alive Proxy-Connection Upgrade", name)) {
-		import_report(flow->hap->import, flow->at, FINDING_IGNORED,
-			      "the edge manages the %s header", name);
+		if (!flow->is_response && word_list_has("Connection Upgrade", name) &&
+		    (hap_is(rule->action, "del-header") || hap_has_word(rule->args, "close")))
+			tree_set(flow->route, "proxy.upgrade", json_array());
+		hap_warn(flow, "the edge manages this header; removing Upgrade or Connection, or "
+			       "setting `close`, only disables WebSocket");
 		return true;
 	}
 	const char *key = hap_header_key(flow, name);
@@ -397,14 +390,6 @@ static bool act_header(struct hap_flow *flow, const struct hap_rule *rule)
 
 /* ---- the URL, variables and settings ---- */
 
-static void store_target(struct hap_flow *flow, const char *target)
-{
-	size_t len = strcspn(target, "?");
-
-	store_value(flow, "path", import_copy(flow->hap->import, span_of(target, len)));
-	store_value(flow, "query", target + len + (target[len] == '?'));
-}
-
 static bool act_rewrite(struct hap_flow *flow, const struct hap_rule *rule)
 {
 	bool replaces = hap_after(rule->action, "replace-") != NULL;
@@ -421,12 +406,12 @@ static bool act_rewrite(struct hap_flow *flow, const struct hap_rule *rule)
 		return true;
 	}
 	if (strstr(text, "://"))
-		return refuse_action(flow, rule->action,
-				     "set the path and the Host header separately");
+		return hap_error(flow, rule->action, "set the path and the Host header separately");
 	if (replaces)
 		text = hap_replace(flow, hap_target(flow), rule->args[0], text);
-	if (!strchr(text, '$')) {
-		store_target(flow, text);
+	if (!strpbrk(text, "$?")) {
+		store_value(flow, "path", text);
+		store_value(flow, "query", "");
 		return true;
 	}
 	store_value(flow, "path", hap_replace(flow, text, "^([^?]*)", "$1"));
@@ -441,15 +426,21 @@ static bool act_variable(struct hap_flow *flow, const struct hap_rule *rule)
 	struct hap_sample value;
 
 	if (!name || !format || strchr(name, ','))
-		return refuse_action(flow, rule->action,
-				     "expected one name in parentheses, and a value");
+		return hap_error(flow, rule->action,
+				 "expected one name in parentheses, and a value");
 	if (!hap_after(rule->action, "set-var-fmt"))
 		format = import_printf(import, "%%[%s]", format);
-	bool is_read = hap_format(flow, format, HAP_FOR_COMPARISON, &value);
-	store_value(flow, import_printf(import, "var %.*s", (int)strcspn(name + 1, ")"), name + 1),
-		    is_read ? import_printf(import, "%s%s", value.ignores_case ? HAP_LOWERED : "",
-					    value.text)
-			    : NULL);
+	const char *key = import_printf(import, "var %.*s", (int)strcspn(name + 1, ")"), name + 1);
+	const char *before = json_string_value(json_object_get(flow->values, key));
+	if (!hap_format(flow, format, HAP_FOR_COMPARISON, &value)) {
+		store_value(flow, key, NULL);
+		return true;
+	}
+	/* A sample without a value leaves the variable unchanged. */
+	if (before && value.text[0] == '$' && format != rule->args[0])
+		value.text =
+			hap_replace(flow, value.text, "^$", before + strspn(before, HAP_LOWERED));
+	store_value(flow, key, hap_join(import, value.ignores_case ? HAP_LOWERED : "", value.text));
 	return true;
 }
 
@@ -474,30 +465,27 @@ static bool act_cache(struct hap_flow *flow, const struct hap_rule *rule)
 {
 	struct import *import = flow->hap->import;
 	const struct hap_section *cache = hap_section_find(flow->hap, "cache", rule->args[0]);
-	const char *size = hap_value(cache, "total-max-size"), *age = hap_value(cache, "max-age");
+	const char *size = hap_value(cache, "total-max-size");
 
 	if (!size)
-		return refuse_action(flow, rule->action,
-				     "expected a `cache` section with `total-max-size`");
+		return hap_error(flow, rule->action,
+				 "expected a `cache` section with `total-max-size`");
 	json_t *store = import_node(import, &cache->at);
 	tree_set_text(store, "memory", import_printf(import, "%sMiB", size));
-	tree_set(flow->route, "cache",
-		 TREE_OF("store", import_add_named(import, "stores", cache->name, store),
-			 "valid.200", import_printf(import, "%ss", age ? age : "60"), "max_object",
-			 hap_value(cache, "max-object-size"), "stale_if_error", "0s",
-			 "status_header", "false"));
-	import_report(import, &cache->at, FINDING_WARNING,
-		      "`max-age` applies only to responses that state no lifetime");
-	return true;
-}
+	/* `valid` would also store responses without a validator, which HAProxy does not. */
+	json_t *settings =
+		tree_set(flow->route, "cache",
+			 TREE_OF("store", import_add_named(import, "stores", cache->name, store),
 
-static bool act_timeout(struct hap_flow *flow, const struct hap_rule *rule)
-{
-	if (!hap_is(rule->args[0], "server") && !hap_is(rule->args[0], "tunnel"))
-		return refuse_action(flow, rule->action, "expected `server` or `tunnel`");
-	store_value(flow, import_printf(flow->hap->import, "timeout %s", rule->args[0]),
-		    import_duration(flow->hap->import,
-				    hap_time_ms(flow->hap, flow->at, rule->args[1])));
+				 "max_object", hap_value(cache, "max-object-size"),
+				 "stale_if_error", "0s", "status_header", "false"));
+	tree_set(settings, "targets", json_array());
+	tree_append_text(settings, "bypass", "$header_authorization");
+	tree_append_text(settings, "no_store", "$header_authorization");
+
+	import_report(import, &cache->at, FINDING_WARNING,
+		      "the edge stores the responses that state a lifetime, for that long, even "
+		      "with Vary or a status other than 200; `cache.valid` adds the others");
 	return true;
 }
 
@@ -520,7 +508,7 @@ bool hap_act(struct hap_flow *flow, const struct hap_rule *rule)
 		{ "set-path replace-path set-query set-uri replace-uri set-pathq replace-pathq",
 		  act_rewrite, false, false },
 		{ "cache-use", act_cache, false, false },
-		{ "set-timeout", act_timeout, false, false },
+
 	};
 	const char *name =
 		import_copy(flow->hap->import, span_of(rule->action, strcspn(rule->action, "(")));
@@ -532,9 +520,8 @@ bool hap_act(struct hap_flow *flow, const struct hap_rule *rule)
 			return actions[i].act(flow, rule);
 	}
 	if (hap_is(name, "auth"))
-		return refuse_action(flow, name, "add `unless { http_auth(USERLIST) }`");
-	return name[0] &&
-	       refuse_action(flow, name, "it is translated only in `http-request` rules");
+		return hap_error(flow, name, "add `unless { http_auth(USERLIST) }`");
+	return name[0] && hap_error(flow, name, "it is translated only in `http-request` rules");
 }
 
 /* ---- forwarding ---- */
@@ -570,20 +557,14 @@ static void add_forwarding_headers(struct hap_flow *flow)
 							.value = "$client_address" });
 }
 
-static const char *backend_timeout(struct hap_flow *flow, const char *group, uint64_t max_ms)
-{
-	const char *changed = json_string_value(json_object_get(flow->values, group));
-
-	return changed ? changed
-		       : hap_timeout(flow->hap, hap_setting(flow->backend, group), max_ms);
-}
-
 static void add_route_timeouts(struct hap_flow *flow)
 {
-	const char *server = backend_timeout(flow, "timeout server", DAY_MS);
-	const char *tunnel = backend_timeout(flow, "timeout tunnel", 7ULL * DAY_MS);
+	const char *server =
+		hap_timeout(flow->hap, hap_setting(flow->backend, "timeout server"), HAP_DAY_MS);
+	const char *tunnel =
+		hap_timeout(flow->hap, hap_setting(flow->backend, "timeout tunnel"), HAP_WEEK_MS);
 	const char *client =
-		hap_timeout(flow->hap, hap_setting(flow->frontend, "timeout client"), DAY_MS);
+		hap_timeout(flow->hap, hap_setting(flow->frontend, "timeout client"), HAP_DAY_MS);
 
 	(void)json_object_update_new(flow->route,
 				     TREE_OF("timeouts.send", server, "timeouts.first_byte", server,
@@ -616,23 +597,35 @@ static void add_compression(struct hap_flow *flow)
 	tree_set_text(flow->route, "compress.min_size", "1B");
 }
 
-/* A route caches either all of its responses or none. */
-static void check_cache_store(struct hap_flow *flow)
+/* The edge decides by the origin's own headers, before it applies any response rule. */
+static bool prevents_caching(const struct hap_line *line)
+{
+	const char *const *args = line->at.args;
+
+	if (hap_is(args[0], "cache-store"))
+		return line->at.n_args > 2;
+	if (line->at.n_args < 3 || hap_is(args[0], "del-header"))
+		return false;
+	return strcasecmp(args[1], "Cache-Control") == 0 &&
+	       (strcasestr(args[2], "private") || strcasestr(args[2], "no-"));
+}
+
+static bool route_stores_responses(struct hap_flow *flow)
 {
 	for (size_t i = 0; i < 2; i++) {
-		HAP_EACH(line, i ? flow->frontend : flow->backend, "http-response")
-		{
-			if (!import_step(flow->hap->import, 1) ||
-			    !hap_is(line->at.args[0], "cache-store"))
-				continue;
-			if (line->at.n_args == 2)
-				return;
-			import_report(flow->hap->import, &line->at, FINDING_ERROR,
-				      "a condition on cache-store is not translated; put it on "
-				      "`cache-use`, or use `cache.no_store`");
+		HAP_EACH (line, i ? flow->frontend : flow->backend, "http-response") {
+			if (!import_step(flow->hap->import, 1) || prevents_caching(line)) {
+				import_report(
+					flow->hap->import, &line->at, FINDING_ERROR,
+					"a rule that limits `cache-store` is not translated; put a "
+					"condition on `cache-use`, or use `cache.no_store`");
+				return false;
+			}
+			if (hap_is(line->at.args[0], "cache-store"))
+				return true;
 		}
 	}
-	(void)json_object_del(flow->route, "cache");
+	return false;
 }
 
 void hap_forward(struct hap_flow *flow)
@@ -650,8 +643,8 @@ void hap_forward(struct hap_flow *flow)
 	tree_set(flow->route, "rewrite.query.replace",
 		 json_incref(json_object_get(flow->values, "query")));
 	tree_set_text(flow->route, "rewrite.redirects", "false");
-	if (tree_get(flow->route, "cache"))
-		check_cache_store(flow);
+	if (tree_get(flow->route, "cache") && !route_stores_responses(flow))
+		(void)json_object_del(flow->route, "cache");
 	add_forwarding_headers(flow);
 	add_route_timeouts(flow);
 	add_compression(flow);

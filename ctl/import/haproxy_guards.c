@@ -18,12 +18,6 @@ void hap_add_guard(struct hap_flow *flow, const char *name, json_t *guard)
 	tree_append_text(flow->route, "guards", import_add_named(import, "guards", name, item));
 }
 
-static bool refuse_guard(struct hap_flow *flow, const char *why)
-{
-	import_report(flow->hap->import, flow->at, FINDING_ERROR, "%s", why);
-	return false;
-}
-
 /* ---- passwords ---- */
 
 /* The edge accepts no plain text. NULL: the user has no password. */
@@ -62,8 +56,7 @@ static bool user_is_admitted(struct import *import, const struct hap_section *us
 	for (size_t i = 0; i < test->n_patterns; i++) {
 		if (comma_list_has(hap_word_after(user->at.args + 1, "groups"), test->patterns[i]))
 			return true;
-		HAP_EACH(group, userlist, "group")
-		{
+		HAP_EACH (group, userlist, "group") {
 			if (import_step(import, 1) &&
 			    hap_is(group->at.args[0], test->patterns[i]) &&
 			    comma_list_has(hap_word_after(group->at.args + 1, "users"),
@@ -84,8 +77,10 @@ static bool require_password(struct hap_flow *flow, const char *const *args,
 	CLEANUP(json_drop)
 	json_t *guard = TREE_OF("basic.realm", realm ? realm : flow->owner->name);
 
-	HAP_EACH(user, userlist, "user")
-	{
+	if (json_object_get(flow->values, hap_header_key(flow, "Authorization")))
+		return hap_error(flow, NULL,
+				 "an earlier rule changes Authorization; move it after this one");
+	HAP_EACH (user, userlist, "user") {
 		if (!import_step(import, 1) || !user->at.n_args ||
 		    !user_is_admitted(import, userlist, user, test))
 			continue;
@@ -101,31 +96,13 @@ static bool require_password(struct hap_flow *flow, const char *const *args,
 				 import_printf(import, "%s:%s", user->at.args[0], hash));
 	}
 	if (!tree_get(guard, "basic.accounts") || userlist->is_closed)
-		return refuse_guard(flow,
-				    "the userlist is missing or unreadable, or admits no user; "
-				    "add a `user` to it");
+		return hap_error(flow, NULL,
+				 "the userlist is missing or unreadable, or admits no user; "
+				 "add a `user` to it");
 	hap_add_guard(flow, userlist->name, json_incref(guard));
 	(void)json_object_set_new(flow->values, import_printf(import, "auth %s", userlist->name),
 				  json_true());
 	return true;
-}
-
-static bool guard_by_password(struct hap_flow *flow, const struct hap_rule *rule,
-			      const struct hap_literal *literal)
-{
-	const char *const *next = flow->next ? flow->next->at.args : NULL;
-
-	if (hap_is(rule->action, "auth") && literal->is_negated)
-		return require_password(flow, rule->args, literal->test);
-	/* "allow if PASSWORD", and then "auth" for all others. */
-	if (hap_is(rule->action, "allow") && !literal->is_negated && next &&
-	    hap_is(next[0], "auth") && !hap_has_word(next, "if") && !hap_has_word(next, "unless")) {
-		flow->next = NULL;
-		return require_password(flow, next, literal->test);
-	}
-	return refuse_guard(flow,
-			    "a password can only be required; write `http-request auth unless "
-			    "{ http_auth(USERLIST) }` before this rule");
 }
 
 /* ---- counters ---- */
@@ -172,10 +149,10 @@ static bool guard_by_counter(struct hap_flow *flow, const struct hap_rule *rule,
 	    !word_list_has(literal->is_negated ? "le lt" : "gt ge", comparison) ||
 	    !span_to_u64(span_str(test->patterns[1]), UINT32_MAX, &n) ||
 	    n <= word_list_has("ge lt", comparison))
-		return refuse_guard(flow,
-				    "only a rule that refuses HTTP requests above a counter of a "
-				    "`stick-table` is translated; use `guards[].limits`, or "
-				    "`limits.client_connections` for TCP");
+		return hap_error(flow, NULL,
+				 "only a rule that refuses HTTP requests above a counter of a "
+				 "`stick-table` is translated; use `guards[].limits`, or "
+				 "`limits.client_connections` for TCP");
 	n -= word_list_has("ge lt", comparison);
 	const char *status = hap_deny_status(rule);
 	json_t *guard = json_object();
@@ -187,30 +164,38 @@ static bool guard_by_counter(struct hap_flow *flow, const struct hap_rule *rule,
 	tree_set_text(limit, "status", hap_is(status, "429") ? NULL : status);
 	tree_set_text(limit, "ratelimit_headers", "never");
 	hap_add_guard(flow, test->sample.table, guard);
-	import_report(
-		import, flow->at, FINDING_WARNING, "%s; the rest get %s at once",
-		is_rate ? "the limit is a token bucket, and counts only the requests that pass it"
-			: "the limit counts requests in flight, not connections",
-		status);
+	import_report(import, flow->at, FINDING_WARNING, "%s; the rest get %s at once",
+		      is_rate ? "the limit is a token bucket for the requests that this rule tests"
+			      : "the limit counts requests in flight, not connections",
+		      status);
 	return true;
 }
 
 bool hap_guard_rule(struct hap_flow *flow, const struct hap_rule *rule,
 		    const struct hap_literal *literal)
 {
-	for (const struct hap_literal *one = literal; one; one = one->next) {
+	if (literal->test->sample.subject == HAP_UNREADABLE)
+		return false;
+	for (const struct hap_literal *one = literal->next; one; one = one->next) {
 		if (one->test->sample.subject == HAP_UNREADABLE)
 			return false;
 	}
 	if (literal->test->sample.subject < HAP_AUTH) {
-		(void)refuse_guard(flow, "only one test of the response, for a header, is "
-					 "translated; use `maps` or `error_pages[].intercept`");
+		hap_error(flow, NULL,
+			  "only one test of the response, for a header, is "
+			  "translated; use `maps` or `error_pages[].intercept`");
 		return strstr(rule->action, "-header") != NULL;
 	}
 	if (literal->next)
-		return refuse_guard(flow, "a guard tests one userlist or counter; split the rule");
-	return literal->test->sample.subject == HAP_AUTH ? guard_by_password(flow, rule, literal)
-							 : guard_by_counter(flow, rule, literal);
+		return hap_error(flow, NULL,
+				 "a guard tests one userlist or counter; split the rule");
+	if (literal->test->sample.subject == HAP_COUNTER)
+		return guard_by_counter(flow, rule, literal);
+	if (hap_is(rule->action, "auth") && literal->is_negated)
+		return require_password(flow, rule->args, literal->test);
+	return hap_error(flow, NULL,
+			 "a password can only be required; write `http-request auth unless "
+			 "{ http_auth(USERLIST) }` before this rule");
 }
 
 /* ---- the client's address ---- */
@@ -241,10 +226,9 @@ void hap_trust_proxies(struct hap_flow *flow, const char *expression,
 		return;
 	if (is_late || hap->set_src || !header || flow->is_tcp || flow->backend || !proxies ||
 	    proxies->next || proxies->is_negated || proxies->test->sample.subject != HAP_CLIENT) {
-		(void)refuse_guard(
-			flow,
-			"only one `set-src hdr(NAME) if { src PROXIES }` before any other use of "
-			"`src` is translated; list the proxies in `forwarded.trusted`");
+		hap_error(flow, NULL,
+			  "only one `set-src hdr(NAME) if { src PROXIES }` before any other use of "
+			  "`src` is translated; list the proxies in `forwarded.trusted`");
 		flow->refused_at = flow->at;
 		return;
 	}
@@ -256,7 +240,6 @@ void hap_trust_proxies(struct hap_flow *flow, const char *expression,
 		tree_set_text(config, "forwarded.client_from", "x_forwarded_for");
 	else
 		tree_set_text(config, "forwarded.client_header", header);
-	import_report(hap->import, flow->at, FINDING_WARNING,
-		      "these proxies are trusted on all listeners, and their X-Forwarded-Proto "
-		      "decides `ssl_fc`");
+	hap_warn(flow, "these proxies are trusted on all listeners and skipped in X-Forwarded-For, "
+		       "and their X-Forwarded-Proto decides `ssl_fc`");
 }

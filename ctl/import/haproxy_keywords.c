@@ -35,15 +35,16 @@ static const struct hap_keyword keywords[] = {
 	KEYWORD(GLOBAL, TRANSLATED, "user", "`process.user`"),
 	KEYWORD(GLOBAL, TRANSLATED, "log", "`access_log`"),
 	KEYWORD(GLOBAL, TRANSLATED, "ca-base, crt-base, chroot", "the paths of certificates and of origins' Unix sockets"),
-	KEYWORD(GLOBAL, TRANSLATED, "setenv, presetenv", "the value replaces each use of the variable"),
+	KEYWORD(GLOBAL, TRANSLATED, "setenv", "the value replaces each use of the variable"),
 	KEYWORD(GLOBAL, TRANSLATED, "ssl-default-bind-options, ssl-default-bind-ciphers, ssl-default-bind-ciphersuites, ssl-default-bind-curves", "`listeners[].tls`"),
 	KEYWORD(GLOBAL, TRANSLATED, "ssl-default-server-options, ssl-server-verify", "`pools[].tls`"),
 	KEYWORD(GLOBAL, DIFFERS, "uid", "the edge keeps its user until you set `process.user` to a name"),
+	KEYWORD(GLOBAL, DIFFERS, "tune.bufsize, tune.http.maxhdr", "the edge has its own limits on headers; see `limits`"),
 	KEYWORD(GLOBAL, IGNORED, "daemon, master-worker, pidfile, group, gid, ulimit-n, hard-stop-after, grace, mworker-max-reloads, strict-limits, set-dumpable, quiet, debug, zero-warning, insecure-fork-wanted, expose-experimental-directives, external-check, setcap, unix-bind", "the service manager and `process` control the process"),
 	KEYWORD(GLOBAL, IGNORED, "tune.*, nbproc, cpu-map, thread-groups, spread-checks, max-spread-checks, maxpipes, maxsslconn, maxcompcpuusage, maxcomprate, maxzlibmem, nosplice, noepoll, nopoll, nokqueue, noreuseport, busy-polling, ssl-mode-async, ssl-engine, fd-hard-limit, httpclient.*", TUNING),
 	KEYWORD(GLOBAL, IGNORED, "stats *, server-state-file, server-state-base, localpeer, node, description", "use `admin` and meridianctl for the runtime API"),
 	KEYWORD(GLOBAL, IGNORED, "log-tag, log-send-hostname", LOGGING),
-	KEYWORD(GLOBAL, IGNORED, "default-path", "relative paths are resolved from `--prefix`, or from the directory of the file"),
+	KEYWORD(GLOBAL, DIFFERS, "default-path", "relative paths are resolved from `--prefix`, or from the directory of the file"),
 	KEYWORD(GLOBAL, IGNORED, "ssl-dh-param-file, ssl-default-server-ciphers, ssl-default-server-ciphersuites, ssl-default-server-curves, ssl-load-extra-files, ssl-load-extra-del-ext", "the edge has no DHE ciphers, offers modern ciphers to origins, and fetches OCSP responses"),
 	KEYWORD(GLOBAL, LOST, "maxconnrate, maxsessrate, maxsslrate", "use `guards[].limits` or `limits.max_queue_delay`"),
 	KEYWORD(GLOBAL, LOST, "lua-load, lua-load-per-thread, lua-prepend-path", SCRIPTS),
@@ -75,12 +76,19 @@ static const struct hap_keyword keywords[] = {
 	KEYWORD(PROXY, DIFFERS, "compression offload", "origins still receive Accept-Encoding"),
 	KEYWORD(PROXY, DIFFERS, "option http-buffer-request", "request bodies are streamed unless you set `proxy.buffer_request`"),
 	KEYWORD(PROXY, DIFFERS, "http-check disable-on-404", "a 404 marks the origin as down, also for sticky sessions"),
+	KEYWORD(PROXY, TRANSLATED, "option http-server-close, option http-keep-alive", "`pools[].max_idle_connections`", "connection"),
+	KEYWORD(PROXY, DIFFERS, "option httpclose, option forceclose", "only connections to origins are closed after each response", "connection"),
+	KEYWORD(PROXY, TRANSLATED, "http-reuse, hash-balance-factor", "`pools[].max_idle_connections` and `hash.load_factor`"),
+	KEYWORD(PROXY, DIFFERS, "option prefer-last-server", "each request is balanced separately; use `pools[].sticky`"),
+	KEYWORD(PROXY, DIFFERS, "tcp-request inspect-delay", "a TCP listener with routes closes a connection that is silent for `timeouts.client_header`, and HTTP listeners add no delay"),
+	KEYWORD(PROXY, DIFFERS, "email-alert *", "the edge sends no mail; alert on its metrics"),
 	KEYWORD(PROXY, IGNORED, "option redispatch", "a retry always goes to another origin"),
-	KEYWORD(PROXY, IGNORED, "hash-type, hash-balance-factor", "hashing is always consistent; see `pools[].hash`"),
-	KEYWORD(PROXY, IGNORED, "option http-server-close, option http-keep-alive, option httpclose, option forceclose, option http-pretend-keepalive, option prefer-last-server, option abortonclose, option idle-close-on-response, option http-ignore-probes, http-reuse, option tcpka, option clitcpka, option srvtcpka, timeout server-fin, max-keep-alive-queue", CONNECTIONS),
-	KEYWORD(PROXY, IGNORED, "option splice-auto, option splice-request, option splice-response, option tcp-smart-accept, option tcp-smart-connect, option http-no-delay, option nolinger, option independent-streams, option http-use-htx, backlog, fullconn, bind-process, tcp-request inspect-delay, filter compression, filter cache", TUNING),
+	KEYWORD(PROXY, IGNORED, "option abortonclose", "the edge does this unless you set `ignore_client_abort`"),
+	KEYWORD(PROXY, IGNORED, "hash-type", "hashing is always consistent; see `pools[].hash`"),
+	KEYWORD(PROXY, IGNORED, "option http-pretend-keepalive, option idle-close-on-response, option http-ignore-probes, option tcpka, option clitcpka, option srvtcpka, timeout server-fin, max-keep-alive-queue", CONNECTIONS),
+	KEYWORD(PROXY, IGNORED, "option splice-auto, option splice-request, option splice-response, option tcp-smart-accept, option tcp-smart-connect, option http-no-delay, option nolinger, option independent-streams, option http-use-htx, backlog, fullconn, bind-process, filter compression, filter cache", TUNING),
 	KEYWORD(PROXY, IGNORED, "option httplog, option httpslog, option tcplog, option dontlognull, option dontlog-normal, option log-health-checks, option log-separate-errors, option logasap, log-tag, capture *, declare capture", LOGGING),
-	KEYWORD(PROXY, IGNORED, "description, id, option contstats, option socket-stats, email-alert *, load-server-state-from-file, server-state-file-name, http-check send-state, dynamic-cookie-key", "it concerns HAProxy's own state and reports"),
+	KEYWORD(PROXY, IGNORED, "description, id, option contstats, option socket-stats, load-server-state-from-file, server-state-file-name, http-check send-state, dynamic-cookie-key", "it concerns HAProxy's own state and reports"),
 	KEYWORD(PROXY, LOST, "errorloc, errorloc302, errorloc303, http-error", "use `error_pages`"),
 	KEYWORD(PROXY, LOST, "monitor fail", "use `/healthz` of `admin.listen`"),
 	KEYWORD(PROXY, LOST, "option external-check, external-check *", "use `pools[].health_check`"),
@@ -97,7 +105,8 @@ static const struct hap_keyword keywords[] = {
 
 	KEYWORD(OTHER, TRANSLATED, "user, group", "`guards[].basic.accounts`; an `insecure-password` is hashed"),
 	KEYWORD(OTHER, TRANSLATED, "nameserver", "`resolver.servers`"),
-	KEYWORD(OTHER, TRANSLATED, "total-max-size, max-object-size, max-age", "`stores[].memory`, `cache.max_object` and `cache.valid`"),
+	KEYWORD(OTHER, TRANSLATED, "total-max-size, max-object-size", "`stores[].memory` and `cache.max_object`"),
+	KEYWORD(OTHER, DIFFERS, "max-age", "a response is cached for the lifetime that it states, and otherwise only with `cache.valid`"),
 	KEYWORD(OTHER, TRANSLATED, "errorfile", "`error_pages`"),
 	KEYWORD(OTHER, IGNORED, "parse-resolv-conf, hold, resolve_retries, timeout, accepted_payload_size", RESOLVING),
 	KEYWORD(OTHER, IGNORED, "process-vary, max-secondary-entries", "the cache always obeys Vary"),
@@ -129,22 +138,24 @@ static const struct hap_keyword keywords[] = {
 	OPTION_AS(SERVER, "downinter TIME", "health_check.down_interval"),
 	OPTION_AS(SERVER, "rise N", "health_check.rise"),
 	OPTION_AS(SERVER, "fall N", "health_check.fall"),
-	OPTION_AS(SERVER, "port N", "health_check.port"),
+	OPTION_AS(SERVER, "port N", "origin.check_port"),
 	OPTION_AS(SERVER, "addr ADDRESS", "health_check.address"),
 	OPTION_AS(SERVER, "verifyhost NAME", "tls.server_name"),
 	OPTION_AS(SERVER, "ssl-max-ver VERSION", "tls.max_version"),
 	OPTION_AS(SERVER, "force-tlsv12, no-tlsv13", "tls.max_version", "1.2"),
 	OPTION_AS(SERVER, "force-tlsv13, no-tlsv12", "tls.min_version", "1.3"),
 	KEYWORD(SERVER, TRANSLATED, "ssl, verify MODE, ca-file FILE, crt FILE, sni SAMPLE, ssl-min-ver VERSION, alpn LIST, proto NAME", "`pools[].tls` and `protocol`"),
-	KEYWORD(SERVER, TRANSLATED, "check, check-ssl, cookie VALUE, disabled, enabled, resolvers NAME", "`health_check`, `sticky`, `origins` and `resolver`"),
+	KEYWORD(SERVER, TRANSLATED, "check, check-ssl, check-send-proxy, cookie VALUE, disabled, enabled, resolvers NAME", "`health_check`, `sticky`, `origins` and `resolver`"),
 	KEYWORD(SERVER, DIFFERS, "send-proxy-v2-ssl, send-proxy-v2-ssl-cn", "the PROXY header has no TLS details", "proxy_protocol", "v2"),
 	KEYWORD(SERVER, DIFFERS, "observe MODE, on-error MODE, error-limit N", "failed requests eject no origin until you set `pools[].outlier_detection`"),
 	KEYWORD(SERVER, DIFFERS, "on-marked-down ACTION, on-marked-up ACTION", "open connections stay when an origin's health changes"),
 	KEYWORD(SERVER, DIFFERS, "maxqueue N, minconn N", "the pool has one `queue`, and a fixed `max_connections` for each origin"),
-	KEYWORD(SERVER, IGNORED, "init-addr LIST, resolve-prefer FAMILY, resolve-opts LIST", RESOLVING),
+	KEYWORD(SERVER, DIFFERS, "resolve-prefer FAMILY", "every IPv4 and IPv6 address of the name becomes an origin"),
+	KEYWORD(SERVER, IGNORED, "init-addr LIST, resolve-opts LIST", RESOLVING),
 	KEYWORD(SERVER, IGNORED, "no-sslv3, no-tlsv10, no-tlsv11", OLD_TLS),
-	KEYWORD(SERVER, IGNORED, "check-send-proxy, check-sni NAME, check-alpn LIST", "health checks connect as requests do"),
-	KEYWORD(SERVER, IGNORED, "id N, tfo, no-tls-tickets, no-ssl-reuse, ciphers LIST, ciphersuites LIST, pool-max-conn N, pool-low-conn N, pool-purge-delay TIME, max-reuse N, tcp-ut TIME, ws MODE", TUNING),
+	KEYWORD(SERVER, DIFFERS, "check-sni NAME, check-alpn LIST", "health checks use the pool's `tls.server_name` and `protocol`"),
+	KEYWORD(SERVER, DIFFERS, "pool-max-conn N, max-reuse N", "idle connections are limited only by `pools[].max_idle_connections`"),
+	KEYWORD(SERVER, IGNORED, "id N, tfo, no-tls-tickets, no-ssl-reuse, ciphers LIST, ciphersuites LIST, pool-low-conn N, pool-purge-delay TIME, tcp-ut TIME, ws MODE", TUNING),
 	KEYWORD(SERVER, LOST, "track NAME, agent-check, agent-port N, agent-addr ADDRESS, agent-inter TIME, agent-send TEXT", "give the pool its own `health_check`"),
 	KEYWORD(SERVER, LOST, "source ADDRESS, usesrc ADDRESS", "the kernel selects the source address; pass the client's with `pools[].proxy_protocol`"),
 	KEYWORD(SERVER, UNSAFE, "redir PREFIX", "use `http-request redirect prefix`"),
@@ -159,7 +170,7 @@ static const struct hap_keyword keywords[] = {
 	KEYWORD(ACTION, TRANSLATED, "set-var, set-var-fmt", "the value replaces each use of the variable"),
 	KEYWORD(ACTION, TRANSLATED, "cache-use, cache-store", "`routes[].cache`"),
 	KEYWORD(ACTION, TRANSLATED, "set-src", "`forwarded.trusted`"),
-	KEYWORD(ACTION, TRANSLATED, "set-timeout", "`routes[].timeouts`"),
+	KEYWORD(ACTION, LOST, "set-timeout", "use `routes[].timeouts`"),
 	KEYWORD(ACTION, TRANSLATED, "use-service", "`prometheus-exporter` answers 404; `admin.listen` serves `/metrics`"),
 	KEYWORD(ACTION, IGNORED, "capture, set-log-level", LOGGING),
 	KEYWORD(ACTION, IGNORED, "set-nice, wait-for-handshake", TUNING),
@@ -189,7 +200,8 @@ static const struct hap_keyword keywords[] = {
 	FETCH_AS("ssl_fc_protocol, %sslv", "$tls_version"),
 	FETCH_AS("ssl_fc_cipher, %sslc", "$tls_cipher"),
 	FETCH_AS("ssl_c_used, ssl_fc_has_crt", "$tls_client_verify", "success"),
-	FETCH_AS("unique-id, uuid, %ID", "$request_id"),
+	FETCH_AS("unique-id, %ID", "$request_id"),
+	KEYWORD(FETCH, DIFFERS, "uuid", "the value is the request ID, 128 random bits in hexadecimal, which all origins also receive in a header", "$request_id"),
 	FETCH_AS("http_auth_user", "$user"),
 	KEYWORD(FETCH, TRANSLATED, "req.ssl_hello_type, req_ssl_hello_type", "`listeners[].tcp.routes`", HAP_HELLO, ""),
 	KEYWORD(FETCH, TRANSLATED, "always_true, wait_end, req.proto_http, req_proto_http", "true", "1", "1"),
@@ -210,7 +222,7 @@ static const struct hap_keyword keywords[] = {
 static void index_keywords(struct haproxy *hap)
 {
 	for (size_t i = 0; i < ARRAY_LEN(keywords); i++) {
-		struct span rest = span_str(keywords[i].names), entry, name;
+		struct span rest = span_str(keywords[i].names), entry, name = SPAN_NONE;
 		bool is_option = keywords[i].scope == HAP_BIND || keywords[i].scope == HAP_SERVER;
 		while (span_cut(&rest, ',', &entry)) {
 			entry = span_trim(entry);
@@ -259,6 +271,18 @@ enum hap_support hap_keyword_report(struct haproxy *hap, const struct directive 
 				      : "unknown here; `meridianctl import reference` lists the "
 					"keywords that are translated");
 	return support;
+}
+
+bool hap_error(const struct hap_flow *flow, const char *word, const char *why)
+{
+	import_report(flow->hap->import, flow->at, FINDING_ERROR, "%.60s%s%s", word ? word : "",
+		      word ? ": " : "", why);
+	return false;
+}
+
+void hap_warn(const struct hap_flow *flow, const char *text)
+{
+	import_report(flow->hap->import, flow->at, FINDING_WARNING, "%s", text);
 }
 
 void hap_keywords_print(struct buf *out, enum finding_kind kind, bool translated)

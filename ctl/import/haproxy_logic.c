@@ -15,6 +15,7 @@ enum {
 	MAX_TRIED_PATTERNS = 8, /* against a regular expression */
 	MAX_REGEX_STEPS = 1000,
 	STEPS_PER_REGEX = 20,
+	STEPS_PER_NETWORK = 40,  /* that is written to a route */
 	MAX_MERGED_BYTES = 1500, /* of patterns; escaped, they fit into one regular expression */
 };
 
@@ -377,7 +378,7 @@ static void write_clients(struct import *import, const struct hap_literal *fact,
 		tree_set(route, key, json_array());
 	for (size_t i = 0; i < fact->test->n_patterns; i++) {
 		const char *network = fact->test->patterns[i];
-		if (!import_step(import, 1 + json_array_size(earlier)))
+		if (!import_step(import, STEPS_PER_NETWORK + json_array_size(earlier)))
 			return;
 		if (!earlier)
 			tree_append_text(route, key, network);
@@ -438,6 +439,4 @@ void hap_write_match(struct import *import, const struct hap_literal *facts, jso
 			write_value_condition(import, fact, route);
 		}
 	}
-	if (!tree_get(route, "path"))
-		tree_set_text(route, "path.prefix", "/");
 }

@@ -14,8 +14,8 @@ struct hap_parser {
 	json_t *environment; /* from setenv */
 	struct buf word;
 	size_t n_open_ifs;
-	bool skips_section,
-		is_damaged; /* the latter: a word of this line is not what it should be */
+	bool skips_section;
+	bool is_damaged; /* a variable on this line could not be expanded */
 };
 
 /* ---- words ---- */
@@ -236,8 +236,7 @@ static void add_directive(struct hap_parser *parser, struct hap_line line)
 			hap_keyword_report(hap, &line.at, line.keyword, "") == HAP_UNSAFE;
 	if (!line.keyword)
 		return;
-	if (word_list_has("setenv presetenv", line.at.name) && line.at.n_args == 2 &&
-	    (line.at.name[0] == 's' || !getenv(line.at.args[0])))
+	if (hap_is(line.at.name, "setenv") && line.at.n_args == 2)
 		(void)json_object_set_new(parser->environment, line.at.args[0],
 					  json_string(line.at.args[1]));
 	file_line(hap->import, section, line.keyword->key ? line.keyword->key : line.at.name, line);
@@ -437,6 +436,7 @@ bool hap_read_options(struct haproxy *hap, const struct directive *at, enum hap_
 		const struct hap_keyword *keyword = hap_keyword_find(hap, scope, name, &argument);
 		if (!keyword && positive && hap_keyword_find(hap, scope, positive, NULL)) {
 			(void)json_object_del(options, positive);
+			tree_set_text(options, name, "true");
 			continue;
 		}
 		is_safe &= hap_keyword_report(hap, at, keyword, name) != HAP_UNSAFE;

@@ -8,7 +8,7 @@
 
 #include "ctl/import/haproxy.h"
 
-enum { POOL_MINUTE_MS = 60000, POOL_DAY_MS = 86400000, POOL_MAX_RETRIES = 8 };
+enum { POOL_MAX_RETRIES = 8 };
 
 /* ---- health checks ---- */
 
@@ -117,8 +117,7 @@ static json_t *http_check_of(struct haproxy *hap, const struct hap_section *back
 			set_check_header(http, import_copy(hap->import, name),
 					 import_copy(hap->import, span_trim(header)));
 	}
-	HAP_EACH(line, backend, "http-check")
-	{
+	HAP_EACH (line, backend, "http-check") {
 		if (!read_http_check_line(hap->import, line->at.args, http, &n_requests))
 			refuse_check_line(hap, line);
 	}
@@ -133,8 +132,7 @@ static json_t *tcp_check_of(struct haproxy *hap, const struct hap_section *backe
 {
 	json_t *tcp = json_object();
 
-	HAP_EACH(line, backend, "tcp-check")
-	{
+	HAP_EACH (line, backend, "tcp-check") {
 		const char *const *args = line->at.args;
 		if (hap_is(args[0], "send") && !json_object_size(tcp))
 			tree_set_text(tcp, "send", args[1]);
@@ -154,10 +152,13 @@ static void complete_health_check(struct haproxy *hap, const struct hap_section 
 				  json_t *pool)
 {
 	const struct hap_line *option = hap_setting(backend, "check");
-	const char *name = option ? option->at.name : "";
 	json_t *check = tree_get(pool, "health_check");
-	const char *kind = tree_get(pool, "tls") && !tree_get(check, "port") ? "tls" : "tcp";
+	bool connects_only = json_object_del(check, "connect_only") == 0;
+	const char *name = option && !connects_only ? option->at.name : "";
+	const char *kind = tree_get(check, "tls") ? "tls" : "tcp";
+	const struct hap_line *timeout = hap_setting(backend, "timeout check");
 
+	(void)json_object_del(check, kind);
 	if (hap_is(name, "option httpchk"))
 		tree_set(check, "http", http_check_of(hap, backend, &option->at));
 	else if (hap_is(name, "option redis-check"))
@@ -166,8 +167,28 @@ static void complete_health_check(struct haproxy *hap, const struct hap_section 
 		tree_set(check, kind,
 			 tcp_check_of(hap, hap_is(name, "option tcp-check") ? backend : NULL,
 				      check));
-	tree_set_text(check, "timeout",
-		      hap_timeout(hap, hap_setting(backend, "timeout check"), POOL_MINUTE_MS));
+	tree_set_text(check, "timeout", hap_timeout(hap, timeout, HAP_MINUTE_MS));
+	/* HAProxy's default is the interval. */
+	if (!timeout && tree_get(check, "interval")) {
+		uint64_t ms = hap_time_ms(hap, &backend->at, tree_text(check, "interval"));
+		tree_set_text(check, "timeout",
+			      import_duration(hap->import, MIN(ms, (uint64_t)HAP_MINUTE_MS)));
+	}
+}
+
+/* A check port that all origins share becomes the pool's. */
+static void share_check_port(json_t *pool)
+{
+	json_t *origins = tree_get(pool, "origins");
+	json_t *port = tree_get(json_array_get(origins, 0), "check_port");
+
+	JSON_EACH (origin, origins) {
+		if (!json_equal(port, tree_get(origin, "check_port")))
+			return;
+	}
+	tree_set(pool, "health_check.port", json_incref(port));
+	JSON_EACH (origin, origins)
+		(void)json_object_del(origin, "check_port");
 }
 
 /* ---- servers ---- */
@@ -210,9 +231,9 @@ static void set_origin_tls(struct hap_flow *flow, json_t *options, json_t *setti
 		    !tree_get(tls, "server_name"))
 			tree_set_text(tls, "server_name", name.text);
 		else if (!hap_is(name.text, tree_text(tls, "server_name")))
-			import_report(hap->import, flow->at, FINDING_ERROR,
-				      "a pool has one name for SNI and verification; write `sni "
-				      "str(NAME)`");
+			hap_error(flow, NULL,
+				  "a pool has one name for SNI and verification; write `sni "
+				  "str(NAME)`");
 	}
 	if (hap_is(verify[0] ? verify : hap_value(&hap->global, "ssl-server-verify"), "none")) {
 		tree_set_text(tls, "verify", "false");
@@ -220,16 +241,38 @@ static void set_origin_tls(struct hap_flow *flow, json_t *options, json_t *setti
 		tree_set_text(tls, "ca",
 			      hap_is(ca, "@system-ca") ? NULL : hap_tls_path(hap, "ca-base", ca));
 		if (!tree_get(tls, "server_name"))
-			import_report(
-				hap->import, flow->at, FINDING_WARNING,
-				"the edge also verifies that the certificate names this host; "
-				"`tls.server_name` sets another name");
+			hap_warn(flow,
+				 "the edge also verifies that the certificate names this host; "
+				 "`tls.server_name` sets another name");
 	}
 	tree_set_text(tls, "certificate", hap_tls_path(hap, "crt-base", tree_text(options, "crt")));
 	if (flow->is_tcp)
 		tree_set_text(settings, "protocol", "tcp");
 	else if (strstr(alpn, "h2"))
 		tree_set_text(settings, "protocol", hap_is(alpn, "h2") ? "http2" : "auto");
+}
+
+/* HAProxy checks another port or address without TLS and the PROXY header, unless told otherwise.
+ * The edge's HTTP checks connect as its requests do. */
+static void set_check_transport(struct hap_flow *flow, json_t *options, json_t *settings)
+{
+	const struct hap_line *option = hap_setting(flow->backend, "check");
+	bool is_http = option && hap_is(option->at.name, "option httpchk");
+	bool is_elsewhere = tree_get(options, "port") || tree_get(options, "addr");
+	bool has_tls = tree_get(options, "ssl"), has_proxy = tree_get(settings, "proxy_protocol");
+	bool wants_tls = tree_get(options, "check-ssl") ||
+			 (has_tls && !is_elsewhere && !tree_get(options, "no-check-ssl"));
+
+	tree_set(settings, has_tls && wants_tls ? "health_check.tls" : "health_check.tcp",
+		 json_object());
+	if (wants_tls != has_tls && (wants_tls || is_http)) {
+		hap_warn(flow, "only one of the requests and the health check uses TLS, so the "
+			       "check just opens a connection");
+		tree_set_text(settings, "health_check.connect_only", "true");
+	}
+	if (has_proxy != (tree_get(options, "check-send-proxy") || (has_proxy && !is_elsewhere)))
+		hap_warn(flow, "the health check sends a PROXY header exactly if requests do; make "
+			       "sure that the checked port accepts this");
 }
 
 /* The pool's keys, as one server's options would have them. */
@@ -250,25 +293,23 @@ static json_t *server_settings(struct hap_flow *flow, json_t *options)
 			flow->hap->import, flow->at, FINDING_ERROR,
 			"proto %.60s is not supported; put an HTTP server in front of the origin",
 			protocol);
-	if (!tree_get(options, "check"))
+	if (tree_get(options, "check")) {
+		set_check_transport(flow, options, settings);
+	} else {
 		(void)json_object_del(settings, "health_check");
-	else if (!tree_get(settings, "health_check"))
-		tree_set(settings, "health_check", json_object());
-	if (tree_get(options, "check") && tree_get(options, "check-ssl") &&
-	    !tree_get(options, "ssl")) {
-		import_report(flow->hap->import, flow->at, FINDING_WARNING,
-			      "check-ssl: without `ssl`, the health check only opens a connection");
-		tree_set(settings, "health_check.tcp", json_object());
+		(void)json_object_del(tree_get(settings, "origin"), "check_port");
 	}
 	return settings;
 }
 
 static void use_resolvers(struct haproxy *hap, const char *name)
 {
-	HAP_EACH(line, name[0] ? hap_section_find(hap, "resolvers", name) : NULL, "nameserver")
-	{
-		if (import_step(hap->import, 1) && line->at.n_args == 2)
-			tree_append_text(hap->import->config, "resolver.servers", line->at.args[1]);
+	HAP_EACH (line, name[0] ? hap_section_find(hap, "resolvers", name) : NULL, "nameserver") {
+		if (!import_step(hap->import, 1))
+			return;
+		tree_append_text(hap->import->config, "resolver.servers", line->at.args[1]);
+		import_report(hap->import, &line->at, FINDING_WARNING,
+			      "the edge uses this server for the names of all origins");
 	}
 }
 
@@ -280,10 +321,9 @@ static void share_settings(struct hap_flow *flow, json_t *settings, json_t *shar
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
 		json_t *own = tree_get(settings, keys[i]), *first = tree_get(shared, keys[i]);
-		/* Another port would report the health of another server. */
-		bool is_essential = i < 3 ||
-				    !hap_is(tree_text(own, "port"), tree_text(first, "port")) ||
-				    !hap_is(tree_text(own, "address"), tree_text(first, "address"));
+		/* Another address would report the health of another server. */
+		bool is_essential =
+			i < 3 || !hap_is(tree_text(own, "address"), tree_text(first, "address"));
 		if (!is_first && (own || first) && !json_equal(own, first)) {
 			import_report(flow->hap->import, flow->at,
 				      is_essential ? FINDING_ERROR : FINDING_WARNING,
@@ -313,11 +353,15 @@ static void add_server(struct hap_flow *flow, const struct hap_line *line, json_
 		return;
 	CLEANUP(json_drop) json_t *settings = server_settings(flow, options);
 	const char *colon = strrchr(text, ':');
-	if (colon && hap_is(colon + 1, tree_text(settings, "health_check.port")))
-		(void)json_object_del(tree_get(settings, "health_check"), "port");
+	if (colon && hap_is(colon + 1, tree_text(options, "port")))
+		(void)json_object_del(tree_get(settings, "origin"), "check_port");
 	share_settings(flow, settings, pool, is_first);
 	use_resolvers(hap, tree_text(options, "resolvers"));
-	if (text[0] == '_' && !tree_get(pool, "discover")) {
+	if (text[0] == '_') {
+		if (tree_get(pool, "discover"))
+			hap_error(flow, text, "a pool has one SRV name; split the backend");
+		tree_set(pool, "health_check.port",
+			 json_incref(tree_get(settings, "origin.check_port")));
 		tree_set_text(pool, "discover.srv",
 			      import_copy(hap->import, span_of(text, strcspn(text, ":"))));
 		return;
@@ -337,11 +381,10 @@ static void add_servers(struct hap_flow *flow, json_t *pool)
 	CLEANUP(json_drop) json_t *inherited = json_object();
 	size_t n_backups = 0;
 
-	HAP_EACH(line, &hap->global, "ssl-default-server-options")
-	backend->is_closed |=
-		!hap_read_options(hap, &line->at, HAP_SERVER, line->at.args, inherited);
-	HAP_EACH(line, backend, "server")
-	{
+	HAP_EACH (line, &hap->global, "ssl-default-server-options")
+		backend->is_closed |=
+			!hap_read_options(hap, &line->at, HAP_SERVER, line->at.args, inherited);
+	HAP_EACH (line, backend, "server") {
 		for (; defaults && defaults->at.line < line->at.line; defaults = defaults->next)
 			backend->is_closed |= !hap_read_options(hap, &defaults->at, HAP_SERVER,
 								defaults->at.args, inherited);
@@ -361,6 +404,7 @@ static void add_servers(struct hap_flow *flow, json_t *pool)
 
 static void balance_by_sample(struct hap_flow *flow, const char *expression, json_t *pool)
 {
+	const char *factor = hap_value(flow->backend, "hash-balance-factor");
 	struct hap_sample key;
 
 	if (!hap_format(flow, import_printf(flow->hap->import, "%%[%s]", expression),
@@ -368,7 +412,8 @@ static void balance_by_sample(struct hap_flow *flow, const char *expression, jso
 		return;
 	bool is_client = hap_is(key.text, "$client_address");
 	tree_set_text(pool, "balance", is_client ? "client_hash" : "hash");
-	tree_set(pool, "hash", TREE_OF("key", is_client ? NULL : key.text, "load_factor", "0"));
+	tree_set(pool, "hash",
+		 TREE_OF("key", is_client ? NULL : key.text, "load_factor", factor ? factor : "0"));
 }
 
 static void set_balance(struct hap_flow *flow, const struct hap_line *line, json_t *pool)
@@ -397,6 +442,17 @@ static void set_balance(struct hap_flow *flow, const struct hap_line *line, json
 			import, flow->at, FINDING_ERROR,
 			"this form of %.60s is not translated; use `balance: hash` with `hash.key`",
 			name);
+}
+
+static bool has_cookie_values(const struct hap_section *backend)
+{
+	for (size_t i = 0; i < 2; i++) {
+		HAP_EACH (line, backend, i ? "default-server" : "server") {
+			if (hap_has_word(line->at.args, "cookie"))
+				return true;
+		}
+	}
+	return false;
 }
 
 static void set_sticky_cookie(struct haproxy *hap, const struct directive *at, json_t *pool)
@@ -445,7 +501,7 @@ static void set_retries(struct haproxy *hap, const struct hap_section *backend, 
 		for (size_t k = 0; k < ARRAY_LEN(causes); k++)
 			tree_append_text(pool, "retry.on",
 					 word_list_has(causes[k][0], cause) ? causes[k][1] : NULL);
-		tree_append_text(pool, "retry.on", isdigit((unsigned char)cause[0]) ? cause : NULL);
+		tree_append_text(pool, "retry.on", strspn(cause, "0123456789") == 3 ? cause : NULL);
 		import_report(
 			hap->import, &line->at, FINDING_WARNING,
 			"the edge never retries an invalid response, and repeats only the methods "
@@ -464,32 +520,42 @@ static void set_pool_policies(struct hap_flow *flow, json_t *pool)
 	if ((line = hap_setting(backend, "stick")) && line->at.n_args) {
 		flow->at = &line->at;
 		balance_by_sample(flow, line->at.args[0], pool);
-		import_report(hap->import, flow->at, FINDING_WARNING,
-			      "a hash of the sample selects the origin for all requests, instead "
-			      "of a table");
+		hap_warn(flow, "a hash of the sample selects the origin for all requests, instead "
+			       "of a table");
 	}
-	if ((line = hap_setting(backend, "cookie")) && line->at.n_args && !flow->is_tcp)
+	if ((line = hap_setting(backend, "cookie")) && line->at.n_args && !flow->is_tcp &&
+	    (hap_has_word(line->at.args, "dynamic") || has_cookie_values(backend)))
 		set_sticky_cookie(hap, &line->at, pool);
 	set_retries(hap, backend, pool);
 	const struct hap_line *connect = hap_setting(backend, "timeout connect");
-	tree_set_text(pool, "connect_timeout", hap_timeout(hap, connect, 10ULL * POOL_MINUTE_MS));
+	tree_set_text(pool, "connect_timeout", hap_timeout(hap, connect, 10ULL * HAP_MINUTE_MS));
 	line = hap_setting(backend, "timeout queue");
 	JSON_EACH (origin, tree_get(pool, "origins")) {
 		if (tree_get(origin, "max_connections"))
 			tree_set_text(pool, "queue.timeout",
-				      hap_timeout(hap, line ? line : connect, POOL_DAY_MS));
+				      hap_timeout(hap, line ? line : connect, HAP_DAY_MS));
 	}
 	if (hap_setting(backend, "option accept-invalid-http-response"))
 		tree_set_text(pool, "accept_invalid_responses", "true");
+}
+
+static bool closes_connections(const struct hap_section *section)
+{
+	const struct hap_line *line = hap_setting(section, "connection");
+
+	return line && !hap_is(line->at.name, "option http-keep-alive");
 }
 
 const char *hap_pool(struct hap_flow *flow)
 {
 	struct import *import = flow->hap->import;
 	struct hap_section *backend = flow->backend;
-	const char *port = flow->port ? flow->port : "";
+	bool closes = !flow->is_tcp &&
+		      (closes_connections(flow->frontend) || closes_connections(backend) ||
+		       hap_is(hap_value(backend, "http-reuse"), "never"));
+	const char *key = import_printf(import, "%s %d", flow->port ? flow->port : "", closes);
 
-	if (hap_is(backend->pool_port, port))
+	if (hap_is(backend->pool_key, key))
 		return backend->pool;
 	/* Routes share the pool, so it does not see what their rules have changed. */
 	struct hap_flow fresh = *flow;
@@ -497,9 +563,11 @@ const char *hap_pool(struct hap_flow *flow)
 	CLEANUP(json_drop) json_t *pool = import_node(import, &backend->at);
 	add_servers(&fresh, pool);
 	set_pool_policies(&fresh, pool);
-	if (tree_get(pool, "health_check") && !tree_get(pool, "health_check.tcp"))
+	share_check_port(pool);
+	if (tree_get(pool, "health_check"))
 		complete_health_check(flow->hap, backend, pool);
-	backend->pool_port = port;
+	tree_set_text(pool, "max_idle_connections", closes ? "0" : NULL);
+	backend->pool_key = key;
 	backend->pool =
 		tree_get(pool, "origins") || tree_get(pool, "discover")
 			? import_add_named(import, "pools", backend->name, json_incref(pool))

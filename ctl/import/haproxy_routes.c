@@ -4,7 +4,6 @@
  * the rule and runs to its end first, so its routes precede those of the remaining requests, and
  * these need no negated condition.
  */
-#include <ctype.h>
 
 #include "ctl/import/haproxy.h"
 
@@ -173,16 +172,15 @@ static const struct hap_term *backend_condition(struct hap_flow *flow,
 	if (name->map ? !map_has_value(import, name->map, backend, NULL)
 		      : strncmp(name->text, backend, strcspn(name->text, "$")) != 0)
 		return NULL;
-	for (const char *at = backend; *at && name->ignores_case && name->text[0] == '$'; at++) {
-		if (isupper((unsigned char)*at))
-			return NULL;
-	}
+	if (name->ignores_case && name->text[0] == '$' && hap_has_upper(backend))
+		return NULL;
 	return hap_text_is(import, *name, HAP_STR, backend);
 }
 
 /* A name that no backend has selects the default backend. */
 static void switch_by_format(struct hap_flow *flow, const char *format, struct route_list *routes)
 {
+	const struct directive *at = flow->at;
 	struct hap_sample name;
 
 	if (!hap_format(flow, format, HAP_FOR_COMPARISON, &name)) {
@@ -199,10 +197,14 @@ static void switch_by_format(struct hap_flow *flow, const char *format, struct r
 		    split_flow(flow, backend_condition(flow, &name, section->name), &rule, routes))
 			return;
 	}
-	if (flow->is_tcp && tree_get(name.map, "exact") && tree_get(name.map, "default"))
-		enter_named_backend(flow, tree_text(name.map, "default"));
-	else
+	if (!flow->is_tcp || !tree_get(name.map, "exact") || !tree_get(name.map, "default")) {
 		enter_default_backend(flow);
+		return;
+	}
+	flow->at = at;
+	hap_warn(flow, "the map's default also gets connections without SNI, and names whose "
+		       "backend does not exist");
+	enter_named_backend(flow, tree_text(name.map, "default"));
 }
 
 /* ---- one rule ---- */
@@ -306,8 +308,7 @@ static const struct hap_term *page_condition(struct hap_flow *flow, const struct
 	bool is_monitor = hap_is(line->at.name, "monitor-uri");
 	const char *uri = is_monitor ? line->at.args[0] : "/haproxy?stats";
 
-	HAP_EACH(stats, is_monitor ? NULL : flow->owner, "stats")
-	{
+	HAP_EACH (stats, is_monitor ? NULL : flow->owner, "stats") {
 		if (hap_is(stats->at.name, "stats uri")) {
 			uri = stats->at.args[0];
 			flow->at = &stats->at;
@@ -315,7 +316,8 @@ static const struct hap_term *page_condition(struct hap_flow *flow, const struct
 	}
 	if (!uri)
 		uri = "/";
-	struct hap_sample sample = { .text = strchr(uri, '?') ? hap_target(flow) : hap_path(flow) };
+	struct hap_sample sample = { .text = is_monitor || strchr(uri, '?') ? hap_target(flow)
+									    : hap_path(flow) };
 	return hap_text_is(flow->hap->import, sample, is_monitor ? HAP_STR : HAP_BEG, uri);
 }
 
@@ -380,15 +382,14 @@ static void follow_line(struct hap_flow *flow, const struct hap_line *line,
 	const struct hap_term *condition =
 		is_page ? page_condition(flow, line) : hap_condition(flow, words);
 	if (is_response_choice(condition) && strstr(rule.action, "-header"))
-		import_report(
-			flow->hap->import, flow->at, FINDING_ERROR,
-			"only one test of the response is translated in a rule; split the rule");
+		hap_error(flow, NULL,
+			  "only one test of the response is translated in a rule; split the rule");
 	else if (hap_is(rule.action, "set-src"))
 		hap_trust_proxies(flow, rule.args[0], condition, has_read_source);
 	else if (tests_proxy_address(flow, condition)) {
-		import_report(flow->hap->import, flow->at, FINDING_ERROR,
-			      "with `accept-proxy`, this tests the load balancer; list it in "
-			      "`proxy_protocol.trusted`, or use `tcp-request session`");
+		hap_error(flow, NULL,
+			  "with `accept-proxy`, this tests the load balancer; list it in "
+			  "`proxy_protocol.trusted`, or use `tcp-request session`");
 		refuse_flow(flow);
 	} else
 		(void)split_flow(flow, condition, &rule, routes);

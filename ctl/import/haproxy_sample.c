@@ -71,12 +71,6 @@ const char *hap_header_key(const struct hap_flow *flow, const char *name)
 			     variable_suffix(flow->hap->import, name));
 }
 
-static bool refuse_sample(struct hap_flow *flow, const char *word, const char *why)
-{
-	import_report(flow->hap->import, flow->at, FINDING_ERROR, "%.60s: %s", word, why);
-	return false;
-}
-
 /* Returns the rest after the argument, or NULL if it has no end. */
 static const char *read_call_argument(struct import *import, const char *at, const char **ret_text)
 {
@@ -121,10 +115,9 @@ static bool fetch_stored(struct hap_flow *flow, const char *key, const char *nam
 	sample->ignores_case = sample->text[0] == HAP_LOWERED[0];
 	sample->text += sample->ignores_case;
 	return !json_is_null(json_object_get(flow->values, key)) ||
-	       refuse_sample(
-		       flow, name,
-		       "an earlier rule changes it in a way that the edge cannot follow; read "
-		       "it before that rule");
+	       hap_error(flow, name,
+			 "an earlier rule changes it in a way that the edge cannot follow; read "
+			 "it before that rule");
 }
 
 /* By `del-header -m beg`. */
@@ -144,8 +137,8 @@ static bool fetch_header(struct hap_flow *flow, const struct sample_call *call,
 	const char *name = call->args[0], *key = hap_header_key(flow, name);
 
 	if (call->n_args != 1)
-		return refuse_sample(flow, call->name,
-				     "expected only a header's name; remove the rest");
+		return hap_error(flow, call->name,
+				 "expected only a header's name; remove the rest");
 	if (json_object_get(flow->values, key) || header_is_removed(flow, key))
 		return fetch_stored(flow, key, name, sample);
 	sample->text = import_printf(import, "$%sheader_%s", flow->is_response ? "response_" : "",
@@ -172,9 +165,8 @@ static bool fetch_pair(struct hap_flow *flow, const struct sample_call *call,
 
 	if (call->n_args != 1 ||
 	    json_object_get(flow->values, is_query ? "query" : hap_header_key(flow, "cookie")))
-		return refuse_sample(
-			flow, call->name,
-			"expected one name, and no earlier rule that changes the value");
+		return hap_error(flow, call->name,
+				 "expected one name, and no earlier rule that changes the value");
 	sample->subject = is_query ? HAP_QUERY : HAP_COOKIE;
 	sample->name = call->args[0];
 	bool is_plain =
@@ -213,13 +205,18 @@ static bool fetch_special(struct hap_flow *flow, const struct sample_call *call,
 	const struct hap_section *named = call->name[0] == 'f' ? flow->frontend : flow->backend;
 
 	if (hap_is(call->name, "var") && (call->n_args > 1 || hap_after(call->args[0], "proc.")))
-		return refuse_sample(flow, call->args[0],
-				     "write the value instead of the variable");
+		return hap_error(flow, call->args[0], "write the value instead of the variable");
+	if (hap_is(call->name, "var") && flow->is_response && hap_after(call->args[0], "req."))
+		return hap_error(flow, call->args[0],
+				 "it has no value in a response; use the scope txn");
 	if (hap_is(call->name, "var"))
 		return fetch_stored(flow, import_printf(import, "var %s", call->args[0]),
 				    call->args[0], sample);
 	if (hap_after(call->name, "http_auth"))
-		*sample = (struct hap_sample){ .subject = HAP_AUTH, .name = call->args[0] };
+		*sample =
+			(struct hap_sample){ .subject = HAP_AUTH,
+					     .name = call->args[0],
+					     .needs_group = hap_is(call->name, "http_auth_group") };
 	else if (word_list_has("str int", call->name))
 		sample->text = import_literal(import, call->args[0]);
 	else if (word_list_has("fe_name be_name", call->name))
@@ -249,9 +246,9 @@ static bool fetch_source(struct hap_flow *flow, struct hap_sample *sample)
 	sample->subject = HAP_CLIENT;
 	hap->has_read_source |= !flow->is_tcp;
 	return flow->is_tcp || !hap->set_src || hap->set_src_frontend == flow->frontend ||
-	       refuse_sample(flow, "src",
-			     "the `set-src` of another frontend would change it; import the "
-			     "frontends separately");
+	       hap_error(flow, "src",
+			 "the `set-src` of another frontend would change it; import the "
+			 "frontends separately");
 }
 
 /* A TCP listener reads the ClientHello only if it does not terminate TLS. */
@@ -270,9 +267,9 @@ static bool fetch_variable(struct hap_flow *flow, const struct sample_call *call
 	const char *variable = sample->text;
 
 	if (!fetch_is_available(flow, call->name, variable))
-		return refuse_sample(flow, call->name,
-				     "it has no value at this stage; store it with `http-request "
-				     "set-var`, or use `mode http`");
+		return hap_error(flow, call->name,
+				 "it has no value at this stage; store it with `http-request "
+				 "set-var`, or use `mode http`");
 	if (word_list_has("$header_ $response_header_", variable))
 		return fetch_header(flow, call, sample);
 	if (word_list_has("$query_ $cookie_", variable))
@@ -289,7 +286,6 @@ static bool fetch_variable(struct hap_flow *flow, const struct sample_call *call
 		sample->text =
 			hap_join(flow->hap->import, flow_value(flow, "header host", "$authority"),
 				 hap_path(flow));
-
 	else if (hap_is(variable, "$request_id"))
 		tree_set_text(flow->hap->import->config, "forwarded.request_id", "true");
 	else if (hap_is(variable, "$server_port") && flow->is_tcp && !flow->has_proxy_protocol)
@@ -311,8 +307,11 @@ static bool fetch_sample(struct hap_flow *flow, struct sample_call *call, struct
 					 span_of(call->name, (size_t)(suffix - call->name)));
 		keyword = hap_keyword_find(flow->hap, HAP_FETCH, call->name, NULL);
 	}
-	if (hap_keyword_report(flow->hap, flow->at, keyword, call->name) != HAP_TRANSLATED)
+	if (hap_keyword_report(flow->hap, flow->at, keyword, call->name) > HAP_DIFFERS || !keyword)
 		return false;
+	/* In an ACL, `hdr` reads the request even in a rule for responses. */
+	if (ret_method && hap_is(call->name, "hdr"))
+		call->name = "req.hdr";
 	*sample = (struct hap_sample){ .text = keyword->key, .truth = keyword->value };
 	return keyword->key ? fetch_variable(flow, call, sample)
 			    : fetch_special(flow, call, sample);
@@ -364,6 +363,8 @@ static bool add_map_entry(struct hap_flow *flow, json_t *map, struct hap_test *t
 			   : test->method == HAP_BEG ? "prefix"
 						     : "regex";
 
+	if (test->sample.ignores_case && test->method != HAP_REG && hap_has_upper(key))
+		return true; /* it never matches after `lower` */
 	test->patterns = &key;
 	if (test->method > HAP_BEG)
 		key = hap_test_regex(import, test);
@@ -390,8 +391,7 @@ static bool convert_by_map(struct hap_flow *flow, const struct sample_call *call
 			      sample->ignores_case && test.method <= HAP_BEG ? "true" : NULL);
 	for (struct span rest = span_str(text); (entry = hap_next_entry(flow->hap, &rest));) {
 		if (!add_map_entry(flow, map, &test, entry))
-			return refuse_sample(flow, call->args[0],
-					     "it is not UTF-8 text; convert it");
+			return hap_error(flow, call->args[0], "it is not UTF-8 text; convert it");
 	}
 	tree_set_text(map, "default",
 		      call->n_args > 1 ? import_literal(import, call->args[1]) : NULL);
@@ -412,9 +412,9 @@ static bool convert_by_regex(struct hap_flow *flow, const struct sample_call *ca
 	bool is_anchored = regex[0] == '^' && !strchr(regex, '|');
 
 	if (strchr(call->args[1], '\\') || (strchr(call->args[2], 'g') && !is_anchored))
-		return refuse_sample(flow, call->name,
-				     "groups and the flag g are not translated; use `replace-path` "
-				     "or `replace-header`");
+		return hap_error(flow, call->name,
+				 "groups and the flag g are not translated; use `replace-path` "
+				 "or `replace-header`");
 	const char *head =
 		hap_join(import, is_anchored ? "" : "$1", import_literal(import, call->args[1]));
 	sample->text = hap_replace(
@@ -436,7 +436,7 @@ static bool convert_to_field(struct hap_flow *flow, const struct sample_call *ca
 
 	if (!is_host_only && (!span_to_u64(span_str(call->args[0]), 100, &index) || !index ||
 			      call->n_args != 2 || !separators[0]))
-		return refuse_sample(flow, call->name, "expected a positive index and separators");
+		return hap_error(flow, call->name, "expected a positive index and separators");
 	if (index == 1 && hap_is(separators, ":") && hap_is(sample->text, "$authority")) {
 		sample->text = "$host";
 		return true;
@@ -465,6 +465,13 @@ static void choose_by_truth(struct hap_flow *flow, struct hap_sample *sample, co
 	sample->truth = NULL;
 }
 
+static void warn_about_list(const struct hap_flow *flow, const struct hap_sample *sample)
+{
+	if (sample->is_list)
+		hap_warn(flow, "the edge reads the header's whole first line, and HAProxy only its "
+			       "last comma-separated value");
+}
+
 static bool convert_sample(struct hap_flow *flow, const struct sample_call *call,
 			   struct hap_sample *sample)
 {
@@ -475,12 +482,13 @@ static bool convert_sample(struct hap_flow *flow, const struct sample_call *call
 	if (hap_keyword_report(flow->hap, flow->at, keyword, call->name) != HAP_TRANSLATED)
 		return false;
 	if (sample->subject > HAP_CLIENT || is_boolean != hap_is(call->name, "iif"))
-		return refuse_sample(flow, call->name,
-				     "it is not translated for this fetch; use an ACL");
+		return hap_error(flow, call->name,
+				 "it is not translated for this fetch; use an ACL");
 	if (hap_is(call->name, "lower")) {
 		sample->ignores_case = true;
 		return true;
 	}
+	warn_about_list(flow, sample);
 	*sample = (struct hap_sample){ .text = sample->text,
 				       .truth = is_boolean ? sample->truth : NULL,
 				       .ignores_case = sample->ignores_case };
@@ -510,8 +518,7 @@ static const char *read_expression(struct hap_flow *flow, const char *text,
 			return NULL;
 	}
 	if (!at)
-		(void)refuse_sample(flow, text,
-				    "expected at most 3 arguments, and a closing parenthesis");
+		hap_error(flow, text, "expected at most 3 arguments, and a closing parenthesis");
 	return at;
 }
 
@@ -520,8 +527,7 @@ bool hap_sample(struct hap_flow *flow, const char *expression, struct hap_sample
 {
 	const char *rest = read_expression(flow, expression, ret_sample, ret_method);
 
-	return rest &&
-	       (!*rest || refuse_sample(flow, expression, "remove the text after the sample"));
+	return rest && (!*rest || hap_error(flow, expression, "remove the text after the sample"));
 }
 
 /* ---- log formats ---- */
@@ -542,10 +548,10 @@ static const char *read_format_sample(struct hap_flow *flow, const char *at,
 		return NULL;
 	if ((at[1] == '[' && *rest++ != ']') || part->subject > HAP_CLIENT ||
 	    hap_is(part->text, HAP_HELLO)) {
-		(void)refuse_sample(flow, at,
-				    "expected %[SAMPLE], with a sample that has a variable");
+		hap_error(flow, at, "expected %[SAMPLE], with a sample that has a variable");
 		return NULL;
 	}
+	warn_about_list(flow, part);
 	if (part->truth && part->truth[0] && strchr(part->text, '$'))
 		choose_by_truth(flow, part, "1", "0");
 	return rest;
@@ -579,7 +585,6 @@ bool hap_format(struct hap_flow *flow, const char *format, enum hap_format_use u
 		ret_sample->ignores_case |= part.ignores_case && !hap_is(part.text, "$host");
 	}
 	if (ret_sample->ignores_case && use != HAP_FOR_COMPARISON)
-		import_report(import, flow->at, FINDING_WARNING,
-			      "lower: the value keeps its case; `$host` is in lower case");
+		hap_warn(flow, "lower: the value keeps its case; `$host` is in lower case");
 	return true;
 }

@@ -7,7 +7,7 @@
 #include "core/base/addr.h"
 #include "ctl/import/haproxy.h"
 
-enum { TCP_WEEK_MS = 7 * 86400000, NETWORKS_PER_STEP = 8 };
+enum { NETWORKS_PER_STEP = 8 };
 
 static bool test_has_network(const struct hap_test *test, const char *network)
 {
@@ -181,8 +181,10 @@ static json_t *admit_networks(struct hap_flow *start, const struct hap_route *ro
 static void set_idle_timeouts(struct hap_flow *start, json_t *tcp)
 {
 	struct haproxy *hap = start->hap;
+	const json_t *target =
+		tree_get(tcp, "pool") ? tcp : json_array_get(tree_get(tcp, "routes"), 0);
 	const struct hap_section *backend =
-		hap_section_find(hap, "backend listen", tree_text(tcp, "pool"));
+		hap_section_find(hap, "backend listen", tree_text(target, "pool"));
 	const struct hap_line *idle = hap_setting(backend, "timeout tunnel");
 	const struct hap_line *client = hap_setting(start->frontend, "timeout client");
 	const struct hap_line *server = hap_setting(backend, "timeout server");
@@ -193,10 +195,10 @@ static void set_idle_timeouts(struct hap_flow *start, json_t *tcp)
 					   hap_time_ms(hap, &client->at, client->at.args[0]) - 1)
 			       ? server
 			       : client;
-	tree_set_text(tcp, "idle_timeout", hap_timeout(hap, idle, TCP_WEEK_MS));
+	tree_set_text(tcp, "idle_timeout", hap_timeout(hap, idle, HAP_WEEK_MS));
 	tree_set_text(
 		tcp, "half_closed_timeout",
-		hap_timeout(hap, hap_setting(start->frontend, "timeout client-fin"), TCP_WEEK_MS));
+		hap_timeout(hap, hap_setting(start->frontend, "timeout client-fin"), HAP_WEEK_MS));
 }
 
 void hap_tcp_listener(struct hap_flow *start, json_t *listener)

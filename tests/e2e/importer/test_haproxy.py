@@ -2,7 +2,7 @@
 """HAProxy configurations: the imported edge behaves as HAProxy does."""
 import pytest
 
-from differential import assert_same
+from differential import assert_same, differences
 from origin import plain
 from scenario import HERE, YARDSTICK, Case, Down, Request, basic
 
@@ -69,7 +69,7 @@ CASES = [
         Request(WWW + "/docs/a%20b/c?d", 308),
         *get(WWW, 302, "/v1/a?b", "/first"),
         *get(WWW, 301, "/wikis", "/wiki/a?b"),
-        *get(WWW, 200, "/wiki/a/", "/wiki/a.png", "/robots.txt", "/me", "/up", "/"),
+        *get(WWW, 200, "/wiki/a/", "/wiki/a.png", "/robots.txt", "/me", "/up", "/up?a", "/"),
         Request(WWW + "/pay?a", 307),
         Request(WWW + "/logout", 303),
         Request(WWW + "/", 204, method="OPTIONS"),
@@ -120,13 +120,39 @@ CASES = [
     case("cached", [
         Request(WWW + "/static/a.js", 200, times=2),
         Request(WWW + "/page", 200, times=2),
+        *(Request(WWW + "/static/" + name, 200, times=2) for name in ("personal", "private")),
+        Request(WWW + "/static/a.js", 200, basic()),
         Request(WWW + "/page", 200, {"Accept-Encoding": "gzip"}),
         Request(WWW + "/other", 200, {"Accept-Encoding": "gzip"}),
     ], answers={"/static/a.js": plain("a()", Content_Type="text/javascript", Cache_Control="max-age=30"),
+                "/static/private": plain("a", Cache_Control="private", CDN_Cache_Control="max-age=30"),
                 "/page": plain("<p>text</p>" * 50, Content_Type="text/html")}),
+    case("certificates", [
+        *(Request(f"https://{host}.example.com:{port}/", 200) for host in "abc" for port in (443, 8443)),
+        Request("https://a.example.com:8443/admin", 403),
+        Request("https://a.example.com:9443/", 0),
+    ], files={"sites.txt": "certs/b.pem\n# the first is the default\ncerts/a.pem\n"},
+        certificates={"certs/a.pem": ["a.example.com"], "certs/b.pem": ["b.example.com"]}),
+    case("fronted", [
+        Request(WWW + "/", 200),
+        Request(WWW + "/", 200, {"X-Language": "de"}),
+        Request(WWW + "/", 403, {"X-Forwarded-For": BLOCKED}, client=OFFICE),
+        Request(WWW + "/", 403, {"X-Forwarded-For": ELSEWHERE}, client=BLOCKED),
+        Request("ws://www.example.com/", 200),
+    ]),
+    case("sni_map", [Request(f"https://{host}.example.com/", 200) for host in ("git", "upper", "gone", "www")],
+         files={"names.map": "git.example.com git\nUPPER.example.com git\ngone.example.com gone\n"}),
 ]
 
 
 @pytest.mark.parametrize("site", CASES, ids=lambda site: site.name)
 def test_the_imported_edge_equals_haproxy(site):
     assert_same(site)
+
+
+def test_a_rule_tests_the_rewritten_path_as_the_origin_receives_it(tmp_path):
+    """HAProxy would send //admin, but the edge sends /admin."""
+    (tmp_path / "a.cfg").write_text("listen web\nmode http\nbind :80\nhttp-request replace-path /api(.*) \\1\n"
+                                    "http-request deny if { path_beg /admin }\nserver one app.internal:80\n")
+    found = differences(Case(tmp_path / "a.cfg", get(WWW, 200, "/api//admin", "/api/users")))
+    assert [(one.expected, one.actual) for one in found if one.part == "status"] == [(200, 403)]

@@ -75,6 +75,13 @@ def outcomes(done):
     ({"backend": "http-response deny if { status 500 }"}, "test of the response", WHOLE | {"/admin": 403}),
     ({"backend": "server two 127.0.0.1:9003 ssl verify none"}, "servers differ", WHOLE | {"/admin": 403}),
     ({"backend": "filter spoe config a.conf"}, "guards[].waf", WHOLE | {"/admin": 403}),
+    ({"backend": "http-request allow if { src ::1 } || { http_auth(u) }\nhttp-request auth"}, "can only be required",
+     WHOLE | {"/admin": 403}),
+    ({"backend": "http-response set-header X-A %[var(req.a)]"}, "use the scope txn", WHOLE),
+    ({"backend": "server a _a._tcp.test:80\nserver b _b._tcp.test:80"}, "one SRV name", WHOLE),
+    ({"backend": "http-response set-header X-A 1 if { hdr(B) 1 }"}, "no value at this stage", WHOLE | {"/admin": 403}),
+    ({"backend": "http-request del-header Authorization\nhttp-request auth unless { http_auth(u) }",
+      "rest": "userlist u\nuser a insecure-password b"}, "changes Authorization", WHOLE | {"/admin": 403}),
     ({"backend": "errorloc 503 http://example.com/"}, "error_pages", WHOLE),
     ({"backend": "timeout server soon"}, '"soon" is not a time', WHOLE),
     ({"rest": "global\nfrobnicate"}, "frobnicate", {"/": 403}),
@@ -84,6 +91,58 @@ def test_an_error_refuses_the_requests_that_it_may_concern(translate, parts, mes
     assert (whole.returncode, whole.stdout, partial.returncode) == (78, "", 78)
     assert message in whole.stderr and message in partial.stdout
     assert outcomes(partial) == expected
+
+
+@pytest.mark.parametrize("parts, message", [
+    ({"backend": "http-request set-header X-A %[hdr(X-B)]"}, "last comma-separated value"),
+    ({"backend": "http-request set-header X-A %[uuid()]"}, "the request ID"),
+    ({"backend": "default-server check port 81 send-proxy"}, "sends a PROXY header"),
+    ({"backend": "option httpchk\ndefault-server check port 81 ssl verify none"}, "just opens a connection"),
+    ({"backend": "default-server resolvers r", "rest": "resolvers r\nnameserver a 127.0.0.1:5353"}, "all origins"),
+    ({"backend": "cookie S insert\ndefault-server cookie a"}, "sticky.secret"),
+    ({"backend": "option httpclose"}, "only connections to origins"),
+    ({"backend": "option prefer-last-server"}, "balanced separately"),
+    ({"rest": "listen t\nmode tcp\nbind 127.0.0.1:8081 alpn h2\nserver s 127.0.0.1:1"}, "alpn"),
+])
+def test_a_difference_is_a_warning(translate, parts, message):
+    done = translate(site(**parts))
+    assert done.returncode == 0 and any("warning" in line and message in line for line in done.stderr.splitlines())
+
+
+@pytest.mark.parametrize("parts, key, expected", [
+    ({"frontend": "option http-server-close"}, "max_idle_connections", 0),
+    ({"backend": "cookie S insert"}, "sticky", None),
+    ({"backend": "retry-on 503 0rtt-rejected"}, "retry", {True: [503]}),  # YAML 1.1 reads `on` as true
+    ({"backend": "http-reuse never"}, "max_idle_connections", 0),
+    ({"backend": "option http-server-close\noption http-keep-alive"}, "max_idle_connections", None),
+    ({"backend": "balance source\nhash-balance-factor 150"}, "hash", {"load_factor": 150}),
+    ({"backend": "default-server check inter 10s port 81"}, "health_check",
+     {"interval": "10s", "timeout": "10s", "port": 81, "tcp": {}}),
+    ({"backend": "default-server check ssl verify none port 81 check-ssl"}, "health_check", {"port": 81, "tls": {}}),
+    ({"backend": "default-server check ssl verify none no-check-ssl"}, "health_check", {"tcp": {}}),
+    ({"backend": "server two 127.0.0.1:9003 check port 82\ndefault-server check port 81"}, "origins",
+     [{"address": "127.0.0.1:9003", "check_port": 82}, {"address": "127.0.0.1:9001", "check_port": 81}]),
+])
+def test_a_pool_setting(translate, parts, key, expected):
+    assert yaml.safe_load(translate(site(**parts)).stdout)["pools"][0].get(key) == expected
+
+
+def test_a_response_that_a_rule_makes_private_is_not_cached(translate):
+    rules = "http-request cache-use c\nhttp-response set-header Cache-Control private\nhttp-response cache-store c"
+    done = translate(site(backend=rules, rest="cache c\ntotal-max-size 4"), "--partial")
+    assert done.returncode == 78 and "cache" not in routes(done)[0]
+
+
+def test_an_empty_list_of_groups_admits_no_user(translate):
+    done = translate(site(backend="http-request auth unless { http_auth_group(u) }",
+                          rest="userlist u\nuser a insecure-password b"), "--partial")
+    assert outcomes(done) == WHOLE | {"/admin": 403}
+
+
+def test_a_tcp_listener_with_only_routes_has_the_tunnel_timeout(translate):
+    done = translate("frontend a\nbind 127.0.0.1:8080\ntimeout client 5s\nuse_backend b if { req.ssl_sni b.test }\n"
+                     "backend b\ntimeout tunnel 2h\nserver s 127.0.0.1:1")
+    assert yaml.safe_load(done.stdout)["listeners"][0]["tcp"]["idle_timeout"] == "2h"
 
 
 def test_a_header_that_cannot_be_set_is_removed(translate):
@@ -118,7 +177,7 @@ def test_quoting_escapes_comments_and_line_ends(translate):
 
 
 def test_a_password_is_not_printed(translate):
-    done = translate(site(backend="http-request allow if { http_auth(u) }\nhttp-request auth realm R",
+    done = translate(site(backend="http-request auth realm R unless { http_auth(u) }",
                           rest="userlist u\nuser a insecure-password opensesame"))
     assert done.returncode == 0 and "opensesame" not in done.stdout + done.stderr
     assert routes(done)[0]["guards"] == ["u"]
@@ -142,7 +201,14 @@ def test_nothing_is_printed_for_an_unreadable_file(translate, text, message):
     assert (done.returncode, done.stdout) == (78, "") and message in done.stderr
 
 
+def test_a_long_address_list_on_many_routes_is_too_large(translate, tmp_path):
+    (tmp_path / "a.lst").write_text("".join(f"10.0.{i >> 8}.{i & 255}\n" for i in range(20000)))
+    rules = "".join(f"use_backend admin if {{ path /{i} }}\n" for i in range(500))
+    done = translate(site("http-request allow if { src -f a.lst }\nhttp-request deny\n" + rules))
+    assert done.returncode == 78 and "too large" in done.stderr
+
+
 def test_a_thousand_sites_are_imported(translate):
     rules = "".join(f"acl h{i} hdr(host) -i {i}.example.com\nuse_backend b{i} if h{i}\n" for i in range(1000))
     done = translate(site(rules, rest="".join(f"backend b{i}\nserver s 127.0.0.1:{i + 1}\n" for i in range(1000))))
-    assert done.returncode == 0 and len(routes(done)) == 1002
+    assert done.returncode == 0 and len(routes(done)) == 1002 and done.stdout.count("\n") < 4100
