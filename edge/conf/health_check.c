@@ -193,6 +193,14 @@ void health_check_check(struct conf *conf, const struct pool_conf *pool)
 {
 	const struct health_check_conf *check = &pool->health_check;
 
+	for (size_t i = 0; i < pool->n_origins; i++) {
+		const struct origin_conf *origin = &pool->origins[i];
+		if (origin->check_port &&
+		    (!check->set || check->port || origin_socket_path(origin->address)))
+			conf_error(conf, &origin->check_port,
+				   "`check_port` needs a `host:port` origin and a `health_check` "
+				   "without `port`; change those, or remove the key");
+	}
 	if (!check->set)
 		return;
 	if (check->http.set + check->grpc.set + check->tcp.set + check->tls.set != 1)

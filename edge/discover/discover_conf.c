@@ -14,6 +14,7 @@
 static const struct conf_key origin_keys[] = {
 	{ .name = "address", .type = CONF_TYPE_ENDPOINT, CONF_AT(struct origin_conf, address), .required = true, .allows_socket = true,
 	  .help = "The origin's `host:port`, or `unix:PATH` for a Unix domain socket. Each address of a host name becomes a separate origin." },
+	CONF_COUNT(struct origin_conf, check_port, 0, 65535, "0", "The port of this origin's health check, for origins that are checked on different ports. 0 uses `health_check.port`, or else the origin's own port."),
 	ORIGIN_SETTING_KEYS,
 	CONF_END
 };

@@ -12,6 +12,7 @@ struct origin_conf {
 	uint32_t weight;          /* 0: gets no new clients */
 	uint32_t max_connections; /* requests in flight on all workers; 0: no limit */
 	const char *zone;         /* NULL: local to every zone */
+	uint32_t check_port;      /* 0: as `health_check` says */
 	bool backup;
 };
 extern const struct conf_section origin_section;

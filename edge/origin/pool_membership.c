@@ -108,6 +108,8 @@ static int endpoint_start_checks(const struct watched_server *server, struct end
 
 	if (!pool->health_check.set)
 		return 0;
+	if (server->conf.check_port)
+		addr_set_port(&setup.target.addr, (uint16_t)server->conf.check_port);
 	return err_pass(check_scheduler_start(&setup, &endpoint->checker));
 }
 

@@ -43,6 +43,8 @@ def site(tmp_path_factory):
     site.served = site.make("served")
     site.pool("port", [site.served.address], health_check={
         **FAST, "http": {"path": "/health"}, "port": int(site.asked.address.rsplit(":", 1)[1])})
+    site.pool("own-port", [{"address": "127.0.0.1:1", "check_port": int(site.asked.address.rsplit(":", 1)[1])},
+                           {"address": site.served.address, "check_port": 1}], health_check={**FAST, "tcp": {}})
     site.h2 = H2Origin()
     site.servers.append(site.h2)
     site.pool("h2", [site.h2.address], protocol="http2", health_check={**FAST, "http": {"path": "/health"}})
@@ -113,6 +115,10 @@ def test_another_port_may_be_asked(site):
     site.is_now("port", "up")
     assert site.asked.requests("/health") and not site.served.requests("/health")
     assert site.get("port").body == "served"
+
+
+def test_each_origin_may_have_its_own_check_port(site):
+    site.is_now("own-port", "up", "down")
 
 
 def test_origins_of_http2_are_asked_by_http2(site):
