@@ -140,7 +140,8 @@ static void print_flow(struct buf *out, json_t *node)
 		print_flow(out, value);
 		separator = ", ";
 	}
-	json_array_foreach (node, i, value) {
+	json_array_foreach(node, i, value)
+	{
 		buf_add_str(out, i ? ", " : "");
 		print_flow(out, value);
 	}
@@ -173,8 +174,7 @@ static void find_repeats(struct yaml_printer *printer, json_t *node)
 	json_t *value;
 	size_t i;
 
-	json_array_foreach (node, i, value)
-		find_repeats(printer, value);
+	json_array_foreach(node, i, value) find_repeats(printer, value);
 	json_object_foreach (node, key, value) {
 		const char *text = repeat_key(printer, key, value);
 		bool is_seen = text && json_object_get(printer->repeats, text);
@@ -206,7 +206,8 @@ static bool needs_lines(struct yaml_printer *printer, json_t *node)
 	json_t *value;
 	size_t i;
 
-	json_array_foreach (node, i, value) {
+	json_array_foreach(node, i, value)
+	{
 		if (json_object_get(value, TREE_SOURCE))
 			return true;
 	}
@@ -286,7 +287,8 @@ static void print_block_list(struct yaml_printer *printer, json_t *list, int ind
 	json_t *outer = printer->source, *item;
 	size_t i;
 
-	json_array_foreach (list, i, item) {
+	json_array_foreach(list, i, item)
+	{
 		json_t *source = json_object_get(item, TREE_SOURCE);
 		printer->source = source ? source : outer;
 		buf_printf(printer->out, "%*s-", indent, "");

@@ -44,8 +44,10 @@ static void configuration_comes_first_and_text_gets_its_charset(void **state)
 	struct mime_types *types;
 
 	(void)state;
-	const struct mime_types_conf conf = { .types = confs, .n_types = ARRAY_LEN(confs), .charset = "utf-8", .default_type =
-					      "text/plain" };
+	const struct mime_types_conf conf = { .types = confs,
+					      .n_types = ARRAY_LEN(confs),
+					      .charset = "utf-8",
+					      .default_type = "text/plain" };
 
 	assert_int_equal(mime_types_new(&conf, &types, NULL), 0);
 	type_is(types, "js", "application/javascript");
