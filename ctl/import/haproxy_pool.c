@@ -98,7 +98,24 @@ static bool read_http_check_line(struct import *import, const char *const *args,
 		return ++*n_requests == 1 && read_check_request(args + 1, http);
 	if (hap_is(args[0], "expect"))
 		return read_check_expectation(import, args + 1, http);
-	return is_plain_check_line(args);
+	return is_plain_check_line(args) ||
+	       (hap_is(args[0], "connect") && hap_is(args[1], "ssl") && !args[2]);
+}
+
+/* `http-check connect ssl` in a backend whose requests do not use TLS. */
+static bool check_needs_own_tls(struct haproxy *hap, const struct hap_section *backend,
+				const json_t *pool)
+{
+	HAP_EACH (line, backend, "http-check") {
+		if (hap_is(line->at.args[0], "connect") && hap_is(line->at.args[1], "ssl") &&
+		    !tree_get(pool, "tls")) {
+			import_report(hap->import, &line->at, FINDING_WARNING,
+				      "a health check uses TLS only if requests do, so this one "
+				      "just connects");
+			return true;
+		}
+	}
+	return false;
 }
 
 static json_t *http_check_of(struct haproxy *hap, const struct hap_section *backend,
@@ -153,7 +170,8 @@ static void complete_health_check(struct haproxy *hap, const struct hap_section 
 {
 	const struct hap_line *option = hap_setting(backend, "check");
 	json_t *check = tree_get(pool, "health_check");
-	bool connects_only = json_object_del(check, "connect_only") == 0;
+	bool connects_only = json_object_del(check, "connect_only") == 0 ||
+			     check_needs_own_tls(hap, backend, pool);
 	const char *name = option && !connects_only ? option->at.name : "";
 	const char *kind = tree_get(check, "tls") ? "tls" : "tcp";
 	const struct hap_line *timeout = hap_setting(backend, "timeout check");

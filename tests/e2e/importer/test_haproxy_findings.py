@@ -119,6 +119,7 @@ def test_a_difference_is_a_warning(translate, parts, message):
     ({"backend": "default-server check inter 10s port 81"}, "health_check",
      {"interval": "10s", "timeout": "10s", "port": 81, "tcp": {}}),
     ({"backend": "default-server check ssl verify none port 81 check-ssl"}, "health_check", {"port": 81, "tls": {}}),
+    ({"backend": "option httpchk\nhttp-check connect ssl\ndefault-server check"}, "health_check", {"tcp": {}}),
     ({"backend": "default-server check ssl verify none no-check-ssl"}, "health_check", {"tcp": {}}),
     ({"backend": "server two 127.0.0.1:9003 check port 82\ndefault-server check port 81"}, "origins",
      [{"address": "127.0.0.1:9003", "check_port": 82}, {"address": "127.0.0.1:9001", "check_port": 81}]),

@@ -63,11 +63,11 @@ SITES = {
         location = /show {{ proxy_set_header X-Seen "$arg_id,$arg_tab,$is_args"; {PASS} }}""",
         get("/user/7?id=1&tab=2 /clear?id=1 /same /same?id=3 /show?ID=4")),
 
-    "groups": ("", f"""
+    "groups": ("", """
         server_name ~^(?<shop>\\w+)\\.example\\.net$ ~^(?<shop>\\w+)\\.example\\.org$ www.example.net;
-        location /host {{ return 200 "$1 $shop"; }}
-        location ~ ^/lost/(.*) {{ if ($http_user_agent ~ bot) {{ return 403; }} return 200 "[$1]"; }}
-        location ~ ^/kept/(.*) {{ set $id $1; if ($arg_a ~ ^(x+)) {{ return 200 "$id $1"; }} return 200 $id; }}""",
+        location /host { return 200 "$1 $shop"; }
+        location ~ ^/lost/(.*) { if ($http_user_agent ~ bot) { return 403; } return 200 "[$1]"; }
+        location ~ ^/kept/(.*) { set $id $1; if ($arg_a ~ ^(x+)) { return 200 "$id $1"; } return 200 $id; }""",
         [*get("/host /lost/a /kept/a /kept/a?a=xx"), *get("/host", "a.example.net"), *get("/host", "b.example.org"),
          *get("/host", "www.example.net")]),
 
