@@ -133,6 +133,9 @@ static int print_import(struct ctl *ctl, struct import *import, const char *file
 		if (import->n_errors)
 			buf_add_str(&ctl->out, "# This translation is incomplete:\n");
 		import_print_findings(import, FINDING_ERROR, "# ", &ctl->out);
+		buf_add_str(&ctl->out,
+			    "# Written by meridianctl import. See docs/guides/proxy/migrating.md "
+			    "for the reasons behind the settings.\n");
 		buf_add(&ctl->out, span_from(buf_span(&yaml), yaml.at[0] == '\n'));
 	}
 	if (has_result && !import->n_errors)

@@ -305,7 +305,8 @@ static const char *present_header(struct hap_flow *flow, const char *name)
 {
 	if (strcasecmp(name, "Set-Cookie") == 0) {
 		hap_error(flow, name,
-			  "use `cookies`, `rewrite.cookie_paths` or `rewrite.cookie_domains`");
+			  "the edge does not rewrite cookies by regular expression; use `cookies`, "
+			  "`rewrite.cookie_paths` or `rewrite.cookie_domains`");
 		return NULL;
 	}
 	if (!word_list_has("Host Location", name))
@@ -551,6 +552,8 @@ static void add_forwarding_headers(struct hap_flow *flow)
 			import, &line->at, FINDING_WARNING,
 			"the header is sent for every client; to keep the header of a proxy in "
 			"front, list that proxy in `forwarded.trusted`");
+	else if (!name)
+		import_warn_of_forwarded_for(import, &line->at);
 	tree_add_header_rule(flow->route, "request_headers",
 			     (struct tree_header_rule){ .op = "add",
 							.name = name ? name : "X-Forwarded-For",

@@ -164,10 +164,12 @@ static bool guard_by_counter(struct hap_flow *flow, const struct hap_rule *rule,
 	tree_set_text(limit, "status", hap_is(status, "429") ? NULL : status);
 	tree_set_text(limit, "ratelimit_headers", "never");
 	hap_add_guard(flow, test->sample.table, guard);
-	import_report(import, flow->at, FINDING_WARNING, "%s; the rest get %s at once",
-		      is_rate ? "the limit is a token bucket for the requests that this rule tests"
-			      : "the limit counts requests in flight, not connections",
-		      status);
+	import_report(
+		import, flow->at, FINDING_WARNING, "%s; excess requests get %s at once",
+		is_rate ? "the limit is a token bucket, so a client that stays above the rate is "
+			  "still served at that rate, whereas HAProxy blocks it entirely"
+			: "the limit counts requests in flight, not connections",
+		status);
 	return true;
 }
 

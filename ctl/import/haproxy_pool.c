@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <regex.h>
 
+#include "core/base/addr.h"
 #include "ctl/import/haproxy.h"
 
 enum { POOL_MAX_RETRIES = 8 };
@@ -489,7 +490,7 @@ static void set_sticky_cookie(struct haproxy *hap, const struct directive *at, j
 			import_printf(hap->import, "%s%s", life,
 				      isdigit((unsigned char)life[strlen(life) - 1]) ? "s" : ""));
 	import_report(hap->import, at, FINDING_WARNING,
-		      "the edge sets %s, with its own values and attributes, so each client is "
+		      "the edge sets %s, with its own values and SameSite=Lax, so each client is "
 		      "balanced once more; set `sticky.secret` to keep sessions across restarts",
 		      is_own ? "the cookie" : "a separate cookie");
 }
@@ -507,7 +508,20 @@ static void set_retries(struct haproxy *hap, const struct hap_section *backend, 
 	const struct hap_line *line = hap_setting(backend, "retry-on");
 	const char *retries = hap_value(backend, "retries");
 	uint64_t n;
+	const json_t *origins = tree_get(pool, "origins");
+	const char *address = tree_text(json_array_get(origins, 0), "address");
+	struct addr only;
 
+	/* A name may have several addresses. */
+	if (json_array_size(origins) == 1 && !tree_get(pool, "discover") &&
+	    addr_parse(span_str(address), &only)) {
+		if (retries && !hap_is(retries, "0"))
+			import_report(hap->import, &hap_setting(backend, "retries")->at,
+				      FINDING_WARNING,
+				      "the edge retries only at another origin, so a backend with "
+				      "one server answers 502 at once while it restarts");
+		return;
+	}
 	if (span_to_u64(span_str(retries), UINT32_MAX, &n) && n > POOL_MAX_RETRIES) {
 		import_report(hap->import, &hap_setting(backend, "retries")->at, FINDING_WARNING,
 			      "the edge retries at most %d times", POOL_MAX_RETRIES);

@@ -420,7 +420,9 @@ static void follow_rules(struct hap_flow *flow, struct route_list *routes)
 		flow->refused_at = &flow->backend->at;
 	if (flow->refused_at) {
 		(void)json_object_clear(flow->route);
-		tree_set_text(flow->route, "respond.status", "403");
+		tree_set(flow->route, "respond",
+			 TREE_OF("status", "403", "body",
+				 "This route was not translated from HAProxy.\n"));
 		flow->source = flow->refused_at;
 	}
 	json_decref(flow->values);

@@ -227,6 +227,24 @@ void import_report(struct import *import, const struct directive *directive, enu
 		import->exhausted = true;
 }
 
+void import_warn_of_forwarded_for(struct import *import, const struct directive *directive)
+{
+	if (!import->has_warned_of_forwarded_for && !tree_get(import->config, "forwarded.trusted"))
+		import_report(import, directive, FINDING_WARNING,
+			      "the edge drops a client's own X-Forwarded-For; behind a load "
+			      "balancer or CDN, list its addresses in `forwarded.trusted`");
+	import->has_warned_of_forwarded_for = true;
+}
+
+/* Whether two findings differ only in their line. */
+static bool is_repeated_finding(const char *a, const char *b)
+{
+	size_t len = strcspn(a, ":");
+
+	return strncmp(a, b, len + 1) == 0 &&
+	       span_eq(span_str(strchr(a + len + 1, ':')), span_str(strchr(b + len + 1, ':')));
+}
+
 static int compare_findings(const void *a, const void *b)
 {
 	return strverscmp(*(const char *const *)a, *(const char *const *)b);
@@ -248,8 +266,15 @@ void import_print_findings(const struct import *import, enum finding_kind kind, 
 			lines[n++] = line;
 	}
 	qsort(lines, n, sizeof(*lines), compare_findings);
-	for (size_t i = 0; i < n; i++)
-		buf_printf(out, "%s%s\n", prefix, lines[i]);
+	for (size_t i = 0, end = 1; i < n; i = end++) {
+		while (kind == FINDING_IGNORED && end < n &&
+		       is_repeated_finding(lines[i], lines[end]))
+			end++;
+		buf_printf(out, "%s%s", prefix, lines[i]);
+		if (end - i > 1)
+			buf_printf(out, " (%zu times)", end - i);
+		buf_add_byte(out, '\n');
+	}
 	free(lines);
 }
 

@@ -408,8 +408,9 @@ void nginx_set_shared(struct nginx *nginx, const struct directive *directive, js
 		tree_set_text(node, key, value);
 	else if (value && strcmp(tree_text(node, key), value) != 0)
 		NGINX_WARN(nginx, directive,
-			   "`%s` is shared with another server, whose value applies: %s", key,
-			   tree_text(node, key));
+			   "the edge has one `%s` for these servers, so an earlier server's value, "
+			   "%s, applies here too",
+			   key, tree_text(node, key));
 }
 
 static void apply_nginx_rule(struct nginx *nginx, struct directive *directive, json_t *node)

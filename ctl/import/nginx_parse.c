@@ -276,7 +276,9 @@ static bool parse_nginx_block(struct nginx_parser *parser, const struct directiv
 		return false;
 	if (directive)
 		nginx_syntax_error(parser, directive->line,
-				   "this directive does not end with \";\"");
+				   word_list_has("global defaults frontend", directive->name)
+					   ? "this looks like an HAProxy file; use `import haproxy`"
+					   : "this directive does not end with \";\"");
 	else if (token == (opened ? NGINX_TOKEN_CLOSE : NGINX_TOKEN_EOF))
 		return true;
 	else if (opened && token == NGINX_TOKEN_EOF)

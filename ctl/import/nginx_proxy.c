@@ -195,6 +195,8 @@ static void add_proxy_header(struct nginx *nginx, const struct nginx_request *re
 		rule.op = "append";
 	else if (json_object_get(seen, key))
 		rule.op = "add";
+	if (strcmp(rule.op, "append") == 0)
+		import_warn_of_forwarded_for(nginx->import, set);
 	if (!json_object_get(seen, key) ||
 	    strcmp(json_string_value(json_object_get(seen, key)), rule.value) != 0)
 		tree_add_header_rule(route, "request_headers", rule);

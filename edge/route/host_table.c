@@ -85,18 +85,25 @@ static int host_owner_add(struct host_table *table, struct host_owner **list,
 	return 0;
 }
 
+static struct host_name *host_name_in(struct host_name *names, struct span text)
+{
+	struct host_name *name;
+
+	TABLE_FIND(names, text, name);
+	return name;
+}
+
 static int host_name_add(struct host_table *table, struct host_name **names, struct span text,
 			 const struct service *service, bool is_explicit)
 {
 	uint8_t *lower = arena_take_bytes(&table->arena, text.len);
-	struct host_name *name;
 
 	if (!lower)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < text.len; i++)
 		lower[i] = (uint8_t)tolower(text.at[i]);
 	text = span_of(lower, text.len);
-	TABLE_FIND(*names, text, name);
+	struct host_name *name = host_name_in(*names, text);
 	if (!name) {
 		name = ARENA_NEW(&table->arena, struct host_name);
 		if (!name)

@@ -454,7 +454,7 @@ static struct request_captures route_captures(const struct route *route, const s
 static bool route_conditions_hold(const struct route *route, struct match_request *request,
 				  struct span *groups)
 {
-	for (uint32_t i = route->n_path_captures; i < route->n_captures; i++)
+	for (uint32_t i = route->n_path_captures; groups && i < route->n_captures; i++)
 		groups[i] = SPAN_NONE;
 	request->captures = route_captures(route, groups);
 	return match_evaluate(route->match, request, groups + route->n_path_captures);

@@ -139,3 +139,15 @@ def test_a_large_installation(tmp_path):
 def test_the_guide_has_the_current_tables():
     page = (ROOT / "docs/guides/proxy/migrating.md").read_text()
     assert page.endswith(run_tool("meridianctl", "import", "reference")), "run tests/lint/regenerate"
+
+
+def test_repeated_messages_are_given_once(tmp_path):
+    location = PROXY + " proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for; tcp_nodelay on;"
+    done = run_import(tmp_path, server(f"location /a {{ {location} }}\nlocation /b {{ {location} }}"))
+    ignored, warning = done.stderr.splitlines()
+    assert ignored.startswith("site.conf:3: ignored: tcp_nodelay") and ignored.endswith("(2 times)")
+    assert "`forwarded.trusted`" in warning
+
+
+def test_an_haproxy_file_is_recognised(tmp_path):
+    assert "use `import haproxy`" in run_import(tmp_path, "global\n  maxconn 10\n").stderr

@@ -112,7 +112,9 @@ def test_a_difference_is_a_warning(translate, parts, message):
 @pytest.mark.parametrize("parts, key, expected", [
     ({"frontend": "option http-server-close"}, "max_idle_connections", 0),
     ({"backend": "cookie S insert"}, "sticky", None),
-    ({"backend": "retry-on 503 0rtt-rejected"}, "retry", {True: [503]}),  # YAML 1.1 reads `on` as true
+    ({"backend": "retry-on 503 0rtt-rejected\nserver two 127.0.0.1:9003"},
+     "retry", {True: [503]}),  # YAML 1.1 reads `on` as true
+    ({"backend": "retries 3"}, "retries", None),  # a single origin gets no retry
     ({"backend": "http-reuse never"}, "max_idle_connections", 0),
     ({"backend": "option http-server-close\noption http-keep-alive"}, "max_idle_connections", None),
     ({"backend": "balance source\nhash-balance-factor 150"}, "hash", {"load_factor": 150}),
