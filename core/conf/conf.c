@@ -154,9 +154,27 @@ int conf_parse_yaml(struct conf *conf, struct span text, size_t file_index)
 		       : 0;
 }
 
+static void report_other_format(struct conf *conf, struct span text)
+{
+	const yaml_node_t *root = yaml_document_get_node(&conf->yaml.document, conf->root_node);
+	CLEANUP(buf_fini) struct buf advice;
+
+	buf_init(&advice, CONF_ADVICE_BYTES);
+	if (conf->is_unbound || (root && root->type != YAML_MAPPING_NODE))
+		conf->section->advice->other_format(text, &advice);
+	if (!advice.len)
+		return;
+	conf_report(conf, &conf->errors, (struct conf_pos){ 0 }, "%.*s",
+		    SPAN_FMT(buf_span(&advice)));
+	conf->is_unbound = true;
+	conf->root_node = 0;
+}
+
 static void conf_parse(struct conf *conf, const struct conf_source *source, struct span text)
 {
 	conf->root_node = conf_parse_yaml(conf, text, 0);
+	if (conf->section->advice)
+		report_other_format(conf, text);
 	if (conf->root_node && conf->section->layers)
 		conf->root_node = conf_compose(conf, source, conf->root_node);
 	if (!conf->is_unbound && !conf->files) {
@@ -203,6 +221,7 @@ static int read_conf_source(const struct conf_source *source, const struct conf_
 		return err_pass(r);
 	MUST(conf);
 	conf->skips_unknown_keys = skips_unknown_keys;
+	conf->is_generated = source->is_generated;
 	r = is_file ? conf_read_bytes(source->path, &text) : 0;
 	if (r < 0) {
 		conf_report(conf, &conf->errors, (struct conf_pos){ 0 }, "cannot be read: %s",
@@ -222,6 +241,11 @@ int conf_read(const struct conf_source *source, const struct conf_section *secti
 	      struct conf **ret_conf, void **ret_root)
 {
 	return err_pass(read_conf_source(source, section, false, ret_conf, ret_root));
+}
+
+bool conf_is_generated(const struct conf *conf)
+{
+	return conf->is_generated;
 }
 
 int conf_read_text(struct span text, const char *name, const struct conf_section *section,

@@ -84,6 +84,14 @@ struct conf_key {
 
 enum { CONF_MAX_CHAIN = 256 };
 
+/* Remedies for a program's common mistakes. Each function may add one to `out`. */
+struct conf_advice {
+	void (*unknown_key)(const char *section_name, struct span name, struct buf *out);
+	void (*bad_scalar)(const struct conf_key *key, struct span text, struct buf *out);
+	/* For a file that is not a YAML mapping. */
+	void (*other_format)(struct span text, struct buf *out);
+};
+
 struct conf_section {
 	const char *name; /* for the reference page: "pools[]" */
 	size_t struct_size;
@@ -95,6 +103,7 @@ struct conf_section {
 	 * embedded struct, and the pointer at this offset leads from each to the next. */
 	size_t next_offset;
 	const struct conf_layers *layers; /* of a daemon's root; NULL: a single, literal file */
+	const struct conf_advice *advice; /* of a root; NULL: none */
 	const char *help;
 };
 

@@ -188,8 +188,17 @@ static void report_bad_socket(struct conf *conf, const struct conf_key *key, str
 static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			      struct node_ref ref)
 {
+	char quote[CONF_QUOTE_BYTES];
+	CLEANUP(buf_fini) struct buf advice;
+
+	buf_init(&advice, CONF_ADVICE_BYTES);
+	if (conf->section->advice && ref.node->type == YAML_SCALAR_NODE)
+		conf->section->advice->bad_scalar(key, conf_node_text(ref.node), &advice);
 	mark_key_unset(conf, key);
-	if (type == CONF_TYPE_CHOICE)
+	if (advice.len)
+		bind_error(conf, ref.mark, "expected %s, found %s; %.*s", conf_type_example(type),
+			   describe_node(ref.node, quote), SPAN_FMT(buf_span(&advice)));
+	else if (type == CONF_TYPE_CHOICE)
 		report_bad_choice(conf, key, ref);
 	else if (type == CONF_TYPE_COUNT && key->has_range)
 		report_out_of_range(conf, key, type, ref);
@@ -365,6 +374,15 @@ static const struct conf_key *report_unknown_key(struct conf *conf,
 	size_t n = 0;
 	struct buf list;
 
+	buf_init(&list, CONF_ADVICE_BYTES);
+	if (conf->section->advice)
+		conf->section->advice->unknown_key(section->name, name, &list);
+	if (list.len) {
+		bind_error(conf, mark, "unknown key %s: %.*s", conf_quote(name, quote),
+			   SPAN_FMT(buf_span(&list)));
+		buf_fini(&list);
+		return NULL;
+	}
 	list_section_keys(section, &list);
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (!key->name[0])

@@ -42,8 +42,9 @@ extern const struct conf_section rollout_section;
 
 struct conf_source {
 	const char *path;
-	struct span text; /* used in place of the file's content, unless `at` is NULL */
-	bool is_sealed;   /* `text` may not open files or read the environment */
+	struct span text;  /* used in place of the file's content, unless `at` is NULL */
+	bool is_sealed;    /* `text` may not open files or read the environment */
+	bool is_generated; /* `text` was written from command-line flags */
 	/* False: a managed member uses the revision at STATE/rollout/current. */
 	bool has_revision;
 	const char *revision_dir; /* NULL: no revision */
@@ -55,6 +56,7 @@ int conf_read(const struct conf_source *source, const struct conf_section *secti
 /* The real path of the revision in use. NULL: none. */
 const char *conf_revision_dir(const struct conf *conf);
 bool conf_is_idle(const struct conf *conf);
+bool conf_is_generated(const struct conf *conf); /* as its source */
 /* Removes the revision's directory from the paths in `text`, and returns the new length. */
 size_t conf_shorten_paths(const struct conf *conf, char *text, size_t len);
 /* Calls `fn` for each YAML file other than the main one, and for their directories. */

@@ -29,6 +29,7 @@ enum {
 	CONF_MAX_DEPTH = 32,
 	CONF_MAX_KEYS = 256, /* of one section's table */
 	CONF_QUOTE_BYTES = 64,
+	CONF_ADVICE_BYTES = 400,
 };
 
 /* The position in the file of the value bound at [at, at + len). */
@@ -79,7 +80,7 @@ struct conf {
 	size_t n_positions, cap_positions;
 	struct conf_path *paths; /* all bound paths */
 	bool no_memory;          /* sticky: reading ends with -ENOMEM */
-	bool skips_unknown_keys;
+	bool skips_unknown_keys, is_generated;
 	bool is_unbound;  /* nothing is bound, so later findings would mislead */
 	bool lacks_names; /* a referenced name may be missing: only findings about paths count */
 	struct conf_pos damaged[CONF_MAX_ERRORS]; /* sections with an error from binding */

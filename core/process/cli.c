@@ -78,6 +78,7 @@ static void print_daemon_help(const struct program *program)
 	       "  --check              Validate FILE, print all errors and warnings, and exit.\n"
 	       "  --reload             Reload the running process that uses FILE, and wait for\n"
 	       "                       the result. Starts a binary upgrade if one is needed.\n"
+	       "                       FILE must set admin.socket. SIGHUP reloads without it.\n"
 	       "  --ready-fd N         Write \"ready\" to file descriptor N once serving.\n"
 	       "  --print-config-help  Print the configuration reference in Markdown.\n"
 	       "  --version            Print the version.\n"
@@ -221,7 +222,7 @@ static bool parse_daemon_options(const struct program *program, int argc, char *
 		if (!parse_daemon_option(program, c, options, ret_exit))
 			return false;
 	}
-	if (options->n_args)
+	if (program->generator && options->n_args)
 		return generate_config_text(program, argv[optind], options, ret_exit);
 	options->path = optind + 1 == argc ? argv[optind] : NULL;
 	if (!options->path && !options->print_help)
@@ -252,7 +253,8 @@ static int read_generated_config(const struct program *program, const struct cli
 				 struct buf *errors, void **ret_config)
 {
 	const struct conf_source source = { .path = options->path,
-					    .text = buf_span(&options->text) };
+					    .text = buf_span(&options->text),
+					    .is_generated = true };
 	struct conf *conf;
 	void *root;
 	int r = conf_read(&source, program->section, &conf, &root);
@@ -277,8 +279,9 @@ static void *load_startup_config(const struct program *program, const struct cli
 	struct buf errors;
 
 	buf_init(&errors, MAX_TEXT_BYTES);
-	int r = options->n_args ? read_generated_config(program, options, &errors, &config)
-				: program->read(path, &errors, &config);
+	int r = program->generator && options->n_args
+			? read_generated_config(program, options, &errors, &config)
+			: program->read(path, &errors, &config);
 	if (config && options->check && program->check)
 		program->check(config, path, &errors);
 	if (r >= 0)

@@ -98,9 +98,9 @@ int find_process_user(const struct process_section *section, struct process_user
 	return err_pass(r);
 }
 
-int become_process_user(const struct process_section *section)
+int become_process_user(const struct process_section *section, bool is_from_flags)
 {
-	struct process_user user;
+	struct process_user user = { 0 };
 	int r = find_process_user(section, &user);
 
 	if (r < 0)
@@ -110,6 +110,8 @@ int become_process_user(const struct process_section *section)
 		r = privileges_drop(&user);
 	if (r < 0)
 		LOG_ERROR("process.user", kv_str("user", section->user), kv_err(r));
+	else if (user.uid == 0 && is_from_flags)
+		LOG_WARN("process.root", kv_str("advice", "add --user NAME to drop privileges"));
 	else if (user.uid == 0)
 		LOG_WARN("process.root", kv_str("advice", "set process.user to drop privileges"));
 	return err_pass(r);

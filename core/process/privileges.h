@@ -25,6 +25,6 @@ void privileges_set_core_dumps(bool allowed);
 /* These look up process.user, and switch to it. Both log their failures. */
 struct process_section; /* core/process/process_conf.h */
 int find_process_user(const struct process_section *section, struct process_user *ret_user);
-int become_process_user(const struct process_section *section);
+int become_process_user(const struct process_section *section, bool is_from_flags);
 /* Runs after privileges are dropped. A missing file is not reported. */
 void warn_if_unreadable(const char *path);

@@ -272,7 +272,7 @@ int process_confine(struct process *process, const struct process_section *secti
 		LOG_ERROR("process.pid_file", kv_str("file", section->pid_file), kv_err(r));
 		return err_pass(r);
 	}
-	r = become_process_user(section);
+	r = become_process_user(section, conf_is_generated(conf));
 	if (r < 0)
 		return err_pass(r);
 	conf_each_path(conf, warn_if_unreadable);

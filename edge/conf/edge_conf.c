@@ -9,6 +9,7 @@
 #include <ctype.h>
 
 #include "core/conf/path_check.h"
+#include "edge/conf/advice.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/conf/shorthand.h"
 #include "edge/http/header_validation.h"
@@ -161,7 +162,7 @@ static const struct conf_layers edge_layers = {
 	.idle_keys = (const char *const[]){ "workers", "purge", "limits", "tls", "timeouts", NULL },
 };
 const struct conf_section edge_section = {
-	.name = "meridian-edge", .struct_size = sizeof(struct edge_conf), .keys = edge_keys, .layers = &edge_layers,
+	.name = "meridian-edge", .struct_size = sizeof(struct edge_conf), .keys = edge_keys, .layers = &edge_layers, .advice = &edge_advice,
 	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
 	.help = "The configuration file of meridian-edge.",
 };
@@ -249,7 +250,8 @@ void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 	admin_cluster_check(conf, &edge->admin, edge->cluster.set);
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);
-	path_dir_warn(conf, &edge->state_folder);
+	if (!conf_is_generated(conf)) /* or else the edge creates the directory */
+		path_dir_warn(conf, &edge->state_folder);
 	listeners_check(conf, edge);
 	acme_check(conf, edge);
 	maps_check(conf, edge);

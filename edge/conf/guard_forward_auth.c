@@ -64,12 +64,14 @@ static void subrequest_path_check(struct conf *conf, const char *const *path)
 
 static void sign_in_check(struct conf *conf, const char *const *url)
 {
-	if (!*url)
+	const char *text = *url;
+
+	if (!text)
 		return;
 	template_check(conf, url);
-	if (!http_value_is_valid(span_str(*url)))
+	if (!http_value_is_valid(span_str(text)))
 		conf_error(conf, url, "expected a URL on one line, without control characters");
-	else if ((*url)[0] != '/' && (*url)[0] != '$' && !strstr(*url, "://"))
+	else if (text[0] != '/' && text[0] != '$' && !strstr(text, "://"))
 		conf_error(conf, url,
 			   "expected the URL of the sign-in page, beginning with \"https://\" or "
 			   "\"/\"");

@@ -35,7 +35,8 @@ struct direct_origins {
 /* A word without a port is more likely a misspelt pool than an origin. */
 static bool looks_like_pool(const struct implicit_pools *pools, const char *text)
 {
-	return pools->n_written && text[0] && !strpbrk(text, ":./") && !isdigit((uint8_t)text[0]);
+	return pools->n_written && text && text[0] && !strpbrk(text, ":./") &&
+	       !isdigit((uint8_t)text[0]);
 }
 
 static void direct_origin_check(const struct implicit_pools *pools, const struct route_conf *route,
@@ -70,6 +71,9 @@ static bool direct_origins_parse(const struct implicit_pools *pools, const struc
 		const char *const *text = &origins->texts[i];
 		char address[SITE_ADDRESS_BYTES];
 		struct site_url url;
+
+		if (!*text) /* an invalid item, which has its own error */
+			return false;
 		const char *problem = site_url_parse_origin(*text, &url, address);
 
 		if (!problem && i && origins->is_tls != (url.scheme == SITE_HTTPS))
@@ -125,6 +129,7 @@ static void implicit_pool_append(struct implicit_pools *pools, const char *name,
 	struct pool_conf *pool = &pools->edge->pools[pools->edge->n_pools++];
 
 	pool->name = name;
+	pool->is_implicit = true;
 	pool->tls.set = origins->is_tls;
 	conf_position_copy(pools->conf, pool, sizeof(*pool), origins->texts);
 	pool->origins = conf_list_extend(pools->conf, &origin_section, NULL, 0, origins->n);

@@ -125,6 +125,19 @@ struct directory_loader {
 	bool has_failed;
 };
 
+static int missing_key_report(const struct directory_loader *dir, int r, const char *path)
+{
+	const char *name = basename(path), *dot = strrchr(name, '.');
+	char text[2 * CERT_ERROR_TEXT];
+
+	snprintf(text, sizeof(text),
+		 "%.160s: no private key in PEM form; add it to this file, or put it in "
+		 "%.*s.key%s%.100s%s in the same directory",
+		 path, (int)MIN(dot ? (size_t)(dot - name) : strlen(name), (size_t)100), name,
+		 dot ? " or " : "", dot ? name : "", dot ? ".key" : "");
+	return err_pass(cert_error_report(dir->loader, r, dir->place, text));
+}
+
 static int directory_cert_add(const char *certificate_file, const char *key_file, void *arg)
 {
 	struct directory_loader *dir = arg;
@@ -145,6 +158,8 @@ static int directory_cert_add(const char *certificate_file, const char *key_file
 	int r = cert_set_add(dir->set, certificate, key, text);
 
 	dir->has_failed |= r < 0;
+	if (r < 0 && !key_file && kind == CERT_FILE_CHAIN && strstr(text, "no private key in PEM"))
+		return err_pass(missing_key_report(dir, r, certificate_file));
 	return err_pass(cert_error_report(dir->loader, r, dir->place, text));
 }
 

@@ -436,13 +436,16 @@ void pool_name_check(struct conf *conf, const struct edge_conf *edge, const char
 	bool suggests = conf_n_errors(conf) < CONF_MAX_ERRORS;
 	CLEANUP(free_drop) const char **words = calloc(edge->n_pools + 1, sizeof(*words));
 	for (size_t i = 0; suggests && words && i < edge->n_pools; i++) {
-		if (edge->pools[i].name)
+		if (edge->pools[i].name && !edge->pools[i].is_implicit)
 			words[n++] = edge->pools[i].name;
 	}
 	const char *nearest = conf_nearest(*name, words, n);
-	conf_error(conf, name, "unknown pool \"%s\"%s%s%s", *name,
-		   nearest ? ": did you mean \"" : "", nearest ? nearest : "",
-		   nearest ? "\"?" : "");
+	if (nearest)
+		conf_error(conf, name, "unknown pool \"%s\": did you mean \"%s\"?", *name, nearest);
+	else
+		conf_error(conf, name,
+			   "unknown pool \"%s\": define a pool in `pools`, and write its name here",
+			   *name);
 }
 
 static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)

@@ -325,6 +325,16 @@ static void plan_add_https(const struct proxy_plan *plan)
 		   name, host, (unsigned)plan->http_port, plan->from.port);
 }
 
+/* In the form that `pools[].origins` also accepts, unless the scheme is needed. */
+static void plan_add_origin(const struct proxy_plan *plan, const char *before, const char *text)
+{
+	char address[SITE_ADDRESS_BYTES];
+	struct site_url to;
+	bool is_plain = !site_url_parse_origin(text, &to, address) && to.scheme != SITE_HTTPS;
+
+	plan_add_quoted(plan, before, is_plain ? address : text, "");
+}
+
 static void plan_add_service(const struct proxy_plan *plan)
 {
 	const struct site_url *from = &plan->from;
@@ -343,7 +353,7 @@ static void plan_add_service(const struct proxy_plan *plan)
 			   from->host, from->port);
 	buf_add_str(yaml, plan->n_origins > 1 ? "      - proxy: [" : "      - proxy: ");
 	for (size_t i = 0; i < plan->n_origins; i++)
-		plan_add_quoted(plan, i ? ", " : "", plan->origins[i], "");
+		plan_add_origin(plan, i ? ", " : "", plan->origins[i]);
 	buf_add_str(yaml, plan->n_origins > 1 ? "]\n" : "\n");
 }
 

@@ -130,7 +130,8 @@ static void service_hosts_check(struct conf *conf, const struct service_conf *se
 	}
 	if (service->n_hosts == 0 && (service->n_routes || service->n_pools == 0))
 		conf_error(conf, &service->hosts,
-			   "expected at least one host; \"*\" matches all other hosts");
+			   "expected at least one host in `hosts`, which only a file's single "
+			   "service may omit; `hosts: [\"*\"]` matches all other hosts");
 }
 
 static bool has_http_listener(const struct edge_conf *edge)

@@ -195,8 +195,33 @@ static int edge_start(void *arg)
 	return err_pass(r);
 }
 
+/* For --from and --to, which give one pool. */
+static void edge_log_listening(const struct edge_conf *edge)
+{
+	const struct pool_conf *pool = &edge->pools[0];
+	CLEANUP(buf_fini) struct buf from;
+	CLEANUP(buf_fini) struct buf to;
+	char text[ADDR_TEXT_MAX];
+
+	buf_init(&from, SIZE_MAX);
+	buf_init(&to, SIZE_MAX);
+	for (size_t i = 0; i < edge->n_listeners; i++)
+		buf_printf(&from, "%s%s%s", i ? "," : "",
+			   edge->listeners[i].tls.set ? "https://" : "",
+			   addr_text(&edge->listeners[i].address, text));
+	for (size_t i = 0; i < pool->n_origins; i++)
+		buf_printf(&to, "%s%s%s", i ? "," : "", pool->tls.set ? "https://" : "",
+			   pool->origins[i].address);
+	LOG_INFO("edge.listening", kv_span("listen", buf_span(&from)),
+		 kv_span("to", buf_span(&to)));
+}
+
 static void edge_announce(void *arg)
 {
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+
+	if (conf_is_generated(control->config->conf))
+		edge_log_listening(control->config->edge);
 	edge_report_services(arg);
 	edge_report_start(arg);
 }

@@ -189,9 +189,19 @@ static void try_log_connect_failure(const struct fetch_try *try, enum close_reas
 	const struct fetch *fetch = try->fetch;
 
 	metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_CONNECT_FAILURES, 1);
-	LOG_WARN("origin.connect", kv_str("pool", fetch->pool->conf->name),
-		 kv_addr("origin", origin_addr(try->origin)), kv_str("reason", reason_name(reason)),
-		 kv_str("detail", detail));
+	/* OpenSSL's words for a response that is not a TLS record. */
+	if (span_eq(span_str(detail), SPAN_LIT("wrong version number")) ||
+	    span_eq(span_str(detail), SPAN_LIT("packet length too long")))
+		LOG_WARN("origin.connect", kv_str("pool", fetch->pool->conf->name),
+			 kv_addr("origin", origin_addr(try->origin)),
+			 kv_str("reason", reason_name(reason)), kv_str("detail", detail),
+			 kv_str("msg", "cannot connect to the origin, which may not use TLS on "
+				       "this port; for plain HTTP, write http:// in place of "
+				       "https://, or remove the pool's `tls`"));
+	else
+		LOG_WARN("origin.connect", kv_str("pool", fetch->pool->conf->name),
+			 kv_addr("origin", origin_addr(try->origin)),
+			 kv_str("reason", reason_name(reason)), kv_str("detail", detail));
 }
 
 static void try_connect_failed(struct fetch_try *try, enum close_reason reason)

@@ -73,7 +73,8 @@ struct pool_breaker_conf {
 
 struct pool_conf {
 	const char *name;
-	int balance; /* enum pool_policy */
+	int balance;      /* enum pool_policy */
+	bool is_implicit; /* formed from the origins that a route names */
 	struct pool_hash_conf hash;
 	struct pool_sticky_conf sticky;
 	int64_t slow_start_ms;

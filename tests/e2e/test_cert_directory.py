@@ -114,7 +114,7 @@ def test_check(edge, tmp_path):
     assert "has no certificate" in check(edge, tmp_path, 78, directory=directory)
     assert "expected either" in check(edge, tmp_path, 78, directory=directory, key=edge.certs / "stem.key")
     shutil.copy(edge.certs / "stem.crt", directory)
-    assert "stem.crt" in check(edge, tmp_path, 78, directory=directory)
+    assert "put it in stem.key or stem.crt.key" in check(edge, tmp_path, 78, directory=directory)
     shutil.copy(edge.certs / "stem.key", directory)
     for name in ("y.pem", "z.pem"):
         shutil.copy(edge.certs / "00-default.pem", directory / name)

@@ -60,6 +60,8 @@ def test_it_balances_reloads_and_stops(edge, origin):
     finally:
         other.stop()
     assert origin.seen[0].header("Host") == "any.example"
+    assert edge.says(f"edge.listening listen=127.0.0.1:{port} to={origin.address},{other.address}")
+    assert edge.says("running as root; add --user NAME") == (os.geteuid() == 0) and not edge.says("process.user")
     edge.signal(signal.SIGHUP)
     until(lambda: edge.says('config.loaded file="command line" changes=0'), "the reload")
     assert curl(f"http://localhost:{port}/").status == 200
@@ -92,11 +94,32 @@ def test_a_domain_name_defaults_to_lets_encrypt_and_the_state_home(tmp_path, mon
     assert config["listeners"] == [":80", {"address": ":443", "tls": {"certificates": [{"acme": "example.com"}]}}]
     assert config["services"][0]["https_only"] and config["state_directory"] == f"{tmp_path}/.local/state/meridian-edge"
     assert config == printed("--from", "https://EXAMPLE.com.:443/", *ACME[2:])
-    assert "is valid" in run_tool("meridian-edge", "--check", *ACME) and not (tmp_path / ".local").exists()
+    assert run_tool("meridian-edge", "--check", *ACME).endswith("is valid\n") and not (tmp_path / ".local").exists()
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     assert printed(*ACME)["state_directory"] == f"{tmp_path}/meridian-edge"
     monkeypatch.setenv("STATE_DIRECTORY", "/var/lib/a:/var/lib/b")
     assert printed(*ACME)["state_directory"] == "/var/lib/a"
+
+
+def test_origins_are_printed_as_a_pool_accepts_them():
+    config = printed("--from", ":8080", "--to", ":8000", "--to", "http://app/", "--to", "unix:/run/app.sock")
+    assert config["services"][0]["routes"] == [{"proxy": ["127.0.0.1:8000", "app:80", "unix:/run/app.sock"]}]
+
+
+def test_the_help_says_what_reload_needs():
+    assert "admin.socket" in run_tool("meridian-edge", "--help")
+
+
+def test_an_origin_without_tls_is_explained(edge, tmp_path):
+    plain, port = free_port(), free_port()
+    origin = Program("origin", "meridian-edge", {
+        "workers": 1, "listeners": [f"127.0.0.1:{plain}"], "services": [{"routes": [{"respond": {}}]}]}, tmp_path).start()
+    try:
+        start(edge, "--from", port, "--to", f"https://127.0.0.1:{plain}")
+        assert curl(f"http://localhost:{port}/").status == 502
+        until(lambda: edge.says("may not use TLS"), "the advice is logged")
+    finally:
+        origin.shut_down()
 
 
 def test_values_stay_text():

@@ -20,6 +20,10 @@ def with_route(route: str) -> str:
     return f"{LISTENER}services: [{{routes: [{{{route}}}]}}]\n"
 
 
+def with_origin(origin: str) -> str:
+    return f"pools: [{{name: app, origins: [{origin}]}}]\n" + with_route("proxy: app")
+
+
 def check(tmp_path, text: str, status: int) -> str:
     (tmp_path / "edge.yaml").write_text(text)
     return run_tool("meridian-edge", "--check", tmp_path / "edge.yaml", status=status)
@@ -33,6 +37,7 @@ def check(tmp_path, text: str, status: int) -> str:
     "node: {zone: a}\n" + LISTENER + SERVICE,
     with_route('proxy: "http://app:8000/"'),
     with_route("path: /api/*, proxy: {origin: 'https://app', upgrade: []}"),
+    "pools: [{origins: [a:443], tls: {}}]\n" + with_route("proxy: {}"),
     "pools: [{origins: [a:1]}]\n" + with_route("proxy: {}"),
     "pools: [{name: app, origins: [a:1]}]\n" + with_route("proxy: app"),
     LISTENER + "services: [{hosts: a.example, routes: {proxy: 1}}, {hosts: '*', routes: {proxy: 2}}]",
@@ -57,12 +62,37 @@ def test_a_natural_spelling_is_valid(tmp_path, text):
     ("pools: [{name: 'a:1', origins: [b:1]}]\n" + with_route("proxy: 'http://a:1'"), "rename that one"),
     ("pools: [{name: a, origins: [a:1]}, {origins: [a:1]}]\n" + with_route("proxy: a"), "more than one pool"),
     (LISTENER + "services: [{hosts: [], routes: {proxy: 1}}]", "at least one host"),
-    (LISTENER + "services: [{hosts: a, routes: {proxy: 1}}, {routes: {proxy: 2}}]", "at least one host"),
+    (LISTENER + "services: [{hosts: a, routes: {proxy: 1}}, {routes: {proxy: 2}}]", "at least one host in `hosts`, which only"),
+    (with_origin("':8000'"), 'write "127.0.0.1:8000"\n'),
+    (with_origin("8000"), 'write "127.0.0.1:8000"\n'),
+    (with_origin("{address: 'http://app'}"), 'write "app:80"\n'),
+    (with_origin("'https://app'"), 'write "app:443", and add `tls: {}`'),
+    (with_origin("'http://app/x'"), "without a scheme or a path"),
+    ("guards: [{name: g, forward_auth: {pool: '127.0.0.1:8001'}}]\n" + with_route("proxy: 8000"), "define a pool in `pools`"),
+    (with_route("proxy: {origin: a:1, health_check: {}}"), "it belongs in `pools[]`"),
+    (with_route("proxy_pass: 'http://a'"), "use a route's `proxy`"),
+    (with_route("fastcgi: a:9000"), "FastCGI is not supported"),
+    (with_route("proxy: [[a]]"), "found a list"),
+    (with_route("proxy: [a:1, {}]"), "found a section"),
     ("interpolate: true\n" + with_route("respond: {body: '${node.name}'}"), "set `node.name`"),
 ])
 def test_a_mistake_gets_one_error(tmp_path, text, error):
     report = check(tmp_path, text, 78)
     assert error in report and report.endswith(": 1 error\n") and "SECRET" not in report
+
+
+@pytest.mark.parametrize("text, program", [
+    ("server {\n  listen 8080;\n  location / { proxy_pass http://127.0.0.1:8000; }\n}\n", "nginx"),
+    ("# site\nevents {}\nhttp {\n\t# note: x\n\tlog_format a 'b: c';\n}\n", "nginx"), ("listen 80;", "nginx"),
+    ("global\r\n  daemon\r\n", "haproxy"), ("listen web\n\tbind :80 # public\n\tmode http\n", "haproxy"),
+    ("listen: [\nserver: {\n", None), ("hello", None)])
+def test_a_file_of_another_proxy_points_to_the_importer(tmp_path, text, program):
+    report = check(tmp_path, text, 78)
+    assert f"`meridianctl import {program} FILE" in report if program else "import" not in report
+
+
+def test_session_tickets_on_a_listener(tmp_path):
+    assert "the top-level `tls`" in check(tmp_path, "listeners: [{address: 443, tls: {session_tickets: false}}]\n" + SERVICE, 78)
 
 
 def test_a_thousand_implicit_pools(tmp_path):
