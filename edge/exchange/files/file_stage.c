@@ -96,7 +96,7 @@ static enum close_reason select_file_route(struct exchange *x, struct span path)
 	metric_add(x->ctx->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
 	if (r != ROUTE_FOUND)
 		return r < 0 ? REASON_MEMORY : REASON_NO_ROUTE;
-	if (!route->files || !route_has_guards_of(x->route->conf, route->conf))
+	if (!route->files || request.n_limits || !route_has_guards_of(x->route->conf, route->conf))
 		return REASON_FILE_REFUSED;
 	if (!captures_encode(&captures, x->arena))
 		return REASON_MEMORY;

@@ -406,7 +406,10 @@ static inline void stage_open_world(struct stage *stage, const struct cache_rule
 	stage->routes[0] = (struct route_conf){ .path = { .prefix = "/app" },
 						.proxy = { .set = true, .pool = "app" } };
 	stage->routes[1] = (struct route_conf){ .path = { .prefix = "/hello" },
-						.respond = { true, 200, "hello\n", "text/plain" } };
+						.respond = { .set = true,
+							     .status = 200,
+							     .body = "hello\n",
+							     .content_type = "text/plain" } };
 	if (rules)
 		stage->routes[0].cache = *rules;
 	stage->hosts[0] = "www.example";
