@@ -70,7 +70,11 @@ static void longest_prefix_wins_whatever_the_order(void **state)
 		proxy("/"),
 		{ .path = { .prefix = "/static/" }, .proxy = { .set = true, .pool = "files" } },
 		proxy("/static/app/"),
-		{ .path = { .prefix = "/health" }, .respond = { true, 200, "ok\n", "text/plain" } },
+		{ .path = { .prefix = "/health" },
+		  .respond = { .set = true,
+			       .status = 200,
+			       .body = "ok\n",
+			       .content_type = "text/plain" } },
 	};
 	static const struct {
 		const char *path, *prefix;

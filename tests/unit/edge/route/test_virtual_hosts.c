@@ -12,7 +12,10 @@
 #include "edge/route/virtual_hosts.h"
 
 static const struct route_pools no_pools = { .n = 0 };
-static struct route_conf root = { .path = { .prefix = "/" }, .respond = { true, 200, "", "" } };
+static struct route_conf root = {
+	.path = { .prefix = "/" },
+	.respond = { .set = true, .status = 200, .body = "", .content_type = "" }
+};
 
 struct row {
 	const char *host, *service; /* NULL: none */
