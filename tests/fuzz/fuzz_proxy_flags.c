@@ -6,10 +6,22 @@
 #include "core/base/obj.h"
 #include "edge/conf/edge_conf.h"
 #include "edge/conf/proxy_flags.h"
+#include "edge/conf/site_url.h"
 
 enum { MAX_ARGS = 16, MAX_TEXT_BYTES = 1 << 20 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* The file may spell an origin differently, as HOST:PORT. */
+static void check_same_origin(const char *printed, const char *given)
+{
+	char a[SITE_ADDRESS_BYTES], b[SITE_ADDRESS_BYTES];
+	struct site_url url;
+
+	MUST(!site_url_parse_origin(printed, &url, a));
+	MUST(!site_url_parse_origin(given, &url, b));
+	MUST(strcmp(a, b) == 0);
+}
 
 static void check_generated(struct span yaml, const struct cli_argument *args, size_t n)
 {
@@ -26,7 +38,7 @@ static void check_generated(struct span yaml, const struct cli_argument *args, s
 			&edge->services->routes[edge->services->n_routes - 1];
 
 		if (args[i].flag == PROXY_FLAG_TO)
-			MUST(strcmp(last->proxy.origins[n_origins++], args[i].value) == 0);
+			check_same_origin(last->proxy.origins[n_origins++], args[i].value);
 		if (args[i].flag == PROXY_FLAG_USER)
 			MUST(strcmp(edge->process.user, args[i].value) == 0);
 		if (args[i].flag == PROXY_FLAG_CONTACT)
