@@ -8,7 +8,12 @@
 
 #include "ctl/import/nginx.h"
 
-enum { MAX_NUMBERED_GROUP = 9, MAX_MATCH_STEPS = 10000, STEPS_PER_REGEX = 8 };
+enum {
+	MAX_NUMBERED_GROUP = 9,
+	MAX_MATCH_STEPS = 10000,
+	STEPS_PER_REGEX = 8,
+	STEPS_PER_ROUTE_CONDITION = 100, /* it is built, copied and compared as a tree */
+};
 
 #define PATH_SUBJECT "$normalized_path"
 /* The group prefix of a regular expression whose groups have no names. Using one fails the check.
@@ -446,13 +451,14 @@ void nginx_exclude(struct nginx *nginx, struct nginx_request *request,
 
 /* ---- routes ---- */
 
-static void add_match_conditions(json_t *route, const struct nginx_condition *condition)
+static void add_match_conditions(struct import *import, json_t *route,
+				 const struct nginx_condition *condition)
 {
 	while (condition && !condition->written)
 		condition = condition->previous;
-	if (!condition)
+	if (!condition || !import_step(import, STEPS_PER_ROUTE_CONDITION))
 		return;
-	add_match_conditions(route, condition->previous);
+	add_match_conditions(import, route, condition->previous);
 	if (strcmp(condition->subject, "$method") == 0 && !condition->is_negated &&
 	    condition_is(condition, "value")) {
 		tree_append_text(route, "match.methods", condition->text);
@@ -475,6 +481,6 @@ json_t *nginx_route_new(struct nginx *nginx, const struct nginx_request *request
 	tree_set_text(route, "path.exact",
 		      request->exact ? nginx_encoded_path(nginx, request->exact) : NULL);
 	tree_set_text(route, "path.regex", request->regex);
-	add_match_conditions(route, request->conditions);
+	add_match_conditions(nginx->import, route, request->conditions);
 	return route;
 }
