@@ -11,8 +11,9 @@ set(main
 	isolation life logs operator_key overview rescue retry rollout routing steering tcp tls tracing waf websocket)
 # `tests/run --long`: soaks and packaging.
 set(long chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
-# libfaketime conflicts with the sanitizers; the others build, package or grade the release programs.
-set(release_only clocks delivery graders manifests quickstart)
+# libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
+# grade the release programs.
+set(release_only clocks delivery graders importer/large manifests quickstart)
 # The paths that every request takes also run on the release build.
 set(release_too cache cache_disk ctl edge files http1 http2 life rights secrets steering tcp tls)
 # These download packages. All others run in a network namespace that has only loopback.

@@ -128,14 +128,6 @@ def test_a_missing_certificate_is_a_warning(tmp_path):
     assert "warning: the edge cannot start on this host" in done.stderr and str(tmp_path / "a.crt") in done.stderr
 
 
-def test_a_large_installation(tmp_path):
-    text = "".join(f"upstream u{i} {{ server 127.0.0.1:{1000 + i}; }}\n"
-                   + server(f"server_name s{i}.example.com;\n" + "".join(
-                       f"location /{k}/ {{ proxy_pass http://u{i}; proxy_set_header Host $host; }}\n" for k in range(5)))
-                   for i in range(500))
-    assert len(checked(tmp_path, run_import(tmp_path, text))["services"]) == 500
-
-
 def test_the_guide_has_the_current_tables():
     page = (ROOT / "docs/guides/proxy/migrating.md").read_text()
     assert page.endswith(run_tool("meridianctl", "import", "reference")), "run tests/lint/regenerate"

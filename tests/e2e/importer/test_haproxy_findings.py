@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`meridianctl import haproxy`: what it reports, and what --partial prints."""
+import functools
 import os
 import subprocess
 
@@ -25,17 +26,19 @@ backend app
 WHOLE = {"/admin": "admin", "/": "app"}
 
 
+def import_haproxy(tmp_path, text, *options, **environment):
+    (tmp_path / "a.cfg").write_bytes(text.encode())
+    done = subprocess.run([BIN / "meridianctl", "import", "haproxy", tmp_path / "a.cfg", *options],
+                          env=os.environ | environment, capture_output=True, text=True, timeout=60)
+    if done.stdout:
+        (tmp_path / "edge.yaml").write_text(done.stdout)
+        run_tool("meridian-edge", "--check", tmp_path / "edge.yaml")
+    return done
+
+
 @pytest.fixture
 def translate(tmp_path):
-    def run(text, *options, **environment):
-        (tmp_path / "a.cfg").write_bytes(text.encode())
-        done = subprocess.run([BIN / "meridianctl", "import", "haproxy", tmp_path / "a.cfg", *options],
-                              env=os.environ | environment, capture_output=True, text=True, timeout=60)
-        if done.stdout:
-            (tmp_path / "edge.yaml").write_text(done.stdout)
-            run_tool("meridian-edge", "--check", tmp_path / "edge.yaml")
-        return done
-    return run
+    return functools.partial(import_haproxy, tmp_path)
 
 
 def site(frontend="", backend="", rest=""):
@@ -202,16 +205,3 @@ def test_set_src_trusts_the_listed_proxies(translate):
 def test_nothing_is_printed_for_an_unreadable_file(translate, text, message):
     done = translate(text, "--partial")
     assert (done.returncode, done.stdout) == (78, "") and message in done.stderr
-
-
-def test_a_long_address_list_on_many_routes_is_too_large(translate, tmp_path):
-    (tmp_path / "a.lst").write_text("".join(f"10.0.{i >> 8}.{i & 255}\n" for i in range(20000)))
-    rules = "".join(f"use_backend admin if {{ path /{i} }}\n" for i in range(500))
-    done = translate(site("http-request allow if { src -f a.lst }\nhttp-request deny\n" + rules))
-    assert done.returncode == 78 and "too large" in done.stderr
-
-
-def test_a_thousand_sites_are_imported(translate):
-    rules = "".join(f"acl h{i} hdr(host) -i {i}.example.com\nuse_backend b{i} if h{i}\n" for i in range(1000))
-    done = translate(site(rules, rest="".join(f"backend b{i}\nserver s 127.0.0.1:{i + 1}\n" for i in range(1000))))
-    assert done.returncode == 0 and len(routes(done)) == 1002 and done.stdout.count("\n") < 4100

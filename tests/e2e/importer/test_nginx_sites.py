@@ -141,12 +141,6 @@ def test_a_refused_client_gets_no_page_that_is_protected_too(tmp_path, page_rule
     assert [page["status"] for page in checked(tmp_path, done)["services"][0]["error_pages"]] == [statuses]
 
 
-def test_a_long_blocklist_is_translated_once(tmp_path):
-    rules = "".join(f"deny 10.{i >> 8}.{i & 255}.1;\n" for i in range(20000))
-    done = run_import(tmp_path, server(rules + "".join(f"location /{i}/ {{ {PROXY} }}" for i in range(1000))))
-    assert len(checked(tmp_path, done)["guards"]) == 1
-
-
 def test_ipv6only_applies_to_every_server_on_the_port(tmp_path):
     done = run_import(tmp_path, "server { listen [::]:8080; server_name a; } server { listen [::]:8080 ipv6only=off; }")
     assert [listener["address"] for listener in checked(tmp_path, done)["listeners"]] == [":8080"]
