@@ -224,10 +224,15 @@ static void add_proxy_headers(struct nginx *nginx, struct nginx_request request,
 			 json_incref(tree_get(route, "timeouts.read")));
 	else if (!url->is_grpc)
 		tree_set(route, "proxy.upgrade", json_array());
-	NGINX_EACH (hide, nginx_find_for_pass(nginx, request.scope, "hide_header"))
+	NGINX_EACH (hide, nginx_find_for_pass(nginx, request.scope, "hide_header")) {
+		if (url->is_grpc)
+			NGINX_WARN(nginx, hide,
+				   "the edge removes the header, but not a trailer of this name; "
+				   "remove that in the origin");
 		tree_add_header_rule(
 			route, "response_headers",
 			(struct tree_header_rule){ .op = "remove", .name = hide->args[0] });
+	}
 }
 
 /* ---- redirects and cookies ---- */

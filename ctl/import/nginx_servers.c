@@ -285,6 +285,12 @@ static const struct server_port *add_server_services(struct http_section *http,
 	for (; use && use->server == server && !nginx->import->exhausted; use = use->next) {
 		CLEANUP(json_drop) json_t *hosts = claim_server_hosts(http, use);
 		bool verifies = use->port->has_tls && nginx_is(server, "ssl_verify_client", "on");
+		if (tree_get(use->port->listener, "tls.client_certificate") &&
+		    strcmp(nginx_value(server, "ssl_verify_client", "off"), "off") == 0)
+			NGINX_WARN(nginx, server,
+				   "another server on this address has ssl_verify_client, so this "
+				   "one also requests and verifies client certificates; give each "
+				   "its own address");
 		text = import_printf(nginx->import, "%d %s", verifies,
 				     tree_flow(nginx->import, hosts));
 		if (json_array_size(hosts) && !json_object_get(groups, text))

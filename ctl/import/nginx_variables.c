@@ -415,6 +415,10 @@ static const char *listed_variable(struct nginx *nginx, const struct nginx_reque
 		if (is_family ? strncasecmp(name, known->names, len) != 0
 			      : !word_list_has(known->names, name))
 			continue;
+		if (request->scope && strcmp(known->names, "ssl_client_serial") == 0)
+			NGINX_WARN(nginx, request->scope,
+				   "$ssl_client_serial is in lower case on the edge; make every "
+				   "comparison with it case-insensitive, also in origins");
 		nginx->n_scoped_reads += known->is_late;
 		if (known->is_late && request->is_early)
 			return "";

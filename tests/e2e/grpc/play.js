@@ -3,7 +3,7 @@
 // Both ends of gRPC's four kinds of call, by gRPC's own library, for test_grpc.py. Messages are bare bytes:
 // what is judged is the transport.
 //
-//     node play.js serve                          prints its port; serves until its input ends
+//     node play.js serve [CERTIFICATE KEY]        prints its port; serves until its input ends
 //     node play.js ask TARGET AUTHORITY CA CASE   prints what came of it, as JSON; CA '-': cleartext
 'use strict';
 const fs = require('fs');
@@ -68,10 +68,12 @@ const handlers = {
 	},
 };
 
-function serve() {
+function serve(certificate, key) {
+	const credentials = !certificate ? grpc.ServerCredentials.createInsecure() : grpc.ServerCredentials.createSsl(
+		null, [{ cert_chain: fs.readFileSync(certificate), private_key: fs.readFileSync(key) }]);
 	const server = new grpc.Server({ 'grpc.max_receive_message_length': -1 });
 	server.addService(service, handlers);
-	server.bindAsync('127.0.0.1:0', grpc.ServerCredentials.createInsecure(), (error, port) => {
+	server.bindAsync('127.0.0.1:0', credentials, (error, port) => {
 		if (error)
 			throw error;
 		console.log(port);
@@ -174,6 +176,6 @@ async function ask(target, authority, ca, name) {
 }
 
 if (process.argv[2] === 'serve')
-	serve();
+	serve(...process.argv.slice(3));
 else
 	ask(...process.argv.slice(3));
