@@ -227,21 +227,22 @@ int sock_bound_read(int fd, struct addr *ret_addr)
 	return 0;
 }
 
-/* A slot binds to the address of its group, if another slot is already bound. */
-static struct addr group_addr(const struct sock_registry *registry, const struct sock_desc *desc)
+/* Another slot of the same address, or NULL. */
+static struct sock_entry *group_sibling(const struct sock_registry *registry,
+					const struct sock_desc *desc)
 {
-	struct sock_entry *entry;
+	struct sock_entry *entry = TAILQ_FIRST(&registry->entries);
 
-	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (is_same_sock_group(&entry->desc, desc))
-			return entry->desc.bound;
-	return desc->requested;
+	while (entry && !is_same_sock_group(&entry->desc, desc))
+		entry = TAILQ_NEXT(entry, link);
+	return entry;
 }
 
 static int socket_bind(const struct sock_registry *registry, const struct sock_request *request,
 		       struct sock_desc *desc, int *ret_fd)
 {
-	struct addr addr = group_addr(registry, desc);
+	const struct sock_entry *sibling = group_sibling(registry, desc);
+	struct addr addr = sibling ? sibling->desc.bound : desc->requested;
 	bool is_unix = addr.any.sa_family == AF_UNIX;
 	CLEANUP(fd_drop) int fd = -1;
 	int r = 0;
@@ -272,23 +273,26 @@ static int socket_bind(const struct sock_registry *registry, const struct sock_r
 	return 0;
 }
 
-/* Duplicates the supervisor's socket if there is one, and otherwise binds a new one. */
+/* Duplicates the supervisor's socket if there is one, and otherwise binds a new one. SO_REUSEPORT
+ * does not apply to a Unix socket, so its slots share one too. */
 static int socket_open(const struct sock_registry *registry, const struct sock_request *request,
 		       struct sock_desc *desc, int *ret_fd)
 {
-	struct sock_entry *activated = sock_activated_find(registry, request->type, &request->addr),
+	struct sock_entry *shared = sock_activated_find(registry, request->type, &request->addr),
 			  *entry;
 
 	TAILQ_FOREACH (entry, &registry->entries, link)
-		if (entry != activated && serves_another_purpose(entry, desc))
+		if (entry != shared && serves_another_purpose(entry, desc))
 			return err_new(-EADDRINUSE);
-	if (!activated)
+	if (!shared && request->addr.any.sa_family == AF_UNIX)
+		shared = group_sibling(registry, desc);
+	if (!shared)
 		return err_pass(socket_bind(registry, request, desc, ret_fd));
-	int r = socket_tune(activated->fd, request);
+	int r = socket_tune(shared->fd, request);
 	if (r < 0)
 		return err_pass(r);
-	desc->bound = activated->desc.bound;
-	*ret_fd = fcntl(activated->fd, F_DUPFD_CLOEXEC, 0);
+	desc->bound = shared->desc.bound;
+	*ret_fd = fcntl(shared->fd, F_DUPFD_CLOEXEC, 0);
 	return *ret_fd < 0 ? err_new(-errno) : 0;
 }
 
