@@ -321,6 +321,9 @@ static int run_program(const struct program *program, const struct cli_options *
 	timeline_open();
 	if (r == 0)
 		status = (int)program->serve(&start);
+	if (r == 0 && status != PROCESS_EXIT_OK && log->file)
+		fprintf(stderr, "%s: exiting with status %d; the cause is in the log %s\n",
+			program->name, status, log->file);
 	timeline_close();
 	loop_free(start.loop);
 	return status;

@@ -5,6 +5,7 @@ import pathlib
 import pwd
 import shutil
 import signal
+import subprocess
 import tempfile
 
 import pytest
@@ -14,7 +15,7 @@ from acme_site import AcmeCluster, host_of
 from clients import curl
 from origin import Origin
 from ports import free_port
-from program import Program, run_tool
+from program import BIN, Program, run_tool
 from wait import until
 
 HOST = host_of("eu-west-1")
@@ -67,6 +68,28 @@ def test_it_balances_reloads_and_stops(edge, origin):
     assert curl(f"http://localhost:{port}/").status == 200
     edge.signal(signal.SIGINT)
     assert edge.wait() == 0
+
+
+def test_several_workers_share_a_unix_socket(edge, origin):
+    with tempfile.TemporaryDirectory() as short:
+        path = pathlib.Path(short, "edge.sock")
+        config = printed("--from", f"unix:{path}", "--to", origin.address)
+        edge.path.write_text(yaml.safe_dump(config | {"workers": 3, "process": {"upgrade_socket": f"{short}/upgrade"}}))
+        old = edge.start().process
+        assert curl("http://localhost/", "--unix-socket", str(path)).status == 200
+        edge.start()
+        assert old.wait(timeout=60) == 0
+        assert {curl("http://localhost/", "--unix-socket", str(path)).status for _ in range(6)} == {200}
+        edge.signal(signal.SIGTERM)
+        assert edge.wait() == 0 and not path.exists()
+
+
+def test_a_failed_start_names_the_log_file(edge, origin, tmp_path):
+    config = printed("--from", origin.address, "--to", ":1")
+    edge.path.write_text(yaml.safe_dump(config | {"log": {"target": "file", "file": str(tmp_path / "error.log")}}))
+    done = subprocess.run([BIN / "meridian-edge", edge.path], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 75 and f"the cause is in the log {tmp_path}/error.log" in done.stderr
+    assert "listen.failed" in (tmp_path / "error.log").read_text()
 
 
 def test_the_printed_file_is_the_same_proxy(edge, origin):
