@@ -98,7 +98,9 @@ struct conf_section {
 	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
 	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
 	const char *shorthand; /* the key that takes a value written without keys; NULL: none */
-	size_t key_offset;     /* in a MAP's item: of the const char * that receives the key */
+	/* The key that such a value stands for if it is a plain name; NULL: `shorthand`. */
+	const char *shorthand_name;
+	size_t key_offset; /* in a MAP's item: of the const char * that receives the key */
 	/* Not 0: a SECTION may also be a list of up to CONF_MAX_CHAIN sections. The first is the
 	 * embedded struct, and the pointer at this offset leads from each to the next. */
 	size_t next_offset;

@@ -96,11 +96,22 @@ static const yaml_node_t *mapping_lookup(struct json_walk walk, const yaml_node_
 	return NULL;
 }
 
+/* Neither an address nor a port. */
+static bool node_is_plain_name(const yaml_node_t *node)
+{
+	const char *text =
+		node->type == YAML_SCALAR_NODE ? (const char *)node->data.scalar.value : "";
+
+	return !strchr(text, ':') && text[strspn(text, "0123456789")];
+}
+
 static json_t *section_to_json(struct json_walk walk, const struct conf_section *section,
 			       const yaml_node_t *node)
 {
 	const struct conf_key *key = conf_direct_key(section, node);
 
+	if (key && section->shorthand_name && node_is_plain_name(node))
+		key = conf_key_find(section, span_str(section->shorthand_name));
 	if (key && key->name[0])
 		return json_pack("{so}", key->name, value_to_json(walk, key, node));
 	if (key)

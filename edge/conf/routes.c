@@ -76,7 +76,7 @@ static const struct conf_key proxy_keys[] = {
 	CONF_END
 };
 static const struct conf_section proxy_section = {
-	.name = "services[].routes[].proxy", .struct_size = sizeof(struct route_proxy_conf), .keys = proxy_keys, .shorthand = "origins",
+	.name = "services[].routes[].proxy", .struct_size = sizeof(struct route_proxy_conf), .keys = proxy_keys, .shorthand = "origins", .shorthand_name = "pool",
 	.help = "Forwards requests to the origins of a pool (nginx `proxy_pass`).",
 };
 

@@ -158,3 +158,17 @@ def test_implicit_pools_can_be_operated_and_survive_a_reload(tmp_path):
         assert edge.stop() == 0
         a.stop()
         b.stop()
+
+
+def test_config_show_writes_out_a_pool_reference(tmp_path):
+    edge = Program("edge", "meridian-edge", {}, tmp_path)
+    edge.path.write_text(json.dumps({
+        "listeners": [f"127.0.0.1:{free_port()}"], "admin": {"socket": "admin.sock"},
+        "pools": [{"name": "app", "origins": ["127.0.0.1:1"]}],
+        "services": [{"routes": [{"path": "/a/", "proxy": "app"}, {"proxy": 8000}]}]}))
+    try:
+        edge.start()
+        shown = json.loads(run_tool("meridianctl", "--admin", f"unix:{edge.folder}/admin.sock", "--json", "config", "show"))
+    finally:
+        edge.shut_down()
+    assert [route["proxy"] for route in shown["config"]["services"][0]["routes"]] == [{"pool": "app"}, {"origins": ["8000"]}]
