@@ -32,6 +32,10 @@ static void translate_nginx(struct import *import, const char *file, struct span
 		return;
 	nginx_index(&nginx);
 	tree_set_text(import->config, "process.user", nginx_value(nginx.root, "user", NULL));
+	NGINX_EACH (user, nginx_own(nginx.root, "user"))
+		NGINX_WARN(&nginx, user,
+			   "the edge opens access logs, and reloads certificates, as this user, "
+			   "whereas nginx does so as root; give the user access to those files");
 	nginx_apply(&nginx, nginx.root, NGINX_TO_ROOT, import->config);
 	nginx_error_log(&nginx);
 	if (nginx.is_fragment)

@@ -143,3 +143,8 @@ def test_repeated_messages_are_given_once(tmp_path):
 
 def test_an_haproxy_file_is_recognised(tmp_path):
     assert "use `import haproxy`" in run_import(tmp_path, "global\n  maxconn 10\n").stderr
+
+
+def test_the_user_needs_access_to_logs_and_keys(tmp_path):
+    done = run_import(tmp_path, "user nobody;\nhttp {" + server(f"location / {{ {PROXY} }}") + "}")
+    assert "site.conf:1: warning: user: the edge opens access logs" in done.stderr
