@@ -31,4 +31,8 @@ option(MERIDIAN_WAF "a web application firewall, where libmodsecurity's headers 
 if(MERIDIAN_WAF)
 	pkg_check_modules(MODSECURITY modsecurity>=3.0)
 endif()
+option(MERIDIAN_HTTP3 "HTTP/3, if ngtcp2 and nghttp3 are installed" ON)
+if(MERIDIAN_HTTP3)
+	pkg_check_modules(QUIC IMPORTED_TARGET libngtcp2>=0.12 libnghttp3>=0.8)
+endif()
 find_program(PROTOC_C protoc-c REQUIRED)

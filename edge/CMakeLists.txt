@@ -1,8 +1,15 @@
 # edge: the regional proxy. edge-lib is all of it but main().
 if(MERIDIAN_WAF AND MODSECURITY_FOUND)
-	meridian_library(edge-lib guard/waf_engine_none.c)
+	set(left_out guard/waf_engine_none.c)
 else()
-	meridian_library(edge-lib guard/waf_engine.c guard/waf_dlopen.c guard/waf_rule_files.c)
+	set(left_out guard/waf_engine.c guard/waf_dlopen.c guard/waf_rule_files.c)
+endif()
+if(MERIDIAN_HTTP3 AND QUIC_FOUND)
+	meridian_library(edge-lib ${left_out} listen/listener_quic_none.c)
+	target_link_libraries(edge-lib PUBLIC PkgConfig::QUIC)
+else()
+	file(GLOB http3_sources RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} quic/*.c http3/*.c)
+	meridian_library(edge-lib ${left_out} listen/listener_quic.c ${http3_sources})
 endif()
 target_link_libraries(edge-lib PUBLIC daemon PkgConfig::NGHTTP2 PkgConfig::ZLIB PkgConfig::ISAL PkgConfig::BROTLI PkgConfig::ZSTD PkgConfig::PCRE2 PkgConfig::CRYPT)
 

@@ -17,14 +17,14 @@ enum { S = 1000, DAY_MS = 86400 * S };
 
 extern const struct conf_choice tls_versions[], balance_policies[], security_presets[], schemes[];
 extern const struct conf_section access_log_section, tracing_section, listener_section, tls_section,
-	acme_section, tcp_section, pool_hash_section, pool_sticky_section, discover_section,
-	pool_queue_section, pool_retry_section, pool_hedge_section, pool_breaker_section,
-	health_check_section, outliers_section, pool_section, store_section, cache_section,
-	map_section, files_section, service_section, error_page_section, compress_section,
-	guard_section, guard_access_section, limit_section, cors_section, cookies_section,
-	jwt_section, route_section, match_headers_section, forward_auth_section, waf_section,
-	request_headers_section, response_headers_section, rewrite_section, split_section,
-	mirror_section, redirect_section, request_timeouts_section;
+	http3_section, acme_section, tcp_section, pool_hash_section, pool_sticky_section,
+	discover_section, pool_queue_section, pool_retry_section, pool_hedge_section,
+	pool_breaker_section, health_check_section, outliers_section, pool_section, store_section,
+	cache_section, map_section, files_section, service_section, error_page_section,
+	compress_section, guard_section, guard_access_section, limit_section, cors_section,
+	cookies_section, jwt_section, route_section, match_headers_section, forward_auth_section,
+	waf_section, request_headers_section, response_headers_section, rewrite_section,
+	split_section, mirror_section, redirect_section, request_timeouts_section;
 
 /* The keys of a service or route that are bound to its security header settings. */
 /* clang-format off */
@@ -87,6 +87,7 @@ void access_logs_check(struct conf *conf, const struct edge_conf *edge);
 void tracing_check(struct conf *conf, const struct edge_conf *edge);
 void public_ports_check(struct conf *conf, const struct edge_conf *edge);
 void listeners_check(struct conf *conf, const struct edge_conf *edge);
+void http3_listener_check(struct conf *conf, const struct listener_section *listener);
 void acme_check(struct conf *conf, const struct edge_conf *edge); /* after listeners_check() */
 void acme_name_check(struct conf *conf, const struct edge_conf *edge, const char *const *name);
 void pools_check(struct conf *conf, const struct edge_conf *edge);
@@ -153,6 +154,7 @@ struct listener_summary listeners_summarize_for(const struct edge_conf *edge,
 						const struct service_conf *service);
 
 void listeners_warn(struct conf *conf, const struct edge_conf *edge);
+void http3_warn(struct conf *conf, const struct edge_conf *edge);
 void services_warn_ignored(struct conf *conf, const struct edge_conf *edge);
 void route_warn(struct conf *conf, const struct listener_summary *listeners,
 		const struct service_conf *service, const struct route_conf *route);

@@ -146,6 +146,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION(struct edge_conf, limits,    &limits_section,    CONF_OPTIONAL, "Limits on header sizes, client connections, queueing and memory."),
 	CONF_SECTION(struct edge_conf, tls,       &tls_section,       CONF_OPTIONAL, "TLS session resumption settings for all listeners."),
 	CONF_SECTION(struct edge_conf, http2,     &http2_section,     CONF_OPTIONAL, "HTTP/2 settings for client connections."),
+	CONF_SECTION_OPTIONAL(struct edge_conf, http3, &http3_section, "HTTP/3 (QUIC) settings for client connections."),
 	CONF_SECTION(struct edge_conf, forwarded, &forwarded_section, CONF_OPTIONAL, "Trusted proxies, forwarding headers such as X-Forwarded-For, and request IDs."),
 	CONF_LIST   (struct edge_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for all services. A service's own pages take precedence."),
 	{ .name = "access_log", .type = CONF_TYPE_LIST, .offset = offsetof(struct edge_conf, access_logs), .n_offset = offsetof(struct edge_conf, n_access_logs), .item = CONF_TYPE_SECTION, .section = &access_log_section,

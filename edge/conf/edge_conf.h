@@ -43,7 +43,7 @@ struct listener_section {
 	int http;            /* enum listener_http */
 	const char **guards; /* names of the guards that check each new connection */
 	size_t n_guards;
-	bool measure_latency, probe;
+	bool http3, measure_latency, probe;
 	uint32_t public_port; /* 0: the port of `address` */
 	struct proxy_protocol_conf {
 		bool set;
@@ -99,6 +99,14 @@ struct http2_section {
 	uint32_t resets, resets_per_s, control_frames, control_frames_per_s;
 };
 
+struct http3_section {
+	bool set;
+	int64_t alt_svc_max_age_ms; /* 0: no Alt-Svc */
+	uint32_t max_streams, retry_threshold;
+	uint64_t window_bytes;
+	uint32_t resets, resets_per_s, control_frames, control_frames_per_s;
+};
+
 struct resolver_section {
 	struct addr *servers;
 	size_t n_servers;
@@ -135,6 +143,7 @@ struct edge_conf {
 	struct timeouts_conf timeouts;
 	struct limits_conf limits;
 	struct http2_section http2;
+	struct http3_section http3;
 	struct tls_section_conf tls;
 	struct forward_conf forwarded;
 	struct access_log_conf *access_logs;
@@ -154,6 +163,7 @@ extern const struct conf_section edge_section;
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
 /* The ports that the default probe connects to. */
 struct public_ports edge_conf_public_ports(const struct edge_conf *edge);
+bool edge_conf_has_http3(const struct edge_conf *edge); /* on any listener */
 /* Fills in what the file leaves out, and adds errors and warnings to `conf`. Call it once. */
 void edge_conf_check(struct conf *conf, struct edge_conf *edge);
 /* Warns of unreachable routes. `table` must have been built from `conf`. */

@@ -66,11 +66,12 @@ static const struct conf_section proxy_protocol_section = {
 static const struct conf_key listener_keys[] = {
 	CONF_STRING(struct listener_section, name, CONF_OPTIONAL, CONF_NO_INITIAL, "Unique name of the listener, used in logs. It is required in a cluster. Otherwise the default is the address."),
 	CONF_SCALAR(struct listener_section, CONF_TYPE_LISTEN, address, CONF_REQUIRED, "Address and port to listen on. `:443` is all IPv4 and IPv6 addresses, `0.0.0.0:443` only IPv4, and `[::]:443` only IPv6."),
-	CONF_CHOICE(struct listener_section, http, listener_https, "both", "HTTP versions that clients may use. With `both`, ALPN selects the version over TLS, and the HTTP/2 preface selects it without TLS (h2c)."),
+	CONF_CHOICE(struct listener_section, http, listener_https, "both", "HTTP versions that clients may use over TCP. With `both`, ALPN selects the version over TLS, and the HTTP/2 preface selects it without TLS (h2c)."),
+	CONF_BOOL  (struct listener_section, http3, "false", "Also serves HTTP/3 (QUIC) on the same port over UDP, and advertises it in the Alt-Svc header. It needs `tls`. Read the risks in docs/guides/proxy/http3.md first."),
 	CONF_LIST_OF(struct listener_section, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of `guards` that check each new connection before the TLS handshake, by client address and country only."),
 	CONF_BOOL  (struct listener_section, measure_latency, "true", "Reports the round-trip times of clients to GTMs. Turn it off behind a load balancer that terminates TCP but preserves client addresses, because the times would be the load balancer's. Trusted proxies are never measured."),
 	CONF_BOOL  (struct listener_section, probe, "true", "Lets other regions probe this port. An address that stops answering is removed from DNS answers. Turn it off for a port that clients do not use. See docs/guides/dns/probes.md."),
-	CONF_COUNT (struct listener_section, public_port, 1, 65535, CONF_NO_INITIAL, "Port that other regions probe, when NAT or a load balancer forwards a different port to this listener. The default is the port of `address`."),
+	CONF_COUNT (struct listener_section, public_port, 1, 65535, CONF_NO_INITIAL, "Port that other regions probe and that HTTP/3 is advertised on, when NAT or a load balancer forwards a different port to this listener. The default is the port of `address`."),
 	CONF_SECTION_OPTIONAL(struct listener_section, proxy_protocol, &proxy_protocol_section, "Accepts the PROXY protocol from trusted load balancers."),
 	CONF_SECTION_OPTIONAL(struct listener_section, tls, &listener_tls_section, "Terminates TLS from clients on this listener."),
 	CONF_SECTION_OPTIONAL(struct listener_section, tcp, &tcp_section, "Proxies TCP connections at layer 4 instead of serving HTTP."),
@@ -181,6 +182,7 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 		}
 		rescue_listener_check(conf, edge, listener);
 		tcp_listener_check(conf, edge, &listener->tcp);
+		http3_listener_check(conf, listener);
 		guard_names_check(conf, edge, listener->guards, listener->n_guards);
 		listener_certificates_check(conf, edge, listener);
 		if (listener->tls.set)
@@ -330,6 +332,7 @@ void listeners_warn(struct conf *conf, const struct edge_conf *edge)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++)
 		listener_warn(conf, &edge->listeners[i]);
+	http3_warn(conf, edge);
 	forwarded_warn(conf, edge);
 	request_limits_warn(conf, &edge->limits);
 	path_output_warn(conf, &edge->tls.key_log, "key_log");

@@ -115,10 +115,10 @@ void public_ports_check(struct conf *conf, const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 
-		if (listener->public_port &&
+		if (listener->public_port && !listener->http3 &&
 		    (listener->rescue || !listener->probe || !edge->cluster.set))
 			conf_error(conf, &listener->public_port,
-				   "`public_port` is used only by probes, and this listener is not "
-				   "probed: remove it");
+				   "`public_port` is used only by probes and by `http3`, and this "
+				   "listener has neither: remove it");
 	}
 }

@@ -262,9 +262,10 @@ static void add_client_headers(struct forward_builder *builder)
  * the message (RFC 9110 7.6.3). */
 static int via_add(const struct forward_conf *conf, struct http_head *head, struct arena *arena)
 {
-	struct span version = head->version_major == 2 ? SPAN_LIT("2.0 ")
-			      : head->version_minor    ? SPAN_LIT("1.1 ")
-						       : SPAN_LIT("1.0 ");
+	struct span version = head->version_major == 3   ? SPAN_LIT("3.0 ")
+			      : head->version_major == 2 ? SPAN_LIT("2.0 ")
+			      : head->version_minor      ? SPAN_LIT("1.1 ")
+							 : SPAN_LIT("1.0 ");
 	const struct span parts[] = { version, span_str(conf->via) };
 
 	if (!conf->via[0])

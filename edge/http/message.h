@@ -90,7 +90,7 @@ struct http_head {
 
 	/* Both. */
 	uint8_t version_minor; /* as received: 0 or 1; 1 for HTTP/2 */
-	uint8_t version_major; /* 1 or 2 */
+	uint8_t version_major; /* 1, 2 or 3 */
 	enum http_body body;
 	uint64_t body_length; /* for HTTP_BODY_LENGTH, and as announced in a response to HEAD */
 	bool has_length;      /* Content-Length was present */

@@ -54,7 +54,7 @@ static void limit_describe(const char *side, enum http_error_kind kind, size_t l
 	memcpy(ret_text->key, key, sizeof(key));
 }
 
-void http_error_log_request(const struct conn *client, enum http_error_kind kind,
+void http_error_log_request(const struct addr *client, enum http_error_kind kind,
 			    struct http_request_limits limits)
 {
 	static struct log_site sites[HTTP_N_ERRORS];
@@ -73,7 +73,7 @@ void http_error_log_request(const struct conn *client, enum http_error_kind kind
 		return;
 	const struct log_field fields[] = {
 		kv_str("msg", text.message),
-		kv_client("client", conn_remote_addr(client)),
+		kv_client("client", client),
 		kv_str("key", text.key),
 		kv_uint("limit", limit),
 	};

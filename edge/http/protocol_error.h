@@ -9,6 +9,7 @@
 #include "core/base/span.h"
 #include "edge/http/close_reasons.h"
 
+struct addr;
 struct conn;
 struct requester_setup;
 
@@ -34,7 +35,7 @@ struct http_request_limits {
 };
 
 /* Logs a request that exceeds a limit. Does nothing for other kinds of error. */
-void http_error_log_request(const struct conn *client, enum http_error_kind kind,
+void http_error_log_request(const struct addr *client, enum http_error_kind kind,
 			    struct http_request_limits limits);
 /* Logs a response that is refused, and returns the reason for the access log. */
 enum close_reason http_error_log_refused(const struct requester_setup *setup,

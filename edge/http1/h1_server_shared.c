@@ -116,7 +116,7 @@ enum close_reason h1_server_rejection(const struct h1_server *server, int outcom
 						    limits->max_headers };
 
 	if (outcome == H1_URI_LONG || outcome == H1_HEAD_LARGE)
-		http_error_log_request(server->conn,
+		http_error_log_request(conn_remote_addr(server->conn),
 				       outcome == H1_URI_LONG ? HTTP_ERROR_LINE_BYTES : limit,
 				       values);
 	return h1_outcome_reason((enum h1_outcome)outcome);

@@ -71,6 +71,9 @@ struct listener_setup {
 };
 enum { LISTENER_MAX_FDS = 64 };
 
+/* False if the program was built without HTTP/3. Any thread. */
+bool listener_quic_is_built(void);
+
 /* Starts accepting. Errors: -ENOMEM, those of epoll. */
 int listener_open(const struct listener_setup *setup, const struct listener_conf *conf,
 		  struct listener **ret_listener);

@@ -200,8 +200,8 @@ static struct span get_version(void *subject, struct span rest, struct arena *ar
 	(void)arena;
 	if (request->version_major == 0)
 		return SPAN_LIT("-"); /* not HTTP */
-	if (request->version_major == 2)
-		return SPAN_LIT("HTTP/2");
+	if (request->version_major > 1)
+		return request->version_major == 2 ? SPAN_LIT("HTTP/2") : SPAN_LIT("HTTP/3");
 	return request->version_minor ? SPAN_LIT("HTTP/1.1") : SPAN_LIT("HTTP/1.0");
 }
 

@@ -31,7 +31,8 @@ enum rescue_part {
 	PART_LISTENER, /* any bytes, because it is only compared; earlier versions omit it */
 	N_PARTS,
 };
-enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8 };
+/* IS_HTTP3 comes with IS_HTTP2, which is what an older edge then reports. */
+enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8, IS_HTTP3 = 16 };
 
 /* The address of a Unix socket means nothing on another host. */
 static struct span rescue_addr_format(const struct addr *addr, char *text)
@@ -66,6 +67,7 @@ struct span rescue_header_write(const struct rescue_header *header, struct arena
 	const uint8_t bits = (uint8_t)((header->client.trusted ? IS_TRUSTED : 0) |
 				       (header->client.secure ? IS_SECURE : 0) |
 				       (header->version_major > 1 ? IS_HTTP2 : 0) |
+				       (header->version_major > 2 ? IS_HTTP3 : 0) |
 				       (header->version_minor ? IS_MINOR_1 : 0));
 	const struct span parts[N_PARTS] = {
 		[PART_BITS] = span_of(&bits, 1),
@@ -153,7 +155,9 @@ bool rescue_header_read(struct span text, struct arena *arena, struct rescue_hea
 			    .secure = bits & IS_SECURE,
 			    .id = parts[PART_ID] },
 		.identity = { .user = parts[PART_USER], .claims = parts[PART_CLAIMS] },
-		.version_major = bits & IS_HTTP2 ? 2 : 1,
+		.version_major = bits & IS_HTTP3   ? 3
+				 : bits & IS_HTTP2 ? 2
+						   : 1,
 		.version_minor = bits & IS_MINOR_1 ? 1 : 0,
 	};
 	if (!header.conn.tls_version || !header.conn.tls_cipher ||

@@ -96,9 +96,10 @@ static void otlp_add_http(struct otlp_attributes *attrs, const struct trace_reco
 {
 	const struct redact redact = redact_of(&(struct redact_conf){ .secrets_set = false });
 	struct span method = http_method_text(record->method);
-	const char *version = record->version_major > 1 ? "2"
-			      : record->version_minor   ? "1.1"
-							: "1.0";
+	const char *version = record->version_major == 3   ? "3"
+			      : record->version_major == 2 ? "2"
+			      : record->version_minor      ? "1.1"
+							   : "1.0";
 
 	otlp_text(attrs, "http.request.method", method.len ? method : SPAN_LIT("_OTHER"));
 	otlp_text(attrs, "url.scheme", trace_record_text(record, TRACE_TEXT_SCHEME));

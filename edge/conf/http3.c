@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * http3: keys, validation and warnings for `http3` and `listeners[].http3`.
+ */
+#include "edge/conf/conf_priv.h"
+#include "edge/listen/listener.h"
+
+/* clang-format off */
+static const struct conf_key http3_keys[] = {
+	CONF_DURATION(struct http3_section, "alt_svc_max_age", alt_svc_max_age_ms, 0, INT64_C(30) * DAY_MS, "24h", "How long a client may remember that a listener serves HTTP/3 (`ma` in the Alt-Svc response header). 0 sends no Alt-Svc header."),
+	CONF_COUNT(struct http3_section, max_streams, 1, 256, "100", "Maximum number of concurrent requests (streams) on one HTTP/3 connection."),
+	CONF_SIZE (struct http3_section, "window", window_bytes, 65535, 192 * 1024, "128KiB", "Flow-control window for a request body: how much a client may send before the edge has consumed it."),
+	CONF_COUNT(struct http3_section, retry_threshold, 0, 100000, "100", "Number of handshakes from unverified addresses, per listener and worker, at which new clients must first prove their address with a QUIC Retry. That costs one round trip. 0 always sends a Retry."),
+	CONF_COUNT(struct http3_section, resets, 1, 1000000, "200", "Number of streams that a client may cancel, or cause to be reset, in one burst on a connection (rapid reset protection)."),
+	CONF_COUNT(struct http3_section, resets_per_s, 1, 1000000, "20", "Sustained number of stream resets per second that one connection may cause."),
+	CONF_COUNT(struct http3_section, control_frames, 1, 10000000, "2000", "Number of frames without payload data that one connection may send in one burst: PRIORITY_UPDATE, empty DATA, and unknown frames and streams."),
+	CONF_COUNT(struct http3_section, control_frames_per_s, 1, 10000000, "1000", "Sustained number of frames without payload data per second that one connection may send."),
+	CONF_END
+};
+const struct conf_section http3_section = {
+	.name = "http3", .struct_size = sizeof(struct http3_section), .keys = http3_keys,
+	.help = "HTTP/3 (QUIC) settings for the listeners that have `http3: true`. A connection that exceeds a rate limit is closed with the reason `client-abuse`. See docs/guides/proxy/http3.md.",
+};
+/* clang-format on */
+
+enum { TLS_1_2 = 0x0303 };
+
+/* Returns NULL if the listener can serve HTTP/3. */
+static const char *http3_obstacle(const struct listener_section *listener)
+{
+	if (!listener_quic_is_built())
+		return "this meridian-edge was built without HTTP/3: install libngtcp2-dev and "
+		       "libnghttp3-dev and build it again, or remove `http3`";
+	if (listener->tcp.set || listener->rescue)
+		return "a listener with `tcp` or `rescue` cannot serve HTTP/3: remove `http3`";
+	if (!listener->tls.set)
+		return "HTTP/3 needs TLS: add `tls` with a certificate to this listener";
+	if (addr_port(&listener->address) == 0)
+		return "HTTP/3 needs a UDP port: set `address` to an IP address and a port other "
+		       "than 0";
+	if (listener->tls.max_version == TLS_1_2)
+		return "HTTP/3 needs TLS 1.3: remove `tls.max_version`";
+	if (listener->tls.cipher_suites && strstr(listener->tls.cipher_suites, "CCM"))
+		return "HTTP/3 does not support the CCM cipher suites: remove them from "
+		       "`tls.cipher_suites`";
+	return NULL;
+}
+
+void http3_listener_check(struct conf *conf, const struct listener_section *listener)
+{
+	const char *obstacle = listener->http3 ? http3_obstacle(listener) : NULL;
+
+	if (obstacle)
+		conf_error(conf, &listener->http3, "%s", obstacle);
+}
+
+bool edge_conf_has_http3(const struct edge_conf *edge)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (edge->listeners[i].http3)
+			return true;
+	}
+	return false;
+}
+
+void http3_warn(struct conf *conf, const struct edge_conf *edge)
+{
+	whole_seconds_warn(conf, &edge->http3.alt_svc_max_age_ms);
+	if (edge->http3.set && !edge_conf_has_http3(edge))
+		conf_warn(conf, &edge->http3,
+			  "the `http3` section has no effect: add `http3: true` to a listener with "
+			  "`tls`");
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct listener_section *listener = &edge->listeners[i];
+
+		if (listener->http3 && listener->proxy_protocol.set)
+			conf_warn(conf, &listener->http3,
+				  "`proxy_protocol` applies only to TCP: the load balancer must "
+				  "preserve the client's address in UDP packets");
+	}
+}

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * listener_quic_none: replaces listener_quic.c in a build without ngtcp2 and nghttp3.
+ */
+#include "edge/listen/listener.h"
+
+bool listener_quic_is_built(void)
+{
+	return false;
+}
