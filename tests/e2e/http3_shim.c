@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The calls to ngtcp2 0.12, GnuTLS and nghttp3 that need their structs. http3.py compiles this
+ * file, owns the socket, and calls the rest of ngtcp2 directly. A client is not thread-safe.
+ */
+#include <gnutls/crypto.h>
+#include <nghttp3/nghttp3.h>
+#include <ngtcp2/ngtcp2_crypto.h>
+#include <ngtcp2/ngtcp2_crypto_gnutls.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum client_event { ON_DATA, ON_FIN, ON_RESET, ON_STOP_SENDING, ON_CONFIRMED, ON_STATELESS_RESET };
+
+typedef void client_event_fn(int event, int64_t stream, uint64_t code, const void *data,
+			     size_t len);
+typedef void client_header_fn(const void *name, size_t name_len, const void *value,
+			      size_t value_len);
+
+struct client {
+	ngtcp2_conn *conn; /* first: http3.py reads it */
+	gnutls_session_t session;
+	gnutls_certificate_credentials_t credentials;
+	ngtcp2_crypto_conn_ref ref;
+	ngtcp2_path_storage
+		path; /* made up, so that the socket can change without ngtcp2 noticing */
+	client_event_fn *report;
+};
+
+static ngtcp2_conn *client_conn(ngtcp2_crypto_conn_ref *ref)
+{
+	return ((struct client *)ref->user_data)->conn;
+}
+
+static void client_random(uint8_t *out, size_t len, const ngtcp2_rand_ctx *ctx)
+{
+	gnutls_rnd(GNUTLS_RND_NONCE, out, len);
+}
+
+static int client_new_id(ngtcp2_conn *conn, ngtcp2_cid *id, uint8_t *token, size_t len, void *user)
+{
+	id->datalen = len;
+	client_random(id->data, len, NULL);
+	client_random(token, NGTCP2_STATELESS_RESET_TOKENLEN, NULL);
+	return 0;
+}
+
+static int client_on_data(ngtcp2_conn *conn, uint32_t flags, int64_t stream, uint64_t offset,
+			  const uint8_t *data, size_t len, void *user, void *stream_user)
+{
+	((struct client *)user)
+		->report(flags & NGTCP2_STREAM_DATA_FLAG_FIN ? ON_FIN : ON_DATA, stream, 0, data,
+			 len);
+	return 0;
+}
+
+static int client_on_reset(ngtcp2_conn *conn, int64_t stream, uint64_t size, uint64_t code,
+			   void *user, void *stream_user)
+{
+	((struct client *)user)->report(ON_RESET, stream, code, NULL, 0);
+	return 0;
+}
+
+static int client_on_confirmed(ngtcp2_conn *conn, void *user)
+{
+	((struct client *)user)->report(ON_CONFIRMED, 0, 0, NULL, 0);
+	return 0;
+}
+
+static int client_on_stateless_reset(ngtcp2_conn *conn, const ngtcp2_pkt_stateless_reset *reset,
+				     void *user)
+{
+	((struct client *)user)->report(ON_STATELESS_RESET, 0, 0, NULL, 0);
+	return 0;
+}
+
+/* ngtcp2 0.12 has no callback for a received STOP_SENDING frame, but logs it. */
+static void client_on_log(void *user, const char *format, ...)
+{
+	if (!strstr(format, "STOP_SENDING"))
+		return;
+	char line[256];
+	va_list args;
+	va_start(args, format);
+	vsnprintf(line, sizeof line, format, args);
+	va_end(args);
+	if (strstr(line, " frm rx "))
+		((struct client *)user)
+			->report(ON_STOP_SENDING, strtoll(strstr(line, " id=") + 4, NULL, 16),
+				 strtoull(strrchr(line, '(') + 1, NULL, 16), NULL, 0);
+}
+
+static const ngtcp2_callbacks client_callbacks = {
+	.client_initial = ngtcp2_crypto_client_initial_cb,
+	.recv_crypto_data = ngtcp2_crypto_recv_crypto_data_cb,
+	.encrypt = ngtcp2_crypto_encrypt_cb,
+	.decrypt = ngtcp2_crypto_decrypt_cb,
+	.hp_mask = ngtcp2_crypto_hp_mask_cb,
+	.recv_retry = ngtcp2_crypto_recv_retry_cb,
+	.update_key = ngtcp2_crypto_update_key_cb,
+	.delete_crypto_aead_ctx = ngtcp2_crypto_delete_crypto_aead_ctx_cb,
+	.delete_crypto_cipher_ctx = ngtcp2_crypto_delete_crypto_cipher_ctx_cb,
+	.get_path_challenge_data = ngtcp2_crypto_get_path_challenge_data_cb,
+	.version_negotiation = ngtcp2_crypto_version_negotiation_cb,
+	.rand = client_random,
+	.get_new_connection_id = client_new_id,
+	.recv_stream_data = client_on_data,
+	.stream_reset = client_on_reset,
+	.handshake_confirmed = client_on_confirmed,
+	.recv_stateless_reset = client_on_stateless_reset,
+};
+
+void client_free(struct client *c)
+{
+	ngtcp2_conn_del(c->conn);
+	gnutls_deinit(c->session);
+	gnutls_certificate_free_credentials(c->credentials);
+	free(c);
+}
+
+/* Returns NULL on failure. `sni`, `ca`, `certificate` and `key` may be NULL. `sni` must outlive the
+ * client. */
+struct client *client_new(client_event_fn *report, const char *sni, char *alpn,
+			  const char *priorities, const char *ca, const char *certificate,
+			  const char *key, uint64_t window, uint64_t connection_window,
+			  uint64_t now_ns)
+{
+	struct client *c = calloc(1, sizeof *c);
+	if (!c)
+		return NULL;
+	c->report = report;
+	c->ref = (ngtcp2_crypto_conn_ref){ client_conn, c };
+	struct sockaddr_in address = { .sin_family = AF_INET };
+	ngtcp2_path_storage_init(&c->path, (void *)&address, sizeof address, (void *)&address,
+				 sizeof address, NULL);
+
+	ngtcp2_settings settings;
+	ngtcp2_settings_default(&settings);
+	settings.initial_ts = now_ns;
+	settings.log_printf = client_on_log;
+	settings.handshake_timeout = UINT64_MAX;
+	settings.no_pmtud = 1;
+	ngtcp2_transport_params params;
+	ngtcp2_transport_params_default(&params);
+	params.initial_max_stream_data_bidi_local = window;
+	params.initial_max_stream_data_uni = 65536;
+	params.initial_max_data = connection_window;
+	params.initial_max_streams_uni = 16;
+	params.active_connection_id_limit = 8;
+	ngtcp2_cid ids[2] = { { .datalen = 16 }, { .datalen = 8 } };
+	for (int i = 0; i < 2; i++)
+		client_random(ids[i].data, ids[i].datalen, NULL);
+
+	if (gnutls_certificate_allocate_credentials(&c->credentials) ||
+	    gnutls_init(&c->session, GNUTLS_CLIENT | GNUTLS_FORCE_CLIENT_CERT) ||
+	    ngtcp2_crypto_gnutls_configure_client_session(c->session) ||
+	    gnutls_priority_set_direct(c->session, priorities, NULL) ||
+	    (ca && gnutls_certificate_set_x509_trust_file(c->credentials, ca,
+							  GNUTLS_X509_FMT_PEM) <= 0) ||
+	    (certificate && gnutls_certificate_set_x509_key_file(c->credentials, certificate, key,
+								 GNUTLS_X509_FMT_PEM)) ||
+	    gnutls_credentials_set(c->session, GNUTLS_CRD_CERTIFICATE, c->credentials) ||
+	    gnutls_alpn_set_protocols(c->session,
+				      &(gnutls_datum_t){ (uint8_t *)alpn, strlen(alpn) }, 1, 0) ||
+	    (sni && gnutls_server_name_set(c->session, GNUTLS_NAME_DNS, sni, strlen(sni))) ||
+	    ngtcp2_conn_client_new(&c->conn, &ids[0], &ids[1], &c->path.path, NGTCP2_PROTO_VER_V1,
+				   &client_callbacks, &settings, &params, NULL, c)) {
+		client_free(c);
+		return NULL;
+	}
+	if (ca)
+		gnutls_session_set_verify_cert(c->session, sni, 0);
+	gnutls_session_set_ptr(c->session, &c->ref);
+	ngtcp2_conn_set_tls_native_handle(c->conn, c->session);
+	return c;
+}
+
+int client_read(struct client *c, const uint8_t *packet, size_t len, uint64_t now_ns)
+{
+	return ngtcp2_conn_read_pkt(c->conn, &c->path.path, NULL, packet, len, now_ns);
+}
+
+/* `data` must stay valid until it is acknowledged. */
+ssize_t client_write(struct client *c, uint8_t *packet, size_t size, ssize_t *ret_taken,
+		     int64_t stream, const uint8_t *data, size_t len, int fin, uint64_t now_ns)
+{
+	return ngtcp2_conn_write_stream(c->conn, NULL, NULL, packet, size, ret_taken,
+					fin ? NGTCP2_WRITE_STREAM_FLAG_FIN : 0, stream, data, len,
+					now_ns);
+}
+
+ssize_t client_write_close(struct client *c, uint8_t *packet, size_t size, uint64_t code,
+			   uint64_t now_ns)
+{
+	ngtcp2_connection_close_error error = { NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION,
+						code };
+	return ngtcp2_conn_write_connection_close(c->conn, NULL, NULL, packet, size, &error,
+						  now_ns);
+}
+
+/* The error code of the server's CONNECTION_CLOSE frame. */
+uint64_t client_close_code(struct client *c, int *ret_application)
+{
+	ngtcp2_connection_close_error error;
+	ngtcp2_conn_get_connection_close_error(c->conn, &error);
+	*ret_application = error.type == NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION;
+	return error.error_code;
+}
+
+uint64_t client_bytes_in_flight(struct client *c)
+{
+	ngtcp2_conn_stat stat;
+	ngtcp2_conn_get_conn_stat(c->conn, &stat);
+	return stat.bytes_in_flight;
+}
+
+/* Switches to an unused connection ID and validates the path. */
+int client_migrate(struct client *c, uint64_t now_ns)
+{
+	((struct sockaddr_in *)c->path.path.local.addr)->sin_port++;
+	int r = ngtcp2_conn_initiate_immediate_migration(c->conn, &c->path.path, now_ns);
+	if (r)
+		((struct sockaddr_in *)c->path.path.local.addr)->sin_port--;
+	return r;
+}
+
+/* Decodes a QPACK field section that does not use the dynamic table. Returns 0 on success. */
+int client_decode(const uint8_t *block, size_t len, client_header_fn *report)
+{
+	nghttp3_qpack_decoder *decoder;
+	nghttp3_qpack_stream_context *context;
+	if (nghttp3_qpack_decoder_new(&decoder, 0, 0, nghttp3_mem_default()) ||
+	    nghttp3_qpack_stream_context_new(&context, 0, nghttp3_mem_default()))
+		abort();
+	uint8_t flags;
+	do {
+		nghttp3_qpack_nv field;
+		ssize_t n = nghttp3_qpack_decoder_read_request(decoder, context, &field, &flags,
+							       block, len, 1);
+		if (n < 0) {
+			flags = 0;
+			break;
+		}
+		block += n;
+		len -= n;
+		if (flags & NGHTTP3_QPACK_DECODE_FLAG_EMIT) {
+			nghttp3_vec name = nghttp3_rcbuf_get_buf(field.name),
+				    value = nghttp3_rcbuf_get_buf(field.value);
+			report(name.base, name.len, value.base, value.len);
+			nghttp3_rcbuf_decref(field.name);
+			nghttp3_rcbuf_decref(field.value);
+		}
+	} while (flags == NGHTTP3_QPACK_DECODE_FLAG_EMIT);
+	nghttp3_qpack_stream_context_del(context);
+	nghttp3_qpack_decoder_del(decoder);
+	return !(flags & NGHTTP3_QPACK_DECODE_FLAG_FINAL);
+}
