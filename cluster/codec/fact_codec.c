@@ -39,11 +39,32 @@ bool fact_is_allowed(uint32_t key, unsigned roles)
 	return !is_edge_only || (roles & ROLE_EDGE) != 0;
 }
 
+static struct span pack_ports(const struct public_port *ports, size_t n, uint8_t *at)
+{
+	for (size_t i = 0; i < n; i++) {
+		at[3 * i] = (uint8_t)(ports[i].port >> 8);
+		at[3 * i + 1] = (uint8_t)ports[i].port;
+		at[3 * i + 2] = ports[i].addresses;
+	}
+	return span_of(at, 3 * n);
+}
+
+/* Returns the number of ports. */
+static uint8_t unpack_ports(struct span left, struct public_port ret_ports[MAX_PUBLIC_PORTS])
+{
+	uint8_t n = 0;
+
+	for (; left.len >= 3 && n < MAX_PUBLIC_PORTS; left = span_from(left, 3))
+		ret_ports[n++] = (struct public_port){ (uint16_t)(left.at[0] << 8 | left.at[1]),
+						       left.at[2] };
+	return n;
+}
+
 size_t fact_pack_node(const struct node_fact *node, uint8_t *at)
 {
 	Meridian__NodeFact fact = MERIDIAN__NODE_FACT__INIT;
 	ProtobufCBinaryData addresses[MEMBER_MAX_ADDRESSES];
-	uint8_t rescue[PB_ADDR_BYTES], ports[3 * MAX_PUBLIC_PORTS];
+	uint8_t rescue[PB_ADDR_BYTES], ports[3 * MAX_PUBLIC_PORTS], http3[3 * MAX_PUBLIC_PORTS];
 
 	MUST(node->n_addresses <= MEMBER_MAX_ADDRESSES);
 	for (size_t i = 0; i < node->n_addresses; i++)
@@ -58,13 +79,10 @@ size_t fact_pack_node(const struct node_fact *node, uint8_t *at)
 	fact.has_rescue_addr = node->rescue_addr.len != 0;
 	if (fact.has_rescue_addr)
 		fact.rescue_addr = pb_borrow_addr(&node->rescue_addr, rescue);
-	for (size_t i = 0; i < node->ports.n; i++) {
-		ports[3 * i] = (uint8_t)(node->ports.at[i].port >> 8);
-		ports[3 * i + 1] = (uint8_t)node->ports.at[i].port;
-		ports[3 * i + 2] = node->ports.at[i].addresses;
-	}
 	fact.has_public_ports = node->ports.is_published;
-	fact.public_ports = pb_borrow(span_of(ports, 3 * (size_t)node->ports.n));
+	fact.public_ports = pb_borrow(pack_ports(node->ports.at, node->ports.n, ports));
+	fact.has_http3_ports = node->ports.n_http3 > 0;
+	fact.http3_ports = pb_borrow(pack_ports(node->ports.http3, node->ports.n_http3, http3));
 	fact.has_version = true;
 	fact.version = pb_borrow(span_str(node->version));
 	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
@@ -96,11 +114,8 @@ bool fact_unpack_node(struct pb_decoder *decoder, struct span bytes, struct node
 	if (fact->has_rescue_addr && !pb_read_addr(fact->rescue_addr, &node.rescue_addr))
 		return false;
 	node.ports.is_published = fact->has_public_ports;
-	for (struct span left = pb_span(&fact->public_ports);
-	     left.len >= 3 && node.ports.n < MAX_PUBLIC_PORTS; left = span_from(left, 3))
-		node.ports.at[node.ports.n++] =
-			(struct public_port){ (uint16_t)(left.at[0] << 8 | left.at[1]),
-					      left.at[2] };
+	node.ports.n = unpack_ports(pb_span(&fact->public_ports), node.ports.at);
+	node.ports.n_http3 = unpack_ports(pb_span(&fact->http3_ports), node.ports.http3);
 	node.n_addresses = fact->n_addresses;
 	node.has_location = fact->has_latitude;
 	node.latitude = fact->latitude;

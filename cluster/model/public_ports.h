@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * public_ports: the TCP ports at which clients reach an edge. The edge publishes them, and the
- * default probe connects to them.
+ * public_ports: the ports at which clients reach an edge. The edge publishes them. The default
+ * probe connects to the TCP ports, and HTTPS records advertise the HTTP/3 ports.
  */
 #pragma once
 
@@ -17,4 +17,7 @@ struct public_ports {
 		uint16_t port;
 		uint8_t addresses; /* bit i: the port is open at the edge's i-th address */
 	} at[MAX_PUBLIC_PORTS];    /* the most important first */
+	uint8_t n_http3;
+	/* UDP. A port without `addresses` is reachable only through a load balancer. */
+	struct public_port http3[MAX_PUBLIC_PORTS];
 };

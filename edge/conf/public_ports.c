@@ -51,43 +51,60 @@ static bool listener_serves(const struct edge_conf *edge, const struct listener_
 	return !addr_is_loopback(&listener->address) || addr_is_loopback(address);
 }
 
-/* Returns false if the port list is full. */
-static bool public_ports_add_listener(const struct edge_conf *edge,
-				      const struct listener_section *listener,
-				      struct public_ports *ports)
+/* Bit i: the listener serves the i-th of `node.addresses`. */
+static uint8_t listener_served_addresses(const struct edge_conf *edge,
+					 const struct listener_section *listener)
 {
-	uint8_t addresses = 0, at = 0;
+	uint8_t addresses = 0;
 
-	if (listener->rescue || !listener->probe || !listener_public_port(listener))
-		return true;
 	for (size_t i = 0; i < edge->node.n_addresses; i++)
 		addresses |=
 			(uint8_t)(listener_serves(edge, listener, &edge->node.addresses[i]) << i);
-	while (at < ports->n && ports->at[at].port != listener_public_port(listener))
+	return addresses;
+}
+
+/* Returns false if the list is full. */
+static bool public_ports_add(struct public_port *list, uint8_t *n, struct public_port port)
+{
+	uint8_t at = 0;
+
+	while (at < *n && list[at].port != port.port)
 		at++;
-	if (!addresses || at == MAX_PUBLIC_PORTS)
-		return !addresses;
-	if (at == ports->n)
-		ports->n++;
-	ports->at[at].port = listener_public_port(listener);
-	ports->at[at].addresses |= addresses;
+	if (at == MAX_PUBLIC_PORTS)
+		return false;
+	if (at == *n)
+		list[(*n)++].port = port.port;
+	list[at].addresses |= port.addresses;
 	return true;
 }
 
-/* Returns a listener that was left out, or NULL. */
-static const struct listener_section *public_ports_collect(const struct edge_conf *edge,
-							   struct public_ports *ret_ports)
+/* The first listener that did not fit into each list, or NULL. */
+struct unpublished_listeners {
+	const struct listener_section *tcp, *http3;
+};
+
+static struct unpublished_listeners public_ports_collect(const struct edge_conf *edge,
+							 struct public_ports *ret_ports)
 {
-	const struct listener_section *left_out = NULL;
+	struct unpublished_listeners left_out = { NULL, NULL };
 
 	*ret_ports = (struct public_ports){ .is_published = true };
 	for (enum listener_rank rank = 0; rank < N_RANKS; rank++) {
 		for (size_t i = 0; i < edge->n_listeners; i++) {
 			const struct listener_section *listener = &edge->listeners[i];
 
-			if (listener_port_rank(listener) == rank &&
-			    !public_ports_add_listener(edge, listener, ret_ports))
-				left_out = left_out ?: listener;
+			if (listener_port_rank(listener) != rank || listener->rescue ||
+			    !listener_public_port(listener))
+				continue;
+			const struct public_port port = { listener_public_port(listener),
+							  listener_served_addresses(edge,
+										    listener) };
+			if (listener->probe && port.addresses &&
+			    !public_ports_add(ret_ports->at, &ret_ports->n, port))
+				left_out.tcp = left_out.tcp ?: listener;
+			if (listener->http3 &&
+			    !public_ports_add(ret_ports->http3, &ret_ports->n_http3, port))
+				left_out.http3 = left_out.http3 ?: listener;
 		}
 	}
 	return left_out;
@@ -104,14 +121,20 @@ struct public_ports edge_conf_public_ports(const struct edge_conf *edge)
 void public_ports_check(struct conf *conf, const struct edge_conf *edge)
 {
 	struct public_ports ports;
-	const struct listener_section *left_out =
-		edge->cluster.set ? public_ports_collect(edge, &ports) : NULL;
+	struct unpublished_listeners left_out = { NULL, NULL };
 
-	if (left_out)
-		conf_warn(conf, &left_out->address,
+	if (edge->cluster.set)
+		left_out = public_ports_collect(edge, &ports);
+	if (left_out.http3)
+		conf_warn(conf, &left_out.http3->http3,
+			  "HTTPS records do not list h3 for port %u: an edge publishes at most %d "
+			  "HTTP/3 ports; put the listeners that need it first",
+			  listener_public_port(left_out.http3), MAX_PUBLIC_PORTS);
+	if (left_out.tcp)
+		conf_warn(conf, &left_out.tcp->address,
 			  "port %u is not probed: an edge publishes at most %d ports; set "
 			  "`probe: false` on the listeners that need no probe",
-			  listener_public_port(left_out), MAX_PUBLIC_PORTS);
+			  listener_public_port(left_out.tcp), MAX_PUBLIC_PORTS);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 

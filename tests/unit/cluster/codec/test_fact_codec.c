@@ -38,6 +38,8 @@ static void node_comes_back(void **state)
 
 	assert_true(addr_parse_ip(SPAN_LIT("203.0.113.10"), &node.addresses[0]));
 	assert_true(addr_parse_ip(SPAN_LIT("2001:db8::1"), &node.addresses[1]));
+	node.ports =
+		(struct public_ports){ true, 1, { { 80, 3 } }, 2, { { 443, 2 }, { 8443, 0 } } };
 	size_t len = fact_pack_node(&node, bytes);
 	assert_true(fact_unpack_node(*state, span_of(bytes, len), &back));
 	assert_int_equal(back.n_addresses, 2);
@@ -45,6 +47,12 @@ static void node_comes_back(void **state)
 	assert_true(back.has_location && back.longitude < -6.25);
 	assert_int_equal(back.capacity_rps, 20000);
 	assert_string_equal(back.version, "0.1.0");
+	assert_true(back.ports.n == 1 && back.ports.at[0].port == 80 && back.ports.n_http3 == 2);
+	assert_true(back.ports.http3[0].addresses == 2 && back.ports.http3[1].port == 8443);
+
+	/* From a release without HTTP/3: only TCP port 443. */
+	assert_true(fact_unpack_node(*state, SPAN_LIT("\x62\x03\x01\xbb\x01"), &back));
+	assert_true(back.ports.n == 1 && back.ports.n_http3 == 0);
 }
 
 static void node_that_makes_no_sense_is_refused(void **state)

@@ -68,7 +68,9 @@ static struct view *make_view(void)
 			addr_from_ip(span_of((uint8_t[16]){ 0xfd, 0, high, low }, 16), 0);
 		member->addresses[2] = addr_from_ip(span_of((uint8_t[]){ 10, 1, high, low }, 4), 0);
 		member->n_addresses = 3;
-		member->ports = (struct public_ports){ true, 2, { { 443, 7 }, { 80, 7 } } };
+		member->ports = (struct public_ports){ .is_published = true,
+						       .n = 2,
+						       .at = { { 443, 7 }, { 80, 7 } } };
 		member->services = services;
 		member->n_services = N_SERVICES;
 	}

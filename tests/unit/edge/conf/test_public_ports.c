@@ -28,10 +28,14 @@ static void assert_ports(const char *listeners, const char *expected)
 	assert_int_equal(conf_read_text(span_str(text), "edge.yaml", &edge_section, &conf, &edge),
 			 0);
 	const struct public_ports ports = edge_conf_public_ports(edge);
-	for (size_t i = 0; i < ports.n; i++)
-		buf_printf(&found, "%s%u:%s%s", i ? " " : "", ports.at[i].port,
-			   ports.at[i].addresses & 1 ? "4" : "",
-			   ports.at[i].addresses & 2 ? "6" : "");
+	for (size_t i = 0; i < (size_t)ports.n + ports.n_http3; i++) {
+		const struct public_port *port =
+			i < ports.n ? &ports.at[i] : &ports.http3[i - ports.n];
+
+		buf_printf(&found, "%s%s%u:%s%s", i ? " " : "",
+			   i < ports.n ? "" : "h3=", port->port, port->addresses & 1 ? "4" : "",
+			   port->addresses & 2 ? "6" : "");
+	}
 	conf_free(conf);
 	assert_true(ports.is_published);
 	assert_string_equal(buf_text(&found), expected);
@@ -65,12 +69,24 @@ static void behind_nat_the_private_listeners_serve_the_public_addresses(void **s
 		     "443:46 80:46");
 }
 
+static void http3_ports_are_published_even_without_probes_or_addresses(void **state)
+{
+	(void)state;
+	assert_ports("{name: a, address: '0.0.0.0:443', http3: true, " TLS "},"
+		     "{name: b, address: '[::]:443', " TLS "},"
+		     "{name: c, address: ':8443', public_port: 444, probe: false, http3: true, " TLS
+		     "},"
+		     "{name: d, address: '10.0.0.1:445', http3: true, " TLS "}",
+		     "443:46 h3=443:4 h3=444:46 h3=445:");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(listeners_serve_their_address_or_family_and_tls_comes_first),
 		cmocka_unit_test(private_listeners_are_not_published),
 		cmocka_unit_test(behind_nat_the_private_listeners_serve_the_public_addresses),
+		cmocka_unit_test(http3_ports_are_published_even_without_probes_or_addresses),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

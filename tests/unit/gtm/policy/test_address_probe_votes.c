@@ -88,7 +88,9 @@ static struct view *make_view(const struct stage *stage)
 		if (!(stage->ipv4_only >> i & 1))
 			member->addresses[member->n_addresses++] = address_of(i, V6);
 		if (!(stage->released >> i & 1))
-			member->ports = (struct public_ports){ true, 2, { { 443, 3 }, { 80, 3 } } };
+			member->ports = (struct public_ports){ .is_published = true,
+							       .n = 2,
+							       .at = { { 443, 3 }, { 80, 3 } } };
 		member->capacity_rps = 1000;
 		member->load_rps = 100;
 		member->services = view_services(view, 1);
