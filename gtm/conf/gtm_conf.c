@@ -52,7 +52,7 @@ static const struct conf_section override_section = {
 };
 
 static const struct conf_key https_keys[] = {
-	CONF_LIST_OF(struct gtm_https_conf, alpn, n_alpn, CONF_TYPE_STRING, CONF_OPTIONAL, "The ALPN protocols to advertise in addition to HTTP/1.1, such as `[h2]`."),
+	CONF_LIST_OF(struct gtm_https_conf, alpn, n_alpn, CONF_TYPE_STRING, CONF_OPTIONAL, "The ALPN protocols to advertise in addition to HTTP/1.1, such as `[h3, h2]`. `h3` is listed only while the edges in the client's region serve HTTP/3 on `port`. See docs/guides/dns/https-records.md."),
 	CONF_COUNT  (struct gtm_https_conf, port, 1, 65535, CONF_NO_INITIAL, "The port to advertise. Without it, clients use 443."),
 	CONF_END
 };

@@ -26,6 +26,12 @@ struct steer_https_conf {
 	uint16_t port;    /* 0: omitted */
 };
 
+/* The port that clients of the record connect to. */
+static inline uint16_t steer_https_port(const struct steer_https_conf *https)
+{
+	return https && https->port ? https->port : 443;
+}
+
 enum steer_policy {
 	STEER_NEAREST,
 	STEER_LATENCY,  /* the same, without geography */

@@ -93,6 +93,7 @@ struct fill_options {
 	bool has_unresolved; /* host names without addresses are answered as CNAMEs */
 	const char *service;
 	uint32_t ttl_s;
+	uint16_t https_port;
 };
 
 /* Takes ownership of `wire`, which is NULL if memory has run out. */
@@ -124,6 +125,37 @@ static int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
 	return err_pass(append_site_edge(family, edge, rrset_address(&edge->addr, opts->ttl_s)));
 }
 
+/* NULL: the edge does not serve HTTP/3 on that port. */
+static const struct public_port *edge_http3_port(const struct view_member *member, uint16_t port)
+{
+	for (size_t i = 0; i < member->ports.n_http3; i++) {
+		if (member->ports.http3[i].port == port)
+			return &member->ports.http3[i];
+	}
+	return NULL;
+}
+
+/* A region's static addresses lead to its edges that have no allowed address of their own. True if
+ * there are such edges, and all serve HTTP/3. */
+static bool static_has_http3(const struct edge_set *edge_set,
+			     const struct steer_region_conf *region, enum edge_grade least,
+			     const struct fill_options *opts)
+{
+	bool has_edges = false;
+
+	for (size_t i = 0; region->n_static_addresses && i < edge_set->n; i++) {
+		const struct view_member *member = edge_set->edges[i];
+		bool is_behind = edge_grade_of(member, opts->service, opts->tier) >= least;
+
+		for (size_t k = 0; is_behind && k < member->n_addresses; k++)
+			is_behind = !region_allows(region, &member->addresses[k]);
+		if (is_behind && !edge_http3_port(member, opts->https_port))
+			return false;
+		has_edges |= is_behind;
+	}
+	return has_edges;
+}
+
 static int add_site_member(struct steer_site *site, const struct steer_region_conf *region,
 			   const struct view_member *member, const struct fill_options *opts)
 {
@@ -132,9 +164,11 @@ static int add_site_member(struct steer_site *site, const struct steer_region_co
 		.weight = signals_weight(member),
 		.id_hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0),
 	};
+	const struct public_port *http3 = edge_http3_port(member, opts->https_port);
 
 	for (size_t i = 0; i < member->n_addresses; i++) {
 		edge.addr = member->addresses[i];
+		edge.has_http3 = http3 && (http3->addresses >> i & 1);
 		if (!region_allows(region, &edge.addr)) {
 			site->n_refused++;
 			continue;
@@ -147,7 +181,7 @@ static int add_site_member(struct steer_site *site, const struct steer_region_co
 }
 
 static int add_static(struct steer_site *site, const struct steer_region_conf *region,
-		      const struct fill_options *opts)
+		      bool has_http3, const struct fill_options *opts)
 {
 	for (size_t i = 0; i < region->n_static_addresses; i++) {
 		const struct addr *addr = &region->static_addresses[i];
@@ -155,6 +189,7 @@ static int add_static(struct steer_site *site, const struct steer_region_conf *r
 			.name = "static",
 			.addr = *addr,
 			.weight = 1,
+			.has_http3 = has_http3,
 			.id_hash = hash_fixed(addr_ip(addr), 0),
 		};
 		int r = add_site_edge(site, &edge, opts);
@@ -288,7 +323,8 @@ static int fill_site(struct steer_table *table, size_t name, uint8_t region,
 		if (r < 0)
 			return err_pass(r);
 	}
-	return err_pass(add_static(site, &table->conf->regions[region], opts));
+	bool has_http3 = static_has_http3(edge_set, &table->conf->regions[region], least, opts);
+	return err_pass(add_static(site, &table->conf->regions[region], has_http3, opts));
 }
 
 /* A region that an operator has forced up is answered even if all its addresses fail. */
@@ -334,7 +370,9 @@ static int fill_tier(struct steer_table *table, size_t name, enum answer_tier ti
 	struct fill_options opts = { .tier = tier,
 				     .unreachable = table->decision->unreachable,
 				     .service = table->conf->names[name].service,
-				     .ttl_s = row->ttl_s };
+				     .ttl_s = row->ttl_s,
+				     .https_port =
+					     steer_https_port(table->conf->names[name].https) };
 	int r = fill_regions(table, name, &opts);
 
 	if (r < 0 || !opts.unreachable || steer_has_family(table, row, STEER_A))

@@ -367,6 +367,36 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 			 (int)route->scope_bits);
 }
 
+/* Follows choose_hints(). `region` answers the client's HTTPS query; -1: the fallback does. */
+static void explain_http3(json_t *steps, const struct steer_table *table, size_t name,
+			  const struct client_net *client, int region)
+{
+	unsigned port = steer_https_port(table->conf->names[name].https);
+	char text[ADDR_TEXT_MAX];
+
+	if (region < 0) {
+		add_explain_step(steps, "http3",
+				 "h3 is not advertised, because no region is selected");
+		return;
+	}
+	const int regions[] = { region, region,
+				steer_route(table, name, STEER_AAAA, client).region };
+	for (size_t i = 0; i < ARRAY_LEN(regions) && regions[i] >= 0; i++) {
+		const struct steer_edge *edge = steer_edge_without_http3(
+			table, name, (size_t)regions[i], i == 0 ? STEER_A : STEER_AAAA);
+
+		if (!edge)
+			continue;
+		add_explain_step(steps, "http3",
+				 "the HTTPS record omits h3, because %s (%s) in %s does not report "
+				 "HTTP/3 on port %u",
+				 addr_ip_text(&edge->addr, text), edge->name,
+				 site_name(table, regions[i]), port);
+		return;
+	}
+	add_explain_step(steps, "http3", "the HTTPS record lists h3 on port %u", port);
+}
+
 json_t *steer_explain(const struct steer_table *table, size_t name, const struct client_net *client,
 		      const struct rtt_store *rtts, mono_t now)
 {
@@ -382,6 +412,7 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 			: NULL;
 	struct geo_origin origin = { 0 };
 	uint8_t scope_bits = 0;
+	int region = -1;
 	bool is_prohibited = conf->n_fences &&
 			     steer_is_prohibited(table, name, DNS_TYPE_HTTPS, client, &scope_bits);
 
@@ -403,12 +434,15 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 			      route.order, &origin);
 		explain_sites(steps, table, name, client, route.by);
 		explain_choice(steps, table, name, family, &route);
+		region = route.region;
 		answer = route.region >= 0 && row->sites[route.region].is_cname
 				 ? explain_cname(steps, table, name, client, &route)
 				 : explain_answer(steps, table, name, client, &route);
 	} else {
 		answer = explain_fallback(steps, conf);
 	}
+	if (steer_name_lists_h3(conf))
+		explain_http3(steps, table, name, client, region);
 	if (!row->known || (client->from_ecs && !client->source_bits))
 		json_object_set_new(answer, "scope", json_integer(scope_bits));
 	json_object_set_new(answer, "reason", json_string(reason.word));

@@ -3,6 +3,9 @@
  * https_record: builds the HTTPS records of steered names (RFC 9460), whose address hints match the
  * client's A and AAAA answers. A site has one record for each distinct selection of edges among its
  * buckets; most buckets share a few.
+ *
+ * A record lists h3 only if all addresses of its site serve HTTP/3, not just those of its bucket: a
+ * resolver shares A and AAAA answers among all clients of the ECS scope, which covers the region.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -17,6 +20,61 @@ enum { /* SvcParamKeys, RFC 9460 14.3.2 */
        PARAM_HEAD = 4,
        MAX_RDATA = 3 + 3 * PARAM_HEAD + STEER_MAX_ALPN + 2 + PARAM_HEAD + 20 * STEER_MAX_ANSWERS,
 };
+
+/* ---- HTTP/3 ---- */
+
+/* Copies an ALPN list in wire format, without h3 and its drafts (h3-29). */
+static struct span alpn_without_h3(struct span alpn, uint8_t out[STEER_MAX_ALPN])
+{
+	size_t len = 0;
+
+	for (; alpn.len; alpn = span_from(alpn, 1U + alpn.at[0])) {
+		struct span id = span_of(alpn.at + 1, alpn.at[0]);
+
+		if (span_eq(id, SPAN_LIT("h3")) || span_starts(id, SPAN_LIT("h3-")))
+			continue;
+		memcpy(out + len, alpn.at, 1 + id.len);
+		len += 1 + id.len;
+	}
+	return span_of(out, len);
+}
+
+bool steer_name_lists_h3(const struct steer_name_conf *name)
+{
+	uint8_t alpn[STEER_MAX_ALPN];
+
+	return name->https && alpn_without_h3(name->https->alpn, alpn).len < name->https->alpn.len;
+}
+
+/* False if only servers outside the cluster serve the name. */
+static bool name_has_edges(const struct steer_table *table, const struct steer_name_conf *name)
+{
+	for (size_t i = 0; i < name->n_regions; i++) {
+		const struct edge_set *edge_set = table->decision->edge_sets[name->regions[i]].now;
+
+		if (steer_name_endpoints(name, name->regions[i]))
+			continue;
+		for (size_t k = 0; k < edge_set->n; k++) {
+			if (view_service_by_name(edge_set->edges[k], name->service))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Other servers report nothing, so a name without edges has its `alpn` as configured. */
+const struct steer_edge *steer_edge_without_http3(const struct steer_table *table, size_t name,
+						  size_t site, enum steer_family family)
+{
+	const struct steer_site_family *all = &table->rows[name].sites[site].families[family];
+
+	for (size_t i = 0; i < all->n_edges; i++) {
+		if (!all->edges[i].has_http3)
+			return name_has_edges(table, &table->conf->names[name]) ? &all->edges[i]
+										: NULL;
+	}
+	return NULL;
+}
 
 /* ---- one record ---- */
 
@@ -107,10 +165,12 @@ static uint16_t intern_https_record(struct steer_hints *hints, struct rrset_wire
 	return (uint16_t)hints->n++;
 }
 
-static int make_site_hints(struct steer_site *site, const struct steer_https_conf *https,
-			   uint32_t ttl_s)
+/* The records have the TTL of the site's addresses, which may be shorter than the name's. */
+static int make_site_hints(const struct steer_site *site, const struct steer_https_conf *https,
+			   struct steer_hints *hints)
 {
-	struct steer_hints *hints = &site->hints;
+	enum steer_family family = site->families[STEER_A].n_edges ? STEER_A : STEER_AAAA;
+	uint32_t ttl_s = rrset_ttl_s(site->families[family].edges[0].wire);
 
 	hints->records = calloc(STEER_BUCKETS, sizeof(*hints->records));
 	hints->buckets = calloc(STEER_BUCKETS, sizeof(*hints->buckets));
@@ -131,21 +191,35 @@ int steer_hints_make(const struct steer_table *table, size_t name)
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
 	struct hint_addresses fallback = { .n = { 0 } };
+	uint8_t alpn[STEER_MAX_ALPN];
+	bool lists_h3 = steer_name_lists_h3(conf), any_ipv6_lacks_http3 = false;
 	int r = 0;
 
 	if (!conf->https)
 		return 0;
+	const struct steer_https_conf tcp = { alpn_without_h3(conf->https->alpn, alpn),
+					      conf->https->port };
 	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
 		for (size_t i = 0; i < row->n_fallback[f]; i++)
 			fallback.records[f][fallback.n[f]++] = row->fallback[f][i];
 	}
-	row->fallback_hints.wire = make_https_record(conf->https, row->ttl_s, &fallback);
+	row->fallback_hints.wire = make_https_record(&tcp, row->ttl_s, &fallback);
 	if (!row->fallback_hints.wire)
 		return err_new(-ENOMEM);
+	for (size_t i = 0; lists_h3 && i <= table->conf->n_regions; i++) {
+		row->sites[i].ipv6_lacks_http3 =
+			steer_edge_without_http3(table, name, i, STEER_AAAA);
+		any_ipv6_lacks_http3 |= row->sites[i].ipv6_lacks_http3;
+	}
 	for (size_t i = 0; r == 0 && i <= table->conf->n_regions; i++) {
 		struct steer_site *site = &row->sites[i];
-		if (steer_site_n_edges(site))
-			r = make_site_hints(site, conf->https, row->ttl_s);
+		if (!steer_site_n_edges(site))
+			continue;
+		bool has_h3 = lists_h3 && !site->ipv6_lacks_http3 &&
+			      !steer_edge_without_http3(table, name, i, STEER_A);
+		r = make_site_hints(site, has_h3 ? conf->https : &tcp, &site->hints);
+		if (r == 0 && has_h3 && any_ipv6_lacks_http3)
+			r = make_site_hints(site, &tcp, &site->tcp_hints);
 	}
 	return err_pass(r);
 }

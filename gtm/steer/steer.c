@@ -33,9 +33,12 @@ bool steer_has_cname(const struct steer_table *table, size_t name)
 	return table->rows[name].has_cname;
 }
 
-/* The HTTPS record comes from the same region as the addresses. */
-static int choose_hints(const struct steer_table *table, size_t name,
-			const struct client_net *client, struct steer_answer *answer)
+/* The HTTPS record comes from the region of the A records. The AAAA records may come from another
+ * region, which then must serve HTTP/3 too. Not inlined, to keep the path of A and AAAA small. */
+__attribute__((noinline, flatten)) static int choose_hints(const struct steer_table *table,
+							   size_t name,
+							   const struct client_net *client,
+							   struct steer_answer *answer)
 {
 	const struct steer_row *row = &table->rows[name];
 	const struct steer_signed *record = &row->fallback_hints;
@@ -49,7 +52,17 @@ static int choose_hints(const struct steer_table *table, size_t name,
 				    client);
 	answer->region = route.region;
 	if (answer->region >= 0) {
-		const struct steer_hints *hints = &row->sites[answer->region].hints;
+		const struct steer_site *site = &row->sites[answer->region];
+		const struct steer_hints *hints = &site->hints;
+
+		if (site->tcp_hints.n) {
+			const struct steer_route ipv6 =
+				steer_route(table, name, STEER_AAAA, client);
+
+			route.scope_bits = MAX(route.scope_bits, ipv6.scope_bits);
+			if (ipv6.region >= 0 && row->sites[ipv6.region].ipv6_lacks_http3)
+				hints = &site->tcp_hints;
+		}
 		record = &hints->records[hints->buckets[steer_bucket(client)]];
 	}
 	if (!client->from_ecs || client->source_bits > 0)

@@ -86,8 +86,10 @@ static void free_row(struct steer_row *row, size_t n_regions)
 		free(family->buckets);
 		free(family->signatures);
 	}
-	for (size_t i = 0; row->sites && i <= n_regions; i++)
+	for (size_t i = 0; row->sites && i <= n_regions; i++) {
 		steer_hints_free(&row->sites[i].hints);
+		steer_hints_free(&row->sites[i].tcp_hints);
+	}
 	free(row->fallback_hints.wire);
 	free(row->sites);
 	free(row->rankings);

@@ -17,6 +17,7 @@ struct steer_edge {
 	const char *name; /* of the member or the host name; "static"; "endpoint" */
 	struct addr addr;
 	uint32_t weight; /* its capacity; 1 if it declares none */
+	bool has_http3;  /* edges report HTTP/3 at this address, on the HTTPS record's port */
 	uint64_t id_hash;
 	struct rrset_wire *wire;             /* owned */
 	const struct rrset_wire *signatures; /* of this record alone; belongs to `owner` */
@@ -44,9 +45,12 @@ struct steer_hints {
 struct steer_site {
 	struct steer_site_family families[STEER_N_FAMILIES];
 	struct steer_hints hints; /* HTTPS records, where the name has them */
-	uint16_t n_refused;       /* published addresses that the configuration does not allow */
-	bool is_cname;            /* its STEER_A edges are CNAME records, without an address */
-	bool has_lost_ipv4;       /* it has IPv4 addresses, and all are out of service */
+	/* The same without h3, if `hints` list it and some region's IPv6 addresses lack it. */
+	struct steer_hints tcp_hints;
+	uint16_t n_refused;    /* published addresses that the configuration does not allow */
+	bool ipv6_lacks_http3; /* set only if the name's `alpn` lists h3 */
+	bool is_cname;         /* its STEER_A edges are CNAME records, without an address */
+	bool has_lost_ipv4;    /* it has IPv4 addresses, and all are out of service */
 };
 
 struct steer_row {                /* one steered name */
@@ -116,6 +120,11 @@ int steer_weigh_regions(const struct steer_conf *conf, const struct steer_name_c
 /* Builds the HTTPS records of a row whose sites are filled. Errors: -ENOMEM. */
 int steer_hints_make(const struct steer_table *table, size_t name);
 void steer_hints_free(struct steer_hints *hints);
+/* True if the name has an HTTPS record whose configured `alpn` lists h3. */
+bool steer_name_lists_h3(const struct steer_name_conf *name);
+/* The first address of a site's family that is not known to serve HTTP/3, or NULL. */
+const struct steer_edge *steer_edge_without_http3(const struct steer_table *table, size_t name,
+						  size_t site, enum steer_family family);
 
 /* Of a client's /24 or /56, the same on every GTM. */
 uint64_t steer_hash(const struct client_net *client);

@@ -99,9 +99,11 @@ static int sign_hints(const struct steer_table *table, const struct steer_signer
 		return 0;
 	int r = sign_https_record(signer, name, &row->fallback_hints);
 	for (size_t i = 0; i <= table->conf->n_regions; i++) {
-		struct steer_hints *hints = &row->sites[i].hints;
-		for (size_t k = 0; r == 0 && k < hints->n; k++)
-			r = sign_https_record(signer, name, &hints->records[k]);
+		struct steer_site *site = &row->sites[i];
+		for (size_t k = 0; r == 0 && k < site->hints.n; k++)
+			r = sign_https_record(signer, name, &site->hints.records[k]);
+		for (size_t k = 0; r == 0 && k < site->tcp_hints.n; k++)
+			r = sign_https_record(signer, name, &site->tcp_hints.records[k]);
 	}
 	return err_pass(r);
 }
