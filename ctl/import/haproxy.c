@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "core/base/addr.h"
+#include "ctl/import/import_http3.h"
 
 /* ---- TLS ---- */
 
@@ -128,11 +129,13 @@ static json_t *bind_settings(struct haproxy *hap, struct hap_section *frontend,
 /* The part of a listener's address before the colon, or NULL. */
 static const char *listener_host(struct import *import, struct span host, bool is_v6_only)
 {
-	bool is_v6 = span_starts(host, span_str("ipv6@"));
+	size_t sign = span_find(host, '@');
+	const char *family = sign < host.len ? import_copy(import, span_of(host.at, sign)) : "";
+	bool is_v6 = word_list_has("ipv6 quic6", family);
 	struct addr addr;
 
-	if (is_v6 || span_starts(host, span_str("ipv4@")))
-		host = span_from(host, strlen("ipv4@"));
+	if (is_v6 || word_list_has("ipv4 quic4", family))
+		host = span_from(host, sign + 1);
 	if (host.len > 2 && host.at[0] == '[')
 		host = span_of(host.at + 1, host.len - 2);
 	if (!host.len || span_eq(host, span_str("*")))
@@ -147,10 +150,17 @@ static const char *listener_host(struct import *import, struct span host, bool i
 						 : import_printf(import, "[%.*s]", SPAN_FMT(host));
 }
 
-static void add_bind_address(struct haproxy *hap, const struct directive *at, const char *address,
-			     json_t *settings, bool is_v6_only, json_t *listeners)
+static const char *listener_port(const json_t *listener)
 {
-	struct import *import = hap->import;
+	const char *colon = strrchr(tree_text(listener, "address"), ':');
+
+	return colon ? colon + 1 : "";
+}
+
+/* The edge's spelling of an address of `bind`, or NULL after an error. */
+static const char *bind_address(struct import *import, const struct directive *at,
+				const char *address, bool is_v6_only)
+{
 	const char *colon = strrchr(address, ':');
 	const char *host =
 		colon ? listener_host(import, span_of(address, (size_t)(colon - address)),
@@ -158,20 +168,73 @@ static void add_bind_address(struct haproxy *hap, const struct directive *at, co
 		      : NULL;
 	uint64_t port;
 
-	if (hap_after(address, "quic")) {
+	if (host && span_to_u64(span_str(colon + 1), UINT16_MAX, &port))
+		return import_printf(import, "%s:%u", host, (unsigned)port);
+	import_report(import, at, FINDING_ERROR,
+		      "the address \"%.100s\" is not translated; write IP:PORT for each port",
+		      address);
+	return NULL;
+}
+
+/* The TLS listener with this address, or else a dual-stack one that corresponds to it, or NULL. */
+static json_t *find_tls_listener(struct import *import, json_t *listeners, const char *address)
+{
+	json_t *found = NULL;
+
+	JSON_EACH (listener, listeners) {
+		const char *own = tree_text(listener, "address");
+		if (!import_step(import, 1) || !tree_get(listener, "tls"))
+			continue;
+		if (hap_is(own, address))
+			return listener;
+		if (hap_is(hap_after(own, "[::]"), address) ||
+		    hap_is(hap_after(address, "[::]"), own) ||
+		    hap_is(hap_after(address, "0.0.0.0"), own))
+			found = listener;
+	}
+	return found;
+}
+
+static void add_quic_bind(struct import *import, const struct directive *at, const json_t *options,
+			  const json_t *settings, json_t *listener)
+{
+	if (tree_get(options, "alpn") && !strstr(tree_text(options, "alpn"), "h3")) {
+		import_report(import, at, FINDING_ERROR,
+			      "the edge serves only HTTP/3 over QUIC; use `alpn h3`");
+		return;
+	}
+	import_http3_enable(import, at, listener);
+	if (listener && !json_equal(tree_get(settings, "tls"), tree_get(listener, "tls")))
 		import_report(import, at, FINDING_WARNING,
-			      "the edge has no HTTP/3, so this address is left out; remove any "
-			      "Alt-Svc header");
-	} else if (!host || !span_to_u64(span_str(colon + 1), UINT16_MAX, &port)) {
-		import_report(
-			import, at, FINDING_ERROR,
-			"the address \"%.100s\" is not translated; write IP:PORT for each port",
-			address);
-	} else if (import_step(import, 100)) {
-		json_t *listener = json_deep_copy(settings);
-		tree_set_text(listener, "address",
-			      import_printf(import, "%s:%u", host, (unsigned)port));
-		(void)json_array_append_new(listeners, listener);
+			      "HTTP/3 uses the certificates and TLS options of the `bind` for TCP");
+	if (listener && tree_get(options, "quic-force-retry"))
+		tree_set_text(import->config, "http3.retry_threshold", "0");
+}
+
+/* Translates either the line's QUIC addresses or its other ones. */
+static void add_bind(struct haproxy *hap, struct hap_section *frontend, const struct directive *at,
+		     bool is_quic, json_t *listeners)
+{
+	struct import *import = hap->import;
+	struct span rest = span_str(at->args[0]), item;
+	CLEANUP(json_drop) json_t *options = json_object(), *settings = NULL;
+
+	while (span_cut(&rest, ',', &item) && import_step(import, 1)) {
+		if (span_starts(item, SPAN_LIT("quic")) != is_quic)
+			continue;
+		settings = settings ? settings : bind_settings(hap, frontend, at, options);
+		const char *address = bind_address(import, at, import_copy(import, item),
+						   tree_get(options, "v6only") != NULL);
+		if (!address || !import_step(import, 100))
+			continue;
+		if (is_quic) {
+			add_quic_bind(import, at, options, settings,
+				      find_tls_listener(import, listeners, address));
+		} else {
+			json_t *listener = json_deep_copy(settings);
+			tree_set_text(listener, "address", address);
+			(void)json_array_append_new(listeners, listener);
+		}
 	}
 }
 
@@ -179,23 +242,11 @@ static json_t *frontend_listeners(struct haproxy *hap, struct hap_section *front
 {
 	json_t *listeners = json_array();
 
-	HAP_EACH (line, frontend, "bind") {
-		struct span rest = span_str(line->at.args[0]), address;
-		CLEANUP(json_drop) json_t *options = json_object();
-		CLEANUP(json_drop)
-		json_t *settings = bind_settings(hap, frontend, &line->at, options);
-		while (span_cut(&rest, ',', &address) && import_step(hap->import, 1))
-			add_bind_address(hap, &line->at, import_copy(hap->import, address),
-					 settings, tree_get(options, "v6only") != NULL, listeners);
-	}
+	HAP_EACH (line, frontend, "bind")
+		add_bind(hap, frontend, &line->at, false, listeners);
+	HAP_EACH (line, frontend, "bind")
+		add_bind(hap, frontend, &line->at, true, listeners);
 	return listeners;
-}
-
-static const char *listener_port(const json_t *listener)
-{
-	const char *colon = strrchr(tree_text(listener, "address"), ':');
-
-	return colon ? colon + 1 : "";
 }
 
 /* HAProxy can bind a dual-stack socket beside one for IPv4, and the edge cannot. */

@@ -3,6 +3,7 @@
  * haproxy_actions: what one rule does to a route, and what a backend adds to it.
  */
 #include "ctl/import/haproxy.h"
+#include "ctl/import/import_http3.h"
 
 /* NULL: an error. */
 static const char *format_text(struct hap_flow *flow, const char *format, enum hap_format_use use)
@@ -373,7 +374,9 @@ static bool act_header(struct hap_flow *flow, const struct hap_rule *rule)
 		    !hap_is(json_string_value(json_object_get(flow->values, key)), "");
 	change.value = changed_header(flow, rule, adds);
 	store_value(flow, key, adds ? NULL : change.value);
-	if (!change.value && flow->is_response)
+	if (flow->is_response &&
+	    (!change.value ||
+	     import_http3_replaces_header(flow->hap->import, flow->at, name, change.value)))
 		return true;
 	/* After an error, the client's header must not pass for the proxy's. */
 	if (!change.value || (!change.value[0] && !adds))

@@ -41,7 +41,8 @@ static const struct hap_keyword keywords[] = {
 	KEYWORD(GLOBAL, DIFFERS, "uid", "the edge keeps its user until you set `process.user` to a name"),
 	KEYWORD(GLOBAL, DIFFERS, "tune.bufsize, tune.http.maxhdr", "the edge has its own limits on headers; see `limits`"),
 	KEYWORD(GLOBAL, IGNORED, "daemon, master-worker, pidfile, group, gid, ulimit-n, hard-stop-after, grace, mworker-max-reloads, strict-limits, set-dumpable, quiet, debug, zero-warning, insecure-fork-wanted, expose-experimental-directives, external-check, setcap, unix-bind", "the service manager and `process` control the process"),
-	KEYWORD(GLOBAL, IGNORED, "tune.*, nbproc, cpu-map, thread-groups, spread-checks, max-spread-checks, maxpipes, maxsslconn, maxcompcpuusage, maxcomprate, maxzlibmem, nosplice, noepoll, nopoll, nokqueue, noreuseport, busy-polling, ssl-mode-async, ssl-engine, fd-hard-limit, httpclient.*", TUNING),
+	KEYWORD(GLOBAL, IGNORED, "tune.*, nbproc, cpu-map, thread-groups, spread-checks, max-spread-checks, maxpipes, maxsslconn, maxcompcpuusage, maxcomprate, maxzlibmem, nosplice, noepoll, nopoll, nokqueue, noreuseport, busy-polling, ssl-mode-async, ssl-engine, fd-hard-limit, httpclient.*, limited-quic", TUNING),
+	KEYWORD(GLOBAL, IGNORED, "cluster-secret", "the edge generates its own keys for QUIC tokens"),
 	KEYWORD(GLOBAL, IGNORED, "stats *, server-state-file, server-state-base, localpeer, node, description", "use `admin` and meridianctl for the runtime API"),
 	KEYWORD(GLOBAL, IGNORED, "log-tag, log-send-hostname", LOGGING),
 	KEYWORD(GLOBAL, DIFFERS, "default-path", "relative paths are resolved from `--prefix`, or from the directory of the file"),
@@ -50,7 +51,7 @@ static const struct hap_keyword keywords[] = {
 	KEYWORD(GLOBAL, LOST, "lua-load, lua-load-per-thread, lua-prepend-path", SCRIPTS),
 	KEYWORD(GLOBAL, LOST, "h1-case-adjust, h1-case-adjust-file", "the edge keeps the case of header names"),
 
-	KEYWORD(PROXY, TRANSLATED, "bind, mode", "`listeners`"),
+	KEYWORD(PROXY, TRANSLATED, "bind, mode", "`listeners`; `http3` for a `quic4@` or `quic6@` address beside one for TCP"),
 	KEYWORD(PROXY, TRANSLATED, "disabled, enabled", "a disabled frontend is left out", "state"),
 	KEYWORD(PROXY, TRANSLATED, "acl, use_backend, default_backend, redirect, monitor-uri, http-request, http-response, http-after-response, tcp-request connection, tcp-request session, tcp-request content", "`routes`, in the order in which HAProxy evaluates the rules"),
 	KEYWORD(PROXY, TRANSLATED, "server, server-template", "`pools[].origins` and `pools[].discover.srv`", "server"),
@@ -113,6 +114,7 @@ static const struct hap_keyword keywords[] = {
 
 	KEYWORD(BIND, TRANSLATED, "ssl, crt FILE, crt-list FILE, ca-file FILE, crl-file FILE, verify MODE, ssl-min-ver VERSION, no-tls-tickets", "`listeners[].tls` and `tls.session_tickets`"),
 	KEYWORD(BIND, TRANSLATED, "alpn LIST, proto NAME, v4v6, v6only", "`listeners[].http` and `address`"),
+	KEYWORD(BIND, TRANSLATED, "quic-force-retry", "`http3.retry_threshold: 0`, for all listeners"),
 	KEYWORD(BIND, TRANSLATED, "accept-proxy", "`listeners[].proxy_protocol`"),
 	OPTION_AS(BIND, "ciphers LIST", "tls.ciphers"),
 	OPTION_AS(BIND, "ciphersuites LIST", "tls.cipher_suites"),
@@ -123,7 +125,8 @@ static const struct hap_keyword keywords[] = {
 	OPTION_AS(BIND, "force-tlsv13, no-tlsv12", "tls.min_version", "1.3"),
 	KEYWORD(BIND, DIFFERS, "maxconn N", "only the whole edge has a connection limit, `limits.connections`"),
 	KEYWORD(BIND, IGNORED, "no-sslv3, no-tlsv10, no-tlsv11", OLD_TLS),
-	KEYWORD(BIND, IGNORED, "name NAME, id N, tfo, defer-accept, backlog N, process N, thread N, shards N, nice N, mss N, tcp-ut TIME, npn LIST, allow-0rtt, prefer-client-ciphers", TUNING),
+	KEYWORD(BIND, IGNORED, "name NAME, id N, tfo, defer-accept, backlog N, process N, thread N, shards N, nice N, mss N, tcp-ut TIME, npn LIST, prefer-client-ciphers, quic-cc-algo NAME, quic-socket MODE", TUNING),
+	KEYWORD(BIND, IGNORED, "allow-0rtt", "the edge accepts no 0-RTT data"),
 	KEYWORD(BIND, UNSAFE, "interface NAME, namespace NAME, transparent", "listen on an address of that interface"),
 	KEYWORD(BIND, UNSAFE, "ca-ignore-err LIST, crt-ignore-err LIST", "the edge always refuses an invalid client certificate"),
 

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "core/conf/conf.h"
+#include "ctl/import/import_http3.h"
 #include "ctl/import/nginx.h"
 
 #define NGINX_EXPIRES_MAX "3650d"
@@ -93,11 +94,11 @@ static void add_response_header(struct nginx *nginx, const struct nginx_request 
 	};
 
 	nginx_check_options(nginx, add, 2, "always");
+	if (import_http3_replaces_header(nginx->import, add, rule.name, rule.value))
+		return;
 	if (word_list_has("Content-Length Connection Keep-Alive Transfer-Encoding", rule.name))
 		import_report(nginx->import, add, FINDING_IGNORED, "the edge sets %s itself",
 			      rule.name);
-	else if (strcasecmp(rule.name, "Alt-Svc") == 0 && strstr(add->args[1], "h3"))
-		NGINX_WARN(nginx, add, "it is left out, because it advertises nginx's HTTP/3 port");
 	else if (strcasecmp(rule.name, "Content-Type") == 0 && tree_get(route, "respond") &&
 		 !strchr(add->args[1], '$'))
 		tree_set_text(route, "respond.content_type", add->args[1]);

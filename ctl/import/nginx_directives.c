@@ -28,6 +28,7 @@ enum {
 #define REFUSED(names_, alternative_, ...) { .names = names_, .kind = FINDING_ERROR, .text = alternative_, __VA_ARGS__ }
 #define BLOCK  .is_block = true
 #define ACCESS .is_access = true
+#define NO_QUIC "it applies to no QUIC listener"
 
 const struct nginx_rule nginx_rules[] = {
 	CODE("http stream", NGINX_MAIN, 0, 0, "the file's sections", BLOCK),
@@ -46,6 +47,9 @@ const struct nginx_rule nginx_rules[] = {
 	CODE("keepalive_timeout", IN_HTTP | NGINX_UPSTREAM, 1, 2, "`timeouts.keep_alive`, or `pools[].idle_timeout`", .unused = "the edge has one value for all routes"),
 	CODE("large_client_header_buffers", IN_SERVER, 2, 2, "`limits.request_line`, `limits.request_header_size`"),
 	KEY("http2_max_concurrent_streams", IN_SERVER, ROOT, NUMBER, "http2.max_streams"),
+	CODE("http3", IN_SERVER, 1, 1, "`listeners[].http3`, for `listen ... quic` beside `listen ... ssl`", .unused = NO_QUIC),
+	KEY("http3_max_concurrent_streams", IN_SERVER, HTTP3, NUMBER, "http3.max_streams", .unused = NO_QUIC),
+	CODE("quic_retry", IN_SERVER, 1, 1, "`http3.retry_threshold: 0`, for all listeners", .unused = NO_QUIC),
 
 	CODE("ssl_certificate ssl_certificate_key", IN_TLS, 1, 1, "`listeners[].tls.certificates`"),
 	CODE("ssl_protocols", IN_TLS, 1, NGINX_MANY, "`listeners[].tls`: `min_version`, `max_version`"),
@@ -66,7 +70,7 @@ const struct nginx_rule nginx_rules[] = {
 	CODE("map", NGINX_HTTP | NGINX_STREAM, 2, 2, "`maps[]`, or `listeners[].tcp.routes`", BLOCK, .unused = "no translated setting needs its variable; the edge sets Connection itself"),
 	CODE("geo", NGINX_HTTP, 1, 2, "`maps[].networks`", BLOCK),
 	CODE("error_page", IN_HTTP_IF, 2, NGINX_MANY, "`error_pages` for a file or a fixed text; `files.try` for 404; `forward_auth.sign_in` for 401"),
-	CODE("add_header", IN_HTTP_IF, 2, 3, "`response_headers`"),
+	CODE("add_header", IN_HTTP_IF, 2, 3, "`response_headers`; `http3.alt_svc_max_age` for the usual Alt-Svc"),
 	CODE("expires", IN_HTTP_IF, 1, 1, "`files.expires`, or Cache-Control in `response_headers`"),
 	KEY("client_max_body_size", IN_HTTP, ROUTE, SIZE, "max_body"),
 	KEY("client_body_timeout", IN_HTTP, PROXY_ROUTE, TIME, "timeouts.client_body"),
@@ -135,7 +139,9 @@ const struct nginx_rule nginx_rules[] = {
 	IGNORED("proxy_http_version chunked_transfer_encoding", "the edge uses HTTP/1.1 with origins"),
 	IGNORED("absolute_redirect port_in_redirect", "the edge's own redirects keep the client's host and port"),
 	WARNED("server_name_in_redirect", "the edge's own redirects keep the client's host", .harmless = "off"),
-	IGNORED("http3* quic_*", "HTTP/3 is not supported, so clients use HTTP/2"),
+	IGNORED("quic_gso quic_bpf quic_active_connection_id_limit http3_stream_buffer_size", "the edge batches, routes and buffers QUIC packets automatically"),
+	IGNORED("quic_host_key", "the edge generates its own keys for QUIC tokens"),
+	REFUSED("http3_hq", "HTTP/0.9 over QUIC is not supported; use HTTP/3", .harmless = "off"),
 	IGNORED("underscores_in_headers ignore_invalid_headers", "the edge forwards every valid header name"),
 	IGNORED("log_not_found log_subrequest rewrite_log uninitialized_variable_warn limit_req_log_level limit_conn_log_level", "the access log's `reason` field reports this"),
 	IGNORED("ssl_session_cache proxy_ssl_session_reuse grpc_ssl_session_reuse", "sessions are shared automatically"),

@@ -12,16 +12,15 @@ const char *nginx_listen_address(struct nginx *nginx, struct directive *listen)
 	struct span host = span_str(text);
 	struct addr parsed;
 
-	if (nginx_option(listen, "quic")) {
-		NGINX_WARN(nginx, listen, "HTTP/3 is not supported, so clients use HTTP/2");
-		return NULL;
-	}
-	if (nginx_option(listen, "udp") || span_starts(host, SPAN_LIT("unix:")))
+	if (nginx_option(listen, "udp") ||
+	    (nginx_option(listen, "quic") && nginx_enclosing(listen, "stream")))
+		return nginx_refuse(nginx, listen, "the edge does not proxy UDP; use TCP");
+	if (span_starts(host, SPAN_LIT("unix:")))
 		return nginx_refuse(nginx, listen,
-				    "the edge listens only on TCP; use an address and a port");
+				    "a Unix socket is not translated; use an address and a port");
 	nginx_check_options(nginx, listen, 1,
-			    "default_server default ssl http2 proxy_protocol backlog rcvbuf sndbuf "
-			    "deferred bind ipv6only reuseport so_keepalive fastopen");
+			    "default_server default ssl http2 quic proxy_protocol backlog rcvbuf "
+			    "sndbuf deferred bind ipv6only reuseport so_keepalive fastopen");
 	if (strspn(text, "0123456789") == host.len)
 		host.len = 0;
 	else if (port && !strchr(port, ']'))

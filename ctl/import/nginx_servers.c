@@ -4,15 +4,17 @@
  * addresses differ in their names or in the need for a client certificate becomes several services.
  */
 #include "core/conf/conf.h"
+#include "ctl/import/import_http3.h"
 #include "ctl/import/nginx.h"
 #include "ctl/lib/command.h"
 
 enum { MAX_EDGE_HEADER_BYTES = 64 << 10 };
 
-/* One `listen` directive. */
+/* One `listen` directive for TCP. */
 struct server_port {
 	struct directive *server;
 	struct nginx_port *port;
+	bool has_quic; /* the server also listens on this address with `quic` */
 	struct server_port *next;
 };
 
@@ -31,15 +33,19 @@ static const char *socket_address(const char *address)
 	return address + (strncmp(address, "[::]:", strlen("[::]:")) == 0 ? strlen("[::]") : 0);
 }
 
+static bool is_same_socket(const struct nginx_port *port, const char *address)
+{
+	return strcmp(socket_address(tree_text(port->listener, "address")),
+		      socket_address(address)) == 0;
+}
+
 static struct nginx_port *port_for_address(struct http_section *http, struct directive *listen,
 					   const char *address)
 {
 	struct import *import = http->nginx->import;
 	struct nginx_port *port = http->ports;
 
-	while (port && import_step(import, 1) &&
-	       strcmp(socket_address(tree_text(port->listener, "address")),
-		      socket_address(address)) != 0)
+	while (port && import_step(import, 1) && !is_same_socket(port, address))
 		port = port->next;
 	if (port && address[0] == ':')
 		tree_set_text(port->listener, "address", address);
@@ -71,6 +77,44 @@ static void add_server_port(struct http_section *http, struct directive *server,
 	*use = (struct server_port){ .server = server, .port = port };
 	*http->last_use = use;
 	http->last_use = &use->next;
+}
+
+static void add_quic_listen(struct http_section *http, struct directive *listen)
+{
+	struct nginx *nginx = http->nginx;
+	struct directive *server = listen->parent;
+	struct server_port *use = http->uses;
+	const char *address = nginx_listen_address(nginx, listen);
+
+	if (!address || nginx_is(server, "http3", "off"))
+		return;
+	while (use && import_step(nginx->import, 1) &&
+	       (use->server != server || !use->port->has_tls ||
+		!is_same_socket(use->port, address)))
+		use = use->next;
+	import_http3_enable(nginx->import, listen, use ? use->port->listener : NULL);
+	if (!use)
+		return;
+	use->has_quic = true;
+	nginx_apply(nginx, server, NGINX_TO_HTTP3, nginx->import->config);
+	if (nginx_is(server, "quic_retry", "on"))
+		tree_set_text(nginx->import->config, "http3.retry_threshold", "0");
+}
+
+static void add_http3(struct http_section *http, struct directive *block)
+{
+	NGINX_EACH (server, nginx_own(block, "server")) {
+		NGINX_EACH (listen, nginx_own(server, "listen")) {
+			if (nginx_option(listen, "quic"))
+				add_quic_listen(http, listen);
+		}
+	}
+	for (const struct server_port *use = http->uses; use; use = use->next) {
+		if (!use->has_quic && tree_get(use->port->listener, "http3"))
+			NGINX_WARN(http->nginx, use->server,
+				   "another server on this address has `quic`, so this one also "
+				   "serves HTTP/3; give each its own address");
+	}
 }
 
 static void add_http_listeners(struct http_section *http)
@@ -322,9 +366,13 @@ void nginx_http(struct nginx *nginx, struct directive *block)
 	NGINX_EACH (server, nginx_own(block, "server")) {
 		if (!nginx_peek(server, "listen"))
 			add_server_port(&http, server, server, "0.0.0.0:80");
-		NGINX_EACH (listen, nginx_own(server, "listen"))
-			add_server_port(&http, server, listen, nginx_listen_address(nginx, listen));
+		NGINX_EACH (listen, nginx_own(server, "listen")) {
+			if (!nginx_option(listen, "quic"))
+				add_server_port(&http, server, listen,
+						nginx_listen_address(nginx, listen));
+		}
 	}
+	add_http3(&http, block);
 	add_http_listeners(&http);
 	for (const struct server_port *use = http.uses; use && !nginx->import->exhausted;)
 		use = add_server_services(&http, use);

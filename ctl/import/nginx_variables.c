@@ -48,7 +48,7 @@ static const struct nginx_variable {
 	{ "ssl_client_s_dn", "$tls_client_subject", false },
 	{ "ssl_client_i_dn", "$tls_client_issuer", false },
 	{ "ssl_client_serial", "$tls_client_serial", false },
-	{ "ssl_early_data http3", "", false },
+	{ "ssl_early_data", "", false },
 	{ "http_", "$header_", false },
 	{ "cookie_", "$cookie_", false },
 	{ "sent_http_", "$response_header_", true },
@@ -61,6 +61,7 @@ static const struct respelled_variable {
 	const char *const pairs[16];
 } respelled_variables[] = {
 	{ "https", "$scheme", { "https", "on" } },
+	{ "http3", "$version", { "HTTP/3", "h3" } },
 	{ "ssl_client_verify", "$tls_client_verify", { "success", "SUCCESS", "none", "NONE" } },
 	{ "upstream_cache_status", "$cache_status", { "hit", "HIT", "miss", "MISS", "stale", "STALE", "revalidated", "REVALIDATED", "collapsed", "HIT", "pass", "MISS", "bypass", "BYPASS" } },
 };

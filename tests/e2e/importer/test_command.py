@@ -148,3 +148,57 @@ def test_an_haproxy_file_is_recognised(tmp_path):
 def test_the_user_needs_access_to_logs_and_keys(tmp_path):
     done = run_import(tmp_path, "user nobody;\nhttp {" + server(f"location / {{ {PROXY} }}") + "}")
     assert "site.conf:1: warning: user: the edge opens access logs" in done.stderr
+
+
+def tls_server(body):
+    return f"server {{\nlisten 443 ssl; ssl_certificate a.crt; ssl_certificate_key a.key;\n{body}\nreturn 204;\n}}\n"
+
+
+def http3_addresses(config):
+    return [listener["address"] for listener in config["listeners"] if listener.get("http3")]
+
+
+def test_quic_beside_ssl_becomes_http3(tmp_path):
+    done = run_import(tmp_path, tls_server("""listen [::]:443 quic; listen 443 quic reuseport; listen [::]:443 ssl;
+        listen 8443 ssl; http3 on; http3_max_concurrent_streams 64; quic_retry on; add_header X-Protocol $http3;
+        quic_gso on; quic_host_key host.key; ssl_early_data on;"""))
+    assert done.returncode == 0, done.stderr
+    config = yaml.safe_load(done.stdout)
+    assert http3_addresses(config) == [":443"]
+    assert config["http3"] == {"alt_svc_max_age": "0s", "max_streams": 64, "retry_threshold": 0}
+    assert (config["maps"][0]["from"], config["maps"][0]["exact"]) == ("$version", {"HTTP/3": "h3"})
+    assert done.stderr.count("site.conf:5: ignored: ") == 3
+
+
+@pytest.mark.parametrize("value, max_age", [
+    ('h3=":443"; ma=3600', "1h"), ('h3=":$server_port"', "1d"), ('h3=":8443"; ma=3600', "0s"), ("clear", "0s"),
+    ('h3=":443"; ma=60, h2=":444"', "0s"), ('h3=":443"; persist=1', "0s"), ('h3=":443"; ma=31536000', "0s"),
+])
+def test_only_the_usual_alt_svc_is_left_to_the_edge(tmp_path, value, max_age):
+    done = run_import(tmp_path, tls_server(f"listen 443 quic; add_header Alt-Svc '{value}' always;"))
+    assert yaml.safe_load(done.stdout)["http3"] == {"alt_svc_max_age": max_age}
+    assert ("Alt-Svc" in done.stdout) == (max_age == "0s")
+
+
+@pytest.mark.parametrize("text, message", [
+    (tls_server("listen 8443 quic;"), "3: error: listen: the edge serves HTTP/3 only beside TLS over TCP"),
+    (tls_server("listen 8443; listen 8443 quic;"), "3: error: listen: the edge serves HTTP/3 only beside"),
+    ("server { listen 443 quic; }\n" + tls_server(""), "1: error: listen: the edge serves HTTP/3 only beside"),
+    (tls_server("listen 443 quic; http3 off; quic_retry on;"), "3: ignored: quic_retry: it applies to no QUIC listener"),
+    ("stream { server { listen 443 quic; proxy_pass 127.0.0.1:1; } }\nhttp {" + tls_server("") + "}",
+     "1: error: listen: the edge does not proxy UDP"),
+])
+def test_quic_that_is_not_translated_is_reported(tmp_path, text, message):
+    done = run_import(tmp_path, text, "--partial")
+    assert message in done.stderr and "http3" not in yaml.safe_load(done.stdout)
+    assert not http3_addresses(yaml.safe_load(done.stdout))
+
+
+def test_servers_share_their_listeners_http3_settings(tmp_path):
+    text = "".join(tls_server(f"server_name {name}; {body}") for name, body in [
+        ("a", "listen 443 quic; add_header Alt-Svc 'h3=\":443\"; ma=60';"),
+        ("b", "listen 443 quic; add_header Alt-Svc 'h3=\":443\"; ma=90';"), ("c", "")])
+    messages = run_import(tmp_path, text).stderr
+    assert "8: warning: add_header: the edge has one `http3.alt_svc_max_age`, so an earlier value, 1m," in messages
+    assert "11: warning: server: another server on this address has `quic`" in messages
+    assert messages.count("has `quic`") == 1

@@ -205,3 +205,33 @@ def test_set_src_trusts_the_listed_proxies(translate):
 def test_nothing_is_printed_for_an_unreadable_file(translate, text, message):
     done = translate(text, "--partial")
     assert (done.returncode, done.stdout) == (78, "") and message in done.stderr
+
+
+def import_quic(tmp_path, frontend):
+    """The result is not checked again, because its certificate does not exist."""
+    (tmp_path / "a.cfg").write_text(site(frontend))
+    done = subprocess.run([BIN / "meridianctl", "import", "haproxy", tmp_path / "a.cfg", "--partial"],
+                          capture_output=True, text=True, timeout=60)
+    config = yaml.safe_load(done.stdout)
+    return done, config, [listener["address"] for listener in config["listeners"] if listener.get("http3")]
+
+
+@pytest.mark.parametrize("tcp", [":443,:::443", ":443,:::443 v6only", ":::443 v4v6"])
+def test_quic_beside_ssl_becomes_http3(tmp_path, tcp):
+    done, config, found = import_quic(tmp_path, f"""bind quic4@:443,quic6@:443 ssl crt a.pem alpn h3 quic-force-retry
+        bind {tcp} ssl crt a.pem alpn h2,http/1.1
+        http-response set-header alt-svc "h3=\\":443\\";ma=900;" """)
+    assert (done.returncode, found) == (0, [":443"]), done.stderr
+    assert config["http3"] == {"alt_svc_max_age": "15m", "retry_threshold": 0}
+    assert "alt-svc" not in done.stdout and "TLS options" not in done.stderr
+
+
+@pytest.mark.parametrize("bind, message, addresses", [
+    ("quic4@:8443 ssl crt a.pem alpn h3", "error: bind: the edge serves HTTP/3 only beside TLS over TCP", []),
+    ("quic4@127.0.0.1:8080 ssl crt a.pem", "error: bind: the edge serves HTTP/3 only beside TLS over TCP", []),
+    ("quic4@:443 ssl crt a.pem alpn hq-interop", "error: bind: the edge serves only HTTP/3 over QUIC", []),
+    ("quic4@:443 ssl crt b.pem", "warning: bind: HTTP/3 uses the certificates and TLS options", ["0.0.0.0:443"]),
+])
+def test_a_quic_bind_that_differs_is_reported(tmp_path, bind, message, addresses):
+    done, _, found = import_quic(tmp_path, f"bind {bind}\nbind :443,:::443 ssl crt a.pem")
+    assert f"5: {message}" in done.stderr and found == addresses
