@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 import pytest
+import yaml
 
 from manifests import REGIONS, render, workloads
 from program import ROOT, run_tool
@@ -34,7 +35,7 @@ def test_the_schema_finds_faults():
         assert fault in said
 
 
-@pytest.mark.parametrize("name, public", [("meridian-edge", {(80, "TCP"), (443, "TCP")}),
+@pytest.mark.parametrize("name, public", [("meridian-edge", {(80, "TCP"), (443, "TCP"), (443, "UDP")}),
                                           ("meridian-gtm", {(53, "UDP"), (53, "TCP")})])
 def test_the_world_reaches_the_public_ports_and_no_others(objects, name, public):
     service, rules = specs(objects, name)["Service"], specs(objects, name)["NetworkPolicy"]["ingress"]
@@ -46,6 +47,16 @@ def test_the_world_reaches_the_public_ports_and_no_others(objects, name, public)
     assert service["type"] == "LoadBalancer" and pairs(service["ports"], "port") == public
     assert [pairs(rule["ports"], "port") for rule in rules if "from" not in rule] == [pairs(service["ports"], "targetPort")]
     assert pairs([port for rule in rules for port in rule["ports"]], "port") == pairs(container["ports"], "name")
+
+
+def test_the_edge_publishes_the_ports_of_its_service(objects):
+    text, = (each["data"]["edge.yaml"] for each in objects if "edge.yaml" in each.get("data", {}))
+    public = {int(listener["address"].split(":")[1]): listener.get("public_port")
+              for listener in yaml.safe_load(text.replace("@", ""))["listeners"]}
+    container, = workloads(objects)["meridian-edge"]["template"]["spec"]["containers"]
+    numbers = {port["name"]: port["containerPort"] for port in container["ports"]}
+    for port in specs(objects, "meridian-edge")["Service"]["ports"]:
+        assert public[numbers[port["targetPort"]]] == port["port"]
 
 
 def test_selectors_mean_the_pods_and_images_are_of_this_version(objects):

@@ -16,9 +16,11 @@ workers: 2 # equal to the pod's CPU request
 limits: {buffers: 256MiB, connections: 30000} # these and the cache store must fit the pod's memory limit
 timeouts: {drain_notice: 15s} # time for the load balancer to remove the pod
 listeners:
-  - {name: http, address: "0.0.0.0:8080"}
+  - {name: http, address: "0.0.0.0:8080", public_port: 80} # as in service.yaml
   - name: https
     address: 0.0.0.0:8443
+    public_port: 443
+    # http3: true # read docs/guides/proxy/http3.md first
     tls: {certificates: [{certificate: /secrets/tls/tls.crt, key: /secrets/tls/tls.key}]}
   - {name: rescue, address: "0.0.0.0:7947", advertise: "@HOST_IP@:7947", rescue: true}
 stores:

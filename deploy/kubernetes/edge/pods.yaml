@@ -43,6 +43,7 @@ spec:
           ports:
             - {name: http, containerPort: 8080}
             - {name: https, containerPort: 8443}
+            - {name: http3, containerPort: 8443, protocol: UDP}
             - {name: gossip-tcp, containerPort: 7946, hostPort: 7946, protocol: TCP}
             - {name: gossip-udp, containerPort: 7946, hostPort: 7946, protocol: UDP}
             - {name: rescue, containerPort: 7947, hostPort: 7947}

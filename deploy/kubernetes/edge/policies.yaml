@@ -14,7 +14,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: meridian-edge}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: http, protocol: TCP}, {port: https, protocol: TCP}]
+    - ports: [{port: http, protocol: TCP}, {port: https, protocol: TCP}, {port: http3, protocol: UDP}]
     - from:
         - ipBlock: {cidr: 10.0.0.0/8} # the nodes of all regions
         - podSelector: {}

@@ -8,3 +8,4 @@ spec:
   ports:
     - {name: http, port: 80, targetPort: http, protocol: TCP}
     - {name: https, port: 443, targetPort: https, protocol: TCP}
+    - {name: http3, port: 443, targetPort: http3, protocol: UDP} # unused until edge.yaml has `http3: true`
