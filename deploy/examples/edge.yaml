@@ -21,6 +21,7 @@ access_log: {file: /var/log/meridian-edge/access.log}
 listeners:
   - {name: http, address: "0.0.0.0:80"}
   - {name: http6, address: "[::]:80"}
+  # To serve HTTP/3, add `http3: true` to the next two listeners and open UDP port 443: see guides/proxy/http3.md.
   - {name: https, address: "0.0.0.0:443", tls: {certificates: [{certificate: api.crt, key: api.key}]}}
   - {name: https6, address: "[::]:443", tls: {certificates: [{certificate: api.crt, key: api.key}]}}
   - {name: rescue, address: "203.0.113.10:7947", rescue: true}   # requests from other regions' edges

@@ -229,6 +229,15 @@ def test_the_firewall_of_the_documents_lets_members_alone_in(hosts):
     hosts["desk"].run("timeout 0.5 bash -c ': </dev/tcp/eu-west-1/7946'", status=124)
 
 
+def test_the_firewall_admits_http3_and_does_not_track_it(hosts):
+    edge = hosts["eu-west-1"]
+    edge.run("""nft -f /usr/share/doc/meridian/examples/notrack.nft
+        nft 'add table inet seen; add chain inet seen input { type filter hook input priority 10; }'
+        nft add rule inet seen input udp dport 443 ct state untracked counter""")
+    hosts["desk"].run("echo >/dev/udp/eu-west-1/443")
+    until(lambda: "packets 1 " in edge.run("nft list table inet seen"), "the datagram passes both tables")
+
+
 def test_logs_are_rotated(hosts):
     edge = hosts["eu-west-1"]
     assert edge.run("logrotate --force /etc/logrotate.d/meridian") == ""

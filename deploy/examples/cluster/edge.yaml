@@ -9,6 +9,7 @@ listeners:
   - {name: http6, address: "[::]:80"}
   # - {name: https, address: "0.0.0.0:443", tls: &tls {certificates: [{certificate: /etc/meridian/tls/api.crt, key: /etc/meridian/tls/api.key}]}}
   # - {name: https6, address: "[::]:443", tls: *tls}
+  # To serve HTTP/3, add `http3: true` to those two listeners and open UDP port 443: see guides/proxy/http3.md.
   - name: rescue   # requests from other regions' edges
     address: ${node.listen_address}:7947
     advertise: ${node.address}:7947
