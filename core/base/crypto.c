@@ -37,8 +37,7 @@ struct verify_key {
 
 struct aead {
 	uint32_t kind;
-	EVP_CIPHER_CTX *seal; /* owned, as is the next */
-	EVP_CIPHER_CTX *open;
+	EVP_CIPHER_CTX *ctx; /* owned; both directions use the same key schedule */
 };
 
 /* Fetched once and never freed; NULL if OpenSSL lacks the algorithm. */
@@ -46,7 +45,7 @@ static struct {
 	EVP_MD *sha1, *sha256;
 	EVP_KDF *hkdf;
 	EVP_MAC *hmac;
-	EVP_CIPHER *aes_256_gcm;
+	EVP_CIPHER *aeads[AEAD_N_CIPHERS];
 } methods;
 
 static void methods_fetch(void)
@@ -55,7 +54,9 @@ static void methods_fetch(void)
 	methods.sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
 	methods.hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
 	methods.hkdf = EVP_KDF_fetch(NULL, "HKDF", NULL);
-	methods.aes_256_gcm = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
+	methods.aeads[AEAD_AES_128_GCM] = EVP_CIPHER_fetch(NULL, "AES-128-GCM", NULL);
+	methods.aeads[AEAD_AES_256_GCM] = EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL);
+	methods.aeads[AEAD_CHACHA20_POLY1305] = EVP_CIPHER_fetch(NULL, "ChaCha20-Poly1305", NULL);
 }
 
 static void methods_init_once(void)
@@ -407,20 +408,18 @@ int x25519_derive(const uint8_t private_key[CRYPTO_KEY_BYTES],
 	return 0;
 }
 
-int aead_new(const uint8_t key[CRYPTO_KEY_BYTES], struct aead **ret_aead)
+int aead_new_with(enum aead_cipher cipher, const uint8_t *key, struct aead **ret_aead)
 {
 	methods_init_once();
-	if (!methods.aes_256_gcm)
+	if (!methods.aeads[cipher])
 		return err_new(-EIO);
 	struct aead *aead = OBJ_NEW(struct aead, AEAD_KIND);
 	if (!aead)
 		return err_new(-ENOMEM);
 
-	aead->seal = EVP_CIPHER_CTX_new();
-	aead->open = EVP_CIPHER_CTX_new();
-	if (!aead->seal || !aead->open ||
-	    EVP_EncryptInit_ex2(aead->seal, methods.aes_256_gcm, key, NULL, NULL) != 1 ||
-	    EVP_DecryptInit_ex2(aead->open, methods.aes_256_gcm, key, NULL, NULL) != 1) {
+	aead->ctx = EVP_CIPHER_CTX_new();
+	if (!aead->ctx ||
+	    EVP_EncryptInit_ex2(aead->ctx, methods.aeads[cipher], key, NULL, NULL) != 1) {
 		aead_free(aead);
 		return err_new(-EIO);
 	}
@@ -433,15 +432,14 @@ void aead_free(struct aead *aead)
 	if (!aead)
 		return;
 	MUST(aead->kind == AEAD_KIND);
-	EVP_CIPHER_CTX_free(aead->seal);
-	EVP_CIPHER_CTX_free(aead->open);
+	EVP_CIPHER_CTX_free(aead->ctx);
 	OBJ_FREE(aead);
 }
 
 int aead_seal(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct span header,
 	      struct span plain, uint8_t *out)
 {
-	EVP_CIPHER_CTX *ctx = aead->seal;
+	EVP_CIPHER_CTX *ctx = aead->ctx;
 	int n = 0, n_last = 0;
 
 	MUST(aead->kind == AEAD_KIND && header.len <= INT_MAX && plain.len <= INT_MAX);
@@ -463,7 +461,7 @@ int aead_seal(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct
 bool aead_open(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct span header,
 	       struct span sealed, uint8_t *out)
 {
-	EVP_CIPHER_CTX *ctx = aead->open;
+	EVP_CIPHER_CTX *ctx = aead->ctx;
 	uint8_t tag[CRYPTO_TAG_BYTES], nothing[CRYPTO_TAG_BYTES];
 	int n = 0, n_last = 0;
 

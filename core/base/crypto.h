@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * crypto: cryptographic primitives over OpenSSL's EVP: Ed25519, X25519, HKDF, HMAC, AES-256-GCM,
+ * crypto: cryptographic primitives over OpenSSL's EVP: Ed25519, X25519, HKDF, HMAC, AEAD ciphers,
  * hashes, base64 and secure random numbers. Any thread; one thread at a time for each object.
  */
 #pragma once
@@ -62,9 +62,15 @@ int x25519_generate(uint8_t ret_private[CRYPTO_KEY_BYTES], uint8_t ret_public[CR
 int x25519_derive(const uint8_t private_key[CRYPTO_KEY_BYTES],
 		  const uint8_t public_key[CRYPTO_KEY_BYTES], uint8_t ret_secret[CRYPTO_KEY_BYTES]);
 
-/* AES-256-GCM; a context keeps its key schedule. */
+/* Authenticated encryption; a context keeps its key schedule. */
+enum aead_cipher { AEAD_AES_128_GCM, AEAD_AES_256_GCM, AEAD_CHACHA20_POLY1305, AEAD_N_CIPHERS };
 struct aead;
-int aead_new(const uint8_t key[CRYPTO_KEY_BYTES], struct aead **ret_aead);
+/* `key` has 16 bytes for AES-128, and otherwise CRYPTO_KEY_BYTES. */
+int aead_new_with(enum aead_cipher cipher, const uint8_t *key, struct aead **ret_aead);
+static inline int aead_new(const uint8_t key[CRYPTO_KEY_BYTES], struct aead **ret_aead)
+{
+	return aead_new_with(AEAD_AES_256_GCM, key, ret_aead);
+}
 void aead_free(struct aead *aead);
 /* `out` needs plain.len + CRYPTO_TAG_BYTES, and may be plain.at. */
 int aead_seal(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct span header,

@@ -127,16 +127,7 @@ static bool tcp_info_covers_host(const struct conn_info *info, struct span host)
 {
 	struct conn_tls *tls = conn_of_info(info)->tls;
 
-	if (tls_ssl_sni_matches(tls->ssl, host))
-		return true;
-	if (tls->covered_host && span_eq(span_str(tls->covered_host), host))
-		return true;
-	if (!tls_ssl_covers(tls->ssl, host))
-		return false;
-	/* A client that coalesces connections repeats the host. Failing to cache it is harmless. */
-	free(tls->covered_host);
-	tls->covered_host = strndup((const char *)host.at, host.len);
-	return true;
+	return tls_ssl_covers_host(tls->ssl, host, &tls->covered_host);
 }
 
 const struct conn_info_ops conn_tcp_info_ops = {

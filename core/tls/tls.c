@@ -138,10 +138,10 @@ int tls_key_log(const char *file)
 }
 
 /* A line is one write, so the lines of several threads do not mix. */
-static void on_key_log_line(const SSL *ssl, const char *line)
+void tls_key_log_write(const SSL *ssl, const char *line)
 {
 	char *text = NULL;
-	int len = asprintf(&text, "%s\n", line);
+	int len = key_log_fd < 0 ? -1 : asprintf(&text, "%s\n", line);
 
 	(void)ssl;
 	if (len < 0)
@@ -161,7 +161,7 @@ static void tls_context_set_defaults(SSL_CTX *ctx)
 	SSL_CTX_set_read_ahead(ctx, 1);
 	SSL_CTX_set_default_passwd_cb(ctx, no_password);
 	if (key_log_fd >= 0)
-		SSL_CTX_set_keylog_callback(ctx, on_key_log_line);
+		SSL_CTX_set_keylog_callback(ctx, tls_key_log_write);
 }
 
 int tls_context_new(const SSL_METHOD *method, struct span alpn, SSL_CTX **ret_ctx)

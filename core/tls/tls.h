@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/base/arena.h"
+#include "core/base/crypto.h"
 #include "core/tls/tls_session_tickets.h"
 
 struct tls_context; /* refcounted; any thread */
@@ -20,6 +21,7 @@ struct tls_server_conf {
 	const char *groups;        /* key exchange groups; NULL: the default */
 	const uint8_t *alpn;       /* wire form, server's preference; NULL: none */
 	size_t alpn_len;
+	bool quic;                   /* core/tls/tls_quic.h may use the context too */
 	struct tls_tickets *tickets; /* a reference is taken; NULL: keys per context */
 	bool no_tickets; /* none is issued or accepted; TLS 1.2 can resume by session ID */
 	int64_t session_timeout_s; /* 0: two hours */
@@ -73,6 +75,9 @@ struct x509_st *tls_server_issuer(const struct tls_context *tls, size_t i);
 int tls_server_staple(struct tls_context *tls, size_t i, struct span response, int64_t until_s);
 /* True if the first certificate covers this host name, exactly or by wildcard, or IP address. */
 bool tls_server_covers(const struct tls_context *tls, const char *host);
+/* Derives a key for `purpose` from the certificate's private key. False if there is none. */
+bool tls_server_derive_key(const struct tls_context *tls, struct span purpose,
+			   uint8_t ret_key[CRYPTO_KEY_BYTES]);
 /* Logs the keys of all connections in SSLKEYLOGFILE format. Any reader of the file can decrypt the
  * traffic. Call it once, before any context is created; it cannot be undone. Errors: those of
  * open(). */

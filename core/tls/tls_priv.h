@@ -59,6 +59,7 @@ static inline void tls_ctx_drop(SSL_CTX **ctx)
 int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr);
 void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf);
 int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr);
+bool tls_quic_prepare_context(SSL_CTX *ctx); /* false without memory */
 int session_id_context_set(const struct tls_context *tls, const struct tls_server_conf *conf);
 
 /* Creates a connection's state in the context's role, ready for the handshake. A client verifies
@@ -73,9 +74,10 @@ int tls_alpn_select(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const u
 		    unsigned in_len, void *arg);
 /* As conn_peer_expiry_s(). */
 int64_t tls_peer_expiry_s(const SSL *ssl);
-/* The two steps of conn_info_covers_host(): a cheap SNI comparison, then the certificate. */
-bool tls_ssl_sni_matches(const SSL *ssl, struct span host);
-bool tls_ssl_covers(const SSL *ssl, struct span host);
+/* As conn_info_covers_host(). *cache is NULL at first; free it with the connection. */
+bool tls_ssl_covers_host(const SSL *ssl, struct span host, char **cache);
+/* Writes a line to the key log, if there is one. */
+void tls_key_log_write(const SSL *ssl, const char *line);
 /* Call it before the handshake. `resume` must outlive `ssl`. */
 void tls_resume_use(struct tls_resume *resume, SSL *ssl);
 /* Returns the cause of the last failure as static text, and clears OpenSSL's error queue. */

@@ -18,10 +18,12 @@ int tls_alpn_select(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const u
 		    unsigned in_len, void *arg)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
+	bool is_quic = SSL_get_app_data(ssl);
+	struct span offered = is_quic ? SPAN_LIT("\x02h3") : span_of(tls->alpn, tls->alpn_len);
 	uint8_t *out = NULL;
 
 	(void)arg;
-	if (SSL_select_next_proto(&out, ret_len, tls->alpn, (unsigned)tls->alpn_len, in, in_len) !=
+	if (SSL_select_next_proto(&out, ret_len, offered.at, (unsigned)offered.len, in, in_len) !=
 	    OPENSSL_NPN_NEGOTIATED)
 		return SSL_TLSEXT_ERR_ALERT_FATAL;
 	*ret_out = out;
@@ -91,6 +93,8 @@ static int tls_server_configure(SSL_CTX *ctx, const struct tls_server_conf *conf
 	SSL_CTX_set_tlsext_status_cb(ctx, on_ocsp_status);
 	if (conf->alpn_len)
 		SSL_CTX_set_alpn_select_cb(ctx, tls_alpn_select, NULL);
+	if (conf->quic && !tls_quic_prepare_context(ctx))
+		return tls_error(reterr, conf->certificate_file, err_text(-ENOMEM), -ENOMEM);
 	return err_pass(client_auth_configure(ctx, conf, reterr));
 }
 
@@ -212,6 +216,21 @@ bool tls_server_covers(const struct tls_context *tls, const char *host)
 	       X509_check_ip_asc(certificate, host, 0) == 1;
 }
 
+bool tls_server_derive_key(const struct tls_context *tls, struct span purpose,
+			   uint8_t ret_key[CRYPTO_KEY_BYTES])
+{
+	const EVP_PKEY *key = SSL_CTX_get0_privatekey(tls->ctx);
+	uint8_t *der = NULL;
+	int len = key ? i2d_PrivateKey(key, &der) : 0;
+
+	if (len <= 0)
+		return false;
+	int r = crypto_hkdf_sha256(span_of(der, (size_t)len), SPAN_NONE, purpose, ret_key,
+				   CRYPTO_KEY_BYTES);
+	OPENSSL_clear_free(der, (size_t)len);
+	return r == 0;
+}
+
 /* ---- SNI ---- */
 
 /* Reads the ClientHello's server_name extension (RFC 6066 3) in lower case. The name is empty if
@@ -326,7 +345,7 @@ void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name
 /* ---- a request's host ---- */
 
 /* A client without SNI got the default certificate, and may request any host. */
-bool tls_ssl_sni_matches(const SSL *ssl, struct span host)
+static bool tls_ssl_sni_matches(const SSL *ssl, struct span host)
 {
 	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
 
@@ -335,7 +354,7 @@ bool tls_ssl_sni_matches(const SSL *ssl, struct span host)
 
 /* A client whose SNI name no certificate covers also got the default certificate, and may request
  * any host. */
-bool tls_ssl_covers(const SSL *ssl, struct span host)
+static bool tls_ssl_covers(const SSL *ssl, struct span host)
 {
 	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
 	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
@@ -350,4 +369,16 @@ bool tls_ssl_covers(const SSL *ssl, struct span host)
 	memcpy(name, host.at, host.len);
 	name[host.len] = '\0';
 	return tls_server_covers(tls, name);
+}
+
+bool tls_ssl_covers_host(const SSL *ssl, struct span host, char **cache)
+{
+	if (tls_ssl_sni_matches(ssl, host) || (*cache && span_eq(span_str(*cache), host)))
+		return true;
+	if (!tls_ssl_covers(ssl, host))
+		return false;
+	/* A client that coalesces connections repeats the host. Failing to cache it is harmless. */
+	free(*cache);
+	*cache = strndup((const char *)host.at, host.len);
+	return true;
 }

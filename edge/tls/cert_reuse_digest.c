@@ -60,10 +60,15 @@ struct cert_digest cert_digest_of_settings(const struct cert_set_conf *conf)
 	const char *const texts[] = { server->ciphers, server->cipher_suites, server->groups,
 				      server->policy };
 	const int64_t numbers[] = {
-		server->min_version,       server->max_version,
-		(intptr_t)server->tickets, server->no_tickets,
-		server->session_timeout_s, server->client_required,
-		server->client_depth,      conf->staples,
+		server->min_version,
+		server->max_version,
+		(intptr_t)server->tickets,
+		server->no_tickets,
+		server->session_timeout_s,
+		server->client_required,
+		server->client_depth,
+		conf->staples,
+		server->quic,
 	};
 	struct cert_digest digest =
 		cert_digest_of_files(server->client_ca_file, server->client_crl_file);

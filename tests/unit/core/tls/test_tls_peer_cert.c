@@ -96,8 +96,8 @@ static void connection_is_for_the_hosts_of_its_certificate(void **state)
 		struct meeting meeting;
 		meet(&meeting, cases[i].asked, false);
 		const SSL *ssl = meeting.ends.server;
-		if ((tls_ssl_sni_matches(ssl, host) || tls_ssl_covers(ssl, host)) !=
-		    cases[i].covers)
+		CLEANUP(free_drop) char *cache = NULL;
+		if (tls_ssl_covers_host(ssl, host, &cache) != cases[i].covers)
 			fail_msg("%s with %s", cases[i].host, cases[i].asked);
 		part(&meeting);
 	}
