@@ -1,0 +1,504 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * quic_conn: a connection's life cycle, connection IDs, path and budgets. The budgets bound what a
+ * client can make ngtcp2 do, because older versions of it have no flood limits.
+ */
+#include <malloc.h>
+
+#include "core/log/log.h"
+#include "edge/quic/quic_priv.h"
+
+enum {
+	MAX_HANDSHAKE_LIBRARY_BYTES = 512 * 1024,
+	MAX_LIBRARY_BYTES = 16 * 1024 * 1024,
+	CONN_WINDOW_BYTES = 1024 * 1024,
+	UNI_WINDOW_BYTES = 64 * 1024,
+	/* QUIC's idle timeout closes a connection silently, so the protocol's must come first. */
+	IDLE_MARGIN_MS = 5000,
+	MIN_IDLE_TIMEOUT_MS = 30 * 1000,
+	/* Many NATs forget a UDP mapping after 30 s. */
+	KEEP_ALIVE_MS = 15 * 1000,
+	MIN_KEEP_ALIVE_MS = 100,
+	RTT_INTERVAL_MS = 30 * 1000,
+};
+
+/* For packets that neither deliver nor acknowledge stream data. The excess is dropped. */
+static const struct gcra_rate idle_packet_rate = { .interval_ns = NS_PER_MS, .burst = 10000 };
+
+/* ---- ngtcp2's memory ---- */
+
+static void *library_realloc(void *old, size_t len, void *arg)
+{
+	struct quic_conn *conn = arg;
+	size_t old_len = malloc_usable_size(old);
+	void *at = realloc(old, len ?: 1);
+
+	if (at)
+		conn->library_bytes += malloc_usable_size(at) - old_len;
+	return at;
+}
+
+static void *library_malloc(size_t len, void *arg)
+{
+	return library_realloc(NULL, len, arg);
+}
+
+static void *library_calloc(size_t n, size_t len, void *arg)
+{
+	void *at = calloc(n, len);
+
+	((struct quic_conn *)arg)->library_bytes += malloc_usable_size(at);
+	return at;
+}
+
+static void library_free(void *at, void *arg)
+{
+	((struct quic_conn *)arg)->library_bytes -= malloc_usable_size(at);
+	free(at);
+}
+
+/* ---- connection IDs ---- */
+
+static bool quic_id_add(struct quic_conn *conn, const ngtcp2_cid *id)
+{
+	struct quic_id *entry = calloc(1, sizeof(*entry));
+
+	if (!entry)
+		return false;
+	entry->conn = conn;
+	entry->id = *id;
+	if (!TABLE_ADD(conn->server->ids, quic_id_span(&entry->id), entry)) {
+		free(entry);
+		return false;
+	}
+	LIST_INSERT_HEAD(&conn->ids, entry, link);
+	return true;
+}
+
+static void quic_id_free(struct quic_id *entry)
+{
+	TABLE_DELETE(entry->conn->server->ids, entry);
+	LIST_REMOVE(entry, link);
+	free(entry);
+}
+
+static bool quic_id_issue(struct quic_conn *conn, ngtcp2_cid *ret_id, uint8_t *ret_reset_token)
+{
+	ret_id->datalen = QUIC_ID_BYTES;
+	return quic_router_new_id(conn->server->router, ret_id->data) == 0 &&
+	       quic_reset_token(&conn->server->keys, quic_id_span(ret_id), ret_reset_token) == 0 &&
+	       quic_id_add(conn, ret_id);
+}
+
+static int on_id_needed(ngtcp2_conn *library, ngtcp2_cid *ret_id, uint8_t *ret_token, size_t len,
+			void *arg)
+{
+	(void)library;
+	MUST(len == QUIC_ID_BYTES);
+	return quic_id_issue(quic_conn_of(arg), ret_id, ret_token) ? 0
+								   : NGTCP2_ERR_CALLBACK_FAILURE;
+}
+
+static int on_id_retired(ngtcp2_conn *library, const ngtcp2_cid *id, void *arg)
+{
+	struct quic_id *entry;
+
+	(void)library;
+	LIST_FOREACH (entry, &quic_conn_of(arg)->ids, link) {
+		if (ngtcp2_cid_eq(&entry->id, id)) {
+			quic_id_free(entry);
+			break;
+		}
+	}
+	return 0;
+}
+
+/* ---- the path ---- */
+
+static void on_random_needed(uint8_t *at, size_t len, const ngtcp2_rand_ctx *context)
+{
+	(void)context;
+	MUST(crypto_random(at, len) == 0);
+}
+
+static int on_path_challenge(ngtcp2_conn *library, uint8_t *ret_data, void *arg)
+{
+	(void)library, (void)arg;
+	return crypto_random(ret_data, NGTCP2_PATH_CHALLENGE_DATALEN) < 0
+		       ? NGTCP2_ERR_CALLBACK_FAILURE
+		       : 0;
+}
+
+/* Requests get the client's new address only when the client has proved it. */
+static int on_path_validated(ngtcp2_conn *library, uint32_t flags, const ngtcp2_path *path,
+#if !QUIC_OLD_API
+			     const ngtcp2_path *old_path,
+#endif
+			     ngtcp2_path_validation_result result, void *arg)
+{
+	struct quic_conn *conn = quic_conn_of(arg);
+	const struct addr client = addr_from_sockaddr(path->remote.addr, path->remote.addrlen);
+	const struct quic_server_setup *setup = &conn->server->setup;
+
+	(void)flags;
+#if !QUIC_OLD_API
+	(void)old_path;
+#endif
+	if (result != NGTCP2_PATH_VALIDATION_RESULT_SUCCESS ||
+	    !ngtcp2_path_eq(path, ngtcp2_conn_get_path(library)) ||
+	    addr_eq(&client, &conn->info.remote))
+		return 0;
+	quic_count(conn->server, EDGE_METRIC_QUIC_MIGRATIONS);
+	conn->info.remote = client;
+	if (!setup->owner->permits(setup->owner_arg, &client))
+		quic_conn_abort(conn, NGTCP2_CONNECTION_REFUSED, REASON_CLIENT_GONE);
+	return 0;
+}
+
+void quic_conn_sample_rtt(struct quic_conn *conn)
+{
+	const struct quic_server_setup *setup = &conn->server->setup;
+	ngtcp2_conn_info info;
+
+	conn->has_rtt_sample = true;
+	conn->rtt_sample_at = mono_add_ms(quic_now(conn->server), RTT_INTERVAL_MS);
+	ngtcp2_conn_get_conn_info(conn->library, &info);
+	if (info.min_rtt / NS_PER_US > UINT32_MAX) /* no measurement */
+		return;
+	const struct conn_rtt rtt = { .min_us = (uint32_t)MAX(info.min_rtt / NS_PER_US, 1),
+				      .smoothed_us = (uint32_t)(info.smoothed_rtt / NS_PER_US),
+				      .deviation_us = (uint32_t)(info.rttvar / NS_PER_US),
+				      .n_segments =
+					      (uint32_t)MIN(conn->n_sent_packets, UINT32_MAX) };
+	setup->owner->on_rtt(setup->owner_arg, &conn->info.remote, &rtt);
+}
+
+/* ---- scheduling ---- */
+
+void quic_conn_schedule(struct quic_conn *conn)
+{
+	struct quic_server *server = conn->server;
+
+	if (conn->is_pending)
+		return;
+	conn->is_pending = true;
+	TAILQ_INSERT_TAIL(&server->pending, conn, pending_link);
+	server->n_pending++;
+	loop_defer(server->setup.loop, &server->flush);
+}
+
+void quic_conn_unschedule(struct quic_conn *conn)
+{
+	if (!conn->is_pending)
+		return;
+	conn->is_pending = false;
+	TAILQ_REMOVE(&conn->server->pending, conn, pending_link);
+	conn->server->n_pending--;
+}
+
+void quic_conn_wake(struct quic_conn *conn)
+{
+	conn->is_woken = true;
+	quic_conn_schedule(conn);
+}
+
+void quic_conn_run(struct quic_conn *conn)
+{
+	if (!conn->is_woken || conn->state != QUIC_OPEN)
+		return;
+	conn->is_woken = false;
+	conn->server->setup.protocol->on_run(conn->protocol_state);
+}
+
+static void on_quic_timer(void *arg)
+{
+	struct quic_conn *conn = quic_conn_of(arg);
+	int r = quic_conn_is_closing(conn)
+			? 0
+			: ngtcp2_conn_handle_expiry(conn->library, quic_timestamp(conn->server));
+
+	if (r < 0)
+		quic_conn_fail(conn, r);
+	quic_conn_schedule(conn);
+}
+
+/* ---- closing ---- */
+
+bool quic_conn_is_closing(const struct quic_conn *conn)
+{
+	return conn->state >= QUIC_CLOSING;
+}
+
+void quic_conn_abort(struct quic_conn *conn, uint64_t error, enum close_reason reason)
+{
+	if (quic_conn_is_closing(conn))
+		return;
+	conn->state = QUIC_CLOSING;
+	conn->error = error;
+	conn->reason = reason;
+	quic_conn_schedule(conn);
+}
+
+void quic_conn_close(struct quic_conn *conn, uint64_t error, enum close_reason reason)
+{
+	if (!quic_conn_is_closing(conn))
+		conn->is_application_error = true;
+	quic_conn_abort(conn, error, reason);
+}
+
+void quic_conn_fail(struct quic_conn *conn, int library_error)
+{
+	bool is_silent = library_error == NGTCP2_ERR_DRAINING ||
+			 library_error == NGTCP2_ERR_IDLE_CLOSE ||
+			 library_error == NGTCP2_ERR_HANDSHAKE_TIMEOUT ||
+			 library_error == NGTCP2_ERR_DROP_CONN || library_error == NGTCP2_ERR_RETRY;
+	enum close_reason reason = ngtcp2_err_is_fatal(library_error) ? REASON_MEMORY
+				   : conn->state == QUIC_HANDSHAKE    ? REASON_CLIENT_TLS
+				   : is_silent                        ? REASON_CLIENT_GONE
+								      : REASON_CLIENT_MALFORMED;
+
+	if (quic_conn_is_closing(conn))
+		return;
+	conn->failure = ngtcp2_strerror(library_error);
+	quic_conn_abort(conn, ngtcp2_err_infer_quic_transport_error_code(library_error), reason);
+	if (is_silent)
+		conn->state = QUIC_DEAD;
+}
+
+/* ---- reading ---- */
+
+void quic_conn_earn_packets(struct quic_conn *conn, size_t n)
+{
+	conn->idle_packets_full_at_ns -= idle_packet_rate.interval_ns * (int64_t)n;
+}
+
+bool quic_conn_read(struct quic_conn *conn, const struct quic_datagram *datagram)
+{
+	struct quic_path addresses = datagram->path;
+	const ngtcp2_path path = quic_library_path(&addresses);
+	mono_t now = quic_now(conn->server);
+
+	if (quic_conn_is_closing(conn))
+		return true;
+	if (!gcra_take(&idle_packet_rate, now, &conn->idle_packets_full_at_ns).passes) {
+		quic_count(conn->server, EDGE_METRIC_QUIC_DROPPED_OVERLOAD);
+		return true;
+	}
+	int r = ngtcp2_conn_read_pkt(conn->library, &path, NULL, datagram->bytes.at,
+				     datagram->bytes.len, (ngtcp2_tstamp)now.ns);
+	if (r == NGTCP2_ERR_DROP_CONN)
+		quic_count(conn->server, EDGE_METRIC_QUIC_DROPPED_INVALID);
+	if (r < 0)
+		quic_conn_fail(conn, r);
+	else if (conn->library_bytes >
+		 (conn->state == QUIC_HANDSHAKE ? MAX_HANDSHAKE_LIBRARY_BYTES : MAX_LIBRARY_BYTES))
+		quic_conn_abort(conn, NGTCP2_PROTOCOL_VIOLATION, REASON_CLIENT_ABUSE);
+	quic_conn_schedule(conn);
+	return r != NGTCP2_ERR_RETRY;
+}
+
+/* ---- for the protocol ---- */
+
+struct conn_info *quic_conn_info(struct quic_conn *conn)
+{
+	return &conn->info;
+}
+
+void quic_conn_credit(struct quic_conn *conn, size_t n)
+{
+	ngtcp2_conn_extend_max_offset(conn->library, n);
+}
+
+void quic_conn_keep_alive(struct quic_conn *conn, bool on)
+{
+	ngtcp2_duration peer_idle =
+		ngtcp2_conn_get_remote_transport_params(conn->library)->max_idle_timeout;
+	ngtcp2_duration interval = KEEP_ALIVE_MS * NGTCP2_MILLISECONDS;
+
+	if (peer_idle && peer_idle / 2 < interval)
+		interval = MAX(peer_idle / 2, MIN_KEEP_ALIVE_MS * NGTCP2_MILLISECONDS);
+	ngtcp2_conn_set_keep_alive_timeout(conn->library, on ? interval : QUIC_NO_KEEP_ALIVE);
+}
+
+size_t quic_conn_n_held(const struct quic_conn *conn)
+{
+	return conn->n_held;
+}
+
+uint64_t quic_conn_n_acked(const struct quic_conn *conn)
+{
+	return conn->n_acked;
+}
+
+/* ---- life cycle ---- */
+
+bool quic_conn_admit(struct quic_conn *conn)
+{
+	const struct quic_server_setup *setup = &conn->server->setup;
+
+	if (conn->is_verified)
+		return conn->is_admitted;
+	conn->is_verified = true;
+	conn->server->n_unverified--;
+	conn->is_admitted =
+		setup->owner->admit(setup->owner_arg, &conn->info.remote, &conn->client_count);
+	if (!conn->is_admitted)
+		quic_conn_abort(conn, NGTCP2_CONNECTION_REFUSED, REASON_DONE);
+	return conn->is_admitted;
+}
+
+void quic_conn_release_admission(struct quic_conn *conn)
+{
+	const struct quic_server_setup *setup = &conn->server->setup;
+
+	if (conn->is_admitted)
+		setup->owner->release(setup->owner_arg, TAKE(conn->client_count));
+	conn->is_admitted = false;
+}
+
+static void transport_params_fill(const struct quic_limits *limits,
+				  const struct quic_initial *initial,
+				  ngtcp2_transport_params *params)
+{
+	int64_t idle_ms = MAX(limits->idle_timeout_ms + IDLE_MARGIN_MS, MIN_IDLE_TIMEOUT_MS);
+
+	ngtcp2_transport_params_default(params);
+	params->initial_max_streams_bidi = limits->max_streams;
+	params->initial_max_streams_uni = QUIC_MAX_UNI_STREAMS;
+	params->initial_max_stream_data_bidi_remote = limits->window_bytes;
+	params->initial_max_stream_data_uni = UNI_WINDOW_BYTES;
+	params->initial_max_data = CONN_WINDOW_BYTES;
+	params->max_idle_timeout = (ngtcp2_duration)idle_ms * NGTCP2_MILLISECONDS;
+	params->max_udp_payload_size = QUIC_MAX_RECEIVED_BYTES;
+	params->active_connection_id_limit = 4;
+	params->stateless_reset_token_present = true;
+	params->original_dcid = initial->first_id;
+	params->retry_scid = initial->header.dcid;
+	params->retry_scid_present = initial->is_verified;
+#if !QUIC_OLD_API
+	params->original_dcid_present = true;
+#endif
+}
+
+/* qlog stays off: both known vulnerabilities of ngtcp2 are in that code. A token tells ngtcp2 that
+ * the address is verified, which lifts the amplification limit. */
+static void library_settings_fill(const struct quic_server *server,
+				  const struct quic_initial *initial, ngtcp2_settings *settings)
+{
+	ngtcp2_settings_default(settings);
+	settings->initial_ts = quic_timestamp(server);
+	settings->max_tx_udp_payload_size = QUIC_MAX_SENT_BYTES;
+	settings->handshake_timeout =
+		(ngtcp2_duration)server->limits.handshake_timeout_ms * NGTCP2_MILLISECONDS;
+	if (!initial->is_verified)
+		return;
+	settings->token = initial->header.token;
+#if !QUIC_OLD_API
+	settings->tokenlen = initial->header.tokenlen;
+	settings->token_type = NGTCP2_TOKEN_TYPE_RETRY;
+#endif
+}
+
+static bool library_conn_create(struct quic_conn *conn, const struct quic_initial *initial)
+{
+	ngtcp2_callbacks callbacks = { .rand = on_random_needed,
+				       .get_new_connection_id = on_id_needed,
+				       .remove_connection_id = on_id_retired,
+				       .get_path_challenge_data = on_path_challenge,
+				       .path_validation = on_path_validated };
+	struct quic_path addresses = initial->datagram->path;
+	const ngtcp2_path path = quic_library_path(&addresses);
+	ngtcp2_transport_params params;
+	ngtcp2_settings settings;
+	ngtcp2_conn *library;
+	ngtcp2_cid id;
+
+	quic_crypto_set_callbacks(&callbacks);
+	quic_handshake_set_callbacks(&callbacks);
+	quic_stream_set_callbacks(&callbacks);
+	transport_params_fill(&conn->server->limits, initial, &params);
+	library_settings_fill(conn->server, initial, &settings);
+	if (!quic_id_add(conn, &initial->header.dcid) ||
+	    !quic_id_issue(conn, &id, params.stateless_reset_token) ||
+	    ngtcp2_conn_server_new(&library, &initial->header.scid, &id, &path, NGTCP2_PROTO_VER_V1,
+				   &callbacks, &settings, &params, &conn->allocator, conn) != 0)
+		return false;
+	conn->library = library;
+	return true;
+}
+
+struct quic_conn *quic_conn_new(struct quic_server *server, const struct quic_initial *initial)
+{
+	const struct quic_path *path = &initial->datagram->path;
+	struct quic_conn *conn = malloc(sizeof(*conn));
+
+	if (!conn)
+		return NULL;
+	*conn = (struct quic_conn){
+		.kind = QUIC_CONN_KIND,
+		.server = server,
+		.allocator = { conn, library_malloc, library_free, library_calloc,
+			       library_realloc },
+		.certs = cert_set_ref(server->certs),
+		.info = { .remote = quic_client_addr(path), .is_tls = true },
+		.local = addr_from_sockaddr(&path->local.any, quic_addr_len(&path->local)),
+		.rtt_sample_at = MONO_NEVER,
+		.max_streams = server->limits.max_streams,
+		.stream_limit = server->limits.max_streams,
+		.reason = REASON_DONE,
+	};
+	TAILQ_INIT(&conn->ready);
+	loop_timer_init(&conn->timer, server->setup.loop, on_quic_timer, conn);
+	TAILQ_INSERT_TAIL(&server->conns, conn, link);
+	server->n_conns++;
+	server->n_unverified++;
+	if (!library_conn_create(conn, initial))
+		quic_conn_free(TAKE(conn));
+	return conn;
+}
+
+/* A packet that never led to a TLS message is not a handshake; it was counted as invalid. */
+static void handshake_end_report(const struct quic_conn *conn)
+{
+	const struct quic_server *server = conn->server;
+
+	if (conn->reason == REASON_CLIENT_EVICTED || conn->reason == REASON_CLIENT_ABUSE)
+		edge_metrics_ended(server->setup.metrics, conn->reason);
+	if (conn->reason != REASON_CLIENT_TLS || !conn->tls)
+		return;
+	quic_count(server, EDGE_METRIC_TLS_FAILURES);
+	edge_metrics_ended(server->setup.metrics, conn->reason);
+	LOG_DEBUG("listener.handshake-failed", kv_str("listener", server->setup.name),
+		  kv_client("client", &conn->info.remote), kv_str("reason", conn->failure));
+}
+
+void quic_conn_free(struct quic_conn *conn)
+{
+	struct quic_server *server = conn->server;
+	struct quic_id *entry, *next;
+
+	conn->state = QUIC_DEAD;
+	if (conn->protocol_state) {
+		if (!conn->has_rtt_sample)
+			quic_conn_sample_rtt(conn);
+		server->setup.protocol->on_closed(conn->protocol_state, conn->reason);
+		conn_info_close(&conn->info);
+	} else {
+		handshake_end_report(conn);
+	}
+	MUST(conn->n_held == 0 && !conn->copies && TAILQ_EMPTY(&conn->ready));
+	if (conn->library)
+		ngtcp2_conn_del(conn->library);
+	tls_quic_free(conn->tls);
+	cert_set_unref(conn->certs);
+	LIST_FOREACH_SAFE (entry, &conn->ids, link, next)
+		quic_id_free(entry);
+	loop_timer_stop(&conn->timer);
+	quic_conn_unschedule(conn);
+	TAILQ_REMOVE(&server->conns, conn, link);
+	server->n_conns--;
+	server->n_unverified -= !conn->is_verified;
+	quic_conn_release_admission(conn);
+	OBJ_FREE(conn);
+	server->setup.owner->on_conn_freed(server->setup.owner_arg);
+}
