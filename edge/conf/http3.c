@@ -13,7 +13,7 @@ static const struct conf_key http3_keys[] = {
 	CONF_COUNT(struct http3_section, retry_threshold, 0, 100000, "100", "Number of handshakes from unverified addresses, per listener and worker, at which new clients must first prove their address with a QUIC Retry. That costs one round trip. 0 always sends a Retry."),
 	CONF_COUNT(struct http3_section, resets, 1, 1000000, "200", "Number of streams that a client may cancel, or cause to be reset, in one burst on a connection (rapid reset protection)."),
 	CONF_COUNT(struct http3_section, resets_per_s, 1, 1000000, "20", "Sustained number of stream resets per second that one connection may cause."),
-	CONF_COUNT(struct http3_section, control_frames, 1, 10000000, "2000", "Number of frames without payload data that one connection may send in one burst: PRIORITY_UPDATE, empty DATA, and unknown frames and streams."),
+	CONF_COUNT(struct http3_section, control_frames, 1, 10000000, "2000", "Number of frames without payload data that one connection may send in one burst: PRIORITY_UPDATE, empty DATA, and frames of unknown types."),
 	CONF_COUNT(struct http3_section, control_frames_per_s, 1, 10000000, "1000", "Sustained number of frames without payload data per second that one connection may send."),
 	CONF_END
 };

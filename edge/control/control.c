@@ -11,6 +11,7 @@
 #include "core/base/obj.h"
 #include "core/state/state_file.h"
 #include "edge/control/control_priv.h"
+#include "edge/listen/listener.h"
 #include "edge/trace/exporter.h"
 
 enum { RESOLVE_WAIT_MS = 3000, CONTROL_FDS = 64 };
@@ -185,6 +186,8 @@ static int edge_start(void *arg)
 	if (r < 0)
 		return err_pass(r);
 	edge_rescue_update(control); /* from the member cache, for the first request */
+	if (edge_conf_has_http3(control->config->edge))
+		listener_quic_warn_if_old();
 	r = edge_bind_sockets(control, control->config, &sockets);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++) {
 		r = edge_worker_set_config(control->daemon.workers[i], control->config,

@@ -7,13 +7,62 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
+#include "edge/listen/listener.h"
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
 
 /* Without this limit, each slow reader queues megabytes in the kernel and delays other clients. */
 enum { UNSENT_BYTES = 64 * 1024 };
 
+/* All QUIC connections of a worker share one socket. */
+enum { UDP_BUFFER_BYTES = 4 * 1024 * 1024 };
+
 /* ---- sockets ---- */
+
+static int listener_socket_get(struct sock_registry *socks, const struct edge_config *config,
+			       const struct listener_section *listener,
+			       const struct sock_request *request, int *ret_fd)
+{
+	struct addr bound;
+	int r = sock_get(socks, request, ret_fd, &bound);
+
+	if (r < 0) {
+		sock_error_log(request, r);
+		conf_error(config->conf, &listener->address, "cannot listen on this address%s: %s",
+			   request->type == SOCK_TYPE_DATAGRAM ? " over UDP, for HTTP/3" : "",
+			   err_text(r));
+	}
+	return err_pass(r);
+}
+
+static int listener_bind(struct sock_registry *socks, const struct edge_config *config,
+			 const struct listener_section *listener, unsigned slot,
+			 struct worker_socket *ret_socket)
+{
+	const struct sock_request tcp = { .purpose = "http",
+					  .type = SOCK_TYPE_STREAM,
+					  .addr = listener->address,
+					  .slot = slot,
+					  .unsent_bytes = UNSENT_BYTES };
+	const struct sock_request udp = { .purpose = "http",
+					  .type = SOCK_TYPE_DATAGRAM,
+					  .addr = listener->address,
+					  .slot = slot,
+					  .receive_bytes = UDP_BUFFER_BYTES,
+					  .send_bytes = UDP_BUFFER_BYTES };
+	int r = listener_socket_get(socks, config, listener, &tcp, &ret_socket->fd);
+
+	ret_socket->udp_fd = -1;
+	if (r == 0 && listener->http3)
+		r = listener_socket_get(socks, config, listener, &udp, &ret_socket->udp_fd);
+	if (r < 0)
+		return err_pass(r);
+	ret_socket->is_activated = sock_is_activated(socks, ret_socket->fd);
+	/* All slots share an activated socket, and the packets of a handshake must not scatter. */
+	if (slot > 0 && listener->http3 && sock_is_activated(socks, ret_socket->udp_fd))
+		ret_socket->udp_fd = -1;
+	return 0;
+}
 
 int edge_bind_sockets(struct edge_control *control, const struct edge_config *config,
 		      struct worker_socket **ret_sockets)
@@ -26,22 +75,11 @@ int edge_bind_sockets(struct edge_control *control, const struct edge_config *co
 	if (!sockets)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < control->daemon.n_workers * n_listeners; i++) {
-		const struct sock_request wish = {
-			.purpose = "http",
-			.type = SOCK_TYPE_STREAM,
-			.addr = config->edge->listeners[i % n_listeners].address,
-			.slot = (unsigned)(i / n_listeners),
-			.unsent_bytes = UNSENT_BYTES,
-		};
-		struct addr got;
-		int r = sock_get(control->daemon.socks, &wish, &sockets[i].fd, &got);
-		if (r < 0) {
-			sock_error_log(&wish, r);
-			conf_error(config->conf, &config->edge->listeners[i % n_listeners].address,
-				   "cannot listen on this address: %s", err_text(r));
+		int r = listener_bind(control->daemon.socks, config,
+				      &config->edge->listeners[i % n_listeners],
+				      (unsigned)(i / n_listeners), &sockets[i]);
+		if (r < 0)
 			return err_pass(r);
-		}
-		sockets[i].is_activated = sock_is_activated(control->daemon.socks, sockets[i].fd);
 	}
 	*ret_sockets = TAKE(sockets);
 	return 0;
@@ -76,6 +114,8 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
+	if (edge_conf_has_http3(config->edge) && !edge_conf_has_http3(control->config->edge))
+		listener_quic_warn_if_old();
 	edge_cache_release_removed(control, config);
 	edge_config_unref(control->config);
 	control->config = edge_config_ref(config);

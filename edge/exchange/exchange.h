@@ -10,11 +10,13 @@
 #pragma once
 
 #include "edge/fetch/worker_context.h"
+#include "edge/http/alt_svc.h"
 
 /* Where requests come from. */
 struct exchange_source {
 	struct worker_context *ctx;
 	struct span listener; /* its name, borrowed from ctx->config; empty: it is not in there */
+	struct alt_svc alt_svc;
 };
 
 /* Implements exchange_factory.begin for a struct exchange_source. It never calls the responder. */

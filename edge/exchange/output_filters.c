@@ -24,6 +24,7 @@
 #include "edge/exchange/route/sticky.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
+#include "edge/http/alt_svc.h"
 
 enum {
 	ON_FETCHED = ON_ORIGIN | ON_RESCUED,
@@ -42,6 +43,7 @@ enum {
 	X(ON_ORIGIN, add_proxy_headers, NONE, NONE) \
 	X(ON_ORIGIN, serve_add_cache_status, lookup_count, lookup_describe) \
 	X(ON_ORIGIN, sticky_add_cookie, NONE, NONE) \
+	X(ON_ANY, add_alt_svc, NONE, NONE) \
 	X(ON_SERVED, add_hsts, NONE, NONE) \
 	X(ON_SERVED, sticky_add_split_cookie, NONE, NONE) \
 	X(ON_ANY, guard_stage_add_headers, NONE, guard_stage_describe) \
@@ -60,6 +62,11 @@ enum {
 static int add_proxy_headers(const struct exchange *x, struct http_head *head)
 {
 	return err_pass(forward_response(x->config->forward, head, fetch_arena(x->fetch)));
+}
+
+static int add_alt_svc(const struct exchange *x, struct http_head *head)
+{
+	return x->alt_svc->port ? err_pass(alt_svc_add(x->alt_svc, x->request, head, x->arena)) : 0;
 }
 
 static int add_hsts(const struct exchange *x, struct http_head *head)

@@ -310,11 +310,13 @@ static void hpack_on_header(struct h2_decoder *decoder, struct span name, struct
 	}
 }
 
-static int hpack_on_emit(struct h2_decoder *decoder, const nghttp2_nv *nv)
+void h2_decode_too_large(struct h2_decoder *decoder)
 {
-	struct span name = span_of(nv->name, nv->namelen);
-	struct span value = span_of(nv->value, nv->valuelen);
+	hpack_fail(decoder, H2_DECODED_LARGE, HTTP_ERROR_HEAD_BYTES);
+}
 
+enum h2_decoded h2_decode_header(struct h2_decoder *decoder, struct span name, struct span value)
+{
 	decoder->list_bytes += (uint32_t)(name.len + value.len + ENTRY_OVERHEAD_BYTES);
 	if (decoder->list_bytes > h2_decode_list_size(&decoder->limits) * BOMB_FACTOR)
 		return H2_DECODED_BOMB;
@@ -347,7 +349,8 @@ int h2_decode_feed(struct h2_decoder *decoder, struct span piece, bool last)
 			return n == NGHTTP2_ERR_NOMEM ? err_new(-ENOMEM) : H2_DECODED_CODING;
 		piece = span_from(piece, (size_t)n);
 		if (flags & NGHTTP2_HD_INFLATE_EMIT) {
-			int r = hpack_on_emit(decoder, &nv);
+			enum h2_decoded r = h2_decode_header(decoder, span_of(nv.name, nv.namelen),
+							     span_of(nv.value, nv.valuelen));
 			if (r != H2_DECODED)
 				return r;
 		}

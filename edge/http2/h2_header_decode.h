@@ -66,5 +66,9 @@ void h2_decode_begin(struct h2_decoder *decoder, enum h2_block kind, struct http
 		     struct span scheme);
 /* Returns H2_DECODED, or one of the two connection errors. Errors: -ENOMEM. */
 int h2_decode_feed(struct h2_decoder *decoder, struct span piece, bool last);
+/* For HTTP/3, which decodes the block itself and needs no h2_decoder_init(). The first validates
+ * and adds one header, and returns H2_DECODED or H2_DECODED_BOMB. */
+enum h2_decoded h2_decode_header(struct h2_decoder *decoder, struct span name, struct span value);
+void h2_decode_too_large(struct h2_decoder *decoder);
 /* Returns the block's outcome. With `end` the body is HTTP_BODY_NONE; else its length decides. */
 int h2_decode_end(struct h2_decoder *decoder, bool end);

@@ -6,30 +6,21 @@
  * that long, because the SNI callback reads it. Without descriptors or memory it pauses accepting,
  * because the kernel would keep reporting connections that it cannot take.
  */
-#include "edge/listen/listener.h"
-
 #include <fcntl.h>
 #include <netinet/tcp.h>
 
 #include "core/base/error.h"
-#include "core/base/obj.h"
 #include "core/listen/sock_drill_fault.h"
 #include "core/log/log.h"
 #include "edge/http/edge_metrics.h"
 #include "edge/http/proxy_protocol.h"
+#include "edge/listen/listener_priv.h"
 
 enum {
 	/* Per wake-up, so that a flood of new connections cannot delay established ones. */
 	MAX_ACCEPTS = 64,
 	/* The pause in accepting when descriptors or memory run out. */
 	ACCEPT_BACKOFF_MS = 100,
-};
-
-#define LISTENER_KIND OBJ_KIND('l', 's', 't', 'n')
-
-struct listen_socket {
-	struct listener *listener;
-	struct loop_io io;
 };
 
 /* A connection whose PROXY header or TLS handshake is not complete. */
@@ -52,48 +43,30 @@ struct proxy_header_reader {
 	uint8_t bytes[PROXY_MAX_BYTES];
 };
 
-struct listener {
-	uint32_t kind;
-	const char *name;
-	const struct exchange_factory *maker;
-	struct listener_conf conf;
-	void (*on_empty)(void *arg);
-	void *on_empty_arg;
-	LIST_HEAD(, pending_conn) pending;
-	size_t n_pending;
-	struct h1_servers http1;
-	struct h2_servers http2;
-	struct tcp_relays tcp;
-	struct loop_timer backoff;
-	struct loop_task empty;
-	bool paused, draining;
-	_Atomic int64_t *n_open; /* shared, or points to the next field */
-	_Atomic int64_t n_open_local;
-	struct conn_set *conn_set;
-	struct conn_counts *counts;
-	struct rtt_sampler *sampler;
-	int max_fd;
-	size_t n_sockets;
-	struct listen_socket sockets[];
-};
-
 size_t listener_n_conns(const struct listener *listener)
 {
+	if (listener->quic)
+		return listener_quic->n_conns(listener);
 	return listener->n_pending + h1_servers_count(&listener->http1) +
 	       h2_servers_count(&listener->http2) + listener->tcp.n;
 }
 
-static void listener_count_add(struct listener *listener, int64_t by)
+void listener_count_add(struct listener *listener, int64_t by)
 {
 	metric_move(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_OPEN, by);
 	atomic_fetch_add_explicit(listener->n_open, by, memory_order_relaxed);
 }
 
+void listener_report_if_empty(struct listener *listener)
+{
+	if (listener->draining && listener_n_conns(listener) == 0)
+		loop_defer(listener->maker->loop, &listener->empty);
+}
+
 static void listener_count_closed(struct listener *listener)
 {
 	listener_count_add(listener, -1);
-	if (listener->draining && listener_n_conns(listener) == 0)
-		loop_defer(listener->maker->loop, &listener->empty);
+	listener_report_if_empty(listener);
 }
 
 static void on_client_conn_closed(void *arg)
@@ -111,15 +84,14 @@ static void on_listener_empty(void *arg)
 
 /* ---- connection limits ---- */
 
-static void client_count_release(_Atomic uint32_t *count)
+void client_count_release(_Atomic uint32_t *count)
 {
 	if (count)
 		atomic_fetch_sub_explicit(count, 1, memory_order_relaxed);
 }
 
-/* Counts a connection until client_count_release(). Returns false if the client is at its limit. */
-static bool client_count_acquire(struct listener *listener, const struct addr *from,
-				 _Atomic uint32_t **ret_count)
+bool client_count_acquire(struct listener *listener, const struct addr *from,
+			  _Atomic uint32_t **ret_count)
 {
 	const struct listener_conf *conf = &listener->conf;
 	bool is_v6 = addr_ip(from).len == 16;
@@ -154,19 +126,20 @@ static bool fd_move_lowest(const struct listener *listener, int *fd)
 	return lower <= listener->max_fd;
 }
 
-/* Returns true if there is capacity for the connection, evicting another if needed. May change *fd.
- */
-static bool listener_admit(struct listener *listener, int *fd, const _Atomic uint32_t *count)
+bool listener_admit(struct listener *listener, int *fd, const _Atomic uint32_t *count)
 {
 	bool full = atomic_load_explicit(listener->n_open, memory_order_relaxed) >=
 		    (int64_t)listener->conf.max_conns;
-	bool high = listener->max_fd && *fd > listener->max_fd;
+	bool high = fd && listener->max_fd && *fd > listener->max_fd;
 
 	if (!full && !high)
 		return true;
 	uint32_t n_client_conns = count ? atomic_load_explicit(count, memory_order_relaxed) : 1;
 	if (listener->conn_set && conn_set_evict_one(listener->conn_set, n_client_conns - 1) &&
 	    (!high || fd_move_lowest(listener, fd)))
+		return true;
+	if (!high && listener->evict_quic &&
+	    listener->evict_quic(listener->on_empty_arg, n_client_conns - 1))
 		return true;
 	LOG_WARN(
 		"listener.full", kv_str("listener", listener->name),
@@ -550,6 +523,8 @@ static void listener_apply_conf(struct listener *listener, const struct listener
 		(struct tcp_limits){ .hello_timeout_ms = conf->http1.head_timeout_ms,
 				     .write_timeout_ms = conf->http1.write.timeout_ms,
 				     .linger_ms = conf->http1.linger_ms };
+	if (listener->quic)
+		listener_quic->update(listener);
 	cert_set_unref(old);
 }
 
@@ -579,7 +554,7 @@ static void listen_socket_init(struct listener *listener, size_t i, int fd)
 int listener_open(const struct listener_setup *setup, const struct listener_conf *conf,
 		  struct listener **ret_listener)
 {
-	MUST(setup->n_fds <= LISTENER_MAX_FDS);
+	MUST(setup->n_fds <= LISTENER_MAX_FDS && (!setup->is_quic || listener_quic));
 	struct listener *listener =
 		calloc(1, sizeof(*listener) + setup->n_fds * sizeof(struct listen_socket));
 	if (!listener)
@@ -593,6 +568,7 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 	listener->sampler = setup->sampler;
 	listener->max_fd = setup->max_fd;
 	listener->on_empty = setup->on_empty;
+	listener->evict_quic = setup->evict_quic;
 	listener->on_empty_arg = setup->on_empty_arg;
 	listener->empty = (struct loop_task){ .fn = on_listener_empty, .arg = listener };
 	LIST_INIT(&listener->pending);
@@ -607,10 +583,11 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 					     .on_closed = on_client_conn_closed,
 					     .on_closed_arg = listener };
 	listener_apply_conf(listener, conf);
-	listener->n_sockets = setup->n_fds;
-	for (size_t i = 0; i < setup->n_fds; i++)
+	listener->n_sockets = setup->is_quic ? 0 : setup->n_fds;
+	for (size_t i = 0; i < listener->n_sockets; i++)
 		listen_socket_init(listener, i, setup->fds[i]);
-	int r = listener_watch_sockets(listener, true);
+	int r = setup->is_quic ? listener_quic->open(listener, setup)
+			       : listener_watch_sockets(listener, true);
 	if (r < 0) {
 		listener_free(listener);
 		return err_pass(r);
@@ -631,6 +608,8 @@ void listener_set_certs(struct listener *listener, struct cert_set *certs)
 
 	MUST(listener->kind == LISTENER_KIND && cert_set_count(certs));
 	listener->conf.certs = cert_set_ref(certs);
+	if (listener->quic)
+		listener_quic->update(listener);
 	cert_set_unref(old);
 }
 
@@ -662,8 +641,30 @@ void listener_drain(struct listener *listener)
 	listener_watch_sockets(listener, false);
 	h1_servers_drain(&listener->http1);
 	h2_servers_drain(&listener->http2);
-	if (listener_n_conns(listener) == 0)
-		loop_defer(listener->maker->loop, &listener->empty);
+	if (listener->quic)
+		listener_quic->drain(listener);
+	listener_report_if_empty(listener);
+}
+
+void listener_hand_over(struct listener *listener)
+{
+	listener->has_successor = true;
+	listener_drain(listener);
+}
+
+bool listener_evict_quic(struct listener *listener, uint32_t min_client_conns)
+{
+	return listener->quic && listener_quic->evict(listener, min_client_conns);
+}
+
+bool listener_quic_is_built(void)
+{
+	return listener_quic;
+}
+
+void listener_quic_warn_if_old(void)
+{
+	listener_quic->warn();
 }
 
 void listener_close(struct listener *listener)
@@ -673,6 +674,8 @@ void listener_close(struct listener *listener)
 	if (!listener)
 		return;
 	MUST(listener->kind == LISTENER_KIND);
+	if (listener->quic)
+		listener_quic->close(listener);
 	listener_count_add(listener, -(int64_t)listener_n_conns(listener));
 	LIST_FOREACH_SAFE (pending, &listener->pending, link, next) {
 		if (pending->header)

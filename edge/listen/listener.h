@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * listener: one listen address in one worker. It accepts connections, completes the TLS handshake,
- * and hands them to HTTP/1, HTTP/2 or the TCP relay. Only the worker's thread uses it.
+ * and hands them to HTTP/1, HTTP/2 or the TCP relay. An address with HTTP/3 has a second listener,
+ * on its UDP socket. Only the worker's thread uses a listener.
  */
 #pragma once
 
@@ -24,7 +25,8 @@ struct listener_conf {
 	struct tls_context
 		*member_tls; /* instead of certs, for other edges; borrowed like `proxies` */
 	struct h1_server_limits http1;
-	struct h2_limits http2;
+	struct h2_limits http2, http3;
+	uint32_t retry_threshold; /* of edge/quic/quic.h */
 	/* Applies without TLS. With TLS, the ALPN list of `certs` decides. */
 	enum listener_http http;
 	/* These peers must send a PROXY header first, within http1.head_timeout_ms. Like all
@@ -54,6 +56,7 @@ struct listener_setup {
 	 * descriptors */
 	const int *fds;
 	size_t n_fds; /* at most LISTENER_MAX_FDS */
+	bool is_quic; /* it has one UDP socket, and needs `certs` */
 	const struct exchange_factory
 		*maker;             /* borrowed; its loop, slab and metrics are used, too */
 	struct worker_context *ctx; /* borrowed, for the TCP relay; may be NULL without one */
@@ -67,12 +70,16 @@ struct listener_setup {
 	/* Runs as a deferred task when no connection is left after listener_drain(); may be NULL.
 	 */
 	void (*on_empty)(void *arg);
+	/* Calls listener_evict_quic() on the worker's listeners, with on_empty_arg; may be NULL. */
+	bool (*evict_quic)(void *arg, uint32_t min_client_conns);
 	void *on_empty_arg;
 };
 enum { LISTENER_MAX_FDS = 64 };
 
 /* False if the program was built without HTTP/3. Any thread. */
 bool listener_quic_is_built(void);
+/* Logs a warning if the QUIC library has known faults. HTTP/3 must be built. Any thread. */
+void listener_quic_warn_if_old(void);
 
 /* Starts accepting. Errors: -ENOMEM, those of epoll. */
 int listener_open(const struct listener_setup *setup, const struct listener_conf *conf,
@@ -87,6 +94,10 @@ int listener_resume(struct listener *listener);
 /* Accepts the kernel's queue, then stops accepting. Connections close after their current exchange
  * (h1_servers_drain). on_empty runs when none is left, even if there were none. */
 void listener_drain(struct listener *listener);
+/* As listener_drain(), when a new process serves the same sockets. */
+void listener_hand_over(struct listener *listener);
+/* As conn_set_evict_one(), for the listener's QUIC connections. */
+bool listener_evict_quic(struct listener *listener, uint32_t min_client_conns);
 /* Closes everything now; exchanges get on_gone(REASON_SHUTDOWN). No on_empty. NULL is fine. */
 void listener_close(struct listener *listener);
 size_t listener_n_conns(const struct listener *listener); /* handshakes included */

@@ -1,10 +1,142 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listener_quic: the UDP side of a listener.
+ * listener_quic: a listener on a UDP socket. It runs HTTP/3 on a QUIC server, under the guards and
+ * connection limits that apply to TCP. Only connections whose address is verified count against the
+ * limits, so forged packets cannot lock a client out.
  */
-#include "edge/listen/listener.h"
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "edge/http/edge_metrics.h"
+#include "edge/http3/h3_server.h"
+#include "edge/listen/listener_priv.h"
 
-bool listener_quic_is_built(void)
+static struct listener *quic_listener_of(void *arg)
 {
+	return OBJ_CAST(struct listener, arg, LISTENER_KIND);
+}
+
+/* ---- the QUIC server's owner ---- */
+
+static bool quic_client_permits(void *arg, const struct addr *client)
+{
+	return guard_admit_connection(quic_listener_of(arg)->conf.guards, client);
+}
+
+static bool quic_client_admit(void *arg, const struct addr *client, _Atomic uint32_t **ret_count)
+{
+	struct listener *listener = quic_listener_of(arg);
+
+	if (!client_count_acquire(listener, client, ret_count))
+		return false;
+	if (!listener_admit(listener, NULL, *ret_count)) {
+		client_count_release(TAKE(*ret_count));
+		return false;
+	}
+	metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS, 1);
+	listener_count_add(listener, 1);
 	return true;
 }
+
+static void quic_client_release(void *arg, _Atomic uint32_t *count)
+{
+	client_count_release(count);
+	listener_count_add(quic_listener_of(arg), -1);
+}
+
+static void on_quic_client_rtt(void *arg, const struct addr *client, const struct conn_rtt *rtt)
+{
+	struct listener *listener = quic_listener_of(arg);
+
+	if (listener->sampler && listener->conf.rtt_clients &&
+	    !client_is_trusted(listener->conf.rtt_clients, client))
+		rtt_sampler_offer(listener->sampler, client, rtt, loop_now(listener->maker->loop));
+}
+
+static void on_quic_conn_freed(void *arg)
+{
+	listener_report_if_empty(quic_listener_of(arg));
+}
+
+/* ---- the listener's operations ---- */
+
+static void quic_listener_update(struct listener *listener)
+{
+	const struct listener_conf *conf = &listener->conf;
+	const struct quic_limits limits = { .max_streams = conf->http3.max_streams,
+					    .window_bytes = conf->http3.window_bytes,
+					    .retry_threshold = conf->retry_threshold,
+					    .handshake_timeout_ms = conf->handshake_timeout_ms,
+					    .idle_timeout_ms = conf->http3.idle_timeout_ms };
+
+	MUST(conf->certs);
+	h3_server_set_limits(listener->http3, &conf->http3);
+	quic_server_configure(listener->quic, conf->certs, &limits);
+}
+
+static void quic_listener_close(struct listener *listener)
+{
+	quic_server_close(listener->quic, H3_NO_ERROR);
+	listener->quic = NULL;
+	h3_server_free(TAKE(listener->http3));
+}
+
+static int quic_listener_open(struct listener *listener, const struct listener_setup *setup)
+{
+	static const struct quic_owner owner = { quic_client_permits, quic_client_admit,
+						 quic_client_release, on_quic_client_rtt,
+						 on_quic_conn_freed };
+	int r = h3_server_new(setup->maker, &listener->http3);
+	const struct quic_server_setup quic = { .name = setup->name,
+						.node = setup->ctx ? setup->ctx->node : NULL,
+						.fd = setup->fds[0],
+						.loop = setup->maker->loop,
+						.slab = setup->maker->slab,
+						.metrics = setup->maker->metrics,
+						.owner = &owner,
+						.owner_arg = listener,
+						.protocol = &h3_protocol,
+						.protocol_arg = listener->http3 };
+
+	MUST(setup->n_fds == 1);
+	if (r == 0)
+		r = quic_server_open(&quic, &listener->quic);
+	if (r == 0)
+		quic_listener_update(listener);
+	else
+		quic_listener_close(listener);
+	return err_pass(r);
+}
+
+static void quic_listener_drain(struct listener *listener)
+{
+	quic_server_stop_accepting(listener->quic, listener->has_successor);
+	h3_server_drain(listener->http3);
+}
+
+static size_t quic_listener_n_conns(const struct listener *listener)
+{
+	return quic_server_n_conns(listener->quic);
+}
+
+static bool quic_listener_evict(struct listener *listener, uint32_t min_client_conns)
+{
+	return quic_server_evict_one(listener->quic, min_client_conns);
+}
+
+static void quic_listener_warn(void)
+{
+	const char *version = quic_old_library();
+
+	if (version)
+		LOG_WARN("http3.old_library", kv_str("version", version));
+}
+
+const struct listener_quic_ops *const listener_quic = &(const struct listener_quic_ops){
+	.open = quic_listener_open,
+	.update = quic_listener_update,
+	.drain = quic_listener_drain,
+	.close = quic_listener_close,
+	.n_conns = quic_listener_n_conns,
+	.evict = quic_listener_evict,
+	.warn = quic_listener_warn,
+};

@@ -2,9 +2,6 @@
  *
  * listener_quic_none: replaces listener_quic.c in a build without ngtcp2 and nghttp3.
  */
-#include "edge/listen/listener.h"
+#include "edge/listen/listener_priv.h"
 
-bool listener_quic_is_built(void)
-{
-	return false;
-}
+const struct listener_quic_ops *const listener_quic = NULL;

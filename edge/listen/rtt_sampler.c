@@ -88,11 +88,10 @@ uint32_t rtt_sampler_path_us(const struct conn_rtt *rtt)
 		       : rtt->min_us;
 }
 
-static void rtt_sampler_record(struct rtt_sampler *sampler, const struct conn *conn,
+static void rtt_sampler_record(struct rtt_sampler *sampler, const struct addr *client,
 			       const struct conn_rtt *rtt)
 {
-	const struct rtt_sample sample = { net_of_ip(addr_ip(conn_remote_addr(conn))),
-					   rtt_sampler_path_us(rtt) };
+	const struct rtt_sample sample = { net_of_ip(addr_ip(client)), rtt_sampler_path_us(rtt) };
 
 	metric_observe_us(sampler->setup.metrics, EDGE_METRIC_CLIENT_RTT, sample.rtt_us);
 	sampler->waiting[sampler->n_waiting++] = sample;
@@ -130,6 +129,24 @@ static bool rtt_token_take_for_net(struct rtt_sampler *sampler, struct span ip, 
 	return true;
 }
 
+/* Returns true if a new connection from this address may be sampled. */
+static bool rtt_sampler_admit(struct rtt_sampler *sampler, struct span ip, mono_t now)
+{
+	if (sampler->tick.at.ns == MONO_NEVER.ns)
+		loop_timer_set(&sampler->tick, mono_add_ms(now, TICK_MS));
+	if (rtt_token_take_for_net(sampler, ip, now))
+		return true;
+	metric_add(sampler->setup.metrics, EDGE_METRIC_CLIENT_RTT_SKIPPED, 1);
+	return false;
+}
+
+void rtt_sampler_offer(struct rtt_sampler *sampler, const struct addr *client,
+		       const struct conn_rtt *rtt, mono_t now)
+{
+	if (rtt_sampler_admit(sampler, addr_ip(client), now))
+		rtt_sampler_record(sampler, client, rtt);
+}
+
 void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now)
 {
 	struct span ip = addr_ip(conn_remote_addr(conn));
@@ -139,12 +156,8 @@ void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now)
 		return;
 	conn_get_set_entry(conn)->sample_at_s =
 		(mono_whole_seconds(now) + RTT_SAMPLER_INTERVAL_S) & INT32_MAX;
-	if (sampler->tick.at.ns == MONO_NEVER.ns)
-		loop_timer_set(&sampler->tick, mono_add_ms(now, TICK_MS));
-	if (!rtt_token_take_for_net(sampler, ip, now))
-		metric_add(sampler->setup.metrics, EDGE_METRIC_CLIENT_RTT_SKIPPED, 1);
-	else if (conn_rtt(conn, &rtt) == 0)
-		rtt_sampler_record(sampler, conn, &rtt);
+	if (rtt_sampler_admit(sampler, ip, now) && conn_rtt(conn, &rtt) == 0)
+		rtt_sampler_record(sampler, conn_remote_addr(conn), &rtt);
 }
 
 static void rtt_sampler_resample(struct rtt_sampler *sampler, struct conn *conn, mono_t now)
@@ -158,7 +171,7 @@ static void rtt_sampler_resample(struct rtt_sampler *sampler, struct conn *conn,
 		return;
 	if (conn_rtt(conn, &rtt) == 0) {
 		if (entry->is_pinged || rtt.idle_ms < STALE_MS)
-			rtt_sampler_record(sampler, conn, &rtt);
+			rtt_sampler_record(sampler, conn_remote_addr(conn), &rtt);
 		else
 			pinged = conn_ping(conn);
 	}

@@ -35,5 +35,8 @@ void rtt_sampler_free(struct rtt_sampler *sampler); /* NULL is fine */
 
 /* Starts sampling a newly opened conn of the set. Its TCP peer must be the client, not a proxy. */
 void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now);
+/* Records an RTT that QUIC has measured, within the same limit. */
+void rtt_sampler_offer(struct rtt_sampler *sampler, const struct addr *client,
+		       const struct conn_rtt *rtt, mono_t now);
 /* Estimates the network path's RTT. */
 uint32_t rtt_sampler_path_us(const struct conn_rtt *rtt);

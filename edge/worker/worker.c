@@ -32,7 +32,7 @@ struct edge_port {
 	struct addr address;
 	char *name; /* owned: a listener outlives its configuration */
 	int fd;     /* the registry's */
-	bool is_activated;
+	bool is_activated, is_quic;
 	/* A reference, which keeps what the listener borrows alive after a reload. */
 	struct worker_config *config;
 	struct exchange_source source;
@@ -156,6 +156,19 @@ static void listener_conf_for_rescue(struct tls_context *tls, struct listener_co
 	http2->resets = http2->controls = (struct h2_budget_conf){ ANY, ANY };
 }
 
+static struct h2_limits listener_http3_limits(const struct edge_conf *edge)
+{
+	const struct http3_section *http3 = &edge->http3;
+	struct h2_limits limits = listener_http2_limits(edge);
+
+	limits.max_streams = http3->max_streams;
+	limits.window_bytes = (uint32_t)http3->window_bytes;
+	limits.resets = (struct h2_budget_conf){ http3->resets, http3->resets_per_s };
+	limits.controls =
+		(struct h2_budget_conf){ http3->control_frames, http3->control_frames_per_s };
+	return limits;
+}
+
 static void listener_conf_fill(const struct edge_config *config, size_t i,
 			       struct worker_config *instance, struct listener_conf *ret_conf)
 {
@@ -176,6 +189,8 @@ static void listener_conf_fill(const struct edge_config *config, size_t i,
 			   .drain_grace_ms = h1_server_default_limits.drain_grace_ms },
 		.http = (enum listener_http)config->edge->listeners[i].http,
 		.http2 = listener_http2_limits(config->edge),
+		.http3 = listener_http3_limits(config->edge),
+		.retry_threshold = config->edge->http3.retry_threshold,
 		.tcp = config->tcp[i],
 		.worker_config = instance,
 		.guards = config->listener_guards[i],
@@ -204,8 +219,34 @@ static void on_edge_port_closing(void *arg)
 	shutdown(port->fd, SHUT_RD);
 }
 
+static bool edge_ports_evict_quic(void *arg, uint32_t min_client_conns)
+{
+	struct edge_port *port;
+
+	TAILQ_FOREACH (port, &OBJ_CAST(struct edge_port, arg, PORT_KIND)->worker->ports, link) {
+		if (listener_evict_quic(port->listener, min_client_conns))
+			return true;
+	}
+	return false;
+}
+
+/* `section` is NULL for a listener that a reload has removed. */
+static struct exchange_source exchange_source_of(struct edge_worker *worker,
+						 const struct edge_conf *edge,
+						 const struct listener_section *section)
+{
+	if (!section)
+		return (struct exchange_source){ .ctx = &worker->ctx };
+	uint32_t port = section->public_port ?: addr_port(&section->address);
+	uint32_t max_age_s = (uint32_t)(edge->http3.alt_svc_max_age_ms / MS_PER_S);
+
+	return (struct exchange_source){ &worker->ctx, span_str(section->name),
+					 alt_svc_of((uint16_t)port,
+						    section->http3 ? max_age_s : 0) };
+}
+
 static int edge_port_open(struct edge_worker *worker, const struct edge_config *config, size_t i,
-			  struct worker_socket socket)
+			  struct worker_socket socket, bool is_quic)
 {
 	const struct listener_section *section = &config->edge->listeners[i];
 	struct edge_port *port = OBJ_NEW(struct edge_port, PORT_KIND);
@@ -218,10 +259,11 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 				    .index = i,
 				    .address = section->address,
 				    .name = strdup(section->name),
-				    .fd = socket.fd,
+				    .fd = is_quic ? socket.udp_fd : socket.fd,
+				    .is_quic = is_quic,
 				    .is_activated = socket.is_activated,
 				    .config = worker_config_ref(worker->ctx.config) };
-	port->source = (struct exchange_source){ &worker->ctx, span_str(section->name) };
+	port->source = exchange_source_of(worker, config->edge, section);
 	port->maker = (struct exchange_factory){ .begin = exchange_begin,
 						 .arg = &port->source,
 						 .slab = worker->slab,
@@ -233,6 +275,7 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 		.name = port->name,
 		.fds = &port->fd,
 		.n_fds = 1,
+		.is_quic = is_quic,
 		.maker = &port->maker,
 		.ctx = &worker->ctx,
 		.n_open = worker->setup.n_open,
@@ -241,6 +284,7 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 		.counts = worker->base.daemon->conn_counts,
 		.max_fd = worker->setup.client_max_fd,
 		.on_empty = on_edge_port_empty,
+		.evict_quic = edge_ports_evict_quic,
 		.on_empty_arg = port,
 	};
 	listener_conf_fill(config, i, port->config, &conf);
@@ -250,26 +294,28 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 	return err_pass(r);
 }
 
-/* An address has at most one port that is not leaving. */
-static struct edge_port *edge_port_find(struct edge_worker *worker, const struct addr *address)
+/* An address has at most one TCP port and one QUIC port that are not leaving. */
+static struct edge_port *edge_port_find(struct edge_worker *worker, const struct addr *address,
+					bool is_quic)
 {
 	struct edge_port *port;
 
 	TAILQ_FOREACH (port, &worker->ports, link) {
-		if (!port->leaving && addr_eq(&port->address, address))
+		if (!port->leaving && port->is_quic == is_quic && addr_eq(&port->address, address))
 			return port;
 	}
 	return NULL;
 }
 
-/* Returns an empty name if no listener has this address. */
-static struct span listener_name_at(const struct edge_config *config, const struct addr *address)
+/* Returns NULL if no listener has this address. */
+static const struct listener_section *listener_section_at(const struct edge_config *config,
+							  const struct addr *address)
 {
 	for (size_t i = 0; i < config->edge->n_listeners; i++) {
 		if (addr_eq(&config->edge->listeners[i].address, address))
-			return span_str(config->edge->listeners[i].name);
+			return &config->edge->listeners[i];
 	}
-	return SPAN_NONE;
+	return NULL;
 }
 
 /* Open connections, those of draining ports included, send their next request to the new
@@ -279,14 +325,19 @@ static void edge_ports_rename(struct edge_worker *worker, const struct edge_conf
 	struct edge_port *port;
 
 	TAILQ_FOREACH (port, &worker->ports, link)
-		port->source.listener = listener_name_at(config, &port->address);
+		port->source = exchange_source_of(worker, config->edge,
+						  listener_section_at(config, &port->address));
 }
 
 static void edge_port_drain(struct edge_port *port, bool close_socket)
 {
 	struct loop *loop = port->worker->base.thread.loop;
 
-	if (!close_socket || port->is_activated) {
+	if (!close_socket) {
+		listener_hand_over(port->listener);
+		return;
+	}
+	if (port->is_activated || port->is_quic) {
 		listener_drain(port->listener);
 		return;
 	}
@@ -306,24 +357,34 @@ static void edge_port_update(struct edge_port *port, const struct edge_config *c
 	worker_config_unref(before);
 }
 
+static void edge_port_ensure(struct edge_worker *worker, const struct edge_config *config, size_t i,
+			     struct worker_socket socket, bool is_quic)
+{
+	const struct listener_section *section = &config->edge->listeners[i];
+	struct edge_port *port = edge_port_find(worker, &section->address, is_quic);
+	int r = port ? 0 : edge_port_open(worker, config, i, socket, is_quic);
+
+	if (port)
+		edge_port_update(port, config, i);
+	if (r < 0)
+		LOG_ERROR("listener.open", kv_str("listener", section->name), kv_err(r));
+}
+
 static void edge_ports_update(struct edge_worker *worker, const struct edge_config *config,
 			      const struct worker_socket *sockets)
 {
 	struct edge_port *port, *next;
 
 	for (size_t i = 0; i < config->edge->n_listeners; i++) {
-		port = edge_port_find(worker, &config->edge->listeners[i].address);
-		if (port) {
-			edge_port_update(port, config, i);
-			continue;
-		}
-		int r = edge_port_open(worker, config, i, sockets[i]);
-		if (r < 0)
-			LOG_ERROR("listener.open",
-				  kv_str("listener", config->edge->listeners[i].name), kv_err(r));
+		edge_port_ensure(worker, config, i, sockets[i], false);
+		if (sockets[i].udp_fd >= 0)
+			edge_port_ensure(worker, config, i, sockets[i], true);
 	}
 	TAILQ_FOREACH_SAFE (port, &worker->ports, link, next) {
-		if (port->leaving || port->source.listener.at)
+		const struct listener_section *section =
+			listener_section_at(config, &port->address);
+
+		if (port->leaving || (section && (section->http3 || !port->is_quic)))
 			continue;
 		port->leaving = true;
 		edge_port_drain(port, true);

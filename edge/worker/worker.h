@@ -23,9 +23,11 @@ struct edge_worker_setup {
 /* Adds a worker to the daemon, without starting it. Errors: -ENOMEM, those of the kernel. */
 int edge_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup);
 
+/* The sockets of one listener in one worker. */
 struct worker_socket {
 	int fd;
-	bool is_activated; /* from socket activation */
+	int udp_fd;        /* for HTTP/3; -1: none */
+	bool is_activated; /* `fd` is from socket activation */
 };
 
 /* Switches the worker to this configuration and these origins. `sockets` has those of all workers.

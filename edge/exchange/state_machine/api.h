@@ -22,6 +22,7 @@ struct exchange {
 	struct arena *arena;          /* the responder's */
 	const struct conn_info *conn; /* the client's; lives as long as the responder */
 	struct span listener;         /* the name of the client's; empty: a reload has removed it */
+	const struct alt_svc *alt_svc; /* the listener's; lives as long as the responder */
 	struct client client;
 	const struct edge_peer *from_edge; /* the edge that forwarded it; lives as long as `conn` */
 	const struct rescue_header
