@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * quic_crypto: in ngtcp2's handles, an AEAD context is a struct aead, a header protection context
- * is an EVP_CIPHER_CTX, and the digest is the struct tls13_suite.
+ * is a struct header_key, and the digest is the struct tls13_suite.
  */
 #include "edge/quic/quic_crypto.h"
 
-#include <openssl/evp.h>
-
-#include <pthread.h>
-
 #include "core/base/obj.h"
+#include "core/tls/tls_quic_header_key.h"
 
 struct packet_key {
 	ngtcp2_crypto_aead_ctx aead;
@@ -17,51 +14,15 @@ struct packet_key {
 	uint8_t iv[CRYPTO_NONCE_BYTES];
 };
 
-/* ---- header protection ---- */
+/* ---- ngtcp2's callbacks ---- */
 
-/* Fetched once and never freed, because a lookup by name takes a lock. */
-static EVP_CIPHER *header_ciphers[AEAD_N_CIPHERS];
-
-static void header_ciphers_fetch(void)
-{
-	header_ciphers[AEAD_AES_128_GCM] = EVP_CIPHER_fetch(NULL, "AES-128-ECB", NULL);
-	header_ciphers[AEAD_AES_256_GCM] = EVP_CIPHER_fetch(NULL, "AES-256-ECB", NULL);
-	header_ciphers[AEAD_CHACHA20_POLY1305] = EVP_CIPHER_fetch(NULL, "ChaCha20", NULL);
-}
-
-static EVP_CIPHER_CTX *header_key_new(const struct tls13_suite *suite, struct span secret)
-{
-	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
-	uint8_t key[CRYPTO_KEY_BYTES];
-
-	pthread_once(&once, header_ciphers_fetch);
-	if (ctx && (tls13_expand_label(suite, secret, "quic hp", key, suite->key_len) < 0 ||
-		    EVP_EncryptInit_ex2(ctx, header_ciphers[suite->cipher], key, NULL, NULL) != 1))
-		EVP_CIPHER_CTX_free(TAKE(ctx));
-	crypto_wipe(key, sizeof(key));
-	return ctx;
-}
-
-/* AES encrypts the sample. ChaCha20 takes it as counter and nonce (RFC 9001 5.4.3, 5.4.4). */
 static int on_header_mask(uint8_t *ret_mask, const ngtcp2_crypto_cipher *cipher,
 			  const ngtcp2_crypto_cipher_ctx *key, const uint8_t *sample)
 {
-	static const uint8_t zeros[NGTCP2_HP_SAMPLELEN];
-	EVP_CIPHER_CTX *ctx = key->native_handle;
-	bool is_aes = EVP_CIPHER_CTX_get_block_size(ctx) > 1;
-	uint8_t mask[2 * NGTCP2_HP_SAMPLELEN];
-	int len;
-
 	(void)cipher;
-	if ((!is_aes && EVP_EncryptInit_ex2(ctx, NULL, NULL, sample, NULL) != 1) ||
-	    EVP_EncryptUpdate(ctx, mask, &len, is_aes ? sample : zeros, NGTCP2_HP_SAMPLELEN) != 1)
-		return NGTCP2_ERR_CALLBACK_FAILURE;
-	memcpy(ret_mask, mask, NGTCP2_HP_MASKLEN);
-	return 0;
+	return header_key_mask(key->native_handle, sample, ret_mask) ? 0
+								     : NGTCP2_ERR_CALLBACK_FAILURE;
 }
-
-/* ---- ngtcp2's other callbacks ---- */
 
 /* NOLINTBEGIN(readability-function-size): ngtcp2's types */
 static int on_packet_encrypt(uint8_t *out, const ngtcp2_crypto_aead *cipher,
@@ -132,7 +93,7 @@ static void on_packet_key_free(ngtcp2_conn *conn, ngtcp2_crypto_aead_ctx *key, v
 static void on_header_key_free(ngtcp2_conn *conn, ngtcp2_crypto_cipher_ctx *key, void *arg)
 {
 	(void)conn, (void)arg;
-	EVP_CIPHER_CTX_free(key->native_handle);
+	header_key_free(key->native_handle);
 }
 
 void quic_crypto_set_callbacks(ngtcp2_callbacks *callbacks)
@@ -166,7 +127,7 @@ static ngtcp2_crypto_ctx suite_describe(const struct tls13_suite *suite)
 static void packet_key_drop(struct packet_key *key)
 {
 	aead_free(key->aead.native_handle);
-	EVP_CIPHER_CTX_free(key->header.native_handle);
+	header_key_free(key->header.native_handle);
 }
 
 /* Call packet_key_drop() also after a failure. */
