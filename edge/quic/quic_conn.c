@@ -257,6 +257,7 @@ void quic_conn_fail(struct quic_conn *conn, int library_error)
 				   : is_silent                        ? REASON_CLIENT_GONE
 								      : REASON_CLIENT_MALFORMED;
 
+	conn->library_failed = true;
 	if (quic_conn_is_closing(conn))
 		return;
 	conn->failure = ngtcp2_strerror(library_error);

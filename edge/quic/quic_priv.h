@@ -72,6 +72,7 @@ struct quic_conn {
 	enum close_reason reason;
 	uint64_t error;
 	bool is_application_error;
+	bool library_failed; /* ngtcp2 may write only the CONNECTION_CLOSE */
 	const char *failure; /* static text, for the log; may be NULL */
 };
 
@@ -85,8 +86,10 @@ struct quic_server {
 	struct quic_router *router;
 	struct loop_io io;
 	struct loop_task flush;
-	bool is_accepting;
-	struct quic_id *ids; /* a hash table */
+	bool is_accepting, has_successor;
+	struct loop_timer successor_poll;
+	uint64_t waiting_datagram; /* its hash at the previous poll; 0: none */
+	struct quic_id *ids;       /* a hash table */
 	TAILQ_HEAD(quic_conn_list, quic_conn) conns, pending;
 	size_t n_conns, n_pending, n_unverified;
 	mono_t handshakes_paid_at;    /* when the CPU time of past handshakes will be paid off */

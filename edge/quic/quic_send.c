@@ -148,7 +148,7 @@ void quic_conn_flush(struct quic_conn *conn)
 	quic_conn_run(conn);
 	/* Before the protocol closes a connection, it may have queued a last frame. */
 	if (conn->state < QUIC_CLOSING ||
-	    (conn->state == QUIC_CLOSING && conn->is_application_error && conn->protocol_state))
+	    (conn->is_application_error && conn->protocol_state && !conn->library_failed))
 		has_more = burst_write(conn);
 	if (quic_conn_is_closing(conn)) {
 		if (conn->state == QUIC_CLOSING)

@@ -11,11 +11,35 @@ enum {
 	/* Per wake-up, so that a flood cannot delay the worker's other sockets. */
 	MAX_BATCHES = 4,
 	MAX_EVICTION_CANDIDATES = 64,
+	SUCCESSOR_POLL_MS = 100,
 };
 
 static struct quic_server *quic_server_of(void *arg)
 {
 	return OBJ_CAST(struct quic_server, arg, QUIC_SERVER_KIND);
+}
+
+/* ---- sharing the socket with a new process ---- */
+
+static void socket_leave_to_successor(struct quic_server *server)
+{
+	loop_io_want(&server->io, false, false);
+	server->waiting_datagram = 0;
+	loop_timer_set(&server->successor_poll, mono_add_ms(quic_now(server), SUCCESSOR_POLL_MS));
+}
+
+/* A new process without HTTP/3 does not read the socket, and an old release cannot report that. If
+ * a datagram waits for a whole interval, this server reads again until a packet is forwarded. */
+static void on_successor_poll(void *arg)
+{
+	struct quic_server *server = quic_server_of(arg);
+	uint64_t waiting = quic_socket_peek_hash(server->socket);
+
+	if (waiting && waiting == server->waiting_datagram &&
+	    loop_io_want(&server->io, true, false) == 0)
+		return;
+	socket_leave_to_successor(server);
+	server->waiting_datagram = waiting;
 }
 
 /* ---- events ---- */
@@ -41,7 +65,11 @@ static void on_forwarded_datagram(void *arg, const struct quic_datagram *datagra
 
 static void on_forwarded_batch_end(void *arg)
 {
-	quic_receive_end(quic_server_of(arg));
+	struct quic_server *server = quic_server_of(arg);
+
+	if (server->has_successor)
+		socket_leave_to_successor(server);
+	quic_receive_end(server);
 }
 
 static void on_unroutable_datagram(void *arg, const struct quic_datagram *datagram)
@@ -78,6 +106,7 @@ int quic_server_open(const struct quic_server_setup *setup, struct quic_server *
 	TAILQ_INIT(&server->conns);
 	TAILQ_INIT(&server->pending);
 	loop_io_init(&server->io, setup->loop, setup->fd, on_quic_readable, NULL, server);
+	loop_timer_init(&server->successor_poll, setup->loop, on_successor_poll, server);
 	int r = crypto_random(&server->keys, sizeof(server->keys));
 	if (r == 0)
 		r = quic_socket_new(setup->fd, setup->metrics, &server->socket);
@@ -134,8 +163,9 @@ void quic_server_configure(struct quic_server *server, struct cert_set *certs,
 void quic_server_stop_accepting(struct quic_server *server, bool has_successor)
 {
 	server->is_accepting = false;
+	server->has_successor = has_successor;
 	if (has_successor)
-		loop_io_stop(&server->io);
+		socket_leave_to_successor(server);
 }
 
 static bool quic_conn_is_evictable(const struct quic_conn *conn, uint32_t min_client_conns)
@@ -185,6 +215,7 @@ void quic_server_close(struct quic_server *server, uint64_t error)
 		on_quic_flush(server);
 	MUST(server->n_conns == 0 && !server->ids);
 	loop_io_stop(&server->io);
+	loop_timer_stop(&server->successor_poll);
 	quic_router_free(server->router);
 	quic_socket_free(server->socket);
 	cert_set_unref(server->certs);

@@ -8,6 +8,7 @@
 #include <netinet/udp.h>
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics.h"
 
@@ -97,6 +98,14 @@ size_t quic_socket_receive(struct quic_socket *socket, struct quic_datagram ret[
 	}
 	metric_add(socket->metrics, EDGE_METRIC_QUIC_RECEIVED, (uint64_t)n);
 	return (size_t)n;
+}
+
+uint64_t quic_socket_peek_hash(const struct quic_socket *socket)
+{
+	uint8_t bytes[QUIC_MAX_RECEIVED_BYTES];
+	ssize_t len = recv(socket->fd, bytes, sizeof(bytes), MSG_PEEK | MSG_DONTWAIT);
+
+	return len < 0 ? 0 : hash_keyed(span_of(bytes, (size_t)len)) | 1;
 }
 
 /* ---- sending ---- */

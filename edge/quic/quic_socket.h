@@ -49,6 +49,8 @@ const union quic_addr *quic_socket_addr(const struct quic_socket *socket);
 /* Returns the number of datagrams. They are valid until the next call. One that was too long has
  * no bytes. */
 size_t quic_socket_receive(struct quic_socket *socket, struct quic_datagram ret[QUIC_BATCH]);
+/* Returns a hash of the next datagram, which stays in the kernel's queue; 0 if there is none. */
+uint64_t quic_socket_peek_hash(const struct quic_socket *socket);
 /* Returns space for a datagram of QUIC_MAX_SENT_BYTES. */
 uint8_t *quic_socket_reserve(struct quic_socket *socket);
 /* Queues the reserved datagram. `is_probe`: it may exceed the path's MTU. */
