@@ -127,6 +127,18 @@ static void request_check_body(struct h3_request *request)
 
 /* ---- the timer ---- */
 
+/* A request whose head is still arriving postpones the idle timeout, but only once. */
+static void conn_check_idle(struct h3_conn *conn)
+{
+	const struct h2_limits *limits = &conn->server->limits;
+	mono_t at = mono_add_ms(conn->idle_since, limits->idle_timeout_ms);
+
+	if (h3_deadline_check(conn, at) &&
+	    (conn->n_active == 0 ||
+	     h3_deadline_check(conn, mono_add_ms(at, limits->head_timeout_ms))))
+		h3_conn_finish(conn, REASON_CLIENT_IDLE);
+}
+
 void h3_on_timer(void *arg)
 {
 	struct h3_conn *conn = OBJ_CAST(struct h3_conn, arg, H3_CONN_KIND);
@@ -151,8 +163,5 @@ void h3_on_timer(void *arg)
 		h3_conn_advance_drain(conn);
 	if (is_busy)
 		conn->idle_since = h3_now(conn);
-	if (h3_deadline_check(
-		    conn, mono_add_ms(conn->idle_since, conn->server->limits.idle_timeout_ms)) &&
-	    conn->n_active == 0)
-		h3_conn_finish(conn, REASON_CLIENT_IDLE);
+	conn_check_idle(conn);
 }
