@@ -11,7 +11,8 @@ from program import ROOT
 
 BUILD_DEADLINE_S = 3000
 PYTEST = "python3 -m pytest -q -p no:cacheprovider"
-TEST_PACKAGES = "python3-pytest python3-yaml python3-dnspython python3-h2 python3-cryptography iproute2 procps"
+TEST_PACKAGES = "python3-pytest python3-yaml python3-dnspython python3-h2 python3-cryptography iproute2 procps " \
+                "ngtcp2-client"
 APT_INSTALL = "apt-get install -y -qq --no-install-recommends"
 
 
