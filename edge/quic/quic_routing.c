@@ -89,14 +89,13 @@ static struct addr route_socket_name(const struct quic_router *router, const uin
 
 bool quic_batch_next(struct span *batch, sa_family_t family, struct quic_datagram *ret_datagram)
 {
-	struct cursor c = cursor_over(*batch);
-	struct span path = cursor_bytes(&c, sizeof(ret_datagram->path));
+	struct cursor c = cursor_over(span_from(*batch, sizeof(ret_datagram->path)));
 	uint16_t len = cursor_u16(&c);
 
 	ret_datagram->bytes = cursor_bytes(&c, len);
 	if (c.failed || len > QUIC_MAX_RECEIVED_BYTES)
 		return false;
-	memcpy(&ret_datagram->path, path.at, path.len);
+	memcpy(&ret_datagram->path, batch->at, sizeof(ret_datagram->path));
 	*batch = c.rest;
 	return ret_datagram->path.local.any.sa_family == family &&
 	       ret_datagram->path.remote.any.sa_family == family;

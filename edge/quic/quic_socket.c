@@ -201,6 +201,11 @@ uint8_t *quic_socket_reserve(struct quic_socket *socket)
 	return socket->out + socket->out_len;
 }
 
+static bool quic_addr_eq(const union quic_addr *a, const union quic_addr *b)
+{
+	return span_eq(span_of(a, quic_addr_len(a)), span_of(b, quic_addr_len(b)));
+}
+
 void quic_socket_commit(struct quic_socket *socket, const struct quic_path *path, size_t len,
 			bool is_probe)
 {
@@ -209,7 +214,8 @@ void quic_socket_commit(struct quic_socket *socket, const struct quic_path *path
 
 	MUST(len > 0 && len <= QUIC_MAX_SENT_BYTES && socket->n_messages < MAX_MESSAGES);
 	if (!message || message->is_complete || len > message->segment_bytes ||
-	    memcmp(&message->path, path, sizeof(*path)) != 0) {
+	    !quic_addr_eq(&message->path.remote, &path->remote) ||
+	    !quic_addr_eq(&message->path.local, &path->local)) {
 		message = &socket->messages[socket->n_messages++];
 		*message = (struct out_message){ .path = *path,
 						 .iov.iov_base = socket->out + socket->out_len,

@@ -125,6 +125,7 @@ size_t quic_stream_fit(const struct quic_stream *stream, const struct chain *cha
 
 static bool slices_make_space(struct quic_stream *stream)
 {
+	MUST(stream->slices || (stream->capacity == 0 && stream->first == 0));
 	if (stream->end < stream->capacity)
 		return true;
 	if (stream->first > stream->capacity / 2) {

@@ -39,6 +39,7 @@ struct edge_port {
 	struct exchange_factory maker;
 	struct listener *listener;
 	bool leaving; /* removed by a reload */
+	bool is_drained;
 	struct loop_timer closing;
 };
 TAILQ_HEAD(edge_port_list, edge_port);
@@ -76,8 +77,14 @@ static void edge_port_free(struct edge_port *port)
 
 static void report_if_drained(struct edge_worker *worker)
 {
-	if (!worker->draining || !TAILQ_EMPTY(&worker->ports))
+	const struct edge_port *port;
+
+	if (!worker->draining)
 		return;
+	TAILQ_FOREACH (port, &worker->ports, link) {
+		if (!port->is_drained)
+			return;
+	}
 	/* Wait for lingering closes: an exit would reset clients that are still sending, and they
 	 * could lose their last response. */
 	if (conn_any_lingers() && worker->n_linger_polls < LINGER_POLLS) {
@@ -103,7 +110,11 @@ static void on_edge_port_empty(void *arg)
 
 	if (port->leaving)
 		sock_release(daemon->socks, &daemon->mailbox, port->fd);
-	edge_port_free(port);
+	/* While its UDP socket is open, a port forwards the packets of other workers. */
+	if (port->is_quic && !port->leaving)
+		port->is_drained = true;
+	else
+		edge_port_free(port);
 	report_if_drained(worker);
 }
 
