@@ -72,7 +72,8 @@ static int64_t request_check_output(struct h3_request *request)
 		h3_timer_watch_output(request);
 	if (request->wants_space)
 		h3_request_on_change(request); /* the worker may have blocks again */
-	if (quic->n_held == 0) {
+	/* A slow response whose client keeps up always has some bytes in flight. */
+	if (quic->n_held == 0 || (n_bytes && quic->n_unsent == 0 && !request->wants_space)) {
 		request->write_progress.until = MONO_NEVER;
 		return 0;
 	}

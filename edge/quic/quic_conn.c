@@ -273,6 +273,22 @@ void quic_conn_earn_packets(struct quic_conn *conn, size_t n)
 	conn->idle_packets_full_at_ns -= idle_packet_rate.interval_ns * (int64_t)n;
 }
 
+/* ngtcp2 0.12 fails an assertion if a client returns to its previous address while the MTU of the
+ * new path is being probed. A client limit of 1,200 bytes leaves nothing to probe, and ngtcp2 has
+ * no other way to turn probing off for an existing connection. */
+static void mtu_probing_stop_on_new_path(struct quic_conn *conn, const ngtcp2_path *path)
+{
+	if (!QUIC_OLD_API || conn->state != QUIC_OPEN ||
+	    ngtcp2_path_eq(path, ngtcp2_conn_get_path(conn->library)))
+		return;
+	union {
+		const ngtcp2_transport_params *in;
+		ngtcp2_transport_params *out;
+	} client = { .in = ngtcp2_conn_get_remote_transport_params(conn->library) };
+
+	client.out->max_udp_payload_size = NGTCP2_MAX_UDP_PAYLOAD_SIZE;
+}
+
 bool quic_conn_read(struct quic_conn *conn, const struct quic_datagram *datagram)
 {
 	struct quic_path addresses = datagram->path;
@@ -285,6 +301,7 @@ bool quic_conn_read(struct quic_conn *conn, const struct quic_datagram *datagram
 		quic_count(conn->server, EDGE_METRIC_QUIC_DROPPED_OVERLOAD);
 		return true;
 	}
+	mtu_probing_stop_on_new_path(conn, &path);
 	int r = ngtcp2_conn_read_pkt(conn->library, &path, NULL, datagram->bytes.at,
 				     datagram->bytes.len, (ngtcp2_tstamp)now.ns);
 	if (r == NGTCP2_ERR_DROP_CONN)

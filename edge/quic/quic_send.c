@@ -138,7 +138,7 @@ static void quic_timer_update(struct quic_conn *conn)
 		quic_conn_sample_rtt(conn);
 	if (!conn->has_rtt_sample)
 		at = mono_min(at, conn->rtt_sample_at);
-	loop_timer_set(&conn->timer, mono_max(at, mono_add_ms(now, 1)));
+	loop_timer_set(&conn->timer, mono_max(at, mono_min(conn->timer.at, mono_add_ms(now, 1))));
 }
 
 void quic_conn_flush(struct quic_conn *conn)

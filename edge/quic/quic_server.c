@@ -12,6 +12,7 @@ enum {
 	MAX_BATCHES = 4,
 	MAX_EVICTION_CANDIDATES = 64,
 	SUCCESSOR_POLL_MS = 100,
+	READ_AGAIN_MS = 2000,
 };
 
 static struct quic_server *quic_server_of(void *arg)
@@ -29,15 +30,19 @@ static void socket_leave_to_successor(struct quic_server *server)
 }
 
 /* A new process without HTTP/3 does not read the socket, and an old release cannot report that. If
- * a datagram waits for a whole interval, this server reads again until a packet is forwarded. */
+ * a datagram waits for a whole interval, this server reads again for a while. */
 static void on_successor_poll(void *arg)
 {
 	struct quic_server *server = quic_server_of(arg);
 	uint64_t waiting = quic_socket_peek_hash(server->socket);
 
 	if (waiting && waiting == server->waiting_datagram &&
-	    loop_io_want(&server->io, true, false) == 0)
+	    loop_io_want(&server->io, true, false) == 0) {
+		server->waiting_datagram = 0;
+		loop_timer_set(&server->successor_poll,
+			       mono_add_ms(quic_now(server), READ_AGAIN_MS));
 		return;
+	}
 	socket_leave_to_successor(server);
 	server->waiting_datagram = waiting;
 }
@@ -65,11 +70,7 @@ static void on_forwarded_datagram(void *arg, const struct quic_datagram *datagra
 
 static void on_forwarded_batch_end(void *arg)
 {
-	struct quic_server *server = quic_server_of(arg);
-
-	if (server->has_successor)
-		socket_leave_to_successor(server);
-	quic_receive_end(server);
+	quic_receive_end(quic_server_of(arg));
 }
 
 static void on_unroutable_datagram(void *arg, const struct quic_datagram *datagram)

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """HTTP/3 messages, frames, flow control, priorities, timeouts and the limits on one connection."""
 import base64
+import collections
 import contextlib
 import hashlib
 import os
+import random
+import select
+import socket
 import threading
+import time
 
 import pytest
 
@@ -470,3 +475,56 @@ def test_incomplete_header_blocks_are_bounded(edge):
         for stream in [client.open() for _ in range(20)]:
             client.send(stream, block)
         assert client.end() == h3.H3_EXCESSIVE_LOAD
+
+
+# -- unusual network paths -------------------------------------------------------------------------
+
+@contextlib.contextmanager
+def relay(server: str, n_ports: int = 1, max_bytes: int = 2000, delay_s: float = 0):
+    """Yields an address whose datagrams reach the server from one of `n_ports`, chosen at random for each. It drops
+    replies above `max_bytes`, and delays the others."""
+    host, port = server.rsplit(":", 1)
+    front, *backs = sockets = [socket.socket(type=socket.SOCK_DGRAM) for _ in range(1 + n_ports)]
+    front.bind(("127.0.0.1", 0))
+    stop, is_flapping, choices = threading.Event(), threading.Event(), random.Random(1)
+
+    def run() -> None:
+        client, delayed = None, collections.deque()
+        while not stop.is_set():
+            for sock in select.select(sockets, [], [], 0.005)[0]:
+                data, sender = sock.recvfrom(2048)
+                if sock is front:
+                    client = sender
+                    (choices.choice(backs) if is_flapping.is_set() else backs[0]).sendto(data, (host, int(port)))
+                elif len(data) <= max_bytes:
+                    delayed.append((time.monotonic() + delay_s, data))
+            while delayed and delayed[0][0] <= time.monotonic():
+                front.sendto(delayed.popleft()[1], client)
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield f"127.0.0.1:{front.getsockname()[1]}", is_flapping
+    finally:
+        stop.set()
+        thread.join()
+        for sock in sockets:
+            sock.close()
+
+
+def test_a_client_whose_port_flaps_on_a_path_with_a_small_mtu_is_served(edge):
+    with relay(edge.cluster.https("eu-west-1"), n_ports=2, max_bytes=1300) as (at, is_flapping), H3(at) as client:
+        is_flapping.set()
+        for _ in range(100):
+            assert client.get("/here").status == 200
+
+
+def test_a_slow_response_with_bytes_always_in_flight_does_not_time_out(strict):
+    def trickle(_, peer):
+        peer.sock.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 40\r\nConnection: close\r\n\r\n")
+        for _ in range(40):
+            peer.sock.sendall(b"x")
+            select.select([peer.sock], [], [], 0.05)  # a rate far below limits.client_rate
+        raise EOFError
+    strict.origin.answers["/trickle"] = trickle
+    with relay(strict.cluster.https("eu-west-1"), delay_s=0.1) as (at, _), H3(at) as client:
+        assert client.get("/trickle").body == b"x" * 40
