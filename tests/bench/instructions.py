@@ -45,7 +45,8 @@ def run_edge(scenario: str, build: str, seconds: int, work: pathlib.Path) -> tup
             target = edge_bench.Target(callgrind_spec("meridian-edge", work), port, work / "cert.pem", work / "key.pem", "", build)
             try:
                 edge_bench.check(target, scenario)
-                requests, errors, *_ = edge_bench.run_wrk(target, *edge_bench.SCENARIOS[scenario][1:], seconds)
+                tool, *load = edge_bench.SCENARIOS[scenario]
+                requests, errors, *_ = getattr(edge_bench, f"run_{tool}")(target, *load, seconds)
             finally:
                 instructions = stop_and_count(target, work)
         finally:
@@ -89,7 +90,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="bench-") as directory:
         work = pathlib.Path(directory)
         prepare(args.referee.resolve(), work)
-        for scenario, run in (("h1-hit-1k", run_edge), ("h1-proxy-1k", run_edge), ("geo-ecs", run_gtm)):
+        for scenario, run in (("h1-hit-1k", run_edge), ("h2-hit-1k", run_edge), ("h1-proxy-1k", run_edge), ("geo-ecs", run_gtm)):
             for build in args.builds:
                 counts = []
                 for _ in range(args.rounds):
