@@ -6,7 +6,7 @@ set(main
 	acme admin alter balance cache cache_disk cache_purge cache_sharing client_isolation cluster_purge compress
 	config config_input connection_auth ctl discover discover_recycled dns_https_record dns_reload dns_transfer dns_update dnssec edge failover
 	faults files first_proxy formats grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness header_limits
-	headers health hosts http1 http2 http3_protocol http3_transport importer/command importer/differential importer/grpc_mtls
+	headers health hosts http1 http2 http3_lifecycle http3_protocol http3_transport importer/command importer/differential importer/grpc_mtls
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_generated importer/nginx_proxying importer/nginx_sites
 	isolation life logs operator_key overview rescue retry rollout routing steering tcp tls tracing waf websocket)
 # `tests/run --long`: soaks and packaging.
