@@ -3,10 +3,9 @@
  * quic_conn: a connection's life cycle, connection IDs, path and budgets. The budgets bound what a
  * client can make ngtcp2 do, because older versions of it have no flood limits.
  */
-#include <malloc.h>
-
 #include "core/log/log.h"
 #include "edge/quic/quic_priv.h"
+#include "edge/quic/quic_workarounds.h"
 
 enum {
 	MAX_HANDSHAKE_LIBRARY_BYTES = 512 * 1024,
@@ -24,38 +23,6 @@ enum {
 
 /* For packets that neither deliver nor acknowledge stream data. The excess is dropped. */
 static const struct gcra_rate idle_packet_rate = { .interval_ns = NS_PER_MS, .burst = 10000 };
-
-/* ---- ngtcp2's memory ---- */
-
-static void *library_realloc(void *old, size_t len, void *arg)
-{
-	struct quic_conn *conn = arg;
-	size_t old_len = malloc_usable_size(old);
-	void *at = realloc(old, len ?: 1);
-
-	if (at)
-		conn->library_bytes += malloc_usable_size(at) - old_len;
-	return at;
-}
-
-static void *library_malloc(size_t len, void *arg)
-{
-	return library_realloc(NULL, len, arg);
-}
-
-static void *library_calloc(size_t n, size_t len, void *arg)
-{
-	void *at = calloc(n, len);
-
-	((struct quic_conn *)arg)->library_bytes += malloc_usable_size(at);
-	return at;
-}
-
-static void library_free(void *at, void *arg)
-{
-	((struct quic_conn *)arg)->library_bytes -= malloc_usable_size(at);
-	free(at);
-}
 
 /* ---- connection IDs ---- */
 
@@ -273,22 +240,6 @@ void quic_conn_earn_packets(struct quic_conn *conn, size_t n)
 	conn->idle_packets_full_at_ns -= idle_packet_rate.interval_ns * (int64_t)n;
 }
 
-/* ngtcp2 0.12 fails an assertion if a client returns to its previous address while the MTU of the
- * new path is being probed. A client limit of 1,200 bytes leaves nothing to probe, and ngtcp2 has
- * no other way to turn probing off for an existing connection. */
-static void mtu_probing_stop_on_new_path(struct quic_conn *conn, const ngtcp2_path *path)
-{
-	if (!QUIC_OLD_API || conn->state != QUIC_OPEN ||
-	    ngtcp2_path_eq(path, ngtcp2_conn_get_path(conn->library)))
-		return;
-	union {
-		const ngtcp2_transport_params *in;
-		ngtcp2_transport_params *out;
-	} client = { .in = ngtcp2_conn_get_remote_transport_params(conn->library) };
-
-	client.out->max_udp_payload_size = NGTCP2_MAX_UDP_PAYLOAD_SIZE;
-}
-
 bool quic_conn_read(struct quic_conn *conn, const struct quic_datagram *datagram)
 {
 	struct quic_path addresses = datagram->path;
@@ -301,14 +252,20 @@ bool quic_conn_read(struct quic_conn *conn, const struct quic_datagram *datagram
 		quic_count(conn->server, EDGE_METRIC_QUIC_DROPPED_OVERLOAD);
 		return true;
 	}
-	mtu_probing_stop_on_new_path(conn, &path);
+	bool is_new_path = conn->state == QUIC_OPEN &&
+			   !ngtcp2_path_eq(&path, ngtcp2_conn_get_path(conn->library));
+
+	if (is_new_path)
+		quic_before_new_path(conn->library);
 	int r = ngtcp2_conn_read_pkt(conn->library, &path, NULL, datagram->bytes.at,
 				     datagram->bytes.len, (ngtcp2_tstamp)now.ns);
+	if (r == 0 && is_new_path && !quic_after_new_path(conn->library))
+		quic_conn_abort(conn, NGTCP2_NO_VIABLE_PATH, REASON_CLIENT_GONE);
 	if (r == NGTCP2_ERR_DROP_CONN)
 		quic_count(conn->server, EDGE_METRIC_QUIC_DROPPED_INVALID);
 	if (r < 0)
 		quic_conn_fail(conn, r);
-	else if (conn->library_bytes >
+	else if (conn->memory.bytes >
 		 (conn->state == QUIC_HANDSHAKE ? MAX_HANDSHAKE_LIBRARY_BYTES : MAX_LIBRARY_BYTES))
 		quic_conn_abort(conn, NGTCP2_PROTOCOL_VIOLATION, REASON_CLIENT_ABUSE);
 	quic_conn_schedule(conn);
@@ -333,8 +290,8 @@ void quic_conn_keep_alive(struct quic_conn *conn, bool on)
 		ngtcp2_conn_get_remote_transport_params(conn->library)->max_idle_timeout;
 	ngtcp2_duration interval = KEEP_ALIVE_MS * NGTCP2_MILLISECONDS;
 
-	if (peer_idle && peer_idle / 2 < interval)
-		interval = MAX(peer_idle / 2, MIN_KEEP_ALIVE_MS * NGTCP2_MILLISECONDS);
+	if (peer_idle && peer_idle / 4 < interval) /* ngtcp2 0.12 does not retransmit a PING */
+		interval = MAX(peer_idle / 4, MIN_KEEP_ALIVE_MS * NGTCP2_MILLISECONDS);
 	ngtcp2_conn_set_keep_alive_timeout(conn->library, on ? interval : QUIC_NO_KEEP_ALIVE);
 }
 
@@ -439,7 +396,8 @@ static bool library_conn_create(struct quic_conn *conn, const struct quic_initia
 	if (!quic_id_add(conn, &initial->header.dcid) ||
 	    !quic_id_issue(conn, &id, params.stateless_reset_token) ||
 	    ngtcp2_conn_server_new(&library, &initial->header.scid, &id, &path, NGTCP2_PROTO_VER_V1,
-				   &callbacks, &settings, &params, &conn->allocator, conn) != 0)
+				   &callbacks, &settings, &params, &conn->memory.allocator,
+				   conn) != 0)
 		return false;
 	conn->library = library;
 	return true;
@@ -455,8 +413,6 @@ struct quic_conn *quic_conn_new(struct quic_server *server, const struct quic_in
 	*conn = (struct quic_conn){
 		.kind = QUIC_CONN_KIND,
 		.server = server,
-		.allocator = { conn, library_malloc, library_free, library_calloc,
-			       library_realloc },
 		.certs = cert_set_ref(server->certs),
 		.info = { .remote = quic_client_addr(path), .is_tls = true },
 		.local = addr_from_sockaddr(&path->local.any, quic_addr_len(&path->local)),
@@ -465,6 +421,7 @@ struct quic_conn *quic_conn_new(struct quic_server *server, const struct quic_in
 		.stream_limit = server->limits.max_streams,
 		.reason = REASON_DONE,
 	};
+	quic_memory_init(&conn->memory);
 	TAILQ_INIT(&conn->ready);
 	loop_timer_init(&conn->timer, server->setup.loop, on_quic_timer, conn);
 	TAILQ_INSERT_TAIL(&server->conns, conn, link);
@@ -507,6 +464,7 @@ void quic_conn_free(struct quic_conn *conn)
 	MUST(conn->n_held == 0 && !conn->copies && TAILQ_EMPTY(&conn->ready));
 	if (conn->library)
 		ngtcp2_conn_del(conn->library);
+	quic_memory_fini(&conn->memory);
 	tls_quic_free(conn->tls);
 	cert_set_unref(conn->certs);
 	LIST_FOREACH_SAFE (entry, &conn->ids, link, next)

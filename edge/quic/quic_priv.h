@@ -10,6 +10,7 @@
 #include "edge/http/edge_metrics.h"
 #include "edge/quic/quic.h"
 #include "edge/quic/quic_crypto.h"
+#include "edge/quic/quic_memory.h"
 #include "edge/quic/quic_routing.h"
 #include "edge/quic/quic_token.h"
 
@@ -44,8 +45,7 @@ struct quic_conn {
 	LIST_HEAD(, quic_id) ids;
 
 	ngtcp2_conn *library; /* owned */
-	ngtcp2_mem allocator;
-	size_t library_bytes;   /* allocated by ngtcp2 */
+	struct quic_memory memory;
 	struct tls_quic *tls;   /* owned; NULL before the first CRYPTO frame */
 	struct cert_set *certs; /* a reference, until the handshake ends */
 	void *protocol_state;   /* NULL before the handshake has completed */
