@@ -2,21 +2,33 @@
  *
  * h3_qpack: each block gets a new decoder, because an error leaves a decoder unusable. The decoder
  * allocates from an arena that is reset afterwards, so this costs no malloc().
+ *
+ * Without a dynamic table, a header always has the same encoding. Most response headers repeat, so
+ * a small cache saves their Huffman coding.
  */
 #include "edge/http3/h3_qpack.h"
 
 #include <nghttp3/nghttp3.h>
 
+#include "core/base/buf.h"
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 
-enum { SCRATCH_BYTES = HTTP_ARENA_BYTES, EXTRA_HEADERS = 3, MAX_DIGITS = 20 };
+enum { SCRATCH_BYTES = HTTP_ARENA_BYTES, N_CACHED_HEADERS = 256, MAX_DIGITS = 20 };
+
+struct cached_header {
+	uint8_t name_len, value_len, encoded_len;
+	uint8_t bytes[253]; /* the three, in this order */
+};
 
 struct h3_qpack {
 	struct arena scratch;
 	nghttp3_mem scratch_allocator;
 	nghttp3_qpack_encoder *encoder; /* owned; NULL after a failure */
-	nghttp3_buf prefix, headers, instructions;
+	nghttp3_buf prefix, line, instructions;
+	struct buf block;
+	struct cached_header cache[N_CACHED_HEADERS];
 };
 
 /* ---- decoding ---- */
@@ -99,106 +111,104 @@ enum h2_decoded h3_qpack_decode(struct h3_qpack *qpack, struct h2_decoder *decod
 
 /* ---- encoding ---- */
 
-struct header_list {
-	nghttp3_nv *at; /* NULL: out of memory */
-	size_t n;
-};
-
-static void header_list_add(struct header_list *list, struct span name, struct span value)
+/* Returns the header's encoding, which is valid until the next call; empty without memory. */
+static struct span header_encode(struct h3_qpack *qpack, struct span name, struct span value)
 {
-	union {
-		const uint8_t *in;
-		uint8_t *out; /* nghttp3 only reads them */
-	} name_at = { .in = name.at }, value_at = { .in = value.len ? value.at : name.at };
+	uint8_t *text = arena_take_bytes(&qpack->scratch, name.len + value.len);
 
-	if (list->at)
-		list->at[list->n++] = (nghttp3_nv){ name_at.out, value_at.out, name.len, value.len,
-						    NGHTTP3_NV_FLAG_NONE };
+	if (!text || (!qpack->encoder &&
+		      nghttp3_qpack_encoder_new(&qpack->encoder, 0, nghttp3_mem_default()) != 0))
+		return SPAN_NONE;
+	for (size_t i = 0; i < name.len; i++)
+		text[i] = name.at[i] >= 'A' && name.at[i] <= 'Z' ? name.at[i] | 0x20 : name.at[i];
+	if (value.len)
+		memcpy(text + name.len, value.at, value.len);
+	const nghttp3_nv header = { text, text + name.len, name.len, value.len,
+				    NGHTTP3_NV_FLAG_NONE };
+
+	nghttp3_buf_reset(&qpack->prefix);
+	nghttp3_buf_reset(&qpack->line);
+	if (nghttp3_qpack_encoder_encode(qpack->encoder, &qpack->prefix, &qpack->line,
+					 &qpack->instructions, 0, &header, 1) != 0) {
+		nghttp3_qpack_encoder_del(TAKE(qpack->encoder));
+		return SPAN_NONE;
+	}
+	return span_of(qpack->line.pos, nghttp3_buf_len(&qpack->line));
 }
 
-static void header_list_add_number(struct header_list *list, struct span name, uint64_t number,
-				   uint8_t text[MAX_DIGITS])
+static void block_add_header(struct h3_qpack *qpack, struct span name, struct span value)
 {
-	size_t at = MAX_DIGITS;
+	struct cached_header *cached =
+		&qpack->cache[hash_fixed(value, name.len) % N_CACHED_HEADERS];
+	size_t text_len = name.len + value.len;
+
+	if (span_eq(span_of(cached->bytes, cached->name_len), name) &&
+	    span_eq(span_of(cached->bytes + name.len, cached->value_len), value)) {
+		buf_add(&qpack->block, span_of(cached->bytes + text_len, cached->encoded_len));
+		return;
+	}
+	struct span encoded = header_encode(qpack, name, value);
+
+	qpack->block.failed |= encoded.len == 0;
+	buf_add(&qpack->block, encoded);
+	if (encoded.len == 0 || text_len + encoded.len > sizeof(cached->bytes))
+		return;
+	cached->name_len = (uint8_t)name.len;
+	cached->value_len = (uint8_t)value.len;
+	cached->encoded_len = (uint8_t)encoded.len;
+	memcpy(cached->bytes, name.at, name.len);
+	if (value.len)
+		memcpy(cached->bytes + name.len, value.at, value.len);
+	memcpy(cached->bytes + text_len, encoded.at, encoded.len);
+}
+
+static void block_add_number(struct h3_qpack *qpack, struct span name, uint64_t number)
+{
+	uint8_t text[MAX_DIGITS];
+	size_t at = sizeof(text);
 
 	do {
 		text[--at] = (uint8_t)('0' + number % 10);
 		number /= 10;
 	} while (number);
-	header_list_add(list, name, span_of(text + at, MAX_DIGITS - at));
+	block_add_header(qpack, name, span_of(text + at, sizeof(text) - at));
 }
 
-static void header_list_add_all(struct h3_qpack *qpack, struct header_list *list,
-				const struct http_head *head)
+static void block_add_headers(struct h3_qpack *qpack, const struct http_head *head)
 {
-	for (size_t i = 0; list->at && i < head->n_headers; i++) {
-		const struct span name = head->headers[i].name;
-		uint8_t *lower = arena_take_bytes(&qpack->scratch, name.len);
-
-		if (!lower)
-			list->at = NULL;
-		for (size_t k = 0; lower && k < name.len; k++)
-			lower[k] = name.at[k] >= 'A' && name.at[k] <= 'Z' ? name.at[k] | 0x20
-									  : name.at[k];
-		header_list_add(list, span_of(lower, name.len), head->headers[i].value);
-	}
+	for (size_t i = 0; i < head->n_headers; i++)
+		block_add_header(qpack, head->headers[i].name, head->headers[i].value);
 }
 
-static struct header_list header_list_new(struct h3_qpack *qpack, const struct http_head *head)
+/* The prefix says that the block does not refer to the dynamic table (RFC 9204 4.5.1). */
+static bool block_finish(struct h3_qpack *qpack, struct h3_block *ret_block)
 {
-	size_t capacity = (size_t)head->n_headers + EXTRA_HEADERS;
-
-	return (struct header_list){ arena_take(&qpack->scratch, capacity * sizeof(nghttp3_nv)),
-				     0 };
-}
-
-static bool header_list_encode(struct h3_qpack *qpack, const struct header_list *list,
-			       struct h3_block *ret_block)
-{
-	bool is_done = list->at &&
-		       (qpack->encoder ||
-			nghttp3_qpack_encoder_new(&qpack->encoder, 0, nghttp3_mem_default()) == 0);
-
-	nghttp3_buf_reset(&qpack->prefix);
-	nghttp3_buf_reset(&qpack->headers);
-	if (is_done &&
-	    nghttp3_qpack_encoder_encode(qpack->encoder, &qpack->prefix, &qpack->headers,
-					 &qpack->instructions, 0, list->at, list->n) != 0) {
-		nghttp3_qpack_encoder_del(TAKE(qpack->encoder));
-		is_done = false;
-	}
 	arena_reset(&qpack->scratch);
-	*ret_block = (struct h3_block){
-		span_of(qpack->prefix.pos, nghttp3_buf_len(&qpack->prefix)),
-		span_of(qpack->headers.pos, nghttp3_buf_len(&qpack->headers)),
-	};
-	return is_done;
+	*ret_block = (struct h3_block){ SPAN_LIT("\0\0"), buf_span(&qpack->block) };
+	return !qpack->block.failed;
 }
 
 bool h3_qpack_encode_response(struct h3_qpack *qpack, const struct http_head *head,
 			      struct span date, struct h3_block *ret_block)
 {
-	struct header_list list = header_list_new(qpack, head);
 	bool is_tunnel = head->body == HTTP_BODY_TUNNEL; /* RFC 9220 3: 200 instead of 101 */
-	uint8_t status[MAX_DIGITS], length[MAX_DIGITS];
 
-	header_list_add_number(&list, SPAN_LIT(":status"), is_tunnel ? 200 : head->status, status);
-	header_list_add_all(qpack, &list, head);
+	buf_reset(&qpack->block);
+	block_add_number(qpack, SPAN_LIT(":status"), is_tunnel ? 200 : head->status);
+	block_add_headers(qpack, head);
 	if (head->has_length && !is_tunnel)
-		header_list_add_number(&list, SPAN_LIT("content-length"), head->body_length,
-				       length);
+		block_add_number(qpack, SPAN_LIT("content-length"), head->body_length);
 	if (date.len && !http_head_find(head, HTTP_NAME_DATE))
-		header_list_add(&list, SPAN_LIT("date"), date);
-	return header_list_encode(qpack, &list, ret_block);
+		block_add_header(qpack, SPAN_LIT("date"), date);
+	return block_finish(qpack, ret_block);
 }
 
 bool h3_qpack_encode_trailers(struct h3_qpack *qpack, const struct http_head *trailers,
 			      struct h3_block *ret_block)
 {
-	struct header_list list = header_list_new(qpack, trailers);
-
-	header_list_add_all(qpack, &list, trailers);
-	return header_list_encode(qpack, &list, ret_block);
+	buf_reset(&qpack->block);
+	block_add_headers(qpack, trailers);
+	return block_finish(qpack, ret_block);
 }
 
 /* ---- the client's QPACK streams (RFC 9204 4.3, 4.4) ---- */
@@ -235,6 +245,7 @@ int h3_qpack_new(struct h3_qpack **ret_qpack)
 	if (!qpack)
 		return err_new(-ENOMEM);
 	arena_init(&qpack->scratch, SCRATCH_BYTES);
+	buf_init(&qpack->block, SCRATCH_BYTES);
 	qpack->scratch_allocator = (nghttp3_mem){ &qpack->scratch, scratch_malloc, scratch_free,
 						  scratch_calloc, scratch_realloc };
 	*ret_qpack = qpack;
@@ -248,8 +259,9 @@ void h3_qpack_free(struct h3_qpack *qpack)
 	if (qpack->encoder)
 		nghttp3_qpack_encoder_del(qpack->encoder);
 	nghttp3_buf_free(&qpack->prefix, nghttp3_mem_default());
-	nghttp3_buf_free(&qpack->headers, nghttp3_mem_default());
+	nghttp3_buf_free(&qpack->line, nghttp3_mem_default());
 	nghttp3_buf_free(&qpack->instructions, nghttp3_mem_default());
+	buf_fini(&qpack->block);
 	arena_fini(&qpack->scratch);
 	free(qpack);
 }
