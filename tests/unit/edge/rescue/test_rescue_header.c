@@ -45,6 +45,22 @@ static void what_is_said_is_read(void **state)
 	arena_fini(&arena);
 }
 
+static void http_version_is_kept(void **state)
+{
+	struct rescue_header read, sent = { .conn.tls_version = "TLSv1.3" };
+	struct arena arena;
+
+	(void)state;
+	arena_init(&arena, 1 << 20);
+	assert_true(addr_parse(SPAN_LIT("192.0.2.7:4711"), &sent.conn.info.remote));
+	assert_true(addr_parse(SPAN_LIT("192.0.2.1:443"), &sent.conn.local));
+	for (sent.version_major = 1; sent.version_major <= 3; sent.version_major++) {
+		assert_true(crosses(sent, &arena, &read));
+		assert_int_equal(read.version_major, sent.version_major);
+	}
+	arena_fini(&arena);
+}
+
 static void what_would_break_a_head_or_a_log_is_not(void **state)
 {
 	static const uint8_t large[RESCUE_HEADER_MAX_BYTES];
@@ -68,6 +84,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_is_said_is_read),
+		cmocka_unit_test(http_version_is_kept),
 		cmocka_unit_test(what_would_break_a_head_or_a_log_is_not),
 	};
 
