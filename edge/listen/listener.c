@@ -652,6 +652,12 @@ void listener_hand_over(struct listener *listener)
 	listener_drain(listener);
 }
 
+void listener_redirect(struct listener *listener, const struct listener *to)
+{
+	MUST(listener->quic && listener->draining && to->quic);
+	listener_quic->redirect(listener, to);
+}
+
 bool listener_evict_quic(struct listener *listener, uint32_t min_client_conns)
 {
 	return listener->quic && listener_quic->evict(listener, min_client_conns);

@@ -96,6 +96,9 @@ int listener_resume(struct listener *listener);
 void listener_drain(struct listener *listener);
 /* As listener_drain(), when a new process serves the same sockets. */
 void listener_hand_over(struct listener *listener);
+/* Passes the new clients of a draining QUIC listener to the one that has replaced it. Until the old
+ * socket is closed, the kernel gives it a share of them. */
+void listener_redirect(struct listener *listener, const struct listener *to);
 /* As conn_set_evict_one(), for the listener's QUIC connections. */
 bool listener_evict_quic(struct listener *listener, uint32_t min_client_conns);
 /* Closes everything now; exchanges get on_gone(REASON_SHUTDOWN). No on_empty. NULL is fine. */

@@ -58,6 +58,7 @@ struct listener_quic_ops {
 	int (*open)(struct listener *listener, const struct listener_setup *setup);
 	void (*update)(struct listener *listener);
 	void (*drain)(struct listener *listener);
+	void (*redirect)(struct listener *listener, const struct listener *to);
 	void (*close)(struct listener *listener);
 	size_t (*n_conns)(const struct listener *listener);
 	bool (*evict)(struct listener *listener, uint32_t min_client_conns);

@@ -113,6 +113,11 @@ static void quic_listener_drain(struct listener *listener)
 	h3_server_drain(listener->http3);
 }
 
+static void quic_listener_redirect(struct listener *listener, const struct listener *to)
+{
+	quic_server_redirect(listener->quic, to->quic);
+}
+
 static size_t quic_listener_n_conns(const struct listener *listener)
 {
 	return quic_server_n_conns(listener->quic);
@@ -135,6 +140,7 @@ const struct listener_quic_ops *const listener_quic = &(const struct listener_qu
 	.open = quic_listener_open,
 	.update = quic_listener_update,
 	.drain = quic_listener_drain,
+	.redirect = quic_listener_redirect,
 	.close = quic_listener_close,
 	.n_conns = quic_listener_n_conns,
 	.evict = quic_listener_evict,

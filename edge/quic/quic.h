@@ -104,6 +104,8 @@ void quic_server_configure(struct quic_server *server, struct cert_set *certs,
 /* Refuses new connections. If another process reads the socket from now on, it forwards the packets
  * of this server's connections, and this server stops reading. */
 void quic_server_stop_accepting(struct quic_server *server, bool has_successor);
+/* Passes the new connections that reach a server that does not accept to another on its address. */
+void quic_server_redirect(struct quic_server *server, const struct quic_server *to);
 /* Closes one idle or incomplete connection whose client has at least `min_client_conns`. */
 bool quic_server_evict_one(struct quic_server *server, uint32_t min_client_conns);
 size_t quic_server_n_conns(const struct quic_server *server); /* handshakes included */

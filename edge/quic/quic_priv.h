@@ -86,7 +86,8 @@ struct quic_server {
 	struct quic_router *router;
 	struct loop_io io;
 	struct loop_task flush;
-	bool is_accepting, has_successor;
+	bool is_accepting, has_successor, has_redirect;
+	uint8_t redirect_id[QUIC_ID_BYTES]; /* an ID of the server that gets new connections */
 	struct loop_timer successor_poll;
 	uint64_t waiting_datagram; /* its hash at the previous poll; 0: none */
 	struct quic_id *ids;       /* a hash table */

@@ -250,7 +250,10 @@ void quic_receive(struct quic_server *server, const struct quic_datagram *datagr
 		quic_receive_orphan(server, datagram);
 	else if (origin == QUIC_ID_FOREIGN && !is_forwarded)
 		quic_router_forward(server->router, header.destination, datagram);
-	else if (header.is_long && !is_forwarded)
+	else if (header.is_long && server->has_redirect && !is_forwarded)
+		quic_router_forward(server->router, span_of(server->redirect_id, QUIC_ID_BYTES),
+				    datagram);
+	else if (header.is_long && origin == QUIC_ID_UNKNOWN)
 		initial_accept(server, datagram);
 	else
 		quic_count(server, EDGE_METRIC_QUIC_DROPPED_INVALID);

@@ -169,6 +169,12 @@ void quic_server_stop_accepting(struct quic_server *server, bool has_successor)
 		socket_leave_to_successor(server);
 }
 
+void quic_server_redirect(struct quic_server *server, const struct quic_server *to)
+{
+	MUST(!server->is_accepting);
+	server->has_redirect = quic_router_new_id(to->router, server->redirect_id) == 0;
+}
+
 static bool quic_conn_is_evictable(const struct quic_conn *conn, uint32_t min_client_conns)
 {
 	uint32_t n_client_conns =

@@ -394,7 +394,13 @@ static void edge_ports_update(struct edge_worker *worker, const struct edge_conf
 	TAILQ_FOREACH_SAFE (port, &worker->ports, link, next) {
 		const struct listener_section *section =
 			listener_section_at(config, &port->address);
+		const struct edge_port *replacement =
+			port->leaving && port->is_quic
+				? edge_port_find(worker, &port->address, true)
+				: NULL;
 
+		if (replacement)
+			listener_redirect(port->listener, replacement->listener);
 		if (port->leaving || (section && (section->http3 || !port->is_quic)))
 			continue;
 		port->leaving = true;

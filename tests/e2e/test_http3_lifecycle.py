@@ -134,14 +134,13 @@ def test_reloads_turn_http3_off_and_on(edge):
 
 
 def test_http3_is_turned_on_again_while_old_connections_drain(edge):
-    """Until they have drained, their sockets refuse the new clients that the kernel sends to them."""
+    """Until they have drained, the kernel sends some new clients to their sockets."""
     with Transfers(edge) as client:
         for is_on in False, True:
             edge.listener["http3"] = is_on
             edge.reload()
-        until(lambda: status_at(edge.quic) == 200, "a new client is served")
+        until(lambda: all(status_at(edge.quic) == 200 for _ in range(30)), "every new client is served")
         client.finish_after_goaway()
-    until(lambda: all(status_at(edge.quic, timeout_s=2) == 200 for _ in range(12)), "every new client is served")
 
 
 def test_a_reload_fails_if_the_udp_port_is_in_use(edge):
