@@ -124,8 +124,9 @@ void conf_bind_defaults(struct conf *conf, const struct conf_section *section, v
 	}
 }
 
-/* Lists the valid choices, and suggests the nearest. */
-static void report_bad_choice(struct conf *conf, const struct conf_key *key, struct node_ref ref)
+/* Lists the valid choices, and gives the advice or else suggests the nearest. */
+static void report_bad_choice(struct conf *conf, const struct conf_key *key, struct node_ref ref,
+			      struct span advice)
 {
 	const char *words[CONF_MAX_KEYS];
 	char quote[CONF_QUOTE_BYTES];
@@ -142,9 +143,15 @@ static void report_bad_choice(struct conf *conf, const struct conf_key *key, str
 		snprintf(word, sizeof(word), "%.*s",
 			 SPAN_FMT(span_first(conf_node_text(ref.node), 63)));
 	const char *nearest = word[0] ? conf_nearest(word, words, n) : NULL;
-	bind_error(conf, ref.mark, "expected one of %.*s, found %s%s%s%s",
-		   SPAN_FMT(buf_span(&list)), describe_node(ref.node, quote),
-		   nearest ? ": did you mean " : "", nearest ? nearest : "", nearest ? "?" : "");
+	if (advice.len)
+		bind_error(conf, ref.mark, "expected one of %.*s, found %s; %.*s",
+			   SPAN_FMT(buf_span(&list)), describe_node(ref.node, quote),
+			   SPAN_FMT(advice));
+	else
+		bind_error(conf, ref.mark, "expected one of %.*s, found %s%s%s%s",
+			   SPAN_FMT(buf_span(&list)), describe_node(ref.node, quote),
+			   nearest ? ": did you mean " : "", nearest ? nearest : "",
+			   nearest ? "?" : "");
 	buf_fini(&list);
 }
 
@@ -195,11 +202,11 @@ static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enu
 	if (conf->section->advice && ref.node->type == YAML_SCALAR_NODE)
 		conf->section->advice->bad_scalar(key, conf_node_text(ref.node), &advice);
 	mark_key_unset(conf, key);
-	if (advice.len)
+	if (type == CONF_TYPE_CHOICE)
+		report_bad_choice(conf, key, ref, buf_span(&advice));
+	else if (advice.len)
 		bind_error(conf, ref.mark, "expected %s, found %s; %.*s", conf_type_example(type),
 			   describe_node(ref.node, quote), SPAN_FMT(buf_span(&advice)));
-	else if (type == CONF_TYPE_CHOICE)
-		report_bad_choice(conf, key, ref);
 	else if (type == CONF_TYPE_COUNT && key->has_range)
 		report_out_of_range(conf, key, type, ref);
 	else if (type == CONF_TYPE_ENDPOINT && node_names_socket(ref.node))
@@ -355,11 +362,16 @@ static void report_not_section(struct conf *conf, const struct conf_section *sec
 	char quote[CONF_QUOTE_BYTES];
 	struct buf list;
 
-	list_section_keys(section, &list);
-	bind_error(conf, ref.mark,
-		   "expected a section of keys and values, found %s; its keys are %.*s%s",
-		   describe_node(ref.node, quote), SPAN_FMT(buf_span(&list)),
-		   list.failed ? ", ..." : "");
+	buf_init(&list, CONF_ADVICE_BYTES);
+	if (conf->section->advice && ref.node->type == YAML_SCALAR_NODE) /* as if it were a key */
+		conf->section->advice->unknown_key(section->name, conf_node_text(ref.node), &list);
+	bool has_advice = list.len > 0;
+
+	if (!has_advice)
+		list_section_keys(section, &list);
+	bind_error(conf, ref.mark, "expected a section of keys and values, found %s; %s%.*s%s",
+		   describe_node(ref.node, quote), has_advice ? "" : "its keys are ",
+		   SPAN_FMT(buf_span(&list)), list.failed ? ", ..." : "");
 	buf_fini(&list);
 }
 

@@ -17,6 +17,8 @@ static const struct {
 } key_advice[] = {
 	{ "listeners*.tls", "session_tickets", "it belongs in the top-level `tls`, which applies to all listeners" },
 	{ "services*", "health_check", "it belongs in `pools[]`; define a pool with these origins there, and write `proxy: POOL`" },
+	{ "http3", "@(true|on|yes|enable?(d)|listen*|port)", "this section only tunes HTTP/3; enable it with `http3: true` on a listener that has `tls`" },
+	{ "*", "@(quic|h3)", "write `http3: true` on a listener that has `tls`" },
 	{ "*", "proxy_pass", "use a route's `proxy`, as in `proxy: 127.0.0.1:8000`" },
 	{ "*", "?(php_)fastcgi?(_*)", "FastCGI is not supported; put an HTTP server in front of the application" },
 };
@@ -55,6 +57,18 @@ static void advise_on_origin(const struct conf_key *key, struct span text, struc
 		buf_add_str(out, "write HOST:PORT, without a scheme or a path");
 }
 
+static void advise_on_value(const struct conf_key *key, struct span text, struct buf *out)
+{
+	bool names_http3 = advice_matches("@(http?(/)3|HTTP?(/)3|h3|quic)", text);
+
+	if (names_http3 && strcmp(key->name, "protocol") == 0)
+		buf_add_str(out, "the edge does not use HTTP/3 to origins");
+	else if (names_http3 && strcmp(key->name, "http") == 0)
+		buf_add_str(out, "enable HTTP/3 with `http3: true` on a listener that has `tls`");
+	else
+		advise_on_origin(key, text, out);
+}
+
 static void advise_on_format(struct span text, struct buf *out)
 {
 	static const char nginx[] = "@(@(events|http|stream|server)?( ){*|@(upstream|location) *{*|"
@@ -78,6 +92,6 @@ static void advise_on_format(struct span text, struct buf *out)
 
 const struct conf_advice edge_advice = {
 	.unknown_key = advise_on_key,
-	.bad_scalar = advise_on_origin,
+	.bad_scalar = advise_on_value,
 	.other_format = advise_on_format,
 };
