@@ -48,7 +48,7 @@ def paste(text: str) -> str:
 
 @pytest.mark.usefixtures("quickstart")
 def test_the_https_record_leads_to_http3(tmp_path):
-    lookup = "dig +short @127.0.53.1 -p 5353 www.meridian.example HTTPS +subnet=193.1.0.0/24"
+    lookup = "dig +short @127.0.53.1 -p 5353 _8443._https.www.meridian.example HTTPS +subnet=193.1.0.0/24"
     found = until(lambda: re.search(r'alpn="h3,h2" port=8443 ipv4hint=([\d.]+)', paste(lookup)), "the record lists h3")
     paste(f"gtlsclient -q --exit-on-all-streams-close --download {tmp_path} {found[1]} 8443 "
           "https://www.meridian.example:8443/page")
