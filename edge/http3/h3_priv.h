@@ -117,7 +117,8 @@ struct h3_conn {
 
 	struct loop_timer timer;
 	mono_t idle_since;
-	mono_t drain_at; /* when the current state of a drain ends */
+	mono_t delivered_at; /* when the client last acknowledged a whole response */
+	mono_t drain_at;     /* when the current state of a drain ends */
 	struct progress_timer write_progress;
 	uint64_t n_acked_seen;
 };

@@ -103,6 +103,8 @@ void h3_request_free(struct h3_request *request, enum close_reason reason)
 	struct h3_server *server = conn->server;
 
 	request_end_exchange(request, reason);
+	if (request->stream.quic.fin_sent)
+		conn->delivered_at = h3_now(conn);
 	if (request->is_due)
 		TAILQ_REMOVE(&conn->due, request, due_link);
 	TAILQ_REMOVE(&conn->requests, request, link);

@@ -93,6 +93,18 @@ static void h3_conn_begin_drain(struct h3_conn *conn)
 	h3_timer_arm(conn, conn->drain_at);
 }
 
+/* A client may discard a response that it has acknowledged but not read yet when the connection
+ * closes, so it gets some time to close the connection itself. */
+static void h3_conn_linger(struct h3_conn *conn)
+{
+	mono_t until = mono_add_ms(conn->delivered_at, conn->server->limits.linger_ms);
+
+	if (mono_before(h3_now(conn), until))
+		h3_timer_arm(conn, until);
+	else
+		h3_conn_finish(conn, REASON_DONE);
+}
+
 void h3_conn_advance_drain(struct h3_conn *conn)
 {
 	mono_t now = h3_now(conn);
@@ -107,7 +119,7 @@ void h3_conn_advance_drain(struct h3_conn *conn)
 	if (mono_before(now, conn->drain_at) && (conn->state == H3_CONN_WARNED || has_stragglers))
 		h3_timer_arm(conn, conn->drain_at);
 	else if (TAILQ_EMPTY(&conn->requests))
-		h3_conn_finish(conn, REASON_DONE);
+		h3_conn_linger(conn);
 }
 
 /* ---- QUIC's callbacks ---- */

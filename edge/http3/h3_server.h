@@ -22,5 +22,6 @@ int h3_server_new(const struct exchange_factory *factory, struct h3_server **ret
 void h3_server_free(struct h3_server *server);
 /* Applies to all connections. The QUIC server enforces max_streams and window_bytes. */
 void h3_server_set_limits(struct h3_server *server, const struct h2_limits *limits);
-/* Sends GOAWAY on each connection, which closes after its last response is acknowledged. */
+/* Sends GOAWAY on each connection, which closes linger_ms after its last response is acknowledged.
+ */
 void h3_server_drain(struct h3_server *server);

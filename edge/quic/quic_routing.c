@@ -24,8 +24,20 @@ enum {
 	CHECKSUM_BYTES = 4,
 	CHECKED_BYTES = QUIC_ID_BYTES - CHECKSUM_BYTES,
 	/* Each datagram in a batch follows its struct quic_path and its 16-bit length. */
-	BATCH_BYTES = QUIC_BATCH * (sizeof(struct quic_path) + 2 + QUIC_MAX_RECEIVED_BYTES),
-	BATCHES_PER_TURN = 4,
+	RECORD_HEADER_BYTES = sizeof(struct quic_path) + 2,
+	BATCH_BYTES = QUIC_BATCH * (RECORD_HEADER_BYTES + QUIC_MAX_RECEIVED_BYTES),
+	BATCHES_PER_TURN = 16,
+	N_OUT_BATCHES = 4,
+	RETRY_MS = 2,
+	MAX_WAIT_MS = 1000,
+};
+
+/* Datagrams that wait for one route. */
+struct out_batch {
+	uint8_t route[QUIC_ROUTE_BYTES];
+	mono_t began_at;
+	size_t len, n;
+	uint8_t bytes[BATCH_BYTES];
 };
 
 struct quic_router {
@@ -36,9 +48,10 @@ struct quic_router {
 	void *arg;
 	sa_family_t family;
 	char addr_text[ADDR_TEXT_MAX];
-	uint8_t route[QUIC_ROUTE_BYTES], out_route[QUIC_ROUTE_BYTES];
-	size_t out_len, n_out;
-	uint8_t out[BATCH_BYTES], in[BATCH_BYTES];
+	uint8_t route[QUIC_ROUTE_BYTES];
+	struct loop_timer retry;
+	struct out_batch out[N_OUT_BATCHES];
+	uint8_t in[BATCH_BYTES];
 };
 
 /* ---- connection IDs ---- */
@@ -101,41 +114,85 @@ bool quic_batch_next(struct span *batch, sa_family_t family, struct quic_datagra
 	       ret_datagram->path.remote.any.sa_family == family;
 }
 
-void quic_router_flush(struct quic_router *router)
+/* A batch that the receiver's queue refuses is kept, and keeps growing. Some clients stall if a
+ * flow control update is lost. */
+static void batch_send(struct quic_router *router, struct out_batch *out)
 {
-	if (router->n_out == 0)
-		return;
-	const struct addr to = route_socket_name(router, router->out_route);
-	struct span batch = span_of(router->out, router->out_len);
+	const struct addr to = route_socket_name(router, out->route);
+	struct span batch = span_of(out->bytes, out->len);
+	mono_t now = loop_now(router->io.loop);
 	struct quic_datagram datagram;
 
 	if (sendto(router->io.fd, batch.at, batch.len, MSG_DONTWAIT, &to.any, to.len) >= 0) {
-		metric_add(router->metrics, EDGE_METRIC_QUIC_FORWARDED, router->n_out);
+		metric_add(router->metrics, EDGE_METRIC_QUIC_FORWARDED, out->n);
 	} else if (errno == ECONNREFUSED) {
 		while (quic_batch_next(&batch, router->family, &datagram))
 			router->events->on_no_route(router->arg, &datagram);
+	} else if (errno == EAGAIN && mono_diff_ms(now, out->began_at) < MAX_WAIT_MS) {
+		loop_timer_set(&router->retry, mono_add_ms(now, RETRY_MS));
+		return;
 	} else {
-		metric_add(router->metrics, EDGE_METRIC_QUIC_DROPPED_OVERLOAD, router->n_out);
+		metric_add(router->metrics, EDGE_METRIC_QUIC_DROPPED_OVERLOAD, out->n);
 	}
-	router->out_len = router->n_out = 0;
+	out->len = out->n = 0;
+}
+
+void quic_router_flush(struct quic_router *router)
+{
+	for (size_t i = 0; i < N_OUT_BATCHES; i++) {
+		if (router->out[i].n)
+			batch_send(router, &router->out[i]);
+	}
+}
+
+static void on_router_retry(void *arg)
+{
+	struct quic_router *router = OBJ_CAST(struct quic_router, arg, ROUTER_KIND);
+
+	quic_router_flush(router);
+	router->events->on_batch_end(router->arg);
+}
+
+/* Returns the route's batch if it has space for `len` more bytes, or else an empty one, or NULL. */
+static struct out_batch *batch_find(struct quic_router *router, const uint8_t *route, size_t len)
+{
+	struct out_batch *empty = NULL;
+
+	for (size_t i = 0; i < N_OUT_BATCHES; i++) {
+		struct out_batch *out = &router->out[i];
+
+		if (out->n && memcmp(out->route, route, QUIC_ROUTE_BYTES) == 0)
+			return out->len + len <= BATCH_BYTES ? out : NULL;
+		if (out->n == 0 && !empty)
+			empty = out;
+	}
+	return empty;
 }
 
 void quic_router_forward(struct quic_router *router, struct span id,
 			 const struct quic_datagram *datagram)
 {
 	size_t len = datagram->bytes.len;
+	struct out_batch *out = batch_find(router, id.at, RECORD_HEADER_BYTES + len);
 
 	MUST(id.len == QUIC_ID_BYTES && len <= QUIC_MAX_RECEIVED_BYTES);
-	if (router->n_out == QUIC_BATCH || memcmp(router->out_route, id.at, QUIC_ROUTE_BYTES) != 0)
+	if (!out) {
 		quic_router_flush(router);
-	memcpy(router->out_route, id.at, QUIC_ROUTE_BYTES);
-	uint8_t *at =
-		mempcpy(router->out + router->out_len, &datagram->path, sizeof(datagram->path));
+		out = batch_find(router, id.at, RECORD_HEADER_BYTES + len);
+	}
+	if (!out) {
+		metric_add(router->metrics, EDGE_METRIC_QUIC_DROPPED_OVERLOAD, 1);
+		return;
+	}
+	if (out->n++ == 0) {
+		memcpy(out->route, id.at, QUIC_ROUTE_BYTES);
+		out->began_at = loop_now(router->io.loop);
+	}
+	uint8_t *at = mempcpy(out->bytes + out->len, &datagram->path, sizeof(datagram->path));
 	*at++ = (uint8_t)(len >> 8);
 	*at++ = (uint8_t)len;
-	at = mempcpy(at, datagram->bytes.at, len);
-	router->out_len = (size_t)(at - router->out);
-	router->n_out++;
+	memcpy(at, datagram->bytes.at, len);
+	out->len += RECORD_HEADER_BYTES + len;
 }
 
 /* Any local user can send to an abstract socket, and could claim any client address. */
@@ -213,6 +270,7 @@ int quic_router_new(struct loop *loop, const union quic_addr *addr, struct metri
 	loop_io_init(&router->io, loop,
 		     socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0),
 		     on_router_readable, NULL, router);
+	loop_timer_init(&router->retry, loop, on_router_retry, router);
 	int r = router_listen(router);
 	if (r < 0) {
 		quic_router_free(router);
@@ -227,6 +285,7 @@ void quic_router_free(struct quic_router *router)
 	if (!router)
 		return;
 	int fd = router->io.fd;
+	loop_timer_stop(&router->retry);
 	loop_io_stop(&router->io);
 	fd_drop(&fd);
 	OBJ_FREE(router);

@@ -20,7 +20,8 @@ struct quic_router;
 struct quic_router_events {
 	/* A datagram that another server has forwarded. */
 	void (*on_datagram)(void *arg, const struct quic_datagram *datagram);
-	void (*on_batch_end)(void *arg);
+	void (*on_batch_end)(
+		void *arg); /* follows calls of the other two that a loop event caused */
 	/* A datagram could not be forwarded, because its server no longer exists. */
 	void (*on_no_route)(void *arg, const struct quic_datagram *datagram);
 };

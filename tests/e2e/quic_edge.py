@@ -31,7 +31,7 @@ class QuicEdge(OneEdge):
         super().__init__(folder, [{"path": {"prefix": "/"}, "max_body": "16MiB", "proxy": {"pool": "app"}}], **sections)
         self.config = self.program.config
         self.config["workers"] = workers
-        self.config["timeouts"]["drain_notice"] = "0s"
+        self.config["timeouts"] |= {"drain_notice": "0s", "linger": "200ms"}
         self.listener, self.quic = self.config["listeners"][1], self.cluster.https(self.program.name)
         self.listener["http3"] = True
         self.origin.answers["/big"] = plain(BIG)

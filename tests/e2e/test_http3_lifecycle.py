@@ -13,7 +13,7 @@ import pytest
 from clients import curl
 from cluster import WWW, Cluster
 from conductor import Conductor, allow_drills
-from http3 import H3, H3_NO_ERROR
+from http3 import H3, H3_NO_ERROR, H3_REQUEST_REJECTED
 from pki import Pki
 from program import BIN
 from quic_edge import BIG, CONNECTION_REFUSED, QuicEdge, digest, endpoint, refusal_at, status_at
@@ -156,6 +156,19 @@ def test_a_reload_fails_if_the_udp_port_is_in_use(edge):
 
 
 # -- shutdown and binary upgrades ----------------------------------------------------------------------------
+
+
+def test_a_drain_leaves_a_client_time_to_read_its_last_response(edge):
+    """curl discards the data that it has acknowledged but not read when the connection closes."""
+    edge.config["timeouts"]["linger"] = "2m"
+    edge.reload()
+    with Transfers(edge) as client, H3(edge.quic) as idle:
+        edge.program.signal(signal.SIGTERM)
+        client.until(lambda: client.upload + 4 in client.goaway)
+        client.finish()
+        assert idle.end() == H3_NO_ERROR
+        assert client.result(client.ask("/late")).reset == H3_REQUEST_REJECTED
+    assert edge.program.wait() == 0
 
 
 def test_sigterm_sends_goaway_and_waits_for_requests_in_flight(edge):

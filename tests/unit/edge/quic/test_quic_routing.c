@@ -23,7 +23,7 @@ static void datagram_count(const struct quic_datagram *datagram, size_t *n)
 {
 	assert_memory_equal(&datagram->path, &path, sizeof(path));
 	assert_int_equal(datagram->bytes.len, QUIC_MAX_RECEIVED_BYTES);
-	assert_int_equal(datagram->bytes.at[QUIC_MAX_RECEIVED_BYTES - 1], *n);
+	assert_int_equal(datagram->bytes.at[QUIC_MAX_RECEIVED_BYTES - 1], (uint8_t)*n);
 	++*n;
 }
 
@@ -119,6 +119,22 @@ static void datagrams_reach_their_servers_in_order(void **state)
 			 QUIC_BATCH + 2);
 }
 
+static void datagrams_wait_while_the_receiver_is_busy(void **state)
+{
+	enum { N = 5000 }; /* more than the kernel queues */
+	int n = 0;
+
+	(void)state;
+	while (n < N && metric_read("meridian_edge_quic_forwarded_packets_total", NULL) == n) {
+		forward(&servers[1], n++);
+		quic_router_flush(servers[0].router);
+	}
+	assert_true(n < N);
+	forward(&servers[1], n++);
+	quic_router_flush(servers[0].router);
+	EDGE_LOOP_UNTIL(loop, servers[1].n_received == (size_t)n);
+}
+
 static void closed_server_and_other_listener_have_no_route(void **state)
 {
 	(void)state;
@@ -159,6 +175,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(id_names_its_server, setup, teardown),
 		cmocka_unit_test_setup_teardown(datagrams_reach_their_servers_in_order, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(datagrams_wait_while_the_receiver_is_busy, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(closed_server_and_other_listener_have_no_route,
 						setup, teardown),
