@@ -56,6 +56,12 @@ static const char core_defaults[] =
 	"|application/grpc| |application/grpc+proto| |application/grpc-web| "
 	"|application/grpc-web+proto| |application/grpc-web-text| |application/octet-stream| "
 	"|text/plain|'\"\n"
+	/* CRS 3.3 predates HTTP/3: it refuses the version, and expects a Content-Length in a POST.
+	 */
+	"SecAction \"id:8500030,phase:1,nolog,pass,t:none,"
+	"setvar:'tx.allowed_http_versions=HTTP/1.0 HTTP/1.1 HTTP/2 HTTP/2.0 HTTP/3 HTTP/3.0'\"\n"
+	"SecRule REQUEST_PROTOCOL \"@streq HTTP/3.0\" "
+	"\"id:8500031,phase:1,nolog,pass,t:none,ctl:ruleRemoveById=920180\"\n"
 	/* Debian's CRS release predates these attacks. */
 	"SecRule ARGS|ARGS_NAMES|REQUEST_URI_RAW|REQUEST_HEADERS|REQUEST_COOKIES "
 	"\"@rx (?i)[$][{](?:jndi:|::-|(?:lower|upper|env|sys|date):[^}]{0,40}[}])\" "
