@@ -9,7 +9,8 @@ import subprocess
 import yaml
 
 from clients import admin_get
-from cluster import WWW
+from cluster import WWW, Authority
+from http3_bridge import Bridge
 from origin import Origin
 from ports import free_port
 from program import BIN, Program, run_tool
@@ -43,7 +44,7 @@ def fetch(at: str, target: str = "/", host: str = WWW, method: str = "GET", sour
 
 class Site:
     def __init__(self, folder: pathlib.Path, services: list[dict], listeners: tuple[str, ...] = ("public",),
-                 **sections):
+                 transport: str = "tcp", **sections):
         self.origin = Origin("app")
         self.at = {name: f"127.0.0.1:{free_port()}" for name in listeners}
         self.admin, self.socket = f"127.0.0.1:{free_port()}", folder / "admin.sock"
@@ -53,6 +54,13 @@ class Site:
             "process": {"takeover": str(folder / "takeover.sock")}, "timeouts": {"drain_notice": "0s"},
             "listeners": [{"name": name, "address": at} for name, at in self.at.items()],
             "pools": [{"name": "app", "origins": [self.origin.address]}], "services": services, **sections}
+        self.scheme, self.bridges = "http", []
+        if transport == "h3":
+            self.scheme, certificate = "https", Authority(folder / "ca").issue(WWW)
+            for listener in self.config["listeners"]:
+                listener |= {"http3": True, "tls": {"certificates": [certificate]}}
+                self.bridges.append(Bridge(listener["address"]))
+                self.at[listener["name"]] = self.bridges[-1].at
         self.program = Program("edge", "meridian-edge", self.config, folder)
 
     def __enter__(self) -> "Site":
@@ -61,7 +69,8 @@ class Site:
 
     def __exit__(self, *_) -> None:
         self.program.shut_down()
-        self.origin.stop()
+        for server in (self.origin, *self.bridges):
+            server.stop()
 
     def get(self, target: str = "/", on: str = "public", **more) -> str | int:
         """The body of a 200, or else the status."""

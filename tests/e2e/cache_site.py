@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An edge whose routes store what one scripted origin says, and clients of HTTP/1.1 and HTTP/2 that ask it."""
+"""An edge whose routes store what one scripted origin says, and clients of each HTTP version that ask it."""
 import dataclasses
 import itertools
 import re
 
+from clients import raw
 from cluster import WWW
 from h2_wire import H2
+from http3_bridge import check_response, connect
 from one_edge import OneEdge
 from origin import Answer, Peer, Seen
 
@@ -145,7 +147,7 @@ class CacheEdge(OneEdge):
         config["stores"] = stores or [{"name": "main", "memory": "64MiB"}]
         config["access_log"]["template"] = "$path $cache_status"
         config["services"][0]["error_pages"] = [{"status": [410], "body": "ours\n", "intercept": True}]
-        self.program.write_config()
+        self.enable_http3()
 
     def ask_h1(self, path: str, method: str = "GET", fields: dict[str, str] | None = None, body: bytes | None = None,
                host: str = WWW) -> Got:
@@ -167,6 +169,20 @@ class CacheEdge(OneEdge):
             trailers = {} if result.reset else {key: value for key, value in result.trailers.items() if key[0] != ":"}
             return Got(result.status, list(result.head.items()), result.body, trailers, result.reset is None)
 
+    def ask_h3(self, path: str, method: str = "GET", fields: dict[str, str] | None = None, body: bytes | None = None,
+               host: str = WWW) -> Got:
+        with connect(self.bridge.target, host) as h3:
+            stream = h3.ask_raw((":method", method), (":scheme", "https"), (":authority", host), (":path", path),
+                                *((name.lower(), value) for name, value in (fields or {}).items()), end=body is None)
+            if body is not None:
+                h3.data(stream, body, end=True)
+            result = h3.result(stream)
+            check_response(result, method, len(result.body))
+            if result.status < 200:
+                return Got(0, [], whole=False)
+            return Got(result.status, result.header_lists[result.heads.index(result.head)], result.body, result.trailers,
+                       result.ended)
+
     def rss_bytes(self) -> int:
         with open(f"/proc/{self.program.pid}/status", encoding="ascii") as status:
             return int(re.search(r"VmRSS:\s+(\d+) kB", status.read())[1]) * 1024
@@ -178,6 +194,23 @@ class Site:
     def __init__(self, edge: CacheEdge, version: str, name: str):
         self.edge, self.version, self.origin = edge, version, edge.origin
         self.name = f"{next(_numbers)}-{name}"
+        self.scheme = "https" if version == "h3" else "http"
+        self.ask = getattr(edge, f"ask_{version}")
+
+    def client(self, timeout_s: float = 20):
+        """A raw HTTP/1.1 connection, which reaches the edge over HTTP/3 if that is the site's version."""
+        return self.edge.client(timeout_s, self.edge.bridge.at if self.version == "h3" else None)
+
+    def ask_http1(self, data: bytes) -> bytes:
+        """Sends raw bytes over TCP with the site's scheme, which is part of the cache key."""
+        if self.scheme == "http":
+            return self.edge.ask(data)
+        cluster = self.edge.cluster
+        return raw(cluster.https("eu-west-1"), data, tls_ca=str(cluster.authority.ca), server_name=WWW)
+
+    def streams(self):
+        """A connection of HTTP/3 if that is the site's version, or else of HTTP/2."""
+        return connect(self.edge.bridge.target, WWW) if self.version == "h3" else H2(self.edge.at)
 
     def path(self, route: str = "plain", more: str = "") -> str:
         return f"/{route}/{self.name}{more}"
@@ -190,8 +223,7 @@ class Site:
 
     def get(self, path: str, method: str = "GET", body: bytes | None = None, host: str = WWW,
             **fields: str) -> Got:
-        ask = self.edge.ask_h2 if self.version == "h2" else self.edge.ask_h1
-        return ask(path, method, {name.replace("_", "-"): value for name, value in fields.items()}, body, host)
+        return self.ask(path, method, {name.replace("_", "-"): value for name, value in fields.items()}, body, host)
 
     def requests(self, path: str) -> list[Seen]:
         return self.origin.requests(path)

@@ -66,7 +66,13 @@ def cache_edge(tmp_path_factory):
         edge.stop()
 
 
-@pytest.fixture(params=["h1", "h2"])
+@pytest.fixture(scope="module", params=["tcp", "h3"])
+def transport(request):
+    """For OneEdge.over() and bound_site.Site: a module that uses it runs once more, over HTTP/3."""
+    return request.param
+
+
+@pytest.fixture(params=["h1", "h2", "h3"])
 def site(cache_edge, request):
     return Site(cache_edge, request.param, request.node.originalname)
 

@@ -10,7 +10,7 @@
 Requests     get, ask, ask_raw (any header list), data, headers (trailers), result
 Streams      open, open_uni, send (raw bytes, FIN), reset, stop_sending, credit, unsent, streams_left, `control`
 Encoding     frame, varint, encode_headers
-Waiting      until, hear, ping, end. They raise TimeoutError after `timeout_s`.
+Waiting      until, hear, ping, end. They raise TimeoutError after `timeout_s` without stream data.
 Connection   rebind, migrate, update_keys, close, abandon, `sock`, retried
 Results      `streams[id]` (see Stream), `settings`, `goaway` (stream IDs), `closed`, `error` (application error code),
              `transport_error` (0x100 + alert for TLS), `stateless_reset`, `failure` (ngtcp2's name for the cause)
@@ -60,7 +60,7 @@ _HEADER_FN = ctypes.CFUNCTYPE(None, c_void_p, c_size_t, c_void_p, c_size_t)
 _SIGNATURES = {
     "client_new": (c_void_p, _EVENT_FN, *[c_char_p] * 6, c_uint64, c_uint64, c_uint64),
     "client_free": (None, c_void_p),
-    "client_read": (c_int, c_void_p, c_char_p, c_size_t, c_uint64),
+    "client_read": (c_int, c_void_p, c_int, c_uint64),
     "client_write": (c_ssize_t, c_void_p, c_void_p, c_size_t, c_void_p, c_int64, c_void_p, c_size_t, c_int, c_uint64),
     "client_write_close": (c_ssize_t, c_void_p, c_void_p, c_size_t, c_uint64, c_uint64),
     "client_close_code": (c_uint64, c_void_p, c_void_p),
@@ -91,7 +91,7 @@ def _shim() -> ctypes.PyDLL:
     with open(built.with_name("http3_shim.lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not built.exists():
-            subprocess.run(["cc", "-shared", "-fPIC", "-Wall", "-Werror", "-o", built.with_suffix(".new"), source,
+            subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", built.with_suffix(".new"), source,
                             "-lngtcp2_crypto_gnutls", "-lngtcp2", "-lnghttp3", "-lgnutls"], check=True, timeout=120)
             built.with_suffix(".new").rename(built)
     library = ctypes.PyDLL(str(built))  # no call blocks, so none releases the GIL
@@ -372,7 +372,7 @@ class H3:
         events += [self._events.get() for _ in range(self._events.qsize())]
         arrived = collections.defaultdict(bytearray)
         for event, number, code, data in events:
-            if event in (_ON_DATA, _ON_FIN):
+            if event == _ON_DATA:
                 arrived[number] += data
         for number, data in arrived.items():
             self._parse(number, data)
@@ -381,11 +381,12 @@ class H3:
         return not self.closed
 
     def until(self, condition) -> None:
-        deadline = time.monotonic() + self.timeout_s
+        self._active_at = time.monotonic()
         while not condition():
-            if time.monotonic() > deadline:
+            left_s = self._active_at + self.timeout_s - time.monotonic()
+            if left_s < 0:
                 raise TimeoutError(f"timed out: {self}")
-            if not self.hear(deadline - time.monotonic()):
+            if not self.hear(left_s):
                 assert condition(), f"closed: {self}"
                 return
 
@@ -421,6 +422,7 @@ class H3:
     def _parse(self, number: int, data: bytearray) -> None:
         stream, unidirectional = self.streams[number], number & 2
         stream.received += len(data)
+        self._active_at = time.monotonic()
         with self._sending():
             if self.window is None or unidirectional:
                 self._grant(number, len(data))
@@ -521,20 +523,12 @@ class H3:
             if not pieces:
                 del self._unsent[stream]
 
-    def _receive(self) -> None:
-        for _ in range(32):
-            try:
-                packet = self.sock.recv(65536, socket.MSG_DONTWAIT)
-            except (BlockingIOError, ConnectionRefusedError):
-                return
-            self._check(self._call(self._lib.client_read, self._client, packet, len(packet), time.monotonic_ns()))
-
     def _run(self) -> None:
         while self._alive:
             with self._lock:
                 with contextlib.suppress(BlockingIOError):
                     os.eventfd_read(self._wake)
-                self._receive()
+                self._check(self._call(self._lib.client_read, self._client, self.sock.fileno(), time.monotonic_ns()))
                 self._check(self._call(self._lib.ngtcp2_conn_handle_expiry, self._conn, time.monotonic_ns()))
                 self._flush()
                 if not self._alive:

@@ -27,7 +27,25 @@ struct client {
 	ngtcp2_path_storage
 		path; /* made up, so that the socket can change without ngtcp2 noticing */
 	client_event_fn *report;
+	/* Consecutive data of one stream is reported in one call, because calls into Python are
+	 * slow. */
+	int64_t batch_stream;
+	size_t batch_len;
+	uint8_t batch[1 << 17];
 };
+
+static void client_report_batch(struct client *c)
+{
+	if (c->batch_len)
+		c->report(ON_DATA, c->batch_stream, 0, c->batch, c->batch_len);
+	c->batch_len = 0;
+}
+
+static void client_report(struct client *c, enum client_event event, int64_t stream, uint64_t code)
+{
+	client_report_batch(c);
+	c->report(event, stream, code, NULL, 0);
+}
 
 static ngtcp2_conn *client_conn(ngtcp2_crypto_conn_ref *ref)
 {
@@ -50,29 +68,36 @@ static int client_new_id(ngtcp2_conn *conn, ngtcp2_cid *id, uint8_t *token, size
 static int client_on_data(ngtcp2_conn *conn, uint32_t flags, int64_t stream, uint64_t offset,
 			  const uint8_t *data, size_t len, void *user, void *stream_user)
 {
-	((struct client *)user)
-		->report(flags & NGTCP2_STREAM_DATA_FLAG_FIN ? ON_FIN : ON_DATA, stream, 0, data,
-			 len);
+	struct client *c = user;
+	if (stream != c->batch_stream || len > sizeof c->batch - c->batch_len)
+		client_report_batch(c);
+	c->batch_stream = stream;
+	if (len)
+		memcpy(c->batch + c->batch_len, data,
+		       len); /* at most one datagram or reassembly chunk */
+	c->batch_len += len;
+	if (flags & NGTCP2_STREAM_DATA_FLAG_FIN)
+		client_report(c, ON_FIN, stream, 0);
 	return 0;
 }
 
 static int client_on_reset(ngtcp2_conn *conn, int64_t stream, uint64_t size, uint64_t code,
 			   void *user, void *stream_user)
 {
-	((struct client *)user)->report(ON_RESET, stream, code, NULL, 0);
+	client_report(user, ON_RESET, stream, code);
 	return 0;
 }
 
 static int client_on_confirmed(ngtcp2_conn *conn, void *user)
 {
-	((struct client *)user)->report(ON_CONFIRMED, 0, 0, NULL, 0);
+	client_report(user, ON_CONFIRMED, 0, 0);
 	return 0;
 }
 
 static int client_on_stateless_reset(ngtcp2_conn *conn, const ngtcp2_pkt_stateless_reset *reset,
 				     void *user)
 {
-	((struct client *)user)->report(ON_STATELESS_RESET, 0, 0, NULL, 0);
+	client_report(user, ON_STATELESS_RESET, 0, 0);
 	return 0;
 }
 
@@ -87,9 +112,8 @@ static void client_on_log(void *user, const char *format, ...)
 	vsnprintf(line, sizeof line, format, args);
 	va_end(args);
 	if (strstr(line, " frm rx "))
-		((struct client *)user)
-			->report(ON_STOP_SENDING, strtoll(strstr(line, " id=") + 4, NULL, 16),
-				 strtoull(strrchr(line, '(') + 1, NULL, 16), NULL, 0);
+		client_report(user, ON_STOP_SENDING, strtoll(strstr(line, " id=") + 4, NULL, 16),
+			      strtoull(strrchr(line, '(') + 1, NULL, 16));
 }
 
 static const ngtcp2_callbacks client_callbacks = {
@@ -177,9 +201,19 @@ struct client *client_new(client_event_fn *report, const char *sni, char *alpn,
 	return c;
 }
 
-int client_read(struct client *c, const uint8_t *packet, size_t len, uint64_t now_ns)
+/* Reads the packets that wait in the socket. */
+int client_read(struct client *c, int fd, uint64_t now_ns)
 {
-	return ngtcp2_conn_read_pkt(c->conn, &c->path.path, NULL, packet, len, now_ns);
+	uint8_t packet[65536];
+	int r = 0;
+	for (int i = 0; i < 256 && !r; i++) {
+		ssize_t len = recv(fd, packet, sizeof packet, MSG_DONTWAIT);
+		if (len < 0)
+			break;
+		r = ngtcp2_conn_read_pkt(c->conn, &c->path.path, NULL, packet, len, now_ns);
+	}
+	client_report_batch(c);
+	return r;
 }
 
 /* `data` must stay valid until it is acknowledged. */

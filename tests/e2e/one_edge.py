@@ -30,6 +30,22 @@ class OneEdge:
         self.origin: Origin = next(iter(self.cluster.origins.values()))
         self.at = self.cluster.http("eu-west-1")
         self.url = f"http://{self.at}"
+        self.scheme, self.bridge = "http", None
+
+    def enable_http3(self):
+        from http3_bridge import Bridge  # the benchmarks use this module without pytest and hpack
+        if not self.bridge:
+            self.program.config["listeners"][1]["http3"] = True
+            self.program.write_config()
+            self.bridge = Bridge(self.cluster.https("eu-west-1"))
+        return self.bridge
+
+    def over(self, transport: str) -> "OneEdge":
+        """With "h3", all that is sent to `at` or `url` reaches the edge over HTTP/3."""
+        if transport == "h3":
+            self.at, self.scheme = self.enable_http3().at, "https"
+            self.url = f"http://{self.at}"
+        return self
 
     def start(self) -> "OneEdge":
         self.program.start()
@@ -39,6 +55,8 @@ class OneEdge:
 
     def stop(self) -> None:
         self.cluster.stop()
+        if self.bridge:
+            self.bridge.stop()
 
     def reload(self) -> None:
         before = self.metric("meridian_config_reloads_total")
@@ -47,8 +65,8 @@ class OneEdge:
         until(lambda: self.metric("meridian_config_reloads_total") > before, "the configuration is loaded")
 
     @contextlib.contextmanager
-    def client(self, timeout_s: float = 30):
-        host, port = self.at.rsplit(":", 1)
+    def client(self, timeout_s: float = 30, at: str | None = None):
+        host, port = (at or self.at).rsplit(":", 1)
         with socket.create_connection((host, int(port)), timeout=timeout_s) as sock:
             yield Peer(sock)
 

@@ -63,12 +63,13 @@ def edge(tmp_path_factory):
     edge.next.stop()
 
 
-@pytest.fixture(params=["h1", "h2"])
+@pytest.fixture(params=["h1", "h2", "h3"])
 def get(request, edge):
-    ask = edge.ask_h2 if request.param == "h2" else edge.ask_h1
+    ask = getattr(edge, f"ask_{request.param}")
 
     def get(path, method="GET", host=WWW, **fields):
         return ask(path, method, {name.replace("_", "-"): value for name, value in fields.items()}, host=host)
+    get.scheme = "https" if request.param == "h3" else "http"
     return get
 
 
@@ -131,16 +132,24 @@ def test_variables_in_an_answer_are_escaped_for_its_type(get):
     ("/u/ann/x", 302, "https://ann.example/x"),
     ("/up//evil.example/x", 302, "/evil.example/x"),
     ("/up/\\evil.example", 302, "/%5Cevil.example"),
-    ("/moved/a?b=c", 308, "http://new.example/moved/a?b=c"),
-    ("/safe/a?b=c", 302, f"https://{WWW}:8443/safe/a?b=c"),
+    ("/moved/a?b=c", 308, "{}://new.example/moved/a?b=c"),
 ])
 def test_clients_are_sent_elsewhere(get, path, status, location):
     got = get(path)
-    assert (got.status, got.all("Location"), got.body) == (status, [location], b"")
+    assert (got.status, got.all("Location"), got.body) == (status, [location.format(get.scheme)], b"")
+
+
+def test_a_redirect_for_http_leaves_https_alone(get):
+    got = get("/safe/a?b=c")
+    assert (got.status, got.all("Location")) == (
+        (302, [f"https://{WWW}:8443/safe/a?b=c"]) if get.scheme == "http" else (200, []))
 
 
 def test_a_service_for_https_alone_sends_clients_there(get):
     got = get("/a?b", host="secure.example")
+    if get.scheme == "https":
+        assert got.body == b"secret\n"
+        return
     assert (got.status, got.field("Location")) == (308, "https://secure.example/a?b")
     assert get("/a", host="secure.example", X_Forwarded_Proto="https").body == b"secret\n"
     assert get("/.well-known/acme-challenge/xY-0_", host="secure.example").status == 200
@@ -166,7 +175,7 @@ def test_a_rewritten_path_does_not_climb(edge, path):
 
 
 def test_a_redirect_takes_the_rewritten_path(get):
-    assert get("/was/a?b").field("Location") == f"http://{WWW}/is/a?b"
+    assert get("/was/a?b").field("Location") == f"{get.scheme}://{WWW}/is/a?b"
 
 
 def test_what_a_path_takes_from_a_cookie_tells_stored_responses_apart(edge, get, request):
@@ -184,7 +193,7 @@ def test_an_origin_sends_clients_to_what_they_know_it_by(edge, get):
         "/host/turn": plain("", "302 Found", Location="http://acme.internal/host/x")}
     assert get("/strip/turn").all("Location") == ["/strip/login"]
     assert get("/strip/away").all("Location") == ["http://a.example/b"]
-    assert get("/host/turn", Cookie="tenant=acme.internal").all("Location") == [f"http://{WWW}/host/x"]
+    assert get("/host/turn", Cookie="tenant=acme.internal").all("Location") == [f"{get.scheme}://{WWW}/host/x"]
 
 
 def pool_of(got):
@@ -202,7 +211,8 @@ def test_users_are_split_by_weight_and_stay(edge, get):
 def test_a_cookie_remembers_the_pool_and_a_cache_knows_it(get, request):
     path = f"/group/{request.node.callspec.params['get']}"
     new = get(path)
-    point = re.fullmatch(r"group=(\d{6}); Path=/; Max-Age=2592000; SameSite=Lax; HttpOnly", new.field("Set-Cookie"))[1]
+    secure = "; Secure" * (get.scheme == "https")
+    point = re.fullmatch(rf"group=(\d{{6}}); Path=/; Max-Age=2592000; SameSite=Lax{secure}; HttpOnly", new.field("Set-Cookie"))[1]
     assert pool_of(new) == ("app" if int(point) < 500000 else "next")
     for point, pool in [("000000", "app"), ("999999", "next"), ("499999", "app"), ("500000", "next")]:
         got = get(path, Cookie=f"group={point}")

@@ -92,10 +92,10 @@ def test_what_head_brings_does_not_answer_get(site):
     assert [seen.line.split(" ")[0] for seen in site.requests(path)] == ["HEAD", "GET"]
 
 
-def test_http_1_0_is_served_from_what_is_stored(cache_edge, site):
+def test_http_1_0_is_served_from_what_is_stored(site):
     path = site.says(chunked(b"one ", b"two"))
     site.get(path)
-    answer = cache_edge.ask(b"GET %s HTTP/1.0\r\nHost: www.meridian.example\r\n\r\n" % path.encode())
+    answer = site.ask_http1(b"GET %s HTTP/1.0\r\nHost: www.meridian.example\r\n\r\n" % path.encode())
     assert answer.endswith(b"\r\n\r\none two") and b"chunked" not in answer and site.asked(path) == 1
 
 

@@ -11,10 +11,10 @@ import pytest
 
 from cache_origin import Crowd, Pieces, chunk, head, in_turn, ok
 from cache_site import CacheEdge, Site, read_head, read_response, request_bytes
-from h2_wire import H2, reset
+from h2_wire import reset
 from wait import until
 
-CROWD = 200
+CROWD = {"h1": 200, "h2": 200, "h3": 40}  # each QUIC client costs this process two threads and much CPU
 BODY = bytes(range(256)) * 4096
 
 
@@ -28,9 +28,9 @@ def cache_edge(tmp_path_factory, request):
         edge.stop()
 
 
-@pytest.fixture
+@pytest.fixture(params=["h1", "h3"])
 def site1(cache_edge, request):
-    return Site(cache_edge, "h1", request.node.originalname)
+    return Site(cache_edge, request.param, request.node.originalname)
 
 
 class All:
@@ -74,7 +74,7 @@ def go(peer) -> None:
 @contextlib.contextmanager
 def asking(site, path: str, **fields: str):
     """A client of HTTP/1.1 that has asked, and reads when the test does."""
-    with site.edge.client(timeout_s=20) as peer:
+    with site.client() as peer:
         peer.sock.sendall(request_bytes(path, fields={name.replace("_", "-"): value for name, value in fields.items()}))
         yield peer
 
@@ -91,7 +91,7 @@ def stream(*pieces: bytes, breaks: bool = False, **fields: str) -> Pieces:
 def test_a_crowd_is_one_request_to_the_origin(site):
     slow = Pieces(ok(BODY))
     path = site.says(slow)
-    crowd = All(site, path, CROWD).wait_for()
+    crowd = All(site, path, CROWD[site.version]).wait_for()
     slow.let()
     answers = crowd.answers()
     assert all(got.status == 200 and got.body == BODY and got.whole for got in answers)
@@ -104,7 +104,7 @@ def test_a_crowd_that_finds_a_stale_one_is_one_validation(site):
     slow = Pieces(head("304 Not Modified", ETag='"1"', Cache_Control="max-age=60"))
     path = site.says(in_turn(ok(BODY, ETag='"1"', Age="100"), slow))
     site.get(path)
-    crowd = All(site, path, CROWD).wait_for()
+    crowd = All(site, path, CROWD[site.version]).wait_for()
     slow.let()
     assert all((got.status, got.body) == (200, BODY) for got in crowd.answers())
     assert site.asked(path) == 2
@@ -113,7 +113,7 @@ def test_a_crowd_that_finds_a_stale_one_is_one_validation(site):
 def test_a_crowd_on_streams_of_one_connection_is_one_request(site1):
     slow = Pieces(ok(BODY[:65536]))
     path = site1.says(slow)
-    with H2(site1.edge.at) as h2:
+    with site1.streams() as h2:
         streams = [h2.ask(path) for _ in range(50)]
         h2.ping()
         slow.let()
@@ -127,7 +127,7 @@ def test_clients_read_while_the_response_comes(site1):
     with asking(site1, path) as leader:
         slow.let(2)
         assert not read_head(leader).field("Content-Length")
-        with asking(site1, path) as follower, H2(site1.edge.at) as h2:
+        with asking(site1, path) as follower, site1.streams() as h2:
             for peer in (leader, follower):
                 if peer is follower:
                     read_head(peer)
@@ -211,11 +211,15 @@ def test_what_all_have_left_is_stored_all_the_same(site1):
 def test_a_reset_stream_leaves_the_others_alone(site1):
     slow = stream(b"first", b"second")
     path = site1.says(slow)
-    with H2(site1.edge.at) as h2:
+    with site1.streams() as h2:
         streams = [h2.ask(path) for _ in range(10)]
         slow.let(2)
         h2.until(lambda: all(h2.streams[number].body for number in streams))
-        h2.say(*(reset(number) for number in streams[::2]))
+        if site1.version == "h3":
+            for number in streams[::2]:
+                h2.stop_sending(number)
+        else:
+            h2.say(*(reset(number) for number in streams[::2]))
         slow.let()
         assert all(h2.result(number).body == b"firstsecond" for number in streams[1::2])
 
@@ -363,7 +367,7 @@ def test_pipelined_requests_for_what_is_on_its_way_are_answered_in_turn(site1):
     slow = stream(b"first", b"second")
     path = site1.says(slow)
     other = site1.says(ok("other"), more="/other")
-    with site1.edge.client(timeout_s=20) as peer:
+    with site1.client() as peer:
         peer.sock.sendall(b"".join(map(request_bytes, (path, other, path))))
         slow.let()
         bodies = [read_response(peer).body for _ in range(3)]

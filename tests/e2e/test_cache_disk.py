@@ -8,6 +8,7 @@ import threading
 
 import pytest
 
+from http3_bridge import tcp_only
 from one_edge import HOST, OneEdge
 from origin import plain
 from program import run_tool
@@ -79,8 +80,8 @@ class Stored(OneEdge):
 
 
 @pytest.fixture
-def edge(tmp_path):
-    edge = Stored(tmp_path)
+def edge(transport, tmp_path):
+    edge = Stored(tmp_path).over(transport)
     edge.start()
     edge.disk_is_on()
     yield edge
@@ -180,6 +181,7 @@ def test_a_folder_that_cannot_be_used_is_done_without(tmp_path):
         edge.stop()
 
 
+@tcp_only
 def test_nothing_wrong_is_served_after_fifty_kills(edge):
     rng = random.Random(4)
     for _ in range(KILLS):

@@ -190,7 +190,7 @@ class Story:
 
 @settings(max_examples=EXAMPLES, deadline=None, derandomize=True, database=None,
           suppress_health_check=[HealthCheck.too_slow])
-@given(first=says, story=steps, version=st.sampled_from(["h1", "h2"]))
+@given(first=says, story=steps, version=st.sampled_from(["h1", "h2", "h3"]))
 def test_the_edge_and_the_model_tell_the_same_story(cache_edge, first, story, version):
     told = Story(cache_edge, version)
     told.says(first)

@@ -6,7 +6,6 @@ import pytest
 from cache_origin import chunk, head, in_turn, ok
 from cache_site import read_response, request_bytes
 from cluster import WWW
-from h2_wire import H2
 from origin import plain
 from wait import until
 
@@ -36,16 +35,15 @@ def victim_is_safe(site, path: str, n: int = 2) -> bool:
     "X-Original-Host", "X-Original-URI", "X-Host", "X-HTTP-Method-Override", "X-HTTP-Method", "X-Method-Override",
     "X-HTTP-Host-Override", "X-Original-Method", "X-URL-Scheme", "Front-End-Https", "X-Request-URI", "X-Rewrite-URI",
     "X-Script-Name", "X-Envoy-Original-Path", "X_Original_URL"])
-def test_a_claim_about_the_request_does_not_reach_others(cache_edge, site, shown, name):
-    cache_edge.ask_h1(shown, fields={name: EVIL}) if site.version == "h1" else \
-        cache_edge.ask_h2(shown, fields={name: EVIL})
+def test_a_claim_about_the_request_does_not_reach_others(site, shown, name):
+    site.ask(shown, fields={name: EVIL})
     assert victim_is_safe(site, shown)
 
 
 @pytest.mark.parametrize("name", ["Range", "If-None-Match", "If-Modified-Since", "If-Range", "If-Match", "Connection",
                                   "Upgrade"])
 def test_what_is_for_one_exchange_alone_does_not_reach_others(cache_edge, shown, site, name):
-    cache_edge.ask_h1(shown, fields={name: EVIL})
+    (site.ask if site.version == "h3" else cache_edge.ask_h1)(shown, fields={name: EVIL})  # the scheme is in the key
     assert victim_is_safe(site, shown)
 
 
@@ -93,19 +91,19 @@ def test_the_origin_sees_one_host_whatever_the_letters(site, shown):
     ("GET {path}#evil-4711 HTTP/1.1", f"Host: {WWW}\r\n"),
     ("GET {path}\tevil-4711 HTTP/1.1", f"Host: {WWW}\r\n"),
     ("GET {path} evil-4711 HTTP/1.1", f"Host: {WWW}\r\n")])
-def test_an_odd_request_line_is_refused_or_another_key(cache_edge, site, shown, line, fields):
-    cache_edge.ask(f"{line.format(path=shown)}\r\n{fields}Connection: close\r\n\r\n".encode())
+def test_an_odd_request_line_is_refused_or_another_key(site, shown, line, fields):
+    site.ask_http1(f"{line.format(path=shown)}\r\n{fields}Connection: close\r\n\r\n".encode())
     assert victim_is_safe(site, shown)
 
 
 @pytest.mark.parametrize("pseudo", [
     [(":authority", WWW), ("host", EVIL)], [(":authority", EVIL), ("host", WWW)], [("host", EVIL)],
     [(":authority", WWW), (":scheme", EVIL)], [(":authority", f"{EVIL}@{WWW}")]], ids=str)
-def test_odd_pseudo_fields_are_refused_or_another_key(cache_edge, site, shown, pseudo):
+def test_odd_pseudo_fields_are_refused_or_another_key(site, shown, pseudo):
     named = dict(pseudo)
-    fields = [(":method", "GET"), (":scheme", named.get(":scheme", "http")), (":path", shown)]
+    fields = [(":method", "GET"), (":scheme", named.get(":scheme", site.scheme)), (":path", shown)]
     fields += [field for field in pseudo if field[0] != ":scheme"]
-    with H2(cache_edge.at) as h2:
+    with site.streams() as h2:
         h2.result(h2.ask_raw(*fields))
     assert victim_is_safe(site, shown)
 
@@ -298,9 +296,9 @@ def test_a_304_for_another_etag_does_not_freshen(site):
     assert site.get(path).body == b"good"
 
 
-def test_the_answers_on_one_connection_stay_in_their_order(cache_edge, site):
+def test_the_answers_on_one_connection_stay_in_their_order(site):
     first, second = site.says(shows_all, more="/1"), site.says(shows_all, more="/2")
-    with cache_edge.client() as peer:
+    with site.client() as peer:
         peer.sock.sendall(b"".join(request_bytes(path) for path in (first, second, first, second)))
         bodies = [read_response(peer).body.decode() for _ in range(4)]
     assert [first in body for body in bodies] == [True, False, True, False]

@@ -43,7 +43,7 @@ def cache_edge(tmp_path_factory):
         edge.stop()
 
 
-@pytest.fixture(params=["h1", "h2"])
+@pytest.fixture(params=["h1", "h2", "h3"])
 def site(cache_edge, request):
     return Site(cache_edge, request.param, request.node.originalname)
 
@@ -73,9 +73,9 @@ def test_a_url_is_gone_with_all_its_variants_and_no_other(cache_edge, site):
 def test_a_url_with_its_scheme_means_that_scheme(cache_edge, site):
     path = site.says(ok())
     stored(site, path)
-    cache_edge.purge(f"https://{WWW}{path}")
+    cache_edge.purge(f"{'http' if site.scheme == 'https' else 'https'}://{WWW}{path}")
     assert site.get(path).cache == "hit"
-    cache_edge.purge(f"http://{WWW}{path}")
+    cache_edge.purge(f"{site.scheme}://{WWW}{path}")
     assert site.get(path).cache == "miss"
 
 

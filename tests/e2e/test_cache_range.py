@@ -123,7 +123,7 @@ def test_the_whole_is_served_where_the_length_is_not_known_yet(cache_edge, site)
     slow = Pieces(head(Transfer_Encoding="chunked", Cache_Control="max-age=60"), b"5\r\nhello\r\n", b"0\r\n\r\n")
     path = site.says(slow)
     slow.let(2)
-    with cache_edge.client(timeout_s=20) as peer:
+    with site.client() as peer:
         peer.sock.sendall(request_bytes(path, fields={"Range": "bytes=1-2"}))
         got = read_head(peer)  # the origin still holds back the last chunk
         slow.let(1)
@@ -156,6 +156,6 @@ def test_a_part_of_an_error_is_the_whole_error(site):
             (404, b"nothing here")
 
 
-def test_a_client_of_http_1_0_gets_its_part(cache_edge, site, stored):
-    got = cache_edge.ask(b"GET %s HTTP/1.0\r\n%sRange: bytes=0-3\r\n\r\n" % (stored.encode(), HOST))
+def test_a_client_of_http_1_0_gets_its_part(site, stored):
+    got = site.ask_http1(b"GET %s HTTP/1.0\r\n%sRange: bytes=0-3\r\n\r\n" % (stored.encode(), HOST))
     assert b" 206 " in got.split(b"\r\n")[0] and got.endswith(b"\r\n\r\n" + BODY[:4])

@@ -360,11 +360,11 @@ def test_a_redirect_after_a_change_counts_as_success(site):
 
 
 @pytest.mark.parametrize("name", ["Location", "Content_Location"])
-@pytest.mark.parametrize("begin", ["", "http://www.meridian.example", "http://WWW.meridian.example"])
+@pytest.mark.parametrize("begin", ["", "{}://www.meridian.example", "{}://WWW.meridian.example"])
 def test_what_the_answer_to_a_change_names_is_untrue_too(site, name, begin):
     named = site.says(ok(), more="/named")
     site.get(named)
-    path = site.says(head("201 Created", Content_Length="0", **{name: begin + named}))
+    path = site.says(head("201 Created", Content_Length="0", **{name: begin.format(site.scheme) + named}))
     site.get(path, "POST", b"x")
     assert site.get(named).cache == "miss"
 
@@ -390,7 +390,7 @@ def test_a_response_that_was_on_its_way_during_a_change_is_not_stored(cache_edge
     slow = Pieces(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\nCache-Control: max-age=60\r\n\r\n", b"old")
     path = site.path()
     site.origin.answers[path] = slow
-    with cache_edge.client(timeout_s=20) as peer:
+    with site.client() as peer:
         peer.sock.sendall(b"GET %s HTTP/1.1\r\nHost: www.meridian.example\r\n\r\n" % path.encode())
         slow.let(1)
         peer.until(b"\r\n\r\n")

@@ -84,7 +84,7 @@ def test_hosts_and_ports_are_told_apart(site):
     path = site.says(ok())
     assert site.get(path).cache == "miss"
     assert site.get(path, host=f"{WWW}:8080").cache == "miss"
-    assert site.get(path, host=f"{WWW}:80").cache == "hit"
+    assert site.get(path, host=f"{WWW}:{443 if site.scheme == 'https' else 80}").cache == "hit"
     assert site.get(path, host=WWW.upper()).cache == "hit"
 
 
@@ -99,8 +99,11 @@ def test_http_and_https_are_two_unless_the_route_says_otherwise(cache_edge, site
     path = site.says(ok(), route)
     cluster = cache_edge.cluster
     site.get(path)
-    got = curl(f"https://{WWW}{path}", "--cacert", str(cluster.authority.ca), "--connect-to",
-               f"::{cluster.https('eu-west-1')}", "--http1.1" if site.version == "h1" else "--http2")
+    if site.scheme == "https":
+        got = curl(cache_edge.url + path, "-H", f"Host: {WWW}")
+    else:
+        got = curl(f"https://{WWW}{path}", "--cacert", str(cluster.authority.ca), "--connect-to",
+                   f"::{cluster.https('eu-west-1')}", "--http1.1" if site.version == "h1" else "--http2")
     assert (got.status, got.body) == (200, "fine"), got
     assert site.asked(path) == asked
 
@@ -231,7 +234,7 @@ def test_what_grows_too_large_is_read_no_faster_than_its_client_reads(cache_edge
             sent[0] += 65536
         peer.sock.sendall(b"0\r\n\r\n")
     path = site.says(endless, "small")
-    with cache_edge.client(timeout_s=20) as peer:
+    with site.client() as peer:
         peer.sock.sendall(b"GET %s HTTP/1.1\r\nHost: %s\r\n\r\n" % (path.encode(), WWW.encode()))
         peer.until(b"\r\n\r\n")
         last = [-1]

@@ -40,9 +40,9 @@ NOT_REUSABLE = NEVER_FRESH | {
 VALIDATORS = pytest.mark.parametrize("validator", [{}, {"ETag": '"1"'}], ids=["bare", "etag"])
 
 
-@pytest.fixture
+@pytest.fixture(params=["h1", "h3"])
 def site1(cache_edge, request):
-    return Site(cache_edge, "h1", request.node.originalname)
+    return Site(cache_edge, request.param, request.node.originalname)
 
 
 def personal(**fields: str):
@@ -146,7 +146,7 @@ def test_later_requests_do_not_wait_for_a_response_that_needs_validation(site1):
 def test_a_late_client_does_not_join_a_personal_stream(site):
     slow = Pieces(head(Transfer_Encoding="chunked", ETag='"1"') + chunk(b"alice"), b"0\r\n\r\n")
     path = site.says(in_turn(slow, personal()))
-    with site.edge.client() as peer:
+    with site.client() as peer:
         peer.sock.sendall(request_bytes(path))
         slow.let(1)
         read_head(peer)

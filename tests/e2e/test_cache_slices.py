@@ -102,7 +102,7 @@ class File:
         return [int(re.fullmatch(r"bytes=(\d+)-\d+", asked)[1]) // SLICE for asked in self.asked if asked]
 
 
-def make(folder, memory: str = "256MiB", **cache) -> OneEdge:
+def make(folder, memory: str = "256MiB", transport: str = "tcp", **cache) -> OneEdge:
     edge = OneEdge(folder)
     config = edge.program.config
     config["workers"] = 2
@@ -113,12 +113,12 @@ def make(folder, memory: str = "256MiB", **cache) -> OneEdge:
         {"path": {"prefix": "/f/"}, "proxy": {"pool": "app"},
          "cache": {"store": "main", "slice": "1MiB", "max_object": "4GiB", "stale_if_error": "0s", **cache}}]
     edge.program.write_config()
-    return edge.start()
+    return edge.over(transport).start()
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
-    edge = make(tmp_path_factory.mktemp("slices"))
+def edge(transport, tmp_path_factory):
+    edge = make(tmp_path_factory.mktemp("slices"), transport=transport)
     yield edge
     edge.stop()
 
@@ -333,7 +333,7 @@ def purge(edge: OneEdge, path: str) -> None:
     with socket.socket(socket.AF_UNIX) as sock:
         sock.settimeout(20)
         sock.connect(edge.program.config["admin"]["socket"])
-        sock.sendall(f"POST /purge?url=http://{WWW}{path} HTTP/1.1\r\nHost: admin\r\nContent-Length: 0\r\n"
+        sock.sendall(f"POST /purge?url={edge.scheme}://{WWW}{path} HTTP/1.1\r\nHost: admin\r\nContent-Length: 0\r\n"
                      "Connection: close\r\n\r\n".encode())
         assert b" 200 " in sock.recv(65536)
 

@@ -20,7 +20,8 @@ from origin import plain
 from program import BIN
 from wait import until
 
-WAYS = {"plain": ("http", "--http1.1"), "tls": ("https", "--http1.1"), "http2": ("https", "--http2")}
+WAYS = {"plain": ("http", "--http1.1"), "tls": ("https", "--http1.1"), "http2": ("https", "--http2"),
+        "http3": ("http", "--http1.1")}
 SMALL = b"hello, world\n"
 BIG = random.Random(11).randbytes(6_000_000)
 SECRET = b"not for the public\n"
@@ -72,6 +73,7 @@ def edge(tmp_path_factory, site):
         {"path": {"regex": "^/u/([^/]+)/page$"}, "rewrite": {"path": "/docs/$capture_1.html"},
          "files": {"root": str(site.root)}},
     ], access_log={"template": "$target $status $response_body_bytes $reason"}, limits={"splice_pipes": 4})
+    edge.enable_http3()
     edge.program.start()
     until(lambda: b" 200 " in ask(edge, b"/ready"), "the origin is known")
     yield edge
@@ -91,6 +93,8 @@ class Got:
 def get(request, edge):
     scheme, version = WAYS[request.param]
     at = edge.at if scheme == "http" else edge.cluster.https("eu-west-1")
+    if request.param == "http3":
+        at = edge.bridge.at
 
     def ask_for(path: str, *options: str) -> Got:
         done = subprocess.run(["curl", "-sSik", "--path-as-is", "--max-time", "60", version, "-H", f"Host: {WWW}",

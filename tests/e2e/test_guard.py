@@ -41,7 +41,7 @@ GUARDS += [{"name": kind, kind: rule} for kind, (rule, _) in KINDS.items()]
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     edge = OneEdge(tmp_path_factory.mktemp("guard"), ROUTES, forwarded={"trusted": ["127.0.0.1/32"]},
                    access_log={"template": "$client_address $path $status $reason $guard"})
     config = edge.program.config
@@ -55,7 +55,7 @@ def edge(tmp_path_factory):
     if not edge.has_waf:
         GUARDS[-1]["waf"]["mode"] = "off"
         edge.program.write_config()
-    edge.start()
+    edge.over(transport).start()
     yield edge
     edge.stop()
 

@@ -9,6 +9,7 @@ import pytest
 
 from clients import curl
 from cluster import WWW
+from http3 import H3, HandshakeError
 from one_edge import HOST, OneEdge
 from pki import Pki
 from program import run_tool
@@ -51,7 +52,7 @@ class Site(OneEdge):
             other.bind(("127.0.0.1", 0))
             self.tls_port, self.door_port = free.getsockname()[1], other.getsockname()[1]
         config["listeners"] += [
-            {"name": "certificates", "address": f"127.0.0.1:{self.tls_port}", "tls": {
+            {"name": "certificates", "address": f"127.0.0.1:{self.tls_port}", "http3": True, "guards": ["door"], "tls": {
                 "certificates": [pki.issue("www", WWW)],
                 "client_certificate": {"ca": str(pki.ca), "verify": "optional"}}},
             {"name": "door", "address": f"127.0.0.1:{self.door_port}", "guards": ["door"],
@@ -64,6 +65,9 @@ class Site(OneEdge):
         return curl(f"{self.url}{path}", "-H", f"Host: {WWW}", "-H", f"X-Forwarded-For: {client}", *options).status
 
     def tls(self, path, files=None):
+        if self.bridge:
+            with H3(f"127.0.0.1:{self.tls_port}", certificate=files) as h3:
+                return h3.get(path).status
         shown = ["--cert", files["certificate"], "--key", files["key"]] if files else []
         return curl(f"https://{WWW}:{self.tls_port}{path}", "-k", "--resolve", f"{WWW}:{self.tls_port}:127.0.0.1", *shown).status
 
@@ -81,9 +85,9 @@ class Site(OneEdge):
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     edge = Site(tmp_path_factory.mktemp("access"))
-    yield edge.start()
+    yield edge.over(transport).start()
     edge.stop()
 
 
@@ -168,6 +172,9 @@ def test_a_listener_refuses_before_anything_is_said(edge):
     assert b" 200 " in edge.knock("127.0.0.77", introduced % b"192.0.2.1")
     assert edge.knock("127.0.0.77", introduced % b"198.51.100.1") == b""
     assert edge.refused("door", "early") == 2
+    with pytest.raises((HandshakeError, TimeoutError)):
+        H3(f"127.0.0.1:{edge.tls_port}", source="127.0.0.66", timeout_s=0.5)
+    until(lambda: edge.refused("door", "early") > 2, "the QUIC connection is refused")
     # What a proxy says for itself, such as whether we are up, is not for the guards.
     assert b" 200 " in edge.knock("127.0.0.77", b"PROXY UNKNOWN\r\n")
 

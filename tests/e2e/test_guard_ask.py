@@ -25,7 +25,7 @@ def verify(seen: Seen, peer: Peer) -> None:
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     proxy, to_origin = {"pool": "app"}, {"set": {"X-User": "$user", "X-Email": "$claim_email"}}
     edge = OneEdge(tmp_path_factory.mktemp("ask"), [
         {"path": {"prefix": "/"}, "proxy": proxy, "guards": ["login"], "request_headers": to_origin},
@@ -46,7 +46,7 @@ def edge(tmp_path_factory):
                         {"name": "dead", "ask": {"pool": "dead"}},
                         {"name": "lenient", "ask": ask | {"when_unheard": "pass"}}]
     edge.program.write_config()
-    yield edge.start()
+    yield edge.over(transport).start()
     edge.stop()
     edge.login.stop()
 

@@ -40,7 +40,7 @@ HASHES = {
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     proxy = {"pool": "app"}
     edge = OneEdge(tmp_path_factory.mktemp("basic"), [
         {"path": {"prefix": "/"}, "proxy": proxy},
@@ -60,7 +60,7 @@ def edge(tmp_path_factory):
         {"name": "trial", "basic": {"users": "users", "dry_run": True}},
     ]
     edge.program.write_config()
-    edge.start()
+    edge.over(transport).start()
     yield edge
     edge.stop()
 

@@ -59,7 +59,7 @@ def token(name: str = "rsa", headers: dict | None = None, **claims) -> str:
 
 
 @pytest.fixture(scope="module")
-def issuer():
+def issuer(transport):
     issuer = Origin("issuer")
     issuer.answers["/keys"] = plain(json.dumps({"keys": [jwk("rsa")]}))
     yield issuer
@@ -67,7 +67,7 @@ def issuer():
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory, issuer):
+def edge(transport, tmp_path_factory, issuer):
     def route(name: str, **more) -> dict:
         return {"path": {"prefix": f"/{name}/"}, "proxy": {"pool": "app"}, "guards": [name]} | more
     edge = OneEdge(tmp_path_factory.mktemp("jwt"), [
@@ -95,7 +95,7 @@ def edge(tmp_path_factory, issuer):
         {"name": "quota", "jwt": api, "limits": [{"name": "each", "key": "$user", "rate": "1/m"}]},
     ]
     edge.program.write_config()
-    edge.start()
+    edge.over(transport).start()
     yield edge
     edge.stop()
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Limits of guards: requests in a time, requests at a time, bytes in a time; each in both directions, over both
-versions of HTTP, and counted together by two workers. Who is limited says so himself, by X-Key, so that no test
+"""Limits of guards: requests in a time, requests at a time, bytes in a time; each in both directions, over each
+version of HTTP, and counted together by two workers. Who is limited says so himself, by X-Key, so that no test
 is in another's way; rates are so slow that no token comes back while one runs."""
 import random
 import re
@@ -42,7 +42,7 @@ def edge(tmp_path_factory):
     config["guards"] = [{"name": name, "limits": [{key: value for key, value in
                                                    {"name": "most", "key": KEY, **limit}.items() if value}]}
                         for name, limit in LIMITS.items()]
-    edge.program.write_config()
+    edge.enable_http3()
     edge.start()
     yield edge
     edge.stop()
@@ -55,11 +55,12 @@ class Client:
         self.edge, self.version, self.name = edge, version, name
 
     def __call__(self, path, *options, key=""):
-        return curl(f"{self.edge.url}{path}", self.version, "-H", f"Host: {WWW}", "-H", f"X-Key: {self.name}{key}",
+        at, version = (self.edge.bridge.at, "--http1.1") if self.version == "h3" else (self.edge.at, self.version)
+        return curl(f"http://{at}{path}", version, "-H", f"Host: {WWW}", "-H", f"X-Key: {self.name}{key}",
                     *options)
 
 
-@pytest.fixture(params=["--http1.1", "--http2-prior-knowledge"])
+@pytest.fixture(params=["--http1.1", "--http2-prior-knowledge", "h3"])
 def ask(edge, request):
     return Client(edge, request.param, request.node.name)
 
@@ -130,7 +131,7 @@ def test_who_goes_is_no_longer_in_hand(edge, ask):
     edge.origin.answers["/hand/late"] = late
     for _ in range(2):
         assert ask("/hand/late", "--max-time", "0.3").exit == 28
-    if "http2" in ask.version:  # who closes a connection of HTTP/1.1 may still read
+    if ask.version != "--http1.1":  # who closes a connection of HTTP/1.1 may still read
         until(lambda: ask("/hand/a").status == 200, "nobody is in hand")
     over.set()
     until(lambda: ask("/hand/a").status == 200, "nobody is in hand")

@@ -64,7 +64,7 @@ def token(key=RSA, algorithm: str = "RS256", **claims) -> str:
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     rsa_keys = {"keys": "auth0"}
     rules = {name: {"jwt": {"keys": name}} for name in SETS} | {
         "secret": {"jwt": {"keys": "secret", "algorithm": "HS256"}},
@@ -86,7 +86,7 @@ def edge(tmp_path_factory):
     edge.program.config["stores"] = [{"name": "main", "memory": "8MiB"}]
     edge.program.config["guards"] = [{"name": name} | rule for name, rule in rules.items()]
     edge.program.write_config()
-    yield edge.start()
+    yield edge.over(transport).start()
     edge.stop()
 
 

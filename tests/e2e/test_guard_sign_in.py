@@ -31,7 +31,7 @@ def verify(seen, peer):
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     edge = CacheEdge(tmp_path_factory.mktemp("sign-in"), forwarded={"trusted": ["127.0.0.1/32"]})
     edge.login = Origin("login")
     edge.login.answers["/verify"] = verify
@@ -47,18 +47,18 @@ def edge(tmp_path_factory):
                               "add": {"Set-Cookie": "$claim_cookie"}}}
         for name in GUARDS]
     edge.program.write_config()
-    yield edge.start()
+    yield edge.over(transport).start()
     edge.stop()
     edge.login.stop()
 
 
 @pytest.mark.parametrize("version", ["h1", "h2"])
-def test_a_401_redirects_with_the_return_url(edge, version):
+def test_a_401_redirects_with_the_return_url(edge, transport, version):
     target = "/proxy/a%20b%0d%0aX:y?c=d+e&rd=f%26"
-    got = getattr(edge, f"ask_{version}")(target)
+    got = getattr(edge, "ask_h3" if transport == "h3" else f"ask_{version}")(target)
     location = urlsplit(got.field("Location"))
     assert got.status == 302 and not got.all("WWW-Authenticate")
-    assert location.path == "/oauth2/start" and parse_qs(location.query) == {"rd": [f"http://{WWW}{target}"]}
+    assert location.path == "/oauth2/start" and parse_qs(location.query) == {"rd": [f"{edge.scheme}://{WWW}{target}"]}
 
 
 def test_the_return_url_has_the_scheme_of_a_trusted_proxy(edge):
@@ -68,7 +68,7 @@ def test_the_return_url_has_the_scheme_of_a_trusted_proxy(edge):
 def test_the_logged_url_is_redacted(edge):
     edge.ask_h1("/proxy/logged?token=hunter2")
     line = edge.log_line("/proxy/logged ")
-    assert "302 guard-asked http%3A" in line and "hunter2" not in line
+    assert f"302 guard-asked {edge.scheme}%3A" in line and "hunter2" not in line
 
 
 def test_the_redirect_is_never_cached(edge):
@@ -114,7 +114,7 @@ def test_a_dry_run_takes_no_claims_from_a_401(edge):
 
 def test_the_path_takes_variables(edge):
     assert edge.ask_h1("/path/a?b").status == 401
-    assert edge.login.seen[-1].line == f"GET /verify?url=http%3A%2F%2F{WWW}%2Fpath%2Fa%3Fb HTTP/1.1"
+    assert edge.login.seen[-1].line == f"GET /verify?url={edge.scheme}%3A%2F%2F{WWW}%2Fpath%2Fa%3Fb HTTP/1.1"
     for dots in ("/../health", "/%2e%2e/health"):
         assert edge.ask_h1("/path/a", fields={"X-Path": dots}).status == 400
 

@@ -18,7 +18,7 @@ printf '%s\n%s\n%s' "$1" "$2" "$3" | openssl dgst -sha256 -hmac "$4" -binary | b
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     proxy = {"pool": "app"}
     edge = OneEdge(tmp_path_factory.mktemp("signed"), [
         {"path": {"prefix": "/"}, "proxy": proxy},
@@ -31,7 +31,7 @@ def edge(tmp_path_factory):
         {"name": "pages", "signed_url": {"keys": "keys", "parameters": ["page"]}},
     ]
     edge.program.write_config()
-    edge.start()
+    edge.over(transport).start()
     yield edge
     edge.stop()
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Fields that protect who reads responses: sets by name, CORS, cookies, no Server. Over HTTP/1.1 and HTTP/2."""
+"""Fields that protect who reads responses: sets by name, CORS, cookies, no Server. Over each version of HTTP."""
 import pytest
 
 from cache_site import CacheEdge
@@ -35,12 +35,13 @@ def edge(tmp_path_factory):
     edge.stop()
 
 
-@pytest.fixture(params=["h1", "h2"])
+@pytest.fixture(params=["h1", "h2", "h3"])
 def get(request, edge):
-    ask = edge.ask_h2 if request.param == "h2" else edge.ask_h1
+    ask = getattr(edge, f"ask_{request.param}")
 
     def get(path, method="GET", **fields):
         return ask(path, method, {name.replace("_", "-"): value for name, value in fields.items()}, host=WWW)
+    get.scheme = "https" if request.param == "h3" else "http"
     return get
 
 
@@ -69,7 +70,8 @@ def test_the_server_does_not_show(edge, get):
 def test_cookies_have_what_their_origin_forgot(edge, get):
     edge.origin.answers |= {path: plain("a", Set_Cookie="a=1; Path=/; SameSite=Lax") for path in ("/cookie", "/bare/cookie")}
     edge.origin.answers["/bare/xsrf"] = plain("a", Set_Cookie="xsrf=1")
-    assert get("/cookie").all("Set-Cookie") == ["a=1; Path=/; SameSite=Lax; HttpOnly"]
+    secure = "; Secure" * (get.scheme == "https")
+    assert get("/cookie").all("Set-Cookie") == [f"a=1; Path=/; SameSite=Lax{secure}; HttpOnly"]
     assert get("/cookie", X_Forwarded_Proto="https").all("Set-Cookie") == ["a=1; Path=/; SameSite=Lax; Secure; HttpOnly"]
     assert get("/bare/cookie").all("Set-Cookie") == ["a=1; Path=/; SameSite=Strict"]
     assert get("/bare/xsrf").all("Set-Cookie") == ["xsrf=1"]
@@ -83,7 +85,7 @@ def test_a_stored_response_is_right_for_each_who_asks(edge, get):
         assert got.all("Access-Control-Allow-Origin") == ([] if origin == EVIL else [origin])
         assert got.all("Access-Control-Allow-Credentials") == ([] if origin == EVIL else ["true"])
     assert get("/data/a").all("Vary") == ["Origin"] and get("/data/a").cache == "hit"
-    assert len(edge.origin.requests("/data/a")) == 1
+    assert [seen.header("X-Forwarded-Proto") for seen in edge.origin.requests("/data/a")].count(get.scheme) == 1
     assert get("/open/a", Origin=EVIL).all("Access-Control-Allow-Origin") == ["*"]
 
 

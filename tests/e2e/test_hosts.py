@@ -5,6 +5,7 @@ import pytest
 from bound_site import Site, check, fetch, proxies, says, service
 from cluster import WWW
 from h2_wire import H2
+from http3_bridge import connect
 from origin import plain
 from pki import Pki
 from ports import free_port
@@ -24,7 +25,7 @@ def echo_service(seen, peer) -> None:
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory):
+def site(transport, tmp_path_factory):
     with Site(tmp_path_factory.mktemp("hosts"), [
         service("first regex", [r"~^API\d+\.", "~^(a+)+$"]),
         service("second regex", [r"~\.test$"]),
@@ -37,7 +38,7 @@ def site(tmp_path_factory):
         service("admin", ["admin.corp", "*.admin.corp", "admin.*", "~^adm[0-9]$"], cached("admin"), says("admin"),
                 listeners=["internal"]),
         service("default", ["*"], cached("default"), says("default"), listeners=["public"]),
-    ], BOTH, stores=[{"name": "main", "memory": "16MiB"}]) as site:
+    ], BOTH, transport=transport, stores=[{"name": "main", "memory": "16MiB"}]) as site:
         yield site
 
 
@@ -60,13 +61,14 @@ def test_a_bound_service_does_not_exist_on_other_listeners(site, host):
     assert site.get(on="internal", host=host) == "admin"
     assert site.get(host=host) == "default"
     assert site.get(host=host + ":" + site.at["internal"].split(":")[1]) == "default"
-    assert site.get(f"http://{host}/", host=host) == "default"
+    if not site.bridges:  # only HTTP/1.1 has the absolute form
+        assert site.get(f"http://{host}/", host=host) == "default"
 
 
-def test_each_request_of_an_http2_connection_is_checked(site):
-    with H2(site.at["public"]) as h2:
+def test_each_request_of_a_multiplexed_connection_is_checked(site):
+    with connect(site.bridges[0].target, "") if site.bridges else H2(site.at["public"]) as h2:
         assert h2.get().body == b"outside"
-        other = h2.ask_raw((":method", "GET"), (":scheme", "http"), (":authority", "admin.corp"), (":path", "/"))
+        other = h2.ask_raw((":method", "GET"), (":scheme", site.scheme), (":authority", "admin.corp"), (":path", "/"))
         assert h2.result(other).body == b"default"
 
 
@@ -79,7 +81,7 @@ def test_services_share_a_store_and_purges_but_no_response(site, host, names, en
         for _ in range(2):
             assert [site.get(path, on, host=host) for on in ("internal", "public")] == names
         assert len(site.origin.requests(path)) == n_fetches
-        site.purge(f"http://{host}{path}{ending}")
+        site.purge(f"{site.scheme}://{host}{path}{ending}")
 
 
 def test_open_connections_follow_a_reload(tmp_path):

@@ -21,7 +21,7 @@ def respond(path: str, status: int = 200, **keys) -> dict:
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     folder = tmp_path_factory.mktemp("logs")
     edge = OneEdge(folder, routes=[
         {"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
@@ -43,7 +43,7 @@ def edge(tmp_path_factory):
         {"file": "/dev/full"},
     ]
     edge.program.write_config()
-    yield edge.start()
+    yield edge.over(transport).start()
     edge.stop()
 
 
@@ -83,7 +83,7 @@ def test_the_combined_line_is_what_tools_expect(edge):
     assert ask(edge, "/ok/combined", "-A", 'a "b"') == 200
     line, = lines(edge, "combined.log", "/ok/combined")
     assert line.startswith("127.0.0.1 - - [") and line.endswith(
-        '+0000] "GET /ok/combined HTTP/1.1" 200 0 "-" "a \\"b\\""'), line
+        '+0000] "GET /ok/combined %s" 200 0 "-" "a \\"b\\""' % ("HTTP/3" if edge.bridge else "HTTP/1.1")), line
 
 
 def test_errors_are_logged_where_nothing_else_is(edge):

@@ -12,7 +12,7 @@ from wait import until
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     edge = OneEdge(tmp_path_factory.mktemp("mirror"))
     config = edge.program.config
     edge.shadow = Origin("shadow")
@@ -29,7 +29,7 @@ def edge(tmp_path_factory):
         {"path": {"prefix": "/dead/"}, "proxy": proxy, "mirror": {"pool": "dead"}},
     ]
     edge.program.write_config()
-    yield edge.start()
+    yield edge.over(transport).start()
     edge.stop()
     edge.shadow.stop()
 

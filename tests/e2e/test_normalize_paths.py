@@ -57,7 +57,7 @@ UNLIKE_NGINX = [("/go/a%3Fb", "/to/a%3Fb", "/to/a?b"), ("/arg/a%2Bb%26c", "/to?q
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory):
+def site(transport, tmp_path_factory):
     folder = tmp_path_factory.mktemp("normalize")
     (folder / "files/d").mkdir(parents=True)
     (folder / "files/d/index.html").write_text("index")
@@ -78,7 +78,7 @@ def site(tmp_path_factory):
                 proxies(), normalize_paths=True),
         service("variable", ["variable"], {"path": {"prefix": "/"}, "redirect": {"location": "$normalized_path"},
                                            "response_headers": {"set": {"X-Path": "$normalized_path"}}}),
-    ], stores=[{"name": "main", "memory": "16MiB"}], guards=[{"name": "deny", "access": [{"name": "all"}]}]) as site:
+    ], transport=transport, stores=[{"name": "main", "memory": "16MiB"}], guards=[{"name": "deny", "access": [{"name": "all"}]}]) as site:
         site.files = folder / "files"
         yield site
 
@@ -146,7 +146,7 @@ def test_purges_and_invalidation_find_the_route(site):
         return sum(seen.line.startswith("GET") for seen in site.origin.requests(path))
 
     assert n_fetches() == 1
-    site.purge("http://a.test" + path)
+    site.purge(f"{site.scheme}://a.test{path}")
     assert n_fetches() == 2
     site.get(path, host="a.test", method="DELETE")
     assert n_fetches() == 3

@@ -17,6 +17,8 @@ from clients import curl
 from cluster import WWW, ZONE_NAME, Cluster
 from grpc_play import Server, install
 from h2_wire import H2
+from http3 import H3
+from http3_bridge import Bridge
 from large_headers import filler, http1, only_filler, response
 from load import reach
 from ntlm import Client, Logins
@@ -44,6 +46,7 @@ def configure(cluster: Rescuing, edge: Program, dead: str, users: str) -> None:
                         for name, regions in DEAD_IN.items()]
     config["pools"].append({"name": "grpc", "protocol": "http2", "origins": [{"address": dead}]})
     config["listeners"][1]["tls"]["client_certificate"] = {"ca": str(cluster.pki.ca), "verify": "optional"}
+    config["listeners"][1]["http3"] = True
     config["stores"] = [{"name": name, "memory": "16MiB"} for name in ("main", "near")]
     config["access_log"] = {"file": "access.log", "template": "$path $status $client_address $rescue"}
     config["forwarded"] = {"client_certificate": True}
@@ -88,16 +91,24 @@ def cluster(started):
     return started.knows(EU, "us-east", "ap-southeast")
 
 
+@pytest.fixture(params=["h1", "h3"])
+def entry(cluster, request):
+    """Where HTTP/1.1 reaches the first edge, directly or over HTTP/3."""
+    bridge = Bridge(cluster.https(EU))
+    yield bridge.at if request.param == "h3" else cluster.http(EU)
+    bridge.stop()
+
+
 def logs(cluster: Cluster, edge: str, line: str) -> None:
     until(lambda: line in (cluster.edges[edge].folder / "access.log").read_text().splitlines(), f"{edge}: {line}")
 
 
 # -- what is carried -----------------------------------------------------------------------------------
 
-def test_the_largest_headers_are_rescued_both_ways(cluster):
+def test_the_largest_headers_are_rescued_both_ways(cluster, entry):
     headers = filler(999, 32 * 1024 - 100)
     cluster.far.answers["/far/headers"] = response(headers)
-    got = http1(cluster.http(EU), "/far/headers", headers)
+    got = http1(entry, "/far/headers", headers)
     assert (got.status, only_filler(got.headers)) == (200, headers)
     assert only_filler(cluster.far.requests("/far/headers")[0].headers) == headers
 
@@ -115,6 +126,13 @@ def test_origin_and_logs_see_the_real_client(cluster, version):
         [["127.0.0.9"], ["CN=alice"], []]
     logs(cluster, EU, "/facts 200 127.0.0.9 no-origin:us-east")
     logs(cluster, US, "/facts 200 127.0.0.9 from:eu-west-1")
+
+
+def test_the_origin_sees_the_real_http3_client(cluster):
+    with H3(cluster.https(EU), source="127.0.0.9", certificate=cluster.pki.issue("alice")) as h3:
+        assert h3.get("/facts").status == 200
+    assert cluster.far.requests("/facts")[-1].header("X-Facts") == \
+        f"127.0.0.9 https HTTP/3 {cluster.https(EU)} TLSv1.3 {WWW} CN=alice"
 
 
 def test_what_a_route_does_is_done_once(cluster):
@@ -191,13 +209,13 @@ def test_an_ntlm_login_stays_with_its_client(cluster):
     until(lambda: not logins.is_open(number), "the origin connection closes with the client's")
 
 
-def test_both_bodies_are_streamed(cluster):
+def test_both_bodies_are_streamed(cluster, entry):
     def echo(seen, peer):
         peer.sock.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n")
         for _ in range(3):
             peer.sock.sendall(peer.exactly(1))
     cluster.far.answers["/far/echo"] = echo
-    with socket.create_connection(reach(cluster.http(EU)), 30) as sock:
+    with socket.create_connection(reach(entry), 30) as sock:
         peer = Peer(sock)
         sock.sendall(f"POST /far/echo HTTP/1.1\r\nHost: {WWW}\r\nContent-Length: 3\r\n\r\n".encode())
         for byte in (b"\1", b"\2", b"\3"):

@@ -115,7 +115,7 @@ def assert_queries(edge, get):
         assert edge.origin.seen[-1].line.split()[1] == expected
 
 
-@pytest.mark.parametrize("version", ["h1", "h2"])
+@pytest.mark.parametrize("version", ["h1", "h2", "h3"])
 def test_rules_rewrite_the_headers(edge, version):
     assert_cases(getattr(edge, f"ask_{version}"))
 

@@ -17,7 +17,7 @@ def cached(word: str, **keys) -> dict:
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory):
+def site(transport, tmp_path_factory):
     with Site(tmp_path_factory.mktemp("conditions"), [
         service("file", ["file"], says("post", "/a", match={"methods": ["POST"]}), says("short", "/a/b"),
                 says("regex $capture_1", {"regex": "^/a/(.)"}), says("long", "/a/long"), says("umlaut", "/über"),
@@ -33,7 +33,7 @@ def site(tmp_path_factory):
                 says("outside", "/x", match={"except_clients": ["127.0.0.1"]}),
                 cached("beta", match=when("$cookie_beta")), cached("far", match={"except_clients": ["127.0.0.1"]}),
                 cached("plain"), says("guarded", "/g", guards=["rules"]), says("other")),
-    ], stores=[{"name": "main", "memory": "16MiB"}],
+    ], transport=transport, stores=[{"name": "main", "memory": "16MiB"}],
         maps=[{"name": "bad", "from": "$header_user_agent", "regex": {"bot": "1"}, "default": "0"}],
         guards=[DENY, {"name": "rules", "access": [
             {"name": "writes", "methods": ["put", "DELETE"]}, {"name": "bots", **when("$map_bad")},

@@ -10,6 +10,8 @@ import yaml
 from deaf import Deaf
 from h2_origin import H2Origin
 from h2_wire import H2, window_update
+from http3 import H3
+from http3_bridge import tcp_only
 from mix import pause
 from one_edge import HOST, OneEdge, rest
 from origin import plain
@@ -66,17 +68,17 @@ def serve(edge):
 
 
 @pytest.fixture(scope="module")
-def lowered(tmp_path_factory):
-    yield from serve(make_edge(tmp_path_factory.mktemp("lowered"), LONG, SHORT))
+def lowered(transport, tmp_path_factory):
+    yield from serve(make_edge(tmp_path_factory.mktemp("lowered"), LONG, SHORT).over(transport))
 
 
 @pytest.fixture(scope="module")
-def raised(tmp_path_factory):
+def raised(transport, tmp_path_factory):
     edge = make_edge(tmp_path_factory.mktemp("raised"), SHORT, LONG)
     service = edge.program.config["services"][0]
     service["timeouts"] = {"total": "0s", "first_byte": LONG}
     service["routes"] += [route("/inherits", "h1", {"read": LONG}), route("/overrides", "h1", {"first_byte": SHORT})]
-    yield from serve(edge)
+    yield from serve(edge.over(transport))
 
 
 def request(path: str, *lines: bytes, method: str = "GET") -> bytes:
@@ -136,6 +138,7 @@ def test_a_shorter_send_timeout(lowered, path):
         assert reason(lowered, path) == "origin-send-timeout"
 
 
+@tcp_only
 def test_shorter_waits_for_an_http1_client(lowered):
     lowered.origin.answers.update({"/client_write": plain(LARGE), "/tunnel_idle": silent_after(SWITCH)})
     for path, data, word in [
@@ -147,6 +150,7 @@ def test_shorter_waits_for_an_http1_client(lowered):
             assert reason(lowered, path) == word
 
 
+@tcp_only
 def test_shorter_waits_apply_to_their_own_http2_streams(lowered):
     lowered.origin.answers["/client_write/stream"] = plain("body")
     with H2(lowered.at, window=0) as client:
@@ -159,11 +163,23 @@ def test_shorter_waits_apply_to_their_own_http2_streams(lowered):
         assert client.result(other).ended
 
 
+@pytest.mark.parametrize("transport", ["h3"], indirect=True)
+def test_shorter_waits_apply_to_their_own_http3_streams(lowered):
+    lowered.origin.answers.update(dict.fromkeys(["/other", "/client_write/stream"], plain(LARGE[:10_000])))
+    with H3(lowered.bridge.target, window=2000) as client:
+        other = client.ask("/other")
+        assert client.result(client.ask("/client_write/stream")).reset is not None
+        assert client.result(client.ask("/client_body/stream", "POST", end=False)).status == 408
+        client.credit(other, 10_000)
+        assert client.result(other).ended
+
+
 def open_windows(client: H2) -> H2:
     client.say(window_update(0, 1 << 30))
     return client
 
 
+@tcp_only
 def test_an_http2_client_that_stops_reading_its_socket(lowered, raised):
     for edge in (lowered, raised):
         edge.origin.answers["/client_write/socket"] = plain(LARGE[:8 << 20])
@@ -187,6 +203,7 @@ def test_a_route_overrides_its_service(raised):
     assert get(raised, "/overrides").startswith(b"HTTP/1.1 504 ")
 
 
+@tcp_only
 def test_longer_waits_for_the_client_last_for_one_request(raised):
     raised.origin.answers["/tunnel_idle"] = pausing(SWITCH, b"late")
     with raised.client() as client, raised.client() as tunnel, H2(raised.at) as h2:
@@ -202,6 +219,7 @@ def test_longer_waits_for_the_client_last_for_one_request(raised):
         assert rest(client).startswith(b"HTTP/1.1 408 ")
 
 
+@tcp_only
 def test_the_read_timeout_does_not_end_a_tunnel_to_an_http2_origin(raised):
     with raised.client() as tunnel:
         tunnel.sock.sendall(request("/h2/tunnel_idle", UPGRADE))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which route a request takes, by each condition and in the documented order; what its expressions capture; the
-warnings of --check. Over HTTP/1.1 and HTTP/2."""
+warnings of --check. Over each version of HTTP."""
 import subprocess
 
 import pytest
@@ -11,7 +11,7 @@ from cluster import WWW
 from one_edge import OneEdge
 from program import BIN
 
-WAYS = {"http1": ("--http1.1",), "http2": ("--http2-prior-knowledge",)}
+WAYS = {"http1": ("--http1.1",), "http2": ("--http2-prior-knowledge",), "http3": ()}
 
 
 def says(word, path, **keys):
@@ -47,14 +47,17 @@ def edge(tmp_path_factory):
     edge = OneEdge(tmp_path_factory.mktemp("routing"), routes=ROUTES,
                    forwarded={"trusted": ["127.0.0.0/8"]},
                    access_log={"template": "$target user=$capture_user id=$capture_2 v=$query_v c=$cookie_c"})
+    edge.enable_http3()
     yield edge.start()
     edge.stop()
 
 
 @pytest.fixture(params=WAYS)
 def get(request, edge):
+    url = f"http://{edge.bridge.at}" if request.param == "http3" else edge.url
+
     def ask(path, *options):
-        return curl(edge.url + path, "-H", f"Host: {WWW}", *WAYS[request.param], *options).body
+        return curl(url + path, "-H", f"Host: {WWW}", *WAYS[request.param], *options).body
     return ask
 
 

@@ -30,7 +30,7 @@ def when(name: str, **test) -> dict:
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory):
+def site(transport, tmp_path_factory):
     folder = tmp_path_factory.mktemp("options")
     site = Site(folder, [
         service("pages", ["pages"],
@@ -58,7 +58,7 @@ def site(tmp_path_factory):
                     {"name": "$query_q", "regex": "^(?<word>[a-z]+)"}, {"name": "$capture_word", "regex": "^a(?<rest>.*)"}]}),
                 says("space", {"regex": "^/s/(.*)"}, match=when("$capture_1", value="a%20b")),
                 says("token", match=when("$header_x_token", value="hunter2")), says("other"), normalize_paths=True),
-    ], stores=[{"name": "main", "memory": "16MiB"}], guards=[{"name": "local", "access": [{"name": "far", "clients": ["127.0.0.9"]}]}],
+    ], transport=transport, stores=[{"name": "main", "memory": "16MiB"}], guards=[{"name": "local", "access": [{"name": "far", "clients": ["127.0.0.9"]}]}],
         forwarded={"trusted": [TRUSTED], "client_header": "True-Client-IP"}, maps=[
             {"name": "net", "from": "$client_address", "default": "none", "networks": {
                 "10.0.0.0/8": "wide", "10.1.0.0/16": "narrow", "10.1.0.1": "$client_address", "2001:db8::/32": "six"}},

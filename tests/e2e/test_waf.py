@@ -8,6 +8,7 @@ import pytest
 
 from clients import curl
 from cluster import WWW
+from http3_bridge import tcp_only
 from need import need_waf
 from one_edge import HOST, OneEdge
 from origin import Origin
@@ -20,6 +21,7 @@ ROUTES = [
     {"path": {"prefix": "/"}, "proxy": PROXY},
     {"path": {"prefix": "/off/"}, "guards": ["off"], "proxy": PROXY},
     {"path": {"prefix": "/seen/"}, "guards": ["seen"], "proxy": PROXY},
+    {"path": {"prefix": "/strict/"}, "guards": ["strict"], "proxy": PROXY},
     {"path": {"prefix": "/own/"}, "guards": ["own"], "proxy": PROXY},
     {"path": {"prefix": "/large/"}, "guards": ["large"], "proxy": PROXY},
     {"path": {"prefix": "/large-held/"}, "guards": ["large"], "proxy": PROXY | {"buffer_request": "1MiB"}},
@@ -32,7 +34,7 @@ SecRule REQUEST_FILENAME "@endsWith /moved" "id:101,phase:1,log,redirect:https:/
 
 
 @pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+def edge(transport, tmp_path_factory):
     folder = tmp_path_factory.mktemp("waf")
     edge = OneEdge(folder, ROUTES, access_log={"template": "$path $status $reason $guard"})
     edge.shadow = Origin("shadow")
@@ -48,10 +50,11 @@ def edge(tmp_path_factory):
         {"name": "seen", "waf": {"mode": "detect"}},
         {"name": "own", "waf": {"core_rules": False, "rules": [str(rules)]}},
         {"name": "large", "waf": {"core_rules": False, "rules": [str(rules)]} | small},
+        {"name": "strict", "waf": {"threshold": 3}},
     ]
     edge.program.write_config()
     need_waf(edge)
-    yield edge.start()
+    yield edge.over(transport).start()
     edge.stop()
     edge.shadow.stop()
 
@@ -65,6 +68,10 @@ def test_an_attack_is_refused_and_all_else_passes(edge):
     assert ask(edge, f"/b?{ATTACK}") == 403
     assert not edge.origin.requests("/b")
     assert "403 guard-waf site/waf" in edge.log_line("/b ")
+
+
+def test_only_http1_needs_a_length_in_a_post(edge):
+    assert ask(edge, "/strict/a", "-X", "POST") == (200 if edge.bridge else 403)
 
 
 def test_the_route_s_word_counts(edge):
@@ -109,6 +116,7 @@ def test_what_is_too_large_to_be_looked_at_may_pass(edge, route, size, chunked):
         assert edge.shadow.requests(path)[0].body == body
 
 
+@tcp_only
 def test_http2_is_looked_at_likewise(edge, tmp_path):
     body = tmp_path / "body"
     body.write_bytes(b"0123456789abcde\n" * 20000)
