@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An edge whose routes store what one scripted origin says, and clients of each HTTP version that ask it."""
+import contextlib
 import dataclasses
 import itertools
 import re
@@ -148,6 +149,7 @@ class CacheEdge(OneEdge):
         config["access_log"]["template"] = "$path $cache_status"
         config["services"][0]["error_pages"] = [{"status": [410], "body": "ours\n", "intercept": True}]
         self.enable_http3()
+        self.kept_h3 = None
 
     def ask_h1(self, path: str, method: str = "GET", fields: dict[str, str] | None = None, body: bytes | None = None,
                host: str = WWW) -> Got:
@@ -171,7 +173,7 @@ class CacheEdge(OneEdge):
 
     def ask_h3(self, path: str, method: str = "GET", fields: dict[str, str] | None = None, body: bytes | None = None,
                host: str = WWW) -> Got:
-        with connect(self.bridge.target, host) as h3:
+        with contextlib.nullcontext(self.kept_h3) if self.kept_h3 else connect(self.bridge.target, host) as h3:
             stream = h3.ask_raw((":method", method), (":scheme", "https"), (":authority", host), (":path", path),
                                 *((name.lower(), value) for name, value in (fields or {}).items()), end=body is None)
             if body is not None:
@@ -207,6 +209,15 @@ class Site:
             return self.edge.ask(data)
         cluster = self.edge.cluster
         return raw(cluster.https("eu-west-1"), data, tls_ca=str(cluster.authority.ca), server_name=WWW)
+
+    @contextlib.contextmanager
+    def one_handshake(self):
+        """Meanwhile, HTTP/3 requests share one connection, which saves a long series most of its CPU time."""
+        with connect(self.edge.bridge.target, WWW) as self.edge.kept_h3:
+            try:
+                yield
+            finally:
+                self.edge.kept_h3 = None
 
     def streams(self):
         """A connection of HTTP/3 if that is the site's version, or else of HTTP/2."""

@@ -247,9 +247,10 @@ def test_an_absent_field_is_another_variant_than_an_empty_one(site):
 
 def test_a_thousand_variants_are_stored(site):
     path = site.says(reflect("X-Number", Cache_Control="max-age=3600"))
-    for _ in range(2):
-        for number in range(1000):
-            assert site.get(path, X_Number=str(number)).body == str(number).encode()
+    with site.one_handshake():
+        for _ in range(2):
+            for number in range(1000):
+                assert site.get(path, X_Number=str(number)).body == str(number).encode()
     assert site.asked(path) == 1000
 
 
