@@ -50,9 +50,12 @@ class Transfers(H3):
         """The final GOAWAY names the first stream that the edge will not serve (RFC 9114 5.2). Each migration sends the
         packets to the socket of a random worker."""
         self.until(lambda: self.upload + 4 in self.goaway)
-        for _ in range(n_migrations):
+        download = self.streams[self.download]
+        for n in range(1, n_migrations + 1):
+            self.until(lambda limit=n * WINDOW: download.received == limit)
             self.ping()
             self.migrate()
+            self.credit(self.download, WINDOW)  # the edge sends this much only after it has validated the path
         self.finish()
         assert self.end() == H3_NO_ERROR
 
