@@ -502,7 +502,7 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 		.x.arena = arena,
 		.x.conn = responder->ops->conn(responder),
 		.x.listener = source->listener,
-		.x.alt_svc = &source->alt_svc,
+		.x.alt_svc = source->alt_svc,
 		.x.began_at = loop_now(ctx->loop),
 		.x.first_byte_us = -1,
 		.state = EXCHANGE_ROUTE,

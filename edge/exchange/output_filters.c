@@ -24,7 +24,6 @@
 #include "edge/exchange/route/sticky.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
-#include "edge/http/alt_svc.h"
 
 enum {
 	ON_FETCHED = ON_ORIGIN | ON_RESCUED,
@@ -66,7 +65,7 @@ static int add_proxy_headers(const struct exchange *x, struct http_head *head)
 
 static int add_alt_svc(const struct exchange *x, struct http_head *head)
 {
-	return x->alt_svc->port ? err_pass(alt_svc_add(x->alt_svc, x->request, head, x->arena)) : 0;
+	return x->alt_svc.port ? err_pass(alt_svc_add(&x->alt_svc, x->request, head, x->arena)) : 0;
 }
 
 static int add_hsts(const struct exchange *x, struct http_head *head)

@@ -1,20 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * alt_svc: the usual value is formatted once per configuration.
+ * alt_svc: the value is formatted for each response, so it avoids snprintf().
  */
 #include "edge/http/alt_svc.h"
-
-#include <stdio.h>
 
 #include "core/base/error.h"
 
 struct alt_svc alt_svc_of(uint16_t port, uint32_t max_age_s)
 {
-	struct alt_svc alt_svc = { .port = max_age_s ? port : 0, .max_age_s = max_age_s };
+	return (struct alt_svc){ max_age_s ? port : 0, max_age_s };
+}
 
-	alt_svc.len = (uint8_t)snprintf(alt_svc.text, sizeof(alt_svc.text), "h3=\":%u\"; ma=%u",
-					port, max_age_s);
-	return alt_svc;
+/* Writes the text and then the number so that they end at `end`, and returns their start. */
+static char *prepend_numbered(char *end, struct span text, uint32_t number)
+{
+	do {
+		*--end = (char)('0' + number % 10);
+		number /= 10;
+	} while (number);
+	return memcpy(end - text.len, text.at, text.len);
 }
 
 /* Returns 0 if there is none. */
@@ -32,10 +36,12 @@ static uint16_t authority_port(struct span authority)
 int alt_svc_add(const struct alt_svc *alt_svc, const struct http_head *request,
 		struct http_head *response, struct arena *arena)
 {
-	uint16_t port = authority_port(request->authority);
-	const struct alt_svc value =
-		port && port != alt_svc->port ? alt_svc_of(port, alt_svc->max_age_s) : *alt_svc;
-	struct span text = arena_copy(arena, span_of(value.text, value.len));
+	char value[sizeof("h3=\":65535\"; ma=4294967295")], *end = value + sizeof(value);
+	char *at = prepend_numbered(end, SPAN_LIT("\"; ma="), alt_svc->max_age_s);
+
+	at = prepend_numbered(at, SPAN_LIT("h3=\":"),
+			      authority_port(request->authority) ?: alt_svc->port);
+	struct span text = arena_copy(arena, span_of(at, (size_t)(end - at)));
 
 	if (!text.at)
 		return err_new(-ENOBUFS);

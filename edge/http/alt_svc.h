@@ -8,9 +8,7 @@
 
 struct alt_svc {
 	uint16_t port; /* 0: no header */
-	uint8_t len;
 	uint32_t max_age_s;
-	char text[sizeof("h3=\":65535\"; ma=4294967295")];
 };
 
 /* A port or a max_age_s of 0 turns the header off. */

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "edge/fetch/fetch.h"
+#include "edge/http/alt_svc.h"
 #include "edge/http/request_body_buffer.h"
 
 #define EXCHANGE_KIND OBJ_KIND('x', 'c', 'h', 'g')
@@ -22,7 +23,7 @@ struct exchange {
 	struct arena *arena;          /* the responder's */
 	const struct conn_info *conn; /* the client's; lives as long as the responder */
 	struct span listener;         /* the name of the client's; empty: a reload has removed it */
-	const struct alt_svc *alt_svc; /* the listener's; lives as long as the responder */
+	struct alt_svc alt_svc;       /* the listener's */
 	struct client client;
 	const struct edge_peer *from_edge; /* the edge that forwarded it; lives as long as `conn` */
 	const struct rescue_header

@@ -51,10 +51,16 @@ static void max_age_of_zero_turns_it_off(void **state)
 static void longest_value_fits(void **state)
 {
 	const struct alt_svc alt_svc = alt_svc_of(UINT16_MAX, UINT32_MAX);
+	const struct http_head request = { .authority = SPAN_LIT("a.test") };
+	struct http_head response;
+	struct arena arena;
 
 	(void)state;
-	assert_true(span_eq(span_of(alt_svc.text, alt_svc.len),
-			    SPAN_LIT("h3=\":65535\"; ma=4294967295")));
+	arena_init(&arena, 1 << 20);
+	assert_int_equal(http_head_init(&response, &arena), 0);
+	assert_int_equal(alt_svc_add(&alt_svc, &request, &response, &arena), 0);
+	assert_true(span_eq(response.headers[0].value, SPAN_LIT("h3=\":65535\"; ma=4294967295")));
+	arena_fini(&arena);
 }
 
 int main(void)
