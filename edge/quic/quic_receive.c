@@ -186,11 +186,13 @@ static void initial_accept(struct quic_server *server, const struct quic_datagra
 		quic_count(server, EDGE_METRIC_QUIC_DROPPED_INVALID);
 		return;
 	}
-	int64_t debt_ms = mono_diff_ms(server->handshakes_paid_at, mono_read());
-
 	if (server->has_successor) { /* which may get the retransmission */
 		quic_count(server, EDGE_METRIC_QUIC_DROPPED_OVERLOAD);
-	} else if (!server->is_accepting || !setup->owner->permits(setup->owner_arg, &client)) {
+		return;
+	}
+	int64_t debt_ms = mono_diff_ms(server->handshakes_paid_at, mono_read());
+
+	if (!server->is_accepting || !setup->owner->permits(setup->owner_arg, &client)) {
 		send_refusal(server, &initial, NGTCP2_CONNECTION_REFUSED);
 	} else if (!initial_check_token(server, &initial)) {
 		quic_count(server, EDGE_METRIC_QUIC_DROPPED_INVALID);

@@ -34,6 +34,22 @@ struct client {
 	uint8_t batch[1 << 17];
 };
 
+/* What http3.py calls. */
+void client_free(struct client *c);
+struct client *client_new(client_event_fn *report, const char *sni, char *alpn,
+			  const char *priorities, const char *ca, const char *certificate,
+			  const char *key, uint64_t window, uint64_t connection_window,
+			  uint64_t now_ns);
+int client_read(struct client *c, int fd, uint64_t now_ns);
+ssize_t client_write(struct client *c, uint8_t *packet, size_t size, ssize_t *ret_taken,
+		     int64_t stream, const uint8_t *data, size_t len, int fin, uint64_t now_ns);
+ssize_t client_write_close(struct client *c, uint8_t *packet, size_t size, uint64_t code,
+			   uint64_t now_ns);
+uint64_t client_close_code(struct client *c, int *ret_application);
+uint64_t client_bytes_in_flight(struct client *c);
+int client_migrate(struct client *c, uint64_t now_ns);
+int client_decode(const uint8_t *block, size_t len, client_header_fn *report);
+
 static void client_report_batch(struct client *c)
 {
 	if (c->batch_len)
@@ -54,20 +70,24 @@ static ngtcp2_conn *client_conn(ngtcp2_crypto_conn_ref *ref)
 
 static void client_random(uint8_t *out, size_t len, const ngtcp2_rand_ctx *ctx)
 {
+	(void)ctx;
 	gnutls_rnd(GNUTLS_RND_NONCE, out, len);
 }
 
 static int client_new_id(ngtcp2_conn *conn, ngtcp2_cid *id, uint8_t *token, size_t len, void *user)
 {
+	(void)conn, (void)user;
 	id->datalen = len;
 	client_random(id->data, len, NULL);
 	client_random(token, NGTCP2_STATELESS_RESET_TOKENLEN, NULL);
 	return 0;
 }
 
+/* NOLINTNEXTLINE(readability-function-size): ngtcp2's type */
 static int client_on_data(ngtcp2_conn *conn, uint32_t flags, int64_t stream, uint64_t offset,
 			  const uint8_t *data, size_t len, void *user, void *stream_user)
 {
+	(void)conn, (void)offset, (void)stream_user;
 	struct client *c = user;
 	if (stream != c->batch_stream || len > sizeof c->batch - c->batch_len)
 		client_report_batch(c);
@@ -84,12 +104,14 @@ static int client_on_data(ngtcp2_conn *conn, uint32_t flags, int64_t stream, uin
 static int client_on_reset(ngtcp2_conn *conn, int64_t stream, uint64_t size, uint64_t code,
 			   void *user, void *stream_user)
 {
+	(void)conn, (void)size, (void)stream_user;
 	client_report(user, ON_RESET, stream, code);
 	return 0;
 }
 
 static int client_on_confirmed(ngtcp2_conn *conn, void *user)
 {
+	(void)conn;
 	client_report(user, ON_CONFIRMED, 0, 0);
 	return 0;
 }
@@ -97,12 +119,13 @@ static int client_on_confirmed(ngtcp2_conn *conn, void *user)
 static int client_on_stateless_reset(ngtcp2_conn *conn, const ngtcp2_pkt_stateless_reset *reset,
 				     void *user)
 {
+	(void)conn, (void)reset;
 	client_report(user, ON_STATELESS_RESET, 0, 0);
 	return 0;
 }
 
 /* ngtcp2 0.12 has no callback for a received STOP_SENDING frame, but logs it. */
-static void client_on_log(void *user, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void client_on_log(void *user, const char *format, ...)
 {
 	if (!strstr(format, "STOP_SENDING"))
 		return;
@@ -146,6 +169,7 @@ void client_free(struct client *c)
 
 /* Returns NULL on failure. `sni`, `ca`, `certificate` and `key` may be NULL. `sni` must outlive the
  * client. */
+/* NOLINTNEXTLINE(readability-function-size): ctypes passes no struct */
 struct client *client_new(client_event_fn *report, const char *sni, char *alpn,
 			  const char *priorities, const char *ca, const char *certificate,
 			  const char *key, uint64_t window, uint64_t connection_window,
@@ -187,7 +211,8 @@ struct client *client_new(client_event_fn *report, const char *sni, char *alpn,
 								 GNUTLS_X509_FMT_PEM)) ||
 	    gnutls_credentials_set(c->session, GNUTLS_CRD_CERTIFICATE, c->credentials) ||
 	    gnutls_alpn_set_protocols(c->session,
-				      &(gnutls_datum_t){ (uint8_t *)alpn, strlen(alpn) }, 1, 0) ||
+				      &(gnutls_datum_t){ (uint8_t *)alpn, (unsigned)strlen(alpn) },
+				      1, 0) ||
 	    (sni && gnutls_server_name_set(c->session, GNUTLS_NAME_DNS, sni, strlen(sni))) ||
 	    ngtcp2_conn_client_new(&c->conn, &ids[0], &ids[1], &c->path.path, NGTCP2_PROTO_VER_V1,
 				   &client_callbacks, &settings, &params, NULL, c)) {
@@ -217,6 +242,7 @@ int client_read(struct client *c, int fd, uint64_t now_ns)
 }
 
 /* `data` must stay valid until it is acknowledged. */
+/* NOLINTNEXTLINE(readability-function-size): likewise */
 ssize_t client_write(struct client *c, uint8_t *packet, size_t size, ssize_t *ret_taken,
 		     int64_t stream, const uint8_t *data, size_t len, int fin, uint64_t now_ns)
 {
@@ -228,8 +254,9 @@ ssize_t client_write(struct client *c, uint8_t *packet, size_t size, ssize_t *re
 ssize_t client_write_close(struct client *c, uint8_t *packet, size_t size, uint64_t code,
 			   uint64_t now_ns)
 {
-	ngtcp2_connection_close_error error = { NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION,
-						code };
+	ngtcp2_connection_close_error error = {
+		.type = NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION, .error_code = code
+	};
 	return ngtcp2_conn_write_connection_close(c->conn, NULL, NULL, packet, size, &error,
 						  now_ns);
 }
