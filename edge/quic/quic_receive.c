@@ -135,10 +135,19 @@ void quic_receive_orphan(struct quic_server *server, const struct quic_datagram 
 
 /* ---- new connections ---- */
 
-static void handshake_charge(struct quic_server *server, mono_t began_at)
+/* Elapsed time would include the time for which a busy host ran other processes. */
+static int64_t thread_cpu_ns(void)
 {
-	server->handshakes_paid_at = mono_max(server->handshakes_paid_at, began_at);
-	server->handshakes_paid_at.ns += HANDSHAKE_COST_FACTOR * (mono_read().ns - began_at.ns);
+	struct timespec time = { 0 };
+
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+	return time.tv_sec * MS_PER_S * NS_PER_MS + time.tv_nsec;
+}
+
+static void handshake_charge(struct quic_server *server, int64_t cpu_before_ns)
+{
+	server->handshakes_paid_at = mono_max(server->handshakes_paid_at, quic_now(server));
+	server->handshakes_paid_at.ns += HANDSHAKE_COST_FACTOR * (thread_cpu_ns() - cpu_before_ns);
 }
 
 /* Returns false if the Initial has a Retry token that is not valid. */
@@ -158,7 +167,7 @@ static bool initial_check_token(struct quic_server *server, struct quic_initial 
 
 static void initial_start_conn(struct quic_server *server, const struct quic_initial *initial)
 {
-	mono_t began_at = mono_read();
+	int64_t cpu_before_ns = thread_cpu_ns();
 	struct quic_conn *conn = quic_conn_new(server, initial);
 
 	if (!conn) {
@@ -172,7 +181,7 @@ static void initial_start_conn(struct quic_server *server, const struct quic_ini
 	} else if (conn->state == QUIC_DEAD) {
 		quic_conn_free(conn); /* at once, so that garbage does not count as a handshake */
 	}
-	handshake_charge(server, began_at);
+	handshake_charge(server, cpu_before_ns);
 }
 
 static void initial_accept(struct quic_server *server, const struct quic_datagram *datagram)
@@ -224,9 +233,9 @@ static void datagram_deliver(struct quic_conn *conn, const struct quic_datagram 
 		quic_conn_read(conn, datagram);
 		return;
 	}
-	mono_t began_at = mono_read();
+	int64_t cpu_before_ns = thread_cpu_ns();
 	quic_conn_read(conn, datagram);
-	handshake_charge(conn->server, began_at);
+	handshake_charge(conn->server, cpu_before_ns);
 }
 
 void quic_receive(struct quic_server *server, const struct quic_datagram *datagram,

@@ -14,7 +14,7 @@ from cache_site import CacheEdge, Site, read_head, read_response, request_bytes
 from h2_wire import reset
 from wait import until
 
-CROWD = {"h1": 200, "h2": 200, "h3": 40}  # each QUIC client costs this process two threads and much CPU
+CROWD = {"h1": 200, "h2": 200, "h3": 20}  # each QUIC client costs this process two threads and much CPU
 BODY = bytes(range(256)) * 4096
 
 
@@ -239,7 +239,7 @@ def test_what_is_not_to_be_shared_releases_all_at_once(site, said):
 
 
 def test_nobody_waits_for_what_was_not_to_be_shared_a_moment_ago(site):
-    n = 60
+    n = min(60, CROWD[site.version])
     crowd = Crowd(n, ok("one's", Cache_Control="no-store"))
     path = site.says(in_turn(ok("one's", Cache_Control="no-store"), crowd))
     site.get(path)

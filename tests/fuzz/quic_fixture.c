@@ -21,7 +21,7 @@ int __real_clock_gettime(clockid_t clock, struct timespec *ret_time);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_time);
 int __wrap_clock_gettime(clockid_t clock, struct timespec *ret_time)
 {
-	if (clock != CLOCK_MONOTONIC)
+	if (clock != CLOCK_MONOTONIC && clock != CLOCK_THREAD_CPUTIME_ID)
 		return __real_clock_gettime(clock, ret_time);
 	*ret_time = (struct timespec){ now_ms / MS_PER_S, now_ms % MS_PER_S * NS_PER_MS };
 	return 0;
