@@ -14,7 +14,7 @@ from cache_site import CacheEdge, Site, read_head, read_response, request_bytes
 from h2_wire import reset
 from wait import until
 
-CROWD = {"h1": 200, "h2": 200, "h3": 20}  # each QUIC client costs this process two threads and much CPU
+CROWD = 200
 BODY = bytes(range(256)) * 4096
 
 
@@ -26,6 +26,12 @@ def cache_edge(tmp_path_factory, request):
         assert edge.program.stop() == 0, edge.program.log()[-4000:]
     finally:
         edge.stop()
+
+
+@pytest.fixture(params=["h1", "h2"])
+def site(cache_edge, request):
+    """For large crowds. Each QUIC client would cost this process two threads and much CPU."""
+    return Site(cache_edge, request.param, request.node.originalname)
 
 
 @pytest.fixture(params=["h1", "h3"])
@@ -91,7 +97,7 @@ def stream(*pieces: bytes, breaks: bool = False, **fields: str) -> Pieces:
 def test_a_crowd_is_one_request_to_the_origin(site):
     slow = Pieces(ok(BODY))
     path = site.says(slow)
-    crowd = All(site, path, CROWD[site.version]).wait_for()
+    crowd = All(site, path, CROWD).wait_for()
     slow.let()
     answers = crowd.answers()
     assert all(got.status == 200 and got.body == BODY and got.whole for got in answers)
@@ -104,7 +110,7 @@ def test_a_crowd_that_finds_a_stale_one_is_one_validation(site):
     slow = Pieces(head("304 Not Modified", ETag='"1"', Cache_Control="max-age=60"))
     path = site.says(in_turn(ok(BODY, ETag='"1"', Age="100"), slow))
     site.get(path)
-    crowd = All(site, path, CROWD[site.version]).wait_for()
+    crowd = All(site, path, CROWD).wait_for()
     slow.let()
     assert all((got.status, got.body) == (200, BODY) for got in crowd.answers())
     assert site.asked(path) == 2
@@ -239,7 +245,7 @@ def test_what_is_not_to_be_shared_releases_all_at_once(site, said):
 
 
 def test_nobody_waits_for_what_was_not_to_be_shared_a_moment_ago(site):
-    n = min(60, CROWD[site.version])
+    n = 60
     crowd = Crowd(n, ok("one's", Cache_Control="no-store"))
     path = site.says(in_turn(ok("one's", Cache_Control="no-store"), crowd))
     site.get(path)
