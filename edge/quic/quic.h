@@ -125,8 +125,7 @@ bool quic_conn_is_closing(const struct quic_conn *conn);
 void quic_conn_credit(struct quic_conn *conn, size_t n);
 /* While it is on, PINGs keep the idle timeout and NAT mappings from expiring. */
 void quic_conn_keep_alive(struct quic_conn *conn, bool on);
-size_t quic_conn_n_held(const struct quic_conn *conn);    /* of all streams */
-uint64_t quic_conn_n_acked(const struct quic_conn *conn); /* likewise */
+uint64_t quic_conn_n_acked(const struct quic_conn *conn); /* bytes of all streams */
 
 /* ---- a stream ---- */
 

@@ -295,11 +295,6 @@ void quic_conn_keep_alive(struct quic_conn *conn, bool on)
 	ngtcp2_conn_set_keep_alive_timeout(conn->library, on ? interval : QUIC_NO_KEEP_ALIVE);
 }
 
-size_t quic_conn_n_held(const struct quic_conn *conn)
-{
-	return conn->n_held;
-}
-
 uint64_t quic_conn_n_acked(const struct quic_conn *conn)
 {
 	return conn->n_acked;
