@@ -128,20 +128,30 @@ def test_random_two_asks_all_but_perhaps_the_slowest(site, way):
     assert len(site.who("two", 80, *way)) >= 3  # of two the better one: the worst of all is that of no two
 
 
+def assert_keys_reach_every_origin(origin_of):
+    """The origins' ports are random, so their hashes differ between runs. 24 keys miss one of four origins in
+    0.4% of the runs; 200 keys practically never do."""
+    found = set()
+    for key in range(1, 201):
+        found.add(origin_of(key))
+        if key >= 24 and found == set(NAMES):
+            return
+    assert found == set(NAMES)
+
+
 def test_one_client_finds_one_origin_and_two_may_find_two(site, way):
     assert len(site.who("client", 12, *way)) == 1
-    found = {site.get("client", *way, "--interface", f"127.0.0.{n}").body for n in range(1, 30)}
-    assert found == set(NAMES)
+    assert_keys_reach_every_origin(lambda n: site.get("client", *way, "--interface", f"127.0.0.{n}").body)
 
 
 @pytest.mark.parametrize("table", ("ring", "maglev"))
 def test_one_key_finds_one_origin(site, way, table):
-    found = {}
-    for n in range(24):
+    def origin_of(n):
         got = site.who(table, 3, *way, "-H", f"X-User: user-{n}")
         assert len(got) == 1
-        found[n] = next(iter(got))
-    assert set(found.values()) == set(NAMES)
+        return next(iter(got))
+
+    assert_keys_reach_every_origin(origin_of)
 
 
 def cookie_of(answer):
