@@ -127,3 +127,17 @@ static inline bool span_to_u64(struct span s, uint64_t max, uint64_t *ret_value)
 	*ret_value = value;
 	return true;
 }
+
+enum { U64_MAX_DIGITS = 20 };
+
+/* The number in decimal, at the end of `digits`. Hot paths use this instead of snprintf(). */
+static inline struct span span_of_u64(uint64_t value, uint8_t digits[static U64_MAX_DIGITS])
+{
+	size_t at = U64_MAX_DIGITS;
+
+	do {
+		digits[--at] = (uint8_t)('0' + value % 10);
+		value /= 10;
+	} while (value);
+	return span_of(digits + at, U64_MAX_DIGITS - at);
+}

@@ -11,14 +11,13 @@ struct alt_svc alt_svc_of(uint16_t port, uint32_t max_age_s)
 	return (struct alt_svc){ max_age_s ? port : 0, max_age_s };
 }
 
-/* Writes the text and then the number so that they end at `end`, and returns their start. */
-static char *prepend_numbered(char *end, struct span text, uint32_t number)
+/* Writes the label and then the number, and returns their end. */
+static char *put_labelled_number(char *at, struct span label, uint32_t number)
 {
-	do {
-		*--end = (char)('0' + number % 10);
-		number /= 10;
-	} while (number);
-	return memcpy(end - text.len, text.at, text.len);
+	uint8_t digits[U64_MAX_DIGITS];
+	struct span text = span_of_u64(number, digits);
+
+	return mempcpy(mempcpy(at, label.at, label.len), text.at, text.len);
 }
 
 /* Returns 0 if there is none. */
@@ -36,12 +35,12 @@ static uint16_t authority_port(struct span authority)
 int alt_svc_add(const struct alt_svc *alt_svc, const struct http_head *request,
 		struct http_head *response, struct arena *arena)
 {
-	char value[sizeof("h3=\":65535\"; ma=4294967295")], *end = value + sizeof(value);
-	char *at = prepend_numbered(end, SPAN_LIT("\"; ma="), alt_svc->max_age_s);
+	char value[sizeof("h3=\":65535\"; ma=4294967295")];
+	char *end = put_labelled_number(value, SPAN_LIT("h3=\":"),
+					authority_port(request->authority) ?: alt_svc->port);
 
-	at = prepend_numbered(at, SPAN_LIT("h3=\":"),
-			      authority_port(request->authority) ?: alt_svc->port);
-	struct span text = arena_copy(arena, span_of(at, (size_t)(end - at)));
+	end = put_labelled_number(end, SPAN_LIT("\"; ma="), alt_svc->max_age_s);
+	struct span text = arena_copy(arena, span_of(value, (size_t)(end - value)));
 
 	if (!text.at)
 		return err_new(-ENOBUFS);

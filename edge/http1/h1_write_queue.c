@@ -31,14 +31,9 @@ void h1_out_fini(struct h1_out *out)
 
 void h1_out_number(struct h1_out *out, uint64_t value)
 {
-	char text[24];
-	size_t at = sizeof(text);
+	uint8_t digits[U64_MAX_DIGITS];
 
-	do {
-		text[--at] = (char)('0' + value % 10);
-		value /= 10;
-	} while (value);
-	h1_out_text(out, span_of(text + at, sizeof(text) - at));
+	h1_out_text(out, span_of_u64(value, digits));
 }
 
 void h1_out_headers(struct h1_out *out, const struct http_head *head)

@@ -121,15 +121,10 @@ static void hpack_put_headers(struct buf *block, const struct http_head *head)
 
 static void hpack_put_length(struct buf *block, uint64_t length)
 {
-	char text[24];
-	size_t at = sizeof(text);
+	uint8_t digits[U64_MAX_DIGITS];
 
-	do {
-		text[--at] = (char)('0' + length % 10);
-		length /= 10;
-	} while (length);
 	hpack_put_known(block, known_names[HTTP_NAME_CONTENT_LENGTH].index,
-			span_of(text + at, sizeof(text) - at));
+			span_of_u64(length, digits));
 }
 
 static void hpack_put_status(struct buf *block, unsigned status)

@@ -15,7 +15,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 
-enum { SCRATCH_BYTES = HTTP_ARENA_BYTES, N_CACHED_HEADERS = 256, MAX_DIGITS = 20 };
+enum { SCRATCH_BYTES = HTTP_ARENA_BYTES, N_CACHED_HEADERS = 256 };
 
 struct cached_header {
 	uint8_t name_len, value_len, encoded_len;
@@ -164,14 +164,9 @@ static void block_add_header(struct h3_qpack *qpack, struct span name, struct sp
 
 static void block_add_number(struct h3_qpack *qpack, struct span name, uint64_t number)
 {
-	uint8_t text[MAX_DIGITS];
-	size_t at = sizeof(text);
+	uint8_t digits[U64_MAX_DIGITS];
 
-	do {
-		text[--at] = (uint8_t)('0' + number % 10);
-		number /= 10;
-	} while (number);
-	block_add_header(qpack, name, span_of(text + at, sizeof(text) - at));
+	block_add_header(qpack, name, span_of_u64(number, digits));
 }
 
 static void block_add_headers(struct h3_qpack *qpack, const struct http_head *head)

@@ -56,21 +56,6 @@ enum exchange_step lookup_serve(struct exchange *x, struct cache_object *object,
 
 /* ---- the head ---- */
 
-enum { MAX_DIGITS = 20 };
-
-/* Returns an empty span if the arena is full. */
-static struct span number_text(struct arena *arena, uint64_t number)
-{
-	uint8_t digits[MAX_DIGITS];
-	size_t n = 0;
-
-	do {
-		digits[MAX_DIGITS - ++n] = (uint8_t)('0' + number % 10);
-		number /= 10;
-	} while (number);
-	return arena_copy(arena, span_of(digits + MAX_DIGITS - n, n));
-}
-
 int serve_add_cache_status(struct exchange *x, struct http_head *head)
 {
 	const struct cache_lookup *lookup = x->lookup;
@@ -103,7 +88,8 @@ static int add_age_header(struct exchange *x, const struct cache_object *object,
 	int64_t age_s = reuse_age_s(&lifetime, now_s);
 	if (x->lookup->outcome == LOOKUP_MISS && age_s == 0)
 		return 0; /* it has just come from the origin */
-	struct span text = number_text(x->arena, (uint64_t)age_s);
+	uint8_t digits[U64_MAX_DIGITS];
+	struct span text = arena_copy(x->arena, span_of_u64((uint64_t)age_s, digits));
 	return text.at ? err_pass(http_head_add(head, HTTP_NAME_AGE, text)) : err_new(-ENOBUFS);
 }
 
