@@ -176,19 +176,25 @@ static void block_add_headers(struct h3_qpack *qpack, const struct http_head *he
 }
 
 /* The prefix says that the block does not refer to the dynamic table (RFC 9204 4.5.1). */
-static bool block_finish(struct h3_qpack *qpack, struct h3_block *ret_block)
+static void block_begin(struct h3_qpack *qpack)
+{
+	buf_reset(&qpack->block);
+	buf_add(&qpack->block, SPAN_LIT("\0\0"));
+}
+
+static bool block_finish(struct h3_qpack *qpack, struct span *ret_block)
 {
 	arena_reset(&qpack->scratch);
-	*ret_block = (struct h3_block){ SPAN_LIT("\0\0"), buf_span(&qpack->block) };
+	*ret_block = buf_span(&qpack->block);
 	return !qpack->block.failed;
 }
 
 bool h3_qpack_encode_response(struct h3_qpack *qpack, const struct http_head *head,
-			      struct span date, struct h3_block *ret_block)
+			      struct span date, struct span *ret_block)
 {
 	bool is_tunnel = head->body == HTTP_BODY_TUNNEL; /* RFC 9220 3: 200 instead of 101 */
 
-	buf_reset(&qpack->block);
+	block_begin(qpack);
 	block_add_number(qpack, SPAN_LIT(":status"), is_tunnel ? 200 : head->status);
 	block_add_headers(qpack, head);
 	if (head->has_length && !is_tunnel)
@@ -199,9 +205,9 @@ bool h3_qpack_encode_response(struct h3_qpack *qpack, const struct http_head *he
 }
 
 bool h3_qpack_encode_trailers(struct h3_qpack *qpack, const struct http_head *trailers,
-			      struct h3_block *ret_block)
+			      struct span *ret_block)
 {
-	buf_reset(&qpack->block);
+	block_begin(qpack);
 	block_add_headers(qpack, trailers);
 	return block_finish(qpack, ret_block);
 }

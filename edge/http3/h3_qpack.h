@@ -21,15 +21,12 @@ void h3_qpack_free(struct h3_qpack *qpack); /* NULL is fine */
 enum h2_decoded h3_qpack_decode(struct h3_qpack *qpack, struct h2_decoder *decoder,
 				struct span block);
 
-/* The parts of a block, which are borrowed until the next call. */
-struct h3_block {
-	struct span prefix, headers;
-};
-/* Adds `date` unless it is empty or the head has one. Both return false without memory. */
+/* Adds `date` unless it is empty or the head has one. Both return false without memory, and the
+ * block is valid until the next call. */
 bool h3_qpack_encode_response(struct h3_qpack *qpack, const struct http_head *head,
-			      struct span date, struct h3_block *ret_block);
+			      struct span date, struct span *ret_block);
 bool h3_qpack_encode_trailers(struct h3_qpack *qpack, const struct http_head *trailers,
-			      struct h3_block *ret_block);
+			      struct span *ret_block);
 
 /* Check the client's encoder and decoder streams, on which only "Set Dynamic Table Capacity" to 0
  * and "Stream Cancellation" are valid. *in_integer starts as false. */

@@ -234,8 +234,8 @@ static void request_serve(struct h3_request *request)
 		request->wants_space = false;
 		request->events->on_writable(request->exchange);
 	} else if (quic->fin_sent && (!h3_request_is_tunnel(request) || request->body_done)) {
-		request_finish(
-			request); /* a tunnel lasts until the client has ended its side too */
+		/* A tunnel lasts until the client has ended its side too. */
+		request_finish(request);
 	}
 }
 

@@ -36,37 +36,34 @@ static bool frame_header_queue(struct quic_stream *stream, enum h3_frame_type ty
 	return quic_stream_copy(stream, span_of(header, (size_t)(end - header)));
 }
 
-static void response_queue_block(struct h3_request *request, const struct h3_block *block)
+static void response_queue_block(struct h3_request *request, struct span block)
 {
 	struct quic_stream *stream = &request->stream.quic;
 
 	if (response_is_wanted(request))
-		response_check_queued(request,
-				      frame_header_queue(stream, H3_HEADERS,
-							 block->prefix.len + block->headers.len) &&
-					      quic_stream_copy(stream, block->prefix) &&
-					      quic_stream_copy(stream, block->headers));
+		response_check_queued(request, frame_header_queue(stream, H3_HEADERS, block.len) &&
+						       quic_stream_copy(stream, block));
 }
 
 static int response_queue_head(struct h3_request *request, const struct http_head *head,
 			       struct span date)
 {
-	struct h3_block block;
+	struct span block;
 
 	if (!h3_qpack_encode_response(request->stream.conn->server->qpack, head, date, &block))
 		return err_new(-ENOBUFS);
-	response_queue_block(request, &block);
+	response_queue_block(request, block);
 	return 0;
 }
 
 static void response_end(struct h3_request *request)
 {
 	const struct http_head *trailers = TAKE(request->out_trailers);
-	struct h3_block block;
+	struct span block;
 
 	if (trailers && trailers->n_headers) {
 		if (h3_qpack_encode_trailers(request->stream.conn->server->qpack, trailers, &block))
-			response_queue_block(request, &block);
+			response_queue_block(request, block);
 		else
 			response_check_queued(request, false);
 	}
@@ -134,9 +131,9 @@ static void h3_want_body(struct responder *responder)
 	if (request->head.body == HTTP_BODY_NONE || request->body_timed_out || request->body_done ||
 	    request->wants_body)
 		return;
+	/* If the 100 cannot be queued, the client sends its body after a timeout. */
 	if (request->continue_due && !request->head_sent && chain_empty(&request->in))
-		response_queue_head(request, &proceed,
-				    SPAN_NONE); /* if not, the client times out */
+		response_queue_head(request, &proceed, SPAN_NONE);
 	request->continue_due = false;
 	request->wants_body = true;
 	progress_begin(&request->body_progress, h3_now(conn), h3_request_body_limit(request));

@@ -41,21 +41,12 @@ static int decode(enum h2_block kind, struct span block)
 	return outcome == H2_DECODED ? h2_decode_end(&decoder, false) : (int)outcome;
 }
 
-static void block_decode(enum h2_block kind, const struct h3_block *block)
-{
-	CLEANUP(buf_fini) struct buf bytes = { .max_bytes = 1000 };
-
-	buf_add(&bytes, block->prefix);
-	buf_add(&bytes, block->headers);
-	assert_int_equal(decode(kind, buf_span(&bytes)), H2_DECODED);
-}
-
 static void response_round_trip(void)
 {
-	struct h3_block block;
+	struct span block;
 
 	assert_true(h3_qpack_encode_response(qpack, &head, SPAN_LIT("today"), &block));
-	block_decode(H2_BLOCK_RESPONSE, &block);
+	assert_int_equal(decode(H2_BLOCK_RESPONSE, block), H2_DECODED);
 }
 
 static void assert_header(size_t i, const char *name, const char *value)
@@ -139,12 +130,12 @@ static void tunnel_has_status_200_and_no_length(void **state)
 
 static void trailers_have_only_their_headers(void **state)
 {
-	struct h3_block block;
+	struct span block;
 
 	(void)state;
 	assert_int_equal(http_head_add_other(&head, SPAN_LIT("Grpc-Status"), SPAN_LIT("0")), 0);
 	assert_true(h3_qpack_encode_trailers(qpack, &head, &block));
-	block_decode(H2_BLOCK_TRAILERS, &block);
+	assert_int_equal(decode(H2_BLOCK_TRAILERS, block), H2_DECODED);
 	assert_int_equal(decoded.n_headers, 1);
 	assert_header(0, "grpc-status", "0");
 }
