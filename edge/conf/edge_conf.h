@@ -161,6 +161,8 @@ extern const struct conf_section edge_section;
 
 /* The address to which other edges forward requests. Its len is 0 if no listener has `rescue`. */
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
+/* The port on which clients reach the listener. */
+uint16_t listener_public_port(const struct listener_section *listener);
 /* The ports that the default probe connects to. */
 struct public_ports edge_conf_public_ports(const struct edge_conf *edge);
 bool edge_conf_has_http3(const struct edge_conf *edge); /* on any listener */

@@ -17,7 +17,7 @@ static enum listener_rank listener_port_rank(const struct listener_section *list
 	return listener->tls.set ? RANK_HTTPS : RANK_HTTP;
 }
 
-static uint16_t listener_public_port(const struct listener_section *listener)
+uint16_t listener_public_port(const struct listener_section *listener)
 {
 	return listener->public_port ? (uint16_t)listener->public_port
 				     : addr_port(&listener->address);

@@ -248,11 +248,10 @@ static struct exchange_source exchange_source_of(struct edge_worker *worker,
 {
 	if (!section)
 		return (struct exchange_source){ .ctx = &worker->ctx };
-	uint32_t port = section->public_port ?: addr_port(&section->address);
 	uint32_t max_age_s = (uint32_t)(edge->http3.alt_svc_max_age_ms / MS_PER_S);
 
 	return (struct exchange_source){ &worker->ctx, span_str(section->name),
-					 alt_svc_of((uint16_t)port,
+					 alt_svc_of(listener_public_port(section),
 						    section->http3 ? max_age_s : 0) };
 }
 
