@@ -72,6 +72,7 @@ void conf_free(struct conf *conf)
 	json_decref(conf->templates);
 	arena_fini(&conf->arena);
 	free(conf->positions);
+	free(conf->position_slots);
 	free(conf->dir);
 	OBJ_FREE(conf);
 }

@@ -49,6 +49,8 @@ void *conf_list_extend(struct conf *conf, const struct conf_section *section, co
 		conf_bind_defaults(conf, section, copy + i * section->struct_size);
 	for (size_t i = 0; n && i < conf->n_positions; i++)
 		move_position(conf, &conf->positions[i], &move);
+	if (n)
+		conf_pos_reindex(conf);
 	for (size_t i = 0; i < conf->n_damaged; i++)
 		move_position(conf, &conf->damaged[i], &move);
 	return conf->no_memory ? NULL : copy;

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_errors: configuration errors and warnings, their positions, and spelling suggestions.
- * Positions are recorded for address ranges, inner after outer. An error uses the smallest range
- * that contains its value, so an absent key is reported at its section.
+ * conf_errors: configuration errors and warnings, and spelling suggestions.
  */
 #include "core/conf/conf_priv.h"
 
@@ -64,46 +62,6 @@ void conf_report(struct conf *conf, struct conf_errors *list, struct conf_pos po
 	va_end(args);
 }
 
-struct conf_pos conf_pos_at(yaml_mark_t mark)
-{
-	return (struct conf_pos){ .file_index = (uint16_t)mark.index,
-				  .line = (unsigned)mark.line + 1,
-				  .column = (unsigned)mark.column + 1 };
-}
-
-void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark)
-{
-	if (conf->n_positions == conf->cap_positions) {
-		size_t cap = conf->cap_positions ? conf->cap_positions * 2 : 256;
-		struct conf_pos *positions = reallocarray(conf->positions, cap, sizeof(*positions));
-		if (!positions) {
-			conf->no_memory = true;
-			return;
-		}
-		conf->positions = positions;
-		conf->cap_positions = cap;
-	}
-	struct conf_pos *pos = &conf->positions[conf->n_positions++];
-
-	*pos = conf_pos_at(mark);
-	pos->at = at;
-	pos->len = len;
-}
-
-/* The smallest range that contains the address. On a tie the later, inner one wins. */
-const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at)
-{
-	const struct conf_pos *best = NULL;
-
-	for (size_t i = 0; i < conf->n_positions; i++) {
-		const struct conf_pos *pos = &conf->positions[i];
-		if (at >= pos->at && (size_t)(at - pos->at) < pos->len &&
-		    (!best || pos->len <= best->len))
-			best = pos;
-	}
-	return best;
-}
-
 /* Skips the linear search, and returns NULL, if the list is full. */
 static const struct conf_pos *error_pos(const struct conf *conf, const struct conf_errors *errors,
 					const void *value)
@@ -149,20 +107,6 @@ void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
 	insert_conf_error(conf, &conf->warnings, error_pos(conf, &conf->warnings, value), fmt,
 			  args);
 	va_end(args);
-}
-
-unsigned conf_line(const struct conf *conf, const void *value)
-{
-	const struct conf_pos *pos = conf_pos_find(conf, value);
-
-	return pos ? pos->line : 0;
-}
-
-bool conf_is_set(const struct conf *conf, const void *value)
-{
-	const struct conf_pos *pos = conf_pos_find(conf, value);
-
-	return pos && pos->at == value && pos->len == 1;
 }
 
 size_t conf_n_errors(const struct conf *conf)

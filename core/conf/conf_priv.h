@@ -77,6 +77,7 @@ struct conf {
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings;
 	struct conf_pos *positions; /* owned; inner after outer */
+	uint32_t *position_slots;   /* owned; a hash table of `positions` */
 	size_t n_positions, cap_positions;
 	struct conf_path *paths; /* all bound paths */
 	bool no_memory;          /* sticky: reading ends with -ENOMEM */
@@ -137,13 +138,17 @@ void conf_protect(struct conf *conf, const char *path);
 /* Call it once `protected_paths` and `allowed_dirs` are complete. */
 void conf_confine_begin(struct conf *conf);
 
-/* conf_errors.c */
+/* conf_positions.c */
 struct conf_pos conf_pos_at(yaml_mark_t mark);
+void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
 /* The position of a bound value. NULL: none. */
 const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at);
+/* Call it after changing the address of a position. */
+void conf_pos_reindex(struct conf *conf);
+
+/* conf_errors.c */
 __attribute__((format(printf, 4, 5))) void conf_report(struct conf *conf, struct conf_errors *list,
 						       struct conf_pos pos, const char *fmt, ...);
-void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
 /* The only section, one or else two levels below this one, that has the key. NULL: none. */
 const struct conf_section *conf_key_home(const struct conf_section *section, struct span name);
 /* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */
