@@ -23,7 +23,7 @@ from program import BIN, ROOT, STOP_S, is_stopped
 from relay import enter
 from wait import until
 
-START_S = 120
+START_S = 300  # each GTM loads the GeoIP database twice, at a low priority and behind the other tests
 
 
 def send(pids: list[int], number: int) -> None:
