@@ -24,12 +24,10 @@ static uint32_t *position_slot(const struct conf *conf, const uint8_t *at)
 	return &conf->position_slots[i];
 }
 
-/* The smallest range that starts at the address, or NULL. */
-static const struct conf_pos *position_starting_at(const struct conf *conf, const uint8_t *at)
+/* The index plus 1 of the smallest range that starts at the address, or 0. */
+static uint32_t position_starting_at(const struct conf *conf, const uint8_t *at)
 {
-	uint32_t slot = conf->n_positions ? *position_slot(conf, at) : 0;
-
-	return slot ? &conf->positions[slot - 1] : NULL;
+	return conf->n_positions ? *position_slot(conf, at) : 0;
 }
 
 /* Of two equal ranges, the later one is the inner one. */
@@ -92,10 +90,11 @@ void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mar
 
 const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at)
 {
-	const struct conf_pos *best = position_starting_at(conf, at);
+	uint32_t found = position_starting_at(conf, at);
+	const struct conf_pos *best = NULL;
 
-	if (best)
-		return best;
+	if (found)
+		return &conf->positions[found - 1];
 	for (size_t i = 0; i < conf->n_positions; i++) {
 		const struct conf_pos *pos = &conf->positions[i];
 		if (at >= pos->at && (size_t)(at - pos->at) < pos->len &&
@@ -114,7 +113,7 @@ unsigned conf_line(const struct conf *conf, const void *value)
 
 bool conf_is_set(const struct conf *conf, const void *value)
 {
-	const struct conf_pos *pos = position_starting_at(conf, value);
+	uint32_t found = position_starting_at(conf, value);
 
-	return pos && pos->len == 1;
+	return found && conf->positions[found - 1].len == 1;
 }
