@@ -14,6 +14,11 @@ static const char *nginx_conf_directory(struct import *import)
 	return import_copy(import, span_of(import->directory, (size_t)(slash - import->directory)));
 }
 
+static bool nginx_has_http_server(struct directive *root)
+{
+	return nginx_own(nginx_own(root, "http") ?: root, "server");
+}
+
 static void translate_nginx(struct import *import, const char *file, struct span text)
 {
 	CLEANUP(json_drop) json_t *maps = json_object(), *logs = json_object();
@@ -48,7 +53,7 @@ static void translate_nginx(struct import *import, const char *file, struct span
 		      nginx.needs_request_id ? "true" : NULL);
 	if (tree_get(import->config, "listeners"))
 		nginx_report_unused(&nginx, nginx.root);
-	else
+	else if (import->n_errors == 0 || !nginx_has_http_server(nginx.root))
 		import_report(import, nginx.root, FINDING_ERROR,
 			      "no server block is translated; import nginx.conf or a site's file, "
 			      "and put single locations into `server { ... }`");

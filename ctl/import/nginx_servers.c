@@ -113,7 +113,7 @@ static void add_http3(struct http_section *http, struct directive *block)
 		if (!use->has_quic && tree_get(use->port->listener, "http3"))
 			NGINX_WARN(http->nginx, use->server,
 				   "another server on this address has `quic`, so this one also "
-				   "serves HTTP/3; give each its own address");
+				   "serves HTTP/3; to prevent that, give it its own address");
 	}
 }
 

@@ -194,6 +194,11 @@ def test_quic_that_is_not_translated_is_reported(tmp_path, text, message):
     assert not http3_addresses(yaml.safe_load(done.stdout))
 
 
+def test_a_server_with_only_quic_gets_only_the_error_about_its_listener(tmp_path):
+    messages = run_import(tmp_path, "server { listen 443 quic; }", "--partial").stderr
+    assert "serves HTTP/3 only beside TLS over TCP" in messages and "no server block" not in messages
+
+
 def test_servers_share_their_listeners_http3_settings(tmp_path):
     text = "".join(tls_server(f"server_name {name}; {body}") for name, body in [
         ("a", "listen 443 quic; add_header Alt-Svc 'h3=\":443\"; ma=60';"),
