@@ -18,7 +18,9 @@ static const struct {
 	{ "listeners*.tls", "session_tickets", "it belongs in the top-level `tls`, which applies to all listeners" },
 	{ "services*", "health_check", "it belongs in `pools[]`; define a pool with these origins there, and write `proxy: POOL`" },
 	{ "http3", "@(true|on|yes|enable?(d)|listen*|port)", "this section only tunes HTTP/3; enable it with `http3: true` on a listener that has `tls`" },
-	{ "*", "@(quic|h3)", "write `http3: true` on a listener that has `tls`" },
+	{ "*", "@(quic|h3|http3)", "write `http3: true` on a listener that has `tls`" },
+	{ "listeners*", "reuseport", "remove it; the edge sets SO_REUSEPORT automatically" },
+	{ "*tls", "?(ssl_)early_data", "TLS early data (0-RTT) is not supported" },
 	{ "*", "proxy_pass", "use a route's `proxy`, as in `proxy: 127.0.0.1:8000`" },
 	{ "*", "?(php_)fastcgi?(_*)", "FastCGI is not supported; put an HTTP server in front of the application" },
 };
@@ -65,6 +67,8 @@ static void advise_on_value(const struct conf_key *key, struct span text, struct
 		buf_add_str(out, "the edge does not use HTTP/3 to origins");
 	else if (names_http3 && strcmp(key->name, "http") == 0)
 		buf_add_str(out, "enable HTTP/3 with `http3: true` on a listener that has `tls`");
+	else if (advice_matches("* quic?( *)", text))
+		buf_add_str(out, "write only the address, and add `tls` and `http3: true`");
 	else
 		advise_on_origin(key, text, out);
 }

@@ -177,8 +177,12 @@ void listeners_check(struct conf *conf, const struct edge_conf *edge)
 			if (addr_port(&listener->address) != 0 &&
 			    addr_shares_socket(&edge->listeners[j].address, &listener->address))
 				conf_error(conf, &listener->address,
-					   "another listener has the address %s",
-					   addr_text(&listener->address, text));
+					   "another listener has the address %s%s",
+					   addr_text(&listener->address, text),
+					   listener->http3 != edge->listeners[j].http3
+						   ? "; one listener with `tls` and `http3: true` "
+						     "serves both TCP and UDP"
+						   : "");
 		}
 		rescue_listener_check(conf, edge, listener);
 		tcp_listener_check(conf, edge, &listener->tcp);
