@@ -57,9 +57,10 @@ def test_clients_leave_origins_that_fail_hang_or_are_overloaded(site):
         stack.callback(site.origin(EU, "hangs").stop)  # which ends the requests that hang
         clients["hangs"].wait_for_successes(8)
         site.origin(EU, "hangs").answers["/"] = hang
+        until(lambda: moves(site, "hangs"), "clients of hangs are moved", 120)
+        assert all(result.status == 200 for result in clients["hangs"].results), "no request had to time out first"
         for service in clients:
             until(lambda: moves(site, service), f"clients of {service} are moved", 120)
-        assert all(result.status == 200 for result in clients["hangs"].results), "no request had to time out first"
         for service, each in clients.items():
             regions = {result.region for result in each.wait_for_successes(12)}
             assert EU not in regions or service == "overloaded", service
