@@ -29,6 +29,15 @@ static inline mono_t mono_read(void)
 	return (mono_t){ (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec };
 }
 
+/* The calling thread's CPU time, for work budgets: preemption does not count as work. */
+static inline int64_t thread_cpu_ns(void)
+{
+	struct timespec ts = { 0 };
+
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
+	return (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec;
+}
+
 /* Unix time, where loop_wall_s() is too coarse. Any thread. */
 static inline int64_t wall_read_us(void)
 {

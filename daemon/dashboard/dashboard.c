@@ -81,15 +81,6 @@ static void serve_events(struct admin_request *request, void *arg)
 					    events));
 }
 
-/* Uses CPU time, so that preemption does not count as work. */
-static int64_t thread_time_us(void)
-{
-	struct timespec ts = { 0 };
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-	return ts.tv_sec * 1000000 + ts.tv_nsec / NS_PER_US;
-}
-
 static void write_overview_body(struct admin_request *request, void *arg)
 {
 	const struct buf *text = arg;
@@ -127,7 +118,8 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 	stream_overview(dashboard, &text);
 
 	mono_t now = mono_read();
-	dashboard->next_round_at = mono_add_us(now, REST_PER_WORK * (thread_time_us() - began_us));
+	dashboard->next_round_at =
+		mono_add_us(now, REST_PER_WORK * (thread_cpu_ns() / NS_PER_US - began_us));
 	if (admin_sse_has_readers(&dashboard->stream))
 		loop_timer_set(&dashboard->timer,
 			       mono_max(dashboard->next_round_at, mono_add_ms(now, PERIOD_MS)));
@@ -138,7 +130,7 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 static void round_end_locally(struct dashboard *dashboard)
 {
 	const struct dashboard_setup *setup = &dashboard->setup;
-	int64_t began_us = thread_time_us();
+	int64_t began_us = thread_cpu_ns() / NS_PER_US;
 	CLEANUP(json_drop) json_t *decided = setup->decide ? setup->decide(setup->arg) : NULL;
 	CLEANUP(json_drop) json_t *overview = overview_new(*setup->view, decided);
 
@@ -151,7 +143,7 @@ static void round_end_locally(struct dashboard *dashboard)
 static void on_gtm_overview(const struct rpc_response *answer, void *arg)
 {
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
-	int64_t began_us = thread_time_us();
+	int64_t began_us = thread_cpu_ns() / NS_PER_US;
 	char error[160];
 	CLEANUP(json_drop)
 	json_t *overview = json_from(answer->body, MAX_BYTES, error, sizeof(error));

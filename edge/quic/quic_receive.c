@@ -135,15 +135,6 @@ void quic_receive_orphan(struct quic_server *server, const struct quic_datagram 
 
 /* ---- new connections ---- */
 
-/* Elapsed time would include the time for which a busy host ran other processes. */
-static int64_t thread_cpu_ns(void)
-{
-	struct timespec time = { 0 };
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-	return time.tv_sec * MS_PER_S * NS_PER_MS + time.tv_nsec;
-}
-
 static void handshake_charge(struct quic_server *server, int64_t cpu_before_ns)
 {
 	server->handshakes_paid_at = mono_max(server->handshakes_paid_at, quic_now(server));
