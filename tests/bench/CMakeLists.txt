@@ -13,3 +13,5 @@ meridian_micro_bench(micro_route edge-lib)
 meridian_micro_bench(micro_guard edge-lib)
 meridian_micro_bench(micro_answer test-dns-stage gtm-lib)
 meridian_micro_bench(micro_steer test-bridge gtm-lib)
+
+meridian_pytest(bench.paired ${CMAKE_CURRENT_SOURCE_DIR}/test_paired.py unit)

@@ -16,6 +16,8 @@ import statistics
 import subprocess
 import tempfile
 
+from servers import prepare_tls
+
 SIZES = {"1k": 1 << 10, "100k": 100 << 10, "10m": 10 << 20}
 NGINX = """worker_processes 1; pid @DIR@/nginx.pid; error_log @DIR@/error.log;
 events { worker_connections 9000; }
@@ -95,9 +97,7 @@ def main() -> None:
             path.chmod(0o755)
         for name, size in SIZES.items():
             (work / "www" / name).write_bytes(os.urandom(size))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
-                        "-nodes", "-days", "30", "-subj", "/CN=bench", "-keyout", work / "key.pem",
-                        "-out", work / "cert.pem"], check=True, capture_output=True)
+        prepare_tls(work)
         for listener in ("http", "https"):
             for size in SIZES:
                 if args.only in f"{listener} {size}":

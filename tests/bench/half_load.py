@@ -15,6 +15,8 @@ import statistics
 import subprocess
 import tempfile
 
+from servers import prepare_tls
+
 CLIENTS = 16
 CASES = {"h1-half-load": ("http", "--h1"), "tls-half-load": ("https", "--h1")}
 
@@ -75,12 +77,7 @@ def main():
     bench = referee_module(args.referee)
     work = pathlib.Path(tempfile.mkdtemp(prefix="bench-"))
     os.chmod(work, 0o755)
-    cert, key, pem = work / "cert.pem", work / "key.pem", work / "both.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                    "-days", "30", "-subj", "/CN=bench", "-keyout", key, "-out", cert], check=True, capture_output=True)
-    pem.write_text(cert.read_text() + key.read_text())
-    for path in (cert, key, pem):
-        os.chmod(path, 0o644)
+    cert, key, pem = prepare_tls(work)
     subprocess.run(["cc", "-O2", "-o", work / "origin", args.referee / "origin.c"], check=True)
     port = bench.free_port()
     origin = subprocess.Popen(["taskset", "-c", "1", work / "origin", str(port)])

@@ -8,7 +8,6 @@ Each server runs one worker on core 0. The clients (gtlsclient) and the origin r
 configurations are those of the other proxy benchmarks, with HTTP/3 added. docs/reference/performance.md has the method."""
 import argparse
 import contextlib
-import json
 import os
 import pathlib
 import statistics
@@ -16,34 +15,17 @@ import subprocess
 import sys
 import tempfile
 
-HERE = pathlib.Path(__file__).resolve().parent
+import paired
+from servers import HERE, edit_spec, loader, prepare_tls, read_spec, write_spec
+
 # name: path, body size, requests per round, target ratio
 SCENARIOS = {
-    "hit-1k": ("/c/1k", 1024, 48000, 0.8),
-    "hit-100k": ("/c/100k", 102400, 3200, 0.9),
-    "proxy-1k": ("/p/1k", 1024, 24000, 1.0),
+    "hit-1k": ("/c/1k", 1024, 8000, 0.8),
+    "hit-100k": ("/c/100k", 102400, 400, 0.9),
+    "proxy-1k": ("/p/1k", 1024, 4000, 1.0),
 }
 CLIENT = ["taskset", "-c", "1", "gtlsclient", "--exit-on-all-streams-close", "--timeout=10s", "--groups=-GROUP-ALL:+GROUP-X25519",
           "--ciphers=NORMAL:-VERS-ALL:+VERS-TLS1.3:-CIPHER-ALL:+AES-128-GCM"]
-
-
-def loader(root: pathlib.Path) -> list[str]:
-    """The command prefix that runs a program with the root's shared libraries."""
-    path = next(root.glob("usr/lib/*-linux-gnu/ld-linux*.so.?"))
-    return [str(path), "--library-path", str(path.parent)]
-
-
-def write_spec(path: pathlib.Path, base: pathlib.Path, program: list[str], edits: dict[str, str]) -> pathlib.Path:
-    """Writes a copy of the target file `base`, with another program and with text replaced in its configuration."""
-    spec = json.loads(base.read_text())
-    [(name, lines)] = spec["files"].items()
-    text = "\n".join(lines)
-    for old, new in edits.items():
-        if old not in text:
-            sys.exit(f"{base} does not contain '{old}': update {__file__}")
-        text = text.replace(old, new)
-    path.write_text(json.dumps({"name": path.stem, "start": program + spec["start"][1:], "files": {name: text}}))
-    return path
 
 
 def write_specs(args: argparse.Namespace, work: pathlib.Path) -> list[pathlib.Path]:
@@ -53,9 +35,9 @@ def write_specs(args: argparse.Namespace, work: pathlib.Path) -> list[pathlib.Pa
     builds = {"meridian": [f"{args.build}/bin/meridian-edge"]}
     if args.debian13_build:
         builds["meridian-debian13"] = [*loader(args.root), f"{args.debian13_build}/bin/meridian-edge"]
-    return [write_spec(work / "nginx.json", args.referee / "edge/targets/nginx.json",
-                       [*loader(args.root), f"{args.root}/usr/sbin/nginx"], nginx),
-            *(write_spec(work / f"{name}.json", HERE / "meridian-edge.json", program, edge) for name, program in builds.items())]
+    peer = read_spec(args.referee / "edge/targets/nginx.json", program=[*loader(args.root), f"{args.root}/usr/sbin/nginx"])
+    specs = [edit_spec(read_spec(HERE / "meridian-edge.json", name, program), edge) for name, program in builds.items()]
+    return [write_spec(spec, work) for spec in (edit_spec(peer, nginx), *specs)]
 
 
 def client_command(target, path: str, *options: str) -> list[str]:
@@ -111,36 +93,27 @@ def measure(scenario: str, specs: list[pathlib.Path], args: argparse.Namespace, 
             origin.terminate()  # A cache miss now fails.
         for _ in range(args.rounds):
             for target in targets:
-                before = edge_bench.cpu_seconds(target.pids())
+                before = paired.cpu_ns(target.pids())
                 load(target, path, size, args.connections, requests)
-                costs[target.name].append((edge_bench.cpu_seconds(target.pids()) - before) * 1e6 / (requests * args.connections))
+                costs[target.name].append((paired.cpu_ns(target.pids()) - before) / 1000 / (requests * args.connections))
             targets.reverse()
     return costs
 
 
-def cell(values: list[float], digits: int) -> str:
-    return f"{statistics.median(values):.{digits}f} ({min(values):.{digits}f} to {max(values):.{digits}f})"
-
-
 def run(args: argparse.Namespace, work: pathlib.Path) -> None:
     sys.path.append(str(args.referee / "edge"))
-    for command in (["ip", "link", "set", "lo", "mtu", "1500"],
-                    ["cc", "-O2", "-o", "origin", args.referee / "edge/origin.c"],
-                    "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost "
-                    "-keyout key.pem -out cert.pem".split()):
-        subprocess.run(command, cwd=work, check=True, capture_output=True)
-    (work / "openssl.cnf").touch()
-    os.environ["OPENSSL_CONF"] = str(work / "openssl.cnf")
+    subprocess.run(["ip", "link", "set", "lo", "mtu", "1500"], check=True)
+    subprocess.run(["cc", "-O2", "-o", work / "origin", args.referee / "edge/origin.c"], check=True)
+    prepare_tls(work)
     specs = write_specs(args, work)
-    print(f"{args.connections} connections with {args.streams} streams each; median (range) of {args.rounds} rounds\n\n"
+    print(f"{args.connections} connections with {args.streams} streams each; median (95% interval) of {args.rounds} rounds\n\n"
           "| Scenario | Build | Meridian, µs | nginx, µs | Ratio | Target |\n" + "| --- " * 6 + "|")
     for scenario in args.scenario or SCENARIOS:
         costs = measure(scenario, specs, args, work)
         nginx = costs.pop("nginx")
         for name, edge in costs.items():
-            ratios = [ours / theirs for ours, theirs in zip(edge, nginx)]
-            print(f"| {scenario} | {name} | {cell(edge, 1)} | {cell(nginx, 1)} | {cell(ratios, 2)} | {SCENARIOS[scenario][3]} |",
-                  flush=True)
+            print(f"| {scenario} | {name} | {statistics.median(edge):.1f} | {statistics.median(nginx):.1f} "
+                  f"| {paired.ratio_text(edge, nginx)} | {SCENARIOS[scenario][3]} |", flush=True)
 
 
 def absolute(text: str) -> pathlib.Path:
@@ -152,10 +125,10 @@ def main() -> None:
     parser.add_argument("referee", type=absolute)
     parser.add_argument("--build", type=absolute, default=HERE.parents[1] / "build/release", help="a build for this host")
     parser.add_argument("--debian13-build", type=absolute, help="also measure this build, with the libraries of --root")
-    parser.add_argument("--root", type=absolute, default=HERE.parents[1] / "build/debian13-nginx",
+    parser.add_argument("--root", type=absolute, default=HERE.parents[1] / "build/debian13-peers",
                         help="a Debian 13 root that contains nginx; created with mmdebstrap if it does not exist")
     parser.add_argument("--scenario", action="append", choices=SCENARIOS)
-    parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--rounds", type=int, default=21)
     parser.add_argument("--connections", type=int, default=8)
     parser.add_argument("--streams", type=int, default=16, help="concurrent requests per connection")
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
@@ -163,7 +136,7 @@ def main() -> None:
     if not args.isolated:
         if not args.root.exists():
             args.root.parent.mkdir(parents=True, exist_ok=True)
-            subprocess.run(["mmdebstrap", "--variant=extract", "--include=nginx", "trixie", args.root], check=True)
+            subprocess.run(["mmdebstrap", "--variant=extract", "--include=nginx,haproxy", "trixie", args.root], check=True)
         isolate = HERE.parent / "e2e/run_isolated"
         os.execv(isolate, [isolate, sys.executable, "-B", *sys.argv, "--isolated"])
     with tempfile.TemporaryDirectory(prefix="bench-") as directory:

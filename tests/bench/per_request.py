@@ -19,6 +19,8 @@ import subprocess
 import sys
 import tempfile
 
+from servers import prepare_tls
+
 HERE = pathlib.Path(__file__).resolve().parent
 SCENARIOS = ("h1-proxy-1k", "tls-proxy-1k", "tls-proxy-100k", "h2-proxy-1k", "tls-handshake")
 # What stands in a column of its own; the rest is "other".
@@ -109,12 +111,7 @@ def main() -> None:
     bench = referee_module(args.referee)
     work = pathlib.Path(tempfile.mkdtemp(prefix="bench-"))
     work.chmod(0o755)
-    cert, key, pem = work / "cert.pem", work / "key.pem", work / "both.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                    "-days", "30", "-subj", "/CN=bench", "-keyout", key, "-out", cert], check=True, capture_output=True)
-    pem.write_text(cert.read_text() + key.read_text())
-    for path in (cert, key, pem):
-        path.chmod(0o644)
+    cert, key, pem = prepare_tls(work)
     subprocess.run(["cc", "-O2", "-o", work / "origin", args.referee / "origin.c"], check=True)
     port = bench.free_port()
     origin = subprocess.Popen(["taskset", "-c", "1", work / "origin", str(port)])
