@@ -23,6 +23,7 @@ pkg_check_modules(CRYPT REQUIRED IMPORTED_TARGET libcrypt>=4.4)
 pkg_check_modules(PROTOBUFC REQUIRED IMPORTED_TARGET libprotobuf-c)
 pkg_check_modules(LDNS REQUIRED IMPORTED_TARGET ldns)
 pkg_check_modules(FSTRM REQUIRED IMPORTED_TARGET libfstrm)
+pkg_check_modules(XDP REQUIRED IMPORTED_TARGET libxdp>=1.3 libbpf>=1.0)
 pkg_check_modules(MAXMINDDB REQUIRED IMPORTED_TARGET libmaxminddb)
 pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka)
 pkg_check_modules(BROTLIDEC IMPORTED_TARGET libbrotlidec) # tests decode what we compress

@@ -89,6 +89,7 @@ static const struct digest_rule {
 	{ "dns.listen",                       PER_HOST, NULL },
 	{ "dns.workers",                      PER_HOST, NULL },
 	{ "dns.pin_workers",                  PER_HOST, NULL },
+	{ "dns.xdp",                          PER_HOST, NULL },
 	{ "dns.tcp_connections",              PER_HOST, NULL },
 	{ "dns.tls.listen",                   PER_HOST, NULL },
 	{ "dns.tls.key",                      PER_HOST, NULL },

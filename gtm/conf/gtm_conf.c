@@ -6,6 +6,7 @@
 #include "gtm/conf/gtm_conf.h"
 
 #include <ctype.h>
+#include <net/if.h>
 
 #include "core/base/obj.h"
 #include "core/conf/conf_confine.h"
@@ -247,11 +248,23 @@ static const struct conf_section tls_section = {
 	.help = "DNS over TLS (DoT, RFC 7858). A reload reads the certificate again.",
 };
 
+static const struct conf_key xdp_keys[] = {
+	CONF_LIST_OF(struct gtm_xdp_conf, interfaces, n_interfaces, CONF_TYPE_STRING, CONF_REQUIRED, "The Ethernet interfaces, such as `eth0`, on which UDP queries to the addresses of `dns.listen` use AF_XDP."),
+	CONF_COUNT  (struct gtm_xdp_conf, ring_size, 64, 32768, "2048", "The number of packets in the receive ring and in the transmit ring of each queue, a power of 2. A queue locks 4 KiB of memory for each."),
+	CONF_BOOL   (struct gtm_xdp_conf, zero_copy, "true", "Uses zero-copy mode if the driver supports it. `false` forces copy mode."),
+	CONF_END
+};
+static const struct conf_section xdp_section = {
+	.name = "dns.xdp", .struct_size = sizeof(struct gtm_xdp_conf), .keys = xdp_keys,
+	.help = "DNS over UDP through AF_XDP, which bypasses the kernel's network stack, including its firewall and routing. If the set-up fails, the GTM logs the reason and uses sockets. See docs/guides/dns/af-xdp.md.",
+};
+
 static const struct conf_key dns_keys[] = {
 	{ .name = "listen", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_dns_conf, listen), .n_offset = offsetof(struct gtm_dns_conf, n_listen), .item = CONF_TYPE_LISTEN, .required = true, .default_port = 53,
 	  .help = "The addresses for DNS over UDP and TCP. `:53` is all IPv4 and IPv6 addresses, `0.0.0.0:53` only IPv4, and `[::]:53` only IPv6." },
 	CONF_COUNT   (struct gtm_dns_conf, workers, 0, 512, "auto", "The number of worker threads. `auto` or 0 starts one for each CPU that the affinity mask and the cgroup's CPU quota allow. A change needs a restart."),
 	CONF_BOOL    (struct gtm_dns_conf, pin_workers, "false", "Pins each worker to one CPU and gives it the queries that the kernel receives on that CPU (SO_INCOMING_CPU). A change needs a restart."),
+	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, xdp, &xdp_section, "Enables AF_XDP, which lowers the CPU cost of UDP queries. A change needs a restart."),
 	CONF_SECTION_OPTIONAL(struct gtm_dns_conf, tls, &tls_section, "Enables DNS over TLS (DoT)."),
 	CONF_DURATION(struct gtm_dns_conf, "tcp_idle_timeout", tcp.idle_timeout_ms, 100, 600 * S, "10s", "How long the GTM waits for a complete query on a TCP or TLS connection before it closes the connection."),
 	{ .name = "tcp_connections", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_dns_conf, tcp.max_conns), .has_range = true, .min = 1, .max = 1000000, .initial = "1000",
@@ -345,7 +358,7 @@ static const struct conf_key gtm_keys[] = {
 };
 static const struct conf_layers gtm_layers = {
 	.file_name = "gtm.yaml", .listen_key = "dns.listen", .content_key = "dns.zones",
-	.idle_keys = (const char *const[]){ "dns.workers", "dns.pin_workers", NULL },
+	.idle_keys = (const char *const[]){ "dns.workers", "dns.pin_workers", "dns.xdp", NULL },
 };
 const struct conf_section gtm_section = {
 	.name = "meridian-gtm", .struct_size = sizeof(struct gtm_conf), .keys = gtm_keys, .layers = &gtm_layers,
@@ -487,6 +500,37 @@ static void check_listeners(struct conf *conf, const struct addr *listen, size_t
 	}
 }
 
+static void check_xdp(struct conf *conf, const struct gtm_xdp_conf *xdp)
+{
+	if (!xdp->set)
+		return;
+	if (xdp->ring_size & (xdp->ring_size - 1))
+		conf_error(conf, &xdp->ring_size, "expected a power of 2, such as 2048, found %u",
+			   xdp->ring_size);
+	if (xdp->n_interfaces == 0 || xdp->n_interfaces > XDP_MAX_INTERFACES) {
+		conf_error(conf, &xdp->interfaces, "expected 1 to %d interfaces, found %zu",
+			   XDP_MAX_INTERFACES, xdp->n_interfaces);
+		return;
+	}
+	for (size_t i = 0; i < xdp->n_interfaces; i++) {
+		const char *name = xdp->interfaces[i];
+		struct addr ip;
+
+		if (!name)
+			continue;
+		if (!*name || strlen(name) >= IF_NAMESIZE || strpbrk(name, "@:/ ") ||
+		    addr_parse_ip(span_str(name), &ip))
+			conf_error(conf, &xdp->interfaces[i],
+				   "expected an interface name, such as eth0, found \"%s\": "
+				   "addresses and ports belong in `dns.listen`",
+				   name);
+		for (size_t k = 0; k < i; k++)
+			if (xdp->interfaces[k] && strcmp(xdp->interfaces[k], name) == 0)
+				conf_error(conf, &xdp->interfaces[i],
+					   "interface \"%s\" is listed twice: remove one", name);
+	}
+}
+
 /* A refused file is unset, so that the zone is not loaded. */
 static void confine_secondary_files(struct conf *conf, const struct gtm_dns_conf *dns)
 {
@@ -517,6 +561,7 @@ void gtm_conf_check(struct conf *conf, const struct gtm_conf *gtm)
 		cluster_credentials_check(conf, &gtm->node, &gtm->cluster.conf, ROLE_GTM);
 	}
 	check_listeners(conf, gtm->dns.listen, gtm->dns.n_listen);
+	check_xdp(conf, &gtm->dns.xdp);
 	drift_section_check(conf, &gtm->drift, ROLE_GTM, gtm->cluster.set);
 	drills_section_check(conf, &gtm->drills, gtm->cluster.set);
 	log_section_check(conf, &gtm->log);

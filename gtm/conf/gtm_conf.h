@@ -124,11 +124,22 @@ static inline bool gtm_zone_allows_transfers(const struct gtm_zone_conf *zone)
 	return zone->n_secondaries || zone->n_allow_transfer;
 }
 
+enum { XDP_MAX_INTERFACES = 64 };
+
+struct gtm_xdp_conf {
+	bool set;
+	const char **interfaces;
+	size_t n_interfaces;
+	uint32_t ring_size;
+	bool zero_copy;
+};
+
 struct gtm_dns_conf {
 	struct addr *listen;
 	size_t n_listen;
 	uint32_t workers;
 	bool pin_workers;
+	struct gtm_xdp_conf xdp;
 	struct gtm_tls_conf {
 		bool set;
 		struct addr *listen;

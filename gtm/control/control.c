@@ -48,8 +48,10 @@ static struct daemon *gtm_create(const struct program_start *start)
 static int gtm_init(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	int r = gtm_config_start(control->config);
+	int r = gtm_xdp_open(control);
 
+	if (r == 0)
+		r = gtm_config_start(control->config);
 	if (r == 0)
 		r = gtm_targets_open(control);
 	if (r == 0)
@@ -73,12 +75,14 @@ static int gtm_listen(void *arg, size_t n_workers)
 		.deferred = *replica_set_service(control->replicas),
 		.data = control->data,
 	};
-	int r = gtm_bind_handover(control, &setup.handover_fd);
+	int r = gtm_bind_handover(control, "dns-clients", "tcp", &setup.handover_fd);
 
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
 		r = gtm_worker_new(&control->daemon, &setup);
 	if (r == 0)
 		r = gtm_bind_sockets(control, control->config, &sockets);
+	if (r == 0)
+		r = gtm_xdp_attach(control->xdp);
 	return err_pass(r < 0 ? r : gtm_assign_sockets(control, sockets));
 }
 
@@ -148,10 +152,16 @@ static void gtm_phase_changed(void *arg, enum daemon_phase from)
 	(void)from;
 	if (control->daemon.phase != DAEMON_SERVING)
 		return;
+	gtm_xdp_start(control->xdp);
 	notifier_update(control->notifier, control->config, NULL);
 	gtm_zones_watch(control);
 	LOG_INFO("gtm.serving", kv_uint("zones", zone_set_n_zones(control->config->zones)),
 		 kv_uint("workers", control->daemon.n_workers));
+}
+
+static void gtm_upgrade_begins(void *arg)
+{
+	gtm_xdp_offer(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->xdp);
 }
 
 static void gtm_upgrade_complete(void *arg)
@@ -177,6 +187,7 @@ static void gtm_fini(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
+	gtm_xdp_close(TAKE(control->xdp));
 	buf_fini(&control->refused_included);
 	gtm_targets_close(control);
 	gtm_probes_close(control);
@@ -221,6 +232,7 @@ const struct daemon_ops gtm_daemon_ops = {
 	.start_failed = gtm_start_failed,
 	.phase_changed = gtm_phase_changed,
 	.view_changed = gtm_view_changed,
+	.upgrade_begins = gtm_upgrade_begins,
 	.upgrade_complete = gtm_upgrade_complete,
 	.stop = gtm_stop,
 	.fini = gtm_fini,

@@ -14,6 +14,7 @@
 #include "gtm/conf/compiled.h"
 #include "gtm/control/control.h"
 #include "gtm/control/host_targets.h"
+#include "gtm/control/xdp.h"
 #include "gtm/keys/ds_check.h"
 #include "gtm/keys/resign_timer.h"
 #include "gtm/policy/planner.h"
@@ -67,6 +68,7 @@ struct gtm_control {
 	struct gtm_probes *probes;      /* owned */
 	struct gtm_targets *targets;    /* owned */
 	struct gtm_drill *drill;        /* owned */
+	struct gtm_xdp *xdp;            /* owned; may be NULL */
 	struct acme_registry acme_state;
 	struct overlay *overlay; /* a reference: the ACME challenge records, or NULL */
 };
@@ -165,9 +167,10 @@ void gtm_probes_update(struct gtm_control *control);
  * are logged and added to the configuration's errors. */
 int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *config,
 		     struct dns_socket **ret_sockets);
-/* The socket of gtm/transport/tcp_handover.h, or HANDOVER_NONE if binary upgrades are off. Errors:
- * those of sock_get(), which are logged. */
-int gtm_bind_handover(struct gtm_control *control, int *ret_fd);
+/* A socket as in gtm/transport/tcp_handover.h, at the path of the upgrade socket plus `suffix`, or
+ * HANDOVER_NONE if binary upgrades are off. Errors: those of sock_get(), which are logged. */
+int gtm_bind_handover(struct gtm_control *control, const char *purpose, const char *suffix,
+		      int *ret_fd);
 /* Gives each worker its sockets. Errors: those of gtm_worker_set_sockets(). */
 int gtm_assign_sockets(struct gtm_control *control, const struct dns_socket *sockets);
 

@@ -159,6 +159,7 @@ static int apply_gtm_fault(const struct fault_effect *effect, void *arg)
 			? 0
 			: sock_fault_set_loss(control->daemon.socks, "dns", pct);
 
+	gtm_xdp_suspend(control->xdp, pct || effect->sock_fault != SOCK_FAULT_NONE);
 	control->drill->lost_pct = r == 0 ? pct : UINT32_MAX;
 	return err_pass(r);
 }

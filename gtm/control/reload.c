@@ -101,6 +101,7 @@ static int gtm_apply_with_sockets(struct gtm_control *control, struct gtm_config
 	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
+	gtm_xdp_update(control->xdp);
 	r = gtm_assign_sockets(control, sockets);
 	if (r < 0) /* the next reload tries again */
 		LOG_ERROR("listener.open", kv_err(r));
@@ -219,7 +220,7 @@ static void watch_zone_files(struct file_settle *settle, void *arg)
 	watch_included_files(settle, buf_span(&control->refused_included));
 }
 
-static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", NULL };
+static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", "dns.xdp", NULL };
 
 const struct reload_program gtm_reload_program = {
 	.section = &gtm_section,

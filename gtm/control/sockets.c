@@ -56,10 +56,11 @@ int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *confi
 	return 0;
 }
 
-int gtm_bind_handover(struct gtm_control *control, int *ret_fd)
+int gtm_bind_handover(struct gtm_control *control, const char *purpose, const char *suffix,
+		      int *ret_fd)
 {
 	const char *upgrade_path = control->initial->gtm->process.takeover;
-	struct sock_request wish = { .purpose = "dns-clients", .type = SOCK_TYPE_DATAGRAM };
+	struct sock_request wish = { .purpose = purpose, .type = SOCK_TYPE_DATAGRAM };
 	char text[ADDR_TEXT_MAX];
 	struct addr bound;
 	int fd = HANDOVER_NONE;
@@ -68,7 +69,7 @@ int gtm_bind_handover(struct gtm_control *control, int *ret_fd)
 		*ret_fd = fd;
 		return 0;
 	}
-	snprintf(text, sizeof(text), "unix:%s.tcp", upgrade_path);
+	snprintf(text, sizeof(text), "unix:%s.%s", upgrade_path, suffix);
 	int r = addr_parse(span_str(text), &wish.addr) ? 0 : err_new(-ENAMETOOLONG);
 	if (r == 0)
 		r = sock_get(control->daemon.socks, &wish, &fd, &bound);

@@ -8,6 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/transport/udp.h"
+#include "gtm/transport/xdp_server.h"
 
 enum { DRAIN_POLL_MS = 20, DRAIN_MS = 5000 };
 
@@ -15,8 +16,9 @@ struct dns_listener {
 	LIST_ENTRY(dns_listener) link;
 	struct dns_listeners *set;
 	struct dns_socket socket;
-	struct udp_server *udp; /* owned; one of the two */
+	struct udp_server *udp; /* owned; one of the three */
 	struct tcp_server *tcp;
+	struct xdp_server *xdp;
 	bool is_draining;
 	mono_t drain_deadline;
 	struct loop_timer drain_timer;
@@ -28,6 +30,7 @@ static void dns_listener_free(struct dns_listener *listener)
 	loop_timer_stop(&listener->drain_timer);
 	udp_server_free(listener->udp);
 	tcp_server_free(listener->tcp);
+	xdp_server_free(listener->xdp);
 	free(listener);
 }
 
@@ -37,15 +40,22 @@ static void post_if_drained(struct dns_listeners *set)
 		mailbox_post(set->control, TAKE(set->drained));
 }
 
+static bool dns_listener_is_drained(struct dns_listener *listener)
+{
+	if (listener->xdp)
+		return xdp_server_drain(listener->xdp);
+	if (listener->tcp)
+		return tcp_server_n_conns(listener->tcp) == 0;
+	return udp_server_n_deferred(listener->udp) == 0;
+}
+
 static void on_dns_drain_timer(void *arg)
 {
 	struct dns_listener *listener = arg;
 	struct dns_listeners *set = listener->set;
 	mono_t now = loop_now(set->site.loop);
-	size_t n_left = listener->tcp ? tcp_server_n_conns(listener->tcp)
-				      : udp_server_n_deferred(listener->udp);
 
-	if (n_left && mono_before(now, listener->drain_deadline)) {
+	if (!dns_listener_is_drained(listener) && mono_before(now, listener->drain_deadline)) {
 		loop_timer_set(&listener->drain_timer, mono_add_ms(now, DRAIN_POLL_MS));
 		return;
 	}
@@ -59,17 +69,22 @@ static void dns_listener_drain(struct dns_listener *listener, int handover_fd)
 
 	if (listener->udp)
 		udp_server_stop(listener->udp);
+	else if (listener->xdp)
+		xdp_server_hold(listener->xdp, true);
 	else
 		tcp_server_stop(listener->tcp, handover_fd);
 	listener->is_draining = true;
 	listener->drain_deadline = mono_add_ms(now, DRAIN_MS);
-	loop_timer_set(&listener->drain_timer, now);
+	/* Another CPU may still be redirecting a packet to the AF_XDP socket. */
+	loop_timer_set(&listener->drain_timer, mono_add_ms(now, listener->xdp ? DRAIN_POLL_MS : 0));
 }
 
 static void dns_listener_hold(struct dns_listener *listener, bool is_held)
 {
 	if (listener->udp)
 		udp_server_hold(listener->udp, is_held);
+	else if (listener->xdp)
+		xdp_server_hold(listener->xdp, is_held);
 	else
 		tcp_server_hold(listener->tcp, is_held);
 }
@@ -86,18 +101,42 @@ void dns_listeners_hold(struct dns_listeners *set, bool is_held)
 			dns_listener_hold(listener, is_held);
 }
 
+static struct dns_listener *dns_listener_new(struct dns_listeners *set)
+{
+	struct dns_listener *listener = calloc(1, sizeof(*listener));
+
+	if (!listener)
+		return NULL;
+	listener->set = set;
+	listener->socket.fd = -1;
+	loop_timer_init(&listener->drain_timer, set->site.loop, on_dns_drain_timer, listener);
+	LIST_INSERT_HEAD(&set->all, listener, link);
+	return listener;
+}
+
+int dns_listeners_add_xdp(struct dns_listeners *set, struct xdp_socket *socket)
+{
+	struct dns_listener *listener = dns_listener_new(set);
+
+	if (!listener)
+		return err_new(-ENOMEM);
+	int r = xdp_server_new(set->site.loop, socket, set->site.ctx, &listener->xdp);
+	if (r < 0)
+		dns_listener_free(listener);
+	else
+		dns_listener_hold(listener, set->is_held);
+	return err_pass(r);
+}
+
 static int dns_listener_open(struct dns_listeners *set, const struct dns_socket *socket)
 {
 	const struct tcp_shared *site = &set->site;
-	struct dns_listener *listener = calloc(1, sizeof(*listener));
+	struct dns_listener *listener = dns_listener_new(set);
 	int r;
 
 	if (!listener)
 		return err_new(-ENOMEM);
-	listener->set = set;
 	listener->socket = *socket;
-	loop_timer_init(&listener->drain_timer, site->loop, on_dns_drain_timer, listener);
-	LIST_INSERT_HEAD(&set->all, listener, link);
 	if (socket->transport == DNS_SOCKET_UDP)
 		r = udp_server_new(site->loop, socket->fd, &socket->addr, site->ctx,
 				   &listener->udp);
@@ -143,7 +182,7 @@ int dns_listeners_set(struct dns_listeners *set, const struct dns_socket *socket
 	int r = 0;
 
 	LIST_FOREACH (listener, &set->all, link)
-		if (!listener->is_draining)
+		if (!listener->is_draining && !listener->xdp)
 			drain_unless_wanted(listener, sockets, n);
 	for (size_t i = 0; r == 0 && i < n; i++)
 		if (!is_socket_served(set, sockets[i].fd))

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * listeners: a worker's UDP and TCP servers, one for each socket. Those that a reload keeps are
- * undisturbed; the others drain their clients and close. The worker's thread.
+ * listeners: a worker's UDP, TCP and AF_XDP servers, one for each socket. Those that a reload keeps
+ * are undisturbed; the others drain their clients and close. The worker's thread.
  */
 #pragma once
 
 #include "core/listen/sock.h"
 #include "gtm/transport/tcp_tls.h"
+
+struct xdp_socket;
 
 struct dns_socket {
 	int fd; /* owned by the socket registry */
@@ -28,6 +30,8 @@ struct dns_listeners {
 
 /* Serves exactly these sockets. Errors, which leave some unserved: -ENOMEM, the kernel's. */
 int dns_listeners_set(struct dns_listeners *set, const struct dns_socket *sockets, size_t n);
+/* Also serves this bound socket, which is borrowed, until the drain. Errors: as above. */
+int dns_listeners_add_xdp(struct dns_listeners *set, struct xdp_socket *socket);
 /* While held, UDP queries and new connections wait in the kernel's queues. */
 void dns_listeners_hold(struct dns_listeners *set, bool is_held);
 /* Starts to accept the connections that the previous process hands over. Errors: the kernel's. */

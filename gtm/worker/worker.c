@@ -131,6 +131,35 @@ int gtm_worker_set_sockets(struct worker_thread *base, const struct dns_socket *
 	return 0;
 }
 
+struct xdp_mail {
+	struct mail mail;
+	struct dns_listeners *ports;
+	struct xdp_socket *socket;
+};
+
+static void on_xdp_mail(struct mail *mail, bool dropped)
+{
+	struct xdp_mail *msg = CONTAINER_OF(mail, struct xdp_mail, mail);
+	int r = dropped ? 0 : dns_listeners_add_xdp(msg->ports, msg->socket);
+
+	if (r < 0)
+		LOG_ERROR("xdp.queue", kv_err(r));
+	free(msg);
+}
+
+void gtm_worker_add_xdp(struct worker_thread *base, struct xdp_socket *socket)
+{
+	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, base->arg, WORKER_KIND);
+	struct xdp_mail *msg = malloc(sizeof(*msg));
+
+	if (!msg) {
+		LOG_ERROR("xdp.queue", kv_err(-ENOMEM));
+		return;
+	}
+	*msg = (struct xdp_mail){ { .fn = on_xdp_mail }, &worker->ports, socket };
+	mailbox_post(&base->thread.mailbox, &msg->mail);
+}
+
 /* ---- life cycle ---- */
 
 /* Queries that the kernel has queued are still answered. A TCP connection is closed after its last

@@ -25,3 +25,5 @@ int gtm_worker_start(struct worker_thread *base);
 int gtm_worker_set_data(struct worker_thread *base, struct gtm_worker_config *data);
 /* Replaces the worker's sockets; the array is copied. Errors: -ENOMEM, those of the kernel. */
 int gtm_worker_set_sockets(struct worker_thread *base, const struct dns_socket *sockets, size_t n);
+/* Gives a running worker a bound AF_XDP socket, which must outlive it. Errors are logged. */
+void gtm_worker_add_xdp(struct worker_thread *base, struct xdp_socket *socket);

@@ -4,7 +4,7 @@
 # `tests/run`: at least one file for each main capability. They may use only the packages of the part `test`.
 set(main
 	acme admin alter balance cache cache_disk cache_purge cache_sharing client_isolation cluster_purge compress
-	config config_input connection_auth ctl discover discover_recycled dns_https_record dns_reload dns_transfer dns_update dnssec edge failover
+	config config_input connection_auth ctl discover discover_recycled dns_https_record dns_reload dns_transfer dns_update dns_xdp dnssec edge failover
 	faults files first_proxy formats grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness header_limits
 	headers health hosts http1 http2 http3_lifecycle http3_protocol http3_transport importer/command importer/differential importer/grpc_mtls
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_generated importer/nginx_proxying importer/nginx_sites
