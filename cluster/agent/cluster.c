@@ -122,6 +122,7 @@ static void cluster_free(struct cluster *cluster)
 	for (size_t i = 0; cluster_channels[i]; i++)
 		free(cluster->agent.channel_states[i]);
 	view_unref(cluster->agent.view);
+	view_cache_free(cluster->view_cache);
 	identity_close(cluster->agent.identity);
 	cluster_metrics_fini(&cluster->agent.metrics);
 	crypto_wipe(&cluster->agent.keyring, sizeof(cluster->agent.keyring));

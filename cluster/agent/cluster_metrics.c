@@ -96,8 +96,10 @@ void update_member_gauges(struct cluster *cluster)
 	int64_t n[MEMBER_LEFT + 1] = { 0 };
 	const struct view *view = cluster->agent.view;
 
-	for (size_t i = 0; view && i < view->n_members; i++)
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		view_prefetch(view, i);
 		n[view->members[i].state] += !view->members[i].is_cached;
+	}
 	for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
 		metric_set(cluster->agent.metrics.block,
 			   (size_t)CLUSTER_METRIC_MEMBERS_ALIVE + (size_t)state, n[state]);

@@ -76,6 +76,7 @@ struct cluster {
 	size_t n_evidence;
 
 	SLIST_HEAD(, view_subscriber) subscribers;
+	struct view_cache *view_cache; /* owned; NULL before the first view */
 	uint64_t view_number;
 	bool view_due;
 	bool has_warned_of_old_members;

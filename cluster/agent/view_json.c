@@ -26,7 +26,7 @@ static json_t *member_services_json(const struct view_member *member)
 		enum health_state health = service->is_stale ? HEALTH_UNKNOWN : service->health;
 		json_t *row = json_pack("{s:s, s:s, s:I}", "name", service->name, "health",
 					health_state_name(health), "load_rps",
-					(json_int_t)service->load_rps);
+					(json_int_t)view_service_load(member, service));
 
 		if (service->capacity_rps != 0)
 			json_object_set_new(row, "capacity_rps",

@@ -15,6 +15,7 @@ static void keep_node_fact(struct view_member *edge, const struct view_member *b
 	edge->ports = before->ports;
 	edge->rescue_addr = before->rescue_addr;
 	edge->capacity_rps = before->capacity_rps;
+	edge->details_id = 0;
 }
 
 /* While an edge's report is incomplete, the services that it lacks keep their previous state. */
@@ -29,7 +30,7 @@ static void keep_missing_services(const struct view *last, struct view *view,
 	struct view_service *all = view_services(view, edge->n_services + before->n_services);
 	size_t n = 0, next = 0;
 
-	if (!all)
+	if (!all || !view_own_services(view, edge))
 		return;
 	for (size_t i = 0; i < before->n_services; i++) {
 		struct view_service service = before->services[i];
@@ -39,6 +40,7 @@ static void keep_missing_services(const struct view *last, struct view *view,
 			all[n++] = edge->services[next++];
 		if (n > 0 && strcmp(all[n - 1].name, service.name) == 0)
 			continue;
+		service.load_rps = view_service_load(before, &service);
 		service.name = view_str(view, service.name);
 		if (service.name)
 			all[n++] = service;
@@ -66,15 +68,11 @@ static void keep_facts_across_upgrade(const struct agent *agent, struct view_mem
 }
 
 /* Logs once whenever the cluster gets both a large report and a member that cannot read it. */
-static void warn_of_old_members(struct cluster *cluster, const struct view *view)
+static void warn_of_old_members(struct cluster *cluster, const struct view *view,
+				const struct view_member *large)
 {
-	const struct view_member *large = NULL, *old = NULL;
+	const struct view_member *old = NULL;
 
-	for (size_t i = 0; !large && i < view->n_members; i++) {
-		if (member_is_known_live(&view->members[i]) &&
-		    view->members[i].n_services > FACT_MAX_SERVICES)
-			large = &view->members[i];
-	}
 	for (size_t i = 0; large && !old && i < view->n_members; i++) {
 		const struct member *member =
 			groups_member(cluster->agent.groups, &view->members[i].id);
@@ -122,19 +120,32 @@ static bool fill_evicted_ids(const struct agent *agent, struct view *view)
 static struct view *view_build(struct cluster *cluster)
 {
 	const struct agent *agent = &cluster->agent;
-	struct view *view = groups_view(agent->groups, agent->cached_members);
 
+	cluster->view_cache = cluster->view_cache ?: view_cache_new();
+	if (!cluster->view_cache)
+		return NULL;
+	struct view *view =
+		groups_next_view(agent->groups, agent->cached_members, cluster->view_cache);
 	if (!view)
 		return NULL;
 	if (!fill_evicted_ids(agent, view)) {
 		view_unref(view);
 		return NULL;
 	}
-	for (size_t i = 0; agent->view && i < view->n_members; i++) {
-		keep_facts_across_upgrade(agent, &view->members[i]);
-		keep_missing_services(agent->view, view, &view->members[i]);
+	const struct view_member *large = NULL;
+	for (size_t i = 0; i < view->n_members; i++) {
+		struct view_member *member = &view->members[i];
+
+		view_prefetch(view, i);
+		if (agent->view) {
+			keep_facts_across_upgrade(agent, member);
+			keep_missing_services(agent->view, view, member);
+		}
+		if (!large && member_is_known_live(member) &&
+		    member->n_services > FACT_MAX_SERVICES)
+			large = member;
 	}
-	warn_of_old_members(cluster, view);
+	warn_of_old_members(cluster, view, large);
 	if ((agent->conf->n_join == 0 || cluster->is_only_seed) && groups_alone(agent->groups))
 		view->is_joining = false; /* there is no other member to join */
 	view->is_isolated = agent_is_isolated(cluster);

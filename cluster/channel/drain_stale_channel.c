@@ -147,8 +147,17 @@ static void drain_stale_channel_fill_view(struct agent *agent, struct view *view
 		const struct view_member *member = &view->members[i];
 
 		n_stale += member_is_stale(member);
-		if (agent->view && (member_is_stale(member) || channel->has_stale_members))
+		if (agent->view && member_is_stale(member))
 			log_staleness_change(member, view_member_by_id(agent->view, &member->id));
+	}
+	for (size_t i = 0; agent->view && channel->has_stale_members && i < agent->view->n_members;
+	     i++) {
+		const struct view_member *before = &agent->view->members[i];
+		const struct view_member *member =
+			member_is_stale(before) ? view_member_by_id(view, &before->id) : NULL;
+
+		if (member)
+			log_staleness_change(member, before);
 	}
 	channel->has_stale_members = n_stale > 0;
 	metric_set(agent->metrics.block, CLUSTER_METRIC_MEMBERS_STALE, n_stale);

@@ -178,22 +178,34 @@ static bool view_supersedes_cache(const struct agent *agent)
 	       view_has_live_edge(agent->view) && !agent->view->is_isolated;
 }
 
+static uint64_t hash_service_health(const struct view_member *member)
+{
+	uint64_t hash = 0;
+
+	for (size_t i = 0; i < member->n_services; i++)
+		hash = hash_fixed(span_str(member->services[i].name),
+				  hash + member->services[i].health);
+	return hash;
+}
+
 /* Hashes the state without which the next process would steer clients wrongly. */
 static uint64_t hash_steering_state(const struct view *view)
 {
-	uint64_t hash = 0;
+	uint64_t hash = 0, last_services = 0, health = 0;
 
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
+		view_prefetch(view, i);
 		if (!member_is_live(member->state))
 			continue;
+		if (!member->services_hash || member->services_hash != last_services)
+			health = hash_service_health(member);
+		last_services = member->services_hash;
 		hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES),
-				  hash + member->draining);
-		hash = hash_fixed(member->records[RECORD_RESCUE_TARGETS], hash);
-		for (size_t k = 0; k < member->n_services; k++)
-			hash = hash_fixed(span_str(member->services[k].name),
-					  hash + member->services[k].health);
+				  hash + health + member->draining);
+		if (!member->is_indirect)
+			hash = hash_fixed(member->records[RECORD_RESCUE_TARGETS], hash);
 	}
 	return hash;
 }

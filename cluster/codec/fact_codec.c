@@ -191,7 +191,7 @@ static void add_u32_saturating(uint32_t *sum, uint32_t more)
 	*sum += MIN(more, UINT32_MAX - *sum);
 }
 
-static size_t service_load_index(const struct load_fact *load, uint32_t key)
+size_t load_fact_find_key(const struct load_fact *load, uint32_t key)
 {
 	size_t at = 0;
 
@@ -202,7 +202,7 @@ static size_t service_load_index(const struct load_fact *load, uint32_t key)
 
 static void add_service_rps(struct load_fact *load, uint32_t key, uint32_t rps)
 {
-	size_t at = service_load_index(load, key), least = 0;
+	size_t at = load_fact_find_key(load, key), least = 0;
 
 	if (at < load->n_services) {
 		add_u32_saturating(&load->services_rps[at], rps);
@@ -221,11 +221,6 @@ static void add_service_rps(struct load_fact *load, uint32_t key, uint32_t rps)
 void load_fact_add_service(struct load_fact *load, const char *service, uint32_t rps)
 {
 	add_service_rps(load, error_service_key(service), rps);
-}
-
-size_t load_fact_find_service(const struct load_fact *load, const char *service)
-{
-	return load->n_services > 0 ? service_load_index(load, error_service_key(service)) : 0;
 }
 
 void load_fact_add(struct load_fact *sum, const struct load_fact *more)

@@ -90,7 +90,7 @@ struct load_fact {
 /* If the table is full, the least busy service is dropped. */
 void load_fact_add_service(struct load_fact *load, const char *service, uint32_t rps);
 /* Returns the index in `services`, or n_services if the service is absent. */
-size_t load_fact_find_service(const struct load_fact *load, const char *service);
+size_t load_fact_find_key(const struct load_fact *load, uint32_t key); /* error_service_key() */
 /* The sums saturate. busy_permille is not additive and stays unchanged. */
 void load_fact_add(struct load_fact *sum, const struct load_fact *more);
 

@@ -53,6 +53,13 @@ mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *e
  * NULL, or a saved WAN group that supplies the members not seen since the start. The caller owns
  * the result. NULL: out of memory. */
 struct view *groups_view(struct groups *groups, const struct swim *cached);
+/* As groups_view(), but decodes only what has changed since the last call with this cache, and
+ * shares the rest with earlier views. Views may outlive the cache. */
+struct view_cache;
+struct view *groups_next_view(struct groups *groups, const struct swim *cached,
+			      struct view_cache *cache);
+struct view_cache *view_cache_new(void);        /* NULL: out of memory */
+void view_cache_free(struct view_cache *cache); /* accepts NULL */
 /* Replaces the members that views and summaries treat as forgotten, by swapping lists with the
  * caller. `list` is sorted. True: it differs, so a step and a new view are due. */
 bool groups_set_forgotten(struct groups *groups, struct forgotten *list);

@@ -30,9 +30,10 @@ struct gossip_group {
 /* The load of one edge of this region, or a region's total from its reporter. */
 struct load_entry {
 	struct member_id from;
-	struct load_fact load;
+	char region[CERTIFICATE_NAME_MAX]; /* the sender's; empty: it is not an edge */
 	mono_t at;
 	UT_hash_handle hh;
+	struct load_fact load;
 };
 
 struct groups {
@@ -173,19 +174,26 @@ struct slice_index {
 	const struct summary_slice *slices[FACT_SUMMARY_PAGES]; /* NULL: not received */
 	struct slice_column *columns;                           /* all services, by name */
 	size_t n_columns;
+	/* The edge that was described last. The next shares its services if it has these groups. */
+	const struct view_member *last;
+	const struct summary_group *last_groups[FACT_SUMMARY_PAGES];
 };
 /* Fills `columns` from `slices`, and copies the names into `view`. */
 bool slices_index(struct slice_index *index, struct arena *arena, struct view *view);
 /* Sets the services of the edge `out->id`. */
-bool slices_describe(const struct slice_index *index, struct view *view, struct view_member *out);
+bool slices_describe(struct slice_index *index, struct view *view, struct view_member *out);
 
 /* region_load_report.c: the load of a large region. */
 void load_report_publish(struct groups *groups, struct span bytes);
 void load_report_on_load(struct groups *groups, const struct swim_event *event);
 void load_report_on_total(struct groups *groups, const struct swim_event *event);
-void load_report_distribute(const struct groups *groups, struct view *view);
+/* The latest total of the region, borrowed until the next step, or NULL. */
+const struct load_fact *load_report_total(const struct groups *groups, const char *region);
 void load_report_fini(struct groups *groups);
 mono_t load_report_run(struct groups *groups);
+
+/* load_shares.c. False: out of memory. */
+bool load_shares_assign(const struct groups *groups, struct view *view);
 
 /* merged_view.c */
 mono_t merged_view_run(struct groups *groups);
@@ -194,10 +202,12 @@ mono_t merged_view_run(struct groups *groups);
  * are ignored. Strings belong to the view. False: out of memory. */
 bool member_view_from_facts(struct groups *groups, const struct member *member, struct view *view,
 			    struct view_member *out);
+/* Sets the fields that come from membership rather than from facts. */
+void member_view_set_state(const struct member *member, struct view_member *out);
 /* The service names in `summary` must already belong to the view. */
 bool member_view_from_row(struct groups *groups, const struct summary_fact *summary,
 			  const struct summary_row *row, struct view *view,
 			  struct view_member *out);
 struct summary_secrets member_view_secrets(struct groups *groups, const struct member *member);
-/* Drops the reports that were not used since the last sweep, or all. */
+/* Drops the reports that no view has used since the last sweep, or all. */
 void service_cache_sweep(struct groups *groups, bool drop_all);

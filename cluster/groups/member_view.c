@@ -2,7 +2,7 @@
  *
  * member_view: decodes one member for a view, from its own facts or its row in a region summary.
  *
- * Decoded service reports of more than one page are cached: views are rebuilt whenever a load
+ * Decoded service reports of more than one page are cached: an edge is decoded whenever its load
  * changes, and decoding thousands of services per edge would keep the cluster thread busy. Entries
  * are keyed by content, so equal reports share one, and are dropped when a view does not use them.
  */
@@ -19,11 +19,23 @@ struct cached_services {
 
 static uint64_t service_report_key(const struct facts *facts)
 {
-	uint64_t hashes[FACT_MAX_PAGES];
+	uint64_t key = 0;
 
-	for (uint32_t page = 0; page < FACT_MAX_PAGES; page++)
-		hashes[page] = hash_keyed(facts_bytes(facts, FACT_SERVICES + page));
-	return hash_keyed(span_of(hashes, sizeof(hashes)));
+	for (uint32_t page = 0; page < FACT_MAX_PAGES; page++) {
+		const struct fact *fact = facts_find(facts, FACT_SERVICES + page);
+
+		key += fact ? fact->hash : 0;
+	}
+	return key;
+}
+
+static bool decode_service_report(struct groups *groups, const struct facts *facts,
+				  struct view *view, struct view_member *out)
+{
+	bool ok = service_pages_unpack(&groups->decoder, facts, view, out);
+
+	view_hash_services(out);
+	return ok;
 }
 
 static struct cached_services *find_cached_services(const struct groups *groups, uint64_t key)
@@ -49,8 +61,7 @@ static struct cached_services *find_or_decode_services(struct groups *groups,
 	entry->key = key;
 	entry->decoded = view_new(1);
 	if (entry->decoded &&
-	    service_pages_unpack(&groups->decoder, facts, entry->decoded,
-				 entry->decoded->members) &&
+	    decode_service_report(groups, facts, entry->decoded, entry->decoded->members) &&
 	    TABLE_ADD(groups->service_cache, span_of(&entry->key, sizeof(key)), entry))
 		return entry;
 	view_unref(entry->decoded);
@@ -66,13 +77,14 @@ static bool service_cache_describe(struct groups *groups, const struct member *m
 		return true;
 	out->services_incomplete = !service_pages_are_complete(&member->facts);
 	if (facts_bytes(&member->facts, FACT_SERVICES + 1).len == 0)
-		return service_pages_unpack(&groups->decoder, &member->facts, view, out);
+		return decode_service_report(groups, &member->facts, view, out);
 
 	struct cached_services *entry = find_or_decode_services(groups, &member->facts);
 	if (!entry || !view_hold(view, entry->decoded))
 		return false;
 	const struct view_member *decoded = entry->decoded->members;
 	entry->is_used = true;
+	out->services_hash = decoded->services_hash;
 	/* The rows are copied because each view adds its own load figures. */
 	out->services = view_services(view, decoded->n_services);
 	for (; out->services && out->n_services < decoded->n_services; out->n_services++)
@@ -85,7 +97,7 @@ void service_cache_sweep(struct groups *groups, bool drop_all)
 	struct cached_services *entry, *next;
 
 	TABLE_FOREACH (groups->service_cache, entry, next) {
-		if (entry->is_used && !drop_all) {
+		if ((entry->is_used || view_is_shared(entry->decoded)) && !drop_all) {
 			entry->is_used = false;
 			continue;
 		}
@@ -132,7 +144,7 @@ static void decode_load_fact(struct groups *groups, const struct member *member,
 	out->traffic = load.traffic;
 	out->errors = view_errors(view, &load.errors);
 	for (size_t i = 0; i < out->n_services; i++) {
-		size_t at = load_fact_find_service(&load, out->services[i].name);
+		size_t at = load_fact_find_key(&load, out->services[i].key);
 
 		out->services[i].load_rps = at < load.n_services ? load.services_rps[at] : 0;
 	}
@@ -148,16 +160,21 @@ static void copy_member_records(const struct member *member, struct view *view,
 	}
 }
 
+void member_view_set_state(const struct member *member, struct view_member *out)
+{
+	out->state = member->state;
+	out->was_refused = member->state == MEMBER_DEAD && member->was_refused;
+	out->incarnation = member->incarnation;
+	out->gossip_addr = member->alive.addr;
+}
+
 bool member_view_from_facts(struct groups *groups, const struct member *member, struct view *view,
 			    struct view_member *out)
 {
 	const struct certificate *certificate = member_certificate(groups, member);
 
 	out->id = member->id;
-	out->state = member->state;
-	out->was_refused = member->state == MEMBER_DEAD && member->was_refused;
-	out->incarnation = member->incarnation;
-	out->gossip_addr = member->alive.addr;
+	member_view_set_state(member, out);
 	out->name = view_str(view, certificate->name);
 	out->region = view_str(view, certificate->region);
 	out->roles = certificate->roles;
@@ -179,6 +196,8 @@ bool member_view_from_row(struct groups *groups, const struct summary_fact *summ
 	out->gossip_addr = row->gossip_addr;
 	out->name = view_str(view, row->name);
 	out->roles = ROLE_EDGE;
+	out->gossip_role = GOSSIP_LOCAL;
+	out->is_indirect = true;
 	out->draining = row->draining;
 	out->staleness = row->staleness;
 	out->records[RECORD_CONFIG] = view_bytes(view, row->config);
@@ -193,6 +212,7 @@ bool member_view_from_row(struct groups *groups, const struct summary_fact *summ
 				.capacity_rps = row->capacities_rps ? row->capacities_rps[i] : 0,
 			};
 	}
+	view_hash_services(out);
 	return out->name && out->services;
 }
 

@@ -4,7 +4,7 @@
  * summaries and in the member cache; the source with the best rank wins. Only its reporter signs a
  * summary, so it applies only to the region in that reporter's certificate.
  */
-#include "cluster/groups/groups_priv.h"
+#include "cluster/groups/view_cache.h"
 
 enum {
 	SUCCESSION_MS = 10000,   /* the longest wait for a new reporter */
@@ -25,79 +25,44 @@ enum source_rank {
 	WAN_LEFT,        /* includes an edge that only gave up the gateway role */
 };
 
-struct received_page {
-	struct summary_fact summary;
-	struct slice_index *slices; /* shared by the pages of one reporter */
-	const char *region;         /* copied into the view with the service names; NULL: not yet */
-};
-
 struct view_source {
 	struct member_id id;
 	const char *region;
-	bool is_cached;
+	const struct member *member;  /* the member itself, or its reporter */
+	const struct cached_row *row; /* NULL: the member itself */
 	enum source_rank rank;
-	const struct member *member; /* the member itself, or its reporter */
-	struct received_page *page;  /* NULL: the member itself */
-	const struct summary_row *row;
+	bool is_cached, is_forgotten;
 };
 
 struct view_merge {
 	struct groups *groups;
-	struct arena arena;
-	struct buf sources;
-	bool is_cached; /* applies to the sources that are added next */
+	struct view_cache *cache;
+	struct buf direct; /* of struct view_source: the members of gossip groups */
+	bool is_cached;    /* applies to the sources that are added next */
 	bool is_incomplete;
-	struct summary_secrets local_secrets;
+};
+
+/* The best-ranked live gateway of a region, preferring those with a summary. */
+struct first_gateway {
+	const struct member *member;
+	UT_hash_handle hh;
 };
 
 /* ---- collecting sources ---- */
 
-static void add_view_source(struct view_merge *merge, struct view_source source)
+static void add_direct_source(struct view_merge *merge, const struct member *member,
+			      enum source_rank rank)
 {
-	source.id = source.row ? source.row->id : source.member->id;
-	source.region = member_certificate(merge->groups, source.member)->region;
-	source.is_cached = merge->is_cached;
+	const struct view_source source = {
+		.id = member->id,
+		.region = member_certificate(merge->groups, member)->region,
+		.member = member,
+		.rank = rank,
+		.is_cached = merge->is_cached
+	};
+
 	if (!groups_is_evicted(merge->groups, &source.id))
-		buf_add(&merge->sources, span_of(&source, sizeof(source)));
-}
-
-/* A reporter cannot list a member that is known to be in another region, or not an edge. */
-static bool may_report_row(const struct groups *groups, const struct member *reporter,
-			   const struct summary_row *row)
-{
-	const struct member *known = groups_member(groups, &row->id);
-
-	return !known || is_edge_in_region(member_certificate(groups, known),
-					   member_certificate(groups, reporter)->region);
-}
-
-/* False: the reporter's next page has not arrived. */
-static bool add_summary_page(struct view_merge *merge, const struct member *reporter, uint32_t key,
-			     struct slice_index *slices, enum source_rank rank)
-{
-	struct received_page *page = ARENA_NEW(&merge->arena, struct received_page);
-
-	if (!page || !slices ||
-	    !summary_unpack(&merge->groups->decoder, facts_bytes(&reporter->facts, key),
-			    &merge->arena, &page->summary))
-		return true;
-	page->slices = slices;
-	slices->slices[key - FACT_SUMMARY] = page->summary.slice;
-	for (size_t i = 0; i < page->summary.n_rows; i++) {
-		const struct summary_row *row = &page->summary.rows[i];
-		bool is_gone = rank == SUMMARY_LIVE && !member_is_live(row->state);
-
-		if (rank != SUMMARY_LIVE && member_id_equal(&row->id, &reporter->id))
-			continue; /* the WAN group has the reporter's real state */
-		if (may_report_row(merge->groups, reporter, row))
-			add_view_source(merge,
-					(struct view_source){ .rank = is_gone ? SUMMARY_GONE : rank,
-							      .member = reporter,
-							      .page = page,
-							      .row = row });
-	}
-	return page->summary.next_key == 0 ||
-	       facts_bytes(&reporter->facts, page->summary.next_key).len > 0;
+		buf_add(&merge->direct, span_of(&source, sizeof(source)));
 }
 
 /* Also schedules a new view for the end of the period. */
@@ -136,23 +101,28 @@ static bool gateway_precedes(const struct member *a, const struct member *b)
 						: gateway_rank(&a->id) < gateway_rank(&b->id);
 }
 
-/* Returns the best-ranked live gateway, preferring those with a summary. NULL: none is live. */
-static const struct member *first_gateway(struct groups *groups, const struct swim *wan,
-					  const char *region)
+static struct first_gateway *first_gateway_find(struct first_gateway *table, const char *region)
 {
-	const struct member *first = NULL;
-	size_t n;
-	const struct member *const *all = swim_members(wan, &n);
+	struct first_gateway *first;
 
-	for (size_t i = 0; i < n; i++) {
-		if (is_live_and_current(groups, all[i]) &&
-		    is_edge_in_region(member_certificate(groups, all[i]), region) &&
-		    gateway_role_of(all[i]) >= GOSSIP_GATEWAY &&
-		    !groups_is_evicted(groups, &all[i]->id) &&
-		    (!first || gateway_precedes(all[i], first)))
-			first = all[i];
-	}
+	TABLE_FIND(table, span_str(region), first);
 	return first;
+}
+
+/* `entry` is unused memory for the table. False: out of memory. */
+static bool first_gateway_offer(struct groups *groups, struct first_gateway **table,
+				const struct member *member, struct first_gateway *entry)
+{
+	const struct certificate *certificate = member_certificate(groups, member);
+
+	if (!(certificate->roles & ROLE_EDGE) || gateway_role_of(member) < GOSSIP_GATEWAY ||
+	    !is_live_and_current(groups, member) || groups_is_evicted(groups, &member->id))
+		return true;
+	struct first_gateway *first = first_gateway_find(*table, certificate->region);
+	if (first && gateway_precedes(member, first->member))
+		first->member = member;
+	entry->member = member;
+	return first || TABLE_ADD(*table, span_str(certificate->region), entry);
 }
 
 static bool is_of_another_group(const struct groups *groups, const struct certificate *certificate)
@@ -173,7 +143,7 @@ static enum source_rank summary_source_rank(struct groups *groups, const struct 
 	return is_recent ? SUMMARY_RECENT : SUMMARY_EXPIRED;
 }
 
-static void add_summary_sources(struct view_merge *merge, const struct swim *wan,
+static void add_summary_sources(struct view_merge *merge, struct first_gateway *gateways,
 				const struct member *reporter)
 {
 	struct groups *groups = merge->groups;
@@ -182,7 +152,8 @@ static void add_summary_sources(struct view_merge *merge, const struct swim *wan
 	if (!is_of_another_group(groups, certificate) ||
 	    (!has_summary(reporter) && gateway_role_of(reporter) < GOSSIP_GATEWAY))
 		return;
-	const struct member *first = first_gateway(groups, wan, certificate->region);
+	const struct first_gateway *gateway = first_gateway_find(gateways, certificate->region);
+	const struct member *first = gateway ? gateway->member : NULL;
 	bool awaits_summary = first && !has_summary(first);
 	enum source_rank rank = summary_source_rank(groups, reporter, first != NULL);
 
@@ -194,16 +165,15 @@ static void add_summary_sources(struct view_merge *merge, const struct swim *wan
 	/* The region has outlived this reporter, so its summary only lists former edges. */
 	if (rank == SUMMARY_EXPIRED && (groups_forget_causes(groups, reporter) & FORGET_EXPIRED))
 		return;
-	struct slice_index *slices = ARENA_NEW(&merge->arena, struct slice_index);
-	for (uint32_t key = FACT_SUMMARY; fact_is_summary(key); key++) {
-		struct span bytes = facts_bytes(&reporter->facts, key);
-		bool is_echo = first && first != reporter &&
-			       span_eq(bytes, facts_bytes(&first->facts, key));
-
-		if (bytes.len > 0 && !is_echo &&
-		    !add_summary_page(merge, reporter, key, slices, rank))
-			merge->is_incomplete |= reporter == first && !merge->is_cached;
-	}
+	struct cached_summary *summary =
+		has_summary(reporter) ? view_cache_summary(merge->cache, reporter,
+							   first == reporter ? NULL : first)
+				      : NULL;
+	if (!summary)
+		return;
+	summary->rank = (int)rank;
+	summary->is_from_member_cache = merge->is_cached;
+	merge->is_incomplete |= summary->lacks_page && reporter == first && !merge->is_cached;
 }
 
 bool groups_edge_has_reported(const struct member *member)
@@ -227,13 +197,18 @@ static void add_wan_sources(struct view_merge *merge, const struct swim *wan)
 {
 	size_t n = 0;
 	const struct member *const *all = wan ? swim_members(wan, &n) : NULL;
+	CLEANUP(free_drop) struct first_gateway *entries = calloc(n + 1, sizeof(*entries));
+	struct first_gateway *gateways = NULL;
+	bool ok = entries != NULL;
 
-	for (size_t i = 0; i < n; i++) {
-		add_view_source(
-			merge, (struct view_source){ .rank = wan_source_rank(merge->groups, all[i]),
-						     .member = all[i] });
-		add_summary_sources(merge, wan, all[i]);
+	for (size_t i = 0; ok && i < n; i++)
+		ok = first_gateway_offer(merge->groups, &gateways, all[i], &entries[i]);
+	for (size_t i = 0; ok && i < n; i++) {
+		add_direct_source(merge, all[i], wan_source_rank(merge->groups, all[i]));
+		add_summary_sources(merge, gateways, all[i]);
 	}
+	TABLE_CLEAR(gateways);
+	merge->direct.failed |= !ok;
 }
 
 static void add_region_sources(struct view_merge *merge)
@@ -242,10 +217,8 @@ static void add_region_sources(struct view_merge *merge)
 	const struct member *const *all = group_members(merge->groups, LEVEL_REGION, &n);
 
 	for (size_t i = 0; i < n; i++)
-		add_view_source(merge, (struct view_source){ .rank = member_is_live(all[i]->state)
-									     ? REGION_LIVE
-									     : REGION_GONE,
-							     .member = all[i] });
+		add_direct_source(merge, all[i],
+				  member_is_live(all[i]->state) ? REGION_LIVE : REGION_GONE);
 }
 
 /* ---- choosing sources ---- */
@@ -253,7 +226,7 @@ static void add_region_sources(struct view_merge *merge)
 /* A member reported in two regions appears twice, so a false report cannot remove it from one. */
 static int compare_subjects(const struct view_source *x, const struct view_source *y)
 {
-	int order = memcmp(x->id.bytes, y->id.bytes, MEMBER_ID_BYTES);
+	int order = member_id_compare(&x->id, &y->id);
 
 	return order != 0 ? order : strcmp(x->region, y->region);
 }
@@ -269,6 +242,9 @@ static int compare_view_sources(const void *a, const void *b)
 		return x->is_cached - y->is_cached;
 	if (x->rank != y->rank)
 		return (int)x->rank - (int)y->rank;
+	if (x->member == y->member && x->row && y->row) /* a reporter has listed the edge twice */
+		return x->row->page != y->row->page ? x->row->page - y->row->page
+						    : x->row->index - y->row->index;
 	uint64_t x_rank = gateway_rank(&x->member->id), y_rank = gateway_rank(&y->member->id);
 	return x_rank < y_rank ? -1 : x_rank > y_rank;
 }
@@ -283,8 +259,9 @@ static size_t keep_best_sources(struct view_source *sources, size_t n_sources)
 {
 	size_t n = 0;
 
-	if (n_sources > 0)
-		qsort(sources, n_sources, sizeof(*sources), compare_view_sources);
+	if (n_sources <= 1)
+		return n_sources;
+	qsort(sources, n_sources, sizeof(*sources), compare_view_sources);
 	for (size_t i = 0; i < n_sources; i++) {
 		if (n == 0 || compare_subjects(&sources[n - 1], &sources[i]) != 0)
 			sources[n++] = sources[i];
@@ -294,61 +271,70 @@ static size_t keep_best_sources(struct view_source *sources, size_t n_sources)
 	return n;
 }
 
-/* ---- filling the view ---- */
-
-static uint8_t secrets_held(const struct summary_secrets *local,
-			    const struct summary_secrets *remote)
+/* False: the row does not count. `may_be_known`: its id may be that of a member of a group. */
+static bool source_of_row(const struct groups *groups, const struct cached_row *row,
+			  bool may_be_known, struct view_source *ret_source)
 {
-	unsigned held = 0;
+	const struct cached_summary *summary = row->summary;
+	const struct member *known = may_be_known ? groups_member(groups, &row->id) : NULL;
+	enum source_rank rank = (enum source_rank)summary->rank;
 
-	for (size_t i = 0; i < local->n; i++) {
-		for (size_t k = 0; k < remote->n; k++)
-			held |= (unsigned)(memcmp(local->fingerprints[i], remote->fingerprints[k],
-						  sizeof(local->fingerprints[i])) == 0)
-				<< i;
-	}
-	return (uint8_t)held;
+	if (rank != SUMMARY_LIVE && member_id_equal(&row->id, &summary->reporter->id))
+		return false; /* the WAN group has the reporter's real state */
+	/* A reporter cannot list a member that is known to be in another region, or not an edge. */
+	if (known && !is_edge_in_region(member_certificate(groups, known), summary->region))
+		return false;
+	*ret_source = (struct view_source){
+		.id = row->id,
+		.region = summary->region,
+		.member = summary->reporter,
+		.row = row,
+		.rank = rank == SUMMARY_LIVE && !member_is_live(row->state) ? SUMMARY_GONE : rank,
+		.is_cached = summary->is_from_member_cache,
+	};
+	return !groups_is_evicted(groups, &row->id);
 }
+
+/* Merges the direct sources with the sorted rows. Returns the number of sources that win. */
+static size_t choose_view_sources(struct view_merge *merge, const struct cached_row *rows,
+				  size_t n_rows, struct view_source *chosen)
+{
+	const struct groups *groups = merge->groups;
+	struct view_source *direct = (void *)merge->direct.at;
+	size_t n_direct = merge->direct.len / sizeof(*direct), n = 0;
+	bool omits_region = groups->role == GOSSIP_WAN_ONLY && groups->in[LEVEL_REGION].swim;
+
+	if (n_direct > 0)
+		qsort(direct, n_direct, sizeof(*direct), compare_view_sources);
+	for (size_t d = 0, r = 0; d < n_direct || r < n_rows;) {
+		bool is_direct =
+			d < n_direct &&
+			(r == n_rows || member_id_compare(&direct[d].id, &rows[r].id) <= 0);
+		const struct member_id id = is_direct ? direct[d].id : rows[r].id;
+		size_t end = n;
+
+		for (; d < n_direct && member_id_equal(&direct[d].id, &id); d++)
+			chosen[end++] = direct[d];
+		for (; r < n_rows && member_id_equal(&rows[r].id, &id); r++)
+			end += source_of_row(groups, &rows[r], is_direct || omits_region,
+					     &chosen[end]);
+		n += keep_best_sources(chosen + n, end - n);
+	}
+	return n;
+}
+
+/* ---- filling the view ---- */
 
 static bool fill_from_facts(struct view_merge *merge, const struct view_source *source,
 			    struct view *view, struct view_member *out)
 {
-	const struct summary_secrets remote = member_view_secrets(merge->groups, source->member);
 	bool is_regional = source->rank == REGION_LIVE || source->rank == REGION_GONE;
 
-	out->has_secrets = secrets_held(&merge->local_secrets, &remote);
-	out->gossip_role =
-		MAX(gateway_role_of(source->member), is_regional ? GOSSIP_LOCAL : GOSSIP_WAN_ONLY);
-	return member_view_from_facts(merge->groups, source->member, view, out);
-}
-
-static bool copy_summary_names(struct received_page *page, const char *region, struct view *view)
-{
-	if (page->summary.slice)
-		page->summary.n_services = 0; /* the slices have them */
-	for (size_t i = 0; i < page->summary.n_services; i++) {
-		page->summary.services[i] = view_str(view, page->summary.services[i]);
-		if (!page->summary.services[i])
-			return false;
-	}
-	page->region = view_str(view, region);
-	return page->region != NULL;
-}
-
-/* Also reads the pages that add_summary_sources() skipped as copies of another reporter's. */
-static bool index_slices(struct view_merge *merge, const struct member *reporter,
-			 struct slice_index *index, struct view *view)
-{
-	for (uint32_t i = 0; i < FACT_SUMMARY_PAGES; i++) {
-		struct summary_fact summary;
-
-		if (!index->slices[i] &&
-		    summary_unpack(&merge->groups->decoder,
-				   facts_bytes(&reporter->facts, FACT_SUMMARY + i), &merge->arena,
-				   &summary))
-			index->slices[i] = summary.slice;
-	}
-	return slices_index(index, &merge->arena, view);
+	if (!view_cache_member(merge->cache, source->member, view, out))
+		return false;
+	if (is_regional && out->gossip_role == GOSSIP_WAN_ONLY)
+		out->gossip_role = GOSSIP_LOCAL;
+	return true;
 }
 
 static enum member_state view_source_state(const struct view_source *source)
@@ -359,37 +345,31 @@ static enum member_state view_source_state(const struct view_source *source)
 	return is_orphan ? MEMBER_DEAD : source->row->state;
 }
 
-static bool fill_from_summary(struct view_merge *merge, const struct view_source *source,
-			      struct view *view, struct view_member *out)
+static void fill_from_summary(const struct view_source *source, struct view_member *out)
 {
-	if (!source->page->region && !copy_summary_names(source->page, source->region, view))
-		return false;
-	out->region = source->page->region;
+	if (out->details_id != source->row->details_id)
+		view_member_assign(out, source->row->edge);
+	/* A recycled view still has the load of its last use. */
+	out->services = source->row->services;
+	out->services_share = (struct load_share){ 0 };
+	out->load_rps = out->open_connections = out->busy_permille = 0;
+	out->load_is_share = false;
+	out->confirmed = 0;
+	out->region = source->region;
 	out->state = view_source_state(source);
-	out->gossip_role = GOSSIP_LOCAL;
-	out->is_indirect = true;
-	out->reporter = source->member->id;
-	out->has_secrets = secrets_held(&merge->local_secrets, &source->row->secrets);
-	if (!member_view_from_row(merge->groups, &source->page->summary, source->row, view, out))
-		return false;
-	if (!source->page->summary.slice)
-		return true;
-	struct slice_index *slices = source->page->slices;
-	return (slices->columns || index_slices(merge, source->member, slices, view)) &&
-	       slices_describe(slices, view, out);
 }
 
 /* Only its reporter knows when an edge of a summary expires. */
 static bool source_is_forgotten(const struct groups *groups, const struct view_source *source)
 {
-	const struct summary_row *row = source->row;
+	const struct cached_row *row = source->row;
 
 	if (member_is_live(view_source_state(source)))
 		return false;
 	if (!row)
 		return groups_forget_causes(groups, source->member) != 0;
 	return row->is_forgotten ||
-	       (forgotten_causes(&groups->forgotten, &row->id, row->incarnation) &
+	       (forgotten_causes(&groups->forgotten, &row->id, row->edge->incarnation) &
 		FORGET_BY_OPERATOR);
 }
 
@@ -397,9 +377,9 @@ static bool fill_forgotten(struct view_merge *merge, const struct view_source *s
 			   struct view *view, struct view_member *out)
 {
 	const struct certificate *certificate = member_certificate(merge->groups, source->member);
-	const struct summary_row *row = source->row;
+	const struct view_member *row = source->row ? source->row->edge : NULL;
 
-	out->id = source->id;
+	*out = (struct view_member){ .id = source->id };
 	out->name = view_str(view, row ? row->name : certificate->name);
 	out->region = view_str(view, source->region);
 	out->roles = row ? ROLE_EDGE : certificate->roles;
@@ -409,37 +389,74 @@ static bool fill_forgotten(struct view_merge *merge, const struct view_source *s
 	return out->name && out->region;
 }
 
+/* After a member is added or removed, all later ones are copied, and memory latency dominates. */
+__attribute__((always_inline)) static inline void prefetch_moved_row(const struct cached_row *row,
+								     const struct view_member *to)
+{
+	enum { CACHE_LINE_BYTES = 64 };
+
+	if (!row || row->details_id == to->details_id)
+		return;
+	for (size_t at = 0; at < offsetof(struct view_member, addresses[2]);
+	     at += CACHE_LINE_BYTES) {
+		__builtin_prefetch((const uint8_t *)row->edge + at, 0, 2);
+		__builtin_prefetch((const uint8_t *)to + at, 0, 2);
+	}
+}
+
+static bool fill_view_members(struct view_merge *merge, struct view_source *sources, size_t n,
+			      struct view *view)
+{
+	bool ok = true;
+
+	for (size_t i = 0; i < n; i++) {
+		sources[i].is_forgotten = source_is_forgotten(merge->groups, &sources[i]);
+		view->n_members -= sources[i].is_forgotten;
+	}
+	for (size_t i = 0; ok && i < n; i++) {
+		const struct view_source *source = &sources[i];
+		size_t at = source->is_forgotten ? view->n_members + view->n_forgotten++
+						 : i - view->n_forgotten;
+
+		view_prefetch(view, at);
+		if (at + 2 < view->n_members)
+			prefetch_moved_row(source[2].row, &view->members[at + 2]);
+		if (source->is_forgotten)
+			ok = fill_forgotten(merge, source, view, &view->members[at]);
+		else if (source->row)
+			fill_from_summary(source, &view->members[at]);
+		else
+			ok = fill_from_facts(merge, source, view, &view->members[at]);
+		view->members[at].is_cached = source->is_cached;
+	}
+	return ok;
+}
+
 static struct view *build_merged_view(struct view_merge *merge)
 {
-	struct view_source *sources = (void *)merge->sources.at;
-	size_t n = keep_best_sources(sources, merge->sources.len / sizeof(*sources));
-	struct view *view = view_new(n);
+	const struct cached_row *rows;
+	size_t n_rows;
 
-	for (size_t i = 0; view && i < n; i++)
-		view->n_members -= source_is_forgotten(merge->groups, &sources[i]);
-	for (size_t i = 0; view && i < n; i++) {
-		bool is_forgotten = source_is_forgotten(merge->groups, &sources[i]);
-		struct view_member *out =
-			&view->members[is_forgotten ? view->n_members + view->n_forgotten++
-						    : i - view->n_forgotten];
-
-		out->is_cached = sources[i].is_cached;
-		if (!(is_forgotten      ? fill_forgotten
-		      : sources[i].page ? fill_from_summary
-					: fill_from_facts)(merge, &sources[i], view, out))
-			view_unref(TAKE(view));
-	}
+	if (merge->direct.failed || !view_cache_rows(merge->cache, &rows, &n_rows))
+		return NULL;
+	struct view_source *sources = view_cache_scratch(
+		merge->cache, merge->direct.len + (n_rows + 1) * sizeof(*sources));
+	if (!sources)
+		return NULL;
+	size_t n = choose_view_sources(merge, rows, n_rows, sources);
+	struct view *view = view_cache_take_view(merge->cache, n);
+	if (view && !fill_view_members(merge, sources, n, view))
+		view_unref(TAKE(view));
 	return view;
 }
 
-struct view *groups_view(struct groups *groups, const struct swim *cached)
+struct view *groups_next_view(struct groups *groups, const struct swim *cached,
+			      struct view_cache *cache)
 {
-	struct view_merge merge = { .groups = groups,
-				    .local_secrets =
-					    member_view_secrets(groups, groups_me(groups)) };
+	struct view_merge merge = { .groups = groups, .cache = cache };
 
-	arena_init(&merge.arena, GROUPS_SCRATCH_BYTES);
-	buf_init(&merge.sources, GROUPS_SCRATCH_BYTES);
+	view_cache_begin(cache, groups);
+	buf_init(&merge.direct, GROUPS_SCRATCH_BYTES);
 	if (groups->role != GOSSIP_WAN_ONLY)
 		add_region_sources(&merge);
 	if (groups->role != GOSSIP_LOCAL) {
@@ -447,17 +464,27 @@ struct view *groups_view(struct groups *groups, const struct swim *cached)
 		merge.is_cached = true;
 		add_wan_sources(&merge, cached);
 	}
-	struct view *view = merge.sources.failed ? NULL : build_merged_view(&merge);
+	struct view *view = build_merged_view(&merge);
+	view_cache_end(cache, !view);
 	service_cache_sweep(groups, false);
-	buf_fini(&merge.sources);
-	arena_fini(&merge.arena);
+	buf_fini(&merge.direct);
 	if (!view)
 		return NULL;
 	view->self = groups->self.id;
 	view->is_incomplete = merge.is_incomplete;
 	view->is_regional = groups->role == GOSSIP_LOCAL;
 	view->is_joining = !view->is_regional && !groups->in[LEVEL_WAN].is_settled;
-	load_report_distribute(groups, view);
+	if (!load_shares_assign(groups, view))
+		view_unref(TAKE(view));
+	return view;
+}
+
+struct view *groups_view(struct groups *groups, const struct swim *cached)
+{
+	struct view_cache *cache = view_cache_new();
+	struct view *view = cache ? groups_next_view(groups, cached, cache) : NULL;
+
+	view_cache_free(cache);
 	return view;
 }
 

@@ -40,22 +40,25 @@ static bool load_equal(const struct load_fact *a, const struct load_fact *b)
 }
 
 /* True: the load has changed. */
-static bool store_load(struct groups *groups, struct load_entry **table,
-		       const struct member_id *from, const struct load_fact *load)
+static bool store_load(struct groups *groups, struct load_entry **table, const struct member *from,
+		       const struct load_fact *load)
 {
-	struct load_entry *entry = find_load_entry(*table, from);
+	const struct certificate *certificate = member_certificate(groups, from);
+	struct load_entry *entry = find_load_entry(*table, &from->id);
 	bool changed = !entry || !load_equal(&entry->load, load);
 
 	if (!entry) {
 		entry = calloc(1, sizeof(*entry));
 		if (!entry)
 			return false;
-		entry->from = *from;
+		entry->from = from->id;
 		if (!TABLE_ADD(*table, span_of(entry->from.bytes, MEMBER_ID_BYTES), entry)) {
 			free(entry);
 			return false;
 		}
 	}
+	if (certificate->roles & ROLE_EDGE)
+		memcpy(entry->region, certificate->region, sizeof(entry->region));
 	entry->load = *load;
 	entry->at = groups->now;
 	return changed;
@@ -116,7 +119,7 @@ void load_report_on_load(struct groups *groups, const struct swim_event *event)
 
 	if (!from || !fact_unpack_load(&groups->decoder, event->message->load, &load))
 		return;
-	(void)store_load(groups, &groups->loads, &from->id, &load);
+	(void)store_load(groups, &groups->loads, from, &load);
 	if (total && mono_diff_ms(groups->now, total->at) < GATHER_MS)
 		send_load(groups, from, answer, &total->load);
 }
@@ -130,7 +133,7 @@ void load_report_on_total(struct groups *groups, const struct swim_event *event)
 		return;
 	if (from == gateway_first_reporter(groups) && event->message->addr.len != 0)
 		groups->remote_peer = event->message->addr;
-	if (store_load(groups, &groups->totals, &from->id, &load))
+	if (store_load(groups, &groups->totals, from, &load))
 		groups_view_changed(groups);
 }
 
@@ -172,7 +175,7 @@ static void send_region_load(struct groups *groups)
 	size_t n;
 	const struct member *const *all = group_members(groups, LEVEL_WAN, &n);
 
-	if (store_load(groups, &groups->totals, &groups->self.id, &total))
+	if (store_load(groups, &groups->totals, groups_me(groups), &total))
 		groups_view_changed(groups);
 	for (size_t i = 0, first = groups->next_recipient, n_seen = 0; i < n; i++) {
 		const struct member *member = all[(first + i) % n];
@@ -216,133 +219,14 @@ mono_t load_report_run(struct groups *groups)
 	return groups->load_at;
 }
 
-/* ---- views ---- */
-
-static bool is_live_edge_of(const struct view_member *member, const char *region)
+const struct load_fact *load_report_total(const struct groups *groups, const char *region)
 {
-	return (member->roles & ROLE_EDGE) && member_is_live(member->state) &&
-	       strcmp(member->region, region) == 0;
-}
-
-/* One of a region's totals, while it is distributed among the edges. */
-struct load_pool {
-	uint32_t left;
-	uint64_t capacity_left; /* of the edges that have no share yet */
-};
-
-/* Applies one pass of the distribution to an edge with this capacity and value. */
-typedef void (*load_pool_fn)(struct load_pool *pool, uint64_t capacity, uint32_t *value);
-
-/* NOLINTNEXTLINE(readability-non-const-parameter): it is a load_pool_fn */
-static void subtract_known_load(struct load_pool *pool, uint64_t capacity, uint32_t *value)
-{
-	(void)capacity;
-	pool->left -= MIN(pool->left, *value);
-}
-
-static void add_pool_capacity(struct load_pool *pool, uint64_t capacity, uint32_t *value)
-{
-	pool->capacity_left += capacity;
-	*value = 0;
-}
-
-/* Divides the remainder by the remaining capacity, so that the shares add up exactly. */
-static void assign_load_share(struct load_pool *pool, uint64_t capacity, uint32_t *value)
-{
-	*value = (uint32_t)(pool->left * capacity / MAX(pool->capacity_left, capacity));
-	pool->left -= *value;
-	pool->capacity_left -= capacity;
-}
-
-struct load_pools {
-	const struct load_fact *total;
-	struct load_pool requests, connections;
-	/* indexed like `total`, plus an empty one */
-	struct load_pool services[FACT_LOAD_SERVICES + 1];
-};
-
-static void for_each_load_pool(struct load_pools *pools, struct view_member *member,
-			       load_pool_fn fn)
-{
-	uint64_t capacity = MAX(member->capacity_rps, 1U);
-
-	fn(&pools->requests, capacity, &member->load_rps);
-	fn(&pools->connections, capacity, &member->open_connections);
-	for (size_t i = 0; i < member->n_services; i++) {
-		struct view_service *service = &member->services[i];
-
-		fn(&pools->services[load_fact_find_service(pools->total, service->name)], capacity,
-		   &service->load_rps);
-	}
-}
-
-/* This member keeps its exact load. `edges` is scratch space for all members. */
-static void distribute_region_load(struct view *view, const char *region,
-				   const struct load_fact *total, struct view_member **edges)
-{
-	const struct view_member *self = view_member_by_id(view, &view->self);
-	struct load_pools pools = { .total = total,
-				    .requests.left = total->requests_per_second,
-				    .connections.left = total->open_connections };
-	size_t n = 0;
-
-	for (size_t i = 0; i < view->n_members; i++) {
-		if (is_live_edge_of(&view->members[i], region))
-			edges[n++] = &view->members[i];
-	}
-	if (n <= GROUPS_GATEWAYS)
-		return;
-	for (size_t i = 0; i < total->n_services; i++)
-		pools.services[i].left = total->services_rps[i];
-	for (size_t i = 0; i < n; i++)
-		for_each_load_pool(&pools, edges[i],
-				   edges[i] == self ? subtract_known_load : add_pool_capacity);
-	for (size_t i = 0; i < n; i++) {
-		edges[i]->traffic = i == 0 ? total->traffic : (struct traffic){ 0 };
-		edges[i]->errors = i == 0 ? view_errors(view, &total->errors) : NULL;
-		edges[i]->load_is_share = edges[i] != self;
-		if (!edges[i]->load_is_share)
-			continue;
-		for_each_load_pool(&pools, edges[i], assign_load_share);
-		edges[i]->busy_permille = total->busy_permille;
-	}
-}
-
-/* NULL: the sender is unknown or not an edge. */
-static const char *load_sender_region(const struct groups *groups, const struct load_entry *total)
-{
-	const struct member *from = groups_member(groups, &total->from);
-	const struct certificate *certificate = from ? member_certificate(groups, from) : NULL;
-
-	return certificate && (certificate->roles & ROLE_EDGE) ? certificate->region : NULL;
-}
-
-static bool is_latest_total(const struct groups *groups, const struct load_entry *total,
-			    const char *region)
-{
-	struct load_entry *other, *next;
-
-	TABLE_FOREACH (groups->totals, other, next) {
-		const char *value = mono_before(total->at, other->at)
-					    ? load_sender_region(groups, other)
-					    : NULL;
-
-		if (value && strcmp(value, region) == 0)
-			return false;
-	}
-	return true;
-}
-
-void load_report_distribute(const struct groups *groups, struct view *view)
-{
-	CLEANUP(free_drop)
-	struct view_member **edges = calloc(view->n_members + 1, sizeof(struct view_member *));
-	struct load_entry *total, *next;
+	struct load_entry *total, *next, *latest = NULL;
 
 	TABLE_FOREACH (groups->totals, total, next) {
-		const char *region = load_sender_region(groups, total);
-
-		if (edges && region && is_latest_total(groups, total, region))
-			distribute_region_load(view, region, &total->load, edges);
+		if (strcmp(total->region, region) == 0 && groups_member(groups, &total->from) &&
+		    !(latest && mono_before(total->at, latest->at)))
+			latest = total;
 	}
+	return latest ? &latest->load : NULL;
 }

@@ -293,7 +293,7 @@ static const struct summary_group *slice_group_of(const struct summary_slice *sl
 	return NULL;
 }
 
-bool slices_describe(const struct slice_index *index, struct view *view, struct view_member *out)
+bool slices_describe(struct slice_index *index, struct view *view, struct view_member *out)
 {
 	const struct summary_group *groups[FACT_SUMMARY_PAGES];
 	size_t n = 0;
@@ -301,6 +301,14 @@ bool slices_describe(const struct slice_index *index, struct view *view, struct 
 	for (size_t i = 0; i < FACT_SUMMARY_PAGES; i++) {
 		groups[i] = slice_group_of(index->slices[i], &out->id);
 		out->services_incomplete |= !groups[i];
+	}
+	if (index->last && memcmp(groups, index->last_groups, sizeof(groups)) == 0) {
+		out->services = index->last->services;
+		out->n_services = index->last->n_services;
+		out->services_hash = index->last->services_hash;
+		return true;
+	}
+	for (size_t i = 0; i < FACT_SUMMARY_PAGES; i++) {
 		for (size_t k = 0; groups[i] && k < index->slices[i]->n_services; k++)
 			n += groups[i]->health[k] != SUMMARY_NO_SERVICE;
 	}
@@ -319,5 +327,8 @@ bool slices_describe(const struct slice_index *index, struct view *view, struct 
 				group->capacities_rps ? group->capacities_rps[column->index] : 0,
 		};
 	}
+	view_hash_services(out);
+	index->last = out;
+	memcpy(index->last_groups, groups, sizeof(groups));
 	return out->services != NULL;
 }

@@ -79,18 +79,44 @@ static struct service_freshness *freshness_get(struct service_freshness **table,
 	return freshness;
 }
 
-static void count_fresh_services(struct service_freshness **table, const struct view_member *edge)
+/* Consecutive edges with equal service reports, which are counted together. */
+struct edge_run {
+	const struct view_member *first;
+	size_t n_edges, n_fresh;
+};
+
+static void count_fresh_services(struct service_freshness **table, const struct edge_run *run)
 {
-	for (size_t i = 0; edge_takes_clients(edge) && i < edge->n_services; i++) {
-		const struct view_service *service = &edge->services[i];
+	for (size_t i = 0; run->first && i < run->first->n_services; i++) {
+		const struct view_service *service = &run->first->services[i];
 		struct service_freshness *freshness =
 			service_is_working(service) ? freshness_get(table, service->name) : NULL;
 
 		if (!freshness)
 			continue;
-		freshness->n_edges++;
-		freshness->n_fresh += edge->staleness == REPORT_FRESH;
+		freshness->n_edges += run->n_edges;
+		freshness->n_fresh += run->n_fresh;
 	}
+}
+
+static void count_fresh_edges(struct service_freshness **table, const struct view *view)
+{
+	struct edge_run run = { 0 };
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *edge = &view->members[i];
+
+		if (!edge_takes_clients(edge))
+			continue;
+		if (!run.first || !edge->services_hash ||
+		    edge->services_hash != run.first->services_hash) {
+			count_fresh_services(table, &run);
+			run = (struct edge_run){ .first = edge };
+		}
+		run.n_edges++;
+		run.n_fresh += edge->staleness == REPORT_FRESH;
+	}
+	count_fresh_services(table, &run);
 }
 
 static void mark_stale_services(struct service_freshness *table, struct view_member *edge)
@@ -111,10 +137,10 @@ static void mark_all_stale_services(struct view *view)
 {
 	struct service_freshness *table = NULL, *freshness, *next;
 
-	for (size_t i = 0; i < view->n_members; i++)
-		count_fresh_services(&table, &view->members[i]);
+	count_fresh_edges(&table, view);
 	for (size_t i = 0; i < view->n_members; i++) {
-		if (member_is_stale(&view->members[i]))
+		if (member_is_stale(&view->members[i]) &&
+		    view_own_services(view, &view->members[i]))
 			mark_stale_services(table, &view->members[i]);
 	}
 	TABLE_FOREACH (table, freshness, next) {
@@ -130,6 +156,10 @@ void stale_apply(struct view *view)
 	for (size_t i = 0; i < view->n_members; i++) {
 		struct view_member *member = &view->members[i];
 
+		view_prefetch(view, i);
+		if (member->staleness < REPORT_STALE)
+			continue;
+		member->details_id = 0;
 		if (member->staleness == REPORT_WITHDRAWN)
 			member->draining = false; /* only set for release 0.1.0 */
 		if (!member_is_stale(member))

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * view: allocates and searches cluster snapshots. One thread builds a view, which is then
- * read-only. The members are one array, and strings and services are in the view's arena.
+ * read-only. The members are one array, and strings and services are in the view's arena or in
+ * the views that it holds.
  */
 #include "cluster/model/view.h"
 
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include "cluster/model/error_report.h"
 #include "core/base/arena.h"
+#include "core/base/hash.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
 
@@ -24,6 +27,7 @@ struct view_storage {
 	struct view view;
 	struct arena arena;
 	struct held_view *held;
+	size_t max_members;
 	struct view_member members[];
 };
 
@@ -32,15 +36,29 @@ static struct view_storage *view_storage_of(struct view *view)
 	return CONTAINER_OF(view, struct view_storage, view);
 }
 
+static void release_view_content(struct view_storage *storage)
+{
+	for (const struct held_view *held = TAKE(storage->held); held; held = held->next)
+		view_unref(held->view);
+	arena_fini(&storage->arena);
+}
+
 static void free_view(struct snapshot *snapshot)
 {
 	struct view_storage *storage =
 		view_storage_of(CONTAINER_OF(snapshot, struct view, snapshot));
 
-	for (const struct held_view *held = storage->held; held; held = held->next)
-		view_unref(held->view);
-	arena_fini(&storage->arena);
+	release_view_content(storage);
 	free(storage);
+}
+
+/* With 4 KiB pages, a loop over a large view misses the TLB at every second member. */
+static void prefer_huge_pages(uint8_t *at, size_t len)
+{
+	const size_t page_len = (size_t)2 * 1024 * 1024, skipped = -(uintptr_t)at % page_len;
+
+	if (len >= skipped + page_len)
+		(void)madvise(at + skipped, (len - skipped) / page_len * page_len, MADV_HUGEPAGE);
 }
 
 struct view *view_new(size_t n_members)
@@ -50,14 +68,87 @@ struct view *view_new(size_t n_members)
 	if (__builtin_mul_overflow(n_members, sizeof(struct view_member), &len) ||
 	    __builtin_add_overflow(len, sizeof(struct view_storage), &len))
 		return NULL;
-	struct view_storage *storage = calloc(1, len);
+	struct view_storage *storage = malloc(len);
 	if (!storage)
 		return NULL;
+	prefer_huge_pages((uint8_t *)storage, len);
+	memset(storage, 0, len);
 	snapshot_init(&storage->view.snapshot, free_view);
 	arena_init(&storage->arena, VIEW_MAX_BYTES);
 	storage->view.members = storage->members;
-	storage->view.n_members = n_members;
+	storage->view.n_members = storage->max_members = n_members;
 	return &storage->view;
+}
+
+bool view_is_shared(struct view *view)
+{
+	return atomic_load_explicit(&view->snapshot.n_refs, memory_order_acquire) > 1;
+}
+
+struct view *view_recycle(struct view *old, size_t n_members)
+{
+	if (old && !view_is_shared(old) && n_members <= view_storage_of(old)->max_members) {
+		release_view_content(view_storage_of(old));
+		*old = (struct view){ .members = old->members, .n_members = n_members };
+		snapshot_init(&old->snapshot, free_view);
+		return old;
+	}
+	view_unref(old);
+	struct view *view = view_new(n_members + n_members / 16); /* the cluster may grow */
+	if (view)
+		view->n_members = n_members;
+	return view;
+}
+
+void view_member_assign(struct view_member *to, const struct view_member *from)
+{
+	_Static_assert(offsetof(struct view_member, addresses) + sizeof(to->addresses) ==
+			       sizeof(*to),
+		       "the addresses are the last field");
+
+	memcpy(to, from,
+	       offsetof(struct view_member, addresses) +
+		       MAX(from->n_addresses, to->n_addresses) * sizeof(struct addr));
+}
+
+uint64_t view_new_details_id(void)
+{
+	static _Atomic uint64_t last;
+
+	return atomic_fetch_add_explicit(&last, 1, memory_order_relaxed) + 1;
+}
+
+void view_hash_services(struct view_member *member)
+{
+	uint64_t hash = hash_keyed(span_of(&member->n_services, sizeof(member->n_services)));
+
+	for (size_t i = 0; i < member->n_services; i++) {
+		struct view_service *service = &member->services[i];
+		const uint32_t values[] = { service->health,       service->is_stale,
+					    service->share_pct,    service->n_origins,
+					    service->n_origins_up, service->capacity_rps };
+
+		service->key = error_service_key(service->name);
+		hash = hash_fixed(span_str(service->name), hash);
+		hash = hash_fixed(span_of(values, sizeof(values)), hash);
+	}
+	member->services_hash = hash;
+}
+
+bool view_own_services(struct view *view, struct view_member *member)
+{
+	struct view_service *services = view_services(view, member->n_services);
+
+	if (!services)
+		return false;
+	for (size_t i = 0; i < member->n_services; i++) {
+		services[i] = member->services[i];
+		services[i].load_rps = view_service_load(member, &services[i]);
+	}
+	member->services = services;
+	member->services_hash = member->details_id = 0;
+	member->services_share = (struct load_share){ 0 };
+	return true;
 }
 
 bool member_ids_contain(struct span ids, const struct member_id *id)
@@ -123,7 +214,7 @@ static int compare_view_member_id(const void *a, const void *b)
 	const struct member_id *id = a;
 	const struct view_member *member = b;
 
-	return memcmp(id->bytes, member->id.bytes, MEMBER_ID_BYTES);
+	return member_id_compare(id, &member->id);
 }
 
 const struct view_member *view_member_by_id(const struct view *view, const struct member_id *id)

@@ -6,6 +6,8 @@
  */
 #pragma once
 
+#include <endian.h>
+
 #include "cluster/model/public_ports.h"
 #include "cluster/model/traffic.h"
 #include "core/base/addr.h"
@@ -39,6 +41,14 @@ static inline bool member_id_equal(const struct member_id *a, const struct membe
 {
 	return memcmp(a->bytes, b->bytes, MEMBER_ID_BYTES) == 0;
 }
+static inline int member_id_compare(const struct member_id *a, const struct member_id *b)
+{
+	uint64_t x, y;
+
+	memcpy(&x, a->bytes, sizeof(x));
+	memcpy(&y, b->bytes, sizeof(y));
+	return (be64toh(x) > be64toh(y)) - (be64toh(x) < be64toh(y)); /* as memcmp(), but inline */
+}
 bool member_ids_contain(struct span ids, const struct member_id *id); /* packed ids */
 
 enum health_state { HEALTH_UNKNOWN, HEALTH_UP, HEALTH_DEGRADED, HEALTH_DOWN };
@@ -61,9 +71,20 @@ struct view_service {
 	bool is_stale;      /* reported as working, but down here because the report is stale */
 	uint16_t share_pct; /* the working share of its origins' capacity */
 	uint16_t n_origins, n_origins_up;
-	uint32_t load_rps;     /* 0 also if it is not among the 64 busiest */
+	uint32_t load_rps;     /* see view_service_load(); 0 if it is not among the 64 busiest */
 	uint32_t capacity_rps; /* 0: only the edge's limit applies */
+	uint32_t key;          /* in load reports; set by view_hash_services() */
 };
+
+/* An interval of 0 to LOAD_SHARE_ALL. The parts of adjacent intervals add up exactly. */
+enum { LOAD_SHARE_ALL = 1 << 30 };
+struct load_share {
+	uint32_t from, to;
+};
+static inline uint32_t load_share_of(struct load_share share, uint64_t total)
+{
+	return (uint32_t)(total * share.to / LOAD_SHARE_ALL - total * share.from / LOAD_SHARE_ALL);
+}
 
 /* The records that members gossip. The cluster carries them as opaque bytes, and cluster/records
  * decodes them. Only GTMs publish a record, unless stated otherwise. */
@@ -99,46 +120,67 @@ enum { VIEW_MAX_SECRETS = 8 };
 
 struct error_report;
 
+/* The fields that loops over all members read come first, in two cache lines. */
 struct view_member {
 	struct member_id id;
 	const char *name;
 	const char *region; /* from its certificate */
 	unsigned roles;
 	enum member_state state;
+	enum gossip_role gossip_role;
+	enum staleness staleness;
 	bool was_refused; /* dead because its host refused connections, not by timeout */
 	bool is_cached;   /* from the member cache, and not confirmed by gossip yet */
-	enum gossip_role gossip_role;
 	/* The member is known only from the region summary of `reporter`. It has no incarnation
 	 * while it is live, and its services have only health, load and capacity. */
 	bool is_indirect;
-	struct member_id reporter;
-	uint64_t incarnation;
-	struct addr gossip_addr;
-	struct addr rescue_addr; /* where it accepts rescued requests; len 0: nowhere */
-	bool has_location;
-	double latitude, longitude;
-	struct addr addresses[MEMBER_MAX_ADDRESSES]; /* advertised for DNS answers; port 0 */
-	size_t n_addresses;
-	struct public_ports ports;
-	uint32_t capacity_rps; /* 0: not reported */
+	bool draining;
+	bool load_is_share;       /* estimated from the region's total, by capacity */
+	bool services_incomplete; /* part of its report has not arrived yet */
+	uint8_t has_secrets;      /* bit i: it has the view's i-th secret */
+	size_t n_services;
+	struct view_service *services;    /* sorted by name; shared: see view_own_services() */
+	uint64_t services_hash;           /* of `services` without their load; 0: unknown */
+	struct load_share services_share; /* of the load in `services`; zeros: all of it */
+	uint32_t capacity_rps;            /* 0: not reported */
 	uint32_t load_rps;
 	uint32_t open_connections;
 	/* The highest utilization of its other limits (connections, CPU, a metric). It may exceed
 	 * 1,000. 0: it has no such limit. */
 	uint32_t busy_permille;
-	bool load_is_share;                /* estimated from the region's total, by capacity */
-	struct traffic traffic;            /* in a large region, one live edge has the total */
 	const struct error_report *errors; /* totalled like `traffic`; NULL: none */
-	bool draining;
-	enum staleness staleness;
-	uint64_t confirmed;            /* the last event from cluster_issue() that it has applied */
-	const char *version;           /* of its software */
-	struct view_service *services; /* sorted by name */
-	size_t n_services;
-	bool services_incomplete;            /* part of its report has not arrived yet */
+	uint64_t confirmed; /* the last event from cluster_issue() that it has applied */
+
+	/* Members with the same id here are copies of one decoded row, and differ only in `state`,
+	 * load and `confirmed`. 0: unknown. Code that changes another field must set it to 0. */
+	uint64_t details_id;
+	struct member_id reporter;
+	uint64_t incarnation;
+	const char *version;                 /* of its software */
 	struct span records[N_RECORD_KINDS]; /* empty: not published */
-	uint8_t has_secrets;                 /* bit i: it has the view's i-th secret */
+	struct addr gossip_addr;
+	struct addr rescue_addr; /* where it accepts rescued requests; len 0: nowhere */
+	bool has_location;
+	double latitude, longitude;
+	struct traffic traffic; /* in a large region, one live edge has the total */
+	struct public_ports ports;
+	size_t n_addresses;
+	struct addr addresses[MEMBER_MAX_ADDRESSES]; /* advertised for DNS answers; port 0 */
 };
+
+/* The load of one of the member's services, in requests a second. */
+static inline uint32_t view_service_load(const struct view_member *member,
+					 const struct view_service *service)
+{
+	return member->services_share.to ? load_share_of(member->services_share, service->load_rps)
+					 : service->load_rps;
+}
+
+/* Hashes the address of `region`, which the edges of one summary share, for small caches. */
+static inline uint8_t view_region_slot(const struct view_member *member)
+{
+	return (uint8_t)((uintptr_t)member->region * UINT64_C(0x9e3779b97f4a7c15) >> 56);
+}
 
 /* True if the member is live according to gossip, not just the member cache. */
 static inline bool member_is_known_live(const struct view_member *member)
@@ -195,6 +237,22 @@ static inline void view_unref(struct view *view)
 		snapshot_unref(&view->snapshot);
 }
 
+/* Members are too far apart for the CPU's own prefetcher. */
+enum { VIEW_PREFETCH_DISTANCE = 8 };
+__attribute__((always_inline)) static inline void
+view_member_prefetch(const struct view_member *member)
+{
+	__builtin_prefetch(&member->id);
+	__builtin_prefetch(&member->services);
+	__builtin_prefetch(&member->details_id);
+}
+/* For a loop over all members that has reached the i-th. */
+__attribute__((always_inline)) static inline void view_prefetch(const struct view *view, size_t i)
+{
+	if (i + VIEW_PREFETCH_DISTANCE < view->n_members)
+		view_member_prefetch(&view->members[i + VIEW_PREFETCH_DISTANCE]);
+}
+
 const struct view_member *view_member_by_id(const struct view *view, const struct member_id *id);
 const struct view_service *view_service_by_name(const struct view_member *member, const char *name);
 
@@ -208,3 +266,15 @@ struct view_service *view_services(struct view *view, size_t n); /* zeroed; the 
 const struct error_report *view_errors(struct view *view, const struct error_report *report);
 /* Keeps `other` alive until `view` is freed. False: out of memory. */
 bool view_hold(struct view *view, struct view *other);
+/* True if the caller's reference is not the only one. */
+bool view_is_shared(struct view *view);
+/* As view_new(), but reuses the memory of `old` (or NULL) if it can, and consumes that reference.
+ * The caller must overwrite every member. */
+struct view *view_recycle(struct view *old, size_t n_members);
+/* As `*to = *from`, but skips the unused addresses. */
+void view_member_assign(struct view_member *to, const struct view_member *from);
+uint64_t view_new_details_id(void); /* unique in this process; any thread */
+/* Sets `services_hash`, and the key of each service. */
+void view_hash_services(struct view_member *member);
+/* Gives the member its own copy of its services, which it may change. False: out of memory. */
+bool view_own_services(struct view *view, struct view_member *member);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fact_table: stores each member's facts in a sorted array with linear search, which suffices for
- * so few, and applies received facts within the `max_state` limit.
+ * fact_table: stores each member's facts in a sorted array, and applies received facts
+ * within the `max_state` limit.
  */
 #include "cluster/swim/fact_table.h"
 
@@ -37,6 +37,7 @@ static void facts_empty(struct facts *facts)
 		fact_free(facts->all[i]);
 	facts->n = 0;
 	facts->n_bytes = 0;
+	facts->hash = 0;
 }
 
 void facts_fini(struct facts *facts)
@@ -49,11 +50,17 @@ void facts_fini(struct facts *facts)
 /* Returns the key's index, or its insertion point. */
 static size_t fact_index(const struct facts *facts, uint32_t key)
 {
-	size_t i = 0;
+	size_t low = 0, high = facts->n;
 
-	while (i < facts->n && facts->all[i]->record.key < key)
-		i++;
-	return i;
+	while (low < high) {
+		size_t middle = (low + high) / 2;
+
+		if (facts->all[middle]->record.key < key)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
 }
 
 struct fact *facts_find(const struct facts *facts, uint32_t key)
@@ -128,6 +135,10 @@ int facts_put(struct facts *facts, const struct swim_fact *record, struct fact *
 	fact->record = *record;
 	fact->bytes = TAKE(bytes);
 	fact->record.bytes = span_of(fact->bytes, record->bytes.len);
+	facts->hash -= fact->hash;
+	fact->hash = hash_fixed(span_of(&fact->record.key, sizeof(fact->record.key)),
+				hash_keyed(fact->record.bytes));
+	facts->hash += fact->hash;
 	*ret_fact = fact;
 	return FACTS_NEW;
 }

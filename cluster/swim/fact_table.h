@@ -13,6 +13,7 @@
 struct fact {
 	struct swim_fact record; /* record.bytes points to `bytes` */
 	uint8_t *bytes;          /* owned */
+	uint64_t hash;           /* of its key and bytes; valid only in this process */
 	uint32_t sync_stamp;     /* for anti_entropy.c */
 	struct broadcast item;
 };
@@ -21,6 +22,7 @@ struct facts {
 	struct fact **all; /* owned, sorted by key */
 	size_t n;
 	size_t n_bytes; /* the sum of their payloads */
+	uint64_t hash;  /* the sum of their hashes */
 	uint64_t generation;
 };
 

@@ -134,7 +134,7 @@ static void region_add(struct region_sum *sum, const struct view_member *edge)
 		if (!site || !member_is_live(edge->state))
 			continue;
 		site->n_live++;
-		site->load_rps += service->load_rps;
+		site->load_rps += view_service_load(edge, service);
 		if (edge->draining)
 			continue;
 		site->n_serving++;

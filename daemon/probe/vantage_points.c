@@ -343,6 +343,8 @@ uint64_t assignment_hash(const struct view *view)
 		const struct view_member *member = &view->members[i];
 		struct reach_record record;
 
+		if (member->is_indirect)
+			continue;
 		arena_reset(&arena);
 		if (!read_member_reach(view, member, &arena, &record))
 			continue;
@@ -356,6 +358,11 @@ uint64_t assignment_hash(const struct view *view)
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
+		if (i + VIEW_PREFETCH_DISTANCE < view->n_members) {
+			__builtin_prefetch(&member[VIEW_PREFETCH_DISTANCE].ports);
+			__builtin_prefetch(&member[VIEW_PREFETCH_DISTANCE].addresses);
+		}
+		view_prefetch(view, i);
 		if (member_is_known_live(member))
 			hash = hash_edge_targets(member, has_checks,
 						 hash + (member->gossip_role == GOSSIP_LOCAL));

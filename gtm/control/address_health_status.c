@@ -137,7 +137,9 @@ static uint64_t probe_results_hash(const struct view *view)
 	uint64_t hash = assignment_hash(view) + view->is_isolated;
 
 	for (size_t i = 0; i < view->n_members; i++)
-		hash = hash_fixed(view->members[i].records[RECORD_REACH],
+		hash = hash_fixed(view->members[i].is_indirect
+					  ? SPAN_NONE
+					  : view->members[i].records[RECORD_REACH],
 				  hash + view->members[i].state);
 	return hash;
 }

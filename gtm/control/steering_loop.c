@@ -14,24 +14,29 @@ struct steer_time gtm_now(const struct gtm_control *control)
 	return (struct steer_time){ loop_now(control->loop), wall_read_us() / 1000 };
 }
 
-static void update_steering_metrics(struct gtm_control *control)
+static void update_decision_metrics(struct gtm_control *control)
 {
 	const struct decision *decision = planner_decision(control->planner);
-	const struct rtt_counts rtts = rtt_store_counts(planner_rtts(control->planner));
 	int64_t n_down = 0, n_spilled = 0;
 
-	for (size_t i = 0; i < decision->conf->n_services * decision->conf->n_regions; i++) {
-		const struct site_status *site = &decision->statuses[i];
-		region_set steered =
-			decision->conf->services[i / decision->conf->n_regions].regions;
+	for (size_t k = 0; k < decision->conf->n_services; k++) {
+		for (size_t i = 0; i < decision->conf->n_regions; i++) {
+			const struct site_status *site = &decision_sites(decision, k)[i];
 
-		n_down += (steered & region_bit(i % decision->conf->n_regions)) &&
-			  site->finding != FINDING_UNKNOWN && !site->is_up;
-		n_spilled += site->why_limited != NULL;
+			n_down += !site->is_up && site->finding != FINDING_UNKNOWN &&
+				  (decision->conf->services[k].regions & region_bit(i));
+			n_spilled += site->why_limited != NULL;
+		}
 	}
 	metric_set(control->daemon.metrics, METRIC_FAIL_STATIC, decision->is_cut_off);
 	metric_set(control->daemon.metrics, METRIC_SITES_DOWN, n_down);
 	metric_set(control->daemon.metrics, METRIC_SITES_SPILLED, n_spilled);
+}
+
+static void update_latency_metrics(struct gtm_control *control)
+{
+	const struct rtt_counts rtts = rtt_store_counts(planner_rtts(control->planner));
+
 	metric_set(control->daemon.metrics, METRIC_NETWORKS, (int64_t)rtts.n_networks);
 	metric_set(control->daemon.metrics, METRIC_TRIALS, (int64_t)rtts.n_explorations);
 }
@@ -56,6 +61,8 @@ void gtm_steer(struct gtm_control *control)
 	planner_set_targets(control->planner, targets);
 	int r = planner_step(control->planner, control->daemon.view, gtm_now(control));
 
+	if (r == PLANNER_CHANGED)
+		update_decision_metrics(control);
 	if (r == PLANNER_CHANGED || control->table_is_stale) {
 		r = gtm_publish_table(control);
 		control->table_is_stale = r < 0;
@@ -64,7 +71,7 @@ void gtm_steer(struct gtm_control *control)
 		LOG_ERROR("steer.table", kv_err(r),
 			  kv_str("then", "the previous table stays in use"));
 	publish_planner_records(control);
-	update_steering_metrics(control);
+	update_latency_metrics(control);
 	gtm_state_save_due(control);
 }
 
@@ -151,5 +158,7 @@ int gtm_replace_planner(struct gtm_control *control)
 	planner_free(r < 0 ? control->planner : before);
 	if (r < 0)
 		control->planner = before;
+	else
+		update_decision_metrics(control);
 	return err_pass(r);
 }

@@ -64,12 +64,11 @@ static void fail_origins(struct view_service *service, const struct fault_level 
 static bool apply_fault_level(struct view *view, struct view_member *edge,
 			      const struct fault_level *level)
 {
-	struct view_service *services = view_services(view, edge->n_services);
+	if (!view_own_services(view, edge))
+		return false;
+	for (size_t i = 0; i < edge->n_services; i++) {
+		struct view_service *service = &edge->services[i];
 
-	for (size_t i = 0; services && i < edge->n_services; i++) {
-		struct view_service *service = &services[i];
-
-		*service = edge->services[i];
 		if (!fault_level_is_for(level, service->name))
 			continue;
 		if (level->origins_pct)
@@ -77,10 +76,9 @@ static bool apply_fault_level(struct view *view, struct view_member *edge,
 		service->capacity_rps = fault_level_capacity_rps(
 			level, service->capacity_rps ? service->capacity_rps : edge->capacity_rps);
 	}
-	edge->services = services;
 	if (!level->service[0])
 		edge->capacity_rps = fault_level_capacity_rps(level, edge->capacity_rps);
-	return services;
+	return true;
 }
 
 /* Returns the view during the fault, which borrows from `view`, or NULL without memory. A lost edge
@@ -101,6 +99,7 @@ static struct view *what_if_view(const struct what_if *what_if, const struct vie
 		*member = view->members[i];
 		if (!what_if_targets(what_if, member))
 			continue;
+		member->details_id = 0;
 		if (spec->kind == FAULT_PARTITION)
 			member->state = is_isolated ? MEMBER_DEAD : member->state;
 		else if (!fault_kind_has_level(spec->kind))

@@ -42,11 +42,18 @@ static double edge_capacity_rps(const struct view_member *edge)
 		    (edge->load_rps + idle_load_rps(edge)) * 1000.0 / edge->busy_permille);
 }
 
+bool signals_same_limit(const struct view_member *a, const struct view_member *b)
+{
+	return MAX(a->busy_permille, b->busy_permille) < MIN_BUSY_PERMILLE ||
+	       (a->busy_permille == b->busy_permille && a->load_rps == b->load_rps &&
+		a->n_services == b->n_services);
+}
+
 static double edge_service_capacity_rps(const struct view_member *edge,
 					const struct view_service *service)
 {
-	double rps = fmin(edge_capacity_rps(edge),
-			  service->capacity_rps ? service->capacity_rps : NO_LIMIT_RPS);
+	double rps = MIN(edge_capacity_rps(edge),
+			 service->capacity_rps ? service->capacity_rps : NO_LIMIT_RPS);
 	double share_pct = edge->is_indirect ? DEGRADED_SHARE_PCT : service->share_pct;
 
 	return service->health == HEALTH_DEGRADED && rps < NO_LIMIT_RPS
@@ -117,11 +124,14 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 	struct edge_health health = { .n_static = count_static(region, failed, service_name) };
 	struct capacities sum = { 0 };
 	uint64_t live = 0, healthy = 0, working = 0;
+	const struct view_service *service = NULL;
 
 	for (size_t i = 0; i < edge_set->n; i++) {
 		const struct view_member *edge = edge_set->edges[i];
-		const struct view_service *service = view_service_by_name(edge, service_name);
 
+		edge_set_prefetch(edge_set, i);
+		if (i == 0 || !signals_share_services(edge, edge_set->edges[i - 1]))
+			service = view_service_by_name(edge, service_name);
 		if (takes_clients(edge)) {
 			health.any_starts |=
 				service ? service->health == HEALTH_UNKNOWN : !edge->n_services;
@@ -132,8 +142,8 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 			continue;
 		health.known = true;
 		if (member_is_live(edge->state))
-			health.usage.load_rps +=
-				service->load_rps + idle_load_rps(edge) / (double)edge->n_services;
+			health.usage.load_rps += view_service_load(edge, service) +
+						 idle_load_rps(edge) / (double)edge->n_services;
 		if (member_is_live(edge->state) && edge->draining)
 			health.n_draining++;
 		if (!takes_clients(edge))
@@ -148,7 +158,7 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 		health.n_works++;
 		working += signals_weight(edge);
 		add_capacity(&sum, edge,
-			     (struct usage){ service->load_rps,
+			     (struct usage){ view_service_load(edge, service),
 					     edge_service_capacity_rps(edge, service) });
 	}
 	health.share_pct = (uint8_t)(live ? working * 100 / live : 0);
@@ -167,6 +177,7 @@ struct usage signals_usage(const struct edge_set *edge_set, const struct steer_r
 	for (size_t i = 0; i < edge_set->n; i++) {
 		const struct view_member *edge = edge_set->edges[i];
 
+		edge_set_prefetch(edge_set, i);
 		if (member_is_live(edge->state))
 			load_rps += edge->load_rps + idle_load_rps(edge);
 		if (takes_clients(edge) && edge_is_reachable(edge, region, failed, NULL))

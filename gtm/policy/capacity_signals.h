@@ -43,3 +43,9 @@ static inline uint32_t signals_weight(const struct view_member *edge)
 }
 /* True if the edge is live and not draining, and the service works there. */
 bool signals_serves(const struct view_member *edge, const struct view_service *service);
+/* False if the load of two states of one edge may give its services different capacities. */
+bool signals_same_limit(const struct view_member *a, const struct view_member *b);
+static inline bool signals_share_services(const struct view_member *a, const struct view_member *b)
+{
+	return a->services == b->services && a->n_services == b->n_services;
+}

@@ -8,6 +8,7 @@
 #include "gtm/policy/error_steering.h"
 #include "gtm/policy/failover_failback.h"
 #include "gtm/policy/flow_model.h"
+#include "gtm/policy/site_changes.h"
 
 /* One service in one region. */
 struct site_status {
@@ -45,11 +46,12 @@ static inline const char *site_why_limited(const struct site_status *status,
 
 struct decision {
 	struct snapshot snapshot;
-	const struct steer_conf *conf;
-	struct prox_map *map; /* a reference */
+	/* A change in load alone makes no new decision, so the edges' load may be out of date. */
 	struct decision_edges {
 		struct edge_set *now, *intact; /* references, as in struct region_contact */
 	} edge_sets[STEER_MAX_REGIONS];
+	const struct steer_conf *conf;
+	struct prox_map *map;            /* a reference */
 	struct unreachable *unreachable; /* a reference; NULL: no address is left out */
 	struct target_set *targets;      /* a reference: the host names' addresses; may be NULL */
 	bool is_cut_off;
@@ -61,3 +63,7 @@ static inline const struct site_status *decision_sites(const struct decision *de
 {
 	return decision->statuses + service * decision->conf->n_regions;
 }
+
+/* Adds the sites whose edges differ between two decisions of one configuration. */
+void decision_add_edge_changes(struct site_changes *changes, const struct decision *a,
+			       const struct decision *b);

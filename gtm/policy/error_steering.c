@@ -380,8 +380,7 @@ static void measure_error_rate(const struct errors_step *step, struct planner_se
 	struct planner_site *site = &service->sites[region];
 	const struct error_report *report = &step->reports[region];
 	const struct error_counts *counts =
-		report->n_rows ? error_report_find(report, error_service_key(service->conf->name))
-			       : NULL;
+		report->n_rows ? error_report_find(report, service->key) : NULL;
 
 	/* A region that was down returns by slow start, and with a clean record. The errors of a
 	 * region's edges are not those of its endpoints. */
@@ -605,7 +604,7 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 		return err_new(-ENOMEM);
 	gather_error_reports(planner, view, reports);
 	planner->errors_at = now;
-	EACH_SERVICE (planner, service) {
+	EACH_ACTIVE_SERVICE (planner, service) {
 		if (!service->conf->lead)
 			continue;
 		for (size_t i = 0; i < n_regions; i++)
@@ -621,7 +620,9 @@ void planner_adopt_errors(struct planner *planner, struct planner_site *site,
 			  uint32_t shed_permille, mono_t now)
 {
 	if (shed_permille > site->errors.shed_permille && shed_permille <= ALL_PERMILLE &&
-	    mono_diff_ms(now, planner->started_at) < ADOPT_MS)
+	    mono_diff_ms(now, planner->started_at) < ADOPT_MS) {
+		planner->activates_all = true;
 		error_limit_adopt(&site->errors, &planner->conf->rules->errors,
 				  (uint16_t)shed_permille, now);
+	}
 }

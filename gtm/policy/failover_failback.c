@@ -188,15 +188,26 @@ void health_follow(struct region_health *health, const struct failover_conf *con
 	health->permille = health_permille(health, conf, now);
 }
 
+bool site_health_is_steady(const struct planner_site *site, mono_t now)
+{
+	const struct region_health *health = &site->health;
+	const struct region_contact *contact = site->signals.contact;
+	bool has_edges = site->signals.edges.known || site->signals.edges.any_starts;
+
+	_Static_assert(WEAK_MS <= STARTING_MS, "both periods end within STARTING_MS");
+	if (has_edges && mono_before(health->healthy_at, now) &&
+	    mono_diff_ms(now, health->healthy_at) < STARTING_MS)
+		return false;
+	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= PROBE_LAG_MS)
+		return false;
+	return !site->has_moved && !health->is_flapping &&
+	       health->permille == (finding_works(health->finding) ? ALL_PERMILLE : 0);
+}
+
 /* ---- all sites ---- */
 
 /* Combines each site's finding with `depends_on` and operator overrides, and finds the regions that
  * must fail back at once. */
-
-static const struct edge_set *last_known_edges(const struct region_contact *contact)
-{
-	return contact->state != CONTACT_LIVE && contact->intact ? contact->intact : contact->now;
-}
 
 /* A host name that a reload has just added must not cost its region a failback delay. */
 static enum finding endpoints_finding(const struct planner_site *site, enum endpoint_state state)
@@ -225,9 +236,13 @@ static void evaluate_endpoints(const struct planner *planner, struct planner_ser
 	site->signals.has_static = finding_works(site->finding);
 }
 
-static void collect_findings(struct planner *planner, struct planner_service *service,
-			     const struct probe_health *probes, mono_t now)
+static void collect_findings(struct planner *planner, struct planner_service *service, mono_t now)
 {
+	size_t index = (size_t)(service - planner->services);
+	const struct probe_health *probes = planner->probes + index * planner->conf->n_regions;
+	region_set changed = site_changes_of(&planner->changes, index);
+
+	planner->changes.of_service[index] = 0;
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
 		const struct steer_region_conf *region = &planner->conf->regions[i];
 		struct planner_site *site = &service->sites[i];
@@ -238,13 +253,12 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 			evaluate_endpoints(planner, service, i, &probes[i]);
 			continue;
 		}
-		site->signals = (struct health_signals){
-			.contact = &planner->partition.regions[i],
-			.edges =
-				signals_of_edges(last_known_edges(&planner->partition.regions[i]),
-						 service->conf->name, region, planner->unreachable),
-			.probes = probes[i],
-		};
+		if (changed & region_bit(i))
+			site->signals.edges =
+				signals_of_edges(planner->edges[i], service->conf->name, region,
+						 planner->unreachable);
+		site->signals.contact = &planner->partition.regions[i];
+		site->signals.probes = probes[i];
 		site->signals.has_static = site->signals.edges.n_static > 0;
 		site->finding = health_finding(&site->health, &planner->conf->rules->health,
 					       &site->signals, now);
@@ -257,25 +271,22 @@ static bool site_works(const struct planner_site *site)
 	       (finding_works(site->finding) || site->override.is_forced_up);
 }
 
-static struct planner_site *sites_of(const struct planner *planner, const char *service)
-{
-	return planner->services[steer_conf_service(planner->conf, service)].sites;
-}
-
 /* Applies `depends_on`. Returns true if another site went down for it. */
 static bool apply_depends_on(struct planner *planner)
 {
-	const struct steer_conf *conf = planner->conf;
 	bool has_spread = false;
 
-	for (const struct steer_name_conf *name = conf->names; name < conf->names + conf->n_names;
-	     name++) {
-		for (size_t i = 0; i < name->n_needs * conf->n_regions; i++) {
-			size_t need = i / conf->n_regions, region = i % conf->n_regions;
-			struct planner_site *site = &sites_of(planner, name->service)[region];
+	for (size_t k = 0; k < planner->n_dependencies; k++) {
+		const struct service_dependency *dependency = &planner->dependencies[k];
+
+		if (planner->is_settled[dependency->service])
+			continue;
+		for (size_t i = 0; i < planner->conf->n_regions; i++) {
+			struct planner_site *site =
+				&planner->services[dependency->service].sites[i];
 
 			if (finding_works(site->finding) && site->override.permille &&
-			    !site_works(&sites_of(planner, name->needs[need])[region])) {
+			    !site_works(&planner->services[dependency->needs].sites[i])) {
 				site->finding = FINDING_DEPENDENCY_DOWN;
 				has_spread = true;
 			}
@@ -290,12 +301,13 @@ static void find_needed(struct planner *planner)
 {
 	const struct steer_conf *conf = planner->conf;
 
-	EACH_SERVICE (planner, service)
+	EACH_ACTIVE_SERVICE (planner, service)
 		service->known = service->needed = 0;
-	for (const struct steer_name_conf *name = conf->names; name < conf->names + conf->n_names;
-	     name++) {
-		struct planner_service *service =
-			&planner->services[steer_conf_service(conf, name->service)];
+	for (size_t n = 0; n < conf->n_names; n++) {
+		if (planner->is_settled[planner->service_of_name[n]])
+			continue;
+		const struct steer_name_conf *name = &conf->names[n];
+		struct planner_service *service = &planner->services[planner->service_of_name[n]];
 		region_set known = 0, up = 0;
 
 		for (size_t i = 0; i < name->n_regions; i++) {
@@ -320,9 +332,12 @@ static void update_service_health(struct planner *planner, struct planner_servic
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
 		struct planner_site *site = &service->sites[i];
 		struct spill_site *spill = &service->spill.sites[i];
+		const struct region_health before = site->health;
 
 		health_follow(&site->health, &planner->conf->rules->health, site->finding,
 			      service->needed & region_bit(i), now);
+		site->has_moved =
+			before.finding != site->finding || before.is_up != site->health.is_up;
 		if (!site->override.permille) /* failures during maintenance are expected */
 			site->health.penalty = 0;
 		uint16_t permille =
@@ -345,27 +360,23 @@ static void update_service_health(struct planner *planner, struct planner_servic
 int update_all_health(struct planner *planner, const struct view *view, mono_t now)
 {
 	const struct steer_conf *conf = planner->conf;
-	CLEANUP(free_drop)
-	struct probe_health *probes =
-		calloc(conf->n_services * conf->n_regions + 1, sizeof(*probes));
+	int r = planner_activate(planner, view, now);
 
-	if (!probes)
-		return err_new(-ENOMEM);
-	int r = signals_of_probes(conf, view, probes);
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; i < conf->n_regions; i++) {
-		planner->usages[i] = signals_usage(last_known_edges(&planner->partition.regions[i]),
-						   &conf->regions[i], planner->unreachable);
+		planner->usages[i] =
+			signals_usage(planner->edges[i], &conf->regions[i], planner->unreachable);
 		if (conf->regions[i].n_static_addresses)
 			planner->usages[i].capacity_rps = NO_LIMIT_RPS;
 	}
-	for (size_t i = 0; i < conf->n_services; i++)
-		collect_findings(planner, &planner->services[i], probes + i * conf->n_regions, now);
+	EACH_ACTIVE_SERVICE (planner, service)
+		collect_findings(planner, service, now);
+	planner->changes.of_all = 0;
 	while (apply_depends_on(planner))
 		continue;
 	find_needed(planner);
-	EACH_SERVICE (planner, service)
+	EACH_ACTIVE_SERVICE (planner, service)
 		update_service_health(planner, service, now);
 	return err_pass(planner_limit_errors(planner, view, now));
 }

@@ -46,40 +46,69 @@ bool edge_is_excluded(const struct view_member *edge, const struct steer_region_
 	return edge->n_addresses || (edge->version && edge->version[0]);
 }
 
-static bool is_edge_of(const struct view_member *member, const struct steer_region_conf *region)
+uint8_t region_lookup_find(struct region_lookup *lookup, const struct steer_conf *conf,
+			   const struct view_member *member)
 {
-	return (member->roles & ROLE_EDGE) && strcmp(member->region, region->name) == 0;
+	uint8_t slot = view_region_slot(member);
+
+	if (lookup->names[slot] != member->region) {
+		lookup->names[slot] = member->region;
+		lookup->regions[slot] = baseline_region(conf->baseline, span_str(member->region));
+	}
+	return lookup->regions[slot];
 }
 
-static struct edge_set *edge_set_new(struct view *view, const struct steer_region_conf *region)
+/* Sets each member's region, or NO_REGION if it is not an edge of one, and counts the edges. */
+static void find_edge_regions(const struct steer_conf *conf, const struct view *view,
+			      uint8_t *ret_regions, size_t *n_edges)
 {
-	size_t n_members = view ? view->n_members : 0;
+	struct region_lookup lookup = { 0 };
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		view_prefetch(view, i);
+		ret_regions[i] = member->roles & ROLE_EDGE
+					 ? region_lookup_find(&lookup, conf, member)
+					 : NO_REGION;
+		if (ret_regions[i] != NO_REGION)
+			n_edges[ret_regions[i]]++;
+	}
+}
+
+static struct edge_set *edge_set_new(struct view *view, size_t max_edges)
+{
 	struct edge_set *edge_set =
-		malloc(sizeof(*edge_set) + n_members * sizeof(struct view_member *));
+		malloc(sizeof(*edge_set) + max_edges * sizeof(struct view_member *));
 
 	if (!edge_set)
 		return NULL;
 	snapshot_init(&edge_set->snapshot, free_edge_set);
 	edge_set->view = view ? view_ref(view) : NULL;
 	edge_set->n = edge_set->n_excluded = 0;
-	for (size_t i = 0; i < n_members; i++) {
-		const struct view_member *member = &view->members[i];
-		size_t end = edge_set->n + edge_set->n_excluded;
-
-		if (!is_edge_of(member, region))
-			continue;
-		edge_set->edges[end] = member;
-		if (edge_is_excluded(member, region)) {
-			edge_set->n_excluded++;
-			continue;
-		}
-		edge_set->edges[end] = edge_set->edges[edge_set->n];
-		edge_set->edges[edge_set->n++] = member;
-	}
 	return edge_set;
 }
 
-static void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)
+/* `before` is the region's last set with this configuration, or NULL. */
+static void edge_set_add(struct edge_set *edge_set, const struct view_member *edge,
+			 const struct steer_region_conf *region, const struct edge_set *before)
+{
+	size_t end = edge_set->n + edge_set->n_excluded;
+	bool was_included = before && edge_set->n < before->n && edge->details_id &&
+			    edge->details_id == before->edges[edge_set->n]->details_id;
+
+	if (before && edge_set->n + 1 < before->n)
+		view_member_prefetch(before->edges[edge_set->n + 1]);
+	edge_set->edges[end] = edge;
+	if (!was_included && edge_is_excluded(edge, region)) {
+		edge_set->n_excluded++;
+		return;
+	}
+	edge_set->edges[end] = edge_set->edges[edge_set->n];
+	edge_set->edges[edge_set->n++] = edge;
+}
+
+void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)
 {
 	edge_set_ref(edge_set);
 	edge_set_unref(*place);
@@ -90,16 +119,27 @@ static int update_edge_sets(struct partition *partition, const struct steer_conf
 			    struct view *view)
 {
 	struct edge_set *edge_sets[PROX_MAX_REGIONS];
-	size_t n = conf->n_regions;
-	bool has_all = true;
+	size_t n = conf->n_regions, n_members = view ? view->n_members : 0;
+	size_t n_edges[PROX_MAX_REGIONS] = { 0 };
 
+	if (n == 0 || (partition->has_edge_sets && partition->regions[0].now->view == view))
+		return 0;
+	CLEANUP(free_drop) uint8_t *regions = calloc(n_members + 1, 1);
+	bool has_all = regions != NULL;
+
+	if (view && regions)
+		find_edge_regions(conf, view, regions, n_edges);
 	for (size_t i = 0; i < n; i++) {
-		struct edge_set *had = partition->regions[i].now;
+		edge_sets[i] = edge_set_new(view, n_edges[i]);
+		has_all = has_all && edge_sets[i];
+	}
+	for (size_t i = 0; has_all && i < n_members; i++) {
+		uint8_t at = regions[i];
 
-		edge_sets[i] = partition->has_edge_sets && had->view == view
-				       ? edge_set_ref(had)
-				       : edge_set_new(view, &conf->regions[i]);
-		has_all &= edge_sets[i] != NULL;
+		view_prefetch(view, i);
+		if (at < n)
+			edge_set_add(edge_sets[at], &view->members[i], &conf->regions[at],
+				     partition->has_edge_sets ? partition->regions[at].now : NULL);
 	}
 	for (size_t i = 0; i < n; i++) {
 		if (has_all)
@@ -124,13 +164,17 @@ static struct edge_counts count_region_edges(const struct region_contact *region
 	for (size_t i = 0; i < region->now->n; i++) {
 		const struct view_member *edge = region->now->edges[i];
 
+		edge_set_prefetch(region->now, i);
 		counts.n_live += member_is_known_live(edge);
 		counts.n_cached += member_is_live(edge->state) && edge->is_cached;
 	}
 	for (size_t i = 0; region->intact && i < region->intact->n; i++) {
 		const struct view_member *then = region->intact->edges[i];
-		const struct view_member *now = view_member_by_id(region->now->view, &then->id);
+		const struct view_member *now = i < region->now->n ? region->now->edges[i] : NULL;
 
+		edge_set_prefetch(region->intact, i);
+		if (!now || !member_id_equal(&now->id, &then->id))
+			now = view_member_by_id(region->now->view, &then->id);
 		if (!member_is_live(then->state))
 			continue;
 		counts.n_refused += now && now->was_refused;

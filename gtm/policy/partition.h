@@ -19,10 +19,26 @@ struct edge_set {
 };
 struct edge_set *edge_set_ref(struct edge_set *edge_set); /* both accept NULL */
 void edge_set_unref(struct edge_set *edge_set);
+void edge_set_assign(struct edge_set **place, struct edge_set *edge_set); /* swaps references */
+/* For a loop over all edges that has reached the i-th. */
+__attribute__((always_inline)) static inline void edge_set_prefetch(const struct edge_set *edge_set,
+								    size_t i)
+{
+	if (i + VIEW_PREFETCH_DISTANCE < edge_set->n)
+		view_member_prefetch(edge_set->edges[i + VIEW_PREFETCH_DISTANCE]);
+}
 
 /* True if the edge has published its addresses and DNS may answer with none of them. Always false
  * in a region with static addresses, whose edges may be behind a load balancer. */
 bool edge_is_excluded(const struct view_member *edge, const struct steer_region_conf *region);
+
+/* Speeds up baseline_region() for the members of one view. Zero-initialized. */
+struct region_lookup {
+	const char *names[UINT8_MAX + 1];
+	uint8_t regions[UINT8_MAX + 1];
+};
+uint8_t region_lookup_find(struct region_lookup *lookup, const struct steer_conf *conf,
+			   const struct view_member *member);
 
 enum { LOSS_WINDOW_MS = 5 * 60 * 1000 }; /* losses within it count together */
 

@@ -16,10 +16,17 @@ static int alloc_planner_services(struct planner *planner)
 	size_t n = planner->conf->n_regions;
 
 	planner->services = calloc(planner->conf->n_services + 1, sizeof(*planner->services));
-	if (!planner->services)
+	planner->is_settled = calloc(planner->conf->n_services + 1, sizeof(bool));
+	planner->changes = (struct site_changes){
+		.conf = planner->conf,
+		.includes_load = true,
+		.of_service = calloc(planner->conf->n_services + 1, sizeof(region_set)),
+	};
+	if (!planner->services || !planner->is_settled || !planner->changes.of_service)
 		return err_new(-ENOMEM);
 	EACH_SERVICE (planner, service) {
 		service->conf = &planner->conf->services[service - planner->services];
+		service->key = error_service_key(service->conf->name);
 		service->sites = calloc(n + 1, sizeof(*service->sites));
 		service->spill =
 			(struct spillover){ .sites = calloc(n + 1, sizeof(struct spill_site)),
@@ -30,10 +37,35 @@ static int alloc_planner_services(struct planner *planner)
 	return 0;
 }
 
-/* `was` has each region's previous index. */
-static void inherit_service(struct planner_service *service, const struct planner_service *before,
-			    const uint8_t *was)
+static int index_planner_names(struct planner *planner)
 {
+	const struct steer_conf *conf = planner->conf;
+	size_t n_needs = 0;
+
+	for (size_t i = 0; i < conf->n_names; i++)
+		n_needs += conf->names[i].n_needs;
+	planner->service_of_name = calloc(conf->n_names + 1, sizeof(size_t));
+	planner->dependencies = calloc(n_needs + 1, sizeof(*planner->dependencies));
+	if (!planner->service_of_name || !planner->dependencies)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < conf->n_names; i++) {
+		const struct steer_name_conf *name = &conf->names[i];
+
+		planner->service_of_name[i] = steer_conf_service(conf, name->service);
+		for (size_t k = 0; k < name->n_needs; k++)
+			planner->dependencies[planner->n_dependencies++] =
+				(struct service_dependency){ planner->service_of_name[i],
+							     steer_conf_service(conf,
+										name->needs[k]) };
+	}
+	return 0;
+}
+
+/* `was` has each region's previous index. */
+static void inherit_service(struct planner_service *service, const struct planner *from,
+			    size_t index, const uint8_t *was)
+{
+	const struct planner_service *before = &from->services[index];
 	struct spillover spill = before->spill;
 
 	spill.sites = service->spill.sites;
@@ -44,6 +76,7 @@ static void inherit_service(struct planner_service *service, const struct planne
 		if (was[i] == NO_REGION)
 			continue;
 		service->sites[i] = before->sites[was[i]];
+		planner_catch_up(from, index, &service->sites[i]);
 		spill.sites[i] = before->spill.sites[was[i]];
 	}
 }
@@ -73,7 +106,7 @@ static void inherit_planner(struct planner *planner, const struct planner *befor
 		size_t its = steer_conf_service(before->conf, service->conf->name);
 
 		if (its < before->conf->n_services)
-			inherit_service(service, &before->services[its], was);
+			inherit_service(service, before, its, was);
 	}
 }
 
@@ -109,6 +142,8 @@ int planner_new(const struct steer_conf *conf, const struct planner *before,
 		buf_init(&planner->records[i], GOSSIP_RECORD_MAX_BYTES);
 	int r = alloc_planner_services(planner);
 	if (r == 0)
+		r = index_planner_names(planner);
+	if (r == 0)
 		r = open_rtt_store(planner, before, moment);
 	if (r < 0) {
 		planner_free(planner);
@@ -129,6 +164,13 @@ void planner_free(struct planner *planner)
 		free(planner->services[i].spill.sites);
 	}
 	free(planner->services);
+	free(planner->service_of_name);
+	free(planner->dependencies);
+	free(planner->is_settled);
+	free(planner->changes.of_service);
+	free(planner->probes);
+	for (size_t i = 0; i < ARRAY_LEN(planner->edges); i++)
+		edge_set_unref(planner->edges[i]);
 	for (size_t i = 0; i < N_RECORD_KINDS; i++)
 		buf_fini(&planner->records[i]);
 	if (planner->decision)
@@ -147,6 +189,8 @@ struct overrides *planner_overrides(struct planner *planner)
 
 void planner_set_unreachable(struct planner *planner, struct unreachable *failed)
 {
+	planner->activates_all |= failed != planner->unreachable;
+	site_changes_add_unreachable(&planner->changes, planner->unreachable, failed);
 	unreachable_ref(failed);
 	unreachable_unref(planner->unreachable);
 	planner->unreachable = failed;
@@ -154,6 +198,7 @@ void planner_set_unreachable(struct planner *planner, struct unreachable *failed
 
 void planner_set_targets(struct planner *planner, struct target_set *targets)
 {
+	planner->activates_all |= targets != planner->targets;
 	target_set_ref(targets);
 	target_set_unref(planner->targets);
 	planner->targets = targets;
@@ -217,7 +262,7 @@ static region_set explorable_regions(const struct planner *planner)
 	     n++) {
 		const struct steer_name_conf *name = &conf->names[n];
 		const struct site_status *statuses =
-			decision_sites(planner->decision, steer_conf_service(conf, name->service));
+			decision_sites(planner->decision, planner->service_of_name[n]);
 
 		for (size_t i = 0; name->explores && i < name->n_regions; i++)
 			open |= statuses[name->regions[i]].has_headroom
@@ -322,5 +367,8 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 		plan_spillover(planner, moment.now);
 	if (is_due || planner->has_new_forward)
 		write_planner_records(planner, moment.now);
-	return planner_decide(planner);
+	r = planner_decide(planner);
+	if (r >= 0)
+		planner_settle(planner, moment.now);
+	return r;
 }

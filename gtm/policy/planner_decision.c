@@ -57,8 +57,8 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 
 static uint32_t utilization_pct(double load_rps, double capacity_rps)
 {
-	return capacity_rps > 0
-		       ? (uint32_t)fmin(round(100 * fmax(0, load_rps) / capacity_rps), MOST_PCT)
+	return capacity_rps > 0 && load_rps > 0
+		       ? (uint32_t)fmin(round(100 * load_rps / capacity_rps), MOST_PCT)
 		       : 0;
 }
 
@@ -67,9 +67,10 @@ static void fill_site_status(const struct planner *planner, const struct planner
 {
 	const struct planner_site *site = &service->sites[region];
 	const struct spill_site *spill = &service->spill.sites[region];
-	const struct usage *total = &planner->usages[region];
+	const struct region_utilization *total = &planner->utilizations[region];
 	bool in_contact = site->signals.contact->state == CONTACT_LIVE;
 
+	memset(status, 0, sizeof(*status)); /* statuses are compared as bytes */
 	status->admits = spill_admits(spill);
 	status->is_up = spill->ceiling_permille > 0;
 	status->is_out = !site->override.permille;
@@ -90,13 +91,13 @@ static void fill_site_status(const struct planner *planner, const struct planner
 		status->n_works = site->signals.edges.n_works;
 		status->share_pct = site->signals.edges.share_pct;
 		status->has_capacity =
-			fmin(spill->usage.capacity_rps, total->capacity_rps) < NO_LIMIT_RPS;
+			spill->usage.capacity_rps < NO_LIMIT_RPS || total->has_capacity;
 		status->full_pct =
 			MAX(utilization_pct(spill->usage.load_rps, spill->usage.capacity_rps),
-			    utilization_pct(total->load_rps, total->capacity_rps));
-		status->expected_pct = MAX(
-			utilization_pct(spill->expected_rps, spill->usage.capacity_rps),
-			utilization_pct(planner->totals[region].expected_rps, total->capacity_rps));
+			    total->full_pct);
+		status->expected_pct =
+			MAX(utilization_pct(spill->expected_rps, spill->usage.capacity_rps),
+			    total->expected_pct);
 	}
 	status->is_forced = site->finding == FINDING_STARTING ||
 			    (status->is_up && !status->n_works && !finding_works(site->finding));
@@ -104,16 +105,90 @@ static void fill_site_status(const struct planner *planner, const struct planner
 			       status->expected_pct < planner->conf->rules->room.target_pct;
 }
 
+/* Returns the regions whose utilization has changed. */
+static region_set update_utilizations(struct planner *planner)
+{
+	region_set changed = 0;
+
+	for (size_t i = 0; i < planner->conf->n_regions; i++) {
+		const struct usage *total = &planner->usages[i];
+		const struct region_utilization before = planner->utilizations[i];
+		const struct region_utilization now = {
+			utilization_pct(total->load_rps, total->capacity_rps),
+			utilization_pct(planner->totals[i].expected_rps, total->capacity_rps),
+			total->capacity_rps < NO_LIMIT_RPS,
+		};
+
+		if (now.full_pct != before.full_pct || now.expected_pct != before.expected_pct ||
+		    now.has_capacity != before.has_capacity)
+			changed |= region_bit(i);
+		planner->utilizations[i] = now;
+	}
+	return changed;
+}
+
+/* Recomputes the sites of active services and of `regions` into `statuses`. With `statuses` NULL,
+ * it only returns whether one of them differs from the last decision. */
+static bool update_statuses(const struct planner *planner, region_set regions,
+			    struct site_status *statuses)
+{
+	size_t n_regions = planner->conf->n_regions;
+	struct site_status status;
+
+	for (size_t k = 0; k < planner->conf->n_services; k++) {
+		region_set due = planner->is_settled[k] ? regions : ~(region_set)0;
+
+		for (size_t i = 0; due && i < n_regions; i++) {
+			size_t at = k * n_regions + i;
+
+			if (!(due & region_bit(i)))
+				continue;
+			fill_site_status(planner, &planner->services[k], i,
+					 statuses ? &statuses[at] : &status);
+			if (!statuses &&
+			    !span_eq(span_of(&status, sizeof(status)),
+				     span_of(&planner->decision->statuses[at], sizeof(status))))
+				return true;
+		}
+	}
+	return false;
+}
+
+void decision_add_edge_changes(struct site_changes *changes, const struct decision *a,
+			       const struct decision *b)
+{
+	for (size_t i = 0; i < a->conf->n_regions; i++) {
+		const struct decision_edges *x = &a->edge_sets[i], *y = &b->edge_sets[i];
+
+		site_changes_add_edges(changes, i, x->now, y->now);
+		if (x->intact != x->now || y->intact != y->now)
+			site_changes_add_edges(changes, i, x->intact, y->intact);
+	}
+}
+
+/* Compares everything except the statuses. */
+static bool decision_inputs_equal(const struct decision *a, const struct decision *b)
+{
+	const size_t from = offsetof(struct decision, conf),
+		     to = offsetof(struct decision, statuses);
+	struct site_changes changes = { .conf = a->conf };
+
+	if (memcmp((const uint8_t *)a + from, (const uint8_t *)b + from, to - from) != 0)
+		return false;
+	decision_add_edge_changes(&changes, a, b);
+	return !changes.of_all;
+}
+
 int planner_decide(struct planner *planner)
 {
 	const struct steer_conf *conf = planner->conf;
-	size_t n = conf->n_services * conf->n_regions;
-	size_t len = sizeof(struct decision) + n * sizeof(struct site_status),
-	       from = offsetof(struct decision, conf);
-	struct decision *decision = calloc(1, len), *before = planner->decision;
+	size_t statuses_len = conf->n_services * conf->n_regions * sizeof(struct site_status);
+	struct decision *decision = malloc(sizeof(*decision) + statuses_len),
+			*before = planner->decision;
 
 	if (!decision)
 		return err_new(-ENOMEM);
+	memset(decision, 0, sizeof(*decision));
 	snapshot_init(&decision->snapshot, free_decision);
 	decision->conf = conf;
 	decision->map = prox_map_ref(rtt_store_map(planner->rtts));
@@ -125,16 +200,20 @@ int planner_decide(struct planner *planner)
 			edge_set_ref(planner->partition.regions[i].now),
 			edge_set_ref(planner->partition.regions[i].intact)
 		};
-	for (size_t i = 0; i < n; i++)
-		fill_site_status(planner, &planner->services[i / conf->n_regions],
-				 i % conf->n_regions, &decision->statuses[i]);
 
-	bool is_same = before && memcmp((uint8_t *)before + from, (uint8_t *)decision + from,
-					len - from) == 0;
-	planner->decision = is_same ? before : decision;
-	if (before)
-		snapshot_unref(is_same ? &decision->snapshot : &before->snapshot);
-	return is_same ? PLANNER_UNCHANGED : PLANNER_CHANGED;
+	region_set regions = update_utilizations(planner);
+	if (before && !update_statuses(planner, regions, NULL) &&
+	    decision_inputs_equal(before, decision)) {
+		snapshot_unref(&decision->snapshot);
+		return PLANNER_UNCHANGED;
+	}
+	if (before) {
+		memcpy(decision->statuses, before->statuses, statuses_len);
+		snapshot_unref(&before->snapshot);
+	}
+	planner->decision = decision;
+	(void)update_statuses(planner, regions, decision->statuses);
+	return PLANNER_CHANGED;
 }
 
 void planner_add_shares(struct planner *planner, size_t service, double *shares)

@@ -7,6 +7,7 @@
 #include "cluster/records/rescue_record.h"
 #include "core/base/error.h"
 #include "gtm/policy/planner.h"
+#include "gtm/policy/site_changes.h"
 #include "gtm/policy/spillover.h"
 
 /* Checkpoints of admission limits: one from before any edge fell silent, and its successor. */
@@ -16,6 +17,7 @@ struct planner_site { /* one service in one region */
 	struct health_signals signals;
 	enum finding finding; /* of this step */
 	struct region_health health;
+	bool has_moved; /* the last step changed its finding, or whether it is up */
 	struct override_effect override;
 	uint16_t saved_closed[N_CHECKPOINTS];
 	struct error_rate error_rate;
@@ -31,6 +33,18 @@ struct planner_service {
 	region_set known;
 	region_set needed; /* by a name that has most of its regions down */
 	uint64_t saved_rounds[N_CHECKPOINTS];
+	uint32_t key;        /* error_service_key() */
+	mono_t evaluated_at; /* the last step that did not skip it */
+};
+
+struct service_dependency { /* from `depends_on`; both are indexes */
+	size_t service, needs;
+};
+
+/* What the statuses of all of a region's sites take from the region's total load. */
+struct region_utilization {
+	uint32_t full_pct, expected_pct;
+	bool has_capacity;
 };
 
 struct planner {
@@ -54,6 +68,19 @@ struct planner {
 	uint64_t overrides_sent;             /* the revision in the last record */
 	struct client_mix mix;
 	struct flow_model flow; /* of the current service */
+
+	size_t *service_of_name;                 /* owned */
+	struct service_dependency *dependencies; /* owned */
+	size_t n_dependencies;
+	struct region_utilization utilizations[STEER_MAX_REGIONS]; /* in `decision` */
+
+	/* planner_activity.c */
+	bool *is_settled;            /* owned; one for each service */
+	bool activates_all;          /* in the next step */
+	struct site_changes changes; /* the sites whose `signals.edges` is out of date */
+	struct edge_set *edges[STEER_MAX_REGIONS]; /* references; a silent region's last known */
+	struct probe_health *probes;               /* owned; as from signals_of_probes() */
+	uint64_t common_hash, probes_hash, admission_hash; /* of inputs, in the last step */
 };
 
 /* The names of a service agree on its endpoints in a region. NULL: it has none there. */
@@ -66,6 +93,30 @@ static inline const struct endpoints *planner_endpoints(const struct planner_ser
 #define EACH_SERVICE(planner, service)                                                             \
 	for (struct planner_service * (service) = (planner)->services;                             \
 	     (service) < (planner)->services + (planner)->conf->n_services; (service)++)
+
+/* NULL: no service from that index on is active. */
+static inline struct planner_service *planner_next_active(const struct planner *planner,
+							  size_t from)
+{
+	const bool *next =
+		memchr(planner->is_settled + from, false, planner->conf->n_services - from);
+
+	return next ? &planner->services[next - planner->is_settled] : NULL;
+}
+#define EACH_ACTIVE_SERVICE(planner, service)                                                      \
+	for (struct planner_service * (service) = planner_next_active(planner, 0); (service);      \
+	     (service) =                                                                           \
+		     planner_next_active(planner, (size_t)((service) - (planner)->services) + 1))
+
+/* Updates `changes`, `edges` and `probes`, and activates the services whose inputs have changed.
+ * `view` may be NULL. Errors: -ENOMEM. */
+int planner_activate(struct planner *planner, const struct view *view, mono_t now);
+/* After a complete step: marks the services that later steps may skip. */
+void planner_settle(struct planner *planner, mono_t now);
+/* Applies the skipped steps to a site of the service, or to a copy of one. */
+void planner_catch_up(const struct planner *planner, size_t service, struct planner_site *site);
+/* True if time alone cannot change the health of a site that was evaluated at `now`. */
+bool site_health_is_steady(const struct planner_site *site, mono_t now);
 
 /* Builds planner->flow for the service. Returns false if it has no steered name. */
 bool planner_model(struct planner *planner, const struct planner_service *service);

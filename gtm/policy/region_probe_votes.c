@@ -83,8 +83,10 @@ static void ignore_broken_probe(struct probe_health *regions, size_t n_regions)
 							       regions[i].n_voters };
 }
 
-static bool voter_is_current(const struct view *view, const struct view_member *member)
+static bool has_current_votes(const struct view *view, const struct view_member *member)
 {
+	if (member->is_indirect || member->records[RECORD_PROBE_RESULTS].len == 0)
+		return false;
 	if (member_id_equal(&member->id, &view->self))
 		return true;
 	return member_is_known_live(member) && !view->is_isolated;
@@ -101,8 +103,7 @@ int signals_of_probes(const struct steer_conf *conf, const struct view *view,
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if (member->records[RECORD_PROBE_RESULTS].len == 0 ||
-		    !voter_is_current(view, member))
+		if (!has_current_votes(view, member))
 			continue;
 		uint8_t region = baseline_region(conf->baseline, span_str(member->region));
 		struct probe_voter voter = { conf, member->roles & ROLE_EDGE ? region : NO_REGION,
@@ -121,6 +122,29 @@ int signals_of_probes(const struct steer_conf *conf, const struct view *view,
 	for (size_t k = 0; k < conf->n_services; k++)
 		ignore_broken_probe(ret_all + k * conf->n_regions, conf->n_regions);
 	return 0;
+}
+
+uint64_t probe_votes_hash(const struct view *view)
+{
+	uint64_t hash = 0;
+
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (has_current_votes(view, member))
+			hash += hash_fixed(span_str(member->region),
+					   hash_keyed(member->records[RECORD_PROBE_RESULTS]) +
+						   UINT64_C(2) * member->roles +
+						   member_id_equal(&member->id, &view->self));
+	}
+	return hash;
+}
+
+bool probe_votes_equal(const struct probe_health *a, const struct probe_health *b)
+{
+	return a->n_blind == b->n_blind && a->n_voters == b->n_voters &&
+	       memcmp(a->n_failing, b->n_failing, sizeof(a->n_failing)) == 0 &&
+	       a->voter_regions == b->voter_regions && a->failing_regions == b->failing_regions;
 }
 
 bool probes_fail(const struct probe_health *probes, unsigned n_times)

@@ -19,6 +19,9 @@ struct probe_health {
 /* Fills a zeroed array, indexed by service and then region. `view` may be NULL. Errors: -ENOMEM. */
 int signals_of_probes(const struct steer_conf *conf, const struct view *view,
 		      struct probe_health *ret_all);
+/* Changes whenever the result of signals_of_probes() may change. `view` may be NULL. */
+uint64_t probe_votes_hash(const struct view *view);
+bool probe_votes_equal(const struct probe_health *a, const struct probe_health *b);
 /* True if most voters have failed `n_times` in a row, from two regions if voters are in several. */
 bool probes_fail(const struct probe_health *probes, unsigned n_times);
 /* True if most voters have succeeded with their last probe or the one before. */

@@ -460,7 +460,7 @@ bool record_admission(struct planner *planner, mono_t now)
 {
 	bool has_changed = false;
 
-	EACH_SERVICE (planner, service) {
+	EACH_ACTIVE_SERVICE (planner, service) {
 		bool any_down = false;
 
 		for (size_t i = 0; i < planner->conf->n_regions; i++)
@@ -481,11 +481,11 @@ void plan_spillover(struct planner *planner, mono_t now)
 	for (size_t i = 0; i < planner->conf->n_regions; i++)
 		planner->totals[i] = (struct spill_total){ planner->usages[i].capacity_rps,
 							   planner->usages[i].load_rps, 0 };
-	EACH_SERVICE (planner, service) {
+	EACH_ACTIVE_SERVICE (planner, service) {
 		if (can_spill(service) && planner_model(planner, service))
 			spill_expect(&service->spill, conf, &planner->flow, planner->totals, now);
 	}
-	EACH_SERVICE (planner, service) {
+	EACH_ACTIVE_SERVICE (planner, service) {
 		if (can_spill(service) && planner_model(planner, service))
 			spill_settle(&service->spill, conf, &planner->flow, planner->totals, now);
 	}
@@ -496,7 +496,7 @@ void plan_spillover(struct planner *planner, mono_t now)
 
 static void checkpoint_admission(struct planner *planner, enum checkpoint as)
 {
-	EACH_SERVICE (planner, service) {
+	EACH_ACTIVE_SERVICE (planner, service) {
 		service->saved_rounds[as] = service->spill.round;
 		for (size_t i = 0; i < planner->conf->n_regions; i++)
 			service->sites[i].saved_closed[as] = service->spill.sites[i].closed;
@@ -505,7 +505,7 @@ static void checkpoint_admission(struct planner *planner, enum checkpoint as)
 
 static void rotate_checkpoints(struct planner *planner)
 {
-	EACH_SERVICE (planner, service) {
+	EACH_ACTIVE_SERVICE (planner, service) {
 		service->saved_rounds[CHECKPOINT_CALM] = service->saved_rounds[CHECKPOINT_NEXT];
 		for (struct planner_site *site = service->sites;
 		     site < service->sites + planner->conf->n_regions; site++)
@@ -515,7 +515,7 @@ static void rotate_checkpoints(struct planner *planner)
 
 static void roll_back_admission(struct planner *planner)
 {
-	EACH_SERVICE (planner, service) {
+	EACH_ACTIVE_SERVICE (planner, service) {
 		service->spill.round = service->saved_rounds[CHECKPOINT_CALM];
 		for (size_t i = 0; i < planner->conf->n_regions; i++)
 			service->spill.sites[i].closed =

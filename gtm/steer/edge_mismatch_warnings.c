@@ -15,6 +15,7 @@ enum { MAX_CANDIDATES = 8192, MAX_NAMES_PER_EDGE = 8, HINT_BYTES = 192 };
 struct warning_list {
 	const struct steer_conf *conf;
 	const struct view *view;
+	struct region_lookup regions;
 	json_t *messages;
 	size_t n_found; /* of the current kind */
 };
@@ -66,7 +67,8 @@ static void check_region(struct warning_list *report, const struct view_member *
 	const struct geo_baseline *baseline = report->conf->baseline;
 	char text[HINT_BYTES];
 
-	if (baseline_region(baseline, span_str(edge->region)) == NO_REGION && count_warning(report))
+	if (region_lookup_find(&report->regions, report->conf, edge) == NO_REGION &&
+	    count_warning(report))
 		add_steer_warning(
 			report,
 			"Edge %s is in region \"%s\", which is missing from the GTM's `regions`, "
@@ -79,7 +81,7 @@ static void check_region(struct warning_list *report, const struct view_member *
 
 static void check_addresses(struct warning_list *report, const struct view_member *edge)
 {
-	uint8_t index = baseline_region(report->conf->baseline, span_str(edge->region));
+	uint8_t index = region_lookup_find(&report->regions, report->conf, edge);
 	char refused[MEMBER_MAX_ADDRESSES * (IP_TEXT_MAX + 2)], ip[IP_TEXT_MAX];
 	size_t len = 0;
 
@@ -120,6 +122,7 @@ static void check_edges(struct warning_list *report,
 			const char *what)
 {
 	for (size_t i = 0; i < report->view->n_members; i++) {
+		view_prefetch(report->view, i);
 		if (is_live_edge(&report->view->members[i]))
 			check(report, &report->view->members[i]);
 	}
@@ -209,6 +212,7 @@ static void check_edge_services(struct warning_list *report, const char **names)
 {
 	const struct steer_conf *conf = report->conf;
 	size_t n_names = MIN(conf->n_services, (size_t)MAX_CANDIDATES), n_checked = 0;
+	uint64_t steered_hash = 0; /* of the last report with a steered service */
 
 	for (size_t i = 0; i < n_names; i++)
 		names[i] = conf->services[i].name;
@@ -216,8 +220,13 @@ static void check_edge_services(struct warning_list *report, const char **names)
 		const struct view_member *edge = &report->view->members[i];
 		size_t n = MIN(edge->n_services, (size_t)MAX_NAMES_PER_EDGE);
 
-		if (!is_live_edge(edge) || !n || has_steered_service(conf, edge))
+		if (!is_live_edge(edge) || !n ||
+		    (steered_hash && edge->services_hash == steered_hash))
 			continue;
+		if (has_steered_service(conf, edge)) {
+			steered_hash = edge->services_hash;
+			continue;
+		}
 		n_checked++;
 		for (size_t k = 0; k < n; k++) {
 			const char *nearest = conf_nearest(edge->services[k].name, names, n_names);

@@ -4,9 +4,6 @@
  * is up, the candidates are the allowed addresses of working edges that pass their probes, or the
  * name's own endpoints there. If no region is up, it fails open, because an answer that may fail is
  * better than none.
- *
- * Client networks are shared among the candidates by capacity. The choice is computed in advance
- * for each hash bucket of client networks.
  */
 #include "core/base/error.h"
 #include "core/base/hash.h"
@@ -343,6 +340,8 @@ static int fill_pass(struct steer_table *table, size_t name, const struct fill_o
 			&row->sites[opts->is_pooled ? table->everywhere : region];
 		size_t n_before = steer_site_n_edges(site);
 
+		if (steer_site_is_shared(row, region))
+			continue;
 		r = fill_site(table, name, region, opts);
 		if (r == 0 && opts->unreachable && row->statuses[region].is_forced &&
 		    steer_site_n_edges(site) == n_before)
@@ -374,67 +373,15 @@ static int fill_tier(struct steer_table *table, size_t name, enum answer_tier ti
 				     .https_port =
 					     steer_https_port(table->conf->names[name].https) };
 	int r = fill_regions(table, name, &opts);
+	bool is_done = !opts.unreachable || steer_has_family(table, row, STEER_A);
 
-	if (r < 0 || !opts.unreachable || steer_has_family(table, row, STEER_A))
+	row->is_separable =
+		is_done && tier == TIER_UP && table->conf->names[name].policy != STEER_ALL;
+	if (r < 0 || is_done)
 		return err_pass(r);
 	opts.unreachable = NULL;
 	opts.is_ipv4_only = steer_has_family(table, row, STEER_AAAA);
 	return err_pass(fill_regions(table, name, &opts));
-}
-
-/* ---- the edges of each bucket ---- */
-
-static void fill_bucket(struct steer_site_family *family, unsigned bucket)
-{
-	double best[STEER_MAX_ANSWERS];
-	uint16_t *picks = family->buckets + bucket * family->n_picks;
-	size_t n = 0;
-
-	for (size_t i = 0; i < family->n_edges; i++) {
-		double value =
-			rendezvous_score(family->edges[i].weight, family->edges[i].id_hash, bucket);
-		size_t at = n;
-		while (at > 0 && best[at - 1] < value)
-			at--;
-		if (at == family->n_picks)
-			continue;
-		n = MIN(n + 1, family->n_picks);
-		memmove(best + at + 1, best + at, (n - at - 1) * sizeof(*best));
-		memmove(picks + at + 1, picks + at, (n - at - 1) * sizeof(*picks));
-		best[at] = value;
-		picks[at] = (uint16_t)i;
-	}
-}
-
-static bool has_same_buckets(const struct steer_site_family *a, const struct steer_site_family *b)
-{
-	bool alike = a->n_edges == b->n_edges && a->n_picks == b->n_picks;
-
-	for (size_t i = 0; alike && i < a->n_edges; i++)
-		alike = a->edges[i].id_hash == b->edges[i].id_hash &&
-			a->edges[i].weight == b->edges[i].weight;
-	return alike;
-}
-
-/* Selects the edges of each bucket. `before` is this site in the previous table or row, or NULL;
- * its buckets are reused if it has the same edges. Errors: -ENOMEM. */
-static int steer_weigh_edges(struct steer_site_family *family, unsigned n_answers,
-			     const struct steer_site_family *before)
-{
-	if (family->n_edges == 0)
-		return 0;
-	family->n_picks = MIN(MIN(n_answers, (unsigned)STEER_MAX_ANSWERS), family->n_edges);
-	family->buckets = calloc(STEER_BUCKETS * family->n_picks, sizeof(*family->buckets));
-	if (!family->buckets)
-		return err_new(-ENOMEM);
-	if (before && has_same_buckets(family, before)) {
-		memcpy(family->buckets, before->buckets,
-		       STEER_BUCKETS * family->n_picks * sizeof(*family->buckets));
-		return 0;
-	}
-	for (unsigned i = 0; family->n_edges > 1 && i < STEER_BUCKETS; i++)
-		fill_bucket(family, i);
-	return 0;
 }
 
 /* ---- one name ---- */
@@ -506,20 +453,23 @@ static int fill_unresolved(struct steer_table *table, size_t name)
 	return err_pass(r);
 }
 
-int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before)
+int fill_sites(struct steer_table *table, size_t name)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
 	int r = 0;
 
-	for (enum answer_tier tier = 0;
-	     r == 0 && row->known && tier <= TIER_ALL && row_is_empty(table, row); tier++) {
+	for (enum answer_tier tier = 0; r == 0 && row->known && tier <= TIER_ALL; tier++) {
 		row->fail_open = tier > TIER_UP;
 		r = fill_tier(table, name, tier);
+		if (!row_is_empty(table, row))
+			break;
 	}
 	if (r == 0 && row->has_cname && !conf->n_fallback && row_is_empty(table, row))
 		r = fill_unresolved(table, name);
 	for (size_t i = 0; i < conf->n_regions; i++) {
+		if (steer_site_is_shared(row, conf->regions[i]))
+			continue;
 		if (!steer_name_endpoints(conf, conf->regions[i]))
 			count_excluded(&row->sites[conf->regions[i]],
 				       table->decision->edge_sets[conf->regions[i]].now,
@@ -531,12 +481,5 @@ int fill_sites(struct steer_table *table, size_t name, const struct steer_row *b
 		row->fail_open = false;
 	}
 	row->is_spilled &= !row->fail_open;
-	for (size_t i = 0; r == 0 && i < (table->conf->n_regions + 1) * STEER_N_FAMILIES; i++) {
-		size_t site = i / STEER_N_FAMILIES, family = i % STEER_N_FAMILIES;
-
-		r = steer_weigh_edges(&row->sites[site].families[family],
-				      row->sites[site].is_cname ? 1 : conf->n_answers,
-				      before ? &before->sites[site].families[family] : NULL);
-	}
 	return err_pass(r);
 }

@@ -217,6 +217,13 @@ int steer_hints_make(const struct steer_table *table, size_t name)
 			continue;
 		bool has_h3 = lists_h3 && !site->ipv6_lacks_http3 &&
 			      !steer_edge_without_http3(table, name, i, STEER_A);
+		if (steer_site_is_shared(row, i)) {
+			row->is_separable &=
+				site->lists_h3 == has_h3 &&
+				(site->tcp_hints.n > 0) == (has_h3 && any_ipv6_lacks_http3);
+			continue;
+		}
+		site->lists_h3 = has_h3;
 		r = make_site_hints(site, has_h3 ? conf->https : &tcp, &site->hints);
 		if (r == 0 && has_h3 && any_ipv6_lacks_http3)
 			r = make_site_hints(site, &tcp, &site->tcp_hints);

@@ -5,6 +5,9 @@
  * A *site* is one region for one steered name. It has a list of edges for each family (A, AAAA),
  * and a table of buckets that maps the hash of a client prefix to edges. Buckets are filled at
  * build time by weighted rendezvous hashing, so an edge that leaves moves only its own clients.
+ *
+ * Consecutive tables share the rows and sites whose inputs are unchanged. The structs are copied,
+ * and the last copy frees what is marked "owned".
  */
 #pragma once
 
@@ -42,15 +45,23 @@ struct steer_hints {
 	uint16_t *buckets; /* owned: an index into `records` for each bucket; NULL: no records */
 };
 
+/* Counts the copies of a row or a site. */
+struct steer_copies {
+	_Atomic uint32_t n;
+	char names[]; /* of a site's edges, which outlive their view */
+};
+
 struct steer_site {
 	struct steer_site_family families[STEER_N_FAMILIES];
 	struct steer_hints hints; /* HTTPS records, where the name has them */
 	/* The same without h3, if `hints` list it and some region's IPv6 addresses lack it. */
 	struct steer_hints tcp_hints;
-	uint16_t n_refused;    /* published addresses that the configuration does not allow */
-	bool ipv6_lacks_http3; /* set only if the name's `alpn` lists h3 */
-	bool is_cname;         /* its STEER_A edges are CNAME records, without an address */
-	bool has_lost_ipv4;    /* it has IPv4 addresses, and all are out of service */
+	struct steer_copies *copies; /* NULL: it has no edges, or is still being built */
+	bool lists_h3;               /* in `hints` */
+	uint16_t n_refused;          /* published addresses that the configuration does not allow */
+	bool ipv6_lacks_http3;       /* set only if the name's `alpn` lists h3 */
+	bool is_cname;               /* its STEER_A edges are CNAME records, without an address */
+	bool has_lost_ipv4;          /* it has IPv4 addresses, and all are out of service */
 };
 
 struct steer_row {                /* one steered name */
@@ -69,16 +80,24 @@ struct steer_row {                /* one steered name */
 	region_set known;                /* those of its regions that have the service */
 	bool is_spilled;                 /* a region admits only some of its clients */
 	bool fail_open;                  /* no region was up: all count as up */
+
+	bool is_separable; /* each site depends only on its own region, and may be shared alone */
+	bool is_shared;    /* with the previous table, as a whole */
+	region_set shared_sites;     /* otherwise: the sites that are, and so must not be written */
+	size_t service;              /* its index */
+	struct steer_copies *copies; /* NULL: it is still being built */
 };
 
 struct steer_table {
 	struct snapshot snapshot;
 	uint32_t kind;
 	const struct steer_conf *conf;
-	struct decision *decision; /* a reference */
-	struct snapshot *owner;    /* a reference that keeps the signatures alive; or NULL */
-	uint8_t everywhere;        /* the index of the pooled site */
-	struct steer_row *rows;    /* owned; conf->n_names */
+	struct decision *decision;    /* a reference */
+	struct snapshot *owner;       /* a reference that keeps the signatures alive; or NULL */
+	const struct zone_set *zones; /* that it was built for; only compared */
+	bool is_signed;               /* until then, `owner` is that of the shared rows and sites */
+	uint8_t everywhere;           /* the index of the pooled site */
+	struct steer_row *rows;       /* owned; conf->n_names */
 };
 
 #define STEER_TABLE_KIND OBJ_KIND('s', 't', 'e', 'r')
@@ -86,6 +105,11 @@ struct steer_table {
 static inline size_t steer_site_n_edges(const struct steer_site *site)
 {
 	return site->families[STEER_A].n_edges + site->families[STEER_AAAA].n_edges;
+}
+
+static inline bool steer_site_is_shared(const struct steer_row *row, size_t site)
+{
+	return site < STEER_MAX_REGIONS && (row->shared_sites & region_bit(site));
 }
 
 static inline bool steer_is_cname(const struct steer_row *row, const struct endpoints *endpoints)
@@ -107,9 +131,12 @@ void steer_explain_endpoints(json_t *steps, const struct steer_table *table, siz
 bool steer_name_has_address(const struct steer_table *table, size_t name, uint8_t region,
 			    const struct unreachable_address *address);
 
-/* Fills the sites of a summarized row. `before` is a row whose buckets may be reused, or NULL.
- * Errors: -ENOMEM. */
-int fill_sites(struct steer_table *table, size_t name, const struct steer_row *before);
+/* Lists the edges of a summarized row's sites, except the shared ones. Errors: -ENOMEM. */
+int fill_sites(struct steer_table *table, size_t name);
+/* Then fills their buckets. `before` is the name's previous row, or NULL. Errors: -ENOMEM. */
+int steer_fill_buckets(struct steer_table *table, size_t name, const struct steer_row *before);
+/* Rebuilds what an unpublished table shares with the previous one. Errors: -ENOMEM. */
+int steer_table_unshare(struct steer_table *table);
 
 /* Weighted rendezvous (highest random weight): -w / ln(u), where u hashes the ID and bucket. */
 double rendezvous_score(uint32_t weight, uint64_t id_hash, unsigned bucket);
@@ -117,7 +144,8 @@ double rendezvous_score(uint32_t weight, uint64_t id_hash, unsigned bucket);
 int steer_weigh_regions(const struct steer_conf *conf, const struct steer_name_conf *name,
 			struct steer_row *row);
 
-/* Builds the HTTPS records of a row whose sites are filled. Errors: -ENOMEM. */
+/* Builds the HTTPS records of a row whose sites are filled. Clears `is_separable` if a shared site
+ * needs other records. Errors: -ENOMEM. */
 int steer_hints_make(const struct steer_table *table, size_t name);
 void steer_hints_free(struct steer_hints *hints);
 /* True if the name has an HTTPS record whose configured `alpn` lists h3. */

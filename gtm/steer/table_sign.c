@@ -100,6 +100,8 @@ static int sign_hints(const struct steer_table *table, const struct steer_signer
 	int r = sign_https_record(signer, name, &row->fallback_hints);
 	for (size_t i = 0; i <= table->conf->n_regions; i++) {
 		struct steer_site *site = &row->sites[i];
+		if (steer_site_is_shared(row, i))
+			continue;
 		for (size_t k = 0; r == 0 && k < site->hints.n; k++)
 			r = sign_https_record(signer, name, &site->hints.records[k]);
 		for (size_t k = 0; r == 0 && k < site->tcp_hints.n; k++)
@@ -121,6 +123,8 @@ static int sign_row(struct steer_table *table, const struct steer_signer *signer
 	for (size_t i = 0; r == 0 && i < (table->conf->n_regions + 1) * STEER_N_FAMILIES; i++) {
 		struct steer_site_family *family =
 			&row->sites[i / STEER_N_FAMILIES].families[i % STEER_N_FAMILIES];
+		if (steer_site_is_shared(row, i / STEER_N_FAMILIES))
+			continue;
 		r = family->n_picks > 1 ? sign_buckets(signer, name, family)
 					: sign_edges(signer, name, family);
 	}
@@ -137,11 +141,14 @@ static int sign_row(struct steer_table *table, const struct steer_signer *signer
 
 int steer_table_sign(struct steer_table *table, const struct steer_signer *signer)
 {
-	int r = 0;
+	MUST(!table->is_signed);
+	int r = table->owner == signer->owner ? 0 : steer_table_unshare(table);
 
-	MUST(!table->owner);
-	table->owner = snapshot_ref(signer->owner);
+	snapshot_ref(signer->owner);
+	snapshot_unref(table->owner);
+	table->owner = signer->owner;
+	table->is_signed = true;
 	for (size_t i = 0; r == 0 && i < table->conf->n_names; i++)
-		r = sign_row(table, signer, i);
+		r = table->rows[i].is_shared ? 0 : sign_row(table, signer, i);
 	return err_pass(r);
 }

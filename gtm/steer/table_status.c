@@ -190,7 +190,8 @@ static void log_row(const struct steer_conf *conf, const struct steer_name_conf 
 
 		log_site_change(name->name, region, old ? &old->statuses[index] : &nothing,
 				&now->statuses[index]);
-		if (now->sites[index].n_refused > (old ? old->sites[index].n_refused : 0))
+		if ((!old || old->sites != now->sites) &&
+		    now->sites[index].n_refused > (old ? old->sites[index].n_refused : 0))
 			LOG_WARN("steer.address_refused", kv_str("name", name->name),
 				 kv_str("region", region),
 				 kv_uint("addresses", now->sites[index].n_refused),

@@ -220,8 +220,8 @@ static void the_busiest_services_have_their_load_told_and_summed(void **state)
 	assert_true(fact_unpack_load(&door, span_of(bytes, fact_pack_load(&load, bytes)), &sum));
 	pb_decoder_fini(&door);
 	load_fact_add(&sum, &load);
-	assert_int_equal(load_fact_find_service(&sum, "s36"), FACT_LOAD_SERVICES);
-	assert_int_equal(sum.services_rps[load_fact_find_service(&sum, "s37")], 74);
+	assert_int_equal(load_fact_find_key(&sum, error_service_key("s36")), FACT_LOAD_SERVICES);
+	assert_int_equal(sum.services_rps[load_fact_find_key(&sum, error_service_key("s37"))], 74);
 }
 
 int main(void)

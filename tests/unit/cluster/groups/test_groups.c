@@ -8,6 +8,7 @@
 
 #include "cluster/codec/service_codec.h"
 #include "cluster/codec/summary_codec.h"
+#include "cluster/model/stale_member.h"
 #include "tests/sim/sim.h"
 
 enum {
@@ -444,6 +445,209 @@ static void a_ward_that_takes_a_post_is_joining_until_it_knows_the_world(void **
 	assert_int_equal(n_live_in(view_of(ward), EAST), SIZE);
 }
 
+/* ---- incremental views ---- */
+
+static void report_load(size_t host, uint32_t rps)
+{
+	struct load_fact load = { .requests_per_second = rps, .traffic.counts[TRAFFIC_HITS] = rps };
+	uint8_t bytes[FACT_MAX_BYTES];
+
+	load_fact_add_service(&load, "service-2", rps);
+	publish(host, FACT_LOAD, span_of(bytes, fact_pack_load(&load, bytes)));
+}
+
+/* The simulator checks the length of a node fact and the start of its version, so the addresses
+ * and the capacity replace the end of the version. */
+static void report_node(size_t host, size_t n_addresses, uint32_t capacity_rps)
+{
+	const uint8_t fields[] = { 0x20, (uint8_t)capacity_rps, 0x1a, 4, 10, 0,
+				   0,    (uint8_t)host,         0x1a, 4, 10, 0,
+				   1,    (uint8_t)host };
+	uint8_t bytes[FACT_MAX_BYTES], n = (uint8_t)(2 + 6 * n_addresses);
+	size_t len = fact_content(host, FACT_NODE, ++world.hosts[host].sequence[FACT_NODE], bytes);
+
+	bytes[1] -= n;
+	memcpy(bytes + len - n, fields, n);
+	publish(host, FACT_NODE, span_of(bytes, len));
+}
+
+static uint64_t hash_member(const struct view_member *m, uint64_t hash)
+{
+	const uint64_t numbers[] = { m->roles,
+				     m->state,
+				     m->gossip_role,
+				     m->staleness,
+				     m->was_refused,
+				     m->is_cached,
+				     m->is_indirect,
+				     m->draining,
+				     m->load_is_share,
+				     m->services_incomplete,
+				     m->has_secrets,
+				     m->services_hash,
+				     m->capacity_rps,
+				     m->load_rps,
+				     m->incarnation,
+				     m->n_addresses,
+				     m->traffic.counts[TRAFFIC_HITS] };
+	const struct span parts[] = { span_of(numbers, sizeof(numbers)),
+				      span_of(&m->id, sizeof(m->id)),
+				      span_of(&m->reporter, sizeof(m->id)),
+				      span_str(m->name),
+				      span_str(m->region),
+				      span_str(m->version ?: ""),
+				      addr_ip(&m->gossip_addr),
+				      addr_ip(&m->addresses[0]),
+				      addr_ip(&m->addresses[1]),
+				      m->records[RECORD_CONFIG] };
+
+	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+		hash = hash_fixed(parts[i], hash);
+	for (const struct view_service *at = m->services;
+	     m->n_services && at < m->services + m->n_services; at++)
+		hash = hash_fixed(span_str(at->name),
+				  hash + at->health + UINT64_C(4) * view_service_load(m, at));
+	return hash;
+}
+
+static uint64_t hash_view(const struct view *view)
+{
+	uint64_t hash = 2 * view->n_forgotten + view->is_incomplete;
+
+	for (size_t i = 0; i < view->n_members + view->n_forgotten; i++)
+		hash = hash_member(&view->members[i], hash);
+	return hash;
+}
+
+static void forget_at_gtm(size_t host)
+{
+	CLEANUP(forgotten_fini) struct forgotten list;
+
+	forgotten_init(&list);
+	forgotten_add(&list, &(struct forgotten_entry){ world.hosts[host].id, UINT64_MAX,
+							.cause = FORGET_BY_OPERATOR });
+	(void)groups_set_forgotten(world.hosts[GTM].groups, &list);
+}
+
+static void change_random_edge(struct rng *rng, size_t n_services)
+{
+	size_t host = WEST + rng_below(rng, N_HOSTS - WEST), kind = rng_below(rng, 12);
+	uint32_t value = (uint32_t)rng_below(rng, 4);
+	uint8_t bytes[FACT_MAX_BYTES];
+
+	if (!world.hosts[host].groups && kind < 3)
+		forget_at_gtm(host);
+	else if (!world.hosts[host].groups)
+		world_start(&world, host, world.hosts[host].top_incarnation + 1);
+	else if (kind == 0)
+		world_kill(&world, host);
+	else if (kind == 1)
+		publish(host, FACT_DRAIN, span_of(bytes, fact_pack_drain(value % 2, value, bytes)));
+	else if (kind == 2)
+		publish(host, fact_record_key(RECORD_CONFIG), span_of(&value, sizeof(value)));
+	else if (kind < 5)
+		report_node(host, value % 3, 10 * value);
+	else if (kind < 8)
+		report_load(host, 37 * value);
+	else
+		report_services(host, value, n_services, kind - 8, FACT_MAX_PAGES);
+}
+
+/* Also checks that a view which a subscriber still holds never changes. */
+static void incremental_views_equal_full_ones(void **state)
+{
+	enum { N_CHANGES = 400, N_HELD = 5 };
+	const size_t observers[] = { GTM, WEST, EAST + 1 };
+	struct view_cache *caches[] = { view_cache_new(), view_cache_new(), view_cache_new() };
+	struct view *held[N_HELD] = { NULL };
+	uint64_t hashes[N_HELD] = { 0 };
+	struct rng rng;
+
+	(void)state;
+	rng_seed(&rng, 1);
+	start(0, N_HOSTS);
+	for (size_t i = 0; i < N_CHANGES; i++) {
+		size_t at = rng_below(&rng, ARRAY_LEN(observers)), slot = rng_below(&rng, N_HELD);
+
+		change_random_edge(&rng, i < N_CHANGES - 50 ? 4 : FACT_MAX_SERVICES + 10);
+		world_run(&world, (int64_t)rng_below(&rng, 1000));
+		struct groups *groups = world.hosts[observers[at]].groups;
+		if (!groups)
+			continue;
+		const struct swim *saved =
+			i % 100 < 20 ? groups_swim(world.hosts[1].groups, LEVEL_WAN) : NULL;
+		struct view *view = groups_next_view(groups, saved, caches[at]),
+			    *full = groups_view(groups, saved);
+
+		stale_apply(view);
+		stale_apply(full);
+		assert_int_equal(hash_view(view), hash_view(full));
+		assert_true(!held[slot] || hash_view(held[slot]) == hashes[slot]);
+		view_unref(full);
+		view_unref(held[slot]);
+		held[slot] = view;
+		hashes[slot] = hash_view(view);
+	}
+	for (size_t i = 0; i < ARRAY_LEN(caches); i++)
+		view_cache_free(caches[i]);
+	for (size_t i = 0; i < N_HELD; i++)
+		view_unref(held[i]);
+}
+
+static void views_share_the_members_that_have_not_changed(void **state)
+{
+	struct view_cache *cache = view_cache_new();
+
+	(void)state;
+	start(0, N_HOSTS);
+	struct groups *groups = world.hosts[GTM].groups;
+	size_t changed = with_post(WEST, GOSSIP_LOCAL);
+	view_unref(groups_next_view(groups, NULL, cache));
+	struct view *before = groups_next_view(groups, NULL, cache);
+	report_services(changed, 0, 2, 1, 1);
+	world_run(&world, 1000);
+	struct view *after = groups_next_view(groups, NULL, cache);
+	for (size_t i = WEST; i < N_HOSTS; i++) {
+		const struct view_member *x = view_member_by_id(before, &world.hosts[i].id),
+					 *y = view_member_by_id(after, &world.hosts[i].id);
+		bool is_affected = i < EAST && (x->is_indirect ? page_of(i) == page_of(changed)
+							       : x->gossip_role == GOSSIP_REPORTER);
+
+		assert_int_equal(x->name != y->name, is_affected);
+	}
+	view_unref(before);
+	view_unref(after);
+	view_cache_free(cache);
+}
+
+static void a_services_load_is_divided_by_capacity_among_its_edges(void **state)
+{
+	(void)state;
+	start(0, EAST);
+	for (uint32_t i = 0; i < SIZE; i++) { /* the first edge lacks the service */
+		report_services(WEST + i, i ? 1 : 3, 4, i % 2, 1);
+		report_node(WEST + i, 1, 10 * i);
+		report_load(WEST + i, i ? 35 : 0);
+	}
+	world_run(&world, 4000);
+	for (size_t at = 0; at < EAST; at++) {
+		const struct view *view = view_of(at);
+		uint32_t sum = 0;
+
+		for (uint32_t i = 1; i < SIZE; i++) {
+			const struct view_member *edge =
+				view_member_by_id(view, &world.hosts[WEST + i].id);
+			uint32_t rps =
+				view_service_load(edge, view_service_by_name(edge, "service-2"));
+
+			if (at == GTM || at == WEST + i)
+				assert_int_equal(rps, at == GTM ? 10 * i : 35);
+			sum += rps;
+		}
+		assert_int_equal(sum, 35 * (SIZE - 1));
+	}
+}
+
 #define STORY(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -464,6 +668,9 @@ int main(void)
 		STORY(whichever_page_of_a_roster_is_missing_is_missed),
 		STORY(a_ward_that_takes_a_post_is_joining_until_it_knows_the_world),
 		STORY(wards_stay_in_sight_when_both_speakers_are_thrown_out),
+		STORY(incremental_views_equal_full_ones),
+		STORY(views_share_the_members_that_have_not_changed),
+		STORY(a_services_load_is_divided_by_capacity_among_its_edges),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
