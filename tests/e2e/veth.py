@@ -8,6 +8,8 @@ import socket
 import struct
 import subprocess
 
+from wait import until
+
 LIBC = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNET = 0x40000000
 SERVER_MAC, CLIENT_MAC = "02:00:00:00:00:01", "02:00:00:00:00:02"
@@ -56,6 +58,8 @@ class Veth(contextlib.ExitStack):
                 ip(f"link set lo up\nlink set eth0 up\naddr add {own[4]}/24 dev eth0\naddr add {own[6]}/64 dev eth0 nodad\n" +
                    "".join(f"neigh add {address} lladdr {mac} dev eth0\nroute add default via {address}\n"
                            for address in peer.values()))
+        with inside(self.server):  # it got its carrier last, and transmits only once the kernel has noticed
+            until(lambda: "state UP" in ip("link show eth0"), "the link is up")
 
     def _new_namespace(self) -> int:
         with inside(None):
