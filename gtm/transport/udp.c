@@ -14,8 +14,8 @@
 #include "gtm/answer/query_parse.h"
 
 enum {
-	BATCH = 64,
-	MAX_BATCHES = 16,
+	BATCH = 128,
+	MAX_BATCHES = 8,
 	BUSY_BATCH = 16, /* a batch this large predicts more queries */
 	LISTEN_AGAIN_MS = 10,
 	MAX_QUERY = 1536, /* an UPDATE may fill an Ethernet frame */
