@@ -38,31 +38,19 @@ int privileges_user_find(const char *name, struct process_user *ret_user)
 	return 0;
 }
 
-/* Drops this thread's capabilities, except those whose bit is set in `kept`. */
-static int keep_only_capabilities(uint64_t kept)
+int privileges_drop_capabilities(void)
 {
 	struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
 	struct __user_cap_data_struct caps[_LINUX_CAPABILITY_U32S_3] = { 0 };
 
 	if (syscall(SYS_capget, &header, caps) < 0)
 		return err_new(-errno);
-	for (size_t i = 0; i < ARRAY_LEN(caps); i++, kept >>= 32) {
-		caps[i].permitted &= (uint32_t)kept;
-		caps[i].effective = caps[i].permitted;
-		caps[i].inheritable = 0;
-	}
+	const uint32_t kept = caps[0].permitted & (1u << CAP_NET_BIND_SERVICE);
+	memset(caps, 0, sizeof(caps));
+	caps[0].permitted = caps[0].effective = kept;
 	if (syscall(SYS_capset, &header, caps) < 0)
 		return err_new(-errno);
 	return 0;
-}
-
-int privileges_drop_capabilities(const int *capabilities, size_t n)
-{
-	uint64_t dropped = 0;
-
-	for (size_t i = 0; i < n; i++)
-		dropped |= UINT64_C(1) << capabilities[i];
-	return geteuid() == 0 ? 0 : err_pass(keep_only_capabilities(~dropped));
 }
 
 static int switch_user(const struct process_user *user)
@@ -72,7 +60,7 @@ static int switch_user(const struct process_user *user)
 	    setresuid(user->uid, user->uid, user->uid) < 0 ||
 	    prctl(PR_SET_KEEPCAPS, 0, 0, 0, 0) < 0)
 		return err_new(-errno);
-	int r = keep_only_capabilities(1u << CAP_NET_BIND_SERVICE); /* for ports such as 53 */
+	int r = privileges_drop_capabilities();
 	if (r < 0)
 		return err_pass(r);
 	MUST(geteuid() == user->uid && (user->uid == 0 || setuid(0) < 0));

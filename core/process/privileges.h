@@ -18,9 +18,9 @@ int privileges_user_find(const char *name, struct process_user *ret_user);
 /* Switches permanently to the user and its groups, keeping only CAP_NET_BIND_SERVICE if it is held.
  * Sets no_new_privs, which is all that happens for the current user. Errors: -EPERM. */
 int privileges_drop(const struct process_user *user);
-/* Drops these capabilities from this thread and those that it starts later. Root keeps them until
- * privileges_drop(). Errors: those of capset(2). */
-int privileges_drop_capabilities(const int *capabilities, size_t n);
+/* Drops all capabilities except CAP_NET_BIND_SERVICE, which ports such as 53 need, from this thread
+ * and those that it starts later. Errors: those of capset(2). */
+int privileges_drop_capabilities(void);
 /* Allows or forbids core dumps, which would expose keys. Forbidding them also blocks ptrace by the
  * same user. Call it again after privileges_drop(). */
 void privileges_set_core_dumps(bool allowed);

@@ -300,7 +300,7 @@ static void report_standalone(struct problems *problems, const json_t *status)
 	end_problem_kind(problems, "edges");
 }
 
-/* ---- reloads of the member that answered ---- */
+/* ---- reloads and AF_XDP of the member that answered ---- */
 
 /* `line`: a newline, the name of a metric without labels, and a space. -1: it is absent. */
 static long metric_value(const char *metrics, const char *line)
@@ -354,6 +354,22 @@ static void report_reloads(struct problems *problems, const json_t *status)
 	end_problem_kind(problems, "reloads");
 }
 
+static void report_xdp_fallbacks(struct problems *problems, const json_t *status)
+{
+	static const char series[] = "\nmeridian_gtm_xdp_up{interface=\"";
+	const char *at = string_at(status, "metrics");
+
+	while ((at = strstr(at, series))) {
+		at += strlen(series);
+		if (metric_value(at, "} ") == 0)
+			add_problem(problems,
+				    "GTM %s uses sockets instead of AF_XDP on %.*s: see "
+				    "xdp.fallback in its log",
+				    string_at(status, "node"), (int)strcspn(at, "\""), at);
+	}
+	end_problem_kind(problems, "interfaces");
+}
+
 static void print_problem_lines(struct buf *out, struct problems *problems)
 {
 	buf_add(out, buf_span(&problems->lines));
@@ -377,6 +393,7 @@ void problems_print(struct buf *out, const json_t *status, const json_t *overvie
 	else
 		report_standalone(&problems, status);
 	report_reloads(&problems, status);
+	report_xdp_fallbacks(&problems, status);
 	report_pools(&problems, json_object_get(status, "pools"));
 	report_certificates(&problems, json_object_get(status, "certificates"));
 	if (problems.n == 0)

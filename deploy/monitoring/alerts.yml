@@ -204,6 +204,15 @@ groups:
           description: "It knows no edge for a steered name, so clients of that name are not steered."
           runbook: runbooks.md#meridianfallback
 
+      - alert: MeridianXdpDown
+        expr: meridian_gtm_xdp_up == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "GTM {{ $labels.instance }} uses sockets instead of AF_XDP on {{ $labels.interface }}"
+          description: "Each UDP query costs more CPU, so the GTM has less capacity for a flood."
+          runbook: runbooks.md#meridianxdpdown
+
       - alert: MeridianZoneDown
         expr: meridian_gtm_zone_up == 0
         for: 5m

@@ -524,6 +524,11 @@ static void check_xdp(struct conf *conf, const struct gtm_xdp_conf *xdp)
 				   "expected an interface name, such as eth0, found \"%s\": "
 				   "addresses and ports belong in `dns.listen`",
 				   name);
+		else if (if_nametoindex(name) == 0 && errno == ENODEV)
+			conf_warn(conf, &xdp->interfaces[i],
+				  "cannot use AF_XDP on interface \"%s\", which does not exist: "
+				  "correct the name, or create it before the GTM starts",
+				  name);
 		for (size_t k = 0; k < i; k++)
 			if (xdp->interfaces[k] && strcmp(xdp->interfaces[k], name) == 0)
 				conf_error(conf, &xdp->interfaces[i],

@@ -6,8 +6,6 @@
  */
 #include "gtm/control/xdp.h"
 
-#include <linux/capability.h>
-
 #include "core/process/privileges.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/transport/xdp_interface.h"
@@ -147,8 +145,6 @@ static void write_xdp_metrics(struct metric_scrape *sheet, void *arg)
 
 int gtm_xdp_open(struct gtm_control *control)
 {
-	static const int capabilities[] = { CAP_BPF, CAP_PERFMON, CAP_NET_ADMIN, CAP_NET_RAW,
-					    CAP_IPC_LOCK };
 	const struct gtm_xdp_conf *conf = &control->initial->gtm->dns.xdp;
 
 	if (!conf->set)
@@ -179,7 +175,8 @@ int gtm_xdp_open(struct gtm_control *control)
 	}
 	for (size_t i = 0; r < 0 && i < xdp->n; i++)
 		xdp_interface_check(&xdp->interfaces[i], XDP_STEP_WATCH, r);
-	return err_pass(privileges_drop_capabilities(capabilities, ARRAY_LEN(capabilities)));
+	/* Root needs its capabilities until it switches to process.user. */
+	return geteuid() == 0 ? 0 : err_pass(privileges_drop_capabilities());
 }
 
 int gtm_xdp_attach(struct gtm_xdp *xdp)

@@ -6,6 +6,8 @@
 #include "gtm/transport/xdp_interface.h"
 
 #include <bpf/bpf.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -18,6 +20,10 @@ enum { MIN_MTU = FRAME_V6_UDP_AT - FRAME_IP_AT + FRAME_UDP_BYTES + DNS_MAX_UDP }
 
 /* ---- diagnostics ---- */
 
+#define GRANT_PRIVILEGES                                                                           \
+	"start as root, or with CAP_BPF, CAP_PERFMON, CAP_NET_ADMIN, CAP_NET_RAW and "             \
+	"CAP_IPC_LOCK; under systemd, install the drop-in xdp.conf"
+
 /* The first match applies. Each step ends with a row for any error. */
 /* clang-format off */
 static const struct xdp_problem {
@@ -29,14 +35,15 @@ static const struct xdp_problem {
 	{ XDP_STEP_FIND, EMEDIUMTYPE, "it is not an Ethernet interface", "remove it from dns.xdp.interfaces" },
 	{ XDP_STEP_FIND, EXDEV, "bonds and Hyper-V interfaces are not supported", "remove it from dns.xdp.interfaces" },
 	{ XDP_STEP_FIND, 0, "the interface cannot be read", "check the limit of open files, and restart the GTM" },
-	{ XDP_STEP_LOAD, EPERM, "loading the XDP program is not permitted", "start as root or with CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN; under systemd, install the drop-in xdp.conf" },
-	{ XDP_STEP_LOAD, 0, "the kernel rejected the XDP program", "use Linux 5.19 or later with CONFIG_XDP_SOCKETS, and grant CAP_PERFMON" },
-	{ XDP_STEP_SOCKET, ENOBUFS, "the packet buffers exceed the locked memory limit", "grant CAP_IPC_LOCK, raise the limit (ulimit -l), or lower dns.xdp.ring_size" },
+	{ XDP_STEP_LOAD, EPERM, "loading the XDP program is not permitted", GRANT_PRIVILEGES },
+	{ XDP_STEP_LOAD, 0, "the kernel rejected the XDP program", "use Linux 5.19 or later with CONFIG_XDP_SOCKETS, and " GRANT_PRIVILEGES },
+	{ XDP_STEP_SOCKET, ENOBUFS, "the packet buffers exceed the locked memory limit", "raise the limit (ulimit -l), lower dns.xdp.ring_size, or " GRANT_PRIVILEGES },
 	{ XDP_STEP_SOCKET, ENOMEM, "the packet buffers cannot be allocated", "lower dns.xdp.ring_size" },
-	{ XDP_STEP_SOCKET, 0, "an AF_XDP socket cannot be created", "start as root or with CAP_NET_RAW; under systemd, install the drop-in xdp.conf" },
+	{ XDP_STEP_SOCKET, 0, "an AF_XDP socket cannot be created", GRANT_PRIVILEGES },
 	{ XDP_STEP_WATCH, 0, "address changes cannot be watched", "allow AF_NETLINK sockets, and restart the GTM" },
 	{ XDP_STEP_ATTACH, EBUSY, "another XDP program is attached", "find it with `ip link show`, remove it, and restart the GTM" },
-	{ XDP_STEP_ATTACH, 0, "the XDP program cannot be attached", "use Linux 5.19 or later, and check the driver's limits for XDP, such as the MTU" },
+	{ XDP_STEP_ATTACH, ERANGE, "the MTU is too large for the driver's XDP support", "lower the MTU to 1500, on both ends of a veth pair, and restart the GTM" },
+	{ XDP_STEP_ATTACH, 0, "the XDP program cannot be attached", "check the driver's limits for XDP, such as the MTU, and that Linux is 5.19 or later" },
 	{ XDP_STEP_BIND, EBUSY, "another AF_XDP socket is bound to a queue", "stop the process that has it; the GTM keeps trying" },
 	{ XDP_STEP_BIND, 0, "an AF_XDP socket cannot be bound to a queue", "set dns.xdp.zero_copy to false, and check the kernel's log" },
 	{ XDP_STEP_REDIRECT, ENODEV, "the interface was removed or renamed", "restart the GTM once it exists again" },
@@ -49,14 +56,36 @@ static const struct xdp_problem {
 static void log_xdp_fallback(struct xdp_interface *interface, enum xdp_step step, int r)
 {
 	const struct xdp_problem *problem = problems;
+	const char *error = strerrorname_np(-r); /* err_text() would add an unrelated remedy */
+	char reason[128];
 
 	while (problem->step != step || (problem->error && problem->error != -r))
 		problem++;
-	if (interface->problem != problem->reason)
-		LOG_WARN("xdp.fallback", kv_str("interface", interface->netdev.name),
-			 kv_str("reason", problem->reason), kv_str("error", err_text(r)),
-			 kv_str("advice", problem->advice));
+	if (interface->problem == problem->reason)
+		return;
 	interface->problem = problem->reason;
+	interface->is_serving_logged = false;
+	/* Drivers reject a large MTU with different errors. */
+	if (step == XDP_STEP_ATTACH && r != -EBUSY)
+		snprintf(reason, sizeof(reason), "%s (MTU %d)", problem->reason,
+			 interface->netdev.mtu);
+	else
+		snprintf(reason, sizeof(reason), "%s", problem->reason);
+	LOG_WARN("xdp.fallback", kv_str("interface", interface->netdev.name),
+		 kv_str("reason", reason), kv_str("error", error ? error : "unknown"),
+		 kv_str("advice", problem->advice));
+}
+
+static void log_if_xdp_serves(struct xdp_interface *interface)
+{
+	if (interface->is_serving_logged || interface->n_bound < interface->n_queues ||
+	    interface->filter.destinations.n == 0)
+		return;
+	interface->is_serving_logged = true;
+	LOG_INFO("xdp.serving", kv_str("interface", interface->netdev.name),
+		 kv_uint("queues", interface->n_queues),
+		 kv_str("mode",
+			xdp_socket_is_zero_copy(interface->sockets[0]) ? "zero-copy" : "copy"));
 }
 
 bool xdp_interface_check(struct xdp_interface *interface, enum xdp_step step, int r)
@@ -132,10 +161,7 @@ bool xdp_interface_bind(struct xdp_interface *interface, bool is_overdue)
 		if (!xdp_interface_check(interface, XDP_STEP_BIND, r))
 			return true;
 	}
-	LOG_INFO("xdp.serving", kv_str("interface", interface->netdev.name),
-		 kv_uint("queues", interface->n_queues),
-		 kv_str("mode",
-			xdp_socket_is_zero_copy(interface->sockets[0]) ? "zero-copy" : "copy"));
+	log_if_xdp_serves(interface);
 	return true;
 }
 
@@ -181,10 +207,12 @@ bool xdp_interface_redirect(struct xdp_interface *interface, const struct addr *
 	int r = xdp_filter_set(&interface->filter, &wanted);
 	if (r == 0)
 		r = listed;
-	if (r < 0)
+	if (r < 0) {
 		log_xdp_fallback(interface, XDP_STEP_REDIRECT, r);
-	else
+	} else {
 		interface->problem = NULL;
+		log_if_xdp_serves(interface);
+	}
 	return r == 0 || r == -ENODEV || r == -EMSGSIZE || r == -EADDRNOTAVAIL;
 }
 

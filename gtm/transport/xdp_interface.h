@@ -17,7 +17,8 @@ struct xdp_interface {
 		      */
 	struct xdp_socket **sockets; /* owned; NULL: the set-up has failed */
 	unsigned n_queues, n_bound;
-	const char *problem; /* the last one logged, or NULL */
+	const char *problem;    /* the last one logged, or NULL */
+	bool is_serving_logged; /* since the last problem */
 };
 
 enum xdp_step {

@@ -34,6 +34,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="loading an XDP progra
 UP, PACKETS, ADDRESSES = "meridian_gtm_xdp_up", "meridian_gtm_xdp_packets_total", "meridian_gtm_xdp_addresses"
 N_QUEUES, RING_SIZE = 3, 64
 CLASS_REPLICATION = 65280
+NET_BIND_SERVICE = 1 << 10
 LARGE_RECORDS = "".join(f'txt{n} TXT "{letter * 215}"\n' for n in (3, 5, 9) for letter in "abcdefghi"[:n])
 
 
@@ -92,6 +93,17 @@ def run_with_capabilities(gtm, *names):
     capabilities = ",".join(f"+{name}" for name in ("net_bind_service", *names))
     gtm.prefix = ["prlimit", "--memlock=65536", "setpriv", "--reuid=nobody", f"--inh-caps={capabilities}",
                   f"--ambient-caps={capabilities}"]
+
+
+def permitted_capabilities(gtm) -> set[int]:
+    """The masks of all threads."""
+    statuses = "".join(path.read_text() for path in pathlib.Path(f"/proc/{gtm.pid}/task").glob("*/status"))
+    return {int(mask, 16) for mask in re.findall(r"CapPrm:\t(\w+)", statuses)}
+
+
+def xdp_events(gtm) -> list[str]:
+    """The `error` of each xdp.fallback, and "serving" for each xdp.serving."""
+    return ["".join(groups) for groups in re.findall(r"xdp\.(?:(serving)|fallback.* error=(\S+))", gtm.log())]
 
 
 # ---- parity with sockets ----
@@ -248,6 +260,7 @@ def test_interface_changes(net, gtm):
     ip("link del eth0")
     until(lambda: gtm.says("the interface was removed"), "the removal is reported")
     assert gtm.metric(UP) == 0 and gtm.records("ns1")
+    assert xdp_events(gtm)[:3] == ["serving", "EMSGSIZE", "serving"] and xdp_events(gtm)[-1] == "ENODEV"
 
 
 # ---- life cycle ----
@@ -300,12 +313,17 @@ def test_upgrades_lose_no_query_and_leave_no_capability(net, gtm):
         for _ in range(3):
             upgrade(gtm)
             until(lambda: gtm.metric(UP) and gtm.metric(PACKETS), "the new process serves through AF_XDP")
-        statuses = "".join(path.read_text() for path in pathlib.Path(f"/proc/{gtm.pid}/task").glob("*/status"))
-        assert {int(mask, 16) for mask in re.findall(r"CapPrm:\t(\w+)", statuses)} == {1 << 10}  # CAP_NET_BIND_SERVICE
+        assert permitted_capabilities(gtm) == {NET_BIND_SERVICE}
     del gtm.config["dns"]["xdp"]
     upgrade(gtm)
     until(lambda: not has_program(), "the program is detached")
     assert not gtm.says("xdp.fallback")
+
+
+def test_capabilities_that_the_gtm_does_not_need_are_dropped(net, gtm):
+    run_with_capabilities(gtm, "net_admin", "net_raw", "sys_admin", "ipc_lock")
+    assert is_redirected(await_xdp(gtm.start()), net.udp_socket())
+    assert permitted_capabilities(gtm) == {NET_BIND_SERVICE}
 
 
 def test_a_failed_upgrade_and_a_crash_leave_the_port_usable(net, gtm):
@@ -338,24 +356,47 @@ def test_a_full_ring_counts_its_drops_and_recovers(net, gtm):
 
 # ---- fallback and configuration ----
 
-@pytest.mark.parametrize("capabilities, advice", [
-    ([], "CAP_BPF"), (["bpf", "perfmon", "net_admin"], "CAP_NET_RAW"), (["bpf", "perfmon", "net_admin", "net_raw"], "CAP_IPC_LOCK")])
-def test_missing_privileges_fall_back_to_sockets(net, gtm, capabilities, advice):
+@pytest.mark.parametrize("capabilities, reason", [
+    ([], "not permitted"), (["bpf", "perfmon", "net_admin"], "socket cannot be created"),
+    (["bpf", "perfmon", "net_admin", "net_raw"], "locked memory limit")])
+def test_missing_privileges_fall_back_to_sockets(net, gtm, capabilities, reason):
     run_with_capabilities(gtm, *capabilities)
     gtm.start()
-    assert re.search(rf"xdp\.fallback.*{advice}", gtm.log())
+    assert re.search(rf"xdp\.fallback.*{reason}.*CAP_BPF, CAP_PERFMON, CAP_NET_ADMIN, CAP_NET_RAW and CAP_IPC_LOCK", gtm.log())
     assert not is_redirected(gtm, net.udp_socket()) and gtm.metric(UP) == 0 and not has_program()
 
 
 def test_unusable_interfaces_fall_back_to_sockets(net, gtm):
     gtm.config["dns"]["xdp"]["interfaces"] = ["eth9", "lo", "eth0"]
+    assert re.findall(r'warning: .*interface "(\w+)", which does not exist', gtm.check()) == ["eth9"]
     await_xdp(gtm.start())
     assert gtm.says("the interface does not exist") and gtm.says("not an Ethernet interface")
+    assert re.findall(r"! GTM gtm-1 uses sockets instead of AF_XDP on (\w+):", gtm.ctl("status")) == ["eth9", "lo"]
     second = Gtm(gtm.site, "gtm-2", 54)
     gtm.site.gtms.append(second)
     second.config["dns"].update(listen=[":54"], xdp={"interfaces": ["eth0"]})
     assert second.start().says("another XDP program is attached")
     assert not is_redirected(second, net.udp_socket(), port=54) and is_redirected(gtm, net.udp_socket())
+
+
+def test_serving_is_logged_only_once_an_address_is_redirected(gtm):
+    gtm.config["dns"]["listen"] = ["127.0.0.1"]
+    assert gtm.start().ctl("status").startswith("ATTENTION: 1 problem\n")
+    gtm.reload()
+    assert xdp_events(gtm) == ["EADDRNOTAVAIL"]
+    gtm.config["dns"]["listen"].append(SERVER[4])
+    gtm.reload()
+    assert await_xdp(gtm).ctl("status").startswith("OK")
+    gtm.reload()
+    assert gtm.stop() == 0 and xdp_events(gtm) == ["EADDRNOTAVAIL", "serving"]
+
+
+def test_a_large_mtu_falls_back_to_sockets(net, gtm):
+    for namespace in net.server, net.client:
+        with inside(namespace):
+            ip("link set eth0 mtu 65535")  # more than a page on every architecture
+    assert re.search(r"the MTU is too large.*\(MTU 65535\)", gtm.start().log())
+    assert not is_redirected(gtm, net.udp_socket()) and xdp_events(gtm) == ["ERANGE"]
 
 
 def test_invalid_settings(gtm):

@@ -430,3 +430,13 @@ tests:
       - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianRolloutConflict",alertstate="firing"})
         eval_time: 80m
         exp_samples: [{labels: '{}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'meridian_gtm_xdp_up{interface="bad"}', values: 0+0x90}
+      - {series: 'meridian_gtm_xdp_up{interface="good"}', values: 1+0x90}
+      - {series: 'meridian_gtm_xdp_up{interface="upgrading"}', values: 1+0x78 0 0 1+0x9}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianXdpDown",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{interface="bad"}', value: 1}]

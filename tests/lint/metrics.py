@@ -34,6 +34,7 @@ LABELS = {
     "_gtm_type_": "type",
     "_gtm_update_": "zone",
     "_gtm_update_peer_": "gtm",
+    "_gtm_xdp_(up|addresses|dropped)": "interface",
     "_gtm_zone_": "zone",
 }
 HEAD = """# Metrics
