@@ -141,9 +141,9 @@ static void drain_stale_channel_fill_view(struct agent *agent, struct view *view
 {
 	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
 	int64_t n_stale = 0;
+	bool is_any_stale = stale_apply(view);
 
-	stale_apply(view);
-	for (size_t i = 0; i < view->n_members; i++) {
+	for (size_t i = 0; is_any_stale && i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
 		n_stale += member_is_stale(member);

@@ -251,9 +251,10 @@ static void purge_channel_members_changed(struct agent *agent)
 				      .is_incomplete = view->is_incomplete || view->is_joining };
 	CLEANUP(free_drop)
 	struct events_member *members =
-		calloc(view->n_members + view->n_forgotten + 1, sizeof(*members));
+		channel->events ? calloc(view->n_members + view->n_forgotten + 1, sizeof(*members))
+				: NULL;
 
-	if (!channel->events || !members)
+	if (!members)
 		return; /* the next view tries again */
 	for (size_t i = 0; i < view->n_members + view->n_forgotten; i++) {
 		const struct view_member *member = &view->members[i];

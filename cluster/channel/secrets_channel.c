@@ -107,13 +107,14 @@ static void secrets_channel_members_changed(struct agent *agent)
 	struct secrets_event event = { .kind = SECRETS_MEMBERS,
 				       .role = groups_role(agent->groups) };
 	CLEANUP(free_drop)
-	struct secrets_member *members = calloc(view->n_members + 1, sizeof(*members));
+	struct secrets_member *members = malloc((view->n_members + 1) * sizeof(*members));
 
 	if (!channel->secrets || !members)
 		return; /* the next view tries again */
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
+		view_prefetch(view, i);
 		if ((member->roles & (unsigned)agent->role) && member_is_live(member->state) &&
 		    !member->is_indirect && !member_id_equal(&member->id, &view->self))
 			members[event.n_members++] =

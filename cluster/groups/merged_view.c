@@ -389,7 +389,7 @@ static bool fill_forgotten(struct view_merge *merge, const struct view_source *s
 	return out->name && out->region;
 }
 
-/* After a member is added or removed, all later ones are copied, and memory latency dominates. */
+/* After a member is added or removed, many others are copied, and memory latency dominates. */
 __attribute__((always_inline)) static inline void prefetch_moved_row(const struct cached_row *row,
 								     const struct view_member *to)
 {
@@ -444,7 +444,8 @@ static struct view *build_merged_view(struct view_merge *merge)
 	if (!sources)
 		return NULL;
 	size_t n = choose_view_sources(merge, rows, n_rows, sources);
-	struct view *view = view_cache_take_view(merge->cache, n);
+	struct view *view = view_cache_take_view(merge->cache, n,
+						 n ? &sources[n / 2].id : &merge->groups->self.id);
 	if (view && !fill_view_members(merge, sources, n, view))
 		view_unref(TAKE(view));
 	return view;

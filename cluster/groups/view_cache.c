@@ -376,14 +376,32 @@ void *view_cache_scratch(struct view_cache *cache, size_t len)
 	return buf_reserve(&cache->scratch, len);
 }
 
-struct view *view_cache_take_view(struct view_cache *cache, size_t n_members)
+/* The members start within a margin, where the middle one keeps its place. A member that is added
+ * or removed then moves only those between it and the nearer end. */
+static struct view *recycle_aligned(struct view *old, size_t n_members,
+				    const struct member_id *middle)
+{
+	size_t margin = n_members / 64 + (old ? 4 : 0);
+	uintptr_t was_at = old ? (uintptr_t)view_member_by_id(old, middle) : 0;
+	struct view *view = view_recycle(old, n_members + margin);
+
+	if (!view)
+		return NULL;
+	size_t first = (was_at - (uintptr_t)view->members) / sizeof(*view->members) - n_members / 2;
+	view->members += first <= margin ? first : margin / 2;
+	view->n_members = n_members;
+	return view;
+}
+
+struct view *view_cache_take_view(struct view_cache *cache, size_t n_members,
+				  const struct member_id *middle)
 {
 	struct cached_member *entry, *next;
 	size_t at = 0;
 
 	while (at + 1 < N_RECENT_VIEWS && cache->recent[at] && view_is_shared(cache->recent[at]))
 		at++;
-	struct view *view = view_recycle(cache->recent[at], n_members);
+	struct view *view = recycle_aligned(cache->recent[at], n_members, middle);
 	for (; at > 0; at--)
 		cache->recent[at] = cache->recent[at - 1];
 	cache->recent[0] = view;

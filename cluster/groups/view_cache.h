@@ -41,8 +41,9 @@ bool view_cache_rows(struct view_cache *cache, const struct cached_row **ret_row
 /* Memory for one use per view, which causes no page faults the next time. NULL: out of memory. */
 void *view_cache_scratch(struct view_cache *cache, size_t len);
 /* Returns a view that holds the summaries. The caller owns it, and must overwrite every member.
- * NULL: out of memory. */
-struct view *view_cache_take_view(struct view_cache *cache, size_t n_members);
+ * `middle` is the id of member n_members / 2. NULL: out of memory. */
+struct view *view_cache_take_view(struct view_cache *cache, size_t n_members,
+				  const struct member_id *middle);
 /* Overwrites `out` with a member that is known from its own facts. False: out of memory. */
 bool view_cache_member(struct view_cache *cache, const struct member *member, struct view *view,
 		       struct view_member *out);

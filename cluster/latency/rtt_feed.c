@@ -180,13 +180,15 @@ void rtt_feed_set_view(struct rtt_feed *feed, struct view *view)
 {
 	const struct view_member *self = view_member_by_id(view, &view->self);
 	size_t max = MIN(view->n_members, (size_t)RTT_FEED_MAX_SOURCES), n = 0;
-	struct rtt_source *sources = self ? calloc(max, sizeof(*sources)) : NULL;
+	struct rtt_source *sources = self ? malloc(max * sizeof(*sources)) : NULL;
 
 	if (!sources)
 		return; /* the next view tries again */
 	view_unref(feed->view);
 	feed->view = view_ref(view);
-	const struct rtt_reporters reporters = rtt_reporters_of(feed, self->region);
+	const struct rtt_reporters reporters = feed->conf.table
+						       ? rtt_reporters_of(feed, self->region)
+						       : (struct rtt_reporters){ .n = 0 };
 
 	for (size_t i = 0; i < view->n_members && n < max; i++)
 		if (is_rtt_source(feed, self, &reporters, &view->members[i]))

@@ -149,7 +149,7 @@ static void mark_all_stale_services(struct view *view)
 	}
 }
 
-void stale_apply(struct view *view)
+bool stale_apply(struct view *view)
 {
 	bool any = false;
 
@@ -173,4 +173,5 @@ void stale_apply(struct view *view)
 	}
 	if (any)
 		mark_all_stale_services(view);
+	return any;
 }

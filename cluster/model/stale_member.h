@@ -26,5 +26,6 @@ struct stale_watch {
 void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct view_member *self);
 
 /* Finishes a new view. A service of a stale edge is marked down if at least a third of the edges
- * that serve it are fresh. Records that a stalled thread no longer updates are removed. */
-void stale_apply(struct view *view);
+ * that serve it are fresh. Records that a stalled thread no longer updates are removed. Returns
+ * whether any member is stale. */
+bool stale_apply(struct view *view);

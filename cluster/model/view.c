@@ -89,7 +89,8 @@ struct view *view_recycle(struct view *old, size_t n_members)
 {
 	if (old && !view_is_shared(old) && n_members <= view_storage_of(old)->max_members) {
 		release_view_content(view_storage_of(old));
-		*old = (struct view){ .members = old->members, .n_members = n_members };
+		*old = (struct view){ .members = view_storage_of(old)->members,
+				      .n_members = n_members };
 		snapshot_init(&old->snapshot, free_view);
 		return old;
 	}
