@@ -189,6 +189,7 @@ static int view_post(struct view *view, const struct view_subscriber *to)
 void publish_view(struct cluster *cluster)
 {
 	const struct view_subscriber *subscriber;
+	int64_t began_ns = thread_cpu_ns();
 
 	CHANNELS_CALL(cluster, before_view);
 	struct view *view = view_build(cluster);
@@ -202,6 +203,8 @@ void publish_view(struct cluster *cluster)
 	agent_count(cluster, CLUSTER_METRIC_VIEWS, 1);
 	SLIST_FOREACH(subscriber, &cluster->subscribers, entry)
 	(void)view_post(view, subscriber);
+	metric_observe_us(cluster->agent.metrics.block, CLUSTER_METRIC_VIEW_CPU,
+			  (uint64_t)(thread_cpu_ns() - began_ns) / 1000);
 }
 
 void on_view_timer(void *arg)

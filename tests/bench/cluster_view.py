@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the CPU time that one cluster view costs each thread of a real GTM. Simulated reporters announce regions
-of 200 edges with 20 steered services, and then make one change for each view.
+"""Measures the CPU time that a change in a large cluster costs a real GTM. Simulated reporters announce regions
+of 200 edges with 20 steered services, and then make one change at a time.
 
     MERIDIAN_BIN=build/release/bin tests/bench/cluster_view.py REGIONS [CHANGE ...]
 
@@ -24,8 +24,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from cluster import ZONE_NAME, Cluster  # noqa: E402
 from member_peer import ROSTER, Peer, field, roster_row  # noqa: E402
 
-N_EDGES, N_PAGES, N_WARM_UP, N_VIEWS = 200, 32, 3, 9
-VIEW_S, SLICE_S = 2.5, 0.1  # VIEW_S is longer than two intervals between views
+N_EDGES, N_PAGES, N_WARM_UP, N_CHANGES = 200, 32, 3, 9
+CHANGE_S = 2.5  # longer than two intervals between views
 SERVICES = [f"service-{number:02}" for number in range(20)]
 ROLE_FACT, REPORTER, TOTAL, UP, DOWN = 6, b"\3", 10, 1, 3
 XXHASH = ctypes.CDLL("libxxhash.so.0")
@@ -106,31 +106,25 @@ def measure(cluster: Cluster, n_regions: int, kinds: list[str]) -> None:
         reporter.announce((cluster.address["gtm-1"], cluster.ports.gossip))
         time.sleep(0.05)  # the GTM limits concurrent handshakes
 
-    def n_views() -> float:
-        return cluster.metric("gtm-1", "meridian_cluster_views_total")
+    def view_totals() -> list[float]:
+        return [cluster.metric("gtm-1", f"meridian_cluster_view_cpu_seconds_{part}") for part in ("sum", "count")]
 
-    def one_view(kind: str) -> dict[str, float]:
-        readings, end = [thread_cpu_ms(gtm.process.pid)], time.monotonic() + VIEW_S
+    def one_change(kind: str) -> tuple[float, float]:
+        (first_s, first), before = view_totals(), thread_cpu_ms(gtm.process.pid)
         for reporter in reporters if kind == "loads" else reporters[:1]:
             reporter.change(kind)
-        while time.monotonic() < end:
-            time.sleep(SLICE_S)
-            readings.append(thread_cpu_ms(gtm.process.pid))
-        slices = [after["cluster"] - before["cluster"] for before, after in zip(readings, readings[1:])]
-        # With `loads`, the first slice has the messages and a view of the first few. The next view has the rest.
-        return {"cluster": max(slices[kind == "loads":]), "control": readings[-1]["control"] - readings[0]["control"]}
+        time.sleep(CHANGE_S)
+        used, (last_s, last) = thread_cpu_ms(gtm.process.pid) - before, view_totals()
+        return 1000 * (last_s - first_s) / max(last - first, 1), used["control"]
 
-    print(f"CPU ms per change, as median (maximum): the cluster thread in its busiest {SLICE_S} s, and the control",
-          f"thread in all {VIEW_S} s", flush=True)
+    print(f"CPU ms, as median (maximum): one view; all work of the control thread in {CHANGE_S} s", flush=True)
+    time.sleep(CHANGE_S)
     for _ in range(N_WARM_UP):
-        one_view("loads")
+        one_change("loads")
     for kind in kinds:
-        one_view("loads")  # totals expire
-        first = n_views()
-        views = [one_view(kind) for _ in range(N_VIEWS)]
-        costs = {thread: [view[thread] for view in views] for thread in ("cluster", "control")}
-        print(f"{kind:7}", *(f"{thread} {statistics.median(ms):.1f} ({max(ms):.1f}) " for thread, ms in costs.items()),
-              f"in {n_views() - first:.0f} views", flush=True)
+        one_change("loads")  # totals expire
+        costs = zip(*(one_change(kind) for _ in range(N_CHANGES)))
+        print(f"{kind:7}", "; ".join(f"{statistics.median(ms):.1f} ({max(ms):.1f})" for ms in costs), flush=True)
     members = cluster.status("gtm-1")["view"]["members"]
     print(sum(member["state"] == "alive" for member in members), "live members;",
           sum(service["load_rps"] for member in members for service in member.get("services", [])), "requests/s")
