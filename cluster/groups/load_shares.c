@@ -70,11 +70,18 @@ static bool is_load_divided(const struct region_load *region)
 
 /* ---- classes; NULL and false: out of memory ---- */
 
-static struct region_load *region_load_get(struct load_division *division, struct view_member *edge)
+static struct region_load *region_load_find(struct region_load *table, const char *name)
 {
 	struct region_load *region;
 
-	TABLE_FIND(division->regions, span_str(edge->region), region);
+	TABLE_FIND(table, span_str(name), region);
+	return region;
+}
+
+static struct region_load *region_load_get(struct load_division *division, struct view_member *edge)
+{
+	struct region_load *region = region_load_find(division->regions, edge->region);
+
 	if (region)
 		return region;
 	region = ARENA_NEW(&division->arena, struct region_load);
@@ -85,12 +92,19 @@ static struct region_load *region_load_get(struct load_division *division, struc
 	return TABLE_ADD(division->regions, span_str(edge->region), region) ? region : NULL;
 }
 
+static struct edge_class *edge_class_find(struct edge_class *table, uint64_t key)
+{
+	struct edge_class *class;
+
+	TABLE_FIND(table, span_of(&key, sizeof(key)), class);
+	return class;
+}
+
 static struct edge_class *edge_class_get(struct load_division *division, struct view_member *edge)
 {
 	uint64_t key = hash_fixed(span_str(edge->region), edge->services_hash);
-	struct edge_class *class;
+	struct edge_class *class = edge_class_find(division->classes, key);
 
-	TABLE_FIND(division->classes, span_of(&key, sizeof(key)), class);
 	if (class)
 		return class;
 	struct region_load *region = region_load_get(division, edge);

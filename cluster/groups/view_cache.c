@@ -39,12 +39,20 @@ struct view_cache {
 
 /* ---- entries ---- */
 
-static struct cached_member *cached_member_get(struct view_cache *cache,
-					       const struct member *member)
+static struct cached_member *cached_member_find(struct cached_member *table,
+						const struct member *member)
 {
 	struct cached_member *entry;
 
-	TABLE_FIND(cache->members, span_of(&member, sizeof(void *)), entry);
+	TABLE_FIND(table, span_of(&member, sizeof(void *)), entry);
+	return entry;
+}
+
+static struct cached_member *cached_member_get(struct view_cache *cache,
+					       const struct member *member)
+{
+	struct cached_member *entry = cached_member_find(cache->members, member);
+
 	if (entry)
 		return entry;
 	entry = calloc(1, sizeof(*entry));

@@ -117,6 +117,15 @@ static bool edge_is_reachable(const struct view_member *edge,
 	       (!region->n_static_addresses || count_static(region, failed, service) > 0);
 }
 
+/* `service` is NULL if the edge lacks it. */
+static void note_service_state(struct edge_health *health, const struct view_member *edge,
+			       const struct view_service *service)
+{
+	health->any_starts |= service ? service->health == HEALTH_UNKNOWN : !edge->n_services;
+	health->any_fails |= service && service->health == HEALTH_DOWN;
+	health->any_stale |= service && service->is_stale;
+}
+
 struct edge_health signals_of_edges(const struct edge_set *edge_set, const char *service_name,
 				    const struct steer_region_conf *region,
 				    const struct unreachable *failed)
@@ -132,12 +141,8 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 		edge_set_prefetch(edge_set, i);
 		if (i == 0 || !signals_share_services(edge, edge_set->edges[i - 1]))
 			service = view_service_by_name(edge, service_name);
-		if (takes_clients(edge)) {
-			health.any_starts |=
-				service ? service->health == HEALTH_UNKNOWN : !edge->n_services;
-			health.any_fails |= service && service->health == HEALTH_DOWN;
-			health.any_stale |= service && service->is_stale;
-		}
+		if (takes_clients(edge))
+			note_service_state(&health, edge, service);
 		if (!service)
 			continue;
 		health.known = true;
