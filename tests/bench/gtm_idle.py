@@ -18,6 +18,7 @@ from cluster_view import isolate, thread_cpu_ms  # noqa: E402
 from wait import until  # noqa: E402
 
 N_NAMES, N_BUSY_SERVICES, WARM_UP_S, MEASURE_S = 5000, 50, 20, 20
+SIGNED_WARM_UP_S = 100  # the signature cache grows as the edges join, and is then replaced once
 
 
 def configure(cluster: Cluster, options: argparse.Namespace) -> None:
@@ -59,7 +60,7 @@ def measure(cluster: Cluster, options: argparse.Namespace) -> None:
     pid, n_busy = cluster.gtms["gtm-1"].process.pid, min(options.services, N_BUSY_SERVICES)
     for region, client in CLIENTS.items():
         until(lambda: cluster.region_for(client, "gtm-1") == region, f"{region} is up", 180, pause_s=1)
-    send_requests(cluster, n_busy, WARM_UP_S)
+    send_requests(cluster, n_busy, SIGNED_WARM_UP_S if options.signed and options.edges else WARM_UP_S)
     before, start = thread_cpu_ms(pid), time.monotonic()
     send_requests(cluster, n_busy, MEASURE_S)
     used, elapsed_ms = thread_cpu_ms(pid) - before, 1000 * (time.monotonic() - start)
