@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer-oracle: the least mean latency that anybody could have had, who knew all and could send
- * each client anywhere at any moment, with regions filled to the brim. It shares no code with
- * Meridian.
+ * steer-oracle [PERCENT]: a lower bound on the mean latency of any assignment of clients to
+ * regions. It shares no code with Meridian. It may fill a region to PERCENT of its capacity (100 by
+ * default), or to the load that the simulated run had there if that is higher, up to 100%.
  *
- * It reads moments of floats: how many regions and networks; each region's capacity; for each
- * network its demand and its time to each region. Capacity is kept by a toll on each region.
- * Whatever the tolls, what is printed is a lower bound (Lagrange); so a poor search makes our
- * regret look worse.
+ * It reads moments of floats: the numbers of regions and networks; each region's capacity; each
+ * region's load; for each network its demand and its RTT to each region. A toll on each region
+ * enforces its limit. Any tolls give a lower bound (Lagrange), so a poor search can only make
+ * Meridian's regret look worse.
  */
 #include <math.h>
 #include <stdbool.h>
@@ -15,11 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { MAX_REGIONS = 64, MAX_MS = 1000, N_ROUNDS = 120 };
+enum { MAX_REGIONS = 64, MAX_MS = 1000, N_ROUNDS = 200 };
 
 struct moment {
 	size_t n_regions, n_nets;
-	float capacity[MAX_REGIONS];
+	float capacity[MAX_REGIONS], load[MAX_REGIONS];
 	float *rows;
 };
 
@@ -53,7 +53,7 @@ static void send_all(const struct moment *moment, const float *toll_ms, struct o
 
 static void solve(const struct moment *moment, struct outcome *best)
 {
-	float toll_ms[MAX_REGIONS] = { 0 };
+	float toll_ms[MAX_REGIONS] = { 0 }, step_ms[MAX_REGIONS] = { 0 };
 	struct outcome outcome;
 	bool has_tolls = true;
 
@@ -68,9 +68,11 @@ static void solve(const struct moment *moment, struct outcome *best)
 			float over = moment->capacity[i] > 0
 					     ? (float)outcome.load[i] / moment->capacity[i] - 1
 					     : 0;
+			float left = 1 - (float)round / N_ROUNDS;
 
-			toll_ms[i] =
-				fmaxf(0, toll_ms[i] + 10 * (1 - (float)round / N_ROUNDS) * over);
+			/* Momentum lets the tolls of a whole continent rise together. */
+			step_ms[i] = fmaxf(-toll_ms[i], 0.8f * step_ms[i] + 4 * left * left * fminf(over, 2));
+			toll_ms[i] += step_ms[i];
 			has_tolls |= over > 0;
 		}
 	}
@@ -90,17 +92,26 @@ static bool read_moment(struct moment *moment)
 	return moment->rows &&
 	       fread(moment->capacity, sizeof(float), moment->n_regions, stdin) ==
 		       moment->n_regions &&
+	       fread(moment->load, sizeof(float), moment->n_regions, stdin) == moment->n_regions &&
 	       fread(moment->rows, sizeof(float), n, stdin) == n;
 }
 
-int main(void)
+static void keep_headroom(struct moment *moment, float level)
 {
+	for (size_t i = 0; i < moment->n_regions; i++)
+		moment->capacity[i] = fminf(moment->capacity[i], fmaxf(level * moment->capacity[i], moment->load[i]));
+}
+
+int main(int argc, char **argv)
+{
+	float level = argc > 1 ? strtof(argv[1], NULL) / 100 : 1;
 	static struct outcome all, one;
 	static struct moment moment;
 	double below = 0;
 	int p95_ms = 0;
 
 	while (read_moment(&moment)) {
+		keep_headroom(&moment, level);
 		solve(&moment, &one);
 		if (!isfinite(one.bound_ms)) /* nobody could have been served */
 			continue;

@@ -14,10 +14,12 @@ enum { N_TRUTHS = 12, N_LOOKS = 600, N_COMPARED = 8 };
 /* As oracle.c reads it. */
 static void tell_truth(const struct world_traffic *traffic)
 {
-	float head[2 + N_PLACES] = { N_PLACES, (float)(traffic->n_providers * PROVIDER_NETS) };
+	float head[2 + 2 * N_PLACES] = { N_PLACES, (float)(traffic->n_providers * PROVIDER_NETS) };
 
-	for (size_t i = 0; i < N_PLACES; i++)
+	for (size_t i = 0; i < N_PLACES; i++) {
 		head[2 + i] = (float)region_capacity_rps(&traffic->regions[i]);
+		head[2 + N_PLACES + i] = (float)traffic->regions[i].load_rps;
+	}
 	MUST(fwrite(head, sizeof(head), 1, traffic->truth) == 1);
 	for (size_t i = 0; i < traffic->n_providers * PROVIDER_NETS; i++) {
 		const struct provider *provider = &traffic->providers[i / PROVIDER_NETS];
@@ -94,8 +96,8 @@ static void compare_gtms(struct world_traffic *traffic)
 		uint32_t ip =
 			traffic->providers[traffic->score.n_compared++ % traffic->n_providers].ip;
 
-		traffic->score.n_differing += gtms_ask(&traffic->gtms[0], ip).region !=
-					      gtms_ask(&traffic->gtms[1], ip).region;
+		traffic->score.n_differing += gtms_ask(&traffic->gtms[0], ip, true).region !=
+					      gtms_ask(&traffic->gtms[1], ip, true).region;
 	}
 }
 

@@ -140,7 +140,7 @@ void gtms_restart(struct world_traffic *traffic, struct gtm *gtm, bool has_disk)
 /* It reads the digests of those that it has not heard. */
 void gtms_catch_up(struct world_traffic *traffic, struct gtm *gtm);
 void gtms_step(struct world_traffic *traffic);
-struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip);
+struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip, bool has_ecs);
 void gtms_stop(struct world_traffic *traffic);
 
 static inline mono_t traffic_now(const struct world_traffic *traffic)
