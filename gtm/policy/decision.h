@@ -7,8 +7,8 @@
 
 #include "gtm/policy/error_steering.h"
 #include "gtm/policy/failover_failback.h"
-#include "gtm/policy/flow_model.h"
 #include "gtm/policy/site_changes.h"
+#include "gtm/policy/spill_plan.h"
 
 /* One service in one region. */
 struct site_status {
@@ -54,6 +54,7 @@ struct decision {
 	struct prox_map *map;            /* a reference */
 	struct unreachable *unreachable; /* a reference; NULL: no address is left out */
 	struct target_set *targets;      /* a reference: the host names' addresses; may be NULL */
+	struct spill_plans plans;
 	bool is_cut_off;
 	struct site_status statuses[]; /* indexed by service, then by region */
 };

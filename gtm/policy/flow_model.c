@@ -29,7 +29,9 @@ static void count_network(const struct rtt_network *network, void *arg)
 	}
 	struct client_class *class = &mix->classes[*place - 1];
 	class->weight += network->weight;
-	if (network->weight > class->heaviest) {
+	if (network->weight > class->heaviest ||
+	    (network->weight == class->heaviest && network->key < class->key)) {
+		class->key = network->key;
 		class->heaviest = network->weight;
 		memcpy(class->order, network->rankings, counting->n_regions);
 	}
@@ -53,6 +55,22 @@ static uint8_t *append_ranking(uint8_t *next, region_set *left, struct span orde
 		*left &= ~region_bit(order.at[i]);
 	}
 	return next;
+}
+
+void flow_planned_order(const struct geo_baseline *baseline, region_set regions,
+			const uint8_t *ranking, uint8_t *ret_order)
+{
+	size_t n = baseline->n_regions, n_kept = 0;
+	region_set left = ~(region_set)0;
+
+	for (int n_found = 0; n_kept < n && n_found < 2; n_kept++)
+		n_found += (regions & region_bit(ranking[n_kept])) != 0;
+	uint8_t *next = append_ranking(ret_order, &left, span_of(ranking, n_kept));
+	(void)append_ranking(next, &left,
+			     span_of(baseline->places[ranking[0]].known
+					     ? baseline->path_neighbours[ranking[0]]
+					     : ranking,
+				     n));
 }
 
 static void add_flow_class(struct flow_model *flow, region_set regions, struct span first,
@@ -91,7 +109,7 @@ static void add_expected_classes(struct flow_model *flow, const struct steer_con
 
 void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 	       const struct steer_service_conf *service, region_set known,
-	       const struct client_mix *mix)
+	       const struct client_mix *mix, bool is_planned)
 {
 	const struct steer_name_conf *name = service->lead;
 	double of_home[STEER_MAX_REGIONS] = { 0 };
@@ -107,9 +125,15 @@ void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 			add_expected_classes(flow, conf, its, known & steer_name_regions(its),
 					     (uint8_t)home);
 	}
-	for (size_t i = 0; regions && steer_is_by_distance(name) && i < mix->n; i++)
-		add_flow_class(flow, regions, span_of(mix->classes[i].order, conf->n_regions),
-			       SPAN_NONE, mix->classes[i].weight);
+	for (size_t i = 0; regions && steer_is_by_distance(name) && i < mix->n; i++) {
+		struct client_class class = mix->classes[i];
+
+		if (is_planned)
+			flow_planned_order(conf->baseline, regions, mix->classes[i].order,
+					   class.order);
+		add_flow_class(flow, regions, span_of(class.order, conf->n_regions), SPAN_NONE,
+			       class.weight);
+	}
 	for (size_t i = 0; i < flow->n_classes; i++)
 		of_home[flow->classes[i].order[0]] += flow->classes[i].share;
 	for (size_t i = 0; i < flow->n_classes; i++)

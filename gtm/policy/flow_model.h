@@ -22,6 +22,7 @@ struct client_mix {
 	struct client_class {
 		double weight;
 		uint32_t heaviest; /* the weight of the network that `order` is from */
+		net_key key;       /* of that network; the lowest wins a tie, on every GTM */
 		uint8_t order[STEER_MAX_REGIONS];
 	} classes[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
 	size_t n;
@@ -38,10 +39,16 @@ struct flow_model {
 	size_t n_classes, n_regions;
 	region_set standby; /* of the service's lead name */
 };
-/* Models a service that has a steered name, in those of its regions that are in `known`. */
+/* Models a service that has a steered name, in those of its regions that are in `known`. With
+ * `is_planned`, measured clients have the order of flow_planned_order(). */
 void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 	       const struct steer_service_conf *service, region_set known,
-	       const struct client_mix *mix);
+	       const struct client_mix *mix, bool is_planned);
+/* The order of all regions under a spill plan: `ranking` up to the second that is in `regions`,
+ * then by the length of the backbone path. Unlike a ranking, it does not change when clients that
+ * spill over measure a distant region. */
+void flow_planned_order(const struct geo_baseline *baseline, region_set regions,
+			const uint8_t *ranking, uint8_t *ret_order);
 /* The most common ranking among the clients of `home`; empty if the region is not in the model. */
 struct span flow_order_of(const struct flow_model *flow, uint8_t home);
 

@@ -7,8 +7,6 @@
 #include "core/base/hash.h"
 #include "core/log/log.h"
 
-enum { CLIENT_MIX_MS = 5 * 60 * 1000 };
-
 /* ---- life cycle ---- */
 
 static int alloc_planner_services(struct planner *planner)
@@ -90,6 +88,7 @@ static void inherit_planner(struct planner *planner, const struct planner *befor
 	planner_set_targets(planner, before->targets);
 	planner->checkpoint_at = before->checkpoint_at;
 	planner->started_at = before->started_at;
+	planner->hash_until = before->hash_until;
 	planner->errors_at = before->errors_at;
 	planner->partition.is_cut_off = before->partition.is_cut_off;
 	planner->partition.cut_off_at = before->partition.cut_off_at;
@@ -119,6 +118,7 @@ static int open_rtt_store(struct planner *planner, const struct planner *before,
 	buf_init(&saved, SAVED_MAX_BYTES);
 	if (before && before->conf->baseline->fingerprint == planner->conf->baseline->fingerprint) {
 		planner->rtts = rtt_store_ref(before->rtts);
+		planner_inherit_clients(planner, before);
 		return 0;
 	}
 	int r = rtt_store_new(planner->conf->baseline, &planner->rtts);
@@ -178,6 +178,8 @@ void planner_free(struct planner *planner)
 	partition_fini(&planner->partition);
 	unreachable_unref(planner->unreachable);
 	target_set_unref(planner->targets);
+	spill_plans_fini(&planner->plans);
+	cohorts_unref(planner->cohorts);
 	rtt_store_unref(planner->rtts);
 	free(planner);
 }
@@ -281,10 +283,7 @@ static void review_distances(struct planner *planner, struct steer_time moment)
 	if (r < 0)
 		LOG_ERROR("steer.map", kv_err(r),
 			  kv_str("then", "the previous rankings stay in use"));
-	if (mono_before(moment.now, planner->mix_at))
-		return;
-	planner->mix_at = mono_add_ms(moment.now, CLIENT_MIX_MS);
-	client_mix_count(&planner->mix, planner->conf->baseline, planner->rtts);
+	planner_count_clients(planner, moment);
 }
 
 /* ---- a step ---- */
@@ -331,10 +330,11 @@ int planner_clone(const struct planner *planner, struct view *view, struct steer
 		r = update_all_health(clone, view, moment.now);
 	if (r != 0)
 		return err_pass(r);
-	clone->mix = planner->mix;
+	clone->plans = spill_plans_copy(&planner->plans);
 	(void)record_admission(clone, moment.now);
 	if (!clone->partition.is_cut_off)
 		plan_spillover(clone, moment.now);
+	planner_assign(clone, moment.now);
 	return 0;
 }
 
@@ -365,6 +365,7 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 		      planner->overrides_sent != planner->overrides.revision;
 	if (is_due && !planner->partition.is_cut_off)
 		plan_spillover(planner, moment.now);
+	planner_assign(planner, moment.now);
 	if (is_due || planner->has_new_forward)
 		write_planner_records(planner, moment.now);
 	r = planner_decide(planner);

@@ -17,6 +17,7 @@ static void free_decision(struct snapshot *snapshot)
 		edge_set_unref(decision->edge_sets[i].now);
 		edge_set_unref(decision->edge_sets[i].intact);
 	}
+	spill_plans_fini(&decision->plans);
 	prox_map_unref(decision->map);
 	unreachable_unref(decision->unreachable);
 	target_set_unref(decision->targets);
@@ -194,6 +195,7 @@ int planner_decide(struct planner *planner)
 	decision->map = prox_map_ref(rtt_store_map(planner->rtts));
 	decision->unreachable = unreachable_ref(planner->unreachable);
 	decision->targets = target_set_ref(planner->targets);
+	decision->plans = spill_plans_copy(&planner->plans);
 	decision->is_cut_off = planner->partition.is_cut_off;
 	for (size_t i = 0; i < conf->n_regions; i++)
 		decision->edge_sets[i] = (struct decision_edges){
@@ -218,10 +220,5 @@ int planner_decide(struct planner *planner)
 
 void planner_add_shares(struct planner *planner, size_t service, double *shares)
 {
-	struct admit_shares admits[STEER_MAX_REGIONS] = { 0 };
-
-	for (size_t i = 0; i < planner->conf->n_regions; i++)
-		admits[i] = decision_sites(planner->decision, service)[i].admits;
-	if (planner_model(planner, &planner->services[service]))
-		flow_add_shares(&planner->flow, admits, 1, shares);
+	planner_add_flows(planner, &planner->services[service], 1, shares);
 }

@@ -59,7 +59,7 @@ struct planner {
 	struct spill_total totals[STEER_MAX_REGIONS];
 	struct decision *decision; /* a reference */
 	struct buf records[N_RECORD_KINDS];
-	mono_t period_at, mix_at;            /* when each is next due */
+	mono_t period_at;                    /* when it is next due */
 	mono_t checkpoint_at;                /* when CHECKPOINT_NEXT was taken */
 	mono_t started_at, errors_at;        /* errors_at: the last planner_limit_errors() */
 	bool has_new_forward;                /* since the records were written */
@@ -67,6 +67,11 @@ struct planner {
 	int64_t slot;                        /* of exploration, at the last review */
 	uint64_t overrides_sent;             /* the revision in the last record */
 	struct client_mix mix;
+	struct cohorts *cohorts; /* a reference; NULL: no client is measured */
+	int64_t counted_slot;    /* when these two were built */
+	size_t n_counted;        /* and from how many networks */
+	struct spill_plans plans;
+	mono_t hash_until;      /* no plans until then, because a peer supports none */
 	struct flow_model flow; /* of the current service */
 
 	size_t *service_of_name;                 /* owned */
@@ -142,6 +147,21 @@ void planner_adopt_errors(struct planner *planner, struct planner_site *site,
 bool record_admission(struct planner *planner, mono_t now);
 void plan_spillover(struct planner *planner, mono_t now);
 void update_checkpoints(struct planner *planner, bool was_cut_off, mono_t now);
+
+/* Rebuilds `mix` and `cohorts` when they are due. */
+void planner_count_clients(struct planner *planner, struct steer_time moment);
+/* Takes them over from a planner with the same RTT store, so that a reload moves no client. */
+void planner_inherit_clients(struct planner *planner, const struct planner *before);
+bool planner_wants_plan(const struct planner *planner, const struct planner_service *service,
+			mono_t now);
+/* Sets the demands that are gossiped with new limits. Without `is_planned` there are none. */
+void planner_agree_on_demand(const struct planner *planner, struct planner_service *service,
+			     bool is_planned);
+/* Updates `plans` for the current limits and ceilings. */
+void planner_assign(struct planner *planner, mono_t now);
+/* As flow_add_shares(), by the service's plan if it has one. */
+void planner_add_flows(struct planner *planner, const struct planner_service *service,
+		       double weight, double *shares);
 
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
 int planner_pack_rescue(struct planner *planner, struct buf *out);

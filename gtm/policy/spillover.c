@@ -44,6 +44,22 @@ struct admit_shares spill_admits(const struct spill_site *site)
 	};
 }
 
+uint16_t spill_resolver_limit(const struct spill_site *site)
+{
+	if (!site->closed || site->closed == CLOSED_TO_ALL)
+		return site->closed;
+	return (uint16_t)MIN(MAX(site->closed - site->resolver_lag, 0), CLOSED_TO_ALL);
+}
+
+bool spill_is_limited(const struct spillover *spill)
+{
+	bool any_closed = false;
+
+	for (size_t i = 0; i < spill->n_sites; i++)
+		any_closed |= spill->sites[i].closed > 0;
+	return any_closed;
+}
+
 /* Drops the epoch that was shortest relative to its age. */
 static void drop_epoch(struct spillover *spill, mono_t now)
 {
@@ -288,9 +304,10 @@ static double target_level(const struct spill_draft *draft, size_t region)
 	const struct spill_site *site = &draft->spill->sites[region];
 	double too_much = site->expected_rps / fmax(1, allowed_rps(draft, region, draft->high)) - 1;
 	double band = draft->high - draft->target;
+	bool is_correction = site->closed > (draft->spill->has_agreed_demand ? 0 : CLOSED_TO_SPILL);
 
-	return draft->target + fmax(site->closed > CLOSED_TO_SPILL ? band / 2 : 0,
-				    fmin(CAUTION * too_much, band - SLACK));
+	return draft->target +
+	       fmax(is_correction ? band / 2 : 0, fmin(CAUTION * too_much, band - SLACK));
 }
 
 /* Closes only as far as it helps: clients that no other region admits arrive anyway. */
@@ -408,6 +425,19 @@ void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uin
 	site->closed = closed;
 }
 
+/* A region's first move includes all resolvers, and so does a move that ends an overload. */
+static int16_t next_resolver_lag(const struct spill_draft *draft, size_t region)
+{
+	const struct spill_site *site = &draft->spill->sites[region];
+	int lag = site->resolver_lag + draft->closed[region] - site->closed;
+
+	if (!draft->spill->has_agreed_demand || !site->closed || !draft->closed[region])
+		return 0;
+	if (site->expected_rps > allowed_rps(draft, region, 1))
+		return site->resolver_lag;
+	return (int16_t)MIN(MAX(lag, -MAX_RESOLVER_LAG), MAX_RESOLVER_LAG);
+}
+
 /* Second pass: adjusts the limits, and updates `totals` for the next service. */
 static void spill_settle(struct spillover *spill, const struct spill_conf *conf,
 			 const struct flow_model *flow, struct spill_total *totals, mono_t now)
@@ -431,6 +461,7 @@ static void spill_settle(struct spillover *spill, const struct spill_conf *conf,
 		struct spill_site *site = &spill->sites[i];
 
 		has_moved |= draft.closed[i] != site->closed;
+		site->resolver_lag = next_resolver_lag(&draft, i);
 		spill_set_limit(site, conf, draft.closed[i], now);
 		if (!site->is_external) {
 			totals[i].expected_rps += draft.loads_rps[i] - site->expected_rps;
@@ -447,13 +478,35 @@ bool planner_model(struct planner *planner, const struct planner_service *servic
 {
 	if (service->conf->lead)
 		flow_init(&planner->flow, planner->conf, service->conf, service->known,
-			  &planner->mix);
+			  &planner->mix, false);
 	return service->conf->lead;
 }
 
 static bool can_spill(const struct planner_service *service)
 {
 	return service->conf->lead && service->conf->lead->policy != STEER_ALL;
+}
+
+/* Builds planner->flow. Returns true if it is the model for a plan. */
+static bool model_spillover(struct planner *planner, const struct planner_service *service,
+			    mono_t now)
+{
+	bool is_planned = planner_wants_plan(planner, service, now);
+
+	flow_init(&planner->flow, planner->conf, service->conf, service->known, &planner->mix,
+		  is_planned);
+	return is_planned;
+}
+
+static void settle_service(struct planner *planner, struct planner_service *service, mono_t now)
+{
+	struct spillover *spill = &service->spill;
+	bool is_planned = model_spillover(planner, service, now);
+	uint64_t round = spill->round;
+
+	spill_settle(spill, &planner->conf->rules->room, &planner->flow, planner->totals, now);
+	if (spill->round != round)
+		planner_agree_on_demand(planner, service, is_planned);
 }
 
 bool record_admission(struct planner *planner, mono_t now)
@@ -482,12 +535,14 @@ void plan_spillover(struct planner *planner, mono_t now)
 		planner->totals[i] = (struct spill_total){ planner->usages[i].capacity_rps,
 							   planner->usages[i].load_rps, 0 };
 	EACH_ACTIVE_SERVICE (planner, service) {
-		if (can_spill(service) && planner_model(planner, service))
-			spill_expect(&service->spill, conf, &planner->flow, planner->totals, now);
+		if (!can_spill(service))
+			continue;
+		(void)model_spillover(planner, service, now);
+		spill_expect(&service->spill, conf, &planner->flow, planner->totals, now);
 	}
 	EACH_ACTIVE_SERVICE (planner, service) {
-		if (can_spill(service) && planner_model(planner, service))
-			spill_settle(&service->spill, conf, &planner->flow, planner->totals, now);
+		if (can_spill(service))
+			settle_service(planner, service, now);
 	}
 	(void)record_admission(planner, now);
 }

@@ -26,6 +26,8 @@ struct spill_site { /* zero-initialized */
 	mono_t opened_at, opens_at;
 	mono_t peer_until;     /* until then, the GTM that closed it is in charge */
 	double demand_rps;     /* of the clients with this home, wherever they go */
+	uint32_t agreed_rps;   /* the same, as gossiped with the limits for the spill plan */
+	int16_t resolver_lag;  /* see spill_resolver_limit(); gossiped too */
 	double unmodelled_rps; /* the measured load minus the modelled load */
 	double expected_rps;
 	struct admit_shares past[SPILL_HISTORY];
@@ -40,6 +42,7 @@ struct spillover {                /* one service; zero-initialized except for `s
 		uint32_t ttl_s;
 	} epochs[SPILL_HISTORY]; /* the start time and TTL of each entry of `past` */
 	size_t n_past;
+	bool has_agreed_demand; /* false: every `agreed_rps` is 0 */
 };
 
 /* One region, for all services. */
@@ -49,5 +52,10 @@ struct spill_total {
 };
 
 struct admit_shares spill_admits(const struct spill_site *site);
+/* Under a plan, the limit for unmeasured resolvers without ECS. Any of them may be larger than a
+ * correction, so their limit stays as it is until `closed` is MAX_RESOLVER_LAG away from it. */
+enum { MAX_RESOLVER_LAG = 150 };
+uint16_t spill_resolver_limit(const struct spill_site *site);
+bool spill_is_limited(const struct spillover *spill);
 void spill_set_limit(struct spill_site *site, const struct spill_conf *conf, uint16_t closed,
 		     mono_t now);

@@ -10,22 +10,19 @@
 
 #include "proto/steering.pb-c.h"
 
-enum { PEER_MOVE_TTLS = 2 };
+enum { PEER_MOVE_TTLS = 2, OLD_PEER_MS = 60 * 1000 };
 
 struct admission_row {
 	Meridian__ServiceGates row;
-	uint32_t closed[STEER_MAX_REGIONS], shed[STEER_MAX_REGIONS];
+	uint32_t closed[STEER_MAX_REGIONS], shed[STEER_MAX_REGIONS], demand_rps[STEER_MAX_REGIONS];
+	int32_t resolver_lag[STEER_MAX_REGIONS];
 	double load_rps;
 };
 
 /* Limits that were loaded from disk have no round. */
 static bool has_admission_state(const struct spillover *spill)
 {
-	bool any_closed = false;
-
-	for (size_t i = 0; i < spill->n_sites; i++)
-		any_closed |= spill->sites[i].closed > 0;
-	return spill->round || any_closed;
+	return spill->round || spill_is_limited(spill);
 }
 
 /* Rows that tie keep their order. */
@@ -75,6 +72,7 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 	record.regions = regions;
 	record.n_regions = conf->n_regions;
 	record.services = rows;
+	record.has_supports_plans = record.supports_plans = true;
 	EACH_SERVICE (planner, service) {
 		struct admission_row *entry = &all[record.n_services];
 
@@ -90,16 +88,47 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 		entry->row.round = service->spill.round;
 		entry->row.closed = entry->closed;
 		entry->row.n_closed = conf->n_regions;
+		entry->row.demand_rps = entry->demand_rps;
+		entry->row.n_demand_rps = service->spill.has_agreed_demand ? conf->n_regions : 0;
+		entry->row.resolver_lag = entry->resolver_lag;
+		entry->row.n_resolver_lag = entry->row.n_demand_rps;
 		entry->row.shed_for_errors = entry->shed;
 		entry->row.n_shed_for_errors = any_shed ? conf->n_regions : 0;
 		for (size_t i = 0; i < conf->n_regions; i++) {
 			entry->closed[i] = service->spill.sites[i].closed;
+			entry->demand_rps[i] = service->spill.sites[i].agreed_rps;
+			entry->resolver_lag[i] = service->spill.sites[i].resolver_lag;
 			entry->load_rps += fmax(service->spill.sites[i].usage.load_rps,
 						service->sites[i].errors.usual_rps);
 		}
 		rows[record.n_services++] = &entry->row;
 	}
 	return err_pass(pack_busiest(planner, &record, out));
+}
+
+/* Within a round, the higher values win. */
+static void merge_agreed_demand(struct spillover *spill, const Meridian__ServiceGates *row,
+				const uint8_t *regions)
+{
+	if (row->round > spill->round) {
+		spill->has_agreed_demand = false;
+		for (size_t i = 0; i < spill->n_sites; i++)
+			spill->sites[i].agreed_rps = 0;
+	}
+	if (row->round < spill->round || row->n_demand_rps != row->n_closed ||
+	    row->n_resolver_lag != row->n_closed)
+		return;
+	bool is_tie = spill->has_agreed_demand;
+	for (size_t i = 0; i < row->n_demand_rps; i++) {
+		if (regions[i] == NO_REGION)
+			continue;
+		struct spill_site *site = &spill->sites[regions[i]];
+		int lag = MIN(MAX(row->resolver_lag[i], -MAX_RESOLVER_LAG), MAX_RESOLVER_LAG);
+
+		site->resolver_lag = (int16_t)(is_tie ? MAX(site->resolver_lag, lag) : lag);
+		site->agreed_rps = MAX(site->agreed_rps, row->demand_rps[i]);
+		spill->has_agreed_demand = true;
+	}
 }
 
 /* `regions` maps the record's region indexes to the local ones. */
@@ -133,6 +162,7 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 			spill_set_limit(site, &planner->conf->rules->room, (uint16_t)row->closed[i],
 					now);
 	}
+	merge_agreed_demand(spill, row, regions);
 	spill->round = MAX(spill->round, row->round);
 }
 
@@ -147,6 +177,8 @@ void planner_merge_admission(struct planner *planner, struct span record, mono_t
 			   : NULL;
 	if (!from || from->n_regions > STEER_MAX_REGIONS)
 		return;
+	if (!from->supports_plans)
+		planner->hash_until = mono_add_ms(now, OLD_PEER_MS);
 	for (size_t i = 0; i < from->n_regions; i++)
 		regions[i] = baseline_region(planner->conf->baseline, pb_span(&from->regions[i]));
 	for (size_t i = 0; i < from->n_services; i++) {

@@ -32,14 +32,10 @@ static void add_even_shares(const struct spillover *spill, double weight, double
 static void add_forecast_shares(struct planner *clone, const struct planner_service *service,
 				double weight, double *shares)
 {
-	struct admit_shares admits[STEER_MAX_REGIONS] = { 0 };
-
-	for (size_t i = 0; i < service->spill.n_sites; i++)
-		admits[i] = spill_admits(&service->spill.sites[i]);
 	if (service->conf->lead->policy == STEER_ALL)
 		add_even_shares(&service->spill, weight, shares);
-	else if (planner_model(clone, service))
-		flow_add_shares(&clone->flow, admits, weight, shares);
+	else
+		planner_add_flows(clone, service, weight, shares);
 }
 
 /* `gains` is each region's change in its share of that home's clients. A region's loss is split

@@ -36,6 +36,12 @@ static inline struct span client_net_ip(const struct client_net *client)
 	return client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16);
 }
 
+/* False if the address is a resolver's, whose clients all get the same answer. */
+static inline bool client_net_is_subnet(const struct client_net *client)
+{
+	return client->from_ecs && client->source_bits;
+}
+
 /* The resolver of a client whose `reserved_bits` is set. */
 struct client_net client_net_resolver(const struct client_net *client);
 /* True if this address of 4 or 16 bytes is private or otherwise unroutable. */

@@ -22,8 +22,9 @@
 #define WORST_MS_PER_KM 0.020
 
 enum {
-	ACCESS_MS = 35, /* a slow last mile adds this much at any location */
-	PLACE_KM = 500, /* the precision of a location */
+	ACCESS_MS = 35,    /* a slow last mile adds this much at any location */
+	PLACE_KM = 500,    /* the precision of a location */
+	LONG_PATH_MS = 25, /* above the best RTT */
 	UNKNOWN_MS = 60000,
 	MOST_MEASURED = 3, /* regions to measure if the location is trusted */
 	MOST_SEARCHED = 7, /* and if it is not */
@@ -225,7 +226,7 @@ static const uint8_t *baseline_rankings(const struct geo_baseline *baseline, net
 struct rtt_network *rtt_network_new(const struct geo_baseline *baseline, net_key key)
 {
 	struct rtt_network *network =
-		calloc(1, sizeof(*network) + N_RANK_MODES * baseline->n_regions);
+		calloc(1, sizeof(*network) + (N_RANK_MODES + 1) * baseline->n_regions);
 	const struct prefix prefix = net_prefix(key);
 	const struct addr addr = addr_from_ip(span_of(prefix.ip, prefix.len), 0);
 	const struct client_net client = client_net_of_addr(&addr);
@@ -427,6 +428,41 @@ static bool review_ranking(struct rtt_network *network, const struct geo_baselin
 	return true;
 }
 
+/* Most long paths are slower than their estimate. If that counted against a region as soon as it is
+ * measured, spillover would move the network from one unmeasured region to the next. */
+static double expected_rtt_ms(const struct geo_baseline *baseline,
+			      const struct rtt_evidence *evidence, size_t region)
+{
+	double best_ms = evidence->of[evidence->best].rtt_ms, ms = evidence->of[region].rtt_ms;
+	double estimate_ms =
+		estimate_rtt_ms(baseline, evidence, region, evidence->trust == TRUST_HIGH);
+
+	if (estimate_ms < best_ms + LONG_PATH_MS)
+		return is_measured(evidence, region) ? ms : estimate_ms;
+	estimate_ms += USUAL_MS_PER_KM * (double)(baseline->path_km[evidence->best][region] -
+						  baseline->km[evidence->best][region]);
+	return is_measured(evidence, region) && (ms < estimate_ms / 2 || ms > 2 * estimate_ms)
+		       ? ms
+		       : estimate_ms;
+}
+
+/* The samples of the first region are the weight, so that spilling over does not change it. */
+static void weigh_network(struct rtt_network *network, const struct geo_baseline *baseline,
+			  const struct rtt_evidence *evidence)
+{
+	uint8_t *added_ms = network->rankings + N_RANK_MODES * baseline->n_regions,
+		first = network->rankings[0];
+	double first_ms = expected_rtt_ms(baseline, evidence, first);
+
+	network->weight =
+		evidence->of[is_measured(evidence, first) ? first : evidence->best].n_samples;
+	for (size_t i = 0; i < baseline->n_regions; i++) {
+		int ms = (int)(expected_rtt_ms(baseline, evidence, i) - first_ms);
+
+		added_ms[i] = (uint8_t)MIN(MAX(ms, 0), UINT8_MAX);
+	}
+}
+
 /* ---- when to explore ---- */
 
 static bool may_explore_today(struct rtt_network *network, const struct latency_conf *conf,
@@ -519,8 +555,8 @@ bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *
 	network->n_fruitless = n_measured > network->n_measured ? 0 : network->n_fruitless;
 	network->n_measured = n_measured;
 	network->weight = 0;
-	for (size_t i = 0; n_measured && i < baseline->n_regions; i++)
-		network->weight = MAX(network->weight, evidence.of[i].n_samples);
+	if (n_measured)
+		weigh_network(network, baseline, &evidence);
 
 	uint8_t exploring = review_exploration(network, baseline, &evidence, moment, open);
 	changed |= exploring != network->exploring;

@@ -66,8 +66,16 @@ struct rtt_network {
 	uint8_t n_readings;
 	uint8_t challenger[N_RANK_MODES]; /* the first region of that better ranking */
 	uint8_t exploring;                /* this and `rankings` are as in struct prox_leaf */
-	uint8_t rankings[];
+	uint8_t rankings[];               /* followed by rtt_network_added_ms() */
 };
+
+/* For each region, how much slower it is than the first of RANK_BY_ALL. Valid if `weight` is set.
+ */
+static inline const uint8_t *rtt_network_added_ms(const struct rtt_network *network,
+						  size_t n_regions)
+{
+	return network->rankings + N_RANK_MODES * n_regions;
+}
 
 /* Returns NULL if out of memory. */
 struct rtt_network *rtt_network_new(const struct geo_baseline *baseline, net_key key);

@@ -171,7 +171,8 @@ static const char *selection_text(const struct site_status *status, unsigned has
 
 /* `client` is NULL if no admission limit applies to it. */
 static void explain_site(json_t *steps, const struct steer_region_conf *region,
-			 const struct site_status *status, const struct client_net *client)
+			 const struct site_status *status, const struct client_net *client,
+			 enum steer_spill spill)
 {
 	char text[ERROR_TEXT_MAX];
 
@@ -195,7 +196,16 @@ static void explain_site(json_t *steps, const struct steer_region_conf *region,
 		add_explain_step(steps, "room",
 				 "%s is at %u%% utilization; projected after the TTL: %u%%",
 				 region->name, status->full_pct, status->expected_pct);
-	if (status->why_limited && client)
+	if (!status->why_limited || !client)
+		return;
+	if (status->admits.rest == ALL_PERMILLE &&
+	    (spill == SPILL_BY_LATENCY || spill == SPILL_AS_RESOLVER))
+		add_explain_step(steps, "room",
+				 "%s admits the load of %.1f%% of its own clients and %.1f%% of "
+				 "spillover (%s)",
+				 region->name, status->admits.own_permille / 10.0,
+				 status->admits.spill_permille / 10.0, status->why_limited);
+	else
 		add_explain_step(
 			steps, "room",
 			"%s admits %.1f%% of its own clients and %.1f%% of spillover (%s); "
@@ -226,17 +236,31 @@ static void explain_unreachable(json_t *steps, const struct steer_table *table, 
 }
 
 static void explain_sites(json_t *steps, const struct steer_table *table, size_t name,
-			  const struct client_net *client, enum steer_by by)
+			  const struct client_net *client, const struct steer_route *route)
 {
+	static const char *const plan_texts[] = {
+		[SPILL_BY_LATENCY] = "the spill plan assigns this measured network, so that all "
+				     "clients together lose the least latency",
+		[SPILL_AS_SUBNET] =
+			"the spill plan does not assign this subnet, so a hash decides; if it has "
+			"a location, regions after its second are tried by backbone distance",
+		[SPILL_AS_RESOLVER] =
+			"the spill plan does not assign this resolver, so a hash decides; its size "
+			"is unknown, so it does not follow small changes of a limit",
+	};
+	enum steer_by by = route->by;
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	const struct steer_row *row = &table->rows[name];
 	bool is_limited = row->is_spilled && by == STEER_BY_POLICY && conf->policy != STEER_ALL;
 
 	for (size_t i = 0; i < conf->n_regions; i++) {
 		explain_site(steps, &table->conf->regions[conf->regions[i]],
-			     &row->statuses[conf->regions[i]], is_limited ? client : NULL);
+			     &row->statuses[conf->regions[i]], is_limited ? client : NULL,
+			     route->spill);
 		steer_explain_endpoints(steps, table, name, conf->regions[i]);
 	}
+	if (route->spill != SPILL_WITHOUT_PLAN)
+		add_explain_step(steps, "room", "%s", plan_texts[route->spill]);
 	explain_unreachable(steps, table, name);
 	if (table->decision->is_cut_off)
 		add_explain_step(
@@ -248,14 +272,15 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 }
 
 static const char *why_skipped(const struct steer_table *table, size_t name,
-			       enum steer_family family, uint8_t region)
+			       enum steer_family family, uint8_t region, enum steer_spill spill)
 {
 	const struct steer_row *row = &table->rows[name];
 
 	if (!(steer_name_regions(&table->conf->names[name]) & region_bit(region)))
 		return "not a region of this name";
 	if (row->sites[region].families[family].n_edges)
-		return "does not admit this client";
+		return spill == SPILL_WITHOUT_PLAN ? "does not admit this client"
+						   : "not selected by spillover";
 	if (!row->statuses[region].is_up)
 		return "down";
 	return family == STEER_A ? "no usable IPv4 address" : "no usable IPv6 address";
@@ -273,7 +298,7 @@ static void explain_choice(json_t *steps, const struct steer_table *table, size_
 	for (size_t i = 0; i < route->order.len && route->order.at[i] != route->region; i++)
 		buf_printf(&skipped, "%s%s (%s)", i ? ", " : "",
 			   site_name(table, route->order.at[i]),
-			   why_skipped(table, name, family, route->order.at[i]));
+			   why_skipped(table, name, family, route->order.at[i], route->spill));
 	if (skipped.len)
 		add_explain_step(steps, "choice", "%s, after skipping %.*s",
 				 site_name(table, route->region), (int)skipped.len,
@@ -432,7 +457,7 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 		explain_order(steps, table,
 			      ranking_reason(&route, conf->policy, network, origin.place.known),
 			      route.order, &origin);
-		explain_sites(steps, table, name, client, route.by);
+		explain_sites(steps, table, name, client, &route);
 		explain_choice(steps, table, name, family, &route);
 		region = route.region;
 		answer = route.region >= 0 && row->sites[route.region].is_cname

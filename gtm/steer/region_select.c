@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * region_select: selects a client's region: by the name's `overrides`, a pin, an exploration, or
- * else the first region in the policy's ranking that admits it. A region that is down, or that the
- * name does not use, has no edges in the table. A strict override (a geofence) is final: if none of
- * its regions is up, the client gets no region.
+ * else the first region in the policy's ranking that admits it, unless a spill plan assigns
+ * another. A region that is down, or that the name does not use, has no edges in the table. A
+ * strict override (a geofence) is final: if none of its regions is up, the client gets no region.
  *
  * A and AAAA get the same region, because dual-stack clients prefer IPv6 and would all follow an
  * AAAA record of the standby. Only the ranking of `nearest` skips regions that lack the family.
@@ -74,19 +74,19 @@ static bool select_first(const struct steer_query *query, enum steer_by by, stru
 	return false;
 }
 
-/* gtm/policy/flow_model.c models this function, and must match it. */
-static void select_admitting(const struct steer_query *query, struct span order,
-			     struct steer_route *route)
+/* gtm/policy/flow_model.c models this function, and must match it. `route` starts with the first
+ * region that can answer. `limits`, if not NULL, replaces the limits of uncapped regions. */
+static void select_by_hash(const struct steer_query *query, struct span order, uint64_t hash,
+			   const struct admit_shares *limits, struct steer_route *route)
 {
 	const struct site_status *statuses = query->row->statuses;
-
-	if (!select_first(query, STEER_BY_POLICY, order, route) || !query->row->is_spilled)
-		return;
-	uint64_t hash = hash_client(query, route);
 	bool is_spillover = false;
+
 	for (size_t i = 0; i < order.len; i++) {
 		uint8_t region = order.at[i];
-		const struct admit_shares *admits = &statuses[region].admits;
+		const struct admit_shares *admits = limits && limits[region].rest == ALL_PERMILLE
+							    ? &limits[region]
+							    : &statuses[region].admits;
 		unsigned permille = is_spillover ? admits->spill_permille : admits->own_permille;
 
 		/* Standby regions come last, and replace failing regions, not full ones. */
@@ -104,6 +104,71 @@ static void select_admitting(const struct steer_query *query, struct span order,
 		if (is_admitted)
 			return;
 	}
+}
+
+/* A plan applies to those names of its service that have the same regions. */
+static const struct spill_plan *plan_of_query(const struct steer_query *query)
+{
+	const struct decision *decision = query->table->decision;
+
+	for (size_t i = 0; query->name->policy == STEER_NEAREST && i < decision->plans.n; i++) {
+		const struct service_plan *its = &decision->plans.all[i];
+
+		if (its->service == query->row->service &&
+		    its->plan->input.regions == query->row->known)
+			return its->plan;
+	}
+	return NULL;
+}
+
+static void select_by_plan(const struct steer_query *query, const struct spill_plan *plan,
+			   uint64_t hash, struct steer_route *route)
+{
+	const struct steer_conf *conf = query->table->conf;
+	uint8_t region = spill_plan_region(plan, query->client, route->order, hash);
+	bool is_subnet = client_net_is_subnet(query->client);
+	uint8_t by_path[STEER_MAX_REGIONS];
+	struct span order = route->order;
+
+	if (route->leaf && route->leaf->is_known) {
+		flow_planned_order(conf->baseline, query->row->known, order.at, by_path);
+		order.at = by_path;
+	}
+	select_by_hash(query, order, hash, is_subnet ? NULL : plan->input.resolver_admits, route);
+	route->spill = is_subnet ? SPILL_AS_SUBNET : SPILL_AS_RESOLVER;
+	if (region != NO_REGION && can_answer(query, STEER_BY_POLICY, region) &&
+	    query->row->statuses[route->region].admits.rest == ALL_PERMILLE) {
+		route->region = region;
+		route->spill = SPILL_BY_LATENCY;
+	}
+}
+
+/* Not inlined, and by value, so that it costs nothing while no region is limited. */
+__attribute__((noinline)) static struct steer_route
+select_limited(struct steer_query query, struct span order, const struct prox_leaf *leaf, int first)
+{
+	struct steer_route route = { .region = first, .order = order, .leaf = leaf };
+	const struct spill_plan *plan = plan_of_query(&query);
+	uint64_t hash = hash_client(&query, &route);
+
+	if (plan)
+		select_by_plan(&query, plan, hash, &route);
+	else
+		select_by_hash(&query, order, hash, NULL, &route);
+	return route;
+}
+
+static void select_admitting(const struct steer_query *query, struct span order,
+			     struct steer_route *route)
+{
+	if (!select_first(query, STEER_BY_POLICY, order, route) || !query->row->is_spilled)
+		return;
+	const struct steer_route limited =
+		select_limited(*query, order, route->leaf, route->region);
+
+	route->region = limited.region;
+	route->spill = limited.spill;
+	route->scope_bits = MAX(route->scope_bits, limited.scope_bits);
 }
 
 static struct prox_match match_proximity(const struct steer_query *query,

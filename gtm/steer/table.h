@@ -177,7 +177,13 @@ struct steer_route {
 	struct span missed;              /* the first list of regions in which none could answer */
 	const struct static_route *rule; /* the override that matches; or NULL */
 	const struct prox_leaf *leaf;    /* that `order` is from; or NULL */
-	bool is_by_resolver;             /* the resolver's address replaced an unroutable subnet */
+	enum steer_spill {
+		SPILL_WITHOUT_PLAN,
+		SPILL_BY_LATENCY,  /* the spill plan assigns the client */
+		SPILL_AS_SUBNET,   /* it does not: by hash, in flow_planned_order() */
+		SPILL_AS_RESOLVER, /* the same, with the limits for resolvers */
+	} spill;
+	bool is_by_resolver; /* the resolver's address replaced an unroutable subnet */
 };
 struct steer_route steer_route(const struct steer_table *table, size_t name,
 			       enum steer_family family, const struct client_net *client);

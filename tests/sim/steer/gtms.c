@@ -99,7 +99,9 @@ struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip, bool has_ecs)
 {
 	uint32_t bytes = htonl(ip);
 	const struct addr resolver = addr_from_ip(span_of(&bytes, 4), 0);
-	const struct client_net client = has_ecs ? client_net_of_ecs(1, 24, span_of(&bytes, 3), NULL) : client_net_of_addr(&resolver);
+	const struct client_net client =
+		has_ecs ? client_net_of_ecs(1, 24, span_of(&bytes, 3), NULL)
+			: client_net_of_addr(&resolver);
 	struct steer_answer answer;
 
 	if (steer_choose(gtm->table, 0, DNS_TYPE_A, &client, &answer) != STEER_CHOSEN)

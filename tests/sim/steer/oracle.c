@@ -51,9 +51,10 @@ static void send_all(const struct moment *moment, const float *toll_ms, struct o
 			moment->capacity[i] > 0 ? (double)(toll_ms[i] * moment->capacity[i]) : 0;
 }
 
-static void solve(const struct moment *moment, struct outcome *best)
+static void find_tolls(const struct moment *moment, float *ret_toll_ms)
 {
 	float toll_ms[MAX_REGIONS] = { 0 }, step_ms[MAX_REGIONS] = { 0 };
+	double best_ms = 0;
 	struct outcome outcome;
 	bool has_tolls = true;
 
@@ -61,8 +62,10 @@ static void solve(const struct moment *moment, struct outcome *best)
 		toll_ms[i] = moment->capacity[i] > 0 ? 0 : INFINITY;
 	for (int round = 0; has_tolls && round < N_ROUNDS; round++) {
 		send_all(moment, toll_ms, &outcome);
-		if (round == 0 || outcome.bound_ms > best->bound_ms)
-			*best = outcome;
+		if (round == 0 || outcome.bound_ms > best_ms) {
+			best_ms = outcome.bound_ms;
+			memcpy(ret_toll_ms, toll_ms, sizeof(toll_ms));
+		}
 		has_tolls = round > 0;
 		for (size_t i = 0; i < moment->n_regions; i++) {
 			float over = moment->capacity[i] > 0
@@ -71,11 +74,46 @@ static void solve(const struct moment *moment, struct outcome *best)
 			float left = 1 - (float)round / N_ROUNDS;
 
 			/* Momentum lets the tolls of a whole continent rise together. */
-			step_ms[i] = fmaxf(-toll_ms[i], 0.8f * step_ms[i] + 4 * left * left * fminf(over, 2));
+			step_ms[i] = fmaxf(-toll_ms[i],
+					   0.8f * step_ms[i] + 4 * left * left * fminf(over, 2));
 			toll_ms[i] += step_ms[i];
 			has_tolls |= over > 0;
 		}
 	}
+}
+
+static bool differ_by_a_constant(const float *a_ms, const float *b_ms, size_t n)
+{
+	for (size_t i = 1; i < n; i++) {
+		if (fabsf(a_ms[i] - b_ms[i] - (a_ms[0] - b_ms[0])) > 0.01f)
+			return false;
+	}
+	return true;
+}
+
+/* To save time, the search merges adjacent networks that choose alike under any tolls. */
+static void solve(const struct moment *moment, struct outcome *outcome)
+{
+	size_t width = 1 + moment->n_regions;
+	float toll_ms[MAX_REGIONS] = { 0 }, *last = NULL;
+	struct moment merged = *moment;
+
+	merged.n_nets = 0;
+	merged.rows = calloc(moment->n_nets * width + 1, sizeof(float));
+	if (!merged.rows)
+		abort();
+	for (size_t net = 0; net < moment->n_nets; net++) {
+		const float *row = moment->rows + net * width;
+
+		if (last && differ_by_a_constant(last + 1, row + 1, moment->n_regions))
+			last[0] += row[0];
+		else
+			last = memcpy(merged.rows + merged.n_nets++ * width, row,
+				      width * sizeof(float));
+	}
+	find_tolls(&merged, toll_ms);
+	free(merged.rows);
+	send_all(moment, toll_ms, outcome);
 }
 
 static bool read_moment(struct moment *moment)
@@ -99,7 +137,8 @@ static bool read_moment(struct moment *moment)
 static void keep_headroom(struct moment *moment, float level)
 {
 	for (size_t i = 0; i < moment->n_regions; i++)
-		moment->capacity[i] = fminf(moment->capacity[i], fmaxf(level * moment->capacity[i], moment->load[i]));
+		moment->capacity[i] = fminf(moment->capacity[i],
+					    fmaxf(level * moment->capacity[i], moment->load[i]));
 }
 
 int main(int argc, char **argv)

@@ -17,10 +17,12 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 TTL_S, DETECTION_S, VICTIM, EUROPE = 30, 3, 8, range(6, 10)
 NETWORKS = 10000
+TARGET_PCT = 82  # the default of steering.spillover.target
 
 NEAR = {"regret_pct": 5, "churn": 1}
 ROOM = {"longest_over_s": 2 * TTL_S}
 STEP = ROOM | {"overshoots": 1, "overshoot_pct": 10}
+SPILL = {"spill_regret_pct": 10, "churn": 1}
 FAILING = {"failed_pct": 1, "back_s": 300}
 
 # What happens, and the most that each measure may be.
@@ -30,13 +32,15 @@ SCENARIOS = {
     "wrong-geography": ("the database has 10% of the providers on another continent", NEAR | ROOM),
     "jams": ("three times an hour a provider's way to its region is 40 ms slower for two minutes", {"churn": 1}),
     "wrong-clocks": ("one GTM's clock jumps by years, back and forth", NEAR),
-    "gradual-fill": ("all demand grows by 70% in an hour", ROOM),
-    "region-loss": ("Germany is dark for ten minutes, at its peak", ROOM | {"away_s": DETECTION_S + TTL_S, "back_s": 300}),
+    "gradual-fill": ("all demand grows by 70% in an hour", ROOM | SPILL),
+    "region-loss": ("Germany is dark for ten minutes, at its peak",
+                    ROOM | SPILL | {"away_s": DETECTION_S + TTL_S, "back_s": 300}),
     "majority-loss": ("more than half of the regions, Germany among them, are dark for ten minutes",
                       {"away_s": DETECTION_S + TTL_S, "back_s": 300}),
     "drain": ("an operator drains it for as long", ROOM | {"away_s": 65 + TTL_S, "back_s": 300}),
-    "brownout": ("it loses half of its capacity", STEP),
-    "flash-crowd": ("Europe's demand doubles at once", STEP),
+    "brownout": ("it loses half of its capacity", STEP | SPILL),
+    # Its spill regret is near 10% on average. The limit for a single run is below what a hash achieves.
+    "flash-crowd": ("Europe's demand doubles at once", STEP | {"spill_regret_pct": 14, "churn": 1}),
     "capacity-lie": ("it doubles in ten minutes; Germany claims three times its capacity, and tells its CPU", ROOM),
     "stale-state": ("the flash crowd, while one GTM hears all loads 20 s late", STEP | {"differing_pct": 1}),
     "flapping-edge": ("Germany's edge is dark for 10 s of each minute, ten times", ROOM | {"lost_pct": 0.3}),
@@ -84,20 +88,28 @@ def overshoots(loads: list[float]) -> list[float]:
 def simulate(build, scenario, seed, method="meridian", rules="{}", networks=NETWORKS, oracle=True) -> dict:
     """Its measures; and "looks": [seconds since the first hour, mean ms, each region's load in percent…]."""
     networks = min(networks, 2000) if scenario in ("week", "jams") else networks
-    with tempfile.NamedTemporaryFile() as truth:
+    with tempfile.NamedTemporaryFile(buffering=0) as truth:
         text = subprocess.check_output([build / "tests/steer-sim", scenario, method, str(seed), str(networks), rules,
                                         *[truth.name][:oracle]], text=True)
         if oracle:
             text += subprocess.check_output([build / "tests/steer-oracle"], stdin=truth, text=True)
+            truth.seek(0)
+            text += subprocess.check_output([build / "tests/steer-oracle", str(TARGET_PCT)], stdin=truth,
+                                            text=True).replace("oracle_", "headroom_oracle_")
     lines = [line.split() for line in text.splitlines()]
     run = {name: float(values[0]) for name, *values in lines if name != "look"}
     run["looks"] = [list(map(float, values)) for name, *values in lines if name == "look"]
     if oracle:
         run["regret_pct"] = 100 * (run["mean_ms"] / run["oracle_mean_ms"] - 1)
+        run["spill_regret_pct"] = 100 * (run["mean_ms"] / run["headroom_oracle_mean_ms"] - 1)
     if scenario in STEPPED:
         swings = [overshoots([look[2 + region] for look in run["looks"] if look[0] >= 0]) for region in STEPPED[scenario]]
         run["overshoots"], run["overshoot_pct"] = max(map(len, swings)), max(sum(swings, []), default=0)
     return run
+
+
+def needs_oracle(scenario: str) -> bool:
+    return any(name.endswith("regret_pct") for name in SCENARIOS[scenario][1])
 
 
 def misses(scenario: str, run: dict) -> list[str]:
@@ -120,7 +132,7 @@ def main() -> int:
     for scenario in options.scenarios:
         for seed in options.seed:
             run = simulate(options.build, scenario, seed, rules=options.rules, networks=options.networks,
-                           oracle="regret_pct" in SCENARIOS[scenario][1])
+                           oracle=needs_oracle(scenario))
             for look in run["looks"] if options.trace else []:
                 print(f"{look[0]:6.0f} s {look[1]:6.1f} ms", *(f"{load:3.0f}" for load in look[2:]))
             missed = misses(scenario, run)

@@ -44,7 +44,8 @@ static void resolve(struct world_traffic *traffic, struct provider *provider,
 	/* Round robin is equal weights, and another lot for each question. */
 	const struct steer_answer answer =
 		gtms_ask(&traffic->gtms[lot % N_GTMS],
-			 traffic->method == METHOD_ROUND_ROBIN ? (uint32_t)(lot >> 32) : ip, !provider->resolver_ip);
+			 traffic->method == METHOD_ROUND_ROBIN ? (uint32_t)(lot >> 32) : ip,
+			 !provider->resolver_ip);
 	size_t n = provider->resolver_ip || answer.scope_bits <= 20
 			   ? 16
 			   : 1u << (24 - MIN(answer.scope_bits, 24));

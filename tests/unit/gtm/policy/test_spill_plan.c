@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "tests/unit/gtm/policy/bridge.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "gtm/policy/planner_priv.h"
+#include "proto/steering.pb-c.h"
+
+enum { N_BLOCKS = 100, UNMEASURED = 1000 };
+#define RULES "steering: {latency: {hold: 0s, trial_share: 0}, room: {lag: 0}}"
+
+/* Of a /20. */
+static uint32_t block_ip(uint32_t block)
+{
+	return NOWHERE + (block << 12);
+}
+
+static void measure(struct bridge *b, uint32_t ip, uint32_t dublin_ms, uint32_t paris_ms)
+{
+	bridge_measure(b, ip, DUBLIN, dublin_ms, 16);
+	bridge_measure(b, ip, PARIS, paris_ms, 16);
+}
+
+static void load_dublin(struct bridge *b, uint32_t rps)
+{
+	b->edges[DUBLIN].load_rps[WEB] = rps;
+	bridge_pass(b, 10);
+}
+
+/* Paris is 2 ms slower than Dublin for the even blocks, and 30 ms for the odd ones. */
+static struct bridge *measured_bridge(bool is_reversed)
+{
+	struct bridge *b = bridge_new(RULES, "");
+
+	for (uint32_t i = 0; i < N_BLOCKS; i++) {
+		uint32_t block = is_reversed ? N_BLOCKS - 1 - i : i;
+
+		measure(b, block_ip(block), 10, block % 2 ? 40 : 12);
+	}
+	load_dublin(b, 0);
+	return b;
+}
+
+/* Of the /24s in the even or odd blocks. */
+static int percent_in(const struct bridge *b, uint32_t parity, int region)
+{
+	int n = 0;
+
+	for (uint32_t i = 0; i < 16 * N_BLOCKS; i++)
+		n += i / 16 % 2 == parity && bridge_region(b, NOWHERE + 256 * i) == region;
+	return 100 * n / (8 * N_BLOCKS);
+}
+
+static struct client_net resolver_in(uint32_t block)
+{
+	const struct addr addr =
+		addr_from_ip(span_of(&(uint32_t){ htonl(block_ip(block) + 0xf35) }, 4), 0);
+
+	return client_net_of_addr(&addr);
+}
+
+static int n_resolvers_moved(const struct bridge *b, uint32_t first, uint32_t n)
+{
+	int n_moved = 0;
+
+	for (uint32_t block = first; block < first + n; block++) {
+		const struct client_net client = resolver_in(block);
+		struct steer_answer answer;
+
+		assert_int_equal(steer_choose(b->table, WEB, DNS_TYPE_A, &client, &answer),
+				 STEER_CHOSEN);
+		n_moved += answer.region != DUBLIN;
+	}
+	return n_moved;
+}
+
+static void networks_that_lose_least_move_first(void **state)
+{
+	(void)state;
+	BRIDGE b = measured_bridge(false);
+
+	assert_in_range(bridge_ask(b, WEB, span_of("\x0a\0\0", 3)).scope_bits, 0, 16);
+	load_dublin(b, 1200);
+	assert_in_range(percent_in(b, 0, PARIS), 55, 60);
+	assert_int_equal(percent_in(b, 1, DUBLIN), 100);
+	assert_in_range(n_resolvers_moved(b, 0, N_BLOCKS), 28, 30);
+	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 69, 74); /* most are unmeasured */
+	assert_int_equal(bridge_ask(b, WEB, span_of("\x0a\0\0", 3)).scope_bits, 24);
+}
+
+static void a_resolver_counts_with_the_networks_around_it(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new(RULES, "");
+
+	for (uint32_t i = 0; i < 15; i++)
+		measure(b, block_ip(0) + 256 * i, 10, 12);
+	for (uint32_t i = 1; i <= 35; i++)
+		measure(b, block_ip(i), 10, 30);
+	load_dublin(b, 900); /* 9% must move, and the first resolver has 30% */
+	assert_int_equal(n_resolvers_moved(b, 0, 36), 0);
+	load_dublin(b, 1100);
+	assert_int_equal(n_resolvers_moved(b, 0, 1), 1);
+	assert_int_equal(n_resolvers_moved(b, 1, 35), 0);
+}
+
+static void unmeasured_resolvers_follow_only_large_or_urgent_changes(void **state)
+{
+	(void)state;
+	BRIDGE b = measured_bridge(false);
+
+	load_dublin(b, 1000);
+	int n = n_resolvers_moved(b, UNMEASURED, 1000), pct = percent_in(b, 0, PARIS);
+	assert_in_range(n, 130, 200);
+	load_dublin(b, 920);
+	assert_true(percent_in(b, 0, PARIS) > pct);
+	assert_int_equal(n_resolvers_moved(b, UNMEASURED, 1000), n);
+	load_dublin(b, 1010);
+	assert_true(n_resolvers_moved(b, UNMEASURED, 1000) > n + 70);
+	n = n_resolvers_moved(b, UNMEASURED, 1000);
+	for (int i = 0; i < 4; i++)
+		load_dublin(b, 920);
+	assert_true(n_resolvers_moved(b, UNMEASURED, 1000) > n);
+	load_dublin(b, 100);
+	bridge_pass(b, 600);
+	assert_int_equal(n_resolvers_moved(b, 0, 2000), 0);
+	assert_int_equal(planner_decision(b->pilot)->plans.n, 0);
+}
+
+static void gtms_agree_despite_different_loads_and_after_a_restart(void **state)
+{
+	(void)state;
+	BRIDGE a = measured_bridge(false);
+	BRIDGE b = measured_bridge(true);
+
+	load_dublin(a, 1200);
+	load_dublin(a, 920);
+	b->peer = a;
+	load_dublin(b, 800);
+	b->peer = NULL;
+	for (int n_restarts = 0; n_restarts < 2; n_restarts++) {
+		for (uint32_t i = 0; i < 32 * N_BLOCKS; i++) {
+			assert_int_equal(bridge_region(a, NOWHERE + 256 * i),
+					 bridge_region(b, NOWHERE + 256 * i));
+			assert_int_equal(n_resolvers_moved(a, i, 1), n_resolvers_moved(b, i, 1));
+		}
+		bridge_restart(b, 1);
+	}
+}
+
+static void the_hash_decides_while_a_peer_supports_no_plans(void **state)
+{
+	(void)state;
+	BRIDGE b = measured_bridge(false);
+	BRIDGE old = bridge_new(RULES, "");
+	Meridian__GatesNote note = MERIDIAN__GATES_NOTE__INIT;
+
+	load_dublin(b, 1200);
+	load_dublin(old, 1200);
+	note.regions = (ProtobufCBinaryData[]){ pb_borrow(span_str("dublin")) };
+	note.n_regions = 1;
+	buf_reset(&old->pilot->records[RECORD_ADMISSION]);
+	assert_int_equal(pb_pack_record(&note.base, &old->pilot->records[RECORD_ADMISSION]), 0);
+	b->peer = old;
+	load_dublin(b, 800);
+	bridge_pass(b, 120);
+	for (uint32_t i = 0; i < 16 * N_BLOCKS; i++)
+		assert_int_equal(bridge_region(b, NOWHERE + 256 * i),
+				 bridge_region(old, NOWHERE + 256 * i));
+	b->peer = NULL;
+	bridge_pass(b, 61);
+	assert_int_equal(percent_in(b, 1, DUBLIN), 100);
+}
+
+static void an_operator_share_holds_for_near_and_far_networks(void **state)
+{
+	(void)state;
+	BRIDGE b = measured_bridge(false);
+
+	b->edges[PARIS].load_rps[WEB] = 900;
+	load_dublin(b, 800);
+	bridge_order(b, (struct region_override){ .region = "dublin",
+						  .kind = OVERRIDE_DRAIN,
+						  .to_permille = 430,
+						  .duration_s = 600 });
+	assert_int_equal(planner_decision(b->pilot)->plans.n, 1);
+	assert_in_range(percent_in(b, 0, DUBLIN), 39, 47);
+	assert_in_range(percent_in(b, 1, DUBLIN), 39, 47);
+}
+
+static void a_failed_region_leaves_the_plan_at_once(void **state)
+{
+	(void)state;
+	BRIDGE b = measured_bridge(false);
+
+	load_dublin(b, 1200);
+	b->edges[PARIS].state = MEMBER_DEAD;
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 0);
+	assert_true(percent_in(b, 0, VIRGINIA) + percent_in(b, 1, VIRGINIA) >= 50);
+}
+
+static void a_full_region_makes_way_and_reported_flows_show_it(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new(RULES, "");
+	double shares[N_REGIONS * N_REGIONS] = { 0 };
+
+	for (uint32_t i = 0; i < N_BLOCKS; i += 2) {
+		measure(b, block_ip(i), 10, 20);
+		measure(b, block_ip(i + 1), 40, 10);
+		bridge_measure(b, block_ip(i + 1), VIRGINIA, 20, 16);
+	}
+	b->edges[PARIS].load_rps[WEB] = 700;
+	load_dublin(b, 1200);
+	assert_int_equal(percent_in(b, 0, VIRGINIA), 0);
+	int pct = percent_in(b, 1, VIRGINIA);
+	assert_in_range(pct, 28, 36);
+	planner_add_shares(b->pilot, WEB, shares);
+	assert_in_range((int)(100 * shares[PARIS * N_REGIONS + VIRGINIA]), pct - 1, pct + 1);
+}
+
+static void explain_names_the_plan(void **state)
+{
+	(void)state;
+	BRIDGE b = measured_bridge(false);
+	const struct client_net client = resolver_in(N_BLOCKS - 2);
+
+	load_dublin(b, 1200);
+	json_t *json = steer_explain(b->table, WEB, &client, planner_rtts(b->pilot), b->moment.now);
+	CLEANUP(free_drop) char *text = json_dumps(json, 0);
+	json_decref(json);
+	assert_non_null(strstr(text, "the spill plan assigns this measured network"));
+	assert_non_null(strstr(text, "paris, after skipping dublin (not selected by spillover)"));
+	assert_non_null(strstr(text, "\"reason\": \"spillover\""));
+	assert_null(strstr(text, "a hash of the subnet"));
+}
+
+static void many_different_networks_share_cohorts(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new(RULES, "");
+
+	for (uint32_t i = 0; i < 4000; i++) {
+		measure(b, block_ip(i), 10, 11 + i % 80);
+		bridge_measure(b, block_ip(i), VIRGINIA, 200 + i / 80, 16);
+	}
+	load_dublin(b, 1200);
+	assert_in_range(b->pilot->cohorts->n, MAX_COHORTS / 4, MAX_COHORTS);
+	assert_in_range(n_resolvers_moved(b, 0, 4000), 1120, 1180);
+	for (uint32_t i = 0; i < 4000; i += 80)
+		assert_int_equal(n_resolvers_moved(b, i, 20), 20);
+}
+
+static void a_backbone_path_leads_through_the_regions_in_between(void **state)
+{
+	(void)state;
+	const struct latency_conf conf = { 0 };
+	struct geo_baseline baseline = { .conf = &conf,
+					 .n_regions = 5,
+					 .names = { "frankfurt", "unlocated", "seoul", "udaipur",
+						    "queretaro" },
+					 .places = { { 50, 9, true },
+						     { 0, 0, false },
+						     { 38, 127, true },
+						     { 24, 74, true },
+						     { 21, -100, true } } };
+
+	assert_int_equal(baseline_init(&baseline), 0);
+	assert_memory_equal(baseline.neighbours[0], "\0\3\2\4\1", 5);
+	assert_memory_equal(baseline.path_neighbours[0], "\0\3\4\2\1", 5);
+	baseline_fini(&baseline);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(networks_that_lose_least_move_first),
+		cmocka_unit_test(a_resolver_counts_with_the_networks_around_it),
+		cmocka_unit_test(unmeasured_resolvers_follow_only_large_or_urgent_changes),
+		cmocka_unit_test(gtms_agree_despite_different_loads_and_after_a_restart),
+		cmocka_unit_test(the_hash_decides_while_a_peer_supports_no_plans),
+		cmocka_unit_test(an_operator_share_holds_for_near_and_far_networks),
+		cmocka_unit_test(a_failed_region_leaves_the_plan_at_once),
+		cmocka_unit_test(a_full_region_makes_way_and_reported_flows_show_it),
+		cmocka_unit_test(explain_names_the_plan),
+		cmocka_unit_test(many_different_networks_share_cohorts),
+		cmocka_unit_test(a_backbone_path_leads_through_the_regions_in_between),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
