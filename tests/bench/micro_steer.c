@@ -47,7 +47,7 @@ int main(void)
 
 	rng_seed(&rng, 1);
 	printf("| networks | by geography, ns | measured, ns | and spilled, ns | to learn all, ms "
-	       "| %d change, ms |\n",
+	       "| %d change, ms | to plan, ms |\n",
 	       N_CHANGED);
 	for (size_t n = 10000; n <= 1000000; n *= 10) {
 		BRIDGE bridge = bridge_new(GEOGRAPHY "steering: {latency: {hold: 0s}}", "");
@@ -57,9 +57,9 @@ int main(void)
 		double measured_ns = choice_ns(bridge, &rng, n);
 
 		bridge->edges[DUBLIN].load_rps[WEB] = 1600;
-		bridge_pass(bridge, 10);
-		printf("| %zu | %.0f | %.0f | %.0f | %.0f | %.0f |\n", n, plain_ns, measured_ns,
-		       choice_ns(bridge, &rng, n), all_ms, some_ms);
+		double plan_ms = learn_ms(bridge, &rng, 0);
+		printf("| %zu | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f |\n", n, plain_ns, measured_ns,
+		       choice_ns(bridge, &rng, n), all_ms, some_ms, plan_ms);
 	}
 	return 0;
 }
