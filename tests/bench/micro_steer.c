@@ -58,8 +58,8 @@ int main(void)
 
 		bridge->edges[DUBLIN].load_rps[WEB] = 1600;
 		double plan_ms = learn_ms(bridge, &rng, 0);
-		printf("| %zu | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f |\n", n, plain_ns, measured_ns,
-		       choice_ns(bridge, &rng, n), all_ms, some_ms, plan_ms);
+		printf("| %zu | %.0f | %.0f | %.0f | %.0f | %.0f | %.0f |\n", n, plain_ns,
+		       measured_ns, choice_ns(bridge, &rng, n), all_ms, some_ms, plan_ms);
 	}
 	return 0;
 }
