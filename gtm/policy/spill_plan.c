@@ -129,7 +129,7 @@ static float move_cost_ms(const struct plan_draft *draft, uint8_t home, uint8_t 
 		return LAST_RESORT_MS;
 	if (is_shedding_heavily(draft, home))
 		return ms + ORDER_WEIGHT * least_ms;
-	return ms + (loss_ms > EXCHANGE_MS ? DOUBLING_MS : MOVE_MS);
+	return ms + (float)(loss_ms > EXCHANGE_MS ? DOUBLING_MS : MOVE_MS);
 }
 
 /* A fixed fraction of a millisecond breaks ties, so that similar inputs give similar plans. */
@@ -137,6 +137,7 @@ static void describe_source(struct plan_draft *draft, size_t source, int32_t *re
 {
 	const struct cohort *cohort = &draft->plan->input.cohorts->all[draft->sources[source]];
 	uint8_t home = cohort_home(cohort, draft->plan->input.regions);
+	MUST(home < STEER_MAX_REGIONS);
 	const struct plan_home *its = &draft->homes[home];
 	float least_ms = least_loss_ms(cohort, draft->plan->input.regions, home);
 

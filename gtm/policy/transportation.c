@@ -15,6 +15,7 @@ enum { MAX_SINKS = TRANSPORTATION_MAX_SINKS, NO_SINK = MAX_SINKS, NO_ARC = INT32
 struct sink_graph {
 	struct transportation problem;
 	uint32_t *amounts;
+	uint64_t all_sinks; /* a bit for each */
 	struct sink_arc {
 		int32_t cost;
 		uint32_t source;
@@ -46,7 +47,7 @@ static void add_to_sink(struct sink_graph *graph, size_t sink, size_t source, ui
 {
 	*amount_at(graph, sink, source) += amount;
 	graph->excess[sink] += amount;
-	offer_arcs(graph, sink, source, UINT64_MAX >> (MAX_SINKS - graph->problem.n_sinks));
+	offer_arcs(graph, sink, source, graph->all_sinks);
 }
 
 static void take_from_sink(struct sink_graph *graph, size_t sink, size_t source, uint32_t amount)
@@ -144,6 +145,7 @@ void transportation_solve(const struct transportation *problem, uint32_t *ret_am
 	MUST(n > 0 && n <= MAX_SINKS);
 	memset(ret_amounts, 0, n * problem->n_sources * sizeof(*ret_amounts));
 	for (size_t i = 0; i < n; i++) {
+		graph.all_sinks |= UINT64_C(1) << i;
 		graph.excess[i] = -(int64_t)problem->quotas[i];
 		for (size_t to = 0; to < n; to++)
 			graph.arcs[i][to].cost = NO_ARC;

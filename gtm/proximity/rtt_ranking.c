@@ -555,7 +555,7 @@ bool rtt_network_review(struct rtt_network *network, const struct geo_baseline *
 	network->n_fruitless = n_measured > network->n_measured ? 0 : network->n_fruitless;
 	network->n_measured = n_measured;
 	network->weight = 0;
-	if (n_measured)
+	if (evidence.measured)
 		weigh_network(network, baseline, &evidence);
 
 	uint8_t exploring = review_exploration(network, baseline, &evidence, moment, open);
