@@ -15,6 +15,9 @@ import production
 from servers import loader, meridian_specs, prepare_tls, read_spec, run, write_spec
 
 MAX_LOAD_S = 600
+# The harness's scenario on which each of ours is based. Its tls-handshake is not a full handshake, because wrk resumes sessions.
+BASES = {name: name for name in edge_bench.SCENARIOS if not name.startswith(("idle", "tls-handshake"))} | {
+    "tls-full-handshake": "tls-handshake", "tls-resumed-handshake": "tls-handshake", "production": "tls-proxy-1k"}
 
 
 class Wrk:
@@ -52,12 +55,19 @@ class Wrk:
 
 
 class H2load:
-    def __init__(self, name: str, url: str) -> None:
-        self.name, self.url = name, url
+    def __init__(self, name: str, url: str, handshakes: bool) -> None:
+        self.name, self.url, self.handshakes = name, url, handshakes
 
     def send(self, seconds: float) -> int:
-        """Runs three times as long as other loads, because each run opens its 8 connections."""
-        report = run("taskset", "-c", "1", "h2load", "-t1", "-c8", "-m32", f"-D{seconds * 3000:.0f}ms", self.url)
+        if not self.handshakes:
+            return self.request("-c8", "-m32", f"-D{seconds * 3000:.0f}ms")  # longer, because each run opens 8 connections
+        deadline, count = time.monotonic() + seconds, 0
+        while time.monotonic() < deadline:
+            count += self.request("--h1", "-c32", "-n32", "-Hconnection: close")
+        return count
+
+    def request(self, *options: str) -> int:
+        report = run("taskset", "-c", "1", "h2load", "-t1", "--groups=X25519:P-256", *options, self.url)
         if " 0 failed, 0 errored" not in report or " 0 3xx, 0 4xx, 0 5xx" not in report:
             sys.exit(f"{self.name}: requests failed:\n{report}")
         return int(re.findall(r"(\d+) succeeded", report)[0])
@@ -67,7 +77,7 @@ class H2load:
 
 
 class Bench:
-    scenarios = (*(name for name in edge_bench.SCENARIOS if not name.startswith("idle")), "production")
+    scenarios = tuple(BASES)
 
     def __init__(self, args: argparse.Namespace, work: pathlib.Path, stack: contextlib.ExitStack) -> None:
         self.args, self.work, self.tls_files = args, work, prepare_tls(work)
@@ -99,16 +109,16 @@ class Bench:
             spec = production.start_cluster(spec, self.args.host_build, stack)
         target = edge_bench.Target(write_spec(spec, self.work), self.origin_port, *self.tls_files, self.args.host_build)
         stack.callback(target.stop)
-        edge_bench.check(target, production.BASE if scenario == "production" else scenario)
+        edge_bench.check(target, BASES[scenario])
         if scenario == "production":
             production.check(target)
         return target
 
     def load(self, target: edge_bench.Target, scenario: str, stack: contextlib.ExitStack) -> Wrk | H2load:
-        tool, listener, path, extra = edge_bench.SCENARIOS[production.BASE if scenario == "production" else scenario]
+        tool, listener, path, extra = edge_bench.SCENARIOS[BASES[scenario]]
         url = f"{listener}://127.0.0.1:{target.ports[listener]}{path}"
-        if tool == "h2load":
-            return H2load(target.name, url)
+        if tool == "h2load" or scenario == "tls-full-handshake":
+            return H2load(target.name, url, handshakes=tool != "h2load")
         options = [f"-c{extra.get('connections', 64)}", *(f"-H{header}" for header in extra.get("headers", []))]
         if scenario == "production":
             options.append(f"-s{target.dir}/requests.lua")

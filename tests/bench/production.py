@@ -15,7 +15,6 @@ import urllib.request
 import edge_bench
 from servers import edit_spec, run
 
-BASE = "tls-proxy-1k"
 PREFIXES = [f"/p/app{number}/" for number in range(1000)]
 RATE = 1000000
 REQUESTS = f"""
