@@ -181,12 +181,17 @@ static int conn_bio_write(BIO *bio, const char *at, int len)
 	return len;
 }
 
+static bool socket_is_drained(const struct conn_tls *tls)
+{
+	return tls->drained_at.ns == loop_now(tls->loop).ns;
+}
+
 static int conn_bio_read(BIO *bio, char *at, int len)
 {
 	struct conn_tls *tls = BIO_get_data(bio);
 
 	BIO_clear_retry_flags(bio);
-	if (tls->drained_at.ns == loop_now(tls->loop).ns) {
+	if (socket_is_drained(tls)) {
 		BIO_set_retry_read(bio);
 		return -1;
 	}
@@ -346,6 +351,9 @@ int conn_tls_read(struct conn_tls *tls, uint8_t *at, size_t len, size_t *ret_n)
 			break;
 		}
 		n += got;
+		/* Another read would find nothing, but leave OpenSSL's read buffer allocated. */
+		if (socket_is_drained(tls) && !SSL_has_pending(tls->ssl))
+			break;
 	}
 	scratch_send(tls); /* an alert, if any */
 	*ret_n = n;

@@ -89,6 +89,9 @@ static int tls_server_configure(SSL_CTX *ctx, const struct tls_server_conf *conf
 		return err_pass(r);
 	tls_sessions_configure(ctx, conf);
 	SSL_CTX_set_max_early_data(ctx, 0);
+	/* For a certificate without a chain, each handshake would search an empty trust store. */
+	if (!conf->client_ca_file)
+		SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
 	SSL_CTX_set_tlsext_servername_callback(ctx, on_server_name);
 	SSL_CTX_set_tlsext_status_cb(ctx, on_ocsp_status);
 	if (conf->alpn_len)
