@@ -39,9 +39,11 @@ struct redact redact_of(const struct redact_conf *conf)
 	return redact;
 }
 
-static int fold_secret_char(int byte)
+static inline uint8_t fold_secret_char(uint8_t byte)
 {
-	return byte == '-' ? '_' : tolower(byte);
+	if (byte >= 'A' && byte <= 'Z')
+		return (uint8_t)(byte - 'A' + 'a');
+	return byte == '-' ? '_' : byte;
 }
 
 static bool secret_name_equals(struct span name, const char *secret)
@@ -110,9 +112,8 @@ static struct redaction parameter_redaction(const struct redact *redact, struct 
 
 static bool may_need_redaction(const struct redact *redact, struct span text)
 {
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] == '@' || text.at[i] == '=' ||
-		    (redact->drop_query && (text.at[i] == '?' || text.at[i] == '#')))
+	for (const char *byte = redact->drop_query ? "@=?#" : "@="; *byte; byte++) {
+		if (span_find(text, (uint8_t)*byte) < text.len)
 			return true;
 	}
 	return false;

@@ -35,6 +35,13 @@ static struct span copy_var_text(struct arena *arena, const char *text)
 	return arena_copy(arena, span_str(text));
 }
 
+static struct span number_var_text(struct arena *arena, uint64_t value)
+{
+	uint8_t digits[U64_MAX_DIGITS];
+
+	return arena_copy(arena, span_of_u64(value, digits));
+}
+
 /* Sanitizes the value of a parameter, cookie or capture, and masks it if `name` is a secret's. */
 static struct span sanitize_named(const struct request_info *info, struct span name,
 				  struct span value, struct arena *arena)
@@ -77,8 +84,7 @@ static struct span get_client_subscriber(void *subject, struct span rest, struct
 
 GETTER(get_peer_address, format_logged_ip(info, conn_info_remote_addr(info->conn), arena))
 GETTER(get_request_id, sanitize_value(info, info->request_id, arena))
-GETTER(get_client_port,
-       var_text(arena_printf(arena, "%u", addr_port(conn_info_remote_addr(info->conn)))))
+GETTER(get_client_port, number_var_text(arena, addr_port(conn_info_remote_addr(info->conn))))
 
 static struct span get_server_address(void *subject, struct span rest, struct arena *arena)
 {
@@ -99,8 +105,7 @@ static struct span format_server_ip(const struct addr *local, struct arena *aren
 
 static struct span format_server_port(const struct addr *local, struct arena *arena)
 {
-	return addr_ip(local).len ? var_text(arena_printf(arena, "%u", addr_port(local)))
-				  : SPAN_NONE;
+	return addr_ip(local).len ? number_var_text(arena, addr_port(local)) : SPAN_NONE;
 }
 
 GETTER(get_server_ip, format_server_ip(conn_info_local_addr(info->conn), arena))
@@ -356,7 +361,7 @@ static struct span get_origin(void *subject, struct span rest, struct arena *are
 }
 
 GETTER(get_cache_status, info->cache ? var_text(info->cache) : SPAN_LIT("-"))
-GETTER(get_tries, var_text(arena_printf(arena, "%u", info->n_tries)))
+GETTER(get_tries, number_var_text(arena, info->n_tries))
 GETTER(get_reason, var_text(reason_name(info->reason)))
 GETTER(get_user, info->identity ? sanitize_value(info, info->identity->user, arena) : SPAN_NONE)
 
@@ -388,25 +393,28 @@ static struct span get_claim(void *subject, struct span rest, struct arena *aren
 
 /* ---- numbers and times ---- */
 
-GETTER(get_status, var_text(arena_printf(arena, "%u", info->status)))
+GETTER(get_status, number_var_text(arena, info->status))
 
 static struct span get_log_weight(void *subject, struct span rest, struct arena *arena)
 {
 	const struct request_info *request = subject;
 
 	(void)rest;
-	return var_text(arena_printf(arena, "%u", request->log_weight ? request->log_weight : 1));
+	return number_var_text(arena, request->log_weight ? request->log_weight : 1);
 }
 
-GETTER(get_request_bytes,
-       var_text(arena_printf(arena, "%llu", (unsigned long long)info->request_body_bytes)))
-GETTER(get_response_bytes,
-       var_text(arena_printf(arena, "%llu", (unsigned long long)info->response_body_bytes)))
+GETTER(get_request_bytes, number_var_text(arena, info->request_body_bytes))
+GETTER(get_response_bytes, number_var_text(arena, info->response_body_bytes))
 
 static struct span format_us_as_ms(struct arena *arena, int64_t us)
 {
-	return var_text(
-		arena_printf(arena, "%lld.%03lld", (long long)(us / 1000), (long long)(us % 1000)));
+	uint8_t text[U64_MAX_DIGITS + 4];
+	uint64_t value = (uint64_t)MAX(us, 0);
+
+	span_of_u64(1000 + value % 1000, text + 4); /* the point replaces the leading 1 */
+	text[U64_MAX_DIGITS] = '.';
+	struct span ms = span_of_u64(value / 1000, text);
+	return arena_copy(arena, span_of(ms.at, ms.len + 4));
 }
 
 GETTER(get_duration_ms, format_us_as_ms(arena, info->duration_us))
@@ -435,31 +443,29 @@ static struct span get_time_unix(void *subject, struct span rest, struct arena *
 	return format_us_as_s(arena, wall_read_us());
 }
 
-static struct span get_time(void *subject, struct span rest, struct arena *arena)
-{
-	time_t at = ((const struct request_info *)subject)->wall_s;
-	struct tm parts;
-	char text[64];
+struct time_texts {
+	time_t at;
+	char iso[32], log[32]; /* empty: out of range */
+};
 
-	(void)rest;
+/* Formats once per second, because gmtime_r() takes a process-wide lock. */
+static const struct time_texts *time_texts_at(time_t at)
+{
+	static _Thread_local struct time_texts texts;
+	struct tm parts;
+
+	if (texts.at == at && texts.iso[0])
+		return &texts;
+	texts.at = at;
 	if (!gmtime_r(&at, &parts) ||
-	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
-		return SPAN_NONE;
-	return copy_var_text(arena, text);
+	    !strftime(texts.iso, sizeof(texts.iso), "%Y-%m-%dT%H:%M:%SZ", &parts) ||
+	    !strftime(texts.log, sizeof(texts.log), "%d/%b/%Y:%H:%M:%S +0000", &parts))
+		texts.iso[0] = texts.log[0] = '\0';
+	return &texts;
 }
 
-static struct span get_time_log(void *subject, struct span rest, struct arena *arena)
-{
-	time_t at = ((const struct request_info *)subject)->wall_s;
-	struct tm parts;
-	char text[64];
-
-	(void)rest;
-	if (!gmtime_r(&at, &parts) ||
-	    strftime(text, sizeof(text), "%d/%b/%Y:%H:%M:%S +0000", &parts) == 0)
-		return SPAN_NONE;
-	return copy_var_text(arena, text);
-}
+GETTER(get_time, copy_var_text(arena, time_texts_at(info->wall_s)->iso))
+GETTER(get_time_log, copy_var_text(arena, time_texts_at(info->wall_s)->log))
 
 /* clang-format off */
 const struct var_def edge_vars[] = {

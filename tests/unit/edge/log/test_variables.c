@@ -58,6 +58,23 @@ static void each_variable_says_what_it_is(void **state)
 	facts_sample_drop(&sample);
 }
 
+static void times_follow_the_clock_and_keep_leading_zeros(void **state)
+{
+	const char *text = "$time $time_log $duration_ms $duration_s";
+	struct facts_sample sample;
+
+	(void)state;
+	facts_sample_make(&sample);
+	sample.facts.duration_us = 7;
+	expect(&sample, VALUE_ESCAPE_NONE, text,
+	       "2026-01-31T23:59:59Z 31/Jan/2026:23:59:59 +0000 0.007 0.000");
+	sample.facts.wall_s++;
+	sample.facts.duration_us = 10020000;
+	expect(&sample, VALUE_ESCAPE_NONE, text,
+	       "2026-02-01T00:00:00Z 01/Feb/2026:00:00:00 +0000 10020.000 10.020");
+	facts_sample_drop(&sample);
+}
+
 static void captures_are_told_by_number_and_name(void **state)
 {
 	const struct span names[] = { SPAN_NONE, SPAN_LIT("User"), SPAN_NONE, SPAN_NONE,
@@ -208,6 +225,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_variable_says_what_it_is),
+		cmocka_unit_test(times_follow_the_clock_and_keep_leading_zeros),
 		cmocka_unit_test(captures_are_told_by_number_and_name),
 		cmocka_unit_test(who_has_proved_to_be_somebody_is_told),
 		cmocka_unit_test(a_subscriber_has_one_address_of_ipv4_and_many_of_ipv6),
