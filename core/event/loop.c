@@ -18,7 +18,14 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 
-enum { THREAD_NAME_BYTES = 16, NAME_BYTES = 32 };
+enum {
+	THREAD_NAME_BYTES = 16,
+	NAME_BYTES = 32,
+	/* A batch runs after the callback during which it reaches this age. */
+	MAX_BATCH_US = 200,
+};
+
+enum task_queue { QUEUE_SOON, QUEUE_BATCH, QUEUE_TURN_END, N_QUEUES };
 
 #define LOOP_KIND OBJ_KIND('l', 'o', 'o', 'p')
 
@@ -41,7 +48,8 @@ struct loop {
 	struct turn_clock *clock; /* &turn, so that a const loop can cache the time */
 	struct turn_clock turn;
 	struct timer_tree timers;
-	struct task_list tasks, soon;
+	struct task_list queues[N_QUEUES];
+	mono_t batch_since;        /* MONO_NEVER: no callback has left a batch waiting */
 	struct loop_task turn_end; /* later tasks wait for the next turn */
 	struct loop_io *current;   /* the io whose callbacks are running */
 	size_t n_ios;              /* being watched */
@@ -153,23 +161,28 @@ static bool wake_set(struct loop *loop, mono_t limit)
 
 /* ---- tasks ---- */
 
-static void loop_task_enqueue(struct loop *loop, struct loop_task *task, bool soon)
+static void loop_task_enqueue(struct loop *loop, struct loop_task *task, enum task_queue queue)
 {
 	if (task->queued)
 		return;
 	task->queued = true;
-	task->soon = soon;
-	TAILQ_INSERT_TAIL(soon ? &loop->soon : &loop->tasks, task, link);
+	task->queue = (uint8_t)queue;
+	TAILQ_INSERT_TAIL(&loop->queues[queue], task, link);
 }
 
 void loop_defer(struct loop *loop, struct loop_task *task)
 {
-	loop_task_enqueue(loop, task, false);
+	loop_task_enqueue(loop, task, QUEUE_TURN_END);
 }
 
 void loop_defer_soon(struct loop *loop, struct loop_task *task)
 {
-	loop_task_enqueue(loop, task, true);
+	loop_task_enqueue(loop, task, QUEUE_SOON);
+}
+
+void loop_defer_batched(struct loop *loop, struct loop_task *task)
+{
+	loop_task_enqueue(loop, task, QUEUE_BATCH);
 }
 
 void loop_undefer(struct loop *loop, struct loop_task *task)
@@ -177,32 +190,47 @@ void loop_undefer(struct loop *loop, struct loop_task *task)
 	if (!task->queued)
 		return;
 	task->queued = false;
-	TAILQ_REMOVE(task->soon ? &loop->soon : &loop->tasks, task, link);
+	TAILQ_REMOVE(&loop->queues[task->queue], task, link);
 }
 
-static void soon_run(struct loop *loop)
+/* The most urgent task in the queues up to `last`, or NULL. */
+static struct loop_task *loop_next_task(const struct loop *loop, enum task_queue last)
+{
+	for (unsigned queue = 0; queue <= last; queue++) {
+		if (!TAILQ_EMPTY(&loop->queues[queue]))
+			return TAILQ_FIRST(&loop->queues[queue]);
+	}
+	return NULL;
+}
+
+static void tasks_run(struct loop *loop, enum task_queue last)
 {
 	struct loop_task *task;
 
-	while ((task = TAILQ_FIRST(&loop->soon))) {
+	while ((task = loop_next_task(loop, last)) && task != &loop->turn_end) {
 		loop_undefer(loop, task);
 		task->fn(task->arg); /* may free the task */
 	}
+	if (last >= QUEUE_BATCH)
+		loop->batch_since = MONO_NEVER;
 }
 
-static void tasks_run(struct loop *loop)
+static void tasks_run_after_callback(struct loop *loop)
 {
-	struct loop_task *task;
-
-	soon_run(loop);
-	if (TAILQ_EMPTY(&loop->tasks))
+	tasks_run(loop, QUEUE_SOON);
+	if (TAILQ_EMPTY(&loop->queues[QUEUE_BATCH]))
 		return;
+	mono_t now = mono_read();
+	loop->batch_since = mono_min(loop->batch_since, now);
+	if (mono_diff_us(now, loop->batch_since) >= MAX_BATCH_US)
+		tasks_run(loop, QUEUE_BATCH);
+}
+
+static void tasks_run_at_turn_end(struct loop *loop)
+{
+	tasks_run(loop, QUEUE_BATCH);
 	loop_defer(loop, &loop->turn_end);
-	while ((task = TAILQ_FIRST(&loop->tasks)) != &loop->turn_end) {
-		loop_undefer(loop, task);
-		task->fn(task->arg); /* may free the task */
-		soon_run(loop);
-	}
+	tasks_run(loop, QUEUE_TURN_END);
 	loop_undefer(loop, &loop->turn_end);
 }
 
@@ -232,7 +260,7 @@ static void on_io_event(evutil_socket_t fd, short what, void *arg)
 	if (loop->current == io && (what & io->wanted & EV_WRITE))
 		io->on_writable(io->arg);
 	loop->current = NULL;
-	soon_run(loop);
+	tasks_run_after_callback(loop);
 }
 
 static void loop_io_unregister(struct loop_io *io)
@@ -339,8 +367,9 @@ int loop_new(const char *name, struct loop **ret_loop)
 	loop->wake_at = MONO_NEVER;
 	loop->clock = &loop->turn;
 	RB_INIT(&loop->timers);
-	TAILQ_INIT(&loop->tasks);
-	TAILQ_INIT(&loop->soon);
+	for (size_t i = 0; i < N_QUEUES; i++)
+		TAILQ_INIT(&loop->queues[i]);
+	loop->batch_since = MONO_NEVER;
 	*ret_loop = loop;
 	return 0;
 }
@@ -362,11 +391,12 @@ static int loop_run_once(struct loop *loop, mono_t limit)
 
 	MUST(!loop->turn.in_turn);
 	loop->turn = (struct turn_clock){ .in_turn = true };
-	if (!TAILQ_EMPTY(&loop->tasks) || !TAILQ_EMPTY(&loop->soon) || !wake_set(loop, limit))
+	if (loop_next_task(loop, QUEUE_TURN_END) || !wake_set(loop, limit))
 		flags |= EVLOOP_NONBLOCK;
 	int r = event_base_loop(loop->base, flags);
+	tasks_run(loop, QUEUE_BATCH);
 	timers_run(loop);
-	tasks_run(loop);
+	tasks_run_at_turn_end(loop);
 	/* A turn that never read the time has done almost no work. */
 	loop->lag_us = loop->turn.has_now ? mono_diff_us(mono_read(), loop->turn.now) : 0;
 	loop->turn.in_turn = false;

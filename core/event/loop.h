@@ -72,10 +72,14 @@ struct loop_task {
 	TAILQ_ENTRY(loop_task) link;
 	loop_fn fn;
 	void *arg;
-	bool queued, soon;
+	bool queued;
+	uint8_t queue; /* which one, while queued */
 };
 void loop_defer(struct loop *loop, struct loop_task *task); /* a queued task is not queued twice */
 /* Runs the task right after the current callback, for work that a peer waits for and that gains
  * nothing from batching. */
 void loop_defer_soon(struct loop *loop, struct loop_task *task);
+/* Runs the task after a few more callbacks, before this turn's timers and before the loop sleeps.
+ * For socket writes: several in a row cost less, because their code stays in the CPU's caches. */
+void loop_defer_batched(struct loop *loop, struct loop_task *task);
 void loop_undefer(struct loop *loop, struct loop_task *task);

@@ -332,6 +332,44 @@ static void what_is_soon_comes_before_the_next_callback(void **state)
 	}
 }
 
+static void batch_after_slow_work(void *arg)
+{
+	struct hurried *hurried = arg;
+	mono_t until = mono_add_ms(mono_read(), 1);
+
+	while (mono_before(mono_read(), until))
+		continue;
+	note_read(&hurried->io);
+	loop_defer_batched(hurried->io.loop, &hurried->later.task);
+}
+
+static void batch_waits_for_one_slow_callback_and_runs_before_timers(void **state)
+{
+	struct hurried all[5] = { 0 };
+	unsigned order = 0;
+	struct record timer = { .loop = *state, .order = &order };
+	char seen[] = "...........";
+
+	for (struct hurried *h = all; h < all + ARRAY_LEN(all); h++) {
+		h->io = h->later = timer;
+		h->later.task = (struct loop_task){ .fn = note_task, .arg = &h->later };
+		loop_io_init(&h->io.io, *state, eventfd(1, EFD_CLOEXEC), batch_after_slow_work,
+			     NULL, h);
+		assert_int_equal(loop_io_want(&h->io.io, true, false), 0);
+	}
+	loop_timer_init(&timer.timer, *state, note_timer, &timer);
+	loop_timer_set(&timer.timer, mono_read());
+	loop_turn(*state, 1000);
+	assert_int_equal(timer.place, 11);
+	for (struct hurried *h = all; h < all + ARRAY_LEN(all); h++) {
+		seen[h->io.place] = 'c';
+		seen[h->later.place] = 'b';
+		loop_io_stop(&h->io.io);
+		close(h->io.io.fd);
+	}
+	assert_string_equal(seen, ".ccbbccbbcb");
+}
+
 static void what_is_soon_needs_no_callback(void **state)
 {
 	struct record rec = { .loop = *state };
@@ -524,6 +562,7 @@ int main(void)
 		LOOP_TEST(task_deferred_by_a_task_waits_for_the_next_turn),
 		LOOP_TEST(what_is_soon_comes_before_the_next_callback),
 		LOOP_TEST(what_is_soon_needs_no_callback),
+		LOOP_TEST(batch_waits_for_one_slow_callback_and_runs_before_timers),
 		LOOP_TEST(task_may_take_another_back),
 		LOOP_TEST(callbacks_come_before_timers_before_tasks),
 		LOOP_TEST(io_says_only_what_is_wanted),
