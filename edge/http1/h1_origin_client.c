@@ -18,7 +18,8 @@
 
 enum {
 	MAX_READS = 4,
-	MAX_LAG_US = 5000, /* above this lag, one read: bulk must not delay small responses */
+	MAX_LAG_US = 5000,
+	SHORT_BODY_BLOCKS = 16,
 	MAX_WRITES = 4,
 	MAX_INTERIMS = 16,
 	FAR_MS = 3600 * 1000,
@@ -58,6 +59,7 @@ struct h1_client {
 	struct splice_pipe *pipe;  /* owned; filled but not yet delivered; NULL: none */
 	bool bulk;                 /* the last read returned at least a full block */
 	bool piped;                /* part of this body was spliced */
+	uint8_t n_full_reads;      /* saturates at SHORT_BODY_BLOCKS */
 	uint8_t n_interims;
 	bool got_bytes;  /* of a response */
 	bool keep_alive; /* the origin allows keep-alive */
@@ -83,7 +85,7 @@ static mono_t h1c_in_ms(const struct h1_client *client, int64_t ms)
 
 static void h1c_run_later(struct h1_client *client)
 {
-	loop_defer_soon(client->setup.loop, &client->task);
+	loop_defer_batched(client->setup.loop, &client->task);
 }
 
 /* Runs a callback. Yields false if the callback cancelled the client. */
@@ -406,6 +408,8 @@ static int h1c_read(struct h1_client *client, bool *ret_more)
 	if (!client->pipe) {
 		r = h1_in_read(&client->in, client->conn, client->state == STATE_HEAD, ret_more);
 		client->bulk = *ret_more;
+		if (*ret_more && client->n_full_reads < SHORT_BODY_BLOCKS)
+			client->n_full_reads++;
 		return r;
 	}
 	*ret_more = false;
@@ -440,11 +444,22 @@ static void h1c_on_input_end(struct h1_client *client, int r)
 	h1c_fail(client, REASON_ORIGIN_CLOSED);
 }
 
+/* While the loop lags, a long download gets one read per iteration, so that it does not delay other
+ * responses. Doing so for short bodies too would multiply the writes, and so prolong the lag. */
+static bool h1c_must_yield(const struct h1_client *client)
+{
+	bool is_long = client->n_full_reads == SHORT_BODY_BLOCKS ||
+		       client->head.body_length > (uint64_t)SHORT_BODY_BLOCKS * BLOCK_BYTES;
+
+	return is_long && loop_lag_us(client->setup.loop) > MAX_LAG_US;
+}
+
 static void h1c_on_readable(struct conn *conn, void *arg)
 {
 	struct h1_client *client = OBJ_CAST(struct h1_client, arg, H1_CLIENT_KIND);
-	int max_reads = loop_lag_us(client->setup.loop) > MAX_LAG_US ? 1 : MAX_READS;
-	bool more = true, filled = false;
+	/* The headers grow in transit, so MAX_READS blocks would no longer fit in one write. */
+	int max_reads = client->state == STATE_HEAD ? MAX_READS - 1 : MAX_READS;
+	bool more = true, has_read = false;
 
 	MUST(client->conn == conn);
 	for (int i = 0; i < max_reads && more; i++) {
@@ -462,15 +477,16 @@ static void h1c_on_readable(struct conn *conn, void *arg)
 			return;
 		}
 		client->got_bytes = true;
-		filled |= client->pipe != NULL;
+		has_read = true;
 		client->drained_at =
 			more || client->pipe ? MONO_NEVER : loop_now(client->setup.loop);
 		if (!h1c_find_heads(client) || !h1c_deliver_body(client))
 			return;
+		more = more && !h1c_must_yield(client);
 	}
-	/* A pipe is usually empty by the end of the loop iteration, and reading then resumes.
-	 * Leaving read interest on saves two system calls. */
-	if (!filled)
+	/* A full pipe or queue is usually empty by the end of the loop iteration, and reading then
+	 * resumes. Leaving read interest on until the next event saves two system calls. */
+	if (!has_read)
 		h1c_update_interest(client);
 	h1c_set_deadline(client);
 }

@@ -315,9 +315,13 @@ static bool h1s_find_head(struct h1_server *server)
 /* Reuses the connection, keeping the input that has already arrived. */
 static bool h1s_next_request(struct h1_server *server)
 {
+	MUST(chain_empty(&server->request->in.body) && !server->request->exchange);
+	h1s_set_state(server, H1_SERVER_HEAD);
+	if (!server->eof && h1_in_unread(&server->request->in).len == 0) {
+		h1s_enter_idle(server);
+		return true;
+	}
 	struct h1_in in = server->request->in; /* moved */
-
-	MUST(chain_empty(&in.body) && !server->request->exchange);
 	h1_in_init(&server->request->in, server->servers->factory->slab);
 	h1_request_free(server->request);
 	server->request = h1_request_new(server); /* usually the same struct, reinitialised */
@@ -328,7 +332,6 @@ static bool h1s_next_request(struct h1_server *server)
 	}
 	server->request->in = in;
 	server->request->pipelined = true;
-	h1s_set_state(server, H1_SERVER_HEAD);
 	return h1s_find_head(server);
 }
 
@@ -535,7 +538,7 @@ void h1_server_run_later(struct h1_request *request)
 	if (request->pipelined)
 		loop_defer(h1s_loop(request->server), &request->task);
 	else
-		loop_defer_soon(h1s_loop(request->server), &request->task);
+		loop_defer_batched(h1s_loop(request->server), &request->task);
 }
 
 void h1_server_run(void *arg)
