@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * h1_respond: the HTTP/1.1 responder. It queues output and sets flags; h1_server_run() writes,
- * reads and calls back at the end of the loop iteration.
+ * reads and calls back later in the loop iteration.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
