@@ -12,12 +12,14 @@ import time
 
 import edge_bench
 import production
-from servers import loader, meridian_specs, prepare_tls, read_spec, run, write_spec
+from servers import edit_spec, loader, meridian_specs, prepare_tls, read_spec, run, write_spec
 
 MAX_LOAD_S = 600
 # The harness's scenario on which each of ours is based. Its tls-handshake is not a full handshake, because wrk resumes sessions.
 BASES = {name: name for name in edge_bench.SCENARIOS if not name.startswith(("idle", "tls-handshake"))} | {
-    "tls-full-handshake": "tls-handshake", "tls-resumed-handshake": "tls-handshake", "production": "tls-proxy-1k"}
+    "tls-full-handshake": "tls-handshake", "tls-resumed-handshake": "tls-handshake", "production": "tls-proxy-1k",
+    "h1-file-1k": "h1-hit-1k", "h1-file-100k": "h1-hit-1k", "h1-file-10m": "h1-hit-1k", "tls-file-10m": "tls-hit-1k"}
+FILE_SIZES = {"1k": 1 << 10, "100k": 100 << 10, "10m": 10 << 20}
 
 
 class Wrk:
@@ -76,6 +78,15 @@ class H2load:
         return 1
 
 
+def serve_file(spec: dict, name: str) -> dict:
+    """Adds the static file /f/NAME to the edge or nginx."""
+    nginx = {"location /p/": "location /f/ { root @DIR@/www; sendfile on; tcp_nopush on; open_file_cache_valid 1s; } location /p/"}
+    edge = {"    routes:": "    routes:\n      - {path: {prefix: /f/}, files: {root: '@DIR@/www'}}"}
+    spec = edit_spec(spec, nginx if spec["name"].startswith("nginx") else edge)
+    spec["files"][f"www/f/{name}"] = "x" * FILE_SIZES[name]
+    return spec
+
+
 class Bench:
     scenarios = tuple(BASES)
 
@@ -102,6 +113,8 @@ class Bench:
             specs += [self.peer_spec(peer, f"{peer}-new.json", command) for command in newer if command]
         if scenario == "h1-proxy-1k":
             specs.append(read_spec(self.args.harness / "edge/targets/floor.json"))
+        if file := scenario.partition("-file-")[2]:
+            return [serve_file(spec, file) for spec in specs if not spec["name"].startswith("haproxy")]
         return [production.configure(spec) for spec in specs] if scenario == "production" else specs
 
     def start(self, spec: dict, scenario: str, stack: contextlib.ExitStack) -> edge_bench.Target:
@@ -116,6 +129,8 @@ class Bench:
 
     def load(self, target: edge_bench.Target, scenario: str, stack: contextlib.ExitStack) -> Wrk | H2load:
         tool, listener, path, extra = edge_bench.SCENARIOS[BASES[scenario]]
+        if file := scenario.partition("-file-")[2]:
+            path, extra = f"/f/{file}", {"connections": 4 if file == "10m" else 64}
         url = f"{listener}://127.0.0.1:{target.ports[listener]}{path}"
         if tool == "h2load" or scenario == "tls-full-handshake":
             return H2load(target.name, url, handshakes=tool != "h2load")

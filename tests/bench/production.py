@@ -5,15 +5,16 @@ The edge is also in a cluster with a GTM. Each peer uses its cheapest usual mean
 with a map. The rate limit counts every request, but is too high to refuse one."""
 import contextlib
 import pathlib
-import re
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.request
 
 import edge_bench
-from servers import edit_spec, run
+from servers import HERE, edit_spec, run
+
+sys.path.append(str(HERE.parent / "e2e"))
+from wait import until  # noqa: E402
 
 PREFIXES = [f"/p/app{number}/" for number in range(1000)]
 RATE = 1000000
@@ -86,13 +87,12 @@ dns:
 
 def check(target: edge_bench.Target) -> None:
     """Waits until the proxy serves metrics and has logged the first request, and until an edge has joined the cluster."""
-    opener, deadline = urllib.request.build_opener(urllib.request.ProxyHandler({})), time.monotonic() + 20
-    while True:
-        metrics = opener.open(f"http://127.0.0.1:{target.ports['admin']}/metrics", timeout=20).read().decode()
-        members = sum(map(int, re.findall(r'^meridian_cluster_members\{.*"alive".*\} (\d+)', metrics, re.M)))
-        is_logged = any("GET /p/1k" in path.read_text() for path in target.dir.glob("*.log"))
-        if is_logged and (members == 2 or not target.name.startswith("meridian")):
-            return
-        if time.monotonic() > deadline:
-            sys.exit(f"{target.name}: " + ("did not join the cluster" if is_logged else "wrote no access log"))
-        time.sleep(0.1)
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+    def metrics() -> str:
+        return opener.open(f"http://127.0.0.1:{target.ports['admin']}/metrics", timeout=20).read().decode()
+
+    until(metrics, f"{target.name} serves metrics")
+    until(lambda: any("GET /p/1k" in path.read_text() for path in target.dir.glob("*.log")), f"{target.name} writes an access log")
+    if target.name.startswith("meridian"):
+        until(lambda: 'meridian_cluster_members{state="alive"} 2' in metrics(), "the edge has joined the cluster")

@@ -8,7 +8,6 @@ one that is idle.
 Ours beside HAProxy in `mode tcp`, one thread each, in turns; the median of the rounds. Client and server are
 this script's, on the same machine, and not counted."""
 import argparse
-import os
 import pathlib
 import socket
 import ssl
@@ -18,12 +17,13 @@ import sys
 import tempfile
 import threading
 
+import paired
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from cluster import free_port  # noqa: E402
 from tcp_site import Server  # noqa: E402
 from wait import until  # noqa: E402
 
-TICK_S = 1 / os.sysconf("SC_CLK_TCK")
 PIECE, IDLE = bytes(1 << 20), 1500
 
 
@@ -66,8 +66,7 @@ class Proxy:
         return True
 
     def cpu_s(self) -> float:
-        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) * TICK_S
+        return paired.cpu_ns([self.process.pid]) / 1e9
 
     def memory_kib(self) -> int:
         status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
@@ -200,9 +199,9 @@ def cell(values: list[float]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("edge")
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--connections", type=int, default=8000)
-    parser.add_argument("--gigabytes", type=int, default=2)
+    parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--connections", type=int, default=400)
+    parser.add_argument("--gigabytes", type=int, default=1)
     args = parser.parse_args()
     server, keeper = Server(serve), Keeper()
     with tempfile.TemporaryDirectory() as name:
@@ -219,6 +218,10 @@ def main() -> None:
     print("| | " + " | ".join(found) + " |\n" + "| --- " * (1 + len(found)) + "|")
     for who in proxies:
         print(f"| {who} | " + " | ".join(cell(values[who]) for values in found.values()) + " |")
+    for peer in ("HAProxy", "HAProxy, splice-auto"):
+        ratios = (paired.ratio_text(values["ours"], values[peer]) if len(values[peer]) >= paired.MIN_ROUNDS else ""
+                  for values in found.values())
+        print(f"| ratio to {peer} | " + " | ".join(ratios) + " |")
 
 
 if __name__ == "__main__":
