@@ -62,7 +62,8 @@ def count_instructions(bench, spec: dict, scenario: str) -> float:
     """User-space instructions per request, by callgrind, because many virtual machines have no hardware counters."""
     with contextlib.ExitStack() as stack:
         dumps = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-")))
-        dumps.chmod(0o1777)  # nginx's worker changes its user
+        if spec["name"].startswith("nginx"):  # vgdb cannot reach a worker that has changed its user
+            spec = edit_spec(spec, {"worker_processes 1;": "master_process off;"})
         if spec["name"].startswith("meridian"):
             spec = edit_spec(spec, {"log:": "process: {sandbox: 'off'}\nlog:"})  # it would stop valgrind
         valgrind = ["valgrind", "--tool=callgrind", "--trace-children=yes", "--instr-atstart=no", f"--callgrind-out-file={dumps}/%p"]

@@ -10,7 +10,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 
 def run(*command: object, cwd: pathlib.Path | None = None) -> str:
-    done = subprocess.run([str(word) for word in command], cwd=cwd, capture_output=True, text=True)
+    done = subprocess.run([str(word) for word in command], cwd=cwd, capture_output=True, text=True, timeout=120)
     if done.returncode:
         sys.exit(f"{command[0]} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
     return done.stdout
