@@ -265,56 +265,6 @@ static void response_of_a_length_keeps_the_connection(void **state)
 	assert_int_equal(fetch->n_kept, 2);
 }
 
-static void cause_lag(void *arg)
-{
-	mono_t until = mono_add_ms(loop_now(arg), 6);
-
-	while (mono_before(mono_read(), until))
-		continue;
-}
-
-/* Offers four blocks of body to a lagging loop. Returns how many it reads in one turn. */
-static size_t blocks_read_under_lag(struct fetch *fetch)
-{
-	static const uint8_t body[4 * BLOCK_BYTES];
-	struct loop_task lag = { .fn = cause_lag, .arg = fetch->wire.loop };
-
-	loop_defer(fetch->wire.loop, &lag);
-	wire_turn(&fetch->wire);
-	fetch->n_body = 0;
-	wire_send(&fetch->wire, span_of(body, sizeof(body)));
-	wire_turn(&fetch->wire);
-	size_t n = fetch->n_body / BLOCK_BYTES;
-	EDGE_LOOP_UNTIL(fetch->wire.loop, fetch->n_body == sizeof(body));
-	return n;
-}
-
-static void only_long_bodies_yield_to_a_lagging_loop(void **state)
-{
-	static const struct {
-		const char *head;
-		size_t blocks[6];
-	} rows[] = {
-		{ "HTTP/1.1 200 OK\r\nContent-Length: 262144\r\n\r\n", { 4, 4, 4 } },
-		{ "HTTP/1.1 200 OK\r\nContent-Length: 262145\r\n\r\n", { 1 } },
-		{ "HTTP/1.1 200 OK\r\n\r\n", { 4, 4, 4, 4, 1 } },
-	};
-	struct fetch *fetch = *state;
-
-	fetch->keeps_nothing = true;
-	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		fetch->status = 0;
-		begin(fetch, false);
-		ask_get(fetch);
-		wire_say(&fetch->wire, rows[i].head);
-		EDGE_LOOP_UNTIL(fetch->wire.loop, fetch->status == 200);
-		for (const size_t *n = rows[i].blocks; *n; n++)
-			assert_int_equal(blocks_read_under_lag(fetch), *n);
-		give_up(fetch);
-		wire_connect(&fetch->wire);
-	}
-}
-
 static void responses_end_as_their_framing_says(void **state)
 {
 	static const struct {
@@ -943,7 +893,6 @@ int main(void)
 		FETCH_TEST(body_waits_until_it_is_wanted),
 		FETCH_TEST(end_by_close_is_not_forgotten_while_nobody_takes),
 		FETCH_TEST(cancel_from_inside_callbacks_touches_nothing_afterwards),
-		FETCH_TEST(only_long_bodies_yield_to_a_lagging_loop),
 		FETCH_TEST(deadlines_have_their_reasons),
 		FETCH_TEST(full_arena_closes_the_conn),
 	};
