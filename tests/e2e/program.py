@@ -13,7 +13,7 @@ import yaml
 from crashes import Child, describe, reports_in
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-BIN = pathlib.Path(os.environ.get("MERIDIAN_BIN", ROOT / "build/release/bin"))
+BIN = pathlib.Path(os.environ.get("MERIDIAN_BIN", ROOT / "build/release/bin")).absolute()
 READY_S = 120
 STOP_S = 60
 GRACE_S = 1  # between the first SIGTERM and the second, which skips the rest of the drain
