@@ -6,6 +6,7 @@
 
 #include "cluster/agent/cluster.h"
 #include "cluster/records/config_drift.h"
+#include "cluster/records/region_rtt_record.h"
 #include "core/base/obj.h"
 
 enum { ID_TEXT_MAX = 2 * MEMBER_ID_BYTES + 1 };
@@ -62,6 +63,18 @@ static json_t *member_roles_json(unsigned roles)
 	return list;
 }
 
+static json_t *region_rtts_json(struct span record)
+{
+	json_t *json = json_object();
+	struct region_rtts rtts;
+
+	region_rtts_unpack(record, &rtts);
+	for (size_t i = 0; i < rtts.n; i++)
+		json_object_setn_new(json, (const char *)rtts.rows[i].region.at,
+				     rtts.rows[i].region.len, json_integer(rtts.rows[i].ms));
+	return json;
+}
+
 static json_t *member_json(const struct view_member *member)
 {
 	char id[ID_TEXT_MAX], gossip[ADDR_TEXT_MAX];
@@ -97,6 +110,9 @@ static json_t *member_json(const struct view_member *member)
 	json_object_set_new(json, "open_connections", json_integer(member->open_connections));
 	if (member->busy_permille != 0)
 		json_object_set_new(json, "busy_permille", json_integer(member->busy_permille));
+	if (member->records[RECORD_REGION_RTTS].len)
+		json_object_set_new(json, "region_rtt_ms",
+				    region_rtts_json(member->records[RECORD_REGION_RTTS]));
 	json_object_set_new(json, "services", member_services_json(member));
 	return json;
 }

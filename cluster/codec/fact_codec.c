@@ -32,7 +32,8 @@ bool fact_is_allowed(uint32_t key, unsigned roles)
 	    key == fact_record_key(RECORD_CONFIG) || key == fact_record_key(RECORD_ROLLOUT) ||
 	    key == fact_record_key(RECORD_FORGOTTEN))
 		return true;
-	if (key == FACT_RECORDS + RECORD_RESCUE_ROUTES)
+	if (key == FACT_RECORDS + RECORD_RESCUE_ROUTES ||
+	    key == fact_record_key(RECORD_REGION_RTTS))
 		return (roles & ROLE_EDGE) != 0;
 	if (fact_is_record(key))
 		return key == FACT_RECORDS + RECORD_PROBE_RESULTS || (roles & ROLE_GTM) != 0;

@@ -102,6 +102,7 @@ enum record_kind {
 	RECORD_ROLLOUT,        /* any member's: its revision, and its part in a rollout */
 	RECORD_TOKENS,         /* join tokens, without their secrets */
 	RECORD_FORGOTTEN,      /* any member's: dead members that an operator has removed */
+	RECORD_REGION_RTTS,    /* an edge's: its round-trip times to other regions */
 	N_RECORD_KINDS,
 };
 enum {

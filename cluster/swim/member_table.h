@@ -28,12 +28,12 @@ struct member {
 	mono_t revived_at;
 	uint64_t past_generation;
 	bool is_self;
+	uint32_t srtt_us; /* of pings, at most 10 s; 0: not measured */
 
 	/* Private to cluster/swim. */
 	uint8_t certificate[SWIM_MAX_CERTIFICATE_BYTES];
-	void *key;        /* from swim_env.key_open(); owned */
-	uint64_t hash;    /* its contribution to its bucket's hash */
-	uint32_t srtt_us; /* 0: not measured */
+	void *key;     /* from swim_env.key_open(); owned */
+	uint64_t hash; /* its contribution to its bucket's hash */
 	uint32_t rttvar_us;
 	uint32_t sync_stamp;
 	uint64_t met_in_step;
