@@ -57,20 +57,16 @@ static uint8_t *append_ranking(uint8_t *next, region_set *left, struct span orde
 	return next;
 }
 
-void flow_planned_order(const struct geo_baseline *baseline, region_set regions,
+void flow_planned_order(const struct region_latency *latency, region_set regions,
 			const uint8_t *ranking, uint8_t *ret_order)
 {
-	size_t n = baseline->n_regions, n_kept = 0;
+	size_t n = latency->n_regions, n_kept = 0;
 	region_set left = ~(region_set)0;
 
 	for (int n_found = 0; n_kept < n && n_found < 2; n_kept++)
 		n_found += (regions & region_bit(ranking[n_kept])) != 0;
 	uint8_t *next = append_ranking(ret_order, &left, span_of(ranking, n_kept));
-	(void)append_ranking(next, &left,
-			     span_of(baseline->places[ranking[0]].known
-					     ? baseline->path_neighbours[ranking[0]]
-					     : ranking,
-				     n));
+	(void)append_ranking(next, &left, span_of(latency->neighbours[ranking[0]], n));
 }
 
 static void add_flow_class(struct flow_model *flow, region_set regions, struct span first,
@@ -109,7 +105,7 @@ static void add_expected_classes(struct flow_model *flow, const struct steer_con
 
 void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 	       const struct steer_service_conf *service, region_set known,
-	       const struct client_mix *mix, bool is_planned)
+	       const struct client_mix *mix, const struct region_latency *planned)
 {
 	const struct steer_name_conf *name = service->lead;
 	double of_home[STEER_MAX_REGIONS] = { 0 };
@@ -128,9 +124,8 @@ void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 	for (size_t i = 0; regions && steer_is_by_distance(name) && i < mix->n; i++) {
 		struct client_class class = mix->classes[i];
 
-		if (is_planned)
-			flow_planned_order(conf->baseline, regions, mix->classes[i].order,
-					   class.order);
+		if (planned)
+			flow_planned_order(planned, regions, mix->classes[i].order, class.order);
 		add_flow_class(flow, regions, span_of(class.order, conf->n_regions), SPAN_NONE,
 			       class.weight);
 	}

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "gtm/policy/steer_conf.h"
+#include "gtm/proximity/region_latency.h"
 #include "gtm/proximity/rtt_store.h"
 
 struct admit_shares {
@@ -39,15 +40,15 @@ struct flow_model {
 	size_t n_classes, n_regions;
 	region_set standby; /* of the service's lead name */
 };
-/* Models a service that has a steered name, in those of its regions that are in `known`. With
- * `is_planned`, measured clients have the order of flow_planned_order(). */
+/* Models a service that has a steered name, in those of its regions that are in `known`. Unless
+ * `planned` is NULL, measured clients have the order of flow_planned_order(). */
 void flow_init(struct flow_model *flow, const struct steer_conf *conf,
 	       const struct steer_service_conf *service, region_set known,
-	       const struct client_mix *mix, bool is_planned);
+	       const struct client_mix *mix, const struct region_latency *planned);
 /* The order of all regions under a spill plan: `ranking` up to the second that is in `regions`,
- * then by the length of the backbone path. Unlike a ranking, it does not change when clients that
+ * then by their RTT from the first. Unlike a ranking, it does not change when clients that
  * spill over measure a distant region. */
-void flow_planned_order(const struct geo_baseline *baseline, region_set regions,
+void flow_planned_order(const struct region_latency *latency, region_set regions,
 			const uint8_t *ranking, uint8_t *ret_order);
 /* The most common ranking among the clients of `home`; empty if the region is not in the model. */
 struct span flow_order_of(const struct flow_model *flow, uint8_t home);

@@ -241,6 +241,7 @@ size_t planner_add_rtts(struct planner *planner, const char *region, const struc
 
 static void merge_peer_records(struct planner *planner, const struct view *view, mono_t now)
 {
+	planner->count.peer_differs = false;
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *peer = &view->members[i];
 
@@ -283,7 +284,6 @@ static void review_distances(struct planner *planner, struct steer_time moment)
 	if (r < 0)
 		LOG_ERROR("steer.map", kv_err(r),
 			  kv_str("then", "the previous rankings stay in use"));
-	planner_count_clients(planner, moment);
 }
 
 /* ---- a step ---- */
@@ -356,8 +356,13 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 
 	if (is_period)
 		planner->period_at = mono_add_ms(moment.now, rules->room.period_ms);
-	if (is_period || slot != planner->slot)
+	bool is_count_due = client_count_advance(&planner->count, moment.wall_ms);
+	if (is_period || is_count_due || slot != planner->slot) {
 		review_distances(planner, moment);
+		planner_count_clients(planner, view, is_count_due);
+	}
+	if (was_cut_off && !planner->partition.is_cut_off)
+		planner->count.slot = PROVISIONAL_COUNT;
 	planner->slot = slot;
 
 	bool is_due = record_admission(planner, moment.now) || is_period ||
@@ -366,7 +371,7 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 	if (is_due && !planner->partition.is_cut_off)
 		plan_spillover(planner, moment.now);
 	planner_assign(planner, moment.now);
-	if (is_due || planner->has_new_forward)
+	if (is_due || is_count_due || planner->has_new_forward)
 		write_planner_records(planner, moment.now);
 	r = planner_decide(planner);
 	if (r >= 0)

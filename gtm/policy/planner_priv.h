@@ -47,6 +47,16 @@ struct region_utilization {
 	bool has_capacity;
 };
 
+/* When `mix` and `cohorts` were built. Wall-clock time is divided into slots. */
+enum { PROVISIONAL_COUNT = 0 }; /* as a slot: other GTMs may have had other measurements */
+struct client_count {
+	int64_t slot, current_slot;
+	size_t n_networks;
+	bool is_in_use;       /* by a spill plan */
+	bool peer_differs;    /* in this step, another GTM's plans use another count */
+	uint32_t n_differing; /* consecutive slots that started with `peer_differs` */
+};
+
 struct planner {
 	const struct steer_conf *conf;
 	struct rtt_store *rtts; /* a reference */
@@ -68,8 +78,7 @@ struct planner {
 	uint64_t overrides_sent;             /* the revision in the last record */
 	struct client_mix mix;
 	struct cohorts *cohorts; /* a reference; NULL: no client is measured */
-	int64_t counted_slot;    /* when these two were built */
-	size_t n_counted;        /* and from how many networks */
+	struct client_count count;
 	struct spill_plans plans;
 	mono_t hash_until;      /* no plans until then, because a peer supports none */
 	struct flow_model flow; /* of the current service */
@@ -148,8 +157,10 @@ bool record_admission(struct planner *planner, mono_t now);
 void plan_spillover(struct planner *planner, mono_t now);
 void update_checkpoints(struct planner *planner, bool was_cut_off, mono_t now);
 
-/* Rebuilds `mix` and `cohorts` when they are due. */
-void planner_count_clients(struct planner *planner, struct steer_time moment);
+/* Returns true if a slot has started in which a new count is due. */
+bool client_count_advance(struct client_count *count, int64_t wall_ms);
+/* Rebuilds `mix` and `cohorts` if that is due, or if many networks are new. `view` may be NULL. */
+void planner_count_clients(struct planner *planner, const struct view *view, bool is_due);
 /* Takes them over from a planner with the same RTT store, so that a reload moves no client. */
 void planner_inherit_clients(struct planner *planner, const struct planner *before);
 bool planner_wants_plan(const struct planner *planner, const struct planner_service *service,

@@ -14,10 +14,10 @@
 enum {
 	ALL_UNITS = 1 << 30, /* the service's demand */
 	COST_PER_MS = 1024,
-	MOVE_MS = 10,      /* leaving home counts as this much latency, which limits churn */
-	EXCHANGE_MS = 25,  /* a network that would lose more rarely makes way for spillover */
-	DOUBLING_MS = 200, /* a loss of this size counts twice: two short detours beat a long one */
-	HEAVY_PERMILLE = 950, /* a region that admits fewer of its own clients sheds heavily */
+	MOVE_MS = 20,     /* making way for spillover must save this much, which limits churn */
+	EXCHANGE_MS = 25, /* a network that would lose more must save FAR_MOVE_MS */
+	FAR_MOVE_MS = 200,
+	HEAVY_PERMILLE = 980, /* a region that admits fewer of its own clients sheds heavily */
 	ORDER_WEIGHT = 30,
 	LAST_RESORT_MS = 16000,
 };
@@ -121,15 +121,13 @@ static float least_loss_ms(const struct cohort *cohort, region_set regions, uint
 static float move_cost_ms(const struct plan_draft *draft, uint8_t home, uint8_t region,
 			  float loss_ms, float least_ms)
 {
-	float ms = loss_ms * (1 + loss_ms / DOUBLING_MS);
-
 	if (region == home)
 		return 0;
 	if (is_shedding_heavily(draft, region))
 		return LAST_RESORT_MS;
 	if (is_shedding_heavily(draft, home))
-		return ms + ORDER_WEIGHT * least_ms;
-	return ms + (float)(loss_ms > EXCHANGE_MS ? DOUBLING_MS : MOVE_MS);
+		return loss_ms + ORDER_WEIGHT * least_ms;
+	return loss_ms + (float)(loss_ms > EXCHANGE_MS ? FAR_MOVE_MS : MOVE_MS);
 }
 
 /* A fixed fraction of a millisecond breaks ties, so that similar inputs give similar plans. */

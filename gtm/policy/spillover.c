@@ -478,7 +478,7 @@ bool planner_model(struct planner *planner, const struct planner_service *servic
 {
 	if (service->conf->lead)
 		flow_init(&planner->flow, planner->conf, service->conf, service->known,
-			  &planner->mix, false);
+			  &planner->mix, NULL);
 	return service->conf->lead;
 }
 
@@ -494,7 +494,7 @@ static bool model_spillover(struct planner *planner, const struct planner_servic
 	bool is_planned = planner_wants_plan(planner, service, now);
 
 	flow_init(&planner->flow, planner->conf, service->conf, service->known, &planner->mix,
-		  is_planned);
+		  is_planned ? &planner->cohorts->latency : NULL);
 	return is_planned;
 }
 

@@ -73,6 +73,8 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 	record.n_regions = conf->n_regions;
 	record.services = rows;
 	record.has_supports_plans = record.supports_plans = true;
+	record.has_count_slot = planner->count.is_in_use;
+	record.count_slot = planner->count.slot;
 	EACH_SERVICE (planner, service) {
 		struct admission_row *entry = &all[record.n_services];
 
@@ -179,6 +181,8 @@ void planner_merge_admission(struct planner *planner, struct span record, mono_t
 		return;
 	if (!from->supports_plans)
 		planner->hash_until = mono_add_ms(now, OLD_PEER_MS);
+	planner->count.peer_differs |=
+		from->has_count_slot && from->count_slot != planner->count.slot;
 	for (size_t i = 0; i < from->n_regions; i++)
 		regions[i] = baseline_region(planner->conf->baseline, pb_span(&from->regions[i]));
 	for (size_t i = 0; i < from->n_services; i++) {

@@ -11,26 +11,49 @@
 #include "core/log/log.h"
 
 enum {
-	CLIENT_COUNT_MS = 5 * 60 * 1000,
+	COUNT_SLOT_MS = 30 * 1000,
+	COUNT_EVERY_SLOTS = 10,
+	MAX_KEPT_SLOTS = 120,
+	MAX_RECOUNTS = 3,       /* for a peer whose count differs: its clock may be wrong */
 	CAP_STEP_PERMILLE = 50, /* so that a ramp does not need a new plan every second */
 };
 #define DEMAND_TOLERANCE 0.3  /* every change of an agreed demand moves clients */
 #define LEAST_AT_HOME    0.75 /* of the clients that the limit admits */
 
-void planner_count_clients(struct planner *planner, struct steer_time moment)
+/* A new count moves clients between full regions for little gain, so it is postponed while a plan
+ * is in use. GTMs whose counts differ all count again when the next slot starts. */
+bool client_count_advance(struct client_count *count, int64_t wall_ms)
 {
-	size_t n_networks = rtt_store_counts(planner->rtts).n_networks;
-	int64_t slot = moment.wall_ms / CLIENT_COUNT_MS;
-	struct cohorts *cohorts = NULL;
+	int64_t slot = wall_ms / COUNT_SLOT_MS, before = count->current_slot;
 
+	if (slot == before)
+		return false;
+	count->current_slot = slot;
+	count->n_differing = count->peer_differs ? count->n_differing + 1 : 0;
+	if (count->slot == PROVISIONAL_COUNT ||
+	    (count->peer_differs && count->n_differing <= MAX_RECOUNTS))
+		return true;
+	return slot / COUNT_EVERY_SLOTS != before / COUNT_EVERY_SLOTS &&
+	       (!count->is_in_use || count->peer_differs ||
+		llabs(slot - count->slot) >= MAX_KEPT_SLOTS);
+}
+
+void planner_count_clients(struct planner *planner, const struct view *view, bool is_due)
+{
+	struct client_count *count = &planner->count;
+	size_t n_networks = rtt_store_counts(planner->rtts).n_networks;
 	/* A GTM that has just started does not wait for the next slot. */
-	if (slot == planner->counted_slot &&
-	    n_networks <= planner->n_counted + planner->n_counted / 8)
+	bool has_grown = n_networks > count->n_networks + count->n_networks / 8;
+	struct cohorts *cohorts = NULL;
+	struct region_latency latency;
+
+	if (!is_due && !has_grown)
 		return;
-	planner->counted_slot = slot;
-	planner->n_counted = n_networks;
+	count->slot = has_grown ? PROVISIONAL_COUNT : count->current_slot;
+	count->n_networks = n_networks;
 	client_mix_count(&planner->mix, planner->conf->baseline, planner->rtts);
-	int r = planner->mix.n ? cohorts_new(planner->rtts, planner->conf->n_regions, &cohorts) : 0;
+	region_latency_init(&latency, planner->conf->baseline, view);
+	int r = planner->mix.n ? cohorts_new(planner->rtts, &latency, &cohorts) : 0;
 	if (r < 0)
 		LOG_ERROR("steer.map", kv_err(r),
 			  kv_str("then", "a hash selects the clients that spill over"));
@@ -42,8 +65,7 @@ void planner_inherit_clients(struct planner *planner, const struct planner *befo
 {
 	planner->mix = before->mix;
 	planner->cohorts = cohorts_ref(before->cohorts);
-	planner->counted_slot = before->counted_slot;
-	planner->n_counted = before->n_counted;
+	planner->count = before->count;
 }
 
 static struct spill_plan *find_spill_plan(const struct planner *planner,
@@ -94,7 +116,7 @@ static struct spill_plan *current_spill_plan(struct planner *planner,
 		return plan;
 	}
 	flow_init(&planner->flow, planner->conf, service->conf, service->known, &planner->mix,
-		  true);
+		  &planner->cohorts->latency);
 	int r = spill_plan_new(&input, &planner->flow, &plan);
 	if (r < 0)
 		LOG_ERROR("steer.map", kv_err(r),
@@ -162,6 +184,7 @@ void planner_assign(struct planner *planner, mono_t now)
 	}
 	spill_plans_fini(&planner->plans);
 	planner->plans = plans;
+	planner->count.is_in_use = plans.n > 0;
 }
 
 void planner_add_flows(struct planner *planner, const struct planner_service *service,

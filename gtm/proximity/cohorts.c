@@ -24,6 +24,7 @@ struct member_draft {
 };
 
 struct cohorts_draft {
+	const struct region_latency *latency;
 	size_t n_regions, member_bytes;
 	struct buf members;
 	net_key wide;      /* the /20 or /40 that is being summed */
@@ -77,12 +78,29 @@ static void flush_member_sums(struct cohorts_draft *draft)
 	}
 }
 
+/* The path to an unknown region is assumed to lead through the best of the known ones. */
+static void estimate_added_ms(const struct region_latency *latency, const uint8_t *known_ms,
+			      uint8_t *ret_ms)
+{
+	memcpy(ret_ms, known_ms, latency->n_regions);
+	for (size_t via = 0; via < latency->n_regions; via++) {
+		if (known_ms[via] == ADDED_MS_UNKNOWN)
+			continue;
+		for (size_t to = 0; to < latency->n_regions; to++) {
+			int ms = known_ms[via] + latency->ms[via][to];
+
+			if (known_ms[to] == ADDED_MS_UNKNOWN && ms < ret_ms[to])
+				ret_ms[to] = (uint8_t)ms;
+		}
+	}
+}
+
 /* The store yields the networks of a /20 or /40 consecutively. */
 static void sum_network(const struct rtt_network *network, void *arg)
 {
 	struct cohorts_draft *draft = arg;
 	struct member_sum *sum = &draft->sums[network->rankings[0]];
-	const uint8_t *added_ms = rtt_network_added_ms(network, draft->n_regions);
+	uint8_t added_ms[PROX_MAX_REGIONS];
 
 	if (!network->weight || net_width_of(network->key) == NET_WIDEST)
 		return;
@@ -91,6 +109,8 @@ static void sum_network(const struct rtt_network *network, void *arg)
 	draft->wide = net_widen(network->key, NET_WIDE);
 	draft->firsts |= region_bit(network->rankings[0]);
 	sum->weight += network->weight;
+	estimate_added_ms(draft->latency, rtt_network_added_ms(network, draft->n_regions),
+			  added_ms);
 	for (size_t i = 0; i < draft->n_regions; i++)
 		sum->added_ms[i] += (uint64_t)network->weight * added_ms[i];
 }
@@ -172,17 +192,21 @@ static int finish_cohorts(struct cohorts_draft *draft, struct cohorts **ret_coho
 	snapshot_init(&cohorts->snapshot, free_cohorts);
 	cohorts->n_members = n_members;
 	cohorts->n = n;
+	cohorts->latency = *draft->latency;
 	fill_cohorts(cohorts, draft);
 	*ret_cohorts = TAKE(cohorts);
 	return 0;
 }
 
-int cohorts_new(const struct rtt_store *rtts, size_t n_regions, struct cohorts **ret_cohorts)
+int cohorts_new(const struct rtt_store *rtts, const struct region_latency *latency,
+		struct cohorts **ret_cohorts)
 {
+	const size_t n_regions = latency->n_regions;
 	CLEANUP(free_drop) struct cohorts_draft *draft = calloc(1, sizeof(*draft));
 
 	if (!draft)
 		return err_new(-ENOMEM);
+	draft->latency = latency;
 	draft->n_regions = n_regions;
 	draft->member_bytes = sizeof(struct member_draft) + (n_regions + 7) / 8 * 8;
 	buf_init(&draft->members, (rtt_store_counts(rtts).n_networks + 1) * draft->member_bytes);

@@ -9,6 +9,7 @@
  */
 #pragma once
 
+#include "gtm/proximity/region_latency.h"
 #include "gtm/proximity/rtt_store.h"
 
 enum { MAX_COHORTS = 2048, COHORT_POSITIONS = 1 << 15 };
@@ -22,13 +23,15 @@ struct cohort {
 
 struct cohorts {
 	struct snapshot snapshot;
+	struct region_latency latency; /* from which unmeasured paths were estimated */
 	struct cohort_member *members; /* owned; sorted by key */
 	size_t n_members, n;
 	struct cohort all[];
 };
 
 /* Errors: -ENOMEM. */
-int cohorts_new(const struct rtt_store *rtts, size_t n_regions, struct cohorts **ret_cohorts);
+int cohorts_new(const struct rtt_store *rtts, const struct region_latency *latency,
+		struct cohorts **ret_cohorts);
 struct cohorts *cohorts_ref(struct cohorts *cohorts); /* both accept NULL */
 void cohorts_unref(struct cohorts *cohorts);
 

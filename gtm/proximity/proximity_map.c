@@ -331,35 +331,6 @@ static void rank_neighbours(struct geo_baseline *baseline, size_t from)
 	}
 }
 
-/* Cables connect populated places, so Europe reaches Korea by way of India, not across Siberia. The
- * path with the least sum of squared hop lengths prefers such short hops (Bellman-Ford). */
-static void trace_backbone_paths(struct geo_baseline *baseline, size_t from)
-{
-	double km[PROX_MAX_REGIONS] = { 0 }, squares[PROX_MAX_REGIONS] = { 0 };
-	size_t n = baseline->n_regions;
-
-	for (size_t i = 0; i < n; i++) {
-		km[i] = (double)baseline->km[from][i];
-		squares[i] = km[i] * km[i];
-	}
-	for (bool has_changed = true; has_changed;) {
-		has_changed = false;
-		for (size_t i = 0; i < n * n; i++) {
-			size_t via = i / n, to = i % n;
-			double hop_km = (double)baseline->km[via][to];
-
-			if (hop_km < 0 || squares[via] + hop_km * hop_km >= squares[to])
-				continue;
-			squares[to] = squares[via] + hop_km * hop_km;
-			km[to] = km[via] + hop_km;
-			has_changed = true;
-		}
-	}
-	place_order(km, n, baseline->path_neighbours[from]);
-	for (size_t i = 0; i < n; i++)
-		baseline->path_km[from][i] = (float)km[i];
-}
-
 static uint64_t baseline_fingerprint(const struct geo_baseline *baseline)
 {
 	uint64_t fingerprint = (baseline->geo ? geo_trees(baseline->geo).fingerprint : 0) +
@@ -385,8 +356,6 @@ int baseline_init(struct geo_baseline *baseline)
 {
 	for (size_t i = 0; i < baseline->n_regions; i++)
 		rank_neighbours(baseline, i);
-	for (size_t i = 0; i < baseline->n_regions; i++)
-		trace_backbone_paths(baseline, i);
 	baseline->fingerprint = baseline_fingerprint(baseline);
 	return err_pass(prox_map_new(baseline->geo, baseline->n_regions, baseline->pins,
 				     baseline->n_pins, &baseline->map));

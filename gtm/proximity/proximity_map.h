@@ -89,10 +89,7 @@ struct geo_baseline {
 	/* Set by baseline_init(). */
 	float km[PROX_MAX_REGIONS][PROX_MAX_REGIONS];           /* between regions; < 0: unknown */
 	uint8_t neighbours[PROX_MAX_REGIONS][PROX_MAX_REGIONS]; /* itself, then the nearest first */
-	/* The same along the likely backbone path, which leads through the regions in between. */
-	float path_km[PROX_MAX_REGIONS][PROX_MAX_REGIONS];
-	uint8_t path_neighbours[PROX_MAX_REGIONS][PROX_MAX_REGIONS];
-	struct prox_map *map; /* a reference */
+	struct prox_map *map;                                   /* a reference */
 	uint64_t fingerprint; /* equal for baselines that can share measurements */
 };
 

@@ -14,11 +14,10 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "gtm/proximity/region_latency.h"
 
-/* Two speeds relate distance to RTT: that of light in fibre, which is a hard bound, and that of a
- * typical path, which has detours. */
+/* The RTT of a distance is between that of light in fibre, a hard bound, and that of a bad path. */
 #define LIGHT_MS_PER_KM 0.010 /* round trip */
-#define USUAL_MS_PER_KM 0.015
 #define WORST_MS_PER_KM 0.020
 
 enum {
@@ -428,22 +427,12 @@ static bool review_ranking(struct rtt_network *network, const struct geo_baselin
 	return true;
 }
 
-/* Most long paths are slower than their estimate. If that counted against a region as soon as it is
- * measured, spillover would move the network from one unmeasured region to the next. */
 static double expected_rtt_ms(const struct geo_baseline *baseline,
 			      const struct rtt_evidence *evidence, size_t region)
 {
-	double best_ms = evidence->of[evidence->best].rtt_ms, ms = evidence->of[region].rtt_ms;
-	double estimate_ms =
-		estimate_rtt_ms(baseline, evidence, region, evidence->trust == TRUST_HIGH);
-
-	if (estimate_ms < best_ms + LONG_PATH_MS)
-		return is_measured(evidence, region) ? ms : estimate_ms;
-	estimate_ms += USUAL_MS_PER_KM * (double)(baseline->path_km[evidence->best][region] -
-						  baseline->km[evidence->best][region]);
-	return is_measured(evidence, region) && (ms < estimate_ms / 2 || ms > 2 * estimate_ms)
-		       ? ms
-		       : estimate_ms;
+	return is_measured(evidence, region)
+		       ? evidence->of[region].rtt_ms
+		       : estimate_rtt_ms(baseline, evidence, region, evidence->trust == TRUST_HIGH);
 }
 
 /* The samples of the first region are the weight, so that spilling over does not change it. */
@@ -459,7 +448,9 @@ static void weigh_network(struct rtt_network *network, const struct geo_baseline
 	for (size_t i = 0; i < baseline->n_regions; i++) {
 		int ms = (int)(expected_rtt_ms(baseline, evidence, i) - first_ms);
 
-		added_ms[i] = (uint8_t)MIN(MAX(ms, 0), UINT8_MAX);
+		added_ms[i] = is_measured(evidence, i) || ms < LONG_PATH_MS
+				      ? (uint8_t)MIN(MAX(ms, 0), ADDED_MS_UNKNOWN - 1)
+				      : ADDED_MS_UNKNOWN;
 	}
 }
 

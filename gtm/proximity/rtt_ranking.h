@@ -70,7 +70,8 @@ struct rtt_network {
 };
 
 /* For each region, how much slower it is than the first of RANK_BY_ALL. Valid if `weight` is set.
- */
+ * ADDED_MS_UNKNOWN: it is unmeasured, and too far away for an estimate from the location. */
+enum { ADDED_MS_UNKNOWN = UINT8_MAX };
 static inline const uint8_t *rtt_network_added_ms(const struct rtt_network *network,
 						  size_t n_regions)
 {

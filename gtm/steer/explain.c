@@ -243,7 +243,7 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 				     "clients together lose the least latency",
 		[SPILL_AS_SUBNET] =
 			"the spill plan does not assign this subnet, so a hash decides; if it has "
-			"a location, regions after its second are tried by backbone distance",
+			"a location, regions after its second are tried by inter-region RTT",
 		[SPILL_AS_RESOLVER] =
 			"the spill plan does not assign this resolver, so a hash decides; its size "
 			"is unknown, so it does not follow small changes of a limit",
@@ -280,7 +280,7 @@ static const char *why_skipped(const struct steer_table *table, size_t name,
 		return "not a region of this name";
 	if (row->sites[region].families[family].n_edges)
 		return spill == SPILL_WITHOUT_PLAN ? "does not admit this client"
-						   : "not selected by spillover";
+						   : "spillover sends this client elsewhere";
 	if (!row->statuses[region].is_up)
 		return "down";
 	return family == STEER_A ? "no usable IPv4 address" : "no usable IPv6 address";

@@ -124,14 +124,14 @@ static const struct spill_plan *plan_of_query(const struct steer_query *query)
 static void select_by_plan(const struct steer_query *query, const struct spill_plan *plan,
 			   uint64_t hash, struct steer_route *route)
 {
-	const struct steer_conf *conf = query->table->conf;
 	uint8_t region = spill_plan_region(plan, query->client, route->order, hash);
 	bool is_subnet = client_net_is_subnet(query->client);
 	uint8_t by_path[STEER_MAX_REGIONS];
 	struct span order = route->order;
 
 	if (route->leaf && route->leaf->is_known) {
-		flow_planned_order(conf->baseline, query->row->known, order.at, by_path);
+		flow_planned_order(&plan->input.cohorts->latency, query->row->known, order.at,
+				   by_path);
 		order.at = by_path;
 	}
 	select_by_hash(query, order, hash, is_subnet ? NULL : plan->input.resolver_admits, route);

@@ -8,6 +8,8 @@
 
 #include <math.h>
 
+#include "cluster/records/region_rtt_record.h"
+
 enum { DEAF_S = 2, BURIAL_S = 2 /* who is cut off finds one dead after the other */, N_EYES = 5 };
 #define EPOCH_MS INT64_C(1798761600000)
 
@@ -134,6 +136,19 @@ static struct span sights_of(const struct world_traffic *traffic, size_t from, s
 	return view_bytes(view, buf_span(&note));
 }
 
+static struct span region_rtt_record(const struct region *region, struct view *view)
+{
+	struct region_rtts rtts = { .n = N_PLACES };
+	CLEANUP(buf_fini) struct buf record;
+
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	for (size_t i = 0; i < N_PLACES; i++)
+		rtts.rows[i] = (struct region_rtt_row){ span_str(places[i].name),
+							region->gossip_rtt_ms[i] };
+	region_rtts_pack(&rtts, &record);
+	return view_bytes(view, buf_span(&record));
+}
+
 static void tell_load(const struct world_traffic *traffic, const struct gtm *gtm,
 		      const struct region *region, struct view *view, struct view_member *edge)
 {
@@ -182,6 +197,7 @@ static void tell_edge(const struct world_traffic *traffic, const struct gtm *gtm
 	if (traffic->method != METHOD_MERIDIAN)
 		return;
 	tell_load(traffic, gtm, region, view, edge);
+	edge->records[RECORD_REGION_RTTS] = region_rtt_record(region, view);
 	if (traffic->scenario->has_probes)
 		edge->records[RECORD_PROBE_RESULTS] = sights_of(traffic, number, view);
 }

@@ -35,7 +35,8 @@ const struct place places[N_PLACES] = {
 
 /* Each has a /20 from 16.0.0.0 on: first the public resolvers at the regions, then providers. */
 enum { FIRST_IP = 16 << 24, BLOCK_BITS = 12, ON_RAMP_KM = 2500, JAM_MS = 40 };
-#define PEAK_FULL 0.70 /* of a region's capacity, by the clients that are nearest to it */
+#define PEAK_FULL    0.70 /* of a region's capacity, by the clients that are nearest to it */
+#define GOSSIP_ERROR 0.10
 
 static uint32_t block_ip(size_t number)
 {
@@ -131,11 +132,27 @@ static void make_provider(struct world_traffic *traffic, struct provider *provid
 	}
 }
 
+/* Gossip does not take the same paths as clients, so its RTTs are only similar. */
+static void lay_gossip_paths(struct world_traffic *traffic)
+{
+	struct rng rng = traffic->rng;
+
+	for (size_t from = 0; from < N_PLACES; from++) {
+		for (size_t to = 0; to < from; to++)
+			traffic->regions[from].gossip_rtt_ms[to] =
+				traffic->regions[to].gossip_rtt_ms[from] =
+					(uint16_t)((double)rtt_us(from, to) / 1000 *
+						   between(&rng, 1 - GOSSIP_ERROR,
+							   1 + GOSSIP_ERROR));
+	}
+}
+
 void people_make(struct world_traffic *traffic, size_t n_nets)
 {
 	traffic->n_providers = n_nets / PROVIDER_NETS;
 	traffic->providers = calloc(traffic->n_providers, sizeof(struct provider));
 	MUST(traffic->providers);
+	lay_gossip_paths(traffic);
 	for (size_t i = 0; i < traffic->n_providers; i++) {
 		traffic->providers[i].ip = block_ip(N_PLACES + i);
 		make_provider(traffic, &traffic->providers[i]);

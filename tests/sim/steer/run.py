@@ -7,7 +7,7 @@
     tests/sim/steer/run.py --without damping            must miss a target
     tests/sim/steer/run.py --rules '{room: {high: 95}}' with another section `steering`
 
-Parameters were chosen on seeds below 100 and from 2000; tests/sim/steer/numbers reports others.
+Parameters were chosen on seeds below 3000; tests/sim/steer/numbers reports others.
 """
 import argparse
 import pathlib
@@ -39,8 +39,7 @@ SCENARIOS = {
                       {"away_s": DETECTION_S + TTL_S, "back_s": 300}),
     "drain": ("an operator drains it for as long", ROOM | {"away_s": 65 + TTL_S, "back_s": 300}),
     "brownout": ("it loses half of its capacity", STEP | SPILL),
-    # Its spill regret is near 10% on average. The limit for a single run is below what a hash achieves.
-    "flash-crowd": ("Europe's demand doubles at once", STEP | {"spill_regret_pct": 14, "churn": 1}),
+    "flash-crowd": ("Europe's demand doubles at once", STEP | SPILL),
     "capacity-lie": ("it doubles in ten minutes; Germany claims three times its capacity, and tells its CPU", ROOM),
     "stale-state": ("the flash crowd, while one GTM hears all loads 20 s late", STEP | {"differing_pct": 1}),
     "flapping-edge": ("Germany's edge is dark for 10 s of each minute, ten times", ROOM | {"lost_pct": 0.3}),

@@ -62,6 +62,7 @@ struct region {
 	double load_rps, honest_rps; /* the latter: from resolvers that keep to the TTL */
 	double told_rps[2 * TTL_S];  /* by its edge, at each of the last seconds */
 	struct rtt_table *rtts;
+	uint16_t gossip_rtt_ms[N_PLACES];
 
 	struct faults {       /* shares of its requests that fail, although health checks pass */
 		double ratio; /* at random */

@@ -30,6 +30,7 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 		.capacity_rps = edge->says_no_capacity ? 0 : 1000,
 		.busy_permille = edge->busy_permille,
 		.errors = edge->errors,
+		.records[RECORD_REGION_RTTS] = edge->region_rtts,
 		.load_rps = edge->load_rps[API] + edge->load_rps[WEB],
 		.services = view_services(view, N_SERVICES + bridge->n_more),
 		.n_services = N_SERVICES + bridge->n_more,

@@ -234,7 +234,8 @@ static void explain_names_the_plan(void **state)
 	CLEANUP(free_drop) char *text = json_dumps(json, 0);
 	json_decref(json);
 	assert_non_null(strstr(text, "the spill plan assigns this measured network"));
-	assert_non_null(strstr(text, "paris, after skipping dublin (not selected by spillover)"));
+	assert_non_null(strstr(
+		text, "paris, after skipping dublin (spillover sends this client elsewhere)"));
 	assert_non_null(strstr(text, "\"reason\": \"spillover\""));
 	assert_null(strstr(text, "a hash of the subnet"));
 }
@@ -255,24 +256,101 @@ static void many_different_networks_share_cohorts(void **state)
 		assert_int_equal(n_resolvers_moved(b, i, 20), 20);
 }
 
-static void a_backbone_path_leads_through_the_regions_in_between(void **state)
+static void spillover_follows_the_measured_rtts_between_regions(void **state)
 {
 	(void)state;
-	const struct latency_conf conf = { 0 };
-	struct geo_baseline baseline = { .conf = &conf,
-					 .n_regions = 5,
-					 .names = { "frankfurt", "unlocated", "seoul", "udaipur",
-						    "queretaro" },
-					 .places = { { 50, 9, true },
-						     { 0, 0, false },
-						     { 38, 127, true },
-						     { 24, 74, true },
-						     { 21, -100, true } } };
+	for (int is_reported = 0; is_reported < 2; is_reported++) {
+		BRIDGE b = measured_bridge(false);
 
-	assert_int_equal(baseline_init(&baseline), 0);
-	assert_memory_equal(baseline.neighbours[0], "\0\3\2\4\1", 5);
-	assert_memory_equal(baseline.path_neighbours[0], "\0\3\4\2\1", 5);
-	baseline_fini(&baseline);
+		if (is_reported)
+			b->edges[SINGAPORE].region_rtts = span_of("\1\6dublin\0\50", 10);
+		b->edges[PARIS].state = MEMBER_DEAD;
+		bridge_pass(b, 300);
+		load_dublin(b, 1200);
+		int near = is_reported ? SINGAPORE : VIRGINIA;
+		assert_in_range(percent_in(b, 0, near) + percent_in(b, 1, near), 50, 60);
+	}
+}
+
+/* Dublin spills over the even blocks, and then Paris becomes closer to the odd ones. */
+static struct bridge *remeasured_bridge(void)
+{
+	struct bridge *b = measured_bridge(false);
+
+	bridge_pass(b, 300);
+	load_dublin(b, 1200);
+	load_dublin(b, 850);
+	for (uint32_t block = 0; block < N_BLOCKS; block++)
+		measure(b, block_ip(block), 10, block % 2 ? 12 : 40);
+	return b;
+}
+
+static void a_plan_keeps_its_measurements_for_an_hour_even_across_a_reload(void **state)
+{
+	(void)state;
+	BRIDGE b = remeasured_bridge();
+
+	bridge_pass(b, 1500);
+	bridge_reload(b, RULES, "");
+	bridge_pass(b, 1500);
+	assert_in_range(percent_in(b, 0, PARIS), 55, 60);
+	bridge_pass(b, 600);
+	assert_in_range(percent_in(b, 1, PARIS), 55, 60);
+}
+
+static void a_gtm_follows_a_restarted_peer_to_new_measurements(void **state)
+{
+	(void)state;
+	BRIDGE a = remeasured_bridge();
+	BRIDGE b = remeasured_bridge();
+
+	a->peer = b;
+	bridge_pass(b, 600);
+	bridge_pass(a, 600);
+	assert_int_equal(percent_in(a, 1, PARIS), 0);
+	bridge_restart(b, 1);
+	bridge_pass(a, 30);
+	bridge_pass(b, 30);
+	assert_in_range(percent_in(a, 1, PARIS), 55, 60);
+	for (uint32_t i = 0; i < 16 * N_BLOCKS; i++)
+		assert_int_equal(bridge_region(a, NOWHERE + 256 * i),
+				 bridge_region(b, NOWHERE + 256 * i));
+}
+
+static void gtms_that_counted_different_samples_agree_within_a_minute(void **state)
+{
+	(void)state;
+	BRIDGE a = remeasured_bridge();
+	BRIDGE b = remeasured_bridge();
+
+	a->peer = b;
+	b->peer = a;
+	bridge_restart(b, 0);
+	for (uint32_t block = 0; block < N_BLOCKS; block++) {
+		measure(a, block_ip(block), 10, 12 + block);
+		measure(b, block_ip(block), 10, 12 + block);
+	}
+	for (int i = 0; i < 60; i++) {
+		bridge_pass(a, 1);
+		bridge_pass(b, 1);
+	}
+	assert_int_equal(n_resolvers_moved(a, 0, 20), 20);
+	for (uint32_t i = 0; i < 16 * N_BLOCKS; i++)
+		assert_int_equal(bridge_region(a, NOWHERE + 256 * i),
+				 bridge_region(b, NOWHERE + 256 * i));
+}
+
+static void a_peer_with_a_wrong_clock_causes_few_extra_counts(void **state)
+{
+	(void)state;
+	struct client_count count = {
+		.slot = 100, .current_slot = 100, .is_in_use = true, .peer_differs = true
+	};
+	int n_counts = 0;
+
+	for (int64_t s = 3000; s <= 3000 + 3600; s++)
+		n_counts += client_count_advance(&count, s * MS_PER_S);
+	assert_int_equal(n_counts, 12 + 3);
 }
 
 int main(void)
@@ -286,9 +364,13 @@ int main(void)
 		cmocka_unit_test(an_operator_share_holds_for_near_and_far_networks),
 		cmocka_unit_test(a_failed_region_leaves_the_plan_at_once),
 		cmocka_unit_test(a_full_region_makes_way_and_reported_flows_show_it),
+		cmocka_unit_test(gtms_that_counted_different_samples_agree_within_a_minute),
+		cmocka_unit_test(a_peer_with_a_wrong_clock_causes_few_extra_counts),
 		cmocka_unit_test(explain_names_the_plan),
 		cmocka_unit_test(many_different_networks_share_cohorts),
-		cmocka_unit_test(a_backbone_path_leads_through_the_regions_in_between),
+		cmocka_unit_test(spillover_follows_the_measured_rtts_between_regions),
+		cmocka_unit_test(a_plan_keeps_its_measurements_for_an_hour_even_across_a_reload),
+		cmocka_unit_test(a_gtm_follows_a_restarted_peer_to_new_measurements),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
