@@ -454,15 +454,22 @@ static bool h1c_must_yield(const struct h1_client *client)
 	return is_long && loop_lag_us(client->setup.loop) > MAX_LAG_US;
 }
 
+/* The headers grow in transit, so MAX_READS full blocks would no longer fit in one write. A body
+ * that may end in the last block gets all reads, which saves it a loop iteration. */
+static int h1c_max_reads(const struct h1_client *client, bool with_head)
+{
+	bool is_longer = client->head.body_length >= (uint64_t)MAX_READS * BLOCK_BYTES;
+
+	return with_head && is_longer ? MAX_READS - 1 : MAX_READS;
+}
+
 static void h1c_on_readable(struct conn *conn, void *arg)
 {
 	struct h1_client *client = OBJ_CAST(struct h1_client, arg, H1_CLIENT_KIND);
-	/* The headers grow in transit, so MAX_READS blocks would no longer fit in one write. */
-	int max_reads = client->state == STATE_HEAD ? MAX_READS - 1 : MAX_READS;
-	bool more = true, has_read = false;
+	bool more = true, has_read = false, with_head = client->state == STATE_HEAD;
 
 	MUST(client->conn == conn);
-	for (int i = 0; i < max_reads && more; i++) {
+	for (int i = 0; i < h1c_max_reads(client, with_head) && more; i++) {
 		if (client->state != STATE_HEAD && !client->wants_body)
 			break;
 		int r = h1c_read(client, &more);

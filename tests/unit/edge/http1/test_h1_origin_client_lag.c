@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests how much of a response h1_origin_client reads per iteration of a lagging event loop.
+ * Tests how much of a response h1_origin_client reads per iteration of the event loop.
  */
 #include "edge/http1/h1_origin_client.h"
 
@@ -53,6 +53,21 @@ static void send_request(struct download *download)
 	WIRE_EXPECT(&download->wire, "\r\n\r\n");
 }
 
+static void start_download(struct download *download)
+{
+	wire_init(&download->wire);
+	wire_connect(&download->wire);
+	arena_init(&download->arena, 65536);
+	send_request(download);
+}
+
+static void cancel_download(struct download *download)
+{
+	download->requester->ops->cancel(download->requester);
+	arena_fini(&download->arena);
+	wire_fini(&download->wire);
+}
+
 static void cause_lag(void *arg)
 {
 	mono_t until = mono_add_ms(loop_now(arg), 6);
@@ -93,17 +108,38 @@ static void only_long_bodies_yield_to_a_lagging_loop(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct download download = { 0 };
 
-		wire_init(&download.wire);
-		wire_connect(&download.wire);
-		arena_init(&download.arena, 65536);
-		send_request(&download);
+		start_download(&download);
 		wire_say(&download.wire, rows[i].head);
 		EDGE_LOOP_UNTIL(download.wire.loop, download.status == 200);
 		for (const size_t *n = rows[i].blocks; *n; n++)
 			assert_int_equal(blocks_read_under_lag(&download), *n);
-		download.requester->ops->cancel(download.requester);
-		arena_fini(&download.arena);
-		wire_fini(&download.wire);
+		cancel_download(&download);
+	}
+}
+
+static void body_that_may_end_in_four_blocks_is_read_with_its_headers(void **state)
+{
+	static const uint8_t body[50000];
+	static const struct {
+		const char *head;
+		bool reads_all;
+	} rows[] = {
+		{ "HTTP/1.1 200 OK\r\nContent-Length: 51200\r\n\r\n", true },
+		{ "HTTP/1.1 200 OK\r\n\r\n", true },
+		{ "HTTP/1.1 200 OK\r\nContent-Length: 102400\r\n\r\n", false },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct download download = { 0 };
+
+		start_download(&download);
+		wire_send(&download.wire, span_str(rows[i].head));
+		wire_send(&download.wire, span_of(body, sizeof(body)));
+		wire_turn(&download.wire);
+		assert_int_equal(download.status, 200);
+		assert_int_equal(download.body_bytes == sizeof(body), rows[i].reads_all);
+		cancel_download(&download);
 	}
 }
 
@@ -111,6 +147,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_long_bodies_yield_to_a_lagging_loop),
+		cmocka_unit_test(body_that_may_end_in_four_blocks_is_read_with_its_headers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
