@@ -12,8 +12,6 @@
 #include "core/base/must.h"
 #include "core/base/obj.h"
 
-enum { CELL_MAX_BYTES = 256 };
-
 struct grid {
 	size_t n_columns, n_cells, capacity;
 	bool right[GRID_MAX_COLUMNS];
@@ -109,16 +107,18 @@ void grid_free(struct grid *table)
 
 void grid_cell(struct grid *table, const char *fmt, ...)
 {
-	char text[CELL_MAX_BYTES];
+	char *text;
 	va_list args;
 
 	va_start(args, fmt);
-	int n = vsnprintf(text, sizeof(text), fmt, args);
+	int n = vasprintf(&text, fmt, args);
 	va_end(args);
-	if (n < 0)
+	if (n < 0) {
 		table->failed = true;
-	else
-		grid_append(table, text[0] == '\0' ? "-" : text);
+		return;
+	}
+	grid_append(table, n == 0 ? "-" : text);
+	free(text);
 }
 
 static void grid_pad(struct buf *out, size_t n)

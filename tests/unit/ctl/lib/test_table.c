@@ -30,9 +30,25 @@ static void columns_are_aligned(void **state)
 	buf_fini(&out);
 }
 
+static void long_cell_is_not_truncated(void **state)
+{
+	static const char *const headings[] = { "DETAIL" };
+	struct grid *table;
+	struct buf out;
+
+	(void)state;
+	buf_init(&out, 4096);
+	assert_int_equal(grid_new(headings, 1, &table), 0);
+	grid_cell(table, "%1000s", "end");
+	assert_int_equal(grid_finish(table, &out), 0);
+	assert_non_null(strstr(buf_text(&out), " end\n"));
+	buf_fini(&out);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(columns_are_aligned) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(columns_are_aligned),
+					    cmocka_unit_test(long_cell_is_not_truncated) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
