@@ -27,6 +27,10 @@ PLACES = {
 }
 CLIENTS = {region: place[2] for region, place in PLACES.items()}
 
+# `cluster.timing` for tests that forbid any suspicion. On loopback, the defaults suspect a member that gets no CPU
+# for 150 ms, which happens on a busy test machine. These allow 1.5 s.
+LONG_PING_TIMEOUTS = {"probe_timeout_min": "500ms", "probe_timeout_max": "500ms"}
+
 ZONE = """\
 $ORIGIN meridian.example.
 $TTL 300

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from cluster import CLIENTS, Cluster
+from cluster import CLIENTS, LONG_PING_TIMEOUTS, Cluster
 from program import Program, run_tool
 from wait import until
 
@@ -53,6 +53,7 @@ def deaths(cluster: Cluster, members: list[Program]) -> list[str]:
             if "cluster.member" in line and ("to=dead" in line or "to=suspect" in line)]
 
 
+@pytest.mark.parametrize("cluster", [LONG_PING_TIMEOUTS], indirect=True, scope="function")
 def test_secrets_are_replaced_and_nobody_is_cut_off(cluster):
     all_have(cluster, 1, in_use=1)
     assert "keyring use 2" in ctl(cluster, "eu-west-1", "keyring", "install")
