@@ -66,6 +66,8 @@ def count_instructions(bench, spec: dict, scenario: str) -> float:
             spec = edit_spec(spec, {"worker_processes 1;": "master_process off;"})
         if spec["name"].startswith("meridian"):
             spec = edit_spec(spec, {"log:": "process: {sandbox: 'off'}\nlog:"})  # it would stop valgrind
+            if "edge.yaml" in spec["files"]:  # under valgrind, the edge is slow enough to shed load
+                spec = edit_spec(spec, {"pools:": "limits: {max_queue_delay: 0s}\npools:"})
         valgrind = ["valgrind", "--tool=callgrind", "--trace-children=yes", "--instr-atstart=no", f"--callgrind-out-file={dumps}/%p"]
         target = bench.start(spec | {"start": valgrind + spec["start"]}, scenario, stack)
         load = bench.load(target, scenario, stack)

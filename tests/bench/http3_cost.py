@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures CPU time per HTTP/3 request for the edge and for Debian 13's nginx, in alternating rounds.
+"""Measures CPU time per HTTP/3 request for the edge and for Debian 13's nginx, in paired rounds.
 
     tests/bench/http3_cost.py REFEREE_DIRECTORY [--build DIRECTORY] [--debian13-build DIRECTORY] [--root DIRECTORY]
 
@@ -8,6 +8,7 @@ Each server runs one worker on core 0. The clients (gtlsclient) and the origin r
 configurations are those of the other proxy benchmarks, with HTTP/3 added. docs/reference/performance.md has the method."""
 import argparse
 import contextlib
+import functools
 import os
 import pathlib
 import statistics
@@ -77,7 +78,12 @@ def measure(scenario: str, specs: list[pathlib.Path], args: argparse.Namespace, 
     import edge_bench
     path, size, total, _ = SCENARIOS[scenario]
     requests = total // args.connections
-    costs: dict[str, list[float]] = {spec.stem: [] for spec in specs}
+
+    def cost_us(target) -> float:
+        before = paired.cpu_ns(target.pids())
+        load(target, path, size, args.connections, requests)
+        return (paired.cpu_ns(target.pids()) - before) / 1000 / (requests * args.connections)
+
     with contextlib.ExitStack() as stack:
         port = edge_bench.free_port()
         origin = stack.enter_context(subprocess.Popen(["taskset", "-c", "1", work / "origin", str(port)]))
@@ -91,13 +97,7 @@ def measure(scenario: str, specs: list[pathlib.Path], args: argparse.Namespace, 
             load(targets[-1], path, size, args.connections, requests // 10 + 1)
         if scenario.startswith("hit"):
             origin.terminate()  # A cache miss now fails.
-        for _ in range(args.rounds):
-            for target in targets:
-                before = paired.cpu_ns(target.pids())
-                load(target, path, size, args.connections, requests)
-                costs[target.name].append((paired.cpu_ns(target.pids()) - before) / 1000 / (requests * args.connections))
-            targets.reverse()
-    return costs
+        return paired.run_rounds({target.name: functools.partial(cost_us, target) for target in targets}, args.rounds)
 
 
 def run(args: argparse.Namespace, work: pathlib.Path) -> None:

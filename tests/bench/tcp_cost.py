@@ -8,6 +8,7 @@ one that is idle.
 Ours beside HAProxy in `mode tcp`, one thread each, in turns; the median of the rounds. Client and server are
 this script's, on the same machine, and not counted."""
 import argparse
+import functools
 import pathlib
 import socket
 import ssl
@@ -173,20 +174,20 @@ class Keeper:
 
 def measure(proxies: dict[str, Proxy], keeper: Keeper, args: argparse.Namespace) -> dict[str, dict[str, list[float]]]:
     """What each proxy costs, by what is measured."""
-    found: dict[str, dict[str, list[float]]] = {what: {who: [] for who in proxies} for what in (
-        "ms a GB", "us a connection", "us a connection by name", "KiB an idle one")}
-    for _ in range(args.rounds):
-        for what, unit, task in (
-                ("ms a GB", 1e3 / args.gigabytes, lambda ports: stream(ports["plain"], args.gigabytes)),
-                ("us a connection", 1e6 / args.connections, lambda ports: short(ports["plain"], args.connections, b"x")),
-                ("us a connection by name", 1e6 / args.connections,
-                 lambda ports: short(ports["named"], args.connections, HELLO))):
-            for who, proxy in proxies.items():
-                before = proxy.cpu_s()
-                task(proxy.ports)
-                found[what][who].append((proxy.cpu_s() - before) * unit)
-    for who, proxy in proxies.items():
-        found["KiB an idle one"][who].append(keeper.idle_kib(proxy))
+    def cost(proxy, unit, task):
+        before = proxy.cpu_s()
+        task(proxy.ports)
+        return (proxy.cpu_s() - before) * unit
+
+    found = {}
+    for what, unit, task in (
+            ("ms a GB", 1e3 / args.gigabytes, lambda ports: stream(ports["plain"], args.gigabytes)),
+            ("us a connection", 1e6 / args.connections, lambda ports: short(ports["plain"], args.connections, b"x")),
+            ("us a connection by name", 1e6 / args.connections,
+             lambda ports: short(ports["named"], args.connections, HELLO))):
+        found[what] = paired.run_rounds({who: functools.partial(cost, proxy, unit, task) for who, proxy in proxies.items()},
+                                        args.rounds)
+    found["KiB an idle one"] = {who: [keeper.idle_kib(proxy)] for who, proxy in proxies.items()}
     return found
 
 
