@@ -169,7 +169,8 @@ def test_an_observer_that_may_no_longer_leaves_it_blind(demo):
     drill = begin(demo, abort={"p99_floor": "20s"}, clients={**CLIENTS, "timeout": "4s"}, objectives={"recovered_within": "1s"})
     demo.run(f"sed -i '/^drills:/d' state/demo/gtm-2/gtm.yaml && kill -HUP {demo.pid('gtm-2')}")
     assert_aborted(demo, drill, "no data received from dublin")
-    assert "FAIL  gtm-2: this member does not allow drills" in demo.run("meridianctl drill plan drill.yaml", 2)
+    until(lambda: "FAIL  gtm-2: this member does not allow drills" in demo.run("meridianctl drill plan drill.yaml", 2),
+          "gtm-2 has reloaded", 60, pause_s=0.5)
 
 
 def test_limits_hold_for_what_has_changed_during_the_baseline(shared):
