@@ -144,6 +144,21 @@ static void warn_of_effects(struct ctl *ctl, const char *name)
 	}
 }
 
+/* False if the GTM has no active override that `clear` would end; true if that is unknown. */
+static bool has_override_to_clear(struct ctl *ctl, const struct override *clear)
+{
+	CLEANUP(json_drop)
+	json_t *active =
+		command_try_get(ctl, (struct api_request){ .path = "/override", .at = "@gtm" });
+
+	JSON_EACH (one, json_object_get(active, "overrides")) {
+		if (has_text(one, "region", clear->region) && !has_text(one, "kind", "clear") &&
+		    (!clear->service || has_text(one, "service", clear->service)))
+			return true;
+	}
+	return !active;
+}
+
 int override_send(struct ctl *ctl, const struct override *override)
 {
 	bool clears = strcmp(override->kind, "clear") == 0;
@@ -161,8 +176,10 @@ int override_send(struct ctl *ctl, const struct override *override)
 	path_add(&path, "for", override->duration);
 	path_add(&path, "ramp", override->ramp);
 	path_add(&path, "reason", override->reason);
+	/* The request is sent in either case, because another GTM may know of an override. */
 	if (clears)
-		snprintf(done, sizeof(done), "cleared the drain or override of %s%s%sregion %s",
+		snprintf(done, sizeof(done), "%s drain or override of %s%s%sregion %s",
+			 has_override_to_clear(ctl, override) ? "cleared the" : "found no active",
 			 override->service ? "service " : "",
 			 override->service ? override->service : "",
 			 override->service ? " in " : "", override->region);

@@ -44,6 +44,13 @@ static void drains_of_regions_are_listed_and_their_end_is_confirmed(void **state
 	EXPECT("drain list", COMMAND_OK,
 	       "Region eu is draining: it keeps 95% of its clients, ramping to 0%\n");
 	EXPECT("undrain service web --region eu", COMMAND_OK,
+	       "found no active drain or override of service web in region eu\nREGION");
+	EXPECT("undrain region us", COMMAND_OK, "found no active drain or override of region us\n");
+	assert_non_null(strstr(fixture.changed, "/override?region=us&kind=clear"));
+	EXPECT("undrain region eu", COMMAND_OK, "cleared the drain or override of region eu\n");
+	fixture.answer =
+		"{\"overrides\":[{\"kind\":\"drain\",\"region\":\"eu\",\"service\":\"web\"}]}";
+	EXPECT("undrain service web --region eu", COMMAND_OK,
 	       "cleared the drain or override of service web in region eu\nREGION");
 	fixture.answer = NULL;
 	fixture.error = "@gtm cannot be reached: this member is in no cluster";
