@@ -353,6 +353,19 @@ static void report_own_reload(struct problems *problems, const json_t *status,
 	add_problem(problems, "%s", text);
 }
 
+/* The drift report covers the members that rollouts manage. */
+static bool drift_reports_restart(const json_t *overview, const char *node)
+{
+	JSON_EACH (finding, json_object_get(overview, "drift")) {
+		JSON_EACH (member, json_object_get(finding, "members")) {
+			if (has_text(finding, "how", "needs_restart") &&
+			    span_eq(span_str(json_string_value(member)), span_str(node)))
+				return true;
+		}
+	}
+	return false;
+}
+
 static void report_reloads(struct problems *problems, const json_t *status, const json_t *overview)
 {
 	const char *node = string_at(status, "node"), *metrics = string_at(status, "metrics");
@@ -361,7 +374,8 @@ static void report_reloads(struct problems *problems, const json_t *status, cons
 
 	if (metric_value(metrics, "\nmeridian_config_last_reload_successful ") == 0)
 		report_own_reload(problems, status, overview, CONFIG_RELOAD_FAILED);
-	if (metric_value(metrics, "\nmeridian_config_restart_needed ") > 0)
+	if (metric_value(metrics, "\nmeridian_config_restart_needed ") > 0 &&
+	    !drift_reports_restart(overview, node))
 		report_own_reload(problems, status, overview, CONFIG_RESTART_NEEDED);
 	if (failure)
 		add_problem(problems,

@@ -130,6 +130,19 @@ static void a_long_list_is_cut_unless_all_is_wanted(void **state)
 					       "remove it with meridianctl forget\n"));
 }
 
+static void a_pending_restart_is_listed_once(void **state)
+{
+	const char *overview =
+		"{'drift':[{'how':'needs_restart','members':['e'],'text':'restart e'}]}";
+
+	(void)state;
+	expect("{'node':'e','metrics':'\\nmeridian_config_restart_needed 1\\n'}", overview,
+	       "ATTENTION: 1 problem\n! restart e\n");
+	expect("{'node':'f','metrics':'\\nmeridian_config_restart_needed 1\\n'}", overview,
+	       "ATTENTION: 2 problems\n! restart e\n! f needs a restart or a binary upgrade to "
+	       "apply a changed key: see meridianctl events\n");
+}
+
 static void failed_reloads_are_listed_until_one_succeeds(void **state)
 {
 	(void)state;
@@ -159,6 +172,7 @@ int main(void)
 		cmocka_unit_test(members_are_named),
 		cmocka_unit_test(an_edge_reports_its_origins_and_certificates),
 		cmocka_unit_test(a_long_list_is_cut_unless_all_is_wanted),
+		cmocka_unit_test(a_pending_restart_is_listed_once),
 		cmocka_unit_test(failed_reloads_are_listed_until_one_succeeds),
 	};
 
