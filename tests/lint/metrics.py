@@ -72,10 +72,18 @@ def defined() -> dict[str, Metric]:
     return metrics
 
 
+def reject_reasons() -> str:
+    rows = re.findall(r'^X\(\w+, +(\w+), +"(.*)"', pathlib.Path("cluster/transport/rejects.def").read_text(), re.M)
+    return ("\n## Reasons for rejected cluster traffic\n\n"
+            "These are the values of `reason` in `meridian_cluster_rejected_total` and in the log event `cluster.rejected`.\n\n"
+            "| Reason | The packet or connection |\n| --- | --- |\n" + "".join(f"| `{word}` | {text} |\n" for word, text in rows))
+
+
 def reference(metrics: dict[str, Metric]) -> str:
     def labels(metric: Metric) -> str:
         return ", ".join(f"`{label}`" + (f" ({', '.join(values)})" if values else "") for label, values in metric.labels.items())
-    return HEAD + "".join(f"| `{name}` | {metric.kind} | {labels(metric)} | {metric.help} |\n" for name, metric in metrics.items())
+    rows = "".join(f"| `{name}` | {metric.kind} | {labels(metric)} | {metric.help} |\n" for name, metric in metrics.items())
+    return HEAD + rows + reject_reasons()
 
 
 def promtool(*words: object, text: str = ""):
