@@ -53,7 +53,7 @@ static const struct conf_key capacity_keys[] = {
 };
 static const struct conf_section capacity_section = {
 	.name = "node.capacity", .struct_size = sizeof(struct node_capacity), .keys = capacity_keys,
-	.help = "The capacity of an edge. Set it in edge.yaml, not on a GTM. DNS moves clients to other regions (spillover) as the load approaches any of the limits below. The edge itself rejects no requests at these limits. See docs/guides/dns/capacity.md.",
+	.help = "Applies only to edges: each edge declares its capacity in its own edge.yaml, and reports it to the GTMs. DNS moves clients to other regions (spillover) as the load approaches any of the limits below. The edge itself rejects no requests at these limits. See docs/guides/dns/capacity.md.",
 };
 
 static const struct conf_key node_keys[] = {

@@ -90,7 +90,7 @@ static const struct conf_key abort_keys[] = {
 static const struct conf_section abort_section = {
 	.name = "abort", .struct_size = sizeof(struct drill_abort), .keys = abort_keys,
 	.aliases = CONF_ALIASES({ "full", "utilization" }, { "blind", "observer_timeout" }),
-	.help = "The drill is aborted, and the fault removed, when errors, latency or utilization exceed the thresholds below in 3 of the last 5 seconds. It is also aborted when a region other than the target is unexpectedly down for that long.",
+	.help = "Every second, the drill checks errors, latency and utilization against the thresholds below. It also checks that the regions that should survive the fault are still up. If the same check fails in 3 of the last 5 seconds, the drill is aborted and the fault is removed.",
 };
 
 static const struct conf_key objectives_keys[] = {

@@ -33,7 +33,7 @@ static const struct conf_key settings_keys[] = {
 };
 const struct conf_section rollout_settings_section = {
 	.name = "rollout.yaml", .struct_size = sizeof(struct rollout_settings), .keys = settings_keys,
-	.help = "The file rollout.yaml in the configuration directory sets how `meridianctl rollout` applies the directory. It is optional.",
+	.help = "The optional file rollout.yaml holds the settings of a staged rollout. Put it beside edge.yaml and gtm.yaml, in the directory that you pass to `meridianctl rollout apply`.",
 };
 /* clang-format on */
 

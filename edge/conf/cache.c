@@ -44,7 +44,7 @@ static const struct conf_key cache_key_keys[] = {
 };
 static const struct conf_section cache_key_section = {
 	.name = "services[].routes[].cache.key", .struct_size = sizeof(struct cache_key_conf), .keys = cache_key_keys,
-	.help = "Selects the parts of a request that form the cache key. The exact path and the headers that `Vary` names are always included. If you leave a query parameter out of the key, the edge also omits it when it fetches a response for the cache.",
+	.help = "Selects the parts of a request that form the cache key. The key always includes the exact path and any headers listed in the response's `Vary`. Query parameters that you leave out of the key are also removed from the origin requests that fill the cache.",
 };
 
 static const struct conf_key cache_valid_keys[] = {

@@ -15,7 +15,7 @@ static const struct conf_key entry_keys[] = {
 };
 static const struct conf_section entry_section = {
 	.name = "maps[].exact", .struct_size = sizeof(struct map_entry_conf), .keys = entry_keys, .key_offset = offsetof(struct map_entry_conf, key),
-	.help = "The entries of a map's `exact`, `wildcard`, `prefix`, `networks` or `regex`. Each key is what to match, and its value becomes `$map_NAME`.",
+	.help = "A map's entries, written as `PATTERN: RESULT`. In a map named `tier`, the matching entry's result becomes the variable `$map_tier`. This form applies to `exact`, `wildcard`, `prefix`, `networks` and `regex`.",
 };
 
 static const struct conf_key map_keys[] = {

@@ -53,7 +53,7 @@ static const struct conf_key rewrite_keys[] = {
 };
 const struct conf_section rewrite_section = {
 	.name = "services[].routes[].rewrite", .struct_size = sizeof(struct rewrite_conf), .keys = rewrite_keys,
-	.help = "URL rewrite: changes a request's path or query before the route's `proxy`, `files` or `redirect` uses it. This section also rewrites redirects and cookies in the origin's response. Values may use variables. If the rewritten path has a `..` segment, the request gets 400.",
+	.help = "URL rewrite: changes a request's path or query before the route's `proxy`, `files` or `redirect` uses it. `rewrite` can also change redirects and cookies in the origin's response. Values may use variables. If the rewritten path has a `..` segment, the request gets 400.",
 };
 
 static const struct conf_key split_keys[] = {

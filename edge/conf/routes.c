@@ -35,7 +35,7 @@ static const struct conf_key match_value_keys[] = {
 };
 const struct conf_section match_headers_section = {
 	.name = "services[].routes[].match.headers[]", .struct_size = sizeof(struct match_value_conf), .keys = match_value_keys,
-	.help = "A condition on a request header. If you set only `name`, any request that has the header matches. If the request repeats the header, only one of its lines has to match.",
+	.help = "A condition on a request header. If you set only `name`, any request that has the header matches. If the header occurs several times, one matching value is enough.",
 };
 static const struct conf_section match_query_section = {
 	.name = "services[].routes[].match.query[]", .struct_size = sizeof(struct match_value_conf), .keys = match_value_keys,
@@ -135,7 +135,7 @@ static const struct conf_key route_keys[] = {
 };
 const struct conf_section route_section = {
 	.name = "services[].routes[]", .struct_size = sizeof(struct route_conf), .keys = route_keys,
-	.help = "A route matches requests and has one action: `proxy`, `files`, `respond` or `redirect`. With both `files` and `proxy`, requests for missing files are proxied.",
+	.help = "A route matches requests and handles them with an action: `proxy`, `files`, `respond` or `redirect`. Only `files` and `proxy` can be combined: the edge then proxies requests for missing files.",
 };
 /* clang-format on */
 
