@@ -5,7 +5,6 @@
 #include "core/process/daemon_cli.h"
 #include "edge/conf/compiled.h"
 #include "edge/conf/proxy_flags.h"
-#include "edge/conf/state_directory.h"
 #include "edge/control/control.h"
 #include "edge/log/variables.h"
 

@@ -31,3 +31,14 @@ struct swim_conf;
 const char *timing_resolve(const struct cluster_timing *timing, struct swim_conf *ret_conf);
 /* For a region's own group: the `lan` preset with the overrides of `timing`, which must resolve. */
 struct swim_conf timing_in_region(const struct cluster_timing *timing);
+
+/* Upper bounds without packet loss, for a drill's objectives. docs/internals/drills.md states the
+ * formulas. */
+struct gossip_times {
+	int64_t spread_ms;            /* until every member has a change */
+	int64_t failure_detection_ms; /* until a silent member is declared dead */
+	int64_t rejoin_ms;            /* until a member that was declared dead is contacted again */
+};
+
+/* `timing` has been checked with the configuration. */
+struct gossip_times gossip_times_of(const struct cluster_timing *timing);

@@ -79,3 +79,22 @@ const char *certificate_problem(enum certificate_outcome outcome,
 				char ret_text[CERTIFICATE_PROBLEM_BYTES]);
 /* Logs why another member's certificate is rejected, if its dates are the cause. */
 void certificate_warn_of_dates(int outcome, const struct certificate *certificate, int64_t wall_s);
+
+enum {
+	ISSUER_TIME_BYTES = 5,
+	ISSUER_CERT_BYTES = CRYPTO_SIGNATURE_BYTES + CRYPTO_KEY_BYTES + ISSUER_TIME_BYTES,
+};
+
+/* The certificate of an issuer key (an intermediate CA). It travels inside each member certificate
+ * that the issuer signs, so it has a fixed, compact layout: the CA's signature, the public key, and
+ * the expiry as 5 bytes of Unix time. */
+struct issuer_cert {
+	uint8_t public_key[CRYPTO_KEY_BYTES];
+	int64_t not_after_s;
+};
+
+/* Errors: -ENOMEM, -EIO. */
+int issuer_cert_sign(const struct sign_key *ca, const struct issuer_cert *cert,
+		     uint8_t ret_bytes[ISSUER_CERT_BYTES]);
+/* False unless the CA has signed the bytes as an issuer's certificate. Ignores the expiry. */
+bool issuer_cert_read(const struct verify_key *ca, struct span bytes, struct issuer_cert *ret_cert);

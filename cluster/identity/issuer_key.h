@@ -8,8 +8,8 @@
  */
 #pragma once
 
+#include "cluster/identity/certificate.h"
 #include "cluster/identity/identity.h"
-#include "cluster/identity/issuer_cert_format.h"
 #include "cluster/identity/key_file_format.h"
 
 #define ISSUER_KEY_FILE "issuer.key"

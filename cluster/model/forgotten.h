@@ -8,6 +8,7 @@
 
 #include "cluster/model/view.h"
 #include "core/base/buf.h"
+#include "core/base/clock.h"
 
 enum { FORGOTTEN_RECORD_MAX_ENTRIES = 1600, FORGOTTEN_MAX_ENTRIES = 65536 };
 
@@ -44,3 +45,23 @@ unsigned forgotten_causes(const struct forgotten *list, const struct member_id *
 void forgotten_pack(const struct forgotten *list, struct buf *out);
 /* Adds a record's entries, as FORGET_BY_OPERATOR. False: it is invalid, and nothing was added. */
 bool forgotten_unpack(struct span record, struct forgotten *list);
+
+/* Steering must see a member leave, or it takes its absence for a partition. */
+enum { EXPIRY_LEFT_MS = 5000 };
+
+struct expiry_member {
+	struct member_id id;
+	const char *name, *region;
+	unsigned roles;
+	uint32_t forget_after_s; /* 0: never */
+	enum member_state state;
+	mono_t since; /* in this state */
+	uint64_t incarnation;
+	bool is_self;
+};
+
+/* Adds to `list` the members that are forgotten automatically, because their certificate has a
+ * forget_after_s. The result depends only on the member table, so a restart does not change it.
+ * Reorders `members`. */
+void member_expiry_collect(struct expiry_member *members, size_t n, mono_t now,
+			   struct forgotten *list);

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * rpc_server: serves admin requests from other members, and forwards those of operators and of
- * edges that gossip only in their region.
+ * edges that gossip only in their region. It also gives the admin API the cluster's keys.
  */
 #include <stdio.h>
 
 #include "cluster/rpc/rpc_priv.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
+#include "core/tls/tls_member.h"
 
 enum {
 	MAX_DEBT_MS = 2000,
@@ -226,4 +227,65 @@ void rpc_receive(const struct direct_msg *msg, const struct certificate *from, v
 	}
 	rpc_handle_message(rpc, msg, from);
 	rpc_add_debt(&debt->debt_until, began);
+}
+
+/* ---- the admin API's keys, for operators' signatures and the cluster TLS endpoint ---- */
+
+/* The eviction list arrives with the first view. */
+static bool rpc_can_verify(void *arg)
+{
+	const struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
+
+	return *rpc->conf.cluster && *rpc->conf.view;
+}
+
+static bool rpc_is_self(const char *at, void *arg)
+{
+	return rpc_targets_self(OBJ_CAST(struct rpc, arg, RPC_KIND), at);
+}
+
+static void rpc_verify_operator(const struct admin_request *request, bool is_recipient,
+				struct admin_verdict *ret_verdict, void *arg)
+{
+	struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
+	const struct operator_trust trust = { cluster_ca_public(*rpc->conf.cluster),
+					      (*rpc->conf.view)->evicted,
+					      loop_wall_s(rpc->conf.loop) };
+
+	operator_auth_check(&rpc->operator_auth, &trust, request, is_recipient, ret_verdict);
+}
+
+static struct tls_context *rpc_member_tls(void *arg)
+{
+	struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
+	uint8_t cert[CERTIFICATE_MAX_BYTES];
+	struct tls_context *tls;
+
+	if (!rpc_can_verify(rpc))
+		return NULL;
+	const struct tls_member_conf conf = {
+		.is_server = true,
+		.key = cluster_member_key(*rpc->conf.cluster),
+		.member_cert = span_of(cert, cluster_certificate_copy(*rpc->conf.cluster, cert)),
+		.ca_key = cluster_ca_public(*rpc->conf.cluster),
+	};
+	if (!span_eq(conf.member_cert, span_of(rpc->tls_cert, rpc->tls_cert_len)) &&
+	    tls_member_new(&conf, &tls) == 0) { /* on failure the old context stays */
+		tls_unref(rpc->tls);
+		rpc->tls = tls;
+		rpc->tls_cert_len = conf.member_cert.len;
+		memcpy(rpc->tls_cert, cert, rpc->tls_cert_len);
+	}
+	return rpc->tls;
+}
+
+int rpc_operator_init(struct rpc *rpc)
+{
+	const struct admin_cluster hooks = { rpc_can_verify, rpc_is_self, rpc_verify_operator,
+					     rpc_member_tls, rpc };
+	int r = operator_auth_init(&rpc->operator_auth, rpc->self.name);
+
+	if (r == 0)
+		admin_set_cluster(rpc->conf.admin, &hooks);
+	return err_pass(r);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_priv: declarations shared by admin.c (listeners), admin_auth.c (access control),
- * admin_signed_routing.c (signed requests) and admin_routes.c (routes).
+ * admin_priv: declarations shared by admin.c (listeners), admin_auth.c (access control) and
+ * admin_routes.c (routes).
  */
 #pragma once
 

@@ -6,17 +6,10 @@
  */
 #include "core/conf/conf_priv.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "core/base/obj.h"
 #include "core/conf/conf_confine_paths.h"
-
-/* A node and the position for its errors. A container is reported at its key. */
-struct node_ref {
-	yaml_node_t *node;
-	yaml_mark_t mark;
-};
 
 static void bind_value(struct conf *conf, const struct conf_key *key, struct node_ref ref,
 		       void *base);
@@ -31,43 +24,6 @@ bool conf_node_is_null(const yaml_node_t *node)
 		return false;
 	text = conf_node_text(node);
 	return text.len == 0 || span_eq(text, SPAN_LIT("~")) || span_ieq(text, SPAN_LIT("null"));
-}
-
-/* Describes the node for an error message. `out` has CONF_QUOTE_BYTES. */
-static const char *describe_node(const yaml_node_t *node, char *out)
-{
-	if (conf_node_is_null(node))
-		return "nothing";
-	if (node->type == YAML_SEQUENCE_NODE)
-		return "a list";
-	if (node->type == YAML_MAPPING_NODE)
-		return "a section of keys and values";
-	return conf_quote(conf_node_text(node), out);
-}
-
-__attribute__((format(printf, 3, 4))) static void bind_error(struct conf *conf, yaml_mark_t mark,
-							     const char *fmt, ...)
-{
-	char text[sizeof(((struct conf_error *)NULL)->text)];
-	va_list args;
-
-	va_start(args, fmt);
-	vsnprintf(text, sizeof(text), fmt, args);
-	va_end(args);
-	conf_report(conf, &conf->errors, conf_pos_at(mark), "%s", text);
-	if (conf->n_damaged < ARRAY_LEN(conf->damaged))
-		conf->damaged[conf->n_damaged++] = conf->current;
-}
-
-static void report_wrong_type(struct conf *conf, struct node_ref ref, enum conf_type expected)
-{
-	char quote[CONF_QUOTE_BYTES];
-	bool is_address = expected == CONF_TYPE_ADDRESS || expected == CONF_TYPE_LISTEN;
-	bool needs_quotes = is_address && ref.node->type != YAML_SCALAR_NODE;
-
-	bind_error(conf, ref.mark, "expected %s, found %s%s", conf_type_example(expected),
-		   describe_node(ref.node, quote),
-		   needs_quotes ? "; write one address, and put it in quotes" : "");
 }
 
 /* Checks anywhere in the file refer to names, and to top-level lists and sections. */
@@ -87,10 +43,11 @@ static bool may_bind(struct conf *conf, struct node_ref ref, size_t more_bytes)
 {
 	if (!conf->is_too_large && conf->arena.used_bytes + more_bytes > CONF_MAX_BOUND_BYTES) {
 		conf->is_too_large = true;
-		bind_error(conf, ref.mark,
-			   "the configuration needs more than %d MiB of memory, the limit for one "
-			   "file; use fewer list items or aliases",
-			   CONF_MAX_BOUND_BYTES >> 20);
+		conf_bind_error(
+			conf, ref.mark,
+			"the configuration needs more than %d MiB of memory, the limit for one "
+			"file; use fewer list items or aliases",
+			CONF_MAX_BOUND_BYTES >> 20);
 	}
 	return !conf->is_too_large && !conf->errors.more && !conf->no_memory;
 }
@@ -124,97 +81,6 @@ void conf_bind_defaults(struct conf *conf, const struct conf_section *section, v
 	}
 }
 
-/* Lists the valid choices, and gives the advice or else suggests the nearest. */
-static void report_bad_choice(struct conf *conf, const struct conf_key *key, struct node_ref ref,
-			      struct span advice)
-{
-	const char *words[CONF_MAX_KEYS];
-	char quote[CONF_QUOTE_BYTES];
-	char word[CONF_QUOTE_BYTES] = "";
-	size_t n = 0;
-	struct buf list;
-
-	buf_init(&list, 140);
-	for (; key->choices[n].word && n < ARRAY_LEN(words); n++) {
-		words[n] = key->choices[n].word;
-		buf_printf(&list, "%s%s", n ? ", " : "", words[n]);
-	}
-	if (ref.node->type == YAML_SCALAR_NODE)
-		snprintf(word, sizeof(word), "%.*s",
-			 SPAN_FMT(span_first(conf_node_text(ref.node), 63)));
-	const char *nearest = word[0] ? conf_nearest(word, words, n) : NULL;
-	if (advice.len)
-		bind_error(conf, ref.mark, "expected one of %.*s, found %s; %.*s",
-			   SPAN_FMT(buf_span(&list)), describe_node(ref.node, quote),
-			   SPAN_FMT(advice));
-	else
-		bind_error(conf, ref.mark, "expected one of %.*s, found %s%s%s%s",
-			   SPAN_FMT(buf_span(&list)), describe_node(ref.node, quote),
-			   nearest ? ": did you mean " : "", nearest ? nearest : "",
-			   nearest ? "?" : "");
-	buf_fini(&list);
-}
-
-static void report_out_of_range(struct conf *conf, const struct conf_key *key, enum conf_type type,
-				struct node_ref ref)
-{
-	char quote[CONF_QUOTE_BYTES];
-	struct buf range;
-
-	buf_init(&range, 100);
-	conf_range_print(key, type, &range);
-	bind_error(conf, ref.mark, "expected %s %s: %.*s, found %s",
-		   type == CONF_TYPE_COUNT ? "an" : "a", conf_type_name(type),
-		   SPAN_FMT(buf_span(&range)), describe_node(ref.node, quote));
-	buf_fini(&range);
-}
-
-static bool node_names_socket(const yaml_node_t *node)
-{
-	return node->type == YAML_SCALAR_NODE &&
-	       span_starts(conf_node_text(node), SPAN_LIT("unix:"));
-}
-
-static void report_bad_socket(struct conf *conf, const struct conf_key *key, struct node_ref ref)
-{
-	struct span text = span_first(conf_node_text(ref.node), 200);
-
-	if (key->allows_socket)
-		bind_error(
-			conf, ref.mark,
-			"\"%.*s\" is not a valid Unix socket: expected a file whose absolute path "
-			"has at most %d bytes, such as unix:/run/app.sock",
-			SPAN_FMT(text), ADDR_UNIX_PATH_MAX);
-	else
-		bind_error(conf, ref.mark,
-			   "\"%.*s\" is a Unix socket, which only the configuration file can name: "
-			   "expected a host and port",
-			   SPAN_FMT(text));
-}
-
-static void report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
-			      struct node_ref ref)
-{
-	char quote[CONF_QUOTE_BYTES];
-	CLEANUP(buf_fini) struct buf advice;
-
-	buf_init(&advice, CONF_ADVICE_BYTES);
-	if (conf->section->advice && ref.node->type == YAML_SCALAR_NODE)
-		conf->section->advice->bad_scalar(key, conf_node_text(ref.node), &advice);
-	mark_key_unset(conf, key);
-	if (type == CONF_TYPE_CHOICE)
-		report_bad_choice(conf, key, ref, buf_span(&advice));
-	else if (advice.len)
-		bind_error(conf, ref.mark, "expected %s, found %s; %.*s", conf_type_example(type),
-			   describe_node(ref.node, quote), SPAN_FMT(buf_span(&advice)));
-	else if (type == CONF_TYPE_COUNT && key->has_range)
-		report_out_of_range(conf, key, type, ref);
-	else if (type == CONF_TYPE_ENDPOINT && node_names_socket(ref.node))
-		report_bad_socket(conf, key, ref);
-	else
-		report_wrong_type(conf, ref, type);
-}
-
 /* Returns false after reporting a path or a Unix socket that a bundle may not name. */
 static bool confine_bound_value(struct conf *conf, const struct conf_key *key, enum conf_type type,
 				yaml_mark_t mark, const void *value)
@@ -236,7 +102,7 @@ static bool confine_bound_value(struct conf *conf, const struct conf_key *key, e
 		conf, path, is_socket || key->is_output ? CONF_ACCESS_WRITE : CONF_ACCESS_READ);
 
 	if (refusal)
-		bind_error(conf, mark, "%s %s", path, refusal);
+		conf_bind_error(conf, mark, "%s %s", path, refusal);
 	return !refusal;
 }
 
@@ -278,16 +144,17 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 
 	memset(&value, 0, sizeof(value));
 	if (ref.node->type != YAML_SCALAR_NODE || conf_node_is_null(ref.node)) {
-		report_bad_scalar(conf, key, type, ref);
+		mark_key_unset(conf, key);
+		conf_report_bad_scalar(conf, key, type, ref);
 		return false;
 	}
 	struct span text = conf_node_text(ref.node);
 	if (span_find(text, 0) < text.len) {
-		bind_error(conf, ref.mark, "the string contains a NUL byte");
+		conf_bind_error(conf, ref.mark, "the string contains a NUL byte");
 		return false;
 	}
 	if (span_starts(text, SPAN_LIT(CONF_HIDDEN))) {
-		bind_error(
+		conf_bind_error(
 			conf, ref.mark,
 			"this is the placeholder for a hidden secret; replace it with the secret");
 		return false;
@@ -300,16 +167,18 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 
 	conf->path_dir = NULL;
 	if (!is_valid) {
-		if (has_reference)
-			bind_error(conf, ref.mark, CONF_INTERPOLATE_HINT);
-		else
-			report_bad_scalar(conf, key, type, ref);
+		if (has_reference) {
+			conf_bind_error(conf, ref.mark, CONF_INTERPOLATE_HINT);
+		} else {
+			mark_key_unset(conf, key);
+			conf_report_bad_scalar(conf, key, type, ref);
+		}
 		return false;
 	}
 	if (!confine_bound_value(conf, key, type, ref.mark, &value))
 		return false;
 	if (!conf_scalar_in_range(key, type, &value)) {
-		report_out_of_range(conf, key, type, ref);
+		conf_report_out_of_range(conf, key, type, ref);
 		return false;
 	}
 	memcpy(at, &value, conf_scalar_size(type));
@@ -345,81 +214,6 @@ const struct conf_key *conf_key_find(const struct conf_section *section, struct 
 	return NULL;
 }
 
-/* Initializes `list` with the section's keys, separated by commas. */
-static void list_section_keys(const struct conf_section *section, struct buf *list)
-{
-	buf_init(list, 400);
-	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (key->name[0])
-			buf_printf(list, "%s%s", list->len ? ", " : "",
-				   conf_key_name(section, key));
-	}
-}
-
-static void report_not_section(struct conf *conf, const struct conf_section *section,
-			       struct node_ref ref)
-{
-	char quote[CONF_QUOTE_BYTES];
-	struct buf list;
-
-	buf_init(&list, CONF_ADVICE_BYTES);
-	if (conf->section->advice && ref.node->type == YAML_SCALAR_NODE) /* as if it were a key */
-		conf->section->advice->unknown_key(section->name, conf_node_text(ref.node), &list);
-	bool has_advice = list.len > 0;
-
-	if (!has_advice)
-		list_section_keys(section, &list);
-	bind_error(conf, ref.mark, "expected a section of keys and values, found %s; %s%.*s%s",
-		   describe_node(ref.node, quote), has_advice ? "" : "its keys are ",
-		   SPAN_FMT(buf_span(&list)), list.failed ? ", ..." : "");
-	buf_fini(&list);
-}
-
-/* Returns the key that was probably meant, or NULL. */
-static const struct conf_key *report_unknown_key(struct conf *conf,
-						 const struct conf_section *section,
-						 struct span name, yaml_mark_t mark)
-{
-	const char *words[2 * CONF_MAX_KEYS];
-	char quote[CONF_QUOTE_BYTES];
-	char word[CONF_QUOTE_BYTES];
-	size_t n = 0;
-	struct buf list;
-
-	buf_init(&list, CONF_ADVICE_BYTES);
-	if (conf->section->advice)
-		conf->section->advice->unknown_key(section->name, name, &list);
-	if (list.len) {
-		bind_error(conf, mark, "unknown key %s: %.*s", conf_quote(name, quote),
-			   SPAN_FMT(buf_span(&list)));
-		buf_fini(&list);
-		return NULL;
-	}
-	list_section_keys(section, &list);
-	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (!key->name[0])
-			continue;
-		words[n++] = conf_key_name(section, key);
-		words[n++] = key->name;
-	}
-	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
-	const char *nearest = conf_nearest(word, words, n);
-	const struct conf_key *meant = nearest ? conf_key_find(section, span_str(nearest)) : NULL;
-	const struct conf_section *home = conf_key_home(section, name);
-	if (meant)
-		bind_error(conf, mark, "unknown key %s: did you mean \"%s\"?",
-			   conf_quote(name, quote), conf_key_name(section, meant));
-	else if (home)
-		bind_error(conf, mark, "unknown key %s: it belongs in `%s`",
-			   conf_quote(name, quote), home->name);
-	else
-		bind_error(conf, mark, "unknown key %s: expected one of %.*s%s",
-			   conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
-			   list.failed ? ", ..." : "");
-	buf_fini(&list);
-	return meant;
-}
-
 /* Reports an error and returns false unless the key is a non-empty string. */
 static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct span *ret_name)
 {
@@ -428,7 +222,7 @@ static bool pair_name(struct conf *conf, const yaml_node_t *key_node, struct spa
 		*ret_name = conf_node_text(key_node);
 		return true;
 	}
-	bind_error(conf, key_node->start_mark, "expected a key");
+	conf_bind_error(conf, key_node->start_mark, "expected a key");
 	return false;
 }
 
@@ -465,7 +259,7 @@ static void bind_pair(struct conf *conf, struct section_binding *binding,
 	if (!key) {
 		if (conf->skips_unknown_keys)
 			return;
-		key = report_unknown_key(conf, section, name, key_node->start_mark);
+		key = conf_report_unknown_key(conf, section, name, key_node->start_mark);
 		if (key)
 			binding->misspelt[key - section->keys] = pair;
 		conf->lacks_names |= !key && conf->depth == 1 && ref.node->type != YAML_SCALAR_NODE;
@@ -475,8 +269,9 @@ static void bind_pair(struct conf *conf, struct section_binding *binding,
 	if (*given && binding->merging)
 		return;
 	if (*given) {
-		bind_error(conf, key_node->start_mark, "\"%s\" is given twice: first on line %zu",
-			   conf_key_name(section, key), *given);
+		conf_bind_error(conf, key_node->start_mark,
+				"\"%s\" is given twice: first on line %zu",
+				conf_key_name(section, key), *given);
 		mark_key_unset(conf, key);
 		return;
 	}
@@ -535,9 +330,9 @@ static void bind_absent(struct conf *conf, struct section_binding *binding,
 		/* The keys that are present can still be checked. */
 		conf->current = (struct conf_pos){ .at = section.at + key->offset, .len = 1 };
 		conf->lacks_names |= strcmp(key->name, "name") == 0;
-		bind_error(conf, mark, "\"%s\" is missing: %s",
-			   conf_key_name(binding->section, key),
-			   key->help ? key->help : "it is required");
+		conf_bind_error(conf, mark, "\"%s\" is missing: %s",
+				conf_key_name(binding->section, key),
+				key->help ? key->help : "it is required");
 		conf->current = section;
 	}
 }
@@ -552,9 +347,9 @@ static void bind_mapping(struct conf *conf, const struct conf_section *section, 
 	while (merge) {
 		const yaml_node_t *other = doc_node(conf, merge->value);
 		if (other->type != YAML_MAPPING_NODE) {
-			bind_error(conf, doc_node(conf, merge->key)->start_mark,
-				   "expected an alias of a mapping: \"<<: *name\", where "
-				   "\"&name\" is an earlier anchor");
+			conf_bind_error(conf, doc_node(conf, merge->key)->start_mark,
+					"expected an alias of a mapping: \"<<: *name\", where "
+					"\"&name\" is an earlier anchor");
 			break;
 		}
 		merge = bind_pairs(conf, &binding, other);
@@ -600,7 +395,7 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 
 	conf_pos_add(conf, at, section->struct_size, ref.mark);
 	if (conf->depth >= CONF_MAX_DEPTH) {
-		bind_error(conf, ref.mark, "nested deeper than %d levels", CONF_MAX_DEPTH);
+		conf_bind_error(conf, ref.mark, "nested deeper than %d levels", CONF_MAX_DEPTH);
 		return;
 	}
 	const struct conf_pos outer = conf->current;
@@ -612,7 +407,7 @@ static void bind_struct(struct conf *conf, const struct conf_section *section, s
 	} else if (ref.node->type == YAML_MAPPING_NODE) {
 		bind_mapping(conf, section, ref, at);
 	} else {
-		report_not_section(conf, section, ref);
+		conf_report_not_section(conf, section, ref);
 		conf->lacks_names |= conf->depth <= 2 || conf_key_find(section, SPAN_LIT("name"));
 	}
 	conf->depth--;
@@ -627,8 +422,8 @@ static void bind_chain(struct conf *conf, const struct conf_section *section, st
 	size_t n_items = (size_t)(ref.node->data.sequence.items.top - items);
 
 	if (n_items > CONF_MAX_CHAIN) {
-		bind_error(conf, ref.mark, "expected at most %d items, found %zu", CONF_MAX_CHAIN,
-			   n_items);
+		conf_bind_error(conf, ref.mark, "expected at most %d items, found %zu",
+				CONF_MAX_CHAIN, n_items);
 		return;
 	}
 	for (size_t i = 0; i < n_items && may_bind(conf, ref, section->struct_size); i++) {
@@ -661,7 +456,8 @@ static uint8_t *alloc_list_items(struct conf *conf, const struct conf_key *key, 
 
 	conf_pos_add(conf, (uint8_t *)base + key->offset, 1, ref.mark);
 	if (n_items > max) {
-		bind_error(conf, ref.mark, "expected at most %u items, found %zu", max, n_items);
+		conf_bind_error(conf, ref.mark, "expected at most %u items, found %zu", max,
+				n_items);
 		return NULL;
 	}
 	if (n_items == 0 || !may_bind(conf, ref, n_items * size))
@@ -738,16 +534,16 @@ static void bind_list(struct conf *conf, const struct conf_key *key, struct node
 		at = alloc_list_items(conf, key, ref, 1, base);
 		*n = at ? bind_item(conf, key, ref, at) : 0;
 	} else if (key->section && key->section->keys->name[0]) {
-		bind_error(conf, ref.mark,
-			   "expected a list, found %s; write each item as \"- {%s: ...}\"",
-			   describe_node(ref.node, quote), key->section->keys->name);
+		conf_bind_error(conf, ref.mark,
+				"expected a list, found %s; write each item as \"- {%s: ...}\"",
+				conf_describe_node(ref.node, quote), key->section->keys->name);
 		mark_key_unset(conf, key);
 	} else {
-		bind_error(
+		conf_bind_error(
 			conf, ref.mark,
 			"expected a list, found %s; write [a, b], or begin each item's line with "
 			"\"- \"",
-			describe_node(ref.node, quote));
+			conf_describe_node(ref.node, quote));
 		mark_key_unset(conf, key);
 	}
 }
@@ -778,8 +574,9 @@ static void report_duplicates(struct conf *conf, struct map_name *names, size_t 
 	qsort(names, n, sizeof(*names), map_name_compare);
 	for (size_t i = 1; i < n; i++) {
 		if (span_eq(names[i].name, names[i - 1].name))
-			bind_error(conf, names[i].mark, "%s is given twice: first on line %zu",
-				   conf_quote(names[i].name, quote), names[i - 1].mark.line + 1);
+			conf_bind_error(conf, names[i].mark, "%s is given twice: first on line %zu",
+					conf_quote(names[i].name, quote),
+					names[i - 1].mark.line + 1);
 	}
 }
 
@@ -811,7 +608,7 @@ static void bind_map(struct conf *conf, const struct conf_key *key, struct node_
 
 	MUST(key->section);
 	if (ref.node->type != YAML_MAPPING_NODE) {
-		report_wrong_type(conf, ref, CONF_TYPE_MAP);
+		conf_report_wrong_type(conf, ref, CONF_TYPE_MAP);
 		mark_key_unset(conf, key);
 		return;
 	}

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_derived: for checks that add values which the file only implies. Threads: as conf.h.
+ * conf_derived: lets checks add values that the file only implies, with positions for their errors.
+ * Threads: as conf.h.
  */
 #pragma once
 

@@ -186,7 +186,9 @@ static size_t count_key_homes(const struct conf_section *section, struct span na
 	return n;
 }
 
-const struct conf_section *conf_key_home(const struct conf_section *section, struct span name)
+/* The only section, one or else two levels below this one, that has the key. NULL: none. */
+static const struct conf_section *conf_key_home(const struct conf_section *section,
+						struct span name)
 {
 	const struct conf_section *home = NULL;
 	size_t n = count_key_homes(section, name, 1, &home);
@@ -265,4 +267,207 @@ const char *conf_nearest(const char *word, const char *const *words, size_t n_wo
 		}
 	}
 	return nearest;
+}
+
+/* ---- errors from binding ---- */
+
+const char *conf_describe_node(const yaml_node_t *node, char *out)
+{
+	if (conf_node_is_null(node))
+		return "nothing";
+	if (node->type == YAML_SEQUENCE_NODE)
+		return "a list";
+	if (node->type == YAML_MAPPING_NODE)
+		return "a section of keys and values";
+	return conf_quote(conf_node_text(node), out);
+}
+
+void conf_bind_error(struct conf *conf, yaml_mark_t mark, const char *fmt, ...)
+{
+	char text[sizeof(((struct conf_error *)NULL)->text)];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	conf_report(conf, &conf->errors, conf_pos_at(mark), "%s", text);
+	if (conf->n_damaged < ARRAY_LEN(conf->damaged))
+		conf->damaged[conf->n_damaged++] = conf->current;
+}
+
+void conf_report_wrong_type(struct conf *conf, struct node_ref ref, enum conf_type expected)
+{
+	char quote[CONF_QUOTE_BYTES];
+	bool is_address = expected == CONF_TYPE_ADDRESS || expected == CONF_TYPE_LISTEN;
+	bool needs_quotes = is_address && ref.node->type != YAML_SCALAR_NODE;
+
+	conf_bind_error(conf, ref.mark, "expected %s, found %s%s", conf_type_example(expected),
+			conf_describe_node(ref.node, quote),
+			needs_quotes ? "; write one address, and put it in quotes" : "");
+}
+
+/* Lists the valid choices, and gives the advice or else suggests the nearest. */
+static void report_bad_choice(struct conf *conf, const struct conf_key *key, struct node_ref ref,
+			      struct span advice)
+{
+	const char *words[CONF_MAX_KEYS];
+	char quote[CONF_QUOTE_BYTES];
+	char word[CONF_QUOTE_BYTES] = "";
+	size_t n = 0;
+	struct buf list;
+
+	buf_init(&list, 140);
+	for (; key->choices[n].word && n < ARRAY_LEN(words); n++) {
+		words[n] = key->choices[n].word;
+		buf_printf(&list, "%s%s", n ? ", " : "", words[n]);
+	}
+	if (ref.node->type == YAML_SCALAR_NODE)
+		snprintf(word, sizeof(word), "%.*s",
+			 SPAN_FMT(span_first(conf_node_text(ref.node), 63)));
+	const char *nearest = word[0] ? conf_nearest(word, words, n) : NULL;
+	if (advice.len)
+		conf_bind_error(conf, ref.mark, "expected one of %.*s, found %s; %.*s",
+				SPAN_FMT(buf_span(&list)), conf_describe_node(ref.node, quote),
+				SPAN_FMT(advice));
+	else
+		conf_bind_error(conf, ref.mark, "expected one of %.*s, found %s%s%s%s",
+				SPAN_FMT(buf_span(&list)), conf_describe_node(ref.node, quote),
+				nearest ? ": did you mean " : "", nearest ? nearest : "",
+				nearest ? "?" : "");
+	buf_fini(&list);
+}
+
+void conf_report_out_of_range(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			      struct node_ref ref)
+{
+	char quote[CONF_QUOTE_BYTES];
+	struct buf range;
+
+	buf_init(&range, 100);
+	conf_range_print(key, type, &range);
+	conf_bind_error(conf, ref.mark, "expected %s %s: %.*s, found %s",
+			type == CONF_TYPE_COUNT ? "an" : "a", conf_type_name(type),
+			SPAN_FMT(buf_span(&range)), conf_describe_node(ref.node, quote));
+	buf_fini(&range);
+}
+
+static bool node_names_socket(const yaml_node_t *node)
+{
+	return node->type == YAML_SCALAR_NODE &&
+	       span_starts(conf_node_text(node), SPAN_LIT("unix:"));
+}
+
+static void report_bad_socket(struct conf *conf, const struct conf_key *key, struct node_ref ref)
+{
+	struct span text = span_first(conf_node_text(ref.node), 200);
+
+	if (key->allows_socket)
+		conf_bind_error(
+			conf, ref.mark,
+			"\"%.*s\" is not a valid Unix socket: expected a file whose absolute path "
+			"has at most %d bytes, such as unix:/run/app.sock",
+			SPAN_FMT(text), ADDR_UNIX_PATH_MAX);
+	else
+		conf_bind_error(
+			conf, ref.mark,
+			"\"%.*s\" is a Unix socket, which only the configuration file can name: "
+			"expected a host and port",
+			SPAN_FMT(text));
+}
+
+void conf_report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			    struct node_ref ref)
+{
+	char quote[CONF_QUOTE_BYTES];
+	CLEANUP(buf_fini) struct buf advice;
+
+	buf_init(&advice, CONF_ADVICE_BYTES);
+	if (conf->section->advice && ref.node->type == YAML_SCALAR_NODE)
+		conf->section->advice->bad_scalar(key, conf_node_text(ref.node), &advice);
+	if (type == CONF_TYPE_CHOICE)
+		report_bad_choice(conf, key, ref, buf_span(&advice));
+	else if (advice.len)
+		conf_bind_error(conf, ref.mark, "expected %s, found %s; %.*s",
+				conf_type_example(type), conf_describe_node(ref.node, quote),
+				SPAN_FMT(buf_span(&advice)));
+	else if (type == CONF_TYPE_COUNT && key->has_range)
+		conf_report_out_of_range(conf, key, type, ref);
+	else if (type == CONF_TYPE_ENDPOINT && node_names_socket(ref.node))
+		report_bad_socket(conf, key, ref);
+	else
+		conf_report_wrong_type(conf, ref, type);
+}
+
+/* Initializes `list` with the section's keys, separated by commas. */
+static void list_section_keys(const struct conf_section *section, struct buf *list)
+{
+	buf_init(list, 400);
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (key->name[0])
+			buf_printf(list, "%s%s", list->len ? ", " : "",
+				   conf_key_name(section, key));
+	}
+}
+
+void conf_report_not_section(struct conf *conf, const struct conf_section *section,
+			     struct node_ref ref)
+{
+	char quote[CONF_QUOTE_BYTES];
+	struct buf list;
+
+	buf_init(&list, CONF_ADVICE_BYTES);
+	if (conf->section->advice && ref.node->type == YAML_SCALAR_NODE) /* as if it were a key */
+		conf->section->advice->unknown_key(section->name, conf_node_text(ref.node), &list);
+	bool has_advice = list.len > 0;
+
+	if (!has_advice)
+		list_section_keys(section, &list);
+	conf_bind_error(conf, ref.mark, "expected a section of keys and values, found %s; %s%.*s%s",
+			conf_describe_node(ref.node, quote), has_advice ? "" : "its keys are ",
+			SPAN_FMT(buf_span(&list)), list.failed ? ", ..." : "");
+	buf_fini(&list);
+}
+
+const struct conf_key *conf_report_unknown_key(struct conf *conf,
+					       const struct conf_section *section, struct span name,
+					       yaml_mark_t mark)
+{
+	const char *words[2 * CONF_MAX_KEYS];
+	char quote[CONF_QUOTE_BYTES];
+	char word[CONF_QUOTE_BYTES];
+	size_t n = 0;
+	struct buf list;
+
+	buf_init(&list, CONF_ADVICE_BYTES);
+	if (conf->section->advice)
+		conf->section->advice->unknown_key(section->name, name, &list);
+	if (list.len) {
+		conf_bind_error(conf, mark, "unknown key %s: %.*s", conf_quote(name, quote),
+				SPAN_FMT(buf_span(&list)));
+		buf_fini(&list);
+		return NULL;
+	}
+	list_section_keys(section, &list);
+	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
+		if (!key->name[0])
+			continue;
+		words[n++] = conf_key_name(section, key);
+		words[n++] = key->name;
+	}
+	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
+	const char *nearest = conf_nearest(word, words, n);
+	const struct conf_key *meant = nearest ? conf_key_find(section, span_str(nearest)) : NULL;
+	const struct conf_section *home = conf_key_home(section, name);
+	if (meant)
+		conf_bind_error(conf, mark, "unknown key %s: did you mean \"%s\"?",
+				conf_quote(name, quote), conf_key_name(section, meant));
+	else if (home)
+		conf_bind_error(conf, mark, "unknown key %s: it belongs in `%s`",
+				conf_quote(name, quote), home->name);
+	else
+		conf_bind_error(conf, mark, "unknown key %s: expected one of %.*s%s",
+				conf_quote(name, quote), SPAN_FMT(buf_span(&list)),
+				list.failed ? ", ..." : "");
+	buf_fini(&list);
+	return meant;
 }

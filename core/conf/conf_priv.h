@@ -105,6 +105,12 @@ struct conf {
 	bool is_too_large;
 };
 
+/* A node and the position for its errors. A container is reported at its key. */
+struct node_ref {
+	yaml_node_t *node;
+	yaml_mark_t mark;
+};
+
 /* conf.c */
 /* As conf_read_text(), but unknown keys are skipped: a later release may have written the text. */
 int conf_read_saved(struct span text, const char *name, const struct conf_section *section,
@@ -143,16 +149,27 @@ struct conf_pos conf_pos_at(yaml_mark_t mark);
 void conf_pos_add(struct conf *conf, const void *at, size_t len, yaml_mark_t mark);
 /* The position of a bound value. NULL: none. */
 const struct conf_pos *conf_pos_find(const struct conf *conf, const uint8_t *at);
-/* Call it after changing the address of a position. */
-void conf_pos_reindex(struct conf *conf);
 
 /* conf_errors.c */
 __attribute__((format(printf, 4, 5))) void conf_report(struct conf *conf, struct conf_errors *list,
 						       struct conf_pos pos, const char *fmt, ...);
-/* The only section, one or else two levels below this one, that has the key. NULL: none. */
-const struct conf_section *conf_key_home(const struct conf_section *section, struct span name);
 /* Writes `text` quoted, shortened and escaped to `out` (CONF_QUOTE_BYTES), and returns `out`. */
 const char *conf_quote(struct span text, char *out);
+/* Describes the node for an error message. `out` has CONF_QUOTE_BYTES. */
+const char *conf_describe_node(const yaml_node_t *node, char *out);
+__attribute__((format(printf, 3, 4))) void conf_bind_error(struct conf *conf, yaml_mark_t mark,
+							   const char *fmt, ...);
+void conf_report_wrong_type(struct conf *conf, struct node_ref ref, enum conf_type expected);
+void conf_report_out_of_range(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			      struct node_ref ref);
+void conf_report_bad_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
+			    struct node_ref ref);
+void conf_report_not_section(struct conf *conf, const struct conf_section *section,
+			     struct node_ref ref);
+/* Returns the key that was probably meant, or NULL. */
+const struct conf_key *conf_report_unknown_key(struct conf *conf,
+					       const struct conf_section *section, struct span name,
+					       yaml_mark_t mark);
 
 /* conf_scalar.c */
 /* Parses `text` as `type` (for a list, the item's type), and stores it at `at`. False: invalid. The

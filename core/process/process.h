@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * process: a daemon's signals, readiness notification, privileges and PID file.
+ * process: a daemon's signals, privileges and PID file.
  *
  *     SIGTERM, SIGINT, SIGQUIT   drain, then stop (a second one stops at once)
  *     SIGHUP                     reload the configuration
@@ -47,13 +47,6 @@ uint64_t process_raise_fd_limit(void);
 /* The number of workers: as configured, or one per usable CPU. It is at least the number of
  * inherited socket slots, because closing a socket would lose the clients queued on it. */
 size_t process_n_workers(uint32_t configured, size_t n_slots);
-/* Completes a binary upgrade: sends MAINPID to the supervisor, and only then lets the old process
- * stop. Frees `successor`. NULL is fine. */
-void process_finish_upgrade(struct sock_successor *successor);
-/* Reports readiness: sends READY=1 and MAINPID if NOTIFY_SOCKET is set, and writes "ready" and a
- * newline to the --ready-fd descriptor (-1: none), which it then closes. */
-void process_ready(int ready_fd);
-void process_notify(const char *state); /* any sd_notify text: "STOPPING=1", "STATUS=…" */
 /* Writes the PID file atomically; process_free() removes it. NULL: no file. */
 int process_pid_file(struct process *process, const char *path);
 /* Creates the registry of listening sockets. If a process answers at process.upgrade_socket, its

@@ -1,12 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * systemd_watchdog: feeds the supervisor's watchdog (WATCHDOG_USEC, sd_watchdog_enabled(3)) while
- * this loop runs and every watched thread reads its mailbox. The loop's thread only.
+ * systemd_watchdog: reports readiness and liveness to the supervisor, by sd_notify and --ready-fd.
  */
 #pragma once
 
 #include "core/event/loop_thread.h"
 
+struct sock_successor;
+
+/* Completes a binary upgrade: sends MAINPID to the supervisor, and only then lets the old process
+ * stop. Frees `successor`. NULL is fine. */
+void process_finish_upgrade(struct sock_successor *successor);
+/* Reports readiness: sends READY=1 and MAINPID if NOTIFY_SOCKET is set, and writes "ready" and a
+ * newline to the --ready-fd descriptor (-1: none), which it then closes. */
+void process_ready(int ready_fd);
+void process_notify(const char *state); /* any sd_notify text: "STOPPING=1", "STATUS=…" */
+
+/* Feeds the supervisor's watchdog (WATCHDOG_USEC, sd_watchdog_enabled(3)) while this loop runs and
+ * every watched thread reads its mailbox. The loop's thread only. */
 struct watchdog {
 	struct loop *loop;
 	struct loop_timer timer;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls: loads certificates and keys, sets the common OpenSSL options, and creates a connection's TLS
- * state.
+ * tls: creates contexts with the common OpenSSL options, and writes the key log.
  *
  * A tls_context is ex_data of its SSL_CTX, and uses OpenSSL's reference count. A connection whose
  * context a reload replaces during the handshake therefore keeps its ALPN list and SNI callback.
@@ -10,14 +9,11 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
-#include <openssl/x509v3.h>
 
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
-#include "core/base/addr.h"
 #include "core/base/crypto.h"
 #include "core/base/cursor.h"
 #include "core/base/error.h"
@@ -71,46 +67,6 @@ const char *tls_failure_text(const SSL *ssl)
 		text = ERR_reason_error_string(e);
 	ERR_clear_error();
 	return text ? text : "TLS failed";
-}
-
-int tls_error(char *reterr, const char *file, const char *why, int r)
-{
-	snprintf(reterr, TLS_ERROR_TEXT, "%.160s: %s", file ? file : "TLS", why);
-	return err_new(r);
-}
-
-int tls_error_from_ssl(char *reterr, const char *file, const char *what)
-{
-	char why[TLS_ERROR_TEXT];
-
-	snprintf(why, sizeof(why), "%s (%.60s); check the file's content", what,
-		 tls_failure_text(NULL));
-	const char *cause = file ? tls_diagnose_encoding(file) : NULL;
-	ERR_clear_error();
-	return tls_error(reterr, file, cause ? cause : why, -EINVAL);
-}
-
-static int tls_key_error(char *reterr, const char *certificate_file, const char *key_file)
-{
-	int r = tls_error_from_ssl(reterr, key_file, "cannot use the private key");
-	bool is_chain = false;
-	const char *cause = tls_diagnose_key(certificate_file, key_file, &is_chain);
-
-	ERR_clear_error();
-	return cause ? tls_error(reterr, is_chain ? certificate_file : key_file, cause, r) : r;
-}
-
-int tls_file_check(const char *file, char *reterr)
-{
-	struct stat st;
-
-	if (stat(file, &st) != 0 || access(file, R_OK) != 0) {
-		int e = errno;
-		return tls_error(reterr, file, err_text(-e), -e);
-	}
-	if (!S_ISREG(st.st_mode)) /* opening a FIFO could block forever */
-		return tls_error(reterr, file, "not a regular file", -EINVAL);
-	return 0;
 }
 
 /* A daemon must not prompt on the terminal for a key's passphrase. */
@@ -191,27 +147,6 @@ struct tls_context *tls_context_of(const SSL_CTX *ctx)
 	return OBJ_CAST(struct tls_context, SSL_CTX_get_ex_data(ctx, context_ex_index()), TLS_KIND);
 }
 
-int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char *key_file,
-			 char *reterr)
-{
-	const char *key = key_file ? key_file : certificate_file;
-	int r = tls_file_check(certificate_file, reterr);
-
-	if (r == 0)
-		r = tls_file_check(key, reterr);
-	if (r < 0)
-		return err_pass(r);
-	if (SSL_CTX_use_certificate_chain_file(ctx, certificate_file) != 1)
-		return tls_error_from_ssl(reterr, certificate_file, "no certificate in PEM form");
-	const X509 *leaf = SSL_CTX_get0_certificate(ctx);
-	/* This also checks the key against the certificate of the same key type. */
-	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
-	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
-		return tls_key_error(reterr, certificate_file, key);
-	tls_diagnose_dates(leaf, certificate_file);
-	return 0;
-}
-
 struct tls_context *tls_ref(struct tls_context *tls)
 {
 	MUST(tls->kind == TLS_KIND && SSL_CTX_up_ref(tls->ctx) == 1);
@@ -224,39 +159,4 @@ void tls_unref(struct tls_context *tls)
 		return;
 	MUST(tls->kind == TLS_KIND);
 	SSL_CTX_free(tls->ctx);
-}
-
-static bool ssl_set_peer_name(SSL *ssl, const char *server_name)
-{
-	struct addr ip;
-
-	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
-	if (addr_parse_ip(span_str(server_name), &ip)) {
-		struct span bytes = addr_ip(&ip);
-		return X509_VERIFY_PARAM_set1_ip(SSL_get0_param(ssl), bytes.at, bytes.len) == 1;
-	}
-	char *sni = strdup(server_name); /* OpenSSL's macro needs it writable, and copies it */
-	bool done = sni && SSL_set1_host(ssl, server_name) == 1 &&
-		    SSL_set_tlsext_host_name(ssl, sni) == 1;
-	free(sni);
-	return done;
-}
-
-SSL *tls_ssl_new(struct tls_context *tls, const char *server_name)
-{
-	MUST(tls->kind == TLS_KIND);
-	SSL *ssl = SSL_new(tls->ctx);
-	if (!ssl)
-		return NULL;
-	if (tls->is_server) {
-		SSL_set_accept_state(ssl);
-		return ssl;
-	}
-	SSL_set_connect_state(ssl);
-	MUST(server_name);
-	if (!ssl_set_peer_name(ssl, server_name)) {
-		SSL_free(ssl);
-		return NULL;
-	}
-	return ssl;
 }

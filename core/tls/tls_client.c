@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tls_client: client TLS contexts, such as those for origins, and their session resumption.
+ * tls_client: client TLS contexts, such as those for origins, with SNI, host name verification and
+ * session resumption.
  *
  * A tls_resume keeps a server's newest session and reuses it for many connections. An observer can
  * link these connections (RFC 8446 C.4), which reveals nothing between two servers.
  */
 #include "core/tls/tls_priv.h"
 
+#include <openssl/x509v3.h>
+
+#include "core/base/addr.h"
 #include "core/base/error.h"
 
 #define RESUME_KIND OBJ_KIND('r', 'e', 's', 'u')
@@ -113,4 +117,20 @@ int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_
 	}
 	*ret_tls = tls_context_of(TAKE(ctx));
 	return 0;
+}
+
+bool tls_client_set_peer_name(SSL *ssl, const char *server_name)
+{
+	struct addr ip;
+
+	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+	if (addr_parse_ip(span_str(server_name), &ip)) {
+		struct span bytes = addr_ip(&ip);
+		return X509_VERIFY_PARAM_set1_ip(SSL_get0_param(ssl), bytes.at, bytes.len) == 1;
+	}
+	char *sni = strdup(server_name); /* OpenSSL's macro needs it writable, and copies it */
+	bool done = sni && SSL_set1_host(ssl, server_name) == 1 &&
+		    SSL_set_tlsext_host_name(ssl, sni) == 1;
+	free(sni);
+	return done;
 }

@@ -62,9 +62,6 @@ int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char
 bool tls_quic_prepare_context(SSL_CTX *ctx); /* false without memory */
 int session_id_context_set(const struct tls_context *tls, const struct tls_server_conf *conf);
 
-/* Creates a connection's state in the context's role, ready for the handshake. A client verifies
- * `server_name`, and sends it as SNI unless it is an IP address. NULL: out of memory. */
-SSL *tls_ssl_new(struct tls_context *tls, const char *server_name);
 /* As conn_info_peer_cert(). */
 bool tls_peer_read(const SSL *ssl, struct arena *arena, struct tls_peer *ret_peer);
 /* As conn_info_member(). */
@@ -83,14 +80,26 @@ void tls_resume_use(struct tls_resume *resume, SSL *ssl);
 /* Returns the cause of the last failure as static text, and clears OpenSSL's error queue. */
 const char *tls_failure_text(const SSL *ssl);
 
-/* tls_cert_file_errors.c: why OpenSSL rejected a file. Any thread; the functions read the files
- * again. Texts are static. */
+/* Makes a client verify `server_name`, and send it as SNI unless it is an IP address. */
+bool tls_client_set_peer_name(SSL *ssl, const char *server_name);
 
-/* For a file that holds no PEM certificate, key or CRL. NULL: the cause is unknown. */
-const char *tls_diagnose_encoding(const char *file);
-/* For a key that did not load with its certificate. NULL: the cause is unknown. *ret_is_chain is
- * set to true if the fault is the order in the certificate file. */
-const char *tls_diagnose_key(const char *certificate_file, const char *key_file,
-			     bool *ret_is_chain);
-/* Logs a warning if the certificate has expired or is not valid yet. */
-void tls_diagnose_dates(const X509 *certificate, const char *file);
+/* Creates a connection's state in the context's role, ready for the handshake. Only a client needs
+ * `server_name`. NULL: out of memory. */
+static inline SSL *tls_ssl_new(struct tls_context *tls, const char *server_name)
+{
+	MUST(tls->kind == TLS_KIND);
+	SSL *ssl = SSL_new(tls->ctx);
+	if (!ssl)
+		return NULL;
+	if (tls->is_server) {
+		SSL_set_accept_state(ssl);
+		return ssl;
+	}
+	SSL_set_connect_state(ssl);
+	MUST(server_name);
+	if (!tls_client_set_peer_name(ssl, server_name)) {
+		SSL_free(ssl);
+		return NULL;
+	}
+	return ssl;
+}

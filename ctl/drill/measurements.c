@@ -5,6 +5,7 @@
  */
 #include "ctl/drill/measurements.h"
 
+#include <math.h>
 #include <stdio.h>
 
 enum { FIRST_ENTRIES = 4096, MAX_ERROR_KINDS = 16 };
@@ -185,4 +186,116 @@ struct drill_stats record_stats(const struct record *record, struct window windo
 double stats_pct(const struct drill_stats *stats, uint32_t n)
 {
 	return stats->n_requests ? 100.0 * n / stats->n_requests : 0;
+}
+
+/* ---- failover times and availability ---- */
+
+/* Traffic is tracked per client, because each caches its own DNS answer. Stamps thus need no
+ * averaging window, and are late by at most the 1 s between two requests. */
+struct client_move {
+	bool was_at_target;
+	int64_t last_at_target_ms, moved_ms;
+};
+
+/* A client has moved at its first request elsewhere after which it does not return. */
+static void follow_clients(const struct record *record, struct client_move *moves)
+{
+	const struct window fault = record_fault(record);
+
+	for (size_t i = 0; i < record->n_entries; i++) {
+		const struct drill_entry *entry = &record->entries[i];
+		struct client_move *move = &moves[client_index(entry)];
+
+		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
+		    entry->at_ms < fault.until_ms)
+			*move = (struct client_move){ true,
+						      MAX(move->last_at_target_ms, entry->at_ms),
+						      NEVER_MS };
+	}
+	for (size_t i = 0; i < record->n_entries; i++) {
+		const struct drill_entry *entry = &record->entries[i];
+		struct client_move *move = &moves[client_index(entry)];
+
+		if (entry->outcome != OUTCOME_DNS && entry->at_ms > move->last_at_target_ms &&
+		    entry->at_ms >= fault.from_ms && entry->at_ms < fault.until_ms)
+			move->moved_ms = MIN(move->moved_ms, entry->at_ms);
+	}
+}
+
+static int compare_move_times(const void *a, const void *b)
+{
+	const struct client_move *left = a, *right = b;
+
+	return (left->moved_ms > right->moved_ms) - (left->moved_ms < right->moved_ms);
+}
+
+static void stamp_moves(struct record *record)
+{
+	static const size_t pcts[] = { 50, 90, 95, 99 }; /* as in milestones.def */
+	struct client_move moves[RECORD_MAX_CLIENTS] = { 0 };
+	size_t n = 0;
+
+	follow_clients(record, moves);
+	for (size_t i = 0; i < ARRAY_LEN(moves); i++) {
+		if (moves[i].was_at_target)
+			moves[n++] = moves[i];
+	}
+	if (n == 0)
+		return;
+	qsort(moves, n, sizeof(*moves), compare_move_times);
+	record_stamp(record, STAMP_ANSWER, moves[0].moved_ms);
+	for (unsigned i = 0; i < ARRAY_LEN(pcts); i++)
+		record_stamp(record, STAMP_MOVED_50 + i,
+			     moves[percentile_index(n, pcts[i])].moved_ms);
+}
+
+void evaluate_stamps(struct record *record)
+{
+	int64_t last_error_ms = -1;
+
+	stamp_moves(record);
+	for (size_t i = 0; i < record->n_entries; i++) {
+		if (record->entries[i].outcome != OUTCOME_SERVED)
+			last_error_ms = MAX(last_error_ms, record->entries[i].at_ms);
+	}
+	if (last_error_ms >= record->stamps_ms[STAMP_INJECTED])
+		record_stamp(record, STAMP_LAST_ERROR, last_error_ms);
+}
+
+double evaluate_outage_ms(const struct record *record)
+{
+	const struct window since = { .from_ms = record->stamps_ms[STAMP_INJECTED],
+				      .until_ms = NEVER_MS };
+	double requests_per_ms = 0;
+
+	for (size_t i = 0; i < record->drill->n_observers; i++)
+		requests_per_ms += record->drill->observers[i].clients / 1e3;
+	return record_stats(record, since).n_failed / requests_per_ms;
+}
+
+/* Returns NAN, which meets no objective, if either stamp is unset. */
+static double between_ms(const struct record *record, enum stamp from, enum stamp to)
+{
+	const int64_t *at_ms = record->stamps_ms;
+
+	return at_ms[from] == NEVER_MS || at_ms[to] == NEVER_MS ? NAN
+								: (double)(at_ms[to] - at_ms[from]);
+}
+
+/* json_real() returns NULL for NAN. */
+json_t *evaluate_measures(const struct record *record)
+{
+	const struct drill_stats stats = record_stats(record, record_fault(record));
+	const uint32_t n_served = stats.by_outcome[OUTCOME_SERVED];
+	const bool is_clean =
+		stats.n_requests > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
+
+	return json_pack(
+		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
+		json_real(between_ms(record, STAMP_INJECTED, STAMP_ALL_DECIDED)), "moved_ms",
+		json_real(between_ms(record, STAMP_INJECTED, STAMP_MOVED_95)), "errors_end_ms",
+		json_real(is_clean ? 0 : between_ms(record, STAMP_INJECTED, STAMP_LAST_ERROR)),
+		"availability_pct", json_real(stats.n_requests ? stats_pct(&stats, n_served) : NAN),
+		"p99_ms", json_real(n_served ? stats.p99_ms : NAN), "recovered_ms",
+		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));
 }

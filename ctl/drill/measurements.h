@@ -79,8 +79,22 @@ struct drill_stats {
 struct drill_stats record_stats(const struct record *record, struct window window);
 double stats_pct(const struct drill_stats *stats, uint32_t n); /* of all requests; 0 if none */
 
+/* Sets the stamps that derive from the synthetic requests. Call it when the drill ends. */
+void evaluate_stamps(struct record *record);
+/* Returns the length of a full outage that would fail as many requests. */
+double evaluate_outage_ms(const struct record *record);
+/* Returns the report's "measures", or NULL without memory. */
+json_t *evaluate_measures(const struct record *record);
+
 /* Uses the nearest-rank method on n > 0 sorted values. */
 static inline size_t percentile_index(size_t n, size_t pct)
 {
 	return (n * pct - 1) / 100;
+}
+
+enum { RECORD_MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS };
+
+static inline size_t client_index(const struct drill_entry *entry)
+{
+	return (size_t)entry->observer * SCRIPT_MAX_CLIENTS + entry->client;
 }

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * verdict: traffic is tracked per client, because each caches its own DNS answer. Stamps thus need
- * no averaging window, and are late by at most the 1 s between two requests.
+ * verdict: compares the measures with the objectives, and explains each one that was missed.
  */
 #include "ctl/drill/verdict.h"
 
-#include <math.h>
 #include <stdio.h>
 
 #include "ctl/drill/gtm_decision_tracker.h"
 #include "ctl/drill/objective_limits.h"
 
 enum {
-	MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS,
 	BASELINE_MAX_FAILED_PCT = 10,
 	STEADY_PCT = 5,
 	LAST_SECOND_MS = 1000,
@@ -73,16 +70,11 @@ void evaluate_target_fault(struct record *record, const char *id, const json_t *
 			 string_at(response, "member"), why);
 }
 
-static size_t client_index(const struct drill_entry *entry)
-{
-	return (size_t)entry->observer * SCRIPT_MAX_CLIENTS + entry->client;
-}
-
 /* Counts each client's last request in the window, or its last successful one. */
 static struct drill_stats last_requests(const struct record *record, struct window window,
 					bool only_served)
 {
-	bool is_counted[MAX_CLIENTS] = { false };
+	bool is_counted[RECORD_MAX_CLIENTS] = { false };
 	struct drill_stats stats = { 0 };
 
 	for (size_t i = record->n_entries; i-- > 0;) {
@@ -117,87 +109,6 @@ bool evaluate_recovered(const struct record *record, int64_t now_ms)
 	}
 	return now.n_requests >= before.n_requests && stats_pct(&now, now.n_failed) <= STEADY_PCT &&
 	       gtm_status_recovered(record);
-}
-
-struct client_move {
-	bool was_at_target;
-	int64_t last_at_target_ms, moved_ms;
-};
-
-/* A client has moved at its first request elsewhere after which it does not return. */
-static void follow_clients(const struct record *record, struct client_move *moves)
-{
-	const struct window fault = record_fault(record);
-
-	for (size_t i = 0; i < record->n_entries; i++) {
-		const struct drill_entry *entry = &record->entries[i];
-		struct client_move *move = &moves[client_index(entry)];
-
-		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
-		    entry->at_ms < fault.until_ms)
-			*move = (struct client_move){ true,
-						      MAX(move->last_at_target_ms, entry->at_ms),
-						      NEVER_MS };
-	}
-	for (size_t i = 0; i < record->n_entries; i++) {
-		const struct drill_entry *entry = &record->entries[i];
-		struct client_move *move = &moves[client_index(entry)];
-
-		if (entry->outcome != OUTCOME_DNS && entry->at_ms > move->last_at_target_ms &&
-		    entry->at_ms >= fault.from_ms && entry->at_ms < fault.until_ms)
-			move->moved_ms = MIN(move->moved_ms, entry->at_ms);
-	}
-}
-
-static int compare_move_times(const void *a, const void *b)
-{
-	const struct client_move *left = a, *right = b;
-
-	return (left->moved_ms > right->moved_ms) - (left->moved_ms < right->moved_ms);
-}
-
-static void stamp_moves(struct record *record)
-{
-	static const size_t pcts[] = { 50, 90, 95, 99 }; /* as in milestones.def */
-	struct client_move moves[MAX_CLIENTS] = { 0 };
-	size_t n = 0;
-
-	follow_clients(record, moves);
-	for (size_t i = 0; i < ARRAY_LEN(moves); i++) {
-		if (moves[i].was_at_target)
-			moves[n++] = moves[i];
-	}
-	if (n == 0)
-		return;
-	qsort(moves, n, sizeof(*moves), compare_move_times);
-	record_stamp(record, STAMP_ANSWER, moves[0].moved_ms);
-	for (unsigned i = 0; i < ARRAY_LEN(pcts); i++)
-		record_stamp(record, STAMP_MOVED_50 + i,
-			     moves[percentile_index(n, pcts[i])].moved_ms);
-}
-
-void evaluate_stamps(struct record *record)
-{
-	int64_t last_error_ms = -1;
-
-	stamp_moves(record);
-	for (size_t i = 0; i < record->n_entries; i++) {
-		if (record->entries[i].outcome != OUTCOME_SERVED)
-			last_error_ms = MAX(last_error_ms, record->entries[i].at_ms);
-	}
-	if (last_error_ms >= record->stamps_ms[STAMP_INJECTED])
-		record_stamp(record, STAMP_LAST_ERROR, last_error_ms);
-}
-
-double evaluate_outage_ms(const struct record *record)
-{
-	const struct window since = { .from_ms = record->stamps_ms[STAMP_INJECTED],
-				      .until_ms = NEVER_MS };
-	double requests_per_ms = 0;
-
-	for (size_t i = 0; i < record->drill->n_observers; i++)
-		requests_per_ms += record->drill->observers[i].clients / 1e3;
-	return record_stats(record, since).n_failed / requests_per_ms;
 }
 
 static struct human_text since_fault(const struct record *record, enum stamp stamp)
@@ -383,33 +294,6 @@ static json_t *explain_objective(const struct record *record, const json_t *obje
 	return json_string(buf_text(&text));
 }
 
-/* Returns NAN, which meets no objective, if either stamp is unset. */
-static double between_ms(const struct record *record, enum stamp from, enum stamp to)
-{
-	const int64_t *at_ms = record->stamps_ms;
-
-	return at_ms[from] == NEVER_MS || at_ms[to] == NEVER_MS ? NAN
-								: (double)(at_ms[to] - at_ms[from]);
-}
-
-/* json_real() returns NULL for NAN. */
-static json_t *measures_json(const struct record *record)
-{
-	const struct drill_stats stats = record_stats(record, record_fault(record));
-	const uint32_t n_served = stats.by_outcome[OUTCOME_SERVED];
-	const bool is_clean =
-		stats.n_requests > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
-
-	return json_pack(
-		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
-		json_real(between_ms(record, STAMP_INJECTED, STAMP_ALL_DECIDED)), "moved_ms",
-		json_real(between_ms(record, STAMP_INJECTED, STAMP_MOVED_95)), "errors_end_ms",
-		json_real(is_clean ? 0 : between_ms(record, STAMP_INJECTED, STAMP_LAST_ERROR)),
-		"availability_pct", json_real(stats.n_requests ? stats_pct(&stats, n_served) : NAN),
-		"p99_ms", json_real(n_served ? stats.p99_ms : NAN), "recovered_ms",
-		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));
-}
-
 static json_t *objectives_json(const struct record *record, const json_t *measures)
 {
 	json_t *objectives = objectives_list(record->drill, record->plan);
@@ -439,7 +323,7 @@ static json_t *set_verdict(json_t *verdict, const char *outcome, const char *rea
 
 json_t *evaluate_verdict(const struct record *record)
 {
-	json_t *measures = measures_json(record);
+	json_t *measures = evaluate_measures(record);
 	json_t *verdict = json_pack("{s:o, s:o}", "measures", measures, "objectives",
 				    objectives_json(record, measures));
 	char missed[RECORD_REASON_MAX];

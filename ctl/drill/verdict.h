@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * verdict: computes a drill's measures and its pass or fail verdict from the record. Pure.
+ * verdict: computes a drill's pass or fail verdict from the record. Pure.
  */
 #pragma once
 
@@ -13,10 +13,6 @@ bool evaluate_baseline(struct record *record);
 void evaluate_target_fault(struct record *record, const char *id, const json_t *response);
 /* Returns true if steering, traffic shares and errors are within 5 points of the baseline. */
 bool evaluate_recovered(const struct record *record, int64_t now_ms);
-/* Sets the stamps that derive from the synthetic requests. Call it when the drill ends. */
-void evaluate_stamps(struct record *record);
-/* Returns the length of a full outage that would fail as many requests. */
-double evaluate_outage_ms(const struct record *record);
 
 /* Returns the report's {"outcome", "reason", "measures", "objectives"}, or NULL without memory. */
 json_t *evaluate_verdict(const struct record *record);

@@ -11,11 +11,11 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "core/admin/admin.h"
 #include "core/admin/signature_headers.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "ctl/lib/cluster_endpoint_verify.h"
 
 enum { MAX_URL_BYTES = 8000, MAX_HEADER_BYTES = 1024 };
 
@@ -38,6 +38,71 @@ struct api_call {
 	char server_problem[CLUSTER_ENDPOINT_PROBLEM_MAX];
 };
 
+/* ---- cluster TLS endpoints ---- */
+
+static const char cluster_scheme[] = "cluster://";
+
+bool is_cluster_endpoint(const char *address)
+{
+	return span_starts(span_str(address), SPAN_LIT(cluster_scheme));
+}
+
+void cluster_endpoint_add_url(struct buf *url, const char *address)
+{
+	struct span host = span_from(span_of(address, strlen(address)), strlen(cluster_scheme));
+
+	host.len -= span_ends(host, SPAN_LIT("/"));
+	buf_add_str(url, "https://");
+	buf_add(url, host);
+	if (span_ends(host, SPAN_LIT("]")) || span_find(host, ':') == host.len)
+		buf_printf(url, ":%d", ADMIN_CLUSTER_PORT);
+}
+
+static bool reject_cluster_server(char *ret_problem, const char *text)
+{
+	snprintf(ret_problem, CLUSTER_ENDPOINT_PROBLEM_MAX, "the server is not trusted: %.280s",
+		 text);
+	return false;
+}
+
+/* A member certificate is public, so it is accepted only with the TLS key that it names. */
+bool cluster_endpoint_verify(const struct tls_member_peer *server,
+			     const uint8_t ca_public[CRYPTO_KEY_BYTES], unsigned roles,
+			     int64_t wall_s, struct certificate *ret_certificate,
+			     char ret_problem[CLUSTER_ENDPOINT_PROBLEM_MAX])
+{
+	char text[CERTIFICATE_PROBLEM_BYTES];
+	struct verify_key *ca;
+
+	if (!server)
+		return reject_cluster_server(ret_problem,
+					     "it has no member certificate; check that this is "
+					     "the port of admin.cluster_listen");
+	if (verify_key_new(ca_public, &ca) < 0)
+		return reject_cluster_server(ret_problem, "cannot load the CA's public key");
+	int outcome = certificate_check(ca, server->member_cert, wall_s, ret_certificate);
+	verify_key_free(ca);
+	if (outcome == CERTIFICATE_EXPIRED || outcome == CERTIFICATE_EARLY)
+		return reject_cluster_server(ret_problem,
+					     certificate_problem((enum certificate_outcome)outcome,
+								 ret_certificate, wall_s, text));
+	if (outcome != CERTIFICATE_OK)
+		return reject_cluster_server(ret_problem,
+					     "it belongs to another cluster than the operator key "
+					     "or token; check the address and the key");
+	if (memcmp(ret_certificate->public_key, server->key, CRYPTO_KEY_BYTES) != 0)
+		return reject_cluster_server(ret_problem,
+					     "it presents a member's certificate without holding "
+					     "that member's key");
+	if ((ret_certificate->roles & roles) == roles)
+		return true;
+	snprintf(text, sizeof(text), "%s is not %s; give the address of one", ret_certificate->name,
+		 roles & ROLE_GTM ? "a GTM" : "an edge");
+	return reject_cluster_server(ret_problem, text);
+}
+
+/* ---- requests ---- */
+
 static void api_call_drop(struct api_call **call)
 {
 	if (!*call)
@@ -49,6 +114,25 @@ static void api_call_drop(struct api_call **call)
 }
 
 static int api_call_attempt(struct api_call *call, const char *recipient);
+
+static const char *value_or_env(const char *args, const char *variable)
+{
+	const char *set = args ? args : getenv(variable);
+
+	return set && set[0] ? set : NULL;
+}
+
+void api_set_defaults(struct api_endpoint *endpoint)
+{
+#define X(field, option, value, variable, help)                                                    \
+	endpoint->field = value_or_env(endpoint->field, variable);
+#include "ctl/lib/admin_options.def"
+#undef X
+	if (endpoint->admin)
+		endpoint->local = NULL;
+	else
+		endpoint->admin = LOCAL_ADMIN_PORT;
+}
 
 const char *api_address(const struct api_endpoint *endpoint)
 {

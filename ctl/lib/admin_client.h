@@ -4,9 +4,12 @@
  */
 #pragma once
 
+#include "cluster/identity/certificate.h"
 #include "cluster/identity/operator_key.h"
+#include "core/base/buf.h"
 #include "core/base/json.h"
 #include "core/net/http_client.h"
+#include "core/tls/tls_member.h"
 #include "ctl/lib/default_admin_address.h"
 
 enum { API_TIMEOUT_MS = 10000, API_MAX_BYTES = 32 * 1024 * 1024, API_ERROR_MAX = 512 };
@@ -30,6 +33,8 @@ struct api_endpoint {
 	unsigned server_roles;
 };
 
+/* Takes unset options from their environment variables, and then applies the default address. */
+void api_set_defaults(struct api_endpoint *endpoint);
 const char *api_address(const struct api_endpoint *endpoint); /* the address in use */
 
 struct api_request {
@@ -67,3 +72,17 @@ void api_cancel(struct api_call *call); /* only before `fn` starts and the clien
 
 /* Appends "?key=value" or "&key=value" to a path, unless `value` is NULL. */
 void path_add(struct buf *path, const char *key, const char *value);
+
+/* A member's cluster TLS endpoint is cluster://HOST[:PORT]. The server is authenticated by its
+ * member certificate, not by its host name. */
+enum { CLUSTER_ENDPOINT_PROBLEM_MAX = 320 };
+
+bool is_cluster_endpoint(const char *address);
+/* Appends "https://HOST:PORT". */
+void cluster_endpoint_add_url(struct buf *url, const char *address);
+/* True if the server holds a current certificate from this CA, with all of `roles`. `server` is
+ * NULL if it presented none. Otherwise `ret_problem` has the cause and the remedy. */
+bool cluster_endpoint_verify(const struct tls_member_peer *server,
+			     const uint8_t ca_public[CRYPTO_KEY_BYTES], unsigned roles,
+			     int64_t wall_s, struct certificate *ret_certificate,
+			     char ret_problem[CLUSTER_ENDPOINT_PROBLEM_MAX]);

@@ -145,13 +145,6 @@ int command_options(struct ctl *ctl, const struct command_option *options, int *
 	return COMMAND_OK;
 }
 
-static const char *value_or_env(const char *args, const char *variable)
-{
-	const char *set = args ? args : getenv(variable);
-
-	return set && set[0] ? set : NULL;
-}
-
 static int resolve_api_options(struct ctl *ctl)
 {
 	struct api_endpoint *endpoint = &ctl->api;
@@ -159,14 +152,7 @@ static int resolve_api_options(struct ctl *ctl)
 	if (endpoint->at &&
 	    !endpoint->at[0]) /* an empty shell variable must not select another member */
 		return command_fail(ctl, COMMAND_USAGE, "--at needs a value");
-#define X(field, option, value, variable, help)                                                    \
-	endpoint->field = value_or_env(endpoint->field, variable);
-#include "ctl/lib/admin_options.def"
-#undef X
-	if (endpoint->admin)
-		endpoint->local = NULL;
-	else
-		endpoint->admin = LOCAL_ADMIN_PORT;
+	api_set_defaults(endpoint);
 	const char *const files[] = { endpoint->token_file, endpoint->ca, endpoint->certificate,
 				      endpoint->key };
 	for (size_t i = 0; i < ARRAY_LEN(files); i++) {

@@ -115,3 +115,5 @@ json_t *coordinator_json(const struct coordinator *coordinator);
 int rollout_add_routes(struct rollout *rollout);
 /* On a member that is managed by plain files, the route only names a coordinator. */
 int rollout_add_unmanaged_route(const struct feature_env *env);
+
+void update_catching_up(struct rollout *rollout, const struct view *view);

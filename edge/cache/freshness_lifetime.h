@@ -47,7 +47,7 @@ bool freshness_forbids_stale(const struct freshness *fresh);
 /* RFC 9110 15.1: the status is cacheable without an explicit lifetime. */
 bool freshness_status_is_heuristic(uint16_t status);
 
-/* ---- fresh_or_stale.c ---- */
+/* ---- fresh or stale ---- */
 
 enum reuse {
 	REUSE_FRESH,

@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "core/base/error.h"
-#include "edge/http/etag.h"
+#include "edge/http/conditional_request.h"
 
 /* A 304 does not update these headers of the stored response (RFC 9111 3.2). */
 static bool is_updated_by_304(const struct http_header *header)

@@ -6,7 +6,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "edge/http/etag.h"
+#include "edge/http/conditional_request.h"
 #include "edge/http/range.h"
 
 enum { MIN_VERSION = 2 }; /* smaller values name no representation (memory_store.h) */

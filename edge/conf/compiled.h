@@ -64,6 +64,3 @@ static inline void edge_config_unref(struct edge_config *config)
 	if (config)
 		snapshot_unref(&config->snapshot);
 }
-
-/* origin_tls.c: fills config->pool_tls, and adds errors to config->conf. Errors: -ENOMEM. */
-int compile_pool_tls(struct edge_config *config);

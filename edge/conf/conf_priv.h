@@ -24,7 +24,7 @@ extern const struct conf_section access_log_section, tracing_section, listener_s
 	compress_section, guard_section, guard_access_section, limit_section, cors_section,
 	cookies_section, jwt_section, route_section, match_headers_section, match_variables_section,
 	forward_auth_section, waf_section, request_headers_section, response_headers_section,
-	rewrite_section, split_section, mirror_section, redirect_section, request_timeouts_section;
+	rewrite_section, mirror_section, redirect_section, request_timeouts_section;
 
 /* The keys of a service or route that are bound to its security header settings. */
 /* clang-format off */
@@ -79,9 +79,6 @@ void redirect_warn(struct conf *conf, const struct edge_conf *edge,
 		   const struct service_conf *service, const struct route_conf *route);
 void rewrite_check(struct conf *conf, const struct route_conf *route);
 void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route);
-/* Checks `pool` and `split`. */
-void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
-		       const struct route_proxy_conf *proxy);
 
 void access_logs_check(struct conf *conf, const struct edge_conf *edge);
 void tracing_check(struct conf *conf, const struct edge_conf *edge);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rewrite_conf: keys and validation of a route's `rewrite`, `mirror` and `proxy.split`.
+ * rewrite_conf: keys and validation of a route's `rewrite` and `mirror`.
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
@@ -54,15 +54,6 @@ static const struct conf_key rewrite_keys[] = {
 const struct conf_section rewrite_section = {
 	.name = "services[].routes[].rewrite", .struct_size = sizeof(struct rewrite_conf), .keys = rewrite_keys,
 	.help = "URL rewrite: changes a request's path or query before the route's `proxy`, `files` or `redirect` uses it. `rewrite` can also change redirects and cookies in the origin's response. Values may use variables. If the rewritten path has a `..` segment, the request gets 400.",
-};
-
-static const struct conf_key split_keys[] = {
-	{ .name = "", .type = CONF_TYPE_COUNT, .offset = offsetof(struct split_part_conf, weight), .has_range = true, .min = 0, .max = 1000000, .required = true, .help = "Relative weight of the pool. 0 sends it no traffic." },
-	CONF_END
-};
-const struct conf_section split_section = {
-	.name = "services[].routes[].proxy.split", .struct_size = sizeof(struct split_part_conf), .keys = split_keys, .key_offset = offsetof(struct split_part_conf, pool),
-	.help = "A map from pool names to weights.",
 };
 
 static const struct conf_key mirror_keys[] = {
@@ -193,7 +184,7 @@ void rewrite_check(struct conf *conf, const struct route_conf *route)
 			   "\"location\"");
 }
 
-/* ---- mirroring and traffic splitting ---- */
+/* ---- mirroring ---- */
 
 void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route)
 {
@@ -202,28 +193,4 @@ void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct 
 	pool_name_check(conf, edge, &route->mirror.pool);
 	if (!route->proxy.set)
 		conf_error(conf, &route->mirror, "\"mirror\" needs \"proxy\" on the same route");
-}
-
-void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
-		       const struct route_proxy_conf *proxy)
-{
-	const struct split_conf *split = &proxy->split;
-	uint64_t total = 0;
-
-	if (!proxy->pool == !split->n_parts)
-		conf_error(conf, proxy, "expected either \"pool\" or \"split\"");
-	pool_name_check(conf, edge, &proxy->pool);
-	for (size_t i = 0; i < split->n_parts; i++) {
-		pool_name_check(conf, edge, &split->parts[i].pool);
-		total += split->parts[i].weight;
-	}
-	if (split->n_parts && !total)
-		conf_error(conf, &split->parts, "expected at least one weight above 0");
-	template_check(conf, &split->by);
-	if (split->cookie && !http_token_is_valid(span_str(split->cookie)))
-		conf_error(conf, &split->cookie, "\"%s\" is not a valid cookie name",
-			   split->cookie);
-	if (!split->n_parts && (split->by || split->cookie))
-		conf_error(conf, split->by ? &split->by : &split->cookie,
-			   "this key needs \"split\": add that, or remove the key");
 }

@@ -75,6 +75,15 @@ static const struct conf_section match_section = {
 	.help = "Conditions that a request must meet besides the path. If one fails, the next route is tried.",
 };
 
+static const struct conf_key split_keys[] = {
+	{ .name = "", .type = CONF_TYPE_COUNT, .offset = offsetof(struct split_part_conf, weight), .has_range = true, .min = 0, .max = 1000000, .required = true, .help = "Relative weight of the pool. 0 sends it no traffic." },
+	CONF_END
+};
+static const struct conf_section split_section = {
+	.name = "services[].routes[].proxy.split", .struct_size = sizeof(struct split_part_conf), .keys = split_keys, .key_offset = offsetof(struct split_part_conf, pool),
+	.help = "A map from pool names to weights.",
+};
+
 static const struct conf_key proxy_keys[] = {
 	CONF_STRING(struct route_proxy_conf, pool, CONF_OPTIONAL, CONF_NO_INITIAL, "Name of the pool that receives the requests. Set one of `pool`, `origins` and `split`, unless `pools` has only one pool."),
 	{ .name = "origins", .type = CONF_TYPE_LIST, CONF_AT(struct route_proxy_conf, origins), .n_offset = offsetof(struct route_proxy_conf, n_origins), .item = CONF_TYPE_STRING, .max_items = ROUTE_MAX_ORIGINS,
@@ -422,6 +431,31 @@ static void route_action_check(struct conf *conf, const struct route_conf *route
 	    (respond->status == 204 || respond->status == 304))
 		conf_error(conf, &respond->body, "a response with status %u has no body",
 			   respond->status);
+}
+
+/* Checks `pool` and `split`. */
+static void proxy_pools_check(struct conf *conf, const struct edge_conf *edge,
+			      const struct route_proxy_conf *proxy)
+{
+	const struct split_conf *split = &proxy->split;
+	uint64_t total = 0;
+
+	if (!proxy->pool == !split->n_parts)
+		conf_error(conf, proxy, "expected either \"pool\" or \"split\"");
+	pool_name_check(conf, edge, &proxy->pool);
+	for (size_t i = 0; i < split->n_parts; i++) {
+		pool_name_check(conf, edge, &split->parts[i].pool);
+		total += split->parts[i].weight;
+	}
+	if (split->n_parts && !total)
+		conf_error(conf, &split->parts, "expected at least one weight above 0");
+	template_check(conf, &split->by);
+	if (split->cookie && !http_token_is_valid(span_str(split->cookie)))
+		conf_error(conf, &split->cookie, "\"%s\" is not a valid cookie name",
+			   split->cookie);
+	if (!split->n_parts && (split->by || split->cookie))
+		conf_error(conf, split->by ? &split->by : &split->cookie,
+			   "this key needs \"split\": add that, or remove the key");
 }
 
 void routes_check(struct conf *conf, const struct edge_conf *edge,

@@ -10,7 +10,7 @@
 #include "core/base/url_userinfo.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
-#include "edge/trace/export_headers.h"
+#include "edge/trace/exporter.h"
 
 /* clang-format off */
 static const struct conf_choice accepts[] = {

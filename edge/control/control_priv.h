@@ -51,9 +51,9 @@ struct edge_control {
 	struct utilization utilization;
 	uint32_t busy_permille;
 
-	struct access_log_writer **logs; /* access_log_reopen.c */
+	struct access_log_writer **logs; /* reload.c */
 	size_t n_logs;
-	struct trace_exporter *exporter; /* tracing_start.c; NULL until needed */
+	struct trace_exporter *exporter; /* reload.c; NULL until needed */
 	_Atomic int64_t n_open;          /* client connections of all workers */
 
 	struct loop_timer sweep;                   /* cache_stores.c */
@@ -77,7 +77,7 @@ struct edge_control {
 		bool is_reporter;                /* this edge publishes the routes for its region */
 	} rescue;
 
-	/* Refreshes the guards' files and URLs: guard_refresh_start.c. */
+	/* Refreshes the guards' files and URLs: control.c. */
 	struct cred_updater guard_refresh;
 
 	/* TLS: cert_reload.c, session_ticket_keys.c. */
@@ -128,7 +128,7 @@ void on_purge_route(struct admin_request *request, void *arg); /* `arg`: the edg
 json_t *edge_pools_json(const struct edge_control *control);   /* owned by the caller */
 void edge_write_gauges(struct metric_scrape *sheet, void *control);
 
-/* ---- access_log_reopen.c ---- */
+/* ---- reload.c: access logs ---- */
 
 /* Gives each access log a writer, reusing open ones. Errors are logged. */
 int edge_logs_open(struct edge_control *control, struct edge_config *config);
@@ -136,7 +136,7 @@ void edge_logs_reopen(void *control); /* SIGUSR1 */
 /* Flushes and closes the writers, after the workers have stopped. */
 void edge_logs_close(struct edge_control *control);
 
-/* ---- tracing_start.c ---- */
+/* ---- reload.c: tracing ---- */
 
 /* Fills in config->tracer. Errors: those of trace_exporter_new(). */
 int edge_tracing_prepare(struct edge_control *control, struct edge_config *config);
@@ -220,11 +220,8 @@ int edge_acme_add_routes(struct edge_control *control);
 int edge_acme_start(struct edge_control *control);
 void edge_acme_stop(struct edge_control *control);
 
-/* ---- guard_refresh_start.c ---- */
+/* ---- region_limit_share.c ---- */
 
-/* Starts refreshing the guards' files and URLs. Errors: -ENOMEM. */
-int edge_guards_start(struct edge_control *control);
-void edge_guards_stop(struct edge_control *control);
 /* Sets this edge's share of region-wide rate limits from the current view. */
 void edge_guards_set_share(const struct edge_control *control);
 

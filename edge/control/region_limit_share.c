@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/base/obj.h"
+#include "edge/control/control_priv.h"
 
 static bool is_live_edge_in_region(const struct view_member *member, const char *region)
 {
@@ -32,4 +33,14 @@ uint32_t region_share(const struct view *view)
 	uint64_t evenly = REGION_SHARE_ALL / n;
 	uint64_t by_load = load ? REGION_SHARE_ALL * (uint64_t)self->load_rps / load : evenly;
 	return (uint32_t)MAX((evenly + by_load) / 2, 1);
+}
+
+/* Runs once a second, and after a reload. */
+void edge_guards_set_share(const struct edge_control *control)
+{
+	const struct edge_config *config = control->config;
+	uint32_t share = region_share(control->daemon.view);
+
+	for (size_t i = 0; i < config->edge->n_guards; i++)
+		guard_set_share(config->guards[i], share);
 }

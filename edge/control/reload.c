@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * reload: the edge's configuration reload, and the binding of listeners that it shares with the
- * start. The loader thread compiles the new configuration, which replaces the old one only if every
- * step succeeds.
+ * reload: the edge's configuration reload, and the steps that it shares with the start: opening
+ * listeners, access logs and the span exporter. The loader thread compiles the new configuration,
+ * which replaces the old one only if every step succeeds.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/log/log.h"
 #include "edge/control/control_priv.h"
 #include "edge/listen/listener.h"
+#include "edge/trace/exporter.h"
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
 
@@ -16,6 +18,125 @@ enum { UNSENT_BYTES = 64 * 1024 };
 
 /* All QUIC connections of a worker share one socket. */
 enum { UDP_BUFFER_BYTES = 4 * 1024 * 1024 };
+
+/* ---- the span exporter ---- */
+
+/* Starts the span exporter when a configuration first names a collector. It then stays. */
+
+int edge_tracing_prepare(struct edge_control *control, struct edge_config *config)
+{
+	const struct node_conf *node = &control->initial->edge->node;
+
+	config->tracer.conf = &config->edge->tracing;
+	if (!config->edge->tracing.endpoint)
+		return 0;
+	int r = control->exporter
+			? 0
+			: trace_exporter_new(node->name, node->region, &control->exporter);
+	if (r == 0)
+		config->tracer.ring = trace_exporter_ring(control->exporter);
+	return err_pass(r);
+}
+
+void edge_tracing_apply(struct edge_control *control)
+{
+	struct edge_config *config = control->config;
+
+	if (!control->exporter)
+		return;
+	int r = trace_exporter_configure(control->exporter, &config->edge->tracing,
+					 &config->snapshot);
+	if (r < 0)
+		LOG_ERROR("tracing.kept", kv_err(r), kv_str("do", "reload again"));
+}
+
+/* ---- access log writers ---- */
+
+/* Opens, reopens and closes the access log writers. A target keeps its writer across reloads. A
+ * writer that no configuration uses is closed at the next reload or log rotation. */
+
+static void close_log_writer(struct access_log_writer *writer)
+{
+	access_log_writer_stop(writer);
+	access_log_writer_unref(writer);
+}
+
+static void close_unused_log_writers(struct edge_control *control)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < control->n_logs; i++) {
+		if (access_log_writer_is_unused(control->logs[i]))
+			close_log_writer(control->logs[i]);
+		else
+			control->logs[n++] = control->logs[i];
+	}
+	control->n_logs = n;
+}
+
+static int get_log_writer(struct edge_control *control, const struct access_log_target *target,
+			  struct access_log_writer **ret_writer)
+{
+	for (size_t i = 0; i < control->n_logs; i++) {
+		if (access_log_writer_is_for(control->logs[i], target)) {
+			*ret_writer = control->logs[i];
+			return 0;
+		}
+	}
+	size_t size = (control->n_logs + 1) * sizeof(struct access_log_writer *);
+	struct access_log_writer **logs = realloc(control->logs, size);
+	if (!logs)
+		return err_new(-ENOMEM);
+	control->logs = logs;
+	int r = access_log_writer_new(target, ret_writer);
+	if (r < 0) {
+		LOG_ERROR("access_log.open", kv_str("file", target->file), kv_err(r));
+		return err_pass(r);
+	}
+	logs[control->n_logs++] = *ret_writer;
+	return 0;
+}
+
+int edge_logs_open(struct edge_control *control, struct edge_config *config)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < config->edge->n_access_logs; i++) {
+		struct access_log_rules *rules = &config->logs[i];
+		struct access_log_writer *writer;
+		if (rules->writer)
+			continue;
+		r = get_log_writer(control, &rules->conf->target, &writer);
+		if (r == 0)
+			rules->writer = access_log_writer_ref(writer);
+		else
+			conf_error(config->conf, &rules->conf->target.file, "cannot be opened: %s",
+				   err_text(r));
+	}
+	close_unused_log_writers(control);
+	return err_pass(r);
+}
+
+void edge_logs_reopen(void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+
+	close_unused_log_writers(control);
+	for (size_t i = 0; i < control->n_logs; i++) {
+		int r = access_log_writer_reopen(control->logs[i]);
+		if (r < 0)
+			LOG_ERROR("access_log.reopen", kv_err(r));
+	}
+}
+
+void edge_logs_close(struct edge_control *control)
+{
+	for (size_t i = 0; i < control->n_logs; i++)
+		close_log_writer(control->logs[i]);
+	free(control->logs);
+	control->logs = NULL;
+	control->n_logs = 0;
+}
 
 /* ---- sockets ---- */
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * exchange: the order of the stages, routing, the client's events, and the start and end of an
- * exchange. The response's path is in output_filters.c and
- * edge/exchange/state_machine/send_response.c.
+ * exchange. The request body's path is in request_body.c. The response's path is in
+ * output_filters.c and edge/exchange/state_machine/send_response.c.
  */
 #include "edge/exchange/exchange.h"
 
@@ -23,6 +23,7 @@
 #include "edge/exchange/route/redirect_respond_stage.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/state_machine/machine.h"
+#include "edge/exchange/state_machine/request_body.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
 #include "edge/http/edge_metrics_list.h"
@@ -31,12 +32,6 @@
 enum { MAX_FREE_EXCHANGES = 256 };
 
 /* ---- which stage comes next ---- */
-
-static enum exchange_step enter_state(struct exchange *x, enum exchange_state state)
-{
-	machine_goto(x, state);
-	return STEP_AGAIN;
-}
 
 static enum exchange_step bypass_cache(struct exchange *x)
 {
@@ -105,17 +100,6 @@ static enum exchange_step leave_stall(struct exchange *x)
 }
 
 /* ---- ROUTE ---- */
-
-/* Sets the limit on the request body. Returns false if Content-Length already exceeds it. */
-static bool check_body_limit(struct exchange *x)
-{
-	uint64_t of_route = x->route->conf->max_body_bytes;
-	bool overrides = of_route || x->route->conf->max_body_set;
-	uint64_t max_bytes = overrides ? of_route : x->service->conf->max_body_bytes;
-
-	machine_of(x)->max_body_bytes = max_bytes;
-	return !max_bytes || !x->request->has_length || x->request->body_length <= max_bytes;
-}
 
 /* Returns the result of route_find(). */
 static int find_request_route(struct exchange *x, struct match_request *request)
@@ -227,35 +211,6 @@ static enum exchange_step step_route(struct exchange *x)
 	return enter_state(x, EXCHANGE_STALL);
 }
 
-/* ---- BUFFER ---- */
-
-static enum exchange_step step_buffer(struct exchange *x)
-{
-	exchange_want_body(x);
-	return STEP_WAIT;
-}
-
-static void buffer_request_body(struct exchange *x, struct chain *body, bool end)
-{
-	size_t n_bytes = body->bytes;
-	int r = body_buffer_append(x->buffer, body);
-
-	if (r == BODY_BUFFER_FULL && guard_stage_takes_large(x)) {
-		exchange_resume(
-			x, enter_state(x, EXCHANGE_GUARD)); /* the rest stays with the responder */
-		return;
-	}
-	machine_of(x)->request_bytes += n_bytes;
-	if (r != BODY_BUFFER_OK) {
-		chain_clear(body);
-		exchange_fail(x, r < 0 ? REASON_MEMORY : REASON_CLIENT_BODY_LARGE);
-	} else if (end) {
-		x->is_buffered = true;
-		exchange_resume(x, enter_state(x, guard_stage_is_pending(x) ? EXCHANGE_GUARD
-									    : EXCHANGE_FETCH));
-	}
-}
-
 /* ---- FINISH ---- */
 
 /* The route's setting overrides the service's. */
@@ -342,47 +297,6 @@ static void on_exchange_timeout(void *arg)
 }
 
 /* ---- client events ---- */
-
-static void on_request_body(void *arg, struct chain *body, bool end)
-{
-	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
-	struct exchange_machine *m = machine_of(x);
-	size_t before = body->bytes;
-	int r = 0;
-
-	if (m->max_body_bytes && m->state != EXCHANGE_TUNNEL && !x->is_local &&
-	    before > m->max_body_bytes - MIN(m->max_body_bytes, m->request_bytes)) {
-		chain_clear(body);
-		exchange_fail(x, REASON_CLIENT_BODY_LARGE);
-		return;
-	}
-	if (x->mirror)
-		mirror_body(x, body, m->request_bytes, end);
-	if (m->state == EXCHANGE_BUFFER) {
-		buffer_request_body(x, body, end);
-		return;
-	}
-	if (!x->is_local && x->fetch && fetch_accepts_body(x->fetch))
-		r = fetch_send_body(x->fetch, body, end);
-	else
-		chain_clear(body); /* the response does not need it */
-	m->request_bytes += before - body->bytes;
-	if (end)
-		outcome_on_request_end(x);
-	machine_touch_tunnel(x);
-	if (r < 0)
-		exchange_fail(x, REASON_MEMORY);
-}
-
-static void on_request_trailers(void *arg, const struct http_head *trailers)
-{
-	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
-
-	if (machine_of(x)->state == EXCHANGE_BUFFER)
-		x->trailers = trailers;
-	else if (!x->is_local && x->fetch && fetch_accepts_body(x->fetch))
-		fetch_set_trailers(x->fetch, trailers);
-}
 
 static void on_client_writable(void *arg)
 {

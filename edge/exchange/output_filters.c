@@ -22,6 +22,7 @@
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky_hash_key.h"
+#include "edge/exchange/route/traffic_split_stage.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/trace_span.h"
 

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "edge/files/mime_types.h"
-#include "edge/files/open_file_cache.h"
+#include "edge/files/open_file.h"
 
 struct files_conf {
 	bool set;

@@ -11,13 +11,13 @@
  */
 #pragma once
 
-#include <sys/stat.h>
-
 #include <bsd/sys/queue.h>
+#include <sys/stat.h>
 
 #include "core/base/chain.h"
 #include "core/base/clock.h"
 #include "core/base/hash_table.h"
+#include "core/event/loop.h"
 #include "edge/http/accept_encoding.h"
 #include "edge/http/date.h"
 
@@ -37,7 +37,7 @@ struct file {
 	struct span type;                        /* borrowed: Content-Type; empty: none */
 	struct file *encoded[HTTP_N_CODINGS];    /* references: precompressed variants */
 	bool has_encoded;                        /* at least one variant exists */
-	/* ---- for open_file_cache.c ---- */
+	/* ---- for the open file cache ---- */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(file) link;
 	mono_t cached_at;
@@ -83,3 +83,23 @@ static inline void file_unref(struct file *file) /* NULL is fine */
 /* For a file with a descriptor: true if it is unchanged or, with `may_grow`, has not shrunk. Data
  * read before the call is then valid. */
 bool file_is_unchanged(const struct file *file, bool may_grow);
+
+/* ---- the open file cache ---- */
+
+/* The files that a worker opened in the last second. A popular file is looked up, opened and read
+ * once per second, so a change on disk shows within that time. Each worker has its own cache, which
+ * only its thread uses. */
+
+enum { FILE_CACHE_MS = 1000, FILE_CACHE_MAX = 512 };
+
+struct file_cache;
+
+/* Errors: -ENOMEM. */
+int file_cache_new(struct loop *loop, struct file_cache **ret_cache);
+void file_cache_free(struct file_cache *cache); /* NULL is fine; files in use stay open */
+/* The result is borrowed for this loop iteration. Returns NULL on a miss. */
+struct file *file_cache_find(struct file_cache *cache, struct span key);
+/* Takes a reference, unless the file's key is already cached. A full cache evicts its oldest. */
+void file_cache_put(struct file_cache *cache, struct file *file);
+/* Releases all files, for use when descriptors run out. */
+void file_cache_clear(struct file_cache *cache);

@@ -21,8 +21,8 @@ struct encoder {
 	unsigned level;
 	size_t bytes;              /* approximate memory use */
 	bool unflushed;            /* input was consumed since the last flush */
-	TAILQ_ENTRY(encoder) idle; /* encoder_pool.c */
-	struct encoder_pool *pool; /* encoder_pool.c */
+	TAILQ_ENTRY(encoder) idle; /* for the pool */
+	struct encoder_pool *pool; /* for the pool */
 };
 
 /* These set `ops` and `bytes`; encoder_new() sets the rest. Errors: -ENOMEM. */

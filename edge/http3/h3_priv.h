@@ -168,15 +168,13 @@ void h3_control_send_goaway(struct h3_conn *conn, uint64_t id);
 void h3_uni_on_data(struct h3_uni *uni, struct span bytes);
 void h3_uni_on_end(const struct h3_uni *uni);
 
-/* h3_request_read.c */
-void h3_request_on_data(struct h3_request *request, struct span bytes, bool fin);
-
 /* h3_request.c */
 struct h3_request *h3_request_new(struct h3_conn *conn, int64_t id); /* NULL without memory */
 /* Tells the exchange, if there is one, and releases the request. */
 void h3_request_free(struct h3_request *request, enum close_reason reason);
 void h3_request_free_spares(struct h3_server *server);
 void h3_request_defer(struct h3_request *request);
+void h3_request_on_data(struct h3_request *request, struct span bytes, bool fin);
 void h3_request_on_change(struct h3_request *request);
 void h3_request_run(struct h3_request *request);
 /* Resets the stream in the next h3_request_run(). An exchange gets on_gone(reason). */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h3_request: the life cycle of a request, and all calls to its exchange.
+ * h3_request: the life cycle of a request, the reading of its stream, and all calls to its
+ * exchange.
  *
  * A request is over when its exchange has ended. It is released when QUIC has closed its stream
  * too, which takes until the client has acknowledged the response.
@@ -260,4 +261,283 @@ void h3_request_run(struct h3_request *request)
 		request_reset(request);
 	if (request->is_over && request->stream.quic.is_closed)
 		h3_request_free(request, REASON_DONE);
+}
+
+/* ---- reading ---- */
+
+/* Parses a request stream (RFC 9114 4.1) into its head, body and trailers. It runs inside QUIC's
+ * callbacks, so it never calls the exchange. */
+
+enum {
+	/* The FIN may follow the HEADERS in another packet. A method that rarely has a body waits
+	 * this long for it, or the origin would get a GET with an empty chunked body. */
+	FIN_WAIT_MS = 100,
+	/* Huffman coding can lengthen a header. A longer block gets a 431 without being decoded. */
+	BLOCK_SIZE_FACTOR = 2,
+};
+
+static void request_reject(struct h3_request *request)
+{
+	h3_request_cancel(request, H3_MESSAGE_ERROR, REASON_CLIENT_MALFORMED);
+}
+
+/* ---- the head and the trailers ---- */
+
+/* The request is answered and logged like any other. Only the pseudo-headers are kept, so that no
+ * header can influence a decision. */
+static void request_refuse(struct h3_request *request, enum close_reason reason,
+			   enum http_error_kind kind)
+{
+	const struct h2_limits *limits = &request->stream.conn->server->limits;
+	const struct http_request_limits values = { limits->max_line_bytes, limits->head.max_bytes,
+						    limits->head.max_headers };
+	struct http_head *head = &request->head;
+
+	http_error_log_request(&quic_conn_info(request->stream.conn->quic)->remote, kind, values);
+	head->version_major = 3;
+	head->n_headers = 0;
+	head->body = HTTP_BODY_NONE;
+	head->has_length = false;
+	head->upgrade = SPAN_NONE;
+	request->error = reason;
+	request->input = H3_INPUT_DISCARD;
+	request->head_deadline = MONO_NEVER;
+	h3_request_defer(request);
+}
+
+/* Without a signal from the client, responses take turns, so a download does not block the rest. */
+static void request_set_priority(struct h3_request *request)
+{
+	const struct h3_conn *conn = request->stream.conn;
+	const struct http_header *header = http_head_find(&request->head, HTTP_NAME_PRIORITY);
+	struct h2_priority priority = { H2_URGENCY_DEFAULT, .incremental = !header };
+
+	if (request->has_priority_update)
+		return;
+	if (conn->early_priority_id == request->stream.quic.id)
+		priority = conn->early_priority;
+	else if (header)
+		h2_priority_parse(header->value, &priority);
+	quic_stream_set_priority(&request->stream.quic, priority.urgency, priority.incremental);
+}
+
+/* Returns false after a connection error. */
+static bool request_decode(struct h3_request *request, struct h2_decoder *decoder,
+			   struct span block)
+{
+	struct h3_conn *conn = request->stream.conn;
+	enum h2_decoded outcome = h3_qpack_decode(conn->server->qpack, decoder, block);
+
+	if (outcome == H2_DECODED_BOMB)
+		h3_conn_fail(conn, H3_EXCESSIVE_LOAD, REASON_CLIENT_ABUSE);
+	else if (outcome != H2_DECODED)
+		h3_conn_reject(conn, QPACK_DECOMPRESSION_FAILED);
+	return outcome == H2_DECODED;
+}
+
+static void request_read_head(struct h3_request *request, struct span block)
+{
+	struct h3_conn *conn = request->stream.conn;
+	struct h2_decoder decoder = { .limits = conn->server->limits.head };
+	struct http_head *head = &request->head;
+
+	h2_decode_begin(&decoder, H2_BLOCK_REQUEST, head, SPAN_LIT("https"));
+	head->version_major = 3;
+	if (!request_decode(request, &decoder, block))
+		return;
+	int outcome = h2_decode_end(&decoder, false);
+
+	if (outcome == H2_DECODED_LARGE) {
+		request_refuse(request, REASON_CLIENT_HEAD_LARGE, decoder.error);
+	} else if (outcome == H2_DECODED_EXPECTATION) {
+		request_refuse(request, REASON_EXPECTATION_UNKNOWN, HTTP_ERROR_NONE);
+	} else if (outcome != H2_DECODED) {
+		request_reject(request);
+	} else if (head->method_text.len + head->target.len > conn->server->limits.max_line_bytes) {
+		request_refuse(request, REASON_CLIENT_URI_LONG, HTTP_ERROR_LINE_BYTES);
+	} else {
+		bool waits =
+			head->body == HTTP_BODY_STREAM && !head->expects_continue &&
+			(http_method_is_safe(head->method) || head->method == HTTP_METHOD_DELETE);
+
+		request->input = H3_INPUT_BODY;
+		request->continue_due = head->expects_continue;
+		request->head_deadline =
+			waits ? mono_add_ms(h3_now(conn), FIN_WAIT_MS) : MONO_NEVER;
+		request_set_priority(request);
+		h3_request_defer(request);
+	}
+}
+
+/* Trailers that exceed the limits are dropped, and the request continues without them. */
+static void request_read_trailers(struct h3_request *request, struct span block)
+{
+	struct h2_decoder decoder = { .limits = request->stream.conn->server->limits.head };
+	struct http_head *trailers = ARENA_NEW(&request->arena, struct http_head);
+
+	if (!trailers || http_head_init(trailers, &request->arena) < 0)
+		return;
+	h2_decode_begin(&decoder, H2_BLOCK_TRAILERS, trailers, SPAN_NONE);
+	if (!request_decode(request, &decoder, block))
+		return;
+	int outcome = h2_decode_end(&decoder, true);
+	if (outcome == H2_DECODED)
+		request->trailers = trailers;
+	else if (outcome != H2_DECODED_LARGE)
+		request_reject(request);
+}
+
+static bool block_is_too_long(const struct h3_request *request)
+{
+	const struct h2_decode_limits *limits = &request->stream.conn->server->limits.head;
+
+	return request->stream.reader.length > BLOCK_SIZE_FACTOR * h2_decode_list_size(limits);
+}
+
+static void request_read_block_piece(struct h3_request *request, struct span piece)
+{
+	struct span block;
+
+	if (block_is_too_long(request)) {
+		h3_conn_spend_control(request->stream.conn);
+		return;
+	}
+	if (!h3_payload_collect(&request->stream, piece, &block))
+		return;
+	if (request->input == H3_INPUT_HEAD)
+		request_read_head(request, block);
+	else
+		request_read_trailers(request, block);
+	h3_payload_clear(&request->stream);
+}
+
+/* ---- the body ---- */
+
+/* Returns the block in which `in` ends, if more bytes can be appended to its last slice. */
+static struct block *body_open_block(const struct h3_request *request)
+{
+	const struct chain *in = &request->in;
+	struct block *block = request->in_block;
+
+	if (chain_empty(in) || !block)
+		return NULL;
+	const struct slice *last = &in->slices[(in->first + in->n - 1) % CHAIN_SLICES];
+	return last->owner == &block->owner && block->len < BLOCK_BYTES &&
+			       last->at + last->len == block->bytes + block->len
+		       ? block
+		       : NULL;
+}
+
+/* The stream's window is smaller than what a chain of full blocks can hold. */
+static bool body_append(struct h3_request *request, struct span bytes)
+{
+	struct h3_conn *conn = request->stream.conn;
+	struct slab *slab = conn->server->factory->slab;
+
+	while (bytes.len) {
+		if (chain_full(&request->in) &&
+		    (!chain_compact(&request->in, slab) || chain_full(&request->in)))
+			return false;
+		struct block *open = body_open_block(request);
+		struct block *block = open ?: slab_is_spent(slab) ? NULL : slab_take(slab);
+		if (!block)
+			return false;
+		uint32_t from = block->len, len = (uint32_t)MIN(bytes.len, BLOCK_BYTES - from);
+
+		memcpy(block->bytes + from, bytes.at, len);
+		block->len += len;
+		chain_push_block(&request->in, block, from, len);
+		if (!open)
+			block_unref(block);
+		request->in_block = block;
+		conn->body_bytes += len;
+		bytes = span_from(bytes, len);
+	}
+	return true;
+}
+
+static void request_read_body_piece(struct h3_request *request, struct span piece)
+{
+	request->n_body_bytes += piece.len;
+	request->head_deadline = MONO_NEVER;
+	if (request->head.has_length && request->n_body_bytes > request->head.body_length)
+		request_reject(request);
+	else if (!body_append(request, piece))
+		h3_request_cancel(request, H3_INTERNAL_ERROR, REASON_MEMORY);
+	h3_request_defer(request);
+}
+
+/* ---- frames ---- */
+
+static void request_begin_frame(struct h3_request *request)
+{
+	const struct h3_frame_reader *frame = &request->stream.reader;
+	struct h3_conn *conn = request->stream.conn;
+
+	if (frame->type == H3_HEADERS && request->input == H3_INPUT_HEAD) {
+		if (block_is_too_long(request))
+			request_refuse(request, REASON_CLIENT_HEAD_LARGE, HTTP_ERROR_HEAD_BYTES);
+	} else if (frame->type == H3_HEADERS && request->input == H3_INPUT_BODY) {
+		request->input = H3_INPUT_TRAILERS;
+	} else if (frame->type == H3_DATA && request->input == H3_INPUT_BODY) {
+		if (frame->length == 0)
+			h3_conn_spend_control(conn);
+	} else if (h3_frame_is_defined(frame->type)) {
+		h3_conn_reject(conn, H3_FRAME_UNEXPECTED);
+	}
+}
+
+static void request_read_end(struct h3_request *request)
+{
+	struct http_head *head = &request->head;
+
+	if (!h3_frame_is_between(&request->stream.reader)) {
+		h3_conn_reject(request->stream.conn, H3_FRAME_ERROR);
+	} else if (request->input == H3_INPUT_HEAD) {
+		h3_request_cancel(request, H3_REQUEST_INCOMPLETE, REASON_CLIENT_MALFORMED);
+	} else if (head->has_length && request->n_body_bytes != head->body_length) {
+		request_reject(request);
+	} else {
+		if (!request->has_begun && request->n_body_bytes == 0 && !request->trailers)
+			head->body = HTTP_BODY_NONE;
+		request->input = H3_INPUT_ENDED;
+		request->head_deadline = MONO_NEVER;
+		h3_request_defer(request);
+	}
+}
+
+static bool request_is_reading(const struct h3_request *request)
+{
+	return request->input < H3_INPUT_ENDED && !quic_conn_is_closing(request->stream.conn->quic);
+}
+
+/* The stream's credit for body bytes returns when the exchange takes them, and for all other bytes
+ * at once. A client without a reason to send gains no more than its budget allows. */
+void h3_request_on_data(struct h3_request *request, struct span bytes, bool fin)
+{
+	struct h3_frame_reader *reader = &request->stream.reader;
+	size_t len = bytes.len, n_buffered = request->in.bytes;
+	enum h3_frame_event event;
+	struct span piece;
+
+	request->has_fin |= fin;
+	while (request_is_reading(request) &&
+	       (event = h3_frame_read(reader, &bytes, &piece)) != H3_NEED_MORE) {
+		if (event == H3_FRAME_BEGIN)
+			request_begin_frame(request);
+		else if (reader->type == H3_HEADERS)
+			request_read_block_piece(request, piece);
+		else if (reader->type != H3_DATA)
+			h3_conn_spend_control(request->stream.conn);
+		else if (piece.len)
+			request_read_body_piece(request, piece);
+	}
+	if (!request_is_reading(request))
+		return;
+	if (fin) {
+		request_read_end(request);
+		return;
+	}
+	quic_stream_credit(&request->stream.quic, len - (request->in.bytes - n_buffered));
+	h3_timer_arm(request->stream.conn, request->head_deadline);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * access_log: selects the requests to log, and formats and buffers their lines.
+ * access_log: selects the requests to log, and formats, buffers and writes their lines.
  *
  * A worker collects each log's lines in a chunk, and passes it to the log's writer thread when it
  * is full or 500 ms old. If the writer holds all of the worker's chunks, lines are dropped and
@@ -10,9 +10,48 @@
 
 #include "core/conf/status_set.h"
 #include "core/conf/variable_template.h"
+#include "core/event/mailbox.h"
+#include "core/log/syslog.h"
 #include "core/metrics/metrics.h"
-#include "edge/log/file_syslog_writer.h"
 #include "edge/log/request_info.h"
+
+/* ---- the writer thread ---- */
+
+/* Writes access log chunks to a file or a syslog server. Each target has its own thread, so that a
+ * slow one blocks no other. Lines that cannot be written are counted as dropped.
+ *
+ * Compiled configurations hold references to a writer. The control thread creates and stops it. */
+
+struct access_log_writer;
+
+/* A file, a syslog server or, if neither is set, standard error. */
+struct access_log_target {
+	const char *file;
+	bool to_syslog;
+	struct syslog_conf syslog;
+};
+
+/* Copies the target and starts the thread. The caller owns one reference. Errors: -errno from
+ * opening the file, -ENOMEM, -EAGAIN. */
+int access_log_writer_new(const struct access_log_target *target,
+			  struct access_log_writer **ret_writer);
+bool access_log_writer_is_for(const struct access_log_writer *writer,
+			      const struct access_log_target *target);
+struct access_log_writer *access_log_writer_ref(struct access_log_writer *writer);
+/* Any thread. Accepts NULL. access_log_writer_stop() must precede the last unref. */
+void access_log_writer_unref(struct access_log_writer *writer);
+/* Returns true if the caller holds the only reference. */
+bool access_log_writer_is_unused(const struct access_log_writer *writer);
+/* Reopens the file after log rotation. On failure it logs an error and keeps the old file. Any
+ * thread. Errors: -ENOMEM. */
+int access_log_writer_reopen(struct access_log_writer *writer);
+/* Writes all submitted chunks and closes the target. Control thread, after the workers' last use.
+ */
+void access_log_writer_stop(struct access_log_writer *writer);
+
+enum { ACCESS_LOG_CHUNK_BYTES = 64 * 1024 };
+
+/* ---- formats and sampling ---- */
 
 enum access_log_format { ACCESS_LOG_TEXT, ACCESS_LOG_COMBINED, ACCESS_LOG_JSON };
 

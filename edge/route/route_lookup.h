@@ -18,9 +18,20 @@
 #include "edge/route/error_page_load.h"
 #include "edge/route/redirect_respond_templates.h"
 #include "edge/route/rewrite_path_query.h"
-#include "edge/route/traffic_split_weights.h"
 
 enum { ROUTE_MAX_ORIGINS = 256 };
+
+struct split_part_conf {
+	const char *pool;
+	uint32_t weight;
+};
+
+struct split_conf {
+	struct split_part_conf *parts;
+	size_t n_parts;     /* 0: no split */
+	const char *by;     /* the template of the hash key; NULL: the client's address */
+	const char *cookie; /* stores the point; NULL: none */
+};
 
 struct route_proxy_conf {
 	bool set;

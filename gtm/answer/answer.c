@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * answer: zone selection, header, rcode, incoming NOTIFY and TSIG. See docs/internals/dns.md.
+ * answer: zone selection, header, rcode and TSIG. See docs/internals/dns.md.
  */
 #include "gtm/answer/answer.h"
 
@@ -8,8 +8,6 @@
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/deferred_update_queue.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/answer/notify_wakeup.h"
-#include "gtm/answer/xfr_out.h"
 
 bool answer_put(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
 		size_t owner_at)
@@ -102,24 +100,6 @@ ALWAYS_INLINE void write_dns_header(struct dns_response *a)
 		wire_put_u16(a->out + 6 + 2 * i, a->n_records[i]);
 }
 
-/* RFC 1996 3.10: accepted only from a primary of the zone, with its TSIG key if it has one. */
-static void answer_notify(struct dns_response *a)
-{
-	const struct query *q = &a->question->query;
-	const struct xfr_rule *rule =
-		xfr_rule_find(a->ctx->primaries, span_of(q->name, q->name_len));
-
-	if (!rule || !xfr_is_peer(rule, a->from, a->key)) {
-		a->rcode = rule || zone_set_find(a->ctx->zones, span_of(q->name, q->name_len))
-				   ? RCODE_REFUSED
-				   : RCODE_NOTAUTH;
-		return;
-	}
-	a->flags |= FLAG_AA;
-	atomic_fetch_add(rule->n_notifies, 1);
-	notify_wakeup_post(a->ctx->wakeup);
-}
-
 /* Over UDP, an IXFR query gets the public SOA and is retried over TCP (RFC 1995 4). Over TCP,
  * xfr_out.c has already taken the permitted ones. */
 static bool is_refused_transfer(const struct dns_response *a)
@@ -195,12 +175,9 @@ static size_t build_response(const struct answer_context *ctx, const struct dns_
 				  .ret_steered = source->ret_steered,
 				  .out = out };
 
-	if (a.transport == ANSWER_UDP)
-		out_len = MIN(out_len, q->udp_bytes);
 	a.flags = q->recursion_desired ? FLAG_RD : 0;
 	add_question(&a);
-	/* The options are sent even if they and the question alone exceed the limit. */
-	a.max_len = MAX(out_len, a.len + answer_opt_max_len(&a)) - answer_opt_max_len(&a);
+	answer_set_max_len(&a, out_len);
 	answer_question(&a);
 	if (ctx->limit && a.transport == ANSWER_UDP && !apply_rrl(&a))
 		return 0;

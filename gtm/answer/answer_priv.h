@@ -59,6 +59,7 @@ void log_query(const struct answer_context *ctx, const struct dns_request *quest
 	       int32_t steered);
 
 void answer_from_zone(struct dns_response *a);
+void answer_notify(struct dns_response *a);
 /* Answers a QUERY_DEFERRED request that deferred_start() did not take. */
 void answer_not_deferred(struct dns_response *a);
 /* Answers class CH queries for the server's identity; REFUSED if the value is not configured. */
@@ -96,3 +97,6 @@ bool proofs_write(const struct denial_proofs *proofs, struct dns_response *a, si
 /* The maximum size of the OPT record (RFC 6891 6.1.1), and its writer. No-ops without EDNS. */
 size_t answer_opt_max_len(const struct dns_response *a);
 void answer_add_opt(struct dns_response *a);
+
+/* After add_question(): limits the records to `out_len`, and over UDP to the client's buffer. */
+void answer_set_max_len(struct dns_response *a, size_t out_len);

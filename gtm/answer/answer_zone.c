@@ -5,6 +5,7 @@
  */
 #include "core/base/obj.h"
 #include "gtm/answer/acme_txt_overlay.h"
+#include "gtm/answer/answer_edns.h"
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/zone/alias_owner_list.h"
@@ -134,15 +135,6 @@ static void answer_negative(struct dns_response *a, struct name_lookup *lookup, 
 
 /* ---- steered names ---- */
 
-static struct client_net query_client_net(const struct dns_response *a)
-{
-	const struct query *q = query_of(a);
-
-	return q->has_ecs
-		       ? client_net_of_ecs(q->ecs_family, q->ecs_source_bits, q->ecs_bytes, a->from)
-		       : client_net_of_addr(a->from);
-}
-
 /* Lowers the TTL of the records from `at` on, whose owners end in compression pointers. */
 static void cap_ttls(struct dns_response *a, size_t at, uint32_t ttl_s)
 {
@@ -158,7 +150,7 @@ static void cap_ttls(struct dns_response *a, size_t at, uint32_t ttl_s)
 /* Returns the offset of the target if the answer is a CNAME, and else 0. */
 static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup, uint16_t type)
 {
-	struct client_net client = query_client_net(a);
+	struct client_net client = edns_client_net(query_of(a), a->from);
 	struct steer_answer chosen;
 
 	int outcome = lookup->alias

@@ -13,7 +13,7 @@
 #include "core/log/log.h"
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/answer/rcode_text.h"
+#include "gtm/answer/query_parse.h"
 
 enum { MAX_ERROR_TEXT = 512, LENGTH_BYTES = 2, MAX_REJECTIONS_PER_S = 2 };
 

@@ -8,11 +8,12 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "gtm/answer/answer_edns.h"
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/answer/rcode_text.h"
+#include "gtm/answer/query_parse.h"
 #include "gtm/steer/query_log_reason.h"
-#include "gtm/zone/rdata_parse.h"
+#include "gtm/zone/record_types.h"
 
 enum { ANONYMOUS_V4_BITS = 24, ANONYMOUS_V6_BITS = 48 }; /* as in addr_network() */
 
@@ -74,10 +75,7 @@ static bool line_has_subnet(const struct query_line *line)
 static struct steer_reason line_reason(const struct query_line *line)
 {
 	const struct query *query = line->query;
-	const struct client_net client =
-		query->has_ecs ? client_net_of_ecs(query->ecs_family, query->ecs_source_bits,
-						   query->ecs_bytes, line->from)
-			       : client_net_of_addr(line->from);
+	const struct client_net client = edns_client_net(query, line->from);
 
 	return steer_reason_of(line->table, (size_t)line->steered, query->type, &client);
 }

@@ -7,7 +7,7 @@
 
 #include "core/base/cursor.h"
 #include "core/base/obj.h"
-#include "gtm/answer/cookie.h"
+#include "gtm/answer/answer_edns.h"
 #include "gtm/zone/wire.h"
 
 enum {
@@ -15,7 +15,6 @@ enum {
 	MAX_ADDITIONAL = 8,
 	QUESTION_TAIL = 4, /* type, class */
 	RECORD_HEAD = 10,  /* type, class, TTL, length */
-	OPTION_HEAD = 4,   /* code, length */
 };
 
 typedef uint8_t byte_vector __attribute__((vector_size(16)));
@@ -72,71 +71,6 @@ static bool read_question(struct cursor *c, struct query *query)
 	return true;
 }
 
-/* RFC 7871 6: the address has exactly the bytes that its prefix needs, and no bits beyond it. */
-static bool read_ecs(struct span option, struct query *query)
-{
-	enum { FAMILY = 0, SOURCE = 2, SCOPE = 3, HEAD = 4 };
-
-	if (option.len < HEAD || option.at[SCOPE] != 0)
-		return false;
-	query->ecs_family = wire_get_u16(option.at + FAMILY);
-	query->ecs_source_bits = option.at[SOURCE];
-	query->ecs_bytes = span_from(option, HEAD);
-	unsigned max_bits = query->ecs_family == 1 ? 32 : query->ecs_family == 2 ? 128 : 0;
-	unsigned bits = query->ecs_source_bits;
-	if (max_bits == 0 || bits > max_bits || query->ecs_bytes.len != (bits + 7) / 8)
-		return false;
-	if (bits % 8 && query->ecs_bytes.at[bits / 8] & (0xff >> bits % 8))
-		return false;
-	query->has_ecs = true;
-	return true;
-}
-
-/* RFC 7873 5.2.2: a client cookie of 8 bytes, and optionally a server cookie of 8 to 32. */
-static bool read_cookie(struct span option, struct query *query)
-{
-	if (query->cookie.len == 0) /* a second one is ignored */
-		query->cookie = option;
-	return option.len == COOKIE_CLIENT_BYTES ||
-	       (option.len >= (size_t)2 * COOKIE_CLIENT_BYTES && option.len <= COOKIE_MAX_BYTES);
-}
-
-static bool read_option(uint16_t code, struct span option, struct query *query)
-{
-	switch (code) {
-	case OPTION_ECS:
-		return !query->has_ecs && read_ecs(option, query);
-	case OPTION_COOKIE:
-		return read_cookie(option, query);
-	case OPTION_NSID:
-		query->wants_nsid = true;
-		return true;
-	case OPTION_KEEPALIVE:
-		query->wants_keepalive = true;
-		return true;
-	case OPTION_PADDING:
-		query->wants_padding = true;
-		return true;
-	default:
-		return true; /* RFC 6891 6.1.2: unknown options are ignored */
-	}
-}
-
-static bool read_options(struct span rdata, struct query *query)
-{
-	struct cursor c = cursor_over(rdata);
-
-	while (c.rest.len) {
-		struct span head = cursor_bytes(&c, OPTION_HEAD);
-		if (c.failed)
-			return false;
-		struct span option = cursor_bytes(&c, wire_get_u16(head.at + 2));
-		if (c.failed || !read_option(wire_get_u16(head.at), option, query))
-			return false;
-	}
-	return true;
-}
-
 /* Not inlined, so that an ordinary query needs no buffer and no stack protector. */
 __attribute__((noinline)) static struct cursor skip_compressed_name(struct cursor c,
 								    struct span packet)
@@ -160,7 +94,7 @@ static size_t skip_additional_owner(struct cursor *c, struct span packet)
 	return len;
 }
 
-/* Parses OPT, leaves TSIG to tsig.c, and skips other additional records such as SIG(0). */
+/* Leaves OPT to answer_edns.c and TSIG to tsig.c, and skips other records such as SIG(0). */
 static enum query_outcome read_additional(struct cursor *c, struct query *query)
 {
 	size_t at = cursor_offset(c);
@@ -181,13 +115,7 @@ static enum query_outcome read_additional(struct cursor *c, struct query *query)
 		return QUERY_OK;
 	if (query->has_edns || owner_len != 1)
 		return QUERY_FORMERR;
-	query->has_edns = true;
-	query->udp_bytes = (uint16_t)MIN(MAX(class, (uint16_t)DNS_MIN_UDP), DNS_MAX_UDP);
-	query->wants_dnssec = ttl & FLAG_DO;
-	query->compact_ok = ttl & FLAG_CO;
-	if (ttl >> 16 & 0xff)
-		return QUERY_BADVERS;
-	return read_options(rdata, query) ? QUERY_OK : QUERY_FORMERR;
+	return edns_read_opt(class, ttl, rdata, query);
 }
 
 /* RFC 1995 3: an IXFR query carries the SOA of the client's version. */
@@ -367,4 +295,18 @@ enum query_outcome query_parse_cut_off(struct span packet, struct query *ret_que
 	ret_query->is_cut_off = true;
 	ret_query->signature_at = 0;
 	return QUERY_DEFERRED;
+}
+
+const char *dns_rcode_text(unsigned rcode)
+{
+	static const char *const names[] = {
+		[RCODE_NOERROR] = "NOERROR",   [RCODE_FORMERR] = "FORMERR",
+		[RCODE_SERVFAIL] = "SERVFAIL", [RCODE_NXDOMAIN] = "NXDOMAIN",
+		[RCODE_NOTIMP] = "NOTIMP",     [RCODE_REFUSED] = "REFUSED",
+		[RCODE_YXDOMAIN] = "YXDOMAIN", [RCODE_NOTAUTH] = "NOTAUTH",
+		[RCODE_BADVERS] = "BADVERS",   [RCODE_NOTZONE] = "NOTZONE",
+		[RCODE_YXRRSET] = "YXRRSET",   [RCODE_NXRRSET] = "NXRRSET",
+	};
+
+	return rcode < ARRAY_LEN(names) && names[rcode] ? names[rcode] : "other";
 }

@@ -23,6 +23,8 @@ enum { /* RFC 1035 4.1.1, 2136 2.2, 6891 9 */
        RCODE_NOTZONE = 10,
        RCODE_BADVERS = 16,
 };
+/* For logs: "NOERROR", "REFUSED" and so on, or "other". */
+const char *dns_rcode_text(unsigned rcode);
 
 enum { OPCODE_QUERY = 0, OPCODE_NOTIFY = 4, OPCODE_UPDATE = 5 };
 enum { CLASS_IN = 1, CLASS_CH = 3, CLASS_REPLICATION = 65280 /* private use: between GTMs */ };

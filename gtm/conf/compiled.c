@@ -104,94 +104,10 @@ static int open_sig_cache(struct gtm_config *config)
 	return is_needed ? err_pass(sig_cache_new(time(NULL), &config->sigs)) : 0;
 }
 
-bool gtm_config_sigs_are_old(const struct gtm_config *config, int64_t now_s)
-{
-	return config->sigs &&
-	       (sig_cache_has_grown(config->sigs) ||
-		gtm_signing_is_old(config->zones, sig_cache_began_s(config->sigs), now_s));
-}
-
 void gtm_config_set_sig_cache(struct gtm_config *config, struct sig_cache *cache)
 {
 	snapshot_unref(sig_cache_snapshot(config->sigs));
 	config->sigs = cache;
-}
-
-struct table_signing {
-	const struct gtm_config *config;
-	const struct zone_set *zones; /* the current versions */
-	struct sig_cache *sigs;       /* NULL: no steered name is in a signed zone */
-};
-
-/* Returns false if the GTM does not sign the name's zone. */
-static bool find_steered_owner(const struct table_signing *context, size_t name,
-			       uint8_t wire[ZONE_MAX_NAME], struct sig_owner *ret_owner)
-{
-	const struct gtm_config *config = context->config;
-	const struct zone *zone = zone_set_at(context->zones, config->steering.zone_of_name[name]);
-	const struct gtm_signing *signing = gtm_signing_of(zone);
-
-	if (!signing)
-		return false;
-	*ret_owner = (struct sig_owner){
-		.signer = &signing->signer,
-		.zone = zone,
-		.name = span_of(wire,
-				zone_name_from_text(config->steering.conf.names[name].name, wire)),
-	};
-	return true;
-}
-
-static int sign_table_rrset(const void *arg, size_t name, const struct rrset_wire *const *records,
-			    size_t n, const struct rrset_wire **ret_signatures)
-{
-	const struct table_signing *context = arg;
-	uint8_t wire[ZONE_MAX_NAME];
-	struct sig_owner owner;
-
-	if (!find_steered_owner(context, name, wire, &owner))
-		return 0;
-	return err_pass(sig_cache_rrset(context->sigs, &owner, records, n, ret_signatures));
-}
-
-static int sign_table_denial(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
-			     const struct zone_node **ret_denier)
-{
-	const struct table_signing *context = arg;
-	uint8_t wire[ZONE_MAX_NAME];
-	struct sig_owner owner;
-
-	if (!find_steered_owner(context, name, wire, &owner))
-		return 0;
-	return err_pass(sig_cache_nsec(context->sigs, &owner,
-				       (struct missing_types){ lacks_a, lacks_aaaa }, ret_denier));
-}
-
-/* Before the table is shared, on the thread that owns the cache. Errors: -ENOMEM, -EIO. */
-static int sign_steer_table(const struct table_signing *context, struct steer_table *table)
-{
-	const struct steer_signer signer = {
-		.sign = sign_table_rrset,
-		.deny = sign_table_denial,
-		.arg = context,
-		.owner = context->sigs ? sig_cache_snapshot(context->sigs) : NULL,
-	};
-
-	return context->sigs ? err_pass(steer_table_sign(table, &signer)) : 0;
-}
-
-int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones,
-		       struct view *view, struct sig_cache *cache)
-{
-	const struct table_signing context = { config, zones, cache };
-	struct steer_table *table;
-	int r = steer_table_first(&config->steering.conf, view, &table);
-
-	if (r < 0)
-		return err_pass(r);
-	r = sign_steer_table(&context, table);
-	snapshot_unref(steer_table_snapshot(table));
-	return err_pass(r);
 }
 
 /* ---- compiling ---- */
@@ -342,6 +258,85 @@ int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served
 	}
 	*ret_config = config;
 	return GTM_CONFIG_OK;
+}
+
+/* ---- the signer of steering tables ---- */
+
+struct table_signing {
+	const struct gtm_config *config;
+	const struct zone_set *zones; /* the current versions */
+	struct sig_cache *sigs;       /* NULL: no steered name is in a signed zone */
+};
+
+/* Returns false if the GTM does not sign the name's zone. */
+static bool find_steered_owner(const struct table_signing *context, size_t name,
+			       uint8_t wire[ZONE_MAX_NAME], struct sig_owner *ret_owner)
+{
+	const struct gtm_config *config = context->config;
+	const struct zone *zone = zone_set_at(context->zones, config->steering.zone_of_name[name]);
+	const struct gtm_signing *signing = gtm_signing_of(zone);
+
+	if (!signing)
+		return false;
+	*ret_owner = (struct sig_owner){
+		.signer = &signing->signer,
+		.zone = zone,
+		.name = span_of(wire,
+				zone_name_from_text(config->steering.conf.names[name].name, wire)),
+	};
+	return true;
+}
+
+static int sign_table_rrset(const void *arg, size_t name, const struct rrset_wire *const *records,
+			    size_t n, const struct rrset_wire **ret_signatures)
+{
+	const struct table_signing *context = arg;
+	uint8_t wire[ZONE_MAX_NAME];
+	struct sig_owner owner;
+
+	if (!find_steered_owner(context, name, wire, &owner))
+		return 0;
+	return err_pass(sig_cache_rrset(context->sigs, &owner, records, n, ret_signatures));
+}
+
+static int sign_table_denial(const void *arg, size_t name, bool lacks_a, bool lacks_aaaa,
+			     const struct zone_node **ret_denier)
+{
+	const struct table_signing *context = arg;
+	uint8_t wire[ZONE_MAX_NAME];
+	struct sig_owner owner;
+
+	if (!find_steered_owner(context, name, wire, &owner))
+		return 0;
+	return err_pass(sig_cache_nsec(context->sigs, &owner,
+				       (struct missing_types){ lacks_a, lacks_aaaa }, ret_denier));
+}
+
+/* Before the table is shared, on the thread that owns the cache. Errors: -ENOMEM, -EIO. */
+static int sign_steer_table(const struct table_signing *context, struct steer_table *table)
+{
+	const struct steer_signer signer = {
+		.sign = sign_table_rrset,
+		.deny = sign_table_denial,
+		.arg = context,
+		.owner = context->sigs ? sig_cache_snapshot(context->sigs) : NULL,
+	};
+
+	return context->sigs ? err_pass(steer_table_sign(table, &signer)) : 0;
+}
+
+int gtm_config_presign(const struct gtm_config *config, const struct zone_set *zones,
+		       struct view *view, struct sig_cache *cache)
+{
+	const struct table_signing context = { config, zones, cache };
+	struct steer_table *table;
+	int r = steer_table_first(&config->steering.conf, view, &table);
+
+	if (r < 0)
+		return err_pass(r);
+	r = sign_steer_table(&context, table);
+	snapshot_unref(steer_table_snapshot(table));
+	return err_pass(r);
 }
 
 /* ---- worker configuration ---- */

@@ -65,8 +65,6 @@ void gtm_config_unref(struct gtm_config *config); /* NULL is fine */
 void gtm_config_set_zones(struct gtm_config *config, struct zone_set *zones);
 /* Releases the zones of a replaced configuration; its settings remain. Control thread. */
 void gtm_config_retire(struct gtm_config *config);
-/* True if the signatures of steered answers are due for renewal. Control thread. */
-bool gtm_config_sigs_are_old(const struct gtm_config *config, int64_t now_s);
 /* Replaces the cache for later worker configurations. Moved. Control thread. */
 void gtm_config_set_sig_cache(struct gtm_config *config, struct sig_cache *cache);
 /* Signs all steered answers for these zones and this view (NULL: none) into the cache, ahead of the

@@ -8,7 +8,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "gtm/conf/allow_unsigned_check.h"
-#include "gtm/zone/rdata_parse.h"
+#include "gtm/zone/record_types.h"
 
 enum { MAX_NOTE_WARNINGS = 20 };
 

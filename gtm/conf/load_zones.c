@@ -7,7 +7,7 @@
 #include "core/conf/conf_confine_paths.h"
 #include "core/log/log.h"
 #include "gtm/conf/compiled.h"
-#include "gtm/conf/transferred_zone_steering.h"
+#include "gtm/conf/transfers_conf.h"
 #include "gtm/dnssec/sig_store_file.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_file_parse.h"

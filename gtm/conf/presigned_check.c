@@ -8,7 +8,7 @@
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/zone_checks.h"
 #include "gtm/dnssec/rrsig.h"
-#include "gtm/zone/rdata_parse.h"
+#include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
 
 /* From worst to best: the best signature of an RRset counts. */

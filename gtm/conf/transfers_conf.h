@@ -5,7 +5,9 @@
 #pragma once
 
 #include "gtm/answer/xfr_out.h"
+#include "gtm/conf/gtm_conf.h"
 #include "gtm/conf/signer_setup.h"
+#include "gtm/zone/zone_file_parse.h"
 
 struct gtm_transfers {
 	struct tsig_keys keys;
@@ -30,3 +32,9 @@ void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zo
  * each problem. `by` is NULL for an unsigned zone. Blocks. Errors: -ENOMEM, -EIO. */
 int gtm_transfers_make_static(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
 			      const struct zone_signer *by, struct buf *errors, struct zone *zone);
+
+/* Like zone_load(), for a zone that has `primaries`; `file` needs no steered names. A zone that the
+ * primary has signed is served unchanged, with a logged error, because steered answers would be
+ * unsigned. Blocks. */
+int transferred_zone_load(const struct gtm_conf *gtm, size_t i, const struct zone_source *file,
+			  struct buf *errors, struct zone **ret_zone);

@@ -9,8 +9,8 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "cluster/conf/gossip_timing_conf.h"
 #include "cluster/records/address_probe_record.h"
-#include "daemon/drill/gossip_time_bounds.h"
 #include "gtm/control/control.h"
 #include "gtm/policy/error_steering.h"
 #include "gtm/policy/recovery_forecast.h"

@@ -77,6 +77,13 @@ static int resign_steered_begin(struct gtm_control *control, int64_t now_s)
 	return err_pass(r);
 }
 
+static bool gtm_config_sigs_are_old(const struct gtm_config *config, int64_t now_s)
+{
+	return config->sigs &&
+	       (sig_cache_has_grown(config->sigs) ||
+		gtm_signing_is_old(config->zones, sig_cache_began_s(config->sigs), now_s));
+}
+
 void gtm_resign_steered(struct gtm_control *control)
 {
 	int64_t now_s = loop_wall_s(control->loop);

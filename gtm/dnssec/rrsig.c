@@ -1,13 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrsig: builds RRSIG records and the data that they sign.
+ * rrsig: builds RRSIG records: their validity period, and the data that they sign.
  */
 #include "gtm/dnssec/rrsig.h"
 
 #include "core/base/crypto.h"
 #include "core/base/error.h"
+#include "core/base/hash.h"
+#include "gtm/dnssec/zone_sign.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
+
+enum { BACKDATE_S = 3600 /* resolvers' clocks may be behind */ };
+
+/* Expiry times are jittered, so that renewals do not all fall due together. */
+struct rrsig_params zone_signer_params(const struct zone_signer *signer, const struct dnskey *key,
+				       struct span zone, struct span name)
+{
+	uint32_t jitter_s = signer->validity_s / 8 + 1;
+
+	return (struct rrsig_params){
+		.key = key,
+		.zone = zone,
+		.begins_s = (uint32_t)signer->now_s - BACKDATE_S,
+		.ends_s = (uint32_t)signer->now_s + signer->validity_s -
+			  (uint32_t)(hash_fixed(name, 0) % jitter_s),
+	};
+}
 
 bool rrsig_key_signs(const struct dnskey *key, uint16_t type)
 {

@@ -34,6 +34,11 @@ struct rrsig_value {
 	uint8_t *signature; /* the caller's storage, of dnskey_signature_len() bytes */
 };
 
+struct zone_signer;
+/* Returns the parameters for signing an RRset of `name` now. */
+struct rrsig_params zone_signer_params(const struct zone_signer *signer, const struct dnskey *key,
+				       struct span zone, struct span name);
+
 bool rrsig_key_signs(const struct dnskey *key, uint16_t type);
 /* Writes the RDATA that precedes the signature, and returns its length. */
 size_t rrsig_head(const struct rrsig_params *by, const struct rrset *set, uint8_t head[RRSIG_MAX]);

@@ -4,31 +4,15 @@
  */
 #include "gtm/dnssec/zone_sign.h"
 
-#include "core/base/hash.h"
 #include "gtm/dnssec/canonical.h"
 #include "gtm/dnssec/resign.h"
 #include "gtm/dnssec/sig_store_file.h"
 #include "gtm/dnssec/sign_priv.h"
 
-enum { MINIMUM_BYTES = 4, BACKDATE_S = 3600 /* resolvers' clocks may be behind */ };
+enum { MINIMUM_BYTES = 4 };
 
 const char sign_ttl_too_long[] = "the TTL is longer than `dnssec.max_zone_ttl`, which makes key "
 				 "rollovers unsafe: lower the TTL, or raise `max_zone_ttl`";
-
-/* Expiry times are jittered, so that renewals do not all fall due together. */
-struct rrsig_params zone_signer_params(const struct zone_signer *signer, const struct dnskey *key,
-				       struct span zone, struct span name)
-{
-	uint32_t jitter_s = signer->validity_s / 8 + 1;
-
-	return (struct rrsig_params){
-		.key = key,
-		.zone = zone,
-		.begins_s = (uint32_t)signer->now_s - BACKDATE_S,
-		.ends_s = (uint32_t)signer->now_s + signer->validity_s -
-			  (uint32_t)(hash_fixed(name, 0) % jitter_s),
-	};
-}
 
 bool name_walk_next(struct name_walk *walk)
 {

@@ -30,9 +30,5 @@ struct zone_signer {
 	const _Atomic bool *stop; /* optional; true cancels the signing */
 };
 
-/* Returns the parameters for signing an RRset of `name` now. */
-struct rrsig_params zone_signer_params(const struct zone_signer *signer, const struct dnskey *key,
-				       struct span zone, struct span name);
-
 /* A zone_sign_fn; `signer` is a struct zone_signer. Errors: -ENOMEM, -EIO (OpenSSL), -ECANCELED. */
 int zone_sign(struct zone_builder *builder, struct zone_errors *errors, const void *signer);

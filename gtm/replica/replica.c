@@ -190,13 +190,7 @@ static void on_replica_timer(void *arg)
 
 	replica->seeks_lost_file |= overlaps || replica->lost_file[0];
 	replica_queue(replica, NULL);
-	for (size_t i = 0; i < replica->n_peers; i++) {
-		struct replica_peer *peer = &replica->peers[i];
-
-		peer->n_retries = 0;
-		if (!peer->is_syncing && (!overlaps || !peer->state.is_polled))
-			replica_peer_sync(peer);
-	}
+	replica_peers_poll(replica, overlaps);
 	replica_route(replica); /* a reload may have removed the GTM that tasks wait for */
 	loop_timer_set(&replica->timer,
 		       mono_add_ms(now, overlaps ? UPGRADE_POLL_MS : REPLICA_POLL_MS));

@@ -11,7 +11,7 @@
 #include "gtm/dnssec/zone_update_incremental.h"
 #include "gtm/replica/replica_priv.h"
 #include "gtm/zone/ixfr_history.h"
-#include "gtm/zone/rdata_parse.h"
+#include "gtm/zone/record_types.h"
 
 enum { MAX_LOGGED_EDITS = 4 };
 

@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "gtm/answer/rcode_text.h"
+#include "gtm/answer/query_parse.h"
 #include "gtm/replica/replica_priv.h"
 #include "gtm/update/dynamic_codec.h"
 
@@ -95,6 +95,17 @@ uint64_t replica_peer_sync(struct replica_peer *peer)
 	else
 		start_peer_sync(peer);
 	return number;
+}
+
+void replica_peers_poll(struct replica *replica, bool only_unpolled)
+{
+	for (size_t i = 0; i < replica->n_peers; i++) {
+		struct replica_peer *peer = &replica->peers[i];
+
+		peer->n_retries = 0;
+		if (!peer->is_syncing && (!only_unpolled || !peer->state.is_polled))
+			replica_peer_sync(peer);
+	}
 }
 
 void replica_peers_sync(struct replica *replica)

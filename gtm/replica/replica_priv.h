@@ -220,6 +220,7 @@ void replica_peers_close(struct replica *replica);
 struct replica_peer *replica_peer_find(const struct replica *replica, const char *name);
 /* Returns the number of a sync that starts after this call. */
 uint64_t replica_peer_sync(struct replica_peer *peer);
+void replica_peers_poll(struct replica *replica, bool only_unpolled);
 void replica_peers_sync(struct replica *replica);
 /* Call it after a request of another GTM, which may be one that was unreachable. */
 void replica_peers_retry(struct replica *replica);

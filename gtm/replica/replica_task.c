@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "gtm/answer/rcode_text.h"
+#include "gtm/answer/query_parse.h"
 #include "gtm/replica/replica_priv.h"
 
 struct replica_task *replica_task_new(struct replica *replica, enum replica_task_kind kind)

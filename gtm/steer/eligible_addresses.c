@@ -5,6 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "gtm/policy/capacity_signals.h"
+#include "gtm/zone/wire.h"
 
 /* ---- eligible edges ---- */
 
@@ -40,8 +41,9 @@ static enum edge_grade min_edge_grade(const struct edge_set *edge_set, const cha
 
 /* ---- one site ---- */
 
-int append_site_edge(struct steer_site_family *family, const struct steer_edge *edge,
-		     struct rrset_wire *wire)
+/* Takes ownership of `wire`, which is NULL if memory has run out. */
+static int append_site_edge(struct steer_site_family *family, const struct steer_edge *edge,
+			    struct rrset_wire *wire)
 {
 	struct steer_edge *edges =
 		wire ? reallocarray(family->edges, family->n_edges + 1, sizeof(*edges)) : NULL;
@@ -56,8 +58,9 @@ int append_site_edge(struct steer_site_family *family, const struct steer_edge *
 	return 0;
 }
 
-int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
-		  const struct fill_options *opts)
+/* Adds one address, unless `opts` excludes it or the site is full. Errors: -ENOMEM. */
+static int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
+			 const struct fill_options *opts)
 {
 	bool v4 = addr_ip(&edge->addr).len == 4;
 	struct steer_site_family *family = &site->families[v4 ? STEER_A : STEER_AAAA];
@@ -142,10 +145,102 @@ static int add_static(struct steer_site *site, const struct steer_region_conf *r
 	return 0;
 }
 
+/* ---- endpoints ---- */
+
+/* Host names become CNAMEs, or are flattened to their addresses where a CNAME is not allowed, such
+ * as beside other records. */
+
+bool steer_name_has_records(const struct zone_set *zones, const char *name)
+{
+	uint8_t bytes[ZONE_MAX_NAME];
+	struct span wire = span_of(bytes, zone_name_from_text(name, bytes));
+	const struct zone *zone = zones ? zone_set_find(zones, wire) : NULL;
+	const struct zone_node *node =
+		zone && !zone_is_absent(zone) ? zone_exact(zone, wire) : NULL;
+	const struct rrset_wire *set = node ? zone_first_rrset(node) : NULL;
+
+	for (size_t i = 0; node && i < node->n_rrsets; i++, set = rrset_next(set)) {
+		if (set->type != DNS_TYPE_NSEC && set->type != DNS_TYPE_RRSIG)
+			return true;
+	}
+	return false;
+}
+
+/* Several host names may have the same address, which an RRset must not repeat. */
+static int add_endpoint_address(struct steer_site *site, const char *name, const struct addr *addr,
+				const struct fill_options *opts)
+{
+	const struct steer_site_family *family =
+		&site->families[addr_ip(addr).len == 4 ? STEER_A : STEER_AAAA];
+	const struct steer_edge edge = {
+		.name = name, .addr = *addr, .weight = 1, .id_hash = hash_fixed(addr_ip(addr), 0)
+	};
+
+	for (size_t i = 0; i < family->n_edges; i++) {
+		if (addr_ip_eq(&family->edges[i].addr, addr))
+			return 0;
+	}
+	return err_pass(add_site_edge(site, &edge, opts));
+}
+
+static int add_flattened_host(struct steer_site *site, const struct endpoint_host *host,
+			      const struct target_set *targets, const struct fill_options *opts)
+{
+	const struct target *target = target_set_find(targets, host->name);
+	int r = 0;
+
+	for (size_t f = 0; target && f < TARGET_N_FAMILIES; f++) {
+		for (size_t i = 0; r == 0 && i < target->families[f].n_addrs; i++)
+			r = add_endpoint_address(site, host->text, &target->families[f].addrs[i],
+						 opts);
+	}
+	return err_pass(r);
+}
+
+/* The target is not compressed, so the record is also in canonical form for signing. */
+static int add_cname_host(struct steer_site *site, const struct endpoint_host *host, uint32_t ttl_s)
+{
+	const struct steer_edge edge = { .name = host->text,
+					 .weight = 1,
+					 .id_hash = hash_fixed(host->name, 0) };
+	size_t len = WIRE_RECORD_HEAD + host->name.len;
+	struct rrset_wire *wire = malloc(sizeof(*wire) + rrset_align(len));
+
+	if (wire) {
+		*wire = (struct rrset_wire){ .type = DNS_TYPE_CNAME,
+					     .n_records = 1,
+					     .len = (uint16_t)len };
+		wire_put_head(wire->bytes, DNS_TYPE_CNAME, ttl_s, host->name.len);
+		memcpy(wire->bytes + WIRE_RECORD_HEAD, host->name.at, host->name.len);
+	}
+	site->is_cname = true;
+	return err_pass(append_site_edge(&site->families[STEER_A], &edge, wire));
+}
+
+/* Replaces fill_site_edges() in a region where the name has endpoints. Errors: -ENOMEM. */
+static int add_endpoints(struct steer_site *site, const struct endpoints *endpoints, bool is_cname,
+			 const struct target_set *targets, const struct fill_options *opts)
+{
+	const struct endpoint_signals signals = { targets, opts->unreachable, opts->service };
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < endpoints->n_addresses; i++)
+		r = add_endpoint_address(site, "endpoint", &endpoints->addresses[i], opts);
+	for (size_t i = 0; r == 0 && i < endpoints->n_hosts; i++) {
+		const struct endpoint_host *host = &endpoints->hosts[i];
+
+		if (opts->has_unresolved || endpoint_host_state(host, &signals) == ENDPOINT_UP)
+			r = is_cname ? add_cname_host(site, host, opts->ttl_s)
+				     : add_flattened_host(site, host, targets, opts);
+	}
+	return err_pass(r);
+}
+
 /* ---- one region ---- */
 
-int fill_site_edges(struct steer_table *table, size_t name, uint8_t region,
-		    const struct fill_options *opts)
+/* Adds the region's eligible addresses to its site, or to the pooled one. Errors: -ENOMEM. */
+static int fill_site_edges(struct steer_table *table, size_t name, uint8_t region,
+			   const struct fill_options *opts)
 {
 	enum answer_tier tier = opts->tier;
 	const struct steer_name_conf *conf = &table->conf->names[name];
@@ -218,4 +313,65 @@ void mark_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index)
 			view_service_by_name(edge, table->conf->names[name].service) &&
 			any_is_ipv4(edge->addresses, edge->n_addresses, region);
 	}
+}
+
+/* ---- a name's regions ---- */
+
+static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
+{
+	if (tier == TIER_UP)
+		return region->is_up;
+	return tier == TIER_ALL ||
+	       (!region->is_out && (tier == TIER_ENABLED || !region->has_stopped));
+}
+
+static int fill_site(struct steer_table *table, size_t name, uint8_t region,
+		     const struct fill_options *opts)
+{
+	const struct endpoints *endpoints = steer_name_endpoints(&table->conf->names[name], region);
+	struct steer_row *row = &table->rows[name];
+
+	if (!endpoints)
+		return err_pass(fill_site_edges(table, name, region, opts));
+	return err_pass(add_endpoints(&row->sites[opts->is_pooled ? table->everywhere : region],
+				      endpoints, steer_is_cname(row, endpoints),
+				      table->decision->targets, opts));
+}
+
+/* A region that an operator has forced up is answered even if all its addresses fail. */
+static int fill_pass(struct steer_table *table, size_t name, const struct fill_options *opts)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	struct fill_options forced = *opts;
+	int r = 0;
+
+	forced.unreachable = NULL;
+	row->sites[table->everywhere].n_refused = 0;
+	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
+		uint8_t region = conf->regions[i];
+		const struct steer_site *site =
+			&row->sites[opts->is_pooled ? table->everywhere : region];
+		size_t n_before = steer_site_n_edges(site);
+
+		if (steer_site_is_shared(row, region) ||
+		    !is_in_tier(&row->statuses[region], opts->tier))
+			continue;
+		r = fill_site(table, name, region, opts);
+		if (r == 0 && opts->unreachable && row->statuses[region].is_forced &&
+		    steer_site_n_edges(site) == n_before)
+			r = fill_site(table, name, region, &forced);
+	}
+	return err_pass(r);
+}
+
+/* With `policy: all`, only overrides need a site for each region. */
+int fill_regions(struct steer_table *table, size_t name, const struct fill_options *opts)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct fill_options pooled = *opts;
+	int r = conf->policy != STEER_ALL || conf->overrides ? fill_pass(table, name, opts) : 0;
+
+	pooled.is_pooled = true;
+	return err_pass(r == 0 && conf->policy == STEER_ALL ? fill_pass(table, name, &pooled) : r);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * eligible_addresses: selects the addresses that DNS may answer with for one name in one region:
+ * eligible_addresses: selects the addresses that DNS may answer with for one name in each region:
  * the allowed addresses of working edges that pass their probes, or the name's own endpoints there.
  * For fail_open.c, while a table is built.
  */
@@ -28,20 +28,9 @@ struct fill_options {
 	uint16_t https_port;
 };
 
-/* Adds the region's eligible addresses to its site, or to the pooled one. Errors: -ENOMEM. */
-int fill_site_edges(struct steer_table *table, size_t name, uint8_t region,
-		    const struct fill_options *opts);
-/* Counts the addresses of excluded edges, which fill_site_edges() does not see. */
+/* Adds the eligible addresses of the tier's regions to the name's sites. Errors: -ENOMEM. */
+int fill_regions(struct steer_table *table, size_t name, const struct fill_options *opts);
+/* Counts the addresses of excluded edges, which fill_regions() does not see. */
 void count_excluded(struct steer_site *site, const struct edge_set *edge_set, const char *service);
 /* Distinguishes a region whose IPv4 addresses have failed from one that never had any. */
 void mark_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index);
-
-/* Replaces fill_site_edges() in a region where the name has endpoints. Errors: -ENOMEM. */
-int add_endpoints(struct steer_site *site, const struct endpoints *endpoints, bool is_cname,
-		  const struct target_set *targets, const struct fill_options *opts);
-/* Adds one address, unless `opts` excludes it or the site is full. Errors: -ENOMEM. */
-int add_site_edge(struct steer_site *site, const struct steer_edge *edge,
-		  const struct fill_options *opts);
-/* Takes ownership of `wire`, which is NULL if memory has run out. */
-int append_site_edge(struct steer_site_family *family, const struct steer_edge *edge,
-		     struct rrset_wire *wire);

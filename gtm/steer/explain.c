@@ -309,16 +309,6 @@ static void explain_choice(json_t *steps, const struct steer_table *table, size_
 				 site_name(table, route->region));
 }
 
-/* A region that is returning from a high error rate has a shorter TTL than its name. */
-static uint32_t answer_ttl_s(const struct steer_table *table, size_t name, int region)
-{
-	const struct steer_row *row = &table->rows[name];
-
-	if (region >= 0 && region != table->everywhere && row->statuses[region].errors.is_on_trial)
-		return MIN(row->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
-	return row->ttl_s;
-}
-
 static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *name)
 {
 	json_t *addresses = json_array();
@@ -389,7 +379,7 @@ static json_t *explain_answer(json_t *steps, const struct steer_table *table, si
 	}
 	return json_pack("{s:s?, s:o, s:i, s:i}", "region", site_name(table, route->region),
 			 "addresses", addresses, "ttl_s",
-			 (int)answer_ttl_s(table, name, route->region), "scope",
+			 (int)steer_site_ttl_s(table, name, route->region), "scope",
 			 (int)route->scope_bits);
 }
 

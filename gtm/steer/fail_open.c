@@ -2,69 +2,10 @@
  *
  * fail_open: fills a name's sites from the regions that are up. If that yields no address, it
  * ignores first the probes and then the regions' health, because an answer that may fail is better
- * than none.
+ * than none. While no region has an address at all, the name's `fallback` addresses are answered.
  */
 #include "core/base/error.h"
 #include "gtm/steer/eligible_addresses.h"
-
-static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
-{
-	if (tier == TIER_UP)
-		return region->is_up;
-	return tier == TIER_ALL ||
-	       (!region->is_out && (tier == TIER_ENABLED || !region->has_stopped));
-}
-
-static int fill_site(struct steer_table *table, size_t name, uint8_t region,
-		     const struct fill_options *opts)
-{
-	const struct endpoints *endpoints = steer_name_endpoints(&table->conf->names[name], region);
-	struct steer_row *row = &table->rows[name];
-
-	if (!endpoints)
-		return err_pass(fill_site_edges(table, name, region, opts));
-	return err_pass(add_endpoints(&row->sites[opts->is_pooled ? table->everywhere : region],
-				      endpoints, steer_is_cname(row, endpoints),
-				      table->decision->targets, opts));
-}
-
-/* A region that an operator has forced up is answered even if all its addresses fail. */
-static int fill_pass(struct steer_table *table, size_t name, const struct fill_options *opts)
-{
-	const struct steer_name_conf *conf = &table->conf->names[name];
-	struct steer_row *row = &table->rows[name];
-	struct fill_options forced = *opts;
-	int r = 0;
-
-	forced.unreachable = NULL;
-	row->sites[table->everywhere].n_refused = 0;
-	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
-		uint8_t region = conf->regions[i];
-		const struct steer_site *site =
-			&row->sites[opts->is_pooled ? table->everywhere : region];
-		size_t n_before = steer_site_n_edges(site);
-
-		if (steer_site_is_shared(row, region) ||
-		    !is_in_tier(&row->statuses[region], opts->tier))
-			continue;
-		r = fill_site(table, name, region, opts);
-		if (r == 0 && opts->unreachable && row->statuses[region].is_forced &&
-		    steer_site_n_edges(site) == n_before)
-			r = fill_site(table, name, region, &forced);
-	}
-	return err_pass(r);
-}
-
-/* With `policy: all`, only overrides need a site for each region. */
-static int fill_regions(struct steer_table *table, size_t name, const struct fill_options *opts)
-{
-	const struct steer_name_conf *conf = &table->conf->names[name];
-	struct fill_options pooled = *opts;
-	int r = conf->policy != STEER_ALL || conf->overrides ? fill_pass(table, name, opts) : 0;
-
-	pooled.is_pooled = true;
-	return err_pass(r == 0 && conf->policy == STEER_ALL ? fill_pass(table, name, &pooled) : r);
-}
 
 /* Probes never leave a name without an address, nor without an IPv4 address if it has one. They may
  * leave it without IPv6: clients then use IPv4. */
@@ -139,4 +80,32 @@ int fill_sites(struct steer_table *table, size_t name)
 	}
 	row->is_spilled &= !row->fail_open;
 	return err_pass(r);
+}
+
+/* ---- fallback addresses ---- */
+
+int make_fallback(struct steer_row *row, const struct steer_name_conf *name)
+{
+	for (size_t i = 0; i < name->n_fallback; i++) {
+		bool v4 = addr_ip(&name->fallback[i]).len == 4;
+		enum steer_family family = v4 ? STEER_A : STEER_AAAA;
+		if (row->n_fallback[family] == STEER_MAX_ANSWERS)
+			continue;
+		struct rrset_wire *wire = rrset_address(&name->fallback[i], name->ttl_s);
+		if (!wire)
+			return err_new(-ENOMEM);
+		row->fallback[family][row->n_fallback[family]++] = wire;
+	}
+	return 0;
+}
+
+int choose_fallback(const struct steer_row *row, enum steer_family family,
+		    struct steer_answer *answer)
+{
+	if (row->n_fallback[STEER_A] + row->n_fallback[STEER_AAAA] == 0)
+		return STEER_NOTHING;
+	for (size_t i = 0; i < row->n_fallback[family]; i++)
+		answer->records[answer->n_records++] = row->fallback[family][i];
+	answer->signatures = row->fallback_signatures[family];
+	return STEER_CHOSEN;
 }

@@ -1,10 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * nodata_ttl: decides which address families a steered name can have by its configuration. An empty
- * answer (NODATA) for such a family may end with a failover, so it expires like an address. For any
- * other family, the zone's negative TTL applies.
+ * nodata_ttl: the TTLs of a steered name's answers.
+ *
+ * An empty answer (NODATA) for an address family that the name can have by its configuration may
+ * end with a failover, so it expires like an address. For any other family, the zone's negative TTL
+ * applies.
  */
+#include "core/base/obj.h"
 #include "gtm/steer/table_rows.h"
+
+uint32_t steer_row_ttl_s(const struct steer_table *table, const struct steer_row *row,
+			 const struct steer_name_conf *name)
+{
+	bool any_down = false;
+
+	for (size_t i = 0; i < name->n_regions; i++) {
+		const struct site_status *status = &row->statuses[name->regions[i]];
+
+		any_down |= status->finding != FINDING_UNKNOWN && !status->is_up;
+	}
+	return steer_name_ttl_s(name, any_down || table->decision->is_cut_off);
+}
+
+/* A region that is returning from a high error rate has a shorter TTL than its name. */
+uint32_t steer_site_ttl_s(const struct steer_table *table, size_t name, int region)
+{
+	const struct steer_row *row = &table->rows[name];
+
+	if (region >= 0 && region != table->everywhere && row->statuses[region].errors.is_on_trial)
+		return MIN(row->ttl_s, (uint32_t)ERROR_TRIAL_TTL_S);
+	return row->ttl_s;
+}
 
 bool steer_site_may_have(const struct steer_conf *conf, const struct steer_name_conf *name,
 			 uint8_t index, enum steer_family family)

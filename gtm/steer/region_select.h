@@ -22,8 +22,6 @@ struct prox_match match_proximity(const struct steer_query *query, const struct 
 /* Returns true if the route is final. */
 bool select_static_route(const struct steer_query *query, struct steer_route *route);
 
-/* Returns steer_hash(), and narrows the scope to the prefix that was hashed. */
-uint64_t hash_client(const struct steer_query *query, struct steer_route *route);
 /* An answer for the resolver's address must not be cached for routable subnets. */
 void limit_to_reserved(const struct steer_query *query, struct steer_route *route);
 /* A resolver inside a geofence must not reuse this answer for its unroutable subnets. */

@@ -13,8 +13,6 @@
 static void summarize_row(const struct steer_table *table, struct steer_row *row,
 			  const struct steer_name_conf *name)
 {
-	bool any_down = false;
-
 	row->statuses = decision_sites(table->decision, row->service);
 	for (size_t i = 0; i < name->n_regions; i++) {
 		const struct site_status *status = &row->statuses[name->regions[i]];
@@ -23,9 +21,8 @@ static void summarize_row(const struct steer_table *table, struct steer_row *row
 			continue;
 		row->known |= region_bit(name->regions[i]);
 		row->is_spilled |= status->why_limited != NULL;
-		any_down |= !status->is_up;
 	}
-	row->ttl_s = steer_name_ttl_s(name, any_down || table->decision->is_cut_off);
+	row->ttl_s = steer_row_ttl_s(table, row, name);
 }
 
 /* ---- copies ---- */

@@ -117,6 +117,11 @@ static inline bool steer_is_cname(const struct steer_row *row, const struct endp
 	return row->has_cname && endpoints && !endpoints->n_addresses;
 }
 
+/* From the row's statuses: shorter while a region is down, or this GTM is cut off. */
+uint32_t steer_row_ttl_s(const struct steer_table *table, const struct steer_row *row,
+			 const struct steer_name_conf *name);
+/* Of the answers from one region, which may be -1 (none) or table->everywhere. */
+uint32_t steer_site_ttl_s(const struct steer_table *table, size_t name, int region);
 /* True if the configuration gives the name an address of that family in the region, or allows its
  * edges or host names one. */
 bool steer_site_may_have(const struct steer_conf *conf, const struct steer_name_conf *name,
@@ -125,9 +130,7 @@ bool steer_site_may_have(const struct steer_conf *conf, const struct steer_name_
 void mark_families(const struct steer_conf *conf, const struct steer_name_conf *name,
 		   struct steer_row *row);
 
-/* The name's endpoints in the region, owned by the caller. NULL: it has none. */
-json_t *steer_endpoints_json(const struct steer_table *table, size_t name, uint8_t region);
-/* Appends a step for each of them. */
+/* Appends a step for each of the name's endpoints in the region. */
 void steer_explain_endpoints(json_t *steps, const struct steer_table *table, size_t name,
 			     uint8_t region);
 /* False if the address is another name's endpoint, or the name's endpoints replace it. */

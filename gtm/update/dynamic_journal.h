@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "gtm/update/dynamic_codec.h"
 #include "gtm/update/dynamic_records.h"
 
 enum { DYNAMIC_LOCK_TIMEOUT_MS = 5000 };
@@ -47,3 +48,33 @@ int dynamic_journal_refresh(struct dynamic_journal *journal, struct dynamic_reco
 int dynamic_journal_append(struct dynamic_journal *journal, const struct dynamic_records *records);
 /* Replaces the file atomically with a snapshot of `records`. */
 int dynamic_journal_rewrite(struct dynamic_journal *journal, const struct dynamic_records *records);
+
+/* ---- the format: a header, a snapshot frame and frames of changes. No I/O; any thread ---- */
+
+/* A position in a journal, after its last valid frame. */
+struct dynamic_frames {
+	uint64_t seed; /* of the checksums */
+	size_t snapshot_end, end;
+	uint64_t checksum;         /* the 8 bytes before `end` */
+	uint64_t sequence, digest; /* of the version at `end` */
+	const char *problem;       /* after -EBADMSG: static text about the bytes at `end` */
+};
+
+/* These append to `out` and advance the position. Errors: -ENOMEM. */
+int dynamic_frames_write_file(struct dynamic_frames *ret_frames,
+			      const struct dynamic_records *records, uint64_t salt,
+			      struct buf *out);
+/* Returns DYNAMIC_TOO_OLD if the undo log does not reach back to the position. */
+int dynamic_frames_write_changes(struct dynamic_frames *frames,
+				 const struct dynamic_records *records, struct buf *out);
+
+/* These stop before a torn last frame. Errors: -EBADMSG, -ENOMEM. */
+int dynamic_frames_read_file(struct dynamic_frames *ret_frames, struct span apex, struct span bytes,
+			     struct dynamic_records **ret_records);
+/* `bytes` starts at the position. After an error, `records` is unchanged. */
+int dynamic_frames_read_changes(struct dynamic_frames *frames, struct span bytes,
+				struct dynamic_records *records);
+
+/* Completes a frame whose payload follows DYNAMIC_FRAME_HEAD reserved bytes at out->at + start. */
+enum { DYNAMIC_FRAME_HEAD = 12, DYNAMIC_FRAME_TAIL = 8 };
+void dynamic_frames_seal(struct dynamic_frames *frames, struct buf *out, size_t start);

@@ -11,6 +11,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/zone/rdata_print.h"
+#include "gtm/zone/record_types.h"
 #include "gtm/zone/zone.h"
 
 enum { TYPE_CAA = 257 };

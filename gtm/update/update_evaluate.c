@@ -10,7 +10,7 @@
 #include "core/base/obj.h"
 #include "gtm/update/update_priv.h"
 #include "gtm/zone/nsec3_hash.h"
-#include "gtm/zone/rdata_parse.h"
+#include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_build.h"
 

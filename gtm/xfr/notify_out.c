@@ -10,7 +10,7 @@
 #include "core/base/rng.h"
 #include "core/listen/sock.h"
 #include "core/log/log.h"
-#include "gtm/answer/rcode_text.h"
+#include "gtm/answer/query_parse.h"
 #include "gtm/zone/wire.h"
 
 enum {

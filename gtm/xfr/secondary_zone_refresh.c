@@ -15,7 +15,7 @@
 #include "core/base/small_file.h"
 #include "core/log/log.h"
 #include "core/state/format_version.h"
-#include "gtm/conf/transferred_zone_steering.h"
+#include "gtm/conf/transfers_conf.h"
 #include "gtm/xfr/xfr_in.h"
 #include "gtm/zone/ixfr_apply.h"
 #include "gtm/zone/wire.h"

@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/zone/rdata_print.h"
+#include "gtm/zone/record_types.h"
 #include "gtm/zone/zone.h"
 
 enum { SOA_FIELDS = 7, SOA_SERIAL = 2 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rdata_fields: converts the fields of a record from presentation format to wire format. Functions
- * that return bool return false for invalid text, and leave the reason in `message`.
+ * rdata_fields: what rdata_parse.c shares with rdata_svcb.c and ldns_compat.c. Functions that
+ * return bool return false for invalid text, and leave the reason in `message`.
  */
 #pragma once
 
@@ -18,11 +18,8 @@ struct field_parser {
 	char message[512];        /* the error, or after success a warning */
 };
 
-bool field_read(struct field_parser *parser, const struct zone_field *field);
 /* Parses the remaining SVCB parameters, and appends them in key order (rdata_svcb.c). */
 bool zone_svcb_read(struct field_parser *parser);
-/* Parses the next token as the number called `name`, and appends nothing. */
-bool field_number(struct field_parser *parser, const char *name, uint64_t max, uint64_t *ret_value);
 
 /* These convert the current token and append it. */
 bool field_add_u16(struct field_parser *parser);
@@ -36,3 +33,7 @@ bool field_unescape(struct field_parser *parser, struct buf *to);
 __attribute__((format(printf, 2, 3))) bool field_fail(struct field_parser *parser, const char *fmt,
 						      ...);
 bool field_expected(struct field_parser *parser, const char *what); /* names the field and token */
+
+/* Appends the wire form to `out`. Returns 1 on success, 0 if ldns rejects the text, or -ENOMEM. */
+int read_rdata_lenient(struct span type, struct span text, struct span origin, struct buf *out,
+		       uint16_t *ret_type);

@@ -29,7 +29,3 @@ struct span zone_rdata_dotless_name(const struct zone_rdata *reader);
 /* True if both this release and release 0.1.0 read the text as `rdata`. For stored files. */
 bool zone_rdata_reads_as(struct zone_rdata *reader, struct span type, struct span text,
 			 struct span rdata);
-
-enum { ZONE_TYPE_TEXT = 16 };
-/* Returns "MX" or "TYPE731", or a query-only type such as "ANY". Any thread. */
-const char *zone_type_text(uint16_t type, char text[ZONE_TYPE_TEXT]);

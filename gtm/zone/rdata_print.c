@@ -2,10 +2,12 @@
 #include "gtm/zone/rdata_print.h"
 
 #include <ctype.h>
+
 #include <ldns/ldns.h>
 
 #include "core/base/obj.h"
 #include "gtm/zone/alias_owner_list.h"
+#include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 

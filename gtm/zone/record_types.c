@@ -4,6 +4,8 @@
  */
 #include "gtm/zone/record_types.h"
 
+#include <ldns/ldns.h>
+
 #include "core/base/obj.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/wire.h"
@@ -221,4 +223,25 @@ struct span zone_type_names(uint16_t type, struct span rdata)
 		rdata = span_from(rdata, len);
 	}
 	return names;
+}
+
+const char *zone_type_text(uint16_t type, char text[ZONE_TYPE_TEXT])
+{
+	const ldns_rr_descriptor *known = ldns_rr_descript(type);
+
+	switch (type) { /* ldns has no descriptors for query-only and private types */
+	case DNS_TYPE_IXFR:
+		return "IXFR";
+	case DNS_TYPE_AXFR:
+		return "AXFR";
+	case DNS_TYPE_ANY:
+		return "ANY";
+	case ZONE_ALIAS_TYPE:
+		return "ALIAS";
+	default:
+		if (known->_name)
+			return known->_name;
+		snprintf(text, ZONE_TYPE_TEXT, "TYPE%u", type);
+		return text;
+	}
 }

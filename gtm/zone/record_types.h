@@ -62,3 +62,7 @@ const struct zone_field *zone_type_fields(uint16_t type);
 bool zone_type_accepts(uint16_t type, struct span rdata);
 /* The part of `rdata` that holds case-insensitive names (RFC 4034 6.2). Empty if there is none. */
 struct span zone_type_names(uint16_t type, struct span rdata);
+
+enum { ZONE_TYPE_TEXT = 16 };
+/* Returns "MX" or "TYPE731", or a query-only type such as "ANY". Any thread. */
+const char *zone_type_text(uint16_t type, char text[ZONE_TYPE_TEXT]);

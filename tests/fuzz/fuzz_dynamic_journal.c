@@ -4,7 +4,7 @@
  * the input is also read as the payload of a valid frame.
  */
 #include "core/base/obj.h"
-#include "gtm/update/dynamic_journal_format.h"
+#include "gtm/update/dynamic_journal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

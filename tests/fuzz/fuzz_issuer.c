@@ -5,7 +5,7 @@
  */
 #include "cluster/identity/bootstrap_token_format.h"
 #include "core/base/must.h"
-#include "daemon/join/renewal_request.h"
+#include "daemon/join/cert_renewal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

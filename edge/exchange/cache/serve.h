@@ -20,11 +20,6 @@ bool serve_wait(struct exchange *x, uint64_t seen);
 /* Adds Cache-Status (RFC 9211) if the route enables it. Errors: -ENOBUFS. */
 int serve_add_cache_status(struct exchange *x, struct http_head *head);
 
-/* ---- serve_range.c ---- */
-
-/* Applies conditions and Range to the full head, which may become a 304, 412, 206 or 416, and
- * positions the reader. Errors: -ENOBUFS. */
-int serve_select(struct exchange *x, struct http_head *head);
 /* At the end of a part, appends the next multipart delimiter to the chain, which must not be full.
  * Returns false if nothing is left. An error shows as a truncated body. */
 bool serve_next_part(struct exchange *x);

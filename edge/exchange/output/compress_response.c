@@ -7,7 +7,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/filter/encoder_pool.h"
+#include "edge/filter/encoder.h"
 #include "edge/http/edge_metrics_list.h"
 
 enum {

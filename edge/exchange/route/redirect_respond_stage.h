@@ -12,7 +12,7 @@ enum { MOVED_PERMANENTLY = 301, PERMANENT_REDIRECT = 308 /* keeps method and bod
 /* Redirects a plain HTTP request to a service with `https_only`. */
 bool redirect_to_https(struct exchange *x);
 /* Redirects a request without a route whose path lacks only the last slash of a prefix that proxies
- * or serves files (trailing_slash_redirect.c). */
+ * or serves files. */
 bool redirect_add_slash(struct exchange *x);
 /* Responds if Max-Forwards is 0 or invalid (RFC 9110 7.6.2). */
 bool respond_as_last_hop(struct exchange *x);

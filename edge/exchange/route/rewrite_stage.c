@@ -9,6 +9,7 @@
 #include "edge/exchange/route/normalized_path.h"
 #include "edge/exchange/route/proxy_redirect.h"
 #include "edge/exchange/route/sticky_hash_key.h"
+#include "edge/exchange/route/traffic_split_stage.h"
 #include "edge/http/host.h"
 
 /* ---- the request ---- */

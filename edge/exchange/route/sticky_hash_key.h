@@ -25,9 +25,3 @@ int sticky_add_cookie(const struct exchange *x, struct http_head *head);
 /* Adds a Set-Cookie header. `pair` is "name=value". Errors: -ENOBUFS. */
 int sticky_write_cookie(const struct exchange *x, const struct pool_sticky_conf *conf,
 			const char *pair, struct http_head *head);
-
-/* traffic_split_stage.c */
-/* Sets x->pool. Errors: -ENOBUFS. */
-int sticky_select_pool(struct exchange *x);
-/* Sets the split cookie on any response, if the client needs one. Errors: -ENOBUFS. */
-int sticky_add_split_cookie(const struct exchange *x, struct http_head *head);

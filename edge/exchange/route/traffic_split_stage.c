@@ -3,8 +3,11 @@
  * traffic_split_stage: selects the pool of a route with `split`, by `split_cookie`, `split_by` or
  * the client's address, and sets the cookie.
  */
+#include "edge/exchange/route/traffic_split_stage.h"
+
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "core/base/must.h"
 #include "edge/exchange/route/sticky_hash_key.h"
 #include "edge/exchange/state_machine/api.h"
 #include "edge/http/query_cookies.h"
@@ -16,6 +19,44 @@ static const struct pool_sticky_conf split_cookie = {
 	.http_only = true,
 	.same_site = SAME_SITE_LAX,
 };
+
+/* ---- points and weights ---- */
+
+/* The ranges are in configuration order. */
+
+uint32_t split_point_of(struct span key, uint64_t seed)
+{
+	uint64_t high = hash_fixed(key, seed) >> 32;
+
+	return (uint32_t)(high * SPLIT_POINTS >> 32);
+}
+
+bool split_point_parse(struct span text, uint32_t *ret_point)
+{
+	uint64_t point;
+
+	if (!span_to_u64(text, SPLIT_POINTS - 1, &point))
+		return false;
+	*ret_point = (uint32_t)point;
+	return true;
+}
+
+size_t split_choose(const struct split_conf *split, uint32_t point)
+{
+	uint64_t total = 0, end = 0;
+
+	for (size_t i = 0; i < split->n_parts; i++)
+		total += split->parts[i].weight;
+	MUST(total && point < SPLIT_POINTS);
+	for (size_t i = 0; i < split->n_parts; i++) {
+		end += split->parts[i].weight;
+		if (point * total < end * SPLIT_POINTS)
+			return i;
+	}
+	UNREACHABLE();
+}
+
+/* ---- the request ---- */
 
 /* The hash is seeded per service. Otherwise the same clients would get every canary. */
 static int split_point_make(struct exchange *x)

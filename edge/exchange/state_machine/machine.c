@@ -218,19 +218,3 @@ void exchange_info(const struct exchange *x, struct request_info *ret_info)
 	};
 	m->pipeline->describe(x, ret_info);
 }
-
-void exchange_apply_timeouts(struct exchange *x)
-{
-	static const struct request_timeouts none;
-	const struct request_timeouts *own = x->route->conf->merged_timeouts;
-	const struct request_timeouts *timeouts = own ? own : &none;
-	int64_t total_ms = timeouts->total_set ? timeouts->total_ms : x->config->total_timeout_ms;
-	struct exchange_machine *m = machine_of(x);
-
-	if (total_ms)
-		loop_timer_set(&m->timeout, mono_add_ms(x->began_at, total_ms));
-	else
-		loop_timer_stop(&m->timeout);
-	m->responder->ops->set_timeouts(m->responder, timeouts->client_body_ms,
-					timeouts->client_write_ms);
-}

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * machine: the whole state of an exchange. Only this directory and exchange.c include it; features
- * use api.h. The code here knows no feature, and reaches them through `struct exchange_pipeline`.
+ * machine: the whole state of an exchange. Only this directory, exchange.c and request_body.c
+ * include it; features use api.h. The code here knows no feature, and reaches them through `struct
+ * exchange_pipeline`.
  */
 #pragma once
 
@@ -68,6 +69,11 @@ static inline const struct exchange_machine *machine_of_const(const struct excha
 }
 
 void machine_goto(struct exchange *x, enum exchange_state next);
+static inline enum exchange_step enter_state(struct exchange *x, enum exchange_state state)
+{
+	machine_goto(x, state);
+	return STEP_AGAIN;
+}
 void machine_run_cleanups(struct exchange *x);
 /* The DELIVER stage. */
 enum exchange_step machine_deliver(struct exchange *x);
@@ -78,10 +84,3 @@ void machine_drop_pipe(struct exchange *x);
 
 /* request_metrics.c */
 void request_metrics_count(const struct exchange *x, int64_t duration_us);
-
-/* local_response.c */
-int build_local_head(struct exchange *x, unsigned status, struct span content_type,
-		     struct span body, struct http_head **ret_head);
-/* `r` is the result of building the head. After an error the client gets no response. */
-enum exchange_step deliver_local_head(struct exchange *x, int r, struct http_head *head,
-				      struct span body);

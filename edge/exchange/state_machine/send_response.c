@@ -75,16 +75,6 @@ void exchange_send_interim(struct exchange *x, const struct http_head *head)
 		responder->ops->send_interim(responder, head);
 }
 
-void machine_touch_tunnel(struct exchange *x)
-{
-	if (machine_of(x)->state != EXCHANGE_TUNNEL)
-		return;
-	const struct request_timeouts *own = x->route->conf->merged_timeouts;
-	int64_t idle_ms = timeout_or(own ? own->tunnel_idle_ms : 0, x->config->tunnel_idle_ms);
-
-	loop_timer_set(&machine_of(x)->timeout, mono_add_ms(loop_now(x->ctx->loop), idle_ms));
-}
-
 static void open_tunnel(struct exchange *x)
 {
 	metric_add(x->ctx->metrics, EDGE_METRIC_TUNNELS, 1);
@@ -173,4 +163,31 @@ void machine_drop_pipe(struct exchange *x)
 	x->response_bytes -= pipe->bytes;
 	machine_of(x)->piped_bytes -= pipe->bytes;
 	splice_release(pipe);
+}
+
+/* ---- splicing ---- */
+
+bool exchange_can_splice(const struct exchange *x)
+{
+	const struct exchange_machine *m = machine_of_const(x);
+
+	return !m->body_filters && x->ctx->pipes && m->state != EXCHANGE_TUNNEL &&
+	       m->responder->ops->accepts_pipes && m->responder->ops->accepts_pipes(m->responder);
+}
+
+bool exchange_send_pipe(struct exchange *x, struct splice_pipe *pipe)
+{
+	struct exchange_machine *m = machine_of(x);
+
+	MUST(!m->pipe && !m->body_filters && !x->is_local);
+	m->pipe = pipe;
+	x->response_bytes += pipe->bytes;
+	m->piped_bytes += pipe->bytes;
+	if (m->responder->ops->send_pipe(m->responder, pipe) < 0) {
+		exchange_fail(x, REASON_MEMORY);
+		return false;
+	}
+	if (!pipe->bytes)
+		machine_drop_pipe(x);
+	return !m->pipe;
 }

@@ -10,7 +10,6 @@
 #include "core/admin/admin.h"
 #include "core/conf/common_conf.h"
 #include "ctl/lib/admin_client.h"
-#include "ctl/lib/cluster_endpoint_verify.h"
 
 static struct {
 	struct sign_key *key;

@@ -2,7 +2,7 @@
  *
  * renewal_request: only the holder of a valid certificate from an issuer gets a renewal.
  */
-#include "daemon/join/renewal_request.h"
+#include "daemon/join/cert_renewal.h"
 #include "tests/unit/cluster/identity/issuer_fixture.h"
 
 static const char *refusal_of(struct chain *c, const struct sign_key *key,

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/files/folder.h"
 
-#include "edge/files/open_file_cache.h"
+#include "edge/files/open_file.h"
 
 static struct file *make(const struct folder *folder, const char *name)
 {

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/filter/encoder_pool.h"
+#include "edge/filter/encoder.h"
 
 static void coder_that_was_given_back_is_the_next(void **state)
 {

@@ -2,7 +2,7 @@
  *
  * Tests of edge/http/entity_tag: each row with its clause of RFC 9110.
  */
-#include "edge/http/etag.h"
+#include "edge/http/conditional_request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

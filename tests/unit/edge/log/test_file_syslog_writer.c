@@ -6,7 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/metrics/metrics.h"
-#include "edge/log/file_syslog_writer.h"
+#include "edge/log/access_log.h"
 
 static void file_that_cannot_be_opened_is_an_error(void **state)
 {

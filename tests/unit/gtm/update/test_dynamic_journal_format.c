@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "gtm/update/dynamic_journal_format.h"
+#include "gtm/update/dynamic_journal.h"
 
 #include "tests/unit/gtm/update/dynamic_fixture.h"
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
-#include "gtm/zone/rdata_parse.h"
+#include "gtm/zone/record_types.h"
 #include "tests/unit/gtm/update/update_stage.h"
 
 static struct update_stage stage;
