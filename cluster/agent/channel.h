@@ -16,7 +16,7 @@
 #include "cluster/agent/cluster.h"
 #include "cluster/agent/cluster_metrics.h"
 #include "cluster/codec/swim_codec.h"
-#include "cluster/identity/eviction_list.h"
+#include "cluster/identity/eviction_list_format.h"
 #include "cluster/identity/identity.h"
 #include "core/base/obj.h"
 

@@ -169,8 +169,9 @@ int cluster_report_rtts(struct cluster *cluster, const struct rtt_sample *sample
  * thread applies it is only logged. Any thread. Errors: -ENOMEM. */
 enum keyring_change { KEYRING_INSTALL, KEYRING_USE, KEYRING_REMOVE };
 int cluster_change_keyring(struct cluster *cluster, enum keyring_change change, uint8_t id);
-/* Distributes an eviction list (cluster/identity/eviction_list.h). Any thread. Errors: -EINVAL (it
- * is not signed by this cluster's CA), -ESTALE (it lacks an eviction that `view` has), -ENOMEM. */
+/* Distributes an eviction list (cluster/identity/eviction_list_format.h). Any thread. Errors:
+ * -EINVAL (it is not signed by this cluster's CA), -ESTALE (it lacks an eviction that `view` has),
+ * -ENOMEM. */
 int cluster_evict(struct cluster *cluster, const struct view *view, struct span list);
 
 /* Every event handler gets the event once and in order, even after an outage. The local one gets it

@@ -11,7 +11,7 @@
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
 #include "cluster/codec/fact_codec.h"
-#include "cluster/model/forgotten.h"
+#include "cluster/model/forgotten_members.h"
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 #include "core/log/log.h"

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cluster/agent/cluster.h"
-#include "cluster/model/forgotten.h"
+#include "cluster/model/forgotten_members.h"
 
 /* Copies the entries, of which only `id` and `incarnation` are read. Any thread. Errors: -ENOMEM.
  */

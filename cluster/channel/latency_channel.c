@@ -4,7 +4,7 @@
  * table, and connects the pure feed (cluster/latency) to TCP and the clock.
  */
 #include "cluster/agent/channel.h"
-#include "cluster/codec/rtt_codec.h"
+#include "cluster/codec/rtt_feed_codec.h"
 #include "cluster/latency/rtt_feed.h"
 #include "core/base/error.h"
 

@@ -8,7 +8,7 @@
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
 #include "cluster/channel/purge_journal.h"
-#include "cluster/codec/event_codec.h"
+#include "cluster/codec/purge_codec.h"
 #include "cluster/events/purge_events.h"
 #include "core/base/error.h"
 #include "core/log/log.h"

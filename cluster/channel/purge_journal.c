@@ -6,7 +6,7 @@
 
 #include <fcntl.h>
 
-#include "cluster/codec/event_codec.h"
+#include "cluster/codec/purge_codec.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"

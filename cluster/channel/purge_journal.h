@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "cluster/events/event_message.h"
+#include "cluster/events/purge_message.h"
 #include "cluster/identity/pb_decode.h"
 #include "core/base/buf.h"
 #include "core/event/mailbox.h"

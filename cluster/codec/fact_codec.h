@@ -8,7 +8,7 @@
  *     load       request rates (total and busiest services), open connections, failed requests
  *     drain      whether it wants no new clients
  *     keyring    its group secrets. Every member may know them; they are only sent encrypted
- *     evictions  the CA's latest eviction list (cluster/identity/eviction_list.h)
+ *     evictions  the CA's latest eviction list (cluster/identity/eviction_list_format.h)
  *     role       its gossip role in its region, as one byte
  *     records    opaque bytes for the layers above the cluster (enum record_kind)
  *     summary    all edges of the region that it reports, in pages (cluster/codec/summary_codec.h)

@@ -12,7 +12,7 @@
  */
 #pragma once
 
-#include "cluster/events/event_message.h"
+#include "cluster/events/purge_message.h"
 #include "core/base/addr.h"
 #include "core/base/clock.h"
 

@@ -15,7 +15,7 @@
 #pragma once
 
 #include "cluster/identity/certificate.h"
-#include "cluster/model/forgotten.h"
+#include "cluster/model/forgotten_members.h"
 #include "cluster/swim/swim.h"
 
 enum {

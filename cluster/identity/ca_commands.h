@@ -15,7 +15,7 @@
  */
 #pragma once
 
-#include "cluster/identity/eviction_list.h"
+#include "cluster/identity/eviction_list_format.h"
 #include "cluster/identity/identity.h"
 
 #define CA_KEY_FILE       "cluster.key"

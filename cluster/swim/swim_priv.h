@@ -172,7 +172,7 @@ void packet_send(struct swim_packet *packet, const struct member_id *to, const s
 void packet_send_full(struct swim_packet *packet, const struct member *to);
 void packet_fill(struct swim_packet *packet);
 
-/* alive_left_claims.c: claims about other members. */
+/* remote_member.c: claims about other members. */
 void claims_apply(struct swim *swim, const struct swim_event *event,
 		  const struct swim_claim *claim);
 void broadcast_state_change(struct swim *swim, struct member *member);

@@ -13,7 +13,7 @@
  */
 #pragma once
 
-#include "cluster/identity/eviction_list.h"
+#include "cluster/identity/eviction_list_format.h"
 #include "cluster/identity/identity.h"
 #include "cluster/transport/envelope_encryption.h"
 #include "core/base/gcra.h"

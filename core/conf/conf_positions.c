@@ -7,7 +7,7 @@
  * Checks ask about each service or route, so a hash table finds a range by its start. Only an
  * absent key needs a linear search, and only to report an error.
  */
-#include "core/conf/conf_derived.h"
+#include "core/conf/conf_positions.h"
 
 #include <stdio.h>
 

@@ -29,7 +29,7 @@
 #include "core/metrics/metrics.h"
 #include "core/process/process.h"
 #include "core/process/reload_command.h"
-#include "core/process/systemd_watchdog.h"
+#include "core/process/systemd.h"
 
 enum {
 	LOGGED_KEYS_BYTES = 500,

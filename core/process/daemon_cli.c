@@ -15,7 +15,7 @@
 #include "core/metrics/process_metrics.h"
 #include "core/process/privileges.h"
 #include "core/process/reload_command.h"
-#include "core/process/systemd_watchdog.h"
+#include "core/process/systemd.h"
 
 enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20, MAX_OPTIONS = 32 };
 enum { FIRST_GENERATOR_FLAG = 256 }; /* as getopt_long() returns it */

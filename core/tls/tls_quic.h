@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/tls/tls.h"
-#include "core/tls/tls_quic_header_key.h"
+#include "core/tls/tls_quic_keys.h"
 
 struct tls_quic;
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "cluster/identity/eviction_list.h"
+#include "cluster/identity/eviction_list_format.h"
 #include "cluster/identity/identity.h"
 #include "core/admin/admin.h"
 #include "core/base/error.h"

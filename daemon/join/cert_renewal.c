@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-#include "cluster/identity/eviction_list.h"
+#include "cluster/identity/eviction_list_format.h"
 #include "cluster/identity/issuer_key.h"
 #include "cluster/identity/signed_bytes.h"
 #include "core/base/error.h"

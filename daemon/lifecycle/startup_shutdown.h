@@ -12,7 +12,7 @@
 #include "core/metrics/metrics.h"
 #include "core/process/config_reload.h"
 #include "core/process/daemon_cli.h"
-#include "core/process/systemd_watchdog.h"
+#include "core/process/systemd.h"
 #include "daemon/admin/keyring_routes.h"
 #include "daemon/drill/fault_injection.h"
 #include "daemon/lifecycle/feature_table.h"

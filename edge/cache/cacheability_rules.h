@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/conf/variable_template.h"
-#include "edge/cache/freshness_lifetime.h"
+#include "edge/cache/freshness.h"
 #include "edge/cache/key.h"
 
 /* ---- what a shared cache may store (RFC 9111 3); pure ---- */

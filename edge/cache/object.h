@@ -11,7 +11,7 @@
 #include "core/base/chain.h"
 #include "edge/cache/compressed_copy.h"
 #include "edge/cache/evict_s3fifo.h"
-#include "edge/cache/freshness_lifetime.h"
+#include "edge/cache/freshness.h"
 
 /* An entry of a store's index: an object, or a key's metadata (key_metadata.c). */
 enum cache_item_kind { CACHE_ITEM_OBJECT, CACHE_ITEM_META };

@@ -10,7 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
-#include "core/conf/conf_derived.h"
+#include "core/conf/conf_positions.h"
 #include "core/geo/ip_country_map.h"
 #include "core/log/log.h"
 #include "edge/exchange/route/drill_brownout.h"

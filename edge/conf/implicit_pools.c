@@ -10,7 +10,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/conf/conf_confine_paths.h"
-#include "core/conf/conf_derived.h"
+#include "core/conf/conf_positions.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/conf/shorthand.h"
 #include "edge/conf/site_url.h"

@@ -80,7 +80,7 @@ struct edge_control {
 	/* Refreshes the guards' files and URLs: control.c. */
 	struct cred_updater guard_refresh;
 
-	/* TLS: cert_reload.c, session_ticket_keys.c. */
+	/* TLS: cert_reload.c, ticket_key_rotation.c. */
 	struct loop_timer certs_timer, tickets_timer;
 	bool tickets_shared;     /* the cluster supplies and rotates the ticket keys */
 	struct stapler *stapler; /* NULL: out of memory */
@@ -205,7 +205,7 @@ void cert_reload_stop(struct edge_control *control);
 /* Reads the certificate files as soon as the loader is free. */
 void cert_reload_now(struct edge_control *control);
 
-/* ---- session_ticket_keys.c ---- */
+/* ---- ticket_key_rotation.c ---- */
 
 void edge_tickets_start(struct edge_control *control); /* until cert_reload_stop() */
 /* Installs the cluster's session ticket keys. */

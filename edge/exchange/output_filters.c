@@ -22,9 +22,9 @@
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky_hash_key.h"
-#include "edge/exchange/route/traffic_split_stage.h"
+#include "edge/exchange/route/traffic_split.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
-#include "edge/exchange/telemetry/trace_span.h"
+#include "edge/exchange/telemetry/span_record.h"
 
 enum {
 	ON_FETCHED = ON_ORIGIN | ON_RESCUED,

@@ -11,7 +11,7 @@
 
 #include "edge/fetch/ntlm_pinned_conns.h"
 #include "edge/fetch/worker_context.h"
-#include "edge/http/request_body_buffer.h"
+#include "edge/http/body_buffer.h"
 
 struct fetch;
 

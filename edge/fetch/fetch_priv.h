@@ -114,7 +114,7 @@ enum pool_result fetch_try_result(enum close_reason reason);
 bool fetch_breaker_allows(const struct fetch_try *try, bool is_retry);
 void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next);
 
-/* ---- fetch_pick_origin.c ---- */
+/* ---- fetch_dispatch.c ---- */
 
 /* IDLE: starts the first try, queues the fetch, or schedules its failure. */
 void fetch_start_tries(struct fetch *fetch);
@@ -161,7 +161,7 @@ void fetch_hedge_resolve(struct fetch_try *try);
  * timeout. The real origin receives nothing. Errors: -ENOBUFS. */
 int fetch_drill_begin(struct fetch_try *try, int64_t first_byte_timeout_ms);
 
-/* ---- fetch_request_body.c ---- */
+/* ---- fetch_body_replay.c ---- */
 
 void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup);
 /* Buffers the body from now on, up to the pool's limit, unless a part was already streamed. */

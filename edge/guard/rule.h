@@ -16,7 +16,7 @@
 #include "core/metrics/metrics.h"
 #include "edge/guard/file_url_refresh.h"
 #include "edge/guard/guard_conf.h"
-#include "edge/http/request_body_buffer.h"
+#include "edge/http/body_buffer.h"
 #include "edge/log/request_info.h"
 
 struct country_map;

@@ -99,7 +99,7 @@ struct span h1_servers_date(struct h1_servers *servers);
 enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
 				      enum http_error_kind limit);
 
-/* h1_disconnect.c, during an exchange. True: the client has disconnected. `is_reading`: a FIN would
+/* h1_half_close.c, during an exchange. True: the client has disconnected. `is_reading`: a FIN would
  * be read. */
 bool h1_disconnect_on_fin(struct h1_request *request);
 bool h1_disconnect_check(struct h1_request *request, bool is_reading);

@@ -81,7 +81,7 @@ mono_t origin_reusable_until(const struct origin *origin, const struct http_head
 enum { ORIGIN_MAX_REPLACED_PER_S = 8 };
 bool origin_replace_idle(struct origin *origin);
 
-/* ---- shared HTTP/2 connections: origin_http2.c ---- */
+/* ---- shared HTTP/2 connections: origin_http2_reuse.c ---- */
 
 enum origin_protocol {
 	ORIGIN_PROTO_HTTP1,

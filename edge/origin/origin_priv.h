@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * origin_priv: what origin.c, keepalive.c and origin_http2.c share.
+ * origin_priv: what origin.c, keepalive.c and origin_http2_reuse.c share.
  */
 #pragma once
 

@@ -6,7 +6,7 @@
 #include "edge/quic/quic_crypto.h"
 
 #include "core/base/obj.h"
-#include "core/tls/tls_quic_header_key.h"
+#include "core/tls/tls_quic_keys.h"
 
 struct packet_key {
 	ngtcp2_crypto_aead_ctx aead;

@@ -12,7 +12,7 @@
 #include "core/conf/variable_template.h"
 #include "edge/http/message.h"
 #include "edge/log/request_info.h"
-#include "edge/route/location_cookie_rewrite.h"
+#include "edge/route/cookie_url_rules.h"
 
 struct parameter_conf {
 	const char *name, *value; /* the value may contain variables */
@@ -28,7 +28,7 @@ struct rewrite_conf {
 		struct parameter_conf *set;
 		size_t n_set;
 	} query;
-	bool redirects;     /* rewrite the origin's Location (proxy_redirect.h) */
+	bool redirects;     /* rewrite the origin's Location (location_rewrite.h) */
 	bool redirects_set; /* else rules for Location turn `redirects` off */
 	struct response_rules_conf response[RESPONSE_N_PARTS]; /* by enum response_part */
 };

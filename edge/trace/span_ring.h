@@ -9,7 +9,7 @@
 
 #include "core/metrics/metrics.h"
 #include "edge/log/request_info.h"
-#include "edge/trace/traceparent_codec.h"
+#include "edge/trace/traceparent_sampling.h"
 
 /* Texts that the client controls come last, because whatever does not fit is truncated. */
 enum trace_text {

@@ -9,7 +9,7 @@
 #include "edge/conf/compiled.h"
 #include "edge/listen/rtt_sampler.h"
 #include "edge/origin/origin_view.h"
-#include "edge/outcome/sampling_rate.h"
+#include "edge/outcome/outcome_recorder.h"
 #include "edge/rescue/target_snapshot.h"
 
 struct edge_worker_setup {

@@ -8,7 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics_list.h"
-#include "edge/outcome/sampling_rate.h"
+#include "edge/outcome/outcome_recorder.h"
 #include "edge/rescue/target_selection.h"
 
 #define CONFIG_NODE_KIND OBJ_KIND('w', 'r', 'l', 'd')

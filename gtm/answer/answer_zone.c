@@ -4,9 +4,9 @@
  * 4592) and DNAME (RFC 6672). Aliases are followed only inside the zone.
  */
 #include "core/base/obj.h"
-#include "gtm/answer/acme_txt_overlay.h"
-#include "gtm/answer/answer_edns.h"
+#include "gtm/answer/answer_overlay.h"
 #include "gtm/answer/answer_priv.h"
+#include "gtm/answer/edns.h"
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/zone_targets.h"

@@ -7,7 +7,7 @@
 
 #include "core/base/cursor.h"
 #include "core/base/obj.h"
-#include "gtm/answer/answer_edns.h"
+#include "gtm/answer/edns.h"
 #include "gtm/zone/wire.h"
 
 enum {
@@ -94,7 +94,7 @@ static size_t skip_additional_owner(struct cursor *c, struct span packet)
 	return len;
 }
 
-/* Leaves OPT to answer_edns.c and TSIG to tsig.c, and skips other records such as SIG(0). */
+/* Leaves OPT to edns.c and TSIG to tsig.c, and skips other records such as SIG(0). */
 static enum query_outcome read_additional(struct cursor *c, struct query *query)
 {
 	size_t at = cursor_offset(c);

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "gtm/proximity/client_subnet.h"
+#include "gtm/proximity/client_net.h"
 #include "gtm/zone/zone.h"
 
 enum { DNS_HEAD = 12, DNS_MAX_UDP = 1232, DNS_MIN_UDP = 512 };

@@ -4,7 +4,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/conf/allow_unsigned_check.h"
-#include "gtm/resolve/target_chain.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/zone/alias_owner_list.h"
 
 enum { MAX_ALIAS_REPORTS = 20 }; /* per zone */

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "gtm/answer/acme_txt_overlay.h"
+#include "gtm/answer/answer_overlay.h"
 #include "gtm/conf/dynamic_zone_load.h"
 #include "gtm/conf/gtm_conf.h"
 #include "gtm/conf/signer_setup.h"

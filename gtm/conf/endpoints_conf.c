@@ -9,7 +9,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "gtm/conf/gtm_conf.h"
-#include "gtm/resolve/target_chain.h"
+#include "gtm/resolve/target_local_zones.h"
 
 enum { MAX_LOOP_TEXT = 8192 };
 

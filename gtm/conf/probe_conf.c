@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 #include "core/conf/status_set.h"
-#include "gtm/conf/probe_requests.h"
+#include "gtm/conf/probe_target_select.h"
 
 enum { MAX_PEM_BYTES = 8192, MAX_SERVICES = REACH_MAX_CHECKS };
 

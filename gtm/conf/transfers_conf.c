@@ -9,7 +9,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "gtm/conf/tsig_key_parse.h"
+#include "gtm/conf/tsig_keys.h"
 #include "gtm/zone/ixfr_history.h"
 
 /* In wire form, into conf's memory; empty if the name is invalid. */

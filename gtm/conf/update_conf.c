@@ -6,7 +6,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/conf/gtm_conf.h"
-#include "gtm/conf/tsig_key_parse.h"
+#include "gtm/conf/tsig_keys.h"
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
 

@@ -12,7 +12,7 @@
 #include "core/metrics/metrics.h"
 #include "core/state/state_file.h"
 #include "daemon/probe/vantage_points.h"
-#include "gtm/conf/probe_requests.h"
+#include "gtm/conf/probe_target_select.h"
 
 enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };
 

@@ -9,7 +9,7 @@
 
 #include "core/base/error.h"
 #include "gtm/control/address_health_status.h"
-#include "gtm/resolve/target_chain.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/drill_subnets_status.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 #include "gtm/steer/steer.h"

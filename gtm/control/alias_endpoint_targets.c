@@ -9,7 +9,7 @@
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 #include "gtm/control/control_priv.h"
-#include "gtm/resolve/target_chain.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/resolve/target_refresh_cache.h"
 #include "gtm/steer/alias_answers.h"
 #include "gtm/zone/alias_owner_list.h"

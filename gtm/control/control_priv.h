@@ -161,7 +161,7 @@ void gtm_probes_close(struct gtm_control *control);
 void gtm_probes_schedule(struct gtm_control *control);
 void gtm_probes_update(struct gtm_control *control);
 
-/* ---- sockets.c ---- */
+/* ---- socket_bind.c ---- */
 
 /* Binds the sockets of all workers; the caller frees the array. Errors: those of sock_get(), which
  * are logged and added to the configuration's errors. */

@@ -6,7 +6,7 @@
  */
 #include "core/base/small_file.h"
 #include "daemon/probe/region_prober.h"
-#include "gtm/conf/probe_requests.h"
+#include "gtm/conf/probe_target_select.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/control_priv.h"
 

@@ -8,7 +8,7 @@
 #include "gtm/policy/error_steering.h"
 #include "gtm/policy/failover_failback.h"
 #include "gtm/policy/site_input_diff.h"
-#include "gtm/policy/spill_plan_solve.h"
+#include "gtm/policy/spill_by_latency.h"
 
 /* One service in one region. */
 struct site_status {

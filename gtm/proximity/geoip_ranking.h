@@ -9,7 +9,7 @@
 #pragma once
 
 #include "core/base/prefix_tree.h"
-#include "gtm/proximity/client_subnet.h"
+#include "gtm/proximity/client_net.h"
 #include "gtm/proximity/coordinates.h"
 
 enum { GEO_MAX_REGIONS = 64 };

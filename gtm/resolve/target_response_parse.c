@@ -7,7 +7,7 @@
 
 #include "core/base/obj.h"
 #include "core/net/resolver.h"
-#include "gtm/resolve/target_chain.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/zone/wire.h"
 
 enum { IS_RESPONSE = 0x8000, IS_TRUNCATED = 0x200, HAS_RECURSION = 0x80, RCODE_BITS = 0xf };

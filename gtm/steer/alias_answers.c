@@ -9,7 +9,7 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "gtm/dnssec/steered_sig_cache.h"
-#include "gtm/resolve/target_chain.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/resolve/target_response_parse.h"
 #include "gtm/steer/table_rows.h"
 #include "gtm/zone/alias_owner_list.h"

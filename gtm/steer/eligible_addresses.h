@@ -2,7 +2,7 @@
  *
  * eligible_addresses: selects the addresses that DNS may answer with for one name in each region:
  * the allowed addresses of working edges that pass their probes, or the name's own endpoints there.
- * For fail_open.c, while a table is built.
+ * For fail_open_fallback.c, while a table is built.
  */
 #pragma once
 

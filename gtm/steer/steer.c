@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer: the hot path of a steered query. geo_rule_match.c or region_select.c finds the region.
+ * steer: the hot path of a steered query. geolocation_overrides.c or region_select.c finds the
+ * region.
  */
 #include "gtm/steer/steer.h"
 

@@ -11,7 +11,7 @@
 
 #include "core/base/json.h"
 #include "gtm/policy/decision.h"
-#include "gtm/steer/geo_rule_match.h"
+#include "gtm/steer/geolocation_overrides.h"
 #include "gtm/zone/zone.h"
 
 struct steer_table;

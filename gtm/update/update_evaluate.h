@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "gtm/resolve/target_chain.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/update/update_parse.h"
 #include "gtm/update/update_policy.h"
 #include "gtm/zone/rrset_edit.h"

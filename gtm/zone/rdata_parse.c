@@ -16,7 +16,7 @@
 #include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "gtm/zone/rdata_fields.h"
+#include "gtm/zone/rdata_priv.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 #include "gtm/zone/zone_lexer.h"

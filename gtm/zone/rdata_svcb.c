@@ -3,7 +3,7 @@
  * rdata_svcb: parses SVCB and HTTPS parameters (RFC 9460 2.1, 7, appendix A). A value is decoded as
  * a string and then as a comma-separated list, so a comma inside an ALPN ID is written \\,.
  */
-#include "gtm/zone/rdata_fields.h"
+#include "gtm/zone/rdata_priv.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * zone_overlay: the nodes that updates have added, replaced or removed since a zone's block was
- * built. Only for zone.c and the code that builds zones. Any thread may read.
+ * built. Only for zone_lookup.c and the code that builds zones. Any thread may read.
  */
 #pragma once
 

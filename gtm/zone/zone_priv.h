@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_priv: a zone's memory layout. Only for zone.c and the code that builds zones.
+ * zone_priv: a zone's memory layout. Only for zone_lookup.c and the code that builds zones.
  */
 #pragma once
 

@@ -3,7 +3,7 @@
  * fuzz: rows of latency, bare or in a message: what is understood can be said again, and a table
  * takes it and can be read with any bookmark.
  */
-#include "cluster/codec/rtt_codec.h"
+#include "cluster/codec/rtt_feed_codec.h"
 #include "core/base/must.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

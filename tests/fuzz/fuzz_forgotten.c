@@ -2,7 +2,7 @@
  *
  * fuzz: the record of forgotten members, which is also the format of their file.
  */
-#include "cluster/model/forgotten.h"
+#include "cluster/model/forgotten_members.h"
 #include "core/base/obj.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -4,7 +4,7 @@
  */
 #include "cluster/codec/service_codec.h"
 #include "cluster/codec/summary_codec.h"
-#include "cluster/identity/eviction_list.h"
+#include "cluster/identity/eviction_list_format.h"
 #include "cluster/swim/message.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"

@@ -3,7 +3,7 @@
  * fuzz: a datagram of gossip: as it comes from a stranger, and what lies in an envelope that
  * opened.
  */
-#include "cluster/codec/event_codec.h"
+#include "cluster/codec/purge_codec.h"
 #include "cluster/codec/secrets_codec.h"
 #include "cluster/codec/swim_codec.h"
 #include "cluster/transport/udp_session.h"

@@ -6,7 +6,7 @@
 #include "core/base/arena.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
-#include "edge/exchange/route/proxy_redirect.h"
+#include "edge/exchange/route/location_rewrite.h"
 #include "edge/http/header_validation.h"
 #include "edge/http/http_char.h"
 #include "edge/http/uri_escape.h"

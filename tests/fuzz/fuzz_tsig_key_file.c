@@ -3,7 +3,7 @@
  * fuzz: a TSIG key file. It yields a secret, or an error message on one line.
  */
 #include "core/base/must.h"
-#include "gtm/conf/tsig_key_parse.h"
+#include "gtm/conf/tsig_keys.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/base/buf.h"
-#include "core/tls/tls_quic_header_key.h"
+#include "core/tls/tls_quic_keys.h"
 #include "edge/quic/quic_priv.h"
 
 /* The client's first destination, and its Initial secret: those of RFC 9001 A.1. */

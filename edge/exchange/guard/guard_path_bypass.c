@@ -3,7 +3,7 @@
  * guard_path_bypass: detects a path that an origin could resolve to a route with different guards.
  */
 #include "edge/exchange/guard/guard_stage.h"
-#include "edge/exchange/route/normalized_path.h"
+#include "edge/exchange/route/decoded_path_routing.h"
 #include "edge/http/path_normalize.h"
 
 static bool has_same_guards(const struct route_conf *a, const struct route_conf *b)

@@ -6,10 +6,10 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/route/normalized_path.h"
-#include "edge/exchange/route/proxy_redirect.h"
+#include "edge/exchange/route/decoded_path_routing.h"
+#include "edge/exchange/route/location_rewrite.h"
 #include "edge/exchange/route/sticky_hash_key.h"
-#include "edge/exchange/route/traffic_split_stage.h"
+#include "edge/exchange/route/traffic_split.h"
 #include "edge/http/host.h"
 
 /* ---- the request ---- */

@@ -10,7 +10,7 @@
 
 #include "edge/fetch/fetch.h"
 #include "edge/http/alt_svc_format.h"
-#include "edge/http/request_body_buffer.h"
+#include "edge/http/body_buffer.h"
 
 #define EXCHANGE_KIND OBJ_KIND('x', 'c', 'h', 'g')
 

@@ -11,7 +11,7 @@
 #include "core/base/obj.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/http/grpc_status.h"
-#include "edge/outcome/sampling_rate.h"
+#include "edge/outcome/outcome_recorder.h"
 
 enum {
 	ABANDONED_MS = 750, /* a client that leaves sooner has not timed out */

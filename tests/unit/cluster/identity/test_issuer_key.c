@@ -4,7 +4,7 @@
  */
 #include <sys/stat.h>
 
-#include "cluster/identity/eviction_list.h"
+#include "cluster/identity/eviction_list_format.h"
 #include "cluster/identity/operator_key.h"
 #include "tests/unit/cluster/identity/issuer_fixture.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "tests/unit/cluster/fixture.h"
 
-#include "cluster/model/forgotten.h"
+#include "cluster/model/forgotten_members.h"
 
 /* The host has just booted, so most members went before the clock's zero. */
 static const mono_t now = { 1000 * NS_PER_MS };

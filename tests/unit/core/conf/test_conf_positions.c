@@ -10,7 +10,7 @@
 
 #include "core/base/obj.h"
 #include "core/conf/conf.h"
-#include "core/conf/conf_derived.h"
+#include "core/conf/conf_positions.h"
 
 enum { N_ITEMS = 1000 }; /* enough to make the table grow several times */
 

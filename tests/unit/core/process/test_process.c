@@ -25,7 +25,7 @@
 #include "core/conf/common_conf.h"
 #include "core/metrics/metrics.h"
 #include "core/process/seccomp.h"
-#include "core/process/systemd_watchdog.h"
+#include "core/process/systemd.h"
 #include "tests/unit/core/process/apart.h"
 
 struct fixture {

@@ -2,7 +2,7 @@
  *
  * Tests of core/tls/tls13_keys, with the vectors of RFC 9001 appendix A.
  */
-#include "core/tls/tls_quic_header_key.h"
+#include "core/tls/tls_quic_keys.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

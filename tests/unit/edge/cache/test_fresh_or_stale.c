@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/cache/cache_test.h"
 
-#include "edge/cache/freshness_lifetime.h"
+#include "edge/cache/freshness.h"
 
 #define CAME_AT_S INT64_C(784111777)
 

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "core/tls/tls_quic_header_key.h"
+#include "core/tls/tls_quic_keys.h"
 #include "edge/quic/quic_crypto.h"
 #include "tests/unit/hex.h"
 

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/exchange/route/traffic_split_stage.h"
+#include "edge/exchange/route/traffic_split.h"
 
 static void each_pool_has_its_share_of_the_line(void **state)
 {

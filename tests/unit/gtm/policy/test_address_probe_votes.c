@@ -13,7 +13,7 @@
 
 #include "core/base/obj.h"
 #include "daemon/probe/vantage_points.h"
-#include "gtm/conf/probe_requests.h"
+#include "gtm/conf/probe_target_select.h"
 #include "gtm/conf/steering_compile.h"
 #include "gtm/policy/planner.h"
 #include "gtm/steer/table_rows.h"

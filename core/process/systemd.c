@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * systemd: speaks the sd_notify protocol directly, to avoid linking libsystemd for one
+ * call.
+ */
+#include "core/process/systemd.h"
+
+#include <stdatomic.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include "core/base/env.h"
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/process/process.h"
+
+/* NOTIFY_SOCKET is a path, or an abstract name with '@' for its NUL. False: neither. */
+static bool notify_addr(const char *name, struct sockaddr_un *ret_addr, socklen_t *ret_len)
+{
+	struct sockaddr_un addr = { .sun_family = AF_UNIX };
+	size_t len = strlen(name);
+
+	if ((name[0] != '/' && name[0] != '@') || len < 2 || len >= sizeof(addr.sun_path))
+		return false;
+	memcpy(addr.sun_path, name, len);
+	if (name[0] == '@')
+		addr.sun_path[0] = 0;
+	*ret_addr = addr;
+	*ret_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
+	return true;
+}
+
+void process_notify(const char *state)
+{
+	const char *name = getenv("NOTIFY_SOCKET");
+	struct sockaddr_un addr;
+	socklen_t len;
+
+	if (!name || !*name)
+		return;
+	if (!notify_addr(name, &addr, &len)) {
+		LOG_WARN("process.notify_failed", kv_str("socket", name),
+			 kv_str("error", "NOTIFY_SOCKET must be an absolute path or start with @"));
+		return;
+	}
+	CLEANUP(fd_drop) int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd < 0 || sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT,
+			     (const struct sockaddr *)&addr, len) < 0)
+		LOG_WARN("process.notify_failed", kv_str("socket", name), kv_err(-errno));
+}
+
+void process_finish_upgrade(struct sock_successor *successor)
+{
+	char state[PID_TEXT_BYTES];
+
+	if (!successor)
+		return;
+	snprintf(state, sizeof(state), "MAINPID=%d", (int)getpid());
+	process_notify(state);
+	sock_successor_ready(successor);
+}
+
+void process_ready(int ready_fd)
+{
+	static const char line[] = "ready\n";
+	char state[64];
+
+	snprintf(state, sizeof(state), "READY=1\nMAINPID=%d", (int)getpid());
+	process_notify(state);
+	if (ready_fd < 0)
+		return;
+	if (write(ready_fd, line, sizeof(line) - 1) < 0)
+		LOG_WARN("process.ready_fd_failed", kv_err(-errno));
+	close(ready_fd);
+}
+
+/* ---- the watchdog ---- */
+
+/* Each round pings every thread; the next sends WATCHDOG=1 if all pings were read. */
+enum { ROUNDS_PER_TIMEOUT = 4, USEC_PER_MS = 1000, STUCK_ROUNDS = 2 };
+
+struct watched_thread {
+	SLIST_ENTRY(watched_thread) link;
+	struct mailbox *mailbox;
+	struct mail mail;
+	_Atomic bool is_unread;
+	unsigned n_missed; /* consecutive rounds */
+};
+
+static void on_watchdog_ping(struct mail *mail, bool dropped)
+{
+	atomic_store(&CONTAINER_OF(mail, struct watched_thread, mail)->is_unread, dropped);
+}
+
+/* Returns false if the previous ping is still unread. */
+static bool ping_thread(struct watched_thread *watched)
+{
+	if (!atomic_exchange(&watched->is_unread, true)) {
+		watched->n_missed = 0;
+		mailbox_post(watched->mailbox, &watched->mail);
+		return true;
+	}
+	if (++watched->n_missed == STUCK_ROUNDS)
+		LOG_ERROR("process.stuck", kv_str("thread", loop_name(watched->mailbox->loop)),
+			  kv_str("then", "the service manager's watchdog ends the process unless "
+					 "the thread recovers"));
+	return false;
+}
+
+static void on_watchdog_round(void *arg)
+{
+	struct watchdog *watchdog = arg;
+	struct watched_thread *watched;
+	bool all_live = true;
+
+	SLIST_FOREACH(watched, &watchdog->watched, link)
+	all_live &= ping_thread(watched);
+	if (all_live)
+		process_notify("WATCHDOG=1");
+	loop_timer_set(&watchdog->timer,
+		       mono_add_ms(loop_now(watchdog->loop), watchdog->period_ms));
+}
+
+void watchdog_start(struct watchdog *watchdog, struct loop *loop)
+{
+	uint64_t timeout_ms = env_number("WATCHDOG_USEC") / USEC_PER_MS;
+	uint64_t pid = env_number("WATCHDOG_PID");
+
+	if (!timeout_ms || (pid && pid != (uint64_t)getpid()))
+		return;
+	watchdog->loop = loop;
+	watchdog->period_ms =
+		(int64_t)MIN(timeout_ms, (uint64_t)INT32_MAX) / ROUNDS_PER_TIMEOUT + 1;
+	loop_timer_init(&watchdog->timer, loop, on_watchdog_round, watchdog);
+	on_watchdog_round(watchdog);
+}
+
+int watchdog_watch(struct watchdog *watchdog, struct mailbox *mailbox)
+{
+	struct watched_thread *watched = calloc(1, sizeof(*watched));
+
+	if (!watched)
+		return err_new(-ENOMEM);
+	watched->mailbox = mailbox;
+	watched->mail.fn = on_watchdog_ping;
+	SLIST_INSERT_HEAD(&watchdog->watched, watched, link);
+	return 0;
+}
+
+void watchdog_stop(struct watchdog *watchdog)
+{
+	loop_timer_stop(&watchdog->timer);
+}
+
+void watchdog_fini(struct watchdog *watchdog)
+{
+	struct watched_thread *watched, *next;
+
+	watchdog_stop(watchdog);
+	SLIST_FOREACH_SAFE(watched, &watchdog->watched, link, next)
+	free(watched);
+}
+
+/* If there is no thread, the watchdog is first fed when the loop runs. */
+void watchdog_startup_begin(struct watchdog_startup *startup)
+{
+	if (!env_number("WATCHDOG_USEC") ||
+	    loop_thread_init(&startup->thread, "startup", NULL, NULL) < 0)
+		return;
+	watchdog_start(&startup->watchdog, startup->thread.loop);
+	(void)loop_thread_start(&startup->thread);
+}
+
+void watchdog_startup_end(struct watchdog_startup *startup)
+{
+	loop_thread_stop(&startup->thread);
+	watchdog_stop(&startup->watchdog);
+	loop_thread_fini(&startup->thread);
+}

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * tls_cert_load: loads a certificate chain and its private key. Any thread.
+ *
+ * If OpenSSL rejects a file, it is read again to try the other encodings and its other
+ * certificates. OpenSSL's own texts ("no start line", "interrupted or cancelled") name neither the
+ * cause nor the remedy.
+ */
+#include "core/tls/tls_priv.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/pkcs12.h>
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "core/base/clock.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/log/log.h"
+#include "core/log/log_message.h"
+
+static void bio_drop(BIO **bio)
+{
+	BIO_free(*bio);
+}
+
+/* For a file that holds no PEM certificate, key or CRL. NULL: the cause is unknown. */
+static const char *tls_diagnose_encoding(const char *file)
+{
+	enum { DER_SEQUENCE = 0x30, DER_LONG_LENGTH = 0x80, DER_INTEGER = 0x02 };
+	CLEANUP(bio_drop) BIO *bio = BIO_new_file(file, "rb");
+	uint8_t start[3];
+
+	if (!bio)
+		return NULL;
+	int n = BIO_read(bio, start, sizeof(start));
+	if (n <= 0)
+		return "the file is empty; copy it again";
+	if (n < (int)sizeof(start) || start[0] != DER_SEQUENCE ||
+	    (start[1] < DER_LONG_LENGTH && start[2] != DER_INTEGER) || BIO_reset(bio) < 0)
+		return NULL;
+	PKCS12 *pkcs12 = d2i_PKCS12_bio(bio, NULL);
+	const char *cause = pkcs12 ? "the file is PKCS#12 (PFX), not PEM; convert it: openssl "
+				     "pkcs12 -noenc -in FILE"
+				   : "the file is DER, not PEM; convert it: openssl x509 (or pkey) "
+				     "-inform DER -in FILE";
+	PKCS12_free(pkcs12);
+	return cause;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): OpenSSL's type */
+static int on_passphrase(char *at, int size, int for_writing, void *arg)
+{
+	(void)at, (void)size, (void)for_writing;
+	*(bool *)arg = true;
+	return -1;
+}
+
+/* The position of the key's certificate in the file, from 1; 0 if there is none. */
+static unsigned key_cert_position(const EVP_PKEY *key, const char *certificate_file)
+{
+	CLEANUP(bio_drop) BIO *bio = BIO_new_file(certificate_file, "rb");
+	bool is_encrypted = false;
+	X509 *certificate;
+
+	for (unsigned position = 1;
+	     bio && (certificate = PEM_read_bio_X509(bio, NULL, on_passphrase, &is_encrypted));
+	     position++) {
+		bool matches = X509_check_private_key(certificate, key) == 1;
+		X509_free(certificate);
+		if (matches)
+			return position;
+	}
+	return 0;
+}
+
+/* For a key that did not load with its certificate. NULL: the cause is unknown. *ret_is_chain is
+ * set to true if the fault is the order in the certificate file. */
+static const char *tls_diagnose_key(const char *certificate_file, const char *key_file,
+				    bool *ret_is_chain)
+{
+#define MISPLACED(nth)                                                                             \
+	"the key's certificate is " nth " in this file; it must be first, followed "               \
+	"by its issuers"
+	static const char *const by_position[] = {
+		"no private key of this certificate: the key belongs to another; configure the "
+		"matching one",
+		NULL,
+		MISPLACED("the second"),
+		MISPLACED("the third"),
+		MISPLACED("further down"),
+	};
+	CLEANUP(bio_drop) BIO *bio = BIO_new_file(key_file, "rb");
+	bool is_encrypted = false;
+	EVP_PKEY *key =
+		bio ? PEM_read_bio_PrivateKey(bio, NULL, on_passphrase, &is_encrypted) : NULL;
+
+	if (!key && is_encrypted)
+		return "the private key has a passphrase; remove it: openssl pkey -in KEY -out "
+		       "NEW_KEY";
+	if (!key) {
+		const char *encoding = tls_diagnose_encoding(key_file);
+		return encoding ? encoding
+				: "no private key in PEM form; the file needs a complete PRIVATE "
+				  "KEY block";
+	}
+	size_t position = key_cert_position(key, certificate_file);
+	EVP_PKEY_free(key);
+	*ret_is_chain = position > 1;
+	return by_position[MIN(position, ARRAY_LEN(by_position) - 1)];
+}
+
+/* Logs a warning if the certificate has expired or is not valid yet. */
+static void tls_diagnose_dates(const X509 *certificate, const char *file)
+{
+	const ASN1_TIME *from = X509_get0_notBefore(certificate);
+	const ASN1_TIME *until = X509_get0_notAfter(certificate);
+	bool has_expired = X509_cmp_current_time(until) < 0;
+	char date[32] = "";
+	struct tm tm;
+
+	if ((!has_expired && X509_cmp_current_time(from) <= 0) ||
+	    !log_reminder_is_due(hash_fixed(span_str(file), has_expired)))
+		return;
+	if (ASN1_TIME_to_tm(has_expired ? until : from, &tm) == 1)
+		(void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%SZ", &tm);
+	LOG_WARN("tls.certificate_dates", kv_str("file", file),
+		 kv_str(has_expired ? "not_after" : "not_before", date),
+		 kv_str("msg", has_expired ? "the certificate has expired by this host's clock; "
+					     "renew it, or check NTP"
+					   : "the certificate is not valid yet by this host's "
+					     "clock; check NTP"));
+}
+
+int tls_error(char *reterr, const char *file, const char *why, int r)
+{
+	snprintf(reterr, TLS_ERROR_TEXT, "%.160s: %s", file ? file : "TLS", why);
+	return err_new(r);
+}
+
+int tls_error_from_ssl(char *reterr, const char *file, const char *what)
+{
+	char why[TLS_ERROR_TEXT];
+
+	snprintf(why, sizeof(why), "%s (%.60s); check the file's content", what,
+		 tls_failure_text(NULL));
+	const char *cause = file ? tls_diagnose_encoding(file) : NULL;
+	ERR_clear_error();
+	return tls_error(reterr, file, cause ? cause : why, -EINVAL);
+}
+
+static int tls_key_error(char *reterr, const char *certificate_file, const char *key_file)
+{
+	int r = tls_error_from_ssl(reterr, key_file, "cannot use the private key");
+	bool is_chain = false;
+	const char *cause = tls_diagnose_key(certificate_file, key_file, &is_chain);
+
+	ERR_clear_error();
+	return cause ? tls_error(reterr, is_chain ? certificate_file : key_file, cause, r) : r;
+}
+
+int tls_file_check(const char *file, char *reterr)
+{
+	struct stat st;
+
+	if (stat(file, &st) != 0 || access(file, R_OK) != 0) {
+		int e = errno;
+		return tls_error(reterr, file, err_text(-e), -e);
+	}
+	if (!S_ISREG(st.st_mode)) /* opening a FIFO could block forever */
+		return tls_error(reterr, file, "not a regular file", -EINVAL);
+	return 0;
+}
+
+int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char *key_file,
+			 char *reterr)
+{
+	const char *key = key_file ? key_file : certificate_file;
+	int r = tls_file_check(certificate_file, reterr);
+
+	if (r == 0)
+		r = tls_file_check(key, reterr);
+	if (r < 0)
+		return err_pass(r);
+	if (SSL_CTX_use_certificate_chain_file(ctx, certificate_file) != 1)
+		return tls_error_from_ssl(reterr, certificate_file, "no certificate in PEM form");
+	const X509 *leaf = SSL_CTX_get0_certificate(ctx);
+	/* This also checks the key against the certificate of the same key type. */
+	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
+	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
+		return tls_key_error(reterr, certificate_file, key);
+	tls_diagnose_dates(leaf, certificate_file);
+	return 0;
+}

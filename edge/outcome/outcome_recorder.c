@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * outcome_recorder: sampling follows the previous second's request count, so that samples spread
+ * evenly.
+ */
+#include "edge/outcome/outcome_recorder.h"
+
+#include <string.h>
+
+#include "core/base/obj.h"
+
+enum { FLUSH_MS = 200, MIN_SAMPLES_PER_S = 8 };
+
+struct batch_mail {
+	struct mail mail;
+	struct outcome_windows *windows;
+	size_t n;
+	struct outcome_sample samples[];
+};
+
+static void on_outcome_batch(struct mail *mail, bool dropped)
+{
+	struct batch_mail *batch = CONTAINER_OF(mail, struct batch_mail, mail);
+
+	if (!dropped)
+		outcome_windows_add(batch->windows, batch->samples, batch->n);
+	free(batch);
+}
+
+static void on_outcome_flush(void *arg)
+{
+	struct outcome_recorder *recorder = arg;
+	size_t n = recorder->n, n_bytes = n * sizeof(struct outcome_sample);
+	struct batch_mail *batch = malloc(sizeof(*batch) + n_bytes);
+
+	recorder->n = 0;
+	if (!batch)
+		return;
+	*batch = (struct batch_mail){ .mail.fn = on_outcome_batch,
+				      .windows = &recorder->shared->windows,
+				      .n = n };
+	memcpy(batch->samples, recorder->batch, n_bytes);
+	mailbox_post(recorder->control, &batch->mail);
+}
+
+void outcome_recorder_init(struct outcome_recorder *recorder, struct outcomes *shared,
+			   struct loop *loop, struct mailbox *control)
+{
+	recorder->shared = shared;
+	recorder->control = control;
+	recorder->n = 0;
+	loop_timer_init(&recorder->flush, loop, on_outcome_flush, recorder);
+}
+
+void outcome_recorder_fini(struct outcome_recorder *recorder)
+{
+	if (recorder->flush.loop)
+		loop_timer_stop(&recorder->flush);
+}
+
+bool outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
+			      struct rng *rng)
+{
+	uint32_t second = (uint32_t)(loop_now(recorder->flush.loop).ns / (MS_PER_S * NS_PER_MS));
+
+	if (second != rate->second)
+		*rate = (struct outcome_rate){ second, 0,
+					       second == rate->second + 1 ? rate->n : 0 };
+	rate->n++;
+	/* Each worker takes its part of the samples, but at least the minimum. */
+	uint64_t n_parts =
+		MIN(recorder->shared->n_workers, (size_t)OUTCOME_SAMPLES_PER_S / MIN_SAMPLES_PER_S);
+	return rng_below(rng, MAX(rate->n, rate->n_before) * n_parts) < OUTCOME_SAMPLES_PER_S;
+}
+
+void outcome_recorder_add(struct outcome_recorder *recorder, const struct outcome_sample *sample)
+{
+	if (recorder->n == 0)
+		loop_timer_set(&recorder->flush,
+			       mono_add_ms(loop_now(recorder->flush.loop), FLUSH_MS));
+	if (recorder->n < OUTCOME_BATCH)
+		recorder->batch[recorder->n++] = *sample;
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * outcome_recorder: selects the requests whose outcome is reported, and sends the samples to the
+ * control thread in batches. One per worker; the worker's thread.
+ */
+#pragma once
+
+#include "core/base/rng.h"
+#include "core/event/mailbox.h"
+#include "edge/outcome/error_rate_windows.h"
+#include "edge/outcome/long_poll_times.h"
+
+enum {
+	OUTCOME_SAMPLES_PER_S = 128, /* for each service and class, by all workers together */
+	OUTCOME_BATCH = 1024,
+};
+
+/* Shared by all workers. */
+struct outcomes {                       /* starts zeroed */
+	struct outcome_windows windows; /* control thread only */
+	struct path_times times;
+	size_t n_workers;
+};
+
+struct outcome_recorder {
+	struct outcomes *shared; /* borrowed; NULL: the edge reports to no cluster */
+	struct mailbox *control; /* borrowed */
+	struct loop_timer flush;
+	size_t n;
+	struct outcome_sample batch[OUTCOME_BATCH];
+};
+
+/* One worker's request counts for one service and class. */
+struct outcome_rate { /* starts zeroed */
+	uint32_t second, n, n_before;
+};
+
+void outcome_recorder_init(struct outcome_recorder *recorder, struct outcomes *shared,
+			   struct loop *loop, struct mailbox *control);
+void outcome_recorder_fini(struct outcome_recorder *recorder);
+/* Counts a request. Returns true if it is sampled. */
+bool outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
+			      struct rng *rng);
+/* A full batch drops the sample. */
+void outcome_recorder_add(struct outcome_recorder *recorder, const struct outcome_sample *sample);

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * fail_open_fallback: fills a name's sites from the regions that are up. If that yields no address,
+ * it ignores first the probes and then the regions' health, because an answer that may fail is
+ * better than none. While no region has an address at all, the name's `fallback` addresses are
+ * answered.
+ */
+#include "core/base/error.h"
+#include "gtm/steer/eligible_addresses.h"
+
+/* Probes never leave a name without an address, nor without an IPv4 address if it has one. They may
+ * leave it without IPv6: clients then use IPv4. */
+static int fill_tier(struct steer_table *table, size_t name, enum answer_tier tier)
+{
+	struct steer_row *row = &table->rows[name];
+	struct fill_options opts = { .tier = tier,
+				     .unreachable = table->decision->unreachable,
+				     .service = table->conf->names[name].service,
+				     .ttl_s = row->ttl_s,
+				     .https_port =
+					     steer_https_port(table->conf->names[name].https) };
+	int r = fill_regions(table, name, &opts);
+	bool is_done = !opts.unreachable || steer_has_family(table, row, STEER_A);
+
+	row->is_separable =
+		is_done && tier == TIER_UP && table->conf->names[name].policy != STEER_ALL;
+	if (r < 0 || is_done)
+		return err_pass(r);
+	opts.unreachable = NULL;
+	opts.is_ipv4_only = steer_has_family(table, row, STEER_AAAA);
+	return err_pass(fill_regions(table, name, &opts));
+}
+
+static bool row_is_empty(const struct steer_table *table, const struct steer_row *row)
+{
+	return !steer_has_family(table, row, STEER_A) && !steer_has_family(table, row, STEER_AAAA);
+}
+
+/* Without any address or fallback, a CNAME is better than SERVFAIL: the client's resolver may
+ * succeed where this GTM's has not. */
+static int fill_unresolved(struct steer_table *table, size_t name)
+{
+	struct steer_row *row = &table->rows[name];
+	struct fill_options opts = { .has_unresolved = true,
+				     .service = table->conf->names[name].service,
+				     .ttl_s = row->ttl_s };
+	int r = 0;
+
+	row->fail_open = false; /* this is also the state before the first lookups finish */
+	for (; r == 0 && opts.tier <= TIER_ALL && row_is_empty(table, row); opts.tier++)
+		r = fill_regions(table, name, &opts);
+	return err_pass(r);
+}
+
+int fill_sites(struct steer_table *table, size_t name)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	struct steer_row *row = &table->rows[name];
+	int r = 0;
+
+	for (enum answer_tier tier = 0; r == 0 && row->known && tier <= TIER_ALL; tier++) {
+		row->fail_open = tier > TIER_UP;
+		r = fill_tier(table, name, tier);
+		if (!row_is_empty(table, row))
+			break;
+	}
+	if (r == 0 && row->has_cname && !conf->n_fallback && row_is_empty(table, row))
+		r = fill_unresolved(table, name);
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		if (steer_site_is_shared(row, conf->regions[i]))
+			continue;
+		if (!steer_name_endpoints(conf, conf->regions[i]))
+			count_excluded(&row->sites[conf->regions[i]],
+				       table->decision->edge_sets[conf->regions[i]].now,
+				       conf->service);
+		mark_lost_ipv4(table, name, conf->regions[i]);
+	}
+	if (row_is_empty(table, row)) { /* resolvers would cache NODATA for too long */
+		row->known = 0;
+		row->fail_open = false;
+	}
+	row->is_spilled &= !row->fail_open;
+	return err_pass(r);
+}
+
+/* ---- fallback addresses ---- */
+
+int make_fallback(struct steer_row *row, const struct steer_name_conf *name)
+{
+	for (size_t i = 0; i < name->n_fallback; i++) {
+		bool v4 = addr_ip(&name->fallback[i]).len == 4;
+		enum steer_family family = v4 ? STEER_A : STEER_AAAA;
+		if (row->n_fallback[family] == STEER_MAX_ANSWERS)
+			continue;
+		struct rrset_wire *wire = rrset_address(&name->fallback[i], name->ttl_s);
+		if (!wire)
+			return err_new(-ENOMEM);
+		row->fallback[family][row->n_fallback[family]++] = wire;
+	}
+	return 0;
+}
+
+int choose_fallback(const struct steer_row *row, enum steer_family family,
+		    struct steer_answer *answer)
+{
+	if (row->n_fallback[STEER_A] + row->n_fallback[STEER_AAAA] == 0)
+		return STEER_NOTHING;
+	for (size_t i = 0; i < row->n_fallback[family]; i++)
+		answer->records[answer->n_records++] = row->fallback[family][i];
+	answer->signatures = row->fallback_signatures[family];
+	return STEER_CHOSEN;
+}

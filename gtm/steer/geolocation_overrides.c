@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * geolocation_overrides: a prefix tree holds the first route for each network, and a table the
+ * first for each group of a geo_key_map. Countries are scanned.
+ */
+#include "gtm/steer/geolocation_overrides.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "core/base/prefix_tree.h"
+#include "gtm/steer/region_select.h"
+
+enum { MAX_NODES = 1 << 24 };
+
+struct route_prefix { /* a network, and the index of its route */
+	struct prefix prefix;
+	uint32_t index;
+};
+
+struct static_routes {
+	const struct static_route *list;
+	size_t n;
+	const struct country_map *countries;
+	struct prefix_tree *v4, *v6; /* owned */
+	struct keyed_routes {
+		const struct geo_key_map *map; /* NULL: no route has keys of this kind */
+		uint32_t *first;               /* owned; by group; `n`: none */
+	} keyed[N_GEO_KEY_KINDS];
+};
+
+/* ---- the trees ---- */
+
+static bool bit_at(const struct prefix *prefix, unsigned depth)
+{
+	return prefix->ip[depth / 8] >> (7 - depth % 8) & 1;
+}
+
+/* Moves the rules with a 1 at bit `depth` to the end, and returns the index of the first. */
+static size_t split_by_bit(struct route_prefix *rules, size_t n, unsigned depth)
+{
+	size_t n_zeros = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (bit_at(&rules[i].prefix, depth))
+			continue;
+		struct route_prefix rule = rules[i];
+		rules[i] = rules[n_zeros];
+		rules[n_zeros++] = rule;
+	}
+	return n_zeros;
+}
+
+/* All rules share their first `depth` bits. `best` is the first route that covers that prefix. */
+static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *rules, size_t n,
+			       unsigned depth, uint32_t best, prefix_part *ret_part)
+{
+	prefix_part zero, one;
+	size_t deeper = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		if (rules[i].prefix.bits == depth)
+			best = MIN(best, rules[i].index);
+		else
+			rules[deeper++] = rules[i];
+	}
+	if (deeper == 0) {
+		*ret_part = prefix_tree_leaf(best);
+		return 0;
+	}
+	size_t n_zeros = split_by_bit(rules, deeper, depth);
+	int r = build_route_subtree(tree, rules, n_zeros, depth + 1, best, &zero);
+	if (r == 0)
+		r = build_route_subtree(tree, rules + n_zeros, deeper - n_zeros, depth + 1, best,
+					&one);
+	return r == 0 ? err_pass(prefix_tree_join(tree, zero, one, ret_part)) : err_pass(r);
+}
+
+static int build_route_tree(const struct static_routes *overrides, uint8_t ip_len,
+			    struct route_prefix *rules, struct prefix_tree **ret_tree)
+{
+	prefix_part root;
+	size_t n = 0;
+
+	for (size_t i = 0; i < overrides->n; i++) {
+		const struct static_route *override = &overrides->list[i];
+		for (size_t k = 0; k < override->n_clients; k++) {
+			if (override->clients[k].len == ip_len)
+				rules[n++] =
+					(struct route_prefix){ override->clients[k], (uint32_t)i };
+		}
+	}
+	int r = prefix_tree_new(MAX_NODES, ret_tree);
+	if (r == 0)
+		r = build_route_subtree(*ret_tree, rules, n, 0, PREFIX_TREE_NONE, &root);
+	return r == 0 ? err_pass(prefix_tree_finish(*ret_tree, root)) : err_pass(r);
+}
+
+int static_routes_new(const struct static_route *list, size_t n,
+		      const struct country_map *countries, struct static_routes **ret_overrides)
+{
+	struct static_routes *overrides = calloc(1, sizeof(*overrides));
+	size_t n_clients = 0;
+
+	for (size_t i = 0; i < n; i++)
+		n_clients += list[i].n_clients;
+	CLEANUP(free_drop) struct route_prefix *rules = calloc(n_clients + 1, sizeof(*rules));
+	if (!overrides || !rules) {
+		free(overrides);
+		return err_new(-ENOMEM);
+	}
+	*overrides = (struct static_routes){ .list = list, .n = n, .countries = countries };
+	int r = build_route_tree(overrides, 4, rules, &overrides->v4);
+	if (r == 0)
+		r = build_route_tree(overrides, 16, rules, &overrides->v6);
+	if (r < 0) {
+		static_routes_free(overrides);
+		return err_pass(r);
+	}
+	*ret_overrides = overrides;
+	return 0;
+}
+
+static int index_keyed_routes(struct static_routes *overrides, enum geo_key_kind kind,
+			      const struct geo_key_map *map)
+{
+	size_t n_groups = map ? geo_key_map_n_groups(map) : 0, n_keys = 0;
+
+	for (size_t i = 0; i < overrides->n; i++)
+		n_keys += overrides->list[i].keys[kind].n;
+	if (n_groups == 0 || n_keys == 0)
+		return 0;
+	uint32_t *first = calloc(n_groups, sizeof(*first));
+	if (!first)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < n_groups; i++) {
+		while (first[i] < overrides->n &&
+		       !geo_key_map_group_has(map, i, overrides->list[first[i]].keys[kind]))
+			first[i]++;
+	}
+	overrides->keyed[kind] = (struct keyed_routes){ map, first };
+	return 0;
+}
+
+int static_routes_set_maps(struct static_routes *overrides,
+			   struct geo_key_map *const maps[N_GEO_KEY_KINDS])
+{
+	int r = 0;
+
+	for (enum geo_key_kind kind = 0; r == 0 && kind < N_GEO_KEY_KINDS; kind++)
+		r = index_keyed_routes(overrides, kind, maps[kind]);
+	return err_pass(r);
+}
+
+void static_routes_free(struct static_routes *overrides)
+{
+	if (!overrides)
+		return;
+	for (size_t i = 0; i < N_GEO_KEY_KINDS; i++)
+		free(overrides->keyed[i].first);
+	prefix_tree_free(overrides->v4);
+	prefix_tree_free(overrides->v6);
+	free(overrides);
+}
+
+const struct static_route *static_routes_list(const struct static_routes *overrides)
+{
+	return overrides->list;
+}
+
+bool static_routes_match_all(const struct static_route *list, size_t n)
+{
+	bool has_v4 = false, has_v6 = false;
+
+	for (size_t i = 0; i < n; i++) {
+		for (size_t k = 0; k < list[i].n_clients; k++) {
+			const struct prefix *prefix = &list[i].clients[k];
+
+			has_v4 |= prefix->bits == 0 && prefix->len == 4;
+			has_v6 |= prefix->bits == 0 && prefix->len == 16;
+		}
+	}
+	return has_v4 && has_v6;
+}
+
+/* ---- lookup ---- */
+
+static size_t first_of_country(const struct static_routes *overrides, country_code country)
+{
+	for (size_t i = 0; country != COUNTRY_UNKNOWN && i < overrides->n; i++) {
+		const struct static_route *override = &overrides->list[i];
+		for (size_t k = 0; k < override->n_countries; k++) {
+			if (override->countries[k] == country)
+				return i;
+		}
+	}
+	return overrides->n;
+}
+
+const struct static_route *static_routes_find(const struct static_routes *overrides,
+					      const struct client_net *client, uint8_t *ret_depth)
+{
+	struct span ip = client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16);
+	const struct prefix_tree *tree = client->is_v4 ? overrides->v4 : overrides->v6;
+	struct prefix_match match = prefix_tree_match(tree, ip.at, (unsigned)ip.len * 8);
+	size_t found = MIN(match.value, overrides->n);
+
+	*ret_depth = match.depth;
+	if (overrides->countries) {
+		uint8_t depth;
+		country_code country = country_map_match(overrides->countries, ip, &depth);
+		found = MIN(found, first_of_country(overrides, country));
+		*ret_depth = MAX(match.depth, depth);
+	}
+	for (size_t i = 0; i < N_GEO_KEY_KINDS; i++) {
+		const struct keyed_routes *keyed = &overrides->keyed[i];
+
+		if (!keyed->map)
+			continue;
+		match = geo_key_map_match(keyed->map, ip);
+		if (match.value != PREFIX_TREE_NONE)
+			found = MIN(found, keyed->first[match.value]);
+		*ret_depth = MAX(*ret_depth, match.depth);
+	}
+	return found < overrides->n ? &overrides->list[found] : NULL;
+}
+
+/* ---- routing a query ---- */
+
+/* A strict override (a geofence) is final: if none of its regions is up, the client gets no
+ * region. */
+
+/* For an unroutable subnet that no static route matches. A pin that matches takes precedence,
+ * except over a geofence. */
+static const struct static_route *resolver_static_route(const struct steer_query *query,
+							struct steer_route *route)
+{
+	const struct client_net resolver = client_net_resolver(query->client);
+	uint8_t depth;
+	const struct static_route *override =
+		static_routes_find(query->name->overrides, &resolver, &depth);
+
+	if (!override)
+		return NULL;
+	limit_to_reserved(query, route);
+	if (override->is_strict || !steer_is_by_distance(query->name))
+		return override;
+	const struct prox_match match = match_proximity(query, query->client);
+	route->scope_bits = MAX(route->scope_bits, match.scope_bits);
+	return match.leaf->pin ? NULL : override;
+}
+
+/* While the name fails open, regions that are down have edges in the table, so a geofence must not
+ * look at them. */
+bool select_static_route(const struct steer_query *query, struct steer_route *route)
+{
+	const struct static_route *override =
+		static_routes_find(query->name->overrides, query->client, &route->scope_bits);
+
+	if (!override && query->name->n_fences)
+		limit_to_routable(query, route);
+	if (!override && query->client->reserved_bits) {
+		override = resolver_static_route(query, route);
+		route->is_by_resolver = override != NULL;
+	}
+	if (!override)
+		return false;
+	route->rule = override;
+	route->order = span_of(override->regions, override->n_regions);
+	if (!override->is_strict)
+		return select_first(query, STEER_BY_OVERRIDE, route->order, route);
+	route->by = STEER_BY_GEOFENCE;
+	if (query->row->known && !query->row->fail_open)
+		(void)select_first(query, STEER_BY_GEOFENCE, route->order, route);
+	return true;
+}
+
+bool steer_is_prohibited(const struct steer_table *table, size_t name, uint16_t type,
+			 const struct client_net *client, uint8_t *ret_scope_bits)
+{
+	const struct steer_row *row = &table->rows[name];
+	const struct steer_query query = { table, &table->conf->names[name], row,
+					   steer_family_of(table, row, type), client };
+	struct steer_route route = { .region = -1 };
+	bool is_final = select_static_route(&query, &route);
+
+	*ret_scope_bits = !client->from_ecs || client->source_bits ? route.scope_bits : 0;
+	return is_final && route.region < 0;
+}

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * steered_answer_sign: signs every answer of a table in advance (DNSSEC), so that a query only
+ * copies. A single address has its signature in its edge; an answer of several has it in its
+ * bucket.
+ */
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "gtm/steer/table_rows.h"
+
+static int sign_edges(const struct steer_signer *signer, size_t name,
+		      struct steer_site_family *family)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && i < family->n_edges; i++) {
+		struct steer_edge *edge = &family->edges[i];
+		const struct rrset_wire *record = edge->wire;
+		r = signer->sign(signer->arg, name, &record, 1, &edge->signatures);
+	}
+	return err_pass(r);
+}
+
+static int sign_buckets(const struct steer_signer *signer, size_t name,
+			struct steer_site_family *family)
+{
+	const struct rrset_wire *records[STEER_MAX_ANSWERS];
+	int r = 0;
+
+	family->signatures = calloc(STEER_BUCKETS, sizeof(struct rrset_wire *));
+	if (!family->signatures)
+		return err_new(-ENOMEM);
+	for (size_t b = 0; r == 0 && b < STEER_BUCKETS; b++) {
+		const uint16_t *picks = family->buckets + b * family->n_picks;
+		for (size_t i = 0; i < family->n_picks; i++)
+			records[i] = family->edges[picks[i]].wire;
+		r = signer->sign(signer->arg, name, records, family->n_picks,
+				 &family->signatures[b]);
+	}
+	return err_pass(r);
+}
+
+static int sign_fallback(const struct steer_signer *signer, size_t name, struct steer_row *row)
+{
+	int r = 0;
+
+	for (size_t f = 0; r == 0 && f < STEER_N_FAMILIES; f++) {
+		const struct rrset_wire *records[STEER_MAX_ANSWERS];
+		for (size_t i = 0; i < row->n_fallback[f]; i++)
+			records[i] = row->fallback[f][i];
+		if (row->n_fallback[f])
+			r = signer->sign(signer->arg, name, records, row->n_fallback[f],
+					 &row->fallback_signatures[f]);
+	}
+	return err_pass(r);
+}
+
+/* True if the name has an address of that family for any client. */
+static bool has_family(const struct steer_table *table, const struct steer_row *row,
+		       enum steer_family family)
+{
+	return row->known ? steer_has_family(table, row, family) : row->n_fallback[family] > 0;
+}
+
+/* True if some client may get NODATA for that family. */
+static bool is_denied(const struct steer_table *table, const struct steer_row *row,
+		      enum steer_family family)
+{
+	for (size_t i = 0; row->known && i <= table->conf->n_regions; i++) {
+		if (steer_site_n_edges(&row->sites[i]) && !row->sites[i].families[family].n_edges)
+			return true;
+	}
+	return !has_family(table, row, family);
+}
+
+/* True if every client gets a CNAME, so that none gets NODATA. */
+static bool is_only_cname(const struct steer_table *table, const struct steer_row *row)
+{
+	bool is_only = row->has_cname && row->known;
+
+	for (size_t i = 0; is_only && i < table->conf->n_regions; i++)
+		is_only = row->sites[i].is_cname || !steer_site_n_edges(&row->sites[i]);
+	return is_only;
+}
+
+static int sign_https_record(const struct steer_signer *signer, size_t name,
+			     struct steer_signed *record)
+{
+	const struct rrset_wire *wire = record->wire;
+
+	return err_pass(signer->sign(signer->arg, name, &wire, 1, &record->signatures));
+}
+
+static int sign_hints(const struct steer_table *table, const struct steer_signer *signer,
+		      size_t name)
+{
+	struct steer_row *row = &table->rows[name];
+
+	if (!table->conf->names[name].https)
+		return 0;
+	int r = sign_https_record(signer, name, &row->fallback_hints);
+	for (size_t i = 0; i <= table->conf->n_regions; i++) {
+		struct steer_site *site = &row->sites[i];
+		if (steer_site_is_shared(row, i))
+			continue;
+		for (size_t k = 0; r == 0 && k < site->hints.n; k++)
+			r = sign_https_record(signer, name, &site->hints.records[k]);
+		for (size_t k = 0; r == 0 && k < site->tcp_hints.n; k++)
+			r = sign_https_record(signer, name, &site->tcp_hints.records[k]);
+	}
+	return err_pass(r);
+}
+
+static int sign_row(struct steer_table *table, const struct steer_signer *signer, size_t name)
+{
+	struct steer_row *row = &table->rows[name];
+	/* Other clients may get either family through a CNAME. */
+	bool has_a = row->has_cname || has_family(table, row, STEER_A);
+	bool has_aaaa = row->has_cname || has_family(table, row, STEER_AAAA);
+	int r = sign_fallback(signer, name, row);
+	if (r == 0)
+		r = sign_hints(table, signer, name);
+
+	for (size_t i = 0; r == 0 && i < (table->conf->n_regions + 1) * STEER_N_FAMILIES; i++) {
+		struct steer_site_family *family =
+			&row->sites[i / STEER_N_FAMILIES].families[i % STEER_N_FAMILIES];
+		if (steer_site_is_shared(row, i / STEER_N_FAMILIES))
+			continue;
+		r = family->n_picks > 1 ? sign_buckets(signer, name, family)
+					: sign_edges(signer, name, family);
+	}
+	if (r < 0 || is_only_cname(table, row))
+		return err_pass(r);
+	if (row->has_cname)
+		r = signer->deny(signer->arg, name, false, false, &row->other_denier);
+	if (r == 0 && is_denied(table, row, STEER_A))
+		r = signer->deny(signer->arg, name, true, !has_aaaa, &row->deniers[STEER_A]);
+	if (r == 0 && is_denied(table, row, STEER_AAAA))
+		r = signer->deny(signer->arg, name, !has_a, true, &row->deniers[STEER_AAAA]);
+	return err_pass(r);
+}
+
+int steer_table_sign(struct steer_table *table, const struct steer_signer *signer)
+{
+	MUST(!table->is_signed);
+	int r = table->owner == signer->owner ? 0 : steer_table_unshare(table);
+
+	snapshot_ref(signer->owner);
+	snapshot_unref(table->owner);
+	table->owner = signer->owner;
+	table->is_signed = true;
+	for (size_t i = 0; r == 0 && i < table->conf->n_names; i++)
+		r = table->rows[i].is_shared ? 0 : sign_row(table, signer, i);
+	return err_pass(r);
+}
