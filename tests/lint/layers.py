@@ -14,7 +14,7 @@ LINE = re.compile(r"^(\w+) \((.*)\):(.*(?:\n\t.*)*)", re.M)
 
 # A library's headers or a private header, and the path prefixes that may include them.
 WRAPPERS = {
-    r"edge/exchange/state_machine/machine\.h": ["edge/exchange/state_machine/", "edge/exchange/exchange.c"],
+    r"edge/exchange/state_machine/machine\.h": ["edge/exchange/state_machine/", "edge/exchange/exchange.c", "edge/exchange/request_body.c"],
     r"event2/|event\.h": ["core/event/loop.", "core/admin/admin"],
     r"openssl/": ["core/base/crypto.", "core/tls/", "core/net/", "edge/tls/", "edge/guard/jwks_parse_verify.c", "edge/acme/cert_bundle.c",
                   "edge/acme/jws.c"],

@@ -2,7 +2,7 @@
  *
  * request_body: the size limit is checked against Content-Length, and again as bytes arrive.
  */
-#include "edge/exchange/state_machine/request_body.h"
+#include "edge/exchange/request_body.h"
 
 #include "core/base/obj.h"
 #include "edge/exchange/guard/guard_stage.h"
