@@ -37,7 +37,7 @@ static const struct conf_key metric_keys[] = {
 };
 static const struct conf_section metric_section = {
 	.name = "node.capacity.metric", .struct_size = sizeof(struct node_metric), .keys = metric_keys,
-	.help = "A custom measure of an edge's load, read from one of its Prometheus metrics or from a file. DNS moves clients to other regions as the value approaches `limit`. Set it in edge.yaml, not on a GTM. The metric must rise and fall with the number of clients that the edge receives.",
+	.help = "This section has an effect only on edges. It defines a custom measure of the edge's load, read from one of its Prometheus metrics or from a file. DNS moves clients to other regions as the value approaches `limit`, so choose a value that rises and falls with the edge's traffic.",
 };
 
 static const struct conf_key capacity_keys[] = {

@@ -21,7 +21,7 @@ static const struct conf_key rollout_keys[] = {
 };
 const struct conf_section rollout_section = {
 	.name = "rollout", .struct_size = sizeof(struct rollout_section), .keys = rollout_keys,
-	.help = "A member with this section takes its configuration from `meridianctl rollout`, as a bundle of files. These keys limit the local files and environment variables that the bundle may use. See docs/reference/configuration.md.",
+	.help = "Add this section to a member's local configuration file to make the member accept configuration from `meridianctl rollout`. The settings below list the host's directories and environment variables that a rolled-out configuration may use. See docs/reference/configuration.md.",
 };
 /* clang-format on */
 

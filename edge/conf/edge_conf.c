@@ -23,7 +23,7 @@ static const struct conf_key purge_keys[] = {
 static const struct conf_section purge_section = {
 	.name = "purge", .struct_size = sizeof(struct purge_section_conf), .keys = purge_keys,
 	.aliases = CONF_ALIASES({ "keep", "retention" }),
-	.help = "An edge that is down or disconnected misses cache purges, and fetches them from the cluster when it returns. These keys set how long missed purges stay available, and whether a disconnected edge revalidates its cache. See docs/guides/proxy/purge.md.",
+	.help = "Purge commands do not reach an edge that is down or cut off from the cluster. The cluster keeps them for the time set by `retention`, and the edge applies them when it reconnects. To keep an edge from serving purged content while it is still cut off, set `strict`, which makes it revalidate cached responses with the origin. See docs/guides/proxy/purge.md.",
 };
 
 static const struct conf_key timeouts_keys[] = {

@@ -56,7 +56,7 @@ static const struct conf_key match_variable_keys[] = {
 };
 const struct conf_section match_variables_section = {
 	.name = "services[].routes[].match.variables[]", .struct_size = sizeof(struct match_value_conf), .keys = match_variable_keys,
-	.help = "A condition on variables of the request. The edge expands the variables in `name` and tests the result. If you set only `name`, any result except an empty string or `0` matches, as in nginx's `if ($name)`.",
+	.help = "A condition on request variables. Write the text to test in `name`: for example, `{name: $host, prefix: api.}` matches if the request's host begins with `api.`. A condition without a comparison, such as `{name: $map_beta}`, matches unless the variable is empty or `0`, as in nginx's `if`.",
 };
 
 static const struct conf_key match_keys[] = {

@@ -81,7 +81,7 @@ static const struct conf_key pin_keys[] = {
 };
 static const struct conf_section pin_section = {
 	.name = "steering.pins[]", .struct_size = sizeof(struct steer_pin_conf), .keys = pin_keys,
-	.help = "Pins client networks to regions, for all names with the policy `nearest` or `latency`. The first matching pin applies. A name's `overrides` take precedence.",
+	.help = "A pin is a rule that sends the listed client networks to fixed regions. Pins apply to every steered name whose policy is `nearest` or `latency`, and the first matching pin is used. A steered name's own geolocation rules (`dns.zones[].steer[].overrides`) take precedence over pins.",
 };
 
 static const struct conf_key rules_keys[] = {
