@@ -30,7 +30,7 @@ static const struct conf_key http_check_keys[] = {
 };
 static const struct conf_section http_check_section = {
 	.name = "pools[].health_check.http", .struct_size = sizeof(struct http_check_conf), .keys = http_check_keys,
-	.help = "An HTTP health check. It uses TLS if the pool has `tls`, and HTTP/2 with `protocol: http2`. Redirects are not followed.",
+	.help = "An HTTP health check. It uses TLS if the pool has `tls`. It uses HTTP/2 if the pool has `protocol: http2`. Redirects are not followed.",
 };
 
 static const struct conf_key grpc_check_keys[] = {

@@ -15,7 +15,7 @@ static const struct conf_key entry_keys[] = {
 };
 static const struct conf_section entry_section = {
 	.name = "maps[].exact", .struct_size = sizeof(struct map_entry_conf), .keys = entry_keys, .key_offset = offsetof(struct map_entry_conf, key),
-	.help = "A map's entries, written as `PATTERN: RESULT`. In a map named `tier`, the matching entry's result becomes the variable `$map_tier`. This form applies to `exact`, `wildcard`, `prefix`, `networks` and `regex`.",
+	.help = "The keys `exact`, `wildcard`, `prefix`, `networks` and `regex` of a map each hold entries of the form `PATTERN: RESULT`. The edge matches the map's `from` value against the patterns. In a map named `tier`, the matching entry's result becomes the variable `$map_tier`.",
 };
 
 static const struct conf_key map_keys[] = {
