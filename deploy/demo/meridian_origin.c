@@ -256,10 +256,12 @@ int main(int argc, char **argv)
 	struct sock_registry *socks = NULL;
 	struct metric_block *metrics = NULL;
 
-	if (!demo_parse_options(argc, argv, &origin)) {
+	bool wants_help =
+		argc == 2 && (strcmp(argv[1], "-h") == 0 || strcmp(argv[1], "--help") == 0);
+	if (wants_help || !demo_parse_options(argc, argv, &origin)) {
 		fputs("usage: meridian-origin --listen ADDRESS:PORT --region NAME --server NAME\n",
-		      stderr);
-		return PROCESS_EXIT_USAGE;
+		      wants_help ? stdout : stderr);
+		return wants_help ? 0 : PROCESS_EXIT_USAGE;
 	}
 	int r = loop_new("origin", &origin.loop);
 	if (r == 0)

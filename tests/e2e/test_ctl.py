@@ -81,6 +81,11 @@ def test_the_daemons_have_help_and_suggest_options(program):
     assert "did you mean --check?" in run_tool(program, "--chekc", "file", status=64)
 
 
+@pytest.mark.parametrize("option, status", [("-h", 0), ("--help", 0), ("--lost", 64)])
+def test_the_demo_origin_prints_its_usage(option, status):
+    assert "--listen ADDRESS:PORT" in run_tool("meridian-origin", option, status=status)
+
+
 def test_status_shows_members_regions_services_health_and_load(cluster):
     out = run_tool("meridianctl", "status", "--all", "--admin", cluster.admin("gtm-1"))
     for name in [*cluster.edges, *cluster.gtms]:
