@@ -174,7 +174,8 @@ static int cmd_drill_report(struct ctl *ctl, const struct drill_args *args)
 				    args->arg);
 	if (!report)
 		return command_fail(ctl, COMMAND_FAILED,
-				    "no matching report in %s; reports are stored on the host that "
+				    "no matching report in %s: see meridianctl drill list. Reports "
+				    "are stored on the host that "
 				    "ran the drill, and --out selects the directory",
 				    args->dir);
 	if (!args->as_html)

@@ -43,7 +43,7 @@ static int print_new_token(struct ctl *ctl, struct join_token *token, json_t *an
 }
 
 /* Only a warning, because the token may be for the first member of a new region. */
-static void suggest_token_regions(struct ctl *ctl, const char *list)
+static void suggest_token_regions(struct ctl *ctl, const char *list, const char *id)
 {
 	CLEANUP(json_drop)
 	json_t *status =
@@ -59,8 +59,10 @@ static void suggest_token_regions(struct ctl *ctl, const char *list)
 	for (struct span rest = span_str(list), region; span_cut(&rest, ',', &region);) {
 		snprintf(name, sizeof(name), "%.*s", SPAN_FMT(region));
 		if (suggest_if_near(ctl, "region", name, known))
-			command_warn(ctl, "the token was created anyway; if the region is a typo, "
-					  "run: meridianctl token revoke ID");
+			command_warn(ctl,
+				     "the token was created anyway; if the region is a typo, "
+				     "run: meridianctl token revoke %s",
+				     id);
 	}
 }
 
@@ -101,7 +103,7 @@ static int cmd_token_create(struct ctl *ctl, int argc, char **argv)
 		&answer);
 	if (status != COMMAND_OK)
 		return status;
-	suggest_token_regions(ctl, region);
+	suggest_token_regions(ctl, region, string_at(answer, "id"));
 	return print_new_token(ctl, &token, answer);
 }
 

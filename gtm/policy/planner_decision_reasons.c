@@ -52,7 +52,7 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 	if (admits.rest == ALL_PERMILLE - site->error_status.shed_permille)
 		return requests_fail;
 	if (admits.rest == site->override.permille)
-		return "limited by an operator override";
+		return "limited by an operator override or drain";
 	return site->health.is_flapping ? "flap damping after repeated failures"
 					: "slow start after failback";
 }

@@ -207,6 +207,12 @@ def test_a_token_is_limited_to_its_scope(site):
     assert "the token is unknown" in site.refusal(token[:-48] + "0" * 48)
 
 
+def test_the_warning_about_a_mistyped_region_has_a_working_revoke_command(site):
+    command = site.token(region="eu-wset").split("run: meridianctl ")[1].split()
+    site.ctl(*command)
+    assert [command[-1], "edge", "eu-wset", "revoked"] in [row.split() for row in site.ctl("token", "list").splitlines()]
+
+
 @pytest.mark.parametrize("option, value, status, said", [
     ("--role", "admin", USAGE, "expected edge or gtm"), ("--ttl", "soon", USAGE, "take a duration"),
     ("--region", "EU West", FAILED, "region: expected names"), ("--region", "eu-west,", FAILED, "region: expected names"),
