@@ -58,7 +58,7 @@ static const struct conf_section capacity_section = {
 
 static const struct conf_key node_keys[] = {
 	CONF_STRING(struct node_conf, name, CONF_OPTIONAL, CONF_NO_INITIAL,
-		    "The member's name. It is required, except on an edge without `cluster`, where the default is the host name. In a cluster, it must match the member certificate. A change needs a restart."),
+		    "The member's name. It is required, except on an edge without `cluster`, where the default is the host name in lower case (or `edge`, if that is not a valid name). In a cluster, it must match the member certificate. A change needs a restart."),
 	CONF_STRING(struct node_conf, region, CONF_OPTIONAL, CONF_NO_INITIAL,
 		    "The member's region. It is required, except on an edge without `cluster`, where the default is `local`. In a cluster, it must match the member certificate. A change needs a restart."),
 	CONF_STRING(struct node_conf, zone, CONF_OPTIONAL, CONF_NO_INITIAL,
