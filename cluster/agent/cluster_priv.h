@@ -128,6 +128,9 @@ bool agent_is_partitioned_from(const struct cluster *cluster, const struct membe
 void publish_view(struct cluster *cluster);
 void on_view_timer(void *arg);
 
+/* bind_advertise.c: sets udp_fd, tcp_fd and addr. Errors: those of sock_get(), logged. */
+int open_gossip_sockets(struct cluster *cluster, struct sock_registry *socks);
+
 /* cluster_metrics.c */
 void update_member_gauges(struct cluster *cluster);
 void on_agent_iteration_end(void *arg);

@@ -122,33 +122,6 @@ int envelope_decrypt(const struct keyring *keyring, const struct envelope_header
 	return ok ? ENVELOPE_OK : ENVELOPE_BROKEN;
 }
 
-bool replay_window_has(const struct replay_window *window, uint64_t counter)
-{
-	if (counter >= window->next)
-		return false;
-	if (window->next - counter > ENVELOPE_REPLAY_WINDOW)
-		return true;
-	size_t bit = counter % ENVELOPE_REPLAY_WINDOW;
-	return (window->bits[bit / 64] >> (bit % 64) & 1) != 0;
-}
-
-void replay_window_mark(struct replay_window *window, uint64_t counter)
-{
-	/* Clears the bits that the window slides over, all at once after a long jump. */
-	if (counter >= window->next && counter - window->next >= ENVELOPE_REPLAY_WINDOW) {
-		memset(window->bits, 0, sizeof(window->bits));
-		window->next = counter;
-	}
-	while (window->next <= counter) {
-		size_t bit = window->next % ENVELOPE_REPLAY_WINDOW;
-
-		window->bits[bit / 64] &= ~(UINT64_C(1) << (bit % 64));
-		window->next++;
-	}
-	size_t bit = counter % ENVELOPE_REPLAY_WINDOW;
-	window->bits[bit / 64] |= UINT64_C(1) << (bit % 64);
-}
-
 static int derive_session_key(const struct session_secret *secret, const struct member_id *from,
 			      const struct member_id *to, struct aead **ret_aead)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * envelope_encryption: the encryption of all traffic between members: packet header, session keys
- * and replay protection.
+ * envelope_encryption: the encryption of all traffic between members: packet header and session
+ * keys.
  *
  *     version and kind 1 · key id 1 · group tag 4 · sender 8 · session 8 · counter 6 · … · tag 16
  *
@@ -13,6 +13,7 @@
 
 #include "cluster/identity/keyring_format.h"
 #include "cluster/model/view.h"
+#include "cluster/transport/replay_window.h"
 
 enum {
 	ENVELOPE_VERSION = 1,
@@ -21,7 +22,6 @@ enum {
 	ENVELOPE_SESSION_BYTES = 8,
 	ENVELOPE_MAX_DATAGRAM_BYTES = 1232, /* IPv6's minimum MTU less headers: no fragments */
 	ENVELOPE_MAX_PLAIN_BYTES = ENVELOPE_MAX_DATAGRAM_BYTES - ENVELOPE_OVERHEAD_BYTES,
-	ENVELOPE_REPLAY_WINDOW = 1024,
 };
 #define ENVELOPE_MAX_COUNTER ((UINT64_C(1) << 48) - 1)
 
@@ -72,14 +72,6 @@ int envelope_encrypt(const struct keyring *keyring, const struct envelope_header
  */
 int envelope_decrypt(const struct keyring *keyring, const struct envelope_header *header,
 		     struct span packet, uint8_t *ret_plain);
-
-struct replay_window {
-	uint64_t next; /* the highest counter seen, plus 1 */
-	uint64_t bits[ENVELOPE_REPLAY_WINDOW / 64];
-};
-/* True if the counter was already seen, or is older than the window. */
-bool replay_window_has(const struct replay_window *window, uint64_t counter);
-void replay_window_mark(struct replay_window *window, uint64_t counter);
 
 /* A session between two members, with one key per direction. */
 struct cluster_session {

@@ -445,7 +445,7 @@ static bool reset_is_recent(const struct udp_session *peer, const uint8_t plain[
 		counter = counter << 8 | plain[ENVELOPE_SESSION_BYTES + i];
 	return memcmp(plain, peer->current.id, ENVELOPE_SESSION_BYTES) == 0 &&
 	       counter < peer->current.next_counter &&
-	       peer->current.next_counter - counter <= ENVELOPE_REPLAY_WINDOW;
+	       peer->current.next_counter - counter <= REPLAY_WINDOW_PACKETS;
 }
 
 static void on_udp_reset(struct udp_sessions *sessions, mono_t now, const struct addr *from,

@@ -173,8 +173,7 @@ static void run_admin_handler(const struct admin_request *original, admin_fn fn,
 	if (out.failed)
 		admin_fail(&request, 500,
 			   "the response is too large, or the member is out of memory");
-	if (request.method != ADMIN_GET && !request.skips_audit &&
-	    (request.caller.may_change || request.caller.operator_name))
+	if (audit_covers(&request))
 		admin_audit_event(request.admin, request.caller.actor,
 				  admin_method_name(request.method), request.target,
 				  request.status);

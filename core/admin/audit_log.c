@@ -8,6 +8,7 @@
 #include <sys/file.h>
 #include <time.h>
 
+#include "core/admin/admin.h"
 #include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
@@ -205,6 +206,12 @@ static void log_audit_entry(const struct audit_entry *entry, const char *hash)
 					    kv_int("status", entry->status), kv_str("hash", hash) };
 
 	log_write(&site, LOG_LEVEL_INFO, "admin.change", fields, ARRAY_LEN(fields));
+}
+
+bool audit_covers(const struct admin_request *request)
+{
+	return request->method != ADMIN_GET && !request->skips_audit &&
+	       (request->caller.may_change || request->caller.operator_name);
 }
 
 void audit_add(struct audit *audit, const struct audit_entry *entry)

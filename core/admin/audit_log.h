@@ -10,12 +10,16 @@
 
 enum { AUDIT_HASH_TEXT = 65 };
 
+struct admin_request;
 struct audit;
 extern const struct format audit_format; /* core/state/format_version.h */
 
 /* `path` is borrowed; NULL: only the process log is written. Errors: those of open(), -ENOMEM. */
 int audit_open(const char *path, struct audit **ret_audit);
 void audit_close(struct audit *audit); /* NULL is fine */
+
+/* Whether a request that has been handled gets an entry. */
+bool audit_covers(const struct admin_request *request);
 
 struct audit_entry {
 	int64_t at_s;

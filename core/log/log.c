@@ -79,21 +79,6 @@ static const char *level_name(enum log_level level)
 	UNREACHABLE();
 }
 
-static enum syslog_severity syslog_severity(enum log_level level)
-{
-	switch (level) {
-	case LOG_LEVEL_ERROR:
-		return SYSLOG_ERROR;
-	case LOG_LEVEL_WARN:
-		return SYSLOG_WARNING;
-	case LOG_LEVEL_INFO:
-		return SYSLOG_INFO;
-	case LOG_LEVEL_DEBUG:
-		return SYSLOG_DEBUG;
-	}
-	UNREACHABLE();
-}
-
 /* ---- composing ---- */
 
 static void log_line_add(struct log_line *line, const char *text, size_t len)

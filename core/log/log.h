@@ -16,11 +16,11 @@
 #include <sys/types.h>
 
 #include "core/base/span.h"
+#include "core/log/log_level.h"
 #include "core/log/syslog.h"
 
 struct addr; /* core/base/addr.h */
 
-enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARN, LOG_LEVEL_INFO, LOG_LEVEL_DEBUG };
 enum log_format { LOG_FORMAT_TEXT, LOG_FORMAT_JSON };
 enum log_target { LOG_TARGET_STDERR, LOG_TARGET_FILE, LOG_TARGET_SYSLOG };
 

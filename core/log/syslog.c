@@ -60,6 +60,21 @@ bool syslog_conf_eq(const struct syslog_conf *a, const struct syslog_conf *b)
 
 /* ---- messages ---- */
 
+enum syslog_severity syslog_severity(enum log_level level)
+{
+	switch (level) {
+	case LOG_LEVEL_ERROR:
+		return SYSLOG_ERROR;
+	case LOG_LEVEL_WARN:
+		return SYSLOG_WARNING;
+	case LOG_LEVEL_INFO:
+		return SYSLOG_INFO;
+	case LOG_LEVEL_DEBUG:
+		return SYSLOG_DEBUG;
+	}
+	UNREACHABLE();
+}
+
 /* A local server adds the host name itself, and would read one as the program name. */
 static void syslog_format_identity(struct syslog *syslog, const char *program, bool is_local)
 {

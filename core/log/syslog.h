@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/base/addr.h"
+#include "core/log/log_level.h"
 
 enum syslog_transport { SYSLOG_UDP, SYSLOG_TCP }; /* on unix: datagram, stream */
 enum syslog_format {
@@ -30,6 +31,7 @@ enum { SYSLOG_LINE_BYTES = 16 * 1024, /* longer lines are truncated */ SYSLOG_TI
 
 struct syslog;
 
+enum syslog_severity syslog_severity(enum log_level level);
 bool syslog_conf_eq(const struct syslog_conf *a, const struct syslog_conf *b);
 
 /* Does not connect yet. `timeout_ms` limits the wait for an absent or stalled server. Errors:

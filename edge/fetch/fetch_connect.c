@@ -8,43 +8,6 @@
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http/proxy_protocol_codec.h"
 
-/* ---- timeouts ---- */
-
-/* A service's or route's connect, send, first-byte and read timeouts override the pool's for each
- * try. The timer that replaces a slow try is in retry.c. */
-
-/* The limits of the try's origin, with the timeouts of the fetch. */
-static struct requester_limits fetch_try_limits(const struct fetch_try *try)
-{
-	const struct request_timeouts *own = try->fetch->timeouts;
-	struct requester_limits limits = *origin_limits(try->origin);
-
-	if (!own)
-		return limits;
-	if (try->fetch->pool->origins_are_edges) {
-		/* The other edge applies the route's timeouts, and must time out first. */
-		limits.send_timeout_ms += own->connect_ms + own->send_ms;
-		limits.first_byte_timeout_ms += own->connect_ms + own->first_byte_ms;
-		limits.read_timeout_ms += own->read_ms;
-	} else {
-		limits.send_timeout_ms = timeout_or(own->send_ms, limits.send_timeout_ms);
-		limits.first_byte_timeout_ms =
-			timeout_or(own->first_byte_ms, limits.first_byte_timeout_ms);
-		limits.read_timeout_ms = timeout_or(own->read_ms, limits.read_timeout_ms);
-	}
-	return limits;
-}
-
-/* Overrides the deadline of try->conn. */
-static void fetch_try_limit_connect(struct fetch_try *try)
-{
-	const struct fetch *fetch = try->fetch;
-
-	if (fetch->timeouts && fetch->timeouts->connect_ms && !fetch->pool->origins_are_edges)
-		conn_set_deadline(try->conn, mono_add_ms(loop_now(fetch->ctx->loop),
-							 fetch->timeouts->connect_ms));
-}
-
 /* ---- states ---- */
 
 #define TO(NAME) (1u << FETCH_TRY_##NAME)
@@ -410,10 +373,8 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 	}
 	if (fetch_is_private(fetch) && !fetch_try_pin(try))
 		return REASON_MEMORY;
-	if (origin_stats_drill(try->pick.stats)) {
-		int64_t timeout_ms = fetch_try_limits(try).first_byte_timeout_ms;
-		return try_send_head(try, fetch_drill_begin(try, timeout_ms), false);
-	}
+	if (origin_stats_drill(try->pick.stats))
+		return try_send_head(try, fetch_drill_begin(try), false);
 	/* A simulated outage bypasses keep-alive connections, and refuses the new one. */
 	return origin_stats_drill_down(try->pick.stats) ? try_start_connect(try)
 							: try_get_connection(try);

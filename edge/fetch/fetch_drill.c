@@ -10,7 +10,6 @@
 struct simulated_origin {
 	struct requester requester;
 	struct fetch_try *try;
-	int64_t first_byte_timeout_ms;
 	struct loop_timer timer;
 	struct http_head response;
 	enum { SIMULATED_HANGS, SIMULATED_RESPONDS, SIMULATED_DONE } state;
@@ -45,7 +44,7 @@ static int simulated_send_head(struct requester *requester, const struct http_he
 	struct simulated_origin *origin = simulated_origin_of(requester);
 	const struct fetch_try *try = origin->try;
 	const int64_t delay_ms =
-		origin->state == SIMULATED_HANGS ? origin->first_byte_timeout_ms : 0;
+		origin->state == SIMULATED_HANGS ? fetch_try_limits(try).first_byte_timeout_ms : 0;
 
 	(void)head;
 	(void)end;
@@ -77,7 +76,7 @@ static void simulated_cancel(struct requester *requester)
 	loop_timer_stop(&simulated_origin_of(requester)->timer);
 }
 
-int fetch_drill_begin(struct fetch_try *try, int64_t first_byte_timeout_ms)
+int fetch_drill_begin(struct fetch_try *try)
 {
 	static const struct requester_ops ops = { .send_head = simulated_send_head,
 						  .send_body = simulated_send_body,
@@ -91,7 +90,6 @@ int fetch_drill_begin(struct fetch_try *try, int64_t first_byte_timeout_ms)
 		return err_new(-ENOBUFS);
 	origin->requester.ops = &ops;
 	origin->try = try;
-	origin->first_byte_timeout_ms = first_byte_timeout_ms;
 	origin->state = origin_stats_drill(try->pick.stats) == ORIGIN_DRILL_HANG
 				? SIMULATED_HANGS
 				: SIMULATED_RESPONDS;

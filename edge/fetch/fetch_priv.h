@@ -114,6 +114,12 @@ enum pool_result fetch_try_result(enum close_reason reason);
 bool fetch_breaker_allows(const struct fetch_try *try, bool is_retry);
 void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next);
 
+/* ---- fetch_timeouts.c ---- */
+
+/* The limits of the try's origin, with the timeouts of the fetch. */
+struct requester_limits fetch_try_limits(const struct fetch_try *try);
+void fetch_try_limit_connect(struct fetch_try *try); /* overrides the deadline of try->conn */
+
 /* ---- fetch_dispatch.c ---- */
 
 /* IDLE: starts the first try, queues the fetch, or schedules its failure. */
@@ -159,7 +165,7 @@ void fetch_hedge_resolve(struct fetch_try *try);
 
 /* Sets try->requester to one that responds with 500, or stays silent until the pool's first-byte
  * timeout. The real origin receives nothing. Errors: -ENOBUFS. */
-int fetch_drill_begin(struct fetch_try *try, int64_t first_byte_timeout_ms);
+int fetch_drill_begin(struct fetch_try *try);
 
 /* ---- fetch_body_replay.c ---- */
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_body_framing: checks Content-Length and Transfer-Encoding. A state machine then reads chunk
- * framing byte by byte, and data in whole pieces.
+ * h1_body_framing: a state machine reads chunk framing byte by byte, and data in whole pieces.
  *
  *     chunk = size [ ";" extension ] CRLF data CRLF
  *     last = "0" [ ";" extension ] CRLF *( trailer CRLF ) CRLF
@@ -14,7 +13,6 @@
 
 #include "core/base/obj.h"
 #include "edge/http/http_char.h"
-#include "edge/http1/h1_parse.h"
 
 /* clang-format off */
 #define H1_BODY_STATES(X) \
@@ -41,104 +39,6 @@ enum h1_body_state {
 	H1_BODY_STATES(X)
 #undef X
 };
-
-/* Only `chunked` is supported. An invalid list, or one that does not end in a single chunked, is a
- * 400 (RFC 9112 6.3); an unknown coding before it is a 501 (6.1). */
-static int parse_transfer_coding(struct span value)
-{
-	const struct span chunked = SPAN_LIT("chunked");
-	bool unknown = false, before_was_chunked = false;
-	struct span part;
-
-	if (span_ieq(value, chunked))
-		return H1_PARSED;
-	if (value.len == 0)
-		return H1_MALFORMED;
-	while (span_cut(&value, ',', &part)) {
-		struct span coding = span_trim(part);
-		if (before_was_chunked || !http_is_token(coding))
-			return H1_MALFORMED;
-		before_was_chunked = span_ieq(coding, chunked);
-		unknown |= !before_was_chunked;
-	}
-	return unknown && before_was_chunked ? H1_CODING_UNKNOWN : H1_MALFORMED;
-}
-
-int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked)
-{
-	*ret_chunked = false;
-	if (special->n_codings) {
-		/* With a length or in HTTP/1.0, hops may disagree (RFC 9112 6.1). */
-		if (special->n_lengths || special->n_codings > 1 || head->version_minor == 0)
-			return H1_MALFORMED;
-		head->body = HTTP_BODY_STREAM;
-		*ret_chunked = true;
-		return parse_transfer_coding(special->coding);
-	}
-	if (special->n_lengths > 1 ||
-	    (special->n_lengths && !span_to_u64(special->length, INT64_MAX, &head->body_length)))
-		return H1_MALFORMED;
-	head->has_length = special->n_lengths != 0;
-	head->body = head->body_length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
-	return H1_PARSED;
-}
-
-/* RFC 9112 6.3: a body that is not chunked lasts until the close, so nothing after it can be
- * misread. An unknown token therefore counts as no coding. A known coding does not: it would reach
- * the client undecoded and undeclared. Nor does a token that looks like a mistyped chunked. */
-static bool is_unknown_coding(const struct h1_special *special)
-{
-	static const char *const known[] = { "gzip", "x-gzip", "compress", "x-compress",
-					     "deflate" };
-	const struct span chunked = SPAN_LIT("chunked");
-	struct span coding = special->coding;
-
-	if (special->n_codings != 1 || special->n_lengths || !http_is_token(coding))
-		return false;
-	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-		if (span_ieq(coding, span_str(known[i])))
-			return false;
-	}
-	for (size_t i = 0; i + chunked.len <= coding.len; i++) {
-		if (span_ieq(span_first(span_from(coding, i), chunked.len), chunked))
-			return false;
-	}
-	return true;
-}
-
-/* RFC 9112 6.3. Invalid framing is rejected even if the response has no body. */
-int parse_response_framing(const struct h1_special *special, enum http_method method,
-			   struct http_head *head, struct h1_parsed *parsed)
-{
-	bool until_close = is_unknown_coding(special);
-
-	parsed->chunked = false;
-	int r = until_close ? H1_PARSED : h1_framing_parse(special, head, &parsed->chunked);
-	bool declares_body = until_close || head->body != HTTP_BODY_NONE;
-
-	if (r != H1_PARSED) {
-		parsed->error = !special->n_codings  ? HTTP_ERROR_LENGTH
-				: special->n_lengths ? HTTP_ERROR_LENGTH_AND_CODING
-						     : HTTP_ERROR_CODING;
-		return H1_MALFORMED;
-	}
-	/* 1xx and 204 cannot have a body (RFC 9112 6.1, RFC 9110 8.6). An origin that declares one
-	 * may send it, and it would be read as the next response. */
-	if (head->status < 200 && declares_body) {
-		parsed->error = HTTP_ERROR_INTERIM;
-		return H1_MALFORMED;
-	}
-	parsed->keep_alive &= !until_close && !(head->status == 204 && declares_body);
-	if (!http_status_has_body(head->status) || method == HTTP_METHOD_HEAD) {
-		head->body = HTTP_BODY_NONE;
-		parsed->chunked = false;
-		head->has_length &= head->status >= 200 && head->status != 204;
-	} else if (!parsed->chunked && !head->has_length) {
-		head->body = HTTP_BODY_UNTIL_CLOSE;
-		parsed->keep_alive = false;
-	}
-	return H1_PARSED;
-}
 
 void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length)
 {

@@ -34,17 +34,6 @@ struct h1_body {
 	enum http_error_kind error; /* the fatal error, or the first tolerated one */
 };
 
-struct h1_parsed;
-struct h1_special;
-
-/* Content-Length and Transfer-Encoding into head->body, body_length and has_length (RFC 9112 6.3,
- * without the cases that depend on method and status). Outcomes: H1_PARSED, H1_MALFORMED,
- * H1_CODING_UNKNOWN. */
-int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked);
-/* The same for a response, with those cases. Outcomes: H1_PARSED, H1_MALFORMED. */
-int parse_response_framing(const struct h1_special *special, enum http_method method,
-			   struct http_head *head, struct h1_parsed *parsed);
-
 void h1_body_init(struct h1_body *body, enum http_body kind, uint64_t length);
 /* Consumes *ret_consumed bytes of `input`, *ret_data included. END and MALFORMED are sticky. The
  * trailer pieces add up to complete "token:value" lines that end in CRLF, or in LF if `lenient`. */

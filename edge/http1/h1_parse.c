@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_parse: request lines, status lines, headers, target forms and consistency checks. Parsing
- * starts when the head is complete, so the only state between reads is the search position.
+ * h1_parse: request lines, status lines, headers, target forms, body framing and consistency
+ * checks. Parsing starts when the head is complete, so the only state between reads is the search
+ * position.
  */
 #include "edge/http1/h1_parse.h"
 
@@ -10,9 +11,8 @@
 #include "edge/http/header_validation.h"
 #include "edge/http/host.h"
 #include "edge/http/http_char.h"
-#include "edge/http1/h1_body_framing.h"
 
-/* ---- header lines (RFC 9112 5) and Connection (RFC 9110 7.6.1) ---- */
+/* ---- header lines (RFC 9112 5) ---- */
 
 /* TE lists transfer codings and the keyword "trailers" (RFC 9110 10.1.4). */
 static bool te_has_trailers(struct span value)
@@ -120,41 +120,6 @@ static int parse_header_line(struct span bytes, size_t *at, struct http_head *he
 	return http_head_append(head, header);
 }
 
-static void apply_connection_option(struct span option, struct http_head *head,
-				    struct h1_special *special)
-{
-	if (span_ieq(option, SPAN_LIT("close")))
-		special->close = true;
-	else if (span_ieq(option, SPAN_LIT("keep-alive")))
-		special->keep_alive = true;
-	else if (span_ieq(option, SPAN_LIT("upgrade")))
-		special->names_upgrade = true;
-	else if (!http_header_is_end_to_end(http_name_lookup(option), option))
-		http_head_remove_other(head, option);
-}
-
-/* Removes the hop-by-hop headers that Connection names (RFC 9110 7.6.1). The options are bounded,
- * because each costs a pass over the headers. */
-static int apply_connection(struct http_head *head, struct h1_special *special)
-{
-	unsigned n_options = 0;
-
-	for (unsigned i = 0; i < special->n_connections; i++) {
-		struct span rest = special->connections[i], part;
-		while (span_cut(&rest, ',', &part)) {
-			struct span option = span_trim(part);
-			if (option.len == 0)
-				continue;
-			if (!http_is_token(option))
-				return H1_MALFORMED;
-			if (n_options++ == H1_MAX_CONNECTION_OPTIONS)
-				return H1_HEAD_LARGE;
-			apply_connection_option(option, head, special);
-		}
-	}
-	return H1_PARSED;
-}
-
 int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct http_head *head,
 		     struct h1_special *special)
 {
@@ -172,7 +137,107 @@ int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct h
 			return r < 0 ? err_pass(r) : r;
 	}
 	MUST(at + 2 == bytes.len);
-	return special->n_connections ? apply_connection(head, special) : H1_PARSED;
+	return special->n_connections ? h1_connection_apply(head, special) : H1_PARSED;
+}
+
+/* ---- Content-Length and Transfer-Encoding ---- */
+
+/* Only `chunked` is supported. An invalid list, or one that does not end in a single chunked, is a
+ * 400 (RFC 9112 6.3); an unknown coding before it is a 501 (6.1). */
+static int parse_transfer_coding(struct span value)
+{
+	const struct span chunked = SPAN_LIT("chunked");
+	bool unknown = false, before_was_chunked = false;
+	struct span part;
+
+	if (span_ieq(value, chunked))
+		return H1_PARSED;
+	if (value.len == 0)
+		return H1_MALFORMED;
+	while (span_cut(&value, ',', &part)) {
+		struct span coding = span_trim(part);
+		if (before_was_chunked || !http_is_token(coding))
+			return H1_MALFORMED;
+		before_was_chunked = span_ieq(coding, chunked);
+		unknown |= !before_was_chunked;
+	}
+	return unknown && before_was_chunked ? H1_CODING_UNKNOWN : H1_MALFORMED;
+}
+
+int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked)
+{
+	*ret_chunked = false;
+	if (special->n_codings) {
+		/* With a length or in HTTP/1.0, hops may disagree (RFC 9112 6.1). */
+		if (special->n_lengths || special->n_codings > 1 || head->version_minor == 0)
+			return H1_MALFORMED;
+		head->body = HTTP_BODY_STREAM;
+		*ret_chunked = true;
+		return parse_transfer_coding(special->coding);
+	}
+	if (special->n_lengths > 1 ||
+	    (special->n_lengths && !span_to_u64(special->length, INT64_MAX, &head->body_length)))
+		return H1_MALFORMED;
+	head->has_length = special->n_lengths != 0;
+	head->body = head->body_length ? HTTP_BODY_LENGTH : HTTP_BODY_NONE;
+	return H1_PARSED;
+}
+
+/* RFC 9112 6.3: a body that is not chunked lasts until the close, so nothing after it can be
+ * misread. An unknown token therefore counts as no coding. A known coding does not: it would reach
+ * the client undecoded and undeclared. Nor does a token that looks like a mistyped chunked. */
+static bool is_unknown_coding(const struct h1_special *special)
+{
+	static const char *const known[] = { "gzip", "x-gzip", "compress", "x-compress",
+					     "deflate" };
+	const struct span chunked = SPAN_LIT("chunked");
+	struct span coding = special->coding;
+
+	if (special->n_codings != 1 || special->n_lengths || !http_is_token(coding))
+		return false;
+	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
+		if (span_ieq(coding, span_str(known[i])))
+			return false;
+	}
+	for (size_t i = 0; i + chunked.len <= coding.len; i++) {
+		if (span_ieq(span_first(span_from(coding, i), chunked.len), chunked))
+			return false;
+	}
+	return true;
+}
+
+/* RFC 9112 6.3. Invalid framing is rejected even if the response has no body. */
+static int parse_response_framing(const struct h1_special *special, enum http_method method,
+				  struct http_head *head, struct h1_parsed *parsed)
+{
+	bool until_close = is_unknown_coding(special);
+
+	parsed->chunked = false;
+	int r = until_close ? H1_PARSED : h1_framing_parse(special, head, &parsed->chunked);
+	bool declares_body = until_close || head->body != HTTP_BODY_NONE;
+
+	if (r != H1_PARSED) {
+		parsed->error = !special->n_codings  ? HTTP_ERROR_LENGTH
+				: special->n_lengths ? HTTP_ERROR_LENGTH_AND_CODING
+						     : HTTP_ERROR_CODING;
+		return H1_MALFORMED;
+	}
+	/* 1xx and 204 cannot have a body (RFC 9112 6.1, RFC 9110 8.6). An origin that declares one
+	 * may send it, and it would be read as the next response. */
+	if (head->status < 200 && declares_body) {
+		parsed->error = HTTP_ERROR_INTERIM;
+		return H1_MALFORMED;
+	}
+	parsed->keep_alive &= !until_close && !(head->status == 204 && declares_body);
+	if (!http_status_has_body(head->status) || method == HTTP_METHOD_HEAD) {
+		head->body = HTTP_BODY_NONE;
+		parsed->chunked = false;
+		head->has_length &= head->status >= 200 && head->status != 204;
+	} else if (!parsed->chunked && !head->has_length) {
+		head->body = HTTP_BODY_UNTIL_CLOSE;
+		parsed->keep_alive = false;
+	}
+	return H1_PARSED;
 }
 
 /* ---- the end of a head ---- */

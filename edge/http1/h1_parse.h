@@ -84,3 +84,11 @@ struct h1_special {
  * Outcomes: H1_PARSED (fills `special`), H1_MALFORMED, H1_HEAD_LARGE. Errors: -ENOBUFS. */
 int h1_headers_parse(struct span bytes, const struct h1_limits *limits, struct http_head *head,
 		     struct h1_special *special);
+
+/* Content-Length and Transfer-Encoding into head->body, body_length and has_length (RFC 9112 6.3,
+ * without the cases that depend on method and status). Outcomes: H1_PARSED, H1_MALFORMED,
+ * H1_CODING_UNKNOWN. */
+int h1_framing_parse(const struct h1_special *special, struct http_head *head, bool *ret_chunked);
+
+/* h1_connection_header.c. Outcomes: H1_PARSED, H1_MALFORMED, H1_HEAD_LARGE. */
+int h1_connection_apply(struct http_head *head, struct h1_special *special);

@@ -32,7 +32,7 @@ static void begin_request_block(struct h2_session *session, uint32_t id)
 	session->last_peer_id = id;
 	if (session->goaway_sent && id > session->goaway_id)
 		return; /* ignored after GOAWAY (RFC 9113 6.8) */
-	if (session->n_streams - session->n_closed >= session->shared->limits.max_streams) {
+	if (!h2_peer_can_open(session)) {
 		refuse_header_block(session, H2_REFUSED_STREAM);
 		return;
 	}

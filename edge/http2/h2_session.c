@@ -70,11 +70,6 @@ struct conn *h2_session_conn(const struct h2_session *session)
 	return session->conn;
 }
 
-static size_t h2_session_n_streams(const struct h2_session *session)
-{
-	return session->n_streams - session->n_closed;
-}
-
 mono_t h2_in_ms(const struct h2_session *session, int64_t ms)
 {
 	return mono_add_ms(loop_now(session->shared->loop), ms);
@@ -580,15 +575,6 @@ void h2_session_drain(struct h2_session *session)
 	h2_session_arm(session, session->drain_at);
 }
 
-bool h2_session_can_open(const struct h2_session *session)
-{
-	return !session->draining && !session->goaway_received &&
-	       session->state != H2_SESSION_CLOSING && session->next_id < H2_STREAM_MAX &&
-	       session->n_silent < TICKS_SUSPECT &&
-	       h2_session_n_streams(session) <
-		       MIN(session->peer_max_streams, (uint32_t)H2_MAX_STREAMS);
-}
-
 bool h2_session_has_settings(const struct h2_session *session)
 {
 	return session->has_settings;
@@ -597,17 +583,4 @@ bool h2_session_has_settings(const struct h2_session *session)
 bool h2_session_allows_connect(const struct h2_session *session)
 {
 	return session->peer_allows_connect;
-}
-
-int h2_session_open(struct h2_session *session, struct h2_stream *stream)
-{
-	MUST(h2_session_can_open(session) && stream->session == session);
-	stream->id = session->next_id;
-	int r = h2_streams_add(session, stream);
-	if (r < 0)
-		return err_pass(r);
-	session->next_id += 2;
-	h2_arm_silence_timer(session);
-	session->idle_at = MONO_NEVER;
-	return 0;
 }

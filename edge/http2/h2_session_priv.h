@@ -126,6 +126,11 @@ static inline void h2_unref_owner(const struct h2_owner_ref *owner_ref)
 		owner_ref->unref(owner_ref->arg);
 }
 
+static inline size_t h2_session_n_streams(const struct h2_session *session)
+{
+	return session->n_streams - session->n_closed;
+}
+
 /* h2_session.c */
 void h2_session_state_set(struct h2_session *session, enum h2_session_state next);
 mono_t h2_in_ms(const struct h2_session *session, int64_t ms);
@@ -181,6 +186,9 @@ void on_priority_update(struct h2_session *session, struct span payload);
 void h2_headers_begin(struct h2_session *session, const struct h2_header *header);
 void h2_headers_priority(struct h2_session *session, uint32_t depends_on);
 void h2_headers_piece(struct h2_session *session, struct span piece, bool last_of_frame);
+
+/* h2_stream_limit.c */
+bool h2_peer_can_open(const struct h2_session *session);
 
 /* h2_streams.c */
 struct h2_stream *h2_streams_find(const struct h2_session *session, uint32_t id);

@@ -8,6 +8,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/record_types.h"
 
 enum { MAX_NOTE_WARNINGS = 20 };
@@ -149,7 +150,7 @@ struct update_zone dynamic_zone_rules(const struct dynamic_zone *dynamic,
 	if (n_pending == 1 && term && term->first_sequence == version->sequence)
 		n_pending = 0; /* a new term has changed no record */
 	rules.served.zones = zones;
-	rules.serial = zone_serial(zone_set_find(zones, rules.apex)) + (uint32_t)n_pending;
+	rules.serial = soa_serial_after_updates(zone_set_find(zones, rules.apex), n_pending);
 	return rules;
 }
 

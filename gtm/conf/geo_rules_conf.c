@@ -8,7 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/log/log.h"
+#include "gtm/conf/geoip_load.h"
 #include "gtm/proximity/country_continents.h"
 
 static const struct key_syntax {
@@ -42,7 +42,7 @@ static uint32_t parse_rule_key(const char *text, enum geo_key_kind kind)
 	return text ? syntaxes[kind].parse(span_str(text)) : 0;
 }
 
-/* ---- the databases ---- */
+/* ---- the ASNs and subdivisions of all rules ---- */
 
 static void gather_name_keys(const struct gtm_steer_conf *steer, enum geo_key_kind kind,
 			     struct buf *keys)
@@ -62,11 +62,7 @@ static void gather_name_keys(const struct gtm_steer_conf *steer, enum geo_key_ki
 static int load_key_map(struct conf *conf, const struct gtm_conf *gtm, enum geo_key_kind kind,
 			struct geo_key_map **ret_map)
 {
-	bool is_separate = kind == GEO_KEY_ASN && gtm->asn_database;
-	const struct geography_conf separate = { .database = gtm->asn_database };
-	const struct geography_conf *source = is_separate ? &separate : &gtm->geography;
 	CLEANUP(buf_fini) struct buf keys;
-	const char *why;
 
 	buf_init(&keys, INT32_MAX);
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
@@ -75,19 +71,8 @@ static int load_key_map(struct conf *conf, const struct gtm_conf *gtm, enum geo_
 	}
 	if (keys.failed)
 		return err_new(-ENOMEM);
-	if (is_separate && !keys.len)
-		conf_warn(conf, &gtm->asn_database,
-			  "`asn_database` has no effect, because no override has `asns`");
-	if (!keys.len || !source->database)
-		return 0;
 	const struct geo_keys wanted = { (const void *)keys.at, keys.len / sizeof(uint32_t) };
-	int r = geo_key_map_new(source, kind, wanted, ret_map, &why);
-	if (r < 0 && is_separate)
-		conf_error(conf, &gtm->asn_database,
-			   "%s cannot be used (%s): replace it with a readable, uncompressed .mmdb "
-			   "file",
-			   gtm->asn_database, why);
-	return r == -ENOMEM ? err_pass(r) : 0;
+	return err_pass(geoip_load_keys(conf, gtm, kind, wanted, ret_map));
 }
 
 int geo_rules_load(struct conf *conf, const struct gtm_conf *gtm, struct gtm_steering *steering)
@@ -299,18 +284,6 @@ static void check_override_regions(struct conf *conf, const struct gtm_override_
 	}
 }
 
-static int read_countries(const struct geography_conf *geography, struct gtm_steering *steering)
-{
-	const char *why = "there is no `geography.database`";
-	int r = geography->database ? country_map_new(geography, NULL, &steering->countries, &why)
-				    : -ENOENT;
-
-	if (r < 0 && r != -ENOMEM)
-		LOG_WARN("steer.no_countries", kv_str("reason", why),
-			 kv_str("then", "overrides by country match no client"));
-	return r == -ENOMEM ? err_pass(r) : 0;
-}
-
 int geo_rules_compile(struct conf *conf, const struct gtm_conf *gtm,
 		      const struct gtm_steer_conf *steer, struct gtm_steering *steering,
 		      size_t n_errors, struct steer_name_conf *name)
@@ -329,7 +302,7 @@ int geo_rules_compile(struct conf *conf, const struct gtm_conf *gtm,
 		n_countries += list[i].n_countries;
 	}
 	if (r == 0 && n_countries && !steering->countries)
-		r = read_countries(&gtm->geography, steering);
+		r = geoip_load_countries(&gtm->geography, steering);
 	if (r == 0)
 		r = complete_routes(conf, steer, steering, list, name);
 	if (r == 0)

@@ -8,6 +8,7 @@
 #include "core/log/log.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/dnssec/resign.h"
+#include "gtm/dnssec/soa_serial.h"
 
 static void free_signing(struct snapshot *snapshot)
 {
@@ -100,8 +101,6 @@ static int assign_serial(const struct zone_signer *signer, struct zone **zone)
 	return 0;
 }
 
-/* An update or a renewal may have used this second's serial. A file whose serial was lowered does
- * not follow the served one, because a restart would take that back. */
 int gtm_signing_set_serial(struct gtm_signing *signing, const struct zone *served,
 			   struct zone **zone)
 {
@@ -109,8 +108,7 @@ int gtm_signing_set_serial(struct gtm_signing *signing, const struct zone *serve
 
 	signing->signer.first_serial = zone_serial(*zone);
 	struct zone_signer signer = signing->signer;
-	if (was && was->bumps_serial &&
-	    !zone_serial_is_newer(was->first_serial, signer.first_serial))
+	if (soa_serial_continues(was, &signer))
 		signer.old = served;
 	return err_pass(assign_serial(&signer, zone));
 }

@@ -5,6 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "gtm/conf/geo_rules_conf.h"
+#include "gtm/conf/geoip_load.h"
 #include "gtm/proximity/coordinates.h"
 
 static int compile_regions(struct conf *conf, const struct gtm_conf *gtm, struct steer_conf *steer)
@@ -174,30 +175,6 @@ static int compile_names(struct conf *conf, const struct gtm_conf *gtm,
 
 /* ---- distances ---- */
 
-static int load_geography(struct conf *conf, const struct geography_conf *geography,
-			  struct gtm_steering *steering)
-{
-	const char **path = conf_alloc(conf, (geography->n_country_path + 1) * sizeof(*path));
-	const struct geo_conf geo = { geography->database,
-				      geography->n_country_path ? path : NULL };
-	struct geo_baseline *baseline = &steering->baseline;
-
-	if (!path)
-		return err_new(-ENOMEM);
-	if (!geography->database || baseline->n_regions == 0)
-		return 0;
-	for (size_t i = 0; i < geography->n_country_path; i++)
-		path[i] = geography->country_path[i];
-	int r = geo_ranking_new(&geo, baseline->places, baseline->n_regions, &steering->geo);
-	baseline->geo = steering->geo;
-	if (r != -ENOMEM && geography->n_country_path && !steering->countries) {
-		const char *why; /* the map shows whether `country_path` finds any country */
-
-		r = country_map_new(geography, NULL, &steering->countries, &why);
-	}
-	return r == -ENOMEM ? err_pass(r) : 0;
-}
-
 static int compile_pins(struct conf *conf, const struct gtm_conf *gtm,
 			struct geo_baseline *baseline)
 {
@@ -234,7 +211,7 @@ static int compile_baseline(struct conf *conf, const struct gtm_conf *gtm,
 		baseline->ranks_by_latency |= steering->conf.names[i].policy == STEER_LATENCY;
 	int r = compile_pins(conf, gtm, baseline);
 	if (r == 0)
-		r = load_geography(conf, &gtm->geography, steering);
+		r = geoip_load_ranking(conf, &gtm->geography, steering);
 	return err_pass(r == 0 ? baseline_init(baseline) : r);
 }
 

@@ -3,6 +3,7 @@
 
 #include "core/base/obj.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/wire.h"
 
 /* ---- before loading ---- */
@@ -113,18 +114,6 @@ static void check_steered(const struct gtm_config *config, const struct zone *zo
 			  "\"%s\" is steered twice, and this entry is not used: remove one", *text);
 }
 
-/* Signing raises the serial with the clock, so only a lower serial in the file can hold it back. */
-static bool lacks_new_serial(const struct zone *old, const struct zone *zone)
-{
-	const struct zone_signer *was = gtm_signer_of(old), *is = gtm_signer_of(zone);
-
-	if (zone_serial_is_newer(zone_serial(zone), zone_serial(old)))
-		return false;
-	if (was && is)
-		return zone_serial_is_newer(was->first_serial, is->first_serial);
-	return !zone_is_same(zone_static(old), zone_static(zone));
-}
-
 static void check_serial(struct conf *conf, const struct gtm_zone_conf *zone_conf,
 			 const struct zone *zone, const struct gtm_config_served *served)
 {
@@ -133,7 +122,8 @@ static void check_serial(struct conf *conf, const struct gtm_zone_conf *zone_con
 		return;
 	const struct zone *old = zone_set_find(served->zones, zone_name(zone));
 
-	if (!zone_is_absent(old) && lacks_new_serial(old, zone))
+	if (!zone_is_absent(old) &&
+	    soa_serial_is_stale(old, zone, gtm_signer_of(old), gtm_signer_of(zone)))
 		conf_warn(conf, &zone_conf->file,
 			  "zone %s or its `fallback` has changed, but serial %u is not higher than "
 			  "%u, so its secondaries keep the old data: raise the SOA serial",

@@ -10,23 +10,11 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/base/small_file.h"
 #include "core/log/log.h"
+#include "gtm/dnssec/ds_record.h"
 #include "gtm/dnssec/key_roles.h"
 #include "gtm/dnssec/resign.h"
 #include "gtm/zone/wire.h"
-
-/* In zone file form: key tag, algorithm, digest type, digest. */
-static json_t *ds_json(const struct dnskey *key, struct span zone)
-{
-	uint8_t rdata[DNSKEY_DS];
-	char digest[2 * DNSKEY_DS + 1];
-
-	if (!key->is_for_parent || dnskey_ds(key, zone, rdata) < 0)
-		return json_null();
-	hex_write(span_of(rdata + 4, DNSKEY_DS - 4), digest);
-	return json_sprintf("%u %u %u %s", wire_get_u16(rdata), rdata[2], rdata[3], digest);
-}
 
 static json_t *iso_time_json(time_t time_s)
 {
@@ -72,8 +60,8 @@ static json_t *dnssec_key_json(const struct dnskeys *keys, const struct dnskey *
 
 	return json_pack("{s:i, s:s, s:b, s:s, s:o, s:s?, s:o}", "tag", key->tag, "algorithm",
 			 dnskey_algorithm_text(key), "published", key->is_published, "signs",
-			 dnskey_role_text(key), "ds", ds_json(key, zone), "next", next, "next_at",
-			 next ? iso_time_json(next_at_s) : json_null());
+			 dnskey_role_text(key), "ds", dnskey_ds_json(key, zone), "next", next,
+			 "next_at", next ? iso_time_json(next_at_s) : json_null());
 }
 
 static const char *denial_name(const struct zone_signer *signer)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dnskey_file_read: reads DNSSEC key files and signs with the keys, using ldns.
+ * dnskey_file_read: reads DNSSEC key files, using ldns.
  */
 #include "gtm/dnssec/dnskey_file_read.h"
 
@@ -8,7 +8,6 @@
 #include <ldns/ldns.h>
 #include <sys/stat.h>
 
-#include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
@@ -371,43 +370,10 @@ uint16_t dnskey_tag(struct span rdata)
 	return ldns_calc_keytag_raw(rdata.at, rdata.len);
 }
 
-int dnskey_ds(const struct dnskey *key, struct span zone, uint8_t ret_rdata[DNSKEY_DS])
-{
-	enum { DIGEST_SHA256 = 2 };
-	uint8_t bytes[ZONE_MAX_NAME + DNSKEY_MAX_RDATA];
-
-	memcpy(bytes, zone.at, zone.len);
-	memcpy(bytes + zone.len, key->rdata, key->rdata_len);
-	wire_put_u16(ret_rdata, key->tag);
-	ret_rdata[2] = key->algorithm;
-	ret_rdata[3] = DIGEST_SHA256;
-	return err_pass(crypto_sha256(span_of(bytes, zone.len + key->rdata_len), ret_rdata + HEAD));
-}
-
 /* An RSA signature is as long as the modulus (RFC 5702 3). */
 size_t dnskey_signature_len(const struct dnskey *key)
 {
 	if (key->algorithm != DNSKEY_RSA_SHA256)
 		return CURVE_SIGNATURE;
 	return (size_t)key->rdata_len - HEAD - 1 - key->rdata[HEAD];
-}
-
-int dnskey_sign(const struct dnskey *key, struct span bytes, uint8_t *ret_signature)
-{
-	size_t len = dnskey_signature_len(key);
-	ldns_buffer input;
-
-	ldns_buffer_new_frm_data(&input, bytes.at, bytes.len);
-	if (!ldns_buffer_status_ok(&input))
-		return err_new(-ENOMEM);
-	ldns_buffer_set_position(&input, bytes.len); /* ldns signs up to the position */
-	ldns_rdf *signature = ldns_sign_public_buffer(&input, key->secret);
-	free(ldns_buffer_begin(&input));
-	if (!signature || ldns_rdf_size(signature) != len) {
-		ldns_rdf_deep_free(signature);
-		return err_new(-EIO);
-	}
-	memcpy(ret_signature, ldns_rdf_data(signature), len);
-	ldns_rdf_deep_free(signature);
-	return 0;
 }

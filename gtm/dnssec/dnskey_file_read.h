@@ -16,7 +16,6 @@ enum {
 	DNSKEY_ED25519 = 15,    /* RFC 8080 */
 	DNSKEY_MAX_SIGNATURE = DNSKEY_RSA_MAX_BITS / 8,
 	DNSKEY_MAX_RDATA = 4 + 1 + DNSKEY_RSA_MAX_EXPONENT + DNSKEY_MAX_SIGNATURE,
-	DNSKEY_DS = 4 + 32,
 	DNSKEY_SEP = 1, /* flag: the parent's DS may point to the key (RFC 4034 2.1.1) */
 	DNSKEY_REVOKED = 128,
 };
@@ -56,13 +55,9 @@ const char *dnskey_algorithm_text(const struct dnskey *key);
 const char *dnskey_role_text(const struct dnskey *key);
 /* RFC 4034 appendix B */
 uint16_t dnskey_tag(struct span rdata);
-/* Writes the RDATA of the key's SHA-256 DS record (RFC 4509). Errors: -EIO. */
-int dnskey_ds(const struct dnskey *key, struct span zone, uint8_t ret_rdata[DNSKEY_DS]);
 
 /* The length in bytes of every signature by this key. */
 size_t dnskey_signature_len(const struct dnskey *key);
-/* Writes dnskey_signature_len() bytes. Any thread. Errors: -EIO from OpenSSL, -ENOMEM. */
-int dnskey_sign(const struct dnskey *key, struct span bytes, uint8_t *ret_signature);
 
 extern const struct format dnskey_format; /* of both key files */
 

@@ -6,9 +6,9 @@
 
 #include "core/log/log.h"
 #include "gtm/dnssec/canonical.h"
+#include "gtm/dnssec/ds_record.h"
+#include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/zone_build.h"
-
-enum { YEAR_2026_S = 1767225600, SERIAL_FROM_END = 20 };
 
 struct span *resign_read_rrset(struct span zone, const struct rrset_wire *set,
 			       struct parallel_scratch *scratch, size_t *ret_n)
@@ -201,28 +201,6 @@ static int renew_signature(void *arg, size_t i, struct parallel_scratch *scratch
 				     zone->nodes + renewal->rrsig_at, scratch));
 }
 
-/* The zone has a second SOA record, for negative answers. */
-static void set_soa_serial(struct zone *zone, uint32_t serial)
-{
-	const struct zone_node *nodes[] = { zone_first(zone), zone_negative_soa(zone) };
-
-	for (size_t i = 0; i < ARRAY_LEN(nodes); i++) {
-		const struct rrset_wire *soa = zone_node_rrset(nodes[i], DNS_TYPE_SOA);
-		size_t end = (size_t)(soa->bytes + soa->len - zone->nodes);
-		wire_put_u32(zone->nodes + end - SERIAL_FROM_END, serial);
-	}
-	zone->serial = serial;
-}
-
-/* Keys may change within the second in which the zone was signed, and updates raise the serial too.
- */
-uint32_t zone_signer_next_serial(const struct zone_signer *signer, const struct zone *zone)
-{
-	uint32_t serial = signer->first_serial + (uint32_t)(signer->now_s - YEAR_2026_S);
-
-	return zone_serial_is_newer(serial, zone->serial) ? serial : zone->serial + 1;
-}
-
 static int resign_zone(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		       struct zone **ret_zone)
 {
@@ -232,7 +210,7 @@ static int resign_zone(const struct zone *zone, const struct zone_signer *signer
 	if (r < 0)
 		return err_pass(r);
 	if (signer->bumps_serial)
-		set_soa_serial(resigning.zone,
+		soa_serial_set(resigning.zone,
 			       zone_signer_next_serial(signer, signer->old ? signer->old : zone));
 	buf_init(&resigning.list, SIZE_MAX);
 	struct signature_walk walk = signature_walk(resigning.zone);

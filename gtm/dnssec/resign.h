@@ -33,9 +33,6 @@ int64_t zone_signed_until(const struct zone *zone, int64_t now_s);
 int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		struct zone **ret_zone);
 
-/* The serial for the version after `zone`, with signer->bumps_serial. */
-uint32_t zone_signer_next_serial(const struct zone_signer *signer, const struct zone *zone);
-
 struct rekey_source {
 	const struct dnskeys *before;        /* the keys now in the zone */
 	const struct zone_steer_name *steer; /* as passed to zone_load() */

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rrsig: builds RRSIG records: their validity period, and the data that they sign.
+ * rrsig: builds RRSIG records: their validity period, the signed data and the signature.
  */
 #include "gtm/dnssec/rrsig.h"
+
+#include <ldns/ldns.h>
 
 #include "core/base/crypto.h"
 #include "core/base/error.h"
@@ -72,6 +74,27 @@ static void add_signed_record(struct buf *out, const struct rrset *set, struct s
 	buf_add(out, set->name);
 	buf_add(out, span_of(head, sizeof(head)));
 	buf_add(out, rdata);
+}
+
+/* Writes dnskey_signature_len() bytes. Errors: -EIO from OpenSSL, -ENOMEM. */
+static int dnskey_sign(const struct dnskey *key, struct span bytes, uint8_t *ret_signature)
+{
+	size_t len = dnskey_signature_len(key);
+	ldns_buffer input;
+
+	ldns_buffer_new_frm_data(&input, bytes.at, bytes.len);
+	if (!ldns_buffer_status_ok(&input))
+		return err_new(-ENOMEM);
+	ldns_buffer_set_position(&input, bytes.len); /* ldns signs up to the position */
+	ldns_rdf *signature = ldns_sign_public_buffer(&input, key->secret);
+	free(ldns_buffer_begin(&input));
+	if (!signature || ldns_rdf_size(signature) != len) {
+		ldns_rdf_deep_free(signature);
+		return err_new(-EIO);
+	}
+	memcpy(ret_signature, ldns_rdf_data(signature), len);
+	ldns_rdf_deep_free(signature);
+	return 0;
 }
 
 int rrsig_sign(const struct rrsig_params *by, const struct rrset *set, struct buf *scratch,

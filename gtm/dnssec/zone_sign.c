@@ -5,6 +5,7 @@
 #include "gtm/dnssec/zone_sign.h"
 
 #include "gtm/dnssec/canonical.h"
+#include "gtm/dnssec/ds_record.h"
 #include "gtm/dnssec/resign.h"
 #include "gtm/dnssec/sig_store_file.h"
 #include "gtm/dnssec/sign_priv.h"

@@ -8,6 +8,7 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "core/net/resolver.h"
+#include "gtm/dnssec/ds_record.h"
 #include "gtm/zone/wire.h"
 
 enum { MAX_PERIOD_S = 60, DS_TIMEOUT_MS = 2000 };

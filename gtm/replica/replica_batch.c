@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "gtm/dnssec/soa_serial.h"
 #include "gtm/dnssec/zone_update_incremental.h"
 #include "gtm/replica/replica_priv.h"
 #include "gtm/zone/ixfr_history.h"
@@ -346,7 +347,7 @@ static int replica_batch_build_zone(struct replica_batch *batch)
 	uint64_t sequence = dynamic_records_version(dynamic->store->records)->sequence;
 	struct next_zone next = { .replica = replica,
 				  .served = zone_set_at(batch->zones, replica->index),
-				  .serial = zone_serial(dynamic->file) + (uint32_t)sequence };
+				  .serial = soa_serial_after_updates(dynamic->file, sequence) };
 	struct zone_signer signer = { 0 };
 
 	if (sequence == dynamic->served_sequence && !dynamic->needs_build)

@@ -5,6 +5,7 @@
  */
 #include "gtm/update/dynamic_merge_edits.h"
 
+#include "gtm/dnssec/soa_serial.h"
 #include "gtm/update/dynamic_merge_rules.h"
 #include "gtm/update/update_rdata.h"
 #include "gtm/zone/zone_build.h"
@@ -142,7 +143,7 @@ static int view_current_name(struct dynamic_merge *merge, const struct dynamic_r
 static int view_with_serial(struct dynamic_merge *merge, const struct dynamic_view_source *source,
 			    uint64_t sequence, struct arena *arena, struct dynamic_view *ret_view)
 {
-	uint32_t serial = zone_serial(merge->file) + (uint32_t)sequence;
+	uint32_t serial = soa_serial_after_updates(merge->file, sequence);
 	int r = dynamic_view_build(merge, source, arena, ret_view);
 
 	for (size_t i = 0; r == 0 && ret_view->is_apex && i < ret_view->n_slots; i++) {

@@ -12,6 +12,7 @@
 
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
+#include "gtm/dnssec/ds_record.h"
 #include "gtm/dnssec/key_roles.h"
 #include "tests/unit/gtm/dnssec/sign_stage.h"
 

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
+#include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/wire.h"
 #include "tests/unit/gtm/dnssec/sign_stage.h"
 
