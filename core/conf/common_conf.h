@@ -40,7 +40,7 @@ extern const struct conf_section admin_section; /* core/admin/admin_conf.c */
 void admin_section_check(struct conf *conf, const struct admin_section *admin);
 void admin_cluster_check(struct conf *conf, const struct admin_section *admin, bool has_cluster);
 
-/* The GeoIP database, in MaxMind format (core/geo/geo_db.h). */
+/* The GeoIP database, in MaxMind format (core/geo/mmdb_parse.h). */
 struct geography_conf {
 	const char *database;      /* NULL: locations are unknown */
 	const char **country_path; /* to the country code in a record; empty: the defaults */

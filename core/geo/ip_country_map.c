@@ -10,7 +10,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/event/snapshot.h"
-#include "core/geo/geo_db.h"
+#include "core/geo/mmdb_parse.h"
 
 struct country_map {
 	struct snapshot snapshot;

@@ -23,7 +23,7 @@
 #include "core/base/obj.h"
 #include "core/base/url_userinfo.h"
 #include "core/log/event_timeline.h"
-#include "core/log/log_file.h"
+#include "core/log/log_fd_write.h"
 #include "core/log/log_message.h"
 
 enum {

@@ -13,7 +13,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "daemon/rollout/rollout_priv.h"
-#include "daemon/rollout/stage_health_poll.h"
+#include "daemon/rollout/stage_bake.h"
 
 /* Another gateway's summary may briefly show an older record. */
 enum { REGRESS_GRACE_MS = 5000 };

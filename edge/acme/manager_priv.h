@@ -9,7 +9,7 @@
 #include "core/base/rng.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "edge/acme/ca_http_client.h"
+#include "edge/acme/ca_request_retry.h"
 #include "edge/acme/cert_storage.h"
 #include "edge/acme/election.h"
 #include "edge/acme/manager.h"

@@ -14,8 +14,8 @@
 
 #include "core/base/error.h"
 #include "core/log/log.h"
-#include "edge/acme/ca_http_client.h"
 #include "edge/acme/ca_json_parse.h"
+#include "edge/acme/ca_request_retry.h"
 #include "edge/acme/cert_bundle.h"
 #include "edge/acme/eab_key.h"
 

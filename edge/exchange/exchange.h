@@ -10,7 +10,7 @@
 #pragma once
 
 #include "edge/fetch/worker_context.h"
-#include "edge/http/alt_svc_format.h"
+#include "edge/http/alt_svc.h"
 
 /* Where requests come from. */
 struct exchange_source {

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "core/base/obj.h"
-#include "edge/balance/circuit_breaker.h"
+#include "edge/balance/circuit_breaker_limits.h"
 #include "edge/balance/wait_queue.h"
 #include "edge/fetch/fetch.h"
 

@@ -12,7 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
-#include "core/log/log_file.h"
+#include "core/log/log_fd_write.h"
 
 #define WAF_AUDIT_KIND OBJ_KIND('w', 'a', 'u', 'd')
 

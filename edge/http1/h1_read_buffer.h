@@ -7,7 +7,7 @@
 
 #include "core/base/chain.h"
 #include "core/net/conn.h"
-#include "edge/http1/h1_body_framing.h"
+#include "edge/http1/h1_body_decode.h"
 
 struct h1_in {
 	struct slab *slab;   /* borrowed */
@@ -20,7 +20,7 @@ struct h1_in {
 	uint8_t *stash;
 	struct h1_body decoder;
 	struct chain body; /* decoded but not yet delivered */
-	/* The trailer section so far, as h1_body_framing.h returns it; owned reference; NULL: none.
+	/* The trailer section so far, as h1_body_decode.h returns it; owned reference; NULL: none.
 	 */
 	struct block *trailers;
 };

@@ -17,7 +17,7 @@
 #include "core/base/rng.h"
 #include "core/event/loop_thread.h"
 #include "core/log/log.h"
-#include "core/log/log_file.h"
+#include "core/log/log_fd_write.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/log/variables.h"
 

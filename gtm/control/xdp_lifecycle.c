@@ -8,7 +8,7 @@
 
 #include "core/process/privileges.h"
 #include "gtm/control/control_priv.h"
-#include "gtm/transport/xdp_interface.h"
+#include "gtm/transport/xdp_interface_attach.h"
 
 enum { SOON_MS = 50, RETRY_MS = 1000, BIND_OVERDUE_MS = 15000, MAX_EVENTS_PER_TURN = 64 };
 

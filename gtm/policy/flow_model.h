@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * flow_model: predicts where a service's clients go, given the share that each region admits.
- * Spillover plans with it. It routes classes of clients as gtm/steer/region_select.c routes one
- * client. Pure. One thread at a time.
+ * Spillover plans with it. It routes classes of clients as gtm/steer/region_select_scope.c routes
+ * one client. Pure. One thread at a time.
  *
  * A client's *home* is the first region in its ranking that has the service; elsewhere it is
  * *spillover*. A client that no region admits goes to the first region with the highest `rest`.

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/conf/common_conf.h"
-#include "core/geo/geo_db.h"
+#include "core/geo/mmdb_parse.h"
 
 enum geo_key_kind { GEO_KEY_ASN, GEO_KEY_SUBDIVISION, N_GEO_KEY_KINDS };
 

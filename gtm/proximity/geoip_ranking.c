@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
-#include "core/geo/geo_db.h"
+#include "core/geo/mmdb_parse.h"
 #include "core/log/log.h"
 
 #include <time.h>

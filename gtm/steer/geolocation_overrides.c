@@ -8,7 +8,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/prefix_tree.h"
-#include "gtm/steer/region_select.h"
+#include "gtm/steer/region_select_scope.h"
 
 enum { MAX_NODES = 1 << 24 };
 

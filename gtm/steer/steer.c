@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steer: the hot path of a steered query. geolocation_overrides.c or region_select.c finds the
- * region.
+ * steer: the hot path of a steered query. geolocation_overrides.c or region_select_scope.c finds
+ * the region.
  */
 #include "gtm/steer/steer.h"
 
 #include "core/base/obj.h"
-#include "gtm/steer/region_select.h"
+#include "gtm/steer/region_select_scope.h"
 
 bool steer_has_type(const struct steer_table *table, size_t name, uint16_t type)
 {

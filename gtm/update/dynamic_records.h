@@ -17,7 +17,7 @@
 #pragma once
 
 #include "core/base/arena.h"
-#include "gtm/update/dynamic_version.h"
+#include "gtm/update/dynamic_fork_detect.h"
 
 enum {
 	DYNAMIC_MAX_BYTES = 512 << 20, /* of one zone's entries in memory */

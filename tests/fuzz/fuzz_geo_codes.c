@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "core/base/must.h"
-#include "core/geo/geo_db.h"
+#include "core/geo/mmdb_parse.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

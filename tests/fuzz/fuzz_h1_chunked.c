@@ -2,7 +2,7 @@
  *
  * fuzz_h1_chunked: chunked bodies: cut in any way they give the same bytes and the same end.
  */
-#include "edge/http1/h1_body_framing.h"
+#include "edge/http1/h1_body_decode.h"
 
 #include "core/base/must.h"
 #include "edge/http1/h1_trailers.h"

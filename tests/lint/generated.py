@@ -21,7 +21,7 @@ EVENT = r'"(\w+\.[\w.-]+)"'
 LEVELS = ["error", "warn", "info", "debug"]
 FIXED_TIMEOUTS = [
     ("core/net/http_client.c", "CONNECT_TIMEOUT_MS", "Connecting to an ACME CA, an OCSP responder, a JWKS URL, a trace collector, etcd or Kubernetes"),
-    ("edge/acme/ca_http_client.c", "TIMEOUT_MS", "One request to an ACME CA"),
+    ("edge/acme/ca_request_retry.c", "TIMEOUT_MS", "One request to an ACME CA"),
     ("edge/acme/order_attempts.c", "ORDER_TIMEOUT_MS", "A whole ACME order"),
     ("edge/tls/ocsp_stapling.c", "FETCH_TIMEOUT_MS", "Fetching an OCSP response"),
     ("edge/guard/file_url_refresh.c", "FETCH_TIMEOUT_MS", "Fetching a JWKS"),

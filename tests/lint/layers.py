@@ -21,7 +21,7 @@ WRAPPERS = {
     r"curl/": ["core/net/http_client.c"],
     r"ares": ["core/net/resolver.c", "core/net/srv_parse.c"],
     r"ldns/": ["gtm/zone/", "gtm/dnssec/", "gtm/xfr/xfr_parse.c"],
-    r"maxminddb": ["core/geo/geo_db.c"],
+    r"maxminddb": ["core/geo/mmdb_parse.c"],
     r"fstrm": ["gtm/answer/dnstap.c"],
     r"yaml\.h": ["core/conf/conf"],
     r"jansson\.h": ["core/base/json."],

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "edge/fetch/fetch.h"
-#include "edge/http/alt_svc_format.h"
+#include "edge/http/alt_svc.h"
 #include "edge/http/body_buffer.h"
 
 #define EXCHANGE_KIND OBJ_KIND('x', 'c', 'h', 'g')

@@ -7,7 +7,7 @@
 
 #include "cluster/rollout/stage_health_verdict.h"
 #include "daemon/rollout/health_history.h"
-#include "daemon/rollout/stage_health_poll.h"
+#include "daemon/rollout/stage_bake.h"
 
 /* The view has this edge, and a member that never answers. */
 static const struct member_id ids[] = { { { 1 } }, { { 2 } } };

@@ -3,7 +3,7 @@
  * test_h1_fields: what leaves the fields, and what Connection takes with it. The rows of
  * test_h1_parse go through here, too.
  */
-#include "edge/http1/h1_body_framing.h"
+#include "edge/http1/h1_body_decode.h"
 #include "edge/http1/h1_parse.h"
 
 #include "tests/unit/edge/edge_test.h"

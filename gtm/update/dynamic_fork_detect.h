@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dynamic_version: identifies a version of a zone's dynamic records and its history, so that two
- * GTMs can tell a lagging copy from a fork (docs/internals/dns-updates.md). Any thread.
+ * dynamic_fork_detect: identifies a version of a zone's dynamic records and its history, so that
+ * two GTMs can tell a lagging copy from a fork (docs/internals/dns-updates.md). Any thread.
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * alt_svc_format: the Alt-Svc response header (RFC 7838) with which a listener advertises HTTP/3.
+ * alt_svc: the Alt-Svc response header (RFC 7838) with which a listener advertises HTTP/3.
  * Pure.
  */
 #pragma once

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * xdp_interface: attaches the filter through a BPF link. With netlink or libxdp's dispatcher, it
- * would stay attached after a crash.
+ * xdp_interface_attach: attaches the filter through a BPF link. With netlink or libxdp's
+ * dispatcher, it would stay attached after a crash.
  *
  * XDP runs before routing, so a wildcard listen address is expanded to the host's addresses.
  * Matching only the port would capture the DNS traffic that the host forwards.
  */
-#include "gtm/transport/xdp_interface.h"
+#include "gtm/transport/xdp_interface_attach.h"
 
 #include <bpf/bpf.h>
 #include <linux/ethtool.h>

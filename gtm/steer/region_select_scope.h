@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_select: the steps of steer_route(). Private to gtm/steer.
+ * region_select_scope: the steps of steer_route(). Private to gtm/steer.
  */
 #pragma once
 

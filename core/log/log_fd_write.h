@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * log_file: appends log lines to a file, standard error, a pipe or a terminal. A write waits for a
- * slow reader for at most timeout_ms, and later writes do not wait until the reader resumes. A
- * write to a regular file has no timeout. One thread at a time.
+ * log_fd_write: appends log lines to a file, standard error, a pipe or a terminal. A write waits
+ * for a slow reader for at most timeout_ms, and later writes do not wait until the reader resumes.
+ * A write to a regular file has no timeout. One thread at a time.
  */
 #pragma once
 

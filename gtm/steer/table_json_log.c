@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_status: reports a table's state for /status, and logs regions going down and up.
+ * table_json_log: reports a table's state for /status, and logs regions going down and up.
  */
 #include "core/log/log.h"
 #include "gtm/steer/table_rows.h"

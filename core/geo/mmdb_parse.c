@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geo_db: parses MMDB records and converts the search tree into a prefix tree.
+ * mmdb_parse: parses MMDB records and converts the search tree into a prefix tree.
  *
  * libmaxminddb has no iterator, so the tree is walked node by node and joined in post-order. The
  * stack is explicit, because an untrusted file must not control the recursion depth. Many networks
  * share a record, so each record is read once and cached by its offset.
  */
-#include "core/geo/geo_db.h"
+#include "core/geo/mmdb_parse.h"
 
 #include <ctype.h>
 #include <fcntl.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * alt_svc_format: the value is formatted for each response, so it avoids snprintf().
+ * alt_svc: the value is formatted for each response, so it avoids snprintf().
  */
-#include "edge/http/alt_svc_format.h"
+#include "edge/http/alt_svc.h"
 
 #include "core/base/error.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * circuit_breaker: per-origin limits over all workers. An origin at a limit is skipped at once,
- * because waiting (as for `max_connections`) would add to its overload. Any thread.
+ * circuit_breaker_limits: per-origin limits over all workers. An origin at a limit is skipped at
+ * once, because waiting (as for `max_connections`) would add to its overload. Any thread.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ca_http_client: sends requests to an ACME CA, one at a time (RFC 8555 6). It reads the directory,
- * keeps a nonce, signs requests and retries transient errors. Control thread.
+ * ca_request_retry: sends requests to an ACME CA, one at a time (RFC 8555 6). It reads the
+ * directory, keeps a nonce, signs requests and retries transient errors. Control thread.
  */
 #pragma once
 

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/balance/circuit_breaker.h"
+#include "edge/balance/circuit_breaker_limits.h"
 
 static void each_limit_counts_by_itself_and_none_is_no_limit(void **state)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dynamic_version: one primary writes all versions of a term, so two histories that share a term
- * are equal up to the earlier of their two ends of that term.
+ * dynamic_fork_detect: one primary writes all versions of a term, so two histories that share a
+ * term are equal up to the earlier of their two ends of that term.
  */
-#include "gtm/update/dynamic_version.h"
+#include "gtm/update/dynamic_fork_detect.h"
 
 #include "core/base/obj.h"
 

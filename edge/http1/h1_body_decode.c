@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_body_framing: a state machine reads chunk framing byte by byte, and data in whole pieces.
+ * h1_body_decode: a state machine reads chunk framing byte by byte, and data in whole pieces.
  *
  *     chunk = size [ ";" extension ] CRLF data CRLF
  *     last = "0" [ ";" extension ] CRLF *( trailer CRLF ) CRLF
@@ -9,7 +9,7 @@
  * there allow request smuggling. Lenient mode accepts both, except for LF in an extension, which
  * some parsers treat as part of a quoted string.
  */
-#include "edge/http1/h1_body_framing.h"
+#include "edge/http1/h1_body_decode.h"
 
 #include "core/base/obj.h"
 #include "edge/http/http_char.h"

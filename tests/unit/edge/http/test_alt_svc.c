@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/http/alt_svc_format.h"
+#include "edge/http/alt_svc.h"
 
 static void header_replaces_the_origins_and_has_the_port_of_the_host(void **state)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * stage_health_poll: the coordinator's wait at one stage of a rollout. It polls the members'
+ * stage_bake: the coordinator's wait at one stage of a rollout. It polls the members'
  * health, and reports whether the changed ones are worse (docs/internals/rollout-health.md).
  * Control thread.
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "gtm/update/dynamic_version.h"
+#include "gtm/update/dynamic_fork_detect.h"
 
 #include "core/base/rng.h"
 #include "tests/unit/gtm/update/dynamic_fixture.h"

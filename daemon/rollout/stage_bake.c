@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * stage_health_poll: each round polls all sampled members at once. Their counts are taken from
+ * stage_bake: each round polls all sampled members at once. Their counts are taken from
  * their first answer on, so that the changed and the unchanged members are compared over the same
  * period.
  */
-#include "daemon/rollout/stage_health_poll.h"
+#include "daemon/rollout/stage_bake.h"
 
 #include <stdio.h>
 

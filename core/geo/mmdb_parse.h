@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geo_db: reads a MaxMind (MMDB) country, city or ASN database. It looks up one address, or
+ * mmdb_parse: reads a MaxMind (MMDB) country, city or ASN database. It looks up one address, or
  * converts all networks into a prefix tree. Only this module uses libmaxminddb. Control thread or
  * thread pool.
  */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * circuit_breaker: checking and counting are separate steps, so concurrent workers may exceed a
- * limit by one each. The limits protect against floods and are not exact quotas.
+ * circuit_breaker_limits: checking and counting are separate steps, so concurrent workers may
+ * exceed a limit by one each. The limits protect against floods and are not exact quotas.
  */
-#include "edge/balance/circuit_breaker.h"
+#include "edge/balance/circuit_breaker_limits.h"
 
 static bool breaker_limit_reached(const _Atomic uint32_t *n, uint32_t max)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * h1_body_framing: finds the end of a message body and decodes the chunked coding (RFC 9112 6, 7).
+ * h1_body_decode: finds the end of a message body and decodes the chunked coding (RFC 9112 6, 7).
  * Pure; any thread. Data is returned by reference. Chunk extensions and trailers are validated and
  * bounded; extensions are dropped, and trailers are returned.
  */

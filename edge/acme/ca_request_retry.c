@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ca_http_client: every request is sent from the timer, which first fetches the directory or a
+ * ca_request_retry: every request is sent from the timer, which first fetches the directory or a
  * nonce if one is missing. Setting the timer therefore repeats a request.
  */
-#include "edge/acme/ca_http_client.h"
+#include "edge/acme/ca_request_retry.h"
 
 #include <stdio.h>
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_select: selects the region of a client that no override routes: by a pin, an exploration,
- * or else the first region in the policy's ranking that admits it, unless a spill plan assigns
- * another. A region that is down, or that the name does not use, has no edges in the table.
+ * region_select_scope: selects the region of a client that no override routes: by a pin, an
+ * exploration, or else the first region in the policy's ranking that admits it, unless a spill plan
+ * assigns another. A region that is down, or that the name does not use, has no edges in the table.
  *
  * A and AAAA get the same region, because dual-stack clients prefer IPv6 and would all follow an
  * AAAA record of the standby. Only the ranking of `nearest` skips regions that lack the family.
  */
-#include "gtm/steer/region_select.h"
+#include "gtm/steer/region_select_scope.h"
 
 #include "core/base/hash.h"
 #include "core/base/obj.h"

@@ -2,7 +2,7 @@
  *
  * test_h1_body: chunked bodies by table, whole and byte by byte.
  */
-#include "edge/http1/h1_body_framing.h"
+#include "edge/http1/h1_body_decode.h"
 
 #include "tests/unit/edge/edge_test.h"
 

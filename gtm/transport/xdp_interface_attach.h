@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * xdp_interface: AF_XDP on one network interface: the filter, its attachment, and a socket for each
- * queue. The UDP sockets get whatever is not redirected, so a failure is only logged, as
+ * xdp_interface_attach: AF_XDP on one network interface: the filter, its attachment, and a socket
+ * for each queue. The UDP sockets get whatever is not redirected, so a failure is only logged, as
  * xdp.fallback. After a failed set-up, the functions do nothing. The control thread.
  */
 #pragma once

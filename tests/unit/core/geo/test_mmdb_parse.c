@@ -2,7 +2,7 @@
  *
  * test_geo_db: the bundled database, asked and folded.
  */
-#include "core/geo/geo_db.h"
+#include "core/geo/mmdb_parse.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "core/log/log_file.h"
+#include "core/log/log_fd_write.h"
 
 #include <errno.h>
 #include <fcntl.h>

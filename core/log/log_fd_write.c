@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * log_file: standard error is shared with other processes, so it is not made non-blocking. Instead
- * poll(2) shows whether a pipe has a free page, and each write is at most that long, in complete
- * lines if possible. A line that a full disk cut off is terminated before the next one.
+ * log_fd_write: standard error is shared with other processes, so it is not made non-blocking.
+ * Instead poll(2) shows whether a pipe has a free page, and each write is at most that long, in
+ * complete lines if possible. A line that a full disk cut off is terminated before the next one.
  */
-#include "core/log/log_file.h"
+#include "core/log/log_fd_write.h"
 
 #include <errno.h>
 #include <fcntl.h>
