@@ -105,7 +105,7 @@ static void warn_not_in_database(struct conf *conf, const char *const *code)
 
 static int compile_rule_keys(struct conf *conf, const struct gtm_override_conf *rule,
 			     enum geo_key_kind kind, const struct geo_key_map *map,
-			     struct static_route *route)
+			     struct geo_rule *route)
 {
 	const struct key_texts texts = rule_key_texts(rule, kind);
 	uint32_t *keys = conf_alloc(conf, (texts.n + 1) * sizeof(*keys));
@@ -133,7 +133,7 @@ static int compile_rule_keys(struct conf *conf, const struct gtm_override_conf *
 
 /* For a rule that is not strict, no_effect_warnings.c reports a database without countries. */
 static void check_rule_countries(struct conf *conf, const struct gtm_override_conf *rule,
-				 const struct static_route *route, const struct country_map *map)
+				 const struct geo_rule *route, const struct country_map *map)
 {
 	static const char remedy[] = "set `geography.database` to a country or city database, and "
 				     "check `geography.country_path`";
@@ -153,7 +153,7 @@ static void check_rule_countries(struct conf *conf, const struct gtm_override_co
 	}
 }
 
-static bool route_covers_key(const struct static_route *route, enum geo_key_kind kind, uint32_t key)
+static bool route_covers_key(const struct geo_rule *route, enum geo_key_kind kind, uint32_t key)
 {
 	for (size_t i = 0; i < route->keys[kind].n; i++) {
 		if (route->keys[kind].at[i] == key)
@@ -167,14 +167,14 @@ static bool route_covers_key(const struct static_route *route, enum geo_key_kind
 }
 
 static void warn_covered_keys(struct conf *conf, const struct gtm_override_conf *rule,
-			      enum geo_key_kind kind, const struct static_route *earlier,
+			      enum geo_key_kind kind, const struct geo_rule *earlier,
 			      size_t n_earlier)
 {
 	const struct key_texts texts = rule_key_texts(rule, kind);
 
 	for (size_t i = 0; i < texts.n; i++) {
 		uint32_t key = parse_rule_key(texts.at[i], kind);
-		bool is_covered = key && static_routes_match_all(earlier, n_earlier);
+		bool is_covered = key && geo_rules_match_all(earlier, n_earlier);
 
 		for (size_t k = 0; key && k < n_earlier; k++)
 			is_covered |= route_covers_key(&earlier[k], kind, key);
@@ -186,7 +186,7 @@ static void warn_covered_keys(struct conf *conf, const struct gtm_override_conf 
 	}
 }
 
-static region_set route_regions(const struct static_route *route)
+static region_set route_regions(const struct geo_rule *route)
 {
 	region_set regions = 0;
 
@@ -198,7 +198,7 @@ static region_set route_regions(const struct static_route *route)
 /* Completes a name's routes, whose countries and regions are compiled, and sets its geofences.
  * Errors: -ENOMEM. */
 static int complete_routes(struct conf *conf, const struct gtm_steer_conf *steer,
-			   const struct gtm_steering *steering, struct static_route *list,
+			   const struct gtm_steering *steering, struct geo_rule *list,
 			   struct steer_name_conf *name)
 {
 	region_set *fences = conf_alloc(conf, (steer->n_overrides + 1) * sizeof(*fences));
@@ -228,7 +228,7 @@ static int complete_routes(struct conf *conf, const struct gtm_steer_conf *steer
 /* ---- one name's overrides ---- */
 
 static int compile_override(struct conf *conf, const struct gtm_conf *gtm,
-			    const struct gtm_override_conf *from, struct static_route *to)
+			    const struct gtm_override_conf *from, struct geo_rule *to)
 {
 	enum { MOST_ON_A_CONTINENT = 64 };
 	size_t max_countries = from->n_countries + from->n_continents * MOST_ON_A_CONTINENT;
@@ -264,7 +264,7 @@ static int compile_override(struct conf *conf, const struct gtm_conf *gtm,
 
 /* A name is answered only with its own regions. An override without any of them is an error. */
 static void check_override_regions(struct conf *conf, const struct gtm_override_conf *from,
-				   const struct static_route *override,
+				   const struct geo_rule *override,
 				   const struct steer_name_conf *name)
 {
 	region_set usable = steer_name_regions(name);
@@ -288,8 +288,8 @@ int geo_rules_compile(struct conf *conf, const struct gtm_conf *gtm,
 		      const struct gtm_steer_conf *steer, struct gtm_steering *steering,
 		      size_t n_errors, struct steer_name_conf *name)
 {
-	struct static_route *list = conf_alloc(conf, (steer->n_overrides + 1) * sizeof(*list));
-	struct static_routes *overrides;
+	struct geo_rule *list = conf_alloc(conf, (steer->n_overrides + 1) * sizeof(*list));
+	struct geo_rules *overrides;
 	int r = list ? 0 : err_new(-ENOMEM);
 	size_t n_countries = 0;
 
@@ -306,44 +306,43 @@ int geo_rules_compile(struct conf *conf, const struct gtm_conf *gtm,
 	if (r == 0)
 		r = complete_routes(conf, steer, steering, list, name);
 	if (r == 0)
-		r = static_routes_new(list, steer->n_overrides, steering->countries, &overrides);
+		r = geo_rules_new(list, steer->n_overrides, steering->countries, &overrides);
 	if (r == 0)
 		name->overrides = overrides;
-	return err_pass(r == 0 ? static_routes_set_maps(overrides, steering->key_maps) : r);
+	return err_pass(r == 0 ? geo_rules_set_maps(overrides, steering->key_maps) : r);
 }
 
 /* ---- overrides and pins without effect ---- */
 
 /* `list` has the prefixes of all rules. */
-static int warn_covered_prefixes(struct conf *conf, const struct static_route *list, size_t n,
+static int warn_covered_prefixes(struct conf *conf, const struct geo_rule *list, size_t n,
 				 const char *rule)
 {
-	struct static_routes *rules;
+	struct geo_rules *rules;
 	char text[PREFIX_TEXT_MAX];
-	int r = static_routes_new(list, n, NULL, &rules);
+	int r = geo_rules_new(list, n, NULL, &rules);
 
 	if (r < 0)
 		return err_pass(r);
-	for (const struct static_route *own = list; own < list + n; own++) {
+	for (const struct geo_rule *own = list; own < list + n; own++) {
 		for (size_t i = 0; i < own->n_clients; i++) {
 			const struct prefix *prefix = &own->clients[i];
 			const struct addr first = addr_from_ip(span_of(prefix->ip, prefix->len), 0);
 			const struct client_net client = client_net_of_addr(&first);
 			uint8_t depth;
 
-			if (static_routes_find(rules, &client, &depth) != own &&
-			    depth <= prefix->bits)
+			if (geo_rules_find(rules, &client, &depth) != own && depth <= prefix->bits)
 				conf_warn(conf, prefix,
 					  "%s never matches, because an earlier %s covers it: put "
 					  "the more specific one first",
 					  prefix_text(prefix, text), rule);
 		}
 	}
-	static_routes_free(rules);
+	geo_rules_free(rules);
 	return 0;
 }
 
-static bool has_country(const struct static_route *list, size_t n, country_code country)
+static bool has_country(const struct geo_rule *list, size_t n, country_code country)
 {
 	for (size_t i = 0; i < n; i++) {
 		for (size_t k = 0; k < list[i].n_countries; k++) {
@@ -355,7 +354,7 @@ static bool has_country(const struct static_route *list, size_t n, country_code 
 }
 
 static void warn_covered_places(struct conf *conf, const struct gtm_override_conf *override,
-				const struct static_route *earlier, size_t n_earlier)
+				const struct geo_rule *earlier, size_t n_earlier)
 {
 	for (size_t i = 0; i < override->n_countries + override->n_continents; i++) {
 		bool is_country = i < override->n_countries;
@@ -363,7 +362,7 @@ static void warn_covered_places(struct conf *conf, const struct gtm_override_con
 			is_country ? &override->countries[i]
 				   : &override->continents[i - override->n_countries];
 
-		if (static_routes_match_all(earlier, n_earlier) ||
+		if (geo_rules_match_all(earlier, n_earlier) ||
 		    has_country(earlier, n_earlier,
 				is_country ? country_code_of(*code)
 					   : country_code_of_continent(*code)))
@@ -381,7 +380,7 @@ int geo_rules_warn_overrides(struct conf *conf, const struct gtm_steer_conf *ste
 {
 	if (!name->overrides)
 		return 0;
-	const struct static_route *list = static_routes_list(name->overrides);
+	const struct geo_rule *list = geo_rules_list(name->overrides);
 
 	for (size_t i = 0; i < steer->n_overrides; i++) {
 		const struct gtm_override_conf *override = &steer->overrides[i];
@@ -404,7 +403,7 @@ int geo_rules_warn_pins(struct conf *conf, const struct gtm_conf *gtm,
 			const struct steer_conf *steer)
 {
 	const struct steer_rules *rules = &gtm->steering;
-	CLEANUP(free_drop) struct static_route *list = calloc(rules->n_pins + 1, sizeof(*list));
+	CLEANUP(free_drop) struct geo_rule *list = calloc(rules->n_pins + 1, sizeof(*list));
 	region_set used = 0;
 
 	if (!list)
@@ -416,8 +415,7 @@ int geo_rules_warn_pins(struct conf *conf, const struct gtm_conf *gtm,
 	for (size_t i = 0; i < rules->n_pins; i++) {
 		const struct steer_pin_conf *pin = &rules->pins[i];
 
-		list[i] = (struct static_route){ .clients = pin->clients,
-						 .n_clients = pin->n_clients };
+		list[i] = (struct geo_rule){ .clients = pin->clients, .n_clients = pin->n_clients };
 		for (size_t k = 0; k < pin->n_regions; k++) {
 			if (!(used & region_bit(steer->baseline->pins[i].regions[k])))
 				conf_warn(
@@ -452,7 +450,7 @@ static bool regions_have_address(const struct steer_conf *all, const struct stee
 }
 
 /* The check resolves nothing, so an address that no region lists may be that of a host name. */
-static bool is_outside_route(const struct static_route *route, const struct steer_conf *all,
+static bool is_outside_route(const struct geo_rule *route, const struct steer_conf *all,
 			     const struct steer_name_conf *name, const struct addr *addr)
 {
 	bool has_hosts = false;
@@ -472,7 +470,7 @@ void geo_rules_warn_secondaries(struct conf *conf, const struct gtm_steer_conf *
 	char text[ADDR_TEXT_MAX];
 
 	for (size_t i = 0; i < steer->n_overrides; i++) {
-		const struct static_route *route = &static_routes_list(name->overrides)[i];
+		const struct geo_rule *route = &geo_rules_list(name->overrides)[i];
 
 		for (size_t k = 0; route->is_strict && k < name->n_fallback; k++) {
 			if (is_outside_route(route, all, name, &name->fallback[k]))

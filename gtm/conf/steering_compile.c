@@ -235,13 +235,13 @@ int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
 void gtm_steering_fini(struct gtm_steering *steering)
 {
 	union {
-		const struct static_routes *in;
-		struct static_routes *out;
+		const struct geo_rules *in;
+		struct geo_rules *out;
 	} overrides; /* tables only read them */
 
 	for (size_t i = 0; i < steering->conf.n_names; i++) {
 		overrides.in = steering->conf.names[i].overrides;
-		static_routes_free(overrides.out);
+		geo_rules_free(overrides.out);
 	}
 	for (size_t i = 0; i < N_GEO_KEY_KINDS; i++)
 		geo_key_map_free(steering->key_maps[i]);

@@ -49,9 +49,9 @@ struct steer_name_conf {
 	const uint8_t *regions;  /* that it may be answered with, by index */
 	const uint32_t *weights; /* of each of these */
 	size_t n_regions;
-	region_set standby;                    /* those of weight 0, unless all are */
-	const struct static_routes *overrides; /* NULL: none */
-	const region_set *fences;              /* the name's regions in each strict override */
+	region_set standby;                /* those of weight 0, unless all are */
+	const struct geo_rules *overrides; /* NULL: none */
+	const region_set *fences;          /* the name's regions in each strict override */
 	size_t n_fences;
 	uint32_t ttl_s;
 	uint32_t failover_ttl_s; /* while one of its regions is down */

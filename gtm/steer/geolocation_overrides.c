@@ -17,8 +17,8 @@ struct route_prefix { /* a network, and the index of its route */
 	uint32_t index;
 };
 
-struct static_routes {
-	const struct static_route *list;
+struct geo_rules {
+	const struct geo_rule *list;
 	size_t n;
 	const struct country_map *countries;
 	struct prefix_tree *v4, *v6; /* owned */
@@ -75,14 +75,14 @@ static int build_route_subtree(struct prefix_tree *tree, struct route_prefix *ru
 	return r == 0 ? err_pass(prefix_tree_join(tree, zero, one, ret_part)) : err_pass(r);
 }
 
-static int build_route_tree(const struct static_routes *overrides, uint8_t ip_len,
+static int build_route_tree(const struct geo_rules *overrides, uint8_t ip_len,
 			    struct route_prefix *rules, struct prefix_tree **ret_tree)
 {
 	prefix_part root;
 	size_t n = 0;
 
 	for (size_t i = 0; i < overrides->n; i++) {
-		const struct static_route *override = &overrides->list[i];
+		const struct geo_rule *override = &overrides->list[i];
 		for (size_t k = 0; k < override->n_clients; k++) {
 			if (override->clients[k].len == ip_len)
 				rules[n++] =
@@ -95,10 +95,10 @@ static int build_route_tree(const struct static_routes *overrides, uint8_t ip_le
 	return r == 0 ? err_pass(prefix_tree_finish(*ret_tree, root)) : err_pass(r);
 }
 
-int static_routes_new(const struct static_route *list, size_t n,
-		      const struct country_map *countries, struct static_routes **ret_overrides)
+int geo_rules_new(const struct geo_rule *list, size_t n, const struct country_map *countries,
+		  struct geo_rules **ret_overrides)
 {
-	struct static_routes *overrides = calloc(1, sizeof(*overrides));
+	struct geo_rules *overrides = calloc(1, sizeof(*overrides));
 	size_t n_clients = 0;
 
 	for (size_t i = 0; i < n; i++)
@@ -108,19 +108,19 @@ int static_routes_new(const struct static_route *list, size_t n,
 		free(overrides);
 		return err_new(-ENOMEM);
 	}
-	*overrides = (struct static_routes){ .list = list, .n = n, .countries = countries };
+	*overrides = (struct geo_rules){ .list = list, .n = n, .countries = countries };
 	int r = build_route_tree(overrides, 4, rules, &overrides->v4);
 	if (r == 0)
 		r = build_route_tree(overrides, 16, rules, &overrides->v6);
 	if (r < 0) {
-		static_routes_free(overrides);
+		geo_rules_free(overrides);
 		return err_pass(r);
 	}
 	*ret_overrides = overrides;
 	return 0;
 }
 
-static int index_keyed_routes(struct static_routes *overrides, enum geo_key_kind kind,
+static int index_keyed_routes(struct geo_rules *overrides, enum geo_key_kind kind,
 			      const struct geo_key_map *map)
 {
 	size_t n_groups = map ? geo_key_map_n_groups(map) : 0, n_keys = 0;
@@ -141,8 +141,7 @@ static int index_keyed_routes(struct static_routes *overrides, enum geo_key_kind
 	return 0;
 }
 
-int static_routes_set_maps(struct static_routes *overrides,
-			   struct geo_key_map *const maps[N_GEO_KEY_KINDS])
+int geo_rules_set_maps(struct geo_rules *overrides, struct geo_key_map *const maps[N_GEO_KEY_KINDS])
 {
 	int r = 0;
 
@@ -151,7 +150,7 @@ int static_routes_set_maps(struct static_routes *overrides,
 	return err_pass(r);
 }
 
-void static_routes_free(struct static_routes *overrides)
+void geo_rules_free(struct geo_rules *overrides)
 {
 	if (!overrides)
 		return;
@@ -162,12 +161,12 @@ void static_routes_free(struct static_routes *overrides)
 	free(overrides);
 }
 
-const struct static_route *static_routes_list(const struct static_routes *overrides)
+const struct geo_rule *geo_rules_list(const struct geo_rules *overrides)
 {
 	return overrides->list;
 }
 
-bool static_routes_match_all(const struct static_route *list, size_t n)
+bool geo_rules_match_all(const struct geo_rule *list, size_t n)
 {
 	bool has_v4 = false, has_v6 = false;
 
@@ -184,10 +183,10 @@ bool static_routes_match_all(const struct static_route *list, size_t n)
 
 /* ---- lookup ---- */
 
-static size_t first_of_country(const struct static_routes *overrides, country_code country)
+static size_t first_of_country(const struct geo_rules *overrides, country_code country)
 {
 	for (size_t i = 0; country != COUNTRY_UNKNOWN && i < overrides->n; i++) {
-		const struct static_route *override = &overrides->list[i];
+		const struct geo_rule *override = &overrides->list[i];
 		for (size_t k = 0; k < override->n_countries; k++) {
 			if (override->countries[k] == country)
 				return i;
@@ -196,8 +195,8 @@ static size_t first_of_country(const struct static_routes *overrides, country_co
 	return overrides->n;
 }
 
-const struct static_route *static_routes_find(const struct static_routes *overrides,
-					      const struct client_net *client, uint8_t *ret_depth)
+const struct geo_rule *geo_rules_find(const struct geo_rules *overrides,
+				      const struct client_net *client, uint8_t *ret_depth)
 {
 	struct span ip = client->is_v4 ? span_of(client->key + 12, 4) : span_of(client->key, 16);
 	const struct prefix_tree *tree = client->is_v4 ? overrides->v4 : overrides->v6;
@@ -229,15 +228,14 @@ const struct static_route *static_routes_find(const struct static_routes *overri
 /* A strict override (a geofence) is final: if none of its regions is up, the client gets no
  * region. */
 
-/* For an unroutable subnet that no static route matches. A pin that matches takes precedence,
+/* For an unroutable subnet that no rule matches. A pin that matches takes precedence,
  * except over a geofence. */
-static const struct static_route *resolver_static_route(const struct steer_query *query,
-							struct steer_route *route)
+static const struct geo_rule *resolver_geo_rule(const struct steer_query *query,
+						struct steer_route *route)
 {
 	const struct client_net resolver = client_net_resolver(query->client);
 	uint8_t depth;
-	const struct static_route *override =
-		static_routes_find(query->name->overrides, &resolver, &depth);
+	const struct geo_rule *override = geo_rules_find(query->name->overrides, &resolver, &depth);
 
 	if (!override)
 		return NULL;
@@ -251,15 +249,15 @@ static const struct static_route *resolver_static_route(const struct steer_query
 
 /* While the name fails open, regions that are down have edges in the table, so a geofence must not
  * look at them. */
-bool select_static_route(const struct steer_query *query, struct steer_route *route)
+bool select_geo_rule(const struct steer_query *query, struct steer_route *route)
 {
-	const struct static_route *override =
-		static_routes_find(query->name->overrides, query->client, &route->scope_bits);
+	const struct geo_rule *override =
+		geo_rules_find(query->name->overrides, query->client, &route->scope_bits);
 
 	if (!override && query->name->n_fences)
 		limit_to_routable(query, route);
 	if (!override && query->client->reserved_bits) {
-		override = resolver_static_route(query, route);
+		override = resolver_geo_rule(query, route);
 		route->is_by_resolver = override != NULL;
 	}
 	if (!override)
@@ -281,7 +279,7 @@ bool steer_is_prohibited(const struct steer_table *table, size_t name, uint16_t 
 	const struct steer_query query = { table, &table->conf->names[name], row,
 					   steer_family_of(table, row, type), client };
 	struct steer_route route = { .region = -1 };
-	bool is_final = select_static_route(&query, &route);
+	bool is_final = select_geo_rule(&query, &route);
 
 	*ret_scope_bits = !client->from_ecs || client->source_bits ? route.scope_bits : 0;
 	return is_final && route.region < 0;

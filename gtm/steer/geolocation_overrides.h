@@ -9,7 +9,7 @@
 #include "gtm/proximity/asn_subdivision_map.h"
 #include "gtm/proximity/client_net.h"
 
-struct static_route {
+struct geo_rule {
 	const struct prefix *clients;
 	size_t n_clients;
 	const country_code *countries;
@@ -20,20 +20,20 @@ struct static_route {
 	size_t n_regions;
 };
 
-struct static_routes;
+struct geo_rules;
 
 /* `list` and `countries` (NULL: no database) must outlive the result. Errors: -ENOMEM. */
-int static_routes_new(const struct static_route *list, size_t n,
-		      const struct country_map *countries, struct static_routes **ret_overrides);
+int geo_rules_new(const struct geo_rule *list, size_t n, const struct country_map *countries,
+		  struct geo_rules **ret_overrides);
 /* Makes the routes' `keys` match. A map may be NULL, and must outlive them. Errors: -ENOMEM. */
-int static_routes_set_maps(struct static_routes *overrides,
-			   struct geo_key_map *const maps[N_GEO_KEY_KINDS]);
-void static_routes_free(struct static_routes *overrides);
-const struct static_route *static_routes_list(const struct static_routes *overrides);
+int geo_rules_set_maps(struct geo_rules *overrides,
+		       struct geo_key_map *const maps[N_GEO_KEY_KINDS]);
+void geo_rules_free(struct geo_rules *overrides);
+const struct geo_rule *geo_rules_list(const struct geo_rules *overrides);
 /* True if the routes have both 0.0.0.0/0 and ::/0. */
-bool static_routes_match_all(const struct static_route *list, size_t n);
+bool geo_rules_match_all(const struct geo_rule *list, size_t n);
 
 /* Returns the first route that matches the client, or NULL. `ret_depth` is the shortest prefix
  * length (at most 32 for IPv4) within which all clients get the same result. */
-const struct static_route *static_routes_find(const struct static_routes *overrides,
-					      const struct client_net *client, uint8_t *ret_depth);
+const struct geo_rule *geo_rules_find(const struct geo_rules *overrides,
+				      const struct client_net *client, uint8_t *ret_depth);

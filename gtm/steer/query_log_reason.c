@@ -79,7 +79,7 @@ struct steer_reason steer_reason_of(const struct steer_table *table, size_t name
 				       .is_by_resolver = route.is_by_resolver };
 
 	if (route.rule)
-		reason.rule = (size_t)(route.rule - static_routes_list(conf->overrides)) + 1;
+		reason.rule = (size_t)(route.rule - geo_rules_list(conf->overrides)) + 1;
 	if (route.region >= 0)
 		reason.region = route.region == table->everywhere
 					? "all"

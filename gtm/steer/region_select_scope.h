@@ -20,7 +20,7 @@ bool select_first(const struct steer_query *query, enum steer_by by, struct span
 		  struct steer_route *route);
 struct prox_match match_proximity(const struct steer_query *query, const struct client_net *client);
 /* Returns true if the route is final. */
-bool select_static_route(const struct steer_query *query, struct steer_route *route);
+bool select_geo_rule(const struct steer_query *query, struct steer_route *route);
 
 /* An answer for the resolver's address must not be cached for routable subnets. */
 void limit_to_reserved(const struct steer_query *query, struct steer_route *route);

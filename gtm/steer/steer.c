@@ -26,7 +26,7 @@ struct steer_route steer_route(const struct steer_table *table, size_t name,
 					   family, client };
 	struct steer_route route = { .region = -1 };
 
-	if (!query.name->overrides || !select_static_route(&query, &route))
+	if (!query.name->overrides || !select_geo_rule(&query, &route))
 		select_by_policy(&query, &route);
 	return route;
 }

@@ -179,10 +179,10 @@ struct steer_route {
 		STEER_BY_EXPLORATION,
 		STEER_BY_POLICY
 	} by;
-	struct span order;               /* the regions that were tried */
-	struct span missed;              /* the first list of regions in which none could answer */
-	const struct static_route *rule; /* the override that matches; or NULL */
-	const struct prox_leaf *leaf;    /* that `order` is from; or NULL */
+	struct span order;            /* the regions that were tried */
+	struct span missed;           /* the first list of regions in which none could answer */
+	const struct geo_rule *rule;  /* the override that matches; or NULL */
+	const struct prox_leaf *leaf; /* that `order` is from; or NULL */
 	enum steer_spill {
 		SPILL_WITHOUT_PLAN,
 		SPILL_BY_LATENCY,  /* the spill plan assigns the client */

@@ -133,18 +133,18 @@ static void an_override_goes_before_what_is_nearest(void **state)
 	const struct geography_conf geography = { .database = "deploy/geo/country.mmdb" };
 	const struct prefix office[] = { net("193.1.7.0/24"), net("2001:db8::/32") };
 	const country_code countries[] = { country_code_of("DE"), country_code_of("IE") };
-	const struct static_route list[] = {
+	const struct geo_rule list[] = {
 		{ .clients = office, .n_clients = 2, .regions = us, .n_regions = 1 },
 		{ .countries = countries, .n_countries = 2, .regions = ap, .n_regions = 1 },
 	};
 	struct world *w = full_world();
-	struct static_routes *overrides;
+	struct geo_rules *overrides;
 	struct country_map *map;
 	const char *why;
 
 	(void)state;
 	assert_int_equal(country_map_new(&geography, NULL, &map, &why), 0);
-	assert_int_equal(static_routes_new(list, 2, map, &overrides), 0);
+	assert_int_equal(geo_rules_new(list, 2, map, &overrides), 0);
 	w->name.overrides = overrides;
 	world_build(w);
 	assert_string_equal(world_choose(w, "193.1.7.1"), "us-east");
@@ -158,7 +158,7 @@ static void an_override_goes_before_what_is_nearest(void **state)
 	world_build(w);
 	assert_string_equal(world_choose(w, "193.1.7.1"), "eu-west");
 	world_free(w);
-	static_routes_free(overrides);
+	geo_rules_free(overrides);
 	country_map_unref(map);
 }
 
