@@ -116,4 +116,5 @@ int rollout_add_routes(struct rollout *rollout);
 /* On a member that is managed by plain files, the route only names a coordinator. */
 int rollout_add_unmanaged_route(const struct feature_env *env);
 
+/* catch_up.c */
 void update_catching_up(struct rollout *rollout, const struct view *view);

@@ -8,7 +8,7 @@
  *
  * Origins form three tiers: local (in this zone or in none), remote and backup. Remote origins get
  * what the local ones cannot serve, and backups are the last resort. A member of weight 0 gets only
- * sticky clients. A half-open member gets one trial request per edge (outlier_detection_conf.h).
+ * sticky clients. A half-open member gets one trial request per edge (outlier_detection.h).
  *
  * A try calls pool_pick(), pool_on_response() if a response head arrives, and pool_done() once.
  */

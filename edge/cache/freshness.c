@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * freshness: the TTL and age (RFC 9111 4.2).
+ * freshness: a response's TTL and age, and whether it may be reused (RFC 9111 4.2).
  */
 #include "edge/cache/freshness.h"
 

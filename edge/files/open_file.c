@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * open_file: opens a file, computes its validators, and reads it if it is small.
+ * open_file: opens a file, computes its validators, reads it if it is small, and caches it.
  *
  * The ETag consists of the modification time in nanoseconds and the size. It omits the inode, so
  * that all edges with the same files agree. A file modified within the last second may change again

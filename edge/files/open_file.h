@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * open_file: an open regular file, with its size, ETag and Last-Modified at the time of
- * opening.
+ * opening, and the cache of such files.
  *
  * A small file is held in memory. For a large one the descriptor stays open, and data read from it
  * is valid only while file_is_unchanged(). The kernel confines path resolution to the given

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * body_buffer: buffers a request body in slab blocks, until it is complete or while a retry
- * may need it. Bytes are copied, so a client that sends them one by one holds no more blocks than
- * they fill. Worker thread only.
+ * body_buffer: buffers a request or response body in slab blocks, for example until it is complete
+ * or while a retry may need it. Bytes are copied, so a peer that sends them one by one holds no
+ * more blocks than they fill. Worker thread only.
  */
 #pragma once
 

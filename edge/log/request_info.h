@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * request_info: a plain summary of one exchange, which variables (variable_warnings.h) and the
+ * request_info: a plain summary of one exchange, which variables (variables.h) and the
  * access log read. Everything in it is borrowed from the exchange.
  */
 #pragma once

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * traceparent_sampling: propagates the traceparent and tracestate headers (W3C Trace Context).
- * Pure.
+ * traceparent_sampling: propagates the traceparent and tracestate headers (W3C Trace Context),
+ * and decides whether a request is sampled. Pure.
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * websocket_handshake: only the handshakes. exchange.c and relay.c move the bytes that follow.
+ * websocket_handshake: only the handshakes. request_body.c and relay.c move the bytes that follow.
  */
 #include "edge/exchange/proxy/websocket_handshake.h"
 
