@@ -5,6 +5,7 @@
  * whole record, owned by the root.
  */
 #include <ctype.h>
+#include <stdbool.h> /* before ldns, which otherwise defines bool as a char */
 
 #include <ldns/ldns.h>
 
