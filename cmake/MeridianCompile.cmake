@@ -11,6 +11,14 @@ option(MERIDIAN_SLOW_CHECKS "compile MUST_SLOW in" OFF)
 option(MERIDIAN_FUZZ "build the libFuzzer targets (clang)" OFF)
 option(MERIDIAN_HARDEN "link-time optimisation and hardening for what is shipped" OFF)
 
+# With paths relative to the source tree, so that clones share the cache. CCACHE_DISABLE=1 turns it off.
+find_program(CCACHE ccache)
+if(CCACHE AND NOT DEFINED CMAKE_C_COMPILER_LAUNCHER)
+	set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1 ${CCACHE})
+endif()
+file(RELATIVE_PATH relative_source ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
+string(REGEX REPLACE "/$" "" relative_source "${relative_source}")
+
 add_library(meridian-flags INTERFACE)
 target_include_directories(meridian-flags INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_definitions(meridian-flags INTERFACE
@@ -23,7 +31,8 @@ target_compile_options(meridian-flags INTERFACE
 	$<$<NOT:$<BOOL:$<TARGET_PROPERTY:MERIDIAN_TEST>>>:-Wnull-dereference>
 	-fno-omit-frame-pointer -fno-strict-overflow
 	-fsigned-char # as on x86-64, where the tests run
-	-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=)
+	-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=
+	$<$<BOOL:${relative_source}>:-fmacro-prefix-map=${relative_source}/=>)
 
 if(MERIDIAN_SLOW_CHECKS)
 	target_compile_definitions(meridian-flags INTERFACE MERIDIAN_SLOW_CHECKS=1)
@@ -31,7 +40,8 @@ endif()
 
 if(MERIDIAN_SANITIZE)
 	target_compile_options(meridian-flags INTERFACE
-		-fsanitize=${MERIDIAN_SANITIZE} -fno-sanitize-recover=all)
+		-fsanitize=${MERIDIAN_SANITIZE} -fno-sanitize-recover=all
+		$<$<BOOL:$<TARGET_PROPERTY:MERIDIAN_TEST>>:-fno-sanitize=undefined>) # a quarter of a test's compile time
 	target_link_options(meridian-flags INTERFACE -fsanitize=${MERIDIAN_SANITIZE})
 	# gold links the several hundred test programs in less than half the time of the default linker.
 	find_program(GOLD ld.gold)

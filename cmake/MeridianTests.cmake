@@ -45,6 +45,7 @@ function(meridian_pytest name file label)
 		MERIDIAN_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
 		MERIDIAN_RELEASED_BIN=${CMAKE_SOURCE_DIR}/build/released/bin
 		MERIDIAN_RELEASED_SOURCE=${CMAKE_SOURCE_DIR}/build/released/source
+		PYTHONDONTWRITEBYTECODE= # if set, each file would compile pytest and the standard library again
 		PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
 		PYTHONPYCACHEPREFIX=${CMAKE_SOURCE_DIR}/build/pycache)
 endfunction()

@@ -4,6 +4,7 @@
  * format.
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "cluster/agent/cluster.h"
 #include "cluster/records/drift_findings.h"
@@ -79,14 +80,16 @@ static json_t *region_rtts_json(struct span record)
 static json_t *member_json(const struct view_member *member)
 {
 	char id[ID_TEXT_MAX], gossip[ADDR_TEXT_MAX];
-	json_t *json = json_pack("{s:s, s:s, s:s, s:o, s:s, s:I, s:s, s:o, s:s, s:b}", "id",
+	const char *plus = strchrnul(member->version, '+');
+	json_t *json = json_pack("{s:s, s:s, s:s, s:o, s:s, s:I, s:s, s:o, s:s%, s:s*, s:b}", "id",
 				 view_id_text(&member->id, id), "name", member->name, "region",
 				 member->region, "roles", member_roles_json(member->roles), "state",
 				 member_state_name(member->state), "incarnation",
 				 (json_int_t)member->incarnation, "gossip",
 				 addr_text(&member->gossip_addr, gossip), "addresses",
 				 member_addresses_json(member), "version", member->version,
-				 "draining", member->draining);
+				 (size_t)(plus - member->version), "commit",
+				 *plus ? plus + 1 : NULL, "draining", member->draining);
 
 	if (!json)
 		return NULL;

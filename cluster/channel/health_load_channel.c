@@ -3,9 +3,12 @@
  * health_load_channel: publishes this member's addresses, service health, load and records as
  * signed facts. Gossip spreads them, and other members read them from their views.
  */
+#include <stdio.h>
+
 #include "cluster/agent/channel.h"
 #include "cluster/codec/service_codec.h"
 #include "core/base/error.h"
+#include "core/base/version.h"
 
 extern const struct cluster_channel health_load_channel;
 struct health_load_channel {
@@ -51,9 +54,9 @@ static struct span pack_node_fact(const struct agent *agent, const struct public
 				  .longitude = conf->location.longitude,
 				  .capacity_rps = conf->capacity.requests_per_second,
 				  .rescue_addr = *rescue_addr,
-				  .ports = *ports,
-				  .version = MERIDIAN_VERSION };
+				  .ports = *ports };
 
+	snprintf(node.version, sizeof(node.version), "%s", version_full);
 	node.n_addresses = MIN(conf->n_addresses, (size_t)MEMBER_MAX_ADDRESSES);
 	if (node.n_addresses > 0)
 		memcpy(node.addresses, conf->addresses, node.n_addresses * sizeof(struct addr));

@@ -157,7 +157,7 @@ struct view_member {
 	uint64_t details_id;
 	struct member_id reporter;
 	uint64_t incarnation;
-	const char *version;                 /* of its software */
+	const char *version;                 /* see version_full; no commit before 0.3.0 */
 	struct span records[N_RECORD_KINDS]; /* empty: not published */
 	struct addr gossip_addr;
 	struct addr rescue_addr; /* where it accepts rescued requests; len 0: nowhere */

@@ -12,13 +12,14 @@
 
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
+#include "core/base/version.h"
 
 enum { MAX_LISTED_FDS = 16384, STATM_BYTES = 8192 };
 
 enum { BUILD, STARTED, CPU, RESIDENT, OPEN_FDS, MAX_FDS };
 /* clang-format off */
 static const struct metric_def defs[] = {
-	[BUILD]    = { "meridian_build_info",           METRIC_GAUGE,   "Is always 1. The labels give the program name and its version." },
+	[BUILD]    = { "meridian_build_info",           METRIC_GAUGE,   "Is always 1. The labels give the program name, its version and its commit." },
 	[STARTED]  = { "process_start_time_seconds",    METRIC_GAUGE,   "Reports the Unix time at which the process started." },
 	[CPU]      = { "process_cpu_seconds_total",     METRIC_COUNTER, "Counts the user and system CPU time of all threads, in seconds." },
 	[RESIDENT] = { "process_resident_memory_bytes", METRIC_GAUGE,   "Reports the resident memory size (RSS) of the process, in bytes." },
@@ -67,7 +68,9 @@ static void emit_process_metrics(struct metric_scrape *scrape, void *arg)
 	struct rlimit limit;
 
 	metric_emit(scrape, &defs[BUILD],
-		    METRIC_LABELS("program", metrics->program, "version", MERIDIAN_VERSION), 1);
+		    METRIC_LABELS("program", metrics->program, "version", MERIDIAN_VERSION,
+				  "commit", version_commit),
+		    1);
 	metric_emit(scrape, &defs[STARTED], NULL, (double)metrics->started_s);
 	if (clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0)
 		metric_emit(scrape, &defs[CPU], NULL,

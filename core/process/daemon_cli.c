@@ -10,6 +10,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/version.h"
 #include "core/conf/conf_layers.h"
 #include "core/log/event_timeline.h"
 #include "core/metrics/process_metrics.h"
@@ -146,7 +147,7 @@ static bool parse_daemon_option(const struct program *program, int c, struct cli
 		options->ready_fd = (int)fd;
 		return true;
 	case 'v':
-		printf("%s %s\n", program->name, MERIDIAN_VERSION);
+		printf("%s %s\n", program->name, version_full);
 		return set_exit_ok(ret_exit);
 	case 'h':
 		print_daemon_help(program);

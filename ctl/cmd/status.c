@@ -8,6 +8,18 @@
 #include "ctl/cmd/status_problems.h"
 #include "ctl/lib/command.h"
 
+enum { VERSION_TEXT_MAX = 32 };
+
+/* Releases before 0.3.0 report no commit. */
+static const char *version_text(const json_t *daemon, char text[VERSION_TEXT_MAX])
+{
+	const char *commit = json_string_value(json_object_get(daemon, "commit"));
+
+	snprintf(text, VERSION_TEXT_MAX, "%.16s%s%.12s", string_at(daemon, "version"),
+		 commit ? "+" : "", commit ? commit : "");
+	return text;
+}
+
 static bool is_online(const json_t *member)
 {
 	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
@@ -58,6 +70,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		return err_pass(r);
 	JSON_EACH (member, members) {
 		bool is_self = has_text(member, "id", self);
+		char version[VERSION_TEXT_MAX];
 
 		grid_cell(table, "%.40s%s", string_at(member, "name"), is_self ? " *" : "");
 		grid_cell(table, "%.24s", string_at(member, "region"));
@@ -71,7 +84,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		load_cell(table, number_at(member, "load_rps"),
 			  is_online(member) ? number_at(member, "capacity_rps") : 0);
 		count_cell(table, member, number_at(member, "open_connections"));
-		grid_cell(table, "%.16s", string_at(member, "version"));
+		grid_cell(table, "%s", version_text(member, version));
 		config_cell(table, member);
 	}
 	return grid_finish(table, out);
@@ -176,11 +189,11 @@ static int compare_member_rows(const void *a, const void *b)
 static void print_source(struct buf *out, const json_t *root, bool shows_all)
 {
 	const json_t *view = json_object_get(root, "view");
-	char text[256];
+	char text[256], version[VERSION_TEXT_MAX];
 
 	snprintf(text, sizeof(text), "%s by %s (%s %s%s).",
 		 view && shows_all ? "* Reported" : "Reported", string_at(root, "node"),
-		 string_at(root, "program"), string_at(root, "version"),
+		 string_at(root, "program"), version_text(root, version),
 		 view ? "" : ", standalone");
 	text_add_after(out, "\n", text);
 	if (!view && json_object_get(root, "pools"))

@@ -11,6 +11,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/version.h"
 #include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/text_table.h"
 
@@ -255,7 +256,7 @@ int command_run(struct ctl *ctl, int argc, char **argv)
 	    resolve_api_options(ctl) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (version) {
-		buf_add_str(&ctl->out, "meridianctl " MERIDIAN_VERSION "\n");
+		buf_printf(&ctl->out, "meridianctl %s\n", version_full);
 		return COMMAND_OK;
 	}
 	help |= consume_short_help(&argc, argv);

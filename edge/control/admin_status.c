@@ -9,6 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/json.h"
 #include "core/base/obj.h"
+#include "core/base/version.h"
 
 static json_t *edge_services_json(const struct edge_control *control)
 {
@@ -64,10 +65,11 @@ static void on_edge_status_route(struct admin_request *request, void *arg)
 	const struct node_conf *node = &control->config->edge->node;
 	const struct view *view = control->daemon.view;
 	CLEANUP(json_drop)
-	json_t *root = json_pack("{s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program", "meridian-edge",
-				 "version", MERIDIAN_VERSION, "node", node->name, "region",
-				 node->region, "draining", edge_is_draining(control), "pools",
-				 edge_pools_json(control), "services", edge_services_json(control));
+	json_t *root =
+		json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program", "meridian-edge",
+			  "version", MERIDIAN_VERSION, "commit", version_commit, "node", node->name,
+			  "region", node->region, "draining", edge_is_draining(control), "pools",
+			  edge_pools_json(control), "services", edge_services_json(control));
 
 	if (root) {
 		json_object_set_new(root, "catching_up",

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/version.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/drill_subnets_status.h"
@@ -34,10 +35,11 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 	const struct gtm_control *control = arg;
 	const struct node_conf *node = &control->config->gtm->node;
 	CLEANUP(json_drop)
-	json_t *root = json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "program", "meridian-gtm",
-				 "version", MERIDIAN_VERSION, "node", node->name, "region",
-				 node->region, "zones", zone_list_json(control->config->zones),
-				 "steering", steer_to_json(control->data->steer));
+	json_t *root =
+		json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:o}", "program", "meridian-gtm",
+			  "version", MERIDIAN_VERSION, "commit", version_commit, "node", node->name,
+			  "region", node->region, "zones", zone_list_json(control->config->zones),
+			  "steering", steer_to_json(control->data->steer));
 
 	if (!root) {
 		admin_fail(request, 500, "out of memory");

@@ -5,6 +5,7 @@
  * static addresses are probed and evaluated by the same code.
  */
 #include "core/base/small_file.h"
+#include "core/base/version.h"
 #include "daemon/probe/region_prober.h"
 #include "gtm/conf/probe_target_select.h"
 #include "gtm/control/address_health_status.h"
@@ -37,7 +38,7 @@ static int publish_to_local_view(struct gtm_control *control, enum record_kind r
 	*self = (struct view_member){ .name = view_str(view, node->name),
 				      .region = view_str(view, node->region),
 				      .roles = ROLE_GTM,
-				      .version = MERIDIAN_VERSION };
+				      .version = version_full };
 	bool ok = self->name && self->region;
 	for (size_t i = 0; ok && i < N_RECORD_KINDS; i++) {
 		self->records[i] = view_bytes(view, records[i]);

@@ -18,7 +18,7 @@ LABELS = {
     "_rescued_failures": "service",
     "_drifted_members": "kind",
     "_acme_": "name",
-    "_build_info": "program version",
+    "_build_info": "program version commit",
     "_cache_disk_": "store",
     "meridian_certificate_(expiry|lifetime)_": "name",
     "_cluster_rejected_": "reason",

@@ -11,6 +11,7 @@
 #include "tests/unit/cluster/fixture.h"
 
 #include "cluster/agent/cluster.h"
+#include "core/base/version.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
 
@@ -258,7 +259,7 @@ static void three_members_find_each_other_and_tell_how_they_are(void **state)
 	assert_int_equal(health(g, "a", "api"), HEALTH_DOWN);
 	const struct view_member *member = seen(g, "a");
 	assert_string_equal(member->region, "eu-west");
-	assert_string_equal(member->version, MERIDIAN_VERSION);
+	assert_string_equal(member->version, version_full);
 	assert_int_equal(member->roles, ROLE_EDGE);
 	assert_int_equal(member->capacity_rps, 100);
 	assert_int_equal(member->n_addresses, 1);
