@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import http.client
+import ipaddress
 import re
 import socket
 import ssl
@@ -32,6 +33,20 @@ def dig(server: str, name: str, rtype: str = "A", *options: str, subnet: str | N
     scope = re.search(r"CLIENT-SUBNET: \S+/\d+/(\d+)", text)
     addresses = re.findall(rf"^\S+\s+\d+\s+IN\s+{rtype}\s+(\S+)$", text, re.M)
     return DigAnswer(status[1], flags[1] if flags else "", addresses, int(scope[1]) if scope else None, text)
+
+
+def resolve(server: str, name: str, subnet: str) -> list[str]:
+    """The IPv4 addresses for a client subnet. For polling: starting dig costs twenty times as much CPU."""
+    import dns.edns, dns.exception, dns.message, dns.query  # only here, because the import is slow
+    host, port = server.rsplit(":", 1)
+    network = ipaddress.ip_network(subnet, strict=False)
+    query = dns.message.make_query(name, "A", options=[dns.edns.ECSOption(str(network[0]), network.prefixlen)])
+    try:
+        response, _ = dns.query.udp_with_fallback(query, host, timeout=2, port=int(port))
+    except dns.exception.Timeout:
+        raise AssertionError(f"no answer from {server} for {name}") from None
+    assert response.rcode() == dns.rcode.NOERROR, response.to_text()
+    return [record.address for rrset in response.answer if rrset.rdtype == dns.rdatatype.A for record in rrset]
 
 
 @dataclasses.dataclass

@@ -10,6 +10,7 @@ import os
 import pathlib
 import subprocess
 
+from mmdb import write_mmdb
 from origin import Origin, plain
 from ports import free_port
 from program import Program, run_tool, shut_down
@@ -26,9 +27,12 @@ PLACES = {
     "ap-southeast": (1.35, 103.82, "165.21.0.0/24"),  # Singapore; a Singaporean carrier
 }
 CLIENTS = {region: place[2] for region, place in PLACES.items()}
+BUNDLED_DATABASE = ROOT / "deploy/geo/country.mmdb"
+# The part of it that most tests need. A sanitized GTM takes half a second to index all of it, at every reload.
+COUNTRIES = {"193.1.0.0/16": "IE", "128.8.0.0/16": "US", "165.21.0.0/16": "SG"}
 
-# `cluster.timing` for tests that forbid any suspicion. On loopback, the defaults suspect a member that gets no CPU
-# for 150 ms, which happens on a busy test machine. These allow 1.5 s.
+# Every member's `cluster.timing`. On loopback, the product's defaults suspect a member that gets no CPU for 150 ms,
+# which happens on a busy test machine. These allow 1.5 s.
 LONG_PING_TIMEOUTS = {"probe_timeout_min": "500ms", "probe_timeout_max": "500ms"}
 
 ZONE = """\
@@ -84,11 +88,15 @@ class Authority:
 class Cluster:
     """`start()` brings up what was added; everything is stopped by `stop()`, by pid."""
 
+    timing = LONG_PING_TIMEOUTS  # a test of failure detection sets {} before it adds members
+
     def __init__(self, folder: pathlib.Path):
         self.folder, self.ports = folder, Ports()
         self.octet = next(_octets) % 250 + 1
         self.authority = Authority(folder / "ca")
         self.certificate = self.authority.issue(WWW, f"*.{ZONE_NAME}")
+        self.database = folder / "countries.mmdb"
+        write_mmdb(self.database, {network: {"country_code": code} for network, code in COUNTRIES.items()})
         self.keys = folder / "keys"
         run_tool("meridianctl", "cluster", "init", self.keys)
         self.edges: dict[str, Program] = {}
@@ -133,6 +141,7 @@ class Cluster:
                 "join": [f"{seed}:{self.ports.gossip}" for seed in self._seeds()],
                 "keyring": str(self.keys / "cluster.keys"),
                 "identity": str(self.admit(name, region, role)),
+                "timing": dict(self.timing),
             },
             "admin": {"listen": f"{address}:{self.ports.admin}", "socket": str(self.folder / name / "admin.sock")},
             "process": {"takeover": str(self.folder / name / "takeover.sock")},
@@ -190,7 +199,7 @@ class Cluster:
                  "location": {"latitude": PLACES[region][0], "longitude": PLACES[region][1]},
                  "addresses": [f"127.{self.octet}.{number}.0/24"]}
                 for number, region in enumerate(self.regions, 1)],
-            "geography": {"database": str(ROOT / "deploy/geo/country.mmdb")},
+            "geography": {"database": str(self.database)},
             "steering": {"health": {"return_after": "0s", "slow_start": "0s", "flap_half_life": "0s"}},
         })
         gtm = Program(name, "meridian-gtm", config, self.folder)
@@ -250,10 +259,10 @@ class Cluster:
         return self.regions[int(region) - 1]
 
     def region_for(self, subnet: str, gtm: str = "gtm-1") -> str:
-        from clients import dig
-        answer = dig(self.dns(gtm), WWW, subnet=subnet)
-        assert answer.status == "NOERROR" and len(answer.addresses) == 1, answer.text
-        return self.region_of(answer.addresses[0])
+        from clients import resolve
+        addresses = resolve(self.dns(gtm), WWW, subnet)
+        assert len(addresses) == 1, addresses
+        return self.region_of(addresses[0])
 
     def ctl(self, member: str, *words: object, status: int = 0) -> str:
         return run_tool("meridianctl", *words, "--admin", f"unix:{self.folder / member / 'admin.sock'}", status=status)

@@ -3,7 +3,7 @@ import pytest
 
 import crashes
 from cache_site import CacheEdge, Site
-from cluster import Cluster
+from cluster import BUNDLED_DATABASE, Cluster
 from program import Program, shut_down
 
 crashes.install()
@@ -48,7 +48,9 @@ def empty_cluster(tmp_path):
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     """Three regions of two edges and two GTMs, up and agreed: for tests that leave it as it was."""
-    cluster = Cluster(tmp_path_factory.mktemp("cluster")).three_regions()
+    cluster = Cluster(tmp_path_factory.mktemp("cluster"))
+    cluster.database = BUNDLED_DATABASE
+    cluster.three_regions()
     try:
         yield cluster.start().settle()
     finally:

@@ -9,7 +9,7 @@ import socket
 
 import pytest
 
-from cluster import CLIENTS, WWW, Cluster
+from cluster import BUNDLED_DATABASE, CLIENTS, WWW, Cluster
 from relay import Relay
 
 NEEDS_HOSTS = pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists("/dev/net/tun"),
@@ -27,6 +27,7 @@ class FarCluster(Cluster):
 
     def __init__(self, folder: pathlib.Path, sizes: dict[str, int], gtms: int = 1, subnets=tuple(CLIENTS.values())):
         super().__init__(folder)
+        self.database = BUNDLED_DATABASE
         members = [f"127.{self.octet}.{place}.{number + 1}"
                    for place, size in enumerate([gtms, *sizes.values()]) for number in range(size)]
         with contextlib.ExitStack() as stack:
@@ -42,7 +43,7 @@ class FarCluster(Cluster):
         # The suspicion timeout of an isolated member grows with this factor and with the round-trip time. With the
         # default factor, slow round trips on a busy machine make it longer than the tests' deadlines.
         for gtm in self.gtms.values():
-            gtm.config["cluster"]["timing"] = {"suspicion_loss_factor": 4}
+            gtm.config["cluster"]["timing"]["suspicion_loss_factor"] = 4
             gtm.write_config()
 
     def stop(self) -> None:

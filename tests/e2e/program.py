@@ -53,7 +53,7 @@ class Program:
         self.unchecked.append(child)
 
     def write_config(self) -> None:
-        self.path.write_text(yaml.safe_dump(self.config, sort_keys=False))
+        self.path.write_text(yaml.dump(self.config, Dumper=yaml.CSafeDumper, sort_keys=False))
 
     def start(self) -> "Program":
         reading, writing = os.pipe()

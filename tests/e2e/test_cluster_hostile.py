@@ -10,7 +10,7 @@ import struct
 
 import pytest
 
-from cluster import LONG_PING_TIMEOUTS, Cluster
+from cluster import Cluster
 from program import now_s
 from wait import until
 
@@ -26,9 +26,6 @@ def cluster(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("hostile"))
     cluster.add_region("eu-west", 2)
     cluster.add_gtm("gtm-1")
-    for member in cluster.programs:
-        member.config["cluster"]["timing"] = LONG_PING_TIMEOUTS
-        member.write_config()
     with recording(cluster.ports.gossip) as cluster.recorded:
         try:
             yield cluster.start().settle()

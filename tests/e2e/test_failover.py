@@ -41,9 +41,10 @@ def test_a_dead_edge_leaves_the_answer_while_its_region_stays(three_regions):
     until(all_at_the_other, "the dead edge's address leaves the answers")
 
 
-def test_a_frozen_edge_is_found_dead(three_regions):
+def test_a_frozen_edge_is_found_dead(empty_cluster):
     """SIGSTOP: nothing is refused, nothing is answered."""
-    cluster = three_regions
+    empty_cluster.timing = {}
+    cluster = empty_cluster.three_regions().start().settle()
     for edge in cluster.edges_of("ap-southeast"):
         edge.signal(signal.SIGSTOP)
     until(lambda: cluster.region_for(CLIENTS["ap-southeast"]) != "ap-southeast", "the frozen region is left", 180)

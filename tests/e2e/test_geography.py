@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Whatever happens to the geography database, clients keep their places."""
-import pathlib
 import signal
 
-from cluster import CLIENTS, WWW
+from cluster import BUNDLED_DATABASE, CLIENTS, WWW
 from program import run_tool
 from wait import until
 
@@ -11,7 +10,7 @@ from wait import until
 def test_a_stale_database_is_warned_of_and_a_broken_one_changes_nothing(empty_cluster):
     cluster = empty_cluster.three_regions(edges=1, gtms=1)
     gtm, file = cluster.gtms["gtm-1"], cluster.folder / "country.mmdb"
-    sound = pathlib.Path(gtm.config["geography"]["database"]).read_bytes()
+    sound = BUNDLED_DATABASE.read_bytes()
     made = sound.rindex(b"build_epoch\x04\x02") + 13
     file.write_bytes(sound[:made] + (1500000000).to_bytes(4, "big") + sound[made + 4:])
     gtm.config["geography"]["database"] = str(file)

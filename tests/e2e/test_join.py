@@ -3,6 +3,7 @@
 cluster and run in order: each adds to it."""
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 
@@ -10,6 +11,7 @@ import pytest
 import yaml
 
 from clients import curl, dig
+from cluster import LONG_PING_TIMEOUTS
 from crashes import Child
 from origin import Origin, plain
 from program import BIN, ROOT, Program, run_tool
@@ -63,6 +65,9 @@ class Site:
         assert joined["enrolled"]
         program = self.members[name] = Program(name, f"meridian-{joined['role']}", {}, self.folder)
         program.path = joined["file"]
+        file = pathlib.Path(program.path)
+        if "timing:" not in file.read_text():
+            file.write_text(file.read_text().replace("\n  keyring: ", f"\n  timing: {LONG_PING_TIMEOUTS}\n  keyring: "))
         return program.start()
 
     def refusal(self, token: str, *options: str, name: str = "new", gtm: str = GTM_1, status: int = FORBIDDEN) -> str:

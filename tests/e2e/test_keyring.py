@@ -7,19 +7,16 @@ import time
 
 import pytest
 
-from cluster import CLIENTS, LONG_PING_TIMEOUTS, Cluster
+from cluster import CLIENTS, Cluster
 from program import Program, run_tool
 from wait import until
 
 
 @pytest.fixture
-def cluster(empty_cluster, request):
+def cluster(empty_cluster):
     empty_cluster.add_region("eu-west", 2)
     empty_cluster.add_region("us-east", 1)
     empty_cluster.add_gtm("gtm-1")
-    for member in empty_cluster.programs:
-        member.config["cluster"]["timing"] = getattr(request, "param", {})
-        member.write_config()
     return empty_cluster.start().settle()
 
 
@@ -53,7 +50,6 @@ def deaths(cluster: Cluster, members: list[Program]) -> list[str]:
             if "cluster.member" in line and ("to=dead" in line or "to=suspect" in line)]
 
 
-@pytest.mark.parametrize("cluster", [LONG_PING_TIMEOUTS], indirect=True, scope="function")
 def test_secrets_are_replaced_and_nobody_is_cut_off(cluster):
     all_have(cluster, 1, in_use=1)
     assert "keyring use 2" in ctl(cluster, "eu-west-1", "keyring", "install")

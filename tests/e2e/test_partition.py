@@ -10,9 +10,13 @@ pytestmark = NEEDS_HOSTS
 IRISH = "193.1.128.0/24"  # and nearer to Virginia, as it turns out
 
 
+class DefaultTiming(FarCluster):
+    timing = {}
+
+
 @pytest.fixture
 def cluster(tmp_path):
-    cluster = FarCluster(tmp_path, dict.fromkeys(PLACES, 1), gtms=2, subnets=[IRISH])
+    cluster = DefaultTiming(tmp_path, dict.fromkeys(PLACES, 1), gtms=2, subnets=[IRISH])
     try:
         for gtm in cluster.gtms.values():
             gtm.config["steering"] |= {"latency": {"hold": "0s", "trial_share": 0}, "room": {"period": "1s"}}
