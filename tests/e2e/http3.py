@@ -65,6 +65,8 @@ _SIGNATURES = {
     "client_write_close": (c_ssize_t, c_void_p, c_void_p, c_size_t, c_uint64, c_uint64),
     "client_close_code": (c_uint64, c_void_p, c_void_p),
     "client_bytes_in_flight": (c_uint64, c_void_p),
+    "client_reset": (c_int, c_void_p, c_int64, c_uint64),
+    "client_stop_sending": (c_int, c_void_p, c_int64, c_uint64),
     "client_migrate": (c_int, c_void_p, c_uint64),
     "client_decode": (c_int, c_char_p, c_size_t, _HEADER_FN),
     "ngtcp2_strerror": (c_char_p, c_int),
@@ -75,8 +77,6 @@ _SIGNATURES = {
     "ngtcp2_conn_get_streams_bidi_left": (c_uint64, c_void_p),
     "ngtcp2_conn_open_bidi_stream": (c_int, c_void_p, c_void_p, c_void_p),
     "ngtcp2_conn_open_uni_stream": (c_int, c_void_p, c_void_p, c_void_p),
-    "ngtcp2_conn_shutdown_stream_read": (c_int, c_void_p, c_int64, c_uint64),
-    "ngtcp2_conn_shutdown_stream_write": (c_int, c_void_p, c_int64, c_uint64),
     "ngtcp2_conn_extend_max_stream_offset": (c_int, c_void_p, c_int64, c_uint64),
     "ngtcp2_conn_extend_max_offset": (None, c_void_p, c_uint64),
 }
@@ -289,11 +289,11 @@ class H3:
     def reset(self, stream: int, code: int = H3_REQUEST_CANCELLED) -> None:
         """ngtcp2 sends no RESET_STREAM once the server has acknowledged the FIN."""
         with self._sending():
-            self._call(self._lib.ngtcp2_conn_shutdown_stream_write, self._conn, stream, code)
+            self._call(self._lib.client_reset, self._client, stream, code)
 
     def stop_sending(self, stream: int, code: int = H3_REQUEST_CANCELLED) -> None:
         with self._sending():
-            self._call(self._lib.ngtcp2_conn_shutdown_stream_read, self._conn, stream, code)
+            self._call(self._lib.client_stop_sending, self._client, stream, code)
 
     def credit(self, stream: int | None, n: int) -> None:
         """Grants `n` more bytes to a stream, or with None to the connection. ngtcp2 holds credit back until it

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The calls to ngtcp2 0.12, GnuTLS and nghttp3 that need their structs. http3.py compiles this
- * file, owns the socket, and calls the rest of ngtcp2 directly. A client is not thread-safe.
+ * The calls to ngtcp2, GnuTLS and nghttp3 that need their structs or differ between ngtcp2 0.12
+ * and 1.x. http3.py compiles this file, owns the socket, and calls the rest of ngtcp2 directly. A
+ * client is not thread-safe.
  */
 #include <gnutls/crypto.h>
 #include <nghttp3/nghttp3.h>
@@ -11,6 +12,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#if NGTCP2_VERSION_NUM < 0x010000
+#define ngtcp2_ccerr                  ngtcp2_connection_close_error
+#define NGTCP2_CCERR_TYPE_APPLICATION NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION
+#define ngtcp2_conn_info              ngtcp2_conn_stat
+#define ngtcp2_conn_get_conn_info     ngtcp2_conn_get_conn_stat
+#define ngtcp2_conn_shutdown_stream_read(conn, flags, id, code)                                    \
+	ngtcp2_conn_shutdown_stream_read(conn, id, code)
+#define ngtcp2_conn_shutdown_stream_write(conn, flags, id, code)                                   \
+	ngtcp2_conn_shutdown_stream_write(conn, id, code)
+#endif
 
 enum client_event { ON_DATA, ON_FIN, ON_RESET, ON_STOP_SENDING, ON_CONFIRMED, ON_STATELESS_RESET };
 
@@ -47,6 +59,8 @@ ssize_t client_write_close(struct client *c, uint8_t *packet, size_t size, uint6
 			   uint64_t now_ns);
 uint64_t client_close_code(struct client *c, int *ret_application);
 uint64_t client_bytes_in_flight(struct client *c);
+int client_reset(struct client *c, int64_t stream, uint64_t code);
+int client_stop_sending(struct client *c, int64_t stream, uint64_t code);
 int client_migrate(struct client *c, uint64_t now_ns);
 int client_decode(const uint8_t *block, size_t len, client_header_fn *report);
 
@@ -254,9 +268,7 @@ ssize_t client_write(struct client *c, uint8_t *packet, size_t size, ssize_t *re
 ssize_t client_write_close(struct client *c, uint8_t *packet, size_t size, uint64_t code,
 			   uint64_t now_ns)
 {
-	ngtcp2_connection_close_error error = {
-		.type = NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION, .error_code = code
-	};
+	ngtcp2_ccerr error = { .type = NGTCP2_CCERR_TYPE_APPLICATION, .error_code = code };
 	return ngtcp2_conn_write_connection_close(c->conn, NULL, NULL, packet, size, &error,
 						  now_ns);
 }
@@ -264,17 +276,31 @@ ssize_t client_write_close(struct client *c, uint8_t *packet, size_t size, uint6
 /* The error code of the server's CONNECTION_CLOSE frame. */
 uint64_t client_close_code(struct client *c, int *ret_application)
 {
-	ngtcp2_connection_close_error error;
+	ngtcp2_ccerr error;
+#if NGTCP2_VERSION_NUM < 0x010000
 	ngtcp2_conn_get_connection_close_error(c->conn, &error);
-	*ret_application = error.type == NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION;
+#else
+	error = *ngtcp2_conn_get_ccerr(c->conn);
+#endif
+	*ret_application = error.type == NGTCP2_CCERR_TYPE_APPLICATION;
 	return error.error_code;
 }
 
 uint64_t client_bytes_in_flight(struct client *c)
 {
-	ngtcp2_conn_stat stat;
-	ngtcp2_conn_get_conn_stat(c->conn, &stat);
-	return stat.bytes_in_flight;
+	ngtcp2_conn_info info;
+	ngtcp2_conn_get_conn_info(c->conn, &info);
+	return info.bytes_in_flight;
+}
+
+int client_reset(struct client *c, int64_t stream, uint64_t code)
+{
+	return ngtcp2_conn_shutdown_stream_write(c->conn, 0, stream, code);
+}
+
+int client_stop_sending(struct client *c, int64_t stream, uint64_t code)
+{
+	return ngtcp2_conn_shutdown_stream_read(c->conn, 0, stream, code);
 }
 
 /* Switches to an unused connection ID and validates the path. */
