@@ -11,15 +11,15 @@ Requests     get, ask, ask_raw (any header list), data, headers (trailers), resu
 Streams      open, open_uni, send (raw bytes, FIN), reset, stop_sending, credit, unsent, streams_left, `control`
 Encoding     frame, varint, encode_headers
 Waiting      until, hear, ping, end. They raise TimeoutError after `timeout_s` without stream data.
-Connection   rebind, migrate, update_keys, close, abandon, `sock`, retried
+Connection   rebind, migrate, update_keys, close, abandon, `sock`, retried, send_quic_frames, `issued_ids`
 Results      `streams[id]` (see Stream), `settings`, `goaway` (stream IDs), `closed`, `error` (application error code),
              `transport_error` (0x100 + alert for TLS), `stateless_reset`, `failure` (ngtcp2's name for the cause)
 
 A thread acknowledges and retransmits packets, as the kernel does for TCP, so sending never blocks. The results change,
 and flow-control credit is granted, only while the test waits in one of the calls above.
 
-QUIC is ngtcp2 with GnuTLS, through http3_shim.c, and cannot be made to violate the transport protocol. QPACK has no
-dynamic table in either direction.
+QUIC is ngtcp2 with GnuTLS, through http3_shim.c. Only send_quic_frames() can violate the transport protocol. QPACK has
+no dynamic table in either direction.
 """
 import collections
 import contextlib
@@ -53,8 +53,9 @@ QPACK_DECOMPRESSION_FAILED, QPACK_ENCODER_STREAM_ERROR, QPACK_DECODER_STREAM_ERR
 
 Header = tuple[str | bytes, str | bytes]
 
-# The first six are enum client_event.
-_ON_DATA, _ON_FIN, _ON_RESET, _ON_STOP_SENDING, _ON_CONFIRMED, _ON_STATELESS_RESET, _ON_CLOSE, _ON_PROGRESS = range(8)
+# The first seven are enum client_event.
+(_ON_DATA, _ON_FIN, _ON_RESET, _ON_STOP_SENDING, _ON_CONFIRMED, _ON_STATELESS_RESET, _ON_NEW_ID, _ON_CLOSE,
+ _ON_PROGRESS) = range(9)
 _EVENT_FN = ctypes.CFUNCTYPE(None, c_int, c_int64, c_uint64, c_void_p, c_size_t)
 _HEADER_FN = ctypes.CFUNCTYPE(None, c_void_p, c_size_t, c_void_p, c_size_t)
 _SIGNATURES = {
@@ -92,7 +93,8 @@ def _shim() -> ctypes.PyDLL:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not built.exists():
             subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", built.with_suffix(".new"), source,
-                            "-lngtcp2_crypto_gnutls", "-lngtcp2", "-lnghttp3", "-lgnutls"], check=True, timeout=120)
+                            "-D_GNU_SOURCE", "-lngtcp2_crypto_gnutls", "-lngtcp2", "-lnghttp3", "-lgnutls"],
+                           check=True, timeout=120)
             built.with_suffix(".new").rename(built)
     library = ctypes.PyDLL(str(built))  # no call blocks, so none releases the GIL
     for name, (result, *arguments) in _SIGNATURES.items():
@@ -191,6 +193,7 @@ class H3:
         self.streams: dict[int, Stream] = collections.defaultdict(Stream)
         self.settings: dict[int, int] | None = None
         self.goaway: list[int] = []
+        self.issued_ids: dict[int, tuple[bytes, bytes]] = {}  # by sequence number: connection ID, stateless reset token
         self.confirmed = self.closed = self.stateless_reset = False
         self.error = self.transport_error = self.failure = None
 
@@ -341,6 +344,15 @@ class H3:
         """The next packet starts a new key phase."""
         self.until(lambda: self._call(self._lib.ngtcp2_conn_initiate_key_update, self._conn, time.monotonic_ns()) == 0)
 
+    def send_quic_frames(self, *packets: bytes) -> None:
+        """Sends a packet for each string of encoded frames, and acknowledges nothing in between. See client_encrypt()."""
+        carrier = self.open_uni()
+        self.ping()
+        with self._lock:
+            for frames in packets:
+                self.send(carrier, b"raw QUIC frames follow" + frames)
+            assert not self.unsent(carrier)
+
     def close(self, code: int = H3_NO_ERROR) -> None:
         with self._lock:
             self._transmit(self._call(self._lib.client_write_close, self._client, self._packet, len(self._packet), code,
@@ -414,6 +426,8 @@ class H3:
             self.confirmed = True
         elif event == _ON_STATELESS_RESET:
             self.stateless_reset = True
+        elif event == _ON_NEW_ID:
+            self.issued_ids[len(self.issued_ids) + 1] = data[:code], data[code:]
         elif event == _ON_CLOSE:
             self.closed, self.failure = True, data.decode()
             if self.failure == "ERR_DRAINING" and not self.stateless_reset:

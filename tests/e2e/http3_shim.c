@@ -24,7 +24,15 @@
 	ngtcp2_conn_shutdown_stream_write(conn, id, code)
 #endif
 
-enum client_event { ON_DATA, ON_FIN, ON_RESET, ON_STOP_SENDING, ON_CONFIRMED, ON_STATELESS_RESET };
+enum client_event {
+	ON_DATA,
+	ON_FIN,
+	ON_RESET,
+	ON_STOP_SENDING,
+	ON_CONFIRMED,
+	ON_STATELESS_RESET,
+	ON_NEW_ID
+};
 
 typedef void client_event_fn(int event, int64_t stream, uint64_t code, const void *data,
 			     size_t len);
@@ -90,11 +98,31 @@ static void client_random(uint8_t *out, size_t len, const ngtcp2_rand_ctx *ctx)
 
 static int client_new_id(ngtcp2_conn *conn, ngtcp2_cid *id, uint8_t *token, size_t len, void *user)
 {
-	(void)conn, (void)user;
+	(void)conn;
+	struct client *c = user;
+	uint8_t both[NGTCP2_MAX_CIDLEN + NGTCP2_STATELESS_RESET_TOKENLEN];
 	id->datalen = len;
-	client_random(id->data, len, NULL);
-	client_random(token, NGTCP2_STATELESS_RESET_TOKENLEN, NULL);
+	client_random(both, sizeof both, NULL);
+	memcpy(id->data, both, len);
+	memcpy(token, both + len, NGTCP2_STATELESS_RESET_TOKENLEN);
+	c->report(ON_NEW_ID, 0, len, both, len + NGTCP2_STATELESS_RESET_TOKENLEN);
 	return 0;
+}
+
+/* For H3.send_quic_frames(): turns a packet into PADDING up to the end of the marker, so that the
+ * server reads the stream data after it as QUIC frames. */
+/* NOLINTNEXTLINE(readability-function-size): ngtcp2's type */
+static int client_encrypt(uint8_t *out, const ngtcp2_crypto_aead *aead,
+			  const ngtcp2_crypto_aead_ctx *key, const uint8_t *plain, size_t len,
+			  const uint8_t *nonce, size_t nonce_len, const uint8_t *aad,
+			  size_t aad_len)
+{
+	static const char marker[] = "raw QUIC frames follow";
+	memmove(out, plain, len);
+	const uint8_t *found = memmem(out, len, marker, strlen(marker));
+	if (found)
+		memset(out, 0, found - out + strlen(marker));
+	return ngtcp2_crypto_encrypt_cb(out, aead, key, out, len, nonce, nonce_len, aad, aad_len);
 }
 
 /* NOLINTNEXTLINE(readability-function-size): ngtcp2's type */
@@ -156,7 +184,7 @@ __attribute__((format(printf, 2, 3))) static void client_on_log(void *user, cons
 static const ngtcp2_callbacks client_callbacks = {
 	.client_initial = ngtcp2_crypto_client_initial_cb,
 	.recv_crypto_data = ngtcp2_crypto_recv_crypto_data_cb,
-	.encrypt = ngtcp2_crypto_encrypt_cb,
+	.encrypt = client_encrypt,
 	.decrypt = ngtcp2_crypto_decrypt_cb,
 	.hp_mask = ngtcp2_crypto_hp_mask_cb,
 	.recv_retry = ngtcp2_crypto_recv_retry_cb,
