@@ -1,4 +1,4 @@
-# The Debian package: `cpack --config build/release/CPackConfig.cmake -B FOLDER`.
+# The Debian packages meridian and meridian-dbgsym, which deploy/build-package creates.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "The Meridian authors <packages@meridian.example>" CACHE STRING "Who answers for the package")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "multi-region proxy cluster with DNS-based traffic steering")
@@ -10,9 +10,13 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "ca-certificates, systemd | systemd-sysusers")
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS logrotate)
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "libmodsecurity3, modsecurity-crs")
-set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA postinst prerm postrm)
 list(TRANSFORM CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA PREPEND ${CMAKE_CURRENT_LIST_DIR}/)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_LIST_DIR}/stage.cmake)
-set(CPACK_STRIP_FILES ON)
+set(CPACK_PRE_BUILD_SCRIPTS stage.cmake ngtcp2.cmake version.cmake)
+list(TRANSFORM CPACK_PRE_BUILD_SCRIPTS PREPEND ${CMAKE_CURRENT_LIST_DIR}/)
+set(CPACK_DEBIAN_DEBUGINFO_PACKAGE ON) # also strips the programs
+set(CPACK_MERIDIAN_HTTP3 ${MERIDIAN_HTTP3})
+set(CPACK_MERIDIAN_NGTCP2_VERSION ${NGTCP2_VERSION})
+set(CPACK_MERIDIAN_NGTCP2_STATIC_DIR ${NGTCP2_STATIC_DIR})
 include(CPack)

@@ -150,7 +150,7 @@ def hosts(workshop):
         cp api.crt {debian}/etc/ssl/certs/ca-certificates.crt
         dpkg-deb --raw-extract build/package/*.deb next
         sed -i '/^Version/s/$/+next/' next/DEBIAN/control
-        echo '# news' | tee -a next/etc/meridian/*.yaml
+        echo '# news' | tee -a next/usr/share/meridian/etc/meridian/*.yaml
         dpkg-deb -Znone --build next {debian}/srv/next.deb
         chroot {debian} bash -ec 'rm /etc/hostname /etc/resolv.conf; systemctl mask timers.target
             cd ~root; mkdir -p .ssh; ssh-keygen -t ed25519 -N "" -f .ssh/id_ed25519; cp .ssh/{{*.pub,authorized_keys}}'""")
@@ -252,7 +252,7 @@ def test_an_upgrade_loses_no_request_and_no_edit(hosts, program):
     old, life = host.unit(name, "MainPID"), host.unit(name, "InvocationID")
     host.run(f"echo '# mine' >>{file}")
     with nobody_notices(hosts, program):
-        assert "OLD VERSION" not in host.run("dpkg --force-confold --install next.deb")
+        assert "OLD VERSION" not in host.run("apt-get install -y ./next.deb")
         until(lambda: host.run(f"test ! -e /proc/{old}; echo gone"), "the old process has ended", 60)
     assert host.run(f"readlink /proc/{host.unit(name, 'MainPID')}/exe") == f"/usr/bin/{name}"
     assert (host.unit(name, "ActiveState"), host.unit(name, "InvocationID")) == ("active", life)
@@ -263,7 +263,7 @@ def test_an_upgrade_loses_no_request_and_no_edit(hosts, program):
 def test_an_upgrade_that_cannot_start_leaves_the_old_one_serving(hosts):
     host = hosts["gtm-2"]
     old = host.unit("meridian-gtm", "MainPID")
-    said = host.run("echo 'nonsense: 1' >>/etc/meridian/gtm.yaml; dpkg --force-confold --install next.deb")
+    said = host.run("echo 'nonsense: 1' >>/etc/meridian/gtm.yaml; apt-get install -y ./next.deb")
     assert "OLD VERSION STILL SERVES" in said and host.unit("meridian-gtm", "MainPID") == old
     host.run("sed -i /nonsense/d /etc/meridian/gtm.yaml; systemctl reload meridian-gtm")
     assert host.unit("meridian-gtm", "MainPID") != old

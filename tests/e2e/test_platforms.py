@@ -12,7 +12,7 @@ from program import ROOT
 BUILD_DEADLINE_S = 3000
 PYTEST = "python3 -m pytest -q -p no:cacheprovider"
 TEST_PACKAGES = "python3-pytest python3-yaml python3-dnspython python3-h2 python3-cryptography iproute2 procps " \
-                "ngtcp2-client"
+                "ngtcp2-client libngtcp2-crypto-gnutls-dev libgnutls28-dev"
 APT_INSTALL = "apt-get install -y -qq --no-install-recommends"
 
 
@@ -61,12 +61,12 @@ def test_tls_negotiates_a_post_quantum_key_exchange(quickstart):
 
 def test_newer_libraries_behave(debian13, quickstart):
     debian13(f"deploy/install-packages waf; {APT_INSTALL} {TEST_PACKAGES}")
-    debian13(f"""for name in quickstart resolver_ttl discover_dns config_input waf; do
-        tests/e2e/run_isolated {PYTEST} tests/e2e/test_$name.py -k 'not h3'; done""")  # http3.py needs ngtcp2 0.12
+    debian13(f"""for name in quickstart resolver_ttl discover_dns config_input waf http3_ngtcp2; do
+        tests/e2e/run_isolated {PYTEST} tests/e2e/test_$name.py; done""")
 
 
 def test_the_package_installs(debian13, quickstart):
-    output = debian13(f"""cpack --config build/release/CPackConfig.cmake -B build/package
+    output = debian13(f"""deploy/build-package
         {APT_INSTALL} ./build/package/meridian_*.deb
         /usr/bin/meridian-gtm --check /etc/meridian/gtm.yaml
         id meridian-edge

@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Debian packages under apt and dpkg, in a disposable copy of this host. test_delivery.py adds systemd and traffic."""
+import datetime
+import os
+import pathlib
+import re
+
+import pytest
+
+from machines import PATH, in_memory, run
+from program import BIN, ROOT
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting overlays and installing packages need root")
+
+FILES = "/etc/meridian/edge.yaml /etc/meridian/gtm.yaml /etc/meridian/example.com.zone /etc/logrotate.d/meridian"
+SNAPSHOT = r"find /etc -path '*meridian*' ! -type d -printf '%p %y %u %g %m\n' -exec md5sum {} \; | sort"
+LEFTOVERS = "find /etc /var /usr/share -maxdepth 2 -name '*meridian*'; cat /var/lib/dpkg/statoverride"
+INSTALL = "apt-get install -y --no-install-recommends"
+EDIT = f"for file in {FILES}; do echo '# edited' >>$file; done; chown daemon:adm {FILES}; chmod 604 {FILES}"
+CHANGES = {
+    "unedited": ":",
+    "edited": EDIT,
+    "deleted": f"rm {FILES}",
+    # The edge's as by `meridianctl join`, the GTM's as by a configuration management tool.
+    "replaced": """cd /etc/meridian; mv edge.yaml edge.yaml.before-join
+        echo 'workers: 1' | install -g meridian-edge -m 640 /dev/stdin edge.yaml
+        echo '# linked' >/tmp/gtm.yaml; ln -sf /tmp/gtm.yaml gtm.yaml""",
+}
+# dpkg knows this host's packages, but not their files and triggers, which would cost seconds for each command.
+MAKE_ROOT = r"""
+mkdir -p root/{dev,proc,run,srv,tmp,var/{lib/dpkg/{info,updates},lib/apt/lists,cache/apt/archives,log/apt}}
+for name in etc usr; do
+    mkdir {root,.}/$name $name.work
+    mount -t overlay overlay -o lowerdir=/$name,upperdir=$name,workdir=$name.work root/$name
+done
+find / -maxdepth 1 -lname 'usr/*' -exec cp -Pt root {} +
+mount --bind -o ro "$0" root/srv
+mount -t proc proc root/proc
+touch root/dev/null; mount --bind /dev/null root/dev/null; ln -s /proc/self/fd/0 root/dev/stdin
+chmod 1777 root/tmp
+chroot root bash -c 'rm -rf /etc/apt/*.d/* /etc/dpkg/*.d/* /usr/share/meridian; find /etc -path "*meridian*" -delete'
+cd root/var/lib/dpkg
+awk -v RS= -v ORS='\n\n' '!/^Package: meridian/' /var/lib/dpkg/status >status
+cp /var/lib/dpkg/info/format info
+find /var/lib/dpkg/info -name '*.list' ! -name 'meridian*' -printf 'info/%f\n' | xargs touch
+"""
+
+
+def cpack(build, directory, *settings, status=0):
+    return run(["cpack", "--config", build / "CPackConfig.cmake", "-B", directory,
+                *(word for setting in ("DEBIAN_COMPRESSION_TYPE=none", *settings) for word in ("-D", f"CPACK_{setting}"))], status)
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory):
+    """released.deb, current.deb, symbols.ddeb, and next.deb, in which every default configuration file has changed."""
+    with in_memory(tmp_path_factory.mktemp("packages")) as directory:
+        cpack(pathlib.Path(os.environ["MERIDIAN_RELEASED_BIN"]).parent, directory / "old", "DEBIAN_PACKAGE_SHLIBDEPS=OFF")
+        cpack(BIN.parent, directory / "new")
+        run(["bash", "-ec", """mv old/meridian_*.deb released.deb; mv new/meridian_*.deb current.deb
+            mv new/meridian-dbgsym_*.ddeb symbols.ddeb
+            dpkg-deb --raw-extract current.deb next
+            sed -i '/^Version/s/$/+next/' next/DEBIAN/control
+            find next -path '*/etc/*' -type f | xargs sed -i '$a# next'
+            dpkg-deb -Znone --build next next.deb"""], cwd=directory)
+        yield directory
+
+
+@pytest.fixture
+def host(packages, tmp_path):
+    """Runs a script beside the packages, with /dev/null as its standard input."""
+    with in_memory(tmp_path):
+        run(["bash", "-ec", MAKE_ROOT, packages], cwd=tmp_path)
+        yield lambda script: run(["chroot", tmp_path / "root", "bash", "-ec", f"cd /srv; {script}"], env={"PATH": PATH}).strip()
+
+
+def field(package, name):
+    return run(["dpkg-deb", "--field", package, name]).strip()
+
+
+def test_the_version_has_the_commit_of_the_programs_and_sorts_by_its_time(packages):
+    release, time, commit = re.fullmatch(r"(.+)\+(\d{14})\.(\w+)", field(packages / "current.deb", "Version")).groups()
+    assert run([BIN / "meridian-edge", "--version"]).split()[1] == f"{release}+{commit}"
+    if (ROOT / ".git").exists():
+        committed = int(run(["git", f"--git-dir={ROOT}/.git", "log", "-1", "--format=%ct", commit]))
+        assert datetime.datetime.strptime(time + "Z", "%Y%m%d%H%M%S%z").timestamp() == committed
+
+
+@pytest.mark.parametrize("setting, cause", [("MERIDIAN_NGTCP2_VERSION=0.12.1", "not linked with ngtcp2 1.x"),
+                                            ("PACKAGE_VERSION=9.9.9", "the source tree is 9.9.9+")])
+def test_an_old_ngtcp2_or_an_outdated_build_is_not_packaged(tmp_path, setting, cause):
+    with in_memory(tmp_path):
+        assert cause in " ".join(cpack(BIN.parent, tmp_path, setting, status=1).split())
+        assert not list(tmp_path.glob("*deb"))
+
+
+def test_ngtcp2_1_is_a_dependency_or_is_declared_as_included(packages):
+    depends = re.findall(r"libngtcp2\S*", field(packages / "current.deb", "Depends"))
+    if depends:
+        assert depends == ["libngtcp2-16"]
+    else:
+        assert field(packages / "current.deb", "Built-Using").startswith("ngtcp2 (= 1.")
+        assert "Permission is hereby granted" in (packages / "next/usr/share/doc/meridian/copyright").read_text()
+
+
+def test_the_debug_symbols_give_the_source_lines_of_the_stripped_programs(host):
+    host(f"{INSTALL} ./current.deb ./symbols.ddeb")
+    for program, source in (("meridian-edge", "edge"), ("meridian-gtm", "gtm"), ("meridianctl", "ctl")):
+        headers = host(f"readelf --wide --sections --notes --debug-dump=no-follow-links /usr/bin/{program}")
+        assert ".debug_info" not in headers
+        symbols = "/usr/lib/debug/.build-id/{}/{}.debug".format(*re.search(r"Build ID: (..)(\w+)", headers).groups())
+        address = host(f"nm {symbols} | grep ' main$'").split()[0]
+        assert re.search(rf"\b{source}/main\.c:\d+", host(f"addr2line -ie /usr/bin/{program} {address}"))
+
+
+def test_from_the_first_installation_to_the_purge(host):
+    host(f"mkdir /etc/meridian; echo '# provisioned' >/etc/meridian/edge.yaml; {INSTALL} ./current.deb")
+    assert host("cat /etc/meridian/edge.yaml; dpkg --verify meridian") == "# provisioned"
+    assert host(f"stat -c %U:%G:%a {FILES}").split() == ["root:meridian-edge:640", "root:meridian-gtm:640",
+                                                         "root:root:644", "root:root:644"]
+    host("meridian-gtm --check /etc/meridian/gtm.yaml")
+    before = host(f"{EDIT}; {SNAPSHOT}")
+    for command in (f"{INSTALL} ./next.deb", "apt-get remove -y meridian", f"{INSTALL} ./current.deb"):
+        host(command)
+        assert host(SNAPSHOT) == before, command
+    host("apt-get purge -y meridian")
+    assert host(LEFTOVERS) == ""
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_unattended_upgrades_from_a_release_and_a_rollback_keep_the_configuration(host, packages, change):
+    host(f"dpkg --install released.deb; {CHANGES[change]}")
+    before = host(SNAPSHOT)
+    steps = [("", "current.deb"), ("", "next.deb")]
+    if change != "deleted":  # the released package installs missing files again
+        steps.append(("--allow-downgrades", "released.deb"))
+    for option, name in steps:
+        host(f"{INSTALL} {option} ./{name}")
+        assert host("dpkg-query -Wf '${db:Status-Status} ${Version}' meridian") == "installed " + field(packages / name, "Version")
+        assert host(SNAPSHOT) == before, name
+    host("dpkg --install current.deb; dpkg --purge meridian")
+    assert host(LEFTOVERS) == ""
