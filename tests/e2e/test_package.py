@@ -111,6 +111,7 @@ def test_the_debug_symbols_give_the_source_lines_of_the_stripped_programs(host):
         symbols = "/usr/lib/debug/.build-id/{}/{}.debug".format(*re.search(r"Build ID: (..)(\w+)", headers).groups())
         address = host(f"nm {symbols} | grep ' main$'").split()[0]
         assert re.search(rf"\b{source}/main\.c:\d+", host(f"addr2line -ie /usr/bin/{program} {address}"))
+    assert "Removing meridian-dbgsym" in host(f"{INSTALL} ./next.deb")
 
 
 def test_from_the_first_installation_to_the_purge(host):
@@ -132,11 +133,11 @@ def test_unattended_upgrades_from_a_release_and_a_rollback_keep_the_configuratio
     host(f"dpkg --install released.deb; {CHANGES[change]}")
     before = host(SNAPSHOT)
     steps = [("", "current.deb"), ("", "next.deb")]
-    if change != "deleted":  # the released package installs missing files again
-        steps.append(("--allow-downgrades", "released.deb"))
+    if change == "edited":
+        steps += [("--allow-downgrades", "released.deb"), ("", "current.deb")]
     for option, name in steps:
         host(f"{INSTALL} {option} ./{name}")
         assert host("dpkg-query -Wf '${db:Status-Status} ${Version}' meridian") == "installed " + field(packages / name, "Version")
         assert host(SNAPSHOT) == before, name
-    host("dpkg --install current.deb; dpkg --purge meridian")
+    host("dpkg --purge meridian")
     assert host(LEFTOVERS) == ""
