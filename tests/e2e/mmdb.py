@@ -32,19 +32,24 @@ def _encode(value: object) -> bytes:
     return _field(15, 4, struct.pack(">f", value)) if isinstance(value, Float) else _field(3, 8, struct.pack(">d", value))
 
 
-def write_mmdb(path: pathlib.Path, records: dict[str, dict]) -> None:
-    """`records`: by network. The networks must not overlap."""
-    nodes, data = [[None, None]], b""
+def write_mmdb(path: pathlib.Path, records: dict[str, dict[str, object]]) -> None:
+    """`records`: by network. A network must come after those that contain it."""
+    nodes: list[list[int | None]] = [[None, None]]  # a child is a node's index, or -1 minus a record's offset
+    offsets: dict[int, int] = {}  # by the record's identity, so that networks can share a record
+    data = b""
     for text, record in records.items():
         network, node = ipaddress.IPv4Network(text), nodes[0]
         *bits, last = map(int, f"{int(network.network_address):032b}"[:network.prefixlen])
         for bit in bits:
-            if node[bit] is None:
-                node[bit] = len(nodes)
-                nodes.append([None, None])
-            node = nodes[node[bit]]
-        node[last] = -1 - len(data)
-        data += _encode(record)
+            child = node[bit]
+            if child is None or child < 0:
+                nodes.append([child, child])
+                node[bit] = child = len(nodes) - 1
+            node = nodes[child]
+        if id(record) not in offsets:
+            offsets[id(record)] = len(data)
+            data += _encode(record)
+        node[last] = -1 - offsets[id(record)]
 
     def pointer(child: int | None) -> bytes:
         return (len(nodes) if child is None else child if child > 0 else len(nodes) + 15 - child).to_bytes(3, "big")
