@@ -2,8 +2,7 @@
  *
  * count_malloc: put before a program by LD_PRELOAD, it counts what that and its children ask of the
  * heap, in a file that is mapped by all of them. It calls glibc's allocator by its own names, which
- * needs no look-up and so works from the first call on. tests/bench/per_request.py builds and reads
- * it.
+ * needs no look-up and so works from the first call on. `tests/bench/run --allocations` reads it.
  */
 #include <errno.h>
 #include <fcntl.h>

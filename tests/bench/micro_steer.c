@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the referee cannot show, as its GTM has no edges: a choice when much is measured and a
+ * What the driver cannot show, as its GTM has no edges: a choice when much is measured and a
  * region spills, and what the control thread needs for the next map. From the repository's root.
  */
 #include <stdio.h>

@@ -5,7 +5,9 @@ import pathlib
 import random
 import statistics
 from collections.abc import Callable, Iterable
+from typing import TypeVar
 
+T = TypeVar("T")
 MIN_ROUNDS = 6  # with fewer, even the whole range is not a 95% interval
 
 
@@ -14,9 +16,9 @@ def cpu_ns(pids: Iterable[int]) -> int:
     return sum(int(task.read_text().split()[0]) for pid in pids for task in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat"))
 
 
-def run_rounds(measurements: dict[str, Callable[[], float]], rounds: int) -> dict[str, list[float]]:
+def run_rounds(measurements: dict[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
     """Calls each measurement once per round, in random order, so that none always follows the same one."""
-    results: dict[str, list[float]] = {name: [] for name in measurements}
+    results: dict[str, list[T]] = {name: [] for name in measurements}
     rng = random.Random(1)
     for _ in range(rounds):
         for name in rng.sample(list(measurements), len(measurements)):
