@@ -11,8 +11,10 @@ import pytest
 from load import Load, LoadH2, tls_context
 from origin import plain
 from program import Program
+from quic_edge import QuicEdge
 from test_change import DnsOverTcp, DnsOverUdp
-from versions import CURRENT, ReleasedCluster, is_hit
+from test_http3_lifecycle import upgrade_during_transfers
+from versions import CURRENT, RELEASED, ReleasedCluster, is_hit, only_if, since
 from wait import until
 
 
@@ -92,3 +94,12 @@ def test_no_request_is_lost(cluster, upgrade, order):
         cluster.settle()
         cluster.wait_for_disk(edge, 1)
         assert is_hit(cluster.get(edge, "/cached/page"))
+
+
+@only_if(since("0.2.0"))
+def test_the_new_edge_forwards_quic_packets_to_the_released_one(tmp_path):
+    edge = QuicEdge(tmp_path, workers=2, timeouts={"drain": "2m"})
+    RELEASED.assign(edge.program)
+    with edge:
+        CURRENT.assign(edge.program)
+        upgrade_during_transfers(edge)

@@ -10,11 +10,12 @@ import yaml
 
 from ports import free_port
 from program import NotReady
-from versions import CTL, CURRENT, EDGE, GTM, RELEASED, ReleasedCluster, Version, stop
+from versions import CTL, CURRENT, EDGE, GTM, RELEASED, ReleasedCluster, Version, since, stop
 
 USAGE = 64
 ARGUMENTS = {"DURATION": "1s", "TIME": "1s", "N": "1", "PERCENT": "50", "KEY": "1", "PREFIX": "192.0.2.0/24",
-             "URL": "//www.example/", "SERVER": "127.0.0.1:1", "COMMAND": "status", "WORD...": "status"}
+             "URL": "//www.example/", "SERVER": "127.0.0.1:1", "COMMAND": "status", "WORD...": "status",
+             "GTM": "127.0.0.1:1", "IP": "127.0.0.1", "TTL": "60", "ID": "0" * 12}
 
 
 @functools.cache
@@ -41,7 +42,10 @@ def exit_code(version: Version, line: str, tmp_path) -> int:
     folder = tmp_path / version.name
     folder.mkdir(exist_ok=True)
     values = ARGUMENTS | {"FILE": folder / "file", "FOLDER": folder / "folder", "DIRECTORY": folder / "folder",
-                          "ADDRESS": f"unix:{folder}/none"}
+                          "DIR": folder / "none", "TOKEN": f"@{folder}/none", "ADDRESS": f"unix:{folder}/none"}
+    line = re.sub(r"(--etcd|--url) URL", r"\1 https://127.0.0.1:1/", line.replace("--resolver ADDRESS", "--resolver IP"))
+    if line == "join GTM":  # it needs a token, and must leave the host's /etc and services alone
+        line += " --token TOKEN --directory DIRECTORY --no-start"
     words = [values.get(word, word.lower()) for word in line.split()]
     return version.run(CTL, *words, MERIDIAN_ADMIN=values["ADDRESS"]).returncode
 
@@ -50,7 +54,7 @@ def test_every_subcommand_accepts_its_options(tmp_path):
     lines = [line for usage in manual_entries("COMMANDS") for line in expand(usage)]
     lines += [f"status {option}" for entry in manual_entries("OPTIONS") for option in entry.split(", ")
               if not option.endswith("FILE")]
-    assert len(lines) >= 90
+    assert len(lines) >= (130 if since("0.2.0") else 90)
     released = {line: exit_code(RELEASED, line, tmp_path) for line in lines}
     assert [line for line, code in released.items() if code == USAGE] == []
     assert {line: exit_code(CURRENT, line, tmp_path) for line in lines} == released
@@ -77,6 +81,12 @@ def test_daemon_options_and_exit_codes(cluster, program, tmp_path):
     cases = [(["--check", member.path], 0), (["--reload", member.path], 0), (["--print-config-help"], 0),
              (["--version"], 0), (["--help"], 0), (["-h"], 0), (["--lost"], USAGE), ([], USAGE),
              (["--check", tmp_path / "invalid.yaml"], 78), (["--ready-fd", "1", tmp_path / "invalid.yaml"], 78)]
+    if program == EDGE and since("0.2.0"):
+        cases += [(["--check", "--from", "127.0.0.1:8080", "--to", ":8000"], 0), (["--from", "127.0.0.1:8080"], USAGE),
+                  (["--print-config", "--from", "www.meridian.example", "--to", ":8000", "--user", "nobody",
+                    "--state-directory", tmp_path / "state", "--agree-to-terms", "--acme-contact", "ana@meridian.example",
+                    "--acme-directory", "https://127.0.0.1:1/", "--acme-directory-ca", cluster.authority.ca,
+                    "--acme-roots", cluster.authority.ca, "--acme-http-port", "8080"], 0)]
     options = set(re.findall(r"--[a-z-]+", RELEASED.run(program, "--help").stdout))
     assert len(options) >= 5 and options <= {word for words, _ in cases for word in words}
     CURRENT.start(member)
@@ -124,6 +134,8 @@ def test_connection_options_and_their_environment_variables(cluster, tmp_path):
     common = {"admin": f"https://{address}", "ca": str(cluster.authority.ca)}
     cases = [(common, 77), (common | {"token-file": str(token)}, 0), (common | client, 0),
              (common | client | {"at": edge.name}, 0), (common | client | {"at": "no-such-member"}, 69)]
+    if since("0.2.0"):
+        cases.append((common | {"operator-key": str(cluster.keys / "operator.key")}, 0))
     assert {name for options, _ in cases for name in options} == set(variables)
     for options, code in cases:
         done = CURRENT.run(CTL, "audit", *(f"--{name}={value}" for name, value in options.items()))

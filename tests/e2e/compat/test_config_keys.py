@@ -1,23 +1,37 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every released configuration key still exists, with its type, choices and range, and is required only if it was.
+"""Every released configuration key still exists, with its type, choices, range and default, and is required only
+if it was.
 
 Both versions print their reference from the tables that their parser uses. The comparison reads the structure of that
 Markdown: table rows, links, code spans and numbers. Headings and the words for types may change."""
 import collections
 import dataclasses
 import functools
+import math
 import re
 
 import pytest
 
-from versions import CTL, CURRENT, EDGE, GTM, RELEASED, Version
+from versions import CTL, CURRENT, EDGE, GTM, RELEASED, Version, only_if, since
 
-MIN_KEYS = {EDGE: 600, GTM: 200, CTL: 50}
+MIN_KEYS = {EDGE: 600, GTM: 200, "drill": 50} | ({"rollout": 10} if since("0.2.0") else {})
 LINK = r"\[`.+`\]\(#(.*?)\)"
 QUANTITY = r"(?<![\w.])(-?\d[\d.]*(?:e\+\d+)?)(ms|[smhd]|[KMGT]iB|B|/s)?"
 OR_AUTO = "as released or auto"
 UNITS = {"s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000,
          "KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
+# The old and new values of the keys under "Changed defaults" in the changelog. "" is derived from other settings.
+CHANGED_IN_0_2_0 = {
+    EDGE: {"workers": ("0", "auto"),
+           "pools.discover.min_servers": ("1", "0"),
+           "services.routes.cache.set_cookie": ("explicit", "refuse"),
+           "services.routes.max_body": ("0", ""),
+           "limits.request_head": ("16KiB", "32KiB"),
+           "limits.request_fields": ("100", "1000"),
+           "limits.response_head": ("16KiB", "32KiB")},
+    GTM: {"dns.workers": ("0", "auto")},
+    "drill": {"objectives.recovered_within": ("5m", "")},
+}
 
 
 @dataclasses.dataclass
@@ -26,11 +40,13 @@ class Key:
     choices: set[str]
     limits: list[float]  # minimum and maximum, or empty
     default: str
+    names: set[str]  # the standard and the former one
+    description: str
 
 
 @functools.cache
 def reference(version: Version, program: str) -> str:
-    done = version.run(program, *(["drill", "reference"] if program == CTL else ["--print-config-help"]))
+    done = version.run(*([program, "--print-config-help"] if program in (EDGE, GTM) else [CTL, program, "reference"]))
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -47,14 +63,16 @@ def parse(text: str) -> dict[str, Key]:
             or_auto = re.search(r"(\S+ to \S+), or `auto`", meaning)
             if value == "string" and or_auto:
                 value = f"{OR_AUTO}, {or_auto[1]}"
+            names = set(re.findall(r"`\w+`", name))
             if former := re.search(r"Former name: (`\w+`)", meaning):
                 name = former[1]
+                names.add(name)
             path = prefix + (name.strip("`") if name.startswith("`") else "(value)")
             link = re.search(LINK, value)
             value = re.sub(LINK, "section", value)
             words = re.sub(r"`.+`", "choice", value)
             limits = [float(number) * UNITS.get(unit, 1) for number, unit in re.findall(QUANTITY, words)]
-            yield path, Key(words.split(",")[0], set(re.findall(r"`(.+?)`", value)), limits, default)
+            yield path, Key(words.split(",")[0], set(re.findall(r"`(.+?)`", value)), limits, default, names, meaning)
             if link:
                 yield from walk(link[1], path + ".")
     return dict(walk(next(iter(tables)), ""))
@@ -70,7 +88,7 @@ def breaks(released: dict[str, Key], current: dict[str, Key]) -> set[str]:
     required = collections.Counter(new.default for old, new in pairs.values() if old.default == "required")
     required = required.most_common(1)[0][0]
     for path, (old, new) in pairs.items():
-        found |= {f"{path}: {choice} removed" for choice in old.choices - new.choices}
+        found |= {f"{path}: {choice} removed" for choice in (old.choices - new.choices) | (old.names - new.names)}
         if new.type not in (OR_AUTO, types[old.type].most_common(1)[0][0]):
             found.add(f"{path}: type changed")
         if new.limits and not (old.limits and new.limits[0] <= old.limits[0] and old.limits[1] <= new.limits[1]):
@@ -88,24 +106,82 @@ def test_every_key_accepts_its_released_values(program):
     released = parse(reference(RELEASED, program))
     assert len(released) >= MIN_KEYS[program]
     assert sum(len(key.limits) == 2 for key in released.values()) >= MIN_KEYS[program] / 5
-    assert sum(len(key.choices) for key in released.values()) >= MIN_KEYS[program] / 5
+    assert sum(len(key.choices) for key in released.values()) >= MIN_KEYS[program] / 5 or program == "rollout"
     assert breaks(released, parse(reference(CURRENT, program))) == set()
 
 
-@pytest.mark.parametrize("old, new, expected", [
+EDITS_OF_THE_RELEASE = [
+    ("Former name: `state_folder`.", "", {"state_folder: removed"}),
+    ("| `state_directory` |", "| `state_path` |", {"state_folder: `state_directory` removed"}),
+    ("| `state_directory` | path |  |", "| `state_directory` | path | required |", {"state_folder: now required"}),
+    ("| `state_directory` | path |", "| `state_directory` | boolean |", {"state_folder: type changed"}),
+    ("integer", "whole number", set()),
+] if since("0.2.0") else [
     ("| `state_folder` |", "| `state_directory` |", {"state_folder: removed"}),
     ("| `state_folder` | path |  |", "| `state_folder` | path | required |", {"state_folder: now required"}),
     ("| `state_folder` | path |", "| `state_folder` | yes or no |", {"state_folder: type changed"}),
+    ("whole number", "integer", set()),
+]
+
+
+@pytest.mark.parametrize("old, new, expected", [
+    *EDITS_OF_THE_RELEASE,
     ("`info`, `debug` |", "`info` |", {"log.level: debug removed"}),
     ("64MiB to 64TiB", "1GiB to 64TiB", {"stores.disk.size: range narrowed"}),
     ("64MiB to 64TiB", "512KiB to 128TiB", set()),
-    ("whole number", "integer", set()),
     ("| required |", "| mandatory |", set()),
 ])
 def test_breaks_are_detected_and_rewording_is_not(old, new, expected):
     text = reference(RELEASED, EDGE)
     assert old in text
     assert breaks(parse(text), parse(text.replace(old, new))) == expected
+
+
+def default_of(key: Key) -> str:
+    """The default column, without its markup. Release 0.1.0 states the gossip timings in the description."""
+    if presets := re.search(r"\(`lan`: (.+), `wan`: (.+)\)", key.description):
+        lan, wan = (math.prod(map(int, re.findall(r"\d+", product))) for product in presets.groups())
+        return str(wan) if lan == wan else f"{wan} (wan), {lan} (lan)"
+    return key.default.replace("`", "")
+
+
+def in_base_units(text: str) -> str:
+    return re.sub(r"\b(\d+)(ms|[smhd]|[KMGT]iB|B)\b", lambda match: str(int(match[1]) * UNITS.get(match[2], 1)), text)
+
+
+def described_default(key: Key) -> str:
+    """Lists and derived values have their default in a sentence. Only its code spans and numbers count."""
+    sentences = [sentence for sentence in key.description.split(". ") if "default" in sentence and not key.default]
+    return " ".join(sorted(re.findall(r"`.+?`|\d+\w*", " ".join(sentences))))
+
+
+def changed_defaults(released: str, current: str, read=default_of) -> dict[str, tuple[str, str]]:
+    keys = parse(current)
+    pairs = {path: (read(old), read(keys[path])) for path, old in parse(released).items() if old.default != "required"}
+    return {path: (old, new) for path, (old, new) in pairs.items() if in_base_units(old) != in_base_units(new)}
+
+
+@pytest.mark.parametrize("program", MIN_KEYS)
+def test_only_the_defaults_in_the_changelog_have_changed(program):
+    released, current = reference(RELEASED, program), reference(CURRENT, program)
+    assert sum(key.default.startswith("`") for key in parse(released).values()) >= MIN_KEYS[program] / 3
+    assert changed_defaults(released, current) == ({} if since("0.2.0") else CHANGED_IN_0_2_0[program])
+    if since("0.2.0"):  # which reworded every description
+        assert changed_defaults(released, current, described_default) == {}
+
+
+@pytest.mark.parametrize("new, expected", [
+    ("`20GiB`", {"stores.disk.size": ("10GiB", "20GiB")}), ("", {"stores.disk.size": ("10GiB", "")}), ("`10240MiB`", {})])
+def test_a_changed_default_is_detected_and_another_unit_is_not(new, expected):
+    text = reference(RELEASED, EDGE)
+    assert changed_defaults(text, text.replace("64TiB | `10GiB` |", f"64TiB | {new} |")) == expected
+
+
+@only_if(since("0.2.0"))
+def test_a_changed_default_in_a_description_is_detected():
+    text = reference(RELEASED, GTM)
+    assert changed_defaults(text, text.replace("is 200 to 499", "is 200 to 399"), described_default) == {
+        "dns.zones.steer.probe.statuses": ("200 499", "200 399")}
 
 
 def variables(text: str) -> set[str]:

@@ -2,18 +2,22 @@
 """Every admin route, metric series and JSON field of a running released cluster exists in a current one.
 
 The two clusters have the same configuration and history. An item is a tuple that starts with where it was seen."""
+import base64
 import concurrent.futures
 import json
+import os
 import re
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from clients import dig
-from cluster import CLIENTS, WWW
+from cluster import CLIENTS, WWW, ZONE_NAME
+from issuer import Issuer
+from name_server import NameServer
 from origin import plain
 from ports import free_port
-from versions import CURRENT, RELEASED, ReleasedCluster, Version, admin, admin_json
+from versions import CURRENT, RELEASED, ReleasedCluster, Version, admin, admin_json, since
 from wait import until
 
 PAGES = {"eu-west-1": ["/status", "/pools", "/drain", "/purge?number=1", "/certificates", "/config", "/keyring",
@@ -22,6 +26,12 @@ PAGES = {"eu-west-1": ["/status", "/pools", "/drain", "/purge?number=1", "/certi
                    f"/drill/sight?name={WWW}", "/drill/plan?fault=kill&region=eu-west", "/config", "/overview"]}
 COMMANDS = ["status", "top --count 1", f"explain {WWW} --client {CLIENTS['eu-west']}", "override", "drain list",
             "pool list", "drill list", "config show", "config check", "config diff", "audit", "dnssec", "keyring"]
+GTM_COMMANDS = []
+if since("0.2.0"):
+    PAGES["eu-west-1"] += ["/rollout", "/rollout/health", "/drill/settings", "/config?standard_names=1"]
+    PAGES["gtm-1"] += ["/rollout?history=1", "/tokens", "/zones", f"/records?zone={ZONE_NAME}", "/drill/settings",
+                       f"/explain?name={WWW}&resolver=193.1.0.1"]
+    GTM_COMMANDS += ["rollout status", "rollout history", "token list", "zone status", f"record list {ZONE_NAME}"]
 # Below these paths, keys are data or depend on timing.
 VARIABLE = re.compile(r"\.(events\[\]\.(fields\.|times)|sources\.|warnings\[|errors\.|steering\.events\[|visits\.\w+\.regions\.)")
 JSON_TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number"}
@@ -40,7 +50,7 @@ def fields(value: object, path: str = "") -> set[tuple[str, str]]:
 def series(text: str) -> set[tuple]:
     """Each sample name with its type, and with each of its labels and values."""
     return {(sample.name, *item) for family in text_string_to_metric_families(text) for sample in family.samples
-            for item in [("type", family.type), *((label, "" if label == "version" else value)
+            for item in [("type", family.type), *((label, "" if label in ("version", "commit", "address") else value)
                                                   for label, value in sample.labels.items())]}
 
 
@@ -73,10 +83,51 @@ class Site(ReleasedCluster):
                   "settle": "100ms", "retry": "1h", "certificates": [{"name": "web", "hosts": [f"acme.{WWW}"]}]})
         self.edge.config["listeners"][1]["tls"]["certificates"].append({"acme": "web"})
         self.origins["eu-west-origin-1"].answers["/cached/page"] = plain("page", Cache_Control="max-age=3600")
+        self.resolver = NameServer(ttl=3600)
+        if since("0.2.0"):
+            self.enable_features_of_0_2_0()
+
+    def enable_features_of_0_2_0(self) -> None:
+        self.edge.config["listeners"][1]["http3"] = True
+        for member in self.programs:
+            member.config["rollout"] = {}
+        issuer = Issuer(self.keys)
+        issuer.install(self.gtm.folder / "identity")
+        issuer.certify(self.edge.folder / "identity", 86400)
+        self.resolver.records["lb.cloud.test", "A"] = ["192.0.2.7"]
+        with open(self.folder / "zone", "a") as zone:
+            zone.write("@ IN ALIAS lb.cloud.test.\n")
+        port = int(self.origins["eu-west-origin-1"].address.split(":")[1])  # only the first endpoint listens
+        self.gtm.config["dns"]["zones"][0]["steer"].append({
+            "name": f"db.{ZONE_NAME}", "endpoints": {"us-east": ["127.0.0.1", "127.0.0.2"]},
+            "probe": {"scheme": "tcp", "port": port}})
+        secret = self.folder / "tsig.key"
+        secret.touch(0o600)
+        secret.write_bytes(base64.b64encode(os.urandom(32)))
+        # AF_XDP has its metrics also while it falls back to sockets, and replication while the peer is down.
+        self.gtm.config["dns"].update(resolvers=[self.resolver.address], xdp={"interfaces": ["absent0"]},
+                                      keys=[{"name": "gtms", "secret": str(secret)}])
+        self.gtm.config["dns"]["zones"][0]["update"] = {"replication_key": "gtms", "gtms": [
+            {"name": self.gtm.name, "address": self.dns(self.gtm.name)},
+            {"name": "gtm-2", "address": f"127.0.0.1:{free_port()}"}]}
+
+    def use_features_of_0_2_0(self) -> None:
+        directory = self.folder / "cluster"
+        directory.mkdir()
+        (directory / "edge.yaml").write_text("limits: {request_header_count: 500}\n")
+        (directory / "gtm.yaml").write_text("dns: {nsid: compat}\n")
+        for line in ("rollout plan DIR", "rollout apply DIR --wait --stage-wait 0s --force --message first",
+                     "token create --role edge --region eu-west", f"record add new.{ZONE_NAME} A 192.0.2.1",
+                     f"record delete mail.{ZONE_NAME} AAAA", f"zone promote {ZONE_NAME}"):
+            words = [directory if word == "DIR" else word for word in line.split()]
+            self.outputs[line] = self.version.json(self.gtm, *words, "--operator-key", self.keys / "operator.key")
+        until(lambda: self.metric(self.gtm.name, "meridian_gtm_address_down"), "the second endpoint is down", 60, 0.2)
 
     def play(self) -> None:
         self.start().settle()
         self.outputs = {"drill run": self.run_drill(self.version)}
+        if since("0.2.0"):
+            self.use_features_of_0_2_0()
         self.make_traffic()
         for member, line in ((self.edge, "purge --tag news --wait"), (self.edge, "pool add spare 127.0.0.1:1"),
                              (self.edge, "drain origin spare 127.0.0.1:1 --for 1h --reason disk"),
@@ -86,7 +137,9 @@ class Site(ReleasedCluster):
 
     def make_traffic(self) -> None:
         """Some fields are null unless there was traffic in the last seconds."""
-        self.get(self.edge, "/cached/page")
+        until(lambda: self.get(self.edge, "/cached/page") and all(
+            admin_json(member, "/overview")["regions"]["eu-west"]["latency_us"] for member in (self.edge, self.gtm)),
+            "the overview shows the traffic", 60, 0.2)
         dig(self.dns(self.gtm.name), WWW, "A", "+tcp", subnet=CLIENTS["eu-west"])
 
     def json_fields(self) -> set[tuple]:
@@ -94,7 +147,9 @@ class Site(ReleasedCluster):
         members = self.edges | self.gtms
         values = self.outputs | {f"{name} {page}": admin_json(members[name], page)
                                  for name, pages in PAGES.items() for page in pages}
-        values |= {line: self.version.json(self.edge, *line.split()) for line in COMMANDS}
+        for line in COMMANDS + GTM_COMMANDS:
+            self.get(self.edge, "/cached/page")
+            values[line] = self.version.json(self.edge if line in COMMANDS else self.gtm, *line.split())
         values["access log"] = json.loads(until((self.folder / "access.log").read_text, "a line").splitlines()[0])
         values["log"] = next(json.loads(line) for line in self.edge.log().splitlines() if '"edge.phase"' in line)
         # The drill runs once, and which of its measurements are null depends on timing.
@@ -115,9 +170,10 @@ def sites(tmp_path_factory):
     finally:
         for site in sites:
             site.stop()
+            site.resolver.stop()
 
 
-def assert_all_appear(expected: set[tuple], observe, deadline_s: float = 20) -> None:
+def assert_all_appear(expected: set[tuple], observe, deadline_s: float = 60) -> None:
     """Some items appear only after the next gossip round or timer."""
     missing = set(expected)
 
@@ -132,7 +188,8 @@ def assert_all_appear(expected: set[tuple], observe, deadline_s: float = 20) -> 
 def test_every_metric_keeps_its_type_and_labels(sites):
     released, current = sites
     expected = released.metrics()
-    documented = set(re.findall(r"^\| `(\w+)` \|", (RELEASED.source / "docs/reference/metrics.md").read_text(), re.M))
+    page = (RELEASED.source / "docs/reference/metrics.md").read_text()
+    documented = set(re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) ", page, re.M))
     assert len(documented) >= 200
     assert documented - {name.removesuffix("_bucket") for _, name, _, _ in expected} == set()
     assert_all_appear(expected, current.metrics)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Released and current edges, GTMs and meridianctl work in one cluster. Most tests run once in each direction."""
 import dataclasses
+import re
 
 import pytest
 
@@ -8,7 +9,7 @@ from cluster import CLIENTS, WWW
 from origin import plain
 from ports import free_port
 from program import Program
-from versions import CURRENT, RELEASED, ReleasedCluster, Version, is_hit
+from versions import CURRENT, EDGE, RELEASED, ReleasedCluster, Version, is_hit, only_if, since
 from wait import until
 
 
@@ -54,6 +55,37 @@ def test_all_members_see_each_other_and_steer_alike(cluster):
     cluster.settle()
     for member in cluster.programs:
         assert set(cluster.members_seen_by(member)) == {each.name for each in cluster.programs}
+
+
+def test_released_members_can_be_told_from_current_ones(cluster):
+    old, new = cluster.settle().sides
+    builds = {member.name: side.version.run(EDGE, "--version").stdout.split()[1]
+              for side in (old, new) for member in (side.edge, side.gtm)}
+    assert builds[old.edge.name] != builds[new.edge.name]
+    for side in (old, new):
+        table = CURRENT.ctl(side.gtm, "status", "--all")
+        for name, build in builds.items():
+            assert re.search(rf"^{name} .* {re.escape(build)}( |$)", table, re.M), table
+    seen = cluster.members_seen_by(new.gtm)
+    assert {name for name in seen if "commit" in seen[name]} == {new.edge.name, new.gtm.name}
+
+
+@only_if(since("0.2.0"))
+def test_both_versions_measure_and_share_the_latency_between_regions(cluster):
+    for side in cluster.settle().sides:
+        until(lambda: all(cluster.members_seen_by(side.gtm)[name]["region_rtt_ms"] for name in cluster.edges),
+              f"{side.gtm.name} has the measurements of both edges", 90, 0.3)
+
+
+@only_if(since("0.2.0"))
+def test_a_signed_change_passes_through_the_other_edge(cluster, sides):
+    """Without an operator key, only a GTM forwards a drain."""
+    one, other = sides
+    key, command = cluster.folder / f"{one.version}.key", ["undrain", "edge", other.edge.name]
+    one.version.ctl(one.edge, "cluster", "operator", cluster.keys, "--name", "alice", "--out", key)
+    other.version.ctl(one.edge, *command, status=77)
+    other.version.ctl(one.edge, *command, "--operator-key", key)
+    assert "operator alice" in one.version.json(other.edge, "audit")["changes"][-1]["who"]
 
 
 def test_failed_origins_cause_failover_and_rescue(cluster, sides):
@@ -103,7 +135,8 @@ def test_a_gtm_drains_the_other_edge(cluster, sides):
 
 def test_meridianctl_operates_the_other_daemons(cluster, sides):
     one, other = sides
-    common = [("status", other.region), ("status --all" if one.version is CURRENT else "status", other.edge.name),
+    has_all = one.version is CURRENT or since("0.2.0")
+    common = [("status", other.region), ("status --all" if has_all else "status", other.edge.name),
               ("top --count 1", other.region), ("events --all", other.gtm.name),
               (f"explain {WWW} --client {CLIENTS[one.region]}", one.region), ("config show", "keyring"),
               ("config check", ""), ("config diff", ""), ("config apply", ""), ("audit", "/config/apply"),

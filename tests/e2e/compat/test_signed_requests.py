@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""With an operator key, meridianctl does on released members what it does without one, and no more."""
+"""With an operator key, meridianctl does on members of release 0.1.0 what it does without one, and no more."""
 import pytest
 
 from operator_keys import OperatorKey

@@ -1,15 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The current GTM opens the files of a released GTM: DNSSEC keys, signatures and transferred zones."""
+"""The current GTM opens the files of a released GTM: DNSSEC keys, signatures, the list of signed zones, transferred
+zones, update journals, ALIAS targets and probe results. Both versions replicate dynamic updates to each other."""
+import socket
+
 import dns.dnssec
 import dns.name
 import dns.rdatatype
 import pytest
 
 from clients import dig
+from name_server import NameServer
 from name_site import TEXT, ZONE, NameSite
+from ports import free_port
 from primary import Primary
+from program import NotReady
 from signed_site import SignedSite, ask
-from versions import CURRENT, RELEASED, Version, stop
+from update_site import UpdateSite, full, rcode
+from versions import CURRENT, RELEASED, Version, each_direction, only_if, since, stop
 from wait import until
 
 QUESTIONS = [(ZONE, "DNSKEY"), (ZONE, "SOA"), (f"www.{ZONE}", "A"), (f"missing.{ZONE}", "A")]
@@ -68,3 +75,97 @@ def test_a_transferred_zone_is_served_while_its_primary_is_down(tmp_path):
     CURRENT.start(site.gtm)
     assert addresses() == ["192.0.2.99"]
     stop(site.gtm)
+
+
+@only_if(since("0.2.0"))
+def test_a_zone_that_was_signed_is_not_served_unsigned(tmp_path):
+    with UpdateSite(tmp_path) as site:
+        gtm, = site.sign().gtms
+        stop(RELEASED.start(gtm))
+        del gtm.zone["dnssec"]
+        with pytest.raises(NotReady, match="allow_unsigned"):
+            CURRENT.start(gtm)
+
+
+@only_if(since("0.2.0"))
+@each_direction
+def test_an_update_journal_is_replayed_and_continued(tmp_path, one, other):
+    with UpdateSite(tmp_path) as site:
+        gtm = one.start(site.sign().gtms[0])
+        gtm.add("kept", "TXT", "text", ttl=77)
+        gtm.add("deleted", "A", "192.0.2.1")
+        gtm.delete("deleted")
+        gtm.delete("mail", "A", "192.0.2.25")  # a record of the zone file
+        serial = gtm.serial()
+        gtm.kill()
+
+        other.start(gtm)
+        assert gtm.serial() >= serial
+        assert ask(gtm.port, full("kept"), "TXT").answer[0].to_text() == f'{full("kept")} 77 IN TXT "text"'
+        assert (gtm.records("deleted"), gtm.records("mail")) == ([], ["192.0.2.26"])
+        gtm.add("appended", "A", "192.0.2.2")
+        stop(gtm)
+
+        one.start(gtm)
+        assert gtm.records("kept", "TXT") and gtm.records("appended")
+
+
+@only_if(since("0.2.0"))
+@each_direction
+def test_updates_are_replicated_and_a_promotion_is_kept(tmp_path, one, other):
+    with UpdateSite(tmp_path, 2) as site:
+        first, second = site.gtms
+        one.start(first)
+        for batch in range(3):  # more than one transfer message
+            message = site.message()
+            for number in range(150):
+                message.add(full(f"n{batch}-{number}"), 60, "TXT", "x" * 200)
+            assert rcode(first.send(message)) == "NOERROR"
+        other.start(second)
+        until(lambda: second.records("n2-149", "TXT"), "the follower catches up")
+        second.add("forwarded", "A", "192.0.2.1")
+        assert first.records("forwarded") == second.records("forwarded") == ["192.0.2.1"]
+        other.ctl(first, "record", "delete", full("forwarded"), "A")
+        until(lambda: not second.records("forwarded"), "the deletion arrives")
+        one.ctl(second, "zone", "promote", ZONE)
+        until(lambda: first.replication()["role"] == "follower", "the old primary follows")
+        stop(first, second)
+
+        one.start(second)
+        assert second.replication()["role"] == "primary"
+        assert len(other.json(second, "record", "list", ZONE, "--dynamic", "--type", "TXT")["records"]) == 450
+
+
+@only_if(since("0.2.0"))
+def test_a_saved_alias_target_is_answered_while_the_resolver_is_down(tmp_path, request):
+    resolver = NameServer()
+    request.addfinalizer(resolver.stop)
+    resolver.records["lb.cloud.test", "A"] = ["192.0.2.7"]
+    with UpdateSite(tmp_path) as site:
+        gtm, = site.gtms
+        gtm.config["dns"]["resolvers"] = [resolver.address]
+        gtm.write_zone("@ ALIAS lb.cloud.test.\n")
+        RELEASED.start(gtm)
+        until(lambda: gtm.records("@"), "the target is resolved")
+        stop(gtm)
+        resolver.silent = True
+
+        CURRENT.start(gtm)
+        assert gtm.records("@") == ["192.0.2.7"]
+
+
+@only_if(since("0.2.0"))
+def test_an_address_that_passed_a_probe_leaves_dns_when_it_fails(tmp_path):
+    """The default probe removes only an address that is known to have worked."""
+    working, failing, port = "127.0.0.80", "127.0.0.82", free_port()
+    with UpdateSite(tmp_path) as site, socket.create_server((working, port)):
+        gtm, = site.gtms
+        gtm.config["regions"][0]["static_addresses"] = [working, failing]
+        gtm.zone["steer"][0].update(answers=8, https={"port": port})
+        with socket.create_server((failing, port)):
+            RELEASED.start(gtm)
+            until(lambda: gtm.metric('meridian_gtm_addresses{state="reachable"}') == 2, "both pass", 90, 0.3)
+            stop(gtm)
+
+        CURRENT.start(gtm)
+        until(lambda: gtm.records("www") == [working], "the failed address is left out", 60, 0.2)

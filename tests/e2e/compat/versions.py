@@ -9,13 +9,32 @@ import shutil
 import socket
 import subprocess
 
+import pytest
 import yaml
 
 from cluster import CLIENTS, WWW, Cluster
+from mmdb import write_mmdb
 from program import BIN, ROOT, Program, run_tool
 from wait import until
 
 EDGE, GTM, CTL = "meridian-edge", "meridian-gtm", "meridianctl"
+RELEASES = ("0.1.0", "0.2.0")
+RELEASE = os.environ.get("MERIDIAN_RELEASED_VERSION")  # the programs cannot tell: both releases print 0.1.0
+assert RELEASE in RELEASES, f"set MERIDIAN_RELEASED_VERSION to one of {RELEASES}"
+COUNTRIES = {"eu-west": "IE", "us-east": "US", "ap-southeast": "SG"}
+
+
+def since(release: str) -> bool:
+    """Whether the released programs are of this release or a later one."""
+    return RELEASES.index(RELEASE) >= RELEASES.index(release)
+
+
+def only_if(applies: bool):
+    """Hides a test from pytest unless it applies to the release. A skip would mean that the machine lacks something."""
+    def mark(test):
+        test.__test__ = applies
+        return test
+    return mark
 
 
 @dataclasses.dataclass(frozen=True)
@@ -59,6 +78,7 @@ def directory_in(variable: str, content: str) -> pathlib.Path:
 RELEASED = Version("released", directory_in("MERIDIAN_RELEASED_BIN", "programs"),
                    directory_in("MERIDIAN_RELEASED_SOURCE", "source tree"))
 CURRENT = Version("current", BIN.resolve(), ROOT)
+each_direction = pytest.mark.parametrize("one, other", [(RELEASED, CURRENT), (CURRENT, RELEASED)], ids=str)
 
 
 class ReleasedCluster(Cluster):
@@ -70,8 +90,10 @@ class ReleasedCluster(Cluster):
         run_tool(RELEASED.bin / CTL, "cluster", "init", self.keys)
         for region, count in edges.items():
             self.add_region(region, count)
+        database = folder / "countries.mmdb"  # each start and check would index the bundled one, which is slow
+        write_mmdb(database, {CLIENTS[region]: {"country": {"iso_code": code}} for region, code in COUNTRIES.items()})
         for number in range(1, gtms + 1):
-            self.add_gtm(f"gtm-{number}")
+            self.add_gtm(f"gtm-{number}").config["geography"]["database"] = str(database)
         for member in self.programs:
             member.config["state_folder"] = str(member.folder)
             member.config["admin"]["audit_log"] = str(member.folder / "audit.log")
@@ -143,7 +165,7 @@ def admin(member: Program, target: str, method: str = "GET") -> tuple[int, str]:
         connection.request(method, target)
         with connection.getresponse() as response:
             is_stream = "event-stream" in response.headers.get("Content-Type", "")
-            return response.status, "" if is_stream else response.read().decode()
+            return response.status, "" if is_stream else response.read().decode(errors="replace")
 
 
 def admin_json(member: Program, target: str) -> dict:

@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Current members take over a cluster that the release built with join tokens and rollouts, and then share it with
+released members. Release 0.1.0 has neither feature.
+
+All released members stop before a current one starts. The tests share the cluster and run in order."""
+import json
+import pathlib
+
+import pytest
+import yaml
+
+from clients import admin_get, dig
+from cluster import LONG_PING_TIMEOUTS
+from program import Program, run_tool
+from versions import CTL, CURRENT, RELEASED, Version, each_direction, stop
+from wait import until
+
+ADDRESS = {"gtm-1": "127.0.53.1", "gtm-2": "127.0.53.2", "alone": "127.0.53.3",
+           "edge-1": "127.1.0.1", "edge-2": "127.1.0.2", "edge-3": "127.1.0.3"}
+FORBIDDEN = 77
+# The edges and GTMs answer with the text that replaces MARK.
+FILES = {
+    "rollout.yaml": "wait: 0s",
+    "edge.yaml": 'listeners: [{name: http, address: "${node.address}:8080"}]',
+    "regions/eu-west/edge.yaml": "services: [{name: web, routes: [{respond: {body: MARK}}]}]",
+    "gtm.yaml": 'dns: {listen: "${node.address}:5353", zones: [{name: example.test, file: zones/main}]}',
+    "zones/main": "$TTL 60\n@ SOA ns hostmaster 1 7200 900 1209600 60\n@ NS ns\nns A 127.0.53.1\n@ TXT MARK",
+}
+
+
+def page(member: str, path: str) -> dict:
+    return json.loads(admin_get(f"{ADDRESS[member]}:9101", path))
+
+
+def members_at(member: str) -> dict[str, dict]:
+    return {seen["name"]: seen for seen in page(member, "/status")["view"]["members"]}
+
+
+def served_by(member: str) -> str:
+    if member.startswith("edge"):
+        return admin_get(f"{ADDRESS[member]}:8080", "/")
+    return "".join(dig(f"{ADDRESS[member]}:5353", "example.test", "TXT").addresses).strip('"')
+
+
+def is_kept(before: list[dict], after: list[dict]) -> bool:
+    """The current version may add fields."""
+    return all(old.items() <= new.items() for old, new in zip(before, after, strict=True))
+
+
+class Site:
+    """The CA, the bootstrap token and the operator key come from the released meridianctl."""
+
+    def __init__(self, folder: pathlib.Path):
+        self.folder, self.ca, self.members = folder, folder / "ca", {}
+        run_tool(RELEASED.bin / CTL, "cluster", "init", self.ca)
+
+    def ctl(self, version: Version, *words: object, at: str = "gtm-1") -> str:
+        return run_tool(version.bin / CTL, *words, "--admin", f"cluster://{ADDRESS[at]}",
+                        "--operator-key", self.ca / "operator.key", deadline_s=240)
+
+    def token(self, version: Version, role: str, at: str = "gtm-1") -> str:
+        region = "eu-west" if role == "edge" else "control"
+        return self.ctl(version, "token", "create", "--role", role, "--region", region, "--forget-after", "1h", at=at).strip()
+
+    def join(self, version: Version, name: str, token: str, at: str = "gtm-1", status: int = 0) -> str:
+        return run_tool(version.bin / CTL, "join", ADDRESS[at], "--token", token, "--name", name, "--address", ADDRESS[name],
+                        "--directory", self.folder / name, "--no-start", "--json", status=status, deadline_s=90)
+
+    def add(self, version: Version, name: str, token: str, at: str = "gtm-1") -> Program:
+        joined = json.loads(self.join(version, name, token, at).splitlines()[0])
+        config = yaml.safe_load(pathlib.Path(joined["file"]).read_text())
+        config["cluster"]["timing"] = LONG_PING_TIMEOUTS
+        config |= {"workers": 1} if joined["role"] == "edge" else {"dns": {"workers": 1}}
+        self.members[name] = Program(name, f"meridian-{joined['role']}", config, self.folder)
+        return version.start(self.members[name])
+
+    def directory(self, mark: str) -> pathlib.Path:
+        for name, text in FILES.items():
+            path = self.folder / "cluster" / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text.replace("MARK", mark) + "\n")
+        return self.folder / "cluster"
+
+    @property
+    def running(self) -> set[str]:
+        return {name for name, member in self.members.items() if member.alive()}
+
+    def await_revision(self, mark: str) -> None:
+        def agrees(name: str) -> bool:
+            rollouts = page(name, "/rollout")
+            live = {member["name"] for member in rollouts["members"] if member["live"] and member["managed"]}
+            return live == self.running and rollouts["latest"]["state"] == "complete" and served_by(name) == mark
+        for name in self.running:
+            until(lambda: agrees(name), f"{name} knows all members and serves {mark}", 90, 0.2)
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    site = Site(tmp_path_factory.mktemp("joined"))
+    gtm = site.add(RELEASED, "gtm-1", f"@{site.ca}/bootstrap.token")
+    for mark in ("first", "second"):
+        site.ctl(RELEASED, "rollout", "apply", site.directory(mark), "--wait", "--message", mark)
+    site.edge_token, site.gtm_token, site.revoked_token = (site.token(RELEASED, role) for role in ("edge", "gtm", "edge"))
+    site.ctl(RELEASED, "token", "revoke", site.revoked_token)
+    edge, forgotten = (site.add(RELEASED, name, site.edge_token) for name in ("edge-1", "edge-2"))
+    site.await_revision("second")
+    site.ctl(RELEASED, "rollout", "plan", site.directory("planned"), "--out", site.folder / "plan")
+    site.history = page(gtm.name, "/rollout?history=1")["history"]
+    site.tokens = json.loads(site.ctl(RELEASED, "token", "list", "--json"))["tokens"]
+    stop(edge)
+    forgotten.kill()
+    until(lambda: members_at(gtm.name)[forgotten.name]["state"] == "dead", "the GTM notices the crash", 90, 0.2)
+    site.ctl(RELEASED, "forget", forgotten.name)
+    stop(gtm)
+    return site
+
+
+@pytest.mark.parametrize("name", ["edge-1", "gtm-1"])
+def test_a_member_starts_alone_from_its_stored_revision_and_history(site, name):
+    member = CURRENT.start(site.members[name])
+    assert until(lambda: served_by(name), "it answers") == "second"
+    assert len(site.history) == 2 and is_kept(site.history, page(name, "/rollout?history=1")["history"])
+    stop(member)
+
+
+def test_an_edge_that_was_down_learns_of_a_forgotten_member(site):
+    site.members["edge-1"].start()
+    until(lambda: "edge-2" in members_at("edge-1"), "the edge lists its saved members")
+    site.members["gtm-1"].start()
+    site.await_revision("second")
+    for name in site.running:
+        until(lambda: "edge-2" not in members_at(name), f"{name} has forgotten edge-2", 60, 0.2)
+
+
+def test_a_saved_plan_is_applied(site):
+    site.ctl(CURRENT, "rollout", "apply", site.folder / "plan", "--wait")
+    site.await_revision("planned")
+
+
+def test_undo_restores_a_revision_that_only_the_release_ran(site):
+    site.ctl(CURRENT, "rollout", "undo", "--to", 1, "--wait")
+    site.await_revision("first")
+
+
+def test_tokens_keep_their_scope_and_revocation(site):
+    assert len(site.tokens) == 3 and is_kept(site.tokens, json.loads(site.ctl(CURRENT, "token", "list", "--json"))["tokens"])
+    assert "revoked" in site.join(CURRENT, "edge-3", site.revoked_token, status=FORBIDDEN)
+
+
+def test_released_members_join_and_catch_up_through_a_current_gtm(site):
+    site.add(RELEASED, "gtm-2", site.gtm_token)
+    RELEASED.start(site.members["edge-2"])
+    site.await_revision("first")
+
+
+@each_direction
+def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, other):
+    gtm_of = {CURRENT: "gtm-1", RELEASED: "gtm-2"}
+    site.ctl(one, "rollout", "apply", site.directory(one.name), "--wait", "--stage-wait", "1s", at=gtm_of[other])
+    site.await_revision(one.name)
+    site.ctl(other, "rollout", "undo", "--wait", at=gtm_of[one])
+    site.await_revision("first")
+
+    def has_no_drift() -> bool:
+        seen = members_at(gtm_of[one])
+        return all(seen[name]["config_hash"] and not seen[name].get("drift") for name in site.running)
+    until(has_no_drift, "both versions compute the same hashes", 60, 0.2)
+
+
+def test_a_current_edge_joins_through_a_released_gtm(site):
+    site.add(CURRENT, "edge-3", site.token(CURRENT, "edge"), at="gtm-2")
+    site.await_revision("first")
+
+
+def test_a_released_bootstrap_token_starts_a_current_cluster(tmp_path):
+    site = Site(tmp_path)
+    gtm = site.add(CURRENT, "alone", f"@{site.ca}/bootstrap.token", at="alone")
+    site.ctl(CURRENT, "rollout", "apply", site.directory("new"), "--wait", at=gtm.name)
+    site.await_revision("new")
+    stop(gtm)
