@@ -84,8 +84,8 @@ static void warn_of_old_members(struct cluster *cluster, const struct view *view
 	if (old && !cluster->has_warned_of_old_members)
 		LOG_WARN("cluster.services_truncated",
 			 kv_str("msg",
-				"a member runs a release that reads only `limit` services of "
-				"an edge and cannot steer the others; upgrade that member"),
+				"a member runs release 0.1.0, which reads only `limit` services "
+				"of an edge and cannot steer the others; upgrade that member"),
 			 kv_str("member", old->name), kv_str("edge", large->name),
 			 kv_uint("services", large->n_services),
 			 kv_uint("limit", FACT_MAX_SERVICES));

@@ -83,7 +83,7 @@ static void print_daemon_help(const struct program *program)
 	       "                       FILE must set admin.socket. SIGHUP reloads without it.\n"
 	       "  --ready-fd N         Write \"ready\" to file descriptor N once serving.\n"
 	       "  --print-config-help  Print the configuration reference in Markdown.\n"
-	       "  --version            Print the version.\n"
+	       "  --version            Print the version and commit.\n"
 	       "  -h, --help           Print this help.\n\n");
 	if (program->generator)
 		print_generator_help(program->generator);

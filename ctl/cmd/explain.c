@@ -79,7 +79,7 @@ static const struct command_view explanation_view = {
 	print_explanation, "the response has no explanation: is this a GTM?"
 };
 
-/* An earlier release ignores the resolver, and would explain another query. */
+/* Release 0.1.0 ignores the resolver, and would explain another query. */
 static int print_resolver_explanation(struct buf *out, const json_t *root)
 {
 	return json_object_get(root, "resolver") ? print_explanation(out, root) : err_new(-ENOENT);
@@ -87,7 +87,7 @@ static int print_resolver_explanation(struct buf *out, const json_t *root)
 
 static const struct command_view resolver_explanation_view = {
 	print_resolver_explanation,
-	"the response does not name the resolver: --resolver needs a GTM of this release or later"
+	"the response does not name the resolver: --resolver needs a GTM of release 0.2.0 or later"
 };
 
 static bool is_ip_or_prefix(const char *text, unsigned min_bits)

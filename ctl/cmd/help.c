@@ -13,7 +13,7 @@ static const struct command_form common[] = {
 #undef X
 	{ "--json", "Prints JSON, one value per line. Errors are still text, on standard error." },
 	{ "-h, --help", "Prints help, also after a command or a subcommand." },
-	{ "--version", "Prints the version." },
+	{ "--version", "Prints the version and commit." },
 	{ NULL, NULL },
 };
 

@@ -28,7 +28,7 @@ enum rescue_part {
 	PART_DER,
 	PART_TLS_VERSION,
 	PART_TLS_CIPHER,
-	PART_LISTENER, /* any bytes, because it is only compared; earlier versions omit it */
+	PART_LISTENER, /* any bytes, because it is only compared; release 0.1.0 omits it */
 	N_PARTS,
 };
 /* IS_HTTP3 comes with IS_HTTP2, which is what an older edge then reports. */
