@@ -81,6 +81,14 @@ class Site:
             path.write_text(text.replace("MARK", mark) + "\n")
         return self.folder / "cluster"
 
+    def kill_and_forget(self, version: Version, edge: Program) -> None:
+        edge.kill()
+        until(lambda: members_at("gtm-1")[edge.name]["state"] == "dead", "the GTM notices the crash", 90, 0.2)
+        self.ctl(version, "forget", edge.name)
+
+    def forgotten_list(self) -> bytes:
+        return (self.folder / "gtm-1/identity/forgotten").read_bytes()
+
     @property
     def running(self) -> set[str]:
         return {name for name, member in self.members.items() if member.alive()}
@@ -108,9 +116,8 @@ def site(tmp_path_factory):
     site.history = page(gtm.name, "/rollout?history=1")["history"]
     site.tokens = json.loads(site.ctl(RELEASED, "token", "list", "--json"))["tokens"]
     stop(edge)
-    forgotten.kill()
-    until(lambda: members_at(gtm.name)[forgotten.name]["state"] == "dead", "the GTM notices the crash", 90, 0.2)
-    site.ctl(RELEASED, "forget", forgotten.name)
+    site.kill_and_forget(RELEASED, forgotten)
+    site.forgotten = until(site.forgotten_list, "the list is saved")
     stop(gtm)
     return site
 
@@ -123,13 +130,17 @@ def test_a_member_starts_alone_from_its_stored_revision_and_history(site, name):
     stop(member)
 
 
-def test_an_edge_that_was_down_learns_of_a_forgotten_member(site):
-    site.members["edge-1"].start()
-    until(lambda: "edge-2" in members_at("edge-1"), "the edge lists its saved members")
-    site.members["gtm-1"].start()
+def test_a_forgotten_member_is_kept_when_the_list_is_saved_again(site):
+    """Only the file shows this, because dead members are not listed after a restart of the whole cluster."""
+    gtm, edge = (site.members[name].start() for name in ("gtm-1", "edge-1"))
     site.await_revision("second")
-    for name in site.running:
-        until(lambda: "edge-2" not in members_at(name), f"{name} has forgotten edge-2", 60, 0.2)
+    until(lambda: members_at(gtm.name)[edge.name]["incarnation"] == members_at(edge.name)[edge.name]["incarnation"],
+          "the GTM has heard from the edge's new process")
+    site.kill_and_forget(CURRENT, edge)
+    until(lambda: site.forgotten_list() != site.forgotten, "the list is saved")
+    assert site.forgotten_list().startswith(site.forgotten)
+    edge.start()
+    site.await_revision("second")
 
 
 def test_a_saved_plan_is_applied(site):
