@@ -48,6 +48,7 @@ enum config_record_flag {
 	CONFIG_TRUNCATED = 1, /* zones that differ from another GTM's did not fit */
 	CONFIG_RELOAD_FAILED = 2,
 	CONFIG_RESTART_NEEDED = 4,
+	CONFIG_INVALID_ENTRIES = 8, /* see conf_tolerate.h */
 };
 
 struct config_record {

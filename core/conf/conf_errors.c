@@ -11,6 +11,7 @@
 #include "core/base/obj.h"
 #include "core/base/url_userinfo.h"
 #include "core/conf/conf_layers.h"
+#include "core/conf/conf_tolerate.h"
 
 enum { MAX_WORD = 64, SWAP_ROWS = 3 };
 
@@ -140,8 +141,9 @@ void conf_print_errors(const struct conf *conf, struct buf *out)
 
 void conf_print_warnings(const struct conf *conf, struct buf *out)
 {
+	print_error_list(&conf->tolerated, CONF_TOLERATED_LABEL, out);
 	print_error_list(&conf->warnings, "warning: ", out);
-	if (conf->warnings.more)
+	if (conf->warnings.more || conf->tolerated.more)
 		buf_printf(out, "%s: warning: and more\n", conf->file);
 }
 

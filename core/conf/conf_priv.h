@@ -75,7 +75,9 @@ struct conf {
 	struct span text;                   /* the source, in the arena */
 	char *dir;                          /* of the file, absolute; paths are relative to it */
 	char file[sizeof(((struct conf_error *)NULL)->file)];
-	struct conf_errors errors, warnings;
+	struct conf_errors errors, warnings, tolerated;
+	size_t n_tolerated, max_tolerated; /* see conf_tolerate.h */
+	bool refuses_bundle;
 	struct conf_pos *positions; /* owned; inner after outer */
 	uint32_t *position_slots;   /* owned; a hash table of `positions` */
 	size_t n_positions, cap_positions;

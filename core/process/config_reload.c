@@ -24,6 +24,7 @@
 #include "core/conf/conf_layers.h"
 #include "core/conf/conf_redacted_json.h"
 #include "core/conf/conf_standard_names.h"
+#include "core/conf/conf_tolerate.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
@@ -52,6 +53,7 @@ struct reload_attempt {
 	bool is_remote;                  /* a dry run for a client without access to local files */
 	struct admin_deferred *deferred; /* NULL: no client waits */
 	bool is_revision;                /* from reload_revision() */
+	bool is_new_revision;            /* RELOAD_CHECK_NEW */
 	bool has_revision;               /* false: the one that a start would use */
 	char revision_dir[PATH_MAX];     /* empty: none */
 	reload_done_fn done;             /* NULL: none */
@@ -89,13 +91,14 @@ struct reload {
 	struct metric_block *metrics;
 };
 
-enum { METRIC_APPLIED, METRIC_FAILED, METRIC_LAST, METRIC_RESTART, N_METRICS };
+enum { METRIC_APPLIED, METRIC_FAILED, METRIC_LAST, METRIC_RESTART, METRIC_INVALID, N_METRICS };
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
 	[METRIC_APPLIED]   = { "meridian_config_reloads_total",          METRIC_COUNTER, "Counts successful configuration reloads." },
 	[METRIC_FAILED]  = { "meridian_config_reloads_failed_total",   METRIC_COUNTER, "Counts configuration reloads that failed." },
 	[METRIC_LAST]    = { "meridian_config_last_reload_successful", METRIC_GAUGE,   "Is 0 if the last reload failed and the previous configuration is still in use, otherwise 1." },
 	[METRIC_RESTART] = { "meridian_config_restart_needed",         METRIC_GAUGE,   "Reports the number of changed configuration keys that take effect only after a restart or a binary upgrade." },
+	[METRIC_INVALID] = { "meridian_config_invalid_entries",        METRIC_GAUGE,   "Reports the number of invalid entries that the running configuration has. meridianctl status names them." },
 };
 /* clang-format on */
 
@@ -183,6 +186,10 @@ static int read_and_compare(const struct reload *reload, struct reload_attempt *
 			   "effect only at a restart: restart it, or keep its listeners");
 	if (r < 0 || conf_n_errors(attempt->conf))
 		return err_pass(r);
+	/* A revision that the cluster has accepted must load, as at a start. */
+	if (!attempt->is_revision || attempt->is_new_revision)
+		conf_tolerate_at_most(attempt->conf, conf_tolerate_count(reload->running),
+				      attempt->is_new_revision);
 	attempt->tree = conf_to_json(attempt->conf, reload->salt);
 	if (!attempt->tree)
 		return err_new(-ENOMEM);
@@ -256,7 +263,8 @@ static void log_reload_messages(const struct reload_attempt *attempt)
 			continue;
 		if (attempt->r != 0 && !memmem(line.at, line.len, warning, strlen(warning)))
 			LOG_ERROR("config.wrong", kv_span("at", line));
-		else
+		else if (!memmem(line.at, line.len, CONF_TOLERATED_LABEL,
+				 strlen(CONF_TOLERATED_LABEL)))
 			LOG_WARN("config.odd", kv_span("at", line));
 	}
 }
@@ -282,6 +290,15 @@ static void log_changed_keys(const json_t *changes)
 	buf_fini(&keys);
 }
 
+static void report_tolerated_entries(const struct reload *reload)
+{
+	CLEANUP(json_drop) json_t *entries = conf_tolerate_list(reload->running);
+
+	JSON_EACH (entry, entries)
+		LOG_WARN("config.tolerated", kv_str("at", json_string_value(entry)));
+	metric_set(reload->metrics, METRIC_INVALID, (int64_t)conf_tolerate_count(reload->running));
+}
+
 static void commit_reload(struct reload *reload, const struct reload_attempt *attempt)
 {
 	const struct log_section *log = conf_section_get(attempt->conf, &log_section);
@@ -304,6 +321,7 @@ static void commit_reload(struct reload *reload, const struct reload_attempt *at
 			 kv_str("setting",
 				json_string_value(json_array_get(attempt->standard_restart, i))));
 	}
+	report_tolerated_entries(reload);
 	LOG_INFO("config.loaded", kv_str("file", reload->path),
 		 kv_uint("changes", json_array_size(attempt->changes)));
 	metric_add(reload->metrics, METRIC_APPLIED, 1);
@@ -534,7 +552,7 @@ void reload_request(struct reload *reload)
 	begin_next_reload(reload);
 }
 
-int reload_revision(struct reload *reload, const char *files_dir, bool is_dry_run,
+int reload_revision(struct reload *reload, const char *files_dir, enum reload_revision_mode mode,
 		    reload_done_fn fn, void *arg)
 {
 	if (reload->phase == RELOAD_STOPPED)
@@ -543,7 +561,8 @@ int reload_revision(struct reload *reload, const char *files_dir, bool is_dry_ru
 	if (!attempt)
 		return err_new(-ENOMEM);
 	attempt->is_revision = true;
-	attempt->is_dry_run = is_dry_run;
+	attempt->is_dry_run = mode != RELOAD_APPLY;
+	attempt->is_new_revision = mode == RELOAD_CHECK_NEW;
 	attempt->done = fn;
 	attempt->done_arg = arg;
 	set_attempt_revision(attempt, true, files_dir);
@@ -730,6 +749,7 @@ int reload_new(struct loop *loop, const struct reload_program *program, const ch
 		return r < 0 ? err_pass(r) : err_new(-ENOMEM);
 	}
 	metric_set(reload->metrics, METRIC_LAST, 1);
+	report_tolerated_entries(reload);
 	if (poll_config_files(reload))
 		file_settle_accept(&reload->settle);
 	*ret_reload = reload;

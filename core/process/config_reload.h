@@ -61,9 +61,14 @@ struct reload_outcome {
 };
 /* `outcome` is valid only during the call. */
 typedef void (*reload_done_fn)(const struct reload_outcome *outcome, void *arg);
+enum reload_revision_mode {
+	RELOAD_APPLY,
+	RELOAD_CHECK_UNDO, /* a dry run */
+	RELOAD_CHECK_NEW,  /* a dry run that tolerates no invalid entry in the revision */
+};
 /* Queues a reload or dry run with the revision in files_dir (NULL: none). fn runs once in a later
  * iteration; with -ECANCELED from reload_stop(). Errors: -ENOMEM, -ECANCELED. */
-int reload_revision(struct reload *reload, const char *files_dir, bool is_dry_run,
+int reload_revision(struct reload *reload, const char *files_dir, enum reload_revision_mode mode,
 		    reload_done_fn fn, void *arg);
 void reload_forget(struct reload *reload, void *arg); /* no callback with this arg runs any more */
 

@@ -12,6 +12,7 @@
 #include "core/base/obj.h"
 #include "core/base/version.h"
 #include "core/conf/conf_layers.h"
+#include "core/conf/conf_tolerate.h"
 #include "core/log/event_timeline.h"
 #include "core/metrics/process_metrics.h"
 #include "core/process/privileges.h"
@@ -25,7 +26,7 @@ enum { FIRST_GENERATOR_FLAG = 256 }; /* as getopt_long() returns it */
 
 struct cli_options {
 	const char *path;
-	bool check, reload, print_help;
+	bool check, is_strict, reload, print_help;
 	int ready_fd;
 	struct cli_argument *args; /* owned; for the generator */
 	size_t n_args;
@@ -44,7 +45,7 @@ static void print_daemon_usage(const struct program *program, FILE *to)
 	if (program->generator)
 		fprintf(to, "       %s %s [OPTION...]\n", program->name, program->generator->usage);
 	fprintf(to,
-		"       %1$s --check FILE\n"
+		"       %1$s --check [--strict] FILE\n"
 		"       %1$s --reload FILE\n"
 		"       %1$s --print-config-help | --version | --help\n",
 		program->name);
@@ -78,6 +79,8 @@ static void print_daemon_help(const struct program *program)
 	print_daemon_usage(program, stdout);
 	printf("\nRuns in the foreground with the configuration file FILE.\n\n"
 	       "  --check              Validate FILE, print all errors and warnings, and exit.\n"
+	       "  --strict             With --check, also fail for an invalid entry that would\n"
+	       "                       not prevent a start.\n"
 	       "  --reload             Reload the running process that uses FILE, and wait for\n"
 	       "                       the result. Starts a binary upgrade if one is needed.\n"
 	       "                       FILE must set admin.socket. SIGHUP reloads without it.\n"
@@ -134,6 +137,9 @@ static bool parse_daemon_option(const struct program *program, int c, struct cli
 	switch (c) {
 	case 'c':
 		options->check = true;
+		return true;
+	case 's':
+		options->is_strict = true;
 		return true;
 	case 'l':
 		options->reload = true;
@@ -210,6 +216,7 @@ static bool parse_daemon_options(const struct program *program, int argc, char *
 		{ "print-config-help", no_argument, NULL, 'p' },
 		{ "ready-fd", required_argument, NULL, 'r' },
 		{ "reload", no_argument, NULL, 'l' },
+		{ "strict", no_argument, NULL, 's' },
 		{ "version", no_argument, NULL, 'v' },
 		{ "help", no_argument, NULL, 'h' },
 		{ 0 },
@@ -224,6 +231,8 @@ static bool parse_daemon_options(const struct program *program, int argc, char *
 		if (!parse_daemon_option(program, c, options, ret_exit))
 			return false;
 	}
+	if (options->is_strict && !options->check)
+		return daemon_usage_error(program, ret_exit);
 	if (program->generator && options->n_args)
 		return generate_config_text(program, argv[optind], options, ret_exit);
 	options->path = optind + 1 == argc ? argv[optind] : NULL;
@@ -272,6 +281,19 @@ static int read_generated_config(const struct program *program, const struct cli
 	return program->generator->compile(conf, errors, ret_config);
 }
 
+/* For a configuration without errors. Returns the exit status. */
+static int print_check_verdict(const struct cli_options *options, const char *warnings)
+{
+	if (strstr(warnings, ": " CONF_TOLERATED_LABEL)) {
+		printf("%s: the daemon can start, but fix the invalid entries above\n",
+		       options->path);
+		return options->is_strict ? PROCESS_EXIT_CONFIG : PROCESS_EXIT_OK;
+	}
+	printf("%s: the configuration is valid%s\n", options->path,
+	       warnings[0] ? ", but see the warnings above" : "");
+	return PROCESS_EXIT_OK;
+}
+
 /* NULL: *ret_exit is the exit status. */
 static void *load_startup_config(const struct program *program, const struct cli_options *options,
 				 int *ret_exit)
@@ -291,8 +313,7 @@ static void *load_startup_config(const struct program *program, const struct cli
 	if (config && options->print_help)
 		fwrite(options->text.at, 1, options->text.len, stdout);
 	else if (config && options->check)
-		printf("%s: the configuration is valid%s\n", path,
-		       errors.len ? ", but see the warnings above" : "");
+		*ret_exit = print_check_verdict(options, buf_text(&errors));
 	if (r == PROGRAM_CONFIG_INVALID) {
 		*ret_exit = PROCESS_EXIT_CONFIG;
 	} else if (r < 0) {

@@ -7,6 +7,7 @@
 #include "ctl/cmd/overview_tables.h"
 #include "ctl/cmd/status_problems.h"
 #include "ctl/lib/command.h"
+#include "daemon/dashboard/overview_json.h"
 
 enum { VERSION_TEXT_MAX = 32 };
 
@@ -326,6 +327,39 @@ static void add_other_gtms_problems(struct ctl *ctl, json_t *overview)
 	}
 }
 
+/* Replaces the overview's warning about a member with the entries in that member's status. */
+static void name_invalid_entries(json_t *warnings, const json_t *status)
+{
+	const json_t *entries = json_object_get(status, "invalid_entries");
+	const char *name = string_at(status, "node");
+	CLEANUP(json_drop) json_t *summary = json_sprintf(OVERVIEW_INVALID_ENTRIES, name, name);
+
+	for (size_t i = json_array_size(warnings); entries && i-- > 0;) {
+		if (json_equal(json_array_get(warnings, i), summary))
+			json_array_remove(warnings, i);
+	}
+	JSON_EACH (entry, entries)
+		json_array_append_new(warnings, json_sprintf("%s runs with an invalid entry: %s",
+							     name, json_string_value(entry) ?: ""));
+}
+
+static void add_invalid_entries(struct ctl *ctl, const json_t *root, json_t *overview)
+{
+	json_t *warnings = json_object_get(overview, "warnings");
+
+	name_invalid_entries(warnings, root);
+	JSON_EACH (member, json_object_get(overview, "invalid_config")) {
+		const struct api_request req = { .path = "/status",
+						 .at = json_string_value(member) };
+
+		if (!req.at || has_text(root, "node", req.at))
+			continue;
+		CLEANUP(json_drop) json_t *status = command_try_get(ctl, req);
+
+		name_invalid_entries(warnings, status);
+	}
+}
+
 /* If the overview is unavailable, the error is printed and the rest is still shown. */
 static int show_status(struct ctl *ctl, void *arg)
 {
@@ -340,6 +374,7 @@ static int show_status(struct ctl *ctl, void *arg)
 	status = command_send(ctl, &(struct api_request){ .path = "/overview" }, &overview);
 	remove_edge_lists(overview);
 	add_other_gtms_problems(ctl, overview);
+	add_invalid_entries(ctl, root, overview);
 	json_object_set(root, "overview", overview);
 	if (ctl->as_json)
 		command_print_json(ctl, root);

@@ -438,6 +438,33 @@ static void warn_of_reloads(json_t *overview, const struct view *view)
 	overview_warn(overview, text);
 }
 
+static void warn_of_invalid_entries(json_t *overview, const struct view *view)
+{
+	enum { MAX_NAMED = 5 };
+	CLEANUP(json_drop) json_t *names = json_array();
+	char text[RELOAD_WARNING_BYTES];
+	size_t n = 0;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		struct config_record record;
+
+		if (!member_is_known_live(member) || !config_record_read(member, &record) ||
+		    !(record.flags & CONFIG_INVALID_ENTRIES) || ++n > MAX_NAMED)
+			continue;
+		json_array_append_new(names, json_string(member->name));
+		snprintf(text, sizeof(text), OVERVIEW_INVALID_ENTRIES, member->name, member->name);
+		overview_warn(overview, text);
+	}
+	if (n)
+		json_object_set(overview, "invalid_config", names);
+	if (n <= MAX_NAMED)
+		return;
+	snprintf(text, sizeof(text),
+		 "In total, %zu members run with invalid configuration entries.", n);
+	overview_warn(overview, text);
+}
+
 /* Returns false without memory. */
 static bool add_drift_overview(json_t *overview, const struct view *view)
 {
@@ -475,6 +502,7 @@ json_t *overview_new(const struct view *view, json_t *decided)
 	if (view) {
 		warn_of_stale(overview, view);
 		warn_of_reloads(overview, view);
+		warn_of_invalid_entries(overview, view);
 	}
 	return TAKE(overview);
 }

@@ -30,6 +30,10 @@ enum { OVERVIEW_MAX_REGION_EDGES = 12, OVERVIEW_MAX_EDGES = 256 };
 json_t *overview_new(const struct view *view, json_t *decided);
 void overview_warn(json_t *overview, const char *text);
 
+/* The warning for each member in the overview's `invalid_config`. It takes the name twice. */
+#define OVERVIEW_INVALID_ENTRIES                                                                   \
+	"%.63s runs with invalid configuration entries: see meridianctl status --at %.63s"
+
 /* The warning for CONFIG_RELOAD_FAILED or CONFIG_RESTART_NEEDED. Returns `text`. */
 enum { RELOAD_WARNING_BYTES = 256 };
 const char *overview_reload_warning(enum config_record_flag flag, const char *member,

@@ -9,6 +9,7 @@
 
 #include "cluster/records/drift_findings.h"
 #include "core/base/error.h"
+#include "core/conf/conf_tolerate.h"
 #include "core/event/thread_pool.h"
 #include "core/metrics/metrics.h"
 #include "daemon/drift/config_digest.h"
@@ -204,6 +205,8 @@ static void on_drift_timer(void *arg)
 			     !conf_is_managed(reload_running_conf(env->reload));
 	uint8_t flags = (reload_has_failed(env->reload) ? CONFIG_RELOAD_FAILED : 0) |
 			(needs_restart ? CONFIG_RESTART_NEEDED : 0);
+	if (conf_tolerate_count(reload_running_conf(env->reload)))
+		flags |= CONFIG_INVALID_ENTRIES;
 	drift->must_pack |= flags != drift->flags;
 	drift->flags = flags;
 	if (!drift->must_pack && !drift->digest.files && drift->is_published)

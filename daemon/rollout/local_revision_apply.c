@@ -198,6 +198,7 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 			       reload_done_fn fn)
 {
 	struct local_revision *local = &rollout->local;
+	enum reload_revision_mode check = subject->restores ? RELOAD_CHECK_UNDO : RELOAD_CHECK_NEW;
 	char dir[SMALL_FILE_PATH_MAX];
 
 	local->subject = *subject;
@@ -205,7 +206,7 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 	int r = bundle_store_files_dir(rollout->env->state_dir, &subject->bundle, dir);
 	if (r == 0)
 		r = reload_revision(rollout->env->reload, subject->bundle.n_bytes ? dir : NULL,
-				    fn == on_revision_checked, fn, rollout);
+				    fn == on_revision_checked ? check : RELOAD_APPLY, fn, rollout);
 	if (r < 0)
 		fn(&(struct reload_outcome){ .r = r }, rollout);
 }

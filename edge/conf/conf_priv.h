@@ -121,7 +121,7 @@ void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt);
 void security_headers_check(struct conf *conf, const struct header_policy_conf *security);
 void guards_check(struct conf *conf, const struct edge_conf *edge);
 void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
-			      const struct forward_auth_conf *auth, struct name_set **rules);
+			      struct forward_auth_conf *auth, struct name_set **rules);
 void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_set **rules);
 /* Reports unknown guards, and a list that is too long. */
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,

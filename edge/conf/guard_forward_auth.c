@@ -2,6 +2,7 @@
  *
  * guard_forward_auth: keys and validation of a guard's `forward_auth`.
  */
+#include "core/conf/conf_tolerate.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
 #include "edge/log/variables.h"
@@ -42,7 +43,43 @@ const struct conf_section forward_auth_section = {
 };
 
 /* A path that is not a valid template is literal, so that a "$" needs no escaping. */
-static void subrequest_path_check(struct conf *conf, const char *const *path)
+static bool find_unknown_map(const struct edge_conf *edge, const struct var_template *template,
+			     struct span *ret_name)
+{
+	const struct var_def *def;
+
+	for (size_t i = 0; (def = var_at(template, i, ret_name)); i++) {
+		bool is_known = strcmp(def->name, "map_*") != 0;
+
+		for (size_t m = 0; !is_known && m < edge->n_maps; m++)
+			is_known = span_eq(span_str(edge->maps[m].name), *ret_name);
+		if (!is_known)
+			return true;
+	}
+	return false;
+}
+
+/* An empty value in place of the map could select a path that admits more clients. */
+static void subrequest_path_make_literal(struct conf *conf, const char **path, struct span map)
+{
+	char *literal = conf_alloc(conf, 2 * strlen(*path) + 1), *end = literal;
+
+	if (!literal) {
+		conf_error(conf, path, "out of memory");
+		return;
+	}
+	conf_tolerate(conf, path, "the path is sent as literal text",
+		      "there is no map \"%.*s\": add it, or write \"$$\" for a dollar sign",
+		      SPAN_FMT(map));
+	for (const char *at = *path; *at; at++) {
+		*end++ = *at;
+		if (*at == '$')
+			*end++ = '$';
+	}
+	*path = literal;
+}
+
+static void subrequest_path_check(struct conf *conf, const char **path)
 {
 	struct var_template *template = NULL;
 	char reterr[HEADER_RULES_TEXT] = "out of memory";
@@ -51,7 +88,12 @@ static void subrequest_path_check(struct conf *conf, const char *const *path)
 	if (!*path)
 		return;
 	if (var_compile(edge_vars, span_str(*path), &template, reterr) == 0) {
-		template_check(conf, path);
+		struct span map;
+
+		if (find_unknown_map(conf_root(conf), template, &map))
+			subrequest_path_make_literal(conf, path, map);
+		else
+			template_check(conf, path);
 	} else {
 		(void)unknown_variable_explain(reterr, false);
 		conf_warn(conf, path,
@@ -78,7 +120,7 @@ static void sign_in_check(struct conf *conf, const char *const *url)
 }
 
 void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
-			      const struct forward_auth_conf *auth, struct name_set **rules)
+			      struct forward_auth_conf *auth, struct name_set **rules)
 {
 	if (!auth->set)
 		return;

@@ -3,6 +3,7 @@
  * service_health: derives each service's health from the origins of its pools, and reports it to
  * the cluster. It runs on every health change, so it looks only at the pools that a service names.
  */
+#include "cluster/model/service_limits.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
@@ -108,6 +109,26 @@ struct service_report edge_service_report(const struct edge_control *control, si
 	};
 }
 
+/* Leaves out the services that a report cannot hold, and returns the number of the others. */
+static size_t fill_service_reports(struct edge_control *control, struct service_report *reports)
+{
+	const struct edge_conf *edge = control->config->edge;
+	size_t n = 0, n_bytes = 0;
+
+	for (size_t i = 0; i < edge->n_services && n < SERVICE_REPORT_MAX_SERVICES; i++) {
+		const struct service_conf *service = &edge->services[i];
+
+		if (!service_report_name_is_valid(service->name))
+			continue;
+		n_bytes += service_report_bytes(service->name);
+		if (n_bytes > SERVICE_REPORT_MAX_BYTES)
+			break;
+		reports[n] = edge_service_report(control, i);
+		reports[n++].capacity_rps = edge_drill_capacity_rps(control, service);
+	}
+	return n;
+}
+
 void edge_report_services(struct edge_control *control)
 {
 	size_t n = control->config->edge->n_services;
@@ -120,11 +141,7 @@ void edge_report_services(struct edge_control *control)
 	metric_set(control->daemon.metrics, CONTROL_METRIC_ORIGINS_UP, all.n_up);
 	if (!control->daemon.cluster || !reports)
 		return;
-	for (size_t i = 0; i < n; i++) {
-		reports[i] = edge_service_report(control, i);
-		reports[i].capacity_rps =
-			edge_drill_capacity_rps(control, &control->config->edge->services[i]);
-	}
+	n = fill_service_reports(control, reports);
 	const struct public_ports ports = edge_conf_public_ports(control->config->edge);
 	/* An edge that started without a revision had no listeners, and gains its address later. */
 	const struct addr rescue_addr =

@@ -311,6 +311,8 @@ static int access_load_lists(struct guard_builder *builder, struct access_entry 
 		r = cred_source_new(&setup,
 				    before && i < before->conf->n_lists ? before->lists[i] : NULL,
 				    &entry->lists[i], builder->error);
+		if (r == 0)
+			cred_source_warn(entry->lists[i], builder->place, builder->warnings);
 	}
 	return err_pass(r);
 }

@@ -3,6 +3,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/zone/alias_owner_list.h"
@@ -71,7 +72,13 @@ static void check_alias_target(struct alias_check *check, struct span name,
 			"name, or end an absolute target with a dot",
 			zone_name_to_text(span_of(chain.name, chain.name_len), text, sizeof(text)));
 	}
-	if (problem.len)
+	/* To release 0.1.0, TYPE65401 was opaque data. */
+	if (chain.end == CHAIN_LOOP && check->is_of_files && check->config->has_generic_alias)
+		conf_tolerate(check->config->conf, &check->conf->file,
+			      "its address queries get SERVFAIL", "the ALIAS at %s %s",
+			      zone_name_to_text(name, text, sizeof(text)),
+			      buf_text(&problem) ?: "is invalid");
+	else if (problem.len)
 		report_alias(check, name, chain.end == CHAIN_LOOP,
 			     buf_text(&problem) ?: "is invalid");
 }

@@ -30,6 +30,7 @@ struct gtm_config {
 	struct query_sinks sinks;       /* owned */
 	struct tls_context *tls;        /* a reference; NULL: none */
 	struct buf included;            /* the paths of $INCLUDE files, each NUL-terminated */
+	bool has_generic_alias;         /* a zone file has a TYPE65401 record */
 };
 
 enum gtm_config_outcome {

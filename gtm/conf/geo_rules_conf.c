@@ -8,6 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/geoip_load.h"
 #include "gtm/proximity/country_continents.h"
 
@@ -227,6 +228,21 @@ static int complete_routes(struct conf *conf, const struct gtm_steer_conf *steer
 
 /* ---- one name's overrides ---- */
 
+/* Skipping a country would let its clients out of a geofence, and no release started with that. */
+static void report_invalid_country(struct conf *conf, const struct gtm_override_conf *rule,
+				   const char *const *place)
+{
+	const char *code = *place, *problem = country_code_problem(code);
+	const char *remedy = strcmp(code, "EU") == 0
+				     ? "; use `continents: [EU]`, or list the countries"
+				     : "; correct the code";
+
+	if (rule->strict || strspn(code, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != 2 || code[2])
+		conf_error(conf, place, "\"%s\" %s%s", code, problem, remedy);
+	else
+		conf_tolerate(conf, place, CONF_SKIPPED, "\"%s\" %s%s", code, problem, remedy);
+}
+
 static int compile_override(struct conf *conf, const struct gtm_conf *gtm,
 			    const struct gtm_override_conf *from, struct geo_rule *to)
 {
@@ -237,13 +253,10 @@ static int compile_override(struct conf *conf, const struct gtm_conf *gtm,
 	if (!countries)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < from->n_countries; i++) {
-		const char *code = from->countries[i], *problem = country_code_problem(code);
+		const char *code = from->countries[i];
 
-		if (problem)
-			conf_error(conf, &from->countries[i], "\"%s\" %s%s", code, problem,
-				   strcmp(code, "EU") == 0
-					   ? "; use `continents: [EU]`, or list the countries"
-					   : "");
+		if (country_code_problem(code))
+			report_invalid_country(conf, from, &from->countries[i]);
 		else
 			countries[to->n_countries++] = country_code_of(code);
 	}
@@ -262,25 +275,31 @@ static int compile_override(struct conf *conf, const struct gtm_conf *gtm,
 	return err_pass(gtm_index_regions(conf, gtm, from->regions, from->n_regions, &to->regions));
 }
 
-/* A name is answered only with its own regions. An override without any of them is an error. */
-static void check_override_regions(struct conf *conf, const struct gtm_override_conf *from,
-				   const struct geo_rule *override,
-				   const struct steer_name_conf *name)
-{
-	region_set usable = steer_name_regions(name);
-	bool any_is_usable = false;
+#define NOT_A_REGION                                                                               \
+	"the override never sends a client to \"%s\", which is not a region of %s: add it to the " \
+	"name's `%s`"
 
-	for (size_t i = 0; i < override->n_regions; i++)
-		any_is_usable |= (usable & region_bit(override->regions[i])) != 0;
+/* A name is answered only with its own regions. An override without any of them is emptied, so that
+ * it cannot take clients from a later geofence. */
+static void check_override_regions(struct conf *conf, const struct gtm_override_conf *from,
+				   struct geo_rule *override, const struct steer_name_conf *name)
+{
+	const char *key = name->policy == STEER_WEIGHTED ? "weights" : "regions";
+	region_set usable = steer_name_regions(name);
+	bool any_is_usable = route_regions(override) & usable;
+	bool has_newer_keys = from->strict || from->n_asns || from->n_subdivisions;
+
+	if (override->n_regions && !any_is_usable && !has_newer_keys) {
+		conf_tolerate(conf, from->regions, CONF_SKIPPED, NOT_A_REGION, from->regions[0],
+			      name->name, key);
+		override->n_clients = override->n_countries = 0;
+		return;
+	}
 	for (size_t i = 0; i < override->n_regions; i++) {
 		if (!(usable & region_bit(override->regions[i])))
-			(any_is_usable ? conf_warn : conf_error)(
-				conf, &from->regions[i],
-				"the override never sends a client to \"%s\", which is not a "
-				"region of %s: "
-				"add it to the name's `%s`",
-				from->regions[i], name->name,
-				name->policy == STEER_WEIGHTED ? "weights" : "regions");
+			(any_is_usable ? conf_warn : conf_error)(conf, &from->regions[i],
+								 NOT_A_REGION, from->regions[i],
+								 name->name, key);
 	}
 }
 
@@ -390,7 +409,8 @@ int geo_rules_warn_overrides(struct conf *conf, const struct gtm_steer_conf *ste
 			conf_warn(conf, override,
 				  "`countries` and `continents` match no client without a usable "
 				  "`geography.database`");
-		else if (override->n_countries && !country_map_has_countries(countries))
+		else if (override->n_countries && countries &&
+			 !country_map_has_countries(countries))
 			conf_warn(
 				conf, &override->countries,
 				"`countries` matches no client, because no record of the database "

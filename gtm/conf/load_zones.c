@@ -5,6 +5,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/conf/conf_confine_paths.h"
+#include "core/conf/conf_tolerate.h"
 #include "core/log/log.h"
 #include "gtm/conf/compiled.h"
 #include "gtm/conf/transfers_conf.h"
@@ -29,6 +30,18 @@ static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct 
 static const char *confine_zone_include(const char *path, void *conf)
 {
 	return conf_confine_path(conf, path, CONF_ACCESS_READ);
+}
+
+struct zone_file_key {
+	struct conf *conf;
+	const char *const *file;
+};
+
+static bool tolerate_zone_line(const char *message, void *arg)
+{
+	const struct zone_file_key *key = arg;
+
+	return conf_tolerate(key->conf, key->file, CONF_SKIPPED, "%s", message);
 }
 
 /* True for an error that is not caused by the zone file. */
@@ -139,6 +152,9 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 					  ? confine_zone_include
 					  : NULL,
 		.refuse_arg = config->conf,
+		.may_skip = zone->n_primaries ? NULL : tolerate_zone_line,
+		.skip_arg = &(struct zone_file_key){ config->conf, &zone->file },
+		.has_generic_alias = zone->n_primaries ? NULL : &config->has_generic_alias,
 	};
 	const struct zone *old = signing ? signing->signer.old : NULL;
 	struct zone *loaded;

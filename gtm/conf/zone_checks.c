@@ -2,6 +2,7 @@
 #include "gtm/conf/zone_checks.h"
 
 #include "core/base/obj.h"
+#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/wire.h"
@@ -89,6 +90,10 @@ bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
 
 /* ---- after loading ---- */
 
+#define IS_DELEGATED                                                                               \
+	"\"%s\" is delegated, so queries get a referral and are never steered: remove its NS "     \
+	"records from the zone file, or steer it in the child zone"
+
 /* `index`: the name's, counted over all zones. */
 static void check_steered(const struct gtm_config *config, const struct zone *zone,
 			  const char *const *text, size_t index)
@@ -97,13 +102,12 @@ static void check_steered(const struct gtm_config *config, const struct zone *zo
 	struct span name = span_of(wire, zone_name_from_text(*text, wire));
 	const struct zone *closest = zone_set_find(config->zones, name);
 	const struct zone_node *node = zone_exact(zone, name);
+	bool is_delegated = node && node->flags & ZONE_CUT;
 
-	if (node && node->flags & ZONE_CUT)
-		(config->gtm->dns.zones[zone_index(zone)].n_primaries ? conf_warn : conf_error)(
-			config->conf, text,
-			"\"%s\" is delegated, so queries get a referral and are never steered: "
-			"remove its NS records from the zone file, or steer it in the child zone",
-			*text);
+	if (is_delegated && config->gtm->dns.zones[zone_index(zone)].n_primaries)
+		conf_warn(config->conf, text, IS_DELEGATED, *text);
+	else if (is_delegated)
+		conf_tolerate(config->conf, text, CONF_SKIPPED, IS_DELEGATED, *text);
 	else if (closest != zone)
 		conf_warn(config->conf, text,
 			  "\"%s\" is never steered, because the zone \"%s\" answers for it: move "
@@ -142,13 +146,15 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 			index += conf->n_steer; /* no name is steered at present */
 			continue;
 		}
-		if (conf->n_steer && !conf->dnssec.set && zone_is_signed(zone))
-			conf_error(
-				config->conf, &conf->steer[0].name,
-				"\"%s\" cannot be steered in a pre-signed zone: its answers would "
-				"be unsigned, and validating resolvers would fail. Add `dnssec` "
-				"with the zone's keys, or remove `steer`",
-				conf->steer[0].name);
+		/* Without steering, the name would fail for all resolvers. */
+		for (size_t k = 0; k < conf->n_steer && !conf->dnssec.set && zone_is_signed(zone);
+		     k++)
+			conf_tolerate(config->conf, &conf->steer[k].name,
+				      "it is answered without signatures",
+				      "\"%s\" cannot be steered in a pre-signed zone, because "
+				      "validating resolvers reject its answers: add `dnssec` "
+				      "with the zone's keys, or remove `steer`",
+				      conf->steer[k].name);
 		for (size_t k = 0; k < conf->n_steer; k++)
 			check_steered(config, zone, &conf->steer[k].name, index++);
 		check_serial(config->conf, conf, zone, served);

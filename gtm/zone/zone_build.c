@@ -11,6 +11,7 @@
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/ixfr_history.h"
 #include "gtm/zone/record_types.h"
+#include "gtm/zone/reinterpreted.h"
 #include "gtm/zone/zone_digest.h"
 #include "gtm/zone/zone_overlay.h"
 
@@ -288,7 +289,7 @@ void zone_builder_remove_type(struct zone_builder *builder, uint16_t type)
 	builder->last_name_len = 0;
 }
 
-static bool is_shadowed_by(const struct zone_item *item, const struct zone_item *steered_item)
+bool zone_item_is_shadowed(const struct zone_item *item, const struct zone_item *steered_item)
 {
 	struct zone_steered steered;
 
@@ -307,7 +308,7 @@ void zone_builder_remove_shadowed(struct zone_builder *builder)
 	const struct zone_item *items = zone_builder_sort(builder, &n_items);
 
 	for (size_t i = 0; i < n_items; i++) {
-		if (steered && is_shadowed_by(&items[i], steered))
+		if (steered && zone_item_is_shadowed(&items[i], steered))
 			continue;
 		builder->items[n] = items[i];
 		if (items[n].type == ZONE_STEERED)
@@ -315,6 +316,14 @@ void zone_builder_remove_shadowed(struct zone_builder *builder)
 		n++;
 	}
 	builder->n_items = n;
+}
+
+void zone_builder_remove_conflicts(struct zone_builder *builder, zone_error_fn report, void *arg)
+{
+	size_t n;
+
+	(void)zone_builder_sort(builder, &n);
+	builder->n_items = reinterpreted_drop_conflicts(builder->items, n, report, arg);
 }
 
 /* ---- sorting ---- */

@@ -15,6 +15,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "core/state/format_version.h"
+#include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/rdata_parse.h"
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
@@ -34,13 +35,19 @@ enum {
 	MAX_GENERATED_RECORDS = 64 * 65536, /* this and the next two: per zone */
 	MAX_GENERATED_MIB = 256,
 	MAX_REPEATED_MIB = 32, /* of files that are included more than once */
+	MAX_EXCESS = 8, /* a zone at this multiple of one of those limits is not loaded in part */
 	MAX_FILE_MIB = 4096,
 	TRIM_THRESHOLD_BYTES = 8 << 20,
 };
 
 struct owner_name {
 	uint8_t at[ZONE_MAX_NAME];
-	size_t len; /* 0: none yet */
+	size_t len;            /* 0: none yet */
+	bool is_reinterpreted; /* as in zone_pos */
+};
+
+struct expansion {
+	uint64_t loaded, total; /* without and with the skipped directives */
 };
 
 struct zone_loader {
@@ -48,13 +55,12 @@ struct zone_loader {
 	struct zone_rdata *rdata;     /* owned */
 	struct buf *errors;
 	struct buf *included, *warnings; /* NULL: not wanted */
-	const _Atomic bool *stop;
-	const char *(*refuse_include)(const char *path, void *arg);
-	void *refuse_arg;
-	unsigned n_errors, n_warnings;
+	const struct zone_source *source;
+	unsigned n_errors, n_warnings, n_skipped;
+	bool has_reinterpreted;
 	bool is_dry_run;   /* records are skipped, and only exceeded limits are reported */
 	bool is_oversized; /* a limit is exceeded: reading stops */
-	uint64_t n_generated, generated_bytes, repeated_bytes;
+	struct expansion n_generated, generated_bytes, repeated_bytes;
 	struct zone_file {
 		char *path;
 		dev_t device;
@@ -91,10 +97,27 @@ static void load_error_at(struct zone_pos pos, const char *reason, void *arg)
 		buf_printf(loader->errors, "%s: %s\n", loader->files[pos.file].path, reason);
 }
 
+static void load_skip_at(struct zone_pos pos, const char *reason, void *arg)
+{
+	struct zone_loader *loader = arg;
+	char text[2 * MAX_MESSAGE];
+
+	snprintf(text, sizeof(text), "%s:%u: %s", loader->files[pos.file].path, pos.line ?: 1,
+		 reason);
+	if (!loader->source->may_skip)
+		load_error_at(pos, reason, loader);
+	else if (loader->source->may_skip(text, loader->source->skip_arg))
+		loader->n_skipped++;
+	else
+		loader->n_errors++;
+}
+
 static const char *misread_line(const struct zone_entry *entry);
 
-__attribute__((format(printf, 2, 3))) static void load_error(struct zone_loader *loader,
-							     const char *fmt, ...)
+#define load_error(loader, ...) load_fault(loader, false, __VA_ARGS__)
+
+__attribute__((format(printf, 3, 4))) static void load_fault(struct zone_loader *loader,
+							     bool may_skip, const char *fmt, ...)
 {
 	const char *cause = loader->entry ? misread_line(loader->entry) : NULL;
 	char text[MAX_MESSAGE];
@@ -104,7 +127,7 @@ __attribute__((format(printf, 2, 3))) static void load_error(struct zone_loader 
 	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	load_error_at(loader->pos, cause ? cause : text, loader);
+	(may_skip ? load_skip_at : load_error_at)(loader->pos, cause ? cause : text, loader);
 }
 
 static void load_warn_at(struct zone_pos pos, const char *reason, void *arg)
@@ -132,6 +155,8 @@ __attribute__((format(printf, 2, 3))) static void load_warn(struct zone_loader *
 	load_warn_at(loader->pos, text, loader);
 }
 
+#define OVER_LIMIT "%s more than %u %s, the limit for one zone; split the zone"
+
 /* Returns true if `value` is over `max`, and reports that as "WHAT more than MAX UNIT". */
 static bool exceeds_limit(struct zone_loader *loader, uint64_t value, unsigned max,
 			  const char *what, const char *unit)
@@ -139,14 +164,33 @@ static bool exceeds_limit(struct zone_loader *loader, uint64_t value, unsigned m
 	if (value <= max)
 		return false;
 	loader->is_oversized = true;
-	load_error(loader, "%s more than %u %s, the limit for one zone; split the zone", what, max,
-		   unit);
+	load_error(loader, OVER_LIMIT, what, max, unit);
 	return true;
 }
 
 static uint64_t mib_of(uint64_t bytes)
 {
 	return (bytes + (1 << 20) - 1) >> 20;
+}
+
+/* False: the directive is skipped, or the zone is oversized. The dry run reports either. */
+static bool add_expansion(struct zone_loader *loader, struct expansion *sum, uint64_t amount,
+			  unsigned max, const char *what, const char *unit)
+{
+	const uint64_t limit =
+		span_starts(span_str(unit), SPAN_LIT("MiB")) ? (uint64_t)max << 20 : max;
+	const unsigned n_before = loader->n_errors;
+
+	sum->total += amount;
+	if (sum->loaded + amount <= limit) {
+		sum->loaded += amount;
+		return true;
+	}
+	loader->is_oversized = !loader->source->may_skip || sum->total > limit * MAX_EXCESS;
+	if (loader->is_dry_run || loader->is_oversized)
+		load_fault(loader, !loader->is_oversized, OVER_LIMIT, what, max, unit);
+	loader->is_oversized |= loader->n_errors > n_before;
+	return false;
 }
 
 static struct span name_span(const struct owner_name *name)
@@ -164,8 +208,14 @@ static bool read_zone_name(struct zone_loader *loader, const char *field, struct
 	char shown[ZONE_TEXT_SHOWN];
 	size_t len = zone_text_name(text, name_span(&loader->origin), wire);
 
+	name->is_reinterpreted = text.len < word.len || (loader->origin.is_reinterpreted &&
+							 !span_ends(text, SPAN_LIT(".")));
 	if (len == 0) {
-		load_error(loader, "%s: expected %s, found %s", field,
+		bool may_skip = text.len < word.len && name == &loader->owner;
+
+		if (may_skip) /* with the indented lines that follow */
+			name->len = 0;
+		load_fault(loader, may_skip, "%s: expected %s, found %s", field,
 			   zone_text_parse_name(text, name_span(&loader->origin), wire, &len),
 			   zone_text_show(text, shown));
 		return false;
@@ -393,6 +443,17 @@ static struct span unquote_generate(struct zone_loader *loader, struct span type
 	return buf_span(scratch);
 }
 
+static void mark_reinterpreted(struct zone_loader *loader, struct span type)
+{
+	bool is_alias = zone_rdata_type(loader->rdata) == ZONE_ALIAS_TYPE;
+
+	loader->pos.is_reinterpreted = is_alias ? span_ieq(span_first(type, 4), SPAN_LIT("TYPE"))
+						: loader->owner.is_reinterpreted;
+	loader->has_reinterpreted |= loader->pos.is_reinterpreted;
+	if (is_alias && loader->source->has_generic_alias)
+		*loader->source->has_generic_alias |= loader->pos.is_reinterpreted;
+}
+
 /* `scratch` is for a record from $GENERATE, and NULL for any other. */
 static int read_zone_record(struct zone_loader *loader, struct span rest, bool has_owner,
 			    struct buf *scratch)
@@ -407,25 +468,29 @@ static int read_zone_record(struct zone_loader *loader, struct span rest, bool h
 	if (!read_rr_head(loader, &rest, &head))
 		return 0;
 	if (loader->owner.len == 0) {
-		load_error(loader,
+		load_fault(loader, loader->owner.is_reinterpreted,
 			   "the first record has no name; start the line with a name or \"@\", "
 			   "without indentation");
 		return 0;
 	}
-	if (scratch)
-		rest = unquote_generate(loader, head.type, rest, scratch);
+	const struct span data =
+		scratch ? unquote_generate(loader, head.type, rest, scratch) : rest;
 	int r = scratch && scratch->failed ? err_new(-ENOMEM)
-					   : zone_rdata_read(loader->rdata, head.type, rest,
+					   : zone_rdata_read(loader->rdata, head.type, data,
 							     name_span(&loader->origin));
 	if (r < 0)
 		return err_pass(r);
 	if (r != ZONE_RDATA_READ) {
 		struct span type = zone_text_unquote(span_str(zone_text_show(head.type, shown)));
-		(r == ZONE_RDATA_INVALID ? load_error : load_warn)(
-			loader, "%.*s: %s", SPAN_FMT(type), zone_rdata_message(loader->rdata));
+		const char *message = zone_rdata_message(loader->rdata);
+
+		if (r == ZONE_RDATA_INVALID) {
+			load_fault(loader, data.at != rest.at, "%.*s: %s", SPAN_FMT(type), message);
+			return 0;
+		}
+		load_warn(loader, "%.*s: %s", SPAN_FMT(type), message);
 	}
-	if (r == ZONE_RDATA_INVALID)
-		return 0;
+	mark_reinterpreted(loader, head.type);
 	loader->last_ttl_s = head.has_ttl ? head.ttl_s : default_ttl(loader);
 	loader->has_last_ttl = true;
 	return err_pass(add_loaded_record(loader, loader->last_ttl_s));
@@ -492,7 +557,9 @@ static int read_include(struct zone_loader *loader, struct span rest)
 		return 0;
 	}
 	const char *refusal =
-		loader->refuse_include ? loader->refuse_include(path, loader->refuse_arg) : NULL;
+		loader->source->refuse_include
+			? loader->source->refuse_include(path, loader->source->refuse_arg)
+			: NULL;
 	if (refusal) {
 		load_error(loader, "$INCLUDE: %s %s", path, refusal);
 		return 0;
@@ -535,12 +602,10 @@ static bool count_generated(struct zone_loader *loader, struct zone_range range,
 	uint64_t n = (range.last - range.first) / range.step + 1;
 
 	(void)zone_generate(template, range.last, line); /* the longest record */
-	loader->n_generated += n;
-	loader->generated_bytes += n * MAX(template.len, line->len);
-	return !exceeds_limit(loader, loader->n_generated, MAX_GENERATED_RECORDS,
-			      "$GENERATE: expands to", "records") &&
-	       !exceeds_limit(loader, mib_of(loader->generated_bytes), MAX_GENERATED_MIB,
-			      "$GENERATE: expands to", "MiB of text");
+	return add_expansion(loader, &loader->n_generated, n, MAX_GENERATED_RECORDS,
+			     "$GENERATE: expands to", "records") &&
+	       add_expansion(loader, &loader->generated_bytes, n * MAX(template.len, line->len),
+			     MAX_GENERATED_MIB, "$GENERATE: expands to", "MiB of text");
 }
 
 static int read_generate(struct zone_loader *loader, struct span rest)
@@ -562,10 +627,11 @@ static int read_generate(struct zone_loader *loader, struct span rest)
 		return 0;
 	}
 	rest = span_trim(rest);
-	unsigned n_before = loader->n_errors;
+	unsigned n_before = loader->n_errors + loader->n_skipped;
 	if (!count_generated(loader, range, rest, &line) || loader->is_dry_run)
 		return 0;
-	for (uint64_t i = range.first; r == 0 && i <= range.last && loader->n_errors == n_before;
+	for (uint64_t i = range.first;
+	     r == 0 && i <= range.last && loader->n_errors + loader->n_skipped == n_before;
 	     i += range.step) {
 		buf_reset(&line);
 		if (!zone_generate(rest, (uint32_t)i, &line) || line.failed)
@@ -580,6 +646,7 @@ static int read_generate(struct zone_loader *loader, struct span rest)
 			r = read_zone_record(loader, buf_span(&line), true, &scratch);
 	}
 	loader->owner = owner;
+	loader->owner.is_reinterpreted = true;
 	return err_pass(r);
 }
 
@@ -642,7 +709,7 @@ static int read_zone_entries(struct zone_loader *loader, struct span file)
 		if (outcome == ZONE_TEXT_END)
 			break;
 		loader->pos.line = entry.line;
-		if (loader->stop && *loader->stop)
+		if (loader->source->stop && *loader->source->stop)
 			r = err_new(-ECANCELED);
 		else if (outcome == ZONE_TEXT_INVALID)
 			load_error(loader, "%s", reason);
@@ -674,15 +741,14 @@ static int register_zone_file(struct zone_loader *loader, const char *path, cons
 static bool count_zone_file(struct zone_loader *loader, const struct stat *st)
 {
 	for (size_t i = 0; i + 1 < loader->n_files; i++) {
-		if (is_same_zone_file(&loader->files[i], st)) {
-			loader->repeated_bytes += (uint64_t)st->st_size;
-			break;
-		}
+		if (is_same_zone_file(&loader->files[i], st))
+			return add_expansion(
+				loader, &loader->repeated_bytes, (uint64_t)st->st_size,
+				MAX_REPEATED_MIB,
+				"$INCLUDE: files that are included repeatedly add up to", "MiB");
 	}
 	return !exceeds_limit(loader, mib_of((uint64_t)st->st_size), MAX_FILE_MIB, "the file has",
-			      "MiB") &&
-	       !exceeds_limit(loader, mib_of(loader->repeated_bytes), MAX_REPEATED_MIB,
-			      "$INCLUDE: files that are included repeatedly add up to", "MiB");
+			      "MiB");
 }
 
 /* False if the text has neither $GENERATE nor $INCLUDE. */
@@ -763,6 +829,8 @@ static int load_and_build_zone(struct zone_loader *loader, const struct zone_sou
 		return err_pass(r);
 	if (source->steering_replaces && source->n_steer)
 		zone_builder_remove_shadowed(loader->builder);
+	if (source->may_skip && loader->has_reinterpreted)
+		zone_builder_remove_conflicts(loader->builder, load_skip_at, loader);
 	if (!loader->n_errors && !loader->has_apex_soa && loader->stray_soa.name.len)
 		report_stray_soa(loader);
 	loader->pos = (struct zone_pos){ 0 };
@@ -781,9 +849,7 @@ static struct zone_loader *zone_loader_new(const struct zone_source *source, str
 	if (!loader)
 		return NULL;
 	loader->errors = errors;
-	loader->stop = source->stop;
-	loader->refuse_include = source->refuse_include;
-	loader->refuse_arg = source->refuse_arg;
+	loader->source = source;
 	loader->origin.len = zone_name_from_text(source->origin, loader->origin.at);
 	MUST(loader->origin.len > 0);
 	return loader;

@@ -266,5 +266,5 @@ def test_check(tmp_path, resolver, records, status, message):
         site.gtm.config["dns"]["zones"][0]["steer"] = [{"name": f"app.{ZONE}", "service": "web"}]
         site.gtm.config["regions"] = [{"name": "here", "static_addresses": ["192.0.2.1"]}]
         site.gtm.write_config()
-    assert message in run_tool(BIN / "meridian-gtm", "--check", site.gtm.path, status=status)
+    assert message in run_tool(BIN / "meridian-gtm", "--check", "--strict", site.gtm.path, status=status)
     assert resolver.asked == 0

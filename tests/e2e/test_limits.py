@@ -38,7 +38,8 @@ def cluster(tmp_path):
 
 def check(program) -> tuple[int, str]:
     program.path.write_text(json.dumps(program.config))
-    done = subprocess.run([BIN / program.program, "--check", program.path], capture_output=True, text=True, timeout=120)
+    done = subprocess.run([BIN / program.program, "--check", "--strict", program.path], capture_output=True, text=True,
+                          timeout=120)
     return done.returncode, done.stdout + done.stderr
 
 

@@ -13,7 +13,7 @@ YAML = {
 RECORDS = "$GENERATE 0-65535 h$ A 192.0.2.1\n"
 ZONES = {
     "more than 4194304 records": {"part": RECORDS * 2000},
-    "4194304 records": {"part": "$INCLUDE b\n" * 100, "b": RECORDS},
+    "4194304 records": {"part": "$INCLUDE b\n" * 1000, "b": RECORDS},
     "more than 256 MiB of text": {"part": "$GENERATE 0-999999 h$ TXT " + '"${0,64}" ' * 100 + "\n"},
     "more than 10000 files": {"part": "$INCLUDE b\n" * 200, "b": "$INCLUDE c\n" * 200, "c": ""},
     "more than 32 MiB": {"part": "$INCLUDE b\n" * 5000, "b": "h A 192.0.2.1\n" * 50_000},

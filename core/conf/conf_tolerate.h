@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * conf_tolerate: the severity between an error and a warning, for an invalid entry that a release
+ * started with. The daemon starts, and reports the entry until it is fixed. A reload or a rollout
+ * may treat it as an error. Threads: as for conf.h.
+ */
+#pragma once
+
+#include "core/base/json.h"
+#include "core/conf/conf.h"
+
+/* Follows the position in the output of conf_print_warnings(). */
+#define CONF_TOLERATED_LABEL "warning: invalid entry: "
+#define CONF_SKIPPED         "it is skipped"
+
+/* As conf_error(). `effect` says what the caller does with the entry, usually CONF_SKIPPED. That
+ * must never loosen an access rule or a geofence. False: the entry was reported as an error. */
+__attribute__((format(printf, 4, 5))) bool conf_tolerate(struct conf *conf, const void *value,
+							 const char *effect, const char *fmt, ...);
+/* Call it before the checks. With more than `max` such entries, all are errors. With
+ * `refuses_bundle`, so is each one in a revision. By default, there is no limit. */
+void conf_tolerate_at_most(struct conf *conf, size_t max, bool refuses_bundle);
+size_t conf_tolerate_count(const struct conf *conf);
+/* The first CONF_MAX_ERRORS entries, as "file:line:column: text". NULL: out of memory. */
+json_t *conf_tolerate_list(const struct conf *conf);
