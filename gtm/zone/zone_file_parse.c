@@ -635,12 +635,12 @@ static int read_generate(struct zone_loader *loader, struct span rest)
 	     i += range.step) {
 		buf_reset(&line);
 		if (!zone_generate(rest, (uint32_t)i, &line) || line.failed)
-			load_error(loader,
+			/* For release 0.1.0, a backslash escaped a $ even if it was escaped itself.
+			 */
+			load_fault(loader, rest.len && memmem(rest.at, rest.len, "\\\\$", 3),
 				   "$GENERATE: expected $ or ${offset,width,base} with a result of "
-				   "0 or "
-				   "more, a width up to 64 and a base of d, o, x, X, n or N, in at "
-				   "most "
-				   "64 KiB of text; found %s",
+				   "0 or more, a width up to 64 and a base of d, o, x, X, n or N, "
+				   "in at most 64 KiB of text; found %s",
 				   zone_text_show(rest, shown));
 		else
 			r = read_zone_record(loader, buf_span(&line), true, &scratch);

@@ -52,6 +52,7 @@ ZONES = {
     "origin": Zone("origin:5: the record conflicts", {"www A": US}, f'$ORIGIN "origin.test."\nwww A {STATIC}'),
     "owner": Zone("owner:6: the record conflicts", {"x A": STATIC}, f"x CNAME h1\n$GENERATE 1-2 h$ A {STATIC}\n TXT t"),
     "data": Zone("data:4: CNAME", {"www A": US}, '$GENERATE 1-9 h$ CNAME ".a$"'),
+    "escape": Zone("escape:4: $GENERATE", {"www A": US}, r"$GENERATE 1-2 h$ TXT \\${"),
     "include": Zone("add up to more than 32 MiB", {"x.n32 A": STATIC, "x.n33 A": "NXDOMAIN", "last A": STATIC},
                     "".join(f"$INCLUDE part n{number}\n" for number in range(34)) + f"last A {STATIC}"),
     "ldns": Zone("", {"www A": US}, 'x LOC 52 N 4 E 0m\nx CAA 0 a "b"\nx MX \\# 3 000a00'),
