@@ -19,7 +19,6 @@
 #include "core/log/log.h"
 
 enum {
-	THREAD_NAME_BYTES = 16,
 	NAME_BYTES = 32,
 	/* A batch runs after the callback during which it reaches this age. */
 	MAX_BATCH_US = 200,
@@ -408,11 +407,6 @@ int loop_run(struct loop *loop)
 	int r = 0;
 
 	atomic_store(&loop->owner, pthread_self());
-	if (gettid() != getpid()) { /* the main thread keeps the process name */
-		char name[THREAD_NAME_BYTES];
-		snprintf(name, sizeof(name), "%.15s", loop->name);
-		pthread_setname_np(pthread_self(), name);
-	}
 	while (r == 0 && !loop->stopping)
 		r = loop_run_once(loop, MONO_NEVER);
 	loop->stopping = false;

@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/thread.h"
 #include "core/log/log.h"
 
 static void on_loop_stop_mail(struct mail *mail, bool dropped)
@@ -49,9 +50,9 @@ static void *loop_thread_main(void *arg)
 int loop_thread_start(struct loop_thread *thread)
 {
 	MUST(thread->loop && !thread->started && !thread->ended);
-	int r = -pthread_create(&thread->thread, NULL, loop_thread_main, thread);
+	int r = thread_create(loop_name(thread->loop), loop_thread_main, thread, &thread->thread);
 	thread->started = r == 0;
-	return r < 0 ? err_new(r) : 0;
+	return err_pass(r);
 }
 
 int64_t loop_thread_cpu_ns(const struct loop_thread *thread)

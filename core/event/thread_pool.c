@@ -10,6 +10,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/thread.h"
 
 #define THREAD_POOL_KIND OBJ_KIND('e', 'r', 'n', 'd')
 
@@ -118,8 +119,8 @@ int thread_pool_submit(struct thread_pool *pool, struct job *job)
 	pthread_mutex_lock(&pool->lock);
 	bool wanted = pool->n_queued >= pool->n_idle && pool->n_threads < pool->max_threads;
 	pthread_mutex_unlock(&pool->lock);
-	if (wanted &&
-	    pthread_create(&pool->threads[pool->n_threads], NULL, thread_pool_main, pool) == 0)
+	if (wanted && thread_create("thread-pool", thread_pool_main, pool,
+				    &pool->threads[pool->n_threads]) == 0)
 		pool->n_threads++;
 	if (pool->n_threads == 0)
 		return err_new(-EAGAIN);

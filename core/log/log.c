@@ -3,6 +3,8 @@
  * log: composes each line in a stack buffer and writes it at once, so that the last line before a
  * crash is not lost. Only syslog output goes through a thread. A field that does not fit is
  * omitted, and the line gets truncated=true.
+ *
+ * The crash handler composes a line of string fields, so that path must stay async-signal-safe.
  */
 #include "core/log/log.h"
 
@@ -14,6 +16,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "core/base/addr.h"
@@ -21,8 +24,11 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/base/signal_text.h"
 #include "core/base/url_userinfo.h"
+#include "core/base/version.h"
 #include "core/log/event_timeline.h"
+#include "core/log/log_crash.h"
 #include "core/log/log_fd_write.h"
 #include "core/log/log_message.h"
 
@@ -31,6 +37,7 @@ enum {
 	TAIL_BYTES = 24,   /* for truncated=true and the end of the line */
 	VALUE_BYTES = 1024,
 	MAX_LINES_PER_S = 10,
+	CRASH_WAIT_MS = 500,
 };
 
 struct log_record {
@@ -53,6 +60,8 @@ struct log_line {
 static struct {
 	_Atomic int level, format;
 	const struct log_sink *_Atomic sink; /* NULL: lines go to `file` */
+	struct syslog *_Atomic crash_syslog; /* owned; the sink's client may be in use at a crash */
+	_Atomic bool has_crashed; /* log_crash() takes no lock, so no target is closed any more */
 	_Atomic bool truncate_clients;
 	_Atomic uint32_t n_lost; /* for the next line to report */
 	pthread_mutex_t lock;    /* protects what follows */
@@ -105,7 +114,7 @@ __attribute__((format(printf, 2, 3))) static void line_printf(struct log_line *l
 	va_start(args, fmt);
 	int len = vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	MUST(len >= 0 && (size_t)len < sizeof(text)); /* only numbers and times are printed */
+	MUST(len >= 0 && (size_t)len < sizeof(text)); /* only numbers are printed */
 	log_line_add(line, text, (size_t)len);
 }
 
@@ -131,6 +140,9 @@ static size_t printable_utf8_len(struct span s)
 
 static void line_add_escape(struct log_line *line, uint8_t byte)
 {
+	char escape[8];
+	struct signal_text text = signal_text_in(escape, sizeof(escape));
+
 	switch (byte) {
 	case '\n':
 		line_add_str(line, "\\n");
@@ -150,12 +162,13 @@ static void line_add_escape(struct log_line *line, uint8_t byte)
 	default:
 		break;
 	}
-	if (!line->json)
-		line_printf(line, "\\x%02x", byte);
-	else if (byte < 0x80)
-		line_printf(line, "\\u%04x", byte);
-	else /* JSON cannot express an invalid byte, so the text \xNN stands for it */
-		line_printf(line, "\\\\x%02x", byte);
+	/* JSON cannot express an invalid byte, so the text \xNN stands for it. */
+	signal_text_number(&text,
+			   !line->json   ? "\\x"
+			   : byte < 0x80 ? "\\u00"
+					 : "\\\\x",
+			   byte, 16, 2);
+	line_add_str(line, escape);
 }
 
 static bool must_escape(uint8_t byte)
@@ -295,14 +308,15 @@ static bool line_add_count(struct log_line *line, const char *key, uint32_t n)
 static void line_begin(struct log_line *line, enum log_level level, const char *event)
 {
 	struct timespec now;
-	struct tm tm;
-	char second[32];
+	char stamp[32];
+	struct signal_text text = signal_text_in(stamp, sizeof(stamp));
 
 	clock_gettime(CLOCK_REALTIME, &now);
-	gmtime_r(&now.tv_sec, &tm);
-	strftime(second, sizeof(second), "%Y-%m-%dT%H:%M:%S", &tm);
+	signal_text_rfc3339(&text, now.tv_sec);
+	signal_text_number(&text, ".", (uint64_t)(now.tv_nsec / NS_PER_MS), 10, 3);
+	signal_text_str(&text, "Z");
 	line_add_str(line, line->json ? "{\"ts\":\"" : "");
-	line_printf(line, "%s.%03dZ", second, (int)(now.tv_nsec / NS_PER_MS));
+	line_add_str(line, stamp);
 	line_add_str(line, line->json ? "\",\"level\":\"" : " ");
 	line_add_str(line, level_name(level));
 	line_add_str(line, line->json ? "\",\"event\":\"" : " ");
@@ -313,16 +327,12 @@ static void line_begin(struct log_line *line, enum log_level level, const char *
 
 static void log_line_end(struct log_line *line, bool is_truncated)
 {
-	char tail[TAIL_BYTES];
-	int len = snprintf(tail, sizeof(tail), "%s%s\n",
-			   !is_truncated ? ""
-			   : line->json  ? ",\"truncated\":true"
-					 : " truncated=true",
-			   line->json ? "}" : "");
+	struct signal_text tail = signal_text_in(line->at + line->len, TAIL_BYTES);
 
-	MUST(len > 0 && (size_t)len < sizeof(tail) && line->len + (size_t)len <= LINE_BYTES);
-	memcpy(line->at + line->len, tail, (size_t)len);
-	line->len += (size_t)len;
+	if (is_truncated)
+		signal_text_str(&tail, line->json ? ",\"truncated\":true" : " truncated=true");
+	signal_text_str(&tail, line->json ? "}\n" : "\n");
+	line->len += tail.len;
 }
 
 static void line_compose(struct log_line *line, const struct log_record *record,
@@ -474,7 +484,68 @@ void log_write(struct log_site *site, enum log_level level, const char *event,
 	line_send(&line, &record);
 }
 
+/* ---- crashes ---- */
+
+static bool is_standard_error(int fd)
+{
+	struct stat a, b;
+
+	return fstat(fd, &a) == 0 && fstat(STDERR_FILENO, &b) == 0 && a.st_dev == b.st_dev &&
+	       a.st_ino == b.st_ino;
+}
+
+static void crash_line_write(struct log_file file, const struct log_line *line)
+{
+	struct span rest = span_of(line->at, line->len);
+	sigset_t deadline, before;
+
+	/* A thread that a hung disk blocks runs no handler, so another must get the alarm. */
+	sigemptyset(&deadline);
+	if (file.is_regular)
+		sigaddset(&deadline, SIGALRM);
+	pthread_sigmask(SIG_BLOCK, &deadline, &before);
+	file.timeout_ms = CRASH_WAIT_MS;
+	(void)log_file_write(&file, &rest);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
+void log_crash(const struct crash_report *report)
+{
+	const struct log_field fields[] = {
+		kv_str("signal", report->signal),       kv_str("address", report->address),
+		kv_str("thread", report->thread),       kv_str("version", version_full),
+		kv_str("build_id", report->build_id),   kv_str("assertion", report->assertion),
+		kv_str("backtrace", report->backtrace),
+	};
+	const struct log_record record = {
+		LOG_LEVEL_ERROR,
+		"process.crashed",
+		fields,
+		ARRAY_LEN(fields),
+		.message = "the process crashed; include this line in a bug report",
+	};
+	struct log_line line;
+
+	the_log.has_crashed = true;
+	struct syslog *syslog = the_log.crash_syslog;
+	line_compose(&line, &record, the_log.format);
+	if (!is_standard_error(the_log.file.fd))
+		crash_line_write((struct log_file){ .fd = STDERR_FILENO }, &line);
+	crash_line_write(the_log.file, &line);
+	if (syslog)
+		(void)syslog_send_signal_safe(syslog, SYSLOG_ERROR, span_str(record.event),
+					      span_of(line.at + line.body, line.len - line.body));
+}
+
 /* ---- opening ---- */
+
+static void log_set_crash_syslog(struct syslog *syslog)
+{
+	struct syslog *before = atomic_exchange(&the_log.crash_syslog, syslog);
+
+	if (!the_log.has_crashed)
+		syslog_free(before);
+}
 
 /* Takes ownership of both. */
 static void log_set_target(struct log_file file, char *path)
@@ -485,6 +556,8 @@ static void log_set_target(struct log_file file, char *path)
 	the_log.file = file;
 	the_log.path = path;
 	pthread_mutex_unlock(&the_log.lock);
+	if (the_log.has_crashed)
+		return;
 	log_file_close(&before);
 	free(path_before);
 }
@@ -514,11 +587,17 @@ int log_open(const struct log_conf *conf)
 
 	MUST(sink || conf->target != LOG_TARGET_SYSLOG);
 	int r = sink ? sink->open(&conf->syslog, conf->name) : 0;
+	struct syslog *crash_syslog = NULL;
 
+	if (r == 0 && sink)
+		r = syslog_new(&conf->syslog, conf->name, CRASH_WAIT_MS, &crash_syslog);
 	if (r == 0)
 		r = log_open_target(conf->target == LOG_TARGET_FILE ? conf->file : NULL, true);
-	if (r < 0)
+	if (r < 0) {
+		syslog_free(crash_syslog);
 		return err_pass(r);
+	}
+	log_set_crash_syslog(crash_syslog);
 	atomic_store(&the_log.level, (int)conf->level);
 	atomic_store(&the_log.format, (int)conf->format);
 	atomic_store(&the_log.truncate_clients, conf->truncate_clients);
@@ -563,6 +642,7 @@ void log_close(void)
 	log_set_target((struct log_file){ .fd = STDERR_FILENO }, NULL);
 	if (sink)
 		sink->close();
+	log_set_crash_syslog(NULL);
 	log_reminders_reset();
 	atomic_store(&the_log.n_lost, 0);
 }

@@ -17,6 +17,8 @@
 #include "core/base/clock.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/signal_text.h"
+#include "core/log/log_crash.h"
 
 #define SYSLOG_KIND OBJ_KIND('s', 'l', 'o', 'g')
 
@@ -51,6 +53,9 @@ struct syslog {
 	size_t ends[BATCH_MESSAGES];
 	uint8_t batch[BATCH_BYTES];
 };
+
+/* Of local time. The crash handler cannot call localtime_r(), which takes a lock. */
+static _Atomic long utc_offset_s;
 
 bool syslog_conf_eq(const struct syslog_conf *a, const struct syslog_conf *b)
 {
@@ -92,31 +97,42 @@ static void syslog_format_identity(struct syslog *syslog, const char *program, b
 		 is_local ? "" : " ", program, (int)getpid());
 }
 
+static void update_utc_offset(const struct syslog *syslog)
+{
+	time_t now = time(NULL);
+	struct tm tm;
+
+	if (!syslog->is_rfc5424 && localtime_r(&now, &tm))
+		utc_offset_s = tm.tm_gmtoff;
+}
+
 /* RFC 5424 6 or RFC 3164 4.1. */
 static size_t syslog_format_header(const struct syslog *syslog, enum syslog_severity severity,
 				   struct span id, char *header)
 {
 	int priority = syslog->conf.facility << 3 | (int)severity;
 	struct timespec now;
-	char second[32];
-	struct tm tm;
-	int len;
+	struct signal_text text = signal_text_in(header, HEADER_BYTES);
 
 	clock_gettime(CLOCK_REALTIME, &now);
+	signal_text_number(&text, "<", (uint64_t)priority, 10, 1);
 	if (syslog->is_rfc5424) {
-		gmtime_r(&now.tv_sec, &tm);
-		strftime(second, sizeof(second), "%Y-%m-%dT%H:%M:%S", &tm);
-		id = id.len ? span_first(id, ID_BYTES) : SPAN_LIT("-");
-		len = snprintf(header, HEADER_BYTES, "<%d>1 %s.%06ldZ %s %.*s - ", priority, second,
-			       now.tv_nsec / 1000, syslog->identity, SPAN_FMT(id));
+		signal_text_str(&text, ">1 ");
+		signal_text_rfc3339(&text, now.tv_sec);
+		signal_text_number(&text, ".", (uint64_t)now.tv_nsec / 1000, 10, 6);
+		signal_text_str(&text, "Z ");
+		signal_text_str(&text, syslog->identity);
+		signal_text_str(&text, " ");
+		signal_text_span(&text, id.len ? span_first(id, ID_BYTES) : SPAN_LIT("-"));
+		signal_text_str(&text, " - ");
 	} else {
-		localtime_r(&now.tv_sec, &tm);
-		strftime(second, sizeof(second), "%b %e %H:%M:%S", &tm);
-		len = snprintf(header, HEADER_BYTES, "<%d>%s %s ", priority, second,
-			       syslog->identity);
+		signal_text_str(&text, ">");
+		signal_text_rfc3164(&text, now.tv_sec + utc_offset_s);
+		signal_text_str(&text, " ");
+		signal_text_str(&text, syslog->identity);
+		signal_text_str(&text, " ");
 	}
-	MUST(len > 0 && len < HEADER_BYTES);
-	return (size_t)len;
+	return text.len;
 }
 
 static void syslog_batch_add(struct syslog *syslog, struct span bytes)
@@ -135,7 +151,10 @@ static void message_add(struct syslog *syslog, struct span header, struct span l
 	line = span_first(line, SYSLOG_LINE_BYTES);
 	syslog->ends[syslog->n] = syslog->n ? syslog->ends[syslog->n - 1] : 0;
 	if (has_length) {
-		snprintf(length, sizeof(length), "%zu ", header.len + line.len);
+		struct signal_text text = signal_text_in(length, sizeof(length));
+
+		signal_text_number(&text, "", header.len + line.len, 10, 1);
+		signal_text_str(&text, " ");
 		syslog_batch_add(syslog, span_str(length));
 	}
 	syslog_batch_add(syslog, header);
@@ -321,8 +340,8 @@ static void syslog_batch_send(struct syslog *syslog)
 	syslog_batch_end(syslog);
 }
 
-uint32_t syslog_send(struct syslog *syslog, enum syslog_severity severity, struct span id,
-		     struct span lines)
+uint32_t syslog_send_signal_safe(struct syslog *syslog, enum syslog_severity severity,
+				 struct span id, struct span lines)
 {
 	char header[HEADER_BYTES];
 	struct span line;
@@ -344,6 +363,13 @@ uint32_t syslog_send(struct syslog *syslog, enum syslog_severity severity, struc
 	return syslog->n_lost;
 }
 
+uint32_t syslog_send(struct syslog *syslog, enum syslog_severity severity, struct span id,
+		     struct span lines)
+{
+	update_utc_offset(syslog);
+	return syslog_send_signal_safe(syslog, severity, id, lines);
+}
+
 /* ---- life cycle ---- */
 
 int syslog_new(const struct syslog_conf *conf, const char *program, int64_t timeout_ms,
@@ -361,6 +387,7 @@ int syslog_new(const struct syslog_conf *conf, const char *program, int64_t time
 	syslog->is_rfc5424 = conf->format == SYSLOG_FORMAT_RFC5424 ||
 			     (conf->format == SYSLOG_FORMAT_AUTO && !is_local);
 	syslog_format_identity(syslog, program, is_local);
+	update_utc_offset(syslog);
 	*ret_syslog = syslog;
 	return 0;
 }

@@ -14,6 +14,7 @@
 #include "core/conf/conf_layers.h"
 #include "core/conf/conf_tolerate.h"
 #include "core/log/event_timeline.h"
+#include "core/log/log_crash.h"
 #include "core/metrics/process_metrics.h"
 #include "core/process/privileges.h"
 #include "core/process/reload_command.h"
@@ -357,6 +358,7 @@ int cli_main(const struct program *program, int argc, char **argv)
 	CLEANUP(cli_options_fini) struct cli_options options = { .ready_fd = -1 };
 	int status = PROCESS_EXIT_OK;
 
+	crash_install(log_crash);
 	buf_init(&options.text, MAX_TEXT_BYTES);
 	options.args = calloc((size_t)argc + 1, sizeof(*options.args));
 	if (!options.args)

@@ -25,6 +25,7 @@
 #include <sys/socket.h>
 #include <ucontext.h>
 
+#include "core/base/crash.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
@@ -87,7 +88,8 @@ static void on_sigsys(int signal, siginfo_t *info, void *context)
 	int saved_errno = errno;
 	unsigned call = (unsigned)info->si_syscall;
 
-	(void)signal;
+	if (info->si_code <= 0) /* sent by a process, not by the filter */
+		crash_on_signal(signal, info, context);
 	atomic_fetch_add_explicit(&the_sandbox.refused[MIN(call, MAX_CALLS)], 1,
 				  memory_order_relaxed);
 	(void)!write(the_sandbox.fd, &one, sizeof(one));

@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "core/base/crash.h"
 #include "core/base/env.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -87,12 +88,16 @@ struct watched_thread {
 	struct mailbox *mailbox;
 	struct mail mail;
 	_Atomic bool is_unread;
+	_Atomic pid_t tid; /* 0 until it has read a ping */
 	unsigned n_missed; /* consecutive rounds */
 };
 
 static void on_watchdog_ping(struct mail *mail, bool dropped)
 {
-	atomic_store(&CONTAINER_OF(mail, struct watched_thread, mail)->is_unread, dropped);
+	struct watched_thread *watched = CONTAINER_OF(mail, struct watched_thread, mail);
+
+	atomic_store(&watched->tid, dropped ? 0 : gettid());
+	atomic_store(&watched->is_unread, dropped);
 }
 
 /* Returns false if the previous ping is still unread. */
@@ -103,7 +108,9 @@ static bool ping_thread(struct watched_thread *watched)
 		mailbox_post(watched->mailbox, &watched->mail);
 		return true;
 	}
-	if (++watched->n_missed == STUCK_ROUNDS)
+	if (++watched->n_missed >= STUCK_ROUNDS)
+		crash_set_stuck_thread(watched->tid);
+	if (watched->n_missed == STUCK_ROUNDS)
 		LOG_ERROR("process.stuck", kv_str("thread", loop_name(watched->mailbox->loop)),
 			  kv_str("then", "the service manager's watchdog ends the process unless "
 					 "the thread recovers"));
@@ -118,8 +125,10 @@ static void on_watchdog_round(void *arg)
 
 	SLIST_FOREACH(watched, &watchdog->watched, link)
 	all_live &= ping_thread(watched);
-	if (all_live)
+	if (all_live) {
+		crash_set_stuck_thread(0);
 		process_notify("WATCHDOG=1");
+	}
 	loop_timer_set(&watchdog->timer,
 		       mono_add_ms(loop_now(watchdog->loop), watchdog->period_ms));
 }

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "core/base/obj.h"
+#include "core/base/thread.h"
 #include "core/conf/conf_priv.h"
 #include "core/log/log.h"
 #include "core/log/log_message.h"
@@ -140,7 +141,7 @@ void state_file_retry(const struct state_file *kind, const char *path, struct sp
 		pending_save_free(file);
 	else if (!retries.has_thread)
 		retries.has_thread =
-			pthread_create(&retries.thread, NULL, save_retry_thread, NULL) == 0;
+			thread_create("state-retry", save_retry_thread, NULL, &retries.thread) == 0;
 	pthread_mutex_unlock(&retries.lock);
 }
 
@@ -272,7 +273,8 @@ static struct state_write *dequeue_write(const char *path)
 /* With the lock held. *ret_older is the queued write that `write` replaces, if there is one. */
 static bool enqueue_write(struct state_write *write, struct state_write **ret_older)
 {
-	if (!writer.has_thread && pthread_create(&writer.thread, NULL, state_writer_thread, NULL))
+	if (!writer.has_thread &&
+	    thread_create("state-write", state_writer_thread, NULL, &writer.thread))
 		return false;
 	writer.has_thread = true;
 	*ret_older = dequeue_write(write->path);

@@ -10,6 +10,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/thread.h"
 #include "proto/dnstap.pb-c.h"
 
 #define CONTENT_TYPE "protobuf:dnstap.Dnstap"
@@ -137,7 +138,7 @@ void dnstap_free(struct dnstap *tap)
 		return;
 	MUST(tap->kind == DNSTAP_KIND);
 	count_closing(1);
-	if (pthread_create(&thread, NULL, close_tap, tap) == 0)
+	if (thread_create("dnstap-close", close_tap, tap, &thread) == 0)
 		pthread_detach(thread);
 	else
 		close_tap(tap);

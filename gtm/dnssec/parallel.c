@@ -11,6 +11,7 @@
 #include "core/base/cpu_count.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/thread.h"
 
 enum {
 	MAX_THREADS = 32,
@@ -58,7 +59,7 @@ int parallel_for(size_t n, parallel_fn fn, void *arg, const _Atomic bool *stop)
 	pthread_t threads[MAX_THREADS];
 
 	while (n_threads < wanted &&
-	       pthread_create(&threads[n_threads], NULL, parallel_work, &loop) == 0)
+	       thread_create("dnssec-sign", parallel_work, &loop, &threads[n_threads]) == 0)
 		n_threads++;
 	if (n_threads == 0)
 		parallel_work(&loop);

@@ -8,6 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/thread.h"
 
 #define MIB (UINT64_C(1024) * 1024)
 
@@ -117,16 +118,14 @@ static int disk_start_threads(struct disk *disk)
 {
 	while (disk->n_readers_started < disk->conf.n_readers) {
 		pthread_t *reader = &disk->readers[disk->n_readers_started];
-		int r = -pthread_create(reader, NULL, disk_reader_run, disk);
+		int r = thread_create("disk-read", disk_reader_run, disk, reader);
 		if (r < 0)
 			return err_new(r);
-		pthread_setname_np(*reader, "disk-read");
 		disk->n_readers_started++;
 	}
-	int r = -pthread_create(&disk->writer, NULL, disk_writer_run, disk);
+	int r = thread_create("disk-write", disk_writer_run, disk, &disk->writer);
 	if (r < 0)
 		return err_new(r);
-	pthread_setname_np(disk->writer, "disk-write");
 	disk->writer_started = true;
 	return 0;
 }
