@@ -430,6 +430,20 @@ static void on_admin_socket_retry(void *arg)
 	(void)admin_socket_open(admin, admin->socks, admin->conf.socket); /* it logs its errors */
 }
 
+static void admin_tls_retry_later(struct admin *admin)
+{
+	if (admin->tls && tls_server_count(admin->tls) == 0)
+		loop_timer_set(&admin->tls_retry, admin->tls_reload_at);
+}
+
+static void on_admin_tls_retry(void *arg)
+{
+	struct admin *admin = OBJ_CAST(struct admin, arg, ADMIN_KIND);
+
+	(void)admin_tls_reload(admin); /* it logs its errors */
+	admin_tls_retry_later(admin);
+}
+
 static int admin_files_open(struct admin *admin)
 {
 	const struct admin_section *conf = &admin->conf;
@@ -471,6 +485,7 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 	admin->conf = *conf;
 	admin->socks = socks;
 	loop_timer_init(&admin->socket_retry, loop, on_admin_socket_retry, admin);
+	loop_timer_init(&admin->tls_retry, loop, on_admin_tls_retry, admin);
 	loop_timer_init(&admin->accept_timer, loop, on_admin_accept_timer, admin);
 	for (int kind = 0; kind < ADMIN_N_LISTENERS; kind++) {
 		struct admin_listener *listener = &admin->listeners[kind];
@@ -495,6 +510,7 @@ int admin_open(struct loop *loop, struct sock_registry *socks, const struct admi
 		r = admin_socket_open(admin, socks, conf->socket);
 	if (r < 0)
 		return err_pass(r);
+	admin_tls_retry_later(admin);
 	*ret_admin = TAKE(admin);
 	return 0;
 }
@@ -506,6 +522,7 @@ void admin_close(struct admin *admin)
 	MUST(admin->kind == ADMIN_KIND);
 	loop_timer_stop(&admin->socket_retry);
 	loop_timer_stop(&admin->accept_timer);
+	loop_timer_stop(&admin->tls_retry);
 	admin_routes_close(admin);
 	for (size_t i = 0; i < ADMIN_N_LISTENERS; i++)
 		admin_listener_close(&admin->listeners[i]);

@@ -13,6 +13,7 @@
 #include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
+#include "core/tls/skipped_certs.h"
 #include "core/tls/tls_priv.h"
 
 enum { MIN_TOKEN_BYTES = 16, MAX_PEER_BYTES = 128 << 10, TLS_RELOAD_MS = 10000 };
@@ -61,13 +62,17 @@ int admin_tls_reload(struct admin *admin)
 	if (mono_before(loop_now(admin->loop), admin->tls_reload_at))
 		return 0;
 	admin->tls_reload_at = mono_add_ms(loop_now(admin->loop), TLS_RELOAD_MS);
-	int r = tls_server_new(&server, &tls, reterr);
+	int r = skipped_certs_server_new(SKIPPED_BY_ADMIN, &server, &tls, reterr);
 	if (r < 0) {
 		LOG_ERROR("admin.tls", kv_str("reason", reterr));
 		return err_pass(r);
 	}
 	tls_unref(admin->tls);
 	admin->tls = tls;
+	if (tls_server_count(tls))
+		skipped_certs_clear(SKIPPED_BY_ADMIN);
+	else
+		admin->tls_reload_at = mono_add_ms(loop_now(admin->loop), SKIPPED_CERTS_RETRY_MS);
 	return 0;
 }
 

@@ -62,7 +62,8 @@ static void admin_files_check(struct conf *conf, const struct admin_section *adm
 
 	for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
 		if (*paths[i] && access(*paths[i], F_OK) < 0 && errno == ENOENT)
-			conf_warn(conf, paths[i], "cannot start without %s, which does not exist",
+			conf_warn(conf, paths[i], "cannot %s without %s, which does not exist",
+				  paths[i] == &admin->token_file ? "start" : "serve `admin.tls`",
 				  *paths[i]);
 	}
 	path_output_warn(conf, &admin->socket, "socket");

@@ -48,6 +48,7 @@ struct admin {
 	struct admin_listener listeners[ADMIN_N_LISTENERS];
 	struct tls_context *tls;
 	mono_t tls_reload_at;
+	struct loop_timer tls_retry; /* while `tls` has no certificate */
 	char token[ADMIN_MAX_TOKEN_BYTES + 1];
 	size_t token_len; /* 0: no token */
 

@@ -19,6 +19,7 @@
 #include "core/process/privileges.h"
 #include "core/process/reload_command.h"
 #include "core/process/systemd.h"
+#include "core/tls/skipped_certs.h"
 
 enum { MAX_TEXT_BYTES = 4 << 20, MAX_FD = 1 << 20, MAX_OPTIONS = 32 };
 enum { FIRST_GENERATOR_FLAG = 256 }; /* as getopt_long() returns it */
@@ -373,6 +374,7 @@ int cli_main(const struct program *program, int argc, char **argv)
 	struct watchdog_startup startup = { 0 };
 	if (cli_will_serve(&options))
 		watchdog_startup_begin(&startup);
+	skipped_certs_allow(cli_will_serve(&options) && !options.n_args);
 	void *config = load_startup_config(program, &options, &status);
 	watchdog_startup_end(&startup);
 	if (!config)

@@ -11,6 +11,7 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "core/net/conn_limit.h"
+#include "core/tls/skipped_certs.h"
 #include "daemon/dashboard/dashboard_server.h"
 #include "daemon/lifecycle/worker_thread.h"
 
@@ -206,6 +207,7 @@ static int start_serving(struct daemon *daemon)
 	process_finish_upgrade(TAKE(daemon->predecessor));
 	if (daemon->ops->announce)
 		daemon->ops->announce(daemon->arg);
+	skipped_certs_log(false);
 	process_ready(daemon->start.ready_fd);
 	reload_start(daemon->reload);
 	daemon_enter_phase(daemon, DAEMON_SERVING);
@@ -215,6 +217,8 @@ static int start_serving(struct daemon *daemon)
 static enum process_exit report_start_error(struct daemon *daemon, int r)
 {
 	daemon->ops->start_failed(daemon->arg, r);
+	if (r == -EKEYREJECTED)
+		return PROCESS_EXIT_CONFIG;
 	return r == -EADDRINUSE ? PROCESS_EXIT_BUSY : PROCESS_EXIT_FAILED;
 }
 
@@ -266,10 +270,20 @@ static int init_process(struct daemon *daemon)
 	return err_pass(r < 0 ? r : ops->init(daemon->arg));
 }
 
+/* In a binary upgrade, the old process may still serve the certificates that this one lacks. */
+static int refuse_skipped_certs(void)
+{
+	skipped_certs_allow(false);
+	skipped_certs_log(true);
+	return skipped_certs_count() ? err_new(-EKEYREJECTED) : 0;
+}
+
 static int bind_worker_sockets(struct daemon *daemon)
 {
 	int r = process_sockets(daemon->conf.process, &daemon->socks, &daemon->predecessor);
 
+	if (r >= 0 && daemon->predecessor)
+		r = refuse_skipped_certs();
 	if (r < 0)
 		return err_pass(r);
 	size_t n = process_n_workers(daemon->conf.n_workers,
@@ -341,6 +355,7 @@ static int daemon_start(struct daemon *daemon)
 		r = bind_worker_sockets(daemon);
 	if (r == 0)
 		r = open_admin_port(daemon);
+	skipped_certs_allow(false);
 	if (r == 0) /* drops privileges and enters the sandbox */
 		r = process_confine(daemon->process, daemon->conf.process, daemon->conf.file);
 	if (r == 0)

@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/tls/skipped_certs.h"
 #include "core/tls/tls_ciphers.h"
 #include "edge/conf/service_listener_checks.h"
 #include "edge/listen/listener.h"
@@ -102,7 +103,8 @@ struct certs_loader {
 	struct edge_certs_reload reload;
 	edge_certs_error_fn on_error;
 	void *arg;
-	struct arena *paths;
+	struct edge_certs *certs;
+	const struct listener_tls_conf *tls; /* of the current listener */
 };
 
 /* Reports a failure at `place`. Only -ENOMEM is passed on to the caller. */
@@ -112,6 +114,37 @@ static int cert_error_report(const struct certs_loader *loader, int r, const voi
 	if (r < 0 && r != -ENOMEM)
 		loader->on_error(loader->arg, place, text);
 	return r == -ENOMEM ? err_pass(r) : 0;
+}
+
+/* A NULL path matches any. */
+static bool certs_have_skipped(const struct edge_certs *certs, const struct listener_tls_conf *tls,
+			       const char *path)
+{
+	for (const struct skipped_cert *at = certs ? certs->skipped : NULL; at; at = at->next) {
+		if (at->tls == tls && (!path || strcmp(at->path, path) == 0))
+			return true;
+	}
+	return false;
+}
+
+/* As cert_error_report(), but skips `path` if that loses no certificate that is being served. */
+static int cert_file_fault(const struct certs_loader *loader, int r, const void *place,
+			   const char *path, const char *text)
+{
+	struct edge_certs *certs = loader->certs;
+
+	if (r == 0 || r == -ENOMEM ||
+	    !(skipped_certs_are_allowed() ||
+	      certs_have_skipped(loader->reload.before, loader->tls, path)))
+		return err_pass(cert_error_report(loader, r, place, text));
+	struct skipped_cert *skipped = arena_take(&certs->paths, sizeof(*skipped));
+	const char *reason = arena_copy_str(&certs->paths, span_str(text));
+
+	if (!skipped || !reason)
+		return err_new(-ENOMEM);
+	*skipped = (struct skipped_cert){ certs->skipped, loader->tls, path, reason };
+	certs->skipped = skipped;
+	return 0;
 }
 
 static bool certs_load_is_cancelled(const struct certs_loader *loader)
@@ -136,7 +169,7 @@ static int missing_key_report(const struct directory_loader *dir, int r, const c
 		 "%.*s.key%s%.100s%s in the same directory",
 		 path, (int)MIN(dot ? (size_t)(dot - name) : strlen(name), (size_t)100), name,
 		 dot ? " or " : "", dot ? name : "", dot ? ".key" : "");
-	return err_pass(cert_error_report(dir->loader, r, dir->place, text));
+	return err_pass(cert_file_fault(dir->loader, r, dir->place, path, text));
 }
 
 static int directory_cert_add(const char *certificate_file, const char *key_file, void *arg)
@@ -150,9 +183,11 @@ static int directory_cert_add(const char *certificate_file, const char *key_file
 		return err_new(-ECANCELED);
 	if (kind == CERT_FILE_OTHER)
 		return 0;
-	const char *certificate = arena_copy_str(dir->loader->paths, span_str(certificate_file));
-	const char *key =
-		has_key_file ? arena_copy_str(dir->loader->paths, span_str(key_file)) : NULL;
+	const char *certificate =
+		arena_copy_str(&dir->loader->certs->paths, span_str(certificate_file));
+	const char *key = has_key_file
+				  ? arena_copy_str(&dir->loader->certs->paths, span_str(key_file))
+				  : NULL;
 
 	if (!certificate || (has_key_file && !key))
 		return err_new(-ENOMEM);
@@ -160,8 +195,8 @@ static int directory_cert_add(const char *certificate_file, const char *key_file
 
 	dir->has_failed |= r < 0;
 	if (r < 0 && !key_file && kind == CERT_FILE_CHAIN && strstr(text, "no private key in PEM"))
-		return err_pass(missing_key_report(dir, r, certificate_file));
-	return err_pass(cert_error_report(dir->loader, r, dir->place, text));
+		return err_pass(missing_key_report(dir, r, certificate));
+	return err_pass(cert_file_fault(dir->loader, r, dir->place, certificate, text));
 }
 
 /* *ret_is_empty: the directory has no certificate, not even an invalid one. */
@@ -179,10 +214,10 @@ static int directory_certs_add(const struct certs_loader *loader, const char *co
 		 "cannot list %.120s: %s; `directory` must be a directory that the edge's user can "
 		 "read",
 		 *path, err_text(r));
-	return err_pass(cert_error_report(loader, r, path, text));
+	return err_pass(cert_file_fault(loader, r, path, *path, text));
 }
 
-static void empty_directory_report(const struct certs_loader *loader, const char *const *path)
+static int empty_directory_report(const struct certs_loader *loader, const char *const *path)
 {
 	char text[CERT_ERROR_TEXT];
 
@@ -190,7 +225,7 @@ static void empty_directory_report(const struct certs_loader *loader, const char
 		 "%.120s has no certificate: add a PEM file with a certificate and its key, or "
 		 "NAME.crt with NAME.key",
 		 *path);
-	loader->on_error(loader->arg, path, text);
+	return err_pass(cert_file_fault(loader, -ENOENT, path, *path, text));
 }
 
 static int listener_certs_add(const struct certs_loader *loader,
@@ -217,20 +252,37 @@ static int listener_certs_add(const struct certs_loader *loader,
 		if (certificate->acme && (added == -ENOENT || added == -EINVAL))
 			pending = certificate;
 		else
-			r = cert_error_report(loader, added, &certificate->certificate, text);
+			r = cert_file_fault(loader, added, &certificate->certificate,
+					    certificate->certificate, text);
 	}
 	if (r == 0 && pending && cert_set_count(set) == 0)
-		r = cert_error_report(loader, cert_set_add(set, NULL, NULL, text), &pending->acme,
-				      text);
+		r = cert_file_fault(loader, cert_set_add(set, NULL, NULL, text), &pending->acme,
+				    pending->certificate, text);
 	if (r == 0 && empty && cert_set_count(set) == 0)
-		empty_directory_report(loader, empty);
+		r = empty_directory_report(loader, empty);
 	if (r == 0)
 		r = cert_error_report(loader, cert_set_finish(set, text), &tls->certificates, text);
 	return err_pass(r);
 }
 
+/* A set that fails every handshake: it has no certificate, and resumes no session. So it needs no
+ * client CA, which may be the invalid file. Invalid settings, such as ciphers, remain errors. */
+static int closed_set_new(const struct certs_loader *loader, struct cert_set_conf conf,
+			  struct cert_set **ret_set)
+{
+	char text[CERT_ERROR_TEXT] = "";
+
+	conf.server.client_ca_file = conf.server.client_crl_file = NULL;
+	conf.server.no_tickets = true;
+	conf.strict_sni = true;
+	int r = cert_set_new(&conf, ret_set);
+	if (r == 0)
+		r = cert_set_add(*ret_set, NULL, NULL, text);
+	return err_pass(cert_error_report(loader, r, &loader->tls->certificates, text));
+}
+
 static int listener_certs_load(const struct certs_loader *loader, const struct cert_set_conf *conf,
-			       const struct listener_tls_conf *tls, struct cert_set **ret_set)
+			       struct cert_set **ret_set)
 {
 	const struct edge_certs *before = loader->reload.before;
 	int r = cert_set_new(conf, ret_set);
@@ -239,7 +291,12 @@ static int listener_certs_load(const struct certs_loader *loader, const struct c
 		return err_pass(r);
 	for (size_t i = 0; before && i < before->n_sets; i++)
 		cert_set_reuse(*ret_set, before->sets[i]);
-	return err_pass(listener_certs_add(loader, tls, *ret_set));
+	r = listener_certs_add(loader, loader->tls, *ret_set);
+	if (r < 0 || cert_set_count(*ret_set) ||
+	    !certs_have_skipped(loader->certs, loader->tls, NULL))
+		return err_pass(r);
+	cert_set_unref(TAKE(*ret_set));
+	return err_pass(closed_set_new(loader, *conf, ret_set));
 }
 
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
@@ -251,8 +308,6 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 
 	if (!certs)
 		return err_new(-ENOMEM);
-	const struct certs_loader loader = { reload, on_error, arg, &certs->paths };
-
 	arena_init(&certs->paths, PATHS_MAX_BYTES);
 	snapshot_init(&certs->snapshot, edge_certs_free);
 	certs->n_sets = edge->n_listeners;
@@ -261,13 +316,13 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		const struct listener_section *listener = &edge->listeners[i];
 		if (!listener->tls.set)
 			continue;
+		const struct certs_loader loader = { reload, on_error, arg, certs, &listener->tls };
 		struct buf storage; /* `conf` points into it */
 		buf_init(&storage, ALPN_MAX_BYTES);
 		const struct cert_set_conf conf =
 			listener_cert_set_conf(edge, listener, tickets, &storage);
 		int r = storage.failed ? err_new(-ENOMEM)
-				       : listener_certs_load(&loader, &conf, &listener->tls,
-							     &certs->sets[i]);
+				       : listener_certs_load(&loader, &conf, &certs->sets[i]);
 		buf_fini(&storage);
 		if (r < 0) {
 			edge_certs_unref(certs);
@@ -337,6 +392,51 @@ struct acme_hosts {
 static bool listener_is_https(const struct listener_section *listener)
 {
 	return listener->tls.set && !listener->tcp.set;
+}
+
+static bool cert_set_is_closed(const struct cert_set *set)
+{
+	return tls_server_count(cert_set_context(set)) == 0;
+}
+
+bool edge_certs_lack_listener(const struct edge_conf *edge, const struct edge_certs *certs)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (certs_have_skipped(certs, &edge->listeners[i].tls, NULL) &&
+		    cert_set_is_closed(certs->sets[i]))
+			return true;
+	}
+	return false;
+}
+
+/* Only a domain name or a wildcard counts. ".example.com" counts as its parent. */
+static bool cert_set_lacks_host(const struct cert_set *set, const char *host)
+{
+	struct addr ip;
+
+	return strchr(host, '.') && !strpbrk(host, "~:") && !host_is_open_ended(host) &&
+	       !addr_parse_ip(span_str(host), &ip) &&
+	       !cert_set_covers(set, span_str(host + (host[0] == '.')));
+}
+
+/* The names in a skipped file are unknown, so any host without a certificate may have been one. */
+bool edge_certs_lack_service(const struct edge_conf *edge, const struct edge_certs *certs,
+			     const struct service_conf *service)
+{
+	bool lacks = false;
+
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		const struct listener_section *listener = &edge->listeners[i];
+
+		if (!listener_is_https(listener) || !service->n_routes ||
+		    !certs_have_skipped(certs, &listener->tls, NULL) ||
+		    !service_uses_listener(service, span_str(listener->name)))
+			continue;
+		lacks |= cert_set_is_closed(certs->sets[i]);
+		for (size_t k = 0; k < service->n_hosts; k++)
+			lacks |= cert_set_lacks_host(certs->sets[i], service->hosts[k]);
+	}
+	return lacks;
 }
 
 /* `host` may be a wildcard, which only the same wildcard covers. */

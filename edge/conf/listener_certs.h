@@ -10,11 +10,19 @@
 #include "edge/conf/edge_conf.h"
 #include "edge/tls/sni_certs.h"
 
+/* A file or directory that failed to load; see core/tls/skipped_certs.h. */
+struct skipped_cert {
+	const struct skipped_cert *next;
+	const struct listener_tls_conf *tls;
+	const char *path, *reason;
+};
+
 struct edge_certs {
 	struct snapshot snapshot;
 	uint64_t stamp;     /* edge_certs_stamp(), taken before the files were read */
 	size_t n_loaded;    /* certificates that could not be reused */
 	struct arena paths; /* of the files that were found in directories */
+	const struct skipped_cert *skipped; /* in `paths`; NULL: none */
 	size_t n_sets;
 	struct cert_set *sets[]; /* per listener, in order; NULL: no TLS */
 };
@@ -28,6 +36,7 @@ struct edge_certs_reload {
 };
 
 /* Reads all files. After a reported error, sets may be empty and the result must not be used.
+ * An invalid file is skipped instead at a start, or if `before` skipped it for the same `edge`.
  * Errors: -ENOMEM, -ECANCELED. */
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		   struct edge_certs_reload reload, edge_certs_error_fn on_error, void *arg,
@@ -40,5 +49,10 @@ static inline void edge_certs_unref(struct edge_certs *certs)
 /* Warns of hosts that no certificate covers, and of certificates and ciphers that are never used.
  * `certs` must have been loaded from `conf` without errors. */
 void edge_certs_warn(struct conf *conf, const struct edge_certs *certs);
+/* Whether skipping has left a listener with no certificate. */
+bool edge_certs_lack_listener(const struct edge_conf *edge, const struct edge_certs *certs);
+/* Whether an HTTPS listener of the service skipped a file, and cannot serve one of its hosts. */
+bool edge_certs_lack_service(const struct edge_conf *edge, const struct edge_certs *certs,
+			     const struct service_conf *service);
 /* A hash of each file's inode, size, modification time and status change time. */
 uint64_t edge_certs_stamp(const struct edge_conf *edge);

@@ -6,6 +6,7 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/tls/skipped_certs.h"
 #include "edge/acme/manager.h"
 #include "edge/control/control_priv.h"
 #include "edge/tls/cert_expiry.h"
@@ -53,6 +54,17 @@ static void certs_staple(struct edge_control *control, const struct edge_certs *
 	}
 	if (r < 0)
 		LOG_ERROR("ocsp.set", kv_err(r));
+}
+
+void cert_reload_set_served(struct edge_control *control, struct edge_certs *certs)
+{
+	snapshot_ref(&certs->snapshot);
+	edge_certs_unref(control->loader.served);
+	control->loader.served = certs;
+	skipped_certs_clear(SKIPPED_BY_LISTENERS);
+	for (const struct skipped_cert *at = certs->skipped; at; at = at->next)
+		skipped_certs_add(SKIPPED_BY_LISTENERS, at->reason);
+	edge_update_healthz(control);
 }
 
 /* Starts expiry monitoring and OCSP stapling for the certificates now in use. */
@@ -125,6 +137,9 @@ static void certs_job_finish(struct edge_control *control, const struct certs_jo
 		LOG_INFO("certificates.loaded", kv_uint("parsed", job->certs->n_loaded));
 		certs_watch(control, job->certs);
 		certs_send(control, job->certs);
+		cert_reload_set_served(control, job->certs);
+		if (control->origins)
+			edge_report_services(control);
 	}
 	if (job->must_load)
 		metric_add(control->daemon.metrics,

@@ -114,6 +114,7 @@ static int edge_init(void *arg)
 	if (r == 0)
 		r = thread_pool_new_cpu(&control->daemon.mailbox, &control->loader.thread);
 	loader_keep_certs(&control->loader, control->initial->certs);
+	cert_reload_set_served(control, control->initial->certs);
 	return err_pass(r);
 }
 
@@ -369,6 +370,7 @@ static void edge_join_threads(void *arg)
 	thread_pool_free(control->readers);
 	edge_certs_unref(control->loader.certs);
 	edge_certs_unref(control->loader.retired);
+	edge_certs_unref(control->loader.served);
 }
 
 static void edge_fini(void *arg)

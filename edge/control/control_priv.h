@@ -202,6 +202,8 @@ extern const struct feature_hooks edge_feature_hooks;
 void cert_reload_apply(struct edge_control *control);
 void cert_reload_start(struct edge_control *control);
 void cert_reload_stop(struct edge_control *control);
+/* Records the certificates in use, and reports the skipped ones in /status and /healthz. */
+void cert_reload_set_served(struct edge_control *control, struct edge_certs *certs);
 /* Reads the certificate files as soon as the loader is free. */
 void cert_reload_now(struct edge_control *control);
 

@@ -19,6 +19,8 @@ void edge_update_healthz(struct edge_control *control)
 		problem = "draining";
 	else if (control->config->edge->n_listeners == 0)
 		problem = "no listeners: waiting for the cluster's configuration";
+	else if (edge_certs_lack_listener(control->config->edge, control->loader.served))
+		problem = "a TLS listener has no valid certificate";
 	if (control->daemon.admin)
 		admin_set_unhealthy(control->daemon.admin, problem);
 }

@@ -18,10 +18,11 @@ struct edge_loader {
 	struct edge_certs *retired; /* the previous, until the next check: freeing is slow */
 
 	/* Only for the control thread. */
-	unsigned n_jobs;      /* sent and not finished */
-	uint64_t hash_loaded; /* of the certificate files, at the last attempt to load them */
-	uint64_t hash_seen;   /* of the same files, at the last check */
-	bool must_read_certs; /* the next check does not wait for the files to settle */
+	struct edge_certs *served; /* a reference; those of the running configuration, or newer */
+	unsigned n_jobs;           /* sent and not finished */
+	uint64_t hash_loaded;      /* of the certificate files, at the last attempt to load them */
+	uint64_t hash_seen;        /* of the same files, at the last check */
+	bool must_read_certs;      /* the next check does not wait for the files to settle */
 };
 
 /* Keeps the certificates for later jobs. Call it in a job, or before the first one. */

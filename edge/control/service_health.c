@@ -97,11 +97,14 @@ struct service_report edge_service_report(const struct edge_control *control, si
 {
 	const struct service_conf *service = &control->config->edge->services[i];
 	struct origin_share share = service_origin_share(control, service);
-	uint16_t share_pct = origin_share_pct(&share);
+	bool lacks_cert =
+		edge_certs_lack_service(control->config->edge, control->loader.served, service);
+	uint16_t share_pct = lacks_cert ? 0 : origin_share_pct(&share);
 
 	return (struct service_report){
 		.name = service->name,
-		.health = service_health_state(service, &share, share_pct),
+		.health =
+			lacks_cert ? HEALTH_DOWN : service_health_state(service, &share, share_pct),
 		.share_pct = share_pct,
 		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
 		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),

@@ -14,6 +14,7 @@
 #include "gtm/conf/acme_hosts_check.h"
 #include "gtm/conf/alias_record_checks.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/conf/dot_certificate.h"
 #include "gtm/conf/no_effect_warnings.h"
 #include "gtm/conf/zone_checks.h"
 
@@ -155,35 +156,13 @@ static int read_server_identity(struct conf *conf, const struct gtm_dns_conf *dn
 	return err_pass(read_cookie_secrets(conf, &dns->cookie_secrets, &ret_self->cookies));
 }
 
-static int load_dot_certificate(struct gtm_config *config)
-{
-	enum { TLS_1_2 = 0x0303, TLS_1_3 = 0x0304, ERROR_TEXT = 256 };
-	const struct gtm_tls_conf *tls = &config->gtm->dns.tls;
-	const struct tls_server_conf conf = {
-		.certificate_file = tls->certificate,
-		.key_file = tls->key,
-		.min_version = TLS_1_2,
-		.max_version = TLS_1_3,
-	};
-	char text[ERROR_TEXT];
-
-	if (!tls->certificate)
-		return 0;
-	int r = tls_server_new(&conf, &config->tls, text);
-	if (r < 0 && r != -ENOMEM) {
-		conf_error(config->conf, &tls->certificate, "%s", text);
-		return 0;
-	}
-	return err_pass(r);
-}
-
 static int compile_gtm_sections(struct gtm_config *config, const struct gtm_config_served *served,
 				struct buf *zone_errors)
 {
 	gtm_conf_check(config->conf, config->gtm);
 	int r = read_server_identity(config->conf, &config->gtm->dns, &config->self);
 	if (r == 0)
-		r = load_dot_certificate(config);
+		r = dot_certificate_load(config);
 	if (r == 0)
 		r = gtm_transfers_read(config->conf, &config->gtm->dns, &config->transfers);
 	if (r == 0)

@@ -31,6 +31,7 @@ static struct daemon *gtm_create(const struct program_start *start)
 	control->initial = gtm_config_ref(start->config);
 	control->config = gtm_config_ref(start->config);
 	buf_init(&control->refused_included, SIZE_MAX);
+	dot_certificate_retry_start(&control->dot_retry, control->loop, &control->config);
 	const struct gtm_conf *gtm = control->initial->gtm;
 	control->daemon.arg = control;
 	control->daemon.conf = (struct daemon_conf){
@@ -206,6 +207,7 @@ static void gtm_destroy(void *arg)
 	free(control->drill);
 	loop_undefer(control->loop, &control->steer_task);
 	loop_timer_stop(&control->steer_timer);
+	dot_certificate_retry_stop(&control->dot_retry);
 	planner_free(control->planner);
 	json_decref(control->warnings);
 	gtm_worker_config_unref(control->data);

@@ -12,6 +12,7 @@
 #include "core/log/log.h"
 #include "daemon/feature/feature_hooks.h"
 #include "gtm/conf/compiled.h"
+#include "gtm/conf/dot_certificate.h"
 #include "gtm/control/alias_endpoint_targets.h"
 #include "gtm/control/control.h"
 #include "gtm/control/xdp_lifecycle.h"
@@ -46,7 +47,8 @@ struct gtm_control {
 	struct planner *planner;       /* owned; for `config` */
 	struct loop_task steer_task;   /* runs it after a new view */
 	struct loop_timer steer_timer; /* and once a second */
-	bool table_is_stale;           /* the table must be rebuilt */
+	struct dot_retry dot_retry;
+	bool table_is_stale;      /* the table must be rebuilt */
 	bool is_catching_up;      /* with the cluster's revision: queries wait in the sockets */
 	bool is_provisional;      /* `config` may be rolled back; see feature_hooks.h */
 	json_t *warnings;         /* owned; of the last check: message -> is logged */
