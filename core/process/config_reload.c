@@ -31,6 +31,7 @@
 #include "core/process/process.h"
 #include "core/process/reload_command.h"
 #include "core/process/systemd.h"
+#include "core/tls/skipped_certs.h"
 
 enum {
 	LOGGED_KEYS_BYTES = 500,
@@ -290,13 +291,21 @@ static void log_changed_keys(const json_t *changes)
 	buf_fini(&keys);
 }
 
-static void report_tolerated_entries(const struct reload *reload)
+static void count_invalid_entries(void *arg)
+{
+	const struct reload *reload = arg;
+
+	metric_set(reload->metrics, METRIC_INVALID,
+		   (int64_t)(conf_tolerate_count(reload->running) + skipped_certs_count()));
+}
+
+static void report_tolerated_entries(struct reload *reload)
 {
 	CLEANUP(json_drop) json_t *entries = conf_tolerate_list(reload->running);
 
 	JSON_EACH (entry, entries)
 		LOG_WARN("config.tolerated", kv_str("at", json_string_value(entry)));
-	metric_set(reload->metrics, METRIC_INVALID, (int64_t)conf_tolerate_count(reload->running));
+	count_invalid_entries(reload);
 }
 
 static void commit_reload(struct reload *reload, const struct reload_attempt *attempt)
@@ -752,6 +761,7 @@ int reload_new(struct loop *loop, const struct reload_program *program, const ch
 	report_tolerated_entries(reload);
 	if (poll_config_files(reload))
 		file_settle_accept(&reload->settle);
+	skipped_certs_watch(count_invalid_entries, reload);
 	*ret_reload = reload;
 	return 0;
 }
@@ -790,6 +800,7 @@ void reload_free(struct reload *reload)
 	if (!reload)
 		return;
 	reload_stop(reload);
+	skipped_certs_watch(NULL, NULL);
 	thread_pool_free(reload->reader);
 	if (reload->mailbox.fd >= 0)
 		mailbox_close(&reload->mailbox);

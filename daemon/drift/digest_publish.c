@@ -12,6 +12,7 @@
 #include "core/conf/conf_tolerate.h"
 #include "core/event/thread_pool.h"
 #include "core/metrics/metrics.h"
+#include "core/tls/skipped_certs.h"
 #include "daemon/drift/config_digest.h"
 #include "daemon/drift/drift_conf.h"
 #include "daemon/feature/feature.h"
@@ -205,7 +206,7 @@ static void on_drift_timer(void *arg)
 			     !conf_is_managed(reload_running_conf(env->reload));
 	uint8_t flags = (reload_has_failed(env->reload) ? CONFIG_RELOAD_FAILED : 0) |
 			(needs_restart ? CONFIG_RESTART_NEEDED : 0);
-	if (conf_tolerate_count(reload_running_conf(env->reload)))
+	if (skipped_certs_count() || conf_tolerate_count(reload_running_conf(env->reload)))
 		flags |= CONFIG_INVALID_ENTRIES;
 	drift->must_pack |= flags != drift->flags;
 	drift->flags = flags;

@@ -11,6 +11,7 @@
 #include "core/base/obj.h"
 #include "core/base/version.h"
 #include "core/conf/conf_tolerate.h"
+#include "core/tls/skipped_certs.h"
 
 static json_t *edge_services_json(const struct edge_control *control)
 {
@@ -73,8 +74,9 @@ static void on_edge_status_route(struct admin_request *request, void *arg)
 			  edge_pools_json(control), "services", edge_services_json(control));
 
 	if (root) {
-		json_object_set_new(root, "invalid_entries",
-				    conf_tolerate_list(control->config->conf));
+		json_object_set_new(
+			root, "invalid_entries",
+			skipped_certs_append(conf_tolerate_list(control->config->conf)));
 		json_object_set_new(root, "catching_up",
 				    json_boolean(control->drain_causes & DRAIN_TO_CATCH_UP));
 		json_object_set_new(root, "stores", stores_json(control));

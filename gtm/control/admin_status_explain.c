@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/version.h"
 #include "core/conf/conf_tolerate.h"
+#include "core/tls/skipped_certs.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/drill_subnets_status.h"
@@ -49,7 +50,8 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 	json_object_set_new(
 		root, "overrides",
 		overrides_to_json(planner_overrides(control->planner), gtm_now(control).now));
-	json_object_set_new(root, "invalid_entries", conf_tolerate_list(control->config->conf));
+	json_object_set_new(root, "invalid_entries",
+			    skipped_certs_append(conf_tolerate_list(control->config->conf)));
 	json_object_set_new(root, "catching_up", json_boolean(control->is_catching_up));
 	json_object_set_new(root, "probes", gtm_probes_json(control));
 	json_object_set_new(root, "addresses", gtm_addresses_json(control));
