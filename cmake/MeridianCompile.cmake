@@ -73,6 +73,8 @@ if(MERIDIAN_HARDEN)
 	endif()
 	target_link_options(meridian-flags INTERFACE -Wl,-z,relro,-z,now -pie)
 	set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
+	# With link-time optimisation and DWARF 5, Debian 12's addr2line prints <artificial> for some file names.
+	target_link_options(meridian-flags INTERFACE -gdwarf-4)
 endif()
 
 # meridian_library(NAME [SOURCE...]): a static library of every C file in the subdirectories of the

@@ -40,5 +40,6 @@ if(DEFINED VERSION_SOURCE)
 	file(CONFIGURE OUTPUT ${VERSION_SOURCE} CONTENT "#include \"core/base/version.h\"
 const char version_commit[] = \"${MERIDIAN_COMMIT}\";
 const char version_full[] = \"${VERSION}+${MERIDIAN_COMMIT}\";
+_Static_assert(sizeof(version_full) <= 15, \"the largest node fact must fit in SUMMARY_MAX_NODE_BYTES\");
 ")
 endif()

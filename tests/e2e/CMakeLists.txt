@@ -13,7 +13,7 @@ set(main
 set(long chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs.
-set(release_only clocks delivery graders importer/large manifests quickstart)
+set(release_only clocks delivery graders http3_ngtcp2 importer/large manifests package quickstart)
 # The paths that every request takes also run on the release build.
 set(release_too cache cache_disk ctl edge files http1 http2 life rights secrets steering tcp tls)
 # These download packages. All others run in a network namespace that has only loopback.

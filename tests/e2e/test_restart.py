@@ -137,7 +137,7 @@ def test_a_capacity_that_the_cluster_hears_only_at_the_start_is_said_to_wait(edg
 
 
 def test_an_address_that_is_not_there_yet_is_no_wrong_configuration(tmp_path):
-    """After 78 systemd would not try again."""
+    """A supervisor may treat 78 as final."""
     cluster = Cluster(tmp_path)
     try:
         cluster.add_region("eu-west", 1)

@@ -24,7 +24,8 @@ MAY_REPLACE_FILES = (
 )
 PY_BANNED = [(re.compile(r"\btime\.sleep\("), "wait for a condition with a deadline (tests/e2e/wait.py)")]
 # The helper that waits may sleep, and a measurement of what happens in a given time.
-MAY_SLEEP = {"tests/e2e/wait.py", "tests/bench/cluster_group.py", "tests/bench/compare.py", "tests/bench/compare_edge.py",
+MAY_SLEEP = {"tests/e2e/wait.py", "tests/bench/cluster_group.py", "tests/bench/driver/scenario.py",
+             "tests/bench/driver/http_load.py", "tests/bench/driver/name_server.py",
              "tests/bench/cluster_view.py", "tests/bench/gtm_idle.py"}
 
 
