@@ -3,8 +3,9 @@
 """Calls that are not used here, and words that are not left behind."""
 import pathlib
 import re
-import subprocess
 import sys
+
+import tree
 
 BANNED = [
     (re.compile(r"\b(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|gets|rand|srand|alloca)\s*\("),
@@ -43,8 +44,7 @@ def early_exits(path: str, text: str) -> list[str]:
 
 def main() -> int:
     faults = []
-    for path in subprocess.run(["git", "ls-files", "*.c", "*.h", "*.py"], capture_output=True, text=True,
-                               check=True).stdout.split():
+    for path in tree.files("*.c", "*.h", "*.py"):
         if path == "tests/lint/banned.py":
             continue
         rules = BANNED if not path.endswith(".py") else BANNED[2:] + (PY_BANNED if path not in MAY_SLEEP else [])
@@ -53,6 +53,7 @@ def main() -> int:
         text = pathlib.Path(path).read_text()
         if not path.endswith(".py"):
             faults += early_exits(path, text)
+        rules = [(pattern, why) for pattern, why in rules if pattern.search(text)]
         for number, line in enumerate(text.splitlines(), 1):
             for pattern, why in rules:
                 match = pattern.search(code_only(line))

@@ -6,8 +6,10 @@ exempt.txt names a commit and the files of that commit that are not linted. The 
 """
 import pathlib
 import re
-import subprocess
 import sys
+
+import skip
+import tree
 
 LIST = "tests/lint/exempt.txt"
 TEST_DATA = ("tests/fuzz/corpus/", "tests/data/")
@@ -15,19 +17,6 @@ SUFFIXES = {".py": "python", ".sh": "shell", ".bash": "shell", ".js": "javascrip
             ".cjs": "javascript", ".c": "c", ".h": "c"}
 FIRST_LINES = {"python": rb"#!.*\bpython", "javascript": rb"#!.*\bnode\b",
                "shell": rb"#!.*\b(ba|da|k)?sh\b|# (bash completion|shellcheck shell=)"}
-
-
-def git(*arguments: str) -> str:
-    return subprocess.run(["git", "-c", "core.quotePath=false", *arguments], stdout=subprocess.PIPE, check=True,
-                          encoding="utf-8", errors="replace").stdout
-
-
-def is_test(name: str) -> bool:
-    return name.startswith("tests/")
-
-
-def tracked() -> list[str]:
-    return [name for name in git("ls-files").splitlines() if pathlib.Path(name).is_file()]
 
 
 def language_of(name: str) -> str | None:
@@ -50,30 +39,31 @@ def read_list() -> tuple[str, dict[str, int]]:
 
 def files_to_lint(language: str) -> list[str]:
     _, entries = read_list()
-    return [name for name in tracked() if name not in entries and language_of(name) == language]
+    files = [name for name in tree.files("*") if name not in entries and language_of(name) == language]
+    if not files:
+        sys.exit(f"no {language} files to check")
+    return files
 
 
 def files_of(commit: str) -> set[str]:
     """The files of that commit that still exist, by their current names."""
-    changes = git("diff", "--name-status", "--find-renames=30%", "-l0", "--diff-filter=A", commit, "--")
-    return set(tracked()) - {line.split("\t")[1] for line in changes.splitlines()}
+    changes = tree.git("diff", "--name-status", "--find-renames=30%", "-l0", "--diff-filter=A", commit, "--")
+    return set(tree.files("*")) - {line.split("\t")[1] for line in changes.splitlines()}
 
 
 def main() -> int:
     commit, entries = read_list()
-    try:
-        allowed = files_of(commit)
-    except subprocess.CalledProcessError:
-        print(f"{LIST}: commit {commit} is not in this clone; run `git fetch --unshallow`")
-        return 1
-    existing, findings = set(tracked()), []
+    existing, has_history, findings = set(tree.files("*")), tree.has_commit(commit), []
+    allowed = files_of(commit) if has_history else existing
     for name, number in entries.items():
         if name not in existing:
             findings.append(f"{LIST}:{number}: {name} is not a tracked file; delete the line, or enter the new name")
         elif name not in allowed:
             findings.append(f"{LIST}:{number}: {name} is newer than commit {commit[:8]}; delete the line and lint the file")
-        elif language_of(name) == "c" and not is_test(name):
+        elif language_of(name) == "c" and not tree.is_test(name):
             findings.append(f"{LIST}:{number}: {name} is product C, which is never exempt; delete the line")
+    if not findings and not has_history:
+        skip.because(f"the age of the exempt files is unknown without commit {commit[:8]}; use a full clone that you own")
     print("\n".join(findings) or f"{len(entries)} files are exempt")
     return bool(findings)
 

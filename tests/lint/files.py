@@ -3,17 +3,17 @@
 """Every file of ours: its SPDX line, its size, and no path of one machine in it."""
 import pathlib
 import re
-import subprocess
 import sys
 
+import tree
+
 MAX_LINES = 900
-MACHINE_PATH = re.compile(r"(^|[^\w.])/(work|farm|root)/")
+MACHINE_PATH = re.compile(r"/(?<![\w.]/)(work|farm|root)/")
 
 
 def main() -> int:
     faults = []
-    listed = subprocess.run(["git", "ls-files"], capture_output=True, text=True, check=True).stdout.split("\n")
-    for name in filter(None, listed):
+    for name in tree.files("*"):
         path = pathlib.Path(name)
         if name.startswith(("tests/fuzz/corpus/", "tests/data/")) or path.suffix == ".mmdb":
             continue

@@ -5,8 +5,9 @@ files that wrap the library."""
 import os
 import pathlib
 import re
-import subprocess
 import sys
+
+import tree
 
 LAYERS = "tests/lint/layers.txt"
 INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]')
@@ -68,8 +69,7 @@ def findings_in(path: str, allowed: dict[str, set[str]], tracked: set[str]) -> l
 
 def main() -> int:
     allowed = allowed_includes()
-    files = subprocess.run(["git", "ls-files", "*.c", "*.h", "*.def"], capture_output=True, text=True,
-                           check=True).stdout.split()
+    files = tree.files("*.c", "*.h", "*.def")
     tracked = set(files)
     findings = [finding for path in files if not path.startswith("tests/") for finding in findings_in(path, allowed, tracked)]
     print("\n".join(findings) or "every include points to a lower layer")

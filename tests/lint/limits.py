@@ -38,11 +38,15 @@ def row_fault(cells: list[str]) -> str | None:
 
 
 def main() -> int:
-    faults = []
+    faults, n_rows = [], 0
     for number, line in enumerate((ROOT / PAGE).read_text().splitlines(), 1):
         cells = [cell.strip() for cell in line.strip("|").split("|")]
-        if line.startswith("|") and cells[0] not in ("Limit", "---") and (fault := row_fault(cells)):
-            faults.append(f"{PAGE}:{number}: {fault}")
+        if line.startswith("|") and cells[0] not in ("Limit", "---"):
+            n_rows += 1
+            if fault := row_fault(cells):
+                faults.append(f"{PAGE}:{number}: {fault}")
+    if not n_rows:
+        faults.append(f"{PAGE}:1: expected a table of limits")
     print("\n".join(faults) or "every documented limit matches its constant")
     return bool(faults)
 

@@ -4,17 +4,19 @@
 
     links.py            the repository; a link must not leave docs/, which the package ships alone
     links.py DIRECTORY  an installed copy of the manual"""
+import functools
 import pathlib
 import re
-import subprocess
 import sys
 from collections.abc import Iterator
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+import tree
 from pages import prose
 
 
+@functools.cache
 def anchors(page: pathlib.Path) -> set[str]:
     titles = re.findall(r"^#+ (.+)$", re.sub(r"\]\(.*?\)", "", prose(page)), re.M)
     return {re.sub(r"[^\w-]", "", title.lower().replace(" ", "-")) for title in titles}
@@ -36,9 +38,9 @@ def main() -> int:
     if len(sys.argv) > 1:
         roots = {page: pathlib.Path(sys.argv[1]) for page in pathlib.Path(sys.argv[1]).rglob("*.md")}
     else:
-        names = subprocess.check_output(["git", "ls-files", "-co", "--exclude-standard", "*.md"], text=True).split()
+        names = tree.files("*.md")
         roots = {pathlib.Path(name): pathlib.Path("docs" if name.startswith("docs/") else ".") for name in names}
-    faults = [fault for page, root in roots.items() if page.exists() for fault in faults_in(page, root)]
+    faults = [fault for page, root in roots.items() for fault in faults_in(page, root)]
     print("\n".join(faults) or f"the links of {len(roots)} pages work")
     return bool(faults) or not roots
 

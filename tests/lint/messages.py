@@ -3,8 +3,10 @@
 """Every warning and error has a message, and none is a bare errno text."""
 import pathlib
 import re
-import subprocess
 import sys
+from collections.abc import Iterator
+
+import tree
 
 TABLE = "core/log/log_messages.def"
 ROW = re.compile(r'^(?:MESSAGE|SUMMARY)\("([^"]+)", "(.*)"\)$', re.M)
@@ -17,7 +19,7 @@ BARE = [
 MAY_USE_LIBC = {"core/base/error.c", "core/log/log_message.c", "core/net/conn.c", "core/tls/tls.c", "core/net/conn_tls.c"}
 
 
-def faults_in(path: str, text: str, table: dict[str, str]):
+def faults_in(path: str, text: str, table: dict[str, str]) -> Iterator[str]:
     def at(match: re.Match) -> str:
         return f"{path}:{text.count(chr(10), 0, match.start()) + 1}"
     for call in CALL.finditer(text):
@@ -36,7 +38,7 @@ def faults_in(path: str, text: str, table: dict[str, str]):
 
 def main() -> int:
     table = dict(ROW.findall(pathlib.Path(TABLE).read_text()))
-    paths = subprocess.run(["git", "ls-files", "*.c", ":!tests"], capture_output=True, text=True, check=True).stdout.split()
+    paths = tree.files("*.c", tests=False)
     sources = {path: pathlib.Path(path).read_text() for path in paths}
     faults = [fault for path, text in sources.items() for fault in faults_in(path, text, table)]
     logged = {event for text in sources.values() for event, _ in CALL.findall(text)}

@@ -8,7 +8,13 @@ import re
 import subprocess
 import sys
 
-import yaml
+import skip
+import tree
+
+try:
+    import yaml
+except ModuleNotFoundError:
+    skip.because("python3-yaml is not installed")
 
 REFERENCE, MONITORING = pathlib.Path("docs/reference/metrics.md"), pathlib.Path("deploy/monitoring")
 NAME, KIND, HELP = r'"(?P<name>\w+)(?:\{(?P<label>.*?)\})?"', "(?P<kind>COUNTER|GAUGE|HISTOGRAM)", r'"(?P<help>.*)"'
@@ -54,12 +60,12 @@ class Metric:
 
 
 def files(*patterns: str) -> list[pathlib.Path]:
-    return list(map(pathlib.Path, subprocess.check_output(["git", "ls-files", *patterns], text=True).split()))
+    return list(map(pathlib.Path, tree.files(*patterns, tests=False)))
 
 
 def defined() -> dict[str, Metric]:
     metrics = {}
-    for path in files("*.c", "*.def", ":!tests"):
+    for path in files("*.c", "*.def"):
         text = re.sub(r'"\n\s*"', "", path.read_text())
         for found in (found for pattern in DEFINITIONS for found in re.finditer(pattern, text)):
             labels = {label: [] for part, names in LABELS.items() if re.search(part, found["name"]) for label in names.split()}
@@ -106,7 +112,7 @@ def check_names(metrics: dict[str, Metric]):
 
 
 def check_mentions(metrics: dict[str, Metric]):
-    for path in files("docs/*.md", str(MONITORING)):
+    for path in files("docs/*.md", f"{MONITORING}/*"):
         for name in set(re.findall(r"(?<![\w/])meridian_[a-z0-9_]*[a-z0-9](?![\w*(])", path.read_text())):
             if re.sub("_(bucket|sum|count)$", "", name) not in metrics:
                 yield f"{path}: there is no metric {name}"
@@ -132,6 +138,7 @@ def main() -> int:
     metrics = defined()
     if sys.argv[1:] == ["--write"]:
         REFERENCE.write_text(reference(metrics))
+    skip.unless_installed("promtool")
     faults = [*check_names(metrics), *check_mentions(metrics), *check_alerts()]
     if REFERENCE.read_text() != reference(metrics):
         faults.append(f"{REFERENCE} is not what the sources say: tests/lint/metrics.py --write")

@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 LINT = pathlib.Path(__file__).resolve().parent
 ROOT = LINT.parents[1]
 HOUR_S = 3600
+SKIPPED = 77
 
 BAD_PYTHON = "print(undefined_name)\n"
 BAD_SHELL = "#!/bin/sh\necho $1\n"
@@ -42,6 +44,21 @@ class Repository:
         self.git("commit", "-qm", "Change")
         return self.git("rev-parse", "HEAD")
 
+    def copy(self, kind: str) -> "Repository":
+        """In a subdirectory, so that git would find this repository from a tarball."""
+        copy = Repository(self.path / "copy")
+        self.git("clone", "-q", *(["--depth=1"] if kind == "shallow" else []), self.path.as_uri(), "copy")
+        if kind == "tarball":
+            shutil.rmtree(copy.path / ".git")
+        elif kind == "other owner":
+            copy.env["GIT_TEST_ASSUME_DIFFERENT_OWNER"] = "1"
+        elif kind == "no tools":
+            copy.env["PATH"] = str(self.path / "bin")
+            (self.path / "bin").mkdir()
+            for name in ("bash", "dirname"):
+                (self.path / "bin" / name).symlink_to(shutil.which(name))
+        return copy
+
     def exempt(self, *names: str) -> None:
         with open(self.path / "tests/lint/exempt.txt", "a") as file:
             file.writelines(f"{name}\n" for name in names)
@@ -50,6 +67,8 @@ class Repository:
         env = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
         result = subprocess.run([LINT / linter, *arguments], cwd=self.path, env={**env, **self.env, "MERIDIAN_BASE": base},
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        if result.returncode == SKIPPED != status and "is not installed" in result.stdout:
+            pytest.skip(result.stdout.removeprefix("skipped: ").strip())
         assert result.returncode == status and "Traceback" not in result.stdout, result.stdout
         return result.stdout
 
@@ -72,9 +91,10 @@ def repo(tmp_path) -> Repository:
 
 
 def test_exempt_files_are_not_checked(repo):
+    repo.add({"new.py": "", "new.sh": "#!/bin/sh\n", "tests/new.js": ""})
     for linter in ("exempt.py", "python", "shell"):
         repo.lint(linter, status=0)
-    assert "no JavaScript files" in repo.lint("javascript", status=0)
+    assert "checked 1 JavaScript files" in repo.lint("javascript", status=0)
     assert "checked 1 C files" in repo.tidy(status=0)
 
 
@@ -96,6 +116,7 @@ def test_product_c_cannot_be_exempt(repo):
 
 
 def test_a_renamed_file_stays_exempt(repo):
+    repo.add({"new.py": ""})
     repo.git("mv", "tests/old.py", "tests/moved.py")
     repo.commit({"tests/lint/exempt.txt": (repo.path / "tests/lint/exempt.txt").read_text().replace("old.py", "moved.py")})
     repo.lint("exempt.py", status=0)
@@ -122,14 +143,60 @@ def test_javascript_types_are_checked_only_in_new_product_files(repo):
     assert "checked 2 JavaScript files" in repo.lint("javascript", status=0)
 
 
-def test_python_types_are_checked_only_outside_tests(repo):
-    """Where mypy is not installed, the finding is that the file needs it."""
+def test_python_types_are_checked_except_in_tests(repo):
     mistyped = "size: int = 'text'\n"
-    repo.add({"tests/new.py": mistyped})
-    repo.lint("python", status=0)
-    repo.add({"deploy/new.py": mistyped})
-    output = repo.lint("python", status=1)
-    assert "deploy/new.py:1: error: Incompatible types" in output or "deploy/new.py: Python outside tests/ needs mypy" in output
+    repo.add({"tests/e2e/new.py": mistyped, "tests/bench/test_new.py": mistyped, "deploy/new.py": ""})
+    repo.lint("python-types", status=0)
+    sources = ["deploy/new.py", "tests/bench/new.py", "tests/report.py"]
+    repo.add(dict.fromkeys(sources, mistyped))
+    output = repo.lint("python-types", status=1)
+    assert all(f"{name}:1: error: Incompatible types" in output for name in sources)
+
+
+@pytest.mark.parametrize("kind", ["shallow", "tarball", "other owner", "no tools"])
+def test_every_kind_of_copy_lists_the_same_files(repo, kind):
+    repo.commit({".gitignore": (ROOT / ".gitignore").read_text(), "core/state/a b.c": ""})
+    copy = repo.copy(kind)
+    for name in ("build/a.c", "state/a", "tests/__pycache__/a", "core/crash-1", "out/CMakeCache.txt"):
+        (copy.path / name).parent.mkdir(exist_ok=True)
+        (copy.path / name).touch()
+    assert copy.lint("tree.py", "*", status=0).strip() == repo.git("ls-files")
+
+
+@pytest.mark.parametrize("kind", ["shallow", "tarball", "other owner"])
+def test_without_history_only_comparisons_are_skipped(repo, kind):
+    repo.commit({"core/new.c": BAD_C + "int   spaced;\n"})
+    copy = repo.copy(kind)
+    assert copy.lint("exempt.py", status=SKIPPED).startswith("skipped: ")
+    copy.exempt("core/old.c")
+    assert "core/old.c is product C" in copy.lint("exempt.py", status=1)
+    assert "core/new.c:2" in copy.lint("format", status=1)
+    assert "core/new.c:1" in copy.tidy(status=1)
+    assert copy.tidy("--analyze-changed", status=SKIPPED).startswith("skipped: ")
+
+
+def test_changes_in_a_shallow_clone_are_analyzed(repo):
+    copy = repo.copy("shallow")
+    copy.commit({"core/new.c": DIVISION_BY_ZERO})
+    output = copy.tidy("--analyze-changed", status=1)
+    assert "core.DivideZero" in output and "checked 1 C files" in output
+    assert "is not a commit of this clone" in copy.tidy("--analyze-changed", base="HEAD~2", status=1)
+
+
+def test_a_linter_without_its_program_is_skipped(repo):
+    repo.commit({"new.py": "", "new.sh": "", "new.js": ""})
+    copy = repo.copy("no tools")
+    for linter, program in {"format": "clang-format-14", "python": "pyflakes3", "python-types": "mypy", "shell": "shellcheck",
+                            "javascript": "npm"}.items():
+        assert copy.lint(linter, status=SKIPPED) == f"skipped: {program} is not installed\n"
+    assert copy.tidy(status=SKIPPED) == "skipped: clang-tidy-14 is not installed\n"
+
+
+def test_a_linter_without_files_fails(repo):
+    repo.git("rm", "-q", "core/old.c", "tests/old.c")
+    for linter in ("format", "links.py", "python", "python-types", "shell", "javascript"):
+        assert repo.lint(linter, status=1).startswith("no ")
+    assert "no c files" in repo.tidy(status=1)
 
 
 @pytest.mark.parametrize("name", ["core/new.c", "tests/unit/test_new.c"])
@@ -175,19 +242,27 @@ def test_renames_and_include_lines_are_not_changes(repo):
     assert "checked 0 C files" in repo.tidy("--analyze-changed", base=base, status=0)
 
 
-def test_a_changed_header_selects_its_own_source_and_two_includers(repo):
+def test_a_changed_header_selects_its_own_source_and_its_includers(repo):
     user = '#include "core/size.h"\nint ratio(int x) { int size = SIZE; return x / size; }\n'
     base = repo.commit({"core/size.h": "#define SIZE 1\n", "core/size.c": user, "core/outer.h": '#include "size.h"\n',
                         "core/direct.c": user, **{f"core/indirect{n}.c": user.replace("size.h", "outer.h") for n in range(3)}})
     repo.add({"core/size.h": "#define SIZE 0\n"})
     output = repo.tidy("--analyze-changed", base=base, status=1)
-    assert all(f"core/{name}.c:2" in output for name in ("size", "direct", "indirect0")) and "checked 3 C files" in output
+    assert all(f"core/{name}.c:2" in output for name in ("size", "direct", "indirect0")) and "checked 5 C files" in output
 
 
-def test_the_largest_changes_are_analyzed_and_the_rest_is_counted(repo):
-    repo.add({**{f"core/small{n}.c": "int a;\n" for n in range(42)}, "core/very_large.c": "int a;\n" + DIVISION_BY_ZERO})
+def test_the_largest_changes_are_analyzed_and_all_are_checked(repo):
+    repo.add({**{f"core/small{n}.c": "int a;\n" for n in range(120)}, "core/very_large.c": "int a;\n" + DIVISION_BY_ZERO,
+              "tests/last.c": BAD_C})
     output = repo.tidy("--analyze-changed", base="HEAD", status=1)
-    assert "core/very_large.c:2" in output and "checked 40 C files" in output and "3 are left for `tests/run --long`" in output
+    assert "core/very_large.c:2" in output and "tests/last.c:1" in output and "checked 122 C files, 20 of them" in output
+
+
+def test_includers_are_limited_and_the_rest_is_counted(repo):
+    repo.commit({**{f"core/user{n}.c": '#include "common.h"\n' for n in range(122)}, "core/z.c": '#include "rare.h"\n' + BAD_C})
+    repo.add({"core/common.h": "int a;\n", "core/rare.h": "int b;\n"})
+    output = repo.tidy("--analyze-changed", base="HEAD", status=1)
+    assert "core/z.c:2" in output and "checked 120 C files" in output and "3 are left for `tests/run --long`" in output
 
 
 @pytest.mark.parametrize("name, header, finding", [

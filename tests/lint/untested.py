@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each source has a unit test that mirrors it, or a line in untested.txt that says why not."""
 import pathlib
-import subprocess
 import sys
+
+import tree
 
 HERE = pathlib.Path(__file__).parent
 ROOMS = ("core/", "cluster/", "daemon/", "gtm/", "edge/", "ctl/")
@@ -15,7 +16,7 @@ def main() -> int:
         if line.strip() and not line.startswith("#"):
             path, _, reason = line.partition(" ")
             excused[path] = reason.strip()
-    files = subprocess.run(["git", "ls-files", "*.c"], capture_output=True, text=True, check=True).stdout.split()
+    files = tree.files("*.c")
     faults = []
     for name in files:
         if not name.startswith(ROOMS):
