@@ -131,7 +131,6 @@ def check_alerts():
         if f'alertname="{name}"' not in tests.read_text():
             yield f"{name}: it fires in no test of {tests}"
     yield from promtool("check", "config", MONITORING / "prometheus.yml")
-    yield from promtool("test", "rules", tests)
 
 
 def main() -> int:

@@ -46,8 +46,7 @@ def reference(placement: Placement) -> Iterator[None]:
     """The real nginx or HAProxy."""
     name, *options = nginx_command(placement) if placement.case.dialect == "nginx" \
         else ["haproxy", "-db", "-f", str(placement.main)]
-    program = shutil.which(name) or shutil.which(name, path="/usr/sbin")
-    assert program, f"{name} is not installed; run deploy/install-packages test"
+    program = shutil.which(name) or shutil.which(name, path="/usr/sbin") or name
     log = placement.root / "reference.log"
     with log.open("w") as output:
         process = subprocess.Popen([program, *options], cwd=placement.root, stdin=subprocess.DEVNULL, stdout=output,
