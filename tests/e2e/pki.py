@@ -16,7 +16,7 @@ class Pki:
         self.index = folder / "index.txt"
         self.serial = 0x1000
         self.openssl("req", "-x509", *KEYS["ec"], "-nodes", "-days", "90", "-subj", f"/CN={name}", "-keyout",
-                     self.ca_key, "-out", self.ca)
+                     self.ca_key, "-out", self.ca, "-addext", "keyUsage=keyCertSign,cRLSign,digitalSignature")
         (folder / "ca.cnf").write_text(
             f"[ca]\ndefault_ca=d\n[d]\ndatabase={self.index}\ndefault_md=sha256\ndefault_crl_days=1\n"
             f"certificate={self.ca}\nprivate_key={self.ca_key}\n")

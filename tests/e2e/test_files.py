@@ -240,14 +240,14 @@ def test_new_version_is_seen_at_once_or_a_second_later(edge, site):
 
 
 def test_clients_that_leave_cost_nothing(edge):
-    before = len(os.listdir(f"/proc/{edge.program.pid}/fd"))
+    before = len(os.listdir(f"/proc/{edge.program.pid}/fdinfo"))  # only root may list fd/
     for folder in (b"/", b"/memory/"):
         for _ in range(10):
             with edge.client() as client:
                 client.sock.sendall(b"GET " + folder + b"big.bin HTTP/1.1\r\n" + HOST + b"\r\n")
                 client.sock.recv(10)
     until(lambda: edge.metric("meridian_edge_requests_open") == 0, "all have ended")
-    until(lambda: len(os.listdir(f"/proc/{edge.program.pid}/fd")) <= before + 4, "files are closed")
+    until(lambda: len(os.listdir(f"/proc/{edge.program.pid}/fdinfo")) <= before + 4, "files are closed")
 
 
 def test_check_says_what_is_wrong(edge, site, tmp_path):

@@ -61,6 +61,8 @@ def edge(tmp_path_factory):
         {name: {"pool": name} for name in ("echo", "count", "big", "dead", "turns", "hashed", "half-dead", "one",
                                          "patient")}
         | {"short": {"pool": "echo", "idle_timeout": "300ms"}})
+    edge.program.config["process"]["core_dumps"] = True  # otherwise `ss -p` needs root
+    edge.program.write_config()
     yield edge.start()
     assert edge.program.stop() == 0, edge.program.log()[-4000:]
     for server in servers.values():

@@ -124,7 +124,7 @@ def request(host, path="/"):
     ("RSA-PSS+SHA256:RSA+SHA256", "RSA")])
 def test_a_client_gets_the_kind_of_key_that_it_can_verify(edge, version, algorithms, kind):
     text = edge.s_client(version, "-sigalgs", algorithms)
-    assert f"Peer signature type: {kind}" in text, text
+    assert re.search(f"(?i)Peer signature type: {kind}", text), text
 
 
 def test_names_choose_certificates(edge):

@@ -34,3 +34,9 @@ def test_a_file_that_lacks_a_module_is_skipped_only_on_request(tmp_path):
     assert result.returncode == 0 and "1 skipped" in result.stdout
     result = run(tmp_path, "import absent_module", "")
     assert result.returncode == 2 and "1 error" in result.stdout
+
+
+def test_everything_is_skipped_if_conftest_lacks_a_module(tmp_path):
+    (tmp_path / "conftest.py").write_text("import absent_module")
+    result = run(tmp_path, CASES, "1")
+    assert (result.returncode, result.stdout) == (77, "skipped: the Python module absent_module is not installed\n")
