@@ -250,8 +250,6 @@ static bool h2_after_flush(struct h2_session *session)
 	if (session->n_streams == 0 && session->idle_at.ns == MONO_NEVER.ns) {
 		session->idle_at = h2_in_ms(session, session->shared->limits.idle_timeout_ms);
 		h2_session_arm(session, session->idle_at);
-	} else if (session->n_streams) {
-		session->idle_at = MONO_NEVER;
 	}
 	if (empty && session->n_streams == 0 && h2_is_ending(session)) {
 		h2_close_lingering(session);

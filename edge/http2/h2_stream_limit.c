@@ -30,6 +30,5 @@ int h2_session_open(struct h2_session *session, struct h2_stream *stream)
 		return err_pass(r);
 	session->next_id += 2;
 	h2_arm_silence_timer(session);
-	session->idle_at = MONO_NEVER;
 	return 0;
 }

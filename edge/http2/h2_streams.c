@@ -31,6 +31,7 @@ int h2_streams_add(struct h2_session *session, struct h2_stream *stream)
 	}
 	stream->slot = session->n_streams++;
 	session->slots[stream->slot] = (struct h2_slot){ stream->id, stream };
+	session->idle_at = MONO_NEVER;
 	return 0;
 }
 

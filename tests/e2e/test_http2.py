@@ -76,6 +76,15 @@ def test_curl_speaks_http_2(edge, way):
     assert (answer.status, answer.exit) == (200, 0) and answer.body == f"2 {LARGE}", answer
 
 
+def test_requests_that_are_answered_at_once_restart_the_idle_timeout(tmp_path):
+    edge = H2Edge(tmp_path, timeouts={"keep_alive": "2s"}).start()
+    with edge.h2() as client:
+        end = time.monotonic() + 2.5
+        until(lambda: client.get("/here").status == 200 and time.monotonic() > end, "the connection outlives keep_alive", 10)
+        assert client.end() == NO_ERROR
+    edge.stop()
+
+
 def test_one_port_speaks_both_versions(edge):
     assert curl(f"{edge.url}/here", "-H", f"Host: {WWW}", "-w", " %{http_version}\n%{http_code}").body == "here\n 1.1"
     assert edge.h2().get("/here").body == b"here\n"
