@@ -1,19 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Guards: who may come. Each kind of rule in both directions; what they are together."""
-import warnings
-
 import pytest
 
 from clients import curl
 from cluster import WWW
+from libcrypt import crypt
 from need import has_waf
 from one_edge import OneEdge
 from origin import plain
 from program import run_tool
-
-with warnings.catch_warnings():
-    warnings.simplefilter("ignore", DeprecationWarning)  # Debian 12's Python has it
-    import crypt
 
 ROUTES = [
     {"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
@@ -47,7 +42,7 @@ def edge(transport, tmp_path_factory):
     config = edge.program.config
     config["guards"] = GUARDS
     config["services"][0]["guards"] = ["everybody"]
-    (edge.program.folder / "secrets").write_text(f"alice:{crypt.crypt('secret', '$6$rounds=1000$salt')}\n")
+    (edge.program.folder / "secrets").write_text(f"alice:{crypt('secret', '$6$rounds=1000$salt')}\n")
     (edge.program.folder / "all.conf").write_text('SecAction "id:1,phase:1,log,deny,status:403"\n')
     edge.origin.answers["/never"] = plain("", "403 Forbidden")
     edge.program.write_config()

@@ -6,23 +6,19 @@ import json
 import socket
 import struct
 import subprocess
-import warnings
 
 import pytest
 
+from libcrypt import crypt, random_salt
 from one_edge import HOST, OneEdge
 from program import run_tool
 from wait import until
-
-with warnings.catch_warnings():
-    warnings.simplefilter("ignore", DeprecationWarning)  # Debian 12's Python has it
-    import crypt
 
 SLOW = 9  # bcrypt's cost: some 25 ms a password
 
 
 def bcrypt(password: str, cost: int = 4) -> str:
-    return crypt.crypt(password, crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=1 << cost))
+    return crypt(password, random_salt("$2b$", cost))
 
 
 def apr1(password: str) -> str:
@@ -32,8 +28,8 @@ def apr1(password: str) -> str:
 
 HASHES = {
     "bcrypt": bcrypt("of bcrypt"),
-    "sha512": crypt.crypt("of sha512", crypt.mksalt(crypt.METHOD_SHA512, rounds=1000)),
-    "yescrypt": crypt.crypt("of yescrypt", "$y$j75$F5Jx5fExrKuPp53xLKQ..1"),
+    "sha512": crypt("of sha512", random_salt("$6$", 1000)),
+    "yescrypt": crypt("of yescrypt", "$y$j75$F5Jx5fExrKuPp53xLKQ..1"),
     "apr1": apr1("of apr1"),
     "zoë": bcrypt("pa:ss wörd"),
 }
@@ -196,7 +192,7 @@ def test_a_bad_file_is_an_error_with_its_place(edge, line, text):
 def test_accounts_replace_the_file_and_follow_a_reload(tmp_path):
     edge = OneEdge(tmp_path, [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
                               {"path": {"prefix": "/a"}, "proxy": {"pool": "app"}, "guards": ["staff"]}])
-    basic = {"accounts": ["old:" + crypt.crypt("first", crypt.mksalt(crypt.METHOD_SHA256))]}
+    basic = {"accounts": ["old:" + crypt("first", random_salt("$5$"))]}
     edge.program.config["guards"] = [{"name": "staff", "basic": basic}]
     edge.program.write_config()
     edge.start()
