@@ -1,6 +1,8 @@
 # core: what all three programs stand on. It knows no HTTP, no DNS and no gossip.
 meridian_library(core)
 meridian_version(core)
+# Hashing and GeoIP indexing would take much of the tests' time in a debug build.
+set_source_files_properties(base/hash.c base/prefix_tree.c geo/mmdb_parse.c PROPERTIES COMPILE_OPTIONS -O2)
 target_link_libraries(core PUBLIC
 	meridian-flags Threads::Threads
 	PkgConfig::LIBEVENT PkgConfig::OPENSSL PkgConfig::CARES PkgConfig::CURL

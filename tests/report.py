@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Counts the test cases of a run, names those that failed or were skipped, and prints the closing line.
+"""Prints the time of each step, the slowest tests, the cases that failed or were skipped, and the totals.
 
     tests/report.py RESULTS_DIRECTORY
 
-The directory holds PRESET-LABELS.xml from ctest, cases/PRESET/TEST.xml from pytest, and the lists failed-steps
-and failed-runs from tests/run. With CI=true a skipped test fails the run."""
+The directory holds BUILD-LABELS.xml from ctest, cases/TEST.xml from pytest, and the lists times, skipped-steps,
+failed-steps and failed-runs from tests/run. With CI=true a skipped test fails the run."""
 import collections
 import os
 import pathlib
@@ -17,6 +17,8 @@ from xml.etree import ElementTree
 PASSED, FAILED, SKIPPED = "passed", "failed", "skipped"
 CMOCKA_CASE = re.compile(r"^\[ RUN      \] ([^\n]+)\n(.*?)\[ +(OK|FAILED|SKIPPED) \] \1$|^\[ RUN      \] ([^\n]+)$",
                          re.M | re.S)
+CPU_TIME = re.compile(r"CPU time: (\d+)\S* s user, (\d+)\S* s system\s*\Z")  # from tests/timed
+N_SLOWEST = 20
 
 
 class Case(NamedTuple):
@@ -42,20 +44,26 @@ def pytest_cases(path: pathlib.Path) -> Iterator[Case]:
     yield from cases.values()
 
 
+def skip_reason(output: str) -> str:
+    found = re.search(r"^skipped: (.*)", output, re.M)
+    return found[1] if found else "no reason given"
+
+
 def cmocka_cases(output: str) -> Iterator[Case]:
     for name, printed, verdict, unfinished in CMOCKA_CASE.findall(output):
         if verdict == "SKIPPED":
-            reason = re.search(r"^skipped: (.*)", printed, re.M)
-            yield Case(name, SKIPPED, reason[1] if reason else "no reason given")
+            yield Case(name, SKIPPED, skip_reason(printed))
         else:
             yield Case(name or unfinished, PASSED if verdict == "OK" else FAILED)
 
 
 def program_cases(test: ElementTree.Element, preset: str, results: pathlib.Path) -> list[Case]:
     """The cases of one ctest test. A program without cases, such as a linter, counts as one."""
-    name = test.get("name", "")
-    path = results / "cases" / preset / f"{name}.xml"
-    found = pytest_cases(path) if path.exists() else cmocka_cases(test.findtext("system-out") or "")
+    name, output = test.get("name", ""), test.findtext("system-out") or ""
+    if test.find("skipped[@message='SKIP_RETURN_CODE=77']") is not None:
+        return [Case(f"{name} ({preset})", SKIPPED, skip_reason(output))]
+    path = results / "cases" / f"{name}.xml"
+    found = pytest_cases(path) if path.exists() else cmocka_cases(output)
     cases = [case._replace(name=f"{name} ({preset}): {case.name}") for case in found]
     # ctest marks a program that is missing as "notrun"; a leak, a timeout or a crash fails outside any case.
     succeeded = test.get("status") == "run"
@@ -75,11 +83,30 @@ def all_cases(results: pathlib.Path) -> list[Case]:
     unexplained = [f"ctest {run}" for run in lines_of(results / "failed-runs")
                    if all(case.outcome != FAILED for case in runs.get(run, []))]
     return [case for cases in runs.values() for case in cases] + \
-        [Case(name, FAILED) for name in unexplained + lines_of(results / "failed-steps")]
+        [Case(name, FAILED) for name in unexplained + lines_of(results / "failed-steps")] + \
+        [Case(line, SKIPPED) for line in lines_of(results / "skipped-steps")]
+
+
+def print_times(results: pathlib.Path) -> None:
+    steps = re.findall(r"^(\d+) (\d+) (\d+) (.*)", "\n".join(lines_of(results / "times")), re.M)
+    if not steps:
+        return
+    print("elapsed s   CPU s  step (some run side by side)")
+    for elapsed, user, system, name in steps:
+        print(f"{elapsed:>9} {int(user) + int(system):>7}  {name}")
+    tests = [(float(test.get("time", 0)), f"{test.get('name')} ({path.stem.partition('-')[0]})", test.findtext("system-out") or "")
+             for path in results.glob("*.xml") for test in ElementTree.parse(path).iter("testcase")]
+    print("\nelapsed s   CPU s  slowest tests")
+    for seconds, name, output in sorted(tests, reverse=True)[:N_SLOWEST]:
+        cpu = CPU_TIME.search(output)
+        print(f"{seconds:>9.0f} {int(cpu[1]) + int(cpu[2]) if cpu else '-':>7}  {name}")
+    print()
 
 
 def main() -> int:
-    cases = all_cases(pathlib.Path(sys.argv[1]))
+    results = pathlib.Path(sys.argv[1])
+    print_times(results)
+    cases = all_cases(results)
     for outcome in (SKIPPED, FAILED):
         for case in cases:
             if case.outcome == outcome:

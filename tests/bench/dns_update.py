@@ -172,7 +172,7 @@ def main() -> None:
                 rounds.append((*ours, theirs[0]))
     print("| Names | Clients | Meridian | Knot | Ratio | Meridian's CPU time per update |\n| --- | --- | --- | --- | --- | --- |")
     for (size, n_clients), rounds in results.items():
-        meridian, cpu_us, knot = map(statistics.median, zip(*rounds, strict=True))
+        meridian, cpu_us, knot = (statistics.median(column) for column in zip(*rounds, strict=True))
         print(f"| {size:,} | {n_clients} | {meridian:,.0f} | {knot:,.0f} | {meridian / knot:.1f} | {cpu_us:.0f} µs |")
 
 

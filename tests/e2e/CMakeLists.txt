@@ -1,71 +1,92 @@
 # End-to-end tests: real processes, sockets and clients. Each file is one ctest test with one label, which selects
 # its tier in tests/run. A file that is in none of these lists runs under the sanitizers in `tests/run --extended`.
 
-# `tests/run`: at least one file for each main capability. They may use only the packages of the part `test`.
+# `tests/run`: one file for each capability. They may use only the packages of the part `test`.
 set(main
-	acme admin alter balance cache cache_disk cache_purge cache_sharing client_isolation cluster_purge compress
-	config config_input connection_auth ctl discover discover_recycled dns_https_record dns_reload dns_transfer dns_update dns_xdp dnssec edge failover
-	faults files first_proxy formats grpc guard guard_access guard_ask guard_basic guard_jwt guard_limit harness header_limits
-	headers health hosts http1 http2 http3_lifecycle http3_protocol http3_transport importer/command importer/differential importer/grpc_mtls
-	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_generated importer/nginx_proxying importer/nginx_sites
-	isolation life logs operator_key overview rescue retry rollout routing steering tcp tls tracing waf websocket)
-# `tests/run --long`: soaks and packaging.
-set(long chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
+	acme admin cache cache_purge compress config_input crash_report discover dns_transfer dns_update dns_xdp
+	dnssec_online drill_packaged edge files grpc guard health http1 http2 http3_protocol importer/nginx_sites
+	invalid_entries life logs overview pools rescue retry rollout routing silent_regions steering tcp tls
+	tracing_headers version waf_list websocket)
+# These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
+set(release_first
+	acme_cluster cluster_groups completion config dashboard dnssec_rsa doc_examples docs drift drill_run error_messages
+	error_steering failover faults forget full_disk importer/command importer/haproxy importer/haproxy_findings
+	importer/nginx importer/nginx_repeatable join keyring latency limits monitoring operator_key overrides oversized
+	partition probes reachability rescue_drills restart rollout_ctl rollout_dashboard rollout_failures stale)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs.
 set(release_only clocks delivery graders http3_ngtcp2 importer/large manifests package quickstart)
 # The paths that every request takes also run on the release build.
-set(release_too cache cache_disk ctl edge files http1 http2 life rights secrets steering tcp tls)
+set(release_too cache cache_disk crash_report ctl edge files http1 http2 http3_protocol life rights secrets steering tcp tls)
+# `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
+set(slow change drill_ready graders idle)
+set(serial chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
+# compat/ and `package` run against each release, except for these.
+set(not_0.1.0 compat/rollouts_and_tokens)
+set(not_0.2.0 compat/signed_requests)
 # These download packages. All others run in a network namespace that has only loopback.
 set(needs_network delivery kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
-set(cpu_heavy capacity change docs drill_ready graders idle)
+set(cpu_heavy capacity change drill_ready graders idle)
 # Started first, because they take longest.
-set(slow acme acme_cluster acme_protocol change docs drill_ready drill_run error_steering failover faults graders idle quickstart
-	rollout rollout_failures)
+set(longest
+	acme acme_cluster acme_protocol cache_collapse cache_disk change dashboard dnssec docs drill_ready drill_run
+	error_steering failover faults graders idle join quickstart rollout rollout_failures slow)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
-foreach(part ${main} ${long} ${release_only} ${release_too} ${needs_network} ${cpu_heavy} ${slow})
+foreach(part IN LISTS main release_first release_only release_too slow serial not_0.1.0 not_0.2.0 needs_network cpu_heavy longest)
 	if(NOT part IN_LIST parts)
 		message(FATAL_ERROR "tests/e2e/CMakeLists.txt lists ${part}, but there is no such test file")
 	endif()
 endforeach()
 if(MERIDIAN_HARDEN)
-	set(parts ${release_only} ${release_too})
+	set(parts ${release_first} ${release_only} ${release_too})
+	set(suffix .release) # tests/run puts both builds' tests in one queue
 else()
 	list(REMOVE_ITEM parts ${release_only})
 endif()
 
-foreach(part ${parts})
-	if(part IN_LIST long)
-		set(label e2e-long)
-	elseif(MERIDIAN_HARDEN)
-		set(label e2e-release)
-	elseif(part IN_LIST main)
-		set(label e2e-main)
-	elseif(part MATCHES "^compat/")
-		set(label e2e-compat)
-	else()
-		set(label e2e-extended)
+# meridian_e2e_test(PART SUFFIX LABEL [VARIABLE=VALUE...])
+function(meridian_e2e_test part suffix label)
+	if(NOT part IN_LIST needs_network)
+		set(wrapper ${CMAKE_CURRENT_SOURCE_DIR}/run_isolated)
 	endif()
-	set(wrapper ${CMAKE_CURRENT_SOURCE_DIR}/run_isolated)
-	if(part IN_LIST needs_network)
-		set(wrapper)
-	endif()
-	string(REPLACE "/" "." name e2e.${part})
+	string(REPLACE "/" "." name e2e.${part}${suffix})
 	string(REGEX REPLACE "([^/]+)$" "test_\\1.py" file ${part})
 	meridian_pytest(${name} ${CMAKE_CURRENT_SOURCE_DIR}/${file} ${label} ${wrapper})
+	set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT ${ARGN})
 	if(part IN_LIST cpu_heavy)
 		set_tests_properties(${name} PROPERTIES PROCESSORS 3)
 	endif()
-	if(part STREQUAL docs) # runs the commands of every page, one after the other
-		set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
-	endif()
-	if(part STREQUAL platforms)
-		set_tests_properties(${name} PROPERTIES TIMEOUT 7200 RUN_SERIAL ON)
-	endif()
-	if(part IN_LIST slow)
+	if(part IN_LIST longest)
 		set_tests_properties(${name} PROPERTIES COST 1000)
 	endif()
+	if(part STREQUAL docs) # runs the commands of every page, one after the other
+		set_tests_properties(${name} PROPERTIES TIMEOUT 1800 COST 2000)
+	elseif(part STREQUAL platforms)
+		set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
+	endif()
+endfunction()
+
+foreach(part ${parts})
+	if(part MATCHES "^(compat/|package$)")
+		foreach(release 0.1.0 0.2.0)
+			set(tree ${CMAKE_SOURCE_DIR}/build/released/${release})
+			if(NOT part IN_LIST not_${release})
+				meridian_e2e_test(${part} .${release} compat-${release} MERIDIAN_RELEASED_VERSION=${release}
+					MERIDIAN_RELEASED_BIN=${tree}/bin MERIDIAN_RELEASED_SOURCE=${tree}/source)
+			endif()
+		endforeach()
+		continue()
+	elseif(part IN_LIST serial)
+		set(label serial)
+	elseif(part IN_LIST slow OR (part IN_LIST release_first AND NOT MERIDIAN_HARDEN))
+		set(label slow)
+	elseif(part IN_LIST main AND NOT MERIDIAN_HARDEN)
+		set(label main)
+	else()
+		set(label extended)
+	endif()
+	meridian_e2e_test(${part} "${suffix}" ${label})
 endforeach()

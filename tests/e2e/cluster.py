@@ -69,7 +69,8 @@ class Authority:
         self.folder = folder
         folder.mkdir(parents=True, exist_ok=True)
         self.ca = folder / "ca.pem"
-        self._openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days",
+        self._openssl("req", "-x509", "-addext", "keyUsage=keyCertSign",  # Python 3.13 requires it
+                      "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days",
                       "30", "-subj", "/CN=Meridian test authority", "-keyout", folder / "ca.key", "-out", self.ca)
 
     def _openssl(self, *words: object) -> None:

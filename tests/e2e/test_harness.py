@@ -54,7 +54,7 @@ def run_pytest(directory, source):
     (directory / "test_inner.py").write_text(PREAMBLE + textwrap.dedent(source))
     return subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider",
-         f"--junitxml={directory}/cases/asan/inner.xml", directory / "test_inner.py"],
+         f"--junitxml={directory}/cases/inner.xml", directory / "test_inner.py"],
         env={**os.environ, "PYTHONPATH": ROOT / "tests/e2e"}, capture_output=True, text=True, timeout=120)
 
 
@@ -136,6 +136,22 @@ def test_unit_test_cases_are_counted(tmp_path, status, output, lines):
 def test_a_step_that_failed_without_results_fails_the_run(tmp_path, file, name):
     (tmp_path / file).write_text("asan-unit\n")
     assert report(tmp_path) == (1, [f"failed: {name}", "1 passed, 1 failed, 0 skipped"])
+
+
+def test_the_report_has_times_and_the_reasons_for_skips(tmp_path):
+    (tmp_path / "CTestTestfile.cmake").write_text(f"""
+        add_test(busy {ROOT}/tests/timed sleep 0.1)
+        add_test(linter sh -c "echo skipped: no such tool; exit 77")
+        set_tests_properties(linter PROPERTIES SKIP_RETURN_CODE 77)""")
+    subprocess.run(["ctest", "--output-junit", "asan-lint.xml"], cwd=tmp_path, check=True, timeout=60)
+    (tmp_path / "times").write_text("150 260 40 build asan programs\n")
+    (tmp_path / "skipped-steps").write_text("compatibility: needs a full clone\n")
+    status, lines = report(tmp_path)
+    assert status == 0 and lines[1].split() == ["150", "300", "build", "asan", "programs"]
+    assert ["0", "busy", "(asan)"] in [line.split()[1:] for line in lines[4:6]]
+    assert lines[-3:] == ["skipped: linter (asan): no such tool", "skipped: compatibility: needs a full clone",
+                          "2 passed, 0 failed, 2 skipped"]
+    assert report(tmp_path, ci="true")[0] == 1
 
 
 @pytest.mark.parametrize("status, log, n_problems", [

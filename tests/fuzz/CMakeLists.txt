@@ -40,6 +40,8 @@ if(HTTP_PARSER_LIBRARY)
 	add_library(test-h1-peer OBJECT h1_peer.c)
 	target_link_libraries(test-h1-peer PUBLIC core meridian-flags ${HTTP_PARSER_LIBRARY})
 	meridian_fuzz_target(h1_differential test-h1-peer edge-lib)
+else()
+	meridian_skipped_test(fuzz.replay.h1_differential fuzz libhttp-parser-dev)
 endif()
 
 meridian_fuzz_target(dns_query test-dns-stage gtm-lib)

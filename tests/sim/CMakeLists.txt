@@ -20,8 +20,8 @@ function(meridian_sim_break what scenario invariant)
 	meridian_sim_test(break.${what} ${scenario} --seeds 3 --break ${what} --expect ${invariant} ${ARGN})
 endfunction()
 
-# What a user would notice, at sizes and distances of its own. tests/run runs these under the
-# sanitizers, and on the release build the two thousand seeds below.
+# What a user would notice, at sizes and distances of its own. tests/run --extended runs these under the
+# sanitizers, and on the release build the 200 seeds below.
 meridian_sim_test(clean_32 clean --members 32 --seeds 3)
 meridian_sim_test(storm storm --members 100 --seeds 1)
 meridian_sim_test(storm_world storm --members 100 --seeds 1 --net world)
@@ -56,7 +56,7 @@ endif()
 if(MERIDIAN_SANITIZE)
 	meridian_sim_test(any any --seeds 50)
 else()
-	meridian_sim_test(seeds any --seeds 2000)
+	meridian_sim_test(seeds any --seeds 200)
 	set_tests_properties(sim.seeds PROPERTIES LABELS "sim;seeds")
 endif()
 
@@ -72,7 +72,8 @@ meridian_sim_test(found.island island --members 32 --net world --seeds 3)
 meridian_sim_test(found.island_unmissed island --members 32 --net world --lasts 2 --seed 2)
 meridian_sim_test(found.island_posts island --members 42 --regions 2 --net world --seed 8)
 
-# tests/run --long (ctest -C long): other seeds than those that the parameters were chosen on.
+# tests/run --long (ctest -C long): more seeds, and others than those that the parameters were chosen on.
+add_test(NAME sim.long.seeds CONFIGURATIONS long COMMAND meridian-sim any --seeds 2000)
 add_test(NAME sim.long.any CONFIGURATIONS long COMMAND meridian-sim any --seeds 20000 --first 100000)
 add_test(NAME sim.long.peace CONFIGURATIONS long
 	COMMAND meridian-sim peace --members 32 --net 100 --loss 2 --hours 10000 --first 1000 --lasts 36000)
@@ -80,7 +81,7 @@ add_test(NAME sim.long.survey CONFIGURATIONS long # it found wards that were dea
 	COMMAND meridian-sim survey --members 1002 --regions 20 --net world --seed 5000)
 add_test(NAME sim.long.rollout CONFIGURATIONS long
 	COMMAND meridian-sim rollout --members 1002 --regions 20 --net world --loss 2 --seed 1 --trials 4)
-set_tests_properties(sim.long.any sim.long.peace sim.long.survey sim.long.rollout PROPERTIES TIMEOUT 3600 LABELS sim-long)
+set_tests_properties(sim.long.seeds sim.long.any sim.long.peace sim.long.survey sim.long.rollout PROPERTIES TIMEOUT 3600 LABELS sim-long)
 
 # Each invariant is broken on purpose, and must be seen to be.
 meridian_sim_break(refutations split not_healed)
