@@ -77,6 +77,7 @@ struct conf {
 	char file[sizeof(((struct conf_error *)NULL)->file)];
 	struct conf_errors errors, warnings, tolerated;
 	size_t n_tolerated, max_tolerated; /* see conf_tolerate.h */
+	const struct conf *running;        /* borrowed during the checks; may be NULL */
 	bool refuses_bundle;
 	struct conf_pos *positions; /* owned; inner after outer */
 	uint32_t *position_slots;   /* owned; a hash table of `positions` */

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_tolerate: the limit is a count, because an unrelated edit changes the line numbers, paths
- * and totals in an entry's text.
+ * conf_tolerate: entries are compared by their text without numbers, because an unrelated edit
+ * changes line numbers and totals. Their count catches a second entry with the same text.
  */
 #include "core/conf/conf_tolerate.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "core/base/url_userinfo.h"
 #include "core/conf/conf_confine_paths.h"
+#include "core/conf/conf_layers.h"
 #include "core/conf/conf_priv.h"
 
 #define BEFORE_EFFECT ". Until then, "
@@ -30,6 +32,27 @@ static void refuse_tolerated(struct conf *conf)
 	conf->tolerated.n = 0;
 }
 
+static const char *after_char_and_number(const char *at)
+{
+	return at + 1 + (*at == ' ' || *at == ':' ? strspn(at + 1, "0123456789") : 0);
+}
+
+/* A stored text also has the effect, and either text may be truncated. */
+static bool is_running_entry(const struct conf *running, const char *text)
+{
+	for (size_t i = 0; i < running->tolerated.n; i++) {
+		const char *a = running->tolerated.at[i].text, *b = text;
+
+		while (*a && *a == *b) {
+			a = after_char_and_number(a);
+			b = after_char_and_number(b);
+		}
+		if (!*a || !*b)
+			return true;
+	}
+	return running->tolerated.more;
+}
+
 bool conf_tolerate(struct conf *conf, const void *value, const char *effect, const char *fmt, ...)
 {
 	char text[sizeof(conf->tolerated.at[0].text)];
@@ -40,9 +63,13 @@ bool conf_tolerate(struct conf *conf, const void *value, const char *effect, con
 	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
+	size_t len = url_userinfo_redact(text, strlen(text), strlen(text) + 1 == sizeof(text));
+
+	text[conf_shorten_paths(conf, text, len)] = '\0'; /* as it is stored */
 	if (is_over_limit)
 		refuse_tolerated(conf);
-	if (is_over_limit || (conf->refuses_bundle && conf_is_from_bundle(conf, value))) {
+	if (is_over_limit || (conf->running && !is_running_entry(conf->running, text)) ||
+	    (conf->refuses_bundle && conf_is_from_bundle(conf, value))) {
 		conf_error(conf, value, "%s", text);
 		return false;
 	}
@@ -54,9 +81,10 @@ bool conf_tolerate(struct conf *conf, const void *value, const char *effect, con
 	return true;
 }
 
-void conf_tolerate_at_most(struct conf *conf, size_t max, bool refuses_bundle)
+void conf_tolerate_only(struct conf *conf, const struct conf *running, bool refuses_bundle)
 {
-	conf->max_tolerated = max;
+	conf->running = running;
+	conf->max_tolerated = running ? running->n_tolerated : 0;
 	conf->refuses_bundle = refuses_bundle;
 }
 

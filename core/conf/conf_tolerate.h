@@ -17,9 +17,9 @@
  * must never loosen an access rule or a geofence. False: the entry was reported as an error. */
 __attribute__((format(printf, 4, 5))) bool conf_tolerate(struct conf *conf, const void *value,
 							 const char *effect, const char *fmt, ...);
-/* Call it before the checks. With more than `max` such entries, all are errors. With
- * `refuses_bundle`, so is each one in a revision. By default, there is no limit. */
-void conf_tolerate_at_most(struct conf *conf, size_t max, bool refuses_bundle);
+/* Call it before the checks. An entry is then an error unless `running` has it, which may
+ * be NULL and must outlive the checks. With `refuses_bundle`, so is each one in a revision. */
+void conf_tolerate_only(struct conf *conf, const struct conf *running, bool refuses_bundle);
 size_t conf_tolerate_count(const struct conf *conf);
 /* The first CONF_MAX_ERRORS entries, as "file:line:column: text". NULL: out of memory. */
 json_t *conf_tolerate_list(const struct conf *conf);

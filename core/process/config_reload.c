@@ -189,8 +189,7 @@ static int read_and_compare(const struct reload *reload, struct reload_attempt *
 		return err_pass(r);
 	/* A revision that the cluster has accepted must load, as at a start. */
 	if (!attempt->is_revision || attempt->is_new_revision)
-		conf_tolerate_at_most(attempt->conf, conf_tolerate_count(reload->running),
-				      attempt->is_new_revision);
+		conf_tolerate_only(attempt->conf, reload->running, attempt->is_new_revision);
 	attempt->tree = conf_to_json(attempt->conf, reload->salt);
 	if (!attempt->tree)
 		return err_new(-ENOMEM);

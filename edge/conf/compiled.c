@@ -11,9 +11,11 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "core/conf/conf_positions.h"
+#include "core/conf/conf_tolerate.h"
 #include "core/geo/ip_country_map.h"
 #include "core/log/log.h"
 #include "edge/exchange/route/drill_brownout.h"
+#include "edge/guard/lines.h"
 #include "edge/log/variables.h"
 #include "edge/rescue/send_accept_budget.h"
 
@@ -431,8 +433,15 @@ static void guard_warnings_report(struct conf *conf, const struct guard_conf *gu
 {
 	size_t n = guard_warnings_stored(warnings);
 
-	for (size_t i = 0; i < n; i++)
-		conf_warn(conf, warnings->at[i].place, "%s", warnings->at[i].text);
+	for (size_t i = 0; i < n; i++) {
+		const struct guard_warning *warning = &warnings->at[i];
+
+		if (strstr(warning->text, LINES_INVALID))
+			conf_tolerate(conf, warning->place, CONF_SKIPPED, "%s, then reload",
+				      warning->text);
+		else
+			conf_warn(conf, warning->place, "%s", warning->text);
+	}
 	if (warnings->n > n)
 		conf_warn(conf, guard, "%zu more warnings about this guard's files are not shown",
 			  warnings->n - n);

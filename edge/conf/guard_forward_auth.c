@@ -42,7 +42,6 @@ const struct conf_section forward_auth_section = {
 		"401, 403 or a redirect.",
 };
 
-/* A path that is not a valid template is literal, so that a "$" needs no escaping. */
 static bool find_unknown_map(const struct edge_conf *edge, const struct var_template *template,
 			     struct span *ret_name)
 {
@@ -79,6 +78,7 @@ static void subrequest_path_make_literal(struct conf *conf, const char **path, s
 	*path = literal;
 }
 
+/* A path that is not a valid template is literal, so that a "$" needs no escaping. */
 static void subrequest_path_check(struct conf *conf, const char **path)
 {
 	struct var_template *template = NULL;

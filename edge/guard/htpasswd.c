@@ -102,7 +102,7 @@ static const char *secrets_file_parse_line(struct secrets_file *list, struct spa
 		return "expected NAME:SECRET";
 	if (item->entry.name.len == 0) {
 		guard_warn(&list->data.warnings, NULL,
-			   "line %zu is skipped, because its name is blank; remove it", number);
+			   "line %zu" LINES_INVALID "its name is blank; remove it", number);
 		return NULL;
 	}
 	const char *error = checks->error(&item->entry);
@@ -128,8 +128,8 @@ static const char *secrets_file_parse(struct secrets_file *list, size_t len,
 		error = secrets_file_parse_line(list, line, ++*ret_line, checks);
 		/* Release 0.1.0 ignored the text after a CR without LF. */
 		if (error && *ret_line > 1 && line.at[-1] == '\r')
-			guard_warn(&list->data.warnings, NULL, "line %zu is skipped: %s", *ret_line,
-				   TAKE(error));
+			guard_warn(&list->data.warnings, NULL, "line %zu" LINES_INVALID "%s",
+				   *ret_line, TAKE(error));
 	}
 	if (has_nul)
 		guard_warn(

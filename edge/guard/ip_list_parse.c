@@ -27,7 +27,7 @@ struct list_parser {
 	struct span bad; /* the first invalid line */
 	/* For release 0.1.0, a comment continued after a CR without LF. */
 	bool follows_comment;
-	unsigned skipped_line; /* the last invalid line in such a place; 0: none */
+	struct guard_warnings skipped; /* the invalid lines in such a place */
 };
 
 static int client_list_append(struct list_parser *parser, const struct prefix *prefix)
@@ -59,7 +59,10 @@ static int client_list_parse_line(struct list_parser *parser, struct span line)
 	if (prefix_parse(line, &prefix))
 		return err_pass(client_list_append(parser, &prefix));
 	if (may_be_comment) {
-		parser->skipped_line = parser->line;
+		guard_warn(&parser->skipped, NULL,
+			   "line %u" LINES_INVALID
+			   "write an IP address or CIDR prefix, or remove the CR before it",
+			   parser->line);
 	} else if (parser->n_bad++ == 0) {
 		parser->first_bad = parser->line;
 		parser->bad = line;
@@ -126,11 +129,8 @@ int client_list_read(struct span text, int arg, struct cred_data **ret_data, cha
 	}
 	if (r == 0)
 		r = client_list_new(&parser, ret_data);
-	if (r == 0 && parser.skipped_line)
-		guard_warn(&(*ret_data)->warnings, NULL,
-			   "line %u is skipped: it is not an IP address or CIDR prefix; correct "
-			   "it, or remove the CR before it",
-			   parser.skipped_line);
+	if (r == 0)
+		(*ret_data)->warnings = parser.skipped;
 	free(parser.prefixes);
 	return err_pass(r);
 }

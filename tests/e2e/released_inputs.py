@@ -101,9 +101,9 @@ SERVICES = {
     "dollar": Service("this path is sent as literal text", 200, {"ask": {"pool": "self", "path": "/$x/$"}}),
     "allow": Service("the United Kingdom is GB", 403, {"access": [
         {"name": "uk", "action": "allow", "countries": ["UK"]}, {"name": "rest", "action": "deny"}]}),
-    "list": Service("line 2 is skipped: it is not an IP", 403, {"access": [{"name": "a", "action": "deny", "lists": ["list"]}]},
+    "list": Service("line 2 is not valid: write an IP", 403, {"access": [{"name": "a", "action": "deny", "lists": ["list"]}]},
                     file="# one\rcomment\n127.0.0.0/8\n"),
-    "users": Service("line 3 is skipped, because its name is blank", 200, {"basic": {"users": "users"}},
+    "users": Service("line 3 is not valid: its name is blank", 200, {"basic": {"users": "users"}},
                      file=f"# one\rcomment\n :{PASSWORD_HASH}\nana:{PASSWORD_HASH}\n"),
     "hosts": Service("", 200, keys={"hosts": ["hosts.test", ".hosts.test", "*.hosts.test", "_", "*", "a:80"]}),
     "paths": Service("", 200, keys={"routes": [

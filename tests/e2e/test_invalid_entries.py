@@ -55,7 +55,14 @@ def test_guards_stay_closed(tmp_path):
         assert curl(url, "-H", f"Host: {name}.test", "-u", "ana:secret").status == service.status, name
         assert service.logged in edge.log()
     reload(edge)
-    assert 'there is no map "x"' in status(edge)
+    report = status(edge)
+    assert 'there is no map "x"' in report
+    assert SERVICES["list"].logged in report and SERVICES["users"].logged in report
+
+    (edge.folder / "typo").write_text("# one\rcomment\r127.0.0.0/8x\r")
+    (edge.folder / "typo").rename(edge.folder / "list")
+    assert "line 3 is not valid" in reload(edge, EX_CONFIG)
+    assert curl(url, "-H", "Host: list.test").status == 403
     edge.shut_down()
 
 
@@ -64,6 +71,7 @@ def test_a_reload_may_keep_or_fix_an_entry_but_not_add_one(tmp_path):
     steer = gtm.config["dns"]["zones"][0]["steer"][0]
     assert "fix the invalid entries" in run_tool("meridian-gtm", "--check", gtm.path)
     assert "is GB" in run_tool("meridian-gtm", "--check", "--strict", gtm.path, status=EX_CONFIG)
+    assert "has invalid entries" in run_tool("meridianctl", "config", "check", gtm.path)
     with open(gtm.folder / "uk", "a") as zone:
         zone.write(f"new A {STATIC}\n")
     reload(gtm)
@@ -77,6 +85,17 @@ def test_a_reload_may_keep_or_fix_an_entry_but_not_add_one(tmp_path):
     until(lambda: ask(gtm, "uk", f"www A {BRITISH}") == EU, "the corrected code matches")
     assert status(gtm).startswith("OK")
     run_tool("meridian-gtm", "--check", "--strict", gtm.path)
+    gtm.shut_down()
+
+
+def test_fixing_one_entry_does_not_admit_another(tmp_path):
+    gtm = gtm_with(tmp_path, "data", "ldns").start()
+    faulty = (gtm.folder / "data").read_text()
+    (gtm.folder / "data").write_text("\n" * 10 + faulty)
+    reload(gtm)
+    (gtm.folder / "ldns").rename(gtm.folder / "data")
+    (gtm.folder / "ldns").write_text(faulty)
+    assert "ldns:4: CNAME" in reload(gtm, EX_CONFIG)
     gtm.shut_down()
 
 
