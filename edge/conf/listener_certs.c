@@ -4,6 +4,7 @@
  */
 #include "edge/conf/listener_certs.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -105,6 +106,7 @@ struct certs_loader {
 	void *arg;
 	struct edge_certs *certs;
 	const struct listener_tls_conf *tls; /* of the current listener */
+	const char *listener_name;
 };
 
 /* Reports a failure at `place`. Only -ENOMEM is passed on to the caller. */
@@ -116,15 +118,22 @@ static int cert_error_report(const struct certs_loader *loader, int r, const voi
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 
-/* A NULL path matches any. */
-static bool certs_have_skipped(const struct edge_certs *certs, const struct listener_tls_conf *tls,
-			       const char *path)
+static bool certs_have_skipped(const struct edge_certs *certs, const struct listener_tls_conf *tls)
 {
-	for (const struct skipped_cert *at = certs ? certs->skipped : NULL; at; at = at->next) {
-		if (at->tls == tls && (!path || strcmp(at->path, path) == 0))
-			return true;
-	}
-	return false;
+	const struct skipped_cert *at = certs->skipped;
+
+	while (at && at->tls != tls)
+		at = at->next;
+	return at;
+}
+
+static bool was_skipped(const struct edge_certs *before, const char *listener_path)
+{
+	const struct skipped_cert *at = before ? before->skipped : NULL;
+
+	while (at && strcmp(at->path, listener_path) != 0)
+		at = at->next;
+	return at;
 }
 
 /* As cert_error_report(), but skips `path` if that loses no certificate that is being served. */
@@ -132,17 +141,21 @@ static int cert_file_fault(const struct certs_loader *loader, int r, const void 
 			   const char *path, const char *text)
 {
 	struct edge_certs *certs = loader->certs;
+	char listener_path[PATH_MAX];
 
-	if (r == 0 || r == -ENOMEM ||
-	    !(skipped_certs_are_allowed() ||
-	      certs_have_skipped(loader->reload.before, loader->tls, path)))
+	if (r == 0 || r == -ENOMEM)
+		return err_pass(r);
+	snprintf(listener_path, sizeof(listener_path), "%s:%s",
+		 loader->listener_name ? loader->listener_name : "", path);
+	if (!skipped_certs_are_allowed() && !was_skipped(loader->reload.before, listener_path))
 		return err_pass(cert_error_report(loader, r, place, text));
 	struct skipped_cert *skipped = arena_take(&certs->paths, sizeof(*skipped));
+	const char *copy = arena_copy_str(&certs->paths, span_str(listener_path));
 	const char *reason = arena_copy_str(&certs->paths, span_str(text));
 
-	if (!skipped || !reason)
+	if (!skipped || !copy || !reason)
 		return err_new(-ENOMEM);
-	*skipped = (struct skipped_cert){ certs->skipped, loader->tls, path, reason };
+	*skipped = (struct skipped_cert){ certs->skipped, loader->tls, copy, reason };
 	certs->skipped = skipped;
 	return 0;
 }
@@ -292,8 +305,7 @@ static int listener_certs_load(const struct certs_loader *loader, const struct c
 	for (size_t i = 0; before && i < before->n_sets; i++)
 		cert_set_reuse(*ret_set, before->sets[i]);
 	r = listener_certs_add(loader, loader->tls, *ret_set);
-	if (r < 0 || cert_set_count(*ret_set) ||
-	    !certs_have_skipped(loader->certs, loader->tls, NULL))
+	if (r < 0 || cert_set_count(*ret_set) || !certs_have_skipped(loader->certs, loader->tls))
 		return err_pass(r);
 	cert_set_unref(TAKE(*ret_set));
 	return err_pass(closed_set_new(loader, *conf, ret_set));
@@ -316,7 +328,8 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		const struct listener_section *listener = &edge->listeners[i];
 		if (!listener->tls.set)
 			continue;
-		const struct certs_loader loader = { reload, on_error, arg, certs, &listener->tls };
+		const struct certs_loader loader = { reload, on_error,       arg,
+						     certs,  &listener->tls, listener->name };
 		struct buf storage; /* `conf` points into it */
 		buf_init(&storage, ALPN_MAX_BYTES);
 		const struct cert_set_conf conf =
@@ -402,7 +415,7 @@ static bool cert_set_is_closed(const struct cert_set *set)
 bool edge_certs_lack_listener(const struct edge_conf *edge, const struct edge_certs *certs)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
-		if (certs_have_skipped(certs, &edge->listeners[i].tls, NULL) &&
+		if (certs_have_skipped(certs, &edge->listeners[i].tls) &&
 		    cert_set_is_closed(certs->sets[i]))
 			return true;
 	}
@@ -429,7 +442,7 @@ bool edge_certs_lack_service(const struct edge_conf *edge, const struct edge_cer
 		const struct listener_section *listener = &edge->listeners[i];
 
 		if (!listener_is_https(listener) || !service->n_routes ||
-		    !certs_have_skipped(certs, &listener->tls, NULL) ||
+		    !certs_have_skipped(certs, &listener->tls) ||
 		    !service_uses_listener(service, span_str(listener->name)))
 			continue;
 		lacks |= cert_set_is_closed(certs->sets[i]);
@@ -573,6 +586,9 @@ void edge_certs_warn(struct conf *conf, const struct edge_certs *certs)
 		for (size_t k = 0; tls->set && k < cert_set_count(certs->sets[i]); k++)
 			unused_certificate_warn(conf, tls, cert_set_unused_file(certs->sets[i], k));
 	}
+	for (const struct skipped_cert *at = certs->skipped; at; at = at->next)
+		conf_warn(conf, &at->tls->certificates, "skipped until it is fixed: %s",
+			  at->reason);
 	if (has_https)
 		uncovered_hosts_warn(conf, certs);
 }

@@ -14,7 +14,7 @@
 struct skipped_cert {
 	const struct skipped_cert *next;
 	const struct listener_tls_conf *tls;
-	const char *path, *reason;
+	const char *path, *reason; /* `path` is "LISTENER:FILE" */
 };
 
 struct edge_certs {
@@ -36,7 +36,7 @@ struct edge_certs_reload {
 };
 
 /* Reads all files. After a reported error, sets may be empty and the result must not be used.
- * An invalid file is skipped instead at a start, or if `before` skipped it for the same `edge`.
+ * An invalid file is skipped instead at a start, or if `before` skipped it on the same listener.
  * Errors: -ENOMEM, -ECANCELED. */
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		   struct edge_certs_reload reload, edge_certs_error_fn on_error, void *arg,

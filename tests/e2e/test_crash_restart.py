@@ -14,8 +14,9 @@ import pytest
 from change_site import Member, free_address
 from cluster import CLIENTS, LONG_PING_TIMEOUTS, WWW, ZONE_NAME, Cluster
 from load import reach
+from managed_cluster import ManagedCluster
 from pki import Pki
-from program import BIN, ROOT, NotReady, run_tool
+from program import BIN, ROOT, NotReady, run_tool, shut_down
 from wait import until
 
 
@@ -125,7 +126,10 @@ def test_an_edge_serves_its_other_certificates(member, pki, tmp_path):
     refuses_then_restarts(member, damages)
     assert served() == ["good", "beside"] and healthy() == ["beside"] and not serves(admin, "localhost", None)
     assert not serves(only, "only.test", None) and not serves(mutual, "good.test", ca)
+    assert "mismatched.key" in member.tool("apply")
+    still_served = Damage(files["good"]["key"], b"")  # only `mutual` has skipped it
     member.tool("apply", status=78)
+    still_served.repair()
 
     for damage in damages[1:]:
         damage.repair()
@@ -179,8 +183,39 @@ def test_dns_avoids_an_edge_until_it_has_its_certificate(tmp_path, pki):
             program.start()
         until(lambda: "renewed.key" in status_text(cluster.admin("gtm-1")), "the GTM names the file", pause_s=0.5)
         until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "us-east", "clients go elsewhere")
+        shut_down([cluster.edges["us-east-1"]])
+        until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "eu-west", "with no other edge, DNS fails open")
+        cluster.edges["us-east-1"].start()
+        until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "us-east", "clients leave again", pause_s=0.5)
         damage.repair()
         until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "eu-west", "clients return", pause_s=0.5)
+    finally:
+        cluster.stop()
+
+
+def test_a_managed_edge_catches_up_without_one_certificate(tmp_path):
+    cluster = ManagedCluster(tmp_path)
+    try:
+        cluster.add_region("eu-west", 1)
+        cluster.add_gtm("gtm-1")
+        edge, other = cluster.edges["eu-west-1"], Pki(cluster.authority.folder / "other").issue("other", "other.test")
+        cluster.files["edge.yaml"]["listeners"][1]["tls"]["certificates"].append(other)
+        cluster.files["rollout.yaml"] = {"wait": "0s"}
+        cluster.deploy()
+        Damage(other["key"], b"")
+        cluster.set_version("2")
+        assert "other.key" in cluster.apply(status=78)
+        shut_down([edge])
+        cluster.await_members(["gtm-1"])
+        cluster.apply()
+        edge.start()
+        until(lambda: not cluster.status(edge.name)["catching_up"] and cluster.versions() == {"2"},
+              "the edge has the revision that it missed", pause_s=0.2)
+        cluster.await_members(cluster.managed)
+        cluster.set_version("3")
+        cluster.apply()
+        assert cluster.versions() == {"3"} and "other.key" in status_text(cluster.admin(edge.name))
+        assert cluster.status(edge.name)["services"][0]["health"] == "up"
     finally:
         cluster.stop()
 
