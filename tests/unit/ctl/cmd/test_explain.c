@@ -39,7 +39,7 @@ static void a_gtm_that_ignores_the_resolver_is_an_error(void **state)
 	(void)state;
 	fixture.answer = answer;
 	EXPECT("explain a --client 0.0.0.0/0 --resolver 192.0.2.53 --admin g:1", COMMAND_FAILED,
-	       "--resolver needs a GTM of this release");
+	       "--resolver needs a GTM of release 0.2.0");
 	assert_string_equal(fixture.asked,
 			    "GET g:1 /explain?name=a&client=0.0.0.0%2F0&resolver=192.0.2.53");
 }

@@ -20,7 +20,7 @@ static const uint8_t soa[22] = {
 static int add(struct zone_builder *builder, struct span name, uint16_t type, uint32_t ttl_s,
 	       struct span rdata)
 {
-	const struct zone_record record = { name, type, ttl_s, rdata, { type, 0 } };
+	const struct zone_record record = { name, type, ttl_s, rdata, { .line = type } };
 
 	return zone_builder_add(builder, &record);
 }
