@@ -223,10 +223,9 @@ int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 		waf_engine_free(engine);
 		return err_new(-ENOTSUP);
 	}
-	engine->set = engine->lib->msc_create_rules_set();
-	int r = engine->set ? waf_init_masked(engine, conf) : err_new(-ENOMEM);
+	int r = waf_init_masked(engine, conf);
 	if (r == 0)
-		r = waf_ruleset_fill(engine->lib, engine->set, conf, warnings, ret_place, reterr);
+		r = waf_ruleset_new(engine->lib, &engine->set, conf, warnings, ret_place, reterr);
 	if (r < 0)
 		waf_engine_free(engine);
 	else

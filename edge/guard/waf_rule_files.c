@@ -84,6 +84,7 @@ struct waf_loader {
 	struct waf_scan *scan;
 	const void **ret_place;
 	char *reterr;
+	const char *conflict; /* why CRS_AFTER is left out; NULL: it is loaded */
 };
 
 struct crs {
@@ -390,9 +391,14 @@ static int crs_rules_add(const struct waf_loader *loader, const struct crs *crs)
 		       crs_path_exists(crs->setup_directory, CRS_AFTER, path)))
 		return err_pass(r);
 	/* Apache may share this file, and accepts more than the library does. */
-	if (ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER) < 0)
+	if (loader->conflict)
 		guard_warn(loader->scan->warnings, crs->setup_place,
-			   CRS_AFTER " is skipped until it is corrected: %s", loader->reterr);
+			   "the automatically loaded " CRS_AFTER LINES_INVALID
+			   "%.60s; change that ID, or do not list this file in `rules`",
+			   loader->conflict);
+	else if (ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER) < 0)
+		guard_warn(loader->scan->warnings, crs->setup_place,
+			   CRS_AFTER LINES_INVALID "%s; correct it", loader->reterr);
 	return 0;
 }
 
@@ -419,18 +425,39 @@ static int ruleset_add_all(const struct waf_loader *loader, const struct waf_con
 	return err_pass(r);
 }
 
-int waf_ruleset_fill(const struct waf_lib *lib, RulesSet *set, const struct waf_conf *conf,
-		     struct guard_warnings *warnings, const void **ret_place, char *reterr)
+static int ruleset_build(struct waf_loader loader, const struct waf_conf *conf,
+			 struct guard_warnings *warnings, RulesSet **ret_set)
 {
 	struct waf_scan scan = { .conf = conf,
 				 .warnings = warnings,
 				 .is_excluded_found = calloc(conf->n_exclude + 1, sizeof(bool)) };
-	struct waf_loader loader = {
-		.lib = lib, .set = set, .scan = &scan, .ret_place = ret_place
-	};
+
+	loader.scan = &scan;
+	loader.set = loader.lib->msc_create_rules_set();
+	int r = loader.set && scan.is_excluded_found ? ruleset_add_all(&loader, conf)
+						     : err_new(-ENOMEM);
+	free(scan.is_excluded_found);
+	if (r == 0)
+		*ret_set = loader.set;
+	else if (loader.set)
+		loader.lib->msc_rules_cleanup(loader.set);
+	return err_pass(r);
+}
+
+int waf_ruleset_new(const struct waf_lib *lib, RulesSet **ret_set, const struct waf_conf *conf,
+		    struct guard_warnings *warnings, const void **ret_place, char *reterr)
+{
+	struct waf_loader loader = { .lib = lib, .ret_place = ret_place };
+	size_t n_warnings = warnings->n;
+	char conflict[RETERR_BYTES];
 
 	loader.reterr = reterr;
-	int r = scan.is_excluded_found ? ruleset_add_all(&loader, conf) : err_new(-ENOMEM);
-	free(scan.is_excluded_found);
-	return err_pass(r);
+	int r = ruleset_build(loader, conf, warnings, ret_set);
+	if (r != -EINVAL || !conf->core_rules || !strstr(reterr, "is duplicated"))
+		return err_pass(r);
+	/* Release 0.1.0 did not load CRS_AFTER, so the configured files may repeat its rule IDs. */
+	snprintf(conflict, sizeof(conflict), "%s", reterr);
+	loader.conflict = conflict;
+	warnings->n = n_warnings;
+	return err_pass(ruleset_build(loader, conf, warnings, ret_set));
 }

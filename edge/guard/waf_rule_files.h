@@ -9,5 +9,5 @@
 #include "edge/guard/warnings.h"
 
 /* Runs on the control thread. Errors: as waf_engine_new(). */
-int waf_ruleset_fill(const struct waf_lib *lib, RulesSet *set, const struct waf_conf *conf,
-		     struct guard_warnings *warnings, const void **ret_place, char *reterr);
+int waf_ruleset_new(const struct waf_lib *lib, RulesSet **ret_set, const struct waf_conf *conf,
+		    struct guard_warnings *warnings, const void **ret_place, char *reterr);
