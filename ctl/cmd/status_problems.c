@@ -194,7 +194,7 @@ static void report_edge_services(struct problems *problems, const json_t *edge, 
 	}
 	if (!worst)
 		return;
-	if (json_object_get(worst, "origins"))
+	if (number_at(worst, "origins") > number_at(worst, "origins_up"))
 		snprintf(origins, sizeof(origins), ", with %lld of %lld origins down",
 			 number_at(worst, "origins") - number_at(worst, "origins_up"),
 			 number_at(worst, "origins"));
