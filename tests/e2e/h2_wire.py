@@ -22,13 +22,21 @@ SETTING_INITIAL_WINDOW = 4
 @dataclasses.dataclass(repr=False)
 class Stream:
     heads: list[dict[str, str]] = dataclasses.field(default_factory=list)
-    body: bytes = b""
+    content: bytearray = dataclasses.field(default_factory=bytearray)  # appending to bytes would take quadratic time
     ended: bool = False
     reset: int | None = None
     ended_at: float = 0.0
 
     def __repr__(self) -> str:
         return f"Stream({self.heads}, {len(self.body)} bytes, ended={self.ended}, reset={self.reset})"
+
+    @property
+    def body(self) -> bytes:
+        return bytes(self.content)
+
+    @body.setter
+    def body(self, value: bytes) -> None:
+        self.content = bytearray(value)
 
     @property
     def status(self) -> int:
@@ -123,7 +131,7 @@ class H2:
             assert "END_HEADERS" in frame.flags
             stream.heads.append(dict(self.decoder.decode(frame.data)))
         elif isinstance(frame, DataFrame):
-            stream.body += frame.data
+            stream.content += frame.data
             if self.opens_windows and frame.data:
                 try:
                     self.say(*self.credit(frame.stream_id, len(frame.data)))

@@ -156,14 +156,6 @@ class Stream(h2_wire.Stream):
     unparsed: bytearray = dataclasses.field(default_factory=bytearray)
     frame: list[int] | None = None  # the type and the remaining length of the current frame
 
-    @property
-    def body(self) -> bytes:
-        return bytes(self.content)
-
-    @body.setter
-    def body(self, value: bytes) -> None:
-        self.content = bytearray(value)  # appending to bytes would take quadratic time
-
 
 class HandshakeError(ConnectionError):
     def __init__(self, client: "H3"):

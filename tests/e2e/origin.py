@@ -39,11 +39,15 @@ class Peer:
         return part + mark
 
     def exactly(self, n: int) -> bytes:
-        while len(self.left) < n:
-            piece = self.sock.recv(65536)
-            if not piece:
-                raise EOFError
-            self.left += piece
+        pieces, missing = [self.left], n - len(self.left)
+        try:
+            while missing > 0:
+                pieces.append(self.sock.recv(65536))
+                if not pieces[-1]:
+                    raise EOFError
+                missing -= len(pieces[-1])
+        finally:
+            self.left = b"".join(pieces)
         part, self.left = self.left[:n], self.left[n:]
         return part
 
