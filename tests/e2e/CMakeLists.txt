@@ -16,10 +16,11 @@ set(release_first
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs.
 set(release_only clocks delivery graders http3_ngtcp2 importer/large manifests package quickstart)
-# The paths that every request takes also run on the release build.
-set(release_too cache cache_disk crash_report ctl edge files http1 http2 http3_protocol life rights secrets steering tcp tls)
+# The paths that every request takes also run on the release build, in `--extended` and in `--long`.
+set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
+set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
-set(slow change drill_ready graders idle)
+set(slow change drill_ready graders idle importer/large slow)
 set(serial chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/rollouts_and_tokens)
@@ -35,16 +36,19 @@ set(longest
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
-foreach(part IN LISTS main release_first release_only release_too slow serial not_0.1.0 not_0.2.0 needs_network cpu_heavy longest)
+foreach(part IN LISTS main release_first release_only release_too release_later slow serial not_0.1.0 not_0.2.0
+		needs_network cpu_heavy longest)
 	if(NOT part IN_LIST parts)
 		message(FATAL_ERROR "tests/e2e/CMakeLists.txt lists ${part}, but there is no such test file")
 	endif()
 endforeach()
 if(MERIDIAN_HARDEN)
-	set(parts ${release_first} ${release_only} ${release_too})
+	set(parts ${release_first} ${release_only} ${release_too} ${release_later})
+	list(APPEND slow ${release_later})
 	set(suffix .release) # tests/run puts both builds' tests in one queue
 else()
 	list(REMOVE_ITEM parts ${release_only})
+	list(APPEND slow ${release_first})
 endif()
 
 # meridian_e2e_test(PART SUFFIX LABEL [VARIABLE=VALUE...])
@@ -81,7 +85,7 @@ foreach(part ${parts})
 		continue()
 	elseif(part IN_LIST serial)
 		set(label serial)
-	elseif(part IN_LIST slow OR (part IN_LIST release_first AND NOT MERIDIAN_HARDEN))
+	elseif(part IN_LIST slow)
 		set(label slow)
 	elseif(part IN_LIST main AND NOT MERIDIAN_HARDEN)
 		set(label main)

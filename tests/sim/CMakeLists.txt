@@ -141,4 +141,12 @@ meridian_events_sim_test(break.position chaos --seeds 5 --break position --expec
 meridian_events_sim_test(break.order window --seeds 5 --break order --expect out_of_order)
 meridian_events_sim_test(break.tally quiet --members 27 --seeds 1 --break tally --expect not_confirmed)
 
+# These are slow under the sanitizers, so `--extended` runs them on the release build.
+set(label seeds)
+if(MERIDIAN_SANITIZE)
+	set(label long)
+endif()
+set_tests_properties(sim.rollout sim.pauses sim.cache sim.break.cache_touch sim.events.chaos sim.events.wards.lossy
+	PROPERTIES LABELS ${label})
+
 add_subdirectory(steer)
