@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The load generators for HTTP/1.1 and HTTP/2. They check each response's status, and the total size of the responses."""
+import ctypes
 import re
 import signal
 import time
@@ -34,10 +35,10 @@ class Wrk(Load):
         return self.bytes_read() - before
 
     def finish(self) -> float:
-        # The main thread must receive SIGINT, which is only certain while that thread sleeps.
+        # wrk exits only if SIGINT interrupts its main thread's sleep. The worker could take a signal for the process.
         self.process.send_signal(signal.SIGCONT)
         wait_until(lambda: thread_states(self.process.pid).startswith("S"), "wrk continues")
-        self.process.send_signal(signal.SIGINT)
+        ctypes.CDLL(None).tgkill(self.process.pid, self.process.pid, signal.SIGINT)
         total_bytes = final_io_bytes(self.process, "rchar")
         report = self.process.communicate()[0]
         n_responses = number_in(report, r"(\d+) requests in")
