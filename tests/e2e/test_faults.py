@@ -281,7 +281,7 @@ def test_all_origins_fail_as_planned(cluster, drill):
 
 
 def test_a_dead_gtm_still_has_the_lever(cluster, drill):
-    until(lambda: ask(cluster, "gtm-2", "GET", "/drill")["drill"], "it knows the drill")
+    until(lambda: (ask(cluster, "gtm-2", "GET", "/drill")["drill"] or {}).get("id") == drill.id, "it knows the drill")
     drill.inject("gtm-2", "kill")
     assert not resolves(cluster, 0.3) and not resolves(cluster, 10, dns.query.tcp)
     until(lambda: state_of(cluster, "gtm-2") == "dead", "it is taken for dead", 90)
