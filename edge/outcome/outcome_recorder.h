@@ -7,8 +7,8 @@
 
 #include "core/base/rng.h"
 #include "core/event/mailbox.h"
-#include "edge/outcome/error_rate_windows.h"
-#include "edge/outcome/long_poll_times.h"
+#include "edge/outcome/outcome_windows.h"
+#include "edge/outcome/path_times.h"
 
 enum {
 	OUTCOME_SAMPLES_PER_S = 128, /* for each service and class, by all workers together */

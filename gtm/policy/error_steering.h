@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/base/json.h"
-#include "gtm/policy/error_rate_detection.h"
+#include "gtm/policy/error_rate.h"
 
 /* The TTL of answers with a region on trial, which limits what a failed trial costs a client. */
 enum { ERROR_TRIAL_TTL_S = 1 };

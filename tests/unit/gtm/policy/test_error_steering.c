@@ -16,7 +16,7 @@
 #include "core/base/hash.h"
 #include "core/base/rng.h"
 #include "edge/log/request_rate.h"
-#include "edge/outcome/error_rate_windows.h"
+#include "edge/outcome/outcome_windows.h"
 
 enum { N_EDGES = N_REGIONS + 1, MAX_NETWORKS = 64, N_SEEDS = 20, STALL_S = 3, BROKEN_PATH = 99 };
 

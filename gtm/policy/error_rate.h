@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_rate_detection: detects from the edges' error reports that a service's requests fail in one
+ * error_rate: detects from the edges' error reports that a service's requests fail in one
  * region and succeed in the others. Pure; one thread at a time.
  */
 #pragma once

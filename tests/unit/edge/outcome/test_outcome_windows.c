@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "edge/outcome/error_rate_windows.h"
+#include "edge/outcome/outcome_windows.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * long_poll_times: the longest recent response time of each path, which distinguishes a hang
+ * path_times: the longest recent response time of each path, which distinguishes a hang
  * from a long poll. All workers share one fixed table. Any thread; a lost update does no harm.
  */
 #pragma once

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_rate_windows: the sampled requests of the last ERROR_WINDOW_S seconds, for each service
+ * outcome_windows: the sampled requests of the last ERROR_WINDOW_S seconds, for each service
  * that had any. Services are known by name, so a reload loses nothing. The control thread.
  */
 #pragma once

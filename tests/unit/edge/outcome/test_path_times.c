@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "edge/outcome/long_poll_times.h"
+#include "edge/outcome/path_times.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

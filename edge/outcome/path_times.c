@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * long_poll_times: the low half of a hash selects the slot, which holds the high half and the
+ * path_times: the low half of a hash selects the slot, which holds the high half and the
  * peak.
  */
-#include "edge/outcome/long_poll_times.h"
+#include "edge/outcome/path_times.h"
 
 #include "core/base/hash.h"
 #include "core/base/obj.h"

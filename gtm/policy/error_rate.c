@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_rate_detection: a CUSUM test finds a region that fails, and a G-test compares it with the
+ * error_rate: a CUSUM test finds a region that fails, and a G-test compares it with the
  * others. Both count requests, so they decide at once under heavy traffic, and take longer under
  * light.
  */
-#include "gtm/policy/error_rate_detection.h"
+#include "gtm/policy/error_rate.h"
 
 #include <math.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_rate_windows: each service has an array of samples, in a hash table.
+ * outcome_windows: each service has an array of samples, in a hash table.
  */
-#include "edge/outcome/error_rate_windows.h"
+#include "edge/outcome/outcome_windows.h"
 
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
