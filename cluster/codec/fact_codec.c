@@ -256,6 +256,10 @@ static void encode_error_counts(const struct error_counts *counts, Meridian__Err
 	row->other_failures = counts->other_paths.failures;
 	row->networks = counts->networks;
 	row->failed_networks = counts->failed_networks;
+	row->has_edge = counts->edge != 0;
+	row->edge = counts->edge;
+	row->has_slow = counts->n_slow != 0;
+	row->slow = (uint32_t)counts->n_slow;
 }
 
 /* The message lives in `storage`. Returns NULL if the report is not present. */
@@ -294,6 +298,8 @@ static bool decode_error_report(const Meridian__ErrorReport *message, struct err
 			.other_paths = { row->other_requests, row->other_failures },
 			.networks = row->networks,
 			.failed_networks = row->failed_networks,
+			.edge = row->edge,
+			.n_slow = row->slow,
 		};
 
 		if (!error_counts_valid(&counts))

@@ -93,8 +93,8 @@ static void send_load(struct groups *groups, const struct member *to, struct swi
 	size_t len;
 
 	while ((len = fact_pack_load(&sent, bytes)) > MAX_LOAD_BYTES && sent.errors.n_rows) {
-		sent.errors.n_rows -= 1 + sent.errors.n_rows / 8;
-		sent.errors.is_truncated = true;
+		for (size_t n = 1 + sent.errors.n_rows / 8; n > 0; n--)
+			error_report_shrink(&sent.errors);
 	}
 	message.load = span_of(bytes, len);
 	groups_send(groups, &to->id, &to->alive.addr, SWIM_UDP, &message);
@@ -119,6 +119,7 @@ void load_report_on_load(struct groups *groups, const struct swim_event *event)
 
 	if (!from || !fact_unpack_load(&groups->decoder, event->message->load, &load))
 		return;
+	error_report_set_edge(&load.errors, member_id_number(&from->id));
 	(void)store_load(groups, &groups->loads, from, &load);
 	if (total && mono_diff_ms(groups->now, total->at) < GATHER_MS)
 		send_load(groups, from, answer, &total->load);
@@ -156,6 +157,7 @@ static struct load_fact sum_region_load(const struct groups *groups)
 	struct busy_mean busy = { 0 };
 	struct load_entry *entry, *next;
 
+	error_report_set_edge(&total.errors, member_id_number(&groups->self.id));
 	add_utilization(&busy, &groups->load);
 	TABLE_FOREACH (groups->loads, entry, next) {
 		const struct member *member = group_find(groups, LEVEL_REGION, &entry->from);

@@ -11,6 +11,7 @@
 #include "core/base/obj.h"
 
 enum { MAX_REQUESTS = 1 << 30 }; /* so that two rows add up without overflow */
+enum { SUSPECTS_KEY = INT32_MAX };
 
 uint32_t error_service_key(const char *service)
 {
@@ -24,7 +25,7 @@ enum group_by { BY_NETWORK, BY_PATH, BY_PATTERN };
 static uint32_t sample_key(const struct error_sample *sample, enum group_by by)
 {
 	if (by == BY_NETWORK)
-		return sample->network;
+		return sample->is_suspect ? SUSPECTS_KEY : sample->network;
 	return by == BY_PATH ? sample->path : sample->pattern;
 }
 
@@ -62,7 +63,8 @@ static bool count_paths(struct error_sample *samples, size_t n, enum group_by by
 	*others = (struct error_ratio){ 0 };
 	for (size_t i = 0; i < n; i++) {
 		if (!samples[i].path || sample_key(&samples[i], by) == counts->worst_path.key ||
-		    (samples[i].failed && samples[i].network == counts->worst_network.key))
+		    (samples[i].failed &&
+		     sample_key(&samples[i], BY_NETWORK) == counts->worst_network.key))
 			continue;
 		others->requests++;
 		others->failures += samples[i].failed;
@@ -79,6 +81,7 @@ struct error_counts error_counts_of(struct error_sample *samples, size_t n)
 		uint64_t bit = UINT64_C(1) << samples[i].network % 64;
 
 		counts.all.failures += samples[i].failed;
+		counts.n_slow += samples[i].is_slow;
 		counts.networks |= bit;
 		counts.failed_networks |= samples[i].failed ? bit : 0;
 	}
@@ -107,7 +110,8 @@ bool error_counts_valid(const struct error_counts *counts)
 	return is_subset_count(counts->all, max) && is_subset_count(counts->other_paths, max) &&
 	       is_subset_count(counts->worst_network.count, counts->all) &&
 	       is_subset_count(counts->worst_path.count, counts->all) &&
-	       counts->load_rps <= MAX_REQUESTS && !(counts->failed_networks & ~counts->networks);
+	       counts->n_slow <= counts->all.failures && counts->load_rps <= MAX_REQUESTS &&
+	       !(counts->failed_networks & ~counts->networks);
 }
 
 /* ---- sums ---- */
@@ -134,7 +138,7 @@ static struct error_ratio merge_worst_group(struct error_group *worst, struct er
 	return lesser;
 }
 
-static void add_error_counts(struct error_counts *counts, const struct error_counts *more)
+void error_counts_add(struct error_counts *counts, const struct error_counts *more)
 {
 	struct error_counts sum = *counts;
 
@@ -143,40 +147,122 @@ static void add_error_counts(struct error_counts *counts, const struct error_cou
 	(void)merge_worst_group(&sum.worst_network, more->worst_network);
 	add_error_ratio(&sum.other_paths, merge_worst_group(&sum.worst_path, more->worst_path));
 	add_error_ratio(&sum.other_paths, more->other_paths);
+	sum.n_slow += more->n_slow;
 	sum.networks |= more->networks;
 	sum.failed_networks |= more->failed_networks;
 	if (error_counts_valid(&sum))
 		*counts = sum;
 }
 
-const struct error_counts *error_report_find(const struct error_report *report, uint32_t service)
+/* ---- rows ---- */
+
+static struct error_counts take_error_row(struct error_report *report, size_t at)
 {
-	for (size_t i = 0; i < report->n_rows; i++) {
-		if (report->rows[i].service == service)
-			return &report->rows[i];
+	const struct error_counts row = report->rows[at];
+
+	for (report->n_rows--; at < report->n_rows; at++)
+		report->rows[at] = report->rows[at + 1];
+	return row;
+}
+
+/* Returns `n_rows` if there is no row with the same service and edge. */
+static size_t find_error_row(const struct error_report *report, const struct error_counts *like)
+{
+	size_t at = 0;
+
+	while (at < report->n_rows &&
+	       (report->rows[at].service != like->service || report->rows[at].edge != like->edge))
+		at++;
+	return at;
+}
+
+/* A full report drops the row with the fewest failures. */
+static void insert_error_row(struct error_report *report, struct error_counts row)
+{
+	size_t at = find_error_row(report, &row);
+
+	if (at < report->n_rows) {
+		const struct error_counts more = row;
+
+		row = take_error_row(report, at);
+		error_counts_add(&row, &more);
+	} else if (at == ERROR_MAX_SERVICES) {
+		report->is_truncated = true;
+		if (row.all.failures <= report->rows[at - 1].all.failures)
+			return;
+		report->n_rows--;
 	}
-	return NULL;
+	for (at = report->n_rows++; at > 0 && report->rows[at - 1].all.failures < row.all.failures;
+	     at--)
+		report->rows[at] = report->rows[at - 1];
+	report->rows[at] = row;
+}
+
+static size_t count_service_rows(const struct error_report *report, uint32_t service)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < report->n_rows; i++)
+		n += report->rows[i].service == service;
+	return n;
+}
+
+/* Merges the service's edges with the fewest failures, until it has at most `max` rows. */
+static void merge_edge_rows(struct error_report *report, uint32_t service, size_t max)
+{
+	while (count_service_rows(report, service) > max) {
+		size_t at = report->n_rows - 1;
+
+		while (at > 0 && (report->rows[at].service != service || !report->rows[at].edge))
+			at--;
+		struct error_counts row = take_error_row(report, at);
+		row.edge = 0;
+		insert_error_row(report, row);
+	}
+}
+
+/* False: no service has two rows. */
+static bool merge_any_rows(struct error_report *report)
+{
+	for (size_t i = report->n_rows; i-- > 0;) {
+		size_t n = report->rows[i].edge
+				   ? count_service_rows(report, report->rows[i].service)
+				   : 0;
+
+		if (n > 1) {
+			merge_edge_rows(report, report->rows[i].service, n - 1);
+			return true;
+		}
+	}
+	return false;
+}
+
+void error_report_shrink(struct error_report *report)
+{
+	if (report->n_rows && !merge_any_rows(report)) {
+		report->n_rows--;
+		report->is_truncated = true;
+	}
+}
+
+void error_report_set_edge(struct error_report *report, uint64_t edge)
+{
+	while (merge_any_rows(report))
+		continue;
+	for (size_t i = 0; i < report->n_rows; i++)
+		report->rows[i].edge = edge;
 }
 
 void error_report_add_row(struct error_report *report, const struct error_counts *counts)
 {
-	const struct error_counts *found = error_report_find(report, counts->service);
-	struct error_counts row = found ? *found : *counts;
-	size_t at = ERROR_MAX_SERVICES - 1;
+	struct error_counts row = *counts;
 
-	if (found) {
-		add_error_counts(&row, counts);
-		at = (size_t)(found - report->rows);
-	} else if (report->n_rows < ERROR_MAX_SERVICES) {
-		at = report->n_rows++;
-	} else {
-		report->is_truncated = true;
-		if (row.all.failures <= report->rows[at].all.failures)
-			return;
+	if (report->n_rows == ERROR_MAX_SERVICES && !merge_any_rows(report)) {
+		error_report_set_edge(report, 0); /* there is room for one row per service */
+		row.edge = 0;
 	}
-	for (; at > 0 && report->rows[at - 1].all.failures < row.all.failures; at--)
-		report->rows[at] = report->rows[at - 1];
-	report->rows[at] = row;
+	insert_error_row(report, row);
+	merge_edge_rows(report, row.service, ERROR_MAX_EDGES + 1);
 }
 
 void error_report_add(struct error_report *report, const struct error_report *more)

@@ -10,7 +10,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { ERROR_WINDOW_S = 3, ERROR_MAX_SERVICES = 64 };
+enum {
+	ERROR_WINDOW_S = 3,
+	ERROR_MAX_SERVICES = 64,
+	ERROR_MAX_EDGES = 5, /* with a row of their own, for each service in a region's total */
+};
 
 /* One request. The keys are hashes that are the same at every edge. */
 struct error_sample {
@@ -18,6 +22,8 @@ struct error_sample {
 	uint32_t path;    /* without the query; 0: a fixed response or a redirect */
 	uint32_t pattern; /* the path and the query's names, with IDs masked */
 	bool failed;
+	bool is_slow;    /* it counts as failed, although it was answered */
+	bool is_suspect; /* its client fails while most do not; these count as one network */
 };
 
 struct error_ratio {
@@ -36,6 +42,8 @@ struct error_counts {
 	struct error_group worst_network, worst_path;
 	struct error_ratio other_paths;     /* without the failures of the worst network */
 	uint64_t networks, failed_networks; /* bitmaps, by hash */
+	uint64_t edge;   /* in a region's total: member_id_number(); 0: all edges without a row */
+	uint64_t n_slow; /* of the failures */
 };
 
 /* Only services with failures have a row. */
@@ -59,7 +67,14 @@ static inline bool error_is_one_path(double worst_ratio, double other_requests,
 /* Checks that counts received from the network are consistent. */
 bool error_counts_valid(const struct error_counts *counts);
 
-/* Adds to the row of the same service. A full report drops the row with the fewest failures. */
+/* Leaves `service` and `edge` unchanged. */
+void error_counts_add(struct error_counts *counts, const struct error_counts *more);
+
+/* Adds to the row of the same service and edge. A full report shrinks. */
 void error_report_add_row(struct error_report *report, const struct error_counts *counts);
+/* Frees one row. It merges the rows of two edges if it can, and otherwise drops the service with
+ * the fewest failures. */
+void error_report_shrink(struct error_report *report);
 void error_report_add(struct error_report *report, const struct error_report *more);
-const struct error_counts *error_report_find(const struct error_report *report, uint32_t service);
+/* Marks the rows as those of one edge, so that a sum keeps them apart. */
+void error_report_set_edge(struct error_report *report, uint64_t edge);

@@ -41,13 +41,18 @@ static inline bool member_id_equal(const struct member_id *a, const struct membe
 {
 	return memcmp(a->bytes, b->bytes, MEMBER_ID_BYTES) == 0;
 }
+static inline uint64_t member_id_number(const struct member_id *id)
+{
+	uint64_t number;
+
+	memcpy(&number, id->bytes, sizeof(number));
+	return be64toh(number);
+}
 static inline int member_id_compare(const struct member_id *a, const struct member_id *b)
 {
-	uint64_t x, y;
+	uint64_t x = member_id_number(a), y = member_id_number(b);
 
-	memcpy(&x, a->bytes, sizeof(x));
-	memcpy(&y, b->bytes, sizeof(y));
-	return (be64toh(x) > be64toh(y)) - (be64toh(x) < be64toh(y)); /* as memcmp(), but inline */
+	return (x > y) - (x < y); /* as memcmp(), but inline */
 }
 bool member_ids_contain(struct span ids, const struct member_id *id); /* packed ids */
 

@@ -5,6 +5,8 @@
  */
 #pragma once
 
+#include <inttypes.h>
+
 #include "cluster/model/view.h"
 #include "core/base/arena.h"
 #include "core/base/buf.h"
@@ -22,7 +24,13 @@ struct rescue_row {
 	size_t n_targets;
 	/* While requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
 	uint8_t forward;
+	bool is_ejected; /* the reading edge; not on the wire */
 };
+
+/* A row whose service name has this prefix, with a member_id_number(), tells that edge to forward
+ * all of the service's requests. Release 0.2.0 ignores it as an unknown service. */
+#define RESCUE_EJECTED_PREFIX "%016" PRIx64 " "
+enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
 
 /* Appends a GTM's record to `out`: each name once, 4 bytes per row and 3 per target. A capacity
  * above 4,095 is rounded down to 12 significant bits. Errors: -ENOMEM, -EMSGSIZE (over

@@ -6,8 +6,10 @@
 
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
+#include "edge/outcome/slowdown.h"
+#include "edge/outcome/suspects.h"
 
-enum { MAX_SAMPLES = 4096, RECENT_S = 10, PATTERN_BITS = 4096 };
+enum { MAX_SAMPLES = 4096, RECENT_S = 10, FORGET_S = 24 * 3600, PATTERN_BITS = 4096 };
 
 struct outcome_window {
 	UT_hash_handle hh;
@@ -24,6 +26,8 @@ struct outcome_window {
 	/* The last two paths that succeeded and have not failed since. They stand for "other paths"
 	 * when the window has none: those may be rare, or served from the cache. */
 	struct window_sample successes[2];
+	struct slowdown slowdown;
+	struct suspects suspects; /* of OUTCOME_ORIGIN */
 };
 
 static struct outcome_window *outcome_window_find(struct outcome_windows *windows, uint32_t service)
@@ -80,18 +84,41 @@ static void outcome_window_append(struct outcome_window *window, const struct wi
 	window->samples[window->n++] = *sample;
 }
 
+static enum outcome_evidence ignored_evidence(const struct outcome_window *window, uint32_t second)
+{
+	return second < window->ignores_stalls_until ? OUTCOME_STALL : OUTCOME_AFTER_STALL;
+}
+
+/* Compares a request with the past of its URL and of its client. */
+static void judge_origin_request(struct outcome_window *window, const struct outcome_sample *sample,
+				 struct error_sample *request)
+{
+	const struct slowdown_response response = { request->pattern, sample->took_ms,
+						    sample->min_slow_ms };
+
+	if (!request->failed)
+		request->failed = request->is_slow =
+			slowdown_add(&window->slowdown, response, window->last_second);
+	if (sample->evidence != ignored_evidence(window, window->last_second))
+		request->is_suspect = suspects_add(
+			&window->suspects, request,
+			slowdown_knows(&window->slowdown, request->pattern), window->last_second);
+}
+
 void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
 			 size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		struct outcome_window *window = outcome_window_get(windows, samples[i].service);
-		const struct window_sample sample = { windows->second, samples[i].class,
-						      samples[i].request, samples[i].evidence,
-						      samples[i].pool };
+		struct window_sample sample = { windows->second, samples[i].class,
+						samples[i].request, samples[i].evidence,
+						samples[i].pool };
 
 		if (!window)
 			continue;
 		window->last_second = windows->second;
+		if (sample.class == OUTCOME_ORIGIN)
+			judge_origin_request(window, &samples[i], &sample.request);
 		track_successes(window, &sample);
 		outcome_window_append(window, &sample);
 	}
@@ -125,15 +152,37 @@ static bool stalls_are_selective(const struct outcome_window *window, uint32_t s
 	return balance > 0;
 }
 
+/* When the other clients fail too, the suspects' failures are not their own. */
+static bool others_mostly_fail(const struct outcome_window *window, uint32_t second)
+{
+	unsigned n = 0, n_failed = 0;
+
+	for (size_t i = 0; i < window->n; i++) {
+		const struct window_sample *sample = &window->samples[i];
+
+		if (sample->class == OUTCOME_ORIGIN && !sample->request.is_suspect &&
+		    sample->evidence != ignored_evidence(window, second)) {
+			n++;
+			n_failed += sample->request.failed;
+		}
+	}
+	return 2 * n_failed > n;
+}
+
 static struct error_counts count_class(const struct outcome_window *window,
-				       enum outcome_class class, enum outcome_evidence ignored)
+				       enum outcome_class class, uint32_t second)
 {
 	struct error_sample samples[MAX_SAMPLES];
+	bool has_suspects = class == OUTCOME_ORIGIN && !others_mostly_fail(window, second) &&
+			    suspects_are_few(&window->suspects, second);
 	size_t n = 0;
 
 	for (size_t i = 0; i < window->n; i++) {
-		if (window->samples[i].class == class && window->samples[i].evidence != ignored)
-			samples[n++] = window->samples[i].request;
+		if (window->samples[i].class != class ||
+		    window->samples[i].evidence == ignored_evidence(window, second))
+			continue;
+		samples[n] = window->samples[i].request;
+		samples[n++].is_suspect &= has_suspects;
 	}
 	return error_counts_of(samples, n);
 }
@@ -148,15 +197,12 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 {
 	struct outcome_window *window = outcome_window_find(windows, error_service_key(service));
 
-	if (!window)
+	if (!window || !window->n)
 		return false;
 	if (stalls_are_selective(window, windows->second))
 		window->ignores_stalls_until = windows->second + RECENT_S;
-	enum outcome_evidence ignored = windows->second < window->ignores_stalls_until
-						? OUTCOME_STALL
-						: OUTCOME_AFTER_STALL;
-	const struct error_counts origin = count_class(window, OUTCOME_ORIGIN, ignored),
-				  edge = count_class(window, OUTCOME_EDGE, ignored);
+	const struct error_counts origin = count_class(window, OUTCOME_ORIGIN, windows->second),
+				  edge = count_class(window, OUTCOME_EDGE, windows->second);
 	struct error_counts counts = failure_ratio(&edge) > failure_ratio(&origin) ? edge : origin;
 	if (!counts.all.failures)
 		return false;
@@ -195,7 +241,11 @@ void outcome_windows_advance(struct outcome_windows *windows)
 		if (n_old)
 			memmove(window->samples, window->samples + n_old,
 				window->n * sizeof(*window->samples));
-		if (windows->second - window->last_second >= RECENT_S)
+		if (windows->second - window->last_second == RECENT_S) {
+			free(TAKE(window->samples));
+			window->max = 0;
+		}
+		if (windows->second - window->last_second >= FORGET_S)
 			outcome_window_free(windows, window);
 	}
 }

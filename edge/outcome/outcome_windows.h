@@ -26,7 +26,8 @@ struct outcome_sample {
 	enum outcome_class class;
 	struct error_sample request;
 	enum outcome_evidence evidence;
-	uint32_t pool; /* its index */
+	uint32_t pool;                 /* its index */
+	uint32_t took_ms, min_slow_ms; /* of a success; as in struct slowdown_response */
 };
 
 struct outcome_windows { /* starts zeroed */

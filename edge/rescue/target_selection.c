@@ -206,7 +206,11 @@ uint32_t rescue_targets_excess(const struct rescue_targets *targets, size_t serv
 
 uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t service)
 {
-	return targets->rows[service] ? targets->rows[service]->forward : 0;
+	const struct rescue_row *row = targets->rows[service];
+
+	if (!row)
+		return 0;
+	return row->is_ejected ? RESCUE_FORWARD_ALL : row->forward;
 }
 
 static bool target_is_usable(const struct rescue_target *target, const struct rescue_tried *tried,
@@ -227,8 +231,10 @@ static struct rescue_target *best_rescue_target(struct rescue_targets *targets, 
 	const struct worker_context *ctx = targets->setup.ctx;
 	const struct rescue_row *row = targets->rows[service];
 	struct rescue_target *target = rescue_target_find(targets, ctx->region);
+	bool is_out_alone =
+		targets->snap->source.is_drained || (row && row->is_ejected && !row->forward);
 
-	if (targets->snap->source.is_drained && !own_region_is_drained(targets, service) &&
+	if (is_out_alone && !own_region_is_drained(targets, service) &&
 	    target_is_usable(target, tried, at))
 		return target;
 	for (size_t i = 0; row && i < row->n_targets; i++) {

@@ -4,6 +4,8 @@
  */
 #include "edge/rescue/target_snapshot.h"
 
+#include <stdio.h>
+
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 
@@ -40,6 +42,23 @@ static int compare_rows_by_service(const void *a, const void *b)
 	return strcmp(x->service, y->service);
 }
 
+static void mark_ejected_rows(struct target_snapshot *snap, const struct member_id *self)
+{
+	struct rescue_row *rows = snap->routes.rows;
+	char prefix[RESCUE_EJECTED_PREFIX_BYTES];
+
+	snprintf(prefix, sizeof(prefix), RESCUE_EJECTED_PREFIX, member_id_number(self));
+	for (size_t i = 0; i < snap->routes.n_rows; i++) {
+		const struct rescue_row *row =
+			span_starts(span_str(rows[i].service), span_str(prefix))
+				? target_snapshot_row(snap, rows[i].service + strlen(prefix))
+				: NULL;
+
+		if (row)
+			rows[row - rows].is_ejected = true;
+	}
+}
+
 struct target_snapshot *target_snapshot_new(const struct target_source *source,
 					    const struct member_id *self, const char *region)
 {
@@ -63,6 +82,7 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 	if (snap->routes.n_rows > 0)
 		qsort(snap->routes.rows, snap->routes.n_rows, sizeof(struct rescue_row),
 		      compare_rows_by_service);
+	mark_ejected_rows(snap, self);
 	return snap;
 }
 

@@ -12,7 +12,7 @@
 #include "cluster/conf/gossip_timing_conf.h"
 #include "cluster/records/address_probe_record.h"
 #include "gtm/control/control.h"
-#include "gtm/policy/error_steering.h"
+#include "gtm/policy/error_limit.h"
 #include "gtm/policy/recovery_forecast.h"
 #include "gtm/steer/drill_subnets_status.h"
 

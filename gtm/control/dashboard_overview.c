@@ -24,6 +24,9 @@ static json_t *site_condition_json(const struct site_status *site)
 		return condition_to_json(CONDITION_DOWN, site_why(site, text));
 	if (site->why_limited)
 		return condition_to_json(CONDITION_DEGRADED, site_why_limited(site, text));
+	if (error_status_is_unrelieved(&site->errors))
+		return condition_to_json(CONDITION_DEGRADED,
+					 error_status_text(&site->errors, text));
 	if (site->finding == FINDING_UP)
 		return json_object();
 	return condition_to_json(site->finding == FINDING_STATIC ||
@@ -161,6 +164,20 @@ static void add_dynamic_zones_overview(json_t *decided, const struct replica_set
 			    json_integer((json_int_t)replica_set_count(replicas)));
 }
 
+static void warn_of_ejected_edges(const struct decision *decision, json_t *decided)
+{
+	char text[ERROR_TEXT_MAX];
+
+	for (size_t i = 0; i < decision->n_ejected; i++) {
+		const struct ejected_edge *edge = &decision->ejected[i];
+
+		json_array_append_new(json_object_get(decided, "warnings"),
+				      json_sprintf("For service %s, %s",
+						   decision->conf->services[edge->service].name,
+						   error_status_edge_text(edge, text)));
+	}
+}
+
 json_t *gtm_overview(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
@@ -174,6 +191,7 @@ json_t *gtm_overview(void *arg)
 		steer_warnings(decision->conf, control->daemon.view));
 
 	address_health_warn(decision->unreachable, decided);
+	warn_of_ejected_edges(decision, decided);
 	add_dynamic_zones_overview(decided, control->replicas);
 	json_object_set_new(decided, "drills", gtm_drills_json(control));
 	if (decision->is_cut_off)

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "gtm/policy/error_steering.h"
+#include "gtm/policy/error_status.h"
 #include "gtm/policy/failover_failback.h"
 #include "gtm/policy/site_input_diff.h"
 #include "gtm/policy/spill_by_latency.h"
@@ -56,6 +56,8 @@ struct decision {
 	struct target_set *targets;      /* a reference: the host names' addresses; may be NULL */
 	struct spill_plans plans;
 	bool is_cut_off;
+	size_t n_ejected;
+	struct ejected_edge ejected[MAX_EJECTIONS];
 	struct site_status statuses[]; /* indexed by service, then by region */
 };
 

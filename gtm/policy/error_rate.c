@@ -15,6 +15,7 @@
 #define RECENT_S        1.5
 #define PATHS_S         3.0
 #define HISTORY_S       10.0
+#define MEAN_LOAD_S     60.0
 #define NO_FAILURES     0.1 /* what is left of a failure after 23 s */
 #define IDLE_REQUESTS   5.0
 #define BETTER_FACTOR   4.0
@@ -112,6 +113,7 @@ void error_rate_update(struct error_rate *rate, const struct errors_conf *conf,
 	rate->n_requests = counts->all.requests + unlisted;
 	/* The reported load is smoothed and rounded, so it may be 0 under light traffic. */
 	rate->load_rps = fmax(load_rps, (double)counts->all.requests / ERROR_WINDOW_S);
+	rate->mean_rps += (rate->load_rps - rate->mean_rps) * elapsed_s / MEAN_LOAD_S;
 	rate->failed_rps = rate->load_rps * counts->all.failures / fmax(rate->n_requests, 1);
 	track_paths(rate, elapsed_s);
 	rate->window = without_outliers(rate);
@@ -138,13 +140,24 @@ void error_rate_restart(struct error_rate *rate)
 	rate->is_failing = false;
 }
 
-/* ---- the other regions ---- */
+/* ---- the peers ---- */
+
+static bool has_same_networks(uint64_t moved, uint64_t failing)
+{
+	int n = __builtin_popcountll(moved);
+
+	return n > 1 && n <= ERROR_FEW_NETWORKS &&
+	       __builtin_popcountll(moved & ~failing) <= n / 4 &&
+	       __builtin_popcountll(failing) <= 2 * n;
+}
 
 void error_baseline_add(struct error_baseline *baseline, const struct error_rate *rate,
 			const struct error_rate *other, bool is_limited)
 {
 	if (is_limited || other->is_failing) {
 		baseline->n_failing++;
+		baseline->failing.requests += other->recent.requests;
+		baseline->failing.failures += other->recent.failures;
 		return;
 	}
 	if (!other->is_measured)
@@ -152,6 +165,11 @@ void error_baseline_add(struct error_baseline *baseline, const struct error_rate
 	baseline->n_working++;
 	baseline->working.requests += other->history.requests;
 	baseline->working.failures += other->history.failures;
+	if (other->score <= 0 && other->counts.worst_network.count.failures > 1)
+		baseline->suspect_networks |= other->counts.failed_networks;
+	baseline->has_same_clients |=
+		other->score <= 0 &&
+		has_same_networks(baseline->moved_networks, other->counts.failed_networks);
 	baseline->has_same_path |= other->is_one_path && rate->other_paths.requests <= 0 &&
 				   other->counts.worst_path.key == rate->counts.worst_path.key &&
 				   BETTER_FACTOR * error_mean_ratio(other->worst_path) >
@@ -172,14 +190,15 @@ static bool others_are_idle(const struct error_baseline *baseline)
 	return baseline->working.requests < IDLE_REQUESTS;
 }
 
-bool error_baseline_is_better(const struct error_baseline *baseline, const struct error_rate *rate)
+bool error_baseline_is_better(const struct error_baseline *baseline, const struct error_rate *rate,
+			      bool is_overloaded)
 {
 	const struct error_mean own = rate->history, others = baseline->working;
 	const struct error_mean both = { own.requests + others.requests,
 					 own.failures + others.failures };
 
 	if (!baseline->n_working || baseline->has_same_path ||
-	    (baseline->n_failing && others_are_idle(baseline)))
+	    (baseline->n_failing && others_are_idle(baseline) && !is_overloaded))
 		return false;
 	return others.failures < NO_FAILURES ||
 	       (BETTER_FACTOR * error_mean_ratio(others) <= error_mean_ratio(own) &&
@@ -187,10 +206,9 @@ bool error_baseline_is_better(const struct error_baseline *baseline, const struc
 			SIGNIFICANT_G);
 }
 
-bool error_baseline_fails(const struct error_baseline *baseline, const struct errors_conf *conf,
-			  double ratio)
+double error_baseline_ratio(const struct error_baseline *baseline)
 {
-	if (others_are_idle(baseline))
-		return baseline->n_failing > 0;
-	return error_mean_ratio(baseline->working) > fmax(conf->threshold_pct / 100.0, ratio / 2);
+	if (!others_are_idle(baseline))
+		return error_mean_ratio(baseline->working);
+	return baseline->failing.requests > NO_FAILURES ? error_mean_ratio(baseline->failing) : 0;
 }

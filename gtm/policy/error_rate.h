@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * error_rate: detects from the edges' error reports that a service's requests fail in one
- * region and succeed in the others. Pure; one thread at a time.
+ * region, or at one edge, and succeed at its peers. Pure; one thread at a time.
  */
 #pragma once
 
@@ -13,6 +13,7 @@ enum {
 	ERROR_CONFIRM_MS = ERROR_WINDOW_S * MS_PER_S + 200,
 	/* From a total failure to the alarm, with 3 s for a stall and 2 s for the report. */
 	ERROR_DETECTION_MS = 5 * MS_PER_S + ERROR_CONFIRM_MS,
+	ERROR_FEW_NETWORKS = 16, /* more fill so much of a bitmap that any two match */
 };
 
 /* Exponentially weighted sums. */
@@ -24,12 +25,13 @@ static inline double error_mean_ratio(struct error_mean mean)
 	return mean.requests > 0 ? mean.failures / mean.requests : 0;
 }
 
-/* One service in one region. Zero-initialized. */
+/* One service in one region, or at some of its edges. Zero-initialized. */
 struct error_rate {
 	bool is_measured; /* its edges report failures, and this service's would be listed */
 	struct error_counts counts; /* the latest window; zeros: no failure */
 	double n_requests;          /* in it, with those of the edges that had no failure */
 	double load_rps, failed_rps;
+	double mean_rps; /* over about a minute */
 
 	/* Without the worst client network, and without a path that fails alone. */
 	struct error_mean window, recent, history; /* the latest; about 2 s; about 10 s */
@@ -49,17 +51,22 @@ bool error_rate_alarms(const struct error_rate *rate, const struct errors_conf *
 /* Forgets the evidence for an alarm: it belongs to another share of the clients. */
 void error_rate_restart(struct error_rate *rate);
 
-/* The error rate of the other regions. Zero-initialized. */
+/* The error rate of the peers: the other regions, or an edge's neighbours. Zero-initialized. */
 struct error_baseline {
-	struct error_mean working; /* of the regions that raise no alarm */
+	struct error_mean working, failing; /* of the peers without and with an alarm or a limit */
 	unsigned n_working, n_failing;
-	bool has_same_path; /* one fails the only path that is requested from this region */
+	unsigned n_out;            /* peers that have lost clients to a failure or a drain */
+	bool has_same_path;        /* one fails the only path that is requested from this region */
+	uint64_t suspect_networks; /* that fail at a peer that serves its other clients */
+	uint64_t moved_networks;   /* set by the caller: those that failed here, and were moved */
+	bool has_same_clients;     /* they are now the suspects of one peer */
 };
 /* `is_limited`: clients were moved away from `other`. */
 void error_baseline_add(struct error_baseline *baseline, const struct error_rate *rate,
 			const struct error_rate *other, bool is_limited);
-/* True if the other regions do significantly better. Idle ones count if none fails. */
-bool error_baseline_is_better(const struct error_baseline *baseline, const struct error_rate *rate);
-/* True if the other regions fail too. `ratio` is this region's error rate. */
-bool error_baseline_fails(const struct error_baseline *baseline, const struct errors_conf *conf,
-			  double ratio);
+/* True if the peers do significantly better. Idle ones count if none fails, or if the failures here
+ * are known to be an overload. */
+bool error_baseline_is_better(const struct error_baseline *baseline, const struct error_rate *rate,
+			      bool is_overloaded);
+/* The error rate that a moved client can expect. */
+double error_baseline_ratio(const struct error_baseline *baseline);

@@ -90,6 +90,7 @@ static void inherit_planner(struct planner *planner, const struct planner *befor
 	planner->started_at = before->started_at;
 	planner->hash_until = before->hash_until;
 	planner->errors_at = before->errors_at;
+	ejection_inherit(&planner->ejections, planner->conf, &before->ejections, before->conf);
 	planner->partition.is_cut_off = before->partition.is_cut_off;
 	planner->partition.cut_off_at = before->partition.cut_off_at;
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {

@@ -197,6 +197,7 @@ int planner_decide(struct planner *planner)
 	decision->unreachable = unreachable_ref(planner->unreachable);
 	decision->targets = target_set_ref(planner->targets);
 	decision->plans = spill_plans_copy(&planner->plans);
+	decision->n_ejected = ejection_list(&planner->ejections, decision->ejected);
 	decision->is_cut_off = planner->partition.is_cut_off;
 	for (size_t i = 0; i < conf->n_regions; i++)
 		decision->edge_sets[i] = (struct decision_edges){

@@ -6,6 +6,7 @@
 
 #include "cluster/records/rescue_record.h"
 #include "core/base/error.h"
+#include "gtm/policy/ejection.h"
 #include "gtm/policy/planner.h"
 #include "gtm/policy/site_input_diff.h"
 #include "gtm/policy/spillover.h"
@@ -76,6 +77,7 @@ struct planner {
 	bool is_record_full[N_RECORD_KINDS]; /* rows were left out of the last one */
 	int64_t slot;                        /* of exploration, at the last review */
 	uint64_t overrides_sent;             /* the revision in the last record */
+	struct ejections ejections;
 	struct client_mix mix;
 	struct cohorts *cohorts; /* a reference; NULL: no client is measured */
 	struct client_count count;
@@ -148,9 +150,10 @@ int update_all_health(struct planner *planner, const struct view *view, mono_t n
 
 /* Lowers the ceilings of regions whose requests fail. `view` may be NULL. Errors: -ENOMEM. */
 int planner_limit_errors(struct planner *planner, const struct view *view, mono_t now);
-/* Adopts a site's error limit from a record, but only if this GTM has just started. */
-void planner_adopt_errors(struct planner *planner, struct planner_site *site,
+/* Both apply a record to this GTM's limits: see error_limit_merge(). */
+void planner_adopt_errors(struct planner *planner, struct error_limit *limit,
 			  uint32_t shed_permille, mono_t now);
+void planner_adopt_ejection(struct planner *planner, size_t service, uint64_t edge, mono_t now);
 
 /* Returns true if the admitted shares of any service have changed. */
 bool record_admission(struct planner *planner, mono_t now);

@@ -162,9 +162,33 @@ static void mark_prohibited_targets(const struct steer_conf *conf, region_set *p
 	}
 }
 
+/* Appends a row for each edge that is out of DNS, and returns their number. */
+static size_t add_ejection_rows(const struct planner *planner, struct rescue_source *sources,
+				struct rescue_row *rows)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < planner->ejections.n; i++) {
+		const struct ejection *ejection = &planner->ejections.all[i];
+
+		if (ejection->limit.shed_permille < ALL_PERMILLE || ejection->region == NO_REGION)
+			continue;
+		rows[n] = (struct rescue_row){
+			.service = ejection->rescue_name,
+			.region = planner->conf->regions[ejection->region].name
+		};
+		sources[n] =
+			(struct rescue_source){ .row = &rows[n], .weight = 1, .is_in_need = true };
+		n++;
+	}
+	return n;
+}
+
 int planner_pack_rescue(struct planner *planner, struct buf *out)
 {
-	size_t most = planner->conf->n_services * planner->conf->n_regions + 1, n = 0;
+	size_t most = planner->conf->n_services * planner->conf->n_regions + planner->ejections.n +
+		      1,
+	       n = 0;
 	CLEANUP(free_drop) struct rescue_row *rows = calloc(most, sizeof(*rows));
 	CLEANUP(free_drop) struct rescue_source *sources = calloc(most, sizeof(*sources));
 	CLEANUP(free_drop) region_set *prohibited = calloc(most, sizeof(*prohibited));
@@ -189,6 +213,7 @@ int planner_pack_rescue(struct planner *planner, struct buf *out)
 		}
 	}
 	split_spare_capacity(planner, sources, rows, n);
+	n += add_ejection_rows(planner, sources + n, rows + n);
 	int r = n ? rescue_pack(rows, n, out) : 0;
 	size_t n_unserved = 0;
 	if (r == -EMSGSIZE)

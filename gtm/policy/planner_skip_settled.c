@@ -189,6 +189,8 @@ int planner_activate(struct planner *planner, const struct view *view, mono_t no
 			activate_service(planner, i);
 	}
 	activate_reported(planner, view);
+	for (size_t i = 0; i < planner->ejections.n; i++)
+		activate_service(planner, planner->ejections.all[i].service);
 	while (activate_dependents(planner))
 		continue;
 	return 0;

@@ -55,11 +55,28 @@ static int pack_busiest(struct planner *planner, Meridian__GatesNote *record, st
 	return err_pass(r);
 }
 
+/* Returns the number of edges that it has written to `out`. */
+static size_t list_ejected_edges(const struct planner *planner,
+				 const struct planner_service *service, uint64_t *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < planner->ejections.n; i++) {
+		const struct ejection *ejection = &planner->ejections.all[i];
+
+		if (&planner->services[ejection->service] == service &&
+		    ejection->limit.shed_permille == ALL_PERMILLE)
+			out[n++] = ejection->edge;
+	}
+	return n;
+}
+
 int planner_pack_admission(struct planner *planner, struct buf *out)
 {
 	const struct steer_conf *conf = planner->conf;
 	Meridian__GatesNote record = MERIDIAN__GATES_NOTE__INIT;
 	ProtobufCBinaryData regions[STEER_MAX_REGIONS];
+	uint64_t ejected[MAX_EJECTIONS], *next_ejected = ejected;
 	CLEANUP(free_drop) struct admission_row *all = calloc(conf->n_services + 1, sizeof(*all));
 	CLEANUP(free_drop)
 	Meridian__ServiceGates **rows =
@@ -77,13 +94,14 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 	record.count_slot = planner->count.slot;
 	EACH_SERVICE (planner, service) {
 		struct admission_row *entry = &all[record.n_services];
+		size_t n_ejected = list_ejected_edges(planner, service, next_ejected);
 
 		bool any_shed = false;
 		for (size_t i = 0; i < conf->n_regions; i++) {
 			entry->shed[i] = service->sites[i].errors.shed_permille;
 			any_shed |= entry->shed[i] > 0;
 		}
-		if (!any_shed && !has_admission_state(&service->spill))
+		if (!any_shed && !n_ejected && !has_admission_state(&service->spill))
 			continue;
 		meridian__service_gates__init(&entry->row);
 		entry->row.service = pb_borrow(span_str(service->conf->name));
@@ -94,6 +112,9 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 		entry->row.n_demand_rps = service->spill.has_agreed_demand ? conf->n_regions : 0;
 		entry->row.resolver_lag = entry->resolver_lag;
 		entry->row.n_resolver_lag = entry->row.n_demand_rps;
+		entry->row.ejected_edges = next_ejected;
+		entry->row.n_ejected_edges = n_ejected;
+		next_ejected += n_ejected;
 		entry->row.shed_for_errors = entry->shed;
 		entry->row.n_shed_for_errors = any_shed ? conf->n_regions : 0;
 		for (size_t i = 0; i < conf->n_regions; i++) {
@@ -146,9 +167,12 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 		return;
 	for (size_t i = 0; i < MIN(row->n_shed_for_errors, row->n_closed); i++) {
 		if (regions[i] != NO_REGION)
-			planner_adopt_errors(planner, &planner->services[index].sites[regions[i]],
+			planner_adopt_errors(planner,
+					     &planner->services[index].sites[regions[i]].errors,
 					     row->shed_for_errors[i], now);
 	}
+	for (size_t i = 0; i < row->n_ejected_edges; i++)
+		planner_adopt_ejection(planner, index, row->ejected_edges[i], now);
 	struct spillover *spill = &planner->services[index].spill;
 	for (size_t i = 0; row->round >= spill->round && i < row->n_closed; i++) {
 		if (regions[i] == NO_REGION || row->closed[i] > CLOSED_TO_ALL)

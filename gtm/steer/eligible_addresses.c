@@ -103,11 +103,12 @@ static bool static_has_http3(const struct edge_set *edge_set,
 }
 
 static int add_site_member(struct steer_site *site, const struct steer_region_conf *region,
-			   const struct view_member *member, const struct fill_options *opts)
+			   const struct view_member *member, unsigned permille,
+			   const struct fill_options *opts)
 {
 	struct steer_edge edge = {
 		.name = member->name,
-		.weight = signals_weight(member),
+		.weight = signals_weight(member) * (permille / (double)ALL_PERMILLE),
 		.id_hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0),
 	};
 	const struct public_port *http3 = edge_http3_port(member, opts->https_port);
@@ -238,6 +239,19 @@ static int add_endpoints(struct steer_site *site, const struct endpoints *endpoi
 
 /* ---- one region ---- */
 
+/* The part of its weight that steering by error rate leaves an edge. */
+static unsigned edge_permille(const struct decision *decision, size_t service,
+			      const struct view_member *edge)
+{
+	for (size_t i = 0; i < decision->n_ejected; i++) {
+		const struct ejected_edge *ejected = &decision->ejected[i];
+
+		if (ejected->service == service && ejected->edge == member_id_number(&edge->id))
+			return ALL_PERMILLE - ejected->shed_permille;
+	}
+	return ALL_PERMILLE;
+}
+
 /* Adds the region's eligible addresses to its site, or to the pooled one. Errors: -ENOMEM. */
 static int fill_site_edges(struct steer_table *table, size_t name, uint8_t region,
 			   const struct fill_options *opts)
@@ -261,10 +275,15 @@ static int fill_site_edges(struct steer_table *table, size_t name, uint8_t regio
 					? GRADE_SERVING
 					: min_edge_grade(edge_set, conf->service, tier);
 	for (size_t i = 0; i < edge_set->n; i++) {
-		if (edge_grade_of(edge_set->edges[i], conf->service, tier) < least)
+		unsigned permille =
+			status->errors.ejections_hash && tier == TIER_UP
+				? edge_permille(table->decision, row->service, edge_set->edges[i])
+				: ALL_PERMILLE;
+
+		if (!permille || edge_grade_of(edge_set->edges[i], conf->service, tier) < least)
 			continue;
 		int r = add_site_member(site, &table->conf->regions[region], edge_set->edges[i],
-					opts);
+					permille, opts);
 		if (r < 0)
 			return err_pass(r);
 	}

@@ -4,7 +4,7 @@
  * answers queries, and reads the MMDB only for the location and the distances.
  */
 #include "core/base/obj.h"
-#include "gtm/policy/error_steering.h"
+#include "gtm/policy/error_status.h"
 #include "gtm/steer/query_log_reason.h"
 #include "gtm/steer/table_rows.h"
 
@@ -235,6 +235,21 @@ static void explain_unreachable(json_t *steps, const struct steer_table *table, 
 		add_explain_step(steps, "probe", "and %zu more", n - MAX_PROBE_STEPS);
 }
 
+static void explain_ejected(json_t *steps, const struct steer_table *table,
+			    const struct steer_row *row)
+{
+	char text[ERROR_TEXT_MAX];
+
+	for (size_t i = 0; i < table->decision->n_ejected; i++) {
+		const struct ejected_edge *edge = &table->decision->ejected[i];
+
+		if (edge->service == row->service && (row->known & region_bit(edge->region)))
+			add_explain_step(steps, "errors", "%s: %s",
+					 table->conf->regions[edge->region].name,
+					 error_status_edge_text(edge, text));
+	}
+}
+
 static void explain_sites(json_t *steps, const struct steer_table *table, size_t name,
 			  const struct client_net *client, const struct steer_route *route)
 {
@@ -261,6 +276,7 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 	}
 	if (route->spill != SPILL_WITHOUT_PLAN)
 		add_explain_step(steps, "room", "%s", plan_texts[route->spill]);
+	explain_ejected(steps, table, row);
 	explain_unreachable(steps, table, name);
 	if (table->decision->is_cut_off)
 		add_explain_step(

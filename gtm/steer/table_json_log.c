@@ -189,12 +189,48 @@ static void log_row(const struct steer_conf *conf, const struct steer_name_conf 
 		LOG_INFO("steer.fail_open_ended", kv_str("name", name->name));
 }
 
+/* `edge` belongs to `of`, which may have another configuration than `decision`. */
+static bool decision_ejects(const struct decision *decision, const struct decision *of,
+			    const struct ejected_edge *edge)
+{
+	for (size_t i = 0; i < decision->n_ejected; i++) {
+		if (decision->ejected[i].edge == edge->edge &&
+		    strcmp(decision->conf->services[decision->ejected[i].service].name,
+			   of->conf->services[edge->service].name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void log_ejections(const struct decision *old, const struct decision *now)
+{
+	char text[ERROR_TEXT_MAX];
+
+	for (const struct ejected_edge *edge = now->ejected; edge < now->ejected + now->n_ejected;
+	     edge++) {
+		if (!decision_ejects(old, now, edge))
+			LOG_WARN("steer.edge_ejected",
+				 kv_str("service", now->conf->services[edge->service].name),
+				 kv_str("edge", edge->name),
+				 kv_str("reason", error_status_edge_text(edge, text)));
+	}
+	for (const struct ejected_edge *edge = old->ejected; edge < old->ejected + old->n_ejected;
+	     edge++) {
+		if (!decision_ejects(now, old, edge))
+			LOG_INFO("steer.edge_restored",
+				 kv_str("service", old->conf->services[edge->service].name),
+				 kv_str("edge", edge->name));
+	}
+}
+
 void steer_table_log_changes(const struct steer_table *old_table,
 			     const struct steer_table *new_table)
 {
 	const struct steer_conf *conf = new_table->conf;
 	bool was_cut_off = old_table && old_table->decision->is_cut_off;
 
+	if (old_table)
+		log_ejections(old_table->decision, new_table->decision);
 	if (new_table->decision->is_cut_off && !was_cut_off)
 		LOG_WARN("steer.fail_static",
 			 kv_str("then", "unreachable regions keep their last known state"),

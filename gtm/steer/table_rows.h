@@ -19,8 +19,8 @@ enum steer_family { STEER_A, STEER_AAAA };
 struct steer_edge {
 	const char *name; /* of the member or the host name; "static"; "endpoint" */
 	struct addr addr;
-	uint32_t weight; /* its capacity; 1 if it declares none */
-	bool has_http3;  /* edges report HTTP/3 at this address, on the HTTPS record's port */
+	double weight;  /* its capacity, or 1 if it declares none; less while it is ejected */
+	bool has_http3; /* edges report HTTP/3 at this address, on the HTTPS record's port */
 	uint64_t id_hash;
 	struct rrset_wire *wire;             /* owned */
 	const struct rrset_wire *signatures; /* of this record alone; belongs to `owner` */
@@ -145,7 +145,7 @@ int steer_fill_buckets(struct steer_table *table, size_t name, const struct stee
 int steer_table_unshare(struct steer_table *table);
 
 /* Weighted rendezvous (highest random weight): -w / ln(u), where u hashes the ID and bucket. */
-double rendezvous_score(uint32_t weight, uint64_t id_hash, unsigned bucket);
+double rendezvous_score(double weight, uint64_t id_hash, unsigned bucket);
 /* Ranks the regions of each bucket, if the name's policy is `weighted`. Errors: -ENOMEM. */
 int steer_weigh_regions(const struct steer_conf *conf, const struct steer_name_conf *name,
 			struct steer_row *row);

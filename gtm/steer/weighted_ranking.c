@@ -9,13 +9,13 @@
 #include "core/base/hash.h"
 #include "gtm/steer/table_rows.h"
 
-double rendezvous_score(uint32_t weight, uint64_t id_hash, unsigned bucket)
+double rendezvous_score(double weight, uint64_t id_hash, unsigned bucket)
 {
 	uint32_t row = bucket;
 	uint64_t hash = hash_fixed(span_of(&row, sizeof(row)), id_hash);
 	double unit = ((double)(hash >> 11) + 0.5) / 9007199254740992.0; /* 2^53 */
 
-	return -(double)weight / log(unit);
+	return -weight / log(unit);
 }
 
 /* The share of a region that is down goes to the others in proportion to their weights. Regions of

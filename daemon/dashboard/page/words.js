@@ -38,6 +38,8 @@ const SENTENCES = new Map(Object.entries({
   "steer.region_down": (f) => ["down", `${f.region} was removed from DNS`, joined(f.reason, f.name)],
   "steer.region_up": (f) => ["up", `${f.region} was added to DNS`, joined(f.reason !== "up" && f.reason, f.name)],
   "steer.admits": (f) => [f.own_pct < 100 ? "degraded" : "up", `${f.region} keeps ${f.own_pct}% of its clients`, joined(f.reason, f.name)],
+  "steer.edge_ejected": (f) => ["degraded", `${f.edge} was ejected`, joined(f.reason, f.service)],
+  "steer.edge_restored": (f) => ["up", `${f.edge} is no longer ejected`, f.service],
   "steer.override": (f) => ["drained", `Override: ${f.kind} ${f.region}`, joined(f.reason, f.service)],
   "admin.change": (f, times, member) => f.method === "ROLLOUT" ? rolloutStep(f, member) : [f.status >= 400 ? "degraded" : null, f.status >= 500 ? "Admin change not confirmed" : f.status >= 400 ? "Admin change refused" : "Admin change", `${f.method} ${f.target}${times}`],
   "origin.down": (f, times, member) => ["down", `Origin ${f.server} is down`, joined(f.reason, `pool ${f.pool}`, member)],

@@ -7,6 +7,7 @@
 
 #include "core/base/obj.h"
 #include "edge/exchange/guard/guard_stage.h"
+#include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/rescue/rescue_header.h"
 #include "edge/rescue/target_selection.h"
@@ -164,6 +165,7 @@ static void rescue_after_failure(struct exchange *x, enum close_reason reason)
 {
 	if (!rescue_out_begin(x, RESCUE_OUT_NO_ORIGIN))
 		return;
+	outcome_on_origin_failure(x);
 	x->rescue->local_failure = reason;
 	try_next_target(x);
 }

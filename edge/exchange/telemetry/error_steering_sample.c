@@ -16,6 +16,7 @@
 enum {
 	ABANDONED_MS = 750, /* a client that leaves sooner has not timed out */
 	PEAK_FACTOR = 2,    /* a path may take this many times its longest recent time */
+	SLOW_DIVISOR = 3,   /* a response may be slow from this part of `stall_timeout` on */
 };
 
 struct outcome_tracker {
@@ -98,6 +99,7 @@ static void record_success(struct exchange *x, int64_t took_ms)
 	if ((!x->outcome->client_closed || took_ms < ABANDONED_MS) && !x->is_rescued_out)
 		path_times_add(&x->ctx->outcomes->shared->times, x->outcome->sample.request.pattern,
 			       took_ms);
+	x->outcome->sample.took_ms = (uint32_t)MIN(took_ms, (int64_t)INT32_MAX);
 	record_outcome(x, false);
 }
 
@@ -147,7 +149,10 @@ static void begin_waiting(struct exchange *x)
 	int64_t usual_ms = outcome_peak_ms(x);
 
 	outcome->waits_since = loop_now(x->ctx->loop);
-	if (usual_ms != PATH_TIME_UNKNOWN && may_stall(x))
+	if (!may_stall(x))
+		return;
+	outcome->sample.min_slow_ms = (uint32_t)(x->service->conf->stall_timeout_ms / SLOW_DIVISOR);
+	if (usual_ms != PATH_TIME_UNKNOWN)
 		loop_timer_set(&outcome->stall, mono_add_ms(outcome->waits_since,
 							    MAX(x->service->conf->stall_timeout_ms,
 								PEAK_FACTOR * usual_ms)));
@@ -166,6 +171,12 @@ void outcome_on_origin(struct exchange *x)
 	loop_timer_init(&x->outcome->stall, x->ctx->loop, on_stall_timer, x);
 	if (x->is_buffered || x->request->body == HTTP_BODY_NONE || x->upgrade.len)
 		begin_waiting(x);
+}
+
+void outcome_on_origin_failure(struct exchange *x)
+{
+	if (x->outcome)
+		record_outcome(x, true);
 }
 
 void outcome_on_request_end(struct exchange *x)

@@ -10,6 +10,8 @@
 
 /* The request waits for an origin of this region. It may be called more than once. */
 void outcome_on_origin(struct exchange *x);
+/* This region's origins have failed the request, which rescue is about to forward. */
+void outcome_on_origin_failure(struct exchange *x);
 /* The request's body has arrived in full. */
 void outcome_on_request_end(struct exchange *x);
 /* The client has closed its side of the connection. */

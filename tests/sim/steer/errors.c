@@ -9,7 +9,7 @@
 
 #include "core/base/hash.h"
 
-enum { SAMPLES_PER_S = 128, N_PATHS = 50, BROKEN_PATH = 1, HOSTILE_IP = 1 };
+enum { SAMPLES_PER_S = 128, N_PATHS = 50, BROKEN_PATH = 1, CRAWLER_IP = 1, WARM_S = 30 };
 
 double errors_ratio(const struct region *region)
 {
@@ -22,7 +22,7 @@ double errors_ratio(const struct region *region)
 static bool has_failures(const struct region *region)
 {
 	return errors_ratio(region) > 0 || region->faults.on_one_path > 0 ||
-	       region->faults.from_one_network > 0;
+	       region->faults.from_crawler > 0;
 }
 
 static struct error_second *second_of(struct region *region, int at_s)
@@ -38,16 +38,25 @@ static void add_sample(struct world_traffic *traffic, struct region *region, int
 
 	if (rng_unit(rng) < region->faults.on_one_path)
 		sample = (struct error_sample){ .path = BROKEN_PATH, .failed = true };
-	if (rng_unit(rng) < region->faults.from_one_network) {
-		ip = HOSTILE_IP;
+	if (rng_unit(rng) < region->faults.from_crawler) {
+		ip = CRAWLER_IP + (uint32_t)rng_below(rng, region->faults.n_crawlers);
 		sample.failed = true;
 	}
 	sample.pattern = sample.path;
 	sample.network = (uint32_t)hash_fixed(span_of(&ip, sizeof(ip)), 0);
-	struct error_second *second =
-		second_of(region, at_s + (sample.failed && region->faults.hang ? STALL_S : 0));
+	uint32_t took_ms =
+		MAX(region->faults.takes_ms,
+		    region == &traffic->regions[VICTIM] ? traffic->scenario->victim_ms : 0);
+	struct error_second *second = second_of(
+		region, at_s + (sample.failed && region->faults.hang ? STALL_S
+								     : (int)(took_ms / MS_PER_S)));
+
 	if (second->n < ARRAY_LEN(second->samples))
-		second->samples[second->n++] = sample;
+		second->samples[second->n++] =
+			(struct outcome_sample){ .service = error_service_key("web"),
+						 .request = sample,
+						 .took_ms = took_ms,
+						 .min_slow_ms = SLOW_MS };
 }
 
 /* `odds`: for each region, the samples that one request a second yields. */
@@ -67,24 +76,28 @@ static void sample_second(struct world_traffic *traffic, const double *odds, int
 	}
 }
 
-static void report(struct region *region, int from_s, int at_s)
+static void report(struct region *region, int at_s)
 {
-	struct error_sample samples[ERROR_WINDOW_S * ARRAY_LEN(region->seconds[0].samples)];
-	size_t n = 0;
+	struct error_second *second = second_of(region, at_s);
+	struct error_counts counts = { 0 };
 
-	for (int age_s = 0; age_s < ERROR_WINDOW_S && age_s <= at_s; age_s++) {
-		const struct error_second *second = second_of(region, at_s - age_s);
-
-		memcpy(samples + n, second->samples, second->n * sizeof(*samples));
-		n += second->n;
-	}
-	struct error_counts counts = error_counts_of(samples, n);
-	counts.service = error_service_key("web");
+	outcome_windows_add(&region->windows, second->samples, second->n);
+	second->n = 0;
+	(void)outcome_windows_count(&region->windows, "web", &counts);
+	outcome_windows_advance(&region->windows);
 	counts.load_rps =
 		(uint32_t)region->told_rps[(size_t)(at_s + 1) % ARRAY_LEN(region->told_rps)];
-	region->had_failures = counts.all.failures > 0;
-	for (int s = from_s; s <= at_s; s++)
-		region->told_errors[(size_t)(s + 1) % ARRAY_LEN(region->told_errors)] = counts;
+	region->told_errors[(size_t)(at_s + 1) % ARRAY_LEN(region->told_errors)] = counts;
+}
+
+/* To save time, a healthy region is sampled only just before the scenario begins. */
+static bool is_sampled(const struct world_traffic *traffic, const struct region *region)
+{
+	return has_failures(region) || region->faults.takes_ms ||
+	       region->told_errors[(size_t)traffic->now_s % ARRAY_LEN(region->told_errors)]
+		       .all.failures ||
+	       (traffic->now_s >= HOUR_S - WARM_S &&
+		(traffic->now_s < HOUR_S || traffic->scenario->victim_ms));
 }
 
 void errors_step(struct world_traffic *traffic)
@@ -94,17 +107,22 @@ void errors_step(struct world_traffic *traffic)
 
 	for (size_t i = 0; i < N_PLACES; i++) {
 		const struct region *region = &traffic->regions[i];
-		bool is_sampled = has_failures(region) || region->had_failures;
 
-		odds[i] = is_sampled ? fmin(1, SAMPLES_PER_S / fmax(region->load_rps, 1)) : 0;
-		any |= is_sampled;
+		odds[i] = is_sampled(traffic, region)
+				  ? fmin(1, SAMPLES_PER_S / fmax(region->load_rps, 1))
+				  : 0;
+		any |= odds[i] > 0;
 	}
 	for (int at_s = traffic->now_s; at_s < traffic->now_s + traffic->step_s; at_s++) {
-		for (size_t i = 0; i < N_PLACES; i++)
-			second_of(&traffic->regions[i], at_s + STALL_S)->n = 0;
 		if (any)
 			sample_second(traffic, odds, at_s);
+		for (size_t i = 0; i < N_PLACES; i++)
+			report(&traffic->regions[i], at_s);
 	}
+}
+
+void errors_stop(struct world_traffic *traffic)
+{
 	for (size_t i = 0; i < N_PLACES; i++)
-		report(&traffic->regions[i], traffic->now_s, traffic->now_s + traffic->step_s - 1);
+		outcome_windows_fini(&traffic->regions[i].windows);
 }

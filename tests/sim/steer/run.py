@@ -54,6 +54,12 @@ SCENARIOS = {
                         FAILING | {"moved_pct": 80, "back_s": 900}),
     "bad-deploy": ("in every region all requests fail for a minute, then 20% for two", {"moved_pct": 0}),
     "one-network": ("80% of Germany's requests come from one network, and fail", {"moved_pct": 0}),
+    "crawler": ("half of Germany's requests come from six networks, and fail", {"moved_pct": 0}),
+    "slow-origins": ("Germany's response time grows to 4 s within 20 s, for ten minutes", ROOM | FAILING),
+    "slow-everywhere": ("it does so in every region", {"moved_pct": 0}),
+    "always-slow": ("Germany's origins have always taken 4 s", {"moved_pct": 0}),
+    "shortage": ("six regions are dark; the others have 12.5% to spare, and no capacity is configured",
+                 {"avoidable_pct": 1}),
     "one-path": ("80% of Germany's requests are for one path, which fails", {"moved_pct": 0}),
     "most-regions-fail": ("all requests fail in 15 of the 20 regions", {"removed_pct": 50}),
 }

@@ -184,7 +184,32 @@ static void bad_deploy(struct world_traffic *traffic, int at_s)
 static void one_network(struct world_traffic *traffic, int at_s)
 {
 	(void)at_s;
-	traffic->regions[VICTIM].faults.from_one_network = 0.8;
+	traffic->regions[VICTIM].faults = (struct faults){ .from_crawler = 0.8, .n_crawlers = 1 };
+}
+
+static void crawler(struct world_traffic *traffic, int at_s)
+{
+	(void)at_s;
+	traffic->regions[VICTIM].faults = (struct faults){ .from_crawler = 0.5, .n_crawlers = 6 };
+}
+
+static void slow_origins(struct world_traffic *traffic, int at_s)
+{
+	traffic->regions[VICTIM].faults.takes_ms = at_s < FAULT_S ? 200 * MIN(at_s, 20) : 0;
+}
+
+static void slow_everywhere(struct world_traffic *traffic, int at_s)
+{
+	for (size_t i = 0; i < N_PLACES; i++)
+		traffic->regions[i].faults.takes_ms = 200 * MIN(at_s, 20);
+}
+
+static void shortage(struct world_traffic *traffic, int at_s)
+{
+	for (size_t i = 0; at_s == 0 && i < N_PLACES; i++)
+		traffic->regions[i].capacity_rps = 1.125 * traffic->regions[i].load_rps;
+	for (size_t i = 0; i < N_PLACES; i++)
+		darken(traffic, i, i % 3 == VICTIM % 3);
 }
 
 static void one_path(struct world_traffic *traffic, int at_s)
@@ -225,6 +250,11 @@ const struct scenario scenarios[] = {
 	{ "hidden-overload", hidden_overload, SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 15, .hides_capacity = true },
 	{ "bad-deploy",      bad_deploy,    FAULT_S / 2, .step_s = 1 },
 	{ "one-network",     one_network,   FAULT_S / 2, .step_s = 1 },
+	{ "crawler",         crawler,       FAULT_S / 2, .step_s = 1 },
+	{ "slow-origins",    slow_origins,  SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 20 },
+	{ "slow-everywhere", slow_everywhere, FAULT_S / 2, .step_s = 1 },
+	{ "always-slow",     NULL,          FAULT_S / 2, .step_s = 1, .victim_ms = 4000 },
+	{ "shortage",        shortage,      SHORT_S, .step_s = 1, .hides_capacity = true },
 	{ "one-path",        one_path,      FAULT_S / 2, .step_s = 1 },
 	{ "most-regions-fail", most_regions_fail, FAULT_S / 2, .step_s = 1 },
 	{ .name = NULL },

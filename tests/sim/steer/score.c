@@ -37,6 +37,7 @@ static void watch_capacity(struct world_traffic *traffic)
 {
 	struct score *score = &traffic->score;
 	bool is_there_room = false;
+	double excess_rps = 0;
 
 	for (size_t i = 0; i < N_PLACES; i++)
 		is_there_room |= traffic->regions[i].load_rps <
@@ -46,12 +47,14 @@ static void watch_capacity(struct world_traffic *traffic)
 		       capacity_rps = region_capacity_rps(&traffic->regions[i]);
 		bool is_over = capacity_rps > 0 && load_rps > capacity_rps && is_there_room;
 
+		excess_rps += load_rps - capacity_rps;
 		score->requests += load_rps;
 		score->lost += fmax(0, load_rps - capacity_rps);
 		score->over_s += is_over ? traffic->step_s : 0;
 		score->over_for_s[i] = is_over ? score->over_for_s[i] + traffic->step_s : 0;
 		score->longest_over_s = MAX(score->longest_over_s, score->over_for_s[i]);
 	}
+	score->unservable += fmax(0, excess_rps);
 }
 
 static void watch_victim(struct world_traffic *traffic, int at_s)
@@ -77,7 +80,8 @@ static void watch_errors(struct world_traffic *traffic, int at_s)
 	double all_rps = 0, removed_rps = 0;
 
 	if (at_s >= traffic->scenario->grace_s && at_s < traffic->scenario->heals_s) {
-		score->failed += victim->honest_rps * errors_ratio(victim);
+		score->failed += victim->honest_rps *
+				 (victim->faults.takes_ms >= SLOW_MS ? 1 : errors_ratio(victim));
 		score->due += score->usual_rps * victim->demand;
 	}
 	for (size_t i = 0; i < N_PLACES; i++) {
@@ -151,6 +155,7 @@ void score_print(const struct world_traffic *traffic)
 	printf("mean_ms %.3f\np95_ms %d\n", score->rtt_sum_ms / score->served, p95_ms);
 	printf("over_s %d\nlongest_over_s %d\n", score->over_s, score->longest_over_s);
 	printf("lost_pct %.4f\n", 100 * score->lost / score->requests);
+	printf("avoidable_pct %.4f\n", 100 * (score->lost - score->unservable) / score->requests);
 	printf("churn %.3f\n", score->changes / (double)(traffic->n_providers * PROVIDER_NETS) *
 				       HOUR_S / traffic->scenario->lasts_s);
 	printf("differing_pct %.3f\n",

@@ -163,4 +163,5 @@ void traffic_run(struct world_traffic *traffic)
 		traffic->step_s = traffic->now_s < HOUR_S ? WARM_STEP_S : traffic->scenario->step_s;
 		step(traffic);
 	}
+	errors_stop(traffic);
 }

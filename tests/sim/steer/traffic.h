@@ -10,6 +10,7 @@
 
 #include "cluster/latency/rtt_table.h"
 #include "core/base/rng.h"
+#include "edge/outcome/outcome_windows.h"
 #include "gtm/conf/steering_compile.h"
 #include "gtm/policy/planner.h"
 #include "tests/sim/rtt.h"
@@ -20,6 +21,8 @@ enum {
 	TTL_S = 30,
 	DETECTION_S = 3,
 	STALL_S = 3,
+	MAX_DELAY_S = 4,
+	SLOW_MS = 1000,
 	HOUR_S = 3600,
 	MAX_RTT_MS = 1000,
 };
@@ -66,15 +69,17 @@ struct region {
 
 	struct faults {       /* shares of its requests that fail, although health checks pass */
 		double ratio; /* at random */
-		double on_one_path, from_one_network;
-		bool hang; /* they count when they have stalled */
+		double on_one_path, from_crawler;
+		uint32_t n_crawlers; /* networks */
+		uint32_t takes_ms;   /* of the other requests */
+		bool hang;           /* they count when they have stalled */
 	} faults;
 	struct error_second {
-		struct error_sample samples[512];
+		struct outcome_sample samples[512];
 		size_t n;
-	} seconds[ERROR_WINDOW_S + STALL_S];
+	} seconds[MAX_DELAY_S + 1]; /* when the edge learns their results */
+	struct outcome_windows windows;
 	struct error_counts told_errors[2 * TTL_S]; /* as `told_rps`: they travel together */
-	bool had_failures;                          /* in the last of these */
 };
 
 struct gtm {
@@ -90,7 +95,7 @@ struct gtm {
 enum method { METHOD_MERIDIAN, METHOD_GEO, METHOD_HEALTHY, METHOD_ROUND_ROBIN, METHOD_WEIGHTED };
 
 struct score {
-	double requests, lost, served, rtt_sum_ms, by_rtt_ms[MAX_RTT_MS], changes;
+	double requests, lost, unservable, served, rtt_sum_ms, by_rtt_ms[MAX_RTT_MS], changes;
 	int over_s, longest_over_s, over_for_s[N_PLACES];
 	int away_s, back_s;
 	double usual_rps;   /* of the victim */
@@ -125,6 +130,7 @@ struct scenario {
 	double misplaced; /* the share of providers that the database has on another continent */
 	int grace_s; /* from then until it heals, the victim's failures count; 0: they do not */
 	bool has_probes, has_jams, hides_capacity;
+	uint32_t victim_ms; /* what its origins have always taken */
 };
 extern const struct scenario scenarios[]; /* ends with .name NULL */
 enum { VICTIM = 8 };
@@ -157,6 +163,7 @@ void traffic_run(struct world_traffic *traffic);
 double errors_ratio(const struct region *region);
 /* After the loads of a step are known. */
 void errors_step(struct world_traffic *traffic);
+void errors_stop(struct world_traffic *traffic);
 
 void score_step(struct world_traffic *traffic);
 void score_print(const struct world_traffic *traffic);

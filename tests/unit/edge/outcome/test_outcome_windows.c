@@ -36,7 +36,7 @@ static void a_failure_is_reported_for_one_window(void **state)
 		outcome_windows_advance(&windows);
 	}
 	assert_false(outcome_windows_count(&windows, "web", &counts));
-	for (int second = 0; second < 10; second++)
+	for (int second = 0; second < 24 * 3600; second++)
 		outcome_windows_advance(&windows);
 	assert_null(windows.table);
 }

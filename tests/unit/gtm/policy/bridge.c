@@ -30,6 +30,7 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 		.capacity_rps = edge->says_no_capacity ? 0 : 1000,
 		.busy_permille = edge->busy_permille,
 		.errors = edge->errors,
+		.load_is_share = edge->load_is_share,
 		.records[RECORD_REGION_RTTS] = edge->region_rtts,
 		.load_rps = edge->load_rps[API] + edge->load_rps[WEB],
 		.services = view_services(view, N_SERVICES + bridge->n_more),
@@ -71,9 +72,11 @@ static void step(struct bridge *bridge)
 			view_bytes(view, planner_record(bridge->peer->pilot, note));
 	MUST(planner_step(bridge->pilot, view, bridge->moment) >= 0);
 	view_unref(view);
-	if (bridge->table)
-		snapshot_unref(steer_table_snapshot(bridge->table));
-	MUST(steer_table_new(planner_decision(bridge->pilot), NULL, &bridge->table) == 0);
+	struct steer_table *before = bridge->table;
+
+	MUST(steer_table_new(planner_decision(bridge->pilot), before, &bridge->table) == 0);
+	if (before)
+		snapshot_unref(steer_table_snapshot(before));
 }
 
 void bridge_pass(struct bridge *bridge, int seconds)

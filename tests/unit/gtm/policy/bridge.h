@@ -23,6 +23,7 @@ struct bridge {
 		bool says_no_capacity;
 		uint32_t busy_permille;
 		const struct error_report *errors;
+		bool load_is_share;
 		struct span region_rtts;
 		bool looks;
 		bool reaches_api;             /* everywhere, if it looks */

@@ -1,195 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Steering by error rate under light traffic, request by request: the edge's windows and the GTM's
- * pilot in virtual time. The clients are nearest to Dublin, which has two edges, and obey the TTL.
+ * Steering by error rate under light traffic, when a whole region fails.
  */
-#include "tests/unit/gtm/policy/bridge.h"
+#include "tests/unit/gtm/policy/requests.h"
 
-#include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdio.h>
 
 #include <cmocka.h>
 
 #include "cluster/records/rescue_record.h"
-#include "core/base/hash.h"
-#include "core/base/rng.h"
-#include "edge/log/request_rate.h"
-#include "edge/outcome/outcome_windows.h"
 
-enum { N_EDGES = N_REGIONS + 1, MAX_NETWORKS = 64, N_SEEDS = 20, STALL_S = 3, BROKEN_PATH = 99 };
-
-struct world {
-	struct bridge *bridge;
-	struct rng rng;
-	int now_s;
-
-	/* What the test sets. */
-	size_t n_networks;
-	double rps, others_rps; /* of these networks; of each other region's own clients */
-	uint32_t n_paths;
-	double fails[N_REGIONS], capacity_rps[N_REGIONS];
-	bool second_edge_fails;
-	bool hangs;                                 /* in Dublin, a failure is a stall */
-	double broken_path_rps, broken_network_rps; /* in Dublin, whatever DNS says */
-
-	struct client_network {
-		uint32_t ip;
-		int region, expires_s;
-	} networks[MAX_NETWORKS];
-	struct outcome_windows windows[N_EDGES];
-	struct error_report reports[N_EDGES];
-	double load_rps[N_EDGES], n_now[N_EDGES], served[N_REGIONS];
-	struct stalled {
-		size_t edge;
-		struct outcome_sample sample;
-	} stalled[STALL_S][256];
-	size_t n_stalled[STALL_S];
-
-	int n_requests, n_failed, n_limited_s; /* since count_from_now() */
-};
-
-static void world_drop(struct world **world)
-{
-	for (size_t i = 0; i < N_EDGES; i++)
-		outcome_windows_fini(&(*world)->windows[i]);
-	bridge_drop(&(*world)->bridge);
-	free(*world);
-}
-#define WORLD CLEANUP(world_drop) struct world *
-
-static int arrivals(struct world *w, double rps)
-{
-	return (int)(rps + rng_unit(&w->rng));
-}
-
-static bool request(struct world *w, int region, uint32_t ip, uint32_t path, bool fails)
-{
-	uint32_t network = (uint32_t)hash_fixed(span_of(&ip, sizeof(ip)), 0);
-	size_t edge = region == DUBLIN && network >> 31 ? SECOND : (size_t)region;
-
-	fails |= edge == SECOND && w->second_edge_fails;
-	fails |= rng_unit(&w->rng) < w->fails[region];
-	fails |= w->capacity_rps[region] > 0 && w->served[region] >= w->capacity_rps[region];
-	w->served[region] += !fails;
-	w->n_now[edge]++;
-	const struct outcome_sample sample = { .service = error_service_key("web"),
-					       .request = { network, path, path, fails } };
-	size_t slot = (size_t)w->now_s % STALL_S;
-	if (fails && w->hangs && region == DUBLIN)
-		w->stalled[slot][w->n_stalled[slot]++] = (struct stalled){ edge, sample };
-	else
-		outcome_windows_add(&w->windows[edge], &sample, 1);
-	return fails;
-}
-
-static uint32_t any_path(struct world *w)
-{
-	return 1 + (uint32_t)rng_below(&w->rng, w->n_paths);
-}
-
-static void send_requests(struct world *w)
-{
-	for (int n = arrivals(w, w->rps); n > 0; n--) {
-		struct client_network *from = &w->networks[rng_below(&w->rng, w->n_networks)];
-
-		if (from->expires_s <= w->now_s) {
-			const struct steer_answer answer = bridge_ask(
-				w->bridge, WEB, span_of(&(uint32_t){ htonl(from->ip) }, 3));
-
-			from->region = answer.region;
-			from->expires_s = w->now_s + (int)rrset_ttl_s(answer.records[0]);
-		}
-		w->n_requests++;
-		w->n_failed += request(w, from->region, from->ip, any_path(w), false);
-	}
-	for (int region = PARIS; region < N_REGIONS; region++) {
-		for (int n = arrivals(w, w->others_rps); n > 0; n--)
-			request(w, region, (uint32_t)rng_below(&w->rng, 20), any_path(w), false);
-	}
-	for (int n = arrivals(w, w->broken_path_rps); n > 0; n--)
-		request(w, DUBLIN, (uint32_t)rng_below(&w->rng, 50), BROKEN_PATH, true);
-	for (int n = arrivals(w, w->broken_network_rps); n > 0; n--)
-		request(w, DUBLIN, 1000, (uint32_t)rng_u64(&w->rng) | 1, true);
-}
-
-static void report(struct world *w, size_t edge)
-{
-	struct error_counts counts;
-
-	w->load_rps[edge] = request_rate_smooth(w->load_rps[edge], w->n_now[edge]);
-	w->n_now[edge] = 0;
-	w->bridge->edges[edge].load_rps[WEB] = (uint32_t)lround(w->load_rps[edge]);
-	w->reports[edge].n_rows = 0;
-	if (outcome_windows_count(&w->windows[edge], "web", &counts)) {
-		counts.load_rps = w->bridge->edges[edge].load_rps[WEB];
-		error_report_add_row(&w->reports[edge], &counts);
-	}
-	outcome_windows_advance(&w->windows[edge]);
-}
-
-static const struct error_status *status(const struct world *w, int region)
-{
-	return &bridge_standing(w->bridge, region)->errors;
-}
-
-static void pass(struct world *w, int seconds)
-{
-	for (; seconds > 0; seconds--, w->now_s++) {
-		size_t slot = (size_t)w->now_s % STALL_S;
-
-		while (w->n_stalled[slot]) {
-			const struct stalled *late = &w->stalled[slot][--w->n_stalled[slot]];
-
-			outcome_windows_add(&w->windows[late->edge], &late->sample, 1);
-		}
-		memset(w->served, 0, sizeof(w->served));
-		send_requests(w);
-		for (size_t edge = 0; edge < N_EDGES; edge++)
-			report(w, edge);
-		bridge_pass(w->bridge, 1);
-		for (int region = 0; region < N_REGIONS; region++)
-			w->n_limited_s += status(w, region)->shed_permille > 0;
-	}
-}
-
-static void count_from_now(struct world *w)
-{
-	w->n_requests = w->n_failed = w->n_limited_s = 0;
-}
-
-/* 8 requests a second for one path, from 8, 20 or 64 networks. Other regions are idle for even
- * seeds. */
-static struct world *world_with(unsigned seed, const char *top)
-{
-	static const size_t n_networks[] = { 8, 20, MAX_NETWORKS };
-	struct world *w = calloc(1, sizeof(*w));
-
-	MUST(w);
-	w->bridge = bridge_new(top, "ttl: 5s");
-	w->bridge->has_second = true;
-	rng_seed(&w->rng, seed);
-	w->n_networks = n_networks[seed % ARRAY_LEN(n_networks)];
-	w->rps = 8;
-	w->others_rps = seed % 2 ? 8 : 0;
-	w->n_paths = 1;
-	for (size_t i = 0; i < MAX_NETWORKS; i++)
-		w->networks[i].ip = NOWHERE + 256 * (uint32_t)rng_below(&w->rng, 1 << 16);
-	for (size_t i = 0; i < N_EDGES; i++) {
-		w->reports[i].is_present = true;
-		w->bridge->edges[i].errors = &w->reports[i];
-		w->bridge->edges[i].says_no_capacity = true;
-	}
-	pass(w, 15);
-	count_from_now(w);
-	return w;
-}
-
-static struct world *world_new(unsigned seed)
-{
-	return world_with(seed, "");
-}
+enum { N_SEEDS = 20 };
 
 static void assert_under_1_pct(const struct world *w, unsigned seed)
 {
@@ -211,12 +33,7 @@ static void assert_total_failure_is_avoided(bool hangs)
 		count_from_now(w);
 		pass(w, 45);
 		assert_int_equal(w->n_failed, 0);
-		double mx = 0;
-		for (int k = 0; k < 540; k++) {
-			pass(w, 1);
-			mx = fmax(mx, 100.0 * w->n_failed / w->n_requests);
-		}
-		printf("%.2f/%.2f ", mx, 100.0 * w->n_failed / w->n_requests); // TMP
+		pass(w, 540);
 		assert_under_1_pct(w, seed);
 	}
 }
@@ -231,21 +48,6 @@ static void clients_leave_origins_that_hang(void **state)
 {
 	(void)state;
 	assert_total_failure_is_avoided(true);
-}
-
-static void clients_leave_a_region_in_which_one_of_two_edges_fails(void **state)
-{
-	(void)state;
-	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
-		WORLD w = world_new(seed);
-
-		w->n_networks = MAX(w->n_networks, (size_t)20);
-		w->second_edge_fails = true;
-		pass(w, 30);
-		count_from_now(w);
-		pass(w, 300);
-		assert_true(50 * w->n_failed < w->n_requests);
-	}
 }
 
 static void a_past_bad_deploy_does_not_delay_the_next_failover(void **state)
@@ -278,12 +80,7 @@ static void an_overloaded_region_keeps_a_part_of_its_clients(void **state)
 		count_from_now(w);
 		pass(w, 40);
 		assert_under_1_pct(w, seed);
-		double mx = 0;
-		for (int k = 0; k < 540; k++) {
-			pass(w, 1);
-			mx = fmax(mx, 100.0 * w->n_failed / w->n_requests);
-		}
-		printf("%.2f/%.2f ", mx, 100.0 * w->n_failed / w->n_requests); // TMP
+		pass(w, 540);
 		assert_under_1_pct(w, seed);
 	}
 }
@@ -374,7 +171,7 @@ static void the_same_errors_everywhere_move_nobody(void **state)
 		for (int region = 0; region < N_REGIONS; region++)
 			w->fails[region] = ratios[seed % ARRAY_LEN(ratios)];
 		pass(w, 90);
-		assert_int_equal(w->n_limited_s, 0);
+		assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 		assert_true(w->fails[0] < 1 || status(w, DUBLIN)->state == ERRORS_EVERYWHERE);
 	}
 }
@@ -390,7 +187,7 @@ static void a_move_to_an_idle_region_that_fails_too_is_undone(void **state)
 	assert_true(w->n_limited_s > 0);
 	count_from_now(w);
 	pass(w, 200);
-	assert_int_equal(w->n_limited_s, 0);
+	assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 }
 
 static void one_network_moves_nobody(void **state)
@@ -402,7 +199,7 @@ static void one_network_moves_nobody(void **state)
 		w->rps = seed < 2 ? 0 : 8;
 		w->broken_network_rps = 200;
 		pass(w, 60);
-		assert_int_equal(w->n_limited_s, 0);
+		assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 		assert_int_equal(status(w, DUBLIN)->state, ERRORS_ONE_NETWORK);
 	}
 }
@@ -429,7 +226,7 @@ static void one_path_moves_nobody_while_others_succeed(void **state)
 		w->rps = seed < 2 ? 1 : 8;
 		w->broken_path_rps = 40;
 		pass(w, 60);
-		assert_int_equal(w->n_limited_s, 0);
+		assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 		assert_int_equal(status(w, DUBLIN)->state, ERRORS_ONE_PATH);
 	}
 }
@@ -446,7 +243,7 @@ static void one_path_moves_nobody_after_or_beside_one_network(void **state)
 		pass(w, (int)seed % 5);
 		w->broken_path_rps = 3;
 		pass(w, 30);
-		assert_int_equal(w->n_limited_s, 0);
+		assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 	}
 }
 
@@ -460,7 +257,7 @@ static void a_burst_of_one_second_moves_nobody(void **state)
 	pass(w, 1);
 	w->fails[DUBLIN] = 0;
 	pass(w, 20);
-	assert_int_equal(w->n_limited_s, 0);
+	assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 }
 
 static void errors_remove_at_most_half_of_the_capacity(void **state)
@@ -490,7 +287,7 @@ static void regions_that_report_no_failures_are_no_comparison(void **state)
 	w->reports[SINGAPORE].is_truncated = true;
 	w->fails[DUBLIN] = 1;
 	pass(w, 30);
-	assert_int_equal(w->n_limited_s, 0);
+	assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 }
 
 static void it_can_be_turned_off(void **state)
@@ -500,7 +297,7 @@ static void it_can_be_turned_off(void **state)
 
 	w->fails[DUBLIN] = 1;
 	pass(w, 30);
-	assert_int_equal(w->n_limited_s, 0);
+	assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 }
 
 static void errors_do_not_take_out_the_last_region_of_a_geofence(void **state)
@@ -522,7 +319,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(clients_leave_origins_that_answer_500),
 		cmocka_unit_test(clients_leave_origins_that_hang),
-		cmocka_unit_test(clients_leave_a_region_in_which_one_of_two_edges_fails),
 		cmocka_unit_test(a_past_bad_deploy_does_not_delay_the_next_failover),
 		cmocka_unit_test(an_overloaded_region_keeps_a_part_of_its_clients),
 		cmocka_unit_test(clients_return_in_steps_with_or_without_traffic),

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * error_status: how steering responded to failed requests, for the table and the operator. Any
+ * thread.
+ */
+#pragma once
+
+#include "cluster/model/view.h"
+#include "core/base/json.h"
+#include "gtm/policy/error_limit.h"
+
+enum error_state {
+	ERRORS_NONE,
+	/* Requests fail, and no client is moved: */
+	ERRORS_FEW,
+	ERRORS_ONE_NETWORK,
+	ERRORS_ONE_PATH,
+	ERRORS_EVERYWHERE,
+	ERRORS_OVER_CAPACITY,
+	/* Clients are moved: */
+	ERRORS_LIMITED,
+	ERRORS_RETURNING,
+};
+
+struct error_status {
+	enum error_state state;
+	uint16_t shed_permille;
+	bool is_capped;                 /* by `steering.errors.max_capacity` */
+	bool is_on_trial;               /* the region, or one of its edges */
+	uint32_t ejections_hash;        /* of its ejected edges and their shares; 0: it has none */
+	struct error_evidence evidence; /* while clients are moved: of the last cut */
+};
+
+enum { ERROR_TEXT_MAX = 384 };
+/* Writes a sentence without a full stop into `text`, and returns it. Not for ERRORS_NONE. */
+const char *error_status_text(const struct error_status *status, char text[ERROR_TEXT_MAX]);
+/* Returns NULL for ERRORS_NONE. */
+json_t *error_status_to_json(const struct error_status *status);
+/* True if many clients fail, although none is moved. */
+bool error_status_is_unrelieved(const struct error_status *status);
+
+/* An edge that gets fewer of a service's clients than its neighbours, or none. */
+struct ejected_edge {
+	uint64_t edge; /* member_id_number() */
+	size_t service;
+	uint8_t region;
+	uint16_t shed_permille;
+	char name[VIEW_NAME_MAX];
+	struct error_evidence evidence;
+};
+enum { MAX_EJECTIONS = 256 };
+
+/* As error_status_text(). */
+const char *error_status_edge_text(const struct ejected_edge *edge, char text[ERROR_TEXT_MAX]);

@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Who is at fault: one edge, slow origins, some clients, or a lack of capacity.
+ */
+#include "tests/unit/gtm/policy/requests.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "cluster/records/rescue_record.h"
+
+enum { N_SEEDS = 12 };
+
+#define EXPECT(condition) expect(w, seed, condition, #condition)
+static void expect(const struct world *w, unsigned seed, bool holds, const char *condition)
+{
+	if (!holds)
+		fail_msg("seed %u, second %d: not %s: of %d requests, %d failed, %d were slow "
+			 "and %d moved; in all regions, %d of %d failed; %d cuts",
+			 seed, w->now_s, condition, w->n_requests, w->n_failed, w->n_slow,
+			 w->n_moved, w->n_all_failed, w->n_all_requests, w->n_cuts);
+}
+
+/* 48 networks ask for one URL, a few, or a new one each time. */
+static struct world *cold_world(unsigned seed)
+{
+	static const uint32_t n_paths[] = { 1, 8, 1 << 30 };
+	struct world *w = world_cold(seed, "");
+
+	w->n_networks = 48;
+	w->n_paths = n_paths[seed % ARRAY_LEN(n_paths)];
+	for (size_t i = 0; i < N_EDGES; i++)
+		w->takes_ms[i] = 20;
+	return w;
+}
+
+static struct world *warm_world(unsigned seed)
+{
+	struct world *w = cold_world(seed);
+
+	pass(w, 10);
+	return w;
+}
+
+static void measure(struct world *w, int after_s, int for_s)
+{
+	pass(w, after_s);
+	count_from_now(w);
+	pass(w, for_s);
+}
+
+/* ---- one edge ---- */
+
+static void only_the_edge_that_fails_hangs_or_is_slow_leaves(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 2 * N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+		unsigned kind = seed / 6 % 4;
+
+		w->dublin_is_large = seed % 5 == 0;
+		w->second_edge_fails = (double[]){ 1, 1, 0, 0.5 }[kind];
+		w->hangs = kind == 1;
+		w->takes_ms[SECOND] = kind == 2 ? 4000 : 20;
+		pass(w, 30);
+		EXPECT(w->n_moved == 0);
+		measure(w, 0, 300);
+		EXPECT(w->n_moved == 0 && 50 * (w->n_failed + w->n_slow) < w->n_requests);
+		w->second_edge_fails = w->takes_ms[SECOND] = 0;
+		measure(w, 420, 1);
+		EXPECT(w->n_ejected_s == 0);
+	}
+}
+
+static void an_ejection_reaches_the_edge_and_outlasts_a_reload_and_a_restart(void **state)
+{
+	(void)state;
+	CLEANUP(arena_fini) struct arena arena;
+	struct rescue_row *rows;
+	size_t n;
+
+	arena_init(&arena, 1 << 20);
+	WORLD w = warm_world(1);
+	w->second_edge_fails = 1;
+	measure(w, 15, 0);
+	bridge_reload(w->bridge, "", "ttl: 5s");
+	pass(w, 10);
+	bridge_restart(w->bridge, 5);
+	pass(w, 30);
+	assert_int_equal(w->n_failed + w->n_moved, 0);
+	assert_true(rescue_unpack(planner_record(w->bridge->pilot, RECORD_RESCUE_TARGETS), "dublin",
+				  &arena, &rows, &n));
+	assert_string_equal(rows[n - 1].service, "0500000000000000 web");
+}
+
+static void the_region_is_judged_when_its_other_edge_fails_or_dies(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+
+		w->second_edge_fails = 1;
+		pass(w, 20);
+		if (seed % 4 < 2)
+			w->fails[DUBLIN] = 1;
+		else
+			w->bridge->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+		measure(w, 20, 30);
+		EXPECT(100 * w->n_failed < w->n_requests);
+	}
+}
+
+/* ---- latency ---- */
+
+static void clients_stay_away_from_origins_that_have_become_slow(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 2 * N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+		int ramp_s = (int[]){ 1, 20, 1, 120 }[seed / 6 % 4];
+		double takes_ms = seed / 6 % 4 == 2 ? 2000 : 4000;
+
+		pass(w, ramp_s > 20 ? 300 : 0);
+		for (int s = 1; s <= MAX(ramp_s, 30); s++) {
+			w->takes_ms[DUBLIN] = w->takes_ms[SECOND] =
+				takes_ms * MIN(s, ramp_s) / ramp_s;
+			pass(w, 1);
+		}
+		measure(w, 0, 590);
+		EXPECT(100 * w->n_slow < w->n_requests);
+		w->takes_ms[DUBLIN] = w->takes_ms[SECOND] = 20;
+		measure(w, 450, 10);
+		EXPECT(w->n_moved == 0);
+	}
+}
+
+static void a_region_that_has_always_been_slower_or_has_long_polls_is_not_failing(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 2 * N_SEEDS; seed++) {
+		WORLD w = cold_world(seed);
+
+		w->long_polls = (double[]){ 0, 0.1, 0.25, 0.7 }[seed / 6 % 4];
+		w->takes_ms[DUBLIN] = w->takes_ms[SECOND] = w->long_polls > 0 ? 20 : 4000;
+		pass(w, 300);
+		EXPECT(w->n_limited_s + w->n_ejected_s == 0);
+	}
+}
+
+static void a_slowdown_everywhere_moves_nobody_and_is_reported(void **state)
+{
+	(void)state;
+	for (unsigned seed = 1; seed < 2 * N_SEEDS; seed += 2) {
+		WORLD w = cold_world(seed);
+
+		w->others_rps = (double[]){ 8, 2, 1, 40 }[seed / 6 % 4];
+		pass(w, 10);
+		for (size_t i = 0; i < N_EDGES; i++)
+			w->takes_ms[i] = 4000;
+		pass(w, 120);
+		EXPECT(w->n_limited_s == 0 && error_status_is_unrelieved(status(w, DUBLIN)));
+	}
+}
+
+/* ---- the clients' own errors ---- */
+
+static void a_crawler_moves_nobody_and_hides_no_outage(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 2 * N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+
+		w->n_crawlers = seed % 5 ? 6 : 10;
+		w->crawler_rps = (double[]){ 2, 8, 100, 20 }[seed / 6 % 4];
+		w->crawler_successes = seed / 6 % 4 == 3 ? 0.5 : 0;
+		pass(w, 200);
+		EXPECT(w->n_limited_s + w->n_ejected_s == 0);
+		w->fails[DUBLIN] = 1;
+		measure(w, 20, 30);
+		EXPECT(w->n_failed == 0);
+		w->fails[DUBLIN] = 0;
+		measure(w, 300, 10);
+		EXPECT(w->n_moved == 0);
+	}
+}
+
+static void errors_that_follow_the_moved_clients_do_not_keep_a_region_out(void **state)
+{
+	(void)state;
+	for (unsigned seed = 1; seed < N_SEEDS; seed += 2) {
+		WORLD w = warm_world(seed);
+
+		w->n_networks = 1;
+		w->rps = 1;
+		w->n_crawlers = 6;
+		w->crawler_rps = 20;
+		measure(w, 60, 540);
+		EXPECT(10 * w->n_moved < w->n_requests);
+	}
+}
+
+static void a_fault_that_fails_some_requests_of_all_clients_is_not_theirs(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+
+		w->fails[DUBLIN] = 0.3;
+		pass(w, 30);
+		EXPECT(w->n_limited_s > 0);
+	}
+}
+
+/* ---- too little capacity ---- */
+
+/* Dublin fails, and Paris and Virginia can serve 75% of all requests. */
+static struct world *short_world(unsigned seed)
+{
+	struct world *w = cold_world(seed);
+
+	w->bridge->edges[SINGAPORE].health[WEB] = HEALTH_DOWN;
+	w->paris_follows_dns = true;
+	w->rps = 24 - 2 * w->others_rps;
+	w->capacity_rps[PARIS] = w->capacity_rps[VIRGINIA] = 9;
+	pass(w, 60);
+	if (seed % 4 < 2)
+		w->fails[DUBLIN] = 1;
+	else
+		w->bridge->edges[DUBLIN].health[WEB] = w->bridge->edges[SECOND].health[WEB] =
+			HEALTH_DOWN;
+	return w;
+}
+
+static void the_remaining_regions_serve_what_they_can_without_swings(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 2 * N_SEEDS; seed++) {
+		WORLD w = short_world(seed);
+
+		measure(w, 40, 500);
+		EXPECT(w->n_cuts <= 1 && w->n_all_failed < 0.3 * w->n_all_requests);
+		w->fails[DUBLIN] = 0;
+		w->bridge->edges[DUBLIN].health[WEB] = w->bridge->edges[SECOND].health[WEB] =
+			HEALTH_UP;
+		measure(w, 590, 10);
+		EXPECT(w->n_limited_s == 0 && w->n_all_failed == 0);
+	}
+}
+
+static void regions_that_collapse_under_overload_do_not_take_turns(void **state)
+{
+	(void)state;
+	for (unsigned seed = 3; seed < 2 * N_SEEDS; seed += 4) {
+		WORLD w = short_world(seed);
+
+		w->collapses = true;
+		measure(w, 60, 540);
+		EXPECT(w->n_cuts <= 4 && w->n_all_failed < 0.7 * w->n_all_requests);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(only_the_edge_that_fails_hangs_or_is_slow_leaves),
+		cmocka_unit_test(an_ejection_reaches_the_edge_and_outlasts_a_reload_and_a_restart),
+		cmocka_unit_test(the_region_is_judged_when_its_other_edge_fails_or_dies),
+		cmocka_unit_test(clients_stay_away_from_origins_that_have_become_slow),
+		cmocka_unit_test(
+			a_region_that_has_always_been_slower_or_has_long_polls_is_not_failing),
+		cmocka_unit_test(a_slowdown_everywhere_moves_nobody_and_is_reported),
+		cmocka_unit_test(a_crawler_moves_nobody_and_hides_no_outage),
+		cmocka_unit_test(errors_that_follow_the_moved_clients_do_not_keep_a_region_out),
+		cmocka_unit_test(a_fault_that_fails_some_requests_of_all_clients_is_not_theirs),
+		cmocka_unit_test(the_remaining_regions_serve_what_they_can_without_swings),
+		cmocka_unit_test(regions_that_collapse_under_overload_do_not_take_turns),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
