@@ -425,28 +425,6 @@ int command_show_done(struct ctl *ctl, const struct api_request *req,
 	return status;
 }
 
-const char *string_at(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "-";
-}
-
-long long number_at(const json_t *object, const char *key)
-{
-	return (long long)json_integer_value(json_object_get(object, key));
-}
-
-bool flag_at(const json_t *object, const char *key)
-{
-	return json_is_true(json_object_get(object, key));
-}
-
-bool has_text(const json_t *object, const char *key, const char *text)
-{
-	return strcmp(string_at(object, key), text) == 0;
-}
-
 bool has_role(const json_t *member, const char *role)
 {
 	const json_t *roles = json_object_get(member, "roles");

@@ -48,6 +48,7 @@ struct command {
 	int (*run)(struct ctl *ctl, int argc, char **argv);
 };
 #define X(name) extern const struct command command_##name;
+#include "core/base/json_fields.h"
 #include "ctl/lib/commands.def"
 #undef X
 extern const struct command *const commands[];        /* ends with NULL */
@@ -125,11 +126,6 @@ struct watch {
  * Returns the last status. Terminal modes are not changed, so a signal needs no cleanup. */
 int ctl_watch(struct ctl *ctl, const struct watch *watch);
 
-/* JSON accessors. A missing key gives "-", 0 or false. */
-const char *string_at(const json_t *object, const char *key);
-long long number_at(const json_t *object, const char *key);
-bool flag_at(const json_t *object, const char *key);
-bool has_text(const json_t *object, const char *key, const char *text);
 bool has_role(const json_t *member, const char *role);
 /* Returns a sorted shallow copy of a JSON list. The caller owns it. */
 json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b));

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "core/base/buf.h"
+#include "core/base/plain_text.h"
 
 struct grid;
 
@@ -19,11 +19,3 @@ __attribute__((format(printf, 2, 3))) void grid_cell(struct grid *table, const c
 /* Prints headings and rows, with two spaces between columns and none trailing. Errors: -ENOMEM. */
 int grid_print(const struct grid *table, struct buf *out);
 int grid_finish(struct grid *table, struct buf *out); /* grid_print(), then grid_free() */
-
-enum { DURATION_TEXT_MAX = 48 };
-/* In the two largest units: "45s", "1h 30m". Returns `text`. */
-const char *duration_text(long long seconds, char text[DURATION_TEXT_MAX]);
-
-/* Appends text, replacing bytes that are not printable ASCII with '?'. */
-void text_add_plain(struct buf *out, const char *text);
-void text_add_after(struct buf *out, const char *prefix, const char *text); /* prefix: unfiltered */

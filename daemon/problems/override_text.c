@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * override_text: reads the JSON of a GTM's /override route.
+ */
+#include "daemon/problems/override_text.h"
+
+#include "core/base/json_fields.h"
+#include "core/base/plain_text.h"
+
+const char *override_state(const json_t *override)
+{
+	long long target_pct = number_at(override, "will_keep_pct");
+
+	if (has_text(override, "kind", "clear"))
+		return "returning";
+	if (!has_text(override, "kind", "drain"))
+		return has_text(override, "kind", "up") ? "forced up" : "forced down";
+	if (number_at(override, "keeps_pct") > target_pct)
+		return "draining";
+	return target_pct > 0 ? "partly drained" : "drained";
+}
+
+void override_describe(struct buf *out, const json_t *override)
+{
+	const char *service = json_string_value(json_object_get(override, "service"));
+	const char *reason = json_string_value(json_object_get(override, "reason"));
+	long long kept_pct = number_at(override, "keeps_pct");
+	char left[DURATION_TEXT_MAX];
+
+	if (service)
+		text_add_after(out, "Service ", service);
+	text_add_after(out, service ? " in region " : "Region ", string_at(override, "region"));
+	buf_printf(out, " is %s%s: it keeps %lld%% of its clients", override_state(override),
+		   has_text(override, "kind", "clear") ? " from a drain or override" : "",
+		   kept_pct);
+	if (number_at(override, "will_keep_pct") != kept_pct)
+		buf_printf(out, ", ramping to %lld%%", number_at(override, "will_keep_pct"));
+	if (json_object_get(override, "left_s"))
+		buf_printf(out, "; ends in %s", duration_text(number_at(override, "left_s"), left));
+	if (reason && reason[0]) {
+		buf_add_str(out, "; reason: ");
+		text_add_plain(out, reason);
+	}
+}

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * override_text: a steering override in words. Pure.
+ */
+#pragma once
+
+#include "core/base/json.h"
+
+/* For an item of an `overrides` list: "draining", "drained", "forced up" and so on. */
+const char *override_state(const json_t *override);
+/* Appends a sentence about such an item, as printable ASCII without a line end. */
+void override_describe(struct buf *out, const json_t *override);
