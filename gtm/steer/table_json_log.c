@@ -2,6 +2,7 @@
  *
  * table_json_log: reports a table's state for /status, and logs regions going down and up.
  */
+#include "core/base/json_fields.h"
 #include "core/log/log.h"
 #include "gtm/steer/table_rows.h"
 
@@ -139,14 +140,15 @@ json_t *steer_to_json(const struct steer_table *table)
 /* ---- what changed ---- */
 
 static void log_site_change(const char *name, const char *region, const struct site_status *old,
-			    const struct site_status *now)
+			    const struct site_status *now, bool is_first_table)
 {
 	char text[ERROR_TEXT_MAX];
 
 	if (now->is_up && (!old->is_up || old->why != now->why))
 		LOG_INFO("steer.region_up", kv_str("name", name), kv_str("region", region),
 			 kv_str("reason", now->why), kv_uint("edges", now->n_works),
-			 kv_uint("share_pct", now->share_pct));
+			 kv_uint("share_pct", now->share_pct),
+			 kv_bool("added", !old->is_up && !is_first_table));
 	if (!now->is_up && old->is_up)
 		LOG_WARN("steer.region_down", kv_str("name", name), kv_str("region", region),
 			 kv_str("reason", site_why(now, text)), kv_uint("live_edges", now->n_live),
@@ -162,21 +164,37 @@ static void log_site_change(const char *name, const char *region, const struct s
 			 kv_uint("full_pct", now->full_pct));
 }
 
-/* `old` may be NULL. */
-static void log_row(const struct steer_conf *conf, const struct steer_name_conf *name,
-		    const struct steer_row *old, const struct steer_row *now)
+/* The index that a region of the i-th name has in its table; -1: the name lacks the region. */
+static int name_region_index(const struct steer_conf *conf, size_t name, const char *region)
+{
+	for (size_t i = 0; i < conf->names[name].n_regions; i++) {
+		if (strcmp(conf->regions[conf->names[name].regions[i]].name, region) == 0)
+			return conf->names[name].regions[i];
+	}
+	return -1;
+}
+
+/* `old_table` may be NULL. `old_n` is the name's index in it, or -1. */
+static void log_row(const struct steer_table *old_table, long long old_n,
+		    const struct steer_table *table, size_t n)
 {
 	static const struct site_status nothing;
+	const struct steer_name_conf *name = &table->conf->names[n];
+	const struct steer_row *old = old_table && old_n >= 0 ? &old_table->rows[old_n] : NULL,
+			       *now = &table->rows[n];
 	bool was_open = old && old->fail_open;
 
 	for (size_t i = 0; i < name->n_regions; i++) {
 		uint8_t index = name->regions[i];
-		const char *region = conf->regions[index].name;
+		const char *region = table->conf->regions[index].name;
+		int was = old ? index : -1;
 
-		log_site_change(name->name, region, old ? &old->statuses[index] : &nothing,
-				&now->statuses[index]);
+		if (old && old_table->conf != table->conf)
+			was = name_region_index(old_table->conf, (size_t)old_n, region);
+		log_site_change(name->name, region, was >= 0 ? &old->statuses[was] : &nothing,
+				&now->statuses[index], !old_table);
 		if ((!old || old->sites != now->sites) &&
-		    now->sites[index].n_refused > (old ? old->sites[index].n_refused : 0))
+		    now->sites[index].n_refused > (was >= 0 ? old->sites[was].n_refused : 0))
 			LOG_WARN("steer.address_refused", kv_str("name", name->name),
 				 kv_str("region", region),
 				 kv_uint("addresses", now->sites[index].n_refused),
@@ -238,8 +256,15 @@ void steer_table_log_changes(const struct steer_table *old_table,
 				      "`meridianctl override REGION down`"));
 	if (!new_table->decision->is_cut_off && was_cut_off)
 		LOG_INFO("steer.fail_static_ended");
+
+	/* A reload may reorder, add and remove names and regions. */
+	bool is_reload = old_table && old_table->conf != conf;
+	CLEANUP(json_drop) json_t *positions = is_reload ? json_object() : NULL; /* from 1 */
+	for (size_t n = 0; is_reload && n < old_table->conf->n_names; n++)
+		json_object_set_new(positions, old_table->conf->names[n].name,
+				    json_integer((json_int_t)n + 1));
 	for (size_t n = 0; n < conf->n_names; n++)
-		log_row(conf, &conf->names[n],
-			old_table && old_table->conf == conf ? &old_table->rows[n] : NULL,
-			&new_table->rows[n]);
+		log_row(old_table,
+			is_reload ? number_at(positions, conf->names[n].name) - 1 : (long long)n,
+			new_table, n);
 }
