@@ -6,6 +6,9 @@
  *     bucket  index:2 hash:4 length:2 zone*
  *     zone    length:1 name flags:1 serial:4 content:4 steering:4 keys:4 n:1 tag:2*n
  *
+ * If n is at least 17, the 16th and 17th section hold `problems`. Release 0.2.0 ignores them, and
+ * carries them in region summaries.
+ *
  * Hashes of different versions are not comparable, so a reader skips a record of another version.
  */
 #include "cluster/records/config_record.h"
@@ -16,7 +19,8 @@
 #include "core/base/obj.h"
 
 enum { VERSION = 1, HEAD_BYTES = 11, SECTION_BYTES = 3, BUCKET_BYTES = 8, ZONE_BYTES = 19 };
-_Static_assert(HEAD_BYTES + SECTION_BYTES * CONFIG_MAX_SECTIONS + 1 <= SUMMARY_RECORD_MAX_BYTES,
+enum { PROBLEMS_SLOTS = 2, N_SLOTS = CONFIG_MAX_SECTIONS + PROBLEMS_SLOTS };
+_Static_assert(HEAD_BYTES + SECTION_BYTES * N_SLOTS + 1 <= SUMMARY_RECORD_MAX_BYTES,
 	       "an edge's record must reach region summaries");
 
 const struct config_section *config_sections(enum member_role role)
@@ -49,7 +53,7 @@ int config_section_index(enum member_role role, const char *name)
 
 /* ---- writing ---- */
 
-static void put_config_field(struct buf *out, size_t value, unsigned n_bytes)
+static void put_config_field(struct buf *out, uint64_t value, unsigned n_bytes)
 {
 	while (n_bytes-- > 0)
 		buf_add_byte(out, (uint8_t)(value >> 8 * n_bytes));
@@ -136,17 +140,15 @@ static void put_zone_buckets(struct buf *out, struct zone_summary *zones, size_t
 int config_record_pack(const struct config_record *head, struct zone_summary *zones, size_t n_zones,
 		       const bool *differs, struct buf *out)
 {
-	size_t n = 0;
-
-	while (config_sections(head->role)[n].name)
-		n++;
 	put_config_field(out, VERSION, 1);
 	put_config_field(out, head->role, 1);
 	put_config_field(out, head->group, 4);
 	put_config_field(out, head->public_hash, 4);
-	put_config_field(out, n, 1);
-	for (size_t i = 0; i < n; i++)
-		put_config_field(out, head->sections[i], SECTION_BYTES);
+	put_config_field(out, N_SLOTS, 1);
+	for (size_t i = 0; i < CONFIG_MAX_SECTIONS; i++)
+		put_config_field(out, config_sections(head->role)[i].name ? head->sections[i] : 0,
+				 SECTION_BYTES);
+	put_config_field(out, head->problems, PROBLEMS_SLOTS * SECTION_BYTES);
 	if (head->role == ROLE_GTM || head->flags)
 		buf_add_byte(out, head->flags);
 	if (head->role == ROLE_GTM)
@@ -172,6 +174,8 @@ bool config_record_read(const struct view_member *member, struct config_record *
 
 		if (i < CONFIG_MAX_SECTIONS)
 			ret_record->sections[i] = hash;
+		else if (i < N_SLOTS)
+			ret_record->problems = ret_record->problems << 8 * SECTION_BYTES | hash;
 	}
 	if (role == ROLE_GTM || in.rest.len)
 		ret_record->flags = cursor_u8(&in);

@@ -11,7 +11,7 @@
 #include "core/base/buf.h"
 
 /* A section's index in its role's table is on the wire, so the tables only grow. */
-enum { CONFIG_MAX_SECTIONS = 17 };
+enum { CONFIG_MAX_SECTIONS = 15 };
 struct config_section {
 	const char *name;
 	bool is_regional; /* compared only within a region */
@@ -48,7 +48,6 @@ enum config_record_flag {
 	CONFIG_TRUNCATED = 1, /* zones that differ from another GTM's did not fit */
 	CONFIG_RELOAD_FAILED = 2,
 	CONFIG_RESTART_NEEDED = 4,
-	CONFIG_INVALID_ENTRIES = 8, /* see conf_tolerate.h */
 };
 
 struct config_record {
@@ -56,6 +55,7 @@ struct config_record {
 	uint32_t group;                         /* a hash of `drift.group` */
 	uint32_t public_hash;                   /* of all sections, without their secrets */
 	uint32_t sections[CONFIG_MAX_SECTIONS]; /* 24 bits each; 0: not compared */
+	uint64_t problems; /* a 48-bit digest of its problems; 0: from a release before 0.3.0 */
 	uint8_t flags;
 	struct span buckets;
 };

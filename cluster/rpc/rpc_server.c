@@ -279,6 +279,11 @@ static struct tls_context *rpc_member_tls(void *arg)
 	return rpc->tls;
 }
 
+const struct operator_auth *rpc_operator_auth(const struct rpc *rpc)
+{
+	return &rpc->operator_auth;
+}
+
 int rpc_operator_init(struct rpc *rpc)
 {
 	const struct admin_cluster hooks = { rpc_can_verify, rpc_is_self, rpc_verify_operator,

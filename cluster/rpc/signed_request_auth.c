@@ -28,8 +28,27 @@ int operator_auth_init(struct operator_auth *auth, const char *member)
 	return 0;
 }
 
+static void note_operator_use(struct operator_auth *auth, const struct operator_cert *cert,
+			      int64_t wall_s)
+{
+	struct operator_use *use = &auth->uses[0];
+
+	for (size_t i = 1; i < OPERATOR_MAX_USES && strcmp(use->cert.name, cert->name) != 0; i++) {
+		if (auth->uses[i].used_s < use->used_s ||
+		    strcmp(auth->uses[i].cert.name, cert->name) == 0)
+			use = &auth->uses[i];
+	}
+	if (strcmp(use->cert.name, cert->name) != 0 || cert->not_after_s < use->cert.not_after_s)
+		use->renewed_s = 0;
+	else if (cert->not_after_s > use->cert.not_after_s)
+		use->renewed_s = wall_s;
+	use->cert = *cert;
+	use->used_s = wall_s;
+}
+
 /* Returns NULL, or why the request is not from a current operator. */
-static const char *authenticate_operator(const struct operator_trust *trust,
+static const char *authenticate_operator(struct operator_auth *auth,
+					 const struct operator_trust *trust,
 					 const struct admin_request *request,
 					 struct request_signature *signature,
 					 struct operator_cert *cert)
@@ -48,6 +67,9 @@ static const char *authenticate_operator(const struct operator_trust *trust,
 		       "MERIDIAN_OPERATOR_KEY, and the address";
 	if (!request_signature_verify(signature, &signed_part, cert->public_key))
 		return "the signature does not match the request, which was altered in transit";
+	if (!member_ids_contain(trust->evicted, &cert->id) &&
+	    llabs(signature->created_s - trust->wall_s) <= OPERATOR_MAX_SKEW_S)
+		note_operator_use(auth, cert, trust->wall_s);
 	if (outcome == CERTIFICATE_EXPIRED)
 		return "the operator key has expired; create a key with meridianctl cluster "
 		       "operator";
@@ -84,7 +106,7 @@ void operator_auth_check(struct operator_auth *auth, const struct operator_trust
 {
 	struct request_signature signature = { .created_s = 0 };
 	struct operator_cert cert = { .not_after_s = 0 };
-	const char *problem = authenticate_operator(trust, request, &signature, &cert);
+	const char *problem = authenticate_operator(auth, trust, request, &signature, &cert);
 	long long ahead_s = signature.created_s - trust->wall_s;
 	char skew[160];
 

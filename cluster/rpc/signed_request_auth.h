@@ -8,7 +8,7 @@
 #include "cluster/identity/operator_key.h"
 #include "core/admin/admin.h"
 
-enum { OPERATOR_MAX_SKEW_S = 60, OPERATOR_MAX_NONCES = 8192 };
+enum { OPERATOR_MAX_SKEW_S = 60, OPERATOR_MAX_NONCES = 8192, OPERATOR_MAX_USES = 32 };
 
 struct operator_auth {
 	const char *member; /* borrowed */
@@ -20,7 +20,16 @@ struct operator_auth {
 	} nonces[OPERATOR_MAX_NONCES]; /* a ring */
 	uint64_t n_accepted;
 	int64_t forgotten_s; /* the latest creation time of an overwritten nonce */
+	/* The last key that each of the most recent operators has used. */
+	struct operator_use {
+		struct operator_cert cert;
+		int64_t used_s;    /* 0: the slot is free */
+		int64_t renewed_s; /* when this key took the place of an older one; 0: unknown */
+	} uses[OPERATOR_MAX_USES];
 };
+
+struct rpc;
+const struct operator_auth *rpc_operator_auth(const struct rpc *rpc);
 
 struct operator_trust {
 	const uint8_t *ca_public; /* CRYPTO_KEY_BYTES */

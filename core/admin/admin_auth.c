@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "core/admin/admin_tls.h"
 #include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
@@ -74,6 +75,13 @@ int admin_tls_reload(struct admin *admin)
 	else
 		admin->tls_reload_at = mono_add_ms(loop_now(admin->loop), SKIPPED_CERTS_RETRY_MS);
 	return 0;
+}
+
+const struct tls_context *admin_tls_context(struct admin *admin, bool rereads)
+{
+	if (admin->tls && rereads)
+		(void)admin_tls_reload(admin); /* on failure the old context stays */
+	return admin->tls;
 }
 
 static bool has_admin_token(const struct admin *admin, struct evhttp_request *req)

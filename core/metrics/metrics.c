@@ -362,6 +362,12 @@ static void series_add(const struct metric_group *group, size_t which, uint64_t 
 	}
 }
 
+/* A gauge without blocks is absent, not 0. */
+static bool series_is_absent(const struct metric_group *group, size_t which)
+{
+	return group->defs[which].kind == METRIC_GAUGE && LIST_EMPTY(&group->blocks);
+}
+
 /* Removes from the front of `wanted` the labels that occur in `labels`. */
 static void consume_matching_labels(struct span labels, struct span *wanted)
 {
@@ -417,13 +423,22 @@ void metric_read_each(const char *name, const char *labels,
 		      void (*fn)(struct span label, uint64_t n, void *arg), void *arg)
 {
 	struct metric_group *group, *next;
+	const struct metric_group *unrelated = NULL; /* thousands of groups may share its table */
 
 	pthread_mutex_lock(&registry.lock);
 	TABLE_FOREACH (registry.groups, group, next) {
+		if (unrelated && unrelated->defs == group->defs &&
+		    unrelated->n_defs == group->n_defs)
+			continue;
 		const char *quote = strchr(group->labels, '"');
 
+		unrelated = group;
 		for (size_t i = 0; i < group->n_defs; i++) {
-			if (!series_matches(group, i, name, span_str(labels)))
+			if (strncmp(group->defs[i].name, name, strlen(name)) != 0)
+				continue;
+			unrelated = NULL;
+			if (series_is_absent(group, i) ||
+			    !series_matches(group, i, name, span_str(labels)))
 				continue;
 			uint64_t cells[HISTOGRAM_CELLS] = { 0 };
 			series_add(group, i, cells);
@@ -548,8 +563,8 @@ static void group_copy(const struct metric_group *group, struct metric_scrape *s
 	for (size_t i = 0; i < group->n_defs; i++) {
 		uint64_t cells[HISTOGRAM_CELLS] = { 0 };
 
-		if (group->defs[i].kind == METRIC_GAUGE && LIST_EMPTY(&group->blocks))
-			continue; /* a gauge without blocks is absent, not 0 */
+		if (series_is_absent(group, i))
+			continue;
 		series_add(group, i, cells);
 		metric_scrape_add(scrape, &group->defs[i], group->labels, cells,
 				  group->exemplars ? group->exemplars + group->cell_of[i] : NULL);

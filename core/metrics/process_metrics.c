@@ -43,8 +43,8 @@ static void emit_resident_memory(struct metric_scrape *scrape)
 		metric_emit(scrape, &defs[RESIDENT], NULL, (double)n_pages * getpagesize());
 }
 
-/* 0: unknown. Older kernels report no count, and listing a million would delay health checks. */
-static int64_t count_fds(void)
+/* Older kernels report no count, and listing a million would delay health checks. */
+int64_t process_metrics_count_fds(void)
 {
 	struct stat st;
 	int64_t n = -3; /* ".", ".." and the listing's own fd */
@@ -63,7 +63,7 @@ static int64_t count_fds(void)
 static void emit_process_metrics(struct metric_scrape *scrape, void *arg)
 {
 	const struct process_metrics *metrics = arg;
-	int64_t n_fds = count_fds();
+	int64_t n_fds = process_metrics_count_fds();
 	struct timespec cpu;
 	struct rlimit limit;
 

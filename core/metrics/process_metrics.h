@@ -15,3 +15,4 @@ struct process_metrics {
 
 void process_metrics_start(struct process_metrics *metrics, const char *program);
 void process_metrics_stop(struct process_metrics *metrics);
+int64_t process_metrics_count_fds(void); /* 0: unknown */

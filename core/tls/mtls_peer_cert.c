@@ -44,7 +44,9 @@ int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char
 	SSL_CTX_set_verify(ctx, mode, NULL);
 	if (conf->client_depth)
 		SSL_CTX_set_verify_depth(ctx, conf->client_depth);
-	return conf->client_crl_file ? err_pass(crl_load(ctx, conf->client_crl_file, reterr)) : 0;
+	r = conf->client_crl_file ? crl_load(ctx, conf->client_crl_file, reterr) : 0;
+	tls_dates_note_trust(ctx);
+	return err_pass(r);
 }
 
 /* ---- the peer's certificate ---- */

@@ -193,5 +193,6 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
 		return tls_key_error(reterr, certificate_file, key);
 	tls_diagnose_dates(leaf, certificate_file);
+	tls_dates_note_chain(ctx);
 	return 0;
 }

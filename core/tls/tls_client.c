@@ -107,6 +107,8 @@ int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_
 		if (SSL_CTX_load_verify_file(ctx, conf->ca_file) != 1)
 			return tls_error_from_ssl(reterr, conf->ca_file,
 						  "no certificates in PEM form");
+		if (!conf->insecure)
+			tls_dates_note_trust(ctx);
 	} else if (!conf->insecure && SSL_CTX_set_default_verify_paths(ctx) != 1) {
 		return tls_error_from_ssl(reterr, source, "not found");
 	}

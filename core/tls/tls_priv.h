@@ -9,6 +9,7 @@
 
 #include "core/base/obj.h"
 #include "core/tls/tls.h"
+#include "core/tls/tls_dates.h"
 #include "core/tls/tls_member.h"
 
 #define TLS_KIND OBJ_KIND('t', 'l', 's', 'c')
@@ -34,6 +35,7 @@ struct tls_context {
 	struct tls_tickets *tickets; /* a reference; NULL: OpenSSL's own keys */
 	struct tls_certificate certificates[TLS_MAX_CERTIFICATES];
 	size_t n_certificates;
+	struct tls_dates dates[N_TLS_DATED];
 	tls_member_verify_fn verify; /* NULL: X.509 verification */
 	uint8_t ca_key[CRYPTO_KEY_BYTES];
 	pthread_mutex_t lock;
@@ -46,6 +48,9 @@ int tls_context_new(const SSL_METHOD *method, struct span alpn, SSL_CTX **ret_ct
 struct tls_context *tls_context_of(const SSL_CTX *ctx);
 int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char *key_file,
 			 char *reterr);
+/* These record the dates of the chain that was just loaded, and of the CAs and CRLs. */
+void tls_dates_note_chain(SSL_CTX *ctx);
+void tls_dates_note_trust(SSL_CTX *ctx);
 /* Sets reterr to "FILE: why" and returns r. */
 int tls_error(char *reterr, const char *file, const char *why, int r);
 int tls_error_from_ssl(char *reterr, const char *file, const char *what); /* -EINVAL */

@@ -3,9 +3,9 @@
  * pool: `meridianctl pool` lists the origins of an edge's pools, and changes them at run time.
  */
 #include "core/base/error.h"
-#include "ctl/cmd/status_problems.h"
 #include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/text_table.h"
+#include "daemon/problems/proxy_problems.h"
 
 struct pool_args {
 	const char *weight, *max_connections, *zone;

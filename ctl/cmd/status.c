@@ -7,7 +7,6 @@
 #include "ctl/cmd/overview_tables.h"
 #include "ctl/cmd/status_problems.h"
 #include "ctl/lib/command.h"
-#include "daemon/dashboard/overview_json.h"
 
 enum { VERSION_TEXT_MAX = 32 };
 
@@ -273,7 +272,8 @@ static void print_unchecked(struct buf *out, const json_t *pools)
 
 static int print_status(struct buf *out, json_t *root, bool shows_all)
 {
-	problems_print(out, root, json_object_get(root, "overview"), shows_all);
+	status_problems_print_verdict(out, json_object_get(root, "problems"));
+	status_problems_print(out, json_object_get(root, "problems"), shows_all);
 	int r = print_main_table(out, root);
 	if (r == 0 && shows_all)
 		r = print_details(out, root);
@@ -294,19 +294,7 @@ static void remove_edge_lists(json_t *overview)
 	}
 }
 
-/* For the text output only. Only an edge, which has pools, reloads listener certificates. */
-static void add_reload_state(struct ctl *ctl, json_t *root)
-{
-	json_object_set_new(root, "metrics",
-			    command_try_get(ctl, (struct api_request){ .path = "/metrics",
-								       .wants_text = true }));
-	if (json_object_get(root, "pools"))
-		json_object_set_new(
-			root, "timeline",
-			command_try_get(ctl, (struct api_request){ .path = "/events" }));
-}
-
-/* The overview has the problems of only one GTM's dynamic updates. */
+/* The overview's warnings have the problems of only one GTM's dynamic updates. */
 static void add_other_gtms_problems(struct ctl *ctl, json_t *overview)
 {
 	const char *name;
@@ -327,39 +315,6 @@ static void add_other_gtms_problems(struct ctl *ctl, json_t *overview)
 	}
 }
 
-/* Replaces the overview's warning about a member with the entries in that member's status. */
-static void name_invalid_entries(json_t *warnings, const json_t *status)
-{
-	const json_t *entries = json_object_get(status, "invalid_entries");
-	const char *name = string_at(status, "node");
-	CLEANUP(json_drop) json_t *summary = json_sprintf(OVERVIEW_INVALID_ENTRIES, name, name);
-
-	for (size_t i = json_array_size(warnings); entries && i-- > 0;) {
-		if (json_equal(json_array_get(warnings, i), summary))
-			json_array_remove(warnings, i);
-	}
-	JSON_EACH (entry, entries)
-		json_array_append_new(warnings, json_sprintf("%s runs with an invalid entry: %s",
-							     name, json_string_value(entry) ?: ""));
-}
-
-static void add_invalid_entries(struct ctl *ctl, const json_t *root, json_t *overview)
-{
-	json_t *warnings = json_object_get(overview, "warnings");
-
-	name_invalid_entries(warnings, root);
-	JSON_EACH (member, json_object_get(overview, "invalid_config")) {
-		const struct api_request req = { .path = "/status",
-						 .at = json_string_value(member) };
-
-		if (!req.at || has_text(root, "node", req.at))
-			continue;
-		CLEANUP(json_drop) json_t *status = command_try_get(ctl, req);
-
-		name_invalid_entries(warnings, status);
-	}
-}
-
 /* If the overview is unavailable, the error is printed and the rest is still shown. */
 static int show_status(struct ctl *ctl, void *arg)
 {
@@ -369,12 +324,12 @@ static int show_status(struct ctl *ctl, void *arg)
 
 	if (status != COMMAND_OK)
 		return status;
-	if (!ctl->as_json)
-		add_reload_state(ctl, root);
 	status = command_send(ctl, &(struct api_request){ .path = "/overview" }, &overview);
 	remove_edge_lists(overview);
-	add_other_gtms_problems(ctl, overview);
-	add_invalid_entries(ctl, root, overview);
+	if (ctl->as_json || !json_object_get(overview, "problems"))
+		add_other_gtms_problems(ctl, overview);
+	json_object_set_new(root, "problems", status_problems_get(root, overview));
+	json_object_del(overview, "problems");
 	json_object_set(root, "overview", overview);
 	if (ctl->as_json)
 		command_print_json(ctl, root);
@@ -414,14 +369,15 @@ const struct command command_status = {
 	.forms = COMMAND_FORMS(
 		{ "[--all] [--watch] [--every DURATION] [--count N]",
 		  "Shows whether anything is wrong, one line for each problem, and a table of "
-		  "regions. The problems include the failed reloads of all members, and changed "
-		  "keys that need a restart. Certificates, ejected origins and drained origins are "
-		  "reported only for the edge that you query. "
+		  "regions. The list covers the whole cluster, from any member, and starts with the "
+		  "most severe problems. It includes failing requests, and the certificates, keys and "
+		  "tokens that have expired or soon will. "
 		  "A standalone edge lists its services in place of regions. "
 		  "Problems do not change the exit status." }),
 	.options = COMMAND_FORMS(
 		{ "--all",
-		  "Lists every problem, and adds the tables of members, services and steering. CONFIG "
+		  "Lists up to 100 problems of each kind instead of 10, "
+		  "and adds the tables of members, services and steering. CONFIG "
 		  "is a member's revision, or the hash of its configuration. HEALTHY "
 		  "WEIGHT is the share of the origins' weight that is up. OWN CLIENTS KEPT is the "
 		  "share of a region's own clients that DNS sends to it. SPILLOVER ACCEPTED is the "

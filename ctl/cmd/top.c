@@ -27,7 +27,8 @@ static int print_top(struct buf *out, const json_t *overview)
 	if (is_standalone(overview))
 		buf_add_str(out, "This member is standalone, and top shows traffic only in a "
 				 "cluster. Use its /metrics or its logs.\n");
-	problems_print_notices(out, overview);
+	CLEANUP(json_drop) json_t *problems = status_problems_get(NULL, overview);
+	status_problems_print(out, problems, false);
 	return err_pass(r);
 }
 

@@ -14,6 +14,7 @@
 #include "core/base/version.h"
 #include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/text_table.h"
+#include "daemon/problems/expiry.h"
 
 enum { LOOKUP_TIMEOUT_MS = 2000 };
 
@@ -209,6 +210,18 @@ static bool consume_short_help(int *argc, char **argv)
 	return false;
 }
 
+static void warn_of_key_expiry(struct ctl *ctl, const struct operator_cert *cert)
+{
+	int64_t left_s = cert->not_after_s - time(NULL);
+	char left[DURATION_TEXT_MAX];
+
+	if (left_s <= EXPIRY_WARNING_S)
+		command_warn(ctl,
+			     "warning: the operator key %s expires in %s; create another with "
+			     "meridianctl cluster operator",
+			     cert->name, duration_text(left_s, left));
+}
+
 /* An unusable key fails only the commands that need it, and not those that create a new one. */
 static int run_with_operator_key(struct ctl *ctl, int argc, char **argv)
 {
@@ -217,6 +230,7 @@ static int run_with_operator_key(struct ctl *ctl, int argc, char **argv)
 
 	if (ctl->api.operator_key && operator_key_load(ctl->api.operator_key, &key, cause) == 0) {
 		ctl->api.signer = &key;
+		warn_of_key_expiry(ctl, &key.cert);
 	} else if (ctl->api.operator_key) {
 		snprintf(error, sizeof(error), "cannot use the operator key %.440s", cause);
 		ctl->api.signer_error = error;

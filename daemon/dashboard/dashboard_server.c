@@ -3,21 +3,33 @@
  * dashboard_server: one round builds one overview for all readers. The pause between rounds grows
  * with the last round's CPU time, so readers cannot starve the control thread. An edge fetches the
  * overview from a GTM; without a response it shows its own view, with a warning.
+ *
+ * The overview has the list of problems. A member that builds the list first waits briefly for the
+ * other members' parts.
  */
 #include "daemon/dashboard/dashboard_server.h"
 
 #include "core/admin/admin_sse.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "core/base/json_fields.h"
 #include "core/log/event_timeline.h"
+#include "core/metrics/metrics.h"
 #include "daemon/dashboard/overview_json.h"
+#include "daemon/problems/cluster_problems.h"
+#include "daemon/problems/peer_problems.h"
 
 #define DASHBOARD_KIND OBJ_KIND('d', 'a', 's', 'h')
+#define NO_GTM_TEXT                                                                                \
+	"No GTM answers, so only the edges' reports are shown. Steering, overrides and drills "    \
+	"are unknown."
 
 enum {
 	PERIOD_MS = 400,
 	GTM_TIMEOUT_MS = 1500,
+	PEERS_TIMEOUT_MS = 700,
 	REST_PER_WORK = 20,
+	SCRAPE_REST_PER_WORK = 100,
 	MAX_WAITING = 256,
 	MAX_BYTES = 1 << 20,
 	N_EVENTS = 50, /* from each timeline */
@@ -30,9 +42,15 @@ struct dashboard {
 	size_t n_waiting;
 	struct admin_sse stream;
 	uint64_t streamed;       /* hash of the overview that all stream readers have */
-	struct rpc_call *call;   /* to a GTM; NULL: no round is in progress */
+	struct rpc_call *call;   /* to a GTM; NULL: none */
 	struct loop_timer timer; /* the next round, or this round's timeout */
 	mono_t next_round_at;
+	struct peer_problems *peers;
+	bool awaits_peers;
+	json_t *old_overview; /* meanwhile, from a GTM before 0.3.0; may be NULL */
+	struct metric_source gauges;
+	json_t *scraped; /* the problems at the last scrape */
+	mono_t next_scrape_at;
 };
 
 /* A change's author and query need permission to read the audit log. The query of a rollout's step
@@ -127,19 +145,78 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 		loop_timer_stop(&dashboard->timer);
 }
 
-static void round_end_locally(struct dashboard *dashboard)
+static void list_own_problems(const struct dashboard *dashboard, struct problem_list *list)
+{
+	problem_list_init(list);
+	list->is_standalone = !*dashboard->setup.view;
+	problem_list_about(list, dashboard->setup.name);
+	problem_poll_sources(list);
+}
+
+static void add_problems(struct dashboard *dashboard, json_t *overview, size_t n_warnings)
+{
+	const struct view *view = *dashboard->setup.view;
+	CLEANUP(problem_list_fini) struct problem_list list;
+
+	list_own_problems(dashboard, &list);
+	if (view) {
+		peer_problems_report(dashboard->peers, view, &list);
+		cluster_problems_add_view(&list, view);
+	}
+	problem_list_about(&list, NULL);
+	if (view && !json_object_get(overview, "steered_by"))
+		problem_add(&list, PROBLEM_WARNING, "incomplete", NO_GTM_TEXT);
+	else if (view && view->is_regional)
+		problem_add(&list, PROBLEM_INFO, "incomplete",
+			    "The problems of other regions' members are unknown: the GTM runs a "
+			    "release before 0.3.0");
+	cluster_problems_add_overview(&list, overview, n_warnings);
+	json_object_set_new(overview, "problems", problem_list_to_json(&list));
+}
+
+static json_t *local_overview(struct dashboard *dashboard)
 {
 	const struct dashboard_setup *setup = &dashboard->setup;
-	int64_t began_us = thread_cpu_ns() / NS_PER_US;
 	CLEANUP(json_drop) json_t *decided = setup->decide ? setup->decide(setup->arg) : NULL;
-	CLEANUP(json_drop) json_t *overview = overview_new(*setup->view, decided);
+	/* The other warnings are for older readers, and repeat what the view shows. */
+	size_t n_warnings = json_array_size(json_object_get(decided, "warnings"));
+	json_t *overview = overview_new(*setup->view, decided);
 
 	if (!setup->decide && !*setup->view)
 		json_object_set_new(overview, "standalone_edge", json_true());
 	if (!decided && *setup->view)
-		overview_warn(overview, "No GTM answers, so only the edges' reports are shown. "
-					"Steering, overrides and drills are unknown.");
+		overview_warn(overview, NO_GTM_TEXT);
+	add_problems(dashboard, overview, n_warnings);
+	overview_trim(overview);
+	return overview;
+}
+
+static void round_end_locally(void *arg)
+{
+	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+	int64_t began_us = thread_cpu_ns() / NS_PER_US;
+
+	if (!dashboard->awaits_peers)
+		return;
+	dashboard->awaits_peers = false;
+	CLEANUP(json_drop) json_t *overview = TAKE(dashboard->old_overview);
+	if (overview)
+		add_problems(dashboard, overview, SIZE_MAX);
+	else
+		overview = local_overview(dashboard);
 	round_end(dashboard, overview, began_us);
+}
+
+static void round_await_peers(struct dashboard *dashboard)
+{
+	const struct view *view = *dashboard->setup.view;
+
+	dashboard->awaits_peers = true;
+	if (view && peer_problems_fetch(dashboard->peers, view))
+		loop_timer_set(&dashboard->timer,
+			       mono_add_ms(loop_now(dashboard->setup.loop), PEERS_TIMEOUT_MS));
+	else
+		round_end_locally(dashboard);
 }
 
 static void on_gtm_overview(const struct rpc_response *answer, void *arg)
@@ -151,10 +228,18 @@ static void on_gtm_overview(const struct rpc_response *answer, void *arg)
 	json_t *overview = json_from(answer->body, MAX_BYTES, error, sizeof(error));
 
 	dashboard->call = NULL;
-	if (answer->status == 200 && json_object_get(overview, "steered_by"))
-		round_end(dashboard, overview, began_us);
-	else
-		round_end_locally(dashboard);
+	if (answer->status != 200 || !json_object_get(overview, "steered_by"))
+		json_decref(TAKE(overview));
+	if (!json_is_array(json_object_get(overview, "problems"))) {
+		dashboard->old_overview = TAKE(overview);
+		round_await_peers(dashboard);
+		return;
+	}
+	/* The GTM learns of this edge's problems seconds later, or not at all. */
+	CLEANUP(problem_list_fini) struct problem_list own;
+	list_own_problems(dashboard, &own);
+	problem_list_merge_into(&own, json_object_get(overview, "problems"));
+	round_end(dashboard, overview, began_us);
 }
 
 static void on_overview_timer(void *arg)
@@ -165,6 +250,10 @@ static void on_overview_timer(void *arg)
 	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
 	const struct dashboard_setup *setup = &dashboard->setup;
 
+	if (dashboard->awaits_peers) {
+		round_end_locally(dashboard);
+		return;
+	}
 	if (!dashboard->call && !setup->decide &&
 	    rpc_call_start(setup->calls, &request, on_gtm_overview, dashboard, &dashboard->call) ==
 		    0) {
@@ -173,12 +262,12 @@ static void on_overview_timer(void *arg)
 		return;
 	}
 	rpc_call_cancel(TAKE(dashboard->call));
-	round_end_locally(dashboard);
+	round_await_peers(dashboard);
 }
 
 static void round_schedule(struct dashboard *dashboard)
 {
-	if (!dashboard->call)
+	if (!dashboard->call && !dashboard->awaits_peers)
 		loop_timer_set(&dashboard->timer, dashboard->next_round_at);
 }
 
@@ -203,6 +292,52 @@ static void serve_stream(struct admin_request *request, void *arg)
 	admin_sse_join(&dashboard->stream, request);
 	dashboard->streamed = 0;
 	round_schedule(dashboard);
+}
+
+/* clang-format off */
+static const struct metric_def problems_def = { "meridian_problems", METRIC_GAUGE, "Reports the number of problems that meridianctl status lists, by severity. A GTM counts those of the whole cluster, and an edge counts its own." };
+static const struct metric_def kinds_def = { "meridian_problems_by_kind", METRIC_GAUGE, "Reports the same number by kind and severity. A kind without problems has no series." };
+/* clang-format on */
+
+/* An edge does not ask a GTM, which thousands of scraped edges would overload. */
+static json_t *problems_to_scrape(struct dashboard *dashboard)
+{
+	if (!dashboard->setup.decide) {
+		CLEANUP(problem_list_fini) struct problem_list own;
+
+		list_own_problems(dashboard, &own);
+		return problem_list_to_json(&own);
+	}
+	if (*dashboard->setup.view)
+		peer_problems_fetch(dashboard->peers, *dashboard->setup.view);
+	CLEANUP(json_drop) json_t *overview = local_overview(dashboard);
+	return json_incref(json_object_get(overview, "problems"));
+}
+
+static void write_problem_gauges(struct metric_scrape *scrape, void *arg)
+{
+	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+
+	if (!mono_before(mono_read(), dashboard->next_scrape_at)) {
+		int64_t began_ns = thread_cpu_ns();
+
+		json_decref(dashboard->scraped);
+		dashboard->scraped = problems_to_scrape(dashboard);
+		dashboard->next_scrape_at =
+			mono_add_us(mono_read(), SCRAPE_REST_PER_WORK *
+							 (thread_cpu_ns() - began_ns) / NS_PER_US);
+	}
+	for (size_t i = 0; dashboard->scraped && i < N_PROBLEM_SEVERITIES; i++)
+		metric_emit(scrape, &problems_def,
+			    METRIC_LABELS("severity", problem_severity_names[i]), 0);
+	JSON_EACH (problem, dashboard->scraped) { /* the scrape sums equal series */
+		const char *severity = string_at(problem, "severity");
+
+		metric_emit(scrape, &problems_def, METRIC_LABELS("severity", severity), 1);
+		metric_emit(scrape, &kinds_def,
+			    METRIC_LABELS("kind", string_at(problem, "kind"), "severity", severity),
+			    1);
+	}
 }
 
 extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
@@ -269,9 +404,15 @@ int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_da
 	admin_sse_init(&dashboard->stream, setup->loop);
 	loop_timer_init(&dashboard->timer, setup->loop, on_overview_timer, dashboard);
 	int r = add_dashboard_routes(dashboard, setup->admin);
-	if (r == 0)
-		*ret_dashboard = TAKE(dashboard);
-	return err_pass(r);
+	if (r < 0)
+		return err_pass(r);
+	dashboard->peers = peer_problems_new(setup->calls, round_end_locally, dashboard);
+	if (!dashboard->peers)
+		return err_new(-ENOMEM);
+	dashboard->gauges = (struct metric_source){ .fn = write_problem_gauges, .arg = dashboard };
+	metric_source_add(&dashboard->gauges);
+	*ret_dashboard = TAKE(dashboard);
+	return 0;
 }
 
 /* admin_close() answers the waiting requests. */
@@ -280,6 +421,10 @@ void dashboard_free(struct dashboard *dashboard)
 	if (!dashboard)
 		return;
 	rpc_call_cancel(dashboard->call);
+	peer_problems_free(dashboard->peers);
+	metric_source_remove(&dashboard->gauges);
+	json_decref(dashboard->old_overview);
+	json_decref(dashboard->scraped);
 	loop_timer_stop(&dashboard->timer);
 	admin_sse_disconnect(&dashboard->stream);
 	OBJ_FREE(dashboard);

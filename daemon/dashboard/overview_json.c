@@ -5,8 +5,9 @@
  */
 #include "daemon/dashboard/overview_json.h"
 
-#include <stdio.h>
+#include <stdarg.h>
 
+#include "cluster/records/config_record.h"
 #include "cluster/records/drift_findings.h"
 #include "core/base/arena.h"
 #include "core/base/hash_table.h"
@@ -122,27 +123,6 @@ static struct site_sum *site_sum_get(struct region_sum *sum, const char *service
 	return TABLE_ADD(sum->sites, span_str(service), site) ? site : NULL;
 }
 
-static void region_add(struct region_sum *sum, const struct view_member *edge)
-{
-	edges_add(&sum->edges, edge);
-	if (edge->has_location)
-		sum->located = edge;
-	for (size_t i = 0; i < edge->n_services && edge->state != MEMBER_LEFT; i++) {
-		const struct view_service *service = &edge->services[i];
-		struct site_sum *site = site_sum_get(sum, service->name);
-
-		if (!site || !member_is_live(edge->state))
-			continue;
-		site->n_live++;
-		site->load_rps += view_service_load(edge, service);
-		if (edge->draining)
-			continue;
-		site->n_serving++;
-		site->n_working += service->health != HEALTH_DOWN;
-		site->n_healthy += service->health == HEALTH_UP;
-	}
-}
-
 static json_t *site_condition(const struct site_sum *site)
 {
 	if (site->n_live == 0)
@@ -165,7 +145,7 @@ static void add_region_overview(json_t *overview, const char *name, const struct
 		json_object_set_new(region, "location",
 				    json_pack("{s:f, s:f}", "latitude", sum->located->latitude,
 					      "longitude", sum->located->longitude));
-	json_object_set_new(object_at(overview, "regions"), name, region);
+	json_object_update_new(object_at(object_at(overview, "regions"), name), region);
 	for (const struct site_sum *each = sum->sites; each; each = each->hh.next) {
 		json_t *service = object_at(object_at(overview, "services"), each->service);
 		json_t *site = site_condition(each);
@@ -194,9 +174,29 @@ struct edge_row {
 	enum edge_state state;
 };
 
-static enum edge_state edge_state_of(const struct view_member *edge)
+static enum edge_state edge_services_state(const struct view_member *edge)
 {
 	size_t n_up = 0, n_down = 0;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		n_up += edge->services[i].health == HEALTH_UP;
+		n_down += edge->services[i].health == HEALTH_DOWN;
+	}
+	if (n_up == edge->n_services)
+		return EDGE_UP;
+	return n_down == edge->n_services ? EDGE_DOWN : EDGE_DEGRADED;
+}
+
+/* The last result for each of a few values of `services_hash`. Most edges report the same. */
+enum { N_STATE_MEMOS = 251 };
+struct state_memo {
+	uint64_t hash;
+	enum edge_state state;
+};
+
+static enum edge_state edge_state_of(const struct view_member *edge, struct state_memo *memos)
+{
+	struct state_memo *memo = &memos[edge->services_hash % N_STATE_MEMOS];
 
 	if (!member_is_live(edge->state))
 		return edge->state == MEMBER_LEFT ? EDGE_LEFT : EDGE_DEAD;
@@ -206,13 +206,9 @@ static enum edge_state edge_state_of(const struct view_member *edge)
 		return EDGE_SUSPECT;
 	if (edge->draining)
 		return EDGE_DRAINING;
-	for (size_t i = 0; i < edge->n_services; i++) {
-		n_up += edge->services[i].health == HEALTH_UP;
-		n_down += edge->services[i].health == HEALTH_DOWN;
-	}
-	if (n_up == edge->n_services)
-		return EDGE_UP;
-	return n_down == edge->n_services ? EDGE_DOWN : EDGE_DEGRADED;
+	if (!edge->services_hash || memo->hash != edge->services_hash)
+		*memo = (struct state_memo){ edge->services_hash, edge_services_state(edge) };
+	return memo->state;
 }
 
 static int compare_edge_rows(const void *a, const void *b)
@@ -267,12 +263,67 @@ static void list_edges(json_t *region, const struct edge_row *rows, size_t n_row
 	json_object_set_new(region, "edges_left_out", json_integer((json_int_t)(n_rows - n)));
 }
 
+static int compare_edge_services(const void *a, const void *b)
+{
+	const struct view_member *x = ((const struct edge_row *)a)->member,
+				 *y = ((const struct edge_row *)b)->member;
+
+	if (x->services_hash != y->services_hash)
+		return x->services_hash < y->services_hash ? -1 : 1;
+	if (x->services != y->services)
+		return (uintptr_t)x->services < (uintptr_t)y->services ? -1 : 1;
+	return (int)x->n_services - (int)y->n_services;
+}
+
+/* The edges share one array of services, so each site is looked up once for them all. */
+static void sites_add(struct region_sum *sum, const struct edge_row *rows, size_t n_rows)
+{
+	const struct view_member *first = rows->member;
+	struct edges_sum edges = { 0 };
+
+	for (size_t k = 0; k < n_rows; k++)
+		edges_add(&edges, rows[k].member);
+	json_int_t n_serving = edges.n_live - edges.n_draining;
+	for (size_t i = 0; edges.n && i < first->n_services; i++) {
+		const struct view_service *service = &first->services[i];
+		struct site_sum *site = site_sum_get(sum, service->name);
+
+		if (!site)
+			continue;
+		site->n_live += edges.n_live;
+		site->n_serving += n_serving;
+		site->n_working += service->health != HEALTH_DOWN ? n_serving : 0;
+		site->n_healthy += service->health == HEALTH_UP ? n_serving : 0;
+		for (size_t k = 0; service->load_rps && k < n_rows; k++) {
+			if (member_is_live(rows[k].member->state))
+				site->load_rps += view_service_load(rows[k].member, service);
+		}
+	}
+}
+
+/* Reorders the rows. */
+static void region_add(struct region_sum *sum, struct edge_row *rows, size_t n_rows)
+{
+	for (size_t i = 0; i < n_rows; i++) {
+		edges_add(&sum->edges, rows[i].member);
+		if (rows[i].member->has_location)
+			sum->located = rows[i].member;
+	}
+	qsort(rows, n_rows, sizeof(*rows), compare_edge_services);
+	for (size_t first = 0, end = 0; first < n_rows; first = end) {
+		while (end < n_rows && compare_edge_services(&rows[first], &rows[end]) == 0)
+			end++;
+		sites_add(sum, rows + first, end - first);
+	}
+}
+
 /* Returns false without memory. */
 static bool add_member_overview(json_t *overview, const struct view_member *members,
 				size_t n_members)
 {
 	CLEANUP(free_drop) struct edge_row *rows = calloc(n_members + 1, sizeof(*rows));
 	CLEANUP(arena_fini) struct arena arena;
+	struct state_memo memos[N_STATE_MEMOS] = { 0 };
 	struct edges_sum total = { 0 };
 	size_t n = 0;
 
@@ -281,7 +332,8 @@ static bool add_member_overview(json_t *overview, const struct view_member *memb
 		return false;
 	for (size_t i = 0; i < n_members; i++) {
 		if (members[i].roles & ROLE_EDGE)
-			rows[n++] = (struct edge_row){ &members[i], edge_state_of(&members[i]) };
+			rows[n++] =
+				(struct edge_row){ &members[i], edge_state_of(&members[i], memos) };
 		if (members[i].roles & ROLE_GTM)
 			json_object_set_new(object_at(overview, "gtms"), members[i].name,
 					    json_string(member_state_name(members[i].state)));
@@ -293,13 +345,12 @@ static bool add_member_overview(json_t *overview, const struct view_member *memb
 		struct region_sum sum = { .arena = &arena };
 
 		length = region_length(rows + first, n - first);
-		for (size_t i = first; i < first + length; i++) {
+		for (size_t i = first; i < first + length; i++)
 			edges_add(&total, rows[i].member);
-			region_add(&sum, rows[i].member);
-		}
+		list_edges(object_at(object_at(overview, "regions"), region), rows + first, length,
+			   max);
+		region_add(&sum, rows + first, length);
 		add_region_overview(overview, region, &sum);
-		list_edges(json_object_get(object_at(overview, "regions"), region), rows + first,
-			   length, max);
 		TABLE_CLEAR(sum.sites);
 	}
 	return json_object_set_new(overview, "total", edges_json(&total)) == 0;
@@ -365,14 +416,20 @@ static void overview_finish(json_t *overview)
 {
 	json_t *regions = object_at(overview, "regions"),
 	       *services = object_at(overview, "services"), *region;
-	size_t n_regions = json_object_size(regions), n = json_object_size(services),
-	       max = OVERVIEW_MAX_SITES / MAX(n_regions, 1);
 	const char *name;
 
 	json_object_foreach (regions, name, region) {
 		json_object_update_missing_new(region, edges_json(&(struct edges_sum){ 0 }));
 		json_object_update_new(region, region_condition(services, name, region));
 	}
+}
+
+void overview_trim(json_t *overview)
+{
+	json_t *services = json_object_get(overview, "services");
+	size_t n_regions = json_object_size(json_object_get(overview, "regions")),
+	       n = json_object_size(services), max = OVERVIEW_MAX_SITES / MAX(n_regions, 1);
+
 	omit_services(services, max, false);
 	omit_services(services, max, true);
 	json_object_set_new(overview, "services_left_out",
@@ -383,66 +440,21 @@ static void warn_of_stale(json_t *overview, const struct view *view)
 {
 	const char *name = NULL;
 	size_t n = 0;
-	char text[256];
 
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (member_is_stale(&view->members[i]) && n++ == 0)
 			name = view->members[i].name;
 	}
-	if (!name)
-		return;
-	snprintf(text, sizeof(text),
-		 "The control thread of %s has stalled, so its health reports are stale. Stale "
-		 "members: %zu.",
-		 name, n);
-	overview_warn(overview, text);
-}
-
-const char *overview_reload_warning(enum config_record_flag flag, const char *member,
-				    bool is_in_cluster, char text[RELOAD_WARNING_BYTES])
-{
-	MUST(flag == CONFIG_RELOAD_FAILED || flag == CONFIG_RESTART_NEEDED);
-	snprintf(text, RELOAD_WARNING_BYTES,
-		 flag == CONFIG_RELOAD_FAILED
-			 ? "The last reload of %.63s failed, so it uses its previous "
-			   "configuration: see meridianctl events%s%.63s"
-			 : "%.63s needs a restart or a binary upgrade to apply a changed key: see "
-			   "meridianctl events%s%.63s",
-		 member, is_in_cluster ? " --at " : "", is_in_cluster ? member : "");
-	return text;
+	if (name)
+		overview_warn(overview,
+			      "The control thread of %s has stalled, so its health reports are "
+			      "stale. Stale members: %zu.",
+			      name, n);
 }
 
 static void warn_of_reloads(json_t *overview, const struct view *view)
 {
 	enum { MAX_NAMED = 5 };
-	char text[RELOAD_WARNING_BYTES];
-	size_t n = 0;
-
-	for (size_t i = 0; i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-		struct config_record record;
-
-		if (!member_is_known_live(member) || !config_record_read(member, &record))
-			continue;
-		enum config_record_flag worst = record.flags & CONFIG_RELOAD_FAILED
-							? CONFIG_RELOAD_FAILED
-							: CONFIG_RESTART_NEEDED;
-		if ((record.flags & worst) && ++n <= MAX_NAMED)
-			overview_warn(overview,
-				      overview_reload_warning(worst, member->name, true, text));
-	}
-	if (n <= MAX_NAMED)
-		return;
-	snprintf(text, sizeof(text),
-		 "In total, %zu members have a failed reload or need a restart.", n);
-	overview_warn(overview, text);
-}
-
-static void warn_of_invalid_entries(json_t *overview, const struct view *view)
-{
-	enum { MAX_NAMED = 5 };
-	CLEANUP(json_drop) json_t *names = json_array();
-	char text[RELOAD_WARNING_BYTES];
 	size_t n = 0;
 
 	for (size_t i = 0; i < view->n_members; i++) {
@@ -450,19 +462,20 @@ static void warn_of_invalid_entries(json_t *overview, const struct view *view)
 		struct config_record record;
 
 		if (!member_is_known_live(member) || !config_record_read(member, &record) ||
-		    !(record.flags & CONFIG_INVALID_ENTRIES) || ++n > MAX_NAMED)
+		    !(record.flags & (CONFIG_RELOAD_FAILED | CONFIG_RESTART_NEEDED)) ||
+		    ++n > MAX_NAMED)
 			continue;
-		json_array_append_new(names, json_string(member->name));
-		snprintf(text, sizeof(text), OVERVIEW_INVALID_ENTRIES, member->name, member->name);
-		overview_warn(overview, text);
+		overview_warn(overview,
+			      record.flags & CONFIG_RELOAD_FAILED
+				      ? "The last reload of %s failed, so it uses its previous "
+					"configuration: see meridianctl events --at %s"
+				      : "%s needs a restart or a binary upgrade to apply a changed "
+					"key: see meridianctl events --at %s",
+			      member->name, member->name);
 	}
-	if (n)
-		json_object_set(overview, "invalid_config", names);
-	if (n <= MAX_NAMED)
-		return;
-	snprintf(text, sizeof(text),
-		 "In total, %zu members run with invalid configuration entries.", n);
-	overview_warn(overview, text);
+	if (n > MAX_NAMED)
+		overview_warn(overview,
+			      "In total, %zu members have a failed reload or need a restart.", n);
 }
 
 /* Returns false without memory. */
@@ -502,12 +515,15 @@ json_t *overview_new(const struct view *view, json_t *decided)
 	if (view) {
 		warn_of_stale(overview, view);
 		warn_of_reloads(overview, view);
-		warn_of_invalid_entries(overview, view);
 	}
 	return TAKE(overview);
 }
 
-void overview_warn(json_t *overview, const char *text)
+void overview_warn(json_t *overview, const char *fmt, ...)
 {
-	json_array_append_new(json_object_get(overview, "warnings"), json_string(text));
+	va_list args;
+
+	va_start(args, fmt);
+	json_array_append_new(json_object_get(overview, "warnings"), json_vsprintf(fmt, args));
+	va_end(args);
 }

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "cluster/model/view.h"
-#include "cluster/records/config_record.h"
 #include "core/base/json.h"
 
 /* The state of a region, or of a site (one service in one region). */
@@ -25,16 +24,10 @@ enum { OVERVIEW_MAX_SITES = 1024 };
 /* Limits on the edges listed by name, per region and in total. The least healthy come first. */
 enum { OVERVIEW_MAX_REGION_EDGES = 12, OVERVIEW_MAX_EDGES = 256 };
 
-/* `decided` is a GTM's part, which overrides the edges' reports and may be modified. Either
- * argument may be NULL. The caller owns the result, which is NULL without memory. */
+/* `decided` is a GTM's part, which overrides the edges' reports and may be modified. Its warnings
+ * come first. Either argument may be NULL. The caller owns the result, which is NULL without
+ * memory. */
 json_t *overview_new(const struct view *view, json_t *decided);
-void overview_warn(json_t *overview, const char *text);
-
-/* The warning for each member in the overview's `invalid_config`. It takes the name twice. */
-#define OVERVIEW_INVALID_ENTRIES                                                                   \
-	"%.63s runs with invalid configuration entries: see meridianctl status --at %.63s"
-
-/* The warning for CONFIG_RELOAD_FAILED or CONFIG_RESTART_NEEDED. Returns `text`. */
-enum { RELOAD_WARNING_BYTES = 256 };
-const char *overview_reload_warning(enum config_record_flag flag, const char *member,
-				    bool is_in_cluster, char text[RELOAD_WARNING_BYTES]);
+void overview_trim(json_t *overview); /* applies OVERVIEW_MAX_SITES */
+/* A warning in a GTM's part also becomes a problem of the kind "steering". */
+__attribute__((format(printf, 2, 3))) void overview_warn(json_t *overview, const char *fmt, ...);

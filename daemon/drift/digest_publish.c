@@ -9,14 +9,13 @@
 
 #include "cluster/records/drift_findings.h"
 #include "core/base/error.h"
-#include "core/conf/conf_tolerate.h"
 #include "core/event/thread_pool.h"
 #include "core/metrics/metrics.h"
-#include "core/tls/skipped_certs.h"
 #include "daemon/drift/config_digest.h"
 #include "daemon/drift/drift_conf.h"
 #include "daemon/feature/feature.h"
 #include "daemon/feature/feature_hooks.h"
+#include "daemon/problems/own_problems.h"
 
 #define DRIFT_KIND OBJ_KIND('d', 'r', 'f', 't')
 
@@ -38,8 +37,9 @@ struct drift {
 	struct zone_summary *zones; /* in `names` */
 	size_t n_zones;
 	bool differs[ZONE_BUCKETS];
+	uint64_t problems;
 	uint8_t flags;  /* enum config_record_flag */
-	bool must_pack; /* the zones, `differs` or `flags` have changed */
+	bool must_pack; /* the zones, `differs`, `problems` or `flags` have changed */
 	struct config_record head;
 	struct buf record;
 	bool is_published;
@@ -159,6 +159,7 @@ static void run_drift_job(struct job *job)
 	    memcmp(head.sections, drift->head.sections, sizeof(head.sections)) == 0)
 		return;
 	head.flags = drift->flags;
+	head.problems = drift->problems;
 	drift->head = head;
 	drift->is_published = false;
 	buf_reset(&drift->record);
@@ -206,9 +207,8 @@ static void on_drift_timer(void *arg)
 			     !conf_is_managed(reload_running_conf(env->reload));
 	uint8_t flags = (reload_has_failed(env->reload) ? CONFIG_RELOAD_FAILED : 0) |
 			(needs_restart ? CONFIG_RESTART_NEEDED : 0);
-	if (skipped_certs_count() || conf_tolerate_count(reload_running_conf(env->reload)))
-		flags |= CONFIG_INVALID_ENTRIES;
-	drift->must_pack |= flags != drift->flags;
+	drift->must_pack |= flags != drift->flags || own_problems_digest() != drift->problems;
+	drift->problems = own_problems_digest();
 	drift->flags = flags;
 	if (!drift->must_pack && !drift->digest.files && drift->is_published)
 		return;

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 struct conf_section;
+struct problem_list;  /* daemon/problems/problem.h */
 struct zone_summary;  /* cluster/records/config_record.h */
 struct health_sample; /* cluster/rollout/stage_health_verdict.h */
 
@@ -21,6 +22,8 @@ struct feature_hooks {
 	/* A provisional configuration is not the last good revision, so it
 	 * must leave no state behind that would prevent a return to that revision. */
 	void (*set_provisional)(void *arg, bool is_provisional);
+	/* Optional. As a problem source; it also runs while the member is starting. */
+	void (*report_problems)(struct problem_list *list, void *arg);
 	const struct conf_section *root_section; /* of the configuration file */
 	/* Only a GTM has these. The version changes with every change of a zone between reloads. */
 	uint64_t (*zones_version)(void *arg);

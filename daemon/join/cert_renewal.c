@@ -22,6 +22,7 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "core/log/log_message.h"
+#include "daemon/problems/expiry.h"
 
 #define RENEWER_PATH "/identity/renewer"
 #define RENEWAL_PATH "/identity/renewal"
@@ -31,6 +32,8 @@ enum {
 	CLOCK_CHECK_S = 60, /* the wall clock may step during a wait */
 	FIRST_RETRY_MS = 250,
 	MAX_RETRY_MS = 10 * 60 * 1000,
+	OVERDUE_S = 30 * 60,
+	ISSUER_CHECK_MS = 60 * 1000,
 	QUIET_FAILURES = 3, /* usual after a start, or if only some GTMs have the issuer key */
 };
 
@@ -44,6 +47,9 @@ struct cert_renewal {
 	char asked[VIEW_NAME_MAX]; /* the target of the last call */
 	uint64_t turn;             /* selects the GTM; it advances after a failure */
 	unsigned n_failures;
+	struct problem_source problems;
+	int64_t issuer_until_s; /* of this GTM's issuer key; 0: it has none */
+	mono_t issuer_check_at;
 };
 
 static const char renewal_domain[] = "meridian renewal 1";
@@ -316,6 +322,55 @@ static int renewal_routes_add(struct cert_renewal *renewal)
 	return err_pass(r);
 }
 
+/* ---- problems ---- */
+
+static void report_issuer_expiry(struct cert_renewal *renewal, struct problem_list *list)
+{
+	const struct feature_env *env = renewal->env;
+
+	if (!mono_before(loop_now(env->loop), renewal->issuer_check_at)) {
+		CLEANUP(issuer_key_wipe) struct issuer_key issuer;
+		char error[IDENTITY_ERROR_MAX];
+		int r = issuer_key_load(env->cluster_conf->identity, &issuer, error);
+
+		renewal->issuer_until_s = r == 0 ? issuer.not_after_s : 0;
+		renewal->issuer_check_at = mono_add_ms(loop_now(env->loop), ISSUER_CHECK_MS);
+	}
+	const struct expiry expiry = { "member_certificate",
+				       "replace it with meridianctl cluster issuer --replace",
+				       .until_s = renewal->issuer_until_s,
+				       .now_s = loop_wall_s(env->loop) };
+	if (expiry.until_s)
+		expiry_report(list, &expiry, "The certificate of the cluster's issuer key");
+}
+
+/* The texts have no date, which differs on each member. */
+static void report_member_cert_expiry(struct problem_list *list, void *arg)
+{
+	struct cert_renewal *renewal = OBJ_CAST(struct cert_renewal, arg, RENEWAL_KIND);
+	const struct certificate *certificate = &renewal->certificate;
+	const struct expiry expiry = { .from_s = certificate->has_issuer
+							 ? certificate->not_after_s -
+								   certificate->lifetime_s
+							 : 0,
+				       .until_s = certificate->not_after_s,
+				       .now_s = loop_wall_s(renewal->env->loop) };
+	enum problem_severity severity = expiry_severity(&expiry);
+	bool is_overdue = certificate->has_issuer &&
+			  expiry.now_s > certificate_renewal_s(certificate) + OVERDUE_S;
+	const char *state = severity == PROBLEM_INFO ? "is overdue for renewal" : "expires soon";
+
+	if (severity != PROBLEM_INFO || is_overdue)
+		problem_add(list, severity == PROBLEM_CRITICAL ? severity : PROBLEM_WARNING,
+			    "member_certificate", "The cluster certificate of {member} %s: %s",
+			    expiry.until_s < expiry.now_s ? "has expired" : state,
+			    certificate->has_issuer
+				    ? "see cluster.renewal_failed in its log"
+				    : "run meridianctl cluster admit again, and restart it");
+	if (renewal->env->role == ROLE_GTM)
+		report_issuer_expiry(renewal, list);
+}
+
 /* ---- the feature ---- */
 
 static int cert_renewal_open(const struct feature_env *env, void **ret_state)
@@ -345,6 +400,9 @@ static int cert_renewal_joined(void *state)
 				      &renewal->certificate);
 	if (r < 0)
 		return err_pass(r);
+	renewal->problems =
+		(struct problem_source){ .fn = report_member_cert_expiry, .arg = renewal };
+	problem_source_add(&renewal->problems);
 	renewal->turn = renewal->certificate.id.bytes[0]; /* spreads the members over the GTMs */
 	if (renewal->certificate.has_issuer)
 		set_renewal_timer(renewal, FIRST_RETRY_MS);
@@ -357,6 +415,7 @@ static void cert_renewal_close(void *state)
 
 	rpc_call_cancel(renewal->call);
 	loop_timer_stop(&renewal->timer);
+	problem_source_remove(&renewal->problems);
 	verify_key_free(renewal->ca);
 	OBJ_FREE(renewal);
 }

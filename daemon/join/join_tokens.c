@@ -13,9 +13,11 @@
 #include "cluster/identity/join_token_format.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "core/base/json_fields.h"
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 #include "daemon/feature/feature.h"
+#include "daemon/problems/expiry.h"
 #include "daemon/rollout/bundle_store.h"
 
 #define TOKENS_FILE "tokens.json"
@@ -28,6 +30,8 @@ enum {
 	MAX_REGIONS_BYTES = 1024,
 	/* An expired token stays listed for this long, so that its user learns why it fails. */
 	EXPIRED_KEPT_S = 3600,
+	/* A token that lives longer is taken to be in use, for example by an autoscaler. */
+	SHORT_TTL_S = 86400,
 	ENROL_CHUNK_BYTES = 1 << 20,
 	MAX_SEEDS = 8,
 };
@@ -44,6 +48,7 @@ struct token_table {
 	const struct feature_env *env;
 	json_t *tokens;
 	uint64_t records_hash; /* of the other GTMs' records, when they were last merged */
+	struct problem_source problems;
 };
 
 /* The strings point into `entry`. False: it is NULL or malformed. */
@@ -73,6 +78,40 @@ static bool token_fits(const struct token_table *table, const json_t *entry)
 	       GOSSIP_RECORD_MAX_BYTES;
 }
 
+/* Marks a long-lived token with the lifetime that it had when a GTM first saw it. The margin is for
+ * clock skew between GTMs. */
+static void token_note_ttl(const struct token_table *table, json_t *entry)
+{
+	json_int_t left_s = number_at(entry, "expires_s") - loop_wall_s(table->env->loop);
+
+	if (left_s > SHORT_TTL_S + CERTIFICATE_CLOCK_SLACK_S && !json_object_get(entry, "ttl_s"))
+		json_object_set_new(entry, "ttl_s", json_integer(left_s));
+}
+
+static void report_token_expiry(struct problem_list *list, void *arg)
+{
+	const struct token_table *table = arg;
+	struct token_scope scope;
+	const char *hash;
+	json_t *entry;
+
+	json_object_foreach (table->tokens, hash, entry) {
+		int64_t ttl_s = number_at(entry, "ttl_s");
+
+		if (ttl_s <= 0 || !token_is_kept(table, entry, &scope) || scope.is_revoked)
+			continue;
+		const struct expiry expiry = {
+			"join_token",
+			"replace it where it is used, and run meridianctl token revoke",
+			scope.expires_s - ttl_s,
+			scope.expires_s,
+			loop_wall_s(table->env->loop),
+			.spares_clients = true
+		};
+		expiry_report(list, &expiry, "Join token %.*s", JOIN_ID_DIGITS, hash);
+	}
+}
+
 /* Returns whether the table has changed. */
 static bool merge_tokens(struct token_table *table, struct span text)
 {
@@ -90,6 +129,7 @@ static bool merge_tokens(struct token_table *table, struct span text)
 
 		if (strlen(hash) != JOIN_HASH_TEXT - 1 || !token_is_kept(table, entry, &scope))
 			continue;
+		token_note_ttl(table, entry);
 		if (!known && token_fits(table, entry))
 			has_changed |= json_object_set(table->tokens, hash, entry) == 0;
 		else if (known && scope.is_revoked &&
@@ -203,6 +243,7 @@ static void create_token(struct token_table *table, struct admin_request *reques
 				  "regions", admin_query(request, "regions"), "expires_s",
 				  (json_int_t)ttl_s + loop_wall_s(table->env->loop),
 				  "forget_after_s", (json_int_t)forget_s, "revoked", false);
+	token_note_ttl(table, entry);
 	admin_reply_json(request, json_object_set_new(table->tokens, hash, entry) == 0
 					  ? token_json(table, hash, entry)
 					  : NULL);
@@ -517,6 +558,8 @@ static int tokens_open(const struct feature_env *env, void **ret_state)
 	if (!table || !(table->tokens = json_object()))
 		return err_new(-ENOMEM);
 	table->env = env;
+	table->problems = (struct problem_source){ .fn = report_token_expiry, .arg = table };
+	problem_source_add(&table->problems);
 	int r = admin_route_add(env->admin, "/tokens", ADMIN_GET | ADMIN_POST | ADMIN_DELETE,
 				serve_tokens, table, "lists, creates or revokes join tokens");
 	if (r < 0)
@@ -529,6 +572,7 @@ static void tokens_close(void *arg)
 {
 	struct token_table *table = arg;
 
+	problem_source_remove(&table->problems);
 	json_decref(table->tokens);
 	free(table);
 }

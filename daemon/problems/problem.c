@@ -4,24 +4,11 @@
  */
 #include "daemon/problems/problem.h"
 
-#include <stdarg.h>
-#include <stdio.h>
+#include <stddef.h>
 
-#include "daemon/problems/problem_list.h"
+#include "core/base/must.h"
 
 static struct problem_source *sources;
-
-void problem_add(struct problem_list *list, enum problem_severity severity, const char *kind,
-		 const char *fmt, ...)
-{
-	char text[PROBLEM_MAX_TEXT_BYTES];
-	va_list args;
-
-	va_start(args, fmt);
-	vsnprintf(text, sizeof(text), fmt, args);
-	va_end(args);
-	json_array_append_new(list->items, json_pack("[i, s, s]", severity, kind, text));
-}
 
 /* The link that points to `source`, or the last link. */
 static struct problem_source **problem_source_link(const struct problem_source *source)

@@ -24,7 +24,8 @@ struct problem_list;
  * period, with the cause or the remedy. A longer text than the limit is cut.
  *
  * Equal texts from several members become one line, which then names the members. So a source
- * leaves out this member's name, and values that keep changing, such as counts, rates and ages. */
+ * leaves out this member's name, and values that keep changing, such as counts, rates and ages.
+ * In the text, "{member}" becomes the first member's name, and "{at}" becomes " --at NAME". */
 __attribute__((format(printf, 4, 5))) void problem_add(struct problem_list *list,
 						       enum problem_severity severity,
 						       const char *kind, const char *fmt, ...);

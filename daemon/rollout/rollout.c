@@ -129,25 +129,48 @@ static const struct metric_def gauge_defs[N_GAUGES] = {
 };
 /* clang-format on */
 
-static void write_rollout_gauges(struct metric_scrape *scrape, void *arg)
+static bool last_rollout_succeeded(const struct rollout *rollout)
 {
-	const struct rollout *rollout = arg;
 	const struct rollout_log *log = &rollout->log;
-	const struct rollout_entry *active = rollout_log_active(log, rollout_now(rollout)),
-				   *last = NULL;
+	const struct rollout_entry *active = rollout_log_active(log, rollout_now(rollout));
 
-	for (size_t i = 0; i < log->n_entries && !last; i++) {
+	for (size_t i = 0; i < log->n_entries; i++) {
 		const struct rollout_entry *entry = log->entries[i];
 
 		if (entry != active && !entry->revision.plan_serial &&
 		    entry->status.phase != ROLLOUT_REFUSED)
-			last = entry;
+			return entry->status.phase == ROLLOUT_COMPLETE;
 	}
+	return true;
+}
+
+/* All members have the same log, so only the GTMs report it. */
+static void report_rollout_problems(struct problem_list *list, void *arg)
+{
+	const struct rollout *rollout = arg;
+
+	if (rollout->env->role != ROLE_GTM)
+		return;
+	if (!last_rollout_succeeded(rollout))
+		problem_add(list, PROBLEM_WARNING, "rollout",
+			    "The latest rollout was rolled back or abandoned: see meridianctl "
+			    "rollout status");
+	if (rollout->n_conflicts)
+		problem_add(list, PROBLEM_WARNING, "rollout",
+			    "A revision lost to another rollout after a partition: see meridianctl "
+			    "rollout status");
+}
+
+static void write_rollout_gauges(struct metric_scrape *scrape, void *arg)
+{
+	const struct rollout *rollout = arg;
+	const struct rollout_entry *active =
+		rollout_log_active(&rollout->log, rollout_now(rollout));
+
 	metric_emit(scrape, &gauge_defs[GAUGE_REVISION], NULL, rollout->local.running_number);
 	metric_emit(scrape, &gauge_defs[GAUGE_ACTIVE], NULL,
 		    active && !active->revision.plan_serial);
-	metric_emit(scrape, &gauge_defs[GAUGE_LAST], NULL,
-		    !last || last->status.phase == ROLLOUT_COMPLETE);
+	metric_emit(scrape, &gauge_defs[GAUGE_LAST], NULL, last_rollout_succeeded(rollout));
 	metric_emit(scrape, &gauge_defs[GAUGE_CONFLICTS], NULL, (double)rollout->n_conflicts);
 }
 
@@ -207,6 +230,7 @@ static void rollout_close(void *arg)
 
 	loop_timer_stop(&rollout->timer);
 	metric_source_remove(&rollout->gauges);
+	problem_source_remove(&rollout->problems);
 	reload_forget(rollout->env->reload, rollout);
 	coordinator_free(rollout->coordinator);
 	bundle_job_cancel(rollout);
@@ -229,6 +253,9 @@ static int rollout_open(const struct feature_env *env, void **ret_state)
 	loop_timer_init(&rollout->timer, env->loop, on_rollout_timer, rollout);
 	rollout->gauges = (struct metric_source){ .fn = write_rollout_gauges, .arg = rollout };
 	metric_source_add(&rollout->gauges);
+	rollout->problems =
+		(struct problem_source){ .fn = report_rollout_problems, .arg = rollout };
+	problem_source_add(&rollout->problems);
 	local_revision_init(rollout);
 	/* A binary upgrade continues a member that is in DNS already. */
 	rollout->is_starting = rollout->is_catching_up = rollout->is_out_of_dns = !env->is_upgrade;

@@ -9,6 +9,7 @@
 #include "core/event/thread_pool.h"
 #include "core/metrics/metrics.h"
 #include "daemon/feature/feature.h"
+#include "daemon/problems/problem.h"
 #include "daemon/rollout/bundle_store.h"
 
 enum { ROLLOUT_RECENT_BUNDLES = 4, ROLLOUT_RETRY_MS = 10000 };
@@ -50,6 +51,7 @@ struct rollout {
 	struct coordinator *coordinator; /* NULL: this member coordinates no rollout */
 	struct loop_timer timer;
 	struct metric_source gauges;
+	struct problem_source problems;
 
 	bool is_joined;
 	bool is_starting;    /* it has not yet compared its log with another member's */

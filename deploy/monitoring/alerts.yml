@@ -1,6 +1,26 @@
 # Prometheus alerting rules for Meridian. They expect the job names of prometheus.yml. Each alert has a runbook in docs/runbooks.md.
 # Severities: critical (clients are affected, or soon will be: page), warning (investigate today), info (no action is urgent).
 groups:
+  - name: meridian-status
+    rules:
+      - alert: MeridianCriticalProblem
+        expr: max(meridian_problems{severity="critical"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "meridianctl status lists {{ $value }} critical problems"
+          description: "Clients fail, or soon will. meridianctl status names the cause and the members."
+          runbook: runbooks.md#meridiancriticalproblem
+
+      - alert: MeridianProblem
+        expr: max(meridian_problems{severity="warning"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "meridianctl status lists {{ $value }} warnings"
+          description: "Something has failed or will expire. Drains, overrides and drills are not counted."
+          runbook: runbooks.md#meridianproblem
+
   - name: meridian-services
     rules:
       - alert: MeridianServiceDown

@@ -7,6 +7,7 @@
 #include "core/base/error.h"
 #include "edge/balance/outlier_detection.h"
 #include "edge/control/control_priv.h"
+#include "edge/control/edge_problems.h"
 
 enum { MAX_EDIT_BYTES = 16 * 1024 };
 
@@ -102,7 +103,7 @@ static json_t *removed_origins_json(const struct edge_control *control, const ch
 	return removed;
 }
 
-static json_t *pool_json(const struct edge_control *control, size_t number)
+json_t *edge_pool_json(const struct edge_control *control, size_t number)
 {
 	const struct origin_pool_info *pool = &control->origins->pools[number];
 	const struct wait_queue_shared *queue = control->config->pool_queues[number];
@@ -122,7 +123,7 @@ json_t *edge_pools_json(const struct edge_control *control)
 	json_t *pools = json_array();
 
 	for (size_t i = 0; i < control->origins->n_pools; i++)
-		json_array_append_new(pools, pool_json(control, i));
+		json_array_append_new(pools, edge_pool_json(control, i));
 	return pools;
 }
 

@@ -6,6 +6,7 @@
  */
 #include "cluster/rollout/health_sample.h"
 #include "edge/control/control_priv.h"
+#include "edge/control/edge_problems.h"
 #include "edge/http/edge_metrics_list.h"
 
 _Static_assert((int)HEALTH_MAX_ROWS_OF_KIND == (int)EDGE_METRICS_MAX_SERVICES,
@@ -197,5 +198,6 @@ const struct feature_hooks edge_feature_hooks = {
 	.sample_health = edge_sample_health,
 	.set_catching_up = edge_set_catching_up,
 	.set_provisional = edge_set_provisional,
+	.report_problems = edge_problems_report,
 	.root_section = &edge_section,
 };

@@ -9,6 +9,7 @@
 
 #include "daemon/dashboard/overview_json.h"
 #include "gtm/control/address_health_status.h"
+#include "gtm/control/gtm_problems.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { MAX_NAMES = 4 /* shown for each service */, MAX_ZONE_PROBLEMS = 10 };
@@ -195,7 +196,6 @@ json_t *gtm_overview(void *arg)
 	add_dynamic_zones_overview(decided, control->replicas);
 	json_object_set_new(decided, "drills", gtm_drills_json(control));
 	if (decision->is_cut_off)
-		overview_warn(decided, "The GTM has lost contact with most regions, and answers "
-				       "from their last known state (fail static).");
+		overview_warn(decided, GTM_CUT_OFF_TEXT);
 	return decided;
 }

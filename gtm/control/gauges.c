@@ -3,6 +3,7 @@
  * gauges: the GTM's per-site and per-zone gauges, computed when /metrics is scraped.
  */
 #include "gtm/control/control_priv.h"
+#include "gtm/control/gtm_problems.h"
 
 enum { UP, DRAINED, EDGES, EDGES_UP, ADMITTED, LOAD, SHED, ZONE_UP, SERIAL, EXPIRY, VALIDITY };
 /* clang-format off */
@@ -57,7 +58,7 @@ static void write_zone_gauges(struct metric_scrape *sheet, const struct gtm_cont
 	const struct gtm_config *config = control->config;
 	const struct zone *zone = zone_set_at(config->zones, i);
 	const struct gtm_signing *signing = gtm_signing_of(zone);
-	int64_t until_s = resigner_signed_until(control->resigner, i);
+	int64_t until_s = gtm_problems_signed_until(control, i);
 	char name[ZONE_MAX_NAME * 4];
 	const char *const *labels =
 		METRIC_LABELS("zone", zone_name_to_text(zone_name(zone), name, sizeof(name)));
@@ -67,12 +68,8 @@ static void write_zone_gauges(struct metric_scrape *sheet, const struct gtm_cont
 		metric_emit(sheet, &defs[SERIAL], labels, zone_serial(zone));
 	if (!signing || until_s == INT64_MAX)
 		return;
-	int64_t validity_s = signing->signer.validity_s;
-	if (config->sigs && config->gtm->dns.zones[i].n_steer) /* some expire 1/8 earlier */
-		until_s =
-			MIN(until_s, sig_cache_began_s(config->sigs) + validity_s - validity_s / 8);
 	metric_emit(sheet, &defs[EXPIRY], labels, (double)until_s);
-	metric_emit(sheet, &defs[VALIDITY], labels, (double)validity_s);
+	metric_emit(sheet, &defs[VALIDITY], labels, (double)signing->signer.validity_s);
 }
 
 void gtm_write_gauges(struct metric_scrape *sheet, void *arg)

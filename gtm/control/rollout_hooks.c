@@ -6,6 +6,7 @@
  */
 #include "cluster/rollout/health_sample.h"
 #include "gtm/control/control_priv.h"
+#include "gtm/control/gtm_problems.h"
 #include "gtm/steer/table_rows.h"
 
 /* Degraded: the answers are the fallback addresses, or regions that are down. */
@@ -147,6 +148,7 @@ static void gtm_set_provisional(void *arg, bool is_provisional)
 const struct feature_hooks gtm_feature_hooks = {
 	.sample_health = gtm_sample_health,
 	.set_catching_up = gtm_set_catching_up,
+	.report_problems = gtm_problems_report,
 	.root_section = &gtm_section,
 	.set_provisional = gtm_set_provisional,
 	.zones_version = gtm_zones_version,

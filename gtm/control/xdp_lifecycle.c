@@ -7,6 +7,7 @@
 #include "gtm/control/xdp_lifecycle.h"
 
 #include "core/process/privileges.h"
+#include "daemon/problems/problem.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/transport/xdp_interface_attach.h"
 
@@ -22,6 +23,7 @@ struct gtm_xdp {
 	mono_t bind_deadline;
 	bool is_suspended, is_update_due;
 	struct metric_source metrics;
+	struct problem_source problems;
 	size_t n;
 	struct xdp_interface interfaces[];
 };
@@ -143,6 +145,19 @@ static void write_xdp_metrics(struct metric_scrape *sheet, void *arg)
 		xdp_interface_write_metrics(&xdp->interfaces[i], sheet);
 }
 
+static void report_xdp_fallbacks(struct problem_list *list, void *arg)
+{
+	const struct gtm_xdp *xdp = OBJ_CAST(struct gtm_xdp, arg, XDP_KIND);
+
+	for (size_t i = 0; i < xdp->n; i++) {
+		if (!xdp_interface_is_serving(&xdp->interfaces[i]))
+			problem_add(list, PROBLEM_WARNING, "xdp",
+				    "GTM {member} uses sockets instead of AF_XDP on %s: see "
+				    "xdp.fallback in its log",
+				    xdp->interfaces[i].netdev.name);
+	}
+}
+
 int gtm_xdp_open(struct gtm_control *control)
 {
 	const struct gtm_xdp_conf *conf = &control->initial->gtm->dns.xdp;
@@ -157,6 +172,7 @@ int gtm_xdp_open(struct gtm_control *control)
 				 .control = control,
 				 .watch_fd = -1,
 				 .metrics = { .fn = write_xdp_metrics, .arg = xdp },
+				 .problems = { .fn = report_xdp_fallbacks, .arg = xdp },
 				 .n = conf->n_interfaces };
 	control->xdp = xdp;
 	loop_timer_init(&xdp->bind_timer, control->loop, bind_xdp_queues, xdp);
@@ -167,6 +183,7 @@ int gtm_xdp_open(struct gtm_control *control)
 							     .ring_size = conf->ring_size,
 							     .zero_copy = conf->zero_copy });
 	metric_source_add(&xdp->metrics);
+	problem_source_add(&xdp->problems);
 	int r = xdp_netdev_watch(&xdp->watch_fd);
 	if (r == 0) {
 		loop_io_init(&xdp->watch_io, control->loop, xdp->watch_fd, on_netdev_event, NULL,
@@ -209,6 +226,7 @@ void gtm_xdp_close(struct gtm_xdp *xdp)
 	if (!xdp)
 		return;
 	metric_source_remove(&xdp->metrics);
+	problem_source_remove(&xdp->problems);
 	loop_timer_stop(&xdp->bind_timer);
 	loop_timer_stop(&xdp->update_timer);
 	loop_io_stop(&xdp->watch_io);

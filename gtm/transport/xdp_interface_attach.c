@@ -344,17 +344,24 @@ static const struct metric_def defs[] = {
 };
 /* clang-format on */
 
+bool xdp_interface_is_serving(const struct xdp_interface *interface)
+{
+	unsigned n_enabled = 0;
+
+	for (unsigned i = 0; i < interface->n_bound; i++)
+		n_enabled += xdp_socket_is_enabled(interface->sockets[i]);
+	return interface->filter.destinations.n && n_enabled == interface->n_queues;
+}
+
 void xdp_interface_write_metrics(const struct xdp_interface *interface, struct metric_scrape *sheet)
 {
 	const char *const *labels = METRIC_LABELS("interface", interface->netdev.name);
 	const size_t n_addresses = interface->filter.destinations.n;
-	uint64_t n_enabled = 0, n_dropped = 0;
+	uint64_t n_dropped = 0;
 
-	for (unsigned i = 0; i < interface->n_bound; i++) {
-		n_enabled += xdp_socket_is_enabled(interface->sockets[i]);
+	for (unsigned i = 0; i < interface->n_bound; i++)
 		n_dropped += xdp_socket_n_dropped(interface->sockets[i]);
-	}
-	metric_emit(sheet, &defs[UP], labels, n_addresses && n_enabled == interface->n_queues);
+	metric_emit(sheet, &defs[UP], labels, xdp_interface_is_serving(interface));
 	metric_emit(sheet, &defs[ADDRESSES], labels, (double)n_addresses);
 	metric_emit(sheet, &defs[DROPPED], labels, (double)n_dropped);
 }

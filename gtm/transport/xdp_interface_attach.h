@@ -54,6 +54,7 @@ bool xdp_interface_bind(struct xdp_interface *interface, bool is_overdue);
 /* Redirects the host's current addresses that `listen` covers. Returns false after a temporary
  * error, if the call must be repeated. */
 bool xdp_interface_redirect(struct xdp_interface *interface, const struct addr *listen, size_t n);
+bool xdp_interface_is_serving(const struct xdp_interface *interface); /* on all its queues */
 void xdp_interface_write_metrics(const struct xdp_interface *interface,
 				 struct metric_scrape *sheet);
 /* No worker may still use the sockets. */

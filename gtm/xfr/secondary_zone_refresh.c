@@ -15,6 +15,7 @@
 #include "core/base/small_file.h"
 #include "core/log/log.h"
 #include "core/state/format_version.h"
+#include "daemon/problems/expiry.h"
 #include "gtm/conf/transfers_conf.h"
 #include "gtm/xfr/xfr_in.h"
 #include "gtm/zone/ixfr_apply.h"
@@ -62,6 +63,7 @@ struct zone_refresh {
 	struct secondary_zone *zones; /* owned */
 	size_t n;
 	struct primary_lane lanes[N_LANES];
+	struct problem_source problems;
 };
 
 #define ZONE_REFRESH_KIND OBJ_KIND('f', 'l', 'l', 'w')
@@ -150,6 +152,23 @@ static void expire_zone_if_due(struct secondary_zone *zone)
 	zone->is_loaded = false;
 	zone->refresh->setup.on_zone(zone->refresh->config, zone->rule->zone_index, absent,
 				     zone->refresh->setup.arg);
+}
+
+static void report_expiring_zones(struct problem_list *list, void *arg)
+{
+	const struct zone_refresh *refresh = OBJ_CAST(struct zone_refresh, arg, ZONE_REFRESH_KIND);
+
+	for (size_t i = 0; i < refresh->n; i++) {
+		const struct secondary_zone *zone = &refresh->zones[i];
+		const struct expiry expiry = { "zone", "no primary has answered; check them",
+					       zone->confirmed_s,
+					       zone->confirmed_s + zone->expire_s,
+					       .now_s = refresh_now_s(zone) };
+
+		if (zone->is_loaded && expiry.now_s > zone->confirmed_s + zone->refresh_s)
+			expiry_report(list, &expiry, "Secondary zone %s",
+				      refresh->config->gtm->dns.zones[zone->rule->zone_index].name);
+	}
 }
 
 /* ---- loading a transferred zone ---- */
@@ -506,6 +525,8 @@ int zone_refresh_new(const struct zone_refresh_setup *setup, struct zone_refresh
 	refresh->setup = *setup;
 	refresh->wakeup.mailbox = setup->mailbox;
 	refresh->wakeup.mail.fn = on_notify_wakeup;
+	refresh->problems = (struct problem_source){ .fn = report_expiring_zones, .arg = refresh };
+	problem_source_add(&refresh->problems);
 	*ret_refresh = refresh;
 	return 0;
 }
@@ -515,5 +536,6 @@ void zone_refresh_free(struct zone_refresh *refresh)
 	if (!refresh)
 		return;
 	drop_secondaries(refresh);
+	problem_source_remove(&refresh->problems);
 	OBJ_FREE(refresh);
 }

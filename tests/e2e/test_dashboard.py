@@ -187,7 +187,7 @@ def test_nothing_is_cut_off_on_a_phone(site, page, tmp_path, width):
         "edge_list": [{"name": edge, "state": "degraded", "load_rps": 12345}], "edges_left_out": 88}
     overview["services"]["s" * 128] = {"names": ["n" * 253], "regions": {region: {"state": "down"}},
                                        "flows": [{"from": region, "to": "ap-southeast", "share_pct": 100}]}
-    overview |= {"member": edge, "gtms": {"g" * 63: "dead"}, "warnings": ["x" * 200]}
+    overview |= {"member": edge, "gtms": {"g" * 63: "dead"}, "problems": [{"severity": "warning", "text": "x" * 200}]}
     pools = [{"name": MARKUP, "origins": [{"server": f"{'h' * 60}.example:{port}", "address": "[2001:db8::1]:80", "health": "up"}
                                          for port in range(20)]}]
     page.setViewportSize({"width": width, "height": 800})

@@ -3,6 +3,25 @@ rule_files: [../../deploy/monitoring/alerts.yml]
 tests:
   - interval: 1m
     input_series:
+      - {series: 'meridian_problems{severity="info"}', values: 3+0x90}
+      - {series: 'meridian_problems{severity="warning"}', values: 0+0x30 1+0x59}
+      - {series: 'meridian_problems{severity="critical"}', values: 0+0x60 1+0x29}
+    promql_expr_test:
+      - expr: ALERTS{alertname=~"Meridian.*Problem"}
+        eval_time: 25m
+        exp_samples: []
+      - expr: ALERTS{alertname="MeridianCriticalProblem"}
+        eval_time: 55m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="MeridianProblem",alertstate="firing"})
+        eval_time: 55m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="MeridianCriticalProblem",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'meridian_gtm_site_up{service="bad",region="a"}', values: 0+0x90}
       - {series: 'meridian_gtm_site_up{service="good",region="a"}', values: 1+0x90}
       - {series: 'meridian_gtm_site_up{service="bad",region="b"}', values: 0+0x90}

@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """Every metric that the sources define keeps to Prometheus's conventions and stands in docs/reference/metrics.md;
-nothing names a metric that is not there; each alert has a runbook and a test. With --write the reference is made anew."""
+nothing names a metric that is not there; each alert has a runbook, a test, and a kind of problem in `status` or a reason why not.
+With --write the reference is made anew."""
 import dataclasses
 import pathlib
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 
 import skip
 import tree
@@ -23,6 +25,8 @@ DEFINITIONS = (rf"{NAME},\s+(?:\.kind = )?METRIC_{KIND},\s+(?:\.help = )?{HELP}"
 LABELS = {
     "_rescued_failures": "service",
     "_drifted_members": "kind",
+    "_problems_by_kind": "kind",
+    "meridian_problems": "severity",
     "_acme_": "name",
     "_build_info": "program version commit",
     "_cache_disk_": "store",
@@ -112,10 +116,22 @@ def check_names(metrics: dict[str, Metric]):
 
 
 def check_mentions(metrics: dict[str, Metric]):
-    for path in files("docs/*.md", f"{MONITORING}/*"):
+    for path in files("docs/*.md", f"{MONITORING}/*", "daemon/problems/*.c"):
         for name in set(re.findall(r"(?<![\w/])meridian_[a-z0-9_]*[a-z0-9](?![\w*(])", path.read_text())):
             if re.sub("_(bucket|sum|count)$", "", name) not in metrics:
                 yield f"{path}: there is no metric {name}"
+
+
+def check_problem_kinds(alerts: set[str]) -> Iterator[str]:
+    guide = pathlib.Path("docs/guides/operations/monitoring.md")
+    section = guide.read_text().split("## The list of problems")[1].split("### Expiry")[0]
+    rows = "\n".join(re.findall(r"^\|.*", section, re.M))
+    for name in alerts ^ set(re.findall(r"`(Meridian\w+)`", rows)):
+        yield f"{name}: expected both an alert, and a row in {guide} with its kind of problem or the reason for none"
+    listed = set(re.findall(r"`([a-z_]+)`", " ".join(re.findall(r"^\|(.*?)\|", rows, re.M)))) - {"critical", "warning", "info"}
+    use = r'(?:\bproblem_add\(|struct expiry expiry = |\{ RULE_)[^";]*"([a-z_]+)",'
+    for kind in listed ^ {kind for path in files("*.c") for kind in re.findall(use, path.read_text())}:
+        yield f"{kind}: expected both a source that reports this kind of problem, and a row in {guide}"
 
 
 def check_alerts():
@@ -130,6 +146,7 @@ def check_alerts():
             yield f"{name}: its annotation leads to another runbook"
         if f'alertname="{name}"' not in tests.read_text():
             yield f"{name}: it fires in no test of {tests}"
+    yield from check_problem_kinds(set(alerts))
     yield from promtool("check", "config", MONITORING / "prometheus.yml")
 
 

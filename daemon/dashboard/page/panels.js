@@ -5,7 +5,8 @@ import { canAnswer, hasFailedOrigin, originsOf, ownOrigins } from "./origins.js"
 import { byName, count, duration, moment, percent, sentence } from "./words.js";
 
 export const PAST_S = 120;
-const MAX_DRIFT = 5;
+const MAX_PROBLEMS = 6;
+const SEVERITIES = { critical: "down", warning: "degraded", info: "drained" };
 const OUTCOMES = { pass: "up", fail: "down", aborted: "degraded" };
 
 const COLOURS = {
@@ -32,11 +33,14 @@ function sparkline(values) {
 // The worst that is to be said, as a state and a sentence.
 export function verdict(overview) {
   const all = byName(overview.regions);
-  for (const state of ["down", "degraded", "drained"]) {
+  const urgent = (overview.problems ?? []).filter(({ severity }) => severity !== "info");
+  for (const state of urgent.length > 0 ? ["down", "degraded"] : ["down", "degraded", "drained"]) {
     const names = all.filter(([, region]) => region.state === state).map(([name]) => name);
     if (names.length > 0) return [state, `${names.length > 1 ? `${names.length} regions are` : `${names[0]} is`} ${state}`];
   }
-  if (hasFailedOrigin(overview)) return ["degraded", `${all.length > 0 ? "All regions are up, but at" : "At"} least one origin is failing`];
+  const isAllUp = all.length > 0 && all.every(([, region]) => region.state === "up");
+  if (hasFailedOrigin(overview)) return ["degraded", `${isAllUp ? "All regions are up, but at" : "At"} least one origin is failing`];
+  if (urgent.length > 0) return [SEVERITIES[urgent[0].severity], `${urgent.length} ${urgent.length > 1 ? "problems need" : "problem needs"} attention`];
   if (overview.standalone_edge) return ownOrigins(overview).rows ? ["up", "No origin is failing"] : [null, "The state of the origins is unknown"];
   return all.length > 0 ? ["up", "All regions are up"] : [null, "No regions are known"];
 }
@@ -51,16 +55,13 @@ export function headline(overview) {
   ];
 }
 
-export function notices({ warnings, services, drift = [], drift_left_out = 0, drills: { drill, incident } = {} }) {
-  const failing = byName(services).filter(([, service]) => service.fail_open).map(([name]) => name);
-  const moreDrift = drift.length + drift_left_out - MAX_DRIFT;
+export function notices({ problems = [], drills: { drill, incident } = {} }) {
+  const others = problems.filter(({ kind }) => kind !== "drill" && kind !== "incident"), more = others.length - MAX_PROBLEMS;
   return [
-    failing.length > 0 && notice("down", `No region is up for ${failing.join(", ")}: DNS answers as if all were up (fail open).`),
     incident && notice("down", `An incident is open: ${incident.reason} (${incident.by}, ${moment(incident.at_ms)} UTC)`),
     drill && notice("drill", `This is a drill: ${drill.name}, by ${drill.owner}. Fault: ${drill.fault} of ${drill.target}. Phase: ${drill.phase}.`),
-    warnings.map((text) => notice("degraded", text)),
-    drift.slice(0, MAX_DRIFT).map(({ text }) => notice("degraded", `${text}.`)),
-    moreDrift > 0 && notice("degraded", `Drift: ${count(moreDrift)} more findings. See meridianctl status --all.`),
+    others.slice(0, MAX_PROBLEMS).map(({ severity, text }) => notice(SEVERITIES[severity], text)),
+    more > 0 && notice("degraded", `${count(more)} more not shown. To list all: meridianctl status --all`),
   ];
 }
 

@@ -11,7 +11,7 @@ const TONES = { complete: "up", rolled_back: "down", abandoned: "down", refused:
 /**
  * @typedef {{number: number, state: string, author: string, message: string, reason: string, created_s: number,
  *   coordinator: ?string, stage_member: string, stage_region: string, plan: boolean}} Rollout
- * @type {{managed?: boolean, active?: ?Rollout, history?: Rollout[], conflicts?: Rollout[]}}
+ * @type {{managed?: boolean, active?: ?Rollout, history?: Rollout[]}}
  */
 let known = {};
 
@@ -22,12 +22,8 @@ function stage({ state, stage_member, stage_region }) {
 }
 
 export function rolloutNotices() {
-  const { active, conflicts = [] } = known;
-  return [
-    active && !active.plan && notice("drill", `Rollout of revision ${active.number} by ${active.author}: ${stage(active)}.`),
-    conflicts.map(({ number, author }) =>
-      notice("degraded", `Revision ${number} by ${author} lost to another rollout after a partition. See meridianctl rollout status.`)),
-  ];
+  const { active } = known;
+  return active && !active.plan && notice("drill", `Rollout of revision ${active.number} by ${active.author}: ${stage(active)}.`);
 }
 
 export function rolloutList() {

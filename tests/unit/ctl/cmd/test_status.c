@@ -41,12 +41,13 @@ static void problems_come_first_and_then_one_table(void **state)
 	assert_int_equal(fixture_run("status", &output), COMMAND_OK);
 	assert_string_equal(
 		output,
-		"ATTENTION: 3 problems\n"
-		"! Region us-east is drained: -\n"
-		"! Edge us-1 in region us-east is draining\n"
+		"ATTENTION: 4 problems\n"
 		"! Edge us-2 in region us-east is dead; if it will not return, remove it with "
-		"meridianctl "
-		"forget\n\n"
+		"meridianctl forget\n"
+		"! This list is incomplete: a release before 0.3.0 does not report all problems; "
+		"upgrade the daemon\n"
+		"! Region us-east is drained: -\n"
+		"! Edge us-1 in region us-east is draining\n\n"
 		"REGION   STATE    EDGES UP  EDGES DRAINING  REQ/S  CAPACITY  UTILIZATION\n"
 		"us-east  drained       1/2               0      0         -            -\n\n"
 		"Reported by gtm-1 (meridian-gtm 0.1.0). For details, add --all.\n");
@@ -95,8 +96,8 @@ static void a_drain_is_named_once_and_unchecked_origins_are_a_note(void **state)
 			 "override\"}},\"overrides\":[{\"kind\":\"clear\",\"region\":\"eu\","
 			 "\"keeps_pct\":90,\"will_keep_pct\":100}],\"pools\":[{\"origins\":[{"
 			 "\"health\":\"unknown\"},{\"health\":\"up\"}]}]}";
-	EXPECT("status", COMMAND_OK,
-	       "1 problem\n! Region eu is returning from a drain or override: it keeps 90%",
+	EXPECT("status", COMMAND_OK, "2 problems\n",
+	       "! Region eu is returning from a drain or override: it keeps 90%",
 	       "\neu      returning  ", "Note: 1 origin is not health-checked");
 }
 

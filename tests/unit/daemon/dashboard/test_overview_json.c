@@ -123,13 +123,17 @@ static void edges_are_listed_worst_first_with_one_that_is_reachable(void **state
 
 static void ten_thousand_edges_fit_one_event_with_what_is_in_trouble(void **state)
 {
-	struct view *view = cluster_of(10000, 32, 100);
+	struct view *view = cluster_of(10000, 10, 5000);
 	int load_rps, n_left_out;
 
 	(void)state;
 	view->members[0].services[3].health = HEALTH_DOWN;
+	view_hash_services(&view->members[0]);
+	for (size_t i = 1; i < view->n_members; i++)
+		view->members[i].services_hash = view->members[0].services_hash;
 	clock_t began = clock();
 	CLEANUP(json_drop) json_t *overview = overview_new(view, NULL);
+	overview_trim(overview);
 	size_t n_bytes = json_dumpb(overview, NULL, 0, JSON_COMPACT);
 	print_message("%zu bytes in %ld ms\n", n_bytes,
 		      (clock() - began) * MS_PER_S / CLOCKS_PER_SEC);
@@ -138,7 +142,7 @@ static void ten_thousand_edges_fit_one_event_with_what_is_in_trouble(void **stat
 				     &load_rps, "services_left_out", &n_left_out, "services", "s3"),
 			 0);
 	assert_int_equal(load_rps, 100000);
-	assert_int_equal(n_left_out, 100 - OVERVIEW_MAX_SITES / 32);
+	assert_int_equal(n_left_out, 5000 - OVERVIEW_MAX_SITES / 10);
 	view_unref(view);
 }
 

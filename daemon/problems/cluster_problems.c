@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cluster_problems: losing a member or a region is a warning, because the cluster fails over.
+ */
+#include "daemon/problems/cluster_problems.h"
+
+#include "core/base/json_fields.h"
+#include "daemon/problems/override_text.h"
+
+/* ---- regions ---- */
+
+static const json_t *service_in_region(const json_t *service, const char *region)
+{
+	return json_object_get(json_object_get(service, "regions"), region);
+}
+
+/* The override has its own line, which says more. */
+static bool is_overridden(const json_t *site)
+{
+	return strstr(string_at(site, "why"), "an operator") != NULL;
+}
+
+/* False: some service differs from the others, so each needs its own line. */
+static bool is_uniform(json_t *services, const char *name, const json_t *region)
+{
+	const json_t *service;
+	const char *key;
+	size_t n = 0, n_up = 0, n_alike = 0;
+
+	json_object_foreach (services, key, service) {
+		const json_t *site = service_in_region(service, name);
+
+		n += site != NULL;
+		n_up += has_text(site, "state", "up");
+		n_alike += site && has_text(site, "why", string_at(region, "why"));
+	}
+	return n_up == n || n_alike == n;
+}
+
+static enum problem_severity site_severity(const json_t *site)
+{
+	return has_text(site, "state", "drained") ? PROBLEM_INFO : PROBLEM_WARNING;
+}
+
+static void report_regions(struct problem_list *list, const json_t *overview)
+{
+	json_t *services = json_object_get(overview, "services");
+	const json_t *region, *service;
+	const char *name, *key;
+
+	json_object_foreach (json_object_get(overview, "regions"), name, region) {
+		if (has_text(region, "state", "up"))
+			continue;
+		bool one_line = is_uniform(services, name, region);
+
+		if ((one_line || has_text(region, "state", "down")) && !is_overridden(region))
+			problem_add(list, site_severity(region), "region", "Region %s is %s: %s",
+				    name, string_at(region, "state"), string_at(region, "why"));
+		if (one_line)
+			continue;
+		json_object_foreach (services, key, service) {
+			const json_t *site = service_in_region(service, name);
+
+			if (site && !has_text(site, "state", "up") && !is_overridden(site))
+				problem_add(list, site_severity(site), "region",
+					    "Service %s is %s in region %s: %s", key,
+					    string_at(site, "state"), name, string_at(site, "why"));
+		}
+	}
+}
+
+static void report_fail_open(struct problem_list *list, const char *name, const json_t *service)
+{
+	enum problem_severity severity = PROBLEM_WARNING; /* if all its regions are only drained */
+	const char *region;
+	const json_t *site;
+
+	json_object_foreach (json_object_get(service, "regions"), region, site) {
+		if (has_text(site, "state", "down"))
+			severity = PROBLEM_CRITICAL;
+	}
+	problem_add(list, severity, "service_down",
+		    "No region is up for service %s: DNS answers as if all were up (fail open)",
+		    name);
+}
+
+/* ---- the rest of the overview ---- */
+
+static void report_override(struct problem_list *list, const json_t *override)
+{
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, PROBLEM_MAX_TEXT_BYTES);
+	override_describe(&text, override);
+	problem_add(list, PROBLEM_INFO, "override", "%.*s", SPAN_FMT(buf_span(&text)));
+}
+
+static void report_drills(struct problem_list *list, const json_t *drills)
+{
+	const json_t *drill = json_object_get(drills, "drill");
+	const json_t *incident = json_object_get(drills, "incident");
+
+	if (json_is_object(incident))
+		problem_add(list, PROBLEM_INFO, "incident", "An incident is open: %s",
+			    string_at(incident, "reason"));
+	if (json_is_object(drill))
+		problem_add(list, PROBLEM_INFO, "drill",
+			    "Drill %s is running, started by %s: %s of %s",
+			    string_at(drill, "name"), string_at(drill, "owner"),
+			    string_at(drill, "fault"), string_at(drill, "target"));
+}
+
+static void report_drift(struct problem_list *list, const json_t *overview)
+{
+	JSON_EACH (finding, json_object_get(overview, "drift"))
+		problem_add(list, PROBLEM_WARNING, "drift", "%s", string_at(finding, "text"));
+	if (number_at(overview, "drift_left_out") > 0)
+		problem_add(list, PROBLEM_WARNING, "drift",
+			    "Drift: %lld more findings are not listed",
+			    number_at(overview, "drift_left_out"));
+}
+
+void cluster_problems_add_overview(struct problem_list *list, const json_t *overview,
+				   size_t n_warnings)
+{
+	const json_t *warnings = json_object_get(overview, "warnings"), *service;
+	const char *name;
+
+	problem_list_about(list, NULL);
+	report_drills(list, json_object_get(overview, "drills"));
+	json_object_foreach (json_object_get(overview, "services"), name, service) {
+		if (flag_at(service, "fail_open"))
+			report_fail_open(list, name, service);
+	}
+	report_regions(list, overview);
+	JSON_EACH (override, json_object_get(overview, "overrides"))
+		report_override(list, override);
+	for (size_t i = 0; i < MIN(n_warnings, json_array_size(warnings)); i++) {
+		const char *text = json_string_value(json_array_get(warnings, i));
+
+		if (text && !strstr(text, "is in no cluster")) /* which is a valid setup */
+			problem_add(list, PROBLEM_WARNING, "steering", "%s", text);
+	}
+	report_drift(list, overview);
+}
+
+/* ---- members ---- */
+
+static const char *member_fault(const struct view_member *member)
+{
+	if (member->state == MEMBER_DEAD)
+		return "is dead; if it will not return, remove it with meridianctl forget";
+	if (member->state == MEMBER_SUSPECT)
+		return "is suspect: it has stopped answering gossip";
+	if (member_is_stale(member))
+		return "is stale: its health reports have stopped";
+	return member->is_cached ? "is unconfirmed: it is known only from saved state" : NULL;
+}
+
+void cluster_problems_add_member(struct problem_list *list, const struct view_member *member)
+{
+	const char *role = member->roles & ROLE_EDGE ? "Edge" : "GTM",
+		   *fault = member_fault(member);
+
+	problem_list_about(list, member->name);
+	if (member->state == MEMBER_LEFT) /* which is deliberate */
+		return;
+	if (fault)
+		problem_add(list, PROBLEM_WARNING, "member", "%s {member} in region %s %s", role,
+			    member->region, fault);
+	else if (member->draining)
+		problem_add(list, PROBLEM_INFO, "drain", "%s {member} in region %s is draining",
+			    role, member->region);
+}
+
+void cluster_problems_add_view(struct problem_list *list, const struct view *view)
+{
+	size_t n_live = 0, n_gtms = 0, n_live_gtms = 0;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		cluster_problems_add_member(list, member);
+		n_live += member_is_live(member->state);
+		n_gtms += (member->roles & ROLE_GTM) != 0;
+		n_live_gtms += (member->roles & ROLE_GTM) && member_is_live(member->state);
+	}
+	problem_list_about(list, NULL);
+	if (view->is_isolated || n_live == 1)
+		problem_add(list, PROBLEM_WARNING, "incomplete",
+			    "This member receives no gossip from any other, so members shown as "
+			    "dead may be running");
+	else if (n_gtms && !n_live_gtms)
+		problem_add(list, PROBLEM_CRITICAL, "member",
+			    "No GTM is alive, so names stop resolving: start a GTM");
+	if (view->is_incomplete)
+		problem_add(list, PROBLEM_WARNING, "incomplete",
+			    "A large region has not reported all its edges yet");
+}
+
+void cluster_problems_add_reload(struct problem_list *list, bool has_failed, bool needs_restart)
+{
+	if (has_failed)
+		problem_add(list, PROBLEM_WARNING, "reload",
+			    "The last reload of {member} failed, so it uses its previous "
+			    "configuration: see meridianctl events{at}");
+	if (needs_restart)
+		problem_add(list, PROBLEM_INFO, "restart_needed",
+			    "{member} needs a restart or a binary upgrade to apply a changed key: "
+			    "see meridianctl events{at}");
+}

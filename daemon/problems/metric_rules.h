@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * metric_rules: the problems that this process's counters and gauges show, such as 5xx responses.
+ * They correspond to alerts in deploy/monitoring/alerts.yml. Control thread only.
+ */
+#pragma once
+
+#include "core/base/clock.h"
+#include "daemon/problems/problem.h"
+
+struct metric_rules;
+
+struct metric_rules *metric_rules_new(void);        /* NULL: out of memory */
+void metric_rules_free(struct metric_rules *rules); /* NULL is fine */
+/* Samples the metrics, and adds the problems. Call it every few seconds, or more often. */
+void metric_rules_report(struct metric_rules *rules, mono_t now, struct problem_list *list);

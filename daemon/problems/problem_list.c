@@ -1,0 +1,345 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * problem_list: the lines are in a hash table by text. Their order does not depend on the member
+ * that builds the list.
+ */
+#include "daemon/problems/problem_list.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core/base/crypto.h"
+#include "core/base/cursor.h"
+#include "core/base/hash.h"
+#include "core/base/hash_table.h"
+#include "core/base/json_fields.h"
+
+#define LOST_TEXT "This list is incomplete: memory ran out, or it has too many kinds of problem"
+
+enum { SEVERITY_MASK = 3, DIGEST_BYTES = 6, MAX_LINE_BYTES = 32 << 10, MAX_PACKED_BYTES = 1 << 20 };
+
+const char *const problem_severity_names[N_PROBLEM_SEVERITIES] = { "info", "warning", "critical" };
+
+struct problem_line {
+	UT_hash_handle hh;
+	const struct problem_group *group;
+	const char *text;
+	size_t position;
+	struct problem_members members;
+};
+
+void problem_list_init(struct problem_list *list)
+{
+	*list = (struct problem_list){ .lines = NULL };
+	arena_init(&list->arena, SIZE_MAX / 2);
+}
+
+void problem_list_fini(struct problem_list *list)
+{
+	TABLE_CLEAR(list->lines);
+	arena_fini(&list->arena);
+}
+
+/* ---- members ---- */
+
+static size_t problem_members_named(const struct problem_members *members)
+{
+	return MIN(members->n, (size_t)PROBLEM_MAX_NAMES);
+}
+
+void problem_members_add(struct problem_members *members, const char *name)
+{
+	size_t n = problem_members_named(members), at = 0;
+
+	while (at < n && strcmp(members->names[at], name) < 0)
+		at++;
+	if (at < n && strcmp(members->names[at], name) == 0)
+		return;
+	members->n++;
+	if (at == PROBLEM_MAX_NAMES)
+		return;
+	for (size_t i = problem_members_named(members) - 1; i > at; i--)
+		members->names[i] = members->names[i - 1];
+	members->names[at] = name;
+}
+
+void problem_list_about(struct problem_list *list, const char *member)
+{
+	list->subject = (struct problem_members){ member != NULL, { member } };
+}
+
+/* ---- adding ---- */
+
+static struct problem_group *problem_group_get(struct problem_list *list,
+					       enum problem_severity severity, const char *kind)
+{
+	for (size_t i = 0; i < list->n_groups; i++) {
+		if (list->groups[i].severity == severity && strcmp(list->groups[i].kind, kind) == 0)
+			return &list->groups[i];
+	}
+	if (list->n_groups == PROBLEM_MAX_GROUPS)
+		return NULL;
+	struct problem_group *group = &list->groups[list->n_groups++];
+	snprintf(group->kind, sizeof(group->kind), "%s", kind);
+	group->severity = severity;
+	return group;
+}
+
+static struct problem_line *problem_line_find(const struct problem_list *list, const char *text)
+{
+	struct problem_line *line;
+
+	TABLE_FIND(list->lines, span_str(text), line);
+	return line;
+}
+
+static struct problem_line *problem_line_new(struct problem_list *list, struct problem_group *group,
+					     const char *text)
+{
+	struct problem_line *line = ARENA_NEW(&list->arena, struct problem_line);
+
+	if (!line)
+		return NULL;
+	line->text = arena_copy_str(&list->arena, span_str(text));
+	line->group = group;
+	line->position = TABLE_COUNT(list->lines);
+	group->n_lines++;
+	list->n_bytes[group->severity] += strlen(text);
+	return line->text && TABLE_ADD(list->lines, span_str(line->text), line) ? line : NULL;
+}
+
+/* A full group gets a last line, which names no member. */
+static bool problem_group_overflows(struct problem_list *list, struct problem_group *group)
+{
+	char text[128];
+
+	if (group->n_lines == 0 || (group->n_lines < PROBLEM_MAX_OF_KIND &&
+				    list->n_bytes[group->severity] < PROBLEM_MAX_LIST_BYTES))
+		return false;
+	snprintf(text, sizeof(text), "Too many %s problems of the kind %s to list them all",
+		 problem_severity_names[group->severity], group->kind);
+	list->has_failed |= !problem_line_find(list, text) && !problem_line_new(list, group, text);
+	return true;
+}
+
+void problem_add(struct problem_list *list, enum problem_severity severity, const char *kind,
+		 const char *fmt, ...)
+{
+	struct problem_group *group = problem_group_get(list, severity, kind);
+	char text[PROBLEM_MAX_TEXT_BYTES];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	struct problem_line *line = problem_line_find(list, text);
+	if (group && !line && problem_group_overflows(list, group))
+		return;
+	if (group && !line)
+		line = problem_line_new(list, group, text);
+	if (!group || !line) {
+		list->has_failed = true;
+		return;
+	}
+	if (severity > line->group->severity)
+		line->group = group;
+	for (size_t i = 0; i < problem_members_named(&list->subject); i++)
+		problem_members_add(&line->members, list->subject.names[i]);
+	line->members.n += list->subject.n - problem_members_named(&list->subject);
+}
+
+/* ---- output ---- */
+
+/* Within a severity, the lines about the cluster come first, in the order of their addition. */
+static int problem_line_compare(const void *a, const void *b)
+{
+	const struct problem_line *x = *(struct problem_line *const *)a,
+				  *y = *(struct problem_line *const *)b;
+
+	if (x->group->severity != y->group->severity)
+		return (int)y->group->severity - (int)x->group->severity;
+	if (!x->members.n != !y->members.n)
+		return x->members.n ? 1 : -1;
+	if (!x->members.n)
+		return (int)x->position - (int)y->position;
+	return strcmp(x->group->kind, y->group->kind) ?: strcmp(x->text, y->text);
+}
+
+/* Returns whether the text now names the first member as its subject. */
+static bool problem_line_expand(const struct problem_line *line, bool is_standalone,
+				struct buf *out)
+{
+	const struct span member = SPAN_LIT("{member}"), at = SPAN_LIT("{at}");
+	bool is_named = false;
+	size_t step;
+
+	for (struct span rest = span_str(line->text); rest.len; rest = span_from(rest, step)) {
+		step = 1;
+		if (line->members.n && span_starts(rest, member)) {
+			buf_add_str(out, line->members.names[0]);
+			is_named = true;
+			step = member.len;
+		} else if (line->members.n && span_starts(rest, at)) {
+			if (!is_standalone)
+				buf_printf(out, " --at %s", line->members.names[0]);
+			step = at.len;
+		} else {
+			buf_add_byte(out, rest.at[0]);
+		}
+	}
+	return is_named;
+}
+
+static void problem_members_print(const struct problem_members *members, size_t first,
+				  struct buf *out)
+{
+	if (first >= members->n)
+		return;
+	buf_add_str(out, first ? " (also" : " (on");
+	for (size_t i = first; i < problem_members_named(members); i++)
+		buf_printf(out, "%s %s", i > first ? "," : "", members->names[i]);
+	if (members->n > PROBLEM_MAX_NAMES)
+		buf_printf(out, " and %zu more", members->n - PROBLEM_MAX_NAMES);
+	buf_add_byte(out, ')');
+}
+
+/* Escapes invalid UTF-8, such as a character that the length limit has cut. */
+static json_t *problem_text_json(struct span text)
+{
+	CLEANUP(json_drop) json_t *holder = json_object();
+
+	json_set_span(holder, "text", text);
+	return json_incref(json_object_get(holder, "text"));
+}
+
+static json_t *problem_line_json(const struct problem_list *list, const struct problem_line *line)
+{
+	CLEANUP(buf_fini) struct buf text;
+	json_t *names = json_array();
+
+	buf_init(&text, MAX_LINE_BYTES);
+	bool is_named = problem_line_expand(line, list->is_standalone, &text);
+	if (!list->is_standalone)
+		problem_members_print(&line->members, is_named, &text);
+	for (size_t i = 0; i < problem_members_named(&line->members); i++)
+		json_array_append_new(names, json_string(line->members.names[i]));
+	return json_pack("{s:o, s:s, s:s, s:o, s:o, s:I}", "id",
+			 json_sprintf("%016" PRIx64, hash_fixed(span_str(line->text), 0)), "kind",
+			 line->group->kind, "severity",
+			 problem_severity_names[line->group->severity], "text",
+			 problem_text_json(buf_span(&text)), "members", names, "member_count",
+			 (json_int_t)line->members.n);
+}
+
+static json_t *problem_line_pack(const struct problem_list *list, const struct problem_line *line)
+{
+	(void)list;
+	return json_pack("[i, s, o]", line->group->severity, line->group->kind,
+			 problem_text_json(span_str(line->text)));
+}
+
+static json_t *problem_list_map(struct problem_list *list,
+				json_t *(*fn)(const struct problem_list *,
+					      const struct problem_line *))
+{
+	static const struct problem_group incomplete = { "incomplete", PROBLEM_WARNING, 1 };
+	struct problem_line lost = { .group = &incomplete, .text = LOST_TEXT };
+	struct problem_line **sorted = arena_take(
+		&list->arena, (TABLE_COUNT(list->lines) + 1) * sizeof(struct problem_line *));
+	CLEANUP(json_drop) json_t *array = json_array();
+	size_t n = 0;
+
+	if (!sorted)
+		return NULL;
+	for (struct problem_line *line = list->lines; line; line = line->hh.next)
+		sorted[n++] = line;
+	if (list->has_failed)
+		sorted[n++] = &lost;
+	qsort(sorted, n, sizeof(struct problem_line *), problem_line_compare);
+	for (size_t i = 0; i < n; i++) {
+		if (json_array_append_new(array, fn(list, sorted[i])) < 0)
+			return NULL;
+	}
+	return TAKE(array);
+}
+
+json_t *problem_list_to_json(struct problem_list *list)
+{
+	return problem_list_map(list, problem_line_json);
+}
+
+static int problem_json_severity(const json_t *problem)
+{
+	int severity = PROBLEM_CRITICAL;
+
+	while (severity >= 0 && !has_text(problem, "severity", problem_severity_names[severity]))
+		severity--;
+	return severity;
+}
+
+void problem_list_merge_into(struct problem_list *list, json_t *problems)
+{
+	CLEANUP(json_drop) json_t *more = problem_list_to_json(list), *known = json_object();
+	size_t at = 0;
+
+	JSON_EACH (problem, problems)
+		json_object_set(known, string_at(problem, "id"), problem);
+	JSON_EACH (problem, more) {
+		while (problem_json_severity(json_array_get(problems, at)) >=
+		       problem_json_severity(problem))
+			at++;
+		if (!json_object_get(known, string_at(problem, "id")))
+			json_array_insert(problems, at, problem);
+	}
+}
+
+/* ---- between members ---- */
+
+json_t *problem_list_pack(struct problem_list *list)
+{
+	return problem_list_map(list, problem_line_pack);
+}
+
+static enum problem_severity problem_row_severity(const json_t *row)
+{
+	uint64_t severity = (uint64_t)json_integer_value(json_array_get(row, 0));
+
+	return (enum problem_severity)MIN(severity, (uint64_t)PROBLEM_CRITICAL);
+}
+
+void problem_list_unpack(struct problem_list *list, const json_t *packed)
+{
+	JSON_EACH (row, packed) {
+		const char *kind = json_string_value(json_array_get(row, 1)) ?: "";
+		const char *text = json_string_value(json_array_get(row, 2));
+		size_t len = strspn(kind, "abcdefghijklmnopqrstuvwxyz_");
+
+		if (text && len > 0 && len < PROBLEM_MAX_KIND_BYTES && !kind[len])
+			problem_add(list, problem_row_severity(row), kind, "%s", text);
+		else
+			problem_add(list, PROBLEM_WARNING, "incomplete",
+				    "{member} has sent an invalid list of problems");
+	}
+}
+
+uint64_t problem_digest(const json_t *packed)
+{
+	uint8_t hash[CRYPTO_HASH_BYTES] = { 0 };
+	CLEANUP(buf_fini) struct buf bytes;
+
+	buf_init(&bytes, MAX_PACKED_BYTES);
+	if (json_is_array(packed) && json_array_size(packed) == 0)
+		return PROBLEM_DIGEST_EMPTY;
+	json_into(&bytes, packed);
+	(void)crypto_sha256(buf_span(&bytes), hash); /* a wrong digest is reported by its reader */
+	hash[0] |= 0x80;
+	struct cursor in = cursor_over(span_of(hash, sizeof(hash)));
+	return (cursor_uint(&in, DIGEST_BYTES) & ~(uint64_t)SEVERITY_MASK) |
+	       problem_row_severity(json_array_get(packed, 0));
+}
+
+enum problem_severity problem_digest_severity(uint64_t digest)
+{
+	return (enum problem_severity)MIN(digest & SEVERITY_MASK, (uint64_t)PROBLEM_CRITICAL);
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * proxy_problems: failing origins are a warning. The errors that clients get have a line of their
+ * own.
+ */
+#include "daemon/problems/proxy_problems.h"
+
+#include <ctype.h>
+
+#include "core/base/json_fields.h"
+
+void proxy_problems_add_service(struct problem_list *list, const char *name, const char *health)
+{
+	if (strcmp(health, "down") == 0 || strcmp(health, "degraded") == 0)
+		problem_add(list, PROBLEM_WARNING, "service",
+			    "Edge {member} reports service %s as %s: see meridianctl pool list{at}",
+			    name, health);
+}
+
+long long origin_unchecked_failures(const json_t *origin)
+{
+	long long n = number_at(json_object_get(origin, "load"), "consecutive_failures");
+
+	return has_text(origin, "health", "unknown") && n >= ORIGIN_MIN_REPORTED_FAILURES ? n : 0;
+}
+
+void proxy_problems_add_failing_origin(struct problem_list *list, const char *pool,
+				       const char *server)
+{
+	problem_add(list, PROBLEM_WARNING, "origin",
+		    "Origin %s in pool %s failed its last %d requests", server, pool,
+		    ORIGIN_MIN_REPORTED_FAILURES);
+}
+
+/* libcurl's "after 3 ms" differs on each edge, which would prevent one line for them all. */
+static void report_origin_down(struct problem_list *list, const char *pool, const json_t *origin)
+{
+	const char *reason = string_at(origin, "reason");
+	const char *timing = strstr(reason, " after ") ?: strchr(reason, '\0');
+	const char *rest = timing;
+
+	if (*timing && isdigit((unsigned char)timing[strlen(" after ")]))
+		rest = strchrnul(timing, ':');
+	problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is down: %.*s%s",
+		    string_at(origin, "server"), pool, (int)(timing - reason), reason, rest);
+}
+
+static void report_origin(struct problem_list *list, const char *pool, const json_t *origin)
+{
+	const json_t *ejected = json_object_get(origin, "ejected");
+	const char *server = string_at(origin, "server");
+
+	if (flag_at(origin, "draining"))
+		problem_add(list, PROBLEM_INFO, "drain", "Origin %s in pool %s is draining%s",
+			    server, pool, has_text(origin, "health", "down") ? ", and down" : "");
+	else if (has_text(origin, "health", "down"))
+		report_origin_down(list, pool, origin);
+	else if (json_is_object(ejected))
+		problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is ejected: %s",
+			    server, pool, string_at(ejected, "reason"));
+	else if (origin_unchecked_failures(origin))
+		proxy_problems_add_failing_origin(list, pool, server);
+}
+
+void proxy_problems_add_pool(struct problem_list *list, const json_t *pool)
+{
+	const char *name = string_at(pool, "name");
+	const char *error =
+		json_string_value(json_object_get(json_object_get(pool, "discover"), "trouble"));
+
+	if (flag_at(pool, "panics"))
+		problem_add(list, PROBLEM_WARNING, "pool",
+			    "Pool %s is in panic mode: too few origins are up, so all are used",
+			    name);
+	if (number_at(pool, "unresolved") > 0)
+		problem_add(list, PROBLEM_WARNING, "pool",
+			    "Pool %s has server names that do not resolve: %lld", name,
+			    number_at(pool, "unresolved"));
+	else if (json_array_size(json_object_get(pool, "origins")) == 0)
+		problem_add(list, PROBLEM_WARNING, "pool", "Pool %s has no origins", name);
+	if (error && error[0])
+		problem_add(list, PROBLEM_WARNING, "pool",
+			    "Pool %s may be out of date, because service discovery fails: %s", name,
+			    error);
+	JSON_EACH (origin, json_object_get(pool, "origins"))
+		report_origin(list, name, origin);
+}
+
+void proxy_problems_add_acme(struct problem_list *list, const json_t *certificates)
+{
+	JSON_EACH (row, certificates) {
+		bool is_absent =
+			has_text(row, "state", "missing") || has_text(row, "state", "expired");
+
+		if (!has_text(row, "state", "valid"))
+			problem_add(list, is_absent ? PROBLEM_CRITICAL : PROBLEM_WARNING, "acme",
+				    "ACME certificate %s is %s: see meridianctl certificates{at}",
+				    string_at(row, "name"), string_at(row, "state"));
+	}
+}

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * gtm_problems: what steering has decided is in the overview instead (dashboard_overview.c).
+ */
+#include "gtm/control/gtm_problems.h"
+
+#include "core/tls/tls.h"
+#include "daemon/problems/expiry.h"
+#include "gtm/control/control_priv.h"
+#include "gtm/dnssec/rrsig.h"
+#include "gtm/zone/record_types.h"
+#include "gtm/zone/wire.h"
+
+enum {
+	MAX_UPDATE_PROBLEMS = 10,
+	FULL_PCT = 90,
+	/* Another signer may renew late, so its signatures count as this much shorter-lived. */
+	PRIMARY_LIFETIME_DIVISOR = 4,
+};
+
+int64_t gtm_problems_signed_until(const struct gtm_control *control, size_t i)
+{
+	const struct gtm_config *config = control->config;
+	const struct gtm_signing *signing = gtm_signing_of(zone_set_at(config->zones, i));
+	int64_t until_s = resigner_signed_until(control->resigner, i);
+
+	if (!signing || until_s == INT64_MAX)
+		return INT64_MAX;
+	int64_t validity_s = signing->signer.validity_s;
+	if (config->sigs && config->gtm->dns.zones[i].n_steer) /* some expire 1/8 earlier */
+		until_s =
+			MIN(until_s, sig_cache_began_s(config->sigs) + validity_s - validity_s / 8);
+	return until_s;
+}
+
+/* Shortens `expiry` to the longest-lived of an RRset's signatures. Their times are relative to the
+ * present (RFC 4034 3.1.5). */
+static void limit_to_signatures(struct expiry *expiry, const struct rrset_wire *rrsigs)
+{
+	int64_t until_s = 0, lifetime_s = 0;
+	struct span rrsig;
+
+	for (size_t at = 0; rrsigs && at < rrsigs->len; at += WIRE_RECORD_HEAD + rrsig.len) {
+		rrsig = rrset_record_data(rrsigs->bytes + at);
+		if (rrsig.len < RRSIG_HEAD)
+			continue;
+		uint32_t ends = wire_get_u32(rrsig.at + RRSIG_ENDS_AT);
+		int64_t ends_s = expiry->now_s + (int32_t)(ends - (uint32_t)expiry->now_s);
+
+		if (ends_s > until_s) {
+			until_s = ends_s;
+			lifetime_s = ends - wire_get_u32(rrsig.at + RRSIG_BEGINS_AT);
+		}
+	}
+	if (until_s && until_s < expiry->until_s) {
+		expiry->until_s = until_s;
+		expiry->from_s = until_s - lifetime_s;
+	}
+}
+
+/* Of a zone that was signed elsewhere, only the apex is read: the zone may have millions of names.
+ */
+static void gtm_problems_report_signatures(const struct gtm_control *control, size_t i,
+					   struct problem_list *list)
+{
+	const struct gtm_zone_conf *conf = &control->config->gtm->dns.zones[i];
+	const struct zone *zone = zone_set_at(control->config->zones, i);
+	const struct gtm_signing *signing = gtm_signing_of(zone);
+	struct expiry expiry = { "dnssec", "sign the zone file again",
+				 .until_s = gtm_problems_signed_until(control, i),
+				 .now_s = loop_wall_s(control->loop) };
+
+	if (signing) {
+		if (expiry.until_s - expiry.now_s < signing->signer.validity_s / 4)
+			problem_add(list, PROBLEM_CRITICAL, "dnssec",
+				    "The DNSSEC signatures of zone %s %s, because signing is "
+				    "overdue: see meridianctl events{at}",
+				    conf->name,
+				    expiry.until_s <= expiry.now_s ? "have expired"
+								   : "expire soon");
+		return;
+	}
+	const struct zone_node *apex = zone_first(zone);
+	const struct rrset_wire *set = zone_first_rrset(apex);
+	for (unsigned k = 0; k < apex->n_rrsets; k++, set = rrset_next(set)) {
+		if (set->type != DNS_TYPE_RRSIG)
+			limit_to_signatures(&expiry, zone_node_signatures(apex, set));
+	}
+	if (conf->n_primaries) {
+		expiry.from_s = expiry.until_s -
+				(expiry.until_s - expiry.from_s) / PRIMARY_LIFETIME_DIVISOR;
+		expiry.remedy = "check the signer at its primary";
+	}
+	expiry_report(list, &expiry, "A DNSSEC signature of zone %s", conf->name);
+}
+
+static void gtm_problems_report_load(const struct decision *decision, struct problem_list *list)
+{
+	const struct steer_conf *conf = decision->conf;
+	region_set full = 0;
+
+	for (size_t k = 0; k < conf->n_services; k++) {
+		const struct site_status *sites = decision_sites(decision, k);
+
+		for (size_t i = 0; i < conf->n_regions; i++) {
+			if (sites[i].has_capacity && sites[i].full_pct > FULL_PCT)
+				full |= region_bit(i) & conf->services[k].regions;
+		}
+	}
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		if (full & region_bit(i))
+			problem_add(list, PROBLEM_WARNING, "capacity",
+				    "Region %s, or a service in it, is above %d%% of its capacity: "
+				    "see meridianctl status --all{at}",
+				    conf->regions[i].name, FULL_PCT);
+	}
+}
+
+void gtm_problems_report(struct problem_list *list, void *arg)
+{
+	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct gtm_config *config = control->config;
+	bool is_dot_skipped = config->tls && tls_server_count(config->tls) == 0;
+
+	expiry_report_tls(list, is_dot_skipped ? control->dot_retry.repaired : config->tls,
+			  "DNS over TLS", loop_wall_s(control->loop));
+	if (control->daemon.phase == DAEMON_STARTING)
+		return;
+	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++) {
+		if (zone_is_absent(zone_set_at(config->zones, i)))
+			problem_add(list, PROBLEM_CRITICAL, "zone",
+				    "Secondary zone %s has expired or was never transferred, so "
+				    "queries get SERVFAIL: check its primaries",
+				    config->gtm->dns.zones[i].name);
+		else
+			gtm_problems_report_signatures(control, i, list);
+	}
+	CLEANUP(json_drop)
+	json_t *updates = replica_set_problems(control->replicas, NULL, MAX_UPDATE_PROBLEMS);
+	JSON_EACH (text, updates)
+		problem_add(list, PROBLEM_WARNING, "dns_updates", "%s",
+			    json_string_value(text) ?: "");
+	if (planner_decision(control->planner)->is_cut_off)
+		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
+	gtm_problems_report_load(planner_decision(control->planner), list);
+}

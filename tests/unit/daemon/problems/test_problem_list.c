@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * problem_list: merging, limits and digests.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "daemon/problems/problem_list.h"
+
+#include "core/base/json_fields.h"
+
+static void one_problem_on_10000_members_is_one_line(void **state)
+{
+	CLEANUP(problem_list_fini) struct problem_list list;
+
+	(void)state;
+	problem_list_init(&list);
+	for (int i = 9999; i >= 0; i--) {
+		problem_list_about(&list, arena_printf(&list.arena, "%04d", i));
+		problem_add(&list, i == 5000 ? PROBLEM_CRITICAL : PROBLEM_WARNING, "k",
+			    "{member}: x{at}");
+	}
+	CLEANUP(json_drop) json_t *json = problem_list_to_json(&list);
+	assert_int_equal(json_array_size(json), 1);
+	assert_string_equal(string_at(json_array_get(json, 0), "severity"), "critical");
+	assert_string_equal(string_at(json_array_get(json, 0), "text"),
+			    "0000: x --at 0000 (also 0001, 0002, 0003, 0004, 0005, 0006, 0007, "
+			    "0008, 0009 and 9990 more)");
+}
+
+static void a_flood_hides_no_other_kind_or_severity(void **state)
+{
+	CLEANUP(problem_list_fini) struct problem_list list;
+
+	(void)state;
+	problem_list_init(&list);
+	for (int i = 0; i < 5000; i++)
+		problem_add(&list, PROBLEM_WARNING, "flood", "%1000d", i);
+	problem_add(&list, PROBLEM_WARNING, "other", "cut \xc3");
+	problem_add(&list, PROBLEM_CRITICAL, "flood", "worst");
+	CLEANUP(json_drop) json_t *json = problem_list_to_json(&list);
+	size_t n = json_array_size(json);
+	assert_in_range(n, 30, 40);
+	assert_string_equal(string_at(json_array_get(json, 0), "text"), "worst");
+	assert_non_null(strstr(string_at(json_array_get(json, n - 2), "text"), "Too many"));
+	assert_string_equal(string_at(json_array_get(json, n - 1), "text"), "cut \\xC3");
+}
+
+static uint64_t digest_of(const char *member, const char *packed_text)
+{
+	CLEANUP(json_drop) json_t *input = json_loads(packed_text, 0, NULL);
+	CLEANUP(problem_list_fini) struct problem_list list;
+
+	problem_list_init(&list);
+	problem_list_about(&list, member);
+	problem_list_unpack(&list, input);
+	CLEANUP(json_drop) json_t *packed = problem_list_pack(&list);
+	return problem_digest(packed);
+}
+
+static void a_digest_depends_only_on_the_problems(void **state)
+{
+	uint64_t digest =
+		digest_of("a", "[[0,\"k\",\"x\"],[0,\"k\",\"y\"],[2,\"k\",\"{member}\"]]");
+
+	(void)state;
+	assert_int_equal(
+		digest, digest_of("b", "[[2,\"k\",\"{member}\"],[0,\"k\",\"y\"],[0,\"k\",\"x\"]]"));
+	assert_int_not_equal(digest, digest_of("a", "[[2,\"k\",\"{member}\"]]"));
+	assert_int_equal(problem_digest_severity(digest), PROBLEM_CRITICAL);
+	assert_int_equal(digest_of("a", "[]"), PROBLEM_DIGEST_EMPTY);
+	assert_int_equal(problem_digest_severity(digest_of("a", "[[0,\"<\",\"x\"],7]")),
+			 PROBLEM_WARNING);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(one_problem_on_10000_members_is_one_line),
+		cmocka_unit_test(a_flood_hides_no_other_kind_or_severity),
+		cmocka_unit_test(a_digest_depends_only_on_the_problems),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
