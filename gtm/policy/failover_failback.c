@@ -15,6 +15,8 @@ enum {
 	PROBE_LAG_MS = 15000, /* how long probe results may lag after edges stop */
 	STARTING_MS = 15000,  /* the time allowed for a new process's first health checks */
 	NEW_MS = 120000,      /* a region that first works later than this was down, not starting */
+	SHARED_GAP_MS = 15000,    /* failures this close to each other may have one cause */
+	SHARED_RETURN_MS = 60000, /* a region that recovers this long after the rest has its own */
 };
 #define FLAPPING_FROM    2.5
 #define FLAPPING_UNTIL   1.0
@@ -136,6 +138,7 @@ static void mark_region_down(struct region_health *health, const struct failover
 			     enum finding finding, mono_t now)
 {
 	health->is_up = false;
+	health->blame = health->is_flapping || finding == FINDING_DRAINING ? BLAME_OWN : BLAME_OPEN;
 	health->failed_by_silence = finding == FINDING_NO_LIVE_EDGE;
 	health->penalty = fmin(flap_penalty(health, conf, now) + (finding != FINDING_DRAINING),
 			       MAX_FLAP_PENALTY);
@@ -149,7 +152,9 @@ static void try_failback(struct region_health *health, const struct failover_con
 	bool is_new = !health->was_ever_up && mono_diff_ms(now, health->known_since) < NEW_MS;
 	double wait_ms = (double)conf->return_after_ms * fmax(1, flap_penalty(health, conf, now));
 
-	if (was_false_alarm || is_new) {
+	if (health->blame == BLAME_SHARED && mono_before(now, health->shared_until)) {
+		health->is_up = true;
+	} else if (was_false_alarm || is_new) {
 		health->penalty = fmax(0, health->penalty - 1);
 		health->is_up = health->was_ever_up = true;
 	} else if (is_needed || (double)mono_diff_ms(now, health->works_since) >= wait_ms) {
@@ -179,6 +184,9 @@ void health_follow(struct region_health *health, const struct failover_conf *con
 	if (!finding_works(health->finding))
 		health->works_since = now;
 	health->finding = finding;
+	if (health->blame == BLAME_SHARED && !is_needed)
+		health->shared_until =
+			mono_min(health->shared_until, mono_add_ms(now, SHARED_RETURN_MS));
 	if (health->is_up && !finding_works(finding))
 		mark_region_down(health, conf, finding, now);
 	else if (!health->is_up && finding_works(finding))
@@ -357,6 +365,60 @@ static void update_service_health(struct planner *planner, struct planner_servic
 	}
 }
 
+/* The `candidates` whose failures form a chain that ends now, without a gap of SHARED_GAP_MS. */
+static region_set failed_together(const struct planner_service *service, region_set candidates,
+				  mono_t now)
+{
+	region_set chain = 0, before;
+	mono_t first_at = now;
+
+	do {
+		before = chain;
+		for (region_set left = candidates & ~chain; left; left &= left - 1) {
+			size_t i = (size_t)__builtin_ctzll(left);
+			mono_t failed_at = service->sites[i].health.penalty_at;
+
+			if (mono_diff_ms(first_at, failed_at) > SHARED_GAP_MS)
+				continue;
+			chain |= region_bit(i);
+			first_at = mono_min(first_at, failed_at);
+		}
+	} while (chain != before);
+	return chain;
+}
+
+/* A failure of most regions that were up says nothing about any one of them. */
+static void excuse_shared_failure(struct planner_service *service,
+				  const struct steer_name_conf *name, mono_t now)
+{
+	region_set candidates = 0, up = 0;
+
+	for (size_t i = 0; i < name->n_regions; i++) {
+		const struct planner_site *site = &service->sites[name->regions[i]];
+
+		if (!site->override.permille)
+			continue;
+		up |= site->health.is_up ? region_bit(name->regions[i]) : 0;
+		if (site->health.is_up
+			    ? site->health.blame == BLAME_SHARED
+			    : site->health.was_ever_up && site->finding != FINDING_DRAINING)
+			candidates |= region_bit(name->regions[i]);
+	}
+	region_set failed = failed_together(service, candidates, now);
+	if (__builtin_popcountll(failed) <= MAX(__builtin_popcountll(up & ~failed), 1))
+		return;
+	for (; failed; failed &= failed - 1) {
+		struct region_health *health = &service->sites[__builtin_ctzll(failed)].health;
+
+		if (health->blame != BLAME_OPEN)
+			continue;
+		health->blame = BLAME_SHARED;
+		health->shared_until = MONO_NEVER;
+		health->penalty = fmax(0, health->penalty - 1);
+		health->is_flapping = health->failed_by_silence = false;
+	}
+}
+
 int update_all_health(struct planner *planner, const struct view *view, mono_t now)
 {
 	const struct steer_conf *conf = planner->conf;
@@ -378,5 +440,11 @@ int update_all_health(struct planner *planner, const struct view *view, mono_t n
 	find_needed(planner);
 	EACH_ACTIVE_SERVICE (planner, service)
 		update_service_health(planner, service, now);
+	for (size_t i = 0; i < conf->n_names; i++) {
+		size_t service = planner->service_of_name[i];
+
+		if (!planner->is_settled[service])
+			excuse_shared_failure(&planner->services[service], &conf->names[i], now);
+	}
 	return err_pass(planner_limit_errors(planner, view, now));
 }

@@ -34,6 +34,9 @@ struct region_health { /* zero-initialized */
 	double penalty; /* 1 for each failure, as of penalty_at */
 	mono_t penalty_at;
 	bool failed_by_silence;
+	/* For the last failure. OPEN becomes SHARED if most regions fail at about that time. */
+	enum { BLAME_OWN, BLAME_OPEN, BLAME_SHARED } blame;
+	mono_t shared_until; /* a shared failure that ends before this costs no delay */
 };
 
 /* `is_needed`: most regions are down, so this one returns without delay. */

@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -211,9 +212,136 @@ static void a_successor_has_some_time_to_check_its_origins(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
 }
 
+enum { MANY_REGIONS = 20 };
+
+/* A planner with any number of regions, each with one edge. */
+struct fleet {
+	size_t n;
+	char names[MANY_REGIONS][24];
+	bool is_down[MANY_REGIONS];
+	struct conf *file;
+	struct gtm_steering steering;
+	struct planner *planner;
+	struct steer_time moment;
+};
+
+static void fleet_pass(struct fleet *f, int seconds)
+{
+	struct view *view = view_new(f->n);
+
+	MUST(view);
+	for (size_t i = 0; i < f->n; i++) {
+		view->members[i] = (struct view_member){ .id.bytes = { (uint8_t)(i + 1) },
+							 .name = f->names[i],
+							 .region = f->names[i],
+							 .roles = ROLE_EDGE,
+							 .services = view_services(view, 1),
+							 .n_services = 1 };
+		MUST(view->members[i].services);
+		view->members[i].services[0] =
+			(struct view_service){ "web", f->is_down[i] ? HEALTH_DOWN : HEALTH_UP,
+					       .share_pct = 100 };
+	}
+	while (seconds-- > 0) {
+		f->moment.now = mono_add_ms(f->moment.now, MS_PER_S);
+		assert_true(planner_step(f->planner, view, f->moment) >= 0);
+	}
+	view_unref(view);
+}
+
+static void fleet_start(struct fleet *f)
+{
+	CLEANUP(buf_fini) struct buf text;
+	void *root;
+
+	buf_init(&text, 4096);
+	buf_add_str(&text, "node: {name: gtm, region: control}\n"
+			   "dns: {listen: ['127.0.0.1:53'], zones: [{name: test, file: zone, "
+			   "steer: [{name: www.test, service: web}]}]}\nregions:\n");
+	for (size_t i = 0; i < f->n; i++) {
+		snprintf(f->names[i], sizeof(f->names[i]), "r%zu", i);
+		buf_printf(&text, "- {name: %s, addresses: [10.0.0.0/8]}\n", f->names[i]);
+	}
+	MUST(conf_read_text(buf_span(&text), "gtm.yaml", &gtm_section, &f->file, &root) == 0);
+	MUST(gtm_steering_read(f->file, root, &f->steering) == 0 && !conf_n_errors(f->file));
+	MUST(planner_new(&f->steering.conf, NULL, f->moment, &f->planner) == 0);
+	fleet_pass(f, 1);
+}
+
+static void fleet_stop(struct fleet *f)
+{
+	planner_free(f->planner);
+	gtm_steering_fini(&f->steering);
+	conf_free(f->file);
+}
+
+/* Returns the thousandths of its clients that the region has after that time. */
+static int fleet_set(struct fleet *f, size_t region, bool is_down, int seconds)
+{
+	f->is_down[region] = is_down;
+	fleet_pass(f, seconds);
+	return decision_sites(planner_decision(f->planner), 0)[region].admits.own_permille;
+}
+
+static void repeat_shared_failure(size_t n_regions, size_t n_failing, int apart_s)
+{
+	CLEANUP(fleet_stop) struct fleet f = { .n = n_regions };
+
+	fleet_start(&f);
+	for (size_t round = 0; round < 6; round++) {
+		for (size_t i = 0; i < n_failing; i++)
+			assert_int_equal(fleet_set(&f, i, true, apart_s), 0);
+		fleet_pass(&f, round == 0 ? 600 : 3);
+		for (size_t i = 0; i < n_failing; i++) {
+			assert_int_equal(fleet_set(&f, (i + round) % n_failing, false, 1), 1000);
+			fleet_pass(&f, apart_s - 1);
+		}
+	}
+	fleet_pass(&f, 20);
+	fleet_set(&f, 0, true, 1); /* its own failure counts as its first */
+	assert_int_equal(fleet_set(&f, 0, false, 30), 0);
+	assert_int_equal(fleet_set(&f, 0, false, 1), 100);
+}
+
+static void a_shared_failure_costs_no_region_anything(void **state)
+{
+	(void)state;
+	for (int apart_s = 1; apart_s <= 5; apart_s += 4) {
+		repeat_shared_failure(2, 2, apart_s);
+		repeat_shared_failure(3, 3, apart_s);
+		repeat_shared_failure(3, 2, apart_s);
+		repeat_shared_failure(20, 20, apart_s);
+		repeat_shared_failure(20, 11, apart_s);
+	}
+}
+
+static void a_shared_failure_does_not_excuse_a_region_s_own(void **state)
+{
+	(void)state;
+	enum { FLAPPING, DOWN_BEFORE, DOWN_AFTER, OTHERS };
+	CLEANUP(fleet_stop) struct fleet f = { .n = 7 };
+
+	fleet_start(&f);
+	fleet_set(&f, DOWN_BEFORE, true, 1);
+	for (int i = 0; i < 5; i++) {
+		fleet_set(&f, FLAPPING, true, 1);
+		while (!fleet_set(&f, FLAPPING, false, 1))
+			continue;
+	}
+	for (size_t i = 0; i < f.n; i++)
+		fleet_set(&f, i, true, 1);
+	for (size_t i = OTHERS; i < f.n; i++)
+		assert_int_equal(fleet_set(&f, i, false, 1), 1000);
+	assert_int_equal(fleet_set(&f, DOWN_BEFORE, false, 5), 0);
+	assert_int_equal(fleet_set(&f, FLAPPING, false, 60), 0);
+	assert_int_equal(fleet_set(&f, DOWN_AFTER, false, 29), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_shared_failure_costs_no_region_anything),
+		cmocka_unit_test(a_shared_failure_does_not_excuse_a_region_s_own),
 		cmocka_unit_test(down_is_at_once_and_up_is_by_steps),
 		cmocka_unit_test(who_falls_often_waits_longer_and_gets_half),
 		cmocka_unit_test(falls_during_maintenance_are_not_held_against_it),
