@@ -32,6 +32,17 @@ struct rescue_row {
 #define RESCUE_EJECTED_PREFIX "%016" PRIx64 " "
 enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
 
+/* The roles of `failback: manual`, in a form that older edges accept: they treat a passive region
+ * as drained, and ignore a target in their own region. */
+static inline bool rescue_row_is_passive(const struct rescue_row *row)
+{
+	return row->is_drained && row->forward == RESCUE_FORWARD_ALL;
+}
+static inline bool rescue_row_is_active(const struct rescue_row *row)
+{
+	return row->n_targets == 1 && strcmp(row->targets[0].region, row->region) == 0;
+}
+
 /* Appends a GTM's record to `out`: each name once, 4 bytes per row and 3 per target. A capacity
  * above 4,095 is rounded down to 12 significant bits. Errors: -ENOMEM, -EMSGSIZE (over
  * GOSSIP_RECORD_MAX_BYTES or 255 regions). */

@@ -144,6 +144,8 @@ static void drop_down_targets(struct route_search *search, struct rescue_row *ro
 {
 	size_t n = 0;
 
+	if (rescue_row_is_active(row))
+		return;
 	for (size_t i = 0; i < row->n_targets; i++) {
 		const char *region = row->targets[i].region;
 

@@ -101,6 +101,25 @@ static void complete_members(struct completion *line, const char *key)
 	json_decref(answer.json);
 }
 
+/* Only names that are safe in a shell, so no wildcards. */
+static void complete_failback_names(struct completion *line)
+{
+	struct api_response answer;
+
+	line->ctl->send(&line->ctl->api,
+			&(struct api_request){ .path = "/failback",
+					       .at = "@gtm",
+					       .timeout_ms = STATUS_TIMEOUT_MS },
+			&answer);
+	JSON_EACH (row, json_object_get(answer.json, "names")) {
+		struct span name = span_str(string_at(row, "name"));
+
+		if (certificate_name_ok(name))
+			complete_word(line, name);
+	}
+	json_decref(answer.json);
+}
+
 static void complete_values(struct completion *line, struct span choices)
 {
 	struct span choice;
@@ -110,6 +129,9 @@ static void complete_values(struct completion *line, struct span choices)
 			complete_members(line, "region");
 		else if (span_eq(choice, SPAN_LIT("MEMBER")) || span_eq(choice, SPAN_LIT("EDGE")))
 			complete_members(line, "name");
+		else if (span_eq(choice, SPAN_LIT("NAME")) &&
+			 strcmp(line->words[0], command_failback.name) == 0)
+			complete_failback_names(line);
 		else if (!isupper(choice.at[0]))
 			complete_word(line, choice);
 	}

@@ -235,6 +235,7 @@ static const struct name_source {
 	{ "/", "region", "region", "/overview", known_regions },
 	{ "/override", "service", "service", "/status", known_services },
 	{ "/explain", "name", "steered name", "/status", known_steered_names },
+	{ "/failback", "name", "steered name", "/status", known_steered_names },
 	{ "/", "pool", "pool", "/pools", known_pools },
 	{ "/", "server", "server", "/pools", known_servers },
 	{ "/certificates", "name", "certificate", "/certificates", known_certificates },

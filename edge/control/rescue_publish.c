@@ -87,6 +87,25 @@ static int update_rescue_certificate(const struct edge_config *config, struct sp
 	return err_pass(r == 0 ? tls_member_renew(config->rescue.client, certificate) : r);
 }
 
+/* True from a start until gossip brings routes, or the member cache expires. A binary upgrade has
+ * no downtime in which the edge could have missed a failover. */
+static bool routes_are_unconfirmed(const struct edge_control *control)
+{
+	const struct target_snapshot *last = control->rescue.targets;
+	const struct view *view = control->daemon.view;
+	enum record_kind kind = view->is_regional ? RECORD_RESCUE_ROUTES : RECORD_RESCUE_TARGETS;
+	bool any_cached = false;
+
+	if (last ? !last->source.is_unconfirmed : control->daemon.predecessor != NULL)
+		return false;
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (member_is_known_live(&view->members[i]) && view->members[i].records[kind].len)
+			return false;
+		any_cached |= view->members[i].is_cached;
+	}
+	return any_cached;
+}
+
 /* If a worker cannot be sent the snapshot, it is rebuilt with the next view. */
 static int update_rescue_targets(struct edge_control *control, struct span routes)
 {
@@ -99,6 +118,7 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.evicted = control->daemon.view->evicted,
 		.is_drained = (control->drain_causes & DRAINS_WITH_RESCUE) != 0,
 		.certificate_hash = hash_fixed(certificate, 0),
+		.is_unconfirmed = routes_are_unconfirmed(control),
 	};
 	int r = update_rescue_certificate(control->config, certificate);
 

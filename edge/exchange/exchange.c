@@ -53,6 +53,8 @@ static enum exchange_step proxy_request(struct exchange *x)
 	if (x->config->rescue_targets) {
 		rescue_out_if_drained(x);
 		rescue_out_if_failing(x);
+		if (!x->is_rescued_out && rescue_out_is_required(x))
+			return exchange_refuse(x, REASON_RESCUE_DECLINED);
 	}
 	/* After a login on the connection, no header shows that a response is personal. */
 	if (x->route->cache && lookup_applies(x->request) && !x->is_rescued_out &&

@@ -199,6 +199,14 @@ bool rescue_targets_is_drained(const struct rescue_targets *targets, size_t serv
 	       own_region_is_drained(targets, service);
 }
 
+bool rescue_targets_is_passive(const struct rescue_targets *targets, size_t service)
+{
+	const struct rescue_row *row = targets->rows[service];
+
+	return row && (rescue_row_is_passive(row) ||
+		       (targets->snap->source.is_unconfirmed && rescue_row_is_active(row)));
+}
+
 uint32_t rescue_targets_excess(const struct rescue_targets *targets, size_t service)
 {
 	return budget_excess(targets->setup.budget, service);
@@ -251,6 +259,11 @@ struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t
 {
 	if (!targets->snap || tried->n == ARRAY_LEN(tried->at))
 		return NULL;
+	if (rescue_targets_is_passive(targets, service)) {
+		if (targets->snap->source.is_unconfirmed) /* the target may be passive by now */
+			return NULL;
+		is_last_resort = true;
+	}
 	struct rescue_target *target =
 		best_rescue_target(targets, service, tried, loop_now(targets->setup.ctx->loop));
 	if (!target && is_last_resort)
@@ -271,6 +284,16 @@ bool rescue_targets_trust(const struct rescue_targets *targets, const struct edg
 {
 	return targets->snap && edge_tls_peer_is_valid(peer, targets->snap->source.evicted,
 						       loop_wall_s(targets->setup.ctx->loop));
+}
+
+/* A request reaches a passive region when its sender has learned of a switch first. The sender no
+ * longer serves it, so declining would fail it. */
+bool rescue_targets_accepts(const struct rescue_targets *targets, size_t service)
+{
+	if (rescue_targets_is_passive(targets, service))
+		return !targets->snap->source.is_drained;
+	return !rescue_targets_is_drained(targets, service) &&
+	       !rescue_targets_forward(targets, service);
 }
 
 bool rescue_targets_take_token(struct rescue_targets *targets, size_t service)

@@ -47,6 +47,8 @@ int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot
 
 bool rescue_targets_is_drained(const struct rescue_targets *targets,
 			       size_t service); /* the edge, or its region */
+/* With `failback: manual`: the region is passive, or may have become so while the edge was down. */
+bool rescue_targets_is_passive(const struct rescue_targets *targets, size_t service);
 uint32_t rescue_targets_excess(const struct rescue_targets *targets,
 			       size_t service); /* as budget_excess() */
 uint32_t rescue_targets_forward(const struct rescue_targets *targets,
@@ -66,5 +68,7 @@ void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was
 /* ---- receiving ---- */
 
 bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer);
+/* False if this edge forwards the service's requests itself. */
+bool rescue_targets_accepts(const struct rescue_targets *targets, size_t service);
 /* Returns true, and takes a token, if the budget allows one more rescued request. */
 bool rescue_targets_take_token(struct rescue_targets *targets, size_t service);

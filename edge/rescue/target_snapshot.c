@@ -76,7 +76,7 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 		return NULL;
 	}
 	snap->source = (struct target_source){ routes, evicted, source->is_drained,
-					       source->certificate_hash };
+					       source->certificate_hash, source->is_unconfirmed };
 	for (size_t i = 0; i < snap->routes.n_regions; i++)
 		select_region_edges(&snap->routes.regions[i], self, evicted);
 	if (snap->routes.n_rows > 0)
@@ -91,6 +91,7 @@ bool target_snapshot_matches(const struct target_snapshot *snap, const struct ta
 	return span_eq(snap->source.routes, source->routes) &&
 	       span_eq(snap->source.evicted, source->evicted) &&
 	       snap->source.is_drained == source->is_drained &&
+	       snap->source.is_unconfirmed == source->is_unconfirmed &&
 	       snap->source.certificate_hash == source->certificate_hash;
 }
 

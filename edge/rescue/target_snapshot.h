@@ -14,6 +14,7 @@ struct target_source {
 	struct span evicted;
 	bool is_drained;           /* this edge */
 	uint64_t certificate_hash; /* of this edge's member certificate */
+	bool is_unconfirmed;       /* the routes were saved before this edge was down */
 };
 
 struct target_snapshot {

@@ -26,6 +26,7 @@
 static const struct conf_choice policies[] = {
 	{ "nearest", STEER_NEAREST }, { "latency", STEER_LATENCY }, { "failover", STEER_FAILOVER }, { "weighted", STEER_WEIGHTED }, { "all", STEER_ALL }, { NULL, 0 }
 };
+static const struct conf_choice failbacks[] = { { "auto", FAILBACK_AUTO }, { "manual", FAILBACK_MANUAL }, { NULL, 0 } };
 
 static const struct conf_key weight_keys[] = {
 	{ .name = "", .type = CONF_TYPE_COUNT, .offset = offsetof(struct gtm_weight_conf, weight), .has_range = true, .min = 0, .max = 1000000, .required = true,
@@ -70,6 +71,7 @@ static const struct conf_key steer_keys[] = {
 	{ .name = "flatten", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_steer_conf, flatten), .set_offset = offsetof(struct gtm_steer_conf, has_flatten),
 	  .help = "`true` answers with the addresses of the host names in `endpoints` (ALIAS, CNAME flattening). `false` requires a CNAME. Without it, the answer is a CNAME where one is possible." },
 	CONF_CHOICE (struct gtm_steer_conf, policy, policies, "nearest", "The routing policy. `nearest` ranks healthy regions by measured latency, then geography; `latency` ignores geography; `failover` follows the order of `regions`; `weighted` uses `weights`; `all` answers with every healthy region."),
+	CONF_CHOICE (struct gtm_steer_conf, failback, failbacks, "auto", "How clients return after a failover. With `auto`, a recovered region regains them gradually. With `manual`, which needs `policy: failover`, one region has all clients, and they return only with `meridianctl failback`. See docs/guides/dns/active-passive.md."),
 	{ .name = "explore", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_steer_conf, explore), .set_offset = offsetof(struct gtm_steer_conf, has_explore), .initial = "true",
 	  .help = "With `policy: nearest` or `latency`, allows the GTM to send some clients temporarily to a region that may be nearer, to measure its latency. See `steering.latency`." },
 	CONF_LIST_OF(struct gtm_steer_conf, needs, n_needs, CONF_TYPE_STRING, CONF_OPTIONAL, "Services that this service depends on. In a region where one of them is down, this service counts as down for all its steered names."),

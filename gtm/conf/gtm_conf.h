@@ -32,7 +32,7 @@ struct gtm_override_conf {
 
 struct gtm_steer_conf {
 	const char *name, *service;
-	int policy;
+	int policy, failback;
 	bool explore;
 	const char **needs;
 	size_t n_needs;

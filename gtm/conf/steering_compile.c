@@ -4,6 +4,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "gtm/conf/failback_conf.h"
 #include "gtm/conf/geo_rules_conf.h"
 #include "gtm/conf/geoip_load.h"
 #include "gtm/proximity/coordinates.h"
@@ -124,6 +125,7 @@ static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
 		.needs = steer->needs,
 		.n_needs = steer->n_needs,
 		.policy = (enum steer_policy)steer->policy,
+		.failback = (enum steer_failback)steer->failback,
 		.ttl_s = (uint32_t)(steer->ttl_ms / MS_PER_S),
 		.failover_ttl_s = (uint32_t)(steer->failover_ttl_ms / MS_PER_S),
 		.n_answers = steer->answers,
@@ -227,6 +229,8 @@ int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
 		r = compile_names(conf, gtm, ret_steering);
 	if (r == 0)
 		r = steer_conf_gather_services(conf, &ret_steering->conf);
+	if (r == 0 && conf_n_errors(conf) == 0)
+		failback_conf_check(conf, gtm, &ret_steering->conf);
 	if (r == 0)
 		r = compile_baseline(conf, gtm, ret_steering);
 	return err_pass(r);

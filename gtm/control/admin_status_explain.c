@@ -12,6 +12,7 @@
 #include "core/conf/conf_tolerate.h"
 #include "core/tls/skipped_certs.h"
 #include "gtm/control/address_health_status.h"
+#include "gtm/control/admin_failback.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/drill_subnets_status.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
@@ -67,17 +68,8 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 
 static bool find_steered_name(const struct steer_conf *steer, const char *name, size_t *ret_index)
 {
-	struct span wanted = span_str(name);
-
-	if (span_ends(wanted, SPAN_LIT(".")))
-		wanted.len--;
-	for (size_t i = 0; i < steer->n_names; i++) {
-		if (span_ieq(wanted, span_str(steer->names[i].name))) {
-			*ret_index = i;
-			return true;
-		}
-	}
-	return false;
+	*ret_index = steer_conf_name(steer, name);
+	return *ret_index < steer->n_names;
 }
 
 /* Looks the name up as a query would: through wildcards, and CNAME, DNAME and ALIAS records. */
@@ -202,6 +194,8 @@ int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 		r = gtm_dnssec_add_routes(admin, control);
 	if (r == 0)
 		r = gtm_override_add_route(admin, control);
+	if (r == 0)
+		r = admin_failback_add_route(admin, control);
 	if (r == 0)
 		r = gtm_records_add_routes(admin, control);
 	if (r < 0)

@@ -13,7 +13,9 @@
 /* One service in one region. */
 struct site_status {
 	struct admit_shares admits;
-	bool is_up;
+	enum site_role role;
+	bool is_up;           /* also a healthy standby, although it admits no client */
+	bool is_healthy;      /* as site_is_healthy() */
 	bool is_out;          /* by an operator override */
 	bool is_partly_out;   /* an operator override limits its share of clients */
 	bool is_forced;       /* up regardless of edge health: all edges are answered */

@@ -8,6 +8,7 @@
 #include <math.h>
 
 #include "core/base/obj.h"
+#include "gtm/policy/active_passive.h"
 #include "gtm/policy/planner_priv.h"
 
 enum {
@@ -208,7 +209,7 @@ bool site_health_is_steady(const struct planner_site *site, mono_t now)
 		return false;
 	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= PROBE_LAG_MS)
 		return false;
-	return !site->has_moved && !health->is_flapping &&
+	return !site->has_moved && !health->standby.is_waiting && !health->is_flapping &&
 	       health->permille == (finding_works(health->finding) ? ALL_PERMILLE : 0);
 }
 
@@ -257,6 +258,8 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 
 		site->override =
 			overrides_for(&planner->overrides, service->conf->name, region->name, now);
+		if (service->conf->is_active_passive) /* its clients cannot be split */
+			site->override.permille = site->override.is_out ? 0 : ALL_PERMILLE;
 		if (planner_endpoints(service, i)) {
 			evaluate_endpoints(planner, service, i, &probes[i]);
 			continue;
@@ -277,6 +280,11 @@ static bool site_works(const struct planner_site *site)
 {
 	return site->override.permille &&
 	       (finding_works(site->finding) || site->override.is_forced_up);
+}
+
+bool site_is_healthy(const struct planner_site *site)
+{
+	return site_works(site) && site->finding != FINDING_UNKNOWN;
 }
 
 /* Applies `depends_on`. Returns true if another site went down for it. */
@@ -337,13 +345,17 @@ static void find_needed(struct planner *planner)
 static void update_service_health(struct planner *planner, struct planner_service *service,
 				  mono_t now)
 {
+	static const struct failover_conf no_delays;
+	const struct failover_conf *rules =
+		service->conf->is_active_passive ? &no_delays : &planner->conf->rules->health;
+
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
 		struct planner_site *site = &service->sites[i];
 		struct spill_site *spill = &service->spill.sites[i];
 		const struct region_health before = site->health;
 
-		health_follow(&site->health, &planner->conf->rules->health, site->finding,
-			      service->needed & region_bit(i), now);
+		health_follow(&site->health, rules, site->finding, service->needed & region_bit(i),
+			      now);
 		site->has_moved =
 			before.finding != site->finding || before.is_up != site->health.is_up;
 		if (!site->override.permille) /* failures during maintenance are expected */
@@ -422,8 +434,9 @@ static void excuse_shared_failure(struct planner_service *service,
 int update_all_health(struct planner *planner, const struct view *view, mono_t now)
 {
 	const struct steer_conf *conf = planner->conf;
-	int r = planner_activate(planner, view, now);
 
+	active_passive_sync(planner, view, now);
+	int r = planner_activate(planner, view, now);
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; i < conf->n_regions; i++) {
@@ -446,5 +459,7 @@ int update_all_health(struct planner *planner, const struct view *view, mono_t n
 		if (!planner->is_settled[service])
 			excuse_shared_failure(&planner->services[service], &conf->names[i], now);
 	}
-	return err_pass(planner_limit_errors(planner, view, now));
+	r = planner_limit_errors(planner, view, now);
+	active_passive_apply(planner, now);
+	return err_pass(r);
 }

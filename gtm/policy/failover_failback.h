@@ -26,6 +26,26 @@ struct health_signals {
 
 enum { ALL_PERMILLE = 1000 };
 
+/* With `failback: manual`; see active_passive.h. The last two are passive. */
+enum site_role {
+	SITE_NO_ROLE,
+	SITE_ACTIVE,
+	SITE_STANDBY, /* after the active region in the name's list */
+	SITE_HELD,    /* before it */
+};
+static inline bool site_role_is_passive(enum site_role role)
+{
+	return role > SITE_ACTIVE;
+}
+
+struct standby_state {
+	enum site_role role;
+	bool has_worked; /* since this GTM started */
+	bool is_warm;    /* it has worked ever since the active region last did */
+	bool is_waiting; /* to take over from the failed active region */
+	mono_t since;    /* when that wait began, or the active region changed */
+};
+
 struct region_health { /* zero-initialized */
 	enum finding finding;
 	bool is_up, was_ever_up, is_flapping;
@@ -37,7 +57,12 @@ struct region_health { /* zero-initialized */
 	/* For the last failure. OPEN becomes SHARED if most regions fail at about that time. */
 	enum { BLAME_OWN, BLAME_OPEN, BLAME_SHARED } blame;
 	mono_t shared_until; /* a shared failure that ends before this costs no delay */
+	struct standby_state standby;
 };
+
+struct planner_site;
+/* By its finding and the overrides at this moment, whatever its delays or its role. */
+bool site_is_healthy(const struct planner_site *site);
 
 /* `is_needed`: most regions are down, so this one returns without delay. */
 void health_follow(struct region_health *health, const struct failover_conf *conf,

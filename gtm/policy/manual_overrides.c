@@ -68,6 +68,8 @@ struct override_effect overrides_for(const struct overrides *set, const char *se
 		    (entry->service[0] && strcmp(entry->service, service) != 0))
 			continue;
 		effect.permille = (uint16_t)MIN(effect.permille, override_permille(entry, now));
+		effect.is_out |= override_is_active(entry, now) && !entry->to_permille &&
+				 !override_permille(entry, now);
 		effect.is_forced_up |= entry->kind == OVERRIDE_UP && override_is_active(entry, now);
 	}
 	return effect;
@@ -163,7 +165,14 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 {
 	Meridian__OrdersNote record = MERIDIAN__ORDERS_NOTE__INIT;
 	Meridian__Order rows[MAX_OVERRIDES], *pointers[MAX_OVERRIDES];
+	CLEANUP(buf_fini) struct buf active;
 
+	buf_init(&active, GOSSIP_RECORD_MAX_BYTES);
+	active_regions_pack(&set->active, &active);
+	if (active.failed)
+		return err_new(-ENOMEM);
+	record.active_regions = pb_borrow(buf_span(&active));
+	record.has_active_regions = active.len > 0;
 	for (size_t i = 0; i < set->n; i++) {
 		const struct region_override *entry = &set->all[i];
 
@@ -182,6 +191,11 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 	}
 	record.orders = pointers;
 	record.n_orders = set->n;
+	/* Without the reasons, the largest sets fit together. */
+	for (size_t i = 0; i < set->n && protobuf_c_message_get_packed_size(&record.base) >
+						 GOSSIP_RECORD_MAX_BYTES;
+	     i++)
+		rows[i].reason.len = 0;
 	return err_pass(pb_pack_record(&record.base, out));
 }
 
@@ -219,15 +233,34 @@ static bool override_is_newer(const struct region_override *a, const struct regi
 	return of_a[at] > of_b[at];
 }
 
+/* Initializes the decoder, and merges the active regions. NULL: the record is empty or invalid. */
+static const Meridian__OrdersNote *open_overrides_record(struct overrides *set,
+							 struct pb_decoder *decoder,
+							 struct span record, mono_t now)
+{
+	pb_decoder_init(decoder, GOSSIP_RECORD_MAX_BYTES);
+	const Meridian__OrdersNote *from =
+		record.len ? (void *)pb_unpack(decoder, &meridian__orders_note__descriptor, record)
+			   : NULL;
+
+	if (from && active_regions_merge(&set->active, pb_span(&from->active_regions), now))
+		set->revision++;
+	return from;
+}
+
+void overrides_merge_active(struct overrides *set, struct span record, mono_t now)
+{
+	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
+
+	(void)open_overrides_record(set, &decoder, record, now);
+}
+
 void overrides_merge(struct overrides *set, struct span record, mono_t packed_at)
 {
 	CLEANUP(pb_decoder_fini) struct pb_decoder decoder;
+	const Meridian__OrdersNote *from = open_overrides_record(set, &decoder, record, packed_at);
 	struct region_override entry;
 
-	pb_decoder_init(&decoder, GOSSIP_RECORD_MAX_BYTES);
-	const Meridian__OrdersNote *from =
-		record.len ? (void *)pb_unpack(&decoder, &meridian__orders_note__descriptor, record)
-			   : NULL;
 	for (size_t i = 0; from && i < from->n_orders; i++) {
 		struct region_override *slot = read_override(from->orders[i], packed_at, &entry)
 						       ? override_slot(set, &entry, packed_at)

@@ -9,6 +9,7 @@
 
 #include "cluster/codec/fact_codec.h"
 #include "core/base/json.h"
+#include "gtm/policy/active_regions.h"
 #include "gtm/proximity/rtt_ranking_exploration.h"
 
 enum { MAX_OVERRIDES = 96, OVERRIDE_REASON_MAX = 96, OVERRIDE_MAX_S = 366 * 86400 };
@@ -33,7 +34,8 @@ struct region_override {
 struct overrides { /* zero-initialized */
 	struct region_override all[MAX_OVERRIDES];
 	size_t n;
-	uint64_t revision; /* incremented for each new override */
+	struct active_regions active;
+	uint64_t revision; /* incremented for each new override or active region */
 };
 
 /* Clearing all services also clears each single one. Errors: -ENOBUFS if the set is full. */
@@ -45,6 +47,7 @@ bool overrides_have(const struct overrides *set, const struct region_override *l
 struct override_effect {
 	uint16_t permille; /* that the region keeps now */
 	bool is_forced_up;
+	bool is_out; /* it keeps no client, and is not about to regain any */
 };
 struct override_effect overrides_for(const struct overrides *set, const char *service,
 				     const char *region, mono_t now);
@@ -53,5 +56,7 @@ struct override_effect overrides_for(const struct overrides *set, const char *se
 int overrides_pack(const struct overrides *set, mono_t now, struct buf *out);
 /* Merges the newer overrides from a record that was packed at `packed_at`. Ignores invalid data. */
 void overrides_merge(struct overrides *set, struct span record, mono_t packed_at);
+/* Merges only the active regions, which are valid however old the record is. */
+void overrides_merge_active(struct overrides *set, struct span record, mono_t now);
 /* Lists the overrides that still have an effect. Owned by the caller. */
 json_t *overrides_to_json(const struct overrides *set, mono_t now);

@@ -35,6 +35,10 @@ static const char *site_reason(const struct planner_site *site)
 		return finding_text(site->finding);
 	if (!site->override.permille)
 		return "taken out by an operator override or drain";
+	if (site->health.standby.role == SITE_HELD && site_is_healthy(site))
+		return "healthy, but passive until `meridianctl failback`";
+	if (site->health.standby.role == SITE_STANDBY && site_is_healthy(site))
+		return "a standby, which gets no clients until the active region fails";
 	if (site->override.is_forced_up)
 		return "forced up by an operator override";
 	if (finding_works(site->finding) && !site->health.is_up)
@@ -74,7 +78,12 @@ static void fill_site_status(const struct planner *planner, const struct planner
 
 	memset(status, 0, sizeof(*status)); /* statuses are compared as bytes */
 	status->admits = spill_admits(spill);
-	status->is_up = spill->ceiling_permille > 0;
+	status->role = site->health.standby.role;
+	if (status->role == SITE_ACTIVE) /* it has no region to spill over to */
+		status->admits.own_permille = status->admits.spill_permille = status->admits.rest;
+	status->is_healthy = site_is_healthy(site);
+	status->is_up =
+		status->role == SITE_STANDBY ? status->is_healthy : spill->ceiling_permille > 0;
 	status->is_out = !site->override.permille;
 	status->is_partly_out = site->override.permille < ALL_PERMILLE;
 	status->uses_last_known =

@@ -12,6 +12,8 @@
 
 #include <math.h>
 
+#include "gtm/policy/active_passive.h"
+
 enum { FULL_ROW_BYTES = 4 + 3 * RESCUE_MAX_TARGETS };
 
 struct rescue_source {
@@ -72,6 +74,8 @@ static void choose_rescue_targets(const struct planner *planner, struct span ord
 	row->service = service->conf->name;
 	row->region = planner->conf->regions[order.at[0]].name;
 	row->is_drained = !service->sites[order.at[0]].override.permille;
+	if (row->is_drained) /* both together would mark the region as passive */
+		row->forward = 0;
 	for (size_t i = 1; i < order.len && row->n_targets < RESCUE_MAX_TARGETS; i++) {
 		if (!(skipped & region_bit(order.at[i])) &&
 		    can_rescue(planner, service, order.at[i]))
@@ -110,6 +114,34 @@ static void split_spare_capacity(const struct planner *planner, const struct res
 				quantize_rps(share * spare_rps(planner, source->service, target));
 		}
 	}
+}
+
+/* The only target is the active region, also for that region itself. A region without live edges
+ * has a row too, so that an edge finds it as soon as it starts. Returns the number of rows. */
+static size_t add_active_passive_rows(const struct planner *planner, size_t index,
+				      struct rescue_source *sources, struct rescue_row *rows)
+{
+	const struct planner_service *service = &planner->services[index];
+	uint8_t active = active_passive_region(planner, index);
+	size_t n = 0;
+
+	for (size_t i = 0; active != NO_REGION && i < planner->conf->n_regions; i++) {
+		if (!(service->conf->regions & region_bit(i)) || planner_endpoints(service, i))
+			continue;
+		rows[n] = (struct rescue_row){
+			.service = service->conf->name,
+			.region = planner->conf->regions[i].name,
+			.is_drained = i != active,
+			.forward = i != active ? RESCUE_FORWARD_ALL : 0,
+			.targets = { { planner->conf->regions[active].name, RESCUE_ANY_RPS } },
+			.n_targets = !planner_endpoints(service, active),
+		};
+		sources[n] = (struct rescue_source){ .row = &rows[n],
+						     .weight = NO_LIMIT_RPS,
+						     .is_in_need = true };
+		n++;
+	}
+	return n;
 }
 
 /* Rows that tie keep their order. */
@@ -196,7 +228,12 @@ int planner_pack_rescue(struct planner *planner, struct buf *out)
 	if (!rows || !sources || !prohibited)
 		return err_new(-ENOMEM);
 	mark_prohibited_targets(planner->conf, prohibited);
+	for (size_t i = 0; i < planner->conf->n_services; i++)
+		n += add_active_passive_rows(planner, i, sources + n, rows + n);
+	size_t n_fixed = n;
 	EACH_SERVICE (planner, service) {
+		if (service->conf->is_active_passive)
+			continue;
 		size_t n_regions = planner_model(planner, service) ? planner->conf->n_regions : 0;
 
 		for (size_t i = 0; i < n_regions; i++) {
@@ -212,7 +249,7 @@ int planner_pack_rescue(struct planner *planner, struct buf *out)
 			n++;
 		}
 	}
-	split_spare_capacity(planner, sources, rows, n);
+	split_spare_capacity(planner, sources + n_fixed, rows + n_fixed, n - n_fixed);
 	n += add_ejection_rows(planner, sources + n, rows + n);
 	int r = n ? rescue_pack(rows, n, out) : 0;
 	size_t n_unserved = 0;

@@ -39,12 +39,14 @@ enum steer_policy {
 	STEER_WEIGHTED, /* clients are split by `weights` */
 	STEER_ALL,      /* the edges of all regions together */
 };
+enum steer_failback { FAILBACK_AUTO, FAILBACK_MANUAL };
 struct steer_name_conf {
 	const char *name;         /* "api.example.com" */
 	const char *service;      /* as the edges name it */
 	const char *const *needs; /* services without which it is down */
 	size_t n_needs;
 	enum steer_policy policy;
+	enum steer_failback failback;
 	bool explores;           /* its clients take part in latency exploration */
 	const uint8_t *regions;  /* that it may be answered with, by index */
 	const uint32_t *weights; /* of each of these */
@@ -103,6 +105,7 @@ struct steer_service_conf {
 	const struct steer_name_conf *lead; /* its widest name; NULL: only a dependency */
 	const struct steer_name_conf *leads[STEER_MAX_REGIONS]; /* the widest with each region */
 	region_set regions;                                     /* of all its names */
+	bool is_active_passive;                                 /* its names have FAILBACK_MANUAL */
 };
 
 /* The section `steering`. The key tables in steer_conf.c describe each field. */
@@ -148,3 +151,5 @@ struct steer_conf {                              /* must outlive everything that
 int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer);
 /* Returns the service's index, or n_services if there is none of that name. */
 size_t steer_conf_service(const struct steer_conf *conf, const char *name);
+/* Ignores case and a final dot. Returns n_names if there is none, or `name` is NULL. */
+size_t steer_conf_name(const struct steer_conf *conf, const char *name);

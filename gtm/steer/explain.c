@@ -4,6 +4,7 @@
  * answers queries, and reads the MMDB only for the location and the distances.
  */
 #include "core/base/obj.h"
+#include "gtm/policy/active_passive.h"
 #include "gtm/policy/error_status.h"
 #include "gtm/steer/query_log_reason.h"
 #include "gtm/steer/table_rows.h"
@@ -282,7 +283,11 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 		add_explain_step(
 			steps, "fail-static",
 			"this GTM is cut off from most regions, and uses their last known state");
-	if (row->fail_open && by != STEER_BY_GEOFENCE)
+	if (row->fail_open && conf->failback == FAILBACK_MANUAL)
+		add_explain_step(
+			steps, "fail-open",
+			"DNS answers with the active region although it is down (fail open)");
+	else if (row->fail_open && by != STEER_BY_GEOFENCE)
 		add_explain_step(
 			steps, "fail-open",
 			"no region is up, so DNS answers with unhealthy regions (fail open)");
@@ -298,6 +303,8 @@ static const char *why_skipped(const struct steer_table *table, size_t name,
 	if (row->sites[region].families[family].n_edges)
 		return spill == SPILL_WITHOUT_PLAN ? "does not admit this client"
 						   : "spillover sends this client elsewhere";
+	if (row->statuses[region].role == SITE_HELD)
+		return "passive";
 	if (!row->statuses[region].is_up)
 		return "down";
 	return family == STEER_A ? "no usable IPv4 address" : "no usable IPv6 address";
@@ -335,8 +342,9 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 				      json_string(addr_ip_text(&name->fallback[i], text)));
 	add_explain_step(
 		steps, "fallback",
-		"%sno edge with a usable address reports the service '%s', so the answer is %s",
+		"%sno edge with a usable address reports the service '%s'%s, so the answer is %s",
 		name->endpoints ? "no endpoint has an address, and " : "", name->service,
+		name->failback == FAILBACK_MANUAL ? " in the active region" : "",
 		name->n_fallback ? "the configured fallback" : "SERVFAIL");
 	return json_pack("{s:n, s:o, s:i, s:i}", "region", "addresses", addresses, "ttl_s",
 			 (int)name->ttl_s, "scope", 0);
@@ -456,6 +464,10 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 				 reason.rule);
 	if (network)
 		explain_measured(steps, baseline, network, now);
+	if (conf->failback == FAILBACK_MANUAL)
+		json_array_append_new(steps,
+				      json_pack("{s:s, s:o}", "step", "failback", "text",
+						active_passive_describe(table->decision, conf)));
 	if (row->known || is_prohibited) {
 		enum steer_family family =
 			steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA;

@@ -181,8 +181,9 @@ int steer_table_unshare(struct steer_table *table)
 /* Compares the fields that select a site's addresses. Queries read the others from the decision. */
 static bool selects_same_edges(const struct site_status *a, const struct site_status *b)
 {
-	return a->is_up == b->is_up && a->is_out == b->is_out && a->is_forced == b->is_forced &&
-	       a->has_stopped == b->has_stopped && a->uses_last_known == b->uses_last_known &&
+	return a->is_up == b->is_up && a->role == b->role && a->is_out == b->is_out &&
+	       a->is_forced == b->is_forced && a->has_stopped == b->has_stopped &&
+	       a->uses_last_known == b->uses_last_known &&
 	       a->errors.is_on_trial == b->errors.is_on_trial &&
 	       a->errors.ejections_hash == b->errors.ejections_hash &&
 	       (a->finding == FINDING_UNKNOWN) == (b->finding == FINDING_UNKNOWN);

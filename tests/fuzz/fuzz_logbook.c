@@ -9,7 +9,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	BRIDGE bridge = bridge_new("steering: {room: {period: 1s}}", "policy: latency");
+	BRIDGE bridge = bridge_new("steering: {room: {period: 1s}}\nstate_directory: /state",
+				   "policy: latency}, {name: db.test, service: db, policy: "
+				   "failover, failback: manual");
 
 	(void)planner_load(bridge->pilot, span_of(data, size), bridge->moment);
 	bridge->edges[DUBLIN].load_rps[WEB] = 2000;

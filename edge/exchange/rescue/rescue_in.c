@@ -52,8 +52,7 @@ enum close_reason rescue_in_accept(struct exchange *x)
 				  x->config->scratch);
 	bool is_accepted = x->service && x->service->conf->rescue &&
 			   span_eq(span_str(x->service->conf->name), x->rescue_header->service) &&
-			   !rescue_targets_is_drained(targets, exchange_service_at(x)) &&
-			   !rescue_targets_forward(targets, exchange_service_at(x)) &&
+			   rescue_targets_accepts(targets, exchange_service_at(x)) &&
 			   rescue_targets_take_token(targets, exchange_service_at(x));
 	return is_accepted ? REASON_DONE : REASON_RESCUE_DECLINED;
 }

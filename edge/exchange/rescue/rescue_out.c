@@ -135,6 +135,12 @@ void rescue_out_if_drained(struct exchange *x)
 		try_next_target(x);
 }
 
+bool rescue_out_is_required(const struct exchange *x)
+{
+	return rescue_targets_is_passive(x->config->rescue_targets, exchange_service_at(x)) &&
+	       !x->from_edge && x->service->conf->rescue && !exchange_is_probe(x);
+}
+
 /* A client with a session at an origin cannot send some of its requests elsewhere. */
 static bool has_session(const struct exchange *x)
 {
@@ -191,7 +197,7 @@ bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool unto
 	}
 	if (x->is_rescued_out)
 		*ret_detour = x->rescue->detour;
-	else if (x->rescue && x->rescue->local_failure == REASON_DONE)
+	else if (x->rescue && x->rescue->local_failure == REASON_DONE && !rescue_out_is_required(x))
 		*ret_detour = (struct fetch_fallback){ &x->config->pools[x->pool], x->upstream };
 	else
 		return false;

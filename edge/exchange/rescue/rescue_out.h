@@ -14,6 +14,8 @@
 void rescue_out_if_drained(struct exchange *x);
 void rescue_out_if_failing(struct exchange *x);
 void rescue_out_if_excess(struct exchange *x);
+/* True if the region is passive, so that its origins must not get the request. */
+bool rescue_out_is_required(const struct exchange *x);
 /* A cache fill has failed. `untouched`: it was another request's. Returns x->is_rescued_out. */
 bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
 /* Implements fetch_events.on_stuck. */

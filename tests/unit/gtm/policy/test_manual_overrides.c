@@ -77,6 +77,8 @@ static void as_many_as_there_may_be_fit_a_note(void **state)
 			overrides_add(&orders, &order, (struct steer_time){ .wall_ms = INT64_MAX }),
 			i < MAX_OVERRIDES ? 0 : -ENOBUFS);
 	}
+	for (uint64_t i = 0; i < MAX_ACTIVE_REGIONS; i++)
+		active_regions_add(&orders.active, i)->is_configured = true;
 	assert_int_equal(overrides_pack(&orders, MONO_NEVER, &note), 0);
 }
 
