@@ -332,8 +332,10 @@ int defaults_discover(struct ctl *ctl, const struct discovery *discovery, json_t
 				    !drill->n_observers || drill_has_auto(drill);
 	struct api_response answer;
 	CLEANUP(json_drop)
-	json_t *settings =
-		get_drill_settings(ctl, NULL, "name", drill->clients.steered_name, &answer);
+	json_t *settings = drill->failback && !drill->clients.steered_name
+				   ? get_drill_settings(ctl, NULL, "failback", "manual", &answer)
+				   : get_drill_settings(ctl, NULL, "name",
+							drill->clients.steered_name, &answer);
 	struct defaults ctx = { ctl, discovery->conf, drill, discovery->gtm, settings, false };
 	int status =
 		!settings && needs_settings ? fail_without_settings(&ctx, &answer) : COMMAND_OK;

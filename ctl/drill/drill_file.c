@@ -21,7 +21,8 @@ enum { NAME_MAX_BYTES = 63, HOUR_MS = 3600 * 1000, DEFAULT_RECOVERED_MS = 300 * 
 static const struct conf_choice kinds[] = {
 	{ "drain", DRILL_DRAIN }, { "stop", DRILL_STOP }, { "kill", DRILL_KILL }, { "blackhole", DRILL_BLACKHOLE },
 	{ "partition", DRILL_PARTITION }, { "brownout", DRILL_BROWNOUT }, { "origins", DRILL_ORIGINS },
-	{ "port-blackhole", DRILL_PORT_BLACKHOLE }, { "origin-errors", DRILL_ORIGIN_ERRORS }, { "origin-hang", DRILL_ORIGIN_HANG }, { NULL, 0 },
+	{ "port-blackhole", DRILL_PORT_BLACKHOLE }, { "origin-errors", DRILL_ORIGIN_ERRORS }, { "origin-hang", DRILL_ORIGIN_HANG },
+	{ "origin-slow", DRILL_ORIGIN_SLOW }, { NULL, 0 },
 };
 static const struct conf_choice picks[] = { { "region", DRILL_PICK_REGION }, { "gtm", DRILL_PICK_GTM }, { NULL, 0 } };
 static const struct conf_choice directions[] = { { "both", 0 }, { "in", 1 }, { "out", 2 }, { NULL, 0 } };
@@ -31,7 +32,7 @@ static const struct conf_key target_keys[] = {
 	CONF_LIST_OF(struct drill_target, members, n_members, CONF_TYPE_STRING, CONF_OPTIONAL, "Injects the fault on these edges and GTMs, given by name."),
 	CONF_CHOICE(struct drill_target, pick, picks, CONF_NO_INITIAL, "Chooses the target automatically. `region` picks the first region that has clients, and `gtm` the first GTM other than the one that coordinates the drill. `service` then defaults to the steered name's service, and `fault.from` to all other regions."),
 	CONF_STRING(struct drill_target, service, CONF_OPTIONAL, CONF_NO_INITIAL, "Limits a `brownout` or an origin fault to this service. Without `region`, `members` or `pick`, the fault applies on all edges."),
-	CONF_COUNT(struct drill_target, share, 1, 100, "100", "Sets the percentage of the service's origins that fail in `origins`, `origin-errors` and `origin-hang`. The number of origins is rounded up."),
+	CONF_COUNT(struct drill_target, share, 1, 100, "100", "Sets the percentage of the service's origins that fail in `origins`, `origin-errors`, `origin-hang` and `origin-slow`. The number of origins is rounded up."),
 	CONF_END,
 };
 static const struct conf_section target_section = {
@@ -44,7 +45,7 @@ static const struct conf_key fault_keys[] = {
 	CONF_BOOL(struct drill_fault, real, "false", "Makes `kill` end the process with SIGKILL instead of simulating a crash. The target needs `drills.supervised`, and returns when its supervisor restarts it."),
 	CONF_LIST_OF(struct drill_fault, from, n_from, CONF_TYPE_STRING, CONF_OPTIONAL, "Lists the regions from which a `partition` isolates the target."),
 	CONF_CHOICE(struct drill_fault, direction, directions, "both", "Selects which cluster traffic a `partition` drops: `in` for traffic to the target, `out` for traffic from the target, or `both`."),
-	CONF_DURATION(struct drill_fault, "latency", latency_ms, 0, 60e3, "0s", "Sets the delay that a `brownout` adds to each request."),
+	CONF_DURATION(struct drill_fault, "latency", latency_ms, 0, 60e3, "0s", "Sets the delay that a `brownout` or `origin-slow` adds to each request."),
 	CONF_COUNT(struct drill_fault, errors, 0, 100, "0", "Sets the percentage of requests that a `brownout` answers with 503. On a GTM, it is the percentage of UDP queries that are dropped."),
 	CONF_COUNT(struct drill_fault, capacity_cut, 0, 100, "0", "Sets the percentage by which a `brownout` reduces the capacity that an edge reports to the GTMs."),
 	CONF_END,
@@ -157,6 +158,7 @@ static const struct conf_key drill_keys[] = {
 	CONF_DURATION(struct drill, "baseline", baseline_ms, 2e3, HOUR_MS, CONF_NO_INITIAL, "Sets how long the synthetic clients run before the fault starts. The default is two TTLs, and at least 5 s."),
 	CONF_DURATION(struct drill, "ramp", ramp_ms, 0, HOUR_MS, "0s", "Sets how long the fault takes to reach full strength. A `brownout` or an origin fault grows gradually; other faults start on one member after another."),
 	CONF_STRING(struct drill, duration, CONF_OPTIONAL, "2m", "Sets how long the fault lasts after the ramp: 1s to 2h, or `auto` for long enough to move all clients."),
+	CONF_BOOL(struct drill, failback, "false", "Allows the fault to switch names with `failback: manual` to a standby, and moves their clients back after the fault. The first such name becomes the default for `clients.url`."),
 	CONF_SECTION(struct drill, schedule, &schedule_section, CONF_OPTIONAL, "Restricts the days and hours at which the drill may start."),
 	CONF_SECTION(struct drill, limits, &limits_section, CONF_OPTIONAL, "Limits the blast radius. The pre-checks enforce these limits."),
 	CONF_SECTION(struct drill, abort, &abort_section, CONF_OPTIONAL, "Sets the conditions that abort the drill automatically."),
@@ -252,7 +254,8 @@ static void check_drill_fault(struct conf *conf, const struct drill *drill)
 		{ &fault->real, fault->real, DRILL_KILL },
 		{ &fault->from, fault->n_from > 0, DRILL_PARTITION },
 		{ &fault->direction, fault->direction != 0, DRILL_PARTITION },
-		{ &fault->latency_ms, fault->latency_ms > 0, DRILL_BROWNOUT },
+		{ &fault->latency_ms, fault->latency_ms > 0 && fault->kind != DRILL_ORIGIN_SLOW,
+		  DRILL_BROWNOUT },
 		{ &fault->errors, fault->errors > 0, DRILL_BROWNOUT },
 		{ &fault->capacity_cut, fault->capacity_cut > 0, DRILL_BROWNOUT },
 		{ &drill->target.share, drill->target.share < 100 && !drill_hits_origins(drill),
@@ -268,6 +271,8 @@ static void check_drill_fault(struct conf *conf, const struct drill *drill)
 	if (fault->kind == DRILL_PARTITION && fault->n_from == 0 && !drill->target.pick)
 		conf_error(conf, fault,
 			   "a partition needs `from`, the regions to isolate the target from");
+	if (fault->kind == DRILL_ORIGIN_SLOW && !fault->latency_ms)
+		conf_error(conf, fault, "`origin-slow` needs `latency`, such as 4s");
 	if (fault->kind == DRILL_BROWNOUT && !fault->latency_ms && !fault->errors &&
 	    !fault->capacity_cut)
 		conf_error(conf, fault, "a brownout needs `latency`, `errors` or `capacity_cut`");
@@ -474,7 +479,7 @@ void drill_check(struct conf *conf, struct drill *drill)
 bool drill_hits_origins(const struct drill *drill)
 {
 	return drill->fault.kind == DRILL_ORIGINS || drill->fault.kind == DRILL_ORIGIN_ERRORS ||
-	       drill->fault.kind == DRILL_ORIGIN_HANG;
+	       drill->fault.kind == DRILL_ORIGIN_HANG || drill->fault.kind == DRILL_ORIGIN_SLOW;
 }
 
 bool drill_is_gradual(const struct drill *drill)

@@ -8,6 +8,8 @@
 #include "daemon/drill/synthetic_settings.h"
 
 enum { DRILL_MAX_OBSERVERS = 16, DRILL_TEXT_MAX = 120 };
+/* With `failback`, clients must stay away from the recovered region for this long. */
+enum { DRILL_FAILBACK_HOLD_MS = 5000 };
 
 enum drill_kind {
 	DRILL_DRAIN = 1,
@@ -20,6 +22,7 @@ enum drill_kind {
 	DRILL_PORT_BLACKHOLE,
 	DRILL_ORIGIN_ERRORS,
 	DRILL_ORIGIN_HANG,
+	DRILL_ORIGIN_SLOW,
 };
 enum drill_pick { DRILL_PICK_NONE, DRILL_PICK_REGION, DRILL_PICK_GTM };
 
@@ -43,6 +46,7 @@ struct drill {
 		int64_t latency_ms;
 		uint32_t errors, capacity_cut;
 	} fault;
+	bool failback;
 	const char *duration;
 	int64_t baseline_ms, ramp_ms, duration_ms;
 	struct drill_schedule {

@@ -79,7 +79,9 @@ static void add_detection(json_t *parts, const struct drill *drill, const json_t
 		break;
 	case DRILL_ORIGIN_ERRORS:
 	case DRILL_ORIGIN_HANG:
-		if (!has_ended && drill->fault.kind == DRILL_ORIGIN_HANG)
+	case DRILL_ORIGIN_SLOW:
+		add_time_part(parts, "latency", has_ended ? 0 : drill->fault.latency_ms);
+		if (!has_ended && drill->fault.kind != DRILL_ORIGIN_ERRORS)
 			add_setting(parts, "stall_timeout", json_object_get(settings, "edge"),
 				    "stall_timeout_ms");
 		if (!has_ended)
@@ -119,7 +121,11 @@ static void add_failback(json_t *parts, const struct drill *drill, const json_t 
 	const json_t *region = slowest_region(plan);
 	const int kind = drill->fault.kind;
 
-	if (kind == DRILL_ORIGIN_ERRORS || kind == DRILL_ORIGIN_HANG) {
+	if (json_array_size(json_object_get(plan, "switches")))
+		add_time_part(parts, "manual failback", DRILL_FAILBACK_HOLD_MS + SAMPLING_MS);
+	if (has_number_at(json_object_get(plan, "settings"), "switch_ms"))
+		return;
+	if (drill_hits_origins(drill) && kind != DRILL_ORIGINS) {
 		/* A failback attempt during the fault fails, and lengthens the next hold. */
 		const bool is_retried = drill_fault_ms(drill) > number_at(errors, "hold_ms");
 
@@ -180,6 +186,7 @@ static json_t *derive_objectives(struct drill *drill, const json_t *plan)
 
 	add_time_part(parts, "ramp", drill->ramp_ms);
 	add_detection(parts, drill, settings, false);
+	add_setting(parts, "switch delay", settings, "switch_ms");
 	set_if_auto(limits->decided_within, &limits->decided_ms,
 		    derive_sum(derived, "decided_ms", parts));
 	add_setting(parts, "TTL", settings, "ttl_ms");

@@ -221,6 +221,24 @@ static void check_blast_radius(json_t *plan, const struct drill_limits *limits)
 			  json_array_size(fenced), first_fenced, limits->geofences);
 }
 
+/* A switch outlasts the fault, so the drill file must ask for it. */
+static void check_switches(json_t *plan, const struct drill *drill)
+{
+	const json_t *switches = json_object_get(plan, "switches");
+
+	JSON_EACH (one, switches)
+		add_check(plan, "failback", drill->failback,
+			  "%s (failback: manual) would switch from %s to %s; %s",
+			  string_at(one, "name"), string_at(one, "from"), string_at(one, "to"),
+			  drill->failback ? "the drill moves its clients back after the fault"
+					  : "set `failback: true` in the drill file, or choose "
+					    "another target");
+	if (drill->failback && json_array_size(switches) == 0)
+		add_check(plan, "failback", true,
+			  "the fault switches no name with `failback: manual`, so the drill tests "
+			  "only automatic failback");
+}
+
 static void check_observer(json_t *plan, const struct drill_observer *observer)
 {
 	if (observer->member && plan_targets(plan, observer->member))
@@ -258,6 +276,7 @@ bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
 	check_no_members(plan, "willing", "refusals", "all targets and observers accept the drill");
 	check_blast_radius(plan, &drill->limits);
 	check_headroom(plan, drill);
+	check_switches(plan, drill);
 	for (size_t i = 0; i < drill->n_observers; i++)
 		check_observer(plan, &drill->observers[i]);
 	return !first_failed_check(plan);
@@ -273,5 +292,6 @@ const char *plan_recheck(json_t *plan, const struct drill *drill, int64_t wall_s
 	check_recovering(plan);
 	check_blast_radius(plan, &drill->limits);
 	check_headroom(plan, drill);
+	check_switches(plan, drill);
 	return first_failed_check(plan);
 }

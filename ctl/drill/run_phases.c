@@ -325,6 +325,58 @@ static bool phase_restore(struct drill_runner *run)
 	return true;
 }
 
+static void on_failback_answer(struct drill_call *call, const struct api_response *answer)
+{
+	if (answer->r < 0) /* the region has not recovered yet */
+		drill_call_after(call, MS_PER_S);
+	else if (strcmp(call->request.method, "POST") == 0 &&
+		 has_text(answer->json, "previous", string_at(answer->json, "active")))
+		coord_abort(call->coord, "%s was not on its standby when the failback was due",
+			    string_at(answer->json, "name"));
+}
+
+/* Repeats the request until the GTM accepts it; GET is a dry run. False: the drill is aborted. */
+static bool request_failback(struct drill_runner *run, const char *method, const json_t *one)
+{
+	const struct record *record = run->record;
+	const int64_t until_ms =
+		record->stamps_ms[STAMP_RESTORED] + record->drill->objectives.recovered_ms;
+	CLEANUP(drill_call_fini) struct drill_call call;
+
+	drill_call_init(&call, &run->coord, NULL);
+	drill_call_send(&call, on_failback_answer, method, "/failback");
+	path_add(&call.path, "name", string_at(one, "name"));
+	path_add(&call.path, "region", string_at(one, "from"));
+	while (call.is_busy && !record->aborted[0]) {
+		run_loop_once(run);
+		if (run_now_ms(run) > until_ms)
+			coord_abort(&run->coord, "%s did not recover in time for the failback",
+				    string_at(one, "from"));
+	}
+	return !record->aborted[0];
+}
+
+/* After an abort, the failback is the operator's decision. */
+static void phase_failback(struct drill_runner *run, bool is_restored)
+{
+	const json_t *switches = json_object_get(run->record->plan, "switches");
+	bool may_return = is_restored && json_array_size(switches) > 0;
+
+	JSON_EACH (one, switches)
+		may_return = may_return && request_failback(run, "GET", one);
+	may_return = may_return && wait_until(run, run_now_ms(run) + DRILL_FAILBACK_HOLD_MS);
+	JSON_EACH (one, switches) {
+		if (may_return && request_failback(run, "POST", one)) {
+			print_progress(run, "failback", "moved %s back to %s",
+				       string_at(one, "name"), string_at(one, "from"));
+			continue;
+		}
+		print_progress(run, "WARNING", "%s may still be on %s; see `meridianctl failback`",
+			       string_at(one, "name"), string_at(one, "to"));
+		run->is_cut_short = true;
+	}
+}
+
 static void phase_verify(struct drill_runner *run)
 {
 	struct record *record = run->record;
@@ -355,7 +407,9 @@ static json_t *run_phases(struct drill_runner *run)
 	if (phase_baseline(run) && prechecks_still_pass(run)) {
 		phase_inject(run);
 		phase_observe(run);
-		if (phase_restore(run) && !run->is_cut_short)
+		const bool is_restored = phase_restore(run);
+		phase_failback(run, is_restored);
+		if (is_restored && !run->is_cut_short)
 			phase_verify(run);
 	}
 	run->record->end_ms = run_now_ms(run);

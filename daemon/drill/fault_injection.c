@@ -23,8 +23,9 @@ enum { MAX_LATENCY_MS = 60000 };
 static const char *fault_kind_name(enum fault_kind kind)
 {
 	static const char *const names[N_FAULT_KINDS] = {
-		"drain",    "stop",    "kill",           "blackhole",     "partition",
-		"brownout", "origins", "port-blackhole", "origin-errors", "origin-hang"
+		"drain",         "stop",        "kill",       "blackhole",
+		"partition",     "brownout",    "origins",    "port-blackhole",
+		"origin-errors", "origin-hang", "origin-slow"
 	};
 
 	MUST(kind < N_FAULT_KINDS);
@@ -97,6 +98,10 @@ static const char *read_fault_level(fault_param_fn param, const void *arg, struc
 	if (spec->kind == FAULT_BROWNOUT)
 		return read_brownout(param, arg, level);
 	level->origins_fault = spec->kind;
+	if (spec->kind == FAULT_ORIGIN_SLOW &&
+	    (!read_fault_number(param(arg, "latency_ms"), MAX_LATENCY_MS, &level->latency_ms) ||
+	     !level->latency_ms))
+		return "latency_ms: expected 1 to 60000";
 	if (!read_fault_number(param(arg, "share_pct"), 100, &level->origins_pct) ||
 	    !level->origins_pct)
 		return "share_pct: expected the share of the origins that fail, 1 to 100";
@@ -113,7 +118,7 @@ const char *fault_spec_parse(fault_param_fn param, const void *arg, struct fault
 		spec->kind++;
 	if (!kind || spec->kind == N_FAULT_KINDS)
 		return "fault: expected drain, stop, kill, blackhole, partition, brownout, "
-		       "origins, port-blackhole, origin-errors or origin-hang";
+		       "origins, port-blackhole, origin-errors, origin-hang or origin-slow";
 	if (!read_fault_number(param(arg, "for_ms"), DRILL_MAX_MS, &spec->for_ms))
 		return "for_ms: expected 0 to 86400000 (one day)";
 	if (!read_fault_number(param(arg, "ramp_ms"), spec->for_ms ? spec->for_ms : DRILL_MAX_MS,
@@ -155,7 +160,8 @@ static struct fault_effect scaled_effect(struct fault_level level, uint32_t pct)
 	level.latency_ms = level.latency_ms * pct / 100;
 	level.error_pct = level.error_pct * pct / 100;
 	level.capacity_cut_pct = level.capacity_cut_pct * pct / 100;
-	level.origins_pct = level.origins_pct * pct / 100;
+	if (level.origins_fault != FAULT_ORIGIN_SLOW) /* only its latency grows */
+		level.origins_pct = level.origins_pct * pct / 100;
 	return (struct fault_effect){ .strength_pct = pct, .level = level };
 }
 

@@ -35,11 +35,13 @@ enum fault_kind {
 	FAULT_PORT_BLACKHOLE,
 	FAULT_ORIGIN_ERRORS,
 	FAULT_ORIGIN_HANG,
+	FAULT_ORIGIN_SLOW,
 	N_FAULT_KINDS
 };
 static inline bool fault_kind_hits_origins(enum fault_kind kind)
 {
-	return kind == FAULT_ORIGINS || kind == FAULT_ORIGIN_ERRORS || kind == FAULT_ORIGIN_HANG;
+	return kind == FAULT_ORIGINS || kind == FAULT_ORIGIN_ERRORS || kind == FAULT_ORIGIN_HANG ||
+	       kind == FAULT_ORIGIN_SLOW;
 }
 /* Returns true if a `struct fault_level` describes the fault. */
 static inline bool fault_kind_has_level(enum fault_kind kind)

@@ -51,9 +51,11 @@ static bool is_failing_origin(const struct origin_pool_info *pool, uint64_t id, 
 	return n_before < n;
 }
 
-static void mark_failing_in_pool(const struct origin_pool_info *pool, size_t n_failing,
-				 enum fault_kind kind)
+static void mark_failing_in_pool(const struct origin_pool_info *pool,
+				 const struct fault_level *dose)
 {
+	const size_t n_failing = fault_level_n_failing(dose, pool->n_origins);
+	const enum fault_kind kind = dose->origins_fault;
 	const enum origin_drill drill = kind == FAULT_ORIGIN_ERRORS ? ORIGIN_DRILL_ERRORS
 					: kind == FAULT_ORIGIN_HANG ? ORIGIN_DRILL_HANG
 								    : ORIGIN_DRILL_NONE;
@@ -66,6 +68,7 @@ static void mark_failing_in_pool(const struct origin_pool_info *pool, size_t n_f
 		const bool fails = is_failing_origin(pool, origin->id, n_failing);
 		origin->stats->drill_down = fails && kind == FAULT_ORIGINS;
 		origin->stats->drill = (uint8_t)(fails ? drill : ORIGIN_DRILL_NONE);
+		origin->stats->drill_delay_ms = (uint16_t)(fails ? dose->latency_ms : 0);
 	}
 }
 
@@ -88,14 +91,12 @@ static void mark_failing_origins(struct edge_control *control)
 
 	for (size_t i = 0; drill->marked && drill->marked != origins && i < drill->marked->n_pools;
 	     i++)
-		mark_failing_in_pool(&drill->marked->pools[i], 0, FAULT_ORIGINS);
+		mark_failing_in_pool(&drill->marked->pools[i], &(struct fault_level){ 0 });
 	for (size_t i = 0; origins && i < origins->n_pools; i++) {
 		const struct origin_pool_info *pool = &origins->pools[i];
 
 		if (fault_hits_pool(control->config->edge, &drill->dose, pool->name))
-			mark_failing_in_pool(pool,
-					     fault_level_n_failing(&drill->dose, pool->n_origins),
-					     drill->dose.origins_fault);
+			mark_failing_in_pool(pool, &drill->dose);
 	}
 	if (origins)
 		snapshot_ref(&origins->snapshot);
@@ -117,7 +118,8 @@ static int apply_edge_fault(const struct fault_effect *effect, void *arg)
 	for (size_t i = 0; i < config->edge->n_services; i++) {
 		bool is_hit = fault_level_is_for(dose, config->edge->services[i].name);
 
-		config->brownouts[i].latency_ms = is_hit ? dose->latency_ms : 0;
+		config->brownouts[i].latency_ms =
+			is_hit && !dose->origins_pct ? dose->latency_ms : 0;
 		config->brownouts[i].error_pct = is_hit ? dose->error_pct : 0;
 		config->brownouts[i].has_origin_fault =
 			is_hit && dose->origins_pct && dose->origins_fault != FAULT_ORIGINS;

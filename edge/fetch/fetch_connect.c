@@ -43,6 +43,8 @@ void fetch_try_goto(struct fetch_try *try, enum fetch_try_state next)
 {
 	MUST(fetch_try_transitions[try->state] & (1u << next));
 	try->state = next;
+	if (try->delay)
+		loop_timer_stop(TAKE(try->delay));
 	if (try->connecting && next != FETCH_TRY_CONNECT)
 		try_end_connecting(try);
 }
@@ -344,6 +346,25 @@ static enum close_reason try_get_connection(struct fetch_try *try)
 	return REASON_DONE;
 }
 
+static void on_try_delay_timer(void *arg)
+{
+	on_try_leader_done(arg, REASON_DONE);
+}
+
+/* A drill makes the origin seem slow. The client still gets the real response. */
+static enum close_reason try_delay(struct fetch_try *try, int64_t delay_ms)
+{
+	struct loop_timer *timer = ARENA_NEW(&try->fetch->arena, struct loop_timer);
+
+	if (!timer)
+		return REASON_MEMORY;
+	fetch_try_goto(try, FETCH_TRY_CONNECT);
+	loop_timer_init(timer, try->fetch->ctx->loop, on_try_delay_timer, try);
+	loop_timer_set(timer, mono_add_ms(try->sent_at, delay_ms));
+	try->delay = timer;
+	return REASON_DONE;
+}
+
 bool fetch_try_pin(struct fetch_try *try)
 {
 	struct fetch *fetch = try->fetch;
@@ -375,6 +396,10 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 		return REASON_MEMORY;
 	if (origin_stats_drill(try->pick.stats))
 		return try_send_head(try, fetch_drill_begin(try), false);
+	uint16_t delay_ms =
+		atomic_load_explicit(&try->pick.stats->drill_delay_ms, memory_order_relaxed);
+	if (delay_ms)
+		return try_delay(try, delay_ms);
 	/* A simulated outage bypasses keep-alive connections, and refuses the new one. */
 	return origin_stats_drill_down(try->pick.stats) ? try_start_connect(try)
 							: try_get_connection(try);

@@ -39,6 +39,7 @@ struct fetch_try {
 	struct conn *conn;           /* CONNECT: owned; NULL while another fetch connects */
 	struct origin_wait wait;     /* CONNECT: for another fetch's connection */
 	struct requester *requester; /* HEAD, BODY: until it has failed or is done */
+	struct loop_timer *delay;    /* CONNECT: of the drill fault `origin-slow`; else NULL */
 	mono_t sent_at;
 	mono_t reusable_until;     /* BODY: from the origin's Keep-Alive header */
 	bool reused;               /* on a keep-alive connection */

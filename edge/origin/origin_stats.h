@@ -38,6 +38,7 @@ struct origin_stats {
 	struct origin_outcomes outcomes;
 	_Atomic bool drill_down; /* a drill refuses connections; set by the control thread */
 	_Atomic uint8_t drill;   /* enum origin_drill; set by the control thread */
+	_Atomic uint16_t drill_delay_ms; /* of each request; set by the control thread */
 };
 
 /* The caller owns the reference. NULL: out of memory. */

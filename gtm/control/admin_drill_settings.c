@@ -12,22 +12,21 @@
 #include "cluster/conf/gossip_timing_conf.h"
 #include "cluster/records/address_probe_record.h"
 #include "gtm/control/control.h"
+#include "gtm/policy/active_passive.h"
 #include "gtm/policy/error_limit.h"
 #include "gtm/policy/recovery_forecast.h"
 #include "gtm/steer/drill_subnets_status.h"
 
 enum { STEER_STEP_MS = 1000 }; /* steering runs once a second */
 
-/* NULL selects the first name. Returns n_names if there is no such name. */
-static size_t find_drill_name(const struct steer_conf *steer, const char *name)
+/* The first name, unless one with `failback: manual` is wanted and exists. */
+static size_t default_drill_name(const struct steer_conf *steer, bool wants_manual)
 {
-	struct span wanted = span_str(name);
-	size_t i = 0;
-
-	wanted.len -= span_ends(wanted, SPAN_LIT("."));
-	while (name && i < steer->n_names && !span_ieq(wanted, span_str(steer->names[i].name)))
-		i++;
-	return i;
+	for (size_t i = 0; wants_manual && i < steer->n_names; i++) {
+		if (steer->names[i].failback == FAILBACK_MANUAL)
+			return i;
+	}
+	return 0;
 }
 
 /* The address on which this GTM answers DNS. A wildcard is replaced by the gossip address. */
@@ -163,7 +162,8 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 	const struct steer_conf *steer = &config->steering.conf;
 	const struct view *view = control->daemon.view;
 	const char *wanted = admin_query(request, "name");
-	const size_t index = find_drill_name(steer, wanted);
+	const size_t index = wanted ? steer_conf_name(steer, wanted)
+				    : default_drill_name(steer, admin_query(request, "failback"));
 	char why[256];
 
 	if (!view) {
@@ -188,6 +188,9 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 			  drill_regions_json(control, index));
 
 	json_object_set_new(root, "error_return", error_return_json(steer, name->service));
+	if (name->failback == FAILBACK_MANUAL)
+		json_object_set_new(root, "switch_ms",
+				    json_integer(ACTIVE_PASSIVE_SWITCH_MS + STEER_STEP_MS));
 	add_drill_members(root, view);
 	admin_reply_json(request, root);
 }

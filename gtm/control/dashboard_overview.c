@@ -10,6 +10,7 @@
 #include "daemon/dashboard/overview_json.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/gtm_problems.h"
+#include "gtm/policy/active_passive.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { MAX_NAMES = 4 /* shown for each service */, MAX_ZONE_PROBLEMS = 10 };
@@ -172,10 +173,9 @@ static void warn_of_ejected_edges(const struct decision *decision, json_t *decid
 	for (size_t i = 0; i < decision->n_ejected; i++) {
 		const struct ejected_edge *edge = &decision->ejected[i];
 
-		json_array_append_new(json_object_get(decided, "warnings"),
-				      json_sprintf("For service %s, %s",
-						   decision->conf->services[edge->service].name,
-						   error_status_edge_text(edge, text)));
+		overview_warn(decided, "For service %s, %s",
+			      decision->conf->services[edge->service].name,
+			      error_status_edge_text(edge, text));
 	}
 }
 
@@ -193,6 +193,7 @@ json_t *gtm_overview(void *arg)
 
 	address_health_warn(decision->unreachable, decided);
 	warn_of_ejected_edges(decision, decided);
+	active_passive_warn(decision, json_object_get(decided, "warnings"));
 	add_dynamic_zones_overview(decided, control->replicas);
 	json_object_set_new(decided, "drills", gtm_drills_json(control));
 	if (decision->is_cut_off)

@@ -215,6 +215,16 @@ static void on_forecast_fence_down(const char *name, void *run)
 	plan_append(run, "geofences_down", json_string(name));
 }
 
+static void on_forecast_switch(const char *name, size_t from, size_t to, void *arg)
+{
+	const struct dry_run *run = arg;
+	const struct steer_region_conf *regions = run->decision->conf->regions;
+
+	plan_append(run, "switches",
+		    json_pack("{s:s, s:s, s:s}", "name", name, "from", regions[from].name, "to",
+			      regions[to].name));
+}
+
 static json_t *plan_region_json(const struct dry_run *run, size_t at)
 {
 	static const char *const keys[N_FORECAST_TIMES][4] = {
@@ -334,8 +344,9 @@ void drill_plan_serve(struct admin_request *request, struct planner *planner, st
 		      struct steer_time moment)
 {
 	CLEANUP(json_drop)
-	json_t *root = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "members", "gtms",
-				 "regions", "moves", "names", "recovering", "geofences_down");
+	json_t *root =
+		json_pack("{s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "members", "gtms",
+			  "regions", "moves", "names", "recovering", "geofences_down", "switches");
 	struct dry_run run = { .decision = planner_decision(planner), .view = view, .root = root };
 
 	if (!read_what_if(request, view, &run.what_if))
@@ -351,6 +362,7 @@ void drill_plan_serve(struct admin_request *request, struct planner *planner, st
 					  .service = run.what_if.spec.level.service,
 					  .on_move = on_forecast_move,
 					  .on_fence_down = on_forecast_fence_down,
+					  .on_switch = on_forecast_switch,
 					  .arg = &run };
 	if (after && forecast_make(&run.forecast, planner, moment) == 0) {
 		add_plan_regions(&run);

@@ -9,6 +9,7 @@
 #include <math.h>
 
 #include "core/base/obj.h"
+#include "gtm/policy/active_passive.h"
 #include "gtm/policy/planner_priv.h"
 
 #define LEAST_SHARE 0.005
@@ -65,10 +66,14 @@ static void raise_utilization(struct forecast_region *region, double load_rps, d
 	region->full = fmax(region->full, load_rps / capacity_rps);
 }
 
-static void forecast_site(struct forecast_region *region, const struct spill_site *site,
-			  double more_rps, bool counts)
+static void forecast_site(struct forecast_region *region, const struct planner_service *service,
+			  size_t at, double more_rps, bool counts)
 {
-	region->is_up |= counts && site->ceiling_permille;
+	const struct spill_site *site = &service->spill.sites[at];
+	bool stands_by = service->sites[at].health.standby.role == SITE_STANDBY &&
+			 site_is_healthy(&service->sites[at]);
+
+	region->is_up |= counts && (site->ceiling_permille || stands_by);
 	region->usage.load_rps += more_rps;
 	raise_utilization(region, site->usage.load_rps + more_rps, capacity_if_up(site));
 }
@@ -81,7 +86,11 @@ static void forecast_service(struct forecast *forecast, struct planner *const *c
 	double more_rps[STEER_MAX_REGIONS] = { 0 };
 	bool counts = !forecast->service[0] || strcmp(forecast->service, now->conf->name) == 0;
 	size_t n = now->spill.n_sites;
+	uint8_t from = active_passive_region(clones[FORECAST_NOW], at);
+	uint8_t to = active_passive_region(clones[FORECAST_AFTER], at);
 
+	if (from != to)
+		forecast->on_switch(now->conf->lead->name, from, to, forecast->arg);
 	add_forecast_shares(clones[FORECAST_NOW], now, -1, gains);
 	add_forecast_shares(clones[FORECAST_AFTER], after, 1, gains);
 	for (size_t home = 0; home < n; home++) {
@@ -95,9 +104,8 @@ static void forecast_service(struct forecast *forecast, struct planner *const *c
 			more_rps[i] += demand_rps * gains[home * n + i];
 	}
 	for (size_t i = 0; i < n; i++) {
-		forecast_site(&forecast->regions[FORECAST_NOW][i], &now->spill.sites[i], 0, counts);
-		forecast_site(&forecast->regions[FORECAST_AFTER][i], &after->spill.sites[i],
-			      more_rps[i], counts);
+		forecast_site(&forecast->regions[FORECAST_NOW][i], now, i, 0, counts);
+		forecast_site(&forecast->regions[FORECAST_AFTER][i], after, i, more_rps[i], counts);
 	}
 }
 
@@ -144,9 +152,11 @@ int forecast_make(struct forecast *forecast, const struct planner *planner,
 	int r = planner_clone(planner, forecast->views[FORECAST_NOW], moment,
 			      &clones[FORECAST_NOW]);
 
-	if (r == 0)
+	if (r == 0) {
+		clones[FORECAST_NOW]->overrides.active.is_forecast = true;
 		r = planner_clone(clones[FORECAST_NOW], forecast->views[FORECAST_AFTER], moment,
 				  &clones[FORECAST_AFTER]);
+	}
 	for (size_t i = 0; r == 0 && i < planner->conf->n_services; i++) {
 		if (planner->conf->services[i].lead)
 			forecast_service(forecast, clones, i);

@@ -21,6 +21,8 @@ struct forecast {
 	const char *service;                  /* that `is_up` refers to; "": any */
 	void (*on_move)(const struct forecast_move *move, void *arg);
 	void (*on_fence_down)(const char *name, void *arg); /* a geofence loses its last region */
+	/* A service with `failback: manual` changes its active region. */
+	void (*on_switch)(const char *name, size_t from, size_t to, void *arg);
 	void *arg;
 
 	struct forecast_region { /* zero-initialized */

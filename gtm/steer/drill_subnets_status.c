@@ -73,9 +73,10 @@ static json_t *brief_region_json(const struct steer_table *table, size_t name, u
 		"{s:b, s:s?, s:i, s:i, s:i, s:i, s:i, s:I, s:I}", "up", status->is_up, "why",
 		status->is_up && status->why_limited ? site_why_limited(status, text)
 						     : site_why(status, text),
-		"admits_pct", status->is_up ? status->admits.own_permille / 10 : 0, "edges",
-		status->n_works, "eyes", status->n_voters, "eyes_failing", status->n_failing,
-		"load_rps", 0, "names_down", (json_int_t)n_down, "full_pct", (json_int_t)full_pct);
+		"admits_pct", status->role == SITE_ACTIVE ? 100 : status->admits.own_permille / 10,
+		"edges", status->n_works, "eyes", status->n_voters, "eyes_failing",
+		status->n_failing, "load_rps", 0, "names_down", (json_int_t)n_down, "full_pct",
+		(json_int_t)full_pct);
 }
 
 /* Returns NULL for a healthy member. */

@@ -338,6 +338,8 @@ void mark_lost_ipv4(const struct steer_table *table, size_t name, uint8_t index)
 
 static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
 {
+	if (site_role_is_passive(region->role))
+		return false;
 	if (tier == TIER_UP)
 		return region->is_up;
 	return tier == TIER_ALL ||

@@ -200,7 +200,11 @@ static void log_row(const struct steer_table *old_table, long long old_n,
 				 kv_uint("addresses", now->sites[index].n_refused),
 				 kv_str("then", "those addresses are left out of DNS"));
 	}
-	if (now->fail_open && !was_open)
+	if (now->fail_open && !was_open && name->failback == FAILBACK_MANUAL)
+		LOG_ERROR("steer.fail_open", kv_str("name", name->name),
+			  kv_str("msg", "the active region is down, and stays in DNS until a "
+					"standby takes over; see `meridianctl failback`"));
+	else if (now->fail_open && !was_open)
 		LOG_ERROR("steer.fail_open", kv_str("name", name->name),
 			  kv_str("then", "clients are steered as if all regions were up"));
 	if (!now->fail_open && was_open)

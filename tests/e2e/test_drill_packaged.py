@@ -39,7 +39,7 @@ def test_a_shipped_drill_fits_the_cluster(site, name):
         assert measure == "decided_ms" or parts["TTL"] == 30_000
         assert measure == "recovered_ms" or row["wanted"] < plan["fault_ms"]
     assert name != "region-kill" or times["decided_ms"]["derivation"] == "derived: failure detection 5 s + gossip 3 s"
-    if name in ("origin-errors", "origin-hang"):
+    if name in ("origin-errors", "origin-hang", "slow-region"):
         assert "errors.hold 60 s + return steps" in times["recovered_ms"]["derivation"]
     elif name not in ("brownout", "gtm-loss"):
         assert "failback_delay 30 s + slow_start 90 s + TTL 30 s" in times["recovered_ms"]["derivation"]

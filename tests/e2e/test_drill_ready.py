@@ -30,7 +30,7 @@ stub-zone:
 # origin-hang takes as long as origin-errors and differs only in its fault, which test_faults.py covers.
 # test_drill_defaults.py runs it.
 SHIPPED = sorted(file.stem for file in (ROOT / "deploy/drills").glob("*.yaml") if file.stem != "origin-hang")
-SLOWEST = ("origin-errors", "partition")
+SLOWEST = ("origin-errors", "slow-region", "partition")
 TIME_SCALE = 3
 FAILOVER_OBJECTIVES = ("decided_within", "moved_within", "errors_end_within")
 OBJECTIVE_KEYS = {"decided_ms": "decided_within", "moved_ms": "moved_within", "errors_end_ms": "errors_end_within",
@@ -209,3 +209,9 @@ def test_origin_errors(runs):
     report = report_of(runs, "origin-errors")
     assert_in_order(report, MOVES)
     assert seen_from(report, "eu-west")["errors"]["5xx"] > 0 and seen_from(report, "us-east")["failed"] == 0
+
+
+def test_slow_region(runs):
+    report = report_of(runs, "slow-region")
+    assert_in_order(report, MOVES)
+    assert seen_from(report, "eu-west")["p99_ms"] >= 4000 and report["errors"] == {}

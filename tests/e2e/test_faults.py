@@ -220,6 +220,15 @@ def test_origins_answer_500_or_hang_and_pass_their_checks(cluster, drill):
     assert fresh(cluster) == 200
 
 
+def test_slow_origins_give_their_real_response(cluster, drill):
+    drill.inject(EDGE, "origin-slow", service="web", share_pct=100, latency_ms=1000)
+    assert fresh(cluster, 0.2) is TimeoutError
+    for body in (None, b"body"):
+        began = now_s()
+        assert get(connect(cluster), body)[0] == 200 and now_s() - began > 0.9
+    assert cluster.metric(EDGE, "meridian_edge_origins_up") == 2
+
+
 @pytest.mark.parametrize("direction", ["both", "in", "out"])
 def test_partition(cluster, drill, direction):
     drill.inject(EDGE, "partition", regions="control,us-east,ap-southeast", direction=direction)

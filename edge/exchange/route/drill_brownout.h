@@ -9,7 +9,7 @@
 /* Per service. The control thread writes and workers read, with relaxed ordering. */
 struct brownout {
 	_Atomic uint32_t latency_ms, error_pct;
-	_Atomic bool has_origin_fault; /* `origin-errors` or `origin-hang` */
+	_Atomic bool has_origin_fault; /* one that health checks do not see */
 };
 
 /* All faults are off. The caller frees the array with free(). Errors: -ENOMEM. */

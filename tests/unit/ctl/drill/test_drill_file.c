@@ -21,6 +21,7 @@ static void mistakes_are_told(void **state)
 		{ "objectives: {availability: nan}\n" STAGE_KILL, "0 to 100, or auto" },
 		{ "target: {pick: region, region: a}\nfault: {kind: kill}", "`pick` replaces" },
 		{ "target: {region: a}\nfault: {kind: origin-hang}", "needs a `service`" },
+		{ "fault: {kind: origin-slow}\ntarget: {service: a}", "needs `latency`" },
 		{ "schedule: {days: [monday]}\n" STAGE_KILL, "expected mon" },
 	};
 	struct stage *stage = *state;
