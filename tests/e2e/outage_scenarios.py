@@ -1,0 +1,282 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Outages, and what users must get during each. test_outage_*.py check them, and tests/bench/outages.py times them.
+
+Checks count time in rounds of requests, so a slow machine only makes them take longer."""
+import collections
+import contextlib
+import dataclasses
+import http.client
+import re
+import time
+from functools import partial
+from typing import Callable
+
+import outage_faults as faults
+from cluster import PLACES, ROOT
+from error_site import AP, EU, US
+from outage_faults import EDGE, ERROR, OTHER_EDGE
+from outage_site import N_NETWORKS, ROUND_S, RPS, Clients, Request, Site
+from wait import until
+
+OBSERVERS = ("gtm-1", f"{US}-1")  # the members whose `status` is checked
+DEADLINE_S = 180
+SWING = 0.15
+
+
+@dataclasses.dataclass
+class Scenario:
+    fault: Callable
+    check: Callable
+    reported: str | None = EU  # a regular expression for a problem in `status`; None: none is required
+    workers: int = 2
+    other_rps: int = 3  # from each of the other two regions
+    from_start: bool = False  # the fault precedes the first request
+    recovery: Callable | None = None  # the check after the repair, if the scenario is about that
+
+
+class Run(contextlib.ExitStack):
+    """One scenario on one service. Users send requests while the context is open."""
+
+    def __init__(self, site: Site, name: str):
+        super().__init__()
+        self.site, self.scenario = site, SCENARIOS[name]
+        self.service = name if name in ORIGIN_SCENARIOS else "web"
+        rates = {EU: RPS, US: self.scenario.other_rps, AP: self.scenario.other_rps}
+        self.users = [Clients(site, self.service, home, range(int(rps * ROUND_S)), rps, keep_alive=name in ORIGIN_SCENARIOS)
+                      for home, rps in rates.items()]
+        self.began = 0.0
+        self._fault = contextlib.ExitStack()
+
+    def __enter__(self) -> "Run":
+        wait(lambda: all(self.site.region_of(self.site.lookup(self.service, home, network)[0].address) == home
+                         for home in PLACES for network in range(N_NETWORKS)), "DNS sends all users to their own region")
+        if self.scenario.from_start:
+            self.inject()
+        for clients in self.users:
+            self.enter_context(clients)
+        self.push(self._fault)
+        self.callback(self.stop_users)
+        return self
+
+    def inject(self) -> None:
+        if not self.began:
+            self._fault.enter_context(self.scenario.fault(self))
+            self.began = time.monotonic()
+
+    def repair(self) -> None:
+        self._fault.close()
+        self.began = time.monotonic()
+
+    def stop_users(self) -> None:
+        for clients in self.users:
+            clients.stop()
+
+    def origins(self, places) -> list:
+        return [self.site.origins[f"{edge}/{self.service}"] for edge in self.site.edges_in(places)]
+
+    def requests(self, homes=PLACES) -> list[Request]:
+        """Those sent since the fault, or since the repair."""
+        return [r for clients in self.users if clients.home in homes for r in clients.requests if r.sent_at >= self.began]
+
+    def next_rounds(self, n: int) -> list[Request]:
+        """Waits for n more rounds, and returns all users' requests in them."""
+        start, count = time.monotonic(), len(self.requests([EU])) + n * N_NETWORKS
+        wait(lambda: len(self.requests([EU])) >= count, f"{n} rounds are sent")
+        requests = [r for r in self.requests() if r.sent_at >= start]
+        wait(lambda: all(r.outcome for r in requests), "the requests end")
+        return requests
+
+    def wait_until_served(self, by=PLACES, rounds: int = 2) -> None:
+        """Until these regions or edges have served every user near eu-west, for whole rounds without a failure."""
+        start, n = len(self.requests([EU])), rounds * N_NETWORKS
+
+        def is_served() -> bool:
+            requests = self.requests([EU])[start:]
+            marks = "".join("+" if r.served and r.edge.startswith(tuple(by)) else "-" for r in requests)
+            assert "+" * n in marks, tally(requests[-n:])
+            return True
+        wait(is_served, f"{', '.join(by)} serve {n} requests in a row")
+
+    def problems(self, member: str) -> list[str]:
+        """Leaves out the problems that name only other services."""
+        def is_relevant(problem: str) -> bool:
+            named = set(re.findall(r"[\w-]+", problem)) & set(self.site.services)
+            return self.service in named or not named
+        return list(filter(is_relevant, self.site.problems(member)))
+
+    def offers_h3(self, home: str = EU) -> set[bool]:
+        return {"h3" in self.site.lookup(self.service, home, network, "HTTPS")[0].to_text() for network in range(8)}
+
+    def liveness(self, edge: str = EDGE) -> int:
+        """The status that the shipped Kubernetes liveness probe gets."""
+        manifest = (ROOT / "deploy/kubernetes/edge/pods.yaml").read_text()
+        with contextlib.closing(http.client.HTTPConnection(self.site.admin(edge), timeout=30)) as connection:
+            connection.request("GET", re.search(r"livenessProbe:.*?path: ([^\s,]+)", manifest, re.S)[1])
+            return connection.getresponse().status
+
+    def verify(self) -> None:
+        """Injects the fault, and checks what users get and what `status` says."""
+        def is_reported(member: str) -> bool:
+            problems = self.problems(member)
+            assert any(re.search(self.scenario.reported, problem) for problem in problems), problems
+            return True
+
+        self.inject()
+        self.scenario.check(self)
+        if self.scenario.reported:
+            for member in OBSERVERS:
+                wait(lambda: is_reported(member), f"status at {member} matches {self.scenario.reported!r}")
+        if self.scenario.recovery:
+            self.repair()
+            self.scenario.recovery(self)
+
+
+def wait(condition, what: str, deadline_s: float = DEADLINE_S):
+    return until(condition, what, deadline_s, pause_s=1)
+
+
+def wait_until_ok(site: Site) -> None:
+    def is_ok() -> bool:
+        assert not (problems := [(member, p) for member in OBSERVERS for p in site.problems(member)]), problems
+        return True
+    wait(is_ok, "status says OK")
+
+
+def tally(requests) -> dict[str, int]:
+    return dict(collections.Counter(f"{r.home} at {r.edge}: {r.outcome or 'in flight'}" for r in requests))
+
+
+def share(requests: list[Request], condition) -> float:
+    return sum(map(condition, requests)) / len(requests)
+
+
+def count_swings(requests: list[Request]) -> int:
+    """How often an edge's or a region's share of the users reversed direction by SWING. One failover is no swing."""
+    requests = sorted(requests, key=lambda r: r.sent_at)
+
+    def reversals(place: str) -> int:
+        is_there = {(r.home, r.network): r.edge.startswith(place) for r in reversed(requests)}
+        low = high = sum(is_there.values())
+        step, direction, n_moves = SWING * len(is_there), 0, 0
+        for request in requests:
+            is_there[request.home, request.network] = request.edge.startswith(place)
+            now = sum(is_there.values())
+            low, high = min(low, now), max(high, now)
+            if direction <= 0 and now - low >= step:
+                direction, high, n_moves = 1, now, n_moves + 1
+            elif direction >= 0 and high - now >= step:
+                direction, low, n_moves = -1, now, n_moves + 1
+        return max(n_moves - 1, 0)
+    return max(map(reversals, {*PLACES, *(r.edge for r in requests)}))
+
+
+# -- checks ------------------------------------------------------------------------------------
+
+def assert_nobody_moved(run: Run, homes=PLACES) -> None:
+    assert not (moved := tally(r for r in run.requests(homes) if r.moved)), f"users left their region: {moved}"
+
+
+def only_the_edge_leaves(run: Run) -> None:
+    run.wait_until_served([OTHER_EDGE])
+    assert_nobody_moved(run)
+
+
+def liveness_fails(run: Run) -> None:
+    run.wait_until_served([EU])
+    wait(lambda: run.liveness() >= 500, f"the liveness probe of {EDGE} fails")
+    wait(lambda: run.liveness(OTHER_EDGE) == 200, f"the liveness probe of {OTHER_EDGE} passes")
+    assert_nobody_moved(run)
+
+
+def users_leave(run: Run) -> None:
+    run.wait_until_served([US, AP])
+    assert_nobody_moved(run, [US, AP])
+
+
+def users_stay_away(run: Run) -> None:
+    """For longer than steering.errors.hold. A few users may return to test the region."""
+    users_leave(run)
+    requests = [r for r in run.next_rounds(12) if r.home == EU]
+    assert share(requests, lambda r: r.moved) >= 0.95, tally(requests)
+
+
+def nobody_moves(run: Run) -> None:
+    run.next_rounds(5)
+    assert_nobody_moved(run)
+
+
+def all_suffer_and_nobody_moves(run: Run) -> None:
+    nobody_moves(run)
+    assert {r.home for r in run.requests() if r.outcome and (not r.served or r.took_s > 1)} == set(PLACES)
+
+
+def load_is_stable(run: Run) -> None:
+    run.next_rounds(5)
+    requests = run.next_rounds(10)
+    swings, served = count_swings(requests), share(requests, lambda r: r.served)
+    assert swings == 0 and served >= 0.70, f"{swings} swings, {served:.0%} served: {tally(requests)}"
+
+
+def all_fail(run: Run) -> None:
+    wait(lambda: not any(r.served for r in run.next_rounds(2)), "every request fails")
+
+
+def all_return_together(run: Run) -> None:
+    """The failback delay and slow start would take 120 s. Any region may be the last to pass its checks."""
+    wait(lambda: all(r.served and not r.moved for r in run.next_rounds(1)), "all users are served in their own region", 90)
+
+
+def h3_is_withdrawn(run: Run) -> None:
+    wait(lambda: run.offers_h3() == {False} and run.offers_h3(US) == {True}, f"DNS offers h3 except for {EU}")
+    run.wait_until_served([EU], rounds=1)
+    assert_nobody_moved(run)
+
+
+# -- scenarios ---------------------------------------------------------------------------------
+
+ANY = "."
+loss = partial(faults.dropping, match="numgen random mod 100 < 30")
+expiry = partial(faults.certificate, valid_s=6)
+
+# These affect every service, so a cluster runs one at a time, on the service "web". Each request opens a connection.
+EDGE_SCENARIOS = {
+    "descriptors": Scenario(faults.no_descriptors, only_the_edge_leaves, EDGE),
+    "connections": Scenario(faults.connections_full, only_the_edge_leaves, EDGE),
+    **{f"stuck-1-of-{n}": Scenario(faults.stuck_worker, liveness_fails, EDGE, workers=n) for n in (2, 1, 4)},
+    "expired": Scenario(expiry, users_leave),
+    "wrong-name": Scenario(partial(faults.certificate, name="other.example"), users_leave),
+    "expired-everywhere": Scenario(partial(expiry, regions=PLACES), all_suffer_and_nobody_moves, "expire"),
+}
+NETWORK_SCENARIOS = {
+    "mtu": Scenario(partial(faults.dropping, match="meta length > 1400"), users_leave),
+    "loss": Scenario(loss, users_leave),
+    "loss-both-ways": Scenario(partial(loss, both_ways=True), users_leave),
+    "udp-blocked": Scenario(partial(faults.dropping, match="meta l4proto udp", both_ways=True), h3_is_withdrawn),
+    "loss-everywhere": Scenario(partial(loss, places=PLACES), all_suffer_and_nobody_moves, ANY),
+}
+# Each has a service of its own name, so a cluster runs them all at once. Users keep their connections.
+ORIGIN_SCENARIOS = {
+    "slow-suddenly": Scenario(faults.slow_origins, users_stay_away),
+    "slow-gradually": Scenario(partial(faults.slow_origins, ramp_s=20), users_stay_away),
+    "edge-loses-origins": Scenario(partial(faults.stopped_origins, places=[EDGE]), only_the_edge_leaves, EDGE),
+    "edge-gets-500": Scenario(partial(faults.answering, answer=ERROR, places=[EDGE]), only_the_edge_leaves, EDGE),
+    "crawler": Scenario(faults.crawler, nobody_moves, None),
+    "no-spare-capacity": Scenario(partial(faults.overload, rps=9), load_is_stable, other_rps=8),  # 18 of 24 is 75%
+    "staggered-recovery": Scenario(faults.all_regions_down, all_fail, ANY, recovery=all_return_together),
+    "always-slower": Scenario(partial(faults.slow_origins, delays_s=(1, 1.5, 2)), nobody_moves, None, from_start=True),
+    "errors-everywhere": Scenario(partial(faults.answering, answer=ERROR, places=PLACES), all_suffer_and_nobody_moves, ANY),
+    "slow-everywhere": Scenario(partial(faults.slow_origins, places=PLACES), all_suffer_and_nobody_moves, ANY),
+}
+SCENARIOS = EDGE_SCENARIOS | NETWORK_SCENARIOS | ORIGIN_SCENARIOS
+
+
+def verify_and_repair(site: Site, name: str) -> None:
+    """Also checks that the cluster recovers, which lets the next scenario use it."""
+    with Run(site, name) as run:
+        run.wait_until_served([EU], rounds=1)
+        wait(lambda: run.offers_h3() == {True}, "DNS offers h3")
+        wait_until_ok(site)
+        run.verify()
+        run.repair()
+        wait(lambda: {EDGE, OTHER_EDGE} <= {r.edge for r in run.requests([EU]) if r.served}, "both edges serve users again")
+        wait_until_ok(site)

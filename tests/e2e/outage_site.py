@@ -1,0 +1,227 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cluster that outage_scenarios.py breaks, and HTTPS clients that follow its DNS answers."""
+import concurrent.futures
+import contextlib
+import dataclasses
+import datetime
+import functools
+import http.client
+import itertools
+import re
+import resource
+import socket
+import ssl
+import threading
+import time
+
+import dns.edns
+import dns.message
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+
+from cluster import CLIENTS, PLACES, ZONE_NAME, Cluster
+from error_site import EU, host_of
+from origin import Origin, plain
+from ports import free_port
+from veth import inside, ip
+from wait import until
+
+N_NETWORKS, RPS = 48, 8  # of the users in eu-west
+ROUND_S = N_NETWORKS / RPS  # in every region, each network sends one request per round
+TIMEOUT_S = 10
+MAX_CONNECTIONS = 300
+PAGE = plain("x" * 6000)  # several packets
+PATHS = ("/", "/cart", "/search", "/account", "/news")
+
+
+class Site(Cluster):
+    """Three regions of two edges with rescue and HTTP/3, and two GTMs. Each edge has its own origin for each service.
+    No capacity is set. Exploration is off, so that only a failure moves a client."""
+
+    def __init__(self, folder, services: list[str], workers: int = 2, immediate_failback: bool = False):
+        super().__init__(folder)
+        self.services = services
+        self.three_regions()
+        self.tls = ssl.create_default_context(cafile=self.authority.ca)
+        self.install_certificate(PLACES)
+        rescue_port = free_port()
+        for name, edge in self.edges.items():
+            config = edge.config
+            del config["node"]["capacity"]
+            config.update(workers=workers, limits={"connections": MAX_CONNECTIONS * len(services)}, pools=[], services=[])
+            config["process"]["core_dumps"] = True  # allows ptrace
+            certificate = self.certificate | {"certificate": str(folder / f"{config['node']['region']}.pem")}
+            config["listeners"][1].update(http3=True, tls={"certificates": [certificate]})
+            config["listeners"].append({"name": "rescue", "address": f"{self.address[name]}:{rescue_port}", "rescue": True})
+            for service in services:
+                self.origins[f"{name}/{service}"] = origin = Origin(name)
+                origin.answers.update(dict.fromkeys(PATHS, PAGE))
+                config["pools"].append({"name": service, "origins": [{"address": origin.address}],
+                                        "health_check": {"http": {"path": "/health"}, "timeout": "30s"}})
+                config["services"].append({"name": service, "hosts": [host_of(service)], "routes": [
+                    {"path": {"prefix": "/"}, "proxy": {"pool": service}}]})
+        for gtm in self.gtms.values():
+            if not immediate_failback:
+                del gtm.config["steering"]
+            gtm.config["dns"]["zones"][0]["steer"] = [
+                {"name": host_of(service), "service": service, "ttl": "5s", "explore": False,
+                 "https": {"alpn": ["h3", "h2"], "port": self.ports.https}} for service in services]
+        for program in self.programs:
+            program.write_config()
+
+    def install_certificate(self, regions, name: str = f"*.{ZONE_NAME}", valid_s: float = 90 * 86400) -> None:
+        """Replaces the regions' certificate files, which the edges watch. The key stays the same."""
+        with open(self.certificate["certificate"], "rb") as file:
+            template = x509.load_pem_x509_certificate(file.read())
+        ca_key = serialization.load_pem_private_key((self.authority.folder / "ca.key").read_bytes(), None)
+        now = datetime.datetime.now(datetime.timezone.utc)
+        certificate = (
+            x509.CertificateBuilder().issuer_name(template.issuer).public_key(template.public_key())
+            .subject_name(x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)]))
+            .serial_number(x509.random_serial_number())
+            .not_valid_before(now - datetime.timedelta(days=1)).not_valid_after(now + datetime.timedelta(seconds=valid_s))
+            .add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
+            .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(ca_key.public_key()), critical=False)
+            .sign(ca_key, hashes.SHA256()))
+        for region in regions:
+            (self.folder / "new.pem").write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+            (self.folder / "new.pem").rename(self.folder / f"{region}.pem")
+
+    def edges_in(self, places) -> list[str]:
+        """`places` are names of regions or of edges."""
+        return [name for name in self.edges if name.startswith(tuple(places))]
+
+    def lookup(self, service: str, home: str, network: int, rdtype: str = "A"):
+        """The RRset for one /24 near the region `home`. Odd and even networks query different GTMs."""
+        with socket.socket(type=socket.SOCK_DGRAM) as sock:
+            sock.settimeout(60)
+            sock.connect((self.address[f"gtm-{network % 2 + 1}"], self.ports.dns))
+            sock.send(_query(service, home, network, rdtype))
+            response = _parse(sock.recv(4096))
+        assert response.answer, response
+        return response.answer[0]
+
+    def problems(self, member: str) -> list[str]:
+        """The problems that `meridianctl status` lists. Empty if it says OK."""
+        text = self.ctl(member, "status", "--all")
+        problems = [" ".join(item.split()) for item in re.findall(r"^! (.*(?:\n +\S.*)*)", text, re.M)]
+        assert bool(problems) != ("OK: no problems found" in text), text
+        return problems
+
+
+# Cached, because dnspython would use more CPU than the daemons.
+_parse = functools.cache(dns.message.from_wire)
+
+
+@functools.cache
+def _query(service: str, home: str, network: int, rdtype: str) -> bytes:
+    subnet = dns.edns.ECSOption(CLIENTS[home].replace("0.0/24", f"{network}.0"), 24)
+    return dns.message.make_query(host_of(service), rdtype, options=[subnet]).to_wire()
+
+
+@contextlib.contextmanager
+def running_site(folder, services: list[str], **options):
+    """Starts a Site in a new network namespace, which the calling thread and its new threads stay in meanwhile."""
+    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+    with inside(None):
+        ip("link set lo up mtu 1500 gso_max_segs 1")  # the packet filter sees packets as on Ethernet
+        site = Site(folder, services, **options)
+        try:
+            site.start()
+            for member in site.programs:
+                until(lambda: site.sees_all(member.name), f"{member.name} sees all members", 120, 0.5)
+            yield site
+        finally:
+            site.stop()
+
+
+@dataclasses.dataclass
+class Request:
+    sent_at: float
+    home: str
+    network: int
+    edge: str  # from DNS
+    outcome: str = ""  # the status or the exception's name; empty while in flight
+    took_s: float = 0
+
+    @property
+    def served(self) -> bool:
+        return self.outcome == "200"
+
+    @property
+    def moved(self) -> bool:
+        return not self.edge.startswith(self.home)
+
+
+class Clients:
+    """Sends requests at a steady rate from `networks` in turn. Verifies certificates, and never retries."""
+
+    def __init__(self, site: Site, service: str, home: str = EU, networks=range(N_NETWORKS), rps: float = RPS,
+                 paths=PATHS, keep_alive: bool = False):
+        self.site, self.service, self.home, self.keep_alive = site, service, home, keep_alive
+        self.requests: list[Request] = []  # in the order sent
+        self._answers: dict[int, tuple[str, float]] = {}
+        self._idle: dict[int, tuple[str, socket.socket]] = {}
+        self._stopped = threading.Event()
+        self._thread = threading.Thread(target=self._run, args=(networks, rps, paths))
+
+    def __enter__(self) -> "Clients":
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_) -> None:
+        self.stop()
+        self._thread.join()
+        for _, sock in self._idle.values():
+            sock.close()
+
+    def stop(self) -> None:
+        self._stopped.set()
+
+    def _run(self, networks, rps: float, paths) -> None:
+        sent, due = [], time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor(200) as pool:
+            for network, path in zip(itertools.cycle(networks), itertools.cycle(paths)):
+                self._refresh([network, *self._answers])
+                self.requests.append(request := Request(time.monotonic(), self.home, network, self._answers[network][0]))
+                sent.append(pool.submit(self._send, request, path))
+                due = max(due + 1 / rps, time.monotonic())
+                if self._stopped.wait(due - time.monotonic()):
+                    break
+        for future in sent:
+            future.result()
+
+    def _refresh(self, networks) -> None:
+        """Like a busy resolver, queries as soon as an answer expires. A request thus uses an answer of any age."""
+        for network in networks:
+            if self._answers.get(network, ("", 0))[1] <= time.monotonic():
+                rrset = self.site.lookup(self.service, self.home, network)
+                edge = next(name for name, address in self.site.address.items() if address == rrset[0].address)
+                self._answers[network] = edge, time.monotonic() + rrset.ttl
+
+    def _connect(self, request: Request) -> socket.socket:
+        edge, sock = self._idle.pop(request.network, (None, None))
+        if edge == request.edge:
+            return sock
+        if sock:
+            sock.close()
+        source = f"127.{251 + list(PLACES).index(self.home)}.{request.network}.1"
+        sock = socket.create_connection((self.site.address[request.edge], self.site.ports.https), TIMEOUT_S, (source, 0))
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return self.site.tls.wrap_socket(sock, server_hostname=host_of(self.service))
+
+    def _send(self, request: Request, path: str) -> None:
+        try:
+            with contextlib.ExitStack() as cleanup:
+                sock = cleanup.enter_context(self._connect(request))
+                sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {host_of(self.service)}\r\n\r\n".encode())
+                with http.client.HTTPResponse(sock) as response:
+                    response.begin()
+                    response.read()
+                outcome, idle = str(response.status), (request.edge, sock)
+                if self.keep_alive and not response.will_close and self._idle.setdefault(request.network, idle) is idle:
+                    cleanup.pop_all()
+        except (OSError, http.client.HTTPException) as error:
+            outcome = type(error).__name__
+        request.took_s, request.outcome = time.monotonic() - request.sent_at, outcome

@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What users get, and what `status` says, when the network drops packets between edges and clients."""
+import pytest
+
+from outage_scenarios import NETWORK_SCENARIOS, verify_and_repair
+from outage_site import running_site
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with running_site(tmp_path_factory.mktemp("outage"), ["web"], immediate_failback=True) as site:
+        yield site
+
+
+@pytest.mark.parametrize("name", NETWORK_SCENARIOS)
+def test_outage(cluster, name):
+    verify_and_repair(cluster, name)
