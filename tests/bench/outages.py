@@ -74,7 +74,7 @@ def measure(run: Run, before: dict[str, tuple[str, list[str]]], seconds: float) 
             run.repair()
         samples, end = [("before", before)], time.monotonic() + seconds
         while (left_s := end - time.monotonic()) > 0:
-            time.sleep(min(POLL_S, left_s))
+            time.sleep(min(POLL_S - time.monotonic() % POLL_S, left_s))  # in step, so that runs share one `status`
             samples.append((f"at {time.monotonic() - run.began:.0f} s", observe(run)))
         run.stop_users()
         wait(lambda: all(r.outcome for r in run.requests()), "the requests end")
@@ -95,7 +95,9 @@ def measure_cluster(names: list[str], args: argparse.Namespace) -> str:
     with contextlib.ExitStack() as stack:
         directory = tempfile.mkdtemp(prefix="outage-") if args.keep else stack.enter_context(tempfile.TemporaryDirectory())
         services = names if names[0] in ORIGIN_SCENARIOS else ["web"]
-        site = stack.enter_context(running_site(pathlib.Path(directory), services, workers=SCENARIOS[names[0]].workers))
+        first = SCENARIOS[names[0]]
+        site = stack.enter_context(
+            running_site(pathlib.Path(directory), services, workers=first.workers, max_files=first.max_files))
         runs = [stack.enter_context(Run(site, name)) for name in names]
         time.sleep(args.warm_up)
         with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:

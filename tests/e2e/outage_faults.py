@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real faults for an outage_site.Site. Each is a context manager that takes a Run, and repairs the fault on exit."""
+import concurrent.futures
 import contextlib
 import itertools
 import os
@@ -11,8 +12,8 @@ import time
 
 from cluster import PLACES
 from error_site import AP, EU, US, RateLimit, host_of
-from origin import plain
-from outage_site import MAX_CONNECTIONS, N_NETWORKS, PAGE, PATHS, TIMEOUT_S, Clients
+from origin import Peer, plain
+from outage_site import MAX_CONNECTIONS, N_NETWORKS, PAGE, PATHS, Clients
 from stall import LIBC, PTRACE_DETACH, _stop_if_idle
 from wait import until
 
@@ -21,7 +22,7 @@ ERROR = plain("failed\n", "500 Internal Server Error")
 
 
 @contextlib.contextmanager
-def no_descriptors(run):
+def descriptor_leak(run):
     """Lowers the limit to the first free descriptor. Repeats that, because requests in flight free theirs."""
     pid = run.site.edges[EDGE].pid
     limit, hard = before = resource.prlimit(pid, resource.RLIMIT_NOFILE)
@@ -36,31 +37,31 @@ def no_descriptors(run):
         resource.prlimit(pid, resource.RLIMIT_NOFILE, before)
 
 
-def _event_stream(seen, peer) -> None:
-    peer.sock.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n")
-    while True:
-        peer.sock.sendall(b":\n\n")
-        time.sleep(20)
-
-
 @contextlib.contextmanager
-def connections_full(run):
-    """Fills limits.connections with event streams, which the edge cannot close as idle."""
-    address = run.site.address[EDGE], run.site.ports.http
-    request = f"GET /events HTTP/1.1\r\nHost: {host_of(run.service)}\r\nAccept: text/event-stream\r\n\r\n".encode()
-    sources, held = itertools.cycle(range(250)), []
+def stalled_uploads(run):
+    """Starts uploads until the edge is full. It buffers them, so origins and health checks are unaffected."""
+    request = f"POST /upload HTTP/1.1\r\nHost: {host_of(run.service)}\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n"
+    sources = (f"127.254.{n % 256}.{n // 256 + 1}" for n in itertools.count())
 
-    def fill() -> bool:
-        while len(held) < MAX_CONNECTIONS:
-            with socket.create_connection(address, TIMEOUT_S, (f"127.254.{next(sources)}.1", 0)) as sock:
-                sock.sendall(request)
-                assert sock.recv(4096).startswith(b"HTTP/1.1 200"), f"refused after {len(held)} streams"
-                held.append(stack.enter_context(sock.dup()))
-        return True
+    def is_accepted() -> bool:
+        try:
+            sock = socket.create_connection((run.site.address[EDGE], run.site.ports.http), 60, (next(sources), 0))
+            stack.enter_context(sock).sendall(request.encode())
+            return bool(Peer(sock).until(b"100 Continue"))
+        except (ConnectionError, EOFError):
+            return False
 
-    with answering(run, _event_stream, PLACES, ["/events"]), contextlib.ExitStack() as stack:
-        until(fill, f"{EDGE} is at limits.connections", 60)
+    def top_up() -> None:
+        """Takes the slots that other requests were using."""
+        for _ in range(40):
+            if not is_accepted():
+                time.sleep(0.1)
+
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        assert not all(is_accepted() for _ in range(2 * MAX_CONNECTIONS)), f"{EDGE} still accepts connections"
+        topping_up = pool.submit(top_up)
         yield
+        topping_up.result()
 
 
 @contextlib.contextmanager
@@ -86,18 +87,25 @@ def certificate(run, regions=(EU,), **properties):
 
 
 @contextlib.contextmanager
-def dropping(run, match: str, places=(EU,), both_ways: bool = False):
-    """Drops the packets from the edges' public ports that match an nftables expression. Gossip and rescue still work.
-    The rule is on input, because on output the kernel would report the drop to the sender."""
-    site = run.site
-    addresses = ", ".join(site.address[edge] for edge in site.edges_in(places))
-    rules = "".join(f"ip {end}addr {{ {addresses} }} th {end}port {{ {site.ports.http}, {site.ports.https} }} {match} drop;"
-                    for end in ("sd" if both_ways else "s"))
-    subprocess.run(["nft", f"table ip outage {{ chain input {{ type filter hook input priority 0; {rules} }}; }}"], check=True)
+def _drop(run, matches: list[str]):
+    """The nftables rules are on input, because on output the kernel would report the drop to the sender."""
+    table, rules = f"table ip {run.service}", "".join(f"{match} drop;" for match in matches)
+    subprocess.run(["nft", f"{table} {{ chain input {{ type filter hook input priority 0; {rules} }}; }}"], check=True)
     try:
         yield
     finally:
-        subprocess.run(["nft", "delete table ip outage"], check=True)
+        subprocess.run(["nft", f"delete {table}"], check=True)
+
+
+def dropping(run, match: str, places=(EU,), both_ways: bool = True):
+    """Drops the matching packets from the edges' public ports, or also to them. Gossip and rescue still work."""
+    site = run.site
+    return _drop(run, [f"ip {end}addr {site.address[edge]} th {end}port {{ {site.ports.http}, {site.ports.https} }} {match}"
+                       for edge in site.edges_in(places) for end in ("sd" if both_ways else "s")])
+
+
+def unreachable_origins(run):
+    return _drop(run, ["ip daddr {} tcp dport {}".format(*origin.address.split(":")) for origin in run.origins([EDGE])])
 
 
 @contextlib.contextmanager

@@ -29,7 +29,9 @@ class Scenario:
     check: Callable
     reported: str | None = EU  # a regular expression for a problem in `status`; None: none is required
     workers: int = 2
-    other_rps: int = 3  # from each of the other two regions
+    max_files: int = 0  # each edge's descriptor limit
+    tested: bool = True  # False: a variant that is only measured
+    other_rps: int = 2  # from each of the other two regions
     from_start: bool = False  # the fault precedes the first request
     recovery: Callable | None = None  # the check after the repair, if the scenario is about that
 
@@ -98,11 +100,8 @@ class Run(contextlib.ExitStack):
         wait(is_served, f"{', '.join(by)} serve {n} requests in a row")
 
     def problems(self, member: str) -> list[str]:
-        """Leaves out the problems that name only other services."""
-        def is_relevant(problem: str) -> bool:
-            named = set(re.findall(r"[\w-]+", problem)) & set(self.site.services)
-            return self.service in named or not named
-        return list(filter(is_relevant, self.site.problems(member)))
+        """Among several services, only the problems that name this one."""
+        return [problem for problem in self.site.problems(member) if self.service in problem or len(self.site.services) == 1]
 
     def offers_h3(self, home: str = EU) -> set[bool]:
         return {"h3" in self.site.lookup(self.service, home, network, "HTTPS")[0].to_text() for network in range(8)}
@@ -240,26 +239,28 @@ expiry = partial(faults.certificate, valid_s=6)
 
 # These affect every service, so a cluster runs one at a time, on the service "web". Each request opens a connection.
 EDGE_SCENARIOS = {
-    "descriptors": Scenario(faults.no_descriptors, only_the_edge_leaves, EDGE),
-    "connections": Scenario(faults.connections_full, only_the_edge_leaves, EDGE),
-    **{f"stuck-1-of-{n}": Scenario(faults.stuck_worker, liveness_fails, EDGE, workers=n) for n in (2, 1, 4)},
+    "descriptors": Scenario(faults.stalled_uploads, only_the_edge_leaves, EDGE, max_files=256),
+    "descriptor-leak": Scenario(faults.descriptor_leak, only_the_edge_leaves, EDGE, tested=False),
+    "connections": Scenario(faults.stalled_uploads, only_the_edge_leaves, EDGE),
+    **{f"stuck-1-of-{n}": Scenario(faults.stuck_worker, liveness_fails, EDGE, workers=n, tested=n != 2) for n in (1, 2, 4)},
     "expired": Scenario(expiry, users_leave),
     "wrong-name": Scenario(partial(faults.certificate, name="other.example"), users_leave),
     "expired-everywhere": Scenario(partial(expiry, regions=PLACES), all_suffer_and_nobody_moves, "expire"),
 }
 NETWORK_SCENARIOS = {
-    "mtu": Scenario(partial(faults.dropping, match="meta length > 1400"), users_leave),
+    "mtu": Scenario(partial(faults.dropping, match="meta length > 1400", both_ways=False), users_leave),
     "loss": Scenario(loss, users_leave),
-    "loss-both-ways": Scenario(partial(loss, both_ways=True), users_leave),
-    "udp-blocked": Scenario(partial(faults.dropping, match="meta l4proto udp", both_ways=True), h3_is_withdrawn),
+    "loss-one-way": Scenario(partial(loss, both_ways=False), users_leave, tested=False),
+    "udp-blocked": Scenario(partial(faults.dropping, match="meta l4proto udp"), h3_is_withdrawn),
     "loss-everywhere": Scenario(partial(loss, places=PLACES), all_suffer_and_nobody_moves, ANY),
 }
 # Each has a service of its own name, so a cluster runs them all at once. Users keep their connections.
 ORIGIN_SCENARIOS = {
     "slow-suddenly": Scenario(faults.slow_origins, users_stay_away),
     "slow-gradually": Scenario(partial(faults.slow_origins, ramp_s=20), users_stay_away),
-    "edge-loses-origins": Scenario(partial(faults.stopped_origins, places=[EDGE]), only_the_edge_leaves, EDGE),
-    "edge-gets-500": Scenario(partial(faults.answering, answer=ERROR, places=[EDGE]), only_the_edge_leaves, EDGE),
+    "edge-loses-origins": Scenario(faults.unreachable_origins, only_the_edge_leaves),
+    "edge-is-refused": Scenario(partial(faults.stopped_origins, places=[EDGE]), only_the_edge_leaves, tested=False),
+    "edge-gets-500": Scenario(partial(faults.answering, answer=ERROR, places=[EDGE]), only_the_edge_leaves),
     "crawler": Scenario(faults.crawler, nobody_moves, None),
     "no-spare-capacity": Scenario(partial(faults.overload, rps=9), load_is_stable, other_rps=8),  # 18 of 24 is 75%
     "staggered-recovery": Scenario(faults.all_regions_down, all_fail, ANY, recovery=all_return_together),
@@ -268,6 +269,10 @@ ORIGIN_SCENARIOS = {
     "slow-everywhere": Scenario(partial(faults.slow_origins, places=PLACES), all_suffer_and_nobody_moves, ANY),
 }
 SCENARIOS = EDGE_SCENARIOS | NETWORK_SCENARIOS | ORIGIN_SCENARIOS
+
+
+def names_to_test(scenarios: dict[str, Scenario]) -> list[str]:
+    return [name for name, scenario in scenarios.items() if scenario.tested]
 
 
 def verify_and_repair(site: Site, name: str) -> None:

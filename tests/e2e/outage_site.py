@@ -5,7 +5,6 @@ import contextlib
 import dataclasses
 import datetime
 import functools
-import http.client
 import itertools
 import re
 import resource
@@ -21,7 +20,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 
 from cluster import CLIENTS, PLACES, ZONE_NAME, Cluster
 from error_site import EU, host_of
-from origin import Origin, plain
+from origin import Origin, Peer, plain
 from ports import free_port
 from veth import inside, ip
 from wait import until
@@ -38,15 +37,19 @@ class Site(Cluster):
     """Three regions of two edges with rescue and HTTP/3, and two GTMs. Each edge has its own origin for each service.
     No capacity is set. Exploration is off, so that only a failure moves a client."""
 
-    def __init__(self, folder, services: list[str], workers: int = 2, immediate_failback: bool = False):
+    def __init__(self, folder, services: list[str], workers: int = 2, max_files: int = 0, immediate_failback: bool = False):
         super().__init__(folder)
         self.services = services
+        self._status: dict[str, tuple[float, str]] = {}
+        self._status_lock = threading.Lock()
         self.three_regions()
         self.tls = ssl.create_default_context(cafile=self.authority.ca)
         self.install_certificate(PLACES)
         rescue_port = free_port()
         for name, edge in self.edges.items():
             config = edge.config
+            edge.prefix = ["prlimit", f"--nofile={max_files}"] if max_files else []
+            config["timeouts"]["client_body"] = "1h"  # keeps stalled uploads open
             del config["node"]["capacity"]
             config.update(workers=workers, limits={"connections": MAX_CONNECTIONS * len(services)}, pools=[], services=[])
             config["process"]["core_dumps"] = True  # allows ptrace
@@ -57,8 +60,9 @@ class Site(Cluster):
                 self.origins[f"{name}/{service}"] = origin = Origin(name)
                 origin.answers.update(dict.fromkeys(PATHS, PAGE))
                 config["pools"].append({"name": service, "origins": [{"address": origin.address}],
-                                        "health_check": {"http": {"path": "/health"}, "timeout": "30s"}})
+                                        "health_check": {"http": {"path": "/health"}}})
                 config["services"].append({"name": service, "hosts": [host_of(service)], "routes": [
+                    {"path": {"prefix": "/upload"}, "proxy": {"pool": service, "buffer_request": "1KiB"}},
                     {"path": {"prefix": "/"}, "proxy": {"pool": service}}]})
         for gtm in self.gtms.values():
             if not immediate_failback:
@@ -102,8 +106,12 @@ class Site(Cluster):
         return response.answer[0]
 
     def problems(self, member: str) -> list[str]:
-        """The problems that `meridianctl status` lists. Empty if it says OK."""
-        text = self.ctl(member, "status", "--all")
+        """The problems that `meridianctl status` lists. Empty if it says OK. Callers share a result for a second."""
+        with self._status_lock:
+            expires_at, text = self._status.get(member, (0, ""))
+            if expires_at <= time.monotonic():
+                text = self.ctl(member, "status", "--all")
+                self._status[member] = time.monotonic() + 1, text
         problems = [" ".join(item.split()) for item in re.findall(r"^! (.*(?:\n +\S.*)*)", text, re.M)]
         assert bool(problems) != ("OK: no problems found" in text), text
         return problems
@@ -161,6 +169,7 @@ class Clients:
                  paths=PATHS, keep_alive: bool = False):
         self.site, self.service, self.home, self.keep_alive = site, service, home, keep_alive
         self.requests: list[Request] = []  # in the order sent
+        self._edge_at = {address: name for name, address in site.address.items()}
         self._answers: dict[int, tuple[str, float]] = {}
         self._idle: dict[int, tuple[str, socket.socket]] = {}
         self._stopped = threading.Event()
@@ -186,7 +195,7 @@ class Clients:
                 self._refresh([network, *self._answers])
                 self.requests.append(request := Request(time.monotonic(), self.home, network, self._answers[network][0]))
                 sent.append(pool.submit(self._send, request, path))
-                due = max(due + 1 / rps, time.monotonic())
+                due = max(due + 1 / rps, time.monotonic() - 1)
                 if self._stopped.wait(due - time.monotonic()):
                     break
         for future in sent:
@@ -194,10 +203,11 @@ class Clients:
 
     def _refresh(self, networks) -> None:
         """Like a busy resolver, queries as soon as an answer expires. A request thus uses an answer of any age."""
+        now = time.monotonic()
         for network in networks:
-            if self._answers.get(network, ("", 0))[1] <= time.monotonic():
+            if self._answers.get(network, ("", 0))[1] <= now:
                 rrset = self.site.lookup(self.service, self.home, network)
-                edge = next(name for name, address in self.site.address.items() if address == rrset[0].address)
+                edge = self._edge_at[rrset[0].address]
                 self._answers[network] = edge, time.monotonic() + rrset.ttl
 
     def _connect(self, request: Request) -> socket.socket:
@@ -216,12 +226,13 @@ class Clients:
             with contextlib.ExitStack() as cleanup:
                 sock = cleanup.enter_context(self._connect(request))
                 sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {host_of(self.service)}\r\n\r\n".encode())
-                with http.client.HTTPResponse(sock) as response:
-                    response.begin()
-                    response.read()
-                outcome, idle = str(response.status), (request.edge, sock)
-                if self.keep_alive and not response.will_close and self._idle.setdefault(request.network, idle) is idle:
-                    cleanup.pop_all()
-        except (OSError, http.client.HTTPException) as error:
+                peer, idle = Peer(sock), (request.edge, sock)
+                headers = peer.until(b"\r\n\r\n").decode().lower()
+                peer.exactly(int(re.search(r"content-length: (\d+)", headers)[1]))
+                outcome = headers.split()[1]
+                if self.keep_alive and "connection: close" not in headers:
+                    if self._idle.setdefault(request.network, idle) is idle:
+                        cleanup.pop_all()
+        except (OSError, EOFError) as error:
             outcome = type(error).__name__
         request.took_s, request.outcome = time.monotonic() - request.sent_at, outcome

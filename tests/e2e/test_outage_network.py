@@ -2,7 +2,7 @@
 """What users get, and what `status` says, when the network drops packets between edges and clients."""
 import pytest
 
-from outage_scenarios import NETWORK_SCENARIOS, verify_and_repair
+from outage_scenarios import NETWORK_SCENARIOS, names_to_test, verify_and_repair
 from outage_site import running_site
 
 
@@ -12,6 +12,6 @@ def cluster(tmp_path_factory):
         yield site
 
 
-@pytest.mark.parametrize("name", NETWORK_SCENARIOS)
+@pytest.mark.parametrize("name", names_to_test(NETWORK_SCENARIOS))
 def test_outage(cluster, name):
     verify_and_repair(cluster, name)

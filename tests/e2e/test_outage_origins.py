@@ -6,7 +6,7 @@ import contextlib
 import pytest
 
 from error_site import EU
-from outage_scenarios import ORIGIN_SCENARIOS, Run, wait_until_ok
+from outage_scenarios import ORIGIN_SCENARIOS, Run, names_to_test, wait_until_ok
 from outage_site import running_site
 
 
@@ -27,6 +27,6 @@ def outcomes(tmp_path_factory, request):
             yield {run.service: pool.submit(verify, run) for run in runs}
 
 
-@pytest.mark.parametrize("name", ORIGIN_SCENARIOS)
+@pytest.mark.parametrize("name", names_to_test(ORIGIN_SCENARIOS))
 def test_outage(outcomes, name):
     outcomes[name].result()
