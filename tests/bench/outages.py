@@ -97,7 +97,7 @@ def measure_cluster(names: list[str], args: argparse.Namespace) -> str:
         services = names if names[0] in ORIGIN_SCENARIOS else ["web"]
         first = SCENARIOS[names[0]]
         site = stack.enter_context(
-            running_site(pathlib.Path(directory), services, workers=first.workers, max_files=first.max_files))
+            running_site(pathlib.Path(directory), services, workers=first.workers, max_files=first.max_files, check_timeout="2s"))
         runs = [stack.enter_context(Run(site, name)) for name in names]
         time.sleep(args.warm_up)
         with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:

@@ -10,6 +10,7 @@ import re
 import resource
 import socket
 import ssl
+import sys
 import threading
 import time
 
@@ -35,9 +36,11 @@ PATHS = ("/", "/cart", "/search", "/account", "/news")
 
 class Site(Cluster):
     """Three regions of two edges with rescue and HTTP/3, and two GTMs. Each edge has its own origin for each service.
-    No capacity is set. Exploration is off, so that only a failure moves a client."""
+    No capacity is set. Exploration is off, so that only a failure moves a client. Health checks wait longer than
+    the default of 2 s, which Python origins exceed on a busy machine."""
 
-    def __init__(self, folder, services: list[str], workers: int = 2, max_files: int = 0, immediate_failback: bool = False):
+    def __init__(self, folder, services: list[str], workers: int = 2, max_files: int = 0, immediate_failback: bool = False,
+                 check_timeout: str = "10s"):
         super().__init__(folder)
         self.services = services
         self._status: dict[str, tuple[float, str]] = {}
@@ -60,7 +63,7 @@ class Site(Cluster):
                 self.origins[f"{name}/{service}"] = origin = Origin(name)
                 origin.answers.update(dict.fromkeys(PATHS, PAGE))
                 config["pools"].append({"name": service, "origins": [{"address": origin.address}],
-                                        "health_check": {"http": {"path": "/health"}}})
+                                        "health_check": {"http": {"path": "/health"}, "timeout": check_timeout}})
                 config["services"].append({"name": service, "hosts": [host_of(service)], "routes": [
                     {"path": {"prefix": "/upload"}, "proxy": {"pool": service, "buffer_request": "1KiB"}},
                     {"path": {"prefix": "/"}, "proxy": {"pool": service}}]})
@@ -130,6 +133,7 @@ def _query(service: str, home: str, network: int, rdtype: str) -> bytes:
 @contextlib.contextmanager
 def running_site(folder, services: list[str], **options):
     """Starts a Site in a new network namespace, which the calling thread and its new threads stay in meanwhile."""
+    sys.setswitchinterval(0.1)  # by default, each of hundreds of threads that wait for the GIL wakes every 5 ms
     _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
     with inside(None):
