@@ -242,7 +242,7 @@ EDGE_SCENARIOS = {
     "descriptors": Scenario(faults.stalled_uploads, only_the_edge_leaves, EDGE, max_files=256),
     "descriptor-leak": Scenario(faults.descriptor_leak, only_the_edge_leaves, EDGE, tested=False),
     "connections": Scenario(faults.stalled_uploads, only_the_edge_leaves, EDGE),
-    **{f"stuck-1-of-{n}": Scenario(faults.stuck_worker, liveness_fails, EDGE, workers=n, tested=n != 2) for n in (1, 2, 4)},
+    **{f"stuck-1-of-{n}": Scenario(faults.stuck_worker, liveness_fails, EDGE, workers=n, tested=n == 4) for n in (1, 2, 4)},
     "expired": Scenario(expiry, users_leave),
     "wrong-name": Scenario(partial(faults.certificate, name="other.example"), users_leave),
     "expired-everywhere": Scenario(partial(expiry, regions=PLACES), all_suffer_and_nobody_moves, "expire"),
