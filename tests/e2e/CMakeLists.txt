@@ -12,6 +12,7 @@ set(release_first
 	acme_cluster cluster_groups completion config dashboard dnssec_rsa doc_examples docs drift drill_run error_messages
 	error_steering failover faults forget full_disk importer/command importer/haproxy importer/haproxy_findings
 	importer/nginx importer/nginx_repeatable join keyring latency limits monitoring operator_key overrides oversized
+	outage_edges outage_network outage_origins
 	partition probes reachability rescue_drills restart rollout_ctl rollout_dashboard rollout_failures stale)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs.
@@ -32,7 +33,8 @@ set(cpu_heavy capacity change drill_ready graders idle)
 # Started first, because they take longest.
 set(longest
 	acme acme_cluster acme_protocol cache_collapse cache_disk change dashboard dnssec docs drill_ready drill_run
-	error_steering failover faults graders idle join quickstart rollout rollout_failures slow)
+	error_steering failover faults graders idle join outage_edges outage_network outage_origins quickstart
+	rollout rollout_failures slow)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
