@@ -36,13 +36,13 @@ static void format_error_evidence(const struct error_status *status, const char 
 	else if (status->shed_permille)
 		snprintf(others, sizeof(others), ", while other regions were idle");
 	if (!evidence->requests)
-		snprintf(text, max, "requests failed before this GTM started");
+		snprintf(text, max, "requests failed or were slow before this GTM started");
 	else
 		snprintf(text, max,
-			 "%.0f%% of requests failed%s (%u of %u sampled in %d s, from %u client "
+			 "%.0f%% of requests failed or were slow (%u of %u sampled in %d s, from "
+			 "%u client "
 			 "network%s)%s",
-			 100.0 * evidence->failures / evidence->requests,
-			 evidence->n_slow ? " or were unusually slow" : "", evidence->failures,
+			 100.0 * evidence->failures / evidence->requests, evidence->failures,
 			 evidence->requests, ERROR_WINDOW_S, evidence->n_networks,
 			 evidence->n_networks == 1 ? "" : "s", others);
 }

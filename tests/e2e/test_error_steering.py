@@ -67,7 +67,7 @@ def test_clients_leave_origins_that_fail_hang_or_are_overloaded(site):
 
 
 def test_the_reason_is_shown_with_its_numbers_and_clients_return_in_steps(site):
-    numbers = r"\d+% of requests failed \(\d+ of \d+ sampled in 3 s, from \d+ client networks?\)"
+    numbers = r"\d+% of requests failed or were slow \(\d+ of \d+ sampled in 3 s, from \d+ client networks?\)"
     origin = site.origin(EU, "rescued")
     origin.answers["/"] = ERROR
     with Clients(site, "rescued", region=EU):  # their resolvers never ask again
