@@ -11,6 +11,7 @@
 #include "core/base/obj.h"
 #include "gtm/policy/failover_failback.h"
 
+enum { AWAIT_EJECTION_MS = 15 * MS_PER_S };
 #define BROKEN_RATIO 0.5 /* such an edge is no standard for its neighbours */
 
 /* ---- the table ---- */
@@ -118,6 +119,26 @@ static bool has_own_addresses(const struct edge_set *edges, const struct view_me
 	return true;
 }
 
+/* Release 0.1.0 reports no failures, and would look healthy. A large region has only its total. */
+static bool neighbours_report(const struct edge_set *edges, const struct view_member *edge)
+{
+	for (size_t i = 0; i < edges->n; i++) {
+		const struct view_member *other = edges->edges[i];
+
+		if (other != edge && member_is_live(other->state) && !other->draining &&
+		    !other->load_is_share && (!other->errors || other->errors->is_truncated))
+			return false;
+	}
+	return true;
+}
+
+static bool is_ejectable(const struct ejection_site *site, uint64_t number)
+{
+	const struct view_member *edge = find_serving_edge(site, number);
+
+	return edge && has_own_addresses(site->edges, edge) && neighbours_report(site->edges, edge);
+}
+
 static void track_failing_edges(struct ejections *ejections, const struct ejection_site *site)
 {
 	for (size_t i = 0; i < site->report->n_rows; i++) {
@@ -189,6 +210,15 @@ static void measure_edges(struct ejections *ejections, const struct ejection_sit
 
 /* ---- comparing them ---- */
 
+static bool includes_edge(const struct site_ejections *edges, uint64_t number)
+{
+	for (size_t i = 0; i < edges->n; i++) {
+		if (edges->all[i]->edge == number)
+			return true;
+	}
+	return false;
+}
+
 /* Sums the site's edges other than `without`. */
 static struct ejection_result sum_other_edges(const struct ejection_site *site,
 					      const struct site_ejections *without)
@@ -203,11 +233,7 @@ static struct ejection_result sum_other_edges(const struct ejection_site *site,
 									  : rate->load_rps));
 	}
 	for (size_t i = 0; i < site->report->n_rows; i++) {
-		size_t k = 0;
-
-		while (k < without->n && without->all[k]->edge != site->report->rows[i].edge)
-			k++;
-		if (k == without->n)
+		if (!includes_edge(without, site->report->rows[i].edge))
 			error_counts_add(&sum.counts, &site->report->rows[i]);
 	}
 	return sum;
@@ -260,12 +286,31 @@ static void judge_edge(struct ejection *ejection, const struct ejection_site *si
 	input.baseline = &baseline;
 	input.may_begin &= was_in && is_minority && ejection->rate.is_failing &&
 			   peers.load_rps > 0 && fails_more_than_all(ejection, site) &&
-			   has_own_addresses(site->edges, find_serving_edge(site, ejection->edge));
+			   is_ejectable(site, ejection->edge);
 	error_limit_update(&ejection->limit, &input);
 	if (was_in && ejection->limit.shed_permille) { /* the region's record was this edge's */
 		ejection->peers.mean_rps = site->input.rate->mean_rps;
 		*site->input.rate = ejection->peers;
 	}
+}
+
+/* Under light traffic, the sum of several edges raises an alarm before any one of them does. */
+static bool awaits_ejection(const struct ejection_site *site, const struct site_ejections *ejected,
+			    const struct ejection_result *rest)
+{
+	size_t n_failing = ejected->n;
+
+	if (site->input.rate->score <= 0 || site->input.rate->score_ms >= AWAIT_EJECTION_MS ||
+	    rest->load_rps <= rest->counts.load_rps)
+		return false;
+	for (size_t i = 0; i < site->report->n_rows; i++) {
+		uint64_t edge = site->report->rows[i].edge;
+
+		if (!includes_edge(ejected, edge) &&
+		    (++n_failing > site->max_ejected || !is_ejectable(site, edge)))
+			return false;
+	}
+	return n_failing > ejected->n;
 }
 
 struct ejection_result ejection_step(struct ejections *ejections, const struct ejection_site *site)
@@ -279,6 +324,7 @@ struct ejection_result ejection_step(struct ejections *ejections, const struct e
 	select_edges(&own, NULL, false, &ejected);
 
 	struct ejection_result result = sum_other_edges(site, &ejected);
+	result.is_pending = awaits_ejection(site, &ejected, &result);
 	for (size_t i = 0; i < ejected.n; i++) {
 		const struct ejection *ejection = ejected.all[i];
 		uint16_t shed = ejection->limit.shed_permille;

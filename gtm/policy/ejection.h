@@ -47,7 +47,8 @@ struct ejection_result {
 	double load_rps;
 	double n_edges_out; /* a partial ejection counts in part */
 	bool is_on_trial;
-	uint32_t hash; /* as `ejections_hash` in struct error_status */
+	bool is_pending; /* all failures are at edges that may yet be ejected */
+	uint32_t hash;   /* as `ejections_hash` in struct error_status */
 };
 
 struct ejection_result ejection_step(struct ejections *ejections, const struct ejection_site *site);

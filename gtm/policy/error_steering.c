@@ -163,7 +163,8 @@ static void apply_ejections(struct planner *planner, struct planner_service *ser
 	site->error_status.is_on_trial = result->is_on_trial;
 }
 
-static void measure_error_rate(const struct errors_step *step, struct planner_service *service,
+/* Returns true if the decision about the region must wait for those about its edges. */
+static bool measure_error_rate(const struct errors_step *step, struct planner_service *service,
 			       size_t region)
 {
 	struct planner *planner = step->planner;
@@ -195,13 +196,15 @@ static void measure_error_rate(const struct errors_step *step, struct planner_se
 	if (is_exempt) {
 		site->error_rate = (struct error_rate){ 0 };
 		site->errors = (struct error_limit){ 0 };
-		return;
+		return false;
 	}
 	site->error_rate.is_measured =
 		report.n_rows || (reports->is_present && !reports->is_truncated);
 	if (site->error_rate.is_measured)
 		error_rate_update(&site->error_rate, edges.input.conf, &rest.counts, rest.load_rps,
 				  step->elapsed_ms);
+	return rest.is_pending && !site->errors.shed_permille &&
+	       error_rate_alarms(&site->error_rate, edges.input.conf);
 }
 
 /* ---- the cap ---- */
@@ -351,10 +354,13 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 	EACH_ACTIVE_SERVICE (planner, service) {
 		if (!service->conf->lead)
 			continue;
+		region_set pending = 0;
 		for (size_t i = 0; i < n_regions; i++)
-			measure_error_rate(&step, service, i);
-		for (size_t i = 0; i < n_regions && !planner->partition.is_cut_off; i++)
-			decide_error_limit(&step, service, i);
+			pending |= measure_error_rate(&step, service, i) ? region_bit(i) : 0;
+		for (size_t i = 0; i < n_regions && !planner->partition.is_cut_off; i++) {
+			if (!(pending & region_bit(i)))
+				decide_error_limit(&step, service, i);
+		}
 		apply_error_limits(planner, service);
 	}
 	if (!planner_is_new(planner, now))

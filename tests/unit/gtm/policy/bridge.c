@@ -19,8 +19,8 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 	buf_init(&note, GOSSIP_RECORD_MAX_BYTES);
 	*member = (struct view_member){
 		.id.bytes = { (uint8_t)(number + 1) },
-		.name = regions[number % N_REGIONS],
-		.region = regions[number % N_REGIONS],
+		.name = regions[region_of_edge((int)number)],
+		.region = regions[region_of_edge((int)number)],
 		.roles = ROLE_EDGE,
 		.state = edge->state,
 		.was_refused = edge->was_refused,
@@ -58,7 +58,7 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 
 static void step(struct bridge *bridge)
 {
-	size_t n_edges = N_REGIONS + (size_t)bridge->has_second;
+	size_t n_edges = N_REGIONS + (size_t)bridge->has_second + bridge->n_further;
 	struct view *view = view_new(n_edges + 1);
 
 	MUST(view);
@@ -134,7 +134,7 @@ struct bridge *bridge_new(const char *top, const char *www)
 
 	MUST(bridge);
 	bridge->moment = (struct steer_time){ mono_add_ms(MONO_ZERO, 1), INT64_C(1798761600000) };
-	for (size_t i = 0; i <= SECOND; i++)
+	for (size_t i = 0; i < MAX_EDGES; i++)
 		bridge->edges[i].health[API] = bridge->edges[i].health[WEB] = HEALTH_UP;
 	bridge_reload(bridge, top, www);
 	return bridge;

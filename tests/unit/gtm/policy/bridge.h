@@ -10,6 +10,11 @@
 
 enum { DUBLIN, PARIS, VIRGINIA, SINGAPORE, N_REGIONS };
 enum { SECOND = N_REGIONS }; /* another edge in Dublin, with `has_second` */
+enum { MAX_EDGES = SECOND + 4 };
+static inline int region_of_edge(int edge)
+{
+	return edge < N_REGIONS ? edge : DUBLIN;
+}
 enum { API, WEB, N_SERVICES };
 #define IRISH   0xc1010000u /* 193.1.0.0/16 */
 #define NOWHERE 0x0a000000u /* 10.0.0.0/8: they have the regions in the order above */
@@ -28,9 +33,10 @@ struct bridge {
 		bool looks;
 		bool reaches_api;             /* everywhere, if it looks */
 		uint32_t n_failed[N_REGIONS]; /* as it sees "web" there */
-	} edges[N_REGIONS + 1];
+	} edges[MAX_EDGES];
 	bool has_second;
-	size_t n_more; /* idle services that edges have besides: "x000" … */
+	size_t n_further; /* edges in Dublin, after the second */
+	size_t n_more;    /* idle services that edges have besides: "x000" … */
 	bool is_deaf;
 	const struct bridge *peer; /* another GTM that it hears; or NULL */
 	struct steer_time moment;

@@ -13,7 +13,7 @@ enum { STALL_MS = 3000, SLOW_MS = 1000, POLL_MS = 25000, BROKEN_PATH = 99, CUT_S
 
 void world_drop(struct world **world)
 {
-	for (size_t i = 0; i < N_EDGES; i++)
+	for (size_t i = 0; i < MAX_EDGES; i++)
 		outcome_windows_fini(&(*world)->windows[i]);
 	bridge_drop(&(*world)->bridge);
 	free(*world);
@@ -36,9 +36,10 @@ static bool request(struct world *w, int edge, uint32_t ip, uint32_t path, bool 
 	uint32_t took_ms = rng_unit(&w->rng) < w->long_polls
 				   ? POLL_MS
 				   : (uint32_t)(w->takes_ms[edge] * (0.75 + rng_unit(&w->rng) / 2));
-	int region = edge % N_REGIONS;
+	int region = region_of_edge(edge);
+	uint32_t pattern = w->crawls_known_urls ? 1 + (path - 1) % w->n_paths : path;
 
-	fails |= edge == SECOND && rng_unit(&w->rng) < w->second_edge_fails;
+	fails |= edge >= SECOND && rng_unit(&w->rng) < w->edge_fails[edge];
 	fails |= rng_unit(&w->rng) < w->fails[region] || is_overloaded(w, region);
 	if (fails)
 		took_ms = w->hangs && region == DUBLIN ? STALL_MS : 0;
@@ -51,7 +52,7 @@ static bool request(struct world *w, int edge, uint32_t ip, uint32_t path, bool 
 	w->late[slot][w->n_late[slot]++] =
 		(struct late_sample){ edge,
 				      { .service = error_service_key("web"),
-					.request = { network, path, path, fails },
+					.request = { network, path, pattern, fails },
 					.took_ms = took_ms,
 					.min_slow_ms = SLOW_MS } };
 	return fails;
@@ -86,7 +87,7 @@ static void send_local_request(struct world *w, int region)
 		return;
 	}
 	const struct client_network *from = any_client(w, w->parisians, w->n_networks);
-	request(w, from->edge % N_REGIONS == DUBLIN ? PARIS : from->edge, from->ip, any_path(w),
+	request(w, region_of_edge(from->edge) == DUBLIN ? PARIS : from->edge, from->ip, any_path(w),
 		false);
 }
 
@@ -96,7 +97,7 @@ static void send_requests(struct world *w)
 		const struct client_network *from = any_client(w, w->networks, w->n_networks);
 
 		w->n_requests++;
-		w->n_moved += from->edge % N_REGIONS != DUBLIN;
+		w->n_moved += region_of_edge(from->edge) != DUBLIN;
 		w->n_slow += w->takes_ms[from->edge] >= SLOW_MS;
 		w->n_failed += request(w, from->edge, from->ip, any_path(w), false);
 	}
@@ -115,6 +116,8 @@ static void send_requests(struct world *w)
 	for (int n = arrivals(w, w->broken_path_rps); n > 0; n--)
 		request(w, n % 2 ? DUBLIN : SECOND, (uint32_t)rng_below(&w->rng, 50), BROKEN_PATH,
 			true);
+	for (int n = w->paris_broken_path_rps; n > 0; n--)
+		request(w, PARIS, (uint32_t)rng_below(&w->rng, 50), BROKEN_PATH, true);
 	for (int n = arrivals(w, w->broken_network_rps); n > 0; n--)
 		request(w, DUBLIN, 1000, (uint32_t)rng_u64(&w->rng) | 1, true);
 }
@@ -136,17 +139,23 @@ static void report(struct world *w, size_t edge)
 
 static void report_dublin_total(struct world *w)
 {
-	struct bridge_edge *first = &w->bridge->edges[DUBLIN], *second = &w->bridge->edges[SECOND];
+	struct bridge_edge *edges = w->bridge->edges;
+	size_t end = N_EDGES + w->bridge->n_further;
 
 	error_report_set_edge(&w->reports[DUBLIN],
 			      member_id_number(&(struct member_id){ { DUBLIN + 1 } }));
-	error_report_set_edge(&w->reports[SECOND],
-			      member_id_number(&(struct member_id){ { SECOND + 1 } }));
-	error_report_add(&w->reports[DUBLIN], &w->reports[SECOND]);
-	second->errors = NULL;
-	first->load_is_share = second->load_is_share = true;
-	first->load_rps[WEB] = second->load_rps[WEB] =
-		(first->load_rps[WEB] + second->load_rps[WEB]) / 2;
+	for (size_t i = SECOND; i < end; i++) {
+		error_report_set_edge(&w->reports[i], member_id_number(&(struct member_id){
+							      { (uint8_t)(i + 1) } }));
+		error_report_add(&w->reports[DUBLIN], &w->reports[i]);
+		edges[DUBLIN].load_rps[WEB] += edges[i].load_rps[WEB];
+		edges[i].errors = NULL;
+		edges[i].load_is_share = edges[DUBLIN].load_is_share = true;
+	}
+	for (size_t i = SECOND; i < end; i++) {
+		edges[i].load_rps[WEB] = edges[DUBLIN].load_rps[WEB] / (uint32_t)(end - i + 1);
+		edges[DUBLIN].load_rps[WEB] -= edges[i].load_rps[WEB];
+	}
 }
 
 /* A cut may deepen in its first seconds. Dublin's, which end its trials, do not count. */
@@ -177,7 +186,7 @@ void pass(struct world *w, int seconds)
 			outcome_windows_add(&w->windows[w->late[slot][i].edge],
 					    &w->late[slot][i].sample, 1);
 		w->n_late[slot] = 0;
-		for (size_t edge = 0; edge < N_EDGES; edge++)
+		for (size_t edge = 0; edge < MAX_EDGES; edge++)
 			report(w, edge);
 		if (w->dublin_is_large)
 			report_dublin_total(w);
@@ -207,7 +216,7 @@ struct world *world_cold(unsigned seed, const char *top)
 	w->n_paths = 1;
 	for (size_t i = 0; i < MAX_NETWORKS; i++)
 		w->networks[i].ip = NOWHERE + 256 * (uint32_t)rng_below(&w->rng, 1 << 16);
-	for (size_t i = 0; i < N_EDGES; i++) {
+	for (size_t i = 0; i < MAX_EDGES; i++) {
 		w->reports[i].is_present = true;
 		w->bridge->edges[i].errors = &w->reports[i];
 		w->bridge->edges[i].says_no_capacity = true;

@@ -27,22 +27,24 @@ struct world {
 	double rps, others_rps; /* of these networks; of each other region's own clients */
 	uint32_t n_paths;
 	double fails[N_REGIONS], capacity_rps[N_REGIONS];
-	bool collapses;           /* a region above its capacity serves nothing */
-	double takes_ms[N_EDGES]; /* give or take a quarter */
-	double long_polls;        /* the share of requests that take 25 s */
-	double second_edge_fails;
+	bool collapses;                             /* a region above its capacity serves nothing */
+	double takes_ms[MAX_EDGES];                 /* give or take a quarter */
+	double long_polls;                          /* the share of requests that take 25 s */
+	double edge_fails[MAX_EDGES];               /* from SECOND on */
 	bool hangs;                                 /* in Dublin, a failure is a stall */
 	double broken_path_rps, broken_network_rps; /* in Dublin, whatever DNS says */
-	size_t n_crawlers;                          /* networks that follow DNS */
+	int paris_broken_path_rps;
+	size_t n_crawlers; /* networks that follow DNS */
 	double crawler_rps, crawler_successes;
+	bool crawls_known_urls; /* they differ from the users' only in IDs */
 	bool paris_follows_dns; /* its own clients, while Dublin is out */
 	bool dublin_is_large;   /* one of its edges reports the total */
 
 	struct client_network networks[MAX_NETWORKS], crawlers[MAX_NETWORKS],
 		parisians[MAX_NETWORKS];
-	struct outcome_windows windows[N_EDGES];
-	struct error_report reports[N_EDGES];
-	double load_rps[N_EDGES], n_now[N_EDGES], served[N_REGIONS];
+	struct outcome_windows windows[MAX_EDGES];
+	struct error_report reports[MAX_EDGES];
+	double load_rps[MAX_EDGES], n_now[MAX_EDGES], served[N_REGIONS];
 	struct late_sample {
 		int edge;
 		struct outcome_sample sample;

@@ -31,7 +31,7 @@ static struct world *cold_world(unsigned seed)
 
 	w->n_networks = 48;
 	w->n_paths = n_paths[seed % ARRAY_LEN(n_paths)];
-	for (size_t i = 0; i < N_EDGES; i++)
+	for (size_t i = 0; i < MAX_EDGES; i++)
 		w->takes_ms[i] = 20;
 	return w;
 }
@@ -61,14 +61,14 @@ static void only_the_edge_that_fails_hangs_or_is_slow_leaves(void **state)
 		unsigned kind = seed / 6 % 4;
 
 		w->dublin_is_large = seed % 5 == 0;
-		w->second_edge_fails = (double[]){ 1, 1, 0, 0.5 }[kind];
+		w->edge_fails[SECOND] = (double[]){ 1, 1, 0, 0.5 }[kind];
 		w->hangs = kind == 1;
 		w->takes_ms[SECOND] = kind == 2 ? 4000 : 20;
 		pass(w, 30);
 		EXPECT(w->n_moved == 0);
 		measure(w, 0, 300);
 		EXPECT(w->n_moved == 0 && 50 * (w->n_failed + w->n_slow) < w->n_requests);
-		w->second_edge_fails = w->takes_ms[SECOND] = 0;
+		w->edge_fails[SECOND] = w->takes_ms[SECOND] = 0;
 		measure(w, 420, 1);
 		EXPECT(w->n_ejected_s == 0);
 	}
@@ -83,7 +83,7 @@ static void an_ejection_reaches_the_edge_and_outlasts_a_reload_and_a_restart(voi
 
 	arena_init(&arena, 1 << 20);
 	WORLD w = warm_world(1);
-	w->second_edge_fails = 1;
+	w->edge_fails[SECOND] = 1;
 	measure(w, 15, 0);
 	bridge_reload(w->bridge, "", "ttl: 5s");
 	pass(w, 10);
@@ -101,7 +101,7 @@ static void the_region_is_judged_when_its_other_edge_fails_or_dies(void **state)
 	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
 		WORLD w = warm_world(seed);
 
-		w->second_edge_fails = 1;
+		w->edge_fails[SECOND] = 1;
 		pass(w, 20);
 		if (seed % 4 < 2)
 			w->fails[DUBLIN] = 1;
@@ -109,6 +109,77 @@ static void the_region_is_judged_when_its_other_edge_fails_or_dies(void **state)
 			w->bridge->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
 		measure(w, 20, 30);
 		EXPECT(100 * w->n_failed < w->n_requests);
+	}
+}
+
+static void a_minority_of_more_edges_leaves_alone(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 2 * N_SEEDS; seed++) {
+		WORLD w = cold_world(seed);
+
+		w->bridge->n_further = seed / 6 % 2 ? 3 : 1;
+		w->dublin_is_large = seed % 12 >= 9;
+		w->rps = seed < N_SEEDS ? 8 : 40;
+		if (seed % 5 == 0)
+			bridge_reload(w->bridge, "", ""); /* the default TTL */
+		pass(w, 20);
+		w->edge_fails[SECOND] = w->edge_fails[SECOND + 2] = 1;
+		pass(w, 50);
+		EXPECT(w->n_moved == 0);
+		measure(w, 0, 100);
+		EXPECT(w->n_moved == 0 && 50 * w->n_failed < w->n_requests);
+	}
+}
+
+static void clients_leave_a_region_of_five_edges_that_all_fail(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = cold_world(seed);
+
+		w->bridge->n_further = 3;
+		w->dublin_is_large = seed >= 6;
+		pass(w, 20);
+		w->fails[DUBLIN] = 1;
+		pass(w, 10);
+		EXPECT(status(w, DUBLIN)->is_capped && w->n_ejected_s == 0);
+	}
+}
+
+static void an_edge_that_reports_no_failures_is_no_comparison(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 4; seed++) {
+		WORLD w = warm_world(seed);
+
+		w->bridge->edges[SECOND].errors =
+			seed < 2 ? NULL
+				 : &(struct error_report){ .is_present = true,
+							   .is_truncated = true };
+		w->fails[DUBLIN] = 1;
+		measure(w, 30, 20);
+		EXPECT(2 * w->n_failed < w->n_requests);
+	}
+}
+
+static void a_rolling_restart_ejects_no_edge(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = cold_world(seed);
+
+		w->long_polls = seed < 6 ? 0.25 : 0;
+		w->takes_ms[DUBLIN] = w->takes_ms[SECOND] = seed < 6 ? 20 : 2000;
+		pass(w, 30);
+		for (size_t edge = DUBLIN; edge <= SECOND; edge += SECOND) {
+			w->bridge->edges[edge].state = MEMBER_LEFT;
+			pass(w, 10);
+			outcome_windows_fini(&w->windows[edge]);
+			w->bridge->edges[edge].state = MEMBER_ALIVE;
+			pass(w, 40);
+		}
+		EXPECT(w->n_limited_s + w->n_ejected_s == 0);
 	}
 }
 
@@ -157,7 +228,7 @@ static void a_slowdown_everywhere_moves_nobody_and_is_reported(void **state)
 
 		w->others_rps = (double[]){ 8, 2, 1, 40 }[seed / 6 % 4];
 		pass(w, 10);
-		for (size_t i = 0; i < N_EDGES; i++)
+		for (size_t i = 0; i < MAX_EDGES; i++)
 			w->takes_ms[i] = 4000;
 		pass(w, 120);
 		EXPECT(w->n_limited_s == 0 && error_status_is_unrelieved(status(w, DUBLIN)));
@@ -186,6 +257,23 @@ static void a_crawler_moves_nobody_and_hides_no_outage(void **state)
 	}
 }
 
+static void a_crawler_on_the_networks_or_urls_of_users_moves_nobody(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < 3 * N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+
+		pass(w, 30);
+		w->n_crawlers = 6;
+		w->crawler_rps = seed / 6 % 2 ? 20 : 4;
+		w->crawls_known_urls = seed >= N_SEEDS;
+		if (seed / N_SEEDS != 1)
+			memcpy(w->crawlers, w->networks, sizeof(w->crawlers));
+		pass(w, 90);
+		EXPECT(w->n_limited_s + w->n_ejected_s == 0);
+	}
+}
+
 static void errors_that_follow_the_moved_clients_do_not_keep_a_region_out(void **state)
 {
 	(void)state;
@@ -199,6 +287,17 @@ static void errors_that_follow_the_moved_clients_do_not_keep_a_region_out(void *
 		measure(w, 60, 540);
 		EXPECT(10 * w->n_moved < w->n_requests);
 	}
+}
+
+static void a_region_that_gets_only_a_path_that_is_broken_elsewhere_too_stays(void **state)
+{
+	(void)state;
+	WORLD w = cold_world(3);
+
+	w->rps = 0;
+	w->broken_path_rps = w->paris_broken_path_rps = 20;
+	pass(w, 60);
+	assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
 }
 
 static void a_fault_that_fails_some_requests_of_all_clients_is_not_theirs(void **state)
@@ -249,6 +348,19 @@ static void the_remaining_regions_serve_what_they_can_without_swings(void **stat
 	}
 }
 
+static void clients_leave_a_dead_region_although_requests_fail_elsewhere_too(void **state)
+{
+	(void)state;
+	WORLD w = warm_world(1);
+
+	for (int region = 0; region < N_REGIONS; region++)
+		w->fails[region] = 0.3;
+	pass(w, 60);
+	w->fails[DUBLIN] = 1;
+	pass(w, 20);
+	assert_int_equal(status(w, DUBLIN)->shed_permille, ALL_PERMILLE);
+}
+
 static void regions_that_collapse_under_overload_do_not_take_turns(void **state)
 {
 	(void)state;
@@ -267,14 +379,21 @@ int main(void)
 		cmocka_unit_test(only_the_edge_that_fails_hangs_or_is_slow_leaves),
 		cmocka_unit_test(an_ejection_reaches_the_edge_and_outlasts_a_reload_and_a_restart),
 		cmocka_unit_test(the_region_is_judged_when_its_other_edge_fails_or_dies),
+		cmocka_unit_test(a_minority_of_more_edges_leaves_alone),
+		cmocka_unit_test(clients_leave_a_region_of_five_edges_that_all_fail),
+		cmocka_unit_test(an_edge_that_reports_no_failures_is_no_comparison),
+		cmocka_unit_test(a_rolling_restart_ejects_no_edge),
 		cmocka_unit_test(clients_stay_away_from_origins_that_have_become_slow),
 		cmocka_unit_test(
 			a_region_that_has_always_been_slower_or_has_long_polls_is_not_failing),
 		cmocka_unit_test(a_slowdown_everywhere_moves_nobody_and_is_reported),
 		cmocka_unit_test(a_crawler_moves_nobody_and_hides_no_outage),
+		cmocka_unit_test(a_crawler_on_the_networks_or_urls_of_users_moves_nobody),
 		cmocka_unit_test(errors_that_follow_the_moved_clients_do_not_keep_a_region_out),
+		cmocka_unit_test(a_region_that_gets_only_a_path_that_is_broken_elsewhere_too_stays),
 		cmocka_unit_test(a_fault_that_fails_some_requests_of_all_clients_is_not_theirs),
 		cmocka_unit_test(the_remaining_regions_serve_what_they_can_without_swings),
+		cmocka_unit_test(clients_leave_a_dead_region_although_requests_fail_elsewhere_too),
 		cmocka_unit_test(regions_that_collapse_under_overload_do_not_take_turns),
 	};
 
