@@ -28,9 +28,13 @@ class Site(Cluster):
     """Each service has its own origin in each region. Error steering has its default settings. Failback is immediate,
     because one failed health check during the start would otherwise keep a region's clients away for two minutes."""
 
-    def __init__(self, folder, services: dict[str, dict], edges: int = 1, gtms: int = 1, rescue: bool = False):
+    def __init__(self, folder, services: dict[str, dict], edges: dict[str, int] | None = None, gtms: int = 1,
+                 rescue: bool = False):
         super().__init__(folder)
-        self.three_regions(edges, gtms)
+        for region in PLACES:
+            self.add_region(region, edges[region] if edges else 1)
+        for number in range(1, gtms + 1):
+            self.add_gtm(f"gtm-{number}")
         for region, service in itertools.product(PLACES, services):
             self.origins[f"{region}/{service}"] = origin = Origin(region)
             origin.answers["/health"] = plain("ok\n")
