@@ -50,7 +50,7 @@ static void mark_ejected_rows(struct target_snapshot *snap, const struct member_
 	snprintf(prefix, sizeof(prefix), RESCUE_EJECTED_PREFIX, member_id_number(self));
 	for (size_t i = 0; i < snap->routes.n_rows; i++) {
 		const struct rescue_row *row =
-			span_starts(span_str(rows[i].service), span_str(prefix))
+			strncmp(rows[i].service, prefix, strlen(prefix)) == 0
 				? target_snapshot_row(snap, rows[i].service + strlen(prefix))
 				: NULL;
 
