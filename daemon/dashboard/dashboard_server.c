@@ -9,15 +9,15 @@
  */
 #include "daemon/dashboard/dashboard_server.h"
 
+#include "cluster/codec/rpc_codec.h"
 #include "core/admin/admin_sse.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
-#include "core/base/json_fields.h"
 #include "core/log/event_timeline.h"
-#include "core/metrics/metrics.h"
 #include "daemon/dashboard/overview_json.h"
 #include "daemon/problems/cluster_problems.h"
 #include "daemon/problems/peer_problems.h"
+#include "daemon/problems/problem_gauges.h"
 
 #define DASHBOARD_KIND OBJ_KIND('d', 'a', 's', 'h')
 #define NO_GTM_TEXT                                                                                \
@@ -29,11 +29,12 @@ enum {
 	GTM_TIMEOUT_MS = 1500,
 	PEERS_TIMEOUT_MS = 700,
 	REST_PER_WORK = 20,
-	SCRAPE_REST_PER_WORK = 100,
 	MAX_WAITING = 256,
 	MAX_BYTES = 1 << 20,
 	N_EVENTS = 50, /* from each timeline */
 };
+_Static_assert((int)OVERVIEW_MAX_BYTES < (int)DIRECT_MSG_MAX_BYTES,
+	       "an edge fetches it from a GTM");
 
 struct dashboard {
 	uint32_t kind;
@@ -48,9 +49,7 @@ struct dashboard {
 	struct peer_problems *peers;
 	bool awaits_peers;
 	json_t *old_overview; /* meanwhile, from a GTM before 0.3.0; may be NULL */
-	struct metric_source gauges;
-	json_t *scraped; /* the problems at the last scrape */
-	mono_t next_scrape_at;
+	struct problem_gauges *gauges;
 };
 
 /* A change's author and query need permission to read the audit log. The query of a rollout's step
@@ -129,7 +128,7 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 	json_set_span(overview, "member", span_str(dashboard->setup.name));
 	json_array_extend(json_object_get(overview, "events"), events);
 	buf_init(&text, MAX_BYTES);
-	json_into(&text, overview);
+	overview_write(overview, &text);
 	while (dashboard->n_waiting > 0)
 		admin_complete(dashboard->waiting[--dashboard->n_waiting], write_overview_body,
 			       &text);
@@ -294,50 +293,21 @@ static void serve_stream(struct admin_request *request, void *arg)
 	round_schedule(dashboard);
 }
 
-/* clang-format off */
-static const struct metric_def problems_def = { "meridian_problems", METRIC_GAUGE, "Reports the number of problems that meridianctl status lists, by severity. A GTM counts those of the whole cluster, and an edge counts its own." };
-static const struct metric_def kinds_def = { "meridian_problems_by_kind", METRIC_GAUGE, "Reports the same number by kind and severity. A kind without problems has no series." };
-/* clang-format on */
-
-/* An edge does not ask a GTM, which thousands of scraped edges would overload. */
-static json_t *problems_to_scrape(struct dashboard *dashboard)
+/* Only a GTM fetches the members' lists, which thousands of scraped edges would all request. */
+static json_t *problems_to_count(bool is_own_only, void *arg)
 {
-	if (!dashboard->setup.decide) {
+	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
+
+	if (is_own_only) {
 		CLEANUP(problem_list_fini) struct problem_list own;
 
 		list_own_problems(dashboard, &own);
 		return problem_list_to_json(&own);
 	}
-	if (*dashboard->setup.view)
+	if (dashboard->setup.decide && *dashboard->setup.view)
 		peer_problems_fetch(dashboard->peers, *dashboard->setup.view);
 	CLEANUP(json_drop) json_t *overview = local_overview(dashboard);
 	return json_incref(json_object_get(overview, "problems"));
-}
-
-static void write_problem_gauges(struct metric_scrape *scrape, void *arg)
-{
-	struct dashboard *dashboard = OBJ_CAST(struct dashboard, arg, DASHBOARD_KIND);
-
-	if (!mono_before(mono_read(), dashboard->next_scrape_at)) {
-		int64_t began_ns = thread_cpu_ns();
-
-		json_decref(dashboard->scraped);
-		dashboard->scraped = problems_to_scrape(dashboard);
-		dashboard->next_scrape_at =
-			mono_add_us(mono_read(), SCRAPE_REST_PER_WORK *
-							 (thread_cpu_ns() - began_ns) / NS_PER_US);
-	}
-	for (size_t i = 0; dashboard->scraped && i < N_PROBLEM_SEVERITIES; i++)
-		metric_emit(scrape, &problems_def,
-			    METRIC_LABELS("severity", problem_severity_names[i]), 0);
-	JSON_EACH (problem, dashboard->scraped) { /* the scrape sums equal series */
-		const char *severity = string_at(problem, "severity");
-
-		metric_emit(scrape, &problems_def, METRIC_LABELS("severity", severity), 1);
-		metric_emit(scrape, &kinds_def,
-			    METRIC_LABELS("kind", string_at(problem, "kind"), "severity", severity),
-			    1);
-	}
 }
 
 extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
@@ -409,8 +379,11 @@ int dashboard_new(const struct dashboard_setup *setup, struct dashboard **ret_da
 	dashboard->peers = peer_problems_new(setup->calls, round_end_locally, dashboard);
 	if (!dashboard->peers)
 		return err_new(-ENOMEM);
-	dashboard->gauges = (struct metric_source){ .fn = write_problem_gauges, .arg = dashboard };
-	metric_source_add(&dashboard->gauges);
+	r = problem_gauges_new(setup->calls, problems_to_count, dashboard, &dashboard->gauges);
+	if (r < 0) {
+		peer_problems_free(dashboard->peers);
+		return err_pass(r);
+	}
 	*ret_dashboard = TAKE(dashboard);
 	return 0;
 }
@@ -422,9 +395,8 @@ void dashboard_free(struct dashboard *dashboard)
 		return;
 	rpc_call_cancel(dashboard->call);
 	peer_problems_free(dashboard->peers);
-	metric_source_remove(&dashboard->gauges);
+	problem_gauges_free(dashboard->gauges);
 	json_decref(dashboard->old_overview);
-	json_decref(dashboard->scraped);
 	loop_timer_stop(&dashboard->timer);
 	admin_sse_disconnect(&dashboard->stream);
 	OBJ_FREE(dashboard);

@@ -11,6 +11,8 @@
 #include "cluster/records/drift_findings.h"
 #include "core/base/arena.h"
 #include "core/base/hash_table.h"
+#include "core/base/json_fields.h"
+#include "daemon/problems/problem_list.h"
 
 static const char *const condition_names[N_CONDITIONS] = { "up", "degraded", "drained", "down" };
 
@@ -424,16 +426,45 @@ static void overview_finish(json_t *overview)
 	}
 }
 
-void overview_trim(json_t *overview)
+static void limit_services(json_t *overview, size_t max)
 {
 	json_t *services = json_object_get(overview, "services");
-	size_t n_regions = json_object_size(json_object_get(overview, "regions")),
-	       n = json_object_size(services), max = OVERVIEW_MAX_SITES / MAX(n_regions, 1);
+	json_int_t n =
+		(json_int_t)json_object_size(services) + number_at(overview, "services_left_out");
 
 	omit_services(services, max, false);
 	omit_services(services, max, true);
 	json_object_set_new(overview, "services_left_out",
-			    json_integer((json_int_t)(n - json_object_size(services))));
+			    json_integer(n - (json_int_t)json_object_size(services)));
+}
+
+void overview_trim(json_t *overview)
+{
+	size_t n_regions = json_object_size(json_object_get(overview, "regions"));
+
+	limit_services(overview, OVERVIEW_MAX_SITES / MAX(n_regions, 1));
+}
+
+void overview_write(json_t *overview, struct buf *out)
+{
+	json_t *services = json_object_get(overview, "services"),
+	       *problems = json_object_get(overview, "problems");
+	size_t max_of_kind = PROBLEM_MAX_OF_KIND;
+
+	for (;;) {
+		buf_reset(out);
+		json_into(out, overview);
+		if (!out->failed && out->len <= OVERVIEW_MAX_BYTES)
+			return;
+		if (max_of_kind > 1 && json_dumpb(problems, NULL, 0, 0) > OVERVIEW_MAX_BYTES / 2) {
+			max_of_kind /= 2;
+			problem_list_shorten(problems, max_of_kind);
+		} else if (json_object_size(services) > 1) {
+			limit_services(overview, json_object_size(services) / 2);
+		} else {
+			return;
+		}
+	}
 }
 
 static void warn_of_stale(json_t *overview, const struct view *view)

@@ -29,5 +29,8 @@ enum { OVERVIEW_MAX_REGION_EDGES = 12, OVERVIEW_MAX_EDGES = 256 };
  * memory. */
 json_t *overview_new(const struct view *view, json_t *decided);
 void overview_trim(json_t *overview); /* applies OVERVIEW_MAX_SITES */
+/* Leaves out services and problems until the text fits in a message between members. */
+enum { OVERVIEW_MAX_BYTES = 255 << 10 };
+void overview_write(json_t *overview, struct buf *out);
 /* A warning in a GTM's part also becomes a problem of the kind "steering". */
 __attribute__((format(printf, 2, 3))) void overview_warn(json_t *overview, const char *fmt, ...);

@@ -24,6 +24,8 @@ struct feature_hooks {
 	void (*set_provisional)(void *arg, bool is_provisional);
 	/* Optional. As a problem source; it also runs while the member is starting. */
 	void (*report_problems)(struct problem_list *list, void *arg);
+	/* Only an edge has it. True: only a few client networks get the service's errors. */
+	bool (*errors_are_confined)(const char *service, void *arg);
 	const struct conf_section *root_section; /* of the configuration file */
 	/* Only a GTM has these. The version changes with every change of a zone between reloads. */
 	uint64_t (*zones_version)(void *arg);

@@ -97,6 +97,8 @@ struct metric_rules {
 	struct arena arena; /* holds the series, which the metrics registry never drops either */
 	struct rule_series *series[ARRAY_LEN(rule_table)];
 	mono_t sampled_at;
+	bool (*is_confined)(const char *service, void *arg);
+	void *arg;
 };
 
 /* ---- sampling ---- */
@@ -190,14 +192,17 @@ static bool rule_series_fires(const struct metric_rule *rule, struct rule_series
 	       mono_diff_ms(series->last_at, series->first_at) >= rule->for_ms;
 }
 
-/* A trickle of failures does not page. */
-static void rule_series_report(const struct metric_rule *rule, const struct rule_series *series,
-			       mono_t now, struct problem_list *list)
+/* A trickle of failures does not page, nor do a crawler's own. */
+static void rule_series_report(const struct metric_rules *rules, const struct metric_rule *rule,
+			       const struct rule_series *series, struct problem_list *list)
 {
 	bool is_trickle = series->failed < MIN_CRITICAL_FAILURES ||
-			  mono_diff_ms(now, series->last_at) > QUIET_MS;
+			  mono_diff_ms(rules->sampled_at, series->last_at) > QUIET_MS;
+	bool is_confined = strcmp(rule->kind, "errors") == 0 && rules->is_confined &&
+			   rules->is_confined(series->label, rules->arg);
 	enum problem_severity severity =
-		is_trickle && rule->severity == PROBLEM_CRITICAL ? PROBLEM_WARNING : rule->severity;
+		(is_trickle || is_confined) && rule->severity == PROBLEM_CRITICAL ? PROBLEM_WARNING
+										  : rule->severity;
 
 	if (rule->label && series->label[0])
 		problem_add(list, severity, rule->kind, "%s %s: %s", rule->label, series->label,
@@ -218,17 +223,21 @@ void metric_rules_report(struct metric_rules *rules, mono_t now, struct problem_
 		for (struct rule_series *series = rules->series[i]; series;
 		     series = series->hh.next) {
 			if (rule_series_fires(&rule_table[i], series, now, elapsed_ms))
-				rule_series_report(&rule_table[i], series, now, list);
+				rule_series_report(rules, &rule_table[i], series, list);
 		}
 	}
 }
 
-struct metric_rules *metric_rules_new(void)
+struct metric_rules *metric_rules_new(bool (*is_confined)(const char *service, void *arg),
+				      void *arg)
 {
 	struct metric_rules *rules = calloc(1, sizeof(*rules));
 
-	if (rules)
-		arena_init(&rules->arena, SIZE_MAX / 2);
+	if (!rules)
+		return NULL;
+	arena_init(&rules->arena, SIZE_MAX / 2);
+	rules->is_confined = is_confined;
+	rules->arg = arg;
 	return rules;
 }
 

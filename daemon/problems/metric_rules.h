@@ -10,7 +10,10 @@
 
 struct metric_rules;
 
-struct metric_rules *metric_rules_new(void);        /* NULL: out of memory */
+/* A service's errors are only a warning while `is_confined`, which may be NULL, returns true.
+ * Returns NULL without memory. */
+struct metric_rules *metric_rules_new(bool (*is_confined)(const char *service, void *arg),
+				      void *arg);
 void metric_rules_free(struct metric_rules *rules); /* NULL is fine */
 /* Samples the metrics, and adds the problems. Call it every few seconds, or more often. */
 void metric_rules_report(struct metric_rules *rules, mono_t now, struct problem_list *list);

@@ -294,6 +294,29 @@ void problem_list_merge_into(struct problem_list *list, json_t *problems)
 	}
 }
 
+void problem_list_shorten(json_t *problems, size_t max_of_kind)
+{
+	CLEANUP(json_drop) json_t *counts = json_object();
+	CLEANUP(problem_list_fini) struct problem_list note;
+
+	problem_list_init(&note);
+	for (size_t i = 0; i < json_array_size(problems);) {
+		const char *kind = string_at(json_array_get(problems, i), "kind");
+
+		if ((size_t)number_at(counts, kind) < max_of_kind) {
+			json_object_set_new(counts, kind,
+					    json_integer(number_at(counts, kind) + 1));
+			i++;
+			continue;
+		}
+		json_array_remove(problems, i);
+		problem_add(
+			&note, PROBLEM_WARNING, "incomplete",
+			"This list is too long, so it has only the first problems of each kind");
+	}
+	problem_list_merge_into(&note, problems);
+}
+
 /* ---- between members ---- */
 
 json_t *problem_list_pack(struct problem_list *list)
@@ -308,14 +331,20 @@ static enum problem_severity problem_row_severity(const json_t *row)
 	return (enum problem_severity)MIN(severity, (uint64_t)PROBLEM_CRITICAL);
 }
 
+static bool problem_kind_is_valid(const char *kind)
+{
+	size_t len = strspn(kind, "abcdefghijklmnopqrstuvwxyz_");
+
+	return len > 0 && len < PROBLEM_MAX_KIND_BYTES && !kind[len];
+}
+
 void problem_list_unpack(struct problem_list *list, const json_t *packed)
 {
 	JSON_EACH (row, packed) {
 		const char *kind = json_string_value(json_array_get(row, 1)) ?: "";
 		const char *text = json_string_value(json_array_get(row, 2));
-		size_t len = strspn(kind, "abcdefghijklmnopqrstuvwxyz_");
 
-		if (text && len > 0 && len < PROBLEM_MAX_KIND_BYTES && !kind[len])
+		if (text && problem_kind_is_valid(kind))
 			problem_add(list, problem_row_severity(row), kind, "%s", text);
 		else
 			problem_add(list, PROBLEM_WARNING, "incomplete",
@@ -342,4 +371,35 @@ uint64_t problem_digest(const json_t *packed)
 enum problem_severity problem_digest_severity(uint64_t digest)
 {
 	return (enum problem_severity)MIN(digest & SEVERITY_MASK, (uint64_t)PROBLEM_CRITICAL);
+}
+
+/* ---- counts ---- */
+
+json_t *problem_counts_of(const json_t *problems)
+{
+	json_t *counts = problems ? json_pack("[{}, {}, {}]") : NULL;
+
+	JSON_EACH (problem, problems) {
+		json_t *kinds = json_array_get(counts, (size_t)problem_json_severity(problem));
+		const char *kind = string_at(problem, "kind");
+
+		json_object_set_new(kinds, kind, json_integer(number_at(kinds, kind) + 1));
+	}
+	return counts;
+}
+
+void problem_counts_raise(json_t *counts, const json_t *other)
+{
+	for (size_t i = 0; i < N_PROBLEM_SEVERITIES; i++) {
+		json_t *kinds = json_array_get(counts, i), *count;
+		const char *kind;
+
+		json_object_foreach (json_array_get(other, i), kind, count) {
+			if (problem_kind_is_valid(kind) &&
+			    json_object_size(kinds) < PROBLEM_MAX_GROUPS &&
+			    json_integer_value(count) > number_at(kinds, kind) &&
+			    json_integer_value(count) <= UINT16_MAX)
+				json_object_set(kinds, kind, count);
+		}
+	}
 }

@@ -48,6 +48,8 @@ void problem_list_about(struct problem_list *list, const char *member);
 json_t *problem_list_to_json(struct problem_list *list);
 /* Inserts into such an array the lines that it lacks. */
 void problem_list_merge_into(struct problem_list *list, json_t *problems);
+/* Removes the later lines of each kind from such an array, and adds a line that says so. */
+void problem_list_shorten(json_t *problems, size_t max_of_kind);
 
 /* One member's lines as it sends them to others: [[severity, kind, text], …]. Owned by the caller.
  */
@@ -57,3 +59,9 @@ void problem_list_unpack(struct problem_list *list, const json_t *packed); /* un
 enum { PROBLEM_DIGEST_EMPTY = 3 };
 uint64_t problem_digest(const json_t *packed);
 enum problem_severity problem_digest_severity(uint64_t digest);
+
+/* Counts finished lines: one {kind: number} for each severity. Owned by the caller. NULL: out of
+ * memory, or `problems` is NULL. */
+json_t *problem_counts_of(const json_t *problems);
+/* Raises each count to that in `other`, which is untrusted. */
+void problem_counts_raise(json_t *counts, const json_t *other);

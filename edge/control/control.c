@@ -137,7 +137,7 @@ static int edge_listen(void *arg, size_t n_workers)
 	struct edge_worker_setup setup = {
 		.max_blocks = (size_t)(edge->limits.buffers_bytes / BLOCK_BYTES),
 		.n_open = &control->n_open,
-		.outcomes = edge->cluster.set ? &control->outcomes : NULL,
+		.outcomes = &control->outcomes,
 		.on_samples = edge->cluster.set ? edge_report_rtts : NULL,
 	};
 	int r = 0;

@@ -54,9 +54,16 @@ static void edge_problems_report_certificates(const struct edge_control *control
 		expiry_report_tls(list, control->config->pool_tls[i], "TLS to origins", now_s);
 }
 
+bool edge_problems_are_confined(const char *service, void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+
+	return outcome_windows_impact(&control->outcomes.windows, service).is_confined;
+}
+
 void edge_problems_report(struct problem_list *list, void *arg)
 {
-	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	edge_problems_report_certificates(control, list);
 	if (!control->daemon.conf.cluster && edge_is_draining(control)) /* otherwise in the view */
@@ -65,7 +72,15 @@ void edge_problems_report(struct problem_list *list, void *arg)
 		return;
 	for (size_t i = 0; i < control->config->edge->n_services; i++) {
 		const struct service_report report = edge_service_report(control, i);
+		const struct client_impact_verdict impact =
+			outcome_windows_impact(&control->outcomes.windows, report.name);
 
+		if (impact.is_slow)
+			problem_add(list, impact.is_confined ? PROBLEM_WARNING : PROBLEM_CRITICAL,
+				    "slow",
+				    "Service %s: Origins answer much later than usual, or clients "
+				    "give up waiting: see the access log",
+				    report.name);
 		proxy_problems_add_service(list, report.name, health_state_name(report.health));
 	}
 	for (size_t i = 0; i < control->origins->n_pools; i++)

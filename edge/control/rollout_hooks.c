@@ -199,5 +199,6 @@ const struct feature_hooks edge_feature_hooks = {
 	.set_catching_up = edge_set_catching_up,
 	.set_provisional = edge_set_provisional,
 	.report_problems = edge_problems_report,
+	.errors_are_confined = edge_problems_are_confined,
 	.root_section = &edge_section,
 };

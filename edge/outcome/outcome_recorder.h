@@ -23,7 +23,7 @@ struct outcomes {                       /* starts zeroed */
 };
 
 struct outcome_recorder {
-	struct outcomes *shared; /* borrowed; NULL: the edge reports to no cluster */
+	struct outcomes *shared; /* borrowed; NULL: requests are not sampled */
 	struct mailbox *control; /* borrowed */
 	struct loop_timer flush;
 	size_t n;

@@ -26,6 +26,7 @@ struct outcome_window {
 	/* The last two paths that succeeded and have not failed since. They stand for "other paths"
 	 * when the window has none: those may be rare, or served from the cache. */
 	struct window_sample successes[2];
+	struct client_impact impact;
 	struct slowdown slowdown;
 	struct suspects suspects; /* of OUTCOME_ORIGIN */
 };
@@ -119,6 +120,13 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 		window->last_second = windows->second;
 		if (sample.class == OUTCOME_ORIGIN)
 			judge_origin_request(window, &samples[i], &sample.request);
+		/* A URL that was never answered may be a long poll. */
+		bool is_abandoned = samples[i].is_abandoned &&
+				    slowdown_knows(&window->slowdown, sample.request.pattern);
+		if (sample.evidence != OUTCOME_STALL &&
+		    (sample.class == OUTCOME_ORIGIN || sample.request.failed))
+			client_impact_add(&window->impact, &sample.request, is_abandoned,
+					  windows->second);
 		track_successes(window, &sample);
 		outcome_window_append(window, &sample);
 	}
@@ -216,6 +224,16 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 	counts.service = window->service;
 	*ret_counts = counts;
 	return true;
+}
+
+struct client_impact_verdict outcome_windows_impact(struct outcome_windows *windows,
+						    const char *service)
+{
+	const struct outcome_window *window =
+		outcome_window_find(windows, error_service_key(service));
+
+	return window ? client_impact_judge(&window->impact, &window->suspects, windows->second)
+		      : (struct client_impact_verdict){ 0 };
 }
 
 static void outcome_window_free(struct outcome_windows *windows, struct outcome_window *window)

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/model/error_report.h"
+#include "edge/outcome/client_impact.h"
 
 /* The two are sampled separately, so that cache hits do not hide failing origins. */
 enum outcome_class {
@@ -28,6 +29,7 @@ struct outcome_sample {
 	enum outcome_evidence evidence;
 	uint32_t pool;                 /* its index */
 	uint32_t took_ms, min_slow_ms; /* of a success; as in struct slowdown_response */
+	bool is_abandoned;             /* its client gave up waiting */
 };
 
 struct outcome_windows { /* starts zeroed */
@@ -41,6 +43,8 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 /* Returns false if the service had no failure. */
 bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts);
+struct client_impact_verdict outcome_windows_impact(struct outcome_windows *windows,
+						    const char *service);
 /* Once a second, after counting. */
 void outcome_windows_advance(struct outcome_windows *windows);
 void outcome_windows_fini(struct outcome_windows *windows);

@@ -116,6 +116,36 @@ static void gtm_problems_report_load(const struct decision *decision, struct pro
 	}
 }
 
+/* The overview has the details of these, with figures that keep changing. */
+static void gtm_problems_report_unrelieved(const struct decision *decision,
+					   struct problem_list *list)
+{
+	const struct steer_conf *conf = decision->conf;
+	const struct unreachable *set = decision->unreachable;
+
+	for (size_t k = 0; k < conf->n_services; k++) {
+		const struct site_status *sites = decision_sites(decision, k);
+
+		for (size_t i = 0; i < conf->n_regions; i++) {
+			if ((conf->services[k].regions & region_bit(i)) && sites[i].is_up &&
+			    error_status_is_unrelieved(&sites[i].errors))
+				problem_add(list, PROBLEM_CRITICAL, "no_failover",
+					    "Service %s: Requests fail or are slow, and error "
+					    "steering cannot move the clients: check its origins",
+					    conf->services[k].name);
+		}
+	}
+	for (size_t i = 0; set && i < set->n; i++) {
+		const char *service = set->all[i].service;
+
+		if (set->all[i].state == UNREACHABLE_EVERYWHERE)
+			problem_add(list, PROBLEM_CRITICAL, "no_failover",
+				    "The %s%s fails everywhere, so no client can be moved: check "
+				    "what all regions share, such as certificates and firewalls",
+				    service ? "probe of service " : "default probe", service ?: "");
+	}
+}
+
 void gtm_problems_report(struct problem_list *list, void *arg)
 {
 	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
@@ -142,5 +172,6 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 			    json_string_value(text) ?: "");
 	if (planner_decision(control->planner)->is_cut_off)
 		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
+	gtm_problems_report_unrelieved(planner_decision(control->planner), list);
 	gtm_problems_report_load(planner_decision(control->planner), list);
 }

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The list of problems: the same from any member, with failing requests and whatever expires."""
 import datetime
+import http.client
 import json
 import os
 import pathlib
+import select
 import shutil
 import signal
 import time
@@ -48,6 +50,29 @@ def listed(site, member, kind, severity, text):
         assert matching, found
         return matching[0]
     return until(find, f"{member} lists: {text}", 60, 0.5)
+
+
+def counted(site, member, kind, severity):
+    series = f'meridian_problems_by_kind{{kind="{kind}",severity="{severity}"}}'
+    until(lambda: series in admin_get(site.admin(member), "/metrics"), f"{member} has {series}", 60, 0.5)
+
+
+def request_from(site, edge, network, path):
+    connection = http.client.HTTPConnection(site.http(edge), timeout=30, source_address=(f"127.250.{network}.1", 0))
+    connection.request("GET", path, headers={"Host": WWW})
+    return connection
+
+
+def statuses_from(site, edge, networks, path):
+    connections = [request_from(site, edge, network, path) for network in networks]
+    statuses = {connection.getresponse().status for connection in connections}
+    for connection in connections:
+        connection.close()
+    return statuses
+
+
+def severities(site, member, kind):
+    return [each["severity"] for each in problems(site, member) if each["kind"] == kind]
 
 
 def becomes_ok(site, member):
@@ -99,6 +124,7 @@ def test_every_member_of_a_large_region_has_the_same_list(site):
 
     site.ctl(gateway, "drain", "edge", gateway)
     until(lambda: [listed(site, local, "drain", "info", gateway)] == problems(site, local), "a drain is only info", 60, 0.5)
+    counted(site, local, "drain", "info")
 
     certificate(site.folder, "shop.test", -80, 10)
     until(lambda: listed(site, "gtm-1", "certificate", "warning", "shop.test")["members"] == sorted(site.edges), "one line", 60, 0.5)
@@ -106,13 +132,14 @@ def test_every_member_of_a_large_region_has_the_same_list(site):
 
     fail_requests(site, local, 12)
     assert listed(site, gateway, "errors", "critical", "Service web")["members"] == [local]
-    for name in ("gtm-2", local):
+    for name in ("gtm-2", local, gateway):
         until(lambda: site.metric(name, 'meridian_problems{severity="critical"}') == 1, "the metric counts it", pause_s=0.5)
 
     for gtm in site.gtms.values():
         gtm.kill()
     for name in (local, gateway):
         listed(site, name, "incomplete", "warning", "No GTM answers")
+        counted(site, name, "incomplete", "warning")
         listed(site, name, "certificate", "warning", ", ".join(sorted(site.edges)))
 
 
@@ -147,6 +174,54 @@ def test_a_standalone_edge_lists_errors_and_what_expires(site):
     listed(site, edge.name, "reload", "warning", "old.test.pem")
     certificate(folder, "old.test", -1, 90)
     until(lambda: "old.test" not in site.ctl(edge.name, "status"), "the renewal ends both problems", pause_s=0.5)
+
+
+def test_a_crawler_is_a_warning_and_a_fault_everywhere_is_critical(site):
+    def crawl():
+        assert statuses_from(site, "eu-west-1", range(20), "/") == {200}
+        assert statuses_from(site, "eu-west-1", [*range(100, 106)] * 4, "/broken") == {500}
+        return severities(site, "gtm-1", "errors") == ["warning"]
+
+    def fail():
+        statuses_from(site, "eu-west-1", range(20), "/")
+        return severities(site, "eu-west-1", "errors") == severities(site, "eu-west-1", "no_failover") == ["critical"]
+
+    site.add_region("eu-west", 1)
+    site.add_gtm("gtm-1")
+    answers = site.origins["eu-west-origin-1"].answers
+    answers["/broken"] = plain("", "500 Internal Server Error")
+    start(site).settle()
+    until(crawl, "the crawler's errors are a warning", 60, 0.5)
+    answers["/"] = answers["/broken"]
+    until(fail, "the users' errors are critical", 60, 0.2)
+
+
+def test_a_probe_that_fails_everywhere_is_critical(site):
+    site.add_region("eu-west", 1)
+    site.add_gtm("gtm-1").config["dns"]["zones"][0]["steer"][0]["probe"] = {"scheme": "http", "port": site.ports.http, "path": "/ready"}
+    start(site).settle()
+    becomes_ok(site, "gtm-1")
+    site.origins["eu-west-origin-1"].answers["/ready"] = plain("", "503 Service Unavailable")
+    listed(site, "eu-west-1", "no_failover", "critical", "probe of service web")
+
+
+def test_a_standalone_edge_lists_clients_that_give_up(site):
+    def give_up():
+        connections = [request_from(site, "eu-west-1", network, "/") for network in range(10)]
+        assert not select.select([each.sock for each in connections], [], [], next(timeouts_s))[0]
+        for connection in connections:
+            connection.close()
+        return severities(site, "eu-west-1", "slow") == ["critical"]
+
+    site.add_region("eu-west", 1)
+    del site.edges["eu-west-1"].config["cluster"]
+    start(site)
+    answers, timeouts_s = site.origins["eu-west-origin-1"].answers, iter(range(1, 60))
+    until(lambda: statuses_from(site, "eu-west-1", [0], "/") == {200}, "the URL works")
+    answers["/"] = b""
+    until(give_up, "the hang is listed", 60)
+    del answers["/"]
+    until(lambda: statuses_from(site, "eu-west-1", range(10), "/") and not problems(site, "eu-west-1"), "it ends", 60, 0.2)
 
 
 def test_an_edge_lists_what_expires_on_a_gtm(site):

@@ -19,6 +19,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CLEANUP(json_drop) json_t *output = problem_list_to_json(&list);
 	MUST(output && (json_array_size(output) > 0) == (json_array_size(input) > 0));
 	MUST(problem_digest(input) != 0);
+	CLEANUP(json_drop) json_t *counts = problem_counts_of(output);
+	problem_counts_raise(counts, input);
 	problem_list_merge_into(&list, input);
 	return 0;
 }

@@ -191,8 +191,10 @@ void outcome_on_client_close(struct exchange *x)
 		return;
 	x->outcome->client_closed = true;
 	if (outcome_is_waiting(x) && may_stall(x) &&
-	    outcome_waited_ms(x) >= MAX((int64_t)ABANDONED_MS, PEAK_FACTOR * outcome_peak_ms(x)))
+	    outcome_waited_ms(x) >= MAX((int64_t)ABANDONED_MS, PEAK_FACTOR * outcome_peak_ms(x))) {
+		x->outcome->sample.is_abandoned = true;
 		record_outcome(x, true);
+	}
 }
 
 /* The edge's own refusal of a gRPC call has status 200. */

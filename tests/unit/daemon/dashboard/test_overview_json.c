@@ -12,6 +12,8 @@
 #include "daemon/dashboard/overview_json.h"
 
 #include "core/base/clock.h"
+#include "core/base/json_fields.h"
+#include "daemon/problems/problem_list.h"
 
 static const char *numbered(struct view *view, char letter, size_t number)
 {
@@ -146,9 +148,49 @@ static void ten_thousand_edges_fit_one_event_with_what_is_in_trouble(void **stat
 	view_unref(view);
 }
 
+static void a_mass_outage_fits_in_one_message(void **state)
+{
+	static const char *const kinds[] = { "service", "origin", "pool", "errors", "slow" };
+	CLEANUP(problem_list_fini) struct problem_list list;
+	CLEANUP(buf_fini) struct buf text;
+	json_t *services = json_object();
+
+	(void)state;
+	problem_list_init(&list);
+	buf_init(&text, 1 << 20);
+	for (int i = 0; i < PROBLEM_MAX_NAMES; i++)
+		problem_members_add(&list.subject, arena_printf(&list.arena, "edge-%020d", i));
+	for (int i = 0; i < 1000; i++) {
+		problem_add(&list, PROBLEM_CRITICAL, kinds[i % 5], "%60d", i);
+		json_object_set_new(
+			services, arena_printf(&list.arena, "%d", i),
+			json_pack("{s:{s:o}}", "regions", "eu",
+				  condition_to_json(CONDITION_DOWN,
+						    arena_printf(&list.arena, "%200d", i))));
+	}
+	problem_add(&list, PROBLEM_INFO, "drain", "last");
+	CLEANUP(json_drop)
+	json_t *overview = json_pack("{s:o, s:o}", "services", services, "problems",
+				     problem_list_to_json(&list));
+	CLEANUP(json_drop) json_t *counts = NULL;
+
+	assert_true(json_dumpb(json_object_get(overview, "problems"), NULL, 0, JSON_COMPACT) >
+		    OVERVIEW_MAX_BYTES);
+	overview_write(overview, &text);
+	assert_false(text.failed);
+	assert_in_range(text.len, OVERVIEW_MAX_BYTES / 2, OVERVIEW_MAX_BYTES);
+	assert_int_equal(number_at(overview, "services_left_out"),
+			 1000 - json_object_size(services));
+	counts = problem_counts_of(json_object_get(overview, "problems"));
+	assert_int_equal(json_object_size(json_array_get(counts, PROBLEM_CRITICAL)), 5);
+	assert_int_equal(number_at(json_array_get(counts, PROBLEM_WARNING), "incomplete"), 1);
+	assert_int_equal(number_at(json_array_get(counts, PROBLEM_INFO), "drain"), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_mass_outage_fits_in_one_message),
 		cmocka_unit_test(a_region_is_as_its_edges_are),
 		cmocka_unit_test(a_gtm_has_the_last_word_but_a_drain_hides_no_death),
 		cmocka_unit_test(edges_are_listed_worst_first_with_one_that_is_reachable),

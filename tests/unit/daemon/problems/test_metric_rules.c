@@ -25,7 +25,7 @@ struct rig {
 
 static struct rig rig_of(const struct metric_def *defs, size_t n, const char *kind)
 {
-	struct rig rig = { metric_rules_new(), .kind = kind };
+	struct rig rig = { metric_rules_new(NULL, NULL), .kind = kind };
 
 	assert_int_equal(metric_block_new(defs, n, NULL, &rig.block), 0);
 	return rig;

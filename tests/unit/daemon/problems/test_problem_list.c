@@ -77,12 +77,26 @@ static void a_digest_depends_only_on_the_problems(void **state)
 			 PROBLEM_WARNING);
 }
 
+static void only_valid_counts_of_a_gtm_are_taken(void **state)
+{
+	CLEANUP(json_drop) json_t *counts = json_pack("[{s:i}, {}, {}]", "own", 2);
+	CLEANUP(json_drop)
+	json_t *other = json_pack("[{s:i, s:i}, i, {s:i, s:i, s:i}]", "own", 1, "a\"\n", 1, 7,
+				  "low", -1, "high", 1 << 30, "k", 3);
+	CLEANUP(json_drop) json_t *expected = json_pack("[{s:i}, {}, {s:i}]", "own", 2, "k", 3);
+
+	(void)state;
+	problem_counts_raise(counts, other);
+	assert_true(json_equal(counts, expected));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_problem_on_10000_members_is_one_line),
 		cmocka_unit_test(a_flood_hides_no_other_kind_or_severity),
 		cmocka_unit_test(a_digest_depends_only_on_the_problems),
+		cmocka_unit_test(only_valid_counts_of_a_gtm_are_taken),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
