@@ -56,6 +56,7 @@ struct loop {
 	bool timers_run;
 	bool stopping;
 	_Atomic pthread_t owner; /* 0: not running */
+	_Atomic uint32_t n_io_events;
 };
 
 /* ---- timers ---- */
@@ -246,12 +247,18 @@ void loop_io_init(struct loop_io *io, struct loop *loop, int fd, loop_fn on_read
 				.fd = fd };
 }
 
+uint32_t loop_progress(const struct loop *loop)
+{
+	return atomic_load_explicit(&loop->n_io_events, memory_order_relaxed);
+}
+
 static void on_io_event(evutil_socket_t fd, short what, void *arg)
 {
 	struct loop_io *io = arg;
 	struct loop *loop = io->loop;
 
 	MUST(io->fd == fd);
+	atomic_store_explicit(&loop->n_io_events, loop_progress(loop) + 1, memory_order_relaxed);
 	loop->current = io;
 	if (what & io->wanted & EV_READ)
 		io->on_readable(io->arg);

@@ -36,6 +36,8 @@ int64_t loop_wall_s(const struct loop *loop); /* for dates and certificates; rea
 int64_t loop_lag_us(const struct loop *loop);
 bool loop_is_mine(const struct loop *loop); /* any thread; true before loop_run() */
 const char *loop_name(const struct loop *loop);
+/* Changes with each I/O event that the loop handles. Any thread. */
+uint32_t loop_progress(const struct loop *loop);
 struct event_base *loop_base(struct loop *loop); /* only for core/admin */
 
 struct loop_timer {

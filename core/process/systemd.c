@@ -11,7 +11,6 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "core/base/crash.h"
 #include "core/base/env.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -80,55 +79,14 @@ void process_ready(int ready_fd)
 
 /* ---- the watchdog ---- */
 
-/* Each round pings every thread; the next sends WATCHDOG=1 if all pings were read. */
-enum { ROUNDS_PER_TIMEOUT = 4, USEC_PER_MS = 1000, STUCK_ROUNDS = 2 };
-
-struct watched_thread {
-	SLIST_ENTRY(watched_thread) link;
-	struct mailbox *mailbox;
-	struct mail mail;
-	_Atomic bool is_unread;
-	_Atomic pid_t tid; /* 0 until it has read a ping */
-	unsigned n_missed; /* consecutive rounds */
-};
-
-static void on_watchdog_ping(struct mail *mail, bool dropped)
-{
-	struct watched_thread *watched = CONTAINER_OF(mail, struct watched_thread, mail);
-
-	atomic_store(&watched->tid, dropped ? 0 : gettid());
-	atomic_store(&watched->is_unread, dropped);
-}
-
-/* Returns false if the previous ping is still unread. */
-static bool ping_thread(struct watched_thread *watched)
-{
-	if (!atomic_exchange(&watched->is_unread, true)) {
-		watched->n_missed = 0;
-		mailbox_post(watched->mailbox, &watched->mail);
-		return true;
-	}
-	if (++watched->n_missed >= STUCK_ROUNDS)
-		crash_set_stuck_thread(watched->tid);
-	if (watched->n_missed == STUCK_ROUNDS)
-		LOG_ERROR("process.stuck", kv_str("thread", loop_name(watched->mailbox->loop)),
-			  kv_str("then", "the service manager's watchdog ends the process unless "
-					 "the thread recovers"));
-	return false;
-}
+enum { ROUNDS_PER_TIMEOUT = 4, USEC_PER_MS = 1000 };
 
 static void on_watchdog_round(void *arg)
 {
 	struct watchdog *watchdog = arg;
-	struct watched_thread *watched;
-	bool all_live = true;
 
-	SLIST_FOREACH(watched, &watchdog->watched, link)
-	all_live &= ping_thread(watched);
-	if (all_live) {
-		crash_set_stuck_thread(0);
+	if (!watchdog->is_withheld)
 		process_notify("WATCHDOG=1");
-	}
 	loop_timer_set(&watchdog->timer,
 		       mono_add_ms(loop_now(watchdog->loop), watchdog->period_ms));
 }
@@ -147,30 +105,9 @@ void watchdog_start(struct watchdog *watchdog, struct loop *loop)
 	on_watchdog_round(watchdog);
 }
 
-int watchdog_watch(struct watchdog *watchdog, struct mailbox *mailbox)
-{
-	struct watched_thread *watched = calloc(1, sizeof(*watched));
-
-	if (!watched)
-		return err_new(-ENOMEM);
-	watched->mailbox = mailbox;
-	watched->mail.fn = on_watchdog_ping;
-	SLIST_INSERT_HEAD(&watchdog->watched, watched, link);
-	return 0;
-}
-
 void watchdog_stop(struct watchdog *watchdog)
 {
 	loop_timer_stop(&watchdog->timer);
-}
-
-void watchdog_fini(struct watchdog *watchdog)
-{
-	struct watched_thread *watched, *next;
-
-	watchdog_stop(watchdog);
-	SLIST_FOREACH_SAFE(watched, &watchdog->watched, link, next)
-	free(watched);
 }
 
 /* If there is no thread, the watchdog is first fed when the loop runs. */

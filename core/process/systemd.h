@@ -16,23 +16,19 @@ void process_finish_upgrade(struct sock_successor *successor);
 void process_ready(int ready_fd);
 void process_notify(const char *state); /* any sd_notify text: "STOPPING=1", "STATUS=…" */
 
-/* Feeds the supervisor's watchdog (WATCHDOG_USEC, sd_watchdog_enabled(3)) while this loop runs and
- * every watched thread reads its mailbox. The loop's thread only. */
+/* Feeds the supervisor's watchdog (WATCHDOG_USEC, sd_watchdog_enabled(3)) while this loop runs.
+ * The loop's thread only. */
 struct watchdog {
 	struct loop *loop;
 	struct loop_timer timer;
 	int64_t period_ms;
-	SLIST_HEAD(, watched_thread) watched;
+	bool is_withheld; /* set by the owner while another thread is stuck */
 };
 
 /* The struct must be zeroed. Does nothing unless the supervisor has enabled the watchdog. */
 void watchdog_start(struct watchdog *watchdog, struct loop *loop);
-/* Errors: -ENOMEM. */
-int watchdog_watch(struct watchdog *watchdog, struct mailbox *mailbox);
-/* Stops feeding, once a successor has become the main process. */
+/* Stops feeding, at the end or once a successor has become the main process. */
 void watchdog_stop(struct watchdog *watchdog);
-/* Call it after the watched mailboxes are closed. */
-void watchdog_fini(struct watchdog *watchdog);
 
 /* Feeds the watchdog from a thread of its own while the first configuration is loaded, before there
  * is a loop. A start that hangs is left to the supervisor's start timeout. */

@@ -195,6 +195,8 @@ static int start_serving(struct daemon *daemon)
 
 	MUST(daemon->phase == DAEMON_STARTING);
 	int r = daemon->ops->start(daemon->arg);
+	if (r == 0)
+		r = liveness_start(daemon);
 	if (r == 0 && offer_path)
 		r = sock_offer_open(daemon->socks, daemon->start.loop, offer_path,
 				    on_upgrade_complete, daemon, &daemon->offer);
@@ -424,7 +426,8 @@ void daemon_free(struct daemon *daemon)
 		worker_thread_free(daemon->workers[i]);
 	free(daemon->workers);
 	reload_free(daemon->reload);
-	watchdog_fini(&daemon->watchdog);
+	watchdog_stop(&daemon->watchdog);
+	liveness_stop(daemon);
 	conn_counts_free(daemon->conn_counts);
 	daemon->ops->fini(daemon->arg);
 	sock_successor_abort(daemon->predecessor, daemon->socks);

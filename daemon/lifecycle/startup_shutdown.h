@@ -16,6 +16,7 @@
 #include "daemon/admin/keyring_routes.h"
 #include "daemon/drill/fault_injection.h"
 #include "daemon/lifecycle/feature_table.h"
+#include "daemon/lifecycle/liveness.h"
 
 enum daemon_phase {
 	DAEMON_STARTING, /* the sockets are bound, but no worker runs */
@@ -53,6 +54,7 @@ struct daemon {
 	struct metric_source gauges;
 	struct process *process;
 	struct watchdog watchdog;
+	struct liveness liveness;
 	struct reload *reload;
 	struct sock_registry *socks;
 	struct sock_successor

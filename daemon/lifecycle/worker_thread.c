@@ -25,9 +25,7 @@ int worker_thread_init(struct worker_thread *worker, struct daemon *daemon,
 
 int worker_thread_start(struct worker_thread *worker)
 {
-	int r = watchdog_watch(&worker->daemon->watchdog, &worker->thread.mailbox);
-
-	return err_pass(r < 0 ? r : loop_thread_start(&worker->thread));
+	return err_pass(loop_thread_start(&worker->thread));
 }
 
 int worker_thread_send(struct worker_thread *worker, struct snapshot *snapshot,

@@ -12,8 +12,9 @@ struct worker_ops {
 	/* On the worker's thread: accept nothing new, and post `drained` to the daemon's mailbox
 	 * when the last connection has ended. A successor shares the sockets, so they stay open. */
 	void (*drain)(void *arg, bool has_successor);
-	void (*end)(void *arg);     /* as on_end of loop_thread_init() */
-	void (*destroy)(void *arg); /* after the thread has ended and its loop is freed */
+	void (*end)(void *arg);       /* as on_end of loop_thread_init() */
+	void (*destroy)(void *arg);   /* after the thread has ended and its loop is freed */
+	void (*heartbeat)(void *arg); /* optional; on the worker's thread, once a second */
 };
 
 struct worker_thread {
@@ -23,6 +24,7 @@ struct worker_thread {
 	const struct worker_ops *ops;
 	void *arg; /* the worker */
 	struct mail drain, drained;
+	struct worker_heartbeat heartbeat;
 	bool has_successor; /* travels with `drain` */
 	void (*on_drained)(struct daemon *daemon);
 };
@@ -31,7 +33,7 @@ struct worker_thread {
  * this fails. Errors: those of loop_thread_init(). */
 int worker_thread_init(struct worker_thread *worker, struct daemon *daemon,
 		       const struct worker_ops *ops, void *arg);
-/* Starts the thread under the watchdog. Errors: -ENOMEM, -EAGAIN. */
+/* Errors: -EAGAIN. */
 int worker_thread_start(struct worker_thread *worker);
 /* Sends the worker a new reference to the snapshot; fn gets worker->arg. Errors: -ENOMEM. */
 int worker_thread_send(struct worker_thread *worker, struct snapshot *snapshot,

@@ -193,8 +193,9 @@ static void gtm_worker_destroy(void *arg)
 
 int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup)
 {
-	static const struct worker_ops ops = { gtm_worker_drain, gtm_worker_end,
-					       gtm_worker_destroy };
+	static const struct worker_ops ops = { .drain = gtm_worker_drain,
+					       .end = gtm_worker_end,
+					       .destroy = gtm_worker_destroy };
 	struct gtm_worker *worker = OBJ_NEW(struct gtm_worker, WORKER_KIND);
 
 	if (!worker)

@@ -51,7 +51,7 @@ spec:
           startupProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, failureThreshold: 90}
           readinessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
           # Not /healthz, which fails during a drain: a drained pod must not be restarted.
-          livenessProbe: {httpGet: {path: /metrics, port: admin}, periodSeconds: 10, timeoutSeconds: 5}
+          livenessProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 10, timeoutSeconds: 5}
           resources: # no CPU limit: other members would detect a throttled pod as failed
             requests: {cpu: "2", memory: 2Gi}
             limits: {memory: 2Gi}
