@@ -164,7 +164,8 @@ static bool has_admin_certificate(const SSL *ssl, struct buf *actor)
 /* Prometheus and load balancers connect by host name. */
 static bool is_monitoring_path(const struct admin_request *request)
 {
-	return strcmp(request->target, "/metrics") == 0 || strcmp(request->target, "/healthz") == 0;
+	return strcmp(request->target, "/metrics") == 0 ||
+	       strcmp(request->target, "/healthz") == 0 || strcmp(request->target, "/livez") == 0;
 }
 
 static const char *authorize_at_port(struct admin_request *request, struct buf *actor)

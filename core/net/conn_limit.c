@@ -113,6 +113,15 @@ static uint32_t conn_client_count(const struct conn *conn)
 	return conn->count ? atomic_load_explicit(conn->count, memory_order_relaxed) : 1;
 }
 
+bool conn_set_can_evict(struct conn_set *set)
+{
+	for (int i = 0; set->n && i < MAX_SAMPLES; i++) {
+		if (conn_evict(set->conns[rng_below(&set->rng, set->n)], false) != CONN_BUSY)
+			return true;
+	}
+	return false;
+}
+
 bool conn_set_evict_one(struct conn_set *set, uint32_t min_client_conns)
 {
 	struct conn *best = NULL;

@@ -54,3 +54,5 @@ void conn_set_remove(struct conn_set_entry *entry); /* does nothing if it is in 
 /* Evicts one conn whose client has at least `min_client_conns` connections. Returns false if the
  * sample has no such conn that is evictable. */
 bool conn_set_evict_one(struct conn_set *set, uint32_t min_client_conns);
+/* Whether a sample has an evictable conn, of any client. */
+bool conn_set_can_evict(struct conn_set *set);

@@ -422,14 +422,35 @@ bool edge_certs_lack_listener(const struct edge_conf *edge, const struct edge_ce
 	return false;
 }
 
-/* Only a domain name or a wildcard counts. ".example.com" counts as its parent. */
-static bool cert_set_lacks_host(const struct cert_set *set, const char *host)
+/* Empty unless the host is a domain name or a wildcard. ".example.com" counts as its parent. */
+static struct span host_sni_name(const char *host)
 {
 	struct addr ip;
+	bool is_name = strchr(host, '.') && !strpbrk(host, "~:") && !host_is_open_ended(host) &&
+		       !addr_parse_ip(span_str(host), &ip);
 
-	return strchr(host, '.') && !strpbrk(host, "~:") && !host_is_open_ended(host) &&
-	       !addr_parse_ip(span_str(host), &ip) &&
-	       !cert_set_covers(set, span_str(host + (host[0] == '.')));
+	return is_name ? span_str(host + (host[0] == '.')) : SPAN_NONE;
+}
+
+const struct tls_context *edge_certs_for_host(const struct cert_set *set, const char *host)
+{
+	struct span name = host_sni_name(host);
+
+	if (name.len)
+		return cert_set_covers(set, name) ? cert_set_find(set, name) : NULL;
+	return cert_set_count(set) == 1 && !cert_set_is_closed(set) ? cert_set_context(set) : NULL;
+}
+
+bool edge_certs_should_name(const char *host)
+{
+	return host_sni_name(host).len > 0;
+}
+
+bool edge_certs_are_used(const struct listener_section *listener,
+			 const struct service_conf *service)
+{
+	return listener_is_https(listener) && service->n_routes &&
+	       service_uses_listener(service, span_str(listener->name));
 }
 
 /* The names in a skipped file are unknown, so any host without a certificate may have been one. */
@@ -441,13 +462,13 @@ bool edge_certs_lack_service(const struct edge_conf *edge, const struct edge_cer
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
 
-		if (!listener_is_https(listener) || !service->n_routes ||
-		    !certs_have_skipped(certs, &listener->tls) ||
-		    !service_uses_listener(service, span_str(listener->name)))
+		if (!certs_have_skipped(certs, &listener->tls) ||
+		    !edge_certs_are_used(listener, service))
 			continue;
 		lacks |= cert_set_is_closed(certs->sets[i]);
 		for (size_t k = 0; k < service->n_hosts; k++)
-			lacks |= cert_set_lacks_host(certs->sets[i], service->hosts[k]);
+			lacks |= edge_certs_should_name(service->hosts[k]) &&
+				 !edge_certs_for_host(certs->sets[i], service->hosts[k]);
 	}
 	return lacks;
 }

@@ -51,6 +51,13 @@ static inline void edge_certs_unref(struct edge_certs *certs)
 void edge_certs_warn(struct conf *conf, const struct edge_certs *certs);
 /* Whether skipping has left a listener with no certificate. */
 bool edge_certs_lack_listener(const struct edge_conf *edge, const struct edge_certs *certs);
+/* Whether the listener serves the service over HTTPS. */
+bool edge_certs_are_used(const struct listener_section *listener,
+			 const struct service_conf *service);
+/* Whether an entry of `hosts` is a domain name or a wildcard, rather than a pattern or address. */
+bool edge_certs_should_name(const char *host);
+/* The certificates that cover such an entry. For other entries, the set's only ones. Else NULL. */
+const struct tls_context *edge_certs_for_host(const struct cert_set *set, const char *host);
 /* Whether an HTTPS listener of the service skipped a file, and cannot serve one of its hosts. */
 bool edge_certs_lack_service(const struct edge_conf *edge, const struct edge_certs *certs,
 			     const struct service_conf *service);

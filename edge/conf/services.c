@@ -54,6 +54,7 @@ static const struct conf_key service_keys[] = {
 	CONF_BOOL   (struct service_conf, normalize_paths, "false", "Routes match the path after percent-decoding, merging slashes and resolving `.` and `..`, as in nginx. The origin receives the path as the client sent it, unless the route rewrites the path."),
 	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "The routes of the service. At least one is required, unless the service only has `pools`."),
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "For DNS failover of a TCP (layer 4) service: the pools that its TCP listeners use. The edge reports their health to the GTMs as the service's health. A service with this key needs no hosts or routes."),
+	CONF_LIST_OF(struct service_conf, required_pools, n_required_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools that the service cannot work without. The edge reports the service as down while one of them has no healthy origin, so DNS fails over. A route need not use the pool: it may only check a database, for example."),
 	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "The request rate that the service can handle. Above it, DNS moves clients to other regions (spillover)."),
 	CONF_SIZE   (struct service_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. Like nginx's `client_max_body_size`."),
 	CONF_SECTION_OPTIONAL(struct service_conf, timeouts, &request_timeouts_section, "Timeouts for all routes of the service. Each overrides the pool's or the top-level one."),
@@ -195,6 +196,8 @@ void services_check(struct conf *conf, const struct edge_conf *edge)
 			routes_check(conf, edge, service);
 		for (size_t j = 0; j < service->n_pools; j++)
 			pool_name_check(conf, edge, &service->pools[j]);
+		for (size_t j = 0; j < service->n_required_pools; j++)
+			pool_name_check(conf, edge, &service->required_pools[j]);
 	}
 	if (edge->cluster.set)
 		report_limits_check(conf, edge);
@@ -330,12 +333,29 @@ static void steering_warn(struct conf *conf, const struct service_conf *service)
 			  service->down_below_pct);
 }
 
+static void required_pool_warn(struct conf *conf, const char *const *name)
+{
+	const struct edge_conf *edge = conf_root(conf);
+
+	for (size_t i = 0; i < edge->n_pools; i++) {
+		const struct pool_conf *pool = &edge->pools[i];
+
+		if (!pool->health_check.set && pool->n_origins && strcmp(pool->name, *name) == 0)
+			conf_warn(conf, name,
+				  "the pool \"%s\" counts as up even if all its origins fail: give "
+				  "it a `health_check`",
+				  *name);
+	}
+}
+
 static void service_warn(struct conf *conf, const struct listener_summary *listeners,
 			 const struct service_conf *service)
 {
 	bool proxies = false;
 
 	steering_warn(conf, service);
+	for (size_t i = 0; i < service->n_required_pools; i++)
+		required_pool_warn(conf, &service->required_pools[i]);
 	if (service->n_routes == 0) {
 		http_keys_warn(conf, service);
 		return;

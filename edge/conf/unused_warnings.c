@@ -17,6 +17,8 @@ static void service_uses_add(struct conf *conf, const struct service_conf *servi
 {
 	for (size_t i = 0; i < service->n_pools; i++)
 		used_name_add(conf, pools, service->pools[i]);
+	for (size_t i = 0; i < service->n_required_pools; i++)
+		used_name_add(conf, pools, service->required_pools[i]);
 	for (size_t i = 0; i < service->n_routes; i++) {
 		const struct route_conf *route = &service->routes[i];
 

@@ -64,6 +64,7 @@ void cert_reload_set_served(struct edge_control *control, struct edge_certs *cer
 	skipped_certs_clear(SKIPPED_BY_LISTENERS);
 	for (const struct skipped_cert *at = certs->skipped; at; at = at->next)
 		skipped_certs_add(SKIPPED_BY_LISTENERS, at->reason);
+	self_check_certs_changed(control->self_check);
 	edge_update_healthz(control);
 }
 

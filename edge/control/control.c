@@ -14,7 +14,7 @@
 #include "edge/listen/listener.h"
 #include "edge/trace/exporter.h"
 
-enum { RESOLVE_WAIT_MS = 3000, CONTROL_FDS = 64 };
+enum { RESOLVE_WAIT_MS = 3000 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
@@ -109,24 +109,16 @@ static struct daemon *edge_create(const struct program_start *start)
 static int edge_init(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	int r = thread_pool_new(&control->daemon.mailbox, &control->readers);
 
+	control->self_check = self_check_new(control);
+	if (!control->self_check)
+		return err_new(-ENOMEM);
+	int r = thread_pool_new(&control->daemon.mailbox, &control->readers);
 	if (r == 0)
 		r = thread_pool_new_cpu(&control->daemon.mailbox, &control->loader.thread);
 	loader_keep_certs(&control->loader, control->initial->certs);
 	cert_reload_set_served(control, control->initial->certs);
 	return err_pass(r);
-}
-
-/* Reserves descriptors for the control thread, so that health checks and the admin port work when
- * clients have taken all others. Another eighth is for origins and files, so that accepted clients
- * can be served. */
-static void divide_descriptors(int *ret_client_max, int *ret_origin_max)
-{
-	int limit = (int)MIN(process_raise_fd_limit(), (uint64_t)INT_MAX);
-
-	*ret_origin_max = limit - MIN(limit / 8, CONTROL_FDS);
-	*ret_client_max = *ret_origin_max - limit / 8;
 }
 
 static int edge_listen(void *arg, size_t n_workers)
@@ -142,7 +134,7 @@ static int edge_listen(void *arg, size_t n_workers)
 	};
 	int r = 0;
 
-	divide_descriptors(&setup.client_max_fd, &setup.origin_max_fd);
+	self_check_setup_workers(control->self_check, &setup);
 	control->outcomes.n_workers = n_workers;
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
 		r = edge_worker_new(&control->daemon, &setup);
@@ -275,6 +267,7 @@ static void edge_announce(void *arg)
 
 	if (conf_is_generated(control->config->conf))
 		edge_log_listening(control->config->edge);
+	self_check_start(control->self_check);
 	edge_report_services(arg);
 	edge_report_start(arg);
 }
@@ -293,6 +286,8 @@ static void edge_phase_changed(void *arg, enum daemon_phase from)
 
 	LOG_INFO("edge.phase", kv_str("from", daemon_phase_names[from]),
 		 kv_str("to", daemon_phase_names[control->daemon.phase]));
+	if (from == DAEMON_SERVING)
+		self_check_stop(control->self_check);
 	if (control->daemon.phase == DAEMON_NOTICE)
 		edge_set_drain(control, DRAIN_TO_STOP, true);
 }
@@ -395,6 +390,7 @@ static void edge_destroy(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
+	self_check_free(control->self_check);
 	edge_config_unref(control->config);
 	edge_config_unref(control->initial);
 	OBJ_FREE(control);

@@ -15,6 +15,7 @@
 #include "edge/control/loader.h"
 #include "edge/control/purge_url_keys.h"
 #include "edge/control/region_limit_share.h"
+#include "edge/control/self_check.h"
 #include "edge/origin/origin_watch.h"
 #include "edge/worker/worker.h"
 
@@ -29,6 +30,7 @@ struct edge_control {
 	struct thread_pool *readers; /* read the files of guards and discovery */
 	struct edge_config *initial; /* for settings that need a restart */
 	struct edge_config *config;
+	struct self_check *self_check;
 
 	/* Origins: origin_publish.c. */
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* for cookies, unless one is configured */
@@ -299,6 +301,10 @@ void cluster_purge_stop(struct edge_control *control);   /* after the mailbox ha
 struct service_report edge_service_report(const struct edge_control *control, size_t i);
 void edge_report_rtts(const struct rtt_sample *samples, size_t n, void *arg);
 bool service_uses_pool(const struct service_conf *service, const char *pool);
+/* Up, unknown or down, by `required_pools` alone. If it is down, *ret_pool is the cause. */
+enum health_state service_required_health(const struct edge_control *control,
+					  const struct service_conf *service,
+					  const char **ret_pool);
 void edge_report_services(struct edge_control *control);
 /* Starts the load report, which runs once a second. */
 void edge_report_start(struct edge_control *control);

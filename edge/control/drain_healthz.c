@@ -13,7 +13,7 @@ enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 
 
 void edge_update_healthz(struct edge_control *control)
 {
-	const char *problem = NULL;
+	const char *problem = self_check_unready(control->self_check);
 
 	if (control->drain_causes & ~(unsigned)DRAIN_TO_CATCH_UP)
 		problem = "draining";
@@ -21,8 +21,7 @@ void edge_update_healthz(struct edge_control *control)
 		problem = "no listeners: waiting for the cluster's configuration";
 	else if (edge_certs_lack_listener(control->config->edge, control->loader.served))
 		problem = "a TLS listener has no valid certificate";
-	if (control->daemon.admin)
-		admin_set_unhealthy(control->daemon.admin, problem);
+	liveness_set_unready(&control->daemon, problem);
 }
 
 void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool is_set)

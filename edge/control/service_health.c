@@ -93,23 +93,52 @@ static enum health_state service_health_state(const struct service_conf *service
 	return share_pct < service->degraded_below_pct ? HEALTH_DEGRADED : HEALTH_UP;
 }
 
+enum health_state service_required_health(const struct edge_control *control,
+					  const struct service_conf *service, const char **ret_pool)
+{
+	enum health_state health = HEALTH_UP;
+
+	for (size_t i = 0; i < service->n_required_pools; i++) {
+		const struct origin_pool_info *pool =
+			origin_view_pool(control->origins, service->required_pools[i]);
+		struct origin_share share = { 0 };
+
+		if (!pool)
+			continue;
+		*ret_pool = pool->name;
+		origin_share_add(&share, pool);
+		if (pool->n_origins ? share.n_pending == share.n_origins
+				    : !origin_watch_answered(control->watch))
+			health = HEALTH_UNKNOWN; /* the first check or look-up is running */
+		else if (share.n_up == 0)
+			return HEALTH_DOWN;
+	}
+	return health;
+}
+
 struct service_report edge_service_report(const struct edge_control *control, size_t i)
 {
 	const struct service_conf *service = &control->config->edge->services[i];
 	struct origin_share share = service_origin_share(control, service);
-	bool lacks_cert =
+	const char *pool;
+	enum health_state required = service_required_health(control, service, &pool);
+	bool is_down =
+		required == HEALTH_DOWN ||
 		edge_certs_lack_service(control->config->edge, control->loader.served, service);
-	uint16_t share_pct = lacks_cert ? 0 : origin_share_pct(&share);
-
-	return (struct service_report){
+	uint16_t share_pct = is_down ? 0 : origin_share_pct(&share);
+	struct service_report report = {
 		.name = service->name,
-		.health =
-			lacks_cert ? HEALTH_DOWN : service_health_state(service, &share, share_pct),
+		.health = is_down ? HEALTH_DOWN : service_health_state(service, &share, share_pct),
 		.share_pct = share_pct,
 		.n_origins = (uint16_t)MIN(share.n_origins, UINT16_MAX),
 		.n_origins_up = (uint16_t)MIN(share.n_up, UINT16_MAX),
 		.capacity_rps = service->capacity.requests_per_second,
 	};
+
+	if (required == HEALTH_UNKNOWN && report.health != HEALTH_DOWN)
+		report.health = HEALTH_UNKNOWN;
+	self_check_adjust(control->self_check, &report);
+	return report;
 }
 
 /* Leaves out the services that a report cannot hold, and returns the number of the others. */

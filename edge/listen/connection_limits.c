@@ -4,6 +4,7 @@
  * new connection evicts another or is refused.
  */
 #include <fcntl.h>
+#include <netinet/tcp.h>
 
 #include "core/log/log.h"
 #include "edge/http/edge_metrics_list.h"
@@ -56,14 +57,17 @@ bool listener_admit(struct listener *listener, int *fd, const _Atomic uint32_t *
 	bool full = atomic_load_explicit(listener->n_open, memory_order_relaxed) >=
 		    (int64_t)listener->conf.max_conns;
 	bool high = fd && listener->max_fd && *fd > listener->max_fd;
+	bool is_out_of_fds =
+		fd && listener->refusals &&
+		atomic_load_explicit(&listener->refusals->is_out_of_fds, memory_order_relaxed);
 
-	if (!full && !high)
+	if (!full && !high && !is_out_of_fds)
 		return true;
 	uint32_t n_client_conns = count ? atomic_load_explicit(count, memory_order_relaxed) : 1;
 	if (listener->conn_set && conn_set_evict_one(listener->conn_set, n_client_conns - 1) &&
 	    (!high || fd_move_lowest(listener, fd)))
 		return true;
-	if (!high && listener->evict_quic &&
+	if (!high && !is_out_of_fds && listener->evict_quic &&
 	    listener->evict_quic(listener->on_empty_arg, n_client_conns - 1))
 		return true;
 	LOG_WARN(
@@ -71,5 +75,24 @@ bool listener_admit(struct listener *listener, int *fd, const _Atomic uint32_t *
 		kv_str("limit", full ? "limits.connections" : "descriptors"),
 		kv_str("do", full ? "raise limits.connections" : "raise LimitNOFILE or ulimit -n"));
 	metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
+	/* Otherwise only this client is refused, because it has more connections than others. */
+	if (n_client_conns == 1 || !listener->conn_set || !conn_set_can_evict(listener->conn_set))
+		refusals_add(listener->refusals, full ? REFUSAL_CONNECTIONS : REFUSAL_DESCRIPTORS);
+	return false;
+}
+
+/* For a listening socket, tcpi_unacked is the length of the queue, and tcpi_sacked its limit. */
+bool listener_backlog_is_full(const struct listener *listener)
+{
+	for (size_t i = 0; !listener->draining && i < listener->n_sockets; i++) {
+		struct tcp_info info;
+		socklen_t len = sizeof(info);
+
+		if (getsockopt(listener->sockets[i].io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) ==
+			    0 &&
+		    info.tcpi_state == TCP_LISTEN &&
+		    info.tcpi_unacked > info.tcpi_sacked - info.tcpi_sacked / 8)
+			return true;
+	}
 	return false;
 }

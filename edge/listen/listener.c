@@ -369,6 +369,10 @@ static void listener_accept_failed(struct listener *listener, int r)
 {
 	LOG_ERROR("listener.cannot-accept", kv_str("listener", listener->name), kv_err(r));
 	metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
+	if (r == -EMFILE || r == -ENFILE)
+		refusals_add(listener->refusals, REFUSAL_DESCRIPTORS);
+	else if (r == -ENOMEM || r == -ENOBUFS)
+		refusals_add(listener->refusals, REFUSAL_MEMORY);
 	listener_back_off(listener, ACCEPT_BACKOFF_MS);
 }
 
@@ -499,6 +503,7 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 	listener->counts = setup->counts;
 	listener->sampler = setup->sampler;
 	listener->max_fd = setup->max_fd;
+	listener->refusals = setup->refusals;
 	listener->on_empty = setup->on_empty;
 	listener->evict_quic = setup->evict_quic;
 	listener->on_empty_arg = setup->on_empty_arg;

@@ -12,6 +12,7 @@
 #include "edge/http/client_address.h"
 #include "edge/http1/h1_server.h"
 #include "edge/http2/h2_server.h"
+#include "edge/listen/refusals.h"
 #include "edge/listen/rtt_sampler.h"
 #include "edge/tcp/tcp_relay.h"
 #include "edge/tls/sni_certs.h"
@@ -63,6 +64,7 @@ struct listener_setup {
 	/* Counts the open connections of all listeners that share it, across workers; borrowed.
 	 * NULL: the listener has its own counter. */
 	_Atomic int64_t *n_open;
+	struct refusals *refusals;   /* shared by all workers; borrowed. NULL: not recorded */
 	struct conn_set *conn_set;   /* this worker's; borrowed. NULL: no eviction */
 	struct conn_counts *counts;  /* shared by all workers; borrowed. NULL: not counted */
 	struct rtt_sampler *sampler; /* for that set; borrowed. NULL: no sampling */
@@ -104,3 +106,5 @@ bool listener_evict_quic(struct listener *listener, uint32_t min_client_conns);
 /* Closes everything now; exchanges get on_gone(REASON_SHUTDOWN). No on_empty. NULL is fine. */
 void listener_close(struct listener *listener);
 size_t listener_n_conns(const struct listener *listener); /* handshakes included */
+/* Whether an accept queue is over seven eighths full. The kernel drops what does not fit. */
+bool listener_backlog_is_full(const struct listener *listener);

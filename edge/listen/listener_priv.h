@@ -38,6 +38,7 @@ struct listener {
 	struct conn_counts *counts;
 	struct rtt_sampler *sampler;
 	int max_fd;
+	struct refusals *refusals;
 	size_t n_sockets; /* TCP */
 	struct listen_socket sockets[];
 };

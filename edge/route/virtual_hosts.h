@@ -34,6 +34,8 @@ struct service_conf {
 	size_t n_routes;
 	const char **pools; /* for `tcp` listeners; hosts and routes are then optional */
 	size_t n_pools;
+	const char **required_pools; /* the service is down if one of them is */
+	size_t n_required_pools;
 	uint64_t max_body_bytes; /* of a request; 0: no limit */
 	bool trace;              /* TRACE requests are forwarded */
 	bool access_log;         /* the default for its routes */

@@ -259,6 +259,7 @@ static int edge_port_open(struct edge_worker *worker, const struct edge_config *
 		.maker = &port->maker,
 		.ctx = &worker->ctx,
 		.n_open = worker->setup.n_open,
+		.refusals = worker->setup.refusals,
 		.conn_set = &worker->conns,
 		.sampler = worker->sampler,
 		.counts = worker->base.daemon->conn_counts,
@@ -412,4 +413,15 @@ void edge_ports_free(struct edge_worker *worker)
 
 	while ((port = TAILQ_FIRST(&worker->ports)))
 		edge_port_free(port);
+}
+
+bool edge_ports_have_full_backlog(const struct edge_worker *worker)
+{
+	const struct edge_port *port;
+
+	TAILQ_FOREACH (port, &worker->ports, link) {
+		if (!port->leaving && listener_backlog_is_full(port->listener))
+			return true;
+	}
+	return false;
 }

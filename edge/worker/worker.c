@@ -141,6 +141,19 @@ void edge_worker_hold(struct worker_thread *worker, struct snapshot *snapshot)
 		snapshot_unref(snapshot);
 }
 
+static void edge_worker_heartbeat(void *arg)
+{
+	struct edge_worker *worker = OBJ_CAST(struct edge_worker, arg, WORKER_KIND);
+	struct refusals *refusals = worker->setup.refusals;
+
+	if (slab_is_scarce(worker->slab))
+		refusals_add(refusals, REFUSAL_MEMORY);
+	if (edge_ports_have_full_backlog(worker))
+		refusals_add(refusals, REFUSAL_BACKLOG);
+	if (refusals && !conn_set_can_evict(&worker->conns))
+		atomic_store(&refusals->cannot_evict, true);
+}
+
 /* ---- life cycle ---- */
 
 /* Runs on the worker's thread if that was started, because lingering connections are per thread. */
@@ -243,7 +256,7 @@ static void edge_worker_destroy(void *arg)
 int edge_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup)
 {
 	static const struct worker_ops ops = { edge_worker_drain, edge_worker_end,
-					       edge_worker_destroy };
+					       edge_worker_destroy, edge_worker_heartbeat };
 	struct edge_worker *worker = OBJ_NEW(struct edge_worker, WORKER_KIND);
 
 	if (!worker)

@@ -7,6 +7,7 @@
 
 #include "daemon/lifecycle/worker_thread.h"
 #include "edge/conf/compiled.h"
+#include "edge/listen/refusals.h"
 #include "edge/listen/rtt_sampler.h"
 #include "edge/origin/origin_view.h"
 #include "edge/outcome/outcome_recorder.h"
@@ -15,6 +16,7 @@
 struct edge_worker_setup {
 	size_t max_blocks;                /* of its slab */
 	_Atomic int64_t *n_open;          /* borrowed; client connections of all workers */
+	struct refusals *refusals;        /* borrowed; NULL: not recorded */
 	int client_max_fd, origin_max_fd; /* the highest descriptors for each use */
 	rtt_sampler_fn on_samples;        /* gets the daemon's `arg`; NULL: no sampling */
 	struct outcomes *outcomes;        /* borrowed; NULL: requests are not sampled */

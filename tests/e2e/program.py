@@ -92,6 +92,8 @@ class Program:
         if self.process:
             self.process.kill()
             self.process.wait()
+            for path in self.folder.glob("*/crashes.json"):  # so that several tests' crashes are no crash loop
+                path.unlink()
 
     def stop(self, deadline_s: float = 30) -> int:
         """SIGTERM, and its exit status: 0 when it drained and freed everything."""

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * host_certs: one pass over all hosts also finds the next time at which a certificate begins or
+ * expires. No other pass is needed until then.
+ */
+#include "edge/control/host_certs.h"
+
+#include <stdio.h>
+
+#include "core/state/state_file.h"
+#include "edge/tls/cert_expiry.h"
+
+enum { MAX_FILE_BYTES = 64 << 20, KEY_BYTES = 1024 };
+
+enum host_cert_state { HOST_VALID, HOST_UNKNOWN, HOST_UNCOVERED, HOST_EXPIRED, HOST_NOT_YET_VALID };
+
+static const char *const fault_texts[] = {
+	[HOST_UNCOVERED] = "has the wrong name: replace it, or remove the host from the service",
+	[HOST_EXPIRED] = "has expired: renew it",
+	[HOST_NOT_YET_VALID] =
+		"is not valid yet: check the clock, or restore the previous certificate",
+};
+
+static json_t *load_certified_hosts(const char *path)
+{
+	CLEANUP(buf_fini) struct buf text;
+	char why[160];
+
+	buf_init(&text, MAX_FILE_BYTES);
+	if (!path[0] || state_file_load(&state_json_cache, path, &text) < 0)
+		return json_object();
+	CLEANUP(json_drop)
+	json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
+	return json_incref(json_object_get(root, "hosts"));
+}
+
+/* If this fails, a restart forgets the newest hosts. */
+static void save_certified_hosts(const struct host_certs *hosts)
+{
+	CLEANUP(json_drop) json_t *root = json_pack("{s:O}", "hosts", hosts->certified);
+
+	if (hosts->path[0] && root)
+		(void)state_file_save_json(&state_json_cache, hosts->path, root);
+}
+
+/* At the time from_s. Lowers until_s to the next change. */
+static enum host_cert_state host_cert_state_of(struct host_certs *hosts, const struct cert_set *set,
+					       const char *host)
+{
+	const struct tls_context *tls = edge_certs_for_host(set, host);
+
+	if (!tls)
+		return edge_certs_should_name(host) ? HOST_UNCOVERED : HOST_UNKNOWN;
+	for (size_t i = 0; i < tls_server_count(tls); i++) {
+		const struct validity validity = cert_validity(tls_server_leaf(tls, i));
+		bool is_early = hosts->from_s < validity.from_s;
+
+		if (hosts->from_s >= validity.until_s)
+			return HOST_EXPIRED;
+		hosts->until_s = MIN(hosts->until_s, is_early ? validity.from_s : validity.until_s);
+		if (is_early)
+			return HOST_NOT_YET_VALID;
+	}
+	return HOST_VALID;
+}
+
+static void check_service_hosts(struct host_certs *hosts, const json_t *before,
+				const struct service_conf *service, const char *listener,
+				const struct cert_set *set)
+{
+	char key[KEY_BYTES];
+
+	for (size_t i = 0; i < service->n_hosts; i++) {
+		enum host_cert_state state = host_cert_state_of(hosts, set, service->hosts[i]);
+
+		snprintf(key, sizeof(key), "%s %s", listener, service->hosts[i]);
+		bool is_certified = state == HOST_VALID || json_object_get(before, key);
+		if (is_certified)
+			json_object_set_new(hosts->certified, key, json_true());
+		if (fault_texts[state] && (is_certified || state == HOST_NOT_YET_VALID))
+			json_object_set_new(
+				hosts->faults, service->name,
+				json_sprintf("The certificate for %s (service %s, listener %s) %s",
+					     service->hosts[i], service->name, listener,
+					     fault_texts[state]));
+	}
+}
+
+void host_certs_check(struct host_certs *hosts, const struct edge_conf *edge,
+		      const struct edge_certs *certs, int64_t now_s)
+{
+	/* An edge without listeners waits for its configuration, and must forget no host. */
+	if ((now_s >= hosts->from_s && now_s < hosts->until_s) || edge->n_listeners == 0)
+		return;
+	CLEANUP(json_drop) json_t *before = hosts->certified ?: load_certified_hosts(hosts->path);
+	json_decref(hosts->faults);
+	hosts->faults = json_object();
+	hosts->certified = json_object();
+	hosts->from_s = now_s;
+	hosts->until_s = INT64_MAX;
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		for (size_t k = 0; k < edge->n_services; k++) {
+			if (edge_certs_are_used(&edge->listeners[i], &edge->services[k]))
+				check_service_hosts(hosts, before, &edge->services[k],
+						    edge->listeners[i].name, certs->sets[i]);
+		}
+	}
+	if (!json_equal(before, hosts->certified))
+		save_certified_hosts(hosts);
+}
+
+const char *host_certs_fault(const struct host_certs *hosts, const char *service)
+{
+	return json_string_value(json_object_get(hosts->faults, service));
+}
+
+void host_certs_fini(struct host_certs *hosts)
+{
+	json_decref(hosts->certified);
+	json_decref(hosts->faults);
+}

@@ -1,0 +1,385 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * self_check: only services with a fault have state. It is kept by name, so it outlives reloads.
+ */
+#include "edge/control/self_check.h"
+
+#include "core/base/hash_table.h"
+#include "edge/control/control_priv.h"
+#include "edge/control/crash_loop.h"
+#include "edge/control/fd_reserve.h"
+#include "edge/control/host_certs.h"
+#include "edge/control/withdrawal.h"
+
+enum {
+	STEP_MS = 1000,
+	FULL_MIN_SEEN = 3,
+	FULL_HOLD_S = 30,
+	STUCK_HOLD_S = 10,
+	STILL_FULL_PCT = 90,
+	MAX_LOOKUPS =
+		250000, /* of a service at a peer, in one step; beyond it, services take turns */
+	MAX_SERVICE_PROBLEMS = 20, /* of each kind */
+};
+
+struct impaired_service {
+	UT_hash_handle hh;
+	struct withdrawal withdrawal;
+	enum health_state health; /* HEALTH_UP: the fault is over */
+	unsigned seen_at_s;       /* when the configuration last had the service */
+	char name[];
+};
+
+struct self_check {
+	struct edge_control *control;
+	struct loop_timer timer;
+	struct problem_source problems;
+	unsigned uptime_s; /* in steps */
+	struct refusals refusals;
+	struct fd_reserve fds;
+	unsigned refusal_causes; /* the latest, while they are of interest */
+	struct fault_hold full, stuck;
+	char crashes_path[SMALL_FILE_PATH_MAX];
+	unsigned n_crashes;
+	struct host_certs certs;
+	struct impaired_service *services;
+	size_t n_impaired, n_withdrawn; /* services */
+};
+
+/* ---- symptoms ---- */
+
+/* An edge that DNS has relieved of new clients refuses none, but may be as full as before. */
+static unsigned nearly_exhausted_limits(const struct self_check *check)
+{
+	const struct edge_control *control = check->control;
+	int64_t max_conns = (int64_t)control->config->edge->limits.connections;
+	unsigned causes = 0;
+
+	if (control->n_open * 100 >= max_conns * STILL_FULL_PCT)
+		causes |= REFUSAL_CONNECTIONS;
+	if (fd_reserve_used_pct(&check->fds) >= STILL_FULL_PCT)
+		causes |= REFUSAL_DESCRIPTORS;
+	return causes;
+}
+
+static void collect_refusals(struct self_check *check)
+{
+	unsigned causes = atomic_exchange(&check->refusals.causes, 0);
+	bool cannot_evict = atomic_exchange(&check->refusals.cannot_evict, false);
+
+	fd_reserve_check(&check->fds);
+	atomic_store(&check->refusals.is_out_of_fds, check->fds.is_spent);
+	if (check->fds.is_spent)
+		causes |= REFUSAL_DESCRIPTORS;
+	if (cannot_evict && check->refusal_causes)
+		causes |= check->refusal_causes & nearly_exhausted_limits(check);
+	fault_hold_step(&check->full, causes != 0, FULL_MIN_SEEN, FULL_HOLD_S);
+	if (causes || !(check->full.left_s || check->full.history))
+		check->refusal_causes = causes;
+}
+
+static bool is_crash_looping(const struct self_check *check)
+{
+	return check->uptime_s < crash_loop_hold_s(check->n_crashes);
+}
+
+static enum self_fault edge_wide_fault(const struct self_check *check)
+{
+	if (check->control->daemon.liveness.has_stuck_worker || is_crash_looping(check))
+		return SELF_FAULT_BROKEN;
+	if (fault_hold_is_acute(&check->full))
+		return SELF_FAULT_FULL;
+	if (check->stuck.left_s)
+		return SELF_FAULT_WAS_BROKEN;
+	return check->full.left_s ? SELF_FAULT_WAS_FULL : SELF_FAULT_NONE;
+}
+
+static const char *self_fault_cause(const struct self_check *check)
+{
+	if (check->stuck.left_s)
+		return "a worker thread has been stuck";
+	if (is_crash_looping(check))
+		return "the edge has crashed repeatedly";
+	return check->full.left_s ? "the edge has been full" : "a certificate is invalid";
+}
+
+/* ---- services ---- */
+
+static struct impaired_service *impaired_find(const struct self_check *check, const char *name)
+{
+	struct impaired_service *service;
+
+	TABLE_FIND(check->services, span_str(name), service);
+	return service;
+}
+
+/* NULL: out of memory; the next step tries again. */
+static struct impaired_service *impaired_add(struct self_check *check, const char *name)
+{
+	struct impaired_service *service = calloc(1, sizeof(*service) + strlen(name) + 1);
+
+	if (!service)
+		return NULL;
+	memcpy(service->name, name, strlen(name) + 1);
+	service->health = HEALTH_UP;
+	service->withdrawal.is_starting = check->uptime_s == 0 && check->control->daemon.cluster;
+	service->withdrawal.is_out = service->withdrawal.is_starting && is_crash_looping(check);
+	if (!TABLE_ADD(check->services, span_str(service->name), service))
+		free(TAKE(service));
+	return service;
+}
+
+/* Returns whether the service's health has changed. `peers` is NULL if it is not its turn. */
+static bool step_service_fault(struct self_check *check, const char *name,
+			       const struct withdrawal_peers *peers)
+{
+	enum self_fault fault = host_certs_fault(&check->certs, name) ? SELF_FAULT_CERTIFICATE
+								      : edge_wide_fault(check);
+	struct impaired_service *service = impaired_find(check, name);
+
+	if (!service && fault != SELF_FAULT_NONE)
+		service = impaired_add(check, name);
+	if (!service)
+		return false;
+	enum health_state before = service->health;
+	if (peers && check->uptime_s > 0)
+		withdrawal_step(&service->withdrawal, fault, peers, name);
+	service->seen_at_s = check->uptime_s;
+	service->health = fault == SELF_FAULT_NONE          ? HEALTH_UP
+			  : service->withdrawal.is_out      ? HEALTH_DOWN
+			  : service->withdrawal.is_starting ? HEALTH_UNKNOWN
+							    : HEALTH_DEGRADED;
+	return service->health != before;
+}
+
+static void prune_and_count_impaired(struct self_check *check)
+{
+	struct impaired_service *service, *next;
+
+	check->n_impaired = check->n_withdrawn = 0;
+	TABLE_FOREACH (check->services, service, next) {
+		if (service->seen_at_s != check->uptime_s ||
+		    (service->health == HEALTH_UP && !service->withdrawal.stay_s)) {
+			TABLE_DELETE(check->services, service);
+			free(service);
+			continue;
+		}
+		check->n_impaired += service->health != HEALTH_UP;
+		check->n_withdrawn += service->health == HEALTH_DOWN;
+	}
+}
+
+static void report_self_faults(struct self_check *check)
+{
+	if (check->n_impaired)
+		LOG_WARN("edge.impaired", kv_str("cause", self_fault_cause(check)),
+			 kv_uint("services", check->n_impaired),
+			 kv_uint("withdrawn", check->n_withdrawn),
+			 kv_str("msg", "the edge fails a self-check, and leaves DNS if other edges "
+				       "can take its clients; see meridianctl status"));
+	else
+		LOG_INFO("edge.recovered", kv_str("msg", "the edge passes its self-checks again"));
+	edge_report_services(check->control);
+}
+
+static void step_service_faults(struct self_check *check)
+{
+	struct edge_control *control = check->control;
+	const struct edge_conf *edge = control->config->edge;
+	struct withdrawal_peers peers;
+	bool has_changed = false;
+
+	host_certs_check(&check->certs, edge, control->loader.served, loop_wall_s(control->loop));
+	size_t n_faulty =
+		edge_wide_fault(check) ? edge->n_services : json_object_size(check->certs.faults);
+	if ((!n_faulty && !check->services) || !withdrawal_find_peers(control->daemon.view, &peers))
+		return;
+	size_t n_turns = 1 + n_faulty * peers.n_groups / MAX_LOOKUPS;
+	for (size_t i = 0; i < edge->n_services; i++)
+		has_changed |= step_service_fault(check, edge->services[i].name,
+						  (i + check->uptime_s) % n_turns ? NULL : &peers);
+	free(peers.groups);
+	prune_and_count_impaired(check);
+	edge_update_healthz(control);
+	if (has_changed)
+		report_self_faults(check);
+}
+
+static void on_self_check_timer(void *arg)
+{
+	struct self_check *check = arg;
+
+	if (++check->uptime_s == CRASH_LOOP_STABLE_S && check->n_crashes)
+		crash_loop_mark_running(check->crashes_path, 0);
+	collect_refusals(check);
+	fault_hold_step(&check->stuck, check->control->daemon.liveness.has_stuck_worker, 1,
+			STUCK_HOLD_S);
+	step_service_faults(check);
+	loop_timer_set(&check->timer, mono_add_ms(loop_now(check->control->loop), STEP_MS));
+}
+
+/* ---- results ---- */
+
+void self_check_adjust(const struct self_check *check, struct service_report *report)
+{
+	const struct impaired_service *service = check ? impaired_find(check, report->name) : NULL;
+
+	if (!service || service->health == HEALTH_UP || report->health == HEALTH_DOWN ||
+	    (report->health == HEALTH_UNKNOWN && service->health != HEALTH_DOWN))
+		return;
+	report->health = service->health;
+	report->share_pct = WITHDRAWAL_SHARE_PCT;
+}
+
+/* DNS cannot remove one of the edges that share an address, but their load balancer can. */
+const char *self_check_unready(const struct self_check *check)
+{
+	return check->n_withdrawn && check->n_withdrawn == check->control->config->edge->n_services
+		       ? self_fault_cause(check)
+		       : NULL;
+}
+
+static void list_refusal_problems(struct problem_list *list, const struct self_check *check)
+{
+	static const struct {
+		enum refusal_cause cause;
+		const char *text;
+	} causes[] = {
+		{ REFUSAL_CONNECTIONS, "at limits.connections: raise it, or add edges" },
+		{ REFUSAL_DESCRIPTORS,
+		  "out of file descriptors: raise LimitNOFILE or ulimit -n, and restart it" },
+		{ REFUSAL_MEMORY,
+		  "out of memory: raise limits.buffers or the memory limit, or add edges" },
+		{ REFUSAL_BACKLOG, "too slow to empty its accept queue: add CPUs or edges, or "
+				   "raise net.core.somaxconn" },
+	};
+	bool is_current = check->full.history != 0;
+
+	for (size_t i = 0; check->full.left_s && i < ARRAY_LEN(causes); i++) {
+		if (check->refusal_causes & causes[i].cause)
+			problem_add(list, is_current ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+				    "edge_full", "The edge %s %s",
+				    is_current ? "refuses clients because it is"
+					       : "recently refused clients because it was",
+				    causes[i].text);
+	}
+}
+
+static void list_service_problems(struct problem_list *list, const struct self_check *check)
+{
+	const struct edge_conf *edge = check->control->config->edge;
+	size_t n_certs = 0, n_pools = 0;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		const struct service_conf *service = &edge->services[i];
+		const char *fault = host_certs_fault(&check->certs, service->name), *pool;
+
+		if (fault && n_certs++ < MAX_SERVICE_PROBLEMS)
+			problem_add(list, PROBLEM_CRITICAL, "service_certificate", "%s", fault);
+		if (service_required_health(check->control, service, &pool) == HEALTH_DOWN &&
+		    n_pools++ < MAX_SERVICE_PROBLEMS)
+			problem_add(list, PROBLEM_CRITICAL, "required_pool_down",
+				    "Service %s is down because its required pool %s has no "
+				    "healthy origin: see meridianctl pool list",
+				    service->name, pool);
+	}
+	if (n_certs > MAX_SERVICE_PROBLEMS)
+		problem_add(list, PROBLEM_CRITICAL, "service_certificate",
+			    "More services have an invalid certificate than are listed");
+	if (n_pools > MAX_SERVICE_PROBLEMS)
+		problem_add(list, PROBLEM_CRITICAL, "required_pool_down",
+			    "More services lack a required pool than are listed");
+}
+
+static void list_self_check_problems(struct problem_list *list, void *arg)
+{
+	const struct self_check *check = arg;
+
+	list_refusal_problems(list, check);
+	list_service_problems(list, check);
+	if (check->stuck.left_s && !check->control->daemon.liveness.has_stuck_worker)
+		problem_add(list, PROBLEM_WARNING, "worker_stuck",
+			    "A worker thread was stuck recently: check for a slow disk or CPU "
+			    "starvation");
+	if (is_crash_looping(check))
+		problem_add(
+			list, PROBLEM_CRITICAL, "crash_loop",
+			"The edge has restarted after repeated crashes: look for process.crashed "
+			"in its log, and for the OOM killer in the kernel's log");
+}
+
+/* ---- life cycle ---- */
+
+struct self_check *self_check_new(struct edge_control *control)
+{
+	struct self_check *check = calloc(1, sizeof(*check));
+
+	if (!check)
+		return NULL;
+	check->control = control;
+	check->problems = (struct problem_source){ .fn = list_self_check_problems, .arg = check };
+	loop_timer_init(&check->timer, control->loop, on_self_check_timer, check);
+	fd_reserve_init(&check->fds);
+	return check;
+}
+
+void self_check_setup_workers(struct self_check *check, struct edge_worker_setup *setup)
+{
+	setup->refusals = &check->refusals;
+	setup->client_max_fd = check->fds.client_max_fd;
+	setup->origin_max_fd = check->fds.origin_max_fd;
+}
+
+/* Only a member of a cluster saves anything. */
+static void self_check_path(const struct edge_conf *edge, const char *name, char *ret_path)
+{
+	if (!edge->cluster.set ||
+	    small_file_path(edge->state_folder ?: edge->cluster.conf.identity, name, ret_path) < 0)
+		ret_path[0] = '\0';
+}
+
+void self_check_start(struct self_check *check)
+{
+	const struct edge_control *control = check->control;
+
+	self_check_path(control->initial->edge, "crashes.json", check->crashes_path);
+	self_check_path(control->initial->edge, "certified-hosts.json", check->certs.path);
+	check->n_crashes =
+		control->daemon.features.env.is_upgrade ? 0 : crash_loop_count(check->crashes_path);
+	crash_loop_mark_running(check->crashes_path, check->n_crashes);
+	step_service_faults(check);
+	problem_source_add(&check->problems);
+	loop_timer_set(&check->timer, mono_add_ms(loop_now(control->loop), STEP_MS));
+}
+
+void self_check_stop(struct self_check *check)
+{
+	const struct daemon *daemon = &check->control->daemon;
+
+	loop_timer_stop(&check->timer);
+	/* A failed liveness probe also ends in SIGTERM. */
+	if (!daemon->has_successor && !daemon->liveness.has_stuck_worker)
+		crash_loop_mark_stopped(check->crashes_path);
+}
+
+void self_check_certs_changed(struct self_check *check)
+{
+	check->certs.until_s = 0;
+}
+
+void self_check_free(struct self_check *check)
+{
+	struct impaired_service *service, *next;
+
+	if (!check)
+		return;
+	loop_timer_stop(&check->timer);
+	problem_source_remove(&check->problems);
+	TABLE_FOREACH (check->services, service, next) {
+		TABLE_DELETE(check->services, service);
+		free(service);
+	}
+	host_certs_fini(&check->certs);
+	fd_reserve_fini(&check->fds);
+	free(check);
+}
