@@ -7,6 +7,8 @@
 
 #include <math.h>
 
+#include "cluster/codec/summary_codec.h"
+#include "core/base/cursor.h"
 #include "core/base/obj.h"
 #include "proto/cluster.pb-c.h"
 
@@ -61,11 +63,42 @@ static uint8_t unpack_ports(struct span left, struct public_port ret_ports[MAX_P
 	return n;
 }
 
+static struct span pack_probe_offer(const struct public_ports *ports, uint8_t *at)
+{
+	const struct probe_offer *offer = &ports->offer;
+	struct span host = span_str(offer->host);
+	size_t len = ports->n;
+
+	memcpy(at, offer->ports, len);
+	for (int shift = 24; shift >= 0; shift -= 8)
+		at[len++] = (uint8_t)(offer->service >> shift);
+	memcpy(at + len, host.at, host.len);
+	return span_of(at, len + host.len);
+}
+
+/* An invalid offer is ignored. */
+static void unpack_probe_offer(struct span bytes, struct public_ports *ports)
+{
+	struct cursor cursor = cursor_over(bytes);
+	struct probe_offer offer = { .service = 0 };
+
+	for (size_t i = 0; i < ports->n; i++)
+		offer.ports[i] = cursor_u8(&cursor);
+	offer.service = cursor_u32(&cursor);
+	if (cursor.failed || cursor.rest.len >= sizeof(offer.host))
+		return;
+	for (size_t i = 0; i < cursor.rest.len; i++)
+		offer.host[i] = (char)cursor.rest.at[i];
+	if (probe_offer_host_ok(offer.host))
+		ports->offer = offer;
+}
+
 size_t fact_pack_node(const struct node_fact *node, uint8_t *at)
 {
 	Meridian__NodeFact fact = MERIDIAN__NODE_FACT__INIT;
 	ProtobufCBinaryData addresses[MEMBER_MAX_ADDRESSES];
 	uint8_t rescue[PB_ADDR_BYTES], ports[3 * MAX_PUBLIC_PORTS], http3[3 * MAX_PUBLIC_PORTS];
+	uint8_t offer[sizeof(struct probe_offer)];
 
 	MUST(node->n_addresses <= MEMBER_MAX_ADDRESSES);
 	for (size_t i = 0; i < node->n_addresses; i++)
@@ -86,6 +119,11 @@ size_t fact_pack_node(const struct node_fact *node, uint8_t *at)
 	fact.http3_ports = pb_borrow(pack_ports(node->ports.http3, node->ports.n_http3, http3));
 	fact.has_version = true;
 	fact.version = pb_borrow(span_str(node->version));
+	fact.has_probe_offer = node->ports.n > 0;
+	fact.probe_offer = pb_borrow(pack_probe_offer(&node->ports, offer));
+	/* A region summary would omit a larger fact, and with it the edge's addresses. */
+	if (meridian__node_fact__get_packed_size(&fact) > SUMMARY_MAX_NODE_BYTES)
+		fact.has_probe_offer = false;
 	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
 }
 
@@ -117,6 +155,7 @@ bool fact_unpack_node(struct pb_decoder *decoder, struct span bytes, struct node
 	node.ports.is_published = fact->has_public_ports;
 	node.ports.n = unpack_ports(pb_span(&fact->public_ports), node.ports.at);
 	node.ports.n_http3 = unpack_ports(pb_span(&fact->http3_ports), node.ports.http3);
+	unpack_probe_offer(pb_span(&fact->probe_offer), &node.ports);
 	node.n_addresses = fact->n_addresses;
 	node.has_location = fact->has_latitude;
 	node.latitude = fact->latitude;

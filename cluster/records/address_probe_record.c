@@ -19,6 +19,7 @@ enum {
 	OUTCOME_MASK = 0x0f,
 	FLAG_HAS_WORKED = 0x10,
 	FLAG_CONFIRMED = 0x20,
+	FLAG_SUSPECT = 0x40,
 	RECORD_HEADER_BYTES = 16, /* tags and lengths */
 };
 _Static_assert(RECORD_HEADER_BYTES + REACH_MAX_RESULTS * RESULT_BYTES <= GOSSIP_RECORD_MAX_BYTES,
@@ -33,6 +34,13 @@ const char *reach_outcome_text(enum reach_outcome outcome)
 		[REACH_NO_ROUTE] = "no route to host",
 		[REACH_HTTP_FAILED] = "connection, TLS or HTTP error",
 		[REACH_BAD_STATUS] = "unexpected HTTP status",
+		[REACH_STALLED] = "connected, but no full response; check the MTU and the workers",
+		[REACH_RESET] = "connection reset or TLS handshake refused",
+		[REACH_UNRELIABLE] = "often slow or unanswered; check for packet loss",
+		[REACH_CERT_EXPIRED] = "certificate expired",
+		[REACH_CERT_NOT_YET_VALID] = "certificate not yet valid",
+		[REACH_CERT_WRONG_NAME] = "certificate has the wrong name",
+		[REACH_NO_QUIC] = "no QUIC response over UDP",
 	};
 
 	return texts[outcome];
@@ -279,7 +287,8 @@ int reach_record_pack(bool has_ipv6, struct span request, struct reach_result *r
 			buf_add_byte(&bytes, (uint8_t)(results[i].key >> shift));
 		buf_add_byte(&bytes, (uint8_t)(results[i].outcome |
 					       (results[i].has_worked ? FLAG_HAS_WORKED : 0) |
-					       (results[i].is_confirmed ? FLAG_CONFIRMED : 0)));
+					       (results[i].is_confirmed ? FLAG_CONFIRMED : 0) |
+					       (results[i].is_suspect ? FLAG_SUSPECT : 0)));
 	}
 	record.has_ipv6 = has_ipv6;
 	record.has_request = request.len > 0;
@@ -319,7 +328,7 @@ void reach_results_each(struct span results, reach_result_fn fn, void *arg)
 		uint8_t flags = cursor_u8(&cursor);
 		const struct reach_result result = { key, flags & OUTCOME_MASK,
 						     flags & FLAG_HAS_WORKED,
-						     flags & FLAG_CONFIRMED };
+						     flags & FLAG_CONFIRMED, flags & FLAG_SUSPECT };
 
 		if (cursor.failed)
 			return;
@@ -337,6 +346,7 @@ struct target_walk {
 	reach_target_fn fn;
 	void *arg;
 	size_t n_check_targets;
+	struct buf live_addresses; /* sorted 64-bit hashes, one for each address of a live edge */
 };
 
 uint64_t reach_key(const struct addr *addr, const char *service)
@@ -344,6 +354,13 @@ uint64_t reach_key(const struct addr *addr, const char *service)
 	uint64_t hash = hash_fixed(addr_ip(addr), addr_port(addr));
 
 	return (service ? hash_fixed(span_str(service), hash) : hash) >> 24;
+}
+
+uint64_t reach_layer_key(const struct addr *addr, enum reach_layer layer, const char *host)
+{
+	uint64_t hash = hash_fixed(addr_ip(addr), (uint64_t)layer << 16 | addr_port(addr));
+
+	return (layer == LAYER_CERTIFICATE ? hash_fixed(span_str(host), hash) : hash) >> 24;
 }
 
 static void emit_reach_target(const struct target_walk *walk, struct reach_target *target,
@@ -371,6 +388,76 @@ static void emit_default_targets(const struct target_walk *walk, struct reach_ta
 	for (size_t i = 0; request->n_default_ports && i < ports->n; i++) {
 		if (ports->at[i].port && (ports->at[i].addresses >> nth & 1))
 			emit_reach_target(walk, &target, ports->at[i].port);
+	}
+}
+
+static int compare_address_hashes(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+static void list_live_addresses(const struct view *view, struct buf *list)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+		bool is_live_edge = (member->roles & ROLE_EDGE) && member_is_known_live(member);
+
+		for (size_t k = 0; is_live_edge && k < member->n_addresses; k++) {
+			uint64_t hash = hash_fixed(addr_ip(&member->addresses[k]), 0);
+
+			buf_add(list, span_of(&hash, sizeof(hash)));
+		}
+	}
+	if (list->len > 0)
+		qsort(list->at, list->len / sizeof(uint64_t), sizeof(uint64_t),
+		      compare_address_hashes);
+}
+
+/* True if a probe may reach another edge, whose offer may differ. */
+static bool address_is_shared(const struct target_walk *walk, const struct reach_target *target)
+{
+	const uint64_t *all = (void *)walk->live_addresses.at;
+	size_t n = walk->live_addresses.len / sizeof(*all);
+	uint64_t hash = hash_fixed(addr_ip(&target->addr), 0);
+	const uint64_t *at =
+		n ? bsearch(&hash, all, n, sizeof(*all), compare_address_hashes) : NULL;
+
+	return walk->live_addresses.failed ||
+	       (at && (!member_is_known_live(target->edge) || (at > all && at[-1] == hash) ||
+		       (at + 1 < all + n && at[1] == hash)));
+}
+
+/* Each layer is probed at the first port of the address that offers it. */
+static void emit_client_targets(const struct target_walk *walk, struct reach_target target,
+				size_t nth)
+{
+	static const uint8_t offered_by[] = {
+		[LAYER_CLEARTEXT] = OFFER_CLEARTEXT,
+		[LAYER_TLS] = OFFER_TLS,
+		[LAYER_CERTIFICATE] = OFFER_TLS,
+		[LAYER_QUIC] = OFFER_QUIC,
+	};
+	const struct public_ports *ports = &target.edge->ports;
+	const struct probe_offer *offer = &ports->offer;
+
+	if (!walk->request->n_default_ports || address_is_shared(walk, &target))
+		return;
+	for (target.layer = LAYER_CLEARTEXT; target.layer <= LAYER_QUIC; target.layer++) {
+		size_t i = 0;
+
+		while (i < ports->n && !(ports->at[i].port && (ports->at[i].addresses >> nth & 1) &&
+					 (offer->ports[i] & offered_by[target.layer])))
+			i++;
+		if (i == ports->n)
+			continue;
+		target.host = (offer->ports[i] & OFFER_HOST) && offer->host[0] ? offer->host : NULL;
+		if (target.layer == LAYER_CERTIFICATE && !target.host)
+			continue;
+		addr_set_port(&target.addr, ports->at[i].port);
+		target.key = reach_layer_key(&target.addr, target.layer, target.host);
+		walk->fn(&target, walk->arg);
 	}
 }
 
@@ -425,6 +512,7 @@ static void emit_edge_targets(struct target_walk *walk, const struct view_member
 		if (!prefixes_have(region->prefixes, region->n_prefixes, &target.addr))
 			continue;
 		emit_default_targets(walk, target, i);
+		emit_client_targets(walk, target, i);
 		emit_check_targets(walk, target, i);
 	}
 }
@@ -452,8 +540,10 @@ static void emit_endpoint_targets(struct target_walk *walk, const struct reach_e
 bool reach_targets_each(const struct reach_request *request, const struct view *view, size_t first,
 			reach_target_fn fn, void *arg)
 {
-	struct target_walk walk = { request, fn, arg, 0 };
+	struct target_walk walk = { request, fn, arg, .n_check_targets = 0 };
 
+	buf_init(&walk.live_addresses, view->n_members * MEMBER_MAX_ADDRESSES * sizeof(uint64_t));
+	list_live_addresses(view, &walk.live_addresses);
 	for (size_t i = 0; i < request->n_regions; i++) {
 		for (size_t k = 0; k < request->regions[i].n_static_addresses; k++) {
 			const struct reach_target target = {
@@ -475,5 +565,6 @@ bool reach_targets_each(const struct reach_request *request, const struct view *
 		if ((member->roles & ROLE_EDGE) && member->state != MEMBER_LEFT)
 			emit_edge_targets(&walk, member);
 	}
+	buf_fini(&walk.live_addresses);
 	return walk.n_check_targets <= REACH_MAX_CHECK_TARGETS;
 }

@@ -74,6 +74,16 @@ const struct reach_request *reach_request_read(struct span bytes, struct arena *
 
 /* ---- targets ---- */
 
+/* What a target tests. Each layer has its own key, which older GTMs ignore, and so must have been
+ * seen working itself. The number is part of the key. */
+enum reach_layer {
+	LAYER_BASIC = 0,       /* a half-open connect, or a service's explicit probe */
+	LAYER_CLEARTEXT = 1,   /* the client probes: a worker's response without TLS, */
+	LAYER_TLS = 2,         /* the same with TLS, */
+	LAYER_CERTIFICATE = 3, /* the certificate of that handshake, */
+	LAYER_QUIC = 4,        /* and Version Negotiation over UDP */
+};
+
 struct reach_target {
 	uint64_t key;                    /* names it in results */
 	struct addr addr;                /* with the port */
@@ -84,6 +94,8 @@ struct reach_target {
 	bool is_first_port;              /* of the default probe at this address */
 	bool has_default_probe;          /* of a check: the default probe covers its edge's port */
 	bool is_probed; /* false: the edge is dead or draining, or the check's service is down */
+	enum reach_layer layer;
+	const char *host; /* of LAYER_TLS and LAYER_CERTIFICATE, in `edge`; NULL: none */
 };
 
 /* Calls fn for each target: static addresses and endpoints first, then the edges from the view's
@@ -94,6 +106,8 @@ bool reach_targets_each(const struct reach_request *request, const struct view *
 			reach_target_fn fn, void *arg);
 /* A 40-bit hash. `service` is NULL for the default probe. */
 uint64_t reach_key(const struct addr *addr, const char *service);
+/* The same for a client probe. `host` matters only for LAYER_CERTIFICATE. */
+uint64_t reach_layer_key(const struct addr *addr, enum reach_layer layer, const char *host);
 
 /* ---- the record ---- */
 
@@ -105,6 +119,14 @@ enum reach_outcome {
 	REACH_NO_ROUTE = 3,
 	REACH_HTTP_FAILED = 4, /* no valid response */
 	REACH_BAD_STATUS = 5,
+	/* Only for client probes: release 0.2.0 drops a result with one of these. */
+	REACH_STALLED = 6, /* connected, and then timed out */
+	REACH_RESET = 7,
+	REACH_UNRELIABLE = 8, /* some probes pass, but too many are late */
+	REACH_CERT_EXPIRED = 9,
+	REACH_CERT_NOT_YET_VALID = 10,
+	REACH_CERT_WRONG_NAME = 11,
+	REACH_NO_QUIC = 12,
 	N_REACH_OUTCOMES
 };
 const char *reach_outcome_text(enum reach_outcome outcome);
@@ -116,6 +138,7 @@ struct reach_result {
 	/* While the target was failing, the same kind of probe passed at another address of the
 	 * family. The vantage point's own network is therefore working. */
 	bool is_confirmed;
+	bool is_suspect; /* a client probe still passes, but has failed several times of late */
 };
 
 struct reach_record {

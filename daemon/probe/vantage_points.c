@@ -132,7 +132,7 @@ bool vantage_is_selected(struct vantage *vantage, const char *service, const cha
 enum { N_SHARDS = 32, N_FAMILIES = 2, MAX_REQUESTS = 8 };
 
 /* When a member has more targets than it may probe, the later classes are dropped first. */
-enum target_class { CLASS_FIRST_PORT, CLASS_EXPLICIT, CLASS_OTHER_PORT, N_CLASSES };
+enum target_class { CLASS_FIRST_PORT, CLASS_EXPLICIT, CLASS_OTHER_PORT, CLASS_CLIENT, N_CLASSES };
 
 struct chooser {
 	const struct view *view;
@@ -205,8 +205,11 @@ static void on_reach_target(const struct reach_target *target, void *arg)
 		*target, is_http ? chooser->http_requests[check - chooser->request->checks] : NULL
 	};
 	enum target_class class = target->is_first_port ? CLASS_FIRST_PORT : CLASS_OTHER_PORT;
-	struct buf *list = &chooser->classes[check ? CLASS_EXPLICIT : class];
+	size_t max = target->layer == LAYER_BASIC ? REACH_MAX_RESULTS : ASSIGNMENT_MAX_CLIENT;
 
+	if (check || target->layer != LAYER_BASIC)
+		class = check ? CLASS_EXPLICIT : CLASS_CLIENT;
+	struct buf *list = &chooser->classes[class];
 	if (is_v6)
 		sample_ipv6(chooser, target);
 	if (!target->is_probed || (is_http && !assigned.request) ||
@@ -214,7 +217,7 @@ static void on_reach_target(const struct reach_target *target, void *arg)
 		return;
 	chooser->n_found++;
 	chooser->n_http += is_http;
-	if (list->len < REACH_MAX_RESULTS * sizeof(assigned) &&
+	if (list->len < max * sizeof(assigned) &&
 	    (!is_http || chooser->n_http <= ASSIGNMENT_MAX_HTTP))
 		buf_add(list, span_of(&assigned, sizeof(assigned)));
 }
@@ -326,6 +329,7 @@ static uint64_t hash_edge_targets(const struct view_member *edge, bool has_check
 	for (size_t i = 0; i < edge->ports.n; i++)
 		hash = hash * 31 +
 		       ((uint64_t)edge->ports.at[i].port << 8 | edge->ports.at[i].addresses);
+	hash = hash_fixed(span_of(&edge->ports.offer, sizeof(edge->ports.offer)), hash);
 	for (size_t i = 0; has_checks && i < edge->n_services; i++)
 		hash = hash_fixed(span_str(edge->services[i].name),
 				  hash + edge->services[i].health);

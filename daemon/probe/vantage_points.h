@@ -29,12 +29,13 @@ bool vantage_is_selected(struct vantage *vantage, const char *service, const cha
 
 enum {
 	DEFAULT_PROBE_VANTAGE_POINTS = 3,
-	ASSIGNMENT_MAX_HTTP = 1024, /* of REACH_MAX_RESULTS */
+	ASSIGNMENT_MAX_HTTP = 1024,   /* of REACH_MAX_RESULTS */
+	ASSIGNMENT_MAX_CLIENT = 1024, /* likewise, of client probes */
 };
 
 struct assigned {
 	struct reach_target target;          /* its `edge` is borrowed from the view */
-	const struct probe_request *request; /* the HTTP request; NULL: a TCP probe */
+	const struct probe_request *request; /* the HTTP request; NULL: another kind of probe */
 };
 
 struct assignment {

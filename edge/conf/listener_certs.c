@@ -13,6 +13,7 @@
 #include "core/base/obj.h"
 #include "core/tls/skipped_certs.h"
 #include "core/tls/tls_ciphers.h"
+#include "daemon/probe/probe_protocol.h"
 #include "edge/conf/service_listener_checks.h"
 #include "edge/listen/listener.h"
 #include "edge/tcp/client_hello.h"
@@ -61,11 +62,11 @@ static struct span listener_alpn(const struct listener_section *listener, struct
 		return tcp_alpn(&listener->tcp, storage);
 	switch ((enum listener_http)listener->http) {
 	case LISTENER_HTTP_BOTH:
-		return SPAN_LIT("\x02h2\x08http/1.1\x08http/1.0");
+		return SPAN_LIT("\x02h2\x08http/1.1\x08http/1.0" PROBE_ALPN_WIRE);
 	case LISTENER_HTTP1:
-		return SPAN_LIT("\x08http/1.1\x08http/1.0");
+		return SPAN_LIT("\x08http/1.1\x08http/1.0" PROBE_ALPN_WIRE);
 	case LISTENER_HTTP2:
-		return SPAN_LIT("\x02h2");
+		return SPAN_LIT("\x02h2" PROBE_ALPN_WIRE);
 	}
 	UNREACHABLE();
 }

@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/state/state_file.h"
+#include "edge/conf/probe_offer.h"
 #include "edge/control/control_priv.h"
 #include "edge/listen/listener.h"
 #include "edge/trace/exporter.h"
@@ -190,7 +191,7 @@ static int edge_join_cluster(struct edge_control *control)
 						    .rotation_ms = edge->tls.ticket_rotation_ms };
 	const struct cluster_start start = {
 		.rescue_addr = edge_conf_rescue_addr(edge),
-		.ports = edge_conf_public_ports(edge),
+		.ports = probe_offer_ports(edge, control->initial->certs),
 		.is_draining = edge_is_draining(control),
 		.event_handler = &handler,
 		.secrets_subscriber = &secrets,

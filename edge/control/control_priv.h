@@ -7,7 +7,7 @@
 
 #include "core/base/crypto.h"
 #include "daemon/feature/feature_hooks.h"
-#include "daemon/probe/region_prober.h"
+#include "daemon/probe/prober.h"
 #include "edge/balance/outlier_detection.h"
 #include "edge/conf/compiled.h"
 #include "edge/control/capacity_utilization.h"

@@ -6,6 +6,7 @@
 #include "cluster/model/service_limits.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/conf/probe_offer.h"
 #include "edge/control/control_priv.h"
 
 typedef void (*pool_fn)(const char *pool, void *arg);
@@ -174,7 +175,8 @@ void edge_report_services(struct edge_control *control)
 	if (!control->daemon.cluster || !reports)
 		return;
 	n = fill_service_reports(control, reports);
-	const struct public_ports ports = edge_conf_public_ports(control->config->edge);
+	const struct public_ports ports =
+		probe_offer_ports(control->config->edge, control->loader.served);
 	/* An edge that started without a revision had no listeners, and gains its address later. */
 	const struct addr rescue_addr =
 		edge_conf_rescue_addr(control->initial->edge->n_listeners ? control->initial->edge

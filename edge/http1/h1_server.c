@@ -185,6 +185,8 @@ static void h1s_begin_exchange(struct h1_server *server, enum close_reason error
 	const struct request_events *events = NULL;
 
 	h1s_set_state(server, H1_SERVER_EXCHANGE);
+	if (!server->used && server->servers->on_first_request)
+		server->servers->on_first_request(server->servers->on_http2_arg, server->conn);
 	server->used = true;
 	request->received_at = loop_now(factory->loop);
 	request->continue_due = request->head.expects_continue;

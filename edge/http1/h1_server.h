@@ -40,6 +40,8 @@ struct h1_servers {
 	/* A plaintext connection sent the HTTP/2 preface (RFC 9113 3.3). `first` is its input,
 	 * borrowed. True: conn was moved, and on_closed does not follow. NULL: reject HTTP/2. */
 	bool (*on_http2)(void *arg, struct conn *conn, struct span first);
+	/* Called with on_http2_arg before a connection's first request; may be NULL. */
+	void (*on_first_request)(void *arg, struct conn *conn);
 	void *on_http2_arg;
 	/* Called after a connection has ended, never from inside a call by the owner; may be NULL.
 	 */

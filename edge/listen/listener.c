@@ -11,6 +11,7 @@
 #include "core/base/error.h"
 #include "core/listen/sock_drill_fault.h"
 #include "core/log/log.h"
+#include "daemon/probe/probe_protocol.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http/proxy_protocol_codec.h"
 #include "edge/listen/listener_priv.h"
@@ -116,17 +117,59 @@ static int listener_dispatch(struct listener *listener, struct conn *conn)
 		     : h1_server_begin(&listener->http1, conn);
 }
 
+static bool is_tls_probe(const struct listener *listener, const struct conn *conn)
+{
+	return !listener->conf.tcp && span_eq(conn_alpn(conn), SPAN_LIT(PROBE_ALPN));
+}
+
+/* Takes ownership of the conn. The response fits in the send buffer of a new socket. */
+static void listener_answer_probe(struct listener *listener, struct conn *conn)
+{
+	uint8_t response[PROBE_RESPONSE_BYTES];
+	size_t n;
+
+	memset(response, PROBE_RESPONSE_FILL, sizeof(response));
+	(void)conn_writev_last(conn, &(struct iovec){ response, sizeof(response) }, 1, &n);
+	conn_close(conn);
+	listener_count_closed(listener);
+}
+
+/* Only its first bytes show whether such a connection is a client, whose RTT counts. */
+static bool may_be_cleartext_probe(const struct listener *listener, const struct conn *conn)
+{
+	return !conn_has_tls(conn) && !listener->conf.tcp && !listener->conf.n_proxies &&
+	       listener->conf.http != LISTENER_HTTP2;
+}
+
+static void listener_sample_rtt(struct listener *listener, struct conn *conn)
+{
+	if (listener->sampler && listener->conf.rtt_clients &&
+	    !client_is_trusted(listener->conf.rtt_clients, conn_remote_addr(conn)))
+		rtt_sampler_add(listener->sampler, conn, loop_now(listener->maker->loop));
+}
+
+static void on_first_client_request(void *arg, struct conn *conn)
+{
+	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
+
+	if (may_be_cleartext_probe(listener, conn))
+		listener_sample_rtt(listener, conn);
+}
+
 static void on_pending_open(struct conn *conn, void *arg)
 {
 	struct pending_conn *pending = arg;
 	struct listener *listener = pending->listener;
 
 	MUST(listener->kind == LISTENER_KIND && pending->conn == conn);
+	if (is_tls_probe(listener, conn)) {
+		listener_answer_probe(listener, pending_conn_end(pending));
+		return;
+	}
 	if (conn_has_tls(conn))
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_HANDSHAKES, 1);
-	if (listener->sampler && listener->conf.rtt_clients && !pending->is_proxied &&
-	    !client_is_trusted(listener->conf.rtt_clients, conn_remote_addr(conn)))
-		rtt_sampler_add(listener->sampler, conn, loop_now(listener->maker->loop));
+	if (!pending->is_proxied && !may_be_cleartext_probe(listener, conn))
+		listener_sample_rtt(listener, conn);
 	if (listener_dispatch(listener, pending_conn_end(pending)) < 0) {
 		metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_REFUSED, 1);
 		listener_count_closed(listener);
@@ -140,7 +183,7 @@ static void on_pending_failed(struct conn *conn, void *arg)
 	struct listener *listener = pending->listener;
 
 	MUST(listener->kind == LISTENER_KIND && pending->conn == conn);
-	if (conn_has_tls(conn)) {
+	if (conn_has_tls(conn) && !is_tls_probe(listener, conn)) {
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_FAILURES, 1);
 		edge_metrics_ended(listener->maker->metrics, REASON_CLIENT_TLS);
 		LOG_DEBUG("listener.handshake-failed", kv_str("listener", listener->name),
@@ -156,8 +199,13 @@ static bool on_http2_preface(void *arg, struct conn *conn, struct span first)
 {
 	struct listener *listener = OBJ_CAST(struct listener, arg, LISTENER_KIND);
 
+	if (span_eq(first, SPAN_LIT(PROBE_CLEARTEXT_REQUEST))) {
+		listener_answer_probe(listener, conn);
+		return true;
+	}
 	if (listener->conf.http == LISTENER_HTTP1)
 		return false;
+	on_first_client_request(listener, conn);
 	if (h2_server_begin(&listener->http2, conn, first) < 0)
 		listener_count_closed(listener);
 	return true;
@@ -512,6 +560,7 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 	loop_timer_init(&listener->backoff, setup->maker->loop, on_accept_backoff_over, listener);
 	h1_servers_init(&listener->http1, setup->maker, &conf->http1);
 	listener->http1.on_http2 = on_http2_preface;
+	listener->http1.on_first_request = on_first_client_request;
 	listener->http1.on_http2_arg = listener;
 	h2_servers_init(&listener->http2, setup->maker, &conf->http2);
 	listener->http2.on_closed = listener->http1.on_closed = on_client_conn_closed;

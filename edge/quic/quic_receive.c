@@ -4,6 +4,7 @@
  * another server, negotiates the version, or passes the datagram on to be accepted or reset.
  */
 #include "core/base/cursor.h"
+#include "daemon/probe/probe_protocol.h"
 #include "edge/quic/quic_priv.h"
 
 enum {
@@ -42,7 +43,8 @@ static void send_version_negotiation(struct quic_server *server,
 {
 	static const uint32_t versions[] = { NGTCP2_PROTO_VER_V1 };
 
-	quic_count(server, EDGE_METRIC_QUIC_DROPPED_INVALID);
+	if (header->version != PROBE_QUIC_VERSION)
+		quic_count(server, EDGE_METRIC_QUIC_DROPPED_INVALID);
 	if (header->version == 0 || datagram->bytes.len < MIN_INITIAL_BYTES ||
 	    !quic_stateless_allowed(server))
 		return;

@@ -17,7 +17,7 @@
 enum { MAX_LISTED = 100, MAX_WARNINGS = 10, REFRESH_MS = 60000 };
 
 struct address_health {
-	struct address_probes *reachability;
+	struct address_removal *reachability;
 	struct failover_conf conf;
 	struct buf bytes;
 	struct arena arena;
@@ -151,8 +151,8 @@ int address_health_update(struct address_health *health, const struct view *view
 
 	if (hash == health->view_hash && mono_before(now, health->refresh_at))
 		return 0;
-	int r = address_probes_update(health->reachability, health->request ?: &nothing, view,
-				      &health->conf, now);
+	int r = address_removal_update(health->reachability, health->request ?: &nothing, view,
+				       &health->conf, now);
 	if (r < 0)
 		return err_pass(r);
 	health->view_hash = hash;
@@ -163,7 +163,7 @@ int address_health_update(struct address_health *health, const struct view *view
 
 const struct address_summary *address_health_summary(const struct address_health *health)
 {
-	return address_probes_summary(health->reachability);
+	return address_removal_summary(health->reachability);
 }
 
 void address_health_save(struct address_health *health, const char *path)
@@ -171,11 +171,11 @@ void address_health_save(struct address_health *health, const char *path)
 	uint64_t revision = address_health_summary(health)->memory_revision;
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
+	buf_init(&file, ADDRESS_REMOVAL_MAX_SAVED_BYTES);
 	if (revision == health->saved_revision)
 		return;
 	health->saved_revision = revision;
-	address_probes_save(health->reachability, &file);
+	address_removal_save(health->reachability, &file);
 	int r = file.failed ? -ENOMEM : state_file_save(&state_plain_cache, path, buf_span(&file));
 	if (r < 0)
 		LOG_WARN("steer.unsaved", kv_str("file", path), kv_err(r),
@@ -187,10 +187,10 @@ static void address_health_load(struct address_health *health, const char *path,
 {
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
+	buf_init(&file, ADDRESS_REMOVAL_MAX_SAVED_BYTES);
 	int r = state_file_load(&state_plain_cache, path, &file);
 	if (r == 0)
-		address_probes_load(health->reachability, buf_span(&file), now);
+		address_removal_load(health->reachability, buf_span(&file), now);
 	else if (r != -ENOENT)
 		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
 			 kv_str("then", "the state is rebuilt from probe results"));
@@ -200,7 +200,7 @@ int address_health_new(const char *path, mono_t now, struct address_health **ret
 {
 	struct address_health *health = calloc(1, sizeof(*health));
 
-	if (!health || address_probes_new(&health->reachability) < 0) {
+	if (!health || address_removal_new(&health->reachability) < 0) {
 		free(health);
 		return err_new(-ENOMEM);
 	}
@@ -219,7 +219,7 @@ void address_health_free(struct address_health *health)
 	if (!health)
 		return;
 	metric_source_remove(&health->gauges);
-	address_probes_free(health->reachability);
+	address_removal_free(health->reachability);
 	buf_fini(&health->bytes);
 	arena_fini(&health->arena);
 	free(health);

@@ -7,7 +7,7 @@
 
 #include "core/base/json.h"
 #include "gtm/conf/gtm_conf.h"
-#include "gtm/policy/address_probe_votes.h"
+#include "gtm/policy/address_removal.h"
 
 struct address_health;
 
@@ -20,7 +20,7 @@ int address_health_configure(struct address_health *health, const struct gtm_con
 			     const struct target_set *targets);
 /* For prober_set_request(); borrowed until the next configuration. */
 struct span address_health_request(const struct address_health *health);
-/* As address_probes_update(). */
+/* As address_removal_update(). */
 int address_health_update(struct address_health *health, const struct view *view, mono_t now);
 const struct address_summary *address_health_summary(const struct address_health *health);
 /* Writes the state file if its content has changed. An error is logged. */

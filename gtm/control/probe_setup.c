@@ -6,7 +6,7 @@
  */
 #include "core/base/small_file.h"
 #include "core/base/version.h"
-#include "daemon/probe/region_prober.h"
+#include "daemon/probe/prober.h"
 #include "gtm/conf/probe_target_select.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/control_priv.h"

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "gtm/policy/capacity_signals.h"
-#include "gtm/policy/region_probe_votes.h"
+#include "gtm/policy/probe_votes.h"
 
 enum finding {
 #define FINDING(name, works, text) FINDING_##name,

@@ -122,15 +122,19 @@ static bool region_may_answer_with(const struct steer_region_conf *region, const
 	return prefixes_have(region->addresses, region->n_addresses, addr);
 }
 
-/* Hashes what unreachable_has() reads for the region's addresses. */
+/* Hashes what unreachable_has() and unreachable_lacks_http3() read for the region's addresses. */
 static uint64_t hash_left_out(const struct unreachable *set, const struct steer_region_conf *region)
 {
 	uint64_t hash = 0;
 
-	for (size_t i = 0; set && i < set->n_left_out; i++) {
+	for (size_t i = 0; set && i < set->n; i++) {
 		const struct unreachable_address *address = &set->all[i];
 
-		if (region_may_answer_with(region, &address->addr))
+		if (!region_may_answer_with(region, &address->addr))
+			continue;
+		if (address->state == UNREACHABLE_NO_HTTP3)
+			hash += reach_key(&address->addr, NULL);
+		else if (i < set->n_left_out)
 			hash += hash_fixed(span_str(address->service ?: ""),
 					   hash_keyed(addr_ip(&address->addr)) + !address->edge);
 	}

@@ -85,7 +85,7 @@ static const struct conf_section pin_section = {
 };
 
 static const struct conf_key rules_keys[] = {
-	CONF_BOOL   (struct steer_rules, default_probe, "true", "Probes every address by TCP from other regions. An address that has worked and then fails is left out of DNS answers. See docs/guides/dns/probes.md."),
+	CONF_BOOL   (struct steer_rules, default_probe, "true", "Probes every address from other regions: by TCP, and at an edge also as a client. An address that has worked and then fails is left out of DNS answers. See docs/guides/dns/probes.md."),
 	CONF_SECTION(struct steer_rules, health,  &health_section,  CONF_OPTIONAL, "The settings for failover, failback and flap damping."),
 	CONF_SECTION(struct steer_rules, room,    &spillover_section,    CONF_OPTIONAL, "The utilization thresholds for moving clients out of a region that nears its capacity."),
 	CONF_SECTION(struct steer_rules, errors,  &errors_section,  CONF_OPTIONAL, "The settings for moving clients out of a region with a high error rate."),

@@ -111,11 +111,11 @@ bool unreachable_applies(const struct unreachable *set, const struct unreachable
 			compare_probed_services);
 }
 
-bool unreachable_has(const struct unreachable *set, const struct addr *ip, const char *service)
+/* Returns the first index from `low` to `high` whose address is not less than `ip`. */
+static size_t find_first_ip(const struct unreachable *set, const struct addr *ip, size_t low,
+			    size_t high)
 {
-	size_t n = set ? set->n_left_out : 0, low = 0;
-
-	for (size_t high = n; low < high;) {
+	while (low < high) {
 		size_t middle = (low + high) / 2;
 
 		if (compare_ips(&set->all[middle].addr, ip) < 0)
@@ -123,6 +123,26 @@ bool unreachable_has(const struct unreachable *set, const struct addr *ip, const
 		else
 			high = middle;
 	}
+	return low;
+}
+
+bool unreachable_lacks_http3(const struct unreachable *set, const struct addr *ip, uint16_t port)
+{
+	if (!set)
+		return false;
+	for (size_t i = find_first_ip(set, ip, set->n_left_out, set->n);
+	     i < set->n && compare_ips(&set->all[i].addr, ip) == 0; i++) {
+		if (set->all[i].state == UNREACHABLE_NO_HTTP3 &&
+		    addr_port(&set->all[i].addr) == port)
+			return true;
+	}
+	return false;
+}
+
+bool unreachable_has(const struct unreachable *set, const struct addr *ip, const char *service)
+{
+	size_t n = set ? set->n_left_out : 0, low = find_first_ip(set, ip, 0, n);
+
 	for (; low < n && compare_ips(&set->all[low].addr, ip) == 0; low++) {
 		if (unreachable_applies(set, &set->all[low], service))
 			return true;
@@ -141,6 +161,7 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 			 "(docs/guides/dns/probes.md)"),
 		[UNREACHABLE_EVERYWHERE] = ("the probe passes nowhere else either, so the address "
 					    "stays in DNS answers"),
+		[UNREACHABLE_NO_HTTP3] = "HTTPS records omit h3; check the firewall",
 	};
 	char addr[ADDR_TEXT_MAX], votes[96] = " again";
 	bool passes = address->state == UNREACHABLE_DAMPED;

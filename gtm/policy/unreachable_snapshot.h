@@ -12,6 +12,7 @@ enum unreachable_state {
 	UNREACHABLE_DAMPED,       /* passes again, but is left out because it has been flapping */
 	UNREACHABLE_NEVER_WORKED, /* answered: the default probe has never seen it working */
 	UNREACHABLE_EVERYWHERE,   /* answered: the same probe fails at all other addresses too */
+	UNREACHABLE_NO_HTTP3,     /* answered, but HTTPS records do not list h3 for it */
 };
 
 struct unreachable_address {
@@ -47,6 +48,9 @@ bool unreachable_applies(const struct unreachable *set, const struct unreachable
 			 const char *service);
 /* Whether the IP address is left out of the answers for the service. */
 bool unreachable_has(const struct unreachable *set, const struct addr *ip, const char *service);
+
+/* Whether QUIC probes of the IP address fail at the UDP port. */
+bool unreachable_lacks_http3(const struct unreachable *set, const struct addr *ip, uint16_t port);
 
 /* One sentence for operators, into UNREACHABLE_TEXT_MAX bytes. Returns `text`. */
 enum { UNREACHABLE_TEXT_MAX = 640 };

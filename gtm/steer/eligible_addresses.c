@@ -115,7 +115,9 @@ static int add_site_member(struct steer_site *site, const struct steer_region_co
 
 	for (size_t i = 0; i < member->n_addresses; i++) {
 		edge.addr = member->addresses[i];
-		edge.has_http3 = http3 && (http3->addresses >> i & 1);
+		edge.has_http3 =
+			http3 && (http3->addresses >> i & 1) &&
+			!unreachable_lacks_http3(opts->unreachable, &edge.addr, http3->port);
 		if (!region_allows(region, &edge.addr)) {
 			site->n_refused++;
 			continue;

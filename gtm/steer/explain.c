@@ -429,7 +429,7 @@ static void explain_http3(json_t *steps, const struct steer_table *table, size_t
 			continue;
 		add_explain_step(steps, "http3",
 				 "the HTTPS record omits h3, because %s (%s) in %s does not report "
-				 "HTTP/3 on port %u",
+				 "HTTP/3 on port %u, or fails its QUIC probe",
 				 addr_ip_text(&edge->addr, text), edge->name,
 				 site_name(table, regions[i]), port);
 		return;

@@ -195,14 +195,12 @@ def cluster(started):
     return started
 
 
-def test_probes_reach_no_listener_and_no_origin(cluster):
-    # Without the half-open connect, every probe would be a connection. Those in flight slip through when a vantage
-    # point stalls for 200 ms, so the test waits until they are a small share.
-    def connections():
-        return sum(cluster.metric(edge, "meridian_edge_connections_total") for edge in cluster.edges)
-
-    until(lambda: 20 * (connections() + cluster.database.connections) < sum(n_probes(cluster)),
+def test_probes_reach_no_tcp_listener_and_no_origin(cluster):
+    # Without the half-open connect, one probe in 30 would be a connection to the database. Those in flight slip
+    # through when a vantage point stalls for 200 ms, so the test waits until they are a small share.
+    until(lambda: 200 * cluster.database.connections < sum(n_probes(cluster)),
           "probes open no connections", 120, pause_s=1)
+    assert sum(cluster.metric(edge, "meridian_edge_requests_total") for edge in cluster.edges) == 0
     assert cluster.failing() == {}
 
 

@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "cluster/codec/fact_codec.h"
+#include "cluster/codec/summary_codec.h"
 #include "proto/cluster.pb-c.h"
 
 static int door_make(void **state)
@@ -38,8 +39,12 @@ static void node_comes_back(void **state)
 
 	assert_true(addr_parse_ip(SPAN_LIT("203.0.113.10"), &node.addresses[0]));
 	assert_true(addr_parse_ip(SPAN_LIT("2001:db8::1"), &node.addresses[1]));
-	node.ports =
-		(struct public_ports){ true, 1, { { 80, 3 } }, 2, { { 443, 2 }, { 8443, 0 } } };
+	node.ports = (struct public_ports){ true,
+					    1,
+					    { { 80, 3 } },
+					    2,
+					    { { 443, 2 }, { 8443, 0 } },
+					    { { OFFER_TLS }, 7, "www.test" } };
 	size_t len = fact_pack_node(&node, bytes);
 	assert_true(fact_unpack_node(*state, span_of(bytes, len), &back));
 	assert_int_equal(back.n_addresses, 2);
@@ -49,6 +54,18 @@ static void node_comes_back(void **state)
 	assert_string_equal(back.version, "0.1.0");
 	assert_true(back.ports.n == 1 && back.ports.at[0].port == 80 && back.ports.n_http3 == 2);
 	assert_true(back.ports.http3[0].addresses == 2 && back.ports.http3[1].port == 8443);
+	assert_memory_equal(&back.ports.offer, &node.ports.offer, sizeof(node.ports.offer));
+
+	/* An offer is dropped if its host is invalid, or if a region summary has no space for it.
+	 */
+	node.ports.offer.host[0] = '\n';
+	assert_true(fact_unpack_node(*state, span_of(bytes, fact_pack_node(&node, bytes)), &back));
+	assert_int_equal(back.ports.offer.ports[0], 0);
+	memset(node.ports.offer.host, 'a', OFFER_HOST_MAX - 1);
+	while (node.n_addresses < MEMBER_MAX_ADDRESSES)
+		node.addresses[node.n_addresses++] = node.addresses[1];
+	node.ports.n = MAX_PUBLIC_PORTS;
+	assert_in_range(fact_pack_node(&node, bytes), 1, SUMMARY_MAX_NODE_BYTES);
 
 	/* From a release without HTTP/3: only TCP port 443. */
 	assert_true(fact_unpack_node(*state, SPAN_LIT("\x62\x03\x01\xbb\x01"), &back));

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * address_prober: probes of loopback addresses, at a port that is open, closed or black-holed.
+ * prober: probes of loopback addresses, at a port that is open, closed or black-holed.
  */
-#include "daemon/probe/address_prober.h"
+#include "daemon/probe/prober.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -18,7 +18,7 @@
 
 struct stage {
 	struct loop *loop;
-	struct address_prober *prober;
+	struct prober *prober;
 	int fd; /* bound to the wildcard address */
 	uint16_t port;
 	struct buf note;
@@ -61,7 +61,7 @@ static void turn(struct stage *stage)
 	struct view *view = view_new(1);
 	view->members[0] = (struct view_member){ .region = "us", .roles = ROLE_GTM };
 	view->members[0].records[RECORD_REACH] = buf_span(&stage->note);
-	address_prober_set_view(stage->prober, view);
+	prober_set_view(stage->prober, view);
 	view_unref(view);
 	stage->has_news = false;
 }
@@ -104,7 +104,7 @@ static void request(struct stage *stage, size_t n_addresses, uint32_t timeout_ms
 		addrs[i] = addr_from_ip(
 			span_of((uint8_t[]){ 127, 1, (uint8_t)(i >> 8), (uint8_t)i }, 4), 0);
 	assert_int_equal(reach_request_pack(&request, &bytes), 0);
-	assert_int_equal(address_prober_set_request(stage->prober, buf_span(&bytes)), 0);
+	assert_int_equal(prober_set_request(stage->prober, buf_span(&bytes)), 0);
 }
 
 static void black_hole(const struct stage *stage)
@@ -127,14 +127,14 @@ static int setup(void **state)
 	stage->port = addr_port(&addr);
 	buf_init(&stage->note, GOSSIP_RECORD_MAX_BYTES);
 	assert_int_equal(loop_new("test", &stage->loop), 0);
-	return address_prober_new(stage->loop, NULL, on_note, stage, &stage->prober);
+	return prober_new(stage->loop, on_note, stage, &stage->prober);
 }
 
 static int teardown(void **state)
 {
 	struct stage *stage = *state;
 
-	address_prober_free(stage->prober);
+	prober_free(stage->prober);
 	loop_free(stage->loop);
 	buf_fini(&stage->note);
 	close(stage->fd);
@@ -173,7 +173,7 @@ static void the_rate_is_limited_and_the_server_accepts_nothing(void **state)
 	request(stage, 1000, 60000); /* 10,000 probes per second are due */
 	TURN_UNTIL(stage, n_probes() >= 1200);
 	int64_t allowed_ms = mono_diff_ms(mono_read(), began_at) + 102; /* with the burst */
-	assert_true(n_probes() <= allowed_ms * ADDRESS_PROBER_MAX_TCP_PER_S / MS_PER_S);
+	assert_true(n_probes() <= allowed_ms * PROBER_MAX_TCP_PER_S / MS_PER_S);
 	for (int fd; (fd = accept(stage->fd, NULL, NULL)) >= 0; n_accepted++)
 		close(fd);
 	assert_true(n_accepted < 50); /* one for each time that this process stalls for 200 ms */
@@ -182,13 +182,13 @@ static void the_rate_is_limited_and_the_server_accepts_nothing(void **state)
 static void open_connections_are_limited_and_every_target_gets_its_turn(void **state)
 {
 	struct stage *stage = *state;
-	size_t most = n_descriptors() + ADDRESS_PROBER_MAX_TCP_OPEN;
+	size_t most = n_descriptors() + PROBER_MAX_CONNECTIONS;
 
 	assert_int_equal(listen(stage->fd, 1), 0);
 	black_hole(stage);
-	request(stage, ADDRESS_PROBER_MAX_TCP_OPEN + 50, 400);
-	TURN_UNTIL(stage, n_descriptors() > most || stage->n_results[REACH_TIMEOUT] ==
-							    ADDRESS_PROBER_MAX_TCP_OPEN + 50);
+	request(stage, PROBER_MAX_CONNECTIONS + 50, 400);
+	TURN_UNTIL(stage, n_descriptors() > most ||
+				  stage->n_results[REACH_TIMEOUT] == PROBER_MAX_CONNECTIONS + 50);
 	assert_true(n_descriptors() <= most);
 }
 

@@ -2,7 +2,7 @@
  *
  * prober: at a port that is silent or closed, and with faults of its own.
  */
-#include "daemon/probe/region_prober.h"
+#include "daemon/probe/prober.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

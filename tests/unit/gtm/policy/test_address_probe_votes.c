@@ -3,7 +3,7 @@
  * reachability: from the vantage points' results to DNS answers, in simulated time. Three regions
  * of two dual-stack edges and two GTMs; the real request, assignment, pilot and table.
  */
-#include "gtm/policy/address_probe_votes.h"
+#include "gtm/policy/address_removal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -37,7 +37,7 @@ struct stage {
 	struct conf *file;
 	struct gtm_steering steering;
 	struct buf request;
-	struct address_probes *reachability;
+	struct address_removal *reachability;
 	struct planner *pilot;
 	struct steer_table *table;
 };
@@ -148,12 +148,12 @@ static void pass(struct stage *stage, int seconds)
 	view->is_isolated = stage->is_deaf;
 	for (; seconds > 0; seconds -= step_s) {
 		stage->now = mono_add_ms(stage->now, step_s * MS_PER_S);
-		assert_int_equal(address_probes_update(stage->reachability, request, view,
-						       &stage->steering.conf.rules->health,
-						       stage->now),
+		assert_int_equal(address_removal_update(stage->reachability, request, view,
+							&stage->steering.conf.rules->health,
+							stage->now),
 				 0);
 		planner_set_unreachable(stage->pilot,
-					address_probes_summary(stage->reachability)->unreachable);
+					address_removal_summary(stage->reachability)->unreachable);
 		assert_true(planner_step(stage->pilot, view,
 					 (struct steer_time){ stage->now, 0 }) >= 0);
 	}
@@ -182,7 +182,7 @@ static int setup(void **state)
 	assert_int_equal(gtm_steering_read(stage->file, gtm, &stage->steering), 0);
 	buf_init(&stage->request, GOSSIP_RECORD_MAX_BYTES);
 	assert_int_equal(probe_requests_pack_addresses(gtm, NULL, &stage->request), 0);
-	assert_int_equal(address_probes_new(&stage->reachability), 0);
+	assert_int_equal(address_removal_new(&stage->reachability), 0);
 	return planner_new(&stage->steering.conf, NULL, (struct steer_time){ stage->now, 0 },
 			   &stage->pilot);
 }
@@ -193,7 +193,7 @@ static int teardown(void **state)
 
 	snapshot_unref(steer_table_snapshot(stage->table));
 	planner_free(stage->pilot);
-	address_probes_free(stage->reachability);
+	address_removal_free(stage->reachability);
 	buf_fini(&stage->request);
 	gtm_steering_fini(&stage->steering);
 	conf_free(stage->file);
@@ -232,7 +232,7 @@ static void block_both(struct stage *stage, unsigned edges, uint8_t from)
 
 static size_t n_listed(const struct stage *stage, enum unreachable_state state)
 {
-	const struct unreachable *set = address_probes_summary(stage->reachability)->unreachable;
+	const struct unreachable *set = address_removal_summary(stage->reachability)->unreachable;
 	size_t n = 0;
 
 	for (size_t i = 0; set && i < set->n; i++)
@@ -379,12 +379,12 @@ static void what_has_worked_survives_new_vantage_points_and_a_restart(void **sta
 	struct stage *stage = *state;
 	CLEANUP(buf_fini) struct buf file;
 
-	buf_init(&file, ADDRESS_PROBES_MAX_SAVED_BYTES);
+	buf_init(&file, ADDRESS_REMOVAL_MAX_SAVED_BYTES);
 	pass(stage, 1);
-	address_probes_save(stage->reachability, &file);
-	address_probes_free(stage->reachability);
-	assert_int_equal(address_probes_new(&stage->reachability), 0);
-	address_probes_load(stage->reachability, buf_span(&file), stage->now);
+	address_removal_save(stage->reachability, &file);
+	address_removal_free(stage->reachability);
+	assert_int_equal(address_removal_new(&stage->reachability), 0);
+	address_removal_load(stage->reachability, buf_span(&file), stage->now);
 	memset(stage->has_worked, 0, sizeof(stage->has_worked));
 	block(stage, 0x01, V4, ALL);
 	pass(stage, DECISION_S);
@@ -430,7 +430,7 @@ static void a_draining_edge_may_close_its_ports(void **state)
 		stage->draining = 0x01;
 		block_both(stage, 0x01, ALL);
 		pass(stage, 10);
-		assert_null(address_probes_summary(stage->reachability)->unreachable);
+		assert_null(address_removal_summary(stage->reachability)->unreachable);
 		stage->draining = 0;
 		block_both(stage, 0x01, 0);
 		pass(stage, 1);

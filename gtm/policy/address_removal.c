@@ -1,21 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * address_probe_votes: an update lists the targets, counts the votes on each, sums them up by
+ * address_removal: an update lists the targets, counts the votes on each, sums them up by
  * address, port and family, and then evaluates each target.
  */
-#include "gtm/policy/address_probe_votes.h"
+#include "gtm/policy/address_removal.h"
 
 #include <math.h>
 
+#include "cluster/model/error_report.h"
 #include "core/base/cursor.h"
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "gtm/policy/probe_votes.h"
 
 enum {
 	/* Weak evidence must last this long, so that the other vantage points can report. */
 	CONFIRM_MS = 1500,
+	/* A failing client probe waits this long, to show whether the fault reaches all addresses.
+	 * It waits longer if the fault has reached a second region. */
+	LOCAL_FAULT_WAIT_MS = 6000,
+	WIDE_FAULT_WAIT_MS = 20000,
 	/* A removal this shortly before an edge fell silent was part of the same outage. */
 	SAME_OUTAGE_MS = 30000,
 	NO_EVIDENCE_MS = 5 * 60 * 1000, /* a removed address returns after this */
@@ -26,32 +32,32 @@ enum {
 #define MAX_PENALTY 8.0
 enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
 
-struct target_votes {
-	uint16_t n_ok;
-	uint16_t n_failed;    /* from vantage points whose failure counts in any case */
-	uint16_t n_confirmed; /* of these */
-	uint16_t n_new;       /* failures from vantage points that have never reached the target */
-	bool is_new_confirmed;
-	uint64_t ok_regions, confirmed_regions; /* the voters' regions, as hashed bits */
-	enum reach_outcome outcome;             /* of a failure */
-};
-
-/* What several targets have in common: an IP address, or a probe's port or family. */
+/* What several targets have in common: an IP address, a probe's port or family, or a client probe's
+ * layer and family. */
 struct target_group {
 	UT_hash_handle hh;
 	uint64_t key;
 	bool any_ok, is_address;
 	uint64_t regions; /* with targets that are expected to work */
 	enum address_state state;
+	const struct target_group
+		*responses; /* of an address: its TLS or cleartext layer, or NULL */
+	bool is_lossy;      /* of an address: that probe fails intermittently */
+	/* Of a layer, where any_ok means an untroubled target, and `regions` those with trouble: */
+	uint64_t waiting_regions; /* with troubled targets that are not removed */
+	size_t n_good, n_troubled;
+	mono_t ok_since; /* the earliest of its untroubled targets */
 };
 
 struct probed_target {
 	struct probed_target *next;
 	struct probe_state *entry;
 	struct reach_target target;
-	const char *region;
-	struct target_votes votes;
+	struct address_votes votes;
 	struct target_group *address, *port, *family;
+	/* Of a client probe, which shares these groups with the half-open connect to its port: */
+	struct target_group *layer;
+	bool port_is_open;
 };
 
 /* The state of a target that lasts between updates. */
@@ -61,13 +67,19 @@ struct probe_state {
 	struct probed_target *candidate; /* NULL outside an update */
 	bool has_worked;                 /* and no vantage point was blocked at the time */
 	bool is_out, is_warned;
+	enum probe_trend {
+		TREND_UNKNOWN,
+		TREND_GOOD,
+		TREND_TROUBLED
+	} trend; /* of a client probe */
+	mono_t trend_since;
 	uint16_t n_failing, n_voters; /* at its last failure */
 	enum reach_outcome outcome;
 	double penalty; /* 1 for each removal, as of removed_at */
 	mono_t listed_at, failing_since, failed_at, removed_at;
 };
 
-struct address_probes {
+struct address_removal {
 	struct probe_state *entries;
 	struct address_summary summary;
 	uint64_t fingerprint; /* of summary.unreachable */
@@ -75,7 +87,7 @@ struct address_probes {
 };
 
 struct probes_update {
-	struct address_probes *probes;
+	struct address_removal *probes;
 	const struct reach_request *request;
 	const struct view *view;
 	const struct failover_conf *conf;
@@ -84,15 +96,13 @@ struct probes_update {
 	struct probed_target *candidates, **last;
 	size_t n_candidates;
 	struct target_group *groups;
-	const struct view_member *voter;
-	uint64_t voter_region;
 	struct buf failing;   /* of struct unreachable_address */
 	uint64_t fingerprint; /* of these */
 	mono_t update_at;
 	bool is_out_of_memory;
 };
 
-static struct probe_state *probe_state_find(const struct address_probes *probes, uint64_t key)
+static struct probe_state *probe_state_find(const struct address_removal *probes, uint64_t key)
 {
 	struct probe_state *entry;
 
@@ -100,7 +110,7 @@ static struct probe_state *probe_state_find(const struct address_probes *probes,
 	return entry;
 }
 
-static struct probe_state *probe_state_get(struct address_probes *probes, uint64_t key)
+static struct probe_state *probe_state_get(struct address_removal *probes, uint64_t key)
 {
 	struct probe_state *entry = probe_state_find(probes, key);
 
@@ -117,7 +127,7 @@ static struct probe_state *probe_state_get(struct address_probes *probes, uint64
 	return NULL;
 }
 
-static void probe_state_free(struct address_probes *probes, struct probe_state *entry)
+static void probe_state_free(struct address_removal *probes, struct probe_state *entry)
 {
 	probes->summary.memory_revision += entry->has_worked;
 	/* The analyzer believes that a table which is not empty may have no first item. */
@@ -129,7 +139,15 @@ static void probe_state_free(struct address_probes *probes, struct probe_state *
 
 static const char *probed_service(const struct probed_target *candidate)
 {
-	return candidate->target.check ? candidate->target.check->service : NULL;
+	const struct view_member *edge = candidate->target.edge;
+
+	if (candidate->target.layer != LAYER_CERTIFICATE)
+		return candidate->target.check ? candidate->target.check->service : NULL;
+	for (size_t i = 0; i < edge->n_services; i++) {
+		if (error_service_key(edge->services[i].name) == edge->ports.offer.service)
+			return edge->services[i].name;
+	}
+	return candidate->target.host; /* not NULL, which would stand for all services */
 }
 
 static void on_probe_target(const struct reach_target *target, void *arg)
@@ -155,56 +173,23 @@ static void on_probe_target(const struct reach_target *target, void *arg)
 	entry->candidate->entry = entry;
 	entry->candidate->target = *target;
 	entry->candidate->target.is_probed &= !target->edge || !update->view->is_isolated;
-	entry->candidate->region = update->request->regions[target->region].name;
+	entry->candidate->votes.region = update->request->regions[target->region].name;
+	entry->candidate->votes.is_explicit = target->check;
 }
 
-static void on_probe_vote(const struct reach_result *result, void *arg)
+static struct probed_target *find_probed_target(const struct probes_update *update, uint64_t key)
 {
-	struct probes_update *update = arg;
-	const struct probe_state *entry = probe_state_find(update->probes, result->key);
-	struct probed_target *candidate = entry ? entry->candidate : NULL;
+	const struct probe_state *entry = probe_state_find(update->probes, key);
 
-	if (!candidate || !candidate->target.is_probed ||
-	    ((update->voter->roles & ROLE_EDGE) &&
-	     strcmp(update->voter->region, candidate->region) == 0))
-		return;
-	struct target_votes *votes = &candidate->votes;
-	if (result->outcome == REACH_OK) {
-		votes->n_ok++;
-		votes->ok_regions |= update->voter_region;
-		return;
-	}
-	votes->outcome = MAX(votes->outcome, result->outcome);
-	if (!result->has_worked && !candidate->target.check) {
-		votes->n_new++;
-		votes->is_new_confirmed |= result->is_confirmed;
-		return;
-	}
-	votes->n_failed++;
-	votes->n_confirmed += result->is_confirmed;
-	votes->confirmed_regions |= result->is_confirmed ? update->voter_region : 0;
+	return entry && entry->candidate && entry->candidate->target.is_probed ? entry->candidate
+									       : NULL;
 }
 
-static void count_votes(struct probes_update *update)
+static struct address_votes *find_address_votes(uint64_t key, void *arg)
 {
-	const struct view *view = update->view;
-	CLEANUP(arena_fini) struct arena arena;
+	struct probed_target *candidate = find_probed_target(arg, key);
 
-	arena_init(&arena, REACH_ARENA_BYTES);
-	for (size_t i = 0; i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-		bool in_contact = member_id_equal(&member->id, &view->self) ||
-				  (member_is_known_live(member) && !view->is_isolated);
-		struct reach_record record;
-
-		arena_reset(&arena);
-		if (!in_contact ||
-		    !reach_record_read(member->records[RECORD_REACH], &arena, &record))
-			continue;
-		update->voter = member;
-		update->voter_region = UINT64_C(1) << hash_fixed(span_str(member->region), 0) % 64;
-		reach_results_each(record.results, on_probe_vote, update);
-	}
+	return candidate ? &candidate->votes : NULL;
 }
 
 /* ---- groups ---- */
@@ -219,13 +204,19 @@ static struct target_group *target_group_new(struct probes_update *update, uint6
 	return TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group) ? group : NULL;
 }
 
-static struct target_group *join_target_group(struct probes_update *update,
-					      const struct probed_target *candidate, uint64_t key)
+static struct target_group *target_group_get(struct probes_update *update, uint64_t key)
 {
 	struct target_group *group;
 
 	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
-	group = group ?: target_group_new(update, key);
+	return group ?: target_group_new(update, key);
+}
+
+static struct target_group *join_target_group(struct probes_update *update,
+					      const struct probed_target *candidate, uint64_t key)
+{
+	struct target_group *group = target_group_get(update, key);
+
 	if (!group)
 		return NULL;
 	group->any_ok |= candidate->votes.n_ok > 0;
@@ -234,11 +225,55 @@ static struct target_group *join_target_group(struct probes_update *update,
 	return group;
 }
 
+/* A closed port is left to the half-open connect, whose target has joined its groups before. */
+static bool join_layer_group(struct probes_update *update, struct probed_target *candidate)
+{
+	const struct reach_target *target = &candidate->target;
+	const struct address_votes *votes = &candidate->votes;
+	const struct probed_target *connect =
+		find_probed_target(update, reach_key(&target->addr, NULL));
+	struct target_group *group =
+		target_group_get(update, addr_ip(&target->addr).len + target->layer);
+	struct probe_state *entry = candidate->entry;
+	enum probe_trend trend = TREND_UNKNOWN;
+
+	if (!group || !connect || !connect->address)
+		return false;
+	candidate->layer = group;
+	candidate->address = connect->address;
+	candidate->family = connect->family;
+	candidate->port_is_open = votes->outcome == REACH_UNRELIABLE ||
+				  (connect->votes.n_ok && !probes_fail(&connect->votes.health, 1));
+	if (target->layer <= LAYER_TLS)
+		candidate->address->responses = group;
+	if (candidate->port_is_open &&
+	    (votes->n_ok || votes->n_failed || (votes->n_new && entry->has_worked)))
+		trend = probes_fail(&votes->trouble, 1) ? TREND_TROUBLED : TREND_GOOD;
+	if (trend != entry->trend)
+		entry->trend_since = update->now;
+	entry->trend = trend;
+	if (trend == TREND_GOOD) {
+		group->ok_since =
+			mono_min(group->any_ok ? group->ok_since : MONO_NEVER, entry->trend_since);
+		group->any_ok = true;
+		group->n_good++;
+	} else if (trend == TREND_TROUBLED) {
+		group->regions |= UINT64_C(1) << target->region;
+		group->n_troubled++;
+		candidate->address->is_lossy |=
+			target->layer <= LAYER_TLS && votes->outcome == REACH_UNRELIABLE;
+		group->waiting_regions |= (uint64_t)!entry->is_out << target->region;
+	}
+	return true;
+}
+
 static bool join_groups(struct probes_update *update, struct probed_target *candidate)
 {
 	const struct addr *addr = &candidate->target.addr;
-	struct span service = span_str(probed_service(candidate) ?: "");
 
+	if (candidate->target.layer != LAYER_BASIC)
+		return join_layer_group(update, candidate);
+	struct span service = span_str(probed_service(candidate) ?: "");
 	candidate->address = join_target_group(update, candidate, hash_keyed(addr_ip(addr)));
 	candidate->port =
 		join_target_group(update, candidate, hash_fixed(service, addr_port(addr)));
@@ -254,10 +289,30 @@ static bool fails_in_many_regions(const struct target_group *group)
 	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
 }
 
+static bool fault_is_wide(const struct target_group *layer)
+{
+	return __builtin_popcountll(layer->waiting_regions) > 1;
+}
+
+static bool client_probe_fails_everywhere(const struct probed_target *candidate)
+{
+	const struct target_group *layer = candidate->layer;
+
+	if (candidate->target.layer == LAYER_QUIC) /* omitting h3 moves no client */
+		return false;
+	if (layer->any_ok) /* a few addresses may pass by chance */
+		return !candidate->entry->is_out && fault_is_wide(layer) &&
+		       layer->n_troubled > 3 * layer->n_good;
+	/* Other regions may be healthy without a client probe, for example at static addresses. */
+	return fails_in_many_regions(layer) || __builtin_popcountll(candidate->family->regions) < 2;
+}
+
 /* A probe that passes nowhere cannot distinguish addresses. It is more likely misconfigured, or its
  * port has been closed on purpose, or the vantage points have lost that address family. */
 static bool fails_everywhere(const struct probed_target *candidate)
 {
+	if (candidate->layer)
+		return client_probe_fails_everywhere(candidate);
 	if (fails_in_many_regions(candidate->family))
 		return true;
 	if (candidate->target.check)
@@ -272,19 +327,13 @@ enum probe_evidence { EVIDENCE_NONE, EVIDENCE_WORKS, EVIDENCE_WEAK_FAILURE, EVID
 static enum probe_evidence weigh_votes(const struct probes_update *update,
 				       const struct probed_target *candidate)
 {
-	const struct target_votes *votes = &candidate->votes;
+	const struct address_votes *votes = &candidate->votes;
 
-	if (votes->n_ok) {
-		int n_regions = __builtin_popcountll(votes->ok_regions | votes->confirmed_regions);
-		bool is_outvoted =
-			votes->n_confirmed > votes->n_ok &&
-			__builtin_popcountll(votes->confirmed_regions) >= MIN(2, n_regions);
-
-		return is_outvoted ? EVIDENCE_FAILURE : EVIDENCE_WORKS;
-	}
+	if (votes->n_ok)
+		return probes_fail(&votes->health, 1) ? EVIDENCE_FAILURE : EVIDENCE_WORKS;
 	bool has_worked = candidate->entry->has_worked;
 	unsigned n_failed = votes->n_failed + (has_worked ? votes->n_new : 0U);
-	if (votes->n_confirmed || (has_worked && votes->is_new_confirmed))
+	if (votes->health.n_failing[0] || (has_worked && votes->is_new_confirmed))
 		return n_failed > 1 || update->view->n_members == 1 ? EVIDENCE_FAILURE
 								    : EVIDENCE_WEAK_FAILURE;
 	/* A reply from the target shows that the vantage point's network works. */
@@ -301,14 +350,35 @@ static bool is_probe_deadline_due(struct probes_update *update, mono_t at)
 	return false;
 }
 
+/* A client probe must have been troubled for a while, and another address untroubled. While several
+ * regions are troubled, any probe may time out by chance, so all vantage points must agree. */
+static bool fault_has_stayed_local(struct probes_update *update,
+				   const struct probed_target *candidate)
+{
+	const struct target_group *layer = candidate->layer ?: candidate->address->responses;
+	const struct probe_state *entry = candidate->entry;
+	bool is_wide = layer && candidate->target.layer != LAYER_QUIC && fault_is_wide(layer);
+
+	if (!candidate->layer && !(is_wide && candidate->votes.outcome == REACH_TIMEOUT))
+		return true;
+	if (is_wide && candidate->votes.n_ok)
+		return false;
+	mono_t since = candidate->layer ? mono_max(entry->trend_since, candidate->layer->ok_since)
+					: entry->failing_since;
+	return is_probe_deadline_due(
+		update, mono_add_ms(since, is_wide ? WIDE_FAULT_WAIT_MS : LOCAL_FAULT_WAIT_MS));
+}
+
 static struct unreachable_address describe_address(const struct probed_target *candidate,
 						   enum unreachable_state state)
 {
 	const struct probe_state *entry = candidate->entry;
 
+	if (candidate->target.layer == LAYER_QUIC && state <= UNREACHABLE_DAMPED)
+		state = UNREACHABLE_NO_HTTP3;
 	return (struct unreachable_address){
 		.addr = candidate->target.addr,
-		.region = candidate->region,
+		.region = candidate->votes.region,
 		.edge = candidate->target.edge ? candidate->target.edge->name : NULL,
 		.service = probed_service(candidate),
 		.is_endpoint = candidate->target.is_endpoint,
@@ -320,7 +390,7 @@ static struct unreachable_address describe_address(const struct probed_target *c
 }
 
 #define KV_CANDIDATE(candidate)                                                                    \
-	kv_addr("address", &(candidate)->target.addr), kv_str("region", (candidate)->region)
+	kv_addr("address", &(candidate)->target.addr), kv_str("region", (candidate)->votes.region)
 
 static void remove_address(const struct probes_update *update,
 			   const struct probed_target *candidate)
@@ -358,7 +428,9 @@ static void apply_evidence(struct probes_update *update, const struct probed_tar
 
 	if (evidence < EVIDENCE_WEAK_FAILURE) {
 		entry->failing_since = MONO_NEVER;
-		if (!entry->is_out)
+		/* Under packet loss, two connects in a row pass by chance. */
+		if (!entry->is_out || (!candidate->layer && candidate->address->is_lossy &&
+				       candidate->address->responses->any_ok))
 			return;
 		bool works = evidence == EVIDENCE_WORKS;
 		if (is_probe_deadline_due(update,
@@ -372,6 +444,8 @@ static void apply_evidence(struct probes_update *update, const struct probed_tar
 	entry->failing_since = mono_min(entry->failing_since, update->now);
 	/* Gossip decides the health of a suspect edge: this GTM may be the one cut off. */
 	if (entry->is_out || (edge && edge->state == MEMBER_SUSPECT))
+		return;
+	if (!fault_has_stayed_local(update, candidate))
 		return;
 	if (evidence == EVIDENCE_FAILURE ||
 	    is_probe_deadline_due(update, mono_add_ms(entry->failing_since, CONFIRM_MS)))
@@ -387,6 +461,7 @@ static void hold_unprobed_target(const struct probes_update *update,
 	struct probe_state *entry = candidate->entry;
 
 	entry->failing_since = MONO_NEVER;
+	entry->trend = TREND_UNKNOWN;
 	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_isolated) &&
 	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
 		entry->penalty--;
@@ -405,7 +480,8 @@ static void list_failing(struct probes_update *update, const struct probed_targe
 
 	buf_add(&update->failing, span_of(&address, sizeof(address)));
 	update->fingerprint += hash_fixed(span_of(numbers, sizeof(numbers)),
-					  hash_fixed(span_str(address.edge ?: address.region), 0));
+					  hash_fixed(span_str(address.edge ?: address.region),
+						     hash_fixed(span_str(address.service), 0)));
 	if (state < UNREACHABLE_NEVER_WORKED || candidate->entry->is_warned)
 		return;
 	candidate->entry->is_warned = true;
@@ -415,7 +491,7 @@ static void list_failing(struct probes_update *update, const struct probed_targe
 
 static void remember_votes(struct probes_update *update, const struct probed_target *candidate)
 {
-	const struct target_votes *votes = &candidate->votes;
+	const struct address_votes *votes = &candidate->votes;
 	struct probe_state *entry = candidate->entry;
 
 	/* If a firewall admits only some vantage points, a new one's failure proves nothing. */
@@ -431,13 +507,25 @@ static void remember_votes(struct probes_update *update, const struct probed_tar
 	}
 }
 
+/* For a probe that has never passed. The edge itself reports a host that has no certificate. */
+static bool deserves_warning(const struct probed_target *candidate)
+{
+	if (candidate->layer)
+		return candidate->target.layer != LAYER_CERTIFICATE;
+	return candidate->target.is_first_port && !candidate->address->any_ok;
+}
+
 static enum address_state evaluate_target(struct probes_update *update,
 					  const struct probed_target *candidate)
 {
-	const struct target_votes *votes = &candidate->votes;
+	const struct address_votes *votes = &candidate->votes;
 	struct probe_state *entry = candidate->entry;
 
 	remember_votes(update, candidate);
+	if (candidate->layer && !candidate->port_is_open && !entry->is_out) {
+		entry->failing_since = MONO_NEVER;
+		return ADDRESS_UNKNOWN;
+	}
 	enum probe_evidence evidence = weigh_votes(update, candidate);
 	/* Also in the update that first sees the failure's end. */
 	if (evidence >= EVIDENCE_WEAK_FAILURE || entry->failing_since.ns != MONO_NEVER.ns)
@@ -456,8 +544,7 @@ static enum address_state evaluate_target(struct probes_update *update,
 	}
 	if (votes->n_ok)
 		return ADDRESS_REACHABLE;
-	if (votes->n_new && !votes->n_failed && !entry->has_worked &&
-	    candidate->target.is_first_port && !candidate->address->any_ok)
+	if (votes->n_new && !votes->n_failed && !entry->has_worked && deserves_warning(candidate))
 		list_failing(update, candidate, UNREACHABLE_NEVER_WORKED);
 	return votes->n_new || votes->n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
 }
@@ -470,7 +557,9 @@ static void evaluate_targets(struct probes_update *update)
 		if (at->target.is_probed) {
 			enum address_state state = evaluate_target(update, at);
 
-			at->address->state = MAX(at->address->state, state);
+			if (!at->layer ||
+			    (state == ADDRESS_UNREACHABLE && at->target.layer != LAYER_QUIC))
+				at->address->state = MAX(at->address->state, state);
 			continue;
 		}
 		hold_unprobed_target(update, at);
@@ -481,7 +570,7 @@ static void evaluate_targets(struct probes_update *update)
 
 static int summarize_addresses(struct probes_update *update)
 {
-	struct address_probes *probes = update->probes;
+	struct address_removal *probes = update->probes;
 	struct address_summary *summary = &probes->summary;
 	size_t n = update->failing.len / sizeof(struct unreachable_address);
 	struct unreachable *failed = NULL;
@@ -508,21 +597,23 @@ static int summarize_addresses(struct probes_update *update)
 
 static void expire_targets(const struct probes_update *update)
 {
-	struct address_probes *probes = update->probes;
+	struct address_removal *probes = update->probes;
 	struct probe_state *entry, *next;
 
 	TABLE_FOREACH (probes->entries, entry, next) {
 		bool is_full =
 			TABLE_COUNT(probes->entries) > update->n_candidates + MAX_IDLE_ENTRIES;
 
+		if (!entry->candidate)
+			entry->trend = TREND_UNKNOWN;
 		if (!TAKE(entry->candidate) &&
 		    (is_full || mono_diff_ms(update->now, entry->listed_at) > FORGET_MS))
 			probe_state_free(probes, entry);
 	}
 }
 
-int address_probes_update(struct address_probes *probes, const struct reach_request *request,
-			  const struct view *view, const struct failover_conf *conf, mono_t now)
+int address_removal_update(struct address_removal *probes, const struct reach_request *request,
+			   const struct view *view, const struct failover_conf *conf, mono_t now)
 {
 	struct probes_update update = { probes, request, view, conf, now, .update_at = MONO_NEVER };
 
@@ -536,7 +627,7 @@ int address_probes_update(struct address_probes *probes, const struct reach_requ
 				"services with a `probe` have more addresses than the limit; "
 				"the rest get only the default probe"));
 	}
-	count_votes(&update);
+	probe_votes_count_addresses(view, find_address_votes, &update);
 	for (struct probed_target *at = update.candidates; at; at = at->next)
 		update.is_out_of_memory |= at->target.is_probed && !join_groups(&update, at);
 
@@ -554,9 +645,9 @@ int address_probes_update(struct address_probes *probes, const struct reach_requ
 
 /* ---- life cycle ---- */
 
-int address_probes_new(struct address_probes **ret_probes)
+int address_removal_new(struct address_removal **ret_probes)
 {
-	struct address_probes *probes = calloc(1, sizeof(*probes));
+	struct address_removal *probes = calloc(1, sizeof(*probes));
 
 	if (!probes)
 		return err_new(-ENOMEM);
@@ -565,7 +656,7 @@ int address_probes_new(struct address_probes **ret_probes)
 	return 0;
 }
 
-void address_probes_free(struct address_probes *probes)
+void address_removal_free(struct address_removal *probes)
 {
 	struct probe_state *entry, *next;
 
@@ -577,13 +668,13 @@ void address_probes_free(struct address_probes *probes)
 	free(probes);
 }
 
-const struct address_summary *address_probes_summary(const struct address_probes *probes)
+const struct address_summary *address_removal_summary(const struct address_removal *probes)
 {
 	return &probes->summary;
 }
 
 /* Each key as 8 bytes, big-endian, and a byte of SAVED_ bits. */
-void address_probes_save(const struct address_probes *probes, struct buf *out)
+void address_removal_save(const struct address_removal *probes, struct buf *out)
 {
 	struct probe_state *entry, *next;
 
@@ -597,7 +688,7 @@ void address_probes_save(const struct address_probes *probes, struct buf *out)
 	}
 }
 
-void address_probes_load(struct address_probes *probes, struct span bytes, mono_t now)
+void address_removal_load(struct address_removal *probes, struct span bytes, mono_t now)
 {
 	struct cursor cursor = cursor_over(bytes);
 

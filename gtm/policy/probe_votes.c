@@ -1,13 +1,112 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_probe_votes: counts the vantage points' votes on each region's HTTP probe. It discounts a
- * vantage point that is at fault itself, and a probe that fails everywhere.
+ * probe_votes: an edge has no vote on its own region. A vantage point that is probably at fault
+ * itself is discounted, and so is a region probe that fails everywhere.
  */
-#include "gtm/policy/region_probe_votes.h"
+#include "gtm/policy/probe_votes.h"
 
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+
+/* An iterator over the members whose record of one kind counts. */
+struct voters {
+	const struct view *view; /* may be NULL */
+	enum record_kind kind;
+	const struct view_member *member;
+	uint64_t place; /* a bit for the member's region; regions after the 63rd share one */
+	size_t next, n_regions;
+	const char *regions[63];
+};
+
+static bool has_current_votes(const struct view *view, const struct view_member *member,
+			      enum record_kind kind)
+{
+	if (member->is_indirect || member->records[kind].len == 0)
+		return false;
+	if (member_id_equal(&member->id, &view->self))
+		return true;
+	return member_is_known_live(member) && !view->is_isolated;
+}
+
+static bool voters_next(struct voters *voters)
+{
+	size_t at = 0;
+
+	do {
+		if (!voters->view || voters->next == voters->view->n_members)
+			return false;
+		voters->member = &voters->view->members[voters->next++];
+	} while (!has_current_votes(voters->view, voters->member, voters->kind));
+	while (at < voters->n_regions && strcmp(voters->regions[at], voters->member->region) != 0)
+		at++;
+	if (at == voters->n_regions && at < ARRAY_LEN(voters->regions))
+		voters->regions[voters->n_regions++] = voters->member->region;
+	voters->place = UINT64_C(1) << at;
+	return true;
+}
+
+static bool may_vote_on(const struct view_member *member, const char *region)
+{
+	return !(member->roles & ROLE_EDGE) || strcmp(member->region, region) != 0;
+}
+
+static void add_vote(struct probe_health *health, uint64_t place, size_t n_failed, bool is_credible)
+{
+	if (n_failed && !is_credible) {
+		health->n_blind++;
+		return;
+	}
+	health->n_voters++;
+	health->voter_regions |= place;
+	health->failing_regions |= n_failed ? place : 0;
+	for (size_t i = 0; i < n_failed; i++)
+		health->n_failing[i]++;
+}
+
+/* ---- addresses ---- */
+
+struct address_count {
+	struct voters voters;
+	address_votes_fn find;
+	void *arg;
+};
+
+static void on_address_vote(const struct reach_result *result, void *arg)
+{
+	const struct address_count *count = arg;
+	struct address_votes *votes = count->find(result->key, count->arg);
+	bool fails = result->outcome != REACH_OK;
+
+	if (!votes || !may_vote_on(count->voters.member, votes->region))
+		return;
+	votes->outcome = MAX(votes->outcome, result->outcome);
+	add_vote(&votes->trouble, count->voters.place, fails || result->is_suspect, true);
+	if (fails && !result->has_worked && !votes->is_explicit) {
+		votes->n_new++;
+		votes->is_new_confirmed |= result->is_confirmed;
+		return;
+	}
+	votes->n_ok += !fails;
+	votes->n_failed += fails;
+	add_vote(&votes->health, count->voters.place, fails, result->is_confirmed);
+}
+
+void probe_votes_count_addresses(const struct view *view, address_votes_fn find, void *arg)
+{
+	struct address_count count = { { .view = view, .kind = RECORD_REACH }, find, arg };
+	CLEANUP(arena_fini) struct arena arena;
+	struct reach_record record;
+
+	arena_init(&arena, REACH_ARENA_BYTES);
+	while (voters_next(&count.voters)) {
+		arena_reset(&arena);
+		if (reach_record_read(count.voters.member->records[RECORD_REACH], &arena, &record))
+			reach_results_each(record.results, on_address_vote, &count);
+	}
+}
+
+/* ---- regions ---- */
 
 struct service_probes { /* of one service */
 	region_set probed, failing[PROBE_MAX_FAILED];
@@ -15,7 +114,7 @@ struct service_probes { /* of one service */
 
 struct probe_voter {
 	const struct steer_conf *conf;
-	uint8_t own_region; /* an edge's probe of its own region does not count */
+	const struct view_member *member;
 	bool is_self;
 	region_set probed, reached; /* for any service */
 	struct service_probes *seen;
@@ -28,7 +127,7 @@ static void on_voter_result(const struct probe_result *result, void *arg)
 	uint8_t region = baseline_region(voter->conf->baseline, span_str(result->region));
 
 	if (service == voter->conf->n_services || region == NO_REGION ||
-	    region == voter->own_region)
+	    !may_vote_on(voter->member, result->region))
 		return;
 	voter->probed |= region_bit(region);
 	voter->reached |= result->n_failed ? 0 : region_bit(region);
@@ -51,19 +150,13 @@ static void count_voter(const struct probe_voter *voter, const struct service_pr
 			uint64_t place, struct probe_health *regions)
 {
 	for (size_t i = 0; seen->probed && i < voter->conf->n_regions; i++) {
-		bool fails = seen->failing[0] & region_bit(i);
+		size_t n_failed = 0;
 
-		if (!(seen->probed & region_bit(i)))
-			continue;
-		if (fails && voter_is_blind(voter, region_bit(i))) {
-			regions[i].n_blind++;
-			continue;
-		}
-		regions[i].n_voters++;
-		regions[i].voter_regions |= place;
-		regions[i].failing_regions |= fails ? place : 0;
-		for (size_t k = 0; k < PROBE_MAX_FAILED && (seen->failing[k] & region_bit(i)); k++)
-			regions[i].n_failing[k]++;
+		while (n_failed < PROBE_MAX_FAILED && (seen->failing[n_failed] & region_bit(i)))
+			n_failed++;
+		if (seen->probed & region_bit(i))
+			add_vote(&regions[i], place, n_failed,
+				 !voter_is_blind(voter, region_bit(i)));
 	}
 }
 
@@ -83,15 +176,6 @@ static void ignore_broken_probe(struct probe_health *regions, size_t n_regions)
 							       regions[i].n_voters };
 }
 
-static bool has_current_votes(const struct view *view, const struct view_member *member)
-{
-	if (member->is_indirect || member->records[RECORD_PROBE_RESULTS].len == 0)
-		return false;
-	if (member_id_equal(&member->id, &view->self))
-		return true;
-	return member_is_known_live(member) && !view->is_isolated;
-}
-
 int signals_of_probes(const struct steer_conf *conf, const struct view *view,
 		      struct probe_health *ret_all)
 {
@@ -100,24 +184,17 @@ int signals_of_probes(const struct steer_conf *conf, const struct view *view,
 
 	if (!seen)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; view && i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-
-		if (!has_current_votes(view, member))
-			continue;
-		uint8_t region = baseline_region(conf->baseline, span_str(member->region));
-		struct probe_voter voter = { conf, member->roles & ROLE_EDGE ? region : NO_REGION,
+	for (struct voters voters = { .view = view, .kind = RECORD_PROBE_RESULTS };
+	     voters_next(&voters);) {
+		const struct view_member *member = voters.member;
+		struct probe_voter voter = { conf, member,
 					     member_id_equal(&member->id, &view->self),
 					     .seen = seen };
-		size_t place = region != NO_REGION
-				       ? region
-				       : hash_fixed(span_str(member->region), 0) % PROX_MAX_REGIONS;
 
 		memset(seen, 0, conf->n_services * sizeof(*seen));
 		probe_results_read(member->records[RECORD_PROBE_RESULTS], on_voter_result, &voter);
 		for (size_t k = 0; k < conf->n_services; k++)
-			count_voter(&voter, &seen[k], region_bit(place),
-				    ret_all + k * conf->n_regions);
+			count_voter(&voter, &seen[k], voters.place, ret_all + k * conf->n_regions);
 	}
 	for (size_t k = 0; k < conf->n_services; k++)
 		ignore_broken_probe(ret_all + k * conf->n_regions, conf->n_regions);
@@ -131,7 +208,7 @@ uint64_t probe_votes_hash(const struct view *view)
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if (has_current_votes(view, member))
+		if (has_current_votes(view, member, RECORD_PROBE_RESULTS))
 			hash += hash_fixed(span_str(member->region),
 					   hash_keyed(member->records[RECORD_PROBE_RESULTS]) +
 						   UINT64_C(2) * member->roles +

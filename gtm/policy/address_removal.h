@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * address_probe_votes: counts the results of per-address probes, and decides which addresses are
+ * address_removal: decides from the votes on per-address probes which addresses are
  * left out of DNS answers (docs/guides/dns/probes.md). It remembers which addresses have worked.
  * Pure except for its log lines. One thread at a time.
  */
@@ -10,15 +10,15 @@
 #include "gtm/policy/steer_conf.h"
 #include "gtm/policy/unreachable_snapshot.h"
 
-struct address_probes;
+struct address_removal;
 
 /* Errors: -ENOMEM. */
-int address_probes_new(struct address_probes **ret_probes);
-void address_probes_free(struct address_probes *probes);
+int address_removal_new(struct address_removal **ret_probes);
+void address_removal_free(struct address_removal *probes);
 
 /* Call for each view and request. Keeps no argument. Errors: -ENOMEM; the last summary stays. */
-int address_probes_update(struct address_probes *probes, const struct reach_request *request,
-			  const struct view *view, const struct failover_conf *conf, mono_t now);
+int address_removal_update(struct address_removal *probes, const struct reach_request *request,
+			   const struct view *view, const struct failover_conf *conf, mono_t now);
 
 enum address_state {
 	ADDRESS_UNKNOWN,    /* no vantage point has a result */
@@ -35,9 +35,9 @@ struct address_summary {
 	mono_t update_at;                     /* update then, even without a new view */
 	uint64_t memory_revision;             /* changes when the saved data does */
 };
-const struct address_summary *address_probes_summary(const struct address_probes *probes);
+const struct address_summary *address_removal_summary(const struct address_removal *probes);
 
 /* The targets that have been seen working or are removed. Saving appends to `out`. */
-enum { ADDRESS_PROBES_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
-void address_probes_save(const struct address_probes *probes, struct buf *out);
-void address_probes_load(struct address_probes *probes, struct span bytes, mono_t now);
+enum { ADDRESS_REMOVAL_MAX_SAVED_BYTES = 16 * 1024 * 1024 };
+void address_removal_save(const struct address_removal *probes, struct buf *out);
+void address_removal_load(struct address_removal *probes, struct span bytes, mono_t now);

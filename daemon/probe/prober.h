@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * region_prober: probes services in other regions as the GTMs request, and publishes the results
- * (docs/guides/dns/probes.md). It runs on the control thread of an edge or a GTM.
+ * prober: runs this member's share of the probes that the GTMs request, of regions and of single
+ * addresses, and publishes the results (docs/guides/dns/probes.md). It runs on the control thread
+ * of an edge or a GTM.
  */
 #pragma once
 
@@ -9,7 +10,10 @@
 #include "core/base/json.h"
 #include "core/event/loop.h"
 
-enum { PROBER_MAX_CONNECTIONS = 256 };
+enum {
+	PROBER_MAX_CONNECTIONS = 256, /* of region probes, and again of half-open connects */
+	PROBER_MAX_TCP_PER_S = 1000,
+};
 
 struct prober;
 

@@ -1,0 +1,877 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prober: keeps a monitor for each assigned region or address. A monitor that is due waits in a
+ * queue, which is limited in rate and in open connections, and then starts a run. Each kind of
+ * probe has its own queue, so that none starves another. A record changes only when a result does.
+ *
+ * An address has one run at a time. A region's runs start on schedule even while earlier ones are
+ * pending, so silence is detected after one timeout instead of three. A healthy region is probed
+ * only at the address that answered last. After a failure it is probed at all, and only that can
+ * publish a failure: one edge is not the region.
+ */
+#include "daemon/probe/prober.h"
+
+#include "core/base/error.h"
+#include "core/base/hash_table.h"
+#include "core/base/obj.h"
+#include "core/base/rng.h"
+#include "core/log/log.h"
+#include "core/metrics/metrics.h"
+#include "daemon/probe/client_probe.h"
+#include "daemon/probe/http_probe.h"
+#include "daemon/probe/probe_history.h"
+#include "daemon/probe/tcp_probe.h"
+#include "daemon/probe/vantage_points.h"
+
+#define PROBER_KIND  OBJ_KIND('p', 'r', 'b', 'r')
+#define MONITOR_KIND OBJ_KIND('p', 'm', 'o', 'n')
+#define RUN_KIND     OBJ_KIND('p', 'r', 'u', 'n')
+
+enum {
+	MAX_REGION_MONITORS = 1024,
+	MAX_HANDSHAKES_PER_S = 50, /* one takes milliseconds, and the thread has other work */
+	BURST_MS = 100,            /* of the rate limits */
+	BATCH_MS = 50,             /* results that change together are published together */
+	RETRY_MS = 10000,
+	STALE_PROBES = 3, /* a region's result expires after this many probes fail to refresh it */
+	/* A failing client probe's history outlasts a restart or a drain of its edge this long. */
+	KEEP_HISTORY_MS = 10 * 60 * 1000,
+	/* While its result is steady, an HTTP probe runs this much less often if the default probe
+	 * watches the same port. This spares the origins, also when they are overloaded. */
+	RELAXED_FACTOR = 5,
+	N_PEER_SLOTS = 1024,
+	ARENA_BYTES = 32 * 1024 * 1024,
+};
+
+enum {
+	REGION_PROBES,
+	REGION_FAILED,
+	REGION_INCONCLUSIVE,
+	REGION_DELAYED,
+	REGION_TARGETS,
+	REGION_FAILING,
+	ADDRESS_PROBES,
+	ADDRESS_FAILED,
+	ADDRESS_TARGETS,
+	ADDRESS_LEFT_OUT,
+	N_METRICS
+};
+/* clang-format off */
+static const struct metric_def metric_defs[N_METRICS] = {
+	[REGION_PROBES]       = { "meridian_probe_looks_total",         METRIC_COUNTER, "Counts the probes (looks) that this member sent to a service in another region." },
+	[REGION_FAILED]       = { "meridian_probe_looks_failed_total",  METRIC_COUNTER, "Counts probes (looks) of a service in another region that failed." },
+	[REGION_INCONCLUSIVE] = { "meridian_probe_looks_blind_total",   METRIC_COUNTER, "Counts probes (looks) that were inconclusive because of a problem on this host. They do not count against the probed region." },
+	[REGION_DELAYED]      = { "meridian_probe_looks_delayed_total", METRIC_COUNTER, "Counts probes (looks) that started late because too many were in flight." },
+	[REGION_TARGETS]      = { "meridian_probe_targets",             METRIC_GAUGE,   "Reports the number of service and region pairs that this member probes as a vantage point." },
+	[REGION_FAILING]      = { "meridian_probe_targets_failing",     METRIC_GAUGE,   "Reports the number of service and region pairs that have failed three consecutive probes from this member." },
+	[ADDRESS_PROBES]      = { "meridian_probe_address_checks_total",        METRIC_COUNTER, "Counts the probes of individual edge addresses that this member has run." },
+	[ADDRESS_FAILED]      = { "meridian_probe_address_checks_failed_total", METRIC_COUNTER, "Counts this member's probes of individual edge addresses that failed." },
+	[ADDRESS_TARGETS]     = { "meridian_probe_address_targets",             METRIC_GAUGE,   "Reports the number of address and port pairs that this member probes." },
+	[ADDRESS_LEFT_OUT]    = { "meridian_probe_address_targets_left_out",    METRIC_GAUGE,   "Reports the number of address and port pairs that are assigned to this member but not probed, because the member already probes as many as it may." },
+};
+/* clang-format on */
+
+enum queue_kind { QUEUE_REGION, QUEUE_TCP, QUEUE_HTTP, QUEUE_CLIENT, QUEUE_FOLLOW_UP, N_QUEUES };
+
+static const struct queue_limits {
+	size_t max_open;
+	int64_t max_per_s;
+} queue_limits[N_QUEUES] = {
+	[QUEUE_REGION] = { PROBER_MAX_CONNECTIONS - (PROBE_MAX_ADDRESSES - 1),
+			   MAX_HANDSHAKES_PER_S },
+	[QUEUE_TCP] = { PROBER_MAX_CONNECTIONS, PROBER_MAX_TCP_PER_S },
+	[QUEUE_HTTP] = { 64, MAX_HANDSHAKES_PER_S },
+	[QUEUE_CLIENT] = { 64, MAX_HANDSHAKES_PER_S },
+	[QUEUE_FOLLOW_UP] = { 64, MAX_HANDSHAKES_PER_S },
+};
+
+struct probe_queue {
+	struct prober *prober;
+	struct queue_limits limits;
+	TAILQ_HEAD(, monitor) waiting;
+	size_t n_open;
+	mono_t next_at; /* the earliest time that the rate limit allows */
+	struct loop_timer timer;
+};
+
+/* One probe in flight. */
+struct probe_run {
+	uint32_t kind;
+	LIST_ENTRY(probe_run) link;
+	struct monitor *mon;
+	struct probe_queue *queue;
+	mono_t began_at;
+	size_t n_connections;
+	bool probes_all; /* addresses of its region */
+	struct http_probe *http;
+	struct tcp_probe tcp;
+	struct client_probe client;
+};
+
+struct monitor {
+	uint32_t kind;
+	UT_hash_handle hh;
+	uint64_t key;
+	struct prober *prober;
+	struct monitor_set *set;
+	bool is_assigned;
+	const struct probe_request *request; /* in the set's arena; NULL: not an HTTP probe */
+	uint32_t interval_ms, steady_interval_ms, timeout_ms;
+	struct loop_timer due, expiry;
+	struct probe_queue *waits_in; /* NULL: not waiting */
+	TAILQ_ENTRY(monitor) link;
+	LIST_HEAD(, probe_run) runs;
+	size_t n_runs;
+	struct probe_history history; /* a region uses only has_result and n_failed */
+	/* Of an address: */
+	struct addr addr;
+	char host[OFFER_HOST_MAX];
+	/* Of a region: */
+	const struct probe_target *target; /* in the set's arena; NULL: an address */
+	struct http_probe_result last;     /* zeroed: none yet */
+	uint32_t n_failed_sent;
+};
+
+/* The monitors whose results share a gossip record. */
+struct monitor_set {
+	struct prober *prober;
+	enum record_kind record;
+	struct monitor *monitors;
+	uint64_t inputs_hash; /* of the inputs that selected them */
+	struct arena arena;
+	struct loop_timer publish;
+};
+
+struct prober {
+	uint32_t kind;
+	struct loop *loop;
+	prober_fn fn;
+	void *arg;
+	struct http_client *fetcher;
+	struct tls_context *tls;
+	struct metric_block *metrics;
+	struct rng rng;
+	struct monitor_set regions, addresses;
+	struct probe_queue queues[N_QUEUES];
+	struct buf request;
+	struct assignment assignment;
+	bool has_ipv6;
+	struct loop_timer route_check;
+	struct probe_peers
+		peers[N_PEER_SLOTS]; /* by a hash of the address family, layer and service */
+};
+
+static mono_t prober_in_ms(const struct prober *prober, int64_t ms)
+{
+	return mono_add_ms(loop_now(prober->loop), ms);
+}
+
+static struct monitor *monitor_find(const struct monitor_set *set, uint64_t key)
+{
+	struct monitor *mon;
+
+	TABLE_FIND(set->monitors, span_of(&key, sizeof(key)), mon);
+	return mon;
+}
+
+/* ---- publishing ---- */
+
+/* A large record is published less often: at most one result per millisecond on average. */
+static void publish_soon(struct monitor_set *set)
+{
+	mono_t at = prober_in_ms(set->prober, MAX((unsigned)BATCH_MS, TABLE_COUNT(set->monitors)));
+
+	loop_timer_set(&set->publish, mono_min(set->publish.at, at));
+}
+
+/* Drops results that exceed the record's size, so that the others do not go stale. */
+static int pack_region_results(struct prober *prober, struct buf *record)
+{
+	struct probe_result results[MAX_REGION_MONITORS];
+	struct monitor *mon, *next;
+	int64_t n_failing = 0;
+	size_t n = 0;
+	int r;
+
+	TABLE_FOREACH (prober->regions.monitors, mon, next) {
+		if (!mon->history.has_result)
+			continue;
+		results[n++] = (struct probe_result){ mon->request->service, mon->target->region,
+						      mon->n_failed_sent };
+		n_failing += mon->n_failed_sent == PROBE_MAX_FAILED;
+	}
+	metric_set(prober->metrics, REGION_FAILING, n_failing);
+	size_t n_packed = n;
+	while ((r = probe_results_pack(results, n_packed, record)) == -EMSGSIZE)
+		n_packed -= 1 + n_packed / 8;
+	if (n_packed < n)
+		LOG_WARN("probe.too_many", kv_uint("left_out", n - n_packed));
+	return err_pass(r);
+}
+
+static int pack_address_results(struct prober *prober, struct buf *record)
+{
+	CLEANUP(free_drop)
+	struct reach_result *results =
+		calloc(TABLE_COUNT(prober->addresses.monitors) + 1, sizeof(*results));
+	struct monitor *mon, *next;
+	size_t n = 0;
+	int r = 0;
+
+	if (!results)
+		return err_new(-ENOMEM);
+	TABLE_FOREACH (prober->addresses.monitors, mon, next) {
+		if (mon->history.has_result)
+			results[n++] = mon->history.result;
+	}
+	if (prober->assignment.is_requested || prober->request.len)
+		r = reach_record_pack(prober->has_ipv6, buf_span(&prober->request), results, n,
+				      record);
+	if (r < 0)
+		return err_pass(r);
+	metric_set(prober->metrics, ADDRESS_LEFT_OUT, (int64_t)prober->assignment.n_left_out + r);
+	return 0;
+}
+
+static void on_results_publish(void *arg)
+{
+	struct monitor_set *set = arg;
+	struct prober *prober = OBJ_CAST(struct prober, set->prober, PROBER_KIND);
+	CLEANUP(buf_fini) struct buf record;
+
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	int r = set == &prober->regions ? pack_region_results(prober, &record)
+					: pack_address_results(prober, &record);
+	if (r == 0)
+		r = prober->fn(set->record, buf_span(&record), prober->arg);
+	if (r < 0) {
+		LOG_WARN("probe.report", kv_err(r));
+		loop_timer_set(&set->publish, prober_in_ms(prober, RETRY_MS));
+	}
+}
+
+static void withdraw_result(struct monitor *mon)
+{
+	if (mon->history.has_result)
+		publish_soon(mon->set);
+	mon->history.has_result = false;
+}
+
+/* ---- the end of a run ---- */
+
+static bool probe_queue_can_start(const struct probe_queue *queue)
+{
+	return !TAILQ_EMPTY(&queue->waiting) && queue->n_open < queue->limits.max_open;
+}
+
+static void probe_queue_wake(struct probe_queue *queue)
+{
+	if (probe_queue_can_start(queue))
+		loop_timer_set(&queue->timer, queue->next_at);
+}
+
+static void probe_run_free(struct probe_run *run)
+{
+	http_probe_free(run->http);
+	tcp_probe_stop(&run->tcp);
+	client_probe_stop(&run->client);
+	LIST_REMOVE(run, link);
+	run->mon->n_runs--;
+	run->queue->n_open -= run->n_connections;
+	probe_queue_wake(run->queue);
+	OBJ_FREE(run);
+}
+
+static void end_runs_before(struct monitor *mon, mono_t at)
+{
+	struct probe_run *run, *next;
+
+	LIST_FOREACH_SAFE (run, &mon->runs, link, next) {
+		if (mono_before(run->began_at, at))
+			probe_run_free(run);
+	}
+}
+
+static int64_t monitor_interval_ms(const struct monitor *mon)
+{
+	if (mon->target)
+		return MAX(mon->interval_ms,
+			   TABLE_COUNT(mon->set->monitors) * MS_PER_S / MAX_HANDSHAKES_PER_S);
+	if (mon->history.layer != LAYER_BASIC)
+		return probe_history_interval_ms(&mon->history);
+	return probe_history_is_unsettled(&mon->history) ? mon->interval_ms
+							 : mon->steady_interval_ms;
+}
+
+/* Schedules a new monitor, or one whose interval shrank. A certificate has no runs of its own. */
+static void monitor_schedule(struct monitor *mon)
+{
+	struct prober *prober = mon->prober;
+	int64_t ms = monitor_interval_ms(mon);
+
+	if (mon->history.layer == LAYER_CERTIFICATE ||
+	    (!mon->target && (mon->waits_in || mon->n_runs)) ||
+	    !mono_before(prober_in_ms(prober, ms), mon->due.at))
+		return;
+	uint64_t delay_ms = rng_below(&prober->rng, mon->target ? (uint64_t)ms : BURST_MS);
+	loop_timer_set(&mon->due, prober_in_ms(prober, (int64_t)delay_ms));
+}
+
+#define KV_MONITOR(mon)                                                                            \
+	kv_str("service", (mon)->request->service), kv_str("region", (mon)->target->region),       \
+		kv_addr("address", &(mon)->last.addr)
+
+static void refresh_region_result(struct monitor *mon)
+{
+	int64_t ttl_ms = STALE_PROBES * (monitor_interval_ms(mon) + mon->request->timeout_ms);
+	uint32_t n_failed = mon->history.n_failed;
+
+	loop_timer_set(&mon->expiry, prober_in_ms(mon->prober, ttl_ms));
+	if (mon->history.has_result && mon->n_failed_sent == n_failed)
+		return;
+	if (n_failed == PROBE_MAX_FAILED)
+		LOG_WARN("probe.fails", KV_MONITOR(mon), kv_str("reason", mon->last.reason));
+	else if (n_failed == 0 && mon->n_failed_sent == PROBE_MAX_FAILED)
+		LOG_INFO("probe.works", KV_MONITOR(mon));
+	mon->history.has_result = true;
+	mon->n_failed_sent = n_failed;
+	publish_soon(mon->set);
+}
+
+static void end_region_run(struct probe_run *run, const struct http_probe_result *result)
+{
+	struct monitor *mon = run->mon;
+	struct metric_block *metrics = mon->prober->metrics;
+	bool was_inconclusive = mon->last.outcome == PROBE_INCONCLUSIVE,
+	     probes_all = run->probes_all;
+	mono_t began_at = run->began_at;
+
+	probe_run_free(run);
+	mon->last = *result;
+	metric_add(metrics, REGION_PROBES, 1);
+	switch (result->outcome) {
+	case PROBE_PASSED:
+		end_runs_before(mon, began_at);
+		mon->history.n_failed = 0;
+		refresh_region_result(mon);
+		break;
+	case PROBE_FAILED:
+		metric_add(metrics, REGION_FAILED, 1);
+		mon->history.n_failed += mon->history.n_failed < PROBE_MAX_FAILED;
+		if (probes_all)
+			refresh_region_result(mon);
+		break;
+	case PROBE_INCONCLUSIVE:
+		metric_add(metrics, REGION_INCONCLUSIVE, 1);
+		if (!was_inconclusive)
+			LOG_WARN("probe.blind", KV_MONITOR(mon), kv_str("reason", result->reason));
+		break;
+	}
+}
+
+/* Returns the monitor of a client probe at the run's address and port, or NULL. */
+static struct monitor *find_layer_monitor(const struct probe_run *run, enum reach_layer layer)
+{
+	struct monitor *mon = monitor_find(
+		run->mon->set, reach_layer_key(&run->mon->addr, layer, run->client.host));
+
+	return mon && mon->is_assigned ? mon : NULL;
+}
+
+/* A handshake has shown the certificate, and a half-open connect may have shown packet loss. */
+static void inform_other_layers(const struct probe_run *run, struct probe_sample sample)
+{
+	struct monitor *other;
+
+	if (run->client.layer == LAYER_TLS &&
+	    (run->client.certificate >= 0 || sample.outcome < 0)) {
+		other = find_layer_monitor(run, LAYER_CERTIFICATE);
+		sample.outcome = run->client.certificate;
+		if (other && probe_history_add(&other->history, &sample))
+			publish_soon(other->set);
+	} else if (run->tcp.fn) {
+		other = find_layer_monitor(run, LAYER_TLS)
+				?: find_layer_monitor(run, LAYER_CLEARTEXT);
+		if (!other)
+			return;
+		probe_history_add_connect(&other->history, &sample);
+		monitor_schedule(other);
+	}
+}
+
+/* `outcome` is an enum reach_outcome, or negative if the run was inconclusive. */
+static void end_address_run(int outcome, void *arg)
+{
+	struct probe_run *run = OBJ_CAST(struct probe_run, arg, RUN_KIND);
+	struct monitor *mon = run->mon;
+	const struct probe_sample sample = { outcome, run->began_at, loop_now(mon->prober->loop),
+					     run->client.elapsed_ms };
+
+	metric_add(mon->prober->metrics, ADDRESS_PROBES, 1);
+	metric_add(mon->prober->metrics, ADDRESS_FAILED, outcome > 0);
+	if (probe_history_add(&mon->history, &sample))
+		publish_soon(mon->set);
+	inform_other_layers(run, sample);
+	probe_run_free(run);
+	loop_timer_set(&mon->due, mono_add_ms(sample.began_at, monitor_interval_ms(mon)));
+}
+
+static void end_http_run(const struct http_probe_result *result, void *arg)
+{
+	struct probe_run *run = OBJ_CAST(struct probe_run, arg, RUN_KIND);
+
+	if (run->mon->target)
+		end_region_run(run, result);
+	else
+		end_address_run(result->outcome == PROBE_INCONCLUSIVE ? -EIO : (int)result->detail,
+				run);
+}
+
+/* ---- the start of a run ---- */
+
+static struct probe_target select_probe_target(const struct monitor *mon)
+{
+	const struct probe_target *all = mon->target;
+	bool is_healthy = mon->last.outcome == PROBE_PASSED && mon->n_runs == 0;
+
+	if (!all)
+		return (struct probe_target){ NULL, { mon->addr }, 1 };
+	for (size_t i = 0; is_healthy && i < all->n_addresses; i++) {
+		if (addr_ip_eq(&all->addresses[i], &mon->last.addr))
+			return (struct probe_target){ all->region, { all->addresses[i] }, 1 };
+	}
+	return *all;
+}
+
+static void probe_run_start(struct monitor *mon, struct probe_queue *queue)
+{
+	static const struct http_probe_result no_memory = { PROBE_INCONCLUSIVE,
+							    .reason = "out of memory" };
+	struct prober *prober = mon->prober;
+	const struct probe_target target = select_probe_target(mon);
+	struct probe_run *run = OBJ_NEW(struct probe_run, RUN_KIND);
+
+	if (!run) {
+		withdraw_result(mon);
+		monitor_schedule(mon);
+		return;
+	}
+	run->mon = mon;
+	run->queue = queue;
+	run->began_at = loop_now(prober->loop);
+	run->n_connections = target.n_addresses;
+	run->probes_all = mon->target && target.n_addresses == mon->target->n_addresses;
+	LIST_INSERT_HEAD(&mon->runs, run, link);
+	mon->n_runs++;
+	queue->n_open += run->n_connections;
+	if (mon->history.layer != LAYER_BASIC) {
+		run->client = (struct client_probe){ .layer = mon->history.layer,
+						     .timeout_ms = probe_history_timeout_ms(
+							     &mon->history),
+						     .fn = end_address_run,
+						     .arg = run };
+		memcpy(run->client.host, mon->host, sizeof(mon->host));
+		client_probe_start(&run->client, prober->loop, &mon->addr, prober->tls);
+	} else if (!mon->request) {
+		tcp_probe_start(&run->tcp, prober->loop, &mon->addr, mon->timeout_ms,
+				end_address_run, run);
+	} else if (http_probe_new(prober->fetcher, mon->request, &target, end_http_run, run,
+				  &run->http) < 0) {
+		end_http_run(&no_memory, run);
+	}
+}
+
+static void monitor_dequeue(struct monitor *mon)
+{
+	struct probe_queue *queue = TAKE(mon->waits_in);
+
+	if (queue)
+		TAILQ_REMOVE(&queue->waiting, mon, link);
+}
+
+static void on_probe_queue_timer(void *arg)
+{
+	struct probe_queue *queue = arg;
+	mono_t now = loop_now(queue->prober->loop);
+
+	queue->next_at = mono_max(queue->next_at, mono_add_ms(now, -BURST_MS));
+	while (probe_queue_can_start(queue) && !mono_before(now, queue->next_at)) {
+		struct monitor *mon = TAILQ_FIRST(&queue->waiting);
+
+		queue->next_at = mono_add_us(queue->next_at, 1000000 / queue->limits.max_per_s);
+		monitor_dequeue(mon);
+		probe_run_start(mon, queue);
+	}
+	probe_queue_wake(queue);
+}
+
+static enum queue_kind monitor_queue_kind(const struct monitor *mon)
+{
+	if (mon->target)
+		return QUEUE_REGION;
+	if (mon->history.layer == LAYER_BASIC)
+		return mon->request ? QUEUE_HTTP : QUEUE_TCP;
+	return probe_history_is_unsettled(&mon->history) ? QUEUE_FOLLOW_UP : QUEUE_CLIENT;
+}
+
+static void on_monitor_due(void *arg)
+{
+	struct monitor *mon = OBJ_CAST(struct monitor, arg, MONITOR_KIND);
+	struct prober *prober = mon->prober;
+	struct probe_queue *queue = &prober->queues[monitor_queue_kind(mon)];
+	uint32_t n_failed = mon->history.n_failed;
+
+	if (mon->target) {
+		loop_timer_set(&mon->due, prober_in_ms(prober, monitor_interval_ms(mon)));
+		/* Only as many runs as can confirm a failure; then one, to detect recovery. */
+		if (mon->waits_in ||
+		    (mon->n_runs > 0 && mon->n_runs + n_failed >= PROBE_MAX_FAILED))
+			return;
+		metric_add(prober->metrics, REGION_DELAYED,
+			   queue->n_open >= queue->limits.max_open);
+	}
+	mon->waits_in = queue;
+	/* An address that is about to fail does not wait behind the others. */
+	if (!mon->target && n_failed > 0 && probe_history_is_unsettled(&mon->history))
+		TAILQ_INSERT_HEAD(&queue->waiting, mon, link);
+	else
+		TAILQ_INSERT_TAIL(&queue->waiting, mon, link);
+	on_probe_queue_timer(queue);
+}
+
+/* ---- monitors ---- */
+
+static void monitor_stop(struct monitor *mon)
+{
+	withdraw_result(mon);
+	monitor_dequeue(mon);
+	end_runs_before(mon, MONO_NEVER);
+	loop_timer_stop(&mon->due);
+}
+
+static void monitor_free(struct monitor_set *set, struct monitor *mon)
+{
+	monitor_stop(mon);
+	loop_timer_stop(&mon->expiry);
+	/* The analyzer assumes that a non-empty table may have no first item. */
+	TABLE_DELETE(set->monitors, mon); /* NOLINT(clang-analyzer-core.NullDereference) */
+	OBJ_FREE(mon);
+}
+
+/* A region's result is stale, or an address has not been assigned again. */
+static void on_monitor_expiry(void *arg)
+{
+	struct monitor *mon = OBJ_CAST(struct monitor, arg, MONITOR_KIND);
+
+	withdraw_result(mon);
+	mon->history.n_failed = 0;
+	if (!mon->is_assigned)
+		monitor_free(mon->set, mon);
+}
+
+/* Returns NULL without memory. */
+static struct monitor *monitor_new(struct monitor_set *set, uint64_t key)
+{
+	struct monitor *mon = OBJ_NEW(struct monitor, MONITOR_KIND);
+
+	if (!mon)
+		return NULL;
+	mon->key = mon->history.result.key = key;
+	mon->prober = set->prober;
+	mon->set = set;
+	if (!TABLE_ADD(set->monitors, span_of(&mon->key, sizeof(key)), mon)) {
+		OBJ_FREE(mon);
+		return NULL;
+	}
+	loop_timer_init(&mon->expiry, set->prober->loop, on_monitor_expiry, mon);
+	loop_timer_init(&mon->due, set->prober->loop, on_monitor_due, mon);
+	return mon;
+}
+
+static void monitor_set_begin_update(struct monitor_set *set, uint64_t inputs_hash)
+{
+	struct monitor *mon, *next;
+
+	set->inputs_hash = inputs_hash;
+	arena_reset(&set->arena);
+	TABLE_FOREACH (set->monitors, mon, next)
+		mon->is_assigned = false;
+}
+
+/* A monitor that stays keeps its history. Returns the number of those assigned. */
+static int64_t monitor_set_end_update(struct monitor_set *set)
+{
+	mono_t expires_at = prober_in_ms(set->prober, KEEP_HISTORY_MS);
+	struct monitor *mon, *next;
+	int64_t n_assigned = 0, n_kept = 0;
+
+	TABLE_FOREACH (set->monitors, mon, next) {
+		if (mon->is_assigned) {
+			monitor_schedule(mon);
+			n_assigned++;
+		} else if (mon->history.is_failing && n_kept++ < ASSIGNMENT_MAX_CLIENT) {
+			monitor_stop(mon);
+			loop_timer_set(&mon->expiry, mono_min(mon->expiry.at, expires_at));
+		} else {
+			monitor_free(set, mon);
+		}
+	}
+	return n_assigned;
+}
+
+/* ---- assigning regions ---- */
+
+struct region_selection {
+	struct monitor_set *set;
+	struct vantage *vantage;
+	size_t n_left_out;
+};
+
+static void on_region_probe_request(const struct probe_request *request, void *arg)
+{
+	struct region_selection *selection = arg;
+
+	for (size_t i = 0; i < request->n_targets; i++) {
+		const char *region = request->targets[i]->region;
+		uint64_t key = hash_fixed(span_str(region), hash_keyed(span_str(request->service)));
+		struct monitor *mon = monitor_find(selection->set, key);
+
+		if ((mon && mon->is_assigned) ||
+		    !vantage_is_selected(selection->vantage, request->service, region,
+					 request->n_vantage_points))
+			continue;
+		if (!mon && TABLE_COUNT(selection->set->monitors) < MAX_REGION_MONITORS)
+			mon = monitor_new(selection->set, key);
+		if (!mon) {
+			selection->n_left_out++;
+			continue;
+		}
+		mon->is_assigned = true;
+		mon->request = request;
+		mon->target = request->targets[i];
+		mon->interval_ms = request->interval_ms;
+	}
+}
+
+static uint64_t hash_probe_requests(const struct view *view)
+{
+	uint64_t hash = 0;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (vantage_is_eligible(view, member))
+			hash = hash_fixed(
+				member->records[RECORD_PROBE_REQUESTS],
+				hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), hash));
+	}
+	return hash;
+}
+
+/* If GTMs differ on a region's probe, the first by id wins. */
+static void assign_region_monitors(struct prober *prober, const struct view *view)
+{
+	struct monitor_set *set = &prober->regions;
+	struct region_selection selection = { .set = set };
+	uint64_t hash = hash_probe_requests(view);
+	struct span before = SPAN_NONE;
+
+	if (hash == set->inputs_hash || vantage_new(view, &selection.vantage) < 0)
+		return;
+	monitor_set_begin_update(set, hash);
+	for (size_t i = 0; i < view->n_members; i++) {
+		struct span record = view->members[i].records[RECORD_PROBE_REQUESTS];
+
+		if (record.len == 0 || !vantage_is_eligible(view, &view->members[i]) ||
+		    span_eq(record, before))
+			continue;
+		probe_requests_read(record, &set->arena, on_region_probe_request, &selection);
+		before = record;
+	}
+	vantage_free(selection.vantage);
+	metric_set(prober->metrics, REGION_TARGETS, monitor_set_end_update(set));
+	if (selection.n_left_out > 0)
+		LOG_WARN("probe.too_many", kv_uint("left_out", selection.n_left_out));
+}
+
+/* ---- assigning addresses ---- */
+
+static void assign_address_monitor(struct prober *prober, const struct assigned *assigned)
+{
+	const struct reach_target *target = &assigned->target;
+	const struct reach_check *check = target->check;
+	struct monitor *mon = monitor_find(&prober->addresses, target->key);
+	uint64_t slot = hash_fixed(check ? span_str(check->service) : SPAN_NONE,
+				   addr_ip(&target->addr).len + target->layer);
+
+	if (mon && mon->is_assigned)
+		return;
+	if (mon && !mon->request != !assigned->request)
+		monitor_free(&prober->addresses, TAKE(mon));
+	mon = mon ?: monitor_new(&prober->addresses, target->key);
+	if (!mon)
+		return;
+	loop_timer_stop(&mon->expiry);
+	mon->is_assigned = true;
+	mon->addr = target->addr;
+	snprintf(mon->host, sizeof(mon->host), "%s", target->host ?: "");
+	mon->history.layer = target->layer;
+	mon->history.peers = &prober->peers[slot % N_PEER_SLOTS];
+	mon->request = assigned->request;
+	mon->interval_ms = check ? check->interval_ms : REACH_INTERVAL_MS;
+	mon->timeout_ms = check ? check->timeout_ms : REACH_TIMEOUT_MS;
+	mon->steady_interval_ms =
+		mon->interval_ms * (mon->request && target->has_default_probe ? RELAXED_FACTOR : 1);
+}
+
+/* Once a member has had IPv6, it keeps its IPv6 targets and reports the loss of its route. */
+static void on_route_check(void *arg)
+{
+	struct prober *prober = OBJ_CAST(struct prober, arg, PROBER_KIND);
+	const struct assignment *assignment = &prober->assignment;
+
+	if (prober->has_ipv6 || assignment->n_ipv6_samples == 0)
+		return;
+	for (size_t i = 0; !prober->has_ipv6 && i < assignment->n_ipv6_samples; i++)
+		prober->has_ipv6 = host_has_route(&assignment->ipv6_samples[i]);
+	if (prober->has_ipv6)
+		publish_soon(&prober->addresses);
+	else
+		loop_timer_set(&prober->route_check, prober_in_ms(prober, RETRY_MS));
+}
+
+static void assign_address_monitors(struct prober *prober, const struct view *view)
+{
+	struct monitor_set *set = &prober->addresses;
+	struct assignment *assignment = &prober->assignment;
+	uint64_t hash = assignment_hash(view);
+	bool was_requested = assignment->is_requested, had_too_many = assignment->n_left_out;
+
+	if (hash == set->inputs_hash)
+		return;
+	monitor_set_begin_update(set, hash);
+	int r = assignment_make(view, &set->arena, assignment);
+	if (r < 0)
+		set->inputs_hash = 0;
+	for (size_t i = 0; r == 0 && i < assignment->n; i++)
+		assign_address_monitor(prober, &assignment->all[i]);
+	metric_set(prober->metrics, ADDRESS_TARGETS, monitor_set_end_update(set));
+	if (assignment->n_left_out && !had_too_many)
+		LOG_WARN("probe.too_many", kv_uint("left_out", assignment->n_left_out),
+			 kv_str("msg",
+				"more addresses and ports are assigned to this member than it "
+				"may probe; see the limits in docs/guides/dns/probes.md"));
+	if (assignment->is_requested != was_requested)
+		publish_soon(set);
+	on_route_check(prober);
+}
+
+/* ---- the prober ---- */
+
+void prober_set_view(struct prober *prober, const struct view *view)
+{
+	MUST(prober->kind == PROBER_KIND);
+	assign_address_monitors(prober, view);
+	assign_region_monitors(prober, view);
+}
+
+int prober_set_request(struct prober *prober, struct span request)
+{
+	if (span_eq(request, buf_span(&prober->request)))
+		return 0;
+	buf_reset(&prober->request);
+	buf_add(&prober->request, request);
+	publish_soon(&prober->addresses);
+	return prober->request.failed ? err_new(-ENOMEM) : 0;
+}
+
+static void monitor_set_init(struct monitor_set *set, struct prober *prober,
+			     enum record_kind record)
+{
+	*set = (struct monitor_set){ .prober = prober, .record = record };
+	arena_init(&set->arena, ARENA_BYTES);
+	loop_timer_init(&set->publish, prober->loop, on_results_publish, set);
+}
+
+static void monitor_set_fini(struct monitor_set *set)
+{
+	struct monitor *mon, *next;
+
+	TABLE_FOREACH (set->monitors, mon, next)
+		monitor_free(set, mon);
+	loop_timer_stop(&set->publish);
+	arena_fini(&set->arena);
+}
+
+int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_prober)
+{
+	struct prober *prober = OBJ_NEW(struct prober, PROBER_KIND);
+
+	if (!prober)
+		return err_new(-ENOMEM);
+	prober->loop = loop;
+	prober->fn = fn;
+	prober->arg = arg;
+	rng_seed_os(&prober->rng);
+	buf_init(&prober->request, REACH_MAX_REQUEST_BYTES);
+	monitor_set_init(&prober->regions, prober, RECORD_PROBE_RESULTS);
+	monitor_set_init(&prober->addresses, prober, RECORD_REACH);
+	for (size_t i = 0; i < N_QUEUES; i++) {
+		struct probe_queue *queue = &prober->queues[i];
+
+		*queue = (struct probe_queue){ .prober = prober, .limits = queue_limits[i] };
+		TAILQ_INIT(&queue->waiting);
+		loop_timer_init(&queue->timer, loop, on_probe_queue_timer, queue);
+	}
+	loop_timer_init(&prober->route_check, loop, on_route_check, prober);
+	int r = http_client_new(loop, &prober->fetcher);
+	if (r == 0)
+		r = client_probe_tls_new(&prober->tls);
+	if (r == 0)
+		r = metric_block_new(metric_defs, N_METRICS, NULL, &prober->metrics);
+	if (r < 0) {
+		prober_free(prober);
+		return err_pass(r);
+	}
+	*ret_prober = prober;
+	return 0;
+}
+
+void prober_free(struct prober *prober)
+{
+	if (!prober)
+		return;
+	monitor_set_fini(&prober->regions);
+	monitor_set_fini(&prober->addresses);
+	for (size_t i = 0; i < N_QUEUES; i++) {
+		MUST(prober->queues[i].n_open == 0);
+		loop_timer_stop(&prober->queues[i].timer);
+	}
+	loop_timer_stop(&prober->route_check);
+	http_client_free(prober->fetcher);
+	tls_unref(prober->tls);
+	metric_block_free(prober->metrics);
+	buf_fini(&prober->request);
+	OBJ_FREE(prober);
+}
+
+json_t *prober_to_json(const struct prober *prober)
+{
+	json_t *list = json_array();
+	struct monitor *mon, *next;
+	char text[ADDR_TEXT_MAX];
+
+	if (!prober)
+		return list;
+	TABLE_FOREACH (prober->regions.monitors, mon, next) {
+		json_t *failed =
+			mon->history.has_result ? json_integer(mon->n_failed_sent) : json_null();
+
+		json_array_append_new(list, json_pack("{s:s, s:s, s:o, s:s, s:s}", "service",
+						      mon->request->service, "region",
+						      mon->target->region, "failed", failed,
+						      "address", addr_text(&mon->last.addr, text),
+						      "reason", mon->last.reason));
+	}
+	return list;
+}
