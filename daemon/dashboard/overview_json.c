@@ -135,7 +135,8 @@ static json_t *site_condition(const struct site_sum *site)
 		return condition_to_json(CONDITION_DOWN,
 					 "its edges report the service as unhealthy");
 	if (site->n_healthy < site->n_serving)
-		return condition_to_json(CONDITION_DEGRADED, "some of its origins are not up");
+		return condition_to_json(CONDITION_DEGRADED,
+					 "some of its edges or origins are not healthy");
 	return condition_to_json(CONDITION_UP, NULL);
 }
 

@@ -81,7 +81,9 @@ void edge_problems_report(struct problem_list *list, void *arg)
 				    "Service %s: Origins answer much later than usual, or clients "
 				    "give up waiting: see the access log",
 				    report.name);
-		proxy_problems_add_service(list, report.name, health_state_name(report.health));
+		if (report.share_pct < 100) /* otherwise the cause is not its origins */
+			proxy_problems_add_service(list, report.name,
+						   health_state_name(report.health));
 	}
 	for (size_t i = 0; i < control->origins->n_pools; i++)
 		edge_problems_report_pool(control, i, list);
