@@ -7,6 +7,8 @@
  *     names    u16 n, n times a name and a NUL
  *     row      u16 service, u8 region, u8 DRAINED | forward << 2 | n, n targets
  *     target   u8 region, u16 capacity: a 4-bit shift and a 12-bit value
+ *
+ * With DRAINED, a forward of PASSIVE marks a passive region, and other values mean nothing.
  */
 #include "cluster/records/rescue_record.h"
 
@@ -21,6 +23,7 @@
 
 enum { MAX_REGIONS = 255, DRAINED = 0x80, COUNT = 0x03, CAPACITY_BITS = 12, ANY_CAPACITY = 0xffff };
 enum { MIN_ROW_BYTES = 4, FORWARD_SHIFT = 2 };
+enum { PASSIVE = 1 }; /* release 0.2.0 sends 0 or 6 to 31, also for a drained region */
 _Static_assert((int)RESCUE_MAX_TARGETS == (int)COUNT, "a row has room for any count");
 
 struct name_table {
@@ -65,11 +68,15 @@ static void encode_spare_rps(struct buf *out, uint32_t rps)
 static void encode_rescue_row(struct buf *out, const struct rescue_row *row,
 			      struct name_table *regions, struct name_table *services)
 {
+	unsigned forward = row->forward;
+
+	if (row->is_drained)
+		forward = rescue_row_is_passive(row) ? PASSIVE : 0;
 	MUST(row->n_targets <= RESCUE_MAX_TARGETS && row->forward <= RESCUE_FORWARD_ALL);
 	buf_add_u16(out, name_table_index(services, row->service));
 	buf_add_byte(out, (uint8_t)name_table_index(regions, row->region));
-	buf_add_byte(out, (uint8_t)((row->is_drained ? DRAINED : 0) |
-				    (unsigned)row->forward << FORWARD_SHIFT | row->n_targets));
+	buf_add_byte(out, (uint8_t)((row->is_drained ? DRAINED : 0) | forward << FORWARD_SHIFT |
+				    row->n_targets));
 	for (size_t i = 0; i < row->n_targets; i++) {
 		buf_add_byte(out, (uint8_t)name_table_index(regions, row->targets[i].region));
 		encode_spare_rps(out, row->targets[i].spare_rps);
@@ -168,6 +175,8 @@ bool rescue_unpack(struct span record, const char *region, struct arena *arena,
 		row->is_ejected = false;
 		row->is_drained = flags & DRAINED;
 		row->forward = flags >> FORWARD_SHIFT & RESCUE_FORWARD_ALL;
+		if (row->is_drained)
+			row->forward = row->forward == PASSIVE ? RESCUE_FORWARD_ALL : 0;
 		row->n_targets = flags & COUNT;
 		for (size_t i = 0; i < row->n_targets; i++) {
 			row->targets[i].region = decode_name_index(&c, &regions, 1);

@@ -33,7 +33,8 @@ static int world_pack(size_t n_services, struct buf *out)
 					       { regions[(at + 2) % N_REGIONS], 1000001 },
 					       { regions[(at + 3) % N_REGIONS], RESCUE_ANY_RPS } },
 					     3,
-					     (uint8_t)(service % (RESCUE_FORWARD_ALL + 1)) };
+					     (uint8_t)(service % (RESCUE_FORWARD_ALL + 1)),
+					     false };
 	}
 	buf_init(out, GOSSIP_RECORD_MAX_BYTES);
 	return rescue_pack(rows, N_REGIONS * n_services, out);
@@ -73,9 +74,27 @@ static void what_does_not_fit_is_not_said_in_part(void **state)
 	buf_fini(&note);
 }
 
+static void no_drained_row_of_an_older_gtm_is_passive(void **state)
+{
+	(void)state;
+	uint8_t record[] = { 0, 1, 'r', 0, 0, 1, 's', 0, 0, 1, 0, 0, 0, 0 };
+	CLEANUP(arena_fini) struct arena arena;
+	struct rescue_row *rows;
+	size_t n;
+
+	arena_init(&arena, 1 << 20);
+	for (unsigned forward = 0; forward <= RESCUE_FORWARD_ALL; forward++) {
+		record[sizeof(record) - 1] = (uint8_t)(0x80 | forward << 2);
+		assert_true(rescue_unpack(span_of(record, sizeof(record)), "r", &arena, &rows, &n));
+		assert_true(rows->is_drained);
+		assert_int_equal(rescue_row_is_passive(rows), forward == 1);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(no_drained_row_of_an_older_gtm_is_passive),
 		cmocka_unit_test(a_region_reads_its_rows_of_a_hundred_services),
 		cmocka_unit_test(what_does_not_fit_is_not_said_in_part),
 	};
