@@ -186,7 +186,10 @@ static json_t *derive_objectives(struct drill *drill, const json_t *plan)
 
 	add_time_part(parts, "ramp", drill->ramp_ms);
 	add_detection(parts, drill, settings, false);
-	add_setting(parts, "switch delay", settings, "switch_ms");
+	add_setting(parts, "switch delay", settings,
+		    drill->fault.kind == DRILL_DRAIN || drill->fault.kind == DRILL_STOP
+			    ? "drain_switch_ms"
+			    : "switch_ms");
 	set_if_auto(limits->decided_within, &limits->decided_ms,
 		    derive_sum(derived, "decided_ms", parts));
 	add_setting(parts, "TTL", settings, "ttl_ms");

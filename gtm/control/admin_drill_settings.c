@@ -188,9 +188,12 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 			  drill_regions_json(control, index));
 
 	json_object_set_new(root, "error_return", error_return_json(steer, name->service));
-	if (name->failback == FAILBACK_MANUAL)
+	if (name->failback == FAILBACK_MANUAL) {
 		json_object_set_new(root, "switch_ms",
 				    json_integer(ACTIVE_PASSIVE_SWITCH_MS + STEER_STEP_MS));
+		json_object_set_new(root, "drain_switch_ms",
+				    json_integer(ACTIVE_PASSIVE_RESTART_MS + STEER_STEP_MS));
+	}
 	add_drill_members(root, view);
 	admin_reply_json(request, root);
 }

@@ -191,6 +191,15 @@ const char *active_passive_obstacle(const struct planner *planner, size_t servic
 	return site_obstacle(planner, &planner->services[service].sites[region]);
 }
 
+/* Edges drain before they stop and while they catch up. Without flap damping, only a failure that
+ * began with a drain has BLAME_OWN. */
+static bool site_is_restarting(const struct planner_site *site)
+{
+	return !site->health.is_up && !site->signals.edges.any_fails &&
+	       (site->health.blame == BLAME_OWN || site->finding == FINDING_DRAINING ||
+		site->signals.edges.any_starts);
+}
+
 static int64_t switch_delay_ms(const struct planner *planner, const struct planner_site *active,
 			       const struct planner_site *standby)
 {
@@ -198,7 +207,9 @@ static int64_t switch_delay_ms(const struct planner *planner, const struct plann
 		return 0;
 	if (!active->health.standby.has_worked)
 		return COLD_START_MS;
-	return standby->health.standby.is_warm ? ACTIVE_PASSIVE_SWITCH_MS : SHARED_OUTAGE_MS;
+	if (!standby->health.standby.is_warm)
+		return SHARED_OUTAGE_MS;
+	return site_is_restarting(active) ? ACTIVE_PASSIVE_RESTART_MS : ACTIVE_PASSIVE_SWITCH_MS;
 }
 
 /* Runs the standbys' timers. Returns the place of the region that should be active. */
@@ -237,11 +248,21 @@ static void limit_to_role(struct planner_site *site, struct spill_site *spill, m
 	if (!is_active || mono_diff_ms(now, state->since) < ACTIVE_PASSIVE_SWITCH_MS) {
 		site->errors = (struct error_limit){ 0 };
 		site->error_rate = (struct error_rate){ 0 };
-		site->error_status = (struct error_status){ 0 };
+		site->error_status =
+			(struct error_status){ .ejections_hash =
+						       site->error_status.ejections_hash };
 	}
 	site->error_status.shed_permille = 0;
 	site->error_status.is_on_trial = site->error_status.is_capped = false;
 	spill->ceiling_permille = is_active && site_is_healthy(site) ? ALL_PERMILLE : 0;
+}
+
+/* A cut outlasts the errors, which normally end because clients have left. Here none has left. */
+static void drop_outdated_cut(struct planner_site *site, const struct errors_conf *conf)
+{
+	if (site->errors.shed_permille && site->error_rate.score <= 0 &&
+	    100 * error_mean_ratio(site->error_rate.window) <= conf->threshold_pct)
+		site->errors = (struct error_limit){ 0 };
 }
 
 static void steer_active_passive(struct planner *planner, struct planner_service *service,
@@ -254,6 +275,7 @@ static void steer_active_passive(struct planner *planner, struct planner_service
 		make_active(planner, service, next, next - place, 0);
 		assign_roles(planner, service, next, now);
 	}
+	drop_outdated_cut(&service->sites[name->regions[next]], &planner->conf->rules->errors);
 	for (size_t i = 0; i < name->n_regions; i++)
 		limit_to_role(&service->sites[name->regions[i]],
 			      &service->spill.sites[name->regions[i]], now);

@@ -10,6 +10,8 @@
 
 /* How long the active region must fail, while a standby works, before clients move. */
 enum { ACTIVE_PASSIVE_SWITCH_MS = 5000 };
+/* The same, if its edges seem to be restarting. */
+enum { ACTIVE_PASSIVE_RESTART_MS = 20000 };
 
 /* The two stages of a step. The first, before health is evaluated, takes the roles from the shared
  * state; `view` may be NULL. The second, after error steering, fails over and sets the ceilings. */

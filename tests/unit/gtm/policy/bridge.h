@@ -22,7 +22,7 @@ enum { API, WEB, N_SERVICES };
 struct bridge {
 	struct bridge_edge {
 		enum member_state state;
-		bool was_refused;
+		bool was_refused, draining;
 		enum health_state health[N_SERVICES];
 		uint32_t load_rps[N_SERVICES]; /* of 1,000 together */
 		bool says_no_capacity;

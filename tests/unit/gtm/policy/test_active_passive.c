@@ -89,6 +89,32 @@ static void failover_goes_only_down_the_list(void **state)
 	move_to(b, PARIS);
 }
 
+static void a_crashed_edge_may_finish_its_first_health_checks(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new(TOP, TWO);
+
+	b->edges[DUBLIN].state = MEMBER_DEAD;
+	b->edges[DUBLIN].was_refused = true;
+	pass(b, 3);
+	b->edges[DUBLIN] = (struct bridge_edge){ .health = { HEALTH_UNKNOWN, HEALTH_UNKNOWN } };
+	assert_int_equal(pass(b, 17), DUBLIN);
+	assert_int_equal(pass(b, 1), PARIS);
+}
+
+static void a_graceful_restart_has_twenty_seconds(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new(TOP, TWO);
+
+	b->edges[DUBLIN].draining = true;
+	assert_int_equal(pass(b, 6), DUBLIN);
+	b->edges[DUBLIN].state = MEMBER_LEFT;
+	bridge_pass(b, 14);
+	assert_int_equal(active_passive_region(b->pilot, WEB), DUBLIN);
+	assert_int_equal(pass(b, 1), PARIS);
+}
+
 static void a_shared_failure_moves_nobody(void **state)
 {
 	(void)state;
@@ -230,6 +256,8 @@ static void a_gtm_that_is_cut_off_does_not_switch(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_crashed_edge_may_finish_its_first_health_checks),
+		cmocka_unit_test(a_graceful_restart_has_twenty_seconds),
 		cmocka_unit_test(clients_return_only_by_command_and_all_at_once),
 		cmocka_unit_test(failover_goes_only_down_the_list),
 		cmocka_unit_test(a_shared_failure_moves_nobody),
