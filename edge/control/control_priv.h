@@ -77,6 +77,7 @@ struct edge_control {
 		struct buf scratch;              /* scratch for finding the routes */
 		struct target_snapshot *targets; /* a reference; the workers have it too */
 		bool is_reporter;                /* this edge publishes the routes for its region */
+		mono_t confirm_until;            /* the end of the wait for current routes */
 	} rescue;
 
 	/* Refreshes the guards' files and URLs: control.c. */

@@ -11,6 +11,8 @@
 #include "edge/control/control_priv.h"
 #include "edge/rescue/send_accept_budget.h"
 
+enum { CONFIRM_ROUTES_MS = 30000 };
+
 void edge_rescue_init(struct edge_control *control)
 {
 	buf_init(&control->rescue.scratch, GOSSIP_RECORD_MAX_BYTES);
@@ -47,6 +49,8 @@ void edge_rescue_set_load(struct edge_control *control, const struct service_loa
 
 	if (!config->rescue.budget)
 		return;
+	if (control->rescue.targets && control->rescue.targets->source.is_unconfirmed)
+		edge_rescue_update(control); /* an edge that is alone may get no new view */
 	update_rescue_budget(control, config);
 	for (size_t i = 0; i < n; i++) {
 		const struct budget_load load = {
@@ -87,8 +91,8 @@ static int update_rescue_certificate(const struct edge_config *config, struct sp
 	return err_pass(r == 0 ? tls_member_renew(config->rescue.client, certificate) : r);
 }
 
-/* True from a start until gossip brings routes, or the member cache expires. A binary upgrade has
- * no downtime in which the edge could have missed a failover. */
+/* True from a start until gossip brings routes, or the member cache or the wait expires. A binary
+ * upgrade has no downtime in which the edge could have missed a failover. */
 static bool routes_are_unconfirmed(const struct edge_control *control)
 {
 	const struct target_snapshot *last = control->rescue.targets;
@@ -97,6 +101,8 @@ static bool routes_are_unconfirmed(const struct edge_control *control)
 	bool any_cached = false;
 
 	if (last ? !last->source.is_unconfirmed : control->daemon.predecessor != NULL)
+		return false;
+	if (!mono_before(loop_now(control->loop), control->rescue.confirm_until))
 		return false;
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (member_is_known_live(&view->members[i]) && view->members[i].records[kind].len)
@@ -166,6 +172,9 @@ void edge_rescue_update(struct edge_control *control)
 
 	if (!control->daemon.cluster || !control->daemon.view)
 		return;
+	if (!control->rescue.targets)
+		control->rescue.confirm_until =
+			mono_add_ms(loop_now(control->loop), CONFIRM_ROUTES_MS);
 	buf_init(&routes, GOSSIP_RECORD_MAX_BYTES);
 	int found = rescue_routes_find(control->daemon.view, &control->rescue.scratch, &routes);
 	int r = update_rescue_targets(control, found < 0 ? SPAN_NONE : buf_span(&routes));

@@ -132,6 +132,15 @@ def test_members_that_were_down_during_the_switch_follow_it(site):
     assert not site.origins["eu-west-origin-1"].requests("/stale")
 
 
+def test_an_edge_that_cannot_rejoin_follows_its_saved_state(site):
+    for member in (*site.gtms.values(), site.edges[EU], site.edges[US]):
+        assert member.stop() == 0
+    site.edges[EU].start()
+    until(lambda: site.served_by("/x", EU) == PRIMARY, "it stops waiting for the cluster", 90, 1)
+    for member in (site.edges[US], *site.gtms.values()):
+        member.start()
+
+
 def test_the_shipped_drill_switches_and_returns(site):
     shipped = ROOT / "deploy/drills/active-passive.yaml"
     until(lambda: "would switch from eu-west to us-east" in site.ctl("gtm-1", "drill", "plan", shipped), "it can start", 60, 0.5)
