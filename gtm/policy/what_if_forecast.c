@@ -89,15 +89,20 @@ static void forecast_service(struct forecast *forecast, struct planner *const *c
 	uint8_t from = active_passive_region(clones[FORECAST_NOW], at);
 	uint8_t to = active_passive_region(clones[FORECAST_AFTER], at);
 
-	if (from != to)
+	if (from != to) {
 		forecast->on_switch(now->conf->lead->name, from, to, forecast->arg);
-	add_forecast_shares(clones[FORECAST_NOW], now, -1, gains);
-	add_forecast_shares(clones[FORECAST_AFTER], after, 1, gains);
+		gains[from * n + from] = -1;
+		gains[from * n + to] = 1;
+	} else if (from == NO_REGION) {
+		add_forecast_shares(clones[FORECAST_NOW], now, -1, gains);
+		add_forecast_shares(clones[FORECAST_AFTER], after, 1, gains);
+	}
 	for (size_t home = 0; home < n; home++) {
 		const struct spill_site *site = &now->spill.sites[home];
 		const struct forecast_move move = { .service = now->conf->name, .home = home };
-		double demand_rps = now->conf->lead->policy == STEER_ALL ? site->usage.load_rps
-									 : site->demand_rps;
+		double demand_rps = now->conf->lead->policy == STEER_ALL || from != to
+					    ? site->usage.load_rps
+					    : site->demand_rps;
 
 		report_moves(forecast, move, demand_rps, gains + home * n, n);
 		for (size_t i = 0; i < n; i++)

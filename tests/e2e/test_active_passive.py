@@ -144,6 +144,7 @@ def test_an_edge_that_cannot_rejoin_follows_its_saved_state(site):
 def test_the_shipped_drill_switches_and_returns(site):
     shipped = ROOT / "deploy/drills/active-passive.yaml"
     until(lambda: "would switch from eu-west to us-east" in site.ctl("gtm-1", "drill", "plan", shipped), "it can start", 60, 0.5)
+    assert "would move from eu-west to us-east" in site.ctl("gtm-1", "drill", "plan", shipped)
     assert "set `failback: true`" in site.ctl("gtm-1", "drill", "plan", shipped.with_name("region-kill.yaml"), status=2)
     file = site.folder / "drill.yaml"  # with limits for a busy machine
     file.write_text(yaml.dump(yaml.safe_load(shipped.read_text()) | {
