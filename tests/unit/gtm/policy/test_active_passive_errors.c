@@ -57,7 +57,7 @@ static void a_failing_edge_is_ejected_without_a_switch(void **state)
 	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
 		WORLD w = manual_world(seed);
 
-		w->second_edge_fails = 1;
+		w->edge_fails[SECOND] = 1;
 		pass(w, 15);
 		for (int region = PARIS; region >= DUBLIN; region--) { /* it stays out of DNS */
 			assert_int_not_equal(active_after(w, 0), region);
