@@ -16,6 +16,7 @@ enum {
 	OUTAGE_RISE = 8, /* good probes in a row that end an outage in which none had passed */
 	N_FOLLOW_UPS = 16,
 	N_PEERS_TO_CHECK = 6,
+	SERIES_LENGTH = 12,
 	FOLLOW_UP_MS = 100,
 	SUSPECT_MS = 30000,
 	/* Less than the 1 s that a lost SYN costs, and more than two other retransmissions. */
@@ -45,9 +46,7 @@ static void set_failing(struct probe_history *history, enum reach_outcome outcom
 static void count_in_a_row(struct probe_history *history, const struct probe_sample *sample,
 			   bool passed)
 {
-	if (history->score == 0 && passed)
-		history->peers->passed_at = mono_max(history->peers->passed_at, sample->began_at);
-	else if (history->score == 0 && history->n_failed == 0)
+	if (!passed && history->score == 0 && history->n_failed == 0)
 		history->first_failed_at = sample->ended_at;
 	history->n_passed = passed ? history->n_passed + 1 : 0;
 	history->n_failed = passed ? 0 : history->n_failed + 1;
@@ -57,6 +56,8 @@ static void judge_by_rise_fall(struct probe_history *history, const struct probe
 			       uint32_t rise, uint32_t fall)
 {
 	count_in_a_row(history, sample, sample->outcome == REACH_OK);
+	if (history->n_passed)
+		history->peers->passed_at = mono_max(history->peers->passed_at, sample->began_at);
 	if (history->n_failed >= fall)
 		set_failing(history, (enum reach_outcome)sample->outcome);
 	else if (history->n_passed >= (history->has_result ? rise : 1))
@@ -83,6 +84,20 @@ static uint32_t late_after_ms(const struct probe_history *history)
 	return history->usual_ms + MAX(history->usual_ms / 2, (uint32_t)LATE_MS);
 }
 
+/* One good probe does not show that a target is free of another's intermittent fault. */
+static void count_series(struct probe_history *history, const struct probe_sample *sample)
+{
+	struct probe_peers *peers = history->peers;
+
+	if (history->n_in_series == 0)
+		history->series_began_at = sample->began_at;
+	history->n_in_series = history->score ? 0 : history->n_in_series + 1;
+	if (history->n_in_series < SERIES_LENGTH)
+		return;
+	peers->passed_at = mono_max(peers->passed_at, history->series_began_at);
+	history->n_in_series = 0;
+}
+
 static void score_good_probe(struct probe_history *history)
 {
 	bool is_outage_over = !history->is_intermittent && history->n_passed >= OUTAGE_RISE;
@@ -97,6 +112,7 @@ static void score_good_probe(struct probe_history *history)
 	}
 	if (history->peers->n_to_check && !history->n_follow_ups && !history->result.is_suspect) {
 		history->peers->n_to_check--;
+		history->n_in_series = 0;
 		history->n_follow_ups = N_FOLLOW_UPS;
 	}
 	history->is_intermittent &= history->score > 0;
@@ -115,7 +131,7 @@ static void score_bad_probe(struct probe_history *history, const struct probe_sa
 	if (history->score >= (history->result.is_suspect ? SCORE_FAILURE + 1 : SCORE_SUSPECT))
 		history->suspect_until = mono_add_ms(sample->ended_at, SUSPECT_MS);
 	/* At the steady pace, peers with the same intermittent fault would long seem healthy. */
-	if (history->is_intermittent && !history->is_failing && history->score >= SCORE_SUSPECT)
+	if (!history->is_failing && history->score >= SCORE_SUSPECT)
 		history->peers->n_to_check = N_PEERS_TO_CHECK;
 	if (!history->is_failing && history->score >= SCORE_FAILING) {
 		history->is_failing = true;
@@ -137,6 +153,7 @@ static void judge_by_score(struct probe_history *history, const struct probe_sam
 		score_good_probe(history);
 	else
 		score_bad_probe(history, sample);
+	count_series(history, sample);
 	history->result.is_suspect =
 		!history->is_failing && mono_before(sample->ended_at, history->suspect_until);
 }

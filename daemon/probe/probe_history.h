@@ -12,7 +12,7 @@ enum { CLIENT_PROBE_INTERVAL_MS = 2000 }; /* while the result is steady */
 
 /* Shared by a vantage point's targets of one kind. Starts zeroed. */
 struct probe_peers {
-	mono_t passed_at;    /* when their last good probe began */
+	mono_t passed_at;    /* when their last good probe, or series of client probes, began */
 	uint32_t n_to_check; /* how many of them are still to be checked for another's fault */
 };
 
@@ -26,8 +26,9 @@ struct probe_history {
 	mono_t first_failed_at;
 	/* Of client probes: */
 	uint32_t score, n_follow_ups;
+	uint32_t n_in_series; /* good probes since series_began_at */
 	bool is_failing, is_intermittent;
-	mono_t suspect_until, period_ends_at;
+	mono_t series_began_at, suspect_until, period_ends_at;
 	uint32_t usual_ms, period_min_ms; /* 0: none yet */
 };
 

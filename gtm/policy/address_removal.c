@@ -21,6 +21,7 @@ enum {
 	/* A failing client probe waits this long, to show whether the fault reaches all addresses.
 	 * It waits longer if the fault has reached a second region. */
 	LOCAL_FAULT_WAIT_MS = 6000,
+	INTERMITTENT_WAIT_MS = 8000, /* such a fault takes longer to show at other addresses */
 	WIDE_FAULT_WAIT_MS = 20000,
 	/* A removal this shortly before an edge fell silent was part of the same outage. */
 	SAME_OUTAGE_MS = 30000,
@@ -32,6 +33,13 @@ enum {
 #define MAX_PENALTY 8.0
 enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
 
+/* Intermittent trouble of the TLS and cleartext probes of one address family. Each probe shows it
+ * only by chance, so they are counted together. */
+struct response_loss {
+	uint64_t regions, lossy_regions;
+	size_t n, n_lossy;
+};
+
 /* What several targets have in common: an IP address, a probe's port or family, or a client probe's
  * layer and family. */
 struct target_group {
@@ -41,8 +49,9 @@ struct target_group {
 	uint64_t regions; /* with targets that are expected to work */
 	enum address_state state;
 	const struct target_group
-		*responses; /* of an address: its TLS or cleartext layer, or NULL */
-	bool is_lossy;      /* of an address: that probe fails intermittently */
+		*responses;         /* of an address: its TLS or cleartext layer, or NULL */
+	bool is_lossy;              /* of an address: that probe fails intermittently */
+	struct response_loss *loss; /* of an address with `responses`: that of its family */
 	/* Of a layer, where any_ok means an untroubled target, and `regions` those with trouble: */
 	uint64_t waiting_regions; /* with troubled targets that are not removed */
 	size_t n_good, n_troubled;
@@ -67,6 +76,7 @@ struct probe_state {
 	struct probed_target *candidate; /* NULL outside an update */
 	bool has_worked;                 /* and no vantage point was blocked at the time */
 	bool is_out, is_warned;
+	bool failed_everywhere; /* and has not passed since */
 	enum probe_trend {
 		TREND_UNKNOWN,
 		TREND_GOOD,
@@ -96,8 +106,9 @@ struct probes_update {
 	struct probed_target *candidates, **last;
 	size_t n_candidates;
 	struct target_group *groups;
-	struct buf failing;   /* of struct unreachable_address */
-	uint64_t fingerprint; /* of these */
+	struct response_loss loss[2]; /* IPv4, IPv6 */
+	struct buf failing;           /* of struct unreachable_address */
+	uint64_t fingerprint;         /* of these */
 	mono_t update_at;
 	bool is_out_of_memory;
 };
@@ -225,6 +236,24 @@ static struct target_group *join_target_group(struct probes_update *update,
 	return group;
 }
 
+static void count_response_loss(struct probes_update *update, const struct probed_target *candidate)
+{
+	struct response_loss *loss = &update->loss[addr_ip(&candidate->target.addr).len == 16];
+	enum reach_outcome outcome = candidate->votes.outcome;
+	const struct probe_state *entry = candidate->entry;
+	bool is_lossy = entry->trend == TREND_TROUBLED &&
+			(outcome == REACH_OK || outcome == REACH_UNRELIABLE);
+
+	candidate->address->responses = candidate->layer;
+	candidate->address->loss = loss;
+	if (entry->trend == TREND_UNKNOWN || entry->is_out)
+		return;
+	loss->n++;
+	loss->n_lossy += is_lossy;
+	loss->regions |= UINT64_C(1) << candidate->target.region;
+	loss->lossy_regions |= (uint64_t)is_lossy << candidate->target.region;
+}
+
 /* A closed port is left to the half-open connect, whose target has joined its groups before. */
 static bool join_layer_group(struct probes_update *update, struct probed_target *candidate)
 {
@@ -244,14 +273,14 @@ static bool join_layer_group(struct probes_update *update, struct probed_target 
 	candidate->family = connect->family;
 	candidate->port_is_open = votes->outcome == REACH_UNRELIABLE ||
 				  (connect->votes.n_ok && !probes_fail(&connect->votes.health, 1));
-	if (target->layer <= LAYER_TLS)
-		candidate->address->responses = group;
 	if (candidate->port_is_open &&
 	    (votes->n_ok || votes->n_failed || (votes->n_new && entry->has_worked)))
 		trend = probes_fail(&votes->trouble, 1) ? TREND_TROUBLED : TREND_GOOD;
 	if (trend != entry->trend)
 		entry->trend_since = update->now;
 	entry->trend = trend;
+	if (target->layer <= LAYER_TLS)
+		count_response_loss(update, candidate);
 	if (trend == TREND_GOOD) {
 		group->ok_since =
 			mono_min(group->any_ok ? group->ok_since : MONO_NEVER, entry->trend_since);
@@ -294,6 +323,21 @@ static bool fault_is_wide(const struct target_group *layer)
 	return __builtin_popcountll(layer->waiting_regions) > 1;
 }
 
+/* Large regions always have a few lossy addresses. */
+static bool loss_is_wide(const struct probed_target *candidate)
+{
+	const struct response_loss *loss = candidate->address->loss;
+
+	return loss && candidate->target.layer <= LAYER_TLS &&
+	       __builtin_popcountll(loss->lossy_regions) > 1 && 8 * loss->n_lossy > loss->n;
+}
+
+static bool loss_is_in_all_regions(const struct probed_target *candidate)
+{
+	return candidate->votes.outcome == REACH_UNRELIABLE && loss_is_wide(candidate) &&
+	       candidate->address->loss->lossy_regions == candidate->address->loss->regions;
+}
+
 static bool client_probe_fails_everywhere(const struct probed_target *candidate)
 {
 	const struct target_group *layer = candidate->layer;
@@ -301,8 +345,9 @@ static bool client_probe_fails_everywhere(const struct probed_target *candidate)
 	if (candidate->target.layer == LAYER_QUIC) /* omitting h3 moves no client */
 		return false;
 	if (layer->any_ok) /* a few addresses may pass by chance */
-		return !candidate->entry->is_out && fault_is_wide(layer) &&
-		       layer->n_troubled > 3 * layer->n_good;
+		return !candidate->entry->is_out &&
+		       (loss_is_in_all_regions(candidate) ||
+			(fault_is_wide(layer) && layer->n_troubled > 3 * layer->n_good));
 	/* Other regions may be healthy without a client probe, for example at static addresses. */
 	return fails_in_many_regions(layer) || __builtin_popcountll(candidate->family->regions) < 2;
 }
@@ -350,23 +395,41 @@ static bool is_probe_deadline_due(struct probes_update *update, mono_t at)
 	return false;
 }
 
+static int64_t local_fault_wait_ms(const struct probed_target *candidate)
+{
+	const struct address_votes *votes = &candidate->votes;
+
+	/* Other addresses may seem healthy only because their results are late. */
+	if (candidate->layer && candidate->layer->any_ok && candidate->target.layer <= LAYER_TLS &&
+	    !votes->health.n_failing[0] && !votes->is_new_confirmed)
+		return WIDE_FAULT_WAIT_MS;
+	return votes->outcome == REACH_UNRELIABLE ? INTERMITTENT_WAIT_MS : LOCAL_FAULT_WAIT_MS;
+}
+
 /* A client probe must have been troubled for a while, and another address untroubled. While several
- * regions are troubled, any probe may time out by chance, so all vantage points must agree. */
+ * regions are troubled, any probe may time out by chance, so all vantage points must agree. Other
+ * probes also wait after a failure of all addresses, which recover a few seconds apart. */
 static bool fault_has_stayed_local(struct probes_update *update,
 				   const struct probed_target *candidate)
 {
 	const struct target_group *layer = candidate->layer ?: candidate->address->responses;
-	const struct probe_state *entry = candidate->entry;
-	bool is_wide = layer && candidate->target.layer != LAYER_QUIC && fault_is_wide(layer);
+	struct probe_state *entry = candidate->entry;
+	bool is_wide = layer && candidate->target.layer != LAYER_QUIC &&
+		       (fault_is_wide(layer) || loss_is_wide(candidate));
+	bool may_be_loss = layer && candidate->votes.outcome == REACH_TIMEOUT &&
+			   (is_wide || candidate->votes.n_ok);
 
-	if (!candidate->layer && !(is_wide && candidate->votes.outcome == REACH_TIMEOUT))
+	if (!candidate->layer && !may_be_loss && !entry->failed_everywhere)
 		return true;
-	if (is_wide && candidate->votes.n_ok)
+	if (is_wide && candidate->votes.n_ok) {
+		entry->failing_since = MONO_NEVER;
 		return false;
+	}
 	mono_t since = candidate->layer ? mono_max(entry->trend_since, candidate->layer->ok_since)
 					: entry->failing_since;
 	return is_probe_deadline_due(
-		update, mono_add_ms(since, is_wide ? WIDE_FAULT_WAIT_MS : LOCAL_FAULT_WAIT_MS));
+		update,
+		mono_add_ms(since, is_wide ? WIDE_FAULT_WAIT_MS : local_fault_wait_ms(candidate)));
 }
 
 static struct unreachable_address describe_address(const struct probed_target *candidate,
@@ -428,6 +491,7 @@ static void apply_evidence(struct probes_update *update, const struct probed_tar
 
 	if (evidence < EVIDENCE_WEAK_FAILURE) {
 		entry->failing_since = MONO_NEVER;
+		entry->failed_everywhere &= evidence != EVIDENCE_WORKS;
 		/* Under packet loss, two connects in a row pass by chance. */
 		if (!entry->is_out || (!candidate->layer && candidate->address->is_lossy &&
 				       candidate->address->responses->any_ok))
@@ -532,6 +596,8 @@ static enum address_state evaluate_target(struct probes_update *update,
 		entry->failed_at = update->now;
 	if (evidence >= EVIDENCE_WEAK_FAILURE && fails_everywhere(candidate)) {
 		entry->failing_since = MONO_NEVER;
+		entry->failed_everywhere = true;
+		entry->penalty = 0;
 		restore_address(update, candidate, "the probe fails everywhere");
 		list_failing(update, candidate, UNREACHABLE_EVERYWHERE);
 		return ADDRESS_UNVERIFIED;

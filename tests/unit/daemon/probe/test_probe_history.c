@@ -27,6 +27,10 @@ struct fault {
 	uint32_t extra_rtt_ms;
 	enum reach_outcome certificate;
 	bool blocks_udp;
+	bool spares_own_probes; /* the loss is only at the member's public ports */
+	/* An overloaded member pauses before each probe, and gossips late. */
+	uint32_t max_pause_ms;
+	double gossip_stalls;
 };
 
 struct watch {
@@ -49,6 +53,7 @@ static struct world {
 	unsigned out, ever_out, returned;
 } world;
 
+static const struct fault healthy;
 static const struct prefix any = { .len = 4 };
 static const struct reach_request request = {
 	.regions = { { "a", &any, .n_prefixes = 1 },
@@ -69,6 +74,7 @@ static uint32_t round_trip_ms(const struct fault *from, const struct fault *to, 
 {
 	uint32_t ms = RTT_MS + to->extra_rtt_ms, rto_ms = is_syn ? 1000 : ms + 200;
 
+	from = from->spares_own_probes ? &healthy : from;
 	for (; ms < 10000 &&
 	       (chance(from->loss + to->inbound_loss) || chance(to->loss + from->inbound_loss));
 	     rto_ms *= 2)
@@ -91,6 +97,8 @@ static struct probe_sample draw(const struct probe_history *history, const struc
 		ms += chance(to->stalls)
 			      ? timeout_ms
 			      : round_trip_ms(from, to, false) + round_trip_ms(from, to, false);
+	else if (history->layer == LAYER_CLEARTEXT)
+		ms += chance(to->stalls) ? timeout_ms : round_trip_ms(from, to, false);
 	if (outcome == REACH_OK && ms >= timeout_ms)
 		outcome = REACH_TIMEOUT;
 	ms = MIN(ms, timeout_ms);
@@ -115,6 +123,8 @@ static void advance(size_t member, size_t edge, enum reach_layer layer)
 	bool changed = probe_history_add(&watch->history, sample);
 	watch->at = mono_add_ms(sample->began_at, layer ? probe_history_interval_ms(&watch->history)
 							: REACH_INTERVAL_MS);
+	watch->at = mono_add_ms(
+		watch->at, (int64_t)rng_below(&world.rng, world.faults[member].max_pause_ms + 1));
 	if (layer == LAYER_BASIC) {
 		probe_history_add_connect(&tls->history, sample);
 		if (!tls->is_running)
@@ -181,8 +191,12 @@ static void decide(void)
 	if (!world.changed &&
 	    mono_before(world.now, address_removal_summary(world.removal)->update_at))
 		return;
-	for (; world.changed; world.changed &= world.changed - 1)
-		publish((size_t)__builtin_ctz(world.changed));
+	for (size_t i = 0; i < N_MEMBERS; i++) {
+		if (!(world.changed >> i & 1) || chance(world.faults[i].gossip_stalls))
+			continue;
+		publish(i);
+		world.changed &= ~(1U << i);
+	}
 	assert_int_equal(
 		address_removal_update(world.removal, &request, world.view, &conf, world.now), 0);
 	world.out = left_out("web");
@@ -198,6 +212,7 @@ static void run(int seconds)
 			if (!world.watches[i / N_EDGES][i % N_EDGES][LAYER_BASIC].history.peers)
 				continue;
 			advance(i / N_EDGES, i % N_EDGES, LAYER_BASIC);
+			advance(i / N_EDGES, i % N_EDGES, LAYER_CLEARTEXT);
 			advance(i / N_EDGES, i % N_EDGES, LAYER_TLS);
 			advance(i / N_EDGES, i % N_EDGES, LAYER_QUIC);
 		}
@@ -261,7 +276,8 @@ static void begin_world(uint8_t seed, int healthy_s)
 			.ports = { true,
 				   1,
 				   { { 443, 1 } },
-				   .offer = { { OFFER_TLS | OFFER_HOST | OFFER_QUIC },
+				   .offer = { { OFFER_CLEARTEXT | OFFER_TLS | OFFER_HOST |
+						OFFER_QUIC },
 					      error_service_key("web"),
 					      "www.test" } },
 			.services = view_services(world.view, 1),
@@ -284,21 +300,20 @@ static void inject(unsigned members, struct fault fault)
 	}
 }
 
-static const struct fault healthy, mtu_hole = { .stalls = 1 };
+static const struct fault mtu_hole = { .stalls = 1 };
 static const struct row {
 	const char *name;
 	struct fault fault;
 	unsigned edges;
 	int deadline_s; /* for clients */
-	int max_misses; /* seeds that may give another result, for a fault near the threshold */
 } rows[] = {
-	{ "MTU black hole", { .stalls = 1 }, A, 20, 0 },
-	{ "30% loss", { .loss = 0.3 }, A, 30, 0 },
-	{ "30% loss both ways", { .loss = 0.3, .inbound_loss = 0.3 }, A, 30, 0 },
-	{ "expired", { .certificate = REACH_CERT_EXPIRED }, A, 20, 0 },
-	{ "wrong name", { .certificate = REACH_CERT_WRONG_NAME }, A, 20, 0 },
-	{ "full edge", { .resets = 0.9 }, 1, 20, 0 },
-	{ "one stuck worker of four", { .stalls = 0.25 }, 1, 45, N_SEEDS / 10 },
+	{ "MTU black hole", { .stalls = 1 }, A, 20 },
+	{ "30% loss", { .loss = 0.3 }, A, 30 },
+	{ "30% loss both ways", { .loss = 0.3, .inbound_loss = 0.3 }, A, 30 },
+	{ "expired", { .certificate = REACH_CERT_EXPIRED }, A, 20 },
+	{ "wrong name", { .certificate = REACH_CERT_WRONG_NAME }, A, 20 },
+	{ "full edge", { .resets = 0.9 }, 1, 20 },
+	{ "one stuck worker of four", { .stalls = 0.25 }, 1, 45 },
 };
 
 static void a_local_fault_is_removed_in_time_and_stays_out_while_it_lasts(void **state)
@@ -327,7 +342,7 @@ static void a_local_fault_is_removed_in_time_and_stays_out_while_it_lasts(void *
 			assert_int_equal(world.ever_out, row->edges);
 		}
 		print_message("%s: mean %d s, longest %d s\n", row->name, sum_s / N_SEEDS, max_s);
-		assert_in_range(n_late, 0, row->max_misses);
+		assert_int_equal(n_late, 0);
 	}
 }
 
@@ -346,7 +361,7 @@ static void a_fault_that_reaches_all_regions_is_reported_and_moves_nobody(void *
 			run(60);
 			n_misses += world.ever_out || !listed(UNREACHABLE_EVERYWHERE);
 		}
-		assert_in_range(n_misses, 0, row->max_misses);
+		assert_int_equal(n_misses, 0);
 	}
 }
 
@@ -355,10 +370,23 @@ static void harmless_faults_remove_nothing(void **state)
 	static const struct row harmless[] = {
 		{ "2% loss", { .loss = 0.02, .inbound_loss = 0.02 }, .edges = A },
 		{ "loss near the threshold everywhere", { .loss = 0.07 }, .edges = ALL },
-		{ "stalls near the threshold everywhere",
-		  { .stalls = 0.12 },
-		  ALL,
-		  .max_misses = N_SEEDS / 10 },
+		{ "stalls near the threshold everywhere", { .stalls = 0.12 }, .edges = ALL },
+		{ "loss everywhere, overloaded",
+		  { .loss = 0.3,
+		    .spares_own_probes = true,
+		    .max_pause_ms = 1000,
+		    .gossip_stalls = 0.9 },
+		  .edges = 0xff },
+		{ "loss both ways everywhere, overloaded",
+		  { .loss = 0.3,
+		    .inbound_loss = 0.3,
+		    .spares_own_probes = true,
+		    .max_pause_ms = 1000,
+		    .gossip_stalls = 0.9 },
+		  .edges = 0xff },
+		{ "stalls everywhere, overloaded",
+		  { .stalls = 0.25, .max_pause_ms = 1000, .gossip_stalls = 0.9 },
+		  .edges = 0xff },
 		{ "loss at the GTMs", { .loss = 0.5 }, .edges = 0xc0 },
 		{ "a longer route", { .extra_rtt_ms = 150 }, .edges = A },
 	};
@@ -370,10 +398,10 @@ static void harmless_faults_remove_nothing(void **state)
 		for (int seed = 0; seed < N_SEEDS; seed++) {
 			begin_world((uint8_t)seed, 10);
 			inject(row->edges, row->fault);
-			run(300);
+			run(row->fault.gossip_stalls > 0 ? 60 : 180);
 			n_misses += world.ever_out != 0;
 		}
-		assert_in_range(n_misses, 0, row->max_misses);
+		assert_int_equal(n_misses, 0);
 	}
 }
 

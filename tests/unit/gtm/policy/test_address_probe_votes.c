@@ -421,6 +421,27 @@ static void a_flapping_address_returns_later_each_time(void **state)
 	assert_in_range(waits_s[2], 50, 62);
 }
 
+static void addresses_that_failed_together_return_together(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	block(stage, 0x01, V4, ALL);
+	pass(stage, 1);
+	block(stage, ALL_EDGES, V4, ALL);
+	pass(stage, 10);
+	block(stage, ALL_EDGES & ~0x01, V4, 0);
+	pass(stage, 3);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+
+	/* One that stays down is removed, but has not been flapping. */
+	pass(stage, 5);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+	block(stage, 0x01, V4, 0);
+	pass(stage, 1);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
 static void a_draining_edge_may_close_its_ports(void **state)
 {
 	struct stage *stage = *state;
@@ -501,6 +522,7 @@ int main(void)
 		STAGED(what_has_worked_survives_new_vantage_points_and_a_restart),
 		STAGED(a_port_that_is_closed_everywhere_is_ignored),
 		STAGED(a_flapping_address_returns_later_each_time),
+		STAGED(addresses_that_failed_together_return_together),
 		STAGED(a_draining_edge_may_close_its_ports),
 		STAGED(a_silent_region_leaves_although_its_ports_answer),
 		STAGED(a_gtm_that_is_cut_off_answers_as_before),
