@@ -17,4 +17,7 @@ enum {
 	PROBE_RESPONSE_FILL = '.',
 	/* Of the form that is reserved to force Version Negotiation (RFC 9000 15). */
 	PROBE_QUIC_VERSION = 0x4a5a6a7a,
+	/* A bit beside those of public_ports.h: the port resets some clients on purpose, by a guard
+	 * or a limit for each client. A reset of a probe is then inconclusive. */
+	OFFER_MAY_REFUSE = 16,
 };

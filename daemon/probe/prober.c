@@ -20,6 +20,7 @@
 #include "daemon/probe/client_probe.h"
 #include "daemon/probe/http_probe.h"
 #include "daemon/probe/probe_history.h"
+#include "daemon/probe/probe_protocol.h"
 #include "daemon/probe/tcp_probe.h"
 #include "daemon/probe/vantage_points.h"
 
@@ -126,6 +127,7 @@ struct monitor {
 	/* Of an address: */
 	struct addr addr;
 	char host[OFFER_HOST_MAX];
+	bool may_refuse; /* see OFFER_MAY_REFUSE */
 	/* Of a region: */
 	const struct probe_target *target; /* in the set's arena; NULL: an address */
 	struct http_probe_result last;     /* zeroed: none yet */
@@ -404,6 +406,9 @@ static void end_address_run(int outcome, void *arg)
 {
 	struct probe_run *run = OBJ_CAST(struct probe_run, arg, RUN_KIND);
 	struct monitor *mon = run->mon;
+
+	if (outcome == REACH_RESET && mon->may_refuse)
+		outcome = -EACCES;
 	const struct probe_sample sample = { outcome, run->began_at, loop_now(mon->prober->loop),
 					     run->client.elapsed_ms };
 
@@ -696,6 +701,15 @@ static void assign_region_monitors(struct prober *prober, const struct view *vie
 
 /* ---- assigning addresses ---- */
 
+static bool port_may_refuse(const struct public_ports *ports, uint16_t port)
+{
+	for (size_t i = 0; i < ports->n; i++) {
+		if (ports->at[i].port == port)
+			return ports->offer.ports[i] & OFFER_MAY_REFUSE;
+	}
+	return false;
+}
+
 static void assign_address_monitor(struct prober *prober, const struct assigned *assigned)
 {
 	const struct reach_target *target = &assigned->target;
@@ -715,6 +729,8 @@ static void assign_address_monitor(struct prober *prober, const struct assigned 
 	mon->is_assigned = true;
 	mon->addr = target->addr;
 	snprintf(mon->host, sizeof(mon->host), "%s", target->host ?: "");
+	mon->may_refuse =
+		target->edge && port_may_refuse(&target->edge->ports, addr_port(&target->addr));
 	mon->history.layer = target->layer;
 	mon->history.peers = &prober->peers[slot % N_PEER_SLOTS];
 	mon->request = assigned->request;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "cluster/model/error_report.h"
+#include "daemon/probe/probe_protocol.h"
 #include "edge/listen/listener.h"
 
 static bool listener_admits_probes(const struct listener_section *listener,
@@ -15,7 +16,7 @@ static bool listener_admits_probes(const struct listener_section *listener,
 {
 	const struct client_certificate_conf *client = &listener->tls.client_certificate;
 
-	if (listener->tcp.set || listener->proxy_protocol.set || listener->n_guards)
+	if (listener->tcp.set || listener->proxy_protocol.set)
 		return false;
 	if (!listener->tls.set)
 		return listener->http != LISTENER_HTTP2;
@@ -94,6 +95,8 @@ struct public_ports probe_offer_ports(const struct edge_conf *edge, const struct
 	offer->service = service ? error_service_key(service->name) : 0;
 	/* A port offers what all its listeners do. */
 	for (size_t k = 0; k < ports.n; k++) {
+		bool may_refuse = edge->limits.client_connections;
+
 		offer->ports[k] = UINT8_MAX;
 		for (size_t i = 0; i < edge->n_listeners; i++) {
 			const struct listener_section *listener = &edge->listeners[i];
@@ -104,7 +107,10 @@ struct public_ports probe_offer_ports(const struct edge_conf *edge, const struct
 			uint8_t bits =
 				listener_offer(listener, certs->sets[i], service, offer->host);
 			offer->ports[k] &= (uint8_t)(listener->http3 ? bits | OFFER_QUIC : bits);
+			may_refuse |= listener->n_guards > 0;
 		}
+		if (may_refuse)
+			offer->ports[k] |= OFFER_MAY_REFUSE;
 	}
 	return ports;
 }

@@ -220,6 +220,11 @@ static void on_self_check_timer(void *arg)
 
 /* ---- results ---- */
 
+bool self_check_is_full(const struct self_check *check)
+{
+	return check && check->full.left_s;
+}
+
 void self_check_adjust(const struct self_check *check, struct service_report *report)
 {
 	const struct impaired_service *service = check ? impaired_find(check, report->name) : NULL;

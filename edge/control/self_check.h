@@ -25,5 +25,7 @@ void self_check_certs_changed(struct self_check *check);
 
 /* Lowers the health that the service has by its origins. `check` may be NULL. */
 void self_check_adjust(const struct self_check *check, struct service_report *report);
+/* Whether the edge has lately refused clients for lack of resources. `check` may be NULL. */
+bool self_check_is_full(const struct self_check *check);
 /* Why /healthz fails: a literal, or NULL. */
 const char *self_check_unready(const struct self_check *check);

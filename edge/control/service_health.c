@@ -175,8 +175,11 @@ void edge_report_services(struct edge_control *control)
 	if (!control->daemon.cluster || !reports)
 		return;
 	n = fill_service_reports(control, reports);
-	const struct public_ports ports =
+	struct public_ports ports =
 		probe_offer_ports(control->config->edge, control->loader.served);
+	/* A full edge decides itself whether others can take its clients (withdrawal.h). */
+	for (size_t i = 0; i < ports.n && self_check_is_full(control->self_check); i++)
+		ports.offer.ports[i] &= OFFER_QUIC;
 	/* An edge that started without a revision had no listeners, and gains its address later. */
 	const struct addr rescue_addr =
 		edge_conf_rescue_addr(control->initial->edge->n_listeners ? control->initial->edge

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Client probes leave no trace in an edge's logs and counters, and spare listeners that may reject them."""
+import contextlib
 import copy
+import itertools
 import signal
 import socket
 import ssl
@@ -56,6 +58,13 @@ def failing(cluster):
     return cluster.status("gtm-1")["addresses"]["failing"]
 
 
+def start_upload(cluster, stack):
+    """Holds a connection that the edge cannot evict, from the address of the vantage points."""
+    with contextlib.suppress(ConnectionError):
+        sock = stack.enter_context(socket.create_connection((cluster.address[EDGE], cluster.ports.http)))
+        sock.sendall(f"POST / HTTP/1.1\r\nHost: {WWW}\r\nContent-Length: 9\r\n\r\n.".encode())
+
+
 @pytest.fixture
 def cluster(started):
     edge = started.settle().edges[EDGE]
@@ -82,8 +91,8 @@ def test_probes_are_not_logged_or_counted_and_an_imitator_gets_only_dots(cluster
     until(lambda: cluster.metric(EDGE, "meridian_edge_client_rtt_seconds_count") == 1, "a client is sampled")
 
 
-@pytest.mark.parametrize("change, n_withdrawn", [("mtls-and-proxy", 3), ("allow-list-and-strict-sni", 1), ("no-host", 1)])
-def test_a_reload_that_would_fail_a_probe_withdraws_it(cluster, change, n_withdrawn):
+@pytest.mark.parametrize("change, n_withdrawn", [("mtls-and-proxy", 3), ("allow-list-and-strict-sni", 0), ("no-host", 1)])
+def test_a_reload_that_shuts_out_probes_fails_none(cluster, change, n_withdrawn):
     edge = cluster.edges[EDGE]
     http, https = edge.config["listeners"]
     if change == "mtls-and-proxy":
@@ -102,6 +111,22 @@ def test_a_reload_that_would_fail_a_probe_withdraws_it(cluster, change, n_withdr
     until(lambda: failing(cluster) == [], "no probe fails", 90, pause_s=0.5)
 
 
+def test_probes_over_the_limit_of_their_client_do_not_fail(cluster):
+    edge = cluster.edges[EDGE]
+    edge.config["limits"] = {"client_connections": 1}
+    reload(edge)
+    with contextlib.ExitStack() as stack:
+        n_uploads = itertools.count(1)
+
+        def refused_probes():
+            start_upload(cluster, stack)
+            return cluster.metric(EDGE, "meridian_edge_connections_over_total") - next(n_uploads)
+
+        until(lambda: refused_probes() > 10, "probes are refused", 90, pause_s=0.5)
+        wait_for_probes(cluster, N_TARGETS, 80)
+        assert not any("reset" in entry["reason"] for entry in failing(cluster))
+
+
 def test_a_wrong_certificate_moves_only_its_own_service(cluster):
     edge = cluster.edges[EDGE]
     edge.config["listeners"][1]["tls"]["certificates"][0] = cluster.authority.issue("wrong.example")
@@ -110,3 +135,13 @@ def test_a_wrong_certificate_moves_only_its_own_service(cluster):
           == [("web", "certificate has the wrong name", False)], "the probe fails", 90, pause_s=0.5)
     until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "us-east", "the service moves")
     assert resolve(cluster.dns("gtm-1"), OTHER, CLIENTS["eu-west"]) == [cluster.address[EDGE]]
+
+
+def test_a_full_edge_is_left_to_its_own_checks(cluster):
+    edge = cluster.edges[EDGE]
+    edge.config["limits"] = {"connections": 16}
+    reload(edge)
+    with contextlib.ExitStack() as stack:
+        until(lambda: start_upload(cluster, stack) or edge.says("listener.full"), "the edge is full", 90, pause_s=0.1)
+        wait_for_probes(cluster, N_TARGETS - 3, 0)
+    wait_for_probes(cluster, N_TARGETS, 0)

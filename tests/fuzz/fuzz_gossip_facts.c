@@ -110,8 +110,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size > FACT_MAX_BYTES)
 		return 0;
 	pb_decoder_init(&door, SWIM_MAX_FACT_BYTES);
-	if (fact_unpack_node(&door, bytes, &node))
+	if (fact_unpack_node(&door, bytes, &node)) {
 		MUST(node.n_addresses <= MEMBER_MAX_ADDRESSES);
+		MUST(memchr(node.ports.offer.host, 0, OFFER_HOST_MAX));
+		MUST(probe_offer_host_ok(node.ports.offer.host));
+	}
 	fuzz_services(&door, bytes);
 	fuzz_service_pages(&door, bytes);
 	fuzz_roster(&door, bytes);
