@@ -14,7 +14,9 @@ unsigned crash_loop_count(const char *path)
 	char why[160];
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (!path[0] || state_file_load(&state_json_cache, path, &text) < 0)
+	/* On a read-only disk, the file outlasts clean stops too. */
+	if (!path[0] || state_file_load(&state_json_cache, path, &text) < 0 ||
+	    state_file_remove(&state_json_cache, path) < 0)
 		return 0;
 	CLEANUP(json_drop)
 	json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));

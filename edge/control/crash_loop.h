@@ -8,7 +8,7 @@
 
 enum { CRASH_LOOP_STABLE_S = 300 };
 
-/* The number of crashes in a row before this start. */
+/* The number of crashes in a row before this start. Removes the file. */
 unsigned crash_loop_count(const char *path);
 /* How long the edge must run after them before it gets clients again. */
 unsigned crash_loop_hold_s(unsigned n_crashes);

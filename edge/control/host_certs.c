@@ -64,9 +64,20 @@ static enum host_cert_state host_cert_state_of(struct host_certs *hosts, const s
 	return HOST_VALID;
 }
 
+struct host_finding {
+	const char *host, *listener; /* NULL: none */
+	enum host_cert_state state;
+};
+
+/* Of one service, on all its listeners. */
+struct host_findings {
+	struct host_finding lost;
+	struct host_finding by_state[HOST_NOT_YET_VALID + 1];
+};
+
 static void check_service_hosts(struct host_certs *hosts, const json_t *before,
 				const struct service_conf *service, const char *listener,
-				const struct cert_set *set)
+				const struct cert_set *set, struct host_findings *found)
 {
 	char key[KEY_BYTES];
 
@@ -77,13 +88,42 @@ static void check_service_hosts(struct host_certs *hosts, const json_t *before,
 		bool is_certified = state == HOST_VALID || json_object_get(before, key);
 		if (is_certified)
 			json_object_set_new(hosts->certified, key, json_true());
+		found->by_state[state] =
+			(struct host_finding){ service->hosts[i], listener, state };
 		if (fault_texts[state] && (is_certified || state == HOST_NOT_YET_VALID))
-			json_object_set_new(
-				hosts->faults, service->name,
-				json_sprintf("The certificate for %s (service %s, listener %s) %s",
-					     service->hosts[i], service->name, listener,
-					     fault_texts[state]));
+			found->lost = found->by_state[state];
 	}
+}
+
+static void add_host_fault(struct host_certs *hosts, const char *service, enum self_fault fault,
+			   const struct host_finding *finding)
+{
+	json_t *text =
+		json_sprintf("The certificate for %s (service %s, listener %s) %s", finding->host,
+			     service, finding->listener, fault_texts[finding->state]);
+
+	json_object_set_new(hosts->faults, service, json_pack("[i, o]", fault, text));
+}
+
+/* While some hosts work, their clients must not all be sent to the last healthy edge. */
+static void judge_service_hosts(struct host_certs *hosts, const char *service,
+				const struct host_findings *found)
+{
+	const struct host_finding *uncovered = &found->by_state[HOST_UNCOVERED];
+	bool may_work = found->by_state[HOST_VALID].host || found->by_state[HOST_UNKNOWN].host;
+
+	if (found->lost.host)
+		add_host_fault(hosts, service,
+			       may_work ? SELF_FAULT_BROKEN : SELF_FAULT_CERTIFICATE, &found->lost);
+	else if (!may_work && found->by_state[HOST_EXPIRED].host)
+		add_host_fault(hosts, service, SELF_FAULT_NEVER_VALID,
+			       &found->by_state[HOST_EXPIRED]);
+	else if (!may_work && uncovered->host)
+		json_object_set_new(
+			hosts->uncovered, service,
+			json_sprintf("No certificate covers %s (service %s, listener %s): add one, "
+				     "or leave the listener out of the service's `listeners`",
+				     uncovered->host, service, uncovered->listener));
 }
 
 void host_certs_check(struct host_certs *hosts, const struct edge_conf *edge,
@@ -94,28 +134,45 @@ void host_certs_check(struct host_certs *hosts, const struct edge_conf *edge,
 		return;
 	CLEANUP(json_drop) json_t *before = hosts->certified ?: load_certified_hosts(hosts->path);
 	json_decref(hosts->faults);
+	json_decref(hosts->uncovered);
 	hosts->faults = json_object();
+	hosts->uncovered = json_object();
 	hosts->certified = json_object();
 	hosts->from_s = now_s;
 	hosts->until_s = INT64_MAX;
-	for (size_t i = 0; i < edge->n_listeners; i++) {
-		for (size_t k = 0; k < edge->n_services; k++) {
+	for (size_t k = 0; k < edge->n_services; k++) {
+		struct host_findings found = { 0 };
+
+		for (size_t i = 0; i < edge->n_listeners; i++) {
 			if (edge_certs_are_used(&edge->listeners[i], &edge->services[k]))
 				check_service_hosts(hosts, before, &edge->services[k],
-						    edge->listeners[i].name, certs->sets[i]);
+						    edge->listeners[i].name, certs->sets[i],
+						    &found);
 		}
+		judge_service_hosts(hosts, edge->services[k].name, &found);
 	}
 	if (!json_equal(before, hosts->certified))
 		save_certified_hosts(hosts);
 }
 
-const char *host_certs_fault(const struct host_certs *hosts, const char *service)
+enum self_fault host_certs_fault(const struct host_certs *hosts, const char *service)
 {
-	return json_string_value(json_object_get(hosts->faults, service));
+	const json_t *fault = json_object_get(hosts->faults, service);
+
+	return (enum self_fault)json_integer_value(json_array_get(fault, 0));
+}
+
+const char *host_certs_problem(const struct host_certs *hosts, const char *service)
+{
+	const json_t *fault = json_object_get(hosts->faults, service);
+
+	return json_string_value(fault ? json_array_get(fault, 1)
+				       : json_object_get(hosts->uncovered, service));
 }
 
 void host_certs_fini(struct host_certs *hosts)
 {
 	json_decref(hosts->certified);
+	json_decref(hosts->uncovered);
 	json_decref(hosts->faults);
 }

@@ -17,6 +17,8 @@ enum {
 	FULL_HOLD_S = 30,
 	STUCK_HOLD_S = 10,
 	STILL_FULL_PCT = 90,
+	STILL_FULL_MAX_S = 120,
+	STARTUP_PROBE_S = 15,
 	MAX_LOOKUPS =
 		250000, /* of a service at a peer, in one step; beyond it, services take turns */
 	MAX_SERVICE_PROBLEMS = 20, /* of each kind */
@@ -38,6 +40,7 @@ struct self_check {
 	struct refusals refusals;
 	struct fd_reserve fds;
 	unsigned refusal_causes; /* the latest, while they are of interest */
+	unsigned full_at_s;      /* when it last refused a client, or would have */
 	struct fault_hold full, stuck;
 	char crashes_path[SMALL_FILE_PATH_MAX];
 	unsigned n_crashes;
@@ -49,15 +52,15 @@ struct self_check {
 /* ---- symptoms ---- */
 
 /* An edge that DNS has relieved of new clients refuses none, but may be as full as before. */
-static unsigned nearly_exhausted_limits(const struct self_check *check)
+static unsigned limits_used_to_pct(const struct self_check *check, unsigned pct)
 {
 	const struct edge_control *control = check->control;
 	int64_t max_conns = (int64_t)control->config->edge->limits.connections;
 	unsigned causes = 0;
 
-	if (control->n_open * 100 >= max_conns * STILL_FULL_PCT)
+	if (control->n_open * 100 >= max_conns * pct)
 		causes |= REFUSAL_CONNECTIONS;
-	if (fd_reserve_used_pct(&check->fds) >= STILL_FULL_PCT)
+	if (fd_reserve_used_pct(&check->fds) >= pct)
 		causes |= REFUSAL_DESCRIPTORS;
 	return causes;
 }
@@ -72,7 +75,12 @@ static void collect_refusals(struct self_check *check)
 	if (check->fds.is_spent)
 		causes |= REFUSAL_DESCRIPTORS;
 	if (cannot_evict && check->refusal_causes)
-		causes |= check->refusal_causes & nearly_exhausted_limits(check);
+		causes |= check->refusal_causes & limits_used_to_pct(check, 100);
+	if (causes)
+		check->full_at_s = check->uptime_s;
+	else if (cannot_evict && check->full.left_s &&
+		 check->uptime_s - check->full_at_s < STILL_FULL_MAX_S)
+		causes = check->refusal_causes & limits_used_to_pct(check, STILL_FULL_PCT);
 	fault_hold_step(&check->full, causes != 0, FULL_MIN_SEEN, FULL_HOLD_S);
 	if (causes || !(check->full.left_s || check->full.history))
 		check->refusal_causes = causes;
@@ -133,8 +141,7 @@ static struct impaired_service *impaired_add(struct self_check *check, const cha
 static bool step_service_fault(struct self_check *check, const char *name,
 			       const struct withdrawal_peers *peers)
 {
-	enum self_fault fault = host_certs_fault(&check->certs, name) ? SELF_FAULT_CERTIFICATE
-								      : edge_wide_fault(check);
+	enum self_fault fault = MAX(host_certs_fault(&check->certs, name), edge_wide_fault(check));
 	struct impaired_service *service = impaired_find(check, name);
 
 	if (!service && fault != SELF_FAULT_NONE)
@@ -239,6 +246,10 @@ void self_check_adjust(const struct self_check *check, struct service_report *re
 /* DNS cannot remove one of the edges that share an address, but their load balancer can. */
 const char *self_check_unready(const struct self_check *check)
 {
+	/* A failed Kubernetes startup probe restarts the edge, which fixes no certificate. */
+	if (check->uptime_s < crash_loop_hold_s(check->n_crashes) + STARTUP_PROBE_S &&
+	    !edge_wide_fault(check))
+		return NULL;
 	return check->n_withdrawn && check->n_withdrawn == check->control->config->edge->n_services
 		       ? self_fault_cause(check)
 		       : NULL;
@@ -273,26 +284,30 @@ static void list_refusal_problems(struct problem_list *list, const struct self_c
 static void list_service_problems(struct problem_list *list, const struct self_check *check)
 {
 	const struct edge_conf *edge = check->control->config->edge;
-	size_t n_certs = 0, n_pools = 0;
+	size_t n_certs = 0, n_uncovered = 0, n_pools = 0;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
-		const char *fault = host_certs_fault(&check->certs, service->name), *pool;
+		const char *text = host_certs_problem(&check->certs, service->name), *pool;
+		bool is_fault = host_certs_fault(&check->certs, service->name) != SELF_FAULT_NONE;
 
-		if (fault && n_certs++ < MAX_SERVICE_PROBLEMS)
-			problem_add(list, PROBLEM_CRITICAL, "service_certificate", "%s", fault);
+		if (text && (is_fault ? n_certs++ : n_uncovered++) < MAX_SERVICE_PROBLEMS)
+			problem_add(list, is_fault ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+				    "service_certificate", "%s", text);
+		/* It is normal in a standby or drained region. `service_down` pages if none is
+		 * left. */
 		if (service_required_health(check->control, service, &pool) == HEALTH_DOWN &&
 		    n_pools++ < MAX_SERVICE_PROBLEMS)
-			problem_add(list, PROBLEM_CRITICAL, "required_pool_down",
+			problem_add(list, PROBLEM_WARNING, "required_pool_down",
 				    "Service %s is down because its required pool %s has no "
 				    "healthy origin: see meridianctl pool list",
 				    service->name, pool);
 	}
-	if (n_certs > MAX_SERVICE_PROBLEMS)
-		problem_add(list, PROBLEM_CRITICAL, "service_certificate",
+	if (MAX(n_certs, n_uncovered) > MAX_SERVICE_PROBLEMS)
+		problem_add(list, PROBLEM_WARNING, "service_certificate",
 			    "More services have an invalid certificate than are listed");
 	if (n_pools > MAX_SERVICE_PROBLEMS)
-		problem_add(list, PROBLEM_CRITICAL, "required_pool_down",
+		problem_add(list, PROBLEM_WARNING, "required_pool_down",
 			    "More services lack a required pool than are listed");
 }
 

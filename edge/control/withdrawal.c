@@ -9,8 +9,8 @@
 
 enum {
 	HISTORY_MASK = (1 << 10) - 1,
-	ACUTE_MASK = (1 << 3) - 1,
-	MAX_HOLD_S = 480,
+	ACUTE_STEPS = 3,
+	MAX_HOLD_S = 120,
 	FORGET_HOLD_S = 600,
 	LEAVE_STEPS = 4, /* for the reports of edges that fail at the same time to arrive */
 	RETURN_STEPS = 2,
@@ -24,9 +24,11 @@ enum {
 void fault_hold_step(struct fault_hold *hold, bool is_seen, int min_seen, unsigned first_hold_s)
 {
 	hold->history = (hold->history << 1 | is_seen) & HISTORY_MASK;
+	bool is_repeated = is_seen && __builtin_popcount(hold->history) >= min_seen;
+
 	if (hold->left_s) {
-		hold->left_s = is_seen ? hold->hold_s : hold->left_s - 1;
-	} else if (is_seen && __builtin_popcount(hold->history) >= min_seen) {
+		hold->left_s = is_repeated ? hold->hold_s : hold->left_s - 1;
+	} else if (is_repeated) {
 		hold->hold_s =
 			hold->hold_s ? MIN(2 * hold->hold_s, (unsigned)MAX_HOLD_S) : first_hold_s;
 		hold->left_s = hold->hold_s;
@@ -38,7 +40,7 @@ void fault_hold_step(struct fault_hold *hold, bool is_seen, int min_seen, unsign
 
 bool fault_hold_is_acute(const struct fault_hold *hold)
 {
-	return hold->left_s && (hold->history & ACUTE_MASK);
+	return hold->left_s && hold->hold_s - hold->left_s < ACUTE_STEPS;
 }
 
 /* ---- peers ---- */
@@ -46,6 +48,14 @@ bool fault_hold_is_acute(const struct fault_hold *hold)
 static bool edge_is_gateway(const struct view_member *edge)
 {
 	return edge->gossip_role == GOSSIP_GATEWAY || edge->gossip_role == GOSSIP_REPORTER;
+}
+
+static bool edge_lacks_self_checks(const struct view_member *edge)
+{
+	struct span version = span_str(edge->version ?: "");
+
+	return (edge->roles & ROLE_EDGE) && member_is_live(edge->state) &&
+	       (span_starts(version, SPAN_LIT("0.1.")) || span_starts(version, SPAN_LIT("0.2.")));
 }
 
 static uint64_t peer_group_key(const struct withdrawal_group *group)
@@ -66,12 +76,14 @@ bool withdrawal_find_peers(const struct view *view, struct withdrawal_peers *ret
 {
 	size_t n_members = view ? view->n_members : 0, n = 0, n_groups = 0;
 	struct withdrawal_group *groups = calloc(n_members + 1, sizeof(*groups));
+	bool has_older_edge = false;
 
 	if (!groups)
 		return false;
 	for (size_t i = 0; i < n_members; i++) {
 		const struct view_member *edge = &view->members[i];
 
+		has_older_edge |= edge_lacks_self_checks(edge);
 		if (member_is_known_live(edge) && !edge->draining &&
 		    !member_id_equal(&edge->id, &view->self))
 			groups[n++] = (struct withdrawal_group){ edge, 1 };
@@ -83,7 +95,8 @@ bool withdrawal_find_peers(const struct view *view, struct withdrawal_peers *ret
 		else
 			groups[n_groups++] = groups[i];
 	}
-	*ret_peers = (struct withdrawal_peers){ groups, n_groups, view && view->is_regional };
+	*ret_peers = (struct withdrawal_peers){ groups, n_groups, view && view->is_regional,
+						has_older_edge };
 	return true;
 }
 
@@ -136,7 +149,7 @@ static bool peers_can_take_over(const struct peer_counts *counts, enum self_faul
 	/* An impaired gateway has decided the same question with a view of all regions. */
 	if (counts->gateways[PEER_WITHDRAWN])
 		return true;
-	if (fault == SELF_FAULT_CERTIFICATE)
+	if (fault >= SELF_FAULT_NEVER_VALID)
 		return counts->all[PEER_HEALTHY] > 0;
 	return !counts->gateways[PEER_IMPAIRED] &&
 	       counts->all[PEER_HEALTHY] > counts->all[PEER_IMPAIRED] + counts->all[PEER_WITHDRAWN];
@@ -166,6 +179,9 @@ void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 	const struct peer_counts counts = count_peer_states(peers, service, is_full);
 	bool is_out = (withdrawal->is_out || may_leave) && peers_can_take_over(&counts, fault);
 
+	/* An older edge reports as healthy with the same certificate. An upgrade must move nobody.
+	 */
+	is_out &= fault != SELF_FAULT_NEVER_VALID || !peers->has_older_edge;
 	if (is_out == withdrawal->is_out && !withdrawal->is_starting)
 		withdrawal->n_steps = 0;
 	else if (++withdrawal->n_steps >= steps_before_change(withdrawal, &counts))

@@ -20,9 +20,9 @@ struct fault_hold {
 	unsigned left_s;  /* 0: no fault */
 	unsigned hold_s, quiet_s;
 };
-/* The fault begins when the symptom was seen in `min_seen` of the last 10 steps. */
+/* The wait begins again whenever the symptom was seen in `min_seen` of the last 10 steps. */
 void fault_hold_step(struct fault_hold *hold, bool is_seen, int min_seen, unsigned first_hold_s);
-/* Whether there is a fault, and its symptom was seen in the last 3 steps. */
+/* Whether there is a fault, and its wait began in the last 3 steps. */
 bool fault_hold_is_acute(const struct fault_hold *hold);
 
 /* The other edges that take clients, grouped by equal reports. */
@@ -33,6 +33,7 @@ struct withdrawal_peers {
 	} * groups; /* the caller frees it */
 	size_t n_groups;
 	bool is_regional;
+	bool has_older_edge; /* one that does not check itself */
 };
 /* Borrows the view, which may be NULL. False: out of memory. */
 bool withdrawal_find_peers(const struct view *view, struct withdrawal_peers *ret_peers);
@@ -43,7 +44,8 @@ enum self_fault {
 	SELF_FAULT_WAS_FULL,    /* only the hold time remains */
 	SELF_FAULT_WAS_BROKEN,  /* likewise */
 	SELF_FAULT_FULL,        /* may be caused by the clients, and follow them */
-	SELF_FAULT_BROKEN,      /* a stuck worker, or a crash loop */
+	SELF_FAULT_BROKEN,      /* a stuck worker, a crash loop, or some hosts' certificates */
+	SELF_FAULT_NEVER_VALID, /* an expired certificate, which clients may be ignoring */
 	SELF_FAULT_CERTIFICATE, /* no client can be served */
 };
 

@@ -3,16 +3,19 @@
 import contextlib
 import datetime
 import http.client
+import json
 import os
 import pathlib
 import resource
 import signal
 import socket
+import subprocess
 
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
+from clients import admin_get
 from cluster import CLIENTS, WWW, Cluster
 from origin import plain
 from program import run_tool
@@ -150,6 +153,19 @@ def test_a_full_edge_leaves_until_all_are_full(site):
         site.expect_problem("because it is at limits.connections")
 
 
+def test_an_edge_without_buffers_leaves(site):
+    site.edges[EU].config |= {"workers": 1, "limits": {"buffers": "1MiB"}}
+    site.restart()
+    with contextlib.ExitStack() as stack:
+        def is_out():
+            for _ in range(10):
+                sock = stack.enter_context(socket.create_connection((site.address[EU], site.ports.http)))
+                sock.sendall(b"GET / HTTP/1.1\r\nUnfinished: " + b"x" * 6000)
+            return site.health() == ["down"] * 2
+        until(is_out, "the edge leaves", DEADLINE_S, 0.5)
+        site.expect_problem("out of memory")
+
+
 def test_only_repeated_crashes_keep_an_edge_out(site):
     for number in signal.SIGKILL, signal.SIGTERM, signal.SIGKILL:
         site.restart(number)
@@ -175,7 +191,32 @@ def test_a_lost_certificate_takes_out_only_its_service(site):
     assert site.health(US) == ["degraded", "up"]
     (site.edges[EU].folder / "identity/certified-hosts.json").unlink()  # as if it had always been expired
     site.restart()
-    site.expect("up", "up")
+    site.expect("degraded", "up")
+    site.certify(US)
+    site.expect("down", "up")
+    site.expect_problem("No certificate covers uncovered.example")
+
+
+def test_a_certificate_fault_lets_a_startup_probe_pass(site):
+    del site.edges[EU].config["services"][1]
+    site.certify(EU, until_s=-1)
+    site.restart()
+    until(lambda: site.health() == ["down"] and site.endpoints() == (200, 200), "it is out of DNS but ready", DEADLINE_S)
+    until(lambda: site.endpoints() == (503, 200), "it is not ready", DEADLINE_S, 0.5)
+
+
+def test_an_old_crash_count_on_a_read_only_disk_is_ignored(site):
+    edge = site.edges[EU]
+    state = edge.folder / "identity"
+    assert edge.stop() == 0
+    (state / "crashes.json").write_text('{"crashes": 3}')
+    subprocess.run(["mount", "--bind", "-o", "ro", state, state], check=True)
+    try:
+        edge.start()
+        site.expect("up", "up")
+        assert not edge.says("edge.impaired")
+    finally:
+        subprocess.run(["umount", "--lazy", state], check=True)
 
 
 def test_a_required_pool_takes_its_service_down(site):
@@ -193,6 +234,8 @@ def test_a_required_pool_takes_its_service_down(site):
     edge.signal(signal.SIGHUP)
     site.expect("down", "up")
     site.expect_problem("required pool db")
+    problems = json.loads(admin_get(site.admin(EU), "/overview"))["problems"]
+    assert {it["severity"] for it in problems if it["kind"] == "required_pool_down"} == {"warning"}
     origin.answers["/db"] = plain("ok\n")
     site.expect("up", "up")
     pool["origins"] = ["db.invalid:80"]

@@ -13,6 +13,7 @@ struct fleet {
 	struct withdrawal edges[MAX_EDGES];
 	/* '+' up, '~' impaired, '-' withdrawn, 'o' down by its origins. */
 	char reports[MAX_EDGES + 1];
+	const char *version;
 	size_t n_local; /* if not 0: edge 0 is a gateway, and this many more see only its region */
 };
 
@@ -35,6 +36,8 @@ static struct view *fleet_view(const struct fleet *fleet, size_t self)
 		view->members[i] =
 			(struct view_member){ .id = { { (uint8_t)i } },
 					      .services = web,
+					      .roles = ROLE_EDGE,
+					      .version = fleet->version,
 					      .n_services = 1,
 					      .gossip_role = i ? GOSSIP_LOCAL : GOSSIP_GATEWAY };
 		view_hash_services(&view->members[i]);
@@ -43,10 +46,10 @@ static struct view *fleet_view(const struct fleet *fleet, size_t self)
 }
 
 /* One letter for each edge: '.' none, 'F'ull, 'B'roken, 'C'ertificate, 'o'rigins; 'f', 'b': past.
- */
+ * 'N': a certificate that was never valid. */
 static const char *run_fleet(struct fleet *fleet, const char *faults, int n_steps)
 {
-	static const char letters[] = ".fbFBC";
+	static const char letters[] = ".fbFBNC";
 
 	while (n_steps-- > 0) {
 		const struct fleet before = *fleet;
@@ -161,11 +164,33 @@ static void a_repeated_fault_is_held_for_longer(void **state)
 	(void)state;
 	assert_int_equal(held_for_s(&hold, 2, 10), 0);
 	for (unsigned i = 0; i < 6; i++)
-		assert_int_equal(held_for_s(&hold, 3, 10), MIN(30U << i, 480U));
+		assert_int_equal(held_for_s(&hold, 3, 10), MIN(30U << i, 120U));
 	assert_int_equal(held_for_s(&hold, 3, 600), 30);
 	assert_int_equal(crash_loop_hold_s(1), 0);
 	assert_int_equal(crash_loop_hold_s(2), 30);
 	assert_int_equal(crash_loop_hold_s(4), 120);
+}
+
+static void single_refusals_do_not_prolong_a_fault(void **state)
+{
+	struct fault_hold hold = { 0 };
+
+	(void)state;
+	for (int i = 0; i < 100; i++) {
+		fault_hold_step(&hold, i < 3 || i % 20 == 0, 3, 30);
+		assert_int_equal(hold.left_s > 0, i >= 2 && i < 32);
+		assert_int_equal(fault_hold_is_acute(&hold), i >= 2 && i < 5);
+	}
+}
+
+static void an_upgrade_with_an_expired_certificate_moves_nobody(void **state)
+{
+	struct fleet fleet = { .reports = "+++", .version = "0.2.0" };
+
+	(void)state;
+	assert_string_equal(run_fleet(&fleet, "NN.", 10), "~~+");
+	expect_fleet(0, "NN.", "--+");
+	expect_fleet(0, "CCN", "~~~");
 }
 
 int main(void)
@@ -177,6 +202,8 @@ int main(void)
 		cmocka_unit_test(edges_return_when_the_fault_spreads),
 		cmocka_unit_test(a_crowd_is_not_passed_from_edge_to_edge),
 		cmocka_unit_test(a_repeated_fault_is_held_for_longer),
+		cmocka_unit_test(single_refusals_do_not_prolong_a_fault),
+		cmocka_unit_test(an_upgrade_with_an_expired_certificate_moves_nobody),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
