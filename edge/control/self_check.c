@@ -78,7 +78,7 @@ static void collect_refusals(struct self_check *check)
 		causes |= check->refusal_causes & limits_used_to_pct(check, 100);
 	if (causes)
 		check->full_at_s = check->uptime_s;
-	else if (cannot_evict && check->full.left_s &&
+	else if (cannot_evict && check->refusal_causes &&
 		 check->uptime_s - check->full_at_s < STILL_FULL_MAX_S)
 		causes = check->refusal_causes & limits_used_to_pct(check, STILL_FULL_PCT);
 	fault_hold_step(&check->full, causes != 0, FULL_MIN_SEEN, FULL_HOLD_S);
