@@ -313,6 +313,29 @@ static bool join_groups(struct probes_update *update, struct probed_target *cand
 	return candidate->address && candidate->port && candidate->family;
 }
 
+/* Clients expect a valid certificate for a host if any address has one, so it has been seen working
+ * even at an edge that started with a wrong one. */
+static void expect_peers_certificates(struct probes_update *update)
+{
+	for (int pass = 0; pass < 2; pass++) {
+		for (struct probed_target *at = update->candidates; at; at = at->next) {
+			if (at->target.layer != LAYER_CERTIFICATE)
+				continue;
+			struct target_group *host =
+				target_group_get(update, hash_keyed(span_str(at->target.host)));
+			if (!host)
+				return;
+			host->any_ok |= at->votes.n_ok > 0;
+			if (host->any_ok && !at->votes.n_ok && !at->entry->has_worked &&
+			    at->votes.outcome >= REACH_CERT_EXPIRED &&
+			    at->votes.outcome <= REACH_CERT_WRONG_NAME) {
+				at->entry->has_worked = true;
+				update->probes->summary.memory_revision++;
+			}
+		}
+	}
+}
+
 static bool fails_in_many_regions(const struct target_group *group)
 {
 	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
@@ -694,6 +717,7 @@ int address_removal_update(struct address_removal *probes, const struct reach_re
 				"the rest get only the default probe"));
 	}
 	probe_votes_count_addresses(view, find_address_votes, &update);
+	expect_peers_certificates(&update);
 	for (struct probed_target *at = update.candidates; at; at = at->next)
 		update.is_out_of_memory |= at->target.is_probed && !join_groups(&update, at);
 

@@ -431,14 +431,14 @@ static void two_regions_of_three_are_removed_unless_the_fault_is_brief(void **st
 	assert_int_equal(world.out, A | B);
 }
 
-static void a_layer_that_never_worked_removes_nothing(void **state)
+static void only_a_certificate_is_removed_without_having_worked(void **state)
 {
 	(void)state;
 	begin_world(0, 0);
 	inject(A, mtu_hole);
 	inject(B, (struct fault){ .certificate = REACH_CERT_WRONG_NAME });
 	run(120);
-	assert_int_equal(world.ever_out, 0);
+	assert_int_equal(world.ever_out, B); /* other addresses have a valid certificate */
 	assert_int_equal(listed(UNREACHABLE_NEVER_WORKED), A);
 }
 
@@ -479,7 +479,7 @@ int main(void)
 		cmocka_unit_test(harmless_faults_remove_nothing),
 		cmocka_unit_test(a_far_target_is_not_slow_and_a_much_longer_route_is_learnt),
 		cmocka_unit_test(two_regions_of_three_are_removed_unless_the_fault_is_brief),
-		cmocka_unit_test(a_layer_that_never_worked_removes_nothing),
+		cmocka_unit_test(only_a_certificate_is_removed_without_having_worked),
 		cmocka_unit_test(a_withdrawn_offer_or_a_shared_address_ends_a_removal),
 		cmocka_unit_test(blocked_udp_withdraws_only_http3_even_everywhere),
 	};
