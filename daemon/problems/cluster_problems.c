@@ -186,7 +186,7 @@ void cluster_problems_add_view(struct problem_list *list, const struct view *vie
 		n_live_gtms += (member->roles & ROLE_GTM) && member_is_live(member->state);
 	}
 	problem_list_about(list, NULL);
-	if (view->is_isolated || n_live == 1)
+	if (view->is_isolated || (n_live == 1 && (view->n_members > 1 || view->is_joining)))
 		problem_add(list, PROBLEM_WARNING, "incomplete",
 			    "This member receives no gossip from any other, so members shown as "
 			    "dead may be running");
