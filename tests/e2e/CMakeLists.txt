@@ -12,17 +12,20 @@ set(release_first
 	acme_cluster cluster_groups completion config dashboard dnssec_rsa doc_examples docs drift drill_run error_messages
 	edge_ejection error_steering failover faults forget full_disk importer/command importer/haproxy importer/haproxy_findings
 	importer/nginx importer/nginx_repeatable join keyring latency limits monitoring operator_key overrides oversized
-	outage_edges outage_network outage_origins
 	partition probes reachability rescue_drills restart rollout_ctl rollout_dashboard rollout_failures stale)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
-# grade the release programs.
-set(release_only clocks delivery graders http3_ngtcp2 importer/large manifests package quickstart)
+# grade the release programs, or depend on response times.
+set(release_only
+	clocks delivery graders http3_ngtcp2 importer/large manifests outage_edges outage_network outage_origins package
+	quickstart)
+# A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
+set(quiet outage_network outage_origins)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
 set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
 set(slow change drill_ready graders idle importer/large slow)
-set(serial chain delivery dns_soak drill_defaults kube_apiserver platforms scale soak)
+set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
@@ -33,13 +36,12 @@ set(cpu_heavy capacity change drill_ready graders idle)
 # Started first, because they take longest.
 set(longest
 	acme acme_cluster acme_protocol cache_collapse cache_disk change dashboard dnssec docs drill_ready drill_run
-	error_steering failover faults graders idle join outage_edges outage_network outage_origins quickstart
-	rollout rollout_failures slow)
+	error_steering failover faults graders idle join quickstart rollout rollout_failures slow)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
 foreach(part IN LISTS main release_first release_only release_too release_later slow serial not_0.1.0 not_0.2.0
-		needs_network cpu_heavy longest)
+		quiet needs_network cpu_heavy longest)
 	if(NOT part IN_LIST parts)
 		message(FATAL_ERROR "tests/e2e/CMakeLists.txt lists ${part}, but there is no such test file")
 	endif()
@@ -87,6 +89,8 @@ foreach(part ${parts})
 		continue()
 	elseif(part IN_LIST serial)
 		set(label serial)
+	elseif(part IN_LIST quiet)
+		set(label quiet)
 	elseif(part IN_LIST slow)
 		set(label slow)
 	elseif(part IN_LIST main AND NOT MERIDIAN_HARDEN)

@@ -52,7 +52,7 @@ def released_json_fields() -> set[str]:
     fields = set(re.findall(r'\bjson_(?:object_set|object_set_new|set_span)\(\s*[^,;]+,\s*"(\w+)"', text))
     for call in re.findall(rf"\bjson_pack\(((?:{STRING}|[^;\"])*);", text):
         fields |= set(re.findall(r'(?<=,)\s*"([a-z_0-9]+)"(?=,)', call))
-    return fields
+    return fields - {"metrics"}  # meridianctl 0.2.0 passed it to its text output, and never printed it
 
 
 @pytest.mark.parametrize("released, current, minimum, example", [
