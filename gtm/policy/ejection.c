@@ -300,7 +300,8 @@ static bool awaits_ejection(const struct ejection_site *site, const struct site_
 {
 	size_t n_failing = ejected->n;
 
-	if (site->input.rate->score <= 0 || site->input.rate->score_ms >= AWAIT_EJECTION_MS ||
+	if ((site->input.rate->score <= 0 && !site->is_limited) ||
+	    site->input.rate->score_ms >= AWAIT_EJECTION_MS ||
 	    rest->load_rps <= rest->counts.load_rps)
 		return false;
 	for (size_t i = 0; i < site->report->n_rows; i++) {

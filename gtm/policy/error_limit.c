@@ -24,8 +24,7 @@ enum {
 	MAX_HOLDS = 5,
 	MAX_FUTILE_DOUBLINGS = 6,
 	BALANCE_STEP = 100,
-	SLOW_CONFIRM_MS = 8000, /* a quiet peer needs longer to notice the same slowdown */
-	BALANCE_MS = 5000,      /* of measurements before such a step */
+	BALANCE_MS = 5000, /* of measurements before such a step */
 };
 #define HEADROOM       0.8 /* networks differ in size, so a share is only an estimate of the load */
 #define CAREFUL_FACTOR 1.5 /* of the share whose requests succeeded at the last cut */
@@ -346,7 +345,8 @@ static bool waits_after_undo(struct futile_cut *futile, const struct error_limit
 
 static void adjust_error_limit(struct error_limit *limit, const struct error_limit_input *input)
 {
-	bool is_blameless = !(input->rate->counts.failed_networks & ~limit->suspect_networks);
+	bool is_blameless = !(input->rate->counts.failed_networks & ~limit->suspect_networks) ||
+			    (input->awaits_ejection && kept_permille(limit) >= LARGEST_STEP);
 
 	if (limit->is_settling) {
 		settle_cut(limit, input);
@@ -387,6 +387,15 @@ static bool is_worst_by_far(const struct error_limit_input *input)
 	       2 * error_mean_ratio(peers) < ratio;
 }
 
+bool error_limit_is_undecided(const struct error_limit_input *input)
+{
+	enum { SLOW_CONFIRM_MS = 8000 }; /* a quiet peer needs longer to notice the same slowdown */
+	const struct error_rate *rate = input->rate;
+
+	return input->awaits_ejection || (2 * rate->counts.n_slow > rate->counts.all.failures &&
+					  rate->score_ms < SLOW_CONFIRM_MS);
+}
+
 void error_limit_update(struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct error_rate *rate = input->rate;
@@ -409,7 +418,7 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 	if (waits_after_undo(&limit->futile, input) || !input->may_begin ||
 	    !error_rate_alarms(rate, input->conf))
 		return;
-	if (2 * rate->counts.n_slow > rate->counts.all.failures && rate->score_ms < SLOW_CONFIRM_MS)
+	if (error_limit_is_undecided(input))
 		return;
 	bool is_overloaded = is_overloaded_by_failover(input);
 	if (error_baseline_is_better(input->baseline, rate, is_overloaded) ||

@@ -62,12 +62,15 @@ struct error_limit_input {
 	const struct errors_conf *conf;
 	struct error_rate *rate;
 	const struct error_baseline *baseline;
-	bool may_begin; /* false: a limit that exists is adjusted, but none is set */
+	bool may_begin;       /* false: a limit that exists is adjusted, but none is set */
+	bool awaits_ejection; /* all failures are at edges that may yet be ejected */
 	uint32_t ttl_s;
 	mono_t now;
 	int64_t elapsed_ms;
 };
 
+/* True if it is too early to act on an alarm. */
+bool error_limit_is_undecided(const struct error_limit_input *input);
 void error_limit_update(struct error_limit *limit, const struct error_limit_input *input);
 /* Takes note of another GTM's share, or of this GTM's before its restart. A GTM that `is_new`
  * continues from there. Returns true if the share has changed. */

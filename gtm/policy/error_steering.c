@@ -79,7 +79,7 @@ static enum error_state error_state_of(const struct error_limit *limit,
 
 	if (limit->shed_permille)
 		return limit->is_returning ? ERRORS_RETURNING : ERRORS_LIMITED;
-	if (error_rate_alarms(rate, input->conf))
+	if (error_rate_alarms(rate, input->conf) && !error_limit_is_undecided(input))
 		return input->may_begin ? ERRORS_EVERYWHERE : ERRORS_OVER_CAPACITY;
 	if (!all.failures || !rate->is_measured)
 		return ERRORS_NONE;
@@ -107,13 +107,14 @@ static struct error_limit_input site_limit_input(const struct errors_step *step,
 }
 
 static void decide_error_limit(const struct errors_step *step, struct planner_service *service,
-			       size_t region)
+			       size_t region, bool awaits_ejection)
 {
 	struct planner_site *site = &service->sites[region];
 	struct error_status *status = &site->error_status;
 	const struct error_baseline baseline = error_baseline_for(service, region);
-	const struct error_limit_input input = site_limit_input(step, service, region, &baseline);
+	struct error_limit_input input = site_limit_input(step, service, region, &baseline);
 
+	input.awaits_ejection = awaits_ejection;
 	if (site->error_rate.is_measured || site->errors.shed_permille)
 		error_limit_update(&site->errors, &input);
 	status->state = error_state_of(&site->errors, &input);
@@ -187,6 +188,7 @@ static bool measure_error_rate(const struct errors_step *step, struct planner_se
 		.max_ejected = is_exempt ? 0 : max_ejected_edges(site),
 		.report = &report,
 		.load_rps = site->signals.edges.usage.load_rps,
+		.is_limited = site->errors.shed_permille > 0,
 		.is_frozen = planner->partition.is_cut_off,
 		.input = site_limit_input(step, service, region, &baseline),
 	};
@@ -203,8 +205,7 @@ static bool measure_error_rate(const struct errors_step *step, struct planner_se
 	if (site->error_rate.is_measured)
 		error_rate_update(&site->error_rate, edges.input.conf, &rest.counts, rest.load_rps,
 				  step->elapsed_ms);
-	return rest.is_pending && !site->errors.shed_permille &&
-	       error_rate_alarms(&site->error_rate, edges.input.conf);
+	return rest.is_pending;
 }
 
 /* ---- the cap ---- */
@@ -357,10 +358,8 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 		region_set pending = 0;
 		for (size_t i = 0; i < n_regions; i++)
 			pending |= measure_error_rate(&step, service, i) ? region_bit(i) : 0;
-		for (size_t i = 0; i < n_regions && !planner->partition.is_cut_off; i++) {
-			if (!(pending & region_bit(i)))
-				decide_error_limit(&step, service, i);
-		}
+		for (size_t i = 0; i < n_regions && !planner->partition.is_cut_off; i++)
+			decide_error_limit(&step, service, i, pending & region_bit(i));
 		apply_error_limits(planner, service);
 	}
 	if (!planner_is_new(planner, now))

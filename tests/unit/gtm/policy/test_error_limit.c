@@ -183,6 +183,25 @@ static void a_rolling_restart_ejects_no_edge(void **state)
 	}
 }
 
+static void one_edge_does_not_end_the_return_of_its_region(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+
+		w->rps = 5;
+		w->fails[DUBLIN] = 1;
+		pass(w, 20);
+		w->fails[DUBLIN] = 0;
+		while (status(w, DUBLIN)->shed_permille > 400 && w->now_s < 300)
+			pass(w, 1);
+		w->edge_fails[SECOND] = 1;
+		w->hangs = true;
+		measure(w, 45, 10);
+		EXPECT(w->n_moved == 0 && w->n_ejected_s > 0);
+	}
+}
+
 /* ---- latency ---- */
 
 static void clients_stay_away_from_origins_that_have_become_slow(void **state)
@@ -383,6 +402,7 @@ int main(void)
 		cmocka_unit_test(clients_leave_a_region_of_five_edges_that_all_fail),
 		cmocka_unit_test(an_edge_that_reports_no_failures_is_no_comparison),
 		cmocka_unit_test(a_rolling_restart_ejects_no_edge),
+		cmocka_unit_test(one_edge_does_not_end_the_return_of_its_region),
 		cmocka_unit_test(clients_stay_away_from_origins_that_have_become_slow),
 		cmocka_unit_test(
 			a_region_that_has_always_been_slower_or_has_long_polls_is_not_failing),
