@@ -253,14 +253,15 @@ static void select_edges(const struct site_ejections *own, const struct ejection
 	}
 }
 
-/* Under light traffic, a neighbour may escape a fault that is everywhere by chance. */
+/* Under light traffic, a neighbour may escape a shared fault or overload by chance. */
 static bool fails_more_than_all(const struct ejection *ejection, const struct ejection_site *site)
 {
 	struct error_baseline all = *site->input.baseline;
 
 	error_baseline_add(&all, &ejection->rate, &ejection->peers, false);
-	return (!all.n_failing || all.n_working > 1 ||
-		error_mean_ratio(ejection->rate.recent) >= BROKEN_RATIO) &&
+	bool is_shared = site->is_limited || (all.n_failing && all.n_working <= 1);
+
+	return (!is_shared || error_mean_ratio(ejection->rate.recent) >= BROKEN_RATIO) &&
 	       error_baseline_is_better(&all, &ejection->rate, false);
 }
 

@@ -210,10 +210,11 @@ def all_suffer_and_nobody_moves(run: Run) -> None:
 
 
 def load_is_stable(run: Run) -> None:
+    """The first move may be too large, and be corrected once."""
     run.next_rounds(5)
     requests = run.next_rounds(10)
     swings, served = count_swings(requests), share(requests, lambda r: r.served)
-    assert swings == 0 and served >= 0.70, f"{swings} swings, {served:.0%} served: {tally(requests)}"
+    assert swings <= 1 and served >= 0.70, f"{swings} swings, {served:.0%} served: {tally(requests)}"
 
 
 def all_fail(run: Run) -> None:

@@ -20,7 +20,8 @@ function(meridian_steer_test name)
 	set_tests_properties(sim.steer.${name} PROPERTIES TIMEOUT 900 LABELS "sim;seeds")
 endfunction()
 
-meridian_steer_test(main_targets steady region-loss drain flash-crowd gtm-partition origin-errors bad-deploy)
+meridian_steer_test(main_targets steady region-loss drain flash-crowd gtm-partition origin-errors bad-deploy
+	crawler slow-origins)
 meridian_steer_test(targets)
 set_tests_properties(sim.steer.targets PROPERTIES LABELS sim-long)
 foreach(what in-flight damping hold trials patience errors)
