@@ -17,7 +17,8 @@ static void add(struct outcome_windows *windows, enum outcome_class class, uint3
 	for (uint32_t i = 0; i < n; i++) {
 		const struct outcome_sample sample = { .service = error_service_key("web"),
 						       .class = class,
-						       .request = { i, path, path, failed } };
+						       .request = { i, path, path,
+								    .failed = failed } };
 
 		outcome_windows_add(windows, &sample, 1);
 	}
@@ -80,7 +81,7 @@ static void add_waiting(struct outcome_windows *windows, enum outcome_evidence e
 			uint32_t path, uint32_t pool)
 {
 	const struct outcome_sample sample = { .service = error_service_key("web"),
-					       .request = { path, path, path, true },
+					       .request = { path, path, path, .failed = true },
 					       .evidence = evidence,
 					       .pool = pool };
 

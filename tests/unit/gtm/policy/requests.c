@@ -52,7 +52,7 @@ static bool request(struct world *w, int edge, uint32_t ip, uint32_t path, bool 
 	w->late[slot][w->n_late[slot]++] =
 		(struct late_sample){ edge,
 				      { .service = error_service_key("web"),
-					.request = { network, path, pattern, fails },
+					.request = { network, path, pattern, .failed = fails },
 					.took_ms = took_ms,
 					.min_slow_ms = SLOW_MS } };
 	return fails;
