@@ -233,13 +233,23 @@ int64_t error_limit_return_ms(const struct error_limit *limit, const struct erro
 	return ms;
 }
 
+/* A few peers with room cannot relieve many full ones, which would pass their clients around. */
+static double shortage_ratio(const struct error_baseline *baseline)
+{
+	bool most_fail =
+		baseline->n_failing > baseline->n_working && baseline->failing.requests >= 1;
+
+	return fmax(error_baseline_ratio(baseline),
+		    most_fail ? error_mean_ratio(baseline->failing) : 0);
+}
+
 static void count_since_step(struct error_limit *limit, const struct error_limit_input *input,
 			     double elapsed_s)
 {
 	const struct error_rate *rate = input->rate;
 
 	limit->peers_since_step.requests += elapsed_s;
-	limit->peers_since_step.failures += elapsed_s * error_baseline_ratio(input->baseline);
+	limit->peers_since_step.failures += elapsed_s * shortage_ratio(input->baseline);
 	limit->since_step.requests += rate->window.requests * elapsed_s / ERROR_WINDOW_S;
 	limit->since_step.failures += rate->window.failures * elapsed_s / ERROR_WINDOW_S;
 	limit->raw_since_step.requests += rate->load_rps * elapsed_s;
@@ -294,7 +304,7 @@ static void watch_peers(struct error_limit *limit, const struct error_limit_inpu
 	limit->suspect_networks |= input->baseline->suspect_networks;
 	if (__builtin_popcountll(limit->suspect_networks) > ERROR_FEW_NETWORKS)
 		limit->suspect_networks = 0;
-	if (peers_fail(input))
+	if (100 * shortage_ratio(input->baseline) > input->conf->threshold_pct)
 		limit->peers_fail_until = mono_add_ms(input->now, input->conf->hold_ms / 2);
 }
 
