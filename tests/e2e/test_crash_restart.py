@@ -102,7 +102,6 @@ def test_an_edge_serves_its_other_certificates(member, pki, tmp_path):
         {"name": "only", "address": only, "tls": {"certificates": [files["only"]]}},
         {"name": "mutual", "address": mutual,
          "tls": {"certificates": [files["good"]], "client_certificate": {"ca": str(pki.ca)}}}]
-    member.config["services"][0]["listeners"] = [member.config["listeners"][0]["name"]]  # it has no certificate
     member.config["services"] += [
         {"name": name, "hosts": [f"{name}.test"], "routes": [{"respond": {"body": name}}],
          "listeners": {"only": ["only"], "good": ["many", "mutual"]}.get(name, ["many"])} for name in names]
@@ -140,6 +139,8 @@ def test_an_edge_serves_its_other_certificates(member, pki, tmp_path):
     assert serves(mutual, "good.test", ca, files["good"]) and not serves(mutual, "good.test", ca)
 
     damages[0].repair()
+    member.config["services"][0]["listeners"] = [member.config["listeners"][0]["name"]]  # it has no certificate
+    member.program.write_config()
     member.tool("apply")
     until(lambda: status_text(admin).startswith("OK"), "the next self-check passes")
     assert member.metric("invalid_entries") == 0
