@@ -54,6 +54,7 @@ struct tls_client_conf {
 	const char *key_file;         /* NULL: the key is in certificate_file */
 	int min_version;              /* 0: TLS 1.2 */
 	int max_version;              /* 0: the newest */
+	bool prefers_x25519;          /* instead of the order of groups in openssl.cnf */
 };
 int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_tls, char *reterr);
 

@@ -54,6 +54,12 @@ static bool tls_groups_set(SSL_CTX *ctx, const char *groups)
 	return false;
 }
 
+void tls_ciphers_prefer_x25519(SSL_CTX *ctx)
+{
+	if (!tls_groups_set(ctx, CLASSICAL_GROUPS ":P-521:X25519MLKEM768"))
+		(void)tls_groups_set(ctx, CLASSICAL_GROUPS ":P-521");
+}
+
 int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr)
 {
 	const char *ciphers = conf->ciphers ? conf->ciphers : intermediate_ciphers;

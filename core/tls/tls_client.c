@@ -95,6 +95,8 @@ int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_
 	SSL_CTX_set_min_proto_version(ctx, conf->min_version ? conf->min_version : TLS1_2_VERSION);
 	if (conf->max_version)
 		SSL_CTX_set_max_proto_version(ctx, conf->max_version);
+	if (conf->prefers_x25519)
+		tls_ciphers_prefer_x25519(ctx);
 	tls_resume_allow(ctx);
 	if (conf->alpn_len &&
 	    SSL_CTX_set_alpn_protos(ctx, conf->alpn, (unsigned)conf->alpn_len) != 0)

@@ -21,10 +21,11 @@ enum {
 int client_probe_tls_new(struct tls_context **ret_tls)
 {
 	const struct span alpn = SPAN_LIT(PROBE_ALPN_WIRE);
-	/* The edge's CA may be private, and the probe sends and trusts nothing. */
-	const struct tls_client_conf conf = { .insecure = true,
-					      .alpn = alpn.at,
-					      .alpn_len = alpn.len };
+	/* The edge's CA may be private, and the probe sends and trusts nothing. A host that
+	 * prefers P-384 would multiply the cost of each handshake, for the edge too. */
+	const struct tls_client_conf conf = {
+		.insecure = true, .prefers_x25519 = true, .alpn = alpn.at, .alpn_len = alpn.len
+	};
 	char error[256];
 
 	return err_pass(tls_client_new(&conf, ret_tls, error));
