@@ -313,16 +313,16 @@ static bool join_groups(struct probes_update *update, struct probed_target *cand
 	return candidate->address && candidate->port && candidate->family;
 }
 
-/* Clients expect a valid certificate for a host if any address has one, so it has been seen working
- * even at an edge that started with a wrong one. */
+/* A host's certificate has been seen working in a region if any address there has a valid one.
+ * Other regions prove nothing: this one may have a placeholder behind a CDN. */
 static void expect_peers_certificates(struct probes_update *update)
 {
 	for (int pass = 0; pass < 2; pass++) {
 		for (struct probed_target *at = update->candidates; at; at = at->next) {
 			if (at->target.layer != LAYER_CERTIFICATE)
 				continue;
-			struct target_group *host =
-				target_group_get(update, hash_keyed(span_str(at->target.host)));
+			struct target_group *host = target_group_get(
+				update, hash_keyed(span_str(at->target.host)) + at->target.region);
 			if (!host)
 				return;
 			host->any_ok |= at->votes.n_ok > 0;

@@ -245,14 +245,12 @@ def test_a_required_pool_takes_its_service_down(site):
     site.expect("down", "up")
 
 
-def test_a_region_that_starts_with_the_wrong_certificate_leaves_dns(tmp_path):
+def test_a_region_that_starts_with_the_wrong_certificate_is_reported(tmp_path):
     site = Site(tmp_path)
     site.certify(EU, name="wrong.example")
     try:
         site.start()
-        site.expect_problem("(certificate has the wrong name)")
-        until(lambda: site.region_for(CLIENTS["eu-west"]) == "us-east", "DNS gives us-east", DEADLINE_S, 0.3)
-        site.certify(EU)
+        site.expect_problem(f"No certificate covers {WWW}")
         site.expect("up", "up")
     finally:
         site.stop()

@@ -18,7 +18,7 @@
 #include "gtm/policy/address_removal.h"
 
 enum { N_EDGES = 6, N_MEMBERS = 8, N_LAYERS = LAYER_QUIC + 1, N_SEEDS = 40 };
-enum { A = 0x03, B = 0x0c, C = 0x30, ALL = 0x3f }; /* edges, as bits */
+enum { A = 0x03, B = 0x0c, C = 0x30, ONE_OF_C = 0x10, ALL = 0x3f }; /* edges, as bits */
 enum { STEP_MS = 50, GOSSIP_MS = 500, RTT_MS = 80, TTL_S = 5 };
 
 struct fault {
@@ -431,14 +431,14 @@ static void two_regions_of_three_are_removed_unless_the_fault_is_brief(void **st
 	assert_int_equal(world.out, A | B);
 }
 
-static void only_a_certificate_is_removed_without_having_worked(void **state)
+static void a_layer_that_never_worked_in_a_region_removes_nothing(void **state)
 {
 	(void)state;
 	begin_world(0, 0);
 	inject(A, mtu_hole);
-	inject(B, (struct fault){ .certificate = REACH_CERT_WRONG_NAME });
+	inject(B | ONE_OF_C, (struct fault){ .certificate = REACH_CERT_WRONG_NAME });
 	run(120);
-	assert_int_equal(world.ever_out, B); /* other addresses have a valid certificate */
+	assert_int_equal(world.ever_out, ONE_OF_C);
 	assert_int_equal(listed(UNREACHABLE_NEVER_WORKED), A);
 }
 
@@ -479,7 +479,7 @@ int main(void)
 		cmocka_unit_test(harmless_faults_remove_nothing),
 		cmocka_unit_test(a_far_target_is_not_slow_and_a_much_longer_route_is_learnt),
 		cmocka_unit_test(two_regions_of_three_are_removed_unless_the_fault_is_brief),
-		cmocka_unit_test(only_a_certificate_is_removed_without_having_worked),
+		cmocka_unit_test(a_layer_that_never_worked_in_a_region_removes_nothing),
 		cmocka_unit_test(a_withdrawn_offer_or_a_shared_address_ends_a_removal),
 		cmocka_unit_test(blocked_udp_withdraws_only_http3_even_everywhere),
 	};
