@@ -259,7 +259,7 @@ static bool fails_more_than_all(const struct ejection *ejection, const struct ej
 	struct error_baseline all = *site->input.baseline;
 
 	error_baseline_add(&all, &ejection->rate, &ejection->peers, false);
-	bool is_shared = site->is_limited || (all.n_failing && all.n_working <= 1);
+	bool is_shared = site->is_overloaded || (all.n_failing && all.n_working <= 1);
 
 	return (!is_shared || error_mean_ratio(ejection->rate.recent) >= BROKEN_RATIO) &&
 	       error_baseline_is_better(&all, &ejection->rate, false);

@@ -36,8 +36,9 @@ struct ejection_site {
 	unsigned max_ejected;
 	const struct error_report *report; /* only this service's rows */
 	double load_rps;
-	bool is_limited; /* the region has lost clients for its errors */
-	bool is_frozen;  /* no new decision: the reports are missing */
+	bool is_limited;    /* the region has lost clients for its errors */
+	bool is_overloaded; /* and has kept some, because it failed less with fewer */
+	bool is_frozen;     /* no new decision: the reports are missing */
 	/* The region's own. Its baseline is the other regions. */
 	struct error_limit_input input;
 };

@@ -236,11 +236,11 @@ int64_t error_limit_return_ms(const struct error_limit *limit, const struct erro
 /* A few peers with room cannot relieve many full ones, which would pass their clients around. */
 static double shortage_ratio(const struct error_baseline *baseline)
 {
-	bool most_fail =
-		baseline->n_failing > baseline->n_working && baseline->failing.requests >= 1;
+	double ratio = error_mean_ratio(baseline->failing);
+	bool most_are_full = baseline->n_failing > baseline->n_working &&
+			     baseline->failing.requests >= 1 && ratio <= MAX_OVERLOAD;
 
-	return fmax(error_baseline_ratio(baseline),
-		    most_fail ? error_mean_ratio(baseline->failing) : 0);
+	return fmax(error_baseline_ratio(baseline), most_are_full ? ratio : 0);
 }
 
 static void count_since_step(struct error_limit *limit, const struct error_limit_input *input,
@@ -353,10 +353,16 @@ static bool waits_after_undo(struct futile_cut *futile, const struct error_limit
 
 /* ---- a step ---- */
 
+/* With a smaller share, one edge has too few requests for an ejection. */
+static bool blames_edges(const struct error_limit *limit, const struct error_limit_input *input)
+{
+	return input->awaits_ejection && kept_permille(limit) >= LARGEST_STEP;
+}
+
 static void adjust_error_limit(struct error_limit *limit, const struct error_limit_input *input)
 {
 	bool is_blameless = !(input->rate->counts.failed_networks & ~limit->suspect_networks) ||
-			    (input->awaits_ejection && kept_permille(limit) >= LARGEST_STEP);
+			    blames_edges(limit, input);
 
 	if (limit->is_settling) {
 		settle_cut(limit, input);
@@ -416,7 +422,8 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 		undo_cut(limit, input);
 	if (limit->shed_permille) {
 		limit->usual_rps = fmax(limit->usual_rps, rate->load_rps);
-		count_since_step(limit, input, elapsed_s);
+		if (limit->is_balancing || !blames_edges(limit, input))
+			count_since_step(limit, input, elapsed_s);
 		adjust_error_limit(limit, input);
 		return;
 	}

@@ -189,6 +189,7 @@ static bool measure_error_rate(const struct errors_step *step, struct planner_se
 		.report = &report,
 		.load_rps = site->signals.edges.usage.load_rps,
 		.is_limited = site->errors.shed_permille > 0,
+		.is_overloaded = site->errors.shed_permille && site->errors.cut_to_permille,
 		.is_frozen = planner->partition.is_cut_off,
 		.input = site_limit_input(step, service, region, &baseline),
 	};

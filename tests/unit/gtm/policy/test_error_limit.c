@@ -202,6 +202,41 @@ static void one_edge_does_not_end_the_return_of_its_region(void **state)
 	}
 }
 
+static void an_edge_that_fails_in_part_does_not_keep_its_region_out(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS / 2; seed++) {
+		WORLD w = warm_world(seed);
+
+		w->rps = 40;
+		w->fails[DUBLIN] = 1;
+		pass(w, 20);
+		w->fails[DUBLIN] = 0;
+		w->edge_fails[SECOND] = 0.3;
+		measure(w, 500, 60);
+		EXPECT(w->n_moved == 0 && 20 * w->n_failed < w->n_requests);
+	}
+}
+
+static void one_edge_does_not_end_the_return_from_an_overload(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+
+		w->rps = 20;
+		w->capacity_rps[DUBLIN] = 16;
+		while (status(w, DUBLIN)->state != ERRORS_RETURNING && w->now_s < 300)
+			pass(w, 1);
+		unsigned shed = status(w, DUBLIN)->shed_permille;
+		EXPECT(shed > 0 && shed <= 750);
+		w->capacity_rps[DUBLIN] = 0;
+		w->edge_fails[SECOND] = 1;
+		measure(w, 30, 1);
+		EXPECT(status(w, DUBLIN)->shed_permille <= shed && w->n_ejected_s > 0);
+	}
+}
+
 /* ---- latency ---- */
 
 static void clients_stay_away_from_origins_that_have_become_slow(void **state)
@@ -380,6 +415,32 @@ static void clients_leave_a_dead_region_although_requests_fail_elsewhere_too(voi
 	assert_int_equal(status(w, DUBLIN)->shed_permille, ALL_PERMILLE);
 }
 
+static void broken_peers_send_no_clients_back_to_a_full_region(void **state)
+{
+	(void)state;
+	const struct errors_conf conf = { .threshold_pct = 5, .hold_ms = 60000 };
+
+	for (int is_broken = 0; is_broken < 2; is_broken++) {
+		const struct error_baseline peers = {
+			.n_working = 1,
+			.working = { .requests = 100 },
+			.n_failing = 2,
+			.failing = { .requests = 10, .failures = is_broken ? 10 : 3 },
+		};
+		struct error_limit limit = { .shed_permille = 400,
+					     .is_balancing = true,
+					     .step_at = MONO_NEVER };
+		struct error_limit_input input = { .conf = &conf,
+						   .rate = &(struct error_rate){ 0 },
+						   .baseline = &peers,
+						   .elapsed_ms = 10000 };
+
+		input.now = mono_add_ms(input.now, input.elapsed_ms);
+		error_limit_update(&limit, &input);
+		assert_int_equal(limit.shed_permille, is_broken ? 400 : 300);
+	}
+}
+
 static void regions_that_collapse_under_overload_do_not_take_turns(void **state)
 {
 	(void)state;
@@ -403,6 +464,8 @@ int main(void)
 		cmocka_unit_test(an_edge_that_reports_no_failures_is_no_comparison),
 		cmocka_unit_test(a_rolling_restart_ejects_no_edge),
 		cmocka_unit_test(one_edge_does_not_end_the_return_of_its_region),
+		cmocka_unit_test(an_edge_that_fails_in_part_does_not_keep_its_region_out),
+		cmocka_unit_test(one_edge_does_not_end_the_return_from_an_overload),
 		cmocka_unit_test(clients_stay_away_from_origins_that_have_become_slow),
 		cmocka_unit_test(
 			a_region_that_has_always_been_slower_or_has_long_polls_is_not_failing),
@@ -414,6 +477,7 @@ int main(void)
 		cmocka_unit_test(a_fault_that_fails_some_requests_of_all_clients_is_not_theirs),
 		cmocka_unit_test(the_remaining_regions_serve_what_they_can_without_swings),
 		cmocka_unit_test(clients_leave_a_dead_region_although_requests_fail_elsewhere_too),
+		cmocka_unit_test(broken_peers_send_no_clients_back_to_a_full_region),
 		cmocka_unit_test(regions_that_collapse_under_overload_do_not_take_turns),
 	};
 
