@@ -131,6 +131,11 @@ enum reach_outcome {
 };
 const char *reach_outcome_text(enum reach_outcome outcome);
 
+static inline bool reach_is_connect_failure(enum reach_outcome outcome)
+{
+	return outcome == REACH_TIMEOUT || outcome == REACH_REFUSED || outcome == REACH_NO_ROUTE;
+}
+
 struct reach_result {
 	uint64_t key;
 	enum reach_outcome outcome;

@@ -173,8 +173,11 @@ bool probe_history_add(struct probe_history *history, const struct probe_sample 
 	} else {
 		judge_by_score(history, sample);
 	}
-	/* A change from one kind of failure to another is not worth a message. */
+	/* Most changes from one kind of failure to another are not worth a message. */
 	return had_result != history->has_result ||
+	       (history->layer != LAYER_BASIC &&
+		reach_is_connect_failure(before.outcome) !=
+			reach_is_connect_failure(after->outcome)) ||
 	       (before.outcome == REACH_OK) != (after->outcome == REACH_OK) ||
 	       before.is_confirmed != after->is_confirmed || before.is_suspect != after->is_suspect;
 }

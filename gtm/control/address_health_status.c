@@ -49,6 +49,20 @@ static const char *unreachable_reason(const struct unreachable_address *address)
 						    : reach_outcome_text(address->outcome);
 }
 
+/* Several probes of one port may fail for one reason, and series with equal labels are added up. */
+static bool repeats_earlier_labels(const struct unreachable *set, size_t at)
+{
+	const struct unreachable_address *address = &set->all[at];
+
+	for (const struct unreachable_address *earlier = set->all; earlier < address; earlier++) {
+		if (addr_eq(&earlier->addr, &address->addr) &&
+		    strcmp(earlier->service ?: "", address->service ?: "") == 0 &&
+		    strcmp(unreachable_reason(earlier), unreachable_reason(address)) == 0)
+			return true;
+	}
+	return false;
+}
+
 static void write_address_gauges(struct metric_scrape *sheet, void *arg)
 {
 	const struct address_summary *summary = address_health_summary(arg);
@@ -61,6 +75,8 @@ static void write_address_gauges(struct metric_scrape *sheet, void *arg)
 	for (size_t i = 0; set && i < MIN(set->n_left_out, (size_t)MAX_LISTED); i++) {
 		const struct unreachable_address *address = &set->all[i];
 
+		if (repeats_earlier_labels(set, i))
+			continue;
 		metric_emit(sheet, &defs[ADDRESS_DOWN],
 			    METRIC_LABELS("region", address->region, "address",
 					  addr_text(&address->addr, text), "service",

@@ -46,7 +46,8 @@ struct target_group {
 	UT_hash_handle hh;
 	uint64_t key;
 	bool any_ok, is_address;
-	uint64_t regions; /* with targets that are expected to work */
+	uint64_t regions;        /* with targets that are expected to work */
+	uint64_t static_regions; /* with a static address or an endpoint that passes */
 	enum address_state state;
 	const struct target_group
 		*responses;         /* of an address: its TLS or cleartext layer, or NULL */
@@ -67,6 +68,7 @@ struct probed_target {
 	/* Of a client probe, which shares these groups with the half-open connect to its port: */
 	struct target_group *layer;
 	bool port_is_open;
+	unsigned n_port_voters;
 };
 
 /* The state of a target that lasts between updates. */
@@ -231,6 +233,8 @@ static struct target_group *join_target_group(struct probes_update *update,
 	if (!group)
 		return NULL;
 	group->any_ok |= candidate->votes.n_ok > 0;
+	if (candidate->votes.n_ok && !candidate->target.edge)
+		group->static_regions |= UINT64_C(1) << candidate->target.region;
 	if (candidate->target.check || candidate->entry->has_worked || candidate->votes.n_failed)
 		group->regions |= UINT64_C(1) << candidate->target.region;
 	return group;
@@ -254,15 +258,17 @@ static void count_response_loss(struct probes_update *update, const struct probe
 	loss->lossy_regions |= (uint64_t)is_lossy << candidate->target.region;
 }
 
-/* A closed port is left to the half-open connect, whose target has joined its groups before. */
+/* A closed port is left to the half-open connect, whose target has joined its groups before. So is
+ * a client probe's failure to connect, which is still reported for a while after an outage. */
 static bool join_layer_group(struct probes_update *update, struct probed_target *candidate)
 {
 	const struct reach_target *target = &candidate->target;
 	const struct address_votes *votes = &candidate->votes;
 	const struct probed_target *connect =
 		find_probed_target(update, reach_key(&target->addr, NULL));
-	struct target_group *group =
-		target_group_get(update, addr_ip(&target->addr).len + target->layer);
+	struct span host = span_str(target->layer == LAYER_CERTIFICATE ? target->host : "");
+	struct target_group *group = target_group_get(
+		update, hash_fixed(host, (addr_ip(&target->addr).len + target->layer) << 24));
 	struct probe_state *entry = candidate->entry;
 	enum probe_trend trend = TREND_UNKNOWN;
 
@@ -271,8 +277,10 @@ static bool join_layer_group(struct probes_update *update, struct probed_target 
 	candidate->layer = group;
 	candidate->address = connect->address;
 	candidate->family = connect->family;
+	candidate->n_port_voters = connect->votes.n_ok;
 	candidate->port_is_open = votes->outcome == REACH_UNRELIABLE ||
-				  (connect->votes.n_ok && !probes_fail(&connect->votes.health, 1));
+				  (connect->votes.n_ok && !probes_fail(&connect->votes.health, 1) &&
+				   !reach_is_connect_failure(votes->outcome));
 	if (candidate->port_is_open &&
 	    (votes->n_ok || votes->n_failed || (votes->n_new && entry->has_worked)))
 		trend = probes_fail(&votes->trouble, 1) ? TREND_TROUBLED : TREND_GOOD;
@@ -371,8 +379,9 @@ static bool client_probe_fails_everywhere(const struct probed_target *candidate)
 		return !candidate->entry->is_out &&
 		       (loss_is_in_all_regions(candidate) ||
 			(fault_is_wide(layer) && layer->n_troubled > 3 * layer->n_good));
-	/* Other regions may be healthy without a client probe, for example at static addresses. */
-	return fails_in_many_regions(layer) || __builtin_popcountll(candidate->family->regions) < 2;
+	/* Edges without a client probe may be full, or older and have the same fault. */
+	return fails_in_many_regions(layer) ||
+	       !(candidate->family->static_regions & ~(UINT64_C(1) << candidate->target.region));
 }
 
 /* A probe that passes nowhere cannot distinguish addresses. It is more likely misconfigured, or its
@@ -401,6 +410,10 @@ static enum probe_evidence weigh_votes(const struct probes_update *update,
 		return probes_fail(&votes->health, 1) ? EVIDENCE_FAILURE : EVIDENCE_WORKS;
 	bool has_worked = candidate->entry->has_worked;
 	unsigned n_failed = votes->n_failed + (has_worked ? votes->n_new : 0U);
+	/* Older vantage points send no client probes. One alone may have a bad path of its own. */
+	if (candidate->layer && candidate->target.layer <= LAYER_TLS &&
+	    n_failed < MIN(candidate->n_port_voters, 2U))
+		return EVIDENCE_NONE;
 	if (votes->health.n_failing[0] || (has_worked && votes->is_new_confirmed))
 		return n_failed > 1 || update->view->n_members == 1 ? EVIDENCE_FAILURE
 								    : EVIDENCE_WEAK_FAILURE;
@@ -492,15 +505,21 @@ static void remove_address(const struct probes_update *update,
 	update->probes->summary.memory_revision++;
 	entry->penalty = fmin(left + 1, MAX_PENALTY);
 	entry->removed_at = update->now;
-	LOG_WARN("steer.address_down", KV_CANDIDATE(candidate),
-		 kv_str("msg", unreachable_text(&address, text)));
+	if (candidate->target.layer == LAYER_QUIC)
+		LOG_WARN("steer.http3_down", KV_CANDIDATE(candidate),
+			 kv_str("msg", unreachable_text(&address, text)));
+	else
+		LOG_WARN("steer.address_down", KV_CANDIDATE(candidate),
+			 kv_str("msg", unreachable_text(&address, text)));
 }
 
 static void restore_address(const struct probes_update *update,
 			    const struct probed_target *candidate, const char *reason)
 {
 	update->probes->summary.memory_revision += candidate->entry->is_out;
-	if (candidate->entry->is_out)
+	if (candidate->entry->is_out && candidate->target.layer == LAYER_QUIC)
+		LOG_INFO("steer.http3_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
+	else if (candidate->entry->is_out)
 		LOG_INFO("steer.address_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
 	candidate->entry->is_out = false;
 }

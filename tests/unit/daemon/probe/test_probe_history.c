@@ -87,7 +87,7 @@ static struct probe_sample draw(const struct probe_history *history, const struc
 {
 	uint32_t timeout_ms = history->layer ? probe_history_timeout_ms(history) : REACH_TIMEOUT_MS;
 	uint32_t ms = round_trip_ms(from, to, true);
-	int outcome = REACH_OK;
+	int outcome = ms < timeout_ms ? REACH_OK : REACH_TIMEOUT;
 
 	if (history->layer == LAYER_QUIC && (to->blocks_udp || ms >= timeout_ms))
 		outcome = REACH_NO_QUIC;
@@ -100,7 +100,7 @@ static struct probe_sample draw(const struct probe_history *history, const struc
 	else if (history->layer == LAYER_CLEARTEXT)
 		ms += chance(to->stalls) ? timeout_ms : round_trip_ms(from, to, false);
 	if (outcome == REACH_OK && ms >= timeout_ms)
-		outcome = REACH_TIMEOUT;
+		outcome = REACH_STALLED;
 	ms = MIN(ms, timeout_ms);
 	return (struct probe_sample){ outcome, world.now, mono_add_ms(world.now, ms), ms };
 }
@@ -442,6 +442,58 @@ static void a_layer_that_never_worked_in_a_region_removes_nothing(void **state)
 	assert_int_equal(listed(UNREACHABLE_NEVER_WORKED), A);
 }
 
+static void edges_without_client_probes_prove_no_fault_local(void **state)
+{
+	(void)state;
+	begin_world(0, 10);
+	for (size_t i = 2; i < N_EDGES; i++) /* they are full, or older */
+		world.view->members[i].ports.offer.ports[0] = 0;
+	inject(A, mtu_hole);
+	run(60);
+	assert_int_equal(world.ever_out, 0);
+	assert_int_equal(listed(UNREACHABLE_EVERYWHERE), A);
+}
+
+/* `members` stop sending client probes, and keep or drop their last results. */
+static void stop_client_probes(unsigned members, bool keeps_results)
+{
+	for (size_t i = 0; i < (size_t)N_MEMBERS * N_EDGES * N_LAYERS; i++) {
+		struct watch *watch = &world.watches[i / N_LAYERS / N_EDGES][i / N_LAYERS % N_EDGES]
+						    [i % N_LAYERS];
+
+		if (i % N_LAYERS == LAYER_BASIC || !(members >> (i / N_LAYERS / N_EDGES) & 1))
+			continue;
+		watch->history.peers = NULL;
+		watch->history.has_result &= keeps_results;
+	}
+	world.changed |= members;
+}
+
+static void the_only_upgraded_vantage_point_removes_nothing(void **state)
+{
+	(void)state;
+	for (size_t upgraded = 2; upgraded < N_MEMBERS; upgraded++) {
+		begin_world(0, 10);
+		stop_client_probes(0xffU & ~(1U << upgraded), false);
+		inject(1, mtu_hole);
+		run(60);
+		assert_int_equal(world.ever_out, 0);
+	}
+}
+
+static void late_client_probes_do_not_repeat_an_outage(void **state)
+{
+	(void)state;
+	begin_world(0, 10);
+	inject(A, (struct fault){ .loss = 1, .spares_own_probes = true });
+	run(30);
+	assert_int_equal(world.out, A);
+	stop_client_probes(0xff, true);
+	inject(A, healthy);
+	run(40);
+	assert_int_equal(world.out, 0);
+}
+
 static void a_withdrawn_offer_or_a_shared_address_ends_a_removal(void **state)
 {
 	(void)state;
@@ -480,6 +532,9 @@ int main(void)
 		cmocka_unit_test(a_far_target_is_not_slow_and_a_much_longer_route_is_learnt),
 		cmocka_unit_test(two_regions_of_three_are_removed_unless_the_fault_is_brief),
 		cmocka_unit_test(a_layer_that_never_worked_in_a_region_removes_nothing),
+		cmocka_unit_test(edges_without_client_probes_prove_no_fault_local),
+		cmocka_unit_test(the_only_upgraded_vantage_point_removes_nothing),
+		cmocka_unit_test(late_client_probes_do_not_repeat_an_outage),
 		cmocka_unit_test(a_withdrawn_offer_or_a_shared_address_ends_a_removal),
 		cmocka_unit_test(blocked_udp_withdraws_only_http3_even_everywhere),
 	};
