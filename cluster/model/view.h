@@ -69,6 +69,10 @@ enum staleness {
 	REPORT_WITHDRAWN = 3, /* stale, and published as draining for release 0.1.0 */
 };
 
+/* A degraded or down service with one of these shares has a fault of its edge, not of its origins
+ * (edge/control/withdrawal.h). */
+enum { SHARE_OF_CERTIFICATE_FAULT = 99, SHARE_OF_EDGE_FAULT = 100 };
+
 /* One service as one edge sees it. */
 struct view_service {
 	const char *name;

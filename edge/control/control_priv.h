@@ -300,6 +300,8 @@ void cluster_purge_stop(struct edge_control *control);   /* after the mailbox ha
 
 /* The health of the i-th service, as it is reported to the cluster. */
 struct service_report edge_service_report(const struct edge_control *control, size_t i);
+/* The same without the edge's self-checks. */
+struct service_report edge_origin_report(const struct edge_control *control, size_t i);
 void edge_report_rtts(const struct rtt_sample *samples, size_t n, void *arg);
 bool service_uses_pool(const struct service_conf *service, const char *pool);
 /* Up, unknown or down, by `required_pools` alone. If it is down, *ret_pool is the cause. */

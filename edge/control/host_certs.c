@@ -88,10 +88,11 @@ static void check_service_hosts(struct host_certs *hosts, const json_t *before,
 		bool is_certified = state == HOST_VALID || json_object_get(before, key);
 		if (is_certified)
 			json_object_set_new(hosts->certified, key, json_true());
-		found->by_state[state] =
-			(struct host_finding){ service->hosts[i], listener, state };
+		const struct host_finding finding = { service->hosts[i], listener, state };
+		if (!found->by_state[state].host)
+			found->by_state[state] = finding;
 		if (fault_texts[state] && (is_certified || state == HOST_NOT_YET_VALID))
-			found->lost = found->by_state[state];
+			found->lost = finding;
 	}
 }
 
@@ -105,7 +106,8 @@ static void add_host_fault(struct host_certs *hosts, const char *service, enum s
 	json_object_set_new(hosts->faults, service, json_pack("[i, o]", fault, text));
 }
 
-/* While some hosts work, their clients must not all be sent to the last healthy edge. */
+/* While some hosts work, their clients must not all be sent to the last healthy edge. Nor may they
+ * for a wrong name: that edge may be new, have the same certificate, and know of no earlier one. */
 static void judge_service_hosts(struct host_certs *hosts, const char *service,
 				const struct host_findings *found)
 {
@@ -114,7 +116,10 @@ static void judge_service_hosts(struct host_certs *hosts, const char *service,
 
 	if (found->lost.host)
 		add_host_fault(hosts, service,
-			       may_work ? SELF_FAULT_BROKEN : SELF_FAULT_CERTIFICATE, &found->lost);
+			       may_work || found->lost.state == HOST_UNCOVERED
+				       ? SELF_FAULT_BROKEN
+				       : SELF_FAULT_CERTIFICATE,
+			       &found->lost);
 	else if (!may_work && found->by_state[HOST_EXPIRED].host)
 		add_host_fault(hosts, service, SELF_FAULT_NEVER_VALID,
 			       &found->by_state[HOST_EXPIRED]);

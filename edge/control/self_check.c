@@ -26,8 +26,9 @@ enum {
 
 struct impaired_service {
 	UT_hash_handle hh;
-	struct withdrawal withdrawal;
+	struct withdrawal for_edge, for_certificate;
 	enum health_state health; /* HEALTH_UP: the fault is over */
+	uint16_t share_pct;       /* marks the kind of fault */
 	unsigned seen_at_s;       /* when the configuration last had the service */
 	char name[];
 };
@@ -130,33 +131,48 @@ static struct impaired_service *impaired_add(struct self_check *check, const cha
 		return NULL;
 	memcpy(service->name, name, strlen(name) + 1);
 	service->health = HEALTH_UP;
-	service->withdrawal.is_starting = check->uptime_s == 0 && check->control->daemon.cluster;
-	service->withdrawal.is_out = service->withdrawal.is_starting && is_crash_looping(check);
+	service->for_edge.is_starting = check->uptime_s == 0 && check->control->daemon.cluster;
+	service->for_edge.is_out = service->for_edge.is_starting && is_crash_looping(check);
+	service->for_certificate.is_starting = service->for_edge.is_starting;
 	if (!TABLE_ADD(check->services, span_str(service->name), service))
 		free(TAKE(service));
 	return service;
 }
 
-/* Returns whether the service's health has changed. `peers` is NULL if it is not its turn. */
+static enum health_state impaired_health(const struct impaired_service *service)
+{
+	if (service->for_edge.is_out || service->for_certificate.is_out)
+		return HEALTH_DOWN;
+	return service->for_edge.is_starting || service->for_certificate.is_starting
+		       ? HEALTH_UNKNOWN
+		       : HEALTH_DEGRADED;
+}
+
+/* Returns whether the service's report has changed. `peers` is NULL if it is not its turn. */
 static bool step_service_fault(struct self_check *check, const char *name,
 			       const struct withdrawal_peers *peers)
 {
-	enum self_fault fault = MAX(host_certs_fault(&check->certs, name), edge_wide_fault(check));
+	enum self_fault of_edge = edge_wide_fault(check);
+	enum self_fault of_certificate = host_certs_fault(&check->certs, name);
 	struct impaired_service *service = impaired_find(check, name);
 
-	if (!service && fault != SELF_FAULT_NONE)
+	if (!service && (of_edge || of_certificate))
 		service = impaired_add(check, name);
 	if (!service)
 		return false;
-	enum health_state before = service->health;
-	if (peers && check->uptime_s > 0)
-		withdrawal_step(&service->withdrawal, fault, peers, name);
+	enum health_state health = service->health;
+	uint16_t share_pct = service->share_pct;
+	if (peers && check->uptime_s > 0) {
+		withdrawal_step(&service->for_certificate, of_certificate, peers, name);
+		if (of_certificate)
+			withdrawal_step_second(&service->for_edge, of_edge, peers, name);
+		else
+			withdrawal_step(&service->for_edge, of_edge, peers, name);
+	}
 	service->seen_at_s = check->uptime_s;
-	service->health = fault == SELF_FAULT_NONE          ? HEALTH_UP
-			  : service->withdrawal.is_out      ? HEALTH_DOWN
-			  : service->withdrawal.is_starting ? HEALTH_UNKNOWN
-							    : HEALTH_DEGRADED;
-	return service->health != before;
+	service->health = of_edge || of_certificate ? impaired_health(service) : HEALTH_UP;
+	service->share_pct = of_edge ? SHARE_OF_EDGE_FAULT : SHARE_OF_CERTIFICATE_FAULT;
+	return service->health != health || service->share_pct != share_pct;
 }
 
 static void prune_and_count_impaired(struct self_check *check)
@@ -166,7 +182,7 @@ static void prune_and_count_impaired(struct self_check *check)
 	check->n_impaired = check->n_withdrawn = 0;
 	TABLE_FOREACH (check->services, service, next) {
 		if (service->seen_at_s != check->uptime_s ||
-		    (service->health == HEALTH_UP && !service->withdrawal.stay_s)) {
+		    (service->health == HEALTH_UP && !service->for_edge.stay_s)) {
 			TABLE_DELETE(check->services, service);
 			free(service);
 			continue;
@@ -215,6 +231,7 @@ static void step_service_faults(struct self_check *check)
 static void on_self_check_timer(void *arg)
 {
 	struct self_check *check = arg;
+	bool was_full = self_check_is_full(check);
 
 	if (++check->uptime_s == CRASH_LOOP_STABLE_S && check->n_crashes)
 		crash_loop_mark_running(check->crashes_path, 0);
@@ -222,6 +239,8 @@ static void on_self_check_timer(void *arg)
 	fault_hold_step(&check->stuck, check->control->daemon.liveness.has_stuck_worker, 1,
 			STUCK_HOLD_S);
 	step_service_faults(check);
+	if (self_check_is_full(check) != was_full) /* a full edge offers no client probes */
+		edge_report_services(check->control);
 	loop_timer_set(&check->timer, mono_add_ms(loop_now(check->control->loop), STEP_MS));
 }
 
@@ -240,7 +259,7 @@ void self_check_adjust(const struct self_check *check, struct service_report *re
 	    (report->health == HEALTH_UNKNOWN && service->health != HEALTH_DOWN))
 		return;
 	report->health = service->health;
-	report->share_pct = WITHDRAWAL_SHARE_PCT;
+	report->share_pct = service->share_pct;
 }
 
 /* DNS cannot remove one of the edges that share an address, but their load balancer can. */

@@ -117,7 +117,7 @@ enum health_state service_required_health(const struct edge_control *control,
 	return health;
 }
 
-struct service_report edge_service_report(const struct edge_control *control, size_t i)
+struct service_report edge_origin_report(const struct edge_control *control, size_t i)
 {
 	const struct service_conf *service = &control->config->edge->services[i];
 	struct origin_share share = service_origin_share(control, service);
@@ -138,6 +138,13 @@ struct service_report edge_service_report(const struct edge_control *control, si
 
 	if (required == HEALTH_UNKNOWN && report.health != HEALTH_DOWN)
 		report.health = HEALTH_UNKNOWN;
+	return report;
+}
+
+struct service_report edge_service_report(const struct edge_control *control, size_t i)
+{
+	struct service_report report = edge_origin_report(control, i);
+
 	self_check_adjust(control->self_check, &report);
 	return report;
 }

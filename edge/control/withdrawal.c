@@ -104,7 +104,8 @@ enum peer_state { PEER_ABSENT, PEER_HEALTHY, PEER_IMPAIRED, PEER_WITHDRAWN, N_PE
 
 /* A region summary has no shares, so it does not show whether origins are the cause. A full edge
  * assumes that they are not, because a wrong guess could start a cascade. */
-static enum peer_state peer_state_of(const struct view_member *edge, const char *name, bool is_full)
+static enum peer_state peer_state_of(const struct view_member *edge, const char *name, bool is_full,
+				     uint16_t least_mark)
 {
 	const struct view_service *service = view_service_by_name(edge, name);
 
@@ -112,7 +113,7 @@ static enum peer_state peer_state_of(const struct view_member *edge, const char 
 		return PEER_ABSENT;
 	if (service->health == HEALTH_UP)
 		return PEER_HEALTHY;
-	bool is_marked = service->share_pct == WITHDRAWAL_SHARE_PCT;
+	bool is_marked = service->share_pct >= least_mark;
 	if (service->health == HEALTH_DEGRADED)
 		return edge->is_indirect || is_marked ? PEER_IMPAIRED : PEER_HEALTHY;
 	return (edge->is_indirect ? is_full : is_marked) ? PEER_WITHDRAWN : PEER_ABSENT;
@@ -124,13 +125,13 @@ struct peer_counts {
 };
 
 static struct peer_counts count_peer_states(const struct withdrawal_peers *peers,
-					    const char *service, bool is_full)
+					    const char *service, bool is_full, uint16_t least_mark)
 {
 	struct peer_counts counts = { 0 };
 
 	for (size_t i = 0; i < peers->n_groups; i++) {
 		const struct withdrawal_group *group = &peers->groups[i];
-		enum peer_state state = peer_state_of(group->edge, service, is_full);
+		enum peer_state state = peer_state_of(group->edge, service, is_full, least_mark);
 
 		counts.all[state] += group->n;
 		if (peers->is_regional && edge_is_gateway(group->edge))
@@ -166,8 +167,9 @@ static unsigned steps_before_change(const struct withdrawal *withdrawal,
 	return counts->gateways[PEER_WITHDRAWN] ? 1 : LEAVE_STEPS;
 }
 
-void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
-		     const struct withdrawal_peers *peers, const char *service)
+static void decide_withdrawal(struct withdrawal *withdrawal, enum self_fault fault,
+			      const struct withdrawal_peers *peers, const char *service,
+			      uint16_t least_mark)
 {
 	withdrawal->stay_s -= withdrawal->stay_s > 0;
 	if (fault == SELF_FAULT_NONE) {
@@ -176,7 +178,7 @@ void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 	}
 	bool is_full = fault == SELF_FAULT_FULL || fault == SELF_FAULT_WAS_FULL;
 	bool may_leave = fault >= SELF_FAULT_FULL && !(is_full && withdrawal->stay_s);
-	const struct peer_counts counts = count_peer_states(peers, service, is_full);
+	const struct peer_counts counts = count_peer_states(peers, service, is_full, least_mark);
 	bool is_out = (withdrawal->is_out || may_leave) && peers_can_take_over(&counts, fault);
 
 	/* An older edge reports as healthy with the same certificate. An upgrade must move nobody.
@@ -187,4 +189,16 @@ void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 	else if (++withdrawal->n_steps >= steps_before_change(withdrawal, &counts))
 		*withdrawal = (struct withdrawal){ .is_out = is_out,
 						   .stay_s = is_full && !is_out ? STAY_S : 0 };
+}
+
+void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
+		     const struct withdrawal_peers *peers, const char *service)
+{
+	decide_withdrawal(withdrawal, fault, peers, service, SHARE_OF_CERTIFICATE_FAULT);
+}
+
+void withdrawal_step_second(struct withdrawal *withdrawal, enum self_fault fault,
+			    const struct withdrawal_peers *peers, const char *service)
+{
+	decide_withdrawal(withdrawal, fault, peers, service, SHARE_OF_EDGE_FAULT);
 }

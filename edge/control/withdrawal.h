@@ -4,15 +4,12 @@
  *
  * The edge first reports the service as degraded, which moves no client but shows the fault to
  * other edges. It reports it as down only while enough of them are healthy. GTMs of every release,
- * region summaries and rescue therefore need nothing but the service's health. Pure. One step is
- * one second.
+ * region summaries and rescue therefore need nothing but the service's health. Its share marks the
+ * report (view.h). Pure. One step is one second.
  */
 #pragma once
 
 #include "cluster/model/view.h"
-
-/* Marks such a report. Origins cannot make a service degraded or down at this share. */
-enum { WITHDRAWAL_SHARE_PCT = 100 };
 
 /* Turns a symptom into a fault that outlasts it, for longer each time. Starts as zeros. */
 struct fault_hold {
@@ -44,12 +41,12 @@ enum self_fault {
 	SELF_FAULT_WAS_FULL,    /* only the hold time remains */
 	SELF_FAULT_WAS_BROKEN,  /* likewise */
 	SELF_FAULT_FULL,        /* may be caused by the clients, and follow them */
-	SELF_FAULT_BROKEN,      /* a stuck worker, a crash loop, or some hosts' certificates */
+	SELF_FAULT_BROKEN,      /* a stuck worker, a crash loop, or another certificate fault */
 	SELF_FAULT_NEVER_VALID, /* an expired certificate, which clients may be ignoring */
-	SELF_FAULT_CERTIFICATE, /* no client can be served */
+	SELF_FAULT_CERTIFICATE, /* no host's certificate is within its dates */
 };
 
-/* Of one service. Starts as zeros, except for `is_starting` and `is_out`. */
+/* Of one service and one fault. Starts as zeros, except for `is_starting` and `is_out`. */
 struct withdrawal {
 	bool is_out;
 	bool is_starting; /* the process began with the fault, and does not know its peers yet */
@@ -58,3 +55,7 @@ struct withdrawal {
 };
 void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 		     const struct withdrawal_peers *peers, const char *service);
+/* The same for the other fault of an edge that also has a certificate fault. A peer with only a
+ * certificate fault then serves clients better, and counts as healthy. */
+void withdrawal_step_second(struct withdrawal *withdrawal, enum self_fault fault,
+			    const struct withdrawal_peers *peers, const char *service);

@@ -197,6 +197,33 @@ def test_a_lost_certificate_takes_out_only_its_service(site):
     site.expect_problem("No certificate covers uncovered.example")
 
 
+def test_a_certificate_fault_everywhere_hides_no_stuck_worker(site):
+    for edge in site.edges:
+        site.certify(edge, from_s=600)
+    site.expect("degraded", "up")
+    until(lambda: site.health(US) == ["degraded", "up"], "both edges have the fault", DEADLINE_S, 0.3)
+    with stuck_worker(site.edges[EU]):
+        site.expect("down", "down")
+        assert site.health(US) == ["degraded", "up"]
+
+
+def test_a_new_edge_with_the_same_wrong_certificate_does_not_get_all_clients(tmp_path):
+    site = Site(tmp_path, n_eu_edges=2)
+    try:
+        site.start().settle()
+        for edge in site.edges:
+            site.certify(edge, name="wrong.example")
+        until(lambda: all(site.health(edge)[0] == "degraded" for edge in site.edges), "all have the fault", DEADLINE_S, 0.3)
+        (site.edges[EU].folder / "identity/certified-hosts.json").unlink()
+        site.restart()
+        site.expect("up", "up")
+        with stuck_worker(site.edges[EU]):  # takes longer than the others would need to leave
+            until(lambda: site.health()[0] != "up", "the edge notices its worker", DEADLINE_S, 0.3)
+        assert not any(site.edges[edge].says("withdrawn=1") for edge in site.edges if edge != EU)
+    finally:
+        site.stop()
+
+
 def test_a_certificate_fault_lets_a_startup_probe_pass(site):
     del site.edges[EU].config["services"][1]
     site.certify(EU, until_s=-1)
