@@ -124,6 +124,9 @@ static void note_service_state(struct edge_health *health, const struct view_mem
 	health->any_starts |= service ? service->health == HEALTH_UNKNOWN : !edge->n_services;
 	health->any_fails |= service && service->health == HEALTH_DOWN;
 	health->any_stale |= service && service->is_stale;
+	health->any_withdrawn |= service && service->health == HEALTH_DOWN && !service->is_stale &&
+				 !edge->is_indirect &&
+				 service->share_pct >= SHARE_OF_CERTIFICATE_FAULT;
 }
 
 struct edge_health signals_of_edges(const struct edge_set *edge_set, const char *service_name,

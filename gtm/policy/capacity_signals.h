@@ -23,6 +23,7 @@ struct edge_health {
 	uint16_t n_draining;        /* live edges that are draining */
 	bool any_starts, any_fails; /* a live edge has no result yet; reports it down */
 	bool any_stale;             /* a live edge counts as down because its report is stale */
+	bool any_withdrawn;         /* a live edge reports it down for a fault of its own */
 	uint8_t share_pct;          /* of the live capacity that works */
 	uint8_t unreachable_pct;    /* a further share that is healthy, but fails its probes */
 	bool all_static_fail;       /* the region has static addresses, and all fail their probes */

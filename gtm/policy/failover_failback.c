@@ -318,7 +318,7 @@ static void find_needed(struct planner *planner)
 	const struct steer_conf *conf = planner->conf;
 
 	EACH_ACTIVE_SERVICE (planner, service)
-		service->known = service->needed = 0;
+		service->known = service->needed = service->in_failed_fence = 0;
 	for (size_t n = 0; n < conf->n_names; n++) {
 		if (planner->is_settled[planner->service_of_name[n]])
 			continue;
@@ -335,11 +335,19 @@ static void find_needed(struct planner *planner)
 				up |= region_bit(name->regions[i]);
 		}
 		service->known |= known;
-		service->needed |= known & steer_name_fences_down(name, up);
+		service->in_failed_fence |= known & steer_name_fences_down(name, up);
+		service->needed |= service->in_failed_fence;
 		if (2 * __builtin_popcountll(up) < __builtin_popcountll(known) &&
 		    (name->n_regions > 1 || name == service->conf->leads[name->regions[0]]))
 			service->needed |= known;
 	}
+}
+
+/* Its origins work, so edges that are full or lose packets may still serve some clients. */
+static bool site_is_only_impaired(const struct planner_site *site)
+{
+	return (site->finding == FINDING_UNHEALTHY && site->signals.edges.any_withdrawn) ||
+	       (site->finding == FINDING_ADDRESSES_FAIL && site->signals.edges.unreachable_pct);
 }
 
 static void update_service_health(struct planner *planner, struct planner_service *service,
@@ -360,8 +368,12 @@ static void update_service_health(struct planner *planner, struct planner_servic
 			before.finding != site->finding || before.is_up != site->health.is_up;
 		if (!site->override.permille) /* failures during maintenance are expected */
 			site->health.penalty = 0;
-		uint16_t permille =
-			site->override.is_forced_up ? ALL_PERMILLE : site->health.permille;
+		site->is_last_resort =
+			(service->in_failed_fence & region_bit(i)) && site_is_only_impaired(site);
+		/* The smallest share keeps the clients that a rule assigns to the region. */
+		uint16_t permille = site->override.is_forced_up ? ALL_PERMILLE
+				    : site->is_last_resort      ? 1
+								: site->health.permille;
 		spill->ceiling_permille =
 			service->known & region_bit(i) ? MIN(permille, site->override.permille) : 0;
 		spill->usage = site->signals.edges.usage;

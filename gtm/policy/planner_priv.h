@@ -24,7 +24,8 @@ struct planner_site { /* one service in one region */
 	struct error_rate error_rate;
 	struct error_limit errors;
 	struct error_status error_status;
-	uint8_t forward; /* as in struct rescue_row */
+	uint8_t forward;     /* as in struct rescue_row */
+	bool is_last_resort; /* it is down, but stays in DNS for the clients of a geofence */
 };
 
 struct planner_service {
@@ -32,7 +33,8 @@ struct planner_service {
 	struct planner_site *sites; /* owned, like spill.sites; one for each region */
 	struct spillover spill;
 	region_set known;
-	region_set needed; /* by a name that has most of its regions down */
+	region_set needed;          /* by a name that has most of its regions down */
+	region_set in_failed_fence; /* of a geofence that has no region up */
 	uint64_t saved_rounds[N_CHECKPOINTS];
 	uint32_t key;        /* error_service_key() */
 	mono_t evaluated_at; /* the last step that did not skip it */

@@ -39,8 +39,12 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 	};
 	MUST(member->services);
 	for (size_t i = 0; i < N_SERVICES; i++)
-		member->services[i] = (struct view_service){ services[i], edge->health[i], 100,
-							     .load_rps = edge->load_rps[i] };
+		member->services[i] = (struct view_service){
+			services[i], edge->health[i],
+			.share_pct =
+				edge->health[i] == HEALTH_DOWN && !edge->has_own_fault ? 0 : 100,
+			.load_rps = edge->load_rps[i]
+		};
 	for (size_t i = 0; i < bridge->n_more; i++) {
 		char name[32];
 

@@ -213,7 +213,7 @@ static void an_edge_that_fails_in_part_does_not_keep_its_region_out(void **state
 		pass(w, 20);
 		w->fails[DUBLIN] = 0;
 		w->edge_fails[SECOND] = 0.3;
-		measure(w, 500, 60);
+		measure(w, 660, 60); /* the edge may end six trials before it can be ejected */
 		EXPECT(w->n_moved == 0 && 20 * w->n_failed < w->n_requests);
 	}
 }

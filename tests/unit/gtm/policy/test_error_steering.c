@@ -314,6 +314,23 @@ static void errors_do_not_take_out_the_last_region_of_a_geofence(void **state)
 	assert_int_equal(bridge_region(w->bridge, 0x0b000000), DUBLIN);
 }
 
+static void a_full_region_keeps_only_the_clients_of_its_geofence(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new(
+		"", "overrides: [{clients: [11.0.0.0/8], regions: [dublin], strict: true}]");
+
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	b->edges[DUBLIN].has_own_fault = true;
+	bridge_pass(b, 30);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+	for (uint32_t i = 0; i < 100; i++)
+		assert_int_equal(bridge_region(b, 0x0b000000 + 256 * i), DUBLIN);
+	b->edges[DUBLIN].has_own_fault = false;
+	bridge_pass(b, 1);
+	assert_false(bridge_standing(b, DUBLIN)->is_up);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -336,6 +353,7 @@ int main(void)
 		cmocka_unit_test(regions_that_report_no_failures_are_no_comparison),
 		cmocka_unit_test(it_can_be_turned_off),
 		cmocka_unit_test(errors_do_not_take_out_the_last_region_of_a_geofence),
+		cmocka_unit_test(a_full_region_keeps_only_the_clients_of_its_geofence),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
