@@ -3,6 +3,9 @@
 
 #include "gtm/policy/active_regions.h"
 
+/* The rows of these services in the rescue record (rescue_record.h), which also names regions. */
+enum { MAX_RESCUE_BYTES = 28 * 1024, RESCUE_ROW_BYTES = 7 };
+
 static bool is_address_of_region(const struct steer_conf *steer, const struct steer_name_conf *name,
 				 uint8_t index, const struct addr *addr)
 {
@@ -69,7 +72,7 @@ void failback_conf_check(struct conf *conf, const struct gtm_conf *gtm,
 			 const struct steer_conf *steer)
 {
 	const struct steer_name_conf *name = steer->names;
-	size_t n_services = 0;
+	size_t n_services = 0, n_bytes = 0;
 
 	for (size_t i = 0; i < gtm->dns.n_zones; i++) {
 		for (size_t k = 0; k < gtm->dns.zones[i].n_steer; k++, name++) {
@@ -88,12 +91,17 @@ void failback_conf_check(struct conf *conf, const struct gtm_conf *gtm,
 				continue;
 			check_manual_name(conf, gtm, from, name);
 			check_neutral_fallback(conf, steer, name);
-			if (name == lead && n_services++ == MAX_ACTIVE_REGIONS)
+			if (name != lead || n_services > MAX_ACTIVE_REGIONS ||
+			    n_bytes > MAX_RESCUE_BYTES)
+				continue;
+			n_bytes += strlen(name->service) + 1 + RESCUE_ROW_BYTES * name->n_regions;
+			if (++n_services > MAX_ACTIVE_REGIONS || n_bytes > MAX_RESCUE_BYTES)
 				conf_error(
 					conf, &from->failback,
-					"more than %d services have `failback: manual`: let names "
-					"that fail over together share a `service`",
-					MAX_ACTIVE_REGIONS);
+					"too many services have `failback: manual` (at most %zu "
+					"with these names and regions): let names that fail over "
+					"together share a `service`",
+					n_services - 1);
 		}
 	}
 }

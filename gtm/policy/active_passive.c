@@ -91,7 +91,7 @@ static void make_active(struct planner *planner, struct planner_service *service
 		entry = active_regions_add(&planner->overrides.active, shared_service_key(service));
 	entry->region = shared_region_key(planner, service, place);
 	entry->number = MAX(entry->number + n_steps, least);
-	entry->is_configured = true;
+	entry->is_configured = entry->was_followed = true;
 	planner->overrides.revision++;
 }
 
@@ -111,7 +111,9 @@ static size_t place_of_clients(const struct planner_service *service)
 	return 0;
 }
 
-/* An entry for a region that this GTM lacks is left alone, because other GTMs may have it. */
+/* An entry for a region that this GTM has never had is left alone, because other GTMs may have it.
+ * If a reload has removed the region, a standby that takes over is saved and shared like any
+ * switch. The primary needs no entry, so an undo then finds the old one. */
 static void follow_entry(struct planner *planner, struct planner_service *service, mono_t now)
 {
 	struct active_region *entry = shared_entry(planner, service);
@@ -121,9 +123,11 @@ static void follow_entry(struct planner *planner, struct planner_service *servic
 		if (shared_region_key(planner, service, i) != entry->region)
 			continue;
 		place = i;
-		entry->is_configured = true;
+		entry->is_configured = entry->was_followed = true;
 		entry->number = MAX(entry->number, (uint64_t)i); /* `regions` may be reordered */
 	}
+	if (entry && !entry->is_configured && entry->was_followed && place > 0)
+		make_active(planner, service, place, place, 0);
 	assign_roles(planner, service, place, now);
 }
 
@@ -253,7 +257,8 @@ static void limit_to_role(struct planner_site *site, struct spill_site *spill, m
 						       site->error_status.ejections_hash };
 	}
 	site->error_status.shed_permille = 0;
-	site->error_status.is_on_trial = site->error_status.is_capped = false;
+	site->error_status.is_on_trial &= site->error_status.ejections_hash != 0; /* an edge's */
+	site->error_status.is_capped = false;
 	spill->ceiling_permille = is_active && site_is_healthy(site) ? ALL_PERMILLE : 0;
 }
 

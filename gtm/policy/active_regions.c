@@ -72,9 +72,12 @@ bool active_regions_merge(struct active_regions *set, struct span bytes, mono_t 
 		if (number > INT64_MAX || (!entry && set->n == MAX_ACTIVE_REGIONS))
 			continue;
 		entry = entry ? entry : active_regions_add(set, service);
-		entry->seen_at = now;
-		if (number < entry->number || (number == entry->number && region <= entry->region))
+		if (number < entry->number || (number == entry->number && region < entry->region))
 			continue;
+		entry->seen_at = now;
+		if (number == entry->number && region == entry->region)
+			continue;
+		entry->was_followed &= region == entry->region;
 		entry->number = number;
 		entry->region = region;
 		has_changed |= entry->is_configured;

@@ -15,6 +15,7 @@ struct active_region {
 	uint64_t service, number;
 	uint32_t region;
 	bool is_configured; /* on this GTM; other entries are neither gossiped nor saved */
+	bool was_followed;  /* this GTM has had that region */
 	mono_t seen_at;     /* in the configuration, or in a record */
 };
 

@@ -142,18 +142,21 @@ json_t *steer_to_json(const struct steer_table *table)
 static void log_site_change(const char *name, const char *region, const struct site_status *old,
 			    const struct site_status *now, bool is_first_table)
 {
+	bool is_passive = site_role_is_passive(now->role);
 	char text[ERROR_TEXT_MAX];
 
 	if (now->is_up && (!old->is_up || old->why != now->why))
 		LOG_INFO("steer.region_up", kv_str("name", name), kv_str("region", region),
 			 kv_str("reason", now->why), kv_uint("edges", now->n_works),
 			 kv_uint("share_pct", now->share_pct),
-			 kv_bool("added", !old->is_up && !is_first_table));
+			 kv_bool("added", !old->is_up && !is_first_table && !is_passive),
+			 kv_bool("passive", is_passive));
 	if (!now->is_up && old->is_up)
 		LOG_WARN("steer.region_down", kv_str("name", name), kv_str("region", region),
 			 kv_str("reason", site_why(now, text)), kv_uint("live_edges", now->n_live),
 			 kv_uint("share_pct", now->share_pct), kv_uint("eyes", now->n_voters),
-			 kv_uint("eyes_failing", now->n_failing));
+			 kv_uint("eyes_failing", now->n_failing),
+			 kv_bool("passive", site_role_is_passive(old->role)));
 	if (now->is_up && (now->why_limited || old->why_limited) &&
 	    memcmp(&old->admits, &now->admits, sizeof(now->admits)) != 0)
 		LOG_INFO("steer.admits", kv_str("name", name), kv_str("region", region),

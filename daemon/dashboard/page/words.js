@@ -35,8 +35,8 @@ function rolloutStep({ target, status }, member) {
 // From an event's fields: its colour, its headline, and what else is worth a line.
 const SENTENCES = new Map(Object.entries({
   "cluster.member": (f) => [MEMBER_STATES[f.to], `${f.member} ${f.to === "left" ? "has" : "is"} ${f.to}`],
-  "steer.region_down": (f) => ["down", `${f.region} was removed from DNS`, joined(f.reason, f.name)],
-  "steer.region_up": (f) => ["up", `${f.region} ${f.added === false ? "is in" : "was added to"} DNS`,
+  "steer.region_down": (f) => ["down", `${f.region} ${f.passive ? "is down" : "was removed from DNS"}`, joined(f.reason, f.name)],
+  "steer.region_up": (f) => ["up", f.passive ? `${f.region} is a healthy standby` : `${f.region} ${f.added === false ? "is in" : "was added to"} DNS`,
     joined(f.reason !== "up" && f.reason, f.name)],
   "steer.admits": (f) => [f.own_pct < 100 ? "degraded" : "up", `${f.region} keeps ${f.own_pct}% of its clients`, joined(f.reason, f.name)],
   "steer.edge_ejected": (f) => ["degraded", `${f.edge} was ejected`, joined(f.reason, f.service)],

@@ -225,6 +225,22 @@ static void assert_both_settle_on(struct bridge *a, struct bridge *b, int region
 	a->peer = b->peer = NULL;
 }
 
+static void the_successor_of_a_removed_region_is_saved_and_shared(void **state)
+{
+	(void)state;
+	BRIDGE a = bridge_new(TOP, THREE);
+	BRIDGE b = bridge_new(TOP, THREE);
+
+	a->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	assert_int_equal(pass(a, 6), PARIS);
+	assert_both_settle_on(a, b, PARIS);
+	bridge_reload(a, TOP, MANUAL "[dublin, virginia]");
+	assert_int_equal(fail_for(a, DUBLIN, 1), VIRGINIA);
+	bridge_restart(a, 10);
+	assert_int_equal(pass(a, 1), VIRGINIA);
+	assert_both_settle_on(a, b, VIRGINIA);
+}
+
 static void a_gtm_that_was_away_follows_the_others(void **state)
 {
 	(void)state;
@@ -266,6 +282,7 @@ int main(void)
 		cmocka_unit_test(errors_move_all_clients_and_none_returns_on_trial),
 		cmocka_unit_test(restarts_and_reloads_move_nobody),
 		cmocka_unit_test(an_undo_restores_the_active_region_for_an_hour),
+		cmocka_unit_test(the_successor_of_a_removed_region_is_saved_and_shared),
 		cmocka_unit_test(a_gtm_that_was_away_follows_the_others),
 		cmocka_unit_test(a_gtm_that_is_cut_off_does_not_switch),
 	};
