@@ -228,8 +228,9 @@ static void check_switches(json_t *plan, const struct drill *drill)
 
 	JSON_EACH (one, switches)
 		add_check(plan, "failback", drill->failback,
-			  "%s (failback: manual) would switch from %s to %s; %s",
-			  string_at(one, "name"), string_at(one, "from"), string_at(one, "to"),
+			  "%s (failback: manual) %s switch from %s to %s; %s",
+			  string_at(one, "name"), flag_at(one, "certain") ? "would" : "may",
+			  string_at(one, "from"), string_at(one, "to"),
 			  drill->failback ? "the drill moves its clients back after the fault"
 					  : "set `failback: true` in the drill file, or choose "
 					    "another target");

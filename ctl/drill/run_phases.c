@@ -325,34 +325,42 @@ static bool phase_restore(struct drill_runner *run)
 	return true;
 }
 
+struct failback_call {
+	struct drill_call call;
+	const char *passive; /* a region that must not be active; NULL: none */
+};
+
 static void on_failback_answer(struct drill_call *call, const struct api_response *answer)
 {
+	const char *passive = CONTAINER_OF(call, struct failback_call, call)->passive;
+
 	if (answer->r < 0) /* the region has not recovered yet */
 		drill_call_after(call, MS_PER_S);
-	else if (strcmp(call->request.method, "POST") == 0 &&
-		 has_text(answer->json, "previous", string_at(answer->json, "active")))
+	else if (passive && has_text(answer->json, "active", passive))
 		coord_abort(call->coord, "%s was not on its standby when the failback was due",
 			    string_at(answer->json, "name"));
 }
 
 /* Repeats the request until the GTM accepts it; GET is a dry run. False: the drill is aborted. */
-static bool request_failback(struct drill_runner *run, const char *method, const json_t *one)
+static bool request_failback(struct drill_runner *run, const char *method, const json_t *one,
+			     bool expects_standby)
 {
 	const struct record *record = run->record;
 	const int64_t until_ms =
 		record->stamps_ms[STAMP_RESTORED] + record->drill->objectives.recovered_ms;
-	CLEANUP(drill_call_fini) struct drill_call call;
+	struct failback_call its = { .passive = expects_standby ? string_at(one, "from") : NULL };
 
-	drill_call_init(&call, &run->coord, NULL);
-	drill_call_send(&call, on_failback_answer, method, "/failback");
-	path_add(&call.path, "name", string_at(one, "name"));
-	path_add(&call.path, "region", string_at(one, "from"));
-	while (call.is_busy && !record->aborted[0]) {
+	drill_call_init(&its.call, &run->coord, NULL);
+	drill_call_send(&its.call, on_failback_answer, method, "/failback");
+	path_add(&its.call.path, "name", string_at(one, "name"));
+	path_add(&its.call.path, "region", string_at(one, "from"));
+	while (its.call.is_busy && !record->aborted[0]) {
 		run_loop_once(run);
 		if (run_now_ms(run) > until_ms)
 			coord_abort(&run->coord, "%s did not recover in time for the failback",
 				    string_at(one, "from"));
 	}
+	drill_call_fini(&its.call);
 	return !record->aborted[0];
 }
 
@@ -363,10 +371,11 @@ static void phase_failback(struct drill_runner *run, bool is_restored)
 	bool may_return = is_restored && json_array_size(switches) > 0;
 
 	JSON_EACH (one, switches)
-		may_return = may_return && request_failback(run, "GET", one);
+		may_return = may_return && request_failback(run, "GET", one, false);
 	may_return = may_return && wait_until(run, run_now_ms(run) + DRILL_FAILBACK_HOLD_MS);
 	JSON_EACH (one, switches) {
-		if (may_return && request_failback(run, "POST", one)) {
+		if (may_return && request_failback(run, "GET", one, flag_at(one, "certain")) &&
+		    request_failback(run, "POST", one, false)) {
 			print_progress(run, "failback", "moved %s back to %s",
 				       string_at(one, "name"), string_at(one, "from"));
 			continue;

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "core/base/hash.h"
+#include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "daemon/drill/fault_injection.h"
 #include "gtm/policy/recovery_forecast.h"
@@ -221,8 +222,55 @@ static void on_forecast_switch(const char *name, size_t from, size_t to, void *a
 	const struct steer_region_conf *regions = run->decision->conf->regions;
 
 	plan_append(run, "switches",
-		    json_pack("{s:s, s:s, s:s}", "name", name, "from", regions[from].name, "to",
-			      regions[to].name));
+		    json_pack("{s:s, s:s, s:s, s:b}", "name", name, "from", regions[from].name,
+			      "to", regions[to].name, "certain", true));
+}
+
+static bool plan_has_switch(const struct dry_run *run, const char *name)
+{
+	JSON_EACH (one, json_object_get(run->root, "switches")) {
+		if (has_text(one, "name", name))
+			return true;
+	}
+	return false;
+}
+
+static bool targets_region(const struct dry_run *run, uint8_t region, const char *service)
+{
+	const struct edge_set *edge_set = run->decision->edge_sets[region].now;
+
+	for (size_t i = 0; i < edge_set->n; i++) {
+		if (what_if_targets(&run->what_if, edge_set->edges[i]) &&
+		    view_service_by_name(edge_set->edges[i], service))
+			return true;
+	}
+	return false;
+}
+
+/* The forecast has no error rates. Error steering may switch a name although only some origins or
+ * edges of its active region fail requests. */
+static void add_possible_switches(struct dry_run *run)
+{
+	const struct steer_conf *conf = run->decision->conf;
+	const struct fault_level *level = &run->what_if.spec.level;
+
+	for (size_t k = 0; level->origins_pct && k < conf->n_services; k++) {
+		const struct steer_name_conf *name = conf->services[k].lead;
+
+		if (level->origins_fault == FAULT_ORIGINS || !conf->services[k].is_active_passive ||
+		    !fault_level_is_for(level, name->service) || plan_has_switch(run, name->name))
+			continue;
+		for (size_t i = 0; i + 1 < name->n_regions; i++) {
+			uint8_t from = name->regions[i], to = name->regions[i + 1];
+
+			if (decision_sites(run->decision, k)[from].role == SITE_ACTIVE &&
+			    targets_region(run, from, name->service))
+				plan_append(run, "switches",
+					    json_pack("{s:s, s:s, s:s, s:b}", "name", name->name,
+						      "from", conf->regions[from].name, "to",
+						      conf->regions[to].name, "certain", false));
+		}
+	}
 }
 
 static json_t *plan_region_json(const struct dry_run *run, size_t at)
@@ -365,6 +413,7 @@ void drill_plan_serve(struct admin_request *request, struct planner *planner, st
 					  .on_switch = on_forecast_switch,
 					  .arg = &run };
 	if (after && forecast_make(&run.forecast, planner, moment) == 0) {
+		add_possible_switches(&run);
 		add_plan_regions(&run);
 		add_plan_steering(&run);
 		add_recovering(&run, planner, moment.now);

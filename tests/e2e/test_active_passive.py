@@ -7,7 +7,7 @@ import subprocess
 import pytest
 import yaml
 
-from clients import resolve
+from clients import admin_get, resolve
 from cluster import CLIENTS, ROOT, WWW, ZONE_NAME
 from origin import plain
 from program import BIN
@@ -155,6 +155,21 @@ def test_the_shipped_drill_switches_and_returns(site):
     assert json.loads(done.stdout)["outcome"] == "pass", done.stderr
     assert done.stderr.index("healthy, but passive") < done.stderr.index(f"moved {WWW} back to eu-west")
     wait_for_all(site, PRIMARY)
+
+
+def test_the_plan_names_a_switch_that_errors_may_cause(tmp_path):
+    def switches(fault):
+        return json.loads(admin_get(site.admin("gtm-1"), f"/drill/plan?fault={fault}&service=web&share_pct=100&members={EU}"))["switches"]
+
+    site = Rescuing(tmp_path, {PRIMARY: 2, STANDBY: 1})
+    site.gtms["gtm-1"].config["dns"]["zones"][0]["steer"] = [MANUAL | {"name": WWW}]
+    try:
+        site.start()
+        until(lambda: [row["working_edges"] for row in site.status("gtm-1")["steering"][0]["regions"]] == [2, 1], "all edges work", 60, 0.3)
+        assert switches("origin-errors") == [{"name": WWW, "from": PRIMARY, "to": STANDBY, "certain": False}]
+        assert switches("origins") == []
+    finally:
+        site.stop()
 
 
 @pytest.mark.parametrize("change, top, message", [
