@@ -24,6 +24,7 @@ struct error_sample {
 	bool failed;
 	bool is_slow;    /* it counts as failed, although it was answered */
 	bool is_suspect; /* its client fails while most do not; these count as one network */
+	bool is_broken;  /* it failed without a 5xx status: it was cut off, or is a gRPC error */
 };
 
 struct error_ratio {

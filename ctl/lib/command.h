@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "core/base/buf.h"
+#include "core/base/json_fields.h"
 #include "ctl/lib/admin_client.h"
 
 enum { COMMAND_MAX_OUTPUT_BYTES = 64 * 1024 * 1024, COMMAND_MAX_PATH_BYTES = 7000 };
@@ -48,7 +49,6 @@ struct command {
 	int (*run)(struct ctl *ctl, int argc, char **argv);
 };
 #define X(name) extern const struct command command_##name;
-#include "core/base/json_fields.h"
 #include "ctl/lib/commands.def"
 #undef X
 extern const struct command *const commands[];        /* ends with NULL */

@@ -138,7 +138,10 @@ void cluster_problems_add_overview(struct problem_list *list, const json_t *over
 	for (size_t i = 0; i < MIN(n_warnings, json_array_size(warnings)); i++) {
 		const char *text = json_string_value(json_array_get(warnings, i));
 
-		if (text && !strstr(text, "is in no cluster")) /* which is a valid setup */
+		/* No cluster is a valid setup. A 0.2.0 GTM's reload warnings repeat the view. */
+		if (text && !strstr(text, "is in no cluster") &&
+		    !strstr(text, "its previous configuration") &&
+		    !strstr(text, "needs a restart or a binary upgrade"))
 			problem_add(list, PROBLEM_WARNING, "steering", "%s", text);
 	}
 	report_drift(list, overview);

@@ -10,6 +10,16 @@
 #include "edge/control/control_priv.h"
 #include "edge/http/edge_metrics_list.h"
 
+/* Only a request that succeeds resets the count, and an idle origin gets none. */
+static bool has_failed_lately(const struct origin_stats *stats)
+{
+	enum { LISTED_MS = 10 * 60 * 1000 };
+	const mono_t failed_at = { atomic_load(&stats->failed_at_ns) };
+
+	return atomic_load(&stats->n_failed_in_a_row) >= ORIGIN_MIN_REPORTED_FAILURES &&
+	       mono_diff_ms(mono_read(), failed_at) < LISTED_MS;
+}
+
 static void edge_problems_report_pool(const struct edge_control *control, size_t number,
 				      struct problem_list *list)
 {
@@ -27,8 +37,7 @@ static void edge_problems_report_pool(const struct edge_control *control, size_t
 		    origin->draining)
 			has_fault = true;
 		else if ((lacks_rates || !pool->checked) && origin->stats &&
-			 atomic_load(&origin->stats->n_failed_in_a_row) >=
-				 ORIGIN_MIN_REPORTED_FAILURES)
+			 has_failed_lately(origin->stats))
 			proxy_problems_add_failing_origin(list, pool->name, origin->server);
 	}
 	if (!has_fault)
@@ -71,7 +80,7 @@ void edge_problems_report(struct problem_list *list, void *arg)
 	if (!control->origins)
 		return;
 	for (size_t i = 0; i < control->config->edge->n_services; i++) {
-		const struct service_report report = edge_service_report(control, i);
+		const struct service_report report = edge_origin_report(control, i);
 		const struct client_impact_verdict impact =
 			outcome_windows_impact(&control->outcomes.windows, report.name);
 
@@ -81,9 +90,13 @@ void edge_problems_report(struct problem_list *list, void *arg)
 				    "Service %s: Origins answer much later than usual, or clients "
 				    "give up waiting: see the access log",
 				    report.name);
-		if (report.share_pct < 100) /* otherwise the cause is not its origins */
-			proxy_problems_add_service(list, report.name,
-						   health_state_name(report.health));
+		if (impact.is_broken)
+			problem_add(list, impact.is_confined ? PROBLEM_WARNING : PROBLEM_CRITICAL,
+				    "errors",
+				    "Service %s: More than 5%% of the responses are cut off by the "
+				    "origin, or are gRPC errors: see the access log",
+				    report.name);
+		proxy_problems_add_service(list, report.name, health_state_name(report.health));
 	}
 	for (size_t i = 0; i < control->origins->n_pools; i++)
 		edge_problems_report_pool(control, i, list);

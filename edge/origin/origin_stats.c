@@ -120,6 +120,7 @@ void origin_stats_result(struct origin_stats *stats, bool failed)
 {
 	atomic_fetch_add_explicit(&stats->n_requests, 1, memory_order_relaxed);
 	if (failed) {
+		atomic_store_explicit(&stats->failed_at_ns, mono_read().ns, memory_order_relaxed);
 		atomic_fetch_add_explicit(&stats->n_failed, 1, memory_order_relaxed);
 		atomic_fetch_add_explicit(&stats->n_failed_in_a_row, 1, memory_order_relaxed);
 	} else if (atomic_load_explicit(&stats->n_failed_in_a_row, memory_order_relaxed)) {

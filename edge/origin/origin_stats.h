@@ -39,6 +39,7 @@ struct origin_stats {
 	_Atomic bool drill_down; /* a drill refuses connections; set by the control thread */
 	_Atomic uint8_t drill;   /* enum origin_drill; set by the control thread */
 	_Atomic uint16_t drill_delay_ms; /* of each request; set by the control thread */
+	_Atomic int64_t failed_at_ns;    /* of the last failed request */
 };
 
 /* The caller owns the reference. NULL: out of memory. */

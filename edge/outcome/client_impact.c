@@ -6,11 +6,13 @@
 
 enum {
 	LATE_MEMORY = 16, /* in requests */
+	BROKEN_MEMORY = 128,
 	OTHERS_MEMORY = 128,
-	LATE_S = 30,
+	LISTED_S = 30,
 	CONFINED_S = 60, /* longer than an error rate stays critical after the last failure */
 };
 #define MIN_LATE_SHARE   0.25F
+#define MIN_BROKEN_SHARE 0.05F
 #define MAX_OTHERS_SHARE 0.025F /* half of the error rate that is listed */
 
 void client_impact_add(struct client_impact *impact, const struct error_sample *request,
@@ -20,7 +22,10 @@ void client_impact_add(struct client_impact *impact, const struct error_sample *
 
 	impact->late_share += ((float)is_late - impact->late_share) / LATE_MEMORY;
 	if (is_late)
-		impact->late_until = second + LATE_S;
+		impact->late_until = second + LISTED_S;
+	impact->broken_share += ((float)request->is_broken - impact->broken_share) / BROKEN_MEMORY;
+	if (request->is_broken)
+		impact->broken_until = second + LISTED_S;
 	if (request->is_suspect && request->failed)
 		impact->suspects_fail_until = second + CONFINED_S;
 	if (request->is_suspect)
@@ -34,6 +39,8 @@ struct client_impact_verdict client_impact_judge(const struct client_impact *imp
 {
 	return (struct client_impact_verdict){
 		.is_slow = second < impact->late_until && impact->late_share > MIN_LATE_SHARE,
+		.is_broken =
+			second < impact->broken_until && impact->broken_share > MIN_BROKEN_SHARE,
 		.is_confined = second < impact->suspects_fail_until &&
 			       second < impact->others_served_until &&
 			       impact->others_share < MAX_OTHERS_SHARE &&

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * client_impact: what a service's sampled requests add to its 5xx rate in the list of problems:
- * whether clients wait too long, and whether only suspects fail. Pure; one thread at a time.
+ * whether clients wait too long, whether responses fail without such a status, and whether only
+ * suspects fail. Pure; one thread at a time.
  */
 #pragma once
 
@@ -9,13 +10,13 @@
 
 /* One service. Starts zeroed. */
 struct client_impact {
-	float late_share;   /* of the latest requests */
+	float late_share, broken_share; /* of the latest requests */
 	float others_share; /* of failures, in the latest requests that were not suspect */
-	uint32_t late_until, suspects_fail_until, others_served_until; /* seconds */
+	uint32_t late_until, broken_until, suspects_fail_until, others_served_until; /* seconds */
 };
 
 struct client_impact_verdict {
-	bool is_slow;
+	bool is_slow, is_broken;
 	bool is_confined; /* a few client networks fail, and the others are served */
 };
 

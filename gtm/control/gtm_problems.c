@@ -131,8 +131,11 @@ static void gtm_problems_report_unrelieved(const struct decision *decision,
 			    error_status_is_unrelieved(&sites[i].errors))
 				problem_add(list, PROBLEM_CRITICAL, "no_failover",
 					    "Service %s: Requests fail or are slow, and error "
-					    "steering cannot move the clients: check its origins",
-					    conf->services[k].name);
+					    "steering cannot move the clients: %s",
+					    conf->services[k].name,
+					    sites[i].errors.state == ERRORS_OVER_CAPACITY
+						    ? "a region is over its capacity; add capacity"
+						    : "check its origins");
 		}
 	}
 	for (size_t i = 0; set && i < set->n; i++) {

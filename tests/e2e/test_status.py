@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The list of problems: the same from any member, with failing requests and whatever expires."""
+import contextlib
 import datetime
 import http.client
 import json
@@ -8,6 +9,8 @@ import pathlib
 import select
 import shutil
 import signal
+import socket
+import threading
 import time
 
 import pytest
@@ -222,6 +225,33 @@ def test_a_standalone_edge_lists_clients_that_give_up(site):
     until(give_up, "the hang is listed", 60)
     del answers["/"]
     until(lambda: statuses_from(site, "eu-west-1", range(10), "/") and not problems(site, "eu-west-1"), "it ends", 60, 0.2)
+
+
+@pytest.mark.parametrize("answer", [
+    b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\nabc",
+    b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n"], ids=["length", "chunked"])
+def test_a_standalone_edge_lists_responses_that_are_cut_off(site, answer):
+    def cut_off(seen, peer):
+        peer.sock.sendall(answer)
+        has_headers.acquire(timeout=30)
+        peer.sock.shutdown(socket.SHUT_RDWR)
+
+    def fail():
+        for network in range(10):
+            with contextlib.closing(request_from(site, "eu-west-1", network, "/")) as connection:
+                response = connection.getresponse()
+                has_headers.release()
+                assert response.status == 200
+                with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+                    response.read()
+        return any("cut off" in each["text"] and each["severity"] == "critical" for each in problems(site, "eu-west-1"))
+
+    site.add_region("eu-west", 1)
+    del site.edges["eu-west-1"].config["cluster"]
+    has_headers = threading.Semaphore(0)
+    site.origins["eu-west-origin-1"].answers["/"] = cut_off
+    start(site)
+    until(fail, "the failures are listed", 60, 0.2)
 
 
 def test_an_edge_lists_what_expires_on_a_gtm(site):

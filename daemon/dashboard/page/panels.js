@@ -39,7 +39,7 @@ export function verdict(overview) {
     if (names.length > 0) return [state, `${names.length > 1 ? `${names.length} regions are` : `${names[0]} is`} ${state}`];
   }
   const isAllUp = all.length > 0 && all.every(([, region]) => region.state === "up");
-  if (hasFailedOrigin(overview)) return ["degraded", `${isAllUp ? "All regions are up, but at" : "At"} least one origin is failing`];
+  if (hasFailedOrigin(overview) && urgent[0]?.severity !== "critical") return ["degraded", `${isAllUp ? "All regions are up, but at" : "At"} least one origin is failing`];
   if (urgent.length > 0) return [SEVERITIES[urgent[0].severity], `${urgent.length} ${urgent.length > 1 ? "problems need" : "problem needs"} attention`];
   if (overview.standalone_edge) return ownOrigins(overview).rows ? ["up", "No origin is failing"] : [null, "The state of the origins is unknown"];
   return all.length > 0 ? ["up", "All regions are up"] : [null, "No regions are known"];

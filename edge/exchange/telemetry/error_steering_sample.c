@@ -80,6 +80,12 @@ static void record_outcome(struct exchange *x, bool failed)
 	outcome->is_recorded = true;
 }
 
+static void record_failure(struct exchange *x, bool is_broken)
+{
+	x->outcome->sample.request.is_broken = is_broken;
+	record_outcome(x, true);
+}
+
 static int64_t outcome_waited_ms(const struct exchange *x)
 {
 	mono_t now = loop_now(x->ctx->loop);
@@ -228,12 +234,21 @@ int outcome_on_head(struct exchange *x, const struct http_head *head)
 		return 0;
 	x->outcome->header_ms = outcome_waited_ms(x);
 	if (is_failure_status(outcome_status(x, head, end)))
-		record_outcome(x, true);
+		record_failure(x, head->status < 500);
 	else if (end || !head->has_length || x->is_local)
 		record_success(x, x->outcome->header_ms);
 	else
 		x->outcome->awaits_body = true;
 	return 0;
+}
+
+/* A response without a length may be a stream, so its head has counted as a success. Streams end
+ * when an origin restarts, so only an early end is a failure. It is a second sample. */
+static bool stream_has_broken_early(const struct exchange *x)
+{
+	return x->reason == REASON_ORIGIN_CLOSED && x->outcome->is_recorded &&
+	       !x->outcome->sample.request.failed && may_stall(x) &&
+	       outcome_waited_ms(x) - x->outcome->header_ms < x->service->conf->stall_timeout_ms;
 }
 
 void outcome_on_finish(struct exchange *x)
@@ -242,10 +257,15 @@ void outcome_on_finish(struct exchange *x)
 		return;
 	if (x->reason == REASON_CLIENT_GONE)
 		outcome_on_client_close(x);
-	if (x->outcome->awaits_body && is_failure_status(reason_status(x->reason)))
-		record_outcome(x, true);
-	else if (x->outcome->awaits_body && !outcome_is_waiting(x)) /* any stall was in the body */
+	if (x->outcome->awaits_body && is_failure_status(reason_status(x->reason))) {
+		record_failure(x, true);
+	} else if (x->outcome->awaits_body && !outcome_is_waiting(x)) {
+		/* Any stall was in the body. */
 		record_success(x, x->outcome->has_stalled ? outcome_waited_ms(x)
 							  : x->outcome->header_ms);
+	} else if (stream_has_broken_early(x)) {
+		x->outcome->is_recorded = false;
+		record_failure(x, true);
+	}
 	loop_timer_stop(&x->outcome->stall);
 }
