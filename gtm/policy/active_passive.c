@@ -13,6 +13,7 @@
 enum {
 	SHARED_OUTAGE_MS = 30000, /* replaces the switch delay if the standby was down too */
 	COLD_START_MS = 60000,    /* and this, if the GTM has never seen the active region work */
+	PROOF_MS = 30000, /* after a switch, until a region without errors is taken to work */
 };
 
 /* All names of the service have the same regions. Returns n_regions if none is active. */
@@ -60,23 +61,42 @@ static struct active_region *shared_entry(struct planner *planner,
 	return active_regions_find(&planner->overrides.active, shared_service_key(service));
 }
 
+/* `left` is NULL if no configured region was active. */
+static const char *switch_reason(const struct planner_site *left)
+{
+	if (!left)
+		return "no region was active";
+	if (!left->override.permille)
+		return "taken out by an operator override or drain";
+	if (!finding_works(left->finding))
+		return finding_text(left->finding);
+	return left->errors.shed_permille ? "requests failed or were slow"
+					  : "`meridianctl failback`, or another GTM's decision";
+}
+
 static void assign_roles(struct planner *planner, struct planner_service *service, size_t place,
 			 mono_t now)
 {
 	const struct steer_name_conf *name = service->conf->lead;
-	bool is_new = active_place(service) != place;
+	size_t before = active_place(service);
+	const struct planner_site *left =
+		before < name->n_regions ? &service->sites[name->regions[before]] : NULL;
+	bool is_new = before != place;
 
 	for (size_t i = 0; i < name->n_regions; i++) {
 		struct standby_state *state = &service->sites[name->regions[i]].health.standby;
 
 		state->role = i == place ? SITE_ACTIVE : i < place ? SITE_HELD : SITE_STANDBY;
-		if (is_new)
-			state->since = now;
+		if (!is_new)
+			continue;
+		state->since = now;
+		state->is_unproven = i == place && left && left->errors.shed_permille;
 	}
 	planner->overrides.revision += is_new;
 	if (is_new && planner->decision) /* not at a start or reload, nor in a forecast */
 		LOG_WARN("steer.region_active", kv_str("name", name->name),
 			 kv_str("region", planner->conf->regions[name->regions[place]].name),
+			 kv_str("reason", switch_reason(left)),
 			 kv_str("msg", "this region now gets all clients of the name; only "
 				       "`meridianctl failback` returns them to an earlier region"));
 }
@@ -222,8 +242,11 @@ static size_t watch_standbys(const struct planner *planner, struct planner_servi
 {
 	const struct steer_name_conf *name = service->conf->lead;
 	const struct planner_site *active = &service->sites[name->regions[place]];
-	bool has_failed = !service->spill.sites[name->regions[place]].ceiling_permille ||
-			  fails_by_errors(active);
+	/* Errors that have followed the clients would use up every standby. */
+	bool has_failed = active->health.standby.is_unproven
+				  ? !site_is_healthy(active)
+				  : !service->spill.sites[name->regions[place]].ceiling_permille ||
+					    fails_by_errors(active);
 	size_t next = place;
 
 	for (size_t i = 0; i < name->n_regions; i++) {
@@ -246,7 +269,7 @@ static size_t watch_standbys(const struct planner *planner, struct planner_servi
 /* The errors of a passive region are those of forwarding, and are reported a while longer. */
 static void limit_to_role(struct planner_site *site, struct spill_site *spill, mono_t now)
 {
-	const struct standby_state *state = &site->health.standby;
+	struct standby_state *state = &site->health.standby;
 	bool is_active = state->role == SITE_ACTIVE;
 
 	if (!is_active || mono_diff_ms(now, state->since) < ACTIVE_PASSIVE_SWITCH_MS) {
@@ -256,6 +279,9 @@ static void limit_to_role(struct planner_site *site, struct spill_site *spill, m
 			(struct error_status){ .ejections_hash =
 						       site->error_status.ejections_hash };
 	}
+	if (mono_diff_ms(now, state->since) >= PROOF_MS && site->error_rate.load_rps > 0 &&
+	    site->error_rate.score <= 0 && !site->errors.shed_permille)
+		state->is_unproven = false;
 	site->error_status.shed_permille = 0;
 	site->error_status.is_on_trial &= site->error_status.ejections_hash != 0; /* an edge's */
 	site->error_status.is_capped = false;
@@ -324,7 +350,9 @@ json_t *active_passive_describe(const struct decision *decision, const struct st
 		"is %s its data is current, run `meridianctl failback %s%s%s`",
 		name->name, conf->regions[active].name,
 		sites[active].is_up ? "" : ", which is down", conf->regions[primary].name,
-		sites[primary].is_healthy ? "healthy: once" : "down: once it has recovered and",
+		sites[primary].is_healthy
+			? "healthy by its checks, but has no requests to show errors: once"
+			: "down: once it has recovered and",
 		quote, name->name, quote);
 }
 

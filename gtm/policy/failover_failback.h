@@ -40,10 +40,11 @@ static inline bool site_role_is_passive(enum site_role role)
 
 struct standby_state {
 	enum site_role role;
-	bool has_worked; /* since this GTM started */
-	bool is_warm;    /* it has worked ever since the active region last did */
-	bool is_waiting; /* to take over from the failed active region */
-	mono_t since;    /* when that wait began, or the active region changed */
+	bool has_worked;  /* since this GTM started */
+	bool is_warm;     /* it has worked ever since the active region last did */
+	bool is_waiting;  /* to take over from the failed active region */
+	bool is_unproven; /* it took over for errors, and has not served without them yet */
+	mono_t since;     /* when that wait began, or the active region changed */
 };
 
 struct region_health { /* zero-initialized */

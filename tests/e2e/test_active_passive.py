@@ -78,7 +78,7 @@ def test_clients_stay_on_the_standby_until_the_command(site):
     wait_for_all(site, STANDBY)
     assert "stays on us-east, because eu-west is not ready" in ctl_error(site, "gtm-1", "failback", WWW)
     set_health(site, PRIMARY, 200)
-    advice = f"eu-west is healthy: once its data is current, run `meridianctl failback {WWW}`"
+    advice = f"but has no requests to show errors: once its data is current, run `meridianctl failback {WWW}`"
     for member in ("gtm-2", EU):
         until(lambda: advice in site.ctl(member, "status"), "status names the command", 60, 0.5)
     assert advice in " ".join(site.ctl("gtm-2", "explain", WWW, "--client", CLIENTS[PRIMARY]).split())

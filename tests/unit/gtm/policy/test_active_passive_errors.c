@@ -51,6 +51,28 @@ static void only_lasting_errors_or_delays_switch(void **state)
 	}
 }
 
+static void errors_everywhere_use_only_one_standby(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = manual_world(seed);
+
+		bridge_reload(w->bridge, "state_directory: /var/lib/meridian-gtm",
+			      "ttl: 5s, policy: failover, failback: manual, "
+			      "regions: [dublin, paris, virginia]");
+		w->fails[DUBLIN] = w->fails[PARIS] = w->fails[VIRGINIA] = 1;
+		assert_int_equal(active_after(w, 300), PARIS);
+		w->fails[DUBLIN] = w->fails[PARIS] = w->fails[VIRGINIA] = 0;
+		if (seed % 2) {
+			w->bridge->edges[PARIS].health[WEB] = HEALTH_DOWN;
+		} else {
+			assert_int_equal(active_after(w, 60), PARIS);
+			w->fails[PARIS] = 1;
+		}
+		assert_int_equal(active_after(w, 30), VIRGINIA);
+	}
+}
+
 static void a_failing_edge_is_ejected_without_a_switch(void **state)
 {
 	(void)state;
@@ -74,6 +96,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_lasting_errors_or_delays_switch),
+		cmocka_unit_test(errors_everywhere_use_only_one_standby),
 		cmocka_unit_test(a_failing_edge_is_ejected_without_a_switch),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
