@@ -54,7 +54,9 @@ class Site(Cluster):
 
     def local_edges(self) -> list[str]:
         """Those of the large region that are not gateways."""
-        until(lambda: [len(self.posted(post)) for post in ("speaker", "representative")] == [2, 3], "gateways", 90, 0.2)
+        n_running = sum(edge.alive() for name, edge in self.edges.items() if name.startswith(LARGE))
+        until(lambda: [len(self.posted(post)) for post in ("speaker", "representative", "ward")] == [2, 3, n_running - 5],
+              "every edge has its post", 90, 0.2)
         for name in self.posted("ward"):
             until(lambda: self.status(name)["view"]["regional"], f"{name} has left the WAN group", 90, 0.2)
         return self.posted("ward")
