@@ -88,18 +88,33 @@ static int compare_edge_number(const void *key, const void *edge)
 	return (x > y) - (x < y);
 }
 
+static const struct view_member *find_edge(const struct edge_set *edges, uint64_t number)
+{
+	const struct view_member *const *edge =
+		edges->n ? bsearch(&number, edges->edges, edges->n,
+				   sizeof(const struct view_member *), compare_edge_number)
+			 : NULL;
+
+	return edge ? *edge : NULL;
+}
+
+bool ejection_is_needless(const struct edge_set *edges, const char *service_name, uint64_t number)
+{
+	const struct view_member *edge = find_edge(edges, number);
+	const struct view_service *service = edge ? view_service_by_name(edge, service_name) : NULL;
+
+	return service && !signals_serves(edge, service);
+}
+
 /* NULL: the edge is not in this region, or gets no clients anyway. */
 static const struct view_member *find_serving_edge(const struct ejection_site *site,
 						   uint64_t number)
 {
-	const struct view_member *const *edge =
-		site->max_ejected ? bsearch(&number, site->edges->edges, site->edges->n,
-					    sizeof(const struct view_member *), compare_edge_number)
-				  : NULL;
+	const struct view_member *edge = site->max_ejected ? find_edge(site->edges, number) : NULL;
 	const struct view_service *service =
-		edge ? view_service_by_name(*edge, site->service_name) : NULL;
+		edge ? view_service_by_name(edge, site->service_name) : NULL;
 
-	return service && signals_serves(*edge, service) ? *edge : NULL;
+	return service && signals_serves(edge, service) ? edge : NULL;
 }
 
 /* DNS cannot take clients from one of the edges that share an address. */

@@ -54,6 +54,8 @@ struct ejection_result {
 };
 
 struct ejection_result ejection_step(struct ejections *ejections, const struct ejection_site *site);
+/* True if the edge is out of DNS anyway, by its health or a drain. */
+bool ejection_is_needless(const struct edge_set *edges, const char *service_name, uint64_t number);
 /* NULL: the edge has none. With `may_add`, only if the table is full. */
 struct ejection *ejection_find(struct ejections *ejections, size_t service, uint64_t edge,
 			       bool may_add);

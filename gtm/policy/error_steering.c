@@ -126,7 +126,9 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 
 /* ---- measuring a site, edge by edge ---- */
 
-static void collect_service_rows(const struct region_reports *reports, uint32_t service,
+/* An edge's last errors may still be reported after it has left DNS. They are not the region's. */
+static void collect_service_rows(const struct region_reports *reports, const struct edge_set *edges,
+				 const struct planner_service *service,
 				 struct error_report *ret_report)
 {
 	ret_report->n_rows = 0;
@@ -134,11 +136,12 @@ static void collect_service_rows(const struct region_reports *reports, uint32_t 
 		const struct view_member *edge = reports->edges[i];
 
 		for (size_t k = 0; k < edge->errors->n_rows; k++) {
-			if (edge->errors->rows[k].service != service)
+			if (edge->errors->rows[k].service != service->key)
 				continue;
 			struct error_counts row = edge->errors->rows[k];
 			row.edge = edge->load_is_share ? row.edge : member_id_number(&edge->id);
-			error_report_add_row(ret_report, &row);
+			if (!ejection_is_needless(edges, service->conf->name, row.edge))
+				error_report_add_row(ret_report, &row);
 		}
 	}
 }
@@ -179,7 +182,7 @@ static bool measure_error_rate(const struct errors_step *step, struct planner_se
 			 planner_endpoints(service, region) ||
 			 !planner->conf->rules->errors.max_capacity_pct;
 
-	collect_service_rows(reports, service->key, &report);
+	collect_service_rows(reports, planner->edges[region], service, &report);
 	const struct ejection_site edges = {
 		.service = (size_t)(service - planner->services),
 		.service_name = service->conf->name,

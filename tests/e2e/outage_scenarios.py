@@ -260,7 +260,7 @@ ORIGIN_SCENARIOS = {
     "slow-suddenly": Scenario(faults.slow_origins, users_stay_away),
     "slow-gradually": Scenario(partial(faults.slow_origins, ramp_s=20), users_stay_away),
     "edge-loses-origins": Scenario(faults.unreachable_origins, only_the_edge_leaves),
-    "edge-is-refused": Scenario(partial(faults.stopped_origins, places=[EDGE]), only_the_edge_leaves, tested=False),
+    "edge-is-refused": Scenario(partial(faults.stopped_origins, places=[EDGE]), only_the_edge_leaves),
     "edge-gets-500": Scenario(partial(faults.answering, answer=ERROR, places=[EDGE]), only_the_edge_leaves),
     "crawler": Scenario(faults.crawler, nobody_moves, None),
     "no-spare-capacity": Scenario(partial(faults.overload, rps=9), load_is_stable, other_rps=8),  # 18 of 24 is 75%

@@ -202,6 +202,21 @@ static void one_edge_does_not_end_the_return_of_its_region(void **state)
 	}
 }
 
+static void an_edge_that_fails_its_checks_takes_its_errors_with_it(void **state)
+{
+	(void)state;
+	for (unsigned seed = 0; seed < N_SEEDS; seed++) {
+		WORLD w = warm_world(seed);
+
+		count_from_now(w);
+		w->edge_fails[SECOND] = 1;
+		pass(w, 1 + (int)seed % 6);
+		w->bridge->edges[SECOND].health[WEB] = HEALTH_DOWN;
+		pass(w, 30);
+		EXPECT(w->n_moved == 0);
+	}
+}
+
 static void an_edge_that_fails_in_part_does_not_keep_its_region_out(void **state)
 {
 	(void)state;
@@ -464,6 +479,7 @@ int main(void)
 		cmocka_unit_test(an_edge_that_reports_no_failures_is_no_comparison),
 		cmocka_unit_test(a_rolling_restart_ejects_no_edge),
 		cmocka_unit_test(one_edge_does_not_end_the_return_of_its_region),
+		cmocka_unit_test(an_edge_that_fails_its_checks_takes_its_errors_with_it),
 		cmocka_unit_test(an_edge_that_fails_in_part_does_not_keep_its_region_out),
 		cmocka_unit_test(one_edge_does_not_end_the_return_from_an_overload),
 		cmocka_unit_test(clients_stay_away_from_origins_that_have_become_slow),
