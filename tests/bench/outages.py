@@ -113,7 +113,7 @@ def main() -> int:
     parser.add_argument("--bin", type=pathlib.Path, default=program.BIN, help="the directory of the programs")
     parser.add_argument("--seconds", type=float, default=60, help="the duration of each fault (default: 60)")
     parser.add_argument("--warm-up", type=float, default=30, help="seconds of traffic before the fault (default: 30)")
-    parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1), help="clusters at a time (default: 2 per CPU)")
+    parser.add_argument("--jobs", type=int, default=1 + (os.cpu_count() or 1), help="clusters at a time (default: CPUs + 1)")
     parser.add_argument("--keep", action="store_true", help="keep the configurations and logs")
     args = parser.parse_args()
     for pattern in args.scenarios:
