@@ -230,8 +230,11 @@ class Cluster:
         return self
 
     def sees_all(self, name: str) -> bool:
-        members = self.status(name)["view"]["members"]
-        return len(members) == len(self.programs) and all(
+        """An edge of a large region that is no gateway sees only its region."""
+        view = self.status(name)["view"]
+        members, region = view["members"], name.rpartition("-")[0]
+        expected = [edge for edge in self.edges if edge.rpartition("-")[0] == region] if view.get("regional") else self.programs
+        return len(members) == len(expected) and all(
             member["state"] == "alive" and (member["name"] in self.gtms or member["services"])
             for member in members)
 
