@@ -163,11 +163,9 @@ static bool step_service_fault(struct self_check *check, const char *name,
 	enum health_state health = service->health;
 	uint16_t share_pct = service->share_pct;
 	if (peers && check->uptime_s > 0) {
-		withdrawal_step(&service->for_certificate, of_certificate, peers, name);
-		if (of_certificate)
-			withdrawal_step_second(&service->for_edge, of_edge, peers, name);
-		else
-			withdrawal_step(&service->for_edge, of_edge, peers, name);
+		withdrawal_step(&service->for_certificate, of_certificate, peers, name, false);
+		withdrawal_step(&service->for_edge, of_edge, peers, name,
+				of_certificate != SELF_FAULT_NONE);
 	}
 	service->seen_at_s = check->uptime_s;
 	service->health = of_edge || of_certificate ? impaired_health(service) : HEALTH_UP;

@@ -167,10 +167,13 @@ static unsigned steps_before_change(const struct withdrawal *withdrawal,
 	return counts->gateways[PEER_WITHDRAWN] ? 1 : LEAVE_STEPS;
 }
 
-static void decide_withdrawal(struct withdrawal *withdrawal, enum self_fault fault,
-			      const struct withdrawal_peers *peers, const char *service,
-			      uint16_t least_mark)
+void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
+		     const struct withdrawal_peers *peers, const char *service,
+		     bool ignores_certificates)
 {
+	uint16_t least_mark =
+		ignores_certificates ? SHARE_OF_EDGE_FAULT : SHARE_OF_CERTIFICATE_FAULT;
+
 	withdrawal->stay_s -= withdrawal->stay_s > 0;
 	if (fault == SELF_FAULT_NONE) {
 		*withdrawal = (struct withdrawal){ .stay_s = withdrawal->stay_s };
@@ -189,16 +192,4 @@ static void decide_withdrawal(struct withdrawal *withdrawal, enum self_fault fau
 	else if (++withdrawal->n_steps >= steps_before_change(withdrawal, &counts))
 		*withdrawal = (struct withdrawal){ .is_out = is_out,
 						   .stay_s = is_full && !is_out ? STAY_S : 0 };
-}
-
-void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
-		     const struct withdrawal_peers *peers, const char *service)
-{
-	decide_withdrawal(withdrawal, fault, peers, service, SHARE_OF_CERTIFICATE_FAULT);
-}
-
-void withdrawal_step_second(struct withdrawal *withdrawal, enum self_fault fault,
-			    const struct withdrawal_peers *peers, const char *service)
-{
-	decide_withdrawal(withdrawal, fault, peers, service, SHARE_OF_EDGE_FAULT);
 }

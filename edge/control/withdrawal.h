@@ -53,9 +53,8 @@ struct withdrawal {
 	unsigned n_steps; /* while starting, or in a row that called for a change */
 	unsigned stay_s;  /* being full does not withdraw the service for this long */
 };
+/* `ignores_certificates` is for the other fault of an edge that also has a certificate fault. A
+ * peer with only a certificate fault then serves clients better, and counts as healthy. */
 void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
-		     const struct withdrawal_peers *peers, const char *service);
-/* The same for the other fault of an edge that also has a certificate fault. A peer with only a
- * certificate fault then serves clients better, and counts as healthy. */
-void withdrawal_step_second(struct withdrawal *withdrawal, enum self_fault fault,
-			    const struct withdrawal_peers *peers, const char *service);
+		     const struct withdrawal_peers *peers, const char *service,
+		     bool ignores_certificates);

@@ -61,7 +61,7 @@ static const char *run_fleet(struct fleet *fleet, const char *faults, int n_step
 			struct withdrawal_peers peers;
 
 			assert_true(withdrawal_find_peers(view, &peers));
-			withdrawal_step(&fleet->edges[i], fault, &peers, "web");
+			withdrawal_step(&fleet->edges[i], fault, &peers, "web", false);
 			fleet->reports[i] = *(faults[i] == 'o'         ? "o"
 					      : !fault                 ? "+"
 					      : fleet->edges[i].is_out ? "-"
