@@ -216,14 +216,19 @@ static void on_forecast_fence_down(const char *name, void *run)
 	plan_append(run, "geofences_down", json_string(name));
 }
 
-static void on_forecast_switch(const char *name, size_t from, size_t to, void *arg)
+static void add_plan_switch(const struct dry_run *run, const char *name, size_t from, size_t to,
+			    bool is_certain)
 {
-	const struct dry_run *run = arg;
 	const struct steer_region_conf *regions = run->decision->conf->regions;
 
 	plan_append(run, "switches",
 		    json_pack("{s:s, s:s, s:s, s:b}", "name", name, "from", regions[from].name,
-			      "to", regions[to].name, "certain", true));
+			      "to", regions[to].name, "certain", is_certain));
+}
+
+static void on_forecast_switch(const char *name, size_t from, size_t to, void *run)
+{
+	add_plan_switch(run, name, from, to, true);
 }
 
 static bool plan_has_switch(const struct dry_run *run, const char *name)
@@ -265,10 +270,7 @@ static void add_possible_switches(struct dry_run *run)
 
 			if (decision_sites(run->decision, k)[from].role == SITE_ACTIVE &&
 			    targets_region(run, from, name->service))
-				plan_append(run, "switches",
-					    json_pack("{s:s, s:s, s:s, s:b}", "name", name->name,
-						      "from", conf->regions[from].name, "to",
-						      conf->regions[to].name, "certain", false));
+				add_plan_switch(run, name->name, from, to, false);
 		}
 	}
 }
