@@ -31,6 +31,9 @@ struct rollout_record {
 	bool is_catching_up;                     /* it stays out of DNS meanwhile */
 	bool needs_restart;                      /* a changed key waits for a new process */
 	bool cannot_load_head;
+	/* The attempt would lose real traffic. If that forbids it, `result` is RESULT_INVALID,
+	 * which also stops a coordinator of release 0.2.0. */
+	bool predicts_loss;
 	bool is_gtm;
 	bool is_on_trial;    /* `running` is newer than the head */
 	bool refuses_scopes; /* release 0.2.0 cannot verify a revision whose author has scopes */

@@ -60,7 +60,7 @@ struct reload_attempt {
 	reload_done_fn done;             /* NULL: none */
 	void *done_arg;
 	/* Owned; NULL until it is read, or if it is invalid: */
-	json_t *tree, *changes;
+	json_t *tree, *changes, *prediction;
 	json_t *restart;                             /* the keys that would need a restart */
 	json_t *standard_changes, *standard_restart; /* both with the documented key names */
 	/* From reload_end(): */
@@ -391,6 +391,7 @@ static void report_revision_outcome(struct reload_attempt *attempt)
 		conf_used_files(attempt->conf, &used);
 		outcome.changes = attempt->standard_changes;
 		outcome.restart_needed = attempt->standard_restart;
+		outcome.prediction = attempt->prediction;
 		outcome.used_files = buf_span(&used);
 	} else if (!outcome.messages.len) {
 		outcome.messages = span_str(reload_reason(attempt->r));
@@ -411,11 +412,25 @@ static void finish_reload_attempt(struct reload_attempt *attempt)
 	conf_free(attempt->conf);
 	buf_fini(&attempt->text);
 	json_decref(attempt->tree);
+	json_decref(attempt->prediction);
 	json_decref(attempt->changes);
 	json_decref(attempt->restart);
 	json_decref(attempt->standard_changes);
 	json_decref(attempt->standard_restart);
 	free(attempt);
+}
+
+bool reload_wants_prediction(const struct reload *reload)
+{
+	return reload->current && reload->current->is_new_revision;
+}
+
+void reload_set_prediction(struct reload *reload, json_t *report)
+{
+	if (reload->current)
+		reload->current->prediction = report;
+	else
+		json_decref(report);
 }
 
 void reload_end(struct reload *reload, int r, struct span messages)

@@ -54,6 +54,7 @@ struct reload_outcome {
 	int r; /* as for reload_end() */
 	struct span messages;
 	const json_t *changes, *restart_needed; /* with documented key names; NULL on failure */
+	json_t *prediction;                     /* from reload_set_prediction(); may be NULL */
 	/* NUL-terminated bundle-relative paths of the files and directories that this configuration
 	 * names, including zone and WAF includes, but not the YAML layers and includes themselves.
 	 * "." is the whole revision. Empty on failure. */
@@ -82,6 +83,11 @@ const struct conf *reload_running_conf(const struct reload *reload);
 /* As conf_to_json(), with a salt that differs between processes. */
 const json_t *reload_running_tree(const struct reload *reload);
 uint64_t reload_generation(const struct reload *reload); /* rises with each successful reload */
+
+/* For the program's `begin`: whether this dry run should predict its effect on the traffic. */
+bool reload_wants_prediction(const struct reload *reload);
+/* Takes the reference to `report`, which may be NULL. Call it before reload_end(). */
+void reload_set_prediction(struct reload *reload, json_t *report);
 
 void reload_request(struct reload *reload); /* SIGHUP */
 /* `r` is 0, positive for an invalid configuration, -EBUSY during a binary upgrade, or another

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * check_report: each member's verdict comes from gossip. Its messages take a request, so only a
- * sample is asked: first the members that reject the revision, then one per role and region.
+ * sample is asked: first the members that reject the revision or predict a loss, then one per role
+ * and region.
  */
 #include "ctl/rollout/check_report.h"
 
 #include <fnmatch.h>
 
 #include "ctl/lib/text_table.h"
+#include "ctl/rollout/effects.h"
 
 enum { MAX_NAMES_SHOWN = 3 };
 
@@ -17,7 +19,7 @@ static const char *check_verdict(const json_t *member, uint64_t id)
 	    has_text(member, "result", "pending") ||
 	    (has_text(member, "result", "failed") && flag_at(member, "catching_up")))
 		return "not_checked";
-	if (has_text(member, "result", "invalid"))
+	if (has_text(member, "result", "invalid") && !flag_at(member, "predicts_loss"))
 		return "invalid";
 	return has_text(member, "result", "unchanged") ? "unchanged" : "changes";
 }
@@ -39,17 +41,18 @@ static json_t *list_checks(const json_t *members, uint64_t id)
 				  : !flag_at(member, "managed")       ? "unmanaged"
 								      : "no result";
 
-		json_array_append_new(checks, json_pack("{s:s, s:s, s:s, s:s, s:s*}", "name",
-							string_at(member, "name"), "role",
-							string_at(member, "role"), "region",
-							string_at(member, "region"), "result",
-							verdict, "reason", why));
+		json_array_append_new(
+			checks,
+			json_pack("{s:s, s:s, s:s, s:s, s:s*, s:O*}", "name",
+				  string_at(member, "name"), "role", string_at(member, "role"),
+				  "region", string_at(member, "region"), "result", verdict,
+				  "reason", why, "predicts_loss",
+				  why ? NULL : json_object_get(member, "predicts_loss")));
 	}
 	return list_sorted(checks, compare_checks);
 }
 
-/* `findings` is a list of {text, members}. */
-static void add_check_finding(json_t *findings, const char *text, const char *member)
+void check_report_add_finding(json_t *findings, const char *text, const char *member)
 {
 	JSON_EACH (finding, findings) {
 		if (has_text(finding, "text", text)) {
@@ -101,16 +104,19 @@ static void fetch_member_check(struct rollout_client *client, json_t *check, uin
 	if (!is_current)
 		return;
 	json_object_set(check, "changes", json_object_get(report, "changes"));
+	json_object_set(check, "prediction", json_object_get(report, "prediction"));
+	if (flag_at(check, "predicts_loss") && has_text(report, "result", "invalid"))
+		rest = SPAN_NONE; /* it repeats the prediction */
 	for (struct span line; rest.len > 0 && span_cut(&rest, '\n', &line); buf_reset(&text)) {
 		add_without_store_paths(&text, line);
 		if (text.len > 0 && buf_text(&text) && !is_error_count(buf_text(&text)))
-			add_check_finding(json_object_get(client->result, "messages"),
-					  buf_text(&text), name);
+			check_report_add_finding(json_object_get(client->result, "messages"),
+						 buf_text(&text), name);
 	}
 	JSON_EACH (key, json_object_get(report, "restart_needed")) {
 		if (json_is_string(key))
-			add_check_finding(json_object_get(client->result, "restart_needed"),
-					  json_string_value(key), name);
+			check_report_add_finding(json_object_get(client->result, "restart_needed"),
+						 json_string_value(key), name);
 	}
 }
 
@@ -133,7 +139,8 @@ static void fetch_check_sample(struct rollout_client *client, const json_t *chec
 			if (json_array_size(asked) == CHECK_MAX_REPORTS ||
 			    json_object_get(check, "reported") ||
 			    json_object_get(check, "reason") ||
-			    (pass < 2 && !has_text(check, "result", "invalid")) ||
+			    (pass < 2 && !has_text(check, "result", "invalid") &&
+			     !flag_at(check, "predicts_loss")) ||
 			    (pass % 2 == 0 && has_reporting_peer(asked, check)))
 				continue;
 			fetch_member_check(client, check, id);
@@ -165,17 +172,21 @@ static void print_check_table(struct buf *out, const json_t *checks)
 	buf_add_byte(out, '\n');
 }
 
-static void print_check_findings(struct buf *out, const char *prefix, const json_t *findings)
+void check_report_print_members(struct buf *out, const json_t *members)
+{
+	size_t n = json_array_size(members);
+
+	for (size_t i = 0; i < MIN(n, (size_t)MAX_NAMES_SHOWN); i++)
+		text_add_after(out, i ? ", " : " [", json_string_value(json_array_get(members, i)));
+	buf_add_str(out, n > MAX_NAMES_SHOWN ? " and others]" : "]");
+}
+
+void check_report_print_findings(struct buf *out, const char *prefix, const json_t *findings)
 {
 	JSON_EACH (finding, findings) {
-		const json_t *members = json_object_get(finding, "members");
-		size_t n = json_array_size(members);
-
 		text_add_after(out, prefix, string_at(finding, "text"));
-		for (size_t i = 0; i < MIN(n, (size_t)MAX_NAMES_SHOWN); i++)
-			text_add_after(out, i ? ", " : " [",
-				       json_string_value(json_array_get(members, i)));
-		buf_add_str(out, n > MAX_NAMES_SHOWN ? " and others]\n" : "]\n");
+		check_report_print_members(out, json_object_get(finding, "members"));
+		buf_add_byte(out, '\n');
 	}
 }
 
@@ -207,9 +218,11 @@ bool check_report_show(struct rollout_client *client, const struct bundle *bundl
 	fetch_check_sample(client, checks, id);
 	if (with_table && !ctl->as_json)
 		print_check_table(&ctl->out, checks);
-	print_check_findings(&ctl->err, "", json_object_get(client->result, "messages"));
-	print_check_findings(&ctl->err, "takes effect only after a restart: ",
-			     json_object_get(client->result, "restart_needed"));
+	if (!number_at(entry, "restores"))
+		effects_show(client);
+	check_report_print_findings(&ctl->err, "", json_object_get(client->result, "messages"));
+	check_report_print_findings(&ctl->err, "takes effect only after a restart: ",
+				    json_object_get(client->result, "restart_needed"));
 	warn_if_role_unchecked(ctl, checks, bundle, "edge", "edge.yaml");
 	warn_if_role_unchecked(ctl, checks, bundle, "gtm", "gtm.yaml");
 	(void)command_flush(ctl);
@@ -226,8 +239,8 @@ void check_report_show_failure(struct rollout_client *client)
 			continue;
 		json_array_clear(json_object_get(client->result, "messages"));
 		fetch_member_check(client, member, id);
-		print_check_findings(&client->ctl->err, "",
-				     json_object_get(client->result, "messages"));
+		check_report_print_findings(&client->ctl->err, "",
+					    json_object_get(client->result, "messages"));
 		return;
 	}
 }

@@ -15,3 +15,8 @@ bool check_report_show(struct rollout_client *client, const struct bundle *bundl
 /* Prints the errors of a member that could not load the revision. The history has only their place.
  */
 void check_report_show_failure(struct rollout_client *client);
+
+/* `findings` is a list of {text, members}. */
+void check_report_add_finding(json_t *findings, const char *text, const char *member);
+void check_report_print_findings(struct buf *out, const char *prefix, const json_t *findings);
+void check_report_print_members(struct buf *out, const json_t *members); /* " [a, b]" */

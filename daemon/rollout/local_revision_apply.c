@@ -6,6 +6,7 @@
  */
 #include <ctype.h>
 
+#include "cluster/rollout/prediction.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "daemon/feature/feature_hooks.h"
@@ -63,6 +64,7 @@ static void set_local_report(struct local_revision *local, const struct reload_o
 	json_decref(local->report);
 	local->report = json_pack("{s:o*, s:o*}", "changes", json_deep_copy(outcome->changes),
 				  "restart_needed", json_deep_copy(outcome->restart_needed));
+	json_object_set(local->report, "prediction", outcome->prediction);
 	json_set_span(local->report, "messages",
 		      outcome->r < 0 && outcome->messages.len == 0 ? span_str(err_text(outcome->r))
 								   : outcome->messages);
@@ -150,9 +152,21 @@ void local_revision_on_bundle(const struct bundle_id *id, const char *error, voi
 
 static void on_used_files_compared(struct rollout *rollout, bool differs)
 {
-	if (rollout->local.attempt == rollout->local.subject.id)
-		rollout->local.result = differs ? RESULT_CHECKED : RESULT_UNCHANGED;
+	struct local_revision *local = &rollout->local;
+	const struct revision *revision = &local->subject;
+	const char *loss = prediction_loss(json_object_get(local->report, "prediction"));
+
 	end_local_work(rollout);
+	if (local->attempt != revision->id)
+		return;
+	/* Even an unchanged member reloads, and so reads its host's files again. */
+	local->result = differs || loss ? RESULT_CHECKED : RESULT_UNCHANGED;
+	local->predicts_loss = loss != NULL;
+	if (loss && !revision->plan_serial && !revision->is_forced &&
+	    revision->tolerance_permille < 1000) {
+		local->result = RESULT_INVALID;
+		json_object_set_new(local->report, "messages", json_string(loss));
+	}
 }
 
 static void on_revision_checked(const struct reload_outcome *outcome, void *arg)
@@ -358,6 +372,7 @@ void local_revision_step(struct rollout *rollout)
 	if (active && active->revision.id != local->attempt) {
 		local->attempt = active->revision.id;
 		local->result = RESULT_PENDING;
+		local->predicts_loss = false;
 	}
 	/* The active revision comes first, because no live member may have the head's bundle. */
 	replication_want(rollout->replication, lacks_active ? lacks_active : lacks_head);

@@ -44,6 +44,7 @@ static void publish_rollout_record(struct rollout *rollout)
 		.running_number = local->running_number,
 		.attempt = local->attempt,
 		.result = local->result,
+		.predicts_loss = local->predicts_loss,
 		.is_gtm = rollout->env->role == ROLE_GTM,
 		.is_on_trial = local->running_number > (head ? head->revision.number : 0),
 		.is_catching_up = rollout->is_catching_up,

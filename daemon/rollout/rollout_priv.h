@@ -30,8 +30,9 @@ struct local_revision {
 
 	uint64_t attempt; /* the revision that `result` and `report` are about */
 	enum rollout_result result;
+	bool predicts_loss;
 	uint64_t checked_head; /* the latest head in whose rollout this member took part */
-	json_t *report;        /* owned; messages, changes and restart_needed; may be NULL */
+	json_t *report;        /* owned; the body of /rollout/check; may be NULL */
 
 	bool is_busy;            /* a check, a reload or a job is running */
 	struct revision subject; /* of the check or the reload; ID 0: the saved bundle */

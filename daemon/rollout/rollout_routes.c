@@ -81,6 +81,8 @@ static json_t *rollout_member_json(const struct view_member *member)
 						 record.is_catching_up, "restart_needed",
 						 record.needs_restart, "cannot_load",
 						 record.cannot_load_head));
+	if (is_managed && record.predicts_loss)
+		json_object_set_new(json, "predicts_loss", json_true());
 	/* Release 0.2.0 reports this version too. */
 	json_object_set_new(json, "supports_secrets",
 			    json_boolean(!span_eq(span_str(member->version), SPAN_LIT("0.1.0"))));

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * effects: a share is that of all the traffic of the role's members that reported.
+ */
+#include "ctl/rollout/effects.h"
+
+#include "cluster/rollout/prediction.h"
+#include "core/event/sampler.h"
+#include "ctl/lib/text_table.h"
+#include "ctl/rollout/check_report.h"
+
+struct effects_role {
+	const char *name, *label, *unit;
+};
+
+static const char *why_unpredicted(const json_t *check)
+{
+	if (json_object_get(check, "reason"))
+		return string_at(check, "reason");
+	if (has_text(check, "result", "invalid"))
+		return "invalid configuration";
+	if (!json_object_get(check, "reported"))
+		return "too many members to ask";
+	return flag_at(check, "reported") ? "older release" : "no report";
+}
+
+/* NULL: the revision changes no member of the role. */
+static json_t *sum_predictions(const json_t *checks, const struct effects_role *role)
+{
+	struct prediction sum = { .unit = role->unit };
+	json_t *members = json_array(), *missing = json_array();
+	bool is_changed = false;
+
+	JSON_EACH (check, checks) {
+		const json_t *report = json_object_get(check, "prediction");
+		const char *name = string_at(check, "name");
+
+		if (!has_text(check, "role", role->name) || has_text(check, "reason", "unmanaged"))
+			continue;
+		is_changed |= has_text(check, "result", "changes");
+		if (report) {
+			prediction_merge(&sum, report, name);
+			json_array_append_new(members, json_string(name));
+		} else if (!has_text(check, "result", "unchanged")) {
+			check_report_add_finding(missing, why_unpredicted(check), name);
+		}
+		json_object_del(check, "prediction");
+	}
+	CLEANUP(json_drop) json_t *json = prediction_finish(&sum);
+	json_object_set_new(json, "members", members);
+	json_object_set_new(json, "not_included", missing);
+	return is_changed ? TAKE(json) : NULL;
+}
+
+static void print_effects(struct buf *out, const json_t *sum, const struct effects_role *role)
+{
+	const json_t *effects = json_object_get(sum, "effects");
+	size_t n_members = json_array_size(json_object_get(sum, "members"));
+
+	buf_printf(out,
+		   "predicted effect on %zu %s%s, from %lld sampled %s of the last %d minutes and "
+		   "%lld synthetic ones:\n",
+		   n_members, role->label, n_members == 1 ? "" : "s", number_at(sum, "sampled"),
+		   role->unit, SAMPLER_WINDOW_S / 60, number_at(sum, "synthetic"));
+	JSON_EACH (effect, effects) {
+		const json_t *members = json_object_get(effect, "members");
+
+		buf_printf(out, "  %-8s",
+			   flag_at(effect, "stops")           ? "LOSS"
+			   : has_text(effect, "kind", "loss") ? "unused"
+							      : string_at(effect, "kind"));
+		text_add_after(out, " ", string_at(effect, "text"));
+		if (json_array_size(members) < n_members)
+			check_report_print_members(out, members);
+		buf_add_byte(out, '\n');
+	}
+	if (number_at(sum, "omitted"))
+		buf_printf(out, "  and %lld more\n", number_at(sum, "omitted"));
+	if (n_members && !json_array_size(effects))
+		buf_add_str(out, "  no difference found\n");
+	check_report_print_findings(out, "  not included: ", json_object_get(sum, "not_included"));
+}
+
+void effects_show(struct rollout_client *client)
+{
+	static const struct effects_role roles[] = { { "edge", "edge", "requests" },
+						     { "gtm", "GTM", "queries" } };
+	json_t *sums = json_object();
+	bool loses_traffic = false;
+
+	for (size_t i = 0; i < ARRAY_LEN(roles); i++) {
+		json_t *sum = sum_predictions(json_object_get(client->result, "checks"), &roles[i]);
+
+		if (!sum)
+			continue;
+		loses_traffic |= prediction_loss(sum) != NULL;
+		if (!client->ctl->as_json)
+			print_effects(&client->ctl->out, sum, &roles[i]);
+		json_object_set_new(sums, roles[i].name, sum);
+	}
+	json_object_update_new(client->result, json_pack("{s:o, s:b}", "prediction", sums,
+							 "loses_traffic", loses_traffic));
+}
