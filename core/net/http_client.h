@@ -24,7 +24,7 @@ typedef bool (*http_call_chunk_fn)(long status, struct span chunk, void *arg);
 struct tls_member_peer;
 typedef bool (*http_call_member_fn)(const struct tls_member_peer *server, void *arg);
 
-enum { HTTP_CALL_MAX_HEADERS = 3, HTTP_CALL_HEADER_TEXT = 1024 };
+enum { HTTP_CALL_MAX_HEADERS = 8, HTTP_CALL_HEADER_TEXT = 1024 };
 
 struct http_call_request {
 	const char *url;

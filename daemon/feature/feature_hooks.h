@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct check_driver; /* daemon/rollout/check_runner.h */
 struct conf_section;
 struct problem_list;  /* daemon/problems/problem.h */
 struct zone_summary;  /* cluster/records/config_record.h */
@@ -29,6 +30,7 @@ struct feature_hooks {
 	void (*report_problems)(struct problem_list *list, void *arg);
 	/* Only an edge has it. True: only a few client networks get the service's errors. */
 	bool (*errors_are_confined)(const char *service, void *arg);
+	const struct check_driver *check_driver; /* sends the checks of rollout.yaml */
 	const struct conf_section *root_section; /* of the configuration file */
 	/* Only a GTM has these. The version changes with every change of a zone between reloads. */
 	uint64_t (*zones_version)(void *arg);

@@ -54,6 +54,7 @@ struct exchange {
 	bool is_buffered;    /* the whole request body is in the buffer */
 	bool needs_origin;   /* it has waited for an origin of this region */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
+	bool is_check;       /* a rollout check from this process, not a client's request */
 	bool is_local;       /* the edge generated the response itself */
 	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
 	bool head_sent;      /* the response head has been sent */
@@ -95,6 +96,8 @@ struct pin_client exchange_pin_client(const struct exchange *x);
 bool exchange_has_connection_auth(const struct exchange *x);
 /* Does the request come from a GTM's `probe`, or claim to? */
 bool exchange_is_probe(const struct exchange *x);
+/* Sets `is_check` if the request has the check token. Such a request is also a probe. */
+void exchange_detect_check(struct exchange *x);
 struct match_request exchange_match_request(const struct exchange *x);
 /* The current values for variables and logs, borrowed from the exchange. */
 void exchange_info(const struct exchange *x, struct request_info *ret_info);

@@ -5,6 +5,7 @@
 #include "edge/exchange/state_machine/machine.h"
 
 #include "core/base/obj.h"
+#include "daemon/rollout/check_token.h"
 #include "edge/http/ntlm_negotiate_detect.h"
 
 /* ---- states ---- */
@@ -162,6 +163,21 @@ bool exchange_is_probe(const struct exchange *x)
 			return true;
 	}
 	return false;
+}
+
+void exchange_detect_check(struct exchange *x)
+{
+	for (size_t i = 0; i < x->request->n_headers; i++) {
+		struct http_header *header = &x->request->headers[i];
+		uint64_t sent;
+
+		if (span_ieq(header->name, SPAN_LIT("Meridian-Probe")) &&
+		    span_to_u64(header->value, UINT64_MAX, &sent) &&
+		    check_token_matches(span_of(&sent, sizeof(sent)))) {
+			header->value = SPAN_LIT("rollout"); /* origins and logs get no token */
+			x->is_check = true;
+		}
+	}
 }
 
 static void exchange_describe_for_match(const void *x, struct request_info *ret_info)

@@ -11,7 +11,7 @@ void request_metrics_count(const struct exchange *x, int64_t duration_us)
 	struct metric_block *metrics = x->ctx->metrics, *of_service = exchange_service_metrics(x);
 	unsigned status = x->head_sent ? m->response->status : 0;
 
-	if (status >= 200 && status < 600 && !x->from_edge)
+	if (status >= 200 && status < 600 && !x->from_edge && !x->is_check)
 		metric_add(of_service, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
 	metric_move(metrics, EDGE_METRIC_REQUESTS_OPEN, -1);
 	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, m->request_bytes);
@@ -19,7 +19,7 @@ void request_metrics_count(const struct exchange *x, int64_t duration_us)
 	metric_add(metrics, EDGE_METRIC_SPLICED_BYTES, m->piped_bytes);
 	if (status == 101) /* a tunnel's duration is not a response time */
 		metric_move(metrics, EDGE_METRIC_TUNNELS_OPEN, -1);
-	else
+	else if (!x->is_check)
 		metric_observe_us(of_service, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
 	edge_metrics_ended(metrics, x->reason);
 }
