@@ -325,6 +325,10 @@ static int report_failed_rollout(const struct change *change, bool is_invalid)
 		command_warn(change->ctl, "revision %lld was %s: %s", number_at(entry, "number"),
 			     has_text(entry, "state", "abandoned") ? "abandoned" : "rolled back",
 			     rollout_failure_reason(entry));
+	if (!is_invalid && has_text(entry, "state", "refused") &&
+	    flag_at(change->client->result, "loses_traffic"))
+		command_warn(change->ctl,
+			     "if you intend this loss, repeat the command with --force");
 	return is_invalid ? COMMAND_CONFIG : COMMAND_NO;
 }
 
@@ -448,6 +452,10 @@ static int run_plan(struct change *change)
 		return report_failed_rollout(change, is_invalid);
 	rollout_say(change->ctl,
 		    "the configuration is valid; this was a dry run, so nothing was applied");
+	if (flag_at(client->result, "loses_traffic") && !plan.is_forced &&
+	    plan.tolerance_permille < 1000)
+		command_warn(change->ctl, "warning: clients would lose service, so `rollout apply` "
+					  "will refuse this change without --force");
 	return change->options->out ? save_plan(change, buf_span(&saved)) : COMMAND_OK;
 }
 

@@ -317,6 +317,13 @@ static bool list_participants(struct coordinator *coordinator)
 	return coordinator->participants != NULL;
 }
 
+static bool member_predicts_loss(const struct view_member *member)
+{
+	struct rollout_record record;
+
+	return rollout_record_read(member, &record) && record.predicts_loss;
+}
+
 static void step_check(struct coordinator *coordinator)
 {
 	const struct view *view = coordinator_view(coordinator);
@@ -332,13 +339,15 @@ static void step_check(struct coordinator *coordinator)
 			continue;
 		if (result == RESULT_PENDING)
 			pending = &view->members[i];
-		else if (result == RESULT_INVALID)
+		else if (result == RESULT_INVALID && (!invalid || member_predicts_loss(invalid)))
 			invalid = &view->members[i];
 	}
 	if ((pending || view->is_incomplete) && !stage_has_timed_out(coordinator))
 		return;
 	if (invalid)
-		abort_with_report(coordinator, invalid->name, "rejects the configuration");
+		abort_with_report(coordinator, invalid->name,
+				  member_predicts_loss(invalid) ? "would lose traffic"
+								: "rejects the configuration");
 	else if (lost && !is_forced && !coordinator->revision.plan_serial)
 		coordinator_abort(coordinator,
 				  "%s crashed or became unreachable during the check; see its log, "
