@@ -389,3 +389,14 @@ json_t *stage_watch_json(const struct stage_watch *watch)
 			 (json_int_t)unchanged.n_requests, "unchanged_failures",
 			 (json_int_t)unchanged.n_failures);
 }
+
+uint64_t stage_watch_n_served(const struct stage_watch *watch)
+{
+	struct stage_totals totals = { 0 };
+
+	for (size_t i = 0; i < watch->n_polled; i++) {
+		if (watch->polled[i].side == SIDE_STAGE)
+			stage_totals_add(&totals, &watch->polled[i].during);
+	}
+	return totals.n_requests;
+}

@@ -35,3 +35,6 @@ void stage_watch_free(struct stage_watch *watch); /* NULL is fine */
 /* {"waited_ms", "wait_ms", "requests", "failures", "unchanged_requests", "unchanged_failures"}, of
  * the polled members. Owned by the caller. */
 json_t *stage_watch_json(const struct stage_watch *watch);
+/* The requests, TCP connections and queries, other than probes, that the polled members of this
+ * stage have served since the watch began. */
+uint64_t stage_watch_n_served(const struct stage_watch *watch);
