@@ -10,8 +10,8 @@
 
 #include "core/base/json_fields.h"
 
-static const char *const effect_kind_names[N_EFFECT_KINDS] = { "loss", "warning", "unknown",
-							       "change" };
+static const char *const effect_kind_names[N_EFFECT_KINDS] = { "loss", "needs_edges", "warning",
+							       "unknown", "change" };
 
 /* A kind from a later release counts as a change. */
 static enum effect_kind effect_kind_of(const json_t *effect)
@@ -107,9 +107,13 @@ void prediction_merge(struct prediction *prediction, const json_t *report, const
 		MAX(prediction->n_synthetic, (size_t)count_at(report, "synthetic"));
 	prediction->n_omitted = MAX(prediction->n_omitted, (size_t)count_at(report, "omitted"));
 	JSON_EACH (theirs, json_object_get(report, "effects")) {
-		json_t *effect = count_effect(
-			prediction, effect_kind_of(theirs), string_at(theirs, "subject"),
-			string_at(theirs, "effect"), count_at(theirs, "count"));
+		enum effect_kind kind = effect_kind_of(theirs);
+
+		if (kind == EFFECT_NEEDS_EDGES)
+			kind = prediction->changes_edges ? EFFECT_UNKNOWN : EFFECT_LOSS;
+		json_t *effect =
+			count_effect(prediction, kind, string_at(theirs, "subject"),
+				     string_at(theirs, "effect"), count_at(theirs, "count"));
 
 		if (!json_object_get(effect, "members"))
 			json_object_set_new(effect, "members", json_array());
@@ -201,4 +205,11 @@ const char *prediction_loss(const json_t *report)
 	const json_t *worst = json_array_get(json_object_get(report, "effects"), 0);
 
 	return effect_stops(worst) ? string_at(worst, "text") : NULL;
+}
+
+bool prediction_needs_edges(const json_t *report)
+{
+	const json_t *worst = json_array_get(json_object_get(report, "effects"), 0);
+
+	return effect_kind_of(worst) == EFFECT_NEEDS_EDGES && count_at(worst, "count") > 0;
 }

@@ -10,16 +10,18 @@
 enum { PREDICTION_MAX_EFFECTS = 100, PREDICTION_TEXT_BYTES = 320 };
 
 enum effect_kind {
-	EFFECT_LOSS,    /* served now, but not afterwards; with real traffic, it stops a rollout */
-	EFFECT_WARNING, /* still served, but probably a mistake */
-	EFFECT_UNKNOWN, /* could not be evaluated */
+	EFFECT_LOSS, /* served now, but not afterwards; with real traffic, it stops a rollout */
+	EFFECT_NEEDS_EDGES, /* on a GTM: a loss, unless the revision also changes the edges */
+	EFFECT_WARNING,     /* still served, but probably a mistake */
+	EFFECT_UNKNOWN,     /* could not be evaluated */
 	EFFECT_CHANGE,
 	N_EFFECT_KINDS,
 };
 
 /* Starts as zeros, with a `unit`. */
 struct prediction {
-	const char *unit; /* "requests" or "queries" */
+	const char *unit;   /* "requests" or "queries" */
+	bool changes_edges; /* for prediction_merge(), which resolves EFFECT_NEEDS_EDGES */
 	double total, weight;
 	size_t n_sampled, n_synthetic, n_omitted, n_effects[N_EFFECT_KINDS];
 	json_t *effects; /* by text */
@@ -47,3 +49,4 @@ json_t *prediction_finish(struct prediction *prediction);
 
 /* The text of the largest loss of real traffic in a report; NULL: none. */
 const char *prediction_loss(const json_t *report);
+bool prediction_needs_edges(const json_t *report); /* to keep real traffic, with no other loss */

@@ -32,7 +32,8 @@ struct rollout_record {
 	bool needs_restart;                      /* a changed key waits for a new process */
 	bool cannot_load_head;
 	/* The attempt would lose real traffic. If that forbids it, `result` is RESULT_INVALID,
-	 * which also stops a coordinator of release 0.2.0. */
+	 * which also stops a coordinator of release 0.2.0. It stays RESULT_CHECKED if a change of
+	 * the edges could prevent the loss. */
 	bool predicts_loss;
 	bool is_gtm;
 	bool is_on_trial;    /* `running` is newer than the head */

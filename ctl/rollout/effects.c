@@ -10,7 +10,7 @@
 #include "ctl/rollout/check_report.h"
 
 struct effects_role {
-	const char *name, *label, *unit;
+	const char *name, *label, *unit, *not_evaluated;
 };
 
 static const char *why_unpredicted(const json_t *check)
@@ -25,9 +25,10 @@ static const char *why_unpredicted(const json_t *check)
 }
 
 /* NULL: the revision changes no member of the role. */
-static json_t *sum_predictions(const json_t *checks, const struct effects_role *role)
+static json_t *sum_predictions(const json_t *checks, const struct effects_role *role,
+			       bool changes_edges)
 {
-	struct prediction sum = { .unit = role->unit };
+	struct prediction sum = { .unit = role->unit, .changes_edges = changes_edges };
 	json_t *members = json_array(), *missing = json_array();
 	bool is_changed = false;
 
@@ -78,18 +79,22 @@ static void print_effects(struct buf *out, const json_t *sum, const struct effec
 		buf_printf(out, "  and %lld more\n", number_at(sum, "omitted"));
 	if (n_members && !json_array_size(effects))
 		buf_add_str(out, "  no difference found\n");
+	buf_printf(out, "  not evaluated: %s\n", role->not_evaluated);
 	check_report_print_findings(out, "  not included: ", json_object_get(sum, "not_included"));
 }
 
 void effects_show(struct rollout_client *client)
 {
-	static const struct effects_role roles[] = { { "edge", "edge", "requests" },
-						     { "gtm", "GTM", "queries" } };
+	static const struct effects_role roles[] = {
+		{ "edge", "edge", "requests", "origins' responses, credentials and limits" },
+		{ "gtm", "GTM", "queries", "new probes, rate limits, zone transfers and updates" }
+	};
 	json_t *sums = json_object();
 	bool loses_traffic = false;
 
 	for (size_t i = 0; i < ARRAY_LEN(roles); i++) {
-		json_t *sum = sum_predictions(json_object_get(client->result, "checks"), &roles[i]);
+		json_t *sum = sum_predictions(json_object_get(client->result, "checks"), &roles[i],
+					      json_object_get(sums, "edge") != NULL);
 
 		if (!sum)
 			continue;

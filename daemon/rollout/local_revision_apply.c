@@ -154,14 +154,15 @@ static void on_used_files_compared(struct rollout *rollout, bool differs)
 {
 	struct local_revision *local = &rollout->local;
 	const struct revision *revision = &local->subject;
-	const char *loss = prediction_loss(json_object_get(local->report, "prediction"));
+	const json_t *prediction = json_object_get(local->report, "prediction");
+	const char *loss = prediction_loss(prediction);
 
 	end_local_work(rollout);
 	if (local->attempt != revision->id)
 		return;
 	/* Even an unchanged member reloads, and so reads its host's files again. */
 	local->result = differs || loss ? RESULT_CHECKED : RESULT_UNCHANGED;
-	local->predicts_loss = loss != NULL;
+	local->predicts_loss = loss || prediction_needs_edges(prediction);
 	if (loss && !revision->plan_serial && !revision->is_forced &&
 	    revision->tolerance_permille < 1000) {
 		local->result = RESULT_INVALID;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/event/loop.h"
+#include "core/event/sampler.h"
 #include "core/metrics/metrics.h"
 #include "gtm/answer/cookie.h"
 #include "gtm/answer/dnstap.h"
@@ -19,6 +20,7 @@
 #include "gtm/steer/steer.h"
 #include "gtm/zone/zone.h"
 
+struct answer_trace;
 struct deferred_queue;
 struct deferred_zones;
 struct overlay;
@@ -71,6 +73,8 @@ struct answer_context {
 	const struct loop *loop; /* for the time */
 	struct metric_block *metrics;
 	struct query_stats *stats;
+	struct sampler *sampler;
+	struct answer_trace *trace; /* only in a replay, where it replaces the counters */
 	const struct deferred_zones *update_zones; /* NULL: none */
 	struct deferred_queue *deferred;           /* NULL: nothing is deferred */
 };

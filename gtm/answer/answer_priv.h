@@ -48,6 +48,7 @@ bool answer_put(struct dns_response *a, enum section section, const struct rrset
 bool answer_add(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
 		size_t owner_at);
 
+const struct zone *find_query_zone(const struct zone_set *zones, const struct query *query);
 void add_question(struct dns_response *a);
 void write_dns_header(struct dns_response *a);
 /* Response rate limiting. Returns false if the response is dropped. */

@@ -319,24 +319,51 @@ static void write_planner_records(struct planner *planner, mono_t now)
 	}
 }
 
-int planner_clone(const struct planner *planner, struct view *view, struct steer_time moment,
-		  struct planner **ret_clone)
+/* It continues the spill plans of `planner`, which may be NULL. */
+static int evaluate_clone(struct planner *clone, const struct planner *planner, struct view *view,
+			  struct steer_time moment)
 {
-	int r = planner_new(planner->conf, planner, moment, ret_clone);
-	struct planner *clone = *ret_clone;
+	int r = partition_update(&clone->partition, clone->conf, view, moment.now);
 
-	if (r == 0)
-		r = partition_update(&clone->partition, clone->conf, view, moment.now);
 	if (r == 0)
 		r = update_all_health(clone, view, moment.now);
 	if (r != 0)
 		return err_pass(r);
-	clone->plans = spill_plans_copy(&planner->plans);
+	if (planner)
+		clone->plans = spill_plans_copy(&planner->plans);
 	(void)record_admission(clone, moment.now);
 	if (!clone->partition.is_cut_off)
 		plan_spillover(clone, moment.now);
 	planner_assign(clone, moment.now);
 	return 0;
+}
+
+int planner_clone(const struct planner *planner, struct view *view, struct steer_time moment,
+		  struct planner **ret_clone)
+{
+	int r = planner_new(planner->conf, planner, moment, ret_clone);
+
+	return err_pass(r < 0 ? r : evaluate_clone(*ret_clone, planner, view, moment));
+}
+
+struct decision *planner_preview(const struct planner *planner, const struct steer_conf *conf,
+				 struct target_set *targets, struct view *view,
+				 struct steer_time moment)
+{
+	struct decision *decision = NULL;
+	struct planner *clone;
+
+	if (planner_new(conf, planner, moment, &clone) < 0)
+		return NULL;
+	planner_set_targets(clone, targets);
+	if (clone->rtts != planner->rtts) {
+		review_distances(clone, moment);
+		planner_count_clients(clone, view, true);
+	}
+	if (evaluate_clone(clone, NULL, view, moment) == 0 && planner_decide(clone) >= 0)
+		decision = TAKE(clone->decision);
+	planner_free(clone);
+	return decision;
 }
 
 int planner_step(struct planner *planner, struct view *view, struct steer_time moment)

@@ -36,6 +36,10 @@ const struct rtt_store *planner_rtts(const struct planner *planner);
 enum planner_outcome { PLANNER_UNCHANGED = 0, PLANNER_CHANGED = 1 };
 /* `view` is NULL until there is one. Errors: -ENOMEM; the last decision stays. */
 int planner_step(struct planner *planner, struct view *view, struct steer_time moment);
+/* A reference to the decision that a reload with `conf` would make now. NULL: out of memory. */
+struct decision *planner_preview(const struct planner *planner, const struct steer_conf *conf,
+				 struct target_set *targets, struct view *view,
+				 struct steer_time moment);
 /* Both exist after the first step, and are borrowed until the next. */
 struct decision *planner_decision(const struct planner *planner);
 struct span planner_record(const struct planner *planner, enum record_kind record);

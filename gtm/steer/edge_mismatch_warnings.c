@@ -144,7 +144,7 @@ static bool needs_edges(const struct steer_conf *conf, const struct steer_servic
 }
 
 /* Dead edges count too: an outage is not a spelling mistake. */
-static bool is_reported(const struct view *view, const char *service)
+bool steer_service_is_reported(const struct view *view, const char *service)
 {
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (view_service_by_name(&view->members[i], service))
@@ -180,7 +180,8 @@ static void check_steered_services(struct warning_list *report, const char **nam
 	for (size_t i = 0; i < conf->n_services; i++) {
 		const struct steer_service_conf *service = &conf->services[i];
 
-		if (!needs_edges(conf, service) || is_reported(report->view, service->name))
+		if (!needs_edges(conf, service) ||
+		    steer_service_is_reported(report->view, service->name))
 			continue;
 		n_names = n_names ? n_names : list_reported(report->view, names);
 		if (!n_names) /* no edge has reported yet */
@@ -231,7 +232,7 @@ static void check_edge_services(struct warning_list *report, const char **names)
 		for (size_t k = 0; k < n; k++) {
 			const char *nearest = conf_nearest(edge->services[k].name, names, n_names);
 
-			if (!nearest || !is_reported(report->view, nearest))
+			if (!nearest || !steer_service_is_reported(report->view, nearest))
 				continue;
 			add_steer_warning(report,
 					  "Edge %s reports no steered service, so DNS never "

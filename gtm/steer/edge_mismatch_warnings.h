@@ -12,6 +12,7 @@
 /* Of each kind. One more warning counts the rest. */
 enum { STEER_MAX_WARNINGS = 10 };
 
+bool steer_service_is_reported(const struct view *view, const char *service); /* by any edge */
 /* An array of messages, owned by the caller. `view` may be NULL. NULL: out of memory. */
 json_t *steer_warnings(const struct steer_conf *conf, const struct view *view);
 /* The same as lines of "PREFIX: warning: message". */

@@ -10,6 +10,7 @@
 #include "core/log/log.h"
 #include "core/net/conn.h"
 #include "gtm/answer/gtm_metrics.h"
+#include "gtm/answer/query_sample.h"
 #include "gtm/transport/cpu_affinity.h"
 
 struct gtm_worker {
@@ -19,6 +20,7 @@ struct gtm_worker {
 	struct gtm_worker_config *data; /* a reference */
 	struct answer_context serving;
 	struct dns_listeners ports;
+	struct sampler sampler;
 };
 
 #define WORKER_KIND OBJ_KIND('g', 'w', 'r', 'k')
@@ -160,6 +162,11 @@ void gtm_worker_add_xdp(struct worker_thread *base, struct xdp_socket *socket)
 	mailbox_post(&base->thread.mailbox, &msg->mail);
 }
 
+const struct sampler *gtm_worker_sampler(const struct worker_thread *base)
+{
+	return &OBJ_CAST(struct gtm_worker, base->arg, WORKER_KIND)->sampler;
+}
+
 /* ---- life cycle ---- */
 
 /* Queries that the kernel has queued are still answered. A TCP connection is closed after its last
@@ -176,6 +183,7 @@ static void gtm_worker_end(void *arg)
 	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, arg, WORKER_KIND);
 
 	dns_listeners_fini(&worker->ports);
+	sampler_fini(&worker->sampler);
 	deferred_queue_close(TAKE(worker->serving.deferred));
 	conn_end_lingering(worker->base.thread.loop);
 	gtm_worker_config_unref(TAKE(worker->data));
@@ -204,6 +212,7 @@ int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup)
 	if (r < 0)
 		return err_pass(r);
 	worker->cpu = setup->is_pinned ? affinity_cpu_of(worker->base.slot) : PIN_NONE;
+	worker->serving.sampler = &worker->sampler;
 	worker->serving.wakeup = setup->notify_wakeup;
 	worker->serving.loop = worker->base.thread.loop;
 	worker->ports = (struct dns_listeners){
@@ -213,6 +222,9 @@ int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup)
 		.handover_fd = setup->handover_fd,
 	};
 	r = metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &worker->serving.metrics);
+	if (r == 0 && conf_is_managed(setup->data->config->conf))
+		r = sampler_init(&worker->sampler, worker->base.thread.loop,
+				 sizeof(struct query_sample), worker->base.slot);
 	if (r == 0)
 		r = deferred_queue_new(&setup->deferred, &worker->base.thread.mailbox,
 				       &worker->serving, &worker->serving.deferred);

@@ -27,3 +27,4 @@ int gtm_worker_set_data(struct worker_thread *base, struct gtm_worker_config *da
 int gtm_worker_set_sockets(struct worker_thread *base, const struct dns_socket *sockets, size_t n);
 /* Gives a running worker a bound AF_XDP socket, which must outlive it. Errors are logged. */
 void gtm_worker_add_xdp(struct worker_thread *base, struct xdp_socket *socket);
+const struct sampler *gtm_worker_sampler(const struct worker_thread *base);

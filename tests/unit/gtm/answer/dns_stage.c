@@ -164,6 +164,7 @@ struct stage *stage_new(void)
 	stage->tcp = (struct dns_tcp_limits){ .max_conns = 100, .idle_timeout_ms = 10000 };
 	stage->serving.tcp = &stage->tcp;
 	MUST(loop_new("stage", &stage->loop) == 0);
+	stage->serving.sampler = &stage->sampler;
 	stage->serving.loop = stage->loop;
 	MUST(query_stats_new(stage->zones, &stage->conf, &stage->serving.stats) == 0);
 	MUST(metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &stage->serving.metrics) == 0);

@@ -24,6 +24,7 @@ struct stage {
 	struct steer_name_conf names[2];
 	struct steer_conf conf;
 	struct answer_context serving;
+	struct sampler sampler;
 	struct server_identity self;
 	struct dns_tcp_limits tcp;
 	struct tsig_key key; /* "key.test", HMAC-SHA256, the secret "secret" */

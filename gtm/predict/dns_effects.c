@@ -1,0 +1,311 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * dns_effects: an effect is named after the zone's node that answers, such as a wildcard, and never
+ * after the name that a client sent.
+ */
+#include "gtm/predict/dns_effects.h"
+
+#include <stdio.h>
+
+#include "cluster/rollout/prediction.h"
+#include "core/base/error.h"
+#include "gtm/answer/query_sample.h"
+#include "gtm/steer/edge_mismatch_warnings.h"
+#include "gtm/zone/alias_owner_list.h"
+#include "gtm/zone/record_types.h"
+
+enum { NAME_TEXT_BYTES = 4 * ZONE_MAX_NAME };
+
+struct answer_source {
+	const struct dns_effects_side *side;
+	struct steer_table *steer;
+	struct alias_table *aliases;
+	struct replayed_answer answer; /* to the current query */
+};
+
+struct dns_effects {
+	struct prediction prediction;
+	struct answer_source before, after;
+	const struct view *view;
+	bool has_new_targets; /* host names that are not resolved yet */
+	struct query_sample query;
+	char subject[NAME_TEXT_BYTES + ZONE_TYPE_TEXT];
+	uint8_t scratch[ANSWER_MAX];
+};
+
+/* ---- one configuration ---- */
+
+static const struct zone_signer *no_signer(const struct zone *zone)
+{
+	(void)zone;
+	return NULL;
+}
+
+static int answer_source_init(struct answer_source *source, const struct dns_effects_side *side)
+{
+	source->side = side;
+	int r = steer_table_for_zones(side->decision, side->zones, NULL, &source->steer);
+	const struct alias_source aliases = { .zones = side->zones,
+					      .targets = side->decision->targets,
+					      .steer = source->steer,
+					      .signer_of = no_signer };
+
+	return err_pass(r < 0 ? r : alias_table_new(&aliases, &source->aliases));
+}
+
+static void answer_source_fini(struct answer_source *source)
+{
+	alias_table_unref(source->aliases);
+	if (source->steer)
+		snapshot_unref(steer_table_snapshot(source->steer));
+}
+
+/* Returns whether the client gets records or a referral. */
+static bool replay_query(struct dns_effects *effects, struct answer_source *source)
+{
+	const struct answer_context ctx = { .zones = source->side->zones,
+					    .steer = source->steer,
+					    .aliases = source->aliases };
+
+	source->answer = query_sample_replay(&effects->query, ctx, effects->scratch);
+	return source->answer.rcode == RCODE_NOERROR && !source->answer.is_negative;
+}
+
+static const struct steer_name_conf *answering_name(const struct answer_source *source)
+{
+	int32_t i = source->answer.trace.steered;
+
+	return i == ZONE_NO_STEER ? NULL : &source->side->decision->conf->names[i];
+}
+
+static const char *answering_region(const struct answer_source *source)
+{
+	const struct steer_conf *conf = source->side->decision->conf;
+	int i = source->answer.trace.region;
+
+	return !answering_name(source)        ? "static records"
+	       : i < 0                        ? "the fallback addresses"
+	       : (size_t)i >= conf->n_regions ? "all regions"
+					      : conf->regions[i].name;
+}
+
+/* ---- one query ---- */
+
+/* Without the final dot. */
+static const char *owner_text(struct span name, char text[NAME_TEXT_BYTES])
+{
+	size_t len = strlen(zone_name_to_text(name, text, NAME_TEXT_BYTES));
+
+	text[len - 1] = '\0';
+	return len > 1 ? text : ".";
+}
+
+static const char *query_subject(struct dns_effects *effects, const struct answer_source *source)
+{
+	const struct zone *zone = source->answer.zone;
+	const struct zone_seek seek =
+		zone_seek(zone, span_of(effects->query.name, effects->query.name_len));
+	const struct zone_node *node;
+	uint8_t name[ZONE_MAX_NAME];
+	char owner[NAME_TEXT_BYTES], type[ZONE_TYPE_TEXT];
+	bool is_cut = zone_lookup(&seek, &node) == ZONE_REFERRAL && source->answer.is_referral;
+
+	snprintf(effects->subject, sizeof(effects->subject), "%s %s",
+		 owner_text(zone_node_name(zone, node, name), owner),
+		 zone_type_text(is_cut ? DNS_TYPE_NS : effects->query.type, type));
+	return effects->subject;
+}
+
+#define NOTE_EFFECT(effects, kind, ...)                                                            \
+	prediction_add(&(effects)->prediction, kind, query_subject(effects, &(effects)->before),   \
+		       __VA_ARGS__)
+
+static void note_lost_answer(struct dns_effects *effects)
+{
+	const struct replayed_answer *before = &effects->before.answer,
+				     *after = &effects->after.answer;
+	const struct steer_name_conf *name = answering_name(&effects->after);
+
+	if (after->zone && zone_is_absent(after->zone))
+		NOTE_EFFECT(
+			effects, EFFECT_UNKNOWN,
+			"could not be evaluated: the zone gets SERVFAIL until it is transferred");
+	else if (name && !name->endpoints && effects->view &&
+		 !steer_service_is_reported(effects->view, name->service))
+		NOTE_EFFECT(effects, EFFECT_NEEDS_EDGES,
+			    "would get no answer unless the edges add the service %s",
+			    name->service);
+	else if (after->rcode != RCODE_NOERROR)
+		NOTE_EFFECT(effects, EFFECT_LOSS, "would get no answer (%s)",
+			    dns_rcode_text(after->rcode));
+	/* Browsers ask every name for AAAA and HTTPS records, which few targets have. */
+	else if (!before->has_type && effects->query.type != DNS_TYPE_A)
+		NOTE_EFFECT(effects, EFFECT_WARNING, "would get an empty answer instead of a %s",
+			    before->is_referral ? "referral" : "CNAME");
+	else
+		NOTE_EFFECT(effects, EFFECT_LOSS, "would get no answer");
+}
+
+static void compare_answers(struct dns_effects *effects, bool is_served)
+{
+	const struct replayed_answer *before = &effects->before.answer,
+				     *after = &effects->after.answer;
+	const struct steer_name_conf *name = answering_name(&effects->after);
+	const char *from = answering_region(&effects->before),
+		   *to = answering_region(&effects->after);
+	bool differs = !is_served || before->digest != after->digest;
+
+	if (differs && effects->has_new_targets &&
+	    ((after->trace.has_alias && after->rcode == RCODE_SERVFAIL) ||
+	     (name && name->endpoints)))
+		NOTE_EFFECT(effects, EFFECT_UNKNOWN,
+			    "could not be evaluated: a new host name is not resolved yet");
+	else if (!is_served)
+		note_lost_answer(effects);
+	else if (after->is_referral && !before->is_referral)
+		NOTE_EFFECT(effects, EFFECT_WARNING, "would be referred to other name servers");
+	else if (strcmp(from, to) != 0)
+		NOTE_EFFECT(effects, after->trace.region < 0 ? EFFECT_WARNING : EFFECT_CHANGE,
+			    "move from %s to %s", from, to);
+	else if (differs)
+		NOTE_EFFECT(effects, EFFECT_CHANGE, "would get different records");
+	else if (before->ttl_sum != after->ttl_sum)
+		NOTE_EFFECT(effects, EFFECT_CHANGE, "would get a different TTL");
+}
+
+static bool still_listens(const struct addr *old, const struct gtm_dns_conf *dns, bool is_tls)
+{
+	for (size_t i = 0; i < (is_tls ? dns->tls.n_listen : dns->n_listen); i++) {
+		const struct addr *addr = is_tls ? &dns->tls.listen[i] : &dns->listen[i];
+		bool has_family = addr->any.sa_family == old->any.sa_family ||
+				  addr_is_dual_stack(addr) || addr_is_dual_stack(old);
+
+		if (addr_eq(addr, old) || (has_family && addr_port(addr) == addr_port(old) &&
+					   (addr_is_any(addr) || addr_is_any(old))))
+			return true;
+	}
+	return false;
+}
+
+/* A sample has the query's transport and address family, but not its listener. */
+static void compare_dns_listeners(struct dns_effects *effects)
+{
+	const struct gtm_dns_conf *dns = effects->before.side->dns;
+	bool is_tls = effects->query.transport == ANSWER_TLS, keeps_one = false;
+	const struct addr *closed = NULL;
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < (is_tls ? dns->tls.n_listen : dns->n_listen); i++) {
+		const struct addr *addr = is_tls ? &dns->tls.listen[i] : &dns->listen[i];
+
+		if (addr->any.sa_family != effects->query.from.sin6_family &&
+		    !addr_is_dual_stack(addr))
+			continue;
+		if (still_listens(addr, effects->after.side->dns, is_tls))
+			keeps_one = true;
+		else
+			closed = addr;
+	}
+	if (closed)
+		prediction_add(&effects->prediction, keeps_one ? EFFECT_UNKNOWN : EFFECT_LOSS,
+			       addr_text(closed, text), "%s",
+			       keeps_one ? "may use this listener, which closes"
+					 : "would get no answer, because the listener closes");
+}
+
+static bool is_signer_type(uint16_t type)
+{
+	return type == DNS_TYPE_RRSIG || type == DNS_TYPE_NSEC || type == DNS_TYPE_NSEC3 ||
+	       type == DNS_TYPE_NSEC3PARAM || type == DNS_TYPE_DNSKEY || type == DNS_TYPE_CDS ||
+	       type == DNS_TYPE_CDNSKEY;
+}
+
+static void evaluate_query(struct dns_effects *effects, double weight)
+{
+	char zone[NAME_TEXT_BYTES];
+
+	if (is_signer_type(effects->query.type))
+		return;
+	bool was_served = replay_query(effects, &effects->before);
+	if (!was_served && weight <= 0)
+		return;
+	bool is_served = replay_query(effects, &effects->after);
+	prediction_begin(&effects->prediction, weight);
+	if (!was_served && is_served)
+		prediction_add(&effects->prediction, EFFECT_CHANGE,
+			       query_subject(effects, &effects->after), "gain an answer");
+	if (!was_served)
+		return;
+	compare_dns_listeners(effects);
+	compare_answers(effects, is_served);
+	if (is_served && zone_denial_type(effects->before.answer.zone) &&
+	    !zone_denial_type(effects->after.answer.zone))
+		prediction_add(&effects->prediction, EFFECT_WARNING,
+			       owner_text(zone_name(effects->after.answer.zone), zone),
+			       "would lose their DNSSEC signatures");
+}
+
+/* ---- synthetic queries ---- */
+
+static void evaluate_synthetic(struct dns_effects *effects, uint16_t type)
+{
+	effects->query.type = type;
+	evaluate_query(effects, 0);
+}
+
+static void evaluate_node(struct dns_effects *effects, const struct zone *zone,
+			  const struct zone_node *node)
+{
+	static const uint16_t computed[] = { DNS_TYPE_A, DNS_TYPE_AAAA, DNS_TYPE_HTTPS };
+	const struct rrset_wire *set = zone_first_rrset(node);
+	bool is_computed = node->steer != ZONE_NO_STEER || zone_node_rrset(node, ZONE_ALIAS_TYPE);
+
+	effects->query.name_len = (uint8_t)zone_node_name(zone, node, effects->query.name).len;
+	for (size_t i = 0; i < node->n_rrsets; i++, set = rrset_next(set))
+		evaluate_synthetic(effects, set->type == DNS_TYPE_CNAME ? DNS_TYPE_A : set->type);
+	for (size_t i = 0; is_computed && i < ARRAY_LEN(computed); i++) {
+		if (!zone_node_rrset(node, computed[i]))
+			evaluate_synthetic(effects, computed[i]);
+	}
+}
+
+static void evaluate_served_names(struct dns_effects *effects)
+{
+	const struct zone_set *zones = effects->before.side->zones;
+
+	effects->query = (struct query_sample){ .from.sin6_family = AF_INET };
+	for (size_t i = 0; i < zone_set_n_zones(zones); i++) {
+		const struct zone *zone = zone_set_at(zones, i);
+
+		for (const struct zone_node *node = zone_is_absent(zone) ? NULL : zone_first(zone);
+		     node; node = zone_next(zone, node)) {
+			if (!(node->flags & ZONE_OCCLUDED))
+				evaluate_node(effects, zone, node);
+		}
+	}
+}
+
+json_t *dns_effects_predict(const struct dns_effects_side *before,
+			    const struct dns_effects_side *after, const struct view *view,
+			    struct span sample)
+{
+	CLEANUP(free_drop) struct dns_effects *effects = calloc(1, sizeof(*effects));
+
+	if (!effects)
+		return NULL;
+	effects->prediction.unit = "queries";
+	effects->view = view;
+	for (const struct target *target = target_set_first(after->decision->targets); target;
+	     target = target_set_next(target))
+		effects->has_new_targets |= target->families[TARGET_IPV4].state == TARGET_PENDING;
+	effects->prediction.has_failed = answer_source_init(&effects->before, before) < 0 ||
+					 answer_source_init(&effects->after, after) < 0;
+	if (!effects->prediction.has_failed) {
+		for (double weight; sampler_next(&sample, &effects->query, &weight);)
+			evaluate_query(effects, weight);
+		evaluate_served_names(effects);
+	}
+	answer_source_fini(&effects->before);
+	answer_source_fini(&effects->after);
+	return prediction_finish(&effects->prediction);
+}

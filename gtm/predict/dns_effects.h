@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * dns_effects: answers the sampled queries, and one for each served RRset, from the running and
+ * from a new configuration, and reports the differences. Any thread.
+ */
+#pragma once
+
+#include "gtm/conf/compiled.h"
+
+struct dns_effects_side {
+	const struct gtm_dns_conf *dns;
+	const struct zone_set *zones;
+	struct decision *decision; /* from planner_preview() */
+};
+
+/* `sample` is from sampler_copy(). `view` may be NULL. Returns prediction_finish(). */
+json_t *dns_effects_predict(const struct dns_effects_side *before,
+			    const struct dns_effects_side *after, const struct view *view,
+			    struct span sample);
