@@ -23,7 +23,7 @@ NAME, KIND, HELP = r'"(?P<name>\w+)(?:\{(?P<label>.*?)\})?"', "(?P<kind>COUNTER|
 DEFINITIONS = (rf"{NAME},\s+(?:\.kind = )?METRIC_{KIND},\s+(?:\.help = )?{HELP}", rf"{KIND},\s+{NAME},\s+{HELP}")
 # Labels that are given at run time, by what a name holds. tests/e2e/test_monitoring.py compares them with real ones.
 LABELS = {
-    "_rescued_failures": "service",
+    "_(rescued_failures|superseded_5xx|requests_overdue)": "service",
     "_drifted_members": "kind",
     "_problems_by_kind": "kind",
     "meridian_problems": "severity",
