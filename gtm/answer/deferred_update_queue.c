@@ -219,10 +219,6 @@ static void set_deferred_error(struct dns_response *a, uint8_t rcode, const char
 
 void answer_not_deferred(struct dns_response *a)
 {
-	if (a->question->query.is_cut_off) {
-		a->truncated = true;
-		return;
-	}
 	struct deferred_refusal refusal =
 		check_deferred_access(a->ctx, &a->question->query, a->key);
 	if (!refusal.rcode)
@@ -430,7 +426,7 @@ bool deferred_start(struct deferred_list *list, const struct answer_context *ctx
 	struct deferred_queue *queue = ctx->deferred;
 	struct tsig_session session = { 0 };
 
-	if (!queue || query->is_cut_off)
+	if (!queue)
 		return false;
 	const struct deferred_refusal refusal = authenticate_deferred(ctx, query, &session);
 	bool fits = queue->n_requests < DEFERRED_MAX_REQUESTS &&

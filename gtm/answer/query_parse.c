@@ -261,7 +261,7 @@ __attribute__((flatten)) enum query_outcome query_parse(struct span packet, stru
 	query->type = query->class = 0;
 	query->has_edns = query->has_ecs = query->wants_dnssec = query->wants_nsid = false;
 	query->wants_padding = query->wants_keepalive = query->compact_ok = false;
-	query->is_closing = query->is_cut_off = false;
+	query->is_closing = false;
 	query->cookie = SPAN_NONE;
 	query->packet = packet;
 	query->signature_at = 0;
@@ -285,16 +285,6 @@ __attribute__((flatten)) enum query_outcome query_parse(struct span packet, stru
 	if (query->type == DNS_TYPE_NXNAME) /* RFC 9824 3.5 */
 		return QUERY_FORMERR;
 	return QUERY_OK;
-}
-
-enum query_outcome query_parse_cut_off(struct span packet, struct query *ret_query)
-{
-	if (query_parse(packet, ret_query) == QUERY_IGNORE || ret_query->opcode != OPCODE_UPDATE ||
-	    ret_query->name_len == 0)
-		return QUERY_IGNORE;
-	ret_query->is_cut_off = true;
-	ret_query->signature_at = 0;
-	return QUERY_DEFERRED;
 }
 
 const char *dns_rcode_text(unsigned rcode)

@@ -52,7 +52,6 @@ struct query {
 	bool has_ecs, wants_nsid;
 	bool wants_padding, wants_keepalive; /* RFC 7830, 7828 */
 	bool is_closing;    /* set by the transport: the connection is about to be closed */
-	bool is_cut_off;    /* set by query_parse_cut_off() */
 	struct span cookie; /* RFC 7873; empty, or at least the client cookie */
 	uint8_t ecs_source_bits;
 	uint16_t ecs_family;
@@ -77,6 +76,3 @@ enum query_outcome {
 };
 /* Fills *ret_query as far as it could be parsed, except for QUERY_IGNORE. */
 enum query_outcome query_parse(struct span packet, struct query *ret_query);
-/* For the start of a datagram that was too long to receive. An UPDATE is QUERY_DEFERRED, and gets a
- * truncated response so that the client retries over TCP. Anything else is QUERY_IGNORE. */
-enum query_outcome query_parse_cut_off(struct span packet, struct query *ret_query);

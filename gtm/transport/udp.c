@@ -2,10 +2,14 @@
  *
  * udp: the batch arrays are set up once, and each batch only resets lengths. A wildcard socket
  * learns each query's destination (IP_PKTINFO), and responds from that address.
+ *
+ * An UPDATE can fill the largest datagram, so each receive buffer has that much address space. Only
+ * the pages that a datagram reaches become resident, and they are released after a large one.
  */
 #include "gtm/transport/udp.h"
 
 #include <netinet/ip.h>
+#include <sys/mman.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -18,9 +22,12 @@ enum {
 	MAX_BATCHES = 8,
 	BUSY_BATCH = 16, /* a batch this large predicts more queries */
 	LISTEN_AGAIN_MS = 10,
-	MAX_QUERY = 1536, /* an UPDATE may fill an Ethernet frame */
+	MAX_QUERY = 65536, /* more than any datagram */
+	LARGE_QUERY = 1536,
+	RELEASE_PAGES_MS = 1000,
 	/* an odd number of cache lines spreads them over all cache sets */
 	QUERY_STRIDE = MAX_QUERY + 64,
+	QUERIES_BYTES = BATCH * QUERY_STRIDE,
 	CONTROL_BYTES = DEFERRED_ROUTE_BYTES,
 };
 
@@ -37,11 +44,11 @@ struct udp_server {
 	bool any_address, is_held;
 	const struct answer_context *ctx;
 	struct loop_io io;
-	struct loop_timer listen_timer;
+	struct loop_timer listen_timer, release_timer;
 	struct deferred_list deferred;
 	struct mmsghdr in[BATCH], out[BATCH];
 	struct udp_slot slots[BATCH];
-	uint8_t queries[BATCH][QUERY_STRIDE];
+	uint8_t (*queries)[QUERY_STRIDE];     /* an owned mapping of QUERIES_BYTES */
 	uint8_t answers[BATCH * DNS_MAX_UDP]; /* packed back to back */
 };
 
@@ -60,17 +67,23 @@ static void set_response_source(struct msghdr *out, struct msghdr *in)
 	out->msg_controllen = in->msg_controllen;
 }
 
+static void release_query_pages(void *arg)
+{
+	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
+
+	(void)madvise(server->queries, QUERIES_BYTES, MADV_DONTNEED);
+}
+
 static void read_udp_query(struct udp_server *server, unsigned i)
 {
-	const struct msghdr *in = &server->in[i].msg_hdr;
 	struct udp_slot *slot = &server->slots[i];
-	size_t len = in->msg_flags & MSG_TRUNC ? 0 : server->in[i].msg_len; /* 0: ignored */
+	size_t len = server->in[i].msg_len;
 
-	slot->from.len = in->msg_namelen;
-	answer_read(server->ctx, span_of(server->queries[i], len), &slot->question);
-	if (len == 0)
-		slot->question.outcome = query_parse_cut_off(
-			span_of(server->queries[i], server->in[i].msg_len), &slot->question.query);
+	if (len > LARGE_QUERY)
+		loop_timer_set(&server->release_timer,
+			       mono_add_ms(loop_now(server->io.loop), RELEASE_PAGES_MS));
+	slot->from.len = server->in[i].msg_hdr.msg_namelen;
+	answer_read(server->ctx, span_of(slot->in_iov.iov_base, len), &slot->question);
 }
 
 /* Returns false if the worker answers the request by itself. */
@@ -206,8 +219,15 @@ static void on_dns_udp_readable(void *arg)
 	poll_udp_socket(server);
 }
 
-static void init_udp_batch(struct udp_server *server)
+static int init_udp_batch(struct udp_server *server)
 {
+	void *queries = mmap(NULL, QUERIES_BYTES, PROT_READ | PROT_WRITE,
+			     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+	if (queries == MAP_FAILED)
+		return err_new(-ENOMEM);
+	(void)madvise(queries, QUERIES_BYTES, MADV_NOHUGEPAGE);
+	server->queries = queries;
 	for (unsigned i = 0; i < BATCH; i++) {
 		struct udp_slot *slot = &server->slots[i];
 		slot->in_iov = (struct iovec){ server->queries[i], MAX_QUERY };
@@ -221,6 +241,7 @@ static void init_udp_batch(struct udp_server *server)
 		};
 		server->out[i].msg_hdr.msg_iovlen = 1;
 	}
+	return 0;
 }
 
 static int enable_pktinfo(const struct udp_server *server, const struct addr *listen)
@@ -260,11 +281,13 @@ int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
 	server->fd = fd;
 	server->ctx = ctx;
 	server->any_address = addr_is_any(listen);
-	init_udp_batch(server);
 	deferred_list_init(&server->deferred, on_udp_deferred_response);
 	loop_io_init(&server->io, loop, fd, on_dns_udp_readable, NULL, server);
 	loop_timer_init(&server->listen_timer, loop, poll_udp_socket, server);
-	int r = enable_pktinfo(server, listen);
+	loop_timer_init(&server->release_timer, loop, release_query_pages, server);
+	int r = init_udp_batch(server);
+	if (r == 0)
+		r = enable_pktinfo(server, listen);
 	if (r == 0)
 		r = disable_fragments(server, listen);
 	if (r == 0)
@@ -315,5 +338,8 @@ void udp_server_free(struct udp_server *server)
 		return;
 	stop_udp_polling(server);
 	udp_server_drop_deferred(server);
+	loop_timer_stop(&server->release_timer);
+	if (server->queries)
+		munmap(server->queries, QUERIES_BYTES);
 	OBJ_FREE(server);
 }

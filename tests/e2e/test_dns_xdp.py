@@ -239,6 +239,22 @@ def test_other_traffic_reaches_the_kernel(net, gtm):
     assert gtm.metric(PACKETS) == 0
 
 
+@pytest.mark.parametrize("mtu", [1500, 3000])
+def test_updates_in_fragments_and_in_large_frames_are_applied(net, gtm, mtu):
+    for namespace in net.server, net.client:
+        with inside(namespace):
+            ip(f"link set eth0 mtu {mtu}")
+    await_xdp(gtm.start())
+    for version, address in SERVER.items():
+        for n_records in 8, 230:
+            update = gtm.site.message()
+            for i in range(n_records):
+                update.add(full(f"v{version}-{n_records}-{i}"), 60, "TXT", "x" * 250)
+            assert exchange(net.udp_socket(version), update.to_wire(), address)[3] == 0
+            assert gtm.records(f"v{version}-{n_records}-{n_records - 1}", "TXT")
+    assert is_redirected(gtm, net.udp_socket())
+
+
 def test_a_wildcard_follows_the_addresses_and_leaves_forwarded_queries(net, gtm):
     pathlib.Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
     await_xdp(gtm.start())

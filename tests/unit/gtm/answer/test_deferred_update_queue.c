@@ -209,7 +209,7 @@ static void the_worker_refuses_without_the_control_thread(void **state)
 	send_request(fd, (struct request){ .is_query = true, .class = CLASS_REPLICATION });
 	expect(receive_signed(fd), RCODE_REFUSED, "replication_key");
 	send_request(fd, (struct request){ .n_extra = 2000 });
-	assert_true(wire_get_u16(receive(fd).at + 2) & FLAG_TC);
+	expect(receive(fd), RCODE_FORMERR, NULL);
 	s.zone.n_keys = 0;
 	send_request(s.tcp_client, (struct request){ 0 });
 	expect(receive_signed(s.tcp_client), RCODE_REFUSED, "the key may not");
