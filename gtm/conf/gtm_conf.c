@@ -184,6 +184,7 @@ static const struct conf_key zone_keys[] = {
 	CONF_LIST  (struct gtm_zone_conf, primaries, n_primaries, &primary_section, CONF_OPTIONAL, "Makes the GTM a secondary that transfers the zone from these name servers. `file` need not exist yet."),
 	CONF_LIST  (struct gtm_zone_conf, secondaries, n_secondaries, &secondary_section, CONF_OPTIONAL, "The name servers that receive NOTIFY and may transfer the zone. Without it or `allow_transfer`, all zone transfers are refused."),
 	CONF_LIST  (struct gtm_zone_conf, allow_transfer, n_allow_transfer, &allow_transfer_section, CONF_OPTIONAL, "Further clients that may transfer the zone, by address or by TSIG key. One matching rule is enough."),
+	CONF_COUNT (struct gtm_zone_conf, max_records_per_type, 1, 4096, CONF_NO_INITIAL, "The number of records in one RRset that the secondaries accept, like BIND's `max-records-per-type`. A dynamic update that crosses it is refused, and a zone file gets a warning. Without it, the limit is 100 if the zone has `secondaries` or `allow_transfer`."),
 	CONF_SECTION_OPTIONAL(struct gtm_zone_conf, update, &update_section, "Accepts dynamic updates (RFC 2136) and `meridianctl record`. Without it, updates are refused."),
 	CONF_NAMED_LIST(struct gtm_zone_conf, steer, n_steer, &steer_section, CONF_OPTIONAL, "The steered names of this zone, whose addresses are chosen for each client."),
 	CONF_LIST  (struct gtm_zone_conf, acme, n_acme, &acme_section, CONF_OPTIONAL, "The host names for which edges may obtain certificates with ACME dns-01 challenges."),

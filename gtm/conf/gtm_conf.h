@@ -114,6 +114,7 @@ struct gtm_zone_conf {
 	size_t n_secondaries, n_primaries;
 	struct gtm_allow_transfer_conf *allow_transfer;
 	size_t n_allow_transfer;
+	uint32_t max_records_per_type; /* 0: not set */
 	struct gtm_dnssec_conf dnssec;
 	bool allow_unsigned;
 	struct gtm_steer_conf *steer;

@@ -4,6 +4,7 @@
 #include "core/base/obj.h"
 #include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/conf/transferable_check.h"
 #include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/wire.h"
 
@@ -144,6 +145,7 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 		const struct gtm_zone_conf *conf = &config->gtm->dns.zones[i];
 		const struct zone *zone = zone_set_at(config->zones, i);
 
+		transferable_check(config, i);
 		if (conf->n_primaries && (zone_is_absent(zone) || zone_is_signed(zone))) {
 			index += conf->n_steer; /* no name is steered at present */
 			continue;

@@ -22,7 +22,8 @@ bool update_type_is_dnssec(uint16_t type);
 bool update_type_is_singleton(uint16_t type);
 
 /* True if the type is storable and the data is well-formed. The zone builder and the signer accept
- * such a record. The zone file parser is more lenient, so a file's record may fail this check. */
+ * such a record. The zone file parser is more lenient, so a file's record may fail this check.
+ * Journals and replication depend on it, so a new record must also pass rdata_check(). */
 bool update_rdata_is_valid(uint16_t type, struct span rdata);
 /* Orders RDATA, ignoring the case of names in it, as the zone builder does (RFC 4343 3). */
 int update_rdata_compare(uint16_t type, struct span a, struct span b);

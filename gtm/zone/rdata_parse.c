@@ -16,6 +16,7 @@
 #include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/zone/rdata_check.h"
 #include "gtm/zone/rdata_priv.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
@@ -720,12 +721,6 @@ const char *zone_rdata_message(const struct zone_rdata *reader)
 	return reader->parser.message;
 }
 
-/* RFC 6895 3.1 */
-static bool is_data_type(uint16_t type)
-{
-	return type != 0 && type != DNS_TYPE_OPT && (type < 128 || type > 255);
-}
-
 /* RFC 3597 5, after the \#. */
 static bool read_generic_rdata(struct field_parser *parser, uint16_t type)
 {
@@ -784,7 +779,7 @@ static bool read_rdata_strict(struct zone_rdata *reader, struct span type, struc
 	buf_reset(&parser->scratch);
 	if (!zone_type_parse(type, &reader->type))
 		return field_fail(parser, "%s", unknown_type_problem(type));
-	if (!is_data_type(reader->type))
+	if (!rdata_check_type(reader->type))
 		return field_fail(
 			parser,
 			"this type is reserved or used only in messages; remove the record");
@@ -808,7 +803,7 @@ int zone_rdata_read(struct zone_rdata *reader, struct span type, struct span tex
 	int r = read_rdata_lenient(type, text, origin, &parser->out, &reader->type);
 	if (r < 0)
 		return err_pass(r);
-	if (r == 0 || !is_data_type(reader->type))
+	if (r == 0 || !rdata_check_type(reader->type))
 		return ZONE_RDATA_INVALID;
 	size_t len = strlen(parser->message);
 	snprintf(parser->message + len, sizeof(parser->message) - len,

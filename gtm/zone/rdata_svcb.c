@@ -8,10 +8,11 @@
 #include <stdlib.h>
 
 #include "core/base/obj.h"
+#include "gtm/zone/rdata_check.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_lexer.h"
 
-enum { KEY_MANDATORY, KEY_ALPN, KEY_NO_DEFAULT_ALPN, KEY_PORT, KEY_IPV4, KEY_ECH, KEY_IPV6 };
+enum { KEY_MANDATORY, KEY_ALPN, KEY_NO_DEFAULT_ALPN };
 enum { PARAM_HEAD = 4 };
 
 static bool add_svcb_key(struct field_parser *parser);
@@ -110,29 +111,6 @@ static bool add_svcb_value(struct field_parser *parser, const struct svcb_key *k
 	}
 }
 
-static bool is_wire_format(uint16_t key, struct span value)
-{
-	size_t at = 0;
-
-	switch (key) {
-	case KEY_MANDATORY:
-		return value.len && value.len % 2 == 0;
-	case KEY_ALPN:
-		while (at < value.len && value.at[at])
-			at += 1u + value.at[at];
-		return at && at == value.len;
-	case KEY_NO_DEFAULT_ALPN:
-		return value.len == 0;
-	case KEY_PORT:
-		return value.len == 2;
-	case KEY_IPV4:
-	case KEY_IPV6:
-		return value.len && value.len % (key == KEY_IPV4 ? 4 : 16) == 0;
-	default:
-		return true;
-	}
-}
-
 static int compare_svcb_keys(const void *left, const void *right)
 {
 	return memcmp(left, right, 2);
@@ -200,7 +178,7 @@ static bool add_svcb_param(struct field_parser *parser, struct span word, size_t
 	    out->failed)
 		return false;
 	size_t len = out->len - start - PARAM_HEAD;
-	if (!is_wire_format(number, span_from(buf_span(out), start + PARAM_HEAD)))
+	if (!rdata_check_svc_value(number, span_from(buf_span(out), start + PARAM_HEAD)))
 		return field_fail(parser,
 				  "the value of key%u must be in wire format; write %s= instead",
 				  number, keys[number].name);
