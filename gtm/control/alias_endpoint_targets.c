@@ -41,6 +41,7 @@ struct gtm_targets {
 struct target_collector {
 	struct target_cache *cache;
 	const struct zone_set *zones;
+	bool is_preview; /* the cache stays unchanged */
 	/* Initially zero. */
 	struct target_set *set;
 	int r;
@@ -76,7 +77,10 @@ static void targets_want(struct target_collector *collector, struct span name)
 	target_chain_follow(collector->zones, name, &chain);
 	if (chain.end == CHAIN_STEERED)
 		target.steer = chain.node->steer;
-	if (chain.end == CHAIN_OUTSIDE)
+	if (chain.end == CHAIN_OUTSIDE && collector->is_preview)
+		target_cache_peek(collector->cache, span_of(chain.name, chain.name_len),
+				  target.families);
+	else if (chain.end == CHAIN_OUTSIDE)
 		collector->r = target_cache_use(
 			collector->cache, span_of(chain.name, chain.name_len), target.families);
 	for (enum target_family f = 0; f < TARGET_N_FAMILIES; f++) {
@@ -172,9 +176,21 @@ static void want_endpoint_targets(struct target_collector *collector, const stru
 /* Every source of host names is listed here. */
 static void want_all_targets(struct target_collector *collector, const struct gtm_config *config)
 {
-	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++)
-		want_alias_targets(collector, zone_set_at(config->zones, i));
+	for (size_t i = 0; i < zone_set_n_zones(collector->zones); i++)
+		want_alias_targets(collector, zone_set_at(collector->zones, i));
 	want_endpoint_targets(collector, &config->steering.conf);
+}
+
+int gtm_targets_preview(const struct gtm_control *control, const struct gtm_config *config,
+			const struct zone_set *zones, struct target_set **ret_set)
+{
+	struct target_collector collector = { .cache = control->targets->cache,
+					      .zones = zones,
+					      .is_preview = true };
+
+	want_all_targets(&collector, config);
+	*ret_set = collector.set;
+	return err_pass(collector.r);
 }
 
 static void schedule_target_upkeep(struct gtm_control *control)

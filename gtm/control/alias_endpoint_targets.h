@@ -9,7 +9,9 @@
 #include "gtm/resolve/target_snapshot.h"
 
 struct alias_table;
+struct gtm_config;
 struct gtm_control;
+struct zone_set;
 struct metric_scrape;
 struct steer_table;
 
@@ -22,6 +24,10 @@ void gtm_targets_close(struct gtm_control *control);
 /* The targets of the current configuration and zones. Borrowed; NULL: none. The pointer changes
  * only with the content, and gtm_steer() runs soon after each change. */
 struct target_set *gtm_targets_current(struct gtm_control *control);
+/* The targets of any configuration, from answers that are already known. The caller releases the
+ * set, also after -ENOMEM. */
+int gtm_targets_preview(const struct gtm_control *control, const struct gtm_config *config,
+			const struct zone_set *zones, struct target_set **ret_set);
 /* The answers for the current zones and `steer`: a reference, or NULL. Errors: -ENOMEM, -EIO. */
 int gtm_targets_aliases(struct gtm_control *control, const struct steer_table *steer,
 			struct alias_table **ret_aliases);

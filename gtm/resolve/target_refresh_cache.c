@@ -312,6 +312,17 @@ int target_cache_use(struct target_cache *cache, struct span name,
 	return 0;
 }
 
+void target_cache_peek(const struct target_cache *cache, struct span name,
+		       struct target_rrset ret_families[TARGET_N_FAMILIES])
+{
+	const struct cached_target *target = find_target_in_cache(cache, name);
+
+	for (size_t f = 0; f < TARGET_N_FAMILIES; f++)
+		ret_families[f] = target && target->is_active
+					  ? target_answer_rrset(&target->lookups[f].answer)
+					  : (struct target_rrset){ .state = TARGET_PENDING };
+}
+
 void target_cache_sweep(struct target_cache *cache)
 {
 	for (struct cached_target *target = cache->targets; target; target = target->hh.next) {

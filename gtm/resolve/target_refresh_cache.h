@@ -38,6 +38,9 @@ struct target_cache_counts target_cache_count(const struct target_cache *cache);
  * the loop runs again. Errors: -ENOMEM. */
 int target_cache_use(struct target_cache *cache, struct span name,
 		     struct target_rrset ret_families[TARGET_N_FAMILIES]);
+/* As target_cache_use(), but changes nothing. A name that is not in use is TARGET_PENDING. */
+void target_cache_peek(const struct target_cache *cache, struct span name,
+		       struct target_rrset ret_families[TARGET_N_FAMILIES]);
 /* Stops refreshing the names that were not used since the last sweep. */
 void target_cache_sweep(struct target_cache *cache);
 
