@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/conf/variable_template.h"
+#include "core/event/sampler.h"
 #include "core/event/thread_pool.h"
 #include "edge/balance/pool_pick.h"
 #include "edge/balance/wait_queue.h"
@@ -113,6 +114,7 @@ struct worker_context {
 	struct fetch_list detached;        /* tunnels that flush their last bytes to an origin */
 	struct mirror_list mirrors;
 	uint32_t n_mirrors;
+	struct sampler sampler; /* of struct request_sample */
 };
 
 /* Empties the free lists. No exchange or fetch may be active. The worker releases `config`. */
