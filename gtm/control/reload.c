@@ -5,6 +5,7 @@
  */
 #include "gtm/control/control_priv.h"
 
+#include "gtm/predict/dns_effects.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
@@ -23,6 +24,10 @@ struct gtm_reload_job {
 	struct gtm_config *config; /* a reference, on success */
 	struct buf errors;
 	struct buf included; /* if the configuration is invalid */
+	/* A prediction is a second run of the job, because it needs the planner in between. */
+	struct dns_effects_side sides[2]; /* before and after; they own their decisions */
+	struct buf sample;
+	json_t *prediction;
 };
 
 /* ---- on the background thread ---- */
@@ -64,7 +69,47 @@ static void gtm_reload_run(struct job *base)
 		reload->r = gtm_config_presign(config, config->zones, reload->view, config->sigs);
 }
 
+static void gtm_reload_predict(struct job *base)
+{
+	struct gtm_reload_job *reload = CONTAINER_OF(base, struct gtm_reload_job, job);
+
+	reload->prediction = dns_effects_predict(&reload->sides[0], &reload->sides[1], reload->view,
+						 buf_span(&reload->sample));
+	reload->r = reload->prediction ? GTM_CONFIG_OK : -ENOMEM;
+}
+
 /* ---- on the control thread ---- */
+
+static bool preview_steering(const struct gtm_control *control, const struct gtm_config *config,
+			     const struct zone_set *zones, struct dns_effects_side *side)
+{
+	struct target_set *targets;
+
+	*side = (struct dns_effects_side){ .dns = &config->gtm->dns, .zones = zones };
+	if (gtm_targets_preview(control, config, zones, &targets) == 0)
+		side->decision = planner_preview(control->planner, &config->steering.conf, targets,
+						 control->daemon.view, gtm_now(control));
+	target_set_unref(targets);
+	return side->decision != NULL;
+}
+
+/* True if the job was queued again. */
+static bool start_dns_prediction(struct gtm_control *control, struct gtm_reload_job *reload)
+{
+	if (reload->r != GTM_CONFIG_OK || reload->prediction ||
+	    !reload_wants_prediction(control->daemon.reload))
+		return false;
+	for (size_t i = 0; i < control->daemon.n_workers; i++)
+		sampler_copy(gtm_worker_sampler(control->daemon.workers[i]),
+			     loop_now(control->loop), &reload->sample);
+	reload->job.run = gtm_reload_predict;
+	reload->r = -ENOMEM; /* unless the job runs */
+	return !reload->sample.failed &&
+	       preview_steering(control, reload->before, reload->zones_before, &reload->sides[0]) &&
+	       preview_steering(control, reload->config, reload->config->zones,
+				&reload->sides[1]) &&
+	       thread_pool_submit(control->background, &reload->job) == 0;
+}
 
 /* The new configuration gets the newest view, so changes during the reload are not lost. */
 static int gtm_apply_config(struct gtm_control *control, struct gtm_config *config)
@@ -126,11 +171,18 @@ static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job
 		buf_reset(&control->refused_included);
 		buf_add(&control->refused_included, buf_span(&reload->included));
 	}
+	reload_set_prediction(control->daemon.reload, TAKE(reload->prediction));
 	reload_end(control->daemon.reload, r, buf_span(&reload->errors));
 }
 
 static void gtm_reload_free(struct gtm_reload_job *reload)
 {
+	for (size_t i = 0; i < ARRAY_LEN(reload->sides); i++) {
+		if (reload->sides[i].decision)
+			snapshot_unref(&reload->sides[i].decision->snapshot);
+	}
+	json_decref(reload->prediction);
+	buf_fini(&reload->sample);
 	conf_free(reload->conf);
 	gtm_config_unref(reload->config);
 	gtm_config_unref(reload->before);
@@ -174,8 +226,11 @@ static void on_gtm_reload_done(struct mail *mail, bool dropped)
 	}
 	if (!dropped)
 		replica_set_release(control->replicas, REPLICA_HOLD_RELOAD);
-	if (!dropped && control->daemon.phase == DAEMON_SERVING)
+	if (!dropped && control->daemon.phase == DAEMON_SERVING) {
+		if (start_dns_prediction(control, reload))
+			return;
 		gtm_reload_finish(control, reload);
+	}
 	gtm_reload_free(reload);
 }
 
@@ -199,6 +254,7 @@ static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);
 	buf_init(&reload->included, SIZE_MAX);
+	buf_init(&reload->sample, SIZE_MAX);
 	gtm_reload_submit(reload);
 }
 
