@@ -55,6 +55,7 @@ struct reload_attempt {
 	struct admin_deferred *deferred; /* NULL: no client waits */
 	bool is_revision;                /* from reload_revision() */
 	bool is_new_revision;            /* RELOAD_CHECK_NEW */
+	bool must_load;                  /* RELOAD_APPLY */
 	bool has_revision;               /* false: the one that a start would use */
 	char revision_dir[PATH_MAX];     /* empty: none */
 	reload_done_fn done;             /* NULL: none */
@@ -425,6 +426,11 @@ bool reload_wants_prediction(const struct reload *reload)
 	return reload->current && reload->current->is_new_revision;
 }
 
+bool reload_may_refuse(const struct reload *reload)
+{
+	return reload->current && !reload->current->must_load;
+}
+
 void reload_set_prediction(struct reload *reload, json_t *report)
 {
 	if (reload->current)
@@ -586,7 +592,8 @@ int reload_revision(struct reload *reload, const char *files_dir, enum reload_re
 	if (!attempt)
 		return err_new(-ENOMEM);
 	attempt->is_revision = true;
-	attempt->is_dry_run = mode != RELOAD_APPLY;
+	attempt->is_dry_run = mode != RELOAD_APPLY && mode != RELOAD_APPLY_NEW;
+	attempt->must_load = mode == RELOAD_APPLY;
 	attempt->is_new_revision = mode == RELOAD_CHECK_NEW;
 	attempt->done = fn;
 	attempt->done_arg = arg;

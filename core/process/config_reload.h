@@ -66,6 +66,7 @@ struct reload_outcome {
 typedef void (*reload_done_fn)(const struct reload_outcome *outcome, void *arg);
 enum reload_revision_mode {
 	RELOAD_APPLY,
+	RELOAD_APPLY_NEW,  /* on trial, and neither forced nor an undo */
 	RELOAD_CHECK_UNDO, /* a dry run */
 	RELOAD_CHECK_NEW,  /* a dry run that tolerates no invalid entry in the revision */
 };
@@ -88,6 +89,10 @@ uint64_t reload_generation(const struct reload *reload); /* rises with each succ
 bool reload_wants_prediction(const struct reload *reload);
 /* Takes the reference to `report`, which may be NULL. Call it before reload_end(). */
 void reload_set_prediction(struct reload *reload, json_t *report);
+
+/* False for a revision that must load even if its host names do not resolve: an accepted or forced
+ * one, an undo or a rollback. */
+bool reload_may_refuse(const struct reload *reload);
 
 void reload_request(struct reload *reload); /* SIGHUP */
 /* `r` is 0, positive for an invalid configuration, -EBUSY during a binary upgrade, or another

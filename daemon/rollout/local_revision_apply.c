@@ -241,6 +241,8 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 {
 	struct local_revision *local = &rollout->local;
 	enum reload_revision_mode check = subject->restores ? RELOAD_CHECK_UNDO : RELOAD_CHECK_NEW;
+	bool is_new = local->is_subject_on_trial && !subject->restores && !subject->is_forced;
+	enum reload_revision_mode apply = is_new ? RELOAD_APPLY_NEW : RELOAD_APPLY;
 	char dir[SMALL_FILE_PATH_MAX];
 
 	local->subject = *subject;
@@ -248,7 +250,7 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 	int r = bundle_store_files_dir(rollout->env->state_dir, &subject->bundle, dir);
 	if (r == 0)
 		r = reload_revision(rollout->env->reload, subject->bundle.n_bytes ? dir : NULL,
-				    fn == on_revision_checked ? check : RELOAD_APPLY, fn, rollout);
+				    fn == on_revision_checked ? check : apply, fn, rollout);
 	if (r < 0)
 		fn(&(struct reload_outcome){ .r = r }, rollout);
 }
