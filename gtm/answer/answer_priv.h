@@ -36,6 +36,7 @@ struct dns_response {
 	int32_t *ret_steered; /* gets the index of the steered name, for the query log */
 	const char *ede_text; /* cut to fit; NULL: none. With EDE_NONE, it is sent as "Other". */
 	bool by_wildcard;     /* any name below has the same answer */
+	bool is_negative;     /* NXDOMAIN or NODATA, also at the end of a CNAME chain */
 	bool is_compact;      /* NXDOMAIN with a compact denial (RFC 9824 5.1) */
 	bool truncated;       /* a required RRset did not fit; nothing more is added */
 };
