@@ -35,12 +35,6 @@ struct dns_effects {
 
 /* ---- one configuration ---- */
 
-static const struct zone_signer *no_signer(const struct zone *zone)
-{
-	(void)zone;
-	return NULL;
-}
-
 static int answer_source_init(struct answer_source *source, const struct dns_effects_side *side)
 {
 	source->side = side;
@@ -48,7 +42,8 @@ static int answer_source_init(struct answer_source *source, const struct dns_eff
 	const struct alias_source aliases = { .zones = side->zones,
 					      .targets = side->decision->targets,
 					      .steer = source->steer,
-					      .signer_of = no_signer };
+					      .signer_of = gtm_signer_of,
+					      .now_s = wall_read_us() / 1000000 };
 
 	return err_pass(r < 0 ? r : alias_table_new(&aliases, &source->aliases));
 }
