@@ -63,6 +63,7 @@ def parse_arguments() -> argparse.Namespace:
                                   ("--syscalls", count_syscalls, "system calls, with perf; needs root"),
                                   ("--allocations", count_allocations, "heap allocations")):
         add(option, action="append_const", dest="counters", const=counter, default=[], help=f"also count {what}")
+    add("--managed", action="store_true", help="run Meridian as a member that takes rollouts, and so samples its traffic")
     add("--isolated", action="store_true", help=argparse.SUPPRESS)
     if "--quick" in sys.argv:
         parser.set_defaults(starts=1, rounds=25, seconds=0.06)
@@ -149,7 +150,8 @@ def main() -> int:
         os.chmod(directory, 0o755)
         bed = Testbed(Path(directory), builds, tools=(args.tools or RELEASE) / "tests/bench",
                       roots=args.root or sorted(ROOT.glob("build/peers/*")), peer_pattern=args.peers,
-                      n_starts=args.starts, n_rounds=args.rounds, round_s=args.seconds, server_cpu=min(cpus))
+                      n_starts=args.starts, n_rounds=args.rounds, round_s=args.seconds, server_cpu=min(cpus),
+                      is_managed=args.managed)
         if len(cpus) == 1:
             bed.notes.add("The servers shared one CPU with the load generator. The published figures use two.")
         return 1 if run_scenarios(bed, args.names, args.counters) else 0

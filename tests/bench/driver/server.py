@@ -51,11 +51,25 @@ class Spec:
         return replace(self, config=config, files=self.files | (files or {}))
 
 
+def managed(bed: Testbed, spec: Spec, directory: Path) -> Spec:
+    """The same server with rollouts enabled, in a cluster of its own unless it has one."""
+    keys = "rollout: {}\nstate_directory: '@DIR@/state'\n"
+    if "\ncluster:" not in spec.config:
+        ctl = [*bed.builds[spec.name].command("meridianctl"), "cluster"]
+        run(*ctl, "init", directory / "ca")
+        run(*ctl, "admit", directory / "ca", "--name", "bench", "--region", "bench", "--out", directory / "identity",
+            "--role", "gtm" if "\ndns:" in spec.config else "edge")
+        keys += "cluster: {listen: '127.0.0.1:@GOSSIP@', keyring: ca/cluster.keys, identity: identity}\n"
+    return replace(spec, config=keys + spec.config)
+
+
 class Server:
     """Runs until the stack closes."""
 
     def __init__(self, bed: Testbed, spec: Spec, stack: ExitStack) -> None:
         self.spec, self.directory = spec, bed.new_directory(stack)
+        if bed.is_managed and spec.name in bed.builds:
+            spec = managed(bed, spec, self.directory)
         self.ports = dict(zip(PORT_NAMES, PORTS))
         self.log = self.directory / "output.log"
         values: dict[str, object] = {**self.ports, **spec.values, "DIR": self.directory, "CONFIG": self.directory / "config"}

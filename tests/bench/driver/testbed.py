@@ -41,6 +41,7 @@ class Testbed:
     n_rounds: int = 1
     round_s: float = 0.1
     server_cpu: int = min(os.sched_getaffinity(0))
+    is_managed: bool = False
     notes: set[str] = field(default_factory=set)  # printed below the results
 
     def new_directory(self, stack: ExitStack) -> Path:
