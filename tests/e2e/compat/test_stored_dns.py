@@ -137,6 +137,22 @@ def test_updates_are_replicated_and_a_promotion_is_kept(tmp_path, one, other):
 
 
 @only_if(since("0.2.0"))
+def test_a_stored_record_that_bind_rejects_is_reported_and_can_be_deleted(tmp_path):
+    with UpdateSite(tmp_path) as site:
+        gtm, = site.gtms
+        gtm.zone["allow_transfer"] = [{"key": "admin"}]
+        RELEASED.start(gtm).add("old", "X25", "letters")
+        stop(gtm)
+
+        assert f"warning: {full('old')} X25: " in gtm.check()
+        CURRENT.start(gtm).add("old", "X25", "1234")
+        gtm.reload()
+        assert gtm.records("old", "X25") == ['"1234"', '"letters"']
+        gtm.delete("old", "X25", "letters")
+        assert gtm.records("old", "X25") == ['"1234"'] and "X25" not in gtm.check()
+
+
+@only_if(since("0.2.0"))
 def test_a_saved_alias_target_is_answered_while_the_resolver_is_down(tmp_path, request):
     resolver = NameServer()
     request.addfinalizer(resolver.stop)
