@@ -179,6 +179,9 @@ int rollout_status_sign(const struct rollout_status *status, const struct revisi
 	body.member_name = pb_borrow(span_str(status->member_name));
 	body.region = pb_borrow(span_str(status->region));
 	body.reason = pb_borrow(span_str(status->reason));
+	body.stages = pb_borrow(
+		span_first(span_str(status->stages), ROLLOUT_STAGES_MAX - body.reason.len));
+	body.has_stages = body.stages.len > 0;
 	return err_pass(sign_message(&body.base, coordinator, status_domain, out));
 }
 
@@ -208,6 +211,7 @@ bool rollout_status_open(const struct revision *revision, struct span bytes,
 	       pb_read_text(body->member_name, ret_status->member_name,
 			    sizeof(ret_status->member_name)) &&
 	       pb_read_text(body->region, ret_status->region, sizeof(ret_status->region)) &&
+	       pb_read_text(body->stages, ret_status->stages, sizeof(ret_status->stages)) &&
 	       pb_read_text(body->reason, ret_status->reason, sizeof(ret_status->reason));
 }
 

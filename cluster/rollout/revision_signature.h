@@ -16,6 +16,7 @@ enum {
 	REVISION_MESSAGE_MAX = 200, /* with the NUL */
 	REVISION_MAX_RESOLVES = 8,
 	ROLLOUT_REASON_MAX = 512,
+	ROLLOUT_STAGES_MAX = 768,               /* in a signed status, together with the reason */
 	ROLLOUT_MAX_WAIT_MS = 24 * 3600 * 1000, /* also the longest timeout */
 };
 #define REVISION_ID_FMT "%016" PRIx64
@@ -76,6 +77,7 @@ struct rollout_status {
 	char member_name[CERTIFICATE_NAME_MAX];
 	char region[CERTIFICATE_NAME_MAX]; /* the canary's */
 	char reason[ROLLOUT_REASON_MAX];   /* for a final phase; printable ASCII */
+	char stages[ROLLOUT_STAGES_MAX];   /* see stage_summary.h */
 };
 
 /* Appends the signed status. Errors: -ENOMEM, -EIO. */

@@ -5,9 +5,11 @@
  */
 #include "ctl/rollout/etcd_revision_pointer.h"
 
+#include "cluster/identity/key_file_format.h"
 #include "core/base/error.h"
+#include "core/base/plain_text.h"
 
-enum { ETCD_TIMEOUT_MS = 5000, ETCD_MAX_RESPONSE_BYTES = 64 << 10 };
+enum { ETCD_TIMEOUT_MS = 5000, ETCD_MAX_RESPONSE_BYTES = 64 << 10, ETCD_MAX_LOGINS = 3 };
 
 struct pointer_call {
 	struct loop *loop;
@@ -27,6 +29,9 @@ static void on_pointer_response(const struct http_call_response *response, void 
 			 response->error ? response->error : err_text(response->r));
 	else if (response->status == 200 && json_object_get(json, "header"))
 		call->json = TAKE(json);
+	else if (span_starts(response->body, SPAN_LIT("CommonName")))
+		snprintf(call->error, sizeof(call->error),
+			 "the client certificate has a common name");
 	else
 		snprintf(call->error, sizeof(call->error), "status %ld: %.400s", response->status,
 			 json_object_get(json, "message")
@@ -35,25 +40,26 @@ static void on_pointer_response(const struct http_call_response *response, void 
 	loop_stop(call->loop);
 }
 
-/* Blocks. Consumes `body`. The caller owns the result. NULL: `reterr` has the cause. */
-static json_t *post_to_etcd(const struct revision_pointer *pointer, const char *method,
-			    json_t *body, char reterr[API_ERROR_MAX])
+/* Blocks. `header` may be NULL. The caller owns the result. NULL: `reterr` has the cause. */
+static json_t *send_to_etcd(const struct revision_pointer *pointer, const char *method,
+			    const char *header, const json_t *body, char reterr[API_ERROR_MAX])
 {
 	const struct pointer_conf *conf = pointer->conf;
 	struct span base = span_str(conf->endpoints[pointer->endpoint]);
 	struct pointer_call call = { .json = NULL };
 	struct http_client *client = NULL;
 	struct http_call *pending;
-	CLEANUP(buf_fini) struct buf url, text;
+	const char *const headers[] = { header, NULL };
+	CLEANUP(secret_buf_fini) struct buf url, text;
 
 	buf_init(&url, COMMAND_MAX_PATH_BYTES);
 	buf_init(&text, ETCD_MAX_RESPONSE_BYTES);
 	base.len -= span_ends(base, SPAN_LIT("/"));
-	buf_printf(&url, "%.*s/v3/kv/%s", SPAN_FMT(base), method);
+	buf_printf(&url, "%.*s/v3/%s", SPAN_FMT(base), method);
 	json_into(&text, body);
-	json_decref(body);
 	const struct http_call_request request = { .url = buf_text(&url),
 						   .method = "POST",
+						   .headers = headers,
 						   .body = buf_span(&text),
 						   .ca_file = conf->ca,
 						   .certificate_file = conf->certificate,
@@ -74,17 +80,119 @@ static json_t *post_to_etcd(const struct revision_pointer *pointer, const char *
 	return call.json;
 }
 
-/* For requests that are safe to repeat. Borrows `body`. */
-static json_t *post_to_any_etcd(struct revision_pointer *pointer, const char *method, json_t *body,
-				char reterr[API_ERROR_MAX])
+/* Leaves `header` empty if etcd needs no login, so that a user can be set before it does. */
+static bool log_in_to_etcd(const struct revision_pointer *pointer, struct buf *header,
+			   char reterr[API_ERROR_MAX])
 {
-	json_t *response = post_to_etcd(pointer, method, json_incref(body), reterr);
+	CLEANUP(json_drop)
+	json_t *login =
+		json_pack("{s:s, s:s}", "name", pointer->user, "password", pointer->password);
+	CLEANUP(json_drop)
+	json_t *response = send_to_etcd(pointer, "auth/authenticate", NULL, login, reterr);
 
-	for (size_t i = 1; !response && i < pointer->conf->n_endpoints; i++) {
+	buf_reset(header);
+	if (response)
+		text_add_after(header, "Authorization: ", string_at(response, "token"));
+	return response || strstr(reterr, "authentication is not enabled");
+}
+
+/* Each request has its own login, because a token can expire or be unknown to the next endpoint.
+ * etcd has not executed a request whose token it rejects, so that one is safe to repeat. */
+static json_t *post_to_etcd(const struct revision_pointer *pointer, const char *method,
+			    const json_t *body, char reterr[API_ERROR_MAX])
+{
+	CLEANUP(secret_buf_fini) struct buf header;
+
+	buf_init(&header, SIZE_MAX);
+	for (int i = 0; i < ETCD_MAX_LOGINS; i++) {
+		if (pointer->user && !log_in_to_etcd(pointer, &header, reterr))
+			return NULL;
+		json_t *response = send_to_etcd(
+			pointer, method, header.len ? buf_text(&header) : NULL, body, reterr);
+		if (response ||
+		    !(strstr(reterr, "invalid auth token") || strstr(reterr, " is old")))
+			return response;
+	}
+	return NULL;
+}
+
+/* NULL unless etcd has denied access. etcd's own client also tells these errors by their text. */
+static const char *etcd_denial_remedy(const char *error)
+{
+	if (strstr(error, "user name is empty"))
+		return "etcd requires a login: set `etcd.user` and `etcd.password_file` in "
+		       "rollout.yaml, or MERIDIAN_ETCD_USER and MERIDIAN_ETCD_PASSWORD";
+	if (strstr(error, "authentication failed"))
+		return "The password is wrong, or etcd has no such user";
+	if (strstr(error, "etcdserver: permission denied"))
+		return "Grant one of the user's roles readwrite permission on that key";
+	if (strstr(error, "has a common name"))
+		return "With authentication, etcd's JSON gateway needs a certificate without one";
+	return NULL;
+}
+
+/* For requests that are safe to repeat. */
+static json_t *post_to_any_etcd(struct revision_pointer *pointer, const char *method,
+				const json_t *body, char reterr[API_ERROR_MAX])
+{
+	json_t *response = post_to_etcd(pointer, method, body, reterr);
+
+	for (size_t i = 1;
+	     !response && !etcd_denial_remedy(reterr) && i < pointer->conf->n_endpoints; i++) {
 		pointer->endpoint = (pointer->endpoint + 1) % pointer->conf->n_endpoints;
-		response = post_to_etcd(pointer, method, json_incref(body), reterr);
+		response = post_to_etcd(pointer, method, body, reterr);
 	}
 	return response;
+}
+
+static const char *nonempty_variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value && value[0] ? value : NULL;
+}
+
+/* The environment takes precedence, because an undo cannot edit the revision's rollout.yaml. */
+static int load_etcd_login(struct revision_pointer *pointer, struct ctl *ctl)
+{
+	const struct pointer_conf *conf = pointer->conf;
+	struct span password = span_str(nonempty_variable("MERIDIAN_ETCD_PASSWORD")
+						?: nonempty_variable(conf->password_variable));
+	CLEANUP(secret_buf_fini) struct buf file;
+
+	buf_init(&file, ETCD_MAX_RESPONSE_BYTES);
+	pointer->user = nonempty_variable("MERIDIAN_ETCD_USER") ?: conf->user;
+	if (!pointer->user)
+		return COMMAND_OK;
+	if (!password.len && conf->password_file) {
+		int r = small_file_check_regular(conf->password_file);
+
+		r = r < 0 ? r : small_file_read(conf->password_file, &file);
+		if (r < 0)
+			return command_fail(ctl, COMMAND_CONFIG,
+					    "cannot read the etcd password from %s: %s; correct "
+					    "`etcd.password_file`, or set MERIDIAN_ETCD_PASSWORD",
+					    conf->password_file,
+					    r == -ENOTSUP ? "not a regular file" : err_text(r));
+		password = span_skip_bom(buf_span(&file));
+		password.len = MIN(span_find(password, '\r'), span_find(password, '\n'));
+	}
+	if (!password.len)
+		return command_fail(
+			ctl, COMMAND_CONFIG,
+			"the etcd user %s has no password; set the environment variable "
+			"%s, or put it in the file that `etcd.password_file` names",
+			pointer->user,
+			conf->password ? conf->password_variable : "MERIDIAN_ETCD_PASSWORD");
+	CLEANUP(json_drop)
+	json_t *utf8 = json_pack("[s, s%]", pointer->user, password.at, password.len);
+	if (!utf8 || password.len >= sizeof(pointer->password))
+		return command_fail(ctl, COMMAND_CONFIG,
+				    "the etcd user and password must be UTF-8, and the password at "
+				    "most %d bytes",
+				    POINTER_PASSWORD_MAX - 1);
+	snprintf(pointer->password, sizeof(pointer->password), "%.*s", SPAN_FMT(password));
+	return COMMAND_OK;
 }
 
 static json_t *base64_json(const char *text)
@@ -118,7 +226,7 @@ void revision_pointer_release(struct revision_pointer *pointer, struct ctl *ctl)
 		json_pack("{s:s, s:o}", "target", "VALUE", "value", base64_json(pointer->claimed));
 	CLEANUP(json_drop)
 	json_t *body = pointer_transaction(pointer->conf, compare, pointer->previous);
-	CLEANUP(json_drop) json_t *response = post_to_any_etcd(pointer, "txn", body, error);
+	CLEANUP(json_drop) json_t *response = post_to_any_etcd(pointer, "kv/txn", body, error);
 	if (!response)
 		command_warn(
 			ctl,
@@ -181,6 +289,14 @@ static int check_pointer_target(struct revision_pointer *pointer, struct rollout
 static int fail_without_etcd(const struct revision_pointer *pointer, struct ctl *ctl,
 			     const char *error)
 {
+	if (etcd_denial_remedy(error)) {
+		command_warn(ctl,
+			     "etcd at %s denies %s%s access to %s (%s); nothing has changed. %s",
+			     pointer->conf->endpoints[pointer->endpoint],
+			     pointer->user ? "the user " : "", pointer->user ?: "anonymous",
+			     pointer->conf->key, error, etcd_denial_remedy(error));
+		return COMMAND_FORBIDDEN;
+	}
 	command_warn(ctl,
 		     "cannot use etcd at %s: %s; nothing has changed. Check etcd, and the `etcd` "
 		     "section of rollout.yaml",
@@ -195,26 +311,29 @@ int revision_pointer_claim(struct revision_pointer *pointer, struct rollout_clie
 
 	if (!pointer->conf->set)
 		return COMMAND_OK;
+	int status = load_etcd_login(pointer, client->ctl);
+	if (status != COMMAND_OK)
+		return status;
 	CLEANUP(json_drop)
 	json_t *query = json_pack("{s:o}", "key", base64_json(pointer->conf->key));
-	CLEANUP(json_drop) json_t *range = post_to_any_etcd(pointer, "range", query, error);
+	CLEANUP(json_drop) json_t *range = post_to_any_etcd(pointer, "kv/range", query, error);
 	if (!range)
 		return fail_without_etcd(pointer, client->ctl, error);
 	const json_t *pair = json_array_get(json_object_get(range, "kvs"), 0);
 	pointer->previous[0] = '\0';
-	int status = pair ? check_pointer_target(pointer, client, pair) : COMMAND_OK;
+	status = pair ? check_pointer_target(pointer, client, pair) : COMMAND_OK;
 	if (status != COMMAND_OK)
 		return status;
 	snprintf(pointer->claimed, sizeof(pointer->claimed), REVISION_ID_FMT, id);
 	json_t *compare = json_pack("{s:s, s:s}", "target", "MOD", "mod_revision",
 				    pair ? string_at(pair, "mod_revision") : "0");
 	CLEANUP(json_drop)
-	json_t *response =
-		post_to_etcd(pointer, "txn",
-			     pointer_transaction(pointer->conf, compare, pointer->claimed), error);
+	json_t *claim = pointer_transaction(pointer->conf, compare, pointer->claimed);
+	CLEANUP(json_drop) json_t *response = post_to_etcd(pointer, "kv/txn", claim, error);
 	if (!response) {
 		status = fail_without_etcd(pointer, client->ctl, error);
-		revision_pointer_release(pointer, client->ctl); /* etcd may have committed it */
+		if (status == COMMAND_UNREACHABLE) /* etcd may have committed it */
+			revision_pointer_release(pointer, client->ctl);
 		return status;
 	}
 	return flag_at(response, "succeeded")

@@ -10,6 +10,7 @@
 #include "ctl/rollout/rollout_yaml_settings.h"
 
 enum { POINTER_VALUE_MAX = 17 }; /* an ID in hexadecimal, and its NUL */
+enum { POINTER_PASSWORD_MAX = 1024 };
 
 struct revision_pointer {
 	const struct pointer_conf *conf;
@@ -17,6 +18,8 @@ struct revision_pointer {
 
 	/* Set by revision_pointer_claim(). */
 	size_t endpoint;
+	const char *user; /* NULL: no login */
+	char password[POINTER_PASSWORD_MAX];
 	char previous[POINTER_VALUE_MAX]; /* empty: the key was absent */
 	char claimed[POINTER_VALUE_MAX];
 };

@@ -9,6 +9,7 @@
 #include "cluster/rollout/rollout_log.h"
 #include "core/base/error.h"
 #include "ctl/rollout/bundle_diff.h"
+#include "ctl/rollout/check_coverage.h"
 #include "ctl/rollout/check_report.h"
 #include "ctl/rollout/etcd_revision_pointer.h"
 #include "ctl/rollout/plan_file_format.h"
@@ -332,6 +333,12 @@ static int report_failed_rollout(const struct change *change, bool is_invalid)
 	return is_invalid ? COMMAND_CONFIG : COMMAND_NO;
 }
 
+/* Returns rollout.yaml if its checks apply to this revision, and otherwise NULL. */
+static const struct conf *change_checks(const struct change *change)
+{
+	return change->revision.is_forced ? NULL : change->file.conf;
+}
+
 static int submit_change(struct change *change)
 {
 	const struct change_options *options = change->options;
@@ -353,8 +360,10 @@ static int submit_change(struct change *change)
 	const struct submission submission = { &change->revision,
 					       change->saved_revision.len ? NULL : change->key,
 					       change->saved_revision, &pointer };
-	int status = revision_submit(change->client, &submission);
-	settings_file_fini(&change->file); /* an interrupted wait then leaves no temporary files */
+	int status = check_coverage_require(change->client, change_checks(change));
+	if (status == COMMAND_OK)
+		status = revision_submit(change->client, &submission);
+	temp_tree_remove(&change->file.tree); /* an interrupted wait then leaves no files */
 	return status;
 }
 
@@ -373,6 +382,7 @@ static int roll_out_change(struct change *change)
 	if (status != COMMAND_OK)
 		return status;
 	bool is_invalid = check_report_show(client, &change->bundle, false);
+	check_coverage_report(client, change_checks(change));
 	if (change->options->wait)
 		status = rollout_follow_to_end(client, revision->id, revision->timeout_ms);
 	const json_t *entry = change_state_at(change, "rollout");
@@ -430,6 +440,8 @@ static int run_plan(struct change *change)
 
 	buf_init(&saved, REVISION_MAX_BYTES);
 	int status = prepare_from_dir(change);
+	if (status == COMMAND_OK)
+		status = check_coverage_require(client, change_checks(change));
 	if (status != COMMAND_OK)
 		return status;
 	show_diff_from_head(change);
@@ -446,6 +458,7 @@ static int run_plan(struct change *change)
 	if (status != COMMAND_OK)
 		return status;
 	bool is_invalid = check_report_show(client, &change->bundle, true);
+	check_coverage_report(client, change_checks(change));
 	bool is_valid = has_text(change_state_at(change, "rollout"), "state", "complete");
 	json_object_set_new(client->result, "valid", json_boolean(is_valid));
 	if (!is_valid)

@@ -14,7 +14,8 @@ struct follower {
 	struct rollout_client *client;
 	uint64_t id;
 	size_t next_member;
-	bool has_counter; /* the terminal's last line is the live counter */
+	size_t n_stages_shown; /* with their summaries */
+	bool has_counter;      /* the terminal's last line is the live counter */
 	char stage[STAGE_TEXT_MAX];
 };
 
@@ -96,19 +97,49 @@ int rollout_follow_check(struct rollout_client *client, uint64_t id)
 	return status;
 }
 
-const char *rollout_stage_text(const json_t *entry, char text[STAGE_TEXT_MAX])
+static const char *stage_text_of(const char *phase, const char *members, char text[STAGE_TEXT_MAX])
 {
-	if (has_text(entry, "state", "canary"))
-		snprintf(text, STAGE_TEXT_MAX, "canary %.63s", string_at(entry, "stage_member"));
-	else if (has_text(entry, "state", "region"))
-		snprintf(text, STAGE_TEXT_MAX, "region %.63s", string_at(entry, "stage_region"));
-	else if (has_text(entry, "state", "gtms"))
-		snprintf(text, STAGE_TEXT_MAX, "GTM %.63s", string_at(entry, "stage_member"));
+	if (strcmp(phase, "canary") == 0 || strcmp(phase, "region") == 0)
+		snprintf(text, STAGE_TEXT_MAX, "%.6s %.63s", phase, members);
+	else if (strcmp(phase, "gtms") == 0)
+		snprintf(text, STAGE_TEXT_MAX, "GTM %.63s", members);
 	else
 		snprintf(text, STAGE_TEXT_MAX, "%.63s",
-			 has_text(entry, "state", "edges") ? "all edges"
-							   : string_at(entry, "state"));
+			 strcmp(phase, "edges") ? phase : "all edges");
 	return text;
+}
+
+const char *rollout_stage_text(const json_t *entry, char text[STAGE_TEXT_MAX])
+{
+	const char *key = has_text(entry, "state", "region") ? "stage_region" : "stage_member";
+
+	return stage_text_of(string_at(entry, "state"), string_at(entry, key), text);
+}
+
+const char *rollout_passed_stage_text(const json_t *stage, char text[STAGE_TEXT_MAX])
+{
+	return stage_text_of(string_at(stage, "stage"), string_at(stage, "members"), text);
+}
+
+static void announce_stage(struct follower *follower, const char stage[STAGE_TEXT_MAX])
+{
+	if (strcmp(stage, follower->stage) != 0)
+		rollout_say(follower->client->ctl, "stage: %s", stage);
+	memcpy(follower->stage, stage, STAGE_TEXT_MAX);
+}
+
+static void show_passed_stages(struct follower *follower)
+{
+	const json_t *stages = json_object_get(followed_entry(follower), "stages");
+	char text[STAGE_TEXT_MAX];
+
+	erase_live_counter(follower);
+	while (follower->n_stages_shown < json_array_size(stages)) {
+		const json_t *stage = json_array_get(stages, follower->n_stages_shown++);
+
+		announce_stage(follower, rollout_passed_stage_text(stage, text));
+		rollout_say(follower->client->ctl, "  %s", string_at(stage, "summary"));
+	}
 }
 
 static void show_stage_progress(struct follower *follower)
@@ -117,10 +148,8 @@ static void show_stage_progress(struct follower *follower)
 	struct ctl *ctl = follower->client->ctl;
 	char stage[STAGE_TEXT_MAX];
 
-	erase_live_counter(follower);
-	if (strcmp(rollout_stage_text(followed_entry(follower), stage), follower->stage) != 0)
-		rollout_say(ctl, "stage: %s", stage);
-	memcpy(follower->stage, stage, sizeof(stage));
+	show_passed_stages(follower);
+	announce_stage(follower, rollout_stage_text(followed_entry(follower), stage));
 	follower->has_counter =
 		progress && !ctl->as_json && ctl->out_file && isatty(fileno(ctl->out_file));
 	if (follower->has_counter)
@@ -188,6 +217,6 @@ int rollout_follow_to_end(struct rollout_client *client, uint64_t id, int64_t ti
 		(void)rollout_pause_until(MONO_NEVER);
 		status = poll_followed_rollout(&follower);
 	}
-	erase_live_counter(&follower);
+	show_passed_stages(&follower);
 	return status == COMMAND_OK ? await_lagging_members(&follower, timeout_ms) : status;
 }

@@ -17,3 +17,5 @@ int rollout_follow_to_end(struct rollout_client *client, uint64_t id, int64_t ti
 enum { STAGE_TEXT_MAX = 128 };
 /* Which members an unfinished rollout has reached: "canary edge-1". Returns `text`. */
 const char *rollout_stage_text(const json_t *entry, char text[STAGE_TEXT_MAX]);
+/* The same for an item of the entry's `stages`. */
+const char *rollout_passed_stage_text(const json_t *stage, char text[STAGE_TEXT_MAX]);

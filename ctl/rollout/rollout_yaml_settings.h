@@ -1,33 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * rollout_yaml_settings: rollout.yaml, the optional file in a configuration directory that only
- * meridianctl reads.
+ * rollout_yaml_settings: reads rollout.yaml from a configuration directory or a bundle.
  */
 #pragma once
 
-#include "core/conf/conf.h"
 #include "ctl/lib/command.h"
 #include "ctl/rollout/temp_tree.h"
-
-#define POINTER_DEFAULT_KEY "/meridian/revision"
-enum { POINTER_KEY_MAX_BYTES = 512, POINTER_MAX_ENDPOINTS = 16 };
-
-struct pointer_conf {
-	bool set;
-	const char **endpoints;
-	size_t n_endpoints;
-	const char *key, *ca, *certificate, *client_key;
-};
-
-struct rollout_settings {
-	int64_t wait_ms, timeout_ms;
-	double tolerance; /* percentage points */
-	const char *canary;
-	struct pointer_conf etcd;
-};
-extern const struct conf_section rollout_settings_section;
-void rollout_settings_check(struct conf *conf, const struct rollout_settings *settings);
-bool pointer_endpoint_ok(const char *url);
+#include "daemon/rollout/rollout_yaml.h"
 
 struct settings_file {
 	struct rollout_settings *settings; /* owned by `conf` */

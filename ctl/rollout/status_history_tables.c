@@ -40,6 +40,13 @@ static void print_entry_line(struct buf *out, const char *label, const json_t *e
 	if (optional_text_at(entry, "message")[0])
 		text_add_after(out, ": ", string_at(entry, "message"));
 	buf_add_byte(out, '\n');
+	JSON_EACH (stage, json_object_get(entry, "stages")) {
+		char text[STAGE_TEXT_MAX];
+
+		text_add_after(out, "          ", rollout_passed_stage_text(stage, text));
+		text_add_after(out, " ", string_at(stage, "summary"));
+		buf_add_byte(out, '\n');
+	}
 }
 
 static void print_rollout_summary(struct buf *out, const json_t *state)
@@ -125,6 +132,20 @@ int rollout_print_status(struct buf *out, const json_t *state)
 	return grid_finish(table, out);
 }
 
+static const char *entry_history_note(const json_t *entry, char text[STAGE_TEXT_MAX])
+{
+	const json_t *stages = json_object_get(entry, "stages");
+	size_t n_untested = 0;
+
+	JSON_EACH (stage, stages)
+		n_untested += !flag_at(stage, "tested");
+	if (!n_untested || rollout_failure_reason(entry)[0])
+		return rollout_failure_reason(entry);
+	snprintf(text, STAGE_TEXT_MAX, "%zu of %zu stages tested nothing", n_untested,
+		 json_array_size(stages));
+	return text;
+}
+
 int rollout_print_history(struct buf *out, const json_t *state)
 {
 	static const char *const headings[] = { ">REVISION", "STATE", "AUTHOR", "CREATED",
@@ -142,7 +163,8 @@ int rollout_print_history(struct buf *out, const json_t *state)
 		return err_pass(r);
 	JSON_EACH (entry, history) {
 		const char *message = optional_text_at(entry, "message");
-		const char *reason = rollout_failure_reason(entry);
+		char text[STAGE_TEXT_MAX];
+		const char *reason = entry_history_note(entry, text);
 
 		grid_cell(table, "%lld", number_at(entry, "number"));
 		grid_cell(table, "%s%s", entry_state_text(entry),

@@ -10,8 +10,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "cluster/rollout/stage_summary.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
+#include "daemon/rollout/check_poll.h"
+#include "daemon/rollout/check_runner.h"
 #include "daemon/rollout/rollout_priv.h"
 #include "daemon/rollout/stage_bake.h"
 
@@ -41,6 +44,9 @@ struct coordinator {
 	struct participant *participants; /* in the order of their IDs */
 	size_t n_participants;
 	struct stage_watch *watch;
+	struct check_poll *checks; /* NULL: no round is running */
+	unsigned n_check_rounds;   /* that this stage has started */
+	struct stage_summary summary;
 	struct rpc_call *report_call; /* for a failed member's error; the rollout then ends */
 	char failure[ROLLOUT_REASON_MAX];
 };
@@ -56,6 +62,7 @@ void coordinator_free(struct coordinator *coordinator)
 		return;
 	coordinator->rollout->coordinator = NULL;
 	stage_watch_free(coordinator->watch);
+	check_poll_free(coordinator->checks);
 	rpc_call_cancel(coordinator->report_call);
 	buf_fini(&coordinator->signed_revision);
 	buf_fini(&coordinator->live_at_start);
@@ -267,9 +274,7 @@ static void begin_next_stage(struct coordinator *coordinator)
 	coordinator->wait_began_at = MONO_NEVER;
 	LOG_INFO("rollout.stage", kv_uint("revision", coordinator->revision.number),
 		 kv_str("stage", rollout_phase_name(phase)),
-		 kv_str("members", phase == ROLLOUT_EDGES    ? "all edges"
-				   : phase == ROLLOUT_REGION ? status->region
-							     : status->member_name));
+		 kv_str("members", stage_summary_members(status)));
 	(void)publish_status(coordinator); /* the next heartbeat tries again */
 }
 
@@ -375,6 +380,8 @@ static void on_stage_judged(const char *worse, void *arg)
 		coordinator_abort(coordinator, "%s", worse);
 		return;
 	}
+	if (coordinator->revision.tolerance_permille < 1000)
+		coordinator->summary.n_requests = stage_watch_n_served(coordinator->watch);
 	stage_watch_free(TAKE(coordinator->watch));
 	coordinator->has_passed = true;
 	rollout_step_soon(coordinator->rollout);
@@ -476,6 +483,67 @@ static void count_stage(const struct coordinator *coordinator, size_t *ret_n_mem
 	}
 }
 
+static int start_check_round(struct coordinator *coordinator)
+{
+	enum member_role role = coordinator->status.phase == ROLLOUT_GTMS ? ROLE_GTM : ROLE_EDGE;
+	CLEANUP(free_drop)
+	struct member_id *ids = calloc(coordinator->n_participants + 1, sizeof(*ids));
+
+	if (!ids)
+		return err_new(-ENOMEM);
+	return err_pass(check_poll_start(
+		coordinator->rollout->env, &coordinator->revision, ++coordinator->n_check_rounds,
+		ids, list_stage_ids(coordinator, role, true, ids), &coordinator->checks));
+}
+
+/* The first round ends a bad trial early, and the second finds what broke during the wait. True:
+ * the checks and the watch have passed. After false, the coordinator may have been freed. */
+static bool step_stage_checks(struct coordinator *coordinator)
+{
+	unsigned n_due =
+		coordinator->has_passed && coordinator->revision.wait_ms ? CHECK_ROUNDS : 1;
+
+	while (coordinator->checks || coordinator->n_check_rounds < n_due) {
+		int r = coordinator->checks ? 0 : start_check_round(coordinator);
+		if (r < 0) {
+			coordinator_abort(coordinator,
+					  "the coordinator cannot read rollout.yaml: %s; check its "
+					  "release and its state directory",
+					  err_text(r));
+			return false;
+		}
+		const struct check_poll_result *result = check_poll_step(coordinator->checks);
+		if (result->failure[0]) {
+			coordinator_abort(coordinator, "%s", result->failure);
+			return false;
+		}
+		if (!result->is_done)
+			return false;
+		coordinator->summary.n_checks = result->n_passed;
+		coordinator->summary.n_skipped = result->n_skipped;
+		check_poll_free(TAKE(coordinator->checks));
+	}
+	return coordinator->has_passed;
+}
+
+static void pass_stage(struct coordinator *coordinator)
+{
+	const struct revision *revision = &coordinator->revision;
+	struct rollout_status *status = &coordinator->status;
+	char text[STAGE_SUMMARY_TEXT];
+
+	LOG_INFO("rollout.stage_passed", kv_uint("revision", revision->number),
+		 kv_str("stage", rollout_phase_name(status->phase)),
+		 kv_str("members", stage_summary_members(status)),
+		 kv_bool("tested", stage_summary_is_tested(&coordinator->summary)),
+		 kv_str("summary",
+			stage_summary_text(&coordinator->summary, status->phase, revision, text)));
+	stage_summary_add(status, &coordinator->summary);
+	coordinator->summary = (struct stage_summary){ 0 };
+	coordinator->n_check_rounds = 0;
+	begin_next_stage(coordinator);
+}
+
 static void step_trial(struct coordinator *coordinator)
 {
 	const struct revision *revision = &coordinator->revision;
@@ -507,8 +575,8 @@ static void step_trial(struct coordinator *coordinator)
 		}
 	}
 	if (revision->is_forced ? mono_diff_ms(now, coordinator->wait_began_at) >= revision->wait_ms
-				: coordinator->has_passed)
-		begin_next_stage(coordinator);
+				: step_stage_checks(coordinator))
+		pass_stage(coordinator);
 }
 
 /* ---- public functions ---- */

@@ -8,6 +8,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "daemon/feature/feature_hooks.h"
+#include "daemon/rollout/check_runner.h"
 #include "daemon/rollout/health_history.h"
 #include "daemon/rollout/log_bundle_replication.h"
 #include "daemon/rollout/rollout_priv.h"
@@ -261,6 +262,7 @@ static void rollout_close(void *arg)
 	thread_pool_free(rollout->disk);
 	replication_free(rollout->replication);
 	health_history_free(rollout->history);
+	check_runner_free(rollout->checks);
 	rollout_log_fini(&rollout->log);
 	json_decref(rollout->local.report);
 	free(rollout);
@@ -296,6 +298,8 @@ static int rollout_open(const struct feature_env *env, void **ret_state)
 		r = replication_new(&setup, &rollout->replication);
 	if (r == 0)
 		r = health_history_new(env, &rollout->history);
+	if (r == 0)
+		r = check_runner_new(rollout);
 	if (r == 0)
 		r = secret_routes_add(rollout);
 	return err_pass(r < 0 ? r : rollout_add_routes(rollout));

@@ -48,6 +48,7 @@ struct rollout {
 	struct rollout_log log; /* empty until the cluster has started */
 	struct replication *replication;
 	struct health_history *history;
+	struct check_runner *checks;
 	struct thread_pool *disk;
 	struct bundle_job *job; /* NULL: none is running */
 	struct local_revision local;

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "cluster/rollout/stage_summary.h"
 #include "core/base/error.h"
 #include "daemon/rollout/log_bundle_replication.h"
 #include "daemon/rollout/rollout_priv.h"
@@ -58,6 +59,7 @@ static json_t *rollout_entry_json(const struct rollout *rollout, const struct ro
 	json_object_set_new(json, "author_id",
 			    json_string(member_id_text(&revision->author.id).at));
 	json_set_span(json, "message", span_str(revision->message));
+	json_object_set_new(json, "stages", stage_summary_json(status, revision));
 	return json;
 }
 
@@ -83,6 +85,8 @@ static json_t *rollout_member_json(const struct view_member *member)
 						 record.cannot_load_head));
 	if (is_managed && record.predicts_loss)
 		json_object_set_new(json, "predicts_loss", json_true());
+	if (is_managed) /* checks and scopes came in the same release */
+		json_object_set_new(json, "runs_checks", json_boolean(!record.refuses_scopes));
 	/* Release 0.2.0 reports this version too. */
 	json_object_set_new(json, "supports_secrets",
 			    json_boolean(!span_eq(span_str(member->version), SPAN_LIT("0.1.0"))));
@@ -193,6 +197,7 @@ static json_t *rollout_state_json(const struct rollout *rollout, bool with_histo
 			"latest", rollout_entry_json(rollout, latest), "conflicts", conflicts,
 			"next", next_revision_json(rollout), "history", history, "progress",
 			rollout->coordinator ? coordinator_json(rollout->coordinator) : NULL));
+	json_object_set_new(json, "runs_checks", json_true());
 	return json;
 }
 
