@@ -234,12 +234,44 @@ static bool changes_any_edge(const struct coordinator *coordinator)
 	return false;
 }
 
+static bool member_predicts_loss(const struct view_member *member)
+{
+	struct rollout_record record;
+
+	return rollout_record_read(member, &record) && record.predicts_loss;
+}
+
+/* A GTM cannot tell whether the revision gives the edges a service that it would steer by. */
+static const char *find_gtm_without_service(const struct coordinator *coordinator)
+{
+	if (coordinator->status.phase != ROLLOUT_CHECKING || coordinator->revision.plan_serial ||
+	    coordinator->revision.is_forced || coordinator->revision.tolerance_permille >= 1000 ||
+	    changes_any_edge(coordinator))
+		return NULL;
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		const struct view_member *member =
+			live_participant(coordinator, &coordinator->participants[i]);
+
+		if (member && member_predicts_loss(member))
+			return member->name;
+	}
+	return NULL;
+}
+
 static void begin_next_stage(struct coordinator *coordinator)
 {
 	struct rollout_status *status = &coordinator->status;
 	enum rollout_phase phase;
 	const struct view_member *first = choose_next_stage(coordinator, &phase);
+	const char *gtm = find_gtm_without_service(coordinator);
 
+	if (gtm) {
+		coordinator_abort(coordinator,
+				  "%s would lose traffic: a name would be steered by a service "
+				  "that no edge has",
+				  gtm);
+		return;
+	}
 	if (status->phase == ROLLOUT_CHECKING && coordinator->revision.canary[0] &&
 	    phase != ROLLOUT_CANARY && changes_any_edge(coordinator)) {
 		coordinator_abort(coordinator,
@@ -320,13 +352,6 @@ static bool list_participants(struct coordinator *coordinator)
 		coordinator->n_participants++;
 	}
 	return coordinator->participants != NULL;
-}
-
-static bool member_predicts_loss(const struct view_member *member)
-{
-	struct rollout_record record;
-
-	return rollout_record_read(member, &record) && record.predicts_loss;
 }
 
 static void step_check(struct coordinator *coordinator)
