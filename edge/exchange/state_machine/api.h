@@ -185,6 +185,8 @@ enum encoded_copy exchange_use_encoded(struct exchange *x, enum coding coding,
 				       struct http_head *head);
 /* Resumes the body filters and then the source. It can end the exchange. */
 void exchange_pump(struct exchange *x);
+/* True if only its source can be delaying the body: not the client, and no bandwidth limit. */
+bool exchange_awaits_source(const struct exchange *x);
 
 /* A 1xx response. It is dropped after a local response, and for HTTP/1.0 (RFC 9110 15.2). */
 void exchange_send_interim(struct exchange *x, const struct http_head *head);

@@ -5,6 +5,15 @@
 #include "edge/exchange/state_machine/machine.h"
 #include "edge/http/edge_metrics_list.h"
 
+static void count_status(const struct exchange *x, struct metric_block *of_service, unsigned status)
+{
+	metric_add(of_service, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
+	if (status >= 500 && x->config != x->ctx->config)
+		metric_add(of_service, EDGE_METRIC_SUPERSEDED_5XX, 1);
+	if (x->service && exchange_is_probe(x))
+		metric_add(x->ctx->metrics, EDGE_METRIC_PROBE_RESPONSES, 1);
+}
+
 void request_metrics_count(const struct exchange *x, int64_t duration_us)
 {
 	const struct exchange_machine *m = machine_of_const(x);
@@ -12,7 +21,7 @@ void request_metrics_count(const struct exchange *x, int64_t duration_us)
 	unsigned status = x->head_sent ? m->response->status : 0;
 
 	if (status >= 200 && status < 600 && !x->from_edge && !x->is_check)
-		metric_add(of_service, (size_t)EDGE_METRIC_RESPONSES_2XX + status / 100 - 2, 1);
+		count_status(x, of_service, status);
 	metric_move(metrics, EDGE_METRIC_REQUESTS_OPEN, -1);
 	metric_add(metrics, EDGE_METRIC_REQUEST_BODY_BYTES, m->request_bytes);
 	metric_add(metrics, EDGE_METRIC_RESPONSE_BODY_BYTES, x->response_bytes);
