@@ -8,6 +8,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/conf/transferable_check.h"
 #include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/record_types.h"
 
@@ -127,6 +128,7 @@ static int open_dynamic_merge(const struct dynamic_zone_source *source,
 		.served = { .endpoint = endpoints_conf_host, .arg = source->gtm },
 		.is_signed = signer != NULL,
 		.max_ttl_s = signer ? signer->max_ttl_s : 0,
+		.max_records = transferable_max_records(source->zone),
 	};
 	const struct dynamic_merge_source merge = {
 		.file = dynamic->file,

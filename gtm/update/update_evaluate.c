@@ -10,11 +10,13 @@
 #include "core/base/obj.h"
 #include "gtm/update/update_priv.h"
 #include "gtm/zone/nsec3_hash.h"
+#include "gtm/zone/rdata_check.h"
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_build.h"
 
 enum { MAX_BITMAP_BYTES = 256 }; /* of an NSEC record that is signed online */
+enum { TYPE_SIG = 24 };
 
 typedef int (*update_step_fn)(struct update_run *run, const struct update_record *record,
 			      struct update_name *name);
@@ -174,7 +176,9 @@ static int report_invalid_rdata(struct update_run *run, const struct update_reco
 		return update_report(run, UPDATE_REFUSED, record,
 				     "the record is larger than %d bytes; shorten it",
 				     UPDATE_MAX_RRSET_BYTES);
-	return update_report(run, UPDATE_FORMERR, record, "the data is not valid for this type");
+	return update_report(run, UPDATE_FORMERR, record, "%s",
+			     rdata_check(record->type, record->rdata)
+				     ?: "the data is not valid for this type");
 }
 
 /* ---- prerequisites (RFC 2136 3.2) ---- */
@@ -326,7 +330,9 @@ static int prescan_update(struct update_run *run, const struct update_record *re
 	    (zone->is_signed && update_type_is_dnssec(record->type)))
 		return update_report(run, UPDATE_REFUSED, record,
 				     "only the DNSSEC signer can change this type");
-	if (record->class == UPDATE_CLASS_IN && !update_rdata_is_valid(record->type, record->rdata))
+	if (record->class == UPDATE_CLASS_IN &&
+	    (!update_rdata_is_valid(record->type, record->rdata) ||
+	     rdata_check(record->type, record->rdata)))
 		return report_invalid_rdata(run, record);
 	if (record->ttl_s > max_ttl_s)
 		return update_report(
@@ -511,6 +517,45 @@ static bool has_too_many_types(const struct update_name *name)
 	return n_types > UPDATE_MAX_TYPES || n_bytes > MAX_BITMAP_BYTES;
 }
 
+/* As BIND counts them: with each type's signatures, and with those that the same IXFR deletes. */
+static size_t count_transferred_types(const struct update_run *run, const struct update_name *name)
+{
+	size_t n = name->steered ? 2 : 0; /* the fallback's A and AAAA */
+
+	for (const struct update_rrset *set = name->rrsets; set; set = set->next)
+		n++;
+	if (!run->zone->is_signed)
+		return n;
+	/* NSEC or NSEC3PARAM; DNSKEY, CDS and CDNSKEY */
+	return 2 * (n + (is_update_apex(run, name) ? 4 : 1));
+}
+
+/* An RRset that is already above the limit can grow: the secondaries evidently have another. */
+static int check_secondary_limits(struct update_run *run, const struct update_name *name,
+				  const struct update_rrset *set)
+{
+	const struct update_record record = { .name = name->name, .type = set->type };
+	const struct rrset_edit *before = rrset_before(name, set->type);
+	unsigned max = run->zone->max_records;
+
+	if (set->type == TYPE_SIG)
+		return update_report(run, UPDATE_REFUSED, &record,
+				     "the type is obsolete (RFC 3755), and can stop secondaries");
+	if (set->n > max && (!before || before->n_rdata <= max))
+		return update_report(
+			run, UPDATE_REFUSED, &record,
+			"the RRset would exceed %u records, which stops BIND secondaries; "
+			"delete some, or raise `max_records_per_type`",
+			max);
+	if (!before && count_transferred_types(run, name) > UPDATE_MAX_TYPES)
+		return update_report(
+			run, UPDATE_REFUSED, &record,
+			"the name would exceed %d types, counting signatures, which stops "
+			"BIND secondaries; delete some first",
+			UPDATE_MAX_TYPES);
+	return 0;
+}
+
 /* Only for an RRset with a new record, so that an oversized one from the zone file can shrink. */
 static int check_rrset_limits(struct update_run *run, const struct update_name *name,
 			      const struct update_rrset *set)
@@ -529,7 +574,10 @@ static int check_rrset_limits(struct update_run *run, const struct update_name *
 				     "the name would exceed %d types or %d bytes of NSEC type "
 				     "bitmaps; delete some",
 				     UPDATE_MAX_TYPES, MAX_BITMAP_BYTES);
-	return 0;
+	if (set->type == RDATA_TYPE_RESINFO && set->n > 1)
+		return update_report(run, UPDATE_REFUSED, &record,
+				     "a name can have only one RESINFO record; delete the old one");
+	return run->zone->max_records ? check_secondary_limits(run, name, set) : 0;
 }
 
 static int collect_name_edits(struct update_run *run, const struct update_name *name,

@@ -53,9 +53,10 @@ struct update_zone {
 	const struct zone *file; /* may be NULL */
 	/* All zones and endpoints as they are served, to find loops. `zones` may be NULL. */
 	struct loop_search served;
-	uint32_t serial;    /* as clients see it; replaces that of the lookup's SOA */
-	bool is_signed;     /* by this server */
-	uint32_t max_ttl_s; /* a longer TTL is refused; 0: only the limit of RFC 2181 8 */
+	uint32_t serial;      /* as clients see it; replaces that of the lookup's SOA */
+	bool is_signed;       /* by this server */
+	uint32_t max_ttl_s;   /* a longer TTL is refused; 0: only the limit of RFC 2181 8 */
+	unsigned max_records; /* of an RRset at the secondaries; 0: the zone has none */
 };
 
 struct update_client {
