@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "daemon/feature/feature_hooks.h"
+#include "daemon/rollout/check_runner.h"
 #include "daemon/rollout/health_history.h"
 #include "daemon/rollout/log_bundle_replication.h"
 #include "daemon/rollout/rollout_priv.h"
@@ -161,7 +162,10 @@ static void on_used_files_compared(struct rollout *rollout, bool differs)
 	if (local->attempt != revision->id)
 		return;
 	/* Even an unchanged member reloads, and so reads its host's files again. */
-	local->result = differs || loss ? RESULT_CHECKED : RESULT_UNCHANGED;
+	local->result = check_runner_prepare(rollout->checks,
+					     differs || loss ? RESULT_CHECKED : RESULT_UNCHANGED);
+	if (local->result == RESULT_INVALID)
+		return;
 	local->predicts_loss = loss || prediction_needs_edges(prediction);
 	if (loss && !revision->plan_serial && !revision->is_forced &&
 	    revision->tolerance_permille < 1000) {
