@@ -9,6 +9,7 @@
 #include "gtm/answer/edns.h"
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/zone/alias_owner_list.h"
+#include "gtm/zone/zone_attachment.h"
 #include "gtm/zone/zone_targets.h"
 
 enum { MAX_ALIASES = 16 };
@@ -112,11 +113,24 @@ static void add_additionals(struct dns_response *a, const struct name_lookup *lo
 	}
 }
 
+/* Returns true after setting SERVFAIL, if another GTM may have the record that this one lacks. */
+static bool withhold_denial(struct dns_response *a, const struct name_lookup *lookup)
+{
+	if (zone_gap(lookup->seek.zone) == ZONE_GAP_NONE)
+		return false;
+	a->rcode = RCODE_SERVFAIL;
+	a->flags &= (uint16_t)~FLAG_AA;
+	a->ede = EDE_NOT_READY;
+	return true;
+}
+
 /* RFC 2308 2. The current node lacks the type, or is the closest encloser of the missing name. */
 static void answer_negative(struct dns_response *a, struct name_lookup *lookup, bool no_such_name)
 {
 	const struct zone_node *denial = zone_negative_soa(lookup->seek.zone);
 
+	if (withhold_denial(a, lookup))
+		return;
 	if (no_such_name) {
 		a->rcode = RCODE_NXDOMAIN; /* also after an alias: RFC 6604 3 */
 		proofs_add_nxdomain(&lookup->proofs, lookup->seek.labels, lookup->node);
@@ -391,6 +405,8 @@ static bool answer_name(struct dns_response *a, struct name_lookup *lookup)
 	lookup->by_wildcard = outcome == ZONE_FOUND_WILDCARD;
 	switch (outcome) {
 	case ZONE_FOUND_WILDCARD:
+		if (withhold_denial(a, lookup))
+			return false;
 		a->by_wildcard = true;
 		proofs_add_wildcard(&lookup->proofs, lookup->seek.labels, lookup->node, true);
 		return answer_node(a, lookup);

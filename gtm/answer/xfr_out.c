@@ -124,7 +124,7 @@ static int authorize_xfr(struct xfr_out *xfr, const struct answer_context *ctx,
 	}
 	const struct zone *zone = zone_set_exact(ctx->zones, name);
 	const struct xfr_rule *rule = xfr_rule_find(ctx->transfers, name);
-	if (!zone || zone_is_unavailable(zone) || !rule ||
+	if (!zone || zone_is_unavailable(zone) || zone_gap(zone) != ZONE_GAP_NONE || !rule ||
 	    !(xfr_is_peer(rule, from, xfr->session.key) ||
 	      xfr_acl_allows(&rule->acl, from, xfr->session.key)))
 		return err_new(-EPERM);

@@ -38,6 +38,7 @@ static const struct conf_key update_keys[] = {
 	CONF_LIST  (struct gtm_update_conf, allow, n_allow, &allow_section, CONF_OPTIONAL, "The keys that may send updates. Without it, only `meridianctl record` and the admin API can change records."),
 	CONF_LIST  (struct gtm_update_conf, gtms, n_gtms, &update_peer_section, CONF_OPTIONAL, "All GTMs that serve the zone, including this one. The first is the primary until `meridianctl zone promote` chooses another. Required in a cluster."),
 	CONF_STRING(struct gtm_update_conf, replication_key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs messages between the GTMs. It can change every record, so give it to no client. Required with more than one GTM."),
+	CONF_COUNT (struct gtm_update_conf, min_copies, 1, UPDATE_MAX_GTMS, "1", "The number of GTMs that must have an update on disk; with fewer, updates get SERVFAIL. With 1, the primary still waits for a second copy while a follower works."),
 	CONF_END
 };
 const struct conf_section update_section = {
@@ -197,10 +198,15 @@ static void check_update_gtms(const struct update_reader *reader)
 		conf_error(conf, &update->replication_key,
 			   "`replication_key` has no effect without `gtms`: list the GTMs, or "
 			   "remove it");
+	if (update->min_copies > MAX(update->n_gtms, (size_t)1))
+		conf_error(conf, &update->min_copies,
+			   "`min_copies` is %u, but `gtms` lists %zu, so every update would fail: "
+			   "lower it, or list more GTMs",
+			   update->min_copies, update->n_gtms);
 	if (is_unlisted && self)
 		conf_warn(conf, &update->gtms,
-			  "this GTM, \"%s\", is not listed, so it gets no NOTIFY, follows updates "
-			  "only by polling, and cannot be promoted: add it",
+			  "this GTM, \"%s\", is not listed, so it follows updates only by polling, "
+			  "does not count as a copy, and cannot be promoted: add it",
 			  self);
 	for (size_t i = 0; i < MIN(update->n_gtms, (size_t)UPDATE_MAX_GTMS); i++)
 		check_update_peer(conf, update, i);

@@ -30,6 +30,7 @@ struct gtm_update_conf {
 	struct gtm_update_peer_conf *gtms;
 	size_t n_gtms;
 	const char *replication_key;
+	uint32_t min_copies;
 };
 extern const struct conf_section update_section;
 

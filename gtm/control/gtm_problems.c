@@ -154,12 +154,14 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	const struct gtm_config *config = control->config;
 	bool is_dot_skipped = config->tls && tls_server_count(config->tls) == 0;
+	size_t n_gaps = 0;
 
 	expiry_report_tls(list, is_dot_skipped ? control->dot_retry.repaired : config->tls,
 			  "DNS over TLS", loop_wall_s(control->loop));
 	if (control->daemon.phase == DAEMON_STARTING)
 		return;
 	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++) {
+		n_gaps += zone_gap(zone_set_at(config->zones, i)) != ZONE_GAP_NONE;
 		if (zone_is_absent(zone_set_at(config->zones, i)))
 			problem_add(list, PROBLEM_CRITICAL, "zone",
 				    "Secondary zone %s has expired or was never transferred, so "
@@ -170,9 +172,10 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 	}
 	CLEANUP(json_drop)
 	json_t *updates = replica_set_problems(control->replicas, NULL, MAX_UPDATE_PROBLEMS);
+	size_t n_listed = 0; /* the gaps come first */
 	JSON_EACH (text, updates)
-		problem_add(list, PROBLEM_WARNING, "dns_updates", "%s",
-			    json_string_value(text) ?: "");
+		problem_add(list, n_listed++ < n_gaps ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+			    "dns_updates", "%s", json_string_value(text) ?: "");
 	if (planner_decision(control->planner)->is_cut_off)
 		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
 	gtm_problems_report_unrelieved(planner_decision(control->planner), list);

@@ -10,6 +10,10 @@
 int gtm_publish_table(struct gtm_control *control)
 {
 	struct gtm_worker_config *data;
+
+	replica_gap_mark_zones(control->replicas, control->config,
+			       control->data ? control->data->zones : NULL,
+			       control->is_new_revision || control->daemon.predecessor);
 	int r = gtm_worker_config_new(control->config, planner_decision(control->planner),
 				      control->data, &data);
 

@@ -73,10 +73,14 @@ static void adopt_batch_state(struct replica *replica, const struct replica_batc
 		LOG_INFO("update.primary", kv_str("zone", replica->name),
 			 kv_str("primary", replica_primary(replica)),
 			 kv_uint("term", replica->state.term.number));
-	if (is_new_term && batch->has_written)
-		replica_peers_sync(replica);
-	if (batch->has_written)
-		replica_peers_notify(replica);
+	if (is_new_term || replica->state.newer_term.number)
+		replica->is_paused = false;
+	if (batch->is_replaced)
+		replica_confirm_fail_all(replica);
+	struct replica_peer *primary = replica_peer_find(replica, replica_primary(replica));
+	if (batch->has_stored_push && primary)
+		primary->state.last = (struct replica_seen){ .sequence = replica->state.sequence };
+	replica_gap_review(replica);
 }
 
 static void finish_batch_task(struct replica_task *task)
@@ -91,6 +95,8 @@ static void finish_batch_task(struct replica_task *task)
 	}
 	if (task->kind == TASK_UPDATE)
 		replica_task_log(task);
+	if (task->kind == TASK_UPDATE && replica_confirm_hold(task))
+		return;
 	if (task->kind == TASK_SERVE && task->seen.is_newer)
 		replica_peers_sync(task->replica);
 	if (task->kind == TASK_SERVE)
@@ -116,6 +122,9 @@ static void on_replica_batch_done(struct mail *mail, bool dropped)
 			TAILQ_REMOVE(&batch->tasks, task, link);
 			finish_batch_task(task);
 		}
+		if (batch->has_written)
+			replica_peers_push(batch->replica);
+		replica_route(batch->replica);
 		schedule_next_batch(set);
 	}
 	zone_free(batch->zone);
@@ -136,6 +145,7 @@ static struct replica_batch *new_replica_batch(struct replica *replica)
 	batch->replica = replica;
 	batch->zones = zone_set_of(snapshot_ref(zone_set_snapshot(replica->set->config->zones)));
 	batch->seeks_lost_file = replica->seeks_lost_file;
+	batch->has_gap = replica->gap != ZONE_GAP_NONE;
 	replica->seeks_lost_file = false;
 	TAILQ_INIT(&batch->tasks);
 	for (size_t n = 0; n < MAX_BATCH_TASKS && (task = TAILQ_FIRST(&replica->queued)); n++) {
@@ -188,6 +198,7 @@ static void on_replica_timer(void *arg)
 	mono_t now = loop_now(replica->set->setup.loop);
 	bool overlaps = mono_before(now, replica->set->upgrade_until);
 
+	replica->is_paused = false;
 	replica->seeks_lost_file |= overlaps || replica->lost_file[0];
 	replica_queue(replica, NULL);
 	replica_peers_poll(replica, overlaps);
@@ -196,8 +207,10 @@ static void on_replica_timer(void *arg)
 		       mono_add_ms(now, overlaps ? UPGRADE_POLL_MS : REPLICA_POLL_MS));
 }
 
-static struct replica *replica_new(struct replica_set *set, const struct dynamic_zone *dynamic)
+static struct replica *replica_new(struct replica_set *set, const struct gtm_config *config,
+				   size_t i)
 {
+	const struct dynamic_zone *dynamic = config->dynamic[i];
 	struct replica *replica = calloc(1, sizeof(*replica));
 
 	if (!replica)
@@ -210,6 +223,8 @@ static struct replica *replica_new(struct replica_set *set, const struct dynamic
 	TAILQ_INIT(&replica->queued);
 	TAILQ_INIT(&replica->waiting);
 	TAILQ_INIT(&replica->forwarded);
+	TAILQ_INIT(&replica->unconfirmed);
+	replica_gap_open(replica, config, i);
 	loop_timer_init(&replica->timer, set->setup.loop, on_replica_timer, replica);
 	return replica;
 }
@@ -224,6 +239,7 @@ static void replica_free(struct replica *replica, const char *reason)
 	replica_tasks_fail(&replica->queued, reason);
 	replica_tasks_fail(&replica->waiting, reason);
 	replica_tasks_fail(&replica->forwarded, reason);
+	replica_tasks_fail(&replica->unconfirmed, reason);
 	free(replica);
 }
 
@@ -268,8 +284,7 @@ int replica_set_watch(struct replica_set *set, struct gtm_config *config)
 		if (!config->dynamic[i])
 			continue;
 		const struct replica *old = replica_find(set, config->dynamic[i]->rules.apex);
-		of_zone[i] =
-			old ? TAKE(set->of_zone[old->index]) : replica_new(set, config->dynamic[i]);
+		of_zone[i] = old ? TAKE(set->of_zone[old->index]) : replica_new(set, config, i);
 		r = of_zone[i] ? 0 : err_new(-ENOMEM);
 	}
 	free_replicas(set->of_zone, set->n_zones, "the zone no longer accepts dynamic updates");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * replica: this GTM's copy of a zone that accepts dynamic updates. On the zone's primary GTM, it
- * applies updates in batches. On the others, it forwards them, and follows by NOTIFY and IXFR
+ * applies updates in batches, and pushes them to the others. On those, it forwards updates
  * (docs/internals/dns-updates.md). All functions are for the control thread.
  */
 #pragma once
@@ -19,7 +19,8 @@ struct replica_setup {
 	const _Atomic bool *stopping;
 	const char *node_name;    /* borrowed; a reload does not change it */
 	struct view *const *view; /* the daemon's variable; may be NULL */
-	/* Serves a new version of the i-th zone; moved. Errors: -ENOMEM; the old version stays. */
+	/* Serves a new version of the i-th zone (moved), or with NULL the same one again. Errors:
+	 * -ENOMEM; the old version stays. */
 	int (*publish)(size_t i, struct zone *zone, void *arg);
 	void *arg;
 };
@@ -44,6 +45,12 @@ void replica_set_release(struct replica_set *set, enum replica_hold hold);
 
 /* Returns NULL if the zone has no `update`, or if `set` is NULL. */
 struct replica *replica_find(const struct replica_set *set, struct span zone);
+
+/* Marks the zones that may lack dynamic records. Call it before the workers get any zone. `set` and
+ * `served`, the workers' zones, may be NULL. `is_new`: no GTM has had an `update` section that this
+ * one loads for the first time. */
+void replica_gap_mark_zones(const struct replica_set *set, const struct gtm_config *config,
+			    const struct zone_set *served, bool is_new);
 
 /* ---- requests of the admin API ---- */
 

@@ -8,13 +8,14 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "gtm/answer/query_parse.h"
 #include "gtm/dnssec/soa_serial.h"
 #include "gtm/dnssec/zone_update_incremental.h"
 #include "gtm/replica/replica_priv.h"
 #include "gtm/zone/ixfr_history.h"
 #include "gtm/zone/record_types.h"
 
-enum { MAX_LOGGED_EDITS = 4 };
+enum { MAX_LOGGED_EDITS = 4, MAX_PUSHED_VERSIONS = 2048 };
 
 static struct dynamic_store *batch_store(const struct replica_batch *batch)
 {
@@ -52,7 +53,7 @@ static int refresh_from_journal(struct replica_batch *batch)
 	int r = dynamic_journal_refresh(store->journal, store->records);
 
 	if (r == DYNAMIC_REPLACED)
-		batch->replica->dynamic->needs_build = true;
+		batch->replica->dynamic->needs_build = batch->is_replaced = true;
 	if (r == DYNAMIC_RESTORED)
 		LOG_WARN("update.journal_restored", kv_str("zone", batch->replica->name),
 			 kv_str("file", dynamic_journal_path(store->journal)),
@@ -131,6 +132,7 @@ static void apply_peer_response(struct replica_batch *batch, struct replica_task
 	task->seen = (struct replica_seen){
 		.sequence = theirs->sequence,
 		.relation = relation,
+		.has_gap = peer->has_gap,
 		.is_newer = relation == DYNAMIC_PEER_AHEAD || relation == DYNAMIC_PEER_WINS ||
 			    (has_diverged && term && strcmp(term->primary, peer->conf->name) == 0),
 	};
@@ -148,9 +150,27 @@ static void apply_peer_response(struct replica_batch *batch, struct replica_task
 		return;
 	}
 	batch->replica->dynamic->needs_build |= r == DYNAMIC_REPLACED;
+	batch->is_replaced |= r == DYNAMIC_REPLACED;
 	batch->seeks_lost_file |= peer->loss.n_rrsets > 0;
 	task->seen.relation = dynamic_version_compare(batch_version(batch), theirs);
 	task->seen.is_newer = task->seen.relation != DYNAMIC_PEER_SAME;
+}
+
+/* If this fails, the request's version is newer, so a sync follows and reports the error. */
+static void apply_pushed_changes(struct replica_batch *batch, const struct replica_task *task)
+{
+	const struct dynamic_store *store = batch_store(batch);
+	struct dynamic_transfer *push;
+	struct dynamic_loss loss;
+
+	if (batch->error[0] ||
+	    dynamic_transfer_new(dynamic_records_apex(store->records), &push) < 0)
+		return;
+	if (dynamic_transfer_feed_push(push, task->message) == DYNAMIC_TRANSFER_DONE)
+		batch->has_stored_push |=
+			dynamic_transfer_apply(push, store->records, store->journal, false,
+					       &loss) == DYNAMIC_CHANGED;
+	dynamic_transfer_free(push);
 }
 
 /* ---- TASK_UPDATE ---- */
@@ -481,6 +501,29 @@ static void serve_peer(const struct replica_batch *batch, struct replica_task *t
 		return;
 	}
 	task->seen.is_newer = is_newer_version(&theirs, batch_version(batch));
+	if (batch->has_gap) { /* the flags follow the length and the ID */
+		uint8_t *flags = task->out.at + 4;
+
+		wire_put_u16(flags, wire_get_u16(flags) & ~FLAG_AA);
+	}
+}
+
+/* A follower fetches a new term or a long backlog itself, when it sees the request's version. */
+static int write_peer_request(const struct replica_batch *batch, struct replica_task *task)
+{
+	const struct dynamic_records *records = batch_store(batch)->records;
+	const struct dynamic_version *version = batch_version(batch);
+	const struct replica_peer *peer = task->peer;
+	uint64_t since = peer->state.copied;
+	int r = dynamic_transfer_request(records, (uint16_t)peer->n_syncs,
+					 peer->wants_axfr ? DNS_TYPE_AXFR : DNS_TYPE_IXFR,
+					 &task->out);
+
+	if (r == 0 && has_own_term(batch) &&
+	    since >= version->terms[version->n_terms - 1].first_sequence &&
+	    since < version->sequence && version->sequence - since <= MAX_PUSHED_VERSIONS)
+		r = dynamic_transfer_push(records, since, &task->out);
+	return err_pass(r);
 }
 
 static void run_read_task(const struct replica_batch *batch, struct replica_task *task)
@@ -491,10 +534,7 @@ static void run_read_task(const struct replica_batch *batch, struct replica_task
 		task->read(batch->zone ? batch->zone
 				       : zone_set_at(batch->zones, batch->replica->index),
 			   batch->replica->dynamic, task->caller.arg);
-	else if (task->kind == TASK_REQUEST &&
-		 dynamic_transfer_request(
-			 batch_store(batch)->records, (uint16_t)task->peer->n_syncs,
-			 task->peer->wants_axfr ? DNS_TYPE_AXFR : DNS_TYPE_IXFR, &task->out) < 0)
+	else if (task->kind == TASK_REQUEST && write_peer_request(batch, task) < 0)
 		replica_task_result(task, RCODE_SERVFAIL, "out of memory");
 }
 
@@ -514,16 +554,20 @@ void replica_batch_run(struct job *job)
 	struct replica_batch *batch = CONTAINER_OF(job, struct replica_batch, job);
 	struct dynamic_journal *journal = batch_store(batch)->journal;
 	struct replica_task *task;
+
+	replica_gap_save(batch); /* before the lock file exists */
 	int r = note_journal_error(batch, dynamic_journal_lock(journal));
 	bool is_locked = r == 0;
 
 	if (is_locked)
 		r = refresh_from_journal(batch);
 	TAILQ_FOREACH (task, &batch->tasks, link) {
-		if (task->kind == TASK_APPLY)
+		if (task->kind == TASK_APPLY) {
 			apply_peer_response(batch, task);
-		else if (task->kind == TASK_SERVE)
+		} else if (task->kind == TASK_SERVE) {
 			note_requester_version(batch, task);
+			apply_pushed_changes(batch, task);
+		}
 	}
 	if (r == 0)
 		r = run_transaction(batch);
@@ -536,6 +580,7 @@ void replica_batch_run(struct job *job)
 					    batch->error);
 		}
 	}
+	replica_gap_save(batch);
 	if (!batch->zone) /* for what came from peers or the journal; the next batch retries */
 		(void)replica_batch_build_zone(batch);
 	TAILQ_FOREACH (task, &batch->tasks, link)

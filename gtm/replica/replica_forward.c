@@ -133,7 +133,7 @@ void replica_forward(struct replica_task *task, struct replica_peer *primary)
 	TAILQ_INSERT_TAIL(&replica->forwarded, task, link);
 }
 
-void replica_forward_synced(struct replica_peer *peer, uint64_t sync)
+void replica_forward_synced(struct replica_peer *peer, uint64_t sync, const char *error)
 {
 	struct replica_tasks *forwarded = &peer->replica->forwarded;
 	struct replica_task *task, *next;
@@ -142,6 +142,12 @@ void replica_forward_synced(struct replica_peer *peer, uint64_t sync)
 		if (task->awaited != peer || task->awaited_sync > sync)
 			continue;
 		TAILQ_REMOVE(forwarded, task, link);
-		replica_task_respond(task);
+		if (error[0]) /* the primary may have the only copy */
+			replica_task_fail(task,
+					  "the primary GTM %s has applied the update, but this GTM "
+					  "could not copy it: %s",
+					  peer->conf->name, error);
+		else
+			replica_task_respond(task);
 	}
 }

@@ -1,38 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * replica_peer_sync: the exchanges with a zone's other GTMs. Every GTM polls every other one, so
- * that a former primary learns of a promotion from any GTM that it can reach.
+ * that a former primary learns of a promotion from any GTM that it can reach. The primary also
+ * syncs after each batch: its request pushes the changes, and the response confirms them.
  */
 #include <stdio.h>
 
 #include "gtm/answer/query_parse.h"
 #include "gtm/replica/replica_priv.h"
-#include "gtm/update/dynamic_codec.h"
 
 enum {
 	PEER_IDLE_MS = 2000,
 	PEER_SYNC_MS = 10 * 60 * 1000,
-	NOTIFY_GAP_MS = 20, /* limits the rate of TCP connections during a burst of updates */
-	MAX_RETRIES = 3,    /* between two polls */
-	OPCODE_SHIFT = 11,
+	PEER_STUCK_MS = 2000,
+	PEER_SILENT_MS = 250, /* how long updates wait for each new attempt to reach a silent GTM */
+	SUSPENDED_MS = 100,   /* a timeout that is this late means that this process did not run */
+	SYNC_GAP_MS = 10, /* while the other GTM fetches the changes itself, or rejects requests */
+	MAX_RETRIES = 3,  /* between two polls */
 };
 
 static struct loop *peer_loop(const struct replica_peer *peer)
 {
 	return peer->replica->set->setup.loop;
-}
-
-static struct dns_exchange_conf peer_exchange_conf(struct replica_peer *peer)
-{
-	return (struct dns_exchange_conf){
-		.loop = peer_loop(peer),
-		.server = peer->conf->address,
-		.source = replica_source_addr(peer->replica),
-		.key = peer->replica->rules->replication_key,
-		.timeout_ms = PEER_SYNC_MS,
-		.idle_timeout_ms = PEER_IDLE_MS,
-		.arg = peer,
-	};
 }
 
 /* ---- syncing ---- */
@@ -53,38 +42,87 @@ static void log_peer_state(const struct replica_peer *peer, const char *error)
 		 kv_addr("address", &peer->conf->address), kv_str("msg", text));
 }
 
+static void update_peer_health(struct replica_peer *peer, bool has_failed)
+{
+	struct replica_peer_state *state = &peer->state;
+	const mono_t now = loop_now(peer_loop(peer));
+	bool is_same = state->last.relation == DYNAMIC_PEER_SAME;
+	bool is_in_history = is_same || state->last.relation == DYNAMIC_PEER_BEHIND;
+	uint64_t copied = is_in_history && !has_failed ? state->last.sequence : 0;
+	bool is_behind = !has_failed && !is_same && copied < peer->sent_sequence;
+
+	if (!is_behind)
+		state->behind_at = MONO_ZERO;
+	else if (!state->behind_at.ns || copied != state->copied)
+		state->behind_at = now;
+	state->copied = copied;
+	if (has_failed)
+		state->health = mono_diff_ms(now, peer->sent_at) < PEER_SILENT_MS ? PEER_FAILING
+										  : PEER_SILENT;
+	else if (is_behind && mono_diff_ms(peer->sent_at, state->behind_at) >= PEER_STUCK_MS)
+		state->health = PEER_STUCK;
+	else
+		state->health = PEER_COPYING;
+	if (is_behind)
+		peer->next_at = mono_add_ms(peer->sent_at, SYNC_GAP_MS);
+}
+
 /* `error` is empty on success. */
 static void end_peer_sync(struct replica_peer *peer, const char *error)
 {
 	log_peer_state(peer, error);
 	snprintf(peer->state.error, sizeof(peer->state.error), "%s", error);
 	dynamic_transfer_free(TAKE(peer->transfer));
-	peer->is_syncing = false;
+	update_peer_health(peer, error[0] || !peer->state.is_reachable);
+	peer->is_syncing = peer->is_repeated = false;
 	peer->state.is_polled = true;
 	peer->state.polled_at = peer->sent_at;
-	replica_forward_synced(peer, peer->n_syncs);
+	replica_gap_review(peer->replica);
+	replica_forward_synced(peer, peer->n_syncs, error);
 	if (peer->wants_sync)
 		start_peer_sync(peer);
 	replica_route(peer->replica);
 }
 
-/* Without memory, the next poll tries again. */
-static bool queue_peer_task(struct replica_peer *peer, enum replica_task_kind kind)
+static void queue_peer_task(struct replica_peer *peer, enum replica_task_kind kind)
 {
 	struct replica_task *task = replica_task_new(peer->replica, kind);
 
-	if (!task)
-		return false;
+	if (!task) {
+		end_peer_sync(peer, "out of memory");
+		return;
+	}
 	task->peer = peer;
 	replica_queue(peer->replica, task);
-	return true;
+}
+
+static void on_peer_timer(void *arg)
+{
+	struct replica_peer *peer = arg;
+
+	if (!peer->sync) {
+		peer->sent_at = loop_now(peer_loop(peer));
+		queue_peer_task(peer, TASK_REQUEST);
+		return;
+	}
+	peer->is_still_silent = true;
+	replica_route(peer->replica);
 }
 
 static void start_peer_sync(struct replica_peer *peer)
 {
-	peer->is_syncing = queue_peer_task(peer, TASK_REQUEST);
-	peer->wants_sync = !peer->is_syncing;
-	peer->n_syncs += peer->is_syncing;
+	bool is_due = !mono_before(loop_now(peer_loop(peer)), peer->next_at);
+	struct replica_task *task = is_due ? replica_task_new(peer->replica, TASK_REQUEST) : NULL;
+
+	peer->is_syncing = true;
+	peer->wants_sync = false;
+	peer->n_syncs++;
+	if (!task) {
+		loop_timer_set(&peer->timer, peer->next_at);
+		return;
+	}
+	task->peer = peer;
+	replica_queue(peer->replica, task);
 }
 
 uint64_t replica_peer_sync(struct replica_peer *peer)
@@ -115,6 +153,16 @@ void replica_peers_sync(struct replica *replica)
 		replica_peer_sync(&replica->peers[i]);
 }
 
+void replica_peers_push(struct replica *replica)
+{
+	for (size_t i = 0; i < replica->n_peers; i++) {
+		struct replica_peer *peer = &replica->peers[i];
+
+		if (!peer->sync || peer->sent_sequence != replica->state.sequence)
+			replica_peer_sync(peer);
+	}
+}
+
 void replica_peers_retry(struct replica *replica)
 {
 	for (size_t i = 0; i < replica->n_peers; i++) {
@@ -142,6 +190,7 @@ static bool on_sync_message(struct span message, void *arg)
 			 dns_exchange_error_text(message, text, sizeof(text)));
 		return true;
 	}
+	peer->has_gap = !(wire_get_u16(message.at + 2) & FLAG_AA);
 	int r = dynamic_transfer_feed(peer->transfer, message);
 	if (r != DYNAMIC_TRANSFER_DONE && r != DYNAMIC_TRANSFER_MORE)
 		snprintf(peer->refusal, sizeof(peer->refusal), "%s",
@@ -149,35 +198,77 @@ static bool on_sync_message(struct span message, void *arg)
 	return r != DYNAMIC_TRANSFER_MORE;
 }
 
+static void repeat_sync_request(struct replica_peer *peer)
+{
+	dynamic_transfer_free(TAKE(peer->transfer));
+	queue_peer_task(peer, TASK_REQUEST);
+}
+
+/* The other GTM may work although it has closed a connection, or although this one was paused. */
+static bool is_inconclusive_failure(const struct replica_peer *peer,
+				    const struct dns_exchange_end *end)
+{
+	if (!end->has_timed_out)
+		return end->error && peer->is_reused;
+	return mono_diff_ms(loop_now(peer_loop(peer)), peer->sent_at) > PEER_IDLE_MS + SUSPENDED_MS;
+}
+
 static void on_sync_end(const struct dns_exchange_end *end, void *arg)
 {
 	struct replica_peer *peer = arg;
 
 	peer->sync = NULL;
+	peer->is_still_silent = false;
+	loop_timer_stop(&peer->timer);
+	if (!peer->is_repeated && is_inconclusive_failure(peer, end)) {
+		peer->is_repeated = true;
+		repeat_sync_request(peer);
+		return;
+	}
 	peer->state.is_reachable =
 		!end->error && !peer->refusal[0] && !replica_peer_is_evicted(peer);
 	if (!peer->state.is_reachable) {
+		dns_keepalive_close(&peer->keepalive);
+		if (end->was_sent)
+			peer->next_at = mono_add_ms(peer->sent_at, SYNC_GAP_MS);
 		end_peer_sync(peer, end->error ? end->error : peer->refusal);
 		return;
 	}
 	peer->state.reached_s = loop_wall_s(peer_loop(peer));
 	peer->loss.n_rrsets = 0;
-	if (!queue_peer_task(peer, TASK_APPLY))
-		end_peer_sync(peer, "out of memory");
+	queue_peer_task(peer, TASK_APPLY);
 }
 
-static void send_sync_request(struct replica_peer *peer, struct span request)
+static void send_sync_request(struct replica_peer *peer, const struct buf *request)
 {
-	struct dns_exchange_conf conf = peer_exchange_conf(peer);
-	int r = dynamic_transfer_new(peer->replica->dynamic->rules.apex, &peer->transfer);
+	const struct replica *replica = peer->replica;
+	/* Otherwise the polls of many zones would use up dns.tcp_client_connections. */
+	bool is_busy = peer->keepalive.conn || !TAILQ_EMPTY(&replica->unconfirmed);
+	const struct dns_exchange_conf conf = {
+		.loop = peer_loop(peer),
+		.server = peer->conf->address,
+		.source = replica_source_addr(replica),
+		.key = replica->rules->replication_key,
+		.timeout_ms = PEER_SYNC_MS,
+		.idle_timeout_ms = PEER_IDLE_MS,
+		.keepalive = is_busy ? &peer->keepalive : NULL,
+		.on_message = on_sync_message,
+		.on_end = on_sync_end,
+		.arg = peer,
+	};
+	int r = dynamic_transfer_new(replica->dynamic->rules.apex, &peer->transfer);
 
-	conf.on_message = on_sync_message;
-	conf.on_end = on_sync_end;
+	if (replica_is_promoting(replica))
+		wire_put_u16(request->at + 2, wire_get_u16(request->at + 2) | FLAG_RD);
 	peer->refusal[0] = '\0';
+	peer->sent_sequence = replica->state.sequence;
+	peer->is_reused = peer->keepalive.conn != NULL;
 	if (r == 0)
-		r = dns_exchange_start(&conf, request, &peer->sync);
+		r = dns_exchange_start(&conf, buf_span(request), &peer->sync);
 	if (r < 0)
 		end_peer_sync(peer, err_text(r));
+	else if (peer->state.health == PEER_SILENT)
+		loop_timer_set(&peer->timer, mono_add_ms(peer->sent_at, PEER_SILENT_MS));
 }
 
 static void log_lost_updates(const struct replica_peer *peer)
@@ -199,13 +290,10 @@ static void on_peer_response_stored(const struct replica_task *task)
 	peer->wants_axfr = task->seen.is_newer && (needs_axfr || peer->wants_axfr);
 	if (task->rcode == RCODE_NOERROR && peer->loss.n_rrsets)
 		log_lost_updates(peer);
-	if (!needs_axfr) {
+	if (needs_axfr)
+		repeat_sync_request(peer);
+	else
 		end_peer_sync(peer, task->reason);
-		return;
-	}
-	dynamic_transfer_free(TAKE(peer->transfer));
-	if (!queue_peer_task(peer, TASK_REQUEST))
-		end_peer_sync(peer, "out of memory");
 }
 
 static void end_evicted_sync(struct replica_peer *peer)
@@ -224,60 +312,10 @@ void replica_peer_task_done(struct replica_task *task)
 	else if (replica_peer_is_evicted(task->peer))
 		end_evicted_sync(task->peer);
 	else if (task->rcode == RCODE_NOERROR)
-		send_sync_request(task->peer, buf_span(&task->out));
+		send_sync_request(task->peer, &task->out);
 	else
 		end_peer_sync(task->peer, task->reason);
 	replica_task_free(task);
-}
-
-/* ---- NOTIFY ---- */
-
-static void schedule_peer_notify(struct replica_peer *peer)
-{
-	if (peer->wants_notify && !peer->notify)
-		loop_timer_set(&peer->notify_timer, mono_add_ms(peer->notified_at, NOTIFY_GAP_MS));
-}
-
-static bool on_peer_notify_message(struct span message, void *arg)
-{
-	(void)message;
-	(void)arg;
-	return true;
-}
-
-/* A failure is not retried, because the peer polls. */
-static void on_peer_notify_end(const struct dns_exchange_end *end, void *arg)
-{
-	struct replica_peer *peer = arg;
-
-	(void)end;
-	peer->notify = NULL;
-	schedule_peer_notify(peer);
-}
-
-static void on_peer_notify_timer(void *arg)
-{
-	struct replica_peer *peer = arg;
-	struct dns_exchange_conf conf = peer_exchange_conf(peer);
-	uint8_t message[WIRE_QUESTION_AT + ZONE_MAX_NAME + 4];
-	size_t len = wire_put_query(message, (uint16_t)peer->replica->state.sequence,
-				    OPCODE_NOTIFY << OPCODE_SHIFT | FLAG_AA,
-				    peer->replica->dynamic->rules.apex, DNS_TYPE_SOA);
-
-	wire_put_u16(message + len - 2, DYNAMIC_CLASS);
-	conf.on_message = on_peer_notify_message;
-	conf.on_end = on_peer_notify_end;
-	peer->wants_notify = false;
-	peer->notified_at = loop_now(conf.loop);
-	(void)dns_exchange_start(&conf, span_of(message, len), &peer->notify); /* as above */
-}
-
-void replica_peers_notify(struct replica *replica)
-{
-	for (size_t i = 0; i < replica->n_peers; i++) {
-		replica->peers[i].wants_notify = !replica_peer_is_evicted(&replica->peers[i]);
-		schedule_peer_notify(&replica->peers[i]);
-	}
 }
 
 /* ---- the list ---- */
@@ -304,14 +342,27 @@ void replica_peers_close(struct replica *replica)
 	for (size_t i = 0; i < replica->n_peers; i++) {
 		struct replica_peer *peer = &replica->peers[i];
 
-		replica_forward_synced(peer, UINT64_MAX);
+		replica_forward_synced(peer, UINT64_MAX, "replication has stopped");
 		dns_exchange_cancel(peer->sync);
-		dns_exchange_cancel(peer->notify);
+		dns_keepalive_close(&peer->keepalive);
 		dynamic_transfer_free(peer->transfer);
-		loop_timer_stop(&peer->notify_timer);
+		loop_timer_stop(&peer->timer);
 	}
 	free(TAKE(replica->peers));
 	replica->n_peers = 0;
+}
+
+/* The poll after the reload takes the place of a cancelled sync. */
+static void inherit_peer(struct replica_peer *peer, const struct replica_peer *old)
+{
+	struct replica_task *task;
+
+	peer->state = old->state;
+	peer->n_syncs = old->n_syncs;
+	TAILQ_FOREACH (task, &peer->replica->forwarded, link) {
+		if (task->awaited == old)
+			task->awaited = peer;
+	}
 }
 
 int replica_peers_open(struct replica *replica)
@@ -330,9 +381,8 @@ int replica_peers_open(struct replica *replica)
 		peer->replica = replica;
 		peer->conf = conf;
 		if (old && addr_eq(&old->conf->address, &conf->address))
-			peer->state = old->state;
-		loop_timer_init(&peer->notify_timer, replica->set->setup.loop, on_peer_notify_timer,
-				peer);
+			inherit_peer(peer, old);
+		loop_timer_init(&peer->timer, replica->set->setup.loop, on_peer_timer, peer);
 	}
 	replica_peers_close(replica);
 	replica->peers = peers;

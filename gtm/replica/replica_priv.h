@@ -13,6 +13,7 @@
 #include "gtm/update/dynamic_transfer.h"
 #include "gtm/xfr/dns_tcp_client.h"
 #include "gtm/zone/wire.h"
+#include "gtm/zone/zone_attachment.h"
 
 enum {
 	REPLICA_POLL_MS = 5000,
@@ -34,6 +35,7 @@ struct replica_seen {
 	uint64_t sequence;
 	enum dynamic_relation relation;
 	bool is_newer; /* it should be adopted, and has not been */
+	bool has_gap;  /* it does not know whether the zone has dynamic records */
 };
 
 struct replica_task {
@@ -59,12 +61,23 @@ struct replica_task {
 	const char *changes;      /* TASK_UPDATE: a summary for the log; NULL: none */
 	struct buf out;           /* TASK_SERVE, TASK_REQUEST */
 
+	/* While it is unconfirmed. */
+	uint64_t sequence; /* the version that its result depends on */
+	mono_t stored_at;
+
 	/* While it is forwarded. */
 	struct dns_exchange *exchange;
 	struct replica_peer *awaited; /* the response waits for this peer's sync number... */
 	uint64_t awaited_sync;        /* ...to end */
 };
 TAILQ_HEAD(replica_tasks, replica_task);
+
+enum replica_peer_health {
+	PEER_FAILING, /* the last sync failed at once, or there was none */
+	PEER_SILENT,  /* it failed after a wait */
+	PEER_STUCK,   /* the GTM responds, but stays behind */
+	PEER_COPYING,
+};
 
 /* What is known of another GTM. It survives a reload. */
 struct replica_peer_state {
@@ -73,6 +86,9 @@ struct replica_peer_state {
 	bool is_reachable; /* it responded in that sync */
 	int64_t reached_s; /* Unix time of the last response; 0: none */
 	struct replica_seen last;
+	enum replica_peer_health health;
+	uint64_t copied;  /* the last version of this GTM's history that it has on disk */
+	mono_t behind_at; /* since then it has been behind, without progress; 0: it is not behind */
 	char error[REPLICA_REASON_BYTES]; /* of the last sync; "": none */
 };
 
@@ -91,10 +107,13 @@ struct replica_peer {
 	char refusal[REPLICA_REASON_BYTES]; /* why the response is unusable; "": it is not */
 	struct dynamic_loss loss;           /* of TASK_APPLY */
 
-	struct dns_exchange *notify;
-	struct loop_timer notify_timer;
-	mono_t notified_at;
-	bool wants_notify;
+	uint64_t sent_sequence; /* this GTM's version in the request */
+	struct dns_keepalive keepalive;
+	bool is_reused, is_repeated; /* the request's connection; the request */
+	bool has_gap;                /* according to the response */
+	bool is_still_silent;        /* updates no longer wait for this sync */
+	mono_t next_at;              /* the earliest start of the next sync */
+	struct loop_timer timer;     /* for next_at, and then for is_still_silent */
 
 	struct replica_peer_state state;
 };
@@ -107,6 +126,9 @@ struct replica_state {
 	struct dynamic_term
 		newer_term; /* of replica.newest, until that is adopted; number 0: none */
 };
+
+/* What a file in the state directory says about the zone's dynamic records. */
+enum replica_marker { MARKER_NONE, MARKER_UNKNOWN, MARKER_UPDATED };
 
 struct replica {
 	struct replica_set *set;
@@ -129,10 +151,16 @@ struct replica {
 
 	/* The best version that another GTM has shown. Only for the background thread. */
 	struct dynamic_version newest;
+	enum replica_marker marker; /* likewise */
+
+	enum zone_gap gap;
+	bool had_records; /* before the zone was loaded */
+	bool is_paused;   /* updates wait, because another GTM is being promoted */
 
 	struct replica_tasks queued;    /* for the next batch */
 	struct replica_tasks waiting;   /* updates and promotions, for polls or a forwarding slot */
 	struct replica_tasks forwarded; /* to the primary, or waiting for its changes */
+	struct replica_tasks unconfirmed; /* updates that wait for a follower, oldest first */
 	size_t n_forwarding;
 	struct replica_peer *peers; /* owned; without this GTM */
 	size_t n_peers;
@@ -185,8 +213,9 @@ bool replica_is_primary(const struct replica *replica);
 /* Takes a task of a client, a peer or the admin API. */
 void replica_submit(struct replica_task *task);
 void replica_on_request(struct deferred_request *request, void *set);
-/* Queues, forwards or refuses the waiting tasks that need not wait any longer. */
+/* Queues, forwards or answers the tasks that need not wait any longer. */
 void replica_route(struct replica *replica);
+bool replica_is_promoting(const struct replica *replica);
 /* Responds with SERVFAIL to the updates that wait to be forwarded. */
 void replica_fail_unsent(struct replica *replica, const char *cause);
 
@@ -197,11 +226,13 @@ struct replica_batch {
 	struct replica *replica; /* the job reads only what a reload sets */
 	struct zone_set *zones;  /* a reference; the served ones */
 	struct replica_tasks tasks;
-	bool seeks_lost_file;
+	bool seeks_lost_file, has_gap;
 	/* Results. */
 	struct zone *zone; /* owned; the next version, or NULL */
 	struct replica_state state;
 	bool has_written; /* this GTM has made a version */
+	bool is_replaced; /* earlier versions may no longer be in the history */
+	bool has_stored_push;
 	bool is_unwritable;
 	char error[REPLICA_REASON_BYTES];
 	char lost_file[SMALL_FILE_PATH_MAX];
@@ -222,9 +253,10 @@ struct replica_peer *replica_peer_find(const struct replica *replica, const char
 uint64_t replica_peer_sync(struct replica_peer *peer);
 void replica_peers_poll(struct replica *replica, bool only_unpolled);
 void replica_peers_sync(struct replica *replica);
+/* Syncs the GTMs to which the current version has not been sent. */
+void replica_peers_push(struct replica *replica);
 /* Call it after a request of another GTM, which may be one that was unreachable. */
 void replica_peers_retry(struct replica *replica);
-void replica_peers_notify(struct replica *replica);
 /* Takes a TASK_REQUEST or TASK_APPLY after its batch. */
 void replica_peer_task_done(struct replica_task *task);
 
@@ -236,8 +268,36 @@ bool replica_may_forward(const struct replica *replica, const struct replica_tas
 void replica_fail_unreachable(struct replica_task *task, const char *cause);
 /* Takes the task. */
 void replica_forward(struct replica_task *task, struct replica_peer *primary);
-/* Responds to the forwarded updates that have waited for this peer's sync. */
-void replica_forward_synced(struct replica_peer *peer, uint64_t sync);
+/* Responds to the forwarded updates that have waited for this peer's sync. `error` is empty on
+ * success. */
+void replica_forward_synced(struct replica_peer *peer, uint64_t sync, const char *error);
+
+/* ---- replica_confirm.c ---- */
+
+struct replica_copies {
+	size_t n;      /* with this GTM's */
+	bool may_rise; /* a sync is worth waiting for; replica_route() runs after it */
+};
+/* Counts the working GTMs that have shown this version since that time, and syncs the others. */
+struct replica_copies replica_confirm_count(struct replica *replica, uint64_t sequence,
+					    mono_t since);
+/* Takes an update after its batch. False: the response need not wait, and the caller sends it. */
+bool replica_confirm_hold(struct replica_task *task);
+/* Responds to the updates that have enough copies, or will get no more. */
+void replica_confirm_release(struct replica *replica);
+void replica_confirm_fail_all(struct replica *replica);
+
+/* ---- replica_gap.c ---- */
+
+#define REPLICA_GAP_REMEDY                                                                         \
+	"start the other GTMs; if they are lost or do not exist yet, run `meridianctl zone "       \
+	"promote %s` on this one"
+
+void replica_gap_open(struct replica *replica, const struct gtm_config *config, size_t i);
+/* Serves the zone once this GTM has the records, or knows that there are none. */
+void replica_gap_review(struct replica *replica);
+/* Updates the marker file. On the background thread. */
+void replica_gap_save(const struct replica_batch *batch);
 
 /* ---- replica_eviction.c ---- */
 

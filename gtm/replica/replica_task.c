@@ -75,8 +75,7 @@ void replica_tasks_fail(struct replica_tasks *tasks, const char *reason)
 
 	while ((task = TAILQ_FIRST(tasks))) {
 		TAILQ_REMOVE(tasks, task, link);
-		if (!task->awaited) /* otherwise the primary has accepted it */
-			replica_task_result(task, RCODE_SERVFAIL, "%s", reason);
+		replica_task_result(task, RCODE_SERVFAIL, "%s", reason);
 		replica_task_respond(task);
 	}
 }

@@ -27,10 +27,10 @@ bool replica_is_primary(const struct replica *replica)
 
 /* Another GTM may have been promoted while this one was stopped or paused, so a primary writes only
  * after a recent attempt to poll each of them. It polls again when it learns of a newer version,
- * and so does a promotion. */
+ * and so do a promotion and a GTM that lacks the records. */
 static bool has_polled_peers(struct replica *replica, const struct replica_task *task)
 {
-	mono_t since = task->kind == TASK_PROMOTE
+	mono_t since = task->kind == TASK_PROMOTE || replica->gap != ZONE_GAP_NONE
 			       ? task->received_at
 			       : mono_add_ms(task->received_at, -POLL_IS_STALE_MS);
 	bool has_polled = true;
@@ -49,6 +49,43 @@ static bool has_polled_peers(struct replica *replica, const struct replica_task 
 	return has_polled;
 }
 
+/* With `min_copies`, a poll comes first, so that an update that must fail is not applied. */
+static struct replica_copies count_possible_copies(const struct replica_task *task)
+{
+	size_t min_copies = task->replica->conf->update.min_copies;
+
+	if (task->kind != TASK_UPDATE || min_copies == 1)
+		return (struct replica_copies){ .n = min_copies };
+	return replica_confirm_count(task->replica, 0, task->received_at);
+}
+
+static bool must_wait_for_peers(struct replica *replica, const struct replica_task *task)
+{
+	if (!has_polled_peers(replica, task) || (task->kind == TASK_UPDATE && replica->is_paused))
+		return true;
+	struct replica_copies copies = count_possible_copies(task);
+	return copies.n < replica->conf->update.min_copies && copies.may_rise;
+}
+
+bool replica_is_promoting(const struct replica *replica)
+{
+	const struct replica_task *task;
+
+	TAILQ_FOREACH (task, &replica->waiting, link) {
+		if (task->kind == TASK_PROMOTE)
+			return true;
+	}
+	return false;
+}
+
+static void fail_for_gap(struct replica_task *task)
+{
+	replica_task_fail(
+		task,
+		"the GTM %s has not fetched the zone's dynamic records yet: " REPLICA_GAP_REMEDY,
+		task->replica->set->setup.node_name, task->replica->name);
+}
+
 static const struct replica_peer *find_newer_peer(const struct replica *replica)
 {
 	for (size_t i = 0; i < replica->n_peers; i++) {
@@ -61,6 +98,7 @@ static const struct replica_peer *find_newer_peer(const struct replica *replica)
 static void route_to_batch(struct replica *replica, struct replica_task *task)
 {
 	const struct replica_peer *newer = find_newer_peer(replica);
+	size_t n_copies = count_possible_copies(task).n;
 
 	/* A promotion overrides a GTM that has become unreachable since. */
 	if (newer && (task->kind == TASK_UPDATE || newer->state.is_reachable))
@@ -72,6 +110,14 @@ static void route_to_batch(struct replica *replica, struct replica_task *task)
 				  "another GTM has newer records, from the primary %s, which this "
 				  "one cannot fetch; see `meridianctl zone status`",
 				  replica->state.newer_term.primary);
+	else if (task->kind == TASK_UPDATE && replica->gap != ZONE_GAP_NONE)
+		fail_for_gap(task);
+	else if (n_copies < replica->conf->update.min_copies)
+		replica_task_fail(
+			task,
+			"nothing was changed: only %zu of the %u GTMs that `update.min_copies` "
+			"requires can store the update; see `meridianctl zone status`",
+			n_copies, replica->conf->update.min_copies);
 	else
 		replica_queue(replica, task);
 }
@@ -95,11 +141,12 @@ void replica_route(struct replica *replica)
 	struct replica_task *task, *next;
 	bool is_primary = replica_is_primary(replica), is_blocked = false;
 
+	replica_confirm_release(replica);
 	TAILQ_FOREACH_SAFE (task, &replica->waiting, link, next) {
 		bool is_local = is_primary || task->kind == TASK_PROMOTE;
 
 		if (is_local && !is_blocked)
-			is_blocked = !has_polled_peers(replica, task);
+			is_blocked = must_wait_for_peers(replica, task);
 		if (is_local ? is_blocked : !replica_may_forward(replica, task))
 			continue;
 		TAILQ_REMOVE(&replica->waiting, task, link);
@@ -137,7 +184,18 @@ void replica_submit(struct replica_task *task)
 
 /* ---- DNS requests ---- */
 
-/* A GTM that has just been promoted also polls, which makes this one poll it in return. */
+/* The GTM that is being promoted would miss an update that followed its poll. The pause ends with
+ * the new term or, if the promotion fails, with the timer. */
+static void pause_for_promotion(struct replica *replica)
+{
+	if (!replica_is_primary(replica))
+		return;
+	replica->is_paused = true;
+	loop_timer_set(&replica->timer,
+		       mono_add_ms(loop_now(replica->set->setup.loop), REPLICA_POLL_MS));
+}
+
+/* Only a primary of release 0.2.0 sends NOTIFY. */
 static void on_replica_notify(struct replica *replica)
 {
 	struct replica_peer *primary = replica_peer_find(replica, replica_primary(replica));
@@ -175,6 +233,8 @@ void replica_on_request(struct deferred_request *request, void *arg)
 		deferred_respond(request, RCODE_SERVFAIL, "out of memory");
 		return;
 	}
+	if (task->kind == TASK_SERVE && query->recursion_desired)
+		pause_for_promotion(replica);
 	task->request = request;
 	task->message = query->packet;
 	replica_submit(task);
@@ -236,5 +296,8 @@ void replica_read(struct replica *replica, replica_read_fn read,
 	if (!task)
 		return;
 	task->read = read;
-	replica_submit(task);
+	if (replica->gap != ZONE_GAP_NONE) /* an export or a backup would look complete */
+		fail_for_gap(task);
+	else
+		replica_submit(task);
 }

@@ -7,6 +7,7 @@
 #include "core/base/obj.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/wire.h"
+#include "gtm/zone/zone_attachment.h"
 
 const struct rrset_wire *target_alias_at(const struct zone *zone, struct span name)
 {
@@ -63,7 +64,7 @@ bool target_chain_step(const struct zone_set *zones, struct target_chain *chain)
 
 	chain->zone = zone_set_find(zones, name);
 	chain->end = CHAIN_OUTSIDE;
-	if (!chain->zone || zone_is_absent(chain->zone))
+	if (!chain->zone || zone_is_absent(chain->zone) || zone_gap(chain->zone) == ZONE_GAP_LIKELY)
 		return false;
 	const struct zone_seek seek = zone_seek(chain->zone, name);
 	switch (zone_lookup(&seek, &chain->node)) {

@@ -22,6 +22,8 @@ enum {
 	MASK_RCODE = 0x000f,
 	SOA_BYTES = 22, /* two root names and five numbers */
 	SOA_SERIAL_AT = 2,
+	N_ADDITIONALS_AT = 10,
+	TYPE_PUSH = 65296, /* in the additional section, where release 0.2.0 ignores it */
 };
 
 struct transfer_head {
@@ -94,6 +96,21 @@ int dynamic_transfer_request(const struct dynamic_records *records, uint16_t id,
 	write_transfer_head(&head, dynamic_records_apex(records), out);
 	write_transfer_soa(records, out);
 	return err_pass(dynamic_payload_write(records, DYNAMIC_PAYLOAD_VERSION, 0, false, out));
+}
+
+int dynamic_transfer_push(const struct dynamic_records *records, uint64_t since,
+			  struct buf *request)
+{
+	struct dynamic_rr rr = { .name = dynamic_records_apex(records), .type = TYPE_PUSH };
+	CLEANUP(buf_fini) struct buf changes = { 0 };
+
+	buf_init(&changes, DYNAMIC_MESSAGE_BYTES - request->len);
+	if (dynamic_payload_write(records, DYNAMIC_PAYLOAD_CHANGES, since, false, &changes) != 0)
+		return 0;
+	rr.rdata = buf_span(&changes);
+	wire_put_u16(request->at + N_ADDITIONALS_AT, 1);
+	dynamic_rr_write(&rr, request);
+	return request->failed ? err_new(-ENOMEM) : 0;
 }
 
 static bool read_transfer_request(struct span apex, struct span request,
@@ -309,6 +326,28 @@ int dynamic_transfer_feed(struct dynamic_transfer *transfer, struct span message
 	if (transfer->bytes.failed)
 		return err_new(-ENOMEM);
 	return transfer->n_soas < 2 ? DYNAMIC_TRANSFER_MORE : validate_dynamic_transfer(transfer);
+}
+
+int dynamic_transfer_feed_push(struct dynamic_transfer *transfer, struct span request)
+{
+	const struct span apex = span_of(transfer->apex, transfer->apex_len);
+	struct cursor c = cursor_over(request);
+	struct transfer_head head;
+	struct dynamic_rr rr;
+
+	if (!read_transfer_head(&c, apex, &head) || !dynamic_rr_read(&c, &rr) ||
+	    !is_transfer_soa(&rr, apex))
+		return DYNAMIC_TRANSFER_INVALID;
+	transfer->serial = wire_get_u32(rr.rdata.at + SOA_SERIAL_AT);
+	while (rr.type != TYPE_PUSH) {
+		if (!dynamic_rr_read(&c, &rr))
+			return DYNAMIC_TRANSFER_INVALID;
+	}
+	buf_add(&transfer->bytes, rr.rdata);
+	int r = transfer->bytes.failed ? err_new(-ENOMEM) : validate_dynamic_transfer(transfer);
+	if (r == DYNAMIC_TRANSFER_DONE && transfer->payload.kind != DYNAMIC_PAYLOAD_CHANGES)
+		return reject_dynamic_transfer(transfer, "only changes may be pushed");
+	return r;
 }
 
 /* ---- applying ---- */

@@ -18,6 +18,9 @@ enum { DYNAMIC_MESSAGE_BYTES = 60000 }; /* leaves space for TSIG */
 /* Appends one message, without a length prefix. `qtype` is SOA, IXFR or AXFR. Errors: -ENOMEM. */
 int dynamic_transfer_request(const struct dynamic_records *records, uint16_t id, uint16_t qtype,
 			     struct buf *out);
+/* Adds the changes after version `since` to a request, if they fit. Errors: -ENOMEM. */
+int dynamic_transfer_push(const struct dynamic_records *records, uint64_t since,
+			  struct buf *request);
 /* Appends the response's messages, each after its 16-bit length, and stores the requester's
  * version. The request's additional section is ignored. Errors: -EBADMSG (FORMERR), -ENOMEM. */
 int dynamic_transfer_respond(const struct dynamic_records *records, struct span request,
@@ -41,6 +44,9 @@ enum dynamic_transfer_status {
 };
 /* Takes the next message, whose ID and TSIG the caller has checked. Errors: -ENOMEM. */
 int dynamic_transfer_feed(struct dynamic_transfer *transfer, struct span message);
+/* Takes the changes that a request has pushed, in place of a response. Without any, it returns
+ * DYNAMIC_TRANSFER_INVALID. Errors: -ENOMEM. */
+int dynamic_transfer_feed_push(struct dynamic_transfer *transfer, struct span request);
 /* After DYNAMIC_TRANSFER_DONE: the responder's version, for dynamic_version_compare(). */
 const struct dynamic_version *dynamic_transfer_version(const struct dynamic_transfer *transfer);
 /* The reason for DYNAMIC_TRANSFER_INVALID, or for an error of dynamic_transfer_apply(). */

@@ -15,6 +15,9 @@ enum {
 	LENGTH_BYTES = 2,
 	MAX_FRAME = LENGTH_BYTES + UINT16_MAX,
 	MAX_UNSIGNED_BYTES = 100 * (UINT16_MAX + 1), /* RFC 8945 5.3.1 */
+	/* A server that is stopping waits for its connections to close. */
+	KEEPALIVE_IDLE_MS = 250,
+	KEEPALIVE_MAX_MS = 2000,
 };
 
 struct dns_exchange {
@@ -46,11 +49,39 @@ void dns_exchange_cancel(struct dns_exchange *exchange)
 	OBJ_FREE(exchange);
 }
 
+void dns_keepalive_close(struct dns_keepalive *keepalive)
+{
+	conn_close(TAKE(keepalive->conn));
+}
+
+static void on_dns_keepalive_event(struct conn *conn, void *arg)
+{
+	(void)conn;
+	dns_keepalive_close(arg);
+}
+
+static void keep_dns_connection(struct dns_exchange *exchange)
+{
+	static const struct conn_events idle_events = { .on_readable = on_dns_keepalive_event,
+							.on_deadline = on_dns_keepalive_event,
+							.on_failed = on_dns_keepalive_event };
+	struct dns_keepalive *keepalive = exchange->conf.keepalive;
+	mono_t now = loop_now(exchange->conf.loop);
+
+	if (!keepalive || !mono_before(now, keepalive->until) || exchange->sent < exchange->out.len)
+		return;
+	keepalive->conn = TAKE(exchange->conn);
+	conn_set_events(keepalive->conn, &idle_events, keepalive);
+	conn_set_deadline(keepalive->conn, mono_add_ms(now, KEEPALIVE_IDLE_MS));
+}
+
 static void end_dns_exchange(struct dns_exchange *exchange, const char *error)
 {
 	const struct dns_exchange_conf conf = exchange->conf;
 	const struct dns_exchange_end end = { error, exchange->was_sent, exchange->has_timed_out };
 
+	if (!error)
+		keep_dns_connection(exchange);
 	dns_exchange_cancel(exchange);
 	conf.on_end(&end, conf.arg);
 }
@@ -251,15 +282,30 @@ static struct dns_exchange *dns_exchange_new(const struct dns_exchange_conf *con
 	return exchange;
 }
 
+static int connect_dns_exchange(struct dns_exchange *exchange)
+{
+	const struct dns_exchange_conf *conf = &exchange->conf;
+	const struct conn_target target = { .addr = conf->server, .source = &conf->source };
+
+	if (conf->keepalive && conf->keepalive->conn) {
+		exchange->conn = TAKE(conf->keepalive->conn);
+		conn_set_events(exchange->conn, &events, exchange);
+		conn_want(exchange->conn, true, true);
+		return 0;
+	}
+	if (conf->keepalive)
+		conf->keepalive->until = mono_add_ms(loop_now(conf->loop), KEEPALIVE_MAX_MS);
+	return err_pass(conn_connect(conf->loop, &target, &events, exchange, &exchange->conn));
+}
+
 int dns_exchange_start(const struct dns_exchange_conf *conf, struct span request,
 		       struct dns_exchange **ret_exchange)
 {
 	struct dns_exchange *exchange = dns_exchange_new(conf);
-	const struct conn_target target = { .addr = conf->server, .source = &conf->source };
 	int r = exchange ? frame_dns_request(exchange, request) : err_new(-ENOMEM);
 
 	if (r == 0)
-		r = conn_connect(conf->loop, &target, &events, exchange, &exchange->conn);
+		r = connect_dns_exchange(exchange);
 	if (r < 0) {
 		dns_exchange_cancel(exchange);
 		return err_pass(r);

@@ -15,14 +15,23 @@ struct dns_exchange_end {
 	bool has_timed_out;
 };
 
+/* Holds a connection between the exchanges of a burst. It starts zeroed, and must not move. The
+ * server may close the connection at any time, so retry an exchange that fails on it. */
+struct dns_keepalive {
+	struct conn *conn; /* owned; NULL: none is idle */
+	mono_t until;
+};
+void dns_keepalive_close(struct dns_keepalive *keepalive);
+
 struct dns_exchange_conf {
 	struct loop *loop;
 	struct addr server;
 	struct addr source;         /* as in struct conn_target; may be empty */
 	const struct tsig_key *key; /* copied; NULL: nothing is signed or verified */
 	bool is_signed; /* the request has a TSIG record of `key` already, and is sent as it is */
-	int64_t timeout_ms;      /* for the whole exchange; 0: none */
-	int64_t idle_timeout_ms; /* without progress; 0: none */
+	int64_t timeout_ms;              /* for the whole exchange; 0: none */
+	int64_t idle_timeout_ms;         /* without progress; 0: none */
+	struct dns_keepalive *keepalive; /* may be NULL */
 	/* Gets each message, with any rcode and at least a header. Returns true if no more are
 	 * wanted. It must not cancel the exchange. A later signature may cover the message (RFC
 	 * 8945 5.3.1), so act on its contents only in on_end. */

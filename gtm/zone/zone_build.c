@@ -99,9 +99,14 @@ bool zone_is_absent(const struct zone *zone)
 	return !zone->nodes;
 }
 
+enum zone_gap zone_gap(const struct zone *zone)
+{
+	return (enum zone_gap)zone->gap;
+}
+
 bool zone_is_unavailable(const struct zone *zone)
 {
-	return !zone->nodes ||
+	return !zone->nodes || zone->gap == ZONE_GAP_LIKELY ||
 	       (zone->attached &&
 		CONTAINER_OF(zone->attached, struct zone_attachment, snapshot)->is_withheld);
 }

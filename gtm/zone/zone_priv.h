@@ -50,7 +50,8 @@ struct zone {
 	struct snapshot *aliases;     /* a reference, or NULL; alias_owner_list.c */
 	uint64_t digest;              /* zone_digest.h */
 	uint32_t serial;
-	uint32_t index; /* the same in every set that holds it */
+	uint32_t index;      /* the same in every set that holds it */
+	_Atomic uint8_t gap; /* enum zone_gap */
 	uint8_t apex_len;
 	uint8_t apex[ZONE_MAX_NAME];
 };

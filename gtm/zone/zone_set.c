@@ -4,6 +4,7 @@
  * is hashed only if several do.
  */
 #include "gtm/zone/ixfr_history.h"
+#include "gtm/zone/zone_attachment.h"
 #include "gtm/zone/zone_priv.h"
 
 enum { FIRST_SLOTS = 16, SEVERAL = UINT32_MAX };
@@ -154,6 +155,12 @@ int zone_set_replace(const struct zone_set *from, size_t first, struct zone **zo
 	else if (set)
 		snapshot_unref(&set->snapshot);
 	return err_pass(r);
+}
+
+void zone_set_mark_gap(struct zone_set *set, size_t i, enum zone_gap gap)
+{
+	if (set->zones[i]->gap != gap) /* a store would take the cache line from the workers */
+		set->zones[i]->gap = (uint8_t)gap;
 }
 
 const struct zone *zone_set_find(const struct zone_set *set, struct span name)

@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures single-record dynamic updates per second in a signed zone, for meridian-gtm and Knot.
 
-    tests/bench/dns_update.py --build build/release [--rounds 3] [--seconds 3]
+    tests/bench/dns_update.py --build build/release [--rounds 3] [--seconds 3] [--sizes 1000 10000]
 
 Each update adds a new name, is signed with TSIG, and goes over TCP on loopback. Both servers sign with ECDSA P-256 and
-NSEC, and flush their journal before they respond. Each round measures every zone size in turn, and the result is the
-median of the rounds. The CPU time is that of all of meridian-gtm's threads."""
+NSEC, and flush their journal before they respond. Meridian runs both alone and with a follower that must flush its
+journal too; Knot runs alone. Each round measures every zone size in turn, and the result is the median of the rounds.
+The CPU time is that of all threads of the GTM that runs alone."""
 import argparse
 import base64
 import collections.abc
@@ -31,6 +32,7 @@ import dns.update
 ZONE = "example.test"
 SIZES = (1_000, 10_000, 100_000)
 CLIENTS = (1, 16)
+SERVERS = (("Meridian", 1), ("Meridian", 2), ("Knot", 1))  # with the number of processes
 MAX_UPDATES = 5000  # per round
 START_S = 300
 SECRET = base64.b64encode(os.urandom(32)).decode()
@@ -62,7 +64,7 @@ zone:
 
 
 class Server(typing.NamedTuple):
-    port: int
+    ports: list[int]  # the primary's is first
     pid: int
 
     def cpu_s(self) -> float:
@@ -70,15 +72,17 @@ class Server(typing.NamedTuple):
         return sum(int(task.read_text().split()[0]) for task in tasks) / 1e9
 
 
-def configure_meridian(build: pathlib.Path, work: pathlib.Path, port: int) -> list[str]:
+def configure_meridian(build: pathlib.Path, work: pathlib.Path, port: int, ports: list[int]) -> list[str]:
+    update: dict[str, object] = {"allow": [{"key": "bench"}]}
+    if len(ports) > 1:
+        update.update(replication_key="gtms", gtms=[{"name": f"gtm-{p}", "address": f"127.0.0.1:{p}"} for p in ports])
     (work / "keys").mkdir()
     (work / "secret").touch(0o600)
     (work / "secret").write_text(SECRET)
     (work / "gtm.yaml").write_text(json.dumps({
-        "node": {"name": "bench", "region": "bench"}, "state_directory": str(work),
-        "dns": {"listen": [f"127.0.0.1:{port}"], "keys": [{"name": "bench", "secret": "secret"}],
-                "zones": [{"name": ZONE, "file": "zone", "dnssec": {"keys": "keys", "policy": "csk"},
-                           "update": {"allow": [{"key": "bench"}]}}]}}))
+        "node": {"name": f"gtm-{port}", "region": "bench"}, "state_directory": str(work),
+        "dns": {"listen": [f"127.0.0.1:{port}"], "keys": [{"name": key, "secret": "secret"} for key in ("bench", "gtms")],
+                "zones": [{"name": ZONE, "file": "zone", "dnssec": {"keys": "keys", "policy": "csk"}, "update": update}]}}))
     return [str(build / "bin/meridian-gtm"), str(work / "gtm.yaml")]
 
 
@@ -95,14 +99,12 @@ def is_signed_answer(port: int, name: str) -> bool:
 
 
 @contextlib.contextmanager
-def serve(server: str, build: pathlib.Path, n_names: int) -> collections.abc.Iterator[Server]:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        port: int = probe.getsockname()[1]
+def run_process(server: str, build: pathlib.Path, n_names: int, port: int, ports: list[int]) -> collections.abc.Iterator[int]:
     with tempfile.TemporaryDirectory(prefix="dns-update-") as directory:
         work = pathlib.Path(directory)
         (work / "zone").write_text("$TTL 300\n@ SOA ns1 hostmaster 1 7200 900 1209600 300\n@ NS ns1\nns1 A 192.0.2.1\n"
                                    + "".join(f"n{i} A 192.0.2.2\n" for i in range(n_names)))
-        command = configure_knot(work, port) if server == "Knot" else configure_meridian(build, work, port)
+        command = configure_knot(work, port) if server == "Knot" else configure_meridian(build, work, port, ports)
         with open(work / "log", "wb") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
             try:
                 deadline = time.monotonic() + START_S
@@ -111,9 +113,16 @@ def serve(server: str, build: pathlib.Path, n_names: int) -> collections.abc.Ite
                         process.wait(0.1)
                     if process.poll() is not None or time.monotonic() > deadline:
                         raise SystemExit(f"{server} did not start:\n{(work / 'log').read_text()}")
-                yield Server(port, process.pid)
+                yield process.pid
             finally:
                 process.terminate()
+
+
+def serve(stack: contextlib.ExitStack, server: str, n_processes: int, build: pathlib.Path, n_names: int) -> Server:
+    with contextlib.ExitStack() as probes:
+        ports = [probes.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(n_processes)]
+    pids = [stack.enter_context(run_process(server, build, n_names, port, ports)) for port in ports]
+    return Server(ports, pids[0])
 
 
 def make_update(name: str) -> bytes:
@@ -127,7 +136,7 @@ def measure(server: Server, label: str, n_clients: int, seconds: float) -> tuple
     """Returns updates per second and CPU microseconds per update.
 
     Each client has one update in flight. The new names are spread over the zone."""
-    port, cpu_s = server.port, server.cpu_s()
+    port, cpu_s = server.ports[0], server.cpu_s()
     names = [f"n{i * 7919 % 100_000}-{label}" for i in range(MAX_UPDATES)]
     updates = [make_update(name) for name in names]
     with contextlib.ExitStack() as stack:
@@ -150,7 +159,7 @@ def measure(server: Server, label: str, n_clients: int, seconds: float) -> tuple
                     key.data.sendall(updates[n_sent])
                     n_sent += 1
         rate = n_done / (time.monotonic() - began)
-    if not is_signed_answer(port, names[n_done - 1]):
+    if not all(is_signed_answer(each, names[n_done - 1]) for each in server.ports):
         raise SystemExit("the last update is not served with a signature")
     return rate, (server.cpu_s() - cpu_s) / n_done * 1e6
 
@@ -160,20 +169,22 @@ def main() -> None:
     parser.add_argument("--build", type=pathlib.Path, required=True)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3)
+    parser.add_argument("--sizes", type=int, nargs="+", default=SIZES)
     args = parser.parse_args()
 
-    results: dict[tuple[int, int], list[tuple[float, ...]]] = {(size, n): [] for size in SIZES for n in CLIENTS}
+    results: dict[tuple[int, int], list[tuple[float, ...]]] = {(size, n): [] for size in args.sizes for n in CLIENTS}
     with contextlib.ExitStack() as stack:
-        servers = {size: [stack.enter_context(serve(name, args.build.resolve(), size)) for name in ("Meridian", "Knot")]
-                   for size in SIZES}
+        servers = {size: [serve(stack, name, n, args.build.resolve(), size) for name, n in SERVERS] for size in args.sizes}
         for i in range(args.rounds):
             for (size, n_clients), rounds in results.items():
-                ours, theirs = (measure(server, f"{n_clients}-{i}", n_clients, args.seconds) for server in servers[size])
-                rounds.append((*ours, theirs[0]))
-    print("| Names | Clients | Meridian | Knot | Ratio | Meridian's CPU time per update |\n| --- | --- | --- | --- | --- | --- |")
+                ours, pair, theirs = (measure(server, f"{n_clients}-{i}", n_clients, args.seconds) for server in servers[size])
+                rounds.append((*ours, pair[0], theirs[0]))
+    print("| Names | Clients | Meridian alone | With a follower | Knot | Ratio with a follower | CPU time per update, alone |")
+    print("| --- " * 7 + "|")
     for (size, n_clients), rounds in results.items():
-        meridian, cpu_us, knot = (statistics.median(column) for column in zip(*rounds, strict=True))
-        print(f"| {size:,} | {n_clients} | {meridian:,.0f} | {knot:,.0f} | {meridian / knot:.1f} | {cpu_us:.0f} µs |")
+        alone, cpu_us, replicated, knot = (statistics.median(column) for column in zip(*rounds, strict=True))
+        print(f"| {size:,} | {n_clients} | {alone:,.0f} | {replicated:,.0f} | {knot:,.0f} | {replicated / knot:.1f} "
+              f"| {cpu_us:.0f} µs |")
 
 
 if __name__ == "__main__":

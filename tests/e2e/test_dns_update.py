@@ -1,16 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Dynamic updates (RFC 2136) on one GTM: the protocol, the policy, the journal and the zone file."""
-import contextlib
-import itertools
 import json
 import random
 import re
 import socket
 import ssl
 import subprocess
-import threading
 
-import dns.exception
 import dns.message
 import dns.query
 import dns.tsig
@@ -20,7 +16,7 @@ import pytest
 from pki import Pki
 from ports import free_port
 from signed_site import ZONE
-from update_site import FILE_SERIAL, STEERED, UpdateSite, error_text, full, rcode
+from update_site import FILE_SERIAL, STEERED, UpdateSite, error_text, full, missing, rcode, writers
 from wait import until
 
 
@@ -157,37 +153,10 @@ def test_pipelined_updates_keep_their_order(site, gtm):
     assert gtm.records("counter", "TXT") == ['"199"']
 
 
-@contextlib.contextmanager
-def writers(gtm, prefix):
-    """Adds records until the block ends. Yields the names that were acknowledged."""
-    acknowledged, is_done = [], threading.Event()
-
-    def write(writer):
-        for i in itertools.takewhile(lambda i: i < 20_000 and not is_done.wait(0.002), itertools.count()):
-            with contextlib.suppress(OSError, EOFError, dns.exception.DNSException):
-                if rcode(gtm.try_add(f"{prefix}-{writer}-{i}", "A", "192.0.2.1")) == "NOERROR":
-                    acknowledged.append(f"{prefix}-{writer}-{i}")
-
-    threads = [threading.Thread(target=write, args=(writer,)) for writer in range(3)]
-    for thread in threads:
-        thread.start()
-    try:
-        yield acknowledged
-    finally:
-        is_done.set()
-        for thread in threads:
-            thread.join()
-
-
-def missing(gtm, names):
-    listed = json.loads(gtm.ctl("record", "list", ZONE, "--json"))["records"]
-    return {full(name).rstrip(".") for name in names} - {record["name"].rstrip(".") for record in listed}
-
-
 def test_kill_loses_no_acknowledged_update(gtm):
     chooser, names = random.Random(1), []
     for round_ in range(6):
-        with writers(gtm, f"r{round_}") as acknowledged:
+        with writers([gtm], f"r{round_}") as acknowledged:
             n = chooser.randrange(1, 60)
             until(lambda n=n: len(acknowledged) >= n, "updates are acknowledged", pause_s=0.001)
             serial = gtm.serial()
@@ -200,7 +169,7 @@ def test_kill_loses_no_acknowledged_update(gtm):
 def test_reloads_and_an_upgrade_lose_no_update_and_keep_the_serial_rising(site):
     gtm, = site.sign().start()
     serials = []
-    with writers(gtm, "w") as acknowledged:
+    with writers([gtm], "w") as acknowledged:
         for step in (gtm.reload, gtm.start, gtm.reload):
             n, old = len(acknowledged), gtm.process
             until(lambda n=n: len(acknowledged) > n + 20, "updates are acknowledged")

@@ -74,11 +74,12 @@ def admin_request(gtm, line):
 
 def test_a_promotion_does_not_rely_on_an_earlier_poll(site):
     old, new = site.gtms
-    with Link(new, old) as link:
+    with Link(new, old) as link, Link(old, new) as pushes:
         site.start()
         new.add("first", "A", "192.0.2.1")
         link.held_opcodes = {dns.opcode.QUERY}
-        old.add("second", "A", "192.0.2.2")
+        pushes.is_cut = True
+        new.reload()
         until(lambda: link.n_held, "a poll is in flight")
         old.add("third", "A", "192.0.2.3")
         with admin_request(new, f"POST /zones/promote?zone={ZONE}") as promotion:

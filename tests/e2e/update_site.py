@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """GTMs that serve one zone with dynamic updates, and the clients that change and check it."""
 import base64
+import contextlib
+import itertools
 import json
 import os
 import pathlib
 import signal
 import subprocess
+import threading
 
 import dns.edns
+import dns.exception
 import dns.flags
 import dns.message
 import dns.query
@@ -126,6 +130,9 @@ class Gtm(Program):
     def records(self, name: str, rdtype: str = "A") -> list[str]:
         return values(ask(self.port, full(name), rdtype), rdtype)
 
+    def rcode(self, name: str, rdtype: str = "A") -> str:
+        return rcode(ask(self.port, full(name), rdtype))
+
     def serial(self) -> int:
         return int(self.records("@", "SOA")[0].split()[2])
 
@@ -133,6 +140,48 @@ class Gtm(Program):
 def values(response: dns.message.Message, rdtype: str) -> list[str]:
     return sorted(record.to_text() for rrset in response.answer
                   if rrset.rdtype == dns.rdatatype.from_text(rdtype) for record in rrset)
+
+
+@contextlib.contextmanager
+def writers(gtms, prefix):
+    """Three clients add records until the block ends. Yields the names that were acknowledged."""
+    acknowledged, is_done = [], threading.Event()
+
+    def write(writer):
+        gtm = gtms[writer % len(gtms)]
+        for i in itertools.takewhile(lambda i: i < 20_000 and not is_done.wait(0.002), itertools.count()):
+            with contextlib.suppress(OSError, EOFError, dns.exception.DNSException):
+                if rcode(gtm.try_add(f"{prefix}-{writer}-{i}", "A", "192.0.2.1")) == "NOERROR":
+                    acknowledged.append(f"{prefix}-{writer}-{i}")
+
+    threads = [threading.Thread(target=write, args=(writer,)) for writer in range(3)]
+    for thread in threads:
+        thread.start()
+    try:
+        yield acknowledged
+    finally:
+        is_done.set()
+        for thread in threads:
+            thread.join()
+
+
+def missing(gtm, names):
+    listed = json.loads(gtm.ctl("record", "list", ZONE, "--json"))["records"]
+    return {full(name).rstrip(".") for name in names} - {record["name"].rstrip(".") for record in listed}
+
+
+def crash_and_promote(gtms: list[Gtm], n_rounds: int) -> None:
+    """Kills the primary under load in each round, and promotes the next GTM."""
+    names = []
+    for round_ in range(n_rounds):
+        old, new = gtms[round_ % len(gtms)], gtms[(round_ + 1) % len(gtms)]
+        with writers([old, new], f"r{round_}") as acknowledged:
+            until(lambda n=20 + 7 * round_: len(acknowledged) >= n, "updates are acknowledged", pause_s=0.001)
+            old.kill()
+        names += acknowledged
+        new.ctl("zone", "promote", ZONE)
+        assert not missing(new, names)
+        old.start()
 
 
 class UpdateSite:
@@ -169,7 +218,9 @@ class UpdateSite:
         return self
 
     def start(self) -> list[Gtm]:
-        return [gtm.start() for gtm in self.gtms]
+        gtms = [gtm.start() for gtm in self.gtms]
+        until(lambda: len(gtms) == 1 or all(gtm.rcode("absent") != "SERVFAIL" for gtm in gtms), "the GTMs have met")
+        return gtms
 
     def message(self, key: str | None = "admin", zone: str = ZONE) -> dns.update.UpdateMessage:
         message = dns.update.UpdateMessage(zone, keyring=key and dns.tsig.Key(key, self.secrets[key]))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fuzz: the messages that replicate dynamic updates, each after its 16-bit length. Each is read as
- * a request and as the next part of a response.
+ * a request, as a push and as the next part of a response.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CLEANUP(buf_fini) struct buf response = { 0 };
 	const struct span apex = SPAN_LIT("\4test\0");
 	struct cursor c = cursor_over(span_of(data, size));
-	struct dynamic_transfer *transfer;
+	struct dynamic_transfer *transfer, *push;
 	struct dynamic_version peer;
 
 	buf_init(&response, SIZE_MAX);
@@ -28,6 +28,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		struct span message = cursor_bytes(&c, cursor_u16(&c));
 		int r = dynamic_transfer_respond(records, message, &response, &peer);
 		MUST(r == 0 || r == -EBADMSG);
+		MUST(dynamic_transfer_new(apex, &push) == 0);
+		if (dynamic_transfer_feed_push(push, message) == DYNAMIC_TRANSFER_DONE)
+			MUST(dynamic_transfer_version(push)->sequence > 0);
+		dynamic_transfer_free(push);
 		if (dynamic_transfer_feed(transfer, message) == DYNAMIC_TRANSFER_DONE)
 			(void)dynamic_version_compare(dynamic_records_version(records),
 						      dynamic_transfer_version(transfer));
