@@ -8,6 +8,7 @@
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/edns.h"
 #include "gtm/answer/gtm_metrics.h"
+#include "gtm/answer/query_sample.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/zone_attachment.h"
 #include "gtm/zone/zone_targets.h"
@@ -175,20 +176,26 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 	if (*a->ret_steered == ZONE_NO_STEER) /* the first of a chain, as in `explain` */
 		*a->ret_steered = steered;
 	a->scope_bits = MAX(a->scope_bits, chosen.scope_bits); /* of all names in a chain */
+	if (a->ctx->trace) {
+		*a->ctx->trace = (struct answer_trace){
+			steered,
+			steered == ZONE_NO_STEER || outcome != STEER_CHOSEN ? 0 : chosen.region,
+			lookup->alias != NULL
+		};
+	} else if (outcome == STEER_CHOSEN && steered != ZONE_NO_STEER) {
+		metric_add(a->ctx->metrics,
+			   chosen.region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
+		query_stats_region(a->ctx->stats, chosen.region);
+	} else if (outcome == STEER_PROHIBITED) {
+		metric_add(a->ctx->metrics, GTM_METRIC_GEOFENCED, 1);
+	}
 	if (outcome != STEER_CHOSEN) {
 		a->rcode = RCODE_SERVFAIL;
 		a->flags &= (uint16_t)~FLAG_AA;
 		a->ede = outcome == STEER_PROHIBITED ? EDE_PROHIBITED : EDE_NOT_READY;
-		if (outcome == STEER_PROHIBITED) {
+		if (outcome == STEER_PROHIBITED)
 			a->ede_text = "geofence: no allowed region is available";
-			metric_add(a->ctx->metrics, GTM_METRIC_GEOFENCED, 1);
-		}
 		return 0;
-	}
-	if (steered != ZONE_NO_STEER) {
-		metric_add(a->ctx->metrics,
-			   chosen.region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
-		query_stats_region(a->ctx->stats, chosen.region);
 	}
 	if (lookup->alias) { /* its TTL limits the records too */
 		lookup->nodata.at = a->len;
