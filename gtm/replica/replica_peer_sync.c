@@ -239,11 +239,22 @@ static void on_sync_end(const struct dns_exchange_end *end, void *arg)
 	queue_peer_task(peer, TASK_APPLY);
 }
 
+static bool take_keepalive_slot(const struct replica *replica)
+{
+	struct replica_keepalive_slot *slot =
+		&replica->set->keepalive_slots[replica->index % REPLICA_KEEPALIVE_ZONES];
+	mono_t now = loop_now(replica->set->setup.loop);
+
+	if (TAILQ_EMPTY(&replica->unconfirmed) ||
+	    (slot->zone != replica->index && mono_before(now, slot->until)))
+		return false;
+	*slot = (struct replica_keepalive_slot){ replica->index, mono_add_ms(now, PEER_IDLE_MS) };
+	return true;
+}
+
 static void send_sync_request(struct replica_peer *peer, const struct buf *request)
 {
 	const struct replica *replica = peer->replica;
-	/* Otherwise the polls of many zones would use up dns.tcp_client_connections. */
-	bool is_busy = peer->keepalive.conn || !TAILQ_EMPTY(&replica->unconfirmed);
 	const struct dns_exchange_conf conf = {
 		.loop = peer_loop(peer),
 		.server = peer->conf->address,
@@ -251,7 +262,8 @@ static void send_sync_request(struct replica_peer *peer, const struct buf *reque
 		.key = replica->rules->replication_key,
 		.timeout_ms = PEER_SYNC_MS,
 		.idle_timeout_ms = PEER_IDLE_MS,
-		.keepalive = is_busy ? &peer->keepalive : NULL,
+		.keepalive = peer->keepalive.conn || take_keepalive_slot(replica) ? &peer->keepalive
+										  : NULL,
 		.on_message = on_sync_message,
 		.on_end = on_sync_end,
 		.arg = peer,

@@ -17,6 +17,7 @@
 
 enum {
 	REPLICA_POLL_MS = 5000,
+	REPLICA_KEEPALIVE_ZONES = 16, /* well below the default of dns.tcp_client_connections */
 	REPLICA_REASON_BYTES = 1024,
 	REPLICA_NAME_TEXT = ZONE_MAX_NAME * 4,
 };
@@ -179,6 +180,10 @@ struct replica_set {
 	unsigned holds; /* enum replica_hold */
 	bool is_running, is_started;
 	mono_t upgrade_until; /* until then, the old process may still write to the journals */
+	struct replica_keepalive_slot {
+		size_t zone;
+		mono_t until;
+	} keepalive_slots[REPLICA_KEEPALIVE_ZONES];
 };
 
 #define REPLICA_SET_KIND OBJ_KIND('r', 'p', 'l', 's')
