@@ -8,6 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "daemon/rollout/check_token.h"
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/files/file_send.h"
 #include "edge/exchange/guard/guard_stage.h"
@@ -18,7 +19,6 @@
 #include "edge/exchange/request_body.h"
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
-#include "edge/exchange/route/decoded_path_routing.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/exchange/route/http01_response.h"
 #include "edge/exchange/route/redirect_respond_stage.h"
@@ -27,7 +27,7 @@
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/span_record.h"
 #include "edge/http/edge_metrics_list.h"
-#include "edge/http/path_normalize.h"
+#include "edge/route/route_select.h"
 
 enum { MAX_FREE_EXCHANGES = 256 };
 
@@ -60,7 +60,7 @@ static enum exchange_step proxy_request(struct exchange *x)
 			return exchange_refuse(x, REASON_RESCUE_DECLINED);
 	}
 	/* After a login on the connection, no header shows that a response is personal. */
-	if (x->route->cache && lookup_applies(x->request) && !x->is_rescued_out &&
+	if (x->route->cache && lookup_applies(x->request) && !x->is_rescued_out && !x->is_check &&
 	    !exchange_has_connection_auth(x))
 		return enter_state(x, EXCHANGE_LOOKUP);
 	if (proxy->buffer_request_bytes && x->request->body != HTTP_BODY_NONE && !x->is_buffered)
@@ -106,54 +106,27 @@ static enum exchange_step leave_stall(struct exchange *x)
 
 /* ---- ROUTE ---- */
 
-/* Returns the result of route_find(). */
-static int find_request_route(struct exchange *x, struct match_request *request)
-{
-	int r = route_find(&x->service->routes, request, &x->route, &x->captures);
-
-	if (r == ROUTE_FOUND && x->route->files) {
-		struct span path;
-
-		r = file_path_find(x, &path);
-		/* File names are percent-decoded, so match the route again by the file's name. */
-		if (r == 0 && path.len && !span_eq(path, request->path)) {
-			request->path = path;
-			r = route_find(&x->service->routes, request, &x->route, &x->captures);
-		}
-	}
-	if (r == ROUTE_FOUND && x->path.at && !captures_encode(&x->captures, x->arena))
-		return err_new(-ENOBUFS);
-	return r;
-}
-
 /* Returns false if the request was refused or redirected. */
 static bool select_route(struct exchange *x)
 {
-	const struct service_conf *service = x->service->conf;
-	enum close_reason reason =
-		service->normalize_paths ? normalized_path_begin(x) : REASON_DONE;
-
-	if (reason != REASON_DONE) {
-		exchange_refuse(x, reason);
-		return false;
-	}
 	struct match_request request = exchange_match_request(x);
-	int r = find_request_route(x, &request);
-	if (r == ROUTE_NONE && !x->file && service->route_order != ROUTE_ORDER_FILE &&
-	    redirect_add_slash(x))
-		return false;
-	bool evades = r == ROUTE_FOUND && (x->path.at ? normalized_path_evades_guard(x, &request)
-						      : guard_stage_is_evaded(x, &request));
-	if (request.n_limits) {
+	struct route_selection found;
+	enum close_reason reason = route_select(x->service, &request, &found);
+
+	x->route = found.route;
+	x->captures = found.captures;
+	x->path = found.path;
+	if (request.n_limits)
 		metric_add(x->ctx->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
-		/* In such a service, the skipped route may be one that refuses the request. */
-		evades |= x->path.at || service->route_order == ROUTE_ORDER_FILE;
-	}
-	if (r != ROUTE_FOUND)
-		exchange_refuse(x, r < 0 ? REASON_MEMORY : REASON_NO_ROUTE);
-	else if (evades)
-		exchange_refuse(x, REASON_GUARD_BAD_PATH);
-	return r == ROUTE_FOUND && !evades;
+	if (reason == REASON_DONE && x->route->files && file_stage_begin(x, found.file_path) < 0)
+		reason = REASON_MEMORY;
+	if (reason == REASON_DONE)
+		return true;
+	if (found.with_slash.at)
+		redirect_permanently(x, found.with_slash);
+	else
+		exchange_refuse(x, reason);
+	return false;
 }
 
 static bool passes_load_shedding(struct exchange *x)
@@ -181,7 +154,8 @@ static enum close_reason identify_client(struct exchange *x)
 	if (!x->service)
 		return REASON_NO_SERVICE;
 	/* Counted on arrival: a request that hangs is load now, not when it times out. */
-	request_rate_count(x->config->request_rates, exchange_service_at(x));
+	if (!x->is_check)
+		request_rate_count(x->config->request_rates, exchange_service_at(x));
 	return REASON_DONE;
 }
 
@@ -418,7 +392,9 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 	if (x->config->total_timeout_ms)
 		loop_timer_set(&m->timeout, mono_add_ms(x->began_at, x->config->total_timeout_ms));
 	x->from_edge = conn_info_member(x->conn);
-	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge);
+	if (check_token_get() && protocol_error == REASON_DONE)
+		exchange_detect_check(x);
+	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge && !x->is_check);
 	metric_move(ctx->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
 	*ret_events = &request_events;
 	exchange_resume(x, STEP_AGAIN);

@@ -24,6 +24,7 @@
 #include "edge/exchange/route/sticky_hash_key.h"
 #include "edge/exchange/route/traffic_split.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
+#include "edge/exchange/telemetry/prediction_sample.h"
 #include "edge/exchange/telemetry/span_record.h"
 
 enum {
@@ -53,6 +54,7 @@ enum {
 	X(ON_SERVED, rescue_in_on_head, rescue_in_count, rescue_in_describe) \
 	X(ON_FETCHED, response_buffer_on_head, NONE, NONE) \
 	X(ON_SEND, outcome_on_head, outcome_on_finish, NONE) \
+	X(ON_SEND, prediction_sample_on_head, NONE, NONE) \
 	X(ON_SEND, compress_on_head, NONE, NONE) \
 	X(ON_SEND, bandwidth_limit_on_head, NONE, NONE) \
 	X(0, NONE, trace_span_end, trace_span_describe)

@@ -9,12 +9,11 @@
 #include "edge/exchange/proxy/mirror.h"
 #include "edge/exchange/state_machine/machine.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
+#include "edge/route/route_select.h"
 
 bool check_body_limit(struct exchange *x)
 {
-	uint64_t of_route = x->route->conf->max_body_bytes;
-	bool overrides = of_route || x->route->conf->max_body_set;
-	uint64_t max_bytes = overrides ? of_route : x->service->conf->max_body_bytes;
+	uint64_t max_bytes = route_max_body_bytes(x->service, x->route);
 
 	machine_of(x)->max_body_bytes = max_bytes;
 	return !max_bytes || !x->request->has_length || x->request->body_length <= max_bytes;

@@ -84,7 +84,12 @@ void header_policy_free(struct header_policy *policy)
 
 bool header_policy_is_preflight(const struct header_policy *policy, const struct http_head *request)
 {
-	return policy && policy->cors && cors_is_preflight(request);
+	return header_policy_has_cors(policy) && cors_is_preflight(request);
+}
+
+bool header_policy_has_cors(const struct header_policy *policy)
+{
+	return policy && policy->cors;
 }
 
 static bool has_named_header(const struct http_head *head, struct span name)

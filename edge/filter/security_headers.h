@@ -35,6 +35,7 @@ void header_policy_free(struct header_policy *policy); /* NULL is fine */
 /* True for a CORS preflight: the edge answers 204, and header_policy_apply() adds the headers. */
 bool header_policy_is_preflight(const struct header_policy *policy,
 				const struct http_head *request);
+bool header_policy_has_cors(const struct header_policy *policy);
 /* Errors: -ENOBUFS. */
 int header_policy_apply(const struct header_policy *policy, const struct http_head *request,
 			bool https, struct http_head *response);

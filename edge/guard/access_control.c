@@ -57,14 +57,24 @@ static bool matches_on_error(const struct access_entry *entry)
 	return entry->conf->action != ACCESS_ALLOW && entry->conf->action != ACCESS_EXEMPT;
 }
 
-static bool access_client_matches(const struct access_entry *entry, const struct addr *client)
+static bool access_list_has(struct cred_source *list, const struct guard_request *req)
+{
+	if (!req->preview || req->worker)
+		return client_list_has(cred_source_data(list), req->info->client);
+	struct cred_data *data = cred_source_hold(list);
+	bool has = client_list_has(data, req->info->client);
+	snapshot_unref(&data->snapshot);
+	return has;
+}
+
+static bool access_client_matches(const struct access_entry *entry, const struct guard_request *req)
 {
 	if (!entry->clients && !entry->conf->n_lists)
 		return true;
-	if (entry->clients && prefix_set_has(entry->clients, client))
+	if (entry->clients && prefix_set_has(entry->clients, req->info->client))
 		return true;
 	for (size_t i = 0; i < entry->conf->n_lists; i++) {
-		if (client_list_has(cred_source_data(entry->lists[i]), client))
+		if (access_list_has(entry->lists[i], req))
 			return true;
 	}
 	return false;
@@ -99,7 +109,8 @@ static bool access_request_matches(const struct access_entry *entry,
 					 .scratch = req->scratch,
 					 .arena = req->arena,
 					 .describe = access_describe_request,
-					 .subject = req->info };
+					 .subject = req->info,
+					 .hook = req->preview };
 
 	if (!entry->match)
 		return true;
@@ -111,7 +122,8 @@ static bool access_request_matches(const struct access_entry *entry,
 		return true;
 	if (request.n_limits == 0)
 		return false;
-	metric_add(req->worker->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
+	if (!req->preview)
+		metric_add(req->worker->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
 	return matches_on_error(entry);
 }
 
@@ -201,6 +213,8 @@ static void access_cancel(struct guard_rule *rule, struct guard_request *req)
 
 static enum guard_outcome access_refuse(struct access_entry *entry, struct guard_request *req)
 {
+	if (req->preview)
+		return entry->conf->dry_run ? GUARD_PASSED : GUARD_REFUSED;
 	enum guard_outcome outcome = guard_refuse(req, entry->label, REASON_GUARD_DENIED);
 
 	if (outcome != GUARD_REFUSED)
@@ -217,8 +231,7 @@ static enum guard_outcome access_admit(struct guard_rule *rule, struct guard_req
 
 	for (size_t i = 0; i < access->n; i++) {
 		struct access_entry *entry = &access->entries[i];
-		if (!access_client_matches(entry, req->info->client) ||
-		    !access_country_matches(entry, &lookup) ||
+		if (!access_client_matches(entry, req) || !access_country_matches(entry, &lookup) ||
 		    !access_request_matches(entry, req) || !access_cert_matches(entry, &lookup))
 			continue;
 		if (entry->conf->action == ACCESS_ALLOW)

@@ -147,6 +147,15 @@ struct cred_data *cred_source_data(struct cred_source *source)
 	return atomic_load_explicit(&source->current, memory_order_acquire);
 }
 
+struct cred_data *cred_source_hold(struct cred_source *source)
+{
+	pthread_mutex_lock(&source->read_lock);
+	struct cred_data *data = cred_source_data(source);
+	snapshot_ref(&data->snapshot);
+	pthread_mutex_unlock(&source->read_lock);
+	return data;
+}
+
 void cred_source_warn(struct cred_source *source, const void *place,
 		      struct guard_warnings *warnings)
 {

@@ -61,6 +61,8 @@ void cred_source_unref(struct cred_source *source); /* any thread; NULL is fine 
 /* Returns the current data, or NULL before the first load. It is valid until the worker's callback
  * returns, unless the caller takes a reference. */
 struct cred_data *cred_source_data(struct cred_source *source);
+/* Returns a reference to a file's current data. It may block, so it is not for workers. */
+struct cred_data *cred_source_hold(struct cred_source *source);
 /* Adds the warnings about the file's current content. `place`: the value that names the file. */
 void cred_source_warn(struct cred_source *source, const void *place,
 		      struct guard_warnings *warnings);

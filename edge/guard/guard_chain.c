@@ -24,13 +24,9 @@ struct guard {
 	struct guard_warnings warnings;
 };
 
-struct guard_link {
-	struct guard_rule *rule;
-	uint32_t guard; /* the guard's index in the chain */
-};
-
 struct guard_chain {
 	size_t n;
+	bool authenticates;
 	struct guard_link links[];
 };
 
@@ -218,7 +214,8 @@ static void guard_chain_add_stage(struct guard_chain *chain, const struct guard 
 		for (size_t at = 0; at < guards[i]->n_rules; at++) {
 			struct guard_rule *rule = guards[i]->rules[at];
 			if (rule->stage == stage && !rule_is_overridden(rule, guards + i, n - i))
-				chain->links[chain->n++] = (struct guard_link){ rule, (uint32_t)i };
+				chain->links[chain->n++] =
+					(struct guard_link){ rule, (uint32_t)i, guards[i]->conf };
 		}
 	}
 }
@@ -262,6 +259,8 @@ int guard_chain_new(const struct guard_set *set, const char *const *service_name
 	if (!chain)
 		return err_new(-ENOMEM);
 	guard_chain_fill(chain, guards, n);
+	for (size_t i = 0; i < chain->n; i++)
+		chain->authenticates |= chain->links[i].rule->stage == GUARD_STAGE_IDENTITY;
 	*ret_chain = chain;
 	return 0;
 }
@@ -295,7 +294,28 @@ void guard_chain_free(struct guard_chain *chain)
 	free(chain);
 }
 
+const struct guard_link *guard_chain_at(const struct guard_chain *chain, size_t i)
+{
+	return chain && i < chain->n ? &chain->links[i] : NULL;
+}
+
+bool guard_chain_authenticates(const struct guard_chain *chain)
+{
+	return chain->authenticates;
+}
+
 /* ---- a request ---- */
+
+enum guard_outcome guard_preview(const struct guard_link *link, struct guard_request *req,
+				 struct match_hook *hook)
+{
+	if (link->rule->stage != GUARD_STAGE_ACCESS)
+		return GUARD_PASSED;
+	req->preview = hook;
+	enum guard_outcome outcome = link->rule->kind->admit(link->rule, req);
+	req->preview = NULL;
+	return outcome;
+}
 
 /* Returns true if the next rule should run. */
 static bool rule_passed(struct guard_request *req, enum guard_outcome outcome)

@@ -36,6 +36,21 @@ int guard_listener_chain_new(const struct guard_set *set, const char *const *nam
 			     struct guard_chain **ret_chain, char *reterr);
 void guard_chain_free(struct guard_chain *chain); /* NULL is fine */
 
+struct guard_link {
+	struct guard_rule *rule;
+	uint32_t guard; /* the guard's index in the chain */
+	const struct guard_conf *conf;
+};
+
+/* NULL past the last rule, and for a NULL chain. */
+const struct guard_link *guard_chain_at(const struct guard_chain *chain, size_t i);
+/* Whether a rule checks credentials, and so may remove them from the request. */
+bool guard_chain_authenticates(const struct guard_chain *chain);
+/* Runs an `access` rule without counting or waiting; other rules pass. It needs `info`, `arena` and
+ * `scratch`. Without `worker`, it runs on any thread, and may wait for an IP list to be read. */
+enum guard_outcome guard_preview(const struct guard_link *link, struct guard_request *req,
+				 struct match_hook *hook);
+
 /* Runs a listener's chain (NULL allows all) on a worker's thread, and counts rejections. */
 bool guard_admit_connection(const struct guard_chain *chain, const struct addr *client);
 

@@ -195,6 +195,7 @@ struct guard_request {
 	/* For guard_chain.c. */
 	size_t next;
 	bool waits;
+	struct match_hook *preview; /* during guard_preview() */
 };
 
 /* Counts a rejection and returns GUARD_REFUSED, or GUARD_PASSED in a dry run. The caller may set

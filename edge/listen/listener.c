@@ -566,6 +566,7 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 	listener->http2.on_closed = listener->http1.on_closed = on_client_conn_closed;
 	listener->http2.on_closed_arg = listener->http1.on_closed_arg = listener;
 	listener->tcp = (struct tcp_relays){ .ctx = setup->ctx,
+					     .listener = setup->name,
 					     .on_closed = on_client_conn_closed,
 					     .on_closed_arg = listener };
 	listener_apply_conf(listener, conf);

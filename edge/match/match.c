@@ -14,20 +14,6 @@
 #include "edge/http/uri_escape.h"
 #include "edge/log/variables.h"
 
-enum match_source { MATCH_HEADER, MATCH_QUERY, MATCH_COOKIE, MATCH_VARIABLE };
-enum match_test { MATCH_PRESENT, MATCH_EQUAL, MATCH_PREFIX, MATCH_REGEX, MATCH_TRUE };
-
-struct match_condition {
-	const struct match_value_conf *conf; /* borrowed */
-	enum match_source source;
-	enum match_test test;
-	struct span name, text;
-	enum http_name id;             /* MATCH_HEADER */
-	struct regex *regex;           /* owned; MATCH_REGEX */
-	struct var_template *template; /* owned; MATCH_VARIABLE */
-	uint32_t first_group;          /* the index among all groups */
-};
-
 struct match {
 	const struct match_conf *conf; /* borrowed */
 	uint32_t methods;              /* bits: 1 << enum http_method */
@@ -52,6 +38,24 @@ static size_t match_conf_n_conditions(const struct match_conf *conf)
 bool match_conf_is_empty(const struct match_conf *conf)
 {
 	return match_conf_n_conditions(conf) == 0;
+}
+
+uint16_t match_name_id(enum match_source source, struct span name)
+{
+	enum http_name id = source == MATCH_HEADER ? http_name_lookup(name) : HTTP_NAME_OTHER;
+	uint32_t hash = 2166136261u + ((uint32_t)source << 8); /* FNV-1a */
+	uint8_t fold_case = source == MATCH_HEADER ? 0x20 : 0;
+
+	if (id != HTTP_NAME_OTHER)
+		return (uint16_t)id;
+	for (size_t i = 0; i < name.len; i++)
+		hash = (hash ^ (name.at[i] | fold_case)) * 16777619u;
+	return (uint16_t)(HTTP_N_NAMES + hash % (UINT16_MAX - HTTP_N_NAMES));
+}
+
+const struct match_condition *match_condition_at(const struct match *match, size_t i)
+{
+	return match && i < match->n_conditions ? &match->conditions[i] : NULL;
 }
 
 static int compile_condition(struct match *match, const struct match_value_conf *conf,
@@ -86,6 +90,10 @@ static int compile_condition(struct match *match, const struct match_value_conf 
 		c->first_group = match->n_groups;
 		match->n_groups += conf->invert ? 0 : regex_n_groups(c->regex) + 1;
 	}
+	c->name_id = match_name_id(source, c->name);
+	c->test_id =
+		(uint32_t)hash_fixed(c->text, (uint64_t)c->name_id << 32 | (uint64_t)c->test << 48);
+	c->is_last = match->n_conditions == match_conf_n_values(match->conf);
 	return 0;
 }
 
@@ -309,8 +317,8 @@ static bool match_variable(const struct match_condition *c, struct match_request
 	return value.at && match_value(c, value, request, groups);
 }
 
-static bool match_one_condition(const struct match_condition *c, struct match_request *request,
-				struct span *groups)
+bool match_one_condition(const struct match_condition *c, struct match_request *request,
+			 struct span *groups)
 {
 	switch (c->source) {
 	case MATCH_HEADER:
@@ -336,7 +344,9 @@ bool match_evaluate(const struct match *match, struct match_request *request, st
 	for (size_t i = 0; i < match->n_conditions; i++) {
 		const struct match_condition *c = &match->conditions[i];
 		uint32_t limits_before = request->n_limits;
-		bool matches = match_one_condition(c, request, groups);
+		bool matches = request->hook
+				       ? request->hook->test(request->hook, c, request, groups)
+				       : match_one_condition(c, request, groups);
 		/* A regular expression that hits its limit fails even an inverted condition. */
 		if (matches == c->conf->invert || (!matches && request->n_limits > limits_before))
 			return false;

@@ -31,6 +31,31 @@ struct match_conf {
 	size_t n_headers, n_query, n_cookies, n_variables;
 };
 
+enum match_source { MATCH_HEADER, MATCH_QUERY, MATCH_COOKIE, MATCH_VARIABLE };
+enum match_test { MATCH_PRESENT, MATCH_EQUAL, MATCH_PREFIX, MATCH_REGEX, MATCH_TRUE };
+
+struct match_condition {
+	const struct match_value_conf *conf; /* borrowed */
+	enum match_source source;
+	enum match_test test;
+	struct span name, text;
+	enum http_name id;             /* MATCH_HEADER */
+	struct regex *regex;           /* owned; MATCH_REGEX */
+	struct var_template *template; /* owned; MATCH_VARIABLE */
+	uint32_t first_group;          /* the index among all groups */
+	uint32_t test_id;              /* a hash of all but `invert` */
+	uint16_t name_id;              /* match_name_id() */
+	bool is_last;                  /* of its match */
+};
+
+struct match_request;
+
+/* Takes the place of match_one_condition(), to record or replay its results. */
+struct match_hook {
+	bool (*test)(struct match_hook *hook, const struct match_condition *c,
+		     struct match_request *request, struct span *groups);
+};
+
 struct match_request {
 	const struct http_head *head;
 	struct span path;
@@ -44,6 +69,7 @@ struct match_request {
 	const void *subject;
 	struct request_captures captures; /* of the candidate route; .n 0: the subject's */
 	bool is_decoded;                  /* `path`, and so its captures */
+	struct match_hook *hook;          /* NULL: none */
 };
 
 /* Percent-encodes the captures of a decoded path. False: the arena is full. */
@@ -67,6 +93,13 @@ void match_vary_key(const struct match *match, struct buf *out);
 
 /* Returns true if all conditions are met, and then fills the match_groups() entries of `groups`. */
 bool match_evaluate(const struct match *match, struct match_request *request, struct span *groups);
+/* Ignores `invert`. */
+bool match_one_condition(const struct match_condition *c, struct match_request *request,
+			 struct span *groups);
+/* NULL past the last one, and for a NULL match. */
+const struct match_condition *match_condition_at(const struct match *match, size_t i);
+/* A header's enum http_name if it has one. Otherwise a larger number, which is a hash. */
+uint16_t match_name_id(enum match_source source, struct span name);
 
 /* Returns true if every request that matches `narrow` provably matches `wide`. */
 bool match_covers(const struct match *wide, const struct match *narrow);

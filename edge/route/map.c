@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics_list.h"
@@ -34,6 +35,7 @@ struct map {
 	bool has_bits[MAX_NETWORK_BITS + 1];            /* the prefix lengths among them */
 	size_t *lengths, n_lengths;                     /* of the prefixes, longest first */
 	struct map_entry *regexes, otherwise;           /* conf->n_regexes, in the set's arena */
+	struct template_inputs inputs;
 };
 
 struct map_set {
@@ -258,6 +260,83 @@ static int map_compile(struct map_set *set, struct map *map, const void **ret_pl
 	return err_pass(var_compile(edge_vars, span_str(conf->from), &map->from, reterr));
 }
 
+static const struct map *map_named(const struct map_set *set, struct span name)
+{
+	for (size_t i = 0; i < set->n; i++) {
+		if (span_eq(span_str(set->maps[i].conf->name), name))
+			return &set->maps[i];
+	}
+	return NULL;
+}
+
+static bool variable_is_sampled(const struct var_def *def, struct span rest)
+{
+	static const char *const names[] = { "client_address", "client_subscriber",
+					     "client_net",     "peer_address",
+					     "server_port",    "method",
+					     "scheme",         "host",
+					     "path",           "normalized_path",
+					     "service",        "node",
+					     "region" };
+	uint64_t number;
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		if (strcmp(def->name, names[i]) == 0)
+			return true;
+	}
+	/* Numbered captures come from the path, or from the map's key. */
+	return strstr(def->name, "capture_*") && span_to_u64(rest, UINT32_MAX, &number);
+}
+
+static void add_template_inputs(const struct map_set *set, const struct var_template *template,
+				struct template_inputs *inputs)
+{
+	const struct var_def *def;
+	struct span rest;
+
+	for (size_t i = 0; template && (def = var_at(template, i, &rest)); i++) {
+		const struct map *map =
+			set && strcmp(def->name, "map_*") == 0 ? map_named(set, rest) : NULL;
+
+		inputs->maps_hash += map ? map->inputs.maps_hash : 0;
+		inputs->needs_unsampled |=
+			map ? map->inputs.needs_unsampled : !variable_is_sampled(def, rest);
+	}
+}
+
+struct template_inputs map_set_inputs(const struct map_set *set,
+				      const struct var_template *template)
+{
+	struct template_inputs inputs = { 0 };
+
+	add_template_inputs(set, template, &inputs);
+	return inputs;
+}
+
+static void add_entry_inputs(const struct map_set *set, struct map *map,
+			     const struct map_entry *entry, struct span key, uint64_t seed)
+{
+	map->inputs.maps_hash += hash_fixed(entry->value, hash_fixed(key, seed));
+	add_template_inputs(set, entry->template, &map->inputs);
+}
+
+static void map_find_inputs(const struct map_set *set, struct map *map)
+{
+	struct map_entry *tables[] = { map->exact, map->wildcards, map->prefixes, map->networks };
+	const struct map_conf *conf = map->conf;
+	struct map_entry *entry, *next;
+
+	add_template_inputs(set, map->from, &map->inputs);
+	add_entry_inputs(set, map, &map->otherwise, span_str(conf->from), conf->ignore_case);
+	for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+		TABLE_FOREACH (tables[i], entry, next)
+			add_entry_inputs(set, map, entry, entry->key, i);
+	}
+	for (size_t i = 0; i < conf->n_regexes; i++)
+		add_entry_inputs(set, map, &map->regexes[i], span_str(conf->regexes[i].key),
+				 ARRAY_LEN(tables) + i);
+}
+
 int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set,
 		const void **ret_place, char *reterr)
 {
@@ -273,6 +352,8 @@ int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set
 		set->maps[i].conf = &confs[i];
 		set->n = i + 1;
 		r = map_compile(set, &set->maps[i], ret_place, reterr);
+		if (r == 0)
+			map_find_inputs(set, &set->maps[i]);
 	}
 	if (r < 0) {
 		map_set_free(set);
@@ -365,7 +446,7 @@ static const struct map_entry *map_find_regex(const struct map_view *view, const
 			regex_match(map->regexes[i].regex, view->scratch, text, NULL);
 		if (outcome == REGEX_MATCH)
 			return &map->regexes[i];
-		if (outcome == REGEX_LIMIT)
+		if (outcome == REGEX_LIMIT && view->metrics)
 			metric_add(view->metrics, EDGE_METRIC_REGEX_LIMITS, 1);
 	}
 	return &map->otherwise;
@@ -386,15 +467,6 @@ static const struct map_entry *map_find_regex_cached(struct map_view *view, cons
 		*found = (struct map_result){ .text = arena_copy(view->arena, text),
 					      .entry = map_find_regex(view, map, text) };
 	return found->entry;
-}
-
-static const struct map *map_named(const struct map_set *set, struct span name)
-{
-	for (size_t i = 0; i < set->n; i++) {
-		if (span_eq(span_str(set->maps[i].conf->name), name))
-			return &set->maps[i];
-	}
-	return NULL;
 }
 
 /* For a log, the groups are taken from the redacted text, so that secrets stay hidden. */

@@ -41,13 +41,22 @@ int map_set_new(const struct map_conf *confs, size_t n, struct map_set **ret_set
 		const void **ret_place, char *reterr);
 void map_set_free(struct map_set *set); /* accepts NULL */
 
+/* What the value of a template depends on, directly or through maps. */
+struct template_inputs {
+	uint64_t maps_hash;   /* of the definitions of those maps */
+	bool needs_unsampled; /* a variable that a struct request_sample does not determine */
+};
+/* `set` and `template` may be NULL. */
+struct template_inputs map_set_inputs(const struct map_set *set,
+				      const struct var_template *template);
+
 struct map_view {
 	struct request_maps maps;  /* for request_info.maps */
 	const struct map_set *set; /* all of these are borrowed */
 	struct regex_scratch *scratch;
-	struct metric_block *metrics;
-	struct arena *arena;      /* outlives the view; NULL: no caching */
-	struct map_result *found; /* cached regex results, in the arena */
+	struct metric_block *metrics; /* NULL: nothing is counted */
+	struct arena *arena;          /* outlives the view; NULL: no caching */
+	struct map_result *found;     /* cached regex results, in the arena */
 };
 
 struct map_view map_view_of(const struct map_set *set, struct regex_scratch *scratch,

@@ -353,6 +353,7 @@ static int compile_routes(struct route_table *table, const struct route_conf *co
 			return err_pass(r);
 		table->order[i] = route;
 		table->max_captures = MAX(table->max_captures, route->n_captures);
+		table->has_conditions |= route->match != NULL;
 		table->caches |= route->cache != NULL;
 		table->guarded |= route->conf->n_guards > 0;
 		table->in_file_order = route->conf->in_file_order;

@@ -140,10 +140,11 @@ struct route_table {
 	struct route_path *paths;   /* owned, sorted by their text */
 	size_t n_paths;
 	struct route_list regexes;
-	bool in_file_order; /* `order` is then searched from its start */
-	bool has_first;     /* some route is ROUTE_PREFIX_FIRST */
-	bool caches;        /* some route has a cache */
-	bool guarded;       /* some route has its own guards */
+	bool in_file_order;  /* `order` is then searched from its start */
+	bool has_first;      /* some route is ROUTE_PREFIX_FIRST */
+	bool has_conditions; /* some route has `match` */
+	bool caches;         /* some route has a cache */
+	bool guarded;        /* some route has its own guards */
 	uint32_t max_captures;
 };
 

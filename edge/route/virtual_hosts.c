@@ -22,6 +22,7 @@ enum { MAX_HOST_BYTES = 256 };
 struct host_owner {
 	struct host_owner *next;
 	const struct service *service;
+	const char *host;    /* the entry of `hosts` */
 	struct regex *regex; /* owned; only in host_table.regexes */
 };
 
@@ -77,7 +78,7 @@ static void host_table_free(struct host_table *table)
 
 /* An explicit host goes before the nginx forms, which imply it. */
 static int host_owner_add(struct host_table *table, struct host_owner **list,
-			  const struct service *service, bool is_explicit)
+			  struct host_owner entry, bool is_explicit)
 {
 	struct host_owner *owner = ARENA_NEW(&table->arena, struct host_owner);
 
@@ -85,7 +86,8 @@ static int host_owner_add(struct host_table *table, struct host_owner **list,
 		return err_new(-ENOMEM);
 	while (!is_explicit && *list)
 		list = &(*list)->next;
-	*owner = (struct host_owner){ .next = *list, .service = service };
+	*owner = entry;
+	owner->next = *list;
 	*list = owner;
 	return 0;
 }
@@ -99,7 +101,7 @@ static struct host_name *host_name_in(struct host_name *names, struct span text)
 }
 
 static int host_name_add(struct host_table *table, struct host_name **names, struct span text,
-			 const struct service *service, bool is_explicit)
+			 struct host_owner entry, bool is_explicit)
 {
 	uint8_t *lower = arena_take_bytes(&table->arena, text.len);
 
@@ -117,14 +119,13 @@ static int host_name_add(struct host_table *table, struct host_name **names, str
 		if (!TABLE_ADD(*names, name->name, name))
 			return err_new(-ENOMEM);
 	}
-	return err_pass(host_owner_add(table, &name->owners, service, is_explicit));
+	return err_pass(host_owner_add(table, &name->owners, entry, is_explicit));
 }
 
-static int host_regex_add(struct host_table *table, struct span pattern,
-			  const struct service *service)
+static int host_regex_add(struct host_table *table, struct span pattern, struct host_owner entry)
 {
 	char reterr[REGEX_ERROR_BYTES];
-	int r = host_owner_add(table, table->regexes_end, service, true);
+	int r = host_owner_add(table, table->regexes_end, entry, true);
 
 	if (r < 0)
 		return err_pass(r);
@@ -133,22 +134,23 @@ static int host_regex_add(struct host_table *table, struct span pattern,
 	return err_pass(regex_new_caseless(pattern, &owner->regex, reterr));
 }
 
-static int host_pattern_add(struct host_table *table, struct span host,
-			    const struct service *service)
+static int host_pattern_add(struct host_table *table, struct host_owner entry)
 {
+	struct span host = span_str(entry.host);
+
 	if (span_eq(host, SPAN_LIT("*")) || span_eq(host, SPAN_LIT("_")))
-		return host_owner_add(table, &table->defaults, service, host.at[0] == '*');
+		return host_owner_add(table, &table->defaults, entry, host.at[0] == '*');
 	if (span_starts(host, SPAN_LIT("~")))
-		return host_regex_add(table, span_from(host, 1), service);
+		return host_regex_add(table, span_from(host, 1), entry);
 	if (span_starts(host, SPAN_LIT("*.")))
-		return host_name_add(table, &table->leading, span_from(host, 1), service, true);
+		return host_name_add(table, &table->leading, span_from(host, 1), entry, true);
 	if (span_ends(host, SPAN_LIT(".*")))
-		return host_name_add(table, &table->trailing, span_first(host, host.len - 1),
-				     service, true);
+		return host_name_add(table, &table->trailing, span_first(host, host.len - 1), entry,
+				     true);
 	if (!span_starts(host, SPAN_LIT(".")))
-		return host_name_add(table, &table->exact, host, service, true);
-	int r = host_name_add(table, &table->leading, host, service, false);
-	return r < 0 ? r : host_name_add(table, &table->exact, span_from(host, 1), service, false);
+		return host_name_add(table, &table->exact, host, entry, true);
+	int r = host_name_add(table, &table->leading, host, entry, false);
+	return r < 0 ? r : host_name_add(table, &table->exact, span_from(host, 1), entry, false);
 }
 
 /* Adds the hosts of a checked service, which is borrowed. Errors: -ENOMEM, -EINVAL. */
@@ -157,21 +159,23 @@ static int host_table_add(struct host_table *table, const struct service *servic
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < service->conf->n_hosts; i++)
-		r = host_pattern_add(table, span_str(service->conf->hosts[i]), service);
+		r = host_pattern_add(table, (struct host_owner){ .service = service,
+								 .host = service->conf->hosts[i] });
 	return err_pass(r);
 }
 
 /* ---- lookup ---- */
 
-static const struct service *host_owner_find(const struct host_owner *owner, struct span listener)
+static const struct host_owner *host_owner_find(const struct host_owner *owner,
+						struct span listener)
 {
 	while (owner && !service_uses_listener(owner->service->conf, listener))
 		owner = owner->next;
-	return owner ? owner->service : NULL;
+	return owner;
 }
 
-static const struct service *host_name_find(struct host_name *names, struct span text,
-					    struct span listener)
+static const struct host_owner *host_name_find(struct host_name *names, struct span text,
+					       struct span listener)
 {
 	struct host_name *name;
 
@@ -180,40 +184,40 @@ static const struct service *host_name_find(struct host_name *names, struct span
 }
 
 /* An asterisk matches at least one byte. */
-static const struct service *host_wildcard_find(const struct host_table *table, struct span host,
-						struct span listener)
+static const struct host_owner *host_wildcard_find(const struct host_table *table, struct span host,
+						   struct span listener)
 {
-	const struct service *service = NULL;
+	const struct host_owner *found = NULL;
 
-	for (size_t at = 1; table->leading && !service && at < host.len; at++) {
+	for (size_t at = 1; table->leading && !found && at < host.len; at++) {
 		if (host.at[at] == '.')
-			service = host_name_find(table->leading, span_from(host, at), listener);
+			found = host_name_find(table->leading, span_from(host, at), listener);
 	}
-	for (size_t len = host.len - 1; table->trailing && !service && len > 0; len--) {
+	for (size_t len = host.len - 1; table->trailing && !found && len > 0; len--) {
 		if (host.at[len - 1] == '.')
-			service = host_name_find(table->trailing, span_first(host, len), listener);
+			found = host_name_find(table->trailing, span_first(host, len), listener);
 	}
-	return service;
+	return found;
 }
 
 /* As service_find(). */
-static const struct service *host_table_find(const struct host_table *table, struct span host,
-					     struct span listener, struct regex_scratch *scratch)
+static const struct host_owner *host_table_find(const struct host_table *table, struct span host,
+						struct span listener, struct regex_scratch *scratch)
 {
 	if (host.len == 0 || host.len > MAX_HOST_BYTES)
 		return host_owner_find(table->defaults, listener);
-	const struct service *service = host_name_find(table->exact, host, listener);
-	if (!service)
-		service = host_wildcard_find(table, host, listener);
-	if (service)
-		return service;
+	const struct host_owner *found = host_name_find(table->exact, host, listener);
+	if (!found)
+		found = host_wildcard_find(table, host, listener);
+	if (found)
+		return found;
 	for (const struct host_owner *owner = table->regexes; owner; owner = owner->next) {
 		if (!service_uses_listener(owner->service->conf, listener))
 			continue;
 		enum regex_outcome outcome = regex_match(owner->regex, scratch, host, NULL);
 		/* At the step limit, a later service might lack the guards of this one. */
 		if (outcome != REGEX_NO_MATCH)
-			return outcome == REGEX_MATCH ? owner->service : NULL;
+			return outcome == REGEX_MATCH ? owner : NULL;
 	}
 	return host_owner_find(table->defaults, listener);
 }
@@ -345,6 +349,29 @@ const struct service *service_at(const struct service_map *map, size_t i)
 const struct service *service_find(const struct service_map *map, struct span host,
 				   struct span listener, struct regex_scratch *scratch)
 {
+	const char *unused;
+
+	return service_find_host(map, host, listener, scratch, &unused);
+}
+
+const struct service *service_find_host(const struct service_map *map, struct span host,
+					struct span listener, struct regex_scratch *scratch,
+					const char **ret_entry)
+{
 	MUST(map->kind == SERVICE_MAP_KIND);
-	return host_table_find(map->hosts, host, listener, scratch);
+	const struct host_owner *owner = host_table_find(map->hosts, host, listener, scratch);
+	if (!owner)
+		return NULL;
+	*ret_entry = owner->host;
+	return owner->service;
+}
+
+const struct service *service_find_regex(const struct service_map *map, const char *entry,
+					 struct span listener)
+{
+	const struct host_owner *owner = host_owner_find(map->hosts->regexes, listener);
+
+	while (owner && strcmp(owner->host, entry) != 0)
+		owner = host_owner_find(owner->next, listener);
+	return owner ? owner->service : NULL;
 }

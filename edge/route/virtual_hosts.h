@@ -80,6 +80,13 @@ const struct service *service_at(const struct service_map *map, size_t i);
  * name of the client's listener, or empty if that has been removed. NULL: no match. */
 const struct service *service_find(const struct service_map *map, struct span host,
 				   struct span listener, struct regex_scratch *scratch);
+/* The same, with the entry of `hosts` that matched. */
+const struct service *service_find_host(const struct service_map *map, struct span host,
+					struct span listener, struct regex_scratch *scratch,
+					const char **ret_entry);
+/* The service that has this regular expression, with its "~", in `hosts`; NULL: none. */
+const struct service *service_find_regex(const struct service_map *map, const char *entry,
+					 struct span listener);
 
 /* Tests whether a host of the configuration is a regular expression or a trailing wildcard. */
 static inline bool host_is_open_ended(const char *host)

@@ -13,6 +13,7 @@
 #include "core/base/obj.h"
 #include "edge/exchange/route/sticky_hash_key.h"
 #include "edge/http/edge_metrics_list.h"
+#include "edge/route/request_sample.h"
 #include "edge/tcp/client_hello.h"
 #include "edge/tcp/tcp_connect.h"
 
@@ -683,6 +684,26 @@ static void relay_reject(struct tcp_relay *relay, enum close_reason reason, uint
 	relay_end(relay, reason);
 }
 
+static void relay_sample(const struct tcp_relay *relay, uint32_t pool, struct span server_name,
+			 struct span alpn)
+{
+	struct sampler *sampler = &relay->relays->ctx->sampler;
+	uint32_t key =
+		(uint32_t)((uintptr_t)relay->routes >> 4) + pool * 61 + (uint32_t)server_name.len;
+	struct request_sample sample;
+	struct arena none;
+
+	if (!sampler_wants(sampler, key))
+		return;
+	arena_init(&none, 0); /* the client certificate's names are not needed */
+	sample_init(&sample, conn_get_info(relay->client), span_str(relay->relays->listener),
+		    &none);
+	sample_set_text(&sample, SPAN_NONE, server_name, alpn);
+	sample.is_served = true;
+	sample.is_hello_unread = !sample.is_tls && tcp_routes_conf(relay->routes)->n_routes == 0;
+	sampler_add(sampler, key, sample_bytes(&sample));
+}
+
 /* `alpn` is as in struct tls_hello. */
 static void relay_route(struct tcp_relay *relay, struct span server_name, struct span alpn)
 {
@@ -690,10 +711,12 @@ static void relay_route(struct tcp_relay *relay, struct span server_name, struct
 
 	if (server_name.len)
 		relay->server_name = strndup((const char *)server_name.at, server_name.len);
-	if (pool == TCP_NO_POOL)
+	if (pool == TCP_NO_POOL) {
 		relay_reject(relay, REASON_NO_ROUTE, TLS_UNRECOGNIZED_NAME);
-	else
-		relay_connect(relay, pool);
+		return;
+	}
+	relay_sample(relay, pool, server_name, alpn);
+	relay_connect(relay, pool);
 }
 
 /* The edge terminated TLS itself. */

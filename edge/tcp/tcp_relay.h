@@ -24,6 +24,7 @@ struct tcp_limits {
 
 struct tcp_relays {
 	struct worker_context *ctx; /* borrowed */
+	const char *listener;       /* its name; borrowed */
 	struct tcp_limits limits;   /* may be changed at any time */
 	/* Called after a connection has ended, never from inside tcp_relay_begin(). */
 	void (*on_closed)(void *arg);

@@ -20,10 +20,13 @@ struct edge_worker_setup {
 	int client_max_fd, origin_max_fd; /* the highest descriptors for each use */
 	rtt_sampler_fn on_samples;        /* gets the daemon's `arg`; NULL: no sampling */
 	struct outcomes *outcomes;        /* borrowed; NULL: requests are not sampled */
+	bool predicts;                    /* keeps a sample of requests for rollouts */
 };
 
 /* Adds a worker to the daemon, without starting it. Errors: -ENOMEM, those of the kernel. */
 int edge_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup);
+/* For sampler_copy(), which needs no mail. */
+const struct sampler *edge_worker_sampler(const struct worker_thread *worker);
 
 /* The sockets of one listener in one worker. */
 struct worker_socket {

@@ -26,9 +26,8 @@ struct file_send {
 	struct exchange_cleanup cleanup;
 };
 
-/* Normalizes the request's path to a file name, by which the route is then matched, because %61 is
- * an `a` there. Errors: -ENOBUFS. */
-int file_path_find(struct exchange *x, struct span *ret_path);
+/* `path` is the file_path of route_select(). Errors: -ENOBUFS. */
+int file_stage_begin(struct exchange *x, struct span path);
 enum exchange_step step_file(struct exchange *x);
 extern const struct response_source file_response_source;
 

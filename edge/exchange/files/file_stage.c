@@ -22,7 +22,7 @@ static void release_file_send(void *arg)
 	file_unref(sender->file);
 }
 
-int file_path_find(struct exchange *x, struct span *ret_path)
+int file_stage_begin(struct exchange *x, struct span path)
 {
 	x->file = ARENA_NEW(x->arena, struct file_send);
 	if (!x->file)
@@ -30,10 +30,8 @@ int file_path_find(struct exchange *x, struct span *ret_path)
 	x->file->cleanup =
 		(struct exchange_cleanup){ .release = release_file_send, .arg = x->file };
 	exchange_add_cleanup(x, &x->file->cleanup);
-	x->file->path = x->path;
-	int r = x->path.at ? 0 : path_normalize(x->request->path, x->arena, &x->file->path);
-	*ret_path = x->file->path;
-	return r < 0 ? err_pass(r) : 0;
+	x->file->path = path;
+	return 0;
 }
 
 /* ---- jobs ---- */

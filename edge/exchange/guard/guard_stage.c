@@ -16,6 +16,7 @@ struct exchange_guards {
 	struct exchange_cleanup cleanup;
 	struct auth_request *auth; /* pending forward authentication */
 	struct request_info info;
+	const struct http_head *received;
 	bool is_pending; /* not every rule has run */
 };
 
@@ -126,6 +127,24 @@ static void release_guards(void *req)
 	guard_finish(req);
 }
 
+/* A shallow copy: a rule replaces values, and does not write to them. NULL: the arena is full. */
+static const struct http_head *copy_received_head(const struct exchange *x)
+{
+	size_t bytes = x->request->n_headers * sizeof(struct http_header);
+	struct http_head *head = arena_take(x->arena, sizeof(*head) + bytes);
+
+	if (head) {
+		*head = *x->request;
+		head->headers = memcpy(head + 1, x->request->headers, bytes);
+	}
+	return head;
+}
+
+const struct http_head *guard_stage_received(const struct exchange *x)
+{
+	return x->guards->received ?: x->request;
+}
+
 int guard_stage_begin(struct exchange *x)
 {
 	struct worker_context *ctx = x->ctx;
@@ -135,6 +154,8 @@ int guard_stage_begin(struct exchange *x)
 		return err_new(-ENOBUFS);
 	exchange_info(x, &guards->info);
 	guards->x = x;
+	if (ctx->sampler.store && guard_chain_authenticates(x->route->guards))
+		guards->received = copy_received_head(x);
 	guards->req = (struct guard_request){
 		.chain = x->route->guards,
 		.worker = &ctx->guard_site,

@@ -24,12 +24,5 @@ const struct request_identity *guard_stage_identity(const struct exchange *x);
 struct span guard_stage_names(const struct exchange *x);
 /* Marks a sign-in redirect as no-store, whatever `response_headers` has set. Errors: -ENOBUFS. */
 int guard_stage_forbid_caching(const struct exchange *x, struct http_head *head);
-
-/* ---- guard_path_bypass.c ---- */
-
-/* Routes match the path as received, and it is forwarded unchanged. Most origins read /%61dmin as
- * /admin, so such a path could bypass the guards of /admin. */
-bool guard_stage_is_evaded(const struct exchange *x, struct match_request *request);
-/* Only with `normalize_paths`. Tests whether an origin could read the path that it receives as that
- * of a route with a guard that the selected route lacks. Changes request->path. */
-bool normalized_path_evades_guard(const struct exchange *x, struct match_request *request);
+/* The request before its guards removed credentials. Only with x->guards, while sampling is on. */
+const struct http_head *guard_stage_received(const struct exchange *x);

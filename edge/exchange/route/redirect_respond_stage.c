@@ -5,7 +5,6 @@
 #include "edge/exchange/route/redirect_respond_stage.h"
 
 #include "edge/exchange/route/http01_response.h"
-#include "edge/http/uri_escape.h"
 
 enum exchange_step respond_by_route(struct exchange *x)
 {
@@ -48,10 +47,14 @@ enum exchange_step redirect_by_route(struct exchange *x)
 	return send_redirect(x, x->route->direct, (unsigned)x->route->conf->redirect.status);
 }
 
+bool redirect_needs_https(const struct service *service, bool is_secure, struct span path)
+{
+	return service->conf->https_only && !is_secure && !http01_is_token_path(path);
+}
+
 bool redirect_to_https(struct exchange *x)
 {
-	if (!x->service->conf->https_only || x->client.secure ||
-	    http01_is_token_path(x->request->path))
+	if (!redirect_needs_https(x->service, x->client.secure, x->request->path))
 		return false;
 	send_redirect(x, direct_response_https(), PERMANENT_REDIRECT);
 	return true;
@@ -75,33 +78,9 @@ bool respond_as_last_hop(struct exchange *x)
 	UNREACHABLE();
 }
 
-/* ---- the trailing slash ---- */
-
-/* Redirects /app to /app/ if only the latter has a route. For a directory of static files, see
- * edge/exchange/files/file_stage.c. */
-
-bool redirect_add_slash(struct exchange *x)
+void redirect_permanently(struct exchange *x, struct span target)
 {
-	struct match_request request = exchange_match_request(x);
-	struct span query = x->request->query;
-	struct request_captures captures;
-	const struct route *route;
-
-	struct span target = span_str(arena_printf(x->arena, "%.*s/%s%.*s", SPAN_FMT(request.path),
-						   query.len ? "?" : "", SPAN_FMT(query)));
-	request.path = span_first(target, request.path.len + 1);
-	if (!target.at ||
-	    route_find(&x->service->routes, &request, &route, &captures) != ROUTE_FOUND ||
-	    route->kind == ROUTE_EXACT || route->direct || !span_eq(route->path, request.path))
-		return false;
-	if (x->path.at) /* the path is decoded */
-		target = span_str(arena_printf(x->arena, "%.*s%.*s", SPAN_FMT(route->url_path),
-					       SPAN_FMT(span_from(target, request.path.len))));
-	target = uri_encode(uri_one_slash(target), URI_FULL, x->arena);
-	if (!target.at)
-		return false;
 	bool is_read =
 		x->request->method == HTTP_METHOD_GET || x->request->method == HTTP_METHOD_HEAD;
 	exchange_redirect(x, is_read ? MOVED_PERMANENTLY : PERMANENT_REDIRECT, target);
-	return true;
 }

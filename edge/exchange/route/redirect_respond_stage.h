@@ -11,9 +11,10 @@ enum { MOVED_PERMANENTLY = 301, PERMANENT_REDIRECT = 308 /* keeps method and bod
 
 /* Redirects a plain HTTP request to a service with `https_only`. */
 bool redirect_to_https(struct exchange *x);
-/* Redirects a request without a route whose path lacks only the last slash of a prefix that proxies
- * or serves files. */
-bool redirect_add_slash(struct exchange *x);
+bool redirect_needs_https(const struct service *service, bool is_secure,
+			  struct span path); /* pure */
+/* With a status that keeps the request's method. */
+void redirect_permanently(struct exchange *x, struct span target);
 /* Responds if Max-Forwards is 0 or invalid (RFC 9110 7.6.2). */
 bool respond_as_last_hop(struct exchange *x);
 enum exchange_step respond_by_route(struct exchange *x);

@@ -6,11 +6,11 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/exchange/route/decoded_path_routing.h"
 #include "edge/exchange/route/location_rewrite.h"
 #include "edge/exchange/route/sticky_hash_key.h"
 #include "edge/exchange/route/traffic_split.h"
 #include "edge/http/host.h"
+#include "edge/route/route_select.h"
 
 /* ---- the request ---- */
 
@@ -78,7 +78,8 @@ static int rewrite_request_url(struct exchange *x)
 
 	if (!x->route->rewrite || !span_starts(x->request->path, SPAN_LIT("/")))
 		return REWRITE_STAGE_OK;
-	const struct http_head *request = normalized_path_request(x);
+	const struct http_head *request =
+		route_rewrite_input(x->route, x->request, x->path, x->arena);
 	if (!request)
 		return err_new(-ENOBUFS);
 	info_with_pool(x, &info);

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prediction_sample: probes, rollout checks and ACME challenges are not client traffic. A rescued
+ * request is in the sample of the edge that forwarded it.
+ */
+#include "edge/exchange/telemetry/prediction_sample.h"
+
+#include "edge/exchange/guard/guard_stage.h"
+#include "edge/exchange/route/http01_response.h"
+#include "edge/route/request_sample.h"
+
+void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_served)
+{
+	struct request_sample sample;
+	struct guard_request guards;
+	struct request_info info;
+
+	if (!x->service || x->from_edge || exchange_is_probe(x) ||
+	    http01_is_token_path(x->request->path)) {
+		sampler_add(&x->ctx->sampler, key, SPAN_NONE);
+		return;
+	}
+	struct match_request request = exchange_match_request(x);
+	if (span_starts(x->request->path, SPAN_LIT("/")))
+		request.path = x->request->path; /* not the decoded one */
+	if (x->guards) {
+		exchange_info(x, &info);
+		info.request = request.head = guard_stage_received(x);
+		guards = (struct guard_request){ .chain = x->route->guards,
+						 .worker = &x->ctx->guard_site,
+						 .info = &info,
+						 .arena = x->arena,
+						 .scratch = x->config->scratch };
+	}
+	sample_init(&sample, x->conn, x->listener, x->arena);
+	sample.is_served = is_served;
+	sample_set_request(&sample, x->service, x->config->maps, &request,
+			   x->guards ? &guards : NULL);
+	sampler_add(&x->ctx->sampler, key, sample_bytes(&sample));
+}

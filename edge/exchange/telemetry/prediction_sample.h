@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * prediction_sample: offers each request to the worker's sampler when its response begins. The
+ * status is known then, and a WebSocket or a long download need not end first.
+ */
+#pragma once
+
+#include "edge/exchange/state_machine/api.h"
+
+void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_served);
+
+/* A hash of the route, the listener and the host. Clients choose the hosts under a wildcard, so
+ * those share a few keys. */
+static inline uint32_t prediction_sample_key(const struct exchange *x)
+{
+	enum { KEYS_PER_HOST = 64 };
+	const uint64_t mix = UINT64_C(0x9e3779b97f4a7c15);
+	struct span host = x->request->host;
+	uint64_t first = 0, last = 0;
+
+	if (host.len >= sizeof(first)) {
+		memcpy(&first, host.at, sizeof(first));
+		memcpy(&last, host.at + host.len - sizeof(last), sizeof(last));
+	} else if (host.len) {
+		first = host.at[0] + (host.len << 8);
+	}
+	uint64_t of_host =
+		((first + 3 * last) * mix >> 32) * KEYS_PER_HOST * x->service->conf->n_hosts;
+	return (uint32_t)((((uintptr_t)x->route + (uintptr_t)x->listener.at) * mix + of_host) >>
+			  32);
+}
+
+/* A head hook of output_filters.c. */
+static inline int prediction_sample_on_head(const struct exchange *x, const struct http_head *head)
+{
+	if (!x->ctx->sampler.store)
+		return 0;
+	bool is_served = head->status < 400 && x->service;
+	uint32_t key = is_served ? prediction_sample_key(x) : 0;
+
+	if (sampler_wants(&x->ctx->sampler, key))
+		prediction_sample_add(x, key, is_served);
+	return 0;
+}

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * predict: a sample may be older than the running configuration. A request counts as served only if
+ * it was served then, and the running configuration would serve it too.
+ */
+#include "edge/predict/predict.h"
+
+#include "core/event/sampler.h"
+#include "edge/predict/predict_priv.h"
+
+static const struct listener_section *listener_with_id(const struct edge_conf *edge, uint32_t id)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (sample_listener_id(span_str(edge->listeners[i].name)) == id)
+			return &edge->listeners[i];
+	}
+	return NULL;
+}
+
+void predict_entry(struct predictor *p, const struct request_sample *sample,
+		   const struct addr *local, const struct replay *was)
+{
+	const struct listener_section *listener = replay_listener_at(p->after.config->edge, local);
+	bool is_synthetic = p->report.weight <= 0;
+	bool is_served = sample->is_served && (!was->failure || (was->unknown && !is_synthetic));
+
+	if (!connection_effects(p, sample, was, listener, is_served))
+		return;
+	const struct replay will = replay_request(&p->after, listener, sample, is_synthetic);
+	const char *unknown = will.unknown ?: will.failure ? NULL : was->unknown;
+
+	/* A synthetic request may as well fail a condition that both configurations have. */
+	if (unknown && !(is_synthetic && was->unknown_id == will.unknown_id)) {
+		if (is_served)
+			prediction_add(&p->report, EFFECT_UNKNOWN, NULL,
+				       "could not evaluate %s: the sample lacks %s",
+				       route_effects_subject(p, was), unknown);
+		return;
+	}
+	if (is_served && will.unknown_guard && !will.failure)
+		prediction_add(&p->report, EFFECT_UNKNOWN, NULL,
+			       "could not evaluate guard %s: the sample lacks a value that its "
+			       "access rules test",
+			       will.unknown_guard);
+	route_effects(p, was, &will, is_served);
+}
+
+static void predict_sampled(struct predictor *p, const struct request_sample *sample, double weight)
+{
+	const struct edge_conf *edge = p->before.config->edge;
+	const struct listener_section *listener = listener_with_id(edge, sample->listener_id);
+	struct addr local = replay_addr(&sample->local, sample->port);
+
+	/* Names can change, but the PROXY protocol and a Unix socket leave nothing else. */
+	if (listener && (listener->proxy_protocol.set || !addr_port(&listener->address)))
+		local = listener->address;
+	else
+		listener = replay_listener_at(edge, &local);
+	if (!listener || !connection_is_accepted(listener, sample))
+		return;
+	arena_reset(&p->arena);
+	const struct replay was = replay_request(&p->before, listener, sample, false);
+	prediction_begin(&p->report, weight);
+	predict_entry(p, sample, &local, &was);
+}
+
+json_t *edge_predict(const struct edge_config *before, const struct edge_certs *served,
+		     const struct edge_config *after, struct span sample)
+{
+	CLEANUP(free_drop)
+	struct pool_fate *pools = calloc(before->edge->n_pools + 1, sizeof(*pools));
+	struct predictor p = { .report.unit = "requests", .pools = pools };
+	struct regex_scratch *scratch;
+	struct request_sample record;
+	double weight;
+
+	if (!pools || regex_scratch_new(REGEX_MAX_STEPS, &scratch) < 0)
+		return NULL;
+	arena_init(&p.arena, 2 * (size_t)HTTP_ARENA_BYTES);
+	p.before = (struct replay_config){ before, served, scratch, &p.arena };
+	p.after = (struct replay_config){ after, after->certs, scratch, &p.arena };
+	while (sampler_next(&sample, &record, &weight))
+		predict_sampled(&p, &record, weight);
+	synthetic_predict(&p);
+	arena_fini(&p.arena);
+	regex_scratch_free(scratch);
+	return prediction_finish(&p.report);
+}

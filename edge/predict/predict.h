@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * predict: what a new configuration would do to the edge's recent traffic, and to each host and
+ * route that it serves (docs/internals/rollout-prediction.md). It may block on a disk.
+ */
+#pragma once
+
+#include "core/base/json.h"
+#include "edge/conf/compiled.h"
+
+/* `served`: the certificates in use with `before`. `sample`: from sampler_copy(). Returns the
+ * report of prediction_finish(), or NULL without memory. */
+json_t *edge_predict(const struct edge_config *before, const struct edge_certs *served,
+		     const struct edge_config *after, struct span sample);

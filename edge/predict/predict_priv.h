@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * predict_priv: the state of one prediction. In these files, `was` belongs to the running
+ * configuration and `will` to the new one.
+ */
+#pragma once
+
+#include "cluster/rollout/prediction.h"
+#include "edge/predict/replay.h"
+
+struct predictor {
+	struct prediction report;
+	struct replay_config before, after;
+	struct arena arena; /* of the current entry */
+	struct pool_fate {  /* per running pool, found on first use */
+		bool is_known, has_other_origins;
+		uint32_t
+			successor; /* the same pool in `after`, perhaps renamed; UINT32_MAX: none */
+	} * pools;
+};
+
+/* ---- predict.c ---- */
+
+/* Reports the effects on the current entry. `local` is the address that it connects to. */
+void predict_entry(struct predictor *p, const struct request_sample *sample,
+		   const struct addr *local, const struct replay *was);
+
+/* ---- connection_effects.c ---- */
+
+/* Whether the client of this request can connect to the listener, certificates aside. */
+bool connection_is_accepted(const struct listener_section *listener,
+			    const struct request_sample *sample);
+/* Reports what changes up to the end of the TLS handshake, as a loss only if `is_served`. `will`
+ * may be NULL. Returns false if the client gets no further. */
+bool connection_effects(struct predictor *p, const struct request_sample *sample,
+			const struct replay *was, const struct listener_section *will,
+			bool is_served);
+
+/* ---- route_effects.c ---- */
+
+/* Such as "shop.example /api/". It is in the arena. */
+const char *route_effects_subject(struct predictor *p, const struct replay *replay);
+/* Reports how the two results differ, as a loss only if `is_served`. */
+void route_effects(struct predictor *p, const struct replay *was, const struct replay *will,
+		   bool is_served);
+
+/* ---- synthetic.c ---- */
+
+void synthetic_predict(struct predictor *p);
+
+static inline bool host_is_default(const char *host)
+{
+	return strcmp(host, "*") == 0 || strcmp(host, "_") == 0;
+}
+static inline const struct cert_set *predict_certs_of(const struct replay_config *in,
+						      const struct listener_section *listener)
+{
+	return in->certs->sets[listener - in->config->edge->listeners];
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * replay: finds what one configuration does with a sampled request, in the order of an exchange. It
+ * sends and counts nothing. It may block on a disk, so it runs on the loader's thread.
+ */
+#pragma once
+
+#include "edge/conf/compiled.h"
+#include "edge/route/request_sample.h"
+
+struct replay_config {
+	const struct edge_config *config;
+	const struct edge_certs *certs;
+	struct regex_scratch *scratch;
+	struct arena *arena; /* for the results */
+};
+
+/* Every `const char *` has only text from the configuration, and is NULL if it does not apply. */
+struct replay {
+	const struct listener_section *listener;
+	const struct service *service;
+	const char *host; /* the entry of `hosts` that matched */
+	const struct route *route;
+	enum route_action action;  /* also for TCP, and for the redirects without a route */
+	uint32_t pool;             /* unless the route has a split */
+	struct span target;        /* the rewritten path, or the redirect's URL */
+	unsigned status;           /* of the edge's own response; 0: none */
+	const char *failure;       /* continues "12% of requests" */
+	const char *unknown;       /* what the choice of the route needs, and the sample lacks */
+	uint32_t unknown_id;       /* tells apart the conditions behind `unknown` */
+	const char *unknown_guard; /* a guard whose access rules need more than the sample */
+};
+
+/* The listener that accepts connections to this address, or NULL. */
+const struct listener_section *replay_listener_at(const struct edge_conf *edge,
+						  const struct addr *local);
+/* Begins after the TLS handshake. A synthetic request passes all guards, and finds any file. */
+struct replay replay_request(const struct replay_config *in,
+			     const struct listener_section *listener,
+			     const struct request_sample *sample, bool is_synthetic);
+/* Sets what follows from the route alone. */
+void replay_set_route(struct replay *replay, const struct route *route, struct arena *arena);
+/* False for a rule that is off or has `dry_run`. */
+bool replay_rule_is_enforced(const struct guard_link *link);
+
+static inline struct addr replay_addr(const struct prefix *ip, uint16_t port)
+{
+	return addr_from_ip(span_of(ip->ip, ip->len), port);
+}
