@@ -5,8 +5,6 @@
  */
 #include "gtm/conf/transferable_check.h"
 
-#include <ldns/ldns.h>
-
 #include "core/base/obj.h"
 #include "core/conf/conf_tolerate.h"
 #include "gtm/zone/nsec3_hash.h"
@@ -15,6 +13,7 @@
 #include "gtm/zone/zone_build.h"
 
 enum {
+	TYPE_SIG = 24,
 	BIND_MAX_RECORDS = 100,
 	/* Uncompressed, with 2 bytes per record. BIND stores 65,512, and a record must also fit
 	 * into a message with the question, its owner and TSIG. */
@@ -138,7 +137,7 @@ static void check_transferred_node(struct transferable_scan *scan, const struct 
 				  scanned_name_text(scan, node, name),
 				  zone_type_text(set->type, type), set->n_records, max_records);
 		/* BIND counts each type that a signature covers. */
-		n_types += set->type == LDNS_RR_TYPE_SIG ? set->n_records : 1;
+		n_types += set->type == TYPE_SIG ? set->n_records : 1;
 	}
 	if (max_records && n_types > UPDATE_MAX_TYPES && scan->n_warnings++ < MAX_WARNINGS)
 		conf_warn(scan->conf, &scan->zone_conf->file,

@@ -8,11 +8,10 @@
 
 #include <ctype.h>
 
-#include <openssl/asn1.h>
-
+#include "core/base/json.h"
 #include "core/base/obj.h"
 
-enum { MAX_REPEATS = 255, MAX_PREFIX = 9999, MAX_CODE_POINT = 0x10ffff };
+enum { MAX_REPEATS = 255, MAX_PREFIX = 9999 };
 
 /* Returns 0 at the end. */
 static int peek_pattern(const struct span *text)
@@ -204,15 +203,7 @@ static bool eat_percent_escape(struct span *text)
 
 static bool eat_template_literal(struct span *text)
 {
-	unsigned long code_point = 0;
-
-	if (peek_pattern(text) == '%')
-		return eat_percent_escape(text);
-	int len = UTF8_getc(text->at, (int)MIN(text->len, (size_t)4), &code_point);
-	if (len <= 0 || code_point > MAX_CODE_POINT)
-		return false;
-	*text = span_from(*text, (size_t)len);
-	return true;
+	return eat_percent_escape(text) || next_pattern_byte(text) != '%';
 }
 
 /* After "{". BIND overlooks a variable that follows a prefix modifier, as in {?a:1,dns}. */
@@ -240,7 +231,9 @@ static bool eat_template_expression(struct span *text, bool *has_dns)
 
 bool rdata_pattern_is_dohpath(struct span text)
 {
-	bool is_valid = eat_literal(&text, "/"), has_dns = false;
+	/* NULL unless the text is UTF-8. */
+	CLEANUP(json_drop) json_t *utf8 = json_stringn((const char *)text.at, text.len);
+	bool is_valid = utf8 && eat_literal(&text, "/"), has_dns = false;
 
 	while (is_valid && text.len)
 		is_valid = eat_literal(&text, "{") ? eat_template_expression(&text, &has_dns)

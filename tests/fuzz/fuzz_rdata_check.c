@@ -5,6 +5,7 @@
  */
 #include "gtm/zone/rdata_check.h"
 
+#include "core/base/error.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
 #include "gtm/zone/rdata_pattern.h"
