@@ -10,14 +10,24 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 
-enum { ROWS_STEP = 16, NAME_HASH_BYTES = 10 /* "~", 8 digits and the NUL */ };
+enum { ROWS_STEP = 16, RESERVED_ROWS = 16, NAME_HASH_BYTES = 10 /* "~", 8 digits and the NUL */ };
 #define MAX_COUNT (INT64_C(1) << 53)
 
 static const char *const kind_names[N_HEALTH_ROW_KINDS] = {
-	[ROW_SERVICE] = "service",   [ROW_POOL] = "pool",     [ROW_ZONE] = "zone",
-	[ROW_STEERED_NAME] = "name", [ROW_REGION] = "region", [ROW_PORT] = "port",
-	[ROW_HTTP] = "http",         [ROW_TLS] = "tls",       [ROW_TCP] = "tcp",
+	[ROW_SERVICE] = "service",
+	[ROW_POOL] = "pool",
+	[ROW_ZONE] = "zone",
+	[ROW_STEERED_NAME] = "name",
+	[ROW_REGION] = "region",
+	[ROW_PORT] = "port",
+	[ROW_HTTP] = "http",
+	[ROW_TLS] = "tls",
+	[ROW_TCP] = "tcp",
 	[ROW_DNS] = "dns",
+	[ROW_OUTCOMES] = "outcomes",
+	[ROW_STEERED_SERVICE] = "steered_service",
+	[ROW_FAILED_PROBE] = "failed_probe",
+	[ROW_PROBES] = "probes",
 };
 
 void health_sample_fini(struct health_sample *sample)
@@ -103,6 +113,14 @@ struct health_row *health_sample_add(struct health_sample *sample, enum health_r
 	return &sample->rows[at];
 }
 
+struct health_row *health_sample_add_spare(struct health_sample *sample, enum health_row_kind kind,
+					   struct span name)
+{
+	return sample->n_rows < HEALTH_MAX_ROWS - RESERVED_ROWS
+		       ? health_sample_add(sample, kind, name)
+		       : health_sample_find(sample, kind, name);
+}
+
 void health_sample_add_port(struct health_sample *sample, uint16_t port)
 {
 	char text[sizeof("65535")];
@@ -140,6 +158,8 @@ int health_sample_since(const struct health_sample *now, const struct health_sam
 		*row = *from;
 		if (old)
 			health_counts_subtract(&row->counts, &old->counts);
+		if (row->kind == ROW_OUTCOMES)
+			row->counts.failed[N_OVERDUE] = from->counts.failed[N_OVERDUE];
 	}
 	*ret_period = period;
 	return 0;
@@ -205,7 +225,7 @@ static bool health_row_parse(json_t *item, struct health_sample *sample)
 		return true;
 	struct health_row *row = health_sample_add(sample, kind, span_str(name));
 	bool ok = row && sample->n_rows > n_rows && strcmp(row->name, name) == 0 &&
-		  (kind >= ROW_HTTP) == (name[0] == '\0') &&
+		  (kind >= ROW_PROBES) == (name[0] == '\0') &&
 		  health_state_parse(health, &row->health) &&
 		  health_state_parse(worst, &row->worst) &&
 		  health_count_parse(json_array_get(item, at++), &row->counts.total);

@@ -23,17 +23,28 @@ enum health_row_kind {
 	ROW_STEERED_NAME,
 	ROW_REGION, /* as a GTM sees it */
 	ROW_PORT,
+	ROW_OUTCOMES,        /* a service's sampled origin requests, by enum outcome_column */
+	ROW_STEERED_SERVICE, /* a GTM needs it from the edges */
+	ROW_FAILED_PROBE,    /* a GTM's; named "EDGE SERVICE", or "EDGE " for the default probe */
 	/* These have no name. */
-	ROW_HTTP, /* all responses; its failures are only those that no service's row has */
-	ROW_TLS,  /* handshakes with clients; class 0 */
-	ROW_TCP,  /* proxied connections; class 0 */
-	ROW_DNS,  /* all answers */
+	ROW_PROBES, /* the part of ROW_HTTP's total that answered probes */
+	ROW_HTTP,   /* all responses; its failures are only those that no service's row has */
+	ROW_TLS,    /* handshakes with clients; class 0 */
+	ROW_TCP,    /* proxied connections; class 0 */
+	ROW_DNS,    /* all answers */
 	N_HEALTH_ROW_KINDS,
 };
 
 /* Classes of failures. A request that moves to a later class has not become worse. */
 enum http_failure { FAILED_5XX, FAILED_RESCUED, FAILED_4XX, FAILED_3XX };
-enum dns_failure { FAILED_REFUSED, FAILED_SERVFAIL, FAILED_NXDOMAIN };
+enum dns_failure { FAILED_REFUSED, FAILED_SERVFAIL, FAILED_NXDOMAIN, FAILED_EMPTY };
+enum outcome_column {
+	FAILED_ERROR,
+	FAILED_LATE,
+	/* These two are not classes. */
+	N_ESTIMATED, /* failures among all requests, sampled or not */
+	N_OVERDUE,   /* a gauge, so a period has its last value */
+};
 
 struct health_counts {
 	uint64_t total, failed[HEALTH_N_CLASSES];
@@ -61,6 +72,9 @@ void health_sample_fini(struct health_sample *sample); /* leaves zeros */
  * the sample is full, or memory ran out. */
 struct health_row *health_sample_add(struct health_sample *sample, enum health_row_kind kind,
 				     struct span name);
+/* The same, but leaves space for the rows of unhealthy services. */
+struct health_row *health_sample_add_spare(struct health_sample *sample, enum health_row_kind kind,
+					   struct span name);
 struct health_row *health_sample_find(const struct health_sample *sample, enum health_row_kind kind,
 				      struct span name);
 /* Adds a ROW_PORT. */

@@ -15,12 +15,16 @@ enum {
 	MIN_FAILURES = 3,
 	SOLID_BASELINE = 30,    /* requests */
 	MIN_LOST_REQUESTS = 30, /* that a silent member should have answered */
+	CLEAN_WEIGHT = 4,       /* of sampled requests in a baseline without any failure */
+	OVERDUE_FACTOR = 2,     /* times the usual number of overdue requests extends a stage */
+	HUNG_FACTOR = 10,       /* and fails it in the end */
 	TEXT_BYTES = 128,
 };
 /* The first is small because hundreds of ratios are tested every second. */
 #define P_WORSE            1e-6
 #define P_BEYOND_TOLERANCE 0.01
 #define P_RECENT_OUTAGE    1e-3
+#define P_SUSPICIOUS       0.01
 
 struct row_words {
 	const char *noun;        /* before the row's name */
@@ -30,7 +34,7 @@ struct row_words {
 };
 /* clang-format off */
 #define HTTP_CLASSES { " with 5xx", " only by rescue through another edge", " with 4xx", " with 3xx" }
-#define DNS_CLASSES  { " with REFUSED", " with SERVFAIL", " with NXDOMAIN" }
+#define DNS_CLASSES  { " with REFUSED", " with SERVFAIL", " with NXDOMAIN", " with an empty answer" }
 static const struct row_words row_words[N_HEALTH_ROW_KINDS] = {
 	[ROW_SERVICE]      = { "service", "answered", "requests", HTTP_CLASSES, 1 << FAILED_5XX | 1 << FAILED_RESCUED },
 	[ROW_POOL]         = { .noun = "pool" },
@@ -38,6 +42,7 @@ static const struct row_words row_words[N_HEALTH_ROW_KINDS] = {
 	[ROW_STEERED_NAME] = { .noun = "steered name" },
 	[ROW_REGION]       = { .noun = "region" },
 	[ROW_PORT]         = { .noun = "port" },
+	[ROW_OUTCOMES]     = { "service", "failed", "sampled origin requests", { " with 5xx, a gRPC error or a truncated response", " with a stall or a slow response" }, 0 },
 	[ROW_HTTP]         = { NULL, "answered", "requests", HTTP_CLASSES, 1 << FAILED_5XX | 1 << FAILED_RESCUED },
 	[ROW_TLS]          = { NULL, "failed", "TLS handshakes", { "" }, 0 },
 	[ROW_TCP]          = { NULL, "failed to proxy", "TCP connections", { "" }, 1 },
@@ -130,14 +135,14 @@ struct judged_group {
 };
 
 struct row_counts {
-	struct health_counts during, before, peers;
+	struct health_counts during, earlier, before, peers;
 	size_t n_peers;
 };
 
 static const struct health_row *same_row(const struct health_sample *sample,
 					 const struct health_row *row)
 {
-	return health_sample_find(sample, row->kind, span_str(row->name));
+	return sample ? health_sample_find(sample, row->kind, span_str(row->name)) : NULL;
 }
 
 /* NULL: the i-th unchanged member is not a peer of the group. */
@@ -165,13 +170,14 @@ static struct row_counts gather_row_counts(const struct judged_group *group,
 
 	for (size_t i = 0; i < group->n_members; i++) {
 		add_row_counts(&counts.during, same_row(group->members[i].during, row));
+		add_row_counts(&counts.earlier, same_row(group->members[i].earlier, row));
 		add_row_counts(&counts.before, same_row(group->members[i].before, row));
 	}
 	for (size_t i = 0; i < group->evidence->n_unchanged; i++) {
 		const struct health_sample *peer = peer_sample(group, i);
 
 		counts.n_peers += peer != NULL;
-		add_row_counts(&counts.peers, peer ? same_row(peer, row) : NULL);
+		add_row_counts(&counts.peers, same_row(peer, row));
 	}
 	return counts;
 }
@@ -273,6 +279,191 @@ static bool ratios_are_worse(const struct judged_group *group, const struct heal
 	return false;
 }
 
+/* ---- failed requests, as steering defines them ---- */
+
+/* Most services have no failures at all. Without this, a short baseline would hide a bad route. */
+static void trust_clean_baseline(struct health_counts *base)
+{
+	if (!base->failed[FAILED_ERROR] && !base->failed[FAILED_LATE])
+		base->total *= CLEAN_WEIGHT;
+}
+
+/* When the cache takes over requests that succeed, the same failures become a larger share of the
+ * origins' requests. */
+static bool more_clients_fail(const struct row_counts *sampled, const struct row_counts *all)
+{
+	const double min_growth = 1.5;
+
+	return (double)sampled->during.failed[N_ESTIMATED] * (double)all->before.total >=
+	       min_growth * (double)sampled->before.failed[N_ESTIMATED] * (double)all->during.total;
+}
+
+/* As is_repair(), but also counts the failures that have no such status. */
+static bool repair_outweighs(const struct row_counts *sampled, const struct row_counts *all)
+{
+	return is_repair(all, true) &&
+	       (double)sampled->during.failed[N_ESTIMATED] <
+		       (double)all->during.total *
+			       ratio_value(ratio_of(&all->before, 0, FAILED_4XX)) / 2;
+}
+
+/* Are more than `factor` times the usual number of requests overdue in `seen`? */
+static bool many_are_overdue(const struct judged_group *group, const struct row_counts *counts,
+			     const struct health_counts *seen, double factor)
+{
+	double at_peers = (double)counts->peers.failed[N_OVERDUE] * (double)group->n_members /
+			  fmax((double)counts->n_peers, 1);
+	double usual = fmax((double)counts->before.failed[N_OVERDUE], at_peers);
+
+	return (double)seen->failed[N_OVERDUE] >
+	       factor * usual + group->tolerance * (double)seen->total;
+}
+
+/* A request for a URL that was never answered does not stall, because it may be a long poll. */
+static bool requests_hang(const struct judged_group *group, const struct health_row *row,
+			  const struct row_counts *counts)
+{
+	return counts->earlier.failed[N_OVERDUE] >= MIN_FAILURES &&
+	       many_are_overdue(group, counts, &counts->earlier, HUNG_FACTOR) &&
+	       many_are_overdue(group, counts, &counts->during, HUNG_FACTOR) &&
+	       group_is_worse(group,
+			      "has %.0f sampled requests for service %s that still wait for an "
+			      "origin, against %.0f before the change",
+			      (double)counts->during.failed[N_OVERDUE], row->name,
+			      (double)counts->before.failed[N_OVERDUE]);
+}
+
+static enum stage_verdict judge_outcomes(const struct judged_group *group,
+					 const struct health_row *row)
+{
+	const struct health_row *service =
+		health_sample_find(group->members->before, ROW_SERVICE, span_str(row->name));
+
+	if (!service || service->health == HEALTH_DOWN)
+		return STAGE_NOT_WORSE;
+	const struct row_counts all = gather_row_counts(group, service);
+	struct row_counts counts = gather_row_counts(group, row);
+	/* Edges of release 0.2.0 report no samples, nor do those that forward all their requests.
+	 */
+	uint64_t n_peer_errors = all.peers.failed[FAILED_5XX] + all.peers.failed[FAILED_RESCUED];
+	if (!counts.peers.total && n_peer_errors) {
+		counts.peers.total = all.peers.total;
+		counts.peers.failed[FAILED_ERROR] = n_peer_errors;
+	}
+	trust_clean_baseline(&counts.before);
+	trust_clean_baseline(&counts.peers);
+	const struct ratio seen = ratio_of(&counts.during, 0, FAILED_LATE),
+			   earlier = ratio_of(&counts.earlier, 0, FAILED_LATE),
+			   before = ratio_of(&counts.before, 0, FAILED_LATE),
+			   lately = { seen.failed - earlier.failed, seen.total - earlier.total };
+	bool has_grown = more_clients_fail(&counts, &all) && !repair_outweighs(&counts, &all);
+	bool is_overdue = many_are_overdue(group, &counts, &counts.during, OVERDUE_FACTOR);
+	bool goes_on = ratio_value(lately) > (3 * ratio_value(before) + ratio_value(seen)) / 4;
+
+	if (has_grown && class_is_worse(group, &counts, FAILED_ERROR, true) &&
+	    explain_ratio(group, row, &counts, FAILED_ERROR))
+		return STAGE_WORSE;
+	/* Without new requests nothing shows a recovery: steering may have moved the clients. */
+	if (has_grown && (goes_on || is_overdue || lately.total == 0) &&
+	    class_is_worse(group, &counts, FAILED_LATE, true) &&
+	    explain_ratio(group, row, &counts, FAILED_LATE))
+		return STAGE_WORSE_IF_LASTING;
+	if (group->evidence->time == STAGE_OVERTIME_OVER)
+		return requests_hang(group, row, &counts) ? STAGE_WORSE : STAGE_NOT_WORSE;
+	bool is_suspicious =
+		has_grown && goes_on &&
+		ratio_value(seen) >
+			ratio_value(ratio_of(&counts.peers, 0, FAILED_LATE)) + group->tolerance &&
+		(before.failed == 0 ||
+		 chance_of_failures(seen, before, group->tolerance) < P_SUSPICIOUS);
+	return is_overdue || is_suspicious ? STAGE_UNDECIDED : STAGE_NOT_WORSE;
+}
+
+/* ---- what the GTMs see of one edge ---- */
+
+/* Returns the service, or "" for the default probe. NULL: the row is no failed probe of that edge.
+ */
+static const char *failed_probe_of(const struct health_row *row, const char *edge)
+{
+	size_t len = strlen(edge);
+
+	return row->kind == ROW_FAILED_PROBE && strncmp(row->name, edge, len) == 0 &&
+			       row->name[len] == ' '
+		       ? row->name + len + 1
+		       : NULL;
+}
+
+static bool peers_fail_probe(const struct judged_group *group, const struct stage_member *gtm,
+			     const char *service)
+{
+	size_t n_peers = 0, n_alike = 0;
+	char name[TEXT_BYTES];
+
+	for (size_t i = 0; i < group->evidence->n_unchanged; i++) {
+		if (!peer_sample(group, i))
+			continue;
+		snprintf(name, sizeof(name), "%.63s %.63s", group->evidence->unchanged[i].name,
+			 service);
+		n_peers++;
+		n_alike +=
+			health_sample_find(gtm->during, ROW_FAILED_PROBE, span_str(name)) != NULL;
+	}
+	return n_peers && 2 * n_alike >= n_peers;
+}
+
+static bool edge_fails_probe(const struct judged_group *group, const struct stage_member *gtm,
+			     const struct health_row *row)
+{
+	const char *service = failed_probe_of(row, group->members->name);
+	const struct health_row *old = service ? same_row(gtm->before, row) : NULL;
+
+	return service && !(old && old->health == HEALTH_DOWN) &&
+	       !peers_fail_probe(group, gtm, service) &&
+	       group_is_worse(group, "has begun to fail the %s%s; see meridianctl status on %s",
+			      service[0] ? "probe of service " : "default probe", service,
+			      gtm->name);
+}
+
+/* An unused service may be removed before its steered name is, because the edges change first. */
+static bool edge_drops_service(const struct judged_group *group, const struct stage_member *gtm,
+			       const struct health_row *row)
+{
+	const struct stage_member *edge = group->members;
+	struct span name = span_str(row->name);
+	size_t n_services = 0;
+
+	if (row->kind != ROW_STEERED_SERVICE ||
+	    !health_sample_find(edge->before, ROW_SERVICE, name) ||
+	    health_sample_find(edge->during, ROW_SERVICE, name))
+		return false;
+	const struct health_row *used = health_sample_find(edge->before, ROW_OUTCOMES, name);
+	const struct health_row *dns = health_sample_find(gtm->during, ROW_DNS, SPAN_NONE);
+	bool is_needed = (used && used->counts.total >= MIN_LOST_REQUESTS) ||
+			 (dns && dns->counts.failed[FAILED_SERVFAIL] >= MIN_FAILURES);
+	for (size_t i = 0; i < edge->during->n_rows && edge->during->rows[i].kind == ROW_SERVICE;
+	     i++) {
+		n_services++;
+		is_needed |= !same_row(edge->before, &edge->during->rows[i]); /* probably renamed */
+	}
+	return is_needed && n_services < HEALTH_MAX_ROWS_OF_KIND &&
+	       group_is_worse(group,
+			      "no longer has service %s, so %s leaves it out of the DNS answers "
+			      "for that service; change the steered names in an earlier rollout",
+			      row->name, gtm->name);
+}
+
+static enum stage_verdict judge_by_witness(const struct judged_group *group,
+					   const struct stage_member *gtm)
+{
+	for (size_t i = 0; i < gtm->during->n_rows; i++) {
+		if (edge_drops_service(group, gtm, &gtm->during->rows[i]))
+			return STAGE_WORSE;
+		if (edge_fails_probe(group, gtm, &gtm->during->rows[i]))
+			return STAGE_WORSE_IF_LASTING;
+	}
+	return STAGE_NOT_WORSE;
+}
+
 /* ---- traffic that stops: these judge one member ---- */
 
 /* Scales a count from before the change to the length of the watched period. */
@@ -362,8 +553,7 @@ static enum stage_verdict judge_row_state(const struct judged_group *group,
 	if (!old || !row_words[row->kind].noun || worst <= was)
 		return STAGE_NOT_WORSE;
 	for (size_t i = 0; i < group->evidence->n_unchanged; i++) {
-		const struct health_sample *peer = peer_sample(group, i);
-		const struct health_row *theirs = peer ? same_row(peer, row) : NULL;
+		const struct health_row *theirs = same_row(peer_sample(group, i), row);
 
 		n_peers += theirs != NULL;
 		n_alike += theirs && MAX(theirs->health, theirs->worst) >= state;
@@ -404,23 +594,30 @@ static const char *choose_peer_region(const struct judged_group *group)
 	return NULL;
 }
 
+static enum stage_verdict worse_verdict(enum stage_verdict a, enum stage_verdict b)
+{
+	return MAX(a, b);
+}
+
 static enum stage_verdict judge_group(struct judged_group group)
 {
 	const struct health_sample *during = group.members->during, *before = group.members->before;
 	enum stage_verdict verdict = STAGE_NOT_WORSE;
 
 	group.peer_region = choose_peer_region(&group);
-	for (size_t i = 0; i < during->n_rows; i++) {
-		if (ratios_are_worse(&group, &during->rows[i]))
-			return STAGE_WORSE;
+	for (size_t i = 0; verdict != STAGE_WORSE && i < during->n_rows; i++) {
+		if (during->rows[i].kind == ROW_OUTCOMES)
+			verdict = worse_verdict(verdict, judge_outcomes(&group, &during->rows[i]));
+		else if (ratios_are_worse(&group, &during->rows[i]))
+			verdict = STAGE_WORSE;
 	}
 	if (group.n_members > 1)
 		return verdict;
-	for (size_t i = 0; verdict != STAGE_WORSE && i < during->n_rows; i++) {
-		enum stage_verdict of_row = judge_row_state(&group, &during->rows[i]);
-
-		verdict = MAX(verdict, of_row);
-	}
+	for (size_t i = 0; verdict != STAGE_WORSE && i < during->n_rows; i++)
+		verdict = worse_verdict(verdict, judge_row_state(&group, &during->rows[i]));
+	for (size_t i = 0; verdict != STAGE_WORSE && i < group.evidence->n_witnesses; i++)
+		verdict = worse_verdict(verdict,
+					judge_by_witness(&group, &group.evidence->witnesses[i]));
 	for (size_t i = 0; verdict != STAGE_WORSE && i < before->n_rows; i++) {
 		if (traffic_is_lost(&group, &before->rows[i]))
 			verdict = STAGE_WORSE;
@@ -442,14 +639,13 @@ enum stage_verdict stage_health_judge(const struct stage_evidence *evidence,
 		return verdict;
 	for (size_t i = 0; verdict != STAGE_WORSE && i < evidence->n_changed; i++) {
 		group.members = &evidence->changed[i];
-		enum stage_verdict of_member = judge_group(group);
-		verdict = MAX(verdict, of_member);
+		verdict = worse_verdict(verdict, judge_group(group));
 	}
 	if (verdict == STAGE_WORSE || evidence->n_stage < 2)
 		return verdict;
 	group.members = evidence->changed;
 	group.n_members = evidence->n_stage;
-	return judge_group(group) == STAGE_WORSE ? STAGE_WORSE : verdict;
+	return worse_verdict(verdict, judge_group(group));
 }
 
 int stage_health_baseline(const struct health_sample *oldest, const struct health_sample *recent,
@@ -465,8 +661,9 @@ int stage_health_baseline(const struct health_sample *oldest, const struct healt
 		const struct health_counts *lately = &last.rows[i].counts;
 
 		for (size_t k = 0; k < HEALTH_N_CLASSES; k++) {
-			if (chance_of_failures(ratio_of(lately, 0, k), ratio_of(all, 0, k), 0) <
-			    P_RECENT_OUTAGE)
+			if (row_words[last.rows[i].kind].classes[k] &&
+			    chance_of_failures(ratio_of(lately, 0, k), ratio_of(all, 0, k), 0) <
+				    P_RECENT_OUTAGE)
 				*all = *lately;
 		}
 	}
@@ -475,17 +672,27 @@ int stage_health_baseline(const struct health_sample *oldest, const struct healt
 
 void stage_totals_add(struct stage_totals *totals, const struct health_sample *period)
 {
+	uint64_t n = 0, n_probes = 0, n_errors = 0, n_estimated = 0, n_sampled = 0;
+
 	for (size_t i = 0; i < period->n_rows; i++) {
 		const struct health_row *row = &period->rows[i];
 
 		if (row->kind == ROW_ZONE || row->kind == ROW_TLS)
 			continue;
-		if (row->kind >= ROW_HTTP)
-			totals->n_requests += row->counts.total;
+		n += row->kind >= ROW_HTTP ? row->counts.total : 0;
+		n_probes += row->kind == ROW_PROBES ? row->counts.total : 0;
+		if (row->kind == ROW_OUTCOMES) {
+			n_sampled += row->counts.total;
+			n_estimated += row->counts.failed[N_ESTIMATED];
+		}
 		for (size_t k = 0; k < HEALTH_N_CLASSES; k++) {
 			if (row_words[row->kind].errors >> k & 1)
-				totals->n_failures += row->counts.failed[k];
+				n_errors += row->counts.failed[k];
 		}
 	}
-	totals->n_failures = MIN(totals->n_failures, totals->n_requests);
+	n -= MIN(n, n_probes);
+	n = MAX(n, n_sampled); /* a request that hangs has no response */
+	uint64_t n_failures = MAX(n_errors, n_estimated);
+	totals->n_requests += n;
+	totals->n_failures += MIN(n_failures, n);
 }

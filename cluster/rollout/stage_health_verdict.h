@@ -13,8 +13,9 @@ enum { STAGE_REASON_BYTES = 400 };
 /* Everything is borrowed. */
 struct stage_member {
 	const char *name, *region;
-	const struct health_sample *before; /* without rows: unknown. Unused if it is unchanged */
-	const struct health_sample *during; /* the same period for all members */
+	const struct health_sample *before;  /* without rows: unknown. Unused if it is unchanged */
+	const struct health_sample *during;  /* the same period for all members */
+	const struct health_sample *earlier; /* `during`, a few seconds ago; NULL: unknown */
 };
 
 enum stage_time {
@@ -31,14 +32,18 @@ struct stage_evidence {
 	enum member_role role;
 	uint32_t tolerance_permille; /* 1,000: nothing is worse */
 	enum stage_time time;
+	/* GTMs, in a stage of edges. Their `before` has the probes that have failed all along. */
+	const struct stage_member *witnesses;
+	size_t n_witnesses;
 };
 
 enum stage_verdict {
 	STAGE_NOT_WORSE,
-	STAGE_UNDECIDED, /* health checks that are still running may make it worse */
+	STAGE_UNDECIDED, /* health checks or requests that are still running may make it worse */
+	STAGE_WORSE_IF_LASTING, /* a machine that was briefly starved would look the same */
 	STAGE_WORSE,
 };
-/* With STAGE_WORSE, `ret_reason` is one sentence in printable ASCII. */
+/* With the last two, `ret_reason` is one sentence in printable ASCII. */
 enum stage_verdict stage_health_judge(const struct stage_evidence *evidence,
 				      char ret_reason[STAGE_REASON_BYTES]);
 
@@ -47,7 +52,7 @@ enum stage_verdict stage_health_judge(const struct stage_evidence *evidence,
 int stage_health_baseline(const struct health_sample *oldest, const struct health_sample *recent,
 			  const struct health_sample *now, struct health_sample *ret_before);
 
-/* For display. Redirects, 4xx and NXDOMAIN are ordinary answers here. */
+/* For display, without probes. Redirects, 4xx and negative answers are no failures here. */
 struct stage_totals {
 	uint64_t n_requests, n_failures;
 };

@@ -16,15 +16,18 @@
 
 enum {
 	ROUND_MS = 1000,
-	N_SAMPLED = 16, /* of each side */
-	N_SUSPECTS = 8, /* further changed members, which the view shows as unhealthy */
-	MAX_POLLED = 2 * N_SAMPLED + N_SUSPECTS,
+	N_SAMPLED = 16,  /* of each side */
+	N_SUSPECTS = 8,  /* further changed members, which the view shows as unhealthy */
+	N_WITNESSES = 2, /* GTMs, in a stage of edges */
+	MAX_POLLED = 2 * N_SAMPLED + N_SUSPECTS + N_WITNESSES,
 	/* Rounds, not seconds, so that a stall of the coordinator is not blamed on a member. */
 	MAX_SILENT_ROUNDS = 10,
 	MAX_UNCHANGED_AGE_ROUNDS = 3,
+	LASTING_ROUNDS = 10,
+	RECENT_ROUNDS = 3, /* `earlier` is once to twice as old */
 };
 
-enum stage_side { SIDE_STAGE, SIDE_EARLIER, SIDE_UNCHANGED };
+enum stage_side { SIDE_STAGE, SIDE_EARLIER, SIDE_UNCHANGED, SIDE_WITNESS };
 
 struct polled_member {
 	uint32_t kind;
@@ -34,9 +37,10 @@ struct polled_member {
 	char name[VIEW_NAME_MAX], region[VIEW_NAME_MAX];
 	struct rpc_call *call; /* NULL: none is pending */
 	mono_t polled_at;
-	bool has_answered, has_final_answer; /* to any poll; to one after the wait */
-	unsigned n_silent_rounds;
+	bool has_final_answer; /* to a poll after the wait */
+	unsigned n_silent_rounds, n_answers;
 	struct health_sample first, before, during;
+	struct health_sample earlier, next_earlier; /* former values of `during` */
 };
 
 struct stage_watch {
@@ -50,8 +54,9 @@ struct stage_watch {
 	enum member_role role;
 	mono_t started_at;
 	struct loop_timer timer;
-	bool is_polling; /* this round has not been judged yet */
-	bool was_worse;  /* in the previous round */
+	bool is_polling;    /* this round has not been judged yet */
+	bool was_worse;     /* in the previous round */
+	unsigned n_lasting; /* rounds with STAGE_WORSE_IF_LASTING, less the better ones since */
 	struct polled_member polled[MAX_POLLED];
 	size_t n_polled, n_suspects;
 };
@@ -62,6 +67,11 @@ static const struct view_member *watched_view_member(const struct stage_watch *w
 						     const struct member_id *id)
 {
 	return *watch->env->view ? view_member_by_id(*watch->env->view, id) : NULL;
+}
+
+static bool side_is_changed(enum stage_side side)
+{
+	return side == SIDE_STAGE || side == SIDE_EARLIER;
 }
 
 static bool member_is_polled(const struct stage_watch *watch, const struct member_id *id)
@@ -93,7 +103,7 @@ static bool polls_changed_in(const struct stage_watch *watch, const char *region
 	for (size_t i = 0; i < watch->n_polled; i++) {
 		const struct polled_member *polled = &watch->polled[i];
 
-		if (polled->side != SIDE_UNCHANGED && strcmp(polled->region, region) == 0)
+		if (side_is_changed(polled->side) && strcmp(polled->region, region) == 0)
 			return true;
 	}
 	return false;
@@ -127,6 +137,17 @@ static void sample_members(struct stage_watch *watch, const struct member_id *id
 	}
 }
 
+static void add_witnesses(struct stage_watch *watch)
+{
+	const struct view *view = *watch->env->view;
+	size_t max_polled = watch->n_polled + N_WITNESSES;
+
+	for (size_t i = 0; view && i < view->n_members && watch->n_polled < max_polled; i++) {
+		if ((view->members[i].roles & ROLE_GTM) && member_is_known_live(&view->members[i]))
+			add_polled_member(watch, &view->members[i], SIDE_WITNESS);
+	}
+}
+
 static size_t unhealthy_score(const struct view_member *member)
 {
 	size_t score = 0;
@@ -154,7 +175,7 @@ static bool add_suspect_member(struct stage_watch *watch)
 		for (size_t k = 0; is_suspect && k < watch->n_polled; k++) {
 			const struct polled_member *polled = &watch->polled[k];
 
-			is_suspect = polled->side == SIDE_UNCHANGED || scores[k] < score ||
+			is_suspect = !side_is_changed(polled->side) || scores[k] < score ||
 				     strcmp(polled->region, member->region) != 0;
 		}
 		if (is_suspect) {
@@ -183,11 +204,13 @@ static size_t list_stage_side(const struct stage_watch *watch, enum stage_side s
 	for (size_t i = 0; i < watch->n_polled; i++) {
 		const struct polled_member *polled = &watch->polled[i];
 
-		if (polled->side == side && polled->has_answered &&
-		    (side != SIDE_UNCHANGED || polled->n_silent_rounds < MAX_UNCHANGED_AGE_ROUNDS))
+		if (polled->side == side && polled->n_answers &&
+		    (side_is_changed(side) || polled->n_silent_rounds < MAX_UNCHANGED_AGE_ROUNDS))
 			ret_members[n++] =
 				(struct stage_member){ polled->name, polled->region,
-						       &polled->before, &polled->during };
+						       side == SIDE_WITNESS ? &polled->first
+									    : &polled->before,
+						       &polled->during, &polled->earlier };
 	}
 	return n;
 }
@@ -195,7 +218,7 @@ static size_t list_stage_side(const struct stage_watch *watch, enum stage_side s
 static enum stage_verdict judge_polled_members(const struct stage_watch *watch,
 					       enum stage_time time, char *ret_reason)
 {
-	struct stage_member changed[MAX_POLLED], unchanged[MAX_POLLED];
+	struct stage_member changed[MAX_POLLED], unchanged[MAX_POLLED], witnesses[MAX_POLLED];
 	size_t n_stage = list_stage_side(watch, SIDE_STAGE, changed);
 	const struct stage_evidence evidence = {
 		.changed = changed,
@@ -206,6 +229,8 @@ static enum stage_verdict judge_polled_members(const struct stage_watch *watch,
 		.role = watch->role,
 		.tolerance_permille = watch->tolerance_permille,
 		.time = time,
+		.witnesses = witnesses,
+		.n_witnesses = list_stage_side(watch, SIDE_WITNESS, witnesses),
 	};
 
 	return stage_health_judge(&evidence, ret_reason);
@@ -229,7 +254,7 @@ static bool judge_round(struct stage_watch *watch)
 	for (size_t i = 0; i < watch->n_polled; i++) {
 		const struct polled_member *polled = &watch->polled[i];
 
-		if (polled->side == SIDE_UNCHANGED)
+		if (!side_is_changed(polled->side))
 			continue;
 		is_over &= polled->has_final_answer;
 		if (polled->n_silent_rounds > MAX_SILENT_ROUNDS) {
@@ -244,9 +269,14 @@ static bool judge_round(struct stage_watch *watch)
 	if (is_over && stage_waited_ms(watch) >= (int64_t)watch->wait_ms + STAGE_OVERTIME_MS)
 		time = STAGE_OVERTIME_OVER;
 	enum stage_verdict verdict = judge_polled_members(watch, time, reason);
+	if (verdict >= STAGE_WORSE_IF_LASTING)
+		watch->n_lasting++;
+	else if (watch->n_lasting)
+		watch->n_lasting--;
 	/* A second round gives the unchanged members time to notice an outage that they share. */
-	bool has_failed =
-		verdict == STAGE_WORSE && (watch->was_worse || time == STAGE_OVERTIME_OVER);
+	bool has_failed = (verdict == STAGE_WORSE && watch->was_worse) ||
+			  watch->n_lasting >= LASTING_ROUNDS ||
+			  (verdict >= STAGE_WORSE_IF_LASTING && time == STAGE_OVERTIME_OVER);
 	watch->was_worse = verdict == STAGE_WORSE;
 	if (!has_failed && !(is_over && verdict == STAGE_NOT_WORSE))
 		return false;
@@ -255,6 +285,18 @@ static bool judge_round(struct stage_watch *watch)
 }
 
 /* ---- polling ---- */
+
+/* A probe that failed when the stage began is excused only until it passes. */
+static void note_passing_probes(struct polled_member *polled)
+{
+	for (size_t i = 0; i < polled->first.n_rows; i++) {
+		struct health_row *row = &polled->first.rows[i];
+
+		if (row->kind == ROW_FAILED_PROBE &&
+		    !health_sample_find(&polled->during, row->kind, span_str(row->name)))
+			row->health = HEALTH_UP;
+	}
+}
 
 /* An invalid report counts as no answer. */
 static void take_health_report(struct polled_member *polled, struct span text)
@@ -266,16 +308,22 @@ static void take_health_report(struct polled_member *polled, struct span text)
 		return;
 	health_sample_fini(&polled->before);
 	polled->before = before;
-	int r = health_sample_since(&now, polled->has_answered ? &polled->first : &now, &during);
-	if (r < 0 || polled->has_answered)
+	int r = health_sample_since(&now, polled->n_answers ? &polled->first : &now, &during);
+	if (r < 0 || polled->n_answers)
 		health_sample_fini(&now);
 	else
 		polled->first = now;
 	if (r < 0)
 		return;
-	health_sample_fini(&polled->during);
+	if (++polled->n_answers % RECENT_ROUNDS == 0) {
+		health_sample_fini(&polled->earlier);
+		polled->earlier = polled->next_earlier;
+		polled->next_earlier = polled->during;
+	} else {
+		health_sample_fini(&polled->during);
+	}
 	polled->during = during;
-	polled->has_answered = true;
+	note_passing_probes(polled);
 	polled->has_final_answer =
 		mono_diff_ms(polled->polled_at, watch->started_at) >= watch->wait_ms;
 	polled->n_silent_rounds = 0;
@@ -352,6 +400,8 @@ int stage_watch_start(const struct feature_env *env, const struct stage_setup *s
 	sample_members(watch, watch->changed + setup->n_stage, n_earlier, SIDE_EARLIER, N_SAMPLED);
 	sample_members(watch, setup->unchanged, setup->n_unchanged, SIDE_UNCHANGED,
 		       watch->n_polled + N_SAMPLED);
+	if (watch->role == ROLE_EDGE)
+		add_witnesses(watch);
 	loop_timer_init(&watch->timer, env->loop, on_stage_round_timer, watch);
 	loop_timer_set(&watch->timer, watch->started_at);
 	*ret_watch = watch;
@@ -370,18 +420,29 @@ void stage_watch_free(struct stage_watch *watch)
 		health_sample_fini(&polled->first);
 		health_sample_fini(&polled->before);
 		health_sample_fini(&polled->during);
+		health_sample_fini(&polled->earlier);
+		health_sample_fini(&polled->next_earlier);
 	}
 	free(watch->changed);
 	OBJ_FREE(watch);
+}
+
+static void add_side_totals(const struct stage_watch *watch, enum stage_side side,
+			    struct stage_totals *totals)
+{
+	for (size_t i = 0; i < watch->n_polled; i++) {
+		if (watch->polled[i].side == side)
+			stage_totals_add(totals, &watch->polled[i].during);
+	}
 }
 
 json_t *stage_watch_json(const struct stage_watch *watch)
 {
 	struct stage_totals changed = { 0 }, unchanged = { 0 };
 
-	for (size_t i = 0; i < watch->n_polled; i++)
-		stage_totals_add(watch->polled[i].side == SIDE_UNCHANGED ? &unchanged : &changed,
-				 &watch->polled[i].during);
+	add_side_totals(watch, SIDE_STAGE, &changed);
+	add_side_totals(watch, SIDE_EARLIER, &changed);
+	add_side_totals(watch, SIDE_UNCHANGED, &unchanged);
 	return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "waited_ms",
 			 (json_int_t)stage_waited_ms(watch), "wait_ms", (json_int_t)watch->wait_ms,
 			 "requests", (json_int_t)changed.n_requests, "failures",
@@ -394,9 +455,6 @@ uint64_t stage_watch_n_served(const struct stage_watch *watch)
 {
 	struct stage_totals totals = { 0 };
 
-	for (size_t i = 0; i < watch->n_polled; i++) {
-		if (watch->polled[i].side == SIDE_STAGE)
-			stage_totals_add(&totals, &watch->polled[i].during);
-	}
+	add_side_totals(watch, SIDE_STAGE, &totals);
 	return totals.n_requests;
 }

@@ -8,7 +8,8 @@
 
 #include "daemon/feature/feature.h"
 
-/* Undecided health checks, or a verdict that awaits confirmation, extend the wait by up to this. */
+/* Undecided health checks, overdue requests, or a verdict that awaits confirmation, extend the wait
+ * by up to this. */
 enum { STAGE_OVERTIME_MS = 30000 };
 
 struct stage_watch;

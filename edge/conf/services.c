@@ -68,8 +68,7 @@ static const struct conf_key service_keys[] = {
 	CONF_BOOL   (struct service_conf, access_log, "true", "Whether the service's requests are written to the access logs. A route can override it."),
 	CONF_BOOL   (struct service_conf, rescue, "true", "Lets this service use rescue (cross-region request forwarding), both to and from other regions. It needs a listener with `rescue`."),
 	CONF_BOOL   (struct service_conf, error_steering, "true", "Reports failed requests to the cluster, so that GTMs move clients away from a region that fails while others work. See docs/guides/dns/error-steering.md."),
-	{ .name = "stall_timeout", .type = CONF_TYPE_DURATION, CONF_AT(struct service_conf, stall_timeout_ms), .has_range = true, .min = 0, .max = DAY_MS, .initial = "3s",
-	  .set_offset = offsetof(struct service_conf, stall_timeout_set), .help = "How long a request may wait for a response before `error_steering` counts it as failed. To allow for paths that are always slow, the request must also have waited twice as long as the slowest recent response for its path. The request is not aborted. During a slowdown, responses count as failed from a third of this time on. 0s turns both off." },
+	CONF_DURATION(struct service_conf, "stall_timeout", stall_timeout_ms, 0, DAY_MS, "3s", "How long a request may wait for a response before `error_steering` and rollouts count it as failed. To allow for paths that are always slow, the request must also have waited twice as long as the slowest recent response for its path. The request is not aborted. During a slowdown, responses count as failed from a third of this time on. 0s turns both off."),
 	CONF_BOOL   (struct service_conf, ignore_client_abort, "false", "Lets the origin request continue when an HTTP/1 client closes its connection, instead of cancelling it. Like nginx's `proxy_ignore_client_abort on`."),
 	CONF_BOOL   (struct service_conf, trace, "false", "Forwards TRACE requests to origins, which may echo their headers. Otherwise TRACE gets 405."),
 	{ .name = "degraded_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct service_conf, degraded_below_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100,
@@ -322,9 +321,6 @@ static void http_keys_warn(struct conf *conf, const struct service_conf *service
 
 static void steering_warn(struct conf *conf, const struct service_conf *service)
 {
-	if (service->stall_timeout_set && service->stall_timeout_ms && !service->error_steering)
-		conf_warn(conf, &service->stall_timeout_ms,
-			  "`stall_timeout` has no effect with `error_steering: false`: remove it");
 	if (service->degraded_below_set && service->degraded_below_pct &&
 	    service->degraded_below_pct <= service->down_below_pct)
 		conf_warn(conf, &service->degraded_below_pct,

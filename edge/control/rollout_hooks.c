@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * rollout_hooks: the edge's part in a rollout: the sample by which it is judged, and the drain
- * while it catches up. The counts come from the metrics, which keep a service's counts across a
- * reload.
+ * while it catches up. Failed requests come from the samples that steering uses, and status classes
+ * from the metrics. Both keep a service's counts across a reload.
  */
 #include "cluster/rollout/health_sample.h"
 #include "edge/control/control_priv.h"
@@ -136,6 +136,15 @@ static void add_response_count(struct span service, uint64_t n, void *arg)
 		blamed->counts.failed[counter->failure] += n;
 }
 
+static void excuse_superseded(struct span service, uint64_t n, void *sample)
+{
+	struct health_row *row =
+		health_sample_find(sample, service.len ? ROW_SERVICE : ROW_HTTP, service);
+
+	if (row)
+		row->counts.failed[FAILED_5XX] -= MIN(row->counts.failed[FAILED_5XX], n);
+}
+
 static void sample_response_counts(struct health_sample *sample)
 {
 	struct response_counter counters[] = {
@@ -149,6 +158,38 @@ static void sample_response_counts(struct health_sample *sample)
 	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
 		metric_read_each(counters[i].metric, counters[i].labels, add_response_count,
 				 &counters[i]);
+	metric_read_each("meridian_edge_superseded_5xx_total", NULL, excuse_superseded, sample);
+}
+
+static void add_overdue_count(struct span service, uint64_t n, void *sample)
+{
+	struct health_row *row =
+		n && service.len ? health_sample_add_spare(sample, ROW_OUTCOMES, service) : NULL;
+
+	if (row)
+		row->counts.failed[N_OVERDUE] += n;
+}
+
+static void sample_outcomes(struct edge_control *control, struct health_sample *sample)
+{
+	const struct edge_conf *edge = control->config->edge;
+
+	for (size_t i = 0; i < MIN(edge->n_services, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++) {
+		const char *name = edge->services[i].name;
+		const struct outcome_totals *totals =
+			outcome_windows_totals(&control->outcomes.windows, name);
+		struct health_row *row =
+			totals ? health_sample_add_spare(sample, ROW_OUTCOMES, span_str(name))
+			       : NULL;
+
+		if (!row)
+			continue;
+		row->counts.total = totals->n;
+		row->counts.failed[FAILED_ERROR] = totals->n_errors;
+		row->counts.failed[FAILED_LATE] = totals->n_late;
+		row->counts.failed[N_ESTIMATED] = (uint64_t)totals->n_estimated;
+	}
+	metric_read_each("meridian_edge_requests_overdue", NULL, add_overdue_count, sample);
 }
 
 static void add_connection_row(struct health_sample *sample, enum health_row_kind kind,
@@ -162,7 +203,7 @@ static void add_connection_row(struct health_sample *sample, enum health_row_kin
 
 static void edge_sample_health(void *arg, struct health_sample *sample)
 {
-	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	const struct public_ports ports = edge_conf_public_ports(control->config->edge);
 	int64_t n_tls_failed = metric_read("meridian_edge_tls_handshake_failures_total", NULL);
 
@@ -181,6 +222,9 @@ static void edge_sample_health(void *arg, struct health_sample *sample)
 	sample_origin_health(control, sample);
 	excuse_pending_names(control, sample);
 	sample_response_counts(sample);
+	add_connection_row(sample, ROW_PROBES,
+			   metric_read("meridian_edge_probe_responses_total", NULL), 0);
+	sample_outcomes(control, sample);
 }
 
 static void edge_set_catching_up(void *arg, bool is_catching_up)

@@ -58,8 +58,8 @@ void outcome_recorder_fini(struct outcome_recorder *recorder)
 		loop_timer_stop(&recorder->flush);
 }
 
-bool outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
-			      struct rng *rng)
+float outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
+			       struct rng *rng)
 {
 	uint32_t second = (uint32_t)(loop_now(recorder->flush.loop).ns / (MS_PER_S * NS_PER_MS));
 
@@ -70,7 +70,10 @@ bool outcome_recorder_selects(const struct outcome_recorder *recorder, struct ou
 	/* Each worker takes its part of the samples, but at least the minimum. */
 	uint64_t n_parts =
 		MIN(recorder->shared->n_workers, (size_t)OUTCOME_SAMPLES_PER_S / MIN_SAMPLES_PER_S);
-	return rng_below(rng, MAX(rate->n, rate->n_before) * n_parts) < OUTCOME_SAMPLES_PER_S;
+	uint64_t n = MAX(rate->n, rate->n_before) * n_parts;
+	return rng_below(rng, n) < OUTCOME_SAMPLES_PER_S
+		       ? MAX((float)n / OUTCOME_SAMPLES_PER_S, 1.0F)
+		       : 0;
 }
 
 void outcome_recorder_add(struct outcome_recorder *recorder, const struct outcome_sample *sample)

@@ -38,8 +38,8 @@ struct outcome_rate { /* starts zeroed */
 void outcome_recorder_init(struct outcome_recorder *recorder, struct outcomes *shared,
 			   struct loop *loop, struct mailbox *control);
 void outcome_recorder_fini(struct outcome_recorder *recorder);
-/* Counts a request. Returns true if it is sampled. */
-bool outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
-			      struct rng *rng);
+/* Counts a request. Returns 0 unless it is sampled, and else how many requests it stands for. */
+float outcome_recorder_selects(const struct outcome_recorder *recorder, struct outcome_rate *rate,
+			       struct rng *rng);
 /* A full batch drops the sample. */
 void outcome_recorder_add(struct outcome_recorder *recorder, const struct outcome_sample *sample);

@@ -27,6 +27,7 @@ struct outcome_window {
 	 * when the window has none: those may be rare, or served from the cache. */
 	struct window_sample successes[2];
 	struct client_impact impact;
+	struct outcome_totals totals;
 	struct slowdown slowdown;
 	struct suspects suspects; /* of OUTCOME_ORIGIN */
 };
@@ -90,17 +91,37 @@ static enum outcome_evidence ignored_evidence(const struct outcome_window *windo
 	return second < window->ignores_stalls_until ? OUTCOME_STALL : OUTCOME_AFTER_STALL;
 }
 
+static void add_to_totals(struct outcome_totals *totals, const struct outcome_sample *sample,
+			  bool is_slow)
+{
+	bool is_late = is_slow || sample->is_abandoned || sample->evidence == OUTCOME_STALL;
+
+	if (sample->weight == 0 || sample->evidence == OUTCOME_AFTER_STALL)
+		return;
+	totals->n++;
+	totals->n_late += is_late;
+	totals->n_errors += sample->request.failed && !is_late;
+	if (sample->request.failed || is_late)
+		totals->n_estimated += sample->weight;
+}
+
 /* Compares a request with the past of its URL and of its client. */
 static void judge_origin_request(struct outcome_window *window, const struct outcome_sample *sample,
 				 struct error_sample *request)
 {
 	const struct slowdown_response response = { request->pattern, sample->took_ms,
 						    sample->min_slow_ms };
+	bool is_known = slowdown_knows(&window->slowdown, request->pattern), is_slow = false;
 
-	if (!request->failed)
+	if (!request->failed) {
 		request->failed = request->is_slow =
 			slowdown_add(&window->slowdown, response, window->last_second);
-	if (sample->evidence != ignored_evidence(window, window->last_second))
+		is_slow =
+			request->is_slow || (is_known && slowdown_last_was_slow(&window->slowdown));
+	}
+	add_to_totals(&window->totals, sample, is_slow);
+	if (!sample->is_unsteered &&
+	    sample->evidence != ignored_evidence(window, window->last_second))
 		request->is_suspect = suspects_add(
 			&window->suspects, request,
 			slowdown_knows(&window->slowdown, request->pattern), window->last_second);
@@ -120,6 +141,8 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 		window->last_second = windows->second;
 		if (sample.class == OUTCOME_ORIGIN)
 			judge_origin_request(window, &samples[i], &sample.request);
+		if (samples[i].is_unsteered)
+			continue;
 		/* A URL that was never answered may be a long poll. */
 		bool is_abandoned = samples[i].is_abandoned &&
 				    slowdown_knows(&window->slowdown, sample.request.pattern);
@@ -234,6 +257,15 @@ struct client_impact_verdict outcome_windows_impact(struct outcome_windows *wind
 
 	return window ? client_impact_judge(&window->impact, &window->suspects, windows->second)
 		      : (struct client_impact_verdict){ 0 };
+}
+
+const struct outcome_totals *outcome_windows_totals(struct outcome_windows *windows,
+						    const char *service)
+{
+	const struct outcome_window *window =
+		outcome_window_find(windows, error_service_key(service));
+
+	return window ? &window->totals : NULL;
 }
 
 static void outcome_window_free(struct outcome_windows *windows, struct outcome_window *window)

@@ -30,6 +30,17 @@ struct outcome_sample {
 	uint32_t pool;                 /* its index */
 	uint32_t took_ms, min_slow_ms; /* of a success; as in struct slowdown_response */
 	bool is_abandoned;             /* its client gave up waiting */
+	bool is_unsteered;             /* it counts only in the totals */
+	float weight; /* how many requests it stands for; 0: it does not count in the totals */
+};
+
+/* A service's sampled requests that needed an origin, for rollouts. Steering excuses the failures
+ * of one path or client, because another region would not help. An undo may, so here they all
+ * count. */
+struct outcome_totals {
+	uint64_t n, n_errors;
+	uint64_t n_late;    /* stalled, abandoned or slow */
+	double n_estimated; /* failures of both kinds, including those that were not sampled */
 };
 
 struct outcome_windows { /* starts zeroed */
@@ -44,6 +55,9 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts);
 struct client_impact_verdict outcome_windows_impact(struct outcome_windows *windows,
+						    const char *service);
+/* NULL: the service has had no request for a day. */
+const struct outcome_totals *outcome_windows_totals(struct outcome_windows *windows,
 						    const char *service);
 /* Once a second, after counting. */
 void outcome_windows_advance(struct outcome_windows *windows);

@@ -31,5 +31,10 @@ struct slowdown {
 
 /* Counts a successful response. Returns true if it is slow, and part of a slowdown. */
 bool slowdown_add(struct slowdown *slowdown, struct slowdown_response response, uint32_t second);
+/* True if that response was slow, even if too few others are for a slowdown. */
+static inline bool slowdown_last_was_slow(const struct slowdown *slowdown)
+{
+	return slowdown->n_in_run > 0;
+}
 /* True if the URL has been answered successfully. */
 bool slowdown_knows(const struct slowdown *slowdown, uint32_t pattern);

@@ -8,17 +8,20 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "daemon/rollout/check_token.h"
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/query_parse.h"
 
-enum { ZONE_QUERIES, ZONE_NXDOMAINS, ZONE_SERVFAILS, ZONE_N };
+enum { ZONE_QUERIES, ZONE_NXDOMAINS, ZONE_SERVFAILS, ZONE_EMPTY, ZONE_N };
 /* clang-format off */
 static const struct metric_def zone_defs[ZONE_N] = {
 	[ZONE_QUERIES]  = { "meridian_gtm_zone_queries_total",  METRIC_COUNTER, "Counts answered DNS queries for names in the zone." },
 	[ZONE_NXDOMAINS]  = { "meridian_gtm_zone_nxdomain_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with NXDOMAIN." },
 	[ZONE_SERVFAILS]   = { "meridian_gtm_zone_servfail_total", METRIC_COUNTER, "Counts queries for names in the zone that were answered with SERVFAIL." },
+	[ZONE_EMPTY]   = { "meridian_gtm_zone_empty_total", METRIC_COUNTER, "Counts empty answers (NODATA) in the zone to A queries, and to other queries that recently had an answer." },
 };
 static const struct metric_def type_def = { "meridian_gtm_type_queries_total", METRIC_COUNTER, "Counts answered DNS queries, by query type." };
 static const struct metric_def region_def = { "meridian_gtm_region_chosen_total", METRIC_COUNTER, "Counts answers for steered names, by the region that steering chose." };
@@ -33,10 +36,18 @@ static const struct {
 /* clang-format on */
 enum { N_TYPES = ARRAY_LEN(types) + 1, OTHER_TYPES = ARRAY_LEN(types), MAX_TYPE = 257 };
 
+/* Hashes of the names and types that this thread has lately answered with records. They outlast a
+ * reload, to tell an answer that became empty from the usual NODATA for AAAA or HTTPS. */
+static _Thread_local uint32_t answered[4096];
+
 struct query_stats {
 	uint8_t type_index[MAX_TYPE + 1]; /* into `types`, or OTHER_TYPES */
 	struct metric_block *types[N_TYPES];
-	struct metric_block **zones, **regions; /* owned; the last region is "all" */
+	struct zone_counters {
+		struct metric_block *block;
+		uint64_t name_hash;
+	} * zones;                     /* owned */
+	struct metric_block **regions; /* owned; the last region is "all" */
 	size_t n_zones, n_regions;
 };
 
@@ -58,12 +69,13 @@ static int make_zone_counters(struct query_stats *stats, const struct zone_set *
 	int r = 0;
 
 	stats->n_zones = zone_set_n_zones(zones);
-	stats->zones = calloc(stats->n_zones + 1, sizeof(struct metric_block *));
+	stats->zones = calloc(stats->n_zones + 1, sizeof(*stats->zones));
 	if (!stats->zones)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < stats->n_zones; i++) {
 		zone_name_to_text(zone_name(zone_set_at(zones, i)), name, sizeof(name));
-		r = metric_block_new_for(zone_defs, ZONE_N, "zone", name, &stats->zones[i]);
+		r = metric_block_new_for(zone_defs, ZONE_N, "zone", name, &stats->zones[i].block);
+		stats->zones[i].name_hash = hash_keyed(span_str(name));
 	}
 	return err_pass(r);
 }
@@ -108,7 +120,7 @@ void query_stats_free(struct query_stats *stats)
 	for (size_t i = 0; i < N_TYPES; i++)
 		metric_block_free(stats->types[i]);
 	for (size_t i = 0; stats->zones && i < stats->n_zones; i++)
-		metric_block_free(stats->zones[i]);
+		metric_block_free(stats->zones[i].block);
 	for (size_t i = 0; stats->regions && i < stats->n_regions; i++)
 		metric_block_free(stats->regions[i]);
 	free(stats->zones);
@@ -116,19 +128,26 @@ void query_stats_free(struct query_stats *stats)
 	free(stats);
 }
 
-/* `zone` is NULL for a name outside all zones. */
-static void query_stats_answer(struct query_stats *stats, const struct zone *zone, uint16_t type,
-			       unsigned rcode)
+static void query_stats_answer(struct query_stats *stats, const struct dns_response *a)
 {
+	const struct zone_seek *seek = &a->question->seek;
+	uint16_t type = a->question->query.type;
+
 	metric_add(stats->types[type <= MAX_TYPE ? stats->type_index[type] : OTHER_TYPES], 0, 1);
-	if (!zone)
+	if (!seek->zone)
 		return;
-	struct metric_block *block = stats->zones[zone_index(zone)];
-	metric_add(block, ZONE_QUERIES, 1);
-	if (rcode == RCODE_NXDOMAIN)
-		metric_add(block, ZONE_NXDOMAINS, 1);
-	if (rcode == RCODE_SERVFAIL)
-		metric_add(block, ZONE_SERVFAILS, 1);
+	const struct zone_counters *zone = &stats->zones[zone_index(seek->zone)];
+	uint32_t key = (uint32_t)(seek->hash + zone->name_hash + type);
+	uint32_t *slot = &answered[key % ARRAY_LEN(answered)];
+	if (a->rcode == RCODE_SERVFAIL)
+		metric_add(zone->block, ZONE_SERVFAILS, 1);
+	else if (!a->is_negative)
+		*slot = key;
+	else if (a->rcode == RCODE_NXDOMAIN)
+		metric_add(zone->block, ZONE_NXDOMAINS, 1);
+	else if (type == DNS_TYPE_A || *slot == key)
+		metric_add(zone->block, ZONE_EMPTY, 1);
+	metric_add(zone->block, ZONE_QUERIES, 1);
 }
 
 void count_response(const struct dns_response *a)
@@ -145,11 +164,12 @@ void count_response(const struct dns_response *a)
 	};
 	struct metric_block *metrics = a->ctx->metrics;
 
+	if (a->transport == ANSWER_TCP && check_token_matches(a->question->query.cookie))
+		return;
 	metric_add(metrics, by_transport[a->transport], 1);
 	metric_add(metrics, a->rcode < ARRAY_LEN(by_rcode) ? by_rcode[a->rcode] : GTM_METRIC_OTHER,
 		   1);
-	query_stats_answer(a->ctx->stats, a->question->seek.zone, a->question->query.type,
-			   a->rcode);
+	query_stats_answer(a->ctx->stats, a);
 	if (a->truncated)
 		metric_add(metrics, GTM_METRIC_TRUNCATED, 1);
 	if (a->question->query.has_ecs)

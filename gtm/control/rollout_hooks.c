@@ -4,6 +4,8 @@
  * while it catches up. The counts come from the metrics, which keep a zone's counts across a
  * reload.
  */
+#include <stdio.h>
+
 #include "cluster/rollout/health_sample.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/control/gtm_problems.h"
@@ -70,6 +72,30 @@ static void sample_region_health(const struct steer_table *table, struct health_
 	}
 }
 
+/* What this GTM can tell the coordinator about a stage of edges. */
+static void sample_edge_evidence(const struct gtm_control *control, struct health_sample *sample)
+{
+	const struct decision *decision = planner_decision(control->planner);
+	const struct unreachable *set = decision->unreachable;
+	char name[2 * VIEW_NAME_MAX];
+
+	for (size_t i = 0; set && i < set->n; i++) {
+		const struct unreachable_address *address = &set->all[i];
+
+		if (!address->edge || (address->state != UNREACHABLE_REMOVED &&
+				       address->state != UNREACHABLE_EVERYWHERE))
+			continue;
+		snprintf(name, sizeof(name), "%s %s", address->edge, address->service ?: "");
+		struct health_row *row =
+			health_sample_add_spare(sample, ROW_FAILED_PROBE, span_str(name));
+		if (row)
+			row->health = row->worst = HEALTH_DOWN;
+	}
+	for (size_t i = 0; i < decision->conf->n_services; i++)
+		(void)health_sample_add_spare(sample, ROW_STEERED_SERVICE,
+					      span_str(decision->conf->services[i].name));
+}
+
 struct zone_counter {
 	const char *metric;
 	int failure; /* enum dns_failure; -1: it counts all answers */
@@ -99,6 +125,7 @@ static void gtm_sample_health(void *arg, struct health_sample *sample)
 	struct zone_counter counters[] = {
 		{ "meridian_gtm_zone_servfail_total", FAILED_SERVFAIL, sample },
 		{ "meridian_gtm_zone_nxdomain_total", FAILED_NXDOMAIN, sample },
+		{ "meridian_gtm_zone_empty_total", FAILED_EMPTY, sample },
 		{ "meridian_gtm_zone_queries_total", -1, sample },
 	};
 	struct health_row *all = health_sample_add(sample, ROW_DNS, SPAN_NONE);
@@ -107,6 +134,8 @@ static void gtm_sample_health(void *arg, struct health_sample *sample)
 		all->counts.failed[FAILED_REFUSED] = count_dns_answers("rcode=\"REFUSED\"");
 		all->counts.failed[FAILED_SERVFAIL] = count_dns_answers("rcode=\"SERVFAIL\"");
 		all->counts.failed[FAILED_NXDOMAIN] = count_dns_answers("rcode=\"NXDOMAIN\"");
+		all->counts.failed[FAILED_EMPTY] =
+			(uint64_t)metric_read("meridian_gtm_zone_empty_total", NULL);
 		all->counts.total = count_dns_answers(NULL);
 	}
 	sample->is_draining = control->is_catching_up;
@@ -116,6 +145,7 @@ static void gtm_sample_health(void *arg, struct health_sample *sample)
 		health_sample_add_port(sample, addr_port(&dns->tls.listen[i]));
 	sample_name_health(control->data, sample);
 	sample_region_health(control->data->steer, sample);
+	sample_edge_evidence(control, sample);
 	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
 		metric_read_each(counters[i].metric, NULL, add_zone_count, &counters[i]);
 }

@@ -15,18 +15,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!health_report_parse(span_of(data, size), &before, &now))
 		return 0;
 	MUST(health_sample_since(&now, &before, &period) == 0);
-	const struct stage_member members[] = { { "a", "r", &before, &now },
-						{ "b", "r", &now, &period },
-						{ "c", "r", &now, &before } };
+	const struct stage_member members[] = { { "a", "r", &before, &now, &period },
+						{ "b", "r", &now, &period, &before },
+						{ "c", "r", &now, &before, NULL } };
 	const struct stage_evidence evidence = { .changed = members,
 						 .n_changed = 2,
 						 .n_stage = 2,
 						 .unchanged = members + 2,
 						 .n_unchanged = size % 2,
 						 .tolerance_permille = 10,
+						 .witnesses = members,
+						 .n_witnesses = 3,
 						 .time = STAGE_OVERTIME_OVER };
 	enum stage_verdict verdict = stage_health_judge(&evidence, reason);
-	MUST(verdict != STAGE_UNDECIDED && (verdict == STAGE_WORSE) == (reason[0] != '\0'));
+	MUST(verdict != STAGE_UNDECIDED && (verdict != STAGE_NOT_WORSE) == (reason[0] != '\0'));
 	for (const char *at = reason; *at; at++)
 		MUST(*at >= ' ' && *at <= '~');
 	health_sample_fini(&before);

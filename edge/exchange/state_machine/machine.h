@@ -54,7 +54,8 @@ struct exchange_machine {
 	struct splice_pipe *pipe;   /* owned, and lent to the responder; NULL: none */
 	uint64_t max_body_bytes;    /* of the request; 0: no limit */
 	uint64_t request_bytes, piped_bytes;
-	struct loop_task task;     /* resumes the exchange */
+	bool is_responder_busy; /* it has left body bytes with their source, or has got the last */
+	struct loop_task task;  /* resumes the exchange */
 	struct loop_timer timeout; /* the total timeout; in TUNNEL, the idle timeout */
 	SLIST_ENTRY(exchange_machine) free_link;
 };

@@ -127,7 +127,14 @@ static int send_to_responder(struct exchange *x, struct chain *body, bool end)
 	int r = responder->ops->send_body(responder, body, end);
 
 	x->response_bytes += before - body->bytes;
+	machine_of(x)->is_responder_busy = end || body->bytes;
 	return err_pass(r);
+}
+
+bool exchange_awaits_source(const struct exchange *x)
+{
+	return !machine_of_const(x)->is_responder_busy && !machine_of_const(x)->pipe &&
+	       !x->bandwidth;
 }
 
 int body_filter_pass(struct body_filter *filter, struct chain *body, bool end)

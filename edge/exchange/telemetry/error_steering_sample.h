@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_steering_sample: decides whether a sampled request succeeded, failed or stalled, for
- * steering by error rate (docs/guides/dns/error-steering.md). The exchange reports each of these
- * events; all are cheap for a request that is not sampled.
+ * error_steering_sample: decides whether a sampled request succeeded, failed or stalled. It is the
+ * one definition of a failed request, for steering by error rate and for rollouts
+ * (docs/guides/dns/error-steering.md). The exchange reports each of these events; all are cheap for
+ * a request that is not sampled.
  */
 #pragma once
 

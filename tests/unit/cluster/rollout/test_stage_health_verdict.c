@@ -16,25 +16,31 @@
 #define COUNTS(total, ...) ((struct health_counts){ total, { __VA_ARGS__ } })
 #define NO_TRAFFIC         COUNTS(0, 0)
 
-static struct health_sample before, during, peer;
+static struct health_sample before, during, earlier, peer, gtm_before, gtm;
 static struct stage_evidence evidence;
 static char reason[STAGE_REASON_BYTES];
 
 static int reset(void **state)
 {
-	static const struct stage_member changed[] = { { "eu-1", "eu", &before, &during },
-						       { "eu-2", "eu", &before, &during },
-						       { "eu-3", "eu", &before, &during } };
-	static const struct stage_member unchanged = { "us-1", "us", NULL, &peer };
+	static const struct stage_member changed[] = { { "eu-1", "eu", &before, &during, &earlier },
+						       { "eu-2", "eu", &before, &during, &earlier },
+						       { "eu-3", "eu", &before, &during,
+							 &earlier } };
+	static const struct stage_member unchanged = { "us-1", "us", NULL, &peer, NULL };
+	static const struct stage_member witness = { "gtm-1", "control", &gtm_before, &gtm, NULL };
 
 	(void)state;
 	health_sample_fini(&before);
 	health_sample_fini(&during);
 	health_sample_fini(&peer);
+	health_sample_fini(&earlier);
+	health_sample_fini(&gtm_before);
+	health_sample_fini(&gtm);
 	before.ms = 60000;
 	during.ms = peer.ms = 10000;
-	evidence = (struct stage_evidence){ changed, 1,         1,  &unchanged,
-					    1,       ROLE_EDGE, 10, STAGE_WAITING };
+	evidence =
+		(struct stage_evidence){ changed,       1,        1, &unchanged, 1, ROLE_EDGE, 10,
+					 STAGE_WAITING, &witness, 1 };
 	return 0;
 }
 
@@ -102,6 +108,11 @@ static void each_class_of_failure_counts(void **state)
 	reset(state);
 	assert_true(is_worse(ROW_ZONE, "a.example", clean, COUNTS(50, 0, 0, 20), clean));
 	assert_non_null(strstr(reason, "for zone a.example with NXDOMAIN"));
+	assert_true(is_worse(ROW_ZONE, "a.example", clean, COUNTS(50, 0, 0, 0, 20), clean));
+	assert_non_null(strstr(reason, "with an empty answer"));
+	/* Compact denial of existence turns NXDOMAIN into NODATA. */
+	assert_false(is_worse(ROW_ZONE, "a.example", COUNTS(500, 0, 0, 200),
+			      COUNTS(500, 0, 0, 0, 200), clean));
 }
 
 static void good_changes_pass(void **state)
@@ -176,6 +187,92 @@ static void health_counts_without_traffic(void **state)
 	assert_int_equal(judge(), STAGE_UNDECIDED);
 	evidence.time = STAGE_WAIT_OVER;
 	assert_int_equal(judge(), STAGE_WORSE);
+}
+
+#define LATE(total, n)    COUNTS(total, 0, n, n)
+#define OVERDUE(total, n) COUNTS(total, 0, 0, 0, n)
+
+static enum stage_verdict judge_sampled(struct health_counts was, struct health_counts is,
+					struct health_counts theirs)
+{
+	(void)web_is_worse(COUNTS(was.total, 0), COUNTS(is.total, 0), COUNTS(theirs.total, 0));
+	(void)is_worse(ROW_OUTCOMES, "web", was, is, theirs);
+	return judge();
+}
+
+static void late_requests_count_while_they_last(void **state)
+{
+	(void)state;
+	assert_int_equal(judge_sampled(LATE(150, 0), LATE(10, 1), NO_TRAFFIC), STAGE_UNDECIDED);
+	assert_int_equal(judge_sampled(LATE(150, 0), LATE(200, 20), LATE(200, 20)),
+			 STAGE_NOT_WORSE);
+	assert_int_equal(judge_sampled(LATE(150, 15), LATE(200, 24), NO_TRAFFIC), STAGE_NOT_WORSE);
+	assert_int_equal(judge_sampled(LATE(150, 0), LATE(200, 20), NO_TRAFFIC),
+			 STAGE_WORSE_IF_LASTING);
+	row(&earlier, ROW_OUTCOMES, "web")->counts = LATE(160, 20); /* the last 40 were on time */
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+	row(&earlier, ROW_OUTCOMES, "web")->counts = LATE(200, 20); /* the edge was ejected */
+	assert_int_equal(judge(), STAGE_WORSE_IF_LASTING);
+}
+
+static void caching_the_successes_is_not_worse(void **state)
+{
+	(void)state;
+	assert_int_equal(judge_sampled(COUNTS(1000, 50, 0, 50), COUNTS(60, 50, 0, 50), NO_TRAFFIC),
+			 STAGE_WORSE);
+	row(&during, ROW_SERVICE, "web")->counts.total = 1000;
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+}
+
+static void older_peers_show_a_shared_outage(void **state)
+{
+	(void)state;
+	assert_int_equal(judge_sampled(COUNTS(500, 0), COUNTS(50, 50, 0, 50), NO_TRAFFIC),
+			 STAGE_WORSE);
+	row(&peer, ROW_SERVICE, "web")->counts = COUNTS(50, 50);
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+}
+
+static void overdue_requests_extend_the_stage(void **state)
+{
+	(void)state;
+	row(&earlier, ROW_OUTCOMES, "web")->counts = OVERDUE(90, 25);
+	assert_int_equal(judge_sampled(OVERDUE(200, 20), OVERDUE(100, 30), NO_TRAFFIC),
+			 STAGE_NOT_WORSE);
+	assert_int_equal(judge_sampled(OVERDUE(200, 0), OVERDUE(100, 30), OVERDUE(100, 20)),
+			 STAGE_NOT_WORSE);
+	assert_int_equal(judge_sampled(OVERDUE(200, 0), OVERDUE(100, 30), NO_TRAFFIC),
+			 STAGE_UNDECIDED);
+	evidence.time = STAGE_OVERTIME_OVER;
+	assert_int_equal(judge(), STAGE_WORSE);
+	row(&earlier, ROW_OUTCOMES, "web")->counts = OVERDUE(90, 0);
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+}
+
+static void only_new_and_own_probe_failures_count(void **state)
+{
+	(void)state;
+	row(&gtm, ROW_FAILED_PROBE, "eu-10 web");
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+	row(&gtm, ROW_FAILED_PROBE, "eu-1 web");
+	row(&gtm_before, ROW_FAILED_PROBE, "eu-1 web")->health = HEALTH_DOWN;
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+	row(&gtm, ROW_FAILED_PROBE, "eu-1 ");
+	assert_int_equal(judge(), STAGE_WORSE_IF_LASTING);
+	row(&gtm, ROW_FAILED_PROBE, "us-1 ");
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+}
+
+static void a_steered_service_may_go_only_if_unused(void **state)
+{
+	(void)state;
+	row(&before, ROW_SERVICE, "web");
+	row(&gtm, ROW_STEERED_SERVICE, "web");
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+	row(&before, ROW_OUTCOMES, "web")->counts.total = 100;
+	assert_int_equal(judge(), STAGE_WORSE);
+	health_sample_fini(&gtm);
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
 }
 
 static void a_recent_outage_is_the_baseline(void **state)
@@ -258,6 +355,12 @@ int main(void)
 		cmocka_unit_test_setup(good_changes_pass, reset),
 		cmocka_unit_test_setup(traffic_that_stops_is_noticed, reset),
 		cmocka_unit_test_setup(health_counts_without_traffic, reset),
+		cmocka_unit_test_setup(late_requests_count_while_they_last, reset),
+		cmocka_unit_test_setup(caching_the_successes_is_not_worse, reset),
+		cmocka_unit_test_setup(older_peers_show_a_shared_outage, reset),
+		cmocka_unit_test_setup(overdue_requests_extend_the_stage, reset),
+		cmocka_unit_test_setup(only_new_and_own_probe_failures_count, reset),
+		cmocka_unit_test_setup(a_steered_service_may_go_only_if_unused, reset),
 		cmocka_unit_test_setup(a_recent_outage_is_the_baseline, reset),
 		cmocka_unit_test_setup(false_alarms_are_rare_and_harm_is_found, reset),
 	};

@@ -170,8 +170,6 @@ static const struct {
 	  "502", "503", "listed already" },
 	{ SERVICE("@", "{path: {prefix: /}, respond: {}}"),
 	  "hsts: {}, ", "", "only over TLS" },
-	{ SERVICE("stall_timeout: 3s, error_steering: @, ", "{path: {prefix: /}, respond: {}}"),
-	  "false", "true", "`stall_timeout` has no effect" },
 	{ SERVICE("down_below: 60, @", "{path: {prefix: /}, respond: {}}"),
 	  "degraded_below: 50, ", "", "down before" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {client_from: forwarded, trusted: [@]}",

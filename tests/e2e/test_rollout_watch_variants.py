@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a stage takes for a failure, and what it does not. Each test has a new edge, which has learned no response times."""
+import contextlib
+import http.client
+import socket
+import time
+
+import pytest
+
+from cluster import WWW, ZONE_NAME
+from load import reach
+from origin import plain
+from paced_traffic import Traffic, after, get, query
+from wait import until
+from watch_site import EDGE, HALF, OLD, ROLLED_BACK, move_cart, shoppers, small_cluster
+
+CHUNK = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n"
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with small_cluster(tmp_path) as cluster:
+        yield cluster
+
+
+def truncated(_, peer):
+    peer.sock.sendall(HALF)
+    raise EOFError
+
+
+FAULTS = {
+    "abandoned": (after(100), 1.5, {}, "a stall"),
+    "cached": (after(100), 100, {"cache": {"store": "main"}}, "a stall"),
+    "slower": (after(2), 100, {}, "a slow response"),
+    "body": (after(100, first=HALF), 100, {}, "a stall"),
+    "body-abandoned": (after(100, first=HALF), 2, {}, "a stall"),
+    "chunked-body": (after(100, first=CHUNK), 2, {}, "a stall"),
+    "truncated": (truncated, 100, {}, "a truncated response"),
+    "grpc": (plain("", content_type="application/grpc", grpc_status="14"), 100, {}, "a gRPC error"),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_fault_on_a_small_route_is_rolled_back(cluster, fault):
+    answer, patience_s, route, reason = FAULTS[fault]
+    move_cart(cluster, answer, **route)
+    with shoppers(cluster, patience_s):
+        assert reason in cluster.apply("--stage-wait", "3s", status=ROLLED_BACK)
+
+
+def test_a_hang_of_a_url_that_no_origin_has_answered_is_rolled_back(tmp_path):
+    route = {"path": {"prefix": "/cart"}, "respond": {"body": "empty"}}
+    with small_cluster(tmp_path, lambda cluster: cluster.routes.insert(0, route)) as cluster, shoppers(cluster):
+        move_cart(cluster, after(100))
+        assert "still wait for an origin" in cluster.apply("--stage-wait", "3s", status=ROLLED_BACK)
+
+
+def test_the_timeouts_of_an_undone_revision_do_not_stop_the_next(cluster):
+    cluster.files["regions/eu-west/edge.yaml"]["pools"][1]["first_byte_timeout"] = "25s"
+    move_cart(cluster, after(100))
+    with shoppers(cluster) as traffic:
+        cluster.apply("--stage-wait", "30s", status=ROLLED_BACK)
+        del cluster.routes[0]
+        cluster.apply("--stage-wait", "25s")
+        assert traffic.results["cart"].count(504) > 20
+
+
+def test_probes_are_no_traffic_but_their_failure_is_rolled_back(tmp_path):
+    def prepare(cluster):
+        cluster.files["gtm.yaml"]["dns"]["zones"][0]["steer"][0]["probe"] = {
+            "scheme": "http", "port": cluster.ports.http, "path": "/cart"}
+
+    with small_cluster(tmp_path, prepare) as cluster:
+        until(lambda: cluster.metric(EDGE, "meridian_edge_probe_responses_total") > 5, "probes arrive", 60, 0.5)
+        cluster.set_version("2")
+        assert "tested nothing" in cluster.apply("--stage-wait", "3s")
+        move_cart(cluster, after(100))
+        assert "fail the probe of service web" in cluster.apply("--stage-wait", "30s", status=ROLLED_BACK)
+
+
+def test_only_answers_that_became_empty_count_in_a_signed_zone(tmp_path):
+    def prepare(cluster):
+        cluster.files["gtm.yaml"]["dns"]["zones"][0]["dnssec"] = {"policy": "csk", "denial": "compact"}
+
+    with small_cluster(tmp_path, prepare) as cluster:
+        def answers():
+            return [query(cluster.dns("gtm-1"), f"mail.{ZONE_NAME}", rtype) for rtype in ("AAAA", "HTTPS")]
+
+        assert answers() == ["NOERROR", "NODATA"]
+        n_before = cluster.metric("gtm-1", "meridian_gtm_zone_empty_total")
+        cluster.files["zones/main.zone"] = cluster.files["zones/main.zone"].replace("mail    IN", "post    IN")
+        cluster.apply("--force")
+        assert answers() == ["NODATA", "NODATA"]
+        assert cluster.metric("gtm-1", "meridian_gtm_zone_empty_total") == n_before + 1
+
+
+def download_slowly(at: str) -> int:
+    with contextlib.closing(http.client.HTTPConnection(at)) as connection:
+        connection.sock = socket.socket()
+        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        connection.sock.settimeout(30)
+        connection.sock.connect(reach(at))
+        connection.request("GET", "/large", headers={"Host": WWW})
+        response = connection.getresponse()
+        time.sleep(20)
+        return response.status
+
+
+def test_waiting_that_begins_with_a_good_change_is_no_failure(cluster):
+    answers = cluster.origins[OLD].answers
+    answers.update({"/poll": after(8), "/stream": after(100, first=CHUNK), "/large": plain(bytes(16 << 20)),
+                    "/events": plain("none")})
+    assert get(cluster.http(EDGE), "/large") == get(cluster.http(EDGE), "/events") == 200
+    answers["/events"] = after(100, first=b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n: open\n\n")
+    cluster.set_version("2")
+    with shoppers(cluster), Traffic() as waiting:
+        for path in ("/poll", "/stream", "/events"):
+            waiting.add(path, 1, get, cluster.http(EDGE), path)
+        waiting.add("large", 1, download_slowly, cluster.http(EDGE))
+        cluster.apply("--stage-wait", "25s")
+
+
+def test_a_pause_of_the_origin_is_no_failure(cluster):
+    requested_at = []
+
+    def paused(seen, peer):
+        requested_at.append(time.monotonic())
+        after(max(requested_at[0] + 5 - time.monotonic(), 0))(seen, peer)
+
+    move_cart(cluster, paused)
+    with Traffic() as traffic:
+        traffic.add("cart", 20, get, cluster.http(EDGE), "/cart")
+        traffic.await_results("cart", 100)
+        cluster.apply("--stage-wait", "15s")
