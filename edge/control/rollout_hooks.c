@@ -7,6 +7,7 @@
 #include "cluster/rollout/health_sample.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/edge_problems.h"
+#include "edge/control/request_check.h"
 #include "edge/http/edge_metrics_list.h"
 
 _Static_assert((int)HEALTH_MAX_ROWS_OF_KIND == (int)EDGE_METRICS_MAX_SERVICES,
@@ -245,4 +246,5 @@ const struct feature_hooks edge_feature_hooks = {
 	.report_problems = edge_problems_report,
 	.errors_are_confined = edge_problems_are_confined,
 	.root_section = &edge_section,
+	.check_driver = &request_check_driver,
 };

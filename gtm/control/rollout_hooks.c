@@ -9,6 +9,7 @@
 #include "cluster/rollout/health_sample.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/control/gtm_problems.h"
+#include "gtm/control/query_check.h"
 #include "gtm/steer/table_rows.h"
 
 /* Degraded: the answers are the fallback addresses, or regions that are down. */
@@ -185,6 +186,7 @@ const struct feature_hooks gtm_feature_hooks = {
 	.set_catching_up = gtm_set_catching_up,
 	.report_problems = gtm_problems_report,
 	.root_section = &gtm_section,
+	.check_driver = &query_check_driver,
 	.set_provisional = gtm_set_provisional,
 	.revision_loads = gtm_revision_loads,
 	.zones_version = gtm_zones_version,
