@@ -141,10 +141,10 @@ static void query_stats_answer(struct query_stats *stats, const struct dns_respo
 	uint32_t *slot = &answered[key % ARRAY_LEN(answered)];
 	if (a->rcode == RCODE_SERVFAIL)
 		metric_add(zone->block, ZONE_SERVFAILS, 1);
-	else if (!a->is_negative)
-		*slot = key;
 	else if (a->rcode == RCODE_NXDOMAIN)
 		metric_add(zone->block, ZONE_NXDOMAINS, 1);
+	else if (!a->is_negative)
+		*slot = key;
 	else if (type == DNS_TYPE_A || *slot == key)
 		metric_add(zone->block, ZONE_EMPTY, 1);
 	metric_add(zone->block, ZONE_QUERIES, 1);
