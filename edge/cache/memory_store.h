@@ -134,6 +134,8 @@ bool inflight_reserve(struct cache_inflight *inflight, uint64_t bytes);
 /* Continues the body in a spool, in the store's space for temporary files. Errors: -ENOMEM. */
 int inflight_spool(struct cache_inflight *inflight, struct cache_writer *writer,
 		   struct spool_setup setup);
+/* No further request joins, and the response is not stored. False: only the caller holds it. */
+bool inflight_supersede(struct cache_inflight *inflight);
 /* For a body that is too large to store: only its current readers receive it. */
 void inflight_overflow(struct cache_inflight *inflight);
 

@@ -373,6 +373,15 @@ int inflight_spool(struct cache_inflight *inflight, struct cache_writer *writer,
 	return err_pass(r);
 }
 
+bool inflight_supersede(struct cache_inflight *inflight)
+{
+	pthread_mutex_lock(&inflight->shard->lock);
+	inflight->closed = true;
+	inflight->invalidated = true;
+	pthread_mutex_unlock(&inflight->shard->lock);
+	return __atomic_load_n(&inflight->n_refs, __ATOMIC_RELAXED) > 1;
+}
+
 void inflight_overflow(struct cache_inflight *inflight)
 {
 	pthread_mutex_lock(&inflight->shard->lock);

@@ -205,24 +205,37 @@ static int compile_tcp_routes(struct edge_config *config)
 	return err_pass(r);
 }
 
+static bool pools_may_share_origins(const struct pool_conf *a, const struct pool_conf *b)
+{
+	for (size_t i = 0; i < a->n_origins; i++) {
+		for (size_t k = 0; k < b->n_origins; k++) {
+			if (strcmp(a->origins[i].address, b->origins[k].address) == 0)
+				return true;
+		}
+	}
+	return a->discover.set || b->discover.set;
+}
+
 /* Pools rarely change order, so the search starts at *from, which is set to follow the match. */
 static struct wait_queue_shared *previous_wait_queue(const struct edge_config *before,
-						     const char *pool, size_t *from)
+						     const struct pool_conf *pool, size_t *from)
 {
 	size_t n = before ? before->edge->n_pools : 0;
 
 	for (size_t k = 0; k < n; k++) {
 		size_t i = (*from + k) % n;
 
-		if (strcmp(before->edge->pools[i].name, pool) == 0) {
+		if (strcmp(before->edge->pools[i].name, pool->name) == 0) {
 			*from = i + 1;
-			return before->pool_queues[i];
+			return pools_may_share_origins(&before->edge->pools[i], pool)
+				       ? before->pool_queues[i]
+				       : NULL;
 		}
 	}
 	return NULL;
 }
 
-/* A queue survives a reload, because old and new requests wait for the same origin slots. */
+/* A queue survives a reload if old and new requests wait for the same origin slots. */
 static int compile_wait_queues(struct edge_config *config, const struct edge_config *before)
 {
 	size_t from = 0;
@@ -233,7 +246,7 @@ static int compile_wait_queues(struct edge_config *config, const struct edge_con
 		return err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < config->edge->n_pools; i++) {
 		struct wait_queue_shared *previous =
-			previous_wait_queue(before, config->edge->pools[i].name, &from);
+			previous_wait_queue(before, &config->edge->pools[i], &from);
 		if (previous)
 			config->pool_queues[i] = wait_queue_shared_ref(previous);
 		else

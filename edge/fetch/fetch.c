@@ -60,6 +60,7 @@ static void fetch_unref(struct fetch *fetch)
 		try->kind = 0;
 	}
 	worker_config_unref(fetch->config);
+	worker_config_unref(fetch->moved_to);
 	fetch->kind = 0;
 	if (ctx->n_free_fetches >= MAX_FREE) {
 		arena_fini(&fetch->arena);
@@ -289,6 +290,7 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 		.ctx = setup->ctx,
 		.config = worker_config_ref(setup->config),
 		.pool = &setup->config->pools[setup->pool],
+		.route = setup->route,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
 		.request = setup->request,
@@ -304,6 +306,9 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 		.arena = arena,
 	};
 	*ret_fetch = fetch;
+	if (setup->config != setup->ctx->config &&
+	    (setup->follows_reload || fetch->pool->has_stalled))
+		fetch_move_unsent(fetch);
 	fetch_body_begin(fetch, setup);
 	if (setup->fallback)
 		fetch_fall_back(fetch, setup->fallback);

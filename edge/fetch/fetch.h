@@ -4,11 +4,12 @@
  *
  * A fetch is reference-counted, has its own arena, and is independent of the exchange that began
  * it. The response goes to a subscriber's callbacks until the subscriber leaves. The fetch holds
- * its worker_config, so a reload does not affect it. It runs on one worker's thread, and no
- * callback runs inside a call to the fetch.
+ * its worker_config, and leaves it only to stop waiting (fetch_move.c). It runs on one worker's
+ * thread, and no callback runs inside a call to the fetch.
  */
 #pragma once
 
+#include "edge/fetch/current_pool.h"
 #include "edge/fetch/ntlm_pinned_conns.h"
 #include "edge/fetch/worker_context.h"
 #include "edge/http/body_buffer.h"
@@ -65,6 +66,8 @@ struct fetch_setup {
 	struct worker_context *ctx;
 	struct worker_config *config; /* a reference is taken */
 	uint32_t pool;                /* index into config->pools */
+	struct fetch_route route;     /* borrowed until the response head arrives */
+	bool follows_reload; /* it begins in the current configuration's pool, if that accepts it */
 	struct pool_request pool_req;
 	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
 	/* Borrowed until the subscriber leaves. */
@@ -107,6 +110,12 @@ void fetch_want_body(struct fetch *fetch);
 
 /* Allows delivery through on_pipe as well. Call this during or after on_head. */
 void fetch_use_pipes(struct fetch *fetch, struct splice_pool *pool);
+
+/* Would the current configuration still send this request to its origin? */
+enum origin_listing fetch_origin_listing(const struct fetch *fetch);
+/* Cancels a try that has no response yet, and repeats the request, which must have no body, in the
+ * current configuration's pool. False: no origin can take it, and the try continues. */
+bool fetch_move_try(struct fetch *fetch);
 
 /* Ends the detached fetches and empties the free list, for worker_context_fini(). */
 void fetch_free_all(struct worker_context *ctx);

@@ -33,6 +33,8 @@ static bool on_fetch_capacity(void *arg)
 	struct fetch_try *try = fetch_unused_try(fetch);
 	enum pool_outcome outcome = fetch_pick(try);
 
+	if (outcome == POOL_ALL_BUSY && fetch_move_queued(try))
+		outcome = POOL_PICKED;
 	if (outcome == POOL_ALL_BUSY)
 		return false;
 	fetch_dequeue(fetch);

@@ -68,8 +68,10 @@ struct fetch {
 	SLIST_ENTRY(fetch) free_link;
 	LIST_ENTRY(fetch) link; /* while detached */
 	struct worker_context *ctx;
-	struct worker_config *config; /* a reference */
+	struct worker_config *config;   /* a reference */
+	struct worker_config *moved_to; /* a reference to a newer one; NULL: none */
 	struct worker_pool *pool;
+	struct fetch_route route;
 	const struct http_head *request;
 	const struct fetch_events *events;
 	void *subscriber; /* NULL: it has left */
@@ -140,6 +142,13 @@ enum pool_outcome fetch_pick(struct fetch_try *try);
 void fetch_try_end_failed(struct fetch_try *try);
 /* IDLE: starts the try, queues the fetch or fails it, depending on the pick's outcome. */
 void fetch_dispatch(struct fetch_try *try, enum pool_outcome outcome);
+
+/* ---- fetch_move.c ---- */
+
+/* For a fetch from before a reload, which has no active try. */
+void fetch_move_unsent(struct fetch *fetch);
+/* As fetch_pick(), in the current configuration's pool. The fetch moves only if it returns true. */
+bool fetch_move_queued(struct fetch_try *try);
 
 /* ---- retry.c ---- */
 

@@ -39,6 +39,7 @@ struct worker_pool {
 	const struct var_template *hash_key; /* of edge_vars; NULL: none */
 	struct origin_set *origins;
 	bool is_failing;        /* no origin was up or reachable, and none has responded since */
+	bool has_stalled;       /* a fetch has moved away from a silent, removed origin */
 	bool origins_are_edges; /* they may decline a request: edge/rescue/target_selection.h */
 };
 /* Replaces the pool's origins. Errors: -ENOMEM. */

@@ -354,6 +354,27 @@ bool origin_set_has(const struct origin_set *set, struct span host, uint16_t por
 	return false;
 }
 
+enum origin_listing origin_set_lists(const struct origin_set *set, const struct origin *origin)
+{
+	enum origin_listing listing = ORIGIN_UNLISTED;
+
+	while (origin->parent)
+		origin = origin->parent;
+	if (origin->shared == set->shared && !origin->retired)
+		return ORIGIN_LISTED;
+	for (size_t i = 0; i < set->n_origins; i++) {
+		const struct origin *other = set->origins[i];
+
+		if (addr_eq(&other->addr, &origin->addr))
+			return ORIGIN_LISTED;
+		if (origin->addr.any.sa_family != AF_UNIX &&
+		    addr_port(&other->addr) == addr_port(&origin->addr) &&
+		    strcmp(other->host, origin->host) == 0)
+			listing = ORIGIN_LISTED_BY_NAME;
+	}
+	return listing;
+}
+
 const struct requester_limits *origin_limits(const struct origin *origin)
 {
 	return &origin->shared->setup.limits;

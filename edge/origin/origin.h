@@ -43,6 +43,13 @@ struct origin *origin_set_at(const struct origin_set *set, size_t i); /* borrowe
 /* Does an origin have this port and, unless `host` is empty, this IP address or configured name?
  * `host` has no brackets and no final dot. */
 bool origin_set_has(const struct origin_set *set, struct span host, uint16_t port);
+/* How a set, which may be of another pool or configuration, lists an origin. */
+enum origin_listing {
+	ORIGIN_UNLISTED,
+	ORIGIN_LISTED_BY_NAME, /* its host name now has other addresses */
+	ORIGIN_LISTED,
+};
+enum origin_listing origin_set_lists(const struct origin_set *set, const struct origin *origin);
 const struct requester_limits *origin_limits(const struct origin *origin);
 
 struct origin *origin_ref(struct origin *origin);

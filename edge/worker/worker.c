@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/exchange/cache/fill.h"
 #include "edge/exchange/exchange.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http1/h1_origin_client.h"
@@ -67,6 +68,7 @@ static int worker_apply_config(struct edge_worker *worker, const struct config_m
 	if (!worker->draining)
 		edge_ports_update(worker, msg->config, msg->sockets);
 	edge_ports_fail_over(worker, msg->origins);
+	fill_check_origins(&worker->ctx);
 	return 0;
 }
 
@@ -109,6 +111,7 @@ static void on_origins_mail(struct snapshot *snapshot, void *arg)
 	if (r < 0)
 		LOG_ERROR("worker.origins", kv_uint("worker", worker->base.slot), kv_err(r));
 	edge_ports_fail_over(worker, origins);
+	fill_check_origins(&worker->ctx);
 	origin_view_unref(origins);
 }
 

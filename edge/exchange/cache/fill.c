@@ -29,6 +29,7 @@ static void fill_free(struct fill *fill)
 	if (fill->leader)
 		lookup_fill_ended(fill->leader);
 	loop_timer_stop(&fill->grace);
+	loop_timer_stop(&fill->origin_timer);
 	if (fill->wakeup)
 		wakeup_release(fill->wakeup,
 			       fill->inflight &&
@@ -134,7 +135,7 @@ static void fill_pass_response(struct fill *fill, struct http_head *head, bool e
 	struct exchange *leader = TAKE(fill->leader);
 	int64_t until_s = fill_now_s(fill);
 
-	if (remember && head->status < 500 && !fill_is_slice(fill, head))
+	if (remember && !fill->is_superseded && head->status < 500 && !fill_is_slice(fill, head))
 		until_s = cache_rules_pass_until_s(fill->rules, until_s);
 	inflight_pass(fill->inflight, until_s);
 	fill_release(fill);
@@ -211,8 +212,8 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 		return err_pass(r);
 	}
 	fill->filling = true;
-	if (fill->slice
-		    .bytes) /* just before the head is published, so that lookups find the fill */
+	/* Just before the head is published, so that lookups find the fill. */
+	if (fill->slice.bytes && !fill->is_superseded)
 		fill_slice_record(&fill->slice, fill->rules, fill_now_s(fill), head, vary.len > 0);
 	inflight_publish(fill->inflight, object, &fill->key, vary);
 	cache_object_unref(object); /* the in-flight fetch has its own reference */
@@ -355,7 +356,7 @@ static bool fill_admit(struct fill *fill, struct http_head *head, bool end,
 			   fill->slice.continues;
 	if ((verdict == STORABLE || fill->is_private) && fill_body_reserve(fill, head))
 		return true;
-	if (verdict != STORABLE && remember && fill->slice.bytes)
+	if (verdict != STORABLE && remember && fill->slice.bytes && !fill->is_superseded)
 		fill_slice_mark_pass(&fill->slice, fill->rules, fill_now_s(fill), head);
 	fill_pass_response(fill, head, end, remember && !fill->lacks_buffers);
 	return false;
@@ -368,6 +369,7 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 	struct reuse_expiry lifetime;
 
+	fill->silent_since = MONO_NEVER;
 	if (fill->leader)
 		lookup_on_response(fill->leader, fill->fetch);
 	if (head->status == 304 && fill->stored) {
@@ -405,6 +407,12 @@ static void on_fill_failed(void *arg, enum close_reason reason)
 		fill_body_fail(fill);
 	else if (fill->inflight)
 		fill_on_failure(fill, reason);
+}
+
+void fill_time_out(struct fill *fill)
+{
+	fetch_leave(TAKE(fill->fetch));
+	on_fill_failed(fill, REASON_ORIGIN_FIRST_BYTE);
 }
 
 static void on_fill_pipe(void *arg, struct splice_pipe *pipe)
@@ -476,13 +484,17 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	}
 	fill->ctx = setup->ctx;
 	fill->config = worker_config_ref(setup->config);
-	fill->service = setup->service;
+	fill->service = setup->route.service->conf->name;
 	fill->rules = setup->rules;
 	fill->inflight = setup->inflight;
 	fill->stored = setup->stored ? cache_object_ref(setup->stored) : NULL;
 	fill->requested_s = fill_now_s(fill);
 	fill->task = (struct loop_task){ .fn = on_fill_task, .arg = fill };
 	loop_timer_init(&fill->grace, setup->ctx->loop, fill_body_on_grace_over, fill);
+	loop_timer_init(&fill->origin_timer, setup->ctx->loop, fill_check_origin, fill);
+	fill->silent_since = MONO_NEVER;
+	if (setup->config != setup->ctx->config)
+		loop_timer_set(&fill->origin_timer, loop_now(setup->ctx->loop));
 	if (setup->from)
 		fill->from = *setup->from;
 	if (setup->to)
@@ -494,6 +506,9 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		.ctx = setup->ctx,
 		.config = setup->config,
 		.pool = setup->pool,
+		.route = { setup->route.service, setup->route.route,
+			   arena_copy(&fill->arena, setup->route.path) },
+		.follows_reload = setup->follows_reload,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
 		.request = &fill->request,
@@ -503,7 +518,9 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		.to = setup->to ? &fill->to : NULL,
 	};
 	if (r == 0)
-		r = fetch_begin(&fetch, &fill->fetch);
+		r = fetch.route.path.len == setup->route.path.len
+			    ? fetch_begin(&fetch, &fill->fetch)
+			    : err_new(-ENOBUFS);
 	if (r < 0) {
 		inflight_fail(fill->inflight, REASON_MEMORY);
 		fill_free(fill);

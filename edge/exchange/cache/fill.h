@@ -29,7 +29,8 @@ struct fill_setup {
 	uint32_t pool;
 	struct pool_request pool_req;
 	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
-	const char *service;                     /* in `config` */
+	struct fetch_route route;                /* in `config`; the path is copied */
+	bool follows_reload;                     /* as in fetch_setup */
 	const struct cache_rules *rules;         /* in `config` */
 	struct cache_inflight *inflight;         /* the reference moves to the fill */
 	const struct cache_key *key;             /* copied */
@@ -47,3 +48,5 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill);
 void fill_detach(struct fill *fill);
 /* Ends all fills when the worker stops. */
 void fill_stop_all(struct worker_context *ctx);
+/* Call it after the worker's configuration or origins have changed: fill_removed_origin.c. */
+void fill_check_origins(struct worker_context *ctx);

@@ -165,7 +165,7 @@ static void fill_mark_oversized(struct fill *fill)
 	fill->is_oversized = true;
 	fill_body_unclaim(fill, UINT64_MAX);
 	inflight_overflow(fill->inflight);
-	if (!fill->slice.bytes && !fill->lacks_buffers)
+	if (!fill->slice.bytes && !fill->lacks_buffers && !fill->is_superseded)
 		cache_mark_pass(cache_rules_store(fill->rules), &fill->key,
 				cache_rules_pass_until_s(fill->rules, fill_now_s(fill)));
 }
@@ -295,7 +295,9 @@ void fill_body_on_data(void *arg, struct chain *body, bool end)
 		fill_body_fail(fill);
 		return;
 	}
-	if (!end && fill_must_pause(fill)) /* an end without bytes is not repeated */
+	fill->silent_since = MONO_NEVER;
+	fill->is_paused = !end && fill_must_pause(fill); /* an end without bytes is not repeated */
+	if (fill->is_paused)
 		return;
 	if (fill_append_body(fill, body) < 0) {
 		chain_clear(body);

@@ -40,7 +40,13 @@ struct fill {
 	bool lacks_room;    /* a claim has failed */
 	bool lacks_buffers; /* only on this worker, and briefly, so the URL gets no hit-for-pass */
 	bool is_unread;     /* it goes to a spool, and had no client left */
-	struct wakeup *wakeup; /* owned; signals that a reader caught up */
+	struct wakeup *wakeup;          /* owned; signals that a reader caught up */
+	struct loop_timer origin_timer; /* fill_removed_origin.c, as are the next three */
+	mono_t silent_since; /* of an origin that is no longer listed; MONO_NEVER: it is, or has
+				sent data */
+	bool is_superseded;  /* its origin was removed, so it must leave no trace in the cache */
+	bool has_moved;
+	bool is_paused; /* for its readers or the disk */
 	int64_t requested_s;
 	struct loop_task task; /* starts the body, or frees the fill */
 	struct arena arena;
@@ -58,6 +64,10 @@ static inline bool fill_is_slice(const struct fill *fill, const struct http_head
 
 /* Releases the in-flight fetch, and schedules the end of the fill. */
 void fill_release(struct fill *fill);
+
+/* Ends the fetch as if it had timed out. Not from one of the fetch's callbacks. */
+void fill_time_out(struct fill *fill);
+void fill_check_origin(void *fill); /* fill_removed_origin.c */
 
 /* ---- fill_body.c ---- */
 

@@ -181,7 +181,8 @@ int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool 
 		.pool = x->pool,
 		.pool_req = sticky_pool_request(x, x->pool),
 		.timeouts = x->route->conf->merged_timeouts,
-		.service = x->service->conf->name,
+		.route = relay_route(x),
+		.follows_reload = !x->head_sent, /* later slices must match the first */
 		.rules = lookup->rules,
 		.inflight = inflight,
 		.key = &lookup->key,

@@ -178,6 +178,8 @@ enum exchange_step step_fetch(struct exchange *x)
 		.ctx = x->ctx,
 		.config = x->config,
 		.pool = x->pool,
+		.route = relay_route(x),
+		.follows_reload = x->lookup != NULL, /* it may have waited for another fetch */
 		.pool_req = sticky_pool_request(x, x->pool),
 		.timeouts = x->route->conf->merged_timeouts,
 		.request = x->upstream,

@@ -12,3 +12,9 @@ enum exchange_step step_fetch(struct exchange *x);
 int relay_make_upstream(struct exchange *x);
 /* Takes over a cache fill's fetch, whose head has arrived. It can end the exchange. */
 void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end);
+
+static inline struct fetch_route relay_route(const struct exchange *x)
+{
+	return (struct fetch_route){ x->service, x->route,
+				     x->path.at ? x->path : x->request->path };
+}
