@@ -2,7 +2,8 @@
  *
  * control: the edge's hooks for daemon/lifecycle: what it adds to start-up, binary upgrade and
  * shutdown. The edge serves only when its origins are resolved and checked, or after
- * RESOLVE_WAIT_MS, so that the first request finds them.
+ * RESOLVE_WAIT_MS, so that the first request finds them. In a binary upgrade the old process is
+ * still serving, so the new one waits as long as a reload.
  */
 #include "edge/control/control.h"
 
@@ -170,7 +171,7 @@ static int edge_prepare(void *arg)
 	if (r == 0)
 		r = edge_drains_start(control);
 	if (r == 0)
-		r = edge_watch_origins(control, control->config);
+		r = edge_watch_origins(control);
 	if (r == 0)
 		r = edge_guards_start(control);
 	if (r < 0)
@@ -219,7 +220,15 @@ static int edge_start(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
+	const char *lost = control->upgrade_waits ? origin_watch_lost_pool(control->watch) : NULL;
 
+	if (lost) {
+		LOG_ERROR("origins.lost", kv_str("pool", lost),
+			  kv_str("msg", "the new process found no address for a pool that the old "
+					"one serves, so the old one keeps serving; check the "
+					"pool's host names or discovery source"));
+		return err_new(-EHOSTUNREACH);
+	}
 	edge_cache_start(control);
 	int r = edge_join_cluster(control);
 	if (r == 0)
@@ -299,7 +308,7 @@ static int64_t edge_phase_ms(void *arg)
 	const struct timeouts_conf *timeouts = &control->config->edge->timeouts;
 
 	if (control->daemon.phase == DAEMON_STARTING)
-		return RESOLVE_WAIT_MS;
+		return control->upgrade_waits ? ORIGINS_WAIT_MS : RESOLVE_WAIT_MS;
 	return control->daemon.phase == DAEMON_NOTICE ? timeouts->drain_notice_ms
 						      : timeouts->drain_ms;
 }
@@ -309,7 +318,7 @@ static void edge_timed_out(void *arg)
 	const struct daemon *daemon = &OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->daemon;
 
 	if (daemon->phase == DAEMON_STARTING)
-		LOG_WARN("origins.slow", kv_uint("waited_ms", RESOLVE_WAIT_MS));
+		LOG_WARN("origins.slow", kv_uint("waited_ms", (uint64_t)edge_phase_ms(arg)));
 	else
 		LOG_WARN("edge.drain-timeout",
 			 kv_uint("workers_left", daemon->n_workers - daemon->n_drained));
@@ -349,6 +358,7 @@ static void edge_stop(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	control->loader.is_stopping = true;
+	edge_reload_cancel(control);
 	loop_timer_stop(&control->report);
 	loop_timer_stop(&control->sweep);
 	prober_free(TAKE(control->prober));
@@ -379,7 +389,6 @@ static void edge_fini(void *arg)
 	ejector_free(control->ejector);
 	origin_watch_free(control->watch);
 	state_files_flush();
-	origin_view_unref(control->previous_origins);
 	origin_view_unref(control->origins);
 	origin_stats_table_free(control->stats);
 	origin_edits_free(control->edits);

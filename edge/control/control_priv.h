@@ -38,7 +38,8 @@ struct edge_control {
 	struct origin_edits *edits;       /* outlives reloads; saved_edits_addresses.c */
 	uint64_t addresses_hash;          /* hash of the addresses last saved */
 	struct origin_watch *watch;
-	struct origin_view *previous_origins; /* a reference; `watch` borrows it */
+	struct edge_reload_job *staged; /* a reload that waits for its origins; NULL: none */
+	bool upgrade_waits; /* this new process began with origins that the old one lacked */
 	struct origin_view *origins;
 	struct ejector *ejector;
 
@@ -112,11 +113,20 @@ enum edge_control_metric {
 int edge_bind_sockets(struct edge_control *control, const struct edge_config *config,
 		      struct worker_socket **ret_sockets);
 extern const struct reload_program edge_reload_program;
+void edge_reload_cancel(struct edge_control *control); /* drops `staged` */
 
 /* ---- origin_publish.c ---- */
 
-/* Starts resolving and health-checking the origins, in place of the previous watch. */
-int edge_watch_origins(struct edge_control *control, const struct edge_config *config);
+/* How long new origins may take to be resolved and checked; for a revision that must load. */
+enum { ORIGINS_WAIT_MS = 20000, ORIGINS_REVERT_WAIT_MS = 10000 };
+
+/* Starts resolving and health-checking the origins of the first configuration. */
+int edge_watch_origins(struct edge_control *control);
+/* The same for a reload, beside the running watch. The caller frees or activates the new one. */
+int edge_stage_origins(struct edge_control *control, const struct edge_config *config,
+		       void (*on_change)(void *control), struct origin_watch **ret_watch);
+/* Takes ownership of `watch` on success. Errors: -ENOMEM. */
+int edge_activate_origins(struct edge_control *control, struct origin_watch *watch);
 int edge_start_ejector(struct edge_control *control);
 /* Call after control->config or control->origins has changed. */
 void edge_origins_changed(struct edge_control *control);

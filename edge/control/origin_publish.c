@@ -23,7 +23,8 @@ static void on_origins_change(void *arg)
 	control->origins = view;
 	edge_origins_changed(control);
 	if (control->daemon.phase == DAEMON_STARTING) {
-		if (origin_watch_answered(control->watch))
+		if (control->upgrade_waits ? origin_watch_is_ready(control->watch)
+					   : origin_watch_answered(control->watch))
 			daemon_serve(&control->daemon);
 		return;
 	}
@@ -76,11 +77,10 @@ static const char *resolver_servers_text(const struct resolver_section *resolver
 	return buf_text(text);
 }
 
-int edge_watch_origins(struct edge_control *control, const struct edge_config *config)
+int edge_stage_origins(struct edge_control *control, const struct edge_config *config,
+		       void (*on_change)(void *control), struct origin_watch **ret_watch)
 {
 	const struct resolver_section *resolver = &config->edge->resolver;
-	struct origin_watch *watch;
-	struct origin_view *view = NULL;
 	struct buf text;
 
 	buf_init(&text, SERVERS_BYTES);
@@ -102,22 +102,36 @@ int edge_watch_origins(struct edge_control *control, const struct edge_config *c
 		.before = control->origins,
 		.previous = control->watch,
 		.is_upgrade = control->daemon.predecessor && !control->watch,
-		.on_change = on_origins_change,
+		.is_revert = control->watch && !reload_may_refuse(control->daemon.reload),
+		.on_change = on_change,
 		.arg = control,
 	};
-	int r = origin_watch_new(&setup, &watch);
+	int r = origin_watch_new(&setup, ret_watch);
 	buf_fini(&text);
+	return err_pass(r);
+}
+
+int edge_activate_origins(struct edge_control *control, struct origin_watch *watch)
+{
+	struct origin_view *view;
+	int r = origin_watch_view(watch, &view);
+
 	if (r < 0)
 		return err_pass(r);
-	r = origin_watch_view(watch, &view);
-	if (r < 0) {
-		origin_watch_free(watch);
-		return err_pass(r);
-	}
-	origin_watch_free(control->watch);
-	origin_view_unref(control->previous_origins);
+	origin_watch_activate(watch, on_origins_change);
 	control->watch = watch;
-	control->previous_origins = control->origins; /* the reference moves */
+	origin_view_unref(control->origins);
 	control->origins = view;
 	return 0;
+}
+
+int edge_watch_origins(struct edge_control *control)
+{
+	int r = edge_stage_origins(control, control->config, on_origins_change, &control->watch);
+
+	if (r < 0)
+		return err_pass(r);
+	control->upgrade_waits =
+		control->daemon.predecessor && !origin_watch_is_ready(control->watch);
+	return err_pass(edge_activate_origins(control, control->watch));
 }

@@ -2,12 +2,14 @@
  *
  * reload: the edge's configuration reload, and the steps that it shares with the start: opening
  * listeners, access logs and the span exporter. The loader thread compiles the new configuration,
- * which replaces the old one only if every step succeeds.
+ * which replaces the old one only if every step succeeds, and once its new origins are resolved
+ * and checked.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "edge/control/control_priv.h"
+#include "edge/control/lost_pool.h"
 #include "edge/listen/listener.h"
 #include "edge/trace/exporter.h"
 
@@ -218,7 +220,9 @@ static const char *changed_rescue_key(const void *first, const void *next)
 	return !started->n_listeners || addr_eq(&published, &wanted) ? NULL : "listeners[].rescue";
 }
 
-static int edge_apply_config(struct edge_control *control, struct edge_config *config)
+/* Takes ownership of `watch` on success. */
+static int edge_apply_config(struct edge_control *control, struct edge_config *config,
+			     struct origin_watch *watch)
 {
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
 	int r = edge_rescue_prepare(control, config);
@@ -231,7 +235,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	if (r == 0)
 		r = edge_tracing_prepare(control, config);
 	if (r == 0)
-		r = edge_watch_origins(control, config);
+		r = edge_activate_origins(control, watch);
 	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
@@ -264,6 +268,9 @@ struct edge_reload_job {
 	int r;
 	struct edge_config *config; /* a reference; NULL after a dry run or a failure */
 	struct buf errors;
+	struct origin_watch *watch; /* owned; staged for `config` */
+	struct loop_timer timer;    /* for the next look at `watch` */
+	mono_t deadline;
 };
 
 /* On the loader's thread, which also frees the result of a dry run. */
@@ -286,27 +293,127 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 	struct edge_config *config = job->config;
 	int r = job->r;
 
-	if (config)
+	if (config && r == 0)
 		r = sock_offer_has_successor(control->daemon.offer)
 			    ? -EBUSY
-			    : edge_apply_config(control, config);
+			    : edge_apply_config(control, config, job->watch);
+	if (r == 0)
+		job->watch = NULL;
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &job->errors);
 	reload_end(control->daemon.reload, r, buf_span(&job->errors));
 }
 
-static void on_edge_reload_done(struct mail *mail, bool dropped)
+static void edge_reload_free(struct edge_reload_job *job)
 {
-	struct edge_reload_job *job = CONTAINER_OF(mail, struct edge_reload_job, job.mail);
-
 	job->control->loader.n_jobs--;
-	if (!dropped && job->control->daemon.phase == DAEMON_SERVING)
-		edge_reload_finish(job->control, job);
+	loop_timer_stop(&job->timer);
+	origin_watch_free(job->watch);
 	conf_free(job->conf);
 	edge_config_unref(job->config);
 	edge_config_unref(job->before);
 	buf_fini(&job->errors);
 	free(job);
+}
+
+void edge_reload_cancel(struct edge_control *control)
+{
+	if (control->staged)
+		edge_reload_free(TAKE(control->staged));
+}
+
+/* The first line has no position, so that a rollout shows it as the reason. */
+static void refuse_lost_pool(struct edge_reload_job *job, size_t i)
+{
+	const struct pool_conf *pool = &job->config->edge->pools[i];
+	const struct discover *discover = origin_watch_discover(job->watch, i);
+
+	job->r = EDGE_CONFIG_INVALID;
+	buf_printf(&job->errors, "the pool %s would have no origin: ", pool->name);
+	if (!origin_watch_pool_answered(job->watch, i))
+		buf_printf(&job->errors,
+			   "DNS or service discovery gave no answer within %d s; check `resolver` "
+			   "and `discover`\n",
+			   ORIGINS_WAIT_MS / 1000);
+	else if (discover && discover_report(discover).error[0])
+		buf_printf(&job->errors, "service discovery fails \"%s\"\n",
+			   discover_report(discover).error);
+	else if (discover || !pool->n_origins)
+		buf_add_str(&job->errors, "no server with an address is listed; check `discover`, "
+					  "or register a server first\n");
+	else
+		buf_printf(
+			&job->errors,
+			"its host names do not resolve; check `resolver` and the origin \"%s\"\n",
+			pool->origins[0].address);
+}
+
+/* Returns false while the reload has to wait. */
+static bool edge_reload_decide(struct edge_control *control, struct edge_reload_job *job)
+{
+	const struct edge_conf *edge = job->config->edge;
+	bool may_wait = mono_before(loop_now(control->loop), job->deadline);
+
+	if (may_wait && !origin_watch_is_ready(job->watch))
+		return false;
+	const struct pool_conf *lost = reload_may_refuse(control->daemon.reload)
+					       ? lost_pool_find(control, edge, job->watch)
+					       : NULL;
+	if (lost && may_wait &&
+	    !origin_watch_pool_answered(job->watch, (size_t)(lost - edge->pools)))
+		return false;
+	if (lost)
+		refuse_lost_pool(job, (size_t)(lost - edge->pools));
+	else if (!may_wait)
+		buf_printf(&job->errors,
+			   "%s: warning: some new origins are not resolved or checked yet; see "
+			   "`meridianctl pool list`\n",
+			   control->daemon.start.path);
+	return true;
+}
+
+static void on_staged_reload_timer(void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct edge_reload_job *job = control->staged;
+
+	loop_timer_set(&job->timer, job->deadline);
+	if (control->daemon.phase == DAEMON_SERVING) {
+		if (!edge_reload_decide(control, job))
+			return;
+		edge_reload_finish(control, job);
+	}
+	edge_reload_cancel(control);
+}
+
+/* The watch must not be freed from its own callback. */
+static void on_staged_origins_change(void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+
+	loop_timer_set(&control->staged->timer, loop_now(control->loop));
+}
+
+static void on_edge_reload_done(struct mail *mail, bool dropped)
+{
+	struct edge_reload_job *job = CONTAINER_OF(mail, struct edge_reload_job, job.mail);
+	struct edge_control *control = job->control;
+	bool is_wanted = !dropped && control->daemon.phase == DAEMON_SERVING;
+
+	if (is_wanted && job->config)
+		job->r = edge_stage_origins(control, job->config, on_staged_origins_change,
+					    &job->watch);
+	if (job->watch) { /* it reports a first change in the next turn */
+		job->deadline = mono_add_ms(loop_now(control->loop),
+					    reload_may_refuse(control->daemon.reload)
+						    ? ORIGINS_WAIT_MS
+						    : ORIGINS_REVERT_WAIT_MS);
+		control->staged = job;
+		return;
+	}
+	if (is_wanted)
+		edge_reload_finish(control, job);
+	edge_reload_free(job);
 }
 
 static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
@@ -327,6 +434,7 @@ static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 		.is_dry_run = is_dry_run,
 	};
 	buf_init(&job->errors, MAX_ERRORS_BYTES);
+	loop_timer_init(&job->timer, control->loop, on_staged_reload_timer, control);
 	control->loader.n_jobs++;
 	int r = thread_pool_submit(control->loader.thread, &job->job);
 	if (r < 0) {

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/base/url_userinfo.h"
 #include "core/log/log.h"
@@ -19,7 +20,7 @@
 
 #define DISCOVER_KIND OBJ_KIND('d', 's', 'c', 'v')
 
-enum { ERROR_BYTES = 768, SAVE_MS = 1000 };
+enum { ERROR_BYTES = 768, SAVE_MS = 1000, MAX_CREDENTIAL_BYTES = 1 << 20 };
 
 struct discover {
 	uint32_t kind;
@@ -46,6 +47,40 @@ static const struct discover_kind *source_kind_of(const struct discover_conf *co
 			return kinds[i];
 	}
 	UNREACHABLE(); /* validation requires one source */
+}
+
+/* ---- identity ---- */
+
+/* By content, because each revision of a rollout has its files in another directory. */
+static uint64_t hash_credential_file(const char *path, uint64_t seed)
+{
+	CLEANUP(buf_fini) struct buf content;
+
+	buf_init(&content, MAX_CREDENTIAL_BYTES);
+	if (path && (small_file_check_regular(path) < 0 || small_file_read(path, &content) < 0))
+		return hash_file_stamp(path, seed);
+	return hash_fixed(buf_span(&content), seed);
+}
+
+/* The pod's own token is left out: it rotates often, and each request reads it again. */
+uint64_t discover_identity(const struct discover_conf *conf)
+{
+	const struct kubernetes_conf *kube = &conf->kubernetes;
+	const struct etcd_conf *etcd = &conf->etcd;
+	const struct registry_tls_conf tls = kube->set ? kubernetes_tls_conf(conf) : etcd->tls;
+	const char *const texts[] = { conf->file,       conf->srv,      etcd->prefix,
+				      etcd->user,       etcd->password, kube->service,
+				      kube->name_space, kube->port,     kube->server };
+	const char *const files[] = { tls.ca, tls.certificate, tls.key, kube->token_file };
+	uint64_t hash = (uint64_t)conf->min_servers << 32 | (uint32_t)kube->ip_family;
+
+	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+		hash = hash_fixed(span_str(texts[i]), hash);
+	for (size_t i = 0; i < etcd->n_endpoints; i++)
+		hash = hash_fixed(span_str(etcd->endpoints[i]), hash);
+	for (size_t i = 0; i < ARRAY_LEN(files); i++)
+		hash = hash_credential_file(files[i], hash);
+	return hash;
 }
 
 /* ---- the saved list ---- */
@@ -156,8 +191,10 @@ static int submit_list_write(const struct discover *discover)
 static void on_list_save(void *arg)
 {
 	struct discover *discover = OBJ_CAST(struct discover, arg, DISCOVER_KIND);
-	int r = submit_list_write(discover);
 
+	if (discover->setup.is_staged || !discover->setup.state_dir)
+		return;
+	int r = submit_list_write(discover);
 	loop_timer_stop(&discover->save);
 	discover->unsaved = discover->unsaved_removal = false;
 	if (r < 0)
@@ -365,6 +402,23 @@ void discover_stop(struct discover *discover)
 	loop_timer_stop(&discover->save);
 	server_list_fini(&discover->list);
 	OBJ_FREE(discover);
+}
+
+bool discover_is_reusable(const struct discover *discover)
+{
+	return discover->source_kind->adopt && !discover->error[0];
+}
+
+void discover_adopt(struct discover *discover, const struct discover_setup *setup)
+{
+	MUST(setup->fetcher == discover->setup.fetcher && !setup->is_staged);
+	discover->setup = *setup;
+	if (discover->source_kind->adopt)
+		discover->source_kind->adopt(discover->source);
+	if (discover->unsaved)
+		loop_timer_set(&discover->save,
+			       mono_add_ms(loop_now(setup->loop),
+					   discover->unsaved_removal ? 0 : SAVE_MS));
 }
 
 const struct origin_conf *discover_servers(const struct discover *discover, size_t *ret_n)

@@ -28,6 +28,7 @@ struct discover_setup {
 	const struct origin_conf *known; /* the list before a reload; copied. NULL: none */
 	size_t n_known;
 	bool is_upgrade; /* the old process has kept the saved list up to date */
+	bool is_staged;  /* nothing is saved before discover_adopt() */
 	/* Called in a later turn, after the first answer or failure and after each change. */
 	void (*on_change)(void *arg);
 	void *arg;
@@ -36,6 +37,13 @@ struct discover_setup {
 /* Errors: -ENOMEM. A failure of the source is not an error here; it is retried. */
 int discover_start(const struct discover_setup *setup, struct discover **ret_discover);
 void discover_stop(struct discover *discover); /* accepts NULL; frees */
+/* A hash of the source's settings and of the contents of its credential and CA files. */
+uint64_t discover_identity(const struct discover_conf *conf);
+/* Is it a working registry watch, which a reload should keep if its identity is unchanged? */
+bool discover_is_reusable(const struct discover *discover);
+/* Hands a staged or reusable discover to the configuration that takes effect. `setup` has the same
+ * identity and `fetcher`. */
+void discover_adopt(struct discover *discover, const struct discover_setup *setup);
 /* In the source's order; the first of duplicate addresses counts. Borrowed for this turn. */
 const struct origin_conf *discover_servers(const struct discover *discover, size_t *ret_n);
 /* Has the source answered or failed at least once? */

@@ -17,6 +17,8 @@ struct discover_kind {
 	int (*start)(struct discover *discover, const struct discover_setup *setup,
 		     void **ret_source);
 	void (*stop)(void *source); /* frees; nothing is reported afterwards */
+	/* setup->conf has been replaced by an equal one. NULL: a reload restarts the source. */
+	void (*adopt)(void *source);
 };
 extern const struct discover_kind discover_file, discover_srv, discover_etcd, discover_kubernetes;
 
@@ -36,3 +38,5 @@ void discover_publish_answer(struct discover *discover, const struct discover_an
 /* Reports a failed query or an invalid response, logged once per reason. The last list stays. */
 __attribute__((format(printf, 2, 3))) void discover_fail(struct discover *discover, const char *fmt,
 							 ...);
+/* The CA file may be the pod's. */
+struct registry_tls_conf kubernetes_tls_conf(const struct discover_conf *conf);

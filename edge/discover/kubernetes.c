@@ -477,7 +477,7 @@ static void kubernetes_server_url(const struct discover_conf *conf, size_t numbe
 			   port ? port : "443");
 }
 
-static struct registry_tls_conf kubernetes_tls_conf(const struct discover_conf *conf)
+struct registry_tls_conf kubernetes_tls_conf(const struct discover_conf *conf)
 {
 	struct registry_tls_conf tls = conf->kubernetes.tls;
 
@@ -486,11 +486,19 @@ static struct registry_tls_conf kubernetes_tls_conf(const struct discover_conf *
 	return tls;
 }
 
+static void kubernetes_set_conf(void *arg, const struct discover_conf *conf)
+{
+	struct kubernetes_state *state = arg;
+
+	state->conf = &conf->kubernetes;
+}
+
 static const struct registry_kind kubernetes_kind = {
 	.state_bytes = sizeof(struct kubernetes_state),
 	.init = kubernetes_init,
 	.fini = kubernetes_fini,
 	.resume = kubernetes_resume,
+	.set_conf = kubernetes_set_conf,
 	.build_request = kubernetes_build_request,
 	.relist = kubernetes_relist,
 	.parse = kubernetes_parse,
@@ -519,4 +527,5 @@ const struct discover_kind discover_kubernetes = {
 	.is_set = kubernetes_is_set,
 	.start = kubernetes_start,
 	.stop = registry_stop,
+	.adopt = registry_adopt,
 };

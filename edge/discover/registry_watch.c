@@ -506,3 +506,10 @@ void registry_stop(void *source)
 	free(registry->state);
 	OBJ_FREE(registry);
 }
+
+void registry_adopt(void *source)
+{
+	struct registry *registry = OBJ_CAST(struct registry, source, REGISTRY_KIND);
+
+	registry->type->set_conf(registry->state, registry->setup->conf);
+}

@@ -63,7 +63,8 @@ struct registry_kind {
 	/* `state` is zeroed. */
 	void (*init)(void *state, const struct discover_conf *conf,
 		     struct registry_entries *entries);
-	void (*fini)(void *state); /* may be NULL */
+	void (*set_conf)(void *state, const struct discover_conf *conf); /* to an equal one */
+	void (*fini)(void *state);                                       /* may be NULL */
 	/* After a reload or an upgrade: one of the servers in use. May be NULL. */
 	void (*resume)(void *state, const struct origin_conf *server);
 	void (*build_request)(void *state, struct registry_request *request);
@@ -84,7 +85,8 @@ struct registry_kind {
 	bool tracks_unready; /* it fills registry_entries.unready */
 };
 
-/* For discover_kind.start and .stop. */
+/* For discover_kind.start, .stop and .adopt. */
 int registry_start(const struct registry_kind *kind, struct discover *discover,
 		   const struct discover_setup *setup, void **ret_source);
 void registry_stop(void *source);
+void registry_adopt(void *source);

@@ -191,6 +191,7 @@ int check_scheduler_start(const struct check_scheduler_setup *setup,
 	}
 	sched->setup = *setup;
 	sched->health = setup->health;
+	snprintf(sched->down_reason, sizeof(sched->down_reason), "%s", setup->down_reason ?: "");
 	init_check_target(sched);
 	loop_timer_init(&sched->timer, setup->target.loop, on_check_timer, sched);
 	schedule_check(sched, (int64_t)rng_below(setup->rng, (uint64_t)(spread_ms + 1)));

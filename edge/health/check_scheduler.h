@@ -70,8 +70,9 @@ struct check_scheduler_setup {
 	struct check_target target;
 	struct span server_name;
 	const char *pool;
-	struct rng *rng;      /* for jitter */
-	struct health health; /* the initial state */
+	struct rng *rng;         /* for jitter */
+	struct health health;    /* the initial state */
+	const char *down_reason; /* of that state; copied. May be NULL */
 	/* The state has changed. Never called from inside check_scheduler_start(). */
 	void (*on_change)(void *arg);
 	/* A check has ended. May be NULL. */

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * origin_watch: owns the watched pools and builds the view. A new watch inherits the previous one's
- * state, so that a reload neither forgets servers and their health, nor waits for DNS.
+ * state, so that a reload keeps servers and their health, and waits only for what is new.
  */
 #include "edge/origin/origin_watch.h"
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/origin/origin_watch_priv.h"
 
@@ -23,13 +24,30 @@ static void on_watch_task(void *arg)
 	watch->setup.on_change(watch->setup.arg);
 }
 
+static void shared_fetcher_free(struct snapshot *snapshot)
+{
+	struct shared_fetcher *fetcher = CONTAINER_OF(snapshot, struct shared_fetcher, snapshot);
+
+	http_client_free(fetcher->client);
+	free(fetcher);
+}
+
+static int watch_open_fetcher(struct origin_watch *watch)
+{
+	watch->fetcher = calloc(1, sizeof(*watch->fetcher));
+	if (!watch->fetcher)
+		return err_new(-ENOMEM);
+	snapshot_init(&watch->fetcher->snapshot, shared_fetcher_free);
+	return err_pass(http_client_new(watch->setup.loop, &watch->fetcher->client));
+}
+
 static int watch_start(struct origin_watch *watch)
 {
 	const struct origin_watch_setup *setup = &watch->setup;
 	int r = resolver_new(setup->loop, &setup->resolver, &watch->resolver);
 
 	if (r == 0)
-		r = http_client_new(setup->loop, &watch->fetcher);
+		r = watch_open_fetcher(watch);
 	watch->pools = calloc(setup->n_pools + 1, sizeof(*watch->pools));
 	if (r == 0 && !watch->pools)
 		r = err_new(-ENOMEM);
@@ -47,6 +65,10 @@ int origin_watch_new(const struct origin_watch_setup *setup, struct origin_watch
 	if (!watch)
 		return err_new(-ENOMEM);
 	watch->setup = *setup;
+	if (setup->before)
+		snapshot_ref(&setup->before->snapshot);
+	watch->resolver_id = hash_fixed(span_str(setup->resolver.servers), 0);
+	watch->started_at = loop_now(setup->loop);
 	watch->task = (struct loop_task){ .fn = on_watch_task, .arg = watch };
 	rng_seed_os(&watch->rng);
 	int r = watch_start(watch);
@@ -54,7 +76,6 @@ int origin_watch_new(const struct origin_watch_setup *setup, struct origin_watch
 		origin_watch_free(watch);
 		return err_pass(r);
 	}
-	watch->setup.previous = NULL;
 	watch_change(watch);
 	*ret_watch = watch;
 	return 0;
@@ -67,10 +88,22 @@ void origin_watch_free(struct origin_watch *watch)
 	for (size_t i = 0; i < watch->n_pools; i++)
 		watched_pool_close(&watch->pools[i]);
 	resolver_free(watch->resolver);
-	http_client_free(watch->fetcher);
+	if (watch->fetcher)
+		snapshot_unref(&watch->fetcher->snapshot);
+	origin_view_unref(watch->setup.before);
 	loop_undefer(watch->setup.loop, &watch->task);
 	free(watch->pools);
 	OBJ_FREE(watch);
+}
+
+void origin_watch_activate(struct origin_watch *watch, void (*on_change)(void *arg))
+{
+	struct origin_watch *previous = TAKE(watch->setup.previous);
+
+	watch->setup.on_change = on_change;
+	for (size_t i = 0; i < watch->n_pools; i++)
+		watched_pool_activate(&watch->pools[i]);
+	origin_watch_free(previous);
 }
 
 static const char *origin_view_strdup(struct origin_view *view, const char *s)
@@ -245,8 +278,10 @@ static struct watched_pool *find_watched_pool(const struct origin_watch *watch, 
 
 void origin_watch_edited(struct origin_watch *watch, const char *pool)
 {
-	watched_pool_update(find_watched_pool(watch, pool)); /* failures are logged */
-	watch_change(watch);
+	for (struct watched_pool *at = find_watched_pool(watch, pool); at; at = at->staged) {
+		watched_pool_update(at); /* failures are logged */
+		watch_change(at->watch);
+	}
 }
 
 const char *origin_watch_listed_by(const struct origin_watch *watch, const char *pool,
@@ -271,4 +306,58 @@ bool origin_watch_answered(const struct origin_watch *watch)
 			return false;
 	}
 	return true;
+}
+
+bool origin_watch_pool_answered(const struct origin_watch *watch, size_t i)
+{
+	return watched_pool_answered(&watch->pools[i]);
+}
+
+bool origin_watch_is_ready(const struct origin_watch *watch)
+{
+	for (size_t i = 0; i < watch->n_pools; i++) {
+		if (!watched_pool_is_ready(&watch->pools[i]))
+			return false;
+	}
+	return true;
+}
+
+bool origin_watch_has_addresses(const struct origin_watch *watch, size_t i)
+{
+	const struct watched_pool *pool = &watch->pools[i];
+
+	for (size_t k = 0; k < pool->n_servers - pool->n_leaving; k++) {
+		if (pool->servers[k]->n_endpoints)
+			return true;
+	}
+	return false;
+}
+
+static bool pool_source_works(const struct watched_pool *pool)
+{
+	return !pool->discover ||
+	       (discover_answered(pool->discover) && !discover_report(pool->discover).error[0]);
+}
+
+bool origin_watch_loses_source(const struct origin_watch *watch, size_t i)
+{
+	const struct watched_pool *pool = &watch->pools[i], *running = pool->running;
+
+	return running && running->source_id != pool->source_id && pool_source_works(running) &&
+	       !pool_source_works(pool);
+}
+
+const char *origin_watch_lost_pool(const struct origin_watch *watch)
+{
+	for (size_t i = 0; watch->setup.before && i < watch->n_pools; i++) {
+		const struct watched_pool *pool = &watch->pools[i];
+
+		if (pool_endpoints(pool) || (!pool->n_servers && pool_source_works(pool)))
+			continue;
+		const struct origin_pool_info *before =
+			origin_view_pool(watch->setup.before, pool->conf->name);
+		if (before && before->n_origins)
+			return pool->conf->name;
+	}
+	return NULL;
 }

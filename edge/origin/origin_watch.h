@@ -2,6 +2,8 @@
  *
  * origin_watch: discovers the origins of all pools, resolves their names and checks their health.
  * An edge has one watch, on the control thread. Workers receive the results as views.
+ *
+ * A reload stages a second watch beside it, and then activates or frees that one.
  */
 #pragma once
 
@@ -27,10 +29,12 @@ struct origin_watch_setup {
 	const char *state_dir;            /* NULL: nothing is saved */
 	struct thread_pool *readers;
 	struct span secret; /* the process's sticky secret, for pools that have none */
-	/* the previous view, borrowed for the watch's lifetime; may be NULL */
-	const struct origin_view *before;
-	/* passes on its discovered lists; borrowed for the call; may be NULL */
-	const struct origin_watch *previous;
+	struct origin_view
+		*before; /* the last view, or a saved one; a reference is taken. May be NULL */
+	/* The running watch, whose view is `before`; borrowed until activation. NULL: not staged.
+	 */
+	struct origin_watch *previous;
+	bool is_revert; /* names that a recent reload removed begin with their last addresses */
 	/* A new view is needed. Called at most once per turn. */
 	void (*on_change)(void *arg);
 	void *arg;
@@ -38,6 +42,13 @@ struct origin_watch_setup {
 
 int origin_watch_new(const struct origin_watch_setup *setup, struct origin_watch **ret_watch);
 void origin_watch_free(struct origin_watch *watch); /* accepts NULL */
+/* Makes a staged watch the running one, and frees the previous one. */
+void origin_watch_activate(struct origin_watch *watch, void (*on_change)(void *arg));
+/* Has every new source, name and origin had its first answer or check, successful or not? */
+bool origin_watch_is_ready(const struct origin_watch *watch);
+bool origin_watch_has_addresses(const struct origin_watch *watch, size_t i); /* pool i */
+/* Has pool i of a staged watch changed from a working discovery source to one that is not? */
+bool origin_watch_loses_source(const struct origin_watch *watch, size_t i);
 /* Builds the current view. The caller owns the reference. Errors: -ENOMEM. */
 int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret_view);
 /* The origin's health check results; the strings are valid this turn. False: it has no checks. */
@@ -51,3 +62,7 @@ const char *origin_watch_listed_by(const struct origin_watch *watch, const char 
 const struct discover *origin_watch_discover(const struct origin_watch *watch, size_t i);
 /* Has every name and source answered or failed at least once? */
 bool origin_watch_answered(const struct origin_watch *watch);
+bool origin_watch_pool_answered(const struct origin_watch *watch, size_t i);
+/* The name of a pool that has addresses in `before` and none now, unless a working discovery source
+ * has emptied it. NULL: there is none. */
+const char *origin_watch_lost_pool(const struct origin_watch *watch);

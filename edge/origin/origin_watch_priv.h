@@ -29,23 +29,35 @@ struct watched_server {
 	char *address, *zone;    /* owned */
 	const char *listed_by;   /* as in struct origin_info */
 	bool by_operator, draining;
+	bool is_new; /* the previous watch or process did not resolve and check it in this way */
 	struct resolve *resolve; /* owned */
 	size_t n_endpoints;
 	struct endpoint *endpoints; /* owned */
 	uint32_t round;             /* the last of the pool's lists that had it */
 };
 
+/* A registry watch keeps the HTTP client of the origin_watch that started it. */
+struct shared_fetcher {
+	struct snapshot snapshot;
+	struct http_client *client;
+};
+
 struct watched_pool {
 	uint32_t kind;
 	struct origin_watch *watch;
 	const struct pool_conf *conf;
-	struct discover *discover;       /* owned; NULL: no service discovery */
+	/* During a reload, the running and the staged pool of one name point to each other. */
+	struct watched_pool *running, *staged;
+	struct discover *discover;       /* owned, unless `running` has it too; NULL: none */
+	struct shared_fetcher *fetcher;  /* a reference, for `discover` */
+	uint64_t source_id;              /* see discover_identity() */
 	struct watched_server *table;    /* owned: all servers */
 	struct watched_server **servers; /* the same, in the order of the lists */
 	size_t n_servers, n_leaving;     /* leaving servers come last */
 	struct loop_timer overlap;       /* ends the use of leaving servers */
-	bool overlaps;                   /* that timer is set */
-	uint32_t round;                  /* counts list updates */
+	bool has_list;   /* the servers reflect the first answer or failure of `discover` */
+	bool overlaps;   /* that timer is set */
+	uint32_t round;  /* counts list updates */
 	bool is_running; /* the initial names and source have answered: new servers now join */
 };
 
@@ -53,7 +65,9 @@ struct origin_watch {
 	uint32_t kind;
 	struct origin_watch_setup setup;
 	struct resolver *resolver; /* owned, as are the following */
-	struct http_client *fetcher;
+	struct shared_fetcher *fetcher;
+	uint64_t resolver_id; /* a hash of its servers */
+	mono_t started_at;
 	struct rng rng;
 	struct loop_task task;
 	struct watched_pool *pools; /* in configuration order */
@@ -79,3 +93,6 @@ const struct watched_server *watched_pool_server(const struct watched_pool *pool
 /* Is server_works() true of any of its servers? */
 bool watched_pool_works(const struct watched_pool *pool);
 bool watched_pool_answered(const struct watched_pool *pool);
+bool watched_pool_is_ready(const struct watched_pool *pool); /* see origin_watch_is_ready() */
+/* Takes over the discovery source. Call it once the watch has no `previous`. */
+void watched_pool_activate(struct watched_pool *pool);

@@ -12,7 +12,7 @@
 #include "core/log/log.h"
 #include "edge/origin/origin_watch_priv.h"
 
-enum { OVERLAP_MAX_MS = 30000 };
+enum { OVERLAP_MAX_MS = 30000, REVERT_MAX_MS = 10 * 60 * 1000 };
 
 /* ---- one server ---- */
 
@@ -36,21 +36,85 @@ static const struct origin_info *previous_origin_info(const struct watched_serve
 	return NULL;
 }
 
-static struct health health_before(const struct watched_server *server, uint64_t id)
+static struct watched_server *watched_server_find(const struct watched_pool *pool,
+						  const char *address)
 {
-	const struct origin_info *info = previous_origin_info(server, id);
+	struct watched_server *server;
 
-	return (struct health){ .state = info ? info->state : ORIGIN_UNKNOWN };
+	TABLE_FIND(pool->table, span_str(address), server);
+	return server;
 }
 
-static void addrs_before(const struct watched_server *server, struct buf *addrs)
+/* The same server in the running watch, while this one is staged; otherwise NULL. */
+static const struct watched_server *running_server(const struct watched_server *server)
 {
-	const struct origin_pool_info *pool = watched_pool_before(server->pool);
+	const struct watched_pool *running = server->pool->running;
 
+	return running ? watched_server_find(running, server->address) : NULL;
+}
+
+static struct check_report report_before(const struct watched_server *server, uint64_t id)
+{
+	const struct watched_server *running = running_server(server);
+
+	for (size_t i = 0; running && i < running->n_endpoints; i++) {
+		if (running->endpoints[i].id == id)
+			return endpoint_report(&running->endpoints[i]);
+	}
+	const struct origin_info *info = previous_origin_info(server, id);
+	return (struct check_report){ .health.state = info ? info->state : ORIGIN_UNKNOWN };
+}
+
+static void add_server_addrs(const struct origin_pool_info *pool, const char *server,
+			     struct buf *addrs)
+{
 	for (size_t i = 0; pool && i < pool->n_origins; i++) {
-		if (strcmp(pool->origins[i].server, server->conf.address) == 0)
+		if (strcmp(pool->origins[i].server, server) == 0)
 			buf_add(addrs, span_of(&pool->origins[i].addr, sizeof(struct addr)));
 	}
+}
+
+/* Unless there are addresses already, adds those of the same host in any pool, with any port. */
+static void add_host_addrs(const struct origin_view *view, const char *server, struct buf *addrs)
+{
+	const char *colon = strrchr(server, ':');
+
+	for (size_t i = 0; colon && view && !addrs->len && i < view->n_pools; i++) {
+		const struct origin_pool_info *pool = &view->pools[i];
+
+		for (size_t k = 0; !addrs->len && k < pool->n_origins; k++) {
+			if (strncmp(pool->origins[k].server, server,
+				    (size_t)(colon + 1 - server)) == 0)
+				add_server_addrs(pool, pool->origins[k].server, addrs);
+		}
+	}
+}
+
+static bool has_new_resolver(const struct origin_watch *watch)
+{
+	return watch->setup.previous && watch->setup.previous->resolver_id != watch->resolver_id;
+}
+
+/* Finds the addresses to begin with, and sets is_new. */
+static void server_inherit(struct watched_server *server, struct buf *addrs)
+{
+	const struct watched_pool *pool = server->pool;
+	const struct origin_watch *watch = pool->watch, *previous = watch->setup.previous;
+	struct addr literal;
+
+	add_server_addrs(watched_pool_before(pool), server->address, addrs);
+	if (running_server(server))
+		server->is_new =
+			has_new_resolver(watch) ||
+			pool->conf->health_check.set != pool->running->conf->health_check.set;
+	else
+		server->is_new = !addrs->len;
+	if (pool->is_running || addr_parse(span_str(server->address), &literal))
+		return;
+	add_host_addrs(watch->setup.before, server->address, addrs);
+	if (previous && watch->setup.is_revert &&
+	    mono_diff_ms(watch->started_at, previous->started_at) < REVERT_MAX_MS)
+		add_host_addrs(previous->setup.before, server->address, addrs);
 }
 
 static struct tls_context *pool_tls(const struct watched_pool *pool)
@@ -91,9 +155,10 @@ static int endpoint_start_checks(const struct watched_server *server, struct end
 {
 	struct origin_watch *watch = server->pool->watch;
 	const struct pool_conf *pool = server->pool->conf;
+	const struct check_report before = report_before(server, endpoint->id);
 	struct check_scheduler_setup setup = {
 		.target = { .loop = watch->setup.loop,
-			    .fetcher = watch->fetcher,
+			    .fetcher = watch->fetcher->client,
 			    .conf = &pool->health_check,
 			    .server = server->conf.address,
 			    .addr = endpoint->addr,
@@ -110,7 +175,8 @@ static int endpoint_start_checks(const struct watched_server *server, struct end
 		.server_name = check_server_name(pool, server->conf.address),
 		.pool = pool->name,
 		.rng = &watch->rng,
-		.health = health_before(server, endpoint->id),
+		.health = before.health,
+		.down_reason = before.down_reason,
 		.on_change = on_health_change,
 		.is_drill_down = is_endpoint_drill_down,
 		.id = endpoint->id,
@@ -146,8 +212,8 @@ static int endpoint_begin(const struct watched_server *server, const struct addr
 		.id = origin_id(pool->conf->name, server->conf.address, addr),
 		.addr = *addr,
 	};
-	if ((pool->is_running || watched_pool_before(pool)) &&
-	    !previous_origin_info(server, ret_endpoint->id))
+	const struct origin_info *before = previous_origin_info(server, ret_endpoint->id);
+	if ((pool->is_running || watched_pool_before(pool)) && (!before || before->held))
 		endpoint_joins(server, ret_endpoint);
 	return err_pass(endpoint_start_checks(server, ret_endpoint));
 }
@@ -238,7 +304,7 @@ static int resolve_begin(struct watched_server *server)
 	CLEANUP(buf_fini) struct buf known;
 
 	buf_init(&known, RESOLVER_MAX_ADDRS * sizeof(struct addr));
-	addrs_before(server, &known);
+	server_inherit(server, &known);
 	const struct resolve_setup setup = {
 		.loop = watch->setup.loop,
 		.resolver = watch->resolver,
@@ -356,20 +422,40 @@ bool watched_pool_answered(const struct watched_pool *pool)
 	return !pool->discover || discover_answered(pool->discover);
 }
 
-static void origin_log(const char *event, const struct watched_server *server)
+static bool server_is_ready(const struct watched_server *server)
 {
-	if (server->pool->is_running)
-		LOG_INFO(event, kv_str("pool", server->pool->conf->name),
-			 kv_str("server", server->conf.address));
+	const struct origin_watch *watch = server->pool->watch;
+
+	for (size_t i = 0; i < server->n_endpoints; i++) {
+		const struct endpoint *endpoint = &server->endpoints[i];
+		if (endpoint->checker && endpoint_report(endpoint).health.state == ORIGIN_UNKNOWN)
+			return false;
+	}
+	return resolve_answered(server->resolve) ||
+	       (server->n_endpoints && (watch->setup.is_revert || !has_new_resolver(watch)));
 }
 
-static struct watched_server *watched_server_find(const struct watched_pool *pool,
-						  const char *address)
+bool watched_pool_is_ready(const struct watched_pool *pool)
 {
-	struct watched_server *server;
+	size_t n_discovered;
 
-	TABLE_FIND(pool->table, span_str(address), server);
-	return server;
+	for (size_t i = 0; i < pool->n_servers; i++) {
+		if (pool->servers[i]->is_new && !server_is_ready(pool->servers[i]))
+			return false;
+	}
+	if (!pool->discover || pool->has_list)
+		return true;
+	if (pool->running)
+		return pool->running->source_id == pool->source_id;
+	discover_servers(pool->discover, &n_discovered);
+	return pool->watch->setup.is_upgrade && n_discovered > 0;
+}
+
+static void origin_log(const char *event, const struct watched_server *server)
+{
+	if (server->pool->is_running && !server->pool->watch->setup.previous)
+		LOG_INFO(event, kv_str("pool", server->pool->conf->name),
+			 kv_str("server", server->conf.address));
 }
 
 static int watched_server_add(struct watched_pool *pool, const struct origin_conf *conf,
@@ -505,6 +591,7 @@ int watched_pool_update(struct watched_pool *pool)
 	pool->servers = servers;
 	pool->n_servers = 0;
 	pool->round++;
+	pool->has_list = pool->discover && discover_answered(pool->discover);
 	int r = pool_put_servers(pool, pool->conf->origins, pool->conf->n_origins, "configuration");
 	if (discovered)
 		pool_put_servers(pool, discovered, n_discovered,
@@ -559,44 +646,53 @@ static void on_discover_change(void *arg)
 {
 	struct watched_pool *pool = OBJ_CAST(struct watched_pool, arg, POOL_KIND);
 
-	watched_pool_update(pool);
-	watch_change(pool->watch);
-}
-
-/* The previous watch's discovered list for the pool of this name. */
-static const struct origin_conf *known_before(const struct watched_pool *pool, size_t *ret_n)
-{
-	const struct origin_watch *previous = pool->watch->setup.previous;
-
-	*ret_n = 0;
-	for (size_t i = 0; previous && i < previous->n_pools; i++) {
-		const struct watched_pool *before = &previous->pools[i];
-		if (before->discover && strcmp(before->conf->name, pool->conf->name) == 0)
-			return discover_servers(before->discover, ret_n);
+	for (; pool; pool = pool->staged) { /* which may share the source */
+		watched_pool_update(pool);
+		watch_change(pool->watch);
 	}
-	return NULL;
 }
 
-static int discover_begin(struct watched_pool *pool)
+static struct discover_setup pool_discover_setup(struct watched_pool *pool)
 {
 	const struct origin_watch *watch = pool->watch;
-	struct discover_setup setup = {
+
+	return (struct discover_setup){
 		.loop = watch->setup.loop,
-		.fetcher = watch->fetcher,
+		.fetcher = pool->fetcher->client,
 		.resolver = watch->resolver,
 		.max_ttl_ms = watch->setup.max_ttl_ms,
 		.pool = pool->conf->name,
 		.state_dir = watch->setup.state_dir,
 		.readers = watch->setup.readers,
 		.is_upgrade = watch->setup.is_upgrade,
+		.is_staged = watch->setup.previous != NULL,
 		.conf = &pool->conf->discover,
 		.on_change = on_discover_change,
 		.arg = pool,
 	};
+}
 
-	if (!pool->conf->discover.set)
+/* Shares the running pool's source, or else starts one with that pool's list. */
+static int discover_begin(struct watched_pool *pool)
+{
+	const struct discover_conf *conf = &pool->conf->discover;
+	const struct watched_pool *running = pool->running;
+	struct discover *before = running ? running->discover : NULL;
+
+	if (!conf->set)
 		return 0;
-	setup.known = known_before(pool, &setup.n_known);
+	pool->source_id = discover_identity(conf) + (conf->srv ? pool->watch->resolver_id : 0);
+	bool is_shared =
+		before && running->source_id == pool->source_id && discover_is_reusable(before);
+	pool->fetcher = is_shared ? running->fetcher : pool->watch->fetcher;
+	snapshot_ref(&pool->fetcher->snapshot);
+	if (is_shared) {
+		pool->discover = before;
+		return 0;
+	}
+	struct discover_setup setup = pool_discover_setup(pool);
+	if (before)
+		setup.known = discover_servers(before, &setup.n_known);
 	return err_pass(discover_start(&setup, &pool->discover));
 }
 
@@ -605,9 +701,26 @@ int watched_pool_open(struct origin_watch *watch, const struct pool_conf *conf,
 {
 	*pool = (struct watched_pool){ .kind = POOL_KIND, .watch = watch, .conf = conf };
 	loop_timer_init(&pool->overlap, watch->setup.loop, on_overlap_over, pool);
+	const struct origin_pool_info *before = watched_pool_before(pool);
+	if (before && watch->setup.previous) {
+		pool->running = &watch->setup.previous->pools[before - watch->setup.before->pools];
+		pool->running->staged = pool;
+	}
 	int r = discover_begin(pool);
 
 	return r < 0 ? err_pass(r) : err_pass(watched_pool_update(pool));
+}
+
+void watched_pool_activate(struct watched_pool *pool)
+{
+	struct watched_pool *running = TAKE(pool->running);
+
+	if (!pool->discover)
+		return;
+	if (running && running->discover == pool->discover)
+		running->discover = NULL;
+	const struct discover_setup setup = pool_discover_setup(pool);
+	discover_adopt(pool->discover, &setup);
 }
 
 void watched_pool_close(struct watched_pool *pool)
@@ -615,7 +728,12 @@ void watched_pool_close(struct watched_pool *pool)
 	struct watched_server *server, *next;
 
 	loop_timer_stop(&pool->overlap);
-	discover_stop(pool->discover);
+	if (pool->running)
+		pool->running->staged = NULL;
+	if (!pool->running || pool->running->discover != pool->discover)
+		discover_stop(pool->discover);
+	if (pool->fetcher)
+		snapshot_unref(&pool->fetcher->snapshot);
 	TABLE_FOREACH (pool->table, server, next)
 		watched_server_remove(pool, server);
 	free(pool->servers);

@@ -72,6 +72,7 @@ class Pods:
     def reload(self) -> None:
         n_watches = len(self.api.watched_from)
         self.api.abandon_watch()
+        self.pool["discover"]["kubernetes"]["namespace"] = f"shop-{n_watches}"  # an unchanged source keeps its watch
         self.site.reload()
         until(lambda: self.api.down or len(self.api.watched_from) > n_watches, "the edge watches again")
 
@@ -98,10 +99,12 @@ def pods(running: Pods) -> Iterator[Pods]:
     yield running
     running.api.down = False
     running.api.may_list.set()
-    running.api.slices.clear()
+    running.api.slices = {"a": endpoint_slice("a", 1, "127.0.0.1:1")}  # a reload must not empty the pool
     running.pool.pop("health_check", None)
     running.pool["discover"].pop("min_servers", None)
     running.reload()
+    running.send("DELETED", "a")
+    running.site.knows()
 
 
 @pytest.mark.parametrize("kind", ("MODIFIED", "DELETED"))

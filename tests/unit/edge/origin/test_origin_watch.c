@@ -27,7 +27,7 @@ static void on_change(void *arg)
 	assert_int_equal(origin_watch_view(stage->watch, &stage->view), 0);
 }
 
-static void watch_open(struct stage *stage, const struct origin_view *before)
+static void watch_open(struct stage *stage, struct origin_view *before)
 {
 	const struct origin_watch_setup setup = { .loop = stage->loop,
 						  .pools = stage->pools,

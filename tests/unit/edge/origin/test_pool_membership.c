@@ -28,8 +28,7 @@ static void on_change(void *arg)
 	assert_int_equal(origin_watch_view(stage->watch, &stage->view), 0);
 }
 
-static void watch_open(struct stage *stage, const struct origin_view *before,
-		       const struct origin_watch *elder)
+static void watch_open(struct stage *stage, struct origin_view *before, struct origin_watch *elder)
 {
 	const struct origin_watch_setup setup = { .loop = stage->loop,
 						  .pools = &stage->pool,
@@ -166,7 +165,7 @@ static void reload_forgets_nobody_whom_the_source_has_named(void **state)
 	struct origin_watch *elder = stage.watch;
 	struct origin_view *before = TAKE(stage.view);
 	watch_open(&stage, before, elder);
-	origin_watch_free(elder);
+	origin_watch_activate(stage.watch, on_change);
 	on_change(&stage);
 	assert_int_equal(stage.view->pools[0].n_origins, 2);
 	assert_int_equal(stage.view->pools[0].origins[0].id, before->pools[0].origins[0].id);

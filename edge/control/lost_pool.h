@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * lost_pool: finds the pool for which a reload is refused, because traffic that is served now would
+ * go to a pool without addresses. Control thread.
+ */
+#pragma once
+
+#include "edge/control/control_priv.h"
+
+/* `watch` is staged for `next`. NULL: the reload may take effect. */
+const struct pool_conf *lost_pool_find(const struct edge_control *control,
+				       const struct edge_conf *next,
+				       const struct origin_watch *watch);
