@@ -184,9 +184,18 @@ static void want_all_targets(struct target_collector *collector, const struct gt
 int gtm_targets_preview(const struct gtm_control *control, const struct gtm_config *config,
 			const struct zone_set *zones, struct target_set **ret_set)
 {
-	struct target_collector collector = { .cache = control->targets->cache,
-					      .zones = zones,
-					      .is_preview = true };
+	return err_pass(gtm_targets_list(control->targets->cache, config, zones, ret_set));
+}
+
+void gtm_targets_merge(struct gtm_control *control, const struct target_cache *from)
+{
+	target_cache_merge(control->targets->cache, from);
+}
+
+int gtm_targets_list(struct target_cache *cache, const struct gtm_config *config,
+		     const struct zone_set *zones, struct target_set **ret_set)
+{
+	struct target_collector collector = { .cache = cache, .zones = zones, .is_preview = true };
 
 	want_all_targets(&collector, config);
 	*ret_set = collector.set;

@@ -14,6 +14,7 @@ struct gtm_control;
 struct zone_set;
 struct metric_scrape;
 struct steer_table;
+struct target_cache;
 
 /* Loads targets.json. Call it before the first table is published. Errors: -ENOMEM. */
 int gtm_targets_open(struct gtm_control *control);
@@ -28,6 +29,10 @@ struct target_set *gtm_targets_current(struct gtm_control *control);
  * set, also after -ENOMEM. */
 int gtm_targets_preview(const struct gtm_control *control, const struct gtm_config *config,
 			const struct zone_set *zones, struct target_set **ret_set);
+/* The same with the answers in `cache`, on that cache's thread. */
+int gtm_targets_list(struct target_cache *cache, const struct gtm_config *config,
+		     const struct zone_set *zones, struct target_set **ret_set);
+void gtm_targets_merge(struct gtm_control *control, const struct target_cache *from);
 /* The answers for the current zones and `steer`: a reference, or NULL. Errors: -ENOMEM, -EIO. */
 int gtm_targets_aliases(struct gtm_control *control, const struct steer_table *steer,
 			struct alias_table **ret_aliases);

@@ -5,6 +5,8 @@
  */
 #include "gtm/control/control_priv.h"
 
+#include "gtm/control/target_prefetch.h"
+
 enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
 
 /* clang-format off */
@@ -243,6 +245,7 @@ const struct daemon_ops gtm_daemon_ops = {
 	.init = gtm_init,
 	.listen = gtm_listen,
 	.add_routes = gtm_add_routes,
+	.prepare = target_prefetch_for_upgrade,
 	.start = gtm_start,
 	.joined = gtm_joined,
 	.start_failed = gtm_start_failed,

@@ -5,6 +5,7 @@
  */
 #include "gtm/control/control_priv.h"
 
+#include "gtm/control/target_prefetch.h"
 #include "gtm/predict/dns_effects.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
@@ -19,6 +20,7 @@ struct gtm_reload_job {
 	struct gtm_config *before;
 	struct zone_set *zones_before;
 	struct view *view; /* NULL: none yet */
+	struct target_prefetch prefetch;
 	/* Results. */
 	int r;
 	struct gtm_config *config; /* a reference, on success */
@@ -60,6 +62,10 @@ static void gtm_reload_run(struct job *base)
 		return;
 	}
 	const struct gtm_config *config = reload->config;
+	reload->r = target_prefetch_run(&reload->prefetch, config, reload->zones_before,
+					&reload->errors);
+	if (reload->r != GTM_CONFIG_OK)
+		return;
 	gtm_transfers_record_diffs(
 		&(struct xfr_zones){ &config->transfers.out, config->zones },
 		&(struct xfr_zones){ &before->transfers.out, reload->zones_before });
@@ -161,6 +167,8 @@ static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job
 	struct gtm_config *config = reload->config;
 	int r = reload->r;
 
+	if (reload->prefetch.cache)
+		gtm_targets_merge(control, reload->prefetch.cache);
 	if (r == GTM_CONFIG_OK && !reload->is_dry_run)
 		r = sock_offer_has_successor(control->daemon.offer)
 			    ? -EBUSY
@@ -189,6 +197,7 @@ static void gtm_reload_free(struct gtm_reload_job *reload)
 	if (reload->zones_before)
 		snapshot_unref(zone_set_snapshot(reload->zones_before));
 	view_unref(reload->view);
+	target_prefetch_fini(&reload->prefetch);
 	buf_fini(&reload->errors);
 	buf_fini(&reload->included);
 	free(reload);
@@ -205,6 +214,7 @@ static void gtm_reload_submit(struct gtm_reload_job *reload)
 		reload->before = gtm_config_ref(control->config);
 		reload->zones_before =
 			zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones)));
+		target_prefetch_init(&reload->prefetch, control);
 		reload->view = control->daemon.view ? view_ref(control->daemon.view) : NULL;
 	}
 	int r = thread_pool_submit(control->background, &reload->job);

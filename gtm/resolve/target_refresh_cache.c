@@ -60,7 +60,8 @@ static void on_target_cache_changed(void *arg)
 {
 	struct target_cache *cache = arg;
 
-	cache->on_change(cache->arg);
+	if (cache->on_change)
+		cache->on_change(cache->arg);
 }
 
 static void note_cache_change(struct target_cache *cache)
@@ -321,6 +322,26 @@ void target_cache_peek(const struct target_cache *cache, struct span name,
 		ret_families[f] = target && target->is_active
 					  ? target_answer_rrset(&target->lookups[f].answer)
 					  : (struct target_rrset){ .state = TARGET_PENDING };
+}
+
+void target_cache_merge(struct target_cache *cache, const struct target_cache *from)
+{
+	for (const struct cached_target *source = from->targets; source; source = source->hh.next) {
+		struct cached_target *target = find_or_add_target(cache, cached_name(source));
+
+		for (size_t f = 0; target && f < TARGET_N_FAMILIES; f++) {
+			const struct target_lookup *result = &source->lookups[f];
+			struct target_lookup *lookup = &target->lookups[f];
+
+			if (result->answer.state == TARGET_PENDING ||
+			    result->answer.state == TARGET_FAILED ||
+			    (target->is_active && target_is_usable(lookup->answer.state)))
+				continue;
+			lookup->answer = result->answer;
+			lookup->expires_at = result->expires_at;
+			note_cache_change(cache);
+		}
+	}
 }
 
 void target_cache_sweep(struct target_cache *cache)

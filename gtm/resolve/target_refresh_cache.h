@@ -26,7 +26,7 @@ struct target_cache_counts {
 	uint64_t revision;             /* rises when an answer or its state changes */
 };
 
-/* `on_change` runs in a later loop iteration than the changes. Errors: -ENOMEM. */
+/* `on_change` runs in a later loop iteration than the changes; may be NULL. Errors: -ENOMEM. */
 int target_cache_new(struct loop *loop, void (*on_change)(void *arg), void *arg,
 		     struct target_cache **ret_cache);
 void target_cache_free(struct target_cache *cache); /* accepts NULL */
@@ -41,6 +41,8 @@ int target_cache_use(struct target_cache *cache, struct span name,
 /* As target_cache_use(), but changes nothing. A name that is not in use is TARGET_PENDING. */
 void target_cache_peek(const struct target_cache *cache, struct span name,
 		       struct target_rrset ret_families[TARGET_N_FAMILIES]);
+/* Copies the results of `from`, except for names that are in use and have a good answer. */
+void target_cache_merge(struct target_cache *cache, const struct target_cache *from);
 /* Stops refreshing the names that were not used since the last sweep. */
 void target_cache_sweep(struct target_cache *cache);
 
