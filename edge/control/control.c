@@ -133,6 +133,7 @@ static int edge_listen(void *arg, size_t n_workers)
 		.n_open = &control->n_open,
 		.outcomes = &control->outcomes,
 		.on_samples = edge->cluster.set ? edge_report_rtts : NULL,
+		.predicts = conf_is_managed(control->initial->conf),
 	};
 	int r = 0;
 

@@ -11,6 +11,7 @@
 #include "edge/control/control_priv.h"
 #include "edge/control/lost_pool.h"
 #include "edge/listen/listener.h"
+#include "edge/predict/predict.h"
 #include "edge/trace/exporter.h"
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
@@ -271,6 +272,9 @@ struct edge_reload_job {
 	struct origin_watch *watch; /* owned; staged for `config` */
 	struct loop_timer timer;    /* for the next look at `watch` */
 	mono_t deadline;
+	struct edge_certs *served; /* a reference; NULL: no prediction is wanted */
+	struct buf sample;
+	json_t *prediction;
 };
 
 /* On the loader's thread, which also frees the result of a dry run. */
@@ -282,6 +286,9 @@ static void edge_reload_run(struct job *base)
 
 	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->errors,
 				     &job->config);
+	if (job->config && job->served && !job->sample.failed)
+		job->prediction =
+			edge_predict(job->before, job->served, job->config, buf_span(&job->sample));
 	if (job->is_dry_run)
 		edge_config_unref(TAKE(job->config));
 	if (job->config)
@@ -301,6 +308,7 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 		job->watch = NULL;
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &job->errors);
+	reload_set_prediction(control->daemon.reload, TAKE(job->prediction));
 	reload_end(control->daemon.reload, r, buf_span(&job->errors));
 }
 
@@ -313,6 +321,9 @@ static void edge_reload_free(struct edge_reload_job *job)
 	edge_config_unref(job->config);
 	edge_config_unref(job->before);
 	buf_fini(&job->errors);
+	edge_certs_unref(job->served);
+	buf_fini(&job->sample);
+	json_decref(job->prediction);
 	free(job);
 }
 
@@ -416,6 +427,16 @@ static void on_edge_reload_done(struct mail *mail, bool dropped)
 	edge_reload_free(job);
 }
 
+static void copy_request_samples(const struct edge_control *control, struct edge_reload_job *job)
+{
+	job->served = control->loader.served;
+	snapshot_ref(&job->served->snapshot);
+	buf_init(&job->sample, SIZE_MAX / 2); /* bounded by the samplers */
+	for (size_t i = 0; i < control->daemon.n_workers; i++)
+		sampler_copy(edge_worker_sampler(control->daemon.workers[i]),
+			     loop_now(control->loop), &job->sample);
+}
+
 static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
@@ -435,6 +456,8 @@ static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 	};
 	buf_init(&job->errors, MAX_ERRORS_BYTES);
 	loop_timer_init(&job->timer, control->loop, on_staged_reload_timer, control);
+	if (reload_wants_prediction(control->daemon.reload))
+		copy_request_samples(control, job);
 	control->loader.n_jobs++;
 	int r = thread_pool_submit(control->loader.thread, &job->job);
 	if (r < 0) {

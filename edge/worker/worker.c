@@ -11,6 +11,7 @@
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http1/h1_origin_client.h"
 #include "edge/rescue/target_selection.h"
+#include "edge/route/request_sample.h"
 #include "edge/worker/worker_config.h"
 #include "edge/worker/worker_priv.h"
 
@@ -175,6 +176,7 @@ static void edge_worker_end(void *arg)
 	rtt_sampler_free(TAKE(worker->sampler));
 	conn_end_lingering(worker->base.thread.loop);
 	worker_context_fini(&worker->ctx);
+	sampler_fini(&worker->ctx.sampler);
 	outcome_recorder_fini(&worker->outcomes);
 }
 
@@ -232,6 +234,9 @@ static int edge_worker_init(struct edge_worker *worker, struct daemon *daemon)
 		r = file_cache_new(worker->base.thread.loop, &worker->ctx.open_files);
 	if (r == 0)
 		r = start_rtt_sampler(worker);
+	if (r == 0 && worker->setup.predicts)
+		r = sampler_init(&worker->ctx.sampler, worker->ctx.loop,
+				 sizeof(struct request_sample), rng_u64(&worker->ctx.rng));
 	if (r < 0)
 		return err_pass(r);
 	worker->ctx.guard_site = (struct guard_worker){
@@ -271,4 +276,9 @@ int edge_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup
 	conn_set_init(&worker->conns);
 	int r = worker_thread_init(&worker->base, daemon, &ops, worker);
 	return err_pass(r < 0 ? r : edge_worker_init(worker, daemon));
+}
+
+const struct sampler *edge_worker_sampler(const struct worker_thread *worker)
+{
+	return &OBJ_CAST(struct edge_worker, worker->arg, WORKER_KIND)->ctx.sampler;
 }
