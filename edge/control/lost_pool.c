@@ -44,7 +44,7 @@ static size_t count_empty_pools(const struct pool_user *user)
 struct pool_change {
 	struct pool_user before, after;
 	const char *pool; /* it is empty afterwards */
-	bool was_empty;
+	bool was_empty;   /* or would become so without the reload */
 };
 
 static bool user_loses_pool(const struct pool_change *change)
@@ -118,7 +118,8 @@ const struct pool_conf *lost_pool_find(const struct edge_control *control,
 		change.pool = next->pools[i].name;
 		const struct origin_pool_info *running =
 			origin_view_pool(control->origins, change.pool);
-		change.was_empty = running && !running->n_origins;
+		change.was_empty =
+			(running && !running->n_origins) || origin_watch_keeps_source(watch, i);
 		if (user_loses_pool(&change) || any_service_loses_pool(change) ||
 		    any_listener_loses_pool(change))
 			return &next->pools[i];

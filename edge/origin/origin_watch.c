@@ -339,6 +339,14 @@ static bool pool_source_works(const struct watched_pool *pool)
 	       (discover_answered(pool->discover) && !discover_report(pool->discover).error[0]);
 }
 
+bool origin_watch_keeps_source(const struct origin_watch *watch, size_t i)
+{
+	const struct watched_pool *pool = &watch->pools[i], *running = pool->running;
+
+	return running && running->source_id == pool->source_id && !running->conf->n_origins &&
+	       !pool->conf->n_origins;
+}
+
 bool origin_watch_loses_source(const struct origin_watch *watch, size_t i)
 {
 	const struct watched_pool *pool = &watch->pools[i], *running = pool->running;

@@ -47,6 +47,8 @@ void origin_watch_activate(struct origin_watch *watch, void (*on_change)(void *a
 /* Has every new source, name and origin had its first answer or check, successful or not? */
 bool origin_watch_is_ready(const struct origin_watch *watch);
 bool origin_watch_has_addresses(const struct origin_watch *watch, size_t i); /* pool i */
+/* Do the servers of staged pool i, like those of the running one, all come from the same source? */
+bool origin_watch_keeps_source(const struct origin_watch *watch, size_t i);
 /* Has pool i of a staged watch changed from a working discovery source to one that is not? */
 bool origin_watch_loses_source(const struct origin_watch *watch, size_t i);
 /* Builds the current view. The caller owns the reference. Errors: -ENOMEM. */

@@ -198,7 +198,7 @@ static void endpoint_joins(const struct watched_server *server, struct endpoint 
 		origin_stats_get(setup->stats, endpoint->id, loop_now(setup->loop));
 
 	endpoint->joined = true;
-	if (stats)
+	if (stats && !running_server(server)) /* which may be using it already */
 		origin_stats_up(stats, false, loop_now(setup->loop));
 	origin_stats_unref(stats);
 }

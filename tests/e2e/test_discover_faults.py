@@ -90,6 +90,8 @@ def test_a_service_that_gains_a_port_keeps_its_traffic_over_a_reload(edge, api):
     edge.wait_for("pods", A)
     api.slices = {"a": endpoint_slice("a", 9, B)}
     api.slices["a"]["ports"].insert(0, {"name": "metrics", "port": 9100})
+    api.end()
+    edge.wait_for("pods", B, error="one of")
     edge.reload()
     edge.wait_for("pods", B, error="one of: metrics (9100), http (8000)")
 

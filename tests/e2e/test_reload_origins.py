@@ -7,7 +7,7 @@ import threading
 import pytest
 
 from clients import dig
-from cluster import ZONE_NAME
+from cluster import ZONE_NAME, Cluster
 from discover_site import Site
 from kubernetes import TOKEN, Kubernetes, endpoint_slice
 from managed_cluster import ManagedCluster
@@ -15,6 +15,7 @@ from name_server import NameServer
 from one_edge import HOST
 from origin import plain
 from ports import free_port
+from program import NotReady
 from wait import until
 
 ROLLED_BACK = 2
@@ -141,12 +142,34 @@ def test_a_shutdown_does_not_wait_for_a_reload(site, resolver):
 
 
 def test_an_upgrade_waits_for_a_slow_resolver(site, resolver):
+    move(site, "host", "misspelt.app.test")
+    site.program.write_config()
+    with pytest.raises(NotReady, match="origins.lost"):
+        site.program.start()
+    assert get(site) == "old"
     move(site, "host", "new.app.test")
     site.program.write_config()
     threading.Timer(4, resolver.may_answer.set).start()  # longer than a start waits
     site.program.start()
     assert resolver.may_answer.is_set()
     until(lambda: get(site) == "new", "the new process serves")
+
+
+def test_a_gtm_upgrade_resolves_targets_that_were_not_saved(tmp_path, resolver):
+    cluster = Cluster(tmp_path)
+    with contextlib.ExitStack() as stack:
+        stack.callback(cluster.stop)
+        cluster.add_region("eu-west", 1)
+        gtm = cluster.add_gtm("gtm-1").start()
+        gtm.config["dns"]["resolvers"] = [resolver.address]
+        gtm.write_config()
+        with open(gtm.config["dns"]["zones"][0]["file"], "a") as zone:
+            zone.write("cdn IN ALIAS new.app.test.\n")
+        threading.Timer(1, resolver.may_answer.set).start()
+        old = gtm.process
+        gtm.start()
+        assert resolver.may_answer.is_set() and old.wait(30) == 0
+        assert set(dig(cluster.dns("gtm-1"), f"cdn.{ZONE_NAME}").addresses) == {"127.0.0.1"}
 
 
 def test_registry_watches_survive_until_their_credentials_change(site, tmp_path):
@@ -187,6 +210,9 @@ def cluster(tmp_path, resolver):
         cluster.files["edge.yaml"]["resolver"] = {"servers": [resolver.address]}
         cluster.files["gtm.yaml"]["dns"]["resolvers"] = [resolver.address]
         cluster.files["zones/main.zone"] += "cdn IN ALIAS old.app.test.\n"
+        host, number = next(iter(cluster.origins.values())).address.split(":")
+        resolver.records["origin.app.test", "A"] = [host]
+        cluster.files["regions/eu-west/edge.yaml"]["pools"][0]["origins"] = [{"address": f"origin.app.test:{number}"}]
         yield cluster.deploy()
     finally:
         cluster.stop()
@@ -213,5 +239,6 @@ def test_a_rollout_to_an_unknown_name_fails_unless_it_is_forced(cluster, resolve
     assert cluster.metric("eu-west-1", "meridian_config_reloads_total") == n_reloads
     cluster.apply("--force")
     assert cluster.get("eu-west-1", "/")[0] == 503
+    resolver.silent = True  # an undo remembers the addresses
     cluster.rollout("undo", "--wait")
     assert cluster.get("eu-west-1", "/")[0] == 200
