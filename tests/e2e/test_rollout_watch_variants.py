@@ -70,7 +70,7 @@ def test_probes_are_no_traffic_but_their_failure_is_rolled_back(tmp_path):
         cluster.files["gtm.yaml"]["dns"]["zones"][0]["steer"][0]["probe"] = {
             "scheme": "http", "port": cluster.ports.http, "path": "/cart"}
 
-    with small_cluster(tmp_path, prepare) as cluster:
+    with small_cluster(tmp_path, prepare, n_edges=2) as cluster:
         until(lambda: cluster.metric(EDGE, "meridian_edge_probe_responses_total") > 5, "probes arrive", 60, 0.5)
         cluster.set_version("2")
         assert "tested nothing" in cluster.apply("--stage-wait", "3s")

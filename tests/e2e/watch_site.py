@@ -12,10 +12,10 @@ HALF = b"HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nhalf"
 
 
 @contextlib.contextmanager
-def small_cluster(folder, prepare=lambda cluster: None):
+def small_cluster(folder, prepare=lambda cluster: None, n_edges: int = 1):
     cluster = ManagedCluster(folder)
     try:
-        cluster.add_region("eu-west", 1)
+        cluster.add_region("eu-west", n_edges)
         cluster.add_gtm("gtm-1")
         new = cluster.origins["new"] = Origin("new")
         cluster.files["regions/eu-west/edge.yaml"]["pools"].append({"name": "new", "origins": [{"address": new.address}]})
