@@ -448,7 +448,8 @@ static int run_write_tasks(struct replica_batch *batch, bool *ret_has_changes)
 		uint64_t sequence = batch_version(batch)->sequence;
 		if (r == 0 && is_update)
 			r = run_update(batch, task, &arena);
-		if (task->kind == TASK_PROMOTE && (!has_own_term(batch) || batch_newer_term(batch)))
+		if (task->kind == TASK_PROMOTE &&
+		    (!has_own_term(batch) || batch_newer_term(batch) || batch->has_gap))
 			r = start_own_term(batch, true);
 		if (task->kind == TASK_SERVE)
 			outnumber_losing_peer(batch, task);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "core/conf/conf_confine_paths.h"
 #include "core/state/state_file.h"
 #include "gtm/replica/replica_priv.h"
 
@@ -45,10 +46,10 @@ void replica_gap_save(const struct replica_batch *batch)
 	enum replica_marker marker = MARKER_NONE;
 	char path[PATH_BYTES];
 
-	if (dynamic_records_version(replica->dynamic->store->records)->sequence > 0)
-		marker = MARKER_UPDATED;
-	else if (batch->has_gap)
+	if (batch->has_gap)
 		marker = replica->had_records ? MARKER_UPDATED : MARKER_UNKNOWN;
+	else if (dynamic_records_version(replica->dynamic->store->records)->sequence > 0)
+		marker = MARKER_UPDATED;
 	if (marker == replica->marker || (marker != MARKER_NONE && !replica->n_peers))
 		return;
 	replica->marker = marker;
@@ -68,10 +69,11 @@ static bool starts_with_gap(const struct gtm_config *config, size_t i, bool is_n
 	bool is_alone = update->n_gtms == (update_conf_gtm(update, config->gtm->node.name) ? 1 : 0);
 	char lock[PATH_BYTES];
 
-	if (is_alone || config->dynamic[i]->served_sequence > 0)
+	if (is_alone)
 		return false;
-	if (load_gap_marker(config, i) != MARKER_NONE)
-		return true;
+	enum replica_marker marker = load_gap_marker(config, i);
+	if (marker != MARKER_NONE)
+		return marker == MARKER_UNKNOWN || config->dynamic[i]->served_sequence == 0;
 	snprintf(lock, sizeof(lock), "%s.lock", journal);
 	return !is_new && access(lock, F_OK) < 0 && access(journal, F_OK) < 0;
 }
@@ -103,13 +105,25 @@ void replica_gap_open(struct replica *replica, const struct gtm_config *config, 
 
 /* ---- after polling ---- */
 
+/* The first GTM of a new cluster looks the same as a primary with a new disk, unless the zone came
+ * in an earlier rollout. It accepts updates, so its own records do not show that it has them all.
+ */
+static bool may_be_first_gtm(const struct replica *replica)
+{
+	return replica_is_primary(replica) && !replica->had_records &&
+	       replica->state.term.number <= 1 &&
+	       !conf_is_from_bundle(replica->set->config->conf, &replica->conf->name);
+}
+
 static enum zone_gap remaining_gap(const struct replica *replica)
 {
-	bool has_reached_all = true, is_never_updated = false;
+	const struct dynamic_zone *dynamic = replica->dynamic;
+	bool has_records = dynamic->served_sequence > 0, has_reached_all = true,
+	     is_confirmed = false;
 
-	if (replica->dynamic->served_sequence > 0 || !replica->n_peers)
+	if (!replica->n_peers || (has_records && !may_be_first_gtm(replica)))
 		return ZONE_GAP_NONE;
-	if (replica->state.sequence > 0 || replica->state.newer_term.number)
+	if (replica->state.sequence != dynamic->served_sequence || replica->state.newer_term.number)
 		return ZONE_GAP_LIKELY;
 	for (size_t i = 0; i < replica->n_peers; i++) {
 		const struct replica_peer_state *state = &replica->peers[i].state;
@@ -117,13 +131,11 @@ static enum zone_gap remaining_gap(const struct replica *replica)
 		if (!state->is_polled)
 			return replica->gap;
 		has_reached_all &= state->health == PEER_COPYING;
-		is_never_updated |= state->health == PEER_COPYING && !state->last.has_gap;
+		is_confirmed |= state->health == PEER_COPYING && !state->last.has_gap;
 	}
-	if (has_reached_all || (is_never_updated && !replica->had_records))
+	if (has_reached_all || (is_confirmed && !replica->had_records))
 		return ZONE_GAP_NONE;
-	/* The first GTM of a new cluster looks the same as a primary with a new disk. */
-	return replica_is_primary(replica) && !replica->had_records ? ZONE_GAP_POSSIBLE
-								    : ZONE_GAP_LIKELY;
+	return may_be_first_gtm(replica) ? ZONE_GAP_POSSIBLE : ZONE_GAP_LIKELY;
 }
 
 void replica_gap_review(struct replica *replica)

@@ -190,7 +190,7 @@ static bool on_sync_message(struct span message, void *arg)
 			 dns_exchange_error_text(message, text, sizeof(text)));
 		return true;
 	}
-	peer->has_gap = !(wire_get_u16(message.at + 2) & FLAG_AA);
+	peer->has_gap |= !(wire_get_u16(message.at + 2) & FLAG_AA);
 	int r = dynamic_transfer_feed(peer->transfer, message);
 	if (r != DYNAMIC_TRANSFER_DONE && r != DYNAMIC_TRANSFER_MORE)
 		snprintf(peer->refusal, sizeof(peer->refusal), "%s",
@@ -273,6 +273,7 @@ static void send_sync_request(struct replica_peer *peer, const struct buf *reque
 	if (replica_is_promoting(replica))
 		wire_put_u16(request->at + 2, wire_get_u16(request->at + 2) | FLAG_RD);
 	peer->refusal[0] = '\0';
+	peer->has_gap = false;
 	peer->sent_sequence = replica->state.sequence;
 	peer->is_reused = peer->keepalive.conn != NULL;
 	if (r == 0)

@@ -94,19 +94,18 @@ add_replica_problem(struct replica_problems *problems, const struct replica *rep
 static void add_gap_problem(struct replica_problems *problems, const struct replica *replica)
 {
 	if (replica->gap != ZONE_GAP_NONE)
-		add_replica_problem(problems, replica,
-				    "has no journal and has not fetched the dynamic records, so "
-				    "queries %sget SERVFAIL: " REPLICA_GAP_REMEDY,
-				    replica->gap == ZONE_GAP_POSSIBLE
-					    ? "for records outside the zone file "
-					    : "",
-				    replica->conf->name);
+		add_replica_problem(
+			problems, replica,
+			"started without a journal and has not fetched the dynamic records, so "
+			"queries %sget SERVFAIL: " REPLICA_GAP_REMEDY,
+			replica->gap == ZONE_GAP_POSSIBLE ? "for unknown records " : "",
+			replica->conf->name);
 }
 
 static void add_copies_problem(struct replica_problems *problems, const struct replica *replica)
 {
 	size_t n = count_working_copies(replica);
-	bool is_known = replica->n_peers > 0 && replica->gap == ZONE_GAP_NONE;
+	bool is_known = replica->n_peers > 0 && replica->gap != ZONE_GAP_LIKELY;
 
 	for (size_t i = 0; i < replica->n_peers; i++)
 		is_known &= replica->peers[i].state.is_polled;

@@ -27,10 +27,10 @@ bool replica_is_primary(const struct replica *replica)
 
 /* Another GTM may have been promoted while this one was stopped or paused, so a primary writes only
  * after a recent attempt to poll each of them. It polls again when it learns of a newer version,
- * and so do a promotion and a GTM that lacks the records. */
+ * and so does a promotion. */
 static bool has_polled_peers(struct replica *replica, const struct replica_task *task)
 {
-	mono_t since = task->kind == TASK_PROMOTE || replica->gap != ZONE_GAP_NONE
+	mono_t since = task->kind == TASK_PROMOTE
 			       ? task->received_at
 			       : mono_add_ms(task->received_at, -POLL_IS_STALE_MS);
 	bool has_polled = true;
@@ -62,6 +62,9 @@ static struct replica_copies count_possible_copies(const struct replica_task *ta
 static bool must_wait_for_peers(struct replica *replica, const struct replica_task *task)
 {
 	if (!has_polled_peers(replica, task) || (task->kind == TASK_UPDATE && replica->is_paused))
+		return true;
+	if (replica->gap != ZONE_GAP_NONE &&
+	    replica_confirm_count(replica, 0, task->received_at).may_rise)
 		return true;
 	struct replica_copies copies = count_possible_copies(task);
 	return copies.n < replica->conf->update.min_copies && copies.may_rise;
@@ -110,7 +113,7 @@ static void route_to_batch(struct replica *replica, struct replica_task *task)
 				  "another GTM has newer records, from the primary %s, which this "
 				  "one cannot fetch; see `meridianctl zone status`",
 				  replica->state.newer_term.primary);
-	else if (task->kind == TASK_UPDATE && replica->gap != ZONE_GAP_NONE)
+	else if (task->kind == TASK_UPDATE && replica->gap == ZONE_GAP_LIKELY)
 		fail_for_gap(task);
 	else if (n_copies < replica->conf->update.min_copies)
 		replica_task_fail(
@@ -296,7 +299,7 @@ void replica_read(struct replica *replica, replica_read_fn read,
 	if (!task)
 		return;
 	task->read = read;
-	if (replica->gap != ZONE_GAP_NONE) /* an export or a backup would look complete */
+	if (replica->gap == ZONE_GAP_LIKELY) /* an export or a backup would look complete */
 		fail_for_gap(task);
 	else
 		replica_submit(task);

@@ -172,10 +172,9 @@ def test_a_wiped_gtm_denies_nothing(site, i):
     wipe(wiped)
     start_alone(wiped).kill()
     start_alone(wiped).reload()
-    assert {wiped.rcode("app"), wiped.rcode("mail", "TXT"), wiped.rcode("a.wild"), rcode(wiped.try_add("new", *A))} == {"SERVFAIL"}
+    assert {wiped.rcode("app"), wiped.rcode("mail", "TXT"), wiped.rcode("a.wild")} == {"SERVFAIL"}
     assert wiped.rcode("mail") == ("SERVFAIL" if i else "NOERROR") and transfer_rcode(wiped) != "NOERROR"
     assert "get SERVFAIL: start the other GTMs" in wiped.ctl("status")
-    assert "has not fetched" in wiped.ctl("record", "list", ZONE, status=1)
     other.start()
     until(lambda: wiped.rcode("absent") == "NXDOMAIN", "it has fetched the records")
     assert wiped.records("app") and transfer_rcode(wiped) == "NOERROR"
@@ -183,9 +182,23 @@ def test_a_wiped_gtm_denies_nothing(site, i):
     for gtm in site.gtms:
         gtm.kill()
     wiped.journal().unlink()
-    assert start_alone(wiped).rcode("mail") == "SERVFAIL"
+    assert start_alone(wiped).rcode("mail") == rcode(wiped.try_add("new", *A)) == "SERVFAIL"
+    assert "has not fetched" in wiped.ctl("record", "list", ZONE, status=1)
     wiped.ctl("zone", "promote", ZONE)
     until(lambda: wiped.rcode("app") == "NXDOMAIN", "the promotion gives up the records")
+
+
+@pytest.mark.parametrize("is_promoted", [False, True])
+def test_the_first_gtm_of_a_new_cluster_works_alone(site, is_promoted):
+    first, second = site.gtms
+    first.start().add("app", *A)
+    first.kill()
+    assert start_alone(first).records("app") and first.rcode("absent") == "SERVFAIL"
+    if is_promoted:
+        first.ctl("zone", "promote", ZONE)
+    else:
+        second.start()
+    until(lambda: first.rcode("absent") == "NXDOMAIN", "it knows that it has all records")
 
 
 def test_a_zone_that_was_never_updated_stays_available(site):
