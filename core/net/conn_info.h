@@ -84,7 +84,7 @@ static inline struct span conn_info_server_name(const struct conn_info *info)
 {
 	return info->ops->server_name(info);
 }
-/* Reads the peer's verified certificate into the arena. Returns false if it presented none. */
+/* Reads the peer's verified certificate into the arena, unless that is NULL. False: it has none. */
 static inline bool conn_info_peer_cert(const struct conn_info *info, struct arena *arena,
 				       struct tls_peer *ret_peer)
 {

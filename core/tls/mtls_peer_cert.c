@@ -104,8 +104,8 @@ bool tls_peer_read(const SSL *ssl, struct arena *arena, struct tls_peer *ret_pee
 	X509 *certificate = SSL_get0_peer_certificate(ssl);
 
 	*ret_peer = (struct tls_peer){ .subject = SPAN_NONE };
-	if (!certificate)
-		return false;
+	if (!certificate || !arena)
+		return certificate != NULL;
 	const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
 	ret_peer->subject = x509_name_text(X509_get_subject_name(certificate), arena);
 	ret_peer->issuer = x509_name_text(X509_get_issuer_name(certificate), arena);

@@ -17,6 +17,17 @@ static const struct listener_section *listener_with_id(const struct edge_conf *e
 	return NULL;
 }
 
+/* A scanner gets a redirect to HTTPS for any path, even one that then fails. */
+static bool redirects_to_failure(struct predictor *p, const struct request_sample *sample,
+				 const struct replay *was)
+{
+	struct request_sample followed = *sample;
+
+	followed.is_secure = true;
+	return !was->route &&
+	       replay_request(&p->before, was->listener, &followed, p->report.weight <= 0).failure;
+}
+
 void predict_entry(struct predictor *p, const struct request_sample *sample,
 		   const struct addr *local, const struct replay *was)
 {
@@ -42,6 +53,8 @@ void predict_entry(struct predictor *p, const struct request_sample *sample,
 			       "could not evaluate guard %s: the sample lacks a value that its "
 			       "access rules test",
 			       will.unknown_guard);
+	if (will.failure && will.host && span_eq(span_str(was->host), span_str(will.host)))
+		is_served &= !redirects_to_failure(p, sample, was);
 	route_effects(p, was, &will, is_served);
 }
 

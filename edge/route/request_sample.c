@@ -88,8 +88,7 @@ uint32_t sample_listener_id(struct span name)
 	return (uint32_t)hash_fixed(name, 0);
 }
 
-void sample_init(struct request_sample *sample, const struct conn_info *conn, struct span listener,
-		 struct arena *arena)
+void sample_init(struct request_sample *sample, const struct conn_info *conn, struct span listener)
 {
 	const struct addr *local = conn_info_local_addr(conn);
 	struct tls_peer peer;
@@ -104,7 +103,7 @@ void sample_init(struct request_sample *sample, const struct conn_info *conn, st
 	sample->is_tls = true;
 	sample->is_tls12 = strcmp(conn_info_tls_version(conn), "TLSv1.2") == 0;
 	sample->has_sni = conn_info_server_name(conn).len > 0;
-	sample->has_certificate = conn_info_peer_cert(conn, arena, &peer);
+	sample->has_certificate = conn_info_peer_cert(conn, NULL, &peer);
 }
 
 static uint16_t put_sample_text(struct request_sample *sample, size_t at, struct span text)

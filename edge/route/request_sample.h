@@ -38,8 +38,7 @@ struct request_sample {
 
 uint32_t sample_listener_id(struct span name);
 /* Initializes the sample with the values of the connection. */
-void sample_init(struct request_sample *sample, const struct conn_info *conn, struct span listener,
-		 struct arena *arena);
+void sample_init(struct request_sample *sample, const struct conn_info *conn, struct span listener);
 void sample_set_text(struct request_sample *sample, struct span method, struct span host,
 		     struct span path);
 /* Adds the request. `guards` is for guard_preview(); NULL: the route has none. */

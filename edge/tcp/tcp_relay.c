@@ -691,13 +691,10 @@ static void relay_sample(const struct tcp_relay *relay, uint32_t pool, struct sp
 	uint32_t key =
 		(uint32_t)((uintptr_t)relay->routes >> 4) + pool * 61 + (uint32_t)server_name.len;
 	struct request_sample sample;
-	struct arena none;
 
 	if (!sampler_wants(sampler, key))
 		return;
-	arena_init(&none, 0); /* the client certificate's names are not needed */
-	sample_init(&sample, conn_get_info(relay->client), span_str(relay->relays->listener),
-		    &none);
+	sample_init(&sample, conn_get_info(relay->client), span_str(relay->relays->listener));
 	sample_set_text(&sample, SPAN_NONE, server_name, alpn);
 	sample.is_served = true;
 	sample.is_hello_unread = !sample.is_tls && tcp_routes_conf(relay->routes)->n_routes == 0;

@@ -32,7 +32,7 @@ void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_serve
 						 .arena = x->arena,
 						 .scratch = x->config->scratch };
 	}
-	sample_init(&sample, x->conn, x->listener, x->arena);
+	sample_init(&sample, x->conn, x->listener);
 	sample.is_served = is_served;
 	sample_set_request(&sample, x->service, x->config->maps, &request,
 			   x->guards ? &guards : NULL);
