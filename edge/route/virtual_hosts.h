@@ -51,7 +51,7 @@ struct service_conf {
 	bool rescue;              /* requests may be forwarded to and from other edges */
 	bool error_steering;      /* its failed requests are reported to the cluster */
 	int64_t stall_timeout_ms; /* 0: a stall is not a failure */
-	bool stall_timeout_set, degraded_below_set;
+	bool degraded_below_set;
 	struct header_rules_conf request_headers, response_headers; /* before its routes' */
 	struct header_policy_conf security;                         /* the default for its routes */
 	struct error_page_conf *error_pages;
