@@ -171,8 +171,20 @@ static unsigned count_like_rules(const struct rule_list *list, const struct guar
 	return n;
 }
 
-/* Reports each guard that has a rule in `list` and not in `other`. A rule of the same kind in a
- * guard of another name makes up for a lost one: that guard shows as gained. */
+/* True if the guard's name is gone, and the request meets as many rules of this kind as before. */
+static bool guard_seems_renamed(const struct predictor *p, const struct guard_link *link,
+				const struct rule_list *before, const struct rule_list *after)
+{
+	const struct edge_conf *edge = p->after.config->edge;
+
+	for (size_t i = 0; i < edge->n_guards; i++) {
+		if (strcmp(edge->guards[i].name, link->conf->name) == 0)
+			return false;
+	}
+	return count_like_rules(after, link, false) >= count_like_rules(before, link, false);
+}
+
+/* Reports each guard that has a rule in `list` and not in `other`. */
 static void report_extra_guards(struct predictor *p, const char *subject,
 				const struct rule_list *list, const struct rule_list *other,
 				bool is_lost)
@@ -185,8 +197,7 @@ static void report_extra_guards(struct predictor *p, const char *subject,
 		for (size_t i = 0; (link = guard_chain_at(list->chains[k], i)); i++) {
 			if (reported >> link->guard & 1 || !replay_rule_is_enforced(link) ||
 			    count_like_rules(other, link, true) ||
-			    (is_lost && count_like_rules(other, link, false) >=
-						count_like_rules(list, link, false)))
+			    (is_lost && guard_seems_renamed(p, link, list, other)))
 				continue;
 			reported |= UINT64_C(1) << link->guard;
 			prediction_add(&p->report, is_lost ? EFFECT_WARNING : EFFECT_CHANGE, NULL,

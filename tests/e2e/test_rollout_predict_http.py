@@ -88,5 +88,5 @@ def test_apply_refuses_to_lose_a_certificate_after_a_good_change(cluster):
     cluster.routes.pop()
     cluster.apply()
     listener["tls"]["certificates"] = [cluster.authority.issue("other.example")]
-    assert f"no certificate would cover {WWW}" in cluster.apply(status=1)
+    assert f"no certificate would cover {WWW}" in cluster.apply(status=2)
     assert https(cluster, "/files/a") == 200

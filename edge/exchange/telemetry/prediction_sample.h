@@ -9,7 +9,7 @@
 
 void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_served);
 
-/* A hash of the route, the listener and the host. Clients choose the hosts under a wildcard, so
+/* A hash of the route, listener, method and host. Clients choose the hosts under a wildcard, so
  * those share a few keys. */
 static inline uint32_t prediction_sample_key(const struct exchange *x)
 {
@@ -26,8 +26,8 @@ static inline uint32_t prediction_sample_key(const struct exchange *x)
 	}
 	uint64_t of_host =
 		((first + 3 * last) * mix >> 32) * KEYS_PER_HOST * x->service->conf->n_hosts;
-	return (uint32_t)((((uintptr_t)x->route + (uintptr_t)x->listener.at) * mix + of_host) >>
-			  32);
+	uint64_t of_route = (uintptr_t)x->route + (uintptr_t)x->listener.at + x->request->method;
+	return (uint32_t)((of_route * mix + of_host) >> 32);
 }
 
 /* A head hook of output_filters.c. */

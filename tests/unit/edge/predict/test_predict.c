@@ -110,6 +110,7 @@ static const struct row {
 	{ "80 shop.test /u/7", REGEX, "", "STOP shop.test ^/u/[0-9]+$: 100% of requests would get no route" },
 	{ NULL, REGEX, "", "unknown could not evaluate shop.test ^/u/[0-9]+$ beyond the sampled requests: it is changed or removed, and no synthetic request matches it" IDLE },
 	/* Guards. */
+	{ NULL, "[staff], proxy: a", "[bots], proxy: a", "warning shop.test /admin/ loses its guard staff" IDLE },
 	{ NULL, "guards: [staff], proxy: a", "proxy: a", "warning shop.test /admin/ loses its guard staff" IDLE },
 	{ NULL, "guards: [staff], proxy: b", "proxy: b", "warning shop.test ^/u/[0-9]+$ loses its guard staff" IDLE },
 	{ NULL, "guards: [bots], ", "", "warning ~^c[0-9]+$ /c/ loses its guard bots" IDLE },
@@ -194,6 +195,7 @@ static void sample_text(const struct edge_config *config, const char *text, stru
 					.local = addr_from_ip(SPAN_LIT("\177\0\0\1"),
 							      (uint16_t)port),
 					.tls_version = port == 443 ? "TLSv1.3" : "",
+					.tls_cipher = "",
 					.server_name = head.host };
 	conn_info_fixed_init(&conn);
 	sample_init(&sample, &conn.info, SPAN_NONE);
