@@ -15,6 +15,7 @@ class Etcd:
         folder.mkdir(parents=True, exist_ok=True)
         self.url, self.peers = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
         self.process: subprocess.Popen | None = None
+        self.flags: list[str] = []
 
     def launch(self, *others: "Etcd") -> None:
         """Starts the process, as one member of a cluster with `others`."""
@@ -23,7 +24,7 @@ class Etcd:
             self.process = subprocess.Popen(
                 ["etcd", "--name", self.folder.name, "--data-dir", self.folder / "data", "--listen-client-urls", self.url,
                  "--advertise-client-urls", self.url, "--listen-peer-urls", self.peers,
-                 "--initial-advertise-peer-urls", self.peers, "--initial-cluster", members],
+                 "--initial-advertise-peer-urls", self.peers, "--initial-cluster", members, *self.flags],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def start(self, *others: "Etcd") -> "Etcd":

@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """With the revision pointer in a real etcd, only one of several writers changes the cluster."""
+import contextlib
+import http.client
 import shutil
 
 import pytest
 
 from etcd import Etcd
 from managed_cluster import COMMAND_S, ManagedCluster
+from origin import Origin, plain
 from ports import free_port
 
 KEY = "/meridian/revision"
+PASSWORD = 'hunter2"é'
 
 
 @pytest.fixture(scope="module")
@@ -138,3 +142,75 @@ def test_one_writer_wins_when_two_halves_cannot_see_each_other(etcd, tmp_path):
     finally:
         for half in halves:
             half.stop()
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory, cluster):
+    """An etcd that requires a login, and also listens with TLS."""
+    etcd, files, port = Etcd(tmp_path_factory.mktemp("guarded")), cluster.authority.issue("localhost"), free_port()
+    etcd.flags = ["--bcrypt-cost=4", f"--listen-client-urls={etcd.url},https://127.0.0.1:{port}",
+                  f"--cert-file={files['certificate']}", f"--key-file={files['key']}"]
+    (etcd.folder / "password").write_bytes(f"\ufeff{PASSWORD}\r\n".encode())
+    etcd.section = {"endpoints": [f"https://localhost:{free_port()}", f"https://localhost:{port}"],
+                    "ca": str(cluster.authority.ca), "user": "ci", "password_file": str(etcd.folder / "password")}
+    try:
+        etcd.start()
+        cluster.files["rollout.yaml"]["etcd"] = etcd.section
+        cluster.apply()  # the user can be set before etcd requires one
+        for line in ("user add root:root", f"user add ci:{PASSWORD}", "role add ci", "user grant-role ci ci",
+                     f"role grant-permission ci readwrite {KEY}", "role grant-permission ci read /read-only", "auth enable"):
+            etcd.ctl(*line.split())
+        yield etcd
+    finally:
+        etcd.kill()
+
+
+def test_every_change_logs_in(cluster, guarded, tmp_path):
+    cluster.set_version("logged in")
+    (tmp_path / "value").write_text("value")
+    output = cluster.rollout("plan", cluster.write_directory(), "--out", tmp_path / "plan")
+    for words in ("rollout", "apply", tmp_path / "plan"), ("rollout", "undo"), ("secret", "set", "a", tmp_path / "value", "--role", "edge"):
+        output += cluster.ctl("gtm-1", *words, "--wait")
+        assert cluster.rollouts()["head"]["id"] in guarded.ctl("get", KEY, user="root:root")
+    assert "hunter2" not in output and b"hunter2" not in (tmp_path / "plan").read_bytes()
+
+
+@pytest.mark.parametrize("change, status, error", [
+    ({"user": None, "password_file": None}, 77, "etcd requires a login"),
+    ({"user": "root"}, 77, "password is wrong"),
+    ({"user": "nobody"}, 77, "no such user"),
+    ({"key": "/read-only"}, 77, "readwrite permission"),
+    ({"password_file": None, "password": PASSWORD}, 78, "cannot hold the password"),
+    ({"password_file": None, "password": "${env.UNSET}"}, 78, "variable UNSET"),
+    ({"password_file": "DIR/edge.yaml"}, 78, "move it outside"),
+    ({"password_file": "DIR-missing"}, 78, "cannot read the etcd password"),
+])
+def test_a_failed_login_names_its_cause(cluster, guarded, change, status, error):
+    change = {key: value and value.replace("DIR", str(cluster.directory)) for key, value in change.items()}
+    cluster.files["rollout.yaml"]["etcd"] = {key: value for key, value in (guarded.section | change).items() if value}
+    output = cluster.apply(status=status)
+    assert error in output and "hunter2" not in output and "--reset-pointer" not in output
+
+
+def test_a_rejected_token_is_replaced_and_the_environment_overrides_the_revision(cluster, guarded, monkeypatch):
+    relay = Origin("relay")
+
+    def forward(seen, peer):
+        path = seen.line.split()[1]
+        token = seen.header("Authorization") if len(relay.requests(path)) > 1 else "expired.1"
+        with contextlib.closing(http.client.HTTPConnection(guarded.url.removeprefix("http://"), timeout=20)) as connection:
+            connection.request("POST", path, peer.body(seen.headers), {"Authorization": token} if "/kv/" in path else {})
+            response = connection.getresponse()
+            peer.sock.sendall(plain(response.read(), f"{response.status} {response.reason}"))
+    relay.answers = dict.fromkeys(("/v3/auth/authenticate", "/v3/kv/range", "/v3/kv/txn"), forward)
+    cluster.files["rollout.yaml"]["etcd"] = {"endpoints": [f"http://{relay.address}"], "user": "ci", "password": "${env.PW}"}
+    try:
+        monkeypatch.setenv("PW", PASSWORD)
+        cluster.apply()
+        assert len(relay.requests("/v3/kv/txn")) == 2
+        monkeypatch.setenv("MERIDIAN_ETCD_USER", "root")
+        cluster.rollout("undo", status=77)
+        monkeypatch.setenv("MERIDIAN_ETCD_PASSWORD", "root")
+        cluster.rollout("undo", "--wait")
+    finally:
+        relay.stop()

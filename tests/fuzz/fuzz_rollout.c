@@ -6,6 +6,7 @@
 #include "cluster/identity/signed_bytes.h"
 #include "cluster/rollout/rollout_log.h"
 #include "cluster/rollout/rollout_record.h"
+#include "cluster/rollout/stage_summary.h"
 #include "core/base/obj.h"
 #include "proto/rollout.pb-c.h"
 
@@ -91,6 +92,14 @@ static void fuzz_signed_bodies(struct span input)
 	MUST(revision_open(key->ca_public, buf_span(&bytes), &revision, error));
 }
 
+static void fuzz_stage_summaries(struct span input)
+{
+	struct rollout_status status = { .step = 0 };
+
+	if (pb_read_text(pb_borrow(input), status.stages, sizeof(status.stages)))
+		json_decref(stage_summary_json(&status, &(struct revision){ .id = 1 }));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct span input = span_of(data, size);
@@ -98,6 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	fuzz_bundle(input);
 	fuzz_log(input);
+	fuzz_stage_summaries(input);
 	if (size <= REVISION_MAX_BYTES)
 		fuzz_signed_bodies(input);
 	if (rollout_record_read(&(struct view_member){ .records[RECORD_ROLLOUT] = input }, &record))

@@ -54,9 +54,9 @@ class Site:
         self.folder, self.ca, self.members = folder, folder / "ca", {}
         run_tool(RELEASED.bin / CTL, "cluster", "init", self.ca)
 
-    def ctl(self, version: Version, *words: object, at: str = "gtm-1") -> str:
+    def ctl(self, version: Version, *words: object, at: str = "gtm-1", status: int = 0) -> str:
         return run_tool(version.bin / CTL, *words, "--admin", f"cluster://{ADDRESS[at]}",
-                        "--operator-key", self.ca / "operator.key", deadline_s=240)
+                        "--operator-key", self.ca / "operator.key", status=status, deadline_s=240)
 
     def token(self, version: Version, role: str, at: str = "gtm-1") -> str:
         region = "eu-west" if role == "edge" else "control"
@@ -80,6 +80,11 @@ class Site:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text.replace("MARK", mark) + "\n")
         return self.folder / "cluster"
+
+    def apply_checks(self) -> str:
+        directory = self.directory("checked")
+        (directory / "rollout.yaml").write_text("requests: [http://example.test/]\n")
+        return self.ctl(CURRENT, "rollout", "apply", directory, status=1)
 
     def kill_and_forget(self, version: Version, edge: Program) -> None:
         edge.kill()
@@ -113,6 +118,7 @@ def site(tmp_path_factory):
     edge, forgotten = (site.add(RELEASED, name, site.edge_token) for name in ("edge-1", "edge-2"))
     site.await_revision("second")
     site.ctl(RELEASED, "rollout", "plan", site.directory("planned"), "--out", site.folder / "plan")
+    site.refusal_of_checks = site.apply_checks()
     site.history = page(gtm.name, "/rollout?history=1")["history"]
     site.tokens = json.loads(site.ctl(RELEASED, "token", "list", "--json"))["tokens"]
     stop(edge)
@@ -176,6 +182,11 @@ def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, oth
         seen = members_at(gtm_of[one])
         return all(seen[name]["config_hash"] and not seen[name].get("drift") for name in site.running)
     until(has_no_drift, "both versions compute the same hashes", 60, 0.2)
+
+
+def test_checks_are_refused_while_a_released_member_would_ignore_them(site):
+    assert "gtm-1 runs release 0.2.0" in site.refusal_of_checks
+    assert "edge-2 runs release 0.2.0" in site.apply_checks()
 
 
 def test_a_tsig_key_in_the_directory_still_reaches_a_released_gtm(site):

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "cluster/rollout/stage_summary.h"
 #include "tests/unit/cluster/rollout/signer_fixture.h"
 
 static struct signers signers, other_cluster;
@@ -153,9 +154,38 @@ static void each_phase_includes_more_members(void **state)
 	}
 }
 
+static void stage_summaries_give_way_to_the_longest_reason(void **state)
+{
+	CLEANUP(fixture_signers_fini) struct signers own = fixture_signers(1);
+	struct rollout_status status = { .step = UINT32_MAX,
+					 .phase = ROLLOUT_GTMS,
+					 .at_s = INT64_MAX };
+	struct revision revision = { .id = 1 };
+	CLEANUP(buf_fini) struct buf packed;
+
+	(void)state;
+	buf_init(&packed, REVISION_MAX_BYTES);
+	sign_key_public(own.coordinator, revision.coordinator_key);
+	memset(status.member_name, 'm', sizeof(status.member_name) - 1);
+	memset(status.region, 'r', sizeof(status.region) - 1);
+	memset(status.reason, 'x', sizeof(status.reason) - 1);
+	for (int i = 0; i < 100; i++)
+		stage_summary_add(&status,
+				  &(struct stage_summary){ .n_requests = 7, .n_checks = 1 });
+	assert_int_equal(rollout_status_sign(&status, &revision, own.coordinator, &packed), 0);
+	assert_true(rollout_status_open(&revision, buf_span(&packed), &status));
+	assert_int_equal(strlen(status.reason), ROLLOUT_REASON_MAX - 1);
+	CLEANUP(json_drop) json_t *stages = stage_summary_json(&status, &revision);
+	assert_int_equal(json_array_size(stages), 3);
+	assert_string_equal(
+		json_string_value(json_object_get(json_array_get(stages, 2), "summary")),
+		"tested 7 client queries and 1 check");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(stage_summaries_give_way_to_the_longest_reason),
 		cmocka_unit_test(the_largest_revision_and_status_fit),
 		cmocka_unit_test(refuses_another_ca_an_expired_key_and_invalid_fields),
 		cmocka_unit_test(no_byte_can_be_changed),
