@@ -130,12 +130,9 @@ static void answer_negative(struct dns_response *a, struct name_lookup *lookup, 
 {
 	const struct zone_node *denial = zone_negative_soa(lookup->seek.zone);
 
-<<<<<<< ours
 	if (withhold_denial(a, lookup))
 		return;
-=======
 	a->is_negative = true;
->>>>>>> theirs
 	if (no_such_name) {
 		a->rcode = RCODE_NXDOMAIN; /* also after an alias: RFC 6604 3 */
 		proofs_add_nxdomain(&lookup->proofs, lookup->seek.labels, lookup->node);

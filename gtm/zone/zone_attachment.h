@@ -13,8 +13,7 @@ struct zone_attachment {
 	_Atomic bool is_withheld; /* the zone is signed with keys that resolvers may reject */
 };
 
-/* Whether the zone lacks dynamic records that other GTMs have. With a gap, it is not transferred.
- */
+/* Whether the zone lacks dynamic records of other GTMs. With a gap, it is not transferred. */
 enum zone_gap {
 	ZONE_GAP_NONE = 0,
 	ZONE_GAP_POSSIBLE, /* negative and wildcard answers become SERVFAIL */
