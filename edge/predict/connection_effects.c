@@ -3,12 +3,13 @@
  * connection_effects: the loss of a listener, a protocol or a certificate.
  */
 #include <ctype.h>
-#include <openssl/tls1.h>
 
 #include "core/base/clock.h"
 #include "edge/listen/listener.h"
 #include "edge/predict/predict_priv.h"
 #include "edge/tls/cert_expiry.h"
+
+enum { WIRE_VERSION_TLS12 = 0x0303 };
 
 /* ---- listeners ---- */
 
@@ -22,7 +23,7 @@ static const char *protocol_mismatch(const struct listener_section *listener,
 		return "accepts only other edges";
 	if (tls->set != sample->is_tls)
 		return tls->set ? "requires TLS" : "has no TLS";
-	if (sample->is_tls12 && tls->min_version > TLS1_2_VERSION)
+	if (sample->is_tls12 && tls->min_version > WIRE_VERSION_TLS12)
 		return "requires TLS 1.3";
 	if (listener->http == LISTENER_HTTP2 && sample->version == 1)
 		return "has no HTTP/1";
