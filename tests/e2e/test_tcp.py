@@ -417,7 +417,8 @@ def test_close_on_down_waits_for_a_new_discovery_source(tmp_path):
                 edge.program.config["pools"] = [pool | {"discover": {"srv": "db.test"}}]
                 edge.program.write_config()
                 edge.program.signal(signal.SIGHUP)
-                until(lambda: edge.metric("meridian_config_reloads_total") == 1, "the reload")
+                silent.settimeout(30)
+                silent.recv(512)  # the reload waits for the answer to this query
                 for _ in range(20):
                     client.sendall(b"2")
                     assert client.recv(1) == b"2"
