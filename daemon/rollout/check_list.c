@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * check_list: a URL is parsed by libcurl, which also sends the request. No error quotes a URL or a
- * header's value.
+ * check_list: no error quotes a URL or a header's value, because they can hold credentials.
  */
 #include "daemon/rollout/check_list.h"
 
 #include <ctype.h>
-#include <curl/curl.h>
 #include <stdio.h>
 
 #include "core/conf/status_set.h"
@@ -60,31 +58,40 @@ const struct conf_section check_list_query_section = {
 };
 /* clang-format on */
 
+static bool parse_check_host(struct span host, struct rollout_check *check)
+{
+	struct addr ip;
+	bool is_ip = addr_parse_ip(host, &ip);
+
+	host.len -= span_ends(host, SPAN_LIT("."));
+	bool ok = host.len > 0 && host.len < sizeof(check->host);
+	for (size_t i = 0; ok && i < host.len; i++) {
+		check->host[i] = (char)tolower(host.at[i]);
+		ok = is_ip || isalnum(host.at[i]) || strchr("-._", host.at[i]);
+	}
+	return ok;
+}
+
 static bool parse_check_url(struct rollout_check *check)
 {
-	char *host = NULL, *port = NULL, *user = NULL;
-	CURLU *url = curl_url();
 	uint64_t number = 0;
 
 	check->is_https = strncasecmp(check->url, "https://", strlen("https://")) == 0;
-	bool ok = url &&
-		  (check->is_https || strncasecmp(check->url, "http://", strlen("http://")) == 0) &&
-		  curl_url_set(url, CURLUPART_URL, check->url, 0) == CURLUE_OK &&
-		  curl_url_get(url, CURLUPART_USER, &user, 0) == CURLUE_NO_USER &&
-		  curl_url_get(url, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
-		  strlen(host) < sizeof(check->host);
-	if (ok && curl_url_get(url, CURLUPART_PORT, &port, 0) == CURLUE_OK)
-		ok = span_to_u64(span_str(port), UINT16_MAX, &number) && number > 0;
-	check->port = (uint16_t)number;
-	for (size_t i = 0; ok && host[i] && strcmp(host + i, ".") != 0; i++) {
-		check->host[i] = (char)tolower((uint8_t)host[i]);
-		ok = isgraph((uint8_t)host[i]);
+	if (!check->is_https && strncasecmp(check->url, "http://", strlen("http://")) != 0)
+		return false;
+	const char *host = check->url + strlen("http://") + check->is_https;
+	for (const char *at = host; *at; at++) {
+		if ((uint8_t)*at <= ' ' || *at == 0x7f)
+			return false;
 	}
-	curl_free(host);
-	curl_free(port);
-	curl_free(user);
-	curl_url_cleanup(url);
-	return ok;
+	struct span authority = span_of(host, strcspn(host, "/?#"));
+	size_t len = host[0] == '[' ? span_find(authority, ']') + 1 : span_find(authority, ':');
+	if (len < authority.len &&
+	    (host[len] != ':' || !span_to_u64(span_from(authority, len + 1), UINT16_MAX, &number) ||
+	     !number))
+		return false;
+	check->port = (uint16_t)number;
+	return parse_check_host(span_first(authority, len), check);
 }
 
 static void refuse_check_reference(struct conf *conf, const char *const *text)

@@ -28,7 +28,7 @@ static const struct conf_section pointer_section = {
 };
 
 #define CHECK_LIST_KEY(field_, section_, help_) \
-	{ .name = #field_, .type = CONF_TYPE_LIST, CONF_AT(struct rollout_settings, field_.at), .n_offset = offsetof(struct rollout_settings, field_.n), .item = CONF_TYPE_SECTION, .section = (section_), .max_items = CHECK_LIST_MAX, .help = (help_) }
+	{ .name = #field_, .type = CONF_TYPE_LIST, CONF_AT(struct rollout_settings, field_) + offsetof(struct check_list, at), .n_offset = offsetof(struct rollout_settings, field_) + offsetof(struct check_list, n), .item = CONF_TYPE_SECTION, .section = (section_), .max_items = CHECK_LIST_MAX, .help = (help_) }
 static const struct conf_key settings_keys[] = {
 	CONF_DURATION(struct rollout_settings, "wait", wait_ms, 0, ROLLOUT_MAX_WAIT_MS, "30s", "Sets how long each stage is observed before the next one starts."),
 	CONF_DURATION(struct rollout_settings, "timeout", timeout_ms, 1e3, ROLLOUT_MAX_WAIT_MS, "2m", "Sets how long a member may take to fetch, check or load the revision."),

@@ -5,11 +5,10 @@
  */
 #include "gtm/control/query_check.h"
 
-#include <ldns/ldns.h>
-
 #include "core/base/error.h"
 #include "daemon/rollout/check_token.h"
 #include "gtm/control/control_priv.h"
+#include "gtm/update/update_parse.h"
 #include "gtm/xfr/dns_tcp_client.h"
 #include "gtm/zone/rdata_print.h"
 #include "gtm/zone/record_types.h"
@@ -24,7 +23,8 @@ struct query_check {
 	struct zone_rdata *reader;
 	json_t *expected, *received; /* sets, as the keys of objects */
 	struct dns_exchange *exchange;
-	ldns_pkt *response;
+	int rcode;             /* -1: the response cannot be parsed */
+	bool has_final_answer; /* it has answer records, and no authority records */
 };
 
 static void query_check_stop(void *state)
@@ -32,7 +32,6 @@ static void query_check_stop(void *state)
 	struct query_check *attempt = state;
 
 	dns_exchange_cancel(attempt->exchange);
-	ldns_pkt_free(attempt->response);
 	zone_rdata_free(attempt->reader);
 	json_decref(attempt->expected);
 	json_decref(attempt->received);
@@ -68,7 +67,7 @@ static bool add_check_record(const struct query_check *attempt, json_t *set, str
 	buf_add(&lower, rdata);
 	for (size_t i = 0; !lower.failed && i < names.len; i++)
 		lower.at[(size_t)(names.at - rdata.at) + i] = wire_lower(names.at[i]);
-	if (attempt->type == LDNS_RR_TYPE_TXT) {
+	if (attempt->type == DNS_TYPE_TXT) {
 		for (; rdata.len; rdata = span_from(rdata, 1u + rdata.at[0]))
 			buf_add(&text, span_first(span_from(rdata, 1), rdata.at[0]));
 	} else {
@@ -80,7 +79,7 @@ static bool add_check_record(const struct query_check *attempt, json_t *set, str
 /* Returns NULL, or the error. YAML removes the quotes of a TXT record, so they are optional. */
 static const char *add_expected_record(const struct query_check *attempt, const char *text)
 {
-	if (attempt->type == LDNS_RR_TYPE_TXT && text[0] != '"')
+	if (attempt->type == DNS_TYPE_TXT && text[0] != '"')
 		return json_object_set_new(attempt->expected, text, json_true()) ? "out of memory"
 										 : NULL;
 	int r = zone_rdata_read(attempt->reader, span_str(attempt->check->type), span_str(text),
@@ -91,26 +90,6 @@ static const char *add_expected_record(const struct query_check *attempt, const 
 					  zone_rdata_bytes(attempt->reader))
 		       ? NULL
 		       : "out of memory";
-}
-
-static bool add_received_records(const struct query_check *attempt)
-{
-	const ldns_rr_list *records = ldns_pkt_answer(attempt->response);
-	CLEANUP(buf_fini) struct buf rdata;
-
-	buf_init(&rdata, SIZE_MAX);
-	for (size_t i = 0; i < ldns_rr_list_rr_count(records); i++, buf_reset(&rdata)) {
-		const ldns_rr *rr = ldns_rr_list_rr(records, i);
-
-		if (ldns_rr_get_type(rr) != attempt->type)
-			continue;
-		for (size_t k = 0; k < ldns_rr_rd_count(rr); k++)
-			buf_add(&rdata, span_of(ldns_rdf_data(ldns_rr_rdf(rr, k)),
-						ldns_rdf_size(ldns_rr_rdf(rr, k))));
-		if (rdata.failed || !add_check_record(attempt, attempt->received, buf_span(&rdata)))
-			return false;
-	}
-	return true;
 }
 
 static void print_check_records(struct buf *out, json_t *set)
@@ -162,9 +141,7 @@ static bool check_answers_match(const struct query_check *attempt)
 
 	/* A CNAME that leads to another server has no SOA record, unlike one that leads nowhere. */
 	if (!check->has_answers)
-		return check->rcode != RCODE_NOERROR || n > 0 ||
-		       (ldns_pkt_ancount(attempt->response) &&
-			!ldns_pkt_nscount(attempt->response));
+		return check->rcode != RCODE_NOERROR || n > 0 || attempt->has_final_answer;
 	for (void *at = json_object_iter(received); at; at = json_object_iter_next(received, at)) {
 		if (!json_object_get(attempt->expected, json_object_iter_key(at)))
 			return false;
@@ -175,8 +152,23 @@ static bool check_answers_match(const struct query_check *attempt)
 static bool on_query_check_message(struct span message, void *arg)
 {
 	struct query_check *attempt = arg;
+	struct cursor c = cursor_over(message);
+	CLEANUP(arena_fini) struct arena arena;
+	struct update_record record;
 
-	(void)ldns_wire2pkt(&attempt->response, message.at, message.len);
+	arena_init(&arena, SIZE_MAX);
+	cursor_skip(&c, DNS_HEAD);
+	wire_skip_name(&c);
+	cursor_skip(&c, 4);
+	uint16_t n_answers = wire_get_u16(message.at + 6);
+	for (size_t i = 0; i < n_answers && !c.failed; i++) {
+		if (update_parse_record(message, &c, &arena, &record) < 0)
+			c.failed = true;
+		if (!c.failed && record.type == attempt->type)
+			c.failed = !add_check_record(attempt, attempt->received, record.rdata);
+	}
+	attempt->rcode = c.failed ? -1 : message.at[3] & 15;
+	attempt->has_final_answer = n_answers && !wire_get_u16(message.at + 8);
 	return true;
 }
 
@@ -188,13 +180,13 @@ static void on_query_check_end(const struct dns_exchange_end *end, void *arg)
 
 	buf_init(&text, SIZE_MAX);
 	attempt->exchange = NULL;
-	if (end->error || !attempt->response || !add_received_records(attempt)) {
+	if (end->error || attempt->rcode < 0) {
 		check_runner_fail(attempt->runner, "expected a response, received none (%s)",
 				  end->error ? end->error : "it cannot be parsed");
-	} else if ((int)ldns_pkt_get_rcode(attempt->response) != check->rcode) {
+	} else if (attempt->rcode != check->rcode) {
 		check_runner_fail(attempt->runner, "expected %s, received %s",
 				  dns_rcode_text((unsigned)check->rcode),
-				  dns_rcode_text(ldns_pkt_get_rcode(attempt->response)));
+				  dns_rcode_text((unsigned)attempt->rcode));
 	} else if (check_answers_match(attempt)) {
 		check_runner_pass(attempt->runner);
 	} else if (!check->has_answers) {

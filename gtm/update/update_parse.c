@@ -111,6 +111,16 @@ static int read_update_record(struct update_reader *reader, struct update_record
 	return err_pass(r);
 }
 
+int update_parse_record(struct span packet, struct cursor *c, struct arena *arena,
+			struct update_record *ret_record)
+{
+	struct update_reader reader = { .packet = packet, .c = *c, .arena = arena };
+	int r = read_update_record(&reader, ret_record);
+
+	*c = reader.c;
+	return err_pass(r);
+}
+
 int update_parse(struct span packet, struct arena *arena, struct update_message *ret_message)
 {
 	struct update_reader reader = { .packet = packet,

@@ -38,6 +38,11 @@ enum { UPDATE_MALFORMED = 1 };
 /* The result borrows from `packet` and `arena`. The additional section is not read. Returns 0,
  * UPDATE_MALFORMED (respond with FORMERR) or -ENOMEM. */
 int update_parse(struct span packet, struct arena *arena, struct update_message *ret_message);
+/* Reads the record at `c`, which is within any DNS message. It borrows likewise, and sets c->failed
+ * if the record is malformed. Errors: -ENOMEM. */
+struct cursor;
+int update_parse_record(struct span packet, struct cursor *c, struct arena *arena,
+			struct update_record *ret_record);
 
 /* Appends the message to `out`, unsigned and without compression. With `has_edns` it has an OPT
  * record, so that the response can have an error text. Errors: -ENOMEM, -EMSGSIZE (no space would
