@@ -25,10 +25,10 @@ set(quiet outage_network outage_origins)
 set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
-set(slow change dnssec_year drill_ready graders idle importer/large slow)
+set(slow change dns_update_promotions dnssec_year drill_ready graders idle importer/large slow)
 set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
-set(not_0.1.0 compat/rollouts_and_tokens)
+set(not_0.1.0 compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
 # These download packages. All others run in a network namespace that has only loopback.
 set(needs_network delivery kube_apiserver node platforms quickstart)
