@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import http.client
+import socket
 import threading
 import time
 
@@ -15,11 +16,23 @@ from origin import plain
 from wait import until
 
 
-def get(at: str, path: str, patience_s: float = 30) -> int:
-    with contextlib.closing(http.client.HTTPConnection(at, timeout=patience_s)) as connection:
+def get(at: str, path: str, patience_s: float = 30, source: str = "") -> int:
+    with contextlib.closing(http.client.HTTPConnection(at, timeout=patience_s, source_address=(source, 0))) as connection:
         connection.request("GET", path, headers={"Host": WWW})
         response = connection.getresponse()
         response.read()
+        return response.status
+
+
+def download_slowly(at: str, path: str) -> int:
+    with contextlib.closing(http.client.HTTPConnection(at)) as connection:
+        connection.sock = socket.socket()
+        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        connection.sock.settimeout(30)
+        connection.sock.connect(reach(at))
+        connection.request("GET", path, headers={"Host": WWW})
+        response = connection.getresponse()
+        time.sleep(20)
         return response.status
 
 

@@ -1,16 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a stage takes for a failure, and what it does not. Each test has a new edge, which has learned no response times."""
-import contextlib
-import http.client
-import socket
 import time
 
 import pytest
 
-from cluster import WWW, ZONE_NAME
-from load import reach
+from cluster import ZONE_NAME
 from origin import plain
-from paced_traffic import Traffic, after, get, query
+from paced_traffic import Traffic, after, download_slowly, get, query
+from ports import free_port
 from wait import until
 from watch_site import EDGE, HALF, OLD, ROLLED_BACK, move_cart, shoppers, small_cluster
 
@@ -55,6 +52,21 @@ def test_a_hang_of_a_url_that_no_origin_has_answered_is_rolled_back(tmp_path):
         assert "still wait for an origin" in cluster.apply("--stage-wait", "3s", status=ROLLED_BACK)
 
 
+def test_a_canary_that_steering_relieves_is_still_rolled_back(tmp_path):
+    def prepare(cluster):
+        cluster.files["edge.yaml"]["listeners"].append(
+            {"name": "rescue", "address": f"${{node.address}}:{free_port()}", "rescue": True})
+
+    with small_cluster(tmp_path, prepare, n_edges=3) as cluster, Traffic() as traffic:
+        for edge in cluster.edges:
+            for network in range(8):
+                traffic.add(edge, 2, get, cluster.http(edge), "/cart", 1, f"127.0.{network}.1")
+        traffic.await_results(EDGE, 100)
+        move_cart(cluster, after(100))
+        text = cluster.apply("--stage-wait", "30s", "--canary", EDGE, status=ROLLED_BACK)
+        assert text.count("stage: ") == 1 and "only by rescue" in text, text
+
+
 def test_the_timeouts_of_an_undone_revision_do_not_stop_the_next(cluster):
     cluster.files["regions/eu-west/edge.yaml"]["pools"][1]["first_byte_timeout"] = "25s"
     move_cart(cluster, after(100))
@@ -94,18 +106,6 @@ def test_only_answers_that_became_empty_count_in_a_signed_zone(tmp_path):
         assert cluster.metric("gtm-1", "meridian_gtm_zone_empty_total") == n_before + 1
 
 
-def download_slowly(at: str) -> int:
-    with contextlib.closing(http.client.HTTPConnection(at)) as connection:
-        connection.sock = socket.socket()
-        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
-        connection.sock.settimeout(30)
-        connection.sock.connect(reach(at))
-        connection.request("GET", "/large", headers={"Host": WWW})
-        response = connection.getresponse()
-        time.sleep(20)
-        return response.status
-
-
 def test_waiting_that_begins_with_a_good_change_is_no_failure(cluster):
     answers = cluster.origins[OLD].answers
     answers.update({"/poll": after(8), "/stream": after(100, first=CHUNK), "/large": plain(bytes(16 << 20)),
@@ -116,7 +116,7 @@ def test_waiting_that_begins_with_a_good_change_is_no_failure(cluster):
     with shoppers(cluster), Traffic() as waiting:
         for path in ("/poll", "/stream", "/events"):
             waiting.add(path, 1, get, cluster.http(EDGE), path)
-        waiting.add("large", 1, download_slowly, cluster.http(EDGE))
+        waiting.add("large", 1, download_slowly, cluster.http(EDGE), "/large")
         cluster.apply("--stage-wait", "25s")
 
 

@@ -30,7 +30,7 @@ PY_BANNED = [(re.compile(r"\btime\.sleep\("), "wait for a condition with a deadl
 MAY_SLEEP = {"tests/e2e/wait.py", "tests/bench/cluster_group.py", "tests/bench/driver/scenario.py",
              "tests/bench/driver/http_load.py", "tests/bench/driver/name_server.py",
              "tests/bench/cluster_view.py", "tests/bench/gtm_idle.py", "tests/bench/outages.py",
-             "tests/e2e/outage_faults.py"}
+             "tests/e2e/outage_faults.py", "tests/e2e/paced_traffic.py"}
 
 
 def code_only(text: str) -> str:
