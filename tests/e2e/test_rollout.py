@@ -159,8 +159,11 @@ def test_a_wrong_origin_port_is_rolled_back_without_traffic(cluster):
 def test_a_zone_that_breaks_answers_is_rolled_back_at_the_first_gtm(cluster):
     cluster.files["zones/main.zone"] = cluster.files["zones/main.zone"].replace("mail    IN", "post    IN")
     cluster.set_version(cluster.versions().pop())  # no edge changes, so the canary in rollout.yaml has no stage
+    number = cluster.rollouts()["next"]["number"]
 
     def query_until_exit():
+        if not loaded_by(cluster, number):  # earlier queries would stop the rollout at its check
+            return False
         for gtm in GTMS:
             dig(cluster.dns(gtm), f"mail.{ZONE_NAME}", "A", *[f"mail.{ZONE_NAME}"] * 20)
         return process.poll() is not None
@@ -186,19 +189,19 @@ def test_a_change_that_takes_a_region_out_of_dns_is_rolled_back(cluster):
 
 def test_a_valid_rollout_goes_in_stages_and_loses_no_request(cluster):
     cluster.set_version("new")
-    cluster.files["zones/main.zone"] += "new IN A 192.0.2.7\n"
+    cluster.files["zones/main.zone"] += "ns2 IN A 192.0.2.7\n"
     loads = [Load(cluster.https(edge), 2, tls_context(cluster.authority.ca)) for edge in EDGES]
     try:
-        text = cluster.apply("--message", "add a name")
+        text = cluster.apply("--message", "add an address")
     finally:
         results = [load.end() for load in loads]
     assert all(done > 0 and not failed for done, failed in results), results
     assert cluster.versions() == {"new"}
-    assert all(dig(cluster.dns(gtm), f"new.{ZONE_NAME}").addresses == ["192.0.2.7"] for gtm in GTMS)
+    assert all("192.0.2.7" in dig(cluster.dns(gtm), f"ns2.{ZONE_NAME}").addresses for gtm in GTMS)
     assert "stage: " in text and "is complete" in text
 
     head = cluster.rollouts()["head"]
-    assert head["message"] == "add a name"
+    assert head["message"] == "add an address"
     event = f"rollout.loaded revision={head['number']} on_trial=true"
     loaded_at = {member.name: datetime.datetime.fromisoformat(line.split()[0].replace("Z", "+00:00")).timestamp()
                  for member in cluster.programs for line in member.log().splitlines() if event in line}
