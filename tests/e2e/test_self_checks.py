@@ -269,6 +269,9 @@ def test_a_required_pool_takes_its_service_down(site):
     edge.config["resolver"] = {"servers": [site.dns("gtm-1")]}
     edge.write_config()
     edge.signal(signal.SIGHUP)
+    until(lambda: "the pool db would have no origin" in edge.log(), "the reload is refused")
+    edge.stop()
+    edge.start()
     site.expect("down", "up")
 
 
