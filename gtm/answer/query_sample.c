@@ -51,6 +51,10 @@ static void summarize_answer(const struct dns_response *a, size_t records_at,
 		answer->has_type |= i < n_answers && type == a->question->query.type;
 		answer->is_negative |= i >= n_answers && type == DNS_TYPE_SOA;
 		answer->is_referral |= i >= n_answers && type == DNS_TYPE_NS;
+		if (type == DNS_TYPE_CNAME)
+			answer->cname_len =
+				(uint8_t)wire_read_name(span_of(a->out, a->len),
+							(size_t)(rdata.at - a->out), answer->cname);
 		if (type == DNS_TYPE_SOA) /* its serial changes with every edit */
 			continue;
 		answer->digest += hash_fixed(rdata, type);

@@ -28,6 +28,7 @@ struct replayed_answer {
 	bool has_type;            /* a record of the query's type, not only a CNAME */
 	uint64_t digest, ttl_sum; /* of the answer or the referral, in any order */
 	struct answer_trace trace;
+	uint8_t cname_len, cname[ZONE_MAX_NAME]; /* the target of the last CNAME */
 };
 
 struct dns_response;

@@ -14,7 +14,7 @@
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/record_types.h"
 
-enum { NAME_TEXT_BYTES = 4 * ZONE_MAX_NAME };
+enum { NAME_TEXT_BYTES = 4 * ZONE_MAX_NAME, MAX_CNAME_RESTARTS = 8 };
 
 struct answer_source {
 	const struct dns_effects_side *side;
@@ -55,6 +55,36 @@ static void answer_source_fini(struct answer_source *source)
 		snapshot_unref(steer_table_snapshot(source->steer));
 }
 
+static bool ends_in_cname(const struct replayed_answer *answer, uint16_t type)
+{
+	return answer->cname_len && answer->rcode == RCODE_NOERROR && !answer->has_type &&
+	       !answer->is_negative && !answer->is_referral && type != DNS_TYPE_ANY;
+}
+
+/* An answer stops at the end of its zone, or after one round of a loop. A resolver then queries
+ * the target, and the client gets that result. */
+static void follow_served_cnames(struct dns_effects *effects, struct answer_context ctx,
+				 struct replayed_answer *answer)
+{
+	struct query_sample query = effects->query;
+	struct replayed_answer last = *answer;
+
+	for (unsigned i = 0; ends_in_cname(&last, query.type); i++) {
+		query.name_len = last.cname_len;
+		memcpy(query.name, last.cname, last.cname_len);
+		last = query_sample_replay(&query, ctx, effects->scratch);
+		if (!last.zone || zone_is_absent(last.zone))
+			return;
+		if (i == MAX_CNAME_RESTARTS)
+			last.rcode = RCODE_SERVFAIL;
+	}
+	answer->rcode = last.rcode;
+	answer->is_negative = last.is_negative;
+	answer->has_type = last.has_type;
+	if (last.trace.has_alias || last.trace.steered != ZONE_NO_STEER)
+		answer->trace = last.trace;
+}
+
 /* Returns whether the client gets records or a referral. */
 static bool replay_query(struct dns_effects *effects, struct answer_source *source)
 {
@@ -63,6 +93,7 @@ static bool replay_query(struct dns_effects *effects, struct answer_source *sour
 					    .aliases = source->aliases };
 
 	source->answer = query_sample_replay(&effects->query, ctx, effects->scratch);
+	follow_served_cnames(effects, ctx, &source->answer);
 	return source->answer.rcode == RCODE_NOERROR && !source->answer.is_negative;
 }
 

@@ -98,6 +98,17 @@ def test_good_changes_are_shown_and_leave_the_counters_alone(cluster):
     assert before and counters() == before
 
 
+def test_cnames_are_followed_as_a_resolver_does(cluster):
+    cluster.files["zones/b.zone"] = "$TTL 60\n@ SOA ns.test. h 1 3600 600 86400 60\n@ NS ns.test.\napp A 192.0.2.4\n"
+    cluster.files["gtm.yaml"]["dns"]["zones"].append({"name": "b.example", "file": "zones/b.zone"})
+    edit(cluster, "CNAME target", "CNAME back\nback IN CNAME link")
+    edit(cluster, "host.example.net.", "typo.b.example.")
+    edit(cluster, "A 192.0.2.1\n", "CNAME app.b.example.\n")
+    gone = ("stop", "would get no answer (NXDOMAIN)")
+    assert plan(cluster) == {"link A": ("stop", "would get no answer (SERVFAIL)"), "hosted A": gone, "hosted AAAA": gone,
+                             "*.apps A": ("change", "would get different records")}
+
+
 def test_a_closed_listener_loses_every_query(cluster):
     cluster.files["gtm.yaml"]["dns"]["listen"] = ["${node.address}:5399"]
     assert plan(cluster) == {cluster.dns("gtm-1"): ("stop", "would get no answer, because the listener closes")}
