@@ -199,21 +199,37 @@ static void compare_answers(struct dns_effects *effects, bool is_served)
 		NOTE_EFFECT(effects, EFFECT_CHANGE, "would get a different TTL");
 }
 
-static bool still_listens(const struct addr *old, const struct gtm_dns_conf *dns, bool is_tls)
+/* A sample has the query's transport and source, but not its listener. */
+static bool may_receive_query(const struct addr *listener, const struct query_sample *query)
 {
-	for (size_t i = 0; i < (is_tls ? dns->tls.n_listen : dns->n_listen); i++) {
-		const struct addr *addr = is_tls ? &dns->tls.listen[i] : &dns->listen[i];
-		bool has_family = addr->any.sa_family == old->any.sa_family ||
-				  addr_is_dual_stack(addr) || addr_is_dual_stack(old);
+	const struct addr from = { .len = sizeof(query->from), .v6 = query->from };
 
-		if (addr_eq(addr, old) || (has_family && addr_port(addr) == addr_port(old) &&
-					   (addr_is_any(addr) || addr_is_any(old))))
-			return true;
-	}
-	return false;
+	if (addr_is_loopback(listener) && !addr_is_loopback(&from) && !addr_is_any(&from))
+		return false;
+	return addr_is_dual_stack(listener) || addr_ip(listener).len == addr_ip(&from).len;
 }
 
-/* A sample has the query's transport and address family, but not its listener. */
+enum listener_fate { LISTENER_CLOSES, LISTENER_NARROWS, LISTENER_STAYS };
+
+static enum listener_fate dns_listener_fate(const struct dns_effects *effects,
+					    const struct addr *old, bool is_tls)
+{
+	const struct gtm_dns_conf *dns = effects->after.side->dns;
+	enum listener_fate fate = LISTENER_CLOSES;
+
+	for (size_t i = 0; i < (is_tls ? dns->tls.n_listen : dns->n_listen); i++) {
+		const struct addr *addr = is_tls ? &dns->tls.listen[i] : &dns->listen[i];
+
+		if (addr_port(addr) != addr_port(old) || !may_receive_query(addr, &effects->query))
+			continue;
+		if (addr_eq(addr, old) || addr_is_any(addr))
+			return LISTENER_STAYS;
+		if (addr_is_any(old))
+			fate = LISTENER_NARROWS;
+	}
+	return fate;
+}
+
 static void compare_dns_listeners(struct dns_effects *effects)
 {
 	const struct gtm_dns_conf *dns = effects->before.side->dns;
@@ -224,12 +240,11 @@ static void compare_dns_listeners(struct dns_effects *effects)
 	for (size_t i = 0; i < (is_tls ? dns->tls.n_listen : dns->n_listen); i++) {
 		const struct addr *addr = is_tls ? &dns->tls.listen[i] : &dns->listen[i];
 
-		if (addr->any.sa_family != effects->query.from.sin6_family &&
-		    !addr_is_dual_stack(addr))
+		if (!may_receive_query(addr, &effects->query))
 			continue;
-		if (still_listens(addr, effects->after.side->dns, is_tls))
-			keeps_one = true;
-		else
+		enum listener_fate fate = dns_listener_fate(effects, addr, is_tls);
+		keeps_one |= fate != LISTENER_CLOSES;
+		if (fate != LISTENER_STAYS)
 			closed = addr;
 	}
 	if (closed)

@@ -8,6 +8,7 @@ import pytest
 from clients import admin_get, dig
 from cluster import WWW, ZONE_NAME
 from managed_cluster import ManagedCluster
+from ports import free_port
 
 ZONE = "zones/main.zone"
 RECORDS = """\
@@ -112,6 +113,16 @@ def test_cnames_are_followed_as_a_resolver_does(cluster):
 def test_a_closed_listener_loses_every_query(cluster):
     cluster.files["gtm.yaml"]["dns"]["listen"] = ["${node.address}:5399"]
     assert plan(cluster) == {cluster.dns("gtm-1"): ("stop", "would get no answer, because the listener closes")}
+
+
+def test_a_wildcard_listener_that_becomes_narrower_is_shown(cluster):
+    listen, port = cluster.files["gtm.yaml"]["dns"]["listen"], free_port()
+    listen.append(f"0.0.0.0:{port}")
+    cluster.apply()
+    listen[-1] = f"127.0.0.1:{port}"
+    effects = plan(cluster)
+    cluster.rollout("undo", "--wait")
+    assert effects == {f"0.0.0.0:{port}": ("unknown", "may use this listener, which closes")}
 
 
 def test_an_unknown_service_is_a_loss_unless_the_edges_change_too(cluster):
