@@ -87,7 +87,8 @@ void effects_show(struct rollout_client *client)
 {
 	static const struct effects_role roles[] = {
 		{ "edge", "edge", "requests", "origins' responses, credentials and limits" },
-		{ "gtm", "GTM", "queries", "new probes, rate limits, zone transfers and updates" }
+		{ "gtm", "GTM", "queries",
+		  "new probes and resolvers, rate limits, zone transfers and updates" }
 	};
 	json_t *sums = json_object();
 	bool loses_traffic = false;

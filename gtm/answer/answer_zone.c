@@ -181,7 +181,7 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 		*a->ctx->trace = (struct answer_trace){
 			steered,
 			steered == ZONE_NO_STEER || outcome != STEER_CHOSEN ? 0 : chosen.region,
-			lookup->alias != NULL
+			lookup->seek.zone, zone_node_rrset(lookup->node, ZONE_ALIAS_TYPE)
 		};
 	} else if (outcome == STEER_CHOSEN && steered != ZONE_NO_STEER) {
 		metric_add(a->ctx->metrics,

@@ -18,7 +18,8 @@ struct query_sample {
 struct answer_trace {
 	int32_t steered; /* the last steered name of the chain, or ZONE_NO_STEER */
 	int region;      /* as in struct steer_answer */
-	bool has_alias;
+	const struct zone *zone;
+	const struct rrset_wire *alias; /* the ALIAS record in `zone` that answered; NULL: none */
 };
 
 struct replayed_answer {

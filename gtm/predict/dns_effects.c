@@ -10,6 +10,7 @@
 #include "cluster/rollout/prediction.h"
 #include "core/base/error.h"
 #include "gtm/answer/query_sample.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/record_types.h"
@@ -27,7 +28,6 @@ struct dns_effects {
 	struct prediction prediction;
 	struct answer_source before, after;
 	const struct view *view;
-	bool has_new_targets; /* host names that are not resolved yet */
 	struct query_sample query;
 	char subject[NAME_TEXT_BYTES + ZONE_TYPE_TEXT];
 	uint8_t scratch[ANSWER_MAX];
@@ -81,7 +81,7 @@ static void follow_served_cnames(struct dns_effects *effects, struct answer_cont
 	answer->rcode = last.rcode;
 	answer->is_negative = last.is_negative;
 	answer->has_type = last.has_type;
-	if (last.trace.has_alias || last.trace.steered != ZONE_NO_STEER)
+	if (last.trace.alias || last.trace.steered != ZONE_NO_STEER)
 		answer->trace = last.trace;
 }
 
@@ -172,6 +172,25 @@ static void note_lost_answer(struct dns_effects *effects)
 		NOTE_EFFECT(effects, EFFECT_LOSS, "would get no answer");
 }
 
+static bool target_is_new(const struct target *target)
+{
+	return target && target->families[TARGET_IPV4].state == TARGET_PENDING;
+}
+
+static bool has_new_endpoint(const struct decision *decision, const struct steer_name_conf *name)
+{
+	for (size_t region = 0; region < decision->conf->n_regions; region++) {
+		const struct endpoints *endpoints = steer_name_endpoints(name, region);
+
+		for (size_t i = 0; endpoints && i < endpoints->n_hosts; i++) {
+			if (target_is_new(
+				    target_set_find(decision->targets, endpoints->hosts[i].name)))
+				return true;
+		}
+	}
+	return false;
+}
+
 static void compare_answers(struct dns_effects *effects, bool is_served)
 {
 	const struct replayed_answer *before = &effects->before.answer,
@@ -180,15 +199,24 @@ static void compare_answers(struct dns_effects *effects, bool is_served)
 	const char *from = answering_region(&effects->before),
 		   *to = answering_region(&effects->after);
 	bool differs = !is_served || before->digest != after->digest;
+	const struct decision *decision = effects->after.side->decision;
+	bool is_delegated = after->is_referral && !before->is_referral;
+	uint8_t target[ZONE_MAX_NAME];
+	struct span host = after->trace.alias
+				   ? target_of_rrset(after->trace.zone, after->trace.alias, target)
+				   : SPAN_NONE;
 
-	if (differs && effects->has_new_targets &&
-	    ((after->trace.has_alias && after->rcode == RCODE_SERVFAIL) ||
-	     (name && name->endpoints)))
+	if (differs && (has_new_endpoint(decision, name) ||
+			(host.len && target_is_new(target_set_find(decision->targets, host)))))
 		NOTE_EFFECT(effects, EFFECT_UNKNOWN,
 			    "could not be evaluated: a new host name is not resolved yet");
 	else if (!is_served)
 		note_lost_answer(effects);
-	else if (after->is_referral && !before->is_referral)
+	else if (is_delegated &&
+		 !zone_set_exact(effects->after.side->zones, zone_name(before->zone)))
+		NOTE_EFFECT(effects, EFFECT_LOSS,
+			    "would get only a referral, because the zone is removed");
+	else if (is_delegated)
 		NOTE_EFFECT(effects, EFFECT_WARNING, "would be referred to other name servers");
 	else if (strcmp(from, to) != 0)
 		NOTE_EFFECT(effects, after->trace.region < 0 ? EFFECT_WARNING : EFFECT_CHANGE,
@@ -336,9 +364,6 @@ json_t *dns_effects_predict(const struct dns_effects_side *before,
 		return NULL;
 	effects->prediction.unit = "queries";
 	effects->view = view;
-	for (const struct target *target = target_set_first(after->decision->targets); target;
-	     target = target_set_next(target))
-		effects->has_new_targets |= target->families[TARGET_IPV4].state == TARGET_PENDING;
 	effects->prediction.has_failed = answer_source_init(&effects->before, before) < 0 ||
 					 answer_source_init(&effects->after, after) < 0;
 	if (!effects->prediction.has_failed) {

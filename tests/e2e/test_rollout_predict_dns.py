@@ -110,6 +110,18 @@ def test_cnames_are_followed_as_a_resolver_does(cluster):
                              "*.apps A": ("change", "would get different records")}
 
 
+def test_a_removed_child_zone_is_lost_although_its_parent_delegates_it(cluster):
+    zones = cluster.files["gtm.yaml"]["dns"]["zones"]
+    zones.append({"name": f"sub.{ZONE_NAME}", "file": "sub.zone"})
+    cluster.files["sub.zone"] = f"$TTL 60\n@ SOA ns1.{ZONE_NAME}. root 1 3600 600 86400 60\n@ NS ns1.{ZONE_NAME}.\n@ A 192.0.2.4\n"
+    cluster.files[ZONE] += "sub IN NS ns1\n"
+    cluster.apply()
+    assert dig(cluster.dns("gtm-1"), f"sub.{ZONE_NAME}").addresses
+    zones.pop()
+    assert plan(cluster)["sub A"] == ("stop", "would get only a referral, because the zone is removed")
+    cluster.rollout("undo", "--wait")
+
+
 def test_a_closed_listener_loses_every_query(cluster):
     cluster.files["gtm.yaml"]["dns"]["listen"] = ["${node.address}:5399"]
     assert plan(cluster) == {cluster.dns("gtm-1"): ("stop", "would get no answer, because the listener closes")}
