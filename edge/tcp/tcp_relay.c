@@ -10,6 +10,7 @@
 #include "edge/tcp/tcp_relay.h"
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/exchange/route/sticky_hash_key.h"
 #include "edge/http/edge_metrics_list.h"
@@ -687,9 +688,10 @@ static void relay_reject(struct tcp_relay *relay, enum close_reason reason, uint
 static void relay_sample(const struct tcp_relay *relay, uint32_t pool, struct span server_name,
 			 struct span alpn)
 {
+	enum { KEYS_PER_POOL = 61 }; /* clients choose the names */
 	struct sampler *sampler = &relay->relays->ctx->sampler;
-	uint32_t key =
-		(uint32_t)((uintptr_t)relay->routes >> 4) + pool * 61 + (uint32_t)server_name.len;
+	uint32_t key = (uint32_t)((uintptr_t)relay->routes >> 4) + pool * KEYS_PER_POOL +
+		       (uint32_t)hash_fixed(server_name, 0) % KEYS_PER_POOL;
 	struct request_sample sample;
 
 	if (!sampler_wants(sampler, key))

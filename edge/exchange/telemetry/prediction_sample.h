@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "core/base/hash.h"
 #include "edge/exchange/state_machine/api.h"
 
 void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_served);
@@ -16,16 +17,17 @@ static inline uint32_t prediction_sample_key(const struct exchange *x)
 	enum { KEYS_PER_HOST = 64 };
 	const uint64_t mix = UINT64_C(0x9e3779b97f4a7c15);
 	struct span host = x->request->host;
-	uint64_t first = 0, last = 0;
+	uint64_t hash = 0, word = 0;
 
-	if (host.len >= sizeof(first)) {
-		memcpy(&first, host.at, sizeof(first));
-		memcpy(&last, host.at + host.len - sizeof(last), sizeof(last));
-	} else if (host.len) {
-		first = host.at[0] + (host.len << 8);
+	for (size_t at = 0; at + sizeof(word) < host.len; at += sizeof(word)) {
+		memcpy(&word, host.at + at, sizeof(word));
+		hash = (hash + word) * mix;
 	}
-	uint64_t of_host =
-		((first + 3 * last) * mix >> 32) * KEYS_PER_HOST * x->service->conf->n_hosts;
+	if (host.len >= sizeof(word))
+		memcpy(&word, host.at + host.len - sizeof(word), sizeof(word));
+	else
+		word = hash_fixed(host, 0);
+	uint64_t of_host = ((hash + word) * mix >> 32) * KEYS_PER_HOST * x->service->conf->n_hosts;
 	uint64_t of_route = (uintptr_t)x->route + (uintptr_t)x->listener.at + x->request->method;
 	return (uint32_t)((of_route * mix + of_host) >> 32);
 }

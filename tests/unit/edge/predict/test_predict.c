@@ -9,6 +9,7 @@
 #include "cluster/rollout/prediction.h"
 #include "core/base/json_fields.h"
 #include "core/event/sampler.h"
+#include "edge/exchange/telemetry/prediction_sample.h"
 #include "edge/route/request_sample.h"
 #include "tests/unit/core/net/net_test.h"
 #include "tests/unit/edge/edge_test.h"
@@ -299,6 +300,26 @@ static void one_edit_is_found_among_thousands_of_routes(void **state)
 	edge_config_unref(before);
 }
 
+static void each_byte_of_a_host_changes_its_key(void **state)
+{
+	const struct service_conf conf = { .n_hosts = 1000 };
+	const struct service service = { .conf = &conf };
+	struct http_head head = { 0 };
+	const struct exchange x = { .service = &service, .request = &head };
+	char host[] = "customer-1.eu-west.example.com";
+
+	(void)state;
+	for (size_t len = 1; len < sizeof(host); len++) {
+		head.host = span_of(host, len);
+		for (size_t i = 0; i < len; i++) {
+			uint32_t key = prediction_sample_key(&x);
+
+			host[i] ^= 1;
+			assert_int_not_equal(prediction_sample_key(&x), key);
+		}
+	}
+}
+
 int main(void)
 {
 	static const char *const files[] = { "edge.yaml", "shop.crt", "shop.key",
@@ -306,6 +327,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_edit_has_its_effect),
 		cmocka_unit_test(one_edit_is_found_among_thousands_of_routes),
+		cmocka_unit_test(each_byte_of_a_host_changes_its_key),
 	};
 
 	umask(077);
