@@ -503,6 +503,7 @@ static void listener_apply_conf(struct listener *listener, const struct listener
 	listener->conf = *conf;
 	listener->http1.limits = conf->http1;
 	h2_servers_set_limits(&listener->http2, &conf->http2);
+	listener->tcp.listener = conf->name;
 	listener->tcp.limits =
 		(struct tcp_limits){ .hello_timeout_ms = conf->http1.head_timeout_ms,
 				     .write_timeout_ms = conf->http1.write.timeout_ms,
@@ -566,7 +567,6 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 	listener->http2.on_closed = listener->http1.on_closed = on_client_conn_closed;
 	listener->http2.on_closed_arg = listener->http1.on_closed_arg = listener;
 	listener->tcp = (struct tcp_relays){ .ctx = setup->ctx,
-					     .listener = setup->name,
 					     .on_closed = on_client_conn_closed,
 					     .on_closed_arg = listener };
 	listener_apply_conf(listener, conf);

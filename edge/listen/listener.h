@@ -22,6 +22,7 @@ struct listener;
 enum listener_http { LISTENER_HTTP_BOTH, LISTENER_HTTP1, LISTENER_HTTP2 };
 
 struct listener_conf {
+	const char *name;       /* follows a rename; borrowed like `proxies` */
 	struct cert_set *certs; /* NULL: no TLS; a reference is taken */
 	struct tls_context
 		*member_tls; /* instead of certs, for other edges; borrowed like `proxies` */

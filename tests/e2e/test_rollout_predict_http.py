@@ -2,6 +2,7 @@
 """What an edge samples for `rollout plan`. tests/unit/edge/predict has the table of effects."""
 import copy
 import json
+import socket
 
 import pytest
 
@@ -79,6 +80,17 @@ def test_a_new_ip_list_is_evaluated_and_counts_nothing(cluster):
     assert stops(cluster) == {"/admin/"}
     assert metric(cluster.admin(EDGE), "meridian_edge_guard_refused_total") == 0
     assert https(cluster, "/admin/", "-u", "u:test") == 200
+
+
+def test_a_renamed_tcp_listener_behind_a_load_balancer_is_sampled(cluster):
+    listeners = cluster.files["edge.yaml"]["listeners"]
+    listeners[3] |= {"name": "proxied", "proxy_protocol": {"trusted": ["127.0.0.0/8"]}}
+    cluster.apply()
+    host, port = listeners.pop()["address"].split(":")
+    with socket.create_connection((host, int(port)), timeout=20) as client:
+        client.sendall(b"PROXY TCP4 192.0.2.1 192.0.2.2 1000 2000\r\nGET /health HTTP/1.0\r\n\r\n")
+        assert client.recv(1)
+    assert stops(cluster) == {"proxied"}
 
 
 def test_apply_refuses_to_lose_a_certificate_after_a_good_change(cluster):
