@@ -81,11 +81,13 @@ static int print_changed_zone(struct buf *out, const json_t *root)
 	return 0;
 }
 
-static int change_zone_records(struct ctl *ctl, bool is_addition, int argc, char **argv)
+static int change_zone_records(struct ctl *ctl, int argc, char **argv)
 {
 	static const struct command_view view = { print_changed_zone,
 						  "the zone was removed after the change" };
 	const char *zone = NULL, *ttl = NULL;
+	bool is_addition = strcmp(argv[0], "add") == 0,
+	     is_release = strcmp(argv[0], "release") == 0;
 	bool replaces = false;
 	const struct command_option options[] = { { "zone", &zone, NULL },
 						  { is_addition ? "ttl" : NULL, &ttl, NULL },
@@ -98,7 +100,7 @@ static int change_zone_records(struct ctl *ctl, bool is_addition, int argc, char
 	buf_init(&data, SIZE_MAX);
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	if (argc < (is_addition ? 4 : 3))
+	if (argc < (is_addition ? 4 : 3) || (is_release && argc > 3))
 		return command_usage(ctl);
 	for (int i = 3; i < argc; i++)
 		buf_printf(&data, "%s%s", i > 3 ? " " : "", argv[i]);
@@ -111,6 +113,7 @@ static int change_zone_records(struct ctl *ctl, bool is_addition, int argc, char
 	path_add(&path, "data", argc > 3 ? buf_text(&data) : NULL);
 	path_add(&path, "ttl", ttl);
 	path_add(&path, "replace", replaces ? "true" : NULL);
+	path_add(&path, "release", is_release ? "true" : NULL);
 	return command_show(ctl,
 			    &(struct api_request){ .path = buf_text(&path),
 						   .method = is_addition ? "POST" : "DELETE",
@@ -124,8 +127,9 @@ static int cmd_record(struct ctl *ctl, int argc, char **argv)
 
 	if (strcmp(action, "list") == 0)
 		return list_zone_records(ctl, argc - 1, argv + 1);
-	if (strcmp(action, "add") == 0 || strcmp(action, "delete") == 0)
-		return change_zone_records(ctl, action[0] == 'a', argc - 1, argv + 1);
+	if (strcmp(action, "add") == 0 || strcmp(action, "delete") == 0 ||
+	    strcmp(action, "release") == 0)
+		return change_zone_records(ctl, argc - 1, argv + 1);
 	return command_usage(ctl);
 }
 
@@ -143,7 +147,10 @@ const struct command command_record = {
 		  "TXT value needs no quotes. Any GTM accepts the command." },
 		{ "delete NAME TYPE [DATA...] [--zone ZONE]",
 		  "Deletes one record, or without DATA all records of the type. The type ANY deletes all "
-		  "records of the name." }),
+		  "records of the name." },
+		{ "release NAME TYPE [--zone ZONE]",
+		  "Forgets all dynamic updates of the name and type, so that only the zone file's records are "
+		  "served. The type ANY releases all types." }),
 	.options = COMMAND_FORMS(
 		{ "--type TYPE", "Lists only this record type." },
 		{ "--dynamic", "Lists only what dynamic updates have changed." },

@@ -205,9 +205,8 @@ const char *dynamic_note_text(const struct dynamic_note *note, char text[DYNAMIC
 	else if (note->kind == DYNAMIC_NOTE_HIDDEN)
 		snprintf(text, DYNAMIC_NOTE_TEXT,
 			 "a dynamic update deleted or replaced a record that the zone file has at "
-			 "%s "
-			 "%s, so it is not served: remove it from the file, or restore it with "
-			 "`meridianctl record add`",
+			 "%s %s, so it is not served: remove it from the file, or return to the "
+			 "file's records with `meridianctl record release`",
 			 name, type);
 	else
 		snprintf(

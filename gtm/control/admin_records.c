@@ -390,8 +390,9 @@ static json_t *read_change_fields(struct admin_request *request)
 		if (problem || strcmp(pair->key, "at") == 0)
 			continue;
 		bool is_true = strcmp(pair->value, "true") == 0;
-		bool is_flag = strcmp(pair->key, "replace") == 0 &&
-			       (is_true || strcmp(pair->value, "false") == 0);
+		bool is_flag =
+			(strcmp(pair->key, "replace") == 0 || strcmp(pair->key, "release") == 0) &&
+			(is_true || strcmp(pair->value, "false") == 0);
 
 		if (json_object_get(fields, pair->key))
 			problem = "a field is given twice: send several values as a JSON list";

@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/conf/conf.h"
-#include "gtm/update/update_parse.h"
+#include "gtm/update/update_evaluate.h"
 #include "gtm/zone/rdata_parse.h"
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
@@ -43,20 +43,21 @@ static const char *change_text(const struct change_parser *parser, const char *k
 
 static int check_change_keys(struct change_parser *parser)
 {
-	static const char *const keys[] = { "zone", "name", "type", "data", "ttl", "replace" };
+	static const char *const keys[] = { "release", "zone", "name",   "type",
+					    "data",    "ttl",  "replace" };
 	const size_t n_keys = ARRAY_LEN(keys) - (parser->is_deletion ? 2 : 0);
 	const char *key;
 	json_t *value;
 
 	json_object_foreach (parser->fields, key, value) {
-		size_t i = 0;
+		size_t i = parser->is_deletion ? 0 : 1;
 
 		while (i < n_keys && strcmp(key, keys[i]) != 0)
 			i++;
 		if (i == n_keys)
 			return reject_change(parser, "unknown field \"%.40s\": expected %s", key,
 					     parser->is_deletion
-						     ? "zone, name, type or data"
+						     ? "zone, name, type, data or release"
 						     : "zone, name, type, data, ttl or replace");
 	}
 	return 0;
@@ -187,6 +188,7 @@ static int write_change(struct change_parser *parser, struct zone_rdata *reader)
 {
 	const json_t *data = json_object_get(parser->fields, "data");
 	const json_t *replace = json_object_get(parser->fields, "replace");
+	const json_t *release = json_object_get(parser->fields, "release");
 	const size_t n_data = json_is_array(data) ? json_array_size(data) : data != NULL;
 	struct update_record *records = arena_take(&parser->arena, (n_data + 1) * sizeof(*records));
 	struct update_message message = { .zone = zone_name(parser->change->zone),
@@ -196,12 +198,16 @@ static int write_change(struct change_parser *parser, struct zone_rdata *reader)
 
 	if (replace && !json_is_boolean(replace))
 		return reject_change(parser, "replace: expected true or false");
+	if (release && (!json_is_boolean(release) || data))
+		return reject_change(parser, "release: expected true or false, and no data");
 	if (!n_data && (data || !parser->is_deletion))
 		return reject_change(parser, "data: expected at least one value");
 	if (r == 0 && (!n_data || json_is_true(replace)))
-		records[message.n_updates++] = (struct update_record){ .name = parser->record.name,
-								       .type = parser->record.type,
-								       .class = UPDATE_CLASS_ANY };
+		records[message.n_updates++] = (struct update_record){
+			.name = parser->record.name,
+			.type = parser->record.type,
+			.class = json_is_true(release) ? UPDATE_CLASS_RELEASE : UPDATE_CLASS_ANY
+		};
 	for (size_t i = 0; r == 0 && i < n_data; i++) {
 		struct update_record *record = &records[message.n_updates++];
 

@@ -190,7 +190,12 @@ static void summarize_edits(struct replica_task *task, const struct update_resul
 	}
 	if (result->n_edits > MAX_LOGGED_EDITS)
 		buf_printf(&text, " and %zu more", result->n_edits - MAX_LOGGED_EDITS);
-	if (!result->n_edits)
+	if (!result->n_edits && result->n_steps)
+		buf_printf(&text, "%s %s %s",
+			   result->steps->class == UPDATE_CLASS_RELEASE ? "release" : "confirm",
+			   zone_name_to_text(result->steps->name, name, sizeof(name)),
+			   zone_type_text(result->steps->type, type));
+	else if (!result->n_edits)
 		buf_add_str(&text, "delete records that were not served");
 	task->changes = arena_copy_str(&task->arena, buf_span(&text));
 }
@@ -240,15 +245,14 @@ static int store_update(struct replica_batch *batch, struct replica_task *task,
 	const struct update_client client = update_client_of(task);
 	uint64_t sequence = batch_version(batch)->sequence;
 	char name[REPLICA_NAME_TEXT];
-	size_t i = 0;
+	struct span refused = SPAN_NONE;
 	int r = delete_conflicting_records(dynamic, message, &client);
 
 	if (r == 0)
-		r = dynamic_merge_apply(dynamic->merge, dynamic->store->records, result->edits,
-					result->n_edits, &i);
+		r = dynamic_merge_apply(dynamic->merge, dynamic->store->records, result, &refused);
 	if (r > 0) {
 		replica_task_result(task, RCODE_REFUSED, "%s: %s",
-				    zone_name_to_text(result->edits[i].name, name, sizeof(name)),
+				    zone_name_to_text(refused, name, sizeof(name)),
 				    dynamic_conflict_text(r));
 	} else if (r == -E2BIG) {
 		replica_task_result(task, RCODE_REFUSED,

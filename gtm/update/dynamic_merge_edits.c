@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dynamic_merge_edits: derives RRsets, edits, whole zones and reports from the view of each name,
- * and inverts the merge for updates. dynamic_merge_rules.c has the rules.
+ * dynamic_merge_edits: derives RRsets, edits, whole zones and reports from the view of each name.
+ * dynamic_merge_rules.c has the rules.
  */
 #include "gtm/update/dynamic_merge_edits.h"
 
@@ -9,8 +9,6 @@
 #include "gtm/update/dynamic_merge_rules.h"
 #include "gtm/update/update_rdata.h"
 #include "gtm/zone/zone_build.h"
-
-enum { MAX_DELETED = 2 * MAX_RECORDS }; /* per entry, with those that have left the file */
 
 /* ---- setup ---- */
 
@@ -80,6 +78,7 @@ int dynamic_merge_new(const struct dynamic_merge_source *source, struct dynamic_
 	if (!merge)
 		return err_new(-ENOMEM);
 	merge->file = source->file;
+	merge->file_serial = zone_serial(source->file);
 	merge->is_signed = source->is_signed;
 	merge->has_nsec3 = source->has_nsec3;
 	merge->max_ttl_s = source->max_ttl_s ?: INT32_MAX; /* RFC 2181 8 */
@@ -124,20 +123,14 @@ const char *dynamic_conflict_text(enum dynamic_conflict conflict)
 		[DYNAMIC_CONFLICT_APEX_NS] = "the zone apex would have no NS record",
 		[DYNAMIC_CONFLICT_DNSSEC] = "the zone's signer manages this type",
 		[DYNAMIC_CONFLICT_NSEC3] = "a DNAME at the apex would occlude the NSEC3 records",
+		[DYNAMIC_CONFLICT_OCCLUDED] =
+			"an NS or DNAME record of the zone file hides the name",
 	};
 
 	return texts[conflict];
 }
 
 /* ---- served RRsets ---- */
-
-static int view_current_name(struct dynamic_merge *merge, const struct dynamic_records *records,
-			     struct span name, struct arena *arena, struct dynamic_view *ret_view)
-{
-	const struct dynamic_view_source source = { .records = records, .name = name };
-
-	return err_pass(dynamic_view_build(merge, &source, arena, ret_view));
-}
 
 /* Builds the view, with the serial of version `sequence`. */
 static int view_with_serial(struct dynamic_merge *merge, const struct dynamic_view_source *source,
@@ -176,20 +169,6 @@ int dynamic_merge_name(struct dynamic_merge *merge, const struct dynamic_records
 	return 0;
 }
 
-/* Both are sorted. A different spelling of a name counts only if `is_exact`. */
-static bool sorted_rrsets_match(const struct rrset_edit *a, const struct rrset_edit *b,
-				bool is_exact)
-{
-	if (a->n_rdata != b->n_rdata || (a->n_rdata && a->ttl_s != b->ttl_s))
-		return false;
-	for (size_t i = 0; i < a->n_rdata; i++) {
-		if (is_exact ? !span_eq(a->rdata[i], b->rdata[i])
-			     : update_rdata_compare(a->type, a->rdata[i], b->rdata[i]) != 0)
-			return false;
-	}
-	return true;
-}
-
 /* Appends struct rrset_edit. The earlier view has a slot for every type that either view serves. */
 static int list_edits_of_name(struct dynamic_merge *merge, const struct dynamic_view_source *source,
 			      uint64_t since, struct arena *arena, struct buf *edits)
@@ -207,7 +186,7 @@ static int list_edits_of_name(struct dynamic_merge *merge, const struct dynamic_
 		struct rrset_edit edit = dynamic_view_slot(&after, old->type)->served;
 		edit.name = after.name;
 		edit.type = old->type;
-		if (!sorted_rrsets_match(old, &edit, true))
+		if (!dynamic_rrsets_match(old, &edit, true))
 			buf_add(edits, span_of(&edit, sizeof(edit)));
 	}
 	return err_pass(r);
@@ -324,185 +303,6 @@ int dynamic_merge_build(struct dynamic_merge *merge, const struct dynamic_record
 	return err_pass(r);
 }
 
-/* ---- the inverse ---- */
-
-static bool rrset_has_rdata(const struct rrset_edit *rrset, struct span rdata)
-{
-	return dynamic_rdata_contains(rrset->type, rrset->rdata, rrset->n_rdata, rdata);
-}
-
-/* Copies the edit into the form of a view's RRset. Returns 0, a conflict or -ENOMEM. */
-static int normalize_edit(struct dynamic_merge *merge, const struct rrset_edit *edit,
-			  struct rrset_edit *ret_wanted)
-{
-	struct span *list = arena_take(&merge->scratch, (edit->n_rdata + 1) * sizeof(*list));
-
-	if (!list)
-		return err_new(-ENOMEM);
-	if (edit->n_rdata > MAX_RECORDS)
-		return DYNAMIC_CONFLICT_TOO_LARGE;
-	for (size_t i = 0; i < edit->n_rdata; i++)
-		list[i] = edit->rdata[i];
-	*ret_wanted = *edit;
-	ret_wanted->ttl_s = MIN(edit->ttl_s, merge->max_ttl_s);
-	ret_wanted->rdata = list;
-	ret_wanted->n_rdata = dynamic_rdata_sort(edit->type, list, edit->n_rdata);
-	if (edit->type != DNS_TYPE_SOA)
-		return 0;
-	if (ret_wanted->n_rdata != 1)
-		return DYNAMIC_CONFLICT_SINGLETON;
-	if (list[0].len < SOA_TAIL + 2)
-		return DYNAMIC_CONFLICT_MALFORMED;
-	return err_pass(update_soa_set_serial(ret_wanted, 0, &merge->scratch));
-}
-
-/* Earlier additions and deletions stay in the entry even if this zone file makes them redundant:
- * other GTMs may have another version of the file, and a rollback may restore an older one. */
-static int set_entry_for_rrset(struct dynamic_merge *merge, struct dynamic_records *records,
-			       const struct dynamic_slot *slot, const struct rrset_edit *wanted)
-{
-	const struct dynamic_entry none = { .name = wanted->name, .type = wanted->type };
-	const struct dynamic_entry *old = slot->entry ?: &none;
-	const struct rrset_edit *file = &slot->file;
-	size_t n = wanted->n_rdata + file->n_rdata + old->n_deleted + 1;
-	struct span *added = arena_take(&merge->scratch, n * sizeof(*added));
-	struct dynamic_entry entry = none;
-	bool is_soa = wanted->type == DNS_TYPE_SOA;
-
-	if (!added)
-		return err_new(-ENOMEM);
-	struct span *deleted = added + wanted->n_rdata;
-	for (size_t i = 0; i < wanted->n_rdata; i++) {
-		struct span rdata = wanted->rdata[i];
-		if (!rrset_has_rdata(file, rdata) ||
-		    (!is_soa && dynamic_rdata_contains(old->type, old->added, old->n_added, rdata)))
-			added[entry.n_added++] = rdata;
-	}
-	for (size_t i = 0; !is_soa && i < file->n_rdata; i++) {
-		if (!rrset_has_rdata(wanted, file->rdata[i]))
-			deleted[entry.n_deleted++] = file->rdata[i];
-	}
-	for (size_t i = 0; i < old->n_deleted && entry.n_deleted < MAX_DELETED; i++) {
-		if (!rrset_has_rdata(wanted, old->deleted[i]) &&
-		    !rrset_has_rdata(file, old->deleted[i]))
-			deleted[entry.n_deleted++] = old->deleted[i];
-	}
-	entry.added = added;
-	entry.deleted = deleted;
-	entry.n_deleted = dynamic_rdata_sort(entry.type, deleted, entry.n_deleted);
-	entry.ttl_s = wanted->ttl_s;
-	entry.overrides_ttl = wanted->n_rdata && (!file->n_rdata || wanted->ttl_s != file->ttl_s);
-	if (dynamic_entry_is_same(old, &entry))
-		return 0;
-	int r = dynamic_records_set(records, &entry);
-	return r == -EINVAL ? DYNAMIC_CONFLICT_MALFORMED : err_pass(r);
-}
-
-/* The edits must be served, and must not push another entry of the name into a conflict. */
-static int check_edited_view(const struct dynamic_view *before, const struct dynamic_view *after,
-			     const struct rrset_edit *wanted, size_t n, size_t *ret_index)
-{
-	for (size_t i = 0; i < n; i++) {
-		const struct dynamic_slot *slot = dynamic_view_slot(after, wanted[i].type);
-		*ret_index = i;
-		if (!sorted_rrsets_match(&slot->served, &wanted[i], false))
-			return (int)(slot->conflict ?: DYNAMIC_CONFLICT_MALFORMED);
-	}
-	*ret_index = 0;
-	for (size_t i = 0; i < after->n_slots; i++) {
-		const struct dynamic_slot *slot = &after->slots[i];
-		if (slot->conflict && !dynamic_view_slot(before, slot->file.type)->conflict)
-			return (int)slot->conflict;
-	}
-	return 0;
-}
-
-static int apply_edits_of_name(struct dynamic_merge *merge, struct dynamic_records *records,
-			       const struct rrset_edit *edits, size_t n, size_t *ret_index)
-{
-	struct dynamic_view before, after;
-
-	arena_reset(&merge->scratch);
-	struct rrset_edit *wanted = arena_take(&merge->scratch, n * sizeof(*wanted));
-	if (!wanted)
-		return err_new(-ENOMEM);
-	int r = view_current_name(merge, records, edits->name, &merge->scratch, &before);
-	for (size_t i = 0; r == 0 && i < n; i++) {
-		const struct dynamic_slot *slot = dynamic_view_slot(&before, edits[i].type);
-		*ret_index = i;
-		/* The edit is based on the served records, and would drop all the others. */
-		if (slot->conflict == DYNAMIC_CONFLICT_TOO_LARGE && edits[i].n_rdata)
-			return DYNAMIC_CONFLICT_TOO_LARGE;
-		r = normalize_edit(merge, &edits[i], &wanted[i]);
-		if (r == 0)
-			r = set_entry_for_rrset(merge, records, slot, &wanted[i]);
-	}
-	if (r == 0)
-		r = view_current_name(merge, records, edits->name, &merge->scratch, &after);
-	return r == 0 ? check_edited_view(&before, &after, wanted, n, ret_index) : r;
-}
-
-int dynamic_merge_apply(struct dynamic_merge *merge, struct dynamic_records *records,
-			const struct rrset_edit *edits, size_t n_edits, size_t *ret_index)
-{
-	size_t max_bytes = MAX(dynamic_records_bytes(records), (size_t)DYNAMIC_MAX_BYTES);
-	int r = 0;
-
-	*ret_index = 0;
-	for (size_t i = 0, n; r == 0 && i < n_edits; i += n) {
-		size_t index = 0;
-		n = 1;
-		while (i + n < n_edits && span_eq(edits[i + n].name, edits[i].name))
-			n++;
-		r = apply_edits_of_name(merge, records, edits + i, n, &index);
-		*ret_index = i + index;
-	}
-	if (r == 0 && dynamic_records_bytes(records) > max_bytes)
-		r = err_new(-E2BIG);
-	if (r != 0)
-		dynamic_records_discard(records);
-	else if (dynamic_records_is_changed(records))
-		dynamic_records_end_version(records, 0);
-	return r;
-}
-
-static int delete_added_rdata(struct dynamic_merge *merge, struct dynamic_records *records,
-			      const struct dynamic_entry *old, const struct span *rdata)
-{
-	struct span *kept = arena_take(&merge->scratch, (old->n_added + 1) * sizeof(*kept));
-	struct dynamic_entry entry = *old;
-
-	if (!kept)
-		return err_new(-ENOMEM);
-	entry.added = kept;
-	entry.n_added = 0;
-	for (size_t i = 0; rdata && i < old->n_added; i++) {
-		if (update_rdata_compare(old->type, old->added[i], *rdata) != 0)
-			kept[entry.n_added++] = old->added[i];
-	}
-	if (entry.n_added == old->n_added)
-		return 0;
-	entry.overrides_ttl &= entry.n_added > 0;
-	return err_pass(dynamic_records_set(records, &entry));
-}
-
-int dynamic_merge_delete_conflicting(struct dynamic_merge *merge, struct dynamic_records *records,
-				     struct span name, uint16_t type, const struct span *rdata)
-{
-	struct dynamic_view view;
-
-	if (!dynamic_records_of_name(records, name))
-		return 0;
-	arena_reset(&merge->scratch);
-	int r = view_current_name(merge, records, name, &merge->scratch, &view);
-	for (size_t i = 0; r == 0 && i < view.n_slots; i++) {
-		const struct dynamic_slot *slot = &view.slots[i];
-		if (slot->conflict && (type == DNS_TYPE_ANY || type == slot->entry->type))
-			r = delete_added_rdata(merge, records, slot->entry, rdata);
-	}
-	return err_pass(r);
-}
-
 /* ---- reports ---- */
 
 static void report_dynamic_slot(const struct dynamic_slot *slot, dynamic_note_fn fn, void *arg)
@@ -521,9 +321,46 @@ static void report_dynamic_slot(const struct dynamic_slot *slot, dynamic_note_fn
 	note.kind = DYNAMIC_NOTE_HIDDEN;
 	for (size_t i = 0; i < file->n_rdata; i++) {
 		note.rdata = file->rdata[i];
-		if (!rrset_has_rdata(served, note.rdata))
+		if (!dynamic_rrset_has(served, note.rdata))
 			fn(&note, arg);
 	}
+}
+
+/* A delegation leaves its own NS and DS records visible, and its glue. */
+static bool view_occludes(const struct dynamic_view *above, const struct dynamic_entry *entry)
+{
+	const struct dynamic_slot *ns = dynamic_view_slot(above, DNS_TYPE_NS);
+	const struct dynamic_slot *dname = dynamic_view_slot(above, DNS_TYPE_DNAME);
+	bool is_below = entry->name.len > above->name.len;
+
+	if (is_below && dname->file.n_rdata && dname->served.n_rdata)
+		return true;
+	return !above->is_apex && ns->file.n_rdata && ns->served.n_rdata &&
+	       !dynamic_rrset_has(&ns->served, entry->name) &&
+	       (is_below || (entry->type != DNS_TYPE_NS && entry->type != DNS_TYPE_DS));
+}
+
+static int find_occlusion(struct dynamic_merge *merge, const struct dynamic_records *records,
+			  struct dynamic_slot *slot)
+{
+	size_t apex_len = zone_name(merge->file).len;
+	struct dynamic_view above;
+
+	for (struct span name = slot->entry->name; slot->entry->n_added && !slot->conflict;
+	     name = wire_parent(name)) {
+		const struct zone_node *node = zone_exact(merge->file, name);
+
+		if (node && ((node->flags & ZONE_CUT) || zone_node_rrset(node, DNS_TYPE_DNAME))) {
+			int r = dynamic_view_current(merge, records, name, &above);
+			if (r < 0)
+				return err_pass(r);
+			if (view_occludes(&above, slot->entry))
+				slot->conflict = DYNAMIC_CONFLICT_OCCLUDED;
+		}
+		if (name.len == apex_len)
+			break;
+	}
+	return 0;
 }
 
 int dynamic_merge_report(struct dynamic_merge *merge, const struct dynamic_records *records,
@@ -535,13 +372,15 @@ int dynamic_merge_report(struct dynamic_merge *merge, const struct dynamic_recor
 
 	for (; entry; entry = name.len ? NULL : first_entry_of_next_name(entry)) {
 		arena_reset(&merge->scratch);
-		int r = view_current_name(merge, records, entry->name, &merge->scratch, &view);
+		int r = dynamic_view_current(merge, records, entry->name, &view);
+		for (size_t i = 0; r == 0 && i < view.n_slots; i++) {
+			if (!view.slots[i].entry)
+				continue;
+			r = find_occlusion(merge, records, &view.slots[i]);
+			report_dynamic_slot(&view.slots[i], fn, arg);
+		}
 		if (r < 0)
 			return err_pass(r);
-		for (size_t i = 0; i < view.n_slots; i++) {
-			if (view.slots[i].entry)
-				report_dynamic_slot(&view.slots[i], fn, arg);
-		}
 	}
 	return 0;
 }

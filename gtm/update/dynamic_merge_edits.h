@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * dynamic_merge_edits: computes the served zone, (zone file - deleted records) + added records.
- * Where they cannot coexist, the file and the configuration win, and the entry stays stored as a
- * conflict (docs/internals/dns-updates.md). One thread at a time.
+ * Where they cannot coexist, a later file and the configuration win, and the entry stays stored as
+ * a conflict (docs/internals/dns-updates.md). One thread at a time.
  *
  * Results are allocated in the caller's arena, and do not point into the entries. Every function
  * that returns int can fail with -ENOMEM.
@@ -10,7 +10,7 @@
 #pragma once
 
 #include "gtm/update/dynamic_records.h"
-#include "gtm/zone/rrset_edit.h"
+#include "gtm/update/update_evaluate.h"
 
 struct dynamic_steered {
 	struct span name;
@@ -40,7 +40,8 @@ enum dynamic_conflict {
 	DYNAMIC_CONFLICT_MALFORMED,
 	DYNAMIC_CONFLICT_APEX_NS,
 	DYNAMIC_CONFLICT_DNSSEC,
-	DYNAMIC_CONFLICT_NSEC3, /* a DNAME at the apex */
+	DYNAMIC_CONFLICT_NSEC3,    /* a DNAME at the apex */
+	DYNAMIC_CONFLICT_OCCLUDED, /* only in reports */
 };
 /* The reason, for messages. */
 const char *dynamic_conflict_text(enum dynamic_conflict conflict);
@@ -63,15 +64,15 @@ int dynamic_merge_edits(struct dynamic_merge *merge, const struct dynamic_record
 int dynamic_merge_build(struct dynamic_merge *merge, const struct dynamic_records *records,
 			struct zone_builder *builder);
 
-/* ---- the inverse; in a transaction ---- */
+/* ---- the inverse, in a transaction: dynamic_merge_apply.c ---- */
 
-/* Sets the entries so that the merge yields exactly the edits of one UPDATE, and ends a version if
- * any entry has changed since the last one. The serial of an SOA edit is ignored. A positive result
- * is the enum dynamic_conflict that edit *ret_index would cause. -E2BIG: over DYNAMIC_MAX_BYTES.
- * One name's edits must be adjacent. Unless the result is 0, the changes since the last version are
- * discarded. */
+/* Sets the entries so that the merge yields exactly the edits of one UPDATE, and so that its steps
+ * also hold with another zone file. Ends a version if any entry has changed since the last one. The
+ * serial of an SOA edit is ignored. A positive result is the enum dynamic_conflict that would arise
+ * at *ret_name. -E2BIG: over DYNAMIC_MAX_BYTES. Unless the result is 0, the changes since the last
+ * version are discarded. */
 int dynamic_merge_apply(struct dynamic_merge *merge, struct dynamic_records *records,
-			const struct rrset_edit *edits, size_t n_edits, size_t *ret_index);
+			const struct update_result *update, struct span *ret_name);
 /* Deletes added records that a conflict keeps from being served, which an UPDATE's evaluation does
  * not see. Call it for each deletion in the UPDATE, then dynamic_merge_apply(), even without edits.
  * `type` may be DNS_TYPE_ANY. A NULL `rdata` matches all records. */

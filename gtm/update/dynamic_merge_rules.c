@@ -35,6 +35,18 @@ static struct span copy_view_bytes(struct view_builder *builder, struct span byt
 	return copy.at ? copy : SPAN_NONE;
 }
 
+bool dynamic_rrsets_match(const struct rrset_edit *a, const struct rrset_edit *b, bool is_exact)
+{
+	if (a->n_rdata != b->n_rdata || (a->n_rdata && a->ttl_s != b->ttl_s))
+		return false;
+	for (size_t i = 0; i < a->n_rdata; i++) {
+		if (is_exact ? !span_eq(a->rdata[i], b->rdata[i])
+			     : update_rdata_compare(a->type, a->rdata[i], b->rdata[i]) != 0)
+			return false;
+	}
+	return true;
+}
+
 /* ---- collecting the file's RRsets and the entries ---- */
 
 static size_t slot_position(const struct dynamic_view *view, uint16_t type)
@@ -121,6 +133,22 @@ static void collect_slots(struct view_builder *builder, const struct dynamic_vie
 	}
 }
 
+/* A primary of release 0.2.0 changes the name's entries but not its marks, which are then void. */
+static void collect_intent(struct view_builder *builder)
+{
+	struct dynamic_view *view = builder->view;
+	struct dynamic_slot *last = view->n_slots ? &view->slots[view->n_slots - 1] : NULL;
+	uint64_t digest = 0;
+
+	if (!last || !last->entry || !dynamic_entry_is_intent(last->entry))
+		return;
+	builder->failed |= update_intent_read(last->entry, builder->arena, &view->intent) < 0;
+	for (const struct dynamic_slot *slot = view->slots; slot < last; slot++)
+		digest += slot->entry ? dynamic_entry_hash(slot->entry) : 0;
+	if (digest != view->intent.digest)
+		view->intent.n_marks = 0;
+}
+
 /* ---- conflicts ---- */
 
 static int compare_rdata_as_builder(const void *a, const void *b)
@@ -171,6 +199,19 @@ static enum dynamic_conflict steering_conflict(const struct dynamic_view *view, 
 	return special->is_steered && is_generated ? DYNAMIC_CONFLICT_STEERED : DYNAMIC_NO_CONFLICT;
 }
 
+static enum dynamic_conflict type_pair_conflict(uint16_t type, uint16_t other)
+{
+	if (type == other)
+		return update_type_is_singleton(type) ? DYNAMIC_CONFLICT_SINGLETON
+						      : DYNAMIC_NO_CONFLICT;
+	if (type == DNS_TYPE_CNAME || other == DNS_TYPE_CNAME)
+		return DYNAMIC_CONFLICT_CNAME;
+	if ((type == ZONE_ALIAS_TYPE && is_address_type(other)) ||
+	    (other == ZONE_ALIAS_TYPE && is_address_type(type)))
+		return DYNAMIC_CONFLICT_ALIAS;
+	return DYNAMIC_NO_CONFLICT;
+}
+
 static enum dynamic_conflict other_types_conflict(const struct dynamic_view *view, uint16_t type)
 {
 	size_t n_others = 0;
@@ -179,11 +220,8 @@ static enum dynamic_conflict other_types_conflict(const struct dynamic_view *vie
 		uint16_t other = view->slots[i].served.type;
 		if (other == type || other == DNS_TYPE_NSEC || !view->slots[i].served.n_rdata)
 			continue;
-		if (type == DNS_TYPE_CNAME || other == DNS_TYPE_CNAME)
-			return DYNAMIC_CONFLICT_CNAME;
-		if ((type == ZONE_ALIAS_TYPE && is_address_type(other)) ||
-		    (other == ZONE_ALIAS_TYPE && is_address_type(type)))
-			return DYNAMIC_CONFLICT_ALIAS;
+		if (type_pair_conflict(type, other))
+			return type_pair_conflict(type, other);
 		n_others++;
 	}
 	return n_others < MAX_TYPES_OF_NAME ? DYNAMIC_NO_CONFLICT : DYNAMIC_CONFLICT_TOO_LARGE;
@@ -213,28 +251,64 @@ static enum dynamic_conflict addition_conflict(struct view_builder *builder,
 
 /* ---- merging ---- */
 
+static bool is_signer_type(const struct dynamic_merge *merge, uint16_t type)
+{
+	return zone_type_is_generated(type) || (merge->is_signed && update_type_is_dnssec(type));
+}
+
+/* Deleting the apex spares its SOA and NS records (RFC 2136 3.4.2.3). */
+bool dynamic_view_is_cleared(const struct dynamic_view *view, uint16_t type)
+{
+	return !(view->is_apex && (type == DNS_TYPE_SOA || type == DNS_TYPE_NS)) &&
+	       update_intent_clears(&view->intent, type);
+}
+
+/* The later change wins a conflict: the update, unless the file's serial has risen since. */
+static bool is_file_type_displaced(const struct view_builder *builder, uint16_t type)
+{
+	const struct dynamic_view *view = builder->view;
+
+	for (size_t i = 0; i < view->intent.n_marks; i++) {
+		const struct intent_mark *mark = &view->intent.marks[i];
+		if (mark->kind == INTENT_ADDED && type_pair_conflict(mark->type, type) &&
+		    !steering_conflict(view, mark->type) &&
+		    !zone_serial_is_newer(builder->merge->file_serial, mark->stamp))
+			return true;
+	}
+	return false;
+}
+
 static void apply_entry_deletions(struct view_builder *builder, struct dynamic_slot *slot)
 {
-	const struct dynamic_entry *entry = slot->entry;
-	uint16_t type = entry->type;
+	const struct update_intent *intent = &builder->view->intent;
+	uint16_t type = slot->file.type;
 
-	if (zone_type_is_generated(type) ||
-	    (builder->merge->is_signed && update_type_is_dnssec(type))) {
-		slot->conflict = DYNAMIC_CONFLICT_DNSSEC;
+	if (is_signer_type(builder->merge, type)) {
+		slot->conflict = slot->entry ? DYNAMIC_CONFLICT_DNSSEC : DYNAMIC_NO_CONFLICT;
 		return;
 	}
-	if (!entry->n_deleted || type == DNS_TYPE_SOA)
+	if (!slot->file.n_rdata || type == DNS_TYPE_SOA)
 		return;
+	struct dynamic_entry *empty = ARENA_NEW(builder->arena, struct dynamic_entry);
 	struct span *kept = take_rdata_list(builder, slot->file.n_rdata);
-	if (!kept)
+	builder->failed |= !empty;
+	if (!kept || !empty)
 		return;
+	*empty = (struct dynamic_entry){ .name = slot->file.name, .type = type };
+	const struct dynamic_entry *entry = slot->entry ?: empty;
+	bool hides_all = dynamic_view_is_cleared(builder->view, type) ||
+			 is_file_type_displaced(builder, type);
 	slot->served.rdata = kept;
 	slot->served.n_rdata = 0;
-	for (size_t i = 0; i < slot->file.n_rdata; i++) {
+	for (size_t i = 0; !hides_all && i < slot->file.n_rdata; i++) {
 		struct span rdata = slot->file.rdata[i];
-		if (!dynamic_rdata_contains(type, entry->deleted, entry->n_deleted, rdata))
+		if (!dynamic_rdata_contains(type, entry->deleted, entry->n_deleted, rdata) &&
+		    !update_intent_deletes(intent, type, rdata))
 			kept[slot->served.n_rdata++] = rdata;
 	}
+	if (slot->served.n_rdata == slot->file.n_rdata)
+		return;
+	slot->entry = entry;
 	/* Fewer records have fewer targets for name compression. */
 	slot->conflict = size_conflict(builder, &slot->served);
 	if (slot->conflict)
@@ -293,9 +367,10 @@ int dynamic_view_build(struct dynamic_merge *merge, const struct dynamic_view_so
 	view.name = copy_view_bytes(&builder, source->name);
 	if (!builder.failed && wire_is_below(view.name, zone_name(merge->file)))
 		collect_slots(&builder, source);
+	collect_intent(&builder);
 	for (size_t i = 0; !builder.failed && i < view.n_slots; i++) {
 		view.slots[i].served = view.slots[i].file;
-		if (view.slots[i].entry)
+		if (view.slots[i].entry || view.intent.n_marks)
 			apply_entry_deletions(&builder, &view.slots[i]);
 	}
 	for (unsigned round = 0; round < N_ROUNDS; round++) {

@@ -39,7 +39,7 @@ struct undo {
 
 struct dynamic_records {
 	struct dynamic_name *names;
-	size_t n_entries, bytes;
+	size_t n_entries, n_intents, bytes;
 	struct dynamic_version version, committed;
 	bool is_open;
 	/* log[first..n) is in use. The transaction starts at `open`, its next version at `pending`.
@@ -123,6 +123,11 @@ static uint64_t hash_dynamic_entry(const struct dynamic_entry *entry)
 	for (size_t i = 0; i < entry->n_deleted; i++)
 		hash += hash_fixed(entry->deleted[i], ~seed);
 	return hash;
+}
+
+uint64_t dynamic_entry_hash(const struct dynamic_entry *entry)
+{
+	return ((const struct stored_entry *)entry)->hash;
 }
 
 static struct span store_entry_bytes(uint8_t **at, struct span bytes)
@@ -218,7 +223,12 @@ const struct dynamic_version *dynamic_records_version(const struct dynamic_recor
 
 size_t dynamic_records_count(const struct dynamic_records *records)
 {
-	return records->n_entries;
+	return records->n_entries - records->n_intents;
+}
+
+size_t dynamic_records_count_intents(const struct dynamic_records *records)
+{
+	return records->n_intents;
 }
 
 size_t dynamic_records_bytes(const struct dynamic_records *records)
@@ -291,6 +301,7 @@ static struct stored_entry *replace_stored_entry(struct dynamic_records *records
 		old = *link;
 		*link = TAKE(old->next);
 		records->n_entries--;
+		records->n_intents -= dynamic_entry_is_intent(&old->entry);
 		records->bytes -= old->bytes;
 		records->version.digest -= old->hash;
 	}
@@ -301,6 +312,7 @@ static struct stored_entry *replace_stored_entry(struct dynamic_records *records
 	stored->next = *link;
 	*link = stored;
 	records->n_entries++;
+	records->n_intents += dynamic_entry_is_intent(&stored->entry);
 	records->bytes += stored->bytes;
 	records->version.digest += stored->hash;
 	return old;

@@ -22,6 +22,7 @@
 enum {
 	DYNAMIC_MAX_BYTES = 512 << 20, /* of one zone's entries in memory */
 	DYNAMIC_LOG_BYTES = 8 << 20,   /* of one zone's undo log, between transactions */
+	DYNAMIC_INTENT_TYPE = 65535,   /* reserved (RFC 6895 3.1); see update_intent.h */
 	DYNAMIC_TOO_OLD = 1,           /* an outcome: the undo log does not reach that sequence */
 };
 
@@ -40,6 +41,12 @@ static inline bool dynamic_entry_is_empty(const struct dynamic_entry *entry)
 {
 	return !entry->n_added && !entry->n_deleted && !entry->overrides_ttl;
 }
+static inline bool dynamic_entry_is_intent(const struct dynamic_entry *entry)
+{
+	return entry->type == DYNAMIC_INTENT_TYPE && !entry->n_added;
+}
+/* A stored entry's share of the version's digest. */
+uint64_t dynamic_entry_hash(const struct dynamic_entry *entry);
 bool dynamic_entry_is_same(const struct dynamic_entry *a, const struct dynamic_entry *b);
 
 /* Sorts and removes duplicates. Returns the new count. */
@@ -61,7 +68,8 @@ void dynamic_records_swap(struct dynamic_records *a, struct dynamic_records *b);
 
 struct span dynamic_records_apex(const struct dynamic_records *records);
 const struct dynamic_version *dynamic_records_version(const struct dynamic_records *records);
-size_t dynamic_records_count(const struct dynamic_records *records); /* entries */
+size_t dynamic_records_count(const struct dynamic_records *records); /* entries, except intents */
+size_t dynamic_records_count_intents(const struct dynamic_records *records);
 size_t dynamic_records_bytes(const struct dynamic_records *records);
 /* Each returns NULL if there is no such entry. A name's entries are in order of type. */
 const struct dynamic_entry *dynamic_records_find(const struct dynamic_records *records,

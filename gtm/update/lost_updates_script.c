@@ -10,6 +10,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/update/update_intent.h"
 #include "gtm/zone/rdata_print.h"
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/zone.h"
@@ -20,20 +21,28 @@ struct loss_script {
 	struct buf *out;
 	struct zone_rdata *reader;
 	bool has_base;
+	const struct dynamic_records *local;
+	struct arena *arena;
 };
 
 /* nsupdate may not know a newer type, but reads the generic form of each (RFC 3597 5). */
-static void print_script_data(const struct loss_script *script, uint16_t type, struct span rdata)
+static void print_script_data(const struct loss_script *script, uint16_t type,
+			      const struct span *rdata)
 {
+	bool is_known = type <= DNS_TYPE_HTTPS || type == TYPE_CAA;
 	char text[ZONE_TYPE_TEXT];
 
-	if (type <= DNS_TYPE_HTTPS || type == TYPE_CAA) {
-		buf_printf(script->out, " %s ", zone_type_text(type, text));
-		rdata_print(script->out, script->reader, type, rdata);
-	} else {
-		buf_printf(script->out, " TYPE%u ", type);
-		rdata_print_generic(script->out, rdata);
-	}
+	if (is_known)
+		buf_printf(script->out, " %s", zone_type_text(type, text));
+	else if (type != DNS_TYPE_ANY)
+		buf_printf(script->out, " TYPE%u", type);
+	if (!rdata)
+		return;
+	buf_add_byte(script->out, ' ');
+	if (is_known)
+		rdata_print(script->out, script->reader, type, *rdata);
+	else
+		rdata_print_generic(script->out, *rdata);
 }
 
 struct script_lines {
@@ -61,7 +70,7 @@ static void print_script_lines(const struct loss_script *script, const struct dy
 			buf_add_str(out, " TTL");
 		else if (lines->is_add)
 			buf_printf(out, " %" PRIu32, entry->ttl_s);
-		print_script_data(script, entry->type, lines->rdata[i]);
+		print_script_data(script, entry->type, &lines->rdata[i]);
 		buf_add_byte(out, '\n');
 	}
 }
@@ -106,19 +115,76 @@ static void print_lost_additions(const struct loss_script *script,
 		buf_add_str(script->out, "the zone file's TTL\n");
 }
 
-/* Each name is one UPDATE, with the deletions first, so that a CNAME can replace other records.
- * The script has no empty lines, which nsupdate reads as `send`. */
-static void print_lost_changes(const struct loss_script *script,
-			       const struct dynamic_change *changes, size_t n)
+/* Returns the deletions that only the local marks have. */
+static struct update_intent find_lost_marks(const struct loss_script *script,
+					    const struct dynamic_change *change)
 {
-	for (size_t first = 0, end; first < n; first = end) {
-		struct span name = changes[first].after->name;
-		for (end = first; end < n && span_eq(changes[end].after->name, name); end++)
-			print_lost_deletions(script, &changes[end]);
-		for (size_t i = first; i < end; i++)
-			print_lost_additions(script, &changes[i]);
-		buf_add_str(script->out, "send\n");
+	struct update_intent base, lost;
+
+	script->out->failed |= update_intent_read(change->before, script->arena, &base) < 0;
+	script->out->failed |= update_intent_read(change->after, script->arena, &lost) < 0;
+	for (size_t i = lost.n_marks; i-- > 0;) {
+		if (lost.marks[i].kind == INTENT_ADDED || update_intent_find(&base, &lost.marks[i]))
+			update_intent_remove(&lost, &lost.marks[i]);
 	}
+	return lost;
+}
+
+static void print_lost_marks(const struct loss_script *script, struct span name,
+			     const struct update_intent *lost)
+{
+	for (size_t i = 0; i < lost->n_marks; i++) {
+		const struct intent_mark *mark = &lost->marks[i];
+
+		buf_add_str(script->out, script->has_base ? "update delete " : "; update delete ");
+		rdata_print_name(script->out, name, false);
+		print_script_data(script, mark->type,
+				  mark->kind == INTENT_CLEARED ? NULL : &mark->rdata);
+		buf_add_byte(script->out, '\n');
+	}
+}
+
+/* Each name is one UPDATE, with the deletions first, so that a CNAME can replace other records.
+ * The script has no empty lines, which nsupdate reads as `send`. Returns the number of RRsets. */
+static size_t print_lost_name(const struct loss_script *script,
+			      const struct dynamic_change *changes, size_t n)
+{
+	const struct update_intent lost = find_lost_marks(script, &changes[n - 1]);
+	struct span name = changes->after->name;
+
+	n -= dynamic_entry_is_intent(changes[n - 1].after);
+	if (!n && !lost.n_marks)
+		return 0;
+	print_lost_marks(script, name, &lost);
+	for (size_t i = 0; i < n; i++)
+		print_lost_deletions(script, &changes[i]);
+	for (size_t i = 0; i < n; i++) {
+		if (!update_intent_clears(&lost, changes[i].after->type))
+			print_lost_additions(script, &changes[i]);
+	}
+	for (const struct dynamic_entry *e = dynamic_records_of_name(script->local, name); e;
+	     e = dynamic_entry_next_of_name(e)) {
+		if (update_intent_clears(&lost, e->type))
+			print_script_lines(script, e,
+					   &(struct script_lines){ .is_add = true,
+								   .rdata = e->added,
+								   .n_rdata = e->n_added });
+	}
+	buf_add_str(script->out, "send\n");
+	return n ?: 1;
+}
+
+static size_t print_lost_changes(const struct loss_script *script,
+				 const struct dynamic_change *changes, size_t n)
+{
+	size_t n_rrsets = 0;
+
+	for (size_t first = 0, end = 0; first < n; first = end) {
+		while (end < n && span_eq(changes[end].after->name, changes[first].after->name))
+			end++;
+		n_rrsets += print_lost_name(script, changes + first, end - first);
+	}
+	return n_rrsets;
 }
 
 static void print_script_version(struct buf *out, const char *role,
@@ -163,7 +229,9 @@ static int list_all_entry_pairs(const struct dynamic_records *local,
 				const struct dynamic_records *winner, struct arena *arena,
 				struct dynamic_change **ret_changes, size_t *ret_n)
 {
-	size_t max = dynamic_records_count(local) + dynamic_records_count(winner) + 1, n = 0;
+	size_t max = dynamic_records_count(local) + dynamic_records_count_intents(local) +
+		     dynamic_records_count(winner) + 1,
+	       n = 0;
 	struct dynamic_change *changes = arena_take(arena, max * sizeof(*changes));
 	struct dynamic_entry *empty = arena_take(arena, max * sizeof(*empty));
 	const struct dynamic_entry *e;
@@ -171,7 +239,7 @@ static int list_all_entry_pairs(const struct dynamic_records *local,
 	if (!changes || !empty)
 		return err_new(-ENOMEM);
 	for (e = dynamic_records_first(winner); e; e = dynamic_entry_next(e)) {
-		if (entry_or_empty(local, e, &empty[n]) != &empty[n])
+		if (dynamic_entry_is_intent(e) || entry_or_empty(local, e, &empty[n]) != &empty[n])
 			continue;
 		changes[n] = (struct dynamic_change){ e, &empty[n] };
 		n++;
@@ -196,7 +264,9 @@ int dynamic_loss_script(const struct dynamic_records *local, const struct dynami
 	arena_init(&arena, SIZE_MAX);
 	int r = has_diverged ? DYNAMIC_TOO_OLD
 			     : dynamic_records_changes(local, common, &arena, &changes, &n);
-	struct loss_script script = { .out = out, .has_base = r == 0 };
+	struct loss_script script = {
+		.out = out, .has_base = r == 0, .local = local, .arena = &arena
+	};
 	if (r == DYNAMIC_TOO_OLD)
 		r = list_all_entry_pairs(local, winner, &arena, &changes, &n);
 	if (r == 0)
@@ -210,8 +280,7 @@ int dynamic_loss_script(const struct dynamic_records *local, const struct dynami
 			changes[n_lost++] = changes[i];
 	}
 	print_script_header(&script, local, winner);
-	print_lost_changes(&script, changes, n_lost);
+	*ret_n_rrsets = print_lost_changes(&script, changes, n_lost);
 	zone_rdata_free(script.reader);
-	*ret_n_rrsets = n_lost;
 	return out->failed ? err_new(-ENOMEM) : 0;
 }

@@ -8,6 +8,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/update/dynamic_records.h"
 #include "gtm/update/update_priv.h"
 #include "gtm/zone/nsec3_hash.h"
 #include "gtm/zone/rdata_check.h"
@@ -323,6 +324,12 @@ static int prescan_update(struct update_run *run, const struct update_record *re
 	const struct update_zone *zone = run->zone;
 	uint32_t max_ttl_s = zone->max_ttl_s ?: INT32_MAX;
 
+	if (record->class == UPDATE_CLASS_RELEASE && !run->client->policy &&
+	    run->message->n_updates == 1)
+		return 0;
+	if (record->class == UPDATE_CLASS_IN && record->type == DYNAMIC_INTENT_TYPE)
+		return update_report(run, UPDATE_REFUSED, record,
+				     "the type is reserved; use another");
 	if (!has_update_form(record))
 		return update_report(run, UPDATE_FORMERR, record,
 				     "the update has an invalid class, type, TTL or data");
@@ -346,6 +353,43 @@ static int prescan_update(struct update_run *run, const struct update_record *re
 }
 
 /* ---- updates (RFC 2136 3.4.2) ---- */
+
+static int keep_update_step(struct update_run *run, const struct update_record *record,
+			    struct update_name *name)
+{
+	struct update_step *step = ARENA_NEW(run->arena, struct update_step);
+
+	if (!step)
+		return err_new(-ENOMEM);
+	*step = (struct update_step){ name->steps, *record };
+	name->steps = step;
+	name->n_steps++;
+	return 0;
+}
+
+/* A key that is limited to some types must not hide the other types of another zone file. Only a
+ * rule without `types` allows the reserved type. */
+static int keep_deletion_step(struct update_run *run, const struct update_record *record,
+			      struct update_name *name)
+{
+	const struct update_policy *policy = run->client->policy;
+	struct update_access access = { run->client->key, name->name, DYNAMIC_INTENT_TYPE,
+					is_update_apex(run, name) };
+	struct update_record typed = *record;
+	int r = 0;
+
+	if (record->type != DNS_TYPE_ANY || !policy || update_policy_allows(policy, &access))
+		return err_pass(keep_update_step(run, record, name));
+	for (size_t i = 0; i < policy->n_rules; i++) {
+		for (size_t k = 0; r == 0 && k < policy->rules[i].n_types; k++) {
+			typed.type = access.type = policy->rules[i].types[k];
+			if (span_eq(policy->rules[i].key, access.key) &&
+			    update_policy_allows(policy, &access))
+				r = keep_update_step(run, &typed, name);
+		}
+	}
+	return err_pass(r);
+}
 
 /* Returns why a record of type `added` cannot join an RRset of type `other`, or NULL. */
 static const char *update_type_conflict(uint16_t added, uint16_t other)
@@ -410,7 +454,7 @@ static int add_update_record(struct update_run *run, const struct update_record 
 	if (problem)
 		return ignore_update(run, record, problem);
 	struct update_rrset *set = open_working_rrset(run, name, record->type, 1);
-	if (!set)
+	if (!set || keep_update_step(run, record, name) < 0)
 		return err_new(-ENOMEM);
 	set->ttl_s = record->ttl_s;
 	if (index_of_rdata(set->type, set->rdata, set->n, record->rdata) < set->n)
@@ -467,7 +511,7 @@ static int delete_update_records(struct update_run *run, const struct update_rec
 		is_found |= delete_from_rrset(set, record);
 	}
 	if (is_found || !run->client->is_strict || message_adds_records(run->message))
-		return 0;
+		return err_pass(keep_deletion_step(run, record, name));
 	return update_report(run, UPDATE_NXRRSET, record, "there is no such record to delete");
 }
 
@@ -478,6 +522,8 @@ static int apply_update_record(struct update_run *run, const struct update_recor
 
 	if (r < 0)
 		return err_pass(r);
+	if (record->class == UPDATE_CLASS_RELEASE)
+		return err_pass(keep_update_step(run, record, name));
 	return err_pass(record->class == UPDATE_CLASS_IN
 				? add_update_record(run, record, name)
 				: delete_update_records(run, record, name));
@@ -599,23 +645,30 @@ static int collect_name_edits(struct update_run *run, const struct update_name *
 
 static int collect_update_edits(struct update_run *run)
 {
-	size_t max_edits = run->message->n_updates + 1, n_edits = 0;
+	size_t max_edits = run->message->n_updates + 1, n_edits = 0, max_steps = 1, n_steps = 0;
 	struct update_name *name, *next;
 
-	TABLE_FOREACH (run->names, name, next)
+	TABLE_FOREACH (run->names, name, next) {
 		max_edits += name->n_before;
+		max_steps += name->n_steps;
+	}
 	struct rrset_edit *edits = arena_take(run->arena, max_edits * sizeof(*edits));
-	if (!edits)
+	struct update_record *steps = arena_take(run->arena, max_steps * sizeof(*steps));
+	if (!edits || !steps)
 		return err_new(-ENOMEM);
 	TABLE_FOREACH (run->names, name, next) {
 		int r = collect_name_edits(run, name, edits, &n_edits);
 		if (r != 0)
 			return r;
+		for (const struct update_step *step = name->steps; step; step = step->next)
+			steps[n_steps++] = step->record;
 	}
 	int r = update_check_loops(run, edits, n_edits);
 	if (r == 0) {
 		run->result->edits = edits;
 		run->result->n_edits = n_edits;
+		run->result->steps = steps;
+		run->result->n_steps = n_steps;
 	}
 	return err_pass(r);
 }

@@ -24,6 +24,10 @@ enum update_rcode { /* RFC 2136 2.2 */
 
 enum { UPDATE_MAX_TYPES = 100, UPDATE_REASON_BYTES = 512 }; /* types per name */
 
+/* A private class, for administrators. As the only update of a message, it forgets all earlier
+ * updates of its name and type, which may be ANY, so that the zone file applies again. */
+enum { UPDATE_CLASS_RELEASE = 65280 };
+
 /* An update cannot add or delete A, AAAA, CNAME or ALIAS records at a steered name, delete the
  * whole name, or add NS or DNAME records at or above it.
  *
@@ -77,6 +81,10 @@ struct update_result {
 	 * is UPDATE_NOERROR. An SOA has the client's serial, which the caller replaces. */
 	const struct rrset_edit *edits;
 	size_t n_edits;
+	/* The updates that were not ignored, even those that changed nothing. They are grouped by
+	 * name in the order of `edits`, and are in no order within a name. */
+	const struct update_record *steps;
+	size_t n_steps;
 };
 
 /* The edits borrow from `message`, `arena` and the results of the lookups. Errors: -ENOMEM, those

@@ -17,6 +17,11 @@ struct update_rrset {
 	size_t n, cap;
 };
 
+struct update_step {
+	struct update_step *next;
+	struct update_record record;
+};
+
 struct update_name {
 	UT_hash_handle hh;
 	struct span name;
@@ -25,6 +30,8 @@ struct update_name {
 	size_t n_before;
 	struct update_rrset *rrsets; /* after the updates so far; loaded by the first */
 	bool is_loaded;
+	struct update_step *steps; /* for update_result */
+	size_t n_steps;
 };
 
 struct update_run {
