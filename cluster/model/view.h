@@ -127,6 +127,7 @@ enum record_kind {
 	RECORD_TOKENS,         /* join tokens, without their secrets */
 	RECORD_FORGOTTEN,      /* any member's: dead members that an operator has removed */
 	RECORD_REGION_RTTS,    /* an edge's: its round-trip times to other regions */
+	RECORD_SERIALS,        /* the SOA serials that it has raised above the zone files' */
 	N_RECORD_KINDS,
 };
 enum {

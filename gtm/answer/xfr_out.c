@@ -128,6 +128,7 @@ static int authorize_xfr(struct xfr_out *xfr, const struct answer_context *ctx,
 	    !(xfr_is_peer(rule, from, xfr->session.key) ||
 	      xfr_acl_allows(&rule->acl, from, xfr->session.key)))
 		return err_new(-EPERM);
+	zone_history_note_sent(zone);
 	xfr->zone = zone_static(zone);
 	xfr->after_soa = choose_xfr_phase(xfr, q);
 	return 0;

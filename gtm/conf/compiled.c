@@ -31,6 +31,7 @@ static void gtm_config_free(struct snapshot *snapshot)
 	for (size_t i = 0; config->dynamic && i < config->gtm->dns.n_zones; i++)
 		dynamic_zone_free(config->dynamic[i]);
 	free(config->dynamic);
+	free(config->serials);
 	gtm_steering_fini(&config->steering);
 	rrl_free(config->limit);
 	dnstap_free(config->sinks.tap);

@@ -8,6 +8,7 @@
 #include "gtm/answer/answer_overlay.h"
 #include "gtm/conf/dynamic_zone_load.h"
 #include "gtm/conf/gtm_conf.h"
+#include "gtm/conf/serial_base.h"
 #include "gtm/conf/signer_setup.h"
 #include "gtm/conf/steering_compile.h"
 #include "gtm/conf/transfers_conf.h"
@@ -26,6 +27,8 @@ struct gtm_config {
 	struct gtm_transfers transfers; /* in conf's memory */
 	struct gtm_updates updates;     /* in conf's memory */
 	struct dynamic_zone **dynamic;  /* owned; for each zone; NULL without `update` */
+	struct serial_base *serials;    /* owned; for each zone */
+	json_t *saved_serials;          /* only during load_zones() */
 	struct rrl *limit;              /* owned; NULL: none */
 	struct query_sinks sinks;       /* owned */
 	struct tls_context *tls;        /* a reference; NULL: none */
@@ -43,6 +46,8 @@ struct gtm_config_served {
 	const struct gtm_conf *gtm;          /* the configuration of `zones` */
 	const struct zone_set *zones;        /* their signatures may be reused */
 	struct dynamic_zone *const *dynamic; /* of `zones`; their records are shared */
+	const struct serial_base *serials;   /* of `zones` */
+	bool is_on_trial;                    /* `zones` are from a rollout that has not completed */
 	const _Atomic bool *ending;          /* the process is stopping: cancels the work */
 	bool has_geography;
 	bool is_provisional;                 /* a rollout may return to the last good revision */

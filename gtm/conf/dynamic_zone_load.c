@@ -64,6 +64,44 @@ static int open_dynamic_store(const struct dynamic_zone_source *source,
 	return err_new(-EINVAL);
 }
 
+/* Returns NULL if the journal cannot be read. */
+static struct dynamic_records *load_unused_records(const struct gtm_conf *gtm, struct span apex)
+{
+	struct dynamic_records *records = NULL;
+	struct dynamic_journal *journal = NULL;
+
+	if (gtm->state_folder && new_zone_journal(gtm, apex, &journal) == 0)
+		(void)dynamic_journal_load(journal, &records);
+	dynamic_journal_free(journal);
+	return records;
+}
+
+uint64_t dynamic_zone_unused_sequence(const struct gtm_conf *gtm, struct span apex)
+{
+	CLEANUP(dynamic_records_drop)
+	struct dynamic_records *records = load_unused_records(gtm, apex);
+
+	return records ? dynamic_records_version(records)->sequence : 0;
+}
+
+static void warn_of_unused_entries(struct conf *conf, const struct gtm_zone_conf *zone,
+				   const struct dynamic_records *records)
+{
+	char name[ZONE_MAX_NAME * 4], type[ZONE_TYPE_TEXT];
+	size_t n = 0;
+
+	for (const struct dynamic_entry *e = dynamic_records_first(records);
+	     e && n < MAX_NOTE_WARNINGS; e = dynamic_entry_next(e)) {
+		if (!dynamic_entry_is_intent(e))
+			conf_warn(conf, &zone->name,
+				  "the dynamic update of %s %s does not apply without `update` "
+				  "(%zu of %zu)",
+				  zone_name_to_text(e->name, name, sizeof(name)),
+				  zone_type_text(e->type, type), ++n,
+				  dynamic_records_count(records));
+	}
+}
+
 void dynamic_zone_check_unused(struct conf *conf, const struct gtm_conf *gtm,
 			       const struct gtm_zone_conf *zone)
 {
@@ -81,6 +119,10 @@ void dynamic_zone_check_unused(struct conf *conf, const struct gtm_conf *gtm,
 			"its serial and delete the journal",
 			zone->name, dynamic_journal_path(journal));
 	dynamic_journal_free(journal);
+	CLEANUP(dynamic_records_drop)
+	struct dynamic_records *records = load_unused_records(gtm, apex);
+	if (records)
+		warn_of_unused_entries(conf, zone, records);
 }
 
 /* ---- merging ---- */
@@ -139,6 +181,22 @@ static int open_dynamic_merge(const struct dynamic_zone_source *source,
 		.max_ttl_s = dynamic->rules.max_ttl_s,
 	};
 	return err_pass(dynamic_merge_new(&merge, &dynamic->merge));
+}
+
+void dynamic_zone_set_base(struct dynamic_zone *dynamic, struct dynamic_base base)
+{
+	dynamic->source = base.source;
+	dynamic->serial_base = base.serial;
+	soa_serial_set(dynamic->file, base.serial);
+}
+
+void dynamic_zone_follow_base(struct dynamic_zone *dynamic, struct dynamic_base theirs)
+{
+	if (theirs.source != dynamic->source ||
+	    !zone_serial_is_newer(theirs.serial, dynamic->serial_base))
+		return;
+	dynamic_zone_set_base(dynamic, theirs);
+	dynamic->needs_build = true;
 }
 
 struct update_zone dynamic_zone_rules(const struct dynamic_zone *dynamic,

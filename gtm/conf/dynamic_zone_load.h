@@ -22,12 +22,14 @@ struct dynamic_store {
 
 struct dynamic_zone {
 	struct dynamic_store *store; /* a reference */
-	struct zone *file;           /* owned; unsigned and immutable */
+	struct zone *file;           /* owned; unsigned; its serial is `serial_base` */
 	struct dynamic_merge *merge; /* owned */
 	struct update_zone rules;    /* see dynamic_zone_rules(); in the configuration's memory */
 	/* The version of the records that the served zone has, unless it must be rebuilt. */
 	uint64_t served_sequence;
 	bool needs_build;
+	uint64_t source; /* both as in serial_base.h */
+	_Atomic uint32_t serial_base;
 };
 
 struct dynamic_zone_source {
@@ -42,6 +44,10 @@ int dynamic_zone_load(const struct dynamic_zone_source *source, struct buf *erro
 		      struct dynamic_zone **ret_dynamic, struct zone **ret_zone);
 void dynamic_zone_free(struct dynamic_zone *dynamic); /* accepts NULL */
 
+void dynamic_zone_set_base(struct dynamic_zone *dynamic, struct dynamic_base base);
+/* Adopts another GTM's base if it is higher and for the same source. */
+void dynamic_zone_follow_base(struct dynamic_zone *dynamic, struct dynamic_base theirs);
+
 /* Returns the input of update_evaluate(). `zones` are the served ones. */
 struct update_zone dynamic_zone_rules(const struct dynamic_zone *dynamic,
 				      const struct zone_set *zones);
@@ -54,6 +60,8 @@ int dynamic_zone_build(const struct dynamic_zone *dynamic, const struct zone_sig
 /* For a zone without `update`: warns if it has a journal, whose records are then not served. */
 void dynamic_zone_check_unused(struct conf *conf, const struct gtm_conf *gtm,
 			       const struct gtm_zone_conf *zone);
+/* The sequence in such a journal; 0 if there is none. */
+uint64_t dynamic_zone_unused_sequence(const struct gtm_conf *gtm, struct span apex);
 
 enum { DYNAMIC_NOTE_TEXT = 1536 };
 /* Describes a difference between the zone file and the served zone, with its remedy. */

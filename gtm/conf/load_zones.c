@@ -172,7 +172,9 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 	report_zone_warnings(config->conf, zone, buf_span(&warnings));
 	if (r < 0)
 		return err_pass(r);
-	r = finish_zone(config, zone, signing, old, zone_errors, &loaded);
+	r = serial_base_choose(config, i, served, signing ? &signing->signer : NULL, &loaded);
+	if (r == 0)
+		r = finish_zone(config, zone, signing, old, zone_errors, &loaded);
 	if (signing)
 		signing->signer.stop = NULL;
 	if (r < 0)
@@ -227,14 +229,33 @@ static bool is_loadable(const struct gtm_zone_conf *zone)
 	return is_valid;
 }
 
+static void warn_of_removed_zones(const struct gtm_config *config,
+				  const struct gtm_config_served *served)
+{
+	for (size_t i = 0; served->dynamic && i < zone_set_n_zones(served->zones); i++) {
+		const struct dynamic_zone *old = served->dynamic[i];
+
+		if (old && dynamic_records_count(old->store->records) &&
+		    !zone_set_exact(config->zones, old->rules.apex))
+			conf_warn(config->conf, &config->gtm->dns,
+				  "zone %s is removed, so its dynamic records are no longer "
+				  "served; they return with the zone",
+				  served->gtm->dns.zones[i].name);
+	}
+}
+
 int load_zones(struct gtm_config *config, const struct gtm_config_served *served,
 	       struct buf *zone_errors)
 {
 	config->dynamic = calloc(config->gtm->dns.n_zones + 1, sizeof(struct dynamic_zone *));
-	int r = config->dynamic ? zone_set_new(&config->zones) : err_new(-ENOMEM);
+	config->serials = calloc(config->gtm->dns.n_zones + 1, sizeof(*config->serials));
+	config->saved_serials = serial_base_load(config->gtm);
+	int r = config->dynamic && config->serials ? zone_set_new(&config->zones)
+						   : err_new(-ENOMEM);
 
 	for (size_t i = 0; r == 0 && i < config->gtm->dns.n_zones; i++) {
 		const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
+		config->serials[i].is_sealed = zone->n_primaries > 0;
 		if (is_loadable(zone))
 			r = load_zone(config, i, served, zone_errors);
 		if (r == -EEXIST)
@@ -243,5 +264,8 @@ int load_zones(struct gtm_config *config, const struct gtm_config_served *served
 		if (r == -EEXIST)
 			r = 0;
 	}
+	json_decref(TAKE(config->saved_serials));
+	if (r == 0 && zone_set_n_zones(config->zones) == config->gtm->dns.n_zones)
+		warn_of_removed_zones(config, served);
 	return err_pass(r);
 }

@@ -8,7 +8,6 @@
 #include "core/log/log.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/dnssec/resign.h"
-#include "gtm/dnssec/soa_serial.h"
 
 static void free_signing(struct snapshot *snapshot)
 {
@@ -110,7 +109,8 @@ int gtm_signing_set_serial(struct gtm_signing *signing, const struct zone *serve
 
 	signing->signer.first_serial = zone_serial(*zone);
 	struct zone_signer signer = signing->signer;
-	if (soa_serial_continues(was, &signer))
+	if (was &&
+	    was->bumps_serial) /* an update or a renewal may have used this second's serial */
 		signer.old = served;
 	return err_pass(assign_serial(&signer, zone));
 }

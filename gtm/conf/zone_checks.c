@@ -5,7 +5,6 @@
 #include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/transferable_check.h"
-#include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/wire.h"
 
 /* ---- before loading ---- */
@@ -129,8 +128,8 @@ static void check_serial(struct conf *conf, const struct gtm_zone_conf *zone_con
 		return;
 	const struct zone *old = zone_set_find(served->zones, zone_name(zone));
 
-	if (!zone_is_absent(old) &&
-	    soa_serial_is_stale(old, zone, gtm_signer_of(old), gtm_signer_of(zone)))
+	if (!zone_is_absent(old) && !zone_serial_is_newer(zone_serial(zone), zone_serial(old)) &&
+	    !zone_is_same(zone_static(old), zone_static(zone)))
 		conf_warn(conf, &zone_conf->file,
 			  "zone %s or its `fallback` has changed, but serial %u is not higher than "
 			  "%u, so its secondaries keep the old data: raise the SOA serial",

@@ -15,6 +15,7 @@
 #include "gtm/conf/dot_certificate.h"
 #include "gtm/control/alias_endpoint_targets.h"
 #include "gtm/control/control.h"
+#include "gtm/control/serial_sync.h"
 #include "gtm/control/xdp_lifecycle.h"
 #include "gtm/keys/ds_check.h"
 #include "gtm/keys/key_sync.h"
@@ -53,6 +54,8 @@ struct gtm_control {
 	bool is_catching_up;      /* with the cluster's revision: queries wait in the sockets */
 	bool is_provisional;      /* `config` may be rolled back; see feature_hooks.h */
 	bool is_new_revision;     /* the one being loaded; likewise */
+	bool is_on_trial;         /* provisional ever since `config` was loaded */
+	bool is_reloading;        /* the background thread is loading the zones */
 	json_t *warnings;         /* owned; of the last check: message -> is logged */
 	mono_t warnings_at;       /* the next check */
 	uint64_t overrides_saved; /* revision last saved */
@@ -84,8 +87,8 @@ struct gtm_control {
 
 /* Rebuilds the steering table, and sends it and the zones to the workers. Errors: -ENOMEM, -EIO. */
 int gtm_publish_table(struct gtm_control *control);
-/* Records which zones are signed, unless the configuration is provisional. */
-void gtm_save_signed_zones(const struct gtm_control *control);
+/* Records the serials, and which zones are signed unless the configuration is provisional. */
+void gtm_save_zone_state(const struct gtm_control *control);
 /* Errors: -ENOMEM. */
 int gtm_zones_open(struct gtm_control *control);
 /* Points re-signing, zone transfers, DS checks and probes at the current configuration. */

@@ -15,7 +15,7 @@ struct gtm_reload_job {
 	struct job job;
 	struct gtm_control *control; /* the job may read only `is_stopping` and the path */
 	struct conf *conf;           /* owned until it is compiled */
-	bool is_dry_run, is_provisional, is_new_revision;
+	bool is_dry_run, is_provisional, is_on_trial, is_new_revision;
 	/* References to what was in use when the job was queued. NULL: the job only waits. */
 	struct gtm_config *before;
 	struct zone_set *zones_before;
@@ -45,6 +45,8 @@ static void gtm_reload_run(struct job *base)
 		.gtm = before->gtm,
 		.zones = reload->zones_before,
 		.dynamic = before->dynamic,
+		.serials = before->serials,
+		.is_on_trial = reload->is_on_trial,
 		.ending = &reload->control->is_stopping,
 		.has_geography = before->steering.geo != NULL && !reload->is_provisional,
 		.is_provisional = reload->is_provisional,
@@ -133,6 +135,7 @@ static int gtm_apply_config(struct gtm_control *control, struct gtm_config *conf
 		return err_pass(r);
 	}
 	notifier_update(control->notifier, config, control->is_provisional ? config : old);
+	control->is_on_trial = control->is_provisional;
 	gtm_zones_watch(control);
 	key_sync_watch(control->key_sync);
 	r = replica_set_watch(control->replicas, config);
@@ -218,6 +221,7 @@ static void gtm_reload_submit(struct gtm_reload_job *reload)
 		reload->view = control->daemon.view ? view_ref(control->daemon.view) : NULL;
 	}
 	int r = thread_pool_submit(control->background, &reload->job);
+	control->is_reloading = r >= 0;
 	if (r < 0) {
 		replica_set_release(control->replicas, REPLICA_HOLD_RELOAD);
 		gtm_reload_free(reload);
@@ -230,6 +234,7 @@ static void on_gtm_reload_done(struct mail *mail, bool dropped)
 	struct gtm_reload_job *reload = CONTAINER_OF(mail, struct gtm_reload_job, job.mail);
 	struct gtm_control *control = reload->control;
 
+	control->is_reloading = false;
 	if (!dropped && !reload->before && control->daemon.phase == DAEMON_SERVING) {
 		gtm_reload_submit(reload);
 		return;
@@ -260,6 +265,7 @@ static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 		.conf = conf,
 		.is_dry_run = is_dry_run,
 		.is_provisional = control->is_provisional,
+		.is_on_trial = control->is_on_trial,
 		.is_new_revision = control->is_new_revision,
 	};
 	buf_init(&reload->errors, MAX_ERRORS_BYTES);

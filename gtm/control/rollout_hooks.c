@@ -170,7 +170,8 @@ static void gtm_set_provisional(void *arg, bool is_provisional)
 	if (control->is_provisional == is_provisional)
 		return;
 	control->is_provisional = is_provisional;
-	gtm_save_signed_zones(control);
+	control->is_on_trial = false;
+	gtm_save_zone_state(control);
 	/* NOTIFY waits until now, because a secondary does not return to a lower serial. */
 	if (!is_provisional)
 		notifier_update(control->notifier, control->config, NULL);

@@ -110,6 +110,7 @@ static void on_steer_timer(void *arg)
 	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
 	gtm_steer(control);
 	gtm_drills_update(control);
+	serial_sync_step(control);
 	log_steering_warnings(control);
 }
 

@@ -38,7 +38,6 @@ void gtm_describe_zone(void *arg, size_t i, struct zone_summary *summary, char *
 {
 	const struct gtm_config *config = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->config;
 	const struct zone *zone = zone_set_at(config->zones, i);
-	const struct zone_signer *signer = gtm_signer_of(zone);
 
 	zone_name_to_text(zone_name(zone), ret_name, UINT8_MAX + 1);
 	summary->flags = config->gtm->dns.zones[i].n_primaries ? SUMMARY_TRANSFERRED : 0;
@@ -49,7 +48,8 @@ void gtm_describe_zone(void *arg, size_t i, struct zone_summary *summary, char *
 	/* Dynamic records lag briefly on other GTMs, and their replication is monitored separately.
 	 */
 	const struct zone *file = config->dynamic[i] ? config->dynamic[i]->file : zone;
-	summary->serial = signer && file == zone ? signer->first_serial : zone_serial(file);
+	summary->serial =
+		config->serials[i].source ? config->serials[i].file_serial : zone_serial(file);
 	summary->content = (uint32_t)zone_digest(file);
 	summarize_dnskeys(zone, summary);
 }

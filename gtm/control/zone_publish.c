@@ -37,8 +37,9 @@ int gtm_publish_table(struct gtm_control *control)
 
 /* ---- zone changes ---- */
 
-void gtm_save_signed_zones(const struct gtm_control *control)
+void gtm_save_zone_state(const struct gtm_control *control)
 {
+	serial_sync_save(control);
 	if (!control->is_provisional)
 		signed_zones_save(control->initial->gtm, control->config);
 }
@@ -67,7 +68,7 @@ static void on_zones_changed(struct zone_set *zones, void *arg)
 			  kv_str("then", "the previous zone versions stay in use"));
 	else if (!control->is_provisional)
 		notify_changed_zones(control, zone_set_of(old));
-	gtm_save_signed_zones(control); /* a KSK may have rolled over */
+	gtm_save_zone_state(control); /* a KSK may have rolled over */
 	snapshot_unref(old);
 }
 
@@ -170,7 +171,7 @@ void gtm_zones_watch(struct gtm_control *control)
 		ds_check_watch(control->ds_check, control->config),
 	};
 
-	gtm_save_signed_zones(control);
+	gtm_save_zone_state(control);
 	gtm_probes_schedule(control);
 	replica_set_release(control->replicas, REPLICA_HOLD_RESIGN); /* a pass is obsolete now */
 	resigner_watch(control->resigner, control->config);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * soa_serial: how dynamic updates, signing and reloads change the SOA serial. Any thread.
+ * soa_serial: how dynamic updates and signing change the SOA serial. Any thread.
  */
 #pragma once
 
@@ -10,13 +10,7 @@
 void soa_serial_set(struct zone *zone, uint32_t serial);
 /* Each version of the dynamic records adds 1 to the zone's serial. */
 uint32_t soa_serial_after_updates(const struct zone *zone, uint64_t n_versions);
+/* What signing adds, with signer->bumps_serial. */
+uint32_t soa_serial_clock(int64_t now_s);
 /* The serial for the version after `zone`, with signer->bumps_serial. */
 uint32_t zone_signer_next_serial(const struct zone_signer *signer, const struct zone *zone);
-
-/* For a reload, `was` and `is` are the signers before and after it, or NULL without signing. */
-
-/* Whether the new serial must exceed the served one. `is` must not be NULL. */
-bool soa_serial_continues(const struct zone_signer *was, const struct zone_signer *is);
-/* Whether secondaries would miss a change, because the serial has not risen. */
-bool soa_serial_is_stale(const struct zone *old, const struct zone *zone,
-			 const struct zone_signer *was, const struct zone_signer *is);

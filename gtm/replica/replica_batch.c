@@ -96,6 +96,7 @@ static void note_peer_version(const struct replica_batch *batch,
 {
 	if (is_newer_version(theirs, &batch->replica->newest))
 		batch->replica->newest = *theirs;
+	dynamic_zone_follow_base(batch->replica->dynamic, theirs->base);
 }
 
 /* Returns the term of a version that this GTM knows of but lacks, or NULL. An update on top of the
@@ -533,6 +534,10 @@ static int write_peer_request(const struct replica_batch *batch, struct replica_
 
 static void run_read_task(const struct replica_batch *batch, struct replica_task *task)
 {
+	const struct dynamic_zone *dynamic = batch->replica->dynamic;
+
+	dynamic_records_announce(dynamic->store->records,
+				 (struct dynamic_base){ dynamic->source, dynamic->serial_base });
 	if (task->kind == TASK_SERVE)
 		serve_peer(batch, task);
 	else if (task->kind == TASK_READ)

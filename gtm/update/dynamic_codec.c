@@ -87,9 +87,11 @@ static void write_payload_entry(struct payload_writer *writer, const struct dyna
 
 static void write_payload_version(struct payload_writer *writer,
 				  const struct dynamic_records *records,
-				  enum dynamic_payload_kind kind, uint64_t since, bool has_terms)
+				  enum dynamic_payload_kind kind, uint64_t since, bool is_stored)
 {
 	const struct dynamic_version *version = dynamic_records_version(records);
+	const struct dynamic_term *last = dynamic_version_term(version);
+	bool has_terms = !is_stored || (last && last->first_sequence > since);
 	size_t n_terms = has_terms ? version->n_terms : 0;
 	struct buf *rdata = &writer->rdata;
 
@@ -99,6 +101,10 @@ static void write_payload_version(struct payload_writer *writer,
 	dynamic_put_u64(rdata, version->sequence);
 	dynamic_put_u64(rdata, version->digest);
 	buf_add_byte(rdata, (uint8_t)n_terms);
+	if (!is_stored && version->base.source) {
+		dynamic_put_u64(rdata, version->base.source);
+		dynamic_put_u32(rdata, version->base.serial);
+	}
 	flush_payload_rr(writer, dynamic_records_apex(records), TYPE_VERSION, 0);
 	for (size_t i = 0; i < n_terms; i++) {
 		const struct dynamic_term *term = &version->terms[i];
@@ -114,7 +120,6 @@ static void write_payload_version(struct payload_writer *writer,
 int dynamic_payload_write(const struct dynamic_records *records, enum dynamic_payload_kind kind,
 			  uint64_t since, bool is_stored, struct buf *out)
 {
-	const struct dynamic_term *term = dynamic_version_term(dynamic_records_version(records));
 	CLEANUP(arena_fini) struct arena arena = { 0 };
 	struct payload_writer writer = { .out = out };
 	struct dynamic_change *changes = NULL;
@@ -129,8 +134,7 @@ int dynamic_payload_write(const struct dynamic_records *records, enum dynamic_pa
 		since = 0;
 	}
 	buf_init(&writer.rdata, DYNAMIC_MAX_PAYLOAD_BYTES);
-	write_payload_version(&writer, records, kind, since,
-			      !is_stored || (term && term->first_sequence > since));
+	write_payload_version(&writer, records, kind, since, is_stored);
 	for (size_t i = 0; i < n_changes; i++)
 		write_payload_entry(&writer, changes[i].after);
 	if (kind == DYNAMIC_PAYLOAD_FULL) {
@@ -211,6 +215,10 @@ int dynamic_payload_open(struct span apex, struct span bytes, bool is_stored,
 	version->sequence = cursor_u64(&rdata);
 	version->digest = cursor_u64(&rdata);
 	version->n_terms = cursor_u8(&rdata);
+	if (rdata.rest.len >= sizeof(uint64_t) + sizeof(uint32_t)) {
+		version->base.source = cursor_u64(&rdata);
+		version->base.serial = cursor_u32(&rdata);
+	}
 	if (rdata.failed || kind > DYNAMIC_PAYLOAD_FULL ||
 	    !payload_is_consistent(ret_payload, is_stored))
 		return reject_payload(ret_payload, "the version record is invalid");

@@ -18,11 +18,18 @@ struct dynamic_term {
 	char primary[DYNAMIC_PRIMARY_MAX]; /* the node name */
 };
 
+/* The SOA serial to which a GTM adds the sequence (gtm/conf/serial_base.h). */
+struct dynamic_base {
+	uint64_t source; /* 0: unknown */
+	uint32_t serial;
+};
+
 struct dynamic_version {
 	uint64_t sequence; /* the number of versions; 0: never updated, and there is no term */
 	uint64_t digest;   /* of all entries */
 	size_t n_terms;
 	struct dynamic_term terms[DYNAMIC_MAX_TERMS]; /* the most recent ones, oldest first */
+	struct dynamic_base base; /* the sender's; neither stored nor compared */
 };
 
 enum dynamic_relation {

@@ -211,6 +211,11 @@ void dynamic_records_swap(struct dynamic_records *a, struct dynamic_records *b)
 	*b = old;
 }
 
+void dynamic_records_announce(struct dynamic_records *records, struct dynamic_base base)
+{
+	records->version.base = base;
+}
+
 struct span dynamic_records_apex(const struct dynamic_records *records)
 {
 	return span_of(records->apex, records->apex_len);

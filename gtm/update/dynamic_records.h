@@ -63,6 +63,8 @@ static inline void dynamic_records_drop(struct dynamic_records **records)
 }
 /* Exchanges the contents. Neither may be in a transaction. */
 void dynamic_records_swap(struct dynamic_records *a, struct dynamic_records *b);
+/* Sets the base that is sent with the version. */
+void dynamic_records_announce(struct dynamic_records *records, struct dynamic_base base);
 
 /* ---- reading; includes the open transaction; results are borrowed until the next change ---- */
 

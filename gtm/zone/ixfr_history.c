@@ -125,3 +125,13 @@ struct zone_diff **zone_history_since(const struct zone *zone, uint32_t serial, 
 	}
 	return NULL;
 }
+
+void zone_history_note_sent(const struct zone *zone)
+{
+	zone->block_owner->was_sent = true;
+}
+
+bool zone_history_was_sent(const struct zone *zone)
+{
+	return zone->block_owner->was_sent;
+}

@@ -24,5 +24,9 @@ void zone_history_continue_update(struct zone *zone, const struct zone *before);
  * as `zone`. Any thread. */
 struct zone_diff **zone_history_since(const struct zone *zone, uint32_t serial, size_t *ret_n);
 
+/* Whether a secondary may have this version. Any thread. */
+void zone_history_note_sent(const struct zone *zone);
+bool zone_history_was_sent(const struct zone *zone);
+
 struct zone_history;
 void zone_history_unref(struct zone_history *history); /* accepts NULL */

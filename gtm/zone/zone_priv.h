@@ -40,6 +40,7 @@ struct zone {
 	size_t n_steered;
 	struct zone *block_owner;     /* this zone, or the one that the block is borrowed from */
 	_Atomic uint32_t n_borrowers; /* they delay freeing this struct and its block */
+	_Atomic bool was_sent;        /* a secondary has requested a version with this block */
 	/* This version: */
 	size_t n_nodes;
 	struct zone_history *history; /* a reference, or NULL */

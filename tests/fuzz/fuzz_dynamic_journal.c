@@ -1,14 +1,30 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fuzz: a journal of dynamic updates. Checksums keep mutated files out of the payload decoder, so
- * the input is also read as the payload of a valid frame.
+ * the input is also read as the payload of a valid frame, as a mark, and as gossiped serials.
  */
 #include "core/base/obj.h"
+#include "gtm/conf/serial_base.h"
 #include "gtm/update/dynamic_journal.h"
+#include "gtm/update/update_intent.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define APEX SPAN_LIT("\4test\0")
+
+static void read_mark_and_serials(struct span bytes)
+{
+	const struct dynamic_entry entry = { .type = DYNAMIC_INTENT_TYPE,
+					     .deleted = &bytes,
+					     .n_deleted = 1 };
+	CLEANUP(arena_fini) struct arena arena;
+	struct update_intent intent;
+
+	arena_init(&arena, SIZE_MAX);
+	MUST(update_intent_read(&entry, &arena, &intent) == 0);
+	MUST(!intent.n_marks || update_intent_find(&intent, intent.marks));
+	(void)serial_base_newest(&(struct serial_base){ .source = 1 }, bytes);
+}
 
 /* Whatever is accepted must survive a compaction. */
 static void read_and_compact(struct span bytes)
@@ -35,6 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CLEANUP(buf_fini) struct buf file = { 0 };
 	struct dynamic_frames frames;
 
+	read_mark_and_serials(span_of(data, size));
 	read_and_compact(span_of(data, size));
 	buf_init(&file, SIZE_MAX);
 	MUST(dynamic_records_new(APEX, &empty) == 0);

@@ -129,12 +129,26 @@ static struct rrset_edit merge_test_rrset(const char *text, bool is_delete)
 	return edit;
 }
 
+/* As an UPDATE that adds each record of the edit, or deletes the RRset. */
+static int apply_test_edit(const struct rrset_edit *edit)
+{
+	struct update_record steps[8] = { { edit->name, edit->type, .class = UPDATE_CLASS_ANY } };
+	const struct update_result update = {
+		.edits = edit, .n_edits = 1, .steps = steps, .n_steps = edit->n_rdata ?: 1
+	};
+	struct span name;
+
+	for (size_t i = 0; i < edit->n_rdata; i++)
+		steps[i] = (struct update_record){ edit->name, edit->type, UPDATE_CLASS_IN,
+						   edit->ttl_s, edit->rdata[i] };
+	return dynamic_merge_apply(world.merge, world.records, &update, &name);
+}
+
 static int apply_test_rrset(const char *text, bool is_delete)
 {
 	const struct rrset_edit edit = merge_test_rrset(text, is_delete);
-	size_t index;
 
-	return dynamic_merge_apply(world.merge, world.records, &edit, 1, &index);
+	return apply_test_edit(&edit);
 }
 
 static void assert_rrset_served(const struct rrset_edit *wanted)
@@ -209,7 +223,7 @@ static void file_edits_and_updates_both_survive(void **state)
 	assert_text_served("@ 300 SOA ns. other. 104 2 2 2 2");
 }
 
-static void the_file_wins_a_conflict(void **state)
+static void a_later_file_wins_a_conflict(void **state)
 {
 	static const struct {
 		const char *update, *file;
@@ -221,21 +235,23 @@ static void the_file_wins_a_conflict(void **state)
 		{ "a 60 DNAME x.", "a 60 DNAME y.", DYNAMIC_CONFLICT_SINGLETON },
 		{ "a 60 TYPE65401 \\# 3 017800", "a 60 A 192.0.2.1", DYNAMIC_CONFLICT_ALIAS },
 	};
-	size_t index;
+	struct span name;
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		assert_true(load_merge_file(SOA_AND_NS));
 		assert_int_equal(apply_test_rrset(cases[i].update, false), 0);
-		assert_true(load_merge_file(
-			arena_printf(&world.arena, SOA_AND_NS "%s\n", cases[i].file)));
+		assert_true(load_merge_file(arena_printf(
+			&world.arena, "@ 300 SOA ns. admin. 101 1 1 1 1\n@ 300 NS ns1.\n%s\n",
+			cases[i].file)));
 		assert_text_served(cases[i].file);
 		assert_int_equal(merge_notes().conflict, cases[i].conflict);
 		assert_int_equal(dynamic_merge_delete_conflicting(world.merge, world.records,
 								  SPAN_LIT("\1a\4test\0"),
 								  DNS_TYPE_ANY, NULL),
 				 0);
-		assert_int_equal(dynamic_merge_apply(world.merge, world.records, NULL, 0, &index),
+		assert_int_equal(dynamic_merge_apply(world.merge, world.records,
+						     &(struct update_result){ 0 }, &name),
 				 0);
 		assert_int_equal(dynamic_records_count(world.records), 0);
 	}
@@ -251,7 +267,6 @@ static void an_edit_that_cannot_be_served_is_refused(void **state)
 	assert_int_equal(apply_test_rrset("@ 60 NS ns1.", true), DYNAMIC_CONFLICT_APEX_NS);
 	assert_int_equal(apply_test_rrset("@ 60 DNSKEY 256 3 15 AAAA", false),
 			 DYNAMIC_CONFLICT_DNSSEC);
-	assert_int_equal(apply_test_rrset("@ 300 NS NS1.", false), 0);
 	assert_int_equal(dynamic_records_count(world.records), 0);
 	assert_int_equal(dynamic_records_version(world.records)->sequence, 1);
 }
@@ -328,8 +343,7 @@ static void apply_random_edit(void)
 	const struct rrset_edit edit =
 		merge_test_rrset(random_rrset_text(), rng_below(&world.rng, 2));
 	uint64_t digest = dynamic_records_version(world.records)->digest;
-	size_t index;
-	int r = dynamic_merge_apply(world.merge, world.records, &edit, 1, &index);
+	int r = apply_test_edit(&edit);
 
 	assert_true(r >= 0);
 	if (r > 0)
@@ -417,14 +431,132 @@ static void names_edits_and_the_whole_zone_agree(void **state)
 	}
 }
 
+/* ---- whole updates, and other zone files ---- */
+
+static int lookup_test_name(struct span name, struct arena *arena,
+			    const struct rrset_edit **ret_rrsets, size_t *ret_n, void *arg)
+{
+	struct rrset_edit *rrsets = NULL;
+	int r = dynamic_merge_name(world.merge, world.records, name, arena, &rrsets, ret_n);
+
+	(void)arg;
+	*ret_rrsets = rrsets;
+	return r;
+}
+
+/* A record follows '+' to add it, '-' to delete it, '=' to delete its RRset, or '*' its name. */
+static void send_test_update(const char *text)
+{
+	struct update_record records[4];
+	struct update_message message = { .zone = TEST_APEX, .updates = records };
+	const struct update_zone zone = { .apex = TEST_APEX, .lookup = lookup_test_name };
+	struct update_result result;
+	struct span name;
+
+	for (struct span rest = span_str(text), line; span_cut(&rest, '\n', &line) && line.len;) {
+		const struct zone_record given = merge_test_record(span_from(line, 1));
+		struct update_record *record = &records[message.n_updates++];
+		uint8_t action = line.at[0];
+
+		*record = (struct update_record){ given.name,
+						  action == '*' ? DNS_TYPE_ANY : given.type,
+						  .class = UPDATE_CLASS_ANY };
+		if (action != '+' && action != '-')
+			continue;
+		record->class = action == '+' ? UPDATE_CLASS_IN : UPDATE_CLASS_NONE;
+		record->ttl_s = action == '+' ? given.ttl_s : 0;
+		record->rdata = given.rdata;
+	}
+	assert_int_equal(update_evaluate(&message, &zone, &(struct update_client){ 0 },
+					 &world.arena, &result),
+			 0);
+	assert_int_equal(result.rcode, UPDATE_NOERROR);
+	assert_int_equal(dynamic_merge_apply(world.merge, world.records, &result, &name), 0);
+}
+
+static void an_update_holds_with_an_earlier_file(void **state)
+{
+	static const struct {
+		const char *file, *update, *earlier, *served;
+	} cases[] = {
+		{ "a 9 TXT 2", "=a 0 TXT x\n+a 9 TXT 3", "a 9 TXT 1", "a 9 TXT 3" },
+		{ "a 9 TXT 2", "=a 0 TXT x\n+a 9 TXT 2", "a 9 TXT 1", "a 9 TXT 2" },
+		{ "a 9 TXT 2", "+a 9 TXT 2", "", "a 9 TXT 2" },
+		{ "a 9 TXT 2", "+a 9 TXT 3", "a 5 TXT 1", "a 9 TXT 1\na 9 TXT 3" },
+		{ "", "-a 0 TXT 1", "a 9 TXT 1\na 9 TXT 2", "a 9 TXT 2" },
+		{ "", "+a 9 TXT 1\n-a 0 TXT 1", "a 9 TXT 1", NULL },
+		{ "", "-a 0 TXT 1\n+a 9 TXT 1", "a 9 TXT 1", "a 9 TXT 1" },
+		{ "", "=a 0 TXT x", "a 9 TXT 1\na 9 MX 1 m", "a 9 MX 1 m" },
+		{ "", "*a 0 TXT x", "a 9 TXT 1\na 9 MX 1 m", NULL },
+		{ "", "*@ 0 TXT x", "", NULL },
+		{ "", "+a 9 CNAME x.", "a 9 TXT 1", "a 9 CNAME x." },
+		{ "", "+a 9 TXT 1", "a 9 CNAME x.", "a 9 TXT 1" },
+		{ "a 9 CNAME y.", "+a 9 CNAME z.", "a 9 CNAME x.", "a 9 CNAME z." },
+		{ "a 9 CNAME y.", "+a 9 TXT ignored", "a 5 TXT 1", "a 5 TXT 1" },
+	};
+	const struct rrset_edit *rrsets;
+	size_t n;
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		assert_true(load_merge_file(
+			arena_printf(&world.arena, SOA_AND_NS "%s", cases[i].file)));
+		send_test_update(cases[i].update);
+		uint64_t sequence = dynamic_records_version(world.records)->sequence;
+		send_test_update(cases[i].update);
+		assert_int_equal(dynamic_records_version(world.records)->sequence, sequence);
+		assert_true(load_merge_file(
+			arena_printf(&world.arena, SOA_AND_NS "%s", cases[i].earlier)));
+		assert_int_equal(
+			lookup_test_name(SPAN_LIT("\1a\4test\0"), &world.arena, &rrsets, &n, NULL),
+			0);
+		assert_int_equal(n, cases[i].served != NULL);
+		if (cases[i].served)
+			assert_text_served(cases[i].served);
+		assert_int_equal(merge_notes().conflict, DYNAMIC_NO_CONFLICT);
+		stop_merge_world(state);
+		start_merge_world(state);
+	}
+}
+
+static void churn_is_bounded_and_displaces_no_other_deletion(void **state)
+{
+	(void)state;
+	assert_true(load_merge_file(SOA_AND_NS));
+	send_test_update("-a 0 TXT old\n=b 0 TXT x");
+	for (int i = 0; i < 3000; i++) {
+		send_test_update(arena_printf(&world.arena,
+					      "=n%d 0 TXT x\n+n%d 9 TXT x\n+a 9 TXT %d", i, i, i));
+		send_test_update(arena_printf(&world.arena, "-n%d 0 TXT x\n-a 0 TXT %d", i, i));
+	}
+	assert_int_equal(dynamic_records_count(world.records), 0);
+	assert_in_range(dynamic_records_count_intents(world.records), 1000, 1300);
+	assert_in_range(dynamic_records_of_name(world.records, SPAN_LIT("\1a\4test\0"))->n_deleted,
+			1, 20);
+	assert_true(
+		load_merge_file(SOA_AND_NS "a 9 TXT old\na 9 TXT 2999\nb 9 TXT x\nn2999 9 TXT x"));
+	assert_int_equal(merge_notes().of_kind[DYNAMIC_NOTE_HIDDEN], 4);
+}
+
+static void an_update_below_a_new_delegation_is_reported(void **state)
+{
+	(void)state;
+	assert_true(load_merge_file(SOA_AND_NS));
+	send_test_update("+x.a 9 TXT x\n+glue.a 9 A 192.0.2.1");
+	assert_true(load_merge_file(SOA_AND_NS "a 9 NS glue.a"));
+	assert_int_equal(merge_notes().of_kind[DYNAMIC_NOTE_CONFLICT], 1);
+}
+
 #define MERGE_TEST(test) cmocka_unit_test_setup_teardown(test, start_merge_world, stop_merge_world)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		MERGE_TEST(file_edits_and_updates_both_survive),
-		MERGE_TEST(the_file_wins_a_conflict),
+		MERGE_TEST(a_later_file_wins_a_conflict),
 		MERGE_TEST(an_edit_that_cannot_be_served_is_refused),
+		MERGE_TEST(an_update_holds_with_an_earlier_file),
+		MERGE_TEST(churn_is_bounded_and_displaces_no_other_deletion),
+		MERGE_TEST(an_update_below_a_new_delegation_is_reported),
 		MERGE_TEST(names_edits_and_the_whole_zone_agree),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * serial_sync: a zone with `update` exchanges its base by replication instead, which needs no
+ * cluster.
+ */
+#include "gtm/control/serial_sync.h"
+
+#include "daemon/problems/problem.h"
+#include "gtm/control/control_priv.h"
+#include "gtm/dnssec/soa_serial.h"
+#include "gtm/dnssec/zone_update_incremental.h"
+
+void serial_sync_save(const struct gtm_control *control)
+{
+	char path[SMALL_FILE_PATH_MAX];
+
+	if (gtm_state_path(control, SERIAL_BASE_FILE, path))
+		serial_base_save(control->config, path);
+}
+
+/* After an error, the next step tries again. */
+static bool adopt_serial_base(struct gtm_control *control, size_t i, uint32_t base)
+{
+	const struct zone *zone = zone_set_at(control->config->zones, i);
+	struct gtm_signing *signing = gtm_signing_of(zone);
+	struct zone_signer signer = signing ? signing->signer : (struct zone_signer){ 0 };
+	struct zone_update update = { .serial = base, .signer = signing ? &signer : NULL };
+	char reason[ZONE_UPDATE_REASON_MAX];
+	struct zone *raised;
+
+	signer.now_s = loop_wall_s(control->loop);
+	signer.first_serial = base;
+	if (signer.bumps_serial)
+		update.serial = zone_signer_next_serial(&signer, zone);
+	if (zone_update(zone, &update, reason, &raised) < 0)
+		return false;
+	if (signer.bumps_serial)
+		signing->signer.first_serial = base;
+	zone_changes_add(control->changes, control->config, i, raised);
+	return true;
+}
+
+/* Returns whether the base has risen. */
+static bool follow_serial_base(struct gtm_control *control, size_t i, struct span gossiped)
+{
+	struct serial_base *own = &control->config->serials[i];
+	uint32_t base = own->is_dynamic ? control->config->dynamic[i]->serial_base
+					: serial_base_newest(own, gossiped);
+
+	if (base == own->base || (!own->is_dynamic && !adopt_serial_base(control, i, base)))
+		return false;
+	own->base = base;
+	own->may_rise = true;
+	own->has_fallen &= !zone_serial_is_newer(base, own->highest);
+	return true;
+}
+
+void serial_sync_step(struct gtm_control *control)
+{
+	const struct view *view = control->daemon.view;
+	CLEANUP(buf_fini) struct buf gossiped;
+	CLEANUP(buf_fini) struct buf record;
+	bool has_risen = false;
+
+	buf_init(&gossiped, SIZE_MAX);
+	buf_init(&record, SIZE_MAX);
+	/* The background thread is then making the zones' next versions. */
+	if (control->daemon.phase != DAEMON_SERVING || control->is_reloading ||
+	    resigner_is_running(control->resigner))
+		return;
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		struct span rows = view->members[i].records[RECORD_SERIALS];
+		if (rows.len % SERIAL_BASE_ROW_BYTES == 0)
+			buf_add(&gossiped, rows);
+	}
+	for (size_t i = 0; i < zone_set_n_zones(control->config->zones); i++) {
+		const struct serial_base *own = &control->config->serials[i];
+
+		has_risen |= !own->is_sealed && follow_serial_base(control, i, buf_span(&gossiped));
+		if (own->is_dynamic || own->base == own->file_serial ||
+		    record.len + SERIAL_BASE_ROW_BYTES > GOSSIP_RECORD_MAX_BYTES)
+			continue;
+		dynamic_put_u64(&record, own->source);
+		dynamic_put_u32(&record, own->base);
+	}
+	if (has_risen) {
+		zone_changes_flush(control->changes);
+		serial_sync_save(control);
+	}
+	if (control->daemon.cluster && !record.failed) /* the next step repeats it */
+		(void)cluster_report_record(control->daemon.cluster, RECORD_SERIALS,
+					    buf_span(&record));
+}
+
+void serial_sync_report(const struct gtm_control *control, struct problem_list *list)
+{
+	const struct gtm_config *config = control->config;
+
+	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++) {
+		if (config->serials[i].has_fallen)
+			problem_add(list, PROBLEM_WARNING, "zone",
+				    "The SOA serial of zone %s has fallen, so its secondaries keep "
+				    "the old data: raise the serial above %u",
+				    config->gtm->dns.zones[i].name, config->serials[i].highest);
+	}
+}

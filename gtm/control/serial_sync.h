@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * serial_sync: saves the zones' serial bases (gtm/conf/serial_base.h), and gossips the raised ones,
+ * so that a GTM that missed an undo serves the same serial as the others. Control thread.
+ */
+#pragma once
+
+struct gtm_control;
+struct problem_list;
+
+/* Call it when the zones have been replaced. */
+void serial_sync_save(const struct gtm_control *control);
+/* Call it with each view, and once a second. */
+void serial_sync_step(struct gtm_control *control);
+/* Reports the zones whose secondaries ignore a serial that has fallen. */
+void serial_sync_report(const struct gtm_control *control, struct problem_list *list);
