@@ -185,18 +185,17 @@ static int open_dynamic_merge(const struct dynamic_zone_source *source,
 
 void dynamic_zone_set_base(struct dynamic_zone *dynamic, struct dynamic_base base)
 {
-	dynamic->source = base.source;
-	dynamic->serial_base = base.serial;
+	dynamic->base = base;
 	soa_serial_set(dynamic->file, base.serial);
 }
 
 void dynamic_zone_follow_base(struct dynamic_zone *dynamic, struct dynamic_base theirs)
 {
-	if (theirs.source != dynamic->source ||
-	    !zone_serial_is_newer(theirs.serial, dynamic->serial_base))
+	if (theirs.source != dynamic->base.source ||
+	    !zone_serial_is_newer(theirs.serial, dynamic->base.serial))
 		return;
 	dynamic_zone_set_base(dynamic, theirs);
-	dynamic->needs_build = true;
+	dynamic->needs_build = dynamic->is_rebased = true;
 }
 
 struct update_zone dynamic_zone_rules(const struct dynamic_zone *dynamic,
@@ -266,6 +265,12 @@ const char *dynamic_note_text(const struct dynamic_note *note, char text[DYNAMIC
 			 "%s %s, so it is not served: remove it from the file, or return to the "
 			 "file's records with `meridianctl record release`",
 			 name, type);
+	else if (note->kind == DYNAMIC_NOTE_KEPT)
+		snprintf(text, DYNAMIC_NOTE_TEXT,
+			 "the zone file no longer has a record of %s %s, but a dynamic update "
+			 "added it too, so it stays: to remove it, use `meridianctl record delete` "
+			 "or `record release`",
+			 name, type);
 	else
 		snprintf(
 			text, DYNAMIC_NOTE_TEXT,
@@ -297,6 +302,9 @@ static int warn_of_notes(const struct dynamic_zone_source *source,
 	int r = dynamic_merge_report(dynamic->merge, dynamic->store->records, SPAN_NONE,
 				     warn_of_note, &warnings);
 
+	if (r == 0 && source->before)
+		r = dynamic_merge_report_kept(dynamic->merge, source->before->merge,
+					      dynamic->store->records, warn_of_note, &warnings);
 	if (warnings.n > MAX_NOTE_WARNINGS)
 		conf_warn(source->conf, &source->zone->file,
 			  "dynamic updates differ from the zone file in %zu more places: see "

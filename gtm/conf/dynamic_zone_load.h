@@ -22,14 +22,14 @@ struct dynamic_store {
 
 struct dynamic_zone {
 	struct dynamic_store *store; /* a reference */
-	struct zone *file;           /* owned; unsigned; its serial is `serial_base` */
+	struct zone *file;           /* owned; unsigned; its serial is base.serial */
 	struct dynamic_merge *merge; /* owned */
 	struct update_zone rules;    /* see dynamic_zone_rules(); in the configuration's memory */
 	/* The version of the records that the served zone has, unless it must be rebuilt. */
 	uint64_t served_sequence;
 	bool needs_build;
-	uint64_t source; /* both as in serial_base.h */
-	_Atomic uint32_t serial_base;
+	struct dynamic_base base;
+	bool is_rebased; /* it is from another GTM, and the served zone lacks it */
 };
 
 struct dynamic_zone_source {

@@ -149,9 +149,7 @@ static bool find_served_serial(const struct gtm_config_served *served, struct sp
 	*past = (struct serial_past){ served->serials[zone_index(zone)], zone, zone_serial(zone) };
 	if (!served->is_on_trial)
 		past->was.rollback_source = 0;
-	if (past->was.is_dynamic)
-		past->was.base = served->dynamic[zone_index(zone)]->serial_base;
-	else if (!past->was.source)
+	if (!past->was.source)
 		past->was.base = past->was.file_serial = past->serial;
 	return true;
 }
@@ -231,8 +229,9 @@ int serial_base_choose(struct gtm_config *config, size_t i, const struct gtm_con
 	is->may_rise = !is->is_sealed &&
 		       (is_serial_chosen(is) || can_be_undone || is_serial_chosen(&past.was));
 	if (has_past)
-		continue_serial(is, &past,
-				sequence + (is->has_clock ? soa_serial_clock(signer->now_s) : 0));
+		continue_serial(
+			is, &past,
+			sequence + (signer && is->has_clock ? soa_serial_clock(signer->now_s) : 0));
 	is->has_fallen &= gtm_zone_allows_transfers(conf);
 	if (dynamic)
 		dynamic_zone_set_base(dynamic, (struct dynamic_base){ is->source, is->base });

@@ -18,13 +18,28 @@ void serial_sync_save(const struct gtm_control *control)
 		serial_base_save(control->config, path);
 }
 
-/* After an error, the next step tries again. */
+void serial_sync_updated(struct gtm_control *control, size_t i)
+{
+	struct dynamic_zone *dynamic = control->config->dynamic[i];
+
+	if (!dynamic->is_rebased)
+		return;
+	dynamic->is_rebased = false;
+	dynamic->served_sequence = dynamic_records_version(dynamic->store->records)->sequence;
+	control->config->serials[i].base = dynamic->base.serial;
+	serial_sync_save(control);
+}
+
+/* Drops the IXFR history, because the other GTM may have used its serials for other records.
+ * After an error, the next step tries again. */
 static bool adopt_serial_base(struct gtm_control *control, size_t i, uint32_t base)
 {
 	const struct zone *zone = zone_set_at(control->config->zones, i);
 	struct gtm_signing *signing = gtm_signing_of(zone);
 	struct zone_signer signer = signing ? signing->signer : (struct zone_signer){ 0 };
-	struct zone_update update = { .serial = base, .signer = signing ? &signer : NULL };
+	struct zone_update update = { .serial = base,
+				      .signer = signing ? &signer : NULL,
+				      .is_initial = true };
 	char reason[ZONE_UPDATE_REASON_MAX];
 	struct zone *raised;
 
@@ -44,10 +59,9 @@ static bool adopt_serial_base(struct gtm_control *control, size_t i, uint32_t ba
 static bool follow_serial_base(struct gtm_control *control, size_t i, struct span gossiped)
 {
 	struct serial_base *own = &control->config->serials[i];
-	uint32_t base = own->is_dynamic ? control->config->dynamic[i]->serial_base
-					: serial_base_newest(own, gossiped);
+	uint32_t base = serial_base_newest(own, gossiped);
 
-	if (base == own->base || (!own->is_dynamic && !adopt_serial_base(control, i, base)))
+	if (base == own->base || !adopt_serial_base(control, i, base))
 		return false;
 	own->base = base;
 	own->may_rise = true;
@@ -76,17 +90,17 @@ void serial_sync_step(struct gtm_control *control)
 	for (size_t i = 0; i < zone_set_n_zones(control->config->zones); i++) {
 		const struct serial_base *own = &control->config->serials[i];
 
-		has_risen |= !own->is_sealed && follow_serial_base(control, i, buf_span(&gossiped));
-		if (own->is_dynamic || own->base == own->file_serial ||
+		if (own->is_sealed || own->is_dynamic)
+			continue;
+		has_risen |= follow_serial_base(control, i, buf_span(&gossiped));
+		if (own->base == own->file_serial ||
 		    record.len + SERIAL_BASE_ROW_BYTES > GOSSIP_RECORD_MAX_BYTES)
 			continue;
 		dynamic_put_u64(&record, own->source);
 		dynamic_put_u32(&record, own->base);
 	}
-	if (has_risen) {
+	if (has_risen) /* this also saves the bases */
 		zone_changes_flush(control->changes);
-		serial_sync_save(control);
-	}
 	if (control->daemon.cluster && !record.failed) /* the next step repeats it */
 		(void)cluster_report_record(control->daemon.cluster, RECORD_SERIALS,
 					    buf_span(&record));

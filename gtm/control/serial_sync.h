@@ -5,11 +5,15 @@
  */
 #pragma once
 
+#include <stddef.h>
+
 struct gtm_control;
 struct problem_list;
 
 /* Call it when the zones have been replaced. */
 void serial_sync_save(const struct gtm_control *control);
+/* Call it when a batch of dynamic updates has replaced the i-th zone. */
+void serial_sync_updated(struct gtm_control *control, size_t i);
 /* Call it with each view, and once a second. */
 void serial_sync_step(struct gtm_control *control);
 /* Reports the zones whose secondaries ignore a serial that has fallen. */

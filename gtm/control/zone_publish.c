@@ -110,6 +110,7 @@ static int publish_updated_zone(size_t i, struct zone *zone, void *arg)
 	if (r < 0)
 		return err_pass(r);
 	gtm_config_set_zones(control->config, zones);
+	serial_sync_updated(control, i);
 	if (gtm_publish_table(control) < 0) /* the next steering step tries again, and logs */
 		control->table_is_stale = true;
 	if (!control->is_provisional)

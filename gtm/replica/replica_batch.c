@@ -337,7 +337,8 @@ static int rebuild_served_zone(struct next_zone *next, struct zone **ret_zone)
 		zone_attach(built, snapshot_ref(attached));
 	if (r == 0) /* sets the serial */
 		r = update_served_zone(next, built, &(struct dynamic_edits){ 0 }, ret_zone);
-	if (r == 0 && gtm_zone_allows_transfers(replica->conf))
+	/* The GTM with the higher base may have used the earlier serials for other records. */
+	if (r == 0 && gtm_zone_allows_transfers(replica->conf) && !replica->dynamic->is_rebased)
 		zone_history_continue(*ret_zone, next->served);
 	zone_free(built);
 	return err_pass(r);
@@ -534,10 +535,7 @@ static int write_peer_request(const struct replica_batch *batch, struct replica_
 
 static void run_read_task(const struct replica_batch *batch, struct replica_task *task)
 {
-	const struct dynamic_zone *dynamic = batch->replica->dynamic;
-
-	dynamic_records_announce(dynamic->store->records,
-				 (struct dynamic_base){ dynamic->source, dynamic->serial_base });
+	dynamic_records_announce(batch_store(batch)->records, batch->replica->dynamic->base);
 	if (task->kind == TASK_SERVE)
 		serve_peer(batch, task);
 	else if (task->kind == TASK_READ)

@@ -384,3 +384,31 @@ int dynamic_merge_report(struct dynamic_merge *merge, const struct dynamic_recor
 	}
 	return 0;
 }
+
+int dynamic_merge_report_kept(struct dynamic_merge *merge, struct dynamic_merge *before,
+			      const struct dynamic_records *records, dynamic_note_fn fn, void *arg)
+{
+	struct dynamic_view was, is;
+	int r = 0;
+
+	for (const struct dynamic_entry *e = dynamic_records_first(records); r == 0 && e;
+	     e = dynamic_entry_next(e)) {
+		if (!e->n_added || !zone_exact(before->file, e->name))
+			continue;
+		arena_reset(&before->scratch);
+		arena_reset(&merge->scratch);
+		r = dynamic_view_current(before, records, e->name, &was);
+		if (r == 0)
+			r = dynamic_view_current(merge, records, e->name, &is);
+		for (size_t i = 0; r == 0 && i < e->n_added; i++) {
+			const struct dynamic_slot *slot = dynamic_view_slot(&is, e->type);
+
+			if (!slot->conflict && !dynamic_rrset_has(&slot->file, e->added[i]) &&
+			    dynamic_rrset_has(&dynamic_view_slot(&was, e->type)->file, e->added[i]))
+				fn(&(struct dynamic_note){ DYNAMIC_NOTE_KEPT, e,
+							   .rdata = e->added[i] },
+				   arg);
+		}
+	}
+	return err_pass(r);
+}

@@ -85,6 +85,7 @@ enum dynamic_note_kind {
 	DYNAMIC_NOTE_CONFLICT, /* the entry's added records and TTL are not served */
 	DYNAMIC_NOTE_HIDDEN,   /* `rdata` is in the file, but an update deleted or replaced it */
 	DYNAMIC_NOTE_TTL,      /* the entry's TTL overrides `file_ttl_s` */
+	DYNAMIC_NOTE_KEPT,     /* `rdata` has left the file, but an update added it too */
 };
 struct dynamic_note {
 	enum dynamic_note_kind kind;
@@ -98,3 +99,6 @@ typedef void (*dynamic_note_fn)(const struct dynamic_note *note, void *arg);
 /* Reports on one name, or on all names if `name` is empty. */
 int dynamic_merge_report(struct dynamic_merge *merge, const struct dynamic_records *records,
 			 struct span name, dynamic_note_fn fn, void *arg);
+/* Reports DYNAMIC_NOTE_KEPT, for a reload that replaces `before`. */
+int dynamic_merge_report_kept(struct dynamic_merge *merge, struct dynamic_merge *before,
+			      const struct dynamic_records *records, dynamic_note_fn fn, void *arg);

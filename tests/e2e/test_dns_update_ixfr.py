@@ -137,7 +137,7 @@ def test_reloads_between_updates_keep_the_history(site):
     assert secondary.n_full == 0 and len(sent) > len(names) + 10
 
 
-def test_updates_after_a_rollback_do_not_continue_from_its_serial(site):
+def test_a_rollback_and_later_updates_arrive_by_ixfr(site):
     gtm, = site.start()
     gtm.write_zone("wrong TXT text\n", FILE_SERIAL + 2)
     gtm.reload()
@@ -149,7 +149,7 @@ def test_updates_after_a_rollback_do_not_continue_from_its_serial(site):
     secondary.catch_up()
     gtm.add("last", "A", "192.0.2.1")
     secondary.catch_up()
-    assert secondary.n_full == 1
+    assert secondary.n_full == 0
 
 
 def test_a_full_transfer_between_gtms_keeps_the_history(tmp_path):

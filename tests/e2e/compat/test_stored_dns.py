@@ -185,3 +185,20 @@ def test_an_address_that_passed_a_probe_leaves_dns_when_it_fails(tmp_path):
 
         CURRENT.start(gtm)
         until(lambda: gtm.records("www") == [working], "the failed address is left out", 60, 0.2)
+
+
+@only_if(since("0.2.0"))
+def test_the_meaning_of_updates_passes_through_a_released_gtm(tmp_path):
+    with UpdateSite(tmp_path, 2) as site:
+        new, old = CURRENT.start(site.gtms[0]), RELEASED.start(site.gtms[1])
+        old.delete("gone")
+        old.delete("mail")
+        assert not old.records("mail") and old.serial() == new.serial()
+        RELEASED.ctl(old, "zone", "promote", ZONE)
+        old.add("mail", "A", "192.0.2.25", ttl=300)  # stored only as no longer deleted
+        until(lambda: new.records("mail") == ["192.0.2.25"], "the later update wins")
+        stop(new, old)
+
+        assert RELEASED.start(new).records("mail") == ["192.0.2.25"]
+        old.write_zone("gone A 192.0.2.1\n")
+        assert CURRENT.start(old).records("mail") and not old.records("gone")

@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A return to an earlier zone file keeps the acknowledged updates, and secondaries follow it."""
+import re
+import signal
+
+import dns.query
+import pytest
+
+from clients import dig
+from cluster import ZONE_NAME
+from managed_cluster import ManagedCluster
+from nsd import Nsd, serial_at
+from signed_site import ZONE, ask
+from update_site import UpdateSite, full, rcode, values
+from wait import until
+
+ANYONE = [{"clients": ["127.0.0.0/8"]}]
+BAD = ("bad A 192.0.2.66\n", 2026123001)
+
+
+def test_updates_outlast_an_undo_until_they_are_released(tmp_path):
+    with UpdateSite(tmp_path, 2) as site:
+        for gtm in site.gtms:
+            gtm.write_zone("app A 192.0.2.2\napi A 192.0.2.8\n", 101)
+        primary, follower = site.start()
+        follower.ctl("record", "add", full("app"), "A", "192.0.2.3", "--replace")
+        follower.add("api", "A", "192.0.2.8", ttl=300)
+        follower.delete("gone")
+        assert follower.nsupdate(f"update delete {full('_acme-challenge.a')}\nsend", key="acme").returncode == 0
+        follower.stop()
+        for gtm in site.gtms:
+            gtm.write_zone("app A 192.0.2.1\ngone A 192.0.2.1\n TXT x\n_acme-challenge.a A 192.0.2.1\n TXT x\n")
+        primary.reload()
+        for gtm in primary, follower.start():
+            assert [gtm.records(name) for name in ("app", "api", "gone")] == [["192.0.2.3"], ["192.0.2.8"], []]
+            assert gtm.records("_acme-challenge.a") and not gtm.records("_acme-challenge.a", "TXT")
+        assert re.search(rf"gone.{ZONE}\.? TXT, so it is not served", primary.log())
+        assert f"no longer has a record of api.{ZONE}" in primary.log()
+
+        message = site.message()
+        message.delete(full("app"))
+        message.update[0].deleting = 65280
+        assert rcode(primary.send(message)) == "FORMERR", "only an administrator may release a name"
+        follower.ctl("record", "release", full("app"), "ANY")
+        follower.ctl("record", "release", full("gone"), "A")
+        assert follower.records("app") == follower.records("gone") == ["192.0.2.1"]
+        assert not follower.records("gone", "TXT")
+        del primary.zone["update"]
+        assert f"the dynamic update of api.{ZONE}" in primary.check()
+
+
+def test_the_recovery_script_repeats_what_the_updates_meant(tmp_path):
+    with UpdateSite(tmp_path, 2) as site:
+        old, new = site.start()
+        new.add("app", "A", "192.0.2.3")
+        new.stop()
+        old.ctl("record", "add", full("app"), "A", "192.0.2.3", "--replace")
+        old.delete("gone")
+        old.delete("mail", "A", "192.0.2.1")
+        old.signal(signal.SIGSTOP)
+        try:
+            new.start().ctl("zone", "promote", ZONE)
+        finally:
+            old.signal(signal.SIGCONT)
+        until(lambda: "update.diverged" in old.log(), "the fork is detected")
+        script, = old.state.glob("updates/*.lost-*")
+        assert new.nsupdate(script.read_text()).returncode == 0
+        new.write_zone("".join(f"{name} A 192.0.2.1\n" for name in ("app", "gone", "mail")))
+        new.reload()
+        assert [new.records(name) for name in ("app", "gone", "mail")] == [["192.0.2.3"], [], ["192.0.2.25", "192.0.2.26"]]
+
+
+@pytest.mark.parametrize("features", [["update"], ["dnssec"], ["update", "dnssec"]], ids="+".join)
+def test_nsd_follows_each_undo(tmp_path, features):
+    def follows(name: str) -> list[str]:
+        until(lambda: serial_at(nsd.server) == gtm.serial(), "NSD has the GTM's serial")
+        return values(ask(nsd.port, full(name), "A"), "A")
+
+    with UpdateSite(tmp_path) as site:
+        gtm, = site.sign().gtms
+        for feature in {"update", "dnssec"} - set(features):
+            del gtm.zone[feature]
+        nsd = Nsd(tmp_path, site.secrets["unlisted"])
+        nsd.lines = [f"request-xfr: 127.0.0.1@{gtm.port} NOKEY", "allow-notify: 127.0.0.1 NOKEY"]
+        gtm.zone["secondaries"] = [nsd.server]
+        gtm.write_zone(*BAD)
+        gtm.start()
+        with nsd:
+            assert follows("bad")
+            gtm.write_zone()
+            gtm.reload()
+            assert not follows("bad")
+            if "dnssec" in features:
+                assert site.resolver(nsd.port).records("bad") == []
+            if "update" in features:
+                gtm.add("new", "A", "192.0.2.9")
+                assert follows("new")
+            gtm.stop()
+            gtm.config["fallback"][f"www.{ZONE}"] = ["127.0.0.82"]
+            gtm.start()
+            assert follows("www") == ["127.0.0.82"]
+            gtm.stop()
+            for feature in features:
+                del gtm.zone[feature]
+            gtm.zone["allow_unsigned"] = True
+            gtm.start()
+            assert not follows("new")
+
+
+def test_gtms_that_missed_an_undo_agree_on_the_serial(tmp_path):
+    with UpdateSite(tmp_path, 2) as site:
+        site.gtms[0].zone["allow_transfer"] = ANYONE
+        first, second = site.start()
+        second.add("a", "A", "192.0.2.1")
+        before = first.serial()
+        first.stop()
+        second.write_zone(*BAD)
+        second.reload()
+        serial = second.serial()
+        second.write_zone()
+        second.reload()
+        first.start()
+        until(lambda: first.serial() == second.serial() == serial + 1, "the primary adopts the serial")
+        sent = dns.query.xfr("127.0.0.1", ZONE, "IXFR", port=first.port, serial=before, lifetime=20)
+        assert "192.0.2.53" in "".join(map(str, sent)), "the other GTM may have used that serial for other records"
+        second.stop()
+        first.stop()
+        assert first.start().serial() == serial + 1
+        second.start().ctl("zone", "promote", ZONE)
+        until(lambda: first.serial() == second.serial() > serial + 1, "both have the new term")
+
+
+def test_status_reports_a_serial_that_a_reload_lowered(tmp_path):
+    with UpdateSite(tmp_path) as site:
+        gtm, = site.gtms
+        del gtm.zone["update"]
+        gtm.zone["allow_transfer"] = ANYONE
+        gtm.start().write_zone(serial=99)
+        gtm.reload()
+        until(lambda: "raise the serial above 100" in gtm.ctl("status"), "the problem is reported")
+        gtm.write_zone(serial=101)
+        gtm.reload()
+        until(lambda: "raise the serial" not in gtm.ctl("status"), "the problem has ended")
+
+
+def test_a_rollback_and_an_undo_raise_the_serial_of_a_plain_zone(tmp_path, request):
+    def serials() -> list[int]:
+        return [int(dig(cluster.dns(gtm), ZONE_NAME, "SOA").text.split("SOA\t")[-1].split()[2]) for gtm in cluster.gtms]
+
+    def edit(serial: int) -> None:
+        cluster.files["zones/main.zone"] = re.sub(r"(SOA\s+\S+\s+\S+[\s(]+)\d+", rf"\g<1>{serial}", zone) + BAD[0]
+
+    cluster = ManagedCluster(tmp_path)
+    request.addfinalizer(cluster.stop)
+    cluster.add_region("eu-west", 1)
+    cluster.add_gtm("gtm-1")
+    cluster.add_gtm("gtm-2")
+    cluster.files["gtm.yaml"]["dns"]["zones"][0]["allow_transfer"] = ANYONE
+    zone = cluster.deploy().files["zones/main.zone"]
+    trial = serials()[0] + 1000
+    edit(trial)
+    cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "1h")
+    until(lambda: trial in serials(), "one GTM tries the revision", 60, 0.2)
+    for gtm in cluster.gtms:
+        assert list(dns.query.xfr(cluster.address[gtm], ZONE_NAME, port=cluster.ports.dns, lifetime=20))
+    cluster.rollout("undo", "--wait")
+    until(lambda: serials() == [trial + 1] * 2, "both exceed the serial that was transferred", 60, 0.2)
+    edit(trial + 1000)
+    cluster.apply("--stage-wait", "0s")
+    cluster.rollout("undo", "--wait")
+    assert serials() == [trial + 1001] * 2
