@@ -15,7 +15,7 @@
 #include "gtm/zone/ixfr_history.h"
 #include "gtm/zone/record_types.h"
 
-enum { MAX_LOGGED_EDITS = 4, MAX_PUSHED_VERSIONS = 2048 };
+enum { PROMOTION_SERIAL_GAP = 10000, MAX_LOGGED_EDITS = 4, MAX_PUSHED_VERSIONS = 2048 };
 
 static struct dynamic_store *batch_store(const struct replica_batch *batch)
 {
@@ -409,9 +409,13 @@ static int start_own_term(const struct replica_batch *batch, bool is_promotion)
 	const struct dynamic_term *newer = batch_newer_term(batch);
 	uint32_t outranked = newer ? newer->number : is_promotion;
 
-	return err_pass(dynamic_records_start_term(batch_store(batch)->records,
-						   batch_node_name(batch), outranked + 1,
-						   (uint64_t)time(NULL)));
+	int r = dynamic_records_start_term(batch_store(batch)->records, batch_node_name(batch),
+					   outranked + 1, (uint64_t)time(NULL));
+	/* A secondary may have versions of the old primary that never arrived here. */
+	if (r == 0 && is_promotion && gtm_zone_allows_transfers(batch->replica->conf))
+		dynamic_records_end_version(batch_store(batch)->records,
+					    batch_version(batch)->sequence + PROMOTION_SERIAL_GAP);
+	return err_pass(r);
 }
 
 static bool has_own_term(const struct replica_batch *batch)

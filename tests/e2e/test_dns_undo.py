@@ -51,15 +51,18 @@ def test_updates_outlast_an_undo_until_they_are_released(tmp_path):
 
 def test_the_recovery_script_repeats_what_the_updates_meant(tmp_path):
     with UpdateSite(tmp_path, 2) as site:
+        site.gtms[1].zone["allow_transfer"] = ANYONE
         old, new = site.start()
         new.add("app", "A", "192.0.2.3")
         new.stop()
         old.ctl("record", "add", full("app"), "A", "192.0.2.3", "--replace")
         old.delete("gone")
         old.delete("mail", "A", "192.0.2.1")
+        serial = old.serial()
         old.signal(signal.SIGSTOP)
         try:
             new.start().ctl("zone", "promote", ZONE)
+            assert new.serial() > serial, "a secondary may have the lost updates"
         finally:
             old.signal(signal.SIGCONT)
         until(lambda: "update.diverged" in old.log(), "the fork is detected")
