@@ -295,7 +295,7 @@ static int fail_without_etcd(const struct revision_pointer *pointer, struct ctl 
 			     pointer->conf->endpoints[pointer->endpoint],
 			     pointer->user ? "the user " : "", pointer->user ?: "anonymous",
 			     pointer->conf->key, error, etcd_denial_remedy(error));
-		return COMMAND_FORBIDDEN;
+		return COMMAND_UNREACHABLE; /* as in release 0.2.0 */
 	}
 	command_warn(ctl,
 		     "cannot use etcd at %s: %s; nothing has changed. Check etcd, and the `etcd` "
@@ -332,7 +332,7 @@ int revision_pointer_claim(struct revision_pointer *pointer, struct rollout_clie
 	CLEANUP(json_drop) json_t *response = post_to_etcd(pointer, "kv/txn", claim, error);
 	if (!response) {
 		status = fail_without_etcd(pointer, client->ctl, error);
-		if (status == COMMAND_UNREACHABLE) /* etcd may have committed it */
+		if (!etcd_denial_remedy(error)) /* etcd may have committed it */
 			revision_pointer_release(pointer, client->ctl);
 		return status;
 	}

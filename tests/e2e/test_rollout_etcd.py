@@ -176,10 +176,10 @@ def test_every_change_logs_in(cluster, guarded, tmp_path):
 
 
 @pytest.mark.parametrize("change, status, error", [
-    ({"user": None, "password_file": None}, 77, "etcd requires a login"),
-    ({"user": "root"}, 77, "password is wrong"),
-    ({"user": "nobody"}, 77, "no such user"),
-    ({"key": "/read-only"}, 77, "readwrite permission"),
+    ({"user": None, "password_file": None}, 69, "etcd requires a login"),
+    ({"user": "root"}, 69, "password is wrong"),
+    ({"user": "nobody"}, 69, "no such user"),
+    ({"key": "/read-only"}, 69, "readwrite permission"),
     ({"password_file": None, "password": PASSWORD}, 78, "cannot hold the password"),
     ({"password_file": None, "password": "${env.UNSET}"}, 78, "variable UNSET"),
     ({"password_file": "DIR/edge.yaml"}, 78, "move it outside"),
@@ -209,7 +209,7 @@ def test_a_rejected_token_is_replaced_and_the_environment_overrides_the_revision
         cluster.apply()
         assert len(relay.requests("/v3/kv/txn")) == 2
         monkeypatch.setenv("MERIDIAN_ETCD_USER", "root")
-        cluster.rollout("undo", status=77)
+        cluster.rollout("undo", status=69)
         monkeypatch.setenv("MERIDIAN_ETCD_PASSWORD", "root")
         cluster.rollout("undo", "--wait")
     finally:
