@@ -14,7 +14,10 @@
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/wire.h"
 
-enum { SHOWN_BYTES = 120 }; /* of each set, in a failure */
+enum {
+	SHOWN_BYTES = 120, /* of each set, in a failure */
+	MAX_CNAME_QUERIES = 8,
+};
 
 struct query_check {
 	const struct rollout_check *check;
@@ -23,8 +26,9 @@ struct query_check {
 	struct zone_rdata *reader;
 	json_t *expected, *received; /* sets, as the keys of objects */
 	struct dns_exchange *exchange;
-	int rcode;             /* -1: the response cannot be parsed */
-	bool has_final_answer; /* it has answer records, and no authority records */
+	int rcode; /* -1: the response cannot be parsed */
+	unsigned n_cname_queries;
+	bool has_external_target; /* a CNAME leads out of this GTM's zones */
 };
 
 static void query_check_stop(void *state)
@@ -139,9 +143,8 @@ static bool check_answers_match(const struct query_check *attempt)
 	json_t *received = attempt->received;
 	size_t n = json_object_size(received);
 
-	/* A CNAME that leads to another server has no SOA record, unlike one that leads nowhere. */
 	if (!check->has_answers)
-		return check->rcode != RCODE_NOERROR || n > 0 || attempt->has_final_answer;
+		return check->rcode != RCODE_NOERROR || n > 0 || attempt->has_external_target;
 	for (void *at = json_object_iter(received); at; at = json_object_iter_next(received, at)) {
 		if (!json_object_get(attempt->expected, json_object_iter_key(at)))
 			return false;
@@ -149,65 +152,13 @@ static bool check_answers_match(const struct query_check *attempt)
 	return check->subset ? n > 0 : n == json_object_size(attempt->expected);
 }
 
-static bool on_query_check_message(struct span message, void *arg)
-{
-	struct query_check *attempt = arg;
-	struct cursor c = cursor_over(message);
-	CLEANUP(arena_fini) struct arena arena;
-	struct update_record record;
-
-	arena_init(&arena, SIZE_MAX);
-	cursor_skip(&c, DNS_HEAD);
-	wire_skip_name(&c);
-	cursor_skip(&c, 4);
-	uint16_t n_answers = wire_get_u16(message.at + 6);
-	for (size_t i = 0; i < n_answers && !c.failed; i++) {
-		if (update_parse_record(message, &c, &arena, &record) < 0)
-			c.failed = true;
-		if (!c.failed && record.type == attempt->type)
-			c.failed = !add_check_record(attempt, attempt->received, record.rdata);
-	}
-	attempt->rcode = c.failed ? -1 : message.at[3] & 15;
-	attempt->has_final_answer = n_answers && !wire_get_u16(message.at + 8);
-	return true;
-}
-
-static void on_query_check_end(const struct dns_exchange_end *end, void *arg)
-{
-	struct query_check *attempt = arg;
-	const struct rollout_check *check = attempt->check;
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, SIZE_MAX);
-	attempt->exchange = NULL;
-	if (end->error || attempt->rcode < 0) {
-		check_runner_fail(attempt->runner, "expected a response, received none (%s)",
-				  end->error ? end->error : "it cannot be parsed");
-	} else if (attempt->rcode != check->rcode) {
-		check_runner_fail(attempt->runner, "expected %s, received %s",
-				  dns_rcode_text((unsigned)check->rcode),
-				  dns_rcode_text((unsigned)attempt->rcode));
-	} else if (check_answers_match(attempt)) {
-		check_runner_pass(attempt->runner);
-	} else if (!check->has_answers) {
-		check_runner_fail(attempt->runner, "expected a record, received an empty answer");
-	} else {
-		print_check_records(&text, attempt->expected);
-		buf_add_str(&text, "; received ");
-		print_check_records(&text, attempt->received);
-		check_runner_fail(attempt->runner, "expected %s%.*s",
-				  check->subset ? "a subset of " : "", SPAN_FMT(buf_span(&text)));
-	}
-}
-
-static void write_check_query(const struct query_check *attempt, struct buf *out)
+static void write_check_query(const struct query_check *attempt, struct span name, struct buf *out)
 {
 	const struct prefix *subnet = &attempt->check->subnet;
 	const struct span network = span_of(subnet->ip, (subnet->bits + 7u) / 8);
 	const uint64_t token = check_token_get();
-	uint8_t name[ZONE_MAX_NAME], head[DNS_MIN_UDP];
-	size_t name_len = zone_name_from_text(attempt->check->name, name);
-	size_t len = wire_put_query(head, 0, 0, span_of(name, name_len), attempt->type);
+	uint8_t head[DNS_MIN_UDP];
+	size_t len = wire_put_query(head, 0, 0, name, attempt->type);
 
 	wire_put_u16(head + 10, 1); /* one additional record */
 	buf_add(out, span_of(head, len));
@@ -229,6 +180,76 @@ static void write_check_query(const struct query_check *attempt, struct buf *out
 	buf_add(out, network);
 }
 
+/* An answer ends with a CNAME if its target is in another zone, or if the CNAMEs form a loop. */
+static bool query_cname_target(struct query_check *attempt, struct span target)
+{
+	CLEANUP(buf_fini) struct buf query;
+
+	buf_init(&query, DNS_MIN_UDP);
+	write_check_query(attempt, target, &query);
+	if (query.failed || ++attempt->n_cname_queries > MAX_CNAME_QUERIES)
+		return false;
+	dns_exchange_continue(attempt->exchange, buf_span(&query));
+	return true;
+}
+
+static bool on_query_check_message(struct span message, void *arg)
+{
+	struct query_check *attempt = arg;
+	struct cursor c = cursor_over(message);
+	CLEANUP(arena_fini) struct arena arena;
+	struct update_record record = { .type = 0 };
+
+	arena_init(&arena, SIZE_MAX);
+	cursor_skip(&c, DNS_HEAD);
+	wire_skip_name(&c);
+	cursor_skip(&c, 4);
+	uint16_t n_answers = wire_get_u16(message.at + 6);
+	for (size_t i = 0; i < n_answers && !c.failed; i++) {
+		if (update_parse_record(message, &c, &arena, &record) < 0)
+			c.failed = true;
+		if (!c.failed && record.type == attempt->type)
+			c.failed = !add_check_record(attempt, attempt->received, record.rdata);
+	}
+	int rcode = c.failed ? -1 : message.at[3] & 15;
+	attempt->has_external_target = attempt->n_cname_queries && rcode == RCODE_REFUSED;
+	attempt->rcode = attempt->has_external_target ? RCODE_NOERROR : rcode;
+	bool is_partial = rcode == RCODE_NOERROR && record.type == DNS_TYPE_CNAME &&
+			  !json_object_size(attempt->received) && !wire_get_u16(message.at + 8);
+	return !is_partial || !query_cname_target(attempt, record.rdata);
+}
+
+static void on_query_check_end(const struct dns_exchange_end *end, void *arg)
+{
+	struct query_check *attempt = arg;
+	const struct rollout_check *check = attempt->check;
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, SIZE_MAX);
+	attempt->exchange = NULL;
+	if (end->error || attempt->rcode < 0) {
+		check_runner_fail(attempt->runner, "expected a response, received none (%s)",
+				  end->error ? end->error : "it cannot be parsed");
+	} else if (attempt->n_cname_queries > MAX_CNAME_QUERIES) {
+		check_runner_fail(attempt->runner,
+				  "received a CNAME chain that loops or is too long");
+	} else if (attempt->rcode != check->rcode) {
+		check_runner_fail(attempt->runner, "expected %s, received %s",
+				  dns_rcode_text((unsigned)check->rcode),
+				  dns_rcode_text((unsigned)attempt->rcode));
+	} else if (check_answers_match(attempt)) {
+		check_runner_pass(attempt->runner);
+	} else if (!check->has_answers) {
+		check_runner_fail(attempt->runner, "expected a record, received an empty answer");
+	} else {
+		print_check_records(&text, attempt->expected);
+		buf_add_str(&text, "; received ");
+		print_check_records(&text, attempt->received);
+		check_runner_fail(attempt->runner, "expected %s%.*s",
+				  check->subset ? "a subset of " : "", SPAN_FMT(buf_span(&text)));
+	}
+}
+
 static int send_query_check(struct query_check *attempt, struct loop *loop,
 			    const struct addr *listen)
 {
@@ -239,9 +260,11 @@ static int send_query_check(struct query_check *attempt, struct loop *loop,
 						.on_end = on_query_check_end,
 						.arg = attempt };
 	CLEANUP(buf_fini) struct buf query;
+	uint8_t name[ZONE_MAX_NAME];
+	size_t name_len = zone_name_from_text(attempt->check->name, name);
 
 	buf_init(&query, DNS_MIN_UDP);
-	write_check_query(attempt, &query);
+	write_check_query(attempt, span_of(name, name_len), &query);
 	for (size_t i = 0; i < attempt->check->n_answers; i++)
 		query.failed |= add_expected_record(attempt, attempt->check->answers[i]) != NULL;
 	return query.failed

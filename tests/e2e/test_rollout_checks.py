@@ -144,6 +144,17 @@ def test_a_failed_check_rolls_back(cluster, checks, reason):
     assert rollout["state"] == "rolled_back" and reason in rollout["reason"]
 
 
+@pytest.mark.parametrize("target, reason", [("bad", "loops"), (f"none.{ZONE_NAME}.", "received NXDOMAIN")])
+def test_a_query_follows_a_cname_to_its_end(cluster, target, reason):
+    cluster.set_version("flaky")
+    cluster.files["gtm.yaml"]["dns"]["zones"].append({"name": "other.example", "file": "zones/other.zone"})
+    cluster.files["zones/other.zone"] = (
+        "$TTL 60\n@ SOA ns admin 1 3600 600 86400 60\n@ NS ns\nns A 192.0.2.1\n"
+        f"good CNAME mail.{ZONE_NAME}.\nexternal CNAME cdn.invalid.\nbad CNAME next\nnext CNAME {target}\n")
+    failure = apply(cluster, status=2, queries=[f"{name}.other.example" for name in ("good", "external", "bad")])["reason"]
+    assert "(bad.other.example A)" in failure and reason in failure
+
+
 @pytest.mark.parametrize("key, check, error", [
     ("requests", "www.example.com/", "expected a URL"),
     ("requests", "http://me:hunter2@a.example/", "no user name"),
