@@ -61,6 +61,22 @@ static const struct listener_section *choose_check_listener(const struct edge_co
 	return best;
 }
 
+/* A listener on 127.0.0.1 would take the connection from a wildcard listener with its port. */
+static struct addr check_listener_address(const struct edge_conf *edge,
+					  const struct listener_section *listener)
+{
+	struct addr to = check_runner_address(&listener->address);
+
+	for (size_t i = 0; addr_is_any(&listener->address) && to.any.sa_family == AF_INET &&
+			   i < edge->n_listeners;) {
+		if (addr_eq(&edge->listeners[i++].address, &to)) {
+			to.v4.sin_addr.s_addr = htonl(ntohl(to.v4.sin_addr.s_addr) + 1);
+			i = 0;
+		}
+	}
+	return to;
+}
+
 /* The source of a connection to a local address is that address, except within 127.0.0.0/8. */
 static bool check_needs_proxy_header(const struct listener_section *listener, struct addr to)
 {
@@ -205,11 +221,11 @@ static void write_check_headers(const struct rollout_check *check, struct buf *l
 	}
 }
 
-static int send_request_check(struct request_check *attempt, struct loop *loop,
+static int send_request_check(struct request_check *attempt, const struct edge_control *control,
 			      const struct listener_section *listener)
 {
 	const struct rollout_check *check = attempt->check;
-	const struct addr to = check_runner_address(&listener->address);
+	const struct addr to = check_listener_address(control->config->edge, listener);
 	const char *headers[CHECK_LIST_MAX_HEADERS + 3] = { NULL };
 	struct http_call_request request = { .url = check->url,
 					     .method = check->method,
@@ -234,7 +250,7 @@ static int send_request_check(struct request_check *attempt, struct loop *loop,
 		headers[i] = (const char *)lines.at + at;
 	for (size_t i = 0; i < check->n_expect_headers; i++)
 		request.response_headers[i] = check->expect_headers[i].name;
-	int r = http_client_new(loop, &attempt->client);
+	int r = http_client_new(control->loop, &attempt->client);
 	if (r == 0)
 		r = http_call_start(attempt->client, &request, on_request_check_response, attempt,
 				    &call);
@@ -263,7 +279,7 @@ static void *request_check_start(void *arg, const struct rollout_check *check,
 	else if (client->set && client->verify == CLIENT_VERIFY_REQUIRED)
 		attempt->hint = "; the listener requires a client certificate, which a check lacks";
 	if ((!check->is_https || accept_check_certificate(attempt, control, listener)) &&
-	    send_request_check(attempt, control->loop, listener) < 0)
+	    send_request_check(attempt, control, listener) < 0)
 		check_runner_fail(runner, "out of memory");
 	return attempt;
 }

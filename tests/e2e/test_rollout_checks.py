@@ -32,7 +32,8 @@ def deployed(tmp_path_factory):
         {"name": "proxied", "address": f"${{node.address}}:{cluster.proxied}", "probe": False,
          "proxy_protocol": {"trusted": ["127.0.0.1"]}}]
     cluster.files[f"nodes/{EU}/edge.yaml"] = {
-        "listeners": [{"name": "h2c", "address": f":{cluster.h2c}", "http": "http2", "probe": False}],
+        "listeners": [{"name": "h2c", "address": f":{cluster.h2c}", "http": "http2", "probe": False},
+                      {"name": "shadow", "address": f"127.0.0.1:{cluster.h2c}", "http": "http1", "probe": False}],
         "services": [{"name": "eu", "hosts": ["eu.example"], "routes": [{"respond": {"body": "only here"}}]}]}
     try:
         yield cluster.deploy(), copy.deepcopy(cluster.files)
