@@ -164,6 +164,14 @@ static int load_etcd_login(struct revision_pointer *pointer, struct ctl *ctl)
 	pointer->user = nonempty_variable("MERIDIAN_ETCD_USER") ?: conf->user;
 	if (!pointer->user)
 		return COMMAND_OK;
+	if (pointer->is_foreign && !nonempty_variable("MERIDIAN_ETCD_PASSWORD")) {
+		command_warn(
+			ctl,
+			"another operator's key with limited scopes may have chosen this "
+			"revision's etcd endpoints and password source; if you trust them, set "
+			"MERIDIAN_ETCD_PASSWORD, or else use --etcd off");
+		return COMMAND_CONFIG;
+	}
 	if (!password.len && conf->password_file) {
 		int r = small_file_check_regular(conf->password_file);
 

@@ -14,7 +14,9 @@ enum { POINTER_PASSWORD_MAX = 1024 };
 
 struct revision_pointer {
 	const struct pointer_conf *conf;
-	bool may_reset; /* --reset-pointer: replace an ID that the coordinator does not know */
+	bool may_reset;  /* --reset-pointer: replace an ID that the coordinator does not know */
+	bool is_foreign; /* `conf` must not choose a file or variable of this host as the password
+			  */
 
 	/* Set by revision_pointer_claim(). */
 	size_t endpoint;

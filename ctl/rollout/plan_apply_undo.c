@@ -29,6 +29,7 @@ struct change {
 	struct bundle head; /* the files of the cluster's revision */
 	bool lacks_head;    /* no member returned them */
 	struct settings_file file;
+	bool has_scoped_author; /* another key, without admin, may have written a bundle's `file` */
 	struct revision revision;
 	struct span saved_revision; /* from a saved plan; otherwise the revision is signed here */
 };
@@ -196,10 +197,17 @@ static void set_revision_policy(struct change *change)
 	revision_base_on_head(revision, change->client->state);
 }
 
+static void note_author(struct change *change, const struct revision *revision)
+{
+	change->has_scoped_author |= revision->author.scopes[0] &&
+				     !member_id_equal(&revision->author.id, &change->key->cert.id);
+}
+
 /* A new revision takes files from an earlier one that the operator has not seen. So this reads the
  * signed log, not the JSON, in which a compromised member could name a bundle of its own. */
-static int fetch_signed_log(struct rollout_client *client, struct rollout_log *log)
+static int fetch_signed_log(struct change *change, struct rollout_log *log)
 {
+	struct rollout_client *client = change->client;
 	const struct api_request req = { .path = "/rollout/log",
 					 .at = client->coordinator,
 					 .wants_text = true };
@@ -212,6 +220,9 @@ static int fetch_signed_log(struct rollout_client *client, struct rollout_log *l
 		return status;
 	(void)rollout_log_merge(log, &context,
 				span_of(json_string_value(body), json_string_length(body)), error);
+	/* An undo or a new secret signs the files of an earlier author again. */
+	for (size_t i = 0; i < log->n_entries; i++)
+		note_author(change, &log->entries[i]->revision);
 	if (!error[0])
 		return COMMAND_OK;
 	command_warn(client->ctl, "cannot verify the rollout log of %s: %s; nothing has changed",
@@ -245,7 +256,7 @@ static int connect_and_load_head(struct change *change)
 				    (long long)options->parent, number_at(head, "number"));
 	if (status != COMMAND_OK || !json_is_object(head))
 		return status;
-	status = fetch_signed_log(change->client, &log);
+	status = fetch_signed_log(change, &log);
 	const struct rollout_entry *entry = rollout_log_find(&log, revision_id_at(head, "id"));
 	change->lacks_head = !entry || !download_head_files(change, &entry->revision.bundle);
 	if (status != COMMAND_OK || !change->lacks_head)
@@ -356,7 +367,10 @@ static int submit_change(struct change *change)
 	if (options->reset_pointer && !etcd.set)
 		return command_fail(change->ctl, COMMAND_USAGE,
 				    "--reset-pointer needs an `etcd` section in rollout.yaml");
-	struct revision_pointer pointer = { .conf = &etcd, .may_reset = options->reset_pointer };
+	struct revision_pointer pointer = { .conf = &etcd,
+					    .may_reset = options->reset_pointer,
+					    .is_foreign = change->has_scoped_author &&
+							  change->file.tree.dir[0] };
 	const struct submission submission = { &change->revision,
 					       change->saved_revision.len ? NULL : change->key,
 					       change->saved_revision, &pointer };
@@ -539,6 +553,7 @@ static int read_saved_settings(struct change *change, struct span bundle)
 			"%s: the bundle does not match the signed hash, and is forged or "
 			"damaged; run rollout plan again",
 			change->options->path);
+	note_author(change, &change->revision);
 	int status = parse_change_bundle(change, bundle);
 	return status == COMMAND_OK
 		       ? settings_file_read_bundle(change->ctl, &change->bundle, &change->file)
@@ -605,13 +620,14 @@ static const struct rollout_entry *find_previous_entry(const struct rollout_log 
 }
 
 /* Chooses the revision to restore. `number` is that of --to, or 0. */
-static int undo_target_find(struct rollout_client *client, const struct operator_key *key,
-			    uint32_t number, struct revision *ret_head, struct revision *ret_target)
+static int undo_target_find(struct change *change, uint32_t number, struct revision *ret_head,
+			    struct revision *ret_target)
 {
+	struct rollout_client *client = change->client;
 	CLEANUP(rollout_log_fini) struct rollout_log log;
 
-	rollout_log_init(&log, key->ca_public);
-	int status = fetch_signed_log(client, &log);
+	rollout_log_init(&log, change->key->ca_public);
+	int status = fetch_signed_log(change, &log);
 	if (status != COMMAND_OK)
 		return status;
 	const struct rollout_entry *head = rollout_log_head(&log);
@@ -695,7 +711,7 @@ static int run_undo(struct change *change)
 		return status;
 	if (running_rollout_of(client->state) && !change->options->to)
 		return stop_running_rollout(change, running_rollout_of(client->state));
-	status = undo_target_find(client, change->key, change->options->to, &head, &target);
+	status = undo_target_find(change, change->options->to, &head, &target);
 	if (status != COMMAND_OK)
 		return status;
 	change->lacks_head = !download_head_files(change, &head.bundle);

@@ -10,6 +10,7 @@ from etcd import Etcd
 from managed_cluster import COMMAND_S, ManagedCluster
 from origin import Origin, plain
 from ports import free_port
+from program import run_tool
 
 KEY = "/meridian/revision"
 PASSWORD = 'hunter2"é'
@@ -214,3 +215,13 @@ def test_a_rejected_token_is_replaced_and_the_environment_overrides_the_revision
         cluster.rollout("undo", "--wait")
     finally:
         relay.stop()
+
+
+def test_a_scoped_key_cannot_choose_what_another_operator_sends(cluster, guarded, tmp_path, monkeypatch):
+    run_tool("meridianctl", "cluster", "operator", cluster.keys, "--name", "ci", "--scope", "rollout", "--out", tmp_path / "key")
+    cluster.files["rollout.yaml"]["etcd"] = guarded.section
+    cluster.set_version("scoped")
+    cluster.apply(key=tmp_path / "key")
+    assert "limited scopes" in cluster.rollout("undo", status=78)
+    monkeypatch.setenv("MERIDIAN_ETCD_PASSWORD", PASSWORD)
+    cluster.rollout("undo", "--wait")
