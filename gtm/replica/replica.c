@@ -79,7 +79,9 @@ static void adopt_batch_state(struct replica *replica, const struct replica_batc
 		replica_confirm_fail_all(replica);
 	struct replica_peer *primary = replica_peer_find(replica, replica_primary(replica));
 	if (batch->has_stored_push && primary)
-		primary->state.last = (struct replica_seen){ .sequence = replica->state.sequence };
+		primary->state.last =
+			(struct replica_seen){ .sequence = replica->state.sequence,
+					       .has_gap = primary->state.last.has_gap };
 	replica_gap_review(replica);
 }
 

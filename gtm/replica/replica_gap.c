@@ -118,24 +118,28 @@ static bool may_be_first_gtm(const struct replica *replica)
 static enum zone_gap remaining_gap(const struct replica *replica)
 {
 	const struct dynamic_zone *dynamic = replica->dynamic;
-	bool has_records = dynamic->served_sequence > 0, has_reached_all = true,
-	     is_confirmed = false;
+	bool has_records = dynamic->served_sequence > 0, has_polled_all = true,
+	     has_reached_all = true, is_confirmed = false;
 
-	if (!replica->n_peers || (has_records && !may_be_first_gtm(replica)))
-		return ZONE_GAP_NONE;
-	if (replica->state.sequence != dynamic->served_sequence || replica->state.newer_term.number)
-		return ZONE_GAP_LIKELY;
 	for (size_t i = 0; i < replica->n_peers; i++) {
 		const struct replica_peer_state *state = &replica->peers[i].state;
 
-		if (!state->is_polled)
-			return replica->gap;
+		has_polled_all &= state->is_polled;
 		has_reached_all &= state->health == PEER_COPYING;
 		is_confirmed |= state->health == PEER_COPYING && !state->last.has_gap;
 	}
+	/* Records of term 1 may come from a first GTM that has a gap itself. */
+	bool is_trusted =
+		replica->state.term.number > 1 || (is_confirmed && !may_be_first_gtm(replica));
+	if (!replica->n_peers || (has_records && is_trusted))
+		return ZONE_GAP_NONE;
+	if (replica->state.sequence != dynamic->served_sequence || replica->state.newer_term.number)
+		return ZONE_GAP_LIKELY;
+	if (!has_polled_all)
+		return has_records ? ZONE_GAP_POSSIBLE : replica->gap;
 	if (has_reached_all || (is_confirmed && !replica->had_records))
 		return ZONE_GAP_NONE;
-	return may_be_first_gtm(replica) ? ZONE_GAP_POSSIBLE : ZONE_GAP_LIKELY;
+	return has_records || may_be_first_gtm(replica) ? ZONE_GAP_POSSIBLE : ZONE_GAP_LIKELY;
 }
 
 void replica_gap_review(struct replica *replica)

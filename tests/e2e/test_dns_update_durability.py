@@ -188,6 +188,21 @@ def test_a_wiped_gtm_denies_nothing(site, i):
     until(lambda: wiped.rcode("app") == "NXDOMAIN", "the promotion gives up the records")
 
 
+def test_two_wiped_gtms_deny_nothing_after_an_update(tmp_path):
+    with UpdateSite(tmp_path, 3) as site:
+        first, second, third = site.start()
+        third.add("app", *A)
+        third.kill()
+        wipe(first)
+        wipe(second)
+        first.start()
+        second.start().add("new", *A)
+        second.add("newer", *A)
+        assert second.records("new") and first.rcode("app") == second.rcode("app") == "SERVFAIL"
+        third.start()
+        until(lambda: first.rcode("absent") == second.rcode("absent") == "NXDOMAIN", "the GTMs have met")
+
+
 @pytest.mark.parametrize("is_promoted", [False, True])
 def test_the_first_gtm_of_a_new_cluster_works_alone(site, is_promoted):
     first, second = site.gtms
