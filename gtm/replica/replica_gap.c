@@ -91,7 +91,11 @@ void replica_gap_mark_zones(const struct replica_set *set, const struct gtm_conf
 			continue;
 		}
 		const struct zone *before = served ? zone_set_exact(served, zone_name(zone)) : NULL;
-		if ((!before || zone_is_absent(before)) && starts_with_gap(config, i, is_new))
+		/* The other GTMs may have run a revision for long before this one loads it. */
+		bool is_local_edit =
+			before && !zone_is_absent(before) &&
+			!conf_is_from_bundle(config->conf, &config->gtm->dns.zones[i].name);
+		if (!is_local_edit && starts_with_gap(config, i, is_new))
 			zone_set_mark_gap(config->zones, i, ZONE_GAP_LIKELY);
 	}
 }

@@ -10,8 +10,10 @@ import time
 import dns.message
 import pytest
 
+from clients import dig
 from program import is_stopped
 from signed_site import ZONE
+from test_backup import Site
 from update_site import UpdateSite, crash_and_promote, error_text, full, missing, rcode, writers
 from wait import until
 
@@ -230,3 +232,26 @@ def test_a_zone_that_was_never_updated_stays_available(site):
     follower.kill()
     primary.stop()
     assert primary.start().rcode("absent") == "NXDOMAIN"
+
+
+def test_a_gtm_that_missed_the_rollout_of_update_denies_nothing(tmp_path):
+    site, first, second = Site(tmp_path), "127.0.53.1", "127.0.53.2"
+    site.join("gtm-1", first, f"@{site.ca}/bootstrap.token")
+    site.start(first)
+    try:
+        site.apply({"dnssec:": "#dnssec:", "update:": "#update:"})
+        site.join("gtm-2", second, site.ctl("token", "create", "--role", "gtm", "--region", "r1").strip())
+        site.start(second)
+        until(lambda: dig(f"{second}:5353", "ns1.shop.test").addresses, "it serves the zone")
+        site.members[second].stop()
+        site.gtm = first
+        # Nothing listens on port 1, so the GTMs cannot replicate.
+        site.apply({"#update:": "update:", ':5353"}]': f':1"}}, {{name: gtm-2, address: "{second}:1"}}]'})
+        site.ctl("record", "add", "app.shop.test", *A)
+        assert dig(f"{first}:5353", "absent.shop.test").status == "NXDOMAIN"
+        site.start(second)
+        until(lambda: site.members[second].says("update.peer_down"), "it has the revision")
+        assert until(lambda: dig(f"{second}:5353", "app.shop.test").status, "it responds") == "SERVFAIL"
+    finally:
+        for member in site.members.values():
+            member.shut_down()
