@@ -25,7 +25,7 @@ set(quiet outage_network outage_origins)
 set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
-set(slow change dns_update_promotions dnssec_year drill_ready graders idle importer/large slow)
+set(slow rollout_good_changes rollout_watch_variants change dns_update_promotions dnssec_year drill_ready graders idle importer/large slow)
 set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/update_replication compat/rollouts_and_tokens)
@@ -71,7 +71,7 @@ function(meridian_e2e_test part suffix label)
 	if(part IN_LIST longest)
 		set_tests_properties(${name} PROPERTIES COST 1000)
 	endif()
-	if(part STREQUAL docs) # runs the commands of every page, one after the other
+	if(part MATCHES "^(docs|rollout_good_changes)$") # hundreds of steps, one after the other
 		set_tests_properties(${name} PROPERTIES TIMEOUT 1800 COST 2000)
 	elseif(part STREQUAL platforms)
 		set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
