@@ -8,7 +8,6 @@
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/deferred_update_queue.h"
 #include "gtm/answer/gtm_metrics.h"
-#include "gtm/answer/query_sample.h"
 #include "gtm/zone/zone_attachment.h"
 
 bool answer_put(struct dns_response *a, enum section section, const struct rrset_wire *rrset,
@@ -110,14 +109,6 @@ static bool is_refused_transfer(const struct dns_response *a)
 	return a->question->query.type == DNS_TYPE_IXFR && a->transport != ANSWER_UDP;
 }
 
-static void sample_query(const struct dns_response *a)
-{
-	uint32_t key = (uint32_t)a->question->seek.hash + a->question->query.type;
-
-	if (sampler_wants(a->ctx->sampler, key))
-		query_sample_add(a, key);
-}
-
 static void answer_question(struct dns_response *a)
 {
 	switch (a->question->outcome) {
@@ -136,7 +127,6 @@ static void answer_question(struct dns_response *a)
 			a->ede = EDE_NOT_AUTHORITATIVE;
 			return;
 		}
-		sample_query(a);
 		a->flags |= FLAG_AA;
 		answer_from_zone(a);
 		return;

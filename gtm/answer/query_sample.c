@@ -6,7 +6,6 @@
 #include "gtm/answer/query_sample.h"
 
 #include "core/base/hash.h"
-#include "daemon/rollout/check_token.h"
 #include "gtm/answer/answer_priv.h"
 
 __attribute__((noinline)) void query_sample_add(const struct dns_response *a, uint32_t key)
@@ -14,10 +13,6 @@ __attribute__((noinline)) void query_sample_add(const struct dns_response *a, ui
 	const struct query *query = &a->question->query;
 	struct query_sample sample;
 
-	if (check_token_matches(query->cookie)) {
-		sampler_add(a->ctx->sampler, key, SPAN_NONE);
-		return;
-	}
 	memset(&sample, 0, offsetof(struct query_sample, name));
 	sample.from = a->from->v6;
 	sample.type = query->type;

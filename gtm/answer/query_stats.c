@@ -14,6 +14,7 @@
 #include "gtm/answer/answer_priv.h"
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/query_parse.h"
+#include "gtm/answer/query_sample.h"
 
 enum { ZONE_QUERIES, ZONE_NXDOMAINS, ZONE_SERVFAILS, ZONE_EMPTY, ZONE_N };
 /* clang-format off */
@@ -139,15 +140,20 @@ static void query_stats_answer(struct query_stats *stats, const struct dns_respo
 	const struct zone_counters *zone = &stats->zones[zone_index(seek->zone)];
 	uint32_t key = (uint32_t)(seek->hash + zone->name_hash + type);
 	uint32_t *slot = &answered[key % ARRAY_LEN(answered)];
-	if (a->rcode == RCODE_SERVFAIL)
-		metric_add(zone->block, ZONE_SERVFAILS, 1);
-	else if (a->rcode == RCODE_NXDOMAIN)
-		metric_add(zone->block, ZONE_NXDOMAINS, 1);
-	else if (!a->is_negative)
+	if (a->is_negative || a->rcode == RCODE_SERVFAIL) {
+		if (a->rcode == RCODE_SERVFAIL)
+			metric_add(zone->block, ZONE_SERVFAILS, 1);
+		else if (a->rcode == RCODE_NXDOMAIN)
+			metric_add(zone->block, ZONE_NXDOMAINS, 1);
+		else if (type == DNS_TYPE_A || *slot == key)
+			metric_add(zone->block, ZONE_EMPTY, 1);
+		key = 0; /* random names must not displace served ones in the sample */
+	} else {
 		*slot = key;
-	else if (type == DNS_TYPE_A || *slot == key)
-		metric_add(zone->block, ZONE_EMPTY, 1);
+	}
 	metric_add(zone->block, ZONE_QUERIES, 1);
+	if (sampler_wants(a->ctx->sampler, key))
+		query_sample_add(a, key);
 }
 
 void count_response(const struct dns_response *a)
