@@ -15,6 +15,8 @@
 #include "daemon/rollout/bundle_store.h"
 #include "daemon/rollout/secret_fetch.h"
 
+enum { RESTORE_SERIAL_GAP = 1000000 };
+
 struct restore {
 	struct join join;
 	struct backup *backup;
@@ -340,6 +342,25 @@ static int restore_revisions(const struct backup *backup, const struct join *joi
 		r < 0 ? r : bundle_store_set_current(join->state_dir, &backup->head.bundle));
 }
 
+/* Secondaries may have the serials of dynamic updates that are newer than the backup. */
+static int restore_serials(struct join *join, struct span text)
+{
+	char why[160];
+	CLEANUP(json_drop) json_t *root = json_from(text, text.len, why, sizeof(why));
+	CLEANUP(buf_fini) struct buf raised;
+	const char *name;
+	json_t *zone;
+
+	buf_init(&raised, SIZE_MAX);
+	json_object_foreach (json_object_get(root, "zones"), name, zone) {
+		if (flag_at(zone, "dynamic"))
+			json_integer_set(json_object_get(zone, "base"),
+					 (uint32_t)number_at(zone, "base") + RESTORE_SERIAL_GAP);
+	}
+	json_into(&raised, root);
+	return restore_state_file(join, "serials.json", raised.failed ? text : buf_span(&raised));
+}
+
 /* A GTM has chosen the names, and must not plant other files, such as a member key. */
 static bool is_restored_state_file(const char *name)
 {
@@ -365,7 +386,9 @@ static int fill_from_backup(struct join *join)
 	int status = COMMAND_OK;
 
 	for (struct backup_entry entry; status == COMMAND_OK && backup_file_next(&rest, &entry);) {
-		if (is_restored_state_file(entry.name))
+		if (strcmp(entry.name, "state/serials.json") == 0)
+			status = restore_serials(join, entry.content);
+		else if (is_restored_state_file(entry.name))
 			status = restore_state_file(join, entry.name + strlen("state/"),
 						    entry.content);
 	}

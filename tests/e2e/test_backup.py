@@ -121,6 +121,9 @@ class Site:
         answer = dns.query.tcp(query, self.gtm, 10, 5353).answer
         return answer if len(answer) == 2 else []
 
+    def serial(self) -> int:
+        return self.signed("shop.test", "SOA")[0][0].serial
+
     def check_zone(self) -> None:
         """The key from before the backup, which the DS record names, validates the answers."""
         for name, rtype in (("shop.test", "DNSKEY"), ("shop.test", "A"), ("big3.shop.test", "TXT")):
@@ -239,7 +242,10 @@ def test_living_edges_find_a_restored_gtm_with_a_new_name_and_address(site):
 def test_keys_that_changed_after_the_backup_are_asked_for_and_a_late_edge_loses(site):
     site.ctl("token", "revoke", site.token)
     site.token = site.new_token()
+    site.ctl("record", "add", "new.shop.test", "A", "192.0.2.1", "--replace")
     site.ctl("backup", site.file, *site.passphrase)
+    site.ctl("record", "add", "late.shop.test", "A", "192.0.2.1")
+    serial = site.serial()
     site.apply({"body: two": "body: three"})
     site.apply({"body: three": "body: four"})
     site.rotate(2)
@@ -249,7 +255,9 @@ def test_keys_that_changed_after_the_backup_are_asked_for_and_a_late_edge_loses(
     site.members[EDGE_1].kill()
     site.start("127.0.53.3")
     site.wait_for_answer("192.0.2.1", name="new.shop.test")
-    site.apply({"body: four": "body: five"})
+    assert site.serial() > serial, "secondaries ignore a lower serial"
+    site.apply({"body: four": "body: five", "@ NS ns1": "@ NS ns1\nnew A 192.0.2.2"})
+    site.wait_for_answer("192.0.2.1", name="new.shop.test")  # the update replaced the whole RRset
     site.start(EDGE_1)
     site.wait_for_answer(EDGE_1)
     until(lambda: site.page() == "five", "the edge runs the latest rollout", 60, 0.3)
