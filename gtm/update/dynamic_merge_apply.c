@@ -159,6 +159,9 @@ static void mark_update_step(struct name_update *u, const struct update_record *
 				    (uint32_t)dynamic_records_version(u->records)->sequence,
 				    step->rdata };
 
+	/* nsupdate would reject the recovery script that repeats such a deletion. */
+	if (step->class == UPDATE_CLASS_NONE && !update_rdata_is_valid(step->type, step->rdata))
+		return;
 	if (step->class == UPDATE_CLASS_IN)
 		mark = (struct intent_mark){ INTENT_ADDED, step->type, u->merge->file_serial,
 					     SPAN_NONE };

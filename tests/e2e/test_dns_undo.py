@@ -4,6 +4,7 @@ import re
 import signal
 
 import dns.query
+import dns.rdata
 import pytest
 
 from clients import dig
@@ -57,6 +58,7 @@ def test_the_recovery_script_repeats_what_the_updates_meant(tmp_path):
         new.stop()
         old.ctl("record", "add", full("app"), "A", "192.0.2.3", "--replace")
         old.delete("gone")
+        old.delete("malformed", dns.rdata.GenericRdata(1, 1, b"abc"))
         old.delete("mail", "A", "192.0.2.1")
         serial = old.serial()
         old.signal(signal.SIGSTOP)
