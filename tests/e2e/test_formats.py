@@ -185,6 +185,19 @@ def test_a_transfer_does_not_replace_a_newer_zone_file(tmp_path):
         files.check(site.gtm.log())
 
 
+def test_newer_serials_are_kept_and_damaged_ones_are_replaced(tmp_path):
+    with UpdateSite(tmp_path) as site:
+        gtm, = site.gtms
+        files = NewerFiles(gtm.state, {"serials.json": NEWER_JSON})
+        gtm.start().write_zone(serial=1)
+        gtm.reload()
+        assert gtm.serial() == 101 and gtm.stop() == 0
+        files.check(gtm.log())
+        (gtm.state / "serials.json").write_text("{")
+        assert gtm.start().serial() == 1 and gtm.stop() == 0
+        assert "serials are damaged" in gtm.log() and json.loads((gtm.state / "serials.json").read_text())["zones"]
+
+
 def test_a_newer_update_journal_is_neither_loaded_nor_replaced(tmp_path):
     with UpdateSite(tmp_path) as site:
         gtm, = site.start()
