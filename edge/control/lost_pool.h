@@ -7,7 +7,7 @@
 
 #include "edge/control/control_priv.h"
 
-/* `watch` is staged for `next`. NULL: the reload may take effect. */
+/* `watch` is staged for `config`. NULL: the reload may take effect. */
 const struct pool_conf *lost_pool_find(const struct edge_control *control,
-				       const struct edge_conf *next,
+				       const struct edge_config *config,
 				       const struct origin_watch *watch);

@@ -368,7 +368,7 @@ static bool edge_reload_decide(struct edge_control *control, struct edge_reload_
 	if (may_wait && !origin_watch_is_ready(job->watch))
 		return false;
 	const struct pool_conf *lost = reload_may_refuse(control->daemon.reload)
-					       ? lost_pool_find(control, edge, job->watch)
+					       ? lost_pool_find(control, job->config, job->watch)
 					       : NULL;
 	if (lost && may_wait &&
 	    !origin_watch_pool_answered(job->watch, (size_t)(lost - edge->pools)))

@@ -119,6 +119,21 @@ def test_a_new_port_and_an_unresolved_pool_need_no_resolver(site, resolver):
     assert "not resolved or checked yet" not in site.program.log()
 
 
+def test_a_new_route_may_precede_its_origins(site, tmp_path):
+    (tmp_path / "later.json").write_text('{"origins": []}')
+    site.config["pools"].append({"name": "later", "discover": {"file": str(tmp_path / "later.json")}})
+    site.config["guards"] = [{"name": "login", "forward_auth": {"pool": "later", "path": "/auth"}}]
+    site.config["listeners"][-1]["tcp"]["routes"] = [{"server_names": ["later.test"], "pool": "later"}]
+    routes = site.config["services"][0]["routes"]
+    routes += [{"path": {"prefix": "/later"}, "proxy": "later", "guards": ["login"]},
+               {"match": {"methods": ["PUT"]}, "proxy": "later.app.test:80"}]
+    site.reload()
+    routes[0]["proxy"] = "later"
+    begin_reload(site.program)
+    until(lambda: "the pool later would have no origin" in site.program.log(), "an existing route cannot use it yet")
+    assert get(site) == "old"
+
+
 def test_new_origins_are_checked_first_and_stay_down(site):
     may_fail, sick = threading.Event(), site.server()
     sick.answers["/health"] = lambda _, peer: may_fail.wait(60) and peer.sock.sendall(plain("", "500 Sick"))
