@@ -117,24 +117,13 @@ static const struct route *find_current_route(const struct route_table *table,
 	return found;
 }
 
-static const struct service *find_current_service(const struct worker_config *config,
-						  const char *name)
-{
-	const struct service *service;
-
-	for (size_t i = 0; (service = service_at(config->services, i)); i++) {
-		if (strcmp(service->conf->name, name) == 0)
-			break;
-	}
-	return service;
-}
-
 struct current_pool current_pool_find(const struct worker_config *config,
 				      const struct fetch_route *from, const char *name)
 {
 	struct match_request request = { .path = from->path, .scratch = config->scratch };
-	const struct service *service =
-		from->route ? find_current_service(config, from->service->conf->name) : NULL;
+	const struct service *service = from->route ? service_find(config->services, from->host,
+								   from->listener, config->scratch)
+						    : NULL;
 	const struct route *route =
 		service ? find_current_route(&service->routes, from, &request) : NULL;
 
@@ -148,7 +137,7 @@ struct current_pool current_pool_find(const struct worker_config *config,
 	}
 	for (size_t i = 0; i < config->n_pools; i++) {
 		if (strcmp(config->pools[i].conf->name, name) == 0)
-			return (struct current_pool){ &config->pools[i], !from->route };
+			return (struct current_pool){ &config->pools[i], false };
 	}
 	return (struct current_pool){ NULL, false };
 }

@@ -12,6 +12,7 @@ struct fetch_route {
 	const struct service *service;
 	const struct route *route;
 	struct span path; /* as the routes saw it */
+	struct span host, listener;
 };
 
 struct current_pool {

@@ -12,13 +12,19 @@ static struct current_pool fetch_current_pool(const struct fetch *fetch)
 		return (struct current_pool){ fetch->pool, false };
 	if (current == (fetch->moved_to ?: fetch->config))
 		return (struct current_pool){ fetch->pool, true };
-	return current_pool_find(current, &fetch->route, fetch->pool->conf->name);
+	struct current_pool found =
+		current_pool_find(current, &fetch->route, fetch->pool->conf->name);
+	if (found.pool && found.pool->conf->proxy_protocol && !fetch->to)
+		found.accepts_request = false; /* the header could not name the client */
+	return found;
 }
 
 static void fetch_use_current_pool(struct fetch *fetch, struct worker_pool *pool)
 {
 	struct worker_config *before = fetch->moved_to;
 
+	if (fetch->timer.loop) /* the new pool may allow no hedge or retry */
+		loop_timer_stop(&fetch->timer);
 	fetch->pool = pool;
 	fetch->moved_to = worker_config_ref(fetch->ctx->config);
 	worker_config_unref(before);

@@ -138,3 +138,26 @@ def test_a_sliced_download_continues_and_what_cannot_move_ends_early(site):
     assert secret.getresponse().status == 504 and not site.new.requests("/secret"), "one origin's key must not reach another"
     with pytest.raises((http.client.IncompleteRead, ConnectionError)):
         begun.read()
+
+
+def test_a_request_follows_its_host_to_another_service(site):
+    site.stall("/same")
+    waiting, other = site.send("/same"), site.server()
+    site.point_at(site.new)
+    services = site.program.config["services"]
+    services.append(services[0] | {"name": "split-off"})
+    services[0].update(hosts=["other.test"], routes=[{"proxy": other.address}])
+    site.reload()
+    assert body(waiting) == "new" and not other.seen
+
+
+def test_a_request_does_not_move_without_its_proxy_header(site):
+    site.stall("/same")
+    site.stall("/switch")
+    staying, moving = site.send("/same"), site.send("/switch")
+    site.point_at(site.new)
+    site.program.config["pools"][0]["proxy_protocol"] = "v1"
+    site.reload()
+    assert body(moving) == "new"
+    site.may_answer.set()
+    assert body(staying) == "old"

@@ -507,7 +507,9 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		.config = setup->config,
 		.pool = setup->pool,
 		.route = { setup->route.service, setup->route.route,
-			   arena_copy(&fill->arena, setup->route.path) },
+			   arena_copy(&fill->arena, setup->route.path),
+			   arena_copy(&fill->arena, setup->route.host),
+			   arena_copy(&fill->arena, setup->route.listener) },
 		.follows_reload = setup->follows_reload,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
@@ -518,7 +520,9 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		.to = setup->to ? &fill->to : NULL,
 	};
 	if (r == 0)
-		r = fetch.route.path.len == setup->route.path.len
+		r = fetch.route.path.len == setup->route.path.len &&
+				    fetch.route.host.len == setup->route.host.len &&
+				    fetch.route.listener.len == setup->route.listener.len
 			    ? fetch_begin(&fetch, &fill->fetch)
 			    : err_new(-ENOBUFS);
 	if (r < 0) {

@@ -29,7 +29,7 @@ struct fill_setup {
 	uint32_t pool;
 	struct pool_request pool_req;
 	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
-	struct fetch_route route;                /* in `config`; the path is copied */
+	struct fetch_route route;                /* in `config`; the spans are copied */
 	bool follows_reload;                     /* as in fetch_setup */
 	const struct cache_rules *rules;         /* in `config` */
 	struct cache_inflight *inflight;         /* the reference moves to the fill */

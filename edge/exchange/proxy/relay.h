@@ -15,6 +15,6 @@ void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head
 
 static inline struct fetch_route relay_route(const struct exchange *x)
 {
-	return (struct fetch_route){ x->service, x->route,
-				     x->path.at ? x->path : x->request->path };
+	return (struct fetch_route){ x->service, x->route, x->path.at ? x->path : x->request->path,
+				     x->request->host, x->listener };
 }
