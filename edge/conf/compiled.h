@@ -38,6 +38,7 @@ struct edge_config {
 		struct budget *budget;
 	} rescue;
 	struct tracer tracer; /* also set before publishing */
+	bool is_revert;       /* likewise; see reload_may_refuse() */
 };
 
 enum edge_config_outcome {

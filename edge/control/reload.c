@@ -242,6 +242,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 		return err_pass(r);
 	if (edge_conf_has_http3(config->edge) && !edge_conf_has_http3(control->config->edge))
 		listener_quic_warn_if_old();
+	config->is_revert = !reload_may_refuse(control->daemon.reload);
 	edge_cache_release_removed(control, config);
 	edge_config_unref(control->config);
 	control->config = edge_config_ref(config);

@@ -159,6 +159,7 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		.tracer = edge->tracing.set ? &config->tracer : NULL,
 		.total_timeout_ms = edge->timeouts.total_ms,
 		.max_lag_us = edge->limits.lag_ms * 1000,
+		.is_revert = config->is_revert,
 		.tunnel_idle_ms = edge->timeouts.tunnel_idle_ms,
 		.pools = calloc(edge->n_pools + 1, sizeof(struct worker_pool)),
 	};

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A reload or a binary upgrade switches to new origins and targets only once they are resolved and checked."""
+import concurrent.futures
 import contextlib
 import signal
+import socket
 import threading
 
 import pytest
@@ -257,3 +259,16 @@ def test_a_rollout_to_an_unknown_name_fails_unless_it_is_forced(cluster, resolve
     resolver.silent = True  # an undo remembers the addresses
     cluster.rollout("undo", "--wait")
     assert cluster.get("eu-west-1", "/")[0] == 200
+
+
+def test_an_undo_ends_a_fetch_that_cannot_move(cluster):
+    with socket.create_server(("127.0.0.1", 0)) as silent, concurrent.futures.ThreadPoolExecutor() as threads:
+        silent.settimeout(30)
+        cluster.files["edge.yaml"]["stores"] = [{"name": "main", "memory": "16MiB"}]
+        cluster.routes.append({"path": {"prefix": "/hangs"}, "proxy": f"127.0.0.1:{silent.getsockname()[1]}",
+                               "cache": {"store": "main"}, "request_headers": {"set": {"X-Key": "1"}}})
+        cluster.apply("--force")
+        response = threads.submit(cluster.get, "eu-west-1", "/hangs")
+        with silent.accept()[0]:
+            cluster.rollout("undo", "--wait")
+            assert response.result()[0] == 504

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import re
+import select
 import threading
 
 import pytest
@@ -122,7 +123,7 @@ def test_a_late_response_reaches_its_client_but_not_the_cache(site):
     assert begun.read() == b"old" and body(site.send("/same")) == "new" and len(site.new.requests("/same")) == 1
 
 
-def test_a_sliced_download_continues_and_what_cannot_move_ends_early(site):
+def test_a_sliced_download_continues_and_what_cannot_move_may_be_slow(site):
     def one_slice(seen, peer):
         first = int(re.search(r"\d+", seen.header("Range"))[0])
         peer.sock.sendall(plain(b"x" * SLICE_BYTES, "206 Partial Content", ETag='"1"', Cache_Control="max-age=600",
@@ -135,9 +136,10 @@ def test_a_sliced_download_continues_and_what_cannot_move_ends_early(site):
     sliced, begun, secret = site.send("/slices").getresponse(), site.send("/same").getresponse(), site.send("/secret")
     site.remove_old()
     assert len(sliced.read()) == 4 * SLICE_BYTES
-    assert secret.getresponse().status == 504 and not site.new.requests("/secret"), "one origin's key must not reach another"
-    with pytest.raises((http.client.IncompleteRead, ConnectionError)):
-        begun.read()
+    assert not select.select([secret.sock], [], [], 8)[0], "the request outlasts the limit of an undo"
+    site.may_answer.set()
+    assert body(secret) == "old" and not site.new.requests("/secret"), "one origin's key must not reach another"
+    assert begun.read() == b"old"
 
 
 def test_a_request_follows_its_host_to_another_service(site):

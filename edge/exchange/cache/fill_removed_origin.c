@@ -2,7 +2,7 @@
  *
  * fill_removed_origin: keeps requests from waiting for a fill whose origin has been removed. No new
  * request joins such a fill, and its response is not stored. The origin may still finish it, unless
- * it stays silent.
+ * it stays silent. Only an undo fails the fill early: otherwise the origin is probably just slow.
  *
  * Some host names rotate through working addresses every few seconds. A fill from such an address
  * stays shared, and moves at most once.
@@ -36,11 +36,13 @@ void fill_check_origin(void *arg)
 	bool is_held_back = fill->is_paused || (fill->filling && slab_is_scarce(fill->ctx->slab));
 	fill->silent_since = is_held_back ? now : mono_min(fill->silent_since, now);
 	int64_t silent_ms = mono_diff_ms(now, fill->silent_since);
+	bool is_undone =
+		is_removed && fill->config != fill->ctx->config && fill->ctx->config->is_revert;
 	if (is_wanted && silent_ms >= MOVE_MS && (is_removed || !fill->has_moved) &&
 	    fetch_move_try(fill->fetch)) {
 		fill->has_moved = true;
 		fill->silent_since = MONO_NEVER;
-	} else if (!is_wanted || (is_removed && silent_ms >= TIMEOUT_MS)) {
+	} else if (!is_wanted || (is_undone && silent_ms >= TIMEOUT_MS)) {
 		fill_time_out(fill);
 	}
 }
