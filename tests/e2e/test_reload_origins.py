@@ -2,15 +2,18 @@
 """A reload or a binary upgrade switches to new origins and targets only once they are resolved and checked."""
 import concurrent.futures
 import contextlib
+import re
 import signal
 import socket
 import threading
+import urllib.request
 
 import pytest
 
 from clients import dig
 from cluster import ZONE_NAME, Cluster
 from discover_site import Site
+from etcd import Etcd
 from kubernetes import TOKEN, Kubernetes, endpoint_slice
 from managed_cluster import ManagedCluster
 from name_server import NameServer
@@ -151,6 +154,16 @@ def test_new_origins_are_checked_first_and_stay_down(site):
     assert "500" in site.pool()["origins"][0]["reason"] and {get(site) for _ in range(4)} == {"new"}
 
 
+def test_a_reload_gives_up_on_a_silent_resolver(site):
+    move(site, "host", "new.app.test")
+    begin_reload(site.program)
+    until(lambda: "gave no answer within 20 s" in site.program.log(), "the reload is refused", 60)
+    assert get(site) == "old"
+    move(site, "host", "old.app.test")
+    site.reload()
+    until(lambda: get(site) == "new", "the next reload works")
+
+
 def test_a_shutdown_does_not_wait_for_a_reload(site, resolver):
     move(site, "host", "new.app.test")
     begin_reload(site.program)
@@ -215,6 +228,30 @@ def test_registry_watches_survive_until_their_credentials_change(site, tmp_path)
         token.write_text("revoked")
         site.reload()
         assert "401" in site.pool()["discover"]["trouble"] and get(site) == "old"
+
+
+def test_an_etcd_watch_outlives_its_configuration(site, tmp_path):
+    def n_watches() -> int:
+        with urllib.request.urlopen(f"{etcd.url}/metrics", timeout=10) as metrics:
+            return int(re.search(rb'grpc_server_started_total{grpc_method="Watch",grpc_service="etcd.* (\d+)', metrics.read())[1])
+
+    etcd = Etcd(tmp_path / "etcd")
+    with contextlib.ExitStack() as stack:
+        stack.callback(etcd.kill)
+        etcd.start().ctl("put", "/app/1", site.new.address)
+        site.config["pools"] = [{"name": "app", "discover": {"etcd": {"endpoints": [etcd.url], "prefix": "/app/"}}}]
+        site.reload()
+        until(lambda: n_watches() == 1, "the pool is watched")
+        site.reload()
+        move(site, "pool", "misspelt.app.test")
+        begin_reload(site.program)
+        until(lambda: "would have no origin" in site.program.log(), "the reload is refused")
+        etcd.ctl("put", "/app/1", site.old.address)
+        site.knows(site.old)
+        assert n_watches() == 1
+        etcd.kill()  # to reconnect, the watch reads its settings again
+        etcd.start().ctl("put", "/app/1", site.new.address)
+        site.knows(site.new)
 
 
 @pytest.fixture
