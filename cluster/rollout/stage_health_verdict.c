@@ -18,6 +18,7 @@ enum {
 	CLEAN_WEIGHT = 4,       /* of sampled requests in a baseline without any failure */
 	OVERDUE_FACTOR = 2,     /* times the usual number of overdue requests extends a stage */
 	HUNG_FACTOR = 10,       /* and fails it in the end */
+	RECOVERY_FAILURES = 6,  /* must have been expected, for their absence to show a recovery */
 	TEXT_BYTES = 128,
 };
 /* The first is small because hundreds of ratios are tested every second. */
@@ -370,8 +371,11 @@ static enum stage_verdict judge_outcomes(const struct judged_group *group,
 		return STAGE_WORSE_IF_LASTING;
 	if (group->evidence->time == STAGE_OVERTIME_OVER)
 		return requests_hang(group, row, &counts) ? STAGE_WORSE : STAGE_NOT_WORSE;
+	/* A route with little traffic often has no request for a few seconds. */
+	bool may_go_on =
+		seen.failed >= MIN_FAILURES && lately.total * ratio_value(seen) < RECOVERY_FAILURES;
 	bool is_suspicious =
-		has_grown && goes_on &&
+		has_grown && (goes_on || may_go_on) &&
 		ratio_value(seen) >
 			ratio_value(ratio_of(&counts.peers, 0, FAILED_LATE)) + group->tolerance &&
 		(before.failed == 0 ||

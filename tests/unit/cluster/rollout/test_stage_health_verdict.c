@@ -209,7 +209,9 @@ static void late_requests_count_while_they_last(void **state)
 	assert_int_equal(judge_sampled(LATE(150, 15), LATE(200, 24), NO_TRAFFIC), STAGE_NOT_WORSE);
 	assert_int_equal(judge_sampled(LATE(150, 0), LATE(200, 20), NO_TRAFFIC),
 			 STAGE_WORSE_IF_LASTING);
-	row(&earlier, ROW_OUTCOMES, "web")->counts = LATE(160, 20); /* the last 40 were on time */
+	row(&earlier, ROW_OUTCOMES, "web")->counts = LATE(180, 20); /* 20 on time may be chance */
+	assert_int_equal(judge(), STAGE_UNDECIDED);
+	row(&earlier, ROW_OUTCOMES, "web")->counts = LATE(120, 20); /* the last 80 were on time */
 	assert_int_equal(judge(), STAGE_NOT_WORSE);
 	row(&earlier, ROW_OUTCOMES, "web")->counts = LATE(200, 20); /* the edge was ejected */
 	assert_int_equal(judge(), STAGE_WORSE_IF_LASTING);
