@@ -334,16 +334,61 @@ static bool requests_hang(const struct judged_group *group, const struct health_
 			      (double)counts->before.failed[N_OVERDUE]);
 }
 
+/* Scales a count from before the change to the length of the watched period. */
+static double expected_count(const struct stage_member *member, uint64_t before)
+{
+	return (double)before * (double)member->during->ms /
+	       (double)MAX(member->before->ms, UINT64_C(1000));
+}
+
+/* Returns the service that had this row's clients before the change, or NULL. For a new service,
+ * that is the one whose traffic has fallen most. */
+static const struct health_row *former_service(const struct stage_member *member,
+					       const struct health_row *row)
+{
+	const struct health_row *former =
+		health_sample_find(member->before, ROW_SERVICE, span_str(row->name));
+	double most = (double)row->counts.total / 2;
+
+	if (former)
+		return former;
+	for (size_t i = 0; i < member->before->n_rows; i++) {
+		const struct health_row *old = &member->before->rows[i],
+					*now = same_row(member->during, old);
+		double expected = expected_count(member, old->counts.total);
+		double lost = expected - (now ? (double)now->counts.total : 0);
+
+		if (old->kind == ROW_SERVICE && lost > fmax(most, 3 * sqrt(expected))) {
+			former = old;
+			most = lost;
+		}
+	}
+	return former;
+}
+
+/* The counts of `row`'s service, with the baselines of `former`. */
+static struct row_counts gather_service_counts(const struct judged_group *group,
+					       enum health_row_kind kind, struct health_row row,
+					       struct health_row former)
+{
+	row.kind = former.kind = kind;
+	const struct row_counts own = gather_row_counts(group, &row);
+	struct row_counts counts = gather_row_counts(group, &former);
+
+	counts.during = own.during;
+	counts.earlier = own.earlier;
+	return counts;
+}
+
 static enum stage_verdict judge_outcomes(const struct judged_group *group,
 					 const struct health_row *row)
 {
-	const struct health_row *service =
-		health_sample_find(group->members->before, ROW_SERVICE, span_str(row->name));
+	const struct health_row *service = former_service(group->members, row);
 
 	if (!service || service->health == HEALTH_DOWN)
 		return STAGE_NOT_WORSE;
-	const struct row_counts all = gather_row_counts(group, service);
-	struct row_counts counts = gather_row_counts(group, row);
+	const struct row_counts all = gather_service_counts(group, ROW_SERVICE, *row, *service);
+	struct row_counts counts = gather_service_counts(group, ROW_OUTCOMES, *row, *service);
 	/* Edges of release 0.2.0 report no samples, nor do those that forward all their requests.
 	 */
 	uint64_t n_peer_errors = all.peers.failed[FAILED_5XX] + all.peers.failed[FAILED_RESCUED];
@@ -469,13 +514,6 @@ static enum stage_verdict judge_by_witness(const struct judged_group *group,
 }
 
 /* ---- traffic that stops: these judge one member ---- */
-
-/* Scales a count from before the change to the length of the watched period. */
-static double expected_count(const struct stage_member *member, uint64_t before)
-{
-	return (double)before * (double)member->during->ms /
-	       (double)MAX(member->before->ms, UINT64_C(1000));
-}
 
 static struct ratio unmatched_ratio(uint64_t n_unmatched, uint64_t n_matched)
 {

@@ -217,6 +217,16 @@ static void late_requests_count_while_they_last(void **state)
 	assert_int_equal(judge(), STAGE_WORSE_IF_LASTING);
 }
 
+static void a_new_service_is_compared_with_the_one_it_replaces(void **state)
+{
+	(void)state;
+	row(&during, ROW_OUTCOMES, "shop")->counts = LATE(100, 100);
+	assert_int_equal(judge_sampled(LATE(600, 0), LATE(90, 0), LATE(100, 0)), STAGE_NOT_WORSE);
+	assert_int_equal(judge_sampled(LATE(600, 0), NO_TRAFFIC, LATE(100, 0)),
+			 STAGE_WORSE_IF_LASTING);
+	assert_int_equal(judge_sampled(LATE(600, 0), NO_TRAFFIC, LATE(100, 100)), STAGE_NOT_WORSE);
+}
+
 static void caching_the_successes_is_not_worse(void **state)
 {
 	(void)state;
@@ -358,6 +368,7 @@ int main(void)
 		cmocka_unit_test_setup(traffic_that_stops_is_noticed, reset),
 		cmocka_unit_test_setup(health_counts_without_traffic, reset),
 		cmocka_unit_test_setup(late_requests_count_while_they_last, reset),
+		cmocka_unit_test_setup(a_new_service_is_compared_with_the_one_it_replaces, reset),
 		cmocka_unit_test_setup(caching_the_successes_is_not_worse, reset),
 		cmocka_unit_test_setup(older_peers_show_a_shared_outage, reset),
 		cmocka_unit_test_setup(overdue_requests_extend_the_stage, reset),
