@@ -32,17 +32,35 @@ static bool is_serial_chosen(const struct serial_base *s)
 	return s->is_dynamic || s->has_clock || s->base != s->file_serial;
 }
 
-uint32_t serial_base_newest(const struct serial_base *own, struct span record)
+static int compare_serial_rows(const void *a, const void *b)
+{
+	return memcmp(a, b, SERIAL_BASE_ROW_BYTES);
+}
+
+void serial_base_sort(struct buf *rows)
+{
+	if (rows->len)
+		qsort(rows->at, rows->len / SERIAL_BASE_ROW_BYTES, SERIAL_BASE_ROW_BYTES,
+		      compare_serial_rows);
+}
+
+uint32_t serial_base_newest(const struct serial_base *own, struct span rows)
 {
 	uint32_t newest = own->base;
+	size_t low = 0, high = rows.len / SERIAL_BASE_ROW_BYTES;
 
-	for (struct cursor c = cursor_over(record); c.rest.len >= SERIAL_BASE_ROW_BYTES;) {
-		uint64_t source = cursor_u64(&c);
-		uint32_t base = cursor_u32(&c);
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+		struct cursor row = cursor_over(span_from(rows, middle * SERIAL_BASE_ROW_BYTES));
 
-		if (source == own->source)
-			newest = newer_serial(newest, base);
+		if (cursor_u64(&row) < own->source)
+			low = middle + 1;
+		else
+			high = middle;
 	}
+	struct cursor c = cursor_over(span_from(rows, low * SERIAL_BASE_ROW_BYTES));
+	while (c.rest.len >= SERIAL_BASE_ROW_BYTES && cursor_u64(&c) == own->source)
+		newest = newer_serial(newest, cursor_u32(&c));
 	return newest;
 }
 

@@ -39,7 +39,8 @@ void serial_base_save(const struct gtm_config *config, const char *path);
 int serial_base_choose(struct gtm_config *config, size_t i, const struct gtm_config_served *served,
 		       const struct zone_signer *signer, struct zone **zone);
 
-/* RECORD_SERIALS is a list of a source (8 bytes) and its raised base (4). Returns the newest of
- * own->base and the record's bases for the same source. */
+/* RECORD_SERIALS is a list of a source (8 bytes) and its raised base (4). */
 enum { SERIAL_BASE_ROW_BYTES = 12 };
-uint32_t serial_base_newest(const struct serial_base *own, struct span record);
+void serial_base_sort(struct buf *rows);
+/* Returns the newest of own->base and the sorted rows' bases for the same source. */
+uint32_t serial_base_newest(const struct serial_base *own, struct span rows);

@@ -87,6 +87,7 @@ void serial_sync_step(struct gtm_control *control)
 		if (rows.len % SERIAL_BASE_ROW_BYTES == 0)
 			buf_add(&gossiped, rows);
 	}
+	serial_base_sort(&gossiped);
 	for (size_t i = 0; i < zone_set_n_zones(control->config->zones); i++) {
 		const struct serial_base *own = &control->config->serials[i];
 
