@@ -160,6 +160,7 @@ static int open_dynamic_merge(const struct dynamic_zone_source *source,
 		merged[i] = (struct dynamic_steered){ .name = name, .steered = steer->steered };
 		protected[i] = (struct update_steered){ name, steer->steered.has_https, is_cname };
 	}
+	dynamic->is_replicated = source->zone->update.n_gtms > 1;
 	dynamic->rules = (struct update_zone){
 		.apex = zone_name(dynamic->file),
 		.lookup = lookup_merged_rrsets,
@@ -196,6 +197,17 @@ void dynamic_zone_follow_base(struct dynamic_zone *dynamic, struct dynamic_base 
 		return;
 	dynamic_zone_set_base(dynamic, theirs);
 	dynamic->needs_build = dynamic->is_rebased = true;
+}
+
+bool dynamic_base_eq(struct dynamic_base a, struct dynamic_base b)
+{
+	return a.source == b.source && a.serial == b.serial;
+}
+
+bool dynamic_zone_keeps_history(const struct dynamic_zone *dynamic)
+{
+	return !dynamic || !dynamic->is_replicated ||
+	       dynamic_base_eq(dynamic->store->agreed, dynamic->base);
 }
 
 struct update_zone dynamic_zone_rules(const struct dynamic_zone *dynamic,

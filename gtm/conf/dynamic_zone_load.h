@@ -18,6 +18,7 @@ struct dynamic_store {
 	struct snapshot snapshot;
 	struct dynamic_records *records; /* owned */
 	struct dynamic_journal *journal; /* owned */
+	struct dynamic_base agreed;      /* the base that every GTM has; zero: none */
 };
 
 struct dynamic_zone {
@@ -28,6 +29,7 @@ struct dynamic_zone {
 	/* The version of the records that the served zone has, unless it must be rebuilt. */
 	uint64_t served_sequence;
 	bool needs_build;
+	bool is_replicated;
 	struct dynamic_base base;
 	bool is_rebased; /* it is from another GTM, and the served zone lacks it */
 };
@@ -47,6 +49,10 @@ void dynamic_zone_free(struct dynamic_zone *dynamic); /* accepts NULL */
 void dynamic_zone_set_base(struct dynamic_zone *dynamic, struct dynamic_base base);
 /* Adopts another GTM's base if it is higher and for the same source. */
 void dynamic_zone_follow_base(struct dynamic_zone *dynamic, struct dynamic_base theirs);
+bool dynamic_base_eq(struct dynamic_base a, struct dynamic_base b);
+/* False if another GTM may have used the served serial for other records, so that the next version
+ * must have no IXFR history. True for NULL. */
+bool dynamic_zone_keeps_history(const struct dynamic_zone *dynamic);
 
 /* Returns the input of update_evaluate(). `zones` are the served ones. */
 struct update_zone dynamic_zone_rules(const struct dynamic_zone *dynamic,

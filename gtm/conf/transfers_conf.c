@@ -9,6 +9,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/conf/dynamic_zone_load.h"
 #include "gtm/conf/tsig_keys.h"
 #include "gtm/zone/ixfr_history.h"
 
@@ -126,7 +127,8 @@ int gtm_transfers_read(struct conf *conf, const struct gtm_dns_conf *dns,
 	return 0;
 }
 
-void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zones *before)
+void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zones *before,
+				struct dynamic_zone *const *dynamic)
 {
 	for (size_t i = 0; i < now->rules->n; i++) {
 		const struct xfr_rule *rule = &now->rules->rules[i];
@@ -134,7 +136,8 @@ void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zo
 		const struct zone *old_zone = zone_set_exact(before->zones, rule->zone);
 		const struct zone *new_zone = zone_set_exact(now->zones, rule->zone);
 		if (!old || !old_zone || !new_zone || zone_is_absent(old_zone) ||
-		    zone_is_absent(new_zone))
+		    zone_is_absent(new_zone) ||
+		    !dynamic_zone_keeps_history(dynamic[zone_index(new_zone)]))
 			continue;
 		zone_set_continue_history(now->zones, zone_index(new_zone), old_zone);
 	}

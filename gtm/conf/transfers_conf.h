@@ -9,6 +9,8 @@
 #include "gtm/conf/signer_setup.h"
 #include "gtm/zone/zone_file_parse.h"
 
+struct dynamic_zone;
+
 struct gtm_transfers {
 	struct tsig_keys keys;
 	struct xfr_rules out; /* zones that allow transfers */
@@ -25,7 +27,8 @@ struct xfr_zones {
 };
 /* Records the changes since the previous zones, for IXFR. If memory runs out or the changes are too
  * large, secondaries get full transfers. */
-void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zones *before);
+void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zones *before,
+				struct dynamic_zone *const *dynamic);
 
 /* Makes the zone's version for secondaries, in which steered names have their `fallback`; a no-op
  * without steered names or secondaries. The zone must have its serial. Adds a line to `errors` for

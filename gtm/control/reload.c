@@ -70,7 +70,8 @@ static void gtm_reload_run(struct job *base)
 		return;
 	gtm_transfers_record_diffs(
 		&(struct xfr_zones){ &config->transfers.out, config->zones },
-		&(struct xfr_zones){ &before->transfers.out, reload->zones_before });
+		&(struct xfr_zones){ &before->transfers.out, reload->zones_before },
+		config->dynamic);
 	key_sync_admit(config, reload->zones_before, reload->is_new_revision);
 	reload->r = gtm_config_write_keys(config, served.ending);
 	if (reload->r == 0 && config->sigs)

@@ -91,7 +91,8 @@ static void maintain_zone(const struct resign_pass *pass, size_t i, struct zone 
 	gtm_signing_update(pass->config->gtm, i, zone, pass->now_s, pass->stopping, ret_updated);
 	if (!*ret_updated && pass->with_signatures)
 		renew_signatures(pass, zone, ret_updated);
-	if (*ret_updated && gtm_zone_allows_transfers(&pass->config->gtm->dns.zones[i]))
+	if (*ret_updated && gtm_zone_allows_transfers(&pass->config->gtm->dns.zones[i]) &&
+	    dynamic_zone_keeps_history(pass->config->dynamic[i]))
 		zone_history_continue(*ret_updated, zone);
 }
 

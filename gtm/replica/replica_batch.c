@@ -130,6 +130,13 @@ static void apply_peer_response(struct replica_batch *batch, struct replica_task
 	bool has_diverged = relation == DYNAMIC_PEER_DIVERGED;
 
 	note_peer_version(batch, theirs);
+	if (!dynamic_base_eq(peer->shown.base, theirs->base))
+		peer->shown = (struct replica_peer_base){
+			.base = theirs->base,
+			.sequence = theirs->sequence,
+			.own_serial = zone_serial(zone_set_at(batch->zones, batch->replica->index)),
+			.has_changed = peer->shown.base.source != 0,
+		};
 	task->seen = (struct replica_seen){
 		.sequence = theirs->sequence,
 		.relation = relation,
@@ -300,6 +307,30 @@ struct next_zone {
 	struct buf errors;
 };
 
+/* The base is agreed once the served serial exceeds all that any GTM issued with another base. A
+ * serial that includes the clock does so only in a version that was made afterwards. */
+static void review_agreed_base(const struct replica *replica, const struct zone *served)
+{
+	const struct dynamic_zone *dynamic = replica->dynamic;
+	bool is_agreed = !dynamic->is_rebased;
+
+	for (size_t i = 0; i < replica->n_peers; i++) {
+		const struct replica_peer_base *shown = &replica->peers[i].shown;
+
+		is_agreed &= dynamic_base_eq(shown->base, dynamic->base) &&
+			     dynamic->served_sequence >= shown->sequence;
+		if (shown->has_changed && gtm_signer_of(served))
+			is_agreed &= zone_serial(served) != shown->own_serial;
+	}
+	dynamic->store->agreed = is_agreed ? dynamic->base : (struct dynamic_base){ 0 };
+}
+
+static bool needs_ixfr_history(const struct replica *replica)
+{
+	return gtm_zone_allows_transfers(replica->conf) &&
+	       dynamic_zone_keeps_history(replica->dynamic);
+}
+
 static int update_served_zone(struct next_zone *next, const struct zone *zone,
 			      const struct dynamic_edits *edits, struct zone **ret_zone)
 {
@@ -308,9 +339,7 @@ static int update_served_zone(struct next_zone *next, const struct zone *zone,
 		.n_edits = edits->n,
 		.serial = next->serial,
 		.signer = next->signer,
-		/* This also skips the IXFR history where nobody can request it. */
-		.is_initial =
-			zone != next->served || !gtm_zone_allows_transfers(next->replica->conf),
+		.is_initial = zone != next->served || !needs_ixfr_history(next->replica),
 	};
 	char reason[ZONE_UPDATE_REASON_MAX];
 	int r = zone_update(zone, &update, reason, ret_zone);
@@ -338,7 +367,7 @@ static int rebuild_served_zone(struct next_zone *next, struct zone **ret_zone)
 	if (r == 0) /* sets the serial */
 		r = update_served_zone(next, built, &(struct dynamic_edits){ 0 }, ret_zone);
 	/* The GTM with the higher base may have used the earlier serials for other records. */
-	if (r == 0 && gtm_zone_allows_transfers(replica->conf) && !replica->dynamic->is_rebased)
+	if (r == 0 && needs_ixfr_history(replica) && !replica->dynamic->is_rebased)
 		zone_history_continue(*ret_zone, next->served);
 	zone_free(built);
 	return err_pass(r);
@@ -376,6 +405,7 @@ static int replica_batch_build_zone(struct replica_batch *batch)
 				  .serial = soa_serial_after_updates(dynamic->file, sequence) };
 	struct zone_signer signer = { 0 };
 
+	review_agreed_base(replica, next.served);
 	if (sequence == dynamic->served_sequence && !dynamic->needs_build)
 		return 0;
 	if (gtm_signer_of(next.served)) {

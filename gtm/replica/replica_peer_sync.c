@@ -371,6 +371,7 @@ static void inherit_peer(struct replica_peer *peer, const struct replica_peer *o
 	struct replica_task *task;
 
 	peer->state = old->state;
+	peer->shown = old->shown;
 	peer->n_syncs = old->n_syncs;
 	TAILQ_FOREACH (task, &peer->replica->forwarded, link) {
 		if (task->awaited == old)

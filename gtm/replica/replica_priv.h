@@ -93,6 +93,14 @@ struct replica_peer_state {
 	char error[REPLICA_REASON_BYTES]; /* of the last sync; "": none */
 };
 
+/* Another GTM's serial base, as of the first response that had it. */
+struct replica_peer_base {
+	struct dynamic_base base;
+	uint64_t sequence;   /* that GTM's */
+	uint32_t own_serial; /* this GTM's */
+	bool has_changed;    /* an earlier response had another base */
+};
+
 /* Another GTM. A sync is TASK_REQUEST, an IXFR exchange, and TASK_APPLY. */
 struct replica_peer {
 	struct replica *replica;
@@ -117,6 +125,7 @@ struct replica_peer {
 	struct loop_timer timer;     /* for next_at, and then for is_still_silent */
 
 	struct replica_peer_state state;
+	struct replica_peer_base shown; /* for batches; it survives a reload */
 };
 
 /* A copy of what the control thread needs to know of the records. */

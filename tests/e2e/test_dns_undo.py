@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A return to an earlier zone file keeps the acknowledged updates, and secondaries follow it."""
+import itertools
 import re
 import signal
 
 import dns.query
 import dns.rdata
+import dns.zone
 import pytest
 
 from clients import dig
@@ -133,6 +135,49 @@ def test_gtms_that_missed_an_undo_agree_on_the_serial(tmp_path):
         assert first.start().serial() == serial + 1
         second.start().ctl("zone", "promote", ZONE)
         until(lambda: first.serial() == second.serial() > serial + 1, "both have the new term")
+
+
+@pytest.mark.parametrize("canary", [0, 1], ids=["primary", "follower"])
+def test_secondaries_of_two_gtms_end_with_the_served_records(tmp_path, canary):
+    def transfer(gtm, text: str = "") -> str:
+        zone = dns.zone.from_text(text, ZONE) if text else dns.zone.Zone(ZONE)
+        if not text or zone.get_rdataset("@", "SOA")[0].serial < gtm.serial():
+            dns.query.inbound_xfr("127.0.0.1", zone, port=gtm.port, lifetime=20)
+        return "\n".join(sorted(zone.to_text().splitlines()))
+
+    def refresh() -> None:
+        """`copies` has every zone that a secondary can have by now, whichever GTMs it chose."""
+        copies.update([transfer(gtm, text) for gtm in gtms for text in copies])
+
+    def update() -> None:
+        gtms[1].add(f"n{next(numbers)}", "A", "192.0.2.1")
+
+    def is_incremental() -> bool:
+        serial = first.serial()
+        update()
+        return not any("192.0.2.53" in str(message) for gtm in gtms for message in
+                       dns.query.xfr("127.0.0.1", ZONE, "IXFR", port=gtm.port, serial=serial, lifetime=20))
+
+    with UpdateSite(tmp_path, 2) as site:
+        for gtm in site.gtms:
+            gtm.zone["allow_transfer"] = ANYONE
+        gtms, numbers = site.start(), itertools.count()
+        first, second = gtms[canary], gtms[1 - canary]
+        old, new, other = ("", 100), (BAD[0], 101), ("other A 192.0.2.7\n", 101)
+        for name, steps in {"completed": [(first, new), (second, new)], "undone": [(first, old), (second, old)],
+                            "rolled back": [(first, new), (first, old)],
+                            "by hand": [(first, new), (second, other), (second, new)]}.items():
+            copies = {transfer(first)}
+            for gtm, file in steps:
+                gtm.write_zone(*file)
+                gtm.reload()
+                for _ in range(2):
+                    refresh()
+                    update()
+                refresh()
+            until(lambda: first.serial() == second.serial(), "the serials converge")
+            assert {transfer(gtm, text) for gtm in gtms for text in copies} == {transfer(first)}, name
+        until(is_incremental, "IXFR resumes", 30, 0.2)
 
 
 def test_status_reports_a_serial_that_a_reload_lowered(tmp_path):
