@@ -433,17 +433,21 @@ int loop_turn(struct loop *loop, int64_t max_wait_ms)
 	return r < 0 ? err_pass(r) : 0;
 }
 
+/* Out of line, so that loop_now() needs no stack frame. */
+__attribute__((noinline)) static mono_t read_turn_clock(struct turn_clock *clock)
+{
+	if (!clock->in_turn)
+		return mono_read();
+	clock->now = mono_read();
+	clock->has_now = true;
+	return clock->now;
+}
+
 mono_t loop_now(const struct loop *loop)
 {
 	struct turn_clock *clock = loop->clock;
 
-	if (!clock->in_turn)
-		return mono_read();
-	if (!clock->has_now) {
-		clock->now = mono_read();
-		clock->has_now = true;
-	}
-	return clock->now;
+	return clock->in_turn && clock->has_now ? clock->now : read_turn_clock(clock);
 }
 
 int64_t loop_wall_s(const struct loop *loop)

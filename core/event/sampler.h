@@ -2,7 +2,7 @@
  *
  * sampler: a bounded sample of one worker's recent requests or queries. Each period has a
  * reservoir, which gives shares of the traffic. The first record of each key in a period is also
- * kept, so that busy keys do not hide a rare one. The worker neither allocates nor waits.
+ * kept, so that busy keys do not hide a rare one. Adding a record neither allocates nor waits.
  */
 #pragma once
 

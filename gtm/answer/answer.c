@@ -164,8 +164,10 @@ struct query_source {
 };
 
 // NOLINTBEGIN(readability-non-const-parameter): `out` is written, through a.out
-static size_t build_response(const struct answer_context *ctx, const struct dns_request *question,
-			     const struct query_source *source, uint8_t *out, size_t out_len)
+static ALWAYS_INLINE size_t build_response(const struct answer_context *ctx,
+					   const struct dns_request *question,
+					   const struct query_source *source, uint8_t *out,
+					   size_t out_len)
 // NOLINTEND(readability-non-const-parameter)
 {
 	const struct query *q = &question->query;

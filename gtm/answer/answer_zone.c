@@ -58,9 +58,9 @@ static size_t owner_offset(const struct dns_response *a, const struct name_looku
 
 /* ---- RRsets, signatures and additional records ---- */
 
-static bool add_signed_rrset(struct dns_response *a, enum section section,
-			     const struct zone_node *node, const struct rrset_wire *set,
-			     size_t owner_at)
+static ALWAYS_INLINE bool add_signed_rrset(struct dns_response *a, enum section section,
+					   const struct zone_node *node,
+					   const struct rrset_wire *set, size_t owner_at)
 {
 	if (!answer_add(a, section, set, owner_at))
 		return false;
@@ -369,7 +369,7 @@ static bool answer_overlaid(struct dns_response *a, const struct name_lookup *lo
 }
 
 /* Returns true if an alias was followed, and the lookup continues with its target. */
-static bool answer_node(struct dns_response *a, struct name_lookup *lookup)
+static ALWAYS_INLINE bool answer_node(struct dns_response *a, struct name_lookup *lookup)
 {
 	const struct zone_node *node = lookup->node;
 	uint16_t type = query_of(a)->type;
