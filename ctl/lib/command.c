@@ -339,7 +339,7 @@ json_t *command_try_get(struct ctl *ctl, struct api_request req)
 {
 	struct api_response answer;
 
-	req.timeout_ms = LOOKUP_TIMEOUT_MS;
+	req.timeout_ms = req.timeout_ms ?: LOOKUP_TIMEOUT_MS;
 	ctl->send(&ctl->api, &req, &answer);
 	if (answer.r < 0)
 		json_decref(TAKE(answer.json));

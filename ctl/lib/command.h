@@ -96,7 +96,7 @@ bool command_resolve(struct ctl *ctl, const char *at, char ret_name[VIEW_NAME_MA
 /* Like command_send() for /status. With an operator key, an edge that knows only its own region is
  * replaced by a GTM, if one answers. */
 int command_get_members(struct ctl *ctl, json_t **ret_status);
-/* For optional details: a GET with a short timeout. NULL on failure, which is not reported. */
+/* For optional details: a GET with a short default timeout. NULL: an unreported failure. */
 json_t *command_try_get(struct ctl *ctl, struct api_request req);
 /* Whether the request failed because it needs a cluster and the member is standalone. */
 bool is_standalone_error(const struct api_response *answer);

@@ -93,7 +93,14 @@ static bool is_error_count(const char *line)
 static void fetch_member_check(struct rollout_client *client, json_t *check, uint64_t id)
 {
 	const char *name = string_at(check, "name");
-	const struct api_request req = { .path = "/rollout/check", .at = name };
+	const struct api_request req = {
+		.path = "/rollout/check",
+		.at = name,
+		/* An undo is urgent, and has no prediction. */
+		.timeout_ms = number_at(json_object_get(client->state, "rollout"), "restores")
+				      ? 0
+				      : API_TIMEOUT_MS
+	};
 	CLEANUP(json_drop) json_t *report = command_try_get(client->ctl, req);
 	struct span rest = span_str(json_string_value(json_object_get(report, "messages")));
 	bool is_current = revision_id_at(report, "attempt") == id;

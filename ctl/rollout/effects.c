@@ -21,7 +21,7 @@ static const char *why_unpredicted(const json_t *check)
 		return "invalid configuration";
 	if (!json_object_get(check, "reported"))
 		return "too many members to ask";
-	return flag_at(check, "reported") ? "older release" : "no report";
+	return flag_at(check, "reported") ? "older release" : "no response within 10 s";
 }
 
 /* NULL: the revision changes no member of the role. */
@@ -59,10 +59,10 @@ static void print_effects(struct buf *out, const json_t *sum, const struct effec
 	size_t n_members = json_array_size(json_object_get(sum, "members"));
 
 	buf_printf(out,
-		   "predicted effect on %zu %s%s, from %lld sampled %s of the last %d minutes and "
-		   "%lld synthetic ones:\n",
-		   n_members, role->label, n_members == 1 ? "" : "s", number_at(sum, "sampled"),
-		   role->unit, SAMPLER_WINDOW_S / 60, number_at(sum, "synthetic"));
+		   "predicted effect on %zu %s%s (%s: %lld sampled in the last %d minutes, %lld "
+		   "synthetic):\n",
+		   n_members, role->label, n_members == 1 ? "" : "s", role->unit,
+		   number_at(sum, "sampled"), SAMPLER_WINDOW_S / 60, number_at(sum, "synthetic"));
 	JSON_EACH (effect, effects) {
 		const json_t *members = json_object_get(effect, "members");
 
@@ -86,7 +86,8 @@ static void print_effects(struct buf *out, const json_t *sum, const struct effec
 void effects_show(struct rollout_client *client)
 {
 	static const struct effects_role roles[] = {
-		{ "edge", "edge", "requests", "origins' responses, credentials and limits" },
+		{ "edge", "edge", "requests",
+		  "origins' responses, timeouts, header rules, credentials and limits" },
 		{ "gtm", "GTM", "queries",
 		  "new probes and resolvers, rate limits, zone transfers and updates" }
 	};
@@ -104,6 +105,8 @@ void effects_show(struct rollout_client *client)
 			print_effects(&client->ctl->out, sum, &roles[i]);
 		json_object_set_new(sums, roles[i].name, sum);
 	}
+	JSON_EACH (check, json_object_get(client->result, "checks"))
+		loses_traffic |= flag_at(check, "predicts_loss") && !flag_at(check, "reported");
 	json_object_update_new(client->result, json_pack("{s:o, s:b}", "prediction", sums,
 							 "loses_traffic", loses_traffic));
 }
