@@ -327,6 +327,25 @@ static int warn_of_notes(const struct dynamic_zone_source *source,
 
 /* ---- life cycle ---- */
 
+static void warn_of_unlisted_primary(const struct dynamic_zone_source *source,
+				     const struct dynamic_zone *dynamic)
+{
+	const struct gtm_update_conf *update = &source->zone->update;
+	const struct dynamic_version *version = dynamic_records_version(dynamic->store->records);
+
+	if (!version->n_terms || !update->n_gtms)
+		return;
+	const char *primary = dynamic_version_term(version)->primary;
+	for (size_t i = 0; i < update->n_gtms; i++) {
+		if (strcmp(update->gtms[i].name, primary) == 0)
+			return;
+	}
+	conf_warn(source->conf, &update->gtms,
+		  "the zone's primary, %s, is not listed, so updates fail until you run "
+		  "`meridianctl zone promote %s` on a listed GTM",
+		  primary, source->zone->name);
+}
+
 static int load_dynamic_parts(const struct dynamic_zone_source *source, struct buf *errors,
 			      struct dynamic_zone *dynamic)
 {
@@ -345,8 +364,10 @@ static int load_dynamic_parts(const struct dynamic_zone_source *source, struct b
 		return err_new(-EINVAL);
 	}
 	r = open_dynamic_store(source, dynamic);
-	if (r == 0)
-		r = open_dynamic_merge(source, dynamic);
+	if (r < 0)
+		return err_pass(r);
+	warn_of_unlisted_primary(source, dynamic);
+	r = open_dynamic_merge(source, dynamic);
 	return err_pass(r < 0 ? r : warn_of_notes(source, dynamic));
 }
 

@@ -60,6 +60,15 @@ def test_a_crash_and_a_promotion_lose_nothing(site):
     crash_and_promote(site.start(), 4)
 
 
+def test_a_reload_warns_if_it_removes_the_primary(site):
+    first, second = site.start()
+    first.add("app", *A)
+    del second.config["dns"]["zones"][0]["update"]["gtms"][0]
+    second.write_config()
+    second.signal(signal.SIGHUP)
+    until(lambda: f"primary, {first.name}, is not listed" in second.log(), "the reload warns")
+
+
 def test_three_gtms_and_planned_promotions(tmp_path):
     with UpdateSite(tmp_path, 3) as site:
         first, second, third = site.start()
