@@ -3,6 +3,7 @@
  * connection_effects: the loss of a listener, a protocol or a certificate.
  */
 #include <ctype.h>
+#include <openssl/x509.h>
 
 #include "core/base/clock.h"
 #include "edge/listen/listener.h"
@@ -81,8 +82,15 @@ static bool listener_effects(struct predictor *p, const struct request_sample *s
 
 /* ---- certificates ---- */
 
-/* From worst to best. A client that is served below COVER_VALID does not verify the certificate. */
-enum cert_cover { COVER_NO_HANDSHAKE, COVER_OTHER_NAME, COVER_OUT_OF_DATE, COVER_VALID };
+/* From worst to best. A client that is served below COVER_SELF_SIGNED does not verify the
+ * certificate. */
+enum cert_cover {
+	COVER_NO_HANDSHAKE,
+	COVER_OTHER_NAME,
+	COVER_OUT_OF_DATE,
+	COVER_SELF_SIGNED,
+	COVER_VALID
+};
 
 static enum cert_cover cert_cover_of(const struct cert_set *set, const char *host, bool has_sni)
 {
@@ -100,7 +108,10 @@ static enum cert_cover cert_cover_of(const struct cert_set *set, const char *hos
 		if (now_s < validity.from_s || now_s >= validity.until_s)
 			return COVER_OUT_OF_DATE;
 	}
-	return COVER_VALID;
+	const X509 *leaf = tls_server_leaf(tls, 0);
+	return X509_NAME_cmp(X509_get_subject_name(leaf), X509_get_issuer_name(leaf)) == 0
+		       ? COVER_SELF_SIGNED
+		       : COVER_VALID;
 }
 
 struct covering_name {
@@ -160,12 +171,14 @@ static bool certificate_effects(struct predictor *p, const struct request_sample
 		cert_cover_of(predict_certs_of(&p->before, was->listener), host, sample->has_sni);
 	enum cert_cover after =
 		cert_cover_of(predict_certs_of(&p->after, will), host, sample->has_sni);
-	if (after >= before || (before != COVER_VALID && after != COVER_NO_HANDSHAKE))
+	if (after >= before || (before < COVER_SELF_SIGNED && after != COVER_NO_HANDSHAKE))
 		return true;
 	/* No certificate is ordered while a rollout is in progress, so this is a loss too. */
 	const char *detail = acme_has_host(&p->after.config->edge->acme, host)
 				     ? " until ACME has issued one"
 				     : "";
+	if (after == COVER_SELF_SIGNED)
+		detail = ": the new one is self-signed";
 	if (after == COVER_OUT_OF_DATE)
 		detail = ": the new one has expired or is not valid yet";
 	prediction_add(&p->report, EFFECT_LOSS, NULL, "no certificate would cover %s%s",

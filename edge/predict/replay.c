@@ -183,6 +183,21 @@ static void replay_files(struct replay_run *run)
 		replay_fail(&run->result, reason_status(REASON_FILE_NONE), "would find no file");
 }
 
+/* With conditions, the next request may differ in a value that was not kept. */
+static bool redirects_to_itself(const struct replay_run *run)
+{
+	const struct http_head *head = &run->head;
+	const char *url = arena_printf(run->in->arena, "%.*s://%.*s%.*s", SPAN_FMT(head->scheme),
+				       SPAN_FMT(head->host), SPAN_FMT(head->path));
+
+	if (run->result.service->routes.has_conditions || run->found.route->match ||
+	    run->sample->is_truncated)
+		return false;
+	return span_eq(run->result.target, head->path) ||
+	       (url && run->sample->port == (run->sample->is_tls ? 443 : 80) &&
+		span_eq(run->result.target, span_str(url)));
+}
+
 static void replay_action(struct replay_run *run)
 {
 	const struct route *route = run->found.route;
@@ -203,6 +218,8 @@ static void replay_action(struct replay_run *run)
 	const struct redirect_base from = { run->head.scheme, run->head.authority, url.target };
 	(void)direct_response_location(route->direct, &from, &run->info, arena,
 				       &run->result.target);
+	if (redirects_to_itself(run))
+		run->result.failure = "would be redirected in a loop";
 }
 
 /* ---- routing ---- */

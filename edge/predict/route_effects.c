@@ -280,11 +280,21 @@ static bool falls_to_default_service(const struct replay *was, const struct repl
 	       strcmp(was->service->conf->name, will->service->conf->name) != 0;
 }
 
+/* A new route that takes a part of a wider one's requests names them better. */
+static bool route_is_narrower(const struct replay *will, const struct replay *was)
+{
+	return was->route && will->route && was->host && will->host &&
+	       strcmp(was->host, will->host) == 0 && will->route->path.len > was->route->path.len &&
+	       !was->route->regex && !will->route->regex;
+}
+
 void route_effects(struct predictor *p, const struct replay *was, const struct replay *will,
 		   bool is_served)
 {
 	const char *subject =
-		was->service && !will->service ? was->host : route_effects_subject(p, was);
+		was->service && !will->service
+			? was->host
+			: route_effects_subject(p, route_is_narrower(will, was) ? will : was);
 
 	guard_effects(p, subject, was, will);
 	if (will->failure && is_served)

@@ -3,6 +3,7 @@
 import copy
 import json
 import socket
+import subprocess
 
 import pytest
 
@@ -91,6 +92,16 @@ def test_a_renamed_tcp_listener_behind_a_load_balancer_is_sampled(cluster):
         client.sendall(b"PROXY TCP4 192.0.2.1 192.0.2.2 1000 2000\r\nGET /health HTTP/1.0\r\n\r\n")
         assert client.recv(1)
     assert stops(cluster) == {"proxied"}
+
+
+def test_a_self_signed_certificate_is_a_loss(cluster):
+    assert https(cluster, "/files/a") == 200
+    files = {name: str(cluster.authority.folder / f"self.{name}") for name in ("certificate", "key")}
+    subprocess.run([*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes".split(),
+                    "-subj", f"/CN={WWW}", "-addext", f"subjectAltName=DNS:{WWW}",
+                    "-out", files["certificate"], "-keyout", files["key"]], check=True, capture_output=True)
+    cluster.files["edge.yaml"]["listeners"][1]["tls"]["certificates"] = [files]
+    assert stops(cluster) == {f"no certificate would cover {WWW}: the new one is self-signed"}
 
 
 def test_apply_refuses_to_lose_a_certificate_after_a_good_change(cluster):

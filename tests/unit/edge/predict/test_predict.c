@@ -97,6 +97,8 @@ static const struct row {
 	{ "80 shop.test /api/www.crt", API_WITH("files: {root: ., strip_prefix: true}"), "change shop.test /api/: 100% of requests move from pool a to static files" },
 	{ "80 shop.test /api/", "  routes:\n", "  https_only: true\n  routes:\n", "change shop.test /api/: 100% of requests move from pool a to a redirect to HTTPS" },
 	{ "80 shop.test /api/x", API_WITH("proxy: a, rewrite: {prefix: /v2/}"), "change shop.test /api/: 100% of requests would be rewritten to another URL" },
+	{ "80 private.blog.test /a", "{prefix: /}, proxy: a", "{prefix: /}, redirect: {location: /a}", "STOP *.blog.test /: 100% of requests would be redirected in a loop" },
+	{ "80 private.blog.test /a", "{prefix: /}, proxy: a", "{prefix: /}, redirect: {location: 'http://$host$path'}", "STOP *.blog.test /: 100% of requests would be redirected in a loop" },
 	/* Pools. */
 	{ "80 shop.test /api/", API_WITH("proxy: {split: {a: 88, b: 12}}"), "change shop.test /api/: 12% of requests move from pool a to pool b" },
 	{ "80 shop.test /api/", "127.0.0.1:1", "127.0.0.1:9", "unknown could not evaluate the responses of pool a: its origins change" ALL },
@@ -115,7 +117,7 @@ static const struct row {
 	{ NULL, "guards: [staff], proxy: a", "proxy: a", "warning shop.test /admin/ loses its guard staff" IDLE },
 	{ NULL, "guards: [staff], proxy: b", "proxy: b", "warning shop.test ^/u/[0-9]+$ loses its guard staff" IDLE },
 	{ NULL, "guards: [bots], ", "", "warning ~^c[0-9]+$ /c/ loses its guard bots" IDLE },
-	{ NULL, API, API "  - {path: {prefix: /admin/users}, proxy: a}\n", "warning shop.test /admin/ loses its guard staff" IDLE },
+	{ NULL, API, API "  - {path: {prefix: /admin/users}, proxy: a}\n", "warning shop.test /admin/users loses its guard staff" IDLE },
 	{ "80 shop.test /admin/", "action: deny}", "action: deny, dry_run: true}", "warning shop.test /admin/ loses its guard staff" ALL },
 	{ "80 shop.test /admin/", "10.0.0.0/8", "10.9.0.0/16", "STOP shop.test /admin/: 100% of requests would be denied by guard staff" },
 	{ "80 shop.test /api/", API_WITH("proxy: a, guards: [login]"), "STOP shop.test /api/: 100% of requests would be denied by guard login, because they have no credentials" },
