@@ -13,12 +13,13 @@
 
 enum {
 	MIN_FAILURES = 3,
-	SOLID_BASELINE = 30,    /* requests */
-	MIN_LOST_REQUESTS = 30, /* that a silent member should have answered */
-	CLEAN_WEIGHT = 4,       /* of sampled requests in a baseline without any failure */
-	OVERDUE_FACTOR = 2,     /* times the usual number of overdue requests extends a stage */
-	HUNG_FACTOR = 10,       /* and fails it in the end */
-	RECOVERY_FAILURES = 6,  /* must have been expected, for their absence to show a recovery */
+	MIN_FINAL_FAILURES = 12, /* for the test at the end of an extended stage */
+	SOLID_BASELINE = 30,     /* requests */
+	MIN_LOST_REQUESTS = 30,  /* that a silent member should have answered */
+	CLEAN_WEIGHT = 4,        /* of sampled requests in a baseline without any failure */
+	OVERDUE_FACTOR = 2,      /* times the usual number of overdue requests extends a stage */
+	HUNG_FACTOR = 10,        /* and fails it in the end */
+	RECOVERY_FAILURES = 6,   /* must have been expected, for their absence to show a recovery */
 	TEXT_BYTES = 128,
 };
 /* The first is small because hundreds of ratios are tested every second. */
@@ -26,6 +27,9 @@ enum {
 #define P_BEYOND_TOLERANCE 0.01
 #define P_RECENT_OUTAGE    1e-3
 #define P_SUSPICIOUS       0.01
+#define P_SUSPICIOUS_EACH  0.1
+#define P_FINAL            1e-5
+#define P_FINAL_EACH       1e-4
 
 struct row_words {
 	const char *noun;        /* before the row's name */
@@ -122,6 +126,34 @@ static bool exceeds_baselines(struct ratio seen, struct ratio before, struct rat
 	       exceeds_baseline(seen, peers, tolerance) &&
 	       (fmax(before.total, peers.total) >= SOLID_BASELINE ||
 		is_proven_worse(seen, both, tolerance));
+}
+
+/* Pooling alone would blame the change for errors that one of the baselines shares. */
+static bool baseline_confirms(struct ratio seen, struct ratio base, double tolerance, bool is_final)
+{
+	double p_final = base.failed > 0 ? P_FINAL_EACH : P_SUSPICIOUS;
+
+	if (base.total < SOLID_BASELINE)
+		return exceeds_baseline(seen, base, tolerance);
+	return ratio_value(seen) > ratio_value(base) + tolerance &&
+	       chance_of_failures(seen, base, 0) < (is_final ? p_final : P_SUSPICIOUS_EACH);
+}
+
+/* With little traffic, neither baseline can prove an increase alone. A likely increase over their
+ * sum extends the stage. The final test runs only once, so it can be less strict than P_WORSE. */
+static bool exceeds_pooled_baselines(struct ratio seen, struct ratio before, struct ratio peers,
+				     double tolerance, bool is_final)
+{
+	const struct ratio both = { before.failed + peers.failed, before.total + peers.total };
+
+	if (seen.failed < MIN_FAILURES || before.total < SOLID_BASELINE ||
+	    !baseline_confirms(seen, before, tolerance, is_final) ||
+	    !baseline_confirms(seen, peers, tolerance, is_final))
+		return false;
+	if (!is_final)
+		return chance_of_failures(seen, both, 0) < P_SUSPICIOUS;
+	return seen.failed >= MIN_FINAL_FAILURES && chance_of_failures(seen, both, 0) < P_FINAL &&
+	       chance_of_failures(seen, both, tolerance) < P_BEYOND_TOLERANCE;
 }
 
 /* ---- one member, or the members of the stage ---- */
@@ -240,12 +272,18 @@ static bool explain_ratio(const struct judged_group *group, const struct health_
 			      percent_text(ratio_of(&counts->before, class, class), b));
 }
 
+static bool class_has_grown(const struct judged_group *group, const struct row_counts *counts,
+			    size_t class)
+{
+	return ratio_value(ratio_of(&counts->during, class, class)) >
+	       ratio_value(ratio_of(&counts->before, class, class)) + group->tolerance;
+}
+
 /* A class is tested together with the more severe ones, so that 404s in place of 502s pass. */
 static bool class_is_worse(const struct judged_group *group, const struct row_counts *counts,
 			   size_t class, bool is_error)
 {
-	return ratio_value(ratio_of(&counts->during, class, class)) >
-		       ratio_value(ratio_of(&counts->before, class, class)) + group->tolerance &&
+	return class_has_grown(group, counts, class) &&
 	       exceeds_baselines(ratio_of(&counts->during, 0, class),
 				 ratio_of(&counts->before, 0, class),
 				 ratio_of(&counts->peers, 0, class), group->tolerance, is_error);
@@ -261,23 +299,47 @@ static bool is_repair(const struct row_counts *counts, bool is_error)
 	       ratio_value(ratio_of(&counts->before, 0, last)) / 2;
 }
 
-static bool ratios_are_worse(const struct judged_group *group, const struct health_row *row)
+/* Have enough requests succeeded in the last seconds to show that a burst is over? */
+static bool class_has_recovered(const struct row_counts *counts, size_t class)
+{
+	const struct ratio seen = ratio_of(&counts->during, 0, class),
+			   earlier = ratio_of(&counts->earlier, 0, class);
+
+	return seen.failed == earlier.failed &&
+	       (seen.total - earlier.total) * ratio_value(seen) >= RECOVERY_FAILURES;
+}
+
+static enum stage_verdict judge_ratios(const struct judged_group *group,
+				       const struct health_row *row)
 {
 	const struct row_words *words = &row_words[row->kind];
 	const struct health_sample *before = group->members[0].before;
 	const struct health_row *old = same_row(before, row);
+	bool is_final = group->evidence->time == STAGE_OVERTIME_OVER;
+	enum stage_verdict verdict = STAGE_NOT_WORSE;
 
 	if (!words->verb || (before->n_rows && !old)) /* a new service cannot have become worse */
-		return false;
+		return verdict;
 	const struct row_counts counts = gather_row_counts(group, row);
 	for (size_t i = 0; i < HEALTH_N_CLASSES; i++) {
 		bool is_error = (words->errors >> i & 1) && old && old->health != HEALTH_DOWN;
 
-		if (words->classes[i] && !is_repair(&counts, is_error) &&
-		    class_is_worse(group, &counts, i, is_error))
-			return explain_ratio(group, row, &counts, i);
+		if (!words->classes[i] || is_repair(&counts, is_error))
+			continue;
+		bool is_likely = group->evidence->time != STAGE_WAITING &&
+				 class_has_grown(group, &counts, i) &&
+				 !class_has_recovered(&counts, i) &&
+				 exceeds_pooled_baselines(ratio_of(&counts.during, 0, i),
+							  ratio_of(&counts.before, 0, i),
+							  ratio_of(&counts.peers, 0, i),
+							  group->tolerance, is_final);
+		if (((is_likely && is_final) || class_is_worse(group, &counts, i, is_error)) &&
+		    explain_ratio(group, row, &counts, i))
+			return STAGE_WORSE;
+		if (is_likely)
+			verdict = STAGE_UNDECIDED;
 	}
-	return false;
+	return verdict;
 }
 
 /* ---- failed requests, as steering defines them ---- */
@@ -650,8 +712,8 @@ static enum stage_verdict judge_group(struct judged_group group)
 	for (size_t i = 0; verdict != STAGE_WORSE && i < during->n_rows; i++) {
 		if (during->rows[i].kind == ROW_OUTCOMES)
 			verdict = worse_verdict(verdict, judge_outcomes(&group, &during->rows[i]));
-		else if (ratios_are_worse(&group, &during->rows[i]))
-			verdict = STAGE_WORSE;
+		else
+			verdict = worse_verdict(verdict, judge_ratios(&group, &during->rows[i]));
 	}
 	if (group.n_members > 1)
 		return verdict;

@@ -359,6 +359,63 @@ static void false_alarms_are_rare_and_harm_is_found(void **state)
 	assert_in_range(count_failed_stages(1000, 0.5), 850, 1000);
 }
 
+/* The shares of 4xx at 4 requests a second. */
+struct quiet_stage {
+	unsigned baseline_s;
+	double before, during, peer;
+};
+
+/* Judges as stage_bake.c does, with a wait of 30 s. */
+static bool quiet_stage_fails(struct quiet_stage stage, uint64_t seed)
+{
+	struct health_counts past[61] = { 0 };
+	enum stage_verdict verdict = STAGE_NOT_WORSE;
+	struct rng rng;
+
+	reset(NULL);
+	rng_seed(&rng, seed);
+	add_traffic(&before, &rng, 4 * stage.baseline_s, (double[]){ 0, 0, stage.before, 0 });
+	for (int second = 1; second <= 60; second++) {
+		bool was_worse = verdict == STAGE_WORSE;
+
+		add_traffic(&during, &rng, 4, (double[]){ 0, 0, stage.during, 0 });
+		add_traffic(&peer, &rng, 4, (double[]){ 0, 0, stage.peer, 0 });
+		past[second] = during.rows[0].counts;
+		row(&earlier, ROW_SERVICE, "web")->counts = past[MAX(second - 5, 0)];
+		if (second >= 30)
+			evidence.time = second < 60 ? STAGE_WAIT_OVER : STAGE_OVERTIME_OVER;
+		verdict = judge();
+		if ((was_worse && verdict == STAGE_WORSE) ||
+		    (second >= 30 && verdict == STAGE_NOT_WORSE))
+			break;
+	}
+	return verdict == STAGE_WORSE;
+}
+
+static unsigned count_quiet_failures(struct quiet_stage stage)
+{
+	unsigned n_failed = 0;
+
+	for (unsigned seed = 0; seed < 1000; seed++)
+		n_failed += quiet_stage_fails(stage, seed);
+	print_message("%.0f%% for %u s, then %.0f%%, peer %.0f%%: %u of 1000 stages failed\n",
+		      100 * stage.before, stage.baseline_s, 100 * stage.during, 100 * stage.peer,
+		      n_failed);
+	return n_failed;
+}
+
+static void a_broken_route_is_found_with_little_traffic(void **state)
+{
+	(void)state;
+	assert_in_range(count_quiet_failures((struct quiet_stage){ 20, 0, 0.1, 0 }), 930, 1000);
+	assert_in_range(count_quiet_failures((struct quiet_stage){ 60, 0, 0.1, 0 }), 980, 1000);
+	/* Steady errors everywhere, and on the canary alone. */
+	assert_int_equal(count_quiet_failures((struct quiet_stage){ 20, 0.05, 0.05, 0.05 }), 0);
+	assert_int_equal(count_quiet_failures((struct quiet_stage){ 60, 0.1, 0.1, 0 }), 0);
+	/* A shared outage that begins with the stage may reach the canary first. */
+	assert_in_range(count_quiet_failures((struct quiet_stage){ 60, 0, 0.1, 0.1 }), 0, 25);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -376,6 +433,7 @@ int main(void)
 		cmocka_unit_test_setup(a_steered_service_may_go_only_if_unused, reset),
 		cmocka_unit_test_setup(a_recent_outage_is_the_baseline, reset),
 		cmocka_unit_test_setup(false_alarms_are_rare_and_harm_is_found, reset),
+		cmocka_unit_test_setup(a_broken_route_is_found_with_little_traffic, reset),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, reset);
