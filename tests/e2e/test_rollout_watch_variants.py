@@ -45,6 +45,18 @@ def test_a_fault_on_a_small_route_is_rolled_back(cluster, fault):
         assert reason in cluster.apply("--stage-wait", "3s", status=ROLLED_BACK)
 
 
+def test_errors_that_stale_if_error_hides_are_rolled_back(tmp_path):
+    def prepare(cluster):
+        cluster.origins[OLD].answers["/cart"] = plain("cart", cache_control="max-age=1")
+        cluster.routes.insert(0, {**cluster.routes[-1], "path": {"exact": "/cart"}, "cache": {"store": "main"}})
+
+    with small_cluster(tmp_path, prepare) as cluster, shoppers(cluster) as traffic:
+        cluster.origins["new"].answers["/cart"] = b"HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n"
+        cluster.routes[0]["proxy"] = {"pool": "new"}
+        assert "sampled origin requests" in cluster.apply("--stage-wait", "5s", status=ROLLED_BACK)
+        assert set(traffic.results["cart"]) == {200}
+
+
 def test_a_hang_of_a_url_that_no_origin_has_answered_is_rolled_back(tmp_path):
     route = {"path": {"prefix": "/cart"}, "respond": {"body": "empty"}}
     with small_cluster(tmp_path, lambda cluster: cluster.routes.insert(0, route)) as cluster, shoppers(cluster):

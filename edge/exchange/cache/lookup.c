@@ -396,6 +396,7 @@ bool lookup_try_stale(struct exchange *x)
 	if (!reuse_after_failure(&lifetime, lookup_now_s(x), lookup->directives))
 		return false;
 	lookup_leave(x); /* the fetch has nothing to read */
+	outcome_on_stale_if_error(x);
 	lookup_serve(x, lookup->stored, LOOKUP_STALE);
 	return true;
 }
@@ -434,9 +435,11 @@ static enum exchange_step lookup_on_object(struct exchange *x, struct cache_obje
 	}
 	if (!lookup->is_leader && !lookup_may_reuse(x, object))
 		return lookup_retry_solo(x, object);
-	if (lookup->stored && object == lookup->stored)
+	if (lookup->stored && object == lookup->stored) {
+		outcome_on_stale_if_error(x);
 		return lookup_has_buffers(x, object, true) ? lookup_serve(x, object, LOOKUP_STALE)
 							   : lookup_pass(x, LOOKUP_PASS);
+	}
 	if (!lookup_can_serve(x, object)) /* the fill continues */
 		return lookup_pass(x, LOOKUP_PASS);
 	if (lookup->outcome == LOOKUP_COLLAPSED && inflight_is_from_disk(lookup->inflight))

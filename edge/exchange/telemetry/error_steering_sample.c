@@ -291,6 +291,17 @@ void outcome_on_origin_failure(struct exchange *x)
 		record_outcome(x, true);
 }
 
+void outcome_on_stale_if_error(struct exchange *x)
+{
+	if (!x->outcome || x->outcome->is_recorded || x->outcome->has_stalled)
+		return;
+	struct outcome_sample sample = x->outcome->sample;
+
+	sample.request.failed = sample.is_unsteered = true;
+	send_outcome_sample(x, sample);
+	x->outcome->sample.weight = 0; /* the success that follows is for steering alone */
+}
+
 void outcome_on_request_end(struct exchange *x)
 {
 	if (x->outcome && !x->head_sent && !mono_before(x->outcome->waits_since, MONO_NEVER))

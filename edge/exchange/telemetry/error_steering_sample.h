@@ -13,6 +13,8 @@
 void outcome_on_origin(struct exchange *x);
 /* This region's origins have failed the request, which rescue is about to forward. */
 void outcome_on_origin_failure(struct exchange *x);
+/* stale-if-error hides the origin's failure. Only rollouts count that as a failure. */
+void outcome_on_stale_if_error(struct exchange *x);
 /* The request's body has arrived in full. */
 void outcome_on_request_end(struct exchange *x);
 /* The client has closed its side of the connection. */
