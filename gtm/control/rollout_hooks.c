@@ -10,6 +10,7 @@
 #include "gtm/control/control_priv.h"
 #include "gtm/control/gtm_problems.h"
 #include "gtm/control/query_check.h"
+#include "gtm/policy/partition_fail_static.h"
 #include "gtm/steer/table_rows.h"
 
 /* Degraded: the answers are the fallback addresses, or regions that are down. */
@@ -51,25 +52,44 @@ static void sample_name_health(const struct gtm_worker_config *data, struct heal
 			      steered_name_health(table, &table->rows[i]));
 }
 
-/* A region is down if it is down for every steered name that may use it. A drain is intended. */
+/* A region is down if it is down for every steered name that may use it. A drain is intended,
+ * so a drained region has no row, and may be removed. */
 static void sample_region_health(const struct steer_table *table, struct health_sample *sample)
 {
 	const struct steer_conf *conf = table->conf;
 	enum health_state states[STEER_MAX_REGIONS] = { HEALTH_UNKNOWN };
+	bool is_drained[STEER_MAX_REGIONS] = { false };
 
 	for (size_t i = 0; i < conf->n_names; i++) {
 		for (size_t k = 0; k < conf->names[i].n_regions; k++) {
 			size_t region = conf->names[i].regions[k];
 			const struct site_status *site = &table->rows[i].statuses[region];
 
+			is_drained[region] |= site->is_out;
 			if (states[region] != HEALTH_UP)
 				states[region] =
-					site->is_up || site->is_out ? HEALTH_UP : HEALTH_DOWN;
+					site->is_up && !site->is_out ? HEALTH_UP : HEALTH_DOWN;
 		}
 	}
 	for (size_t i = 0; i < conf->n_regions; i++) {
-		if (states[i] != HEALTH_UNKNOWN)
+		if (states[i] == HEALTH_UP || (states[i] == HEALTH_DOWN && !is_drained[i]))
 			add_state_row(sample, ROW_REGION, conf->regions[i].name, states[i]);
+	}
+}
+
+/* DNS never answers with an edge whose region is missing from the configuration. */
+static void sample_missing_regions(const struct gtm_control *control, struct health_sample *sample)
+{
+	const struct view *view = control->daemon.view;
+	struct region_lookup lookup = { 0 };
+
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if ((member->roles & ROLE_EDGE) && member_is_known_live(member) &&
+		    !member->draining &&
+		    region_lookup_find(&lookup, control->data->steer->conf, member) == NO_REGION)
+			add_state_row(sample, ROW_REGION, member->region, HEALTH_DOWN);
 	}
 }
 
@@ -146,6 +166,7 @@ static void gtm_sample_health(void *arg, struct health_sample *sample)
 		health_sample_add_port(sample, addr_port(&dns->tls.listen[i]));
 	sample_name_health(control->data, sample);
 	sample_region_health(control->data->steer, sample);
+	sample_missing_regions(control, sample);
 	sample_edge_evidence(control, sample);
 	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
 		metric_read_each(counters[i].metric, NULL, add_zone_count, &counters[i]);

@@ -5,6 +5,7 @@ import time
 import pytest
 
 from cluster import ZONE_NAME
+from managed_cluster import ManagedCluster
 from origin import plain
 from paced_traffic import Traffic, after, download_slowly, get, query
 from ports import free_port
@@ -144,3 +145,25 @@ def test_a_pause_of_the_origin_is_no_failure(cluster):
         traffic.add("cart", 20, get, cluster.http(EDGE), "/cart")
         traffic.await_results("cart", 100)
         cluster.apply("--stage-wait", "15s")
+
+
+@pytest.mark.parametrize("how", ["region", "edge", "stop"])
+def test_a_region_can_be_removed_only_when_it_is_drained_or_gone(tmp_path, how):
+    cluster = ManagedCluster(tmp_path)
+    try:
+        cluster.add_region("eu-west", 1)
+        cluster.add_region("us-east", 1)
+        cluster.add_gtm("gtm-1")
+        gtm = cluster.deploy().files["gtm.yaml"]
+        gtm["regions"] = [region for region in gtm["regions"] if region["name"] != "us-east"]
+        del gtm["dns"]["zones"][0]["steer"][0]["overrides"]
+        assert "reports region us-east as down" in cluster.apply("--stage-wait", "30s", status=ROLLED_BACK)
+        cluster.settle()
+        if how == "stop":
+            cluster.edges["us-east-1"].stop()
+        else:
+            cluster.ctl("gtm-1", "drain", how, *(["us-east", "--ramp", "0s"] if how == "region" else ["us-east-1"]))
+        until(lambda: cluster.in_dns("us-east") == {"eu-west-1"}, "us-east has left DNS", 60, 0.2)
+        cluster.apply("--stage-wait", "2s")
+    finally:
+        cluster.stop()
