@@ -354,10 +354,10 @@ static void refuse_lost_pool(struct edge_reload_job *job, size_t i)
 		buf_add_str(&job->errors, "no server with an address is listed; check `discover`, "
 					  "or register a server first\n");
 	else
-		buf_printf(
-			&job->errors,
-			"its host names do not resolve; check `resolver` and the origin \"%s\"\n",
-			pool->origins[0].address);
+		buf_printf(&job->errors,
+			   "its host names do not resolve; check `resolver` and the names in "
+			   "`origins` \"%s\"\n",
+			   pool->origins[0].address);
 }
 
 /* Returns false while the reload has to wait. */
