@@ -2,7 +2,7 @@
  *
  * rate_bandwidth_limits: `guards[].limits[]`: request rate, concurrency and bandwidth limits, and
  * the RateLimit headers. After a reload, a limit keeps the counters of the previous one with its
- * name.
+ * name, unless they would hold clients back for longer than the new settings allow.
  */
 #include <math.h>
 #include <stdio.h>
@@ -376,7 +376,24 @@ static enum guard_stage limit_stage(const struct var_template *key)
 	return GUARD_STAGE_LIMIT;
 }
 
-/* Returns the table of the previous limit with this name, if max_keys is unchanged. */
+/* A rate or bandwidth counter is a debt in time. One from a lower rate, a regional share or a
+ * larger burst takes too long to repay, and a bandwidth limit's dry run does not bound it at all.
+ */
+static bool limit_keeps_counters(const struct limit_conf *before, const struct limit_conf *conf)
+{
+	if (before->max_keys != conf->max_keys)
+		return false;
+	if (conf->concurrent)
+		return true;
+	if (before->scope != conf->scope)
+		return false;
+	if (conf->bandwidth_bytes)
+		return conf->bandwidth_bytes <= before->bandwidth_bytes &&
+		       conf->dry_run == before->dry_run;
+	return conf->rate_per_s <= before->rate_per_s && conf->burst >= before->burst;
+}
+
+/* Returns the table of the previous limit with this name, if its counters still apply. */
 static struct rate_table *limit_previous_table(const struct guard_builder *builder,
 					       const struct limit *limit)
 {
@@ -384,7 +401,7 @@ static struct rate_table *limit_previous_table(const struct guard_builder *build
 
 	for (size_t i = 0; (rule = guard_previous_rule(builder, limit->rule.kind, i)); i++) {
 		const struct limit *before = CONTAINER_OF(rule, struct limit, rule);
-		if (before->table && before->conf->max_keys == limit->conf->max_keys &&
+		if (before->table && limit_keeps_counters(before->conf, limit->conf) &&
 		    strcmp(before->conf->name, limit->conf->name) == 0)
 			return before->table;
 	}

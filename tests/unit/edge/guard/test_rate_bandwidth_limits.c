@@ -228,6 +228,42 @@ static void test_a_reload_forgets_nothing(void **state)
 	fixture_fini(&after);
 }
 
+static bool is_held_back(struct fixture *fixture)
+{
+	return comes(fixture, here) == GUARD_REFUSED ||
+	       (fixture->limit.bandwidth_bytes && ask_ms(fixture, 10000) > 0);
+}
+
+static void test_a_reload_resets_counters_that_no_longer_apply(void **state)
+{
+	(void)state;
+	const struct {
+		struct limit_conf before, after;
+		bool is_kept;
+	} rows[] = {
+		{ { .rate_per_s = 0.01 }, { .rate_per_s = 60 }, false },
+		{ { .rate_per_s = 0.01 }, { .rate_per_s = 0.001 }, true },
+		{ { .rate_per_s = 0.01, .burst = 9 }, { .rate_per_s = 0.01 }, false },
+		{ { .rate_per_s = 0.01, .scope = LIMIT_SCOPE_REGION },
+		  { .rate_per_s = 0.01 },
+		  false },
+		{ { .bandwidth_bytes = 10 }, { .bandwidth_bytes = 100000 }, false },
+		{ { .bandwidth_bytes = 10 }, { .bandwidth_bytes = 10 }, true },
+		{ { .bandwidth_bytes = 10, .dry_run = true }, { .bandwidth_bytes = 10 }, false },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct fixture before, after;
+
+		fixture_init(&before, rows[i].before, NULL);
+		assert_false(is_held_back(&before));
+		fixture_init(&after, rows[i].after, before.visitor.guard);
+		fixture_fini(&before);
+		assert_int_equal(is_held_back(&after), rows[i].is_kept);
+		fixture_fini(&after);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -240,6 +276,7 @@ int main(void)
 		cmocka_unit_test(test_so_many_are_in_hand_until_they_end),
 		cmocka_unit_test(test_responses_of_a_key_share_their_bandwidth),
 		cmocka_unit_test(test_a_reload_forgets_nothing),
+		cmocka_unit_test(test_a_reload_resets_counters_that_no_longer_apply),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
