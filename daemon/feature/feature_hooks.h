@@ -24,8 +24,9 @@ struct feature_hooks {
 	 * must leave no state behind that would prevent a return to that revision. */
 	void (*set_provisional)(void *arg, bool is_provisional);
 	/* Optional. Precedes the loading of a revision. `is_new`: it is on trial, and follows the
-	 * running one, so whatever it adds is new to the whole cluster. */
-	void (*revision_loads)(void *arg, bool is_new);
+	 * running one, so whatever it adds is new to the whole cluster. `is_undo`: the running one
+	 * was rolled back or undone. */
+	void (*revision_loads)(void *arg, bool is_new, bool is_undo);
 	/* Optional. As a problem source; it also runs while the member is starting. */
 	void (*report_problems)(struct problem_list *list, void *arg);
 	/* Only an edge has it. True: only a few client networks get the service's errors. */

@@ -264,6 +264,28 @@ static void mark_provisional(const struct rollout *rollout, bool is_provisional)
 	rollout->env->hooks->set_provisional(rollout->env->arg, is_provisional);
 }
 
+/* Whether the member leaves a trial that did not complete, or a revision that has been undone. The
+ * undo need not be `next`, if the member was down at the time. */
+static bool is_running_undone(const struct rollout *rollout, const struct revision *next)
+{
+	const struct local_revision *local = &rollout->local;
+	uint32_t restored = next->restores ? next->restores : UINT32_MAX;
+	bool is_saved = bundle_id_equal(&local->running, &local->saved);
+
+	for (size_t i = 0; i < rollout->log.n_entries; i++) { /* newest first */
+		const struct revision *revision = &rollout->log.entries[i]->revision;
+		bool is_complete = rollout->log.entries[i]->status.phase == ROLLOUT_COMPLETE;
+
+		if (revision->plan_serial || (is_saved && !is_complete))
+			continue;
+		if (bundle_id_equal(&revision->bundle, &local->running))
+			return !is_complete || restored < revision->number;
+		if (is_complete && revision->restores)
+			restored = MIN(restored, revision->restores);
+	}
+	return false;
+}
+
 /* True if the member already runs the revision's bundle. */
 static bool load_revision(struct rollout *rollout, const struct revision *revision,
 			  bool is_on_trial)
@@ -277,7 +299,8 @@ static bool load_revision(struct rollout *rollout, const struct revision *revisi
 	const struct rollout_entry *head = rollout_log_head(&rollout->log);
 	bool is_current = !head || bundle_id_equal(&rollout->local.running, &head->revision.bundle);
 	if (rollout->env->hooks->revision_loads)
-		rollout->env->hooks->revision_loads(rollout->env->arg, is_on_trial && is_current);
+		rollout->env->hooks->revision_loads(rollout->env->arg, is_on_trial && is_current,
+						    is_running_undone(rollout, revision));
 	start_local_reload(rollout, revision, on_revision_loaded);
 	return false;
 }

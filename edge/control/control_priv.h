@@ -91,6 +91,7 @@ struct edge_control {
 	struct cert_expiry *expiries;
 	struct acme_manager *acme; /* NULL before serving, and after a binary upgrade */
 	bool is_provisional;       /* a rollout of `config` is not complete */
+	bool is_undo; /* of the last revision that began to load; see feature_hooks.h */
 };
 
 enum edge_control_metric {

@@ -10,6 +10,7 @@
 #include "core/log/log.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/lost_pool.h"
+#include "edge/control/undo_purge.h"
 #include "edge/listen/listener.h"
 #include "edge/predict/predict.h"
 #include "edge/trace/exporter.h"
@@ -307,6 +308,8 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 			    : edge_apply_config(control, config, job->watch);
 	if (r == 0)
 		job->watch = NULL;
+	if (r == 0 && config && config->is_revert && control->is_undo)
+		undo_purge(job->before, config);
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &job->errors);
 	reload_set_prediction(control->daemon.reload, TAKE(job->prediction));

@@ -239,10 +239,17 @@ static void edge_set_provisional(void *arg, bool is_provisional)
 	OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->is_provisional = is_provisional;
 }
 
+static void edge_revision_loads(void *arg, bool is_new, bool is_undo)
+{
+	(void)is_new;
+	OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->is_undo = is_undo;
+}
+
 const struct feature_hooks edge_feature_hooks = {
 	.sample_health = edge_sample_health,
 	.set_catching_up = edge_set_catching_up,
 	.set_provisional = edge_set_provisional,
+	.revision_loads = edge_revision_loads,
 	.report_problems = edge_problems_report,
 	.errors_are_confined = edge_problems_are_confined,
 	.root_section = &edge_section,

@@ -198,8 +198,9 @@ static void gtm_set_provisional(void *arg, bool is_provisional)
 		notifier_update(control->notifier, control->config, NULL);
 }
 
-static void gtm_revision_loads(void *arg, bool is_new)
+static void gtm_revision_loads(void *arg, bool is_new, bool is_undo)
 {
+	(void)is_undo;
 	OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->is_new_revision = is_new;
 }
 

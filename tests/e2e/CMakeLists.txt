@@ -12,7 +12,7 @@ set(release_first
 	acme_cluster backup cluster_groups completion config dashboard dnssec_cluster dnssec_rsa doc_examples docs drift drill_run error_messages
 	edge_ejection error_steering eviction failover faults forget full_disk importer/command importer/haproxy importer/haproxy_findings
 	importer/nginx importer/nginx_repeatable join keyring latency limits monitoring operator_key overrides oversized
-	partition probes reachability rescue_drills restart rollout_checks rollout_ctl rollout_dashboard rollout_failures
+	partition probes reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl rollout_dashboard rollout_failures
 	secret_distribution stale)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.

@@ -44,7 +44,7 @@ struct fill {
 	struct loop_timer origin_timer; /* fill_removed_origin.c, as are the next three */
 	mono_t silent_since; /* of an origin that is no longer listed; MONO_NEVER: it is, or has
 				sent data */
-	bool is_superseded;  /* its origin was removed, so it must leave no trace in the cache */
+	bool is_superseded;  /* its origin or revision is gone, so it must store nothing */
 	bool has_moved;
 	bool is_paused; /* for its readers or the disk */
 	int64_t requested_s;

@@ -22,6 +22,11 @@ void fill_check_origin(void *arg)
 
 	if (!fill->inflight)
 		return;
+	bool is_reverted = fill->config != fill->ctx->config && fill->ctx->config->is_revert;
+	if (is_reverted && !fill->filling) { /* it may have begun after the purge of an undo */
+		fill->is_superseded = true;
+		(void)inflight_supersede(fill->inflight);
+	}
 	enum origin_listing listing = fetch_origin_listing(fill->fetch);
 	/* In an older configuration, a retry or the queue may yet lead to a removed origin. */
 	if (listing != ORIGIN_LISTED || (fill->config != fill->ctx->config && !fill->filling))
@@ -36,8 +41,7 @@ void fill_check_origin(void *arg)
 	bool is_held_back = fill->is_paused || (fill->filling && slab_is_scarce(fill->ctx->slab));
 	fill->silent_since = is_held_back ? now : mono_min(fill->silent_since, now);
 	int64_t silent_ms = mono_diff_ms(now, fill->silent_since);
-	bool is_undone =
-		is_removed && fill->config != fill->ctx->config && fill->ctx->config->is_revert;
+	bool is_undone = is_removed && is_reverted;
 	if (is_wanted && silent_ms >= MOVE_MS && (is_removed || !fill->has_moved) &&
 	    fetch_move_try(fill->fetch)) {
 		fill->has_moved = true;
