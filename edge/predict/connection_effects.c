@@ -3,7 +3,6 @@
  * connection_effects: the loss of a listener, a protocol or a certificate.
  */
 #include <ctype.h>
-#include <openssl/x509.h>
 
 #include "core/base/clock.h"
 #include "edge/listen/listener.h"
@@ -108,10 +107,7 @@ static enum cert_cover cert_cover_of(const struct cert_set *set, const char *hos
 		if (now_s < validity.from_s || now_s >= validity.until_s)
 			return COVER_OUT_OF_DATE;
 	}
-	const X509 *leaf = tls_server_leaf(tls, 0);
-	return X509_NAME_cmp(X509_get_subject_name(leaf), X509_get_issuer_name(leaf)) == 0
-		       ? COVER_SELF_SIGNED
-		       : COVER_VALID;
+	return cert_is_self_issued(tls_server_leaf(tls, 0)) ? COVER_SELF_SIGNED : COVER_VALID;
 }
 
 struct covering_name {

@@ -42,6 +42,12 @@ struct validity cert_validity(const X509 *certificate)
 				  .until_s = asn1_time_to_s(X509_get0_notAfter(certificate)) };
 }
 
+bool cert_is_self_issued(const X509 *certificate)
+{
+	return X509_NAME_cmp(X509_get_subject_name(certificate),
+			     X509_get_issuer_name(certificate)) == 0;
+}
+
 static void copy_first_name(struct span name, void *arg)
 {
 	uint8_t *first = arg;

@@ -13,6 +13,7 @@ struct validity {
 };
 struct x509_st;
 struct validity cert_validity(const struct x509_st *certificate); /* any thread */
+bool cert_is_self_issued(const struct x509_st *certificate);      /* any thread */
 
 struct cert_expiry; /* a table; NULL is an empty one */
 
