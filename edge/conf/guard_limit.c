@@ -29,7 +29,7 @@ static const struct conf_key limit_keys[] = {
 const struct conf_section limit_section = {
 	.name = "guards[].limits[]", .struct_size = sizeof(struct limit_conf), .keys = limit_keys,
 	.aliases = CONF_ALIASES({ "announce", "ratelimit_headers" }),
-	.help = "A rate limit, concurrency limit or bandwidth limit. A request must satisfy every limit that applies to it. All workers share the counters, which survive a reload.",
+	.help = "A rate limit, concurrency limit or bandwidth limit. A request must satisfy every limit that applies to it. All workers share the counters. Those of an unchanged limit survive a reload.",
 };
 /* clang-format on */
 
