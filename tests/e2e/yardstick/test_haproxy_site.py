@@ -183,7 +183,8 @@ def test_timeout_client(changed):
 
 
 def test_timeout_connect(changed):
-    site = changed(**{"connect_timeout: 5s": "connect_timeout: 300ms", "health_check: {tcp: {}}": "retries: 0"})
+    site = changed(**{"connect_timeout: 5s": "connect_timeout: 300ms", "health_check: {tcp: {}}": "retries: 0",
+                      "health_check: {http": "#"})  # the pool inherits this check, whose failure would give 503
     with deaf_server() as address:
         site.change(f'"{site.web.address}"', f'"{address}"')
         site.reload()
