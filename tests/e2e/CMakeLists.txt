@@ -9,11 +9,12 @@ set(main
 	tracing_headers version waf_list websocket)
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
 set(release_first
-	acme_cluster backup cluster_groups completion config dashboard dnssec_cluster dnssec_rsa doc_examples docs drift drill_run error_messages
-	edge_ejection error_steering eviction failover faults forget full_disk importer/command importer/haproxy importer/haproxy_findings
-	importer/nginx importer/nginx_repeatable join keyring latency limits monitoring operator_key overrides oversized
-	partition probes reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl rollout_dashboard rollout_failures
-	secret_distribution stale)
+	acme_cluster active_passive backup cluster_groups cluster_purge completion config dashboard dnssec_cluster
+	dnssec_rsa doc_examples docs drift drill_run edge_ejection error_messages error_steering eviction failover
+	faults forget full_disk importer/command importer/haproxy importer/haproxy_findings importer/nginx
+	importer/nginx_repeatable join keyring latency limits monitoring operator_key operator_scopes overrides
+	oversized partition probes reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
+	rollout_dashboard rollout_failures secret_distribution self_checks stale status)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.
 set(release_only
@@ -25,7 +26,9 @@ set(quiet outage_network outage_origins)
 set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
-set(slow rollout_good_changes rollout_watch_variants change dns_update_promotions dnssec_year drill_ready graders idle importer/large slow)
+set(slow
+	change dns_update_promotions dnssec_year drill_ready graders idle importer/large rollout_good_changes
+	rollout_watch_variants slow)
 set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/update_replication compat/rollouts_and_tokens)
