@@ -10,7 +10,7 @@ const char *route_effects_subject(struct predictor *p, const struct replay *repl
 {
 	if (!replay->host)
 		return arena_printf(&p->arena, "listener %s", replay->listener->name) ?: "";
-	if (!replay->route)
+	if (!replay->service || !replay->route)
 		return replay->host;
 	const struct route_conf *conf = replay->route->conf;
 	const char *path = conf->path.regex ?: conf->path.exact ?: conf->path.prefix ?: "/";
@@ -276,7 +276,8 @@ static bool action_effects(struct predictor *p, const char *subject, const struc
 
 static bool falls_to_default_service(const struct replay *was, const struct replay *will)
 {
-	return was->host && !host_is_default(was->host) && host_is_default(will->host) &&
+	return was->service && will->service && was->host && will->host &&
+	       !host_is_default(was->host) && host_is_default(will->host) &&
 	       strcmp(was->service->conf->name, will->service->conf->name) != 0;
 }
 
