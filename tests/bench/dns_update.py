@@ -12,6 +12,7 @@ import argparse
 import base64
 import collections.abc
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -125,6 +126,7 @@ def serve(stack: contextlib.ExitStack, server: str, n_processes: int, build: pat
     return Server(ports, pids[0])
 
 
+@functools.cache
 def make_update(name: str) -> bytes:
     message = dns.update.UpdateMessage(ZONE, keyring=dns.tsig.Key("bench", SECRET))
     message.add(name, 300, "A", "192.0.2.3")
