@@ -36,6 +36,7 @@ static void summarize_answer(const struct dns_response *a, size_t records_at,
 	size_t n_answers = a->n_records[SECTION_ANSWER];
 
 	answer->rcode = a->rcode;
+	answer->is_negative = a->is_negative;
 	for (size_t i = 0; i < n_answers + a->n_records[SECTION_AUTHORITY]; i++) {
 		wire_skip_name(&c);
 		uint16_t type = cursor_u16(&c);
@@ -44,7 +45,6 @@ static void summarize_answer(const struct dns_response *a, size_t records_at,
 		struct span rdata = cursor_bytes(&c, cursor_u16(&c));
 
 		answer->has_type |= i < n_answers && type == a->question->query.type;
-		answer->is_negative |= i >= n_answers && type == DNS_TYPE_SOA;
 		answer->is_referral |= i >= n_answers && type == DNS_TYPE_NS;
 		if (type == DNS_TYPE_CNAME)
 			answer->cname_len =
