@@ -89,3 +89,9 @@ bool rollout_status_open(const struct revision *revision, struct span bytes,
 /* Whether this member runs the revision on trial. False in a final phase. */
 bool rollout_status_includes(const struct rollout_status *status, const struct member_id *id,
 			     const char *region, enum member_role role);
+
+/* `--force` and `tolerance: 100` both override a predicted loss of traffic. */
+static inline bool revision_allows_loss(const struct revision *revision)
+{
+	return revision->is_forced || revision->tolerance_permille >= 1000;
+}

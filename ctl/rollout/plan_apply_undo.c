@@ -479,8 +479,7 @@ static int run_plan(struct change *change)
 		return report_failed_rollout(change, is_invalid);
 	rollout_say(change->ctl,
 		    "the configuration is valid; this was a dry run, so nothing was applied");
-	if (flag_at(client->result, "loses_traffic") && !plan.is_forced &&
-	    plan.tolerance_permille < 1000)
+	if (flag_at(client->result, "loses_traffic") && !revision_allows_loss(&plan))
 		command_warn(change->ctl, "warning: clients would lose service, so `rollout apply` "
 					  "will refuse this change without --force");
 	return change->options->out ? save_plan(change, buf_span(&saved)) : COMMAND_OK;

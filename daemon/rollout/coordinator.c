@@ -245,8 +245,7 @@ static bool member_predicts_loss(const struct view_member *member)
 static const char *find_gtm_without_service(const struct coordinator *coordinator)
 {
 	if (coordinator->status.phase != ROLLOUT_CHECKING || coordinator->revision.plan_serial ||
-	    coordinator->revision.is_forced || coordinator->revision.tolerance_permille >= 1000 ||
-	    changes_any_edge(coordinator))
+	    revision_allows_loss(&coordinator->revision) || changes_any_edge(coordinator))
 		return NULL;
 	for (size_t i = 0; i < coordinator->n_participants; i++) {
 		const struct view_member *member =

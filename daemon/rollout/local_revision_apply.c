@@ -167,8 +167,7 @@ static void on_used_files_compared(struct rollout *rollout, bool differs)
 	if (local->result == RESULT_INVALID)
 		return;
 	local->predicts_loss = loss || prediction_needs_edges(prediction);
-	if (loss && !revision->plan_serial && !revision->is_forced &&
-	    revision->tolerance_permille < 1000) {
+	if (loss && !revision->plan_serial && !revision_allows_loss(revision)) {
 		local->result = RESULT_INVALID;
 		json_object_set_new(local->report, "messages", json_string(loss));
 	}
