@@ -23,7 +23,13 @@ struct evict_item {
 	uint64_t bytes;
 	uint8_t uses;  /* hits since it entered its queue; atomic; at most 3 */
 	uint8_t queue; /* enum evict_queue */
+	bool is_copy;  /* another edge nearby has it too; the caller sets it; atomic */
 };
+
+static inline bool evict_is_copy(const struct evict_item *item)
+{
+	return __atomic_load_n(&item->is_copy, __ATOMIC_RELAXED);
+}
 
 enum evict_queue { EVICT_SMALL, EVICT_MAIN, EVICT_N_QUEUES };
 

@@ -42,6 +42,8 @@ struct cache *cache_ref(struct cache *cache);
 void cache_unref(struct cache *cache); /* accepts NULL */
 void cache_set_conf(struct cache *cache, const struct cache_conf *conf);
 const char *cache_name(const struct cache *cache);
+/* Returns a sequence number above all earlier ones, including those of earlier runs. */
+uint64_t cache_next_seq(struct cache *cache);
 
 /* Returns the size of the largest body that a store with this configuration can hold. */
 uint64_t cache_max_body_bytes(const struct cache_conf *conf);

@@ -74,6 +74,7 @@ static void object_init(struct cache_object *object, const struct cache_object_s
 	*object = (struct cache_object){
 		.item = { .owner = { .n_refs = 1, .shared = true, .release = object_release },
 			  .kind = CACHE_ITEM_OBJECT,
+			  .evict.is_copy = setup->is_copy,
 			  .hash = setup->hash },
 		.url_hash = setup->url_hash,
 		.checked = setup->purge_seq,
@@ -170,6 +171,7 @@ static void object_clone(struct cache_object *copy, const struct cache_object *o
 	*copy = (struct cache_object){
 		.item = { .owner = { .n_refs = 1, .shared = true, .release = object_release },
 			  .kind = CACHE_ITEM_OBJECT,
+			  .evict.is_copy = evict_is_copy(&object->item.evict),
 			  .hash = object->item.hash,
 			  .key = copy->data + (object->item.key - object->data),
 			  .key_len = object->item.key_len },

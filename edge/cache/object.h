@@ -108,6 +108,7 @@ struct cache_object_setup {
 	bool has_length;
 	uint64_t length;
 	bool is_external;                /* allocates no memory for the body */
+	bool is_copy;                    /* another edge of this region owns the key */
 	struct cache_object *body_owner; /* a complete object whose body is shared, or NULL */
 };
 
@@ -122,6 +123,13 @@ static inline void cache_object_unref(struct cache_object *object) /* accepts NU
 {
 	if (object)
 		slice_owner_unref(&object->item.owner);
+}
+
+/* Corrects cache_object_setup.is_copy after the key's owner has changed. */
+static inline void cache_object_set_copy(struct cache_object *object, bool is_copy)
+{
+	if (evict_is_copy(&object->item.evict) != is_copy)
+		__atomic_store_n(&object->item.evict.is_copy, is_copy, __ATOMIC_RELAXED);
 }
 
 struct span cache_object_head(const struct cache_object *object); /* packed */

@@ -154,8 +154,6 @@ void cache_vary_learn(struct cache_inflight *inflight, struct span vary);
 
 /* ---- memory_store.c: under no lock ---- */
 
-/* Returns a sequence number above all earlier ones, including those of earlier runs. */
-uint64_t cache_next_seq(struct cache *cache);
 enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object,
 				      int64_t now_s);
 /* Like cache_store(), unless *invalidated, which is read under the shard's lock, is true. The
