@@ -46,6 +46,7 @@ static void *verify_edge_peer(const struct tls_member_peer *presented)
 				    .mark = seen.mark,
 				    .until_s = seen.not_after_s };
 	memcpy(peer->name, seen.name, sizeof(peer->name));
+	memcpy(peer->region, seen.region, sizeof(peer->region));
 	return peer;
 }
 

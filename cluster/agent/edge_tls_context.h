@@ -16,7 +16,7 @@ struct edge_peer {
 	bool has_issuer;
 	struct member_id issuer;
 	struct kept_mark mark;
-	char name[VIEW_NAME_MAX];
+	char name[VIEW_NAME_MAX], region[VIEW_NAME_MAX];
 	int64_t until_s;
 };
 

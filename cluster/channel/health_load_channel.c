@@ -54,6 +54,7 @@ static struct span pack_node_fact(const struct agent *agent, const struct public
 				  .longitude = conf->location.longitude,
 				  .capacity_rps = conf->capacity.requests_per_second,
 				  .rescue_addr = *rescue_addr,
+				  .can_own_keys = rescue_addr->len != 0,
 				  .ports = *ports };
 
 	snprintf(node.version, sizeof(node.version), "%s", version_full);

@@ -17,7 +17,7 @@ bool fact_is_urgent(uint32_t key)
 	return key == FACT_DRAIN || key == FACT_EVICTIONS || key == FACT_ROLE ||
 	       fact_is_services(key) || key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
 	       key == FACT_RECORDS + RECORD_OVERRIDES || key == FACT_RECORDS + RECORD_DRILLS ||
-	       key == FACT_RECORDS + RECORD_REACH;
+	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_GEOFENCES);
 }
 
 bool fact_is_progress(uint32_t key)
@@ -32,10 +32,9 @@ bool fact_is_allowed(uint32_t key, unsigned roles)
 
 	if (key == FACT_RECORDS + RECORD_ACME || key == FACT_RECORDS + RECORD_REACH ||
 	    key == fact_record_key(RECORD_CONFIG) || key == fact_record_key(RECORD_ROLLOUT) ||
-	    key == fact_record_key(RECORD_FORGOTTEN))
+	    key == fact_record_key(RECORD_FORGOTTEN) || key == fact_record_key(RECORD_GEOFENCES))
 		return true;
-	if (key == FACT_RECORDS + RECORD_RESCUE_ROUTES ||
-	    key == fact_record_key(RECORD_REGION_RTTS))
+	if (fact_is_regional(key) || key == fact_record_key(RECORD_REGION_RTTS))
 		return (roles & ROLE_EDGE) != 0;
 	if (fact_is_record(key))
 		return key == FACT_RECORDS + RECORD_PROBE_RESULTS || (roles & ROLE_GTM) != 0;
@@ -113,6 +112,7 @@ size_t fact_pack_node(const struct node_fact *node, uint8_t *at)
 	fact.has_rescue_addr = node->rescue_addr.len != 0;
 	if (fact.has_rescue_addr)
 		fact.rescue_addr = pb_borrow_addr(&node->rescue_addr, rescue);
+	fact.has_can_own_keys = fact.can_own_keys = node->can_own_keys;
 	fact.has_public_ports = node->ports.is_published;
 	fact.public_ports = pb_borrow(pack_ports(node->ports.at, node->ports.n, ports));
 	fact.has_http3_ports = node->ports.n_http3 > 0;
@@ -161,6 +161,7 @@ bool fact_unpack_node(struct pb_decoder *decoder, struct span bytes, struct node
 	node.latitude = fact->latitude;
 	node.longitude = fact->longitude;
 	node.capacity_rps = fact->capacity_rps;
+	node.can_own_keys = fact->can_own_keys;
 	*ret_node = node;
 	return true;
 }

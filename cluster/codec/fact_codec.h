@@ -63,6 +63,12 @@ static inline bool fact_is_summary(uint32_t key)
 {
 	return key >= FACT_SUMMARY && key < FACT_SUMMARY + FACT_SUMMARY_PAGES;
 }
+/* True for the records that a reporter publishes only to its region. */
+static inline bool fact_is_regional(uint32_t key)
+{
+	return key == fact_record_key(RECORD_RESCUE_ROUTES) ||
+	       key == fact_record_key(RECORD_SHIELDS);
+}
 /* True for the facts that steer clients: health, drains and evictions, but not load. */
 bool fact_is_urgent(uint32_t key);
 /* True for the facts that a rollout waits for. All members change them at once. */
@@ -78,6 +84,7 @@ struct node_fact {
 	struct public_ports ports;
 	uint32_t capacity_rps;
 	struct addr rescue_addr;
+	bool can_own_keys;
 	char version[FACT_VERSION_MAX];
 };
 struct load_fact {

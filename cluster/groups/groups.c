@@ -167,7 +167,7 @@ bool group_enter(struct groups *groups, enum group_level level)
 	for (size_t i = 0; i < local->n; i++) {
 		const struct swim_fact *fact = &local->all[i]->record;
 
-		if (fact->key != FACT_LOAD && fact->key != FACT_RECORDS + RECORD_RESCUE_ROUTES)
+		if (fact->key != FACT_LOAD && !fact_is_regional(fact->key))
 			group_publish(groups, level, fact->key, fact->bytes);
 	}
 	return true;
@@ -250,7 +250,7 @@ static void groups_handle_event(struct groups *groups, const struct swim_event *
 		service_push_mark(groups, event->key, event->bytes);
 		if (event->key == FACT_LOAD)
 			load_report_publish(groups, event->bytes);
-		else if (event->key == FACT_RECORDS + RECORD_RESCUE_ROUTES)
+		else if (fact_is_regional(event->key))
 			group_step(groups, LEVEL_REGION, event);
 		else
 			step_both_groups(groups, event);

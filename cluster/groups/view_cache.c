@@ -160,6 +160,7 @@ static void decode_node_fact(struct pb_decoder *decoder, struct span bytes, stru
 	out->n_addresses = node.n_addresses;
 	out->ports = node.ports;
 	out->rescue_addr = node.rescue_addr;
+	out->can_own_keys = node.can_own_keys;
 	out->capacity_rps = node.capacity_rps;
 	const char *version = view_str(view, node.version);
 	if (version)

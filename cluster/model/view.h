@@ -128,6 +128,8 @@ enum record_kind {
 	RECORD_FORGOTTEN,      /* any member's: dead members that an operator has removed */
 	RECORD_REGION_RTTS,    /* an edge's: its round-trip times to other regions */
 	RECORD_SERIALS,        /* the SOA serials that it has raised above the zone files' */
+	RECORD_GEOFENCES,      /* the regions in each geofence; an edge's: its copy of the GTMs' */
+	RECORD_SHIELDS,        /* a reporter's: the cache owners of other regions */
 	N_RECORD_KINDS,
 };
 enum {
@@ -187,6 +189,7 @@ struct view_member {
 	struct span records[N_RECORD_KINDS]; /* empty: not published */
 	struct addr gossip_addr;
 	struct addr rescue_addr; /* where it accepts rescued requests; len 0: nowhere */
+	bool can_own_keys;       /* it also serves other edges' cache fills there */
 	bool has_location;
 	double latitude, longitude;
 	struct traffic traffic; /* in a large region, one live edge has the total */

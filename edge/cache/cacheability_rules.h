@@ -42,6 +42,7 @@ enum storable storable_check(const struct http_head *request, const struct http_
 enum { CACHE_SLICE_MIN_BYTES = 64 << 10, CACHE_SLICE_MAX_BYTES = 64 << 20 };
 
 enum cache_set_cookie { CACHE_COOKIE_EXPLICIT, CACHE_COOKIE_REFUSE, CACHE_COOKIE_STRIP };
+enum cache_share { CACHE_SHARE_NONE, CACHE_SHARE_REGION };
 
 struct cache_valid_conf {
 	const char *status; /* "200", "4xx", "any" */
@@ -51,6 +52,8 @@ struct cache_valid_conf {
 struct cache_rules_conf {
 	bool set;
 	const char *store;
+	int share;          /* enum cache_share */
+	const char *shield; /* a region; NULL: none */
 	struct cache_key_conf key;
 	struct cache_valid_conf *valid;
 	size_t n_valid;
@@ -77,6 +80,11 @@ struct cache_rules_conf {
 	const char *const *token_headers; /* derived: every `jwt.header`; like Authorization */
 	size_t n_token_headers;
 };
+
+static inline bool cache_is_shared(const struct cache_rules_conf *conf)
+{
+	return conf->share != CACHE_SHARE_NONE || conf->shield;
+}
 
 struct cache;
 struct cache_rules;

@@ -2,6 +2,7 @@
  *
  * cache: keys, validation and warnings for `stores` and for a route's `cache`.
  */
+#include "cluster/identity/certificate.h"
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
@@ -57,8 +58,11 @@ static const struct conf_section cache_valid_section = {
 };
 
 static const struct conf_choice cache_set_cookies[] = { { "explicit", CACHE_COOKIE_EXPLICIT }, { "refuse", CACHE_COOKIE_REFUSE }, { "strip", CACHE_COOKIE_STRIP }, { NULL, 0 } };
+static const struct conf_choice cache_shares[] = { { "none", CACHE_SHARE_NONE }, { "region", CACHE_SHARE_REGION }, { NULL, 0 } };
 static const struct conf_key cache_keys[] = {
 	CONF_STRING  (struct cache_rules_conf, store, CONF_REQUIRED, CONF_NO_INITIAL, "The name of the cache store in `stores` that this route uses."),
+	CONF_CHOICE  (struct cache_rules_conf, share, cache_shares, "none", "With `region`, the edges of a region share their caches: a miss goes to the edge that owns the cache key, and only that edge contacts the origin. It needs a listener with `rescue`. See docs/guides/proxy/shared-cache.md."),
+	CONF_STRING  (struct cache_rules_conf, shield, CONF_OPTIONAL, CONF_NO_INITIAL, "The region that acts as the origin shield: a miss in any region goes to the edge of this region that owns the cache key. While the shield has no usable edge, or is across a geofence, `share` applies. It needs a listener with `rescue`."),
 	CONF_MAP     (struct cache_rules_conf, valid, n_valid, &cache_valid_section, "The cache TTL of responses that state no lifetime, by status: `{\"200\": 60m, \"404\": 1m, any: 10s}`. `any` and `4xx` do not match the statuses that one bad request can cause: 400, 406, 408, 411 to 417 and 421 to 431."),
 	CONF_SECTION (struct cache_rules_conf, key, &cache_key_section, CONF_OPTIONAL, "Which parts of a request form the cache key."),
 	{ .name = "bypass", .type = CONF_TYPE_LIST, CONF_AT(struct cache_rules_conf, bypass), .n_offset = offsetof(struct cache_rules_conf, n_bypass), .item = CONF_TYPE_STRING, .is_template = true, .help = "Cache bypass conditions, such as `[$header_x_refresh]`. If one expands to anything but an empty string or `0`, the request goes to the origin. The response may still be stored." },
@@ -109,7 +113,40 @@ static void cache_header_names_check(struct conf *conf, const char *const *names
 	}
 }
 
-void cache_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route)
+static void cache_sharing_check(struct conf *conf, const struct edge_conf *edge,
+				const struct service_conf *service,
+				const struct cache_rules_conf *cache)
+{
+	const char *key = cache->shield ? "shield" : "share";
+	const void *place = cache->shield ? (const void *)&cache->shield : &cache->share;
+	bool has_listener = false;
+
+	for (size_t i = 0; i < edge->n_listeners; i++)
+		has_listener |= edge->listeners[i].rescue;
+	if (cache->shield && !certificate_name_ok(span_str(cache->shield)))
+		conf_error(conf, place,
+			   "invalid region name \"%.80s\": expected the `node.region` of the "
+			   "shield's edges",
+			   cache->shield);
+	else if (!edge->cluster.set)
+		conf_error(conf, place,
+			   "`%s` needs a cluster: add a `cluster` section and a listener with "
+			   "`rescue: true`, or remove the key",
+			   key);
+	else if (!has_listener)
+		conf_error(conf, place,
+			   "`%s` needs a listener with `rescue: true`, on which edges reach each "
+			   "other: add one",
+			   key);
+	else if (!service->rescue)
+		conf_error(conf, place,
+			   "`%s` sends requests to other edges, which the service's `rescue: "
+			   "false` forbids: remove one of the two",
+			   key);
+}
+
+void cache_check(struct conf *conf, const struct edge_conf *edge,
+		 const struct service_conf *service, const struct route_conf *route)
 {
 	const struct cache_rules_conf *cache = &route->cache;
 	struct cache_rules *rules = NULL;
@@ -122,6 +159,8 @@ void cache_check(struct conf *conf, const struct edge_conf *edge, const struct r
 			   "\"cache\" needs \"proxy\" on the same route: only origin responses are "
 			   "cached");
 	store_name_check(conf, edge, &cache->store);
+	if (cache_is_shared(cache))
+		cache_sharing_check(conf, edge, service, cache);
 	if (cache->key.n_query_only && cache->key.n_query_except)
 		conf_error(conf, &cache->key.query_except,
 			   "\"query_only\" and \"query_except\" cannot be combined: remove one");

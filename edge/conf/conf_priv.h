@@ -94,7 +94,8 @@ void outliers_check(struct conf *conf, const struct outliers_conf *outliers);
 void balance_check(struct conf *conf, const struct pool_conf *pool, const char *zone);
 void retry_check(struct conf *conf, const struct pool_retry_conf *retry);
 void stores_check(struct conf *conf, const struct edge_conf *edge);
-void cache_check(struct conf *conf, const struct edge_conf *edge, const struct route_conf *route);
+void cache_check(struct conf *conf, const struct edge_conf *edge,
+		 const struct service_conf *service, const struct route_conf *route);
 /* Checks the conditions of a route's `match` or of an access rule. */
 void match_values_check(struct conf *conf, const struct match_value_conf *values, size_t n);
 enum match_phase { MATCH_WHILE_ROUTING, MATCH_IN_GUARD };

@@ -474,7 +474,7 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		security_headers_check(conf, &route->security);
 		guard_names_check(conf, edge, route->guards, route->n_guards);
 		error_pages_check(conf, route->error_pages, route->n_error_pages);
-		cache_check(conf, edge, route);
+		cache_check(conf, edge, service, route);
 		files_check(conf, route);
 		mirror_check(conf, edge, route);
 		redirect_warn(conf, edge, service, route);

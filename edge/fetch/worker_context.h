@@ -67,6 +67,7 @@ struct worker_config {
 	struct worker_pool *pools;
 	size_t n_pools;
 	struct rescue_targets *rescue_targets; /* owned; NULL: rescue is off */
+	struct owners *owners;                 /* owned; NULL: rescue is off */
 	struct regex_scratch *scratch;         /* NULL: no route has a regular expression */
 };
 
