@@ -231,8 +231,6 @@ static void origin_http2_init(struct origin_shared *shared)
 	limits.head_timeout_ms = setup->connect_timeout_ms;
 	limits.idle_timeout_ms = setup->idle_timeout_ms;
 	limits.silence_ms = setup->silence_ms;
-	if (setup->window_bytes)
-		limits.window_bytes = setup->window_bytes;
 	limits.write.timeout_ms = setup->limits.send_timeout_ms;
 	h2_clients_init(&shared->http2, setup->loop, setup->slab, setup->metrics, &limits);
 }
