@@ -64,6 +64,7 @@ struct worker_config {
 	int64_t tunnel_idle_ms;
 	int64_t max_lag_us; /* load is shed above this; 0: never */
 	bool is_revert;     /* it may have replaced a configuration whose origins hang */
+	uint64_t revision;  /* a hash of the rollout revision's files; 0: none */
 	struct worker_pool *pools;
 	size_t n_pools;
 	struct rescue_targets *rescue_targets; /* owned; NULL: rescue is off */

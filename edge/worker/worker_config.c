@@ -6,7 +6,9 @@
 #include "edge/worker/worker_config.h"
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_layers.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/outcome/outcome_recorder.h"
 #include "edge/rescue/target_selection.h"
@@ -144,6 +146,7 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		return err_new(-ENOMEM);
 	rng_seed_os(&rng); /* so that workers do not rotate in step */
 	node->compiled = edge_config_ref(config);
+	const char *files_dir = conf_revision_dir(config->conf); /* its name is their hash */
 	node->base = (struct worker_config){
 		.n_refs = 1,
 		.free = worker_config_free,
@@ -160,6 +163,7 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		.total_timeout_ms = edge->timeouts.total_ms,
 		.max_lag_us = edge->limits.lag_ms * 1000,
 		.is_revert = config->is_revert,
+		.revision = files_dir ? hash_fixed(span_str(strrchr(files_dir, '/')), 0) : 0,
 		.tunnel_idle_ms = edge->timeouts.tunnel_idle_ms,
 		.pools = calloc(edge->n_pools + 1, sizeof(struct worker_pool)),
 	};
