@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The scenarios. Each has a row in docs/reference/performance.md."""
+from driver.cache_tiers import DiskHit
 from driver.name_server import Dns, DnsOverTcp, Reload, Zones
 from driver.production import Production
 from driver.proxy import FullHandshake, HalfLoad, Http2, IdleConnections, Proxy, StaticFile
@@ -13,6 +14,7 @@ EDGE: dict[str, Scenario] = {
     "h1-hit-1k": Proxy("http", "/c/1k"),
     "tls-hit-1k": Proxy("https", "/c/1k"),
     "tls-hit-100k": Proxy("https", "/c/100k"),
+    "tls-disk-100k": DiskHit("https", "/c/100k", memory_mib=16, n_objects=12 * 16 * 1024 // 100),
     "gzip-50k-json": Proxy("http", "/z/json", headers=("Accept-Encoding: gzip",)),
     "production": Production("https", "/p/1k"),
     "tls-full-handshake": FullHandshake("https", "/c/1k"),

@@ -45,6 +45,9 @@ def spawn(command: Sequence[object], stack: ExitStack, output: int = subprocess.
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
 
+    # The scheduler may weigh sessions instead of processes, and a new session does not inherit the effect of `nice`.
+    with contextlib.suppress(OSError):
+        Path(f"/proc/{process.pid}/autogroup").write_text(str(os.nice(0)))
     return process
 
 

@@ -93,8 +93,13 @@ class Proxy(Scenario):
         with server.checked():
             self.check(server)
         if self.path.startswith("/c/"):
-            origin.process.kill()  # The check has filled the cache, and a miss now fails.
+            with server.checked():
+                self.fill_cache(server)
+            origin.process.kill()  # A miss now fails.
         return server
+
+    def fill_cache(self, server: Server) -> None:
+        """Stores the objects that the load requests, other than the one that check() has stored."""
 
     def check(self, server: Server) -> int:
         """Compares one response with the expected one. Returns the size of its body as sent."""
