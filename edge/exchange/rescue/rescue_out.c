@@ -25,6 +25,7 @@ struct rescue_out {
 	enum close_reason local_failure; /* REASON_DONE: the local origins were not tried */
 	struct rescue_target *target;    /* NULL: this region */
 	bool is_answered;                /* by the target */
+	bool is_deferred;                /* until the cache has missed */
 	struct rescue_tried tried;
 	struct fetch_fallback detour; /* its request is NULL until it is built */
 };
@@ -152,6 +153,27 @@ void rescue_out_if_failing(struct exchange *x)
 		try_next_target(x);
 }
 
+bool rescue_out_decide(struct exchange *x, bool may_defer)
+{
+	const struct rescue_targets *targets = x->config->rescue_targets;
+	size_t service = exchange_service_at(x);
+
+	x->rescue = NULL; /* the drain may have ended since it was deferred */
+	if (rescue_targets_is_drained(targets, service) &&
+	    rescue_out_begin(x, RESCUE_OUT_DRAINED)) {
+		x->rescue->is_deferred = may_defer && !rescue_targets_forward(targets, service);
+		if (!x->rescue->is_deferred)
+			try_next_target(x);
+	}
+	rescue_out_if_failing(x);
+	return x->is_rescued_out || !rescue_out_is_required(x);
+}
+
+bool rescue_out_is_deferred(const struct exchange *x)
+{
+	return x->rescue && x->rescue->is_deferred;
+}
+
 void rescue_out_if_excess(struct exchange *x)
 {
 	uint32_t excess = rescue_targets_excess(x->config->rescue_targets, exchange_service_at(x));
@@ -172,6 +194,8 @@ static void rescue_after_failure(struct exchange *x, enum close_reason reason)
 
 bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched)
 {
+	if (rescue_out_is_deferred(x))
+		return true;
 	if (x->config->rescue_targets && rescue_may_retry(x, reason, untouched))
 		rescue_after_failure(x, reason);
 	return x->is_rescued_out;
@@ -239,7 +263,7 @@ void rescue_out_describe(const struct exchange *x, struct request_info *info)
 
 void rescue_out_count(const struct exchange *x)
 {
-	if (!x->rescue)
+	if (!x->rescue || x->rescue->is_deferred)
 		return;
 	if (x->rescue->is_answered)
 		metric_add(x->ctx->metrics,

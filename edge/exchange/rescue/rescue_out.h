@@ -10,13 +10,18 @@
 
 #include "edge/exchange/state_machine/api.h"
 
+/* Sets x->is_rescued_out if the edge is drained or failing. With `may_defer`, a drained edge may
+ * first look for a fresh cache hit; call it again after a miss. Returns false if the request must
+ * be refused, because the region is passive and nothing can take it. */
+bool rescue_out_decide(struct exchange *x, bool may_defer);
+bool rescue_out_is_deferred(const struct exchange *x);
 /* The checks before the fetch, one for each cause. Each may set x->is_rescued_out. */
 void rescue_out_if_drained(struct exchange *x);
 void rescue_out_if_failing(struct exchange *x);
 void rescue_out_if_excess(struct exchange *x);
 /* True if the region is passive, so that its origins must not get the request. */
 bool rescue_out_is_required(const struct exchange *x);
-/* A cache fill has failed. `untouched`: it was another request's. Returns x->is_rescued_out. */
+/* A cache fill has failed. `untouched`: it was another request's. True: forward it. */
 bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
 /* Implements fetch_events.on_stuck. */
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
