@@ -114,8 +114,14 @@ uint64_t inflight_purge_seq(const struct cache_inflight *inflight);
 /* Returns the fetch's sequence number. A later start is newer, whichever finishes first. */
 uint64_t inflight_fetch_seq(const struct cache_inflight *inflight);
 
+/* What a pending fetch waits for. */
+enum inflight_source { INFLIGHT_LOCAL, INFLIGHT_OWNER, INFLIGHT_SECOND_CHOICE };
+enum inflight_source inflight_get_source(const struct cache_inflight *inflight);
+
 /* For the leader: */
 
+/* Also wakes the waiters. */
+void inflight_set_source(struct cache_inflight *inflight, enum inflight_source source);
 /* Publishes the object to the waiters, and takes a reference to it. `key` is the object's key.
  * `vary` has the URL's current Vary names, and is empty if none are known. */
 void inflight_publish(struct cache_inflight *inflight, struct cache_object *object,

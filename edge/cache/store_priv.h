@@ -76,6 +76,7 @@ struct cache_inflight {
 	struct cache *cache; /* a reference */
 	struct cache_shard *shard;
 	uint64_t purge_seq, fetch_seq;
+	_Atomic enum inflight_source source;
 	/* Under the shard's lock: */
 	struct cache_key key; /* points into `text`, or into the object */
 	enum inflight_state state;
