@@ -14,14 +14,32 @@
 enum {
 	TYPICAL_OBJECT_BYTES = 4096, /* assumed object size, for sizing the index */
 	MIN_BUCKETS = 64,
-	SEQS_PER_S_BITS = 20,   /* keeps the sequence numbers of different runs apart */
+	CHANGED_SLOTS = 1 << 17,
+	CHANGED_HASHES = 3,
 	SMALL_PER_RESERVE = 16, /* this many small bodies can be in flight at once */
 	GENERATION_BYTES = 32,  /* maximum length of a generation's text */
 };
 
+/* Objects also age while the host is suspended. */
+static int64_t host_uptime_us(void)
+{
+	struct timespec ts = { 0 };
+
+	clock_gettime(CLOCK_BOOTTIME, &ts);
+	return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
+}
+
 uint64_t cache_next_seq(struct cache *cache)
 {
-	return __atomic_add_fetch(&cache->last_seq, 1, __ATOMIC_RELAXED);
+	uint64_t us = (uint64_t)(cache->booted_us + host_uptime_us());
+	uint64_t now = us / 1000000 * CACHE_SEQS_PER_S + us % 1000000 * CACHE_SEQS_PER_S / 1000000;
+	uint64_t last = __atomic_load_n(&cache->last_seq, __ATOMIC_RELAXED), next;
+
+	do
+		next = MAX(now, last + 1);
+	while (!__atomic_compare_exchange_n(&cache->last_seq, &last, next, true, __ATOMIC_RELAXED,
+					    __ATOMIC_RELAXED));
+	return next;
 }
 
 /* One URL can have many keys, for its slices and for the configured headers and cookies.
@@ -49,6 +67,38 @@ void cache_invalidate_parts(struct cache *cache, const struct cache_key *key)
 
 	__atomic_store_n(invalidation_slot(cache, key->url_hash), seq, __ATOMIC_RELEASE);
 	cache_disk_invalidate(cache, span_first(key->text, key->url_len), seq);
+}
+
+/* Another edge may have any invalidated URL, so all of them are also recorded in a table that works
+ * like a Bloom filter: a URL has several slots, and the lowest number counts. */
+static uint64_t *changed_slot(const struct cache *cache, uint64_t url_hash, unsigned i)
+{
+	return &cache->changed[(url_hash >> (i * (64 / CHANGED_HASHES))) % CHANGED_SLOTS];
+}
+
+static void record_change(struct cache *cache, uint64_t url_hash)
+{
+	uint64_t seq = cache_next_seq(cache);
+
+	for (unsigned i = 0; i < CHANGED_HASHES; i++) {
+		uint64_t *slot = changed_slot(cache, url_hash, i), seen = 0;
+		while (seen < seq &&
+		       !__atomic_compare_exchange_n(slot, &seen, seq, true, __ATOMIC_RELEASE,
+						    __ATOMIC_RELAXED))
+			continue;
+	}
+}
+
+uint64_t cache_invalidated_seq(const struct cache *cache, uint64_t url_hash)
+{
+	uint64_t parts = __atomic_load_n(invalidation_slot(cache, url_hash), __ATOMIC_ACQUIRE);
+	uint64_t lowest = UINT64_MAX;
+
+	for (unsigned i = 0; i < CHANGED_HASHES; i++) {
+		uint64_t seq = __atomic_load_n(changed_slot(cache, url_hash, i), __ATOMIC_ACQUIRE);
+		lowest = MIN(lowest, seq);
+	}
+	return MAX(lowest, parts);
 }
 
 /* ---- lookup ---- */
@@ -105,6 +155,20 @@ void cache_remove(struct cache *cache, struct cache_object *object)
 	object_drop(cache, object);
 }
 
+enum purge_verdict cache_match_purges(struct cache *cache, const struct cache_object *object,
+				      uint64_t *ret_position)
+{
+	const struct purge_subject subject = {
+		.url = span_of(object->item.key, object->url_len),
+		.url_hash = object->url_hash,
+		.tags = cache_object_tags(object),
+		.n_tags = object->n_tags,
+	};
+
+	return purge_check(cache->purges, &subject,
+			   __atomic_load_n(&object->checked, __ATOMIC_ACQUIRE), ret_position);
+}
+
 enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object,
 				      int64_t now_s)
 {
@@ -115,13 +179,7 @@ enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *
 		return PURGE_HARD;
 	if (checked >= purge_position(cache->purges))
 		return PURGE_NO_MATCH;
-	const struct purge_subject subject = {
-		.url = span_of(object->item.key, object->url_len),
-		.url_hash = object->url_hash,
-		.tags = cache_object_tags(object),
-		.n_tags = object->n_tags,
-	};
-	enum purge_verdict verdict = purge_check(cache->purges, &subject, checked, &position);
+	enum purge_verdict verdict = cache_match_purges(cache, object, &position);
 	if (verdict == PURGE_SOFT)
 		cache_object_expire(object, now_s);
 	else if (verdict == PURGE_REVALIDATE)
@@ -195,8 +253,8 @@ void cache_replace(struct cache *cache, struct cache_object *before, struct cach
 		pthread_mutex_unlock(&shard->lock);
 }
 
-bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
-			const bool *invalidated)
+static bool store_if_newest(struct cache *cache, struct cache_object *object, uint64_t seq,
+			    int64_t now_s, const bool *invalidated)
 {
 	struct cache_shard *shard = cache_shard_of(cache, object->url_hash);
 
@@ -209,12 +267,26 @@ bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_
 	}
 	struct cache_item *before = cache_index_find(
 		cache, shard, CACHE_ITEM_OBJECT, object->item.hash, cache_item_key(&object->item));
-	if (before && cache_object_of(before)->fetch_seq > object->fetch_seq) {
+	if (before && cache_object_of(before)->fetch_seq > seq) {
 		pthread_mutex_unlock(&shard->lock);
 		return false;
 	}
 	object_link_and_unlock(cache, before, object, now_s);
 	return true;
+}
+
+bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
+			const bool *invalidated)
+{
+	return store_if_newest(cache, object, object->fetch_seq, now_s, invalidated);
+}
+
+bool cache_store_fetched(const struct cache_inflight *inflight, struct cache_object *object,
+			 int64_t now_s)
+{
+	uint64_t seq = inflight->from_disk ? object->fetch_seq : inflight->fetch_seq;
+
+	return store_if_newest(inflight->cache, object, seq, now_s, &inflight->invalidated);
 }
 
 void cache_store(struct cache *cache, struct cache_object *object, int64_t now_s)
@@ -263,6 +335,7 @@ static void invalidate_base(struct cache *cache, const struct cache_key *key)
 
 void cache_invalidate(struct cache *cache, const struct cache_key *key)
 {
+	record_change(cache, key->url_hash);
 	invalidate_base(cache, key);
 	if (key->base_len == key->url_len)
 		return;
@@ -278,9 +351,12 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number)
 {
+	struct purge marked = *purge;
+
+	marked.mark.seq = cache_next_seq(cache);
 	int r = cache->purge_file
-			? purge_file_add(cache->purge_file, cache->purges, purge, ret_number)
-			: purge_add(cache->purges, purge, ret_number);
+			? purge_file_add(cache->purge_file, cache->purges, &marked, ret_number)
+			: purge_add(cache->purges, &marked, ret_number);
 
 	/* Other purges are checked when a record is loaded from disk. */
 	if (r == 0 && cache->disk && purge->kind == PURGE_ALL && purge->mode == PURGE_MODE_DELETE)
@@ -298,7 +374,7 @@ int cache_purge_update_source(struct cache *cache, struct span source, uint64_t 
 	if (cache->purge_file)
 		return err_pass(
 			purge_file_update_source(cache->purge_file, cache->purges, source, number));
-	return err_pass(purge_sources_update(purge_log_sources(cache->purges), source, number));
+	return err_pass(purge_set_applied(cache->purges, source, number));
 }
 
 bool cache_purge_sync(struct cache *cache, struct purge_sync *sync)
@@ -348,6 +424,7 @@ static void cache_free(struct cache *cache)
 	pthread_mutex_destroy(&cache->encoder_lock);
 	purge_log_free(cache->purges);
 	free(cache->invalidated);
+	free(cache->changed);
 	free(cache->name);
 	OBJ_FREE(cache);
 }
@@ -361,12 +438,6 @@ static size_t cache_bucket_count(uint64_t memory_bytes)
 	return n;
 }
 
-/* The fraction counts, because a process can follow another within the same second. */
-static uint64_t first_seq(int64_t now_us)
-{
-	return ((uint64_t)(now_us / 1000000) << SEQS_PER_S_BITS) + (uint64_t)(now_us % 1000000);
-}
-
 int cache_new(const struct cache_conf *conf, int64_t now_us, struct cache **ret_cache)
 {
 	struct cache *cache = aligned_alloc(64, sizeof(*cache));
@@ -377,11 +448,13 @@ int cache_new(const struct cache_conf *conf, int64_t now_us, struct cache **ret_
 	*cache = (struct cache){ .kind = CACHE_KIND,
 				 .n_refs = 1,
 				 .name = strdup(conf->name),
-				 .last_seq = first_seq(now_us),
+				 .booted_us = now_us - host_uptime_us(),
+				 .changed = calloc(CHANGED_SLOTS, sizeof(uint64_t)),
 				 .invalidated = calloc(CACHE_INVALIDATED_SLOTS, sizeof(uint64_t)),
 				 .n_buckets = cache_bucket_count(conf->memory_bytes),
 				 .max_reserved = conf->memory_bytes / 2,
 				 .inactive_ms = conf->inactive_ms };
+	cache->first_seq = cache_next_seq(cache);
 	pthread_mutex_init(&cache->evict_lock, NULL);
 	pthread_mutex_init(&cache->encoder_lock, NULL);
 	for (size_t i = 0; i < CACHE_SHARDS; i++) {
@@ -396,7 +469,8 @@ int cache_new(const struct cache_conf *conf, int64_t now_us, struct cache **ret_
 		spool_space_new(conf->name, disk->set ? disk->path : NULL,
 				MAX(disk->set ? disk->size_bytes : 0, CACHE_SPOOL_BYTES));
 	int r = evict_init(&cache->evict, conf->memory_bytes);
-	if (r == 0 && (!all || !cache->name || !cache->invalidated || !cache->spool_space))
+	if (r == 0 &&
+	    (!all || !cache->name || !cache->invalidated || !cache->changed || !cache->spool_space))
 		r = err_new(-ENOMEM);
 	if (r == 0)
 		r = purge_log_new(&cache->purges);

@@ -42,7 +42,8 @@ struct cache *cache_ref(struct cache *cache);
 void cache_unref(struct cache *cache); /* accepts NULL */
 void cache_set_conf(struct cache *cache, const struct cache_conf *conf);
 const char *cache_name(const struct cache *cache);
-/* Returns a sequence number above all earlier ones, including those of earlier runs. */
+/* Returns a sequence number above all earlier ones, including those of earlier runs. It is also a
+ * monotonic clock with 2^20 ticks a second, which starts from the wall time. */
 uint64_t cache_next_seq(struct cache *cache);
 
 /* Returns the size of the largest body that a store with this configuration can hold. */

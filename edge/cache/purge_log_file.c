@@ -26,6 +26,7 @@ enum {
 	FILE_MAX_BYTES = 64 << 20,
 	NUMBERS_PER_S_BITS = 20,
 	KIND_SOURCE = PURGE_N_KINDS, /* an entry with the last number applied from a source */
+	KIND_MARK,                   /* its text is the struct purge_mark of the next entry */
 };
 
 struct purge_entry {
@@ -42,6 +43,7 @@ _Static_assert(sizeof(struct purge_entry) == 24, "an entry has no holes");
 struct purge_file {
 	uint32_t kind;
 	char *path; /* owned */
+	bool is_new;
 	struct loop_thread thread;
 	/* Used by the purging thread: */
 	size_t n_entries; /* in the file, including pending ones */
@@ -94,6 +96,9 @@ static void purge_put(struct buf *out, const struct purge *purge, uint64_t numbe
 		.service_mode = (uint8_t)(has_service ? purge->mode + 1 : 0),
 	};
 
+	if (purge->mark.seq)
+		purge_entry_write(out, (struct purge_entry){ .number = number, .kind = KIND_MARK },
+				  span_of(&purge->mark, sizeof(purge->mark)));
 	purge_entry_write(out, entry, purge->text);
 }
 
@@ -129,16 +134,16 @@ static bool purge_entry_next(struct span *rest, struct purge_entry *ret_entry,
 }
 
 static int purge_entry_apply(const struct purge_entry *entry, struct span text,
-			     struct purge_log *log)
+			     const struct purge_mark *mark, struct purge_log *log)
 {
 	const struct purge purge = { (enum purge_kind)entry->kind, (enum purge_mode)entry->mode,
-				     text };
+				     text, *mark };
 
 	if (entry->kind > KIND_SOURCE || entry->mode > PURGE_MODE_REVALIDATE ||
 	    text.len > PURGE_MAX_BYTES)
 		return 0; /* a kind of entry that a later release added */
 	if (entry->kind == KIND_SOURCE)
-		return err_pass(purge_sources_update(purge_log_sources(log), text, entry->number));
+		return err_pass(purge_set_applied(log, text, entry->number));
 	return err_pass(purge_restore(log, &purge, entry->number));
 }
 
@@ -182,7 +187,7 @@ static int purge_file_read(int fd, struct buf *text)
 /* Writes the first entry, which makes every object older than the file revalidate. */
 static int purge_file_start(struct purge_file *file, struct purge_log *log, uint64_t number)
 {
-	const struct purge first = { PURGE_ALL, PURGE_MODE_REVALIDATE, SPAN_NONE };
+	const struct purge first = { .kind = PURGE_ALL, .mode = PURGE_MODE_REVALIDATE };
 	struct buf out;
 
 	buf_init(&out, 4096);
@@ -204,12 +209,18 @@ static int purge_file_start(struct purge_file *file, struct purge_log *log, uint
 static int purge_file_replay(struct purge_file *file, struct purge_log *log, struct span all)
 {
 	struct span rest = all, text;
+	struct purge_mark mark = { 0 };
 	struct purge_entry entry;
 
 	while (purge_entry_next(&rest, &entry, &text)) {
 		int r = format_check_version(file->path, entry.version);
+		if (r == 0 && entry.kind == KIND_MARK && text.len == sizeof(mark)) {
+			memcpy(&mark, text.at, sizeof(mark));
+			continue;
+		}
 		if (r == 0)
-			r = purge_entry_apply(&entry, text, log);
+			r = purge_entry_apply(&entry, text, &mark, log);
+		mark = (struct purge_mark){ 0 };
 		if (r < 0)
 			return err_pass(r);
 		file->n_entries++;
@@ -230,7 +241,8 @@ static int purge_file_load(struct purge_file *file, struct purge_log *log, int64
 	if (r == 0)
 		r = purge_file_replay(file, log, buf_span(&text));
 	buf_fini(&text);
-	if (r == 0 && file->n_entries == 0)
+	file->is_new = file->n_entries == 0;
+	if (r == 0 && file->is_new)
 		r = purge_file_start(file, log, (uint64_t)now_s << NUMBERS_PER_S_BITS);
 	return err_pass(r);
 }
@@ -376,6 +388,11 @@ int purge_file_open(const char *path, int64_t now_s, struct purge_file **ret_fil
 	return 0;
 }
 
+bool purge_file_is_new(const struct purge_file *file)
+{
+	return file->is_new;
+}
+
 void purge_file_close(struct purge_file *file)
 {
 	if (!file)
@@ -435,8 +452,7 @@ int purge_file_update_source(struct purge_file *file, struct purge_log *log, str
 			     uint64_t number)
 {
 	struct purge_mail *job = purge_mail_new(file);
-	int r = job ? purge_sources_update(purge_log_sources(log), source, number)
-		    : err_new(-ENOMEM);
+	int r = job ? purge_set_applied(log, source, number) : err_new(-ENOMEM);
 
 	if (r < 0) {
 		free(job);

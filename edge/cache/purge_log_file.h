@@ -26,12 +26,14 @@ struct purge_sync {
  * Errors, which leave no log: -ENOMEM, -EAGAIN (threads), -FORMAT_ENEWER, file errors. */
 int purge_file_open(const char *path, int64_t now_s, struct purge_file **ret_file,
 		    struct purge_log **ret_log);
+/* True if no earlier run had left a readable file. */
+bool purge_file_is_new(const struct purge_file *file);
 /* Writes the pending entries, and waits for the disk. Accepts NULL. */
 void purge_file_close(struct purge_file *file);
 /* Like purge_add(). The purge applies at once, and is written asynchronously. */
 int purge_file_add(struct purge_file *file, struct purge_log *log, const struct purge *purge,
 		   uint64_t *ret_number);
-/* Like purge_sources_update() on the log's sources. The entry is written asynchronously. */
+/* Like purge_set_applied(). The entry is written asynchronously. */
 int purge_file_update_source(struct purge_file *file, struct purge_log *log, struct span source,
 			     uint64_t number);
 /* Posts the mail when all earlier entries are durable or have failed. */

@@ -27,6 +27,7 @@ struct purge_record {
 	enum purge_kind kind;
 	enum purge_mode mode;
 	uint64_t number;
+	struct purge_mark mark;
 	uint64_t hash; /* of the URL or the tag */
 	uint32_t service_hash;
 	bool has_service, has_tag;
@@ -38,7 +39,9 @@ struct purge_log {
 	uint32_t kind;
 	uint64_t newest; /* atomic */
 	pthread_rwlock_t lock;
-	struct purge_sources sources; /* not locked */
+	struct purge_sources sources;   /* not locked */
+	struct purge_marks applied;     /* of `sources`, ordered by log position */
+	struct purge_marks overwritten; /* of the records that have left the ring */
 	size_t n; /* records ever added; the newest is at (n - 1) % PURGE_LOG_SIZE */
 	struct purge_record records[PURGE_LOG_SIZE]; /* ordered by number, with gaps */
 };
@@ -98,7 +101,9 @@ static void purge_record_set_tag(struct purge_record *record, struct span text)
 
 static int purge_record_init(const struct purge *purge, struct purge_record *record)
 {
-	*record = (struct purge_record){ .kind = purge->kind, .mode = purge->mode };
+	*record = (struct purge_record){ .kind = purge->kind,
+					 .mode = purge->mode,
+					 .mark = purge->mark };
 	if (purge->text.len > PURGE_MAX_BYTES)
 		return err_new(-EMSGSIZE);
 	record->text = malloc(purge->text.len + 1);
@@ -128,6 +133,8 @@ static int purge_record_add(struct purge_log *log, const struct purge *purge, ui
 	record.number = number ? number : log->newest + 1;
 	MUST(record.number > log->newest);
 	struct purge_record *slot = &log->records[log->n++ % PURGE_LOG_SIZE];
+	if (slot->text)
+		purge_marks_add(&log->overwritten, &slot->mark);
 	free(slot->text);
 	*slot = record;
 	__atomic_store_n(&log->newest, record.number, __ATOMIC_RELEASE);
@@ -146,7 +153,9 @@ int purge_restore(struct purge_log *log, const struct purge *purge, uint64_t num
 	uint64_t assigned;
 
 	if (number <= log->newest)
-		return 0; /* a duplicate in the file */
+		return 0;                 /* a duplicate in the file */
+	if (log->n == PURGE_LOG_SIZE - 1) /* a compacted file has lost the earlier marks */
+		log->overwritten.dropped_seq = log->records[0].mark.seq;
 	return err_pass(purge_record_add(log, purge, number, &assigned));
 }
 
@@ -159,7 +168,7 @@ size_t purge_each(const struct purge_log *log,
 	for (size_t i = log->n - n; i < log->n; i++) {
 		const struct purge_record *record = &log->records[i % PURGE_LOG_SIZE];
 		const struct purge purge = { record->kind, record->mode,
-					     span_of(record->text, record->len) };
+					     span_of(record->text, record->len), record->mark };
 		fn(out, &purge, record->number);
 	}
 	return n;
@@ -232,6 +241,60 @@ enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject
 		if (record->number <= after)
 			break;
 		if (purge_matches(record, subject))
+			verdict = MAX(verdict, purge_mode_verdict(record->mode));
+	}
+	pthread_rwlock_unlock(&log->lock);
+	return verdict;
+}
+
+/* ---- objects of other edges ---- */
+
+int purge_set_applied(struct purge_log *log, struct span source, uint64_t number)
+{
+	struct purge_mark mark = purge_marks_make(source, number);
+	int r = purge_sources_update(&log->sources, source, number);
+
+	if (r < 0)
+		return err_pass(r);
+	pthread_rwlock_wrlock(&log->lock);
+	mark.seq = log->newest;
+	purge_marks_add(&log->applied, &mark);
+	pthread_rwlock_unlock(&log->lock);
+	return 0;
+}
+
+void purge_get_applied(struct purge_log *log, struct purge_marks *ret_marks)
+{
+	pthread_rwlock_rdlock(&log->lock);
+	*ret_marks = log->applied;
+	pthread_rwlock_unlock(&log->lock);
+}
+
+static bool overwritten_may_match(const struct purge_marks *overwritten, uint64_t fetch_seq,
+				  const struct purge_marks *passed)
+{
+	for (size_t i = 0; i < overwritten->n; i++) {
+		const struct purge_mark *mark = &overwritten->at[i];
+		if (mark->seq > fetch_seq && !purge_marks_cover(passed, mark))
+			return true;
+	}
+	return overwritten->dropped_seq > fetch_seq;
+}
+
+enum purge_verdict purge_check_foreign(struct purge_log *log, const struct purge_subject *subject,
+				       uint64_t fetch_seq, const struct purge_marks *passed)
+{
+	enum purge_verdict verdict = PURGE_NO_MATCH;
+
+	pthread_rwlock_rdlock(&log->lock);
+	if (overwritten_may_match(&log->overwritten, fetch_seq, passed))
+		verdict = PURGE_REVALIDATE;
+	for (size_t i = 0; i < MIN(log->n, PURGE_LOG_SIZE) && verdict != PURGE_HARD; i++) {
+		const struct purge_record *record =
+			&log->records[(log->n - 1 - i) % PURGE_LOG_SIZE];
+		if (record->mark.seq <= fetch_seq)
+			break;
+		if (purge_matches(record, subject) && !purge_marks_cover(passed, &record->mark))
 			verdict = MAX(verdict, purge_mode_verdict(record->mode));
 	}
 	pthread_rwlock_unlock(&log->lock);

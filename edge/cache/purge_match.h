@@ -11,6 +11,7 @@
  */
 #pragma once
 
+#include "edge/cache/purge_marks.h"
 #include "edge/cache/purge_sequence_numbers.h"
 #include "edge/http/message.h"
 
@@ -43,7 +44,8 @@ extern const char *const purge_kind_names[PURGE_N_KINDS];
 struct purge {
 	enum purge_kind kind;
 	enum purge_mode mode;
-	struct span text; /* a URL or prefix as it appears in keys, or a tag */
+	struct span text;       /* a URL or prefix as it appears in keys, or a tag */
+	struct purge_mark mark; /* cache_purge() sets its `seq` */
 };
 
 /* The object or fetch that is checked against the log. */
@@ -71,6 +73,13 @@ size_t purge_each(const struct purge_log *log,
 		  struct buf *out);
 /* Returns the senders of numbered purges. Only the one purging thread may use them. */
 struct purge_sources *purge_log_sources(struct purge_log *log);
+/* Like purge_sources_update() on the log's sources. Call it after adding the purge. */
+int purge_set_applied(struct purge_log *log, struct span source, uint64_t number);
+/* Returns the latest purge that was applied from each recent source. */
+void purge_get_applied(struct purge_log *log, struct purge_marks *ret_marks);
+/* Checks another edge's object against the purges since `fetch_seq`, except those in `passed`. */
+enum purge_verdict purge_check_foreign(struct purge_log *log, const struct purge_subject *subject,
+				       uint64_t fetch_seq, const struct purge_marks *passed);
 /* Checks the subject against the purges after `after`, up to the returned position. */
 enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject *subject,
 			       uint64_t after, uint64_t *ret_position);

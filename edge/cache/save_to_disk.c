@@ -94,6 +94,7 @@ static int open_disk_and_purge_log(struct cache *cache, const struct cache_disk_
 	purge_log_free(cache->purges);
 	cache->purges = log;
 	cache->purge_file = file;
+	cache->is_restored = !purge_file_is_new(file);
 	cache->max_disk_body_bytes = disk_max_record_bytes(conf->size_bytes) - DISK_HEAD_BYTES_MAX;
 	return 0;
 }

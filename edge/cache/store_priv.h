@@ -30,6 +30,8 @@ struct cache_shard {
 /* The limit of a store's temporary files, unless its disk is larger. */
 #define CACHE_SPOOL_BYTES (UINT64_C(4) << 30)
 
+#define CACHE_SEQS_PER_S (UINT64_C(1) << 20)
+
 enum { CACHE_SHARDS = 64, CACHE_MAX_VARY_BYTES = 1024, CACHE_INVALIDATED_SLOTS = 1 << 15 };
 
 struct cache {
@@ -45,12 +47,16 @@ struct cache {
 	uint64_t max_disk_body_bytes;
 	struct spool_space *spool_space; /* a reference */
 	bool opened;                     /* cache_open_disk() has been called */
+	bool is_restored;                /* its disk has the purge log of an earlier run */
 	int64_t inactive_ms;             /* atomic */
 	uint64_t n_inflight;             /* atomic, like the counters below */
 	uint64_t reserved, max_reserved;
 	uint64_t n_evicted, n_purged, n_objects;
 	uint64_t last_seq;     /* the last result of cache_next_seq() */
 	uint64_t *invalidated; /* owned, CACHE_INVALIDATED_SLOTS elements; atomic */
+	uint64_t *changed;     /* owned; atomic; see cache_invalidated_seq() */
+	uint64_t first_seq;
+	int64_t booted_us; /* the wall time of the host's boot, as seen at the store's creation */
 	pthread_mutex_t evict_lock;
 	struct evict evict;
 	pthread_mutex_t encoder_lock; /* guards the thread's start */
@@ -155,12 +161,21 @@ void cache_vary_learn(struct cache_inflight *inflight, struct span vary);
 
 /* ---- memory_store.c: under no lock ---- */
 
+/* Returns a sequence number that is not below that of the URL's last invalidation. */
+uint64_t cache_invalidated_seq(const struct cache *cache, uint64_t url_hash);
+/* Like cache_check_purges(), but leaves the object unchanged. */
+enum purge_verdict cache_match_purges(struct cache *cache, const struct cache_object *object,
+				      uint64_t *ret_position);
 enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *object,
 				      int64_t now_s);
 /* Like cache_store(), unless *invalidated, which is read under the shard's lock, is true. The
  * pointer may be NULL. Returns whether the object was stored. */
 bool cache_store_unless(struct cache *cache, struct cache_object *object, int64_t now_s,
 			const bool *invalidated);
+/* Like cache_store_unless(), for the result of a fetch. Its start decides whether the stored object
+ * is newer, because an object from another edge has the `fetch_seq` of that edge's fetch. */
+bool cache_store_fetched(const struct cache_inflight *inflight, struct cache_object *object,
+			 int64_t now_s);
 /* Puts `object` in the place of `before`, if that is still in the index. */
 void cache_replace(struct cache *cache, struct cache_object *before, struct cache_object *object);
 /* True if a body of this size is small, and could be reserved now. */

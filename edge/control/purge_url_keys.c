@@ -263,7 +263,8 @@ static int add_url_purge_record(const struct cache_rules *rules, const struct ed
 				const struct http_head *request, struct arena *arena)
 {
 	struct cache_key_conf conf = cache_rules_conf(rules)->key;
-	struct purge record = { purge->kind, purge->how, SPAN_NONE };
+	struct purge record = { purge->kind, purge->how, SPAN_NONE,
+				purge_marks_make(purge->source, purge->number) };
 	uint64_t number;
 
 	if (is_purge_applied(cache_rules_store(rules), purge))
@@ -443,7 +444,8 @@ static int purge_url_or_prefix(const struct edge_config *config, const struct ed
 static int purge_each_store(const struct edge_config *config, const struct edge_purge *purge,
 			    unsigned *n)
 {
-	const struct purge record = { purge->kind, purge->how, purge->text };
+	const struct purge record = { purge->kind, purge->how, purge->text,
+				      purge_marks_make(purge->source, purge->number) };
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < config->edge->n_stores; i++) {

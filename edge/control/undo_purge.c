@@ -91,7 +91,9 @@ static void purge_undone_service(const struct edge_config *config, const char *n
 	uint64_t number;
 
 	snprintf(text, sizeof(text), PURGE_SERVICE_MARK "%s", name);
-	const struct purge purge = { PURGE_TAG, PURGE_MODE_DELETE, span_str(text) };
+	const struct purge purge = { .kind = PURGE_TAG,
+				     .mode = PURGE_MODE_DELETE,
+				     .text = span_str(text) };
 	for (size_t i = 0; i < config->edge->n_stores; i++) {
 		int r = cache_purge(config->caches[i], &purge, &number);
 		if (r < 0)

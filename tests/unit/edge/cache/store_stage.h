@@ -113,7 +113,7 @@ static inline bool stage_has(struct stage *stage, const char *path, const char *
 static inline uint64_t stage_purge(struct stage *stage, enum purge_kind kind, bool soft,
 				   const char *text)
 {
-	const struct purge purge = { kind, soft, span_str(text) };
+	const struct purge purge = { .kind = kind, .mode = soft, .text = span_str(text) };
 	uint64_t number;
 
 	assert_int_equal(cache_purge(stage->cache, &purge, &number), 0);

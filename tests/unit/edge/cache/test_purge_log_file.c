@@ -85,7 +85,7 @@ static int settle(struct stage *stage)
 
 static uint64_t add(struct stage *stage, enum purge_kind kind, bool soft, const char *text)
 {
-	const struct purge purge = { kind, soft, span_str(text) };
+	const struct purge purge = { .kind = kind, .mode = soft, .text = span_str(text) };
 	uint64_t number;
 
 	assert_int_equal(purge_file_add(stage->file, stage->log, &purge, &number), 0);

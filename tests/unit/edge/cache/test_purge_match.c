@@ -26,7 +26,7 @@ static int teardown(void **state)
 
 static uint64_t add(enum purge_kind kind, bool soft, const char *text)
 {
-	const struct purge purge = { kind, soft, span_str(text) };
+	const struct purge purge = { .kind = kind, .mode = soft, .text = span_str(text) };
 	uint64_t number;
 
 	assert_int_equal(purge_add(purges, &purge, &number), 0);
@@ -171,8 +171,10 @@ static void the_oldest_that_is_kept_still_counts(void **state)
 
 static void numbers_of_another_life_may_have_gaps(void **state)
 {
-	const struct purge all = { PURGE_ALL, false, SPAN_NONE };
-	const struct purge url = { PURGE_URL, false, SPAN_LIT("http://h/a") };
+	const struct purge all = { .kind = PURGE_ALL, .mode = false, .text = SPAN_NONE };
+	const struct purge url = { .kind = PURGE_URL,
+				   .mode = false,
+				   .text = SPAN_LIT("http://h/a") };
 
 	(void)state;
 	assert_int_equal(purge_restore(purges, &all, 1000), 0);
@@ -218,7 +220,9 @@ static void all_that_is_kept_can_be_read_in_order(void **state)
 static void a_text_that_is_too_long_is_refused_and_changes_nothing(void **state)
 {
 	static uint8_t text[PURGE_MAX_BYTES + 1];
-	struct purge purge = { PURGE_PREFIX, false, span_of(text, sizeof(text)) };
+	struct purge purge = { .kind = PURGE_PREFIX,
+			       .mode = false,
+			       .text = span_of(text, sizeof(text)) };
 	uint64_t number = 0;
 
 	(void)state;

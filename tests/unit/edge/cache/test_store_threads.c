@@ -262,7 +262,9 @@ static void change(struct thread *thread, size_t path)
 	if (one_in(thread, 2)) {
 		cache_invalidate(cache, &key);
 	} else {
-		const struct purge purge = { PURGE_URL, false, span_first(key.text, key.url_len) };
+		const struct purge purge = { .kind = PURGE_URL,
+					     .mode = false,
+					     .text = span_first(key.text, key.url_len) };
 		MUST(cache_purge(cache, &purge, &number) == 0);
 	}
 	floor = __atomic_load_n(&floors[path], __ATOMIC_SEQ_CST);
@@ -276,7 +278,9 @@ static void manage(struct thread *thread)
 {
 	struct cache_conf conf = { .name = "test", .memory_bytes = MEMORY_BYTES };
 	struct cache *cache = thread->stage.cache;
-	const struct purge purge = { PURGE_TAG, one_in(thread, 2), SPAN_LIT("t") };
+	const struct purge purge = { .kind = PURGE_TAG,
+				     .mode = one_in(thread, 2),
+				     .text = SPAN_LIT("t") };
 	uint64_t number;
 
 	conf.memory_bytes -= rng_below(&thread->rng, MEMORY_BYTES / 2);
