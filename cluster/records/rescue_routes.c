@@ -39,7 +39,29 @@ void rescue_region_subset(struct rescue_region *region, size_t max_edges, uint64
 	region->n_edges = max_edges;
 }
 
+void rescue_edge_pack(const struct rescue_edge *edge, struct buf *out)
+{
+	struct span ip = addr_ip(&edge->addr);
+
+	buf_add(out, span_of(edge->id.bytes, MEMBER_ID_BYTES));
+	buf_add_byte(out, (uint8_t)ip.len);
+	buf_add(out, ip);
+	buf_add_u16(out, addr_port(&edge->addr));
+}
+
 /* ---- decoding ---- */
+
+bool rescue_edge_unpack(struct cursor *c, struct rescue_edge *ret_edge)
+{
+	struct span id = cursor_bytes(c, MEMBER_ID_BYTES);
+	struct span ip = cursor_bytes(c, cursor_u8(c));
+
+	ret_edge->addr = addr_from_ip(ip, cursor_u16(c));
+	if (c->failed || !id.at || ret_edge->addr.len == 0)
+		return false;
+	memcpy(ret_edge->id.bytes, id.at, MEMBER_ID_BYTES);
+	return true;
+}
 
 static bool decode_rescue_region(struct cursor *c, struct arena *arena,
 				 struct rescue_region *region)
@@ -52,13 +74,8 @@ static bool decode_rescue_region(struct cursor *c, struct arena *arena,
 		return false;
 	region->edges = arena_take(arena, (region->n_edges + 1) * sizeof(*region->edges));
 	for (size_t i = 0; region->edges && i < region->n_edges; i++) {
-		struct span id = cursor_bytes(c, MEMBER_ID_BYTES);
-		struct span ip = cursor_bytes(c, cursor_u8(c));
-
-		region->edges[i].addr = addr_from_ip(ip, cursor_u16(c));
-		if (c->failed || !id.at || region->edges[i].addr.len == 0)
+		if (!rescue_edge_unpack(c, &region->edges[i]))
 			return false;
-		memcpy(region->edges[i].id.bytes, id.at, MEMBER_ID_BYTES);
 	}
 	return region->edges != NULL;
 }
@@ -172,14 +189,8 @@ static void encode_rescue_region(struct route_search *search, const struct regio
 	rescue_region_subset(&region, max_edges, hash_fixed(span_str(search->home), 0));
 	buf_add(out, span_of(edges->name, strlen(edges->name) + 1));
 	buf_add_u16(out, region.n_edges);
-	for (size_t i = 0; i < region.n_edges; i++) {
-		struct span ip = addr_ip(&region.edges[i].addr);
-
-		buf_add(out, span_of(region.edges[i].id.bytes, MEMBER_ID_BYTES));
-		buf_add_byte(out, (uint8_t)ip.len);
-		buf_add(out, ip);
-		buf_add_u16(out, addr_port(&region.edges[i].addr));
-	}
+	for (size_t i = 0; i < region.n_edges; i++)
+		rescue_edge_pack(&region.edges[i], out);
 }
 
 /* The regions share the space that the rows leave. */

@@ -7,11 +7,14 @@
 #pragma once
 
 #include "cluster/records/rescue_record.h"
+#include "core/base/cursor.h"
 
 struct rescue_edge {
 	struct member_id id;
 	struct addr addr;
 };
+void rescue_edge_pack(const struct rescue_edge *edge, struct buf *out);
+bool rescue_edge_unpack(struct cursor *c, struct rescue_edge *ret_edge); /* false: invalid */
 
 struct rescue_routes {
 	struct rescue_row *rows;

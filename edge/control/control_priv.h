@@ -13,6 +13,7 @@
 #include "edge/control/capacity_utilization.h"
 #include "edge/control/control.h"
 #include "edge/control/loader.h"
+#include "edge/control/owner_publish.h"
 #include "edge/control/purge_url_keys.h"
 #include "edge/control/region_limit_share.h"
 #include "edge/control/self_check.h"
@@ -80,6 +81,7 @@ struct edge_control {
 		bool is_reporter;                /* this edge publishes the routes for its region */
 		mono_t confirm_until;            /* the end of the wait for current routes */
 	} rescue;
+	struct owner_publish owners;
 
 	/* Refreshes the guards' files and URLs: control.c. */
 	struct cred_updater guard_refresh;

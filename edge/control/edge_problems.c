@@ -75,6 +75,7 @@ void edge_problems_report(struct problem_list *list, void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	edge_problems_report_certificates(control, list);
+	owner_publish_report(control, list);
 	if (!control->daemon.conf.cluster && edge_is_draining(control)) /* otherwise in the view */
 		problem_add(list, PROBLEM_INFO, "drain", "Edge {member} is draining");
 	if (!control->origins)

@@ -247,6 +247,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	edge_cache_release_removed(control, config);
 	edge_config_unref(control->config);
 	control->config = edge_config_ref(config);
+	edge_rescue_update(control);
 	cert_reload_set_served(control, config->certs);
 	cert_reload_apply(control);
 	edge_cache_apply(control);

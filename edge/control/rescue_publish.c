@@ -16,11 +16,13 @@ enum { CONFIRM_ROUTES_MS = 30000 };
 void edge_rescue_init(struct edge_control *control)
 {
 	buf_init(&control->rescue.scratch, GOSSIP_RECORD_MAX_BYTES);
+	owner_publish_init(&control->owners);
 }
 
 void edge_rescue_fini(struct edge_control *control)
 {
 	buf_fini(&control->rescue.scratch);
+	owner_publish_fini(&control->owners);
 	target_snapshot_unref(control->rescue.targets);
 }
 
@@ -126,6 +128,9 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.is_drained = (control->drain_causes & DRAINS_WITH_RESCUE) != 0,
 		.certificate_hash = hash_fixed(certificate, 0),
 		.is_unconfirmed = routes_are_unconfirmed(control),
+		.owners = buf_span(&control->owners.owners),
+		.geofences = buf_span(&control->owners.geofences),
+		.cold_until = control->owners.cold_until,
 	};
 	int r = update_rescue_certificate(control->config, certificate);
 
@@ -178,6 +183,7 @@ void edge_rescue_update(struct edge_control *control)
 			mono_add_ms(loop_now(control->loop), CONFIRM_ROUTES_MS);
 	buf_init(&routes, GOSSIP_RECORD_MAX_BYTES);
 	int found = rescue_routes_find(control->daemon.view, &control->rescue.scratch, &routes);
+	owner_publish_update(control);
 	int r = update_rescue_targets(control, found < 0 ? SPAN_NONE : buf_span(&routes));
 	if (r == 0)
 		r = found < 0 ? found : publish_rescue_routes(control, buf_span(&routes));

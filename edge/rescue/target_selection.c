@@ -22,7 +22,6 @@ enum {
 
 struct rescue_targets {
 	struct rescue_targets_setup setup;
-	struct requester_limits limits;
 	struct target_snapshot *snap; /* a reference; NULL: none yet */
 	SLIST_HEAD(, rescue_target) all;
 	size_t n;
@@ -59,15 +58,13 @@ int rescue_targets_new(const struct rescue_targets_setup *setup,
 	if (!targets)
 		return err_new(-ENOMEM);
 	targets->setup = *setup;
-	targets->limits = rescue_limits(setup);
 	*ret_targets = targets;
 	return 0;
 }
 
 static void rescue_target_free(struct rescue_target *target)
 {
-	pool_free(target->pool.pool);
-	origin_set_free(target->pool.origins);
+	rescue_pool_fini(&target->pool);
 	free(target);
 }
 
@@ -96,22 +93,39 @@ static struct rescue_target *rescue_target_find(const struct rescue_targets *tar
 	return target;
 }
 
-static int rescue_target_add(struct rescue_targets *targets, const char *region)
+int rescue_pool_init(struct worker_pool *pool, const struct rescue_targets_setup *setup,
+		     const struct pool_conf *conf, int64_t silence_ms)
 {
-	const struct worker_context *ctx = targets->setup.ctx;
+	const struct worker_context *ctx = setup->ctx;
 	const struct pool_setup balance = { .policy = POOL_LEAST_CONNECTIONS };
 	const struct origin_setup origins = {
 		.loop = ctx->loop,
 		.slab = ctx->slab,
 		.metrics = ctx->metrics,
 		.protocol = POOL_HTTP2,
-		.tls = targets->setup.tls,
-		.limits = targets->limits,
-		.connect_timeout_ms = CONNECT_MS,
+		.tls = setup->tls,
+		.limits = rescue_limits(setup),
+		.connect_timeout_ms = conf->connect_timeout_ms,
 		.idle_timeout_ms = RESCUE_IDLE_MS,
-		.silence_ms = SILENCE_MS,
+		.silence_ms = silence_ms,
 		.max_fd = ctx->origin_max_fd,
 	};
+
+	*pool = (struct worker_pool){ .conf = conf,
+				      .retry = retry_rules_of(conf),
+				      .origins_are_edges = true };
+	int r = pool_new(&balance, &pool->pool);
+	return err_pass(r == 0 ? origin_set_new(&origins, &pool->origins) : r);
+}
+
+void rescue_pool_fini(struct worker_pool *pool)
+{
+	pool_free(pool->pool);
+	origin_set_free(pool->origins);
+}
+
+static int rescue_target_add(struct rescue_targets *targets, const char *region)
+{
 	struct rescue_target *target = targets->n < MAX_REGIONS ? calloc(1, sizeof(*target)) : NULL;
 
 	if (!target)
@@ -119,14 +133,10 @@ static int rescue_target_add(struct rescue_targets *targets, const char *region)
 	snprintf(target->region, sizeof(target->region), "%s", region);
 	snprintf(target->name, sizeof(target->name), "rescue:%s", region);
 	target->conf = (struct pool_conf){ .name = target->name,
+					   .connect_timeout_ms = CONNECT_MS,
 					   .retries = 1,
 					   .retry.max_body_bytes = HELD_BODY_BYTES };
-	target->pool = (struct worker_pool){ .conf = &target->conf,
-					     .retry = retry_rules_of(&target->conf),
-					     .origins_are_edges = true };
-	int r = pool_new(&balance, &target->pool.pool);
-	if (r == 0)
-		r = origin_set_new(&origins, &target->pool.origins);
+	int r = rescue_pool_init(&target->pool, &targets->setup, &target->conf, SILENCE_MS);
 	if (r < 0) {
 		rescue_target_free(target);
 		return err_pass(r);
@@ -136,10 +146,10 @@ static int rescue_target_add(struct rescue_targets *targets, const char *region)
 	return 0;
 }
 
-/* A NULL `region` removes all edges. A peer trusts a connection only until the certificate of its
+/* A peer trusts a connection only until the certificate of its
  * handshake expires, so a renewal changes the origins' IDs, which replaces their connections. */
-static int rescue_target_set_edges(struct rescue_target *target, const struct rescue_region *region,
-				   uint64_t certificate_hash)
+int rescue_pool_set_edges(struct worker_pool *pool, const struct rescue_region *region,
+			  uint64_t certificate_hash)
 {
 	char name[EDGE_TLS_NAME_MAX], servers[TARGET_MAX_EDGES][sizeof(name) + sizeof(":65535")];
 	struct origin_info edges[TARGET_MAX_EDGES];
@@ -150,17 +160,18 @@ static int rescue_target_set_edges(struct rescue_target *target, const struct re
 	for (size_t i = 0; i < descs.n_origins; i++) {
 		const struct rescue_edge *edge = &region->edges[i];
 
-		edge_tls_name(&edge->id, target->region, name);
+		edge_tls_name(&edge->id, region->name, name);
 		snprintf(servers[i], sizeof(servers[i]), "%s:%u", name, addr_port(&edge->addr));
-		edges[i] = (struct origin_info){ .id = origin_id(target->name, name, &edge->addr) ^
-						       certificate_hash,
-						 .server = servers[i],
-						 .addr = edge->addr,
-						 .weight = 1,
-						 .state = ORIGIN_UP,
-						 .ejection = ORIGIN_ACTIVE };
+		edges[i] =
+			(struct origin_info){ .id = origin_id(pool->conf->name, name, &edge->addr) ^
+						    certificate_hash,
+					      .server = servers[i],
+					      .addr = edge->addr,
+					      .weight = 1,
+					      .state = ORIGIN_UP,
+					      .ejection = ORIGIN_ACTIVE };
 	}
-	return err_pass(worker_pool_set(&target->pool, &descs));
+	return err_pass(worker_pool_set(pool, &descs));
 }
 
 int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap)
@@ -181,8 +192,8 @@ int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot
 			failed |= rescue_target_add(targets, region->name) < 0;
 	}
 	SLIST_FOREACH(target, &targets->all, link)
-	failed |= rescue_target_set_edges(target, target_snapshot_region(snap, target->region),
-					  snap->source.certificate_hash) < 0;
+	failed |= rescue_pool_set_edges(&target->pool, target_snapshot_region(snap, target->region),
+					snap->source.certificate_hash) < 0;
 	return failed ? err_new(-ENOMEM) : 0;
 }
 

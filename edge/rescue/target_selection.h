@@ -43,6 +43,16 @@ void rescue_targets_free(struct rescue_targets *targets); /* accepts NULL */
 /* Takes a reference. Errors: -ENOMEM (some regions are then not used). */
 int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap);
 
+/* ---- a pool whose origins are other edges ---- */
+
+/* Borrows `conf`. Errors: -ENOMEM, after which rescue_pool_fini() is still needed. */
+int rescue_pool_init(struct worker_pool *pool, const struct rescue_targets_setup *setup,
+		     const struct pool_conf *conf, int64_t silence_ms);
+void rescue_pool_fini(struct worker_pool *pool);
+/* A NULL `region` removes all edges. Errors: -ENOMEM. */
+int rescue_pool_set_edges(struct worker_pool *pool, const struct rescue_region *region,
+			  uint64_t certificate_hash);
+
 /* ---- sending; `service` is an index into the configuration ---- */
 
 bool rescue_targets_is_drained(const struct rescue_targets *targets,

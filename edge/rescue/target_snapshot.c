@@ -68,23 +68,24 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 		return NULL;
 	snapshot_init(&snap->snapshot, target_snapshot_free);
 	arena_init(&snap->arena, MAX_BYTES);
-	struct span routes = arena_copy(&snap->arena, source->routes);
-	struct span evicted = arena_copy(&snap->arena, source->evicted);
-	const struct retirement retirement = { arena_copy(&snap->arena, source->retirement.keys),
-					       arena_copy(&snap->arena, source->retirement.kept) };
-	if (!routes.at || !evicted.at || !retirement.keys.at || !retirement.kept.at ||
-	    (routes.len && !rescue_routes_unpack(routes, region, &snap->arena, &snap->routes))) {
+	snap->source = *source;
+	snap->self = *self;
+	struct target_source *copy = &snap->source;
+	struct span *spans[] = { &copy->routes,          &copy->evicted, &copy->retirement.keys,
+				 &copy->retirement.kept, &copy->owners,  &copy->geofences };
+	bool ok = true;
+
+	for (size_t i = 0; ok && i < ARRAY_LEN(spans); i++) {
+		*spans[i] = arena_copy(&snap->arena, *spans[i]);
+		ok = spans[i]->at != NULL;
+	}
+	if (!ok || (copy->routes.len &&
+		    !rescue_routes_unpack(copy->routes, region, &snap->arena, &snap->routes))) {
 		target_snapshot_unref(snap);
 		return NULL;
 	}
-	snap->source = (struct target_source){ routes,
-					       evicted,
-					       source->is_drained,
-					       source->certificate_hash,
-					       source->is_unconfirmed,
-					       retirement };
 	for (size_t i = 0; i < snap->routes.n_regions; i++)
-		select_region_edges(&snap->routes.regions[i], self, evicted);
+		select_region_edges(&snap->routes.regions[i], self, copy->evicted);
 	if (snap->routes.n_rows > 0)
 		qsort(snap->routes.rows, snap->routes.n_rows, sizeof(struct rescue_row),
 		      compare_rows_by_service);
@@ -100,7 +101,14 @@ bool target_snapshot_matches(const struct target_snapshot *snap, const struct ta
 	       span_eq(snap->source.retirement.kept, source->retirement.kept) &&
 	       snap->source.is_drained == source->is_drained &&
 	       snap->source.is_unconfirmed == source->is_unconfirmed &&
-	       snap->source.certificate_hash == source->certificate_hash;
+	       snap->source.cold_until.ns == source->cold_until.ns &&
+	       target_sources_share_alike(&snap->source, source);
+}
+
+bool target_sources_share_alike(const struct target_source *a, const struct target_source *b)
+{
+	return span_eq(a->owners, b->owners) && span_eq(a->geofences, b->geofences) &&
+	       a->certificate_hash == b->certificate_hash;
 }
 
 const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap,

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * target_snapshot: the rescue targets and the evicted members, as a snapshot that the control
- * thread publishes to the workers. It is independent of the configuration.
+ * target_snapshot: the rescue targets, the owners of cache keys and the evicted members, as a
+ * snapshot that the control thread publishes to the workers. It outlives reloads.
  */
 #pragma once
 
 #include "cluster/records/rescue_routes.h"
+#include "core/base/clock.h"
 
 enum { TARGET_MAX_EDGES = 16 }; /* per region; each worker connects to each */
 
@@ -16,12 +17,15 @@ struct target_source {
 	uint64_t certificate_hash; /* of this edge's member certificate */
 	bool is_unconfirmed;       /* the routes were saved before this edge was down */
 	struct retirement retirement;
+	struct span owners, geofences; /* as in struct owner_publish */
+	mono_t cold_until;
 };
 
 struct target_snapshot {
 	struct snapshot snapshot;
 	struct arena arena; /* holds all the data */
 	struct target_source source;
+	struct member_id self;
 	struct rescue_routes routes; /* without this edge and evicted edges */
 };
 
@@ -35,6 +39,8 @@ static inline void target_snapshot_unref(struct target_snapshot *snap)
 }
 bool target_snapshot_matches(const struct target_snapshot *snap,
 			     const struct target_source *source);
+/* True if both result in the same owners, and in the same connections to them. */
+bool target_sources_share_alike(const struct target_source *a, const struct target_source *b);
 /* Both functions return NULL if there is no match. */
 const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap,
 					     const char *service);

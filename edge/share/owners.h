@@ -31,12 +31,14 @@ struct owner_choice {
 /* Borrows everything in `setup`. Errors: -ENOMEM. */
 int owners_new(const struct rescue_targets_setup *setup, struct owners **ret_owners);
 void owners_free(struct owners *owners); /* accepts NULL */
+/* Takes a reference. Errors: -ENOMEM (some regions are then not used). */
+int owners_update(struct owners *owners, struct target_snapshot *snap);
 
 /* `hash` is the key's hash_fixed(). Skips unreachable peers. Both choices are OWNER_NONE if
  * `owners` is NULL, or the route does not share its cache. */
 struct owner_choice owners_pick(struct owners *owners, size_t service,
 				const struct cache_rules_conf *cache, uint64_t hash);
-/* Reports that a fetch from the peer has failed. Unless it only declined, owners_pick() skips the
+/* Reports that a fetch from the peer has failed. If the connection failed, owners_pick() skips the
  * peer until a new connection to it succeeds. */
 void owners_report_failure(struct owner_peer *peer, enum close_reason reason);
 /* False if `owners` is NULL, this edge is drained, or a geofence may separate the two edges. */

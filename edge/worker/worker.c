@@ -12,6 +12,7 @@
 #include "edge/http1/h1_origin_client.h"
 #include "edge/rescue/target_selection.h"
 #include "edge/route/request_sample.h"
+#include "edge/share/owners.h"
 #include "edge/worker/worker_config.h"
 #include "edge/worker/worker_priv.h"
 
@@ -27,10 +28,13 @@ struct config_mail {
 
 static void worker_apply_targets(struct edge_worker *worker)
 {
-	struct rescue_targets *targets =
-		worker->ctx.config ? worker->ctx.config->rescue_targets : NULL;
-	int r = targets && worker->targets ? rescue_targets_update(targets, worker->targets) : 0;
+	const struct worker_config *config = worker->ctx.config;
 
+	if (!config || !config->rescue_targets || !worker->targets)
+		return;
+	int r = rescue_targets_update(config->rescue_targets, worker->targets);
+	if (owners_update(config->owners, worker->targets) < 0)
+		r = -ENOMEM;
 	if (r < 0)
 		LOG_ERROR("worker.rescue", kv_uint("worker", worker->base.slot), kv_err(r));
 }

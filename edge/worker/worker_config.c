@@ -12,6 +12,7 @@
 #include "edge/http/edge_metrics_list.h"
 #include "edge/outcome/outcome_recorder.h"
 #include "edge/rescue/target_selection.h"
+#include "edge/share/owners.h"
 
 #define CONFIG_NODE_KIND OBJ_KIND('w', 'r', 'l', 'd')
 
@@ -44,6 +45,7 @@ static void worker_config_free(struct worker_config *base)
 		metric_block_free(base->service_metrics[i]);
 	free(base->service_metrics);
 	rescue_targets_free(base->rescue_targets);
+	owners_free(base->owners);
 	regex_scratch_free(base->scratch);
 	access_logs_free(base->logs);
 	edge_config_unref(node->compiled);
@@ -117,8 +119,9 @@ static int init_rescue_targets(const struct worker_context *ctx, const struct ed
 		.tls = config->rescue.client,
 		.budget = config->rescue.budget,
 	};
+	int r = rescue_targets_new(&setup, &instance->rescue_targets);
 
-	return err_pass(rescue_targets_new(&setup, &instance->rescue_targets));
+	return err_pass(r == 0 ? owners_new(&setup, &instance->owners) : r);
 }
 
 static int init_service_metrics(const struct edge_conf *edge, struct worker_config *instance)

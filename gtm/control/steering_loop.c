@@ -7,6 +7,7 @@
 
 #include <malloc.h>
 
+#include "cluster/records/geofence_record.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { WARNINGS_MS = 2000, TRIM_MS = 2000 };
@@ -53,6 +54,30 @@ static void publish_planner_records(struct gtm_control *control)
 	}
 }
 
+static void publish_geofences(struct gtm_control *control)
+{
+	const struct steer_conf *conf = &control->config->steering.conf;
+	struct buf record;
+
+	buf_init(&record, GEOFENCES_BUF_BYTES);
+	geofences_begin(&record);
+	for (size_t i = 0; i < conf->n_names; i++) {
+		for (size_t k = 0; k < conf->names[i].n_fences; k++) {
+			const char *regions[STEER_MAX_REGIONS] = { 0 };
+			size_t n = 0;
+
+			for (region_set left = conf->names[i].fences[k]; left; left &= left - 1)
+				regions[n++] = conf->regions[__builtin_ctzll(left)].name;
+			geofences_add(&record, conf->names[i].service, regions, n);
+		}
+	}
+	geofences_end(&record);
+	int r = cluster_report_record(control->daemon.cluster, RECORD_GEOFENCES, buf_span(&record));
+	if (r < 0)
+		LOG_WARN("cluster.report", kv_err(r));
+	buf_fini(&record);
+}
+
 void gtm_steer(struct gtm_control *control)
 {
 	struct target_set *targets = gtm_targets_current(control);
@@ -75,6 +100,8 @@ void gtm_steer(struct gtm_control *control)
 		LOG_ERROR("steer.table", kv_err(r),
 			  kv_str("then", "the previous table stays in use"));
 	publish_planner_records(control);
+	if (control->daemon.cluster)
+		publish_geofences(control);
 	update_latency_metrics(control);
 	gtm_state_save_due(control);
 }

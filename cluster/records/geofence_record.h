@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * geofence_record: the regions in each geofence of each service (RECORD_GEOFENCES). Every GTM
+ * publishes it, also without geofences, so that a missing record means "unknown". Pure; any thread.
+ */
+#pragma once
+
+#include "cluster/model/view.h"
+#include "core/base/buf.h"
+
+enum { GEOFENCES_BUF_BYTES = 32 * GOSSIP_RECORD_MAX_BYTES }; /* for a record that is being built */
+
+void geofences_begin(struct buf *record); /* empties it */
+void geofences_add(struct buf *record, const char *service, const char *const *regions, size_t n);
+/* A record that exceeds GOSSIP_RECORD_MAX_BYTES becomes one that is not known. */
+void geofences_end(struct buf *record);
+void geofences_set_unknown(struct buf *record);
+
+/* False for an empty or invalid record, and for one that may lack a geofence. */
+bool geofences_are_known(struct span record);
+/* True for one region, or if each of the service's geofences is known to have both or neither. */
+bool geofences_allow(struct span record, const char *service, const char *region,
+		     const char *other);
+
+/* Builds an edge's record: the union of those of the live GTMs, or of a local member's reporters.
+ * While no GTM is up, it is the union of `last` and of the live edges' records. `record` is left
+ * empty if the view is too incomplete to tell. */
+void geofences_from_view(const struct view *view, struct span last, struct buf *record);

@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * owner_publish: geofences must outlast the GTMs, so edges save them and gossip them to each other.
+ */
+#include "edge/control/owner_publish.h"
+
+#include "cluster/records/geofence_record.h"
+#include "cluster/records/owner_record.h"
+#include "core/base/hash.h"
+#include "core/base/obj.h"
+#include "core/state/state_file.h"
+#include "daemon/problems/problem.h"
+#include "edge/control/control_priv.h"
+
+enum { COLD_MS = 10 * 60 * 1000, MAX_ROWS_BYTES = 64 * 1024 * 1024 };
+
+void owner_publish_init(struct owner_publish *publish)
+{
+	buf_init(&publish->owners, (size_t)2 * GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&publish->geofences, GEOFENCES_BUF_BYTES);
+	buf_init(&publish->last_geofences, GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&publish->rows, MAX_ROWS_BYTES);
+}
+
+void owner_publish_fini(struct owner_publish *publish)
+{
+	buf_fini(&publish->owners);
+	buf_fini(&publish->geofences);
+	buf_fini(&publish->last_geofences);
+	buf_fini(&publish->rows);
+}
+
+/* ---- what the configuration shares ---- */
+
+static struct owner_row *shared_rows(const struct buf *rows, size_t *ret_n)
+{
+	*ret_n = rows->len / sizeof(struct owner_row);
+	return (struct owner_row *)(void *)rows->at;
+}
+
+static int compare_shared_rows(const void *left, const void *right)
+{
+	const struct owner_row *a = left, *b = right;
+	int order = strcmp(a->region, b->region);
+
+	return order ? order : strcmp(a->service, b->service);
+}
+
+static void add_shared_row(struct buf *out, const char *region, const char *service)
+{
+	const struct owner_row row = { .region = region, .service = service };
+	size_t n;
+	const struct owner_row *rows = shared_rows(out, &n);
+
+	for (; n > 0 && rows[n - 1].service == service; n--) {
+		if (strcmp(rows[n - 1].region, region) == 0)
+			return;
+	}
+	buf_add(out, span_of(&row, sizeof(row)));
+}
+
+/* Returns true if a route has a shield. */
+static bool list_shared_rows(const struct edge_control *control, struct buf *out)
+{
+	const struct edge_conf *edge = control->config->edge;
+	bool has_shield = false;
+
+	buf_reset(out);
+	for (size_t i = 0; i < edge->n_services; i++) {
+		const struct service_conf *service = &edge->services[i];
+
+		for (size_t k = 0; k < service->n_routes; k++) {
+			const struct cache_rules_conf *cache = &service->routes[k].cache;
+
+			has_shield |= cache->shield != NULL;
+			if (cache->shield)
+				add_shared_row(out, cache->shield, service->name);
+			if (cache->share == CACHE_SHARE_REGION)
+				add_shared_row(out, control->initial->edge->node.region,
+					       service->name);
+		}
+	}
+	if (out->len)
+		qsort(out->at, out->len / sizeof(struct owner_row), sizeof(struct owner_row),
+		      compare_shared_rows);
+	return has_shield;
+}
+
+/* ---- geofences ---- */
+
+struct geofences_write {
+	struct state_write write;
+	size_t len;
+	uint8_t bytes[];
+};
+
+static void geofences_write_run(struct state_write *write)
+{
+	const struct geofences_write *job = CONTAINER_OF(write, struct geofences_write, write);
+	int r = state_file_save(&state_plain, write->path, span_of(job->bytes, job->len));
+
+	if (r < 0)
+		LOG_WARN("cache.geofences_unsaved", kv_str("file", write->path), kv_err(r),
+			 kv_str("msg", "cannot save the geofences, which an origin shield needs "
+				       "after a restart without GTMs; check the disk and the "
+				       "directory's permissions"));
+}
+
+static void geofences_write_free(struct state_write *write)
+{
+	free(CONTAINER_OF(write, struct geofences_write, write));
+}
+
+static bool save_geofences(const char *path, struct span record)
+{
+	struct geofences_write *job = calloc(1, sizeof(*job) + record.len);
+
+	if (!job)
+		return false;
+	job->write =
+		(struct state_write){ .run = geofences_write_run, .free = geofences_write_free };
+	snprintf(job->write.path, sizeof(job->write.path), "%s", path);
+	job->len = record.len;
+	memcpy(job->bytes, record.at, record.len);
+	state_file_submit(&job->write);
+	return true;
+}
+
+/* Most clusters have no geofence and no shield, and so no file. */
+static void update_edge_geofences(struct edge_control *control, bool has_shield)
+{
+	struct owner_publish *publish = &control->owners;
+	struct buf *last = &publish->last_geofences;
+	char path[SMALL_FILE_PATH_MAX];
+
+	if (small_file_path(control->initial->edge->cluster.conf.identity, "geofences", path) < 0)
+		return;
+	if (!publish->is_loaded) {
+		int r = state_file_load(&state_plain, path, last);
+
+		publish->is_loaded = true;
+		publish->is_saved = r != -ENOENT;
+		if (publish->is_saved && (r < 0 || last->len == 0))
+			geofences_set_unknown(last);
+	}
+	geofences_from_view(control->daemon.view, buf_span(last), &publish->geofences);
+	struct span record = buf_span(&publish->geofences);
+	if (record.len == 0)
+		return;
+	if (publish->is_saved ? !span_eq(record, buf_span(last)) : has_shield || record.len > 1)
+		publish->is_saved |= save_geofences(path, record);
+	buf_reset(last);
+	buf_add(last, record);
+}
+
+/* ---- owners ---- */
+
+static struct span shields_from_reporter(const struct view *view)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (member->gossip_role == GOSSIP_REPORTER && member_is_known_live(member) &&
+		    !member_is_stale(member) && member->records[RECORD_SHIELDS].len)
+			return member->records[RECORD_SHIELDS];
+	}
+	return SPAN_NONE;
+}
+
+static void update_edge_owners(struct edge_control *control, struct buf *shields)
+{
+	struct owner_publish *publish = &control->owners;
+	const struct view *view = control->daemon.view;
+	size_t n;
+	struct owner_row *rows = shared_rows(&publish->rows, &n);
+
+	buf_reset(&publish->owners);
+	for (size_t first = 0, end = 0; first < n; first = end) {
+		bool is_home = strcmp(rows[first].region, control->initial->edge->node.region) == 0;
+
+		while (end < n && strcmp(rows[end].region, rows[first].region) == 0)
+			end++;
+		owner_record_add(is_home ? &publish->owners : shields, view,
+				 buf_span(&control->rescue.scratch), rows + first, end - first);
+	}
+	if (n > 0)
+		buf_add(&publish->owners,
+			view->is_regional ? shields_from_reporter(view) : buf_span(shields));
+}
+
+/* After a failure, the next view repeats it. */
+static void gossip_if_changed(struct cluster *cluster, enum record_kind kind, struct span record,
+			      uint64_t *sent)
+{
+	uint64_t hash = record.len ? hash_fixed(record, 0) : 0;
+
+	if (hash != *sent && cluster_report_record(cluster, kind, record) == 0)
+		*sent = hash;
+}
+
+void owner_publish_update(struct edge_control *control)
+{
+	struct owner_publish *publish = &control->owners;
+	const struct view *view = control->daemon.view;
+	const struct view_member *self = view_member_by_id(view, &view->self);
+	bool has_shield = list_shared_rows(control, &publish->rows);
+	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER;
+	bool is_owner = self && !self->draining && publish->rows.len;
+	struct buf shields;
+
+	if (is_owner && !publish->is_owner)
+		publish->cold_until = mono_add_ms(loop_now(control->loop), COLD_MS);
+	publish->is_owner = is_owner;
+	buf_init(&shields, GOSSIP_RECORD_MAX_BYTES);
+	update_edge_geofences(control, has_shield);
+	update_edge_owners(control, &shields);
+	bool has_readers = is_reporter || (has_shield && !view->is_regional);
+	gossip_if_changed(control->daemon.cluster, RECORD_GEOFENCES,
+			  has_readers ? buf_span(&publish->geofences) : SPAN_NONE,
+			  &publish->geofences_sent);
+	gossip_if_changed(control->daemon.cluster, RECORD_SHIELDS,
+			  is_reporter ? buf_span(&shields) : SPAN_NONE, &publish->shields_sent);
+	buf_fini(&shields);
+}
+
+/* ---- /status and problems ---- */
+
+enum sharing_state { SHARING_ACTIVE, SHARING_NO_OWNER, SHARING_FENCED, SHARING_FENCES_UNKNOWN };
+
+/* clang-format off */
+static const struct {
+	const char *name, *cause;
+} sharing_states[] = {
+	[SHARING_ACTIVE]         = { "active", NULL },
+	[SHARING_NO_OWNER]       = { "no-owner", "no usable edge is known there: check the region's name, and that its edges are up, undrained and newer than release 0.2.0" },
+	[SHARING_FENCED]         = { "geofence", "a geofence separates it from the edge's region: only `share: region` works there" },
+	[SHARING_FENCES_UNKNOWN] = { "geofences-unknown", "the geofences are not known: start a GTM, and upgrade members of release 0.2.0 or earlier" },
+};
+/* clang-format on */
+
+/* Appends the owners' names to `names`, unless that is NULL. */
+static enum sharing_state sharing_state_of(const struct edge_control *control,
+					   const struct owner_row *row, json_t *names)
+{
+	struct span record = buf_span(&control->owners.owners);
+	struct span geofences = buf_span(&control->owners.geofences);
+	struct owner_region region;
+
+	if (!geofences_allow(geofences, row->service, control->initial->edge->node.region,
+			     row->region))
+		return geofences_are_known(geofences) ? SHARING_FENCED : SHARING_FENCES_UNKNOWN;
+	while (owner_record_next(&record, &region)) {
+		if (strcmp(region.name, row->region) != 0)
+			continue;
+		uint64_t edges = owner_region_edges(&region, row->service);
+		for (uint64_t left = edges; names && left; left &= left - 1)
+			json_array_append_new(
+				names, json_string(region.edge_names[__builtin_ctzll(left)]));
+		return edges ? SHARING_ACTIVE : SHARING_NO_OWNER;
+	}
+	return SHARING_NO_OWNER;
+}
+
+json_t *owner_publish_json(const struct edge_control *control)
+{
+	json_t *all = json_array();
+	size_t n;
+	const struct owner_row *rows = shared_rows(&control->owners.rows, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		json_t *names = json_array();
+		enum sharing_state state = sharing_state_of(control, &rows[i], names);
+
+		json_array_append_new(all,
+				      json_pack("{s:s, s:s, s:s, s:o}", "service", rows[i].service,
+						"region", rows[i].region, "state",
+						sharing_states[state].name, "owners", names));
+	}
+	return all;
+}
+
+/* This edge's own region lacks owners only while it is drained or failing, which is listed already.
+ * Behind a geofence, sharing within the region is the best that is possible. */
+void owner_publish_report(const struct edge_control *control, struct problem_list *list)
+{
+	const char *home = control->initial->edge->node.region;
+	size_t n;
+	const struct owner_row *rows = shared_rows(&control->owners.rows, &n);
+
+	for (size_t i = 0; i < n && !control->daemon.view->is_joining; i++) {
+		const struct owner_row fallback = { .region = home, .service = rows[i].service };
+		enum sharing_state state = strcmp(rows[i].region, home) == 0
+						   ? SHARING_ACTIVE
+						   : sharing_state_of(control, &rows[i], NULL);
+		bool is_deliberate =
+			state == SHARING_FENCED &&
+			bsearch(&fallback, rows, n, sizeof(*rows), compare_shared_rows);
+
+		if (state != SHARING_ACTIVE)
+			problem_add(list, is_deliberate ? PROBLEM_INFO : PROBLEM_WARNING, "cache",
+				    "Service %s: `shield: %s` has no effect, because %s",
+				    rows[i].service, rows[i].region, sharing_states[state].cause);
+	}
+}

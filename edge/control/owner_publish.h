@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * owner_publish: derives the owners of cache keys and the geofences from cluster views, for the
+ * workers and for other edges, and reports them to operators. Control thread.
+ */
+#pragma once
+
+#include "core/base/buf.h"
+#include "core/base/clock.h"
+#include "core/base/json.h"
+
+struct edge_control;
+struct problem_list;
+
+struct owner_publish {
+	struct buf owners;    /* cluster/records/owner_record.h; this edge's region is first */
+	struct buf geofences; /* cluster/records/geofence_record.h */
+	mono_t cold_until;    /* other edges may have newer objects for this edge's keys */
+
+	/* Private. */
+	struct buf rows;           /* struct owner_row, sorted: what the configuration shares */
+	struct buf last_geofences; /* the last that were not empty */
+	uint64_t geofences_sent, shields_sent; /* hashes of the published records; 0: none */
+	bool is_loaded, is_saved, is_owner;
+};
+
+void owner_publish_init(struct owner_publish *publish);
+void owner_publish_fini(struct owner_publish *publish);
+/* Needs a view. Call it for each new view and configuration. */
+void owner_publish_update(struct edge_control *control);
+/* For /status: an array with the owners of each shared service in each region. */
+json_t *owner_publish_json(const struct edge_control *control);
+void owner_publish_report(const struct edge_control *control, struct problem_list *list);
