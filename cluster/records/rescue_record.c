@@ -8,7 +8,8 @@
  *     row      u16 service, u8 region, u8 DRAINED | forward << 2 | n, n targets
  *     target   u8 region, u16 capacity: a 4-bit shift and a 12-bit value
  *
- * With DRAINED, a forward of PASSIVE marks a passive region, and other values mean nothing.
+ * With DRAINED, a forward of PASSIVE marks a passive region, and SERVES_HITS permits cache hits.
+ * Other values mean nothing.
  */
 #include "cluster/records/rescue_record.h"
 
@@ -23,7 +24,7 @@
 
 enum { MAX_REGIONS = 255, DRAINED = 0x80, COUNT = 0x03, CAPACITY_BITS = 12, ANY_CAPACITY = 0xffff };
 enum { MIN_ROW_BYTES = 4, FORWARD_SHIFT = 2 };
-enum { PASSIVE = 1 }; /* release 0.2.0 sends 0 or 6 to 31, also for a drained region */
+enum { PASSIVE = 1, SERVES_HITS = 2 }; /* release 0.2.0 sends 0 or 6 to 31, also with DRAINED */
 _Static_assert((int)RESCUE_MAX_TARGETS == (int)COUNT, "a row has room for any count");
 
 struct name_table {
@@ -71,7 +72,7 @@ static void encode_rescue_row(struct buf *out, const struct rescue_row *row,
 	unsigned forward = row->forward;
 
 	if (row->is_drained)
-		forward = rescue_row_is_passive(row) ? PASSIVE : 0;
+		forward = rescue_row_is_passive(row) ? PASSIVE : row->serves_hits ? SERVES_HITS : 0;
 	MUST(row->n_targets <= RESCUE_MAX_TARGETS && row->forward <= RESCUE_FORWARD_ALL);
 	buf_add_u16(out, name_table_index(services, row->service));
 	buf_add_byte(out, (uint8_t)name_table_index(regions, row->region));
@@ -175,6 +176,7 @@ bool rescue_unpack(struct span record, const char *region, struct arena *arena,
 		row->is_ejected = false;
 		row->is_drained = flags & DRAINED;
 		row->forward = flags >> FORWARD_SHIFT & RESCUE_FORWARD_ALL;
+		row->serves_hits = row->is_drained && row->forward == SERVES_HITS;
 		if (row->is_drained)
 			row->forward = row->forward == PASSIVE ? RESCUE_FORWARD_ALL : 0;
 		row->n_targets = flags & COUNT;

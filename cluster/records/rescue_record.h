@@ -16,7 +16,7 @@ enum { RESCUE_MAX_TARGETS = 3, RESCUE_FORWARD_ALL = 31 };
 
 struct rescue_row {
 	const char *service, *region;
-	bool is_drained; /* an operator drained the region, so it must serve no request itself */
+	bool is_drained; /* an operator drained the region, so its origins must get no request */
 	struct rescue_row_target {
 		const char *region;
 		uint32_t spare_rps;    /* shared by all edges of the forwarding region */
@@ -24,13 +24,18 @@ struct rescue_row {
 	size_t n_targets;
 	/* While requests fail: forward this many of RESCUE_FORWARD_ALL without trying an origin. */
 	uint8_t forward;
-	bool is_ejected; /* the reading edge; not on the wire */
+	bool is_ejected;  /* the reading edge; not on the wire */
+	bool serves_hits; /* with is_drained: the edges may still serve fresh cache hits */
 };
 
 /* A row whose service name has this prefix, with a member_id_number(), tells that edge to forward
  * all of the service's requests. Release 0.2.0 ignores it as an unknown service. */
 #define RESCUE_EJECTED_PREFIX "%016" PRIx64 " "
 enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
+
+/* Likewise, a row named with this prefix, a stamp, a space and a service (empty: all) tells the
+ * region's edges to purge once for each higher stamp. It is even while the content is bad. */
+#define RESCUE_BAD_CONTENT_PREFIX "bad-content "
 
 /* The roles of `failback: manual`, in a form that older edges accept: they treat a passive region
  * as drained, and ignore a target in their own region. */

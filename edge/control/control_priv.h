@@ -67,6 +67,7 @@ struct edge_control {
 	/* drain_healthz.c. */
 	json_t *drains;
 	struct loop_timer drains_timer;
+	json_t *bad_content_stamps; /* bad_content.c */
 
 	/* drill_faults.c. */
 	struct edge_drill {
@@ -193,7 +194,10 @@ enum drain_cause {
 	DRAIN_BY_OPERATOR = 1,
 	DRAIN_TO_STOP = 2,
 	DRAIN_FOR_DRILL = 4,
-	DRAIN_TO_CATCH_UP = 8, /* with the cluster's revision; /healthz still passes */
+	DRAIN_TO_CATCH_UP = 8,        /* with the cluster's revision; /healthz still passes */
+	DRAIN_BAD_CONTENT = 16,       /* with DRAIN_BY_OPERATOR */
+	DRAIN_DRILL_BAD_CONTENT = 32, /* with DRAIN_FOR_DRILL; it purges nothing */
+	DRAINS_WITHOUT_HITS = DRAIN_BAD_CONTENT | DRAIN_DRILL_BAD_CONTENT,
 	DRAINS_WITH_RESCUE = DRAIN_BY_OPERATOR | DRAIN_FOR_DRILL, /* they forward what arrives */
 };
 void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool is_set);

@@ -78,6 +78,9 @@ void edge_problems_report(struct problem_list *list, void *arg)
 	owner_publish_report(control, list);
 	if (!control->daemon.conf.cluster && edge_is_draining(control)) /* otherwise in the view */
 		problem_add(list, PROBLEM_INFO, "drain", "Edge {member} is draining");
+	if (control->drain_causes & DRAINS_WITHOUT_HITS)
+		problem_add(list, PROBLEM_INFO, "drain",
+			    "Edge {member} is drained for bad content");
 	if (!control->origins)
 		return;
 	for (size_t i = 0; i < control->config->edge->n_services; i++) {

@@ -126,6 +126,7 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.evicted = control->daemon.view->evicted,
 		.retirement = control->daemon.view->retirement,
 		.is_drained = (control->drain_causes & DRAINS_WITH_RESCUE) != 0,
+		.has_bad_content = (control->drain_causes & DRAINS_WITHOUT_HITS) != 0,
 		.certificate_hash = hash_fixed(certificate, 0),
 		.is_unconfirmed = routes_are_unconfirmed(control),
 		.owners = buf_span(&control->owners.owners),

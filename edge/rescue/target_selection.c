@@ -210,6 +210,15 @@ bool rescue_targets_is_drained(const struct rescue_targets *targets, size_t serv
 	       own_region_is_drained(targets, service);
 }
 
+bool rescue_targets_serves_hits(const struct rescue_targets *targets, size_t service)
+{
+	if (own_region_is_drained(targets, service) && !targets->rows[service]->serves_hits)
+		return false;
+	return !targets->snap->source.has_bad_content &&
+	       !rescue_targets_is_passive(targets, service) &&
+	       !rescue_targets_forward(targets, service);
+}
+
 bool rescue_targets_is_passive(const struct rescue_targets *targets, size_t service)
 {
 	const struct rescue_row *row = targets->rows[service];

@@ -100,6 +100,7 @@ bool target_snapshot_matches(const struct target_snapshot *snap, const struct ta
 	       span_eq(snap->source.retirement.keys, source->retirement.keys) &&
 	       span_eq(snap->source.retirement.kept, source->retirement.kept) &&
 	       snap->source.is_drained == source->is_drained &&
+	       snap->source.has_bad_content == source->has_bad_content &&
 	       snap->source.is_unconfirmed == source->is_unconfirmed &&
 	       snap->source.cold_until.ns == source->cold_until.ns &&
 	       target_sources_share_alike(&snap->source, source);

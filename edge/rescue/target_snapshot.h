@@ -19,6 +19,7 @@ struct target_source {
 	struct retirement retirement;
 	struct span owners, geofences; /* as in struct owner_publish */
 	mono_t cold_until;
+	bool has_bad_content; /* this edge's own drain forbids cache hits */
 };
 
 struct target_snapshot {
