@@ -103,6 +103,8 @@ uint64_t cache_rules_max_object(const struct cache_rules *rules);
 bool cache_rules_bypass(const struct cache_rules *rules, void *info, struct arena *arena);
 bool cache_rules_no_store(const struct cache_rules *rules, void *info, struct arena *arena);
 
+/* True if the request has one of `token_headers`. */
+bool cache_rules_has_token(const struct cache_rules_conf *conf, const struct http_head *request);
 bool cache_rules_ignore(const struct cache_rules *rules, struct span name);
 /* True if the status is an error of one request, which the next request need not share. */
 bool cache_rules_is_request_error(uint16_t status);
