@@ -99,6 +99,7 @@ struct cluster_start {
 	const struct cluster_conf *cluster; /* borrowed until cluster_stop() */
 	enum member_role role;              /* the certificate must allow it */
 	struct addr rescue_addr;            /* as in struct view_member */
+	bool can_own_keys;                  /* likewise */
 	struct public_ports ports;          /* until cluster_report_ports() */
 	bool is_draining;                   /* until cluster_report_drain() */
 	struct sock_registry *socks;
@@ -157,7 +158,7 @@ struct load_report {
 int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 			const struct service_load *services, size_t n);
 int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports,
-			 const struct addr *rescue_addr);
+			 const struct addr *rescue_addr, bool can_own_keys);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* Errors: also -EINVAL, above GOSSIP_RECORD_MAX_BYTES. */
 int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct span bytes);

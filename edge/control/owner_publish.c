@@ -32,6 +32,19 @@ void owner_publish_fini(struct owner_publish *publish)
 
 /* ---- what the configuration shares ---- */
 
+bool owner_publish_is_wanted(const struct edge_control *control)
+{
+	const struct edge_conf *edge = control->config->edge;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		for (size_t k = 0; k < edge->services[i].n_routes; k++) {
+			if (cache_is_shared(&edge->services[i].routes[k].cache))
+				return true;
+		}
+	}
+	return false;
+}
+
 static struct owner_row *shared_rows(const struct buf *rows, size_t *ret_n)
 {
 	*ret_n = rows->len / sizeof(struct owner_row);

@@ -193,7 +193,8 @@ void edge_report_services(struct edge_control *control)
 									  : control->config->edge);
 	int r = cluster_report_services(control->daemon.cluster, reports, n);
 	if (r == 0) /* a reload may have changed the listeners */
-		r = cluster_report_ports(control->daemon.cluster, &ports, &rescue_addr);
+		r = cluster_report_ports(control->daemon.cluster, &ports, &rescue_addr,
+					 owner_publish_is_wanted(control));
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }
