@@ -352,7 +352,7 @@ int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s)
 	return pass_ms ? now_s + 1 + (pass_ms + 999) / 1000 : now_s;
 }
 
-static bool has_token_header(const struct cache_rules_conf *conf, const struct http_head *request)
+bool cache_rules_has_token(const struct cache_rules_conf *conf, const struct http_head *request)
 {
 	for (size_t i = 0; i < conf->n_token_headers; i++) {
 		struct span name = span_str(conf->token_headers[i]);
@@ -395,7 +395,7 @@ enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct
 		cache_rules_ignore(rules, SPAN_LIT("Vary")) ? &no_headers : response;
 	enum storable verdict = storable_check(request, varies, &fresh);
 	bool is_later_verdict = verdict == STORABLE || verdict > STORABLE_NOT_AUTHORIZED;
-	if (is_later_verdict && has_token_header(conf, request) &&
+	if (is_later_verdict && cache_rules_has_token(conf, request) &&
 	    !storable_with_credentials(&fresh))
 		return STORABLE_NOT_AUTHORIZED;
 	if (verdict == STORABLE_NOT_REQUEST && !conf->requests)

@@ -299,7 +299,10 @@ int cache_key_make(const struct cache_key_conf *conf, const struct http_head *re
 	int r = key_build_text(key_put_base, &input, arena, &ret_key->text);
 	if (r < 0)
 		return err_pass(r);
-	key_put_url(&url, &input);
+	if (conf->method || conf->n_headers || conf->n_cookies)
+		key_put_url(&url, &input);
+	else
+		url.len = ret_key->text.len;
 	ret_key->url_len = (uint32_t)url.len;
 	ret_key->url_hash = purge_url_hash(span_first(ret_key->text, url.len));
 	ret_key->base_len = (uint32_t)ret_key->text.len;

@@ -287,8 +287,7 @@ static void inflight_store_object(struct cache_inflight *inflight, int64_t now_s
 	if (object->first && !object->trailers && object->length <= COMPACT_MAX_BYTES &&
 	    cache_object_compact(object, &compact) == 0)
 		object = compact;
-	if (cache_store_unless(inflight->cache, object, now_s, &inflight->invalidated) &&
-	    !inflight->from_disk) {
+	if (cache_store_fetched(inflight, object, now_s) && !inflight->from_disk) {
 		cache_disk_put(inflight->cache, object);
 		/* A concurrent invalidation may have dropped the record before it was queued. */
 		if (inflight_is_invalidated(inflight))
@@ -471,4 +470,19 @@ bool inflight_unwait(struct cache_inflight *inflight, struct cache_waiter *waite
 	waiter->queued = false;
 	pthread_mutex_unlock(&inflight->shard->lock);
 	return queued;
+}
+
+/* ---- fills from other edges ---- */
+
+enum inflight_source inflight_get_source(const struct cache_inflight *inflight)
+{
+	return inflight->source;
+}
+
+void inflight_set_source(struct cache_inflight *inflight, enum inflight_source source)
+{
+	if (inflight->source == source)
+		return;
+	inflight->source = source;
+	inflight_notify(inflight);
 }

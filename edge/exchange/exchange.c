@@ -10,6 +10,7 @@
 #include "core/base/obj.h"
 #include "daemon/rollout/check_token.h"
 #include "edge/exchange/cache/lookup.h"
+#include "edge/exchange/cache/peer_serve.h"
 #include "edge/exchange/files/file_send.h"
 #include "edge/exchange/guard/guard_stage.h"
 #include "edge/exchange/output_filters.h"
@@ -33,9 +34,23 @@ enum { MAX_FREE_EXCHANGES = 256 };
 
 /* ---- which stage comes next ---- */
 
+/* After a login on the connection, no header shows that a response is personal. */
+static bool uses_cache(const struct exchange *x)
+{
+	return x->route->cache && lookup_applies(x->request) && !x->is_check &&
+	       !exchange_has_connection_auth(x);
+}
+
+/* A drained edge has only looked for a fresh hit so far. If it cannot forward the request, it
+ * starts an ordinary lookup. */
 static enum exchange_step bypass_cache(struct exchange *x)
 {
-	return enter_state(x, EXCHANGE_FETCH);
+	if (!x->lookup->hits_only)
+		return enter_state(x, EXCHANGE_FETCH);
+	lookup_discard(x);
+	if (!rescue_out_decide(x, false))
+		return exchange_refuse(x, REASON_RESCUE_DECLINED);
+	return x->is_rescued_out ? enter_state(x, EXCHANGE_FETCH) : STEP_AGAIN;
 }
 
 static enum exchange_step proxy_request(struct exchange *x)
@@ -53,15 +68,10 @@ static enum exchange_step proxy_request(struct exchange *x)
 	}
 	if (x->route->conf->mirror.set && !x->from_edge)
 		mirror_begin(x);
-	if (x->config->rescue_targets) {
-		rescue_out_if_drained(x);
-		rescue_out_if_failing(x);
-		if (!x->is_rescued_out && rescue_out_is_required(x))
-			return exchange_refuse(x, REASON_RESCUE_DECLINED);
-	}
-	/* After a login on the connection, no header shows that a response is personal. */
-	if (x->route->cache && lookup_applies(x->request) && !x->is_rescued_out && !x->is_check &&
-	    !exchange_has_connection_auth(x))
+	bool has_cache = uses_cache(x);
+	if (x->config->rescue_targets && !rescue_out_decide(x, has_cache))
+		return exchange_refuse(x, REASON_RESCUE_DECLINED);
+	if (has_cache && !x->is_rescued_out)
 		return enter_state(x, EXCHANGE_LOOKUP);
 	if (proxy->buffer_request_bytes && x->request->body != HTTP_BODY_NONE && !x->is_buffered)
 		return exchange_buffer_body(x, proxy->buffer_request_bytes);
@@ -76,6 +86,10 @@ static enum exchange_step act_on_route(struct exchange *x)
 	if (r != REWRITE_STAGE_OK)
 		return exchange_refuse(x,
 				       r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED);
+	if (x->peer_serve)
+		return x->route->cache && cache_is_shared(cache_rules_conf(x->route->cache))
+			       ? enter_state(x, EXCHANGE_LOOKUP)
+			       : exchange_refuse(x, REASON_RESCUE_DECLINED);
 	switch (x->route->action) {
 	case ROUTE_RESPOND:
 		return respond_by_route(x);
@@ -159,13 +173,22 @@ static enum close_reason identify_client(struct exchange *x)
 	return REASON_DONE;
 }
 
+static enum close_reason identify_edge(struct exchange *x)
+{
+	enum close_reason reason = rescue_in_accept(x);
+
+	if (x->rescue_header && x->rescue_header->is_fill && !peer_serve_begin(x))
+		return REASON_RESCUE_DECLINED;
+	return reason;
+}
+
 static enum exchange_step step_route(struct exchange *x)
 {
 	if (x->reason != REASON_DONE) { /* the head is invalid, and only partly parsed */
 		x->client.addr = conn_info_remote_addr(x->conn);
 		return exchange_refuse(x, x->reason);
 	}
-	enum close_reason reason = x->from_edge ? rescue_in_accept(x) : identify_client(x);
+	enum close_reason reason = x->from_edge ? identify_edge(x) : identify_client(x);
 	x->request->scheme = x->client.secure ? SPAN_LIT("https") : SPAN_LIT("http");
 	if (x->config->tracer)
 		trace_span_begin(x);

@@ -13,6 +13,7 @@
 #include "edge/exchange/output_filters.h"
 
 #include "core/base/error.h"
+#include "edge/exchange/cache/peer_serve.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/guard/guard_stage.h"
 #include "edge/exchange/output/body_pacing.h"
@@ -63,6 +64,8 @@ enum {
 
 static int add_proxy_headers(const struct exchange *x, struct http_head *head)
 {
+	if (x->lookup && x->lookup->peer_name && x->lookup->peer_result != SHARE_PASS)
+		return 0; /* another edge has stored the response with them */
 	return err_pass(forward_response(x->config->forward, head, fetch_arena(x->fetch)));
 }
 
@@ -92,6 +95,8 @@ int output_filters_head(struct exchange *x, struct http_head *head, unsigned poi
 {
 	int r = 0;
 
+	if (x->peer_serve)
+		return err_pass(peer_serve_on_head(x, head, points));
 #define X(when, on_head, on_finish, describe)                                                      \
 	if (r == 0 && (points & (when)))                                                           \
 		r = on_head(x, head);

@@ -295,6 +295,7 @@ static const struct {
 			      "\"$origin\",\"tries\":$tries,\"reason\":\"$reason\",\"referer\":"
 			      "\"$header_referer\",\"user_agent\":\"$header_user_agent\",\"tls\":"
 			      "\"$tls_version\",\"cache\":\"$cache_status\","
+			      "\"cache_peer\":\"$cache_peer\","
 			      "\"request_id\":\"$request_id\",\"trace_id\":\"$trace_id\"",
 			      ",\"weight\":$log_weight", "}" },
 };

@@ -55,6 +55,7 @@ struct request_info {
 	const char *service, *pool;    /* names; NULL: none was selected */
 	const struct addr *origin;     /* NULL: none was tried */
 	const char *cache;             /* the cache status; NULL: no lookup */
+	const char *cache_peer;        /* the other edge of a shared cache's fill; NULL: none */
 	unsigned status;               /* sent to the client; 0: none */
 	uint64_t request_body_bytes, response_body_bytes;
 	int64_t wall_s;        /* at the end */

@@ -481,6 +481,7 @@ static struct span get_origin(void *subject, struct span rest, struct arena *are
 }
 
 GETTER(get_cache_status, info->cache ? var_text(info->cache) : SPAN_LIT("-"))
+GETTER(get_cache_peer, var_text(info->cache_peer ?: ""))
 GETTER(get_tries, number_var_text(arena, info->n_tries))
 GETTER(get_reason, var_text(reason_name(info->reason)))
 GETTER(get_user, info->identity ? sanitize_value(info, info->identity->user, arena) : SPAN_NONE)
@@ -639,7 +640,8 @@ const struct var_def edge_vars[] = {
 	{ "service",              get_service,         "The name of the service." },
 	{ "pool",                 get_pool,            "The name of the pool." },
 	{ "origin",               get_origin,          "The address of the last origin that was tried." },
-	{ "cache_status",         get_cache_status,    "The cache result: `hit`, `stale`, `revalidated`, `miss`, `collapsed`, `pass` or `bypass`. It is `-` if no cache was consulted." },
+	{ "cache_status",         get_cache_status,    "The cache result: `hit`, `stale`, `revalidated`, `miss`, `collapsed`, `peer`, `pass` or `bypass`. It is `-` if no cache was consulted." },
+	{ "cache_peer",           get_cache_peer,      "With a shared cache, the edge that supplied the response. In that edge's log, the edge that asked for it. Otherwise empty." },
 	{ "tries",                get_tries,           "The number of attempts at origins, including retries." },
 	{ "rescue",               get_rescue,          "For a request forwarded to another region, the cause and target: `no-origin:REGION`, `drained:REGION`, `errors:REGION` or `excess:REGION`. For one received from another edge, `from:EDGE`. Otherwise empty." },
 	{ "log_weight",           get_log_weight,      "The number of requests that a line in a sampled access log represents." },

@@ -32,7 +32,7 @@ enum rescue_part {
 	N_PARTS,
 };
 /* IS_HTTP3 comes with IS_HTTP2, which is what an older edge then reports. */
-enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8, IS_HTTP3 = 16 };
+enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8, IS_HTTP3 = 16, IS_FILL = 32 };
 
 /* The address of a Unix socket means nothing on another host. */
 static struct span rescue_addr_format(const struct addr *addr, char *text)
@@ -68,6 +68,7 @@ struct span rescue_header_write(const struct rescue_header *header, struct arena
 				       (header->client.secure ? IS_SECURE : 0) |
 				       (header->version_major > 1 ? IS_HTTP2 : 0) |
 				       (header->version_major > 2 ? IS_HTTP3 : 0) |
+				       (header->is_fill ? IS_FILL : 0) |
 				       (header->version_minor ? IS_MINOR_1 : 0));
 	const struct span parts[N_PARTS] = {
 		[PART_BITS] = span_of(&bits, 1),
@@ -159,6 +160,7 @@ bool rescue_header_read(struct span text, struct arena *arena, struct rescue_hea
 				 : bits & IS_HTTP2 ? 2
 						   : 1,
 		.version_minor = bits & IS_MINOR_1 ? 1 : 0,
+		.is_fill = bits & IS_FILL,
 	};
 	if (!header.conn.tls_version || !header.conn.tls_cipher ||
 	    !rescue_addr_parse(parts[PART_FROM], &header.conn.info.remote) ||

@@ -19,6 +19,7 @@ struct rescue_header {
 	struct client client;
 	struct request_identity identity;
 	uint8_t version_major, version_minor; /* the client's HTTP version */
+	bool is_fill; /* for the sender's cache: edge/share/share_header.h */
 };
 
 /* Allocates from the arena. Returns an empty span if that is full or the value is too long. */

@@ -93,7 +93,10 @@ class Got:
         words = {"hit": "hit", "hit; detail=stale": "stale", "fwd=stale; fwd-status=304": "revalidated",
                  "fwd=miss; stored": "miss", "fwd=miss; collapsed": "collapsed", "fwd=miss": "pass",
                  "fwd=bypass": "bypass"}
-        return words[said.removeprefix("meridian; ")] if said else "-"
+        if not said:
+            return "-"
+        *owner, own = (words[entry.removeprefix("meridian; ")] for entry in said.split(", "))
+        return {"hit": "peer", "collapsed": "peer", "stale": "stale"}.get(owner[0], own) if owner else own
 
 
 def read_head(peer: Peer) -> Got:

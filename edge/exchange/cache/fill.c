@@ -16,10 +16,12 @@
 #include "edge/cache/body.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/cache/revalidate_headers.h"
+#include "edge/exchange/cache/fill_peer.h"
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/partial.h"
 #include "edge/exchange/cache/slices.h"
 #include "edge/exchange/state_machine/api.h"
+#include "edge/exchange/telemetry/error_steering_sample.h"
 
 static void fill_free(struct fill *fill)
 {
@@ -120,6 +122,8 @@ static bool leader_can_use(const struct fill *fill, const struct http_head *head
 {
 	if (!fill->leader)
 		return false;
+	if (fill->leader->peer_serve) /* the other edge decides */
+		return true;
 	if (fill->slice.bytes &&
 	    (head->status == 206 || head->status == 416 || fill->leader->lookup->served))
 		return false;
@@ -137,6 +141,8 @@ static void fill_pass_response(struct fill *fill, struct http_head *head, bool e
 
 	if (remember && !fill->is_superseded && head->status < 500 && !fill_is_slice(fill, head))
 		until_s = cache_rules_pass_until_s(fill->rules, until_s);
+	if (fill_peer_has_object(fill->peer))
+		fill_peer_add_age(fill, head);
 	inflight_pass(fill->inflight, until_s);
 	fill_release(fill);
 	if (leader && is_usable && partial_adapt_response(leader, head) == 0)
@@ -182,7 +188,8 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 	if (fill->is_private) /* no waiter can reuse it then */
 		setup.expiry.flags |= 1u << CACHE_NO_CACHE;
 	int r = fill_learn_vary(fill, head, &vary);
-	if (r == 0 && !body_of) /* a stored head already has the proxy headers */
+	/* A stored head already has the proxy headers. */
+	if (r == 0 && !body_of && !fill_peer_has_object(fill->peer))
 		r = forward_response(fill->config->forward, head, &fill->arena);
 	if (r == 0)
 		r = cache_rules_strip(fill->rules, head, &fill->arena, &stripped);
@@ -198,6 +205,8 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 		setup.tags = cache_object_tags(body_of);
 		setup.n_tags = body_of->n_tags;
 	}
+	if (fill_peer_has_object(fill->peer))
+		fill_peer_describe(fill, &setup);
 	setup.key = fill->key.text;
 	setup.url_len = fill->key.url_len;
 	setup.url_hash = fill->key.url_hash;
@@ -258,6 +267,8 @@ static enum storable fill_check_storable(const struct fill *fill, const struct h
 	enum storable verdict =
 		cache_rules_evaluate(fill->rules, &fill->cache_req, &full, fill->requested_s,
 				     fill_now_s(fill), ret_lifetime);
+	if (fill->peer)
+		verdict = fill_peer_storable(fill, head, verdict, ret_lifetime);
 	if (verdict != STORABLE)
 		return verdict;
 	if (varies_by_client(fill, head))
@@ -275,10 +286,26 @@ static int fill_discard_stored(struct fill *fill)
 	return 0;
 }
 
+/* Gives the stored body a new head. */
+static int fill_renew(struct fill *fill, struct http_head *head, bool may_store)
+{
+	struct reuse_expiry lifetime;
+
+	fill->is_private = fill_check_storable(fill, head, &lifetime) != STORABLE;
+	head->body = HTTP_BODY_LENGTH;
+	head->body_length = fill->stored->length;
+	int r = fill_begin_object(fill, head, &lifetime, fill->stored);
+	if (r < 0)
+		return err_pass(r);
+	inflight_finish(fill->inflight, may_store && !fill->is_private, fill_now_s(fill));
+	fill->filling = false;
+	fill_release(fill);
+	return 0;
+}
+
 static int fill_revalidate(struct fill *fill, const struct http_head *update)
 {
 	struct http_head stored, head = { .status = 0 };
-	struct reuse_expiry lifetime;
 	int r = http_head_init(&stored, &fill->arena);
 
 	if (r == 0)
@@ -293,17 +320,18 @@ static int fill_revalidate(struct fill *fill, const struct http_head *update)
 		r = revalidate_merge(&stored, update, &fill->arena, &head);
 	if (r < 0)
 		return err_pass(r);
-	fill->is_private = fill_check_storable(fill, &head, &lifetime) != STORABLE;
-	head.body = HTTP_BODY_LENGTH;
-	head.body_length = fill->stored->length;
-	r = fill_begin_object(fill, &head, &lifetime, fill->stored);
-	if (r < 0)
-		return err_pass(r);
-	bool stays = !fill->is_private && revalidate_matches(update, &stored);
-	inflight_finish(fill->inflight, stays, fill_now_s(fill));
-	fill->filling = false;
-	fill_release(fill);
-	return 0;
+	return err_pass(fill_renew(fill, &head, revalidate_matches(update, &stored)));
+}
+
+/* Another edge's 304 has all the headers, so nothing is merged. */
+static int fill_on_not_modified(struct fill *fill, struct http_head *head)
+{
+	if (!fill->peer)
+		return err_pass(fill_revalidate(fill, head));
+	if (fill->peer->response.result == SHARE_STALE && fill_serve_stale(fill))
+		return 0;
+	head->status = fill->stored->status;
+	return err_pass(fill_renew(fill, head, true));
 }
 
 /* ---- fetch events ---- */
@@ -323,8 +351,7 @@ static bool fill_hide_failure(struct fill *fill)
 	return true;
 }
 
-/* Handles a fetch that failed before its head. The stored object may be served stale. */
-static void fill_on_failure(struct fill *fill, enum close_reason reason)
+void fill_on_failure(struct fill *fill, enum close_reason reason)
 {
 	if (fill_serve_stale(fill))
 		return;
@@ -370,10 +397,13 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 	struct reuse_expiry lifetime;
 
 	fill->silent_since = MONO_NEVER;
+	if (fill->peer && !fill_peer_on_head(fill, head))
+		return;
 	if (fill->leader)
 		lookup_on_response(fill->leader, fill->fetch);
-	if (head->status == 304 && fill->stored) {
-		if (fill_revalidate(fill, head) < 0)
+	if (head->status == 304 && fill->stored &&
+	    (!fill->peer || fill_peer_has_object(fill->peer))) {
+		if (fill_on_not_modified(fill, head) < 0)
 			fill_on_failure(fill, REASON_MEMORY);
 		return;
 	}
@@ -382,6 +412,8 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 	if (!fill_admit(fill, head, end, &lifetime))
 		return;
 	if (fill_begin_object(fill, head, &lifetime, NULL) < 0) {
+		if (fill->leader && fill->leader->peer_serve) /* the head may have lost its tags */
+			lookup_fill_ended(TAKE(fill->leader));
 		fill_pass_response(fill, head, end, true);
 		return;
 	}
@@ -403,8 +435,12 @@ static void on_fill_failed(void *arg, enum close_reason reason)
 {
 	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
 
+	if (fill->peer)
+		owners_report_failure(fill->peer->edge, reason);
 	if (fill->filling)
 		fill_body_fail(fill);
+	else if (fill->inflight && fill->peer)
+		fill_peer_on_failure(fill, reason);
 	else if (fill->inflight)
 		fill_on_failure(fill, reason);
 }
@@ -412,6 +448,7 @@ static void on_fill_failed(void *arg, enum close_reason reason)
 void fill_time_out(struct fill *fill)
 {
 	fetch_leave(TAKE(fill->fetch));
+	fill->peer = NULL;
 	on_fill_failed(fill, REASON_ORIGIN_FIRST_BYTE);
 }
 
@@ -439,6 +476,26 @@ static const struct fetch_events fill_events = {
 };
 
 /* ---- creation ---- */
+
+static int fill_fetch(struct fill *fill)
+{
+	struct fetch_setup setup = fill->origins;
+	struct fetch_fallback peer;
+
+	if (fill_peer_next(fill, &peer))
+		setup.fallback = &peer;
+	return err_pass(fetch_begin(&setup, &fill->fetch));
+}
+
+void fill_fetch_again(struct fill *fill)
+{
+	fetch_leave(TAKE(fill->fetch));
+	fill->requested_s = fill_now_s(fill);
+	if (!fill->peer && fill->leader && !fill->leader->head_sent)
+		outcome_on_origin(fill->leader);
+	if (fill_fetch(fill) < 0)
+		fill_on_failure(fill, REASON_MEMORY);
+}
 
 static int fill_add_conditions(struct fill *fill)
 {
@@ -502,7 +559,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	arena_init(&fill->arena, HTTP_ARENA_BYTES);
 	LIST_INSERT_HEAD(&setup->ctx->fills, fill, link);
 	int r = fill_copy_request(fill, setup);
-	const struct fetch_setup fetch = {
+	fill->origins = (struct fetch_setup){
 		.ctx = setup->ctx,
 		.config = setup->config,
 		.pool = setup->pool,
@@ -519,18 +576,21 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		.from = setup->from ? &fill->from : NULL,
 		.to = setup->to ? &fill->to : NULL,
 	};
-	if (r == 0)
-		r = fetch.route.path.len == setup->route.path.len &&
-				    fetch.route.host.len == setup->route.host.len &&
-				    fetch.route.listener.len == setup->route.listener.len
-			    ? fetch_begin(&fetch, &fill->fetch)
-			    : err_new(-ENOBUFS);
+	const struct fetch_route *route = &fill->origins.route;
+	if (r == 0 &&
+	    (route->path.len != setup->route.path.len || route->host.len != setup->route.host.len ||
+	     route->listener.len != setup->route.listener.len))
+		r = err_new(-ENOBUFS);
+	if (r == 0) {
+		fill_peer_select(fill, setup->x);
+		r = fill_fetch(fill);
+	}
 	if (r < 0) {
 		inflight_fail(fill->inflight, REASON_MEMORY);
 		fill_free(fill);
 		return err_pass(r);
 	}
-	fill->leader = setup->leader;
+	fill->leader = setup->is_leader ? setup->x : NULL;
 	*ret_fill = fill;
 	return 0;
 }

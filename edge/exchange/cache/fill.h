@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fill: fetches a response from an origin into the cache. The object grows while all waiting
- * requests read it, on any thread (edge/cache/memory_store.h). The fill runs on its worker's
- * thread.
+ * fill: fetches a response from an origin, or another edge, into the cache. The object grows while
+ * all waiting requests read it, on any thread (edge/cache/memory_store.h). The fill runs on its
+ * worker's thread.
  *
  * A fill can outlive the exchange that started it (the leader), or have none. If the response is
  * not cacheable, the leader takes over the fetch, and each waiter sends its own request.
@@ -19,6 +19,7 @@ struct fill;
 struct fill_slice {
 	uint64_t bytes; /* of each slice; 0: the whole response is requested */
 	uint64_t index;
+	uint64_t version;         /* the representation that is expected; 0: unknown */
 	bool continues;           /* it continues a response that another slice began */
 	struct cache_key url_key; /* the URL's key, for a response that is not a slice */
 };
@@ -39,7 +40,8 @@ struct fill_setup {
 	const struct http_head *request;         /* for the origin; copied, and made conditional */
 	const struct addr *from, *to;            /* copied; NULL: unknown */
 	const struct fill_slice *slice;          /* copied; NULL: the whole response */
-	struct exchange *leader;                 /* NULL for a background fill */
+	struct exchange *x;                      /* the request that causes the fill */
+	bool is_leader;                          /* it waits; false for a background fill */
 };
 
 /* Errors: -ENOMEM, -ENOBUFS; the in-flight fetch has then failed, and its reference is released. */

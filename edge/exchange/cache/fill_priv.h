@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * fill_priv: the state that fill.c and fill_body.c share.
+ * fill_priv: the state that the fill*.c files share.
  */
 #pragma once
 
@@ -24,8 +24,10 @@ struct fill {
 	struct fill_slice slice;
 	struct http_head cache_req, request;
 	struct addr from, to;
-	struct exchange *leader; /* NULL: none, or detached */
-	struct fetch *fetch;     /* NULL: the leader took it over */
+	struct exchange *leader;    /* NULL: none, or detached */
+	struct fetch *fetch;        /* NULL: the leader took it over */
+	struct fetch_setup origins; /* for a fetch from the local origins */
+	struct fill_peer *peer;     /* NULL: `fetch` goes to them */
 	struct cache_writer writer;
 	bool filling;
 	/* the object is only for the client that requested it, and is not stored */
@@ -64,6 +66,10 @@ static inline bool fill_is_slice(const struct fill *fill, const struct http_head
 
 /* Releases the in-flight fetch, and schedules the end of the fill. */
 void fill_release(struct fill *fill);
+/* Handles a fetch that failed before its head. The stored object may be served stale. */
+void fill_on_failure(struct fill *fill, enum close_reason reason);
+/* Replaces a fetch from another edge by the next one: see fill_peer_next(). */
+void fill_fetch_again(struct fill *fill);
 
 /* Ends the fetch as if it had timed out. Not from one of the fetch's callbacks. */
 void fill_time_out(struct fill *fill);

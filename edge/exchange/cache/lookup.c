@@ -8,7 +8,9 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/slab_credit.h"
+#include "edge/exchange/cache/fill_peer.h"
 #include "edge/exchange/cache/partial.h"
+#include "edge/exchange/cache/peer_serve.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/cache/slices.h"
 #include "edge/exchange/proxy/relay.h"
@@ -25,6 +27,15 @@ bool lookup_applies(const struct http_head *request)
 {
 	return (request->method == HTTP_METHOD_GET || request->method == HTTP_METHOD_HEAD) &&
 	       request->body == HTTP_BODY_NONE && !request->upgrade.len;
+}
+
+struct span lookup_base_key(const struct exchange *x)
+{
+	const struct cache_key *key = x->peer_serve       ? &x->peer_serve->slice.url_key
+				      : x->lookup->slices ? slices_url_key(x->lookup->slices)
+							  : &x->lookup->key;
+
+	return span_first(key->text, key->base_len);
 }
 
 /* ---- what a client may receive ---- */
@@ -59,7 +70,8 @@ bool lookup_may_reuse(const struct exchange *x, const struct cache_object *objec
 	cache_object_expiry(object, &lifetime);
 	if (object == lookup->stored) /* the origin failed, and the fill fell back on it */
 		return reuse_after_failure(&lifetime, lookup_now_s(x), lookup->directives);
-	return reuse_check(&lifetime, lookup_now_s(x), lookup->directives) != REUSE_REVALIDATE;
+	return reuse_check(&lifetime, lookup_now_s(x), lookup->directives) != REUSE_REVALIDATE &&
+	       (!x->peer_serve || peer_serve_accepts(x, object));
 }
 
 /* A body that is streamed from a file takes more buffer memory than one that is relayed. The origin
@@ -78,12 +90,45 @@ bool lookup_can_serve(struct exchange *x, struct cache_object *object)
 
 /* ---- waiting ---- */
 
+static bool only_if_cached(const struct exchange *x)
+{
+	const struct cache_control *directives = x->lookup->directives;
+
+	return (directives && cache_control_has(directives, CACHE_ONLY_IF_CACHED)) ||
+	       peer_serve_has(x, SHARE_ONLY_IF_CACHED);
+}
+
+/* A probe must test this edge's origins. Two edges that each take the other for the owner must not
+ * wait for each other; a second choice waits for no edge. */
+static bool may_wait_for_peer(const struct exchange *x, enum inflight_source source)
+{
+	return x->peer_serve ? source == INFLIGHT_SECOND_CHOICE && !only_if_cached(x)
+			     : !exchange_is_probe(x);
+}
+
+/* The request is already a waiter, so a change of the source wakes it. */
+static enum lookup_wait lookup_wait_for_head(struct exchange *x)
+{
+	struct cache_lookup *lookup = x->lookup;
+	enum inflight_source source = inflight_get_source(lookup->inflight);
+
+	if (source == INFLIGHT_LOCAL) {
+		if (lookup->outcome != LOOKUP_HIT && !x->head_sent)
+			outcome_on_origin(x);
+	} else if (may_wait_for_peer(x, source)) {
+		x->needs_peer = true;
+	} else {
+		lookup->solo = true;
+		lookup_leave(x);
+		return LOOKUP_CHANGED;
+	}
+	return LOOKUP_WAITS;
+}
+
 int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
 {
 	struct cache_lookup *lookup = x->lookup;
 
-	if (state == INFLIGHT_PENDING && lookup->outcome != LOOKUP_HIT && !x->head_sent)
-		outcome_on_origin(x);
 	if (!lookup->wakeup)
 		lookup->wakeup = wakeup_new(x->ctx->mailbox, exchange_on_wakeup, x);
 	if (!lookup->wakeup)
@@ -92,7 +137,7 @@ int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
 		return LOOKUP_WAITS;
 	lookup->wakeup->pending = true;
 	if (inflight_wait(lookup->inflight, &lookup->wakeup->waiter, state, filled))
-		return LOOKUP_WAITS;
+		return state == INFLIGHT_PENDING ? (int)lookup_wait_for_head(x) : LOOKUP_WAITS;
 	lookup->wakeup->pending = false;
 	return LOOKUP_CHANGED;
 }
@@ -143,20 +188,25 @@ static void lookup_fini(void *arg)
 	cache_object_unref(TAKE(lookup->stored));
 }
 
-/* ---- the origin request ---- */
-
-static bool only_if_cached(const struct cache_lookup *lookup)
+void lookup_discard(struct exchange *x)
 {
-	return lookup->directives && cache_control_has(lookup->directives, CACHE_ONLY_IF_CACHED);
+	exchange_remove_cleanup(x, &x->lookup->cleanup);
+	lookup_fini(x);
+	x->lookup = NULL;
 }
+
+/* ---- the origin request ---- */
 
 enum exchange_step lookup_pass(struct exchange *x, enum lookup_outcome outcome)
 {
+	struct cache_lookup *lookup = x->lookup;
+
 	lookup_leave(x);
-	if (only_if_cached(x->lookup))
+	if (!x->lookup->hits_only && only_if_cached(x))
 		return exchange_refuse(x, REASON_NOT_CACHED);
-	x->lookup->outcome = outcome;
-	return STEP_NEXT;
+	lookup->outcome = lookup->peer_result == SHARE_BYPASS ? LOOKUP_BYPASS : outcome;
+	lookup->peer_name = NULL;
+	return x->peer_serve ? exchange_refuse(x, REASON_RESCUE_DECLINED) : STEP_NEXT;
 }
 
 int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool leader,
@@ -167,6 +217,8 @@ int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool 
 	struct http_head upstream;
 	struct fill *fill;
 
+	if (x->peer_serve && x->peer_serve->slice.bytes)
+		slice = &x->peer_serve->slice;
 	/* There may be many slices, so they use an arena that is reset for each. */
 	struct arena *arena = lookup->slices ? slices_arena(lookup->slices) : x->arena;
 	int r = build_shared_request(x, arena, &upstream);
@@ -192,7 +244,8 @@ int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool 
 		.from = x->client.addr,
 		.to = sends_proxy ? conn_info_local_addr(x->conn) : NULL,
 		.slice = slice,
-		.leader = leader ? x : NULL,
+		.x = x,
+		.is_leader = leader,
 	};
 	r = fill_begin(&setup, &fill);
 	if (r == 0 && leader)
@@ -216,6 +269,7 @@ static int lookup_create(struct exchange *x)
 						     .arg = x };
 	exchange_add_cleanup(x, &lookup->cleanup);
 	lookup->rules = rules;
+	lookup->hits_only = x->rescue && rescue_out_is_deferred(x);
 	if (cache_rules_conf(rules)->requests) {
 		reuse_read_request(x->cache_req, &lookup->control);
 		lookup->directives = &lookup->control;
@@ -226,7 +280,7 @@ static int lookup_create(struct exchange *x)
 		lookup->no_store = cache_rules_no_store(rules, &info, x->arena);
 	}
 	int r = rewrite_cache_key(x, x->route, x->pool, x->cache_req, &lookup->key);
-	if (r == 0 && cache_rules_conf(rules)->slice_bytes)
+	if (r == 0 && cache_rules_conf(rules)->slice_bytes && !x->peer_serve)
 		r = slices_begin(x);
 	return err_pass(r);
 }
@@ -270,7 +324,8 @@ void lookup_load_start(struct exchange *x, struct cache_inflight *inflight)
 		.loop = x->ctx->loop,
 		.mailbox = x->ctx->mailbox,
 		.loads = &x->ctx->loads,
-		.head_only = x->request->method == HTTP_METHOD_HEAD,
+		.head_only = x->request->method == HTTP_METHOD_HEAD ||
+			     (x->lookup->hits_only && x->lookup->slices), /* to pin it */
 		.sie_is_configured = cache_rules_conf(x->lookup->rules)->sie_set,
 	};
 
@@ -294,6 +349,8 @@ static enum exchange_step lookup_lead(struct exchange *x, bool on_disk)
 		lookup_load_start(x, lookup->inflight);
 		return lookup_poll(x);
 	}
+	if (peer_serve_has(x, SHARE_REFETCH))
+		cache_object_unref(TAKE(lookup->stored));
 	lookup->is_leader = true;
 	inflight_ref(lookup->inflight); /* for the fill */
 	int r = lookup_fill_start(x, lookup->inflight, true, lookup->stored, NULL);
@@ -304,22 +361,31 @@ static enum exchange_step lookup_lead(struct exchange *x, bool on_disk)
 	return lookup_poll(x);
 }
 
+bool lookup_is_rare(struct exchange *x, uint64_t slice_index)
+{
+	const struct cache_lookup *lookup = x->lookup;
+	uint32_t min_uses = cache_rules_conf(lookup->rules)->min_uses;
+
+	return min_uses > 1 && !lookup->stored && !fill_peer_has_owner(x, slice_index) &&
+	       !peer_serve_has(x, SHARE_CONTINUES | SHARE_NEEDS_FRESH | SHARE_REVALIDATE) &&
+	       cache_count_use(cache_rules_store(lookup->rules), &lookup->key) < min_uses;
+}
+
 /* No usable object is stored: joins an in-flight fetch, or starts one. */
 static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct cache *store = cache_rules_store(lookup->rules);
-	uint32_t min_uses = cache_rules_conf(lookup->rules)->min_uses;
-	bool bypass = lookup->bypass ||
-		      (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
-
+	bool bypass = lookup_is_bypass(lookup);
 	bool no_store = lookup->no_store || (lookup->directives &&
 					     cache_control_has(lookup->directives, CACHE_NO_STORE));
 	/* A stored response is revalidated even where waiting for another client is pointless. */
 	bool solo = bypass || lookup->solo || (pass && lookup->stored);
 	bool on_disk = !solo && lookup_may_load(lookup);
 
-	if (only_if_cached(lookup) && !on_disk) { /* RFC 9111 5.2.1.7 */
+	if (lookup->hits_only && !on_disk)
+		return lookup_pass(x, LOOKUP_PASS);
+	if (only_if_cached(x) && !on_disk) { /* RFC 9111 5.2.1.7 */
 		return exchange_refuse(x, REASON_NOT_CACHED);
 	}
 	if ((!on_disk && !may_start_fill(x)) || lookup->n_rounds > MAX_ROUNDS)
@@ -327,10 +393,9 @@ static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 	if (pass && !solo && !on_disk)
 		return lookup_pass(x, LOOKUP_PASS);
 	/* Otherwise each seek would start another download of the whole response. */
-	if (solo && !lookup->stored && partial_has_range(x->request))
+	if (solo && !lookup->stored && partial_has_range(x->request) && !x->peer_serve)
 		return lookup_pass(x, bypass ? LOOKUP_BYPASS : LOOKUP_PASS);
-	if (!on_disk && (no_store || (!lookup->stored && min_uses > 1 &&
-				      cache_count_use(store, &lookup->key) < min_uses)))
+	if (!on_disk && (no_store || lookup_is_rare(x, 0)))
 		return lookup_pass(x, LOOKUP_BYPASS);
 	int r = solo ? cache_lead(store, &lookup->key, &lookup->inflight)
 		     : cache_join(store, &lookup->key, lookup->stored, &lookup->inflight);
@@ -351,10 +416,13 @@ static enum exchange_step lookup_in_store(struct exchange *x)
 
 	lookup->n_rounds++;
 	cache_object_unref(TAKE(lookup->stored));
-	if (lookup_find(x, &lookup->key, x->arena, &found) < 0)
+	int r = x->peer_serve ? peer_serve_find(x, &found)
+			      : lookup_find(x, &lookup->key, x->arena, &found);
+	if (r < 0)
 		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 	lookup->stored = found.object;
-	if (!found.object || lookup->bypass)
+	if (!found.object || lookup->bypass ||
+	    (x->peer_serve && !peer_serve_accepts(x, found.object)))
 		return lookup_miss(x, found.pass);
 	if (!lookup_can_serve(x, found.object))
 		return lookup_pass(x, LOOKUP_PASS);
@@ -363,6 +431,8 @@ static enum exchange_step lookup_in_store(struct exchange *x)
 	case REUSE_FRESH:
 		return lookup_serve(x, found.object, LOOKUP_HIT);
 	case REUSE_STALE:
+		if (lookup->hits_only)
+			return lookup_pass(x, LOOKUP_PASS);
 		return serve_stale(x, found.object);
 	case REUSE_REVALIDATE:
 		return lookup_miss(x, found.pass);
@@ -482,8 +552,12 @@ static enum exchange_step lookup_poll(struct exchange *x)
 
 enum exchange_step step_lookup(struct exchange *x)
 {
-	if (!x->lookup && lookup_create(x) < 0)
-		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
+	if (!x->lookup) {
+		if (lookup_create(x) < 0)
+			return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
+		if (x->peer_serve && !peer_serve_admit(x))
+			return exchange_refuse(x, REASON_RESCUE_DECLINED);
+	}
 	MUST(x->lookup);
 	if (x->lookup->slices)
 		return slices_step(x);
@@ -534,8 +608,9 @@ bool lookup_is_hit(const struct exchange *x)
 
 void lookup_count(const struct exchange *x)
 {
-	if (x->lookup)
-		metric_add(x->ctx->metrics, (size_t)EDGE_METRIC_CACHE_NONE + x->lookup->outcome, 1);
+	if (x->lookup && !x->peer_serve)
+		metric_add(x->ctx->metrics,
+			   (size_t)EDGE_METRIC_CACHE_NONE + lookup_result(x->lookup), 1);
 }
 
 void lookup_describe(const struct exchange *x, struct request_info *info)
@@ -549,7 +624,8 @@ void lookup_describe(const struct exchange *x, struct request_info *info)
 
 	if (!lookup)
 		return;
-	info->cache = names[lookup->outcome];
+	info->cache = names[lookup_result(lookup)];
+	info->cache_peer = lookup->peer_name;
 	if (!x->fetch)
 		info->n_tries = lookup->n_tries;
 	if (lookup->origin.len)

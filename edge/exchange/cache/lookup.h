@@ -12,6 +12,7 @@
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/cache/inflight_wakeup.h"
 #include "edge/exchange/state_machine/api.h"
+#include "edge/share/share_header.h"
 
 /* The result, for Cache-Status (RFC 9211), the log and the metrics. */
 /* clang-format off */
@@ -23,7 +24,8 @@
 	X(MISS,        "miss")        /* fetched, and shared */ \
 	X(COLLAPSED,   "collapsed")   /* joined another request's fetch */ \
 	X(PASS,        "pass")        /* fetched for this client only */ \
-	X(BYPASS,      "bypass")      /* by configuration, or by request */
+	X(BYPASS,      "bypass")      /* by configuration, or by request */ \
+	X(PEER,        "peer")        /* from another edge's cache; only from lookup_result() */
 /* clang-format on */
 enum lookup_outcome {
 #define X(ID, word) LOOKUP_##ID,
@@ -42,6 +44,7 @@ struct cache_lookup {
 	const struct cache_control *directives; /* &control; NULL if the route ignores it */
 	enum lookup_outcome outcome;
 	bool bypass, no_store;
+	bool hits_only;              /* a drain: anything but a fresh hit leaves the stage */
 	bool skips_disk;             /* the disk has refused a read */
 	bool solo;                   /* it joins no fetch, because another client's was unusable */
 	struct cache_object *stored; /* a reference; too stale to serve */
@@ -62,6 +65,9 @@ struct cache_lookup {
 	struct addr origin;                /* of the fill; len 0: none */
 	uint32_t n_tries;
 	unsigned n_rounds;
+	enum { PEER_USE_UNKNOWN, PEER_USE_ALLOWED, PEER_USE_NEVER } peer_use;
+	enum share_result peer_result; /* valid with `peer_name` */
+	const char *peer_name;         /* the edge that answered this request's fill, or NULL */
 	struct exchange_cleanup cleanup;
 };
 
@@ -69,6 +75,21 @@ static inline int64_t lookup_now_s(const struct exchange *x)
 {
 	return loop_wall_s(x->ctx->loop);
 }
+/* Does the request bypass stored objects, by a rule or by no-cache? */
+static inline bool lookup_is_bypass(const struct cache_lookup *lookup)
+{
+	return lookup->bypass ||
+	       (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
+}
+/* The outcome as it is reported, which includes the other edge's. */
+static inline enum lookup_outcome lookup_result(const struct cache_lookup *lookup)
+{
+	if (!lookup->peer_name || lookup->peer_result > SHARE_COLLAPSED)
+		return lookup->outcome;
+	return lookup->peer_result == SHARE_STALE ? LOOKUP_STALE : LOOKUP_PEER;
+}
+/* The key's text without the slice and the variant. */
+struct span lookup_base_key(const struct exchange *x);
 /* May a cache answer this request? An unsafe one goes to the origin, and invalidates its URL. */
 bool lookup_applies(const struct http_head *request);
 bool lookup_is_hit(const struct exchange *x); /* needs x->lookup */
@@ -95,6 +116,8 @@ enum exchange_step lookup_pass(struct exchange *x, enum lookup_outcome outcome);
  * -ENOMEM, -ENOBUFS; the in-flight fetch has then failed. */
 int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool leader,
 		      struct cache_object *stored, const struct fill_slice *slice);
+/* Counts a miss, and returns true below `min_uses`. A key's owner counts for all edges. */
+bool lookup_is_rare(struct exchange *x, uint64_t slice_index);
 /* May the disk cache have the object that memory lacks? */
 bool lookup_may_load(const struct cache_lookup *lookup);
 /* Fills `inflight` from the disk cache, without a leader. On failure, its waiters look up again. */
@@ -103,6 +126,8 @@ void lookup_load_start(struct exchange *x, struct cache_inflight *inflight);
 void lookup_close_reader(struct cache_lookup *lookup);
 /* Stops waiting for the in-flight fetch, and releases it. */
 void lookup_leave(struct exchange *x);
+/* Undoes a lookup that has served nothing. It is neither counted nor logged. */
+void lookup_discard(struct exchange *x);
 
 /* ---- poisoning_defense.c ---- */
 

@@ -91,7 +91,7 @@ int partial_adapt_response(struct exchange *x, struct http_head *response)
 	};
 	struct selection selection;
 
-	if (response->status != 200 || !partial_has_range(x->request))
+	if (response->status != 200 || !partial_has_range(x->request) || x->peer_serve)
 		return 0;
 	return err_pass(selection_apply(&setup, response, &selection));
 }
@@ -116,7 +116,7 @@ bool partial_accepts_object(struct exchange *x, const struct cache_object *objec
 	const struct cache_lookup *lookup = x->lookup;
 	struct http_head head;
 
-	if (!selection_is_requested(x->request))
+	if (!selection_is_requested(x->request) || x->peer_serve)
 		return true;
 	bool may_wait = object->status == 200 && lookup->inflight &&
 			partial_has_range(x->request) && !inflight_is_from_disk(lookup->inflight) &&

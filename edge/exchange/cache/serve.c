@@ -11,6 +11,7 @@
 #include "edge/cache/compressed_copy.h"
 #include "edge/cache/packed_headers.h"
 #include "edge/cache/spool.h"
+#include "edge/exchange/cache/peer_serve.h"
 #include "edge/exchange/cache/slices.h"
 #include "edge/http/range.h"
 
@@ -180,6 +181,7 @@ enum exchange_step serve_when_open(struct exchange *x)
 		lookup_close_reader(lookup);
 		lookup->served = false;
 		lookup->private_headers = NULL;
+		lookup->peer_name = NULL;
 		exchange_yield(x);
 	}
 	return STEP_WAIT;
@@ -215,11 +217,29 @@ int serve_add_cache_status(struct exchange *x, struct http_head *head)
 		[LOOKUP_BYPASS]      = { (const uint8_t *)"meridian; fwd=bypass", 20 },
 	};
 	/* clang-format on */
+	static const enum lookup_outcome peer_outcomes[] = {
+		[SHARE_HIT] = LOOKUP_HIT,
+		[SHARE_STALE] = LOOKUP_STALE,
+		[SHARE_COLLAPSED] = LOOKUP_COLLAPSED,
+		[SHARE_REVALIDATED] = LOOKUP_REVALIDATED,
+		[SHARE_MISS] = LOOKUP_MISS,
+		[SHARE_PASS] = LOOKUP_PASS,
+	};
 
 	if (!lookup || !cache_rules_conf(lookup->rules)->status_field ||
 	    lookup->outcome == LOOKUP_NONE)
 		return 0;
-	return err_pass(http_head_add(head, HTTP_NAME_CACHE_STATUS, texts[lookup->outcome]));
+	struct span text = texts[lookup->outcome];
+	if (lookup->peer_name && lookup->peer_result <= SHARE_PASS) {
+		struct span first = texts[peer_outcomes[lookup->peer_result]];
+		uint8_t *both = arena_take_bytes(x->arena, first.len + 2 + text.len);
+
+		if (!both)
+			return err_new(-ENOBUFS);
+		memcpy(mempcpy(mempcpy(both, first.at, first.len), ", ", 2), text.at, text.len);
+		text = span_of(both, first.len + 2 + text.len);
+	}
+	return err_pass(http_head_add(head, HTTP_NAME_CACHE_STATUS, text));
 }
 
 static int add_age_header(struct exchange *x, const struct cache_object *object,
@@ -230,7 +250,7 @@ static int add_age_header(struct exchange *x, const struct cache_object *object,
 
 	cache_object_expiry(object, &lifetime);
 	int64_t age_s = reuse_age_s(&lifetime, now_s);
-	if (x->lookup->outcome == LOOKUP_MISS && age_s == 0)
+	if (age_s == 0 && lookup_result(x->lookup) == LOOKUP_MISS)
 		return 0; /* it has just come from the origin */
 	uint8_t digits[U64_MAX_DIGITS];
 	struct span text = arena_copy(x->arena, span_of_u64((uint64_t)age_s, digits));
@@ -239,15 +259,26 @@ static int add_age_header(struct exchange *x, const struct cache_object *object,
 
 /* HTTP/1.1 trailers need chunked encoding, so a client that accepts them gets no Content-Length. In
  * any version, a length of 0 would end the response before its trailers. */
-static void chunk_for_trailers(const struct http_head *request, struct http_head *head)
+static void chunk_for_trailers(const struct exchange *x, struct http_head *head)
 {
-	bool needs_stream =
-		request->version_major > 1 ? head->body_length == 0 : request->accepts_trailers;
+	bool needs_stream = x->request->version_major > 1 || x->peer_serve
+				    ? head->body_length == 0
+				    : x->request->accepts_trailers;
 
 	if (!needs_stream || head->status == 206 || head->body != HTTP_BODY_LENGTH)
 		return;
 	head->body = HTTP_BODY_STREAM;
 	head->has_length = false;
+}
+
+static int adapt_head_to_client(struct exchange *x, const struct cache_object *object,
+				struct http_head *head)
+{
+	int r = add_age_header(x, object, head);
+
+	if (r == 0)
+		r = serve_add_cache_status(x, head);
+	return err_pass(r < 0 ? r : serve_select(x, head));
 }
 
 int serve_build_head(struct exchange *x, const struct cache_object *object,
@@ -278,14 +309,12 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 	const struct http_head *private_headers = x->lookup->private_headers;
 	for (uint16_t i = 0; private_headers && r == 0 && i < private_headers->n_headers; i++)
 		r = http_head_append(head, private_headers->headers[i]);
-	if (r == 0)
-		r = add_age_header(x, object, head);
-	if (r == 0)
-		r = serve_add_cache_status(x, head);
-	if (r == 0)
-		r = serve_select(x, head);
+	if (x->peer_serve)
+		peer_serve_select(x, head);
+	else if (r == 0)
+		r = adapt_head_to_client(x, object, head);
 	if (is_complete && object->trailers && !slices)
-		chunk_for_trailers(x->request, head);
+		chunk_for_trailers(x, head);
 	*ret_head = head;
 	return err_pass(r);
 }
@@ -293,9 +322,9 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 /* ---- the body ---- */
 
 /* RFC 9110 6.5.1: a client that has not announced support may not expect trailers. */
-static bool takes_trailers(const struct http_head *request)
+static bool takes_trailers(const struct exchange *x)
 {
-	return request->version_major > 1 || request->accepts_trailers;
+	return x->request->version_major > 1 || x->request->accepts_trailers || x->peer_serve;
 }
 
 /* Sends them once, and not after a range, because they describe the whole body. */
@@ -304,8 +333,7 @@ static int send_cached_trailers(struct exchange *x)
 	struct cache_lookup *lookup = x->lookup;
 	struct http_head *trailers;
 
-	if (lookup->trailers_sent || lookup->reader.end != UINT64_MAX ||
-	    !takes_trailers(x->request))
+	if (lookup->trailers_sent || lookup->reader.end != UINT64_MAX || !takes_trailers(x))
 		return 0;
 	lookup->trailers_sent = true;
 	const struct cache_trailers *stored =

@@ -56,6 +56,7 @@ void slices_fini(struct slices *slices)
 	if (!slices)
 		return;
 	inflight_unref(TAKE(slices->prefetch));
+	pinned_slices_fini(&slices->pins);
 	arena_fini(&slices->arena);
 }
 
@@ -68,6 +69,7 @@ static void slices_reset_response(struct exchange *x)
 	chain_clear(&lookup->body);
 	lookup->parts = NULL;
 	lookup->private_headers = NULL;
+	lookup->peer_name = NULL;
 }
 
 /* Continues as on a route without slices. */
@@ -89,9 +91,8 @@ static enum exchange_step slices_pass(struct exchange *x)
 	return lookup_pass(x, outcome);
 }
 
-/* Is the whole response stored, or is the origin known not to serve ranges of it? */
-static bool is_served_unsliced(struct exchange *x, const struct cache_key *key,
-			       const struct cache_found *found)
+bool slices_are_off(struct exchange *x, const struct cache_key *key,
+		    const struct cache_found *found)
 {
 	struct reuse_expiry lifetime;
 
@@ -120,11 +121,12 @@ static enum slices_mode slices_choose_mode(struct exchange *x)
 	arena_reset(&slices->arena);
 	slices->outcome = LOOKUP_PASS;
 	slices->version = 0;
+	pinned_slices_fini(&slices->pins);
 	if (slices->n_rounds++ >= MAX_ROUNDS || lookup_find(x, &key, &slices->arena, &found) < 0)
 		return SLICES_PASS;
-	if (is_served_unsliced(x, &key, &found))
+	if (slices_are_off(x, &key, &found))
 		mode = SLICES_OFF;
-	else if (found.pass && !slices_bypass_cache(lookup))
+	else if (found.pass && !lookup_is_bypass(lookup))
 		mode = SLICES_PASS;
 	cache_object_unref(found.object);
 	slices->latest_version = found.slices.version;
@@ -135,6 +137,7 @@ static enum slices_mode slices_choose_mode(struct exchange *x)
 static enum exchange_step slices_deliver(struct exchange *x)
 {
 	x->lookup->served = true;
+	x->lookup->hits_only = false; /* it is too late to forward the request */
 	return exchange_deliver(x, &cache_source);
 }
 
@@ -145,7 +148,7 @@ static int slices_prepare_head(struct exchange *x, struct cache_object *object)
 	struct http_head *head = NULL;
 	struct cache_part part;
 
-	if (!slices_part(slices, slices->index, object, &part))
+	if (!slices_part(slices->bytes, slices->index, object, &part))
 		return err_new(-ENOBUFS);
 	slices->version = part.version;
 	slices->total_bytes = part.complete;
@@ -158,6 +161,23 @@ static int slices_prepare_head(struct exchange *x, struct cache_object *object)
 		return err_new(-ENOBUFS);
 	slices->head = copy; /* a copy, because the object may be released */
 	return err_pass(http_head_copy(head, x->arena, copy));
+}
+
+/* Returns false if the response cannot be pinned. Several ranges pin the whole representation. */
+static bool slices_pin(struct cache_lookup *lookup, struct cache_object *object)
+{
+	struct slices *slices = lookup->slices;
+	uint64_t from = lookup->parts ? 0 : slices->at;
+	uint64_t end = lookup->parts ? slices->total_bytes : slices->end;
+
+	if (cache_object_body(object) != CACHE_BODY_COMPLETE ||
+	    (lookup->inflight && !inflight_is_from_disk(lookup->inflight)))
+		return false;
+	if (!slices->pins.n &&
+	    !pinned_slices_init(&slices->pins, from / slices->bytes, (end - 1) / slices->bytes))
+		return false;
+	pinned_slices_set(&slices->pins, slices->index, object);
+	return true;
 }
 
 /* Returns STEP_AGAIN if another slice is needed first. */
@@ -185,7 +205,11 @@ static enum exchange_step on_slice_found(struct exchange *x, struct cache_object
 		may_need_rescue = x->config->rescue_targets && x->service->conf->rescue &&
 				  x->config->pools[x->pool].is_failing;
 	}
-	uint64_t needed = may_need_rescue ? slices_first_missing(x) : slices->at / slices->bytes;
+	if (lookup->hits_only && !slices_pin(lookup, object))
+		return slices_pass(x);
+	uint64_t needed = may_need_rescue && !lookup->hits_only
+				  ? slices_first_missing(x)
+				  : pinned_slices_next(&slices->pins, slices->at / slices->bytes);
 	if (needed != slices->index) {
 		lookup_leave(x);
 		slices_select(slices, needed);
@@ -265,6 +289,11 @@ enum exchange_step slices_step(struct exchange *x)
 struct http_head *slices_head(const struct slices *slices)
 {
 	return slices->head;
+}
+
+const struct cache_key *slices_url_key(const struct slices *slices)
+{
+	return &slices->url_key;
 }
 
 struct arena *slices_arena(struct slices *slices)
@@ -354,6 +383,7 @@ static bool slice_retry(struct exchange *x)
 	    (stream && body_stream_reason(stream) == REASON_FILE_FAILED ? MAX_DISK_RETRIES : 1))
 		return false;
 	slice_close(x);
+	pinned_slices_set(&slices->pins, slices->index, NULL);
 	slices_select(slices, slices->index);
 	slices->n_retries = n_retries + 1;
 	return true;

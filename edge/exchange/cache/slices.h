@@ -25,6 +25,7 @@ struct http_head *slices_head(const struct slices *slices);
 void slices_make_full_head(struct slices *slices, struct http_head *head);
 /* Selects the range to read; NULL: none for now. */
 void slices_set_range(struct slices *slices, const struct range *range);
+const struct cache_key *slices_url_key(const struct slices *slices);
 /* An arena that is reset for each slice. */
 struct arena *slices_arena(struct slices *slices);
 void slices_fini(struct slices *slices); /* accepts NULL */

@@ -10,13 +10,7 @@
 
 enum { MAX_TRIES = 8, MAX_SLICES_CHECKED = 4096 };
 
-bool slices_bypass_cache(const struct cache_lookup *lookup)
-{
-	return lookup->bypass ||
-	       (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_CACHE));
-}
-
-bool slices_part(const struct slices *slices, uint64_t index, const struct cache_object *object,
+bool slices_part(uint64_t slice_bytes, uint64_t index, const struct cache_object *object,
 		 struct cache_part *ret_part)
 {
 	struct http_head head;
@@ -26,7 +20,7 @@ bool slices_part(const struct slices *slices, uint64_t index, const struct cache
 	bool matches = object->status == 206 && http_head_init(&head, &arena) == 0 &&
 		       packed_read(cache_object_head(object), &head) == 0 &&
 		       cache_part_read(&head, ret_part) && ret_part->version &&
-		       cache_part_is_slice(ret_part, index, slices->bytes) &&
+		       cache_part_is_slice(ret_part, index, slice_bytes) &&
 		       (!object->has_length || object->length == ret_part->end - ret_part->first);
 	arena_fini(&arena);
 	return matches;
@@ -45,7 +39,7 @@ static bool slice_is_usable(const struct slices *slices, uint64_t index,
 {
 	struct cache_part part;
 
-	return slices_part(slices, index, object, &part) && slice_is_current(slices, &part);
+	return slices_part(slices->bytes, index, object, &part) && slice_is_current(slices, &part);
 }
 
 /* ---- one slice ---- */
@@ -74,7 +68,7 @@ static int slice_start_fill(struct exchange *x, struct cache_inflight *inflight,
 	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
 
-	if (!slices_bypass_cache(lookup) && !lookup->solo && lookup_may_load(lookup)) {
+	if (!lookup_is_bypass(lookup) && !lookup->solo && lookup_may_load(lookup)) {
 		lookup_load_start(x, inflight);
 		slices->outcome = LOOKUP_HIT;
 		return 0;
@@ -88,10 +82,11 @@ static int slice_start_fill(struct exchange *x, struct cache_inflight *inflight,
 		.index = index,
 		.url_key = slices->url_key,
 		.continues = slices->version != 0,
+		.version = slices->version ?: slices->latest_version,
 	};
 	struct cache_part part;
 	/* An object that was stored with another slice size cannot be revalidated. */
-	bool same_size = lookup->stored && slices_part(slices, index, lookup->stored, &part);
+	bool same_size = lookup->stored && slices_part(slices->bytes, index, lookup->stored, &part);
 	lookup->is_leader = is_leader;
 	inflight_ref(inflight); /* for the fill */
 	return err_pass(lookup_fill_start(x, inflight, is_leader, same_size ? lookup->stored : NULL,
@@ -102,11 +97,12 @@ static enum slice_result slice_miss(struct exchange *x, bool pass)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
-	uint32_t min_uses = cache_rules_conf(lookup->rules)->min_uses;
-	bool bypass = slices_bypass_cache(lookup), first = slices->version == 0;
+	bool bypass = lookup_is_bypass(lookup), first = slices->version == 0;
 	bool solo = bypass || lookup->solo;
 	bool on_disk = !solo && lookup_may_load(lookup);
 
+	if (lookup->hits_only && !on_disk)
+		return SLICE_PASSED;
 	slices->reason = REASON_NOT_CACHED;
 	if (first && !on_disk && lookup->directives &&
 	    cache_control_has(lookup->directives, CACHE_ONLY_IF_CACHED))
@@ -121,8 +117,7 @@ static enum slice_result slice_miss(struct exchange *x, bool pass)
 		return SLICE_AGAIN;
 	}
 	slices->outcome = LOOKUP_BYPASS;
-	if (first && !lookup->stored && !on_disk && min_uses > 1 &&
-	    cache_count_use(slices_store(x), &lookup->key) < min_uses)
+	if (first && !on_disk && lookup_is_rare(x, slices->index))
 		return SLICE_PASSED;
 	int r = solo ? cache_lead(slices_store(x), &lookup->key, &lookup->inflight)
 		     : cache_join(slices_store(x), &lookup->key, lookup->stored, &lookup->inflight);
@@ -160,7 +155,12 @@ static enum slice_result slice_lookup(struct exchange *x, struct cache_object **
 	struct slices *slices = lookup->slices;
 	struct cache_found found = { .pass = false };
 	struct reuse_expiry lifetime;
+	struct cache_object *pinned = pinned_slices_get(&slices->pins, slices->index);
 
+	if (pinned) {
+		*ret_object = cache_object_ref(pinned);
+		return SLICE_FOUND;
+	}
 	if (slice_find(x, slices->index, &found) < 0) {
 		slices->reason = REASON_MEMORY;
 		return SLICE_FAILED;
@@ -174,6 +174,8 @@ static enum slice_result slice_lookup(struct exchange *x, struct cache_object **
 		slices->outcome = LOOKUP_HIT;
 		break;
 	case REUSE_STALE:
+		if (lookup->hits_only)
+			return SLICE_PASSED;
 		slice_refresh(x);
 		slices->outcome = LOOKUP_STALE;
 		break;
@@ -247,7 +249,7 @@ static enum slice_result slice_on_object(struct exchange *x, const struct cache_
 	if (object->status != 206)
 		return SLICE_UNSLICED;
 	if (!slice_is_own_variant(x, &lookup->key, object) ||
-	    !slices_part(slices, slices->index, object, &part))
+	    !slices_part(slices->bytes, slices->index, object, &part))
 		return slice_restart_lookup(x);
 	if (!slice_is_current(slices, &part) && inflight_is_from_disk(lookup->inflight))
 		return slice_wait_for_load(x, object);
@@ -389,7 +391,7 @@ static void slice_prefetch(struct exchange *x)
 	uint64_t index = slices->index + 1;
 
 	inflight_unref(TAKE(slices->prefetch));
-	if (index * slices->bytes >= slices->end || slices_bypass_cache(lookup))
+	if (index * slices->bytes >= slices->end || lookup_is_bypass(lookup))
 		return;
 	slices->prefetch_index = index;
 	bool is_stored = slice_find(x, index, &found) < 0;
@@ -432,6 +434,7 @@ bool slices_open(struct exchange *x, struct cache_object *object)
 	slices->is_reading = true;
 	lookup->skips_disk = false;
 	lookup->solo = !cache_object_is_shareable(object); /* the next slice will be the same */
-	slice_prefetch(x);
+	if (!slices->pins.n)
+		slice_prefetch(x);
 	return true;
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "edge/cache/slice_validators.h"
+#include "edge/exchange/cache/pinned_slices.h"
 #include "edge/exchange/cache/slices.h"
 
 struct slices {
@@ -26,6 +27,7 @@ struct slices {
 	enum close_reason reason;        /* why that failed */
 	struct cache_inflight *prefetch; /* a reference, or NULL */
 	uint64_t prefetch_index;
+	struct pinned_slices pins;
 	struct arena arena;
 };
 
@@ -44,10 +46,11 @@ static inline struct cache *slices_store(const struct exchange *x)
 {
 	return cache_rules_store(x->lookup->rules);
 }
-/* Does the request bypass stored objects, by a rule or by no-cache? */
-bool slices_bypass_cache(const struct cache_lookup *lookup);
+/* Is the whole response stored, or is the origin known not to serve ranges of it? */
+bool slices_are_off(struct exchange *x, const struct cache_key *key,
+		    const struct cache_found *found);
 /* Is the object the slice `index`? */
-bool slices_part(const struct slices *slices, uint64_t index, const struct cache_object *object,
+bool slices_part(uint64_t slice_bytes, uint64_t index, const struct cache_object *object,
 		 struct cache_part *ret_part);
 /* Selects the slice for slices_get(). */
 void slices_select(struct slices *slices, uint64_t index);

@@ -7,6 +7,7 @@
 #include "core/base/error.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/rescue/target_selection.h"
+#include "edge/share/owners.h"
 
 /* Removes and parses the header. Returns NULL if it is missing, invalid or repeated (a second hop).
  */
@@ -49,10 +50,14 @@ enum close_reason rescue_in_accept(struct exchange *x)
 	adopt_rescued_client(x);
 	x->service = service_find(x->config->services, x->request->host, x->listener,
 				  x->config->scratch);
-	bool is_accepted = x->service && x->service->conf->rescue &&
-			   span_eq(span_str(x->service->conf->name), x->rescue_header->service) &&
-			   rescue_targets_accepts(targets, exchange_service_at(x)) &&
-			   rescue_targets_take_token(targets, exchange_service_at(x));
+	if (!x->service || !x->service->conf->rescue ||
+	    !span_eq(span_str(x->service->conf->name), x->rescue_header->service))
+		return REASON_RESCUE_DECLINED;
+	size_t at = exchange_service_at(x);
+	bool is_accepted = x->rescue_header->is_fill
+				   ? owners_may_serve(x->config->owners, at, x->from_edge)
+				   : rescue_targets_accepts(targets, at) &&
+					     rescue_targets_take_token(targets, at);
 	return is_accepted ? REASON_DONE : REASON_RESCUE_DECLINED;
 }
 
@@ -77,7 +82,7 @@ int rescue_in_on_head(const struct exchange *x, struct http_head *head)
 
 void rescue_in_count(const struct exchange *x)
 {
-	if (x->from_edge)
+	if (x->from_edge && !x->peer_serve)
 		metric_add(x->ctx->metrics,
 			   rescue_is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED
 						 : EDGE_METRIC_RESCUE_TAKEN,
@@ -88,8 +93,12 @@ void rescue_in_describe(const struct exchange *x, struct request_info *info)
 {
 	if (!x->from_edge)
 		return;
-	info->rescue = "from";
-	info->rescue_with = x->from_edge->name;
+	if (x->peer_serve) {
+		info->cache_peer = x->from_edge->name;
+	} else {
+		info->rescue = "from";
+		info->rescue_with = x->from_edge->name;
+	}
 	if (x->rescue_header && !info->identity) /* this edge's guards take precedence */
 		info->identity = &x->rescue_header->identity;
 }

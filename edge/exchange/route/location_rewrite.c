@@ -151,6 +151,16 @@ static bool names_origin(const struct exchange *x, struct span url, struct span 
 	       span_eq(requested.host, named.host) && origin_set_has(origins, SPAN_NONE, port);
 }
 
+static struct span with_origin_scheme(const struct exchange *x, struct span url,
+				      struct arena *arena)
+{
+	const char *scheme = pool_uses_tls(x->config->pools[x->pool].conf) ? "https" : "http";
+
+	return span_starts(url, SPAN_LIT("//"))
+		       ? span_str(arena_printf(arena, "%s:%.*s", scheme, SPAN_FMT(url)))
+		       : url;
+}
+
 /* Returns the URL for the client; .at is NULL if the arena is full. */
 static struct span rewrite_redirect_url(const struct exchange *x, struct span url,
 					struct arena *arena)
@@ -163,10 +173,7 @@ static struct span rewrite_redirect_url(const struct exchange *x, struct span ur
 		.replacement = x->url.replacement,
 	};
 	bool lacks_scheme = span_starts(url, SPAN_LIT("//"));
-	const char *scheme = pool_uses_tls(x->config->pools[x->pool].conf) ? "https" : "http";
-	struct span full = lacks_scheme
-				   ? span_str(arena_printf(arena, "%s:%.*s", scheme, SPAN_FMT(url)))
-				   : url;
+	struct span full = with_origin_scheme(x, url, arena);
 
 	if (!full.at)
 		return full;
@@ -178,11 +185,20 @@ static struct span rewrite_redirect_url(const struct exchange *x, struct span ur
 	return location_rewrite(&rule, full, arena);
 }
 
+static bool maps_redirects(const struct rewrite_conf *conf)
+{
+	return conf->redirects && (conf->redirects_set || !conf->response[RESPONSE_LOCATION].n);
+}
+
+static bool is_redirect_header(const struct http_header *header)
+{
+	return header->id == HTTP_NAME_LOCATION || span_ieq(header->name, SPAN_LIT("Refresh"));
+}
+
 /* The configured rules come first. `context->info` is set only with `rules`. */
 static int rewrite_url_header(const struct exchange *x, const struct response_rewrite *rules,
 			      const struct response_context *context, struct http_header *header)
 {
-	const struct rewrite_conf *conf = &x->route->conf->rewrite;
 	size_t at = header->id == HTTP_NAME_LOCATION ? 0 : location_refresh_offset(header->value);
 	struct span lead = span_first(header->value, at), url = span_from(header->value, at);
 
@@ -191,8 +207,7 @@ static int rewrite_url_header(const struct exchange *x, const struct response_re
 	int r = rules ? response_rewrite_url(rules, context, &url) : RESPONSE_UNCHANGED;
 	if (r < 0)
 		return err_pass(r);
-	if (r == RESPONSE_UNCHANGED && conf->redirects &&
-	    (conf->redirects_set || !conf->response[RESPONSE_LOCATION].n))
+	if (r == RESPONSE_UNCHANGED && maps_redirects(&x->route->conf->rewrite))
 		url = rewrite_redirect_url(x, url, context->arena);
 	if (url.at && at)
 		url = span_trim(span_str(
@@ -219,10 +234,61 @@ int rewrite_redirect_headers(const struct exchange *x, struct http_head *head)
 	for (uint16_t i = 0; r >= 0 && i < head->n_headers; i++) {
 		struct http_header *header = &head->headers[i];
 
-		if (header->id == HTTP_NAME_LOCATION || span_ieq(header->name, SPAN_LIT("Refresh")))
+		if (is_redirect_header(header))
 			r = rewrite_url_header(x, rules, &context, header);
 		else if (rules && header->id == HTTP_NAME_SET_COOKIE)
 			r = response_rewrite_cookie(rules, &context, &header->value);
 	}
 	return r < 0 ? err_pass(r) : 0;
+}
+
+/* ---- a response that goes through another edge, whose origins have other addresses ---- */
+
+struct span location_find_origin(const struct exchange *x, const struct http_head *head)
+{
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		struct span url = head->headers[i].value;
+
+		if (!is_redirect_header(&head->headers[i]) ||
+		    !maps_redirects(&x->route->conf->rewrite))
+			continue;
+		if (head->headers[i].id != HTTP_NAME_LOCATION)
+			url = span_from(url, location_refresh_offset(url));
+		url = with_origin_scheme(x, url, x->arena);
+		if ((x->authority.len && span_ieq(location_authority(url), x->authority)) ||
+		    names_origin(x, url, x->authority.len ? x->authority : x->request->authority))
+			return location_authority(url);
+	}
+	return SPAN_NONE;
+}
+
+int location_replace_origin(struct http_head *head, struct span authority,
+			    const struct origin_set *origins, struct span sent)
+{
+	char text[ADDR_TEXT_MAX];
+
+	if (!authority.len || span_ieq(authority, sent))
+		return 0;
+	for (size_t i = 0; i < origin_set_count(origins); i++) {
+		const struct addr *addr = origin_addr(origin_set_at(origins, i));
+
+		if (addr_ip(addr).len)
+			sent = span_str(addr_text(addr, text));
+		if (span_eq(sent, authority))
+			return 0;
+	}
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		struct span *value = &head->headers[i].value;
+		size_t at = span_find(*value, '/') + 2;
+
+		if (!is_redirect_header(&head->headers[i]) ||
+		    !span_starts(span_from(*value, at), authority))
+			continue;
+		*value = span_str(arena_printf(head->arena, "%.*s%.*s%.*s",
+					       SPAN_FMT(span_first(*value, at)), SPAN_FMT(sent),
+					       SPAN_FMT(span_from(*value, at + authority.len))));
+		if (!value->at)
+			return err_new(-ENOBUFS);
+	}
+	return 0;
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * location_rewrite: maps the origin's host and path in a Location or Refresh header back to those
- * that the client uses, like nginx's proxy_redirect. Only rewrite_redirect_headers() needs an
- * exchange; the other functions are pure.
+ * that the client uses, like nginx's proxy_redirect.
  */
 #pragma once
 
@@ -27,7 +26,14 @@ struct span location_rewrite(const struct location_mapping *mapping, struct span
 
 struct exchange;
 struct http_head;
+struct origin_set;
 
 /* Rewrites an origin's Location, Refresh and Set-Cookie as the route's `rewrite` specifies. Errors:
  * -ENOBUFS. */
 int rewrite_redirect_headers(const struct exchange *x, struct http_head *head);
+/* Returns the authority by which a redirect names this edge's origin, or an empty span. */
+struct span location_find_origin(const struct exchange *x, const struct http_head *head);
+/* Replaces another edge's such authority by one of `origins`, or else by the Host that they are
+ * `sent`, so that rewrite_redirect_headers() recognizes it. Errors: -ENOBUFS. */
+int location_replace_origin(struct http_head *head, struct span authority,
+			    const struct origin_set *origins, struct span sent);

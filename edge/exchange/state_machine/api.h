@@ -53,6 +53,7 @@ struct exchange {
 	bool split_is_new;   /* the client has no cookie for `split_point` yet */
 	bool is_buffered;    /* the whole request body is in the buffer */
 	bool needs_origin;   /* it has waited for an origin of this region */
+	bool needs_peer;     /* it has waited for another edge's cache */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
 	bool is_check;       /* a rollout check from this process, not a client's request */
 	bool is_local;       /* the edge generated the response itself */
@@ -64,6 +65,7 @@ struct exchange {
 	struct bandwidth_filter *bandwidth;
 	struct rescue_out *rescue;
 	struct cache_lookup *lookup;
+	struct peer_serve *peer_serve; /* the request is another edge's cache fill */
 	struct file_send *file;
 	struct mirror *mirror; /* on the heap; NULL once it has the whole request */
 	struct outcome_tracker *outcome;

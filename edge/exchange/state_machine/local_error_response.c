@@ -203,7 +203,7 @@ bool exchange_intercept(struct exchange *x, const struct http_head *head)
 	const struct error_page *page =
 		head->status >= 400 ? find_error_page(x, head->status) : NULL;
 
-	return page && page->intercept && !http_head_is_grpc(x->request) &&
+	return page && page->intercept && !x->peer_serve && !http_head_is_grpc(x->request) &&
 	       connection_auth_in_response(head) != CONNECTION_AUTH_CONTINUED &&
 	       send_error_page(x, page, head);
 }

@@ -28,7 +28,7 @@ void request_metrics_count(const struct exchange *x, int64_t duration_us)
 	metric_add(metrics, EDGE_METRIC_SPLICED_BYTES, m->piped_bytes);
 	if (status == 101) /* a tunnel's duration is not a response time */
 		metric_move(metrics, EDGE_METRIC_TUNNELS_OPEN, -1);
-	else if (!x->is_check)
+	else if (!x->is_check && !x->peer_serve)
 		metric_observe_us(of_service, EDGE_METRIC_REQUEST_TIME, (uint64_t)duration_us);
 	edge_metrics_ended(metrics, x->reason);
 }

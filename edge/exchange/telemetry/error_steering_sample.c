@@ -336,9 +336,9 @@ static void sample_edge_response(struct exchange *x, unsigned status)
 {
 	struct outcome_sample sample = build_outcome_sample(x, OUTCOME_EDGE);
 
-	sample.request.failed = x->is_local && !x->needs_origin && is_failure_status(status) &&
-				x->reason != REASON_DONE && x->reason != REASON_DRILL &&
-				x->reason != REASON_NOT_CACHED;
+	sample.request.failed = x->is_local && !x->needs_origin && !x->needs_peer &&
+				is_failure_status(status) && x->reason != REASON_DONE &&
+				x->reason != REASON_DRILL && x->reason != REASON_NOT_CACHED;
 	if (!sample.request.failed && (x->is_local || is_failure_status(status)))
 		sample.request.path = sample.request.pattern = 0;
 	outcome_recorder_add(x->ctx->outcomes, &sample);

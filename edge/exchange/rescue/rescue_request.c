@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_request: the header names the guards that have run, so that the other edge skips them.
+ */
+#include "edge/exchange/rescue/rescue_request.h"
+
+#include "edge/exchange/guard/guard_stage.h"
+#include "edge/rescue/rescue_header.h"
+
+/* Guards remove the headers and parameters that were meant for them. If the route was matched by
+ * those, the other edge would select a different one. */
+static bool route_survives_guards(const struct exchange *x)
+{
+	struct match_request request = exchange_match_request(x);
+	struct request_captures captures;
+	const struct route *route;
+
+	return route_find(&x->service->routes, &request, &route, &captures) == ROUTE_FOUND &&
+	       route == x->route;
+}
+
+bool rescue_request_is_possible(const struct exchange *x)
+{
+	return x->request->authority.len && !exchange_is_probe(x) &&
+	       (!x->guards || route_survives_guards(x));
+}
+
+struct http_head *rescue_request_build(const struct exchange *x, bool is_fill, struct arena *arena)
+{
+	struct http_head *head = arena_take(arena, sizeof(*head));
+	struct rescue_header header = {
+		.service = span_str(x->service->conf->name),
+		.listener = x->listener,
+		.guards = guard_stage_names(x),
+		.client = x->client,
+		.version_major = x->request->version_major,
+		.version_minor = x->request->version_minor,
+		.is_fill = is_fill,
+	};
+
+	if (!head || !header.guards.at || http_head_copy(x->request, arena, head) < 0)
+		return NULL;
+	head->expects_continue = false; /* this edge answers it */
+	head->upgrade = x->upgrade;
+	if (x->guards)
+		header.identity = *guard_stage_identity(x);
+	else if (x->rescue_header)
+		header.identity = x->rescue_header->identity;
+	conn_info_copy(x->conn, arena, &header.conn);
+	struct span text = rescue_header_write(&header, arena);
+	return text.len && http_head_set(head, HTTP_NAME_MERIDIAN_RESCUE, text) == 0 ? head : NULL;
+}

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_request: builds the request that another edge receives, for a rescue or a cache fill. It
+ * is the client's, before any rewrite, with a Meridian-Rescue header.
+ */
+#pragma once
+
+#include "edge/exchange/state_machine/api.h"
+
+/* HTTP/2 needs a host, a probe must test this edge, and the other edge must find the same route. */
+bool rescue_request_is_possible(const struct exchange *x);
+/* Returns a deep copy in `arena`, or NULL if that is full. */
+struct http_head *rescue_request_build(const struct exchange *x, bool is_fill, struct arena *arena);
