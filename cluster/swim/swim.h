@@ -26,7 +26,8 @@ enum {
 	SWIM_PROTOCOL_FEED = 3,          /* edges answer requests for their latency data */
 	SWIM_PROTOCOL_LARGE_REPORTS = 4, /* an edge may report more than 768 services */
 	SWIM_PROTOCOL_ISSUERS = 4,       /* certificates from an issuer key are accepted */
-	SWIM_PROTOCOL_MAX = 4,
+	SWIM_PROTOCOL_LIMITS = 5,        /* edges take and relay the reports of rate limits */
+	SWIM_PROTOCOL_MAX = 5,
 };
 
 /* The caller provides signatures: Ed25519 in the product, and something cheaper in simulations. All

@@ -111,6 +111,17 @@ void rate_table_unlock(struct rate_slot *slot)
 	pthread_mutex_unlock(&slot->set->lock);
 }
 
+size_t rate_table_n_slots(const struct rate_table *table)
+{
+	return table->n_sets * SET_SLOTS;
+}
+
+size_t rate_table_slot_index(const struct rate_table *table, const struct rate_slot *slot)
+{
+	return (size_t)((slot->set - table->sets) * SET_SLOTS +
+			(slot->number - slot->set->numbers));
+}
+
 void rate_table_set_share(struct rate_table *table, uint32_t share)
 {
 	MUST(share >= 1 && share <= RATE_FULL_SHARE);

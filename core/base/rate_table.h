@@ -39,6 +39,9 @@ struct rate_slot {
 enum rate_lookup rate_table_lock(struct rate_table *table, struct span key, int64_t idle,
 				 bool may_evict, struct rate_slot *ret_slot);
 void rate_table_unlock(struct rate_slot *slot);
+/* For an array with more state for each key, which the set's lock protects too. */
+size_t rate_table_n_slots(const struct rate_table *table);
+size_t rate_table_slot_index(const struct rate_table *table, const struct rate_slot *slot);
 
 /* This edge's share of a regional limit, in thousandths; initially all of it. It follows the load
  * of the region's other edges, and is stored here to survive a reload. Any thread. */

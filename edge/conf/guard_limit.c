@@ -8,7 +8,7 @@
 static const struct conf_choice limit_announces[] = {
 	{ "refused", LIMIT_ANNOUNCE_REFUSED }, { "always", LIMIT_ANNOUNCE_ALWAYS }, { "never", LIMIT_ANNOUNCE_NEVER }, { NULL, 0 }
 };
-static const struct conf_choice limit_scopes[] = { { "edge", LIMIT_SCOPE_EDGE }, { "region", LIMIT_SCOPE_REGION }, { NULL, 0 } };
+static const struct conf_choice limit_scopes[] = { { "edge", LIMIT_SCOPE_EDGE }, { "region", LIMIT_SCOPE_REGION }, { "cluster", LIMIT_SCOPE_CLUSTER }, { NULL, 0 } };
 static const struct conf_key limit_keys[] = {
 	CONF_STRING(struct limit_conf, name, CONF_REQUIRED, CONF_NO_INITIAL, "The limit's name in the access log, in metrics and in the `RateLimit` headers."),
 	CONF_TEMPLATE(struct limit_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "A template of variables, such as `$client_subscriber` or `$header_x_api_key`. Requests with the same value share one limit. A request whose key is empty is not limited."),
@@ -19,10 +19,10 @@ static const struct conf_key limit_keys[] = {
 	CONF_COUNT (struct limit_conf, concurrent, 1, 1000000, CONF_NO_INITIAL, "The concurrency limit: the maximum number of requests in flight per key."),
 	CONF_BANDWIDTH(struct limit_conf, "bandwidth", bandwidth_bytes, 1, 0x1p40, CONF_NO_INITIAL, "The bandwidth limit per key, in bytes of response bodies per second, such as `512KiB`. Without a `key`, it applies to each response separately."),
 	CONF_SIZE  (struct limit_conf, "after", after_bytes, 0, 0x1p50, "0", "How much of each response is sent at full speed before `bandwidth` applies."),
-	CONF_CHOICE(struct limit_conf, scope, limit_scopes, "edge", "`edge` gives each edge the whole limit. `region` divides it among the region's edges, which suits only keys whose requests reach all of them, such as API keys."),
+	CONF_CHOICE(struct limit_conf, scope, limit_scopes, "edge", "`edge` gives each edge the whole limit. `cluster` applies a `rate` to each key over all edges together, approximately. `region` divides the limit among the region's edges, which suits only keys whose requests reach all of them."),
 	CONF_COUNT (struct limit_conf, status, 400, 599, "429", "The status code for a request that exceeds `rate` or `concurrent`."),
 	CONF_CHOICE(struct limit_conf, announce, limit_announces, "refused", "Which responses carry the `RateLimit` and `RateLimit-Policy` headers, with which clients can pace themselves."),
-	CONF_COUNT (struct limit_conf, max_keys, 1, 100000000, "100000", "How many keys the limit tracks at once. Each takes 64 bytes, allocated when the configuration is loaded. Changing it resets the counters."),
+	CONF_COUNT (struct limit_conf, max_keys, 1, 100000000, "100000", "How many keys the limit tracks at once. Each takes 64 bytes (194 with `scope: cluster`), allocated when the configuration is loaded. Changing it resets the counters."),
 	CONF_BOOL  (struct limit_conf, dry_run, "false", "Dry run: refuses and delays nothing, but logs and counts the requests that exceed the limit."),
 	CONF_END
 };
@@ -85,11 +85,11 @@ static void limit_ignored_warn(struct conf *conf, const struct edge_conf *edge,
 			  "`burst` "
 			  "(%u); raise `burst`, or remove `delay_after`",
 			  limit->delay_after, limit->burst);
-	if (limit->scope == LIMIT_SCOPE_REGION && !edge->cluster.set)
+	if (limit->scope != LIMIT_SCOPE_EDGE && !edge->cluster.set)
 		conf_warn(conf, &limit->scope,
-			  "`scope: region` needs a `cluster` section; without one, each edge "
-			  "allows the "
-			  "whole limit");
+			  "`scope: %s` needs a `cluster` section; without one, each edge "
+			  "allows the whole limit",
+			  limit->scope == LIMIT_SCOPE_REGION ? "region" : "cluster");
 	if (limit->key && !strchr(limit->key, '$') &&
 	    (span_starts(span_str(limit->key), SPAN_LIT("client_")) ||
 	     span_starts(span_str(limit->key), SPAN_LIT("header_"))))
@@ -112,6 +112,12 @@ void guard_limit_check(struct conf *conf, const struct edge_conf *edge,
 		conf_error(conf, &limit->scope,
 			   "`scope: region` requires a \"key\", because without one each response "
 			   "is limited separately");
+	if (limit->scope == LIMIT_SCOPE_CLUSTER && (limit->concurrent || limit->bandwidth_bytes))
+		conf_error(
+			conf, &limit->scope,
+			"`scope: cluster` applies only to \"rate\"; for \"%s\", use `scope: edge` "
+			"or `scope: region`",
+			limit->concurrent ? "concurrent" : "bandwidth");
 	if (limit->name && !is_quotable_ascii(limit->name))
 		conf_error(conf, &limit->name, "expected printable ASCII without \" and \\");
 	limit_key_check(conf, limit);

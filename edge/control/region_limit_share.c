@@ -7,8 +7,10 @@
 
 #include <string.h>
 
+#include "cluster/channel/limit_channel.h"
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
+#include "edge/guard/rate_bandwidth_limits.h"
 
 static bool is_live_edge_in_region(const struct view_member *member, const char *region)
 {
@@ -35,7 +37,27 @@ uint32_t region_share(const struct view *view)
 	return (uint32_t)MAX((evenly + by_load) / 2, 1);
 }
 
-/* Runs once a second, and after a reload. */
+/* Without memory, the next second's call tries again. */
+static void share_cluster_limits(const struct edge_config *config, struct cluster *cluster)
+{
+	CLEANUP(buf_fini) struct buf limits;
+	struct guard_rule *rule;
+
+	buf_init(&limits, SIZE_MAX);
+	for (size_t i = 0; i < config->edge->n_guards; i++) {
+		for (size_t at = 0; (rule = guard_rule_at(config->guards[i], at)); at++) {
+			const struct cluster_limit *limit = limit_rule_shared(rule);
+
+			if (limit)
+				buf_add(&limits, span_of(limit, sizeof(*limit)));
+		}
+	}
+	if (!limits.failed)
+		(void)limit_channel_set_limits(cluster, (const void *)limits.at,
+					       limits.len / sizeof(struct cluster_limit));
+}
+
+/* Runs at the start, once a second, and after a reload. */
 void edge_guards_set_share(const struct edge_control *control)
 {
 	const struct edge_config *config = control->config;
@@ -43,4 +65,6 @@ void edge_guards_set_share(const struct edge_control *control)
 
 	for (size_t i = 0; i < config->edge->n_guards; i++)
 		guard_set_share(config->guards[i], share);
+	if (control->daemon.cluster)
+		share_cluster_limits(config, control->daemon.cluster);
 }

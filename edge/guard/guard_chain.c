@@ -167,6 +167,11 @@ void guard_set_share(struct guard *guard, uint32_t share)
 	}
 }
 
+struct guard_rule *guard_rule_at(const struct guard *guard, size_t i)
+{
+	return i < guard->n_rules ? guard->rules[i] : NULL;
+}
+
 bool guard_update(struct guard *guard, struct cred_updater *updater)
 {
 	bool is_pending = false;

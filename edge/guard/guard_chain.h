@@ -63,5 +63,6 @@ void guard_cancel(struct guard_request *req);
 void guard_finish(struct guard_request *req);
 /* Sets this edge's share of region-wide limits, in thousandths; at least 1. */
 void guard_set_share(struct guard *guard, uint32_t share);
+struct guard_rule *guard_rule_at(const struct guard *guard, size_t i); /* NULL past the last */
 /* Calls cred_source_update() for the sources of all rules. */
 bool guard_update(struct guard *guard, struct cred_updater *updater);

@@ -49,8 +49,8 @@ struct access_conf {
 
 /* ---- `limits[]`: rate, concurrency and bandwidth limits ---- */
 
-/* A limit applies to each edge, or to all edges of a region together. */
-enum limit_scope { LIMIT_SCOPE_EDGE, LIMIT_SCOPE_REGION };
+/* A limit applies to each edge, or to all edges of a region or of the cluster together. */
+enum limit_scope { LIMIT_SCOPE_EDGE, LIMIT_SCOPE_REGION, LIMIT_SCOPE_CLUSTER };
 enum limit_announce { LIMIT_ANNOUNCE_REFUSED, LIMIT_ANNOUNCE_ALWAYS, LIMIT_ANNOUNCE_NEVER };
 
 /* Exactly one of rate_per_s, concurrent and bandwidth_bytes is not 0. */

@@ -4,16 +4,18 @@
  * the RateLimit headers. After a reload, a limit keeps the counters of the previous one with its
  * name, unless they would hold clients back for longer than the new settings allow.
  */
+#include "edge/guard/rate_bandwidth_limits.h"
+
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "core/base/error.h"
 #include "core/base/gcra.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/base/rate_table.h"
 #include "core/log/log.h"
-#include "edge/guard/rule.h"
 #include "edge/log/variables.h"
 
 struct limit {
@@ -24,7 +26,8 @@ struct limit {
 	struct var_template *key; /* NULL: each response is limited separately */
 	struct rate_table *table; /* a reference; NULL without a key */
 	struct gcra_rate rate;
-	char *policy; /* the value of RateLimit-Policy */
+	char *policy;                /* the value of RateLimit-Policy */
+	struct cluster_limit shared; /* `scope: cluster`: a reference, instead of `table` */
 };
 
 /* clang-format off */
@@ -50,6 +53,7 @@ static void limit_free(struct guard_rule *rule)
 
 	var_free(limit->key);
 	rate_table_unref(limit->table);
+	limit_buckets_unref(limit->shared.buckets);
 	metric_block_free(limit->metrics);
 	free(limit->policy);
 	free(limit);
@@ -73,18 +77,21 @@ static bool limit_key(const struct limit *limit, const struct guard_request *req
 	return ret_key->at != NULL;
 }
 
+static void limit_warn_full(const struct limit *limit, enum limit_metric metric)
+{
+	metric_add_shared(limit->metrics, metric, 1);
+	LOG_WARN("guard.limit_full", kv_str("limit", limit->label->name),
+		 kv_uint("max_keys", limit->conf->max_keys));
+}
+
 static enum rate_lookup limit_enter(const struct limit *limit, struct span key, int64_t idle,
 				    bool may_evict, struct rate_slot *ret_place)
 {
 	enum rate_lookup found = rate_table_lock(limit->table, key, idle, may_evict, ret_place);
 
-	if (found != RATE_FOUND) {
-		metric_add_shared(
-			limit->metrics,
-			found == RATE_FULL ? LIMIT_METRIC_UNCOUNTED : LIMIT_METRIC_EVICTED, 1);
-		LOG_WARN("guard.limit_full", kv_str("limit", limit->label->name),
-			 kv_uint("max_keys", limit->conf->max_keys));
-	}
+	if (found != RATE_FOUND)
+		limit_warn_full(limit,
+				found == RATE_FULL ? LIMIT_METRIC_UNCOUNTED : LIMIT_METRIC_EVICTED);
 	return found;
 }
 
@@ -184,24 +191,40 @@ static const char *remaining_text(const struct guard_request *req, const struct 
 	return arena_printf(req->arena, "r=%u;t=%lld", n_left, (long long)limit_seconds(ns));
 }
 
+static struct gcra_result requests_take(const struct limit *limit, const struct gcra_rate *rate,
+					struct span key, mono_t now, int64_t *ret_full_at_ns)
+{
+	struct rate_slot place;
+
+	if (!limit->table) {
+		struct limit_verdict verdict = limit_buckets_take(&limit->shared, key, now);
+
+		if (verdict.has_evicted)
+			limit_warn_full(limit, LIMIT_METRIC_EVICTED);
+		*ret_full_at_ns = verdict.full_at_ns;
+		return verdict.result;
+	}
+	(void)limit_enter(limit, key, now.ns, true, &place);
+	struct gcra_result result = gcra_take(rate, now, place.number);
+	*ret_full_at_ns = *place.number;
+	rate_table_unlock(&place);
+	return result;
+}
+
 static enum guard_outcome requests_admit(struct guard_rule *rule, struct guard_request *req)
 {
 	const struct limit *limit = CONTAINER_OF(rule, struct limit, rule);
 	const struct limit_conf *conf = limit->conf;
-	struct gcra_rate rate = edge_rate(limit);
+	struct gcra_rate rate = limit->table ? edge_rate(limit) : limit->rate;
 	mono_t now = loop_now(req->worker->loop);
-	struct rate_slot place;
+	int64_t full_at_ns;
 	struct span key;
 
 	if (!limit_key(limit, req, &key))
 		return limit_no_memory(limit, req);
 	if (key.len == 0)
 		return GUARD_PASSED;
-	(void)limit_enter(limit, key, now.ns, true, &place);
-	struct gcra_result verdict = gcra_take(&rate, now, place.number);
-	int64_t full_at_ns = *place.number;
-	rate_table_unlock(&place);
-
+	struct gcra_result verdict = requests_take(limit, &rate, key, now, &full_at_ns);
 	if (!verdict.passes) {
 		if (conf->announce != LIMIT_ANNOUNCE_NEVER && !conf->dry_run)
 			limit_announce(limit, req, remaining_text(req, &rate, 0, verdict.ns));
@@ -220,6 +243,14 @@ static const struct guard_kind limit_requests_kind = { .name = "rate",
 						       .cancel = requests_cancel,
 						       .free = limit_free,
 						       .set_share = limit_set_share };
+
+const struct cluster_limit *limit_rule_shared(struct guard_rule *rule)
+{
+	if (rule->kind != &limit_requests_kind)
+		return NULL;
+	const struct limit *limit = CONTAINER_OF(rule, struct limit, rule);
+	return limit->table ? NULL : &limit->shared;
+}
 
 /* ---- concurrency: a request counts until its exchange ends, in whatever way ---- */
 
@@ -393,19 +424,32 @@ static bool limit_keeps_counters(const struct limit_conf *before, const struct l
 	return conf->rate_per_s <= before->rate_per_s && conf->burst >= before->burst;
 }
 
-/* Returns the table of the previous limit with this name, if its counters still apply. */
-static struct rate_table *limit_previous_table(const struct guard_builder *builder,
-					       const struct limit *limit)
+/* Returns the previous limit with this name, if its counters still apply. */
+static const struct limit *limit_previous(const struct guard_builder *builder,
+					  const struct limit *limit)
 {
 	struct guard_rule *rule;
 
 	for (size_t i = 0; (rule = guard_previous_rule(builder, limit->rule.kind, i)); i++) {
 		const struct limit *before = CONTAINER_OF(rule, struct limit, rule);
-		if (before->table && limit_keeps_counters(before->conf, limit->conf) &&
+		if (before->key && limit_keeps_counters(before->conf, limit->conf) &&
 		    strcmp(before->conf->name, limit->conf->name) == 0)
-			return before->table;
+			return before;
 	}
 	return NULL;
+}
+
+static int limit_make_shared(struct limit *limit, const struct limit *before)
+{
+	struct span name = span_str(limit->label->name);
+
+	limit->shared.id = (uint32_t)hash_fixed(name, 0);
+	limit->shared.rate = limit->rate;
+	if (!before)
+		return err_pass(limit_buckets_new(limit->conf->max_keys, hash_keyed(name),
+						  &limit->shared.buckets));
+	limit->shared.buckets = limit_buckets_ref(before->shared.buckets);
+	return 0;
 }
 
 static int limit_compile_key(const struct guard_builder *builder, struct limit *limit)
@@ -417,9 +461,11 @@ static int limit_compile_key(const struct guard_builder *builder, struct limit *
 	int r = var_compile(edge_vars, span_str(limit->conf->key), &limit->key, reterr);
 	if (r < 0)
 		return err_pass(r);
-	struct rate_table *before = limit_previous_table(builder, limit);
+	const struct limit *before = limit_previous(builder, limit);
+	if (limit->conf->scope == LIMIT_SCOPE_CLUSTER)
+		return err_pass(limit_make_shared(limit, before));
 	if (before)
-		limit->table = rate_table_ref(before);
+		limit->table = rate_table_ref(before->table);
 	return before ? 0 : err_pass(rate_table_new(limit->conf->max_keys, &limit->table));
 }
 
