@@ -98,4 +98,4 @@ listeners: [{{name: http, address: "127.0.0.1:8080"}}]
 guards: [{{name: api, limits: [{{name: all, key: all, scope: cluster, {setting}}}]}}]
 services: [{{name: web, hosts: [a.example], guards: [api], routes: [{{path: {{prefix: /}}, respond: {{status: 200}}}}]}}]
 """)
-    assert words in run_tool("meridian-edge", "--check", "--config", tmp_path / "edge.yaml", status=status)
+    assert words in run_tool("meridian-edge", "--check", tmp_path / "edge.yaml", status=status)
