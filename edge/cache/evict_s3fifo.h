@@ -7,6 +7,10 @@
  * An item with hits in the main queue is reinserted. One-hit wonders and scans thus pass only
  * through the small queue, and a hit writes at most one byte.
  *
+ * Copies of other edges' objects have their own two queues. They use any free memory, and are
+ * evicted first, except for the popular ones within a budget. The budget adapts, so that copies
+ * cause only a few percent of the misses of owned items.
+ *
  * evict_touch() is lock-free; everything else needs the caller's lock. There are as many valid
  * ghosts as items, in a fixed table of 8 bytes per 4 KiB of max_bytes. Tuned with tests/sim/cache.
  */
@@ -31,22 +35,28 @@ static inline bool evict_is_copy(const struct evict_item *item)
 	return __atomic_load_n(&item->is_copy, __ATOMIC_RELAXED);
 }
 
-enum evict_queue { EVICT_SMALL, EVICT_MAIN, EVICT_N_QUEUES };
+enum evict_queue { EVICT_SMALL, EVICT_MAIN, EVICT_COPY_SMALL, EVICT_COPY_MAIN, EVICT_N_QUEUES };
 
 TAILQ_HEAD(evict_list, evict_item);
 
 struct evict_ghost;
 
+struct evict_ghosts {
+	struct evict_ghost *at;
+	uint32_t n;         /* a power of two */
+	uint32_t n_evicted; /* total evictions from the small queue */
+};
+
 struct evict {
 	struct evict_list lists[EVICT_N_QUEUES]; /* oldest first */
 	uint64_t bytes[EVICT_N_QUEUES];
-	uint64_t n_items; /* in both queues */
+	uint64_t n_items[EVICT_N_QUEUES];
 	uint64_t max_bytes;
-	struct evict_ghost *ghosts; /* owned */
-	uint32_t n_ghosts;          /* a power of two */
-	uint32_t n_evicted;         /* total evictions from the small queue */
-	uint32_t small_percent;     /* the small queue's share of max_bytes */
-	uint8_t promote_uses;       /* hits needed to move to the main queue */
+	struct evict_ghosts ghosts, copy_ghosts; /* in one owned allocation */
+	uint64_t copy_budget_bytes;              /* for EVICT_COPY_MAIN */
+	uint32_t n_spared;      /* reinsertions into EVICT_COPY_MAIN since the last evict_add() */
+	uint32_t small_percent; /* the small queue's share of max_bytes */
+	uint8_t promote_uses;   /* hits needed to move to the main queue */
 };
 
 /* Errors: -ENOMEM. */
@@ -69,5 +79,6 @@ void evict_grow(struct evict *evict, struct evict_item *item, uint64_t bytes);
 struct evict_item *evict_next(struct evict *evict);
 static inline uint64_t evict_bytes(const struct evict *evict)
 {
-	return evict->bytes[EVICT_SMALL] + evict->bytes[EVICT_MAIN];
+	return evict->bytes[EVICT_SMALL] + evict->bytes[EVICT_MAIN] +
+	       evict->bytes[EVICT_COPY_SMALL] + evict->bytes[EVICT_COPY_MAIN];
 }

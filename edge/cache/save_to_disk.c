@@ -20,6 +20,7 @@ enum {
 	PATH_BYTES = 4096,
 	/* a larger body is not rewritten when a 304 updates its head */
 	REWRITE_MAX_BYTES = 256 * 1024,
+	COPY_WINDOWS_PER_MAX_BODY = 16,
 };
 
 uint64_t cache_max_body_bytes(const struct cache_conf *conf)
@@ -211,17 +212,39 @@ static size_t fill_body_spans(const struct cache_object *body, struct span *span
 	return n;
 }
 
+/* The owner's disk has the object, so a copy stays in memory. A copy that is too large for that is
+ * written if it is hot: it returns before other such copies add up to about 3% of the disk. */
+static bool copy_belongs_on_disk(struct cache *cache, struct cache_object *object)
+{
+	struct cache_skipped *slot = &cache->skipped[object->item.hash % CACHE_SKIPPED_SLOTS];
+
+	if (!cache_object_spool(object))
+		return false;
+	pthread_mutex_lock(&cache->evict_lock);
+	bool is_hot = slot->hash == object->item.hash &&
+		      cache->skipped_bytes - slot->at_bytes <=
+			      cache->max_disk_body_bytes / COPY_WINDOWS_PER_MAX_BODY;
+	cache->skipped_bytes += is_hot ? 0 : object->length;
+	*slot = (struct cache_skipped){ object->item.hash, cache->skipped_bytes };
+	pthread_mutex_unlock(&cache->evict_lock);
+	return is_hot;
+}
+
 void cache_disk_put(struct cache *cache, struct cache_object *object)
 {
 	const struct cache_object *body = cache_object_body_owner(object);
-	struct pending_put *put;
+	struct pending_put *put = NULL;
 
 	if (!cache->disk || (object->body_owner && (object->length > REWRITE_MAX_BYTES ||
 						    cache_object_is_external(object))))
 		return;
 	const struct disk_id id = cache_record_id(cache_item_key(&object->item));
 	struct disk_found older;
-	put = calloc(1, sizeof(*put) + count_body_spans(body) * sizeof(struct span));
+	if (!evict_is_copy(&object->item.evict) || copy_belongs_on_disk(cache, object))
+		put = calloc(1, sizeof(*put) + count_body_spans(body) * sizeof(struct span));
+	/* An older response must not return if this one is not written, or its spool fails. */
+	if ((!put || cache_object_spool(object)) && disk_find(cache->disk, &id, &older))
+		cache_disk_drop(cache, cache_item_key(&object->item));
 	if (!put) {
 		if (cache_object_spool(object))
 			cache_object_retire(object);
@@ -230,9 +253,6 @@ void cache_disk_put(struct cache *cache, struct cache_object *object)
 	put->cache = cache;
 	put->spool = cache_object_spool(object);
 	put->object = cache_object_ref(object);
-	/* If the write fails, no copy in memory hides an older response. */
-	if (put->spool && disk_find(cache->disk, &id, &older))
-		cache_disk_drop(cache, cache_item_key(&object->item));
 	buf_init(&put->head, DISK_HEAD_BYTES_MAX);
 	cache_record_write(object, &put->head);
 	put_submit(cache, put, cache_item_key(&object->item),

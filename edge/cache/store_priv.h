@@ -33,6 +33,7 @@ struct cache_shard {
 #define CACHE_SEQS_PER_S (UINT64_C(1) << 20)
 
 enum { CACHE_SHARDS = 64, CACHE_MAX_VARY_BYTES = 1024, CACHE_INVALIDATED_SLOTS = 1 << 15 };
+enum { CACHE_SKIPPED_SLOTS = 256 };
 
 struct cache {
 	uint32_t kind;
@@ -59,6 +60,11 @@ struct cache {
 	int64_t booted_us; /* the wall time of the host's boot, as seen at the store's creation */
 	pthread_mutex_t evict_lock;
 	struct evict evict;
+	/* Under the eviction lock; save_to_disk.c: the large copies that were not written. */
+	struct cache_skipped {
+		uint64_t hash, at_bytes;
+	} skipped[CACHE_SKIPPED_SLOTS];
+	uint64_t skipped_bytes;
 	pthread_mutex_t encoder_lock; /* guards the thread's start */
 	bool encoder_started, encoder_running;
 	uint32_t n_encoding; /* atomic: queued encoding jobs */

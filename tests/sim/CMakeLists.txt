@@ -108,7 +108,12 @@ target_link_libraries(cache-sim PRIVATE edge-lib meridian-flags m)
 set_target_properties(cache-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 add_test(NAME sim.cache COMMAND cache-sim --seeds 1 --requests 120000)
 add_test(NAME sim.break.cache_touch COMMAND cache-sim --seeds 1 --requests 120000 --break touch --expect-failure)
-set_tests_properties(sim.cache sim.break.cache_touch PROPERTIES TIMEOUT 300 LABELS sim)
+add_executable(cache-region-sim cache/region.c cache/trace.c)
+target_link_libraries(cache-region-sim PRIVATE edge-lib meridian-flags m)
+set_target_properties(cache-region-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+add_test(NAME sim.cache_region COMMAND cache-region-sim 101 1 20000 100000)
+add_test(NAME sim.break.cache_copies COMMAND cache-region-sim 101 1 20000 30000 unmarked)
+set_tests_properties(sim.cache sim.break.cache_touch sim.cache_region sim.break.cache_copies PROPERTIES TIMEOUT 300 LABELS sim)
 
 # Events: purges under faults, with a cache behind each member.
 add_executable(meridian-events-sim events_sim.c events_world.c)
