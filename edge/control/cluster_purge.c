@@ -132,8 +132,7 @@ static bool may_have_cached(const struct edge_config *config)
 	return false;
 }
 
-/* Marks everything for revalidation. That replaces all purges of `source` up to `number`; SPAN_NONE
- * means of any source. */
+/* Marks everything for revalidation. That replaces all purges of `source` up to `number`. */
 static int revalidate_stores(const struct edge_config *config, struct span source, uint64_t number)
 {
 	const struct edge_purge all = {
@@ -186,6 +185,23 @@ static int apply_unknown_event(const struct edge_config *config, const struct cl
 	return err_pass(revalidate_stores(config, purge->source, purge->number));
 }
 
+/* An edge that has applied the event after the gap has also dealt with the gap, so its objects need
+ * no revalidation here (edge/cache/coherence.h). */
+static int revalidate_for_gap(const struct edge_config *config, const struct cluster_task *task)
+{
+	struct purge all = { .kind = PURGE_ALL, .mode = PURGE_MODE_REVALIDATE };
+	char name[SOURCE_BYTES];
+	uint64_t number;
+	int r = 0;
+
+	/* If the issuer lost its log, another edge may have seen no gap at all. */
+	if (task->number && strcmp(task->revalidate, "behind") == 0)
+		all.mark = purge_marks_make(member_source_name(&task->issuer, name), task->number);
+	for (size_t i = 0; r == 0 && i < config->edge->n_stores; i++)
+		r = cache_purge(config->caches[i], &all, &number);
+	return err_pass(r);
+}
+
 static int apply_cluster_task(struct edge_control *control, const struct cluster_task *task,
 			      unsigned *ret_n)
 {
@@ -198,7 +214,7 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 		return err_new(-EAGAIN);
 	if (task->revalidate) {
 		log_revalidation(control->config, task->revalidate);
-		r = revalidate_stores(control->config, SPAN_NONE, 0);
+		r = revalidate_for_gap(control->config, task);
 	}
 	if (r < 0 || task->number == 0)
 		return err_pass(r);
@@ -235,6 +251,17 @@ static void on_cluster_purge_synced(struct edge_control *control, void *arg,
 	pending_purge_free(pending);
 }
 
+/* After a failure, a new store finds the gap with that member's next purge. */
+static void remember_purge_position(struct edge_control *control, const struct member_id *issuer,
+				    uint64_t number)
+{
+	char name[SOURCE_BYTES];
+
+	if (number)
+		(void)purge_sources_update(&control->purge_positions,
+					   member_source_name(issuer, name), number);
+}
+
 static void on_cluster_purge_task(const struct cluster_task *task, void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
@@ -249,6 +276,7 @@ static void on_cluster_purge_task(const struct cluster_task *task, void *arg)
 		failed.r = apply_cluster_task(control, task, &n);
 	}
 	if (pending && failed.r == 0) {
+		remember_purge_position(control, &task->issuer, task->number);
 		edge_purge_sync(control, n, on_cluster_purge_synced, pending);
 		return;
 	}
@@ -275,6 +303,7 @@ void cluster_purge_stop(struct edge_control *control)
 
 	while ((pending = LIST_FIRST(&control->pending_purges)))
 		pending_purge_free(pending);
+	purge_sources_fini(&control->purge_positions);
 }
 
 /* ---- issuing ---- */
@@ -282,21 +311,25 @@ void cluster_purge_stop(struct edge_control *control)
 int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
 		       purge_done_fn fn, void *arg)
 {
-	struct buf bytes;
-
 	if (!daemon_is_settled(&control->daemon))
 		return err_pass(edge_purge_refuse(reterr));
 	int r = edge_purge_check(control->config, purge, reterr);
-	if (r < 0)
-		return err_pass(r);
+	return err_pass(r < 0 ? r : cluster_purge_issue(control, purge, fn, arg));
+}
+
+int cluster_purge_issue(struct edge_control *control, const struct edge_purge *purge,
+			purge_done_fn fn, void *arg)
+{
 	struct pending_purge *pending = pending_purge_new(control, fn, arg);
+	struct buf bytes;
+
 	if (!pending)
 		return err_new(-ENOMEM);
 	buf_init(&bytes, CLUSTER_EVENT_BYTES);
 	purge_event_put(&bytes, purge);
-	r = bytes.failed ? err_new(-ENOMEM)
-			 : cluster_issue(control->daemon.cluster, CLUSTER_PURGE, buf_span(&bytes),
-					 pending);
+	int r = bytes.failed ? err_new(-ENOMEM)
+			     : cluster_issue(control->daemon.cluster, CLUSTER_PURGE,
+					     buf_span(&bytes), pending);
 	buf_fini(&bytes);
 	if (r < 0)
 		pending_purge_free(pending);
@@ -315,19 +348,18 @@ static struct cluster_position *find_purge_position(struct cluster_position *all
 	return NULL;
 }
 
-/* A crash may have come between two stores, so the lowest position counts and later purges are
- * repeated. A store without a position for an owner is empty, or is revalidated from now on. */
-static void align_purge_positions(const struct edge_control *control,
-				  const struct cluster_position *all, size_t n)
+/* A store that is behind revalidates its contents, and those of edges that are also behind. */
+void cluster_purge_align(const struct edge_control *control)
 {
-	for (size_t i = 0; i < n; i++) {
-		char name[SOURCE_BYTES];
+	const struct purge_sources *positions = &control->purge_positions;
 
-		(void)revalidate_stores(control->config, member_source_name(&all[i].issuer, name),
-					all[i].number);
-	}
+	for (size_t i = 0; i < positions->n; i++)
+		(void)revalidate_stores(control->config, span_str(positions->at[i].name),
+					positions->at[i].number);
 }
 
+/* A crash may have come between two stores, so the lowest position counts and later purges are
+ * repeated. */
 static size_t read_purge_positions(const struct edge_control *control, struct cluster_position *all)
 {
 	const struct edge_config *config = control->config;
@@ -358,7 +390,9 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 	if (!positions)
 		return err_new(-ENOMEM);
 	size_t n = read_purge_positions(control, positions);
-	align_purge_positions(control, positions, n);
+	for (size_t i = 0; i < n; i++)
+		remember_purge_position(control, &positions[i].issuer, positions[i].number);
+	cluster_purge_align(control);
 	*ret_handler = (struct cluster_event_handler){
 		.mailbox = &control->daemon.mailbox,
 		.fn = on_cluster_purge_task,

@@ -62,6 +62,7 @@ struct edge_control {
 
 	struct loop_timer sweep;                   /* cache_stores.c */
 	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
+	struct purge_sources purge_positions;      /* of each member; cluster_purge.c */
 	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge.c */
 
 	/* drain_healthz.c. */
@@ -307,9 +308,14 @@ void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_don
 /* Purges on all edges, including those that are down now. `fn` gets this edge's result. */
 int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
 		       purge_done_fn fn, void *arg);
+/* The same without checks, for a purge that the edge has made itself. `fn` may be NULL. */
+int cluster_purge_issue(struct edge_control *control, const struct edge_purge *purge,
+			purge_done_fn fn, void *arg);
 /* Prepares the handler of cluster purges. Free *ret_positions after joining. Errors: -ENOMEM. */
 int cluster_purge_start(struct edge_control *control, struct cluster_event_handler *ret_handler,
 			struct cluster_position **ret_positions);
+/* Tells new stores which purges they have missed. Call before the workers get the stores. */
+void cluster_purge_align(const struct edge_control *control);
 void cluster_purge_cancel(struct edge_control *control); /* drops the callbacks */
 void cluster_purge_stop(struct edge_control *control);   /* after the mailbox has closed */
 

@@ -310,7 +310,7 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 	if (r == 0)
 		job->watch = NULL;
 	if (r == 0 && config && config->is_revert && control->is_undo)
-		undo_purge(job->before, config);
+		undo_purge(control, job->before);
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &job->errors);
 	reload_set_prediction(control->daemon.reload, TAKE(job->prediction));

@@ -7,9 +7,11 @@
 
 #include <stdio.h>
 
+#include "core/admin/scopes.h"
 #include "core/base/obj.h"
 #include "core/conf/conf_redacted_json.h"
 #include "core/log/log.h"
+#include "edge/control/control_priv.h"
 
 static const char *const host_keys[] = { "hosts", "listeners", NULL };
 static const char *const service_keys[] = { "route_order", "normalize_paths", "request_headers",
@@ -85,6 +87,13 @@ static bool has_host_pattern(const struct service_conf *service)
 	return false;
 }
 
+static void log_undo_failure(const char *name, int r)
+{
+	LOG_ERROR("cache.undo_purge", kv_str("service", name), kv_err(r),
+		  kv_str("msg", "cannot purge what an undone revision has cached; "
+				"run `meridianctl purge`"));
+}
+
 static void purge_undone_service(const struct edge_config *config, const char *name)
 {
 	char text[PURGE_MAX_BYTES];
@@ -97,17 +106,40 @@ static void purge_undone_service(const struct edge_config *config, const char *n
 	for (size_t i = 0; i < config->edge->n_stores; i++) {
 		int r = cache_purge(config->caches[i], &purge, &number);
 		if (r < 0)
-			LOG_ERROR("cache.undo_purge", kv_str("service", name), kv_err(r),
-				  kv_str("msg", "cannot purge what an undone revision has cached; "
-						"run `meridianctl purge`"));
+			log_undo_failure(name, r);
 	}
 	LOG_INFO("cache.purge", kv_str("kind", "undo"), kv_str("what", name),
 		 kv_bool("soft", false), kv_uint("records", config->edge->n_stores));
 }
 
-void undo_purge(const struct edge_config *undone, const struct edge_config *restored)
+static bool service_shares_cache(const struct service_conf *service)
 {
-	if (!restored->edge->n_stores)
+	for (size_t i = 0; i < service->n_routes; i++) {
+		if (cache_is_shared(&service->routes[i].cache))
+			return true;
+	}
+	return false;
+}
+
+/* Other edges may have copies, even if the revision changed nothing there. */
+static void purge_undone_copies(struct edge_control *control, const char *name)
+{
+	char scopes[SCOPES_MAX];
+	int len = snprintf(scopes, sizeof(scopes), "purge:%s", name);
+	const struct edge_purge purge = { .kind = PURGE_ALL,
+					  .scopes =
+						  len < SCOPES_MAX ? span_str(scopes) : SPAN_NONE };
+	int r = cluster_purge_issue(control, &purge, NULL, NULL);
+
+	if (r < 0)
+		log_undo_failure(name, r);
+}
+
+void undo_purge(struct edge_control *control, const struct edge_config *undone)
+{
+	const struct edge_config *restored = control->config;
+
+	if (!undone->edge->n_stores)
 		return;
 	CLEANUP(json_drop) json_t *hosts_before = json_array();
 	CLEANUP(json_drop) json_t *hosts_after = json_array();
@@ -121,8 +153,12 @@ void undo_purge(const struct edge_config *undone, const struct edge_config *rest
 
 		if (before && !settings) /* it caches nothing */
 			continue;
-		if (!json_equal(settings, json_object_get(after, service->name)) ||
-		    (hosts_differ && has_host_pattern(service)))
+		if (json_equal(settings, json_object_get(after, service->name)) &&
+		    !(hosts_differ && has_host_pattern(service)))
+			continue;
+		if (restored->edge->n_stores)
 			purge_undone_service(restored, service->name);
+		if (control->daemon.cluster && service_shares_cache(service))
+			purge_undone_copies(control, service->name);
 	}
 }

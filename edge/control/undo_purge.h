@@ -7,5 +7,7 @@
 
 #include "edge/conf/compiled.h"
 
-/* Call after the workers were sent `restored`. Errors are logged. */
-void undo_purge(const struct edge_config *undone, const struct edge_config *restored);
+struct edge_control;
+
+/* Call after the workers were sent the restored configuration. Errors are logged. */
+void undo_purge(struct edge_control *control, const struct edge_config *undone);
