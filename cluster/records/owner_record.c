@@ -41,8 +41,8 @@ static void find_owner_edges(struct owner_search *search, const struct view *vie
 	}
 }
 
-/* A region in which the service is down everywhere still shares what it has cached. This edge has
- * the service even before its first report. */
+/* A region in which the service is down everywhere still shares what it has cached. An edge that
+ * has not reported all its services, as after a binary upgrade, keeps its keys. */
 static uint64_t owners_of_service(const struct owner_search *search, const char *name)
 {
 	const struct view_service *service = NULL;
@@ -54,7 +54,8 @@ static uint64_t owners_of_service(const struct owner_search *search, const char 
 		if (!services_hash || edge->services_hash != services_hash)
 			service = view_service_by_name(edge, name);
 		services_hash = edge->services_hash;
-		if (service || edge == search->self)
+		if (service || edge == search->self || !edge->n_services ||
+		    edge->services_incomplete)
 			all |= UINT64_C(1) << i;
 		if (service && service->health == HEALTH_DOWN)
 			down |= UINT64_C(1) << i;

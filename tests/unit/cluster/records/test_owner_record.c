@@ -74,9 +74,10 @@ static void unusable_edges_own_nothing(void **state)
 	members[3].can_own_keys = false;
 	members[4].staleness = REPORT_STALE;
 	view.evicted = span_of(members[5].id.bytes, MEMBER_ID_BYTES);
-	members[6].n_services = 0;
+	members[6].services = &(struct view_service){ .name = "api" };
 	members[7].services = &down;
 	members[8].state = MEMBER_SUSPECT;
+	members[8].n_services = 0;
 	assert_int_equal(owners_in("shield"), 1 << 2);
 	assert_int_equal(region.edges[2].id.bytes[0], 8);
 	assert_int_equal(owners_in("unknown"), 0);
