@@ -16,6 +16,7 @@ import pytest
 from cache_origin import chunk, date, head
 from cache_site import CacheEdge
 from origin import Origin, plain
+from shield_site import ShieldedEdge
 
 SEEDS = [int(os.environ["MERIDIAN_SEED"])] if "MERIDIAN_SEED" in os.environ else [1, 2, 3]
 N_URLS, N_REQUESTS = 32, 4  # per seed; per user and URL
@@ -122,9 +123,9 @@ class App:
         return head(Transfer_Encoding="chunked", **fields) + chunk(body) + b"0\r\n" + trailer + b"\r\n"
 
 
-@pytest.fixture(scope="module")
-def cache_edge(tmp_path_factory):
-    edge = CacheEdge(tmp_path_factory.mktemp("isolation"), workers=2)
+@pytest.fixture(scope="module", params=[CacheEdge, ShieldedEdge])
+def cache_edge(tmp_path_factory, request):
+    edge = request.param(tmp_path_factory.mktemp("isolation"), workers=2)
     edge.second, edge.shadow = Origin("second", "127.0.0.2"), Origin("shadow")
     edge.second.answers = edge.origin.answers
     config = edge.program.config

@@ -292,6 +292,8 @@ static int fill_renew(struct fill *fill, struct http_head *head, bool may_store)
 	struct reuse_expiry lifetime;
 
 	fill->is_private = fill_check_storable(fill, head, &lifetime) != STORABLE;
+	/* Otherwise another edge would keep it as fresh. */
+	fill->is_private |= !may_store && cache_is_shared(cache_rules_conf(fill->rules));
 	head->body = HTTP_BODY_LENGTH;
 	head->body_length = fill->stored->length;
 	int r = fill_begin_object(fill, head, &lifetime, fill->stored);
@@ -411,8 +413,10 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 		return;
 	if (!fill_admit(fill, head, end, &lifetime))
 		return;
-	if (fill_begin_object(fill, head, &lifetime, NULL) < 0) {
-		if (fill->leader && fill->leader->peer_serve) /* the head may have lost its tags */
+	int r = fill_begin_object(fill, head, &lifetime, NULL);
+	if (r < 0) {
+		/* The head has then lost its tags, so no other edge may store it. */
+		if (r == -ENOMEM && fill->leader && fill->leader->peer_serve)
 			lookup_fill_ended(TAKE(fill->leader));
 		fill_pass_response(fill, head, end, true);
 		return;

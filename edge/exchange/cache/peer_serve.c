@@ -122,12 +122,13 @@ static bool describe_object(struct exchange *x, struct share_response *response)
 		[LOOKUP_REVALIDATED] = SHARE_REVALIDATED,
 		[LOOKUP_MISS] = SHARE_MISS,
 		[LOOKUP_BYPASS] = SHARE_MISS,
+		[LOOKUP_PEER] = SHARE_HIT,
 	};
 	struct cache_object *object = x->lookup->reader.object;
 
 	if (!peer_serve_has(x, SHARE_ONLY_IF_CACHED))
 		cache_object_set_copy(object, false);
-	response->result = results[x->lookup->outcome];
+	response->result = results[lookup_result(x->lookup)];
 	response->detail = coherence_stamp(cache_rules_store(x->lookup->rules), object,
 					   x->peer_serve->asked_seq, response->now_s, x->arena);
 	response->tags = cache_object_tags(object);

@@ -93,12 +93,10 @@ void rescue_in_describe(const struct exchange *x, struct request_info *info)
 {
 	if (!x->from_edge)
 		return;
-	if (x->peer_serve) {
+	info->rescue = x->peer_serve ? "fill" : "from";
+	info->rescue_with = x->from_edge->name;
+	if (x->peer_serve)
 		info->cache_peer = x->from_edge->name;
-	} else {
-		info->rescue = "from";
-		info->rescue_with = x->from_edge->name;
-	}
 	if (x->rescue_header && !info->identity) /* this edge's guards take precedence */
 		info->identity = &x->rescue_header->identity;
 }

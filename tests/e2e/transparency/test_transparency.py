@@ -6,6 +6,7 @@ import asyncio
 import dataclasses
 import os
 import pathlib
+import shutil
 import signal
 
 import pytest
@@ -19,6 +20,7 @@ from peers import Client, Origin
 from ports import free_port
 from program import BIN
 from rescue_site import EU, US, Rescuing
+from shield_site import add_shield, await_shield
 
 CI_SEEDS = [1, 3, 13, 16, 20, 23, 24]
 EXCHANGES = 60  # for each seed
@@ -73,7 +75,8 @@ def settings(on: set[str], origins: list[str], auth: str) -> dict:
 
 
 class Site:
-    """One edge, or with rescue an edge whose origin is down, the edge that serves for it, and a GTM."""
+    """One edge, or with rescue an edge whose origin is down, the edge that serves for it, and a GTM. With a shield, the
+    edge owns no cache key."""
 
     def __init__(self, folder: pathlib.Path, on: set[str]):
         self.on = on
@@ -92,7 +95,12 @@ class Site:
             edge.write_config()
         if "waf" in self.on:
             need_waf(self)
+        if "shield" in self.on:
+            add_shield(self.cluster)
+            shutil.copy(self.program.folder / "waf.conf", self.cluster.edges[US].folder)
         self.cluster.start()
+        if "shield" in self.on:
+            await_shield(self.cluster)
         if "rescue" in self.on:
             self.cluster.knows(EU, "us-east")
 
@@ -145,9 +153,10 @@ async def run(seed: int, site: Site) -> list[str]:
     return reports
 
 
-@pytest.mark.parametrize("seed", seeds())
-def test_the_edge_is_transparent(tmp_path, seed):
-    site = Site(tmp_path, features(seed))
+@pytest.mark.parametrize("seed, via", [(seed, "origin") for seed in seeds()] + [
+    (seed, "shield") for seed in seeds() if features(seed) & {"cache", "rescue"} == {"cache"}])
+def test_the_edge_is_transparent(tmp_path, seed, via):
+    site = Site(tmp_path, features(seed) | {via})
     try:
         reports = asyncio.run(run(seed, site))
     finally:
