@@ -98,6 +98,8 @@ static void traffic_row(struct grid *table, const char *name, const json_t *regi
 	load_cell(table, number_at(region, "load_rps"), number_at(region, "capacity_rps"));
 	grid_cell(table, "%lld", number_at(region, "connections"));
 	measure_cell(table, json_object_get(region, "hit_ratio"), 100, "%");
+	measure_cell(table, json_object_get(region, "peer_hit_ratio"), 100, "%");
+	measure_cell(table, json_object_get(region, "offload_ratio"), 100, "%");
 	measure_cell(table, json_object_get(region, "error_ratio"), 100, "%");
 	measure_cell(table, json_object_get(latency, "p50"), 1e-3, "ms");
 	measure_cell(table, json_object_get(latency, "p90"), 1e-3, "ms");
@@ -109,8 +111,9 @@ int overview_print_traffic(struct buf *out, const json_t *overview)
 {
 	static const char *const headings[] = { "REGION",      "STATE",        ">EDGES UP",
 						">REQ/S",      ">UTILIZATION", ">CONNECTIONS",
-						">CACHE HITS", ">5XX",         ">P50",
-						">P90",        ">P99",         ">CLIENT RTT" };
+						">CACHE HITS", ">PEER HITS",   ">OFFLOAD",
+						">5XX",        ">P50",         ">P90",
+						">P99",        ">CLIENT RTT" };
 	CLEANUP(json_drop) json_t *rows = regions_with_drains(overview);
 
 	json_object_set(rows, "(all)", json_object_get(overview, "total"));

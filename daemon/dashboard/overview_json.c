@@ -77,7 +77,8 @@ static json_t *quantiles_json(const struct traffic *traffic, enum traffic_count 
 static json_t *edges_json(const struct edges_sum *sum)
 {
 	const struct traffic *traffic = &sum->traffic;
-	uint64_t n_hits = traffic->counts[TRAFFIC_HITS];
+	uint64_t n_hits = traffic->counts[TRAFFIC_HITS],
+		 n_lookups = traffic->counts[TRAFFIC_LOOKUPS];
 	json_t *json =
 		json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "edges", sum->n, "edges_live",
 			  sum->n_live, "edges_draining", sum->n_draining, "load_rps", sum->load_rps,
@@ -85,6 +86,10 @@ static json_t *edges_json(const struct edges_sum *sum)
 
 	json_object_set_new(json, "hit_ratio",
 			    ratio_json(n_hits, n_hits + traffic->counts[TRAFFIC_MISSES]));
+	json_object_set_new(json, "peer_hit_ratio",
+			    ratio_json(traffic->counts[TRAFFIC_PEER_HITS], n_lookups));
+	json_object_set_new(json, "offload_ratio",
+			    ratio_json(traffic->counts[TRAFFIC_OFFLOADED], n_lookups));
 	json_object_set_new(
 		json, "error_ratio",
 		ratio_json(traffic->counts[TRAFFIC_ERRORS], traffic_n(traffic, TRAFFIC_TIMES)));

@@ -41,10 +41,11 @@ static struct traffic sample_traffic(struct edge_control *control)
 		enum traffic_count count;
 		const char *metric;
 	} counters[] = {
-		{ TRAFFIC_HITS, "meridian_edge_cache_hits_total" },
-		{ TRAFFIC_HITS, "meridian_edge_cache_stale_total" },
+		{ TRAFFIC_OFFLOADED, "meridian_edge_cache_hits_total" },
+		{ TRAFFIC_OFFLOADED, "meridian_edge_cache_stale_total" },
+		{ TRAFFIC_OFFLOADED, "meridian_edge_cache_collapsed_total" },
+		{ TRAFFIC_PEER_HITS, "meridian_edge_cache_peer_hits_total" },
 		{ TRAFFIC_HITS, "meridian_edge_cache_revalidated_total" },
-		{ TRAFFIC_HITS, "meridian_edge_cache_collapsed_total" },
 		{ TRAFFIC_MISSES, "meridian_edge_cache_misses_total" },
 		{ TRAFFIC_MISSES, "meridian_edge_cache_passed_total" },
 		{ TRAFFIC_MISSES, "meridian_edge_cache_bypassed_total" },
@@ -55,6 +56,10 @@ static struct traffic sample_traffic(struct edge_control *control)
 		(uint32_t)metric_read("meridian_edge_responses_total", "class=\"5xx\"");
 	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
 		totals.counts[counters[i].count] += (uint32_t)metric_read(counters[i].metric, NULL);
+	totals.counts[TRAFFIC_OFFLOADED] += totals.counts[TRAFFIC_PEER_HITS];
+	totals.counts[TRAFFIC_HITS] += totals.counts[TRAFFIC_OFFLOADED];
+	totals.counts[TRAFFIC_LOOKUPS] =
+		totals.counts[TRAFFIC_HITS] + totals.counts[TRAFFIC_MISSES];
 	metric_read_buckets("meridian_edge_request_duration_seconds", traffic_bounds_us,
 			    ARRAY_LEN(traffic_bounds_us), &totals.counts[TRAFFIC_TIMES]);
 	metric_read_buckets("meridian_edge_client_rtt_seconds", traffic_bounds_us,

@@ -96,7 +96,7 @@ def test_it_shows_what_the_api_says(site, page):
     until(lambda: agrees(page, site), "the page agrees")
     until(lambda: page.evaluate("document.querySelector('.land').getBBox().width > 300"), "there are coasts")
     with site.visited("eu-west-1"):
-        shows(page, CARD, r"Latency p50[\d.]+ ms.*Cache hits7\d[.\d]*%Errors2\d[.\d]*%")
+        shows(page, CARD, r"Latency p50[\d.]+ ms.*Cache hits7\d[.\d]*%Peer hits0[.0]*%Origin offload7\d[.\d]*%Errors2\d[.\d]*%")
     assert sum("land.svg" in url for url in page.urls) <= 2, "not for each drawing"
     policy = curl(f"http://{site.admin(HOST)}/dashboard", "--head").body
     assert "default-src 'self'" in policy and "frame-ancestors 'none'" in policy

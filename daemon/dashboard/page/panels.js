@@ -71,6 +71,8 @@ export function figures({ total }, past) {
   return [
     figure("Requests/s", (sum) => sum.load_rps, count),
     figure("Cache hit ratio", (sum) => sum.hit_ratio, percent),
+    figure("Peer hits", (sum) => sum.peer_hit_ratio, percent),
+    figure("Origin offload", (sum) => sum.offload_ratio, percent),
     figure("Latency, p99", (sum) => sum.latency_us?.p99, duration),
     figure("Errors, 5xx", (sum) => sum.error_ratio, percent),
   ];
@@ -91,14 +93,16 @@ function regionFacts(region) {
     "Latency p99": duration(region.latency_us?.p99),
     "Client RTT": duration(region.rtt_us?.p50),
     "Cache hits": percent(region.hit_ratio),
+    "Peer hits": percent(region.peer_hit_ratio),
+    "Origin offload": percent(region.offload_ratio),
     "Errors": percent(region.error_ratio),
     "Edges up": `${region.edges_live} of ${region.edges}${region.edges_draining ? `, ${region.edges_draining} draining` : ""}`,
   }).map(([label, value]) => html("div", {}, html("dt.quiet", {}, label), html("dd", {}, value))));
 }
 
-function override({ kind, service, keeps_pct, left_s, reason }) {
+function override({ kind, service, keeps_pct, left_s, reason, bad_content }) {
   return html("p.why", { "data-state": "drained" }, `Override: ${kind}${service ? ` of ${service}` : ""}, keeping ${keeps_pct}% of its clients`,
-    left_s > 0 && `, ${Math.ceil(left_s / 60)} min left`, reason && ` · ${reason}`);
+    bad_content && ", bad content", left_s > 0 && `, ${Math.ceil(left_s / 60)} min left`, reason && ` · ${reason}`);
 }
 
 const stateRow = (name, detail, state) => html("li", {},
