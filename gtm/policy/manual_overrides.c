@@ -34,6 +34,11 @@ static bool override_is_active(const struct region_override *entry, mono_t now)
 	       (!entry->duration_s || override_age_s(entry, now) < entry->duration_s);
 }
 
+bool override_has_bad_content(const struct region_override *entry, mono_t now)
+{
+	return entry->bad_content_number == entry->number && override_is_active(entry, now);
+}
+
 static uint32_t ramp_permille(uint32_t from, uint32_t to, uint32_t since_s, uint32_t ramp_s)
 {
 	uint32_t step = since_s >= ramp_s ? RAMP_STEPS : since_s * RAMP_STEPS / ramp_s;
@@ -71,6 +76,9 @@ struct override_effect overrides_for(const struct overrides *set, const char *se
 		effect.is_out |= override_is_active(entry, now) && !entry->to_permille &&
 				 !override_permille(entry, now);
 		effect.is_forced_up |= entry->kind == OVERRIDE_UP && override_is_active(entry, now);
+		effect.is_forced_down |=
+			entry->kind == OVERRIDE_DOWN && override_is_active(entry, now);
+		effect.has_bad_content |= override_has_bad_content(entry, now);
 	}
 	return effect;
 }
@@ -89,6 +97,11 @@ bool overrides_will_empty(const struct overrides *set, const char *service, cons
 
 /* ---- the set ---- */
 
+static bool override_same_target(const struct region_override *a, const struct region_override *b)
+{
+	return strcmp(a->region, b->region) == 0 && strcmp(a->service, b->service) == 0;
+}
+
 /* The slot with the same region and service, a free one, or the oldest expired one; else NULL. */
 static struct region_override *override_slot(struct overrides *set,
 					     const struct region_override *entry, mono_t now)
@@ -96,8 +109,7 @@ static struct region_override *override_slot(struct overrides *set,
 	struct region_override *oldest = NULL;
 
 	for (struct region_override *old = set->all; old < set->all + set->n; old++) {
-		if (strcmp(old->region, entry->region) == 0 &&
-		    strcmp(old->service, entry->service) == 0)
+		if (override_same_target(old, entry))
 			return old;
 		if (override_expired(old, now) && (!oldest || old->number < oldest->number))
 			oldest = old;
@@ -115,6 +127,10 @@ static void replace_override(struct region_override *old, struct region_override
 	entry.number = MAX(old->number + 1, (uint64_t)MAX(moment.wall_ms, 0));
 	entry.from_permille = entry.kind == OVERRIDE_DOWN ? 0 : override_permille(old, moment.now);
 	entry.issued_at = moment.now;
+	if (entry.bad_content_number)
+		entry.bad_content_number = entry.number;
+	else if (override_same_target(old, &entry))
+		entry.bad_content_number = old->bad_content_number;
 	*old = entry;
 }
 
@@ -166,6 +182,8 @@ json_t *overrides_to_json(const struct overrides *set, mono_t now)
 			json_object_set_new(
 				one, "left_s",
 				json_integer(entry->duration_s - override_age_s(entry, now)));
+		if (override_has_bad_content(entry, now))
+			json_object_set_new(one, "bad_content", json_true());
 		json_array_append_new(list, one);
 	}
 	return list;
@@ -199,6 +217,8 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 		rows[i].age_s = override_age_s(entry, now);
 		rows[i].lasts_s = entry->duration_s;
 		rows[i].ramp_s = entry->ramp_s;
+		rows[i].bad_content_number = entry->bad_content_number;
+		rows[i].has_bad_content_number = entry->bad_content_number != 0;
 		pointers[i] = &rows[i];
 	}
 	record.orders = pointers;
@@ -217,7 +237,7 @@ static bool read_override(const Meridian__Order *row, mono_t packed_at,
 	if (row->kind >= N_OVERRIDE_KINDS ||
 	    MAX(row->from_permille, row->to_permille) > ALL_PERMILLE ||
 	    MAX(row->lasts_s, row->ramp_s) > OVERRIDE_MAX_S || row->age_s > 2 * OVERRIDE_MAX_S ||
-	    row->number == 0 || row->number > INT64_MAX)
+	    row->number == 0 || row->number > INT64_MAX || row->bad_content_number > row->number)
 		return false;
 	*ret_entry = (struct region_override){
 		.kind = (enum override_kind)row->kind,
@@ -225,6 +245,7 @@ static bool read_override(const Meridian__Order *row, mono_t packed_at,
 		.duration_s = row->lasts_s,
 		.ramp_s = row->ramp_s,
 		.number = row->number,
+		.bad_content_number = row->bad_content_number,
 		.from_permille = row->from_permille,
 		.issued_at = mono_add_ms(packed_at, -MS_PER_S * row->age_s),
 	};
@@ -278,6 +299,12 @@ void overrides_merge(struct overrides *set, struct span record, mono_t packed_at
 						       ? override_slot(set, &entry, packed_at)
 						       : NULL;
 
+		/* Releases up to 0.2.0 pass an override on without this field. */
+		if (slot && override_same_target(slot, &entry)) {
+			set->revision += entry.bad_content_number > slot->bad_content_number;
+			slot->bad_content_number = entry.bad_content_number =
+				MAX(slot->bad_content_number, entry.bad_content_number);
+		}
 		if (slot && override_is_newer(&entry, slot)) {
 			*slot = entry;
 			set->revision++;

@@ -25,11 +25,17 @@ struct region_override {
 	uint32_t to_permille; /* of its clients that the region keeps */
 	uint32_t duration_s;  /* 0: until it is cleared */
 	uint32_t ramp_s;      /* to reach that share (except for OVERRIDE_DOWN), and to return */
+	/* The `number` of the latest drain for bad content; 0: none. Later overrides inherit it,
+	 * for edges that were down. For overrides_add(), any other value than 0 marks such a drain.
+	 */
+	uint64_t bad_content_number;
 	/* Set by overrides_add(): */
 	uint64_t number;
 	uint32_t from_permille;
 	mono_t issued_at;
 };
+
+bool override_has_bad_content(const struct region_override *entry, mono_t now);
 
 struct overrides { /* zero-initialized */
 	struct region_override all[MAX_OVERRIDES];
@@ -48,6 +54,8 @@ struct override_effect {
 	uint16_t permille; /* that the region keeps now */
 	bool is_forced_up;
 	bool is_out; /* it keeps no client, and is not about to regain any */
+	bool is_forced_down;
+	bool has_bad_content;
 };
 struct override_effect overrides_for(const struct overrides *set, const char *service,
 				     const char *region, mono_t now);

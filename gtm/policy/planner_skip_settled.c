@@ -86,7 +86,8 @@ static uint64_t hash_common_inputs(const struct planner *planner, mono_t now)
 	for (size_t i = 0; i < overrides->n; i++) {
 		const struct override_effect effect = overrides_for(
 			overrides, overrides->all[i].service, overrides->all[i].region, now);
-		const int64_t values[] = { effect.permille, effect.is_forced_up };
+		const int64_t values[] = { effect.permille, effect.is_forced_up,
+					   effect.is_forced_down, effect.has_bad_content };
 
 		hash = hash_fixed(span_of(values, sizeof(values)), hash);
 	}
