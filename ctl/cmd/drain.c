@@ -10,7 +10,7 @@
 
 struct drain_args {
 	struct override spec;
-	const char *on; /* "1" or "0"; NULL: only list the drains */
+	const char *on; /* "1", "0" or "bad-content"; NULL: only list the drains */
 	const char *pool, *server;
 };
 
@@ -24,6 +24,8 @@ static void print_drain(struct buf *out, const char *edge, const json_t *drain)
 	else
 		snprintf(text, sizeof(text), "%s: the edge is drained", edge);
 	text_add_plain(out, text);
+	if (flag_at(drain, "bad_content"))
+		buf_add_str(out, " (bad content)");
 	if (json_object_get(drain, "left_s"))
 		buf_printf(out, " for another %s", duration_text(number_at(drain, "left_s"), left));
 	if (json_object_get(drain, "who"))
@@ -178,30 +180,47 @@ static int list_drains(struct ctl *ctl, const char *region)
 	return status;
 }
 
+/* An older release rejects the request, but cannot name the option. */
+static int explain_drain_refusal(struct ctl *ctl, bool is_bad, int status)
+{
+	if (is_bad && status == COMMAND_FAILED)
+		command_warn(ctl, "note: members of release 0.2.0 or older refuse --bad-content");
+	return status;
+}
+
 static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 {
-	bool on = ctl->command == &command_drain;
+	bool on = ctl->command == &command_drain, is_bad = false;
 	struct drain_args args = { .spec.kind = on ? "drain" : "clear", .on = on ? "1" : "0" };
 	struct override *spec = &args.spec;
 	const struct command_option options[] = {
-		{ "region", &spec->region, NULL }, { "share", &spec->share, NULL },
-		{ "for", &spec->duration, NULL },  { "ramp", &spec->ramp, NULL },
-		{ "reason", &spec->reason, NULL }, { .name = NULL },
+		{ "region", &spec->region, NULL },
+		{ "share", &spec->share, NULL },
+		{ "for", &spec->duration, NULL },
+		{ "ramp", &spec->ramp, NULL },
+		{ "reason", &spec->reason, NULL },
+		{ on ? "bad-content" : NULL, NULL, &is_bad },
+		{ .name = NULL },
 	};
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	const char *what = argc > 1 && (on || !spec->duration) ? argv[1] : "";
+	if (is_bad)
+		spec->kind = args.on = "bad-content";
 	if (strcmp(what, "region") == 0 && argc == 3 && !spec->region) {
 		spec->region = argv[2];
-		return override_send(ctl, spec);
+		return explain_drain_refusal(ctl, is_bad, override_send(ctl, spec));
 	}
 	if (strcmp(what, "service") == 0 && argc == 3 && spec->region) {
 		spec->service = argv[2];
-		return override_send(ctl, spec);
+		return explain_drain_refusal(ctl, is_bad, override_send(ctl, spec));
 	}
 	if (strcmp(what, "edge") == 0 && argc <= 3 && !spec->region)
-		return send_drain(ctl, &args, argc == 3 ? argv[2] : NULL);
+		return explain_drain_refusal(ctl, is_bad,
+					     send_drain(ctl, &args, argc == 3 ? argv[2] : NULL));
+	if (is_bad)
+		return command_usage(ctl);
 	if (strcmp(what, "origin") == 0 && argc == 4) {
 		args.pool = argv[2];
 		args.server = argv[3];
@@ -217,12 +236,12 @@ const struct command command_drain = {
 	.name = "drain",
 	.summary = "take a region, service, edge or origin out of rotation",
 	.forms = COMMAND_FORMS(
-		{ "region REGION [--share PERCENT] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
+		{ "region REGION [--share PERCENT | --bad-content] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
 		  "Makes all GTMs send the region's clients to the next-nearest regions. The override "
 		  "command lists these drains." },
-		{ "service NAME --region REGION [--share PERCENT] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
+		{ "service NAME --region REGION [--share PERCENT | --bad-content] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
 		  "Drains one service in one region." },
-		{ "edge [EDGE] [--for DURATION] [--reason TEXT]",
+		{ "edge [EDGE] [--bad-content] [--for DURATION] [--reason TEXT]",
 		  "Removes an edge from DNS answers; the default is the connected edge. Requests that "
 		  "still arrive are served, or forwarded to another region. The drain survives restarts "
 		  "and upgrades." },
@@ -240,6 +259,10 @@ const struct command command_drain = {
 		{ "--share PERCENT",
 		  "The percentage of clients that a drain moves away, from 1 to 100. The default is "
 		  "100." },
+		{ "--bad-content",
+		  "Stops the drained edges from serving cache hits, and purges their caches now and "
+		  "at the end of the drain. A service that they have shared with edges outside the "
+		  "drain is purged on all edges." },
 		{ "--for DURATION",
 		  "Ends the drain after this time. Without it, the drain lasts until undrain." },
 		{ "--ramp DURATION",

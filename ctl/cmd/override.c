@@ -33,7 +33,8 @@ static int print_overrides(struct buf *out, const json_t *root)
 			  json_is_null(json_object_get(one, "service"))
 				  ? "(all)"
 				  : string_at(one, "service"));
-		grid_cell(table, "%s", string_at(one, "kind"));
+		grid_cell(table, "%s%s", string_at(one, "kind"),
+			  flag_at(one, "bad_content") ? " (bad content)" : "");
 		grid_cell(table, "%lld%%", number_at(one, "keeps_pct"));
 		grid_cell(table, "%lld%%", number_at(one, "will_keep_pct"));
 		if (json_object_get(one, "left_s"))

@@ -43,6 +43,7 @@ static const struct conf_section target_section = {
 static const struct conf_key fault_keys[] = {
 	{ .name = "kind", .type = CONF_TYPE_CHOICE, CONF_AT(struct drill_fault, kind), .choices = kinds, .required = true, .help = "Selects the type of fault. The guide docs/guides/operations/drills.md describes each type." },
 	CONF_BOOL(struct drill_fault, real, "false", "Makes `kill` end the process with SIGKILL instead of simulating a crash. The target needs `drills.supervised`, and returns when its supervisor restarts it."),
+	CONF_BOOL(struct drill_fault, bad_content, "false", "Makes `drain` forward cache hits too, like `meridianctl drain --bad-content`. A drill purges nothing."),
 	CONF_LIST_OF(struct drill_fault, from, n_from, CONF_TYPE_STRING, CONF_OPTIONAL, "Lists the regions from which a `partition` isolates the target."),
 	CONF_CHOICE(struct drill_fault, direction, directions, "both", "Selects which cluster traffic a `partition` drops: `in` for traffic to the target, `out` for traffic from the target, or `both`."),
 	CONF_DURATION(struct drill_fault, "latency", latency_ms, 0, 60e3, "0s", "Sets the delay that a `brownout` or `origin-slow` adds to each request."),
@@ -252,6 +253,7 @@ static void check_drill_fault(struct conf *conf, const struct drill *drill)
 		int kind;
 	} keys[] = {
 		{ &fault->real, fault->real, DRILL_KILL },
+		{ &fault->bad_content, fault->bad_content, DRILL_DRAIN },
 		{ &fault->from, fault->n_from > 0, DRILL_PARTITION },
 		{ &fault->direction, fault->direction != 0, DRILL_PARTITION },
 		{ &fault->latency_ms, fault->latency_ms > 0 && fault->kind != DRILL_ORIGIN_SLOW,
@@ -508,6 +510,8 @@ void drill_add_fault_query(const struct drill *drill, struct buf *out)
 		buf_printf(out, "&share_pct=%u", drill->target.share);
 	if (fault->latency_ms)
 		buf_printf(out, "&latency_ms=%lld", (long long)fault->latency_ms);
+	if (fault->bad_content)
+		buf_add_str(out, "&bad_content=1");
 	if (fault->errors)
 		buf_printf(out, "&error_pct=%u", fault->errors);
 	if (fault->capacity_cut)

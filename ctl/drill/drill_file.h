@@ -39,7 +39,7 @@ struct drill {
 	} target;
 	struct drill_fault {
 		int kind; /* enum drill_kind */
-		bool real;
+		bool real, bad_content;
 		const char **from;
 		size_t n_from;
 		int direction;

@@ -112,7 +112,7 @@ const char *fault_spec_parse(fault_param_fn param, const void *arg, struct fault
 {
 	struct fault_spec *spec = memset(ret_spec, 0, sizeof(*ret_spec));
 	const char *kind = param(arg, "fault");
-	uint32_t real;
+	uint32_t real, bad;
 
 	while (kind && spec->kind < N_FAULT_KINDS && strcmp(kind, fault_kind_name(spec->kind)) != 0)
 		spec->kind++;
@@ -127,6 +127,9 @@ const char *fault_spec_parse(fault_param_fn param, const void *arg, struct fault
 	if (!read_fault_number(param(arg, "real"), 1, &real) || (real && spec->kind != FAULT_KILL))
 		return "real: expected 0 or 1, and 1 only with fault=kill";
 	spec->is_real = real;
+	if (!read_fault_number(param(arg, "bad_content"), spec->kind == FAULT_DRAIN, &bad))
+		return "bad_content: expected 0 or 1, and 1 only with fault=drain";
+	spec->has_bad_content = bad;
 	if (fault_kind_has_level(spec->kind))
 		return read_fault_level(param, arg, spec);
 	return spec->kind == FAULT_PARTITION ? read_partition(param, arg, &spec->cut) : NULL;
@@ -196,6 +199,7 @@ struct fault_effect fault_effect(const struct fault *fault, mono_t now)
 	effect.strength_pct = 100;
 	effect.drains = spec->kind == FAULT_DRAIN || spec->kind == FAULT_STOP;
 	effect.dies = spec->is_real;
+	effect.has_bad_content = spec->has_bad_content;
 	effect.sock_fault = sock_fault_of(fault, age_ms - spec->ramp_ms);
 	effect.cut = spec->cut;
 	if (effect.sock_fault != SOCK_FAULT_NONE &&

@@ -66,8 +66,9 @@ uint32_t fault_level_capacity_rps(const struct fault_level *level, uint32_t rps)
 struct fault_spec {
 	enum fault_kind kind;
 	uint32_t for_ms, ramp_ms;
-	int64_t notice_ms; /* the drain time before a stop; set by the member */
-	bool is_real;      /* for a kill: send SIGKILL */
+	int64_t notice_ms;    /* the drain time before a stop; set by the member */
+	bool is_real;         /* for a kill: send SIGKILL */
+	bool has_bad_content; /* for a drain: serve no cache hits */
 	struct fault_level level;
 	struct cluster_partition cut;
 	struct addr rescue_addr; /* set by the member: a port black hole spares this listener */
@@ -93,7 +94,7 @@ const char *fault_why_over(const struct fault *fault, mono_t now);
 /* All zeros means no fault. */
 struct fault_effect {
 	uint32_t strength_pct;
-	bool drains, dies;
+	bool drains, dies, has_bad_content;
 	enum sock_fault sock_fault;
 	struct cluster_partition cut;
 	struct fault_level level;

@@ -35,6 +35,8 @@ void override_describe(struct buf *out, const json_t *override)
 		   kept_pct);
 	if (number_at(override, "will_keep_pct") != kept_pct)
 		buf_printf(out, ", ramping to %lld%%", number_at(override, "will_keep_pct"));
+	if (flag_at(override, "bad_content"))
+		buf_add_str(out, "; bad content");
 	if (json_object_get(override, "left_s"))
 		buf_printf(out, "; ends in %s", duration_text(number_at(override, "left_s"), left));
 	if (reason && reason[0]) {

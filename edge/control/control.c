@@ -12,6 +12,7 @@
 #include "core/base/obj.h"
 #include "core/state/state_file.h"
 #include "edge/conf/probe_offer.h"
+#include "edge/control/bad_content.h"
 #include "edge/control/control_priv.h"
 #include "edge/listen/listener.h"
 #include "edge/trace/exporter.h"
@@ -332,6 +333,7 @@ static void edge_view_changed(void *arg)
 	if (control->prober)
 		prober_set_view(control->prober, control->daemon.view);
 	edge_rescue_update(control);
+	bad_content_update(control);
 }
 
 static void edge_upgrade_begins(void *arg)

@@ -7,6 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
+#include "edge/control/bad_content.h"
 #include "edge/control/control_priv.h"
 
 enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 };
@@ -40,7 +41,8 @@ void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool i
 		LOG_WARN("cluster.report", kv_err(r));
 }
 
-/* A drain is {"pool", "server", "who", "reason", "until_s"}. A drain of the edge has no pool. */
+/* A drain is {"pool", "server", "who", "reason", "until_s", "bad_content"}. A drain of the edge has
+ * no pool. */
 static const char *drain_text(const json_t *drain, const char *key)
 {
 	return json_string_value(json_object_get(drain, key));
@@ -66,6 +68,9 @@ static int apply_drain(struct edge_control *control, const json_t *drain, bool o
 
 	if (!edit.pool || !edit.address) {
 		edge_set_drain(control, DRAIN_BY_OPERATOR, on);
+		edge_set_drain(control, DRAIN_BAD_CONTENT,
+			       on && json_is_true(json_object_get(drain, "bad_content")));
+		bad_content_update(control);
 		return 0;
 	}
 	const struct origin_edit *before =
@@ -120,6 +125,7 @@ static void on_drains_timer(void *arg)
 	}
 	if (json_array_size(control->drains) != n)
 		(void)save_drains(control);
+	bad_content_update(control);
 	loop_timer_set(&control->drains_timer,
 		       mono_add_ms(loop_now(control->loop), EXPIRY_CHECK_MS));
 }
@@ -200,11 +206,18 @@ static const char *handle_drain_post(const struct admin_request *request,
 	const char *on = admin_query(request, "on");
 	CLEANUP(json_drop) json_t *drain = json_object();
 
-	if (!on || (strcmp(on, "0") != 0 && strcmp(on, "1") != 0))
-		return "expected ?on=1 or ?on=0";
+	/* Not a parameter of its own, which older releases would ignore. */
+	if (on && strcmp(on, "bad-content") == 0) {
+		if (admin_query(request, "pool"))
+			return "bad-content does not apply to an origin; drain it, and then purge";
+		if (json_object_set_new(drain, "bad_content", json_true()) < 0)
+			return "out of memory";
+	} else if (!on || (strcmp(on, "0") != 0 && strcmp(on, "1") != 0)) {
+		return "expected ?on=1 or ?on=0, or ?on=bad-content";
+	}
 	const char *error = drain ? parse_drain_query(request, loop_wall_s(control->loop), drain)
 				  : "out of memory";
-	return error ? error : update_drain_list(control, drain, on[0] == '1');
+	return error ? error : update_drain_list(control, drain, on[0] != '0');
 }
 
 static void on_edge_drain_route(struct admin_request *request, void *arg)
@@ -248,7 +261,7 @@ int edge_drains_start(struct edge_control *control)
 	int r = admin_route_add(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST,
 				on_edge_drain_route, control,
 				"the drains of this edge and its origins; POST "
-				"?on=1|0[&pool=&server=][&for=&reason=]");
+				"?on=1|0|bad-content[&pool=&server=][&for=&reason=]");
 
 	if (r < 0)
 		return err_pass(r);
@@ -268,4 +281,5 @@ void edge_drains_stop(struct edge_control *control)
 {
 	loop_timer_stop(&control->drains_timer);
 	json_decref(control->drains);
+	json_decref(TAKE(control->bad_content_stamps));
 }

@@ -115,6 +115,7 @@ static int apply_edge_fault(const struct fault_effect *effect, void *arg)
 
 	control->drill.dose = *dose;
 	edge_set_drain(control, DRAIN_FOR_DRILL, effect->drains);
+	edge_set_drain(control, DRAIN_DRILL_BAD_CONTENT, effect->has_bad_content);
 	for (size_t i = 0; i < config->edge->n_services; i++) {
 		bool is_hit = fault_level_is_for(dose, config->edge->services[i].name);
 

@@ -41,6 +41,11 @@ static const char *parse_override_action(const struct admin_request *request,
 	const char *kind = admin_query(request, "kind"), *share = admin_query(request, "share");
 	uint64_t share_pct = 100;
 
+	/* Not a parameter of its own, which older releases would ignore. */
+	if (kind && strcmp(kind, "bad-content") == 0) {
+		kind = "drain";
+		override->bad_content_number = 1;
+	}
 	while (kind && override->kind < N_OVERRIDE_KINDS &&
 	       strcmp(kind, override_kind_name(override->kind)) != 0)
 		override->kind++;
@@ -50,6 +55,8 @@ static const char *parse_override_action(const struct admin_request *request,
 		      !span_to_u64(span_str(share), 100, &share_pct) || share_pct == 0))
 		return "share: expected the percentage of clients to move, 1 to 100; only drain "
 		       "takes it";
+	if (override->bad_content_number && share_pct < 100)
+		return "share: a drain for bad content moves all clients";
 	override->to_permille = ALL_PERMILLE;
 	if (override->kind == OVERRIDE_DOWN || override->kind == OVERRIDE_DRAIN)
 		override->to_permille -= 10 * (uint32_t)share_pct;
@@ -85,6 +92,20 @@ static const char *parse_override_target(const struct admin_request *request,
 	return NULL;
 }
 
+/* Releases up to 0.2.0 report no commit in their version. */
+static bool older_member_affects(const struct view *view, const char *region)
+{
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		const struct view_member *member = &view->members[i];
+
+		if (member_is_live(member->state) && member->version && member->version[0] &&
+		    !strchr(member->version, '+') &&
+		    ((member->roles & ROLE_GTM) || strcmp(member->region, region) == 0))
+			return true;
+	}
+	return false;
+}
+
 static const char *set_override(const struct admin_request *request, struct gtm_control *control)
 {
 	struct region_override override = { .ramp_s = DEFAULT_RAMP_S };
@@ -93,13 +114,19 @@ static const char *set_override(const struct admin_request *request, struct gtm_
 	error = error ? error : parse_override_target(request, control, &override);
 	if (error)
 		return error;
+	if (override.bad_content_number &&
+	    older_member_affects(control->daemon.view, override.region))
+		return "nothing was drained: a GTM, or an edge of this region, runs release 0.2.0 "
+		       "or older, which would keep the bad content; use `meridianctl override "
+		       "REGION down`, and then `meridianctl purge --all`";
 	if (overrides_add(planner_overrides(control->planner), &override, gtm_now(control)) < 0)
 		return "too many overrides are in force: clear one first";
 	LOG_INFO("steer.override", kv_str("region", override.region),
 		 kv_str("service", override.service),
 		 kv_str("kind", override_kind_name(override.kind)),
 		 kv_uint("keeps_pct", override.to_permille / 10),
-		 kv_uint("for_s", override.duration_s), kv_str("reason", override.reason));
+		 kv_uint("for_s", override.duration_s), kv_str("reason", override.reason),
+		 kv_bool("bad_content", override.bad_content_number != 0));
 	gtm_steer(control);
 	return NULL;
 }
@@ -155,8 +182,9 @@ static void on_override_route(struct admin_request *request, void *arg)
 
 int gtm_override_add_route(struct admin *admin, struct gtm_control *control)
 {
-	return err_pass(admin_route_add(
-		admin, "/override", ADMIN_GET | ADMIN_POST, on_override_route, control,
-		"lists the operator overrides of regions; to set one, POST "
-		"?region=&kind=up|down|drain|clear[&service=&share=&for=&ramp=&reason=]"));
+	return err_pass(admin_route_add(admin, "/override", ADMIN_GET | ADMIN_POST,
+					on_override_route, control,
+					"lists the operator overrides of regions; to set one, POST "
+					"?region=&kind=up|down|drain|bad-content|clear[&service=&"
+					"share=&for=&ramp=&reason=]"));
 }

@@ -161,7 +161,7 @@ bool rescue_out_decide(struct exchange *x, bool may_defer)
 	x->rescue = NULL; /* the drain may have ended since it was deferred */
 	if (rescue_targets_is_drained(targets, service) &&
 	    rescue_out_begin(x, RESCUE_OUT_DRAINED)) {
-		x->rescue->is_deferred = may_defer && !rescue_targets_forward(targets, service);
+		x->rescue->is_deferred = may_defer && rescue_targets_serves_hits(targets, service);
 		if (!x->rescue->is_deferred)
 			try_next_target(x);
 	}

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * bad_content: each drain has a stamp that only grows, and is even while the content is bad. The
+ * applied stamps are saved once their purges are on disk, so a restart neither skips nor repeats a
+ * purge. Their keys are "edge", "region " and "region SERVICE".
+ *
+ * Each drained edge purges the copies at other edges itself. A purge from only one would be too
+ * early for an edge that learns of the drain later, and supplies copies until then.
+ */
+#include "edge/control/bad_content.h"
+
+#include <stdio.h>
+
+#include "core/admin/scopes.h"
+#include "core/base/error.h"
+#include "core/base/small_file.h"
+#include "core/state/state_file.h"
+#include "edge/control/cluster_purge.h"
+#include "edge/control/control_priv.h"
+
+enum { MAX_FILE_BYTES = 1 << 20 };
+
+struct bad_content {
+	bool is_regional;
+	const char *service; /* "": all */
+	uint64_t stamp;
+};
+
+/* ---- the stamps ---- */
+
+static bool bad_content_path(const struct edge_control *control, char *ret_path)
+{
+	const struct edge_conf *edge = control->initial->edge;
+	const char *dir = edge->state_folder ? edge->state_folder : edge->cluster.conf.identity;
+
+	return dir && small_file_path(dir, "bad-content.json", ret_path) == 0;
+}
+
+/* Returns NULL without memory. */
+static json_t *bad_content_load(const struct edge_control *control)
+{
+	char path[SMALL_FILE_PATH_MAX], why[160];
+	CLEANUP(buf_fini) struct buf text;
+	CLEANUP(json_drop) json_t *root = NULL;
+
+	buf_init(&text, MAX_FILE_BYTES);
+	if (bad_content_path(control, path) && state_file_load(&state_json, path, &text) >= 0)
+		root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
+	return json_is_object(root) ? TAKE(root) : json_object();
+}
+
+static void bad_content_save(struct edge_control *control, void *arg,
+			     const struct purge_result *purged)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf text;
+
+	(void)arg;
+	buf_init(&text, MAX_FILE_BYTES);
+	if (purged->r < 0 || !bad_content_path(control, path))
+		return;
+	json_into(&text, control->bad_content_stamps);
+	int r = text.failed ? err_new(-ENOMEM)
+			    : state_file_save(&state_json, path, buf_span(&text));
+	if (r < 0)
+		LOG_ERROR("edge.drains", kv_str("file", path), kv_err(r),
+			  kv_str("do", "a restart may purge the bad content again"));
+}
+
+static uint64_t bad_content_stamp(const struct edge_control *control, const char *key)
+{
+	return (uint64_t)json_integer_value(json_object_get(control->bad_content_stamps, key));
+}
+
+/* ---- the purges ---- */
+
+/* May edges outside the drain hold copies from this one? */
+static bool bad_content_has_spread(const struct edge_control *control,
+				   const struct bad_content *bad,
+				   const struct service_conf *service)
+{
+	/* The drain of a region stops only the fills of services that a GTM steers. */
+	if (bad->stamp % 2 &&
+	    (!bad->is_regional || target_snapshot_row(control->rescue.targets, service->name)))
+		return false;
+	for (size_t i = 0; i < service->n_routes; i++) {
+		const struct cache_rules_conf *cache = &service->routes[i].cache;
+
+		if ((cache->shield &&
+		     strcmp(cache->shield, control->initial->edge->node.region) == 0) ||
+		    (cache->share != CACHE_SHARE_NONE && !bad->is_regional))
+			return true;
+	}
+	return false;
+}
+
+static struct edge_purge bad_content_purge_of(const char *service, char scopes[SCOPES_MAX])
+{
+	snprintf(scopes, SCOPES_MAX, "purge:%s", service);
+	return (struct edge_purge){ .kind = PURGE_ALL,
+				    .how = PURGE_MODE_DELETE,
+				    .text = SPAN_LIT("bad-content"),
+				    .scopes = service[0] ? span_str(scopes) : SPAN_NONE };
+}
+
+static int bad_content_purge_copies(struct edge_control *control, const struct bad_content *bad)
+{
+	const struct edge_conf *edge = control->config->edge;
+	char scopes[SCOPES_MAX], reterr[EDGE_PURGE_ERROR_MAX];
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && control->daemon.cluster && i < edge->n_services; i++) {
+		const struct service_conf *service = &edge->services[i];
+		const struct edge_purge purge = bad_content_purge_of(service->name, scopes);
+
+		if ((!bad->service[0] || strcmp(bad->service, service->name) == 0) &&
+		    bad_content_has_spread(control, bad, service))
+			r = edge_purge_cluster(control, &purge, reterr, NULL, NULL);
+	}
+	return err_pass(r);
+}
+
+static void bad_content_apply(struct edge_control *control, const char *key,
+			      const struct bad_content *bad)
+{
+	char scopes[SCOPES_MAX], reterr[EDGE_PURGE_ERROR_MAX];
+	uint64_t before = bad_content_stamp(control, key);
+
+	if (bad->stamp <= before || json_object_set_new(control->bad_content_stamps, key,
+							json_integer((json_int_t)bad->stamp)) < 0)
+		return;
+	const struct edge_purge purge = bad_content_purge_of(bad->service, scopes);
+	/* A new edge has supplied no copies during a drain that is over. */
+	int r = before || bad->stamp % 2 == 0 ? bad_content_purge_copies(control, bad) : 0;
+	if (r == 0)
+		r = edge_purge_local(control, &purge, reterr, bad_content_save, NULL);
+	if (r == 0)
+		return;
+	json_integer_set(json_object_get(control->bad_content_stamps, key), (json_int_t)before);
+	LOG_ERROR("edge.drains", kv_err(r),
+		  kv_str("msg", "cannot purge the bad content; the edge keeps trying"));
+}
+
+static void bad_content_follow_row(struct edge_control *control, const char *name)
+{
+	const struct span prefix = SPAN_LIT(RESCUE_BAD_CONTENT_PREFIX);
+	struct bad_content bad = { .is_regional = true };
+	char key[SCOPES_MAX];
+
+	if (!span_starts(span_str(name), prefix))
+		return;
+	struct span rest = span_str(name + prefix.len);
+	size_t space = span_find(rest, ' ');
+	if (space == rest.len || !span_to_u64(span_first(rest, space), UINT64_MAX, &bad.stamp))
+		return;
+	bad.service = name + prefix.len + space + 1;
+	snprintf(key, sizeof(key), "region %s", bad.service);
+	bad_content_apply(control, key, &bad);
+}
+
+void bad_content_update(struct edge_control *control)
+{
+	const struct target_snapshot *targets = control->rescue.targets;
+
+	if (!daemon_is_settled(&control->daemon))
+		return;
+	if (!control->bad_content_stamps)
+		control->bad_content_stamps = bad_content_load(control);
+	uint64_t stamp = MAX(bad_content_stamp(control, "edge"), UINT64_C(1));
+	if ((stamp % 2 == 0) != ((control->drain_causes & DRAIN_BAD_CONTENT) != 0))
+		bad_content_apply(control, "edge",
+				  &(struct bad_content){ .service = "", .stamp = stamp + 1 });
+	for (size_t i = 0; targets && i < targets->routes.n_rows; i++)
+		bad_content_follow_row(control, targets->routes.rows[i].service);
+}
