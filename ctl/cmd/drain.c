@@ -183,8 +183,12 @@ static int list_drains(struct ctl *ctl, const char *region)
 /* An older release rejects the request, but cannot name the option. */
 static int explain_drain_refusal(struct ctl *ctl, bool is_bad, int status)
 {
-	if (is_bad && status == COMMAND_FAILED)
-		command_warn(ctl, "note: members of release 0.2.0 or older refuse --bad-content");
+	if (is_bad && (strstr(buf_text(&ctl->err), "expected up, down") ||
+		       strstr(buf_text(&ctl->err), "expected ?on=")))
+		command_warn(
+			ctl,
+			"nothing was drained: the member runs release 0.2.0 or older, which lacks "
+			"--bad-content; drain without it, and then run `meridianctl purge --all`");
 	return status;
 }
 

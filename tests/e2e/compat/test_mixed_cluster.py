@@ -9,7 +9,7 @@ from cluster import CLIENTS, WWW
 from origin import plain
 from ports import free_port
 from program import Program
-from versions import CURRENT, EDGE, RELEASED, ReleasedCluster, Version, is_hit, only_if, since
+from versions import CURRENT, EDGE, RELEASED, ReleasedCluster, Version, admin_json, is_hit, only_if, since
 from wait import until
 
 
@@ -101,6 +101,28 @@ def test_failed_origins_cause_failover_and_rescue(cluster, sides):
     finally:
         origin.start()
     wait_for_steering(cluster, one, one)
+
+
+def test_bad_content_is_refused_where_a_released_member_would_ignore_it(cluster):
+    old, new = cluster.settle().sides
+    for member, words in ((old.edge, ["edge"]), (old.gtm, ["region", new.region]), (new.gtm, ["region", old.region])):
+        assert "nothing was drained" in CURRENT.ctl(member, "drain", *words, "--bad-content", status=1)
+    assert not RELEASED.json(old.edge, "drain", "list")["drains"]
+
+
+def test_origin_offload_covers_only_the_edges_that_report_it(cluster):
+    old, new = cluster.settle().sides
+
+    def regions(side: Side) -> dict | None:
+        for each in (old, new):
+            cluster.origins[f"{each.region}-origin-1"].answers["/cached/offload"] = plain("page", Cache_Control="max-age=3600")
+            cluster.get(each.edge, "/cached/offload")
+        found = admin_json(side.gtm, "/overview")["regions"]
+        return found if all(found[each.region]["hit_ratio"] for each in (old, new)) else None
+
+    until(lambda: regions(old), "the released GTM reads both reports")
+    found = until(lambda: regions(new), "the current GTM reads both reports")
+    assert found[old.region]["offload_ratio"] is None and found[new.region]["offload_ratio"] > 0
 
 
 def test_a_purge_reaches_the_other_edge(cluster, sides):

@@ -7,11 +7,12 @@
 static void figures_have_their_units_and_foreign_text_steers_no_terminal(void **state)
 {
 	(void)state;
-	fixture.answer =
-		"{\"regions\":{\"eu\":{\"hit_ratio\":0.875,\"latency_us\":{\"p99\":12300}}},"
-		"\"total\":{},\"warnings\":[\"\\u001b[2J\",7],\"overrides\":[null]}";
-	EXPECT("top --count 2 --every 100ms", COMMAND_OK, "87.5%", "12.3ms", "(all)", "! ?[2J\n",
-	       "clients\n\nREGION");
+	fixture.answer = "{\"regions\":{\"eu\":{\"hit_ratio\":0.875,\"peer_hit_ratio\":0.25,"
+			 "\"offload_ratio\":0.75,"
+			 "\"latency_us\":{\"p99\":12300}}},"
+			 "\"total\":{},\"warnings\":[\"\\u001b[2J\",7],\"overrides\":[null]}";
+	EXPECT("top --count 2 --every 100ms", COMMAND_OK, "87.5%", "25.0%", "75.0%", "12.3ms",
+	       "(all)", "! ?[2J\n", "clients\n\nREGION");
 }
 
 static void what_is_wrong_from_the_start_ends_it(void **state)

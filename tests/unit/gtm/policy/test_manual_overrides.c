@@ -58,11 +58,46 @@ static void up_is_up_and_what_was_taken_out_stays_out_when_all_fail(void **state
 	assert_int_equal(bridge_region(b, NOWHERE), VIRGINIA);
 }
 
+static void merge_from(struct overrides *to, const struct overrides *from)
+{
+	CLEANUP(buf_fini) struct buf record;
+
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	assert_int_equal(overrides_pack(from, (mono_t){ 0 }, &record), 0);
+	overrides_merge(to, buf_span(&record), (mono_t){ 0 });
+}
+
+static void bad_content_outlasts_a_gtm_that_drops_the_field(void **state)
+{
+	(void)state;
+	static struct overrides first, older, second;
+	const struct steer_time at = { .wall_ms = 1000 };
+	const struct region_override drain = { "dublin", .kind = OVERRIDE_DRAIN, .duration_s = 60,
+					       .bad_content_number = 1 };
+
+	assert_int_equal(overrides_add(&first, &drain, at), 0);
+	merge_from(&older, &first);
+	older.all[0].bad_content_number = 0;
+	merge_from(&second, &older);
+	merge_from(&second, &first);
+	merge_from(&second, &older);
+	assert_true(overrides_for(&second, "web", "dublin", at.now).has_bad_content);
+	assert_false(overrides_for(&second, "web", "dublin", mono_add_ms(at.now, 60000))
+			     .has_bad_content);
+
+	assert_int_equal(overrides_add(&older, &(struct region_override){ .region = "dublin" }, at),
+			 0);
+	merge_from(&second, &older);
+	assert_false(overrides_for(&second, "web", "dublin", at.now).has_bad_content);
+	assert_int_equal(second.all[0].bad_content_number, 1000);
+}
+
 static void as_many_as_there_may_be_fit_a_note(void **state)
 {
 	(void)state;
 	static struct overrides orders;
 	struct region_override order = { .kind = OVERRIDE_DOWN,
+					 .bad_content_number = 1,
 					 .duration_s = OVERRIDE_MAX_S,
 					 .ramp_s = OVERRIDE_MAX_S };
 	CLEANUP(buf_fini) struct buf note;
@@ -128,6 +163,7 @@ int main(void)
 		cmocka_unit_test(the_later_order_holds_whatever_the_clocks_say),
 		cmocka_unit_test(up_is_up_and_what_was_taken_out_stays_out_when_all_fail),
 		cmocka_unit_test(as_many_as_there_may_be_fit_a_note),
+		cmocka_unit_test(bad_content_outlasts_a_gtm_that_drops_the_field),
 		cmocka_unit_test(up_and_failing_open_answer_no_dead_edge_beside_a_live_one),
 		cmocka_unit_test(explain_tells_of_no_lot_where_none_is_drawn),
 	};
