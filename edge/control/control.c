@@ -194,6 +194,7 @@ static int edge_join_cluster(struct edge_control *control)
 						    .rotation_ms = edge->tls.ticket_rotation_ms };
 	const struct cluster_start start = {
 		.rescue_addr = edge_conf_rescue_addr(edge),
+		.can_own_keys = owner_publish_is_wanted(control),
 		.ports = probe_offer_ports(edge, control->initial->certs),
 		.is_draining = edge_is_draining(control),
 		.event_handler = &handler,
@@ -240,6 +241,7 @@ static int edge_start(void *arg)
 	if (r < 0)
 		return err_pass(r);
 	edge_rescue_update(control); /* from the member cache, for the first request */
+	edge_guards_set_share(control);
 	if (edge_conf_has_http3(control->config->edge))
 		listener_quic_warn_if_old();
 	r = edge_bind_sockets(control, control->config, &sockets);

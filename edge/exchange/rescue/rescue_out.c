@@ -6,10 +6,9 @@
 #include "edge/exchange/rescue/rescue_out.h"
 
 #include "core/base/obj.h"
-#include "edge/exchange/guard/guard_stage.h"
+#include "edge/exchange/rescue/rescue_request.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/http/edge_metrics_list.h"
-#include "edge/rescue/rescue_header.h"
 #include "edge/rescue/target_selection.h"
 
 /* In the order of their metrics. */
@@ -30,67 +29,13 @@ struct rescue_out {
 	struct fetch_fallback detour; /* its request is NULL until it is built */
 };
 
-/* ---- the forwarded request ---- */
-
-static bool add_rescue_header(struct exchange *x, struct http_head *head)
-{
-	struct rescue_header header = {
-		.service = span_str(x->service->conf->name),
-		.listener = x->listener,
-		.guards = guard_stage_names(x),
-		.client = x->client,
-		.version_major = x->request->version_major,
-		.version_minor = x->request->version_minor,
-	};
-
-	if (x->guards)
-		header.identity = *guard_stage_identity(x);
-	conn_info_copy(x->conn, x->arena, &header.conn);
-	struct span text = rescue_header_write(&header, x->arena);
-	return header.guards.at && text.len &&
-	       http_head_set(head, HTTP_NAME_MERIDIAN_RESCUE, text) == 0;
-}
-
-/* Returns NULL if the arena is full. */
-static const struct http_head *build_rescue_request(struct exchange *x)
-{
-	struct http_head *head = arena_take(x->arena, sizeof(*head));
-	size_t n = x->request->n_headers;
-	struct http_header *headers = arena_take(x->arena, (n + 1) * sizeof(*headers));
-
-	if (!head || !headers)
-		return NULL;
-	*head = *x->request;
-	for (size_t i = 0; i < n; i++)
-		headers[i] = head->headers[i];
-	head->headers = headers;
-	head->max_headers = (uint16_t)(n + 1);
-	head->expects_continue = false; /* this edge answers it */
-	head->upgrade = x->upgrade;
-	return add_rescue_header(x, head) ? head : NULL;
-}
-
 /* ---- eligibility ---- */
 
-/* Guards remove the headers and parameters that were meant for them. If the route was matched by
- * those, the other edge would select a different one. */
-static bool keeps_route(const struct exchange *x)
-{
-	struct match_request request = exchange_match_request(x);
-	struct request_captures captures;
-	const struct route *route;
-
-	return !x->guards ||
-	       (route_find(&x->service->routes, &request, &route, &captures) == ROUTE_FOUND &&
-		route == x->route);
-}
-
-/* Returns false if the request must never be forwarded. HTTP/2 needs a host, and a probe must test
- * this region. */
+/* Returns false if the request must never be forwarded. */
 static bool rescue_out_begin(struct exchange *x, enum rescue_cause cause)
 {
-	if (!x->rescue && !x->from_edge && x->service->conf->rescue && x->request->authority.len &&
-	    !exchange_is_probe(x) && keeps_route(x))
+	if (!x->rescue && !x->from_edge && x->service->conf->rescue &&
+	    rescue_request_is_possible(x))
 		x->rescue = ARENA_NEW(x->arena, struct rescue_out);
 	if (x->rescue)
 		x->rescue->cause = cause;
@@ -105,7 +50,7 @@ static void try_next_target(struct exchange *x)
 				    rescue->local_failure != REASON_DONE, &rescue->tried);
 
 	if (target && !rescue->detour.request)
-		rescue->detour.request = build_rescue_request(x);
+		rescue->detour.request = rescue_request_build(x, false, x->arena);
 	rescue->target = rescue->detour.request ? target : NULL;
 	x->is_rescued_out = rescue->target != NULL;
 	rescue->detour.pool = target ? &target->pool : NULL;
