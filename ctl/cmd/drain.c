@@ -183,8 +183,9 @@ static int list_drains(struct ctl *ctl, const char *region)
 /* An older release rejects the request, but cannot name the option. */
 static int explain_drain_refusal(struct ctl *ctl, bool is_bad, int status)
 {
-	if (is_bad && (strstr(buf_text(&ctl->err), "expected up, down") ||
-		       strstr(buf_text(&ctl->err), "expected ?on=")))
+	const char *error = is_bad ? buf_text(&ctl->err) : NULL;
+
+	if (error && (strstr(error, "expected up, down") || strstr(error, "expected ?on=")))
 		command_warn(
 			ctl,
 			"nothing was drained: the member runs release 0.2.0 or older, which lacks "

@@ -94,13 +94,16 @@ static bool bad_content_has_spread(const struct edge_control *control,
 	return false;
 }
 
+/* It purges everything if a scope cannot express the name. */
 static struct edge_purge bad_content_purge_of(const char *service, char scopes[SCOPES_MAX])
 {
 	snprintf(scopes, SCOPES_MAX, "purge:%s", service);
 	return (struct edge_purge){ .kind = PURGE_ALL,
 				    .how = PURGE_MODE_DELETE,
 				    .text = SPAN_LIT("bad-content"),
-				    .scopes = service[0] ? span_str(scopes) : SPAN_NONE };
+				    .scopes = service[0] && !strpbrk(service, ",\n")
+						      ? span_str(scopes)
+						      : SPAN_NONE };
 }
 
 static int bad_content_purge_copies(struct edge_control *control, const struct bad_content *bad)

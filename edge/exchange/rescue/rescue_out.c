@@ -68,14 +68,8 @@ static bool rescue_may_retry(const struct exchange *x, enum close_reason reason,
 
 /* ---- causes ---- */
 
-void rescue_out_if_drained(struct exchange *x)
-{
-	if (rescue_targets_is_drained(x->config->rescue_targets, exchange_service_at(x)) &&
-	    rescue_out_begin(x, RESCUE_OUT_DRAINED))
-		try_next_target(x);
-}
-
-bool rescue_out_is_required(const struct exchange *x)
+/* True if the region is passive, so that its origins must not get the request. */
+static bool rescue_out_is_required(const struct exchange *x)
 {
 	return rescue_targets_is_passive(x->config->rescue_targets, exchange_service_at(x)) &&
 	       !x->from_edge && x->service->conf->rescue && !exchange_is_probe(x);
@@ -87,7 +81,7 @@ static bool has_session(const struct exchange *x)
 	return x->config->pools[x->pool].conf->sticky.set || exchange_has_connection_auth(x);
 }
 
-void rescue_out_if_failing(struct exchange *x)
+static void rescue_out_if_failing(struct exchange *x)
 {
 	uint32_t forward =
 		rescue_targets_forward(x->config->rescue_targets, exchange_service_at(x));

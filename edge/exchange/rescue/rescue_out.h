@@ -4,7 +4,7 @@
  * (docs/guides/dns/rescue.md). The local guards and cache have run, and the other edge applies the
  * rest of the route (rescue_in.h). The exchange's own fetch is used, so the response is not cached.
  *
- * The three checks before the fetch, and rescue_out_on_stuck(), need rescue to be configured.
+ * The two checks before the fetch, and rescue_out_on_stuck(), need rescue to be configured.
  */
 #pragma once
 
@@ -15,12 +15,8 @@
  * be refused, because the region is passive and nothing can take it. */
 bool rescue_out_decide(struct exchange *x, bool may_defer);
 bool rescue_out_is_deferred(const struct exchange *x);
-/* The checks before the fetch, one for each cause. Each may set x->is_rescued_out. */
-void rescue_out_if_drained(struct exchange *x);
-void rescue_out_if_failing(struct exchange *x);
+/* The last check before the fetch. It may set x->is_rescued_out. */
 void rescue_out_if_excess(struct exchange *x);
-/* True if the region is passive, so that its origins must not get the request. */
-bool rescue_out_is_required(const struct exchange *x);
 /* A cache fill has failed. `untouched`: it was another request's. True: forward it. */
 bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool untouched);
 /* Implements fetch_events.on_stuck. */

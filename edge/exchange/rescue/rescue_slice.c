@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * rescue_slice: to the other edge, this is an ordinary forwarded request with a Range header.
+ */
+#include "edge/exchange/rescue/rescue_slice.h"
+
+#include "edge/cache/slice_validators.h"
+#include "edge/exchange/cache/slices.h"
+#include "edge/exchange/rescue/rescue_out.h"
+#include "edge/exchange/rescue/rescue_request.h"
+#include "edge/rescue/target_selection.h"
+
+struct fetch_fallback rescue_slice_begin(struct exchange *x, const struct fill_slice *slice,
+					 struct arena *arena)
+{
+	const struct fetch_fallback none = { .pool = NULL };
+	struct rescue_tried tried = { .n = 0 };
+	struct fill_slice copy;
+
+	if (!slice->continues || !rescue_out_is_deferred(x))
+		return none;
+	struct rescue_target *target = rescue_targets_next(x->config->rescue_targets,
+							   exchange_service_at(x), false, &tried);
+	struct http_head *request = target ? rescue_request_build(x, false, arena) : NULL;
+	if (!request)
+		return none;
+	/* The client's conditions stay, because the same representation has met them. */
+	http_head_remove(request, HTTP_NAME_RANGE);
+	http_head_remove(request, HTTP_NAME_IF_RANGE);
+	if (fill_slice_request(slice, arena, request, &copy) < 0)
+		return none;
+	return (struct fetch_fallback){ &target->pool, request };
+}
+
+bool rescue_slice_accept(const struct fill_slice *slice, struct http_head *head)
+{
+	struct cache_part part;
+
+	if (head->status != 206 || !cache_part_read(head, &part) ||
+	    part.version != slice->version ||
+	    !cache_part_is_slice(&part, slice->index, slice->bytes))
+		return false;
+	http_head_remove(head, HTTP_NAME_VARY);
+	return true;
+}
