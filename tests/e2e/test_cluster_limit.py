@@ -88,8 +88,8 @@ def test_another_edge_relays_when_the_root_dies(site):
 
 
 @pytest.mark.parametrize("setting, status, words", [
-    ("concurrent: 5", 1, 'applies only to "rate"; for "concurrent"'),
-    ("bandwidth: 1MiB", 1, 'applies only to "rate"; for "bandwidth"'),
+    ("concurrent: 5", 78, 'applies only to "rate"; for "concurrent"'),
+    ("bandwidth: 1MiB", 78, 'applies only to "rate"; for "bandwidth"'),
     ("rate: 1/s", 0, "`scope: cluster` needs a `cluster` section")])
 def test_check_names_what_cannot_be_shared(tmp_path, setting, status, words):
     (tmp_path / "edge.yaml").write_text(f"""\
