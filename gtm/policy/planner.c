@@ -337,7 +337,7 @@ static void write_planner_records(struct planner *planner, mono_t now)
 	const int results[] = {
 		overrides_pack(&planner->overrides, now, &planner->records[RECORD_OVERRIDES]),
 		planner_pack_admission(planner, &planner->records[RECORD_ADMISSION]),
-		planner_pack_rescue(planner, &planner->records[RECORD_RESCUE_TARGETS]),
+		planner_pack_rescue(planner, now, &planner->records[RECORD_RESCUE_TARGETS]),
 	};
 	static const char *const thens[] = { "other GTMs do not receive overrides",
 					     "GTMs may move different clients",

@@ -184,7 +184,7 @@ void planner_add_flows(struct planner *planner, const struct planner_service *se
 		       double weight, double *shares);
 
 /* Errors of both: -ENOMEM, -EMSGSIZE. */
-int planner_pack_rescue(struct planner *planner, struct buf *out);
+int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out);
 int planner_pack_admission(struct planner *planner, struct buf *out);
 /* Adopts the admission limits that are newer in the record. */
 void planner_merge_admission(struct planner *planner, struct span record, mono_t now);

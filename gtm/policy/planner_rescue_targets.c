@@ -11,6 +11,7 @@
 #include "gtm/policy/planner_priv.h"
 
 #include <math.h>
+#include <stdio.h>
 
 #include "gtm/policy/active_passive.h"
 
@@ -40,6 +41,7 @@ static bool can_rescue(const struct planner *planner, const struct planner_servi
 {
 	return service->sites[region]->finding == FINDING_UP &&
 	       service->spill.sites[region]->ceiling_permille &&
+	       !service->sites[region]->override.has_bad_content &&
 	       !service->sites[region]->error_status.shed_permille &&
 	       spare_rps(planner, service, region) >= 1;
 }
@@ -65,15 +67,18 @@ static void choose_rescue_targets(const struct planner *planner, struct span ord
 	const struct planner_service *service = source->service;
 	const struct spill_site *site = service->spill.sites[order.at[0]];
 	region_set skipped = source->prohibited | unneeded_standby(planner, order, source);
+	const struct override_effect *override = &service->sites[order.at[0]]->override;
 
 	source->row = row;
 	source->weight = site->usage.load_rps + 1;
 	row->forward = service->sites[order.at[0]]->forward;
 	source->is_in_need = site->is_measured && (!site->ceiling_permille || row->forward ||
+						   override->has_bad_content ||
 						   spare_rps(planner, service, order.at[0]) < 0);
 	row->service = service->conf->name;
 	row->region = planner->conf->regions[order.at[0]].name;
-	row->is_drained = !service->sites[order.at[0]]->override.permille;
+	row->is_drained = !override->permille || override->has_bad_content;
+	row->serves_hits = !override->is_forced_down && !override->has_bad_content;
 	if (row->is_drained) /* both together would mark the region as passive */
 		row->forward = 0;
 	for (size_t i = 1; i < order.len && row->n_targets < RESCUE_MAX_TARGETS; i++) {
@@ -216,9 +221,37 @@ static size_t add_ejection_rows(const struct planner *planner, struct rescue_sou
 	return n;
 }
 
-int planner_pack_rescue(struct planner *planner, struct buf *out)
+struct bad_content_name {
+	char text[sizeof(RESCUE_BAD_CONTENT_PREFIX " ") + U64_MAX_DIGITS + FACT_NAME_MAX];
+};
+
+/* Appends a row for each drain for bad content, current or past, and returns their number. */
+static size_t add_bad_content_rows(const struct overrides *set, mono_t now,
+				   struct bad_content_name *names, struct rescue_source *sources,
+				   struct rescue_row *rows)
 {
-	size_t most = planner->ejections.n + 1, n = 0;
+	size_t n = 0;
+
+	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
+		if (!entry->bad_content_number)
+			continue;
+		snprintf(names[n].text, sizeof(names[n].text),
+			 RESCUE_BAD_CONTENT_PREFIX "%" PRIu64 " %s",
+			 2 * entry->bad_content_number + !override_has_bad_content(entry, now),
+			 entry->service);
+		rows[n] = (struct rescue_row){ .service = names[n].text, .region = entry->region };
+		sources[n] = (struct rescue_source){ .row = &rows[n],
+						     .weight = NO_LIMIT_RPS,
+						     .is_in_need = true };
+		n++;
+	}
+	return n;
+}
+
+int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out)
+{
+	size_t most = planner->ejections.n + planner->overrides.n + 1;
+	struct bad_content_name names[MAX_OVERRIDES];
 
 	EACH_SERVICE (planner, service)
 		most += service->conf->has_only_endpoints ? 0 : planner->conf->n_regions;
@@ -231,6 +264,7 @@ int planner_pack_rescue(struct planner *planner, struct buf *out)
 	if (!rows || !sources || !prohibited)
 		return err_new(-ENOMEM);
 	mark_prohibited_targets(planner->conf, prohibited);
+	size_t n = add_bad_content_rows(&planner->overrides, now, names, sources, rows);
 	for (size_t i = 0; i < planner->conf->n_services; i++)
 		n += add_active_passive_rows(planner, i, sources + n, rows + n);
 	size_t n_fixed = n;
