@@ -11,7 +11,7 @@ import pytest
 import test_cache_poison
 import test_cache_sharing
 from cache_origin import Pieces, chunked, in_turn, ok, play, validated
-from cache_site import Got, Site, read_response, request_bytes
+from cache_site import Got, Site, read_head, read_response, request_bytes
 from cluster import WWW
 from origin import plain
 from rescue_site import EU, US
@@ -249,3 +249,15 @@ def test_the_owners_slice_of_an_old_version_is_replaced(site):
     site.says(ranged(DATA[::-1], '"2"'), "sliced")
     site.get(path, Range="bytes=0-0", Cache_Control="no-cache")
     assert site.get(path).body == DATA[::-1]
+
+
+def test_a_sliced_response_outlasts_its_owner(site):
+    start = Pieces(ok(DATA[:SLICE], "206 Partial Content", ETag='"1"', Content_Range=f"bytes 0-{SLICE - 1}/{len(DATA)}")[:-9], b"")
+    path = site.says(in_turn(start, ranged(DATA)), "sliced")
+    start.let(1)
+    with site.client() as peer:
+        peer.sock.sendall(request_bytes(path))
+        assert read_head(peer).field("Cache-Status").count("meridian") == 2
+        site.edge.cluster.edges[US].kill()  # so this test comes last
+        assert peer.exactly(len(DATA)) == DATA
+    start.let()
