@@ -140,7 +140,7 @@ static void bad_content_apply(struct edge_control *control, const char *key,
 	if (r == 0)
 		return;
 	json_integer_set(json_object_get(control->bad_content_stamps, key), (json_int_t)before);
-	LOG_ERROR("edge.drains", kv_err(r),
+	LOG_ERROR("cache.bad_content", kv_err(r),
 		  kv_str("msg", "cannot purge the bad content; the edge keeps trying"));
 }
 
