@@ -21,7 +21,9 @@ static void object_release(struct slice_owner *owner)
 
 	if (object->first)
 		slice_owner_unref(&object->first->owner);
-	if (!object->on_disk)
+	if (object->in_block)
+		slice_owner_unref(object->block);
+	else if (!object->on_disk)
 		spool_unref(object->spool);
 	cache_encoded_unref(object->encoded);
 	cache_object_unref(object->body_owner);
@@ -156,6 +158,8 @@ uint64_t cache_object_size(const struct cache_object *object)
 	for (const struct cache_encoded *at = __atomic_load_n(&object->encoded, __ATOMIC_ACQUIRE);
 	     at; at = at->next)
 		size += MALLOC_BYTES + sizeof(*at) + at->length;
+	if (object->in_block) /* the record's head is about as large as the object */
+		size += MALLOC_BYTES + sizeof(*object) + object_data_len(object);
 	if (object->bytes)
 		return size + object->length;
 	for (const struct cache_segment *at = object->first; at; at = at->next)
@@ -226,6 +230,22 @@ int cache_object_compact(struct cache_object *object, struct cache_object **ret_
 	return 0;
 }
 
+void cache_object_adopt_block(struct cache_object *object, struct span body,
+			      struct slice_owner *block)
+{
+	union {
+		const uint8_t *in;
+		uint8_t *out; /* a full body is never written */
+	} bytes = { .in = body.at };
+
+	MUST(!object->bytes && !object->first && !object->spool && object->length == body.len);
+	slice_owner_ref(block);
+	object->block = block;
+	object->in_block = true;
+	object->bytes = bytes.out;
+	object->filled = body.len;
+}
+
 int cache_object_on_disk(const struct cache_object *object, uint64_t record_sum,
 			 struct cache_object **ret_object)
 {
@@ -249,7 +269,9 @@ int cache_object_on_disk(const struct cache_object *object, uint64_t record_sum,
 struct spool *cache_object_spool(struct cache_object *object)
 {
 	object = cache_object_body_owner(object);
-	return object->on_disk ? NULL : __atomic_load_n(&object->spool, __ATOMIC_ACQUIRE);
+	return object->on_disk || object->in_block
+		       ? NULL
+		       : __atomic_load_n(&object->spool, __ATOMIC_ACQUIRE);
 }
 
 bool cache_object_is_external(struct cache_object *object)

@@ -72,8 +72,9 @@ struct cache_object {
 	struct cache_object *body_owner; /* a reference to the owner of a shared body, or NULL */
 	struct cache_trailers *trailers; /* owned; set before the body is complete; may be NULL */
 	union {
-		struct spool *spool; /* a reference, or NULL; atomic */
-		uint64_t record_sum; /* with `on_disk`; see cache_record_sum() */
+		struct spool *spool;       /* a reference, or NULL; atomic */
+		uint64_t record_sum;       /* with `on_disk`; see cache_record_sum() */
+		struct slice_owner *block; /* with `in_block`: a reference that keeps `bytes` */
 	};
 	uint32_t flags;       /* bits: 1 << enum cache_flag */
 	int32_t swr_s, sie_s; /* stale-while-revalidate and stale-if-error periods */
@@ -89,6 +90,7 @@ struct cache_object {
 	bool has_validator : 1;        /* it has an ETag or Last-Modified for revalidation */
 	bool sets_cookie : 1;          /* its headers include Set-Cookie */
 	bool on_disk : 1;              /* the body is in the disk record of its key */
+	bool in_block : 1;             /* the body is in the block that was read from disk */
 	struct cache_encoded *encoded; /* a reference to a list; the encoder thread adds; atomic */
 	/* Tags, key, packed headers, and the body if it is contiguous. */
 	_Alignas(uint32_t) uint8_t data[];
@@ -140,6 +142,10 @@ uint64_t cache_object_size(const struct cache_object *object);
 void cache_object_copy_body(struct cache_object *object, uint8_t *at);
 /* Makes a contiguous copy of a complete, segmented object without trailers. Errors: -ENOMEM. */
 int cache_object_compact(struct cache_object *object, struct cache_object **ret_object);
+/* Gives a new, unshared object with `is_external` its whole body, without a copy. Takes a reference
+ * to `block`, which also holds the record's head. */
+void cache_object_adopt_block(struct cache_object *object, struct span body,
+			      struct slice_owner *block);
 /* Makes a copy whose body is in the disk record with this sum. Errors: -ENOMEM. */
 int cache_object_on_disk(const struct cache_object *object, uint64_t record_sum,
 			 struct cache_object **ret_object);
