@@ -20,6 +20,7 @@
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/partial.h"
 #include "edge/exchange/cache/slices.h"
+#include "edge/exchange/rescue/rescue_slice.h"
 #include "edge/exchange/state_machine/api.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 
@@ -383,6 +384,7 @@ static bool fill_admit(struct fill *fill, struct http_head *head, bool end,
 	/* A cookie on a later slice must not cut off the response that the slice continues. */
 	fill->is_private = verdict == STORABLE_NOT_COOKIE && fill_is_slice(fill, head) &&
 			   fill->slice.continues;
+	fill->is_private |= fill->rescue.pool != NULL;
 	if ((verdict == STORABLE || fill->is_private) && fill_body_reserve(fill, head))
 		return true;
 	if (verdict != STORABLE && remember && fill->slice.bytes && !fill->is_superseded)
@@ -399,6 +401,10 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 	struct reuse_expiry lifetime;
 
 	fill->silent_since = MONO_NEVER;
+	if (fill->rescue.pool && !rescue_slice_accept(&fill->slice, head)) {
+		fill_fetch_again(fill);
+		return;
+	}
 	if (fill->peer && !fill_peer_on_head(fill, head))
 		return;
 	if (fill->leader)
@@ -445,6 +451,8 @@ static void on_fill_failed(void *arg, enum close_reason reason)
 		fill_body_fail(fill);
 	else if (fill->inflight && fill->peer)
 		fill_peer_on_failure(fill, reason);
+	else if (fill->inflight && fill->rescue.pool)
+		fill_fetch_again(fill);
 	else if (fill->inflight)
 		fill_on_failure(fill, reason);
 }
@@ -488,11 +496,14 @@ static int fill_fetch(struct fill *fill)
 
 	if (fill_peer_next(fill, &peer))
 		setup.fallback = &peer;
+	else if (fill->rescue.pool)
+		setup.fallback = &fill->rescue;
 	return err_pass(fetch_begin(&setup, &fill->fetch));
 }
 
 void fill_fetch_again(struct fill *fill)
 {
+	fill->rescue.pool = NULL;
 	fetch_leave(TAKE(fill->fetch));
 	fill->requested_s = fill_now_s(fill);
 	if (!fill->peer && fill->leader && !fill->leader->head_sent)
@@ -586,7 +597,9 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	     route->listener.len != setup->route.listener.len))
 		r = err_new(-ENOBUFS);
 	if (r == 0) {
-		fill_peer_select(fill, setup->x);
+		fill->rescue = rescue_slice_begin(setup->x, &fill->slice, &fill->arena);
+		if (!fill->rescue.pool)
+			fill_peer_select(fill, setup->x);
 		r = fill_fetch(fill);
 	}
 	if (r < 0) {

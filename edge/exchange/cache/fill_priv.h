@@ -30,6 +30,7 @@ struct fill {
 	struct fill_peer *peer;     /* NULL: `fetch` goes to them */
 	struct cache_writer writer;
 	bool filling;
+	struct fetch_fallback rescue; /* rescue_slice.h; a NULL pool: none */
 	/* the object is only for the client that requested it, and is not stored */
 	bool is_private;
 	bool is_oversized;       /* too large to store; only the current readers get the rest */
