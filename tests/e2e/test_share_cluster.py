@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The shared cache together with error steering and the packaged configuration."""
+"""The shared cache together with rolling restarts, error steering and the packaged configuration."""
 import itertools
 import subprocess
 
@@ -7,9 +7,14 @@ from cache_origin import ok
 from error_site import EU, US, Clients, Site
 from origin import plain
 from packaged import EDGES, Packaged
+from test_share_fill import check_rolling_restarts
 from wait import until
 
 NUMBERS = itertools.count()
+
+
+def test_hot_objects_survive_a_rolling_upgrade_and_restart_of_four_edges(tmp_path):
+    check_rolling_restarts(tmp_path, 4)
 
 
 def test_error_steering_blames_a_broken_shield_and_not_its_clients_region(tmp_path):

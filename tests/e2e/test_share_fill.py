@@ -60,6 +60,59 @@ def request_everywhere(site: Sharing, paths: list[str]) -> list[str]:
     return paths
 
 
+def check_rolling_restarts(folder, n_edges: int) -> None:
+    site = Sharing(folder, {"eu-west": n_edges})
+    try:
+        hot = request_everywhere(site.start().shares(), objects(site, 40))
+        for is_upgrade in (True, False):
+            before = site.fetches(*hot)
+            for name, edge in site.edges.items():
+                old = edge.process
+                assert is_upgrade or edge.stop() == 0
+                edge.start()
+                if not is_upgrade:  # clients return once DNS has the edge again
+                    until(lambda: site.sees_all(name) and site.sees_all("gtm-1"), "the edge has joined")
+                request(site, name, hot)
+                assert old.wait(60) == 0
+                request_everywhere(site, hot)
+            assert site.fetches(*hot) - before <= len(hot) // 10, f"is_upgrade={is_upgrade}"
+    finally:
+        site.stop()
+
+
+def test_hot_objects_survive_a_rolling_upgrade_and_restart_of_two_edges(tmp_path):
+    check_rolling_restarts(tmp_path, 2)
+
+
+def test_a_canary_neither_spreads_its_responses_nor_hides_behind_others(tmp_path):
+    numbers = itertools.count()
+
+    def prepare(cluster):
+        cluster.files["edge.yaml"]["listeners"].append(
+            {"name": "rescue", "address": f"${{node.address}}:{free_port()}", "rescue": True})
+        cluster.routes.append({"path": {"exact": "/page"}, "proxy": "app", "cache": {"store": "main", "share": "region"}})
+        cluster.origins[OLD].answers["/page"] = ok("1")
+        cluster.origins["new"].answers["/page"] = ok("2")
+
+    def is_shared():
+        path, before = f"/page?{next(numbers)}", len(cluster.origins[OLD].requests("/page"))
+        for edge in cluster.edges:
+            cluster.get(edge, path)
+        return len(cluster.origins[OLD].requests("/page")) == before + 1
+
+    with small_cluster(tmp_path, prepare, n_edges=2) as cluster:
+        until(is_shared, "the edges share their cache", 60, 0.2)
+        cluster.routes[-1]["proxy"] = "new"
+        cluster.set_version("2")
+        cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "10m")
+        until(lambda: cluster.versions() == {"1", "2"}, "the canary has the revision", 60, 0.2)
+        for query, edge in itertools.product(range(20), cluster.edges):
+            assert cluster.get(edge, f"/page?canary{query}") == cluster.get(edge, "/version")
+        cluster.rollout("undo", "--wait")
+        until(is_shared, "they share it again", 60, 0.2)
+        assert {cluster.get(edge, f"/page?canary{query}")[1] for query in range(20) for edge in cluster.edges} == {"1"}
+
+
 @pytest.mark.parametrize("prefix, expected", [("object", 600), ("shield", 200)])
 def test_origin_fetches_for_200_objects_at_six_edges(six, prefix, expected):
     in_turn, at_once = request_everywhere(six, objects(six, 100, prefix)), objects(six, 100, prefix)
@@ -128,53 +181,3 @@ def test_a_lost_owner_fails_no_request(six, how, owner, asker):
         if how == "frozen":
             six.edges[owner].signal(signal.SIGCONT)
     assert six.metric(asker, FAILED) and not six.edges[asker].says("origin.ejected")
-
-
-@pytest.mark.parametrize("n_edges", [2, 4])
-def test_hot_objects_survive_a_rolling_upgrade_and_a_rolling_restart(tmp_path, n_edges):
-    site = Sharing(tmp_path, {"eu-west": n_edges})
-    try:
-        hot = request_everywhere(site.start().shares(), objects(site, 40))
-        for is_upgrade in (True, False):
-            before = site.fetches(*hot)
-            for name, edge in site.edges.items():
-                old = edge.process
-                assert is_upgrade or edge.stop() == 0
-                edge.start()
-                if not is_upgrade:  # clients return once DNS has the edge again
-                    until(lambda: site.sees_all(name) and site.sees_all("gtm-1"), "the edge has joined")
-                request(site, name, hot)
-                assert old.wait(60) == 0
-                request_everywhere(site, hot)
-            assert site.fetches(*hot) - before <= len(hot) // 10, f"is_upgrade={is_upgrade}"
-    finally:
-        site.stop()
-
-
-def test_a_canary_neither_spreads_its_responses_nor_hides_behind_others(tmp_path):
-    numbers = itertools.count()
-
-    def prepare(cluster):
-        cluster.files["edge.yaml"]["listeners"].append(
-            {"name": "rescue", "address": f"${{node.address}}:{free_port()}", "rescue": True})
-        cluster.routes.append({"path": {"exact": "/page"}, "proxy": "app", "cache": {"store": "main", "share": "region"}})
-        cluster.origins[OLD].answers["/page"] = ok("1")
-        cluster.origins["new"].answers["/page"] = ok("2")
-
-    def is_shared():
-        path, before = f"/page?{next(numbers)}", len(cluster.origins[OLD].requests("/page"))
-        for edge in cluster.edges:
-            cluster.get(edge, path)
-        return len(cluster.origins[OLD].requests("/page")) == before + 1
-
-    with small_cluster(tmp_path, prepare, n_edges=2) as cluster:
-        until(is_shared, "the edges share their cache", 60, 0.2)
-        cluster.routes[-1]["proxy"] = "new"
-        cluster.set_version("2")
-        cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "10m")
-        until(lambda: cluster.versions() == {"1", "2"}, "the canary has the revision", 60, 0.2)
-        for query, edge in itertools.product(range(20), cluster.edges):
-            assert cluster.get(edge, f"/page?canary{query}") == cluster.get(edge, "/version")
-        cluster.rollout("undo", "--wait")
-        until(is_shared, "they share it again", 60, 0.2)
-        assert {cluster.get(edge, f"/page?canary{query}")[1] for query in range(20) for edge in cluster.edges} == {"1"}

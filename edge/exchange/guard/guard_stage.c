@@ -90,14 +90,14 @@ static const char *guard_name_at(const struct exchange *x, size_t i)
 						       : NULL;
 }
 
-struct span guard_stage_names(const struct exchange *x)
+struct span guard_stage_names(const struct exchange *x, struct arena *arena)
 {
 	const char *name;
 	size_t len = 0;
 
 	for (size_t i = 0; (name = guard_name_at(x, i)); i++)
 		len += strlen(name) + 1;
-	uint8_t *names = arena_take_bytes(x->arena, len + 1), *at = names;
+	uint8_t *names = arena_take_bytes(arena, len + 1), *at = names;
 	for (size_t i = 0; names && (name = guard_name_at(x, i)); i++)
 		at = mempcpy(at, name, strlen(name) + 1);
 	return names ? span_of(names, len) : SPAN_NONE;

@@ -31,7 +31,7 @@ struct http_head *rescue_request_build(const struct exchange *x, bool is_fill, s
 	struct rescue_header header = {
 		.service = span_str(x->service->conf->name),
 		.listener = x->listener,
-		.guards = guard_stage_names(x),
+		.guards = guard_stage_names(x, arena),
 		.client = x->client,
 		.version_major = x->request->version_major,
 		.version_minor = x->request->version_minor,
