@@ -10,10 +10,10 @@ from wait import until
 class Owning(Sharing):
     def __init__(self, folder, sizes: dict[str, int], cache: dict):
         super().__init__(folder, sizes, cache)
-        self.paths = [self.serve(ok()) for _ in range(40)]
+        self.paths = [self.serve(ok(Vary="X-Round")) for _ in range(32)]
         for name, edge in self.edges.items():
             edge.config["timeouts"]["drain_notice"] = "0s"
-            edge.config["services"][0]["routes"][0]["request_headers"] = {"set": {"X-Edge": name}}
+            self.route(name)["request_headers"] = {"set": {"X-Edge": name}}
 
     def sharing(self, edge: str, region: str) -> dict:
         return next(row for row in self.status(edge)["shared_cache"] if row["region"] == region)
@@ -29,12 +29,33 @@ class Owning(Sharing):
             until(lambda: check(edge), f"{edge} lists {owners}", 90, 0.1)
 
     def fetcher(self, asker: str, path: str | None = None) -> str:
-        """The edge that contacts an origin for the path, by default a new one."""
-        path = path or self.serve(ok())
-        before = self.requests(path)
-        assert self.get(asker, path).status == 200
-        seen, = (seen for seen in self.requests(path) if not any(seen is old for old in before))
+        """The edge that contacts an origin for a new variant of the path, by default of a new one."""
+        path, variant = path or self.serve(ok()), str(next(self.numbers))
+        assert self.get(asker, path, X_Round=variant).status == 200
+        seen, = (seen for seen in self.requests(path) if seen.header("X-Round") == variant)
         return seen.header("X-Edge")
+
+    def placement(self, asker: str) -> list[str]:
+        return [self.fetcher(asker, path) for path in self.paths]
+
+    def places(self, asker: str, expected: list[str]) -> None:
+        until(lambda: self.placement(asker) == expected, f"{asker} agrees on the owners", 60, 0.3)
+
+    def spread(self, asker: str, owners) -> list[str]:
+        """Waits for a stable placement on exactly these owners, and returns it."""
+        def check() -> list[str]:
+            found = self.placement(asker)
+            assert set(found) == set(owners) and found == self.placement(asker)
+            return found
+
+        return until(check, f"{asker} uses {owners}", 60, 0.3)
+
+    def moves_only(self, asker: str, usual: list[str], absent: str) -> None:
+        moved = self.spread(asker, set(usual) - {absent})
+        assert all(now == before for now, before in zip(moved, usual) if before != absent)
+
+    def route(self, edge: str) -> dict:
+        return self.edges[edge].config["services"][0]["routes"][0]
 
     def fence(self, *regions: str) -> None:
         """Reloads the GTM with a geofence around the regions, or with none."""

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The owners of cache keys with a firewall, a drained region, no GTM, an eviction and renewed certificates."""
+import socket
+
+import pytest
+
+from issuer import Issuer
+from owner_site import Owning
+from wait import until
+
+EU, SHIELD = "eu-west-1", "us-east"
+A, B, C = US = ["us-east-1", "us-east-2", "us-east-3"]
+UNREACHABLE = "meridian_edge_cache_owners_unreachable"
+
+
+@pytest.fixture
+def site(tmp_path):
+    site = Owning(tmp_path, {"eu-west": 1, SHIELD: 3}, {"shield": SHIELD})
+    try:
+        site.start().lists(SHIELD, US)
+        site.usual = site.spread(EU, US)
+        yield site
+    finally:
+        site.stop()
+
+
+def test_an_owner_behind_a_firewall_delays_one_request(site):
+    edge = site.edges[C]
+    with socket.create_server((site.address[C], 0)) as silent:
+        edge.stop()
+        edge.config["listeners"][-1]["advertise"] = "%s:%d" % silent.getsockname()
+        edge.write_config()
+        site.lists(SHIELD, [A, B])
+        edge.start()
+        site.lists(SHIELD, US)
+        assert site.fetcher(EU, site.paths[site.usual.index(C)]) == EU
+        site.reports("unreachable on their rescue port", EU)
+        assert EU not in site.placement(EU)
+        site.moves_only(EU, site.usual, C)
+    edge.config["listeners"][-1]["address"] = edge.config["listeners"][-1].pop("advertise")
+    site.reload(C)
+    until(lambda: site.metric(EU, UNREACHABLE) == 0, "a probe succeeds")
+
+
+def test_a_drained_region_is_no_shield(site):
+    site.ctl("gtm-1", "drain", "region", SHIELD, "--ramp", "0s")
+    site.lists(SHIELD, [], EU, state="no-owner")
+    assert site.fetcher(EU) == EU
+
+
+def stays_home(site) -> None:
+    def is_fenced() -> bool:
+        fetchers.add(site.fetcher(EU))
+        return site.sharing(EU, SHIELD)["state"] == "geofence"
+
+    fetchers = set()
+    until(is_fenced, "the edge knows the geofence", 60, 0.1)
+    assert fetchers == {EU} and site.metric(EU, "meridian_edge_cache_peer_fills_total") == 0
+
+
+def test_geofences_outlast_the_gtms(site):
+    gtm, saved = site.gtms["gtm-1"], site.folder / A / "identity/geofences"
+    gtm.stop()
+    site.places(EU, site.usual)
+
+    site.edges[EU].stop()  # it misses the new geofence
+    gtm.start()
+    site.fence("eu-west")
+    until(lambda: saved.stat().st_size == 13, "the shield has saved a geofence of one region")
+    gtm.stop()
+    site.edges[EU].start()
+    stays_home(site)
+
+    for edge in site.edges.values():
+        edge.stop()
+    for edge in reversed(site.edges.values()):
+        (edge.folder / "identity/remembered").unlink(missing_ok=True)
+        edge.config["cluster"]["join"].append(site.edges[C].config["cluster"]["listen"])
+        edge.write_config()
+        edge.start()
+    stays_home(site)
+
+
+def test_an_evicted_edge_owns_nothing(site):
+    site.ctl("gtm-1", "cluster", "evict", site.keys, C)
+    site.lists(SHIELD, [A, B], EU, A, B)
+    site.moves_only(EU, site.usual, C)
+
+
+def test_no_key_moves_when_certificates_are_renewed(site):
+    issuer = Issuer(site.keys)
+    for name in (EU, A):
+        site.edges[name].stop()
+        issuer.certify(site.folder / name / "identity", 600, age_s=400)
+        site.edges[name].start()
+    site.places(EU, site.usual)
+    issuer.install(site.folder / "gtm-1/identity")
+    for name in (EU, A):
+        until(lambda: site.edges[name].says("cluster.certificate_renewed"), f"{name} has a new certificate", 120)
+    assert site.placement(EU) == site.usual
