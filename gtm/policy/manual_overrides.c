@@ -217,8 +217,8 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 		rows[i].age_s = override_age_s(entry, now);
 		rows[i].lasts_s = entry->duration_s;
 		rows[i].ramp_s = entry->ramp_s;
-		rows[i].bad_content_number = entry->bad_content_number;
-		rows[i].has_bad_content_number = entry->bad_content_number != 0;
+		rows[i].since_bad_content = entry->number - entry->bad_content_number;
+		rows[i].has_since_bad_content = entry->bad_content_number != 0;
 		pointers[i] = &rows[i];
 	}
 	record.orders = pointers;
@@ -228,6 +228,11 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 						 GOSSIP_RECORD_MAX_BYTES;
 	     i++)
 		rows[i].reason.len = 0;
+	/* With the longest names, the past drains for bad content must go too. */
+	for (size_t i = 0; i < set->n && protobuf_c_message_get_packed_size(&record.base) >
+						 GOSSIP_RECORD_MAX_BYTES;
+	     i++)
+		rows[i].has_since_bad_content &= rows[i].since_bad_content == 0;
 	return err_pass(pb_pack_record(&record.base, out));
 }
 
@@ -237,7 +242,7 @@ static bool read_override(const Meridian__Order *row, mono_t packed_at,
 	if (row->kind >= N_OVERRIDE_KINDS ||
 	    MAX(row->from_permille, row->to_permille) > ALL_PERMILLE ||
 	    MAX(row->lasts_s, row->ramp_s) > OVERRIDE_MAX_S || row->age_s > 2 * OVERRIDE_MAX_S ||
-	    row->number == 0 || row->number > INT64_MAX || row->bad_content_number > row->number)
+	    row->number == 0 || row->number > INT64_MAX || row->since_bad_content > row->number)
 		return false;
 	*ret_entry = (struct region_override){
 		.kind = (enum override_kind)row->kind,
@@ -245,7 +250,8 @@ static bool read_override(const Meridian__Order *row, mono_t packed_at,
 		.duration_s = row->lasts_s,
 		.ramp_s = row->ramp_s,
 		.number = row->number,
-		.bad_content_number = row->bad_content_number,
+		.bad_content_number =
+			row->has_since_bad_content ? row->number - row->since_bad_content : 0,
 		.from_permille = row->from_permille,
 		.issued_at = mono_add_ms(packed_at, -MS_PER_S * row->age_s),
 	};

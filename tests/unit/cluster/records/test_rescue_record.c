@@ -34,6 +34,7 @@ static int world_pack(size_t n_services, struct buf *out)
 					       { regions[(at + 3) % N_REGIONS], RESCUE_ANY_RPS } },
 					     3,
 					     (uint8_t)(service % (RESCUE_FORWARD_ALL + 1)),
+					     false,
 					     false };
 	}
 	buf_init(out, GOSSIP_RECORD_MAX_BYTES);
