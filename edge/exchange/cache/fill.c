@@ -19,8 +19,8 @@
 #include "edge/exchange/cache/fill_peer.h"
 #include "edge/exchange/cache/fill_priv.h"
 #include "edge/exchange/cache/partial.h"
+#include "edge/exchange/cache/rescue_slice.h"
 #include "edge/exchange/cache/slices.h"
-#include "edge/exchange/rescue/rescue_slice.h"
 #include "edge/exchange/state_machine/api.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 

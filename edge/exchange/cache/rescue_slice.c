@@ -2,7 +2,7 @@
  *
  * rescue_slice: to the other edge, this is an ordinary forwarded request with a Range header.
  */
-#include "edge/exchange/rescue/rescue_slice.h"
+#include "edge/exchange/cache/rescue_slice.h"
 
 #include "edge/cache/slice_validators.h"
 #include "edge/exchange/cache/slices.h"
