@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The driver runs, and refuses to count invalid responses. Needs the edge, the GTM and the target bench-tools."""
+"""The driver runs, and refuses to count invalid responses. Needs the edge, the GTM, meridianctl and the target bench-tools."""
 import os
 import re
 import subprocess
+import tempfile
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
@@ -10,17 +11,21 @@ from pathlib import Path
 import pytest
 
 from driver import ROOT, testbed
+from driver.cache_tiers import DiskHit, PeerHit
 from driver.http_load import Wrk, h2load
 from driver.name_server import Dns
 from driver.process import Failure
 from driver.proxy import Proxy, start_origin
+from driver.two_workers import ParallelLoad, Pipeline, TwoWorkers, worker_threads
 
 BUILD = Path(os.environ["MERIDIAN_BIN"]).absolute().parent
 
 
 @pytest.fixture
-def bed(tmp_path):
-    return testbed.Testbed(tmp_path, {"meridian": testbed.Build(BUILD)}, BUILD / "tests/bench")
+def bed():
+    with tempfile.TemporaryDirectory() as directory:
+        os.chmod(directory, 0o755)  # nginx's worker could not enter pytest's directory
+        yield testbed.Testbed(Path(directory), {"meridian": testbed.Build(BUILD)}, BUILD / "tests/bench")
 
 
 @pytest.fixture
@@ -80,3 +85,24 @@ def test_an_error_status_or_a_short_body_fails(bed, stack, status, message):
     wrk.send(0.01)
     with pytest.raises(Failure, match=message):
         wrk.finish()
+    with pytest.raises(Failure, match="unexpected status or body"):
+        ParallelLoad([Pipeline(origin.ports["HTTP"], scenario.path, "x" * 1024, stack)], []).send(0.01)
+
+
+@pytest.mark.parametrize("kind, product", [(DiskHit, "meridian"), (PeerHit, "meridian"), (PeerHit, "nginx")])
+def test_local_hits_do_not_count_as_disk_or_peer_hits(bed, kind, product):
+    scenario = kind("http", "/c/1k", n_objects=10, memory_mib=1)
+    with pytest.raises(Failure, match="% of the requests were"):
+        scenario.measure(replace(bed, round_s=0.01), [spec for spec in scenario.specs(bed) if spec.product == product])
+
+
+def test_workers_that_take_turns_on_one_cpu_fail(bed, stack):
+    scenario = TwoWorkers("http", "/c/1k", n_connections=4)
+    for spec in scenario.specs(bed):
+        server = scenario.start(bed, spec, stack)
+        for task in worker_threads(server):
+            os.sched_setaffinity(int(task.name), {bed.server_cpu})
+        load = scenario.load(bed, server, stack)
+        assert load.send(0.1)
+        with pytest.raises(Failure, match="ran in parallel"):
+            load.finish()

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cache hits that are not in the edge's own memory."""
+import os
 import re
+import tempfile
+import time
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from driver.http_load import Wrk, h2load
 from driver.process import Failure, run
-from driver.proxy import CURL, Proxy
+from driver.proxy import CURL, Proxy, start_origin
 from driver.scenario import Load
 from driver.server import Server, Spec
 from driver.testbed import Testbed
@@ -53,6 +56,11 @@ class ManyObjects(Proxy):
     n_objects: int = 1
     memory_mib: int = 256
 
+    @property
+    def open_files(self) -> str:
+        """The arguments of nginx's `open_file_cache` that keep every cached file open."""
+        return f"max={2 * self.n_objects} inactive=1h; open_file_cache_valid 1h;"
+
     def request_each(self, server: Server, numbers: range) -> None:
         urls = server.directory / "urls"
         urls.write_text("".join(f"{self.url(server)}?{number}\n" for number in numbers))
@@ -70,7 +78,7 @@ class DiskHit(ManyObjects):
 
     def specs(self, bed: Testbed) -> list[Spec]:
         edits = {"meridian": ADMIN | {"memory: 256MiB": f"memory: {self.memory_mib}MiB, disk: {{path: '@DIR@/cache', size: 2GiB}}"},
-                 "nginx": {"max_size=500m": "max_size=2g", "max=1000;": f"max={2 * self.n_objects};"}}
+                 "nginx": {"max_size=500m": "max_size=2g", "max=1000;": self.open_files}}
         return [spec.edited(edits[spec.product]) for spec in super().specs(bed) if spec.product in edits]
 
     def fill_cache(self, server: Server) -> None:
@@ -82,6 +90,8 @@ class DiskHit(ManyObjects):
             self.request_each(server, range(self.n_objects)[first:first + self.FILL_BATCH])
             if is_edge:
                 server.wait_until(lambda: not metric(server, "meridian_cache_disk_queued_bytes"), "has written its disk cache")
+        if not is_edge:
+            self.request_each(server, range(self.n_objects))  # nginx opens a file at its first hit.
         self.check(server)  # This object has left the memory by now.
 
     def load(self, bed: Testbed, server: Server, stack: ExitStack) -> Load:
@@ -89,3 +99,81 @@ class DiskHit(ManyObjects):
         if server.spec.product != "meridian":
             return wrk
         return Counted(wrk, "disk reads", lambda: metric(server, "meridian_cache_disk_gets_total"), 0.85)
+
+
+class PeerHit(ManyObjects):
+    """The client's server misses, fetches the object from a second server's cache over TLS, and stores a copy that evicts
+    another. Both run on the server's CPU, and both count. nginx writes its copies to a RAM disk."""
+    programs = ("meridian-edge", "meridianctl")
+    NGINX_KEYS_KIB_PER_MIB = 96  # nginx then holds about as many copies as the edge
+    MAX_CONNECTIONS = 1000
+
+    def specs(self, bed: Testbed) -> list[Spec]:
+        return [spec for spec in super().specs(bed) if spec.product in ("meridian", "nginx")]
+
+    def start(self, bed: Testbed, spec: Spec, stack: ExitStack) -> Server:
+        origin = start_origin(bed, self.origin_response(), stack)
+        spec = replace(spec, values=bed.tls_files | {"ORIGIN": origin.ports["HTTP"]})
+        server, owner = (self.start_edges if spec.product == "meridian" else self.start_nginxes)(bed, spec, stack)
+        server.partner = owner
+        with server.checked():
+            self.check(server)
+            self.request_each(server, range(self.n_objects))
+            origin.process.kill()  # A miss at the owner now fails.
+            if spec.product == "nginx":
+                self.request_each(owner, range(self.n_objects))  # nginx opens a file at its first hit.
+            self.check(server)  # Only the owner still has this object.
+        return server
+
+    def start_edges(self, bed: Testbed, spec: Spec, stack: ExitStack) -> tuple[Server, Server]:
+        """The owner is the only edge of the shield region, so it owns every key."""
+        ctl, secrets = [*bed.builds[spec.name].command("meridianctl"), "cluster"], bed.new_directory(stack)
+        run(*ctl, "init", secrets / "ca")
+
+        def start_edge(name: str, join: str, edits: dict[str, str]) -> Server:
+            run(*ctl, "admit", secrets / "ca", "--name", name, "--region", name, "--role", "edge", "--out", secrets / name)
+            edge = Server(bed, spec.edited(ADMIN | edits | {
+                "name: bench, region: bench}": f"name: {name}, region: {name}, addresses: [127.0.0.1]}}\n"
+                                               f"cluster: {{listen: '127.0.0.1:@GOSSIP@', join: [{join}], "
+                                               f"keyring: '{secrets}/ca/cluster.keys', identity: '{secrets}/{name}'}}",
+                "listeners:": "listeners:\n  - {name: rescue, address: '127.0.0.1:@PORT@', rescue: true}",
+                "store: main": "store: main, shield: owner"}), stack)
+            edge.wait_for_port("ADMIN")
+            return edge
+
+        owner = start_edge("owner", "", {})
+        server = start_edge("front", f"'127.0.0.1:{owner.ports['GOSSIP']}'", {"256MiB": f"{self.memory_mib}MiB"})
+
+        def fills_from_owner() -> int:
+            run(*CURL, f"{self.url(server)}?probe-{time.monotonic_ns()}")
+            return metric(server, 'meridian_edge_cache_peer_fills_total{result="miss"}')
+
+        server.wait_until(fills_from_owner, "fills its cache from the owner")
+        return server, owner
+
+    def start_nginxes(self, bed: Testbed, spec: Spec, stack: ExitStack) -> tuple[Server, Server]:
+        status = "server { listen 127.0.0.1:@ADMIN@; location / { stub_status; } }"
+        owner = Server(bed, spec.edited({"max=1000;": self.open_files + status}), stack)
+        ram_disk = stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-", dir="/dev/shm"))
+        os.chmod(ram_disk, 0o755)
+        server = Server(bed, spec.edited({
+            "@DIR@/cache levels=1:2 keys_zone=c:50m": f"{ram_disk}/c keys_zone=c:{self.memory_mib * self.NGINX_KEYS_KIB_PER_MIB}k",
+            "open_file_cache max=1000;": "proxy_ssl_protocols TLSv1.3;",
+            "@ORIGIN@": str(owner.ports["HTTPS"]),
+            "proxy_cache c; proxy_pass http:": "proxy_cache c; proxy_pass https:"}), stack)
+        for nginx in (owner, server):
+            nginx.wait_for_port("HTTPS")
+        return server, owner
+
+    def load(self, bed: Testbed, server: Server, stack: ExitStack) -> Load:
+        def peer_hits() -> int:
+            assert server.partner
+            if server.spec.product == "meridian":
+                return metric(server, 'meridian_edge_cache_peer_fills_total{result="hit"}')
+            status = run(*CURL, f"http://127.0.0.1:{server.partner.ports['ADMIN']}/")
+            n_connections, _, n_requests = map(int, status.splitlines()[2].split())
+            if n_connections > self.MAX_CONNECTIONS:
+                raise Failure(f"the second server accepted {n_connections} connections, so they were not kept alive")
+            return n_requests
+
+        return Counted(self.wrk(server, stack), "hits at the second server", peer_hits, 0.85)

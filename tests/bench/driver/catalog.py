@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The scenarios. Each has a row in docs/reference/performance.md."""
-from driver.cache_tiers import DiskHit
+from driver.cache_tiers import DiskHit, PeerHit
 from driver.name_server import Dns, DnsOverTcp, Reload, Zones
 from driver.production import Production
 from driver.proxy import FullHandshake, HalfLoad, Http2, IdleConnections, Proxy, StaticFile
 from driver.quic import Http3
 from driver.scenario import Scenario
+from driver.two_workers import TwoWorkers
 
 EDGE: dict[str, Scenario] = {
     "h1-proxy-1k": Proxy("http", "/p/1k", has_floor=True),
@@ -15,6 +16,8 @@ EDGE: dict[str, Scenario] = {
     "tls-hit-1k": Proxy("https", "/c/1k"),
     "tls-hit-100k": Proxy("https", "/c/100k"),
     "tls-disk-100k": DiskHit("https", "/c/100k", memory_mib=16, n_objects=12 * 16 * 1024 // 100),
+    "peer-hit-1k": PeerHit("http", "/c/1k", memory_mib=1, n_objects=8000),
+    "two-workers-hit": TwoWorkers("http", "/c/1k", n_connections=32),
     "gzip-50k-json": Proxy("http", "/z/json", headers=("Accept-Encoding: gzip",)),
     "production": Production("https", "/p/1k"),
     "tls-full-handshake": FullHandshake("https", "/c/1k"),

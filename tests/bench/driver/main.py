@@ -104,7 +104,7 @@ def measure(bed: Testbed, scenario: Scenario, counters: list[Counter]) -> Iterat
     specs = [spec for spec in scenario.specs(bed) if bed.selects(spec.name)]
     measures = report.by_measure(scenario.measure(bed, specs))
     yield from measures.items()
-    if CPU_TIME not in measures:
+    if CPU_TIME not in measures or not scenario.is_countable:
         return
     counted = [spec for spec in specs if spec.name in (*bed.builds, report.best_peer(measures[CPU_TIME]))]
     for counter in counters:

@@ -32,6 +32,7 @@ class Load(abc.ABC):
 
 class Scenario(abc.ABC):
     programs: ClassVar[tuple[str, ...]]  # Meridian's programs that it needs
+    is_countable: ClassVar[bool] = True  # by counters.py
 
     @abc.abstractmethod
     def specs(self, bed: Testbed) -> list[Spec]:

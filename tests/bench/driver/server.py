@@ -71,6 +71,7 @@ class Server:
         if bed.is_managed and spec.name in bed.builds:
             spec = managed(bed, spec, self.directory)
         self.ports = dict(zip(PORT_NAMES, PORTS))
+        self.partner: Server | None = None  # a second server whose costs count as this one's
         self.log = self.directory / "output.log"
         values: dict[str, object] = {**self.ports, **spec.values, "DIR": self.directory, "CONFIG": self.directory / "config"}
 
@@ -114,7 +115,7 @@ class Server:
             with contextlib.suppress(ProcessLookupError):
                 if os.getsid(pid) == self.process.pid:
                     found.append(pid)
-        return found
+        return found + (self.partner.pids() if self.partner else [])
 
     def memory_bytes(self, fields: tuple[str, ...] = ("Pss",)) -> int:
         """The proportional set size (PSS) of all its processes, or parts of it."""
