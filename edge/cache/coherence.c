@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * coherence: a stamp is the base64 form of a byte of flags, the age, and a source and a number for
- * each purge mark. These have 64 bits each, big-endian.
+ * coherence: a stamp is the base64 form of a byte of flags, the age, purge_marks.others, and a
+ * source and a number for each purge mark. These have 64 bits each, big-endian.
  *
  * The age runs from the origin request to the arrival of the peer's request, in the units of
  * cache_next_seq(). The peer subtracts it from the start of its own fetch, so any delay between the
@@ -16,7 +16,7 @@
 
 enum {
 	STAMP_RESTORED = 1, /* the object may have been on disk while its edge was stopped */
-	STAMP_MAX_BYTES = 1 + 8 + 16 * PURGE_MARKS_MAX,
+	STAMP_MAX_BYTES = 1 + 8 + 8 + 16 * PURGE_MARKS_MAX,
 	DRIFT_DIVISOR = 4096, /* the rates of two clocks may differ by 244 ppm */
 	CATCH_UP_S = 5,       /* a new edge learns of earlier purges within this time */
 };
@@ -40,9 +40,10 @@ struct span coherence_stamp(struct cache *cache, const struct cache_object *obje
 	 * already checked has made the object stale. */
 	if (cache_match_purges(cache, object, &position) != PURGE_NO_MATCH ||
 	    __atomic_load_n(&object->stale_at_s, __ATOMIC_RELAXED) <= now_s)
-		passed.n = 0;
+		passed = (struct purge_marks){ .n = 0 };
 	*at++ = cache->is_restored && object->fetch_seq < cache->first_seq ? STAMP_RESTORED : 0;
 	at = stamp_put_u64(at, asked_seq - MIN(asked_seq, object->fetch_seq));
+	at = stamp_put_u64(at, passed.others);
 	for (size_t i = 0; i < passed.n; i++)
 		at = stamp_put_u64(stamp_put_u64(at, passed.at[i].source), passed.at[i].number);
 	const struct span packed = span_of(bytes, (size_t)(at - bytes));
@@ -70,6 +71,7 @@ static bool stamp_parse(struct span text, struct coherence_claim *claim)
 	struct cursor c = cursor_over(span_of(bytes, len));
 	claim->flags = cursor_u8(&c);
 	claim->age = cursor_u64(&c);
+	passed->others = cursor_u64(&c);
 	for (passed->n = 0; passed->n < PURGE_MARKS_MAX && cursor_offset(&c) < len; passed->n++) {
 		passed->at[passed->n].source = cursor_u64(&c);
 		passed->at[passed->n].number = cursor_u64(&c);

@@ -12,7 +12,7 @@
  * cause only a few percent of the misses of owned items.
  *
  * evict_touch() is lock-free; everything else needs the caller's lock. There are as many valid
- * ghosts as items, in a fixed table of 8 bytes per 4 KiB of max_bytes. Tuned with tests/sim/cache.
+ * ghosts as items, in a fixed table of 12 bytes per 4 KiB of max_bytes. Tuned with tests/sim/cache.
  */
 #pragma once
 

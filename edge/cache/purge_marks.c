@@ -34,11 +34,11 @@ void purge_marks_add(struct purge_marks *marks, const struct purge_mark *mark)
 	*oldest = *mark;
 }
 
-bool purge_marks_cover(const struct purge_marks *marks, const struct purge_mark *mark)
+const struct purge_mark *purge_marks_find(const struct purge_marks *marks, uint64_t source)
 {
-	for (size_t i = 0; mark->source && i < marks->n; i++) {
-		if (marks->at[i].source == mark->source)
-			return marks->at[i].number >= mark->number;
+	for (size_t i = 0; i < marks->n; i++) {
+		if (marks->at[i].source == source)
+			return &marks->at[i];
 	}
-	return false;
+	return NULL;
 }

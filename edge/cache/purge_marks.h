@@ -19,11 +19,13 @@ struct purge_mark {
 struct purge_marks {
 	size_t n;
 	uint64_t dropped_seq; /* the highest `seq` of the sources that did not fit */
+	uint64_t others; /* from purge_get_applied(): a digest of the members that did not fit, or 0
+			  */
 	struct purge_mark at[PURGE_MARKS_MAX];
 };
 
 /* `source` is empty for a purge without a number. */
 struct purge_mark purge_marks_make(struct span source, uint64_t number);
 void purge_marks_add(struct purge_marks *marks, const struct purge_mark *mark);
-/* True if the purge is numbered, and `marks` has it or a later one from its source. */
-bool purge_marks_cover(const struct purge_marks *marks, const struct purge_mark *mark);
+/* NULL: the source is not listed. */
+const struct purge_mark *purge_marks_find(const struct purge_marks *marks, uint64_t source);

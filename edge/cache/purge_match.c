@@ -39,7 +39,7 @@ struct purge_log {
 	uint32_t kind;
 	uint64_t newest; /* atomic */
 	pthread_rwlock_t lock;
-	struct purge_sources sources;   /* not locked */
+	struct purge_sources sources;   /* the purging thread reads it without the lock */
 	struct purge_marks applied;     /* of `sources`, ordered by log position */
 	struct purge_marks overwritten; /* of the records that have left the ring */
 	size_t n; /* records ever added; the newest is at (n - 1) % PURGE_LOG_SIZE */
@@ -249,18 +249,34 @@ enum purge_verdict purge_check(struct purge_log *log, const struct purge_subject
 
 /* ---- objects of other edges ---- */
 
+/* Digests the numbers of the members that are not listed. The lock must be held. */
+static uint64_t digest_other_members(const struct purge_log *log, const struct purge_marks *listed)
+{
+	uint64_t sum = 0;
+
+	for (size_t i = 0; i < log->sources.n; i++) {
+		const struct purge_source *source = &log->sources.at[i];
+		if (source->member_hash && !purge_marks_find(listed, source->member_hash))
+			sum += hash_fixed(span_str(source->name), source->number);
+	}
+	return sum;
+}
+
 int purge_set_applied(struct purge_log *log, struct span source, uint64_t number)
 {
 	struct purge_mark mark = purge_marks_make(source, number);
-	int r = purge_sources_update(&log->sources, source, number);
 
-	if (r < 0)
-		return err_pass(r);
 	pthread_rwlock_wrlock(&log->lock);
-	mark.seq = log->newest;
-	purge_marks_add(&log->applied, &mark);
+	int r = purge_sources_update(&log->sources, source, number);
+	if (r == 0) {
+		bool was_listed = purge_marks_find(&log->applied, mark.source) != NULL;
+		mark.seq = log->newest;
+		purge_marks_add(&log->applied, &mark);
+		if (!was_listed)
+			log->applied.others = digest_other_members(log, &log->applied);
+	}
 	pthread_rwlock_unlock(&log->lock);
-	return 0;
+	return err_pass(r);
 }
 
 void purge_get_applied(struct purge_log *log, struct purge_marks *ret_marks)
@@ -270,12 +286,31 @@ void purge_get_applied(struct purge_log *log, struct purge_marks *ret_marks)
 	pthread_rwlock_unlock(&log->lock);
 }
 
+/* What another edge has applied. */
+struct peer_purges {
+	const struct purge_marks *listed;
+	struct purge_sources others; /* this edge's, if the digests agree; borrowed */
+};
+
+static bool peer_has_applied(const struct peer_purges *peer, const struct purge_mark *mark)
+{
+	const struct purge_mark *listed = purge_marks_find(peer->listed, mark->source);
+
+	if (!mark->source)
+		return false;
+	for (size_t i = 0; !listed && i < peer->others.n; i++) {
+		if (peer->others.at[i].member_hash == mark->source)
+			return peer->others.at[i].number >= mark->number;
+	}
+	return listed && listed->number >= mark->number;
+}
+
 static bool overwritten_may_match(const struct purge_marks *overwritten, uint64_t fetch_seq,
-				  const struct purge_marks *passed)
+				  const struct peer_purges *peer)
 {
 	for (size_t i = 0; i < overwritten->n; i++) {
 		const struct purge_mark *mark = &overwritten->at[i];
-		if (mark->seq > fetch_seq && !purge_marks_cover(passed, mark))
+		if (mark->seq > fetch_seq && !peer_has_applied(peer, mark))
 			return true;
 	}
 	return overwritten->dropped_seq > fetch_seq;
@@ -285,16 +320,19 @@ enum purge_verdict purge_check_foreign(struct purge_log *log, const struct purge
 				       uint64_t fetch_seq, const struct purge_marks *passed)
 {
 	enum purge_verdict verdict = PURGE_NO_MATCH;
+	struct peer_purges peer = { .listed = passed };
 
 	pthread_rwlock_rdlock(&log->lock);
-	if (overwritten_may_match(&log->overwritten, fetch_seq, passed))
+	if (passed->others && passed->others == digest_other_members(log, passed))
+		peer.others = log->sources;
+	if (overwritten_may_match(&log->overwritten, fetch_seq, &peer))
 		verdict = PURGE_REVALIDATE;
 	for (size_t i = 0; i < MIN(log->n, PURGE_LOG_SIZE) && verdict != PURGE_HARD; i++) {
 		const struct purge_record *record =
 			&log->records[(log->n - 1 - i) % PURGE_LOG_SIZE];
 		if (record->mark.seq <= fetch_seq)
 			break;
-		if (purge_matches(record, subject) && !purge_marks_cover(passed, &record->mark))
+		if (purge_matches(record, subject) && !peer_has_applied(&peer, &record->mark))
 			verdict = MAX(verdict, purge_mode_verdict(record->mode));
 	}
 	pthread_rwlock_unlock(&log->lock);

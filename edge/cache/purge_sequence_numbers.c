@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/cache/purge_marks.h"
 
 void purge_sources_fini(struct purge_sources *sources)
 {
@@ -45,8 +46,7 @@ static struct purge_source *oldest_member_source(struct purge_sources *sources)
 
 	for (size_t i = 0; i < sources->n; i++) {
 		struct purge_source *source = &sources->at[i];
-		if (span_starts(span_str(source->name), SPAN_LIT(PURGE_SOURCE_MEMBER)) &&
-		    (!oldest || source->number < oldest->number))
+		if (source->member_hash && (!oldest || source->number < oldest->number))
 			oldest = source;
 	}
 	return oldest;
@@ -80,5 +80,7 @@ int purge_sources_update(struct purge_sources *sources, struct span name, uint64
 		return err_new(sources->n == PURGE_SOURCES_MAX ? -ENOBUFS : -ENOMEM);
 	*source = (struct purge_source){ .number = number };
 	memcpy(source->name, name.at, name.len);
+	if (span_starts(name, SPAN_LIT(PURGE_SOURCE_MEMBER)))
+		source->member_hash = purge_marks_make(name, number).source;
 	return 0;
 }

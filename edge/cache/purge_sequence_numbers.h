@@ -18,7 +18,8 @@ enum { PURGE_SOURCES_MAX = 1024, PURGE_SOURCE_BYTES = 64 };
 
 struct purge_source {
 	char name[PURGE_SOURCE_BYTES + 1];
-	uint64_t number; /* of the last purge applied */
+	uint64_t number;      /* of the last purge applied */
+	uint64_t member_hash; /* as in a purge_mark; 0: it is not a member */
 };
 
 struct purge_sources {
