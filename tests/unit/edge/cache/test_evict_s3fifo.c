@@ -324,6 +324,62 @@ static void random_operations_agree_with_a_plain_model(void **state)
 	}
 }
 
+/* Returns true for a hit. An item that is not stored has no bytes. */
+static bool request(struct evict *evict, struct evict_item *items, size_t i, uint64_t bytes,
+		    bool is_copy)
+{
+	items[i].is_copy = is_copy;
+	if (items[i].bytes) {
+		evict_touch(&items[i]);
+		return true;
+	}
+	evict_add(evict, &items[i], hash_of(i), bytes);
+	for (struct evict_item *gone; (gone = evict_next(evict));)
+		gone->bytes = 0;
+	return false;
+}
+
+static void copies_use_free_memory_and_go_first_unless_adopted(void **state)
+{
+	static struct evict_item items[200];
+	struct evict evict;
+
+	(void)state;
+	assert_int_equal(evict_init(&evict, 10000), 0);
+	for (size_t i = 0; i < 100; i++)
+		request(&evict, items, i, 100, i >= 20);
+	for (size_t i = 20; i < 90; i++) /* this edge has become their owner */
+		assert_true(request(&evict, items, i, 100, false));
+	for (size_t i = 100; i < 200; i++)
+		request(&evict, items, i, 100, true);
+	for (size_t i = 0; i < 100; i++)
+		assert_int_equal(items[i].bytes, i < 90 ? 100 : 0);
+	drain(&evict);
+	evict_fini(&evict);
+}
+
+static void hot_copies_displace_objects_that_are_requested_once(void **state)
+{
+	static const size_t counts[] = { 1, 3, 300 };
+	static struct evict_item items[8000];
+	struct evict evict;
+
+	(void)state;
+	for (size_t k = 0; k < ARRAY_LEN(counts); k++) {
+		memset(items, 0, sizeof(items));
+		assert_int_equal(evict_init(&evict, 100000), 0);
+		for (size_t i = 300; i < ARRAY_LEN(items); i++) {
+			request(&evict, items, i, 100, i % 2);
+			if (i > 2000)
+				assert_true(request(&evict, items, i % counts[k], 30000 / counts[k],
+						    true) ||
+					    i < 7000);
+		}
+		drain(&evict);
+		evict_fini(&evict);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -336,6 +392,8 @@ int main(void)
 		cmocka_unit_test(a_lower_maximum_holds_at_once),
 		cmocka_unit_test(one_that_is_larger_than_all_goes_itself),
 		cmocka_unit_test(random_operations_agree_with_a_plain_model),
+		cmocka_unit_test(copies_use_free_memory_and_go_first_unless_adopted),
+		cmocka_unit_test(hot_copies_displace_objects_that_are_requested_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
