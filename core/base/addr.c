@@ -142,8 +142,12 @@ const char *addr_text(const struct addr *addr, char *text)
 	if (addr->len == 0) {
 		snprintf(text, ADDR_TEXT_MAX, "-");
 	} else if (addr->any.sa_family == AF_INET) {
-		inet_ntop(AF_INET, &addr->v4.sin_addr, ip, sizeof(ip));
-		snprintf(text, ADDR_TEXT_MAX, "%s:%u", ip, addr_port(addr));
+		uint8_t digits[U64_MAX_DIGITS]; /* no printf(): a fill from an edge needs three */
+		struct span port = span_of_u64(addr_port(addr), digits);
+		char *at = text + strlen(addr_ip_text(addr, text));
+
+		*at++ = ':';
+		*(char *)mempcpy(at, port.at, port.len) = '\0';
 	} else if (addr_is_dual_stack(addr)) {
 		snprintf(text, ADDR_TEXT_MAX, ":%u", addr_port(addr));
 	} else if (addr->any.sa_family == AF_INET6) {

@@ -6,7 +6,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/exchange/cache/lookup.h"
-#include "edge/exchange/proxy/relay.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/http/accept_encoding.h"
 
@@ -73,12 +72,10 @@ static int strip_unkeyed_input(struct exchange *x, struct http_head *upstream, s
 int build_shared_request(struct exchange *x, struct arena *arena, struct http_head *ret_upstream)
 {
 	struct http_head normalized = *x->request;
-	int r = x->upstream ? 0 : relay_make_upstream(x);
 
 	normalized.arena = arena;
 	rewrite_apply_url(x, &normalized);
-	if (r == 0)
-		r = cache_key_authority(x->request, arena, &normalized.authority);
+	int r = cache_key_authority(x->request, arena, &normalized.authority);
 	if (r == 0)
 		r = forward_request(x->config->forward, &normalized, &x->client, x->conn, arena,
 				    ret_upstream);

@@ -132,13 +132,6 @@ static const struct fetch_events relay_events = {
 	.on_failed = on_relay_failed,
 };
 
-void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end)
-{
-	exchange_adopt_fetch(x, fetch);
-	fetch_hand_over(fetch, x->upstream, &relay_events, x);
-	on_relay_head(x, head, end);
-}
-
 /* ---- the request ---- */
 
 /* A fully buffered body gets a Content-Length, so that the origin need not decode chunks. */
@@ -151,7 +144,7 @@ static void set_buffered_length(const struct exchange *x, struct http_head *upst
 	upstream->has_length = true;
 }
 
-int relay_make_upstream(struct exchange *x)
+static int relay_make_upstream(struct exchange *x)
 {
 	x->upstream = ARENA_NEW(x->arena, struct http_head);
 	if (!x->upstream)
@@ -194,4 +187,16 @@ enum exchange_step step_fetch(struct exchange *x)
 		.fallback = rescue_out_detour(x),
 	};
 	return fetch_begin(&setup, &x->fetch) < 0 ? exchange_refuse(x, REASON_MEMORY) : STEP_WAIT;
+}
+
+void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end)
+{
+	int r = relay_make_upstream(x);
+
+	exchange_adopt_fetch(x, fetch);
+	fetch_hand_over(fetch, r < 0 ? x->request : x->upstream, &relay_events, x);
+	if (r < 0)
+		exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
+	else
+		on_relay_head(x, head, end);
 }

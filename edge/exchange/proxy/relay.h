@@ -8,8 +8,6 @@
 #include "edge/exchange/state_machine/api.h"
 
 enum exchange_step step_fetch(struct exchange *x);
-/* Builds x->upstream. Errors: -ENOBUFS. */
-int relay_make_upstream(struct exchange *x);
 /* Takes over a cache fill's fetch, whose head has arrived. It can end the exchange. */
 void relay_adopt(struct exchange *x, struct fetch *fetch, struct http_head *head, bool end);
 
