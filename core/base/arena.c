@@ -110,7 +110,19 @@ static uint8_t *arena_take_large(struct arena *arena, size_t len)
 	return chunk->bytes;
 }
 
-static uint8_t *arena_take_aligned(struct arena *arena, size_t len, size_t align)
+/* Out of line, so that an allocation from the current chunk needs no stack frame. */
+__attribute__((noinline)) static uint8_t *arena_take_from_new_chunk(struct arena *arena, size_t len)
+{
+	if (len > CHUNK_PAYLOAD_BYTES / 2)
+		return arena_take_large(arena, len);
+	if (!arena_extend(arena))
+		return NULL;
+	arena->at += len;
+	arena->used_bytes += len;
+	return arena->at - len;
+}
+
+static inline uint8_t *arena_take_aligned(struct arena *arena, size_t len, size_t align)
 {
 	MUST(arena->used_bytes <= arena->max_bytes);
 	size_t left = (size_t)(arena->end - arena->at);
@@ -118,13 +130,8 @@ static uint8_t *arena_take_aligned(struct arena *arena, size_t len, size_t align
 
 	if (len > arena->max_bytes - arena->used_bytes)
 		return NULL;
-	if (len > CHUNK_PAYLOAD_BYTES / 2 && len > left)
-		return arena_take_large(arena, len);
-	if (!arena->at || pad + len > left) {
-		if (!arena_extend(arena))
-			return NULL;
-		pad = 0;
-	}
+	if (!arena->at || len > left || pad > left - len)
+		return arena_take_from_new_chunk(arena, len);
 	if (pad + len > arena->max_bytes - arena->used_bytes)
 		return NULL;
 	uint8_t *at = arena->at + pad;

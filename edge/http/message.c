@@ -240,8 +240,16 @@ int http_head_append_slow(struct http_head *head, struct http_header header)
 int http_head_add(struct http_head *head, enum http_name id, struct span value)
 {
 	MUST(id != HTTP_NAME_OTHER);
-	return http_head_append(head,
-				(struct http_header){ http_name_text(id), value, (uint16_t)id });
+	MUST_SLOW(span_find(value, '\r') == value.len && span_find(value, '\n') == value.len);
+	/* Written in place, because copying a freshly built header stalls on store forwarding. */
+	int r = head->n_headers == head->max_headers ? head_grow(head) : 0;
+	if (r < 0)
+		return err_pass(r);
+	struct http_header *header = &head->headers[head->n_headers++];
+	header->name = http_name_text(id);
+	header->value = value;
+	header->id = (uint16_t)id;
+	return 0;
 }
 
 int http_head_add_other(struct http_head *head, struct span name, struct span value)

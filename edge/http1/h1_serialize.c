@@ -7,7 +7,8 @@
 
 #include "core/base/must.h"
 
-static void h1_puts(struct h1_out *out, const char *text)
+/* Inlined, so that a literal is copied without calls of strlen() and memcpy(). */
+__attribute__((always_inline)) static inline void h1_puts(struct h1_out *out, const char *text)
 {
 	h1_out_text(out, span_str(text));
 }
