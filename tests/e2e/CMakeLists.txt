@@ -27,7 +27,7 @@ set(release_too cache crash_report http1 http3_protocol life rights secrets tcp 
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
 set(slow
-	change dns_many_names dns_update_promotions dnssec_year drill_ready endpoint_probes_scale graders idle
+	change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready endpoint_probes_scale graders idle
 	importer/large rollout_good_changes rollout_watch_variants slow zone_compare_large)
 set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
