@@ -61,7 +61,7 @@ static const struct metric_rule {
 	  "Edges of the shared cache are unreachable on their rescue port, so origins get more requests: see cache.owner_unreachable in the log",
 	  .for_ms = 10000 },
 	{ RULE_RATE, PROBLEM_WARNING, "cache", "meridian_edge_cache_peer_fills_total",
-	  "Edges of the shared cache decline or fail over 25% of the fills, so origins get more requests: check that all edges have the same routes and cache keys",
+	  "Edges of the shared cache decline or fail over 25% of the fills, so origins get more requests: unless a rollout is in progress, check that all edges have the same routes and cache settings",
 	  .selectors = { "result=\"declined\"", "result=\"failed\"" }, .min_ratio = 0.25, .for_ms = 10000 },
 	{ RULE_RATE, PROBLEM_WARNING, "telemetry", "meridian_edge_access_log_dropped_total",
 	  .text = "Access log lines are dropped: the destination is slow, full or failing" },

@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The owners of cache keys with a firewall, a drained region, no GTM, an eviction and renewed certificates."""
+"""The owners of cache keys with a firewall, a drained region, no GTM, an eviction, a renewal and a rollout."""
 import socket
 
 import pytest
 
 from issuer import Issuer
 from owner_site import Owning
+from ports import free_port
+from program import run_tool
 from wait import until
+from watch_site import small_cluster
 
 EU, SHIELD = "eu-west-1", "us-east"
 A, B, C = US = ["us-east-1", "us-east-2", "us-east-3"]
@@ -98,3 +101,20 @@ def test_no_key_moves_when_certificates_are_renewed(site):
     for name in (EU, A):
         until(lambda: site.edges[name].says("cluster.certificate_renewed"), f"{name} has a new certificate", 120)
     assert site.placement(EU) == site.usual
+
+
+def test_a_rollout_enables_sharing(tmp_path):
+    def add_listener(cluster):
+        cluster.files["edge.yaml"]["listeners"].append(
+            {"name": "rescue", "address": f"${{node.address}}:{free_port()}", "rescue": True})
+
+    def states() -> list[tuple]:
+        return [(row["state"], len(row["owners"])) for row in cluster.status(EU)["shared_cache"]]
+
+    with small_cluster(tmp_path, add_listener, n_edges=2) as cluster:
+        assert states() == []
+        cluster.routes[-1]["cache"] = {"store": "main", "share": "region", "shield": SHIELD}
+        run_tool("meridianctl", "rollout", "check", cluster.write_directory())
+        assert "shield" in cluster.rollout("plan", cluster.directory)
+        cluster.apply()
+        until(lambda: states() == [("active", 2), ("no-owner", 0)], "both edges own keys")

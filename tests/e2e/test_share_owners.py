@@ -82,6 +82,7 @@ def test_no_fill_crosses_a_geofence(site, inside):
     (lambda config: config["services"][0]["routes"][0]["cache"].update(shield="US East"), "invalid region name"),
 ])
 def test_check_rejects_sharing_that_cannot_work(started, tmp_path, change, message):
+    run_tool("meridianctl", "config", "check", started.edges[EU].path)
     config = yaml.safe_load(started.edges[EU].path.read_text())
     change(config)
     (tmp_path / "edge.yaml").write_text(yaml.safe_dump(config))
