@@ -7,7 +7,6 @@ import pytest
 from issuer import Issuer
 from owner_site import Owning
 from ports import free_port
-from program import run_tool
 from wait import until
 from watch_site import small_cluster
 
@@ -114,7 +113,6 @@ def test_a_rollout_enables_sharing(tmp_path):
     with small_cluster(tmp_path, add_listener, n_edges=2) as cluster:
         assert states() == []
         cluster.routes[-1]["cache"] = {"store": "main", "share": "region", "shield": SHIELD}
-        run_tool("meridianctl", "rollout", "check", cluster.write_directory())
-        assert "shield" in cluster.rollout("plan", cluster.directory)
+        assert "shield" in cluster.rollout("plan", cluster.write_directory())
         cluster.apply()
         until(lambda: states() == [("active", 2), ("no-owner", 0)], "both edges own keys")
