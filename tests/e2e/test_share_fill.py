@@ -60,6 +60,13 @@ def request_everywhere(site: Sharing, paths: list[str]) -> list[str]:
     return paths
 
 
+def remembers_its_peers(site: Sharing, edge: str) -> bool:
+    """A new process finds the owners in this file, which is first saved a few seconds after the edges meet."""
+    file = site.folder / edge / "identity/remembered"
+    saved = file.read_bytes() if file.exists() else b""
+    return all(name.encode() in saved for name in site.edges if name != edge) and saved.count(b"web") >= len(site.edges) - 1
+
+
 def check_rolling_restarts(folder, n_edges: int) -> None:
     site = Sharing(folder, {"eu-west": n_edges})
     try:
@@ -67,6 +74,7 @@ def check_rolling_restarts(folder, n_edges: int) -> None:
         for is_upgrade in (True, False):
             before = site.fetches(*hot)
             for name, edge in site.edges.items():
+                until(lambda: remembers_its_peers(site, name), "the members are saved", 60)
                 old = edge.process
                 assert is_upgrade or edge.stop() == 0
                 edge.start()
