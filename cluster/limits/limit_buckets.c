@@ -21,7 +21,7 @@
 #define SLACK_NS (750 * NS_PER_MS)
 /* The excess that divides the passing share by e. It oscillates if reports take much longer. */
 #define DECAY_NS (500 * NS_PER_MS)
-/* How long a key counts as throttled after a refusal. */
+/* How long a key counts as throttled after a refusal, or after it then exceeded its rate. */
 #define THROTTLED_NS (2000 * NS_PER_MS)
 /* A first request goes unreported if one at every edge uses no more of the rate than this. */
 #define UNREPORTED_NS (1000 * NS_PER_MS)
@@ -196,8 +196,8 @@ static void bucket_count(const struct held_bucket *held, int64_t n_requests)
 	int64_t cost_ns = MIN(n_requests, INT64_MAX / 4 / held->interval_ns) * held->interval_ns;
 	/* At the cap, all edges together admit a small part of the rate, whatever the load. */
 	double overload = (double)(held->n_edges * held->interval_ns) / (double)held->attempt_ns;
-	int64_t cap_ns = held->now_ns + held->burst_ns + SLACK_NS + held->interval_ns +
-			 (int64_t)((log(overload) + 2) * (double)held->decay_ns);
+	int64_t over_ns = held->now_ns + held->burst_ns + SLACK_NS + held->interval_ns;
+	int64_t cap_ns = over_ns + (int64_t)((log(overload) + 2) * (double)held->decay_ns);
 	int64_t bursts_ns = MIN(held->n_edges - 1, (int64_t)MAX_OWED_BURSTS) * held->burst_ns;
 
 	bucket->owed_ns = MAX(bucket->owed_ns, held->now_ns);
@@ -205,6 +205,8 @@ static void bucket_count(const struct held_bucket *held, int64_t n_requests)
 	bucket->cluster_ns = MAX(bucket->cluster_ns, floor_ns);
 	bucket->cluster_ns = MIN(bucket->cluster_ns + cost_ns, cap_ns);
 	bucket->owed_ns = MIN(bucket->owed_ns + cost_ns, cap_ns + bursts_ns);
+	if (held->now_ns < bucket->throttled_until_ns && bucket->cluster_ns > over_ns)
+		bucket->throttled_until_ns = held->now_ns + THROTTLED_NS;
 }
 
 /* Takes the burst that other edges have used out of this edge's bucket. A throttled key may save up

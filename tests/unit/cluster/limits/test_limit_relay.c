@@ -418,6 +418,19 @@ static void test_full_reports_keep_the_throttled_keys(void **state)
 	assert_in_range(world.n_rows, 1, 3 * 2 * 60 * LIMIT_MAX_ROWS);
 }
 
+static void test_batches_get_the_rate_without_a_burst(void **state)
+{
+	(void)state;
+	begin(6, 100, 0);
+	for (uint32_t s = 0; s < 13; s++) {
+		world.n_admitted[0] *= s != 3;
+		for (size_t n = 0; n < 132; n++)
+			(void)request(n % 6, 0);
+		advance(1);
+	}
+	expect_near(world.n_admitted[0], 1000, "batches");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -432,6 +445,7 @@ int main(void)
 		cmocka_unit_test(test_hundreds_of_keys_each_get_their_rate),
 		cmocka_unit_test(test_keys_that_are_not_busy_cause_no_traffic),
 		cmocka_unit_test(test_full_reports_keep_the_throttled_keys),
+		cmocka_unit_test(test_batches_get_the_rate_without_a_burst),
 	};
 
 	seed = 1000 * strtoull(getenv("LIMIT_SEED") ?: "0", NULL, 10);
