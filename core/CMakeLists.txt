@@ -8,3 +8,6 @@ target_link_libraries(core PUBLIC
 	PkgConfig::LIBEVENT PkgConfig::OPENSSL PkgConfig::CARES PkgConfig::CURL
 	PkgConfig::YAML PkgConfig::JANSSON PkgConfig::BSD PkgConfig::MAXMINDDB PkgConfig::XXHASH
 	PkgConfig::SECCOMP)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+	set_source_files_properties(base/hash_avx2.c PROPERTIES COMPILE_OPTIONS -mavx2)
+endif()

@@ -12,7 +12,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "core/base/hash_avx2.h"
 #include "core/base/must.h"
+
+enum { AVX2_MIN_BYTES = 4096 };
 
 static uint8_t secret[XXH3_SECRET_DEFAULT_SIZE];
 static pthread_once_t secret_once = PTHREAD_ONCE_INIT;
@@ -31,6 +34,10 @@ uint64_t hash_keyed(struct span bytes)
 
 uint64_t hash_fixed(struct span bytes, uint64_t seed)
 {
+#ifdef __x86_64__
+	if (bytes.len >= AVX2_MIN_BYTES && __builtin_cpu_supports("avx2"))
+		return hash_avx2_fixed(bytes, seed);
+#endif
 	return XXH3_64bits_withSeed(bytes.at, bytes.len, seed);
 }
 

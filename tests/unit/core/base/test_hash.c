@@ -23,6 +23,18 @@ static void fixed_hash_is_the_same_everywhere(void **state)
 			     hash_fixed(SPAN_LIT("eu-west"), 2));
 }
 
+/* Stored checksums must not depend on the CPU's vector instructions. The value is libxxhash's. */
+static void fixed_hash_of_a_long_unaligned_input_is_xxh3(void **state)
+{
+	uint8_t bytes[10000];
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (uint8_t)(i % 251);
+	assert_int_equal(hash_fixed(span_of(bytes + 1, sizeof(bytes) - 1), 7),
+			 UINT64_C(0x4dbf4bc222fd240));
+}
+
 static void keyed_hash_holds_within_a_process_and_differs_from_the_fixed(void **state)
 {
 	(void)state;
@@ -80,6 +92,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(fixed_hash_is_the_same_everywhere),
+		cmocka_unit_test(fixed_hash_of_a_long_unaligned_input_is_xxh3),
 		cmocka_unit_test(keyed_hash_holds_within_a_process_and_differs_from_the_fixed),
 		cmocka_unit_test(file_has_another_stamp_when_it_is_another),
 		cmocka_unit_test(table_finds_what_was_added_until_it_is_deleted),
