@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * load_from_disk: requests each block after the previous one has been copied.
+ * load_from_disk: requests each block after the previous one has been copied. A body that came
+ * whole with the first block stays in that block.
  */
 #include "edge/cache/load_from_disk.h"
 
@@ -11,6 +12,9 @@
 #include "edge/cache/store_priv.h"
 
 #define LOAD_KIND OBJ_KIND('l', 'o', 'a', 'd')
+
+/* A smaller body is copied, which frees the block's copy of the head. */
+enum { ADOPT_MIN_BYTES = 16 * 1024 };
 
 struct cache_load {
 	uint32_t kind;
@@ -168,11 +172,15 @@ static bool cache_load_head(struct cache_load *load, const struct disk_block *bl
 		block->bytes.len < block->body_bytes &&
 		(!block->bytes.len || !cache_is_small(load->cache, block->body_bytes) ||
 		 !inflight_reserve(load->inflight, block->body_bytes));
-	int r = cache_load_object(load, &record, block, stays_on_disk);
+	bool stays_in_block =
+		block->bytes.len == block->body_bytes && block->body_bytes >= ADOPT_MIN_BYTES;
+	int r = cache_load_object(load, &record, block, stays_on_disk || stays_in_block);
 	if (r < 0) {
 		cache_load_fail(load, r != -ENOMEM && r != -ENOBUFS);
 		return false;
 	}
+	if (stays_in_block)
+		cache_object_adopt_block(load->object, block->bytes, block->owner);
 	if (cache_check_purges(load->cache, load->object, loop_wall_s(load->loop)) == PURGE_HARD ||
 	    cache_disk_is_invalidated(load->cache, load->object)) {
 		cache_load_fail(load, true);
@@ -200,7 +208,7 @@ static void on_disk_block(void *arg, const struct disk_block *block)
 	}
 	if (!load->object && !cache_load_head(load, block))
 		return;
-	if (cache_writer_add(&load->writer, block->bytes) < 0) {
+	if (!load->object->in_block && cache_writer_add(&load->writer, block->bytes) < 0) {
 		cache_load_fail(load, false);
 		return;
 	}
@@ -229,9 +237,9 @@ bool cache_load_begin(const struct cache_load_setup *setup)
 	load->key = setup->key;
 	load->key.text = span_of(load->text, setup->key.text.len);
 	memcpy(load->text, setup->key.text.at, setup->key.text.len);
-	const struct disk_reader reader = { .mailbox = setup->mailbox,
-					    .fn = on_disk_block,
-					    .arg = load };
+	const struct disk_reader reader = {
+		.mailbox = setup->mailbox, .fn = on_disk_block, .arg = load, .reads_once = true
+	};
 	int r = setup->head_only ? disk_get_head(cache->disk, &id, &reader, &load->read)
 				 : disk_get(cache->disk, &id, &reader, &load->read);
 	if (r != DISK_GET_STARTED) {

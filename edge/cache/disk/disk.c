@@ -5,6 +5,7 @@
 #include "edge/cache/disk/disk_priv.h"
 
 #include <stdio.h>
+#include <sys/resource.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -33,6 +34,14 @@ static const struct metric_def metric_defs[DISK_METRIC_N] = {
 static uint64_t segment_bytes_for(uint64_t max_bytes)
 {
 	return MIN(MAX(max_bytes / 128, 16 * MIB), 512 * MIB);
+}
+
+/* Open segments take at most 1/64 of the process's descriptors. */
+static uint64_t max_open_segments(void)
+{
+	struct rlimit limit;
+
+	return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? MIN(limit.rlim_cur / 64, (rlim_t)2048) : 0;
 }
 
 static int disk_conf_defaults(const struct disk_conf *from, struct disk_conf *to)
@@ -69,6 +78,7 @@ static void disk_init_locks(struct disk *disk)
 	STAILQ_INIT(&disk->ops);
 	STAILQ_INIT(&disk->batch);
 	STAILQ_INIT(&disk->reads);
+	disk->n_spare_fds = max_open_segments();
 	TAILQ_INIT(&disk->by_age);
 }
 
@@ -458,5 +468,7 @@ void disk_segment_unpin(struct disk *disk, struct disk_segment *segment)
 	if (--segment->n_pins > 0 || !segment->dead)
 		return;
 	disk_segment_resize(disk, segment, 0);
+	disk->n_spare_fds += segment->is_kept_open;
+	disk_resident_close(segment->resident);
 	free(segment);
 }

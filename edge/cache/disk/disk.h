@@ -142,6 +142,9 @@ struct disk_reader {
 	disk_read_fn fn;
 	void *arg;
 	bool may_queue; /* beyond max_reads, because the caller bounds its reads */
+	/* The caller never calls disk_read_more() for a record of one block. If such a record is in
+	 * the page cache, the calling thread then reads it. The callback still runs later. */
+	bool reads_once;
 };
 
 enum disk_get_outcome {

@@ -17,6 +17,7 @@
 #include "core/metrics/metrics.h"
 #include "edge/cache/disk/disk.h"
 #include "edge/cache/disk/disk_index.h"
+#include "edge/cache/disk/disk_resident.h"
 #include "edge/cache/disk/disk_segment_io.h"
 
 #define DISK_KIND      OBJ_KIND('d', 'i', 's', 'k')
@@ -45,6 +46,8 @@ struct disk_segment {
 	uint64_t bytes;                 /* the file's size, or the size that it may grow to */
 	uint32_t number;
 	uint32_t n_pins;
+	struct disk_resident *_Atomic resident; /* owned; may be NULL; needs only a pin */
+	bool is_kept_open;                      /* a reader thread has tried to set `resident` */
 	bool dead; /* deleted, or from an earlier epoch; freed with its last pin */
 };
 
@@ -107,6 +110,7 @@ struct disk {
 	TAILQ_HEAD(, disk_segment) by_age;
 	uint64_t bytes; /* of all segments, including pinned dead ones */
 	uint64_t n_segments;
+	uint64_t n_spare_fds; /* how many more segments may be kept open */
 	struct metric_block *metrics;
 
 	/* Used only by the writer: */

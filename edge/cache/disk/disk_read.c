@@ -2,7 +2,8 @@
  *
  * disk_read: reads records block by block on the reader threads. Each block has its own memory,
  * which the receiver may keep, and returns by mail. The file stays open from the first block on, so
- * the read can finish even if the segment is deleted.
+ * the read can finish even if the segment is deleted. A record of one block that is in the page
+ * cache needs no reader thread (disk_resident.h).
  *
  * Cancellation can race with delivery; `phase` decides which side frees the read.
  */
@@ -35,7 +36,8 @@ struct disk_read {
 	/* The request and its result: */
 	STAILQ_ENTRY(disk_read) link;
 	struct mail mail;
-	uint64_t number; /* of the block */
+	struct loop_task task; /* delivers what the receiver's own thread has read */
+	uint64_t number;       /* of the block */
 	enum disk_read_result result;
 	struct disk_bytes *bytes; /* one reference */
 	struct span head, body;
@@ -66,6 +68,8 @@ static void disk_read_destroy(struct disk_read *read)
 {
 	struct disk *disk = read->disk;
 
+	if (read->task.queued)
+		loop_undefer(read->reader.mailbox->loop, &read->task);
 	disk_file_close(&read->fd);
 	if (read->bytes)
 		slice_owner_unref(&read->bytes->owner);
@@ -76,8 +80,9 @@ static void disk_read_destroy(struct disk_read *read)
 	disk_unref(disk);
 }
 
-static void disk_read_deliver(struct disk_read *read)
+static void disk_read_deliver(void *arg)
 {
+	struct disk_read *read = OBJ_CAST(struct disk_read, arg, DISK_READ_KIND);
 	struct disk_bytes *bytes = TAKE(read->bytes);
 	const struct disk_block block = {
 		.result = read->result,
@@ -115,12 +120,109 @@ void disk_read_free(struct disk_read *read)
 	}
 }
 
-/* The lock must be held. */
-static void disk_read_enqueue(struct disk *disk, struct disk_read *read)
+/* The requested block in its segment. The first read includes the header and the head. */
+struct read_extent {
+	uint64_t at;
+	size_t len, head_bytes, body_bytes;
+};
+
+static struct read_extent disk_read_extent(const struct disk_read *read)
 {
-	disk->n_reads++;
-	STAILQ_INSERT_TAIL(&disk->reads, read, link);
-	pthread_cond_signal(&disk->wake_readers);
+	const struct disk_entry *entry = &read->entry;
+	uint64_t block_at = disk_block_at(entry->head_bytes, read->number);
+	bool is_first = read->fd < 0;
+	size_t head = is_first ? (size_t)block_at : 0;
+	size_t body =
+		is_first && read->head_only ? 0 : disk_block_bytes(entry->body_bytes, read->number);
+
+	return (struct read_extent){ .at = entry->offset + block_at - head,
+				     .len = head + (body > 0 ? DISK_SUM_BYTES + body : 0),
+				     .head_bytes = head,
+				     .body_bytes = body };
+}
+
+/* Verifies the header and head before the first block. Returns 1 on an id collision. */
+static int disk_read_verify_head(struct disk_read *read, uint64_t seed, const uint8_t *at)
+{
+	const struct disk_entry *entry = &read->entry;
+	struct span head = span_of(at + DISK_HEADER_BYTES, entry->head_bytes);
+	struct disk_entry found;
+	uint64_t head_sum;
+
+	if (!disk_header_read(span_of(at, DISK_HEADER_BYTES), seed, &found, &head_sum) ||
+	    found.seq != entry->seq || found.body_bytes != entry->body_bytes ||
+	    found.head_bytes != entry->head_bytes || head_sum != disk_head_sum(seed, head))
+		return err_new(-EBADMSG);
+	if (memcmp(found.id.bytes, entry->id.bytes, DISK_ID_BYTES) != 0)
+		return 1;
+	read->head = head;
+	return 0;
+}
+
+/* Verifies the bytes that were read, and sets `head` and `body`. Returns 1 on an id collision. */
+static int disk_read_verify(struct disk_read *read, const struct read_extent *extent)
+{
+	uint64_t seed = disk_seed(read->salt, read->entry.segment, read->entry.offset);
+	const uint8_t *sum = read->bytes->at + extent->head_bytes;
+	int r = extent->head_bytes ? disk_read_verify_head(read, seed, read->bytes->at) : 0;
+
+	read->body = SPAN_NONE;
+	if (r != 0 || extent->body_bytes == 0)
+		return err_pass(r);
+	read->body = span_of(sum + DISK_SUM_BYTES, extent->body_bytes);
+	if (disk_sum_read(sum) != disk_block_sum(seed, read->number, read->body))
+		return err_new(-EBADMSG);
+	return 0;
+}
+
+static bool disk_read_is_single(const struct disk_read *read)
+{
+	return read->reader.reads_once && read->entry.body_bytes <= DISK_BLOCK_BYTES;
+}
+
+/* Reads on the receiver's thread. After any failure, a reader thread repeats the read. */
+static bool disk_read_resident(struct disk_read *read, const struct read_extent *extent)
+{
+	const struct disk_resident *file = read->segment->resident;
+	struct disk *disk = read->disk;
+
+	if (!file || !disk_read_is_single(read) ||
+	    !disk_resident_read(file, read->bytes->at, extent->len, extent->at) ||
+	    disk_read_verify(read, extent) != 0)
+		return false;
+	pthread_mutex_lock(&disk->lock);
+	metric_add(disk->metrics, DISK_METRIC_GET_BYTES, read->body.len + read->head.len);
+	pthread_mutex_unlock(&disk->lock);
+	atomic_store(&read->phase, READ_IDLE);
+	read->result = DISK_READ_OK;
+	read->task = (struct loop_task){ .fn = disk_read_deliver, .arg = read };
+	loop_defer_soon(read->reader.mailbox->loop, &read->task);
+	return true;
+}
+
+/* The receiver's thread allocates the block, so that it reuses the memory of evicted objects. In a
+ * reader thread's malloc arena, blocks would cause page faults and add to the resident size. */
+static void disk_read_submit(struct disk_read *read)
+{
+	struct disk *disk = read->disk;
+	const struct read_extent extent = disk_read_extent(read);
+
+	read->bytes = disk_bytes_new(extent.len);
+	if (read->bytes && disk_read_resident(read, &extent))
+		return;
+	pthread_mutex_lock(&disk->lock);
+	bool is_queued = read->bytes && !disk->stopping;
+	if (is_queued) {
+		disk->n_reads++;
+		STAILQ_INSERT_TAIL(&disk->reads, read, link);
+	}
+	pthread_mutex_unlock(&disk->lock);
+	if (is_queued) {
+		pthread_cond_signal(&disk->wake_readers);
+	} else {
+		read->result = DISK_READ_FAILED;
+		mailbox_post(read->reader.mailbox, &read->mail);
+	}
 }
 
 /* The lock must be held, so that the segment is not retired between lookup and pinning. */
@@ -142,7 +244,6 @@ static int disk_read_start(struct disk *disk, const struct disk_id *id, struct d
 	read->epoch = disk->epoch;
 	atomic_fetch_add(&disk->n_refs, 1);
 	metric_add(disk->metrics, DISK_METRIC_GETS, 1);
-	disk_read_enqueue(disk, read);
 	return DISK_GET_STARTED;
 }
 
@@ -166,10 +267,12 @@ static int disk_read_begin(struct disk *disk, const struct disk_id *id,
 	pthread_mutex_lock(&disk->lock);
 	int outcome = disk_read_start(disk, id, read);
 	pthread_mutex_unlock(&disk->lock);
-	if (outcome == DISK_GET_STARTED)
+	if (outcome == DISK_GET_STARTED) {
 		*ret_read = read;
-	else
+		disk_read_submit(read);
+	} else {
 		OBJ_FREE(read);
+	}
 	return outcome;
 }
 
@@ -187,22 +290,28 @@ int disk_get_head(struct disk *disk, const struct disk_id *id, const struct disk
 
 void disk_read_more(struct disk_read *read, uint64_t from)
 {
-	struct disk *disk = OBJ_CAST(struct disk_read, read, DISK_READ_KIND)->disk;
 	int phase = READ_IDLE;
 
-	MUST(from < read->entry.body_bytes && read->fd >= 0);
+	MUST(read->kind == DISK_READ_KIND && from < read->entry.body_bytes && read->fd >= 0);
 	MUST(atomic_compare_exchange_strong(&read->phase, &phase, READ_PENDING));
 	read->number = from / DISK_BLOCK_BYTES;
 	read->head = SPAN_NONE;
+	disk_read_submit(read);
+}
+
+/* The first read of a segment keeps it open for disk_read_resident(). */
+static void segment_keep_open(struct disk *disk, struct disk_segment *segment, const char *path)
+{
 	pthread_mutex_lock(&disk->lock);
-	bool stopping = disk->stopping;
-	if (!stopping)
-		disk_read_enqueue(disk, read);
-	pthread_mutex_unlock(&disk->lock);
-	if (stopping) { /* the reader threads have stopped */
-		read->result = DISK_READ_FAILED;
-		mailbox_post(read->reader.mailbox, &read->mail);
+	uint64_t bytes = segment->bytes;
+	bool opens = !segment->is_kept_open && disk->n_spare_fds > 0;
+	if (opens) {
+		segment->is_kept_open = true;
+		disk->n_spare_fds--;
 	}
+	pthread_mutex_unlock(&disk->lock);
+	if (opens)
+		segment->resident = disk_resident_open(path, bytes);
 }
 
 static int segment_open(struct disk_read *read)
@@ -216,56 +325,22 @@ static int segment_open(struct disk_read *read)
 		return err_new(-ENOMEM);
 	}
 	read->fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-	return read->fd < 0 ? err_new(-errno) : 0;
-}
-
-/* Verifies the header and head before the first block. Returns 1 on an id collision. */
-static int disk_read_verify_head(struct disk_read *read, uint64_t seed, const uint8_t *at)
-{
-	const struct disk_entry *entry = &read->entry;
-	struct span head = span_of(at + DISK_HEADER_BYTES, entry->head_bytes);
-	struct disk_entry found;
-	uint64_t head_sum;
-
-	if (!disk_header_read(span_of(at, DISK_HEADER_BYTES), seed, &found, &head_sum) ||
-	    found.seq != entry->seq || found.body_bytes != entry->body_bytes ||
-	    found.head_bytes != entry->head_bytes || head_sum != disk_head_sum(seed, head))
-		return err_new(-EBADMSG);
-	if (memcmp(found.id.bytes, entry->id.bytes, DISK_ID_BYTES) != 0)
-		return 1;
-	read->head = head;
+	if (read->fd < 0)
+		return err_new(-errno);
+	if (disk_read_is_single(read))
+		segment_keep_open(read->disk, read->segment, path);
 	return 0;
 }
 
 /* Reads the requested block, and the head with the first. Returns 1 on an id collision. */
 static int disk_read_block(struct disk_read *read)
 {
-	const struct disk_entry *entry = &read->entry;
-	uint64_t seed = disk_seed(read->salt, entry->segment, entry->offset);
-	bool is_first = read->fd < 0;
-	int r = is_first ? segment_open(read) : 0;
+	const struct read_extent extent = disk_read_extent(read);
+	int r = read->fd < 0 ? segment_open(read) : 0;
 
-	if (r < 0)
-		return err_pass(r);
-	size_t body =
-		is_first && read->head_only ? 0 : disk_block_bytes(entry->body_bytes, read->number);
-	size_t before = is_first ? (size_t)disk_block_at(entry->head_bytes, 0) : 0;
-	size_t len = before + (body > 0 ? DISK_SUM_BYTES + body : 0);
-	uint64_t at = is_first ? 0 : disk_block_at(entry->head_bytes, read->number);
-	read->bytes = disk_bytes_new(len);
-	if (!read->bytes)
-		return err_new(-ENOMEM);
-	r = disk_file_read(read->fd, read->bytes->at, len, entry->offset + at);
-	if (r == 0 && is_first)
-		r = disk_read_verify_head(read, seed, read->bytes->at);
-	if (r != 0)
-		return r < 0 ? err_pass(r) : r;
-	read->body =
-		body > 0 ? span_of(read->bytes->at + before + DISK_SUM_BYTES, body) : SPAN_NONE;
-	if (body > 0 && disk_sum_read(read->bytes->at + before) !=
-				disk_block_sum(seed, read->number, read->body))
-		return err_new(-EBADMSG);
-	return 0;
+	if (r == 0)
+		r = disk_file_read(read->fd, read->bytes->at, extent.len, extent.at);
+	return err_pass(r < 0 ? r : disk_read_verify(read, &extent));
 }
 
 static bool disk_read_is_current(struct disk_read *read)
@@ -344,8 +419,7 @@ static void disk_read_execute(struct disk_read *read)
 	else
 		read->result = disk_read_classify(read, disk_read_block(read));
 	if (read->result != DISK_READ_OK) {
-		if (read->bytes)
-			slice_owner_unref(&TAKE(read->bytes)->owner);
+		slice_owner_unref(&TAKE(read->bytes)->owner);
 		read->head = read->body = SPAN_NONE;
 	}
 	pthread_mutex_lock(&disk->lock);
