@@ -3,7 +3,7 @@
  * conn_tls: TLS handshake, record I/O and dynamic record sizing, through a custom OpenSSL BIO.
  *
  * BIO writes never block. Records collect in a per-thread buffer, and one send() takes all that a
- * call produced: four body records, or a server's last flight and ticket. Bytes that the socket
+ * call produced: eight body records, or a server's last flight and ticket. Bytes that the socket
  * refuses go to the backlog. After a short recv(), the call that would return EAGAIN is skipped.
  */
 #include "core/net/conn_tls.h"
@@ -25,7 +25,7 @@ enum {
 	RECORD_BYTES = 16384,
 	/* The most that any cipher adds to a record: header, explicit nonce, padding and tag. */
 	RECORD_ENCRYPTED_BYTES = RECORD_BYTES + 512,
-	GATHERED_RECORDS = 4,
+	GATHERED_RECORDS = 8,
 	/* The peer can decrypt only whole records. During slow start (10 segments, doubling per
 	 * round trip) a full record would take several round trips; a small one fits in three
 	 * segments. After START_BYTES the congestion window holds a full record. */

@@ -37,6 +37,10 @@ struct file {
 	struct span type;                        /* borrowed: Content-Type; empty: none */
 	struct file *encoded[HTTP_N_CODINGS];    /* references: precompressed variants */
 	bool has_encoded;                        /* at least one variant exists */
+	struct {
+		uint64_t from, end;
+		mono_t until;
+	} resident; /* a range that was just read, and so is in the page cache */
 	/* ---- for the open file cache ---- */
 	UT_hash_handle hh;
 	TAILQ_ENTRY(file) link;

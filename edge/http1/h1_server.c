@@ -494,7 +494,7 @@ static bool h1s_flush(struct h1_server *server)
 	struct h1_request *request = server->request;
 	int r = CONN_OK;
 
-	for (int i = 0; i < MAX_WRITES && r == CONN_OK; i++) {
+	for (int i = 0; i < MAX_WRITES && r == CONN_OK && !request->is_socket_full; i++) {
 		bool empty = h1_out_empty(&request->out);
 		if (empty && !request->blocked)
 			break;
@@ -646,8 +646,10 @@ static void h1s_on_writable(struct conn *conn, void *arg)
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
 
 	MUST(server->conn == conn);
-	if (server->request)
-		h1_server_run(server->request);
+	if (!server->request)
+		return;
+	server->request->is_socket_full = false;
+	h1_server_run(server->request);
 }
 
 /* An incomplete request has not been acted on, so the client can safely send it again. */
@@ -762,8 +764,15 @@ static int h1s_send_body(struct responder *responder, struct chain *body, bool e
 	struct h1_request *request = h1_request_of(responder);
 
 	MUST(request->head_sent);
+	request->out.is_fast = request->server->unsent.n_doublings > 0;
 	int r = h1_out_body(&request->out, body, end);
 	request->blocked = !chain_empty(body);
+	/* A large body skips the batch, which would push it out of the CPU's cache. */
+	if (sendq_bytes(&request->out.queue) >= H1_OUT_MAX_BYTES && !request->out.queue.n_written &&
+	    !request->pipelined && request->write.until.ns == MONO_NEVER.ns) {
+		loop_undefer(h1s_loop(request->server), &request->task);
+		loop_defer_soon(h1s_loop(request->server), &request->task);
+	}
 	h1_server_run_later(request);
 	return r < 0 ? err_pass(r) : 0;
 }
@@ -786,8 +795,11 @@ static int h1s_send_pipe(struct responder *responder, struct splice_pipe *pipe)
 	uint64_t before = request->out.queue.n_written;
 	int r = h1_out_pipe(&request->out, pipe);
 
+	request->is_spliced = true;
 	if (r == 0)
-		h1_out_flush(&request->out, request->server->conn, false);
+		request->is_socket_full =
+			h1_out_flush(&request->out, request->server->conn, false) == CONN_BLOCKED &&
+			request->out.pipe;
 	h1_request_wrote(request, was_empty, request->out.queue.n_written - before);
 	request->blocked = request->out.pipe != NULL;
 	h1_server_run_later(request);

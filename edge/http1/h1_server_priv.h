@@ -7,6 +7,7 @@
 #include "edge/http1/h1_parse.h"
 #include "edge/http1/h1_read_buffer.h"
 #include "edge/http1/h1_server.h"
+#include "edge/http1/h1_unsent.h"
 #include "edge/http1/h1_write_queue.h"
 
 /* clang-format off */
@@ -33,9 +34,10 @@ struct h1_server {
 	uint8_t state; /* enum h1_server_state */
 	bool used;     /* has received a complete head */
 	bool eof;
-	bool reading;               /* the read interest last passed to conn_want() */
-	bool no_block;              /* reading or the response body waits for a free block */
-	bool aborted;               /* CLOSING: the response was aborted, so do not linger */
+	bool reading;  /* the read interest last passed to conn_want() */
+	bool no_block; /* reading or the response body waits for a free block */
+	bool aborted;  /* CLOSING: the response was aborted, so do not linger */
+	struct h1_unsent unsent;
 	struct h1_servers *servers; /* borrowed */
 	struct conn *conn;          /* owned */
 	struct h1_request *request; /* owned; NULL while IDLE */
@@ -71,12 +73,16 @@ struct h1_request {
 	uint32_t dropped_bytes; /* DRAIN */
 	bool has_fin;           /* the client's FIN was seen during this request */
 	bool awaits_reset;      /* after that FIN, a reset cancels the exchange */
+	bool is_socket_full;    /* a pipe waits for on_writable; an earlier write would fail */
+	bool is_spliced;        /* part of the response went through a pipe */
 	mono_t received_at;     /* of the request's latest bytes */
 	mono_t reset_check_at;
 	struct progress_timer read, write;
 	int64_t body_timeout_ms, write_timeout_ms; /* 0: the listener's */
 	mono_t check_at;        /* while output is queued: the next check for a stalled client */
 	uint64_t checked_bytes; /* n_written at the previous check */
+	size_t unacked_bytes;   /* in the socket at the previous check; 0: none since the last write
+				 */
 };
 #define H1_REQUEST_KIND OBJ_KIND('h', '1', 'r', 'q')
 

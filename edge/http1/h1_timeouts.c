@@ -13,7 +13,28 @@ enum {
 	BLOCK_RETRY_MS = 20,
 	/* A client that reads less than this in limits.pressure_ms counts as stalled. */
 	STALL_BYTES = 4096,
+	/* A connection with only smaller writes keeps the listener's limit on unsent data. */
+	ADAPT_MIN_BYTES = 8192,
 };
+
+static struct progress_limit h1s_write_limit(const struct h1_request *request)
+{
+	return progress_limit_with(request->server->servers->limits.write,
+				   request->write_timeout_ms);
+}
+
+/* When h1s_check_socket_queue() is due: soon after the last write, to get a baseline, and then at
+ * the other deadlines. */
+static mono_t h1s_socket_check_at(const struct h1_request *request)
+{
+	const struct h1_server *server = request->server;
+
+	if (!server->unsent.was_raised || request->unacked_bytes)
+		return MONO_NEVER;
+	return h1s_in_ms(
+		server,
+		MIN(h1s_write_limit(request).timeout_ms, server->servers->limits.pressure_ms) / 8);
+}
 
 void h1s_set_deadline(struct h1_server *server)
 {
@@ -35,8 +56,10 @@ void h1s_set_deadline(struct h1_server *server)
 	case H1_SERVER_EXCHANGE:
 		if (request->wants_body && !request->tunnel) /* a tunnel may idle */
 			at = mono_min(at, request->read.until);
-		if (!h1_out_empty(&request->out))
+		if (!h1_out_empty(&request->out)) {
 			at = mono_min(at, mono_min(request->write.until, request->check_at));
+			at = mono_min(at, h1s_socket_check_at(request));
+		}
 		at = mono_min(at, h1_disconnect_check_at(request, h1s_can_read(server)));
 		break;
 	case H1_SERVER_DRAIN:
@@ -62,12 +85,6 @@ static struct progress_limit h1s_body_limit(const struct h1_request *request)
 	return span;
 }
 
-static struct progress_limit h1s_write_limit(const struct h1_request *request)
-{
-	return progress_limit_with(request->server->servers->limits.write,
-				   request->write_timeout_ms);
-}
-
 /* A client may postpone reading the response while it sends the request, except in a tunnel. */
 void h1s_body_progress(struct h1_request *request, size_t n)
 {
@@ -79,11 +96,37 @@ void h1s_body_progress(struct h1_request *request, size_t n)
 		progress_record(&request->write, now, h1s_write_limit(request), n);
 }
 
+static void h1s_adapt_unsent(struct h1_request *request, mono_t now, uint64_t n)
+{
+	unsigned max_bytes = request->is_spliced ? H1_UNSENT_SPLICED_BYTES
+			     : request->tunnel   ? H1_UNSENT_MIN_BYTES
+						 : H1_UNSENT_COPIED_BYTES;
+	unsigned bytes = h1_unsent_update(&request->server->unsent, now, n, max_bytes);
+
+	request->unacked_bytes = 0;
+	if (bytes)
+		conn_limit_unsent(request->server->conn, bytes);
+}
+
+/* A fast client that slows down can take longer than the write timeout to make its socket writable
+ * again. What leaves the socket in the meantime counts as progress. */
+static void h1s_check_socket_queue(struct h1_request *request, mono_t now)
+{
+	size_t bytes = conn_unacked_bytes(request->server->conn);
+	size_t n = request->unacked_bytes - MIN(bytes, request->unacked_bytes);
+
+	request->unacked_bytes = bytes;
+	request->checked_bytes -= n; /* may wrap; only the difference to n_written is used */
+	progress_record(&request->write, now, h1s_write_limit(request), n);
+}
+
 void h1_request_wrote(struct h1_request *request, bool was_empty, uint64_t n)
 {
 	mono_t now = loop_now(h1s_loop(request->server));
 	struct progress_limit limit = h1s_write_limit(request);
 
+	if (n >= ADAPT_MIN_BYTES || (n && request->server->unsent.was_raised))
+		h1s_adapt_unsent(request, now, n);
 	if (n && request->head_sent && request->wants_body) /* the stream is not idle */
 		progress_begin(&request->read, now, h1s_body_limit(request));
 	if (was_empty || request->write.until.ns == MONO_NEVER.ns)
@@ -125,6 +168,8 @@ static void h1s_on_exchange_deadline(struct h1_server *server)
 	struct h1_request *request = server->request;
 	mono_t now = loop_now(h1s_loop(server));
 
+	if (server->unsent.was_raised && !h1_out_empty(&request->out))
+		h1s_check_socket_queue(request, now);
 	if (request->wants_body && !request->tunnel && !mono_before(now, request->read.until))
 		h1s_fail_exchange(server, REASON_CLIENT_BODY_TIMEOUT);
 	else if (!h1_out_empty(&request->out) && !mono_before(now, request->write.until))

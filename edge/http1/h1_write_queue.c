@@ -21,6 +21,7 @@ void h1_out_init(struct h1_out *out, struct slab *slab)
 	out->trailers = NULL;
 	out->pipe = NULL;
 	out->ended = false;
+	out->is_fast = false;
 	sendq_init(&out->queue, slab);
 }
 
@@ -53,7 +54,9 @@ int h1_out_check(const struct h1_out *out)
 
 static size_t h1_out_limit(const struct h1_out *out)
 {
-	return slab_is_tight(out->queue.slab) ? BLOCK_BYTES : H1_OUT_MAX_BYTES;
+	if (slab_is_tight(out->queue.slab))
+		return BLOCK_BYTES;
+	return out->is_fast ? 2 * H1_OUT_MAX_BYTES : H1_OUT_MAX_BYTES;
 }
 
 bool h1_out_has_space(const struct h1_out *out)
@@ -185,13 +188,11 @@ int h1_out_pipe(struct h1_out *out, struct splice_pipe *pipe)
 static int h1_out_flush_pipe(struct h1_out *out, struct conn *conn)
 {
 	size_t n;
+	int r = conn_splice_out(conn, out->pipe, &n);
 
-	while (out->pipe->bytes) {
-		int r = conn_splice_out(conn, out->pipe, &n);
-		if (r != CONN_OK)
-			return r;
-		out->queue.n_written += n;
-	}
+	out->queue.n_written += n;
+	if (out->pipe->bytes) /* after a short write, the socket is full */
+		return r == CONN_OK ? CONN_BLOCKED : r;
 	out->pipe = NULL;
 	if (out->framing != HTTP_BODY_STREAM)
 		return CONN_OK;
@@ -219,8 +220,9 @@ int h1_out_flush(struct h1_out *out, struct conn *conn, bool last)
 		chain_drop(&out->queue.chain, 1);
 		out->first_byte_sent = false;
 	}
-	int r = last && out->ended ? sendq_flush_last(&out->queue, conn)
-				   : sendq_flush(&out->queue, conn);
+	/* Text before a pipe shares a packet with the pipe's first bytes. */
+	int r = out->pipe || (last && out->ended) ? sendq_flush_last(&out->queue, conn)
+						  : sendq_flush(&out->queue, conn);
 
 	return r == CONN_OK && out->pipe ? h1_out_flush_pipe(out, conn) : r;
 }

@@ -20,6 +20,7 @@ struct h1_out {
 	struct splice_pipe *pipe;
 	char line[H1_OUT_CHUNK_LINE]; /* the size line of the pipe's chunk */
 	bool ended;                   /* the whole message is queued or sent */
+	bool is_fast;                 /* the peer reads fast, which doubles H1_OUT_MAX_BYTES */
 	bool first_byte_sent; /* by h1_out_send_first_byte(), and not yet dropped from a response */
 };
 

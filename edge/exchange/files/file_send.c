@@ -22,6 +22,7 @@ enum {
 	FILE_CHUNK_BYTES = CHUNK_BLOCKS * BLOCK_BYTES,
 	MAX_FILE_CHUNKS = 8,       /* per loop iteration, so that a fast client starves no other */
 	READAHEAD_BYTES = 1 << 20, /* read by the thread pool */
+	RESIDENT_MS = 100, /* how long spliced pages are assumed to stay in the page cache */
 	RETRY_MS = 10,
 };
 
@@ -199,13 +200,10 @@ static int readahead_submit(struct exchange *x)
 
 enum file_chunk_status { CHUNK_READ, CHUNK_WAITS };
 
-/* Returns -EAGAIN instead of blocking, unless the range was just read ahead. */
-static ssize_t file_preadv(const struct file_send *sender, const struct iovec *iov, int n_iov,
-			   size_t len)
+/* A file system without RWF_NOWAIT also gives -EAGAIN. */
+static ssize_t file_preadv(int fd, const struct iovec *iov, int n_iov, uint64_t at, int flags)
 {
-	bool readahead = sender->at + len <= sender->readahead_end;
-	ssize_t n = preadv2(sender->body_file->fd, iov, n_iov, (off_t)sender->at,
-			    readahead ? 0 : RWF_NOWAIT);
+	ssize_t n = preadv2(fd, iov, n_iov, (off_t)at, flags);
 
 	if (n >= 0)
 		return n;
@@ -229,7 +227,9 @@ static ssize_t file_read_blocks(struct exchange *x)
 		len += part;
 		n_blocks++;
 	}
-	ssize_t n = n_blocks ? file_preadv(sender, iov, n_blocks, len) : -ENOMEM;
+	int flags = sender->at + len <= sender->readahead_end ? 0 : RWF_NOWAIT;
+	ssize_t n = n_blocks ? file_preadv(sender->body_file->fd, iov, n_blocks, sender->at, flags)
+			     : -ENOMEM;
 	size_t left = (size_t)MAX(n, 0);
 	for (int i = 0; i < n_blocks; i++) {
 		blocks[i]->len = (uint32_t)MIN(left, iov[i].iov_len);
@@ -240,24 +240,49 @@ static ssize_t file_read_blocks(struct exchange *x)
 	return n;
 }
 
-/* splice(2) has no RWF_NOWAIT, so first check that both ends of the range are in the page cache. */
-static ssize_t file_fill_pipe(const struct file_send *sender, struct splice_pipe *pipe)
+/* splice(2) has no RWF_NOWAIT, so this checks that both ends of the range are in the page cache. */
+static bool file_probe_range(const struct file_send *sender, size_t len)
 {
-	size_t len = MIN(sender->end - sender->at, (uint64_t)pipe->max_bytes);
-	struct file_send last = *sender;
 	uint8_t byte;
 	const struct iovec iov = { &byte, 1 };
-	off64_t at = (off64_t)sender->at;
+	int fd = sender->body_file->fd;
 
-	last.at += len - 1;
-	if (sender->at + len > sender->readahead_end &&
-	    (file_preadv(&last, &iov, 1, 1) == -EAGAIN ||
-	     file_preadv(sender, &iov, 1, 1) == -EAGAIN))
+	return sender->at + len <= sender->readahead_end ||
+	       (file_preadv(fd, &iov, 1, sender->at + len - 1, RWF_NOWAIT) != -EAGAIN &&
+		file_preadv(fd, &iov, 1, sender->at, RWF_NOWAIT) != -EAGAIN);
+}
+
+/* Extending the range does not extend its lifetime. */
+static void file_mark_resident(struct file *file, uint64_t from, uint64_t end, mono_t now)
+{
+	if (mono_before(now, file->resident.until) && from <= file->resident.end &&
+	    end >= file->resident.from) {
+		from = MIN(from, file->resident.from);
+		end = MAX(end, file->resident.end);
+	} else {
+		file->resident.until = mono_add_ms(now, RESIDENT_MS);
+	}
+	file->resident.from = from;
+	file->resident.end = end;
+}
+
+static ssize_t file_fill_pipe(const struct file_send *sender, struct splice_pipe *pipe, mono_t now)
+{
+	struct file *file = sender->body_file;
+	size_t len = MIN(sender->end - sender->at, (uint64_t)pipe->max_bytes);
+	off64_t at = (off64_t)sender->at;
+	bool is_resident = mono_before(now, file->resident.until) &&
+			   sender->at >= file->resident.from &&
+			   sender->at + len <= file->resident.end;
+
+	if (!is_resident && !file_probe_range(sender, len))
 		return -EAGAIN;
-	ssize_t n = splice(sender->body_file->fd, &at, pipe->in, NULL, len,
-			   SPLICE_F_NONBLOCK | SPLICE_F_MOVE);
-	pipe->bytes = (size_t)MAX(n, 0);
-	return n < 0 ? -errno : n;
+	ssize_t n = splice(file->fd, &at, pipe->in, NULL, len, SPLICE_F_NONBLOCK | SPLICE_F_MOVE);
+	if (n < 0)
+		return -errno;
+	pipe->bytes = (size_t)n;
+	file_mark_resident(file, sender->at, sender->at + pipe->bytes, now);
+	return n;
 }
 
 /* Bytes in the chain, such as a part's header, must be sent before a pipe. */
@@ -310,7 +335,8 @@ static enum file_chunk_status file_read_chunk(struct exchange *x)
 {
 	struct file_send *sender = x->file;
 	struct splice_pipe *pipe = file_can_splice(x) ? splice_acquire(x->ctx->pipes) : NULL;
-	ssize_t n = pipe ? file_fill_pipe(sender, pipe) : file_append_chunk(x);
+	ssize_t n =
+		pipe ? file_fill_pipe(sender, pipe, loop_now(x->ctx->loop)) : file_append_chunk(x);
 	bool is_valid = n > 0 && file_chunk_is_valid(x);
 
 	if (!is_valid)
