@@ -397,11 +397,32 @@ static void pump_file_body(struct exchange *x)
 	exchange_yield(x);
 }
 
+static void on_file_first_chunk(void *arg)
+{
+	struct exchange *x = arg;
+
+	if (!x->is_local && !x->file->ended)
+		exchange_on_wakeup(x);
+}
+
+/* The retry timer, a deferred task and the responder can each call this. */
 static void pump_file(struct exchange *x)
 {
-	/* The retry timer, a deferred task and the responder can each call this. */
-	if (!x->file->job && !x->file->ended && (x->head_sent || file_send_head(x)))
+	struct file_send *sender = x->file;
+
+	if (sender->job || sender->ended || sender->first_chunk.queued)
+		return;
+	if (!x->head_sent && sender->file->size >= PIPE_MIN_BYTES &&
+	    x->request->version_major == 1) {
+		/* A pipe is written at once, so filling it joins the batch of socket writes. The
+		 * task precedes the responder's, which would send the head alone. */
+		sender->loop = x->ctx->loop;
+		sender->first_chunk = (struct loop_task){ .fn = on_file_first_chunk, .arg = x };
+		loop_defer_batched(sender->loop, &sender->first_chunk);
+		(void)file_send_head(x);
+	} else if (x->head_sent || file_send_head(x)) {
 		pump_file_body(x);
+	}
 }
 
 const struct response_source file_response_source = { .pump = pump_file };

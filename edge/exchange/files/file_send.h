@@ -23,6 +23,8 @@ struct file_send {
 	bool ended;                   /* the responder has all of it */
 	bool is_rerouted;             /* by `fallback` or `reroute_index`; this happens once */
 	struct loop_timer retry;      /* runs when no block was available */
+	struct loop *loop;
+	struct loop_task first_chunk; /* of a large file */
 	struct exchange_cleanup cleanup;
 };
 

@@ -18,6 +18,8 @@ static void release_file_send(void *arg)
 	if (sender->job)
 		sender->job->x = NULL;
 	loop_timer_stop(&sender->retry);
+	if (sender->loop)
+		loop_undefer(sender->loop, &sender->first_chunk);
 	chain_clear(&sender->body);
 	file_unref(sender->file);
 }
