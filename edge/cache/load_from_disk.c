@@ -208,6 +208,7 @@ static void on_disk_block(void *arg, const struct disk_block *block)
 	}
 	if (!load->object && !cache_load_head(load, block))
 		return;
+	MUST(load->object);
 	if (!load->object->in_block && cache_writer_add(&load->writer, block->bytes) < 0) {
 		cache_load_fail(load, false);
 		return;

@@ -2,11 +2,11 @@
 """The data that waits in a client's socket follows the client's rate, and the write timeout still measures that rate."""
 import contextlib
 import socket
-import time
 
 import pytest
 
 from one_edge import HOST, OneEdge
+from wait import until
 
 KIB, MIB = 1 << 10, 1 << 20
 
@@ -43,9 +43,8 @@ def test_stalled_clients_hold_bounded_data_and_time_out(edge):
 
 def test_fast_client_that_slows_down_does_not_time_out(edge):
     with download(edge, "slows") as stream:
-        n_bytes = len(stream.read(32 * MIB))
-        for _ in range(30):  # 1 MiB in 3 s, which does not make the socket writable
-            n_bytes += len(stream.read(32 * KIB))
-            time.sleep(0.1)
-        assert n_bytes + len(stream.read(48 * MIB - n_bytes)) == 48 * MIB
+        stream.read(32 * MIB)
+        pieces = []  # 1 MiB in 3 s does not make the socket writable
+        until(lambda: pieces.append(stream.read(32 * KIB)) or len(pieces) == 32, "1 MiB is read slowly", pause_s=0.1)
+        assert len(stream.read(15 * MIB)) == 15 * MIB
     assert edge.log_line("slows").endswith(f" {48 * MIB} done")
