@@ -14,7 +14,8 @@ set(release_first
 	failover faults forget full_disk importer/command importer/haproxy importer/haproxy_findings importer/nginx
 	importer/nginx_repeatable importer/route53 join keyring latency limits monitoring operator_key operator_scopes
 	overrides oversized partition probes reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
-	rollout_dashboard rollout_failures rollout_probes secret_distribution self_checks share_fill stale status
+	rollout_dashboard rollout_failures rollout_probes secret_distribution self_checks share_large_regions
+	share_owner_failures share_owners share_fill stale status
 	share_purge)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.
@@ -29,7 +30,8 @@ set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
 set(slow
 	change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready endpoint_probes_scale graders idle
-	importer/large rollout_good_changes rollout_watch_variants share_cluster slow zone_compare_large
+	importer/large rollout_good_changes rollout_watch_variants share_large_regions share_owner_failures
+	share_cluster slow zone_compare_large
 	share_capacity)
 set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
