@@ -101,8 +101,8 @@ int conn_read(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n);
 int conn_readv(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n);
 /* Without TLS, data that arrived earlier can still be read after a write returns CONN_BROKEN. */
 int conn_writev(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n);
-/* Writes the final bytes. conn_finish() or a close must follow in this loop iteration, and is sent
- * together with them. */
+/* Writes the final bytes. conn_finish(), a close or conn_splice_out() must follow in this loop
+ * iteration, and is sent together with them. */
 int conn_writev_last(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n);
 /* Only without TLS: move at most `max` bytes from the socket into the pipe, or the pipe's content
  * to the socket, and update pipe->bytes. The outcomes are as above; CONN_BLOCKED can also mean a

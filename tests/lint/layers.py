@@ -26,7 +26,7 @@ WRAPPERS = {
     r"fstrm": ["gtm/answer/dnstap.c"],
     r"yaml\.h": ["core/conf/conf"],
     r"jansson\.h": ["core/base/json."],
-    r"xxhash\.h": ["core/base/hash.c"],
+    r"xxhash\.h": ["core/base/hash.c", "core/base/hash_avx2.c"],
     r"uthash\.h": ["core/base/hash_table.h"],
     r"protobuf-c/|proto/": ["cluster/codec/", "cluster/identity/", "cluster/records/", "cluster/rollout/",
                             "cluster/transport/", "edge/trace/otlp.c",
