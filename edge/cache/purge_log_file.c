@@ -26,7 +26,9 @@ enum {
 	FILE_MAX_BYTES = 64 << 20,
 	NUMBERS_PER_S_BITS = 20,
 	KIND_SOURCE = PURGE_N_KINDS, /* an entry with the last number applied from a source */
-	KIND_MARK,                   /* its text is the struct purge_mark of the next entry */
+	/* With the number 0, which every release skips, the text is the struct purge_mark of the
+	 * next entry. Release 0.1.0 would truncate the file at a new kind. */
+	KIND_MARK = PURGE_URL,
 };
 
 struct purge_entry {
@@ -97,7 +99,7 @@ static void purge_put(struct buf *out, const struct purge *purge, uint64_t numbe
 	};
 
 	if (purge->mark.seq)
-		purge_entry_write(out, (struct purge_entry){ .number = number, .kind = KIND_MARK },
+		purge_entry_write(out, (struct purge_entry){ .kind = KIND_MARK },
 				  span_of(&purge->mark, sizeof(purge->mark)));
 	purge_entry_write(out, entry, purge->text);
 }
@@ -214,7 +216,8 @@ static int purge_file_replay(struct purge_file *file, struct purge_log *log, str
 
 	while (purge_entry_next(&rest, &entry, &text)) {
 		int r = format_check_version(file->path, entry.version);
-		if (r == 0 && entry.kind == KIND_MARK && text.len == sizeof(mark)) {
+		if (r == 0 && entry.kind == KIND_MARK && !entry.number &&
+		    text.len == sizeof(mark)) {
 			memcpy(&mark, text.at, sizeof(mark));
 			continue;
 		}

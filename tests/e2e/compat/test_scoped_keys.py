@@ -38,7 +38,8 @@ def test_a_released_target_or_relay_grants_nothing(tmp_path):
         cluster.stop()
 
 
-def test_a_purge_for_one_service_survives_a_restart_and_a_downgrade(tmp_path):
+@pytest.mark.parametrize("words", [[], ["--here"]], ids=["cluster", "here"])  # the journal cannot repeat --here
+def test_a_purge_for_one_service_survives_a_restart_and_a_downgrade(tmp_path, words):
     cluster = ReleasedCluster(tmp_path, {"eu-west": 1}, gtms=0)
     edge, origin = cluster.edges[OLD_EDGE], cluster.origins["eu-west-origin-1"]
     key = OperatorKey(cluster.keys, "cms", scopes="purge:web").path
@@ -50,7 +51,7 @@ def test_a_purge_for_one_service_survives_a_restart_and_a_downgrade(tmp_path):
             cluster.get(edge, f"/cached/{name}")
             origin.answers[f"/cached/{name}"] = plain("new")
         cluster.wait_for_disk(edge, 3)
-        CURRENT.ctl(edge, "purge", "--tag", "news", "--operator-key", key)
+        CURRENT.ctl(edge, "purge", "--tag", "news", "--operator-key", key, *words)
         for version, name in (CURRENT, "restart"), (RELEASED, "downgrade"):
             stop(edge)
             version.start(edge)
