@@ -185,6 +185,24 @@ def test_an_owners_disk_undoes_no_purge_and_still_supplies_the_rest(site):
     assert site.fetches(kept) == 1
 
 
+def test_a_response_that_a_cold_owner_cannot_store_keeps_its_tags(site):
+    path = site.owned_by(OWNER, NEIGHBOUR, "old" * 1000, ETag='"old"', Surrogate_Key="news")
+    site.ctl(OWNER, "purge", "--here", f"//{WWW}{path}")
+    site.get(NEIGHBOUR, path, Cache_Control="no-cache")  # the second choice's object is newer than that purge
+    cache = site.edges[OWNER].config["services"][0]["routes"][0]["cache"]
+    cache["max_object"] = "1KiB"
+    site.edges[OWNER].write_config()
+    try:
+        restart(site, OWNER)
+        site.get(ASKER, path)
+        site.publish("new", path)
+        site.ctl(ASKER, "purge", "--tag", "news", "--wait")
+        assert site.get(ASKER, path).body == b"new"
+    finally:
+        del cache["max_object"]
+        site.reload(OWNER)
+
+
 def test_an_undo_purges_the_copies_at_edges_whose_settings_did_not_change(tmp_path):
     cluster = ManagedCluster(tmp_path)
 

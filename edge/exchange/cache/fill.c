@@ -123,8 +123,10 @@ static bool leader_can_use(const struct fill *fill, const struct http_head *head
 {
 	if (!fill->leader)
 		return false;
-	if (fill->leader->peer_serve) /* the other edge decides */
-		return true;
+	/* The other edge decides. A second choice's object would reach it without tags or a stamp.
+	 */
+	if (fill->leader->peer_serve)
+		return !fill_peer_has_object(fill->peer);
 	if (fill->slice.bytes &&
 	    (head->status == 206 || head->status == 416 || fill->leader->lookup->served))
 		return false;
