@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * coherence: a stamp is the base64 form of a byte of flags, the age, purge_marks.others, and a
- * source and a number for each purge mark. These have 64 bits each, big-endian.
+ * coherence: a stamp is the base64 form of a byte of flags, the age, the body's age if it differs,
+ * purge_marks.others, and a source and a number for each purge mark. These have 64 bits each,
+ * big-endian.
  *
  * The age runs from the origin request to the arrival of the peer's request, in the units of
  * cache_next_seq(). The peer subtracts it from the start of its own fetch, so any delay between the
@@ -16,7 +17,8 @@
 
 enum {
 	STAMP_RESTORED = 1, /* the object may have been on disk while its edge was stopped */
-	STAMP_MAX_BYTES = 1 + 8 + 8 + 16 * PURGE_MARKS_MAX,
+	STAMP_RENEWED = 2,  /* a 304 has made the object newer than its body */
+	STAMP_MAX_BYTES = 1 + 3 * 8 + 16 * PURGE_MARKS_MAX,
 	DRIFT_DIVISOR = 4096, /* the rates of two clocks may differ by 244 ppm */
 	CATCH_UP_S = 5,       /* a new edge learns of earlier purges within this time */
 };
@@ -43,6 +45,10 @@ struct span coherence_stamp(struct cache *cache, const struct cache_object *obje
 		passed = (struct purge_marks){ .n = 0 };
 	*at++ = cache->is_restored && object->fetch_seq < cache->first_seq ? STAMP_RESTORED : 0;
 	at = stamp_put_u64(at, asked_seq - MIN(asked_seq, object->fetch_seq));
+	if (object->body_owner) {
+		bytes[0] |= STAMP_RENEWED;
+		at = stamp_put_u64(at, asked_seq - MIN(asked_seq, object->body_owner->fetch_seq));
+	}
 	at = stamp_put_u64(at, passed.others);
 	for (size_t i = 0; i < passed.n; i++)
 		at = stamp_put_u64(stamp_put_u64(at, passed.at[i].source), passed.at[i].number);
@@ -56,7 +62,7 @@ struct span coherence_stamp(struct cache *cache, const struct cache_object *obje
 
 struct coherence_claim {
 	uint8_t flags;
-	uint64_t age;
+	uint64_t age, body_age;
 	struct purge_marks passed;
 };
 
@@ -71,12 +77,19 @@ static bool stamp_parse(struct span text, struct coherence_claim *claim)
 	struct cursor c = cursor_over(span_of(bytes, len));
 	claim->flags = cursor_u8(&c);
 	claim->age = cursor_u64(&c);
+	claim->body_age = claim->flags & STAMP_RENEWED ? cursor_u64(&c) : claim->age;
 	passed->others = cursor_u64(&c);
 	for (passed->n = 0; passed->n < PURGE_MARKS_MAX && cursor_offset(&c) < len; passed->n++) {
 		passed->at[passed->n].source = cursor_u64(&c);
 		passed->at[passed->n].number = cursor_u64(&c);
 	}
-	return !c.failed && cursor_offset(&c) == len && claim->age <= INT64_MAX;
+	return !c.failed && cursor_offset(&c) == len &&
+	       MAX(claim->age, claim->body_age) <= INT64_MAX;
+}
+
+static uint64_t seq_of_age(const struct cache_inflight *inflight, uint64_t age)
+{
+	return inflight->fetch_seq - MIN(age + age / DRIFT_DIVISOR, inflight->fetch_seq);
 }
 
 /* `purge --wait` does not wait for a stopped edge. If that edge returns with its disk while this
@@ -103,9 +116,13 @@ enum purge_verdict coherence_check(const struct cache_inflight *inflight, struct
 
 	if (!stamp_parse(stamp, &claim))
 		return PURGE_HARD;
-	uint64_t age = MIN(claim.age + claim.age / DRIFT_DIVISOR, inflight->fetch_seq);
-	uint64_t fetch_seq = *ret_fetch_seq = inflight->fetch_seq - age;
-	if (age == 0) /* it is as new as a response from this edge's own origins */
+	uint64_t fetch_seq = *ret_fetch_seq = seq_of_age(inflight, claim.age);
+	/* A 304 does not satisfy a hard purge: the body may have changed without its validators. */
+	if (claim.body_age > claim.age &&
+	    purge_check_foreign(inflight->cache->purges, &subject,
+				seq_of_age(inflight, claim.body_age), &claim.passed) == PURGE_HARD)
+		return PURGE_HARD;
+	if (claim.age == 0) /* it is as new as a response from this edge's own origins */
 		return PURGE_NO_MATCH;
 	if (cache_invalidated_seq(inflight->cache, subject.url_hash) > fetch_seq)
 		return PURGE_HARD;

@@ -22,6 +22,6 @@ struct span coherence_stamp(struct cache *cache, const struct cache_object *obje
  * - PURGE_NO_MATCH: it is usable, with *ret_fetch_seq as its cache_object_setup.fetch_seq.
  * - PURGE_SOFT, PURGE_REVALIDATE: an origin must validate it.
  * - PURGE_HARD: an origin must send it again. An invalid stamp also has this result.
- * An object whose origin request began after `asked_seq` is always usable. */
+ * An object whose body was requested from an origin after `asked_seq` is always usable. */
 enum purge_verdict coherence_check(const struct cache_inflight *inflight, struct span stamp,
 				   const uint32_t *tags, size_t n_tags, uint64_t *ret_fetch_seq);

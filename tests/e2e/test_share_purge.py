@@ -203,6 +203,15 @@ def test_a_response_that_a_cold_owner_cannot_store_keeps_its_tags(site):
         site.reload(OWNER)
 
 
+def test_a_304_at_an_owner_that_has_not_purged_keeps_no_old_body(site):
+    path = site.publish("new", site.owned_by(OWNER, ASKER), ETag='"old"')
+    site.ctl(OWNER, "purge", "--here", "--soft", f"//{WWW}{path}")
+    with no_gossip(site):
+        site.ctl(ASKER, "purge", f"//{WWW}{path}")
+        site.get(ASKER, path)
+    assert site.get(ASKER, path).body == b"new"
+
+
 def test_an_undo_purges_the_copies_at_edges_whose_settings_did_not_change(tmp_path):
     cluster = ManagedCluster(tmp_path)
 
