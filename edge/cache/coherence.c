@@ -124,7 +124,7 @@ enum purge_verdict coherence_check(const struct cache_inflight *inflight, struct
 		return PURGE_HARD;
 	if (claim.age == 0) /* it is as new as a response from this edge's own origins */
 		return PURGE_NO_MATCH;
-	if (cache_invalidated_seq(inflight->cache, subject.url_hash) > fetch_seq)
+	if (cache_invalidated_seq(inflight->cache, &inflight->key) > fetch_seq)
 		return PURGE_HARD;
 	enum purge_verdict verdict =
 		purge_check_foreign(inflight->cache->purges, &subject, fetch_seq, &claim.passed);

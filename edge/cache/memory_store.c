@@ -89,8 +89,9 @@ static void record_change(struct cache *cache, uint64_t url_hash)
 	}
 }
 
-uint64_t cache_invalidated_seq(const struct cache *cache, uint64_t url_hash)
+uint64_t cache_invalidated_seq(const struct cache *cache, const struct cache_key *key)
 {
+	uint64_t url_hash = key->url_hash;
 	uint64_t parts = __atomic_load_n(invalidation_slot(cache, url_hash), __ATOMIC_ACQUIRE);
 	uint64_t lowest = UINT64_MAX;
 
@@ -98,7 +99,8 @@ uint64_t cache_invalidated_seq(const struct cache *cache, uint64_t url_hash)
 		uint64_t seq = __atomic_load_n(changed_slot(cache, url_hash, i), __ATOMIC_ACQUIRE);
 		lowest = MIN(lowest, seq);
 	}
-	return MAX(lowest, parts);
+	/* The smaller table has many more collisions. See object_is_invalidated(). */
+	return key->text.len == key->url_len ? lowest : MAX(lowest, parts);
 }
 
 /* ---- lookup ---- */

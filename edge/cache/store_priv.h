@@ -168,7 +168,7 @@ void cache_vary_learn(struct cache_inflight *inflight, struct span vary);
 /* ---- memory_store.c: under no lock ---- */
 
 /* Returns a sequence number that is not below that of the URL's last invalidation. */
-uint64_t cache_invalidated_seq(const struct cache *cache, uint64_t url_hash);
+uint64_t cache_invalidated_seq(const struct cache *cache, const struct cache_key *key);
 /* Like cache_check_purges(), but leaves the object unchanged. */
 enum purge_verdict cache_match_purges(struct cache *cache, const struct cache_object *object,
 				      uint64_t *ret_position);

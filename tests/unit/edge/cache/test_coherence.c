@@ -169,8 +169,9 @@ static void invalidations_are_not_forgotten_and_rarely_collide(void **state)
 	for (unsigned i = 0; i < 10000; i++) {
 		snprintf(path, sizeof(path), "/%u", i);
 		key = stage_key(&asker, path);
-		n_collisions += cache_invalidated_seq(asker.cache, key.url_hash) > 0;
+		n_collisions += cache_invalidated_seq(asker.cache, &key) > 0;
 		cache_invalidate(asker.cache, &key);
+		cache_invalidate_parts(asker.cache, &key);
 	}
 	assert_in_range(n_collisions, 0, 100);
 	assert_int_equal(ask(), PURGE_HARD);
