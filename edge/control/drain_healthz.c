@@ -4,6 +4,7 @@
  * edge or of origins are saved in drains.json, because a machine is often drained in order to be
  * restarted.
  */
+#include "core/admin/route_scopes.h"
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
@@ -228,6 +229,9 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 		admin_fail(request, 503, CONTROL_UNSETTLED);
 		return;
 	}
+	if (span_eq(span_str(admin_query(request, "on")), SPAN_LIT("bad-content")) &&
+	    !route_scopes_require(request, SCOPE_PURGE, NULL))
+		return;
 	const char *error =
 		request->method == ADMIN_POST ? handle_drain_post(request, control) : NULL;
 	if (error) {

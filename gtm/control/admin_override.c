@@ -5,6 +5,7 @@
  */
 #include "gtm/control/control_priv.h"
 
+#include "core/admin/route_scopes.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
 
@@ -164,6 +165,10 @@ static json_t *last_in_rule_json(struct gtm_control *control)
 static void on_override_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = arg;
+
+	if (span_eq(span_str(admin_query(request, "kind")), SPAN_LIT("bad-content")) &&
+	    !route_scopes_require(request, SCOPE_PURGE, admin_query(request, "service")))
+		return;
 	const char *error = request->method == ADMIN_POST ? set_override(request, control) : NULL;
 
 	if (error) {

@@ -158,11 +158,16 @@ def test_a_refused_command_names_the_missing_scope(site):
         ("read", "override down eu-west", "traffic"), ("read", "drill abort", "traffic"),
         ("read", "purge --all --wait", "purge"), ("read", f"record add a.{CHILD} A 203.0.113.1", "records"),
         ("read", f"rollout plan {site.directory}", "rollout"), ("traffic", f"rollout apply {site.directory}", "rollout"),
+        ("traffic", "drain region eu-west --bad-content", "purge"),
+        ("traffic,purge:shop", "drain region eu-west --bad-content", "purge"),
+        ("traffic,purge:shop", f"drain edge {EDGE} --bad-content", "purge"),
+        ("traffic,purge:shop", "drain service web --region eu-west --bad-content", "purge:web"),
         ("read", "rollout undo", "rollout"), ("read", "config show", "admin"), ("read", "audit", "admin"),
         ("rollout", "token create --role edge --region eu-west", "admin"),
     ]:
         output = site.run(scopes, line, 77)
         assert re.search(f"needs the scope [^;]*{missing}", output) and "ignored" not in output, line
+    assert "no such service" in site.run("traffic,purge:shop", "drain service shop --region eu-west --bad-content", 1)
 
 
 def test_read_shows_the_state_but_not_who_changed_it(site):
