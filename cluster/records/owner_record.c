@@ -77,13 +77,15 @@ static void remove_owners(const struct owner_search *search, const char *service
 		row->edges &= ~edges;
 }
 
-/* Removes the edges that a GTM has told to forward the service's requests. */
+/* Removes the edges that a GTM has told to forward the service's requests. A drained region still
+ * shares its hits among its own edges. */
 static void remove_forwarding_owners(const struct owner_search *search,
 				     const struct rescue_row *row)
 {
 	char prefix[RESCUE_EJECTED_PREFIX_BYTES];
 
-	if (row->is_drained || row->forward >= (search->is_home ? RESCUE_FORWARD_ALL : 1))
+	if ((row->is_drained && !(search->is_home && row->serves_hits)) ||
+	    row->forward >= (search->is_home ? RESCUE_FORWARD_ALL : 1))
 		remove_owners(search, row->service, UINT64_MAX);
 	for (size_t i = 0; i < search->n_edges && strchr(row->service, ' '); i++) {
 		snprintf(prefix, sizeof(prefix), RESCUE_EJECTED_PREFIX,

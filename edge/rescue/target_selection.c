@@ -219,6 +219,12 @@ bool rescue_targets_serves_hits(const struct rescue_targets *targets, size_t ser
 	       !rescue_targets_forward(targets, service);
 }
 
+bool rescue_targets_shares_hits(const struct rescue_targets *targets, size_t service)
+{
+	return own_region_is_drained(targets, service) && !targets->snap->source.is_drained &&
+	       rescue_targets_serves_hits(targets, service);
+}
+
 bool rescue_targets_is_passive(const struct rescue_targets *targets, size_t service)
 {
 	const struct rescue_row *row = targets->rows[service];

@@ -59,6 +59,8 @@ bool rescue_targets_is_drained(const struct rescue_targets *targets,
 			       size_t service); /* the edge, or its region */
 /* Whether a drained edge may serve its fresh cache hits. */
 bool rescue_targets_serves_hits(const struct rescue_targets *targets, size_t service);
+/* Whether only the region is drained, and its edges still get fresh hits from each other. */
+bool rescue_targets_shares_hits(const struct rescue_targets *targets, size_t service);
 /* With `failback: manual`: the region is passive, or may have become so while the edge was down. */
 bool rescue_targets_is_passive(const struct rescue_targets *targets, size_t service);
 uint32_t rescue_targets_excess(const struct rescue_targets *targets,

@@ -247,6 +247,8 @@ bool owners_may_serve(const struct owners *owners, size_t service, const struct 
 	if (!owners_are_current(owners))
 		return false;
 	const struct rescue_targets *targets = owners->setup.config->rescue_targets;
+	if (rescue_targets_shares_hits(targets, service))
+		return strcmp(peer->region, owners->setup.ctx->region) == 0;
 	return !rescue_targets_is_drained(targets, service) &&
 	       !rescue_targets_is_passive(targets, service) &&
 	       rescue_targets_forward(targets, service) < RESCUE_FORWARD_ALL &&

@@ -39,7 +39,7 @@ def test_local_members_agree_with_gateways_and_obey_geofences(tmp_path):
         site.fence()
         site.lists(SHIELD, shield - gone)
         site.ctl("gtm-1", "drain", "region", SHIELD, "--ramp", "0s")
-        site.lists(SHIELD, [], state="no-owner")
+        site.lists(SHIELD, [], *(home - gone), state="no-owner")
         site.places(asker, regional)
     finally:
         site.stop()

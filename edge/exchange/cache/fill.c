@@ -500,6 +500,10 @@ static int fill_fetch(struct fill *fill)
 		setup.fallback = &peer;
 	else if (fill->rescue.pool)
 		setup.fallback = &fill->rescue;
+	if (fill->hits_only && !setup.fallback) {
+		fill_on_failure(fill, REASON_NOT_CACHED);
+		return 0;
+	}
 	return err_pass(fetch_begin(&setup, &fill->fetch));
 }
 
@@ -508,7 +512,7 @@ void fill_fetch_again(struct fill *fill)
 	fill->rescue.pool = NULL;
 	fetch_leave(TAKE(fill->fetch));
 	fill->requested_s = fill_now_s(fill);
-	if (!fill->peer && fill->leader && !fill->leader->head_sent)
+	if (!fill->peer && !fill->hits_only && fill->leader && !fill->leader->head_sent)
 		outcome_on_origin(fill->leader);
 	if (fill_fetch(fill) < 0)
 		fill_on_failure(fill, REASON_MEMORY);
@@ -560,6 +564,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	fill->config = worker_config_ref(setup->config);
 	fill->service = setup->route.service->conf->name;
 	fill->rules = setup->rules;
+	fill->hits_only = setup->x->lookup->hits_only && !setup->slice;
 	fill->inflight = setup->inflight;
 	fill->stored = setup->stored ? cache_object_ref(setup->stored) : NULL;
 	fill->requested_s = fill_now_s(fill);

@@ -59,6 +59,14 @@ bool fill_peer_has_owner(struct exchange *x, uint64_t slice_index)
 	return !x->peer_serve && choose_owners(x, slice_index).first.peer;
 }
 
+bool fill_peer_has_sibling(struct exchange *x)
+{
+	const char *shield = cache_rules_conf(x->lookup->rules)->shield;
+
+	return rescue_targets_shares_hits(x->config->rescue_targets, exchange_service_at(x)) &&
+	       (!shield || strcmp(shield, x->ctx->region) == 0) && fill_peer_has_owner(x, 0);
+}
+
 static uint64_t stored_validators(struct fill *fill)
 {
 	struct http_head head;
@@ -76,7 +84,9 @@ void fill_peer_select(struct fill *fill, struct exchange *x)
 	struct owner_peer *edge = x->peer_serve ? NULL : choice.first.peer;
 	unsigned flags = fill->stored ? SHARE_NEEDS_FRESH : 0;
 
-	if (choice.is_cold && !fill->stored) {
+	if (fill->hits_only) {
+		flags = SHARE_ONLY_IF_CACHED | SHARE_NEEDS_FRESH;
+	} else if (choice.is_cold && !fill->stored) {
 		edge = choice.second.peer;
 		flags = SHARE_ONLY_IF_CACHED | SHARE_NEEDS_FRESH;
 	}
@@ -245,7 +255,8 @@ void fill_peer_describe(const struct fill *fill, struct cache_object_setup *setu
 	setup->tags = peer->response.tags;
 	setup->n_tags = peer->response.n_tags;
 	setup->fetch_seq = peer->fetch_seq;
-	setup->is_copy = peer->response.is_same_region && !asks_second_choice(peer);
+	setup->is_copy =
+		peer->response.is_same_region && (fill->hits_only || !asks_second_choice(peer));
 }
 
 void fill_peer_add_age(const struct fill *fill, struct http_head *head)

@@ -20,6 +20,8 @@ struct fill_peer {
 
 /* Would a fill of lookup->key go to another edge that owns it? `slice_index`: 0 without slices. */
 bool fill_peer_has_owner(struct exchange *x, uint64_t slice_index);
+/* Might another edge of this drained region have a fresh hit for lookup->key? */
+bool fill_peer_has_sibling(struct exchange *x);
 /* Sets fill->peer if another edge should be asked. */
 void fill_peer_select(struct fill *fill, struct exchange *x);
 /* Returns false if the fill's next fetch goes to the local origins. */

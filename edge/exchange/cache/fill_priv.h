@@ -49,6 +49,7 @@ struct fill {
 				sent data */
 	bool is_superseded;  /* its origin or revision is gone, so it must store nothing */
 	bool has_moved;
+	bool hits_only; /* a drain: it takes a fresh hit from another edge, or fails */
 	bool is_paused; /* for its readers or the disk */
 	int64_t requested_s;
 	struct loop_task task; /* starts the body, or frees the fill */

@@ -383,8 +383,14 @@ static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 	bool solo = bypass || lookup->solo || (pass && lookup->stored);
 	bool on_disk = !solo && lookup_may_load(lookup);
 
-	if (lookup->hits_only && !on_disk)
-		return lookup_pass(x, LOOKUP_PASS);
+	if (lookup->hits_only && !on_disk) {
+		if (pass || only_if_cached(x) || !fill_peer_has_sibling(x))
+			return lookup_pass(x, LOOKUP_PASS);
+		/* If the owner has no hit, that must neither fail waiters nor serve a stale copy.
+		 */
+		solo = true;
+		cache_object_unref(TAKE(lookup->stored));
+	}
 	if (only_if_cached(x) && !on_disk) { /* RFC 9111 5.2.1.7 */
 		return exchange_refuse(x, REASON_NOT_CACHED);
 	}
@@ -432,7 +438,7 @@ static enum exchange_step lookup_in_store(struct exchange *x)
 		return lookup_serve(x, found.object, LOOKUP_HIT);
 	case REUSE_STALE:
 		if (lookup->hits_only)
-			return lookup_pass(x, LOOKUP_PASS);
+			return lookup_miss(x, found.pass);
 		return serve_stale(x, found.object);
 	case REUSE_REVALIDATE:
 		return lookup_miss(x, found.pass);
