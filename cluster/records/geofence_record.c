@@ -129,7 +129,13 @@ static void geofences_merge(struct buf *record, struct span other)
 	geofences_end(record);
 }
 
-/* A GTM without a record runs release 0.2.0 or earlier, and may have any geofence. */
+/* Releases up to 0.2.0 publish no record, and may have any geofence. */
+static bool gtm_is_starting(const struct view_member *gtm)
+{
+	return member_is_known_live(gtm) && !gtm->records[RECORD_GEOFENCES].len &&
+	       strncmp(gtm->version, "0.1.", 4) != 0 && strncmp(gtm->version, "0.2.", 4) != 0;
+}
+
 static bool is_geofence_source(const struct view *view, const struct view_member *member)
 {
 	if (!member_is_known_live(member))
@@ -137,12 +143,13 @@ static bool is_geofence_source(const struct view *view, const struct view_member
 	if (view->is_regional)
 		return member->gossip_role == GOSSIP_REPORTER &&
 		       member->records[RECORD_GEOFENCES].len;
-	return (member->roles & ROLE_GTM) != 0;
+	return (member->roles & ROLE_GTM) && !gtm_is_starting(member);
 }
 
 void geofences_from_view(const struct view *view, struct span last, struct buf *record)
 {
 	bool has_gtm = false, may_have_source = view->is_regional || view->is_joining;
+	bool any_starting = false;
 
 	buf_reset(record);
 	for (size_t i = 0; i < view->n_members; i++) {
@@ -153,9 +160,13 @@ void geofences_from_view(const struct view *view, struct span last, struct buf *
 			geofences_merge(record, member->records[RECORD_GEOFENCES]);
 		if (member->roles & ROLE_GTM) {
 			has_gtm = true;
-			may_have_source |= member_is_live(member->state);
+			any_starting |= gtm_is_starting(member);
+			may_have_source |=
+				member_is_live(member->state) && !gtm_is_starting(member);
 		}
 	}
+	if (any_starting && record->len && geofences_are_known(last))
+		geofences_merge(record, last); /* it may have a geofence that the others lack */
 	if (may_have_source)
 		return;
 	if (last.len)

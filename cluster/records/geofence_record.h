@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * geofence_record: the regions in each geofence of each service (RECORD_GEOFENCES). Every GTM
- * publishes it, also without geofences, so that a missing record means "unknown". Pure; any thread.
+ * publishes it, also without geofences, once it runs the cluster's revision. Pure; any thread.
  */
 #pragma once
 
@@ -23,6 +23,6 @@ bool geofences_allow(struct span record, const char *service, const char *region
 		     const char *other);
 
 /* Builds an edge's record: the union of those of the live GTMs, or of a local member's reporters.
- * While no GTM is up, it is the union of `last` and of the live edges' records. `record` is left
- * empty if the view is too incomplete to tell. */
+ * While all GTMs are down or starting, it is the union of `last` and of the live edges' records.
+ * `record` is left empty if the view is too incomplete to tell. */
 void geofences_from_view(const struct view *view, struct span last, struct buf *record);

@@ -73,7 +73,7 @@ static void publish_geofences(struct gtm_control *control)
 	}
 	geofences_end(&record);
 	if (control->is_catching_up) /* a newer revision may have more */
-		geofences_set_unknown(&record);
+		buf_reset(&record);
 	int r = cluster_report_record(control->daemon.cluster, RECORD_GEOFENCES, buf_span(&record));
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));

@@ -102,7 +102,7 @@ def test_no_key_moves_when_certificates_are_renewed(site):
     assert site.placement(EU) == site.usual
 
 
-def test_a_rollout_enables_sharing(tmp_path):
+def test_a_rollout_enables_sharing_and_a_gtm_restart_keeps_it(tmp_path):
     def add_listener(cluster):
         cluster.files["edge.yaml"]["listeners"].append(
             {"name": "rescue", "address": f"${{node.address}}:{free_port()}", "rescue": True})
@@ -116,3 +116,11 @@ def test_a_rollout_enables_sharing(tmp_path):
         assert "shield" in cluster.rollout("plan", cluster.write_directory())
         cluster.apply()
         until(lambda: states() == [("active", 2), ("no-owner", 0)], "both edges own keys")
+
+        saved = cluster.edges[EU].folder / "identity/geofences"
+        written = until(lambda: saved.exists() and saved.stat().st_mtime_ns, "the edge has saved the geofences")
+        cluster.gtms["gtm-1"].stop()
+        cluster.gtms["gtm-1"].start()
+        cluster.settle()
+        until(lambda: not cluster.status("gtm-1")["catching_up"], "the GTM has caught up")
+        assert saved.stat().st_mtime_ns == written  # they were never unknown

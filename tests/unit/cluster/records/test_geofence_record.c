@@ -21,7 +21,8 @@ static int set_up(void **state)
 	(void)state;
 	view = (struct view){ .members = members, .n_members = N_MEMBERS };
 	for (size_t i = 0; i < N_MEMBERS; i++)
-		members[i] = (struct view_member){ .roles = i == EDGE ? ROLE_EDGE : ROLE_GTM };
+		members[i] = (struct view_member){ .roles = i == EDGE ? ROLE_EDGE : ROLE_GTM,
+						   .version = "0.1.0" };
 	buf_init(&none, GEOFENCES_BUF_BYTES);
 	europe = result = none;
 	geofences_begin(&none);
@@ -96,6 +97,19 @@ static void every_live_gtm_must_allow_it(void **state)
 	assert_string_equal(verdict(buf_span(&none)), "unknown");
 }
 
+static void a_starting_gtm_changes_nothing(void **state)
+{
+	(void)state;
+	members[GTM_1].version = "";
+	members[GTM_2].version = "0.3.0+abc";
+	assert_string_equal(verdict(SPAN_NONE), "unknown");
+	assert_string_equal(verdict(buf_span(&none)), "open");
+	assert_string_equal(verdict(buf_span(&europe)), "fenced");
+	members[GTM_1].records[RECORD_GEOFENCES] = buf_span(&none);
+	assert_string_equal(verdict(SPAN_NONE), "open");
+	assert_string_equal(verdict(buf_span(&europe)), "fenced");
+}
+
 static void without_gtms_the_strictest_copy_applies(void **state)
 {
 	(void)state;
@@ -136,6 +150,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(too_many_geofences_forbid_all_sharing, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(every_live_gtm_must_allow_it, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_starting_gtm_changes_nothing, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(without_gtms_the_strictest_copy_applies, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_cluster_that_never_had_a_gtm_shares_once_joined,
