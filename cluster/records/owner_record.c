@@ -3,7 +3,7 @@
  * owner_record: views are sorted by ID, so all members select the same edges of a large region.
  *
  *     record   regions
- *     region   its name and a NUL, u8 n, n edges, u16 n, n rows
+ *     region   its name and a NUL, u8 n, n edges, u16 n, n rows sorted by hash
  *     edge     as in rescue_routes.c, then its name and a NUL
  *     row      u64 hash of the service's name, u64 bits of its edges
  */
@@ -95,6 +95,11 @@ static void remove_forwarding_owners(const struct owner_search *search,
 	}
 }
 
+static int compare_owner_row_hashes(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(uint64_t));
+}
+
 static void encode_owner_region(const struct owner_search *search, struct buf *out)
 {
 	buf_add_str(out, search->rows->region);
@@ -114,6 +119,9 @@ static void encode_owner_region(const struct owner_search *search, struct buf *o
 
 		buf_add(out, span_of(row, ROW_BYTES));
 	}
+	if (!out->failed)
+		qsort(out->at + out->len - search->n_rows * ROW_BYTES, search->n_rows, ROW_BYTES,
+		      compare_owner_row_hashes);
 }
 
 void owner_record_add(struct buf *record, const struct view *view, struct span targets,
@@ -173,11 +181,11 @@ bool owner_record_next(struct span *record, struct owner_region *ret_region)
 uint64_t owner_region_edges(const struct owner_region *region, const char *service)
 {
 	uint64_t key = htobe64(hash_fixed(span_str(service), 0)), row[2];
+	const void *found = bsearch(&key, region->rows.at, region->rows.len / ROW_BYTES, ROW_BYTES,
+				    compare_owner_row_hashes);
 
-	for (size_t i = 0; i < region->rows.len; i += ROW_BYTES) {
-		memcpy(row, region->rows.at + i, ROW_BYTES);
-		if (row[0] == key)
-			return be64toh(row[1]) & UINT64_MAX >> (OWNER_MAX_EDGES - region->n_edges);
-	}
-	return 0;
+	if (!found)
+		return 0;
+	memcpy(row, found, ROW_BYTES);
+	return be64toh(row[1]) & UINT64_MAX >> (OWNER_MAX_EDGES - region->n_edges);
 }

@@ -7,7 +7,8 @@
 
 #include "cluster/records/rescue_routes.h"
 
-enum { OWNER_MAX_EDGES = 64 }; /* per region; those with the lowest IDs */
+enum { OWNER_MAX_EDGES = 64 };            /* per region; those with the lowest IDs */
+enum { OWNER_REGION_BYTES = 192 * 1024 }; /* enough for all services of an edge */
 
 struct owner_row {
 	const char *region, *service;

@@ -16,7 +16,7 @@ enum { COLD_MS = 10 * 60 * 1000, MAX_ROWS_BYTES = 64 * 1024 * 1024 };
 
 void owner_publish_init(struct owner_publish *publish)
 {
-	buf_init(&publish->owners, (size_t)2 * GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&publish->owners, (size_t)OWNER_REGION_BYTES + GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&publish->geofences, GEOFENCES_BUF_BYTES);
 	buf_init(&publish->last_geofences, GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&publish->rows, MAX_ROWS_BYTES);

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "cluster/model/service_limits.h"
 #include "core/base/hash.h"
 
 enum { N_MEMBERS = 100 };
@@ -35,7 +36,7 @@ static int set_up(void **state)
 						   .n_services = 1 };
 		assert_true(addr_parse(SPAN_LIT("[2001:db8::1]:7947"), &members[i].rescue_addr));
 	}
-	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	buf_init(&record, OWNER_REGION_BYTES);
 	buf_init(&targets, GOSSIP_RECORD_MAX_BYTES);
 	return 0;
 }
@@ -113,6 +114,25 @@ static void a_large_region_has_the_owners_with_the_lowest_ids(void **state)
 	assert_int_equal(region.edges[OWNER_MAX_EDGES - 1].id.bytes[0], OWNER_MAX_EDGES);
 }
 
+static void all_services_of_an_edge_fit(void **state)
+{
+	enum { N = SERVICE_REPORT_MAX_SERVICES };
+	static char names[N][16];
+	static struct owner_row rows[N];
+
+	(void)state;
+	for (int i = 0; i < N; i++) {
+		snprintf(names[i], sizeof(names[i]), "s%05d", i);
+		rows[i] = (struct owner_row){ .region = "home", .service = names[i] };
+	}
+	owner_record_add(&record, &view, SPAN_NONE, rows, N);
+	struct span left = buf_span(&record);
+	assert_true(owner_record_next(&left, &region));
+	for (int i = 0; i < N; i++)
+		assert_int_equal(owner_region_edges(&region, names[i]), 1);
+	assert_int_equal(owner_region_edges(&region, "web"), 0);
+}
+
 static void keys_are_spread_evenly_and_alike_in_every_release(void **state)
 {
 	enum { N_EDGES = 20, EACH = 4000 };
@@ -140,6 +160,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(edges_that_forward_own_nothing, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_large_region_has_the_owners_with_the_lowest_ids,
 						set_up, tear_down),
+		cmocka_unit_test_setup_teardown(all_services_of_an_edge_fit, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(keys_are_spread_evenly_and_alike_in_every_release,
 						set_up, tear_down),
 	};
