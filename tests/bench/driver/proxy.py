@@ -4,7 +4,9 @@
 A path's first segment selects the route: /p/ is proxied, /c/ is cached, /z/ is compressed, and /f/ is a static file.
 Its last segment selects the body."""
 import functools
+import grp
 import http.client
+import pwd
 import re
 import select
 import socket
@@ -41,7 +43,8 @@ def edge_specs(bed: Testbed) -> list[Spec]:
 
 def nginx_spec(suffix: str, command: list[str]) -> Spec:
     major, minor = version_of(command)
-    arguments = ["-p", "@DIR@", "-c", "@CONFIG@", "-e", "@DIR@/error.log", "-g", "daemon off;"]
+    group = grp.getgrgid(pwd.getpwnam("nobody").pw_gid).gr_name  # The default group of some builds does not exist.
+    arguments = ["-p", "@DIR@", "-c", "@CONFIG@", "-e", "@DIR@/error.log", "-g", f"daemon off; user nobody {group};"]
     spec = Spec(f"nginx-{major}.{minor}{suffix}", command + arguments, read_conf("nginx.conf"))
     return spec.edited({"ssl http2 backlog=4096;": "ssl backlog=4096; http2 on;"}) if (major, minor) >= (1, 25) else spec
 
