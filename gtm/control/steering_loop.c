@@ -8,6 +8,7 @@
 #include <malloc.h>
 
 #include "cluster/records/geofence_record.h"
+#include "gtm/policy/fences.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { WARNINGS_MS = 2000, TRIM_MS = 2000 };
@@ -54,24 +55,26 @@ static void publish_planner_records(struct gtm_control *control)
 	}
 }
 
+static void add_geofence(const struct fence *fence, void *record)
+{
+	const char *regions[STEER_MAX_REGIONS] = { 0 };
+	size_t n = 0;
+
+	for (region_set left = fence->regions; left; left &= left - 1)
+		regions[n++] = fence->conf->regions[__builtin_ctzll(left)].name;
+	geofences_add(record, fence->service, regions, n);
+}
+
 static void publish_geofences(struct gtm_control *control)
 {
-	const struct steer_conf *conf = &control->config->steering.conf;
 	struct buf record;
 
 	buf_init(&record, GEOFENCES_BUF_BYTES);
 	geofences_begin(&record);
-	for (size_t i = 0; i < conf->n_names; i++) {
-		for (size_t k = 0; k < conf->names[i].n_fences; k++) {
-			const char *regions[STEER_MAX_REGIONS] = { 0 };
-			size_t n = 0;
-
-			for (region_set left = conf->names[i].fences[k]; left; left &= left - 1)
-				regions[n++] = conf->regions[__builtin_ctzll(left)].name;
-			geofences_add(&record, conf->names[i].service, regions, n);
-		}
-	}
-	geofences_end(&record);
+	if (fences_each(control->planner, add_geofence, &record) < 0)
+		geofences_set_unknown(&record);
+	else
+		geofences_end(&record);
 	if (control->is_catching_up) /* a newer revision may have more */
 		buf_reset(&record);
 	int r = cluster_report_record(control->daemon.cluster, RECORD_GEOFENCES, buf_span(&record));

@@ -125,12 +125,7 @@ enum endpoint_state nested_health_of_host(const struct nested_health *health, si
 
 /* ---- finding the trees ---- */
 
-struct nested_cursor {
-	size_t name, place, host;
-};
-
-/* Returns the next steered name among the endpoints of at->name, or -1. */
-static int32_t next_nested_name(const struct planner *planner, struct nested_cursor *at)
+int32_t nested_health_next(const struct planner *planner, struct nested_cursor *at)
 {
 	const struct steer_name_conf *name = &planner->conf->names[at->name];
 
@@ -156,7 +151,7 @@ region_set nested_health_fenced(const struct planner *planner, size_t name)
 
 	if (!health || !health->names[name].level)
 		return 0;
-	for (int32_t child; (child = next_nested_name(planner, &at)) >= 0;) {
+	for (int32_t child; (child = nested_health_next(planner, &at)) >= 0;) {
 		if (health->names[child].is_fenced)
 			regions |= region_bit(planner->conf->names[name].regions[at.place]);
 	}
@@ -172,7 +167,7 @@ static void assign_nested_levels(struct planner *planner, size_t name, uint8_t *
 	struct nested_cursor at = { .name = name };
 
 	visits[name] = NESTED_ON_PATH;
-	for (int32_t child; (child = next_nested_name(planner, &at)) >= 0;) {
+	for (int32_t child; (child = nested_health_next(planner, &at)) >= 0;) {
 		if (visits[child] == NESTED_UNSEEN)
 			assign_nested_levels(planner, (size_t)child, visits);
 		if (visits[child] == NESTED_DONE && names[child].level < TARGET_MAX_CHAIN)
@@ -207,7 +202,7 @@ static int build_nested_trees(struct planner *planner, size_t n_links)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n_names; i++) {
 		if (visits[i] == NESTED_UNSEEN &&
-		    next_nested_name(planner, &(struct nested_cursor){ .name = i }) >= 0)
+		    nested_health_next(planner, &(struct nested_cursor){ .name = i }) >= 0)
 			assign_nested_levels(planner, i, visits);
 	}
 	for (unsigned level = 0; level <= TARGET_MAX_CHAIN; level++) {
@@ -229,7 +224,7 @@ int nested_health_link(struct planner *planner)
 	for (size_t i = 0; i < planner->conf->n_names; i++) {
 		struct nested_cursor at = { .name = i };
 
-		for (int32_t child; (child = next_nested_name(planner, &at)) >= 0; n_links++) {
+		for (int32_t child; (child = nested_health_next(planner, &at)) >= 0; n_links++) {
 			/* A reload could not renew the targets. */
 			if ((size_t)child >= planner->conf->n_names)
 				return err_new(-ENOMEM);

@@ -62,6 +62,11 @@ struct nested_trees {    /* zero-initialized */
 void nested_health_fini(struct nested_trees *trees);
 
 struct planner;
+struct nested_cursor {
+	size_t name, place, host; /* `place` is an index into the name's regions */
+};
+/* Returns the next steered name among the endpoints of at->name, or -1. */
+int32_t nested_health_next(const struct planner *planner, struct nested_cursor *at);
 /* Finds the trees, which a change of a zone can alter. Errors: -ENOMEM. */
 int nested_health_link(struct planner *planner);
 /* The regions of the name that lead to a geofence. */

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "gtm/policy/active_passive.h"
+#include "gtm/policy/fences.h"
 
 enum { FULL_ROW_BYTES = 4 + 3 * RESCUE_MAX_TARGETS };
 
@@ -183,20 +184,13 @@ static int pack_urgent(struct rescue_source *sources, size_t n, struct buf *out,
 }
 
 /* For each service and region: the regions outside any geofence whose clients may be sent there. */
-static void mark_prohibited_targets(const struct steer_conf *conf, region_set *prohibited)
+static void mark_prohibited_targets(const struct fence *fence, void *prohibited)
 {
-	for (size_t i = 0; i < conf->n_names; i++) {
-		const struct steer_name_conf *name = &conf->names[i];
+	size_t service = steer_conf_service(fence->conf, fence->service);
+	region_set *of_service = (region_set *)prohibited + service * fence->conf->n_regions;
 
-		for (size_t k = 0; k < name->n_fences; k++) {
-			region_set *of_service =
-				prohibited +
-				steer_conf_service(conf, name->service) * conf->n_regions;
-
-			for (region_set left = name->fences[k]; left; left &= left - 1)
-				of_service[__builtin_ctzll(left)] |= ~name->fences[k];
-		}
-	}
+	for (region_set left = fence->regions; left; left &= left - 1)
+		of_service[__builtin_ctzll(left)] |= ~fence->regions;
 }
 
 /* Appends a row for each edge that is out of DNS, and returns their number. */
@@ -261,9 +255,9 @@ int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out)
 	region_set *prohibited = calloc(planner->conf->n_services * planner->conf->n_regions + 1,
 					sizeof(*prohibited));
 
-	if (!rows || !sources || !prohibited)
+	if (!rows || !sources || !prohibited ||
+	    fences_each(planner, mark_prohibited_targets, prohibited) < 0)
 		return err_new(-ENOMEM);
-	mark_prohibited_targets(planner->conf, prohibited);
 	size_t n = add_bad_content_rows(&planner->overrides, now, names, sources, rows);
 	for (size_t i = 0; i < planner->conf->n_services; i++)
 		n += add_active_passive_rows(planner, i, sources + n, rows + n);

@@ -75,6 +75,26 @@ def test_no_fill_crosses_a_geofence(site, inside):
     site.places(EU, site.usual)
 
 
+def test_a_parents_geofence_covers_the_service_of_its_nested_name(site):
+    gtm = site.gtms["gtm-1"]
+    names = gtm.config["dns"]["zones"][0]["steer"]
+    www = names[0]
+    gtm.config["regions"] += [{"name": name} for name in ("first", "europe", "world")]
+    names += [{"name": f"eu.{www['name']}", "service": www["service"], "policy": "nearest", "regions": ["eu-west"]},
+              {"name": f"middle.{www['name']}", "policy": "failover", "endpoints": {"first": [f"eu.{www['name']}"]}},
+              {"name": f"top.{www['name']}", "policy": "failover",
+               "endpoints": {"europe": [f"middle.{www['name']}"], "world": [www["name"]]},
+               "overrides": [{"countries": ["IE"], "regions": ["europe"], "strict": True}]}]
+    site.fence("eu-west", SHIELD)
+    run_tool("meridian-gtm", "--check", gtm.path)
+    site.lists(SHIELD, [], EU, state="geofence")
+    site.knows(EU)
+    del names[-3:], gtm.config["regions"][-3:]
+    site.fence("eu-west", SHIELD)
+    site.places(EU, site.usual)
+    site.knows(EU, SHIELD)
+
+
 @pytest.mark.parametrize("change, message", [
     (lambda config: config.pop("cluster"), "`shield` needs a cluster"),
     (lambda config: config["listeners"].pop(), "`shield` needs a listener with `rescue: true`"),
