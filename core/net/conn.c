@@ -233,6 +233,11 @@ static void conn_linger(struct conn *conn, int64_t linger_ms)
 	conn_release_owner(conn);
 	if (conn->tls)
 		conn_tls_end(conn->tls); /* frees OpenSSL's 14 KB early */
+	/* The kernel keeps sending after the deadline or an exit, but the backlog would be lost. */
+	if (conn_has_backlog(conn)) {
+		conn_limit_unsent(conn, INT32_MAX);
+		(void)conn_tls_flush(conn->tls);
+	}
 	if (!conn_has_backlog(conn))
 		shutdown(conn->fd, SHUT_WR);
 	conn->fin_requested = true;

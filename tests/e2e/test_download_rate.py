@@ -2,35 +2,47 @@
 """The data that waits in a client's socket follows the client's rate, and the write timeout still measures that rate."""
 import contextlib
 import socket
+import ssl
 
 import pytest
 
+from cluster import WWW
 from one_edge import HOST, OneEdge
 from wait import until
 
 KIB, MIB = 1 << 10, 1 << 20
 
 
-@pytest.fixture(scope="module")
-def edge(tmp_path_factory):
+@contextlib.contextmanager
+def file_server(tmp_path_factory, n_bytes: int, **timeouts: str):
     root = tmp_path_factory.mktemp("www")
     with open(root / "big", "wb") as file:
-        file.truncate(48 * MIB)
-    edge = OneEdge(tmp_path_factory.mktemp("edge"), timeouts={"client_write": "2s"},
+        file.truncate(n_bytes)
+    edge = OneEdge(tmp_path_factory.mktemp("edge"), timeouts=timeouts,
                    routes=[{"path": "/", "proxy": {"pool": "app"}}, {"path": "/big", "files": {"root": str(root)}}],
                    access_log={"template": "$target $response_body_bytes $reason"})
-    yield edge.start()
-    edge.stop()
+    try:
+        yield edge.start()
+    finally:
+        edge.stop()
+
+
+@pytest.fixture(scope="module")
+def edge(tmp_path_factory):
+    with file_server(tmp_path_factory, 48 * MIB, client_write="2s") as edge:
+        yield edge
 
 
 @contextlib.contextmanager
-def download(edge, name: str):
-    with edge.client() as client, client.sock.makefile("rb") as stream:
+def download(edge, name: str, tls: bool = False, headers: bytes = b""):
+    with edge.client(at=edge.cluster.https("eu-west-1") if tls else None) as client:
         client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 * KIB)
-        client.sock.sendall(b"GET /big?%s HTTP/1.1\r\n%s\r\n" % (name.encode(), HOST))
-        while stream.readline().strip():
-            pass
-        yield stream
+        sock = ssl._create_unverified_context().wrap_socket(client.sock, server_hostname=WWW) if tls else client.sock
+        with sock, sock.makefile("rb") as stream:
+            sock.sendall(b"GET /big?%s HTTP/1.1\r\n%s\r\n" % (name.encode(), HOST + headers))
+            while stream.readline().strip():
+                pass
+            yield stream
 
 
 def test_stalled_clients_hold_bounded_data_and_time_out(edge):
@@ -48,3 +60,15 @@ def test_fast_client_that_slows_down_does_not_time_out(edge):
         until(lambda: pieces.append(stream.read(32 * KIB)) or len(pieces) == 32, "1 MiB is read slowly", pause_s=0.1)
         assert len(stream.read(15 * MIB)) == 15 * MIB
     assert edge.log_line("slows").endswith(f" {48 * MIB} done")
+
+
+def test_tls_response_that_is_logged_as_done_survives_an_exit(tmp_path_factory):
+    size = 2 * MIB - 10 * KIB  # the last write is large
+    with file_server(tmp_path_factory, size, drain="500ms") as edge, contextlib.ExitStack() as stack:
+        streams = {}
+        for left in range(64 * KIB, 640 * KIB, 24 * KIB):  # for some, the socket refuses the last records
+            streams[left] = stack.enter_context(download(edge, str(left), True, b"Connection: close\r\n"))
+            streams[left].read(size - left)
+        assert edge.program.stop() == 0
+        done = [left for left in streams if f"/big?{left} {size} done" in edge.access_log()]
+        assert done and not [left for left in done if len(streams[left].read(left)) < left]
