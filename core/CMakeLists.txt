@@ -9,5 +9,5 @@ target_link_libraries(core PUBLIC
 	PkgConfig::YAML PkgConfig::JANSSON PkgConfig::BSD PkgConfig::MAXMINDDB PkgConfig::XXHASH
 	PkgConfig::SECCOMP)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-	set_source_files_properties(base/hash_avx2.c PROPERTIES COMPILE_OPTIONS -mavx2)
+	set_source_files_properties(base/hash_avx2.c PROPERTIES COMPILE_OPTIONS "-O2;-mavx2")
 endif()
