@@ -182,6 +182,20 @@ static void h1s_on_exchange_deadline(struct h1_server *server)
 		h1s_set_deadline(server);
 }
 
+/* After a close, the end of a response in the socket is lost if the client sends another request,
+ * or if the edge's container or host stops. So an idle connection waits up to the write timeout. */
+static bool h1s_postpone_idle_close(struct h1_server *server)
+{
+	int64_t max_waits = MIN(server->servers->limits.write.timeout_ms / MS_PER_S, UINT8_MAX);
+
+	if (!server->unsent.was_raised || server->unsent.n_waits >= max_waits ||
+	    !conn_unacked_bytes(server->conn))
+		return false;
+	server->unsent.n_waits++;
+	conn_set_deadline(server->conn, h1s_in_ms(server, MS_PER_S));
+	return true;
+}
+
 void h1s_on_deadline(struct conn *conn, void *arg)
 {
 	struct h1_server *server = OBJ_CAST(struct h1_server, arg, H1_SERVER_KIND);
@@ -197,6 +211,8 @@ void h1s_on_deadline(struct conn *conn, void *arg)
 	}
 	switch ((enum h1_server_state)server->state) {
 	case H1_SERVER_IDLE:
+		if (h1s_postpone_idle_close(server))
+			return;
 		h1_server_end(server,
 			      server->used ? REASON_CLIENT_IDLE : REASON_CLIENT_HEAD_TIMEOUT, true);
 		return;

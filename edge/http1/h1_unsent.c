@@ -19,6 +19,7 @@ unsigned h1_unsent_update(struct h1_unsent *unsent, mono_t now, uint64_t n, unsi
 	unsigned bytes = H1_UNSENT_MIN_BYTES;
 
 	unsent->period = period;
+	unsent->n_waits = 0;
 	unsent->recent_kib = (uint16_t)MIN(kib, (uint64_t)UINT16_MAX);
 	for (; bytes <= allowed_bytes / 2; bytes *= 2)
 		n_doublings++;

@@ -20,6 +20,7 @@ struct h1_unsent {
 	uint8_t period;      /* of the last write; wraps around */
 	uint8_t n_doublings; /* of H1_UNSENT_MIN_BYTES in the current limit */
 	bool was_raised;     /* the socket may hold more than the current limit */
+	uint8_t n_waits;     /* idle timeouts that were postponed since the last write */
 };
 
 /* Records a write of `n` bytes. Returns the new limit, at most `max_bytes`, or 0 to keep it. */

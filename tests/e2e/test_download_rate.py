@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The data that waits in a client's socket follows the client's rate, and the write timeout still measures that rate."""
 import contextlib
+import signal
 import socket
 import ssl
+import subprocess
 
 import pytest
 
@@ -72,3 +74,14 @@ def test_tls_response_that_is_logged_as_done_survives_an_exit(tmp_path_factory):
         assert edge.program.stop() == 0
         done = [left for left in streams if f"/big?{left} {size} done" in edge.access_log()]
         assert done and not [left for left in done if len(streams[left].read(left)) < left]
+
+
+def test_drain_waits_for_a_response_that_is_still_in_the_socket(tmp_path_factory):
+    with file_server(tmp_path_factory, 32 * MIB, drain="30s", drain_notice="0s", keep_alive="100ms") as edge:
+        with download(edge, "pauses") as stream:
+            stream.read(32 * MIB - 256 * KIB)
+            edge.program.signal(signal.SIGTERM)
+            with pytest.raises(subprocess.TimeoutExpired):
+                edge.program.process.wait(1.5)
+            assert len(stream.read()) == 256 * KIB
+        assert edge.program.wait() == 0
