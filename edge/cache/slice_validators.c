@@ -12,7 +12,7 @@
 enum { MIN_VERSION = 2 }; /* smaller values name no representation (memory_store.h) */
 
 /* A weak ETag cannot join parts, but a changed one separates them: dates resolve only seconds. */
-static uint64_t representation_id(const struct http_head *response, uint64_t complete)
+uint64_t cache_representation_id(const struct http_head *response, uint64_t complete)
 {
 	const struct http_header *etag = http_head_find(response, HTTP_NAME_ETAG);
 	const struct http_header *modified = http_head_find(response, HTTP_NAME_LAST_MODIFIED);
@@ -41,7 +41,7 @@ bool cache_part_read(const struct http_head *response, struct cache_part *ret_pa
 	    !range.has_complete)
 		return false;
 	*ret_part = (struct cache_part){
-		.version = representation_id(response, range.complete),
+		.version = cache_representation_id(response, range.complete),
 		.first = range.range.first,
 		.end = range.range.last + 1,
 		.complete = range.complete,

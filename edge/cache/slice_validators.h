@@ -19,3 +19,5 @@ struct cache_part {
 bool cache_part_read(const struct http_head *response, struct cache_part *ret_part);
 /* True if the part is exactly slice `index`. Slices have `bytes` bytes; the last may be shorter. */
 bool cache_part_is_slice(const struct cache_part *part, uint64_t index, uint64_t bytes);
+/* The `version` of a response whose whole body has `complete` bytes. */
+uint64_t cache_representation_id(const struct http_head *response, uint64_t complete);

@@ -358,10 +358,12 @@ static bool fill_hide_failure(struct fill *fill)
 
 void fill_on_failure(struct fill *fill, enum close_reason reason)
 {
-	if (fill_serve_stale(fill))
-		return;
-	inflight_fail(fill->inflight, reason);
-	fill_release(fill);
+	if (fill->filling) {
+		fill_body_fail(fill);
+	} else if (!fill_serve_stale(fill)) {
+		inflight_fail(fill->inflight, reason);
+		fill_release(fill);
+	}
 }
 
 /* Returns false if the response is not stored. It has then been passed on. */
@@ -395,6 +397,18 @@ static bool fill_admit(struct fill *fill, struct http_head *head, bool end,
 	return false;
 }
 
+/* Other clients read the object too, so the response must be one that they may share. */
+static void fill_on_resumed_head(struct fill *fill, const struct http_head *head, bool end)
+{
+	struct reuse_expiry lifetime;
+
+	if (!end && fill_resume_matches(fill, head) &&
+	    fill_check_storable(fill, head, &lifetime) == STORABLE && reuse_is_shareable(&lifetime))
+		loop_defer_soon(fill->ctx->loop, &fill->task);
+	else
+		fill_body_fail(fill);
+}
+
 /* Handles the response head: revalidates the stored object, serves it stale after an error, passes
  * the response to the leader, or starts a new object. */
 static void fill_on_head(void *arg, struct http_head *head, bool end)
@@ -403,6 +417,10 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 	struct reuse_expiry lifetime;
 
 	fill->silent_since = MONO_NEVER;
+	if (fill->filling) {
+		fill_on_resumed_head(fill, head, end);
+		return;
+	}
 	if (fill->rescue.pool && !rescue_slice_accept(&fill->slice, head)) {
 		fill_fetch_again(fill);
 		return;
@@ -449,13 +467,13 @@ static void on_fill_failed(void *arg, enum close_reason reason)
 
 	if (fill->peer)
 		owners_report_failure(fill->peer->edge, reason);
-	if (fill->filling)
-		fill_body_fail(fill);
-	else if (fill->inflight && fill->peer)
+	if (!fill->inflight)
+		return;
+	if (fill->peer && (!fill->filling || fill_resume_begin(fill)))
 		fill_peer_on_failure(fill, reason);
-	else if (fill->inflight && fill->rescue.pool)
+	else if (fill->rescue.pool && !fill->filling)
 		fill_fetch_again(fill);
-	else if (fill->inflight)
+	else
 		fill_on_failure(fill, reason);
 }
 

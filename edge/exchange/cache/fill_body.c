@@ -290,7 +290,8 @@ void fill_body_on_data(void *arg, struct chain *body, bool end)
 		chain_clear(body);
 		return;
 	}
-	if (fill_make_space(fill, body->bytes) < 0 || !fill_is_wanted(fill, end)) {
+	if (!fill_resume_skip(fill, body, end) || fill_make_space(fill, body->bytes) < 0 ||
+	    !fill_is_wanted(fill, end)) {
 		chain_clear(body);
 		fill_body_fail(fill);
 		return;

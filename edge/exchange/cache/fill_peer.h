@@ -29,7 +29,7 @@ bool fill_peer_next(struct fill *fill, struct fetch_fallback *ret_fallback);
 /* Returns true if the fill goes on with this response. Otherwise it has begun another fetch, or has
  * ended. */
 bool fill_peer_on_head(struct fill *fill, struct http_head *head);
-/* The fetch has failed before its head. The fill begins another. */
+/* The fetch has failed. The fill begins another. */
 void fill_peer_on_failure(struct fill *fill, enum close_reason reason);
 /* Adapts the route's own verdict on the response, and the lifetime that goes with it. */
 enum storable fill_peer_storable(const struct fill *fill, const struct http_head *head,

@@ -39,6 +39,7 @@ struct fill {
 	bool grace_is_over;
 	uint64_t length; /* of a slice whose memory could not be reserved, or 0 */
 	uint64_t reserved;
+	uint64_t repeated_bytes; /* still to come from `fetch`, but already in the object */
 	uint64_t claimed;   /* room in a temporary file, for the bytes after those in the object */
 	bool lacks_room;    /* a claim has failed */
 	bool lacks_buffers; /* only on this worker, and briefly, so the URL gets no hit-for-pass */
@@ -68,7 +69,7 @@ static inline bool fill_is_slice(const struct fill *fill, const struct http_head
 
 /* Releases the in-flight fetch, and schedules the end of the fill. */
 void fill_release(struct fill *fill);
-/* Handles a fetch that failed before its head. The stored object may be served stale. */
+/* Handles a failed fetch. Before its head, the stored object may be served stale. */
 void fill_on_failure(struct fill *fill, enum close_reason reason);
 /* Replaces a fetch from another edge by the next one: see fill_peer_next(). */
 void fill_fetch_again(struct fill *fill);
@@ -91,3 +92,12 @@ void fill_body_on_grace_over(void *arg);
 int fill_body_start_spool(struct fill *fill);
 void fill_body_on_data(void *arg, struct chain *body, bool end);
 void fill_body_on_trailers(void *arg, const struct http_head *trailers);
+
+/* ---- fill_resume.c ---- */
+
+/* Prepares to fetch the body again. Returns false if that is pointless. */
+bool fill_resume_begin(struct fill *fill);
+/* May this response's body continue the object's? */
+bool fill_resume_matches(struct fill *fill, const struct http_head *head);
+/* Drops the bytes that the object already has. Returns false if they differ. */
+bool fill_resume_skip(struct fill *fill, struct chain *body, bool end);
