@@ -6,14 +6,15 @@ import signal
 
 import pytest
 
-from cache_origin import Pieces, chunked, ok
+from cache_origin import Pieces, chunked, ok, play
 from cache_site import Site, read_head, read_response, request_bytes
 from rescue_site import EU, US
-from shield_site import ShieldedEdge, add_shield, await_shield
+from shield_site import FILLS, ShieldedEdge, add_shield, await_shield
 from wait import until
 
 DATA = os.urandom(100_000).hex().encode()
-ROUTES = {"own": {}, "disk": {"cache": {"store": "disk"}}}
+ROUTES = {"own": {}, "disk": {"cache": {"store": "disk"}},
+          "total": {"timeouts": {"total": "2400ms"}}, "short": {"timeouts": {"first_byte": "1s", "connect": "1s"}}}
 
 
 @pytest.fixture(scope="module")
@@ -91,3 +92,38 @@ def test_another_or_a_private_response_does_not_continue_a_body(site, other):
         with pytest.raises((EOFError, ConnectionError)):
             client.exactly(len(DATA) - 100)
     assert site.asked(path) == 1
+
+
+@pytest.mark.parametrize("route, control", [("total", "max-age=60"), ("total", "private"), ("short", "max-age=60")])
+def test_a_hanging_shield_does_not_use_up_the_timeouts(site, route, control):
+    path = site.says(ok("local", Cache_Control=control), route, control[:3])
+    held = site.edge.remote.answers[path] = Pieces(ok("remote"))
+    assert site.get(path).body == b"local" and site.edge.remote.requests(path)
+    held.let()
+
+
+def test_a_frozen_owner_does_not_use_up_the_total_timeout(site):
+    with frozen(site.edge.shield):
+        assert site.get(site.says(ok("local"), "total")).body == b"local"
+
+
+@pytest.mark.parametrize("local", [b"", ok("", "500 Error"), b"nonsense\r\n\r\n"], ids=["slow", "500", "malformed"])
+def test_a_late_owner_is_used_if_the_local_origins_do_no_better(site, local):
+    def answer(seen, peer):
+        play(local, seen, peer)
+        held.let()
+
+    path = site.says(answer, "total", f"-{len(local)}")
+    held = site.edge.remote.answers[path] = Pieces(ok("remote"))
+    assert site.get(path).body == b"remote"
+
+
+def test_a_hedged_request_is_not_repeated_when_the_owner_fails(site):
+    def answer(seen, peer):
+        held.let()
+        until(lambda: site.edge.metric(FILLS) > before, "the owner declines")
+        play(ok("local"), seen, peer)
+
+    path, before = site.says(answer, "total"), site.edge.metric(FILLS)
+    held = site.edge.remote.answers[path] = Pieces(ok("", "500 Error"))
+    assert site.get(path).body == b"local" and site.asked(path) == 1

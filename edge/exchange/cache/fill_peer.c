@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fill_peer: each attempt is a fetch of its own, so an edge's failure never counts against an
- * origin. There are at most three: the owner, the owner again after a purge, and the local origins.
+ * origin. The order is the owner, the owner again after a purge, and the local origins.
  */
 #include "edge/exchange/cache/fill_peer.h"
 

@@ -28,6 +28,8 @@ struct fill {
 	struct fetch *fetch;        /* NULL: the leader took it over */
 	struct fetch_setup origins; /* for a fetch from the local origins */
 	struct fill_peer *peer;     /* NULL: `fetch` goes to them */
+	struct fetch *hedge;        /* goes to them while `peer` is late, or NULL */
+	struct loop_timer hedge_timer;
 	struct cache_writer writer;
 	bool filling;
 	struct fetch_fallback rescue; /* rescue_slice.h; a NULL pool: none */
