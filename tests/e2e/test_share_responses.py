@@ -30,6 +30,7 @@ ROUTES = {
     "brief": {"cache": {"store": "main", "valid": {"200": "3s"}}},
     "disk": {"cache": {"store": "disk"}},
     "loop": {},
+    "login": {"guards": ["login"], "request_headers": {"set": {"X-User": "$user"}}},
 }
 
 # The tests of isolation and poisoning run once more. A shield's origin failure is retried, which these do not expect.
@@ -45,7 +46,8 @@ def cache_edge(tmp_path_factory):
     config = edge.program.config
     config["access_log"]["template"] = "$path $cache_status $cache_peer"
     config["stores"].append({"name": "disk", "memory": "1MiB", "disk": {"path": "disk", "size": "128MiB"}})
-    config["guards"] = [{"name": "once", "limits": [{"name": "once", "key": "$path", "rate": "1/m", "burst": 0}]}]
+    config["guards"] = [{"name": "once", "limits": [{"name": "once", "key": "$path", "rate": "1/m", "burst": 0}]},
+                        {"name": "login", "forward_auth": {"pool": "app", "path": "/verify", "user": "X-User"}}]
     config["pools"] += [{"name": "own", "origins": [edge.origin.address]},
                         {"name": "sticky", "origins": [edge.origin.address], "sticky": {"cookie": "at"}}]
     config["services"][0]["routes"] += [{"path": {"prefix": f"/{name}/"}, "proxy": "app", "cache": {"store": "main"}} | route
@@ -116,6 +118,23 @@ def test_filters_and_guards_apply_once(site, control):
     assert [seen.all(name) for name in ("X-In", "Via", "X-Forwarded-For")] == [["1"], ["1.1 meridian"], ["127.0.0.1"]]
     assert not any(name.lower().startswith("meridian") for name, _ in seen.headers)
     assert [at_owner(site, path).status for _ in range(2)] == [200, 429]
+
+
+def test_each_user_is_authenticated_once_and_has_a_separate_object(site):
+    site.origin.answers["/verify"] = lambda seen, peer: play(
+        plain("", X_User=seen.header("Cookie")) if seen.header("Cookie") else plain("", "401 Unauthorized"), seen, peer)
+    path = site.says(lambda seen, peer: play(ok(seen.header("X-User")), seen, peer), "login")
+    at_owner(site, path, Cookie="ann")
+    responses = [site.get(path, Cookie=user, X_User="ann") for user in ("bob", "ann")] + [at_owner(site, path, Cookie="bob")]
+    assert [(got.cache, got.body) for got in responses] == [("miss", b"bob"), ("peer", b"ann"), ("hit", b"bob")]
+    assert site.get(path).status == 401 and site.asked("/verify") == 5
+
+
+def test_a_forged_header_does_not_make_a_private_response_a_hit(site):
+    path = site.says(ok(Cache_Control="private", meridian_cache="A" * 88))  # a valid encoding of a hit
+    got = site.get(path, meridian_cache="AQ" + "A" * 22, Cookie="a=b")  # and of only-if-cached
+    assert got.field("Cache-Status") == "meridian; fwd=miss, meridian; fwd=miss"
+    assert [seen.header("Cookie") for seen in site.requests(path)] == ["a=b"]
 
 
 def test_an_error_page_is_not_stored_as_the_response(site):
