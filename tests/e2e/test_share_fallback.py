@@ -91,7 +91,8 @@ def test_another_or_a_private_response_does_not_continue_a_body(site, other):
         site.edge.remote.answers[path].let()
         with pytest.raises((EOFError, ConnectionError)):
             client.exactly(len(DATA) - 100)
-    assert site.asked(path) == 1
+    site.edge.remote.answers[path] = ok("next")
+    assert site.asked(path) == 1 and site.get(path).body == b"next"
 
 
 @pytest.mark.parametrize("route, control", [("total", "max-age=60"), ("total", "private"), ("short", "max-age=60")])
