@@ -138,7 +138,7 @@ static int dns_listener_open(struct dns_listeners *set, const struct dns_socket 
 		return err_new(-ENOMEM);
 	listener->socket = *socket;
 	if (socket->transport == DNS_SOCKET_UDP)
-		r = udp_server_new(site->loop, socket->fd, &socket->addr, site->ctx,
+		r = udp_server_new(site->loop, socket->fd, &socket->addr, site->ctx, &set->coalesce,
 				   &listener->udp);
 	else
 		r = tcp_server_new(site, socket->fd, socket->transport == DNS_SOCKET_TLS,
@@ -242,6 +242,7 @@ void dns_listeners_fini(struct dns_listeners *set)
 {
 	struct dns_listener *listener, *next;
 
+	coalesce_fini(&set->coalesce, set->site.loop);
 	loop_io_stop(&set->handover_io);
 	LIST_FOREACH_SAFE (listener, &set->all, link, next)
 		dns_listener_free(listener);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/listen/sock.h"
+#include "gtm/transport/coalesce.h"
 #include "gtm/transport/tcp_tls.h"
 
 struct xdp_socket;
@@ -26,6 +27,7 @@ struct dns_listeners {
 	struct loop_io handover_io;
 	struct mail *drained; /* NULL: not draining */
 	bool is_held;
+	struct coalesce coalesce;
 };
 
 /* Serves exactly these sockets. Errors, which leave some unserved: -ENOMEM, the kernel's. */

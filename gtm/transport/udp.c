@@ -43,6 +43,7 @@ struct udp_server {
 	int fd;
 	bool any_address, is_held;
 	const struct answer_context *ctx;
+	struct coalesce *coalesce;
 	struct loop_io io;
 	struct loop_timer listen_timer, release_timer;
 	struct deferred_list deferred;
@@ -188,12 +189,15 @@ static unsigned serve_udp_batch(struct udp_server *server)
 	return (unsigned)n;
 }
 
-static void serve_udp_batches(struct udp_server *server)
+static unsigned serve_udp_batches(struct udp_server *server)
 {
-	for (unsigned i = 0; i < MAX_BATCHES; i++) {
-		if (serve_udp_batch(server) == 0)
-			return;
+	unsigned total = 0;
+
+	for (unsigned i = 0, n = 1; i < MAX_BATCHES && n; i++) {
+		n = serve_udp_batch(server);
+		total += n;
 	}
+	return total;
 }
 
 /* Retries shortly if the event cannot be registered for lack of memory. */
@@ -211,12 +215,16 @@ static void poll_udp_socket(void *arg)
 static void on_dns_udp_readable(void *arg)
 {
 	struct udp_server *server = OBJ_CAST(struct udp_server, arg, UDP_KIND);
+	mono_t now = loop_now(server->io.loop);
+	unsigned n = serve_udp_batch(server);
 
-	if (serve_udp_batch(server) < BUSY_BATCH)
-		return;
-	loop_io_want(&server->io, false, false);
-	serve_udp_batches(server);
-	poll_udp_socket(server);
+	if (n >= BUSY_BATCH) {
+		loop_io_want(&server->io, false, false);
+		n += serve_udp_batches(server);
+		poll_udp_socket(server);
+	}
+	if (coalesce_count(server->coalesce, now, n) && n < BUSY_BATCH)
+		coalesce_sleep(server->coalesce, server->io.loop);
 }
 
 static int init_udp_batch(struct udp_server *server)
@@ -272,7 +280,8 @@ static int disable_fragments(const struct udp_server *server, const struct addr 
 }
 
 int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
-		   const struct answer_context *ctx, struct udp_server **ret_server)
+		   const struct answer_context *ctx, struct coalesce *coalesce,
+		   struct udp_server **ret_server)
 {
 	struct udp_server *server = OBJ_NEW(struct udp_server, UDP_KIND);
 
@@ -280,6 +289,7 @@ int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
 		return err_new(-ENOMEM);
 	server->fd = fd;
 	server->ctx = ctx;
+	server->coalesce = coalesce;
 	server->any_address = addr_is_any(listen);
 	deferred_list_init(&server->deferred, on_udp_deferred_response);
 	loop_io_init(&server->io, loop, fd, on_dns_udp_readable, NULL, server);

@@ -7,13 +7,15 @@
 
 #include "core/event/loop.h"
 #include "gtm/answer/answer.h"
+#include "gtm/transport/coalesce.h"
 
 struct udp_server;
 
-/* The socket registry owns `fd`. `ctx` is borrowed, and read again for each batch. Errors: -ENOMEM,
- * those of setsockopt(). */
+/* The socket registry owns `fd`. `ctx` is borrowed, and read again for each batch. A worker's
+ * servers share `coalesce`. Errors: -ENOMEM, those of setsockopt(). */
 int udp_server_new(struct loop *loop, int fd, const struct addr *listen,
-		   const struct answer_context *ctx, struct udp_server **ret_server);
+		   const struct answer_context *ctx, struct coalesce *coalesce,
+		   struct udp_server **ret_server);
 /* Stops or resumes reading. */
 void udp_server_hold(struct udp_server *server, bool is_held);
 /* Answers what the kernel has queued, unless it is held, and then reads no more. */

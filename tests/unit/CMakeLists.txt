@@ -538,6 +538,7 @@ meridian_unit_test(gtm/steer/test_steered_answer_sign.c test-steer-world gtm-lib
 meridian_unit_test(gtm/steer/test_edge_mismatch_warnings.c test-steer-world gtm-lib)
 meridian_unit_test(gtm/transport/test_tcp_tls.c test-dns-stage gtm-lib)
 meridian_unit_test(gtm/transport/test_tcp_handover.c gtm-lib)
+meridian_unit_test(gtm/transport/test_coalesce.c gtm-lib)
 meridian_unit_test(gtm/transport/test_udp.c test-dns-stage gtm-lib)
 meridian_unit_test(gtm/transport/test_xdp_frame.c gtm-lib)
 meridian_unit_test(gtm/update/test_update_evaluate.c test-update-stage gtm-lib)

@@ -25,6 +25,7 @@ static struct {
 	struct deferred_zone zone;
 	struct deferred_zones zones;
 	struct udp_server *udp;
+	struct coalesce coalesce;
 	struct tcp_server *tcp;
 	int udp_fd, tcp_fd, udp_client, tcp_client;
 	struct deferred_request *requests[DEFERRED_MAX_REQUESTS];
@@ -75,7 +76,8 @@ static int set_up(void **state)
 	assert_int_equal(deferred_queue_new(&service, &s.mailbox, ctx, &ctx->deferred), 0);
 	assert_int_equal(conn_counts_new(&s.counts), 0);
 	struct addr addr = open_socket_pair(SOCK_DGRAM, &s.udp_fd, &s.udp_client);
-	assert_int_equal(udp_server_new(s.stage->loop, s.udp_fd, &addr, ctx, &s.udp), 0);
+	assert_int_equal(udp_server_new(s.stage->loop, s.udp_fd, &addr, ctx, &s.coalesce, &s.udp),
+			 0);
 	open_socket_pair(SOCK_STREAM, &s.tcp_fd, &s.tcp_client);
 	const struct tcp_shared shared = { s.stage->loop, ctx, s.counts };
 	assert_int_equal(tcp_server_new(&shared, s.tcp_fd, false, &s.tcp), 0);

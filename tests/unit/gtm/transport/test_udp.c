@@ -27,6 +27,7 @@ static void a_batch_is_answered_and_stopping_answers_what_is_queued(void **state
 	struct stage *stage = stage_new();
 	struct loop *loop;
 	struct udp_server *server;
+	struct coalesce coalesce = { .n_queries = 0 };
 	struct addr addr;
 	uint8_t packet[512], got[1232];
 
@@ -37,7 +38,7 @@ static void a_batch_is_answered_and_stopping_answers_what_is_queued(void **state
 	assert_int_equal(getsockname(fd, &addr.any, &addr.len), 0);
 	assert_int_equal(connect(asker, &addr.any, addr.len), 0);
 	assert_int_equal(loop_new("test", &loop), 0);
-	assert_int_equal(udp_server_new(loop, fd, &addr, &stage->serving, &server), 0);
+	assert_int_equal(udp_server_new(loop, fd, &addr, &stage->serving, &coalesce, &server), 0);
 	assert_true(never_sends_fragments(fd));
 	size_t len = stage_query(&(struct ask){ .name = "www.example.test", .type = 1 }, packet,
 				 sizeof(packet));
