@@ -524,6 +524,13 @@ static void format_access_line(struct access_logs *logs, const struct access_log
 	buf_reset(&logs->line);
 	arena_reset(&logs->scratch);
 	var_expand_into(rules->template, info, &logs->scratch, &logs->line);
+	/* Only these lines have the fields, so that parsers of the other lines keep working. */
+	if (info->cache_peer && rules->conf->format == ACCESS_LOG_TEXT && !rules->conf->template &&
+	    !logs->line.failed) {
+		logs->line.len--; /* the newline */
+		buf_printf(&logs->line, " cache=%s cache_peer=%s\n", info->cache ?: "-",
+			   info->cache_peer);
+	}
 }
 
 static void add_access_line(struct access_logs *logs, size_t i, struct request_info *info)

@@ -28,7 +28,7 @@ def six(tmp_path_factory):
     site = Sharing(tmp_path_factory.mktemp("six"), {"eu-west": 2, "us-east": 2, "ap-southeast": 2})
     for name, edge in site.edges.items():
         pool = edge.config["pools"][0]["name"] = f"app-{name}"
-        edge.config["workers"] = 2
+        edge.config |= {"workers": 2, "access_log": {"file": "access.log"}}
         edge.config["services"][0]["request_headers"] = {"set": {"X-Edge": "$node in $region", "X-Name": name}}
         edge.config["services"][0]["routes"] = [
             {"path": {"prefix": "/"}, "proxy": pool, "cache": site.cache},
@@ -58,6 +58,15 @@ def request_everywhere(site: Sharing, paths: list[str]) -> list[str]:
     for edge in site.running():
         request(site, edge, paths)
     return paths
+
+
+def test_the_default_access_log_shows_peer_hits(six):
+    paths, log = objects(six, 1, "shield"), six.edges[EU].folder / "access.log"
+    request(six, US, paths)
+    request(six, EU, paths * 2)
+    until(lambda: log.read_text().count(paths[0]) == 2, "both requests are logged")
+    first, second = (line for line in log.read_text().splitlines() if paths[0] in line)
+    assert first[:-1].endswith(" reason=done cache=peer cache_peer=us-east-") and second.endswith(" reason=done")
 
 
 def remembers_its_peers(site: Sharing, edge: str) -> bool:
