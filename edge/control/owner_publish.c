@@ -309,8 +309,8 @@ void owner_publish_report(const struct edge_control *control, struct problem_lis
 			state == SHARING_FENCED &&
 			bsearch(&fallback, rows, n, sizeof(*rows), compare_shared_rows);
 
-		if (state != SHARING_ACTIVE)
-			problem_add(list, is_deliberate ? PROBLEM_INFO : PROBLEM_WARNING, "cache",
+		if (state != SHARING_ACTIVE && !is_deliberate)
+			problem_add(list, PROBLEM_WARNING, "cache",
 				    "Service %s: `shield: %s` has no effect, because %s",
 				    rows[i].service, rows[i].region, sharing_states[state].cause);
 	}

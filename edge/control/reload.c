@@ -276,6 +276,7 @@ struct edge_reload_job {
 	struct loop_timer timer;    /* for the next look at `watch` */
 	mono_t deadline;
 	struct edge_certs *served; /* a reference; NULL: no prediction is wanted */
+	struct view *view;         /* a reference, or NULL */
 	struct buf sample;
 	json_t *prediction;
 };
@@ -290,8 +291,8 @@ static void edge_reload_run(struct job *base)
 	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->errors,
 				     &job->config);
 	if (job->config && job->served && !job->sample.failed)
-		job->prediction =
-			edge_predict(job->before, job->served, job->config, buf_span(&job->sample));
+		job->prediction = edge_predict(job->before, job->served, job->config,
+					       buf_span(&job->sample), job->view);
 	if (job->is_dry_run)
 		edge_config_unref(TAKE(job->config));
 	if (job->config)
@@ -327,6 +328,7 @@ static void edge_reload_free(struct edge_reload_job *job)
 	edge_config_unref(job->before);
 	buf_fini(&job->errors);
 	edge_certs_unref(job->served);
+	view_unref(job->view);
 	buf_fini(&job->sample);
 	json_decref(job->prediction);
 	free(job);
@@ -436,6 +438,7 @@ static void copy_request_samples(const struct edge_control *control, struct edge
 {
 	job->served = control->loader.served;
 	snapshot_ref(&job->served->snapshot);
+	job->view = control->daemon.view ? view_ref(control->daemon.view) : NULL;
 	buf_init(&job->sample, SIZE_MAX / 2); /* bounded by the samplers */
 	for (size_t i = 0; i < control->daemon.n_workers; i++)
 		sampler_copy(edge_worker_sampler(control->daemon.workers[i]),

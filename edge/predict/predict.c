@@ -77,8 +77,41 @@ static void predict_sampled(struct predictor *p, const struct request_sample *sa
 	predict_entry(p, sample, &local, &was);
 }
 
+static bool has_edge_in_region(const struct view *view, const char *region)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		if ((view->members[i].roles & ROLE_EDGE) &&
+		    strcmp(view->members[i].region, region) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void predict_shields(struct predictor *p, const struct view *view)
+{
+	const struct edge_conf *edge = p->after.config->edge;
+	const char *checked = "";
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		for (size_t k = 0; k < edge->services[i].n_routes; k++) {
+			const char *shield = edge->services[i].routes[k].cache.shield;
+
+			if (!shield || strcmp(shield, checked) == 0)
+				continue;
+			checked = shield;
+			if (has_edge_in_region(view, shield))
+				continue;
+			prediction_begin(&p->report, 0);
+			prediction_add(&p->report, EFFECT_WARNING, NULL,
+				       "`shield: %s` has no effect, because no edge is in a region "
+				       "of that name",
+				       shield);
+		}
+	}
+}
+
 json_t *edge_predict(const struct edge_config *before, const struct edge_certs *served,
-		     const struct edge_config *after, struct span sample)
+		     const struct edge_config *after, struct span sample, const struct view *view)
 {
 	CLEANUP(free_drop)
 	struct pool_fate *pools = calloc(before->edge->n_pools + 1, sizeof(*pools));
@@ -95,6 +128,8 @@ json_t *edge_predict(const struct edge_config *before, const struct edge_certs *
 	while (sampler_next(&sample, &record, &weight))
 		predict_sampled(&p, &record, weight);
 	synthetic_predict(&p);
+	if (view && !view->is_regional)
+		predict_shields(&p, view);
 	arena_fini(&p.arena);
 	regex_scratch_free(scratch);
 	return prediction_finish(&p.report);

@@ -5,10 +5,11 @@
  */
 #pragma once
 
+#include "cluster/model/view.h"
 #include "core/base/json.h"
 #include "edge/conf/compiled.h"
 
-/* `served`: the certificates in use with `before`. `sample`: from sampler_copy(). Returns the
- * report of prediction_finish(), or NULL without memory. */
+/* `served`: the certificates in use with `before`. `sample`: from sampler_copy(). `view` may be
+ * NULL. Returns the report of prediction_finish(), or NULL without memory. */
 json_t *edge_predict(const struct edge_config *before, const struct edge_certs *served,
-		     const struct edge_config *after, struct span sample);
+		     const struct edge_config *after, struct span sample, const struct view *view);

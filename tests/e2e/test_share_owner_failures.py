@@ -112,8 +112,10 @@ def test_a_rollout_enables_sharing_and_a_gtm_restart_keeps_it(tmp_path):
 
     with small_cluster(tmp_path, add_listener, n_edges=2) as cluster:
         assert states() == []
+        cluster.routes[-1]["cache"] = {"store": "main", "shield": "eu-west"}
+        assert "has no effect" not in cluster.rollout("plan", cluster.write_directory())
         cluster.routes[-1]["cache"] = {"store": "main", "share": "region", "shield": SHIELD}
-        assert "shield" in cluster.rollout("plan", cluster.write_directory())
+        assert f"`shield: {SHIELD}` has no effect" in cluster.rollout("plan", cluster.write_directory())
         cluster.apply()
         until(lambda: states() == [("active", 2), ("no-owner", 0)], "both edges own keys")
 

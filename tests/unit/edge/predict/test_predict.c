@@ -236,7 +236,7 @@ static bool row_passes(const char *text, const struct edge_config *before, const
 		sample_text(before, row->request, &sampler);
 	sampler_copy(&sampler, loop_now(loop), &sample);
 	CLEANUP(json_drop)
-	json_t *report = edge_predict(before, before->certs, after, buf_span(&sample));
+	json_t *report = edge_predict(before, before->certs, after, buf_span(&sample), NULL);
 	sampler_fini(&sampler);
 	loop_free(loop);
 	edge_config_unref(after);
