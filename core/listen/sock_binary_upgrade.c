@@ -17,6 +17,7 @@
 #include "core/base/obj.h"
 #include "core/listen/sock.h"
 #include "core/listen/sock_priv.h"
+#include "core/listen/sock_state_channel.h"
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 
@@ -211,7 +212,7 @@ struct sock_offer {
 	struct loop_io io;
 	struct loop_timer retry; /* while the disk of the path is full or read-only */
 	/* The connected successor. */
-	int successor_fd; /* -1: none */
+	int successor_fd, channel_fd; /* -1: none */
 	struct loop_io successor_io;
 	struct loop_timer successor_deadline;
 	size_t n_sent;
@@ -221,7 +222,7 @@ struct sock_offer {
 
 struct sock_successor {
 	uint32_t kind;
-	int fd;
+	int fd, channel_fd;
 };
 
 /* Space for the descriptors of one message. */
@@ -252,6 +253,7 @@ static void successor_disconnect(struct sock_offer *offer, const char *why)
 		return;
 	loop_io_stop(&offer->successor_io);
 	loop_timer_stop(&offer->successor_deadline);
+	fd_drop(&offer->channel_fd);
 	close(offer->successor_fd);
 	offer->successor_fd = -1;
 	loop_io_want(&offer->io, true, false);
@@ -298,6 +300,8 @@ static void next_batch_send(struct sock_offer *offer)
 	int fds[SOCK_BATCH_MAX];
 	struct buf text;
 
+	if (offer->n_sent == 0 && offer->on_successor)
+		offer->on_successor(offer->arg);
 	buf_init(&text, SOCK_MESSAGE_MAX);
 	sock_batch_write(&text, batch);
 	for (unsigned i = 0; i < batch.n; i++, entry = TAILQ_NEXT(entry, link)) {
@@ -324,7 +328,9 @@ static void upgrade_complete(struct sock_offer *offer)
 {
 	offer->registry->handed_over = true;
 	state_files_stop_retries();
+	int channel_fd = TAKE_FD(offer->channel_fd);
 	successor_disconnect(offer, NULL);
+	offer->channel_fd = channel_fd;
 	loop_io_stop(&offer->io);
 	LOG_INFO("takeover.given", kv_uint("sockets", offer->registry->n_entries));
 	offer->on_upgraded(offer->arg);
@@ -336,13 +342,17 @@ static void on_successor_readable(void *arg)
 	uint8_t bytes[SMALL_MESSAGE_MAX];
 	enum sock_message type;
 
-	ssize_t n = recv(offer->successor_fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+	/* Peeking keeps the message even if no descriptor is free for the channel. */
+	ssize_t n = recv(offer->successor_fd, bytes, sizeof(bytes), MSG_DONTWAIT | MSG_PEEK);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
 	if (n <= 0) {
 		successor_disconnect(offer, "the new process has exited");
 		return;
 	}
+	unsigned n_fds = offer->channel_fd < 0;
+	(void)sock_receive_fds(offer->successor_fd, (struct iovec){ bytes, sizeof(bytes) },
+			       &offer->channel_fd, &n_fds);
 	struct cursor c = cursor_over(span_of(bytes, (size_t)n));
 	if (!sock_message_read(&c, &type) || c.rest.len)
 		successor_disconnect(offer, "the peer does not use the upgrade protocol");
@@ -388,8 +398,6 @@ static void on_offer_readable(void *arg)
 	loop_timer_set(&offer->successor_deadline,
 		       mono_add_ms(loop_now(offer->loop), SOCK_UPGRADE_TIMEOUT_MS));
 	loop_io_want(&offer->io, false, false); /* other successors wait */
-	if (offer->on_successor)
-		offer->on_successor(offer->arg);
 }
 
 /* A file that is not a socket must not be replaced. */
@@ -469,6 +477,7 @@ int sock_offer_open(struct sock_registry *registry, struct loop *loop, const cha
 	offer->on_upgraded = on_upgraded;
 	offer->arg = arg;
 	offer->successor_fd = -1;
+	offer->channel_fd = -1;
 	offer->fd = -1;
 	loop_timer_init(&offer->successor_deadline, loop, on_successor_deadline, offer);
 	loop_timer_init(&offer->retry, loop, on_offer_retry, offer);
@@ -486,6 +495,11 @@ int sock_offer_open(struct sock_registry *registry, struct loop *loop, const cha
 void sock_offer_on_successor(struct sock_offer *offer, void (*on_successor)(void *arg))
 {
 	offer->on_successor = on_successor;
+}
+
+int sock_offer_channel(const struct sock_offer *offer)
+{
+	return offer->channel_fd;
 }
 
 bool sock_offer_has_successor(const struct sock_offer *offer)
@@ -506,6 +520,7 @@ void sock_offer_close(struct sock_offer *offer)
 	loop_timer_stop(&offer->successor_deadline);
 	loop_timer_stop(&offer->retry);
 	fd_drop(&offer->fd);
+	fd_drop(&offer->channel_fd);
 	if (!offer->registry->handed_over && stat(offer->path.sun_path, &st) == 0 &&
 	    st.st_ino == offer->inode)
 		unlink(offer->path.sun_path);
@@ -530,14 +545,17 @@ static void batch_in_drop(struct batch_in *in)
 	free(in->bytes);
 }
 
-static int upgrade_message_send(int fd, enum sock_message type)
+/* Attaches `channel_fd`, if possible and unless it is -1. */
+static int upgrade_message_send(int fd, enum sock_message type, int channel_fd)
 {
 	struct buf text;
 
 	buf_init(&text, SMALL_MESSAGE_MAX);
 	sock_message_write(&text, type);
 	int r = text.failed ? -ENOMEM : 0;
-	if (r == 0 && send(fd, text.at, text.len, MSG_NOSIGNAL) != (ssize_t)text.len)
+	bool is_sent = r == 0 && channel_fd >= 0 &&
+		       sock_send_fds(fd, (struct iovec){ text.at, text.len }, &channel_fd, 1);
+	if (r == 0 && !is_sent && send(fd, text.at, text.len, MSG_NOSIGNAL) != (ssize_t)text.len)
 		r = -errno;
 	buf_fini(&text);
 	return r < 0 ? err_new(r) : 0;
@@ -629,15 +647,18 @@ static int sock_batch_adopt(struct batch_in *in, const struct sock_registry *reg
 }
 
 /* Requests and receives one batch. Returns 1 if another follows. */
-static int sock_batch_request(int fd, mono_t until, const struct sock_registry *registry,
-			      struct sock_entries *received, size_t *n_received)
+static int sock_batch_request(int fd, int channel_fd, mono_t until,
+			      const struct sock_registry *registry, struct sock_entries *received,
+			      size_t *n_received)
 {
 	struct batch_in in = { .descs = calloc(SOCK_BATCH_MAX, sizeof(struct sock_desc)),
 			       .bytes = malloc(SOCK_MESSAGE_MAX) };
-	int r = in.descs && in.bytes ? 0 : err_new(-ENOMEM);
 
-	if (r == 0)
-		r = upgrade_message_send(fd, SOCK_MESSAGE_REQUEST);
+	if (!in.descs || !in.bytes) {
+		batch_in_drop(&in);
+		return err_new(-ENOMEM);
+	}
+	int r = upgrade_message_send(fd, SOCK_MESSAGE_REQUEST, *n_received ? -1 : channel_fd);
 	if (r == 0)
 		r = sock_batch_receive(fd, until, &in);
 	if (r == 0)
@@ -672,10 +693,15 @@ int sock_inherit(struct sock_registry *registry, const char *path,
 	struct sock_successor *successor = OBJ_NEW(struct sock_successor, SUCCESSOR_KIND);
 	if (!successor)
 		return err_new(-ENOMEM);
+	int channel[2];
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, channel) != 0)
+		channel[0] = channel[1] = -1;
 	do
-		r = sock_batch_request(fd, until, registry, &received, &n_received);
+		r = sock_batch_request(fd, channel[1], until, registry, &received, &n_received);
 	while (r > 0);
+	fd_drop(&channel[1]);
 	if (r < 0) {
+		fd_drop(&channel[0]);
 		sock_entries_close(&received);
 		OBJ_FREE(successor);
 		return err_pass(r);
@@ -684,8 +710,14 @@ int sock_inherit(struct sock_registry *registry, const char *path,
 	registry->n_entries += n_received;
 	registry->n_changes++;
 	successor->fd = TAKE_FD(fd);
+	successor->channel_fd = channel[0];
 	*ret_successor = successor;
 	return SOCK_INHERITED;
+}
+
+int sock_successor_take_channel(struct sock_successor *successor)
+{
+	return successor ? TAKE_FD(successor->channel_fd) : -1;
 }
 
 void sock_successor_ready(struct sock_successor *successor)
@@ -693,10 +725,11 @@ void sock_successor_ready(struct sock_successor *successor)
 	if (!successor)
 		return;
 	MUST(successor->kind == SUCCESSOR_KIND);
-	int r = upgrade_message_send(successor->fd, SOCK_MESSAGE_READY);
+	int r = upgrade_message_send(successor->fd, SOCK_MESSAGE_READY, -1);
 	if (r < 0)
 		LOG_WARN("takeover.ready_unsaid", kv_err(r));
 	close(successor->fd);
+	fd_drop(&successor->channel_fd);
 	OBJ_FREE(successor);
 }
 
@@ -707,5 +740,6 @@ void sock_successor_abort(struct sock_successor *successor, struct sock_registry
 	MUST(successor->kind == SUCCESSOR_KIND);
 	sock_registry_check(registry)->handed_over = true;
 	close(successor->fd);
+	fd_drop(&successor->channel_fd);
 	OBJ_FREE(successor);
 }

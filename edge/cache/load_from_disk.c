@@ -8,7 +8,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/cache/object_serialize.h"
-#include "edge/cache/packed_headers.h"
 #include "edge/cache/store_priv.h"
 
 #define LOAD_KIND OBJ_KIND('l', 'o', 'a', 'd')
@@ -102,50 +101,17 @@ static int cache_load_object(struct cache_load *load, const struct cache_record 
 			     const struct disk_block *block, bool is_external)
 {
 	struct cache_object_setup setup = {
-		.key = record->key,
-		.url_len = record->url_len,
 		.hash = load->key.hash,
 		.url_hash = load->key.url_hash,
 		.purge_seq = block->seq,
 		/* The cap keeps it older than new fetches even if the clock was set back. */
 		.fetch_seq = MIN(record->fetch_seq, cache_next_seq(load->cache)),
-		.n_tags = record->n_tags,
-		.expiry = record->expiry,
-		.has_length = true,
 		.length = block->body_bytes,
 		.is_external = is_external,
 	};
-	struct http_head head, trailers;
-	struct arena arena;
+	int r = cache_record_object(record, setup, load->sie_is_configured, &load->writer);
 
-	if (!packed_is_valid(record->head) || !packed_is_valid(record->trailers))
-		return err_new(-EBADMSG);
-	arena_init(&arena, HTTP_ARENA_BYTES);
-	uint32_t *tags = arena_take(&arena, record->tags.len + 1);
-	if (!tags) {
-		arena_fini(&arena);
-		return err_new(-ENOBUFS);
-	}
-	int r = http_head_init(&head, &arena);
-	if (r == 0)
-		r = packed_read(record->head, &head);
-	if (r == 0) {
-		memcpy(tags, record->tags.at, record->tags.len);
-		head.status = record->status;
-		setup.tags = tags;
-		setup.head = &head;
-		reuse_expiry_restore(&setup.expiry, &head, load->sie_is_configured);
-		r = cache_object_new(&setup, &load->object);
-	}
-	if (r == 0) {
-		cache_writer_init(&load->writer, load->object);
-		r = http_head_init(&trailers, &arena);
-	}
-	if (r == 0)
-		r = packed_read(record->trailers, &trailers);
-	if (r == 0)
-		r = cache_writer_trailers(&load->writer, &trailers);
-	arena_fini(&arena);
+	load->object = load->writer.object;
 	return err_pass(r);
 }
 

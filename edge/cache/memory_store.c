@@ -224,9 +224,8 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 
 /* ---- storing ---- */
 
-/* Indexes the object in place of `before`, which may be NULL, and unlocks the shard. */
-static void object_link_and_unlock(struct cache *cache, struct cache_item *before,
-				   struct cache_object *object, int64_t used_at_s)
+void cache_link_and_unlock(struct cache *cache, struct cache_item *before,
+			   struct cache_object *object, int64_t used_at_s)
 {
 	struct cache_dropped dropped = TAILQ_HEAD_INITIALIZER(dropped);
 	struct cache_shard *shard = cache_shard_of(cache, object->url_hash);
@@ -249,8 +248,8 @@ void cache_replace(struct cache *cache, struct cache_object *before, struct cach
 
 	pthread_mutex_lock(&shard->lock);
 	if (before->item.linked)
-		object_link_and_unlock(cache, &before->item, object,
-				       __atomic_load_n(&before->used_at_s, __ATOMIC_RELAXED));
+		cache_link_and_unlock(cache, &before->item, object,
+				      __atomic_load_n(&before->used_at_s, __ATOMIC_RELAXED));
 	else
 		pthread_mutex_unlock(&shard->lock);
 }
@@ -273,7 +272,7 @@ static bool store_if_newest(struct cache *cache, struct cache_object *object, ui
 		pthread_mutex_unlock(&shard->lock);
 		return false;
 	}
-	object_link_and_unlock(cache, before, object, now_s);
+	cache_link_and_unlock(cache, before, object, now_s);
 	return true;
 }
 

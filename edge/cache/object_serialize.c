@@ -4,8 +4,10 @@
  */
 #include "edge/cache/object_serialize.h"
 
+#include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "edge/cache/packed_headers.h"
 
 enum { VERSION = 2 };
 
@@ -115,4 +117,47 @@ bool cache_record_read(struct span packed, struct cache_record *ret_record)
 		.trailers = packed,
 	};
 	return true;
+}
+
+int cache_record_object(const struct cache_record *record, struct cache_object_setup setup,
+			bool sie_is_configured, struct cache_writer *writer)
+{
+	struct cache_object *object = NULL;
+	struct http_head head, trailers;
+	struct arena arena;
+
+	if (!packed_is_valid(record->head) || !packed_is_valid(record->trailers))
+		return err_new(-EBADMSG);
+	arena_init(&arena, HTTP_ARENA_BYTES);
+	uint32_t *tags = arena_take(&arena, record->tags.len + 1);
+	if (!tags) {
+		arena_fini(&arena);
+		return err_new(-ENOBUFS);
+	}
+	int r = http_head_init(&head, &arena);
+	if (r == 0)
+		r = packed_read(record->head, &head);
+	if (r == 0) {
+		memcpy(tags, record->tags.at, record->tags.len);
+		head.status = record->status;
+		setup.key = record->key;
+		setup.url_len = record->url_len;
+		setup.n_tags = record->n_tags;
+		setup.expiry = record->expiry;
+		setup.has_length = true;
+		setup.tags = tags;
+		setup.head = &head;
+		reuse_expiry_restore(&setup.expiry, &head, sie_is_configured);
+		r = cache_object_new(&setup, &object);
+	}
+	if (r == 0) {
+		cache_writer_init(writer, object);
+		r = http_head_init(&trailers, &arena);
+	}
+	if (r == 0)
+		r = packed_read(record->trailers, &trailers);
+	if (r == 0)
+		r = cache_writer_trailers(writer, &trailers);
+	arena_fini(&arena);
+	return err_pass(r);
 }

@@ -6,8 +6,8 @@
 #pragma once
 
 #include "core/base/buf.h"
+#include "edge/cache/body.h"
 #include "edge/cache/disk/disk.h"
-#include "edge/cache/object.h"
 
 /* Hashes a key. Ids can collide, so the reader of a record must compare the key. */
 struct disk_id cache_record_id(struct span key);
@@ -34,3 +34,8 @@ struct cache_record {
 };
 /* Returns false if the record is malformed or has another version. */
 bool cache_record_read(struct span packed, struct cache_record *ret_record);
+/* Creates the record's object, and starts a zeroed writer for its body. `setup` supplies what a
+ * record lacks, and `fetch_seq`. The caller owns writer->object, even on failure. Errors: -EBADMSG,
+ * -ENOBUFS, -ENOMEM. */
+int cache_record_object(const struct cache_record *record, struct cache_object_setup setup,
+			bool sie_is_configured, struct cache_writer *writer);

@@ -165,6 +165,12 @@ void cache_vary_done(struct cache *cache, struct cache_meta *meta);
 /* Sets the Vary names of the fetch's URL from a disk record, unless the fetch was invalidated. */
 void cache_vary_learn(struct cache_inflight *inflight, struct span vary);
 
+/* ---- memory_store.c: under the shard's lock ---- */
+
+/* Indexes the object in place of `before`, which may be NULL, and unlocks the shard. */
+void cache_link_and_unlock(struct cache *cache, struct cache_item *before,
+			   struct cache_object *object, int64_t used_at_s);
+
 /* ---- memory_store.c: under no lock ---- */
 
 /* Returns a sequence number that is not below that of the URL's last invalidation. */

@@ -94,6 +94,7 @@ static struct daemon *edge_create(const struct program_start *start)
 	control->initial = edge_config_ref(start->config);
 	control->config = edge_config_ref(start->config);
 	TAILQ_INIT(&control->purge_waits);
+	control->cache_upgrade.from_fd = control->cache_upgrade.to_fd = -1;
 	edge_rescue_init(control);
 	const struct edge_conf *edge = control->initial->edge;
 	control->daemon.arg = control;
@@ -233,6 +234,7 @@ static int edge_start(void *arg)
 		return err_new(-EHOSTUNREACH);
 	}
 	edge_cache_start(control);
+	cache_upgrade_receive(control);
 	int r = edge_join_cluster(control);
 	if (r == 0)
 		r = edge_acme_start(control);
@@ -344,6 +346,7 @@ static void edge_upgrade_begins(void *arg)
 
 	state_files_flush(); /* the new process reads these files next */
 	edge_save_for_successor(control);
+	cache_upgrade_offer(control);
 }
 
 static void edge_upgrade_complete(void *arg)
@@ -354,6 +357,7 @@ static void edge_upgrade_complete(void *arg)
 	edge_acme_stop(control);
 	edge_purge_cancel(control);
 	edge_cache_hand_over(control);
+	cache_upgrade_commit(control);
 }
 
 /* ---- shutdown ---- */
@@ -406,6 +410,7 @@ static void edge_destroy(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	self_check_free(control->self_check);
+	cache_upgrade_finish(control);
 	edge_config_unref(control->config);
 	edge_config_unref(control->initial);
 	OBJ_FREE(control);

@@ -10,6 +10,7 @@
 #include "daemon/probe/prober.h"
 #include "edge/balance/outlier_detection.h"
 #include "edge/conf/compiled.h"
+#include "edge/control/cache_upgrade.h"
 #include "edge/control/capacity_utilization.h"
 #include "edge/control/control.h"
 #include "edge/control/loader.h"
@@ -64,6 +65,7 @@ struct edge_control {
 	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
 	struct purge_sources purge_positions;      /* of each member; cluster_purge.c */
 	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge.c */
+	struct cache_upgrade cache_upgrade;
 
 	/* drain_healthz.c. */
 	json_t *drains;
