@@ -3,20 +3,20 @@
 
 # `tests/run`: one file for each capability. They may use only the packages of the part `test`.
 set(main
-	acme admin cache cache_purge compress config_input crash_report discover dns_transfer dns_update dns_xdp
-	dnssec_online drill_packaged edge files grpc guard health http1 http2 http3_protocol importer/nginx_sites
-	invalid_entries life logs long_streams overview pools rescue retry rollout routing silent_regions steering tcp tls
-	tracing_headers version waf_list websocket)
+	acme admin cache cache_purge cluster_limit compress config_input crash_report discover dns_transfer dns_update
+	dns_xdp dnssec_online drill_packaged edge files grpc guard health http1 http2 http3_protocol importer/nginx_sites
+	invalid_entries life logs long_streams overview pools rescue retry rollout routing share_upgrade silent_regions
+	steering tcp tls tracing_headers version waf_list websocket)
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
 set(release_first
-	acme_cluster active_passive backup cluster_groups cluster_purge completion config dashboard dns_failover_restart
-	dnssec_cluster dnssec_rsa doc_examples docs drift drill_run edge_ejection error_messages error_steering eviction
-	failover faults forget full_disk importer/command importer/haproxy importer/haproxy_findings importer/nginx
-	importer/nginx_repeatable importer/route53 join keyring latency limits monitoring operator_key operator_scopes
-	overrides oversized partition probes reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
-	rollout_dashboard rollout_failures rollout_probes secret_distribution self_checks share_large_regions
-	share_owner_failures share_owners share_fill stale status
-	share_purge)
+	acme_cluster active_passive backup cluster_groups cluster_limit_partition cluster_purge completion config
+	dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs drain_cache drift drill_run
+	edge_ejection error_messages error_steering eviction failover faults forget full_disk importer/command
+	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join keyring
+	latency limits monitoring operator_key operator_scopes overrides oversized partition probes reachability
+	rescue_drills restart rollout_cache rollout_checks rollout_ctl rollout_dashboard rollout_failures rollout_probes
+	secret_distribution self_checks share_fill share_large_regions share_owner_failures share_owners share_purge stale
+	status)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.
 set(release_only
@@ -29,10 +29,9 @@ set(release_too cache crash_report http1 http3_protocol life rights secrets tcp 
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
 set(slow
-	change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready endpoint_probes_scale graders idle
-	importer/large rollout_good_changes rollout_watch_variants share_large_regions share_owner_failures
-	share_cluster slow zone_compare_large
-	share_capacity)
+	change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready endpoint_probes_scale
+	graders idle importer/large rollout_good_changes rollout_watch_variants share_capacity share_cluster
+	share_large_regions share_owner_failures slow zone_compare_large)
 set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
@@ -43,9 +42,10 @@ set(needs_network delivery kube_apiserver node platforms quickstart)
 set(cpu_heavy capacity change drill_ready graders idle)
 # Started first, because they take longest.
 set(longest
-	acme acme_cluster acme_protocol active_passive cache_collapse cache_disk change client_probes dashboard dnssec docs
-	drill_ready drill_run error_steering eviction failover faults graders idle join quickstart reachability
-	reload_origins rollout rollout_failures secret_distribution self_checks slow status waf)
+	acme acme_cluster acme_protocol active_passive cache_collapse cache_disk change client_probes dashboard dnssec
+	docs drill_ready drill_run error_steering eviction failover faults graders idle join quickstart reachability
+	reload_origins rollout rollout_failures secret_distribution self_checks share_fill share_purge share_responses
+	slow status waf)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")

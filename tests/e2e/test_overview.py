@@ -51,7 +51,8 @@ def stream(site, member):
 
 def test_top_at_one_edge_shows_how_requests_fare_at_another(site):
     with site.visited(EU):
-        until(lambda: re.search(r"eu-west +up +1/1 +[1-9]\d* +\d+% +\d+ +7\d\.\d% +2\d\.\d%( +[\d.]+ms){3}", site.ctl(US, "top", "--count", 1)),
+        until(lambda: re.search(r"eu-west +up +1/1 +[1-9]\d* +\d+% +\d+ +7\d\.\d% +0\.0% +7\d\.\d% +2\d\.\d%( +[\d.]+ms){3}",
+                                site.ctl(US, "top", "--count", 1)),
               "three hits and an error in four")
     rounds = [json.loads(line) for line in site.ctl(US, "top", "--json", "--count", 2, "--every", "100ms").splitlines()]
     assert [each["regions"]["ap-southeast"]["hit_ratio"] for each in rounds] == [None, None], "not measured is not zero"
