@@ -57,6 +57,9 @@ static void bad_content_save(struct edge_control *control, void *arg,
 
 	(void)arg;
 	buf_init(&text, MAX_FILE_BYTES);
+	/* The purge has not reached the stores of a new process, which now owns the file. */
+	if (control->daemon.has_successor)
+		return;
 	if (purged->r < 0 || !bad_content_path(control, path))
 		return;
 	json_into(&text, control->bad_content_stamps);

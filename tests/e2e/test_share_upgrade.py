@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A binary upgrade keeps the memory cache of a shared store, and undoes no purge or invalidation."""
 import contextlib
+import json
 import os
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -42,6 +43,18 @@ def overlap(site, name=EU):
 def upgrade(site, name=EU):
     with overlap(site, name):
         pass
+
+
+@contextlib.contextmanager
+def request_in_flight(site):
+    """Keeps the current process from ending its drain."""
+    held = Pieces(ok(Connection="close"))
+    path = site.serve(held)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(site.ask, path, EU, b"x")
+        until(lambda: site.fetches(path), "the origin has the request")
+        yield
+        held.let()
 
 
 def cached(site, path, **headers):
@@ -107,6 +120,21 @@ def test_nothing_returns_that_either_process_has_purged_or_invalidated(site):
             assert all(post.result().status == 200 for post in posts)
     everything = kept + purged_old + purged_new + posted_old + posted_new + posted_late
     assert [path for path in everything if is_cached(site, path)] == kept
+
+
+def test_a_drain_that_expires_in_the_old_process_does_not_count_as_purged(site):
+    edge = site.edges[EU]
+    old = edge.process
+    with request_in_flight(site):
+        site.ctl(EU, "drain", "edge", "--bad-content", "--for", "2s")
+        edge.start()
+        site.ctl(EU, "drain", "edge", "--bad-content")
+        until(lambda: edge.log().count("what=bad-content soft=false records") >= 2, "the first drain expires")
+    assert old.wait(60) == 0
+    stamp = json.loads(next(edge.folder.rglob("bad-content.json")).read_text())["edge"]
+    site.ctl(EU, "undrain", "edge")
+    site.shares()
+    assert stamp % 2 == 0, "the purge at the end of the drain is still due"
 
 
 def test_a_smaller_store_gets_the_most_used_objects_and_a_renamed_one_none(site):
