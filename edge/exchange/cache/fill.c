@@ -24,15 +24,9 @@
 #include "edge/exchange/state_machine/api.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 
-static void fill_stop_hedge(struct fill *fill)
-{
-	loop_timer_stop(&fill->hedge_timer);
-	fetch_leave(TAKE(fill->hedge));
-}
-
 static void fill_free(struct fill *fill)
 {
-	fill_stop_hedge(fill);
+	fill_hedge_stop(fill);
 	fill_body_unclaim(fill, UINT64_MAX);
 	LIST_REMOVE(fill, link);
 	loop_undefer(fill->ctx->loop, &fill->task);
@@ -66,7 +60,7 @@ static void on_fill_task(void *arg)
 
 void fill_release(struct fill *fill)
 {
-	fill_stop_hedge(fill);
+	fill_hedge_stop(fill);
 	if (fill->wakeup)
 		wakeup_release(fill->wakeup,
 			       inflight_unpause(fill->inflight, &fill->wakeup->waiter));
@@ -435,7 +429,7 @@ static void fill_on_head(void *arg, struct http_head *head, bool end)
 	}
 	if (fill->peer && !fill_peer_on_head(fill, head))
 		return;
-	fill_stop_hedge(fill);
+	fill_hedge_stop(fill);
 	if (fill->leader)
 		lookup_on_response(fill->leader, fill->fetch);
 	if (head->status == 304 && fill->stored &&
@@ -515,65 +509,6 @@ static const struct fetch_events fill_events = {
 	.on_ready = on_fill_ready,
 	.on_failed = on_fill_failed,
 };
-
-/* ---- the hedged request, which replaces fill->fetch if that loses or fails ---- */
-
-static void on_fill_hedge_head(void *arg, struct http_head *head, bool end)
-{
-	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
-
-	if (fill->hedge && head->status >= 500) {
-		fill_stop_hedge(fill);
-		return;
-	}
-	if (fill->hedge)
-		fill_peer_on_failure(fill, REASON_ORIGIN_FIRST_BYTE);
-	fill_on_head(fill, head, end);
-}
-
-static void on_fill_hedge_failed(void *arg, enum close_reason reason)
-{
-	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
-
-	if (fill->hedge)
-		fill_stop_hedge(fill);
-	else
-		on_fill_failed(fill, reason);
-}
-
-/* The other edge's fetch goes on: if origins are just slow, only that one can finish in time. */
-static void on_fill_hedge_timer(void *arg)
-{
-	static const struct fetch_events events = {
-		.on_interim = on_fill_interim,
-		.on_head = on_fill_hedge_head,
-		.on_body = fill_body_on_data,
-		.on_pipe = on_fill_pipe,
-		.on_trailers = fill_body_on_trailers,
-		.on_ready = on_fill_ready,
-		.on_failed = on_fill_hedge_failed,
-	};
-	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
-	struct fetch_setup setup = fill->origins;
-
-	setup.events = &events;
-	if (fill->peer && fill->hits_only) /* the request goes to another region instead */
-		fill_peer_on_failure(fill, REASON_ORIGIN_FIRST_BYTE);
-	else if (fill->peer)
-		(void)fetch_begin(&setup, &fill->hedge);
-}
-
-/* Leaves the local origins half of the time until the request's total timeout. */
-static void fill_schedule_hedge(struct fill *fill, const struct exchange *x)
-{
-	const struct request_timeouts *own = fill->origins.timeouts;
-	int64_t total_ms = own && own->total_set ? own->total_ms : fill->config->total_timeout_ms;
-	mono_t now = loop_now(fill->ctx->loop);
-
-	if (total_ms)
-		loop_timer_set(&fill->hedge_timer,
-			       mono_add_ms(now, (total_ms - mono_diff_ms(now, x->began_at)) / 2));
-}
 
 /* ---- creation ---- */
 
@@ -659,7 +594,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	fill->stored = setup->stored ? cache_object_ref(setup->stored) : NULL;
 	fill->requested_s = fill_now_s(fill);
 	fill->task = (struct loop_task){ .fn = on_fill_task, .arg = fill };
-	loop_timer_init(&fill->hedge_timer, setup->ctx->loop, on_fill_hedge_timer, fill);
+	loop_timer_init(&fill->hedge_timer, setup->ctx->loop, fill_hedge_on_timer, fill);
 	loop_timer_init(&fill->grace, setup->ctx->loop, fill_body_on_grace_over, fill);
 	loop_timer_init(&fill->origin_timer, setup->ctx->loop, fill_check_origin, fill);
 	fill->silent_since = MONO_NEVER;
@@ -699,7 +634,7 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 		if (!fill->rescue.pool)
 			fill_peer_select(fill, setup->x);
 		if (fill->peer)
-			fill_schedule_hedge(fill, setup->x);
+			fill_hedge_schedule(fill, setup->x);
 		r = fill_fetch(fill);
 	}
 	if (r < 0) {

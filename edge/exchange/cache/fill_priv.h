@@ -95,6 +95,13 @@ int fill_body_start_spool(struct fill *fill);
 void fill_body_on_data(void *arg, struct chain *body, bool end);
 void fill_body_on_trailers(void *arg, const struct http_head *trailers);
 
+/* ---- fill_hedge.c ---- */
+
+/* Leaves the local origins half of the time until the request's total timeout. */
+void fill_hedge_schedule(struct fill *fill, const struct exchange *x);
+void fill_hedge_on_timer(void *arg);
+void fill_hedge_stop(struct fill *fill);
+
 /* ---- fill_resume.c ---- */
 
 /* Prepares to fetch the body again. Returns false if that is pointless. */
