@@ -350,11 +350,21 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 
 /* ---- purging ---- */
 
+void cache_on_purge(struct cache *cache, cache_purge_fn fn, void *arg)
+{
+	cache->on_purge = fn;
+	cache->on_purge_arg = arg;
+}
+
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number)
 {
 	struct purge marked = *purge;
 
+	if (cache->on_purge)
+		cache->on_purge(purge, cache->on_purge_arg);
 	marked.mark.seq = cache_next_seq(cache);
+	if (cache->is_released)
+		return err_pass(purge_add(cache->purges, &marked, ret_number));
 	int r = cache->purge_file
 			? purge_file_add(cache->purge_file, cache->purges, &marked, ret_number)
 			: purge_add(cache->purges, &marked, ret_number);

@@ -116,6 +116,7 @@ void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t
 
 void cache_release_disk(struct cache *cache)
 {
+	cache->is_released = true;
 	if (cache->disk)
 		disk_release(cache->disk);
 }

@@ -112,6 +112,7 @@ void cache_upgrade_receive(struct edge_control *control)
 	struct transfer_reader *reader = &upgrade->reader;
 
 	upgrade->from_fd = sock_successor_take_channel(control->daemon.predecessor);
+	purge_relay_connect(control, upgrade->from_fd);
 	if (upgrade->from_fd < 0)
 		return;
 	reader->stores = list_transferable(control->config, &reader->n_stores);
@@ -139,6 +140,7 @@ void cache_upgrade_offer(struct edge_control *control)
 
 void cache_upgrade_commit(struct edge_control *control)
 {
+	purge_relay_accept(control, sock_offer_channel(control->daemon.offer));
 	if (control->cache_upgrade.has_offered && !control->is_provisional)
 		control->cache_upgrade.to_fd =
 			fcntl(sock_offer_channel(control->daemon.offer), F_DUPFD_CLOEXEC, 0);
@@ -149,6 +151,7 @@ void cache_upgrade_finish(struct edge_control *control)
 	struct cache_upgrade *upgrade = &control->cache_upgrade;
 	size_t n;
 
+	purge_relay_close(&control->purge_relay);
 	stop_receiving(upgrade);
 	if (upgrade->to_fd < 0)
 		return;

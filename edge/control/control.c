@@ -95,6 +95,7 @@ static struct daemon *edge_create(const struct program_start *start)
 	control->config = edge_config_ref(start->config);
 	TAILQ_INIT(&control->purge_waits);
 	control->cache_upgrade.from_fd = control->cache_upgrade.to_fd = -1;
+	control->purge_relay.old_fd = control->purge_relay.new_fd = -1;
 	edge_rescue_init(control);
 	const struct edge_conf *edge = control->initial->edge;
 	control->daemon.arg = control;

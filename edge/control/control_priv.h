@@ -15,6 +15,7 @@
 #include "edge/control/control.h"
 #include "edge/control/loader.h"
 #include "edge/control/owner_publish.h"
+#include "edge/control/purge_relay.h"
 #include "edge/control/purge_url_keys.h"
 #include "edge/control/region_limit_share.h"
 #include "edge/control/self_check.h"
@@ -66,6 +67,7 @@ struct edge_control {
 	struct purge_sources purge_positions;      /* of each member; cluster_purge.c */
 	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge.c */
 	struct cache_upgrade cache_upgrade;
+	struct purge_relay purge_relay;
 
 	/* drain_healthz.c. */
 	json_t *drains;

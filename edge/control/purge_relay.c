@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * purge_relay: a packet is a store's purge in the format of a cluster event, and one byte confirms
+ * it. It applies to all stores of the old process, whose names may differ.
+ */
+#include "edge/control/purge_relay.h"
+
+#include <poll.h>
+#include <sys/socket.h>
+
+#include "core/base/obj.h"
+#include "edge/control/cluster_purge.h"
+#include "edge/control/control_priv.h"
+
+enum { CONFIRM_MS = 250, PACKET_BYTES = 2 * PURGE_MAX_BYTES };
+
+/* ---- the new process ---- */
+
+/* It blocks, so that no purge is confirmed early. A frozen process causes only one wait. */
+static void purge_relay_send(const struct purge *purge, void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct purge_relay *relay = &control->purge_relay;
+	const struct edge_purge event = { .kind = purge->kind,
+					  .how = purge->mode,
+					  .text = purge->text };
+	struct pollfd reply = { .fd = relay->old_fd, .events = POLLIN };
+	CLEANUP(buf_fini) struct buf packet;
+	uint8_t byte;
+
+	buf_init(&packet, PACKET_BYTES);
+	if (relay->old_fd < 0 || control->daemon.phase == DAEMON_STARTING)
+		return;
+	purge_event_put(&packet, &event);
+	if (packet.failed || send(relay->old_fd, packet.at, packet.len, MSG_NOSIGNAL) < 0)
+		fd_drop(&relay->old_fd);
+	else if (!relay->is_late)
+		relay->is_late =
+			poll(&reply, 1, CONFIRM_MS) != 1 || recv(reply.fd, &byte, 1, 0) != 1;
+}
+
+void purge_relay_connect(struct edge_control *control, int channel)
+{
+	uint8_t byte = 0;
+	int pair[2];
+
+	if (channel < 0 ||
+	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
+		return;
+	if (sock_send_fds(channel, (struct iovec){ &byte, 1 }, &pair[1], 1))
+		control->purge_relay.old_fd = TAKE_FD(pair[0]);
+	fd_drop(&pair[0]);
+	fd_drop(&pair[1]);
+	for (size_t i = 0; i < control->config->edge->n_stores; i++)
+		cache_on_purge(control->config->caches[i], purge_relay_send, control);
+}
+
+/* ---- the old process ---- */
+
+/* After an error or the end of the stream, any object may have been purged. */
+static void purge_relay_on_readable(void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct purge_relay *relay = &control->purge_relay;
+	struct purge purge = { .kind = PURGE_ALL, .mode = PURGE_MODE_REVALIDATE };
+	struct edge_purge event;
+	uint8_t packet[PACKET_BYTES];
+	uint64_t number;
+	ssize_t n = recv(relay->new_fd, packet, sizeof(packet), 0);
+
+	if (n < 0 && errno == EAGAIN)
+		return;
+	if (n <= 0)
+		loop_io_stop(&relay->io);
+	else if (purge_event_read(span_of(packet, (size_t)n), &event))
+		purge = (struct purge){ .kind = event.kind, .mode = event.how, .text = event.text };
+	for (size_t i = 0; i < control->config->edge->n_stores; i++)
+		(void)cache_purge(control->config->caches[i], &purge, &number);
+	(void)send(relay->new_fd, "", 1, MSG_NOSIGNAL);
+}
+
+void purge_relay_accept(struct edge_control *control, int channel)
+{
+	struct purge_relay *relay = &control->purge_relay;
+	unsigned n_fds = 1;
+	uint8_t byte;
+
+	if (channel < 0 ||
+	    sock_receive_fds(channel, (struct iovec){ &byte, 1 }, &relay->new_fd, &n_fds) <= 0 ||
+	    !n_fds)
+		return;
+	loop_io_init(&relay->io, control->loop, relay->new_fd, purge_relay_on_readable, NULL,
+		     control);
+	if (loop_io_want(&relay->io, true, false) < 0)
+		fd_drop(&relay->new_fd);
+}
+
+void purge_relay_close(struct purge_relay *relay)
+{
+	loop_io_stop(&relay->io);
+	fd_drop(&relay->old_fd);
+	fd_drop(&relay->new_fd);
+}

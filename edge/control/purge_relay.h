@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * purge_relay: after a binary upgrade, only the new process gets purges, but the old one still
+ * answers its open connections. The new process therefore passes each purge on. Control thread.
+ */
+#pragma once
+
+#include "core/event/loop.h"
+
+struct edge_control;
+
+struct purge_relay {
+	int old_fd, new_fd; /* to the previous and the next process; -1: none */
+	bool is_late;       /* the previous process has missed a confirmation */
+	struct loop_io io;  /* of `new_fd` */
+};
+
+/* `channel` is the upgrade's state channel, or -1. The new process calls the first function before
+ * it serves, and the old one the second after that. */
+void purge_relay_connect(struct edge_control *control, int channel);
+void purge_relay_accept(struct edge_control *control, int channel);
+void purge_relay_close(struct purge_relay *relay);
