@@ -31,12 +31,19 @@ static void purge_relay_send(const struct purge *purge, void *arg)
 	buf_init(&packet, PACKET_BYTES);
 	if (relay->old_fd < 0 || control->daemon.phase == DAEMON_STARTING)
 		return;
+	while (recv(relay->old_fd, &byte, 1, 0) == 1)
+		relay->n_unconfirmed--;
 	purge_event_put(&packet, &event);
 	if (packet.failed || send(relay->old_fd, packet.at, packet.len, MSG_NOSIGNAL) < 0)
 		fd_drop(&relay->old_fd);
-	else if (!relay->is_late)
-		relay->is_late =
-			poll(&reply, 1, CONFIRM_MS) != 1 || recv(reply.fd, &byte, 1, 0) != 1;
+	else if (++relay->n_unconfirmed == 1)
+		(void)poll(&reply, 1, CONFIRM_MS);
+}
+
+void purge_relay_watch(struct edge_control *control)
+{
+	for (size_t i = 0; i < control->config->edge->n_stores; i++)
+		cache_on_purge(control->config->caches[i], purge_relay_send, control);
 }
 
 void purge_relay_connect(struct edge_control *control, int channel)
@@ -51,8 +58,7 @@ void purge_relay_connect(struct edge_control *control, int channel)
 		control->purge_relay.old_fd = TAKE_FD(pair[0]);
 	fd_drop(&pair[0]);
 	fd_drop(&pair[1]);
-	for (size_t i = 0; i < control->config->edge->n_stores; i++)
-		cache_on_purge(control->config->caches[i], purge_relay_send, control);
+	purge_relay_watch(control);
 }
 
 /* ---- the old process ---- */

@@ -10,13 +10,15 @@
 struct edge_control;
 
 struct purge_relay {
-	int old_fd, new_fd; /* to the previous and the next process; -1: none */
-	bool is_late;       /* the previous process has missed a confirmation */
-	struct loop_io io;  /* of `new_fd` */
+	int old_fd, new_fd;   /* to the previous and the next process; -1: none */
+	size_t n_unconfirmed; /* by the previous process */
+	struct loop_io io;    /* of `new_fd` */
 };
 
 /* `channel` is the upgrade's state channel, or -1. The new process calls the first function before
  * it serves, and the old one the second after that. */
 void purge_relay_connect(struct edge_control *control, int channel);
 void purge_relay_accept(struct edge_control *control, int channel);
+/* Relays the purges of the current stores. Call it after a reload. */
+void purge_relay_watch(struct edge_control *control);
 void purge_relay_close(struct purge_relay *relay);
