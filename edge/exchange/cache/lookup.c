@@ -371,14 +371,18 @@ bool lookup_is_rare(struct exchange *x, uint64_t slice_index)
 	       cache_count_use(cache_rules_store(lookup->rules), &lookup->key) < min_uses;
 }
 
+static bool forbids_storing(const struct cache_lookup *lookup)
+{
+	return lookup->no_store ||
+	       (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_STORE));
+}
+
 /* No usable object is stored: joins an in-flight fetch, or starts one. */
 static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct cache *store = cache_rules_store(lookup->rules);
 	bool bypass = lookup_is_bypass(lookup);
-	bool no_store = lookup->no_store || (lookup->directives &&
-					     cache_control_has(lookup->directives, CACHE_NO_STORE));
 	/* A stored response is revalidated even where waiting for another client is pointless. */
 	bool solo = bypass || lookup->solo || (pass && lookup->stored);
 	bool on_disk = !solo && lookup_may_load(lookup);
@@ -386,8 +390,7 @@ static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 	if (lookup->hits_only && !on_disk) {
 		if (pass || only_if_cached(x) || !fill_peer_has_sibling(x))
 			return lookup_pass(x, LOOKUP_PASS);
-		/* If the owner has no hit, that must neither fail waiters nor serve a stale copy.
-		 */
+		/* A miss at the owner must neither fail waiters nor serve a stale copy. */
 		solo = true;
 		cache_object_unref(TAKE(lookup->stored));
 	}
@@ -401,7 +404,7 @@ static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 	/* Otherwise each seek would start another download of the whole response. */
 	if (solo && !lookup->stored && partial_has_range(x->request) && !x->peer_serve)
 		return lookup_pass(x, bypass ? LOOKUP_BYPASS : LOOKUP_PASS);
-	if (!on_disk && (no_store || lookup_is_rare(x, 0)))
+	if (!on_disk && (forbids_storing(lookup) || lookup_is_rare(x, 0)))
 		return lookup_pass(x, LOOKUP_BYPASS);
 	int r = solo ? cache_lead(store, &lookup->key, &lookup->inflight)
 		     : cache_join(store, &lookup->key, lookup->stored, &lookup->inflight);
