@@ -17,7 +17,7 @@ EDGE: dict[str, Scenario] = {
     "tls-hit-100k": Proxy("https", "/c/100k"),
     "tls-disk-100k": DiskHit("https", "/c/100k", memory_mib=16, n_objects=12 * 16 * 1024 // 100),
     "peer-hit-1k": PeerHit("http", "/c/1k", memory_mib=1, n_objects=8000),
-    "two-workers-hit": TwoWorkers("http", "/c/1k", n_connections=32),
+    "two-workers-hit": TwoWorkers("http", "/c/1k", n_connections=128),
     "gzip-50k-json": Proxy("http", "/z/json", headers=("Accept-Encoding: gzip",)),
     "production": Production("https", "/p/1k"),
     "tls-full-handshake": FullHandshake("https", "/c/1k"),

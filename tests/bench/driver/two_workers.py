@@ -21,7 +21,7 @@ from driver.testbed import Testbed
 REFERENCE = "one-worker"
 MIN_BUSY_CPUS = 1.2  # Above 1, the workers must have run at the same time.
 PIPELINE_DEPTH = 64
-POLL_S = 0.003  # Polling saves the workers from waking the generator for each response.
+POLL_S = 0.001  # Polling saves the workers from waking the generator for each response.
 
 
 def worker_threads(server: Server) -> list[Path]:
