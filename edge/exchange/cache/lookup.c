@@ -412,8 +412,8 @@ static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 		return STEP_AGAIN;
 	if (r < 0)
 		return lookup_pass(x, LOOKUP_PASS);
-	lookup->outcome =
-		bypass ? LOOKUP_BYPASS : (r == CACHE_JOIN_LEAD ? LOOKUP_MISS : LOOKUP_COLLAPSED);
+	enum lookup_outcome joined = r == CACHE_JOIN_LEAD ? LOOKUP_MISS : LOOKUP_COLLAPSED;
+	lookup->outcome = bypass ? LOOKUP_BYPASS : joined;
 	return r == CACHE_JOIN_LEAD ? lookup_lead(x, on_disk) : lookup_poll(x);
 }
 
