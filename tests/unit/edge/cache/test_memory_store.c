@@ -585,11 +585,16 @@ static void marks_have_to_go_like_objects(void **state)
 static void a_restart_within_a_second_repeats_no_sequence_number(void **state)
 {
 	const struct cache_conf conf = { .name = "next", .memory_bytes = PLENTY };
-	struct cache *next;
+	const mono_t began = mono_read();
+	int64_t now_us = SAMPLE_BORN_S * INT64_C(1000000);
+	struct cache *first, *next;
 
 	(void)state;
-	assert_int_equal(cache_new(&conf, SAMPLE_BORN_S * INT64_C(1000000) + 1000, &next), 0);
-	uint64_t earlier = cache_next_seq(stage.cache);
+	assert_int_equal(cache_new(&conf, now_us, &first), 0);
+	uint64_t earlier = cache_next_seq(first);
+	cache_unref(first);
+	now_us += mono_diff_us(mono_read(), began) + 1000;
+	assert_int_equal(cache_new(&conf, now_us, &next), 0);
 	assert_true(cache_next_seq(next) > earlier);
 	cache_unref(next);
 }
