@@ -31,8 +31,7 @@ static int64_t host_uptime_us(void)
 
 uint64_t cache_next_seq(struct cache *cache)
 {
-	uint64_t us = (uint64_t)(cache->booted_us + host_uptime_us());
-	uint64_t now = us / 1000000 * CACHE_SEQS_PER_S + us % 1000000 * CACHE_SEQS_PER_S / 1000000;
+	uint64_t now = cache_seq_of_us((uint64_t)(cache->booted_us + host_uptime_us()));
 	uint64_t last = __atomic_load_n(&cache->last_seq, __ATOMIC_RELAXED), next;
 
 	do

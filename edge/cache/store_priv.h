@@ -32,6 +32,11 @@ struct cache_shard {
 
 #define CACHE_SEQS_PER_S (UINT64_C(1) << 20)
 
+static inline uint64_t cache_seq_of_us(uint64_t us)
+{
+	return us / 1000000 * CACHE_SEQS_PER_S + us % 1000000 * CACHE_SEQS_PER_S / 1000000;
+}
+
 enum { CACHE_SHARDS = 64, CACHE_MAX_VARY_BYTES = 1024, CACHE_INVALIDATED_SLOTS = 1 << 15 };
 enum { CACHE_SKIPPED_SLOTS = 256 };
 

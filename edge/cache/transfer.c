@@ -37,9 +37,7 @@ enum { RANK_META = 2 * (MAX_USES + 1) };
 /* It differs between two processes if the wall clock was set in between. */
 static uint64_t seq_at_boot(const struct cache *cache)
 {
-	uint64_t us = (uint64_t)cache->booted_us;
-
-	return us / 1000000 * CACHE_SEQS_PER_S + us % 1000000 * CACHE_SEQS_PER_S / 1000000;
+	return cache_seq_of_us((uint64_t)cache->booted_us);
 }
 
 /* ---- the old process ---- */

@@ -32,15 +32,22 @@ void owner_publish_fini(struct owner_publish *publish)
 
 /* ---- what the configuration shares ---- */
 
+bool owner_publish_shares(const struct service_conf *service)
+{
+	for (size_t i = 0; i < service->n_routes; i++) {
+		if (cache_is_shared(&service->routes[i].cache))
+			return true;
+	}
+	return false;
+}
+
 bool owner_publish_is_wanted(const struct edge_control *control)
 {
 	const struct edge_conf *edge = control->config->edge;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
-		for (size_t k = 0; k < edge->services[i].n_routes; k++) {
-			if (cache_is_shared(&edge->services[i].routes[k].cache))
-				return true;
-		}
+		if (owner_publish_shares(&edge->services[i]))
+			return true;
 	}
 	return false;
 }

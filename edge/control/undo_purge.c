@@ -112,15 +112,6 @@ static void purge_undone_service(const struct edge_config *config, const char *n
 		 kv_bool("soft", false), kv_uint("records", config->edge->n_stores));
 }
 
-static bool service_shares_cache(const struct service_conf *service)
-{
-	for (size_t i = 0; i < service->n_routes; i++) {
-		if (cache_is_shared(&service->routes[i].cache))
-			return true;
-	}
-	return false;
-}
-
 /* Other edges may have copies, even if the revision changed nothing there. */
 static void purge_undone_copies(struct edge_control *control, const char *name)
 {
@@ -158,7 +149,7 @@ void undo_purge(struct edge_control *control, const struct edge_config *undone)
 			continue;
 		if (restored->edge->n_stores)
 			purge_undone_service(restored, service->name);
-		if (control->daemon.cluster && service_shares_cache(service))
+		if (control->daemon.cluster && owner_publish_shares(service))
 			purge_undone_copies(control, service->name);
 	}
 }
