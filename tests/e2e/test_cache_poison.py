@@ -231,8 +231,9 @@ def test_a_body_that_is_too_short_is_not_stored(site):
     def short(_seen, peer):
         peer.sock.sendall(head(Content_Length="100", Cache_Control="max-age=60") + EVIL.encode())
         raise EOFError
-    path = site.says(in_turn(short, ok("good")))
+    path = site.says(short)
     assert not site.get(path).whole
+    site.says(ok("good"))
     got = site.get(path)
     assert (got.body, got.cache) == (b"good", "miss")
 
@@ -241,8 +242,9 @@ def test_chunks_without_an_end_are_not_stored(site):
     def endless(_seen, peer):
         peer.sock.sendall(head(Transfer_Encoding="chunked", Cache_Control="max-age=60") + chunk(EVIL.encode()))
         raise EOFError
-    path = site.says(in_turn(endless, ok("good")))
+    path = site.says(endless)
     assert not site.get(path).whole
+    site.says(ok("good"))
     assert site.get(path).body == b"good"
 
 
@@ -251,8 +253,9 @@ def test_a_length_beside_chunks_is_not_believed(site):
         peer.sock.sendall(head(Content_Length="3", Transfer_Encoding="chunked", Cache_Control="max-age=60") +
                           chunk(b"chunked body") + b"0\r\n\r\n")
         raise EOFError
-    path = site.says(in_turn(both, ok("good")))
+    path = site.says(both)
     first = site.get(path)
+    site.says(ok("good"))
     assert first.status == 502 or first.body == b"chunked body"
     again = site.get(path)
     assert again.body in (b"good", b"chunked body") and again.whole

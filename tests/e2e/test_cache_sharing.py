@@ -90,7 +90,11 @@ def bodies(answers: list) -> list[str]:
 def test_waiters_fetch_their_own_response_in_parallel(site, kind, validator):
     answer = personal(**NOT_REUSABLE[kind], **validator)
     crowd = Crowd(len(WAITERS), answer)
-    assert bodies(collapse(site, site.path(), answer, crowd)) == ["alice", *WAITERS]
+
+    def later(seen, peer):  # an edge repeats Alice's request after a 5xx from its shield
+        play(answer if seen.header("X-Api-Key") == "alice" else crowd, seen, peer)
+
+    assert bodies(collapse(site, site.path(), answer, later)) == ["alice", *WAITERS]
     assert crowd.most == len(WAITERS)
 
 

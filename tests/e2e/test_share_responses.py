@@ -33,9 +33,7 @@ ROUTES = {
     "login": {"guards": ["login"], "request_headers": {"set": {"X-User": "$user"}}},
 }
 
-# The tests of isolation and poisoning run once more. A shield's origin failure is retried, which these do not expect.
-RETRIED = ("test_waiters_fetch_their_own_response_in_parallel[503", "test_a_length_beside_chunks_is_not_believed",
-           "test_a_body_that_is_too_short_is_not_stored", "test_chunks_without_an_end_are_not_stored")
+# The tests of isolation and poisoning run once more.
 shown = test_cache_poison.shown
 globals().update({name: test for module in (test_cache_poison, test_cache_sharing) for name, test in vars(module).items()
                   if name.startswith("test_") and {"site", "site1"} & set(inspect.signature(test).parameters)})
@@ -68,8 +66,6 @@ def cache_edge(tmp_path_factory):
 
 @pytest.fixture
 def site(cache_edge, request):
-    if request.node.name.startswith(RETRIED):
-        pytest.skip("the origin gets a second request")
     return Site(cache_edge, "h1", request.node.originalname)
 
 
