@@ -234,22 +234,21 @@ static enum finding endpoints_finding(const struct planner_site *site, enum endp
 
 /* The region's edges have no bearing on a site with endpoints. */
 static void evaluate_endpoints(const struct planner *planner, struct planner_service *service,
-			       size_t region, const struct probe_health *probes)
+			       size_t region, const struct endpoints *endpoints,
+			       const struct probe_health *probes)
 {
 	static const struct region_contact no_edges = { .state = CONTACT_NEVER };
-	const struct endpoint_signals signals = {
-		planner->targets, planner->unreachable, service->conf->name,
-		service->conf->leads[region]->allows_cname &&
-			!planner_endpoints(service, region)->n_addresses
-	};
+	const struct endpoint_signals signals = { planner->targets, planner->unreachable,
+						  service->conf->name,
+						  service->conf->leads[region]->allows_cname &&
+							  !endpoints->n_addresses };
 	struct planner_site *site = service->sites[region];
 
 	site->signals = (struct health_signals){ .contact = &no_edges };
 	/* The votes on the region leave out the addresses of nested names. */
-	if (!nested_health_applies(planner_endpoints(service, region), planner->targets))
+	if (!nested_health_applies(endpoints, planner->targets))
 		site->signals.probes = *probes;
-	site->finding = endpoints_finding(
-		site, endpoints_state(planner_endpoints(service, region), &signals));
+	site->finding = endpoints_finding(site, endpoints_state(endpoints, &signals));
 	site->signals.has_static = finding_works(site->finding);
 }
 
@@ -263,14 +262,15 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 	EACH_REGION (i, service->conf->evaluated) {
 		const struct steer_region_conf *region = &planner->conf->regions[i];
 		struct planner_site *site = service->sites[i];
+		const struct endpoints *endpoints = planner_endpoints(service, i);
 
 		site->override =
 			overrides_for(&planner->overrides, service->conf->name, region->name, now);
 		if (service->conf->is_active_passive) /* its clients cannot be split */
 			site->override.permille = site->override.is_out ? 0 : ALL_PERMILLE;
 		probe_hold_update(&site->health, &probes[i], now);
-		if (planner_endpoints(service, i)) {
-			evaluate_endpoints(planner, service, i, &probes[i]);
+		if (endpoints) {
+			evaluate_endpoints(planner, service, i, endpoints, &probes[i]);
 			continue;
 		}
 		if (changed & region_bit(i))

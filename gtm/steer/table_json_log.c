@@ -67,11 +67,11 @@ void steer_explain_endpoints(json_t *steps, const struct steer_table *table, siz
 			     uint8_t region)
 {
 	CLEANUP(json_drop) json_t *list = steer_endpoints_json(table, name, region);
+	const struct endpoints *endpoints = steer_name_endpoints(&table->conf->names[name], region);
 
-	for (size_t i = 0; i < json_array_size(list); i++) {
+	for (size_t i = 0; endpoints && i < json_array_size(list); i++) {
 		const json_t *endpoint = json_array_get(list, i);
-		const struct endpoint_options *options = endpoints_options(
-			steer_name_endpoints(&table->conf->names[name], region), i);
+		const struct endpoint_options *options = endpoints_options(endpoints, i);
 		bool is_assumed =
 			options->is_unprobed || (options->ignores_target_health && !options->probe);
 
