@@ -2,7 +2,8 @@
 """The differential test itself: it notices each kind of difference, and its exceptions are documented."""
 import pytest
 
-from differential import assert_same, differences, reference
+from differential import assert_same, compare, differences, reference
+from exchange import Exchange
 from program import ROOT
 from scenario import HERE, YARDSTICK, Case, Down, Request, Up
 from tolerated import RULES, is_tolerated
@@ -61,6 +62,13 @@ def test_a_proxy_equals_itself(case):
 def test_a_change_is_noticed(case, old, new, part):
     found = differences(case, changed(old, new))
     assert part in {difference.part for difference in found if not is_tolerated(difference)}
+
+
+@pytest.mark.parametrize("age, is_allowed", [(["0"], True), (["2"], True), (["3"], False), (None, False)])
+def test_ages_may_differ_by_one_second(age, is_allowed):
+    theirs, ours = (Exchange(SITE.steps[0], "a.example.com", status=200, headers={"age": value} if value else {})
+                    for value in (["1"], age))
+    assert [is_tolerated(difference) for difference in compare(SITE, theirs, ours)] == [is_allowed]
 
 
 def test_a_difference_fails_the_test():

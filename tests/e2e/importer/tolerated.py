@@ -39,6 +39,8 @@ class Difference:
 
 
 def is_clock(d: Difference) -> bool:
+    if d.is_header("age") and d.expected and d.actual:  # a new second can begin between two requests
+        return abs(int(d.theirs.header("age")) - int(d.ours.header("age"))) <= 1
     if d.is_header("expires") and d.expected and d.actual:
         theirs, ours = (email.utils.parsedate_to_datetime(exchange.header("expires"))
                         - email.utils.parsedate_to_datetime(exchange.header("date")) for exchange in (d.theirs, d.ours))
