@@ -43,6 +43,8 @@ if(MERIDIAN_SANITIZE)
 		-fsanitize=${MERIDIAN_SANITIZE} -fno-sanitize-recover=all
 		$<$<BOOL:$<TARGET_PROPERTY:MERIDIAN_TEST>>:-fno-sanitize=undefined>) # a quarter of a test's compile time
 	target_link_options(meridian-flags INTERFACE -fsanitize=${MERIDIAN_SANITIZE})
+	# As a PIE, a sanitized program would apply 250,000 or more relocations at every start.
+	target_link_options(meridian-flags INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-no-pie>)
 	# gold links the several hundred test programs in less than half the time of the default linker.
 	find_program(GOLD ld.gold)
 	if(GOLD AND NOT MERIDIAN_FUZZ)

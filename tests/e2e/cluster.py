@@ -9,10 +9,10 @@ import itertools
 import json
 import os
 import pathlib
-import subprocess
 
 from mmdb import write_mmdb
 from origin import Origin, plain
+from pki import openssl
 from ports import free_port
 from program import Program, run_tool, shut_down
 from wait import until
@@ -75,7 +75,7 @@ class Authority:
                       "30", "-subj", "/CN=Meridian test authority", "-keyout", folder / "ca.key", "-out", self.ca)
 
     def _openssl(self, *words: object) -> None:
-        subprocess.run(["openssl", *map(str, words)], check=True, capture_output=True, cwd=self.folder)
+        openssl(self.folder, *words)
 
     def issue(self, *names: str) -> dict[str, str]:
         stem = self.folder / names[0].replace("*", "any")

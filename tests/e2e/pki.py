@@ -1,11 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """An authority of X.509 in a folder, by openssl's own tools: certificates of both kinds of keys, for
 servers and clients, lists of revoked ones, a responder that says what was revoked."""
+import os
 import pathlib
 import subprocess
 import time
 
 KEYS = {"ec": ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"], "rsa": ["-newkey", "rsa:2048"]}
+
+
+def openssl(folder: pathlib.Path, *words: object) -> str:
+    """Runs without the system's trust store: loading it would take most of the CPU time of `openssl x509`."""
+    done = subprocess.run(["openssl", *map(str, words)], capture_output=True, text=True, cwd=folder, timeout=60,
+                          env=os.environ | {"SSL_CERT_FILE": os.devnull})
+    assert done.returncode == 0, f"openssl {words}: {done.stderr}"
+    return done.stdout
 
 
 class Pki:
@@ -24,10 +33,7 @@ class Pki:
         (folder / "index.txt.attr").write_text("unique_subject = no\n")
 
     def openssl(self, *words: object) -> str:
-        done = subprocess.run(["openssl", *map(str, words)], capture_output=True, text=True, cwd=self.folder,
-                              timeout=60)
-        assert done.returncode == 0, f"openssl {words}: {done.stderr}"
-        return done.stdout
+        return openssl(self.folder, *words)
 
     def issue(self, stem: str, *names: str, kind: str = "ec", ocsp: str | None = None) -> dict[str, str]:
         """Files of a certificate for these names (none: a client's), with its issuer behind it."""

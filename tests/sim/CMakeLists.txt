@@ -49,7 +49,7 @@ endforeach()
 meridian_sim_test(rollout rollout --members 62 --regions 3 --net 60 --loss 2 --seed 1)
 if(NOT MERIDIAN_SANITIZE)
 	meridian_sim_test(rollout_world rollout --members 120 --net world --loss 2 --seed 1)
-	set_tests_properties(sim.rollout_world PROPERTIES LABELS "sim;seeds")
+	set_tests_properties(sim.rollout_world PROPERTIES LABELS sim-long)
 endif()
 
 # Each seed draws a scenario, a net, its loss (0 to 30%) and a size: tests/sim/run any --seed N --trace
