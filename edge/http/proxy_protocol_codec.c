@@ -35,7 +35,7 @@ static bool v1_address(struct span ip, struct span port, bool v6, struct addr *r
 	if (has_colon != v6 || !addr_parse_ip(ip, ret_addr) || port.len > 5 ||
 	    (port.len > 1 && port.at[0] == '0') || !span_to_u64(port, UINT16_MAX, &number))
 		return false;
-	addr_set_port(ret_addr, (uint16_t)number);
+	*ret_addr = addr_from_ip(addr_ip(ret_addr), (uint16_t)number); /* unmapped, as in v2 */
 	return true;
 }
 

@@ -24,6 +24,8 @@ static void lines_of_version_1(void **state)
 		  "192.0.2.1:1234", "198.51.100.2:443" },
 		{ "PROXY TCP6 2001:db8::1 2001:db8::2 0 65535\r\n", PROXY_PARSED, "[2001:db8::1]:0",
 		  "[2001:db8::2]:65535" },
+		{ "PROXY TCP6 ::ffff:0.0.0.0 ::ffff:192.0.2.1 1 2\r\n", PROXY_PARSED, "0.0.0.0:1",
+		  "192.0.2.1:2" },
 		{ "PROXY UNKNOWN\r\n", PROXY_PARSED, NULL, NULL },
 		{ "PROXY UNKNOWN ff:: ee:: 1 2\r\n", PROXY_PARSED, NULL, NULL },
 		{ "", PROXY_NEED_MORE, NULL, NULL },
