@@ -11,7 +11,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span bytes = span_of(data, size), left = bytes;
-	struct view_member gtm = { .roles = ROLE_GTM, .records[RECORD_GEOFENCES] = bytes };
+	struct view_member gtm = { .roles = ROLE_GTM,
+				   .version = "",
+				   .records[RECORD_GEOFENCES] = bytes };
 	const struct view view = { .members = &gtm, .n_members = 1 };
 	struct owner_region region;
 	struct buf copy;
