@@ -349,18 +349,20 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 
 /* ---- purging ---- */
 
-void cache_on_purge(struct cache *cache, cache_purge_fn fn, void *arg)
+void cache_disable(struct cache *cache)
 {
-	cache->on_purge = fn;
-	cache->on_purge_arg = arg;
+	__atomic_store_n(&cache->is_disabled, true, __ATOMIC_RELAXED);
+}
+
+bool cache_is_disabled(const struct cache *cache)
+{
+	return __atomic_load_n(&cache->is_disabled, __ATOMIC_RELAXED);
 }
 
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number)
 {
 	struct purge marked = *purge;
 
-	if (cache->on_purge)
-		cache->on_purge(purge, cache->on_purge_arg);
 	marked.mark.seq = cache_next_seq(cache);
 	if (cache->is_released)
 		return err_pass(purge_add(cache->purges, &marked, ret_number));

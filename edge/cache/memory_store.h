@@ -212,9 +212,9 @@ int cache_vary_extend(struct cache *cache, const struct cache_key *key,
 uint32_t cache_count_use(struct cache *cache, const struct cache_key *key);
 /* Applies the purge at once. Errors: as purge_add(). Only one thread may purge. */
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number);
-typedef void (*cache_purge_fn)(const struct purge *purge, void *arg);
-/* Sets a function that cache_purge() calls for each purge. */
-void cache_on_purge(struct cache *cache, cache_purge_fn fn, void *arg);
+/* Makes all later requests bypass the store, for when purges no longer reach it. */
+void cache_disable(struct cache *cache);
+bool cache_is_disabled(const struct cache *cache);
 /* Returns the senders of numbered purges (purge_sequence_numbers.h). */
 const struct purge_sources *cache_purge_sources(const struct cache *cache);
 /* Records that a sender's purge was applied. Errors: as purge_sources_update(). */

@@ -50,9 +50,8 @@ struct cache {
 	struct purge_log *purges;
 	struct purge_file *purge_file; /* NULL: the log is not persisted */
 	bool is_released;              /* a successor owns the disk and that file */
-	cache_purge_fn on_purge;       /* or NULL */
-	void *on_purge_arg;
-	struct disk *disk; /* may be NULL */
+	bool is_disabled;              /* atomic */
+	struct disk *disk;             /* may be NULL */
 	uint64_t max_disk_body_bytes;
 	struct spool_space *spool_space; /* a reference */
 	bool opened;                     /* cache_open_disk() has been called */

@@ -69,7 +69,6 @@ void edge_cache_apply(struct edge_control *control)
 
 	open_store_disks(control);
 	cluster_purge_align(control);
-	purge_relay_watch(control);
 	for (size_t i = 0; i < config->edge->n_stores; i++)
 		cache_set_conf(config->caches[i], &config->edge->stores[i]);
 	if (config->edge->n_stores)

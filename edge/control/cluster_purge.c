@@ -214,6 +214,7 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 		return err_new(-EAGAIN);
 	if (task->revalidate) {
 		log_revalidation(control->config, task->revalidate);
+		purge_relay_send(control, NULL);
 		r = revalidate_for_gap(control->config, task);
 	}
 	if (r < 0 || task->number == 0)
@@ -222,6 +223,8 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	purge.source = member_source_name(&task->issuer, name);
 	purge.number = task->number;
 	purge.after = task->previous;
+	if (task->kind == CLUSTER_PURGE)
+		purge_relay_send(control, known ? &purge : NULL);
 	if (!known)
 		return err_pass(apply_unknown_event(control->config, task, &purge));
 	r = apply_cluster_purge(control->config, &purge, ret_n);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_relay: a packet is a store's purge in the format of a cluster event, and one byte confirms
- * it. It applies to all stores of the old process, whose names may differ.
+ * purge_relay: a packet is a purge in the format of a cluster event, and one byte confirms it. The
+ * old process derives the cache keys itself, because its routes and stores may differ.
  */
 #include "edge/control/purge_relay.h"
 
@@ -14,16 +14,14 @@
 
 enum { CONFIRM_MS = 250, PACKET_BYTES = 2 * PURGE_MAX_BYTES };
 
+static const struct edge_purge unknown_purge = { .kind = PURGE_ALL, .how = PURGE_MODE_REVALIDATE };
+
 /* ---- the new process ---- */
 
 /* It blocks, so that no purge is confirmed early. A frozen process causes only one wait. */
-static void purge_relay_send(const struct purge *purge, void *arg)
+void purge_relay_send(struct edge_control *control, const struct edge_purge *purge)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	struct purge_relay *relay = &control->purge_relay;
-	const struct edge_purge event = { .kind = purge->kind,
-					  .how = purge->mode,
-					  .text = purge->text };
 	struct pollfd reply = { .fd = relay->old_fd, .events = POLLIN };
 	CLEANUP(buf_fini) struct buf packet;
 	uint8_t byte;
@@ -33,17 +31,11 @@ static void purge_relay_send(const struct purge *purge, void *arg)
 		return;
 	while (recv(relay->old_fd, &byte, 1, 0) == 1)
 		relay->n_unconfirmed--;
-	purge_event_put(&packet, &event);
+	purge_event_put(&packet, purge ? purge : &unknown_purge);
 	if (packet.failed || send(relay->old_fd, packet.at, packet.len, MSG_NOSIGNAL) < 0)
 		fd_drop(&relay->old_fd);
 	else if (++relay->n_unconfirmed == 1)
 		(void)poll(&reply, 1, CONFIRM_MS);
-}
-
-void purge_relay_watch(struct edge_control *control)
-{
-	for (size_t i = 0; i < control->config->edge->n_stores; i++)
-		cache_on_purge(control->config->caches[i], purge_relay_send, control);
 }
 
 void purge_relay_connect(struct edge_control *control, int channel)
@@ -58,31 +50,48 @@ void purge_relay_connect(struct edge_control *control, int channel)
 		control->purge_relay.old_fd = TAKE_FD(pair[0]);
 	fd_drop(&pair[0]);
 	fd_drop(&pair[1]);
-	purge_relay_watch(control);
 }
 
 /* ---- the old process ---- */
 
-/* After an error or the end of the stream, any object may have been purged. */
+/* Later purges cannot reach this process, nor any older one. */
+static void purge_relay_fail(struct edge_control *control)
+{
+	for (size_t i = 0; i < control->config->edge->n_stores; i++)
+		cache_disable(control->config->caches[i]);
+	if (control->config->edge->n_stores)
+		LOG_WARN("cache.disabled");
+	purge_relay_close(&control->purge_relay);
+}
+
+static bool purge_relay_apply(struct edge_control *control, struct span packet)
+{
+	char reterr[EDGE_PURGE_ERROR_MAX];
+	struct edge_purge purge;
+	unsigned n;
+
+	if (!purge_event_read(packet, &purge))
+		purge = unknown_purge;
+	int r = edge_purge(control->config, &purge, &n, reterr);
+	if (r == -EMSGSIZE)
+		r = edge_purge(control->config, &unknown_purge, &n, reterr);
+	purge_relay_send(control, &purge);
+	return r == 0 || r == -EINVAL; /* its host is not served here */
+}
+
 static void purge_relay_on_readable(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	struct purge_relay *relay = &control->purge_relay;
-	struct purge purge = { .kind = PURGE_ALL, .mode = PURGE_MODE_REVALIDATE };
-	struct edge_purge event;
 	uint8_t packet[PACKET_BYTES];
-	uint64_t number;
 	ssize_t n = recv(relay->new_fd, packet, sizeof(packet), 0);
 
 	if (n < 0 && errno == EAGAIN)
 		return;
-	if (n <= 0)
-		loop_io_stop(&relay->io);
-	else if (purge_event_read(span_of(packet, (size_t)n), &event))
-		purge = (struct purge){ .kind = event.kind, .mode = event.how, .text = event.text };
-	for (size_t i = 0; i < control->config->edge->n_stores; i++)
-		(void)cache_purge(control->config->caches[i], &purge, &number);
-	(void)send(relay->new_fd, "", 1, MSG_NOSIGNAL);
+	if (n > 0 && purge_relay_apply(control, span_of(packet, (size_t)n)))
+		(void)send(relay->new_fd, "", 1, MSG_NOSIGNAL);
+	else
+		purge_relay_fail(control);
 }
 
 void purge_relay_accept(struct edge_control *control, int channel)
@@ -98,7 +107,7 @@ void purge_relay_accept(struct edge_control *control, int channel)
 	loop_io_init(&relay->io, control->loop, relay->new_fd, purge_relay_on_readable, NULL,
 		     control);
 	if (loop_io_want(&relay->io, true, false) < 0)
-		fd_drop(&relay->new_fd);
+		purge_relay_fail(control);
 }
 
 void purge_relay_close(struct purge_relay *relay)

@@ -8,6 +8,7 @@
 #include "core/event/loop.h"
 
 struct edge_control;
+struct edge_purge;
 
 struct purge_relay {
 	int old_fd, new_fd;   /* to the previous and the next process; -1: none */
@@ -19,6 +20,6 @@ struct purge_relay {
  * it serves, and the old one the second after that. */
 void purge_relay_connect(struct edge_control *control, int channel);
 void purge_relay_accept(struct edge_control *control, int channel);
-/* Relays the purges of the current stores. Call it after a reload. */
-void purge_relay_watch(struct edge_control *control);
+/* Call it before a purge is confirmed. NULL: any object may have been purged. */
+void purge_relay_send(struct edge_control *control, const struct edge_purge *purge);
 void purge_relay_close(struct purge_relay *relay);

@@ -94,8 +94,9 @@ static void log_undo_failure(const char *name, int r)
 				"run `meridianctl purge`"));
 }
 
-static void purge_undone_service(const struct edge_config *config, const char *name)
+static void purge_undone_service(struct edge_control *control, const char *name)
 {
+	const struct edge_config *config = control->config;
 	char text[PURGE_MAX_BYTES];
 	uint64_t number;
 
@@ -108,6 +109,7 @@ static void purge_undone_service(const struct edge_config *config, const char *n
 		if (r < 0)
 			log_undo_failure(name, r);
 	}
+	purge_relay_send(control, &(struct edge_purge){ .kind = PURGE_TAG, .text = purge.text });
 	LOG_INFO("cache.purge", kv_str("kind", "undo"), kv_str("what", name),
 		 kv_bool("soft", false), kv_uint("records", config->edge->n_stores));
 }
@@ -148,7 +150,7 @@ void undo_purge(struct edge_control *control, const struct edge_config *undone)
 		    !(hosts_differ && has_host_pattern(service)))
 			continue;
 		if (restored->edge->n_stores)
-			purge_undone_service(restored, service->name);
+			purge_undone_service(control, service->name);
 		if (control->daemon.cluster && owner_publish_shares(service))
 			purge_undone_copies(control, service->name);
 	}

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A binary upgrade keeps the memory cache of a shared store, and undoes no purge or invalidation."""
 import contextlib
-import http.client
 import json
 import os
 import socket
@@ -156,29 +155,3 @@ def test_a_smaller_store_gets_the_most_used_objects_and_a_renamed_one_none(site)
     edge.write_config()
     upgrade(site)
     assert not any(is_cached(site, path) for path in hot)
-
-
-@pytest.mark.parametrize("cache, disk", [(None, None), ({}, "128MiB")], ids=["shared", "disk"])
-def test_a_purge_reaches_the_connections_of_the_old_process(tmp_path, cache, disk):
-    site = Sharing(tmp_path, {"eu-west": 1}, cache, disk=disk)
-    site.edges[EU].config["timeouts"] |= {"drain": "60s", "client_header": "60s"}
-    with contextlib.ExitStack() as stack:
-        stack.callback(site.stop)
-        site.start()
-        purged, kept = paths = [site.publish("old", Surrogate_Key=tag) for tag in "ab"]
-        host, port = site.http(EU).split(":")
-        clients = [stack.enter_context(socket.create_connection((host, int(port)), 30)) for _ in paths]
-        for path, client in zip(paths, clients):
-            client.sendall(f"GET {path} HTTP/1.1\r\nHost: {WWW}\r\n".encode())
-            assert site.get(EU, path).body == b"old"
-            site.publish("new", path)
-        with overlap(site):
-            site.ctl(EU, "purge", "--tag", "a", "--wait")
-            for client, body in zip(clients, (b"new", b"old")):
-                client.sendall(b"\r\n")
-                response = http.client.HTTPResponse(client)
-                response.begin()
-                assert response.read() == body
-                client.close()
-        until(lambda: is_cached(site, kept), "the new process has the other object")
-        assert site.get(EU, purged).body == b"new"

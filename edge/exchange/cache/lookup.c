@@ -274,7 +274,9 @@ static int lookup_create(struct exchange *x)
 		reuse_read_request(x->cache_req, &lookup->control);
 		lookup->directives = &lookup->control;
 	}
-	if (cache_rules_conf(rules)->n_bypass || cache_rules_conf(rules)->n_no_store) {
+	if (cache_is_disabled(cache_rules_store(rules))) {
+		lookup->bypass = lookup->no_store = true;
+	} else if (cache_rules_conf(rules)->n_bypass || cache_rules_conf(rules)->n_no_store) {
 		exchange_info(x, &info);
 		lookup->bypass = cache_rules_bypass(rules, &info, x->arena);
 		lookup->no_store = cache_rules_no_store(rules, &info, x->arena);
