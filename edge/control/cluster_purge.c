@@ -214,7 +214,7 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 		return err_new(-EAGAIN);
 	if (task->revalidate) {
 		log_revalidation(control->config, task->revalidate);
-		purge_relay_send(control, NULL);
+		purge_relay_send(control, NULL, 0);
 		r = revalidate_for_gap(control->config, task);
 	}
 	if (r < 0 || task->number == 0)
@@ -223,11 +223,12 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	purge.source = member_source_name(&task->issuer, name);
 	purge.number = task->number;
 	purge.after = task->previous;
-	if (task->kind == CLUSTER_PURGE)
-		purge_relay_send(control, known ? &purge : NULL);
+	if (!known && task->kind == CLUSTER_PURGE)
+		purge_relay_send(control, NULL, 0);
 	if (!known)
 		return err_pass(apply_unknown_event(control->config, task, &purge));
 	r = apply_cluster_purge(control->config, &purge, ret_n);
+	purge_relay_send(control, &purge, *ret_n);
 	LOG_INFO("cache.purge", kv_str("kind", purge_kind_names[purge.kind]),
 		 kv_span("what", purge.text), kv_bool("soft", purge.how != PURGE_MODE_DELETE),
 		 kv_span("source", purge.source), kv_uint("number", purge.number),

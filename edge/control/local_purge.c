@@ -136,7 +136,7 @@ int edge_purge_local(struct edge_control *control, const struct edge_purge *purg
 
 	if (r != EDGE_PURGE_DONE)
 		return r;
-	purge_relay_send(control, purge);
+	purge_relay_send(control, purge, n);
 	LOG_INFO("cache.purge", kv_str("kind", purge_kind_names[purge->kind]),
 		 kv_span("what", purge->text), kv_bool("soft", purge->how != PURGE_MODE_DELETE),
 		 kv_uint("records", n));

@@ -19,9 +19,11 @@ static const struct edge_purge unknown_purge = { .kind = PURGE_ALL, .how = PURGE
 /* ---- the new process ---- */
 
 /* It blocks, so that no purge is confirmed early. A frozen process causes only one wait. */
-void purge_relay_send(struct edge_control *control, const struct edge_purge *purge)
+void purge_relay_send(struct edge_control *control, const struct edge_purge *purge,
+		      unsigned n_records)
 {
 	struct purge_relay *relay = &control->purge_relay;
+	struct edge_purge event = purge ? *purge : unknown_purge;
 	struct pollfd reply = { .fd = relay->old_fd, .events = POLLIN };
 	CLEANUP(buf_fini) struct buf packet;
 	uint8_t byte;
@@ -31,7 +33,10 @@ void purge_relay_send(struct edge_control *control, const struct edge_purge *pur
 		return;
 	while (recv(relay->old_fd, &byte, 1, 0) == 1)
 		relay->n_unconfirmed--;
-	purge_event_put(&packet, purge ? purge : &unknown_purge);
+	/* The scopes cover the URL here. Its service may have another name there. */
+	if (n_records && (event.kind == PURGE_URL || event.kind == PURGE_PREFIX))
+		event.scopes = SPAN_NONE;
+	purge_event_put(&packet, &event);
 	if (packet.failed || send(relay->old_fd, packet.at, packet.len, MSG_NOSIGNAL) < 0)
 		fd_drop(&relay->old_fd);
 	else if (++relay->n_unconfirmed == 1)
@@ -75,7 +80,7 @@ static bool purge_relay_apply(struct edge_control *control, struct span packet)
 	int r = edge_purge(control->config, &purge, &n, reterr);
 	if (r == -EMSGSIZE)
 		r = edge_purge(control->config, &unknown_purge, &n, reterr);
-	purge_relay_send(control, &purge);
+	purge_relay_send(control, &purge, n);
 	return r == 0 || r == -EINVAL; /* its host is not served here */
 }
 
@@ -102,8 +107,10 @@ void purge_relay_accept(struct edge_control *control, int channel)
 
 	if (channel < 0 ||
 	    sock_receive_fds(channel, (struct iovec){ &byte, 1 }, &relay->new_fd, &n_fds) <= 0 ||
-	    !n_fds)
+	    !n_fds) {
+		purge_relay_fail(control);
 		return;
+	}
 	loop_io_init(&relay->io, control->loop, relay->new_fd, purge_relay_on_readable, NULL,
 		     control);
 	if (loop_io_want(&relay->io, true, false) < 0)

@@ -20,6 +20,8 @@ struct purge_relay {
  * it serves, and the old one the second after that. */
 void purge_relay_connect(struct edge_control *control, int channel);
 void purge_relay_accept(struct edge_control *control, int channel);
-/* Call it before a purge is confirmed. NULL: any object may have been purged. */
-void purge_relay_send(struct edge_control *control, const struct edge_purge *purge);
+/* Call it before a purge is confirmed, with the count from edge_purge(). If `purge` is NULL, any
+ * object may have been purged. */
+void purge_relay_send(struct edge_control *control, const struct edge_purge *purge,
+		      unsigned n_records);
 void purge_relay_close(struct purge_relay *relay);

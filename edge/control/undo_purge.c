@@ -109,7 +109,7 @@ static void purge_undone_service(struct edge_control *control, const char *name)
 		if (r < 0)
 			log_undo_failure(name, r);
 	}
-	purge_relay_send(control, &(struct edge_purge){ .kind = PURGE_TAG, .text = purge.text });
+	purge_relay_send(control, &(struct edge_purge){ .kind = PURGE_TAG, .text = purge.text }, 0);
 	LOG_INFO("cache.purge", kv_str("kind", "undo"), kv_str("what", name),
 		 kv_bool("soft", false), kv_uint("records", config->edge->n_stores));
 }
@@ -149,8 +149,7 @@ void undo_purge(struct edge_control *control, const struct edge_config *undone)
 		if (json_equal(settings, json_object_get(after, service->name)) &&
 		    !(hosts_differ && has_host_pattern(service)))
 			continue;
-		if (restored->edge->n_stores)
-			purge_undone_service(control, service->name);
+		purge_undone_service(control, service->name);
 		if (control->daemon.cluster && owner_publish_shares(service))
 			purge_undone_copies(control, service->name);
 	}

@@ -7,6 +7,8 @@ import socket
 import pytest
 
 from cluster import WWW
+from operator_keys import OperatorKey
+from program import run_tool
 from rescue_site import EU
 from share_site import Sharing
 from wait import until
@@ -90,6 +92,17 @@ def test_the_old_process_purges_by_its_own_configuration(site, change, option):
     site.upgrade()
     site.purge(purged, option)
     assert [finish(client) for client in clients] == [b"new", b"old"]
+
+
+def test_a_scoped_key_purges_a_url_of_a_renamed_service(site):
+    path = site.outdated()
+    client = site.begin(path)
+    site.edge.config["services"][0]["name"] = "shop"
+    site.edge.config["admin"]["cluster_listen"] = site.address[EU]
+    site.upgrade()
+    run_tool("meridianctl", "purge", f"http://{WWW}{path}", "--wait", "--admin", f"cluster://{site.address[EU]}",
+             "--operator-key", OperatorKey(site.keys, "ci", scopes="purge:shop").path)
+    assert finish(client) == b"new"
 
 
 def test_a_purge_follows_one_whose_key_is_too_long(site):

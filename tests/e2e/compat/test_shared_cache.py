@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A released edge owns no cache keys, and a released GTM may have geofences that it does not publish."""
+"""A released edge owns no cache keys and relays no purges. A released GTM does not publish its geofences."""
 from owner_site import Owning
-from versions import CURRENT, RELEASED, stop
+from test_purge_upgrade import Site, finish
+from versions import CURRENT, RELEASED, only_if, since, stop
 
 EU, NEW, OLD, SHIELD = "eu-west-1", "us-east-1", "us-east-2", "us-east"
 
@@ -26,5 +27,19 @@ def test_sharing_begins_as_members_are_upgraded(tmp_path):
         site.route(OLD)["cache"]["shield"] = SHIELD
         CURRENT.start(old)
         site.spread(EU, [NEW, OLD])
+    finally:
+        site.stop()
+
+
+@only_if(since("0.2.0"))
+def test_the_old_process_of_a_downgrade_bypasses_its_cache(tmp_path):
+    site = Site(tmp_path, cache={})
+    try:
+        site.start()
+        path = site.outdated()
+        client = site.begin(path)
+        RELEASED.start(site.edge)
+        site.purge(path)
+        assert finish(client) == b"new"
     finally:
         site.stop()
