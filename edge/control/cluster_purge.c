@@ -175,13 +175,16 @@ static int apply_cluster_purge(const struct edge_config *config, const struct ed
 }
 
 /* An event from a later version. A purge that cannot be parsed may refer to any cached response. */
-static int apply_unknown_event(const struct edge_config *config, const struct cluster_task *task,
+static int apply_unknown_event(struct edge_control *control, const struct cluster_task *task,
 			       const struct edge_purge *purge)
 {
+	const struct edge_config *config = control->config;
+
 	LOG_WARN("cluster.event_unknown", kv_uint("kind", task->kind));
 	if (task->kind != CLUSTER_PURGE)
 		return err_pass(edge_purge_skip(config, purge));
 	log_revalidation(config, "unknown");
+	purge_relay_send(control, NULL, 0);
 	return err_pass(revalidate_stores(config, purge->source, purge->number));
 }
 
@@ -223,10 +226,8 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	purge.source = member_source_name(&task->issuer, name);
 	purge.number = task->number;
 	purge.after = task->previous;
-	if (!known && task->kind == CLUSTER_PURGE)
-		purge_relay_send(control, NULL, 0);
 	if (!known)
-		return err_pass(apply_unknown_event(control->config, task, &purge));
+		return err_pass(apply_unknown_event(control, task, &purge));
 	r = apply_cluster_purge(control->config, &purge, ret_n);
 	purge_relay_send(control, &purge, *ret_n);
 	LOG_INFO("cache.purge", kv_str("kind", purge_kind_names[purge.kind]),

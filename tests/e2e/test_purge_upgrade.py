@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """After a binary upgrade, the old process serves no purged response on its open connections."""
 import contextlib
-import http.client
 import socket
 
 import pytest
 
+from cache_site import read_response
 from cluster import WWW
 from operator_keys import OperatorKey
+from origin import Peer
 from program import run_tool
 from rescue_site import EU
 from share_site import Sharing
@@ -46,9 +47,9 @@ class Site(Sharing):
 
 
 def read_body(client):
-    response = http.client.HTTPResponse(client)
-    response.begin()
-    return response.read()
+    response = read_response(Peer(client))
+    assert response.whole
+    return response.body
 
 
 def finish(client):
