@@ -1,6 +1,5 @@
 # For `promtool test rules`: each alert fires for what is bad, and not for what is good. A value a minute.
 rule_files: [../../deploy/monitoring/alerts.yml]
-evaluation_interval: 5m  # each eval_time must be a multiple
 tests:
   - interval: 1m
     input_series:
