@@ -764,7 +764,6 @@ int reload_new(struct loop *loop, const struct reload_program *program, const ch
 	STAILQ_INIT(&reload->waiting);
 	loop_timer_init(&reload->next_timer, loop, begin_next_reload, reload);
 	loop_timer_init(&reload->poll_timer, loop, on_config_poll, reload);
-	file_settle_init(&reload->settle);
 	reload->mailbox.fd = -1;
 	int r = mailbox_open(&reload->mailbox, loop);
 	if (r == 0)
@@ -827,7 +826,6 @@ void reload_free(struct reload *reload)
 	thread_pool_free(reload->reader);
 	if (reload->mailbox.fd >= 0)
 		mailbox_close(&reload->mailbox);
-	file_settle_fini(&reload->settle);
 	conf_free(reload->refused);
 	metric_block_free(reload->metrics);
 	json_decref(reload->first_tree);

@@ -6,61 +6,22 @@
 #include "core/process/config_watch.h"
 
 #include <glob.h>
-#include <sys/inotify.h>
+#include <limits.h>
 
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/conf/conf_layers.h"
-
-void file_settle_init(struct file_settle *settle)
-{
-	*settle = (struct file_settle){ .notify_fd = -1 };
-}
-
-void file_settle_fini(struct file_settle *settle)
-{
-	fd_drop(&settle->notify_fd);
-}
-
-/* Returns n_written if the watch is not listed. */
-static size_t find_written(const struct file_settle *settle, int watch)
-{
-	size_t i = 0;
-
-	while (i < settle->n_written && settle->written[i] != watch)
-		i++;
-	return i;
-}
-
-static void track_inotify_event(struct file_settle *settle, const struct inotify_event *event)
-{
-	size_t i = find_written(settle, event->wd);
-
-	if (i < settle->n_written)
-		settle->written[i] = settle->written[--settle->n_written];
-	if (event->mask & IN_Q_OVERFLOW)
-		settle->n_written = 0;
-	else if (event->mask & IN_MODIFY && settle->n_written < SETTLE_MAX_WRITERS)
-		settle->written[settle->n_written++] = event->wd;
-}
+#include "core/event/file_writer.h"
 
 void file_settle_begin(struct file_settle *settle)
 {
-	struct inotify_event event; /* for a file, no name follows */
-
-	if (settle->notify_fd < 0)
-		settle->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-	while (read(settle->notify_fd, &event, sizeof(event)) > 0)
-		track_inotify_event(settle, &event);
 	settle->stamp_before = settle->stamp;
 	settle->stamp = 0;
 }
 
 void file_settle_add(struct file_settle *settle, const char *path)
 {
-	int watch = inotify_add_watch(settle->notify_fd, path, IN_MODIFY | IN_CLOSE_WRITE);
-
-	if (find_written(settle, watch) < settle->n_written)
+	if (file_writer_is_open(path, INT_MAX))
 		settle->n_same = 0;
 	settle->stamp = hash_file_stamp(path, settle->stamp);
 }

@@ -10,20 +10,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { SETTLE_POLL_MS = 250, SETTLE_POLLS = 4, SETTLE_MAX_WRITERS = 32 };
+enum { SETTLE_POLL_MS = 250, SETTLE_POLLS = 4 };
 
 struct conf;
 
+/* Starts zeroed. */
 struct file_settle {
-	int notify_fd;                   /* -1: no inotify, so only polling applies */
-	int written[SETTLE_MAX_WRITERS]; /* watches of files written but not yet closed */
-	size_t n_written;
 	uint64_t stamp, stamp_before, stamp_accepted;
 	unsigned n_same; /* polls without a change */
 };
-
-void file_settle_init(struct file_settle *settle);
-void file_settle_fini(struct file_settle *settle);
 
 /* One poll: file_settle_begin(), file_settle_add() for each file, then one of the last two. */
 void file_settle_begin(struct file_settle *settle);

@@ -11,6 +11,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/event/file_watch.h"
+#include "core/event/file_writer.h"
 #include "core/event/thread_pool.h"
 #include "edge/discover/discover_source.h"
 
@@ -20,7 +21,7 @@ enum { REASON_BYTES = DISCOVER_FILE_ERROR_BYTES };
 
 struct list_file {
 	char *path; /* owned */
-	uint64_t stamp;
+	struct file_writer_state state;
 	struct conf *conf; /* owned; holds `list`. NULL: the file was never valid */
 	const struct origin_list_conf *list;
 };
@@ -79,7 +80,7 @@ static int list_file_add(struct list_files *files, const char *dir, const char *
 		listed->path = NULL;
 		return err_new(-ENOMEM);
 	}
-	listed->stamp = hash_file_stamp(listed->path, 0);
+	listed->state = file_writer_state(listed->path);
 	files->n++;
 	return 0;
 }
@@ -124,7 +125,7 @@ static uint64_t list_files_hash(const struct list_files *files)
 	uint64_t hash = files->n + 1; /* 0 means never read */
 
 	for (size_t i = 0; i < files->n; i++)
-		hash = hash_fixed(span_str(files->at[i].path), hash ^ files->at[i].stamp);
+		hash = hash_fixed(span_str(files->at[i].path), hash ^ files->at[i].state.stamp);
 	return hash;
 }
 
@@ -147,17 +148,18 @@ static void keep_previous(struct list_file *file, struct list_file *before)
 		return;
 	file->list = before->list;
 	file->conf = TAKE(before->conf);
-	file->stamp = 0; /* the next change reads it again, and names it again */
+	file->state.stamp = 0; /* the next change reads it again, and names it again */
 }
 
-/* `before` is the file's previous state. Its list stays in use if the file is now invalid. */
+/* `before` is the file's previous state. Its list stays in use if the file is now invalid, or is
+ * being rewritten. */
 static int list_file_read(struct list_file *file, struct list_file *before, char *ret_reason)
 {
 	struct stat st;
 	struct conf *conf;
 	void *list;
 
-	if (before && before->stamp == file->stamp && before->conf) {
+	if (before && before->state.stamp == file->state.stamp && before->conf) {
 		file->list = before->list;
 		file->conf = TAKE(before->conf);
 		return 0;
@@ -170,12 +172,15 @@ static int list_file_read(struct list_file *file, struct list_file *before, char
 	int r = conf_read_file(file->path, &origin_list_section, &conf, &list);
 	if (r < 0)
 		return err_pass(r);
-	if (conf_n_errors(conf) == 0) {
+	bool is_partial = before && before->conf ? !file_writer_was_idle(file->path, file->state)
+						 : file->state.is_open;
+	if (!is_partial && conf_n_errors(conf) == 0) {
 		file->conf = conf;
 		file->list = list;
 		return 0;
 	}
-	format_list_error(conf, ret_reason);
+	if (!is_partial)
+		format_list_error(conf, ret_reason);
 	conf_free(conf);
 	keep_previous(file, before);
 	return 0;
@@ -233,7 +238,8 @@ static struct origin_conf *servers_join(const struct list_files *files, size_t *
 	return servers;
 }
 
-/* A file that is invalid on the first read may have contributed to the inherited list. */
+/* A file that is invalid or partial on the first read may have contributed to the inherited list.
+ */
 static bool lacks_known_servers(const struct file_source *source)
 {
 	size_t n_known;
@@ -256,7 +262,8 @@ static void publish_files(struct file_source *source, const char *reason)
 		return;
 	}
 	if (lacks_known_servers(source)) {
-		discover_fail(source->discover, "%s", reason);
+		discover_fail(source->discover, "%s",
+			      reason[0] ? reason : "a file is still being written");
 		return;
 	}
 	discover_publish_answer(

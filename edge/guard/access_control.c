@@ -307,6 +307,15 @@ static const struct access_entry *access_previous_entry(const struct guard_build
 	return NULL;
 }
 
+static struct cred_source *access_previous_list(const struct access_entry *before, const char *path)
+{
+	for (size_t i = 0; before && i < before->conf->n_lists; i++) {
+		if (strcmp(before->conf->lists[i], path) == 0)
+			return before->lists[i];
+	}
+	return NULL;
+}
+
 static int access_load_lists(struct guard_builder *builder, struct access_entry *entry)
 {
 	const struct access_conf *conf = entry->conf;
@@ -321,8 +330,7 @@ static int access_load_lists(struct guard_builder *builder, struct access_entry 
 						  .file = conf->lists[i],
 						  .max_bytes = MAX_FILE_BYTES };
 		builder->place = &conf->lists[i];
-		r = cred_source_new(&setup,
-				    before && i < before->conf->n_lists ? before->lists[i] : NULL,
+		r = cred_source_new(&setup, access_previous_list(before, conf->lists[i]),
 				    &entry->lists[i], builder->error);
 		if (r == 0)
 			cred_source_warn(entry->lists[i], builder->place, builder->warnings);

@@ -12,6 +12,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
+#include "core/event/file_writer.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
 #include "edge/guard/lines.h"
@@ -19,6 +20,7 @@
 enum {
 	FETCH_TIMEOUT_MS = 10000,
 	PAUSE_MS = 10000, /* between early fetches, and after a failed one */
+	EMPTY_WAIT_MS = 1000,
 };
 
 struct cred_source {
@@ -37,10 +39,12 @@ struct cred_source {
 	pthread_mutex_t read_lock;
 	uint64_t n_versions;
 	uint64_t hash; /* of the text that `current` was parsed from */
+	size_t len;    /* of that text */
 
 	/* Only the control thread uses these. */
-	bool is_reading; /* a cred_read_job is in flight */
-	mono_t next_at;  /* the next fetch of the URL */
+	bool is_reading;   /* a cred_read_job is in flight */
+	mono_t next_at;    /* the next fetch of the URL */
+	mono_t changed_at; /* when the file was last seen to change */
 };
 
 struct cred_read_job {
@@ -117,6 +121,7 @@ static int source_publish(struct cred_source *source, struct span text, char *re
 	}
 	data->version = ++source->n_versions;
 	source->hash = hash;
+	source->len = text.len;
 	atomic_store_explicit(&source->current, data, memory_order_release);
 	if (before) {
 		pthread_mutex_lock(&source->lock);
@@ -209,19 +214,30 @@ static int source_read_text(const char *path, struct buf *text, char *reterr)
 	return err_new(-EINVAL);
 }
 
+/* Whether `text` is the current text followed by whole lines. */
+static bool source_was_appended(const struct cred_source *source, struct span text)
+{
+	return text.len > source->len && span_ends(text, SPAN_LIT("\n")) &&
+	       hash_keyed(span_of(text.at, source->len)) == source->hash;
+}
+
+/* Errors: -EAGAIN if the file is being rewritten; it is read again when that ends. */
 static int source_load_file(struct cred_source *source, char *reterr)
 {
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, source->setup.max_bytes);
 	pthread_mutex_lock(&source->read_lock);
-	uint64_t version = hash_file_stamp(source->setup.file, 0);
+	struct file_writer_state state = file_writer_state(source->setup.file);
 	int r = source_read_text(source->setup.file, &text, reterr);
+	if (r == 0 && source->current && !file_writer_was_idle(source->setup.file, state) &&
+	    !source_was_appended(source, buf_span(&text)))
+		r = err_new(-EAGAIN);
 	if (r == 0)
 		r = source_publish(source, buf_span(&text), reterr);
 	pthread_mutex_lock(&source->lock);
 	if (r != -ENOMEM)
-		source->age.loaded = source->age.seen = version;
+		source->age.loaded = source->age.seen = state.stamp;
 	pthread_mutex_unlock(&source->lock);
 	pthread_mutex_unlock(&source->read_lock);
 	return err_pass(r);
@@ -233,6 +249,8 @@ static void source_reload_file(struct cred_source *source)
 	struct guard_warnings warnings = { 0 };
 	int r = source_load_file(source, reterr);
 
+	if (r == -EAGAIN)
+		return;
 	if (r < 0) {
 		LOG_ERROR("guard.file-kept", kv_str("file", source->setup.file),
 			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
@@ -276,15 +294,28 @@ static bool read_job_send(struct cred_source *source, struct thread_pool *reader
 	return true;
 }
 
+/* The writer of a file that was just created is not seen before its first write. */
+static bool source_awaits_content(const struct cred_source *source)
+{
+	struct stat st;
+
+	return mono_diff_ms(mono_read(), source->changed_at) < EMPTY_WAIT_MS &&
+	       stat(source->setup.file, &st) == 0 && st.st_size == 0;
+}
+
 static bool source_poll_file(struct cred_source *source, const struct cred_updater *updater)
 {
 	if (source->is_reading)
 		return true;
 	file_watch_path(updater->watch, source->setup.file);
-	uint64_t version = hash_file_stamp(source->setup.file, 0);
+	uint64_t version = file_writer_state(source->setup.file).stamp;
 	pthread_mutex_lock(&source->lock);
 	enum file_change news = file_change_of(&source->age, version);
 	pthread_mutex_unlock(&source->lock);
+	if (news == FILE_CHANGING)
+		source->changed_at = mono_read();
+	if (news == FILE_CHANGED && source_awaits_content(source))
+		return true;
 	if (news == FILE_CHANGED && !read_job_send(source, updater->readers))
 		source_reload_file(source);
 	return news == FILE_CHANGING || source->is_reading;
@@ -467,7 +498,7 @@ int cred_source_new(const struct cred_setup *setup, struct cred_source *previous
 	int r = setup->file   ? source_load_file(source, text)
 		: setup->text ? source_publish(source, span_str(setup->text), text)
 			      : 0;
-	if (r < 0) {
+	if (r < 0 && r != -EAGAIN) {
 		size_t len = strlen(source_location(source)),
 		       cut = len > 60 ? len - 60 : 0; /* keeps the end */
 

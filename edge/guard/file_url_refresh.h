@@ -52,8 +52,8 @@ struct cred_updater {
 };
 
 /* Reads a file at once; a URL is fetched by cred_source_update(). Shares `previous` (may be NULL)
- * if it is the same source. Returns one reference. Any thread. Errors: -ENOMEM; -EINVAL with a
- * message in `reterr`. */
+ * if it is the same source; its data stays if the file is being rewritten. Returns one reference.
+ * Any thread. Errors: -ENOMEM; -EINVAL with a message in `reterr`. */
 int cred_source_new(const struct cred_setup *setup, struct cred_source *previous,
 		    struct cred_source **ret_source, char *reterr);
 struct cred_source *cred_source_ref(struct cred_source *source);

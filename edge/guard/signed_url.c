@@ -238,7 +238,10 @@ int signed_rules_make(struct guard_builder *builder)
 	url->rule = (struct guard_rule){ &signed_kind, GUARD_STAGE_IDENTITY };
 	url->conf = conf;
 	url->label = guard_label_new(builder, conf->name, conf->dry_run);
-	int r = url->label ? cred_source_new(&setup, NULL, &url->keys, builder->error)
+	struct guard_rule *before = guard_previous_rule(builder, &signed_kind, 0);
+	struct cred_source *keys =
+		before ? CONTAINER_OF(before, struct signed_url, rule)->keys : NULL;
+	int r = url->label ? cred_source_new(&setup, keys, &url->keys, builder->error)
 			   : err_new(-ENOMEM);
 	if (r < 0) {
 		builder->place = &conf->keys;

@@ -26,10 +26,9 @@ static void a_file_is_news_when_its_writer_is_done(void **state)
 {
 	char path[] = "/tmp/meridian-quiet-XXXXXX";
 	int fd = mkstemp(path);
-	struct file_settle quiet;
+	struct file_settle quiet = { 0 };
 
 	(void)state;
-	file_settle_init(&quiet);
 	assert_false(news_within(&quiet, path, 1));
 	file_settle_accept(&quiet);
 	assert_false(news_within(&quiet, path, 100));
@@ -41,7 +40,6 @@ static void a_file_is_news_when_its_writer_is_done(void **state)
 	assert_true(news_within(&quiet, path, 1));
 	file_settle_accept(&quiet);
 	assert_false(news_within(&quiet, path, 100));
-	file_settle_fini(&quiet);
 	unlink(path);
 }
 

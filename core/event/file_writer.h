@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * file_writer: detects a file that a process has truncated or written and not yet closed, as in
+ * `curl URL >file`. It sees only writers on this host, and only writes after the first call for
+ * that file. Any thread except the workers.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+	FILE_WRITER_MAX_WAIT_S = 60, /* some writers never close their file */
+	FILE_WRITER_MAX_FILES = 1024,
+};
+
+/* A writer no longer counts `max_wait_s` after it was noticed. */
+bool file_writer_is_open(const char *path, int max_wait_s);
+
+struct file_writer_state {
+	bool is_open;   /* for less than FILE_WRITER_MAX_WAIT_S */
+	uint64_t stamp; /* changes with the file, and with is_open */
+};
+struct file_writer_state file_writer_state(const char *path);
+/* Whether a read that began in the state `before` got a complete file. It may block. */
+bool file_writer_was_idle(const char *path, struct file_writer_state before);

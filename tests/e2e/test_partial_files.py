@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A file that is rewritten in place, as by `curl URL >file`, applies only when its writer has closed it."""
+import itertools
+
+import pytest
+
+from clients import curl
+from cluster import WWW
+from discover_site import Site
+from one_edge import OneEdge
+from wait import until
+
+FIRST, LAST, ADDED = "192.0.2.1", "192.0.2.2", "192.0.2.3"
+
+
+class Blocklist(OneEdge):
+    def __init__(self, folder):
+        super().__init__(folder, [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}, "guards": ["deny"]}],
+                         forwarded={"trusted": ["127.0.0.1/32"]})
+        self.lists = ["banned.txt", "other.txt"]
+        self.program.config["guards"] = [{"name": "deny", "access": [{"name": "listed", "lists": self.lists}]}]
+        self.banned, self.other = (self.program.folder / name for name in self.lists)
+        self.banned.write_text(f"{FIRST}\n{LAST}\n")
+        self.other.write_text("")
+        self.markers = (f"198.51.100.{i}" for i in itertools.count(1))
+        self.program.write_config()
+
+    def refuses(self, client):
+        status = curl(f"{self.url}/", "-H", f"Host: {WWW}", "-H", f"X-Forwarded-For: {client}").status
+        assert status in (200, 403)
+        return status == 403
+
+    def check_files(self):
+        """Returns when the edge has applied two later changes to another file."""
+        for marker in itertools.islice(self.markers, 2):
+            self.other.write_text(marker + "\n")
+            until(lambda client=marker: self.refuses(client), "the other list applies")
+
+
+@pytest.fixture
+def edge(tmp_path):
+    edge = Blocklist(tmp_path)
+    yield edge.start()
+    edge.stop()
+
+
+@pytest.mark.parametrize("start", ["", f"{FIRST}\n", f"{FIRST}\n" * 9], ids=["empty", "shorter", "longer"])
+def test_a_blocklist_stays_whole_while_it_is_rewritten(edge, start):
+    with edge.banned.open("w", buffering=1) as file:
+        file.write(start)
+        edge.check_files()
+        assert edge.refuses(LAST)
+        edge.lists.reverse()
+        edge.program.write_config()
+        edge.reload()
+        assert edge.refuses(LAST)
+    until(lambda: not edge.refuses(LAST), "the list applies when its writer closes it")
+    assert not edge.program.says("guard.file-kept")
+
+
+def test_appended_lines_apply_while_the_file_is_open(edge):
+    with edge.banned.open("ab", buffering=0) as file:
+        file.write(f"{ADDED}\n".encode())
+        until(lambda: edge.refuses(ADDED), "the new line applies")
+        file.write(b"128.0.0.0/1")
+        edge.check_files()
+        assert not edge.refuses("203.0.113.1")
+        file.write(b"6\n")
+        until(lambda: edge.refuses("128.0.0.1"), "the completed line applies")
+
+
+def test_a_pool_keeps_its_origins_while_their_file_is_rewritten(tmp_path):
+    def listing(*servers):
+        return "origins:\n" + "".join(f'  - address: "{server.address}"\n' for server in servers)
+
+    lists = tmp_path / "lists"
+    lists.mkdir()
+    site = Site(tmp_path, {"file": str(lists)})
+    first, last, other = (site.server() for _ in range(3))
+    (lists / "a.yaml").write_text(listing(first, last))
+    site.start()
+    try:
+        with (lists / "a.yaml").open("w", buffering=1) as file:
+            file.write(listing(first))
+            (lists / "b.yaml").write_text(listing(other))
+            site.knows(first, last, other)
+            site.reload()
+            until(lambda: "being written" in site.pool()["discover"]["trouble"], "the reload has read the files")
+            site.knows(first, last, other)
+        site.knows(first, other)
+        assert site.pool()["discover"]["trouble"] == ""
+    finally:
+        site.stop()
