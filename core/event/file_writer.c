@@ -6,18 +6,22 @@
  */
 #include "core/event/file_writer.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <sys/inotify.h>
 #include <sys/stat.h>
 
 #include "core/base/clock.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/log/log.h"
 
 struct open_writer {
 	int watch;
 	mono_t noticed_at;
+	off_t size;
 };
 
 static struct {
@@ -46,28 +50,33 @@ static void track_inotify_event(const struct inotify_event *event)
 	else if (writer && !is_write)
 		*writer = writers.at[--writers.n];
 	else if (!writer && is_write && writers.n < FILE_WRITER_MAX_FILES)
-		writers.at[writers.n++] = (struct open_writer){ event->wd, mono_read() };
+		writers.at[writers.n++] = (struct open_writer){ event->wd, mono_read(), 0 };
 }
 
-static int writers_notify_fd(void)
+/* Returns the watch, or -1. */
+static int watch_file(const char *path)
 {
+	static atomic_flag has_warned = ATOMIC_FLAG_INIT;
+
 	pthread_mutex_lock(&writers.lock);
 	if (writers.notify_fd < 0)
 		writers.notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 	int fd = writers.notify_fd;
 	pthread_mutex_unlock(&writers.lock);
-	return fd;
+	int watch = fd < 0 ? -1 : inotify_add_watch(fd, path, IN_MODIFY | IN_CLOSE_WRITE);
+	int r = watch < 0 ? -errno : 0;
+
+	if ((fd < 0 || r == -ENOSPC) && !atomic_flag_test_and_set(&has_warned))
+		LOG_WARN("file.writers-unseen", kv_str("file", path), kv_err(r));
+	return watch;
 }
 
-bool file_writer_is_open(const char *path, int max_wait_s)
+static void read_inotify_events(void)
 {
 	_Alignas(struct inotify_event) char events[4096];
-	int fd = writers_notify_fd();
-	int watch = inotify_add_watch(fd, path, IN_MODIFY | IN_CLOSE_WRITE);
 	ssize_t len;
 
-	pthread_mutex_lock(&writers.lock);
-	while ((len = read(fd, events, sizeof(events))) > 0) {
+	while ((len = read(writers.notify_fd, events, sizeof(events))) > 0) {
 		for (size_t at = 0; at < (size_t)len;) {
 			const struct inotify_event *event = (const void *)(events + at);
 
@@ -76,17 +85,47 @@ bool file_writer_is_open(const char *path, int max_wait_s)
 			at += sizeof(*event) + event->len;
 		}
 	}
-	const struct open_writer *writer = find_writer(watch);
-	bool is_open = writer && mono_diff_ms(mono_read(), writer->noticed_at) / 1000 < max_wait_s;
+}
+
+static bool writer_counts(struct open_writer *writer, off_t size, int max_wait_s)
+{
+	mono_t now = mono_read();
+	bool has_expired = mono_diff_ms(now, writer->noticed_at) / 1000 >= max_wait_s;
+	bool has_shrunk = size < writer->size;
+
+	if (has_expired && has_shrunk)
+		writer->noticed_at = now;
+	writer->size = size;
+	return !has_expired || has_shrunk;
+}
+
+static bool has_writer(const char *path, int max_wait_s, struct stat *ret_st)
+{
+	int watch = watch_file(path);
+
+	if (stat(path, ret_st) < 0)
+		*ret_st = (struct stat){ 0 };
+	pthread_mutex_lock(&writers.lock);
+	read_inotify_events();
+	struct open_writer *writer = find_writer(watch);
+	bool is_open = writer && writer_counts(writer, ret_st->st_size, max_wait_s);
 	pthread_mutex_unlock(&writers.lock);
 	return is_open;
 }
 
+bool file_writer_is_open(const char *path, int max_wait_s)
+{
+	struct stat st;
+
+	return has_writer(path, max_wait_s, &st);
+}
+
 struct file_writer_state file_writer_state(const char *path)
 {
-	bool is_open = file_writer_is_open(path, FILE_WRITER_MAX_WAIT_S);
+	struct stat st;
+	bool is_open = has_writer(path, FILE_WRITER_MAX_WAIT_S, &st);
 
-	return (struct file_writer_state){ is_open, hash_file_stamp(path, is_open) };
+	return (struct file_writer_state){ is_open, hash_file_stamp(path, is_open), st.st_ino };
 }
 
 /* A truncated file is empty at once, but the event comes only when its blocks have been freed. The
@@ -107,5 +146,8 @@ bool file_writer_was_idle(const char *path, struct file_writer_state before)
 	if (before.is_open)
 		return false;
 	wait_for_truncation(path);
-	return file_writer_state(path).stamp == before.stamp;
+	struct file_writer_state after = file_writer_state(path);
+
+	/* Across a rename, the read got one of two complete files. */
+	return after.stamp == before.stamp || (after.inode != before.inode && !after.is_open);
 }

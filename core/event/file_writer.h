@@ -14,13 +14,15 @@ enum {
 	FILE_WRITER_MAX_FILES = 1024,
 };
 
-/* A writer no longer counts `max_wait_s` after it was noticed. */
+/* A writer no longer counts `max_wait_s` after it was noticed, until the file shrinks again. */
 bool file_writer_is_open(const char *path, int max_wait_s);
 
 struct file_writer_state {
 	bool is_open;   /* for less than FILE_WRITER_MAX_WAIT_S */
 	uint64_t stamp; /* changes with the file, and with is_open */
+	uint64_t inode;
 };
 struct file_writer_state file_writer_state(const char *path);
-/* Whether a read that began in the state `before` got a complete file. It may block. */
+/* Whether a read that began in the state `before` got a complete file. It may block. If not, and
+ * `before` had no writer, read again even if the stamp stays the same. */
 bool file_writer_was_idle(const char *path, struct file_writer_state before);

@@ -22,6 +22,7 @@ enum { REASON_BYTES = DISCOVER_FILE_ERROR_BYTES };
 struct list_file {
 	char *path; /* owned */
 	struct file_writer_state state;
+	bool is_partial;   /* it was being written, so it was not used */
 	struct conf *conf; /* owned; holds `list`. NULL: the file was never valid */
 	const struct origin_list_conf *list;
 };
@@ -48,6 +49,7 @@ struct list_read_job {
 	struct job work;
 	struct file_source *source; /* loop thread only; NULL: it has stopped */
 	struct list_files before, files;
+	bool has_servers;
 	int r;
 	char reason[REASON_BYTES];
 };
@@ -151,9 +153,10 @@ static void keep_previous(struct list_file *file, struct list_file *before)
 	file->state.stamp = 0; /* the next change reads it again, and names it again */
 }
 
-/* `before` is the file's previous state. Its list stays in use if the file is now invalid, or is
- * being rewritten. */
-static int list_file_read(struct list_file *file, struct list_file *before, char *ret_reason)
+/* `before` is the file's previous state. Its list stays in use if the file is now invalid or
+ * partial. A pool without servers takes even a partial file. */
+static int list_file_read(struct list_file *file, struct list_file *before, bool has_servers,
+			  char *ret_reason)
 {
 	struct stat st;
 	struct conf *conf;
@@ -172,14 +175,13 @@ static int list_file_read(struct list_file *file, struct list_file *before, char
 	int r = conf_read_file(file->path, &origin_list_section, &conf, &list);
 	if (r < 0)
 		return err_pass(r);
-	bool is_partial = before && before->conf ? !file_writer_was_idle(file->path, file->state)
-						 : file->state.is_open;
-	if (!is_partial && conf_n_errors(conf) == 0) {
+	file->is_partial = has_servers && !file_writer_was_idle(file->path, file->state);
+	if (!file->is_partial && conf_n_errors(conf) == 0) {
 		file->conf = conf;
 		file->list = list;
 		return 0;
 	}
-	if (!is_partial)
+	if (!file->is_partial)
 		format_list_error(conf, ret_reason);
 	conf_free(conf);
 	keep_previous(file, before);
@@ -205,7 +207,7 @@ static void list_files_read(struct job *work)
 		struct list_file *file = &job->files.at[i];
 
 		job->r = list_file_read(file, find_previous_file(&job->before, file->path, &from),
-					job->reason);
+					job->has_servers, job->reason);
 	}
 }
 
@@ -216,7 +218,7 @@ void discover_file_check(const char *path, char *ret_error)
 
 	ret_error[0] = '\0';
 	for (size_t i = 0; r == 0 && !ret_error[0] && i < files.n; i++)
-		r = list_file_read(&files.at[i], NULL, ret_error);
+		r = list_file_read(&files.at[i], NULL, false, ret_error);
 	if (r < 0)
 		snprintf(ret_error, REASON_BYTES, "%s: %s", path, err_text(r));
 	list_files_fini(&files);
@@ -285,6 +287,10 @@ static void apply_read_job(struct file_source *source, struct list_read_job *job
 		return; /* the stamp is not recorded, so the next poll retries */
 	}
 	source->age.loaded = source->age.seen;
+	for (size_t i = 0; i < source->files.n; i++) {
+		if (source->files.at[i].is_partial && !source->files.at[i].state.is_open)
+			source->age.loaded = 0;
+	}
 	publish_files(source, job->reason);
 }
 
@@ -305,14 +311,17 @@ static void on_lists_read(struct mail *mail, bool dropped)
 static void start_read_job(struct file_source *source, struct list_files *files)
 {
 	struct list_read_job *job = malloc(sizeof(*job));
+	size_t n_known;
 
 	if (!job)
 		return;
+	discover_servers(source->discover, &n_known);
 	*job = (struct list_read_job){ .work = { .run = list_files_read,
 						 .mail = { .fn = on_lists_read } },
 				       .source = source,
 				       .before = source->files,
-				       .files = *files };
+				       .files = *files,
+				       .has_servers = n_known > 0 };
 	source->files = *files = (struct list_files){ .n = 0 };
 	source->job = job;
 	if (source->readers && thread_pool_submit(source->readers, &job->work) == 0)

@@ -38,8 +38,9 @@ struct cred_source {
 	/* Guarded by read_lock for a file; used only by the control thread for a URL. */
 	pthread_mutex_t read_lock;
 	uint64_t n_versions;
-	uint64_t hash; /* of the text that `current` was parsed from */
-	size_t len;    /* of that text */
+	uint64_t hash;   /* of the text that `current` was parsed from */
+	size_t len;      /* of that text */
+	bool is_partial; /* the last read found the file being written */
 
 	/* Only the control thread uses these. */
 	bool is_reading;   /* a cred_read_job is in flight */
@@ -173,6 +174,11 @@ void cred_source_warn(struct cred_source *source, const void *place,
 			   text->warnings.at[i].text);
 	if (text)
 		warnings->n += text->warnings.n - n;
+	if (source->is_partial && place)
+		guard_warn(warnings, place,
+			   "%s: a program is still writing it; the edge checks and loads it when "
+			   "the program closes it",
+			   basename(source_location(source)));
 	pthread_mutex_unlock(&source->read_lock);
 }
 
@@ -214,11 +220,15 @@ static int source_read_text(const char *path, struct buf *text, char *reterr)
 	return err_new(-EINVAL);
 }
 
-/* Whether `text` is the current text followed by whole lines. */
-static bool source_was_appended(const struct cred_source *source, struct span text)
+/* Of a partial file, only whole lines that follow the current text are safe to use. */
+static int source_publish_appended(struct cred_source *source, struct span text, char *reterr)
 {
-	return text.len > source->len && span_ends(text, SPAN_LIT("\n")) &&
-	       hash_keyed(span_of(text.at, source->len)) == source->hash;
+	while (text.len > source->len && text.at[text.len - 1] != '\n' &&
+	       text.at[text.len - 1] != '\r')
+		text.len--;
+	if (text.len <= source->len || hash_keyed(span_of(text.at, source->len)) != source->hash)
+		return err_new(-EAGAIN);
+	return err_pass(source_publish(source, text, reterr));
 }
 
 /* Errors: -EAGAIN if the file is being rewritten; it is read again when that ends. */
@@ -230,14 +240,17 @@ static int source_load_file(struct cred_source *source, char *reterr)
 	pthread_mutex_lock(&source->read_lock);
 	struct file_writer_state state = file_writer_state(source->setup.file);
 	int r = source_read_text(source->setup.file, &text, reterr);
-	if (r == 0 && source->current && !file_writer_was_idle(source->setup.file, state) &&
-	    !source_was_appended(source, buf_span(&text)))
-		r = err_new(-EAGAIN);
-	if (r == 0)
+	source->is_partial =
+		r == 0 && source->current && !file_writer_was_idle(source->setup.file, state);
+	if (source->is_partial)
+		r = source_publish_appended(source, buf_span(&text), reterr);
+	else if (r == 0)
 		r = source_publish(source, buf_span(&text), reterr);
 	pthread_mutex_lock(&source->lock);
 	if (r != -ENOMEM)
 		source->age.loaded = source->age.seen = state.stamp;
+	if (source->is_partial && !state.is_open)
+		source->age.loaded = 0;
 	pthread_mutex_unlock(&source->lock);
 	pthread_mutex_unlock(&source->read_lock);
 	return err_pass(r);

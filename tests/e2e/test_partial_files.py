@@ -53,6 +53,7 @@ def test_a_blocklist_stays_whole_while_it_is_rewritten(edge, start):
         edge.lists.reverse()
         edge.program.write_config()
         edge.reload()
+        until(lambda: edge.program.says("banned.txt: a program is still writing it"), "the reload warns")
         assert edge.refuses(LAST)
     until(lambda: not edge.refuses(LAST), "the list applies when its writer closes it")
     assert not edge.program.says("guard.file-kept")
@@ -60,10 +61,8 @@ def test_a_blocklist_stays_whole_while_it_is_rewritten(edge, start):
 
 def test_appended_lines_apply_while_the_file_is_open(edge):
     with edge.banned.open("ab", buffering=0) as file:
-        file.write(f"{ADDED}\n".encode())
+        file.write(f"{ADDED}\n128.0.0.0/1".encode())
         until(lambda: edge.refuses(ADDED), "the new line applies")
-        file.write(b"128.0.0.0/1")
-        edge.check_files()
         assert not edge.refuses("203.0.113.1")
         file.write(b"6\n")
         until(lambda: edge.refuses("128.0.0.1"), "the completed line applies")

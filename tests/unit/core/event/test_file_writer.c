@@ -28,6 +28,9 @@ static void a_writer_counts_until_it_closes_or_times_out(void **state)
 	assert_true(writing.is_open);
 	assert_false(file_writer_was_idle(path, writing));
 	assert_false(file_writer_is_open(path, 0));
+	assert_int_equal(ftruncate(fd, 1), 0);
+	assert_true(file_writer_is_open(path, 0));
+	writing = file_writer_state(path);
 
 	close(fd);
 	idle = file_writer_state(path);
@@ -47,7 +50,10 @@ static void the_writer_of_a_replaced_file_does_not_count(void **state)
 	assert_int_equal(write(fd, "half", 4), 4);
 	assert_true(file_writer_state(path).is_open);
 	assert_int_equal(small_file_write_nosync(path, SPAN_LIT("whole"), 0600), 0);
-	assert_false(file_writer_state(path).is_open);
+	struct file_writer_state replaced = file_writer_state(path);
+	assert_false(replaced.is_open);
+	assert_int_equal(small_file_write_nosync(path, SPAN_LIT("again"), 0600), 0);
+	assert_true(file_writer_was_idle(path, replaced));
 	unlink(path);
 	assert_false(file_writer_state(path).is_open);
 	close(fd);
