@@ -9,6 +9,7 @@ from cluster import Cluster
 from limit_site import RATE, add_limits, get, use_up_a_key
 from program import now_s, run_tool
 from wait import until
+from watch_site import small_cluster
 
 FAR = "us-east-1"
 
@@ -75,6 +76,24 @@ def test_counters_survive_a_new_secret_and_a_reload_unless_it_raises_the_rate(si
         until(lambda: get(site, FAR, f"/{rate}").status == 202, "the edge has reloaded")
         assert get(site, FAR, slow=key).status == status
     use_up_a_key(site, "eu-west-1", [FAR])
+
+
+def test_counters_survive_a_rollout_and_its_undo(tmp_path):
+    def prepare(cluster):
+        cluster.files["edge.yaml"]["guards"] = [{"name": "api", "limits": [
+            {"name": "slow", "key": "$header_slow", "rate": "1/h", "scope": "cluster", "max_keys": 1000}]}]
+        cluster.routes.append({"path": {"prefix": "/api"}, "respond": {"status": 200}, "guards": ["api"]})
+
+    with small_cluster(tmp_path, prepare, n_edges=2) as cluster:
+        first, second = cluster.edges
+        keys = [use_up_a_key(cluster, first, [second])]
+        cluster.set_version("2")
+        cluster.apply()
+        keys.append(use_up_a_key(cluster, second, [first]))
+        cluster.rollout("undo", "--wait")
+        assert cluster.versions() == {"1"}
+        keys.append(use_up_a_key(cluster, first, [second]))
+        assert {get(cluster, edge, slow=key).status for edge in cluster.edges for key in keys} == {429}
 
 
 def test_another_edge_relays_when_the_root_dies(site):
