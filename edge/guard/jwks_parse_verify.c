@@ -16,6 +16,7 @@
 #include <openssl/rsa.h>
 #include <openssl/x509.h>
 
+#include "core/base/buf.h"
 #include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -621,6 +622,35 @@ static int jwt_keys_parse_secret(struct jwt_keys *keys, struct span text, enum j
 	return 0;
 }
 
+/* OpenSSL accepts neither CR line endings nor indentation. Removing them is only a fallback,
+ * because a file may have a retired key that was disabled by indenting it. */
+static int jwt_keys_parse_pem(struct jwt_keys *keys, struct span text, enum jwt_alg alg,
+			      char *reterr)
+{
+	CLEANUP(buf_fini) struct buf plain;
+	size_t n_public = 0, n_certificates = 0;
+
+	buf_init(&plain, text.len + 2);
+	for (struct span rest = text, line; lines_cut(&rest, &line);) {
+		line = span_trim(span_skip_bom(line));
+		n_public += span_starts(line, SPAN_LIT("-----BEGIN")) &&
+			    span_ends(line, SPAN_LIT("PUBLIC KEY-----"));
+		n_certificates += span_eq(line, SPAN_LIT("-----BEGIN CERTIFICATE-----"));
+		buf_add(&plain, line);
+		buf_add(&plain, SPAN_LIT("\n"));
+	}
+	int r = jwt_keys_from_pem(text, alg, jwt_keys_add, keys, reterr);
+	if (r == -EINVAL && keys->n == 0 && !plain.failed)
+		r = jwt_keys_from_pem(buf_span(&plain), alg, jwt_keys_add, keys, reterr);
+	size_t n_listed = n_public > 0 ? n_public : n_certificates;
+	if (r == 0 && keys->n < n_listed)
+		guard_warn(
+			&keys->data.warnings, NULL,
+			"only %zu of its %zu keys can be read; check for a damaged or indented key",
+			keys->n, n_listed);
+	return err_pass(r);
+}
+
 static int jwt_keys_parse(struct jwt_keys *keys, struct span text, enum jwt_alg alg, char *reterr)
 {
 	if (alg == JWT_HS256 || alg == JWT_HS384 || alg == JWT_HS512)
@@ -633,7 +663,7 @@ static int jwt_keys_parse(struct jwt_keys *keys, struct span text, enum jwt_alg 
 	if (span_starts(content, SPAN_LIT("{")))
 		return err_pass(jwt_keys_parse_json(keys, span_skip_bom(text), alg, reterr));
 	if (memmem(text.at, text.len, "-----BEGIN", 10))
-		return err_pass(jwt_keys_from_pem(content, alg, jwt_keys_add, keys, reterr));
+		return err_pass(jwt_keys_parse_pem(keys, content, alg, reterr));
 	/* Not the JSON parser's message: it would quote a part of a secret. */
 	snprintf(reterr, CRED_ERROR_BYTES,
 		 "neither a JWK set nor PEM; if it is a shared secret, set `algorithm: HS256`");

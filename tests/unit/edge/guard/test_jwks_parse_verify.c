@@ -15,6 +15,12 @@ static const char set[] =
 	"{\"kty\":\"OKP\",\"crv\":\"Ed25519\",\"kid\":\"ed\",\"x\":\"0v0VNNqC5RgoMBEWHm-pjD9xGUQK3JY4Z2IQucAUKSk\"},"
 	"{\"kty\":\"oct\",\"kid\":\"oct\",\"k\":\"YSBzZWNyZXQ\"},{\"kty\":\"RSA\",\"use\":\"enc\"},7]}";
 static const char pss_set[] = "{\"kty\":\"RSA\",\"alg\":\"PS256\",\"e\":\"AQAB\",\"n\":\"" RSA_N "\"}";
+static const char p256_pem_indented_cr[] =
+	"\xef\xbb\xbf# a comment\r\r"
+	"  -----BEGIN PUBLIC KEY-----\r"
+	"  MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEbkj7k7L4PMeo+wUm40hpZ6nl3AUq\r"
+	"  Z6We04xhvu8gd/Xn3vEvcQyIoXV9f9U5X2NeX1+h9TkLdw06T/1v6GLpng== \r"
+	"  -----END PUBLIC KEY-----";
 static const char p256_pem[] =
 	"-----BEGIN PUBLIC KEY-----\n"
 	"MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEbkj7k7L4PMeo+wUm40hpZ6nl3AUq\n"
@@ -52,6 +58,8 @@ static void each_key_verifies_its_own_algorithm_alone(void **state)
 		  JWT_KEYS_INVALID, JWT_KEYS_INVALID },
 		{ p256_pem, JWT_ALG_NONE, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_VALID,
 		  JWT_KEYS_INVALID, JWT_KEYS_INVALID },
+		{ p256_pem_indented_cr, JWT_ALG_NONE, JWT_KEYS_INVALID, JWT_KEYS_INVALID,
+		  JWT_KEYS_VALID, JWT_KEYS_INVALID, JWT_KEYS_INVALID },
 		{ secret, JWT_HS256, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_INVALID,
 		  JWT_KEYS_INVALID, JWT_KEYS_VALID },
 		{ secret, JWT_HS512, JWT_KEYS_INVALID, JWT_KEYS_INVALID, JWT_KEYS_INVALID,
@@ -108,11 +116,37 @@ static void what_is_no_key_is_refused(void **state)
 	}
 }
 
+static void an_unreadable_second_key_gives_a_warning(void **state)
+{
+	static const struct {
+		const char *second;
+		size_t n_warnings;
+	} rows[] = {
+		{ p256_pem, 0 },
+		{ p256_pem_indented_cr, 1 },
+		{ "-----BEGIN PUBLIC KEY-----\n?\n-----END PUBLIC KEY-----\n", 1 },
+		{ "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n", 1 },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		struct cred_data *keys;
+		char text[1024], reterr[CRED_ERROR_BYTES];
+
+		snprintf(text, sizeof(text), "%s%s", p256_pem, rows[i].second);
+		assert_int_equal(jwt_keys_read(span_str(text), JWT_ALG_NONE, &keys, reterr), 0);
+		assert_int_equal(keys->warnings.n, rows[i].n_warnings);
+		assert_int_equal(verify(keys, by_p256), JWT_KEYS_VALID);
+		snapshot_unref(&keys->snapshot);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_key_verifies_its_own_algorithm_alone),
 		cmocka_unit_test(what_is_no_key_is_refused),
+		cmocka_unit_test(an_unreadable_second_key_gives_a_warning),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
