@@ -174,7 +174,7 @@ static int keyring_channel_load(struct agent *agent)
 {
 	struct file_stamps *age = &CHANNEL_STATE(agent, keyring_channel)->keyring_age;
 
-	age->loaded = age->seen = hash_file_stamp(agent->conf->keyring, 0);
+	age->loaded = age->seen = hash_file_status(agent->conf->keyring, 0);
 	load_learned_keyring(agent);
 	return err_pass(load_evictions(agent));
 }
@@ -239,7 +239,7 @@ static void keyring_channel_every_second(struct agent *agent)
 
 	if (channel->keyring_unsaved)
 		save_keyring_soon(agent);
-	if (file_change_of(age, hash_file_stamp(agent->conf->keyring, 0)) != FILE_CHANGED)
+	if (file_change_of(age, hash_file_status(agent->conf->keyring, 0)) != FILE_CHANGED)
 		return;
 	age->loaded = age->seen;
 	reload_keyring_file(agent);

@@ -58,3 +58,19 @@ uint64_t hash_file_stamp(const char *path, uint64_t seed)
 	}
 	return hash_fixed(span_of(&identity, sizeof(identity)), 0);
 }
+
+uint64_t hash_file_status(const char *path, uint64_t seed)
+{
+	struct stat st;
+
+	if (!path || stat(path, &st) < 0)
+		st = (struct stat){ 0 };
+	const uint64_t values[] = { st.st_dev,
+				    st.st_ino,
+				    (uint64_t)st.st_size,
+				    (uint64_t)st.st_mtim.tv_sec,
+				    (uint64_t)st.st_mtim.tv_nsec,
+				    (uint64_t)st.st_ctim.tv_sec,
+				    (uint64_t)st.st_ctim.tv_nsec };
+	return hash_fixed(span_of(values, sizeof(values)), seed);
+}

@@ -19,7 +19,7 @@ void file_watch_free(struct file_watch *watch); /* NULL is fine */
  * directory may have been replaced. */
 void file_watch_path(struct file_watch *watch, const char *path);
 
-/* The stamps (hash_file_stamp()) of the files when they were loaded and last seen. If the struct is
+/* The stamps (hash_file_status()) of files when they were loaded and last seen. If the struct is
  * zeroed, the first check reports FILE_CHANGED. */
 struct file_stamps {
 	uint64_t loaded, seen;

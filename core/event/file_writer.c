@@ -62,10 +62,12 @@ static int watch_file(const char *path)
 	if (writers.notify_fd < 0)
 		writers.notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 	int fd = writers.notify_fd;
+	int r = fd < 0 ? -errno : 0;
 	pthread_mutex_unlock(&writers.lock);
 	int watch = fd < 0 ? -1 : inotify_add_watch(fd, path, IN_MODIFY | IN_CLOSE_WRITE);
-	int r = watch < 0 ? -errno : 0;
 
+	if (fd >= 0 && watch < 0)
+		r = -errno;
 	if ((fd < 0 || r == -ENOSPC) && !atomic_flag_test_and_set(&has_warned))
 		LOG_WARN("file.writers-unseen", kv_str("file", path), kv_err(r));
 	return watch;
@@ -125,7 +127,7 @@ struct file_writer_state file_writer_state(const char *path)
 	struct stat st;
 	bool is_open = has_writer(path, FILE_WRITER_MAX_WAIT_S, &st);
 
-	return (struct file_writer_state){ is_open, hash_file_stamp(path, is_open), st.st_ino };
+	return (struct file_writer_state){ is_open, hash_file_status(path, is_open), st.st_ino };
 }
 
 /* A truncated file is empty at once, but the event comes only when its blocks have been freed. The
@@ -149,5 +151,6 @@ bool file_writer_was_idle(const char *path, struct file_writer_state before)
 	struct file_writer_state after = file_writer_state(path);
 
 	/* Across a rename, the read got one of two complete files. */
-	return after.stamp == before.stamp || (after.inode != before.inode && !after.is_open);
+	bool was_replaced = before.inode && after.inode && after.inode != before.inode;
+	return after.stamp == before.stamp || (was_replaced && !after.is_open);
 }

@@ -20,7 +20,7 @@ bool file_writer_is_open(const char *path, int max_wait_s);
 struct file_writer_state {
 	bool is_open;   /* for less than FILE_WRITER_MAX_WAIT_S */
 	uint64_t stamp; /* changes with the file, and with is_open */
-	uint64_t inode;
+	uint64_t inode; /* 0: no such file */
 };
 struct file_writer_state file_writer_state(const char *path);
 /* Whether a read that began in the state `before` got a complete file. It may block. If not, and

@@ -23,7 +23,7 @@ void file_settle_add(struct file_settle *settle, const char *path)
 {
 	if (file_writer_is_open(path, INT_MAX))
 		settle->n_same = 0;
-	settle->stamp = hash_file_stamp(path, settle->stamp);
+	settle->stamp = hash_file_status(path, settle->stamp);
 }
 
 static bool has_include_pattern(const struct conf *conf, const char *pattern)

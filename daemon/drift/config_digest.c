@@ -533,7 +533,7 @@ static void read_digest_file(struct digest_file *file)
 	buf_init(&text, MAX_FILE_BYTES);
 	if (file->is_read && !(file->flags & WATCHED))
 		return;
-	uint64_t stamp = hash_file_stamp(file->path, 0);
+	uint64_t stamp = hash_file_status(file->path, 0);
 	if ((file->is_read && stamp == file->stamp) || small_file_check_regular(file->path) < 0 ||
 	    small_file_read(file->path, &text) < 0)
 		return;

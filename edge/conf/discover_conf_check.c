@@ -196,7 +196,7 @@ static void origins_file_check(struct conf *conf, const char *const *path)
 
 	discover_file_check(*path, error);
 	if (error[0])
-		conf_warn(conf, path, "%s: the pool starts without this file's origins", error);
+		conf_warn(conf, path, "%s: a new pool starts without this file's origins", error);
 }
 
 void discover_check(struct conf *conf, const struct pool_conf *pool)

@@ -6,7 +6,6 @@
 
 #include <limits.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
 #include "core/base/error.h"
 #include "core/base/hash.h"
@@ -348,31 +347,13 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 	return 0;
 }
 
-/* Unlike hash_file_stamp() it uses the status change time, which `cp -p` and `touch` cannot keep.
- */
-static uint64_t cert_file_stamp(const char *path, uint64_t seed)
-{
-	struct stat st;
-
-	if (!path || stat(path, &st) < 0)
-		st = (struct stat){ 0 };
-	const uint64_t values[] = { st.st_dev,
-				    st.st_ino,
-				    (uint64_t)st.st_size,
-				    (uint64_t)st.st_mtim.tv_sec,
-				    (uint64_t)st.st_mtim.tv_nsec,
-				    (uint64_t)st.st_ctim.tv_sec,
-				    (uint64_t)st.st_ctim.tv_nsec };
-	return hash_fixed(span_of(values, sizeof(values)), seed);
-}
-
 /* The name counts too, because it decides which certificate is the default. */
 static int directory_cert_stamp(const char *certificate_file, const char *key_file, void *arg)
 {
 	uint64_t *stamp = arg;
 
-	*stamp = cert_file_stamp(certificate_file, hash_fixed(span_str(certificate_file), *stamp));
-	*stamp = cert_file_stamp(key_file, *stamp);
+	*stamp = hash_file_status(certificate_file, hash_fixed(span_str(certificate_file), *stamp));
+	*stamp = hash_file_status(key_file, *stamp);
 	return 0;
 }
 
@@ -387,11 +368,11 @@ uint64_t edge_certs_stamp(const struct edge_conf *edge)
 
 			if (dir && cert_directory_walk(dir, directory_cert_stamp, &stamp) < 0)
 				stamp++;
-			stamp = cert_file_stamp(tls->certificates[k].certificate, stamp);
-			stamp = cert_file_stamp(tls->certificates[k].key, stamp);
+			stamp = hash_file_status(tls->certificates[k].certificate, stamp);
+			stamp = hash_file_status(tls->certificates[k].key, stamp);
 		}
-		stamp = cert_file_stamp(tls->client_certificate.ca, stamp);
-		stamp = cert_file_stamp(tls->client_certificate.crl, stamp);
+		stamp = hash_file_status(tls->client_certificate.ca, stamp);
+		stamp = hash_file_status(tls->client_certificate.crl, stamp);
 	}
 	return stamp;
 }

@@ -176,8 +176,8 @@ void cred_source_warn(struct cred_source *source, const void *place,
 		warnings->n += text->warnings.n - n;
 	if (source->is_partial && place)
 		guard_warn(warnings, place,
-			   "%s: a program is still writing it; the edge checks and loads it when "
-			   "the program closes it",
+			   "%s: a program is still writing it; changes other than appended lines "
+			   "apply when the program closes it",
 			   basename(source_location(source)));
 	pthread_mutex_unlock(&source->read_lock);
 }

@@ -168,6 +168,8 @@ def test_a_watched_file_is_taken_however_it_is_replaced(member):
         replace(member.text(at))
         until(lambda: member.answers(at), "it is taken")
     assert member.metric("reloads_total") == 3 and member.metric("reloads_failed_total") == 0
+    path.chmod(0o640)
+    until(lambda: member.metric("reloads_total") == 4, "new permissions cause a reload")
     if not member.is_edge:
         with open(member.config["dns"]["zones"][0]["file"], "a") as zone:
             zone.write("news IN A 192.0.2.7\n")

@@ -145,6 +145,9 @@ def test_a_keyring_changed_by_hand_on_one_member_is_everybodys(cluster):
     all_have(cluster, 1, 9, in_use=9)
     path.write_text("use 1\n")
     until(lambda: cluster.gtms["gtm-1"].says("cluster.keyring_unusable"), "a broken file is named")
+    n_reads = cluster.gtms["gtm-1"].log().count("cluster.keyring_unusable")
+    path.chmod(0o400)
+    until(lambda: cluster.gtms["gtm-1"].log().count("cluster.keyring_unusable") > n_reads, "it is read after chmod")
     all_have(cluster, 1, 9, in_use=9)
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A file that is rewritten in place, as by `curl URL >file`, applies only when its writer has closed it."""
 import itertools
+import os
 
 import pytest
 
@@ -66,6 +67,19 @@ def test_appended_lines_apply_while_the_file_is_open(edge):
         assert not edge.refuses("203.0.113.1")
         file.write(b"6\n")
         until(lambda: edge.refuses("128.0.0.1"), "the completed line applies")
+
+
+def test_a_rewrite_that_keeps_the_size_and_modification_time_applies(edge):
+    before = edge.banned.stat()
+    edge.banned.write_text(f"{FIRST}\n{ADDED}\n")
+    os.utime(edge.banned, ns=(before.st_atime_ns, before.st_mtime_ns))
+    until(lambda: edge.refuses(ADDED), "the new list applies")
+
+
+def test_a_file_is_read_again_when_its_permissions_change(edge):
+    assert not edge.program.says("guard.file-loaded")
+    edge.banned.chmod(0o640)
+    until(lambda: edge.program.says("guard.file-loaded"), "the edge reads the file")
 
 
 def test_a_pool_keeps_its_origins_while_their_file_is_rewritten(tmp_path):

@@ -55,6 +55,7 @@ static void the_writer_of_a_replaced_file_does_not_count(void **state)
 	assert_int_equal(small_file_write_nosync(path, SPAN_LIT("again"), 0600), 0);
 	assert_true(file_writer_was_idle(path, replaced));
 	unlink(path);
+	assert_false(file_writer_was_idle(path, replaced));
 	assert_false(file_writer_state(path).is_open);
 	close(fd);
 }
