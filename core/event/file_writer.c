@@ -101,33 +101,31 @@ static bool writer_counts(struct open_writer *writer, off_t size, int max_wait_s
 	return !has_expired || has_shrunk;
 }
 
-static bool has_writer(const char *path, int max_wait_s, struct stat *ret_st)
+static struct stat stat_or_zero(const char *path)
 {
-	int watch = watch_file(path);
+	struct stat st;
 
-	if (stat(path, ret_st) < 0)
-		*ret_st = (struct stat){ 0 };
-	pthread_mutex_lock(&writers.lock);
-	read_inotify_events();
-	struct open_writer *writer = find_writer(watch);
-	bool is_open = writer && writer_counts(writer, ret_st->st_size, max_wait_s);
-	pthread_mutex_unlock(&writers.lock);
-	return is_open;
+	return stat(path, &st) == 0 ? st : (struct stat){ 0 };
 }
 
 bool file_writer_is_open(const char *path, int max_wait_s)
 {
-	struct stat st;
+	int watch = watch_file(path);
 
-	return has_writer(path, max_wait_s, &st);
+	pthread_mutex_lock(&writers.lock);
+	read_inotify_events();
+	struct open_writer *writer = find_writer(watch);
+	bool is_open = writer && writer_counts(writer, stat_or_zero(path).st_size, max_wait_s);
+	pthread_mutex_unlock(&writers.lock);
+	return is_open;
 }
 
 struct file_writer_state file_writer_state(const char *path)
 {
-	struct stat st;
-	bool is_open = has_writer(path, FILE_WRITER_MAX_WAIT_S, &st);
+	bool is_open = file_writer_is_open(path, FILE_WRITER_MAX_WAIT_S);
+	uint64_t inode = stat_or_zero(path).st_ino;
 
-	return (struct file_writer_state){ is_open, hash_file_status(path, is_open), st.st_ino };
+	return (struct file_writer_state){ is_open, hash_file_status(path, is_open), inode };
 }
 
 /* A truncated file is empty at once, but the event comes only when its blocks have been freed. The
