@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Holds a history against docs/reference/guarantees.md. Each check yields its violations.
+
+An exception here needs a matching condition on that page. conftest.py checks for crashes and sanitizer reports."""
+import collections
+import math
+import re
+
+from cluster import PLACES
+from content import SERVICES
+from delegation import TTL_S
+from deployment import FILE_RECORDS
+from schedule import OUTAGES
+
+RECOVERY_S = 20 + TTL_S
+STATUS_S = 20
+REPLICATION_S = 10  # a follower polls every 5 s
+HARMLESS = ("full_disk", "clock_step", "partition")  # these excuse no failed request
+# How unbound reports that it got no response, and so could not fetch the keys.
+UNANSWERED = re.compile(r"no DNSKEY rrset|No DNSKEY record|marked as invalid")
+
+
+def _faults(history, start: float, end: float) -> list:
+    return [fault for fault in history.of("fault") if fault.overlaps(start, end)]
+
+
+def _gtm_faults(history, start: float, end: float) -> list:
+    return [fault for fault in _faults(history, start, end) if any(host.startswith("gtm") for host in fault.hosts)]
+
+
+def _responses(history) -> list:
+    return history.succeeded("request", "direct_request")
+
+
+def own_response(history):
+    yield from (str(event) for event in _responses(history) if event.got not in ("", event.wanted))
+
+
+def intact_body(history):
+    yield from (str(event) for event in _responses(history) if not event.got)
+
+
+def purged_body(history):
+    purges = collections.defaultdict(list)
+    evicted_at = collections.defaultdict(lambda: math.inf, {event.host: event.start for event in history.of("eviction")})
+    for purge in history.succeeded("purge"):
+        if purge.end < evicted_at[purge.member]:
+            purges[purge.service, purge.path].append(purge)
+    old_processes = {event.host: event.end + 30 for event in history.of("upgrade") if event.from_release}
+    for event in _responses(history):
+        if event.got == event.wanted and event.start > old_processes.get(event.edge, 0):
+            yield from [f"{event}\n    after {purge}" for purge in purges[event.service, event.path]
+                        if purge.version > event.version and purge.end < min(event.start, evicted_at[event.edge])][:1]
+
+
+def valid_dns(history):
+    for event in history.of("validation_failure"):
+        if not (UNANSWERED.search(event.reason) and _gtm_faults(history, event.start - RECOVERY_S, event.end)):
+            yield str(event)
+    for event in history.succeeded("lookup"):
+        pattern = r"10\.[123]\.0\.\d" if event.name in SERVICES else {"version": r"\d+", "dynamic": "added"}.get(event.name)
+        is_right = event.values and all(re.fullmatch(pattern, value) for value in event.values) if pattern else not event.values
+        if not (is_right and event.validated):
+            yield str(event)
+
+
+def _may_be_lost(history, update, snapshot) -> bool:
+    lost_disks = [fault for fault in _faults(history, update.start, snapshot.start) if fault.name == "lost_disk"]
+    for backup in history.succeeded("backup"):
+        if any(len(fault.hosts) > 1 and backup.start < update.end and update.start < fault.end < backup.end + 300 and
+               fault is next(later for later in history.of("fault") if later.name == "lost_disk" and later.start > backup.end)
+               for fault in lost_disks):
+            return True
+    during = _gtm_faults(history, update.start - REPLICATION_S, update.end + 1)
+    has_two_gtms = "gtm-3" not in snapshot.members  # with three, `min_copies` is 2
+    if has_two_gtms and any(other is not fault for fault in lost_disks for other in during):
+        return True
+    is_reported = update.name in snapshot.saved and any(problem["kind"] == "dns_updates" for problem in snapshot.problems)
+    return bool(during) and is_reported and any(
+        _gtm_faults(history, promotion.start - REPLICATION_S, promotion.end) for promotion in history.of("promotion"))
+
+
+def durable_updates(history):
+    known, since = dict.fromkeys(FILE_RECORDS, "file"), 0
+    for snapshot in history.succeeded("snapshot"):
+        possible, last = {name: {known.get(name)} for name in snapshot.records}, {}
+        for update in history.of("update"):
+            if since < update.start < snapshot.end:
+                if not update.error and not _may_be_lost(history, update, snapshot):
+                    possible[update.name], last[update.name] = set(), update
+                possible[update.name].add(update.value)
+        for name, value in snapshot.records.items():
+            if value not in possible[name]:
+                yield f"{name} is {value} at {snapshot.end:.0f} s, after {last.get(name, 'an earlier phase')}"
+        known, since = known | snapshot.records, snapshot.end
+
+
+def _ancestors(revisions: dict, id_: str):
+    while id_ in revisions:
+        yield id_
+        id_ = revisions[id_]["parent"]
+
+
+def _setting(revisions: dict, id_: str, what: str) -> str:
+    """The version or certificate that a revision has, by the operator's messages."""
+    if id_ is None:
+        return "0"
+    revision = revisions[id_]
+    if revision["restores"]:
+        return _setting(revisions, next(key for key, other in revisions.items()
+                                        if (other["number"], other["bundle"]) == (revision["restores"], revision["bundle"])), what)
+    word, _, value = revision["message"].partition(" ")
+    return value if word == what else _setting(revisions, revision["parent"], what)
+
+
+def durable_revisions(history):
+    reported = set()
+    for snapshot in history.succeeded("snapshot"):
+        kept = set(_ancestors(snapshot.revisions, snapshot.head))
+        if any(problem["kind"] == "rollout" for problem in snapshot.problems):
+            reported |= {id_ for id_, revision in snapshot.revisions.items() if revision["conflict"]}
+        for event in history.succeeded("revision"):
+            if event.id and event.end < snapshot.start and event.id not in kept and not (
+                    event.id in reported and _gtm_faults(history, event.start - REPLICATION_S, event.end + REPLICATION_S)):
+                yield f"missing at {snapshot.end:.0f} s: {event}"
+        version, certificate = (_setting(snapshot.revisions, snapshot.head, what) for what in ("version", "certificate"))
+        served = snapshot.edge_version, snapshot.zone_version, snapshot.certificate
+        if served != (version, version, certificate):
+            yield f"at {snapshot.end:.0f} s, members serve {served}, not version {version} and certificate {certificate}"
+
+
+def durable_evictions(history):
+    for eviction in history.succeeded("eviction"):
+        later = [snapshot for snapshot in history.succeeded("snapshot") if snapshot.start > eviction.end]
+        yield from (f"{eviction.host} is a member at {snapshot.end:.0f} s" for snapshot in later if eviction.host in snapshot.members)
+        yield from (f"DNS has an evicted edge: {event}" for event in history.of("request")
+                    if later and event.start > later[0].end + TTL_S and getattr(event, "edge", "") == eviction.host)
+
+
+def _failures(history) -> list:
+    return [event for event in history.of("request", "lookup") if event.error]
+
+
+def _harmful(history, event) -> list:
+    return [fault for fault in _faults(history, event.start - RECOVERY_S, event.end) if fault.name not in HARMLESS]
+
+
+def no_failure_without_fault(history):
+    yield from (str(event) for event in _failures(history) if not _harmful(history, event))
+    yield from (str(event) for event in history.of("step") if event.error)
+
+
+def _can_be_served(history, event) -> bool:
+    """Whether a GTM and a region were healthy, and no GTM was cut off."""
+    since = event.start - RECOVERY_S
+    faults = _faults(history, since, event.end)
+    members = set([snapshot for snapshot in history.succeeded("snapshot") if snapshot.end < event.start][-1].members)
+    members -= {eviction.host for eviction in history.of("eviction") if eviction.start < event.end}
+    healthy = members - {host for fault in _harmful(history, event) for host in fault.hosts}
+    drained = tuple(drain.name for drain in history.of("drain") if drain.overlaps(since, event.end))
+    n_gtms = sum(name.startswith("gtm") for name in healthy)
+    n_regions = sum(any(name.startswith(region) for name in healthy) for region in PLACES)
+    return (not any(fault.name in (*OUTAGES, "partition") for fault in faults) and n_gtms >= (1 if n_regions > 1 else 2) and
+            any(not name.startswith(("gtm", *drained)) for name in healthy))
+
+
+def recovery(history):
+    for event in _failures(history):
+        faults = _harmful(history, event)
+        if faults and all(fault.start < event.start - RECOVERY_S for fault in faults) and _can_be_served(history, event):
+            yield str(event)
+
+
+def convergence(history):
+    yield from (f"at {event.end:.0f} s: {event.error}" for event in history.of("snapshot") if event.error)
+
+
+def honest_status(history):
+    """Clients keep failing if over a tenth of the requests fail in every 5 s."""
+    requests = history.of("request")
+
+    def is_failing(since: float) -> bool:
+        errors = [bool(event.error) for event in requests if since <= event.start < since + 5]
+        return sum(errors) > len(errors) / 10
+
+    for status in history.succeeded("status"):
+        if not status.problems and all(is_failing(status.start - ago) for ago in range(0, STATUS_S + 1, 5)):
+            yield str(status)
+
+
+CHECKS = (own_response, intact_body, purged_body, valid_dns, durable_updates, durable_revisions, durable_evictions,
+          no_failure_without_fault, recovery, convergence, honest_status)
+
+
+def violations(history) -> dict[str, list[str]]:
+    return {check.__name__: found for check in CHECKS if (found := list(check(history)))}

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each fault begins, lasts for `seconds`, and is repaired before its function returns."""
+import contextlib
+import signal
+import time
+
+from hosts import OUTSIDE
+from wait import until
+
+
+def _addresses(hosts) -> str:
+    return "{ " + ", ".join(host.address for host in hosts) + " }"
+
+
+def recorded(site, name: str, hosts, **fields):
+    return site.history.record("fault", name=name, hosts=[host.name for host in hosts], **fields)
+
+
+@contextlib.contextmanager
+def locked(hosts):
+    with contextlib.ExitStack() as stack:
+        for host in sorted(hosts, key=str):
+            stack.enter_context(host.lock)
+        yield
+
+
+def _interrupt(site, name: str, hosts, seconds: float, begin, end) -> None:
+    with locked(hosts):
+        hosts = [host for host in hosts if host.is_member]
+        with recorded(site, name, hosts):
+            for host in hosts:
+                begin(host)
+            time.sleep(seconds)
+            for host in hosts:
+                end(host)
+
+
+def _restart(host) -> None:
+    if host.is_member:  # an evicted host refuses to start
+        host.start()
+
+
+def kill(site, hosts, seconds: float) -> None:
+    _interrupt(site, "kill", hosts, seconds, lambda host: host.kill_all(), _restart)
+
+
+def stop(site, hosts, seconds: float) -> None:
+    """A clean shutdown without a drain, as for a reboot."""
+    _interrupt(site, "stop", hosts, seconds, lambda host: host.stop(90), _restart)
+
+
+def pause(site, hosts, seconds: float) -> None:
+    _interrupt(site, "pause", hosts, seconds, lambda host: host.signal(signal.SIGSTOP), lambda host: host.resume())
+
+
+def disconnect(site, hosts, seconds: float) -> None:
+    """From all other hosts, including clients and origins."""
+    inside = _addresses(hosts)
+    with recorded(site, "disconnect", hosts), site.network.dropping(
+            f"ip saddr {inside} ip daddr != {inside}", f"ip daddr {inside} ip saddr != {inside}"):
+        time.sleep(seconds)
+
+
+def partition(site, hosts, seconds: float) -> None:
+    """From the other members. Clients, origins and the operator reach both sides."""
+    inside = _addresses(hosts)
+    with recorded(site, "partition", hosts), site.network.dropping(*(
+            f"ip {a}addr {inside} ip {b}addr != {inside} ip {b}addr 10.0.0.0/8 ip {b}addr != {OUTSIDE}" for a, b in ("sd", "ds"))):
+        time.sleep(seconds)
+
+
+def loss(site, hosts, seconds: float) -> None:
+    with recorded(site, "loss", hosts), site.network.dropping(*(
+            f"ip {end}addr {_addresses(hosts)} numgen random mod 100 < 30" for end in "sd")):
+        time.sleep(seconds)
+
+
+def full_disk(site, hosts, seconds: float) -> None:
+    with recorded(site, "full_disk", hosts):
+        for _ in range(int(seconds * 10)):
+            for host in hosts:
+                until(lambda: host.set_disk_full(True), f"the disk of {host} is full")
+            time.sleep(0.1)
+        for host in hosts:
+            assert host.set_disk_full(False)
+
+
+def clock_step(site, hosts, seconds: float, step_s: int) -> None:
+    with recorded(site, "clock_step", hosts, step_s=step_s):
+        for host in hosts:
+            host.set_clock(step_s)
+        time.sleep(seconds)
+        for host in hosts:
+            host.set_clock(0)
+
+
+def origin_down(site, hosts, seconds: float) -> None:
+    origin = site.content.origins[hosts[0].region]
+    with site.locks[origin.name], recorded(site, "origin_down", hosts, region=origin.name):
+        origin.stop()
+        time.sleep(seconds)
+        origin.start()
+
+
+# Nothing can serve the clients during these two, so `status` has to say so.
+
+def all_origins_fail(site, hosts, seconds: float) -> None:
+    with recorded(site, "all_origins_fail", hosts):
+        site.content.is_failing = True
+        time.sleep(seconds)
+        site.content.is_failing = False
+
+
+def https_blocked(site, hosts, seconds: float) -> None:
+    with recorded(site, "https_blocked", hosts), site.network.dropping("tcp dport 443"):
+        time.sleep(seconds)

@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The operator's procedures, as the manual gives them. A command goes to a random GTM, whatever its state."""
+import contextlib
+import signal
+import time
+
+from cluster import ZONE_NAME
+from deployment import RETRY_S, Refused, retry
+from faults import locked, recorded
+from program import BIN
+from wait import until
+
+
+def _insist(site, rng, *words):
+    return retry(lambda: site.ctl(rng.choice(site.gtms), *words), " ".join(map(str, words)))
+
+
+def rollout(site, rng, insist: bool) -> None:
+    words = site.next_version()
+    if insist:
+        return retry(lambda: site.revise(rng.choice(site.gtms), *words), "a rollout completes")
+    with contextlib.suppress(Refused):
+        site.revise(rng.choice(site.gtms), *words)
+
+
+def undo(site, rng) -> None:
+    retry(lambda: site.revise(rng.choice(site.gtms), "rollout", "undo", "--to", rng.choice(site.undo_targets[-4:])),
+          "an undo completes")
+
+
+def cancel_rollout(site, rng, after_s: float) -> None:
+    """The rollout may have completed by then."""
+    _insist(site, rng, *site.next_version())
+    time.sleep(after_s)
+    with contextlib.suppress(Refused):
+        site.revise(rng.choice(site.gtms), "rollout", "undo")
+
+
+def rotate_secret(site, rng) -> None:
+    retry(lambda: site.set_certificate(rng.choice(site.gtms), next(site.numbers)), "the certificate is replaced")
+
+
+def rotate_gossip_key(site, rng) -> None:
+    def remove_others() -> None:
+        gtm = rng.choice(site.gtms)
+        for secret in site.ctl(gtm, "keyring", "list")["secrets"]:
+            if secret["id"] != new:
+                site.ctl(gtm, "keyring", "remove", secret["id"])
+
+    with site.locks["keyring"]:
+        new = _insist(site, rng, "keyring", "install")["id"]
+        _insist(site, rng, "keyring", "use", new)
+        retry(remove_others, "the old gossip key is removed")
+
+
+def roll_dnssec_keys(site, rng) -> None:
+    """Replaces all keys, and the DS record."""
+    def new_ds() -> str | None:
+        zone = site.signed_zone(rng.choice(site.gtms))
+        return next((key["ds"] for key in zone["keys"] if key["tag"] == zone["awaits_ds_of"]), None)
+
+    with site.locks["dnssec"]:
+        _insist(site, rng, "dnssec", "rollover", ZONE_NAME)
+        ds = until(new_ds, "a GTM offers the new DS record", RETRY_S, 2)
+        site.delegation.replace_ds(ds)
+        _insist(site, rng, "dnssec", "ds-seen", ZONE_NAME, ds.split()[0])
+
+
+def promote(site, rng, gtm: str) -> None:
+    def attempt() -> None:
+        with site.history.record("promotion", gtm=gtm):
+            site.ctl(site.hosts[gtm], "zone", "promote", ZONE_NAME)
+
+    with site.locks["gtms"]:
+        retry(attempt, f"{gtm} is promoted")
+
+
+def drain(site, rng, what: str, name: str, seconds: float) -> None:
+    ramp = ["--ramp", "2s"] if what == "region" else []
+    with site.locks["drain"], site.history.record("drain", name=name):
+        _insist(site, rng, "drain", what, name, *ramp)
+        time.sleep(seconds)
+        _insist(site, rng, "undrain", what, name, *ramp)
+
+
+def reload(site, rng) -> None:
+    for host in site.members:
+        with host.lock:
+            host.signal(signal.SIGHUP)
+
+
+def upgrade(site, rng, name: str) -> None:
+    host = site.hosts[name]
+    with host.lock:
+        if host.is_member:
+            with site.history.record("upgrade", host=name, from_release=host.bin != BIN):
+                host.bin = BIN
+                host.start()
+
+
+def join(site, rng, name: str) -> None:
+    host = site.hosts.get(name) or site.add_host(name)
+    retry(lambda: site.join(host, rng.choice([gtm for gtm in site.gtms if gtm != host])), f"{name} joins")
+
+
+def evict(site, rng, name: str) -> None:
+    """The edge keeps running, so the cluster would take it back if it lost the eviction."""
+    with site.locks["gtms"], site.history.record("eviction", host=name):
+        site.hosts[name].is_member = False
+        _insist(site, rng, "cluster", "evict", site.ca, name)
+
+
+def _destroy(hosts) -> None:
+    with locked(hosts):
+        for host in hosts:
+            host.is_member = False
+            host.erase()
+
+
+def replace_gtm(site, rng, name: str) -> None:
+    """A GTM loses its disk, and a new host takes its name and address."""
+    host = site.hosts[name]
+    with site.locks["gtms"], recorded(site, "lost_disk", [host]):
+        _destroy([host])
+        _insist(site, rng, "cluster", "evict", site.ca, name)
+        join(site, rng, name)
+
+
+def restore(site, rng) -> None:
+    """All GTMs lose their disks, soon after a backup. The manual asks for a backup after each change of keys."""
+    file = site.folder / "backup"
+    first, *others = rng.sample(site.gtms, len(site.gtms))
+
+    def back_up() -> None:
+        with site.history.record("backup"):
+            site.ctl(rng.choice(site.gtms), "backup", file)
+
+    with site.locks["keyring"], site.locks["dnssec"], site.locks["drain"], site.locks["gtms"]:
+        retry(back_up, "a backup is complete")
+        time.sleep(rng.uniform(0, 3))
+        with recorded(site, "lost_disk", site.gtms):
+            _destroy(site.gtms)
+            retry(lambda: site.enrol(first, "restore", file), f"{first} is restored")
+            promote(site, rng, first.name)
+            for host in others:
+                retry(lambda: site.join(host, first), f"{host} joins")

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns a seed into a cluster and its phases. The steps of a phase overlap, and the members are compared after it."""
+import dataclasses
+import random
+
+from cluster import PLACES
+from deployment import FIRST_EDGES
+
+OPERATIONS = ("rollout", "undo", "cancel_rollout", "rotate_secret", "rotate_gossip_key", "roll_dnssec_keys", "promote",
+              "drain", "reload", "upgrade", "join", "evict")
+DISASTERS = ("replace_gtm", "restore")  # operations that begin with a fault
+HOST_FAULTS = ("kill", "stop", "pause", "disconnect", "partition", "loss", "full_disk", "clock_step")
+OUTAGES = ("all_origins_fail", "https_blocked")
+FAULTS = (*HOST_FAULTS, "origin_down", *OUTAGES)
+LONG_FAULTS_END_S = 40  # so that clients must recover while the faults last
+
+
+@dataclasses.dataclass
+class Step:
+    at_s: float
+    name: str
+    arguments: dict
+
+    def __str__(self) -> str:
+        return f"{self.at_s:5.1f} s  {self.name} " + " ".join(f"{key}={value}" for key, value in self.arguments.items())
+
+
+class Plan:
+    def __init__(self, seed: int):
+        self.seed = seed
+        self._rng = rng = random.Random(seed)
+        self.from_release = rng.random() < 0.3
+        self.gtms = [f"gtm-{number + 1}" for number in range(rng.choice([2, 2, 3]))]
+        self.key_policy, self.denial = rng.choice(["csk", "ksk-and-zsk"]), rng.choice(["nsec", "nsec3", "compact"])
+        self._edges, self._n_joins = list(FIRST_EDGES), 0
+        self.phases: dict[str, list[Step]] = {}
+        if self.from_release:
+            self.phases["upgrade from 0.2.0"] = self._upgrade()
+        self.phases["no faults"] = self._operations(rng.sample(OPERATIONS, 7), lambda: rng.uniform(0, 10))
+        self.phases["short faults"] = self._with_operations(
+            [self._fault(name, rng.uniform(0, 20), rng.uniform(0.5, 10)) for name in rng.choices(HOST_FAULTS, k=6)])
+        names = rng.choices([*HOST_FAULTS, "origin_down"], k=rng.choice([1, 2, 2, 3]))
+        if rng.random() < 0.15:
+            names = [rng.choice(OUTAGES)]
+        self.phases["long faults"] = self._with_operations([
+            self._fault(name, at_s := rng.uniform(0, 6), LONG_FAULTS_END_S - at_s + rng.uniform(0, 3)) for name in names])
+        for steps in self.phases.values():
+            steps.sort(key=lambda step: step.at_s)
+
+    def __str__(self) -> str:
+        return "\n".join([
+            f"seed {self.seed}: {len(self.gtms)} GTMs, DNSSEC with {self.key_policy} and {self.denial}",
+            *(line for name, steps in self.phases.items() for line in (f"{name}:", *(f"  {step}" for step in steps)))])
+
+    def _upgrade(self) -> list[Step]:
+        rng = self._rng
+        steps = [Step(rng.uniform(0, 20), "upgrade", {"name": name}) for name in self.gtms + self._edges]
+        steps += self._operations(["rollout", "undo", "drain", "rotate_gossip_key"], lambda: rng.uniform(0, 15))
+        if rng.random() < 0.5:
+            steps.append(self._fault(rng.choice(["kill", "pause", "partition"]), rng.uniform(5, 15), rng.uniform(1, 8)))
+        return steps
+
+    def _in(self, region: str) -> list[str]:
+        return [name for name in self._edges if name.startswith(region)]
+
+    def _fault(self, name: str, at_s: float, seconds: float) -> Step:
+        rng = self._rng
+        gtm, region = [rng.choice(self.gtms)], self._in(rng.choice(list(PLACES)))
+        hosts = rng.choice([gtm, gtm, [rng.choice(self._edges)], [rng.choice(self._edges)], region, gtm + region])
+        if name not in HOST_FAULTS:
+            hosts = [] if name in OUTAGES else region
+        step = Step(at_s, name, {"hosts": hosts, "seconds": round(seconds, 1)})
+        if name == "clock_step":
+            step.arguments["step_s"] = rng.choice([-1, 1]) * rng.choice([2, 45, 600])
+        return step
+
+    def _with_operations(self, faults: list[Step]) -> list[Step]:
+        """Operations begin near the start or end of a fault, when members know different things."""
+        rng = self._rng
+        moments = [fault.at_s + offset for fault in faults for offset in (0, fault.arguments["seconds"])]
+        names = rng.sample(OPERATIONS, 5) + rng.sample(DISASTERS, rng.random() < 0.3)
+        if any(fault.name in OUTAGES for fault in faults):  # a failed operation would hide a false OK
+            names = ["reload"]
+        if any(abs(fault.arguments.get("step_s", 0)) > 2 and fault.arguments["hosts"][0] in self.gtms for fault in faults):
+            names = [name for name in names if name != "roll_dnssec_keys"]  # needs clocks within `propagation_delay`
+        return faults + self._operations(names, lambda: max(0, rng.choice(moments) + rng.uniform(-4, 4)))
+
+    def _operations(self, names: list[str], moment) -> list[Step]:
+        rng, steps, joined = self._rng, [], []
+        for name in sorted(names, key=lambda name: name != "evict"):
+            arguments = {}
+            match name:
+                case "evict":
+                    spare = [edge for region in PLACES if len(self._in(region)) > 1 for edge in self._in(region)]
+                    if not spare:
+                        continue
+                    self._edges.remove(arguments.setdefault("name", rng.choice(spare)))
+                case "join":
+                    self._n_joins += 1
+                    joined.append(arguments.setdefault("name", f"{rng.choice(list(PLACES))}-{2 + self._n_joins}"))
+                case "drain":
+                    what, target = rng.choice([("region", rng.choice(list(PLACES))), ("edge", rng.choice(self._edges))])
+                    arguments = {"what": what, "name": target, "seconds": rng.randint(1, 10)}
+                case "rollout":
+                    arguments = {"insist": rng.random() < 0.6}
+                case "cancel_rollout":
+                    arguments = {"after_s": rng.randint(0, 8)}
+                case "promote":
+                    arguments = {"gtm": rng.choice(self.gtms)}
+                case "replace_gtm":
+                    arguments = {"name": rng.choice(self.gtms)}
+                case "upgrade":
+                    arguments = {"name": rng.choice(self.gtms + self._edges)}
+            steps.append(Step(moment(), name, arguments))
+        self._edges += joined
+        return steps
