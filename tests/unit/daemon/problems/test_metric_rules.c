@@ -127,12 +127,30 @@ static void the_metric_of_each_alert_raises_its_kind(void **state)
 	}
 }
 
+static void fills_that_a_rollout_declines_are_no_problem(void **state)
+{
+	static const struct metric_def defs[] = {
+		{ "meridian_edge_cache_peer_fills_total{result=\"hit\"}", METRIC_COUNTER, "" },
+		{ "meridian_edge_cache_peer_fills_total{result=\"declined\"}", METRIC_COUNTER, "" },
+		{ "meridian_rollout_in_progress", METRIC_GAUGE, "" },
+	};
+	CLEANUP(rig_fini) struct rig rig = rig_of(defs, ARRAY_LEN(defs), "cache");
+
+	(void)state;
+	metric_set(rig.block, 2, 1);
+	assert_int_equal(serve(&rig, 60, 0, 10), NONE);
+	metric_set(rig.block, 2, 0);
+	assert_int_equal(serve(&rig, 2, 0, 10), NONE);
+	assert_int_equal(serve(&rig, 10, 0, 10), PROBLEM_WARNING);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_busy_service_is_judged_by_its_last_seconds),
 		cmocka_unit_test(one_failing_request_a_minute_is_never_ok),
 		cmocka_unit_test(the_metric_of_each_alert_raises_its_kind),
+		cmocka_unit_test(fills_that_a_rollout_declines_are_no_problem),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
