@@ -89,6 +89,13 @@ class Deployment(contextlib.ExitStack):
         admin = f"cluster://{host.address}" if host.role == "gtm" else f"unix:{host.disk}/admin.sock"
         return json.loads(self.run(*words, "--json", "--admin", admin, on=None if host.role == "gtm" else host) or "{}")
 
+    def status(self, member: Host) -> dict:
+        """Omits the warning about evicted edges, because the test keeps them running."""
+        status = self.ctl(member, "status")
+        if self.history.of("eviction"):
+            status["problems"] = [problem for problem in status["problems"] if "Reason evicted:" not in problem["text"]]
+        return status
+
     def revise(self, gtm: Host, *words) -> None:
         """Runs a command that makes a revision, and waits for its end."""
         with self.history.record("revision", id="") as event:

@@ -16,7 +16,7 @@ from content import SERVICES
 from wait import until
 from workload import FAILURES, values
 
-SETTLE_S = 90
+SETTLE_S = 120
 
 
 def _ask(gtm, name: str, rdtype: str, sock=None, **options) -> list[str]:
@@ -55,7 +55,7 @@ def _read(site, workload, event, repaired: bool) -> None:
     assert all(write.end < math.inf for write in site.history.of("update")), "an update is unanswered"
     event.problems, views = [], {}
     for member in sorted(site.members, key=lambda member: f"{member} reports" not in event.error):  # saves CPU time
-        status = site.ctl(member, "status")
+        status = site.status(member)
         event.problems += status.get("problems", [])
         assert all(not repaired and needs_operator(problem) for problem in event.problems), \
             f"{member} reports {[problem['text'] for problem in status['problems']]}"

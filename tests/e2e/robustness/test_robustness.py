@@ -55,10 +55,10 @@ def run(site: Deployment) -> None:
                 break
             if name == "no faults" and site.plan.from_release:
                 site.enable_all_features()
-            workload.writing.set()
+            workload.updating.set()
             with site.history.record("phase", name=name), concurrent.futures.ThreadPoolExecutor(len(steps)) as pool:
                 list(pool.map(lambda step: run_step(site, step), steps))
-            workload.writing.clear()
+            workload.updating.clear()
             settle(site, workload)
 
 

@@ -50,7 +50,7 @@ class Workload(contextlib.ExitStack):
         self.site, self.history = site, site.history
         self.tls, self.tls_h2 = (ssl.create_default_context(cafile=site.pki.ca) for _ in range(2))
         self.tls_h2.set_alpn_protocols(["h2"])
-        self.writing = threading.Event()  # updates and purges pause while the members are compared
+        self.updating = threading.Event()  # updates pause while the members are compared
         self._idle: dict[tuple, http.client.HTTPConnection] = {}
         self._unchanged = list(FILE_RECORDS)
         self._stopped, self._futures = threading.Event(), []
@@ -103,7 +103,7 @@ class Workload(contextlib.ExitStack):
 
     def update(self, rng) -> None:
         """Adds a name, or changes or deletes one. No two updates of a name overlap, even after a timeout."""
-        if not self.writing.is_set():
+        if not self.updating.is_set():
             return
         gtm, name = rng.choice(self.site.gtms), f"u{rng.randrange(10**9)}"
         if rng.random() < 0.3 and len(self._unchanged) > 3:
@@ -171,8 +171,6 @@ class Workload(contextlib.ExitStack):
     # -- meridianctl ---------------------------------------------------------------------------
 
     def purge(self, rng) -> None:
-        if not self.writing.is_set():
-            return
         service, path = key = rng.choice(SERVICES), rng.choice(CACHED)
         url = f"https://{service}.{ZONE_NAME}{path}"
         self.site.content.versions[key] += 1
@@ -185,6 +183,6 @@ class Workload(contextlib.ExitStack):
     def check_status(self, rng) -> None:
         member = rng.choice(self.site.members)
         with self.history.record("status", member=member.name) as event:
-            status = self.site.ctl(member, "status")
+            status = self.site.status(member)
             assert "problems" in status, "release 0.2.0 has no list of problems"
             event.problems = [problem["text"] for problem in status["problems"]]
