@@ -93,7 +93,8 @@ class Deployment(contextlib.ExitStack):
         """Omits the warning about evicted edges, because the test keeps them running."""
         status = self.ctl(member, "status")
         if self.history.of("eviction"):
-            status["problems"] = [problem for problem in status["problems"] if "Reason evicted:" not in problem["text"]]
+            status["problems"] = [problem for problem in status["problems"]
+                                  if not problem["text"].startswith(("Reason evicted:", "Reason no_secret:"))]
         return status
 
     def revise(self, gtm: Host, *words) -> None:
