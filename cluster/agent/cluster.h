@@ -52,7 +52,7 @@ struct cluster_event_handler {
 
 /* ---- secrets that the members of one role share ---- */
 
-/* The current, next and previous key. See cluster/secrets/ticket_cookie_rotation.h. */
+/* The current, next and previous key. See cluster/secrets/secrets.h. */
 enum { CLUSTER_SECRETS = 3, CLUSTER_SECRET_BYTES = 32 };
 struct cluster_secrets {
 	uint8_t keys[CLUSTER_SECRETS][CLUSTER_SECRET_BYTES];

@@ -5,7 +5,7 @@
  */
 #include "cluster/agent/channel.h"
 #include "cluster/codec/secrets_codec.h"
-#include "cluster/secrets/ticket_cookie_rotation.h"
+#include "cluster/secrets/secrets.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
 

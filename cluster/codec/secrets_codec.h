@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * secrets_codec: encodes and decodes a ring of shared secrets
- * (cluster/secrets/ticket_cookie_rotation.h), for sending over a pairwise encrypted session. One
+ * (cluster/secrets/secrets.h), for sending over a pairwise encrypted session. One
  * thread at a time.
  */
 #pragma once
 
 #include "cluster/codec/swim_codec.h"
-#include "cluster/secrets/ticket_cookie_rotation.h"
+#include "cluster/secrets/secrets.h"
 
 enum { SECRETS_MESSAGE = 40 /* the message kind */ };
 

@@ -4,8 +4,8 @@
  */
 #pragma once
 
+#include "cluster/events/event_log.h"
 #include "cluster/events/purge_events.h"
-#include "cluster/events/purge_store.h"
 #include "core/base/arena.h"
 #include "core/base/obj.h"
 #include "core/base/rng.h"
@@ -155,5 +155,5 @@ mono_t events_apply_run(struct events *events);
 void events_on_done(struct events *events, const struct events_event *event);
 void events_on_failed(struct events *events, const struct events_event *event);
 
-/* purge_store.c */
+/* event_log.c */
 void trim_event_logs(struct events *events);

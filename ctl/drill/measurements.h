@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/drill/prechecks.h"
+#include "ctl/drill/plan.h"
 #include "daemon/drill/synthetic_clients.h"
 
 enum stamp {

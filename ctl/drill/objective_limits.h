@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/drill/prechecks.h"
+#include "ctl/drill/plan.h"
 
 /* Sets every value of the drill that is `auto`, from the plan's "settings". Adds to the plan:
  *

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/drill/plan_fetch.h"
+#include "ctl/drill/precheck.h"
 
 /* Returns enum command_exit: COMMAND_OK if a report exists, whatever its outcome. */
 int drill_run(struct ctl *ctl, const struct drill *drill, const struct precheck *precheck,

@@ -16,7 +16,7 @@
 #include "edge/exchange/cache/peer_serve.h"
 #include "edge/exchange/cache/serve.h"
 #include "edge/exchange/guard/guard_stage.h"
-#include "edge/exchange/output/body_pacing.h"
+#include "edge/exchange/output/bandwidth_limit.h"
 #include "edge/exchange/output/compress_response.h"
 #include "edge/exchange/output/response_buffer.h"
 #include "edge/exchange/rescue/rescue_in.h"

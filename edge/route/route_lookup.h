@@ -15,8 +15,8 @@
 #include "edge/guard/guard_chain.h"
 #include "edge/http/request_timeouts.h"
 #include "edge/match/match.h"
+#include "edge/route/direct_response.h"
 #include "edge/route/error_page_load.h"
-#include "edge/route/redirect_url_body.h"
 #include "edge/route/rewrite_path_query.h"
 
 enum { ROUTE_MAX_ORIGINS = 256 };

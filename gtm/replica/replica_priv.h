@@ -218,7 +218,7 @@ void replica_task_log(const struct replica_task *task);
 /* Queues the task for a batch. NULL requests a batch that only reads the journal again. */
 void replica_queue(struct replica *replica, struct replica_task *task);
 
-/* ---- update_promote_dispatch.c ---- */
+/* ---- replica_dispatch.c ---- */
 
 /* The node name of the primary, given the current term (NULL: none). Any thread. */
 const char *replica_primary_in(const struct replica *replica, const struct dynamic_term *term);

@@ -10,7 +10,7 @@
 #include "edge/http/header_validation.h"
 #include "edge/http/http_char.h"
 #include "edge/http/uri_escape.h"
-#include "edge/route/redirect_url_body.h"
+#include "edge/route/direct_response.h"
 #include "edge/route/rewrite_path_query.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/exchange/guard/forward_auth_subrequest.h"
-#include "edge/exchange/output/body_pacing.h"
+#include "edge/exchange/output/bandwidth_limit.h"
 #include "edge/rescue/rescue_header.h"
 
 struct exchange_guards {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ticket_cookie_rotation: there is no election. The member with the lowest id generates a ring when
+ * secrets: there is no election. The member with the lowest id generates a ring when
  * one is due, and the next member follows later if it did not. Two simultaneous rotations are
  * harmless: one ring wins, and both have the same current key.
  */
-#include "cluster/secrets/ticket_cookie_rotation.h"
+#include "cluster/secrets/secrets.h"
 
 #include "core/base/crypto.h"
 #include "core/base/error.h"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/secrets/ticket_cookie_rotation.h"
+#include "cluster/secrets/secrets.h"
 #include "core/base/crypto.h"
 #include "core/base/obj.h"
 

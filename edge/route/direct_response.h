@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * redirect_url_body: the `respond` and `redirect` actions of a route. Immutable once
+ * direct_response: the `respond` and `redirect` actions of a route. Immutable once
  * compiled; any thread.
  */
 #pragma once

@@ -4,7 +4,7 @@
  */
 #include "tests/unit/edge/route/facts_sample.h"
 
-#include "edge/route/redirect_url_body.h"
+#include "edge/route/direct_response.h"
 
 static const struct route_respond_conf no_text;
 static const struct route_redirect_conf no_redirect;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drain_stale_channel: publishes the drain state, and detects a stalled control thread by sending
+ * drain_channel: publishes the drain state, and detects a stalled control thread by sending
  * it a heartbeat every second. Both go into the drain fact, which is gossiped urgently and reaches
  * the summaries of large regions.
  */

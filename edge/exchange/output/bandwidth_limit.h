@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * body_pacing: slows a response body down to a guard's bandwidth limit. Bytes that may not be
+ * bandwidth_limit: slows a response body down to a guard's bandwidth limit. Bytes that may not be
  * sent yet stay with their source, as for a slow client.
  */
 #pragma once

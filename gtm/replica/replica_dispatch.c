@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * update_promote_dispatch: takes the requests of clients, peers and the admin API, and decides
+ * replica_dispatch: takes the requests of clients, peers and the admin API, and decides
  * whether this GTM applies an update, forwards it or refuses it.
  */
 #include "gtm/replica/replica_priv.h"

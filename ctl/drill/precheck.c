@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * plan_fetch: no response from the coordinating GTM is an error; from another member, a finding.
+ * precheck: no response from the coordinating GTM is an error; from another member, a finding.
  */
-#include "ctl/drill/plan_fetch.h"
+#include "ctl/drill/precheck.h"
 
 #include "ctl/drill/discover_defaults.h"
 #include "ctl/drill/objective_limits.h"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * redirect_url_body: client input can neither terminate the Location header nor change its
+ * direct_response: client input can neither terminate the Location header nor change its
  * host. A path that starts with "//host" is reduced to one slash.
  */
-#include "edge/route/redirect_url_body.h"
+#include "edge/route/direct_response.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * body_pacing: each chunk reserves its send time once, so responses share a limit fairly.
+ * bandwidth_limit: each chunk reserves its send time once, so responses share a limit fairly.
  */
-#include "edge/exchange/output/body_pacing.h"
+#include "edge/exchange/output/bandwidth_limit.h"
 
 #include "core/base/error.h"
 #include "core/base/obj.h"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_store: keeps each issuer's events in a sorted array, and drops them by age and size. Events
+ * event_log: keeps each issuer's events in a sorted array, and drops them by age and size. Events
  * mostly arrive and expire in order, which takes constant time.
  */
-#include "cluster/events/purge_store.h"
+#include "cluster/events/event_log.h"
 
 #include "cluster/events/events_priv.h"
 #include "core/base/error.h"

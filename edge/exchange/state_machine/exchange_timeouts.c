@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * tunnel_total_timeouts: sets the exchange's one timer: the route's total timeout, and after an
+ * exchange_timeouts: sets the exchange's one timer: the route's total timeout, and after an
  * upgrade such as WebSocket, the tunnel's idle timeout.
  */
 #include "edge/exchange/state_machine/machine.h"

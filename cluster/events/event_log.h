@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * purge_store: the stored events of one issuer, ordered by number. One thread at a time.
+ * event_log: the stored events of one issuer, ordered by number. One thread at a time.
  */
 #pragma once
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * ticket_cookie_rotation: rotates the keys that all members of one role share, for the TLS session
+ * secrets: rotates the keys that all members of one role share, for the TLS session
  * tickets of edges and the DNS cookies of GTMs. One member generates them. They spread only within
  * the role, over sessions that only the two members can decrypt.
  *

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * prechecks: a check reports its finding even when it passes.
+ * plan: a check reports its finding even when it passes.
  */
-#include "ctl/drill/prechecks.h"
+#include "ctl/drill/plan.h"
 
 #include <stdio.h>
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * plan_fetch: queries the cluster for a drill's plan (prechecks.h). It blocks, and changes
- * nothing.
+ * precheck: queries the cluster for a drill's plan (plan.h) and runs its checks. It blocks, and
+ * changes nothing.
  */
 #pragma once
 
-#include "ctl/drill/prechecks.h"
+#include "ctl/drill/plan.h"
 
 struct precheck {
 	json_t *plan;

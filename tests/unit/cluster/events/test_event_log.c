@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "cluster/events/purge_store.h"
+#include "cluster/events/event_log.h"
 #include "core/base/obj.h"
 
 static struct stored_event *put(struct event_log *log, uint64_t number, const char *text)

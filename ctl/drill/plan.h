@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * prechecks: a drill's pre-checks and blast radius limits. Pure. A plan is a GTM's /drill/plan
- * response (docs/internals/drills.md), extended by objective_limits.h and, in plan_fetch.c, by:
- * "lease" the response of /drill "ttl_s"     the TTL of the name that the clients resolve "dissent"
- * {GTM: reason} for GTMs that disagree about which regions are up "refusals"  {member: reason} for
- * targets and observers that refuse the drill "settings"  the response of /drill/settings, with
- * that of one edge as "edge" "clients"   the URL and the observers
+ * plan: a drill's plan, and the checks that it must pass, such as blast radius limits. Pure.
+ * A plan is a GTM's /drill/plan response (docs/internals/drills.md), extended by objective_limits.h
+ * and, in precheck.c, by:
+ *   "lease"     the response of /drill
+ *   "ttl_s"     the TTL of the name that the clients resolve
+ *   "dissent"   {GTM: reason} for GTMs that disagree about which regions are up
+ *   "refusals"  {member: reason} for targets and observers that refuse the drill
+ *   "settings"  the response of /drill/settings, with that of one edge as "edge"
+ *   "clients"   the URL and the observers
  */
 #pragma once
 
