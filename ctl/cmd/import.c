@@ -8,6 +8,8 @@
 #include "core/base/error.h"
 #include "ctl/import/config_tree.h"
 #include "ctl/import/daemon_check.h"
+#include "ctl/import/import_report.h"
+#include "ctl/import/import_source.h"
 #include "ctl/import/route53_command.h"
 #include "ctl/import/simplify_output.h"
 #include "ctl/lib/command.h"

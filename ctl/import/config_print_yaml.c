@@ -8,6 +8,7 @@
 
 #include "core/base/obj.h"
 #include "ctl/import/config_tree.h"
+#include "ctl/import/word_list.h"
 
 enum { MAX_LINE_BYTES = 110, MIN_ANCHOR_BYTES = 50, INDENT = 2 };
 

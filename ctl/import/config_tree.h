@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "ctl/import/import_findings_values.h"
+#include "ctl/import/import.h"
 
 /* The key of a mapping's "FILE:LINE". It is printed as a comment, and is never a user's word. */
 #define TREE_SOURCE "\001"

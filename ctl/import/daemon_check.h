@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/import/import_findings_values.h"
+#include "ctl/import/import.h"
 #include "ctl/lib/command.h"
 
 /* A file that child processes can read. */

@@ -19,6 +19,11 @@
 #pragma once
 
 #include "ctl/import/config_tree.h"
+#include "ctl/import/import_config.h"
+#include "ctl/import/import_report.h"
+#include "ctl/import/import_source.h"
+#include "ctl/import/import_value.h"
+#include "ctl/import/word_list.h"
 #include "ctl/lib/command.h"
 
 enum { HAP_MAX_WORDS = 256 }; /* on one line */

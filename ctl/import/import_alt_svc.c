@@ -5,6 +5,8 @@
 #include "ctl/import/import_alt_svc.h"
 
 #include "ctl/import/config_tree.h"
+#include "ctl/import/import_report.h"
+#include "ctl/import/import_value.h"
 #include "ctl/lib/command.h"
 
 enum { DEFAULT_MAX_AGE_S = 86400 /* RFC 7838 */, LONGEST_MAX_AGE_S = 30 * 86400 };

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "ctl/import/import_findings_values.h"
+#include "ctl/import/import.h"
 
 /* Translates the QUIC listener `at`. `listener` is the TLS listener on the same address; if it is
  * NULL, this reports an error. */

@@ -10,6 +10,11 @@
 
 #include "core/base/hash_table.h"
 #include "ctl/import/config_tree.h"
+#include "ctl/import/import_config.h"
+#include "ctl/import/import_report.h"
+#include "ctl/import/import_source.h"
+#include "ctl/import/import_value.h"
+#include "ctl/import/word_list.h"
 
 /* ---- the directive table (nginx_directive_table.c) ---- */
 
@@ -306,9 +311,10 @@ void nginx_finish_route(struct nginx *nginx, const struct nginx_request *request
 void nginx_add_return(struct nginx *nginx, const struct nginx_request *request,
 		      struct directive *source, const char *status, const char *template);
 void nginx_add_rewrite(const struct nginx_request *request, json_t *route);
-/* nginx_headers_gzip.c */
-void nginx_add_headers_gzip(struct nginx *nginx, const struct nginx_request *request,
-			    json_t *route);
+/* nginx_headers.c */
+void nginx_headers_add(struct nginx *nginx, const struct nginx_request *request, json_t *route);
+/* nginx_compression.c */
+void nginx_compression_add(struct nginx *nginx, struct directive *scope, json_t *route);
 /* nginx_proxy_pass.c */
 void nginx_proxy(struct nginx *nginx, struct nginx_request request, struct directive *pass);
 /* Whether the name is a proxy_* directive and `scope` uses grpc_pass, or the reverse. */

@@ -20,7 +20,8 @@ void nginx_finish_route(struct nginx *nginx, const struct nginx_request *request
 		route = bare;
 	}
 	if (!request->is_subrequest) {
-		nginx_add_headers_gzip(nginx, request, route);
+		nginx_headers_add(nginx, request, route);
+		nginx_compression_add(nginx, request->scope, route);
 		nginx_apply(nginx, request->scope, NGINX_TO_ROUTE, route);
 		nginx_add_error_pages(nginx, request, route);
 		nginx_route_access_log(nginx, request->scope, route);

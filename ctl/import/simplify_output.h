@@ -8,6 +8,6 @@
  */
 #pragma once
 
-#include "ctl/import/import_findings_values.h"
+#include "ctl/import/import.h"
 
 void import_simplify(struct import *import);

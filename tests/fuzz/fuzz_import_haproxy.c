@@ -5,6 +5,7 @@
 #include <yaml.h>
 
 #include "ctl/import/config_tree.h"
+#include "ctl/import/import_report.h"
 #include "ctl/import/simplify_output.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

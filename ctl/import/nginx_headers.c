@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * nginx_headers_gzip: add_header, expires, and compression with gzip or Brotli.
+ * nginx_headers: response headers from add_header, expires and etag.
  */
 #include <inttypes.h>
 
@@ -107,39 +107,7 @@ static void add_response_header(struct nginx *nginx, const struct nginx_request 
 		tree_add_header_rule(route, "response_headers", rule);
 }
 
-static void add_compressed_types(struct nginx *nginx, struct directive *types, json_t *route)
-{
-	for (size_t i = 0; i < types->n_args && import_step(nginx->import, 1); i++) {
-		const char *type = types->args[i];
-		tree_append_text(route, "compress.types", type);
-		/* This is the built-in type of .js files. */
-		if (strcmp(type, "application/javascript") == 0 && tree_get(route, "files") &&
-		    !tree_get(route, "files.types_file") && !tree_get(route, "files.builtin_types"))
-			tree_append_text(route, "compress.types", "text/javascript");
-	}
-}
-
-static void add_compression(struct nginx *nginx, struct directive *scope, json_t *route)
-{
-	bool has_gzip = nginx_is(scope, "gzip", "on"), has_brotli = nginx_is(scope, "brotli", "on");
-
-	if (!has_gzip && !has_brotli)
-		return;
-	tree_append_text(route, "compress.encodings", has_brotli ? "br" : NULL);
-	tree_append_text(route, "compress.encodings", has_gzip ? "gzip" : NULL);
-	tree_append_text(route, "compress.types", "text/html");
-	NGINX_EACH (types, has_gzip ? nginx_find(scope, "gzip_types") : NULL)
-		add_compressed_types(nginx, types, route);
-	NGINX_EACH (types, has_brotli ? nginx_find(scope, "brotli_types") : NULL)
-		add_compressed_types(nginx, types, route);
-	struct directive *min = nginx_find(scope, "gzip_min_length");
-	const char *size = min ? nginx_convert(nginx, min, NGINX_SIZE, min->args[0]) : "20B";
-	tree_set_text(route, "compress.min_size", size && strcmp(size, "0") == 0 ? "1B" : size);
-	if (has_gzip)
-		nginx_apply(nginx, scope, NGINX_TO_COMPRESS, route);
-}
-
-void nginx_add_headers_gzip(struct nginx *nginx, const struct nginx_request *request, json_t *route)
+void nginx_headers_add(struct nginx *nginx, const struct nginx_request *request, json_t *route)
 {
 	struct directive *scope = request->scope, *expires = nginx_find(scope, "expires");
 
@@ -150,6 +118,4 @@ void nginx_add_headers_gzip(struct nginx *nginx, const struct nginx_request *req
 		add_expiry(nginx, request, expires, route);
 	NGINX_EACH (add, nginx_find(scope, "add_header"))
 		add_response_header(nginx, request, add, route);
-	if (tree_get(route, "proxy") || tree_get(route, "files") || tree_get(route, "respond.body"))
-		add_compression(nginx, scope, route);
 }
