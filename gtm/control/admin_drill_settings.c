@@ -15,7 +15,7 @@
 #include "gtm/policy/active_passive.h"
 #include "gtm/policy/error_limit.h"
 #include "gtm/policy/recovery_forecast.h"
-#include "gtm/steer/drill_subnets_status.h"
+#include "gtm/steer/drill_subnets.h"
 
 enum { STEER_STEP_MS = 1000 }; /* steering runs once a second */
 

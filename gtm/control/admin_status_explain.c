@@ -15,7 +15,7 @@
 #include "gtm/control/admin_backup.h"
 #include "gtm/control/admin_failback.h"
 #include "gtm/resolve/target_local_zones.h"
-#include "gtm/steer/drill_subnets_status.h"
+#include "gtm/steer/drill_status.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 #include "gtm/steer/explain_nested.h"
 

@@ -268,6 +268,24 @@ struct replica *replica_find(const struct replica_set *set, struct span zone)
 	return found ? set->of_zone[zone_index(found)] : NULL;
 }
 
+const char *replica_primary_in(const struct replica *replica, const struct dynamic_term *term)
+{
+	if (!replica->conf->update.n_gtms)
+		return replica->set->setup.node_name;
+	return term ? term->primary : replica->conf->update.gtms[0].name;
+}
+
+const char *replica_primary(const struct replica *replica)
+{
+	return replica_primary_in(replica,
+				  replica->state.term.number ? &replica->state.term : NULL);
+}
+
+bool replica_is_primary(const struct replica *replica)
+{
+	return strcmp(replica_primary(replica), replica->set->setup.node_name) == 0;
+}
+
 static void free_replicas(struct replica **of_zone, size_t n, const char *reason)
 {
 	for (size_t i = 0; i < n; i++)

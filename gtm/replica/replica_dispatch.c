@@ -7,24 +7,6 @@
 
 enum { POLL_IS_STALE_MS = 2 * REPLICA_POLL_MS };
 
-const char *replica_primary_in(const struct replica *replica, const struct dynamic_term *term)
-{
-	if (!replica->conf->update.n_gtms)
-		return replica->set->setup.node_name;
-	return term ? term->primary : replica->conf->update.gtms[0].name;
-}
-
-const char *replica_primary(const struct replica *replica)
-{
-	return replica_primary_in(replica,
-				  replica->state.term.number ? &replica->state.term : NULL);
-}
-
-bool replica_is_primary(const struct replica *replica)
-{
-	return strcmp(replica_primary(replica), replica->set->setup.node_name) == 0;
-}
-
 /* Another GTM may have been promoted while this one was stopped or paused, so a primary writes only
  * after a recent attempt to poll each of them. It polls again when it learns of a newer version,
  * and so does a promotion. */

@@ -217,13 +217,13 @@ void replica_task_log(const struct replica_task *task);
 
 /* Queues the task for a batch. NULL requests a batch that only reads the journal again. */
 void replica_queue(struct replica *replica, struct replica_task *task);
-
-/* ---- replica_dispatch.c ---- */
-
 /* The node name of the primary, given the current term (NULL: none). Any thread. */
 const char *replica_primary_in(const struct replica *replica, const struct dynamic_term *term);
 const char *replica_primary(const struct replica *replica);
 bool replica_is_primary(const struct replica *replica);
+
+/* ---- replica_dispatch.c ---- */
+
 /* Takes a task of a client, a peer or the admin API. */
 void replica_submit(struct replica_task *task);
 void replica_on_request(struct deferred_request *request, void *set);

@@ -219,6 +219,43 @@ static void explain_site(json_t *steps, const struct steer_region_conf *region,
 			selection_text(status, steer_admit_hash(steer_hash(client), region)));
 }
 
+/* Appends a step for each of the name's endpoints in the region. */
+static void steer_explain_endpoints(json_t *steps, const struct steer_table *table, size_t name,
+				    uint8_t region)
+{
+	CLEANUP(json_drop) json_t *list = steer_endpoints_json(table, name, region);
+	const struct endpoints *endpoints = steer_name_endpoints(&table->conf->names[name], region);
+
+	for (size_t i = 0; endpoints && i < json_array_size(list); i++) {
+		const json_t *endpoint = json_array_get(list, i);
+		const struct endpoint_options *options = endpoints_options(endpoints, i);
+		bool is_assumed =
+			options->is_unprobed || (options->ignores_target_health && !options->probe);
+
+		json_array_append_new(
+			steps,
+			json_pack(
+				"{s:s, s:o}", "step", "endpoint", "text",
+				json_sprintf(
+					"%s in %s (%s) is %s%s",
+					json_string_value(json_object_get(endpoint, "endpoint")),
+					table->conf->regions[region].name,
+					json_string_value(json_object_get(endpoint, "answered_as")),
+					json_string_value(json_object_get(endpoint, "state")),
+					is_assumed ? ", without a health check" : "")));
+	}
+}
+
+/* False if the address is another name's endpoint, or the name's endpoints replace it. */
+static bool steer_name_has_address(const struct steer_table *table, size_t name, uint8_t region,
+				   const struct unreachable_address *address)
+{
+	const struct endpoints *endpoints = steer_name_endpoints(&table->conf->names[name], region);
+
+	return endpoints ? endpoints_depend_on(endpoints, table->decision->targets, address)
+			 : !address->is_endpoint;
+}
+
 static void explain_unreachable(json_t *steps, const struct steer_table *table, size_t name)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];

@@ -143,12 +143,8 @@ bool steer_site_may_have(const struct steer_conf *conf, const struct steer_name_
 void mark_families(const struct steer_conf *conf, const struct steer_name_conf *name,
 		   struct steer_row *row);
 
-/* Appends a step for each of the name's endpoints in the region. */
-void steer_explain_endpoints(json_t *steps, const struct steer_table *table, size_t name,
-			     uint8_t region);
-/* False if the address is another name's endpoint, or the name's endpoints replace it. */
-bool steer_name_has_address(const struct steer_table *table, size_t name, uint8_t region,
-			    const struct unreachable_address *address);
+/* The name's endpoints in the region, owned by the caller. NULL: it has none. */
+json_t *steer_endpoints_json(const struct steer_table *table, size_t name, uint8_t region);
 
 /* What a flattened answer has for a host name that `name` answers as a CNAME: the addresses that
  * pass its probe, or all if the host is down. They are stored in `addrs`. */

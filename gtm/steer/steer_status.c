@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * steer_status: reports a steer table's state as JSON, for /status.
+ */
+#include "gtm/steer/table_rows.h"
+
+static json_t *host_addresses_json(const struct target *target)
+{
+	json_t *addresses = json_array();
+	char ip[IP_TEXT_MAX];
+
+	for (size_t f = 0; target && f < TARGET_N_FAMILIES; f++) {
+		for (size_t i = 0; i < target->families[f].n_addrs; i++)
+			json_array_append_new(
+				addresses,
+				json_string(addr_ip_text(&target->families[f].addrs[i], ip)));
+	}
+	return addresses;
+}
+
+json_t *steer_endpoints_json(const struct steer_table *table, size_t name, uint8_t region)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	const struct endpoints *endpoints = steer_name_endpoints(conf, region);
+	const struct endpoint_signals signals = {
+		table->decision->targets, table->decision->unreachable, conf->service,
+		endpoints && steer_is_cname(&table->rows[name], endpoints)
+	};
+	char ip[IP_TEXT_MAX];
+
+	if (!endpoints)
+		return NULL;
+	json_t *list = json_array();
+	for (size_t i = 0; i < endpoints->n_addresses; i++) {
+		const struct addr *addr = &endpoints->addresses[i];
+
+		json_array_append_new(
+			list, json_pack("{s:s, s:s, s:s}", "endpoint", addr_ip_text(addr, ip),
+					"answered_as", "address", "state",
+					endpoint_state_name(endpoint_state_at(
+						addr, &endpoints->address_options[i], &signals))));
+	}
+	for (size_t i = 0; i < endpoints->n_hosts; i++) {
+		const struct endpoint_host *host = &endpoints->hosts[i];
+		struct nested_name part;
+		enum endpoint_state state =
+			nested_health_of_host(table->decision->nested, name, host, &signals, &part);
+
+		json_array_append_new(
+			list,
+			json_pack(
+				"{s:s, s:s, s:s, s:o}", "endpoint", host->text, "answered_as",
+				steer_is_cname(&table->rows[name], endpoints) ? "cname"
+									      : "flattened",
+				"state", endpoint_state_name(state), "addresses",
+				host_addresses_json(target_set_find(signals.targets, host->name))));
+	}
+	return list;
+}
+
+static json_t *site_to_json(const struct steer_table *table, size_t name, uint8_t region)
+{
+	const struct steer_row *row = &table->rows[name];
+	const struct site_status *status = &row->statuses[region];
+	char why[ERROR_TEXT_MAX], why_limited[ERROR_TEXT_MAX];
+	json_t *site =
+		json_pack("{s:s, s:b, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:s?}", "region",
+			  table->conf->regions[region].name, "up", status->is_up, "why",
+			  site_why(status, why), "live_edges", status->n_live, "working_edges",
+			  status->n_works, "share_pct", status->share_pct, "refused_addresses",
+			  row->sites[region].n_refused, "eyes", status->n_voters, "eyes_failing",
+			  status->n_failing, "admits_own_pct", status->admits.own_permille / 10,
+			  "admits_guests_pct", status->admits.spill_permille / 10, "why_fewer",
+			  site_why_limited(status, why_limited));
+
+	if (steer_name_endpoints(&table->conf->names[name], region))
+		json_object_set_new(site, "endpoints", steer_endpoints_json(table, name, region));
+	if (status->errors.state != ERRORS_NONE)
+		json_object_set_new(site, "errors", error_status_to_json(&status->errors));
+	if (status->has_capacity) {
+		json_object_set_new(site, "full_pct", json_integer(status->full_pct));
+		json_object_set_new(site, "expected_pct", json_integer(status->expected_pct));
+	}
+	return site;
+}
+
+json_t *steer_to_json(const struct steer_table *table)
+{
+	json_t *names = json_array();
+
+	for (size_t n = 0; n < table->conf->n_names; n++) {
+		const struct steer_name_conf *name = &table->conf->names[n];
+		const struct steer_row *row = &table->rows[n];
+		json_t *regions = json_array();
+
+		for (size_t i = 0; i < name->n_regions; i++)
+			json_array_append_new(regions, site_to_json(table, n, name->regions[i]));
+		json_array_append_new(
+			names, json_pack("{s:s, s:s, s:b, s:b, s:b, s:o}", "name", name->name,
+					 "service", name->service, "known", row->known != 0,
+					 "fail_open", row->fail_open, "fail_static",
+					 table->decision->is_cut_off, "regions", regions));
+	}
+	return names;
+}
