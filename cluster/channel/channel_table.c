@@ -5,13 +5,13 @@
  */
 #include "cluster/agent/channel.h"
 
-extern const struct cluster_channel health_load_channel, drain_stale_channel, keyring_channel,
+extern const struct cluster_channel health_load_channel, drain_channel, keyring_channel,
 	forget_channel, region_rtt_channel, member_cache, purge_channel, secrets_channel,
 	latency_channel, rpc_channel, limit_channel;
 
 const struct cluster_channel *const cluster_channels[CLUSTER_MAX_CHANNELS + 1] = {
 	&health_load_channel, /* facts: addresses, service health, load and records */
-	&drain_stale_channel, /* facts: drain state, and whether the control thread has stalled */
+	&drain_channel,       /* facts: drain state, and whether the control thread has stalled */
 	&keyring_channel,     /* facts: the keyring and evictions */
 	&forget_channel,      /* facts: dead members that views leave out */
 	&region_rtt_channel,  /* facts: round-trip times to other regions */

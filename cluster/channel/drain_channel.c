@@ -16,8 +16,8 @@ struct heartbeat {
 	atomic_bool is_pending;
 };
 
-extern const struct cluster_channel drain_stale_channel;
-struct drain_stale_channel {
+extern const struct cluster_channel drain_channel;
+struct drain_channel {
 	bool is_draining;
 	struct mailbox *control; /* the control thread's; NULL: it is not watched */
 	struct stale_watch watch;
@@ -27,7 +27,7 @@ struct drain_stale_channel {
 
 static void publish_drain_fact(struct agent *agent)
 {
-	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
+	struct drain_channel *channel = CHANNEL_STATE(agent, drain_channel);
 	uint8_t bytes[FACT_MAX_BYTES];
 	enum staleness staleness = channel->watch.staleness;
 
@@ -44,7 +44,7 @@ static void publish_drain_fact(struct agent *agent)
 static void on_drain_change(struct agent *agent, const void *args, struct span bytes)
 {
 	(void)bytes;
-	CHANNEL_STATE(agent, drain_stale_channel)->is_draining = *(const bool *)args;
+	CHANNEL_STATE(agent, drain_channel)->is_draining = *(const bool *)args;
 	publish_drain_fact(agent);
 }
 
@@ -68,7 +68,7 @@ static void on_heartbeat(struct snapshot *snapshot, void *arg)
 }
 
 /* Returns false if the previous heartbeat is still unanswered. */
-static bool heartbeat_send(struct drain_stale_channel *channel)
+static bool heartbeat_send(struct drain_channel *channel)
 {
 	if (!channel->heartbeat) {
 		channel->heartbeat = calloc(1, sizeof(*channel->heartbeat));
@@ -85,9 +85,9 @@ static bool heartbeat_send(struct drain_stale_channel *channel)
 	return true;
 }
 
-static void drain_stale_channel_every_second(struct agent *agent)
+static void drain_channel_every_second(struct agent *agent)
 {
-	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
+	struct drain_channel *channel = CHANNEL_STATE(agent, drain_channel);
 	const struct view *view = agent->view;
 	enum staleness before = channel->watch.staleness;
 
@@ -101,9 +101,9 @@ static void drain_stale_channel_every_second(struct agent *agent)
 		publish_drain_fact(agent);
 }
 
-static int drain_stale_channel_start(struct agent *agent, const struct cluster_start *start)
+static int drain_channel_start(struct agent *agent, const struct cluster_start *start)
 {
-	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
+	struct drain_channel *channel = CHANNEL_STATE(agent, drain_channel);
 
 	channel->is_draining = start->is_draining;
 	channel->control = start->direct_handler.fn ? start->direct_handler.mailbox : NULL;
@@ -111,9 +111,9 @@ static int drain_stale_channel_start(struct agent *agent, const struct cluster_s
 	return 0;
 }
 
-static void drain_stale_channel_stop(struct agent *agent)
+static void drain_channel_stop(struct agent *agent)
 {
-	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
+	struct drain_channel *channel = CHANNEL_STATE(agent, drain_channel);
 
 	if (channel->heartbeat)
 		snapshot_unref(&TAKE(channel->heartbeat)->snapshot);
@@ -137,9 +137,9 @@ static void log_staleness_change(const struct view_member *member, const struct 
 			 kv_str("region", member->region));
 }
 
-static void drain_stale_channel_fill_view(struct agent *agent, struct view *view)
+static void drain_channel_fill_view(struct agent *agent, struct view *view)
 {
-	struct drain_stale_channel *channel = CHANNEL_STATE(agent, drain_stale_channel);
+	struct drain_channel *channel = CHANNEL_STATE(agent, drain_channel);
 	int64_t n_stale = 0;
 	bool is_any_stale = stale_apply(view);
 
@@ -163,10 +163,10 @@ static void drain_stale_channel_fill_view(struct agent *agent, struct view *view
 	metric_set(agent->metrics.block, CLUSTER_METRIC_MEMBERS_STALE, n_stale);
 }
 
-const struct cluster_channel drain_stale_channel = {
-	.state_size = sizeof(struct drain_stale_channel),
-	.start = drain_stale_channel_start,
-	.stop = drain_stale_channel_stop,
-	.every_second = drain_stale_channel_every_second,
-	.fill_view = drain_stale_channel_fill_view,
+const struct cluster_channel drain_channel = {
+	.state_size = sizeof(struct drain_channel),
+	.start = drain_channel_start,
+	.stop = drain_channel_stop,
+	.every_second = drain_channel_every_second,
+	.fill_view = drain_channel_fill_view,
 };

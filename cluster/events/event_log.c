@@ -137,7 +137,7 @@ static void drop_oldest_event(struct events *events, struct event_issuer *issuer
 
 /* An unapplied event does not expire, because it cannot be fetched again. When memory is short,
  * issuers above their fair share lose events. */
-void trim_event_logs(struct events *events)
+void event_log_trim_all(struct events *events)
 {
 	const struct events_conf *conf = events->conf;
 	size_t fair_bytes = conf->max_bytes / events->n_issuers;

@@ -156,4 +156,4 @@ void events_on_done(struct events *events, const struct events_event *event);
 void events_on_failed(struct events *events, const struct events_event *event);
 
 /* event_log.c */
-void trim_event_logs(struct events *events);
+void event_log_trim_all(struct events *events);

@@ -354,7 +354,7 @@ void events_step(struct events *events, mono_t now, const struct events_event *e
 	if (!events->started)
 		events_first_step(events);
 	mono_t next_at = events_check_isolation(events);
-	trim_event_logs(events);
+	event_log_trim_all(events);
 	events_handle_input(events, event);
 	next_at = mono_min(next_at, events_apply_run(events));
 	next_at = mono_min(next_at, events_sync_run(events));

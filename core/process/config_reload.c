@@ -87,7 +87,7 @@ struct reload {
 	STAILQ_HEAD(, reload_attempt) waiting;
 	size_t n_waiting;
 	struct loop_timer next_timer, poll_timer;
-	struct file_settle settle;
+	struct config_watch watch;
 	struct mailbox mailbox;
 	struct thread_pool *reader;
 	struct metric_block *metrics;
@@ -213,13 +213,13 @@ static bool poll_config_files(struct reload *reload)
 
 	if (!process->watch)
 		return false;
-	file_settle_begin(&reload->settle);
-	file_settle_add(&reload->settle, reload->path);
-	file_settle_add_includes(&reload->settle, reload->running, NULL);
+	config_watch_begin(&reload->watch);
+	config_watch_add(&reload->watch, reload->path);
+	config_watch_add_includes(&reload->watch, reload->running, NULL);
 	if (reload->refused)
-		file_settle_add_includes(&reload->settle, reload->refused, reload->running);
+		config_watch_add_includes(&reload->watch, reload->refused, reload->running);
 	if (reload->program->watch_files)
-		reload->program->watch_files(&reload->settle, reload->arg);
+		reload->program->watch_files(&reload->watch, reload->arg);
 	loop_timer_set(&reload->poll_timer, mono_add_ms(loop_now(reload->loop), SETTLE_POLL_MS));
 	return true;
 }
@@ -228,7 +228,7 @@ static void on_config_poll(void *arg)
 {
 	struct reload *reload = arg;
 
-	if (poll_config_files(reload) && file_settle_changed(&reload->settle) && !reload->current)
+	if (poll_config_files(reload) && config_watch_changed(&reload->watch) && !reload->current)
 		reload_request(reload);
 }
 
@@ -544,7 +544,7 @@ static void begin_next_reload(void *arg)
 		notify_reloading();
 	/* If a revision fails, an edit of the local file must still cause its own reload. */
 	if (!attempt->is_dry_run && !attempt->is_revision && poll_config_files(reload))
-		file_settle_accept(&reload->settle);
+		config_watch_accept(&reload->watch);
 	if (!attempt->is_revision)
 		set_attempt_revision(attempt, conf_is_managed(reload->running),
 				     reload_revision_dir(reload));
@@ -782,7 +782,7 @@ int reload_new(struct loop *loop, const struct reload_program *program, const ch
 	metric_set(reload->metrics, METRIC_LAST, 1);
 	report_tolerated_entries(reload);
 	if (poll_config_files(reload))
-		file_settle_accept(&reload->settle);
+		config_watch_accept(&reload->watch);
 	skipped_certs_watch(count_invalid_entries, reload);
 	*ret_reload = reload;
 	return 0;

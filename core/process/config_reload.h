@@ -31,7 +31,7 @@ struct reload_program {
 	 * NULL. */
 	const char *(*restart_key)(const void *first, const void *next);
 	/* Adds the other files that process.watch covers. May be NULL. */
-	void (*watch_files)(struct file_settle *settle, void *arg);
+	void (*watch_files)(struct config_watch *watch, void *arg);
 	/* Takes ownership of `conf`, which may have errors, compiles it, and applies it unless
 	 * `is_dry_run`. It must call reload_end(), now or later. */
 	void (*begin)(struct conf *conf, bool is_dry_run, void *arg);

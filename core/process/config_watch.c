@@ -13,17 +13,17 @@
 #include "core/conf/conf_layers.h"
 #include "core/event/file_writer.h"
 
-void file_settle_begin(struct file_settle *settle)
+void config_watch_begin(struct config_watch *watch)
 {
-	settle->stamp_before = settle->stamp;
-	settle->stamp = 0;
+	watch->stamp_before = watch->stamp;
+	watch->stamp = 0;
 }
 
-void file_settle_add(struct file_settle *settle, const char *path)
+void config_watch_add(struct config_watch *watch, const char *path)
 {
 	if (file_writer_is_open(path, INT_MAX))
-		settle->n_same = 0;
-	settle->stamp = hash_file_status(path, settle->stamp);
+		watch->n_same = 0;
+	watch->stamp = hash_file_status(path, watch->stamp);
 }
 
 static bool has_include_pattern(const struct conf *conf, const char *pattern)
@@ -36,8 +36,8 @@ static bool has_include_pattern(const struct conf *conf, const char *pattern)
 }
 
 /* Expands the patterns at each poll, so that a new or deleted file counts as a change. */
-void file_settle_add_includes(struct file_settle *settle, const struct conf *conf,
-			      const struct conf *except)
+void config_watch_add_includes(struct config_watch *watch, const struct conf *conf,
+			       const struct conf *except)
 {
 	for (const struct conf_include *item = conf_includes(conf); item; item = item->next) {
 		glob_t matches = { 0 };
@@ -46,19 +46,19 @@ void file_settle_add_includes(struct file_settle *settle, const struct conf *con
 			(void)glob(item->pattern, GLOB_MARK, NULL, &matches);
 		for (size_t i = 0; i < matches.gl_pathc; i++) {
 			if (!span_ends(span_str(matches.gl_pathv[i]), SPAN_LIT("/")))
-				file_settle_add(settle, matches.gl_pathv[i]);
+				config_watch_add(watch, matches.gl_pathv[i]);
 		}
 		globfree(&matches);
 	}
 }
 
-bool file_settle_changed(struct file_settle *settle)
+bool config_watch_changed(struct config_watch *watch)
 {
-	settle->n_same = settle->stamp == settle->stamp_before ? settle->n_same + 1 : 0;
-	return settle->n_same >= SETTLE_POLLS && settle->stamp != settle->stamp_accepted;
+	watch->n_same = watch->stamp == watch->stamp_before ? watch->n_same + 1 : 0;
+	return watch->n_same >= SETTLE_POLLS && watch->stamp != watch->stamp_accepted;
 }
 
-void file_settle_accept(struct file_settle *settle)
+void config_watch_accept(struct config_watch *watch)
 {
-	settle->stamp_accepted = settle->stamp;
+	watch->stamp_accepted = watch->stamp;
 }

@@ -15,16 +15,16 @@ enum { SETTLE_POLL_MS = 250, SETTLE_POLLS = 4 };
 struct conf;
 
 /* Starts zeroed. */
-struct file_settle {
+struct config_watch {
 	uint64_t stamp, stamp_before, stamp_accepted;
 	unsigned n_same; /* polls without a change */
 };
 
-/* One poll: file_settle_begin(), file_settle_add() for each file, then one of the last two. */
-void file_settle_begin(struct file_settle *settle);
-void file_settle_add(struct file_settle *settle, const char *path);
+/* One poll: config_watch_begin(), config_watch_add() for each file, then one of the last two. */
+void config_watch_begin(struct config_watch *watch);
+void config_watch_add(struct config_watch *watch, const char *path);
 /* Adds the files that `conf` includes. It skips the patterns of `except`, which may be NULL. */
-void file_settle_add_includes(struct file_settle *settle, const struct conf *conf,
-			      const struct conf *except);
-bool file_settle_changed(struct file_settle *settle);
-void file_settle_accept(struct file_settle *settle); /* makes the current state the baseline */
+void config_watch_add_includes(struct config_watch *watch, const struct conf *conf,
+			       const struct conf *except);
+bool config_watch_changed(struct config_watch *watch);
+void config_watch_accept(struct config_watch *watch); /* makes the current state the baseline */

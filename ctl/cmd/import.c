@@ -110,11 +110,11 @@ static int print_import(struct ctl *ctl, struct import *import, const char *file
 	if (has_result)
 		check_result(ctl, import, buf_span(&yaml), sources, file);
 	for (enum finding_kind kind = FINDING_IGNORED; kind <= FINDING_ERROR; kind++)
-		import_print_findings(import, kind, "", &ctl->err);
+		import_report_print(import, kind, "", &ctl->err);
 	if (has_result && (is_partial || !import->n_errors)) {
 		if (import->n_errors)
 			buf_add_str(&ctl->out, "# This translation is incomplete:\n");
-		import_print_findings(import, FINDING_ERROR, "# ", &ctl->out);
+		import_report_print(import, FINDING_ERROR, "# ", &ctl->out);
 		buf_add_str(&ctl->out,
 			    "# Written by meridianctl import. See docs/guides/proxy/migrating.md "
 			    "for the reasons behind the settings.\n");
@@ -145,7 +145,7 @@ static int import_file(struct ctl *ctl, const struct importer *importer, char *p
 				    prefix ? prefix : given, err_text(-errno));
 	import.directory = directory;
 	import.file_directory = of_file;
-	const char *failure = import_read(&import, given, &text);
+	const char *failure = import_source_read(&import, given, &text);
 	if (failure)
 		return command_fail(ctl, COMMAND_CONFIG, "cannot read %s: %s", given, failure);
 	const char *file = slash ? slash + 1 : given;

@@ -69,7 +69,8 @@ static void add_access_log(struct haproxy *hap, const struct hap_line *line)
 	else if (addr_parse_ip(span_str(target), &addr) || hap_is(target, "localhost"))
 		target = import_printf(import, "%s:514",
 				       hap_is(target, "localhost") ? "127.0.0.1" : target);
-	json_t *log = tree_append(import->config, "access_log", import_node(import, &line->at));
+	json_t *log =
+		tree_append(import->config, "access_log", import_config_node(import, &line->at));
 	bool is_syslog = addr_parse(span_str(target), &addr);
 	if (is_syslog)
 		tree_set(log, "syslog", TREE_OF("server", target, "facility", facility));
@@ -96,13 +97,14 @@ static void add_service(struct hap_flow *start, json_t *names)
 {
 	struct import *import = start->hap->import;
 	struct hap_route *routes = hap_routes(start);
-	json_t *service = import_node(import, &start->frontend->at);
+	json_t *service = import_config_node(import, &start->frontend->at);
 	bool has_regex = false;
 
 	tree_append_text(service, "hosts", "*");
 	tree_set(service, "listeners", json_incref(names));
 	for (const struct hap_route *route = routes; route; route = route->next) {
-		json_t *item = tree_append(service, "routes", import_node(import, route->source));
+		json_t *item =
+			tree_append(service, "routes", import_config_node(import, route->source));
 		hap_write_match(import, route->facts, item);
 		(void)json_object_update(item, route->action);
 		has_regex |= tree_get(item, "path.regex") != NULL;
@@ -111,7 +113,7 @@ static void add_service(struct hap_flow *start, json_t *names)
 	JSON_EACH (item, has_regex ? tree_get(service, "routes") : NULL)
 		tree_set_text(item, "path.prefix", tree_get(item, "path") ? NULL : "/");
 	hap_routes_free(routes);
-	(void)import_add_named(import, "services", start->frontend->name, service);
+	(void)import_config_add_named(import, "services", start->frontend->name, service);
 }
 
 static void add_frontend(struct haproxy *hap, struct hap_section *frontend)
@@ -129,7 +131,7 @@ static void add_frontend(struct haproxy *hap, struct hap_section *frontend)
 			hap_tcp_listener(&own, listener);
 		const char *name = n > 1 ? import_printf(import, "%s-%s", frontend->name, own.port)
 					 : frontend->name;
-		name = import_add_named(import, "listeners", name, json_incref(listener));
+		name = import_config_add_named(import, "listeners", name, json_incref(listener));
 		(void)json_array_append_new(names, json_string(name));
 	}
 	if (n && !start.is_tcp)
@@ -178,7 +180,7 @@ static void add_tuned_limits(struct haproxy *hap)
 		import_report(import, &buffer->at, FINDING_ERROR, "expected a number of bytes");
 	else
 		for (size_t i = 0; buffer && i < ARRAY_LEN(keys); i++)
-			import_raise_header_limit(import, &buffer->at, keys[i], n);
+			import_config_raise_header_limit(import, &buffer->at, keys[i], n);
 	tree_set_text(import->config, "timeouts.drain",
 		      hap_timeout(hap, hap_setting(&hap->global, "hard-stop-after"), HAP_DAY_MS));
 }

@@ -54,7 +54,7 @@ static bool read_pattern_file(struct acl_reader *reader, const char *path)
 	const char *text = hap_file(hap, reader->flow->at, path, FINDING_ERROR), *entry;
 
 	for (struct span rest = span_str(text); text && (entry = hap_next_entry(hap, &rest));) {
-		if (!import_word_is_text(span_str(entry)))
+		if (!import_source_is_text(span_str(entry)))
 			return hap_error(reader->flow, path, "it is not UTF-8 text; convert it");
 		(void)json_array_append_new(reader->patterns, json_string(entry));
 	}
@@ -115,7 +115,7 @@ static bool whole_test(struct acl_reader *reader, const struct hap_term **ret_co
 		const char *text = json_string_value(json_array_get(reader->patterns, i));
 		struct prefix network;
 		patterns[i] = import_copy(
-			import, span_str(is_client ? import_network(import, text) : text));
+			import, span_str(is_client ? import_value_network(import, text) : text));
 		if (is_client && !prefix_parse(span_str(patterns[i]), &network))
 			return hap_error(reader->flow, text,
 					 "it is not an address; write it as IP or IP/BITS");

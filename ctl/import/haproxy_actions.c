@@ -40,7 +40,8 @@ static json_t *read_errorfile(struct haproxy *hap, const struct directive *at, c
 
 	if (!text || !span_cut(&rest, '\n', &line))
 		return NULL;
-	if (!import_word_is_text(span_str(text)) || !hap_after(text, "HTTP/1.") || line.len < 12) {
+	if (!import_source_is_text(span_str(text)) || !hap_after(text, "HTTP/1.") ||
+	    line.len < 12) {
 		import_report(import, at, FINDING_ERROR,
 			      "%.200s is not an HTTP response in UTF-8; use `error_pages`", path);
 		return NULL;
@@ -55,7 +56,7 @@ static json_t *read_errorfile(struct haproxy *hap, const struct directive *at, c
 			import_report(import, at, FINDING_WARNING,
 				      "the page is sent without its %.60s header", header);
 	}
-	tree_set_text(page, "body", import_literal(import, import_copy(import, rest)));
+	tree_set_text(page, "body", import_value_literal(import, import_copy(import, rest)));
 	return page;
 }
 
@@ -153,14 +154,14 @@ static const char *reply_body(struct hap_flow *flow, const char *kind, const cha
 				   ? hap_file(flow->hap, flow->at, argument, FINDING_ERROR)
 				   : argument;
 
-	if (text && !import_word_is_text(span_str(text))) {
+	if (text && !import_source_is_text(span_str(text))) {
 		hap_error(flow, argument, "it is not UTF-8 text; serve it with `files`");
 		return NULL;
 	}
 	if (!text)
 		return NULL;
 	return hap_after(kind, "lf-") ? format_text(flow, text, HAP_FOR_OUTPUT)
-				      : import_literal(flow->hap->import, text);
+				      : import_value_literal(flow->hap->import, text);
 }
 
 /* Returns how many words it has used, or 0 after an error. */
@@ -249,7 +250,7 @@ static const char *redirect_location(struct hap_flow *flow, const char *const *a
 
 	/* Only `http-request redirect` takes a log format. */
 	start = start && hap_is(flow->at->name, "redirect")
-			? import_literal(import, start)
+			? import_value_literal(import, start)
 			: format_text(flow, start, HAP_FOR_OUTPUT);
 	if (!start || hap_is(kind, "location"))
 		return start;
@@ -280,7 +281,7 @@ static bool act_redirect(struct hap_flow *flow, const struct hap_rule *rule)
 			add_response_header(
 				flow, "Set-Cookie",
 				import_printf(import, "%s; path=/;%s",
-					      import_literal(import, *args),
+					      import_value_literal(import, *args),
 					      hap_is(args[-1], "set-cookie") ? "" : " Max-Age=0;"));
 	}
 	return location != NULL;
@@ -474,15 +475,15 @@ static bool act_cache(struct hap_flow *flow, const struct hap_rule *rule)
 	if (!size)
 		return hap_error(flow, rule->action,
 				 "expected a `cache` section with `total-max-size`");
-	json_t *store = import_node(import, &cache->at);
+	json_t *store = import_config_node(import, &cache->at);
 	tree_set_text(store, "memory", import_printf(import, "%sMiB", size));
 	/* `valid` would also store responses without a validator, which HAProxy does not. */
-	json_t *settings =
-		tree_set(flow->route, "cache",
-			 TREE_OF("store", import_add_named(import, "stores", cache->name, store),
+	json_t *settings = tree_set(
+		flow->route, "cache",
+		TREE_OF("store", import_config_add_named(import, "stores", cache->name, store),
 
-				 "max_object", hap_value(cache, "max-object-size"),
-				 "stale_if_error", "0s", "status_header", "false"));
+			"max_object", hap_value(cache, "max-object-size"), "stale_if_error", "0s",
+			"status_header", "false"));
 	tree_set(settings, "targets", json_array());
 	tree_append_text(settings, "bypass", "$header_authorization");
 	tree_append_text(settings, "no_store", "$header_authorization");
@@ -556,7 +557,7 @@ static void add_forwarding_headers(struct hap_flow *flow)
 			"the header is sent for every client; to keep the header of a proxy in "
 			"front, list that proxy in `forwarded.trusted`");
 	else if (!name)
-		import_warn_of_forwarded_for(import, &line->at);
+		import_report_forwarded_for(import, &line->at);
 	tree_add_header_rule(flow->route, "request_headers",
 			     (struct tree_header_rule){ .op = "add",
 							.name = name ? name : "X-Forwarded-For",

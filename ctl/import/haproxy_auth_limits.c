@@ -12,11 +12,12 @@ enum { STEPS_PER_HASH = 1000 };
 void hap_add_guard(struct hap_flow *flow, const char *name, json_t *guard)
 {
 	struct import *import = flow->hap->import;
-	json_t *item = import_node(import, flow->at);
+	json_t *item = import_config_node(import, flow->at);
 
 	flow->line->is_taken = true;
 	(void)json_object_update_new(item, guard);
-	tree_append_text(flow->route, "guards", import_add_named(import, "guards", name, item));
+	tree_append_text(flow->route, "guards",
+			 import_config_add_named(import, "guards", name, item));
 }
 
 /* ---- passwords ---- */

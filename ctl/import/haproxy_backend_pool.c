@@ -388,7 +388,7 @@ const char *hap_pool(struct hap_flow *flow)
 	/* Routes share the pool, so it does not see what their rules have changed. */
 	struct hap_flow fresh = *flow;
 	fresh.values = NULL;
-	CLEANUP(json_drop) json_t *pool = import_node(import, &backend->at);
+	CLEANUP(json_drop) json_t *pool = import_config_node(import, &backend->at);
 	add_servers(&fresh, pool);
 	set_pool_policies(&fresh, pool);
 	hap_share_check_port(pool);
@@ -398,7 +398,7 @@ const char *hap_pool(struct hap_flow *flow)
 	backend->pool_key = key;
 	backend->pool =
 		tree_get(pool, "origins") || tree_get(pool, "discover")
-			? import_add_named(import, "pools", backend->name, json_incref(pool))
+			? import_config_add_named(import, "pools", backend->name, json_incref(pool))
 			: NULL;
 	return backend->pool;
 }

@@ -42,7 +42,7 @@ static bool add_certificate_list(struct haproxy *hap, const struct directive *at
 
 	for (struct span rest = span_str(text); text && (entry = hap_next_entry(hap, &rest));) {
 		size_t len = strcspn(entry, " \t");
-		if (strchr(entry, '[') || !import_word_is_text(span_str(entry))) {
+		if (strchr(entry, '[') || !import_source_is_text(span_str(entry))) {
 			import_report(hap->import, at, FINDING_ERROR,
 				      "%.200s has options in brackets, or is not UTF-8; a listener "
 				      "has one set of TLS options, so move them to `bind`",
@@ -93,7 +93,7 @@ static json_t *bind_settings(struct haproxy *hap, struct hap_section *frontend,
 			     const struct directive *at, json_t *options)
 {
 	static const char *const inherited[] = { "ciphers", "ciphersuites", "curves" };
-	json_t *listener = import_node(hap->import, at);
+	json_t *listener = import_config_node(hap->import, at);
 	bool is_safe = true;
 
 	for (size_t i = 0; i < ARRAY_LEN(inherited); i++)

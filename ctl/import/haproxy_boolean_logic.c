@@ -333,9 +333,10 @@ static const char *patterns_regex(struct import *import, const struct hap_test *
 
 	for (size_t i = 0; test->method != HAP_FOUND && i < test->n_patterns; i++) {
 		const char *pattern = test->patterns[i];
-		body = import_printf(
-			import, "%s%s%s", body, i ? "|" : "",
-			test->method == HAP_REG ? pattern : import_regex_literal(import, pattern));
+		body = import_printf(import, "%s%s%s", body, i ? "|" : "",
+				     test->method == HAP_REG
+					     ? pattern
+					     : import_value_regex_literal(import, pattern));
 	}
 	return body;
 }
@@ -376,7 +377,7 @@ static const char *cookie_line_regex(struct import *import, const struct hap_tes
 							  [HAP_DOM] = "([/?.:]|" COOKIE_END ")" };
 
 	return import_printf(import, "(^|[;,])\\s*+%s\\s*+=\\s*+%s(%s%s)%s",
-			     import_regex_literal(import, test->sample.name),
+			     import_value_regex_literal(import, test->sample.name),
 			     before[test->method] ?: "", test->sample.ignores_case ? "?i:" : "",
 			     patterns_regex(import, test), after[test->method] ?: "");
 }

@@ -221,9 +221,9 @@ static bool fetch_special(struct hap_flow *flow, const struct sample_call *call,
 					     .name = call->args[0],
 					     .needs_group = hap_is(call->name, "http_auth_group") };
 	else if (word_list_has("str int", call->name))
-		sample->text = import_literal(import, call->args[0]);
+		sample->text = import_value_literal(import, call->args[0]);
 	else if (word_list_has("fe_name be_name", call->name))
-		sample->text = named ? import_literal(import, named->name) : "";
+		sample->text = named ? import_value_literal(import, named->name) : "";
 	else
 		fetch_counter(flow, call, sample);
 	return true;
@@ -326,13 +326,14 @@ static bool fetch_sample(struct hap_flow *flow, struct sample_call *call, struct
 static const char *add_sample_map(struct hap_flow *flow, const char *name, json_t *map)
 {
 	struct import *import = flow->hap->import;
-	json_t *item = import_node(import, flow->at);
+	json_t *item = import_config_node(import, flow->at);
 
 	(void)json_object_update_new(item, map);
 	if (!name)
 		name = import_printf(import, "line_%u", flow->at->line);
-	return import_printf(import, "$map_%s",
-			     import_add_named(import, "maps", variable_suffix(import, name), item));
+	return import_printf(
+		import, "$map_%s",
+		import_config_add_named(import, "maps", variable_suffix(import, name), item));
 }
 
 const char *hap_replace(struct hap_flow *flow, const char *text, const char *regex,
@@ -373,9 +374,10 @@ static bool add_map_entry(struct hap_flow *flow, json_t *map, struct hap_test *t
 		key = hap_test_regex(import, test);
 	test->patterns = NULL;
 	if (!json_object_get(tree_get(map, kind), key))
-		tree_set_entry(map, kind, key,
-			       import_literal(import, entry + len + strspn(entry + len, " \t")));
-	return import_word_is_text(span_str(entry));
+		tree_set_entry(
+			map, kind, key,
+			import_value_literal(import, entry + len + strspn(entry + len, " \t")));
+	return import_source_is_text(span_str(entry));
 }
 
 static bool convert_by_map(struct hap_flow *flow, const struct sample_call *call,
@@ -397,7 +399,7 @@ static bool convert_by_map(struct hap_flow *flow, const struct sample_call *call
 			return hap_error(flow, call->args[0], "it is not UTF-8 text; convert it");
 	}
 	tree_set_text(map, "default",
-		      call->n_args > 1 ? import_literal(import, call->args[1]) : NULL);
+		      call->n_args > 1 ? import_value_literal(import, call->args[1]) : NULL);
 	const char *file = basename(call->args[0]);
 	const char *name = import_copy(import, span_of(file, strcspn(file, ".")));
 	*sample = (struct hap_sample){ .text = add_sample_map(flow, name, json_incref(map)),
@@ -418,8 +420,8 @@ static bool convert_by_regex(struct hap_flow *flow, const struct sample_call *ca
 		return hap_error(flow, call->name,
 				 "groups and the flag g are not translated; use `replace-path` "
 				 "or `replace-header`");
-	const char *head =
-		hap_join(import, is_anchored ? "" : "$1", import_literal(import, call->args[1]));
+	const char *head = hap_join(import, is_anchored ? "" : "$1",
+				    import_value_literal(import, call->args[1]));
 	sample->text = hap_replace(
 		flow, sample->text,
 		import_printf(import, is_anchored ? "%s%s(?<rest>.*)" : "%s^(.*?)(?:%s)(?<rest>.*)",
@@ -434,7 +436,8 @@ static bool convert_to_field(struct hap_flow *flow, const struct sample_call *ca
 {
 	struct import *import = flow->hap->import;
 	bool is_host_only = hap_is(call->name, "host_only");
-	const char *separators = import_regex_literal(import, is_host_only ? ":" : call->args[1]);
+	const char *separators =
+		import_value_regex_literal(import, is_host_only ? ":" : call->args[1]);
 	uint64_t index = 1;
 
 	if (!is_host_only && (!span_to_u64(span_str(call->args[0]), 100, &index) || !index ||
@@ -461,8 +464,9 @@ static void choose_by_truth(struct hap_flow *flow, struct hap_sample *sample, co
 	struct import *import = flow->hap->import;
 
 	if (!hap_is(sample->truth, yes) || !hap_is(no, "http")) {
-		json_t *map = TREE_OF("from", sample->text, "default", import_literal(import, no));
-		tree_set_entry(map, "exact", sample->truth, import_literal(import, yes));
+		json_t *map =
+			TREE_OF("from", sample->text, "default", import_value_literal(import, no));
+		tree_set_entry(map, "exact", sample->truth, import_value_literal(import, yes));
 		sample->text = add_sample_map(flow, NULL, map);
 	}
 	sample->truth = NULL;
@@ -472,7 +476,7 @@ static void choose_by_truth(struct hap_flow *flow, struct hap_sample *sample, co
 static bool check_value_of_header(const struct hap_flow *flow, const struct hap_sample *sample)
 {
 	if (sample->subject == HAP_HEADER &&
-	    import_header_is_discarded(strstr(sample->text, "header_") + strlen("header_")))
+	    import_config_header_is_discarded(strstr(sample->text, "header_") + strlen("header_")))
 		return hap_error(
 			flow, sample->name,
 			"the edge manages this header, and no variable has it; remove the sample");
@@ -590,7 +594,8 @@ bool hap_format(struct hap_flow *flow, const char *format, enum hap_format_use u
 		} else {
 			at += at[0] == '%';
 			size_t len = 1 + strcspn(at + 1, "%\\");
-			part.text = import_literal(import, import_copy(import, span_of(at, len)));
+			part.text =
+				import_value_literal(import, import_copy(import, span_of(at, len)));
 			at += len;
 		}
 		if (!at)

@@ -183,7 +183,7 @@ void hap_complete_health_check(struct haproxy *hap, const struct hap_section *ba
 	if (!timeout && tree_get(check, "interval")) {
 		uint64_t ms = hap_time_ms(hap, &backend->at, tree_text(check, "interval"));
 		tree_set_text(check, "timeout",
-			      import_duration(hap->import, MIN(ms, (uint64_t)HAP_MINUTE_MS)));
+			      import_value_duration(hap->import, MIN(ms, (uint64_t)HAP_MINUTE_MS)));
 	}
 }
 

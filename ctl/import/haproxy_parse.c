@@ -105,7 +105,7 @@ static const char *split_config_line(struct hap_parser *parser, const char *at, 
 			return "a quote is not closed; close it on the same line";
 		if (parser->word.failed)
 			return "a word is longer than 64 KiB; shorten it";
-		if (!import_word_is_text(buf_span(&parser->word)))
+		if (!import_source_is_text(buf_span(&parser->word)))
 			return "a word has a control character or is not UTF-8; remove it";
 		words[*ret_n] = import_copy(parser->hap->import, buf_span(&parser->word));
 	}
@@ -413,8 +413,8 @@ const char *hap_timeout(struct haproxy *hap, const struct hap_line *line, uint64
 		return NULL;
 	uint64_t ms = hap_time_ms(hap, &line->at, line->at.args[0]);
 	if (ms && ms <= max_ms)
-		return import_duration(hap->import, ms);
-	const char *longest = import_duration(hap->import, max_ms);
+		return import_value_duration(hap->import, ms);
+	const char *longest = import_value_duration(hap->import, max_ms);
 	import_report(hap->import, &line->at, FINDING_WARNING, "the edge waits at most %s",
 		      longest);
 	return longest;
@@ -429,7 +429,7 @@ const char *hap_file(struct haproxy *hap, const struct directive *at, const char
 
 	if (json_object_get(hap->memo, key))
 		return json_string_value(json_object_get(hap->memo, key));
-	const char *failure = import_read(import, import_absolute_path(import, path), &text);
+	const char *failure = import_source_read(import, import_absolute_path(import, path), &text);
 	if (failure) {
 		import_report(import, at, kind, "cannot read %.200s: %s; %s", path, failure,
 			      kind == FINDING_ERROR ? "copy it to this host, or use --prefix"
@@ -478,7 +478,7 @@ bool hap_read_options(struct haproxy *hap, const struct directive *at, enum hap_
 		}
 		const char *value = argument[0] ? *words : "true";
 		if (hap_is(argument, "TIME"))
-			value = import_duration(hap->import, hap_time_ms(hap, at, value));
+			value = import_value_duration(hap->import, hap_time_ms(hap, at, value));
 		if (hap_is(name, "enabled"))
 			(void)json_object_del(options, "disabled");
 		if (scope == HAP_BIND && hap_after(name, "crt"))

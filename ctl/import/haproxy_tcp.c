@@ -60,7 +60,7 @@ static bool add_server_names(struct import *import, const struct hap_route *rout
 static int add_tcp_route(struct import *import, const struct hap_route *route, json_t *tcp,
 			 bool *has_refused)
 {
-	CLEANUP(json_drop) json_t *item = import_node(import, route->source);
+	CLEANUP(json_drop) json_t *item = import_config_node(import, route->source);
 	const char *pool = tree_text(route->action, "proxy.pool");
 	bool is_possible = !(pool[0] && *has_refused), takes_all = true;
 
@@ -205,15 +205,16 @@ void hap_tcp_listener(struct hap_flow *start, json_t *listener)
 {
 	struct import *import = start->hap->import;
 	struct hap_route *routes = hap_routes(start);
-	CLEANUP(json_drop) json_t *guard = import_node(import, &start->frontend->at);
+	CLEANUP(json_drop) json_t *guard = import_config_node(import, &start->frontend->at);
 	json_t *tcp = admit_networks(start, routes, guard);
 
 	hap_routes_free(routes);
 	if (!tcp) {
 		/* A listener needs a pool, even if its guard admits no client. */
-		json_t *pool = import_node(import, &start->frontend->at);
+		json_t *pool = import_config_node(import, &start->frontend->at);
 		tree_append(pool, "origins", TREE_OF("address", "127.0.0.1:9"));
-		tcp = TREE_OF("pool", import_add_named(import, "pools", "unreachable", pool));
+		tcp = TREE_OF("pool",
+			      import_config_add_named(import, "pools", "unreachable", pool));
 		(void)json_object_del(guard, "access");
 		add_access_rule(import, guard, "deny", NULL);
 	}
@@ -223,6 +224,6 @@ void hap_tcp_listener(struct hap_flow *start, json_t *listener)
 		(void)json_array_remove(rules, json_array_size(rules) - 1);
 	if (json_array_size(rules))
 		tree_append_text(listener, "guards",
-				 import_add_named(import, "guards", start->frontend->name,
-						  json_incref(guard)));
+				 import_config_add_named(import, "guards", start->frontend->name,
+							 json_incref(guard)));
 }

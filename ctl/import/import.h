@@ -46,7 +46,7 @@ struct import {
 	size_t n_source_bytes, n_files, n_steps;
 	json_t *config;   /* the root of edge.yaml */
 	json_t *findings; /* a message's text maps to its enum finding_kind */
-	json_t *names;    /* index for import_add_named() */
+	json_t *names;    /* index for import_config_add_named() */
 	size_t n_errors;
 	bool unreadable; /* a syntax error: there is no result, even a partial one */
 	bool exhausted;
@@ -56,7 +56,7 @@ struct import {
 /* One source format. */
 struct importer {
 	const char *name;
-	/* Reads `text` (see import_read()) and fills import->config. */
+	/* Reads `text` (see import_source_read()) and fills import->config. */
 	void (*translate)(struct import *import, const char *file, struct span text);
 	/* Prints the migration guide's rows with import_print_row(). */
 	void (*print_directives)(struct buf *out, enum finding_kind kind, bool translated);

@@ -56,7 +56,7 @@ bool import_http3_replaces_header(struct import *import, const struct directive 
 		     !max_age_s))
 			return false;
 	}
-	const char *max_age = import_duration(import, max_age_s * 1000),
+	const char *max_age = import_value_duration(import, max_age_s * 1000),
 		   *earlier = tree_text(import->config, MAX_AGE_KEY);
 	if (strcmp(earlier, NO_ALT_SVC) == 0)
 		tree_set_text(import->config, MAX_AGE_KEY, max_age);

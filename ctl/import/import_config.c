@@ -11,8 +11,8 @@
 
 enum { MAX_NAME_BYTES = 48 };
 
-void import_raise_header_limit(struct import *import, const struct directive *directive,
-			       const char *key, uint64_t bytes)
+void import_config_raise_header_limit(struct import *import, const struct directive *directive,
+				      const char *key, uint64_t bytes)
 {
 	enum { DEFAULT_LINE_BYTES = 8 << 10, DEFAULT_BYTES = 32 << 10, MAX_BYTES = 64 << 10 };
 	uint64_t limit = strstr(key, "line") ? DEFAULT_LINE_BYTES : DEFAULT_BYTES;
@@ -25,10 +25,10 @@ void import_raise_header_limit(struct import *import, const struct directive *di
 		(void)conf_parse_size(span_str(tree_text(import->config, key)), &limit);
 	if (bytes > limit)
 		tree_set_text(import->config, key,
-			      import_size(import, MIN(bytes, (uint64_t)MAX_BYTES)));
+			      import_value_size(import, MIN(bytes, (uint64_t)MAX_BYTES)));
 }
 
-json_t *import_node(struct import *import, const struct directive *directive)
+json_t *import_config_node(struct import *import, const struct directive *directive)
 {
 	json_t *node = json_object();
 
@@ -55,8 +55,8 @@ static const char *plain_name(struct import *import, const char *name)
 	return len ? import_copy(import, span_of(plain, len)) : "default";
 }
 
-const char *import_add_named(struct import *import, const char *list, const char *name,
-			     json_t *item)
+const char *import_config_add_named(struct import *import, const char *list, const char *name,
+				    json_t *item)
 {
 	CLEANUP(json_drop) json_t *owned = item;
 	const char *base = plain_name(import, name), *unique = base;
@@ -79,7 +79,7 @@ const char *import_add_named(struct import *import, const char *list, const char
 	return unique;
 }
 
-bool import_header_is_discarded(const char *name)
+bool import_config_header_is_discarded(const char *name)
 {
 	return word_list_has("connection keep_alive proxy_connection te http2_settings", name);
 }

@@ -29,7 +29,7 @@ void import_report(struct import *import, const struct directive *directive, enu
 		import->exhausted = true;
 }
 
-void import_warn_of_forwarded_for(struct import *import, const struct directive *directive)
+void import_report_forwarded_for(struct import *import, const struct directive *directive)
 {
 	if (!import->has_warned_of_forwarded_for && !tree_get(import->config, "forwarded.trusted"))
 		import_report(import, directive, FINDING_WARNING,
@@ -52,8 +52,8 @@ static int compare_findings(const void *a, const void *b)
 	return strverscmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-void import_print_findings(const struct import *import, enum finding_kind kind, const char *prefix,
-			   struct buf *out)
+void import_report_print(const struct import *import, enum finding_kind kind, const char *prefix,
+			 struct buf *out)
 {
 	const char **lines = calloc(json_object_size(import->findings) + 1, sizeof(*lines)), *line;
 	size_t n = 0;

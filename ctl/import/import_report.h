@@ -12,7 +12,7 @@ __attribute__((format(printf, 4, 5))) void import_report(struct import *import,
 							 enum finding_kind kind, const char *fmt,
 							 ...);
 /* Warns, once, that the edge does not extend the X-Forwarded-For of an untrusted sender. */
-void import_warn_of_forwarded_for(struct import *import, const struct directive *directive);
+void import_report_forwarded_for(struct import *import, const struct directive *directive);
 /* Appends the findings of one kind by file and line, each after `prefix`. */
-void import_print_findings(const struct import *import, enum finding_kind kind, const char *prefix,
-			   struct buf *out);
+void import_report_print(const struct import *import, enum finding_kind kind, const char *prefix,
+			 struct buf *out);

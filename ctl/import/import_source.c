@@ -4,7 +4,7 @@
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 
-const char *import_read(struct import *import, const char *path, struct span *ret_text)
+const char *import_source_read(struct import *import, const char *path, struct span *ret_text)
 {
 	CLEANUP(buf_fini) struct buf text;
 
@@ -26,7 +26,7 @@ const char *import_read(struct import *import, const char *path, struct span *re
 	return NULL;
 }
 
-bool import_word_is_text(struct span word)
+bool import_source_is_text(struct span word)
 {
 	bool is_ascii = true;
 

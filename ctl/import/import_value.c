@@ -18,17 +18,17 @@ static const char *escape_with(struct import *import, const char *text, const ch
 	return escaped ? escaped : "";
 }
 
-const char *import_literal(struct import *import, const char *text)
+const char *import_value_literal(struct import *import, const char *text)
 {
 	return escape_with(import, text, "$", '$');
 }
 
-const char *import_regex_literal(struct import *import, const char *text)
+const char *import_value_regex_literal(struct import *import, const char *text)
 {
 	return escape_with(import, text, "\\^$.|?*+()[]{}", '\\');
 }
 
-const char *import_network(struct import *import, const char *text)
+const char *import_value_network(struct import *import, const char *text)
 {
 	struct span all = span_str(text);
 	size_t slash = span_find(all, '/');
@@ -57,7 +57,7 @@ static const char *in_largest_unit(struct import *import, uint64_t n,
 	return import_printf(import, "%" PRIu64 "%s", n / unit->size, unit->name);
 }
 
-const char *import_duration(struct import *import, uint64_t ms)
+const char *import_value_duration(struct import *import, uint64_t ms)
 {
 	static const struct import_unit units[] = {
 		{ "d", 86400000 }, { "h", 3600000 }, { "m", 60000 }, { "s", 1000 }, { "ms", 1 }
@@ -66,7 +66,7 @@ const char *import_duration(struct import *import, uint64_t ms)
 	return ms ? in_largest_unit(import, ms, units) : "0s";
 }
 
-const char *import_size(struct import *import, uint64_t bytes)
+const char *import_value_size(struct import *import, uint64_t bytes)
 {
 	static const struct import_unit units[] = {
 		{ "GiB", 1 << 30 }, { "MiB", 1 << 20 }, { "KiB", 1 << 10 }, { "B", 1 }

@@ -8,11 +8,11 @@
 #include "ctl/import/import.h"
 
 /* Doubles each `$`, so that the text is literal in a value that takes variables. */
-const char *import_literal(struct import *import, const char *text);
+const char *import_value_literal(struct import *import, const char *text);
 /* A regular expression that matches the text, unanchored. */
-const char *import_regex_literal(struct import *import, const char *text);
+const char *import_value_regex_literal(struct import *import, const char *text);
 /* Clears the host bits of a prefix such as 10.1.2.3/8. Other text is returned as it is. */
-const char *import_network(struct import *import, const char *text);
+const char *import_value_network(struct import *import, const char *text);
 /* The shortest exact spelling, such as 90s or 16MiB. */
-const char *import_duration(struct import *import, uint64_t ms);
-const char *import_size(struct import *import, uint64_t bytes);
+const char *import_value_duration(struct import *import, uint64_t ms);
+const char *import_value_size(struct import *import, uint64_t bytes);

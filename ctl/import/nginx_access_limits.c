@@ -53,7 +53,8 @@ static void add_access_rules(struct nginx *nginx, struct directive *scope, bool 
 		}
 		if (is_all)
 			return;
-		tree_append_text(last, "clients", import_network(nginx->import, rule->args[0]));
+		tree_append_text(last, "clients",
+				 import_value_network(nginx->import, rule->args[0]));
 	}
 }
 
@@ -169,7 +170,7 @@ static const char *add_named_guard(struct nginx *nginx, const char *name, json_t
 		json_decref(guard);
 		return NULL;
 	}
-	name = import_add_named(nginx->import, "guards", name, guard);
+	name = import_config_add_named(nginx->import, "guards", name, guard);
 	tree_append_text(node, "guards", name);
 	return name;
 }
@@ -184,7 +185,7 @@ static void add_address_guard(struct nginx *nginx, struct directive *scope, json
 		tree_append_text(node, "guards", tree_text(nginx->zones, key));
 		nginx_of(first)->is_enforced = true;
 	} else if (first) {
-		json_t *guard = import_node(nginx->import, first);
+		json_t *guard = import_config_node(nginx->import, first);
 		add_access_rules(nginx, scope, false, guard);
 		tree_set_text(nginx->zones, key, add_named_guard(nginx, "access", guard, node));
 	}
@@ -225,7 +226,7 @@ static void add_zone_limit(struct nginx *nginx, struct directive *scope, struct 
 			     use->name);
 		return;
 	}
-	json_t *guard = import_node(import, use),
+	json_t *guard = import_config_node(import, use),
 	       *limit = tree_append(guard, "limits", TREE_OF("name", use->name));
 	tree_set_text(limit, "key",
 		      nginx_template(nginx, &(struct nginx_request){ .scope = scope }, zone,
@@ -265,7 +266,7 @@ static void add_bandwidth_limit(struct nginx *nginx, struct directive *scope, js
 
 	if (!bytes || strcmp(bytes, "0") == 0)
 		return;
-	json_t *guard = import_node(nginx->import, rate);
+	json_t *guard = import_config_node(nginx->import, rate);
 	tree_append(
 		guard, "limits",
 		TREE_OF("name", "limit_rate", "bandwidth", bytes, "after",
@@ -328,7 +329,7 @@ void nginx_add_guards(struct nginx *nginx, const struct nginx_request *request, 
 	add_bandwidth_limit(nginx, scope, node);
 	if (!is_any)
 		add_address_guard(nginx, scope, node);
-	json_t *guard = import_node(nginx->import, basic ? basic : auth ? auth : scope);
+	json_t *guard = import_config_node(nginx->import, basic ? basic : auth ? auth : scope);
 	if (is_any)
 		add_access_rules(nginx, scope, true, guard);
 	if (basic)

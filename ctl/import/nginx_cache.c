@@ -9,7 +9,7 @@ enum { MIN_DISK_BYTES = 64 << 20 };
 
 static const char *add_cache_store(struct nginx *nginx, struct directive *zone, const char *name)
 {
-	json_t *store = import_node(nginx->import, zone);
+	json_t *store = import_config_node(nginx->import, zone);
 	const char *size = nginx_convert(nginx, zone, NGINX_SIZE, nginx_option(zone, "max_size"));
 	const char *inactive = nginx_option(zone, "inactive");
 	struct span path = span_str(import_absolute_path(nginx->import, zone->args[0]));
@@ -20,13 +20,13 @@ static const char *add_cache_store(struct nginx *nginx, struct directive *zone, 
 	tree_set_text(store, "disk.path",
 		      import_printf(nginx->import, "%.*s-meridian", SPAN_FMT(path)));
 	if (size && conf_parse_size(span_str(size), &bytes) && bytes < MIN_DISK_BYTES) {
-		size = import_size(nginx->import, MIN_DISK_BYTES);
+		size = import_value_size(nginx->import, MIN_DISK_BYTES);
 		NGINX_WARN(nginx, zone, "max_size is raised to the edge's minimum, %s", size);
 	}
 	tree_set_text(store, "disk.size", size);
 	tree_set_text(store, "inactive",
 		      nginx_convert(nginx, zone, NGINX_TIME, inactive ? inactive : "10m"));
-	return import_add_named(nginx->import, "stores", name, store);
+	return import_config_add_named(nginx->import, "stores", name, store);
 }
 
 static void add_cache_lifetimes(struct nginx *nginx, struct directive *valid, json_t *route)

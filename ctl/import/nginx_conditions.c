@@ -226,7 +226,7 @@ static const char *group_template(struct nginx *nginx, const struct regex_test *
 		return import_printf(nginx->import, "$capture_%s", name);
 	if (at[0] == PCRE2_UNSET || at[1] < at[0])
 		return "";
-	return import_literal(
+	return import_value_literal(
 		nginx->import,
 		import_copy(nginx->import, span_of(test->subject + at[0], at[1] - at[0])));
 }
@@ -480,7 +480,7 @@ static void add_match_conditions(struct import *import, json_t *route,
 json_t *nginx_route_new(struct nginx *nginx, const struct nginx_request *request,
 			const struct directive *source)
 {
-	json_t *route = import_node(nginx->import, source);
+	json_t *route = import_config_node(nginx->import, source);
 
 	nginx->import->exhausted |= ++nginx->n_routes > IMPORT_MAX_ROUTES;
 	if (!request->exact && (!request->regex || request->prefix[1]))

@@ -40,7 +40,7 @@ static const char *mapped_expiry_control(struct nginx *nginx, const struct nginx
 
 	if (!from)
 		return NULL;
-	json_t *map = import_node(nginx->import, expires);
+	json_t *map = import_config_node(nginx->import, expires);
 	tree_set_text(map, "from", from);
 	for (struct directive *entry = periods->children; entry && import_step(nginx->import, 1);
 	     entry = entry->next) {
@@ -50,7 +50,7 @@ static const char *mapped_expiry_control(struct nginx *nginx, const struct nginx
 	}
 	tree_set_text(map, "default", "$response_header_cache_control");
 	return import_printf(nginx->import, "$map_%s",
-			     import_add_named(nginx->import, "maps", "cache_control", map));
+			     import_config_add_named(nginx->import, "maps", "cache_control", map));
 }
 
 static void add_expiry(struct nginx *nginx, const struct nginx_request *request,
@@ -64,7 +64,8 @@ static void add_expiry(struct nginx *nginx, const struct nginx_request *request,
 	if (!control)
 		return;
 	if (ms && ms <= MAX_FILE_EXPIRY_MS && tree_get(route, "files")) {
-		tree_set_text(route, "files.expires", import_duration(nginx->import, (uint64_t)ms));
+		tree_set_text(route, "files.expires",
+			      import_value_duration(nginx->import, (uint64_t)ms));
 		tree_set_text(route, "files.cache_control", "");
 		return;
 	}

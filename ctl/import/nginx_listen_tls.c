@@ -183,7 +183,7 @@ static void add_trusted_proxies(struct nginx *nginx, struct directive *server, j
 		tree_append_text(section, "trusted",
 				 strcmp(from->args[0], "unix:") == 0
 					 ? NULL
-					 : import_network(nginx->import, from->args[0]));
+					 : import_value_network(nginx->import, from->args[0]));
 	if (strcasecmp(header, "X-Forwarded-For") == 0)
 		tree_set_text(section, "client_from", "x_forwarded_for");
 	else if (!is_by_protocol)
@@ -254,7 +254,7 @@ static struct nginx_port *port_for_address(struct http_ports *http, struct direc
 		tree_set_text(port->listener, "address", address);
 	if (port || !(port = import_alloc(import, sizeof(*port))))
 		return port;
-	port->listener = import_node(import, listen);
+	port->listener = import_config_node(import, listen);
 	tree_set_text(port->listener, "address", address);
 	*http->last_port = port;
 	http->last_port = &port->next;
@@ -336,7 +336,7 @@ static void add_http_listeners(struct http_ports *http)
 		bool is_usual = !colon || strcmp(colon, port->has_tls ? ":443" : ":80") == 0;
 		tree_set_text(port->listener, "http",
 			      port->has_http2 || !port->has_tls ? NULL : "http1");
-		port->name = import_add_named(
+		port->name = import_config_add_named(
 			nginx->import, "listeners",
 			is_usual ? scheme : import_printf(nginx->import, "%s%s", scheme, colon),
 			port->listener);

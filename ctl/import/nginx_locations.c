@@ -121,9 +121,9 @@ static bool visit_other_methods(struct nginx *nginx, struct nginx_request reques
 	const char *methods = nginx_option(limit, "GET") ? "|HEAD" : "";
 
 	for (size_t i = limit->n_args; i-- > 0;)
-		methods =
-			import_printf(nginx->import, "|%s%s",
-				      import_regex_literal(nginx->import, limit->args[i]), methods);
+		methods = import_printf(nginx->import, "|%s%s",
+					import_value_regex_literal(nginx->import, limit->args[i]),
+					methods);
 	const struct nginx_condition is_other = {
 		.subject = "$method",
 		.op = "regex",
@@ -189,7 +189,8 @@ static bool visit_slash_redirect(struct nginx *nginx, struct nginx_request reque
 		nginx_add_return(nginx, &request, location->block, "404", NULL);
 	else
 		nginx_add_return(nginx, &request, location->block, "301",
-				 nginx_join(nginx, import_literal(nginx->import, location->text),
+				 nginx_join(nginx,
+					    import_value_literal(nginx->import, location->text),
 					    query ? query : ""));
 	return truth == NGINX_ALWAYS;
 }
@@ -345,7 +346,7 @@ static bool other_location_matches(struct nginx *nginx, const struct nginx_reque
 
 	for (size_t i = 0; i < list.n && import_step(nginx->import, 1); i++) {
 		const struct location *location = &list.at[i];
-		struct nginx_request inner = { .uri = import_literal(nginx->import, index) };
+		struct nginx_request inner = { .uri = import_value_literal(nginx->import, index) };
 		struct span text = span_str(location->text);
 		if (other_location_matches(nginx, request, location->block, index))
 			return true;

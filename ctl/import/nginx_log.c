@@ -96,7 +96,7 @@ void nginx_access_logs(struct nginx *nginx, struct directive *server, const char
 	struct directive *first = nginx_find(server, "access_log");
 
 	NGINX_EACH (log, are_logs_off(first) ? NULL : first) {
-		CLEANUP(json_drop) json_t *node = import_node(nginx->import, log);
+		CLEANUP(json_drop) json_t *node = import_config_node(nginx->import, log);
 		set_log_target(nginx, log, node);
 		set_log_format(nginx, log, node);
 		if (nginx_option(log, "if") || nginx_option(log, "gzip"))

@@ -388,9 +388,9 @@ const char *nginx_convert(struct nginx *nginx, struct directive *directive, enum
 	if (type == NGINX_FLAG && word_list_has("on off", text))
 		return strcasecmp(text, "on") == 0 ? "true" : "false";
 	if (type == NGINX_TIME && parse_nginx_time(text, &n))
-		return import_duration(nginx->import, n);
+		return import_value_duration(nginx->import, n);
 	if (type == NGINX_SIZE && parse_nginx_size(text, &n))
-		return import_size(nginx->import, n);
+		return import_value_size(nginx->import, n);
 	if (type == NGINX_NUMBER && span_to_u64(span_str(text), UINT32_MAX, &n))
 		return text;
 	return nginx_refuse(nginx, directive, "expected %s, not \"%s\"", expected[type], text);
@@ -430,8 +430,8 @@ void nginx_raise_header_limit(struct nginx *nginx, struct directive *directive, 
 	uint64_t bytes;
 
 	if (nginx_convert(nginx, directive, NGINX_SIZE, text) && parse_nginx_size(text, &bytes))
-		import_raise_header_limit(nginx->import, directive, key,
-					  MIN(bytes, (uint64_t)UINT32_MAX) * n);
+		import_config_raise_header_limit(nginx->import, directive, key,
+						 MIN(bytes, (uint64_t)UINT32_MAX) * n);
 }
 
 static void apply_nginx_rule(struct nginx *nginx, struct directive *directive, json_t *node)

@@ -106,7 +106,7 @@ static enum nginx_token read_nginx_token(struct nginx_parser *parser, const char
 		return nginx_syntax_error(parser, parser->line, "this quotation is never closed");
 	if (raw.len > IMPORT_MAX_WORD_BYTES)
 		return nginx_syntax_error(parser, parser->line, "this word is longer than 64 KiB");
-	if (!import_word_is_text(raw))
+	if (!import_source_is_text(raw))
 		return nginx_syntax_error(parser, parser->line,
 					  "this line has a control character or is not UTF-8");
 	*ret_word = unescape_nginx_word(parser->import, raw);
@@ -180,7 +180,7 @@ static bool include_nginx_file(struct nginx_parser *parser, const struct directi
 			return false;
 		}
 	}
-	const char *failure = import_read(import, path, &inner.rest);
+	const char *failure = import_source_read(import, path, &inner.rest);
 	if (failure) {
 		refuse_include(parser, include, path, failure);
 		return import->n_files <= IMPORT_MAX_FILES;

@@ -47,7 +47,7 @@ static bool split_proxy_url(struct nginx *nginx, const char *template, struct pr
 		mark ? import_copy(nginx->import, span_of(start, (size_t)(mark - start))) : "grpc";
 	url->host = import_copy(nginx->import, span_of(host, len));
 	url->base = import_copy(nginx->import, span_of(start, (size_t)(uri - start)));
-	url->uri = nginx_join(nginx, import_literal(nginx->import, uri), rest);
+	url->uri = nginx_join(nginx, import_value_literal(nginx->import, uri), rest);
 	return uri[0] || !rest[0] || strncmp(rest, "$target", strlen("$target")) == 0 ||
 	       strncmp(rest, "$normalized_path", strlen("$normalized_path")) == 0 ||
 	       (len && strncmp(rest, "$capture_", strlen("$capture_")) == 0 &&
@@ -97,13 +97,13 @@ const char *nginx_after_location(struct nginx *nginx, struct nginx_request *requ
 				 struct directive *directive)
 {
 	const char *path = nginx_location_path(directive->parent), *uri = nginx_uri(nginx, request);
-	const char *literal = import_literal(nginx->import, path);
+	const char *literal = import_value_literal(nginx->import, path);
 
 	if (strncmp(uri, literal, strlen(literal)) == 0)
 		return uri + strlen(literal);
 	if (!request->uri && !request->regex) {
 		request->regex = import_printf(nginx->import, "(?s)^%s(.*)",
-					       import_regex_literal(nginx->import, path));
+					       import_value_regex_literal(nginx->import, path));
 		return "$capture_1";
 	}
 	return nginx_refuse(nginx, directive,
@@ -153,7 +153,7 @@ static const char *default_proxy_host(const struct proxy_url *url, struct nginx 
 		return "localhost";
 	if (span_ends(host, port))
 		host.len -= port.len;
-	return import_literal(nginx->import, import_copy(nginx->import, host));
+	return import_value_literal(nginx->import, import_copy(nginx->import, host));
 }
 
 static const char *proxy_port(const struct proxy_url *url)
@@ -199,7 +199,7 @@ static void add_proxy_header(struct nginx *nginx, const struct nginx_request *re
 	else if (json_object_get(seen, key))
 		rule.op = "add";
 	if (appends)
-		import_warn_of_forwarded_for(nginx->import, set);
+		import_report_forwarded_for(nginx->import, set);
 	if (!json_object_get(seen, key) ||
 	    strcmp(json_string_value(json_object_get(seen, key)), rule.value) != 0)
 		tree_add_header_rule(route, "request_headers", rule);
@@ -268,12 +268,12 @@ static void add_default_redirect(struct nginx *nginx, const struct proxy_url *ur
 {
 	const char *path = url->uri[0] ? nginx_location_path(url->pass->parent) : "/";
 	const char *from =
-		import_printf(nginx->import, "%s%s", import_literal(nginx->import, url->base),
+		import_printf(nginx->import, "%s%s", import_value_literal(nginx->import, url->base),
 			      url->uri[0] ? url->uri : "/");
 
 	if (!url->has_variables && path)
 		tree_append(route, "rewrite.locations",
-			    TREE_OF("from", from, "to", import_literal(nginx->import, path)));
+			    TREE_OF("from", from, "to", import_value_literal(nginx->import, path)));
 }
 
 static void add_response_rewrites(struct nginx *nginx, const struct nginx_request *request,
@@ -349,7 +349,7 @@ static void add_mirror(struct nginx *nginx, struct nginx_request request, struct
 				   "a request with a body above 16MiB is not copied");
 		}
 	}
-	tree_set_text(route, "mirror.max_body", import_size(nginx->import, bytes));
+	tree_set_text(route, "mirror.max_body", import_value_size(nginx->import, bytes));
 }
 
 /* ---- the route ---- */
@@ -369,7 +369,7 @@ static bool add_proxy_pool(struct nginx *nginx, const struct nginx_request *requ
 		json_decref(pool);
 	} else {
 		tree_set_text(route, "proxy.pool",
-			      import_add_named(nginx->import, "pools", url->host, pool));
+			      import_config_add_named(nginx->import, "pools", url->host, pool));
 	}
 	return true;
 }
@@ -450,8 +450,8 @@ static void proxy_to_url(struct nginx *nginx, struct nginx_request request, stru
 static bool proxy_by_value(struct nginx *nginx, struct nginx_request request,
 			   struct directive *pass, const char *template)
 {
-	const char *after, *start = import_literal(nginx->import,
-						   nginx_literal_start(nginx, template, &after));
+	const char *after, *start = import_value_literal(
+				   nginx->import, nginx_literal_start(nginx, template, &after));
 	bool is_braced = after[1] == '{';
 	const char *name = nginx_next_variable(nginx, &after), *otherwise, *value;
 	CLEANUP(json_drop) json_t *values = variable_values(nginx, name, &otherwise);

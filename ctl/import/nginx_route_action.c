@@ -64,10 +64,10 @@ void nginx_add_return(struct nginx *nginx, const struct nginx_request *request,
 	if (template && word_list_has("301 302 303 307 308", status)) {
 		tree_set(route, "redirect", TREE_OF("status", status, "location", template));
 	} else if (strcmp(status, "444") == 0) {
-		json_t *guard = import_node(nginx->import, source);
+		json_t *guard = import_config_node(nginx->import, source);
 		tree_append(guard, "access", TREE_OF("name", "all", "action", "drop"));
 		tree_append_text(route, "guards",
-				 import_add_named(nginx->import, "guards", "drop", guard));
+				 import_config_add_named(nginx->import, "guards", "drop", guard));
 		tree_set_text(route, "respond.status", "403");
 	} else {
 		tree_set_text(route, "respond.status", status);

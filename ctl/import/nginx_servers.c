@@ -121,12 +121,13 @@ static void add_server_settings(struct nginx *nginx, struct directive *server, j
 static void require_client_certificate(struct nginx *nginx, struct directive *server,
 				       json_t *service)
 {
-	json_t *guard = import_node(nginx->import, nginx_find(server, "ssl_verify_client"));
+	json_t *guard = import_config_node(nginx->import, nginx_find(server, "ssl_verify_client"));
 
 	tree_append(guard, "access",
 		    TREE_OF("name", "missing", "action", "deny", "certificate.missing", "true"));
-	tree_append_text(service, "guards",
-			 import_add_named(nginx->import, "guards", "client-certificate", guard));
+	tree_append_text(
+		service, "guards",
+		import_config_add_named(nginx->import, "guards", "client-certificate", guard));
 }
 
 /* nginx hides these headers of an origin. */
@@ -170,7 +171,7 @@ static void refuse_unreached_internal(struct nginx *nginx, struct directive *blo
 
 static json_t *translate_server(struct nginx *nginx, struct directive *server)
 {
-	json_t *service = import_node(nginx->import, server);
+	json_t *service = import_config_node(nginx->import, server);
 	struct nginx_request request = { .scope = server,
 					 .prefix = "/",
 					 .routes = tree_set(service, "routes", json_array()) };
@@ -240,8 +241,9 @@ static const struct server_port *add_server_services(struct http_section *http,
 		json_t *service = json_deep_copy(base);
 		(void)json_object_update(service, group);
 		const char *name = service_name(http, group);
-		nginx_access_logs(nginx, server,
-				  import_add_named(nginx->import, "services", name, service));
+		nginx_access_logs(
+			nginx, server,
+			import_config_add_named(nginx->import, "services", name, service));
 	}
 	return use;
 }

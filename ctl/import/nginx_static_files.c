@@ -94,7 +94,8 @@ static void split_file_path(struct nginx *nginx, struct nginx_request *request,
 	tree_set_text(files, "files.root",
 		      import_copy(nginx->import, span_of(start, (size_t)MAX(name - start - 1, 1))));
 	request->uri = nginx_join(
-		nginx, import_printf(nginx->import, "/%s", import_literal(nginx->import, name)),
+		nginx,
+		import_printf(nginx->import, "/%s", import_value_literal(nginx->import, name)),
 		rest);
 }
 

@@ -17,7 +17,7 @@ static const char *add_stream_pool(struct nginx *nginx, struct directive *pass, 
 	tree_set(pool, "connect_timeout", json_incref(tree_get(settings, "timeouts.connect")));
 	tree_set_text(pool, "proxy_protocol",
 		      nginx_is(pass->parent, "proxy_protocol", "on") ? "v1" : NULL);
-	return import_add_named(nginx->import, "pools", host, pool);
+	return import_config_add_named(nginx->import, "pools", host, pool);
 }
 
 /* Exact names come before wildcards, and longer wildcards before shorter ones. */
@@ -81,7 +81,7 @@ static void add_stream_listener(struct nginx *nginx, struct directive *listen,
 				struct directive *pass, const char *address)
 {
 	struct directive *server = listen->parent;
-	CLEANUP(json_drop) json_t *listener = import_node(nginx->import, listen);
+	CLEANUP(json_drop) json_t *listener = import_config_node(nginx->import, listen);
 	const struct nginx_port port = { .listener = listener,
 					 .default_server = server,
 					 .has_tls = nginx_option(listen, "ssl") != NULL,
@@ -104,15 +104,15 @@ static void add_stream_listener(struct nginx *nginx, struct directive *listen,
 	nginx_add_guards(nginx, &(struct nginx_request){ .scope = server }, listener);
 	nginx_account_route(nginx, server, listener);
 	if (nginx_lost_access(nginx, server)) {
-		json_t *guard = import_node(nginx->import, server);
+		json_t *guard = import_config_node(nginx->import, server);
 		tree_append(guard, "access", TREE_OF("name", "all", "action", "deny"));
 		tree_append_text(
 			listener, "guards",
-			import_add_named(nginx->import, "guards", "not-translated", guard));
+			import_config_add_named(nginx->import, "guards", "not-translated", guard));
 	}
-	import_add_named(nginx->import, "listeners",
-			 import_printf(nginx->import, "tcp%s", strrchr(address, ':')),
-			 TAKE(listener));
+	import_config_add_named(nginx->import, "listeners",
+				import_printf(nginx->import, "tcp%s", strrchr(address, ':')),
+				TAKE(listener));
 }
 
 void nginx_stream(struct nginx *nginx, struct directive *stream)

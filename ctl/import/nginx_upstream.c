@@ -197,7 +197,7 @@ json_t *nginx_pool(struct nginx *nginx, const struct nginx_request *request, str
 		   const char *scheme, const char *host)
 {
 	struct directive *upstream = nginx_definition(nginx, pass, "upstream", host);
-	json_t *pool = import_node(nginx->import, upstream ? upstream : pass);
+	json_t *pool = import_config_node(nginx->import, upstream ? upstream : pass);
 	bool has_tls = word_list_has("https grpcs tls", scheme),
 	     is_tcp = word_list_has("tcp tls", scheme);
 	struct addr address;

@@ -182,7 +182,7 @@ bool nginx_listed_variable(struct nginx *nginx, const struct nginx_request *requ
 			      : strcasecmp(name, known->name) != 0)
 			continue;
 		if (is_family && strstr(known->template, "header_") &&
-		    import_header_is_discarded(name + len))
+		    import_config_header_is_discarded(name + len))
 			return false;
 		*ret_template =
 			listed_template(nginx, request, user, known, is_family ? name + len : "");

@@ -40,7 +40,8 @@ const char *nginx_uri(struct nginx *nginx, const struct nginx_request *request)
 {
 	if (request->uri)
 		return request->uri;
-	return request->exact ? import_literal(nginx->import, request->exact) : "$normalized_path";
+	return request->exact ? import_value_literal(nginx->import, request->exact)
+			      : "$normalized_path";
 }
 
 void nginx_bind(struct nginx *nginx, struct nginx_request *request, const char *name,
@@ -88,7 +89,7 @@ const char *nginx_add_map(struct nginx *nginx, const char *name, json_t *map)
 {
 	return import_printf(
 		nginx->import, "$map_%s",
-		import_add_named(nginx->import, "maps", nginx_lower_case(nginx, name), map));
+		import_config_add_named(nginx->import, "maps", nginx_lower_case(nginx, name), map));
 }
 
 const char *nginx_extract(struct nginx *nginx, const char *name, const char *from,
@@ -143,7 +144,7 @@ static bool add_map_entry(struct nginx *nginx, struct nginx_request request, jso
 				    "expected a key and one value; remove this entry");
 	if (is_regex)
 		nginx_bind_own_groups(nginx, &request, key);
-	const char *value = is_geo ? import_literal(nginx->import, entry->args[0])
+	const char *value = is_geo ? import_value_literal(nginx->import, entry->args[0])
 				   : nginx_template(nginx, &request, entry, entry->args[0]);
 	bool ignores_case =
 		is_regex && (key[1] == '*' || strstr(tree_text(map, "from"), &NGINX_SERIAL[1]));
@@ -158,7 +159,7 @@ static bool add_map_entry(struct nginx *nginx, struct nginx_request request, jso
 	if (strcmp(entry->name, "default") == 0)
 		tree_set_text(map, "default", value[0] ? value : NULL);
 	else if (is_geo)
-		tree_set_entry(map, "networks", import_network(nginx->import, key), value);
+		tree_set_entry(map, "networks", import_value_network(nginx->import, key), value);
 	else if (!key[0] && !is_regex)
 		tree_set_text(map, "empty", value);
 	else if (!is_regex)
@@ -191,7 +192,7 @@ static void add_empty_map_entry(struct nginx *nginx, struct directive *block, js
 static const char *translate_map_block(struct nginx *nginx, const struct nginx_request *request,
 				       struct directive *block, const char *name, const char *from)
 {
-	CLEANUP(json_drop) json_t *map = import_node(nginx->import, block);
+	CLEANUP(json_drop) json_t *map = import_config_node(nginx->import, block);
 	bool ok = !nginx_of(block)->lost_access, has_hostnames = false;
 
 	tree_set_text(map, "from", from);
@@ -389,8 +390,8 @@ static const char *scoped_variable(struct nginx *nginx, const struct nginx_reque
 		return nginx_uri(nginx, request);
 	if (strcasecmp(name, "server_name") == 0 && server) {
 		const char *host = nginx_value(server, "server_name", "");
-		return import_literal(nginx->import,
-				      nginx_lower_case(nginx, host + (host[0] == '.')));
+		return import_value_literal(nginx->import,
+					    nginx_lower_case(nginx, host + (host[0] == '.')));
 	}
 	return NULL;
 }

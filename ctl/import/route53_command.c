@@ -112,7 +112,7 @@ static int create_imported_file(struct route53 *r53, const char *path, const cha
 			   "%s This translation is incomplete. The zone file lists the errors.\n",
 			   comment);
 	if (*comment == ';')
-		import_print_findings(&r53->import, FINDING_ERROR, "; ", &text);
+		import_report_print(&r53->import, FINDING_ERROR, "; ", &text);
 	buf_add_str(&text, head ? head : "");
 	buf_add(&text, body);
 	if (!parents || !head || text.failed || r53->import.exhausted)
@@ -181,8 +181,8 @@ int route53_command_run(struct ctl *ctl, const struct route53_options *options, 
 	bool has_result = route53_load(&r53, options->zone, options->name_servers) &&
 			  translate_until_valid(ctl, &r53);
 	route53_report_notes(&r53);
-	import_print_findings(&r53.import, FINDING_WARNING, "", &ctl->err);
-	import_print_findings(&r53.import, FINDING_ERROR, "", &ctl->err);
+	import_report_print(&r53.import, FINDING_WARNING, "", &ctl->err);
+	import_report_print(&r53.import, FINDING_ERROR, "", &ctl->err);
 	if (r53.import.exhausted)
 		return command_fail(
 			ctl, COMMAND_CONFIG,

@@ -229,7 +229,7 @@ struct fault_injector {
 	struct fault_hooks hooks;
 	const struct rpc_conf *rpc_conf;
 	struct metric_block *metrics;
-	struct clients_handler *clients; /* fault targets may also be observers */
+	struct remote_observer_api *clients; /* fault targets may also be observers */
 	struct loop_timer tick;
 	bool is_closed;
 
@@ -504,8 +504,8 @@ int fault_injector_new(const struct fault_hooks *hooks, struct fault_injector **
 			on_drill_fault_route, inj,
 			"the drill fault that is active on this member; POST ?do=end removes it");
 	if (r == 0)
-		r = clients_handler_new(inj->rpc_conf->loop, inj->rpc_conf->admin, allows_drills,
-					inj, &inj->clients);
+		r = remote_observer_api_new(inj->rpc_conf->loop, inj->rpc_conf->admin,
+					    allows_drills, inj, &inj->clients);
 	if (r < 0) {
 		fault_injector_free(inj);
 		return err_pass(r);
@@ -529,7 +529,7 @@ void fault_injector_free(struct fault_injector *inj)
 	if (!inj)
 		return;
 	fault_injector_close(inj);
-	clients_handler_free(inj->clients);
+	remote_observer_api_free(inj->clients);
 	metric_block_free(inj->metrics);
 	OBJ_FREE(inj);
 }

@@ -34,7 +34,7 @@ struct observer {
 	struct synthetic_request results[RING_SIZE];
 };
 
-struct clients_handler {
+struct remote_observer_api {
 	uint32_t kind;
 	struct loop *loop;
 	bool (*is_allowed)(void *arg);
@@ -67,7 +67,7 @@ static void store_observer_result(const struct synthetic_request *req, void *arg
 	observer->results[observer->n_requests++ % RING_SIZE] = *req;
 }
 
-static int observer_begin(struct clients_handler *handler, const char *name, json_t *json,
+static int observer_begin(struct remote_observer_api *handler, const char *name, json_t *json,
 			  const struct script *script, int64_t for_ms)
 {
 	CLEANUP(free_drop) struct observer *made = OBJ_NEW(struct observer, OBSERVER_KIND);
@@ -91,7 +91,7 @@ static int observer_begin(struct clients_handler *handler, const char *name, jso
 	return 0;
 }
 
-static uint32_t n_free_clients(const struct clients_handler *handler)
+static uint32_t n_free_clients(const struct remote_observer_api *handler)
 {
 	const struct observer *observer;
 	uint32_t n_free = SCRIPT_MAX_CLIENTS;
@@ -101,7 +101,7 @@ static uint32_t n_free_clients(const struct clients_handler *handler)
 	return n_free;
 }
 
-static void serve_observer_start(struct clients_handler *handler, struct admin_request *request,
+static void serve_observer_start(struct remote_observer_api *handler, struct admin_request *request,
 				 const char *name)
 {
 	char error[160];
@@ -144,7 +144,8 @@ static void serve_observer_results(struct observer *observer, struct admin_reque
 
 static void on_drill_clients_route(struct admin_request *request, void *arg)
 {
-	struct clients_handler *handler = OBJ_CAST(struct clients_handler, arg, HANDLER_KIND);
+	struct remote_observer_api *handler =
+		OBJ_CAST(struct remote_observer_api, arg, HANDLER_KIND);
 	const char *name = admin_query(request, "observer");
 	struct observer *observer;
 
@@ -168,11 +169,11 @@ static void on_drill_clients_route(struct admin_request *request, void *arg)
 		serve_observer_results(observer, request, mono_read());
 }
 
-int clients_handler_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
-			void *arg, struct clients_handler **ret_handler)
+int remote_observer_api_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
+			    void *arg, struct remote_observer_api **ret_handler)
 {
 	CLEANUP(free_drop)
-	struct clients_handler *handler = OBJ_NEW(struct clients_handler, HANDLER_KIND);
+	struct remote_observer_api *handler = OBJ_NEW(struct remote_observer_api, HANDLER_KIND);
 
 	if (!handler)
 		return err_new(-ENOMEM);
@@ -190,7 +191,7 @@ int clients_handler_new(struct loop *loop, struct admin *admin, bool (*is_allowe
 	return 0;
 }
 
-void clients_handler_free(struct clients_handler *handler)
+void remote_observer_api_free(struct remote_observer_api *handler)
 {
 	struct observer *observer, *next;
 

@@ -7,9 +7,10 @@
 
 #include "core/admin/admin.h"
 
-struct clients_handler;
+struct remote_observer_api;
 
 /* `is_allowed` is called for each request. Errors: -ENOMEM. */
-int clients_handler_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
-			void *arg, struct clients_handler **ret_handler);
-void clients_handler_free(struct clients_handler *handler); /* after admin stops; accepts NULL */
+int remote_observer_api_new(struct loop *loop, struct admin *admin, bool (*is_allowed)(void *arg),
+			    void *arg, struct remote_observer_api **ret_handler);
+void remote_observer_api_free(
+	struct remote_observer_api *handler); /* after admin stops; accepts NULL */

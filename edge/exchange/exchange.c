@@ -200,7 +200,7 @@ static enum exchange_step step_route(struct exchange *x)
 	if (redirect_to_https(x) || !select_route(x))
 		return STEP_WAIT;
 	if (x->route->conf->merged_timeouts)
-		exchange_apply_timeouts(x);
+		exchange_timeouts_apply(x);
 	if (!passes_load_shedding(x))
 		return exchange_refuse(x, REASON_OVERLOADED);
 	if (x->request->method == HTTP_METHOD_TRACE && !x->service->conf->trace)

@@ -72,7 +72,7 @@ void on_request_body(void *arg, struct chain *body, bool end)
 	m->request_bytes += before - body->bytes;
 	if (end)
 		outcome_on_request_end(x);
-	machine_touch_tunnel(x);
+	exchange_timeouts_touch_tunnel(x);
 	if (r < 0)
 		exchange_fail(x, REASON_MEMORY);
 }

@@ -111,8 +111,8 @@ static void snapshot_zone(struct admin_request *request, struct gtm_control *con
 	}
 	*call = (struct snapshot_call){ control, deferred, "the dynamic records", .r = -EAGAIN };
 	buf_init(&call->bytes, SNAPSHOT_MAX_BYTES);
-	replica_read(replica, snapshot_dynamic_records,
-		     &(struct replica_caller){ "backup", on_records_snapshot, call });
+	replica_dispatch_read(replica, snapshot_dynamic_records,
+			      &(struct replica_caller){ "backup", on_records_snapshot, call });
 }
 
 static bool find_backup_file(const struct gtm_control *control, const char *name, char *ret_path)

@@ -114,7 +114,7 @@ static json_t *drill_regions_json(struct gtm_control *control, size_t index)
 	char text[PREFIX_TEXT_MAX];
 	json_t *regions = json_array();
 
-	steer_find_subnets(control->data->steer, index, subnets);
+	drill_subnets_find(control->data->steer, index, subnets);
 	for (size_t i = 0; i < name->n_regions; i++) {
 		const uint8_t at = name->regions[i];
 		const char *region = steer->regions[at].name;
@@ -182,7 +182,7 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 	json_t *root =
 		json_pack("{s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "name", name->name, "service",
 			  name->service, "ttl_ms", (json_int_t)name->ttl_s * MS_PER_S, "ipv6",
-			  steer_is_ipv6_only(control->data->steer, index), "dns",
+			  drill_subnets_is_ipv6_only(control->data->steer, index), "dns",
 			  dns_address_json(&config->gtm->dns, view), "timings",
 			  drill_timings_json(config->gtm, name->service), "regions",
 			  drill_regions_json(control, index));

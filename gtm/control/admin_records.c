@@ -381,7 +381,7 @@ static void list_requested_records(struct admin_request *request, struct gtm_con
 		const struct replica_caller caller = records_caller(call);
 		call->filter = filter;
 		call->filter.name.at = memcpy(call->name, name, filter.name.len);
-		replica_read(replica, read_dynamic_records, &caller);
+		replica_dispatch_read(replica, read_dynamic_records, &caller);
 	}
 }
 
@@ -466,7 +466,7 @@ static void change_requested_records(struct admin_request *request, struct gtm_c
 		memcpy(call->warning, change.warning, sizeof(call->warning));
 		if (request->body.len)
 			describe_body_for_audit(call, fields);
-		replica_update(replica, buf_span(&change.message), &caller);
+		replica_dispatch_update(replica, buf_span(&change.message), &caller);
 	}
 	buf_fini(&change.message);
 }
@@ -518,7 +518,7 @@ static void on_promote_route(struct admin_request *request, void *control)
 	if (!call)
 		return;
 	const struct replica_caller caller = records_caller(call);
-	replica_promote(replica, &caller);
+	replica_dispatch_promote(replica, &caller);
 }
 
 int gtm_records_add_routes(struct admin *admin, struct gtm_control *control)

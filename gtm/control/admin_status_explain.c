@@ -43,7 +43,7 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 		json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:o}", "program", "meridian-gtm",
 			  "version", MERIDIAN_VERSION, "commit", version_commit, "node", node->name,
 			  "region", node->region, "zones", zone_list_json(control->config->zones),
-			  "steering", steer_to_json(control->data->steer));
+			  "steering", steer_status_json(control->data->steer));
 
 	if (!root) {
 		admin_fail(request, 500, "out of memory");
@@ -152,9 +152,10 @@ static void on_drill_sight_route(struct admin_request *request, void *arg)
 		fail_unknown_name(request, steer, name ? name : "");
 		return;
 	}
-	json_t *brief = steer_status_brief(control->data->steer, index, control->daemon.view);
+	json_t *brief = drill_status_brief(control->data->steer, index, control->daemon.view);
 	if (admin_query(request, "addresses"))
-		json_object_set_new(brief, "addresses", steer_owners(steer, control->daemon.view));
+		json_object_set_new(brief, "addresses",
+				    drill_status_owners(steer, control->daemon.view));
 	admin_reply_json(request, brief);
 }
 

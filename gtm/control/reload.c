@@ -294,26 +294,26 @@ static void gtm_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 	gtm_reload_submit(reload);
 }
 
-static void watch_included_files(struct file_settle *settle, struct span paths)
+static void watch_included_files(struct config_watch *watch, struct span paths)
 {
 	struct span path;
 
 	while (span_cut(&paths, '\0', &path) && paths.at)
-		file_settle_add(settle, (const char *)path.at);
+		config_watch_add(watch, (const char *)path.at);
 }
 
 /* A secondary zone's file is not watched, because this GTM writes it. The files that a refused zone
  * includes are watched, so that correcting or creating one of them triggers the next reload. */
-static void watch_zone_files(struct file_settle *settle, void *arg)
+static void watch_zone_files(struct config_watch *watch, void *arg)
 {
 	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	const struct gtm_conf *gtm = control->config->gtm;
 
 	for (size_t i = 0; i < gtm->dns.n_zones; i++)
 		if (gtm->dns.zones[i].n_primaries == 0)
-			file_settle_add(settle, gtm->dns.zones[i].file);
-	watch_included_files(settle, buf_span(&control->config->included));
-	watch_included_files(settle, buf_span(&control->refused_included));
+			config_watch_add(watch, gtm->dns.zones[i].file);
+	watch_included_files(watch, buf_span(&control->config->included));
+	watch_included_files(watch, buf_span(&control->refused_included));
 }
 
 static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", "dns.xdp", NULL };

@@ -92,7 +92,7 @@ static void finish_batch_task(struct replica_task *task)
 		return;
 	}
 	if (task->is_misrouted) {
-		replica_submit(task);
+		replica_dispatch_submit(task);
 		return;
 	}
 	if (task->kind == TASK_UPDATE)
@@ -126,7 +126,7 @@ static void on_replica_batch_done(struct mail *mail, bool dropped)
 		}
 		if (batch->has_written)
 			replica_peers_push(batch->replica);
-		replica_route(batch->replica);
+		replica_dispatch_waiting(batch->replica);
 		schedule_next_batch(set);
 	}
 	zone_free(batch->zone);
@@ -204,7 +204,8 @@ static void on_replica_timer(void *arg)
 	replica->seeks_lost_file |= overlaps || replica->lost_file[0];
 	replica_queue(replica, NULL);
 	replica_peers_poll(replica, overlaps);
-	replica_route(replica); /* a reload may have removed the GTM that tasks wait for */
+	replica_dispatch_waiting(
+		replica); /* a reload may have removed the GTM that tasks wait for */
 	loop_timer_set(&replica->timer,
 		       mono_add_ms(now, overlaps ? UPGRADE_POLL_MS : REPLICA_POLL_MS));
 }
@@ -351,7 +352,8 @@ int replica_set_new(const struct replica_setup *setup, struct replica_set **ret_
 	if (!set)
 		return err_new(-ENOMEM);
 	set->setup = *setup;
-	set->service = (struct deferred_service){ setup->mailbox, replica_on_request, set };
+	set->service =
+		(struct deferred_service){ setup->mailbox, replica_dispatch_on_request, set };
 	set->next_batch = (struct loop_task){ .fn = on_next_batch, .arg = set };
 	TAILQ_INIT(&set->ready);
 	*ret_set = set;

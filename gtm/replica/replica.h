@@ -68,16 +68,16 @@ struct replica_caller {
 };
 
 /* Applies an unsigned UPDATE message with an administrator's permissions. It is copied. */
-void replica_update(struct replica *replica, struct span message,
-		    const struct replica_caller *caller);
+void replica_dispatch_update(struct replica *replica, struct span message,
+			     const struct replica_caller *caller);
 /* Fetches what the reachable GTMs have, and then makes this one the primary. */
-void replica_promote(struct replica *replica, const struct replica_caller *caller);
+void replica_dispatch_promote(struct replica *replica, const struct replica_caller *caller);
 /* Runs `read` on the background thread, between two batches, with the caller's `arg`. It has not
  * run unless the result is NOERROR. */
 typedef void (*replica_read_fn)(const struct zone *served, const struct dynamic_zone *dynamic,
 				void *arg);
-void replica_read(struct replica *replica, replica_read_fn read,
-		  const struct replica_caller *caller);
+void replica_dispatch_read(struct replica *replica, replica_read_fn read,
+			   const struct replica_caller *caller);
 
 /* ---- replica_status.c ---- */
 

@@ -52,7 +52,7 @@ static bool must_wait_for_peers(struct replica *replica, const struct replica_ta
 	return copies.n < replica->conf->update.min_copies && copies.may_rise;
 }
 
-bool replica_is_promoting(const struct replica *replica)
+bool replica_dispatch_is_promoting(const struct replica *replica)
 {
 	const struct replica_task *task;
 
@@ -121,7 +121,7 @@ static void route_to_primary(struct replica *replica, struct replica_task *task)
 			  replica_primary(replica), replica->name);
 }
 
-void replica_route(struct replica *replica)
+void replica_dispatch_waiting(struct replica *replica)
 {
 	struct replica_task *task, *next;
 	bool is_primary = replica_is_primary(replica), is_blocked = false;
@@ -142,7 +142,7 @@ void replica_route(struct replica *replica)
 	}
 }
 
-void replica_fail_unsent(struct replica *replica, const char *cause)
+void replica_dispatch_fail_unsent(struct replica *replica, const char *cause)
 {
 	struct replica_task *task, *next;
 
@@ -154,7 +154,7 @@ void replica_fail_unsent(struct replica *replica, const char *cause)
 	}
 }
 
-void replica_submit(struct replica_task *task)
+void replica_dispatch_submit(struct replica_task *task)
 {
 	struct replica *replica = task->replica;
 
@@ -164,7 +164,7 @@ void replica_submit(struct replica_task *task)
 	}
 	task->received_at = loop_now(replica->set->setup.loop);
 	TAILQ_INSERT_TAIL(&replica->waiting, task, link);
-	replica_route(replica);
+	replica_dispatch_waiting(replica);
 }
 
 /* ---- DNS requests ---- */
@@ -191,7 +191,7 @@ static void on_replica_notify(struct replica *replica)
 		replica_peers_sync(replica);
 }
 
-void replica_on_request(struct deferred_request *request, void *arg)
+void replica_dispatch_on_request(struct deferred_request *request, void *arg)
 {
 	const struct replica_set *set = OBJ_CAST(struct replica_set, arg, REPLICA_SET_KIND);
 	struct replica *replica = replica_find(set, request->zone);
@@ -222,7 +222,7 @@ void replica_on_request(struct deferred_request *request, void *arg)
 		pause_for_promotion(replica);
 	task->request = request;
 	task->message = query->packet;
-	replica_submit(task);
+	replica_dispatch_submit(task);
 }
 
 /* ---- the admin API ---- */
@@ -246,16 +246,16 @@ static struct replica_task *new_admin_task(struct replica *replica, enum replica
 	return NULL;
 }
 
-void replica_update(struct replica *replica, struct span message,
-		    const struct replica_caller *caller)
+void replica_dispatch_update(struct replica *replica, struct span message,
+			     const struct replica_caller *caller)
 {
 	struct replica_task *task = new_admin_task(replica, TASK_UPDATE, message, caller);
 
 	if (task)
-		replica_submit(task);
+		replica_dispatch_submit(task);
 }
 
-void replica_promote(struct replica *replica, const struct replica_caller *caller)
+void replica_dispatch_promote(struct replica *replica, const struct replica_caller *caller)
 {
 	const struct gtm_update_conf *update = &replica->conf->update;
 	const char *self = replica->set->setup.node_name;
@@ -264,7 +264,7 @@ void replica_promote(struct replica *replica, const struct replica_caller *calle
 	if (!task)
 		return;
 	if (!update->n_gtms || update_conf_gtm(update, self)) {
-		replica_submit(task);
+		replica_dispatch_submit(task);
 		return;
 	}
 	replica_task_result(
@@ -273,8 +273,8 @@ void replica_promote(struct replica *replica, const struct replica_caller *calle
 	replica_task_respond(task);
 }
 
-void replica_read(struct replica *replica, replica_read_fn read,
-		  const struct replica_caller *caller)
+void replica_dispatch_read(struct replica *replica, replica_read_fn read,
+			   const struct replica_caller *caller)
 {
 	struct replica_task *task = new_admin_task(replica, TASK_READ, SPAN_NONE, caller);
 
@@ -284,5 +284,5 @@ void replica_read(struct replica *replica, replica_read_fn read,
 	if (replica->gap == ZONE_GAP_LIKELY) /* an export or a backup would look complete */
 		fail_for_gap(task);
 	else
-		replica_submit(task);
+		replica_dispatch_submit(task);
 }

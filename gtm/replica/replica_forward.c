@@ -65,7 +65,7 @@ static void fail_forwarding(struct replica_task *task, const struct dns_exchange
 		replica_fail_unreachable(task, end->error);
 	/* Otherwise each would wait its turn, and be applied long after its client has given up. */
 	if (end->has_timed_out || !end->was_sent)
-		replica_fail_unsent(replica, end->error);
+		replica_dispatch_fail_unsent(replica, end->error);
 }
 
 static bool on_forwarded_response(struct span message, void *arg)
@@ -95,7 +95,7 @@ static void on_forwarding_end(const struct dns_exchange_end *end, void *arg)
 		else
 			replica_task_respond(task);
 	}
-	replica_route(replica);
+	replica_dispatch_waiting(replica);
 }
 
 void replica_forward(struct replica_task *task, struct replica_peer *primary)

@@ -81,7 +81,7 @@ static void end_peer_sync(struct replica_peer *peer, const char *error)
 	replica_forward_synced(peer, peer->n_syncs, error);
 	if (peer->wants_sync)
 		start_peer_sync(peer);
-	replica_route(peer->replica);
+	replica_dispatch_waiting(peer->replica);
 }
 
 static void queue_peer_task(struct replica_peer *peer, enum replica_task_kind kind)
@@ -106,7 +106,7 @@ static void on_peer_timer(void *arg)
 		return;
 	}
 	peer->is_still_silent = true;
-	replica_route(peer->replica);
+	replica_dispatch_waiting(peer->replica);
 }
 
 static void start_peer_sync(struct replica_peer *peer)
@@ -270,7 +270,7 @@ static void send_sync_request(struct replica_peer *peer, const struct buf *reque
 	};
 	int r = dynamic_transfer_new(replica->dynamic->rules.apex, &peer->transfer);
 
-	if (replica_is_promoting(replica))
+	if (replica_dispatch_is_promoting(replica))
 		wire_put_u16(request->at + 2, wire_get_u16(request->at + 2) | FLAG_RD);
 	peer->refusal[0] = '\0';
 	peer->has_gap = false;

@@ -225,13 +225,13 @@ bool replica_is_primary(const struct replica *replica);
 /* ---- replica_dispatch.c ---- */
 
 /* Takes a task of a client, a peer or the admin API. */
-void replica_submit(struct replica_task *task);
-void replica_on_request(struct deferred_request *request, void *set);
+void replica_dispatch_submit(struct replica_task *task);
+void replica_dispatch_on_request(struct deferred_request *request, void *set);
 /* Queues, forwards or answers the tasks that need not wait any longer. */
-void replica_route(struct replica *replica);
-bool replica_is_promoting(const struct replica *replica);
+void replica_dispatch_waiting(struct replica *replica);
+bool replica_dispatch_is_promoting(const struct replica *replica);
 /* Responds with SERVFAIL to the updates that wait to be forwarded. */
-void replica_fail_unsent(struct replica *replica, const char *cause);
+void replica_dispatch_fail_unsent(struct replica *replica, const char *cause);
 
 /* ---- replica_batch.c ---- */
 
@@ -290,7 +290,7 @@ void replica_forward_synced(struct replica_peer *peer, uint64_t sync, const char
 
 struct replica_copies {
 	size_t n;      /* with this GTM's */
-	bool may_rise; /* a sync is worth waiting for; replica_route() runs after it */
+	bool may_rise; /* a sync is worth waiting for; replica_dispatch_waiting() runs after it */
 };
 /* Counts the working GTMs that have shown this version since that time, and syncs the others. */
 struct replica_copies replica_confirm_count(struct replica *replica, uint64_t sequence,

@@ -43,7 +43,7 @@ static const char *brief_member_problem(const struct view_member *member, const 
 	return NULL;
 }
 
-json_t *steer_status_brief(const struct steer_table *table, size_t name, const struct view *view)
+json_t *drill_status_brief(const struct steer_table *table, size_t name, const struct view *view)
 {
 	const struct steer_conf *conf = table->conf;
 	json_t *regions = json_object(), *unwell = json_object();
@@ -76,7 +76,7 @@ static void add_owner(json_t *owners, const struct addr *addrs, size_t n, const 
 				    json_pack("{s:s, s:s*}", "region", region, "member", member));
 }
 
-json_t *steer_owners(const struct steer_conf *conf, const struct view *view)
+json_t *drill_status_owners(const struct steer_conf *conf, const struct view *view)
 {
 	json_t *owners = json_object();
 

@@ -8,6 +8,6 @@
 
 /* One name's status, small enough for a drill to poll several times a second: it lists only members
  * with a problem. docs/internals/drills.md has the format. `view` may be NULL. */
-json_t *steer_status_brief(const struct steer_table *table, size_t name, const struct view *view);
+json_t *drill_status_brief(const struct steer_table *table, size_t name, const struct view *view);
 /* {ip: {"region", "member"}} for every address that may be answered. */
-json_t *steer_owners(const struct steer_conf *conf, const struct view *view);
+json_t *drill_status_owners(const struct steer_conf *conf, const struct view *view);

@@ -23,7 +23,7 @@ static int first_choice(const struct steer_table *table, size_t name, const uint
 	return -1;
 }
 
-void steer_find_subnets(const struct steer_table *table, size_t name,
+void drill_subnets_find(const struct steer_table *table, size_t name,
 			struct prefix ret_subnets[STEER_MAX_REGIONS])
 {
 	uint8_t best[STEER_MAX_REGIONS] = { 0 };
@@ -49,7 +49,7 @@ void steer_find_subnets(const struct steer_table *table, size_t name,
 	}
 }
 
-bool steer_is_ipv6_only(const struct steer_table *table, size_t name)
+bool drill_subnets_is_ipv6_only(const struct steer_table *table, size_t name)
 {
 	return !steer_has_family(table, &table->rows[name], STEER_A) &&
 	       steer_has_family(table, &table->rows[name], STEER_AAAA);

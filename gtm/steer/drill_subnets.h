@@ -10,6 +10,7 @@ enum { SUBNETS_N_NETWORKS = 16 };
 
 /* For each region, an IPv4 /20 in which as many /24s as possible, counted from the first, have that
  * region as their first choice. Its length is 0 if none was found. */
-void steer_find_subnets(const struct steer_table *table, size_t name,
+void drill_subnets_find(const struct steer_table *table, size_t name,
 			struct prefix ret_subnets[STEER_MAX_REGIONS]);
-bool steer_is_ipv6_only(const struct steer_table *table, size_t name);
+/* Whether the name has only IPv6 addresses. */
+bool drill_subnets_is_ipv6_only(const struct steer_table *table, size_t name);

@@ -223,7 +223,7 @@ static void explain_site(json_t *steps, const struct steer_region_conf *region,
 static void steer_explain_endpoints(json_t *steps, const struct steer_table *table, size_t name,
 				    uint8_t region)
 {
-	CLEANUP(json_drop) json_t *list = steer_endpoints_json(table, name, region);
+	CLEANUP(json_drop) json_t *list = steer_status_endpoints_json(table, name, region);
 	const struct endpoints *endpoints = steer_name_endpoints(&table->conf->names[name], region);
 
 	for (size_t i = 0; endpoints && i < json_array_size(list); i++) {

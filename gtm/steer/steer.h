@@ -79,12 +79,11 @@ int32_t steer_nested_name(const struct steer_table *table, size_t name, uint16_t
 
 /* Logs the changes between two tables: regions that went down or came up for a name, refused
  * addresses, and failing open. `old_table` may be NULL. */
-void steer_table_log_changes(const struct steer_table *old_table,
-			     const struct steer_table *new_table);
+void steer_log_changes(const struct steer_table *old_table, const struct steer_table *new_table);
 
 /* Explains steer_choose() step by step, for `meridianctl explain`. `rtts` is the store behind the
  * table's map, or NULL. Owned by the caller. */
 json_t *steer_explain(const struct steer_table *table, size_t name, const struct client_net *client,
 		      const struct rtt_store *rtts, mono_t now);
 /* Regions and services as this GTM sees them, for /status. */
-json_t *steer_to_json(const struct steer_table *table);
+json_t *steer_status_json(const struct steer_table *table);

@@ -115,8 +115,7 @@ static void log_ejections(const struct decision *old, const struct decision *now
 	}
 }
 
-void steer_table_log_changes(const struct steer_table *old_table,
-			     const struct steer_table *new_table)
+void steer_log_changes(const struct steer_table *old_table, const struct steer_table *new_table)
 {
 	const struct steer_conf *conf = new_table->conf;
 	bool was_cut_off = old_table && old_table->decision->is_cut_off;

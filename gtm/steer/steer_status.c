@@ -18,7 +18,7 @@ static json_t *host_addresses_json(const struct target *target)
 	return addresses;
 }
 
-json_t *steer_endpoints_json(const struct steer_table *table, size_t name, uint8_t region)
+json_t *steer_status_endpoints_json(const struct steer_table *table, size_t name, uint8_t region)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	const struct endpoints *endpoints = steer_name_endpoints(conf, region);
@@ -74,7 +74,8 @@ static json_t *site_to_json(const struct steer_table *table, size_t name, uint8_
 			  site_why_limited(status, why_limited));
 
 	if (steer_name_endpoints(&table->conf->names[name], region))
-		json_object_set_new(site, "endpoints", steer_endpoints_json(table, name, region));
+		json_object_set_new(site, "endpoints",
+				    steer_status_endpoints_json(table, name, region));
 	if (status->errors.state != ERRORS_NONE)
 		json_object_set_new(site, "errors", error_status_to_json(&status->errors));
 	if (status->has_capacity) {
@@ -84,7 +85,7 @@ static json_t *site_to_json(const struct steer_table *table, size_t name, uint8_
 	return site;
 }
 
-json_t *steer_to_json(const struct steer_table *table)
+json_t *steer_status_json(const struct steer_table *table)
 {
 	json_t *names = json_array();
 

@@ -144,7 +144,7 @@ void mark_families(const struct steer_conf *conf, const struct steer_name_conf *
 		   struct steer_row *row);
 
 /* The name's endpoints in the region, owned by the caller. NULL: it has none. */
-json_t *steer_endpoints_json(const struct steer_table *table, size_t name, uint8_t region);
+json_t *steer_status_endpoints_json(const struct steer_table *table, size_t name, uint8_t region);
 
 /* What a flattened answer has for a host name that `name` answers as a CNAME: the addresses that
  * pass its probe, or all if the host is down. They are stored in `addrs`. */

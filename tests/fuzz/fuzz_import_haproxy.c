@@ -18,7 +18,7 @@ static void check_haproxy_result(struct import *import)
 
 	buf_init(&text, IMPORT_MAX_OUTPUT_BYTES);
 	import_simplify(import);
-	import_print_findings(import, FINDING_ERROR, "# ", &text);
+	import_report_print(import, FINDING_ERROR, "# ", &text);
 	tree_print(import, &text, NULL);
 	if (import->exhausted)
 		return;

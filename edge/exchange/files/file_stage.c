@@ -102,7 +102,7 @@ static enum close_reason select_file_route(struct exchange *x, struct span path)
 		return REASON_MEMORY;
 	x->split_is_new &= route == x->route; /* the cookie's name is the route's */
 	x->route = route;
-	exchange_apply_timeouts(x);
+	exchange_timeouts_apply(x);
 	x->captures = captures;
 	x->file->path = path;
 	x->url = (struct url_target){ 0 };

@@ -90,7 +90,7 @@ static inline int64_t exchange_elapsed_us(const struct exchange *x)
 	return mono_diff_us(loop_now(x->ctx->loop), x->began_at);
 }
 /* Applies the route's total timeout and its timeouts for the client, in place of earlier ones. */
-void exchange_apply_timeouts(struct exchange *x);
+void exchange_timeouts_apply(struct exchange *x);
 /* The client, as the owner of private origin connections. Not x->conn, which for a rescued request
  * only describes a connection to another edge. */
 struct pin_client exchange_pin_client(const struct exchange *x);

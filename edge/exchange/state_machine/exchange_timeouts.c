@@ -5,7 +5,7 @@
  */
 #include "edge/exchange/state_machine/machine.h"
 
-void exchange_apply_timeouts(struct exchange *x)
+void exchange_timeouts_apply(struct exchange *x)
 {
 	static const struct request_timeouts none;
 	const struct request_timeouts *own = x->route->conf->merged_timeouts;
@@ -21,7 +21,7 @@ void exchange_apply_timeouts(struct exchange *x)
 					timeouts->client_write_ms);
 }
 
-void machine_touch_tunnel(struct exchange *x)
+void exchange_timeouts_touch_tunnel(struct exchange *x)
 {
 	if (machine_of(x)->state != EXCHANGE_TUNNEL)
 		return;

@@ -79,7 +79,7 @@ void machine_run_cleanups(struct exchange *x);
 /* The DELIVER stage. */
 enum exchange_step machine_deliver(struct exchange *x);
 /* Restarts a tunnel's idle timeout. Does nothing in other states. */
-void machine_touch_tunnel(struct exchange *x);
+void exchange_timeouts_touch_tunnel(struct exchange *x);
 /* Releases the pipe, if there is one. Bytes that are still in it count as unsent. */
 void machine_drop_pipe(struct exchange *x);
 

@@ -80,7 +80,7 @@ static void open_tunnel(struct exchange *x)
 	metric_add(x->ctx->metrics, EDGE_METRIC_TUNNELS, 1);
 	metric_move(x->ctx->metrics, EDGE_METRIC_TUNNELS_OPEN, 1);
 	loop_timer_stop(&machine_of(x)->timeout);
-	machine_touch_tunnel(x);
+	exchange_timeouts_touch_tunnel(x);
 	exchange_want_body(x);
 }
 
@@ -150,7 +150,7 @@ int exchange_send_body(struct exchange *x, struct chain *body, bool end)
 	struct body_filter *first = machine_of(x)->body_filters;
 
 	MUST(x->head_sent);
-	machine_touch_tunnel(x);
+	exchange_timeouts_touch_tunnel(x);
 	return err_pass(first ? first->body(first, body, end) : send_to_responder(x, body, end));
 }
 

@@ -10,14 +10,14 @@
 
 #include "core/process/config_watch.h"
 
-static bool news_within(struct file_settle *quiet, const char *path, int n_looks)
+static bool news_within(struct config_watch *quiet, const char *path, int n_looks)
 {
 	bool any = false;
 
 	while (n_looks--) {
-		file_settle_begin(quiet);
-		file_settle_add(quiet, path);
-		any |= file_settle_changed(quiet);
+		config_watch_begin(quiet);
+		config_watch_add(quiet, path);
+		any |= config_watch_changed(quiet);
 	}
 	return any;
 }
@@ -26,11 +26,11 @@ static void a_file_is_news_when_its_writer_is_done(void **state)
 {
 	char path[] = "/tmp/meridian-quiet-XXXXXX";
 	int fd = mkstemp(path);
-	struct file_settle quiet = { 0 };
+	struct config_watch quiet = { 0 };
 
 	(void)state;
 	assert_false(news_within(&quiet, path, 1));
-	file_settle_accept(&quiet);
+	config_watch_accept(&quiet);
 	assert_false(news_within(&quiet, path, 100));
 	assert_int_equal(write(fd, "half", 4), 4);
 	assert_false(news_within(&quiet, path, 100));
@@ -38,7 +38,7 @@ static void a_file_is_news_when_its_writer_is_done(void **state)
 	close(fd);
 	assert_false(news_within(&quiet, path, SETTLE_POLLS));
 	assert_true(news_within(&quiet, path, 1));
-	file_settle_accept(&quiet);
+	config_watch_accept(&quiet);
 	assert_false(news_within(&quiet, path, 100));
 	unlink(path);
 }
