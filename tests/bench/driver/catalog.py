@@ -55,6 +55,6 @@ SCENARIOS = EDGE | DNS
 GROUPS = {
     "edge": list(EDGE),
     "dns": list(DNS),
-    # The README's comparisons with peers.
+    # The scenarios of --quick.
     "headline": ["tls-proxy-1k", "h1-proxy-1k", "h1-file-10m", "tls-full-handshake", "idle-https", "static", "geo-ecs"],
 }

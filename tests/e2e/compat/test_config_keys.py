@@ -20,7 +20,7 @@ QUANTITY = r"(?<![\w.])(-?\d[\d.]*(?:e\+\d+)?)(ms|[smhd]|[KMGT]iB|B|/s)?"
 OR_AUTO = "as released or auto"
 UNITS = {"s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000,
          "KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "TiB": 2**40}
-# The old and new values of the keys under "Changed defaults" in the changelog. "" is derived from other settings.
+# The old and new values of the keys under "Changed defaults" in the upgrade notes. "" is derived from other settings.
 CHANGED_IN_0_2_0 = {
     EDGE: {"workers": ("0", "auto"),
            "pools.discover.min_servers": ("1", "0"),
@@ -169,7 +169,7 @@ def changed_defaults(released: str, current: str, read=default_of) -> dict[str, 
 
 
 @pytest.mark.parametrize("program", MIN_KEYS)
-def test_only_the_defaults_in_the_changelog_have_changed(program):
+def test_only_the_defaults_in_the_upgrade_notes_have_changed(program):
     released, current = reference(RELEASED, program), reference(CURRENT, program)
     assert sum(key.default.startswith("`") for key in parse(released).values()) >= MIN_KEYS[program] / 3
     assert changed_defaults(released, current) == ({} if since("0.2.0") else CHANGED_IN_0_2_0[program])
