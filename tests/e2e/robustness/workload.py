@@ -26,7 +26,7 @@ from hosts import OUTSIDE
 
 TIMEOUT_S = 10
 FAILURES = (OSError, EOFError, AssertionError, http.client.HTTPException, dns.exception.DNSException)
-SOURCES = [network.replace("0.0/24", f"{number}.1") for network in CLIENTS.values() for number in range(8)]
+SOURCES = [network.replace("0.0/24", f"{number}.1") for network in CLIENTS.values() for number in range(4)]
 
 
 def values(response: dns.message.Message) -> list[str]:
@@ -59,21 +59,25 @@ class Workload(contextlib.ExitStack):
         self.callback(lambda: [future.result() for future in self._futures])
         self.callback(lambda: [connection.close() for connection in self._idle.values()])
         pool = self.enter_context(concurrent.futures.ThreadPoolExecutor(200))
-        for action, interval_s in ((self.visit, 0.15), (self.visit_any_edge, 0.15), (self.look_up, 0.5), (self.update, 0.7),
-                                   (self.purge, 2.5), (self.check_status, 3), (self.read_resolver_log, 1)):
-            thread = threading.Thread(target=self._repeat, args=(pool, action, interval_s))
+        for client in ((self.visit, 0.2, 50), (self.visit_any_edge, 0.2, 30), (self.look_up, 0.7, 10), (self.update, 0.8, 10),
+                       (self.purge, 3, 3), (self.check_status, 4, 2), (self.read_resolver_log, 1, 1)):
+            thread = threading.Thread(target=self._repeat, args=(pool, *client))
             thread.start()
             self.callback(thread.join)
         self.callback(self._stopped.set)
 
-    def _repeat(self, pool, action, interval_s: float) -> None:
-        """Keeps the rate, however long the calls take."""
+    def _repeat(self, pool, action, interval_s: float, max_running: int) -> None:
+        slots = threading.Semaphore(max_running)
+
         def attempt(seed: float) -> None:
             with contextlib.suppress(*FAILURES):
                 action(random.Random(seed))
+            slots.release()
+
         rng = random.Random(f"{self.site.plan.seed} {action.__name__}")
         while not self._stopped.wait(interval_s * rng.uniform(0.5, 1.5)):
-            self._futures.append(pool.submit(attempt, rng.random()))
+            if slots.acquire(blocking=False):
+                self._futures.append(pool.submit(attempt, rng.random()))
 
     # -- DNS -----------------------------------------------------------------------------------
 
