@@ -97,15 +97,14 @@ static void finish_batch_task(struct replica_task *task)
 	}
 	if (task->kind == TASK_UPDATE)
 		replica_task_log(task);
-	if (task->kind == TASK_UPDATE && replica_confirm_hold(task))
-		return;
 	if (task->kind == TASK_SERVE && task->seen.is_newer)
 		replica_peers_sync(task->replica);
 	if (task->kind == TASK_SERVE)
 		replica_peers_retry(task->replica);
 	for (size_t i = 0; task->kind == TASK_PROMOTE && i < task->replica->n_peers; i++)
 		task->replica->peers[i].state.last.is_newer &= task->rcode != RCODE_NOERROR;
-	replica_task_respond(task);
+	if (!replica_confirm_hold(task))
+		replica_task_respond(task);
 }
 
 static void on_replica_batch_done(struct mail *mail, bool dropped)

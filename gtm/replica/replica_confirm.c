@@ -3,6 +3,7 @@
  * replica_confirm: semi-synchronous replication. The primary holds back the response to an update
  * until a follower has it on disk, or none is left to wait for. Only a sync that was sent after the
  * update counts, because a follower may have returned, or been promoted, since the one before.
+ * A promotion waits for all GTMs: an old primary that missed it would go on accepting updates.
  */
 #include "gtm/replica/replica_priv.h"
 
@@ -41,7 +42,8 @@ bool replica_confirm_hold(struct replica_task *task)
 			     task->rcode == RCODE_YXDOMAIN || task->rcode == RCODE_NXRRSET ||
 			     task->rcode == RCODE_YXRRSET;
 
-	if (!replica->n_peers || !shows_records)
+	if (!replica->n_peers || !shows_records ||
+	    (task->kind != TASK_UPDATE && task->kind != TASK_PROMOTE))
 		return false;
 	task->sequence = replica->state.sequence;
 	task->stored_at = loop_now(replica->set->setup.loop);
@@ -52,8 +54,9 @@ bool replica_confirm_hold(struct replica_task *task)
 static void fail_unconfirmed(struct replica_task *task)
 {
 	replica_task_fail(task,
-			  "the update may or may not have been applied, because another GTM had "
-			  "newer records; send it again");
+			  "the %s may or may not have been applied, because another GTM had "
+			  "newer records; send it again",
+			  task->kind == TASK_PROMOTE ? "promotion" : "update");
 }
 
 void replica_confirm_fail_all(struct replica *replica)
@@ -73,13 +76,15 @@ void replica_confirm_release(struct replica *replica)
 	for (struct replica_task *task; (task = TAILQ_FIRST(&replica->unconfirmed));) {
 		struct replica_copies copies = replica_confirm_count(
 			replica, task->sequence, mono_max(task->stored_at, replica->outdated_at));
+		bool is_promotion = task->kind == TASK_PROMOTE;
 
-		if (copies.may_rise && (is_outdated || copies.n < MAX(min_copies, (size_t)2)))
+		if (copies.may_rise &&
+		    (is_outdated || is_promotion || copies.n < MAX(min_copies, (size_t)2)))
 			return;
 		TAILQ_REMOVE(&replica->unconfirmed, task, link);
 		if (is_outdated)
 			fail_unconfirmed(task);
-		else if (copies.n < min_copies)
+		else if (copies.n < min_copies && !is_promotion)
 			replica_task_fail(
 				task,
 				"the update may have been applied, but only %zu of the "

@@ -295,7 +295,7 @@ struct replica_copies {
 /* Counts the working GTMs that have shown this version since that time, and syncs the others. */
 struct replica_copies replica_confirm_count(struct replica *replica, uint64_t sequence,
 					    mono_t since);
-/* Takes an update after its batch. False: the response need not wait, and the caller sends it. */
+/* Takes a task after its batch. False: the response need not wait, and the caller sends it. */
 bool replica_confirm_hold(struct replica_task *task);
 /* Responds to the updates that have enough copies, or will get no more. */
 void replica_confirm_release(struct replica *replica);

@@ -2,6 +2,7 @@
 """An acknowledged update is on two GTMs, and a GTM that lacks the dynamic records denies none of them."""
 import concurrent.futures
 import contextlib
+import json
 import resource
 import shutil
 import signal
@@ -83,6 +84,15 @@ def test_three_gtms_and_planned_promotions(tmp_path):
         first.kill()
         third.start().ctl("zone", "promote", ZONE)
         assert third.records("late")
+
+
+def test_a_promotion_returns_when_the_old_primary_has_stored_it(site):
+    first, second = site.start()
+    first.add("app", *A)
+    update = json.loads(second.ctl("zone", "promote", ZONE, "--json"))["zone"]["update"]
+    second.kill()
+    assert [peer["sequence"] for peer in update["peers"]] == [update["sequence"]]
+    assert first.replication()["primary"] == second.name
 
 
 def test_every_kind_of_response_waits_for_the_follower(site):
