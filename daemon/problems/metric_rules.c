@@ -42,6 +42,7 @@ static const struct metric_rule {
 	double min_ratio;                     /* of failures to all series of the metric */
 	int64_t for_ms;                       /* how long the failures must go on */
 	const char *unless;                   /* a gauge: failures are expected while it is not 0 */
+	bool ignores_trickle;                 /* failures more than QUIET_MS apart do no harm */
 } rule_table[] = {
 	{ RULE_RATE, PROBLEM_CRITICAL, "errors", "meridian_edge_responses_total",
 	  "More than 5% of the responses are 5xx errors: see the access log, and meridianctl pool list{at}",
@@ -64,7 +65,7 @@ static const struct metric_rule {
 	{ RULE_RATE, PROBLEM_WARNING, "cache", "meridian_edge_cache_peer_fills_total",
 	  "Edges of the shared cache decline or fail over 25% of the fills, so origins get more requests: check that all edges have the same routes and cache settings",
 	  .selectors = { "result=\"declined\"", "result=\"failed\"" }, .min_ratio = 0.25, .for_ms = 10000,
-	  .unless = "meridian_rollout_in_progress" },
+	  .unless = "meridian_rollout_in_progress", .ignores_trickle = true },
 	{ RULE_RATE, PROBLEM_WARNING, "telemetry", "meridian_edge_access_log_dropped_total",
 	  .text = "Access log lines are dropped: the destination is slow, full or failing" },
 	{ RULE_RATE, PROBLEM_INFO, "telemetry", "meridian_edge_spans_dropped_total",
@@ -197,6 +198,8 @@ static bool rule_series_fires(const struct metric_rule *rule, struct rule_series
 	rule_series_count(series, now, elapsed_ms);
 	if (rule->unless && metric_read(rule->unless, NULL))
 		series->failed = 0;
+	if (rule->ignores_trickle)
+		series->gap_ms = 0;
 	int64_t quiet_ms = mono_diff_ms(now, series->last_at);
 	if (rule->type == RULE_EVENT)
 		return series->now.n_failed && quiet_ms < EVENT_MS;

@@ -142,6 +142,9 @@ static void fills_that_a_rollout_declines_are_no_problem(void **state)
 	metric_set(rig.block, 2, 0);
 	assert_int_equal(serve(&rig, 2, 0, 10), NONE);
 	assert_int_equal(serve(&rig, 10, 0, 10), PROBLEM_WARNING);
+	assert_int_equal(serve(&rig, 25, 0, 0), PROBLEM_WARNING);
+	assert_int_equal(serve(&rig, 1, 0, 1), PROBLEM_WARNING);
+	assert_int_equal(serve(&rig, 31, 0, 0), NONE);
 }
 
 int main(void)
