@@ -77,7 +77,8 @@ def _may_be_lost(history, update, snapshot) -> bool:
         return True
     is_reported = update.name in snapshot.saved and any(problem["kind"] == "dns_updates" for problem in snapshot.problems)
     return bool(during) and is_reported and any(
-        _gtm_faults(history, promotion.start - REPLICATION_S, promotion.end) for promotion in history.of("promotion"))
+        not promotion.reached_all and any(promotion.overlaps(fault.start, snapshot.start) for fault in during)
+        for promotion in history.of("promotion"))
 
 
 def durable_updates(history):

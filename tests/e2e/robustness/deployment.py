@@ -90,11 +90,14 @@ class Deployment(contextlib.ExitStack):
         return json.loads(self.run(*words, "--json", "--admin", admin, on=None if host.role == "gtm" else host) or "{}")
 
     def status(self, member: Host) -> dict:
-        """Omits the warning about evicted edges, because the test keeps them running."""
-        status = self.ctl(member, "status")
+        """Omits two lasting warnings: of evicted edges, which the test keeps running, and of lost audit entries."""
+        status, expected = self.ctl(member, "status"), ()
         if self.history.of("eviction"):
-            status["problems"] = [problem for problem in status["problems"]
-                                  if not problem["text"].startswith(("Reason evicted:", "Reason no_secret:"))]
+            expected += ("Reason evicted:", "Reason no_secret:")
+        if any(fault.name == "full_disk" for fault in self.history.of("fault")):
+            expected += ("A write to the audit log failed",)
+        if expected:
+            status["problems"] = [problem for problem in status["problems"] if not problem["text"].startswith(expected)]
         return status
 
     def revise(self, gtm: Host, *words) -> None:

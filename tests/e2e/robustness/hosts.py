@@ -68,7 +68,7 @@ class Network(contextlib.ExitStack):
 
 
 class Host(Program):
-    """Hold `lock` to start, stop or pause the daemon. Its log is not on `disk`."""
+    """Hold `lock` to start, stop or pause the daemon. Its log is not on `disk`, whose files are kept in `state`."""
 
     def __init__(self, network: Network, folder: pathlib.Path, name: str, region: str, address: str):
         self.role = "gtm" if name.startswith("gtm") else "edge"
@@ -80,6 +80,8 @@ class Host(Program):
         self.disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", "tmpfs", self.disk], check=True)
         network.callback(subprocess.run, ["umount", "--lazy", self.disk])
+        network.callback(shutil.copytree, self.disk, self.folder / "state", symlinks=True,
+                         ignore=shutil.ignore_patterns("cache", "*.sock"))
         self.path = self.disk / f"{self.role}.yaml"
         self._clock = self.folder / "clock"
         self._clock.write_bytes(bytes(8))

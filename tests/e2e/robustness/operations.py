@@ -68,8 +68,9 @@ def roll_dnssec_keys(site, rng) -> None:
 
 def promote(site, rng, gtm: str) -> None:
     def attempt() -> None:
-        with site.history.record("promotion", gtm=gtm):
-            site.ctl(site.hosts[gtm], "zone", "promote", ZONE_NAME)
+        with site.history.record("promotion", gtm=gtm, reached_all=False) as event:
+            peers = site.ctl(site.hosts[gtm], "zone", "promote", ZONE_NAME)["zone"]["update"]["peers"]
+            event.reached_all = all(peer["up"] and peer["state"] == "same" for peer in peers)
 
     with site.locks["gtms"]:
         retry(attempt, f"{gtm} is promoted")

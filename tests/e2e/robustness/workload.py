@@ -23,6 +23,7 @@ from delegation import TTL_S
 from deployment import FILE_RECORDS, Deployment
 from h2_wire import H2
 from hosts import OUTSIDE
+from wait import until
 
 TIMEOUT_S = 10
 FAILURES = (OSError, EOFError, AssertionError, http.client.HTTPException, dns.exception.DNSException)
@@ -83,10 +84,10 @@ class Workload(contextlib.ExitStack):
 
     def resolve(self, name: str, rdtype: str, source: str) -> list[str]:
         with self.history.record("lookup", name=name) as event, socket.socket(type=socket.SOCK_DGRAM) as sock:
-            sock.settimeout(TIMEOUT_S)
+            sock.settimeout(TIMEOUT_S / 4)
             sock.bind((source, 0))
-            sock.sendto(_query(name, rdtype), (OUTSIDE, 53))
-            rcode, event.validated, event.values = _parse(sock.recv(4096))
+            wire = until(lambda: sock.sendto(_query(name, rdtype), (OUTSIDE, 53)) and sock.recv(4096), "a response", TIMEOUT_S)
+            rcode, event.validated, event.values = _parse(wire)
             assert rcode in ("NOERROR", "NXDOMAIN"), rcode
         return event.values
 
