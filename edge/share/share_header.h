@@ -30,10 +30,11 @@ enum share_result {
 	SHARE_STALE,
 	SHARE_COLLAPSED, /* up to here, the request has caused no origin fetch */
 	SHARE_REVALIDATED,
-	SHARE_MISS,   /* up to here, the response is a cache object */
-	SHARE_PASS,   /* an origin's response, as it was received */
-	SHARE_BYPASS, /* no response: the key is below `min_uses` */
-	SHARE_FAILED, /* no response: an origin got the request, and failed */
+	SHARE_MISS,        /* up to here, the response is a cache object */
+	SHARE_PASS,        /* an origin's response, as it was received */
+	SHARE_BYPASS,      /* no response: the key is below `min_uses` */
+	SHARE_FAILED,      /* no response: an origin got the request, and failed */
+	SHARE_UNCACHEABLE, /* no response: hit-for-pass */
 	SHARE_N_RESULTS,
 };
 

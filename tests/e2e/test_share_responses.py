@@ -163,6 +163,14 @@ def test_a_private_response_is_fetched_once_and_the_next_request_goes_directly(s
     assert site.edge.metric(FILLS) == before + 1
 
 
+def test_a_url_that_the_owner_knows_as_private_is_no_declined_fill(site):
+    """`meridianctl status` reports declined fills as a difference in configuration."""
+    path, declined = site.says(in_turn(*(plain(name, Cache_Control="private") for name in "ab"))), FILLS + '{result="declined"}'
+    before = site.edge.metric(FILLS), site.edge.metric(declined)
+    assert [at_owner(site, path).body, site.get(path).body] == [b"a", b"b"]
+    assert (site.edge.metric(FILLS), site.edge.metric(declined)) == (before[0] + 1, before[1])
+
+
 def test_a_sticky_session_begins_in_the_clients_region(site):
     got = site.get(site.says(ok(Cache_Control="private"), "sticky"))
     assert len(got.all("Set-Cookie")) == 1 and got.field("Cache-Status") == "meridian; fwd=miss"

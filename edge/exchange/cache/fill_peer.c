@@ -214,6 +214,11 @@ bool fill_peer_on_head(struct fill *fill, struct http_head *head)
 		   response->result <= SHARE_COLLAPSED ? EDGE_METRIC_PEER_FILL_HIT
 						       : EDGE_METRIC_PEER_FILL_MISS,
 		   1);
+	if (response->result == SHARE_UNCACHEABLE) {
+		fill->peer = NULL;
+		fill_fetch_again(fill);
+		return false;
+	}
 	if (fill->leader && !fill->slice.continues) {
 		fill->leader->lookup->peer_name = peer->edge->name;
 		fill->leader->lookup->peer_result = response->result;

@@ -158,8 +158,10 @@ static bool describe_response(struct exchange *x, struct http_head *head,
 	if (!x->lookup)
 		return false;
 	if (x->is_local && x->reason == REASON_RESCUE_DECLINED) {
-		response->result = SHARE_BYPASS;
-		return x->lookup->outcome == LOOKUP_BYPASS;
+		enum lookup_outcome outcome = x->lookup->outcome;
+
+		response->result = outcome == LOOKUP_BYPASS ? SHARE_BYPASS : SHARE_UNCACHEABLE;
+		return outcome == LOOKUP_BYPASS || outcome == LOOKUP_PASS;
 	}
 	if (x->is_local) {
 		enum retry_cause cause = retry_cause_of(x->reason, false);
