@@ -186,12 +186,8 @@ static void report_rollout_problems(struct problem_list *list, void *arg)
 static void write_rollout_gauges(struct metric_scrape *scrape, void *arg)
 {
 	const struct rollout *rollout = arg;
-	const struct rollout_entry *active =
-		rollout_log_active(&rollout->log, rollout_now(rollout));
 
 	metric_emit(scrape, &gauge_defs[GAUGE_REVISION], NULL, rollout->local.running_number);
-	metric_emit(scrape, &gauge_defs[GAUGE_ACTIVE], NULL,
-		    active && !active->revision.plan_serial);
 	metric_emit(scrape, &gauge_defs[GAUGE_LAST], NULL, last_rollout_succeeded(rollout));
 	metric_emit(scrape, &gauge_defs[GAUGE_CONFLICTS], NULL, (double)rollout->n_conflicts);
 }
@@ -213,6 +209,7 @@ static void on_rollout_timer(void *arg)
 	replication_update(rollout->replication);
 	const struct rollout_entry *active =
 		rollout_log_active(&rollout->log, rollout_now(rollout));
+	metric_set(rollout->in_progress, 0, active && !active->revision.plan_serial);
 	save_changed_log(rollout);
 	report_abandoned(rollout, active);
 	local_revision_step(rollout);
@@ -252,6 +249,7 @@ static void rollout_close(void *arg)
 
 	loop_timer_stop(&rollout->timer);
 	metric_source_remove(&rollout->gauges);
+	metric_block_free(rollout->in_progress);
 	problem_source_remove(&rollout->problems);
 	reload_forget(rollout->env->reload, rollout);
 	coordinator_free(rollout->coordinator);
@@ -294,6 +292,8 @@ static int rollout_open(const struct feature_env *env, void **ret_state)
 						 .bundle_done = local_revision_on_bundle,
 						 .arg = rollout };
 	int r = thread_pool_new(env->mailbox, &rollout->disk);
+	if (r == 0)
+		r = metric_block_new(&gauge_defs[GAUGE_ACTIVE], 1, NULL, &rollout->in_progress);
 	if (r == 0)
 		r = replication_new(&setup, &rollout->replication);
 	if (r == 0)

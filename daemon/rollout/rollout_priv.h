@@ -57,6 +57,7 @@ struct rollout {
 	struct coordinator *coordinator; /* NULL: this member coordinates no rollout */
 	struct loop_timer timer;
 	struct metric_source gauges;
+	struct metric_block *in_progress; /* metric_rules reads it, and cannot read a source */
 	struct problem_source problems;
 
 	bool is_joined;
