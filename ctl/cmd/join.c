@@ -85,6 +85,7 @@ static int cmd_join(struct ctl *ctl, int argc, char **argv)
 	const char *token_option = NULL;
 	const struct command_option options[] = {
 		{ "token", &token_option, NULL },
+		{ "config", &join.given.config, NULL },
 		JOIN_HOST_OPTIONS(join.given),
 		{ .name = NULL },
 	};
@@ -121,7 +122,7 @@ const struct command command_join = {
 	.name = "join",
 	.summary = "enrol this host with a token, and start serving",
 	.forms = COMMAND_FORMS(
-		{ "GTM [--token TOKEN] [--name NAME] [--region REGION] [--address IP] [--listen IP] [--directory DIRECTORY] [--allow-directory DIRECTORY] [--allow-metrics NETWORKS] [--allow-drills] [--no-start]",
+		{ "GTM [--token TOKEN] [--name NAME] [--region REGION] [--address IP] [--listen IP] [--directory DIRECTORY] [--config FILE] [--allow-directory DIRECTORY] [--allow-metrics NETWORKS] [--allow-drills] [--no-start]",
 		  "Gets a certificate and the configuration from the GTM at HOST[:PORT], writes the "
 		  "local file, and starts the daemon. To set up the cluster's first GTM, give that "
 		  "host's own IP address and the bootstrap token from cluster init. On a host that "
@@ -142,6 +143,9 @@ const struct command command_join = {
 		{ "--directory DIRECTORY",
 		  "Keeps all files there, and runs the daemon in the foreground instead of under "
 		  "systemd, as in a container." },
+		{ "--config FILE",
+		  "With --directory, runs the daemon with this file. It must include the local file, "
+		  "DIRECTORY/edge.yaml or gtm.yaml, and can override any of its keys." },
 		{ "--allow-directory DIRECTORY",
 		  "One more directory in which the cluster's configuration may name files, such as TLS keys." },
 		{ "--allow-metrics NETWORKS",

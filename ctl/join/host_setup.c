@@ -145,6 +145,11 @@ static int choose_join_paths(struct join *join, const char *directory)
 {
 	const char *role = join_role_name(join->token.role);
 
+	if (join->given.config && !directory)
+		return command_fail(join->ctl, COMMAND_USAGE,
+				    "--config needs --directory; the systemd service always reads "
+				    "/etc/meridian/%s.yaml",
+				    role);
 	join->is_packaged = !directory;
 	if (!directory) {
 		if (geteuid() != 0 || access("/run/systemd/system", F_OK) != 0)
@@ -275,7 +280,7 @@ int join_start(struct join *join)
 	if (join->given.no_start)
 		return COMMAND_OK;
 	if (!join->is_packaged) {
-		const union program_words words = { { program, join->file } };
+		const union program_words words = { { program, join->given.config ?: join->file } };
 
 		unsetenv("MERIDIAN_JOIN_TOKEN");
 		execvp(program, words.argv);

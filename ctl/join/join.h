@@ -16,6 +16,7 @@ enum { JOIN_GOSSIP_PORT = 7946, JOIN_MAX_FILE_BYTES = 1 << 20 };
 /* The options that describe the host, as given. */
 struct join_options {
 	const char *name, *region, *address, *listen, *directory, *allow, *metrics;
+	const char *config; /* the operator's main file, which includes the local file */
 	bool allows_drills, no_start;
 };
 /* clang-format off */

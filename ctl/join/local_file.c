@@ -215,6 +215,27 @@ static void join_print_local_file(const struct join *join, struct buf *out)
 			   join->token.role == ROLE_EDGE ? "    - /var/cache/meridian-edge\n" : "");
 }
 
+static bool daemon_accepts(const char *program, const char *file)
+{
+	return spawn_and_wait((union program_words){ { program, "--check", file } }, NULL) == 0;
+}
+
+/* The file of --config can be checked only once the local file is in place. A failure undoes that,
+ * so that a new host enrols again and gets the revision that corrects the error. */
+static int check_including_file(const struct join *join, const char *program, const char *backup)
+{
+	if (daemon_accepts(program, join->given.config))
+		return COMMAND_OK;
+	if (join->has_local_file)
+		(void)small_file_write(join->file, buf_span(&join->old_text), 0640);
+	else if (rename(backup, join->file) < 0)
+		(void)unlink(join->file);
+	return command_fail(join->ctl, COMMAND_CONFIG,
+			    "%s rejects %s, which must include %s, or the cluster's configuration; "
+			    "correct the errors above, and run this command again",
+			    program, join->given.config, join->file);
+}
+
 int join_install_local_file(struct join *join, const char *program, const struct passwd *user)
 {
 	char next[sizeof(join->file) + 16], old[sizeof(next)];
@@ -233,8 +254,7 @@ int join_install_local_file(struct join *join, const char *program, const struct
 	int r = text.failed ? -EINVAL : small_file_write(next, buf_span(&text), 0640);
 	if (r == 0 && user && chown(next, 0, user->pw_gid) < 0)
 		r = -errno;
-	if (r == 0 &&
-	    spawn_and_wait((union program_words){ { program, "--check", next } }, NULL) != 0) {
+	if (r == 0 && !join->given.config && !daemon_accepts(program, next)) {
 		(void)unlink(next);
 		return command_fail(join->ctl, COMMAND_CONFIG,
 				    "%s rejects the cluster's configuration on this host; correct "
@@ -245,6 +265,8 @@ int join_install_local_file(struct join *join, const char *program, const struct
 	if (r == 0 && ((!join->has_local_file && link(join->file, old) < 0 && errno != ENOENT) ||
 		       rename(next, join->file) < 0))
 		r = -errno;
+	if (r == 0 && join->given.config)
+		return check_including_file(join, program, old);
 	return r < 0 ? command_fail(join->ctl, COMMAND_FAILED,
 				    "cannot write %s, or keep the existing file as %s: %s",
 				    join->file, old, err_text(r))

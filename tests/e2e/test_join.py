@@ -150,6 +150,24 @@ def test_join_becomes_the_daemon_and_the_killed_edge_expires(site):
     site.wait_for(edge.name, None)
 
 
+def test_config_names_a_file_that_includes_and_overrides_the_local_file(site):
+    edge, token = Program("eu-west-3", "meridian-edge", {}, site.folder), site.token()
+    config, local = site.folder / "main.yaml", site.folder / "127.1.0.3.d/edge.yaml"
+    assert "needs --directory" in run_tool("meridianctl", "join", GTM_1, "--token", token, "--config", config, status=USAGE)
+    for text in ("workers: 1", f"include: {local}\nwrokers: 1"):
+        config.write_text(text)
+        assert f"rejects {config}" in site.join(edge.name, "127.1.0.3", token, "--config", config, status=78)
+        assert not local.exists()
+    config.write_text(f"include: {local}\nnode: {{addresses: [127.1.0.4]}}\ntimeouts: {{drain_notice: 0s}}")
+    with open(edge.log_path, "ab") as log:
+        edge.process = Child([BIN / "meridianctl", *site.join_words(edge.name, "127.1.0.3", token), "--config", config],
+                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    until(lambda: page("127.1.0.4") == "page", "the edge serves at the overriding address", 90, 0.2)
+    site.wait_for(edge.name, "alive")
+    edge.shut_down()
+    site.wait_for(edge.name, None)
+
+
 def test_a_route_change_and_its_rollback_are_one_command_each(site):
     site.edit("edge.yaml", {"    routes:\n": "    routes:\n      - {path: {exact: /ping}, respond: {status: 200, body: pong}}\n"})
     site.ctl("rollout", "apply", site.directory, "--wait", "--stage-wait", "0s")
