@@ -22,7 +22,7 @@ def schema_faults(objects: list[dict]) -> str:
 
 
 def specs(objects: list[dict], name: str) -> dict[str, dict]:
-    return {each["kind"]: each["spec"] for each in objects if each["metadata"]["name"] == name}
+    return {each["kind"]: each.get("spec") for each in objects if each["metadata"]["name"] == name}
 
 
 def test_all_fit_the_schema(objects):

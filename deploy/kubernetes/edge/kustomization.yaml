@@ -1,3 +1,3 @@
-resources: [pods.yaml, service.yaml, policies.yaml]
+resources: [account.yaml, pods.yaml, service.yaml, policies.yaml]
 configMapGenerator:
   - {name: meridian-edge, files: [edge.yaml]}

@@ -11,7 +11,7 @@ spec:
       labels: {app.kubernetes.io/name: meridian-edge}
     spec:
       nodeSelector: {meridian-edge: "true"}
-      automountServiceAccountToken: false
+      serviceAccountName: meridian-edge
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60 # more than timeouts.drain_notice and timeouts.drain
       securityContext:

@@ -14,7 +14,7 @@ admin:
 state_directory: /var/lib/meridian-gtm
 dns:
   listen: ["0.0.0.0:5353"]
-  workers: 2 # equal to the pod's CPU request
+  workers: 1 # equal to the pod's CPU request
   zones:
     - name: example.com
       file: example.com.zone

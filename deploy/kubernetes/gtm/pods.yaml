@@ -54,7 +54,7 @@ spec:
           # Not /healthz, which fails during a drain: a drained pod must not be restarted.
           livenessProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 10, timeoutSeconds: 5}
           resources: # no CPU limit: other members would detect a throttled pod as failed
-            requests: {cpu: "2", memory: 1Gi}
+            requests: {cpu: "1", memory: 1Gi}
             limits: {memory: 1Gi}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
