@@ -20,8 +20,8 @@ set(release_first
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.
 set(release_only
-	clocks delivery dnssec_year endpoint_probes_scale graders http3_ngtcp2 importer/large manifests outage_edges
-	outage_network outage_origins package quickstart share_capacity)
+	clocks delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2 importer/large manifests
+	outage_edges outage_network outage_origins package quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
 set(quiet outage_network outage_origins)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
@@ -30,14 +30,14 @@ set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
 set(slow
 	change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready endpoint_probes_scale
-	graders idle importer/large rollout_good_changes rollout_watch_variants share_capacity share_cluster
-	share_large_regions share_owner_failures slow zone_compare_large)
-set(serial chain delivery dns_soak drill_defaults kube_apiserver outage_edges platforms scale soak)
+	graders helm_values idle importer/large rollout_good_changes rollout_watch_variants share_capacity
+	share_cluster share_large_regions share_owner_failures slow zone_compare_large)
+set(serial chain delivery dns_soak drill_defaults helm kube_apiserver outage_edges platforms scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
 # These download packages. All others run in a network namespace that has only loopback.
-set(needs_network delivery kube_apiserver node platforms quickstart)
+set(needs_network delivery helm helm_values kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
 set(cpu_heavy capacity change drill_ready graders idle)
 # Started first, because they take longest.
@@ -79,7 +79,7 @@ function(meridian_e2e_test part suffix label)
 	if(part IN_LIST longest)
 		set_tests_properties(${name} PROPERTIES COST 1000)
 	endif()
-	if(part MATCHES "^(docs|rollout_good_changes)$") # hundreds of steps, one after the other
+	if(part MATCHES "^(docs|helm|rollout_good_changes)$") # hundreds of steps, one after the other
 		set_tests_properties(${name} PROPERTIES TIMEOUT 1800 COST 2000)
 	elseif(part STREQUAL platforms)
 		set_tests_properties(${name} PROPERTIES TIMEOUT 7200)

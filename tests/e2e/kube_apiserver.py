@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real kube-apiserver with its etcd and the EndpointSlice controller. There is no kubelet: tests set a pod's status."""
+"""A real kube-apiserver with its etcd and controllers, for a private network namespace. Tests set a pod's status."""
 import json
 import pathlib
 import shutil
@@ -14,32 +14,35 @@ from ports import free_port
 from program import ROOT
 from wait import until
 
+API_ADDRESS = "192.0.2.1"
 ADMIN_TOKEN = "token-of-the-test"
 CORE = "/api/v1/namespaces/default"
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/default"
+PROGRAMS = {"kubernetes-server": ("kube-apiserver", "kube-controller-manager", "kube-scheduler"),
+            "kubernetes-helm": ("helm",)}
 
 
-def find_programs() -> pathlib.Path:
-    """The directory of the Kubernetes programs: on the PATH, or else installed once into the build directory."""
-    found = shutil.which("kube-apiserver")
-    if found and pathlib.Path(found).with_name("kube-controller-manager").exists():
+def find_programs(package: str = "kubernetes-server") -> pathlib.Path:
+    """The directory of a package's programs: on the PATH, or else installed once into the build directory."""
+    names = PROGRAMS[package]
+    found = shutil.which(names[0])
+    if found and all(pathlib.Path(found).with_name(name).exists() for name in names):
         return pathlib.Path(found).parent
-    prefix = ROOT / "build/kubernetes-server"
+    prefix = ROOT / "build" / package
     if not (prefix / "installed").exists():
         if not shutil.which("micromamba"):
-            pytest.skip("kube-apiserver and kube-controller-manager are not on the PATH, and micromamba, which "
-                        "would install conda-forge's kubernetes-server, is missing")
+            pytest.skip(f"the PATH needs {', '.join(names)}, or micromamba to install conda-forge's {package}")
         shutil.rmtree(prefix, ignore_errors=True)
         subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels",
-                        "--channel", "conda-forge", "kubernetes-server"], check=True, timeout=600)
+                        "--channel", "conda-forge", package], check=True, timeout=600)
         (prefix / "installed").touch()
     return prefix / "bin"
 
 
 class KubeApiserver:
-    def __init__(self, programs: pathlib.Path, folder: pathlib.Path):
-        self.programs, self.folder, self.port = programs, folder, free_port()
-        self.url, self.ca = f"https://127.0.0.1:{self.port}", folder / "certificates/apiserver.crt"
+    def __init__(self, programs: pathlib.Path, folder: pathlib.Path, address: str = "127.0.0.1"):
+        self.programs, self.folder, self.address, self.port = programs, folder, address, free_port()
+        self.url, self.ca = f"https://{address}:{self.port}", folder / "certificates/apiserver.crt"
         self.etcd = Etcd(folder / "etcd")
         self.processes: list[subprocess.Popen] = []
         subprocess.run(["openssl", "genrsa", "-out", folder / "accounts.key", "2048"], check=True, capture_output=True)
@@ -55,17 +58,20 @@ class KubeApiserver:
             self.processes.append(subprocess.Popen([self.programs / program, *options], cwd=self.folder,
                                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log))
 
-    def start(self) -> None:
+    def start(self, controllers: str = "endpointslice") -> None:
         """etcd must be running."""
-        self._run("kube-apiserver", f"--etcd-servers={self.etcd.url}", "--bind-address=127.0.0.1",
+        self._run("kube-apiserver", f"--etcd-servers={self.etcd.url}", f"--bind-address={self.address}",
                   f"--secure-port={self.port}", "--cert-dir=certificates", "--token-auth-file=tokens.csv",
                   "--authorization-mode=RBAC", "--service-account-issuer=https://kubernetes.default.svc",
                   "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key",
-                  "--service-cluster-ip-range=10.96.0.0/24,fd00:96::/120", "--advertise-address=192.0.2.1",
+                  "--service-cluster-ip-range=10.96.0.0/24,fd00:96::/120", f"--advertise-address={API_ADDRESS}",
                   "--endpoint-reconciler-type=none")
         until(lambda: self.request("GET", "/readyz") and self.request("GET", CORE), "the API server is ready", 180, 0.5)
-        self._run("kube-controller-manager", "--kubeconfig=kubeconfig", "--controllers=endpointslice",
+        self._run("kube-controller-manager", "--kubeconfig=kubeconfig", f"--controllers={controllers}",
                   "--leader-elect=false", "--secure-port=0")
+
+    def start_scheduler(self) -> None:
+        self._run("kube-scheduler", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0")
 
     def kill(self) -> None:
         """Leaves etcd running."""
@@ -80,6 +86,9 @@ class KubeApiserver:
                                          headers={"Authorization": f"Bearer {ADMIN_TOKEN}", "Content-Type": kind})
         with urllib.request.urlopen(request, timeout=60, context=ssl.create_default_context(cafile=self.ca)) as response:
             return response.read()
+
+    def items(self, path: str) -> list[dict]:
+        return json.loads(self.request("GET", path))["items"]
 
     def create(self, path: str, name: str, labels: dict | None = None, **fields: object) -> None:
         self.request("POST", path, {"metadata": {"name": name, "labels": labels}, **fields})

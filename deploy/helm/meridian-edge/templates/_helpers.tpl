@@ -1,0 +1,57 @@
+{{- define "meridian-edge.fullname" -}}
+{{- $name := ternary .Release.Name (printf "%s-edge" .Release.Name) (hasSuffix "edge" .Release.Name) }}
+{{- .Values.fullnameOverride | default $name }}
+{{- end }}
+
+{{- define "meridian-edge.serviceAccount" -}}
+{{- .Values.serviceAccount.name | default (include "meridian-edge.fullname" .) }}
+{{- end }}
+
+{{- define "meridian-edge.selector" -}}
+app.kubernetes.io/name: meridian-edge
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "meridian-edge.labels" -}}
+{{ include "meridian-edge.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- define "meridian-edge.metadata" -}}
+name: {{ include "meridian-edge.fullname" . | quote }}
+namespace: {{ .Release.Namespace | quote }}
+labels: {{- include "meridian-edge.labels" . | nindent 2 }}
+{{- end }}
+
+{{/* The edge's main file. The included file is written by `meridianctl join`. */}}
+{{- define "meridian-edge.ownConfig" -}}
+include: /var/lib/meridian-edge/edge.yaml
+cluster:
+  listen: ${env.POD_IP}:{{ .Values.gossip.port }}
+  advertise: ${env.MEMBER_IP}:{{ .Values.gossip.port }}
+admin: {listen: "0.0.0.0:9101", socket: /run/meridian-edge/admin.sock}
+process: {upgrade_socket: /run/meridian-edge/takeover.sock}
+{{- if or .Values.publicAddresses (eq .Values.service.type "LoadBalancer") }}
+node: {addresses: {{ .Values.publicAddresses | default list | toJson }}}
+{{- with .Values.rescue.listener }}
+listeners:
+  - name: {{ quote . }}
+    address: ${env.POD_IP}:{{ $.Values.rescue.port }}
+    advertise: ${env.MEMBER_IP}:{{ $.Values.rescue.port }}
+    rescue: true
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "meridian-edge.config" -}}
+{{- $own := include "meridian-edge.ownConfig" . | fromYaml }}
+{{- with .Values.config.listeners }}
+{{- $_ := set $own "listeners" (concat . ($own.listeners | default list)) }}
+{{- end }}
+{{- merge $own .Values.config | toYaml }}
+{{- end }}

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Helm chart refuses invalid values and renders valid ones. test_helm.py installs it."""
+import pytest
+import yaml
+
+from kube_apiserver import find_programs
+from machines import run
+from program import ROOT, run_tool
+
+REQUIRED = "region=eu-west,join.gtm=192.0.2.53,join.token=meridian-join-edge-00"
+
+
+def helm(command: str, values: str, *options: str, status: int = 0) -> str:
+    return run([find_programs("kubernetes-helm") / "helm", command, ROOT / "deploy/helm/meridian-edge",
+                "--set", REQUIRED, "--set", values, *options], status)
+
+
+def render(values: str = "") -> dict[str, dict]:
+    """The first object of each kind."""
+    return {each["kind"]: each for each in reversed(list(yaml.safe_load_all(helm("template", values))))}
+
+
+def test_lint_passes_and_the_image_is_of_this_version():
+    helm("lint", "", "--strict")
+    container, = render()["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+    assert container["image"].split(":")[1] in run_tool("meridian-edge", "--version")
+
+
+@pytest.mark.parametrize("values, error", [
+    ("region=", "set region"), ("region=EU West", "region"), (f"region={'a' * 50}", "too long"),
+    ("join.gtm=", "set join.gtm"), ("join.gtm=https://gtm", "gtm"),
+    ("join.token=", "exactly one"), ("join.existingSecret=mine", "exactly one"),
+    ("join.token=meridian-join-gtm-5ec2e7", "not an edge's token"),
+    ("replicas=3", "replicas"), ("replicaCount=-1", "replicaCount"), ("service.typ=x", "typ"),
+    ("image.repository=edge:1", "repository"), ("resources.limits.memory=2GB", "memory"),
+    ("publicAddresses={lb.example.net}", "publicAddresses"), ("service.loadBalancerIP=192.0.2.1", "needs service.type"),
+    ("ports.db.port=70000", "port"), ("ports.admin.port=81", "admin"), ("gossip.port=443", "must differ"),
+    ("serviceAccount.create=false", "needs serviceAccount.name"), ("config.node.addresses={192.0.2.1}", "set by the chart")])
+def test_an_invalid_value_is_named(values, error):
+    said = helm("template", values, status=1)
+    assert error in said and "5ec2e7" not in said
+
+
+@pytest.mark.parametrize("kind, keys", [
+    ("StatefulSet", "image.repository image.tag imagePullSecrets[0].name podLabels.a podAnnotations.a priorityClassName "
+                    "nodeSelector.a tolerations[0].key affinity.a topologySpreadConstraints[0].topologyKey extraEnv[0].name "
+                    "extraVolumes[0].name extraVolumeMounts[0].name persistence.storageClass serviceAccount.name "
+                    "config.node.zone config.listeners[0].name rescue.listener"),
+    ("Service", "service.annotations.a service.loadBalancerClass commonLabels.a fullnameOverride"),
+    ("ServiceAccount", "serviceAccount.name serviceAccount.annotations.a"),
+    ("NetworkPolicy", "networkPolicy.monitoringNamespace")])
+def test_no_value_is_ignored(kind, keys):
+    values = {key: f"value-{i:02}" for i, key in enumerate(keys.split())}
+    text = str(render(",".join(["service.type=LoadBalancer", *map("=".join, values.items())]))[kind])
+    assert [key for key, value in values.items() if value not in text] == []
+
+
+def test_only_the_listed_ports_are_public():
+    objects = render("ports.http=null,ports.http3.port=443,ports.http3.protocol=UDP,networkPolicy.memberCIDRs={10.0.0.0/8}")
+    public, = (rule for rule in objects["NetworkPolicy"]["spec"]["ingress"] if "from" not in rule)
+    for spec in (public, objects["Service"]["spec"]):
+        assert {(port["port"], port["protocol"]) for port in spec["ports"]} == {(443, "TCP"), (443, "UDP")}
+
+
+def test_optional_objects_can_be_left_out():
+    assert set(render("join.token=,join.existingSecret=mine,serviceAccount.create=false,serviceAccount.name=mine,"
+                      "networkPolicy.enabled=false,podDisruptionBudget.enabled=false")) == {"Service", "StatefulSet"}
