@@ -83,9 +83,9 @@ static void *save_retry_thread(void *arg)
 	(void)arg;
 	pthread_mutex_lock(&retries.lock);
 	while (retries.is_started) {
-		clock_gettime(CLOCK_REALTIME, &until);
+		clock_gettime(CLOCK_MONOTONIC, &until);
 		until.tv_sec += STORAGE_RETRY_MS / 1000;
-		pthread_cond_timedwait(&retries.stopped, &retries.lock, &until);
+		pthread_cond_clockwait(&retries.stopped, &retries.lock, CLOCK_MONOTONIC, &until);
 		LIST_FOREACH_SAFE (file, &retries.files, link, next)
 			retry_save(file);
 	}

@@ -149,11 +149,12 @@ void dnstap_wait_closed(int64_t max_ms)
 	struct timespec until;
 	int r = 0;
 
-	clock_gettime(CLOCK_REALTIME, &until);
+	clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_sec += max_ms / 1000;
 	pthread_mutex_lock(&closing.lock);
 	while (closing.n && r == 0)
-		r = pthread_cond_timedwait(&closing.changed, &closing.lock, &until);
+		r = pthread_cond_clockwait(&closing.changed, &closing.lock, CLOCK_MONOTONIC,
+					   &until);
 	pthread_mutex_unlock(&closing.lock);
 }
 

@@ -2,11 +2,11 @@
 /*
  * An LD_PRELOAD library that shifts a process's wall clock by the seconds in the file
  * $CLOCK_STEP_FILE, an int64_t that may change at any time. Time namespaces cannot shift the wall
- * clock, and libfaketime conflicts with the sanitizers. File times are not shifted.
+ * clock, and libfaketime conflicts with the sanitizers. File times and absolute timeouts are not
+ * shifted.
  */
 #include <dlfcn.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -19,7 +19,6 @@
 static const int64_t no_step;
 static const volatile int64_t *step_s = &no_step;
 static int (*real_gettime)(clockid_t, struct timespec *);
-static int (*real_timedwait)(pthread_cond_t *, pthread_mutex_t *, const struct timespec *);
 static int (*real_recvmmsg)(int, struct mmsghdr *, unsigned int, int, struct timespec *);
 
 __attribute__((constructor)) static void map_step_file(void)
@@ -33,13 +32,13 @@ __attribute__((constructor)) static void map_step_file(void)
 	close(fd);
 	step_s = mapping;
 	real_gettime = dlsym(RTLD_NEXT, "clock_gettime");
-	real_timedwait = dlsym(RTLD_NEXT, "pthread_cond_timedwait");
 	real_recvmmsg = dlsym(RTLD_NEXT, "recvmmsg");
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now)
 {
-	int r = real_gettime ? real_gettime(clock, now) : (int)syscall(SYS_clock_gettime, clock, now);
+	int r = real_gettime ? real_gettime(clock, now)
+			     : (int)syscall(SYS_clock_gettime, clock, now);
 
 	if (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)
 		now->tv_sec += *step_s;
@@ -66,18 +65,9 @@ int gettimeofday(struct timeval *ret, void *zone)
 	return 0;
 }
 
-/* A deadline before 2001 is on the monotonic clock. */
-int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *lock, const struct timespec *until)
-{
-	struct timespec real = *until;
-
-	if (real.tv_sec > 1000000000)
-		real.tv_sec -= *step_s;
-	return real_timedwait(cond, lock, &real);
-}
-
 /* Shifts the kernel's arrival times. */
-int recvmmsg(int fd, struct mmsghdr *messages, unsigned int max, int flags, struct timespec *timeout)
+int recvmmsg(int fd, struct mmsghdr *messages, unsigned int max, int flags,
+	     struct timespec *timeout)
 {
 	int n = real_recvmmsg(fd, messages, max, flags, timeout);
 
