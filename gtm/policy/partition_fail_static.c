@@ -90,6 +90,25 @@ static struct edge_set *edge_set_new(struct view *view, size_t max_edges)
 	return edge_set;
 }
 
+/* An evicted edge is not silent, and must not return to DNS with the last known state. */
+static int drop_evicted_edges(struct edge_set **intact, struct span evicted)
+{
+	const struct edge_set *all = *intact;
+	struct edge_set *kept = edge_set_new(all->view, all->n + all->n_excluded);
+
+	if (!kept)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < all->n + all->n_excluded; i++) {
+		if (member_ids_contain(evicted, &all->edges[i]->id))
+			continue;
+		kept->edges[kept->n + kept->n_excluded] = all->edges[i];
+		++*(i < all->n ? &kept->n : &kept->n_excluded);
+	}
+	edge_set_assign(intact, kept);
+	edge_set_unref(kept);
+	return 0;
+}
+
 /* `before` is the region's last set with this configuration, or NULL. */
 static void edge_set_add(struct edge_set *edge_set, const struct view_member *edge,
 			 const struct steer_region_conf *region, const struct edge_set *before)
@@ -114,6 +133,21 @@ void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)
 	edge_set_ref(edge_set);
 	edge_set_unref(*place);
 	*place = edge_set;
+}
+
+static int apply_new_evictions(struct partition *partition, size_t n_regions,
+			       const struct view *view)
+{
+	int r = 0;
+
+	for (size_t i = 0; r == 0 && view && i < n_regions; i++) {
+		struct region_contact *region = &partition->regions[i];
+		const struct view *last = region->now ? region->now->view : NULL;
+
+		if (region->intact && !(last && span_eq(last->evicted, view->evicted)))
+			r = drop_evicted_edges(&region->intact, view->evicted);
+	}
+	return err_pass(r);
 }
 
 static int update_edge_sets(struct partition *partition, const struct steer_conf *conf,
@@ -300,8 +334,10 @@ int partition_update(struct partition *partition, const struct steer_conf *conf,
 	bool is_deaf = view && view->is_isolated,
 	     may_be_isolated = is_deaf || partition->is_cut_off;
 	bool any_live = false;
-	int r = update_edge_sets(partition, conf, view);
+	int r = apply_new_evictions(partition, conf->n_regions, view);
 
+	if (r == 0)
+		r = update_edge_sets(partition, conf, view);
 	if (r < 0)
 		return err_pass(r);
 	for (size_t i = 0; i < conf->n_regions; i++) {
