@@ -66,11 +66,8 @@ def valid_dns(history):
 
 def _may_be_lost(history, update, snapshot) -> bool:
     lost_disks = [fault for fault in _faults(history, update.start, snapshot.start) if fault.name == "lost_disk"]
-    for backup in history.succeeded("backup"):
-        if any(len(fault.hosts) > 1 and backup.start < update.end and update.start < fault.end < backup.end + 300 and
-               fault is next(later for later in history.of("fault") if later.name == "lost_disk" and later.start > backup.end)
-               for fault in lost_disks):
-            return True
+    if any(restore.backup_at < update.end and update.start < restore.start for restore in history.of("restore")):
+        return True
     during = _gtm_faults(history, update.start - REPLICATION_S, update.end + 1)
     has_two_gtms = "gtm-3" not in snapshot.members  # with three, `min_copies` is 2
     if has_two_gtms and any(other is not fault for fault in lost_disks for other in during):

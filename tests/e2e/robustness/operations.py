@@ -132,15 +132,17 @@ def restore(site, rng) -> None:
     file = site.folder / "backup"
     first, *others = rng.sample(site.gtms, len(site.gtms))
 
-    def back_up() -> None:
-        with site.history.record("backup"):
-            site.ctl(rng.choice(site.gtms), "backup", file)
+    def back_up() -> float:
+        began_at = site.history.now()
+        site.ctl(rng.choice(site.gtms), "backup", file)
+        return began_at
 
     with site.locks["keyring"], site.locks["dnssec"], site.locks["drain"], site.locks["gtms"]:
-        retry(back_up, "a backup is complete")
+        backup_at = retry(back_up, "a backup is complete")
         time.sleep(rng.uniform(0, 3))
         with recorded(site, "lost_disk", site.gtms):
             _destroy(site.gtms)
+            site.history.add("restore", backup_at=backup_at)
             retry(lambda: site.enrol(first, "restore", file), f"{first} is restored")
             promote(site, rng, first.name)
             for host in others:

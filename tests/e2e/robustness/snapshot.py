@@ -17,6 +17,7 @@ from wait import until
 from workload import FAILURES, values
 
 SETTLE_S = 120
+REVISION_FIELDS = ("number", "parent", "restores", "message", "state", "conflict", "bundle")
 
 
 def _ask(gtm, name: str, rdtype: str, sock=None, **options) -> list[str]:
@@ -65,8 +66,10 @@ def _read(site, workload, event, repaired: bool) -> None:
     logs = {gtm: site.ctl(gtm, "rollout", "history") for gtm in site.gtms}
     assert not any(log["active"] for log in logs.values()), "a rollout is running"
     event.head = _agreed("the revision", site.gtms, lambda gtm: logs[gtm]["head"]["id"])
-    event.revisions = {entry["id"]: {key: entry.get(key) for key in ("number", "parent", "restores", "message", "state", "conflict", "bundle")}
-                       for entry in logs[site.gtms[0]]["history"]}
+    log = logs[site.gtms[0]]
+    running = {member["name"]: member.get("revision_id") for member in log["members"] if member["live"]}
+    assert set(running.values()) == {event.head}, f"not all members run revision {event.head}: {running}"
+    event.revisions = {entry["id"]: {key: entry.get(key) for key in REVISION_FIELDS} for entry in log["history"]}
     event.edge_version, event.certificate = _agreed("the configuration", site.edges, lambda edge: _served(workload, edge))
     event.zone_version, = _agreed("the zone file", site.gtms, lambda gtm: _ask(gtm, "version", "TXT"))
     keys = _agreed("the DNSKEY records", site.gtms, lambda gtm: _ask(gtm, "", "DNSKEY"))
