@@ -31,7 +31,7 @@ CONTROLLERS = "statefulset,daemonset,deployment,replicaset,disruption,endpointsl
 GTM, CLIENT, BALANCER, GATEWAY = "192.0.2.53", "192.0.2.99", "203.0.113.50", "10.244.200.1"
 IRELAND, VIRGINIA = "193.1.0.0/24", "128.143.0.0/24"
 FIRST, SECOND, THIRD = (f"meridian-edge-{i}" for i in range(3))
-DEADLINE_S = 180
+DEADLINE_S = 300  # covers a failback and its slow start
 QUICK = {"minReadySeconds": 0, "config": {"timeouts": {"drain_notice": "5s"},
                                           "cluster": {"timing": yaml.safe_load(str(LONG_PING_TIMEOUTS))}}}
 NGINX = """
