@@ -101,7 +101,8 @@ def upgrade(site, rng, name: str) -> None:
 
 def join(site, rng, name: str) -> None:
     host = site.hosts.get(name) or site.add_host(name)
-    retry(lambda: site.join(host, rng.choice([gtm for gtm in site.gtms if gtm != host])), f"{name} joins")
+    with site.locks["issuer"]:  # a host that joins during the eviction of a GTM must join again
+        retry(lambda: site.join(host, rng.choice([gtm for gtm in site.gtms if gtm != host])), f"{name} joins")
 
 
 def evict(site, rng, name: str) -> None:
@@ -121,7 +122,7 @@ def _destroy(hosts) -> None:
 def replace_gtm(site, rng, name: str) -> None:
     """A GTM loses its disk, and a new host takes its name and address."""
     host = site.hosts[name]
-    with site.locks["gtms"], recorded(site, "lost_disk", [host]):
+    with site.locks["gtms"], site.locks["issuer"], recorded(site, "lost_disk", [host]):
         _destroy([host])
         _insist(site, rng, "cluster", "evict", site.ca, name)
         join(site, rng, name)
