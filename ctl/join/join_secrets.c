@@ -13,6 +13,9 @@
 #include "daemon/rollout/secret_fetch.h"
 
 enum { MAX_HOLDERS_ASKED = 32, STATUS_NO_HOLDER = 410, GIVE_UP_MS = 30000 };
+/* The GTM or a holder may be restarting. A daemon that starts without a secret lacks the settings
+ * that need a restart, such as its capacity. */
+enum { AWAIT_HOLDER_MS = 10000, AWAIT_STEP_MS = 500 };
 
 struct secret_download {
 	struct join *join;
@@ -42,7 +45,7 @@ static bool make_download_key(struct secret_download *download)
 	return is_made;
 }
 
-/* Errors: -EAGAIN (try another holder), -ENOKEY (there is none), those of the disk. */
+/* Errors: -EAGAIN (try another holder), -ENOKEY (none is reachable), those of the disk. */
 static int download_secret(const struct secret_download *download, const struct secret_ref *ref)
 {
 	CLEANUP(secret_buf_fini) struct buf salted, line;
@@ -60,7 +63,8 @@ static int download_secret(const struct secret_download *download, const struct 
 	    !sealed_box_open(span_of(json_string_value(box), json_string_length(box)),
 			     download->private_key, &salted) ||
 	    !secret_ref_matches(ref, buf_span(&salted)))
-		return err_new(answer.status == STATUS_NO_HOLDER ? -ENOKEY : -EAGAIN);
+		return err_new(answer.status == STATUS_NO_HOLDER || !answer.status ? -ENOKEY
+										   : -EAGAIN);
 	return err_pass(secret_store_add(download->join->state_dir, ref, buf_span(&salted)));
 }
 
@@ -72,6 +76,11 @@ static void download_from_any_holder(struct secret_download *download, const str
 			mono_diff_ms(mono_read(), download->progress_at) < GIVE_UP_MS;
 	     i++) {
 		r = download_secret(download, ref);
+		if (r == -ENOKEY &&
+		    mono_diff_ms(mono_read(), download->progress_at) < AWAIT_HOLDER_MS) {
+			nanosleep(&(struct timespec){ .tv_nsec = AWAIT_STEP_MS * NS_PER_MS }, NULL);
+			r = -EAGAIN;
+		}
 		download->turn += r == -EAGAIN;
 	}
 	if (r == 0)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`meridianctl secret`, and TSIG keys in the configuration directory. The tests share one cluster and run in order."""
 import base64
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -240,6 +241,18 @@ def test_new_edges_serve_at_once_and_a_large_region_and_a_stopped_edge_get_a_new
     site.members["us-1"].start()
     until(lambda: site.served("us-1") == "second", "us-1 has caught up", 60, 0.2)
     assert not site.stored_by(site.key_line("first")) & {"gtm-1", "gtm-2"}
+
+
+def test_join_waits_for_a_holder_that_is_restarting(site):
+    site.members["us-1"].kill()  # the only one of the secret `api`
+    site.settle()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        joining = pool.submit(site.add, "us-3")
+        until((site.folder / "us-3/rollout/current").exists, "us-3 has enrolled", 60)
+        site.members["us-1"].start()
+        assert "cannot get" not in joining.result()
+    assert site.served("us-3") == "second"
+    site.members.pop("us-3").shut_down()
 
 
 def test_a_damaged_secret_is_fetched_again_and_a_restart_needs_no_cluster(site):
