@@ -29,10 +29,11 @@ set(release_too cache crash_report http1 http3_protocol life rights secrets tcp 
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
 set(slow
-	change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready endpoint_probes_scale
-	graders helm_values idle importer/large rollout_good_changes rollout_watch_variants share_capacity
-	share_cluster share_large_regions share_owner_failures slow zone_compare_large)
-set(serial chain delivery dns_soak drill_defaults helm kube_apiserver outage_edges platforms scale soak)
+	address_change change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready
+	endpoint_probes_scale graders helm_values idle importer/large rollout_good_changes rollout_watch_variants
+	share_capacity share_cluster share_large_regions share_owner_failures slow zone_compare_large)
+set(serial
+	chain delivery dns_soak drill_defaults helm kube_apiserver outage_edges platforms robustness/robustness scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
