@@ -117,18 +117,33 @@ static void set_local_address(const struct join *join, struct buf *out, const ch
 	yaml_edit_set(out, section, key, value);
 }
 
+/* Keeps the addresses that the operator has added, such as an IPv6 one. */
+static void set_public_address(const struct join *join, struct buf *out)
+{
+	const struct span addresses = yaml_edit_get(buf_span(out), "node", "addresses");
+	struct addr old = join_local_address(join, "cluster", "advertise");
+	char ip[IP_TEXT_MAX], old_ip[IP_TEXT_MAX], list[IP_TEXT_MAX + 4];
+
+	if (!old.len)
+		old = join_local_address(join, "cluster", "listen");
+	snprintf(list, sizeof(list), "[\"%s\"]", addr_ip_text(&join->address, ip));
+	if (yaml_edit_has(addresses, ip) ||
+	    (old.len && yaml_edit_replace(out, addresses, addr_ip_text(&old, old_ip), ip)))
+		return;
+	if (join->given.address || !addresses.at)
+		yaml_edit_set(out, "node", "addresses", list);
+}
+
 static void set_host_addresses(const struct join *join, struct buf *out)
 {
 	struct addr old = join_local_address(join, "cluster", "listen");
 	uint16_t port = old.len ? addr_port(&old) : JOIN_GOSSIP_PORT;
-	char ip[IP_TEXT_MAX], list[IP_TEXT_MAX + 4];
 
-	snprintf(list, sizeof(list), "[\"%s\"]", addr_ip_text(&join->address, ip));
 	if (join->token.role == ROLE_GTM)
 		set_local_address(join, out, "admin", "cluster_listen", join->listen,
 				  ADMIN_CLUSTER_PORT);
-	else if (!yaml_edit_has(yaml_edit_get(buf_span(out), "node", "addresses"), ip))
-		yaml_edit_set(out, "node", "addresses", list);
+	else
+		set_public_address(join, out);
 	set_local_address(join, out, "cluster", "listen", join->listen, port);
 	if (join->listen.any.sa_family == join->address.any.sa_family &&
 	    !addr_ip_eq(&join->listen, &join->address))

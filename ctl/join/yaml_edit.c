@@ -37,7 +37,7 @@ struct span yaml_edit_get(struct span text, const char *section, const char *key
 	return key ? find_block_value(block, KEY_INDENT, key) : block;
 }
 
-bool yaml_edit_has(struct span value, const char *item)
+static struct span find_yaml_item(struct span value, const char *item)
 {
 	static const char separators[] = " \t\r\n\"'[]{},";
 	bool is_comment = false;
@@ -48,9 +48,14 @@ bool yaml_edit_has(struct span value, const char *item)
 		if (!is_comment && memcmp(value.at + i, item, len) == 0 &&
 		    strchr(separators, value.at[i - 1]) &&
 		    (i + len == value.len || strchr(separators, value.at[i + len])))
-			return true;
+			return span_of(value.at + i, len);
 	}
-	return false;
+	return (struct span){ .at = NULL };
+}
+
+bool yaml_edit_has(struct span value, const char *item)
+{
+	return find_yaml_item(value, item).at != NULL;
 }
 
 /* Replaces `old`, a part of `text`, and takes ownership of the JSON string `with`. */
@@ -89,6 +94,15 @@ void yaml_edit_set(struct buf *text, const char *section, const char *key, const
 			   !text->at || span_ends(buf_span(text), SPAN_LIT("\n")) ? "" : "\n",
 			   section, key ? ":\n  " : "", key ? key : "", space, value);
 	}
+}
+
+bool yaml_edit_replace(struct buf *text, struct span list, const char *old, const char *item)
+{
+	struct span found = find_yaml_item(list, old);
+
+	if (found.at)
+		splice_yaml(text, found, json_string(item));
+	return found.at != NULL;
 }
 
 void yaml_edit_add(struct buf *text, const char *section, const char *key, const char *item)

@@ -15,5 +15,7 @@ struct span yaml_edit_get(struct span text, const char *section, const char *key
 bool yaml_edit_has(struct span value, const char *item);
 /* `value` is YAML. NULL removes the key. */
 void yaml_edit_set(struct buf *text, const char *section, const char *key, const char *value);
+/* Replaces an item of `list`, a value in `text`, and keeps its quotes. False: it is not there. */
+bool yaml_edit_replace(struct buf *text, struct span list, const char *old, const char *item);
 /* Adds a string at the start of a list, unless the list has it. */
 void yaml_edit_add(struct buf *text, const char *section, const char *key, const char *item);

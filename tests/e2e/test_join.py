@@ -208,6 +208,19 @@ def test_a_host_behind_nat_advertises_its_public_address_and_can_enrol_again(sit
     assert (directory / "identity/member.crt").exists()
 
 
+def test_a_new_address_keeps_those_that_the_operator_has_added(site):
+    token, file = site.token(), site.folder / "127.1.0.40.d/edge.yaml"
+
+    def join_again(old: str, new: str, *options: str) -> list[str]:
+        file.write_text(file.read_text().replace(old, new))
+        run_tool("meridianctl", "join", GTM_1, "--token", token, "--directory", file.parent, "--no-start", *options)
+        return yaml.safe_load(file.read_text())["node"]["addresses"]
+
+    site.join("dual", "127.1.0.40", token)
+    assert join_again('.40"]', '.40", "2001:db8::1"]', "--address", "127.1.0.41") == ["127.1.0.41", "2001:db8::1"]
+    assert join_again('["127.1.0.41"', '["127.1.0.42"', "--listen", "127.1.0.43") == ["127.1.0.42", "2001:db8::1"]
+
+
 def test_an_ipv6_edge_gossips_over_the_ipv4_of_its_cluster(site):
     assert "gossips over IPv4" in site.join("six", "::1", site.token(), "--listen", "::1", status=64)
     site.join("six", "::1", site.token())
