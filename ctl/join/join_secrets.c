@@ -45,7 +45,8 @@ static bool make_download_key(struct secret_download *download)
 	return is_made;
 }
 
-/* Errors: -EAGAIN (try another holder), -ENOKEY (none is reachable), those of the disk. */
+/* Errors: -EAGAIN (try another holder), -ENOKEY (there is none), -EHOSTUNREACH (the GTM), those of
+ * the disk. */
 static int download_secret(const struct secret_download *download, const struct secret_ref *ref)
 {
 	CLEANUP(secret_buf_fini) struct buf salted, line;
@@ -59,12 +60,13 @@ static int download_secret(const struct secret_download *download, const struct 
 				 download->signed_key, "turn", (json_int_t)download->turn);
 	join_post(download->join, body, true, &answer);
 	CLEANUP(json_drop) json_t *box = answer.json;
+	if (answer.r < 0 && !answer.status)
+		return err_new(-EHOSTUNREACH);
 	if (answer.r < 0 ||
 	    !sealed_box_open(span_of(json_string_value(box), json_string_length(box)),
 			     download->private_key, &salted) ||
 	    !secret_ref_matches(ref, buf_span(&salted)))
-		return err_new(answer.status == STATUS_NO_HOLDER || !answer.status ? -ENOKEY
-										   : -EAGAIN);
+		return err_new(answer.status == STATUS_NO_HOLDER ? -ENOKEY : -EAGAIN);
 	return err_pass(secret_store_add(download->join->state_dir, ref, buf_span(&salted)));
 }
 
@@ -76,8 +78,9 @@ static void download_from_any_holder(struct secret_download *download, const str
 			mono_diff_ms(mono_read(), download->progress_at) < GIVE_UP_MS;
 	     i++) {
 		r = download_secret(download, ref);
-		if (r == -ENOKEY &&
-		    mono_diff_ms(mono_read(), download->progress_at) < AWAIT_HOLDER_MS) {
+		int64_t waited_ms = mono_diff_ms(mono_read(), download->progress_at);
+
+		if (r == -EHOSTUNREACH || (r == -ENOKEY && waited_ms < AWAIT_HOLDER_MS)) {
 			nanosleep(&(struct timespec){ .tv_nsec = AWAIT_STEP_MS * NS_PER_MS }, NULL);
 			r = -EAGAIN;
 		}
