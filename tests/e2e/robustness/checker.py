@@ -28,6 +28,11 @@ def _gtm_faults(history, start: float, end: float) -> list:
     return [fault for fault in _faults(history, start, end) if any(host.startswith("gtm") for host in fault.hosts)]
 
 
+def _stops_replication(history, start: float, end: float) -> list:
+    """TSIG allows clocks to differ by 300 s."""
+    return [fault for fault in _gtm_faults(history, start, end) if fault.name != "clock_step" or abs(fault.step_s) > 300]
+
+
 def _responses(history) -> list:
     return history.succeeded("request", "direct_request")
 
@@ -68,7 +73,7 @@ def _may_be_lost(history, update, snapshot) -> bool:
     lost_disks = [fault for fault in _faults(history, update.start, snapshot.start) if fault.name == "lost_disk"]
     if any(restore.backup_at < update.end and update.start < restore.start for restore in history.of("restore")):
         return True
-    during = _gtm_faults(history, update.start - REPLICATION_S, update.end + 1)
+    during = _stops_replication(history, update.start - REPLICATION_S, update.end + 1)
     has_two_gtms = "gtm-3" not in snapshot.members  # with three, `min_copies` is 2
     if has_two_gtms and any(other is not fault for fault in lost_disks for other in during):
         return True
@@ -119,7 +124,7 @@ def durable_revisions(history):
             reported |= {id_ for id_, revision in snapshot.revisions.items() if revision["conflict"]}
         for event in history.succeeded("revision"):
             if event.id and event.end < snapshot.start and event.id not in kept and not (
-                    event.id in reported and _gtm_faults(history, event.start - REPLICATION_S, event.end + REPLICATION_S)):
+                    event.id in reported and _stops_replication(history, event.start - REPLICATION_S, event.end)):
                 yield f"missing at {snapshot.end:.0f} s: {event}"
         version, certificate = (_setting(snapshot.revisions, snapshot.head, what) for what in ("version", "certificate"))
         served = snapshot.edge_version, snapshot.zone_version, snapshot.certificate
@@ -131,8 +136,12 @@ def durable_evictions(history):
     for eviction in history.succeeded("eviction"):
         later = [snapshot for snapshot in history.succeeded("snapshot") if snapshot.start > eviction.end]
         yield from (f"{eviction.host} is a member at {snapshot.end:.0f} s" for snapshot in later if eviction.host in snapshot.members)
+        known_at = eviction.end  # by all GTMs
+        for fault in _gtm_faults(history, eviction.start - RECOVERY_S, math.inf):
+            if fault.start < known_at:
+                known_at = max(known_at, fault.end + RECOVERY_S)
         yield from (f"DNS has an evicted edge: {event}" for event in history.of("request")
-                    if later and event.start > later[0].end + TTL_S and getattr(event, "edge", "") == eviction.host)
+                    if event.start > known_at + 2 * TTL_S and getattr(event, "edge", "") == eviction.host)
 
 
 def _failures(history) -> list:
@@ -154,12 +163,14 @@ def _can_be_served(history, event) -> bool:
     faults = _faults(history, since, event.end)
     members = set([snapshot for snapshot in history.succeeded("snapshot") if snapshot.end < event.start][-1].members)
     members -= {eviction.host for eviction in history.of("eviction") if eviction.start < event.end}
-    healthy = members - {host for fault in _harmful(history, event) for host in fault.hosts}
+    partitioned = {host for fault in faults if fault.name == "partition" for host in fault.hosts}
+    if any(fault.name in OUTAGES for fault in faults) or any(host.startswith("gtm") for host in partitioned):
+        return False
+    healthy = members - partitioned - {host for fault in _harmful(history, event) for host in fault.hosts}
     drained = tuple(drain.name for drain in history.of("drain") if drain.overlaps(since, event.end))
     n_gtms = sum(name.startswith("gtm") for name in healthy)
     n_regions = sum(any(name.startswith(region) for name in healthy) for region in PLACES)
-    return (not any(fault.name in (*OUTAGES, "partition") for fault in faults) and n_gtms >= (1 if n_regions > 1 else 2) and
-            any(not name.startswith(("gtm", *drained)) for name in healthy))
+    return n_gtms >= (1 if n_regions > 1 else 2) and any(not name.startswith(("gtm", *drained)) for name in healthy)
 
 
 def recovery(history):
