@@ -10,7 +10,7 @@
 
 #include "core/base/clock.h"
 
-enum { POLL_MS = 100 };
+enum { POLL_MS = 100, EDGE_RETRIES = 2 };
 
 struct purge_args {
 	const char *url, *prefix, *tag, *source, *number;
@@ -138,13 +138,22 @@ static int select_purge_edge(struct ctl *ctl, const struct purge_args *args)
 	bool is_for_one = args->here || args->source;
 	char edge[VIEW_NAME_MAX], connected[VIEW_NAME_MAX];
 
-	if (!ctl->api.signer || ctl->api.at || !(is_for_one || args->wait))
+	if (!ctl->api.signer || ctl->api.at)
 		return COMMAND_OK;
 	bool is_resolved = command_resolve(ctl, "@edge", edge);
-	if (is_resolved && !is_for_one)
+	if (!is_resolved && !command_resolve(ctl, NULL, connected))
+		return COMMAND_OK; /* sending the purge reports what is wrong with the connection */
+	/* By the time a request has timed out, the GTM suspects that edge and prefers another. */
+	for (unsigned i = 0; !is_resolved && i < EDGE_RETRIES; i++)
+		is_resolved = command_resolve(ctl, "@edge", edge);
+	if (!is_resolved)
+		return command_fail(ctl, COMMAND_FAILED,
+				    "nothing was purged: no edge answered %s; check "
+				    "`meridianctl status`, or select an edge with --at",
+				    connected);
+	if (!is_for_one)
 		command_pin(ctl, edge);
-	else if (is_resolved &&
-		 !(command_resolve(ctl, NULL, connected) && strcmp(edge, connected) == 0))
+	else if (!(command_resolve(ctl, NULL, connected) && strcmp(edge, connected) == 0))
 		return command_fail(ctl, COMMAND_USAGE,
 				    "--here and --source purge one edge, but the connected member "
 				    "is a GTM; select the edge with --at");
