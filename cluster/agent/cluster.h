@@ -42,6 +42,9 @@ struct cluster_event_handler {
 	/* Runs in the mailbox's thread. Each call needs one cluster_done(), unless it reports a
 	 * failed cluster_issue(). */
 	void (*fn)(const struct cluster_task *task, void *arg);
+	/* Runs in that thread when the horizon moves back: every confirmed event since that time
+	 * has now been applied. May be NULL. */
+	void (*on_horizon)(mono_t horizon, void *arg);
 	void *arg;
 	/* The saved position in each issuer's events. Borrowed during cluster_start(). */
 	const struct cluster_position *positions;

@@ -21,6 +21,7 @@ struct purge_channel {
 	struct events_env env;
 	struct journal *journal;
 	struct loop_timer timer;
+	mono_t horizon; /* as last reported to the handler */
 };
 
 static bool step_events(struct agent *agent, const struct events_event *event);
@@ -97,6 +98,35 @@ static void deliver_tasks(struct agent *agent, const struct events_actions *acti
 		step_events(agent, &failed);
 }
 
+struct horizon_mail {
+	struct mail mail;
+	struct cluster_event_handler handler;
+	mono_t horizon;
+};
+
+static void on_horizon_mail(struct mail *mail, bool dropped)
+{
+	struct horizon_mail *report = CONTAINER_OF(mail, struct horizon_mail, mail);
+
+	if (!dropped)
+		report->handler.on_horizon(report->horizon, report->handler.arg);
+	free(report);
+}
+
+static void deliver_horizon(struct purge_channel *channel)
+{
+	mono_t horizon = events_horizon(channel->events);
+
+	if (!channel->handler.on_horizon || horizon.ns == channel->horizon.ns)
+		return;
+	struct horizon_mail *report = malloc(sizeof(*report));
+	if (!report)
+		return; /* the next step tries again */
+	*report = (struct horizon_mail){ { .fn = on_horizon_mail }, channel->handler, horizon };
+	channel->horizon = horizon;
+	mailbox_post(channel->handler.mailbox, &report->mail);
+}
+
 /* ---- protocol steps ---- */
 
 /* `issued` NULL: rewrites the whole journal. */
@@ -151,6 +181,7 @@ static bool step_events(struct agent *agent, const struct events_event *event)
 	loop_timer_set(&channel->timer, actions.next_at);
 	if (actions.confirmed)
 		agent_view_changed(agent);
+	deliver_horizon(channel);
 	bool issued = event->kind != EVENTS_ISSUE || actions.issued;
 	deliver_tasks(agent, &actions); /* it may step again */
 	return issued;
@@ -248,6 +279,7 @@ static void purge_channel_members_changed(struct agent *agent)
 	const struct view *view = agent->view;
 	struct events_event event = { .kind = EVENTS_MEMBERS,
 				      .role = groups_role(agent->groups),
+				      .has_evictions = view->evicted.len > 0,
 				      .is_incomplete = view->is_incomplete || view->is_joining };
 	CLEANUP(free_drop)
 	struct events_member *members =

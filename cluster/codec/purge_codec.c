@@ -64,6 +64,8 @@ size_t events_encode(struct pb_decoder *decoder, const struct events_message *me
 	to.has_reply_wanted = to.reply_wanted = message->reply_wanted;
 	to.has_far_silence_ms = message->remote_silence_ms != 0;
 	to.far_silence_ms = message->remote_silence_ms;
+	to.has_horizon_ms = message->horizon_ms != 0;
+	to.horizon_ms = message->horizon_ms;
 	to.report = message->report ? encode_ack_report(message->report, &report) : NULL;
 	for (size_t i = 0; i < n_events; i++) {
 		encode_event(&message->events[i], &events[i]);
@@ -73,6 +75,8 @@ size_t events_encode(struct pb_decoder *decoder, const struct events_message *me
 		meridian__position__init(&rows[i]);
 		rows[i].owner = pb_borrow_id(&message->rows[i].issuer);
 		rows[i].number = message->rows[i].number;
+		rows[i].has_age_ms = message->kind == EVENTS_HORIZON;
+		rows[i].age_ms = rows[i].has_age_ms ? message->ages_ms[i] : 0;
 		to.positions[i] = &rows[i];
 	}
 	to.n_events = n_events;
@@ -122,21 +126,24 @@ static const struct view_ack_report *decode_ack_report(struct pb_decoder *decode
 static bool decode_events_body(struct pb_decoder *decoder, const Meridian__Message *from,
 			       struct events_message *message)
 {
-	if (from->n_events > EVENTS_MAX_BATCH || from->n_positions > EVENTS_MAX_ROWS)
+	if (from->n_events > EVENTS_MAX_BATCH || from->n_positions > EVENTS_MAX_ISSUERS)
 		return false;
 	struct signed_event *events = pb_alloc(decoder, from->n_events, sizeof(*events));
 	struct events_row *rows = pb_alloc(decoder, from->n_positions, sizeof(*rows));
-	bool ok = events && rows;
+	uint64_t *ages_ms = pb_alloc(decoder, from->n_positions, sizeof(*ages_ms));
+	bool ok = events && rows && ages_ms;
 
 	for (size_t i = 0; ok && i < from->n_events; i++)
 		ok = decode_event(from->events[i], &events[i]);
 	for (size_t i = 0; ok && i < from->n_positions; i++) {
 		ok = pb_read_id(from->positions[i]->owner, &rows[i].issuer);
 		rows[i].number = from->positions[i]->number;
+		ages_ms[i] = from->positions[i]->age_ms;
 	}
 	message->events = events;
 	message->n_events = from->n_events;
 	message->rows = rows;
+	message->ages_ms = ages_ms;
 	message->n_rows = from->n_positions;
 	return ok;
 }
@@ -151,11 +158,12 @@ int events_decode(struct pb_decoder *decoder, struct span bytes, struct events_m
 		(void *)pb_unpack(decoder, &meridian__message__descriptor, bytes);
 	if (!from)
 		return CODEC_MALFORMED;
-	if (from->kind < EVENTS_PUSH || from->kind > EVENTS_REPORT)
+	if (from->kind < EVENTS_PUSH || from->kind > EVENTS_HORIZON)
 		return CODEC_UNKNOWN;
 	message.kind = (enum events_message_kind)from->kind;
 	message.reply_wanted = from->has_reply_wanted && from->reply_wanted;
 	message.remote_silence_ms = from->far_silence_ms;
+	message.horizon_ms = from->horizon_ms;
 	if (message.kind == EVENTS_REPORT)
 		message.report = decode_ack_report(decoder, from->report);
 	if (!decode_events_body(decoder, from, &message) || !events_message_ok(&message))

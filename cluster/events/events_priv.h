@@ -12,7 +12,6 @@
 
 enum {
 	EVENTS_KIND = OBJ_KIND('e', 'v', 't', 's'),
-	MAX_ISSUERS = 1024,
 	MAX_DISPATCHED = 64, /* unfinished tasks per issuer */
 	MAX_TASKS = 256,     /* per step */
 	MAX_EAGER_SYNCS = 8, /* new peers that are synced immediately, per step */
@@ -32,13 +31,15 @@ struct event_acks {
 struct event_issuer {
 	struct member_id id;
 	struct event_log log;
-	uint64_t done;        /* applied and saved */
-	uint64_t dispatched;  /* passed to the handler; at least `done` */
-	size_t n_dispatched;  /* dispatched and not done */
-	uint64_t contiguous;  /* no event is missing between `dispatched` and this one */
-	uint64_t advertised;  /* the highest position that any peer claims; unproven */
-	uint64_t written_off; /* advertised events up to here have caused a revalidation */
-	uint64_t lost;        /* missing events up to here cannot be fetched */
+	uint64_t done;               /* applied and saved */
+	uint64_t dispatched;         /* passed to the handler; at least `done` */
+	size_t n_dispatched;         /* dispatched and not done */
+	uint64_t contiguous;         /* no event is missing between `dispatched` and this one */
+	uint64_t advertised;         /* the highest position that any peer claims; unproven */
+	uint64_t written_off;        /* advertised events up to here have caused a revalidation */
+	uint64_t lost;               /* missing events up to here cannot be fetched */
+	uint64_t required;           /* the highest position that came with a peer's horizon */
+	mono_t done_by, required_by; /* those two events were issued no later than this */
 	struct member_id advertiser;
 	mono_t retry_at;
 	mono_t behind_since; /* NEVER: no event is missing */
@@ -52,6 +53,7 @@ struct event_issuer {
 struct event_peer {
 	struct events_member member;
 	bool has_replied;
+	bool has_sent_horizon;
 	uint64_t confirmed; /* the last local event that it has acked */
 	mono_t resend_at;
 	uint32_t resend_ms;
@@ -71,7 +73,7 @@ struct events {
 	struct rng rng;
 	mono_t now;
 	bool started;
-	struct event_issuer *issuers; /* MAX_ISSUERS slots; the first is this member */
+	struct event_issuer *issuers; /* EVENTS_MAX_ISSUERS slots; the first is this member */
 	size_t n_issuers, next_row;
 	struct event_peer *peers; /* sorted by id */
 	size_t n_peers;
@@ -83,6 +85,14 @@ struct events {
 	mono_t validated_at; /* strict mode: the last remote contact or revalidation */
 	enum events_revalidate revalidate; /* a pending revalidation that has no event */
 	mono_t revalidate_at;
+
+	/* purge_horizon.c */
+	mono_t horizon;
+	mono_t offered_horizon; /* it applies once every issuer is at its `required` position */
+	mono_t horizon_limit; /* covers the required events of issuers that are not in the table */
+	mono_t started_at, ask_horizon_at;
+	bool lists_all_issuers;
+	bool has_lost_peer; /* a peer was dropped from the list before it had sent its horizon */
 
 	/* This member's poll of the reporters. */
 	uint64_t polled; /* the local event that is polled */
@@ -146,6 +156,15 @@ void acks_on_report(struct events *events, const struct event_peer *from,
 void acks_clear(struct events *events); /* the peer list has changed */
 void acks_poll_soon(struct events *events);
 mono_t acks_run(struct events *events);
+
+/* purge_horizon.c */
+void horizon_start(struct events *events);
+/* Returns the `horizon_ms` for a POSITIONS message to this peer. */
+uint64_t horizon_request(const struct events *events, const struct event_peer *peer);
+void horizon_on_request(struct events *events, const struct event_peer *from, uint64_t min_age_ms);
+void horizon_on_reply(struct events *events, struct event_peer *from,
+		      const struct events_message *message);
+mono_t horizon_run(struct events *events);
 
 /* purge_apply.c: dispatch, and repair of gaps. */
 /* Checks for contact with other regions in strict mode. It runs before the step's input, which may

@@ -205,6 +205,7 @@ void events_on_done(struct events *events, const struct events_event *event)
 	if (!issuer || event->number <= issuer->done || event->number > issuer->dispatched)
 		return;
 	issuer->done = event->number;
+	issuer->done_by = issuer->done <= issuer->required ? issuer->required_by : events->now;
 	if (issuer->n_dispatched)
 		issuer->n_dispatched--;
 	issuer->owes_ack = true;

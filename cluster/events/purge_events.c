@@ -48,7 +48,7 @@ int events_new(const struct events_conf *conf, const struct events_env *env,
 	events->min_number = MIN(self->min_number, (uint64_t)INT64_MAX / 2);
 	rng_seed(&events->rng, seed);
 	arena_init(&events->arena, STEP_MAX_BYTES);
-	events->issuers = calloc(MAX_ISSUERS, sizeof(struct event_issuer));
+	events->issuers = calloc(EVENTS_MAX_ISSUERS, sizeof(struct event_issuer));
 	if (!events->issuers) {
 		events_free(events);
 		return err_new(-ENOMEM);
@@ -130,7 +130,7 @@ static struct event_issuer *issuer_slot(struct events *events, uint64_t number)
 {
 	struct event_issuer *victim = NULL;
 
-	if (events->n_issuers < MAX_ISSUERS)
+	if (events->n_issuers < EVENTS_MAX_ISSUERS)
 		return &events->issuers[events->n_issuers++];
 	for (size_t i = 1; i < events->n_issuers; i++) {
 		struct event_issuer *issuer = &events->issuers[i];
@@ -141,6 +141,8 @@ static struct event_issuer *issuer_slot(struct events *events, uint64_t number)
 	}
 	if (!victim)
 		return NULL;
+	if (victim->done < victim->required)
+		events->horizon_limit = mono_max(events->horizon_limit, victim->required_by);
 	events->stored_bytes -= victim->log.n_bytes;
 	event_log_fini(&victim->log);
 	free(victim->acks);
@@ -204,7 +206,7 @@ static bool implies_remote_region(const struct events *events, const struct even
 static void set_event_peers(struct events *events, const struct events_event *event)
 {
 	struct event_peer *peers = calloc(event->n_members + 1, sizeof(*peers));
-	size_t n_synced = 0;
+	size_t n_synced = 0, n_unheard = 0;
 	bool peers_changed = event->n_members != events->n_peers;
 
 	if (!peers)
@@ -213,7 +215,11 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 		acks_poll_soon(events);
 	events->role = event->role;
 	events->is_incomplete = event->is_incomplete;
+	events->lists_all_issuers =
+		!event->is_incomplete && !event->has_evictions && event->role != GOSSIP_LOCAL;
 	events->has_remote = false;
+	for (size_t i = 0; i < events->n_peers; i++)
+		n_unheard += !events->peers[i].has_sent_horizon;
 	for (size_t i = 0; i < event->n_members; i++) {
 		const struct events_member *member = &event->members[i];
 		const struct event_peer *known = events_peer(events, &member->id);
@@ -223,6 +229,7 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 			peers_changed || !member_id_equal(&events->peers[i].member.id, &member->id);
 		if (known)
 			*peer = *known;
+		n_unheard -= known && !known->has_sent_horizon;
 		if (member->is_live && !peer->member.is_live) {
 			peer->resend_at = events->now;
 			peer->resend_ms = events->conf->resend_ms;
@@ -239,6 +246,7 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 			events_sync_with(events, peer);
 		}
 	}
+	events->has_lost_peer |= n_unheard != 0;
 	if (peers_changed)
 		acks_clear(events);
 	free(events->peers);
@@ -334,6 +342,7 @@ static void events_first_step(struct events *events)
 	for (size_t i = local_log->first; i < local_log->end; i++)
 		local_log->all[i]->stored_at = events->now; /* peers may not have fetched it yet */
 	events->started = true;
+	horizon_start(events);
 	events->sync_at = events->now;
 	events->validated_at = events->now;
 	/* Strict mode revalidates everything that was cached before the start. */
@@ -359,6 +368,7 @@ void events_step(struct events *events, mono_t now, const struct events_event *e
 	next_at = mono_min(next_at, events_apply_run(events));
 	next_at = mono_min(next_at, events_sync_run(events));
 	next_at = mono_min(next_at, acks_run(events));
+	next_at = mono_min(next_at, horizon_run(events));
 	*ret_actions = (struct events_actions){
 		.next_at = next_at,
 		.issued = events->issued,

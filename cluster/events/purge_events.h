@@ -90,6 +90,7 @@ struct events_event {
 	size_t n_members;
 	enum gossip_role role;   /* MEMBERS: this member's */
 	bool is_incomplete;      /* MEMBERS: more members exist that are not known yet */
+	bool has_evictions;      /* MEMBERS: an evicted member may have issued events */
 	uint32_t event_kind;     /* ISSUE */
 	struct span bytes;       /* ISSUE: at most EVENT_MAX_BYTES */
 	void *token;             /* ISSUE: returned in the event's task */
@@ -134,6 +135,11 @@ struct events_actions {
 /* Never fails. Work that cannot be done is dropped, and the next sync repairs the loss. */
 void events_step(struct events *events, mono_t now, const struct events_event *event,
 		 struct events_actions *ret_actions);
+
+/* Returns the time since which this member has applied every event that its issuer saw confirmed
+ * by all members. It starts at the first step, and only moves back. */
+mono_t events_horizon(const struct events *events);
+#define HORIZON_UNLIMITED ((mono_t){ INT64_MIN / 2 })
 
 /* Returns the number of the newest local event that is on disk; 0: none. */
 uint64_t events_newest(const struct events *events);

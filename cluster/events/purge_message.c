@@ -21,11 +21,15 @@ static bool ack_report_is_valid(const struct view_ack_report *report)
 
 bool events_message_ok(const struct events_message *message)
 {
-	if (message->n_rows > EVENTS_MAX_ROWS || message->n_events > EVENTS_MAX_BATCH ||
+	bool is_horizon = message->kind == EVENTS_HORIZON;
+
+	if (message->n_rows > (is_horizon ? EVENTS_MAX_ISSUERS : EVENTS_MAX_ROWS) ||
+	    message->n_events > EVENTS_MAX_BATCH ||
 	    (message->n_events && message->kind != EVENTS_PUSH))
 		return false;
-	if (message->kind == EVENTS_REPORT ? !ack_report_is_valid(message->report)
-					   : message->kind >= EVENTS_POLL && message->n_rows == 0)
+	if (message->kind == EVENTS_REPORT
+		    ? !ack_report_is_valid(message->report)
+		    : message->kind >= EVENTS_POLL && !is_horizon && message->n_rows == 0)
 		return false;
 	for (size_t i = 0; i < message->n_rows; i++) {
 		if (message->rows[i].number > INT64_MAX)

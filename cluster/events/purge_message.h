@@ -16,6 +16,7 @@ enum {
 	EVENT_MAX_CERTIFICATE_BYTES = 320,
 	EVENT_SIGNED_MAX = 64 + EVENT_MAX_BYTES,
 
+	EVENTS_MAX_ISSUERS = 1024,
 	EVENTS_MAX_ROWS = 44,  /* fits one datagram */
 	EVENTS_MAX_BATCH = 32, /* 32 signatures take 3 ms to verify */
 
@@ -25,6 +26,8 @@ enum {
 	EVENT_HEAD_BYTES = 136, /* plus payload and certificate */
 	EVENTS_MAX_DATAGRAM_BYTES = 1188,
 };
+
+#define EVENTS_MAX_AGE_MS (UINT64_C(1) << 41) /* 70 years; it stands for any greater age */
 
 struct signed_event {
 	struct member_id issuer;
@@ -41,9 +44,10 @@ enum events_message_kind {
 	EVENTS_POSITIONS = 33, /* rows: the last event applied from each issuer */
 	EVENTS_FETCH = 34,     /* rows: requests the events after these; answered with PUSH */
 	/* Acknowledgements across groups. The first row identifies the event. */
-	EVENTS_POLL = 35,   /* requests the recipient's position for that issuer */
-	EVENTS_ACKS = 36,   /* further rows: the position of each member */
-	EVENTS_REPORT = 37, /* a summary of other regions' acks, for a local member; no rows */
+	EVENTS_POLL = 35,    /* requests the recipient's position for that issuer */
+	EVENTS_ACKS = 36,    /* further rows: the position of each member */
+	EVENTS_REPORT = 37,  /* a summary of other regions' acks, for a local member; no rows */
+	EVENTS_HORIZON = 38, /* rows: all positions; sent only on request, so never to 0.2.0 */
 };
 
 struct events_row {
@@ -61,6 +65,10 @@ struct events_message {
 	/* POSITIONS: 1 + the time since contact with another region; 0: none is known. */
 	uint32_t remote_silence_ms;
 	const struct view_ack_report *report; /* borrowed; REPORT only */
+	/* HORIZON: the age of the sender's horizon. POSITIONS: unless 0, requests the recipient's
+	 * horizon if it is at least this old. */
+	uint64_t horizon_ms;
+	const uint64_t *ages_ms; /* borrowed; HORIZON only: the minimum age of each row's event */
 };
 
 /* Checks the limits above. The decoder calls this before the state machine sees a message. */

@@ -102,7 +102,7 @@ static uint64_t issuer_position(const struct events *events, const struct event_
 }
 
 /* Sends this member's position and as many others as fit, in rotation. */
-static void send_positions(struct events *events, const struct member_id *to,
+static void send_positions(struct events *events, const struct event_peer *to,
 			   const struct addr *addr, bool reply_wanted)
 {
 	struct events_row *rows = arena_take(&events->arena, EVENTS_MAX_ROWS * sizeof(*rows));
@@ -128,13 +128,14 @@ static void send_positions(struct events *events, const struct member_id *to,
 		.rows = rows,
 		.n_rows = n,
 		.remote_silence_ms = remote_silence_ms(events),
+		.horizon_ms = horizon_request(events, to),
 	};
-	queue_events_message(events, to, addr, false, &message);
+	queue_events_message(events, &to->member.id, addr, false, &message);
 }
 
 void events_sync_with(struct events *events, const struct event_peer *peer)
 {
-	send_positions(events, &peer->member.id, &peer->member.addr, true);
+	send_positions(events, peer, &peer->member.addr, true);
 }
 
 void events_fetch(struct events *events, const struct event_peer *peer,
@@ -223,6 +224,18 @@ static void receive_position(struct events *events, const struct events_event *e
 	}
 }
 
+/* Unlike a gateway's POSITIONS, the rows include issuers whose events cannot be fetched. */
+static void receive_horizon(struct events *events, const struct events_event *event)
+{
+	const struct events_message *message = event->message;
+
+	for (size_t i = 0; i < message->n_rows; i++) {
+		if (events_peer(events, &message->rows[i].issuer))
+			receive_position(events, event, &message->rows[i]);
+	}
+	horizon_on_reply(events, events_peer(events, &event->from), message);
+}
+
 /* Sends one batch. The peer requests the rest. */
 static void answer_event_fetch(struct events *events, const struct events_event *event,
 			       const struct events_row *row)
@@ -283,7 +296,11 @@ void events_receive(struct events *events, const struct events_event *event)
 		for (size_t i = 0; i < message->n_rows; i++)
 			receive_position(events, event, &message->rows[i]);
 		if (message->reply_wanted)
-			send_positions(events, &event->from, &event->addr, false);
+			send_positions(events, peer, &event->addr, false);
+		horizon_on_request(events, peer, message->horizon_ms);
+		return;
+	case EVENTS_HORIZON:
+		receive_horizon(events, event);
 		return;
 	case EVENTS_FETCH:
 		for (size_t i = 0; i < message->n_rows; i++)

@@ -112,6 +112,10 @@ static int cache_load_object(struct cache_load *load, const struct cache_record 
 	int r = cache_record_object(record, setup, load->sie_is_configured, &load->writer);
 
 	load->object = load->writer.object;
+	if (r == 0 && cache_predates_horizon(load->cache, load->object)) {
+		load->object->is_held = true;
+		cache_object_expire(load->object, 0);
+	}
 	return err_pass(r);
 }
 

@@ -212,7 +212,9 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 		cache_object_unref(TAKE(found->object));
 		return 0;
 	}
-	if (cache_object_is_retired(found->object)) {
+	/* The disk has a held object with its real expiry. */
+	if (cache_object_is_retired(found->object) ||
+	    (found->object->is_held && !cache_predates_horizon(cache, found->object))) {
 		object_drop(cache, found->object);
 		cache_object_unref(TAKE(found->object));
 		return 0;
@@ -348,6 +350,16 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 }
 
 /* ---- purging ---- */
+
+void cache_set_horizon(struct cache *cache, uint64_t wall_us)
+{
+	__atomic_store_n(&cache->horizon_seq, cache_seq_of_us(wall_us), __ATOMIC_RELEASE);
+}
+
+bool cache_predates_horizon(const struct cache *cache, const struct cache_object *object)
+{
+	return object->fetch_seq < __atomic_load_n(&cache->horizon_seq, __ATOMIC_ACQUIRE);
+}
 
 void cache_disable(struct cache *cache)
 {

@@ -198,6 +198,7 @@ static void object_clone(struct cache_object *copy, const struct cache_object *o
 		.has_length = true,
 		.has_validator = object->has_validator,
 		.sets_cookie = object->sets_cookie,
+		.is_held = object->is_held,
 	};
 	memcpy(copy->data, object->data, data);
 }

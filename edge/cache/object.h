@@ -91,6 +91,7 @@ struct cache_object {
 	bool sets_cookie : 1;          /* its headers include Set-Cookie */
 	bool on_disk : 1;              /* the body is in the disk record of its key */
 	bool in_block : 1;             /* the body is in the block that was read from disk */
+	bool is_held : 1;              /* it was expired because of cache_set_horizon() */
 	struct cache_encoded *encoded; /* a reference to a list; the encoder thread adds; atomic */
 	/* Tags, key, packed headers, and the body if it is contiguous. */
 	_Alignas(uint32_t) uint8_t data[];

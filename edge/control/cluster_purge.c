@@ -11,6 +11,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
+#include "core/state/state_file.h"
 #include "edge/control/control_priv.h"
 
 /* ---- the event's format ---- */
@@ -341,6 +342,66 @@ int cluster_purge_issue(struct edge_control *control, const struct edge_purge *p
 	return err_pass(r);
 }
 
+/* ---- the horizon (cluster/events/purge_horizon.c) ---- */
+
+static void set_store_horizons(const struct edge_control *control)
+{
+	for (size_t i = 0; i < control->config->edge->n_stores; i++)
+		cache_set_horizon(control->config->caches[i], control->purge_horizon_us);
+}
+
+static void on_purge_horizon(mono_t horizon, void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	int64_t age_us = mono_diff_us(mono_read(), horizon), now_us = wall_read_us();
+	uint64_t horizon_us = (uint64_t)MAX(now_us - age_us, 0);
+
+	if (horizon_us >= control->purge_horizon_us)
+		return;
+	control->purge_horizon_us = horizon_us;
+	set_store_horizons(control);
+	LOG_INFO("cache.purge_horizon", kv_uint("revalidate_before", horizon_us / 1000000));
+}
+
+static const struct state_file horizon_file = {
+	.format = &format_plain, .mode = 0600, .no_sync = true, .no_retry = true
+};
+
+static void horizon_file_path(const struct edge_control *control, char *ret_path)
+{
+	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.horizon",
+		 control->initial->edge->process.takeover);
+}
+
+void cluster_purge_hand_over(const struct edge_control *control)
+{
+	const uint64_t *horizon_us = &control->purge_horizon_us;
+	char path[SMALL_FILE_PATH_MAX];
+
+	horizon_file_path(control, path);
+	if (*horizon_us &&
+	    state_file_save(&horizon_file, path, span_of(horizon_us, sizeof(*horizon_us))) < 0)
+		(void)revalidate_stores(control->config, SPAN_NONE, 0);
+}
+
+/* Issuers keep waiting for an edge during its binary upgrade, so the old horizon stays valid. */
+static uint64_t initial_horizon_us(const struct edge_control *control)
+{
+	uint64_t horizon_us = (uint64_t)wall_read_us();
+	char path[SMALL_FILE_PATH_MAX];
+
+	if (!control->daemon.predecessor)
+		return horizon_us;
+	CLEANUP(buf_fini) struct buf saved;
+	buf_init(&saved, SMALL_FILE_PATH_MAX);
+	horizon_file_path(control, path);
+	int r = state_file_load(&horizon_file, path, &saved);
+	if (r == 0 && saved.len == sizeof(horizon_us))
+		memcpy(&horizon_us, saved.at, saved.len);
+	(void)state_file_remove(&horizon_file, path);
+	return r == -ENOENT ? 0 : horizon_us;
+}
+
 /* ---- positions ---- */
 
 static struct cluster_position *find_purge_position(struct cluster_position *all, size_t n,
@@ -358,6 +419,7 @@ void cluster_purge_align(const struct edge_control *control)
 {
 	const struct purge_sources *positions = &control->purge_positions;
 
+	set_store_horizons(control);
 	for (size_t i = 0; i < positions->n; i++)
 		(void)revalidate_stores(control->config, span_str(positions->at[i].name),
 					positions->at[i].number);
@@ -397,10 +459,12 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 	size_t n = read_purge_positions(control, positions);
 	for (size_t i = 0; i < n; i++)
 		remember_purge_position(control, &positions[i].issuer, positions[i].number);
+	control->purge_horizon_us = initial_horizon_us(control);
 	cluster_purge_align(control);
 	*ret_handler = (struct cluster_event_handler){
 		.mailbox = &control->daemon.mailbox,
 		.fn = on_cluster_purge_task,
+		.on_horizon = on_purge_horizon,
 		.arg = control,
 		.positions = positions,
 		.n_positions = n,

@@ -347,6 +347,7 @@ static void edge_upgrade_begins(void *arg)
 
 	state_files_flush(); /* the new process reads these files next */
 	edge_save_for_successor(control);
+	cluster_purge_hand_over(control);
 	cache_upgrade_offer(control);
 }
 

@@ -65,6 +65,7 @@ struct edge_control {
 	struct loop_timer sweep;                   /* cache_stores.c */
 	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
 	struct purge_sources purge_positions;      /* of each member; cluster_purge.c */
+	uint64_t purge_horizon_us;                 /* see cache_set_horizon() */
 	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge.c */
 	struct cache_upgrade cache_upgrade;
 	struct purge_relay purge_relay;
@@ -320,8 +321,9 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 			struct cluster_position **ret_positions);
 /* Tells new stores which purges they have missed. Call before the workers get the stores. */
 void cluster_purge_align(const struct edge_control *control);
-void cluster_purge_cancel(struct edge_control *control); /* drops the callbacks */
-void cluster_purge_stop(struct edge_control *control);   /* after the mailbox has closed */
+void cluster_purge_hand_over(const struct edge_control *control); /* before a binary upgrade */
+void cluster_purge_cancel(struct edge_control *control);          /* drops the callbacks */
+void cluster_purge_stop(struct edge_control *control);            /* after the mailbox has closed */
 
 /* ---- load_report.c, service_health.c ---- */
 

@@ -24,6 +24,7 @@ struct coming {
 	size_t from;
 	struct events_message message;
 	struct events_row rows[EVENTS_MAX_ROWS];
+	uint64_t ages_ms[EVENTS_MAX_ROWS];
 	size_t carried[EVENTS_MAX_BATCH]; /* indices of issued */
 	struct view_ack_report report;
 	struct events_task todo;
@@ -135,6 +136,10 @@ static void deliver(struct world *world, size_t from, const struct events_send *
 	coming->message = send->message;
 	if (send->message.report)
 		coming->report = *send->message.report;
+	MUST(send->message.n_rows <= EVENTS_MAX_ROWS);
+	if (send->message.ages_ms)
+		memcpy(coming->ages_ms, send->message.ages_ms,
+		       send->message.n_rows * sizeof(uint64_t));
 	if (send->message.n_rows)
 		memcpy(coming->rows, send->message.rows,
 		       send->message.n_rows * sizeof(struct events_row));
@@ -286,6 +291,7 @@ static void hear(struct world *world, struct coming *coming)
 				      .message = &coming->message };
 
 	coming->message.rows = coming->rows;
+	coming->message.ages_ms = coming->ages_ms;
 	coming->message.report = &coming->report;
 	coming->message.events = carried;
 	for (size_t i = 0; i < coming->message.n_events; i++)

@@ -4,6 +4,7 @@
  */
 #include "tests/unit/cluster/fixture.h"
 
+#include "cluster/codec/fact_codec.h"
 #include "cluster/codec/purge_codec.h"
 
 static uint8_t at[SWIM_MAX_STREAM_BYTES];
@@ -88,10 +89,37 @@ static void membership_and_events_do_not_take_each_others_messages(void **state)
 	pb_decoder_fini(&door);
 }
 
+static void the_largest_horizon_round_trips(void **state)
+{
+	static struct events_row rows[EVENTS_MAX_ISSUERS];
+	static uint64_t ages_ms[EVENTS_MAX_ISSUERS];
+	struct events_message decoded, message = { .kind = EVENTS_HORIZON,
+						   .horizon_ms = EVENTS_MAX_AGE_MS,
+						   .rows = rows,
+						   .ages_ms = ages_ms,
+						   .n_rows = ARRAY_LEN(rows) };
+	struct pb_decoder decoder;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		rows[i].number = INT64_MAX;
+		ages_ms[i] = EVENTS_MAX_AGE_MS - i;
+	}
+	pb_decoder_init(&decoder, SWIM_MAX_DATAGRAM_BYTES + FACT_MAX_BYTES); /* as in the agent */
+	assert_int_equal(events_decode(&decoder, span_of(at, packed(&message)), &decoded),
+			 CODEC_OK);
+	assert_int_equal(decoded.horizon_ms, message.horizon_ms);
+	assert_memory_equal(decoded.ages_ms, ages_ms, sizeof(ages_ms));
+	pb_decoder_fini(&decoder);
+	message.n_rows = EVENTS_MAX_ROWS / 2;
+	assert_true(packed(&message) <= EVENTS_MAX_DATAGRAM_BYTES);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(every_message_comes_back_and_fits),
+		cmocka_unit_test(the_largest_horizon_round_trips),
 		cmocka_unit_test(membership_and_events_do_not_take_each_others_messages),
 	};
 

@@ -473,10 +473,72 @@ static void former_issuers_do_not_crowd_out_a_live_one(void **state)
 	events_free(stage.events);
 }
 
+/* The peer has applied event 7 of `issuer`, which is 5 s old. */
+static void offer_horizon(struct stage *stage, const struct member_id *from, uint64_t age_ms,
+			  const struct member_id *issuer)
+{
+	const struct events_message message = { .kind = EVENTS_HORIZON,
+						.horizon_ms = age_ms,
+						.rows = &(struct events_row){ *issuer, 7 },
+						.ages_ms = &(uint64_t){ 5000 },
+						.n_rows = 1 };
+
+	hear(stage, from, &message);
+}
+
+static int64_t stage_horizon_ms(const struct stage *stage)
+{
+	return mono_diff_ms(stage->now, events_horizon(stage->events));
+}
+
+static void the_horizon_passes_an_event_only_once_it_is_applied(void **state)
+{
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage, 0, 0);
+	assert_int_equal(stage_horizon_ms(&stage), 0);
+	offer_horizon(&stage, &third, 60000, &other);
+	push(&stage, 7, 0);
+	assert_int_equal(stage_horizon_ms(&stage), 5000);
+	done(&stage, &other, 7, true);
+	assert_int_equal(stage_horizon_ms(&stage), 60000);
+	offer_horizon(&stage, &other, 1, &other); /* all have now replied */
+	assert_true(events_horizon(stage.events).ns == HORIZON_UNLIMITED.ns);
+	events_free(stage.events);
+}
+
+static void an_unknown_issuer_limits_the_horizon_and_is_not_fetched(void **state)
+{
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage, 0, 0);
+	offer_horizon(&stage, &third, UINT64_MAX, &(struct member_id){ { 9 } });
+	tick(&stage, 20000);
+	assert_int_equal(stage.did.n_tasks, 0);
+	assert_int_equal(stage_horizon_ms(&stage), 25000);
+	events_free(stage.events);
+}
+
+static void a_peer_that_is_dropped_has_not_replied(void **state)
+{
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage, 0, 0);
+	step(&stage, &(struct events_event){ .kind = EVENTS_MEMBERS });
+	assert_int_equal(stage_horizon_ms(&stage), 0);
+	events_free(stage.events);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(former_issuers_do_not_crowd_out_a_live_one),
+		cmocka_unit_test(the_horizon_passes_an_event_only_once_it_is_applied),
+		cmocka_unit_test(an_unknown_issuer_limits_the_horizon_and_is_not_fetched),
+		cmocka_unit_test(a_peer_that_is_dropped_has_not_replied),
 		cmocka_unit_test(
 			a_strict_ward_is_sure_as_long_as_its_representatives_hear_of_others),
 		cmocka_unit_test(ours_is_told_when_it_is_written),
