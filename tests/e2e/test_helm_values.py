@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Helm chart refuses invalid values and renders valid ones. test_helm.py installs it."""
+import shutil
+
 import pytest
 import yaml
 
@@ -35,6 +37,7 @@ def test_lint_passes_and_the_image_is_of_this_version():
     ("image.repository=edge:1", "repository"), ("resources.limits.memory=2GB", "memory"),
     ("publicAddresses={lb.example.net}", "publicAddresses"), ("service.loadBalancerIP=192.0.2.1", "needs service.type"),
     ("ports.db.port=70000", "port"), ("ports.admin.port=81", "admin"), ("gossip.port=443", "must differ"),
+    (r"commonLabels.app\.kubernetes\.io/name=x", "selects the pods"), ("enabled=false", "enabled"),
     ("serviceAccount.create=false", "needs serviceAccount.name"), ("config.node.addresses={192.0.2.1}", "set by the chart")])
 def test_an_invalid_value_is_named(values, error):
     said = helm("template", values, status=1)
@@ -65,3 +68,18 @@ def test_only_the_listed_ports_are_public():
 def test_optional_objects_can_be_left_out():
     assert set(render("join.token=,join.existingSecret=mine,serviceAccount.create=false,serviceAccount.name=mine,"
                       "networkPolicy.enabled=false,podDisruptionBudget.enabled=false")) == {"Service", "StatefulSet"}
+
+
+@pytest.mark.parametrize("release", ["1st", "eu.west"])
+def test_a_release_name_must_suit_a_service(release):
+    assert "set fullnameOverride" in helm("template", "", "--name-template", release, status=1)
+
+
+def test_subcharts_have_conditions_and_their_own_names_and_selectors(tmp_path):
+    shutil.copytree(ROOT / "deploy/helm", tmp_path / "charts")
+    (tmp_path / "Chart.yaml").write_text(yaml.safe_dump({"apiVersion": "v2", "name": "parent", "version": "1.0.0", "dependencies": [
+        {"name": "meridian-edge", "version": "*", "alias": alias, "condition": f"{alias}.enabled"} for alias in "abc"]}))
+    values = [f"--set={alias}.{value}" for alias in "ab" for value in f"{REQUIRED},enabled=true".split(",")]
+    text = run([find_programs("kubernetes-helm") / "helm", "template", "shop", tmp_path, *values, "--set=c.enabled=false"])
+    selectors = {each["metadata"]["name"]: each["spec"]["selector"] for each in yaml.safe_load_all(text) if each["kind"] == "StatefulSet"}
+    assert set(selectors) == {"shop-a", "shop-b"} and selectors["shop-a"] != selectors["shop-b"]

@@ -3,7 +3,7 @@
 # Required. The region's name, as in the GTMs' `regions`.
 region: ""
 join:
-  # Required. HOST or HOST:PORT of any GTM. The default port is 7948.
+  # Required. HOST or HOST:PORT of any GTM, over IPv4. The default port is 7948.
   gtm: ""
   # Either the output of `meridianctl token create --role edge`, or the name of a Secret that holds it.
   token: ""
@@ -44,7 +44,7 @@ gossip:
 # The cluster's rescue listener. Behind a load balancer, the chart makes it advertise the edge's own address.
 rescue:
   listener: rescue # its name, or "" if the cluster has none
-  port: 7947
+  port: 7947 # its port in the cluster's configuration
 
 # The namespaces whose EndpointSlices the edges may list and watch. If there is none, pods get no API token.
 discovery:
@@ -77,7 +77,8 @@ config:
       - /var/log/meridian-edge
       - /var/cache/meridian-edge
 terminationGracePeriodSeconds: 75 # more than timeouts.drain_notice plus timeouts.drain
-minReadySeconds: 30 # time for a new edge to enter DNS answers before the next one is replaced
+# Time for a new edge to enter DNS answers before the next one is replaced. See "Limits of the chart" in the guide.
+minReadySeconds: 30
 
 resources: # no CPU limit, because other members would detect a throttled pod as failed
   requests: {cpu: 2, memory: 2Gi}
@@ -88,13 +89,15 @@ podDisruptionBudget:
   maxUnavailable: 1
 networkPolicy:
   enabled: true
-  # The networks that may reach the gossip and rescue ports. An empty list allows all.
+  # The networks that may reach the gossip and rescue ports, including this cluster's nodes. An empty list allows all.
   memberCIDRs: []
   # The namespace that may reach the admin port.
   monitoringNamespace: monitoring
 
 startupProbe: {periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 90}
-readinessProbe: {periodSeconds: 2, timeoutSeconds: 2}
+# kube-proxy sends no new connection to a pod that fails this probe. A stopping or drained edge therefore passes for
+# another 30 s, while the load balancer and DNS move its clients.
+readinessProbe: {periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 16}
 livenessProbe: {periodSeconds: 10, timeoutSeconds: 5}
 
 podSecurityContext:

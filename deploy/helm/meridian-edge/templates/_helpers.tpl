@@ -1,5 +1,7 @@
 {{- define "meridian-edge.fullname" -}}
-{{- $name := ternary .Release.Name (printf "%s-edge" .Release.Name) (hasSuffix "edge" .Release.Name) }}
+{{- /* In a subchart with an alias, .Chart.Name is the alias. */}}
+{{- $suffix := trimPrefix "meridian-" .Chart.Name }}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $suffix) (hasSuffix $suffix .Release.Name) }}
 {{- .Values.fullnameOverride | default $name }}
 {{- end }}
 
@@ -8,7 +10,7 @@
 {{- end }}
 
 {{- define "meridian-edge.selector" -}}
-app.kubernetes.io/name: meridian-edge
+app.kubernetes.io/name: {{ .Chart.Name | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 

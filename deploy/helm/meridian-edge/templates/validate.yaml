@@ -13,6 +13,14 @@
 {{- if or (gt (len $name) 52) (gt (len (printf "%s-%s-999" .Values.region $name)) 63) }}
 {{- fail (printf "the member name %s-%s-N is too long; set a shorter fullnameOverride" .Values.region $name) }}
 {{- end }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) }}
+{{- fail (printf "%s is not a valid name for a Service; set fullnameOverride" $name) }}
+{{- end }}
+{{- range $key, $_ := include "meridian-edge.selector" . | fromYaml }}
+{{- if or (hasKey (default dict $.Values.commonLabels) $key) (hasKey (default dict $.Values.podLabels) $key) }}
+{{- fail (printf "the label %s selects the pods; remove it from commonLabels and podLabels" $key) }}
+{{- end }}
+{{- end }}
 {{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
 {{- fail "serviceAccount.create=false needs serviceAccount.name" }}
 {{- end }}
