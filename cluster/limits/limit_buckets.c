@@ -15,6 +15,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/base/pages.h"
 #include "core/base/rate_table.h"
 
 /* Reports arrive late and in batches, so a key within its rate can seem this far ahead. */
@@ -47,6 +48,7 @@ struct limit_buckets {
 	uint64_t seed;
 	struct rate_table *table; /* a key's number is the time at which it becomes idle */
 	struct key_bucket *slots; /* under the table's locks */
+	size_t slots_bytes;
 	pthread_mutex_t usage_locks[LIMIT_USAGE_SETS];
 	struct limit_usage usage;
 	_Atomic bool has_usage;
@@ -65,9 +67,10 @@ int limit_buckets_new(size_t n_keys, uint64_t seed, struct limit_buckets **ret_b
 	memcpy(buckets->secrets[0], &seed, sizeof(seed));
 	for (size_t i = 0; i < LIMIT_USAGE_SETS; i++)
 		pthread_mutex_init(&buckets->usage_locks[i], NULL);
-	if (rate_table_new(n_keys, &buckets->table) == 0)
-		buckets->slots =
-			calloc(rate_table_n_slots(buckets->table), sizeof(*buckets->slots));
+	if (rate_table_new(n_keys, &buckets->table) == 0) {
+		buckets->slots_bytes = rate_table_n_slots(buckets->table) * sizeof(*buckets->slots);
+		buckets->slots = pages_new(buckets->slots_bytes);
+	}
 	if (!buckets->slots) {
 		limit_buckets_unref(buckets);
 		return err_new(-ENOMEM);
@@ -90,7 +93,7 @@ void limit_buckets_unref(struct limit_buckets *buckets)
 		pthread_mutex_destroy(&buckets->usage_locks[i]);
 	crypto_wipe(buckets->secrets, sizeof(buckets->secrets));
 	rate_table_unref(buckets->table);
-	free(buckets->slots);
+	pages_free(buckets->slots, buckets->slots_bytes);
 	free(buckets);
 }
 

@@ -11,6 +11,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/base/pages.h"
 
 enum { SET_SLOTS = 13, SET_KEYS = 4 /* on average */, SET_BYTES = 256 };
 
@@ -35,12 +36,11 @@ int rate_table_new(size_t n_keys, struct rate_table **ret_table)
 
 	if (!table)
 		return err_new(-ENOMEM);
-	table->sets = aligned_alloc(_Alignof(struct rate_set), n_sets * SET_BYTES);
+	table->sets = pages_new(n_sets * SET_BYTES);
 	if (!table->sets) {
 		free(table);
 		return err_new(-ENOMEM);
 	}
-	memset(table->sets, 0, n_sets * SET_BYTES);
 	for (size_t i = 0; i < n_sets; i++)
 		pthread_mutex_init(&table->sets[i].lock, NULL);
 	table->n_refs = 1;
@@ -62,7 +62,7 @@ void rate_table_unref(struct rate_table *table)
 		return;
 	for (size_t i = 0; i < table->n_sets; i++)
 		pthread_mutex_destroy(&table->sets[i].lock);
-	free(table->sets);
+	pages_free(table->sets, table->n_sets * SET_BYTES);
 	free(table);
 }
 

@@ -8,6 +8,7 @@
 #include <math.h>
 #include <stdio.h>
 #include <sys/queue.h>
+#include <unistd.h>
 
 #include "core/base/obj.h"
 #include "core/base/rng.h"
@@ -431,9 +432,37 @@ static void test_batches_get_the_rate_without_a_burst(void **state)
 	expect_near(world.n_admitted[0], 1000, "batches");
 }
 
+static size_t mapped_bytes(void)
+{
+	char line[128];
+	FILE *file = fopen("/proc/self/statm", "re");
+
+	assert_non_null(file);
+	assert_non_null(fgets(line, sizeof(line), file));
+	assert_int_equal(fclose(file), 0);
+	return strtoul(line, NULL, 10) * (size_t)getpagesize();
+}
+
+static void test_replaced_limits_return_their_memory_to_the_system(void **state)
+{
+	(void)state;
+	enum { N_KEYS = 100000, N_RELOADS = 4, SLACK_BYTES = 3 << 20 };
+	struct limit_buckets *current = NULL, *next;
+	size_t before = mapped_bytes();
+
+	for (int i = 0; i <= N_RELOADS; i++) {
+		assert_int_equal(limit_buckets_new(i < N_RELOADS ? N_KEYS : 1, 1, &next), 0);
+		limit_buckets_unref(current);
+		current = next;
+	}
+	assert_in_range(mapped_bytes(), 0, before + SLACK_BYTES);
+	limit_buckets_unref(current);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_replaced_limits_return_their_memory_to_the_system),
 		cmocka_unit_test(test_a_key_gets_its_rate_after_3_s),
 		cmocka_unit_test(test_what_one_edge_admits_is_never_refused),
 		cmocka_unit_test(test_bursts_at_all_edges_do_not_multiply_the_rate),
