@@ -147,7 +147,7 @@ static int select_purge_edge(struct ctl *ctl, const struct purge_args *args)
 	for (unsigned i = 0; !is_resolved && i < EDGE_RETRIES; i++)
 		is_resolved = command_resolve(ctl, "@edge", edge);
 	if (!is_resolved)
-		return command_fail(ctl, COMMAND_FAILED,
+		return command_fail(ctl, COMMAND_UNREACHABLE,
 				    "nothing was purged: no edge answered %s; check "
 				    "`meridianctl status`, or select an edge with --at",
 				    connected);

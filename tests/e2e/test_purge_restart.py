@@ -125,4 +125,4 @@ def test_a_gtm_passes_over_an_edge_that_does_not_answer(site):
         site.edges[first].signal(signal.SIGCONT)
     for edge in site.edges.values():
         edge.stop()
-    assert "nothing was purged" in purge(status=1)
+    assert "nothing was purged" in purge(status=69)
