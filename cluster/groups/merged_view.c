@@ -388,6 +388,10 @@ static bool fill_forgotten(struct view_merge *merge, const struct view_source *s
 	out->state = view_source_state(source);
 	out->incarnation = row ? row->incarnation : source->member->incarnation;
 	out->gossip_addr = row ? row->gossip_addr : source->member->alive.addr;
+	bool may_return = !row && out->state == MEMBER_LEFT &&
+			  groups_forget_causes(merge->groups, source->member) == FORGET_DEPARTED;
+	out->has_secrets =
+		may_return ? view_cache_secrets(merge->cache, source->member) : UINT8_MAX;
 	return out->name && out->region;
 }
 

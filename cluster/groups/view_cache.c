@@ -348,12 +348,17 @@ static uint8_t secrets_held(const struct summary_secrets *local,
 
 /* ---- members ---- */
 
-static bool decode_direct_member(struct view_cache *cache, const struct member *member,
-				 struct view *view, struct view_member *out)
+uint8_t view_cache_secrets(struct view_cache *cache, const struct member *member)
 {
 	const struct summary_secrets remote = member_view_secrets(cache->groups, member);
 
-	*out = (struct view_member){ .has_secrets = secrets_held(&cache->secrets, &remote),
+	return secrets_held(&cache->secrets, &remote);
+}
+
+static bool decode_direct_member(struct view_cache *cache, const struct member *member,
+				 struct view *view, struct view_member *out)
+{
+	*out = (struct view_member){ .has_secrets = view_cache_secrets(cache, member),
 				     .gossip_role = gateway_role_of(member) };
 	return member_view_from_facts(cache->groups, member, view, out);
 }

@@ -44,6 +44,7 @@ void *view_cache_scratch(struct view_cache *cache, size_t len);
  * `middle` is the id of member n_members / 2. NULL: out of memory. */
 struct view *view_cache_take_view(struct view_cache *cache, size_t n_members,
 				  const struct member_id *middle);
+uint8_t view_cache_secrets(struct view_cache *cache, const struct member *member); /* as bits */
 /* Overwrites `out` with a member that is known from its own facts. False: out of memory. */
 bool view_cache_member(struct view_cache *cache, const struct member *member, struct view *view,
 		       struct view_member *out);

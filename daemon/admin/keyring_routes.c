@@ -133,7 +133,16 @@ static int check_secret_use(const struct view *view, const struct keyring_reques
 	return -EBUSY;
 }
 
-/* No member may be left without a secret. */
+static bool has_successor(const struct view *view, const struct view_member *forgotten)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (strcmp(view->members[i].name, forgotten->name) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* No member may be left without a secret. One that is rebooting may be forgotten already. */
 static int check_secret_removal(const struct keyring_routes *routes,
 				const struct keyring_request *req, char *reterr)
 {
@@ -145,15 +154,17 @@ static int check_secret_removal(const struct keyring_routes *routes,
 		return refuse_keyring_change(
 			reterr, "the secret is in use: switch to another with `meridianctl "
 				"keyring use` first");
-	for (size_t i = 0; i < view->n_members && !req->force; i++) {
+	for (size_t i = 0; i < view->n_members + view->n_forgotten && !req->force; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if ((member->has_secrets & ~(1u << at)) != 0)
+		if ((member->has_secrets & ~(1u << at)) != 0 ||
+		    (i >= view->n_members && has_successor(view, member)))
 			continue;
-		snprintf(reterr, 256,
-			 "%s (%s) would be cut off: it has no other secret. Wait for it, or use "
-			 "--force and later copy another member's cluster.keys to it",
-			 member->name, member_state_name(member->state));
+		snprintf(
+			reterr, 256,
+			"%s (%s) would be cut off: it has no other secret. Wait for it, forget it, "
+			"or use --force and later copy another member's cluster.keys to it",
+			member->name, member_state_name(member->state));
 		return -EBUSY;
 	}
 	return 0;

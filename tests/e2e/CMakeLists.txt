@@ -12,11 +12,11 @@ set(release_first
 	acme_cluster active_passive backup cluster_groups cluster_limit_partition cluster_purge completion config
 	dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs drain_cache drift drill_run
 	edge_ejection error_messages error_steering eviction failover faults forget full_disk importer/command
-	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join keyring
-	latency limits monitoring operator_key operator_scopes overrides oversized partition probes reachability
-	rescue_drills restart rollout_cache rollout_checks rollout_ctl rollout_dashboard rollout_failures rollout_probes
-	secret_distribution self_checks share_fill share_large_regions share_owner_failures share_owners share_purge stale
-	status)
+	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
+	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
+	probes purge_restart reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
+	rollout_dashboard rollout_failures rollout_probes secret_distribution self_checks share_fill share_large_regions
+	share_owner_failures share_owners share_purge stale status)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.
 set(release_only
