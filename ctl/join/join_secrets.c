@@ -15,7 +15,7 @@
 enum { MAX_HOLDERS_ASKED = 32, STATUS_NO_HOLDER = 410, GIVE_UP_MS = 30000 };
 /* The GTM or a holder may be restarting. A daemon that starts without a secret lacks the settings
  * that need a restart, such as its capacity. */
-enum { AWAIT_HOLDER_MS = 10000, AWAIT_STEP_MS = 500 };
+enum { AWAIT_HOLDER_MS = 10000, AWAIT_STEP_S = 1 };
 
 struct secret_download {
 	struct join *join;
@@ -81,7 +81,7 @@ static void download_from_any_holder(struct secret_download *download, const str
 		int64_t waited_ms = mono_diff_ms(mono_read(), download->progress_at);
 
 		if (r == -EHOSTUNREACH || (r == -ENOKEY && waited_ms < AWAIT_HOLDER_MS)) {
-			nanosleep(&(struct timespec){ .tv_nsec = AWAIT_STEP_MS * NS_PER_MS }, NULL);
+			nanosleep(&(struct timespec){ .tv_sec = AWAIT_STEP_S }, NULL);
 			r = -EAGAIN;
 		}
 		download->turn += r == -EAGAIN;

@@ -128,7 +128,8 @@ static void set_public_address(const struct join *join, struct buf *out)
 		old = join_local_address(join, "cluster", "listen");
 	snprintf(list, sizeof(list), "[\"%s\"]", addr_ip_text(&join->address, ip));
 	if (yaml_edit_has(addresses, ip) ||
-	    (old.len && yaml_edit_replace(out, addresses, addr_ip_text(&old, old_ip), ip)))
+	    (old.any.sa_family == join->address.any.sa_family &&
+	     yaml_edit_replace(out, addresses, addr_ip_text(&old, old_ip), ip)))
 		return;
 	if (join->given.address || !addresses.at)
 		yaml_edit_set(out, "node", "addresses", list);
