@@ -74,6 +74,8 @@ static void require_position(struct events *events, const struct events_row *row
 	if (row->number > issuer->required) {
 		issuer->required = row->number;
 		issuer->required_by = issued_by;
+	} else if (row->number == issuer->required) {
+		issuer->required_by = mono_min(issuer->required_by, issued_by);
 	}
 }
 

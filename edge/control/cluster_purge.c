@@ -353,8 +353,8 @@ static void set_store_horizons(const struct edge_control *control)
 static void on_purge_horizon(mono_t horizon, void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	int64_t age_us = mono_diff_us(mono_read(), horizon), now_us = wall_read_us();
-	uint64_t horizon_us = (uint64_t)MAX(now_us - age_us, 0);
+	uint64_t horizon_us =
+		(uint64_t)MAX(control->booted_us + mono_diff_us(horizon, MONO_ZERO), 0);
 
 	if (horizon_us >= control->purge_horizon_us)
 		return;
@@ -459,6 +459,7 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 	size_t n = read_purge_positions(control, positions);
 	for (size_t i = 0; i < n; i++)
 		remember_purge_position(control, &positions[i].issuer, positions[i].number);
+	control->booted_us = wall_read_us() - mono_diff_us(mono_read(), MONO_ZERO);
 	control->purge_horizon_us = initial_horizon_us(control);
 	cluster_purge_align(control);
 	*ret_handler = (struct cluster_event_handler){

@@ -66,7 +66,8 @@ struct edge_control {
 	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
 	struct purge_sources purge_positions;      /* of each member; cluster_purge.c */
 	uint64_t purge_horizon_us;                 /* see cache_set_horizon() */
-	TAILQ_HEAD(, purge_wait) purge_waits;      /* oldest first; local_purge.c */
+	int64_t booted_us; /* the wall time of MONO_ZERO, which later clock steps do not move */
+	TAILQ_HEAD(, purge_wait) purge_waits; /* oldest first; local_purge.c */
 	struct cache_upgrade cache_upgrade;
 	struct purge_relay purge_relay;
 
