@@ -142,7 +142,8 @@ def test_an_operators_tokens_end_and_completed_revisions_stay(site):
     site.apply(2, key="ana")
     assert "--force" in site.ctl("cluster", "evict", site.ca, "0123456789abcdef", status=1)
     report = site.evict("ana")
-    assert (report["confirmed"], report["unconfirmed"], report["members"]) == (["gtm-1"], ["gtm-2"], ["edge-1"])
+    assert (report["confirmed"], report["members"]) == (["gtm-1"], ["edge-1"])
+    assert "gtm-2" in report["unconfirmed"] + report["absent"]  # it expires 5 s after its shutdown
     assert [(token["creator"], token["revoked"]) for token in report["tokens"]] == [("ana", True)]
     site.start("gtm-2")
     serves("gtm-2", 2)
@@ -181,7 +182,7 @@ def test_an_evicted_gtm_admits_no_member_and_the_others_stay(site):
     site.stop("gtm-2", "gtm-3")
     unaware = (site.identity("gtm-2") / "evictions").read_bytes()
     report = site.evict("gtm-2")
-    assert (report["issuer_holders"], report["unconfirmed"]) == (["gtm-1"], ["gtm-3"])
+    assert report["issuer_holders"] == ["gtm-1"] and "gtm-3" in report["unconfirmed"] + report["absent"]
     assert "DNSSEC keys" in [secret["name"] for secret in report["secrets"]]
 
     # A GTM that has missed the eviction takes a token from the evicted one, in an honest operator's name.
