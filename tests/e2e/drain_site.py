@@ -55,7 +55,7 @@ class Site(Rescuing):
 
     def restart(self, edge: str = EU) -> None:
         assert self.edges[edge].stop() == 0
-        self.edges[edge].start()
+        self.edges[edge].start().await_purges()
         self.knows(edge, "us-east")
 
     @contextlib.contextmanager

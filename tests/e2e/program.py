@@ -11,6 +11,7 @@ import time
 import yaml
 
 from crashes import Child, describe, reports_in
+from wait import until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("MERIDIAN_BIN", ROOT / "build/release/bin")).absolute()
@@ -122,6 +123,10 @@ class Program:
 
     def says(self, event: str) -> bool:
         return event in self.log()
+
+    def await_purges(self) -> None:
+        """Until a cluster edge that has just started has the purges that it missed, and so trusts its disk cache."""
+        until(lambda: "revalidate_before=0" in self.log().rpartition("cluster.started")[2], f"{self.name} has all purges", 60)
 
     def find_problems(self) -> None:
         """Records the unplanned exits and the error reports since the last call."""

@@ -142,7 +142,9 @@ def test_an_edge_that_missed_the_whole_drain_purges_once(site):
     assert site.edges[EU].stop() == 0
     site.order("drain", "region", "--bad-content")
     site.order("undrain", "region")
+    n_purges = site.edges[EU].log().count("what=bad-content")
     site.edges[EU].start()
+    until(lambda: site.edges[EU].log().count("what=bad-content") > n_purges, "it purges its cache", 60)
     site.shows(page, b"fixed")
     site.restart()
     with site.drained():

@@ -43,6 +43,8 @@ def test_a_purge_for_one_service_survives_a_restart_and_a_downgrade(tmp_path, wo
     cluster = ReleasedCluster(tmp_path, {"eu-west": 1}, gtms=0)
     edge, origin = cluster.edges[OLD_EDGE], cluster.origins["eu-west-origin-1"]
     key = OperatorKey(cluster.keys, "cms", scopes="purge:web").path
+    del edge.config["cluster"]["join"]  # with unreachable seeds, it would revalidate its disk after a restart
+    edge.write_config()
     try:
         CURRENT.start(edge)
         cluster.wait_for_disk(edge)
@@ -55,6 +57,8 @@ def test_a_purge_for_one_service_survives_a_restart_and_a_downgrade(tmp_path, wo
         for version, name in (CURRENT, "restart"), (RELEASED, "downgrade"):
             stop(edge)
             version.start(edge)
+            if version is CURRENT:
+                edge.await_purges()
             cluster.wait_for_disk(edge)
             assert cluster.get(edge, f"/cached/{name}").body == b"new", name
             assert is_hit(cluster.get(edge, "/cached/kept")) == (version is CURRENT)

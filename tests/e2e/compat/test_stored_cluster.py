@@ -10,7 +10,7 @@ import pytest
 
 from cluster import CLIENTS, WWW
 from origin import plain
-from versions import CTL, CURRENT, RELEASED, ReleasedCluster, admin_json, is_hit, stop
+from versions import CTL, CURRENT, RELEASED, ReleasedCluster, admin_json, stop
 from wait import until
 
 MEASURED = "127.9.9.0/24"
@@ -49,7 +49,7 @@ class Site(ReleasedCluster):
     def purge_while_an_edge_is_stopped(self) -> None:
         RELEASED.ctl(self.full, "purge", "--tag", "earlier", "--wait")
         for name in ("kept", "purged"):
-            self.origins["ap-southeast-origin-1"].answers[f"/cached/{name}"] = plain(name, Cache_Control="max-age=3600")
+            self.origins["ap-southeast-origin-1"].answers[f"/cached/{name}"] = plain(name, Cache_Control="max-age=3600", ETag='"1"')
             self.get(self.absent, f"/cached/{name}")
         self.wait_for_disk(self.absent, 2)
         stop(self.absent)
@@ -139,9 +139,12 @@ def test_a_drill_report_is_shown(cluster):
 
 
 def test_the_journal_delivers_a_purge_that_an_edge_missed(cluster):
+    """The other response is kept, but revalidated: all edges were stopped, and an evicted one may have purged it."""
     cluster.wait_for_disk(cluster.absent)
-    until(lambda: not is_hit(cluster.get(cluster.absent, "/cached/purged")), "the purge arrives")
-    assert is_hit(cluster.get(cluster.absent, "/cached/kept")), "the edge had to revalidate everything"
+    until(lambda: cluster.absent.says("/cached/purged"), "the purge arrives")
+    assert not cluster.absent.says("cache.doubted"), "the journal has a gap"
+    assert "fwd=miss" in cluster.get(cluster.absent, "/cached/purged").getheader("Cache-Status")
+    assert "fwd=stale" in cluster.get(cluster.absent, "/cached/kept").getheader("Cache-Status")
 
 
 def test_the_cluster_key_admits_and_evicts_and_an_eviction_stays_in_force(cluster):
