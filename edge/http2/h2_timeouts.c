@@ -209,7 +209,9 @@ void h2_on_deadline(struct conn *conn, void *arg)
 	if (h2_is_due(session, session->drain_at))
 		h2_send_final_goaway(session);
 	if (h2_is_due(session, session->head_at))
-		h2_session_fail(session, H2_NO_ERROR, REASON_CLIENT_HEAD_TIMEOUT);
+		h2_session_fail(session, H2_NO_ERROR,
+				session->role->is_server ? REASON_CLIENT_HEAD_TIMEOUT
+							 : REASON_ORIGIN_FIRST_BYTE);
 	else if (session->n_streams == 0 && h2_is_due(session, session->idle_at))
 		h2_session_fail(session, H2_NO_ERROR, session->role->idle);
 	else if (h2_write_expired(session, mono_min(session->write.until, session->window.until),

@@ -467,3 +467,8 @@ def test_a_tunnel_delivers_what_the_origin_sent_before_it_left(scripted, resets,
         until(lambda: edge.metric("meridian_edge_tunnels_open") == 0, "the tunnel is closed")
         client.ping()
         assert bool(client.streams[1].reset) != client_ends
+
+
+def test_an_origin_that_sends_no_settings_causes_a_504(scripted):
+    edge, _ = scripted
+    assert curl(edge.url + "/", "-H", f"Host: {WWW}", "-d", "x").status == 504
