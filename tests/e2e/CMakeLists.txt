@@ -20,8 +20,8 @@ set(release_first
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.
 set(release_only
-	clocks delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2 importer/large manifests
-	outage_edges outage_network outage_origins package quickstart share_capacity)
+	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
+	importer/large manifests outage_edges outage_network outage_origins package quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
 set(quiet outage_network outage_origins)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
@@ -33,7 +33,8 @@ set(slow
 	endpoint_probes_scale graders helm_values idle importer/large rollout_good_changes rollout_watch_variants
 	share_capacity share_cluster share_large_regions share_owner_failures slow zone_compare_large)
 set(serial
-	chain delivery dns_soak drill_defaults helm kube_apiserver outage_edges platforms robustness/robustness scale soak)
+	chain cluster_soak delivery dns_soak drill_defaults helm kube_apiserver outage_edges platforms
+	robustness/robustness scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
@@ -82,7 +83,7 @@ function(meridian_e2e_test part suffix label)
 	endif()
 	if(part MATCHES "^(docs|helm|rollout_good_changes)$") # hundreds of steps, one after the other
 		set_tests_properties(${name} PROPERTIES TIMEOUT 1800 COST 2000)
-	elseif(part STREQUAL platforms)
+	elseif(part MATCHES "^(cluster_soak|platforms)$")
 		set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
 	endif()
 endfunction()
