@@ -143,8 +143,10 @@ def test_the_journal_delivers_a_purge_that_an_edge_missed(cluster):
     cluster.wait_for_disk(cluster.absent)
     until(lambda: cluster.absent.says("/cached/purged"), "the purge arrives")
     assert not cluster.absent.says("cache.doubted"), "the journal has a gap"
-    assert "fwd=miss" in cluster.get(cluster.absent, "/cached/purged").getheader("Cache-Status")
-    assert "fwd=stale" in cluster.get(cluster.absent, "/cached/kept").getheader("Cache-Status")
+    for path, validator in ("/cached/purged", None), ("/cached/kept", '"1"'):
+        cluster.get(cluster.absent, path)
+        requests = cluster.origins["ap-southeast-origin-1"].requests(path)
+        assert [seen.header("If-None-Match") for seen in requests] == [None, validator]
 
 
 def test_the_cluster_key_admits_and_evicts_and_an_eviction_stays_in_force(cluster):
