@@ -136,15 +136,20 @@ static void print_purge_outcome(struct ctl *ctl, const struct purge_args *args,
 static int select_purge_edge(struct ctl *ctl, const struct purge_args *args)
 {
 	bool is_for_one = args->here || args->source;
-	char edge[VIEW_NAME_MAX], connected[VIEW_NAME_MAX];
+	CLEANUP(json_drop) json_t *answer = NULL;
+	char edge[VIEW_NAME_MAX];
+	bool is_resolved = false;
 
 	if (!ctl->api.signer || ctl->api.at)
 		return COMMAND_OK;
-	bool is_resolved = command_resolve(ctl, "@edge", edge);
-	if (!is_resolved && !command_resolve(ctl, NULL, connected))
-		return COMMAND_OK; /* sending the purge reports what is wrong with the connection */
+	int status = command_send(ctl, &(struct api_request){ .path = COMMAND_NAME_PATH }, &answer);
+	const char *connected = string_at(answer, "member");
+	if (status != COMMAND_OK)
+		return status;
+	if (!certificate_name_ok(span_str(connected))) /* a standalone edge */
+		return COMMAND_OK;
 	/* By the time a request has timed out, the GTM suspects that edge and prefers another. */
-	for (unsigned i = 0; !is_resolved && i < EDGE_RETRIES; i++)
+	for (unsigned i = 0; !is_resolved && i <= EDGE_RETRIES; i++)
 		is_resolved = command_resolve(ctl, "@edge", edge);
 	if (!is_resolved)
 		return command_fail(ctl, COMMAND_UNREACHABLE,
@@ -153,7 +158,7 @@ static int select_purge_edge(struct ctl *ctl, const struct purge_args *args)
 				    connected);
 	if (!is_for_one)
 		command_pin(ctl, edge);
-	else if (!(command_resolve(ctl, NULL, connected) && strcmp(edge, connected) == 0))
+	else if (strcmp(edge, connected) != 0)
 		return command_fail(ctl, COMMAND_USAGE,
 				    "--here and --source purge one edge, but the connected member "
 				    "is a GTM; select the edge with --at");

@@ -357,10 +357,9 @@ void command_pin(struct ctl *ctl, const char *member)
 	ctl->api.at = ctl->pinned;
 }
 
-/* Every release lets any member read /events, and this query matches no event. */
 bool command_resolve(struct ctl *ctl, const char *at, char ret_name[VIEW_NAME_MAX])
 {
-	const struct api_request req = { .path = "/events?after=9223372036854775807", .at = at };
+	const struct api_request req = { .path = COMMAND_NAME_PATH, .at = at };
 	struct api_response answer;
 
 	ctl->send(&ctl->api, &req, &answer);

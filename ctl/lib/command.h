@@ -91,6 +91,8 @@ const struct operator_key *command_operator_key(struct ctl *ctl);
 const char *command_role(const struct ctl *ctl, const char *role);
 /* Sends all later requests that name no member to this one, as --at does. The name is copied. */
 void command_pin(struct ctl *ctl, const char *member);
+/* Returns `member`. Every release lets any member read /events, and this query matches no event. */
+#define COMMAND_NAME_PATH "/events?after=9223372036854775807"
 /* Finds the member that serves requests for `at`, which may be NULL. False: none answered. */
 bool command_resolve(struct ctl *ctl, const char *at, char ret_name[VIEW_NAME_MAX]);
 /* Like command_send() for /status. With an operator key, an edge that knows only its own region is

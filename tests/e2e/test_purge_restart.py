@@ -45,10 +45,12 @@ class Site(Sharing):
         """Returns once AWAY has exchanged purge messages with all running edges."""
         until(lambda: self.ctl(AWAY, "purge", "--tag", "none", "--wait"), "it has joined", 60)
 
-    @contextlib.contextmanager
     def cut_off(self, *members):
-        rules = "".join(f"ip daddr {self.address[name]} th dport {self.ports.gossip} drop; "
-                        f"ip saddr {self.address[name]} th dport {self.ports.gossip} drop; " for name in members)
+        return self.filtered("".join(f"ip {end}addr {self.address[name]} th dport {self.ports.gossip} drop; "
+                                     for name in members for end in "ds"))
+
+    @contextlib.contextmanager
+    def filtered(self, rules):
         subprocess.run(["nft", f"table ip cut {{ chain input {{ type filter hook input priority 0; {rules}}}; }}"], check=True)
         try:
             yield
@@ -126,3 +128,10 @@ def test_a_gtm_passes_over_an_edge_that_does_not_answer(site):
     for edge in site.edges.values():
         edge.stop()
     assert "nothing was purged" in purge(status=69)
+
+
+def test_a_purge_of_one_edge_is_not_forwarded_after_failed_connections(site):
+    key = OperatorKey(site.keys, "ci", scopes="purge:web")
+    with site.filtered("tcp dport 7948 tcp flags syn numgen inc mod 1000 < 2 reject with tcp reset; "):  # the first two
+        assert "no answer" in run_tool("meridianctl", "purge", f"//{WWW}/", "--here", "--admin", f"cluster://{site.address[GTM]}",
+                                       "--operator-key", key.path, status=69)
