@@ -13,6 +13,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/pages.h"
 
 enum { BUFFER_BYTES = 2048, COPY_MODE_BATCH = 32 };
 
@@ -44,10 +45,9 @@ static int register_umem(struct xdp_socket *socket)
 						.comp_size = socket->conf.ring_size,
 						.frame_size = BUFFER_BYTES };
 	const size_t bytes = umem_bytes(&socket->conf);
-	void *buffers =
-		mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	void *buffers = pages_new(bytes);
 
-	if (buffers == MAP_FAILED)
+	if (!buffers)
 		return err_new(-errno);
 	socket->buffers = buffers;
 	(void)madvise(buffers, bytes, MADV_HUGEPAGE);
@@ -111,8 +111,7 @@ void xdp_socket_free(struct xdp_socket *socket)
 		return;
 	xsk_socket__delete(socket->xsk);
 	xsk_umem__delete(socket->umem);
-	if (socket->buffers)
-		munmap(socket->buffers, umem_bytes(&socket->conf));
+	pages_free(socket->buffers, umem_bytes(&socket->conf));
 	free(socket);
 }
 
