@@ -21,10 +21,11 @@ from name_server import NameServer
 from origin import Origin, plain
 from program import run_tool
 from route53_model import Client, Route53
+from seeds import seeds
 from signed_site import ZONE, SignedSite, ask
 from wait import until
 
-SEEDS = [*map(int, os.environ.get("MERIDIAN_SEEDS", "").split())] or range(1, 21 if os.environ.get("MERIDIAN_LONG") else 3)
+SEEDS = seeds(range(1, 21 if os.environ.get("MERIDIAN_LONG") else 3))
 N_NAMES, N_CHECKS, N_SAMPLES, MAX_DEPTH = 24, 8, 100, 5
 EU, US, AP = "eu-central-1", "us-east-1", "ap-northeast-1"
 CLIENTS = [Client("20.0", "NA", "US", "NY", (US, EU, AP)), Client("20.1", "NA", "US", "FL", (US, EU, AP)),

@@ -127,6 +127,8 @@ def durable_revisions(history):
                     event.id in reported and _stops_replication(history, event.start - REPLICATION_S, event.end)):
                 yield f"missing at {snapshot.end:.0f} s: {event}"
         version, certificate = (_setting(snapshot.revisions, snapshot.head, what) for what in ("version", "certificate"))
+        if not next(event.uses_secret for event in history.of("version") if event.number == version):
+            certificate = "0"  # an undo has returned to the certificate file
         served = snapshot.edge_version, snapshot.zone_version, snapshot.certificate
         if served != (version, version, certificate):
             yield f"at {snapshot.end:.0f} s, members serve {served}, not version {version} and certificate {certificate}"

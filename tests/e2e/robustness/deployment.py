@@ -23,7 +23,7 @@ from history import History
 from hosts import Host, Network
 from mmdb import write_mmdb
 from pki import Pki
-from program import BIN, ROOT, shut_down
+from program import ROOT, shut_down
 from veth import inside
 from wait import until
 
@@ -44,10 +44,10 @@ def retry(attempt, what: str):
 
 
 class Deployment(contextlib.ExitStack):
-    def __init__(self, folder: pathlib.Path, plan):
+    def __init__(self, folder: pathlib.Path, plan, new_bin: pathlib.Path):
         super().__init__()
         self.folder, self.plan, self.history = folder, plan, History()
-        self.bin = RELEASED_BIN if plan.from_release else BIN
+        self.new_bin, self.bin = new_bin, RELEASED_BIN if plan.from_release else new_bin
         self.hosts: dict[str, Host] = {}
         self.locks = collections.defaultdict(threading.RLock)  # for procedures that one operator does at a time
         self.numbers = itertools.count(1)
@@ -121,7 +121,7 @@ class Deployment(contextlib.ExitStack):
         return "".join(f"{ZONE_NAME}. NS {gtm}.{ZONE_NAME}.\n{gtm}.{ZONE_NAME}. A {gtm.address}\n" for gtm in self.gtms)
 
     def _edge_config(self, version: int) -> dict:
-        sharing = {"www": {"share": "region"}, "shop": {"share": "region", "shield": "us-east"}} if self.bin == BIN else {}
+        sharing = {"www": {"share": "region"}, "shop": {"share": "region", "shield": "us-east"}} if self.bin == self.new_bin else {}
         certificate = "secret:tls" if self.uses_secret else self.certificate
         return {
             "workers": 2,
@@ -144,7 +144,7 @@ class Deployment(contextlib.ExitStack):
                   "gtms": [{"name": gtm.name, "address": gtm.address} for gtm in self.gtms]}
         if self.plan.from_release:
             dnssec["keys"] = "${state_directory}/data"
-        if self.bin == BIN:
+        if self.bin == self.new_bin:
             dnssec.update(policy=self.plan.key_policy, max_zone_ttl=ttl, parent_ds_ttl=ttl)
             update["min_copies"] = len(self.gtms) - 1
         return {
@@ -159,6 +159,7 @@ class Deployment(contextlib.ExitStack):
     def next_version(self) -> list:
         """Writes a new configuration directory, and returns the words that roll it out."""
         version = next(self.numbers)
+        self.history.add("version", number=str(version), uses_secret=self.uses_secret)
         files = {
             "edge.yaml": self._edge_config(version), "gtm.yaml": self._gtm_config(), "rollout.yaml": {"wait": "1s"},
             "zone": f"$ORIGIN {ZONE_NAME}.\n$TTL {TTL_S}\n@ SOA gtm-1 admin {version} 60 60 600 {TTL_S}\n{self.name_servers}"
@@ -233,8 +234,8 @@ class Deployment(contextlib.ExitStack):
     def enable_all_features(self) -> None:
         """Once all members run the current release."""
         first, quick = self.gtms[0], ("--stage-wait", "0s")
-        if self.bin != BIN:
-            self.bin = BIN
+        if self.bin != self.new_bin:
+            self.bin = self.new_bin
             retry(lambda: self.revise(first, *self.next_version(), *quick), "the new features are rolled out")
         retry(lambda: self.set_certificate(first, 0, *quick), "the certificate is a secret")
         self.uses_secret, self.undo_targets = True, []

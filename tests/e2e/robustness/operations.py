@@ -7,7 +7,6 @@ import time
 from cluster import ZONE_NAME
 from deployment import RETRY_S, Refused, retry
 from faults import locked, recorded
-from program import BIN
 from wait import until
 
 
@@ -94,8 +93,8 @@ def upgrade(site, rng, name: str) -> None:
     host = site.hosts[name]
     with host.lock:
         if host.is_member:
-            with site.history.record("upgrade", host=name, from_release=host.bin != BIN):
-                host.bin = BIN
+            with site.history.record("upgrade", host=name, from_release=host.bin != site.new_bin):
+                host.bin = site.new_bin
                 host.start()
 
 

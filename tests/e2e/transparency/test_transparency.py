@@ -4,7 +4,6 @@
 MERIDIAN_SEEDS selects the seeds, as `7` or `100-199`. docs/internals/testing.md describes the method."""
 import asyncio
 import dataclasses
-import os
 import pathlib
 import shutil
 import signal
@@ -20,16 +19,12 @@ from peers import Client, Origin
 from ports import free_port
 from program import BIN
 from rescue_site import EU, US, Rescuing
+from seeds import seeds
 from shield_site import add_shield, await_shield
 
 CI_SEEDS = [1, 3, 13, 16, 20, 23, 24]
 EXCHANGES = 60  # for each seed
 LOG_LINE = "$header_x_exchange $method $status $reason $cache_status $tries"
-
-
-def seeds() -> list[int]:
-    first, _, last = os.environ.get("MERIDIAN_SEEDS", "").partition("-")
-    return list(range(int(first), int(last or first) + 1)) if first else CI_SEEDS
 
 
 def settings(on: set[str], origins: list[str], auth: str) -> dict:
@@ -153,8 +148,8 @@ async def run(seed: int, site: Site) -> list[str]:
     return reports
 
 
-@pytest.mark.parametrize("seed, via", [(seed, "origin") for seed in seeds()] + [
-    (seed, "shield") for seed in seeds() if features(seed) & {"cache", "rescue"} == {"cache"}])
+@pytest.mark.parametrize("seed, via", [(seed, "origin") for seed in seeds(CI_SEEDS)] + [
+    (seed, "shield") for seed in seeds(CI_SEEDS) if features(seed) & {"cache", "rescue"} == {"cache"}])
 def test_the_edge_is_transparent(tmp_path, seed, via):
     site = Site(tmp_path, features(seed) | {via})
     try:
