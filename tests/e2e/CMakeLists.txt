@@ -23,18 +23,21 @@ set(release_only
 	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
 	importer/large manifests outage_edges outage_network outage_origins package quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
-set(quiet outage_network outage_origins)
+set(quiet outage_origins robustness/robustness)
+# Together, these have every operation and every fault of hosts.
+set(robustness_seeds 37 43)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
 set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
 set(slow
-	address_change change dns_many_names dns_update_promotions dnssec_year drain_large_region drill_ready
-	endpoint_probes_scale graders helm_values idle importer/large rollout_good_changes rollout_watch_variants
-	share_capacity share_cluster share_large_regions share_owner_failures slow zone_compare_large)
+	address_change change dns_many_names dns_update_promotions dnssec_rsa dnssec_year drain_large_region
+	drill_ready drill_run endpoint_probes_scale graders helm_values idle importer/large rescue_drills
+	rollout_good_changes rollout_watch_variants share_capacity share_cluster share_large_regions
+	share_owner_failures slow zone_compare_large)
 set(serial
-	chain cluster_soak delivery dns_soak drill_defaults helm kube_apiserver outage_edges platforms
-	robustness/robustness scale soak)
+	chain cluster_soak delivery dns_soak drill_defaults helm kube_apiserver outage_edges outage_network
+	platforms robustness/mutants scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
@@ -81,7 +84,7 @@ function(meridian_e2e_test part suffix label)
 	if(part IN_LIST longest)
 		set_tests_properties(${name} PROPERTIES COST 1000)
 	endif()
-	if(part MATCHES "^(docs|helm|rollout_good_changes)$") # hundreds of steps, one after the other
+	if(part MATCHES "^(docs|helm|robustness/.*|rollout_good_changes)$") # hundreds of steps, one after the other
 		set_tests_properties(${name} PROPERTIES TIMEOUT 1800 COST 2000)
 	elseif(part MATCHES "^(cluster_soak|platforms)$")
 		set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
@@ -109,5 +112,11 @@ foreach(part ${parts})
 	else()
 		set(label extended)
 	endif()
-	meridian_e2e_test(${part} "${suffix}" ${label})
+	if(part STREQUAL robustness/robustness)
+		foreach(seed ${robustness_seeds})
+			meridian_e2e_test(${part} .${seed} ${label} MERIDIAN_SEEDS=${seed})
+		endforeach()
+	else()
+		meridian_e2e_test(${part} "${suffix}" ${label})
+	endif()
 endforeach()
