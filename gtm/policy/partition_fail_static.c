@@ -12,6 +12,7 @@
 
 enum {
 	HEAL_MS = 15000, /* from regaining most regions to regaining all live ones */
+	JOIN_MS = 5000,  /* a restarted GTM counts as cut off until it has joined */
 };
 
 static void free_edge_set(struct snapshot *snapshot)
@@ -190,6 +191,7 @@ static int update_edge_sets(struct partition *partition, const struct steer_conf
 struct edge_counts {
 	size_t n_live, n_cached;    /* among the current edges */
 	size_t n_silent, n_refused; /* among the live edges of `intact` */
+	size_t n_reported_dead;     /* of those, known only from the member cache until then */
 };
 
 static struct edge_counts count_region_edges(const struct region_contact *region)
@@ -214,6 +216,7 @@ static struct edge_counts count_region_edges(const struct region_contact *region
 			continue;
 		counts.n_refused += now && now->was_refused;
 		counts.n_silent += !now || (now->state == MEMBER_DEAD && !now->was_refused);
+		counts.n_reported_dead += then->is_cached && now && now->state == MEMBER_DEAD;
 	}
 	return counts;
 }
@@ -241,6 +244,8 @@ static bool update_contact(struct region_contact *region, bool is_deaf, mono_t n
 		region->since = now;
 	region->state = state;
 	region->is_held = state == CONTACT_SILENT && (region->is_held || counts.n_cached);
+	region->is_reported_dead =
+		!counts.n_cached && !counts.n_live && counts.n_reported_dead >= counts.n_silent;
 	region->first_loss_at = counts.n_silent ? mono_min(region->first_loss_at, now) : MONO_NEVER;
 
 	bool loss_is_old =
@@ -318,11 +323,13 @@ static void hold_regions(struct partition *partition, size_t n_regions, bool hol
 	for (size_t i = 0; i < n_regions; i++) {
 		struct region_contact *region = &partition->regions[i];
 		mono_t held_from = mono_max(partition->cut_off_at, region->since);
+		bool was_dead_at_start = region->is_reported_dead &&
+					 mono_diff_ms(held_from, region->since) < JOIN_MS;
 
 		if (partition->is_cut_off)
 			region->is_held |= region_is_lost(region, now) &&
 					   (holds_earlier || !mono_before(region->since, now));
-		else if (mono_diff_ms(now, held_from) > HEAL_MS)
+		else if (was_dead_at_start || mono_diff_ms(now, held_from) > HEAL_MS)
 			region->is_held = false;
 	}
 }

@@ -53,9 +53,10 @@ struct partition {
 	struct region_contact {
 		struct edge_set *now, *intact; /* references; `intact` is from before any silence */
 		enum contact_state state;
-		mono_t since;         /* when `state` last changed */
-		mono_t first_loss_at; /* when an edge of `intact` fell silent; or MONO_NEVER */
-		bool is_held;         /* silent, most likely because this GTM is cut off */
+		mono_t since;          /* when `state` last changed */
+		mono_t first_loss_at;  /* when an edge of `intact` fell silent; or MONO_NEVER */
+		bool is_held;          /* silent, most likely because this GTM is cut off */
+		bool is_reported_dead; /* by other members, before this process has reached it */
 	} regions[PROX_MAX_REGIONS];
 	bool has_edge_sets;   /* `now` was built from the present configuration */
 	bool had_witness;     /* in the previous step: see has_witness() */

@@ -24,6 +24,7 @@ static void tell_edge(const struct bridge *bridge, size_t number, struct view *v
 		.roles = ROLE_EDGE,
 		.state = edge->state,
 		.was_refused = edge->was_refused,
+		.is_cached = edge->is_cached,
 		.draining = edge->draining,
 		.addresses = { addr_from_ip(span_of((uint8_t[]){ 10, 0, 0, (uint8_t)number }, 4),
 					    0) },

@@ -22,7 +22,7 @@ enum { API, WEB, N_SERVICES };
 struct bridge {
 	struct bridge_edge {
 		enum member_state state;
-		bool was_refused, draining;
+		bool was_refused, is_cached, draining;
 		bool has_own_fault; /* a service that is down is not so by its origins */
 		enum health_state health[N_SERVICES];
 		uint32_t load_rps[N_SERVICES]; /* of 1,000 together */

@@ -97,6 +97,30 @@ static void when_all_edges_have_left_the_answer_is_the_fallback(void **state)
 	assert_int_equal(bridge_region(b, NOWHERE), -1);
 }
 
+static void a_restarted_gtm_removes_a_region_that_others_report_dead(void **state)
+{
+	(void)state;
+	for (int n_dead = 1; n_dead <= 3; n_dead += 2) { /* with 3, it is cut off */
+		BRIDGE b = bridge_new("", "");
+
+		for (int i = 0; i < N_REGIONS; i++)
+			b->edges[i].is_cached = true;
+		bridge_restart(b, 60);
+		bridge_pass(b, 1);
+		assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+		for (int i = 0; i < N_REGIONS; i++) {
+			b->edges[i].is_cached = false;
+			b->edges[i].state = i < n_dead ? MEMBER_DEAD : MEMBER_ALIVE;
+		}
+		bridge_pass(b, 1);
+		assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), n_dead == 1 ? 0 : 100);
+		bridge_pass(b, 30);
+		b->edges[PARIS].state = b->edges[VIRGINIA].state = MEMBER_ALIVE;
+		bridge_pass(b, 1);
+		assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), n_dead == 1 ? 0 : 100);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -106,6 +130,7 @@ int main(void)
 		cmocka_unit_test(a_region_that_says_goodbye_brings_no_silent_one_back),
 		cmocka_unit_test(where_some_edge_is_always_lost_he_does_not_go_back_for_hours),
 		cmocka_unit_test(when_all_edges_have_left_the_answer_is_the_fallback),
+		cmocka_unit_test(a_restarted_gtm_removes_a_region_that_others_report_dead),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
