@@ -96,6 +96,8 @@ static int read_zone_keys(const struct gtm_zone_conf *zone, const struct gtm_key
 
 	ret_keys->dir_mtime_ns = key_dir_mtime_ns(conf->dir, now_s);
 	int r = key_store_read(zone, errors, &set);
+	if (conf->is_shared)
+		key_set_mark_past(&set);
 	ret_keys->keys = set.keys;
 	ret_keys->stored_digest = key_set_digest(&set);
 	ret_keys->is_tentative = key_set_is_tentative(&set);

@@ -35,7 +35,7 @@ static bool time_expired(int64_t then_s, const struct role_time *at)
 
 static bool is_key_published(const struct dnskey *key, const struct role_time *at)
 {
-	return time_reached(key->times.publish_s, at) &&
+	return (key->was_published || time_reached(key->times.publish_s, at)) &&
 	       (at->with_deleted || !time_expired(key->times.delete_s, at));
 }
 
@@ -48,7 +48,8 @@ static bool is_key_propagated(const struct dnskey *key, const struct role_time *
 
 static bool may_sign(const struct dnskey *key, const struct role_time *at)
 {
-	return key->secret && is_key_published(key, at) && time_reached(key->times.activate_s, at);
+	return key->secret && is_key_published(key, at) &&
+	       (key->was_activated || time_reached(key->times.activate_s, at));
 }
 
 static enum key_rank rank_for_data(const struct dnskey *key, const struct role_time *at)

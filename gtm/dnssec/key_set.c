@@ -24,6 +24,20 @@ void key_set_advance(struct key_set *set, int64_t now_s)
 	set->generation = MAX(set->generation + 1, now_s);
 }
 
+/* The generation may come from a clock that was ahead, so it must not end a wait for resolvers. */
+void key_set_mark_past(struct key_set *set)
+{
+	for (size_t i = 0; i < set->keys.n; i++) {
+		struct dnskey *key = &set->keys.keys[i];
+		const struct key_times *times = &key->times;
+		bool has_ds = key->flags & DNSKEY_SEP && times->sync_publish_s != KEY_TIME_PENDING;
+
+		key->was_published = times->publish_s <= set->generation;
+		key->was_activated = times->activate_s <= set->generation &&
+				     (times->activate_s <= times->publish_s || has_ds);
+	}
+}
+
 bool key_set_is_tentative(const struct key_set *set)
 {
 	for (size_t i = 0; i < set->keys.n; i++) {

@@ -18,6 +18,9 @@ int key_set_init(struct key_set *set);  /* Errors: -ENOMEM. */
 void key_set_fini(struct key_set *set); /* a zeroed set is fine */
 /* Makes the set outrank all that exist so far. */
 void key_set_advance(struct key_set *set, int64_t now_s);
+/* Marks the publications and activations that the last rollover step proves, so that a clock that
+ * is set back cannot withdraw a key in use. Call before key_roles_assign(). */
+void key_set_mark_past(struct key_set *set);
 /* True for generated first keys that not all GTMs have confirmed. No DS was offered for them. */
 bool key_set_is_tentative(const struct key_set *set);
 /* False until the first DS record is offered, so the parent cannot depend on these keys yet. */

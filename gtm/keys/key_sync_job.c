@@ -70,6 +70,7 @@ static int merge_pulled_set(struct key_work *work, struct span name, struct key_
 	return err_pass(r);
 }
 
+/* Omits key_set_mark_past(): a clock that is behind the served roles must schedule no step. */
 static int take_key_step(const struct key_work *work, struct span name, struct key_set *set)
 {
 	const struct key_policy policy = gtm_keys_policy(&work->conf.dnssec);

@@ -73,7 +73,7 @@ def _read(site, workload, event, repaired: bool) -> None:
     event.edge_version, event.certificate = _agreed("the configuration", site.edges, lambda edge: _served(workload, edge))
     event.zone_version, = _agreed("the zone file", site.gtms, lambda gtm: _ask(gtm, "version", "TXT"))
     keys = _agreed("the DNSKEY records", site.gtms, lambda gtm: _ask(gtm, "", "DNSKEY"))
-    assert len({key[:3] for key in keys}) == len(keys), "a key rollover is unfinished"
+    assert len({key[:3] for key in keys}) == len(site.signed_zone(site.gtms[0])["keys"]), "a key rollover is unfinished"
     keyring = site.ctl(site.gtms[0], "keyring", "list")
     assert not any(secret["without"] for secret in keyring["secrets"]), f"members disagree on the keyring: {json.dumps(keyring)}"
     for gtm in site.gtms:

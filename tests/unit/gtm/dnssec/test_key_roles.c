@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/base/obj.h"
+#include "gtm/dnssec/key_set.h"
 
 enum { NOW_S = 1000000, SPREAD_S = 100, LONG_AGO_S = 1, ZSK = 256, KSK = 257, MAX_KEYS = 3 };
 
@@ -156,12 +157,53 @@ static void a_key_that_comes_late_is_as_new(void **state)
 	assert_int_equal(now[2].published_s, NOW_S);
 }
 
+static struct dnskey successor_key(uint16_t flags, int64_t publish_s)
+{
+	return (struct dnskey){
+		.flags = flags,
+		.secret = SECRET,
+		.published_s = publish_s,
+		.times = { .publish_s = publish_s, .activate_s = publish_s + SPREAD_S },
+	};
+}
+
+static void an_earlier_clock_withdraws_no_key(void **state)
+{
+	(void)state;
+	for (int64_t lead_s = -1000; lead_s <= 1000; lead_s += 1000) {
+		struct dnskey list[] = { successor_key(KSK, NOW_S),
+					 successor_key(ZSK, NOW_S + lead_s) };
+		struct key_set set = { .keys = { list, 2 }, .generation = NOW_S + 2000 };
+
+		key_set_mark_past(&set);
+		for (int64_t now_s = NOW_S + 2000; now_s > NOW_S - 2000; now_s -= 50) {
+			assert_true(key_roles_assign(&set.keys, now_s, SPREAD_S));
+			assert_true(list[0].signs_keys && list[1].is_published);
+		}
+	}
+}
+
+static void a_future_generation_activates_no_key_early(void **state)
+{
+	(void)state;
+	struct dnskey list[] = { successor_key(KSK, NOW_S - 1000), successor_key(KSK, NOW_S),
+				 successor_key(ZSK, NOW_S) };
+	struct key_set set = { .keys = { list, 3 }, .generation = 2 * NOW_S };
+
+	list[1].times.sync_publish_s = KEY_TIME_PENDING;
+	key_set_mark_past(&set);
+	assert_true(key_roles_assign(&set.keys, NOW_S + 1, 0));
+	assert_false(list[1].signs_keys || list[1].signs_data || list[2].signs_data);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(who_does_what),
 		cmocka_unit_test(the_next_moment_is_known),
 		cmocka_unit_test(a_key_that_comes_late_is_as_new),
+		cmocka_unit_test(an_earlier_clock_withdraws_no_key),
+		cmocka_unit_test(a_future_generation_activates_no_key_early),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
