@@ -78,7 +78,7 @@ static bool select_by_word(struct admin_request *request, const struct view *vie
 			continue;
 		if (member_is_live(member->state)) {
 			live = member;
-		} else if (i < view->n_members || !is_found) {
+		} else {
 			select_forgotten(selection, member, id);
 			is_found |= i < view->n_members || !live;
 		}

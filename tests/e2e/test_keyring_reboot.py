@@ -15,6 +15,10 @@ def test_a_stopped_member_blocks_the_removal_of_its_only_secret(tmp_path):
         edge.shut_down()
     for edge in edges:
         site.wait_for(edge.name, None)
+    namesake = site.add(removed.name, "127.1.0.3", site.token())
+    site.wait_for(namesake.name, "alive")
+    namesake.shut_down()
+    site.wait_for(namesake.name, None)
     site.ctl("keyring", "install")
     until(lambda: site.ctl("keyring", "use", "2"), "the GTM uses the new secret", pause_s=0.3)
     site.ctl("forget", removed.name)
