@@ -54,7 +54,7 @@ class Deployment(contextlib.ExitStack):
         self.ca, self.pki = folder / "ca", Pki(folder / "pki")
         self.certificate = self.issue_certificate(0)
         self.tsig = {name: dns.tsig.Key(name, os.urandom(32)) for name in ("client", "gtms")}
-        self.uses_secret = False
+        self.uses_secret, self.new_ds_tag = False, ""
         self.undo_targets: list[int] = []
 
     @property

@@ -62,7 +62,8 @@ def roll_dnssec_keys(site, rng) -> None:
         _insist(site, rng, "dnssec", "rollover", ZONE_NAME)
         ds = until(new_ds, "a GTM offers the new DS record", RETRY_S, 2)
         site.delegation.replace_ds(ds)
-        _insist(site, rng, "dnssec", "ds-seen", ZONE_NAME, ds.split()[0])
+        site.new_ds_tag = ds.split()[0]
+        _insist(site, rng, "dnssec", "ds-seen", ZONE_NAME, site.new_ds_tag)
 
 
 def promote(site, rng, gtm: str) -> None:
@@ -147,3 +148,5 @@ def restore(site, rng) -> None:
             promote(site, rng, first.name)
             for host in others:
                 retry(lambda: site.join(host, first), f"{host} joins")
+        if site.new_ds_tag:
+            _insist(site, rng, "dnssec", "ds-seen", ZONE_NAME, site.new_ds_tag)
