@@ -31,7 +31,7 @@ MAY_SLEEP = {"tests/e2e/wait.py", "tests/bench/cluster_group.py", "tests/bench/d
              "tests/bench/driver/http_load.py", "tests/bench/driver/name_server.py", "tests/bench/driver/two_workers.py",
              "tests/bench/cluster_view.py", "tests/bench/gtm_idle.py", "tests/bench/outages.py",
              "tests/e2e/outage_faults.py", "tests/e2e/paced_traffic.py",
-             *(f"tests/e2e/robustness/{name}.py" for name in ("content", "faults", "operations", "test_robustness"))}
+             *(f"tests/e2e/robustness/{name}.py" for name in ("content", "faults", "operations", "runner"))}
 
 
 def code_only(text: str) -> str:
