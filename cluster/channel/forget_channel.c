@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * forget_channel: tells cluster/groups which members are forgotten: those in any member's
- * RECORD_FORGOTTEN, and those that have expired. An entry is published only by the member that took
- * the operator's command, and by the reporters of the forgotten member's region, which carry it
- * between the two groups. A tombstone keeps its facts, so an entry outlives its publisher. The file
- * `forgotten` of the identity directory restores it after a restart.
+ * RECORD_FORGOTTEN, and those that have expired. An entry is published by the member that took the
+ * operator's command. GTMs adopt it, so that it outlives that member's eviction. So do the
+ * reporters of the forgotten member's region, which carry it between the two groups. The file
+ * `forgotten` of the identity directory restores a member's own entries after a restart.
  */
 #include "cluster/channel/forget_channel.h"
 
@@ -23,7 +23,7 @@ static const char forgotten_file[] = "forgotten";
 
 extern const struct cluster_channel forget_channel;
 struct forget_channel {
-	struct forgotten own; /* from commands at this member, oldest first */
+	struct forgotten own; /* from commands at this member or adopted, oldest first */
 	int64_t keep_s;
 };
 
@@ -108,53 +108,6 @@ static void collect_published(const struct agent *agent, struct forgotten *list)
 	}
 }
 
-/* A copy lasts as long as the tombstone in the regional group. */
-static void copy_regional_entries(const struct agent *agent, const struct forgotten *list,
-				  struct forgotten *copies)
-{
-	const struct swim *region = groups_swim(agent->groups, LEVEL_REGION);
-	size_t n;
-	const struct forgotten_entry *all = forgotten_entries(list, &n);
-
-	for (size_t i = 0; region && i < n; i++) {
-		const struct member *member = swim_member(region, &all[i].id);
-		struct forgotten_entry copy = all[i];
-
-		if (copy.cause != FORGET_BY_OPERATOR || !member || member_is_live(member->state) ||
-		    member->incarnation > copy.incarnation)
-			continue;
-		copy.incarnation = last_incarnation(agent, &copy.id, 0);
-		forgotten_add(copies, &copy);
-	}
-}
-
-static void update_forgotten(struct agent *agent)
-{
-	const struct forgotten *own = &CHANNEL_STATE(agent, forget_channel)->own;
-	const uint32_t key = fact_record_key(RECORD_FORGOTTEN);
-	CLEANUP(forgotten_fini) struct forgotten list, published;
-	CLEANUP(buf_fini) struct buf record;
-
-	forgotten_init(&list);
-	forgotten_init(&published);
-	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
-	append_forgotten(&list, own);
-	collect_expired(agent, &list);
-	collect_published(agent, &list);
-	forgotten_sort(&list);
-	if (groups_role(agent->groups) == GOSSIP_REPORTER)
-		copy_regional_entries(agent, &list, &published);
-	append_forgotten(&published, own);
-	forgotten_pack(&published, &record);
-	if (groups_set_forgotten(agent->groups, &list)) {
-		agent_step(agent, &(struct swim_event){ .kind = SWIM_TICK });
-		agent_view_changed(agent);
-	}
-	if (!record.failed && !agent->leaving &&
-	    !span_eq(buf_span(&record), facts_bytes(&groups_me(agent->groups)->facts, key)))
-		agent_publish(agent, key, buf_span(&record));
-}
-
 /* ---- this member's own entries ---- */
 
 static void save_own_entries(struct agent *agent)
@@ -192,26 +145,100 @@ static bool prune_own_entries(struct agent *agent)
 	return n_kept < n;
 }
 
-static void on_forget_command(struct agent *agent, const void *args, struct span bytes)
+/* Replaces an earlier entry for that member. */
+static void add_own_entry(struct agent *agent, const struct member_id *id, uint64_t incarnation)
 {
 	struct forgotten *own = &CHANNEL_STATE(agent, forget_channel)->own;
+	size_t n, n_kept = 0;
+	struct forgotten_entry *all = forgotten_entries(own, &n);
+
+	for (size_t i = 0; i < n; i++) {
+		if (!member_id_equal(&all[i].id, id))
+			all[n_kept++] = all[i];
+	}
+	own->bytes.len = n_kept * sizeof(*all);
+	forgotten_add(own, &(struct forgotten_entry){ .id = *id,
+						      .incarnation = incarnation,
+						      .at_s = (uint32_t)loop_wall_s(agent->loop),
+						      .cause = FORGET_BY_OPERATOR });
+}
+
+/* The group for whose tombstones this member adopts entries, or NULL. */
+static const struct swim *adopted_group(const struct agent *agent)
+{
+	if (groups_role(agent->groups) == GOSSIP_REPORTER)
+		return groups_swim(agent->groups, LEVEL_REGION);
+	if (fact_key_certificate(groups_me(agent->groups)->key)->roles & ROLE_GTM)
+		return groups_swim(agent->groups, LEVEL_WAN);
+	return NULL;
+}
+
+/* An adopted entry covers only the present tombstone, whatever its publisher claimed. True: some
+ * were adopted. */
+static bool adopt_entries(struct agent *agent, const struct forgotten *list)
+{
+	const struct forgotten *own = &CHANNEL_STATE(agent, forget_channel)->own;
+	const struct swim *group = adopted_group(agent);
+	CLEANUP(forgotten_fini) struct forgotten sorted;
+	size_t n, n_own, n_adopted = 0;
+	const struct forgotten_entry *all = forgotten_entries(list, &n);
+
+	forgotten_init(&sorted);
+	append_forgotten(&sorted, own);
+	forgotten_sort(&sorted);
+	(void)forgotten_entries(own, &n_own);
+	for (size_t i = 0; group && i < n && n_own + n_adopted < FORGOTTEN_RECORD_MAX_ENTRIES;
+	     i++) {
+		struct forgotten_entry entry = all[i];
+		const struct member *member = swim_member(group, &entry.id);
+
+		if (entry.cause != FORGET_BY_OPERATOR || !member || member_is_live(member->state) ||
+		    member->incarnation > entry.incarnation)
+			continue;
+		entry.incarnation = last_incarnation(agent, &entry.id, 0);
+		if (forgotten_causes(&sorted, &entry.id, entry.incarnation) ||
+		    forgotten_has_returned(agent->view, &entry))
+			continue;
+		add_own_entry(agent, &entry.id, entry.incarnation);
+		n_adopted++;
+	}
+	return n_adopted > 0;
+}
+
+static void update_forgotten(struct agent *agent)
+{
+	const struct forgotten *own = &CHANNEL_STATE(agent, forget_channel)->own;
+	const uint32_t key = fact_record_key(RECORD_FORGOTTEN);
+	CLEANUP(forgotten_fini) struct forgotten list;
+	CLEANUP(buf_fini) struct buf record;
+
+	forgotten_init(&list);
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	append_forgotten(&list, own);
+	collect_expired(agent, &list);
+	collect_published(agent, &list);
+	forgotten_sort(&list);
+	if (!agent->leaving && adopt_entries(agent, &list))
+		save_own_entries(agent);
+	forgotten_pack(own, &record);
+	if (groups_set_forgotten(agent->groups, &list)) {
+		agent_step(agent, &(struct swim_event){ .kind = SWIM_TICK });
+		agent_view_changed(agent);
+	}
+	if (!record.failed && !agent->leaving &&
+	    !span_eq(buf_span(&record), facts_bytes(&groups_me(agent->groups)->facts, key)))
+		agent_publish(agent, key, buf_span(&record));
+}
+
+static void on_forget_command(struct agent *agent, const void *args, struct span bytes)
+{
 	struct forgotten_entry entry;
 
 	(void)args;
 	for (; bytes.len >= sizeof(entry); bytes = span_from(bytes, sizeof(entry))) {
-		size_t n, n_kept = 0;
-		struct forgotten_entry *all = forgotten_entries(own, &n);
-
 		memcpy(&entry, bytes.at, sizeof(entry));
-		for (size_t i = 0; i < n; i++) {
-			if (!member_id_equal(&all[i].id, &entry.id))
-				all[n_kept++] = all[i];
-		}
-		own->bytes.len = n_kept * sizeof(entry);
-		entry.incarnation = last_incarnation(agent, &entry.id, entry.incarnation);
-		entry.at_s = (uint32_t)loop_wall_s(agent->loop);
-		entry.cause = FORGET_BY_OPERATOR;
-		forgotten_add(own, &entry);
+		add_own_entry(agent, &entry.id,
+			      last_incarnation(agent, &entry.id, entry.incarnation));
 	}
 	(void)prune_own_entries(agent);
 	update_forgotten(agent);

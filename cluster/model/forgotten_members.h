@@ -21,7 +21,7 @@ enum forget_cause {
 struct forgotten_entry {
 	struct member_id id;
 	uint64_t incarnation; /* the last one to which the entry applies */
-	uint32_t at_s;        /* FORGET_BY_OPERATOR: the wall time of the command */
+	uint32_t at_s;        /* FORGET_BY_OPERATOR: the wall time of the command or adoption */
 	enum forget_cause cause;
 };
 

@@ -175,6 +175,24 @@ def test_a_large_region_forgets_from_inside_and_from_outside(site):
     site.purge_is_confirmed(second)
 
 
+def test_members_stay_forgotten_when_the_member_that_took_the_command_is_evicted(site):
+    (local,) = site.local_edges(LARGE)
+    site.add_gtm("gtm-2").start()
+    for name in ("us-east-2", local):
+        site.wait_for(name, ["alive"], "gtm-2")
+        site.kill(name, "gtm-1", "gtm-2")
+        site.ctl("gtm-2", "forget", name)
+        site.wait_until_forgotten(name)
+    site.ctl("gtm-1", "cluster", "evict", str(site.keys), "gtm-2")
+    site.gtms["gtm-2"].kill()
+    site.restart("gtm-1")
+    site.purge_is_confirmed("us-east-1")
+    for name in ("us-east-2", local):
+        site.wait_until_forgotten(name)
+        site.restart(name)
+        site.wait_for(name, ["alive"])
+
+
 def test_members_expire_unless_their_whole_region_is_gone(site):
     (local,) = site.local_edges(LARGE)
     for name in ("ap-southeast-1", "us-east-2", local):
