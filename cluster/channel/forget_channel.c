@@ -50,6 +50,13 @@ static uint64_t last_incarnation(const struct agent *agent, const struct member_
 	return at_least;
 }
 
+static const struct view_member *live_in_view(const struct agent *agent, const struct member_id *id)
+{
+	const struct view_member *member = agent->view ? view_member_by_id(agent->view, id) : NULL;
+
+	return member && member_is_known_live(member) ? member : NULL;
+}
+
 static void append_forgotten(struct forgotten *to, const struct forgotten *from)
 {
 	buf_add(&to->bytes, buf_span(&from->bytes));
@@ -91,6 +98,7 @@ static void collect_expired(const struct agent *agent, struct forgotten *list)
 				      loop_now(agent->loop), list);
 }
 
+/* A former gateway cannot update the record in its WAN tombstone, so that record is ignored. */
 static void collect_published(const struct agent *agent, struct forgotten *list)
 {
 	for (enum group_level level = 0; level < N_LEVELS; level++) {
@@ -102,7 +110,8 @@ static void collect_published(const struct agent *agent, struct forgotten *list)
 				facts_bytes(&all[i]->facts, fact_record_key(RECORD_FORGOTTEN));
 
 			if (record.len > 0 && !all[i]->is_self &&
-			    !agent_is_evicted(agent, &all[i]->id))
+			    !agent_is_evicted(agent, &all[i]->id) &&
+			    (all[i]->state != MEMBER_LEFT || !live_in_view(agent, &all[i]->id)))
 				(void)forgotten_unpack(record, list);
 		}
 	}
@@ -120,13 +129,15 @@ static void save_own_entries(struct agent *agent)
 		save_identity_file(agent, forgotten_file, buf_span(&record));
 }
 
-/* A new member may briefly see a dead one as alive, but then with the same incarnation. */
-static bool forgotten_has_returned(const struct view *view, const struct forgotten_entry *entry)
+/* A new member may briefly see a dead one as alive, but then with the same incarnation. A gateway
+ * that was revived can have that too, if the entry has the one of its other group. */
+static bool forgotten_has_returned(const struct agent *agent, const struct forgotten_entry *entry)
 {
-	const struct view_member *member = view ? view_member_by_id(view, &entry->id) : NULL;
+	const struct view_member *member = live_in_view(agent, &entry->id);
+	const struct member *direct = groups_member(agent->groups, &entry->id);
 
-	return member && member_is_known_live(member) &&
-	       (member->is_indirect || member->incarnation != entry->incarnation);
+	return member && (member->is_indirect || member->incarnation != entry->incarnation ||
+			  (direct && direct->revived_at.ns != 0));
 }
 
 /* Drops the entries that are too old or too many, or whose member has returned. True: some were. */
@@ -138,7 +149,7 @@ static bool prune_own_entries(struct agent *agent)
 
 	for (size_t i = n - MIN(n, (size_t)FORGOTTEN_RECORD_MAX_ENTRIES); i < n; i++) {
 		if (loop_wall_s(agent->loop) - all[i].at_s <= channel->keep_s &&
-		    !forgotten_has_returned(agent->view, &all[i]))
+		    !forgotten_has_returned(agent, &all[i]))
 			all[n_kept++] = all[i];
 	}
 	channel->own.bytes.len = n_kept * sizeof(*all);
@@ -163,43 +174,38 @@ static void add_own_entry(struct agent *agent, const struct member_id *id, uint6
 						      .cause = FORGET_BY_OPERATOR });
 }
 
-/* The group for whose tombstones this member adopts entries, or NULL. */
-static const struct swim *adopted_group(const struct agent *agent)
+static bool adopts_entries_of(const struct agent *agent, const char *region)
 {
-	if (groups_role(agent->groups) == GOSSIP_REPORTER)
-		return groups_swim(agent->groups, LEVEL_REGION);
-	if (fact_key_certificate(groups_me(agent->groups)->key)->roles & ROLE_GTM)
-		return groups_swim(agent->groups, LEVEL_WAN);
-	return NULL;
+	const struct certificate *self = fact_key_certificate(groups_me(agent->groups)->key);
+
+	return self->roles & ROLE_GTM ||
+	       (groups_role(agent->groups) == GOSSIP_REPORTER && strcmp(region, self->region) == 0);
 }
 
 /* An adopted entry covers only the present tombstone, whatever its publisher claimed. True: some
  * were adopted. */
 static bool adopt_entries(struct agent *agent, const struct forgotten *list)
 {
-	const struct forgotten *own = &CHANNEL_STATE(agent, forget_channel)->own;
-	const struct swim *group = adopted_group(agent);
-	CLEANUP(forgotten_fini) struct forgotten sorted;
-	size_t n, n_own, n_adopted = 0;
-	const struct forgotten_entry *all = forgotten_entries(list, &n);
+	const struct view *view = agent->view;
+	CLEANUP(forgotten_fini) struct forgotten own;
+	size_t n_own, n_adopted = 0;
 
-	forgotten_init(&sorted);
-	append_forgotten(&sorted, own);
-	forgotten_sort(&sorted);
-	(void)forgotten_entries(own, &n_own);
-	for (size_t i = 0; group && i < n && n_own + n_adopted < FORGOTTEN_RECORD_MAX_ENTRIES;
-	     i++) {
-		struct forgotten_entry entry = all[i];
-		const struct member *member = swim_member(group, &entry.id);
+	forgotten_init(&own);
+	append_forgotten(&own, &CHANNEL_STATE(agent, forget_channel)->own);
+	forgotten_sort(&own);
+	(void)forgotten_entries(&own, &n_own);
+	for (size_t i = 0;
+	     i < view->n_forgotten && n_own + n_adopted < FORGOTTEN_RECORD_MAX_ENTRIES; i++) {
+		const struct view_member *member = &view->members[view->n_members + i];
 
-		if (entry.cause != FORGET_BY_OPERATOR || !member || member_is_live(member->state) ||
-		    member->incarnation > entry.incarnation)
+		if (!adopts_entries_of(agent, member->region) ||
+		    !(forgotten_causes(list, &member->id, member->incarnation) &
+		      FORGET_BY_OPERATOR))
 			continue;
-		entry.incarnation = last_incarnation(agent, &entry.id, 0);
-		if (forgotten_causes(&sorted, &entry.id, entry.incarnation) ||
-		    forgotten_has_returned(agent->view, &entry))
+		uint64_t incarnation = last_incarnation(agent, &member->id, member->incarnation);
+		if (forgotten_causes(&own, &member->id, incarnation))
 			continue;
-		add_own_entry(agent, &entry.id, entry.incarnation);
+		add_own_entry(agent, &member->id, incarnation);
 		n_adopted++;
 	}
 	return n_adopted > 0;
@@ -218,7 +224,7 @@ static void update_forgotten(struct agent *agent)
 	collect_expired(agent, &list);
 	collect_published(agent, &list);
 	forgotten_sort(&list);
-	if (!agent->leaving && adopt_entries(agent, &list))
+	if (agent->view && !agent->leaving && adopt_entries(agent, &list))
 		save_own_entries(agent);
 	forgotten_pack(own, &record);
 	if (groups_set_forgotten(agent->groups, &list)) {
