@@ -20,11 +20,6 @@ static const char *version_text(const json_t *daemon, char text[VERSION_TEXT_MAX
 	return text;
 }
 
-static bool is_online(const json_t *member)
-{
-	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
-}
-
 static const char *role_text(const json_t *member)
 {
 	bool edge = has_role(member, "edge"), gtm = has_role(member, "gtm");
@@ -39,7 +34,7 @@ static const char *role_text(const json_t *member)
 /* A departed member's last report is not shown. "~" marks an estimate from the region's total. */
 static void count_cell(struct grid *table, const json_t *member, long long n)
 {
-	if (is_online(member))
+	if (has_live_state(member))
 		grid_cell(table, "%s%lld", flag_at(member, "load_is_share") ? "~" : "", n);
 	else
 		grid_cell(table, "-");
@@ -82,7 +77,7 @@ static int print_members(struct buf *out, const json_t *members, const char *sel
 		grid_cell(table, "%s", string_at(member, "gossip"));
 		count_cell(table, member, number_at(member, "load_rps"));
 		load_cell(table, number_at(member, "load_rps"),
-			  is_online(member) ? number_at(member, "capacity_rps") : 0);
+			  has_live_state(member) ? number_at(member, "capacity_rps") : 0);
 		count_cell(table, member, number_at(member, "open_connections"));
 		grid_cell(table, "%s", version_text(member, version));
 		config_cell(table, member);
@@ -112,8 +107,8 @@ static void service_row(struct grid *table, const json_t *member, const json_t *
 	grid_cell(table, "%.40s", string_at(service, "name"));
 	grid_cell(table, "%.24s", string_at(member, "region"));
 	grid_cell(table, "%.40s", string_at(member, "name"));
-	grid_cell(table, "%s", is_online(member) ? string_at(service, "health") : "offline");
-	if (is_online(member) && json_object_get(service, "origins")) {
+	grid_cell(table, "%s", has_live_state(member) ? string_at(service, "health") : "offline");
+	if (has_live_state(member) && json_object_get(service, "origins")) {
 		grid_cell(table, "%lld/%lld", number_at(service, "origins_up"),
 			  number_at(service, "origins"));
 		grid_cell(table, "%lld%%", number_at(service, "share_pct"));

@@ -79,7 +79,7 @@ static unsigned poll_confirmations(struct evict *evict, json_t *member)
 
 static bool is_awaited_member(const struct evict *evict, const json_t *member)
 {
-	return evict_is_remaining(evict, member) && evict_is_live(member) &&
+	return evict_is_remaining(evict, member) && has_live_state(member) &&
 	       !flag_at(member, "confirmed") && !flag_at(member, "silent");
 }
 

@@ -27,7 +27,7 @@ static json_t *new_report_name(const struct evict *evict, const json_t *member)
 {
 	const char *name = string_at(member, "name");
 
-	if (evict_is_live(member))
+	if (has_live_state(member))
 		return json_string(name);
 	EVICT_EACH (other, evict->keys) {
 		if (other != member && has_text(other, "name", name) &&

@@ -134,7 +134,7 @@ static void keep_known_members(struct evict *evict)
 						     string_at(member, "region"),
 						     (unsigned)number_at(member, "role_bits")));
 		else
-			evict->is_partial |= evict_is_live(member);
+			evict->is_partial |= has_live_state(member);
 	}
 	if (n > EVICTIONS_MAX_MEMBERS && !evict->is_partial)
 		command_warn(evict->ctl,

@@ -17,11 +17,6 @@ struct member_id evict_id_of(const json_t *key)
 	return id;
 }
 
-bool evict_is_live(const json_t *member)
-{
-	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
-}
-
 /* Both releases report this version. */
 bool evict_is_older(const json_t *member)
 {
@@ -45,7 +40,7 @@ const char *evict_at(const struct evict *evict, const json_t *member)
 bool evict_is_source(const struct evict *evict, const json_t *member)
 {
 	return !evict_at(evict, member) ||
-	       (has_text(member, "kind", "gtm") && evict_is_live(member) &&
+	       (has_text(member, "kind", "gtm") && has_live_state(member) &&
 		evict_is_remaining(evict, member) && !flag_at(member, "silent"));
 }
 

@@ -468,6 +468,11 @@ bool has_role(const json_t *member, const char *role)
 	return false;
 }
 
+bool has_live_state(const json_t *member)
+{
+	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
+}
+
 json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b))
 {
 	size_t n = json_array_size(items);

@@ -17,6 +17,7 @@ enum {
 	MAX_ENROLMENTS = 4096,
 	MAX_FILE_BYTES = 2 << 20,
 	REFRESH_S = 86400,
+	MAX_JOINING_S = 600,
 	UPDATE_MS_PER_MEMBER = 10,
 };
 
@@ -70,8 +71,8 @@ bool enrolments_reject(const struct enrolments *enrolments, const struct member_
 /* A member that was evicted by its ID stays, so that a repeated command finds its token. */
 static bool prune_enrolments(struct enrolments *enrolments)
 {
-	const int64_t oldest_s =
-		loop_wall_s(enrolments->env->loop) - ISSUER_DEFAULT_LIFETIME_S - REFRESH_S;
+	const int64_t now_s = loop_wall_s(enrolments->env->loop);
+	const int64_t oldest_s = now_s - ISSUER_DEFAULT_LIFETIME_S - REFRESH_S;
 	const size_t n = json_object_size(enrolments->members);
 	struct member_id id;
 	const char *key;
@@ -79,6 +80,8 @@ static bool prune_enrolments(struct enrolments *enrolments)
 	void *next;
 
 	json_object_foreach_safe (enrolments->members, next, key, entry) {
+		if (number_at(entry, "seen_s") < now_s - MAX_JOINING_S)
+			json_object_del(entry, "joining");
 		if (json_object_size(enrolments->members) > MAX_ENROLMENTS ||
 		    number_at(entry, "seen_s") < oldest_s || !member_id_parse(key, &id) ||
 		    enrolments_reject(enrolments, &id))
@@ -96,8 +99,9 @@ static void update_enrolments(struct enrolments *enrolments, const struct view *
 	for (size_t i = 0; i < n; i++) {
 		const struct view_member *member = &view->members[i];
 		const struct member_id_text id = member_id_text(&member->id);
-		const json_t *entry = json_object_get(enrolments->members, id.at);
+		json_t *entry = json_object_get(enrolments->members, id.at);
 
+		has_changed |= json_object_del(entry, "joining") == 0;
 		if (entry &&
 		    (!member_id_number(&member->issuer) ||
 		     has_text(entry, "issuer", member_id_text(&member->issuer).at)) &&
@@ -127,6 +131,7 @@ void enrolments_add(struct enrolments *enrolments, const struct certificate *mem
 				       member->region, member->roles, &member->issuer);
 
 	json_object_set_new(entry, "token", json_stringn(token_hash, JOIN_ID_DIGITS));
+	json_object_set_new(entry, "joining", json_true());
 	json_object_set(entry, "creator_id", json_object_get(token, "creator_id"));
 	(void)prune_enrolments(enrolments);
 	save_enrolments(enrolments);

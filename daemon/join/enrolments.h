@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * enrolments: a GTM's record of the members that may hold a valid certificate, and of the tokens
- * with which it enrolled them. `cluster evict` reads it, because the view lacks members that have
- * been down for long or have not started yet. Control thread only.
+ * with which it enrolled them. `cluster evict` and `keyring remove` read it, because the view lacks
+ * members that have been down for long or have not started yet. Control thread only.
  */
 #pragma once
 
