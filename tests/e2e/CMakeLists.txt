@@ -23,21 +23,22 @@ set(release_only
 	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
 	importer/large manifests outage_edges outage_network outage_origins package quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
-set(quiet outage_origins robustness/robustness)
+set(quiet robustness/robustness)
 # Together, these have every operation and every fault of hosts.
 set(robustness_seeds 37 43)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
 set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
 set(release_later cache_disk ctl edge files http2 steering)
-# `tests/run --long`: tests under sustained load, and then, one at a time, soaks and packaging.
+# `tests/run --long`: tests that take minutes or sustain a load, and then, one at a time, soaks and packaging.
 set(slow
-	address_change change dns_many_names dns_update_promotions dnssec_rsa dnssec_year drain_large_region
-	drill_ready drill_run endpoint_probes_scale graders helm_values idle importer/large rescue_drills
-	rollout_good_changes rollout_watch_variants share_capacity share_cluster share_large_regions
+	acme_cluster active_passive address_change capacity change dns_many_names dns_update_durability
+	dns_update_promotions dnssec_rsa dnssec_year drain_large_region drill_ready drill_run endpoint_probes_scale
+	graders helm_values idle importer/large latency rescue_drills rollout_etcd rollout_failures
+	rollout_good_changes rollout_watch_variants self_checks share_capacity share_cluster share_large_regions
 	share_owner_failures slow zone_compare_large)
 set(serial
 	chain cluster_soak delivery dns_soak drill_defaults helm kube_apiserver outage_edges outage_network
-	platforms robustness/mutants scale soak)
+	outage_origins platforms robustness/mutants scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
