@@ -98,7 +98,16 @@ static void collect_expired(const struct agent *agent, struct forgotten *list)
 				      loop_now(agent->loop), list);
 }
 
-/* A former gateway cannot update the record in its WAN tombstone, so that record is ignored. */
+/* It cannot update the record in its WAN tombstone. */
+static bool is_former_gateway(const struct agent *agent, const struct member *member)
+{
+	const struct view_member *listed =
+		agent->view ? view_member_by_id(agent->view, &member->id) : NULL;
+
+	return member->state == MEMBER_LEFT && listed &&
+	       (listed->is_indirect || member_is_known_live(listed));
+}
+
 static void collect_published(const struct agent *agent, struct forgotten *list)
 {
 	for (enum group_level level = 0; level < N_LEVELS; level++) {
@@ -111,7 +120,7 @@ static void collect_published(const struct agent *agent, struct forgotten *list)
 
 			if (record.len > 0 && !all[i]->is_self &&
 			    !agent_is_evicted(agent, &all[i]->id) &&
-			    (all[i]->state != MEMBER_LEFT || !live_in_view(agent, &all[i]->id)))
+			    !is_former_gateway(agent, all[i]))
 				(void)forgotten_unpack(record, list);
 		}
 	}
@@ -198,7 +207,7 @@ static bool adopt_entries(struct agent *agent, const struct forgotten *list)
 	     i < view->n_forgotten && n_own + n_adopted < FORGOTTEN_RECORD_MAX_ENTRIES; i++) {
 		const struct view_member *member = &view->members[view->n_members + i];
 
-		if (!adopts_entries_of(agent, member->region) ||
+		if (!adopts_entries_of(agent, member->region) || live_in_view(agent, &member->id) ||
 		    !(forgotten_causes(list, &member->id, member->incarnation) &
 		      FORGET_BY_OPERATOR))
 			continue;
