@@ -75,20 +75,19 @@ static int print_removed(struct buf *out, const json_t *root)
 	return 0;
 }
 
-static int check_enrolments_at(struct ctl *ctl, const char *gtm)
+static int check_enrolments_at(struct ctl *ctl, const char *gtm, long long secret)
 {
-	CLEANUP(json_drop)
-	json_t *enrolments =
-		command_try_get(ctl, (struct api_request){ .path = "/enrolments",
-							   .at = gtm,
-							   .timeout_ms = API_TIMEOUT_MS });
+	struct api_response answer;
 	const char *id;
 	json_t *host;
 
-	if (!enrolments)
-		command_warn(ctl, "cannot check whether a host is joining through %s", gtm);
+	ctl->send(&ctl->api, &(struct api_request){ .path = "/enrolments", .at = gtm }, &answer);
+	CLEANUP(json_drop) json_t *enrolments = answer.json;
+	if (answer.r < 0)
+		command_warn(ctl, "warning: cannot check for hosts that are joining through %s: %s",
+			     gtm, answer.error);
 	json_object_foreach (json_object_get(enrolments, "members"), id, host) {
-		if (flag_at(host, "joining"))
+		if (number_at(host, "joining_secret") == secret)
 			return command_fail(
 				ctl, COMMAND_FAILED,
 				"%s is joining, and could be cut off. Wait until its daemon "
@@ -99,16 +98,14 @@ static int check_enrolments_at(struct ctl *ctl, const char *gtm)
 }
 
 /* Until its daemon starts, a host is known only to the GTM that gave it the keyring. */
-static int check_no_host_is_joining(struct ctl *ctl)
+static int check_joining_hosts(struct ctl *ctl, long long secret)
 {
-	CLEANUP(json_drop)
-	json_t *root = command_try_get(
-		ctl, (struct api_request){ .path = "/status", .timeout_ms = API_TIMEOUT_MS });
-	int status = COMMAND_OK;
+	CLEANUP(json_drop) json_t *root = NULL;
+	int status = command_get_members(ctl, &root);
 
 	JSON_EACH (member, json_object_get(json_object_get(root, "view"), "members")) {
 		if (status == COMMAND_OK && has_role(member, "gtm") && has_live_state(member))
-			status = check_enrolments_at(ctl, string_at(member, "name"));
+			status = check_enrolments_at(ctl, string_at(member, "name"), secret);
 	}
 	return status;
 }
@@ -143,9 +140,11 @@ static int cmd_keyring(struct ctl *ctl, int argc, char **argv)
 			continue;
 		if (verb->has_id && (argc != 3 || !span_to_u64(span_str(argv[2]), UINT8_MAX, &id)))
 			break;
-		if (strcmp(word, "remove") == 0 && !force &&
-		    check_no_host_is_joining(ctl) != COMMAND_OK)
-			return COMMAND_FAILED;
+		if (strcmp(word, "remove") == 0 && id > 0 && !force) {
+			int status = check_joining_hosts(ctl, (long long)id);
+			if (status != COMMAND_OK)
+				return status;
+		}
 		snprintf(path, sizeof(path), "%s%.0llu%s", verb->path, (unsigned long long)id,
 			 force ? "&force=1" : "");
 		return command_show(ctl,

@@ -5,8 +5,10 @@
  */
 #include "daemon/join/enrolments.h"
 
+#include "cluster/identity/identity.h"
 #include "cluster/identity/issuer_key.h"
 #include "cluster/identity/join_token_format.h"
+#include "cluster/identity/keyring_format.h"
 #include "cluster/identity/retirement.h"
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
@@ -80,12 +82,13 @@ static bool prune_enrolments(struct enrolments *enrolments)
 	void *next;
 
 	json_object_foreach_safe (enrolments->members, next, key, entry) {
-		if (number_at(entry, "seen_s") < now_s - MAX_JOINING_S)
-			json_object_del(entry, "joining");
 		if (json_object_size(enrolments->members) > MAX_ENROLMENTS ||
 		    number_at(entry, "seen_s") < oldest_s || !member_id_parse(key, &id) ||
 		    enrolments_reject(enrolments, &id))
 			json_object_del(enrolments->members, key);
+		else if (number_at(entry, "seen_s") < now_s - MAX_JOINING_S ||
+			 member_ids_contain((*enrolments->env->view)->evicted, &id))
+			json_object_del(entry, "joining_secret");
 	}
 	return json_object_size(enrolments->members) != n;
 }
@@ -101,7 +104,8 @@ static void update_enrolments(struct enrolments *enrolments, const struct view *
 		const struct member_id_text id = member_id_text(&member->id);
 		json_t *entry = json_object_get(enrolments->members, id.at);
 
-		has_changed |= json_object_del(entry, "joining") == 0;
+		if (member_is_known_live(member))
+			has_changed |= json_object_del(entry, "joining_secret") == 0;
 		if (entry &&
 		    (!member_id_number(&member->issuer) ||
 		     has_text(entry, "issuer", member_id_text(&member->issuer).at)) &&
@@ -124,6 +128,20 @@ void enrolments_view_changed(struct enrolments *enrolments, bool is_urgent)
 		update_enrolments(enrolments, *enrolments->env->view);
 }
 
+/* A joining host gets this file, which can be older than the view. NULL: it is unreadable. */
+static json_t *newest_saved_secret(const struct feature_env *env)
+{
+	char path[SMALL_FILE_PATH_MAX], error[KEYRING_ERROR_MAX];
+	struct keyring keyring;
+	json_t *id = NULL;
+
+	if (small_file_path(env->cluster_conf->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
+	    keyring_load(path, &keyring, error) == 0)
+		id = json_integer(keyring.secrets[keyring.n_secrets - 1].id);
+	crypto_wipe(&keyring, sizeof(keyring));
+	return id;
+}
+
 void enrolments_add(struct enrolments *enrolments, const struct certificate *member,
 		    const char *token_hash, const json_t *token)
 {
@@ -131,7 +149,7 @@ void enrolments_add(struct enrolments *enrolments, const struct certificate *mem
 				       member->region, member->roles, &member->issuer);
 
 	json_object_set_new(entry, "token", json_stringn(token_hash, JOIN_ID_DIGITS));
-	json_object_set_new(entry, "joining", json_true());
+	json_object_set_new(entry, "joining_secret", newest_saved_secret(enrolments->env));
 	json_object_set(entry, "creator_id", json_object_get(token, "creator_id"));
 	(void)prune_enrolments(enrolments);
 	save_enrolments(enrolments);

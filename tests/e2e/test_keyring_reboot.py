@@ -45,6 +45,7 @@ def test_a_host_that_joins_through_another_gtm_blocks_the_removal(site):
     until(lambda: site.join("late", "127.1.0.1", token, gtm=GTM_2), "gtm-2 knows the token", pause_s=0.3)
     site.ctl("keyring", "install")
     until(lambda: site.ctl("keyring", "use", "2"), "the GTMs use the new secret", pause_s=0.3)
+    site.join("with-both-secrets", "127.1.0.2", token)
     for gtm in (GTM_1, GTM_2):
         assert "late is joining" in site.ctl("keyring", "remove", "1", at=gtm, status=FAILED)
     edge = site.members["late"] = Program("late", "meridian-edge", {}, site.folder)
