@@ -124,7 +124,8 @@ def replace_gtm(site, rng, name: str) -> None:
     host = site.hosts[name]
     with site.locks["gtms"], site.locks["issuer"], recorded(site, "lost_disk", [host]):
         _destroy([host])
-        _insist(site, rng, "cluster", "evict", site.ca, name)
+        until(lambda: _insist(site, rng, "cluster", "evict", site.ca, name)["issuer_holders"],
+              "a GTM confirms the new issuer key", RETRY_S, 2)
         join(site, rng, name)
 
 
