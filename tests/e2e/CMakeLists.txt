@@ -32,12 +32,12 @@ set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests that take minutes or sustain a load, and then, one at a time, soaks and packaging.
 set(slow
 	acme_cluster active_passive address_change capacity change dns_many_names dns_update_durability
-	dns_update_promotions dnssec_rsa dnssec_year drain_large_region drill_ready drill_run endpoint_probes_scale
-	graders helm_values idle importer/large latency rescue_drills rollout_etcd rollout_failures
-	rollout_good_changes rollout_watch_variants self_checks share_capacity share_cluster share_large_regions
-	share_owner_failures slow zone_compare_large)
+	dns_update_promotions dnssec_rsa dnssec_year drain_large_region drill_run endpoint_probes_scale graders
+	helm_values idle importer/large latency rescue_drills rollout_etcd rollout_failures rollout_good_changes
+	rollout_watch_variants self_checks share_capacity share_cluster share_large_regions share_owner_failures slow
+	zone_compare_large)
 set(serial
-	chain cluster_soak delivery dns_soak drill_defaults helm kube_apiserver outage_edges outage_network
+	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network
 	outage_origins platforms robustness/mutants scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
@@ -45,13 +45,12 @@ set(not_0.2.0 compat/signed_requests)
 # These download packages. All others run in a network namespace that has only loopback.
 set(needs_network delivery helm helm_values kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
-set(cpu_heavy capacity change drill_ready graders idle)
+set(cpu_heavy capacity change graders idle)
 # Started first, because they take longest.
 set(longest
 	acme acme_cluster acme_protocol active_passive cache_collapse cache_disk change client_probes dashboard dnssec
-	docs drill_ready drill_run error_steering eviction failover faults graders idle join quickstart reachability
-	reload_origins rollout rollout_failures secret_distribution self_checks share_fill share_purge share_responses
-	slow status waf)
+	docs drill_run error_steering eviction failover faults graders idle join quickstart reachability reload_origins
+	rollout rollout_failures secret_distribution self_checks share_fill share_purge share_responses slow status waf)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
