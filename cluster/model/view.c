@@ -239,6 +239,13 @@ const struct view_member *view_member_by_id(const struct view *view, const struc
 					      sizeof(view->members[0]), compare_view_member_id);
 }
 
+bool view_has_forgotten(const struct view *view, const struct member_id *id)
+{
+	return view->n_forgotten > 0 &&
+	       bsearch(id, view->members + view->n_members, view->n_forgotten,
+		       sizeof(view->members[0]), compare_view_member_id);
+}
+
 static int compare_view_service_name(const void *a, const void *b)
 {
 	const struct view_service *service = b;

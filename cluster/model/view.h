@@ -289,6 +289,7 @@ __attribute__((always_inline)) static inline void view_prefetch(const struct vie
 }
 
 const struct view_member *view_member_by_id(const struct view *view, const struct member_id *id);
+bool view_has_forgotten(const struct view *view, const struct member_id *id);
 const struct view_service *view_service_by_name(const struct view_member *member, const char *name);
 
 /* For view builders, tests and simulators: allocates a view of n members, with an arena for strings

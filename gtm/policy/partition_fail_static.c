@@ -91,21 +91,24 @@ static struct edge_set *edge_set_new(struct view *view, size_t max_edges)
 	return edge_set;
 }
 
-/* An evicted edge is not silent, and must not return to DNS with the last known state. */
-static int drop_evicted_edges(struct edge_set **intact, struct span evicted)
+/* An evicted or forgotten edge must not return to DNS with the last known state. A forgotten one
+ * may only be rebooting, so it is kept until that state is in use. */
+static int drop_removed_edges(struct region_contact *region, const struct view *view)
 {
-	const struct edge_set *all = *intact;
+	const struct edge_set *all = region->intact;
 	struct edge_set *kept = edge_set_new(all->view, all->n + all->n_excluded);
 
 	if (!kept)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < all->n + all->n_excluded; i++) {
-		if (member_ids_contain(evicted, &all->edges[i]->id))
+		if (member_ids_contain(view->evicted, &all->edges[i]->id) ||
+		    (region->is_held && view_has_forgotten(view, &all->edges[i]->id)))
 			continue;
 		kept->edges[kept->n + kept->n_excluded] = all->edges[i];
 		++*(i < all->n ? &kept->n : &kept->n_excluded);
 	}
-	edge_set_assign(intact, kept);
+	if (kept->n + kept->n_excluded < all->n + all->n_excluded)
+		edge_set_assign(&region->intact, kept);
 	edge_set_unref(kept);
 	return 0;
 }
@@ -136,17 +139,17 @@ void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)
 	*place = edge_set;
 }
 
-static int apply_new_evictions(struct partition *partition, size_t n_regions,
-			       const struct view *view)
+static int apply_removals(struct partition *partition, size_t n_regions, const struct view *view)
 {
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && view && i < n_regions; i++) {
 		struct region_contact *region = &partition->regions[i];
 		const struct view *last = region->now ? region->now->view : NULL;
+		bool has_new_eviction = !(last && span_eq(last->evicted, view->evicted));
 
-		if (region->intact && !(last && span_eq(last->evicted, view->evicted)))
-			r = drop_evicted_edges(&region->intact, view->evicted);
+		if (region->intact && (has_new_eviction || (region->is_held && view->n_forgotten)))
+			r = drop_removed_edges(region, view);
 	}
 	return err_pass(r);
 }
@@ -191,7 +194,8 @@ static int update_edge_sets(struct partition *partition, const struct steer_conf
 struct edge_counts {
 	size_t n_live, n_cached;    /* among the current edges */
 	size_t n_silent, n_refused; /* among the live edges of `intact` */
-	size_t n_reported_dead;     /* of those, known only from the member cache until then */
+	size_t n_never_reached;     /* of the silent, known only from the member cache until then */
+	size_t n_reported_dead;     /* of those, the ones that other members remember */
 };
 
 static struct edge_counts count_region_edges(const struct region_contact *region)
@@ -212,11 +216,16 @@ static struct edge_counts count_region_edges(const struct region_contact *region
 		edge_set_prefetch(region->intact, i);
 		if (!now || !member_id_equal(&now->id, &then->id))
 			now = view_member_by_id(region->now->view, &then->id);
-		if (!member_is_live(then->state))
+		/* A forgotten edge has left or was removed, so it is no sign of a partition. */
+		if (!member_is_live(then->state) ||
+		    (!now && view_has_forgotten(region->now->view, &then->id)))
 			continue;
+		bool is_silent = !now || (now->state == MEMBER_DEAD && !now->was_refused);
+
 		counts.n_refused += now && now->was_refused;
-		counts.n_silent += !now || (now->state == MEMBER_DEAD && !now->was_refused);
-		counts.n_reported_dead += then->is_cached && now && now->state == MEMBER_DEAD;
+		counts.n_silent += is_silent;
+		counts.n_never_reached += is_silent && then->is_cached;
+		counts.n_reported_dead += is_silent && then->is_cached && now;
 	}
 	return counts;
 }
@@ -248,8 +257,9 @@ static bool update_contact(struct region_contact *region, bool is_deaf, mono_t n
 		!counts.n_cached && !counts.n_live && counts.n_reported_dead >= counts.n_silent;
 	region->first_loss_at = counts.n_silent ? mono_min(region->first_loss_at, now) : MONO_NEVER;
 
-	bool loss_is_old =
-		state == CONTACT_LIVE && mono_diff_ms(now, region->first_loss_at) > LOSS_WINDOW_MS;
+	bool loss_is_old = state == CONTACT_LIVE &&
+			   (counts.n_never_reached == counts.n_silent ||
+			    mono_diff_ms(now, region->first_loss_at) > LOSS_WINDOW_MS);
 	if (counts.n_live + counts.n_cached > 0 && (!counts.n_silent || loss_is_old))
 		edge_set_assign(&region->intact, region->now);
 	return counts.n_live > 0;
@@ -341,7 +351,7 @@ int partition_update(struct partition *partition, const struct steer_conf *conf,
 	bool is_deaf = view && view->is_isolated,
 	     may_be_isolated = is_deaf || partition->is_cut_off;
 	bool any_live = false;
-	int r = apply_new_evictions(partition, conf->n_regions, view);
+	int r = apply_removals(partition, conf->n_regions, view);
 
 	if (r == 0)
 		r = update_edge_sets(partition, conf, view);

@@ -9,7 +9,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from clients import curl
-from cluster import WWW, Cluster
+from cluster import CLIENTS, WWW, Cluster
 from member_peer import Peer, field, fields
 from origin import plain
 from wait import until
@@ -211,6 +211,17 @@ def test_replaced_and_departed_members_do_not_wait_for_their_expiry(site):
     site.purge_is_confirmed("us-east-1")
     assert site.edges["ap-southeast-1"].stop() == 0
     site.wait_until_forgotten("ap-southeast-1")
+
+
+def test_a_restarted_gtm_omits_a_region_that_left_while_it_was_down(site):
+    site.restart_expiring("ap-southeast-1", 3600)
+    until(lambda: site.region_for(CLIENTS[LONE]) == LONE, "the region is in DNS", 90)
+    assert site.gtms["gtm-1"].stop() == 0
+    assert site.edges["ap-southeast-1"].stop() == 0
+    site.wait_until_forgotten("ap-southeast-1")
+    site.gtms["gtm-1"].start()
+    site.wait_for("ap-southeast-1", [])
+    until(lambda: site.region_for(CLIENTS[LONE]) != LONE, "DNS does not wait 15 s for a partition to heal", 8)
 
 
 def test_a_record_cannot_remove_a_live_member(site):

@@ -73,6 +73,16 @@ def test_a_gtm_that_is_cut_off_answers_with_no_evicted_edge(cluster):
     until(lambda: set(answers(cluster, "gtm-1")) == {"ap-southeast"}, "an eviction applies to the last known state")
 
 
+def test_a_gtm_that_is_cut_off_answers_with_no_forgotten_edge(cluster):
+    cluster.cut(["eu-west-1"])
+    until(lambda: dead(cluster, "gtm-1") == {"eu-west-1"}, "the edge is dead", 180, 0.3)
+    cluster.ctl("gtm-1", "forget", "eu-west-1")
+    cluster.cut(["gtm-1"])
+    until(lambda: len(dead(cluster, "gtm-1") - {"eu-west-1"}) == 3, "it has lost the other members", 180, 0.3)
+    assert cluster.metric("gtm-1", "meridian_gtm_fail_static") == 1
+    assert set(answers(cluster, "gtm-1")) == {"us-east", "ap-southeast"}
+
+
 def test_of_a_split_world_the_smaller_part_holds_and_the_greater_steers(cluster):
     few, many = ["gtm-1", "eu-west-1"], ["gtm-2", "us-east-1", "ap-southeast-1"]
     cluster.cut(few, many)

@@ -76,6 +76,14 @@ struct view *bridge_view(const struct bridge *bridge)
 	for (enum record_kind note = 0; bridge->peer && note < N_RECORD_KINDS; note++)
 		view->members[n_edges].records[note] =
 			view_bytes(view, planner_record(bridge->peer->pilot, note));
+	if (bridge->forgets_last_edge) {
+		const struct view_member last = view->members[n_edges - 1];
+
+		view->members[n_edges - 1] = view->members[n_edges];
+		view->members[n_edges] = last;
+		view->n_members--;
+		view->n_forgotten++;
+	}
 	return view;
 }
 

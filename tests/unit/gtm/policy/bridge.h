@@ -39,6 +39,7 @@ struct bridge {
 	size_t n_further; /* edges in Dublin, after the second */
 	size_t n_more;    /* idle services that edges have besides: "x000" … */
 	bool is_deaf;
+	bool forgets_last_edge;
 	const struct bridge *peer; /* another GTM that it hears; or NULL */
 	struct steer_time moment;
 

@@ -121,6 +121,55 @@ static void a_restarted_gtm_removes_a_region_that_others_report_dead(void **stat
 	}
 }
 
+static int count_answers_with(const struct bridge *b, int edge)
+{
+	int n = 0;
+
+	for (uint8_t i = 0; i < 100; i++) {
+		const struct rrset_wire *record =
+			bridge_ask(b, WEB, span_of((uint8_t[]){ 10, 0, i }, 3)).records[0];
+
+		n += record->bytes[record->len - 1] == edge;
+	}
+	return n;
+}
+
+static void the_last_known_state_omits_a_forgotten_edge(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->has_second = true;
+	bridge_pass(b, 600);
+	b->is_deaf = true;
+	for (int i = 0; i <= SECOND; i++)
+		b->edges[i].state = MEMBER_DEAD;
+	bridge_pass(b, 10);
+	assert_in_range(count_answers_with(b, SECOND), 20, 80);
+	b->forgets_last_edge = true;
+	bridge_pass(b, 1);
+	assert_int_equal(count_answers_with(b, DUBLIN), 100);
+}
+
+static void the_last_known_state_omits_an_edge_that_died_before_a_restart(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->has_second = true;
+	for (int i = 0; i <= SECOND; i++)
+		b->edges[i].is_cached = true;
+	bridge_restart(b, 60);
+	bridge_pass(b, 1);
+	for (int i = 0; i <= SECOND; i++)
+		b->edges[i].is_cached = false;
+	b->edges[SECOND].state = MEMBER_DEAD;
+	bridge_pass(b, 30);
+	b->is_deaf = true;
+	bridge_pass(b, 1);
+	assert_int_equal(count_answers_with(b, DUBLIN), 100);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -131,6 +180,8 @@ int main(void)
 		cmocka_unit_test(where_some_edge_is_always_lost_he_does_not_go_back_for_hours),
 		cmocka_unit_test(when_all_edges_have_left_the_answer_is_the_fallback),
 		cmocka_unit_test(a_restarted_gtm_removes_a_region_that_others_report_dead),
+		cmocka_unit_test(the_last_known_state_omits_a_forgotten_edge),
+		cmocka_unit_test(the_last_known_state_omits_an_edge_that_died_before_a_restart),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
