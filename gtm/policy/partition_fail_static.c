@@ -92,7 +92,7 @@ static struct edge_set *edge_set_new(struct view *view, size_t max_edges)
 }
 
 /* An evicted or forgotten edge must not return to DNS with the last known state. A forgotten one
- * may only be rebooting, so it is kept until that state is in use. */
+ * may only be rebooting, so it is kept until the region is held. */
 static int drop_removed_edges(struct region_contact *region, const struct view *view)
 {
 	const struct edge_set *all = region->intact;
@@ -257,9 +257,10 @@ static bool update_contact(struct region_contact *region, bool is_deaf, mono_t n
 		!counts.n_cached && !counts.n_live && counts.n_reported_dead >= counts.n_silent;
 	region->first_loss_at = counts.n_silent ? mono_min(region->first_loss_at, now) : MONO_NEVER;
 
-	bool loss_is_old = state == CONTACT_LIVE &&
-			   (counts.n_never_reached == counts.n_silent ||
-			    mono_diff_ms(now, region->first_loss_at) > LOSS_WINDOW_MS);
+	/* An edge that this process has never reached most likely died before it started. */
+	int64_t window_ms = counts.n_never_reached == counts.n_silent ? HEAL_MS : LOSS_WINDOW_MS;
+	bool loss_is_old =
+		state == CONTACT_LIVE && mono_diff_ms(now, region->first_loss_at) > window_ms;
 	if (counts.n_live + counts.n_cached > 0 && (!counts.n_silent || loss_is_old))
 		edge_set_assign(&region->intact, region->now);
 	return counts.n_live > 0;

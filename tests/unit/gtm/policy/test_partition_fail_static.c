@@ -154,20 +154,22 @@ static void the_last_known_state_omits_a_forgotten_edge(void **state)
 static void the_last_known_state_omits_an_edge_that_died_before_a_restart(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new("", "");
+	for (int after_s = 2; after_s <= 30; after_s += 28) { /* 2: one partition causes both */
+		BRIDGE b = bridge_new("", "");
 
-	b->has_second = true;
-	for (int i = 0; i <= SECOND; i++)
-		b->edges[i].is_cached = true;
-	bridge_restart(b, 60);
-	bridge_pass(b, 1);
-	for (int i = 0; i <= SECOND; i++)
-		b->edges[i].is_cached = false;
-	b->edges[SECOND].state = MEMBER_DEAD;
-	bridge_pass(b, 30);
-	b->is_deaf = true;
-	bridge_pass(b, 1);
-	assert_int_equal(count_answers_with(b, DUBLIN), 100);
+		b->has_second = true;
+		for (int i = 0; i <= SECOND; i++)
+			b->edges[i].is_cached = true;
+		bridge_restart(b, 60);
+		bridge_pass(b, 1);
+		for (int i = 0; i <= SECOND; i++)
+			b->edges[i].is_cached = false;
+		b->edges[SECOND].state = MEMBER_DEAD;
+		bridge_pass(b, after_s);
+		b->is_deaf = true;
+		bridge_pass(b, 1);
+		assert_int_equal(count_answers_with(b, SECOND) > 0, after_s == 2);
+	}
 }
 
 int main(void)
