@@ -79,7 +79,8 @@ def _read(site, workload, event, repaired: bool) -> None:
     for gtm in site.gtms:
         for region, network in CLIENTS.items():
             near = {host.address for host in site.hosts.values() if host.region == region}
-            subnets = [dns.edns.ECSOption(network.replace("0.0/24", f"{number}.0"), 24) for number in range(4)]
+            # Networks without clients, because any region can have the lowest measured latency here.
+            subnets = [dns.edns.ECSOption(network.replace("0.0/24", f"{number}.0"), 24) for number in range(128, 132)]
             for service in SERVICES:  # exploration sends a few networks elsewhere
                 assert any(near & set(_ask(gtm, service, "A", options=[subnet])) for subnet in subnets), \
                     f"{gtm} sends no clients of {service} to {region}"
