@@ -133,7 +133,8 @@ int agent_new_swim(struct agent *agent, const struct swim_env *env, struct swim 
 
 /* ---- shared by keyring_channel.c and member_eviction.c ---- */
 
-void save_identity_file(const struct agent *agent, const char *name, struct span bytes);
+/* Logs its errors. */
+int save_identity_file(const struct agent *agent, const char *name, struct span bytes);
 struct span differing_fact(const struct agent *agent, const struct member *member, uint32_t key);
 int load_evictions(struct agent *agent);
 void publish_evictions(struct agent *agent);

@@ -6,6 +6,8 @@
  * down. Adopted state is saved in the identity directory, because the configured keyring file may
  * belong to root.
  */
+#include <unistd.h>
+
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
 #include "cluster/codec/fact_codec.h"
@@ -26,9 +28,10 @@ struct keyring_channel {
 	struct file_stamps keyring_age; /* of the configured file */
 	int64_t keyring_saves_ns;       /* the rate limiter's state */
 	bool keyring_unsaved;
+	bool has_unsaved_secret;
 };
 
-void save_identity_file(const struct agent *agent, const char *name, struct span bytes)
+int save_identity_file(const struct agent *agent, const char *name, struct span bytes)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	int r = small_file_path(agent->conf->identity, name, path);
@@ -38,17 +41,19 @@ void save_identity_file(const struct agent *agent, const char *name, struct span
 	if (r < 0)
 		LOG_ERROR("cluster.keys_unsaved", kv_str("file", name),
 			  kv_str("folder", agent->conf->identity), kv_err(r));
+	return err_pass(r);
 }
 
-static void save_keyring(const struct agent *agent)
+static int save_keyring(const struct agent *agent)
 {
 	struct buf text;
 
 	buf_init(&text, KEYRING_MAX_BYTES);
 	keyring_print(&agent->keyring, &text);
-	save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
+	int r = save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
 	crypto_wipe(text.at, text.len);
 	buf_fini(&text);
+	return err_pass(r);
 }
 
 /* ---- the keyring ---- */
@@ -75,23 +80,46 @@ static void adopt_keyring(struct agent *agent, const struct keyring *newer, cons
 }
 
 /* Saves at once, so that a member that is killed now does not restart with a removed secret. Only a
- * flood of keyring changes is delayed. */
-static void save_keyring_soon(struct agent *agent)
+ * flood of keyring changes is delayed. Publishing a new secret lets the others remove the old one,
+ * so that waits for disk space. After other errors, the operator maintains the configured file. */
+static void save_and_publish_keyring(struct agent *agent)
 {
 	struct keyring_channel *channel = CHANNEL_STATE(agent, keyring_channel);
 	static const struct gcra_rate rate = { .interval_ns = 1000000000, .burst = 20 };
 
 	channel->keyring_unsaved =
 		!gcra_take(&rate, loop_now(agent->loop), &channel->keyring_saves_ns).passes;
-	if (!channel->keyring_unsaved)
-		save_keyring(agent);
+	if (!channel->keyring_unsaved) {
+		int r = save_keyring(agent);
+
+		channel->has_unsaved_secret &= storage_is_full(r);
+	}
+	if (!channel->has_unsaved_secret)
+		publish_keyring(agent);
 }
 
-static void change_keyring(struct agent *agent, const struct keyring *newer, const char *from)
+static bool keyring_adds_secret(const struct keyring *local, const struct keyring *newer)
 {
+	for (size_t i = 0; i < newer->n_secrets; i++) {
+		const struct keyring_secret *known = keyring_find(local, newer->secrets[i].id);
+
+		if (!known || memcmp(known->bytes, newer->secrets[i].bytes, CRYPTO_KEY_BYTES) != 0)
+			return true;
+	}
+	return false;
+}
+
+/* Only a peer's keyring may wait. A change that begins here could later undo a revocation. */
+static void change_keyring(struct agent *agent, const struct keyring *newer, const char *from,
+			   bool may_wait)
+{
+	struct keyring_channel *channel = CHANNEL_STATE(agent, keyring_channel);
+
+	channel->has_unsaved_secret = may_wait && (channel->has_unsaved_secret ||
+						   keyring_adds_secret(&agent->keyring, newer));
 	adopt_keyring(agent, newer, from);
-	save_keyring_soon(agent);
-	publish_keyring(agent);
+	save_and_publish_keyring(agent);
+	agent_view_changed(agent);
 }
 
 /* A file that was edited by hand keeps the previous revision, which is then raised here. */
@@ -119,7 +147,7 @@ static void reload_keyring_file(struct agent *agent)
 			kv_str("reason",
 			       "it belongs to another cluster; changing clusters needs a restart"));
 	else if (keyring_file_is_newer(&agent->keyring, &file))
-		change_keyring(agent, &file, path);
+		change_keyring(agent, &file, path, false);
 	else if (keyring_compare(&agent->keyring, &file) != 0)
 		LOG_WARN(
 			"cluster.keyring_old", kv_str("file", path),
@@ -147,7 +175,7 @@ static void check_peer_keyring(struct agent *agent, const struct member *member)
 	    keyring_compare(&agent->keyring, &remote) >= 0)
 		return;
 	if (remote.revision - agent->keyring.revision <= MAX_REVISIONS_AHEAD)
-		change_keyring(agent, &remote, fact_key_certificate(member->key)->name);
+		change_keyring(agent, &remote, fact_key_certificate(member->key)->name, true);
 }
 
 /* ---- hooks ---- */
@@ -182,6 +210,7 @@ static int keyring_channel_load(struct agent *agent)
 static int keyring_channel_start(struct agent *agent, const struct cluster_start *start)
 {
 	(void)start;
+	groups_set_keyring(agent->groups, &agent->keyring);
 	publish_keyring(agent);
 	publish_evictions(agent);
 	return 0;
@@ -237,8 +266,8 @@ static void keyring_channel_every_second(struct agent *agent)
 	struct keyring_channel *channel = CHANNEL_STATE(agent, keyring_channel);
 	struct file_stamps *age = &channel->keyring_age;
 
-	if (channel->keyring_unsaved)
-		save_keyring_soon(agent);
+	if (channel->keyring_unsaved || channel->has_unsaved_secret)
+		save_and_publish_keyring(agent);
 	if (file_change_of(age, hash_file_status(agent->conf->keyring, 0)) != FILE_CHANGED)
 		return;
 	age->loaded = age->seen;
@@ -291,12 +320,25 @@ static void on_keyring_command(struct agent *agent, const void *args, struct spa
 
 	(void)bytes;
 	if (r == 0)
-		change_keyring(agent, &changed, "an operator");
+		change_keyring(agent, &changed, "an operator", false);
 	else
 		LOG_WARN("cluster.keyring_unchanged", kv_uint("secret", command->id),
 			 kv_str("error", keyring_change_error(r)),
 			 kv_str("msg", "the keyring was not changed; see meridianctl keyring"));
 	crypto_wipe(&changed, sizeof(changed));
+}
+
+/* statvfs() would miss quotas and reserved blocks. */
+bool cluster_disk_is_full(struct cluster *cluster)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	int r = small_file_path(cluster_agent(cluster)->conf->identity, ".space-check", path);
+
+	if (r == 0)
+		r = small_file_write(path, span_str("\n"), 0600);
+	if (r == 0)
+		(void)unlink(path);
+	return storage_is_full(r);
 }
 
 int cluster_change_keyring(struct cluster *cluster, enum keyring_change change, uint8_t id)

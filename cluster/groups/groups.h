@@ -53,6 +53,9 @@ mono_t groups_step(struct groups *groups, mono_t now, const struct swim_event *e
  * NULL, or a saved WAN group that supplies the members not seen since the start. The caller owns
  * the result. NULL: out of memory. */
 struct view *groups_view(struct groups *groups, const struct swim *cached);
+/* Makes `has_secrets` in views refer to this keyring, not to the published one. Borrows it. */
+struct keyring;
+void groups_set_keyring(struct groups *groups, const struct keyring *keyring);
 /* As groups_view(), but decodes only what has changed since the last call with this cache, and
  * shares the rest with earlier views. Views may outlive the cache. */
 struct view_cache;

@@ -52,7 +52,8 @@ struct groups {
 	struct forgotten forgotten;
 
 	/* merged_view.c */
-	mono_t view_ends_at; /* when the last view expires */
+	mono_t view_ends_at;           /* when the last view expires */
+	const struct keyring *keyring; /* borrowed; or NULL */
 
 	/* join_redirect.c */
 	struct addr seeds[SWIM_MAX_SEEDS];

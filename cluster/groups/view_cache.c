@@ -259,23 +259,35 @@ static bool member_view_from_row(struct groups *groups, const struct summary_fac
 }
 
 /* Only members, which have the secrets anyway, see these fingerprints. */
-struct summary_secrets member_view_secrets(struct groups *groups, const struct member *member)
+static struct summary_secrets secret_fingerprints(const struct keyring *keyring)
 {
 	struct summary_secrets secrets = { .n = 0 };
-	struct keyring keyring;
 
-	if (!fact_unpack_keyring(&groups->decoder, facts_bytes(&member->facts, FACT_KEYRING),
-				 &keyring))
-		return secrets;
-	for (; secrets.n < keyring.n_secrets; secrets.n++) {
-		const struct keyring_secret *secret = &keyring.secrets[secrets.n];
+	for (; secrets.n < keyring->n_secrets; secrets.n++) {
+		const struct keyring_secret *secret = &keyring->secrets[secrets.n];
 		uint32_t mark = htonl(
 			(uint32_t)hash_fixed(span_of(secret->bytes, CRYPTO_KEY_BYTES), secret->id));
 
 		memcpy(secrets.fingerprints[secrets.n], &mark, sizeof(mark));
 	}
+	return secrets;
+}
+
+struct summary_secrets member_view_secrets(struct groups *groups, const struct member *member)
+{
+	struct summary_secrets secrets = { .n = 0 };
+	struct keyring keyring;
+
+	if (fact_unpack_keyring(&groups->decoder, facts_bytes(&member->facts, FACT_KEYRING),
+				&keyring))
+		secrets = secret_fingerprints(&keyring);
 	crypto_wipe(&keyring, sizeof(keyring));
 	return secrets;
+}
+
+void groups_set_keyring(struct groups *groups, const struct keyring *keyring)
+{
+	groups->keyring = keyring;
 }
 
 /* ---- entries ---- */
@@ -672,7 +684,8 @@ struct view *view_cache_take_view(struct view_cache *cache, size_t n_members,
 void view_cache_begin(struct view_cache *cache, struct groups *groups)
 {
 	cache->groups = groups;
-	cache->secrets = member_view_secrets(groups, groups_me(groups));
+	cache->secrets = groups->keyring ? secret_fingerprints(groups->keyring)
+					 : member_view_secrets(groups, groups_me(groups));
 	cache->has_failed = false;
 	buf_reset(&cache->new_rows);
 }

@@ -13,10 +13,15 @@
 /* A stored file has a newer format version than this release reads. */
 enum { FORMAT_ENEWER = EMEDIUMTYPE };
 
-/* The file system is out of blocks, inodes or quota, or is read-only. */
+/* The file system is out of blocks, inodes or quota. */
+static inline bool storage_is_full(int r)
+{
+	return r == -ENOSPC || r == -EDQUOT;
+}
+
 static inline bool storage_is_unwritable(int r)
 {
-	return r == -ENOSPC || r == -EDQUOT || r == -EROFS;
+	return storage_is_full(r) || r == -EROFS;
 }
 
 #if defined(MERIDIAN_SLOW_CHECKS)

@@ -128,7 +128,7 @@ static int check_secret_use(const struct view *view, const struct keyring_reques
 		return 0;
 	snprintf(reterr, 256,
 		 "only %zu of %zu live members have secret %u: check `meridianctl keyring list`, "
-		 "and wait for the others",
+		 "and wait for the others, or free their disk space",
 		 n_having, n, (unsigned)req->id);
 	return -EBUSY;
 }
@@ -160,11 +160,11 @@ static int check_secret_removal(const struct keyring_routes *routes,
 		if ((member->has_secrets & ~(1u << at)) != 0 ||
 		    (i >= view->n_members && has_successor(view, member)))
 			continue;
-		snprintf(
-			reterr, 256,
-			"%s (%s) would be cut off: it has no other secret. Wait for it, forget it, "
-			"or use --force and later copy another member's cluster.keys to it",
-			member->name, member_state_name(member->state));
+		snprintf(reterr, 256,
+			 "%s (%s) would be cut off: it has saved no other secret. Wait for it, "
+			 "forget it, "
+			 "or use --force and later copy another member's cluster.keys to it",
+			 member->name, member_state_name(member->state));
 		return -EBUSY;
 	}
 	return 0;
@@ -175,6 +175,10 @@ static int check_keyring_request(const struct keyring_routes *routes, struct key
 {
 	const struct view *view = *routes->view;
 
+	if (!req->force && cluster_disk_is_full(*routes->cluster))
+		return refuse_keyring_change(reterr,
+					     "this member cannot save the keyring: free its disk "
+					     "space, or run the command on another GTM");
 	if (req->change == KEYRING_INSTALL) {
 		req->id = unused_secret_id(view);
 		return view->n_secrets < VIEW_MAX_SECRETS

@@ -170,6 +170,28 @@ def test_members_run_on_an_unwritable_disk_and_save_again(site, disk, lack, has_
     assert not re.search("Sanitizer|MUST failed|process.refused", "".join(map(whole_log, affected(site))))
 
 
+def test_a_key_rotation_waits_until_the_new_key_is_saved(site, disk):
+    def secrets(member):
+        return [secret["members"] for secret in json.loads(site.ctl(member, "keyring", "list", "--json"))["secrets"]]
+
+    del site.edges[EDGE].config["stores"][0]["disk"]  # it might free a block
+    site.edges[EDGE].write_config()
+    site.start().settle()
+    disk.exhaust("blocks")
+    assert "free its disk space" in site.ctl(GTM, "keyring", "install", status=1)
+    site.ctl(WITNESS, "keyring", "install")
+    until(lambda: len(secrets(GTM)) == 2, "the GTM has the new secret in memory")
+    assert secrets(GTM) == [3, 1]
+    assert "free their disk space" in site.ctl(WITNESS, "keyring", "use", "2", status=1)
+    disk.free()
+    until(lambda: site.ctl(GTM, "keyring", "use", "2"), "all members have saved the secret", 60, 0.3)
+    site.edges[EDGE].kill()
+    site.ctl(GTM, "keyring", "remove", "1")
+    until(lambda: len(secrets(WITNESS)) == 1, "the old secret is removed")
+    site.edges[EDGE].start()
+    until(lambda: secrets(EDGE) == [3], "the edge has rejoined", 60)
+
+
 def test_unix_sockets_are_created_once_there_are_inodes(site, disk):
     edge = site.edges[EDGE]
     sockets = disk.path / "admin.sock", disk.path / "takeover.sock"
