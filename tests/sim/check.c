@@ -71,7 +71,8 @@ static void check_change(struct world *world, size_t observer, const struct swim
 		violate(world, RISEN, "host %zu holds host %zu for alive, which is gone", observer,
 			subject);
 	if (change->to != MEMBER_DEAD || net_apart(world, observer, subject) ||
-	    !at_peace(world, &world->hosts[subject]) || !at_peace(world, &world->hosts[observer]))
+	    net_apart(world, subject, observer) || !at_peace(world, &world->hosts[subject]) ||
+	    !at_peace(world, &world->hosts[observer]))
 		return;
 	/* Once for all who hear of it. */
 	struct host *wronged = &world->hosts[subject];

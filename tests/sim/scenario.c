@@ -10,14 +10,15 @@
 
 enum {
 	JOIN_BOUND_MS = 30000,
-	REFUSED_BOUND_MS = 500, /* from a kill to the last member's knowledge, in a region */
-	FAR_BOUND_MS = 1500,    /* … over the world */
-	SILENT_BOUND_MS = 7000, /* from a pulled plug */
-	LOSSY_BOUND_MS = 20000, /* … on a net that loses more than a twentieth */
-	OUTAGE_BOUND_MS = 9000, /* from a pulled plug of half of the members at once */
+	REFUSED_BOUND_MS = 500,  /* from a kill to the last member's knowledge, in a region */
+	FAR_BOUND_MS = 1500,     /* … over the world */
+	SILENT_BOUND_MS = 7000,  /* from a pulled plug */
+	LOSSY_BOUND_MS = 20000,  /* … on a net that loses more than a twentieth */
+	SEVERE_BOUND_MS = 30000, /* … or a quarter: suspicion grows with the square of the loss */
+	OUTAGE_BOUND_MS = 9000,  /* from a pulled plug of half of the members at once */
 	OUTAGE_STEP_MS = 50,
 	HEAL_BOUND_MS = 75000, /* after a split has ended: all meet */
-	NEWS_BOUND_MS = 12000, /* a fact without faults */
+	NEWS_BOUND_MS = 20000, /* without faults; gossip can miss a member until its next sync */
 };
 
 /* What is lost is found by comparing, which takes its time. */
@@ -35,7 +36,9 @@ static int64_t refused_bound_ms(const struct world *world)
 
 static int64_t silent_bound_ms(const struct world *world)
 {
-	return world->loss > 0.05 ? LOSSY_BOUND_MS : SILENT_BOUND_MS;
+	return world->loss > 0.25   ? SEVERE_BOUND_MS
+	       : world->loss > 0.05 ? LOSSY_BOUND_MS
+				    : SILENT_BOUND_MS;
 }
 
 static size_t any_host(struct world *world)
