@@ -6,8 +6,6 @@
  * down. Adopted state is saved in the identity directory, because the configured keyring file may
  * belong to root.
  */
-#include <unistd.h>
-
 #include "cluster/agent/channel.h"
 #include "cluster/agent/fact_signature.h"
 #include "cluster/codec/fact_codec.h"
@@ -331,13 +329,14 @@ static void on_keyring_command(struct agent *agent, const void *args, struct spa
 /* statvfs() would miss quotas and reserved blocks. */
 bool cluster_disk_is_full(struct cluster *cluster)
 {
+	static const struct state_file file = { &format_plain, .mode = 0600, .no_retry = true };
 	char path[SMALL_FILE_PATH_MAX];
 	int r = small_file_path(cluster_agent(cluster)->conf->identity, ".space-check", path);
 
 	if (r == 0)
-		r = small_file_write(path, span_str("\n"), 0600);
+		r = state_file_save(&file, path, span_str("\n"));
 	if (r == 0)
-		(void)unlink(path);
+		(void)state_file_remove(&file, path);
 	return storage_is_full(r);
 }
 
