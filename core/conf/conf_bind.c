@@ -643,6 +643,7 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct nod
 	void *at = (uint8_t *)base + key->offset;
 	bool was_in_secret = conf->is_in_secret;
 
+	MUST(key->type != CONF_TYPE_SECTION || key->section);
 	if (!may_bind(conf, ref, 0))
 		return;
 	conf->is_in_secret =

@@ -87,6 +87,7 @@ static void sim_region(const struct sim_options *options, const struct trace *tr
 	struct sim_edge edges[N_EDGES];
 	struct rng rng;
 
+	MUST(options->n_objects > 0);
 	rng_seed(&rng, total_bytes);
 	for (size_t i = 0; i < n_edges; i++) {
 		edges[i].items = calloc(options->n_objects, sizeof(struct sim_item));

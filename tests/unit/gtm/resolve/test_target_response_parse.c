@@ -19,6 +19,7 @@ static bool parse_response(struct span message, struct target_answer *answer)
 {
 	struct dns_reply reply;
 
+	*answer = (struct target_answer){ 0 };
 	if (dns_reply_parse(message, &reply) < 0)
 		return false;
 	target_response_parse(&reply, TARGET_IPV4, answer);
