@@ -30,11 +30,6 @@ def case_of(real: dict) -> tuple[str, int, int]:
     return real["net"], real["loss"], real["members"]
 
 
-def is_detailed(real: dict) -> bool:
-    """Older runs have neither the first suspicion nor what TCP sent again."""
-    return len(real["silent"][0]) > 2
-
-
 def keep(real: dict) -> None:
     with open(KEPT, "a+") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -112,7 +107,7 @@ def at_rest(build: pathlib.Path, real: dict) -> dict[str, str]:
         "other messages": f"{total('messages_out') - of_membership:.1f}",
         "empty packets": f"{total('packets.empty'):.1f}",
         "bytes of greetings": f"{total('bytes.*greeting'):,.0f}",
-        "bytes sent again": f"{total('bytes_again'):,.0f}" if is_detailed(real) else "",
+        "bytes sent again": f"{total('bytes_again'):,.0f}",
         "refutations an hour": f"{total('refutations') * 3600:.0f} / {simulated['refutations']:.0f}",
         "bytes with headers": f"{total('ip_bytes'):,.0f}",
         "false deaths in member-hours": " / ".join(
@@ -142,7 +137,7 @@ def table(title: str, cases: list[dict], row_of) -> str:
 def print_tables(build: pathlib.Path) -> None:
     cases = [json.loads(line) for line in KEPT.read_text().splitlines()]
     tables = (table("Until it is known: median ms, sockets / simulator", cases, lambda real: times(build, real)) +
-              table("The two parts of a silence: median ms, sockets / simulator", list(filter(is_detailed, cases)),
+              table("The two parts of a silence: median ms, sockets / simulator", cases,
                     lambda real: parts(build, real)) +
               table("At rest: a second from each member, sockets / simulator", cases, lambda real: at_rest(build, real)) +
               table("The runs on sockets: times in ms", cases, circumstances))
