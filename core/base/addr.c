@@ -44,7 +44,7 @@ static bool v6_parse(struct span text, struct addr *ret_addr)
 
 	if (!ip_from_text(text, AF_INET6, &addr.v6.sin6_addr))
 		return false;
-	*ret_addr = addr;
+	*ret_addr = addr_is_dual_stack(&addr) ? addr_any(AF_INET, 0) : addr;
 	return true;
 }
 

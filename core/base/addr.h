@@ -33,7 +33,8 @@ struct addr addr_from_sockaddr(const struct sockaddr *sa, socklen_t len);
 /* `ip` has 4 or 16 bytes in network order. Any other length gives an empty address. */
 struct addr addr_from_ip(struct span ip, uint16_t port);
 
-/* Formats into `text` (ADDR_TEXT_MAX) as addr_parse() reads it; "-" if empty. Returns `text`. */
+/* Formats into `text` (ADDR_TEXT_MAX) as addr_parse() reads it, except for "-" if empty and ":PORT"
+ * if dual-stack. Returns `text`. */
 const char *addr_text(const struct addr *addr, char *text);
 /* Formats into `text` (IP_TEXT_MAX) without the port; "unix" for a unix socket. */
 const char *addr_ip_text(const struct addr *addr, char *text);
@@ -47,7 +48,8 @@ bool addr_is_loopback(const struct addr *addr); /* true for unix */
 bool addr_is_any(const struct addr *addr);      /* 0.0.0.0 or :: */
 struct addr addr_any(int family, uint16_t port);
 /* What `:PORT` listens on: one socket for IPv4 and IPv6, or 0.0.0.0 if the kernel has no IPv6. The
- * dual-stack address is stored as ::ffff:0.0.0.0, which no IPv6-only socket can be bound to. */
+ * dual-stack address is stored as ::ffff:0.0.0.0, which no IPv6-only socket can be bound to. The
+ * parsers read that text as 0.0.0.0. */
 struct addr addr_all_interfaces(uint16_t port);
 bool addr_is_dual_stack(const struct addr *addr);
 /* Whether listeners on both would get the same clients: equal, or `:80` and `[::]:80`. */

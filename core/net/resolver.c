@@ -110,6 +110,7 @@ int resolver_compare_addrs(const void *a, const void *b)
 
 static void lookup_add_addr(struct resolver_lookup *lookup, struct addr addr, uint32_t ttl_s)
 {
+	addr = addr_from_sockaddr(&addr.any, addr.len); /* unmaps an IPv4-mapped address */
 	buf_add(&lookup->parts[addr.any.sa_family == AF_INET6].addrs, span_of(&addr, sizeof(addr)));
 	lookup->result.ttl_s = MIN(lookup->result.ttl_s, ttl_s);
 	lookup->result.r = 0;

@@ -121,6 +121,11 @@ static void mapped_address_counts_as_ipv4(void **state)
 	assert_string_equal(addr_ip_text(&mapped, text), "192.0.2.1");
 	prefix = must_prefix("::ffff:192.0.2.0/120");
 	assert_string_equal(prefix_text(&prefix, text), "192.0.2.0/24");
+	mapped = must_parse("[::ffff:0.0.0.0]:80");
+	plain = must_parse("0.0.0.0:80");
+	assert_true(addr_eq(&mapped, &plain));
+	assert_true(addr_parse_ip(SPAN_LIT("::ffff:0:0"), &mapped));
+	assert_false(addr_is_dual_stack(&mapped));
 }
 
 static void equality_looks_at_address_and_port(void **state)

@@ -42,7 +42,7 @@ static void record_put(uint8_t **at, unsigned type, unsigned ttl_s, struct span 
 	*at += rdata.len;
 }
 
-/* Two A records and one AAAA for a.test; NXDOMAIN for the rest. */
+/* Two A records and one AAAA for a.test, an IPv4-mapped AAAA for m.test; NXDOMAIN for the rest. */
 static size_t answer_make(const uint8_t *question, size_t len, uint8_t *answer)
 {
 	struct cursor c = cursor_over(span_of(question, len));
@@ -51,6 +51,7 @@ static size_t answer_make(const uint8_t *question, size_t len, uint8_t *answer)
 
 	cursor_skip(&c, 12);
 	bool known = span_starts(c.rest, SPAN_LIT("\1a\4test\0"));
+	bool is_mapped = span_starts(c.rest, SPAN_LIT("\1m\4test\0"));
 	while ((label = cursor_u8(&c)))
 		cursor_skip(&c, label);
 	uint16_t type = cursor_u16(&c);
@@ -67,12 +68,15 @@ static size_t answer_make(const uint8_t *question, size_t len, uint8_t *answer)
 		record_put(&at, TYPE_AAAA, 120,
 			   SPAN_LIT("\x20\x01\x0d\xb8\0\0\0\0\0\0\0\0\0\0\0\1"));
 		n = 1;
+	} else if (is_mapped && type == TYPE_AAAA) {
+		record_put(&at, TYPE_AAAA, 120, SPAN_LIT("\0\0\0\0\0\0\0\0\0\0\xff\xff\0\0\0\0"));
+		n = 1;
 	} else if (known && type == TYPE_SRV) {
 		record_put(&at, TYPE_SRV, 90, SPAN_LIT("\0\1\0\5\x1f\x90\1b\4test\0"));
 		n = 1;
 	}
 	uint8_t *head = answer + 2;
-	u16_put(&head, known ? 0x8580 : 0x8583);
+	u16_put(&head, known || is_mapped ? 0x8580 : 0x8583);
 	u16_put(&head, 1);
 	u16_put(&head, n);
 	u16_put(&head, 0);
@@ -174,6 +178,16 @@ static void name_gives_ipv4_then_ipv6_and_the_least_ttl(void **state)
 	assert_string_equal(addr_ip_text(&bench->told.addrs[1], text), "192.0.2.2");
 	assert_string_equal(addr_ip_text(&bench->told.addrs[2], text), "2001:db8::1");
 	assert_int_equal(addr_port(&bench->told.addrs[0]), 0);
+}
+
+static void mapped_address_is_returned_as_ipv4(void **state)
+{
+	struct bench *bench = *state;
+	char text[ADDR_TEXT_MAX];
+
+	ask(bench, "m.test");
+	assert_int_equal(bench->told.n_addrs, 1);
+	assert_string_equal(addr_text(&bench->told.addrs[0], text), "0.0.0.0:0");
 }
 
 static void unknown_name_is_enoent(void **state)
@@ -316,6 +330,7 @@ int main(void)
 #define BENCH_TEST(name) cmocka_unit_test_setup_teardown(name, bench_open, bench_close)
 	const struct CMUnitTest tests[] = {
 		BENCH_TEST(name_gives_ipv4_then_ipv6_and_the_least_ttl),
+		BENCH_TEST(mapped_address_is_returned_as_ipv4),
 		BENCH_TEST(unknown_name_is_enoent),
 		BENCH_TEST(who_has_gone_is_told_nothing),
 		BENCH_TEST(srv_records_come_with_their_ttl),
