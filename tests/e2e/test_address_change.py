@@ -95,7 +95,6 @@ def moving_public_address(site: Site, client: Client, old: str, new: str):
 def site(tmp_path_factory):
     site = Site(tmp_path_factory.mktemp("address"))
     (site.directory / "country.mmdb").unlink()  # each rollout would index it, which is slow
-    site.edit("edge.yaml", {"    advertise: ${node.address}:7947\n": ""})
     site.add("gtm-1", GTM_1, f"@{site.ca}/bootstrap.token")
     roll_out(site, {"policy: nearest, ttl: 30s, answers: 1": f"policy: all, ttl: {TTL_S}s, answers: 2",
                     "geography:": "#", "  - {name: us-east": "#", "  - {name: ap-southeast": "#",

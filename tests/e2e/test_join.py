@@ -33,7 +33,7 @@ class Site:
             "/var/log/meridian-edge": "${state_directory}/data", "{file: ": '{file: "', "access.log": 'access.log"',
             "/var/cache/meridian-edge, size: 1GiB": '"${state_directory}/data/cache", size: 256MiB',
             '  - {name: http6, address: "[::]:80"}\n': "", "0.0.0.0:80": "${node.address}:8080",
-            "app.internal:8080": self.origin.address})
+            ":7947": "${node.listen_address}:7947", "app.internal:8080": self.origin.address})
         self.edit("gtm.yaml", {'"0.0.0.0:53", "[::]:53"': '"${node.address}:5353"', "203.0.113.": "127.1.0.",
                                "/usr/share/meridian/": ""})
         shutil.copy(ROOT / "deploy/geo/country.mmdb", self.directory)

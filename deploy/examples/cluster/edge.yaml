@@ -10,10 +10,7 @@ listeners:
   # - {name: https, address: "0.0.0.0:443", tls: &tls {certificates: [{certificate: "secret:api.pem", key: "secret:api.pem"}]}}
   # - {name: https6, address: "[::]:443", tls: *tls}
   # To serve HTTP/3, add `http3: true` to those two listeners and open UDP port 443: see guides/proxy/http3.md.
-  - name: rescue   # requests from other regions' edges
-    address: ${node.listen_address}:7947
-    advertise: ${node.address}:7947
-    rescue: true
+  - {name: rescue, address: ":7947", rescue: true}   # requests from other edges, sent to the gossip IP address
 stores:
   - {name: main, memory: 256MiB, disk: {path: /var/cache/meridian-edge, size: 1GiB}}
 pools:

@@ -80,6 +80,33 @@ static void http3_ports_are_published_even_without_probes_or_addresses(void **st
 		     "443:46 h3=443:4 h3=444:46 h3=445:");
 }
 
+static void a_wildcard_rescue_listener_is_published_at_the_gossip_address(void **state)
+{
+	static const char *const cases[][2] = {
+		{ "listen: '10.0.0.1:7946'", "10.0.0.1:7947" },
+		{ "listen: '10.0.0.1:7946', advertise: '192.0.2.9:7946'", "192.0.2.9:7947" },
+		{ "listen: '[2001:db8::1]:7946'", "[2001:db8::1]:7947" },
+	};
+	struct conf *conf;
+	char text[512];
+	void *edge;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		snprintf(text, sizeof(text),
+			 "node: {name: e, region: r, addresses: [192.0.2.1]}\n"
+			 "cluster: {%s, keyring: k, identity: i}\n"
+			 "listeners: [{name: r, address: ':7947', rescue: true}]\n",
+			 cases[i][0]);
+		assert_int_equal(
+			conf_read_text(span_str(text), "edge.yaml", &edge_section, &conf, &edge),
+			0);
+		const struct addr published = edge_conf_rescue_addr(edge);
+		conf_free(conf);
+		assert_string_equal(addr_text(&published, text), cases[i][1]);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -87,6 +114,7 @@ int main(void)
 		cmocka_unit_test(private_listeners_are_not_published),
 		cmocka_unit_test(behind_nat_the_private_listeners_serve_the_public_addresses),
 		cmocka_unit_test(http3_ports_are_published_even_without_probes_or_addresses),
+		cmocka_unit_test(a_wildcard_rescue_listener_is_published_at_the_gossip_address),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
