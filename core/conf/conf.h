@@ -219,6 +219,8 @@ void *conf_alloc(struct conf *conf, size_t len);
 bool conf_parse_duration_ms(struct span text, int64_t *ret_ms);
 bool conf_parse_size(struct span text, uint64_t *ret_bytes);
 bool conf_parse_rate(struct span text, double *ret_per_s);
+/* An address and port. `:443`, `*:443` and `443` are all addresses of the host. */
+bool conf_parse_listen(struct span text, struct addr *ret_addr);
 
 /* The key's preferred name: its alias, if it has one. */
 const char *conf_key_name(const struct conf_section *section, const struct conf_key *key);

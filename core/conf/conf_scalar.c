@@ -199,8 +199,7 @@ static bool ip_with_port_parse(struct span text, uint16_t port, struct addr *ret
 	return true;
 }
 
-/* `:443`, `*:443` and `443` are all addresses of the host. */
-static bool parse_conf_listen(struct span text, struct addr *ret_addr)
+bool conf_parse_listen(struct span text, struct addr *ret_addr)
 {
 	struct span digits = span_from(text, span_starts(text, SPAN_LIT("*:")));
 	uint64_t port;
@@ -296,7 +295,7 @@ bool conf_scalar_parse(struct conf *conf, const struct conf_key *key, enum conf_
 		return parse_conf_address(text, at);
 	case CONF_TYPE_LISTEN:
 		return ip_with_port_parse(text, key->default_port, at) ||
-		       parse_conf_listen(text, at);
+		       conf_parse_listen(text, at);
 	case CONF_TYPE_NAME_SERVER:
 		return ip_with_port_parse(text, DNS_PORT, at) || parse_conf_address(text, at);
 	case CONF_TYPE_IP:

@@ -87,8 +87,10 @@ static bool keep_local_addresses(struct join *join, const struct join_options *o
 		    advertised = join_local_address(join, "cluster", "advertise");
 	char ip[IP_TEXT_MAX];
 
+	if (addr_is_dual_stack(&listen)) /* a member gossips in one address family */
+		listen = addr_any(advertised.len ? advertised.any.sa_family : AF_INET, 0);
 	join->has_moved =
-		(options->listen && !addr_is_any(&listen) && !addr_ip_eq(&listen, &join->listen)) ||
+		(options->listen && !addr_ip_eq(&listen, &join->listen)) ||
 		(options->address &&
 		 !addr_ip_eq(advertised.len ? &advertised : &listen, &join->address) &&
 		 !yaml_edit_has(yaml_edit_get(buf_span(&join->old_text), "node", "addresses"),

@@ -10,6 +10,7 @@
 #include "cluster/identity/identity.h"
 #include "core/admin/admin.h"
 #include "core/base/error.h"
+#include "core/conf/conf.h"
 #include "ctl/join/join.h"
 #include "ctl/join/yaml_edit.h"
 #include "ctl/lib/spawn.h"
@@ -96,8 +97,8 @@ struct addr join_local_address(const struct join *join, const char *section, con
 
 	snprintf(line, sizeof(line), "%.*s", (int)value.len,
 		 value.at ? (const char *)value.at : "");
-	if (sscanf(line, "%*[ \"']%63[][0-9a-fA-F.:]", text) == 1 &&
-	    addr_parse(span_str(text), &addr))
+	if (sscanf(line, "%*[ \"']%63[][0-9a-zA-Z.:*]", text) == 1 &&
+	    conf_parse_listen(span_str(text), &addr))
 		return addr;
 	return (struct addr){ .len = 0 };
 }
@@ -110,10 +111,7 @@ static void set_local_address(const struct join *join, struct buf *out, const ch
 	char text[ADDR_TEXT_MAX], value[ADDR_TEXT_MAX + 2];
 
 	addr_set_port(&addr, old.len ? addr_port(&old) : port);
-	if (addr_is_dual_stack(&addr))
-		snprintf(value, sizeof(value), "\":%u\"", addr_port(&addr));
-	else
-		snprintf(value, sizeof(value), "\"%s\"", addr_text(&addr, text));
+	snprintf(value, sizeof(value), "\"%s\"", addr_text(&addr, text));
 	yaml_edit_set(out, section, key, value);
 }
 
@@ -139,6 +137,9 @@ static void set_host_addresses(const struct join *join, struct buf *out)
 {
 	struct addr old = join_local_address(join, "cluster", "listen");
 	uint16_t port = old.len ? addr_port(&old) : JOIN_GOSSIP_PORT;
+	struct addr advertised = join_local_address(join, "cluster", "advertise");
+	bool is_port_forwarded =
+		addr_ip_eq(&advertised, &join->address) && addr_port(&advertised) != port;
 
 	if (join->token.role == ROLE_GTM)
 		set_local_address(join, out, "admin", "cluster_listen", join->listen,
@@ -147,7 +148,7 @@ static void set_host_addresses(const struct join *join, struct buf *out)
 		set_public_address(join, out);
 	set_local_address(join, out, "cluster", "listen", join->listen, port);
 	if (join->listen.any.sa_family == join->address.any.sa_family &&
-	    !addr_ip_eq(&join->listen, &join->address))
+	    (is_port_forwarded || !addr_ip_eq(&join->listen, &join->address)))
 		set_local_address(join, out, "cluster", "advertise", join->address, port);
 	else
 		yaml_edit_set(out, "cluster", "advertise", NULL);

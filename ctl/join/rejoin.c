@@ -209,9 +209,11 @@ static const char *rejoin_problem(const struct rejoin *rejoin)
 			return refusals[target->refusal];
 		is_seed |= yaml_edit_has(seeds, addr_text(&target->addr, text));
 	}
-	return rejoin->answer.status != 200 || is_seed
-		       ? NULL
-		       : "its gossip port does not answer; check the firewall";
+	if (rejoin->answer.status != 200 || is_seed)
+		return NULL;
+	return rejoin->probe.n_targets
+		       ? "its gossip port does not answer; check the firewall"
+		       : "it gossips over the other IP version; pass such an address with --listen";
 }
 
 int rejoin_gtm(struct join *join)

@@ -221,6 +221,41 @@ def test_a_new_address_keeps_those_that_the_operator_has_added(site):
     assert join_again('["127.1.0.41"', '["127.1.0.42"', "--listen", "127.1.0.43") == ["127.1.0.42", "2001:db8::1"]
 
 
+@pytest.mark.parametrize("n, listen", enumerate([":9200", "*:9200", "9200", "localhost:9200"]))
+def test_joining_again_keeps_the_operators_port_in_any_spelling(site, n, listen):
+    token, address = site.token(), f"127.1.0.{44 + n}"
+    file = site.folder / f"{address}.d/edge.yaml"
+    site.join(f"port-{n}", address, token)
+    file.write_text(file.read_text().replace(f"{address}:9101", listen))
+    site.join(f"port-{n}", address, token, "--allow-metrics", "10.0.8.0/24")
+    assert yaml.safe_load(file.read_text())["admin"]["listen"] == f"{address}:9200"
+
+
+@pytest.mark.parametrize("n, listen", enumerate([":7950", "0.0.0.0:7950"]))
+def test_the_listen_option_replaces_a_wildcard(site, n, listen):
+    token, address = site.token(), f"192.0.2.{48 + n}"
+    file = site.folder / f"{address}.d/edge.yaml"
+    site.join(f"any-{n}", address, token, "--listen", "127.1.0.48")
+    file.write_text(file.read_text().replace("127.1.0.48:7946", listen))
+    for options, expected in ((), listen), (("--listen", "127.1.0.49"), "127.1.0.49:7950"):
+        site.join(f"any-{n}", address, token, *options)
+        cluster = yaml.safe_load(file.read_text())["cluster"]
+        assert (cluster["listen"], cluster["advertise"]) == (expected, f"{address}:7946")
+
+
+def test_a_new_listen_address_keeps_the_address_family_and_a_forwarded_port(site):
+    token, address = site.token(), "127.1.0.51"
+    file = site.folder / f"{address}.d/edge.yaml"
+    site.join("forwarded", address, token, "--listen", "0.0.0.0")
+    file.write_text(file.read_text().replace(f"{address}:7946", f"{address}:17946"))
+    assert "other IP version" in site.join("forwarded", address, token, "--listen", "::1", status=FAILED)
+    site.join("forwarded", address, token, "--listen", address)
+    cluster = yaml.safe_load(file.read_text())["cluster"]
+    assert (cluster["listen"], cluster["advertise"]) == (f"{address}:7946", f"{address}:17946")
+    site.join("forwarded", address, token, "--address", "127.1.0.52")
+    assert "advertise" not in yaml.safe_load(file.read_text())["cluster"]
+
+
 def test_an_ipv6_edge_gossips_over_the_ipv4_of_its_cluster(site):
     assert "gossips over IPv4" in site.join("six", "::1", site.token(), "--listen", "::1", status=64)
     site.join("six", "::1", site.token())
