@@ -56,9 +56,9 @@ static const char *refusal_text(enum envelope_hint reason)
 		return "it belongs to another cluster: copy that cluster's cluster.keys here, and "
 		       "admit this member to it";
 	case ENVELOPE_HINT_SECRET:
-		return "the keyrings share no secret: replace this member's keyring with "
-		       "cluster.keys from a working member's identity directory (no restart is "
-		       "needed)";
+		return "the keyrings share no secret: if this member was evicted, stop it; "
+		       "otherwise replace its keyring with cluster.keys from a working member's "
+		       "identity directory (no restart is needed)";
 	case ENVELOPE_HINT_VERSION:
 		return "the members share no protocol version: upgrade the older one, one release "
 		       "at a time";
