@@ -21,7 +21,7 @@ from wait import until  # noqa: E402
 
 PORT, EDGES_A_REGION, N_SEEDS = 7946, 5, 2
 WARM_S = 60    # as the simulator's `peace`
-SETTLE_S = 90  # with WARM_S, two checks of the RTTs between regions (cluster/channel/region_rtt_channel.c)
+RTT_CHECK_S = 64  # edges check their RTTs between regions this often (cluster/channel/region_rtt_channel.c)
 BOUND_S = 30   # who does not know by then counts with this time
 ECHO_S = 15    # so long one death may still be told
 CALM_PACKETS_PER_S, CALM_S = 18, 15  # from each
@@ -80,7 +80,7 @@ class Group:
                 self.calm_down(n_running)
         for host in self.hosts:
             until(lambda: self.ask(host, "GET /status").count('"alive"') == len(self.hosts), "all know all", 120, 0.5)
-        time.sleep(SETTLE_S)
+        until(lambda: not self.rest(RTT_CHECK_S).get("facts_used"), "no edge publishes new facts", 15 * RTT_CHECK_S)
 
     def close(self) -> None:
         for edge in self.edges:
