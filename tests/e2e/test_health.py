@@ -24,10 +24,6 @@ def site(tmp_path_factory):
     authority = site.cluster.authority
     certificate = authority.issue("origin.example")
     tls = {"ca": str(authority.ca), "server_name": "origin.example"}
-    site.http = site.make("http")
-    site.pool("http", [site.http.address], health_check={**FAST, "http": {
-        "method": "OPTIONS", "path": "/health?from=edge", "host": "check.example", "headers": {"X-Probe": "1"},
-        "expect": ["200-299", 404], "body": "is well"}})
     site.tcp = site.talker(answers={b"PING\r\n": b"+PONG\r\n"})
     site.greeter = site.talker(greeting=b"220 hello\r\n")
     site.mute = site.talker()
@@ -60,7 +56,16 @@ def site(tmp_path_factory):
     site.stop()
 
 
-def test_http_check_asks_and_judges_as_configured(site):
+def test_http_check_asks_and_judges_as_configured(tmp_path, request):
+    """Has its own edge, because the log takes only ten origin.up lines a second."""
+    site = Site(tmp_path)
+    request.addfinalizer(site.stop)
+    site.http = site.make("http")
+    site.pool("http", [site.http.address], health_check={**FAST, "http": {
+        "method": "OPTIONS", "path": "/health?from=edge", "host": "check.example", "headers": {"X-Probe": "1"},
+        "expect": ["200-299", 404], "body": "is well"}})
+    site.program.write_config()
+    site.start()
     site.is_now("http", "up")
     seen = site.http.requests("/health")[-1]
     assert seen.line == "OPTIONS /health?from=edge HTTP/1.1"
