@@ -42,6 +42,7 @@ set(serial
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
+set(not_0.3.0 compat/signed_requests)
 # These download packages. All others run in a network namespace that has only loopback.
 set(needs_network delivery helm helm_values kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
@@ -55,7 +56,7 @@ set(longest
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
 foreach(part IN LISTS main release_first release_only release_too release_later slow serial not_0.1.0 not_0.2.0
-		quiet needs_network cpu_heavy longest)
+		not_0.3.0 quiet needs_network cpu_heavy longest)
 	if(NOT part IN_LIST parts)
 		message(FATAL_ERROR "tests/e2e/CMakeLists.txt lists ${part}, but there is no such test file")
 	endif()
@@ -93,7 +94,7 @@ endfunction()
 
 foreach(part ${parts})
 	if(part MATCHES "^(compat/|package$)")
-		foreach(release 0.1.0 0.2.0)
+		foreach(release 0.1.0 0.2.0 0.3.0)
 			set(tree ${CMAKE_SOURCE_DIR}/build/released/${release})
 			if(NOT part IN_LIST not_${release})
 				meridian_e2e_test(${part} .${release} compat-${release} MERIDIAN_RELEASED_VERSION=${release}

@@ -27,7 +27,7 @@ from program import ROOT, shut_down
 from veth import inside
 from wait import until
 
-RELEASED_BIN = pathlib.Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.2.0/bin"))
+RELEASED_BIN = pathlib.Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.3.0/bin"))
 FIRST_EDGES = ("eu-west-1", "eu-west-2", "us-east-1", "us-east-2", "ap-southeast-1")
 FILE_RECORDS = [f"file{number}" for number in range(10)]  # TXT records in the zone file, which updates also change
 PROPAGATION_S = 3
