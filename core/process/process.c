@@ -12,7 +12,7 @@
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 
-#include "core/base/cpu_count.h"
+#include "core/base/cgroup.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/conf/common_conf.h"
@@ -283,7 +283,7 @@ int process_confine(struct process *process, const struct process_section *secti
 
 size_t process_n_workers(uint32_t configured, size_t n_slots)
 {
-	size_t n = configured ? configured : cpu_count();
+	size_t n = configured ? configured : cgroup_cpu_count();
 
 	if (n < n_slots)
 		LOG_WARN("process.workers_kept", kv_uint("wanted", n), kv_uint("workers", n_slots),

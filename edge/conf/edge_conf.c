@@ -11,6 +11,7 @@
 #include "core/conf/path_warnings.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/conf/error_advice.h"
+#include "edge/conf/memory_check.h"
 #include "edge/conf/shorthand.h"
 #include "edge/http/header_validation.h"
 
@@ -276,4 +277,9 @@ void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 	services_warn_ignored(conf, edge);
 	maps_warn(conf, edge);
 	unused_warn(conf, edge);
+
+	char text[MEMORY_CHECK_TEXT];
+	const void *too_large = memory_check(conf, edge, text);
+	if (too_large)
+		conf_warn(conf, too_large, "%s", text);
 }

@@ -5,6 +5,7 @@
 #include "edge/control/self_check.h"
 
 #include "core/base/hash_table.h"
+#include "edge/conf/memory_check.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/crash_loop.h"
 #include "edge/control/fd_reserve.h"
@@ -331,9 +332,13 @@ static void list_service_problems(struct problem_list *list, const struct self_c
 static void list_self_check_problems(struct problem_list *list, void *arg)
 {
 	const struct self_check *check = arg;
+	const struct edge_config *config = check->control->config;
+	char text[MEMORY_CHECK_TEXT];
 
 	list_refusal_problems(list, check);
 	list_service_problems(list, check);
+	if (memory_check(config->conf, config->edge, text))
+		problem_add(list, PROBLEM_WARNING, "memory", "Too little memory: %s", text);
 	if (check->stuck.left_s && !check->control->daemon.liveness.has_stuck_worker)
 		problem_add(list, PROBLEM_WARNING, "worker_stuck",
 			    "A worker thread was stuck recently: check for a slow disk or CPU "

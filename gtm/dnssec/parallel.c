@@ -8,7 +8,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-#include "core/base/cpu_count.h"
+#include "core/base/cgroup.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/thread.h"
@@ -53,7 +53,7 @@ static void *parallel_work(void *arg)
 int parallel_for(size_t n, parallel_fn fn, void *arg, const _Atomic bool *stop)
 {
 	struct parallel_loop loop = { .n = n, .fn = fn, .arg = arg, .stop = stop };
-	size_t n_cpus = n < PER_THREAD ? 0 : cpu_count(); /* it reads files */
+	size_t n_cpus = n < PER_THREAD ? 0 : cgroup_cpu_count(); /* it reads files */
 	size_t n_threads = 0;
 	size_t wanted = MIN(MIN(n / PER_THREAD, n_cpus), (size_t)MAX_THREADS);
 	pthread_t threads[MAX_THREADS];
