@@ -20,9 +20,10 @@ static void print_dns_answer(struct buf *out, const json_t *answer)
 		return;
 	}
 	if (is_fenced || (!region && json_array_size(addresses) == 0)) {
-		buf_printf(out, "Answer:  SERVFAIL%s\n",
-			   is_fenced ? " (EDE 18, Prohibited): no region of the geofence is up"
-				     : "");
+		buf_printf(out, "Answer:  %s\n",
+			   is_fenced
+				   ? "no usable address (EDE 18, Prohibited): the geofence has none"
+				   : "SERVFAIL");
 		return;
 	}
 	text_add_after(out, "Region:  ", region ? region : "none (fallback addresses)");

@@ -93,11 +93,12 @@ static void warn_of_effects(struct ctl *ctl, const char *name)
 	const char *key;
 
 	if (json_is_string(last))
-		command_warn(ctl,
-			     "warning: a geolocation rule of %s has no healthy region left, so its "
-			     "clients get a drained or unhealthy region, or SERVFAIL; add a region "
-			     "to the rule before you stop '%s'",
-			     json_string_value(last), name);
+		command_warn(
+			ctl,
+			"warning: a geolocation rule of %s has no healthy region left, so its "
+			"clients get a drained or unhealthy region, or no address; add a region "
+			"to the rule before you stop '%s'",
+			json_string_value(last), name);
 	/* A GTM accepts every configured region, also one that has no edges yet. */
 	if (region && number_at(region, "edges") == 0)
 		command_warn(ctl,

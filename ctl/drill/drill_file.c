@@ -72,7 +72,7 @@ static const struct conf_key limits_keys[] = {
 	CONF_COUNT(struct drill_limits, regions_up, 1, 255, "2", "Sets the minimum number of regions that must stay up during the fault."),
 	CONF_COUNT(struct drill_limits, capacity, 0, 100, "30", "Sets the maximum percentage of the total capacity that the fault may affect."),
 	CONF_COUNT(struct drill_limits, full, 1, 1000, "85", "Sets the maximum predicted utilization of any other region after clients have moved, in percent."),
-	CONF_COUNT(struct drill_limits, geofences, 0, 1000000, "0", "Sets the maximum number of steered names in which a geofence (a `strict` override) or a rule of `policy: geolocation` may lose its last region. Its clients get SERVFAIL or the failed region during the fault."),
+	CONF_COUNT(struct drill_limits, geofences, 0, 1000000, "0", "Sets the maximum number of steered names in which a geofence (a `strict` override) or a rule of `policy: geolocation` may lose its last region. Its clients get the failed region, or no usable address, during the fault."),
 	CONF_END,
 };
 static const struct conf_section limits_section = {

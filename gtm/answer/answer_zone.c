@@ -221,15 +221,16 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 		metric_add(a->ctx->metrics,
 			   chosen.region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
 		query_stats_region(a->ctx->stats, chosen.region);
-	} else if (outcome == STEER_PROHIBITED) {
-		metric_add(a->ctx->metrics, GTM_METRIC_GEOFENCED, 1);
 	}
-	if (outcome != STEER_CHOSEN) {
+	if (chosen.is_fence_down && !a->ctx->trace)
+		metric_add(a->ctx->metrics, GTM_METRIC_GEOFENCED, 1);
+	if (outcome == STEER_PROHIBITED) {
+		a->ede = EDE_PROHIBITED;
+		a->ede_text = "geofence: no allowed region is available";
+	} else if (outcome != STEER_CHOSEN) {
 		a->rcode = RCODE_SERVFAIL;
 		a->flags &= (uint16_t)~FLAG_AA;
-		a->ede = outcome == STEER_PROHIBITED ? EDE_PROHIBITED : EDE_NOT_READY;
-		if (outcome == STEER_PROHIBITED)
-			a->ede_text = "geofence: no allowed region is available";
+		a->ede = EDE_NOT_READY;
 		return 0;
 	}
 	if (lookup->alias) { /* its TTL limits the records too */

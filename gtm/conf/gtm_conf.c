@@ -45,7 +45,7 @@ static const struct conf_key override_keys[] = {
 	CONF_LIST_OF(struct gtm_override_conf, continents, n_continents, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients on these continents: AF, AN, AS, EU, NA, OC or SA."),
 	CONF_LIST_OF(struct gtm_override_conf, subdivisions, n_subdivisions, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients that `geography.database` locates in these states or provinces, as ISO 3166-2 codes in either case: `[US-CA, CA-QC]`."),
 	CONF_LIST_OF(struct gtm_override_conf, asns, n_asns, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches clients in these autonomous systems: `[64500, AS64501]`. The numbers come from `geography.asn_database`, or else from `geography.database`."),
-	CONF_BOOL   (struct gtm_override_conf, strict, "false", "Makes the rule a geofence: if none of its regions is up, matching clients get SERVFAIL, and edges in its regions forward no request to other regions. See docs/guides/dns/geolocation.md."),
+	CONF_BOOL   (struct gtm_override_conf, strict, "false", "Makes the rule a geofence: matching clients get no other region, even if all of its regions are down, and edges in its regions forward no request to other regions. See docs/guides/dns/geolocation.md."),
 	CONF_LIST_OF(struct gtm_override_conf, regions, n_regions, CONF_TYPE_STRING, CONF_REQUIRED, "The regions for matching clients, which must be among the name's `regions` or `weights`. The first healthy one is used. If none is healthy, `policy` decides, unless the rule is `strict`; `geolocation` then keeps to these regions."),
 	CONF_END
 };

@@ -262,7 +262,7 @@ static uint8_t forward_of(const struct planner_site *site)
 			     RESCUE_FORWARD_ALL - 1);
 }
 
-/* The regions that must stay up: the clients of a geofence would get SERVFAIL for every query,
+/* The regions that must stay up: the clients of a geofence have no other region,
  * which is worse than any error rate. */
 static region_set last_fenced_regions(const struct planner *planner,
 				      const struct planner_service *service)

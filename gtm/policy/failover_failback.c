@@ -319,8 +319,8 @@ static bool apply_depends_on(struct planner *planner)
 	return has_spread;
 }
 
-/* A single-region name fails open anyway, and must not hasten failback for other names. A
- * geofence does not fail open: its clients get SERVFAIL until one of its regions is back. */
+/* A single-region name fails open anyway, and must not hasten failback for other names. The
+ * clients of a geofence have no working region until one of its own is back. */
 static void find_needed(struct planner *planner)
 {
 	const struct steer_conf *conf = planner->conf;

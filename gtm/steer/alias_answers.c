@@ -288,12 +288,15 @@ static int sign_steered_alias(struct alias_build *build, struct alias *alias, en
 	const struct steer_row *row = &steer->rows[alias->steer];
 	const struct alias_rrset fallback = { f, (const struct rrset_wire *const *)row->fallback[f],
 					      row->n_fallback[f] };
+	const struct rrset_wire *null = row->null_addresses[f].wire;
 	struct alias_family unused;
 	int r = sign_alias_rrset(build, &(struct alias_rrset){ .family = f }, &alias->families[f]);
 
 	build->table->facts.follows_steering = true;
 	if (r == 0)
 		r = sign_alias_rrset(build, &fallback, &unused);
+	if (r == 0 && null)
+		r = sign_alias_rrset(build, &(struct alias_rrset){ f, &null, 1 }, &unused);
 	for (size_t i = 0; r == 0 && i <= steer->conf->n_regions; i++)
 		r = sign_alias_site(build, f, &row->sites[i].families[f]);
 	return err_pass(r);
@@ -558,14 +561,13 @@ static int choose_alias_step(const struct alias *alias, const struct steer_table
 	ret_answer->signatures = NULL;
 	ret_answer->denier = family->denier;
 	ret_answer->ttl_s = MIN(ret_answer->ttl_s, family->ttl_s);
-	if (outcome != STEER_CHOSEN || ret_answer->n_records == 0 ||
-	    ret_answer->records[0]->type != type || !alias->is_signed)
+	if (ret_answer->n_records == 0 || ret_answer->records[0]->type != type || !alias->is_signed)
 		return outcome;
 	const struct alias_rrset set = { f, ret_answer->records, ret_answer->n_records };
 	const struct alias_signed *entry =
 		find_alias_signed(alias->table, alias_signed_key(alias->name, &set, key));
 	ret_answer->signatures = entry ? (const void *)entry->value.at : NULL;
-	return entry ? STEER_CHOSEN : STEER_NOTHING;
+	return entry ? outcome : STEER_NOTHING;
 }
 
 static bool is_cname_answer(const struct steer_answer *answer)
@@ -594,6 +596,7 @@ static int flatten_from(const struct alias *start, const struct steer_table *ste
 		answer->ttl_s = MIN(answer->ttl_s, cname.ttl_s);
 		answer->scope_bits = MAX(answer->scope_bits, cname.scope_bits);
 		answer->region = cname.region;
+		answer->is_fence_down |= cname.is_fence_down;
 		from = alias->steer;
 	}
 	return outcome;

@@ -467,7 +467,8 @@ static int fill_pass(struct steer_table *table, size_t name, const struct fill_o
 	int r = 0;
 
 	forced.unreachable = NULL;
-	row->sites[table->everywhere].n_refused = 0;
+	if (opts->is_pooled)
+		row->sites[table->everywhere].n_refused = 0;
 	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
 		uint8_t region = conf->regions[i];
 		const struct steer_site *site =
@@ -492,6 +493,6 @@ int fill_regions(struct steer_table *table, size_t name, const struct fill_optio
 	struct fill_options pooled = *opts;
 	int r = conf->policy != STEER_ALL || conf->overrides ? fill_pass(table, name, opts) : 0;
 
-	pooled.is_pooled = true;
-	return err_pass(r == 0 && conf->policy == STEER_ALL ? fill_pass(table, name, &pooled) : r);
+	pooled.is_pooled = conf->policy == STEER_ALL && !opts->skipped;
+	return err_pass(r == 0 && pooled.is_pooled ? fill_pass(table, name, &pooled) : r);
 }

@@ -331,7 +331,7 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 		add_explain_step(steps, "fail-open",
 				 "no region of the rule is up, so DNS answers with one that is "
 				 "down (fail open)");
-	else if (row->fail_open && route->region >= 0 && by != STEER_BY_GEOFENCE)
+	else if (row->fail_open && route->region >= 0)
 		add_explain_step(
 			steps, "fail-open",
 			"no region is up, so DNS answers with unhealthy regions (fail open)");
@@ -378,11 +378,14 @@ static void explain_choice(json_t *steps, const struct steer_table *table, size_
 }
 
 static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *name,
-				uint8_t scope_bits)
+				const struct steer_row *row, uint8_t scope_bits)
 {
+	bool is_null = row->known && !name->n_fallback;
 	json_t *addresses = json_array();
 	char text[ADDR_TEXT_MAX];
 
+	if (is_null)
+		json_array_append_new(addresses, json_string("0.0.0.0"));
 	for (size_t i = 0; i < name->n_fallback; i++)
 		json_array_append_new(addresses,
 				      json_string(addr_ip_text(&name->fallback[i], text)));
@@ -393,9 +396,11 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 		name->failback == FAILBACK_MANUAL ? " in the active region"
 		: name->n_rules                   ? " in the client's regions"
 						  : "",
-		name->n_fallback ? "the configured fallback" : "SERVFAIL");
+		name->n_fallback ? "the configured fallback"
+		: is_null        ? "0.0.0.0"
+				 : "SERVFAIL");
 	return json_pack("{s:n, s:o, s:i, s:i}", "region", "addresses", addresses, "ttl_s",
-			 (int)name->ttl_s, "scope", scope_bits);
+			 is_null ? STEER_NULL_TTL_S : (int)name->ttl_s, "scope", scope_bits);
 }
 
 static json_t *explain_cname(json_t *steps, const struct steer_table *table, size_t name,
@@ -533,18 +538,20 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 		explain_sites(steps, table, name, client, &route);
 		explain_choice(steps, table, name, family, &route);
 		region = route.region;
-		answer = route.fails_open && region < 0
-				 ? explain_fallback(steps, conf, route.scope_bits)
+		answer = route.fails_open && region < 0 && !is_prohibited
+				 ? explain_fallback(steps, conf, row, route.scope_bits)
 			 : route.region >= 0 && row->sites[route.region].is_cname
 				 ? explain_cname(steps, table, name, client, &route)
 				 : explain_answer(steps, table, name, client, &route);
 	} else {
-		answer = explain_fallback(steps, conf, scope_bits);
+		answer = explain_fallback(steps, conf, row, scope_bits);
 	}
 	if (steer_name_lists_h3(conf))
 		explain_http3(steps, table, name, client, region);
 	if (!row->known || (client->from_ecs && !client->source_bits))
 		json_object_set_new(answer, "scope", json_integer(scope_bits));
+	if (is_prohibited)
+		json_object_set_new(answer, "ttl_s", json_integer(STEER_NULL_TTL_S));
 	json_object_set_new(answer, "reason", json_string(reason.word));
 	return json_pack("{s:s, s:s, s:o, s:o}", "name", conf->name, "service", conf->service,
 			 "steps", steps, "answer", answer);

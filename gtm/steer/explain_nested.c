@@ -58,7 +58,7 @@ static bool add_nested_answer(struct nested_walk *walk, size_t name, enum target
 	int outcome = steer_choose(walk->table, name, target_family_type(f), walk->client, &answer);
 
 	walk->scope_bits = MAX(walk->scope_bits, answer.scope_bits);
-	for (size_t i = 0; i < answer.n_records; i++) {
+	for (size_t i = 0; outcome != STEER_PROHIBITED && i < answer.n_records; i++) {
 		struct span data = rrset_record_data(answer.records[i]->bytes);
 
 		walk->ttl_s = MIN(walk->ttl_s, MIN(answer.ttl_s, rrset_ttl_s(answer.records[i])));

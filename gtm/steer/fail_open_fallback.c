@@ -5,8 +5,9 @@
  * better than none. While no region has an address at all, the name's `fallback` addresses are
  * answered.
  *
- * With `policy: geolocation`, each rule fails open on its own. Every region is therefore filled as
- * if it were the only one, and a query prefers the region for which the least was ignored.
+ * A geofence, and each rule of `policy: geolocation`, fails open on its own. Each of its regions is
+ * therefore filled as if it were the only one, and a query prefers the region for which the least
+ * was ignored.
  */
 #include "core/base/error.h"
 #include "gtm/steer/eligible_addresses.h"
@@ -83,7 +84,7 @@ static int fill_together(struct steer_table *table, size_t name)
 	return err_pass(r);
 }
 
-/* ---- policy: geolocation ---- */
+/* ---- rules that fail open on their own ---- */
 
 static int fill_step(struct steer_table *table, size_t name, uint8_t region,
 		     struct fill_options opts, unsigned step)
@@ -144,6 +145,25 @@ static int fill_each_alone(struct steer_table *table, size_t name)
 	return err_pass(r);
 }
 
+/* Fills the regions of geofences that fill_together() has left empty. */
+static int fill_fences(struct steer_table *table, size_t name)
+{
+	struct steer_row *row = &table->rows[name];
+	region_set left = row->known & steer_name_fences_down(&table->conf->names[name], 0);
+	int r = 0;
+
+	for (; r == 0 && left; left &= left - 1) {
+		uint8_t region = (uint8_t)__builtin_ctzll(left);
+
+		if (steer_site_n_edges(&row->sites[region]))
+			continue;
+		row->is_separable = false;
+		row->fence_only |= region_bit(region);
+		r = fill_alone(table, name, region);
+	}
+	return err_pass(r);
+}
+
 /* ---- all policies ---- */
 
 int fill_sites(struct steer_table *table, size_t name)
@@ -153,6 +173,8 @@ int fill_sites(struct steer_table *table, size_t name)
 	int r = conf->policy == STEER_GEOLOCATION ? fill_each_alone(table, name)
 						  : fill_together(table, name);
 
+	if (r == 0 && conf->policy != STEER_GEOLOCATION && !row_is_empty(table, row))
+		r = fill_fences(table, name);
 	for (size_t i = 0; i < conf->n_regions; i++) {
 		if (steer_site_is_shared(row, conf->regions[i]))
 			continue;
@@ -174,6 +196,16 @@ int fill_sites(struct steer_table *table, size_t name)
 
 int make_fallback(struct steer_row *row, const struct steer_name_conf *name)
 {
+	static const uint8_t zeros[16];
+	bool has_rules = name->policy == STEER_GEOLOCATION || name->n_fences || row->is_fenced_tree;
+
+	for (size_t f = 0; has_rules && f < STEER_N_FAMILIES; f++) {
+		const struct addr null = addr_from_ip(span_of(zeros, f == STEER_A ? 4 : 16), 0);
+
+		row->null_addresses[f].wire = rrset_address(&null, STEER_NULL_TTL_S);
+		if (!row->null_addresses[f].wire)
+			return err_new(-ENOMEM);
+	}
 	for (size_t i = 0; i < name->n_fallback; i++) {
 		bool v4 = addr_ip(&name->fallback[i]).len == 4;
 		enum steer_family family = v4 ? STEER_A : STEER_AAAA;

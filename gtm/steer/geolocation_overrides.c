@@ -227,9 +227,6 @@ const struct geo_rule *geo_rules_find(const struct geo_rules *overrides,
 
 /* ---- routing a query ---- */
 
-/* A strict override (a geofence) is final: if none of its regions is up, the client gets no
- * region. */
-
 /* For an unroutable subnet that no rule matches. A pin that matches takes precedence,
  * except over a geofence. */
 static const struct geo_rule *resolver_geo_rule(const struct steer_query *query,
@@ -263,13 +260,31 @@ static unsigned fail_open_rank(const struct steer_query *query, uint8_t region)
 	return 2U * family->fail_open_step + (!status->is_up && !finding_works(status->finding));
 }
 
+/* Selects the best of the rule's regions that has an address, even if it is down. */
+static void select_failing_open(const struct steer_query *query, struct steer_route *route)
+{
+	unsigned best = UINT_MAX;
+
+	for (size_t i = 0; best && i < route->order.len; i++) {
+		uint8_t region = route->order.at[i];
+		unsigned rank = fail_open_rank(query, region);
+
+		/* A flattened name could not follow a CNAME that does not resolve. */
+		if (rank < best && !(route->rule->is_strict &&
+				     query->row->statuses[region].finding == FINDING_UNRESOLVED)) {
+			best = rank;
+			route->region = region;
+		}
+	}
+	route->fails_open = route->region < 0 || !query->row->statuses[route->region].is_up;
+}
+
 /* `policy: geolocation`, for a client that `rule` (or NULL) matches. The default rule does not hide
  * the resolver's location. Not inlined, and by value, so that other policies do not pay for it. */
 __attribute__((noinline)) static struct steer_route
 select_within_rule(struct steer_query query, const struct geo_rule *rule, uint8_t scope_bits)
 {
 	struct steer_route route = { .region = -1, .scope_bits = scope_bits };
-	unsigned best = UINT_MAX;
 
 	if (!rule || (rule->is_default && query.name->n_fences))
 		limit_to_routable(&query, &route);
@@ -283,22 +298,11 @@ select_within_rule(struct steer_query query, const struct geo_rule *rule, uint8_
 	route.rule = rule;
 	route.by = rule->is_strict ? STEER_BY_GEOFENCE : STEER_BY_OVERRIDE;
 	route.order = span_of(rule->regions, rule->n_regions);
-	for (size_t i = 0; best && i < rule->n_regions; i++) {
-		uint8_t region = rule->regions[i];
-		unsigned rank = fail_open_rank(&query, region);
-
-		if (rank < best && (!rule->is_strict || query.row->statuses[region].is_up)) {
-			best = rank;
-			route.region = region;
-		}
-	}
-	route.fails_open =
-		!rule->is_strict && (route.region < 0 || !query.row->statuses[route.region].is_up);
+	select_failing_open(&query, &route);
 	return route;
 }
 
-/* While the name fails open, regions that are down have edges in the table, so a geofence must not
- * look at them. */
+/* A strict override (a geofence) is final: its clients get none but its regions. */
 bool select_geo_rule(const struct steer_query *query, struct steer_route *route)
 {
 	const struct geo_rule *override =
@@ -321,8 +325,8 @@ bool select_geo_rule(const struct steer_query *query, struct steer_route *route)
 	if (!override->is_strict)
 		return select_first(query, STEER_BY_OVERRIDE, route->order, route);
 	route->by = STEER_BY_GEOFENCE;
-	if (query->row->known && !query->row->fail_open)
-		(void)select_first(query, STEER_BY_GEOFENCE, route->order, route);
+	if (query->row->fail_open || !select_first(query, STEER_BY_GEOFENCE, route->order, route))
+		select_failing_open(query, route);
 	return true;
 }
 
@@ -339,5 +343,5 @@ bool steer_is_prohibited(const struct steer_table *table, size_t name, uint16_t 
 	else
 		(void)select_geo_rule(&query, &route);
 	*ret_scope_bits = !client->from_ecs || client->source_bits ? route.scope_bits : 0;
-	return route.by == STEER_BY_GEOFENCE && route.region < 0;
+	return steer_route_is_prohibited(query.name, row, &route);
 }

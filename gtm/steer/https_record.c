@@ -201,8 +201,10 @@ int steer_hints_make(const struct steer_table *table, size_t name)
 		return 0;
 	const struct steer_https_conf tcp = { alpn_without_h3(conf->https->alpn, alpn),
 					      conf->https->port };
-	/* Once a region is known, only clients that get no region get this record. */
-	for (size_t f = 0; !row->known && f < STEER_N_FAMILIES; f++) {
+	/* The clients of a geofence get this record too. Once a region is known, only clients that
+	 * get no region do. */
+	bool has_hints = !row->known && !conf->n_fences && !row->is_fenced_tree;
+	for (size_t f = 0; has_hints && f < STEER_N_FAMILIES; f++) {
 		for (size_t i = 0; i < row->n_fallback[f]; i++)
 			fallback.records[f][fallback.n[f]++] = row->fallback[f][i];
 	}

@@ -132,7 +132,8 @@ static bool confine_to_skipped(const struct steer_query *query, struct span orde
 			continue;
 		const struct site_status *status = &query->row->statuses[region];
 		bool is_up = status->is_up && !site_role_is_passive(status->role);
-		bool can_answer = is_up && picked_edge(query, region);
+		bool can_answer = is_up && !(query->row->fence_only & region_bit(region)) &&
+				  picked_edge(query, region);
 
 		if (!(can_answer && status->is_partly_out) &&
 		    region_fences_client(query, region, is_up && !can_answer, NULL, search)) {

@@ -86,7 +86,7 @@ struct steer_reason steer_reason_of(const struct steer_table *table, size_t name
 		reason.region = route.region == table->everywhere
 					? "all"
 					: table->conf->regions[route.region].name;
-	if (route.by == STEER_BY_GEOFENCE && route.region < 0) {
+	if (steer_route_is_prohibited(conf, row, &route)) {
 		reason.word = "geofence-refused";
 	} else if (!row->known || (route.fails_open && route.region < 0)) {
 		reason.word = conf->n_fallback ? "fallback" : "no-service";

@@ -2,7 +2,8 @@
  *
  * region_select_scope: selects the region of a client that no override routes: by a pin, an
  * exploration, or else the first region in the policy's ranking that admits it, unless a spill plan
- * assigns another. A region that is down, or that the name does not use, has no edges in the table.
+ * assigns another. A region that is down, or that the name does not use, has no edges in the table,
+ * except those that a geofence fails open to.
  *
  * A and AAAA get the same region, because dual-stack clients prefer IPv6 and would all follow an
  * AAAA record of the standby. Only the ranking of `nearest` skips regions that lack the family.
@@ -64,6 +65,8 @@ static bool can_answer(const struct steer_query *query, enum steer_by by, uint8_
 {
 	const struct steer_site *site = &query->row->sites[region];
 
+	if (site->families[query->family].fail_open_step)
+		return false;
 	if (site->families[query->family].n_edges > 0)
 		return true;
 	if (query->name->policy == STEER_NEAREST &&
@@ -277,7 +280,8 @@ bool steer_has_family(const struct steer_table *table, const struct steer_row *r
 		      enum steer_family family)
 {
 	for (size_t i = 0; i <= table->conf->n_regions; i++) {
-		if (row->sites[i].families[family].n_edges > 0)
+		if (row->sites[i].families[family].n_edges > 0 &&
+		    !(i < STEER_MAX_REGIONS && row->fence_only & region_bit(i)))
 			return true;
 	}
 	return false;

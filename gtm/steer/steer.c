@@ -53,6 +53,7 @@ static int choose_hints(const struct steer_table *table, size_t name,
 				       steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA,
 				       client, level);
 	answer->region = route.region;
+	answer->is_fence_down = route.by == STEER_BY_GEOFENCE && route.fails_open;
 	if (answer->region >= 0) {
 		const struct steer_site *site = &row->sites[answer->region];
 		const struct steer_hints *hints = &site->hints;
@@ -94,6 +95,24 @@ static void choose_site_edges(const struct steer_site_family *site, const struct
 		site->signatures ? site->signatures[bucket] : site->edges[picks[0]].signatures;
 }
 
+/* For a client whose regions have no address, while other clients get one. A resolver would give
+ * SERVFAIL (RFC 9520) or NODATA (RFC 7871 7.4) to all its clients, whatever the scope. */
+static void choose_null_address(const struct steer_row *row, uint16_t type,
+				struct steer_answer *answer)
+{
+	enum steer_family family = type == DNS_TYPE_A ? STEER_A : STEER_AAAA;
+	const struct steer_signed *record = &row->null_addresses[family];
+
+	if (type != DNS_TYPE_A && type != DNS_TYPE_AAAA)
+		record = row->has_cname ? NULL : &row->fallback_hints;
+	else if (!row->may_have[family])
+		record = NULL;
+	if (!record)
+		return;
+	answer->records[answer->n_records++] = record->wire;
+	answer->signatures = record->signatures;
+}
+
 static int choose_in_row(const struct steer_table *table, size_t name, uint16_t type,
 			 const struct client_net *client, bool is_indirect,
 			 struct steer_answer *answer)
@@ -109,9 +128,13 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 	answer->ttl_s = row->ttl_s;
 	answer->scope_bits = 0;
 	answer->region = -1;
-	if (is_indirect && (table->conf->names[name].n_fences || row->is_fenced_tree) &&
-	    steer_is_prohibited(table, name, type, client, &answer->scope_bits))
+	answer->is_fence_down = is_indirect &&
+				(table->conf->names[name].n_fences || row->is_fenced_tree) &&
+				steer_is_prohibited(table, name, type, client, &answer->scope_bits);
+	if (answer->is_fence_down) {
+		choose_null_address(row, type, answer);
 		return STEER_PROHIBITED;
+	}
 	if (!is_address && !row->has_cname)
 		return is_indirect ? choose_hints(table, name, client, level, answer)
 				   : choose_leaf_hints(table, name, client, answer);
@@ -125,9 +148,12 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 	int region = route.region;
 	if (!client->from_ecs || client->source_bits > 0)
 		answer->scope_bits = route.scope_bits;
-	if (region < 0) /* NODATA if no region has the family, or no geolocation rule matches */
-		return route.fails_open && is_address ? choose_fallback(row, family, answer)
-						      : STEER_CHOSEN;
+	if (region < 0 && route.fails_open && is_address &&
+	    choose_fallback(row, family, answer) == STEER_NOTHING)
+		choose_null_address(row, type, answer);
+	if (region < 0) /* otherwise NODATA: no region has the family, or no rule matches */
+		return STEER_CHOSEN;
+	answer->is_fence_down = is_indirect && route.by == STEER_BY_GEOFENCE && route.fails_open;
 	if (row->sites[region].is_cname) {
 		family = STEER_A;
 	} else if (!is_address) {

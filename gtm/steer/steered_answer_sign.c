@@ -50,6 +50,14 @@ static int sign_buckets(const struct steer_signer *signer, size_t name,
 	return err_pass(r);
 }
 
+static int sign_steer_record(const struct steer_signer *signer, size_t name,
+			     struct steer_signed *record)
+{
+	const struct rrset_wire *wire = record->wire;
+
+	return err_pass(signer->sign(signer->arg, name, &wire, 1, &record->signatures));
+}
+
 static int sign_fallback(const struct steer_signer *signer, size_t name, struct steer_row *row)
 {
 	int r = 0;
@@ -61,6 +69,8 @@ static int sign_fallback(const struct steer_signer *signer, size_t name, struct 
 		if (row->n_fallback[f])
 			r = signer->sign(signer->arg, name, records, row->n_fallback[f],
 					 &row->fallback_signatures[f]);
+		if (r == 0 && row->null_addresses[f].wire)
+			r = sign_steer_record(signer, name, &row->null_addresses[f]);
 	}
 	return err_pass(r);
 }
@@ -93,14 +103,6 @@ static bool is_only_cname(const struct steer_table *table, const struct steer_ro
 	return is_only;
 }
 
-static int sign_https_record(const struct steer_signer *signer, size_t name,
-			     struct steer_signed *record)
-{
-	const struct rrset_wire *wire = record->wire;
-
-	return err_pass(signer->sign(signer->arg, name, &wire, 1, &record->signatures));
-}
-
 static int sign_hints(const struct steer_table *table, const struct steer_signer *signer,
 		      size_t name)
 {
@@ -108,15 +110,15 @@ static int sign_hints(const struct steer_table *table, const struct steer_signer
 
 	if (!table->conf->names[name].https)
 		return 0;
-	int r = sign_https_record(signer, name, &row->fallback_hints);
+	int r = sign_steer_record(signer, name, &row->fallback_hints);
 	for (size_t i = 0; i <= table->conf->n_regions; i++) {
 		struct steer_site *site = &row->sites[i];
 		if (steer_site_is_shared(row, i))
 			continue;
 		for (size_t k = 0; r == 0 && k < site->hints.n; k++)
-			r = sign_https_record(signer, name, &site->hints.records[k]);
+			r = sign_steer_record(signer, name, &site->hints.records[k]);
 		for (size_t k = 0; r == 0 && k < site->tcp_hints.n; k++)
-			r = sign_https_record(signer, name, &site->tcp_hints.records[k]);
+			r = sign_steer_record(signer, name, &site->tcp_hints.records[k]);
 	}
 	return err_pass(r);
 }
@@ -141,7 +143,7 @@ static int sign_row(struct steer_table *table, const struct steer_signer *signer
 			    : sign_edges(signer, name, row->sites[i / STEER_N_FAMILIES].is_cname,
 					 family);
 	}
-	bool may_lack_region = table->conf->names[name].policy == STEER_GEOLOCATION;
+	bool may_lack_region = row->null_addresses[STEER_A].wire != NULL;
 	if (r < 0 || (!may_lack_region && is_only_cname(table, row)))
 		return err_pass(r);
 	if (row->has_cname)

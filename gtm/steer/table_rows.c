@@ -112,6 +112,7 @@ static void free_row(struct steer_row *row, size_t n_regions)
 	free(row->sites);
 	free(row->rankings);
 	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
+		free(row->null_addresses[f].wire);
 		for (size_t i = 0; i < row->n_fallback[f]; i++)
 			free(row->fallback[f][i]);
 	}

@@ -14,7 +14,7 @@
 #include "core/base/hash.h"
 #include "gtm/steer/steer.h"
 
-enum { STEER_BUCKETS = 512, STEER_MAX_EDGES = 4096, STEER_N_FAMILIES = 2 };
+enum { STEER_BUCKETS = 512, STEER_MAX_EDGES = 4096, STEER_N_FAMILIES = 2, STEER_NULL_TTL_S = 1 };
 enum steer_family { STEER_A, STEER_AAAA };
 
 struct steer_edge {
@@ -33,8 +33,7 @@ struct steer_site_family {
 	uint16_t *buckets; /* owned: STEER_BUCKETS rows of n_picks edge indexes */
 	size_t n_picks;
 	const struct rrset_wire **signatures; /* owned; one for each bucket, if n_picks > 1 */
-	uint8_t fail_open_step; /* STEER_GEOLOCATION: how much was ignored to get edges; 0: nothing
-				 */
+	uint8_t fail_open_step; /* how much a rule must ignore to use these edges; 0: nothing */
 };
 
 struct steer_signed {
@@ -76,17 +75,20 @@ struct steer_row {                /* one steered name */
 	struct rrset_wire *fallback[STEER_N_FAMILIES][STEER_MAX_ANSWERS]; /* owned */
 	size_t n_fallback[STEER_N_FAMILIES];
 	const struct rrset_wire *fallback_signatures[STEER_N_FAMILIES];
+	/* 0.0.0.0 and ::, if a rule can leave some clients without an address; otherwise NULL */
+	struct steer_signed null_addresses[STEER_N_FAMILIES];
 	struct steer_signed fallback_hints; /* also used when no region has an address */
 	const struct zone_node *deniers[STEER_N_FAMILIES]; /* the owner's; NULL: the zone's */
 	const struct zone_node *other_denier; /* likewise for other types, if `has_cname` */
 	bool has_cname; /* regions with only host names are answered with a CNAME */
 	bool may_have[STEER_N_FAMILIES]; /* by the configuration, regardless of health */
 	region_set known;                /* those of its regions that have the service */
-	bool is_spilled;                 /* a region admits only some of its clients */
-	bool fail_open;                  /* no region was up: all count as up */
-	uint8_t level;                   /* as in struct nested_name */
-	bool is_fenced_tree;             /* it has a level, and it or a name below has a geofence */
-	bool is_indirect; /* it has a level or a geofence: one test on the hot path */
+	region_set fence_only; /* those whose edges are only for a geofence that fails open */
+	bool is_spilled;       /* a region admits only some of its clients */
+	bool fail_open;        /* no region was up: all count as up */
+	uint8_t level;         /* as in struct nested_name */
+	bool is_fenced_tree;   /* it has a level, and it or a name below has a geofence */
+	bool is_indirect;      /* it has a level or a geofence: one test on the hot path */
 
 	bool is_separable; /* each site depends only on its own region, and may be shared alone */
 	bool is_shared;    /* with the previous table, as a whole */
@@ -212,11 +214,19 @@ struct steer_route {
 		SPILL_AS_RESOLVER, /* the same, with the limits for resolvers */
 	} spill;
 	bool is_by_resolver; /* the resolver's address replaced an unroutable subnet */
-	bool fails_open;     /* STEER_GEOLOCATION: no region of the rule is up */
+	bool fails_open;     /* no region of the rule is up, and the client gets no other */
 };
 struct steer_route steer_route(const struct steer_table *table, size_t name,
 			       enum steer_family family, const struct client_net *client);
-/* For a name with geofences: true if one refuses the client. The scope is valid in both cases. */
+/* False for a name without any address, which fails for all clients alike. */
+static inline bool steer_route_is_prohibited(const struct steer_name_conf *name,
+					     const struct steer_row *row,
+					     const struct steer_route *route)
+{
+	return route->by == STEER_BY_GEOFENCE && route->region < 0 &&
+	       (row->known || name->n_fallback);
+}
+/* For a name with geofences: true if the client's has no address. The scope is always valid. */
 bool steer_is_prohibited(const struct steer_table *table, size_t name, uint16_t type,
 			 const struct client_net *client, uint8_t *ret_scope_bits);
 /* The family whose route answers a query of this type. */
@@ -235,7 +245,7 @@ static inline enum steer_family steer_routed_family(const struct steer_table *ta
 	return steer_has_family(table, row, STEER_A) ? STEER_A : STEER_AAAA;
 }
 
-/* Encodes the name's `fallback` addresses into the row. Errors: -ENOMEM. */
+/* Encodes the name's `fallback` and null addresses into the row. Errors: -ENOMEM. */
 int make_fallback(struct steer_row *row, const struct steer_name_conf *name);
 /* Returns STEER_CHOSEN, or STEER_NOTHING if the name has none of either family. */
 int choose_fallback(const struct steer_row *row, enum steer_family family,

@@ -3,7 +3,7 @@
 import json
 import signal
 
-from clients import curl, dig
+from clients import curl
 from cluster import CLIENTS, WWW
 from rescue_site import AP, EU, US, Rescuing
 from wait import until
@@ -47,7 +47,7 @@ def test_rescue_and_dns_stay_inside_the_geofence(tmp_path):
         until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "ap-southeast", "DNS fails over inside the geofence")
 
         cluster.origins["ap-southeast-origin-1"].stop()
-        until(lambda: dig(cluster.dns("gtm-1"), WWW, subnet=CLIENTS["eu-west"]).status == "SERVFAIL", "DNS refuses")
+        until(lambda: cluster.region_for(CLIENTS["eu-west"]) == "eu-west", "DNS fails open inside the geofence")
         assert {cluster.ask("/", edge).status for edge in (EU, AP) for _ in range(5)} <= {502, 503}
         assert cluster.counted(US, "taken") == 0
         assert cluster.ask("/", US).status == 200 and cluster.region_for(CLIENTS["us-east"]) == "us-east"

@@ -141,7 +141,7 @@ def test_the_fallback_is_compared_with_the_endpoints_of_the_geofence(tmp_path, e
     assert ("outside this geofence" in check(site, 0)) == warns
 
 
-def test_a_geofence_refuses_every_type_while_its_region_is_out(tmp_path):
+def test_a_geofence_keeps_its_region_for_every_type_while_that_is_out(tmp_path):
     steer = {"policy": "all", "answers": 8, "https": {"alpn": ["h2"]}}
     site = geo_site(tmp_path, {"countries": ["DE"], "regions": ["eu"], "strict": True}, steer=steer)
     site.gtm.config["admin"]["socket"] = str(tmp_path / "admin.sock")
@@ -152,36 +152,38 @@ def test_a_geofence_refuses_every_type_while_its_region_is_out(tmp_path):
         nodata = dig(site.server, APP, "AAAA", subnet="50.0.0.0/24")
         assert (nodata.status, nodata.addresses) == ("NOERROR", [])
         run_tool("meridianctl", "override", "eu", "down", "--admin", f"unix:{tmp_path}/admin.sock")
-        until(lambda: where(site, "50.0.0.0/24") == ("SERVFAIL", 20), "the geofence refuses")
+        until(lambda: "fail open" in run_tool("meridianctl", "explain", APP, "--client", "50.0.0.0/24", "--admin", site.admin),
+              "the geofence fails open")
         before = site.metric("meridian_gtm_geofence_refused_total")
         for rtype in ("A", "AAAA", "HTTPS", "ANY"):
             answer = dig(site.server, APP, rtype, subnet="50.0.0.0/24")
-            assert answer.status == "SERVFAIL" and "ANSWER: 0" in answer.text
-            assert "EDE: 18 (Prohibited): (geofence: no allowed region is available)" in answer.text
+            assert (answer.status, answer.scope, EU in answer.text) == ("NOERROR", 20, rtype != "AAAA")
+            assert US not in answer.text and "2001:db8::2" not in answer.text
         assert site.metric("meridian_gtm_geofence_refused_total") == before + 4
         assert where(site, "20.0.0.0/24")[0] == US
-        assert "SERVFAIL (EDE 18" in run_tool("meridianctl", "explain", APP, "--client", "50.0.0.0/24", "--admin", site.admin)
 
 
-def test_a_geofence_refuses_when_its_address_fails_the_probe(tmp_path):
+def test_a_geofence_fails_open_when_its_address_fails_the_probe(tmp_path):
     with socket.create_server(("127.0.0.11", 0)) as server:
         probe = {"scheme": "tcp", "port": server.getsockname()[1], "interval": "200ms"}
         site = geo_site(tmp_path, {"countries": ["DE"], "regions": ["eu"], "strict": True}, steer={"probe": probe})
         site.gtm.config["regions"] = [{"name": "us", "static_addresses": ["127.0.0.11"]}, {"name": "eu", "static_addresses": ["127.0.0.12"]}]
         site.gtm.write_config()
         with site:
-            until(lambda: where(site, "50.0.0.0/24")[0] == "SERVFAIL", "the geofence refuses")
+            until(lambda: where(site, "50.0.0.0/24") and site.metric("meridian_gtm_geofence_refused_total"), "the geofence fails")
+            assert where(site, "50.0.0.0/24")[0] == "127.0.0.12"
             assert where(site, "20.0.0.0/24")[0] == "127.0.0.11"
 
 
 def test_the_fallback_reaches_no_fenced_client_even_through_a_cache(tmp_path):
     steer = {"regions": ["empty"], "https": {"alpn": ["h2"]}}
     with geo_site(tmp_path, {"countries": ["DE"], "regions": ["empty"], "strict": True}, steer=steer, query_log={}) as site:
-        assert where(site, "50.0.0.0/24") == ("SERVFAIL", 20)
+        assert where(site, "50.0.0.0/24") == ("0.0.0.0", 20)
         assert where(site, "50.0.16.0/24") == (FALLBACK, 20)
         assert dig(site.server, APP, "HTTPS", subnet="50.0.16.0/24").scope == 20
         assert lines(site, 3)[:2] == ["1 subnet=50.0.0.0/24 region=- reason=geofence-refused rule=1",
                                       "1 subnet=50.0.16.0/24 region=- reason=fallback"]
+        assert "EDE: 18 (Prohibited): (geofence: no allowed region is available)" in dig(site.server, APP, subnet="50.0.0.0/24").text
 
 
 def test_explain_agrees_with_the_answer_and_the_log_for_each_resolver_and_subnet(tmp_path):

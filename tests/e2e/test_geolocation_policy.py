@@ -118,7 +118,7 @@ def test_each_rule_fails_over_and_fails_open_on_its_own(tmp_path):
         expect(EU, EU, EU, WORLD)
         assert "eu, after skipping de (down)" in explain(site, GERMANY)
         eu.close()
-        expect(DE, "SERVFAIL", EU, WORLD)
+        expect(DE, EU, EU, WORLD)
         assert "fail open" in explain(site, GERMANY) and "fail open" not in explain(site, JAPAN)
         with listen(EU):
             expect(EU, EU, EU, WORLD)
@@ -163,8 +163,9 @@ def test_a_rule_without_any_address_gets_the_fallback(tmp_path):
     steer = {"policy": "geolocation", "service": "web", "overrides": RULES}
     regions = [{"name": "de", "static_addresses": [DE]}, {"name": "eu", "addresses": ["127.9.0.0/24"]}]
     with running(make_site(tmp_path, {"app": steer, "bare": steer}, regions=regions, fallback={f"app.{ZONE}": [FALLBACK]})) as site:
-        assert answers(site) == [DE, "SERVFAIL", FALLBACK, "NOERROR"]
-        assert answers(site, "bare") == [DE, "SERVFAIL", "SERVFAIL", "NOERROR"]
+        assert answers(site) == [DE, "0.0.0.0", FALLBACK, "NOERROR"]
+        assert answers(site, "bare") == [DE, "0.0.0.0", "0.0.0.0", "NOERROR"]
+        assert "Answer:  0.0.0.0 (TTL 1 s" in explain(site, SPAIN, "bare")
         assert FALLBACK in explain(site, SPAIN)
 
 

@@ -121,7 +121,7 @@ static void overload_moves_clients_but_not_those_of_a_geofence(void **state)
 	assert_int_equal(count_decided(fenced, "dublin geofence -"), 200);
 }
 
-static void a_geofence_refuses_and_never_fails_open(void **state)
+static void a_geofence_fails_open_to_its_own_regions(void **state)
 {
 	static const char *const names[] = { FENCE, "policy: all, " FENCE,
 					     "policy: failover, https: {alpn: [h2]}, " FENCE };
@@ -133,10 +133,10 @@ static void a_geofence_refuses_and_never_fails_open(void **state)
 		set_web_health(b, DUBLIN, HEALTH_DOWN);
 		assert_string_equal(decided(b, IRISH_NET), "paris failover dublin");
 		set_web_health(b, PARIS, HEALTH_DOWN);
-		assert_string_equal(decided(b, IRISH_NET), "- geofence-refused -");
+		assert_string_equal(decided(b, IRISH_NET), "dublin fail-open -");
 		set_web_health(b, VIRGINIA, HEALTH_DOWN);
 		set_web_health(b, SINGAPORE, HEALTH_DOWN);
-		assert_string_equal(decided(b, IRISH_NET), "- geofence-refused -");
+		assert_string_equal(decided(b, IRISH_NET), "dublin fail-open -");
 		assert_non_null(strstr(decided(b, "128.8.0.0/24"), "fail-open"));
 	}
 }
@@ -255,7 +255,7 @@ int main(void)
 		cmocka_unit_test(measurements_that_change_the_ranking_are_named),
 		cmocka_unit_test(the_word_names_why_the_first_choice_was_skipped),
 		cmocka_unit_test(overload_moves_clients_but_not_those_of_a_geofence),
-		cmocka_unit_test(a_geofence_refuses_and_never_fails_open),
+		cmocka_unit_test(a_geofence_fails_open_to_its_own_regions),
 		cmocka_unit_test(a_geofence_follows_the_resolver_even_past_a_pin),
 		cmocka_unit_test(no_scope_covers_the_private_clients_of_a_fenced_resolver),
 		cmocka_unit_test(weight_0_is_a_standby),
