@@ -10,12 +10,13 @@ import yaml
 
 from ports import free_port
 from program import NotReady
-from versions import CTL, CURRENT, EDGE, GTM, RELEASED, ReleasedCluster, Version, since, stop
+from versions import CTL, CURRENT, EDGE, GTM, RELEASED, ReleasedCluster, Version, only_if, since, stop
 
 USAGE = 64
 ARGUMENTS = {"DURATION": "1s", "TIME": "1s", "N": "1", "PERCENT": "50", "KEY": "1", "PREFIX": "192.0.2.0/24",
              "URL": "//www.example/", "SERVER": "127.0.0.1:1", "COMMAND": "status", "WORD...": "status",
-             "GTM": "127.0.0.1:1", "IP": "127.0.0.1", "TTL": "60", "ID": "0" * 12}
+             "GTM": "127.0.0.1:1", "IP": "127.0.0.1", "TTL": "60", "ID": "0" * 12, "ROLE": "edge", "NETWORK": "192.0.2.0/24",
+             "SCOPE": "read"}
 
 
 @functools.cache
@@ -46,6 +47,9 @@ def exit_code(version: Version, line: str, tmp_path) -> int:
     line = re.sub(r"(--etcd|--url) URL", r"\1 https://127.0.0.1:1/", line.replace("--resolver ADDRESS", "--resolver IP"))
     if line == "join GTM":  # it needs a token, and must leave the host's /etc and services alone
         line += " --token TOKEN --directory DIRECTORY --no-start"
+    if line.startswith(("backup", "restore")) and "--passphrase-file" not in line:  # there is no terminal to ask at
+        line += " --passphrase-file FILE"
+    line = re.sub(r"(--with|--gtm) ADDRESS", r"\1 SERVER", line) if line.startswith("zone") else line
     words = [values.get(word, word.lower()) for word in line.split()]
     return version.run(CTL, *words, MERIDIAN_ADMIN=values["ADDRESS"]).returncode
 
@@ -87,6 +91,8 @@ def test_daemon_options_and_exit_codes(cluster, program, tmp_path):
                     "--state-directory", tmp_path / "state", "--agree-to-terms", "--acme-contact", "ana@meridian.example",
                     "--acme-directory", "https://127.0.0.1:1/", "--acme-directory-ca", cluster.authority.ca,
                     "--acme-roots", cluster.authority.ca, "--acme-http-port", "8080"], 0)]
+    if since("0.3.0"):
+        cases += [(["--check", "--strict", member.path], 0)]
     options = set(re.findall(r"--[a-z-]+", RELEASED.run(program, "--help").stdout))
     assert len(options) >= 5 and options <= {word for words, _ in cases for word in words}
     CURRENT.start(member)
@@ -144,6 +150,7 @@ def test_connection_options_and_their_environment_variables(cluster, tmp_path):
         assert done.returncode == code, (options, done.stderr)
 
 
+@only_if(not since("0.3.0"))
 def test_zone_compare_says_that_the_gtm_is_too_old(cluster):
     gtm = RELEASED.start(cluster.gtms["gtm-1"])
     assert "0.3.0 or later" in CURRENT.ctl(gtm, "zone", "compare", "meridian.example", "--with", cluster.dns(gtm.name), status=1)

@@ -174,7 +174,7 @@ def test_only_the_defaults_in_the_upgrade_notes_have_changed(program):
     assert sum(key.default.startswith("`") for key in parse(released).values()) >= MIN_KEYS[program] / 3
     assert changed_defaults(released, current) == ({} if since("0.2.0") else CHANGED_IN_0_2_0[program])
     if since("0.2.0"):  # which reworded every description
-        assert changed_defaults(released, current, described_default) == DERIVED_IN_0_3_0.get(program, {})
+        assert changed_defaults(released, current, described_default) == ({} if since("0.3.0") else DERIVED_IN_0_3_0.get(program, {}))
 
 
 @pytest.mark.parametrize("new, expected", [
@@ -187,8 +187,8 @@ def test_a_changed_default_is_detected_and_another_unit_is_not(new, expected):
 @only_if(since("0.2.0"))
 def test_a_changed_default_in_a_description_is_detected():
     text = reference(RELEASED, GTM)
-    assert changed_defaults(text, text.replace("is 200 to 499", "is 200 to 399"), described_default) == {
-        "dns.zones.steer.probe.statuses": ("200 499", "200 399")}
+    assert changed_defaults(text, text.replace("is 200 to 499", "is 200 to 399"), described_default)[
+        "dns.zones.steer.probe.statuses"] == ("200 499", "200 399")
 
 
 def variables(text: str) -> set[str]:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Current edges share a `scope: cluster` limit, and send no reports to released members."""
+"""Current edges share a `scope: cluster` limit, with released ones too if those can. Older members get no reports."""
 from clients import admin_get
 from limit_site import add_limits, use_up_a_key
-from versions import CURRENT, ReleasedCluster
+from versions import CURRENT, ReleasedCluster, since
 
 
 def test_released_members_reject_nothing(tmp_path):
@@ -11,10 +11,14 @@ def test_released_members_reject_nothing(tmp_path):
     try:
         for name in (one, other):
             add_limits(CURRENT.assign(cluster.edges[name]))
+        sharing = [one, other]
+        if since("0.3.0"):
+            add_limits(cluster.edges[old])
+            sharing.append(old)
         cluster.start().settle()
-        use_up_a_key(cluster, one, [other])
-        use_up_a_key(cluster, other, [one])
-        assert cluster.metric(one, "meridian_cluster_limit_peers") == 1
+        for name in sharing:
+            use_up_a_key(cluster, name, [peer for peer in sharing if peer != name])
+        assert cluster.metric(one, "meridian_cluster_limit_peers") == len(sharing) - 1
         for name in (old, "gtm-1"):
             assert 'meridian_cluster_rejected_total{reason="content"} 0\n' in admin_get(cluster.admin(name), "/metrics")
     finally:

@@ -67,7 +67,7 @@ def test_released_members_can_be_told_from_current_ones(cluster):
         for name, build in builds.items():
             assert re.search(rf"^{name} .* {re.escape(build)}( |$)", table, re.M), table
     seen = cluster.members_seen_by(new.gtm)
-    assert {name for name in seen if "commit" in seen[name]} == {new.edge.name, new.gtm.name}
+    assert {name for name in seen if "commit" in seen[name]} == (set(builds) if since("0.3.0") else {new.edge.name, new.gtm.name})
 
 
 @only_if(since("0.2.0"))
@@ -103,6 +103,7 @@ def test_failed_origins_cause_failover_and_rescue(cluster, sides):
     wait_for_steering(cluster, one, one)
 
 
+@only_if(not since("0.3.0"))
 def test_bad_content_is_refused_where_a_released_member_would_ignore_it(cluster):
     old, new = cluster.settle().sides
     for member, words in ((old.edge, ["edge"]), (old.gtm, ["region", new.region]), (new.gtm, ["region", old.region])):
@@ -122,7 +123,7 @@ def test_origin_offload_covers_only_the_edges_that_report_it(cluster):
 
     until(lambda: regions(old), "the released GTM reads both reports")
     found = until(lambda: regions(new), "the current GTM reads both reports")
-    assert found[old.region]["offload_ratio"] is None and found[new.region]["offload_ratio"] > 0
+    assert (found[old.region]["offload_ratio"] is not None) == since("0.3.0") and found[new.region]["offload_ratio"] > 0
 
 
 def test_a_purge_reaches_the_other_edge(cluster, sides):

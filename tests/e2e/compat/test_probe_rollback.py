@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An edge that has passed client probes keeps its address when it is rolled back to a release without them."""
-from versions import CURRENT, RELEASED, ReleasedCluster
+"""An edge that has passed client probes keeps its address when it is rolled back to a release, with or without them."""
+from versions import CURRENT, RELEASED, ReleasedCluster, since
 from wait import until
 
 
@@ -24,7 +24,7 @@ def test_a_rollback_loses_no_address_and_sends_no_request(tmp_path):
         run_probes(10, 20)
         assert edge.stop() == 0
         RELEASED.start(edge)
-        run_probes(7, 70)  # longer than a removal takes
-        assert cluster.metric(edge.name, "meridian_edge_requests_total") == 0
+        run_probes(10 if since("0.3.0") else 7, 70)  # longer than a removal takes
+        assert since("0.3.0") or cluster.metric(edge.name, "meridian_edge_requests_total") == 0
     finally:
         cluster.stop()

@@ -12,7 +12,7 @@ import yaml
 from clients import admin_get, dig
 from cluster import LONG_PING_TIMEOUTS
 from program import Program, run_tool
-from versions import CTL, CURRENT, RELEASED, Version, each_direction, stop
+from versions import CTL, CURRENT, RELEASED, Version, each_direction, only_if, since, stop
 from wait import until
 
 ADDRESS = {"gtm-1": "127.0.53.1", "gtm-2": "127.0.53.2", "alone": "127.0.53.3",
@@ -118,7 +118,7 @@ def site(tmp_path_factory):
     edge, forgotten = (site.add(RELEASED, name, site.edge_token) for name in ("edge-1", "edge-2"))
     site.await_revision("second")
     site.ctl(RELEASED, "rollout", "plan", site.directory("planned"), "--out", site.folder / "plan")
-    site.refusal_of_checks = site.apply_checks()
+    site.refusal_of_checks = None if since("0.3.0") else site.apply_checks()
     site.history = page(gtm.name, "/rollout?history=1")["history"]
     site.tokens = json.loads(site.ctl(RELEASED, "token", "list", "--json"))["tokens"]
     stop(edge)
@@ -184,6 +184,7 @@ def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, oth
     until(has_no_drift, "both versions compute the same hashes", 60, 0.2)
 
 
+@only_if(not since("0.3.0"))
 def test_checks_are_refused_while_a_released_member_would_ignore_them(site):
     assert "gtm-1 runs release 0.2.0" in site.refusal_of_checks
     assert "edge-2 runs release 0.2.0" in site.apply_checks()
@@ -193,7 +194,8 @@ def test_a_tsig_key_in_the_directory_still_reaches_a_released_gtm(site):
     directory = site.directory("first")
     (directory / "a.key").write_text("c2VjcmV0IHNlY3JldCBzZWNyZXQ=\n")
     (directory / "gtm.yaml").write_text(FILES["gtm.yaml"].replace("zones: ", "keys: [{name: a, secret: a.key}], zones: "))
-    assert "a.key also reaches the edges, because gtm-2" in site.ctl(CURRENT, "rollout", "apply", directory, "--wait")
+    said = site.ctl(CURRENT, "rollout", "apply", directory, "--wait")
+    assert ("a.key also reaches the edges, because gtm-2" in said) != since("0.3.0")
     site.ctl(CURRENT, "secret", "set", "unused", directory / "a.key", "--role", "gtm", "--wait")
     site.await_revision("first")
 

@@ -10,12 +10,13 @@ from managed_cluster import ManagedCluster
 from operator_keys import OperatorKey
 from origin import plain
 from program import run_tool
-from versions import CURRENT, RELEASED, ReleasedCluster, is_hit, only_if, since, stop
+from versions import CURRENT, RELEASE, RELEASED, ReleasedCluster, each_direction, is_hit, only_if, since, stop
 from wait import until
 
 OLD_EDGE, OLD_GTM, EDGE, GTM = "eu-west-1", "gtm-1", "us-east-1", "gtm-2"
 
 
+@only_if(not since("0.3.0"))
 def test_a_released_target_or_relay_grants_nothing(tmp_path):
     cluster = ReleasedCluster(tmp_path, {"eu-west": 1, "us-east": 1}, gtms=2)
     CURRENT.assign(cluster.edges[EDGE])
@@ -34,6 +35,22 @@ def test_a_released_target_or_relay_grants_nothing(tmp_path):
         assert OLD_EDGE in cluster.ctl(EDGE, "purge", "--all", *purge, status=77)
         assert "confirmed 2/2" in cluster.ctl(EDGE, "purge", f"//{WWW}/cached/a", "--wait", *purge)
         assert "event_unknown" not in admin_get(cluster.admin(OLD_EDGE), "/events")
+    finally:
+        cluster.stop()
+
+
+@only_if(since("0.3.0"))
+@each_direction
+def test_a_scope_holds_through_the_other_version(tmp_path, one, other):
+    cluster = ReleasedCluster(tmp_path, {"eu-west": 1}, gtms=1)
+    gtm, edge = one.assign(cluster.gtms[OLD_GTM]), other.assign(cluster.edges[OLD_EDGE])
+    purge, traffic = (["--operator-key", OperatorKey(cluster.keys, scopes[:5], scopes=scopes).path] for scopes in ("purge:web", "traffic"))
+    try:
+        cluster.start().settle()
+        one.ctl(gtm, "drain", "edge", edge.name, *purge, status=77)
+        assert not other.json(edge, "drain", "list")["drains"]
+        one.ctl(gtm, "drain", "edge", edge.name, *traffic)
+        assert other.json(edge, "drain", "list")["drains"]
     finally:
         cluster.stop()
 
@@ -57,11 +74,11 @@ def test_a_purge_for_one_service_survives_a_restart_and_a_downgrade(tmp_path, wo
         for version, name in (CURRENT, "restart"), (RELEASED, "downgrade"):
             stop(edge)
             version.start(edge)
-            if version is CURRENT:
+            if version is CURRENT or since("0.3.0"):
                 edge.await_purges()
             cluster.wait_for_disk(edge)
             assert cluster.get(edge, f"/cached/{name}").body == b"new", name
-            assert is_hit(cluster.get(edge, "/cached/kept")) == (version is CURRENT)
+            assert is_hit(cluster.get(edge, "/cached/kept")) == (version is CURRENT or since("0.3.0"))
     finally:
         cluster.stop()
 
@@ -79,7 +96,7 @@ def managed(tmp_path):
         cluster.stop()
 
 
-@only_if(since("0.2.0"))
+@only_if(RELEASE == "0.2.0")
 def test_a_revision_by_a_scoped_key_waits_for_the_last_upgrade(managed):
     key, edge = OperatorKey(managed.keys, "ci", scopes="rollout").path, managed.edges[OLD_EDGE]
     managed.apply()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A released edge owns no cache keys and relays no purges. A released GTM does not publish its geofences."""
+"""Before release 0.3.0, an edge owns no cache keys and relays no purges, and a GTM does not publish its geofences."""
 from owner_site import Owning
 from test_purge_upgrade import Site, finish
 from versions import CURRENT, RELEASED, only_if, since, stop
@@ -7,6 +7,22 @@ from versions import CURRENT, RELEASED, only_if, since, stop
 EU, NEW, OLD, SHIELD = "eu-west-1", "us-east-1", "us-east-2", "us-east"
 
 
+@only_if(since("0.3.0"))
+def test_both_versions_own_keys(tmp_path):
+    site = Owning(tmp_path, {"eu-west": 1, SHIELD: 2}, {"shield": SHIELD})
+    RELEASED.assign(site.gtms["gtm-1"])
+    RELEASED.assign(site.edges[OLD])
+    try:
+        site.start().settle()
+        site.spread(EU, [NEW, OLD])
+        stop(site.edges[EU])
+        RELEASED.start(site.edges[EU])
+        site.spread(EU, [NEW, OLD])
+    finally:
+        site.stop()
+
+
+@only_if(not since("0.3.0"))
 def test_sharing_begins_as_members_are_upgraded(tmp_path):
     site = Owning(tmp_path, {"eu-west": 1, SHIELD: 2}, {"shield": SHIELD})
     gtm, old = RELEASED.assign(site.gtms["gtm-1"]), RELEASED.assign(site.edges[OLD])
@@ -32,7 +48,7 @@ def test_sharing_begins_as_members_are_upgraded(tmp_path):
 
 
 @only_if(since("0.2.0"))
-def test_the_old_process_of_a_downgrade_bypasses_its_cache(tmp_path):
+def test_the_old_process_of_a_downgrade_serves_no_purged_response(tmp_path):
     site = Site(tmp_path, cache={})
     try:
         site.start()

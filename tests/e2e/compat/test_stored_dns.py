@@ -16,7 +16,7 @@ from primary import Primary
 from program import NotReady
 from signed_site import SignedSite, ask
 from update_site import UpdateSite, full, rcode
-from versions import CURRENT, RELEASED, Version, each_direction, only_if, since, stop
+from versions import CURRENT, RELEASE, RELEASED, Version, each_direction, only_if, since, stop
 from wait import until
 
 QUESTIONS = [(ZONE, "DNSKEY"), (ZONE, "SOA"), (f"www.{ZONE}", "A"), (f"missing.{ZONE}", "A")]
@@ -136,7 +136,7 @@ def test_updates_are_replicated_and_a_promotion_is_kept(tmp_path, one, other):
         assert len(other.json(second, "record", "list", ZONE, "--dynamic", "--type", "TXT")["records"]) == 450
 
 
-@only_if(since("0.2.0"))
+@only_if(RELEASE == "0.2.0")
 def test_a_stored_record_that_bind_rejects_is_reported_and_can_be_deleted(tmp_path):
     with UpdateSite(tmp_path) as site:
         gtm, = site.gtms

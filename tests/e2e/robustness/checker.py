@@ -51,9 +51,8 @@ def purged_body(history):
     for purge in history.succeeded("purge"):
         if purge.end < evicted_at[purge.member]:
             purges[purge.service, purge.path].append(purge)
-    old_processes = {event.host: event.end + 30 for event in history.of("upgrade") if event.from_release}
     for event in _responses(history):
-        if event.got == event.wanted and event.start > old_processes.get(event.edge, 0):
+        if event.got == event.wanted:
             yield from [f"{event}\n    after {purge}" for purge in purges[event.service, event.path]
                         if purge.version > event.version and purge.end < min(event.start, evicted_at[event.edge])][:1]
 

@@ -121,7 +121,7 @@ class Deployment(contextlib.ExitStack):
         return "".join(f"{ZONE_NAME}. NS {gtm}.{ZONE_NAME}.\n{gtm}.{ZONE_NAME}. A {gtm.address}\n" for gtm in self.gtms)
 
     def _edge_config(self, version: int) -> dict:
-        sharing = {"www": {"share": "region"}, "shop": {"share": "region", "shield": "us-east"}} if self.bin == self.new_bin else {}
+        sharing = {"www": {"share": "region"}, "shop": {"share": "region", "shield": "us-east"}}
         certificate = "secret:tls" if self.uses_secret else self.certificate
         return {
             "workers": 2,
@@ -139,14 +139,10 @@ class Deployment(contextlib.ExitStack):
 
     def _gtm_config(self) -> dict:
         ttl = f"{TTL_S}s"
-        dnssec = {"dnskey_ttl": ttl, "propagation_delay": f"{PROPAGATION_S}s", "denial": self.plan.denial}
-        update = {"allow": [{"key": "client"}], "replication_key": "gtms",
+        dnssec = {"dnskey_ttl": ttl, "propagation_delay": f"{PROPAGATION_S}s", "denial": self.plan.denial,
+                  "policy": self.plan.key_policy, "max_zone_ttl": ttl, "parent_ds_ttl": ttl}
+        update = {"allow": [{"key": "client"}], "replication_key": "gtms", "min_copies": len(self.gtms) - 1,
                   "gtms": [{"name": gtm.name, "address": gtm.address} for gtm in self.gtms]}
-        if self.plan.from_release:
-            dnssec["keys"] = "${state_directory}/data"
-        if self.bin == self.new_bin:
-            dnssec.update(policy=self.plan.key_policy, max_zone_ttl=ttl, parent_ds_ttl=ttl)
-            update["min_copies"] = len(self.gtms) - 1
         return {
             "dns": {"listen": ["0.0.0.0:53"], "keys": [{"name": name, "secret": f"{name}.key"} for name in self.tsig],
                     "zones": [{"name": ZONE_NAME, "file": "zone", "dnssec": dnssec, "update": update, "steer": [
@@ -216,27 +212,17 @@ class Deployment(contextlib.ExitStack):
         self.callback(lambda: shut_down(list(self.hosts.values())))
         write_mmdb(self.folder / "countries.mmdb", {network: {"country_code": code} for network, code in COUNTRIES.items()})
         first, *others = map(self.add_host, [*self.plan.gtms, *FIRST_EDGES])
-        if self.plan.from_release:  # which cannot share keys
-            (keys := self.folder / "keys").mkdir()
-            subprocess.run(["ldns-keygen", "-a", "ECDSAP256SHA256", "-k", ZONE_NAME], cwd=keys, check=True, capture_output=True)
-            for gtm in self.gtms:
-                shutil.copytree(keys, gtm.disk / "data")
         self.run("cluster", "init", self.ca)
         self.enrol(first, "join", first.address, "--token", f"@{self.ca}/bootstrap.token")
         self.revise(first, *self.next_version(), "--stage-wait", "0s")
         for host in others:
             self.join(host, first)
-        if not self.plan.from_release:
-            self.enable_all_features()
+        self._use_secret()
         ds, = until(lambda: [key["ds"] for key in self.signed_zone(first)["keys"] if key["ds"]], "a DS record", 90, 1)
         self.delegation = self.enter_context(Delegation(self.folder / "parent", self.name_servers, ds))
 
-    def enable_all_features(self) -> None:
-        """Once all members run the current release."""
+    def _use_secret(self) -> None:
         first, quick = self.gtms[0], ("--stage-wait", "0s")
-        if self.bin != self.new_bin:
-            self.bin = self.new_bin
-            retry(lambda: self.revise(first, *self.next_version(), *quick), "the new features are rolled out")
         retry(lambda: self.set_certificate(first, 0, *quick), "the certificate is a secret")
         self.uses_secret, self.undo_targets = True, []
         retry(lambda: self.revise(first, *self.next_version(), *quick), "the edges use the secret")

@@ -94,7 +94,7 @@ def upgrade(site, rng, name: str) -> None:
     host = site.hosts[name]
     with host.lock:
         if host.is_member:
-            with site.history.record("upgrade", host=name, from_release=host.bin != site.new_bin):
+            with site.history.record("upgrade", host=name):
                 host.bin = site.new_bin
                 host.start()
 

@@ -40,8 +40,8 @@ def _run_phases(site: Deployment, workload: Workload, stop_at) -> None:
     for name, steps in site.plan.phases.items():
         if any(checker.convergence(site.history)):
             return
-        if name == "no faults" and site.plan.from_release:
-            site.enable_all_features()
+        if name == "no faults":  # any upgrade is over
+            site.bin = site.new_bin
         workload.updating.set()
         with site.history.record("phase", name=name), concurrent.futures.ThreadPoolExecutor(len(steps)) as pool:
             list(pool.map(lambda step: _run_step(site, step), steps))

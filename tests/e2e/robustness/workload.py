@@ -189,5 +189,4 @@ class Workload(contextlib.ExitStack):
         member = rng.choice(self.site.members)
         with self.history.record("status", member=member.name) as event:
             status = self.site.status(member)
-            assert "problems" in status, "release 0.2.0 has no list of problems"
             event.problems = [problem["text"] for problem in status["problems"] if problem["severity"] != "info"]
