@@ -20,6 +20,8 @@ struct cluster;
 
 enum cluster_event { CLUSTER_PURGE = 1 /* for edges; docs/internals/gossip.md */ };
 
+enum { CLUSTER_AWAITED_BYTES = 320 };
+
 /* One event to apply, in its issuer's order. Applying it twice must be harmless. */
 struct cluster_task {
 	/* If set, a purge may have been missed: first mark the whole cache for revalidation. The
@@ -42,9 +44,10 @@ struct cluster_event_handler {
 	/* Runs in the mailbox's thread. Each call needs one cluster_done(), unless it reports a
 	 * failed cluster_issue(). */
 	void (*fn)(const struct cluster_task *task, void *arg);
-	/* Runs in that thread when the horizon moves back: every confirmed event since that time
-	 * has now been applied. May be NULL. */
-	void (*on_horizon)(mono_t horizon, void *arg);
+	/* Runs in that thread after a change. Every confirmed event since `horizon` is applied.
+	 * `awaited` names what must reply for it to move back; "": nothing, for good. May be NULL.
+	 */
+	void (*on_horizon)(mono_t horizon, const char *awaited, void *arg);
 	void *arg;
 	/* The saved position in each issuer's events. Borrowed during cluster_start(). */
 	const struct cluster_position *positions;

@@ -21,7 +21,9 @@ struct purge_channel {
 	struct events_env env;
 	struct journal *journal;
 	struct loop_timer timer;
-	mono_t horizon; /* as last reported to the handler */
+	mono_t horizon; /* this and `awaited`: as last reported to the handler */
+	struct events_awaited awaited;
+	size_t evicted_bytes; /* the shortest list of evicted members in any view */
 };
 
 static bool step_events(struct agent *agent, const struct events_event *event);
@@ -102,6 +104,7 @@ struct horizon_mail {
 	struct mail mail;
 	struct cluster_event_handler handler;
 	mono_t horizon;
+	char awaited[CLUSTER_AWAITED_BYTES];
 };
 
 static void on_horizon_mail(struct mail *mail, bool dropped)
@@ -109,21 +112,48 @@ static void on_horizon_mail(struct mail *mail, bool dropped)
 	struct horizon_mail *report = CONTAINER_OF(mail, struct horizon_mail, mail);
 
 	if (!dropped)
-		report->handler.on_horizon(report->horizon, report->handler.arg);
+		report->handler.on_horizon(report->horizon, report->awaited, report->handler.arg);
 	free(report);
 }
 
-static void deliver_horizon(struct purge_channel *channel)
+static void name_awaited(const struct view *view, const struct events_awaited *awaited, char *text)
 {
+	char *at = text, *end = text + CLUSTER_AWAITED_BYTES;
+
+	_Static_assert(CLUSTER_AWAITED_BYTES >= ARRAY_LEN(awaited->first) * VIEW_NAME_MAX + 128,
+		       "nothing is cut");
+	for (size_t i = 0; i < MIN(awaited->n, ARRAY_LEN(awaited->first)); i++) {
+		const struct view_member *member = view_member_by_id(view, &awaited->first[i]);
+
+		at += snprintf(at, (size_t)(end - at), "%s%.*s", i ? ", " : "", VIEW_NAME_MAX,
+			       member ? member->name : "another edge");
+	}
+	snprintf(at, (size_t)(end - at), "%s%s%s",
+		 awaited->n > ARRAY_LEN(awaited->first) ? ", more edges" : "",
+		 awaited->n && awaited->has_unknown ? " and " : "",
+		 awaited->has_unknown ? "the rest of the cluster (a GTM, gateway or other seed)"
+				      : "");
+}
+
+static void deliver_horizon(struct agent *agent)
+{
+	struct purge_channel *channel = CHANNEL_STATE(agent, purge_channel);
+	struct events_awaited awaited = channel->awaited;
 	mono_t horizon = events_horizon(channel->events);
 
-	if (!channel->handler.on_horizon || horizon.ns == channel->horizon.ns)
+	if (awaited.n || awaited.has_unknown)
+		awaited = events_horizon_awaits(channel->events);
+	if (!channel->handler.on_horizon ||
+	    (horizon.ns == channel->horizon.ns && awaited.n == channel->awaited.n &&
+	     awaited.has_unknown == channel->awaited.has_unknown))
 		return;
 	struct horizon_mail *report = malloc(sizeof(*report));
 	if (!report)
 		return; /* the next step tries again */
-	*report = (struct horizon_mail){ { .fn = on_horizon_mail }, channel->handler, horizon };
+	*report = (struct horizon_mail){ { .fn = on_horizon_mail }, channel->handler, horizon, "" };
+	name_awaited(agent->view, &awaited, report->awaited);
 	channel->horizon = horizon;
+	channel->awaited = awaited;
 	mailbox_post(channel->handler.mailbox, &report->mail);
 }
 
@@ -181,7 +211,7 @@ static bool step_events(struct agent *agent, const struct events_event *event)
 	loop_timer_set(&channel->timer, actions.next_at);
 	if (actions.confirmed)
 		agent_view_changed(agent);
-	deliver_horizon(channel);
+	deliver_horizon(agent);
 	bool issued = event->kind != EVENTS_ISSUE || actions.issued;
 	deliver_tasks(agent, &actions); /* it may step again */
 	return issued;
@@ -272,6 +302,7 @@ static int compare_events_members(const void *a, const void *b)
 }
 
 /* A forgotten edge counts as having left, so that an edge that was down still fetches its purges.
+ * A member that was already evicted when this process started has issued none during its absence.
  */
 static void purge_channel_members_changed(struct agent *agent)
 {
@@ -279,7 +310,7 @@ static void purge_channel_members_changed(struct agent *agent)
 	const struct view *view = agent->view;
 	struct events_event event = { .kind = EVENTS_MEMBERS,
 				      .role = groups_role(agent->groups),
-				      .has_evictions = view->evicted.len > 0,
+				      .has_evictions = view->evicted.len > channel->evicted_bytes,
 				      .is_incomplete = view->is_incomplete || view->is_joining };
 	CLEANUP(free_drop)
 	struct events_member *members =
@@ -288,6 +319,7 @@ static void purge_channel_members_changed(struct agent *agent)
 
 	if (!members)
 		return; /* the next view tries again */
+	channel->evicted_bytes = MIN(channel->evicted_bytes, view->evicted.len);
 	for (size_t i = 0; i < view->n_members + view->n_forgotten; i++) {
 		const struct view_member *member = &view->members[i];
 
@@ -298,6 +330,7 @@ static void purge_channel_members_changed(struct agent *agent)
 			.addr = member->gossip_addr,
 			.is_live = member_is_live(member->state),
 			.has_left = member->state == MEMBER_LEFT || i >= view->n_members,
+			.is_forgotten = i >= view->n_members,
 			.is_remote = strcmp(member->region, agent->node->region) != 0,
 			.role = member->gossip_role,
 			.is_indirect = member->is_indirect,
@@ -404,6 +437,8 @@ static int purge_channel_start(struct agent *agent, const struct cluster_start *
 	if (!start->event_handler || !start->event_handler->fn)
 		return 0;
 	channel->handler = *start->event_handler;
+	channel->awaited.has_unknown = true;
+	channel->evicted_bytes = SIZE_MAX;
 	loop_timer_init(&channel->timer, agent->loop, on_events_timer, agent);
 	int r = start_events(agent, channel);
 	if (r == 0)

@@ -91,7 +91,8 @@ struct events {
 	mono_t offered_horizon; /* it applies once every issuer is at its `required` position */
 	mono_t horizon_limit; /* covers the required events of issuers that are not in the table */
 	mono_t started_at, ask_horizon_at;
-	bool lists_all_issuers;
+	bool lists_all_members;
+	bool has_evictions;
 	bool has_lost_peer; /* a peer was dropped from the list before it had sent its horizon */
 
 	/* This member's poll of the reporters. */

@@ -215,8 +215,8 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 		acks_poll_soon(events);
 	events->role = event->role;
 	events->is_incomplete = event->is_incomplete;
-	events->lists_all_issuers =
-		!event->is_incomplete && !event->has_evictions && event->role != GOSSIP_LOCAL;
+	events->lists_all_members = !event->is_incomplete && event->role != GOSSIP_LOCAL;
+	events->has_evictions = event->has_evictions;
 	events->has_remote = false;
 	for (size_t i = 0; i < events->n_peers; i++)
 		n_unheard += !events->peers[i].has_sent_horizon;

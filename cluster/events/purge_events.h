@@ -64,8 +64,9 @@ struct events_member {
 	struct member_id id;
 	struct addr addr;
 	bool is_live;
-	bool has_left;  /* its ack is not awaited; its events still apply */
-	bool is_remote; /* in another region */
+	bool has_left;     /* its ack is not awaited; its events still apply */
+	bool is_forgotten; /* it has also left, and is not expected back */
+	bool is_remote;    /* in another region */
 	enum gossip_role role;
 	bool is_indirect; /* in no group with this member: reached through `reporter` */
 	struct member_id reporter;
@@ -88,12 +89,12 @@ struct events_event {
 	const struct events_message *message; /* RECEIVED; events_message_ok() */
 	const struct events_member *members;  /* MEMBERS; sorted by id */
 	size_t n_members;
-	enum gossip_role role;   /* MEMBERS: this member's */
-	bool is_incomplete;      /* MEMBERS: more members exist that are not known yet */
-	bool has_evictions;      /* MEMBERS: an evicted member may have issued events */
-	uint32_t event_kind;     /* ISSUE */
-	struct span bytes;       /* ISSUE: at most EVENT_MAX_BYTES */
-	void *token;             /* ISSUE: returned in the event's task */
+	enum gossip_role role; /* MEMBERS: this member's */
+	bool is_incomplete;    /* MEMBERS: more members exist that are not known yet */
+	bool has_evictions;    /* MEMBERS: an edge may have issued events, and been evicted since */
+	uint32_t event_kind;   /* ISSUE */
+	struct span bytes;     /* ISSUE: at most EVENT_MAX_BYTES */
+	void *token;           /* ISSUE: returned in the event's task */
 	struct member_id issuer; /* DONE, FAILED: as in the task */
 	uint64_t number;
 };
@@ -140,6 +141,15 @@ void events_step(struct events *events, mono_t now, const struct events_event *e
  * by all members. It starts at the first step, and only moves back. */
 mono_t events_horizon(const struct events *events);
 #define HORIZON_UNLIMITED ((mono_t){ INT64_MIN / 2 })
+
+/* The members that the horizon waits for. Evicted and forgotten ones limit it, but are not awaited.
+ */
+struct events_awaited {
+	bool has_unknown; /* there may be members that are not listed yet */
+	size_t n;
+	struct member_id first[3];
+};
+struct events_awaited events_horizon_awaits(const struct events *events);
 
 /* Returns the number of the newest local event that is on disk; 0: none. */
 uint64_t events_newest(const struct events *events);

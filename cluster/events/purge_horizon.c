@@ -98,7 +98,7 @@ static bool peer_owes_horizon(const struct event_peer *peer)
 /* Each issuer has its own events in its journal, so all of them together know every event. */
 static bool all_issuers_replied(const struct events *events)
 {
-	if (!events->lists_all_issuers || events->has_lost_peer)
+	if (!events->lists_all_members || events->has_evictions || events->has_lost_peer)
 		return false;
 	for (size_t i = 0; i < events->n_peers; i++) {
 		if (peer_owes_horizon(&events->peers[i]))
@@ -149,4 +149,33 @@ mono_t horizon_run(struct events *events)
 mono_t events_horizon(const struct events *events)
 {
 	return events->horizon;
+}
+
+static void await_member(struct events_awaited *awaited, const struct member_id *id)
+{
+	if (awaited->n < ARRAY_LEN(awaited->first))
+		awaited->first[awaited->n] = *id;
+	awaited->n++;
+}
+
+struct events_awaited events_horizon_awaits(const struct events *events)
+{
+	bool needs_replies = events->offered_horizon.ns != HORIZON_UNLIMITED.ns;
+	struct events_awaited awaited = { .has_unknown =
+						  needs_replies && !events->lists_all_members };
+
+	for (size_t i = 0; needs_replies && i < events->n_peers; i++) {
+		const struct event_peer *peer = &events->peers[i];
+
+		if (peer_owes_horizon(peer) && !peer->member.is_forgotten)
+			await_member(&awaited, &peer->member.id);
+	}
+	/* All have replied, but a missed event is still on its way. */
+	for (size_t i = 0; awaited.n == 0 && i < events->n_issuers; i++) {
+		const struct event_issuer *issuer = &events->issuers[i];
+
+		if (issuer->done < MIN(issuer->required, issuer->advertised))
+			await_member(&awaited, &issuer->advertiser);
+	}
+	return awaited;
 }

@@ -112,10 +112,9 @@ static int cache_load_object(struct cache_load *load, const struct cache_record 
 	int r = cache_record_object(record, setup, load->sie_is_configured, &load->writer);
 
 	load->object = load->writer.object;
-	if (r == 0 && cache_predates_horizon(load->cache, load->object)) {
-		load->object->is_held = true;
-		cache_object_expire(load->object, 0);
-	}
+	if (r == 0)
+		cache_object_hold(load->object, cache_hold_of(load->cache, load->object),
+				  loop_wall_s(load->loop));
 	return err_pass(r);
 }
 

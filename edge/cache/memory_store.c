@@ -181,9 +181,9 @@ enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *
 	if (checked >= purge_position(cache->purges))
 		return PURGE_NO_MATCH;
 	enum purge_verdict verdict = cache_match_purges(cache, object, &position);
-	if (verdict == PURGE_SOFT)
+	if (verdict == PURGE_SOFT && !object->hold)
 		cache_object_expire(object, now_s);
-	else if (verdict == PURGE_REVALIDATE)
+	else if (verdict == PURGE_SOFT || verdict == PURGE_REVALIDATE)
 		cache_object_expire(object, 0); /* beyond any period of serving stale */
 	if (verdict != PURGE_HARD)
 		__atomic_store_n(&object->checked, position, __ATOMIC_RELEASE);
@@ -214,7 +214,7 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 	}
 	/* The disk has a held object with its real expiry. */
 	if (cache_object_is_retired(found->object) ||
-	    (found->object->is_held && !cache_predates_horizon(cache, found->object))) {
+	    (found->object->hold && found->object->hold != cache_hold_of(cache, found->object))) {
 		object_drop(cache, found->object);
 		cache_object_unref(TAKE(found->object));
 		return 0;
@@ -351,14 +351,22 @@ void cache_invalidate(struct cache *cache, const struct cache_key *key)
 
 /* ---- purging ---- */
 
-void cache_set_horizon(struct cache *cache, uint64_t wall_us)
+void cache_set_horizon(struct cache *cache, uint64_t wall_us, enum cache_hold hold)
 {
+	__atomic_store_n(&cache->hold, hold, __ATOMIC_RELAXED);
 	__atomic_store_n(&cache->horizon_seq, cache_seq_of_us(wall_us), __ATOMIC_RELEASE);
 }
 
-bool cache_predates_horizon(const struct cache *cache, const struct cache_object *object)
+enum cache_hold cache_hold_of(const struct cache *cache, const struct cache_object *object)
 {
-	return object->fetch_seq < __atomic_load_n(&cache->horizon_seq, __ATOMIC_ACQUIRE);
+	return object->fetch_seq < __atomic_load_n(&cache->horizon_seq, __ATOMIC_ACQUIRE)
+		       ? __atomic_load_n(&cache->hold, __ATOMIC_RELAXED)
+		       : CACHE_HOLD_NONE;
+}
+
+bool cache_is_restored(const struct cache *cache)
+{
+	return cache->is_restored;
 }
 
 void cache_disable(struct cache *cache)

@@ -213,8 +213,9 @@ uint32_t cache_count_use(struct cache *cache, const struct cache_key *key);
 /* Applies the purge at once. Errors: as purge_add(). Only one thread may purge. */
 int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_number);
 /* Purges before this wall time may be missing, so responses on disk that were fetched earlier are
- * revalidated. Moving it back makes them usable again. 0: no purge is missing. */
-void cache_set_horizon(struct cache *cache, uint64_t wall_us);
+ * held. Moving it back makes them usable again. 0: no purge is missing. */
+void cache_set_horizon(struct cache *cache, uint64_t wall_us, enum cache_hold hold);
+bool cache_is_restored(const struct cache *cache); /* its disk is from an earlier run */
 /* Makes all later requests bypass the store, for when purges no longer reach it. */
 void cache_disable(struct cache *cache);
 bool cache_is_disabled(const struct cache *cache);

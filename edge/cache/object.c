@@ -198,7 +198,7 @@ static void object_clone(struct cache_object *copy, const struct cache_object *o
 		.has_length = true,
 		.has_validator = object->has_validator,
 		.sets_cookie = object->sets_cookie,
-		.is_held = object->is_held,
+		.hold = object->hold,
 	};
 	memcpy(copy->data, object->data, data);
 }
@@ -313,4 +313,22 @@ void cache_object_expire(struct cache_object *object, int64_t now_s)
 {
 	if (__atomic_load_n(&object->stale_at_s, __ATOMIC_RELAXED) > now_s)
 		__atomic_store_n(&object->stale_at_s, now_s, __ATOMIC_RELAXED);
+}
+
+/* The remaining freshness becomes a stale-if-error period, which other edges understand too. */
+void cache_object_hold(struct cache_object *object, enum cache_hold hold, int64_t now_s)
+{
+	enum { MARGIN_S = 86400 /* it stays stale if the clock is set back */ };
+	int64_t until_s = object->stale_at_s;
+
+	object->hold = hold;
+	if (hold == CACHE_HOLD_NONE)
+		return;
+	if (!(object->flags & 1u << CACHE_MUST_REVALIDATE))
+		until_s += object->sie_s;
+	cache_object_expire(object, hold == CACHE_HOLD_STRICT ? 0 : now_s - MARGIN_S);
+	object->swr_s = 0;
+	object->sie_s = (int32_t)MIN(until_s - object->stale_at_s, INT32_MAX);
+	object->flags &= ~(1u << CACHE_MUST_REVALIDATE);
+	object->flags |= 1u << CACHE_PROXY_REVALIDATE; /* no client may ask for it stale */
 }

@@ -44,6 +44,13 @@ enum cache_body {
 	CACHE_BODY_BROKEN, /* truncated; no more bytes will arrive */
 };
 
+/* The effect of cache_set_horizon() on an object. */
+enum cache_hold {
+	CACHE_HOLD_NONE,
+	CACHE_HOLD_STRICT,   /* it is served only after a revalidation */
+	CACHE_HOLD_FALLBACK, /* it is also served if the revalidation fails */
+};
+
 /* A part of a body that is large or of unknown length. */
 struct cache_segment {
 	struct slice_owner owner;
@@ -91,7 +98,7 @@ struct cache_object {
 	bool sets_cookie : 1;          /* its headers include Set-Cookie */
 	bool on_disk : 1;              /* the body is in the disk record of its key */
 	bool in_block : 1;             /* the body is in the block that was read from disk */
-	bool is_held : 1;              /* it was expired because of cache_set_horizon() */
+	uint8_t hold : 2;              /* enum cache_hold, when it was read from disk */
 	struct cache_encoded *encoded; /* a reference to a list; the encoder thread adds; atomic */
 	/* Tags, key, packed headers, and the body if it is contiguous. */
 	_Alignas(uint32_t) uint8_t data[];
@@ -167,6 +174,8 @@ void cache_object_expiry(const struct cache_object *object, struct reuse_expiry 
 bool cache_object_is_shareable(const struct cache_object *object);
 /* Makes the object stale from `now_s` on, for a soft purge. */
 void cache_object_expire(struct cache_object *object, int64_t now_s);
+/* Applies the hold to the expiry of a new, unshared object. */
+void cache_object_hold(struct cache_object *object, enum cache_hold hold, int64_t now_s);
 static inline enum cache_body cache_object_body(const struct cache_object *object)
 {
 	return (enum cache_body)__atomic_load_n(&object->body, __ATOMIC_ACQUIRE);

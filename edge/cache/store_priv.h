@@ -65,6 +65,7 @@ struct cache {
 	uint64_t *changed;     /* owned; atomic; see cache_invalidated_seq() */
 	uint64_t first_seq;
 	uint64_t horizon_seq; /* atomic; see cache_set_horizon() */
+	enum cache_hold hold; /* likewise */
 	int64_t booted_us; /* the wall time of the host's boot, as seen at the store's creation */
 	pthread_mutex_t evict_lock;
 	struct evict evict;
@@ -183,7 +184,7 @@ void cache_link_and_unlock(struct cache *cache, struct cache_item *before,
 
 /* Returns a sequence number that is not below that of the URL's last invalidation. */
 uint64_t cache_invalidated_seq(const struct cache *cache, const struct cache_key *key);
-bool cache_predates_horizon(const struct cache *cache, const struct cache_object *object);
+enum cache_hold cache_hold_of(const struct cache *cache, const struct cache_object *object);
 /* Like cache_check_purges(), but leaves the object unchanged. */
 enum purge_verdict cache_match_purges(struct cache *cache, const struct cache_object *object,
 				      uint64_t *ret_position);

@@ -128,8 +128,9 @@ static void transfer_send_object(struct transfer_sender *sender, struct cache *c
 	struct cache_reader reader;
 	struct chain chain = { 0 };
 
+	/* The disk has a held object with its real expiry. */
 	if (cache_object_body(object) != CACHE_BODY_COMPLETE || cache_object_is_external(object) ||
-	    cache_object_is_retired(object) ||
+	    cache_object_is_retired(object) || object->hold ||
 	    cache_check_purges(cache, object, now_s) == PURGE_HARD)
 		return;
 	cache_record_write(object, &sender->record);

@@ -17,8 +17,9 @@
 
 /* clang-format off */
 static const struct conf_key purge_keys[] = {
+	CONF_LIST_OF (struct purge_section_conf, allow, n_allow, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Networks (CIDR) whose clients may purge a URL on all edges with the HTTP method PURGE, as with Varnish. Other clients get 405. Behind a `forwarded.trusted` proxy, the real client IP is used. Without this key, PURGE is proxied like any other method."),
 	CONF_DURATION(struct purge_section_conf, "keep", keep_ms, 1 * S, 7 * DAY_MS, "1h", "How long purges are kept for an edge that is down or disconnected, up to 16,384 from each edge. After a longer absence, that edge revalidates its whole cache. A change needs a restart."),
-	CONF_DURATION(struct purge_section_conf, "strict", strict_ms, 0, DAY_MS, "0s", "After this long without contact with other regions, the edge revalidates cached responses before serving them, because it may have missed a purge. With this key set, the edge also revalidates them after it starts. 0s turns both off. A change needs a restart."),
+	CONF_DURATION(struct purge_section_conf, "strict", strict_ms, 0, DAY_MS, "0s", "After this long without contact with other regions, the edge revalidates cached responses before serving them, because it may have missed a purge. With this key set, the edge also revalidates them after it starts, and does not serve them if that fails. 0s turns both off. A change needs a restart."),
 	CONF_END
 };
 static const struct conf_section purge_section = {
@@ -142,7 +143,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_NAMED_LIST(struct edge_conf, guards,    n_guards,    &guard_section,    CONF_OPTIONAL, "Named sets of access control, rate limiting, authentication and WAF rules."),
 	CONF_NAMED_LIST(struct edge_conf, maps,      n_maps,      &map_section,      CONF_OPTIONAL, "Lookup tables that define custom variables (nginx `map`)."),
 	CONF_NAMED_LIST(struct edge_conf, services,  n_services,  &service_section,  CONF_OPTIONAL, "Virtual hosts, each with its host names and routes."),
-	CONF_SECTION(struct edge_conf, purge,     &purge_section,     CONF_OPTIONAL, "How an edge catches up on cache purges that it missed while down or disconnected."),
+	CONF_SECTION(struct edge_conf, purge,     &purge_section,     CONF_OPTIONAL, "Which clients may send PURGE requests, and how an edge catches up on cache purges that it missed."),
 	CONF_SECTION(struct edge_conf, timeouts,  &timeouts_section,  CONF_OPTIONAL, "Timeouts for clients and for shutdown."),
 	CONF_SECTION(struct edge_conf, limits,    &limits_section,    CONF_OPTIONAL, "Limits on header sizes, client connections, queueing and memory."),
 	CONF_SECTION(struct edge_conf, tls,       &tls_section,       CONF_OPTIONAL, "TLS session resumption settings for all listeners."),

@@ -71,6 +71,8 @@ struct listener_section {
 
 struct purge_section_conf {
 	int64_t keep_ms, strict_ms;
+	struct prefix *allow;
+	size_t n_allow;
 };
 struct timeouts_conf {
 	int64_t client_header_ms, client_body_ms, client_write_ms, keep_alive_ms;

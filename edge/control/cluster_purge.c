@@ -310,6 +310,8 @@ void cluster_purge_stop(struct edge_control *control)
 	while ((pending = LIST_FIRST(&control->pending_purges)))
 		pending_purge_free(pending);
 	purge_sources_fini(&control->purge_positions);
+	loop_timer_stop(&control->purge_catch_up.timer);
+	problem_source_remove(&control->purge_catch_up.problems);
 }
 
 /* ---- issuing ---- */
@@ -344,23 +346,94 @@ int cluster_purge_issue(struct edge_control *control, const struct edge_purge *p
 
 /* ---- the horizon (cluster/events/purge_horizon.c) ---- */
 
+/* Responses from before the horizon are revalidated. If that fails, the client gets an error while
+ * the edge waits for other members, and the stored response afterwards. */
+
+enum { CATCH_UP_MAX_MS = 30000, CATCH_UP_LOG_MS = 1000 };
+
 static void set_store_horizons(const struct edge_control *control)
 {
+	bool is_strict =
+		control->purge_catch_up.awaited[0] || control->initial->edge->purge.strict_ms;
+
 	for (size_t i = 0; i < control->config->edge->n_stores; i++)
-		cache_set_horizon(control->config->caches[i], control->purge_horizon_us);
+		cache_set_horizon(control->config->caches[i], control->purge_horizon_us,
+				  is_strict ? CACHE_HOLD_STRICT : CACHE_HOLD_FALLBACK);
 }
 
-static void on_purge_horizon(mono_t horizon, void *arg)
+static bool catch_up_affects_clients(const struct edge_control *control)
+{
+	bool has_disk = false;
+
+	for (size_t i = 0; i < control->config->edge->n_stores; i++)
+		has_disk |= cache_is_restored(control->config->caches[i]);
+	return has_disk && control->purge_catch_up.awaited[0];
+}
+
+static void catch_up_report(struct problem_list *list, void *arg)
+{
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+
+	if (catch_up_affects_clients(control))
+		problem_add(
+			list, PROBLEM_WARNING, "cache",
+			"Edge {member} has restarted, and waits up to %d s for %s to report "
+			"missed purges. Meanwhile, it serves responses from its disk only after "
+			"revalidation",
+			CATCH_UP_MAX_MS / 1000, control->purge_catch_up.awaited);
+}
+
+static void on_catch_up_timer(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct purge_catch_up *catch_up = &control->purge_catch_up;
+	mono_t now = loop_now(control->loop);
+
+	if (!mono_before(now, catch_up->until)) {
+		if (catch_up_affects_clients(control))
+			LOG_WARN("cache.purge_wait_timeout",
+				 kv_str("waits_for", catch_up->awaited));
+		catch_up->awaited[0] = '\0';
+		set_store_horizons(control);
+		return;
+	}
+	if (!catch_up->is_logged && catch_up_affects_clients(control))
+		LOG_WARN("cache.purge_wait", kv_str("waits_for", catch_up->awaited));
+	catch_up->is_logged = true;
+	loop_timer_set(&catch_up->timer,
+		       mono_min(mono_add_ms(now, CATCH_UP_LOG_MS), catch_up->until));
+}
+
+static void catch_up_start(struct edge_control *control)
+{
+	struct purge_catch_up *catch_up = &control->purge_catch_up;
+
+	*catch_up = (struct purge_catch_up){
+		.awaited = "the cluster",
+		.until = mono_add_ms(mono_read(), CATCH_UP_MAX_MS),
+		.problems = { .fn = catch_up_report, .arg = control },
+	};
+	problem_source_add(&catch_up->problems);
+	loop_timer_init(&catch_up->timer, control->loop, on_catch_up_timer, control);
+	loop_timer_set(&catch_up->timer, mono_add_ms(mono_read(), CATCH_UP_LOG_MS));
+}
+
+static void on_purge_horizon(mono_t horizon, const char *awaited, void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct purge_catch_up *catch_up = &control->purge_catch_up;
 	uint64_t horizon_us =
 		(uint64_t)MAX(control->booted_us + mono_diff_us(horizon, MONO_ZERO), 0);
 
-	if (horizon_us >= control->purge_horizon_us)
-		return;
-	control->purge_horizon_us = horizon_us;
+	if (catch_up->awaited[0] && strcmp(catch_up->awaited, awaited) != 0) {
+		snprintf(catch_up->awaited, sizeof(catch_up->awaited), "%s", awaited);
+		catch_up->is_logged = false;
+	}
+	if (horizon_us < control->purge_horizon_us) {
+		control->purge_horizon_us = horizon_us;
+		LOG_INFO("cache.purge_horizon", kv_uint("revalidate_before", horizon_us / 1000000));
+	}
 	set_store_horizons(control);
-	LOG_INFO("cache.purge_horizon", kv_uint("revalidate_before", horizon_us / 1000000));
 }
 
 static const struct state_file horizon_file = {
@@ -461,6 +534,8 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 		remember_purge_position(control, &positions[i].issuer, positions[i].number);
 	control->booted_us = wall_read_us() - mono_diff_us(mono_read(), MONO_ZERO);
 	control->purge_horizon_us = initial_horizon_us(control);
+	if (!control->daemon.predecessor) /* a binary upgrade must not fail requests again */
+		catch_up_start(control);
 	cluster_purge_align(control);
 	*ret_handler = (struct cluster_event_handler){
 		.mailbox = &control->daemon.mailbox,

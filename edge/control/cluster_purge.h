@@ -5,8 +5,19 @@
  */
 #pragma once
 
+#include "cluster/agent/cluster.h"
 #include "core/base/buf.h"
+#include "daemon/problems/problem.h"
 #include "edge/control/purge_url_keys.h"
+
+/* After a start, the wait for other members to report the purges that this edge has missed. */
+struct purge_catch_up {
+	char awaited[CLUSTER_AWAITED_BYTES]; /* empty: the wait is over */
+	bool is_logged;                      /* with the current `awaited` */
+	mono_t until;
+	struct loop_timer timer;
+	struct problem_source problems;
+};
 
 /* Writes scopes, kind, mode and text. The event itself supplies the source and the number. */
 void purge_event_put(struct buf *out, const struct edge_purge *purge);

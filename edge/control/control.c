@@ -135,6 +135,7 @@ static int edge_listen(void *arg, size_t n_workers)
 		.max_blocks = (size_t)(edge->limits.buffers_bytes / BLOCK_BYTES),
 		.n_open = &control->n_open,
 		.outcomes = &control->outcomes,
+		.purge_inbox = purge_requests_open(control),
 		.on_samples = edge->cluster.set ? edge_report_rtts : NULL,
 		.predicts = conf_is_managed(control->initial->conf),
 	};
@@ -395,6 +396,7 @@ static void edge_fini(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	cluster_purge_stop(control);
+	purge_requests_close(control);
 	edge_logs_close(control);
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);

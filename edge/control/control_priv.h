@@ -12,10 +12,12 @@
 #include "edge/conf/compiled.h"
 #include "edge/control/cache_upgrade.h"
 #include "edge/control/capacity_utilization.h"
+#include "edge/control/cluster_purge.h"
 #include "edge/control/control.h"
 #include "edge/control/loader.h"
 #include "edge/control/owner_publish.h"
 #include "edge/control/purge_relay.h"
+#include "edge/control/purge_requests.h"
 #include "edge/control/purge_url_keys.h"
 #include "edge/control/region_limit_share.h"
 #include "edge/control/self_check.h"
@@ -70,6 +72,8 @@ struct edge_control {
 	TAILQ_HEAD(, purge_wait) purge_waits; /* oldest first; local_purge.c */
 	struct cache_upgrade cache_upgrade;
 	struct purge_relay purge_relay;
+	struct purge_catch_up purge_catch_up;
+	struct purge_inbox purge_inbox;
 
 	/* drain_healthz.c. */
 	json_t *drains;

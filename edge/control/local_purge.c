@@ -73,6 +73,7 @@ void edge_purge_cancel(struct edge_control *control)
 	TAILQ_FOREACH (wait, &control->purge_waits, link)
 		wait->fn = NULL;
 	cluster_purge_cancel(control);
+	purge_requests_cancel(control);
 }
 
 /* The oldest purge has timed out, and its disk has not answered since. */

@@ -22,6 +22,7 @@
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/exchange/route/http01_response.h"
+#include "edge/exchange/route/purge_stage.h"
 #include "edge/exchange/route/redirect_respond_stage.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/state_machine/machine.h"
@@ -195,6 +196,8 @@ static enum exchange_step step_route(struct exchange *x)
 	if (x->ctx->acme_tokens && (reason == REASON_DONE || reason == REASON_NO_SERVICE) &&
 	    respond_to_challenge(x))
 		return STEP_WAIT;
+	if (purge_stage_applies(x, reason))
+		return enter_state(x, EXCHANGE_PURGE);
 	if (reason != REASON_DONE)
 		return exchange_refuse(x, reason);
 	if (redirect_to_https(x) || !select_route(x))
@@ -276,6 +279,7 @@ static enum exchange_step step_finish(struct exchange *x)
 static const struct exchange_pipeline pipeline = {
 	.stages = { /*                 run              next */
 		[EXCHANGE_ROUTE]   = { step_route,      NULL },
+		[EXCHANGE_PURGE]   = { step_purge,      NULL },
 		[EXCHANGE_STALL]   = { step_stall,      leave_stall },
 		[EXCHANGE_GUARD]   = { step_guard,      act_on_route },
 		[EXCHANGE_FILE]    = { step_file,       proxy_request },

@@ -57,6 +57,8 @@ struct worker_config {
 	struct outcome_rate *outcome_rates;       /* owned; per service and outcome_class */
 	struct metric_block **service_metrics;    /* owned; for the first services only */
 	size_t n_service_metrics;
+	const struct prefix *purge_allow; /* the clients that may send PURGE */
+	size_t n_purge_allow;
 	const struct tracer *tracer; /* NULL: requests are not traced */
 	const struct map_set *maps;  /* NULL: none */
 	struct access_logs *logs;    /* owned; NULL: none */
@@ -109,6 +111,7 @@ struct worker_context {
 	struct load_shed overload;
 	struct outcome_recorder *outcomes; /* the worker's; NULL: the edge is in no cluster */
 	struct mailbox *mailbox;           /* the worker's, for wake-ups from other threads */
+	struct purge_inbox *purge_inbox;   /* the control thread's */
 	struct thread_pool *disk_pool;     /* owned; jobs that may block on a disk */
 	struct thread_pool *cpu_pool;      /* owned; CPU-bound jobs */
 	struct thread_pool *inspect_pool;  /* owned; short CPU-bound jobs */

@@ -458,8 +458,9 @@ static int parse_absolute_form(struct http_head *head, const struct http_host *h
 	if (r != HTTP_HOST_OK)
 		return r < 0 ? err_pass(r) : H1_MALFORMED;
 	struct span scheme_text = span_first(head->target, scheme - 3);
-	/* RFC 9110 7.4: an https target must have arrived over TLS. */
-	if (scheme == 8 && !span_ieq(head->scheme, SPAN_LIT("https")))
+	/* RFC 9110 7.4: an https target must have arrived over TLS. MediaWiki's PURGE does not. */
+	if (scheme == 8 && !span_ieq(head->scheme, SPAN_LIT("https")) &&
+	    !span_eq(head->method_text, SPAN_LIT("PURGE")))
 		return H1_MALFORMED;
 	if (host->host.len && !http_host_same(host, &target_host, scheme_text))
 		return H1_MALFORMED;

@@ -219,6 +219,7 @@ static int edge_worker_init(struct edge_worker *worker, struct daemon *daemon)
 		.encoders = worker->encoders,
 		.metrics = worker->metrics,
 		.mailbox = &worker->base.thread.mailbox,
+		.purge_inbox = worker->setup.purge_inbox,
 		.begin_requester = h1_client_begin,
 		.node = daemon->conf.node->name,
 		.region = daemon->conf.node->region,

@@ -20,6 +20,7 @@ struct edge_worker_setup {
 	int client_max_fd, origin_max_fd; /* the highest descriptors for each use */
 	rtt_sampler_fn on_samples;        /* gets the daemon's `arg`; NULL: no sampling */
 	struct outcomes *outcomes;        /* borrowed; NULL: requests are not sampled */
+	struct purge_inbox *purge_inbox;  /* borrowed */
 	bool predicts;                    /* keeps a sample of requests for rollouts */
 };
 

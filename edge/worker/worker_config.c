@@ -156,6 +156,8 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		.services = config->services,
 		.maps = config->maps,
 		.forward = &edge->forwarded,
+		.purge_allow = edge->purge.allow,
+		.n_purge_allow = edge->purge.n_allow,
 		.error_pages = config->error_pages,
 		.service_confs = edge->services,
 		.brownouts = config->brownouts,

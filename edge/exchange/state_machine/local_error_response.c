@@ -75,7 +75,7 @@ static int build_local_head(struct exchange *x, unsigned status, struct span con
 	bool is_options = status == 204 && x->request->method == HTTP_METHOD_OPTIONS;
 	if (r == 0 && (status == 405 || is_options))
 		r = http_head_add_other(head, SPAN_LIT("Allow"), allowed_methods(x));
-	if (r == 0 && x->reason == REASON_OVERLOADED)
+	if (r == 0 && (x->reason == REASON_OVERLOADED || x->reason == REASON_PURGE_FAILED))
 		r = add_retry_after(x, head);
 	*ret_head = head;
 	return err_pass(r);

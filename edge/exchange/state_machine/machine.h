@@ -11,6 +11,7 @@
 /* clang-format off */
 #define EXCHANGE_STATES(X) \
 	X(ROUTE)   /* finds the service and the route                    */ \
+	X(PURGE)   /* waits for the control thread to apply a purge      */ \
 	X(STALL)   /* a drill delays or fails the request                */ \
 	X(GUARD)   /* guards allow or refuse it, some asynchronously     */ \
 	X(FILE)    /* looks for a static file                            */ \

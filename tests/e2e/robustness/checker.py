@@ -15,6 +15,8 @@ from schedule import OUTAGES
 RECOVERY_S = 20 + TTL_S
 STATUS_S = 20
 REPLICATION_S = 10  # a follower polls every 5 s
+CATCH_UP_S = 30
+ORIGIN_FAULTS = ("origin_down", "all_origins_fail", "disconnect", "loss")
 HARMLESS = ("full_disk", "clock_step", "partition")  # these excuse no failed request
 # How unbound reports that it got no response, and so could not fetch the keys.
 UNANSWERED = re.compile(r"no DNSKEY rrset|No DNSKEY record|marked as invalid")
@@ -45,6 +47,15 @@ def intact_body(history):
     yield from (str(event) for event in _responses(history) if not event.got)
 
 
+def _may_have_missed(history, purge, event) -> bool:
+    """The edge was stopped during the purge, has stopped waiting for it, and cannot revalidate."""
+    faults = [fault for fault in history.of("fault") if event.edge in fault.hosts or fault.name == "all_origins_fail"]
+    return any(fault.name in ORIGIN_FAULTS and fault.overlaps(event.start, event.end) for fault in faults) and any(
+        stop.name == "stop" and stop.overlaps(purge.start, purge.end) and (
+            event.end > stop.start + CATCH_UP_S or any(other.overlaps(stop.start, event.end) for other in history.of("eviction")))
+        for stop in faults)
+
+
 def purged_body(history):
     purges = collections.defaultdict(list)
     evicted_at = collections.defaultdict(lambda: math.inf, {event.host: event.start for event in history.of("eviction")})
@@ -54,7 +65,8 @@ def purged_body(history):
     for event in _responses(history):
         if event.got == event.wanted:
             yield from [f"{event}\n    after {purge}" for purge in purges[event.service, event.path]
-                        if purge.version > event.version and purge.end < min(event.start, evicted_at[event.edge])][:1]
+                        if purge.version > event.version and purge.end < min(event.start, evicted_at[event.edge])
+                        and not _may_have_missed(history, purge, event)][:1]
 
 
 def valid_dns(history):

@@ -532,6 +532,32 @@ static void a_peer_that_is_dropped_has_not_replied(void **state)
 	events_free(stage.events);
 }
 
+static void only_members_that_can_reply_are_awaited(void **state)
+{
+	const struct events_member members[] = {
+		{ .id = other, .has_left = true, .is_forgotten = true },
+		{ .id = third, .is_live = true },
+	};
+	struct stage stage;
+
+	(void)state;
+	stage_open(&stage, 0, 0);
+	assert_int_equal(events_horizon_awaits(stage.events).n, 2);
+	step(&stage, &(struct events_event){ .kind = EVENTS_MEMBERS,
+					     .members = members,
+					     .n_members = ARRAY_LEN(members),
+					     .has_evictions = true });
+	assert_int_equal(events_horizon_awaits(stage.events).n, 1);
+	offer_horizon(&stage, &third, 1, &other); /* the third member has an event to pass on */
+	assert_true(member_id_equal(events_horizon_awaits(stage.events).first, &third));
+	push(&stage, 7, 0);
+	done(&stage, &other, 7, true);
+	assert_int_equal(events_horizon_awaits(stage.events).n, 0);
+	assert_false(events_horizon_awaits(stage.events).has_unknown);
+	assert_int_equal(stage_horizon_ms(&stage), 1);
+	events_free(stage.events);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -539,6 +565,7 @@ int main(void)
 		cmocka_unit_test(the_horizon_passes_an_event_only_once_it_is_applied),
 		cmocka_unit_test(an_unknown_issuer_limits_the_horizon_and_is_not_fetched),
 		cmocka_unit_test(a_peer_that_is_dropped_has_not_replied),
+		cmocka_unit_test(only_members_that_can_reply_are_awaited),
 		cmocka_unit_test(
 			a_strict_ward_is_sure_as_long_as_its_representatives_hear_of_others),
 		cmocka_unit_test(ours_is_told_when_it_is_written),
