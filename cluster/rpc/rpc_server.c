@@ -261,6 +261,15 @@ static void rpc_verify_operator(const struct admin_request *request, bool is_rec
 	operator_auth_check(&rpc->operator_auth, &trust, request, is_recipient, ret_verdict);
 }
 
+static bool rpc_key_is_evicted(const struct admin_key *key, void *arg)
+{
+	const struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
+	struct member_id id;
+
+	memcpy(id.bytes, key->id, sizeof(id.bytes));
+	return *rpc->conf.view && member_ids_contain((*rpc->conf.view)->evicted, &id);
+}
+
 static struct tls_context *rpc_member_tls(void *arg)
 {
 	struct rpc *rpc = OBJ_CAST(struct rpc, arg, RPC_KIND);
@@ -292,8 +301,9 @@ const struct operator_auth *rpc_operator_auth(const struct rpc *rpc)
 
 int rpc_operator_init(struct rpc *rpc)
 {
-	const struct admin_cluster hooks = { rpc_can_verify, rpc_is_self, rpc_verify_operator,
-					     rpc_member_tls, rpc };
+	const struct admin_cluster hooks = { rpc_can_verify,      rpc_is_self,
+					     rpc_verify_operator, rpc_member_tls,
+					     rpc_key_is_evicted,  rpc };
 	int r = operator_auth_init(&rpc->operator_auth, rpc->self.name);
 
 	if (r == 0)

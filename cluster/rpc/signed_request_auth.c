@@ -13,6 +13,7 @@
 
 _Static_assert((int)OPERATOR_CERT_MAX_BYTES <= (int)SIGNATURE_KEY_ID_MAX_BYTES, "it is the keyid");
 _Static_assert((int)CERTIFICATE_NAME_MAX == (int)ADMIN_OPERATOR_MAX, "the name is copied whole");
+_Static_assert(sizeof((struct admin_key){ 0 }.id) == MEMBER_ID_BYTES, "so is the ID");
 
 int operator_auth_init(struct operator_auth *auth, const char *member)
 {
@@ -134,4 +135,6 @@ void operator_auth_check(struct operator_auth *auth, const struct operator_trust
 	}
 	memcpy(ret_verdict->operator_name, cert.name, sizeof(cert.name));
 	memcpy(ret_verdict->scopes, cert.scopes, sizeof(cert.scopes));
+	memcpy(ret_verdict->key.id, cert.id.bytes, sizeof(cert.id.bytes));
+	ret_verdict->key.not_after_s = cert.not_after_s;
 }

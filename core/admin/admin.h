@@ -40,6 +40,12 @@ enum { ADMIN_MAX_BODY_BYTES = 1 << 20, ADMIN_MAX_SOCKET_BODY_BYTES = 8 << 20 };
 /* At the cluster TLS endpoint, until a request on the connection has had a valid signature. */
 enum { ADMIN_MAX_UNSIGNED_BODY_BYTES = 16 << 10 };
 
+/* What identifies an operator key after its request has been verified. */
+struct admin_key {
+	uint8_t id[8];
+	int64_t not_after_s; /* 0: there is no key */
+};
+
 struct admin_caller {
 	const char *actor; /* for logs: "uid 0 (says alice) through gtm-1"; printable ASCII */
 	bool may_change;
@@ -51,6 +57,7 @@ struct admin_caller {
 	 * runs. */
 	const struct rpc_peer *peer;
 	const char *operator_name;          /* from a verified signature; NULL: there is none */
+	struct admin_key key;               /* of that operator */
 	struct span scopes;                 /* of that operator's key; empty: no restriction */
 	struct signature_headers signature; /* as received, for forwarding */
 };
@@ -103,7 +110,7 @@ void admin_fail(struct admin_request *request, int status, const char *text);
  * once. NULL: out of memory, and the handler must respond now. */
 struct admin_deferred *admin_defer(struct admin_request *request);
 /* Calls `fn` to write the deferred response. It does not see the request's query, headers or body.
- * The client may have disconnected meanwhile. */
+ * The client may have disconnected meanwhile. If its key has become invalid, it gets a 403. */
 void admin_complete(struct admin_deferred *deferred, admin_fn fn, void *arg);
 /* Makes GET /healthz return 503 with this text. NULL restores 200 "ok". */
 void admin_set_unhealthy(struct admin *admin, const char *text);
@@ -126,6 +133,7 @@ void admin_serve(struct admin *admin, const struct admin_request *original);
 struct admin_verdict {
 	char problem[320]; /* why the request is refused; "": it is valid */
 	char operator_name[ADMIN_OPERATOR_MAX], scopes[SCOPES_MAX];
+	struct admin_key key;
 	const char *recipient; /* the right one, if only the recipient is wrong; else NULL */
 };
 
@@ -139,6 +147,7 @@ struct admin_cluster {
 		       struct admin_verdict *ret_verdict, void *arg);
 	/* Borrowed until the next call. While it is NULL, the endpoint accepts no connection. */
 	struct tls_context *(*member_tls)(void *arg);
+	bool (*is_evicted)(const struct admin_key *key, void *arg);
 	void *arg;
 };
 /* Copied. It needs admin_set_relay() too. */

@@ -297,6 +297,7 @@ static void name_operator(struct admin_caller *caller, struct admin_signer *sign
 	char prefix[ADMIN_OPERATOR_MAX + 16];
 
 	caller->operator_name = name;
+	caller->key = signer->verdict.key;
 	snprintf(prefix, sizeof(prefix), "operator %s ", name);
 	if (span_starts(span_str(rest), span_str(prefix)))
 		return;
@@ -347,4 +348,19 @@ void admin_operator_disown(struct admin_caller *caller, struct admin_signer *sig
 		return;
 	snprintf(signer->actor, sizeof(signer->actor), "unverified %.244s", caller->actor);
 	caller->actor = signer->actor;
+}
+
+/* ---- responses that outlast their request's authentication ---- */
+
+bool admin_client_is_valid(struct admin *admin, const struct admin_key *key,
+			   struct evhttp_connection *conn)
+{
+	const SSL *ssl =
+		conn ? bufferevent_openssl_get_ssl(evhttp_connection_get_bufferevent(conn)) : NULL;
+
+	if (key->not_after_s && (loop_wall_s(admin->loop) > key->not_after_s ||
+				 admin->cluster.is_evicted(key, admin->cluster.arg)))
+		return false;
+	return !ssl || !admin->tls || !SSL_get0_peer_certificate(ssl) ||
+	       tls_peer_is_valid(ssl, admin_tls_context(admin, true), loop_wall_s(admin->loop));
 }

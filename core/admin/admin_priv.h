@@ -76,6 +76,11 @@ int admin_tls_reload(struct admin *admin);
 const char *admin_authorize(const struct admin_listener *listener, struct admin_request *request,
 			    char actor[ADMIN_ACTOR_MAX]);
 
+/* Whether a client that was accepted earlier may still receive data: its operator key and the
+ * certificate on `conn` are valid. `conn` may be NULL. The token changes only with the process. */
+bool admin_client_is_valid(struct admin *admin, const struct admin_key *key,
+			   struct evhttp_connection *conn);
+
 /* Lifts the limits of unverified clients from the request's connection. */
 void admin_conn_trust(const struct admin_request *request);
 /* True at most once a minute, because anyone can connect to the cluster TLS endpoint. */

@@ -177,6 +177,10 @@ static void run_admin_handler(const struct admin_request *original, admin_fn fn,
 		admin_audit_event(request.admin, request.caller.actor,
 				  admin_method_name(request.method), request.target,
 				  request.status);
+	if (!admin_client_is_valid(request.admin, &original->caller.key, NULL))
+		admin_fail(&request, 403,
+			   "the operator key was evicted or expired while the request ran; a "
+			   "change may have been made");
 	request.reply(&request, request.reply_arg);
 }
 
@@ -291,7 +295,9 @@ struct admin_deferred *admin_defer(struct admin_request *request)
 	memcpy(deferred->actor, request->caller.actor,
 	       strnlen(request->caller.actor, ADMIN_ACTOR_MAX - 1));
 	deferred->request = (struct admin_request){
-		.caller = { .actor = deferred->actor, .may_change = request->caller.may_change },
+		.caller = { .actor = deferred->actor,
+			    .may_change = request->caller.may_change,
+			    .key = request->caller.key },
 		.target = deferred->target,
 		.method = request->method,
 		.skips_audit = request->skips_audit,

@@ -51,8 +51,14 @@ static void sse_schedule_heartbeat(struct admin_sse *stream)
 static void sse_broadcast(struct admin_sse *stream, const char *field, struct span text)
 {
 	for (size_t i = 0; i < ADMIN_SSE_MAX_READERS; i++) {
-		if (stream->readers[i])
+		if (!stream->readers[i])
+			continue;
+		struct evhttp_connection *conn = evhttp_request_get_connection(stream->readers[i]);
+
+		if (admin_client_is_valid(stream->admin, &stream->keys[i], conn))
 			sse_reader_send(stream->readers[i], field, text);
+		else
+			evhttp_connection_free(conn);
 	}
 	sse_schedule_heartbeat(stream);
 }
@@ -99,6 +105,8 @@ void admin_sse_join(struct admin_sse *stream, struct admin_request *request)
 		if (stream->readers[i])
 			continue;
 		stream->readers[i] = request->http;
+		stream->keys[i] = request->caller.key;
+		stream->admin = request->admin;
 		request->reply = sse_reader_start;
 		request->reply_arg = &stream->readers[i];
 		sse_schedule_heartbeat(stream);

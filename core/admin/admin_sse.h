@@ -2,7 +2,8 @@
  *
  * admin_sse: broadcasts server-sent events to admin API clients, such as the dashboard. An idle
  * stream sends heartbeats. It never waits for a reader, and uses at most a quarter of a listener's
- * connections. Control thread.
+ * connections. A reader whose key or certificate has become invalid is disconnected in place of its
+ * next event or heartbeat. Control thread.
  */
 #pragma once
 
@@ -16,6 +17,8 @@ enum {
 
 struct admin_sse {
 	struct evhttp_request *readers[ADMIN_SSE_MAX_READERS]; /* NULL: a free slot */
+	struct admin_key keys[ADMIN_SSE_MAX_READERS];
+	struct admin *admin; /* of the readers */
 	struct loop_timer heartbeat;
 };
 

@@ -6,6 +6,7 @@
 #include "core/tls/tls_priv.h"
 
 #include <openssl/bio.h>
+#include <openssl/err.h>
 #include <openssl/x509.h>
 
 #include "core/base/crypto.h"
@@ -123,4 +124,20 @@ int64_t tls_peer_expiry_s(const SSL *ssl)
 	if (!certificate || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &tm) != 1)
 		return 0;
 	return MAX(timegm(&tm), 1);
+}
+
+bool tls_peer_is_valid(const SSL *ssl, const struct tls_context *tls, int64_t wall_s)
+{
+	if (tls->ctx == SSL_get_SSL_CTX(ssl))
+		return wall_s <= tls_peer_expiry_s(ssl);
+	X509_STORE_CTX *check = X509_STORE_CTX_new();
+	bool is_valid = check &&
+			X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(tls->ctx),
+					    SSL_get0_peer_certificate(ssl),
+					    SSL_get_peer_cert_chain(ssl)) == 1 &&
+			X509_verify_cert(check) == 1;
+
+	X509_STORE_CTX_free(check);
+	ERR_clear_error();
+	return is_valid;
 }

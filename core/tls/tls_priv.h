@@ -76,6 +76,9 @@ int tls_alpn_select(SSL *ssl, const uint8_t **ret_out, uint8_t *ret_len, const u
 		    unsigned in_len, void *arg);
 /* As conn_peer_expiry_s(). */
 int64_t tls_peer_expiry_s(const SSL *ssl);
+/* Whether the peer's certificate has not expired, and passes the CAs and CRLs of `tls`, which may
+ * be newer than the connection's context. */
+bool tls_peer_is_valid(const SSL *ssl, const struct tls_context *tls, int64_t wall_s);
 /* As conn_info_covers_host(). *cache is NULL at first; free it with the connection. */
 bool tls_ssl_covers_host(const SSL *ssl, struct span host, char **cache);
 /* Writes a line to the key log, if there is one. */

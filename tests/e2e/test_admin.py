@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The doors of the admin port: who may read, who may change, and what is written of it. The edge has a network of its
 own, with addresses that are not loopback's."""
+import contextlib
 import json
 import subprocess
 import sys
@@ -88,6 +89,25 @@ def test_a_certificate_holds_until_it_is_revoked_and_not_for_pages_of_the_web(si
     site.pki.revoke("alice")
     site.pki.write_crl()
     until(lambda: site.change(TLS, *shown(alice)) == 69, "she is refused", pause_s=1)
+
+
+def test_a_stream_ends_when_its_certificate_is_revoked(site):
+    def follow(name: str) -> subprocess.Popen:
+        files = site.pki.issue(name)
+        curl = stack.enter_context(subprocess.Popen(
+            ["nsenter", "-t", str(site.edge.pid), "-n", "curl", "-skN", "--noproxy", "*", "--cert", files["certificate"],
+             "--key", files["key"], f"{TLS}/overview/stream"], stdout=subprocess.PIPE))
+        stack.callback(curl.kill)
+        assert curl.stdout.readline()
+        return curl
+
+    with contextlib.ExitStack() as stack:
+        revoked, valid = follow("carol"), follow("dave")
+        site.pki.revoke("carol")
+        site.pki.write_crl()
+        revoked.communicate(timeout=60)
+        with pytest.raises(subprocess.TimeoutExpired):
+            valid.communicate(timeout=1)
 
 
 def test_a_crowd_at_the_port_does_not_lock_the_socket(site):

@@ -17,6 +17,7 @@ from member_peer import LETTER, WELCOME, Peer, field, fields, letter
 from operator_keys import OperatorKey
 from ports import free_port
 from program import run_tool
+from stall import slow_file
 from wait import until
 
 EDGE, GTM = "us-east-1", "gtm-1"
@@ -239,6 +240,42 @@ def test_an_evicted_key(site):
     site.run(site.local, "cluster", "evict", site.keys, key.id)
     until(lambda: "evicted" in site.run(GTM, "status", key=key, status=77), "the GTM refuses the key")
     site.run(GTM, "status")
+
+
+def open_stream(site, connection, key: OperatorKey):
+    connection.request("GET", "/overview/stream", headers=key.sign("GET", "/overview/stream", site.recipient(GTM)))
+    response = connection.getresponse()
+    assert response.status == 200
+    return response
+
+
+def has_ended(stream) -> bool:
+    try:
+        return not stream.readline()
+    except (http.client.IncompleteRead, ConnectionError, ssl.SSLError):
+        return True
+
+
+@pytest.mark.parametrize("cause", ["eviction", "expiry"])
+def test_a_stream_ends_with_its_key(site, cause):
+    key = OperatorKey(site.keys, f"until-{cause}", 10 if cause == "expiry" else 86400)
+    with contextlib.closing(site.connect(GTM)) as first, contextlib.closing(site.connect(GTM)) as second:
+        stream, other = open_stream(site, first, key), open_stream(site, second, site.alice)
+        if cause == "eviction":
+            site.run(GTM, "cluster", "evict", site.keys, key.id)
+        until(lambda: has_ended(stream) or has_ended(other), "a stream ends", 40, 0)
+        assert not any(has_ended(other) for _ in range(4))
+
+
+def test_a_pending_response_is_withheld_from_an_evicted_key(site):
+    key = OperatorKey(site.keys, "carol")
+    with contextlib.closing(site.connect(GTM)) as connection:
+        with slow_file(site.gtms[GTM].path) as is_reading:
+            connection.request("POST", "/config/check", headers=key.sign("POST", "/config/check", site.recipient(GTM)))
+            until(is_reading, "the check reads the file")
+            site.run(GTM, "cluster", "evict", site.keys, key.id)
+            until(lambda: "evicted" in site.run(GTM, "status", key=key, status=77), "the GTM refuses the key")
+        assert connection.getresponse().status == 403
 
 
 def test_the_cluster_endpoint_serves_and_logs_nothing_unsigned(site):
