@@ -16,6 +16,7 @@ enum {
 	ON_TRIAL = 16,
 	KNOWS_SCOPES = 32,
 	PREDICTS_LOSS = 64,
+	CHANGING = 128,
 };
 _Static_assert((int)RECORD_BYTES <= (int)SUMMARY_RECORD_MAX_BYTES,
 	       "it must reach region summaries");
@@ -60,6 +61,7 @@ struct span rollout_record_pack(const struct rollout_record *record, uint8_t *at
 				 (record->needs_restart ? NEEDS_RESTART : 0u) |
 				 (record->cannot_load_head ? CANNOT_LOAD_HEAD : 0u) |
 				 (record->predicts_loss ? PREDICTS_LOSS : 0u) |
+				 (record->is_changing ? CHANGING : 0u) |
 				 (record->is_gtm ? IS_GTM : 0u) |
 				 (record->is_on_trial ? ON_TRIAL : 0u) |
 				 (record->refuses_scopes ? 0u : KNOWS_SCOPES),
@@ -87,6 +89,7 @@ bool rollout_record_read(const struct view_member *member, struct rollout_record
 	ret_record->needs_restart = flags & NEEDS_RESTART;
 	ret_record->cannot_load_head = flags & CANNOT_LOAD_HEAD;
 	ret_record->predicts_loss = flags & PREDICTS_LOSS;
+	ret_record->is_changing = flags & CHANGING;
 	ret_record->is_gtm = flags & IS_GTM;
 	ret_record->is_on_trial = flags & ON_TRIAL;
 	ret_record->refuses_scopes = !(flags & KNOWS_SCOPES);

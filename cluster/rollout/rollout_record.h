@@ -35,6 +35,9 @@ struct rollout_record {
 	 * which also stops a coordinator of release 0.2.0. It stays RESULT_CHECKED if a change of
 	 * the edges could prevent the loss. */
 	bool predicts_loss;
+	/* What it serves may yet differ from `running`: it has not seen the end of `attempt`, or a
+	 * load has not reached all workers. Releases up to 0.3.0 never set it. */
+	bool is_changing;
 	bool is_gtm;
 	bool is_on_trial;    /* `running` is newer than the head */
 	bool refuses_scopes; /* release 0.2.0 cannot verify a revision whose author has scopes */

@@ -164,8 +164,11 @@ static bool member_lags_result(const json_t *member, const json_t *entry)
 {
 	bool runs_it = revision_id_at(member, "revision_id") == revision_id_at(entry, "id");
 
-	if (!member_takes_part(member))
+	if (!member_takes_part(member) || has_text(entry, "state", "refused"))
 		return false;
+	if (flag_at(member, "changing") &&
+	    revision_id_at(member, "attempt") == revision_id_at(entry, "id"))
+		return true;
 	if (!has_text(entry, "state", "complete"))
 		return runs_it;
 	return !runs_it && number_at(member, "revision") <= number_at(entry, "number");

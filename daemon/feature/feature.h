@@ -7,6 +7,7 @@
 #pragma once
 
 #include "cluster/rpc/rpc_client.h"
+#include "core/event/snapshot.h"
 #include "core/process/config_reload.h"
 
 struct feature_hooks; /* daemon/feature/feature_hooks.h */
@@ -27,6 +28,8 @@ struct feature_env {
 	/* These point to the daemon's variables, which are NULL while it has no cluster or view. */
 	struct cluster *const *cluster;
 	struct view *const *view;
+	/* Each worker gets a reference to the snapshot, and drops it after its earlier mail. */
+	void (*pass_through_workers)(const struct feature_env *env, struct snapshot *snapshot);
 	const struct feature_hooks *hooks;
 	void *arg; /* for the hooks */
 };

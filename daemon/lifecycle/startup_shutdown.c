@@ -334,6 +334,20 @@ static int open_admin_port(struct daemon *daemon)
 	return err_pass(r < 0 ? r : keyring_add_routes(daemon->admin, &daemon->keyring));
 }
 
+static void on_passing_snapshot(struct snapshot *snapshot, void *arg)
+{
+	(void)arg;
+	snapshot_unref(snapshot);
+}
+
+static void pass_through_workers(const struct feature_env *env, struct snapshot *snapshot)
+{
+	const struct daemon *daemon = CONTAINER_OF(env->mailbox, struct daemon, mailbox);
+
+	for (size_t i = 0; i < daemon->n_workers; i++)
+		(void)worker_thread_send(daemon->workers[i], snapshot, on_passing_snapshot);
+}
+
 static int open_features(struct daemon *daemon)
 {
 	daemon->features.env = (struct feature_env){
@@ -350,6 +364,7 @@ static int open_features(struct daemon *daemon)
 		.is_upgrade = daemon->predecessor != NULL,
 		.cluster = &daemon->cluster,
 		.view = &daemon->view,
+		.pass_through_workers = pass_through_workers,
 		.hooks = daemon->ops->feature_hooks,
 		.arg = daemon->arg,
 	};

@@ -54,7 +54,7 @@ static void remember_bundle(struct local_revision *local, const struct bundle_id
 
 static void end_local_work(struct rollout *rollout)
 {
-	rollout->local.is_busy = false;
+	rollout->local.is_busy = rollout->local.is_loading = false;
 	rollout_step_soon(rollout);
 }
 
@@ -203,6 +203,34 @@ static void on_revision_checked(const struct reload_outcome *outcome, void *arg)
 	}
 }
 
+static void free_worker_fence(struct snapshot *fence)
+{
+	free(fence);
+}
+
+/* A worker reads its mail in order, so it drops the fence after it has the new configuration. */
+static void post_worker_fence(struct rollout *rollout)
+{
+	struct snapshot *fence = malloc(sizeof(*fence));
+
+	snapshot_unref(rollout->local.fence);
+	rollout->local.fence = fence;
+	if (!fence)
+		return;
+	snapshot_init(fence, free_worker_fence);
+	rollout->env->pass_through_workers(rollout->env, fence);
+}
+
+bool local_revision_is_changing(const struct rollout *rollout)
+{
+	const struct local_revision *local = &rollout->local;
+	const struct rollout_entry *active =
+		rollout_log_active(&rollout->log, rollout_now(rollout));
+
+	return (active && active->revision.id == local->attempt && !active->revision.plan_serial) ||
+	       local->is_loading || (local->fence && atomic_load(&local->fence->n_refs) > 1);
+}
+
 static void on_revision_loaded(const struct reload_outcome *outcome, void *arg)
 {
 	struct rollout *rollout = arg;
@@ -217,8 +245,10 @@ static void on_revision_loaded(const struct reload_outcome *outcome, void *arg)
 		remember_bundle(local,
 				&local->running); /* requests in flight may still read its files */
 		local->running = subject->bundle;
+		post_worker_fence(rollout);
 		if (!subject->id)
 			return;
+		set_running_revision(local, subject); /* even if its rollout has ended meanwhile */
 		LOG_INFO("rollout.loaded", kv_uint("revision", subject->number),
 			 kv_bool("on_trial", local->is_subject_on_trial));
 		rollout_audit(rollout, subject, local->is_subject_on_trial ? "on_trial" : "loaded",
@@ -250,6 +280,7 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 
 	local->subject = *subject;
 	local->is_busy = true;
+	local->is_loading = fn == on_revision_loaded;
 	int r = bundle_store_files_dir(rollout->env->state_dir, &subject->bundle, dir);
 	if (r == 0)
 		r = reload_revision(rollout->env->reload, subject->bundle.n_bytes ? dir : NULL,
@@ -398,7 +429,7 @@ void local_revision_step(struct rollout *rollout)
 
 	if (head && head->revision.id == local->attempt)
 		local->checked_head = local->attempt;
-	if (active && active->revision.id != local->attempt) {
+	if (active && active->revision.id != local->attempt && !local->is_loading) {
 		local->attempt = active->revision.id;
 		local->result = RESULT_PENDING;
 		local->predicts_loss = false;

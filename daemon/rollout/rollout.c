@@ -46,6 +46,7 @@ static void publish_rollout_record(struct rollout *rollout)
 		.attempt = local->attempt,
 		.result = local->result,
 		.predicts_loss = local->predicts_loss,
+		.is_changing = local_revision_is_changing(rollout),
 		.is_gtm = rollout->env->role == ROLE_GTM,
 		.is_on_trial = local->running_number > (head ? head->revision.number : 0),
 		.is_catching_up = rollout->is_catching_up,
@@ -263,6 +264,7 @@ static void rollout_close(void *arg)
 	check_runner_free(rollout->checks);
 	rollout_log_fini(&rollout->log);
 	json_decref(rollout->local.report);
+	snapshot_unref(rollout->local.fence);
 	free(rollout);
 }
 

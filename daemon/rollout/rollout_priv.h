@@ -35,6 +35,8 @@ struct local_revision {
 	json_t *report;        /* owned; the body of /rollout/check; may be NULL */
 
 	bool is_busy;            /* a check, a reload or a job is running */
+	bool is_loading;         /* it is a reload */
+	struct snapshot *fence;  /* a worker holds it until it has the last reload; may be NULL */
 	struct revision subject; /* of the check or the reload; ID 0: the saved bundle */
 	bool is_subject_on_trial;
 	uint64_t failed_head;       /* the head, if it could not be loaded */
@@ -100,6 +102,7 @@ void local_revision_resume(struct rollout *rollout);
  * configuration, so this is only its file, line and column, if it has them. */
 struct span local_revision_public_error(const json_t *report);
 void local_revision_step(struct rollout *rollout);
+bool local_revision_is_changing(const struct rollout *rollout); /* see struct rollout_record */
 void local_revision_on_bundle(const struct bundle_id *id, const char *error, void *rollout);
 
 /* bundle_compare_prune.c: disk work on another thread. */

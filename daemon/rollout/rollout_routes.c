@@ -85,6 +85,8 @@ static json_t *rollout_member_json(const struct view_member *member)
 						 record.cannot_load_head));
 	if (is_managed && record.predicts_loss)
 		json_object_set_new(json, "predicts_loss", json_true());
+	if (is_managed && record.is_changing)
+		json_object_set_new(json, "changing", json_true());
 	if (is_managed) /* checks and scopes came in the same release */
 		json_object_set_new(json, "runs_checks", json_boolean(!record.refuses_scopes));
 	/* Release 0.2.0 reports this version too. */

@@ -184,6 +184,14 @@ def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, oth
     until(has_no_drift, "both versions compute the same hashes", 60, 0.2)
 
 
+@each_direction
+def test_waiting_for_a_stopped_rollout_ends_with_both_versions(site, one, other):
+    site.ctl(other, "rollout", "apply", site.directory("stopped"), "--stage-wait", "1h", "--canary", "edge-2")
+    until(lambda: served_by("edge-2") == "stopped", "the released canary runs it", 60, 0.2)
+    assert "stopped the rollout" in site.ctl(one, "rollout", "undo", "--wait")
+    site.await_revision("first")
+
+
 @only_if(not since("0.3.0"))
 def test_checks_are_refused_while_a_released_member_would_ignore_them(site):
     assert "gtm-1 runs release 0.2.0" in site.refusal_of_checks
