@@ -210,7 +210,7 @@ int conf_read_bytes(const char *path, struct buf *text)
 }
 
 static int read_conf_source(const struct conf_source *source, const struct conf_section *section,
-			    bool skips_unknown_keys, struct conf **ret_conf, void **ret_root)
+			    struct conf **ret_conf, void **ret_root)
 {
 	CLEANUP(conf_drop) struct conf *conf = NULL;
 	CLEANUP(buf_fini) struct buf text;
@@ -222,7 +222,7 @@ static int read_conf_source(const struct conf_source *source, const struct conf_
 	if (r < 0)
 		return err_pass(r);
 	MUST(conf);
-	conf->skips_unknown_keys = skips_unknown_keys;
+	conf->skips_unknown_keys = source->skips_unknown_keys;
 	conf->is_generated = source->is_generated;
 	conf->is_sealed = source->is_sealed;
 	r = is_file ? conf_read_bytes(source->path, &text) : 0;
@@ -243,7 +243,7 @@ static int read_conf_source(const struct conf_source *source, const struct conf_
 int conf_read(const struct conf_source *source, const struct conf_section *section,
 	      struct conf **ret_conf, void **ret_root)
 {
-	int r = read_conf_source(source, section, false, ret_conf, ret_root);
+	int r = read_conf_source(source, section, ret_conf, ret_root);
 
 	if (r < 0 || source->has_revision || !conf_lacks_secret(*ret_conf))
 		return err_pass(r);
@@ -253,7 +253,7 @@ int conf_read(const struct conf_source *source, const struct conf_section *secti
 
 	idle.has_revision = true;
 	idle.revision_dir = NULL;
-	r = read_conf_source(&idle, section, false, ret_conf, ret_root);
+	r = read_conf_source(&idle, section, ret_conf, ret_root);
 	if (r < 0)
 		return err_pass(r);
 	(*ret_conf)->missing_secret =
@@ -281,9 +281,11 @@ int conf_read_text(struct span text, const char *name, const struct conf_section
 int conf_read_saved(struct span text, const char *name, const struct conf_section *section,
 		    struct conf **ret_conf, void **ret_root)
 {
-	const struct conf_source source = { .path = name, .text = text, .is_sealed = true };
+	const struct conf_source source = {
+		.path = name, .text = text, .is_sealed = true, .skips_unknown_keys = true
+	};
 
-	return err_pass(read_conf_source(&source, section, true, ret_conf, ret_root));
+	return err_pass(read_conf_source(&source, section, ret_conf, ret_root));
 }
 
 int conf_read_file(const char *path, const struct conf_section *section, struct conf **ret_conf,

@@ -42,9 +42,10 @@ extern const struct conf_section rollout_section;
 
 struct conf_source {
 	const char *path;
-	struct span text;  /* used in place of the file's content, unless `at` is NULL */
-	bool is_sealed;    /* `text` may not open files or read the environment */
-	bool is_generated; /* `text` was written from command-line flags */
+	struct span text;        /* used in place of the file's content, unless `at` is NULL */
+	bool is_sealed;          /* `text` may not open files or read the environment */
+	bool skips_unknown_keys; /* the section has only some of the keys */
+	bool is_generated;       /* `text` was written from command-line flags */
 	/* False: a managed member uses the revision at STATE/rollout/current. */
 	bool has_revision;
 	const char *revision_dir; /* NULL: no revision */

@@ -154,25 +154,45 @@ const char *backup_parse(struct backup *backup)
 	return NULL;
 }
 
-int backup_load(struct backup *backup, const char *path)
+static const char *read_backup_archive(const char *path, struct span passphrase,
+				       struct buf *archive)
 {
-	const struct operator_key *key = backup->ctl->api.signer;
 	CLEANUP(buf_fini) struct buf file;
 	int r = small_file_check_regular(path);
 
 	buf_init(&file, BACKUP_FILE_MAX_BYTES);
 	if (r == 0)
 		r = small_file_read(path, &file);
-	const char *problem =
-		r == -ENOTSUP ? "it is not a regular file"
-		: r < 0       ? err_text(r)
-			      : backup_file_decrypt(buf_span(&file), backup_passphrase(backup),
-						    &backup->archive);
+	return r == -ENOTSUP ? "it is not a regular file"
+	       : r < 0       ? err_text(r)
+			     : backup_file_decrypt(buf_span(&file), passphrase, archive);
+}
+
+static const char *read_backup(struct backup *backup, const char *path, struct span passphrase)
+{
+	const struct operator_key *key = backup->ctl->api.signer;
+	const char *problem = read_backup_archive(path, passphrase, &backup->archive);
+
 	if (!problem)
 		problem = backup_parse(backup);
 	if (!problem && key &&
 	    memcmp(key->ca_public, backup->keyring.cluster_public, CRYPTO_KEY_BYTES) != 0)
 		problem = "it is from another cluster than the operator key";
+	return problem;
+}
+
+void backup_load_earlier(const struct backup *backup, const char *path, struct backup *ret_earlier)
+{
+	*ret_earlier = (struct backup){ .ctl = backup->ctl };
+	buf_init(&ret_earlier->archive, BACKUP_MAX_BYTES);
+	if (read_backup(ret_earlier, path, backup_passphrase(backup)))
+		backup_fini(ret_earlier);
+}
+
+int backup_load(struct backup *backup, const char *path)
+{
+	const char *problem = read_backup(backup, path, backup_passphrase(backup));
+
 	if (problem)
 		return command_fail(backup->ctl, COMMAND_FAILED,
 				    "cannot restore %s: %s; nothing has changed", path, problem);
@@ -194,19 +214,43 @@ static bool may_replace_with_backup(const char *path)
 	       strcmp(start, BACKUP_MAGIC) == 0;
 }
 
+static const char *write_backup_file(const struct backup *backup, const char *path)
+{
+	CLEANUP(secret_buf_fini) struct buf bytes;
+
+	buf_init(&bytes, BACKUP_FILE_MAX_BYTES);
+	const char *problem =
+		backup_file_encrypt(buf_span(&backup->archive), backup_passphrase(backup), &bytes);
+	int r = problem ? 0 : small_file_write(path, buf_span(&bytes), 0600);
+	if (problem || r < 0)
+		return problem ? problem : err_text(r);
+	buf_reset(&bytes);
+	return read_backup_archive(path, backup_passphrase(backup), &bytes) ||
+			       !span_eq(buf_span(&bytes), buf_span(&backup->archive))
+		       ? "reading it back did not give the data that was written"
+		       : NULL;
+}
+
+static int rename_and_sync(const char *from, const char *to)
+{
+	char dir[PATH_MAX];
+
+	snprintf(dir, sizeof(dir), "%.*s.", (int)(basename(to) - to), to);
+	CLEANUP(fd_drop) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return fd < 0 || rename(from, to) < 0 || fsync(fd) < 0 ? err_new(-errno) : 0;
+}
+
 int backup_save(const struct backup *backup, const char *path)
 {
-	CLEANUP(buf_fini) struct buf file;
+	char unverified[2 * SMALL_FILE_PATH_MAX];
 
-	buf_init(&file, BACKUP_FILE_MAX_BYTES);
-	const char *problem = may_replace_with_backup(path)
-				      ? backup_file_encrypt(buf_span(&backup->archive),
-							    backup_passphrase(backup), &file)
-				      : "it exists and is not a backup";
-	int r = problem ? 0 : small_file_write(path, buf_span(&file), 0600);
-	if (problem || r < 0)
-		return command_fail(backup->ctl, COMMAND_FAILED,
-				    "cannot write %s: %s; no backup was saved", path,
-				    problem ? problem : err_text(r));
-	return COMMAND_OK;
+	snprintf(unverified, sizeof(unverified), "%s.unverified%d", path, (int)getpid());
+	const char *problem = may_replace_with_backup(path) ? write_backup_file(backup, unverified)
+							    : "it exists and is not a backup";
+	int r = problem ? 0 : rename_and_sync(unverified, path);
+	if (!problem && r == 0)
+		return COMMAND_OK;
+	(void)unlink(unverified);
+	return command_fail(backup->ctl, COMMAND_FAILED, "cannot write %s: %s; no backup was saved",
+			    path, problem ? problem : err_text(r));
 }

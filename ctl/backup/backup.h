@@ -38,6 +38,10 @@ void backup_fini(struct backup *backup);
 const char *backup_parse(struct backup *backup);
 /* Decrypts and parses a file. With an operator key, it must be of that key's cluster. */
 int backup_load(struct backup *backup, const char *path);
+/* Loads the file that `backup` will replace. The result is empty unless that is a backup of the
+ * same cluster with the same passphrase. Call backup_fini() in either case. */
+void backup_load_earlier(const struct backup *backup, const char *path, struct backup *ret_earlier);
+/* Replaces the file only after the new one has been read back. */
 int backup_save(const struct backup *backup, const char *path);
 
 /* These are empty if the backup lacks the data. */
@@ -49,8 +53,8 @@ typedef int (*backup_secret_fn)(const struct secret_ref *ref, bool is_current, v
 int backup_each_secret(const struct backup *backup, backup_secret_fn fn, void *arg);
 
 /* backup_collect.c: fills the backup from the cluster. The manifest's `missing` lists the current
- * secrets and dynamic records that no member returned. */
-int backup_collect(struct backup *backup);
+ * secrets, dynamic records and DNSSEC keys that no member returned. `path` is only read. */
+int backup_collect(struct backup *backup, const char *path);
 
 /* restore_gtm.c: `keys_dir` and `seeds` are options, and may be NULL. */
 int restore_gtm(struct backup *backup, struct join_options given, const char *keys_dir,

@@ -3,9 +3,12 @@
  * backup_collect: reads the revisions first, so that all other state is at least as new as they
  * are.
  */
+#include <fnmatch.h>
 #include <time.h>
 
+#include "core/base/error.h"
 #include "ctl/backup/backup.h"
+#include "ctl/backup/revision_zones.h"
 #include "ctl/lib/secret_pull.h"
 #include "ctl/rollout/rollout_client.h"
 #include "ctl/secret/secret_client.h"
@@ -16,9 +19,14 @@ struct collector {
 	struct backup *backup;
 	struct ctl *ctl;
 	struct rollout_client client;
-	const json_t *members; /* of the client's state */
-	const json_t *gtm;     /* the member that supplies the files */
-	json_t *missing;
+	const json_t *members;   /* of the client's state */
+	const json_t *gtm;       /* the member that supplies the files */
+	json_t *missing, *zones; /* in the manifest */
+	/* By name: the GTMs that have answered, key set files, and the rows of serials.json. */
+	json_t *answered, *keys, *serials;
+	bool lacks_gtm; /* some zones may have no GTM that answered */
+	struct backup
+		earlier; /* in the file to be replaced; its archive is empty if there is none */
 };
 
 /* ---- revisions and secrets ---- */
@@ -126,10 +134,14 @@ static int collect_revisions(struct collector *collector)
 
 static int note_missing_part(struct collector *collector, const char *what, const char *name)
 {
+	CLEANUP(json_drop) json_t *text = json_sprintf("%s %s", what, name);
+
+	JSON_EACH (known, collector->missing) {
+		if (json_equal(known, text))
+			return COMMAND_OK;
+	}
 	command_warn(collector->ctl, "no live member returned %s %s", what, name);
-	return json_array_append_new(collector->missing, json_sprintf("%s %s", what, name)) < 0
-		       ? COMMAND_FAILED
-		       : COMMAND_OK;
+	return json_array_append(collector->missing, text) < 0 ? COMMAND_FAILED : COMMAND_OK;
 }
 
 static int collect_secret(const struct secret_ref *ref, bool is_current, void *arg)
@@ -190,6 +202,43 @@ static int collect_snapshot(struct collector *collector, const char *gtm, const 
 	return status;
 }
 
+static int keep_highest(json_t *kept, const char *name, json_t *offered, const char *field)
+{
+	const json_t *known = json_object_get(kept, name);
+
+	if (known && number_at(known, field) >= number_at(offered, field))
+		return COMMAND_OK;
+	return json_object_set(kept, name, offered) < 0 ? COMMAND_FAILED : COMMAND_OK;
+}
+
+static int merge_serials(struct collector *collector, struct span archive)
+{
+	char why[160];
+	CLEANUP(json_drop)
+	json_t *file = json_from(backup_file_find(archive, "state/", "serials.json"),
+				 BACKUP_MAX_BYTES, why, sizeof(why));
+	const char *zone;
+	json_t *row;
+
+	json_object_foreach (json_object_get(file, "zones"), zone, row) {
+		if (keep_highest(collector->serials, zone, row, "serial") != COMMAND_OK)
+			return COMMAND_FAILED;
+	}
+	return COMMAND_OK;
+}
+
+static int collect_serials(struct collector *collector, const char *gtm)
+{
+	struct buf *archive = &collector->backup->archive;
+	size_t len = archive->len;
+	int status = collect_snapshot(collector, gtm, "file", "serials.json");
+
+	if (status == COMMAND_OK)
+		status = merge_serials(collector, span_from(buf_span(archive), len));
+	archive->len = len;
+	return status;
+}
+
 static int collect_dnssec_keys(struct collector *collector, const char *gtm)
 {
 	char cursor[24], why[160];
@@ -212,18 +261,18 @@ static int collect_dnssec_keys(struct collector *collector, const char *gtm)
 		if (!json_is_object(json_object_get(page, "files")))
 			return command_fail(collector->ctl, COMMAND_FAILED,
 					    "%s returned invalid DNSSEC keys", gtm);
-		json_object_foreach (json_object_get(page, "files"), name, text)
-			backup_file_add(&collector->backup->archive, "state/dnssec/", name,
-					span_str(json_string_value(text)));
+		json_object_foreach (json_object_get(page, "files"), name, text) {
+			CLEANUP(json_drop)
+			json_t *set = json_from(span_str(json_string_value(text)), API_MAX_BYTES,
+						why, sizeof(why));
+
+			if (keep_highest(collector->keys, name, set, "generation") != COMMAND_OK)
+				return COMMAND_FAILED;
+		}
 		last = at;
 		at = number_at(page, "next");
 	}
 	return COMMAND_OK;
-}
-
-static bool is_managed_live_gtm(const json_t *member)
-{
-	return member_takes_part(member) && has_text(member, "role", "gtm");
 }
 
 static int collect_files_at(struct collector *collector, const char *gtm)
@@ -235,9 +284,11 @@ static int collect_files_at(struct collector *collector, const char *gtm)
 	};
 	int status = COMMAND_OK;
 
-	for (size_t i = 0; status == COMMAND_OK && i < ARRAY_LEN(names); i++)
-		status = collect_snapshot(collector, gtm, "file", names[i]);
-	return status == COMMAND_OK ? collect_dnssec_keys(collector, gtm) : status;
+	for (size_t i = 0; status == COMMAND_OK && i < ARRAY_LEN(names); i++) {
+		if (strcmp(names[i], "serials.json") != 0) /* merged from all GTMs */
+			status = collect_snapshot(collector, gtm, "file", names[i]);
+	}
+	return status;
 }
 
 static int compare_backup_sources(const void *a, const void *b)
@@ -253,7 +304,8 @@ static int collect_files(struct collector *collector)
 	size_t len = collector->backup->archive.len;
 
 	JSON_EACH (member, members) {
-		if (!is_managed_live_gtm(member) || flag_at(member, "cannot_load") ||
+		if (!member_takes_part(member) || !has_text(member, "role", "gtm") ||
+		    flag_at(member, "cannot_load") ||
 		    number_at(member, "revision") < collector->backup->head.number)
 			continue;
 		collector->gtm = member;
@@ -267,6 +319,14 @@ static int collect_files(struct collector *collector)
 			    "0.3.0 and the current revision");
 }
 
+/* Positive if `a` is the newer version of a zone's dynamic records. */
+static int compare_zone_versions(const json_t *a, const json_t *b)
+{
+	const char *key = number_at(a, "term") == number_at(b, "term") ? "sequence" : "term";
+
+	return (number_at(a, key) > number_at(b, key)) - (number_at(a, key) < number_at(b, key));
+}
+
 /* Keeps in `newest`, for each dynamic zone, the state of the GTM that has its newest records. */
 static int find_newest_zones(struct ctl *ctl, const char *gtm, json_t *newest)
 {
@@ -277,13 +337,10 @@ static int find_newest_zones(struct ctl *ctl, const char *gtm, json_t *newest)
 	JSON_EACH (zone, json_object_get(answer, "zones")) {
 		json_t *update = json_object_get(zone, "update");
 		const json_t *best = json_object_get(newest, string_at(zone, "name"));
-		const char *key =
-			number_at(update, "term") == number_at(best, "term") ? "sequence" : "term";
+		int order = best ? compare_zone_versions(update, best) : 1;
 
 		if (json_is_object(update) &&
-		    (!best || number_at(update, key) > number_at(best, key) ||
-		     (number_at(update, key) == number_at(best, key) &&
-		      has_text(update, "role", "primary"))) &&
+		    (order > 0 || (order == 0 && has_text(update, "role", "primary"))) &&
 		    (json_object_set_new(update, "gtm", json_string(gtm)) < 0 ||
 		     json_object_set(newest, string_at(zone, "name"), update) < 0))
 			return command_fail(ctl, COMMAND_FAILED, "out of memory");
@@ -291,15 +348,38 @@ static int find_newest_zones(struct ctl *ctl, const char *gtm, json_t *newest)
 	return status;
 }
 
-/* True if a GTM that is now down had more, or if a follower has reached none since its start. */
-static bool zone_copy_is_behind(const json_t *update)
+static int collect_gtms(struct collector *collector)
+{
+	JSON_EACH (member, collector->members) {
+		const char *gtm = string_at(member, "name");
+
+		if (!member_takes_part(member) || !has_text(member, "role", "gtm"))
+			continue;
+		int status = find_newest_zones(collector->ctl, gtm, collector->zones);
+		if (status == COMMAND_OK)
+			status = collect_serials(collector, gtm);
+		if (status == COMMAND_OK)
+			status = collect_dnssec_keys(collector, gtm);
+		if (status == COMMAND_OK)
+			json_object_set(collector->answered, gtm, member);
+	}
+	return json_object_size(collector->answered)
+		       ? COMMAND_OK
+		       : note_missing_part(collector, "all zones and keys of", "any GTM");
+}
+
+/* True if the GTM lacks its journal, if one that has not answered had more, or if a follower has
+ * reached none since its start. */
+static bool zone_copy_is_behind(const struct collector *collector, const json_t *update)
 {
 	bool is_alone = true;
 
+	if (json_is_false(json_object_get(update, "complete")))
+		return true;
 	if (has_text(update, "role", "primary"))
 		return false;
 	JSON_EACH (peer, json_object_get(update, "peers")) {
-		if (!flag_at(peer, "up") &&
+		if (!json_object_get(collector->answered, string_at(peer, "name")) &&
 		    number_at(peer, "sequence") > number_at(update, "sequence"))
 			return true;
 		is_alone &= !json_is_integer(json_object_get(peer, "sequence"));
@@ -309,71 +389,232 @@ static bool zone_copy_is_behind(const json_t *update)
 
 static int collect_zones(struct collector *collector)
 {
-	json_t *newest = json_object_get(collector->backup->manifest, "zones"), *update;
-	int status = find_newest_zones(collector->ctl, string_at(collector->gtm, "name"), newest);
+	const json_t *saved = json_object_get(collector->earlier.manifest, "zones");
 	const char *zone;
+	json_t *update;
 
-	JSON_EACH (member, collector->members) {
-		if (status == COMMAND_OK && json_object_size(newest) &&
-		    is_managed_live_gtm(member) && member != collector->gtm)
-			status = find_newest_zones(collector->ctl, string_at(member, "name"),
-						   newest);
+	json_object_foreach (collector->zones, zone, update) {
+		size_t len = collector->backup->archive.len;
+		/* A zone's only GTM cannot tell that it has lost its journal. */
+		bool is_older = compare_zone_versions(update, json_object_get(saved, zone)) < 0;
+
+		if (is_older)
+			command_warn(collector->ctl,
+				     "the earlier backup has newer records of %s than %s; restore "
+				     "them, or move that file away to give them up",
+				     zone, string_at(update, "gtm"));
+		(void)collect_snapshot(collector, string_at(update, "gtm"), "zone", zone);
+		if ((is_older || collector->backup->archive.len == len ||
+		     zone_copy_is_behind(collector, update)) &&
+		    note_missing_part(collector, "the latest dynamic records of", zone) !=
+			    COMMAND_OK)
+			return COMMAND_FAILED;
 	}
-	json_object_foreach (newest, zone, update) {
-		if (status == COMMAND_OK && zone_copy_is_behind(update))
-			status =
-				note_missing_part(collector, "the latest dynamic records of", zone);
-		if (status == COMMAND_OK)
-			status =
-				collect_snapshot(collector, string_at(update, "gtm"), "zone", zone);
-	}
-	return status;
+	return COMMAND_OK;
 }
 
-static int collect_manifest(struct collector *collector)
+/* The status also lists the members that have shut down. */
+static int collect_members(struct collector *collector)
 {
 	const struct api_request req = { .path = "/status",
 					 .at = string_at(collector->gtm, "name") };
-	struct backup *backup = collector->backup;
 	CLEANUP(json_drop) json_t *answer = NULL;
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, API_MAX_BYTES);
 	int status = command_send(collector->ctl, &req, &answer);
+
 	if (status != COMMAND_OK)
 		return status;
 	json_t *members = json_object_get(json_object_get(answer, "view"), "members");
 	for (size_t i = 0; i < json_array_size(members); i++)
 		json_object_del(json_array_get(members, i), "services");
-	if (json_object_update_new(backup->manifest,
+	if (json_object_update_new(collector->backup->manifest,
 				   json_pack("{s:s, s:s, s:O}", "name", req.at, "region",
 					     string_at(collector->gtm, "region"), "members",
-					     members)) == 0)
-		json_into(&text, backup->manifest);
-	backup_file_add(&backup->archive, "", "manifest", buf_span(&text));
+					     members)) < 0)
+		return command_fail(collector->ctl, COMMAND_FAILED, "%s listed no members", req.at);
+	return COMMAND_OK;
+}
+
+/* ---- completeness ---- */
+
+/* `zone` ends with a dot. The name is that of key_store_file_name(). */
+static bool has_zone_keys(const struct collector *collector, const char *zone)
+{
+	CLEANUP(buf_fini) struct buf name;
+
+	buf_init(&name, SMALL_FILE_PATH_MAX);
+	for (; *zone; zone++)
+		buf_add(&name, *zone == '/' ? SPAN_LIT("%2F") : span_of(zone, 1));
+	buf_add_str(&name, "json");
+	return json_object_get(collector->keys, buf_text(&name));
+}
+
+static int require_zones_of(struct collector *collector, const struct temp_tree *tree,
+			    const json_t *gtm)
+{
+	const char *name = string_at(gtm, "name"), *zone;
+	CLEANUP(json_drop)
+	json_t *zones = revision_zones_read(tree, name, string_at(gtm, "region"));
+	int status = zones ? COMMAND_OK : note_missing_part(collector, "the zones of", name);
+	json_t *has;
+
+	json_object_foreach (zones, zone, has) {
+		if (status == COMMAND_OK && flag_at(has, "dynamic") &&
+		    !json_object_get(collector->zones, zone))
+			status = note_missing_part(collector, "the dynamic records of", zone);
+		if (status == COMMAND_OK && flag_at(has, "signed") &&
+		    !has_zone_keys(collector, zone))
+			status = note_missing_part(collector, "the DNSSEC keys of", zone);
+	}
+	return status;
+}
+
+/* A GTM that runs the revision has listed its zones itself. A live one may be unmanaged. */
+static bool gtm_needs_revision_check(struct collector *collector, const json_t *gtm)
+{
+	const struct api_request req = { .path = "/rollout", .at = string_at(gtm, "name") };
+	const json_t *answered = json_object_get(collector->answered, req.at);
+
+	if (answered && has_live_state(gtm))
+		return revision_id_at(answered, "revision_id") != collector->backup->head.id;
+	CLEANUP(json_drop)
+	json_t *state = has_live_state(gtm) ? command_try_get(collector->ctl, req) : NULL;
+	return !json_is_false(json_object_get(state, "managed"));
+}
+
+static bool overlay_has_gtm(const char *path, const json_t *members)
+{
+	char node[BUNDLE_PATH_MAX], region[BUNDLE_PATH_MAX];
+
+	JSON_EACH (member, members) {
+		snprintf(node, sizeof(node), "nodes/%.63s/gtm.yaml", string_at(member, "name"));
+		snprintf(region, sizeof(region), "regions/%.63s/gtm.yaml",
+			 string_at(member, "region"));
+		if (has_role(member, "gtm") &&
+		    (strcmp(path, node) == 0 || strcmp(path, region) == 0))
+			return true;
+	}
+	return false;
+}
+
+static int require_revision_zones(struct collector *collector)
+{
+	const struct backup *backup = collector->backup;
+	const json_t *members = json_object_get(backup->manifest, "members");
+	CLEANUP(bundle_fini) struct bundle bundle = { .n_files = 0 };
+	CLEANUP(temp_tree_remove) struct temp_tree tree = { "" };
+	char error[ROLLOUT_ERROR_MAX];
+
+	if (bundle_parse(backup_bundle(backup, &backup->head.bundle), &bundle, error) < 0)
+		return command_fail(collector->ctl, COMMAND_FAILED, "%s", error);
+	JSON_EACH (member, members) {
+		if (!has_role(member, "gtm") || !gtm_needs_revision_check(collector, member))
+			continue;
+		collector->lacks_gtm = true;
+		int r = tree.dir[0] ? 0 : revision_zones_unpack(&tree, &bundle);
+		if (r < 0)
+			return command_fail(collector->ctl, COMMAND_FAILED,
+					    "cannot unpack the revision: %s; check TMPDIR",
+					    err_text(r));
+		if (require_zones_of(collector, &tree, member) != COMMAND_OK)
+			return COMMAND_FAILED;
+	}
+	for (size_t i = 0; i < bundle.n_files; i++) {
+		const char *path = bundle.files[i].path;
+
+		if (fnmatch("@(nodes|regions)/*/gtm.yaml", path, FNM_EXTMATCH | FNM_PATHNAME) !=
+			    0 ||
+		    overlay_has_gtm(path, members))
+			continue;
+		collector->lacks_gtm = true;
+		command_warn(collector->ctl, "warning: %s matches no GTM", path);
+	}
+	return COMMAND_OK;
+}
+
+/* ---- the archive ---- */
+
+static void add_json_entry(struct buf *archive, const char *prefix, const char *name,
+			   const json_t *json)
+{
+	CLEANUP(secret_buf_fini) struct buf text;
+
+	buf_init(&text, API_MAX_BYTES);
+	json_into(&text, json);
+	archive->failed |= text.failed;
+	backup_file_add(archive, prefix, name, buf_span(&text));
+}
+
+/* The earlier backup may have the last copy of a zone whose GTM the cluster has forgotten, or that
+ * only a GTM's local file defines. */
+static int keep_earlier_zones(struct collector *collector)
+{
+	struct span rest = buf_span(&collector->earlier.archive);
+	struct buf *archive = &collector->backup->archive;
+	int status = merge_serials(collector, rest);
+
+	json_object_update_missing(collector->zones,
+				   json_object_get(collector->earlier.manifest, "zones"));
+	for (struct backup_entry entry; backup_file_next(&rest, &entry);) {
+		if (fnmatch("state/@(updates|dnssec)/*", entry.name, FNM_EXTMATCH) != 0 ||
+		    backup_file_find(buf_span(archive), "", entry.name).len)
+			continue;
+		backup_file_add(archive, "", entry.name, entry.content);
+		command_warn(collector->ctl, "warning: kept %s from the earlier backup",
+			     basename(entry.name));
+	}
+	return status;
+}
+
+static int finish_archive(struct collector *collector)
+{
+	struct backup *backup = collector->backup;
+	CLEANUP(json_drop)
+	json_t *serials = json_pack("{s:i, s:O}", "version", 1, "zones", collector->serials);
+	const char *name;
+	json_t *set;
+
+	json_object_foreach (collector->keys, name, set)
+		add_json_entry(&backup->archive, "state/dnssec/", name, set);
+	if (collector->lacks_gtm && keep_earlier_zones(collector) != COMMAND_OK)
+		return COMMAND_FAILED;
+	add_json_entry(&backup->archive, "state/", "serials.json", serials);
+	add_json_entry(&backup->archive, "", "manifest", backup->manifest);
 	const char *problem =
 		backup->archive.failed ? "it exceeds the limit of 1 GiB" : backup_parse(backup);
 	return problem ? command_fail(collector->ctl, COMMAND_FAILED,
-				      "the state of %s cannot be restored: %s", req.at, problem)
+				      "the state of %s cannot be restored: %s",
+				      string_at(collector->gtm, "name"), problem)
 		       : COMMAND_OK;
 }
 
-int backup_collect(struct backup *backup)
+int backup_collect(struct backup *backup, const char *path)
 {
-	static int (*const steps[])(struct collector *) = { collect_log,     collect_files,
-							    collect_zones,   collect_revisions,
-							    collect_secrets, collect_manifest };
-	struct collector collector = { backup, backup->ctl, .client = { .ctl = backup->ctl } };
+	static int (*const steps[])(
+		struct collector *) = { collect_log,     collect_files,          collect_members,
+					collect_gtms,    collect_zones,          collect_revisions,
+					collect_secrets, require_revision_zones, finish_archive };
+	CLEANUP(json_drop) json_t *answered = json_object();
+	CLEANUP(json_drop) json_t *keys = json_object();
+	CLEANUP(json_drop) json_t *serials = json_object();
+	struct collector collector = { backup,
+				       backup->ctl,
+				       .client = { .ctl = backup->ctl },
+				       .answered = answered,
+				       .keys = keys,
+				       .serials = serials };
 
 	if (!command_operator_key(backup->ctl))
 		return COMMAND_FORBIDDEN;
+	backup_load_earlier(backup, path, &collector.earlier);
 	int status = rollout_client_connect(&collector.client, "/rollout", false);
 	backup->manifest = json_pack("{s:I, s:{}, s:[]}", "created_s", (json_int_t)time(NULL),
 				     "zones", "missing");
 	collector.missing = json_object_get(backup->manifest, "missing");
+	collector.zones = json_object_get(backup->manifest, "zones");
 	collector.members = json_object_get(collector.client.state, "members");
 	for (size_t i = 0; status == COMMAND_OK && i < ARRAY_LEN(steps); i++)
 		status = steps[i](&collector);
 	rollout_client_fini(&collector.client);
+	backup_fini(&collector.earlier);
 	return status;
 }

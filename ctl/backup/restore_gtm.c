@@ -442,7 +442,8 @@ static void print_restore_steps(const struct restore *restore)
 	json_object_foreach (json_object_get(restore->backup->manifest, "zones"), zone, update) {
 		if (!has_text(update, "primary", join->name))
 			rollout_say(ctl,
-				    "Dynamic updates need their primary, %s. If it is lost, list "
+				    "Dynamic updates need their primary, %s. If it is lost, "
+				    "restore it too with --name, or list "
 				    "%s in update.gtms, and run: meridianctl zone promote %s",
 				    string_at(update, "primary"), join->name, zone);
 	}
@@ -524,6 +525,11 @@ int restore_gtm(struct backup *backup, struct join_options given, const char *ke
 	struct join *join = &restore.join;
 
 	given.name = given.name ? given.name : string_at(backup->manifest, "name");
+	JSON_EACH (member, restore.members) { /* the region selects the GTM's zones */
+		if (!given.region && has_role(member, "gtm") &&
+		    has_text(member, "name", given.name))
+			given.region = string_at(member, "region");
+	}
 	given.region = given.region ? given.region : string_at(backup->manifest, "region");
 	*join = (struct join){
 		.ctl = backup->ctl, .given = given, .token.role = ROLE_GTM, .is_bootstrap = true

@@ -66,7 +66,7 @@ static int cmd_backup(struct ctl *ctl, int argc, char **argv)
 		return command_usage(ctl);
 	int status = backup_init(&backup, ctl, passphrase_file);
 	if (status == COMMAND_OK)
-		status = backup_collect(&backup);
+		status = backup_collect(&backup, argv[1]);
 	if (status != COMMAND_OK)
 		return status;
 	if (json_array_size(json_object_get(backup.manifest, "missing")))

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * revision_zones: the zones that a revision gives to one GTM, with its overlays and includes.
+ */
+#pragma once
+
+#include "core/base/json.h"
+#include "ctl/rollout/temp_tree.h"
+
+/* Unpacks the bundle for revision_zones_read(). Errors: -errno. */
+int revision_zones_unpack(struct temp_tree *tree, const struct bundle *bundle);
+/* Returns {"example.com.": {"dynamic": BOOL, "signed": BOOL}}, which the caller owns. NULL: the
+ * result depends on that GTM's host, as with an include of a local file, or memory ran out. */
+json_t *revision_zones_read(const struct temp_tree *tree, const char *name, const char *region);

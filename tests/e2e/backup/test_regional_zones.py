@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A backup has the zones that only one GTM serves, or it does not replace the earlier file. The tests share one
+cluster, and run in order."""
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+import dns.message
+import dns.query
+import pytest
+
+from clients import curl, dig
+from test_backup import FAILED, ZONE, Site
+from wait import until
+
+FIRST, REGIONAL = "127.0.53.1", "127.0.53.2"
+FILES = {
+    "gtm.yaml": 'dns: {listen: ["${node.listen_address}:5353"], zones: [{name: a.test, file: shop.zone}]}',
+    # The zone is complete only when both overlays and the include are merged.
+    "regions/us/gtm.yaml": 'include: "../../zones/${node.region}*.yaml"',
+    "zones/us.yaml": "dns: {zones: [{name: B.test, file: ../shop.zone, dnssec: {policy: csk}}]}",
+    "nodes/gtm-2/gtm.yaml": 'dns: {zones: [{name: B.test, update: {gtms: [{name: gtm-2, address: "127.0.53.2:5353"}]}}]}',
+    "shop.zone": ZONE,
+}
+
+
+def backup(site: Site, file=None, status: int = 0) -> str:
+    before = site.file.read_bytes() if status else None
+    said = site.ctl("backup", file or site.file, *site.passphrase, status=status)
+    assert not status or site.file.read_bytes() == before
+    return said
+
+
+def state_of_regional() -> str | None:
+    members = json.loads(curl(f"http://{FIRST}:9101/status").body)["view"]["members"]
+    return next((member["state"] for member in members if member["name"] == "gtm-2"), None)
+
+
+def at_apex(rtype: str) -> list:
+    answer = dns.query.tcp(dns.message.make_query("b.test", rtype), REGIONAL, 30, 5353).answer
+    return sorted(answer[0]) if answer else []
+
+
+def start_regional(site: Site) -> None:
+    site.start(REGIONAL)
+    site.gtm = FIRST
+    until(lambda: at_apex("DNSKEY"), "gtm-2 signs the zone", 90, 0.3)
+    until(lambda: state_of_regional() == "alive", "gtm-1 sees gtm-2", 60, 0.3)
+
+
+def serial() -> int:
+    return at_apex("SOA")[0].serial
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    site = Site(tmp_path_factory.mktemp("regional"))
+    site.join("gtm-1", FIRST, f"@{site.ca}/bootstrap.token")
+    site.start(FIRST)
+    assert "no revision yet" in site.ctl("backup", site.file, *site.passphrase, status=FAILED)
+    shutil.rmtree(site.directory)
+    for name, text in FILES.items():
+        (site.directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (site.directory / name).write_text("{}" if "/" in name else text)
+    site.ctl("rollout", "apply", site.directory, "--wait", "--stage-wait", "0s")
+    site.join("gtm-2", REGIONAL, site.ctl("token", "create", "--role", "gtm", "--region", "us").strip())
+    site.start(REGIONAL)
+    site.gtm = FIRST
+    until(lambda: sum(member["managed"] for member in json.loads(site.ctl("rollout", "--json"))["members"]) == 2,
+          "gtm-2 takes part in rollouts", 60, 0.3)
+    for name, text in FILES.items():
+        (site.directory / name).write_text(text)
+    site.ctl("rollout", "apply", site.directory, "--wait", "--stage-wait", "0s")
+    until(lambda: site.ctl("record", "add", "db.b.test", "A", "192.0.2.7", "--at", "gtm-2"), "the record is added", 60, 0.5)
+    site.dnskey = at_apex("DNSKEY")
+    return site
+
+
+def test_the_backup_has_a_zone_that_the_first_gtm_does_not_serve(site):
+    assert "dynamic zones: 1, signed zones: 1" in backup(site)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a tmpfs needs root")
+def test_a_full_disk_keeps_the_earlier_backup(site):
+    disk = site.folder / "disk"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={site.file.stat().st_size}", "tmpfs", disk], check=True)
+    try:
+        shutil.copy(site.file, disk / "backup")
+        assert "no backup was saved" in backup(site, disk / "backup", FAILED)
+        assert {file.name: file.read_bytes() for file in disk.iterdir()} == {"backup": site.file.read_bytes()}
+    finally:
+        subprocess.run(["umount", disk], check=True)
+
+
+def test_a_gtm_that_hangs_or_has_shut_down_makes_the_backup_incomplete(site):
+    site.members[REGIONAL].signal(signal.SIGSTOP)
+    try:
+        assert "the dynamic records of b.test." in backup(site, status=FAILED)
+    finally:
+        site.members[REGIONAL].signal(signal.SIGCONT)
+    until(lambda: state_of_regional() == "alive", "gtm-2 is back", 60, 0.3)
+    site.serial = serial()
+    site.members[REGIONAL].shut_down()
+    until(lambda: state_of_regional() in ("left", "dead"), "gtm-2 has left", 60, 0.3)
+    assert "the dynamic records of b.test." in backup(site, site.folder / "new", FAILED)
+    assert [file.name for file in site.folder.glob("new*")] == ["new.incomplete"]
+
+
+def test_a_gtm_that_has_lost_its_journal_makes_the_backup_incomplete(site):
+    shutil.rmtree(site.folder / REGIONAL / "updates")
+    start_regional(site)
+    until(lambda: "newer records of b.test." in backup(site, status=FAILED), "the loss is found", 60, 0.5)
+
+
+def test_the_zone_of_a_forgotten_gtm_stays_in_the_backup(site):
+    site.lose(REGIONAL)
+    until(lambda: state_of_regional() == "dead", "gtm-2 is dead", 90, 0.3)
+    backup(site, status=FAILED)
+    site.ctl("forget", "gtm-2")
+    until(lambda: state_of_regional() is None, "gtm-2 is forgotten", 60, 0.3)
+    for _ in range(2):
+        said = backup(site)
+        assert "regions/us/gtm.yaml matches no GTM" in said and "kept b.test.journal" in said
+
+
+def test_a_restore_brings_back_the_records_the_keys_and_a_higher_serial(site):
+    site.restore(REGIONAL, "--name", "gtm-2", "--region", "us")
+    start_regional(site)
+    assert dig(f"{REGIONAL}:5353", "db.b.test").addresses == ["192.0.2.7"]
+    assert at_apex("DNSKEY") == site.dnskey
+    assert serial() > site.serial
+
+
+def test_a_restored_gtm_gets_its_own_region(site):
+    until(lambda: "warning" not in backup(site), "the backup is complete again", 60, 0.5)
+    site.lose(REGIONAL)
+    assert json.loads(site.restore(REGIONAL, "--name", "gtm-2", "--json").splitlines()[0])["region"] == "us"
