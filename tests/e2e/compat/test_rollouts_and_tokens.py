@@ -171,6 +171,14 @@ def test_released_members_join_and_catch_up_through_a_current_gtm(site):
 
 
 @each_direction
+def test_waiting_for_a_stopped_rollout_ends_with_both_versions(site, one, other):
+    site.ctl(other, "rollout", "apply", site.directory("stopped"), "--stage-wait", "1h", "--canary", "edge-2")
+    until(lambda: served_by("edge-2") == "stopped", "the released canary runs it", 60, 0.2)
+    assert "stopped the rollout" in site.ctl(one, "rollout", "undo", "--wait")
+    until(lambda: {served_by(name) for name in site.running} == {"first"}, "all members are back", 60, 0.2)
+
+
+@each_direction
 def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, other):
     gtm_of = {CURRENT: "gtm-1", RELEASED: "gtm-2"}
     site.ctl(one, "rollout", "apply", site.directory(one.name), "--wait", "--stage-wait", "1s", at=gtm_of[other])
@@ -182,14 +190,6 @@ def test_a_rollout_and_its_undo_reach_both_versions_without_drift(site, one, oth
         seen = members_at(gtm_of[one])
         return all(seen[name]["config_hash"] and not seen[name].get("drift") for name in site.running)
     until(has_no_drift, "both versions compute the same hashes", 60, 0.2)
-
-
-@each_direction
-def test_waiting_for_a_stopped_rollout_ends_with_both_versions(site, one, other):
-    site.ctl(other, "rollout", "apply", site.directory("stopped"), "--stage-wait", "1h", "--canary", "edge-2")
-    until(lambda: served_by("edge-2") == "stopped", "the released canary runs it", 60, 0.2)
-    assert "stopped the rollout" in site.ctl(one, "rollout", "undo", "--wait")
-    site.await_revision("first")
 
 
 @only_if(not since("0.3.0"))
