@@ -24,9 +24,8 @@ struct collector {
 	json_t *missing, *zones; /* in the manifest */
 	/* By name: the GTMs that have answered, key set files, and the rows of serials.json. */
 	json_t *answered, *keys, *serials;
-	bool lacks_gtm; /* some zones may have no GTM that answered */
-	struct backup
-		earlier; /* in the file to be replaced; its archive is empty if there is none */
+	bool lacks_gtm;        /* some zones may have no GTM that answered */
+	struct backup earlier; /* the file to be replaced; may be empty */
 };
 
 /* ---- revisions and secrets ---- */
