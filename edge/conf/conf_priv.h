@@ -123,7 +123,7 @@ void security_headers_check(struct conf *conf, const struct header_policy_conf *
 void guards_check(struct conf *conf, const struct edge_conf *edge);
 void guard_forward_auth_check(struct conf *conf, const struct edge_conf *edge,
 			      struct forward_auth_conf *auth, struct name_set **rules);
-void guard_waf_check(struct conf *conf, const struct waf_conf *waf, struct name_set **rules);
+void guard_waf_check(struct conf *conf, struct waf_conf *waf, struct name_set **rules);
 /* Reports unknown guards, and a list that is too long. */
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
 		       size_t n);

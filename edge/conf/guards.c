@@ -192,7 +192,7 @@ void guards_check(struct conf *conf, const struct edge_conf *edge)
 		}
 		guard_auth_check(conf, guard, &rules);
 		guard_forward_auth_check(conf, edge, &edge->guards[i].ask, &rules);
-		guard_waf_check(conf, &guard->waf, &rules);
+		guard_waf_check(conf, &edge->guards[i].waf, &rules);
 		guard_no_effect_warn(conf, edge, guard);
 		unreachable_rule_warn(conf, guard);
 	}

@@ -166,12 +166,13 @@ struct waf_conf {
 	size_t n_rules;
 	uint32_t *exclude; /* rule ids */
 	size_t n_exclude;
-	uint64_t max_body_bytes; /* 0: bodies are not inspected */
-	int large_body;          /* enum waf_overflow */
-	uint32_t max_waiting;    /* pending requests, across all workers */
-	int when_busy;           /* enum waf_overflow */
-	const char *audit_log;   /* NULL: none */
-	const char **masked;     /* keywords to redact, besides the built-in ones */
+	uint64_t max_body_bytes;   /* 0: bodies are not inspected */
+	uint64_t max_upload_bytes; /* of a multipart body with its files; 0: `max_body` applies */
+	int large_body;            /* enum waf_overflow */
+	uint32_t max_waiting;      /* pending requests, across all workers */
+	int when_busy;             /* enum waf_overflow */
+	const char *audit_log;     /* NULL: none */
+	const char **masked;       /* keywords to redact, besides the built-in ones */
 	size_t n_masked;
 	const char *const *token_headers; /* derived: every `jwt.header`; masked too */
 	size_t n_token_headers;

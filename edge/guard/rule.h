@@ -177,8 +177,8 @@ struct guard_request {
 	/* Starts a subrequest; the rule then returns GUARD_WAITS, and on_response() decides the
 	 * outcome. NULL cancels the last subrequest. Errors: -ENOBUFS, -ENOMEM. */
 	int (*subrequest)(struct guard_request *req, const struct guard_subrequest *subrequest);
-	struct body_buffer *body; /* complete; NULL: not requested, or there is none */
-	bool body_is_large;       /* requested but too large, so `body` is NULL */
+	struct body_buffer *body; /* NULL: not requested, or there is none */
+	bool body_is_large;       /* `body` is only the start; the rule may ask for more */
 	uint64_t exempt;          /* bit mask of guards to skip, by their index in the chain */
 
 	/* Set by rules. */
@@ -190,7 +190,7 @@ struct guard_request {
 	struct guard_throttle *throttles;
 	uint64_t max_body_bytes; /* with GUARD_WANTS_BODY: a larger one gets 413 */
 	bool accepts_large;      /* instead of 413, admit() is called with body_is_large */
-	void *waiting;           /* the waiting rule's state */
+	void *waiting;           /* the state of a rule that waits, also for the body */
 
 	/* For guard_chain.c. */
 	size_t next;

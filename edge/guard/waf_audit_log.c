@@ -16,7 +16,7 @@
 
 #define WAF_AUDIT_KIND OBJ_KIND('w', 'a', 'u', 'd')
 
-enum { MAX_LINE_BYTES = 256 * 1024, ROTATION_CHECK_MS = 1000 };
+enum { MAX_LINE_BYTES = 1024 * 1024, ROTATION_CHECK_MS = 1000 };
 
 struct waf_audit {
 	uint32_t kind;

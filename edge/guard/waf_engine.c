@@ -122,7 +122,7 @@ static void waf_add_framing(const struct waf_lib *lib, Transaction *tx,
 		return;
 	}
 	snprintf(text, sizeof(text), "%llu",
-		 (unsigned long long)(input->has_body ? input->body.len : request->body_length));
+		 (unsigned long long)(input->has_body ? input->body_length : request->body_length));
 	waf_add_header(lib, tx, SPAN_LIT("Content-Length"), span_str(text));
 }
 

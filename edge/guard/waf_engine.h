@@ -25,9 +25,10 @@ struct waf_input {
 	const struct http_head *request;
 	const char *id; /* the request ID, for the log */
 	const struct addr *client, *server;
-	bool has_body; /* `body` is complete; otherwise it is not inspected */
-	struct span body;
-	struct arena *arena; /* for redacted copies of the matches */
+	bool has_body;        /* `body` is complete; otherwise it is not inspected */
+	struct span body;     /* of a large upload: without the content of its files */
+	uint64_t body_length; /* with that content */
+	struct arena *arena;  /* for redacted copies of the matches */
 };
 
 enum { WAF_MAX_MATCHES = 64 };

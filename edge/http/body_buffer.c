@@ -109,6 +109,20 @@ void body_buffer_read(const struct body_buffer *buffer, uint8_t *ret_bytes)
 	}
 }
 
+struct span body_buffer_peek(const struct body_buffer *buffer, struct body_cursor *cursor)
+{
+	if (!cursor->piece)
+		cursor->piece = STAILQ_FIRST(&buffer->pieces);
+	else if (cursor->at == BLOCK_BYTES && STAILQ_NEXT(cursor->piece, link))
+		*cursor = (struct body_cursor){ STAILQ_NEXT(cursor->piece, link), 0 };
+	if (!cursor->piece)
+		return SPAN_NONE;
+	const struct block *block = cursor->piece->block;
+	struct span bytes = span_from(span_of(block->bytes, block->len), cursor->at);
+	cursor->at = block->len;
+	return bytes;
+}
+
 /* Returns the next piece with unread bytes, or NULL. */
 static struct body_buffer_piece *next_unread_piece(const struct body_buffer *buffer)
 {

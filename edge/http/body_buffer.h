@@ -31,6 +31,14 @@ enum body_buffer_outcome { BODY_BUFFER_OK = 0, BODY_BUFFER_FULL = 1 };
 int body_buffer_append(struct body_buffer *buffer, struct chain *body);
 /* Copies out all n_bytes without consuming them. Call it before any body_buffer_next(). */
 void body_buffer_read(const struct body_buffer *buffer, uint8_t *ret_bytes);
+/* Zeroed, it is at the first byte. */
+struct body_cursor {
+	const struct body_buffer_piece *piece;
+	uint32_t at;
+};
+/* Like body_buffer_read(), but borrows the bytes after the cursor, one block at a time. Empty: no
+ * more are buffered yet. */
+struct span body_buffer_peek(const struct body_buffer *buffer, struct body_cursor *cursor);
 /* Appends the contents of `from`. Returns the same results as body_buffer_append(). */
 int body_buffer_copy(struct body_buffer *buffer, const struct body_buffer *from);
 /* Returns the next bytes, for the caller to move out; call again when the chain is empty.

@@ -181,7 +181,7 @@ enum exchange_step step_guard(struct exchange *x)
 {
 	struct guard_request *req = &x->guards->req;
 
-	req->body = x->is_buffered ? x->buffer : NULL;
+	req->body = x->buffer;
 	req->body_is_large = x->buffer && !x->is_buffered;
 	return guard_stage_apply(x, guard_admit(req));
 }
