@@ -256,6 +256,12 @@ static void keyring_channel_fill_view(struct agent *agent, struct view *view)
 		view->secrets[i].id = secret->id;
 		view->secrets[i].in_use = i == keyring->in_use;
 		hex_write(span_of(hash, 4), view->secrets[i].fingerprint);
+		view->secrets[i].has_probe_key =
+			crypto_hkdf_sha256(span_of(secret->bytes, CRYPTO_KEY_BYTES),
+					   span_of(keyring->cluster_public, CRYPTO_KEY_BYTES),
+					   SPAN_LIT("meridian probe proof"),
+					   view->secrets[i].probe_key,
+					   sizeof(view->secrets[i].probe_key)) == 0;
 	}
 }
 

@@ -67,7 +67,7 @@ static inline bool fact_is_summary(uint32_t key)
 static inline bool fact_is_regional(uint32_t key)
 {
 	return key == fact_record_key(RECORD_RESCUE_ROUTES) ||
-	       key == fact_record_key(RECORD_SHIELDS);
+	       key == fact_record_key(RECORD_SHIELDS) || key == fact_record_key(RECORD_OLD_PROBERS);
 }
 /* True for the facts that steer clients: health, drains and evictions, but not load. */
 bool fact_is_urgent(uint32_t key);

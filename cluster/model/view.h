@@ -130,6 +130,7 @@ enum record_kind {
 	RECORD_SERIALS,        /* the SOA serials that it has raised above the zone files' */
 	RECORD_GEOFENCES,      /* the regions in each geofence; an edge's: its copy of the GTMs' */
 	RECORD_SHIELDS,        /* a reporter's: the cache owners of other regions */
+	RECORD_OLD_PROBERS,    /* a reporter's: the addresses of vantage points before 0.4.0 */
 	N_RECORD_KINDS,
 };
 enum {
@@ -143,6 +144,8 @@ struct view_secret {
 	uint8_t id;
 	bool in_use;
 	char fingerprint[9]; /* the start of its hash */
+	bool has_probe_key;
+	uint8_t probe_key[16]; /* derived from it: daemon/probe/probe_proof.h */
 };
 enum { VIEW_MAX_SECRETS = 8 };
 

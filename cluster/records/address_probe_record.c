@@ -384,6 +384,7 @@ static void emit_reach_target(const struct target_walk *walk, struct reach_targe
 	struct span ip = addr_ip(&target->addr);
 
 	addr_set_port(&target->addr, port);
+	target->region_name = walk->request->regions[target->region].name;
 	target->key = endpoints && endpoints->id
 			      ? hash_fixed(ip, endpoints->id)
 			      : reach_key(&target->addr, check ? check->service : NULL);

@@ -120,6 +120,7 @@ struct reach_target {
 	uint64_t host_key;  /* as `key`, for all of a host name's addresses of one family; else 0 */
 	struct addr addr;   /* with the port */
 	size_t region;      /* index in the request */
+	const char *region_name;
 	const struct view_member *edge;          /* NULL: a static address */
 	const struct reach_check *check;         /* NULL: the default probe */
 	const struct reach_endpoints *endpoints; /* that it belongs to, or NULL */

@@ -5,6 +5,7 @@
 #include "daemon/probe/http_probe.h"
 
 #include <stdio.h>
+#include <time.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -106,10 +107,10 @@ static void on_probe_response(const struct http_call_response *response, void *a
 }
 
 static int probe_attempt_start(struct http_client *fetcher, const struct probe_request *query,
-			       struct probe_attempt *attempt)
+			       const char *proof, struct probe_attempt *attempt)
 {
 	/* If the server closes first, no port of this host stays in TIME_WAIT. */
-	static const char *const headers[] = { "Meridian-Probe: 1", "Connection: close", NULL };
+	const char *const headers[] = { PROBE_HEADER ": 1", "Connection: close", proof, NULL };
 	char url[sizeof("https://:65535") + PROBE_MAX_HOST_BYTES + PROBE_MAX_PATH_BYTES];
 	const struct http_call_request request = {
 		.url = url,
@@ -132,10 +133,16 @@ static int probe_attempt_start(struct http_client *fetcher, const struct probe_r
 		http_call_start(fetcher, &request, on_probe_response, attempt, &attempt->fetch));
 }
 
-int http_probe_new(struct http_client *fetcher, const struct probe_request *request,
+int http_probe_new(const struct probe_sender *sender, const struct probe_request *request,
 		   const struct probe_target *target, http_probe_fn fn, void *arg,
 		   struct http_probe **ret_probe)
 {
+	const struct probe_claim claim = { target->region, span_str(request->host),
+					   span_str(request->path), time(NULL) };
+	char proof[sizeof(PROBE_PROOF_HEADER ": ") + PROBE_PROOF_MAX] = PROBE_PROOF_HEADER ": ";
+
+	if (sender->secret.has_probe_key)
+		probe_proof_write(&sender->secret, &claim, proof + strlen(proof));
 	MUST(target->n_addresses > 0 && target->n_addresses <= PROBE_MAX_ADDRESSES);
 	struct http_probe *probe = OBJ_NEW(struct http_probe, HTTP_PROBE_KIND);
 	if (!probe)
@@ -157,7 +164,9 @@ int http_probe_new(struct http_client *fetcher, const struct probe_request *requ
 	for (size_t i = 0; i < target->n_addresses; i++) {
 		probe->attempts[i] =
 			(struct probe_attempt){ .probe = probe, .addr = target->addresses[i] };
-		int r = probe_attempt_start(fetcher, request, &probe->attempts[i]);
+		int r = probe_attempt_start(sender->client, request,
+					    sender->secret.has_probe_key ? proof : NULL,
+					    &probe->attempts[i]);
 		if (r < 0) {
 			http_probe_free(probe);
 			return err_pass(r);

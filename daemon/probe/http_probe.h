@@ -8,6 +8,7 @@
 #include "cluster/records/address_probe_record.h"
 #include "cluster/records/region_probe_record.h"
 #include "core/net/http_client.h"
+#include "daemon/probe/probe_proof.h"
 
 /* Among several addresses, the earliest outcome in this order wins. */
 enum probe_outcome {
@@ -24,11 +25,16 @@ struct http_probe_result {
 	char reason[HTTP_PROBE_REASON_MAX]; /* printable; "" on success */
 };
 
+struct probe_sender {
+	struct http_client *client;
+	struct view_secret secret; /* from probe_proof_secret() */
+};
+
 struct http_probe;
 typedef void (*http_probe_fn)(const struct http_probe_result *result, void *arg);
 
 /* Borrows nothing. fn runs once, from the loop, and may free the probe. Errors: -ENOMEM. */
-int http_probe_new(struct http_client *fetcher, const struct probe_request *request,
+int http_probe_new(const struct probe_sender *sender, const struct probe_request *request,
 		   const struct probe_target *target, http_probe_fn fn, void *arg,
 		   struct http_probe **ret_probe);
 void http_probe_free(struct http_probe *probe); /* at any time; accepts NULL */

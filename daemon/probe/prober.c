@@ -380,7 +380,7 @@ static struct probe_target select_probe_target(const struct monitor *mon)
 	bool is_healthy = mon->last.outcome == PROBE_PASSED && mon->n_runs == 0;
 
 	if (!all)
-		return (struct probe_target){ NULL, { mon->addr }, 1 };
+		return (struct probe_target){ mon->region, { mon->addr }, 1 };
 	for (size_t i = 0; is_healthy && i < all->n_addresses; i++) {
 		if (addr_ip_eq(&all->addresses[i], &mon->last.addr))
 			return (struct probe_target){ all->region, { all->addresses[i] }, 1 };
@@ -428,7 +428,7 @@ static void probe_run_start(struct monitor *mon, struct probe_queue *queue)
 	} else if (!mon->request) {
 		tcp_probe_start(&run->tcp, prober->loop, &mon->addr, mon->timeout_ms,
 				end_address_run, run);
-	} else if (http_probe_new(prober->fetcher, mon->request, &target, end_http_run, run,
+	} else if (http_probe_new(&prober->sender, mon->request, &target, end_http_run, run,
 				  &run->http) < 0) {
 		end_http_run(&no_memory, run);
 	} else if (mon->history.fall) {
@@ -645,7 +645,7 @@ int prober_new(struct loop *loop, prober_fn fn, void *arg, struct prober **ret_p
 		loop_timer_init(&queue->timer, loop, on_probe_queue_timer, queue);
 	}
 	loop_timer_init(&prober->route_check, loop, prober_check_route, prober);
-	int r = http_client_new(loop, &prober->fetcher);
+	int r = http_client_new(loop, &prober->sender.client);
 	if (r == 0)
 		r = client_probe_tls_new(&prober->tls);
 	if (r == 0)
@@ -671,7 +671,7 @@ void prober_free(struct prober *prober)
 		loop_timer_stop(&prober->queues[i].timer);
 	}
 	loop_timer_stop(&prober->route_check);
-	http_client_free(prober->fetcher);
+	http_client_free(prober->sender.client);
 	tls_unref(prober->tls);
 	metric_block_free(prober->metrics);
 	buf_fini(&prober->request);

@@ -117,6 +117,7 @@ static struct monitor *assign_address_monitor(struct monitor_set *set,
 	mon->is_assigned = true;
 	mon->addr = target->addr;
 	snprintf(mon->host, sizeof(mon->host), "%s", target->host ?: "");
+	snprintf(mon->region, sizeof(mon->region), "%s", target->region_name ?: "");
 	mon->may_refuse =
 		target->edge && port_may_refuse(&target->edge->ports, addr_port(&target->addr));
 	mon->history.layer = target->layer;
@@ -307,6 +308,7 @@ static void mark_disputed_monitors(struct prober *prober, const struct view *vie
 void prober_set_view(struct prober *prober, const struct view *view)
 {
 	MUST(prober->kind == PROBER_KIND);
+	prober->sender.secret = probe_proof_secret(view);
 	assign_address_monitors(prober, view);
 	assign_region_monitors(prober, view);
 	if (prober->local.monitors)

@@ -111,7 +111,7 @@ struct monitor {
 	struct probe_history history; /* a region uses only has_result and n_failed */
 	/* Of an address: */
 	struct addr addr;
-	char host[OFFER_HOST_MAX];
+	char host[OFFER_HOST_MAX], region[VIEW_NAME_MAX];
 	bool may_refuse;   /* see OFFER_MAY_REFUSE */
 	uint64_t host_key; /* the same for one local probe at all addresses of a host name; or 0 */
 	bool is_inverted;
@@ -139,7 +139,7 @@ struct prober {
 	struct loop *loop;
 	prober_fn fn;
 	void *arg;
-	struct http_client *fetcher;
+	struct probe_sender sender;
 	struct tls_context *tls;
 	struct metric_block *metrics;
 	struct rng rng;

@@ -245,6 +245,7 @@ static int edge_start(void *arg)
 	if (r < 0)
 		return err_pass(r);
 	edge_rescue_update(control); /* from the member cache, for the first request */
+	edge_probe_trust_update(control);
 	edge_guards_set_share(control);
 	if (edge_conf_has_http3(control->config->edge))
 		listener_quic_warn_if_old();
@@ -339,6 +340,7 @@ static void edge_view_changed(void *arg)
 	if (control->prober)
 		prober_set_view(control->prober, control->daemon.view);
 	edge_rescue_update(control);
+	edge_probe_trust_update(control);
 	bad_content_update(control);
 }
 

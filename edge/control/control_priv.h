@@ -94,6 +94,7 @@ struct edge_control {
 		mono_t confirm_until;            /* the end of the wait for current routes */
 	} rescue;
 	struct owner_publish owners;
+	uint64_t probe_trust_sent, old_probers_sent; /* hashes: probe_trust_publish.c */
 
 	/* Refreshes the guards' files and URLs: control.c. */
 	struct cred_updater guard_refresh;
@@ -270,6 +271,17 @@ int edge_rescue_prepare(struct edge_control *control, struct edge_config *config
 void edge_rescue_update(struct edge_control *control);
 /* Call once a second, with the load of the first n services. */
 void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n);
+
+/* ---- owner_publish.c ---- */
+
+/* Publishes the record unless `*sent` is its hash, which is 0 for an empty one. */
+void gossip_if_changed(struct cluster *cluster, enum record_kind kind, struct span record,
+		       uint64_t *sent);
+
+/* ---- probe_trust_publish.c ---- */
+
+/* Call when the view has changed. */
+void edge_probe_trust_update(struct edge_control *control);
 
 /* ---- drill_faults.c ---- */
 

@@ -209,8 +209,8 @@ static void update_edge_owners(struct edge_control *control, struct buf *shields
 }
 
 /* After a failure, the next view repeats it. */
-static void gossip_if_changed(struct cluster *cluster, enum record_kind kind, struct span record,
-			      uint64_t *sent)
+void gossip_if_changed(struct cluster *cluster, enum record_kind kind, struct span record,
+		       uint64_t *sent)
 {
 	uint64_t hash = record.len ? hash_fixed(record, 0) : 0;
 

@@ -8,7 +8,6 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "daemon/rollout/check_token.h"
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/cache/peer_serve.h"
 #include "edge/exchange/files/file_send.h"
@@ -22,6 +21,7 @@
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/exchange/route/http01_response.h"
+#include "edge/exchange/route/probe_detect.h"
 #include "edge/exchange/route/purge_stage.h"
 #include "edge/exchange/route/redirect_respond_stage.h"
 #include "edge/exchange/route/rewrite_stage.h"
@@ -419,8 +419,8 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 	if (x->config->total_timeout_ms)
 		loop_timer_set(&m->timeout, mono_add_ms(x->began_at, x->config->total_timeout_ms));
 	x->from_edge = conn_info_member(x->conn);
-	if (check_token_get() && protocol_error == REASON_DONE)
-		exchange_detect_check(x);
+	if (protocol_error == REASON_DONE)
+		probe_detect(x);
 	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge && !x->is_check);
 	metric_move(ctx->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
 	*ret_events = &request_events;

@@ -133,6 +133,19 @@ int edge_worker_set_tokens(struct worker_thread *worker, struct snapshot *tokens
 	return err_pass(worker_thread_send(worker, tokens, on_tokens_mail));
 }
 
+static void on_probe_trust_mail(struct snapshot *trust, void *arg)
+{
+	struct edge_worker *worker = OBJ_CAST(struct edge_worker, arg, WORKER_KIND);
+
+	snapshot_unref(worker->ctx.probe_trust);
+	worker->ctx.probe_trust = trust;
+}
+
+int edge_worker_set_probe_trust(struct worker_thread *worker, struct snapshot *trust)
+{
+	return err_pass(worker_thread_send(worker, trust, on_probe_trust_mail));
+}
+
 int edge_worker_set_origins(struct worker_thread *worker, struct origin_view *origins)
 {
 	return err_pass(worker_thread_send(worker, &origins->snapshot, on_origins_mail));
@@ -176,6 +189,7 @@ static void edge_worker_end(void *arg)
 	worker->ctx.config = NULL;
 	target_snapshot_unref(TAKE(worker->targets));
 	snapshot_unref(TAKE(worker->ctx.acme_tokens));
+	snapshot_unref(TAKE(worker->ctx.probe_trust));
 	loop_timer_stop(&worker->linger_timer);
 	rtt_sampler_free(TAKE(worker->sampler));
 	conn_end_lingering(worker->base.thread.loop);

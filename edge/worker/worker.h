@@ -46,6 +46,8 @@ int edge_worker_set_origins(struct worker_thread *worker, struct origin_view *or
 int edge_worker_set_certs(struct worker_thread *worker, struct edge_certs *certs);
 /* Sets the ACME HTTP-01 tokens (edge/acme/http01_tokens.h). Errors: -ENOMEM. */
 int edge_worker_set_tokens(struct worker_thread *worker, struct snapshot *tokens);
+/* Sets the struct probe_trust. Errors: -ENOMEM. */
+int edge_worker_set_probe_trust(struct worker_thread *worker, struct snapshot *trust);
 /* Sets the rescue targets, which outlive reloads. Errors: -ENOMEM. */
 int edge_worker_set_targets(struct worker_thread *worker, struct target_snapshot *targets);
 /* Holds a reference until the worker's next loop iteration, because it may be reading the snapshot.

@@ -195,12 +195,14 @@ static void send_compared_probe(struct comparison_slot *slot, const struct reach
 				struct probe_target *target)
 {
 	const struct probe_comparison *comparison = slot->comparison;
+	const struct probe_sender sender = { comparison->client,
+					     probe_proof_secret(comparison->control->daemon.view) };
 
 	slot->due_at = MONO_NEVER;
 	slot->n_pending = target->n_addresses;
 	slot->is_ipv6 = addr_ip(&target->addresses[0]).len == 16;
-	if (check->http && http_probe_new(comparison->client, check->http, target, on_compared_http,
-					  slot, &slot->http) < 0)
+	if (check->http &&
+	    http_probe_new(&sender, check->http, target, on_compared_http, slot, &slot->http) < 0)
 		end_comparison_step(slot, -ENOMEM, NULL);
 	for (size_t i = 0; !check->http && i < target->n_addresses; i++) {
 		addr_set_port(&target->addresses[i], check->port);
@@ -214,7 +216,7 @@ static size_t start_comparison_step(struct comparison_slot *slot)
 {
 	const struct probe_subject *subject = compared_subject(slot);
 	const struct reach_check *check = subject->check;
-	struct probe_target target = { 0 };
+	struct probe_target target = { .region = subject->region->name };
 
 	if (!check)
 		end_comparison_step(slot, REACH_OK, NULL);

@@ -10,6 +10,7 @@ from cache_origin import ok
 from cluster import WWW
 from conductor import Conductor, allow_drills, ask
 from drain_site import DRAINS, FILE, GTM, SLICE, Site, add_shield, shows_offload
+from probe_proof import probe_headers
 from rescue_site import EU, US
 from wait import until
 
@@ -132,7 +133,7 @@ def test_the_flag_survives_restarts(site, what):
         site.restart()
         page = f"/memory/probed-{what}"
         site.near.answers[page], site.far.answers[page] = ok("near"), ok("far")
-        assert site.ask(page, Meridian_Probe="1").body == b"near"  # which caches it
+        assert site.ask(page, **probe_headers(site, page)).body == b"near"  # which caches it
         site.shows(page, b"far")
 
 

@@ -26,6 +26,7 @@ from issuer import Issuer
 from origin import Peer, plain
 from pki import Pki
 from ports import free_port
+from probe_proof import probe_headers
 from program import Program, run_tool
 from rescue_site import AP, EU, US, Rescuing, marker, papers
 from wait import until
@@ -319,7 +320,7 @@ def test_a_drained_edge_turns_to_its_own_region_and_a_probe_sees_it_as_it_is(clu
         until(lambda: cluster.served_by("/here") == "eu-west" and cluster.counted(EU, "drained"), "it passes them on")
         logs(cluster, "eu-west-2", "/here 200 127.0.0.1 from:eu-west-1")
         assert cluster.served_by("/far/x") == "us-east"
-        assert cluster.served_by("/far/x", Meridian_Probe="1") == 502
+        assert cluster.served_by("/far/x", **probe_headers(cluster, "/far/x")) == 502
         assert "Requests forwarded to other regions (rescue): " in cluster.ctl(EU, "status", "--all")
     finally:
         cluster.ctl(EU, "undrain", "edge")

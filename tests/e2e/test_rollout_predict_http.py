@@ -12,6 +12,7 @@ from cluster import WWW
 from http3 import H3
 from managed_cluster import ManagedCluster
 from ports import free_port
+from probe_proof import probe_headers
 
 EDGE = "eu-west-1"
 ACCOUNT = "u:$apr1$salt$4.4dElGG4ZaH5CX88x1a71"  # the password is "test"
@@ -65,11 +66,11 @@ def stops(cluster):
 def test_served_clients_of_every_protocol_are_sampled(cluster):
     listeners = cluster.files["edge.yaml"]["listeners"]
     assert cluster.get(EDGE, "/h1/customer-7?customer-7")[0] == cluster.get(EDGE, "/files/a")[0] == 200
-    assert https(cluster, "/h2/", "--http2") == https(cluster, "/admin/", "-u", "u:test") == 200
+    assert https(cluster, "/h2/", "--http2", "-H", "Meridian-Probe: 1") == https(cluster, "/admin/", "-u", "u:test") == 200
     with H3(cluster.https(EDGE)) as client:
         client.get("/h3/")
     assert curl(f"http://{listeners[2]['address']}/health").status == 200
-    assert https(cluster, "/probed/", "-H", "Meridian-Probe: 1") == 200
+    assert https(cluster, "/probed/", *(f"-H{name}: {value}" for name, value in probe_headers(cluster, "/probed/").items())) == 200
     assert cluster.get(EDGE, "/scanned/customer-7")[0] == 404
     del cluster.routes[1:], listeners[2:]
     assert stops(cluster) == {"/h1/", "/h2/", "/h3/", "/admin/", "/files/", "busy"}

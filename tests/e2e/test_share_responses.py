@@ -14,6 +14,7 @@ from cache_origin import Pieces, chunked, in_turn, ok, play, validated
 from cache_site import Got, Site, read_head, read_response, request_bytes
 from cluster import WWW
 from origin import plain
+from probe_proof import probe_headers
 from rescue_site import EU, US
 from shield_site import FILLS, ShieldedEdge, add_shield
 from wait import until
@@ -147,13 +148,21 @@ def test_a_redirect_does_not_reveal_the_shields_origin(site, control):
 
 
 @pytest.mark.parametrize("route, headers", [
-    ("plain", {"Authorization": "Bearer x"}), ("plain", {"Cache_Control": "no-cache"}), ("plain", {"Meridian_Probe": "1"}),
+    ("plain", {"Authorization": "Bearer x"}), ("plain", {"Cache_Control": "no-cache"}),
     ("bypass", {"X_Refresh": "1"}), ("nostore", {"X_Secret": "1"}), ("sticky", {"Cookie": "at=0123456789abcdef"})])
 def test_requests_that_go_directly(site, route, headers):
     before = site.edge.metric(FILLS)
     assert site.get(site.says(ok(), route), **headers).status == 200
     assert site.edge.metric(FILLS) == before
     site.get(site.says(ok(), route, "-other"))
+    assert site.edge.metric(FILLS) == before + 1
+
+
+def test_a_probe_goes_directly_but_a_client_with_its_header_does_not(site):
+    path, before = site.says(ok()), site.edge.metric(FILLS)
+    assert site.get(path, **probe_headers(site.edge.cluster, path)).status == 200
+    assert site.edge.metric(FILLS) == before
+    site.get(site.says(ok(), "plain", "-other"), Meridian_Probe="1")
     assert site.edge.metric(FILLS) == before + 1
 
 
@@ -182,7 +191,7 @@ def test_a_probe_does_not_join_a_fill_from_a_peer(site):
     with ThreadPoolExecutor() as pool:
         client = pool.submit(site.get, path)
         until(lambda: site.edge.remote.requests(path), "the shield fetches it")
-        assert site.get(path, Meridian_Probe="1").body == b"local"
+        assert site.get(path, **probe_headers(site.edge.cluster, path)).body == b"local"
         held.let()
         assert client.result().body == b"remote"
 

@@ -55,6 +55,7 @@ struct exchange {
 	bool needs_origin;   /* it has waited for an origin of this region */
 	bool needs_peer;     /* it has waited for another edge's cache */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
+	bool is_probe;       /* see exchange_is_probe() */
 	bool is_check;       /* a rollout check from this process, not a client's request */
 	bool is_local;       /* the edge generated the response itself */
 	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
@@ -96,10 +97,11 @@ void exchange_timeouts_apply(struct exchange *x);
 struct pin_client exchange_pin_client(const struct exchange *x);
 /* Does the request log in with NTLM, Negotiate or Kerberos, or may it rely on such a login? */
 bool exchange_has_connection_auth(const struct exchange *x);
-/* Does the request come from a GTM's `probe`, or claim to? */
-bool exchange_is_probe(const struct exchange *x);
-/* Sets `is_check` if the request has the check token. Such a request is also a probe. */
-void exchange_detect_check(struct exchange *x);
+/* Is the request an HTTP probe from a member of this cluster, or a rollout check? */
+static inline bool exchange_is_probe(const struct exchange *x)
+{
+	return x->is_probe;
+}
 struct match_request exchange_match_request(const struct exchange *x);
 /* The current values for variables and logs, borrowed from the exchange. */
 void exchange_info(const struct exchange *x, struct request_info *ret_info);

@@ -5,7 +5,6 @@
 #include "edge/exchange/state_machine/machine.h"
 
 #include "core/base/obj.h"
-#include "daemon/rollout/check_token.h"
 #include "edge/http/ntlm_negotiate_detect.h"
 
 /* ---- states ---- */
@@ -157,30 +156,6 @@ bool exchange_has_connection_auth(const struct exchange *x)
 	const struct pin_client client = exchange_pin_client(x);
 
 	return pins_exist(&client) || connection_auth_in_request(x->cache_req);
-}
-
-bool exchange_is_probe(const struct exchange *x)
-{
-	for (size_t i = 0; i < x->request->n_headers; i++) {
-		if (span_ieq(x->request->headers[i].name, SPAN_LIT("Meridian-Probe")))
-			return true;
-	}
-	return false;
-}
-
-void exchange_detect_check(struct exchange *x)
-{
-	for (size_t i = 0; i < x->request->n_headers; i++) {
-		struct http_header *header = &x->request->headers[i];
-		uint64_t sent;
-
-		if (span_ieq(header->name, SPAN_LIT("Meridian-Probe")) &&
-		    span_to_u64(header->value, UINT64_MAX, &sent) &&
-		    check_token_matches(span_of(&sent, sizeof(sent)))) {
-			header->value = SPAN_LIT("rollout"); /* origins and logs get no token */
-			x->is_check = true;
-		}
-	}
 }
 
 static void exchange_describe_for_match(const void *x, struct request_info *ret_info)

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * probe_detect: a rollout check has this process's token, and a member's probe has a proof. Probes
+ * of releases before 0.4.0 are known only by the address of their connection.
+ */
+#include "edge/exchange/route/probe_detect.h"
+
+#include "core/base/obj.h"
+#include "daemon/probe/probe_proof.h"
+#include "daemon/rollout/check_token.h"
+#include "edge/exchange/state_machine/api.h"
+
+static struct http_header *find_probe_header(struct http_head *request, struct span name)
+{
+	for (size_t i = 0; i < request->n_headers; i++) {
+		if (span_ieq(request->headers[i].name, name))
+			return &request->headers[i];
+	}
+	return NULL;
+}
+
+/* An edge forwards only clients' requests, and an older one leaves their headers in. */
+static bool is_member_probe(const struct exchange *x, const struct probe_trust *trust)
+{
+	const struct http_header *proof =
+		find_probe_header(x->request, SPAN_LIT(PROBE_PROOF_HEADER));
+	const struct probe_claim claim = { x->ctx->region, x->request->host, x->request->target,
+					   loop_wall_s(x->ctx->loop) };
+
+	if (x->from_edge || x->request->method != HTTP_METHOD_GET)
+		return false;
+	if (proof)
+		return probe_proof_is_valid(trust->secrets, trust->n_secrets, claim, proof->value);
+	return prefixes_have(trust->old_probers, trust->n_old_probers,
+			     conn_info_remote_addr(x->conn));
+}
+
+void probe_detect(struct exchange *x)
+{
+	struct http_header *header = find_probe_header(x->request, SPAN_LIT(PROBE_HEADER));
+	struct snapshot *trust = x->ctx->probe_trust;
+	uint64_t token;
+
+	if (!header)
+		return;
+	if (span_to_u64(header->value, UINT64_MAX, &token) &&
+	    check_token_matches(span_of(&token, sizeof(token)))) {
+		header->value = SPAN_LIT("rollout"); /* origins and logs get no token */
+		x->is_probe = x->is_check = true;
+	} else if (trust) {
+		x->is_probe = is_member_probe(x, CONTAINER_OF(trust, struct probe_trust, snapshot));
+		if (!x->is_probe) /* an older edge would honour it */
+			http_head_remove_other(x->request, SPAN_LIT(PROBE_HEADER));
+	}
+	http_head_remove_other(x->request, SPAN_LIT(PROBE_PROOF_HEADER));
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * probe_detect: decides whether a request with Meridian-Probe comes from the edge's own cluster.
+ */
+#pragma once
+
+#include "cluster/model/view.h"
+
+struct exchange;
+
+/* An immutable snapshot, which the control thread publishes to the workers. */
+struct probe_trust {
+	struct snapshot snapshot;
+	struct view_secret secrets[VIEW_MAX_SECRETS];
+	size_t n_secrets;
+	size_t n_old_probers;
+	struct prefix old_probers[]; /* the addresses of members that send no proof */
+};
+
+/* Sets `is_probe` and `is_check`. It removes a proof, and in a cluster also a client's header. */
+void probe_detect(struct exchange *x);
