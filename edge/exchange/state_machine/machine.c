@@ -71,10 +71,6 @@ void exchange_yield(struct exchange *x)
 
 enum exchange_step exchange_buffer_body(struct exchange *x, uint64_t max_bytes)
 {
-	/* A guard may ask for the body in steps. */
-	if (machine_of(x)->state != EXCHANGE_GUARD && x->request->has_length &&
-	    x->request->body_length > max_bytes)
-		return exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
 	if (!x->buffer) {
 		x->buffer = ARENA_NEW(x->arena, struct body_buffer);
 		if (!x->buffer)
