@@ -73,6 +73,7 @@ struct cache_rules_conf {
 	int64_t swr_ms, sie_ms; /* apply if the response neither sets nor forbids them */
 	bool sie_set;           /* false: `sie_ms` is the default */
 	int64_t pass_ms;
+	int64_t lock_timeout_ms; /* the longest wait for other requests' fetches */
 	uint32_t heuristic_pct;
 	int64_t heuristic_max_ms;
 	bool heuristic_pct_set, heuristic_max_set; /* both false: the defaults */

@@ -66,17 +66,32 @@ static void meta_done(struct cache *cache, struct cache_meta *meta, bool is_new)
 	slice_owner_unref(&meta->item.owner);
 }
 
-void cache_mark_pass(struct cache *cache, const struct cache_key *key, int64_t until_s)
+void cache_mark_pass(struct cache *cache, const struct cache_key *key, enum cache_pass cause,
+		     int64_t until_s)
 {
 	struct cache_shard *shard = cache_shard_of(cache, key->url_hash);
 	bool is_new;
 
 	pthread_mutex_lock(&shard->lock);
 	struct cache_meta *meta = meta_acquire(cache, shard, key, &is_new);
-	if (meta)
+	if (meta && until_s >= meta->pass_until_s) {
+		meta->pass = cause;
 		meta->pass_until_s = until_s;
+	}
 	pthread_mutex_unlock(&shard->lock);
 	meta_done(cache, meta, is_new);
+}
+
+void cache_end_pass(struct cache *cache, const struct cache_key *key)
+{
+	struct cache_shard *shard = cache_shard_of(cache, key->url_hash);
+
+	pthread_mutex_lock(&shard->lock);
+	struct cache_meta *meta = cache_meta_of(
+		cache_index_find(cache, shard, CACHE_ITEM_META, key->hash, key->text));
+	if (meta)
+		meta->pass_until_s = 0;
+	pthread_mutex_unlock(&shard->lock);
 }
 
 /* Returns the key without its Vary part. */

@@ -119,7 +119,7 @@ static bool cache_find_exact(struct cache *cache, const struct cache_key *key, i
 		if (item->kind == CACHE_ITEM_META) {
 			const struct cache_meta *meta = cache_meta_of(item);
 			varies |= meta->vary_len > 0;
-			found->pass |= meta->pass_until_s > now_s;
+			found->pass = meta->pass_until_s > now_s ? meta->pass : CACHE_PASS_NONE;
 			if (key->text.len == key->base_len)
 				found->slices = meta->slices;
 		} else {
@@ -195,10 +195,10 @@ int cache_find(struct cache *cache, struct cache_key *key, const struct http_hea
 {
 	struct cache_found *found = ret_found;
 
-	*found = (struct cache_found){ .pass = false };
+	*found = (struct cache_found){ .pass = CACHE_PASS_NONE };
 	if (cache_find_exact(cache, key, now_s, found)) {
 		cache_object_unref(TAKE(found->object)); /* stored before the URL varied */
-		found->pass = false;
+		found->pass = CACHE_PASS_NONE;
 		int r = cache_select_variant(cache, key, request, arena);
 		if (r < 0)
 			return err_pass(r);

@@ -66,9 +66,17 @@ struct cache_slices {
 	int64_t unsliced_until_s; /* it is fetched without slicing until this time */
 };
 
+/* Why a key has hit-for-pass, under which no request waits for another. */
+enum cache_pass {
+	CACHE_PASS_NONE,
+	CACHE_PASS_ERROR,    /* a 4xx, for example before the object existed */
+	CACHE_PASS_PERSONAL, /* a response that was for one client */
+	CACHE_PASS_UNFIT,    /* the store cannot take the response, so a fill is pointless */
+};
+
 struct cache_found {
 	struct cache_object *object; /* a reference; NULL on a miss */
-	bool pass; /* hit-for-pass: a recent response was uncacheable, so do not collapse */
+	enum cache_pass pass;
 	struct cache_slices slices;
 };
 /* Looks up `key`, and extends it to the variant's key if responses vary. A purged object is not
@@ -119,7 +127,18 @@ uint64_t inflight_fetch_seq(const struct cache_inflight *inflight);
 enum inflight_source { INFLIGHT_LOCAL, INFLIGHT_OWNER, INFLIGHT_SECOND_CHOICE };
 enum inflight_source inflight_get_source(const struct cache_inflight *inflight);
 
+/* How long a fetch has received nothing. No request joins an overdue one. */
+enum inflight_pace { INFLIGHT_ON_TIME, INFLIGHT_STALLED, INFLIGHT_OVERDUE };
+enum inflight_pace inflight_get_pace(const struct cache_inflight *inflight);
+
 /* For the leader: */
+
+/* Wakes the waiters if the fetch has become overdue. */
+void inflight_set_pace(struct cache_inflight *inflight, enum inflight_pace pace);
+/* Call it after publishing an object that any client may get. Requests may then join the fetch,
+ * also from the key's other fetches that are late. Those that began earlier are not stored. */
+void inflight_share(struct cache_inflight *inflight);
+bool inflight_is_invalidated(struct cache_inflight *inflight);
 
 /* Also wakes the waiters. */
 void inflight_set_source(struct cache_inflight *inflight, enum inflight_source source);
@@ -129,7 +148,7 @@ void inflight_publish(struct cache_inflight *inflight, struct cache_object *obje
 		      const struct cache_key *key, struct span vary);
 /* Wakes the waiters, because more of the body has arrived. */
 void inflight_notify(struct cache_inflight *inflight);
-/* Ends the fetch with an unshareable response, and sets hit-for-pass until `until_s`. */
+/* Ends the fetch with an unshareable response, and sets CACHE_PASS_UNFIT until `until_s`. */
 void inflight_pass(struct cache_inflight *inflight, int64_t until_s);
 /* Ends the fetch without a response. */
 void inflight_fail(struct cache_inflight *inflight, enum close_reason reason);
@@ -182,8 +201,10 @@ bool inflight_unwait(struct cache_inflight *inflight, struct cache_waiter *waite
 
 /* ---- storing, invalidation and purges ---- */
 
-/* Sets hit-for-pass: until `until_s`, requests for this key are not collapsed. */
-void cache_mark_pass(struct cache *cache, const struct cache_key *key, int64_t until_s);
+/* Sets hit-for-pass until `until_s`, unless it already lasts longer. */
+void cache_mark_pass(struct cache *cache, const struct cache_key *key, enum cache_pass cause,
+		     int64_t until_s);
+void cache_end_pass(struct cache *cache, const struct cache_key *key);
 /* Sets the URL's current representation, which makes the slices of any other outdated. */
 void cache_slices_set_version(struct cache *cache, const struct cache_key *key, uint64_t version);
 /* Records that the origin does not serve this URL in slices. */

@@ -103,13 +103,18 @@ static bool inflight_is_purged(const struct cache_inflight *inflight)
 	       PURGE_NO_MATCH;
 }
 
+static bool inflight_has_key(const struct cache_inflight *inflight, const struct cache_key *key)
+{
+	return inflight->key.hash == key->hash && span_eq(inflight->key.text, key->text);
+}
+
 static struct cache_inflight *inflight_find(struct cache_shard *shard, const struct cache_key *key)
 {
 	struct cache_inflight *inflight;
 
 	LIST_FOREACH (inflight, &shard->inflights, link) {
-		if (!inflight->closed && inflight->key.hash == key->hash &&
-		    span_eq(inflight->key.text, key->text))
+		if (!inflight->closed && inflight->pace != INFLIGHT_OVERDUE &&
+		    inflight_has_key(inflight, key))
 			return inflight;
 	}
 	return NULL;
@@ -240,6 +245,34 @@ void inflight_notify(struct cache_inflight *inflight)
 	waiters_wake(&woken);
 }
 
+void inflight_set_pace(struct cache_inflight *inflight, enum inflight_pace pace)
+{
+	inflight->pace = pace;
+	if (pace == INFLIGHT_OVERDUE)
+		inflight_notify(inflight);
+}
+
+void inflight_share(struct cache_inflight *inflight)
+{
+	struct cache_waiters woken = TAILQ_HEAD_INITIALIZER(woken), moved;
+	struct cache_inflight *other;
+
+	pthread_mutex_lock(&inflight->shard->lock);
+	inflight->closed = inflight->invalidated || inflight_is_purged(inflight);
+	LIST_FOREACH (other, &inflight->shard->inflights, link) {
+		bool is_late = other->state == INFLIGHT_PENDING || other->pace == INFLIGHT_OVERDUE;
+		if (inflight->closed || !is_late || !inflight_has_key(other, &inflight->key))
+			continue;
+		if (other->fetch_seq < inflight->fetch_seq)
+			other->closed = other->invalidated = true;
+		other->pace = INFLIGHT_OVERDUE;
+		waiters_dequeue(other, &moved);
+		TAILQ_CONCAT(&woken, &moved, link);
+	}
+	pthread_mutex_unlock(&inflight->shard->lock);
+	waiters_wake(&woken);
+}
+
 static void inflight_end(struct cache_inflight *inflight, enum inflight_state state,
 			 enum close_reason reason)
 {
@@ -258,7 +291,7 @@ static void inflight_end(struct cache_inflight *inflight, enum inflight_state st
 
 void inflight_pass(struct cache_inflight *inflight, int64_t until_s)
 {
-	cache_mark_pass(inflight->cache, &inflight->key, until_s);
+	cache_mark_pass(inflight->cache, &inflight->key, CACHE_PASS_UNFIT, until_s);
 	inflight_end(inflight, INFLIGHT_PASSED, REASON_DONE);
 }
 
@@ -272,7 +305,7 @@ void inflight_fail(struct cache_inflight *inflight, enum close_reason reason)
 	inflight_end(inflight, INFLIGHT_FAILED, reason);
 }
 
-static bool inflight_is_invalidated(struct cache_inflight *inflight)
+bool inflight_is_invalidated(struct cache_inflight *inflight)
 {
 	pthread_mutex_lock(&inflight->shard->lock);
 	bool invalidated = inflight->invalidated;
@@ -391,6 +424,11 @@ void inflight_overflow(struct cache_inflight *inflight)
 }
 
 /* ---- following ---- */
+
+enum inflight_pace inflight_get_pace(const struct cache_inflight *inflight)
+{
+	return inflight->pace;
+}
 
 bool inflight_is_from_disk(struct cache_inflight *inflight)
 {

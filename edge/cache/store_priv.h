@@ -84,7 +84,8 @@ struct cache {
 struct cache_meta {
 	struct cache_item item;
 	uint64_t url_hash;
-	int64_t pass_until_s; /* this and the next two: under the shard's lock */
+	int64_t pass_until_s; /* this and the next three: under the shard's lock */
+	enum cache_pass pass;
 	uint32_t n_uses;
 	struct cache_slices slices;
 	uint32_t vary_len;
@@ -98,6 +99,7 @@ struct cache_inflight {
 	struct cache_shard *shard;
 	uint64_t purge_seq, fetch_seq;
 	_Atomic enum inflight_source source;
+	_Atomic enum inflight_pace pace;
 	/* Under the shard's lock: */
 	struct cache_key key; /* points into `text`, or into the object */
 	enum inflight_state state;

@@ -77,6 +77,7 @@ int share_header_add_request(struct http_head *head, const struct share_request 
 		at = share_put_uint(at, request->slice_index, 8);
 		at = share_put_uint(at, request->slice_version, 8);
 	}
+	at = share_put_uint(at, request->waited_ms, 4);
 	return err_pass(share_append(head, bytes, at));
 }
 
@@ -91,7 +92,9 @@ bool share_header_take_request(struct http_head *head, struct share_request *ret
 		ret_request->slice_index = cursor_u64(&c);
 		ret_request->slice_version = cursor_u64(&c);
 	}
-	return !c.failed;
+	bool is_valid = !c.failed;
+	ret_request->waited_ms = cursor_u32(&c); /* 0 if it is missing */
+	return is_valid;
 }
 
 /* ---- the case of header names, which HTTP/2 loses: one bit for each of their bytes ---- */

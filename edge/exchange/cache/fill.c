@@ -34,6 +34,7 @@ static void fill_free(struct fill *fill)
 		lookup_fill_ended(fill->leader);
 	loop_timer_stop(&fill->grace);
 	loop_timer_stop(&fill->origin_timer);
+	loop_timer_stop(&fill->pace_timer);
 	if (fill->wakeup)
 		wakeup_release(fill->wakeup,
 			       fill->inflight &&
@@ -88,11 +89,56 @@ void fill_stop_all(struct worker_context *ctx)
 
 void fill_detach(struct fill *fill)
 {
-	if (fill)
-		fill->leader = NULL;
+	if (!fill)
+		return;
+	fill->leader = NULL;
+	if (fill->is_for_leader && !fill->filling) /* deferred: this may be one of its callbacks */
+		loop_timer_set(&fill->pace_timer, loop_now(fill->ctx->loop));
+}
+
+/* ---- a silent origin ---- */
+
+/* A fetch is stalled after 2 tenths of `lock_timeout`, and overdue after 9. That leaves its waiters
+ * one tenth in which to share a new fetch. Without waiters, 5 s still limit background refreshes.
+ */
+static void fill_set_pace(struct fill *fill, enum inflight_pace pace, int64_t next_tenths)
+{
+	int64_t timeout_ms = cache_rules_conf(fill->rules)->lock_timeout_ms ?: 5000;
+
+	inflight_set_pace(fill->inflight, pace);
+	if (next_tenths)
+		loop_timer_set(&fill->pace_timer, mono_add_ms(loop_now(fill->ctx->loop),
+							      timeout_ms * next_tenths / 10));
+}
+
+void fill_on_progress(struct fill *fill)
+{
+	fill_set_pace(fill, INFLIGHT_ON_TIME, 2);
+}
+
+static void on_fill_silent(void *arg)
+{
+	struct fill *fill = OBJ_CAST(struct fill, arg, FILL_KIND);
+
+	if (!fill->inflight)
+		return;
+	if (fill->is_for_leader && !fill->leader && !fill->filling)
+		fill_time_out(fill);
+	else if (inflight_get_pace(fill->inflight) == INFLIGHT_ON_TIME)
+		fill_set_pace(fill, INFLIGHT_STALLED, 7);
+	else
+		fill_set_pace(fill, INFLIGHT_OVERDUE, 0);
 }
 
 /* ---- responses that are not stored ---- */
+
+void fill_pass(struct fill *fill, int64_t until_s)
+{
+	if (!fill_peer_has_object(fill->peer)) /* no waiter asks the owner for a range then */
+		inflight_set_source(fill->inflight, INFLIGHT_LOCAL);
+	inflight_pass(fill->inflight, until_s);
+	fill_release(fill);
+}
 
 /* The Cache-Control directives of the leader's request, or NULL if the route ignores them. Waiters
  * check their own in lookup_try_stale(). */
@@ -136,20 +182,19 @@ static bool leader_can_use(const struct fill *fill, const struct http_head *head
 }
 
 /* Hands the response to the leader if it can use it. Every other waiter sends its own request.
- * `remember`: later responses will probably be uncacheable too (hit-for-pass). A 5xx does not show
- * that, and fill_slice_mark_pass() marks the URL of a slice. */
+ * `remember`: later responses will probably not fit the store either (CACHE_PASS_UNFIT). */
 static void fill_pass_response(struct fill *fill, struct http_head *head, bool end, bool remember)
 {
 	bool is_usable = leader_can_use(fill, head);
 	struct exchange *leader = TAKE(fill->leader);
-	int64_t until_s = fill_now_s(fill);
+	int64_t until_s = 0;
 
-	if (remember && !fill->is_superseded && head->status < 500 && !fill_is_slice(fill, head))
-		until_s = cache_rules_pass_until_s(fill->rules, until_s);
-	if (fill_peer_has_object(fill->peer))
+	if (fill_peer_has_object(fill->peer)) /* later requests get it from there too */
 		fill_peer_add_age(fill, head);
-	inflight_pass(fill->inflight, until_s);
-	fill_release(fill);
+	else if (remember && !fill->is_superseded && head->status < 500 &&
+		 !fill_is_slice(fill, head))
+		until_s = cache_rules_pass_until_s(fill->rules, fill_now_s(fill));
+	fill_pass(fill, until_s);
 	if (leader && is_usable && partial_adapt_response(leader, head) == 0)
 		lookup_hand_over(leader, TAKE(fill->fetch), head, end);
 	else if (leader)
@@ -189,6 +234,7 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 	struct cache_object *object;
 	struct cache_stripped stripped = { .n_tags = 0 };
 	struct span vary = SPAN_NONE;
+	const struct cache_key requested = fill->key;
 
 	if (fill->is_private) /* no waiter can reuse it then */
 		setup.expiry.flags |= 1u << CACHE_NO_CACHE;
@@ -227,9 +273,14 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 	}
 	fill->filling = true;
 	/* Just before the head is published, so that lookups find the fill. */
-	if (fill->slice.bytes && !fill->is_superseded)
+	if (fill->slice.bytes && !inflight_is_invalidated(fill->inflight))
 		fill_slice_record(&fill->slice, fill->rules, fill_now_s(fill), head, vary.len > 0);
+	fill_on_progress(fill);
 	inflight_publish(fill->inflight, object, &fill->key, vary);
+	if (cache_object_is_shareable(object)) {
+		inflight_share(fill->inflight);
+		cache_end_pass(cache_rules_store(fill->rules), &requested);
+	}
 	cache_object_unref(object); /* the in-flight fetch has its own reference */
 	return 0;
 }
@@ -237,7 +288,7 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 /* ---- 304 ---- */
 
 /* The edge adds these headers after the cache lookup, so a variant's key cannot hold them. */
-static bool varies_by_client(const struct fill *fill, const struct http_head *head)
+static bool varies_by_client(const struct cache_rules *rules, const struct http_head *head)
 {
 	static const char *const names[] = {
 		"X-Forwarded-For",
@@ -249,7 +300,7 @@ static bool varies_by_client(const struct fill *fill, const struct http_head *he
 		"X-SSL-Client-Verify",
 	};
 
-	if (cache_rules_ignore(fill->rules, SPAN_LIT("Vary")))
+	if (cache_rules_ignore(rules, SPAN_LIT("Vary")))
 		return false;
 	for (uint16_t i = 0; i < head->n_headers; i++) {
 		for (size_t n = 0; head->headers[i].id == HTTP_NAME_VARY && n < ARRAY_LEN(names);
@@ -276,9 +327,25 @@ static enum storable fill_check_storable(const struct fill *fill, const struct h
 		verdict = fill_peer_storable(fill, head, verdict, ret_lifetime);
 	if (verdict != STORABLE)
 		return verdict;
-	if (varies_by_client(fill, head))
+	if (varies_by_client(fill->rules, head))
 		return STORABLE_NOT_VARY;
 	return can_be_reused(head, ret_lifetime) ? STORABLE : STORABLE_NOT_ALLOWED;
+}
+
+void fill_observe_passed(struct exchange *x, const struct http_head *head)
+{
+	const struct cache_lookup *lookup = x->lookup;
+	struct reuse_expiry lifetime;
+
+	if (!lookup || !lookup->pass || lookup->pass == CACHE_PASS_UNFIT ||
+	    (head->status != 200 && head->status != 206))
+		return;
+	struct http_head full = *head;
+	full.status = 200;
+	if (cache_rules_evaluate(lookup->rules, x->cache_req, &full, lookup_now_s(x),
+				 lookup_now_s(x), &lifetime) == STORABLE &&
+	    reuse_is_shareable(&lifetime) && !varies_by_client(lookup->rules, head))
+		cache_end_pass(cache_rules_store(lookup->rules), &lookup->key);
 }
 
 /* The stored object is a different representation despite the 304. It is removed, and the waiters
@@ -353,8 +420,7 @@ static bool fill_hide_failure(struct fill *fill)
 	/* slices_lookup.c does this for sliced responses. */
 	if (!leader || fill->slice.bytes || !lookup_try_stale(leader)) /* detaches the leader */
 		return false;
-	inflight_pass(fill->inflight, fill_now_s(fill));
-	fill_release(fill);
+	fill_pass(fill, 0);
 	return true;
 }
 
@@ -368,13 +434,25 @@ void fill_on_failure(struct fill *fill, enum close_reason reason)
 	}
 }
 
+/* Sets hit-for-pass, unless the response does not predict the next one. */
+static void fill_mark_pass(const struct fill *fill, const struct http_head *head,
+			   enum storable verdict)
+{
+	if (head->status < 500 && !fill->is_superseded &&
+	    !is_request_specific(head->status, verdict))
+		cache_mark_pass(cache_rules_store(fill->rules),
+				fill->slice.bytes ? &fill->slice.url_key : &fill->key,
+				head->status >= 400 ? CACHE_PASS_ERROR : CACHE_PASS_PERSONAL,
+				cache_rules_pass_until_s(fill->rules, fill_now_s(fill)));
+}
+
 /* Returns false if the response is not stored. It has then been passed on. */
 static bool fill_admit(struct fill *fill, struct http_head *head, bool end,
 		       struct reuse_expiry *ret_lifetime)
 {
 	/* 416 for a slice means that the file ends before it. */
-	if (partial_was_refused(&fill->cache_req, head) &&
-	    !(fill->slice.bytes && head->status == 416)) {
+	if (fill->is_range || (partial_was_refused(&fill->cache_req, head) &&
+			       !(fill->slice.bytes && head->status == 416))) {
 		fill_pass_response(fill, head, end, false);
 		return false;
 	}
@@ -386,16 +464,20 @@ static bool fill_admit(struct fill *fill, struct http_head *head, bool end,
 	if (fill->slice.bytes && !fill_is_slice(fill, head))
 		fill->key = fill->slice.url_key;
 	enum storable verdict = fill_check_storable(fill, head, ret_lifetime);
-	bool remember = !is_request_specific(head->status, verdict);
 	/* A cookie on a later slice must not cut off the response that the slice continues. */
 	fill->is_private = verdict == STORABLE_NOT_COOKIE && fill_is_slice(fill, head) &&
 			   fill->slice.continues;
 	fill->is_private |= fill->rescue.pool != NULL;
 	if ((verdict == STORABLE || fill->is_private) && fill_body_reserve(fill, head))
 		return true;
-	if (verdict != STORABLE && remember && fill->slice.bytes && !fill->is_superseded)
-		fill_slice_mark_pass(&fill->slice, fill->rules, fill_now_s(fill), head);
-	fill_pass_response(fill, head, end, remember && !fill->lacks_buffers);
+	if (verdict != STORABLE)
+		fill_mark_pass(fill, head, verdict);
+	/* A file that is too large as a whole may still be stored in slices. */
+	bool may_slice = fill->is_under_pass && cache_rules_conf(fill->rules)->slice_bytes;
+	if (verdict == STORABLE && fill->is_under_pass)
+		cache_end_pass(cache_rules_store(fill->rules), &fill->key);
+	fill_pass_response(fill, head, end,
+			   verdict == STORABLE && !fill->lacks_buffers && !may_slice);
 	return false;
 }
 
@@ -525,6 +607,10 @@ static int fill_fetch(struct fill *fill)
 		fill_on_failure(fill, REASON_NOT_CACHED);
 		return 0;
 	}
+	if (fill->is_range && !setup.fallback) {
+		fill_pass(fill, 0);
+		return 0;
+	}
 	if (setup.fallback || !fill->hedge)
 		return err_pass(fetch_begin(&setup, &fill->fetch));
 	fill->fetch = TAKE(fill->hedge);
@@ -590,6 +676,9 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	fill->service = setup->route.service->conf->name;
 	fill->rules = setup->rules;
 	fill->hits_only = setup->x->lookup->hits_only && !setup->slice;
+	fill->is_range = setup->x->lookup->asks_range;
+	fill->is_under_pass = setup->x->lookup->pass != CACHE_PASS_NONE;
+	fill->is_for_leader = setup->is_for_leader;
 	fill->inflight = setup->inflight;
 	fill->stored = setup->stored ? cache_object_ref(setup->stored) : NULL;
 	fill->requested_s = fill_now_s(fill);
@@ -597,6 +686,8 @@ int fill_begin(const struct fill_setup *setup, struct fill **ret_fill)
 	loop_timer_init(&fill->hedge_timer, setup->ctx->loop, fill_hedge_on_timer, fill);
 	loop_timer_init(&fill->grace, setup->ctx->loop, fill_body_on_grace_over, fill);
 	loop_timer_init(&fill->origin_timer, setup->ctx->loop, fill_check_origin, fill);
+	loop_timer_init(&fill->pace_timer, setup->ctx->loop, on_fill_silent, fill);
+	fill_on_progress(fill);
 	fill->silent_since = MONO_NEVER;
 	if (setup->config != setup->ctx->config)
 		loop_timer_set(&fill->origin_timer, loop_now(setup->ctx->loop));

@@ -42,12 +42,15 @@ struct fill_setup {
 	const struct fill_slice *slice;          /* copied; NULL: the whole response */
 	struct exchange *x;                      /* the request that causes the fill */
 	bool is_leader;                          /* it waits; false for a background fill */
+	bool is_for_leader; /* it is cancelled if the leader leaves before the response */
 };
 
 /* Errors: -ENOMEM, -ENOBUFS; the in-flight fetch has then failed, and its reference is released. */
 int fill_begin(const struct fill_setup *setup, struct fill **ret_fill);
-/* Detaches the leader. The fill continues. */
+/* Detaches the leader. The fill continues, unless it `is_for_leader`. */
 void fill_detach(struct fill *fill);
+/* Ends hit-for-pass if this response, to a request that started no fill, was cacheable. */
+void fill_observe_passed(struct exchange *x, const struct http_head *head);
 /* Ends all fills when the worker stops. */
 void fill_stop_all(struct worker_context *ctx);
 /* Call it after the worker's configuration or origins have changed: fill_removed_origin.c. */

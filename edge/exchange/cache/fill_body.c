@@ -166,7 +166,7 @@ static void fill_mark_oversized(struct fill *fill)
 	fill_body_unclaim(fill, UINT64_MAX);
 	inflight_overflow(fill->inflight);
 	if (!fill->slice.bytes && !fill->lacks_buffers && !fill->is_superseded)
-		cache_mark_pass(cache_rules_store(fill->rules), &fill->key,
+		cache_mark_pass(cache_rules_store(fill->rules), &fill->key, CACHE_PASS_UNFIT,
 				cache_rules_pass_until_s(fill->rules, fill_now_s(fill)));
 }
 
@@ -297,6 +297,7 @@ void fill_body_on_data(void *arg, struct chain *body, bool end)
 		return;
 	}
 	fill->silent_since = MONO_NEVER;
+	fill_on_progress(fill);
 	fill->is_paused = !end && fill_must_pause(fill); /* an end without bytes is not repeated */
 	if (fill->is_paused)
 		return;

@@ -53,7 +53,8 @@ void fill_hedge_on_timer(void *arg)
 	struct fetch_setup setup = fill->origins;
 
 	setup.events = &events;
-	if (fill->peer && fill->hits_only) /* the request goes to another region instead */
+	if (fill->peer &&
+	    (fill->hits_only || fill->is_range)) /* the client's own request follows */
 		fill_peer_on_failure(fill, REASON_ORIGIN_FIRST_BYTE);
 	else if (fill->peer)
 		(void)fetch_begin(&setup, &fill->hedge);

@@ -38,8 +38,11 @@ static bool must_go_directly(struct exchange *x)
 		lookup->peer_use = is_personal || !rescue_request_is_possible(x) ? PEER_USE_NEVER
 										 : PEER_USE_ALLOWED;
 	}
+	if (lookup->is_impatient && cache_rules_conf(lookup->rules)->lock_timeout_ms)
+		return true; /* the owner may be what it has waited for */
 	return lookup->peer_use == PEER_USE_NEVER || lookup->solo || lookup_is_bypass(lookup) ||
-	       (lookup->stored && !cache_object_is_shareable(lookup->stored));
+	       (lookup->stored ? !cache_object_is_shareable(lookup->stored)
+			       : lookup->pass == CACHE_PASS_PERSONAL);
 }
 
 /* All variants have one owner. So have a URL and its first slice, because the response to a request
@@ -83,6 +86,7 @@ void fill_peer_select(struct fill *fill, struct exchange *x)
 	const struct owner_choice choice = choose_owners(x, fill->slice.index);
 	struct owner_peer *edge = x->peer_serve ? NULL : choice.first.peer;
 	unsigned flags = fill->stored ? SHARE_NEEDS_FRESH : 0;
+	mono_t now = loop_now(x->ctx->loop);
 
 	if (fill->hits_only) {
 		flags = SHARE_ONLY_IF_CACHED | SHARE_NEEDS_FRESH;
@@ -96,11 +100,13 @@ void fill_peer_select(struct fill *fill, struct exchange *x)
 	peer->edge = edge;
 	peer->request = (struct share_request){
 		.flags = flags | (fill->slice.bytes ? SHARE_SLICE : 0) |
-			 (fill->slice.continues ? SHARE_CONTINUES : 0),
+			 (fill->slice.continues ? SHARE_CONTINUES : 0) |
+			 (fill->is_range ? SHARE_RANGE : 0),
 		.digest = peer_serve_digest(x),
 		.validators = stored_validators(fill),
 		.slice_index = fill->slice.index,
 		.slice_version = fill->slice.version,
+		.waited_ms = (uint32_t)mono_diff_ms(now, mono_min(x->lookup->waits_since, now)),
 	};
 	fill->peer = peer;
 }
@@ -208,6 +214,11 @@ bool fill_peer_on_head(struct fill *fill, struct http_head *head)
 		fill_peer_on_failure(fill, REASON_RESCUE_DECLINED);
 		return false;
 	}
+	if (fill->is_range && (!fill_peer_has_object(peer) || head->status != 206)) {
+		fill->peer = NULL;
+		fill_fetch_again(fill);
+		return false;
+	}
 	if (fill_peer_has_object(peer) && !accept_peer_object(fill, head))
 		return false;
 	metric_add(fill->ctx->metrics,
@@ -228,8 +239,7 @@ bool fill_peer_on_head(struct fill *fill, struct http_head *head)
 		head->version_minor = response->version_minor;
 		head->reason = response->detail;
 	} else if (response->result == SHARE_BYPASS) {
-		inflight_pass(fill->inflight, fill_now_s(fill));
-		fill_release(fill);
+		fill_pass(fill, 0);
 	} else if (response->result == SHARE_FAILED) {
 		fill_on_failure(fill, failure_by_name(response->detail));
 	}

@@ -52,8 +52,12 @@ struct fill {
 				sent data */
 	bool is_superseded;  /* its origin or revision is gone, so it must store nothing */
 	bool has_moved;
-	bool hits_only; /* a drain: it takes a fresh hit from another edge, or fails */
-	bool is_paused; /* for its readers or the disk */
+	bool hits_only;     /* a drain: it takes a fresh hit from another edge, or fails */
+	bool is_range;      /* it takes the client's range from another edge, or passes */
+	bool is_for_leader; /* as in fill_setup */
+	bool is_under_pass; /* it began under hit-for-pass */
+	struct loop_timer pace_timer; /* runs while nothing arrives */
+	bool is_paused;               /* for its readers or the disk */
 	int64_t requested_s;
 	struct loop_task task; /* starts the body, or frees the fill */
 	struct arena arena;
@@ -71,6 +75,10 @@ static inline bool fill_is_slice(const struct fill *fill, const struct http_head
 
 /* Releases the in-flight fetch, and schedules the end of the fill. */
 void fill_release(struct fill *fill);
+/* Ends the fill with inflight_pass(). */
+void fill_pass(struct fill *fill, int64_t until_s);
+/* Call it when the fetch begins, and whenever some of the response arrives. */
+void fill_on_progress(struct fill *fill);
 /* Handles a failed fetch. Before its head, the stored object may be served stale. */
 void fill_on_failure(struct fill *fill, enum close_reason reason);
 /* Replaces a fetch from another edge by the next one: see fill_peer_next(). */

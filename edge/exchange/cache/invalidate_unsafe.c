@@ -108,6 +108,7 @@ int invalidate_on_response(struct exchange *x, const struct http_head *response)
 {
 	if (!x->service->routes.caches)
 		return 0;
+	fill_observe_passed(x, response);
 	if (x->request->method == HTTP_METHOD_HEAD && differs_from_stored(x, response))
 		invalidate_request_url(x, x->cache_req);
 	if (http_method_is_safe(x->request->method) || response->status >= 400)

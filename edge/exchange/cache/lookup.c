@@ -142,6 +142,56 @@ int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
 	return LOOKUP_CHANGED;
 }
 
+/* Returns true if the request must leave the fetch. Otherwise it is resumed at its deadline. */
+static bool lookup_gives_up(struct exchange *x)
+{
+	struct cache_lookup *lookup = x->lookup;
+	mono_t now = loop_now(x->ctx->loop);
+
+	lookup->waits_since = mono_min(lookup->waits_since, now);
+	mono_t deadline =
+		mono_add_ms(lookup->waits_since, cache_rules_conf(lookup->rules)->lock_timeout_ms);
+	lookup->is_impatient = !mono_before(now, deadline);
+	loop_timer_set(&lookup->wait_timer, deadline);
+	return lookup->is_impatient || inflight_get_pace(lookup->inflight) == INFLIGHT_OVERDUE;
+}
+
+/* A response that has begun cannot move to another fetch, so it does not begin while the body is
+ * stalled. A body of unknown length may be a live stream, in which pauses are normal. */
+static bool body_is_stalled(const struct exchange *x, const struct cache_object *object)
+{
+	return object->has_length && cache_object_body(object) == CACHE_BODY_FILLING &&
+	       x->request->method == HTTP_METHOD_GET &&
+	       inflight_get_pace(x->lookup->inflight) != INFLIGHT_ON_TIME;
+}
+
+enum inflight_state lookup_await(struct exchange *x, bool is_own, struct cache_object **ret_object,
+				 enum close_reason *ret_reason)
+{
+	struct cache_lookup *lookup = x->lookup;
+	int r = LOOKUP_CHANGED;
+
+	while (r == LOOKUP_CHANGED && lookup->inflight) {
+		enum inflight_state state =
+			inflight_get_state(lookup->inflight, ret_object, ret_reason);
+		uint64_t filled = *ret_object ? cache_body_filled(*ret_object) : 0;
+		bool is_bounded = !is_own && !inflight_is_from_disk(lookup->inflight);
+
+		loop_timer_stop(&lookup->wait_timer);
+		if (state != INFLIGHT_PENDING &&
+		    !(*ret_object && is_bounded && body_is_stalled(x, *ret_object)))
+			return state;
+		cache_object_unref(TAKE(*ret_object));
+		if (is_bounded && lookup_gives_up(x))
+			return INFLIGHT_RETRY;
+		r = lookup_wait(x, state, filled);
+	}
+	*ret_reason = REASON_MEMORY;
+	if (r < 0)
+		return INFLIGHT_FAILED;
+	return r == LOOKUP_WAITS ? INFLIGHT_PENDING : INFLIGHT_RETRY;
+}
+
 /* ---- leaving ---- */
 
 void lookup_leave(struct exchange *x)
@@ -150,6 +200,7 @@ void lookup_leave(struct exchange *x)
 
 	if (!lookup->inflight)
 		return;
+	loop_timer_stop(&lookup->wait_timer);
 	if (lookup->wakeup)
 		wakeup_release(lookup->wakeup,
 			       inflight_unwait(lookup->inflight, &lookup->wakeup->waiter));
@@ -246,6 +297,8 @@ int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool 
 		.slice = slice,
 		.x = x,
 		.is_leader = leader,
+		.is_for_leader =
+			leader && (lookup->pass || lookup->is_impatient || lookup->asks_range),
 	};
 	r = fill_begin(&setup, &fill);
 	if (r == 0 && leader)
@@ -269,6 +322,8 @@ static int lookup_create(struct exchange *x)
 						     .arg = x };
 	exchange_add_cleanup(x, &lookup->cleanup);
 	lookup->rules = rules;
+	lookup->waits_since = MONO_NEVER;
+	loop_timer_init(&lookup->wait_timer, x->ctx->loop, exchange_on_wakeup, x);
 	lookup->hits_only = x->rescue && rescue_out_is_deferred(x);
 	if (cache_rules_conf(rules)->requests) {
 		reuse_read_request(x->cache_req, &lookup->control);
@@ -339,8 +394,6 @@ void lookup_load_start(struct exchange *x, struct cache_inflight *inflight)
 	inflight_unref(inflight);
 }
 
-static enum exchange_step lookup_poll(struct exchange *x);
-
 /* Starts the work for the in-flight fetch that this request has created. */
 static enum exchange_step lookup_lead(struct exchange *x, bool on_disk)
 {
@@ -349,7 +402,7 @@ static enum exchange_step lookup_lead(struct exchange *x, bool on_disk)
 	if (on_disk) {
 		lookup->outcome = LOOKUP_HIT;
 		lookup_load_start(x, lookup->inflight);
-		return lookup_poll(x);
+		return STEP_AGAIN;
 	}
 	if (peer_serve_has(x, SHARE_REFETCH))
 		cache_object_unref(TAKE(lookup->stored));
@@ -360,7 +413,22 @@ static enum exchange_step lookup_lead(struct exchange *x, bool on_disk)
 		lookup_leave(x);
 		return exchange_refuse(x, r == -ENOBUFS ? REASON_CLIENT_HEAD_LARGE : REASON_MEMORY);
 	}
-	return lookup_poll(x);
+	return STEP_AGAIN;
+}
+
+enum exchange_step lookup_pass_range(struct exchange *x)
+{
+	struct cache_lookup *lookup = x->lookup;
+	bool is_local = lookup->inflight && inflight_get_source(lookup->inflight) == INFLIGHT_LOCAL;
+
+	lookup_leave(x);
+	if (is_local || lookup->asks_range || lookup->hits_only || !partial_has_range(x->request) ||
+	    !fill_peer_has_owner(x, 0) ||
+	    cache_lead(cache_rules_store(lookup->rules), &lookup->key, &lookup->inflight) < 0)
+		return lookup_pass(x, LOOKUP_PASS);
+	lookup->asks_range = true;
+	cache_object_unref(TAKE(lookup->stored));
+	return lookup_lead(x, false);
 }
 
 bool lookup_is_rare(struct exchange *x, uint64_t slice_index)
@@ -379,14 +447,43 @@ static bool forbids_storing(const struct cache_lookup *lookup)
 	       (lookup->directives && cache_control_has(lookup->directives, CACHE_NO_STORE));
 }
 
-/* No usable object is stored: joins an in-flight fetch, or starts one. */
-static enum exchange_step lookup_miss(struct exchange *x, bool pass)
+/* Under hit-for-pass a request starts a fill of its own, so that the first cacheable response is
+ * stored. The response is probably for this client only, so the fill must not change the request.
+ */
+static bool may_fill_despite_pass(struct exchange *x)
+{
+	if (x->lookup->pass == CACHE_PASS_UNFIT || forbids_storing(x->lookup) ||
+	    (!x->peer_serve && shared_request_differs(x)))
+		return false;
+	if (x->config->rescue_targets)
+		rescue_out_if_excess(x);
+	return !x->is_rescued_out;
+}
+
+/* `solo`: no other request joins the new fetch before its response. */
+static enum exchange_step lookup_fetch(struct exchange *x, bool solo, bool on_disk)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct cache *store = cache_rules_store(lookup->rules);
-	bool bypass = lookup_is_bypass(lookup);
+	int r = solo ? cache_lead(store, &lookup->key, &lookup->inflight)
+		     : cache_join(store, &lookup->key, lookup->stored, &lookup->inflight);
+
+	if (r == CACHE_JOIN_CHANGED)
+		return STEP_AGAIN;
+	if (r < 0)
+		return lookup_pass(x, LOOKUP_PASS);
+	enum lookup_outcome joined = r == CACHE_JOIN_LEAD ? LOOKUP_MISS : LOOKUP_COLLAPSED;
+	lookup->outcome = lookup_is_bypass(lookup) ? LOOKUP_BYPASS : joined;
+	return r == CACHE_JOIN_LEAD ? lookup_lead(x, on_disk) : STEP_AGAIN;
+}
+
+/* No usable object is stored: joins an in-flight fetch, or starts one. */
+static enum exchange_step lookup_miss(struct exchange *x)
+{
+	struct cache_lookup *lookup = x->lookup;
+	bool bypass = lookup_is_bypass(lookup), pass = lookup->pass != CACHE_PASS_NONE;
 	/* A stored response is revalidated even where waiting for another client is pointless. */
-	bool solo = bypass || lookup->solo || (pass && lookup->stored);
+	bool solo = bypass || lookup->solo || lookup->is_impatient || (pass && lookup->stored);
 	bool on_disk = !solo && lookup_may_load(lookup);
 
 	if (lookup->hits_only && !on_disk) {
@@ -401,22 +498,15 @@ static enum exchange_step lookup_miss(struct exchange *x, bool pass)
 	}
 	if ((!on_disk && !may_start_fill(x)) || lookup->n_rounds > MAX_ROUNDS)
 		return lookup_pass(x, LOOKUP_PASS);
-	if (pass && !solo && !on_disk)
+	if (pass && !solo && !on_disk && !may_fill_despite_pass(x))
 		return lookup_pass(x, LOOKUP_PASS);
+	solo |= pass && !on_disk;
 	/* Otherwise each seek would start another download of the whole response. */
-	if (solo && !lookup->stored && partial_has_range(x->request) && !x->peer_serve)
-		return lookup_pass(x, bypass ? LOOKUP_BYPASS : LOOKUP_PASS);
+	if (solo && !lookup->stored && partial_has_range(x->request) && !peer_serve_is_whole(x))
+		return bypass ? lookup_pass(x, LOOKUP_BYPASS) : lookup_pass_range(x);
 	if (!on_disk && (forbids_storing(lookup) || lookup_is_rare(x, 0)))
 		return lookup_pass(x, LOOKUP_BYPASS);
-	int r = solo ? cache_lead(store, &lookup->key, &lookup->inflight)
-		     : cache_join(store, &lookup->key, lookup->stored, &lookup->inflight);
-	if (r == CACHE_JOIN_CHANGED)
-		return STEP_AGAIN;
-	if (r < 0)
-		return lookup_pass(x, LOOKUP_PASS);
-	enum lookup_outcome joined = r == CACHE_JOIN_LEAD ? LOOKUP_MISS : LOOKUP_COLLAPSED;
-	lookup->outcome = bypass ? LOOKUP_BYPASS : joined;
-	return r == CACHE_JOIN_LEAD ? lookup_lead(x, on_disk) : lookup_poll(x);
+	return lookup_fetch(x, solo, on_disk);
 }
 
 static enum exchange_step lookup_in_store(struct exchange *x)
@@ -432,9 +522,10 @@ static enum exchange_step lookup_in_store(struct exchange *x)
 	if (r < 0)
 		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 	lookup->stored = found.object;
+	lookup->pass = found.pass;
 	if (!found.object || lookup->bypass ||
 	    (x->peer_serve && !peer_serve_accepts(x, found.object)))
-		return lookup_miss(x, found.pass);
+		return lookup_miss(x);
 	if (!lookup_can_serve(x, found.object))
 		return lookup_pass(x, LOOKUP_PASS);
 	cache_object_expiry(found.object, &lifetime);
@@ -443,10 +534,10 @@ static enum exchange_step lookup_in_store(struct exchange *x)
 		return lookup_serve(x, found.object, LOOKUP_HIT);
 	case REUSE_STALE:
 		if (lookup->hits_only)
-			return lookup_miss(x, found.pass);
+			return lookup_miss(x);
 		return serve_stale(x, found.object);
 	case REUSE_REVALIDATE:
-		return lookup_miss(x, found.pass);
+		return lookup_miss(x);
 	}
 	UNREACHABLE();
 }
@@ -499,7 +590,7 @@ static enum exchange_step lookup_retry_solo(struct exchange *x, const struct cac
 	struct cache_lookup *lookup = x->lookup;
 
 	if (!cache_object_is_shareable(object))
-		cache_mark_pass(cache_rules_store(lookup->rules), &lookup->key,
+		cache_mark_pass(cache_rules_store(lookup->rules), &lookup->key, CACHE_PASS_PERSONAL,
 				cache_rules_pass_until_s(lookup->rules, lookup_now_s(x)));
 	lookup->solo = true;
 	lookup_leave(x);
@@ -522,7 +613,7 @@ static enum exchange_step lookup_on_object(struct exchange *x, struct cache_obje
 							   : lookup_pass(x, LOOKUP_PASS);
 	}
 	if (!lookup_can_serve(x, object)) /* the fill continues */
-		return lookup_pass(x, LOOKUP_PASS);
+		return lookup_pass_range(x);
 	if (lookup->outcome == LOOKUP_COLLAPSED && inflight_is_from_disk(lookup->inflight))
 		return lookup_serve(x, object, LOOKUP_HIT);
 	if (lookup->stored && object->body_owner)
@@ -536,18 +627,12 @@ static enum exchange_step lookup_poll(struct exchange *x)
 	struct cache_object *object;
 	enum close_reason reason;
 	enum exchange_step step;
-	int r;
 
-	switch (inflight_get_state(x->lookup->inflight, &object, &reason)) {
+	switch (lookup_await(x, x->lookup->is_leader, &object, &reason)) {
 	case INFLIGHT_PENDING:
-		r = lookup_wait(x, INFLIGHT_PENDING, 0);
-		if (r == LOOKUP_WAITS)
-			return STEP_WAIT;
-		if (r == LOOKUP_CHANGED)
-			return STEP_AGAIN;
-		return lookup_pass(x, LOOKUP_PASS);
+		return STEP_WAIT;
 	case INFLIGHT_PASSED:
-		return lookup_pass(x, LOOKUP_PASS);
+		return lookup_pass_range(x);
 	case INFLIGHT_FAILED:
 		return lookup_on_failure(x, reason);
 	case INFLIGHT_RETRY:
@@ -602,6 +687,7 @@ void lookup_hand_over(struct exchange *x, struct fetch *fetch, struct http_head 
 {
 	lookup_leave(x);
 	x->lookup->outcome = LOOKUP_PASS;
+	x->lookup->pass = CACHE_PASS_NONE; /* the fill has judged the response */
 	relay_adopt(x, fetch, head, end);
 }
 

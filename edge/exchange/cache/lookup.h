@@ -44,10 +44,15 @@ struct cache_lookup {
 	const struct cache_control *directives; /* &control; NULL if the route ignores it */
 	enum lookup_outcome outcome;
 	bool bypass, no_store;
-	bool hits_only;              /* a drain: anything but a fresh hit leaves the stage */
-	bool skips_disk;             /* the disk has refused a read */
-	bool solo;                   /* it joins no fetch, because another client's was unusable */
-	struct cache_object *stored; /* a reference; too stale to serve */
+	bool hits_only;       /* a drain: anything but a fresh hit leaves the stage */
+	bool skips_disk;      /* the disk has refused a read */
+	bool solo;            /* it joins no fetch, because another client's was unusable */
+	bool is_impatient;    /* it joins no fetch, because its `lock_timeout` is used up */
+	bool asks_range;      /* its fill requests only the client's range, from the key's owner */
+	enum cache_pass pass; /* as last found; none for a slice */
+	mono_t waits_since;   /* for other requests' fetches; MONO_NEVER: it has not waited */
+	struct loop_timer wait_timer;
+	struct cache_object *stored;       /* a reference; too stale to serve */
 	struct cache_inflight *inflight;   /* a reference */
 	bool is_leader;                    /* this exchange started `inflight` */
 	struct fill *fill;                 /* NULL: none, or it has ended */
@@ -109,6 +114,12 @@ enum lookup_wait { LOOKUP_WAITS, LOOKUP_CHANGED };
 /* Resumes the exchange when the in-flight fetch leaves (state, filled). Returns LOOKUP_CHANGED if
  * it already has. Errors: -ENOMEM. */
 int lookup_wait(struct exchange *x, enum inflight_state state, uint64_t filled);
+/* inflight_get_state(), within `lock_timeout` unless the fetch is the request's own. After
+ * INFLIGHT_PENDING, an event resumes the exchange. */
+enum inflight_state lookup_await(struct exchange *x, bool is_own, struct cache_object **ret_object,
+				 enum close_reason *ret_reason);
+/* Like lookup_pass() with LOOKUP_PASS, but first tries to get a range from the key's owner. */
+enum exchange_step lookup_pass_range(struct exchange *x);
 /* Leaves the cache stage, so that the exchange fetches for this client only. */
 enum exchange_step lookup_pass(struct exchange *x, enum lookup_outcome outcome);
 /* Starts the fill for `inflight`, and takes over that reference. `leader`: this exchange waits for
@@ -133,6 +144,8 @@ void lookup_discard(struct exchange *x);
 
 /* Builds the origin request for a shared response. Its host is normalized as in the key. */
 int build_shared_request(struct exchange *x, struct arena *arena, struct http_head *ret_upstream);
+/* Would that request lack a range, a condition, a header or a parameter of the client's? */
+bool shared_request_differs(struct exchange *x);
 
 /* ---- calls from the fill to its leader ---- */
 

@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "edge/cache/body.h"
 #include "edge/cache/packed_headers.h"
-#include "edge/exchange/cache/lookup.h"
+#include "edge/exchange/cache/peer_serve.h"
 #include "edge/http/range.h"
 
 /* A client waits for a fill only if at most this much must arrive before its range. */
@@ -51,6 +51,17 @@ static enum precondition evaluate_as_origin(const struct exchange *x, const stru
 				     lookup_now_s(x));
 }
 
+/* False without Range, or if If-Range fails. The client then gets the whole body. */
+static bool range_applies(const struct exchange *x, const struct http_head *head)
+{
+	struct validators validators;
+
+	if (!partial_has_range(x->request))
+		return false;
+	validators_read(head, lookup_now_s(x), &validators);
+	return precondition_allows_range(x->request, &validators, lookup_now_s(x));
+}
+
 static bool range_unit_is(const struct http_head *response, struct span unit)
 {
 	const struct http_header *header = http_head_find(response, HTTP_NAME_ACCEPT_RANGES);
@@ -77,7 +88,7 @@ bool partial_accepts_response(const struct exchange *x, const struct http_head *
 		return response->status / 100 != 4 || response->status == 429 ||
 		       !partial_has_range(x->request);
 	return evaluate_as_origin(x, response) == PRECONDITION_PASSED &&
-	       (!partial_has_range(x->request) || range_is_whole(x->request, response));
+	       (!range_applies(x, response) || range_is_whole(x->request, response));
 }
 
 int partial_adapt_response(struct exchange *x, struct http_head *response)
@@ -116,7 +127,7 @@ bool partial_accepts_object(struct exchange *x, const struct cache_object *objec
 	const struct cache_lookup *lookup = x->lookup;
 	struct http_head head;
 
-	if (!selection_is_requested(x->request) || x->peer_serve)
+	if (!selection_is_requested(x->request) || peer_serve_is_whole(x))
 		return true;
 	bool may_wait = object->status == 200 && lookup->inflight &&
 			partial_has_range(x->request) && !inflight_is_from_disk(lookup->inflight) &&
@@ -133,5 +144,5 @@ bool partial_accepts_object(struct exchange *x, const struct cache_object *objec
 	enum precondition result = evaluate_as_origin(x, &head);
 	if (result != PRECONDITION_PASSED)
 		return result == PRECONDITION_NOT_MODIFIED;
-	return !may_wait || !origin_is_sooner(x, object, &head);
+	return !may_wait || !range_applies(x, &head) || !origin_is_sooner(x, object, &head);
 }

@@ -44,6 +44,9 @@ bool peer_serve_admit(struct exchange *x)
 	serve->slice = (struct fill_slice){ .index = serve->request.slice_index,
 					    .continues = peer_serve_has(x, SHARE_CONTINUES),
 					    .url_key = x->lookup->key };
+	if (serve->request.waited_ms)
+		x->lookup->waits_since =
+			mono_add_ms(x->began_at, -(int64_t)serve->request.waited_ms);
 	x->lookup->bypass |= peer_serve_has(x, SHARE_REVALIDATE);
 	return serve->request.digest == peer_serve_digest(x);
 }

@@ -2,8 +2,8 @@
  *
  * peer_serve: the owner's side of the shared cache. Another edge's fill (fill_peer.h) runs through
  * the ordinary lookup, and gets one whole object or slice as it is stored. The client's edge
- * applies ranges, conditions and all response filters. Except for the digest, these need
- * x->peer_serve.
+ * applies all response filters and, without SHARE_RANGE, ranges and conditions. Except for the
+ * digest and the inline functions, these need x->peer_serve.
  */
 #pragma once
 
@@ -34,4 +34,9 @@ int peer_serve_on_head(struct exchange *x, struct http_head *head, unsigned poin
 static inline bool peer_serve_has(const struct exchange *x, unsigned flags)
 {
 	return x->peer_serve && (x->peer_serve->request.flags & flags);
+}
+/* Is it another edge's fill, to which the client's range and conditions do not apply? */
+static inline bool peer_serve_is_whole(const struct exchange *x)
+{
+	return x->peer_serve && !peer_serve_has(x, SHARE_RANGE);
 }

@@ -8,6 +8,7 @@
 #include "edge/exchange/cache/lookup.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/http/accept_encoding.h"
+#include "edge/http/range.h"
 
 /* Prefixes of headers that frameworks use to override the URL, host or method. The key does not
  * contain them, so a shared response must not depend on them (cache poisoning). */
@@ -67,6 +68,20 @@ static int strip_unkeyed_input(struct exchange *x, struct http_head *upstream, s
 	int r = normalize_encodings(upstream, arena);
 	return r < 0 ? err_pass(r)
 		     : err_pass(cache_key_target(key, &sent, arena, &upstream->target));
+}
+
+bool shared_request_differs(struct exchange *x)
+{
+	const struct cache_key_conf *key = &cache_rules_conf(x->lookup->rules)->key;
+	struct span target;
+
+	for (uint16_t i = 0; i < x->request->n_headers; i++) {
+		if (is_unkeyed_override(key, x->request->headers[i].name))
+			return true;
+	}
+	return selection_is_requested(x->request) ||
+	       cache_key_target(key, x->cache_req, x->arena, &target) < 0 ||
+	       !span_eq(target, x->cache_req->target);
 }
 
 int build_shared_request(struct exchange *x, struct arena *arena, struct http_head *ret_upstream)

@@ -309,10 +309,10 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 	const struct http_head *private_headers = x->lookup->private_headers;
 	for (uint16_t i = 0; private_headers && r == 0 && i < private_headers->n_headers; i++)
 		r = http_head_append(head, private_headers->headers[i]);
-	if (x->peer_serve)
+	if (peer_serve_is_whole(x))
 		peer_serve_select(x, head);
 	else if (r == 0)
-		r = adapt_head_to_client(x, object, head);
+		r = x->peer_serve ? serve_select(x, head) : adapt_head_to_client(x, object, head);
 	if (is_complete && object->trailers && !slices)
 		chunk_for_trailers(x, head);
 	*ret_head = head;

@@ -124,10 +124,9 @@ static enum slices_mode slices_choose_mode(struct exchange *x)
 	pinned_slices_fini(&slices->pins);
 	if (slices->n_rounds++ >= MAX_ROUNDS || lookup_find(x, &key, &slices->arena, &found) < 0)
 		return SLICES_PASS;
-	if (slices_are_off(x, &key, &found))
+	/* An uncacheable slice would be of no use to the client. */
+	if (slices_are_off(x, &key, &found) || (found.pass && !lookup_is_bypass(lookup)))
 		mode = SLICES_OFF;
-	else if (found.pass && !lookup_is_bypass(lookup))
-		mode = SLICES_PASS;
 	cache_object_unref(found.object);
 	slices->latest_version = found.slices.version;
 	slices_select(slices, first_slice_index(x));
@@ -236,7 +235,7 @@ static enum exchange_step on_unsliced_response(struct exchange *x, struct cache_
 	slices_end(x);
 	if (is_variant)
 		return lookup_can_serve(x, object) ? lookup_serve(x, object, outcome)
-						   : lookup_pass(x, LOOKUP_PASS);
+						   : lookup_pass_range(x);
 	lookup_leave(x);
 	return STEP_AGAIN;
 }
@@ -464,14 +463,6 @@ int fill_slice_request(const struct fill_slice *slice, struct arena *arena,
 	return err_pass(http_head_add(request, HTTP_NAME_RANGE, span_str(range)));
 }
 
-void fill_slice_mark_pass(const struct fill_slice *slice, const struct cache_rules *rules,
-			  int64_t now_s, const struct http_head *head)
-{
-	if (head->status < 500) /* an error does not predict the next response */
-		cache_mark_pass(cache_rules_store(rules), &slice->url_key,
-				cache_rules_pass_until_s(rules, now_s));
-}
-
 static void mark_unsliceable(const struct fill_slice *slice, const struct cache_rules *rules,
 			     int64_t now_s)
 {
@@ -486,7 +477,8 @@ static bool accept_slice_head(const struct fill_slice *slice, const struct cache
 	uint64_t length = is_part ? part.end - part.first : 0;
 
 	if (is_part && part.complete > cache_rules_max_object(rules)) {
-		fill_slice_mark_pass(slice, rules, now_s, head);
+		cache_mark_pass(cache_rules_store(rules), &slice->url_key, CACHE_PASS_UNFIT,
+				cache_rules_pass_until_s(rules, now_s));
 		return false;
 	}
 	if (!is_part || !part.version || !cache_part_is_slice(&part, slice->index, slice->bytes) ||

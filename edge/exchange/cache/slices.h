@@ -36,9 +36,6 @@ void slices_fini(struct slices *slices); /* accepts NULL */
  * then send the whole of a changed representation. One slice of it is enough to show the change. */
 int fill_slice_request(const struct fill_slice *slice, struct arena *arena,
 		       struct http_head *request, struct fill_slice *ret_slice);
-/* Marks the URL as hit-for-pass. */
-void fill_slice_mark_pass(const struct fill_slice *slice, const struct cache_rules *rules,
-			  int64_t now_s, const struct http_head *head);
 /* Returns false if the response is neither the slice nor a response for the whole URL, which an
  * origin without ranges sends. For a slice, it sets the head's length. */
 bool fill_slice_check(const struct fill_slice *slice, const struct cache_rules *rules,

@@ -68,7 +68,8 @@ static int slice_start_fill(struct exchange *x, struct cache_inflight *inflight,
 	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
 
-	if (!lookup_is_bypass(lookup) && !lookup->solo && lookup_may_load(lookup)) {
+	if (!lookup_is_bypass(lookup) && !lookup->solo && !lookup->is_impatient &&
+	    lookup_may_load(lookup)) {
 		lookup_load_start(x, inflight);
 		slices->outcome = LOOKUP_HIT;
 		return 0;
@@ -98,7 +99,7 @@ static enum slice_result slice_miss(struct exchange *x, bool pass)
 	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;
 	bool bypass = lookup_is_bypass(lookup), first = slices->version == 0;
-	bool solo = bypass || lookup->solo;
+	bool solo = bypass || lookup->solo || lookup->is_impatient;
 	bool on_disk = !solo && lookup_may_load(lookup);
 
 	if (lookup->hits_only && !on_disk)
@@ -194,9 +195,9 @@ static enum slice_result slice_restart_lookup(struct exchange *x)
 	return SLICE_AGAIN;
 }
 
-static enum slice_result slice_wait(struct exchange *x, enum inflight_state state, uint64_t filled)
+static enum slice_result slice_wait(struct exchange *x, uint64_t filled)
 {
-	switch (lookup_wait(x, state, filled)) {
+	switch (lookup_wait(x, INFLIGHT_HEAD, filled)) {
 	case LOOKUP_WAITS:
 		return SLICE_WAIT;
 	case LOOKUP_CHANGED:
@@ -224,7 +225,7 @@ static enum slice_result slice_wait_for_load(struct exchange *x, const struct ca
 
 	if (cache_object_body(object) != CACHE_BODY_FILLING)
 		return slice_restart_lookup(x);
-	return slice_wait(x, INFLIGHT_HEAD, filled);
+	return slice_wait(x, filled);
 }
 
 /* Did the fetch send this client's request? */
@@ -292,9 +293,9 @@ static enum slice_result slice_poll(struct exchange *x, struct cache_object **re
 	enum close_reason reason;
 	enum slice_result result;
 
-	switch (inflight_get_state(x->lookup->inflight, &object, &reason)) {
+	switch (lookup_await(x, slice_fetch_is_own(x->lookup), &object, &reason)) {
 	case INFLIGHT_PENDING:
-		return slice_wait(x, INFLIGHT_PENDING, 0);
+		return SLICE_WAIT;
 	case INFLIGHT_PASSED:
 		/* For example, there was no memory for a prefetch. */
 		result = slices->version && !x->lookup->is_leader ? SLICE_AGAIN : SLICE_PASSED;
@@ -432,7 +433,8 @@ bool slices_open(struct exchange *x, struct cache_object *object)
 	}
 	slices->in_lookup = false;
 	slices->is_reading = true;
-	lookup->skips_disk = false;
+	lookup->skips_disk = lookup->is_impatient = false;
+	lookup->waits_since = MONO_NEVER; /* each slice has its own `lock_timeout` */
 	lookup->solo = !cache_object_is_shareable(object); /* the next slice will be the same */
 	if (!slices->pins.n)
 		slice_prefetch(x);
