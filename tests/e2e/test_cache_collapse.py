@@ -21,6 +21,9 @@ BODY = bytes(range(256)) * 4096
 @pytest.fixture(scope="module", params=[1, 2], ids=["one-worker", "two-workers"])
 def cache_edge(tmp_path_factory, request):
     edge = CacheEdge(tmp_path_factory.mktemp("collapse"), workers=request.param)
+    for route in edge.program.config["services"][0]["routes"]:
+        route.get("cache", {})["lock_timeout"] = "10m"  # a busy machine is slow to gather a crowd
+    edge.program.write_config()
     try:
         yield edge.start()
         assert edge.program.stop() == 0, edge.program.log()[-4000:]

@@ -24,6 +24,7 @@ static void check_share_header(struct span value, struct arena *arena)
 		MUST(share_header_add_request(&copy, &request) == 0);
 		MUST(share_header_take_request(&copy, &request_again));
 		MUST(request.digest == request_again.digest &&
+		     request.waited_ms == request_again.waited_ms &&
 		     request.slice_index == request_again.slice_index);
 	}
 	if (share_header_take_response(&head, &response) &&

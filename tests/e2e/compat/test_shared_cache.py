@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Before release 0.3.0, an edge owns no cache keys and relays no purges, and a GTM does not publish its geofences."""
+import pytest
+
+from cache_origin import ok
 from owner_site import Owning
+from share_site import Sharing
 from test_purge_upgrade import Site, finish
 from versions import CURRENT, RELEASED, only_if, since, stop
 
@@ -43,6 +47,23 @@ def test_sharing_begins_as_members_are_upgraded(tmp_path):
         site.route(OLD)["cache"]["shield"] = SHIELD
         CURRENT.start(old)
         site.spread(EU, [NEW, OLD])
+    finally:
+        site.stop()
+
+
+@only_if(since("0.3.0"))
+@pytest.mark.parametrize("old", [EU, NEW], ids=["asker", "owner"])
+def test_a_range_is_correct_between_releases(tmp_path, old):
+    site, data = Sharing(tmp_path, {"eu-west": 1, SHIELD: 1}, {"shield": SHIELD}), bytes(range(251)) * 12000
+    RELEASED.assign(site.edges[old])
+    try:
+        site.start().shares()
+        path = site.serve(ok(data, Accept_Ranges="bytes"))
+        assert site.get(NEW, path).body == data
+        site.serve(ok(data[-99:], "206 Partial Content", Content_Range=f"bytes {len(data) - 99}-{len(data) - 1}/{len(data)}"), path)
+        got = site.get(EU, path, Range="bytes=-99")
+        assert (got.status, got.body) == (206, data[-99:])
+        assert site.get(EU, path).body == data
     finally:
         site.stop()
 

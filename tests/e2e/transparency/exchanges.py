@@ -34,6 +34,8 @@ KINDS = {
     "no-store": {"cache-control": "no-store"},
     "signed": {},  # as in S3, Authorization covers Range
 }
+# The response to a request that comes before its resource is published.
+EARLY = {"404": {":status": "404"}} | {kind: {":status": "200"} | KINDS[kind] for kind in ("private", "cookie", "no-store")}
 
 
 def features(seed: int) -> set[str]:
@@ -102,6 +104,8 @@ class Exchange:
     slow_origin: bool = False
     hints: bool = False  # 103
     fault: str | None = None  # "503" or "reset", at the edge's first attempt
+    early: str | None = None  # a key of EARLY
+    held: bool = False  # the origin behind the edge answers only when the test releases it
     manner: str | None = None  # "slow"; "stalls" until the rest of its round is done; "cancels"; "disconnects"
     leaves_after: int = 0  # bytes of the request body, or without one, of the response body
 

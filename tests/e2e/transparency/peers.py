@@ -10,7 +10,7 @@ import ssl
 import zlib
 
 from cluster import WWW
-from exchanges import TEXT, Exchange, Resource, signature
+from exchanges import EARLY, TEXT, Exchange, Resource, signature
 from streams import BROKEN, Headers, Http1, Http2, Http3
 
 DEADLINE_S = 45
@@ -93,6 +93,8 @@ class Origin:
     def __init__(self, exchanges: dict[int, Exchange], faults: bool = False, as_cache: bool = False):
         self.exchanges, self.faults, self.as_cache = exchanges, faults, as_cache
         self.seen: dict[int, list[Message]] = collections.defaultdict(list)
+        self.sent: dict[str, int] = collections.Counter()  # the body bytes of each resource, by its path
+        self.holds, self.release = asyncio.Event(), asyncio.Event()
         self.servers, self.tasks = [], []
 
     async def listen(self, kind: str = "http1", certificate: dict | None = None) -> str:
@@ -144,6 +146,9 @@ class Origin:
         attempts.append(request)
         upgrade, fault = ":protocol" in request.headers, self.faults and len(attempts) == 1 and exchange.fault
         has_body = not upgrade or isinstance(stream, Http1)
+        if self.faults and exchange.held:
+            self.holds.set()
+            await self.release.wait()
         if fault == "reset":
             raise ConnectionResetError
         if fault or path == "/refuse":  # before the body
@@ -170,9 +175,12 @@ class Origin:
                 await stream.write(data)
             await stream.write(b"and last")
             stream.finish({})
+        elif exchange.early:
+            await self._send(stream, exchange, dict(EARLY[exchange.early]), b"not yet")
         elif exchange.resource and method != "PUT":
             resource = exchange.resource
             headers, body = respond(resource, request.headers, resource.ranges or self.as_cache)
+            self.sent[resource.path] += len(body)
             await self._send(stream, exchange, headers, body, resource)
         else:
             status = path.removeprefix("/upload/") if path.startswith("/upload/") else "204"
@@ -247,7 +255,7 @@ class Client:
                 self.idle[kind].append(connection)
         call = Call(connection.open(), exchange, response, self.lockstep)
         try:
-            async with asyncio.timeout(DEADLINE_S * (1 + bool(wait_for))):
+            async with asyncio.timeout(DEADLINE_S * (1 + bool(wait_for or exchange.held))):
                 await call.run(wait_for)
         except TimeoutError:
             response.end = "timeout"

@@ -11,11 +11,12 @@ import signal
 import pytest
 
 from allowed import is_cached, request_differences, response_differences
+from bounds import PREFIX, Bounds
 from cluster import WWW
-from exchanges import BUFFER_REQUEST, CACHE_SWITCHES, ORIGINS, RETRY_BODY, SLICE, SWITCHES, Generator, features
+from exchanges import BUFFER_REQUEST, CACHE_SWITCHES, ORIGINS, RETRY_BODY, SLICE, SWITCHES, Exchange, Generator, features
 from need import need_waf
 from one_edge import OneEdge
-from peers import Client, Origin
+from peers import Client, Message, Origin
 from ports import free_port
 from program import BIN
 from rescue_site import EU, US, Rescuing
@@ -66,6 +67,10 @@ def settings(on: set[str], origins: list[str], auth: str) -> dict:
         route.setdefault("guards", []).append("waf")
     if "trusted" in on:
         config["forwarded"] = {"trusted": ["127.0.0.0/8"]}
+    if "cache" in on:
+        config["stores"].append({"name": "bounds", "memory": "32MiB"})
+        cache = {"store": "bounds", "slice": route["cache"].get("slice", "0")}
+        config["services"][0]["routes"].append(route | {"path": {"prefix": PREFIX}, "cache": cache})
     return config
 
 
@@ -105,7 +110,7 @@ class Site:
 
 
 async def run(seed: int, site: Site) -> list[str]:
-    """Returns a report of each exchange that differs."""
+    """Returns a report of each exchange that differs, and of each bound that is exceeded."""
     generator, exchanges, reports = Generator(seed), {}, []
     on = generator.features
     origin, with_ranges, behind = Origin(exchanges), Origin(exchanges, as_cache=True), Origin(exchanges, faults=True)
@@ -116,31 +121,44 @@ async def run(seed: int, site: Site) -> list[str]:
     # Request buffering: the origin cannot echo a message before the request ends.
     edge = Client(site.cluster.http(EU), site.cluster.https(EU), lockstep=not on & {"buffer_request", "waf"})
     restart = "disk" in on and "rescue" not in on
+    shield = Client(site.cluster.http(US), site.cluster.https(US)) if "shield" in site.on else edge
+
+    async def play(client: Client, batch: list[Exchange]) -> list[Message]:
+        exchanges.update({exchange.number: exchange for exchange in batch})
+        wanted = await direct.play([dataclasses.replace(exchange, manner=None) for exchange in batch])
+        if "reloads" in on and len(batch) == 8:
+            for program in site.cluster.edges.values():
+                program.signal(signal.SIGHUP)
+        responses = await client.play(batch)
+        for exchange, want, got in zip(batch, wanted, responses):
+            found = response_differences(on, exchange, want, got)
+            # Ranges: the cache supports them even if the origin does not.
+            if found and is_cached(on, exchange) and exchange.resource and not exchange.resource.ranges:
+                found = response_differences(on, exchange, (await ranged.play([exchange]))[0], got) and found
+            sent, arrived = origin.seen[exchange.number], behind.seen[exchange.number]
+            if found := found or request_differences(on, exchange, sent, arrived):
+                reports.append("\n    ".join([
+                    f"seed {seed}, exchange {exchange.number} (round {batch[0].number}-{batch[-1].number}): "
+                    + ", ".join(found), str(exchange), f"direct  {want}", f"edge    {got}",
+                    *(f"origin  {request}" for request in arrived[:3])]))
+        return responses
+
     try:
+        bounds = Bounds(seed, behind, play)
+        if "cache" in on:
+            costs = await bounds.early_response(edge) + await bounds.seek(shield, edge)
+            if "cache.owner_unreachable" not in site.program.log():  # a starved shield is rightly bypassed
+                reports += costs
+        reports += await bounds.waiting(edge)
         for batch in generator.rounds(EXCHANGES):
-            exchanges |= {exchange.number: exchange for exchange in batch}
-            wanted = await direct.play([dataclasses.replace(exchange, manner=None) for exchange in batch])
-            if "reloads" in on and len(batch) == 8:
-                for program in site.cluster.edges.values():
-                    program.signal(signal.SIGHUP)
-            for exchange, want, got in zip(batch, wanted, await edge.play(batch)):
-                found = response_differences(on, exchange, want, got)
-                # Ranges: the cache supports them even if the origin does not.
-                if found and is_cached(on, exchange) and exchange.resource and not exchange.resource.ranges:
-                    found = response_differences(on, exchange, (await ranged.play([exchange]))[0], got) and found
-                sent, arrived = origin.seen[exchange.number], behind.seen[exchange.number]
-                if found := found or request_differences(on, exchange, sent, arrived):
-                    reports.append("\n    ".join([
-                        f"seed {seed}, exchange {exchange.number} (round {batch[0].number}-{batch[-1].number}): "
-                        + ", ".join(found), str(exchange), f"direct  {want}", f"edge    {got}",
-                        *(f"origin  {request}" for request in arrived[:3])]))
+            await play(edge, batch)
             if len(reports) >= 10 or any("edge    timeout" in report for report in reports):
                 break
             if restart and generator.count > EXCHANGES // 2:
                 await edge.close()
                 restart = await asyncio.to_thread(site.restart)
     finally:
-        for client in (direct, ranged, edge):
+        for client in {direct, ranged, edge, shield}:
             await client.close()
     print(f"seed {seed}: {len(exchanges)} exchanges")
     for task in (task for each in (origin, with_ranges, behind) for task in each.tasks if task.done()):
