@@ -173,6 +173,8 @@ void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, j
 	NGINX_EACH (ignore, nginx_find(scope, "proxy_ignore_headers"))
 		add_ignored_headers(nginx, ignore, route);
 	nginx_apply(nginx, scope, NGINX_TO_CACHE, route);
+	if (nginx_is(scope, "proxy_cache_lock", "off"))
+		tree_set_text(route, "cache.lock_timeout", "0s");
 	struct directive *stale = nginx_find(scope, "proxy_cache_use_stale"),
 			 *key = nginx_find(scope, "proxy_cache_key");
 	if (!stale || nginx_option(stale, "off") ||

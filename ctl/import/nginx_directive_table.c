@@ -110,6 +110,8 @@ const struct nginx_rule nginx_rules[] = {
 	CODE("proxy_cache_methods", IN_HTTP, 1, 3, "no setting; the edge caches only GET and HEAD"),
 	CODE("proxy_buffering", IN_HTTP, 1, 1, "`off` turns `cache` off", .unused = "the edge streams bodies through its own buffers"),
 	KEY("proxy_cache_min_uses", IN_HTTP, CACHE, NUMBER, "cache.min_uses"),
+	KEY("proxy_cache_lock_timeout", IN_HTTP, CACHE, TIME, "cache.lock_timeout"),
+	CODE("proxy_cache_lock", IN_HTTP, 1, 1, "`off` sets `cache.lock_timeout: 0s`; without the directive, the edge collapses requests"),
 
 	CODE("root", IN_HTTP_IF, 1, 1, "`files.root`"),
 	CODE("alias", NGINX_LOCATION, 1, 1, "`files.root` with `strip_prefix` or `rewrite`"),
@@ -170,7 +172,8 @@ const struct nginx_rule nginx_rules[] = {
 	WARNED("gzip_proxied gzip_disable", "the edge compresses for every client that accepts it, also behind a proxy", .harmless = "any msie6"),
 	WARNED("gzip_http_version", "HTTP/1.0 clients get uncached responses uncompressed", .harmless = "1.1"),
 	WARNED("brotli_min_length", "the edge has one `compress.min_size`, from gzip_min_length"),
-	IGNORED("proxy_cache_lock* proxy_cache_revalidate proxy_cache_background_update", "the cache always collapses and revalidates requests"),
+	IGNORED("proxy_cache_revalidate proxy_cache_background_update", "the cache always revalidates stale responses"),
+	WARNED("proxy_cache_lock_age", "the edge starts another fetch after 90% of `cache.lock_timeout`", .harmless = "5s 5"),
 	WARNED("proxy_cache_convert_head", "the edge answers HEAD from a cached GET response, unless you set `cache.key.method`", .harmless = "on"),
 	WARNED("charset_types", "the edge adds the charset to every text type"),
 	WARNED("recursive_error_pages", "an error page never leads to another one", .harmless = "off"),

@@ -157,6 +157,16 @@ def test_a_cache_key_keeps_its_names_and_needs_one_port(tmp_path):
     assert "$server_port cannot be part of" in run_import(tmp_path, site("$server_port")).stderr
 
 
+@pytest.mark.parametrize("directives, timeout", [
+    ("", None), ("proxy_cache_lock on; proxy_cache_lock_timeout 2s;", "2s"), ("proxy_cache_lock_age 1s;", None),
+    ("proxy_cache_lock off; proxy_cache_lock_timeout 2s;", "0s")])
+def test_the_cache_lock(tmp_path, directives, timeout):
+    done = run_import(tmp_path, "proxy_cache_path cache keys_zone=z:1m;" + server(
+        f"{directives} location / {{ {PROXY} proxy_cache z; }}"))
+    assert checked(tmp_path, done)["services"][0]["routes"][0]["cache"].get("lock_timeout") == timeout
+    assert ("90% of `cache.lock_timeout`" in done.stderr) == ("lock_age" in directives)
+
+
 @pytest.mark.parametrize("has_prefix", [False, True])
 def test_root_and_include_have_their_own_base_directories(tmp_path, has_prefix):
     (tmp_path / "conf/rules").mkdir(parents=True)
