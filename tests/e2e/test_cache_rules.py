@@ -250,16 +250,20 @@ def test_what_grows_too_large_is_read_no_faster_than_its_client_reads(cache_edge
     assert sent[0] < size
 
 
+def is_sent_unchanged(site, path: str) -> bool:
+    """Only under hit-for-pass does the origin get a client's condition."""
+    site.get(path, If_None_Match='"other"')
+    return site.requests(path)[-1].header("If-None-Match") is not None
+
+
 def test_that_a_response_is_not_stored_is_remembered_for_a_while(site):
-    path = site.says(in_turn(ok(Cache_Control="no-store"), ok()))
-    assert site.get(path).cache == "pass"
-    assert site.get(path).cache == "pass"
+    path = site.says(ok(Cache_Control="no-store"), "longpass")
+    assert [is_sent_unchanged(site, path) for _ in range(3)] == [False, True, True]
 
 
 def test_hit_for_pass_expires_after_its_configured_duration(site):
-    path = site.says(in_turn(ok(Cache_Control="no-store"), ok()), "pass")
+    path = site.says(ok(Cache_Control="no-store"), "pass")
     began = time.monotonic()
     assert site.get(path).cache == "pass"
-    until(lambda: site.get(path).cache == "miss", "the response is stored", 10)
+    until(lambda: not is_sent_unchanged(site, path), "hit-for-pass has expired", 10)
     assert time.monotonic() - began >= 1
-    assert site.get(path).cache == "hit"

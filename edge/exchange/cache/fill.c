@@ -99,8 +99,7 @@ void fill_detach(struct fill *fill)
 /* ---- a silent origin ---- */
 
 /* A fetch is stalled after 2 tenths of `lock_timeout`, and overdue after 9. That leaves its waiters
- * one tenth in which to share a new fetch. Without waiters, 5 s still limit background refreshes.
- */
+ * one tenth in which to share a new fetch. With 0, the default still paces refreshes. */
 static void fill_set_pace(struct fill *fill, enum inflight_pace pace, int64_t next_tenths)
 {
 	int64_t timeout_ms = cache_rules_conf(fill->rules)->lock_timeout_ms ?: 5000;

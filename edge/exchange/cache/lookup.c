@@ -448,8 +448,7 @@ static bool forbids_storing(const struct cache_lookup *lookup)
 }
 
 /* Under hit-for-pass a request starts a fill of its own, so that the first cacheable response is
- * stored. The response is probably for this client only, so the fill must not change the request.
- */
+ * stored. The response is probably for this client only, so its request must not change. */
 static bool may_fill_despite_pass(struct exchange *x)
 {
 	if (x->lookup->pass == CACHE_PASS_UNFIT || forbids_storing(x->lookup) ||
