@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "cluster/agent/cluster_priv.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
 
@@ -84,7 +85,17 @@ static void cluster_free(struct cluster *cluster)
 
 static void on_cluster_thread_end(void *arg)
 {
+	disk_call_set_limit(DISK_LIMIT_MS); /* the last saves are not retried */
 	agent_stop(OBJ_CAST(struct cluster, arg, CLUSTER_KIND));
+}
+
+/* Other members suspect one that does not answer, so a slower save is left to the retry thread. */
+static void limit_disk_waits(struct agent *agent, const void *args, struct span bytes)
+{
+	(void)agent;
+	(void)args;
+	(void)bytes;
+	disk_call_set_limit(DISK_LIMIT_MS / 5);
 }
 
 static int start_cluster_thread(struct cluster *cluster, const struct cluster_start *start)
@@ -97,6 +108,8 @@ static int start_cluster_thread(struct cluster *cluster, const struct cluster_st
 		r = agent_start(cluster, start);
 	if (r == 0 && start->ret_view)
 		*start->ret_view = cluster->agent.view ? view_ref(cluster->agent.view) : NULL;
+	if (r == 0)
+		r = agent_post(cluster, limit_disk_waits, SPAN_NONE, SPAN_NONE);
 	if (r == 0)
 		r = loop_thread_start(&cluster->thread);
 	return r < 0 ? err_pass(r) : 0;

@@ -272,10 +272,15 @@ static void keyring_channel_every_second(struct agent *agent)
 
 	if (channel->keyring_unsaved || channel->has_unsaved_secret)
 		save_and_publish_keyring(agent);
-	if (file_change_of(age, hash_file_status(agent->conf->keyring, 0)) != FILE_CHANGED)
+	int64_t limit_ms = disk_call_set_limit(DISK_POLL_MS);
+	uint64_t stamp = hash_file_status(agent->conf->keyring, 0);
+	disk_call_set_limit(limit_ms);
+	if (disk_call_hung() || file_change_of(age, stamp) != FILE_CHANGED)
 		return;
 	age->loaded = age->seen;
 	reload_keyring_file(agent);
+	if (disk_call_hung())
+		age->loaded = 0;
 }
 
 /* ---- operator commands ---- */

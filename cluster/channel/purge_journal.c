@@ -7,6 +7,7 @@
 #include <fcntl.h>
 
 #include "cluster/codec/purge_codec.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -36,9 +37,8 @@ struct journal {
 	size_t compact_bytes;
 	/* Atomic: a write failed, and the file was emptied. */
 	bool is_truncated;
-	bool lacks_space; /* atomic: the last write failed on a full or read-only disk */
+	bool awaits_disk; /* atomic: the last write failed with a transient error */
 	/* The writer thread's, once it runs: */
-	int fd;
 	STAILQ_HEAD(, mail) written; /* but not yet synced */
 	struct loop_task task;
 	int r; /* the last error; appends are skipped until a rewrite succeeds */
@@ -134,8 +134,8 @@ static int journal_load(struct journal *journal,
 		r = format_check_version(journal->path, journal_newest_version(buf_span(&all)));
 	if (r == 0)
 		journal->n_bytes = journal_read(buf_span(&all), fn, arg);
-	if (r == 0 && journal->fd >= 0 && journal->n_bytes < all.len &&
-	    ftruncate(journal->fd, (off_t)journal->n_bytes) < 0)
+	if (r == 0 && journal->r == 0 && journal->n_bytes < all.len &&
+	    truncate(journal->path, (off_t)journal->n_bytes) < 0)
 		r = err_new(-errno);
 	buf_fini(&all);
 	return r == -ENOENT ? 0 : err_pass(r);
@@ -143,18 +143,21 @@ static int journal_load(struct journal *journal,
 
 /* ---- the writer thread ---- */
 
-static int journal_rewrite(struct journal *journal, struct span records)
+/* args[0] has further flags for open(). Without `in`, it syncs the file. */
+static int append_or_sync(const struct disk_op *op)
 {
-	int r = small_file_write(journal->path, records, 0600);
+	CLEANUP(fd_drop)
+	int fd = open(op->path, O_WRONLY | O_APPEND | O_CLOEXEC | (int)op->args[0]);
 
-	if (r < 0)
-		return err_pass(r);
-	int fd = open(journal->path, O_WRONLY | O_APPEND | O_CLOEXEC);
-	if (fd < 0)
+	if (fd < 0 || (!op->in.len && fdatasync(fd) < 0))
 		return err_new(-errno);
-	fd_drop(&journal->fd);
-	journal->fd = fd;
-	return 0;
+	return err_pass(fd_write_all(fd, op->in));
+}
+
+static int journal_append(const struct journal *journal, struct span records, int flags)
+{
+	return disk_call((struct disk_op){ append_or_sync, journal->path, records,
+					   .args = { (uint64_t)flags }, .is_write = true });
 }
 
 static void on_journal_batch_done(struct mail *mail, bool dropped)
@@ -170,8 +173,8 @@ static void on_journal_batch_done(struct mail *mail, bool dropped)
  * next process that its history is lost, and all edges then revalidate their caches. */
 static void journal_truncate(struct journal *journal)
 {
-	bool is_empty =
-		truncate(journal->path, 0) == 0 ? fdatasync(journal->fd) == 0 : errno == ENOENT;
+	int r = journal_append(journal, SPAN_NONE, O_TRUNC);
+	bool is_empty = r == 0 || r == -ENOENT;
 
 	if (!__atomic_exchange_n(&journal->is_truncated, true, __ATOMIC_RELEASE))
 		LOG_ERROR("cluster.events_unsaved", kv_str("file", journal->path),
@@ -186,11 +189,11 @@ static void journal_sync(void *arg)
 	struct journal *journal = OBJ_CAST(struct journal, arg, JOURNAL_KIND);
 	struct mail *mail;
 
-	if (journal->r == 0 && fdatasync(journal->fd) < 0)
-		journal->r = err_new(-errno);
+	if (journal->r == 0)
+		journal->r = journal_append(journal, SPAN_NONE, 0);
 	if (journal->r < 0)
 		journal_truncate(journal);
-	__atomic_store_n(&journal->lacks_space, storage_is_unwritable(journal->r),
+	__atomic_store_n(&journal->awaits_disk, disk_error_is_transient(journal->r),
 			 __ATOMIC_RELEASE);
 	while ((mail = STAILQ_FIRST(&journal->written))) {
 		STAILQ_REMOVE_HEAD(&journal->written, link);
@@ -204,9 +207,9 @@ static int journal_write_batch(struct journal *journal, const struct journal_bat
 	if (batch->records.failed)
 		return err_new(-ENOMEM);
 	if (batch->is_rewrite)
-		return err_pass(journal_rewrite(journal, buf_span(&batch->records)));
+		return err_pass(small_file_write(journal->path, buf_span(&batch->records), 0600));
 	return journal->r < 0 ? journal->r
-			      : err_pass(fd_write_all(journal->fd, buf_span(&batch->records)));
+			      : err_pass(journal_append(journal, buf_span(&batch->records), 0));
 }
 
 /* The mailbox closes only after the thread has ended, and nothing is posted after that. */
@@ -216,6 +219,7 @@ static void on_journal_batch(struct mail *mail, bool dropped)
 	struct journal *journal = batch->journal;
 
 	MUST(!dropped);
+	disk_call_set_limit(DISK_LIMIT_MS);
 	journal->r = journal_write_batch(journal, batch);
 	buf_fini(&batch->records);
 	STAILQ_INSERT_TAIL(&journal->written, &batch->mail, link);
@@ -227,14 +231,15 @@ static void on_journal_batch(struct mail *mail, bool dropped)
 /* Purge numbers start at the clock, so they are not reused even if none of them is saved. */
 static int journal_open_file(struct journal *journal)
 {
-	journal->fd = open(journal->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-	int r = journal->fd < 0 ? err_new(-errno) : 0;
+	CLEANUP(fd_drop)
+	int fd = open(journal->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	int r = fd < 0 ? err_new(-errno) : 0;
 
 	if (!storage_is_unwritable(r))
 		return r;
 	LOG_WARN("cluster.events_unsaved", kv_str("file", journal->path), kv_err(r));
 	journal->r = r;
-	journal->is_truncated = journal->lacks_space = true;
+	journal->is_truncated = journal->awaits_disk = true;
 	return 0;
 }
 
@@ -247,7 +252,6 @@ int journal_open(const char *dir, void (*fn)(void *arg, const struct signed_even
 	if (!journal)
 		return err_new(-ENOMEM);
 	journal->out = *out;
-	journal->fd = -1;
 	journal->compact_bytes = COMPACT_BYTES;
 	STAILQ_INIT(&journal->written);
 	journal->task = (struct loop_task){ .fn = journal_sync, .arg = journal };
@@ -279,7 +283,6 @@ void journal_close(struct journal *journal)
 		return;
 	loop_thread_stop(&journal->thread);
 	loop_thread_fini(&journal->thread);
-	fd_drop(&journal->fd);
 	free(journal->path);
 	OBJ_FREE(journal);
 }
@@ -292,7 +295,7 @@ bool journal_needs_rewrite(const struct journal *journal)
 
 bool journal_can_recover(const struct journal *journal)
 {
-	return __atomic_load_n(&journal->lacks_space, __ATOMIC_ACQUIRE) &&
+	return __atomic_load_n(&journal->awaits_disk, __ATOMIC_ACQUIRE) &&
 	       storage_has_space(journal->path);
 }
 
@@ -315,7 +318,7 @@ int journal_write(struct journal *journal, struct buf *records, bool is_rewrite,
 		journal->n_bytes = 0;
 		journal->compact_bytes = MAX(2 * records->len, (size_t)COMPACT_BYTES);
 		__atomic_store_n(&journal->is_truncated, false, __ATOMIC_RELEASE);
-		__atomic_store_n(&journal->lacks_space, false, __ATOMIC_RELEASE);
+		__atomic_store_n(&journal->awaits_disk, false, __ATOMIC_RELEASE);
 	}
 	journal->n_bytes += records->len;
 	mailbox_post(&journal->thread.mailbox, &batch->mail);

@@ -2,7 +2,8 @@
  *
  * purge_journal: the write-ahead log of this member's events (purges), in its identity directory.
  * An event is sent only after it is written, so a crash cannot lose one that other members have. A
- * separate thread writes, with one sync for each batch.
+ * separate thread writes, with one sync for each batch. If the disk fails or hangs, events are sent
+ * unsaved.
  *
  * The owner opens and closes the journal. All other calls come from the cluster thread.
  */
@@ -40,7 +41,7 @@ size_t journal_read(struct span file, void (*fn)(void *arg, const struct signed_
 		    void *arg);
 /* Whether the file needs a rewrite with the retained events: it is too long, or a write failed. */
 bool journal_needs_rewrite(const struct journal *journal);
-/* Its disk was full or read-only, and has space now. */
+/* Its disk was full, read-only, failing or hung, and seems to work again. */
 bool journal_can_recover(const struct journal *journal);
 /* Appends the record of one event. */
 void journal_put(struct buf *out, struct pb_decoder *decoder, const struct signed_event *event);

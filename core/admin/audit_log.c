@@ -10,6 +10,7 @@
 
 #include "core/admin/admin.h"
 #include "core/base/crypto.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
@@ -27,6 +28,7 @@ static const struct metric_def failures = {
 struct audit {
 	const char *path;
 	int fd;
+	bool has_hung; /* an abandoned call may use the descriptor, so it stays open */
 	struct metric_block *metrics;
 };
 
@@ -102,24 +104,30 @@ static uint64_t first_entry_version(struct span start)
 
 const struct format audit_format = { first_entry_version, TAIL_BYTES };
 
-static int audit_check_format(const struct audit *audit)
+static int audit_check_format(int fd, const char *path)
 {
 	CLEANUP(buf_fini) struct buf tail;
-	off_t end = audit_read_tail(audit->fd, &tail);
-	int r = end < 0 ? (int)end : format_check(&audit_format, audit->path);
+	off_t end = audit_read_tail(fd, &tail);
+	int r = end < 0 ? (int)end : format_check(&audit_format, path);
 
 	if (r == 0)
-		r = format_check_version(audit->path,
+		r = format_check_version(path,
 					 first_entry_version(last_valid_line(buf_span(&tail))));
 	return err_pass(r);
+}
+
+static int open_for_append(const struct disk_op *op)
+{
+	int fd = open(op->path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640);
+
+	return fd < 0 ? err_new(-errno) : fd;
 }
 
 static int audit_open_file(struct audit *audit)
 {
 	if (audit->fd < 0)
-		audit->fd = open(audit->path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
-				 0640);
-	return audit->fd < 0 ? err_new(-errno) : 0;
+		audit->fd = disk_call((struct disk_op){ open_for_append, .path = audit->path });
+	return MIN(audit->fd, 0);
 }
 
 int audit_open(const char *path, struct audit **ret_audit)
@@ -140,7 +148,8 @@ int audit_open(const char *path, struct audit **ret_audit)
 		return err_pass(r);
 	}
 	if (audit->fd >= 0)
-		(void)audit_check_format(audit); /* reports a newer file at startup */
+		(void)audit_check_format(audit->fd,
+					 audit->path); /* reports a newer file at startup */
 	*ret_audit = audit;
 	return 0;
 }
@@ -149,7 +158,8 @@ void audit_close(struct audit *audit)
 {
 	if (!audit)
 		return;
-	fd_drop(&audit->fd);
+	if (!audit->has_hung)
+		fd_drop(&audit->fd);
 	metric_block_free(audit->metrics);
 	free(audit);
 }
@@ -214,29 +224,72 @@ bool audit_covers(const struct admin_request *request)
 	       (request->caller.may_change || request->caller.operator_name);
 }
 
+/* `in` has the actor, the method and the target, each with its NUL, and then the entry. */
+static int append_under_lock(const struct disk_op *op)
+{
+	char hash[AUDIT_HASH_TEXT] = "";
+	int fd = (int)op->args[0];
+	struct audit_entry entry;
+
+	memcpy(&entry, op->in.at + op->in.len - sizeof(entry), sizeof(entry));
+	entry.actor = (const char *)op->in.at;
+	entry.method = strchr(entry.actor, '\0') + 1;
+	entry.target = strchr(entry.method, '\0') + 1;
+	audit_lock(fd);
+	int r = audit_check_format(fd, op->path);
+	if (r == 0)
+		r = audit_append(fd, &entry, hash);
+	(void)flock(fd, LOCK_UN);
+	buf_add_str(op->out, hash);
+	return err_pass(r);
+}
+
 void audit_add(struct audit *audit, const struct audit_entry *entry)
 {
-	char hash[AUDIT_HASH_TEXT] = "-";
+	CLEANUP(buf_fini) struct buf in;
+	CLEANUP(buf_fini) struct buf hash;
 	int r = audit->path ? audit_open_file(audit) : 0;
 
-	if (audit->fd >= 0) {
-		audit_lock(audit->fd);
-		r = audit_check_format(audit);
-		if (r == 0)
-			r = audit_append(audit->fd, entry, hash);
-		(void)flock(audit->fd, LOCK_UN);
-	}
+	buf_init(&in, SIZE_MAX);
+	buf_init(&hash, AUDIT_HASH_TEXT);
+	buf_printf(&in, "%s%c%s%c%s%c", entry->actor, 0, entry->method, 0, entry->target, 0);
+	buf_add(&in, span_of(entry, sizeof(*entry)));
+	if (audit->fd >= 0)
+		r = in.failed ? err_new(-ENOMEM)
+			      : disk_call((struct disk_op){ append_under_lock,
+							    audit->path,
+							    buf_span(&in),
+							    &hash,
+							    { (uint64_t)audit->fd },
+							    .is_write = true });
+	audit->has_hung |= r == -DISK_EHUNG;
 	if (r < 0) {
 		metric_add(audit->metrics, 0, 1);
 		LOG_ERROR("admin.audit", kv_str("file", audit->path), kv_err(r));
 	}
-	log_audit_entry(entry, r < 0 ? "-" : hash);
+	log_audit_entry(entry, r < 0 || !hash.len ? "-" : buf_text(&hash));
 }
 
-json_t *audit_latest(const struct audit *audit)
+static int copy_audit_tail(const struct disk_op *op)
 {
 	CLEANUP(buf_fini) struct buf tail;
-	json_t *entries = audit_read_tail(audit->fd, &tail) < 0 ? NULL : json_array();
+	off_t end = audit_read_tail((int)op->args[0], &tail);
+
+	buf_add(op->out, buf_span(&tail));
+	return (int)MIN(end, (off_t)0);
+}
+
+json_t *audit_latest(struct audit *audit)
+{
+	CLEANUP(buf_fini) struct buf tail;
+
+	buf_init(&tail, TAIL_BYTES);
+	int r = audit->fd < 0
+			? -EBADF
+			: disk_call((struct disk_op){ copy_audit_tail, audit->path, .out = &tail,
+						      .args = { (uint64_t)audit->fd } });
+	json_t *entries = r < 0 ? NULL : json_array();
+	audit->has_hung |= r == -DISK_EHUNG;
 	struct span rest = buf_span(&tail), line;
 
 	while (rest.len && span_cut(&rest, '\n', &line))

@@ -29,7 +29,7 @@ struct audit_entry {
 /* A failed write is only logged and counted, because a full disk must not prevent a drain. */
 void audit_add(struct audit *audit, const struct audit_entry *entry);
 /* The entries in the file's last 128 KiB, oldest first. The caller owns it. NULL: unreadable. */
-json_t *audit_latest(const struct audit *audit);
+json_t *audit_latest(struct audit *audit);
 
 struct audit_result {
 	bool is_intact;

@@ -71,6 +71,7 @@ static const char *const explanations[N_ERRNOS] = {
 	[EPIPE] = "; the reader has closed its end",
 	[EPROTO] = "; check that the peer is the expected program and version",
 	[EROFS] = "; remount it read-write, or use another directory",
+	[ETIME] = "the disk does not respond; check it, its mount and the kernel log",
 	[ETIMEDOUT] = "; check that the peer runs and is reachable",
 	[FORMAT_ENEWER] = "the file has a newer format than this release supports",
 };

@@ -12,6 +12,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/hash_avx2.h"
 #include "core/base/must.h"
 
@@ -50,7 +51,7 @@ uint64_t hash_file_stamp(const char *path, uint64_t seed)
 
 	if (!path)
 		return seed;
-	if (stat(path, &st) == 0) {
+	if (disk_stat(path, &st) == 0) {
 		identity.inode = st.st_ino;
 		identity.size = (uint64_t)st.st_size;
 		identity.s = (uint64_t)st.st_mtim.tv_sec;
@@ -63,7 +64,7 @@ uint64_t hash_file_status(const char *path, uint64_t seed)
 {
 	struct stat st;
 
-	if (!path || stat(path, &st) < 0)
+	if (!path || disk_stat(path, &st) < 0)
 		st = (struct stat){ 0 };
 	const uint64_t values[] = { st.st_dev,
 				    st.st_ino,

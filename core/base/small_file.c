@@ -8,15 +8,15 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
-int small_file_read(const char *path, struct buf *buf)
+static int read_whole_file(const struct disk_op *op)
 {
-	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
+	CLEANUP(fd_drop) int fd = open(op->path, O_RDONLY | O_CLOEXEC);
 
 	if (fd < 0)
 		return err_new(-errno);
@@ -30,10 +30,15 @@ int small_file_read(const char *path, struct buf *buf)
 			return err_new(-errno);
 		if (n == 0)
 			return 0;
-		buf_add(buf, span_of(piece, (size_t)n));
-		if (buf->failed)
+		buf_add(op->out, span_of(piece, (size_t)n));
+		if (op->out->failed)
 			return err_new(-EFBIG);
 	}
+}
+
+int small_file_read(const char *path, struct buf *buf)
+{
+	return disk_call((struct disk_op){ read_whole_file, path, .out = buf });
 }
 
 enum write_mode { REPLACE, REPLACE_NO_SYNC, CREATE };
@@ -64,10 +69,7 @@ static int sync_parent_dir(const char *path)
 		memcpy(dir, path, (size_t)(slash - path));
 		dir[slash - path] = '\0';
 	}
-	CLEANUP(fd_drop) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0 || fsync(fd) < 0)
-		return err_new(-errno);
-	return 0;
+	return err_pass(disk_sync(dir));
 }
 
 /* An existing file may be left from a crash, or be a symlink that would redirect root's write. */
@@ -86,16 +88,19 @@ static int write_temp_file(const char *path, struct span bytes, mode_t mode, enu
 	return 0;
 }
 
-static int write_atomically(const char *path, struct span bytes, mode_t mode,
-			    enum write_mode method)
+static int replace_through_temp_file(const struct disk_op *op)
 {
+	const enum write_mode method = (enum write_mode)op->args[1];
+	const char *path = op->path;
 	char temp_path[SMALL_FILE_PATH_MAX + 16];
 	int r;
 
 	if (strlen(path) >= SMALL_FILE_PATH_MAX)
 		return err_new(-ENAMETOOLONG);
 	snprintf(temp_path, sizeof(temp_path), "%s.new%d", path, (int)getpid());
-	r = write_temp_file(temp_path, bytes, mode, method);
+	r = write_temp_file(temp_path, op->in, (mode_t)op->args[0], method);
+	if (r == 0 && !disk_call_may_commit())
+		r = -DISK_EHUNG;
 	if (r == 0 && method != CREATE)
 		r = rename(temp_path, path) < 0 ? -errno : 0;
 	else if (r == 0)
@@ -103,6 +108,13 @@ static int write_atomically(const char *path, struct span bytes, mode_t mode,
 	if (r < 0 || method == CREATE)
 		(void)unlink(temp_path);
 	return r < 0 || method == REPLACE_NO_SYNC ? err_pass(r) : sync_parent_dir(path);
+}
+
+static int write_atomically(const char *path, struct span bytes, mode_t mode,
+			    enum write_mode method)
+{
+	return disk_call((struct disk_op){ replace_through_temp_file, path, bytes,
+					   .args = { mode, method }, .is_write = true });
 }
 
 int small_file_write(const char *path, struct span bytes, mode_t mode)
@@ -124,15 +136,16 @@ int small_file_check_regular(const char *path)
 {
 	struct stat st;
 
-	return stat(path, &st) == 0 && !S_ISREG(st.st_mode) ? err_new(-ENOTSUP) : 0;
+	return disk_stat(path, &st) == 0 && !S_ISREG(st.st_mode) ? err_new(-ENOTSUP) : 0;
 }
 
 int small_file_check_private(const char *path)
 {
 	struct stat st;
+	int r = disk_stat(path, &st);
 
-	if (stat(path, &st) < 0)
-		return err_new(-errno);
+	if (r < 0)
+		return err_pass(r);
 	return (st.st_mode & 027) != 0 ? err_new(-EPERM) : 0;
 }
 
@@ -142,8 +155,9 @@ int make_parent_dirs(char *path, size_t from, mode_t mode)
 		if (slash == path)
 			continue;
 		*slash = '\0';
-		if (mkdir(path, mode) < 0 && errno != EEXIST)
-			return err_new(-errno);
+		int r = disk_mkdir(path, mode);
+		if (r < 0)
+			return err_pass(r);
 		*slash = '/';
 	}
 	return 0;
@@ -156,18 +170,23 @@ int small_file_path(const char *dir, const char *name, char *ret_path)
 	return n < 0 || n >= SMALL_FILE_PATH_MAX ? err_new(-ENAMETOOLONG) : 0;
 }
 
-bool storage_has_space(const char *path)
+static int check_free_space(const struct disk_op *op)
 {
 	char copy[SMALL_FILE_PATH_MAX];
 	struct statvfs fs;
 
-	snprintf(copy, sizeof(copy), "%s", path);
+	snprintf(copy, sizeof(copy), "%s", op->path);
 	char *directory = dirname(copy);
-	if (statvfs(directory, &fs) < 0 && statvfs(dirname(directory), &fs) < 0)
-		return true;
+	if (statvfs(directory, &fs) < 0 && (errno == EIO || statvfs(dirname(directory), &fs) < 0))
+		return errno != EIO;
 	/* File systems without a limit report a total of 0. */
 	return !(fs.f_flag & ST_RDONLY) && (fs.f_bfree > 0 || fs.f_blocks == 0) &&
 	       (fs.f_ffree > 0 || fs.f_files == 0);
+}
+
+bool storage_has_space(const char *path)
+{
+	return disk_call((struct disk_op){ check_free_space, .path = path }) > 0;
 }
 
 void hex_write(struct span bytes, char *text)

@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "core/base/crypto.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 
 /* `name` is NULL for the salt. */
@@ -44,7 +45,7 @@ int secret_store_add(const char *state_dir, const struct secret_ref *ref, struct
 	if (r == 0 && !has_value)
 		r = small_file_write(path, span_first(salted, SECRET_SALT_BYTES), 0600);
 	if (r == 0) /* the salt's time is the secret's age */
-		(void)utimensat(AT_FDCWD, path, NULL, 0);
+		(void)disk_touch(path);
 	return err_pass(r);
 }
 
@@ -109,15 +110,17 @@ static const char *next_visible_name(DIR *dir)
 void secret_store_list_refs(const char *files_dir, struct buf *out)
 {
 	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(secret_dir_drop)
-	DIR *dir = small_file_path(files_dir, SECRET_REF_DIR, path) == 0 ? opendir(path) : NULL;
+	CLEANUP(buf_fini) struct buf names;
 	struct secret_ref ref;
 
-	out->failed |= !dir && errno != ENOENT;
-	for (const char *name; (name = next_visible_name(dir));) {
-		(void)small_file_path(SECRET_REF_DIR, name, path);
-		int r = read_ref_file(files_dir, path, &ref);
-
+	buf_init(&names, SIZE_MAX);
+	int r = small_file_path(files_dir, SECRET_REF_DIR, path);
+	if (r == 0)
+		r = disk_list(path, &names);
+	out->failed |= r < 0 && r != -ENOENT;
+	for (struct span rest = buf_span(&names), name; rest.len && span_cut(&rest, '\0', &name);) {
+		(void)small_file_path(SECRET_REF_DIR, (const char *)name.at, path);
+		r = read_ref_file(files_dir, path, &ref);
 		if (r == 0)
 			secret_ref_print(&ref, out);
 		out->failed |= r < 0 && r != -EINVAL;

@@ -10,6 +10,7 @@
 #include <sys/inotify.h>
 #include <sys/stat.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
@@ -93,20 +94,26 @@ void file_watch_free(struct file_watch *watch)
 	OBJ_FREE(watch);
 }
 
-void file_watch_path(struct file_watch *watch, const char *path)
+/* If the descriptor is closed meanwhile, the call fails or adds a needless watch. */
+static int add_dir_watch(const struct disk_op *op)
 {
 	const uint32_t mask =
 		IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO | IN_ONLYDIR;
-	const char *slash = strrchr(path, '/');
 	char dir[PATH_MAX];
 	struct stat st;
 
-	if (watch->notify_fd < 0)
-		return;
-	snprintf(dir, sizeof(dir), "%s", path);
-	if (slash && (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode)))
-		dir[MAX(slash - path, 1)] = '\0';
-	(void)inotify_add_watch(watch->notify_fd, dir, mask);
+	snprintf(dir, sizeof(dir), "%s", op->path);
+	if (stat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
+		dir[disk_dir_of(dir).len] = '\0';
+	(void)inotify_add_watch((int)op->args[0], dir, mask);
+	return 0;
+}
+
+void file_watch_path(struct file_watch *watch, const char *path)
+{
+	if (watch->notify_fd >= 0)
+		(void)disk_call((struct disk_op){ add_dir_watch, path,
+						  .args = { (uint64_t)watch->notify_fd } });
 }
 
 enum file_change file_change_of(struct file_stamps *stamps, uint64_t stamp)

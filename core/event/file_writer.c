@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "core/base/clock.h"
+#include "core/base/disk_call.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
@@ -101,31 +102,33 @@ static bool writer_counts(struct open_writer *writer, off_t size, int max_wait_s
 	return !has_expired || has_shrunk;
 }
 
-static struct stat stat_or_zero(const char *path)
+static int check_for_writer(const struct disk_op *op)
 {
+	int watch = watch_file(op->path);
 	struct stat st;
 
-	return stat(path, &st) == 0 ? st : (struct stat){ 0 };
+	(void)disk_stat(op->path, &st);
+	pthread_mutex_lock(&writers.lock);
+	read_inotify_events();
+	struct open_writer *writer = find_writer(watch);
+	bool is_open = writer && writer_counts(writer, st.st_size, (int)op->args[0]);
+	pthread_mutex_unlock(&writers.lock);
+	return is_open;
 }
 
 bool file_writer_is_open(const char *path, int max_wait_s)
 {
-	int watch = watch_file(path);
-
-	pthread_mutex_lock(&writers.lock);
-	read_inotify_events();
-	struct open_writer *writer = find_writer(watch);
-	bool is_open = writer && writer_counts(writer, stat_or_zero(path).st_size, max_wait_s);
-	pthread_mutex_unlock(&writers.lock);
-	return is_open;
+	return disk_call((struct disk_op){ check_for_writer, path,
+					   .args = { (uint64_t)max_wait_s } }) > 0;
 }
 
 struct file_writer_state file_writer_state(const char *path)
 {
 	bool is_open = file_writer_is_open(path, FILE_WRITER_MAX_WAIT_S);
-	uint64_t inode = stat_or_zero(path).st_ino;
+	struct stat st;
 
-	return (struct file_writer_state){ is_open, hash_file_status(path, is_open), inode };
+	(void)disk_stat(path, &st);
+	return (struct file_writer_state){ is_open, hash_file_status(path, is_open), st.st_ino };
 }
 
 /* A truncated file is empty at once, but the event comes only when its blocks have been freed. The
@@ -134,7 +137,7 @@ static void wait_for_truncation(const char *path)
 {
 	struct stat st;
 
-	if (stat(path, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size > 0)
+	if (disk_stat(path, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size > 0)
 		return;
 	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (fd >= 0)

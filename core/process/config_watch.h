@@ -6,9 +6,7 @@
  */
 #pragma once
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "core/base/buf.h"
 
 enum { SETTLE_POLL_MS = 250, SETTLE_POLLS = 4 };
 
@@ -16,8 +14,9 @@ struct conf;
 
 /* Starts zeroed. */
 struct config_watch {
-	uint64_t stamp, stamp_before, stamp_accepted;
-	unsigned n_same; /* polls without a change */
+	uint64_t stamp, stamp_accepted;
+	unsigned n_same;  /* polls without a change */
+	struct buf files; /* during a poll */
 };
 
 /* One poll: config_watch_begin(), config_watch_add() for each file, then one of the last two. */

@@ -6,10 +6,9 @@
  */
 #include "core/state/format_version.h"
 
-#include <fcntl.h>
 #include <stdio.h>
-#include <sys/stat.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/json.h"
 #include "core/base/obj.h"
@@ -94,21 +93,17 @@ int format_check_version(const char *path, uint64_t version)
 
 int format_check(const struct format *format, const char *path)
 {
-	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	struct stat st;
+	CLEANUP(buf_fini) struct buf bytes;
 
-	if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode) || st.st_size == 0)
-		return 0;
-	size_t len = MIN((size_t)st.st_size, format->peek_bytes);
-	CLEANUP(free_drop) uint8_t *bytes = malloc(len);
-	if (!bytes)
-		return err_new(-ENOMEM);
-	ssize_t n = pread(fd, bytes, len, 0);
-	const struct span start = span_of(bytes, n < 0 ? 0 : (size_t)n);
+	buf_init(&bytes, format->peek_bytes);
+	int r = disk_read_at(path, 0, format->peek_bytes, &bytes);
+	if (!bytes.len)
+		return r == -ENOMEM || r == -DISK_EHUNG ? err_pass(r) : 0;
+	const struct span start = buf_span(&bytes);
 	uint64_t version = first_line_version(start);
 	if (!version && format->version)
 		version = format->version(start);
-	explicit_bzero(bytes, len); /* it may be a private key */
+	explicit_bzero(bytes.at, bytes.len); /* it may be a private key */
 	return err_pass(format_check_version(path, version));
 }
 

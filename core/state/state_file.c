@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * state_file: saves state files, optionally in the background, and retries on a full disk.
+ * state_file: saves state files, optionally in the background, and retries on a failing disk.
  *
- * The retry thread and the writer thread each start on first use. The retry thread holds its lock
- * while it writes, which orders its write before any newer one to the same file. The writer has a
- * separate lock, so that a submission never waits for the disk. Its queue is a hash table by path,
+ * The retry thread and the writer thread each start on first use. Neither holds its lock while it
+ * writes, so no other thread waits for the disk behind them. A save cancels the file's retry, and
+ * disk_call() orders it after a retry that has begun.
+ * The writer's queue is a hash table by path,
  * which keeps the order of insertion. The configuration parser reads JSON, a subset of YAML.
  */
 #include "core/state/state_file.h"
@@ -33,7 +34,10 @@ const struct state_file state_plain = { .format = &format_plain, .mode = 0600 },
 /* ---- retries ---- */
 
 struct pending_save {
-	LIST_ENTRY(pending_save) link;
+	TAILQ_ENTRY(pending_save) link;
+	uint64_t round; /* of the last attempt */
+	int r;          /* its error; 0: none was made */
+	bool is_cancelled;
 	const struct format *format;
 	char path[SMALL_FILE_PATH_MAX];
 	mode_t mode;
@@ -43,54 +47,88 @@ struct pending_save {
 
 static struct {
 	pthread_mutex_t lock; /* protects what follows */
-	pthread_cond_t stopped;
+	pthread_cond_t wake;
 	bool is_started, has_thread;
 	pthread_t thread;
-	LIST_HEAD(, pending_save) files;
-} retries = { .lock = PTHREAD_MUTEX_INITIALIZER, .stopped = PTHREAD_COND_INITIALIZER };
+	TAILQ_HEAD(, pending_save) files;
+	struct pending_save *running; /* the retry thread frees it */
+} retries = { .lock = PTHREAD_MUTEX_INITIALIZER,
+	      .wake = PTHREAD_COND_INITIALIZER,
+	      .files = TAILQ_HEAD_INITIALIZER(retries.files) };
 
-static void pending_save_free(struct pending_save *file)
+static void pending_save_drop(struct pending_save *file)
 {
-	LIST_REMOVE(file, link);
+	if (!file->is_cancelled)
+		TAILQ_REMOVE(&retries.files, file, link);
+	file->is_cancelled = true;
+	if (file == retries.running)
+		return;
 	explicit_bzero(file->bytes, file->len); /* it may be a keyring */
 	free(file);
 }
 
+/* Returns 1 if the retry was cancelled. */
+static int write_pending_save(const struct disk_op *op)
+{
+	pthread_mutex_lock(&retries.lock);
+	const struct pending_save *file = retries.running->is_cancelled ? NULL : retries.running;
+	pthread_mutex_unlock(&retries.lock);
+	if (!file)
+		return 1;
+	if (storage_is_unwritable(file->r) && !storage_has_space(op->path))
+		return file->r;
+	int r = format_check(file->format, op->path);
+	return r < 0 ? r : small_file_write(op->path, op->in, file->mode);
+}
+
+/* With the lock held, which it releases meanwhile. */
 static void retry_save(struct pending_save *file)
 {
-	if (!storage_has_space(file->path))
-		return;
-	int r = format_check(file->format, file->path);
+	retries.running = file;
+	pthread_mutex_unlock(&retries.lock);
+	int r = disk_call((struct disk_op){ write_pending_save, file->path,
+					    span_of(file->bytes, file->len), .is_write = true });
 	if (r == 0)
-		r = small_file_write(file->path, span_of(file->bytes, file->len), file->mode);
-	if (storage_is_unwritable(r))
-		return;
-	if (r < 0)
+		LOG_INFO("storage.saved", kv_str("file", file->path));
+	else if (r < 0 && !disk_error_is_transient(r))
 		LOG_ERROR("storage.unsaved", kv_str("file", file->path), kv_err(r),
 			  kv_str("msg", "the retried write failed; it is not retried again"));
-	else
-		LOG_INFO("storage.saved", kv_str("file", file->path));
-	pending_save_free(file);
-	if (LIST_EMPTY(&retries.files))
+	pthread_mutex_lock(&retries.lock);
+	retries.running = NULL;
+	file->r = r;
+	if (file->is_cancelled || !disk_error_is_transient(r))
+		pending_save_drop(file);
+	if (TAILQ_EMPTY(&retries.files))
 		log_reminders_reset(); /* the next outage is reported at once */
 }
 
 static void *save_retry_thread(void *arg)
 {
-	struct pending_save *file, *next;
 	struct timespec until;
 
-	(void)arg;
 	pthread_mutex_lock(&retries.lock);
-	while (retries.is_started) {
+	for (uint64_t round = 1; retries.is_started; round++) {
+		for (struct pending_save *file = TAILQ_FIRST(&retries.files); file;) {
+			bool is_due = file->round != round;
+
+			file->round = round;
+			if (is_due)
+				retry_save(file);
+			file = is_due ? TAILQ_FIRST(&retries.files) : TAILQ_NEXT(file, link);
+		}
 		clock_gettime(CLOCK_MONOTONIC, &until);
 		until.tv_sec += STORAGE_RETRY_MS / 1000;
-		pthread_cond_clockwait(&retries.stopped, &retries.lock, CLOCK_MONOTONIC, &until);
-		LIST_FOREACH_SAFE (file, &retries.files, link, next)
-			retry_save(file);
+		if (retries.is_started)
+			pthread_cond_clockwait(&retries.wake, &retries.lock, CLOCK_MONOTONIC,
+					       &until);
 	}
 	pthread_mutex_unlock(&retries.lock);
-	return NULL;
+	return arg;
+}
+
+static int join_retry_thread(const struct disk_op *op)
+{
+	return -pthread_join((pthread_t)op->args[0], NULL);
 }
 
 void state_files_stop_retries(void)
@@ -100,12 +138,13 @@ void state_files_stop_retries(void)
 	pthread_mutex_lock(&retries.lock);
 	bool has_thread = retries.has_thread;
 	retries.is_started = retries.has_thread = false;
-	LIST_FOREACH_SAFE (file, &retries.files, link, next)
-		pending_save_free(file);
-	pthread_cond_signal(&retries.stopped);
+	TAILQ_FOREACH_SAFE (file, &retries.files, link, next)
+		pending_save_drop(file);
+	pthread_cond_signal(&retries.wake);
 	pthread_mutex_unlock(&retries.lock);
 	if (has_thread)
-		pthread_join(retries.thread, NULL);
+		(void)disk_call(
+			(struct disk_op){ join_retry_thread, "", .args = { retries.thread } });
 }
 
 /* Before each write or removal, so that a retry cannot undo it. */
@@ -114,9 +153,21 @@ static void save_retry_cancel(const char *path)
 	struct pending_save *file, *next;
 
 	pthread_mutex_lock(&retries.lock);
-	LIST_FOREACH_SAFE (file, &retries.files, link, next) {
+	TAILQ_FOREACH_SAFE (file, &retries.files, link, next) {
 		if (strcmp(file->path, path) == 0)
-			pending_save_free(file);
+			pending_save_drop(file);
+	}
+	pthread_mutex_unlock(&retries.lock);
+}
+
+void state_files_each_unsaved(void (*fn)(struct span dir, int r, void *arg), void *arg)
+{
+	const struct pending_save *file;
+
+	pthread_mutex_lock(&retries.lock);
+	TAILQ_FOREACH (file, &retries.files, link) {
+		if (file->r)
+			fn(disk_dir_of(file->path), file->r, arg);
 	}
 	pthread_mutex_unlock(&retries.lock);
 }
@@ -136,12 +187,14 @@ void state_file_retry(const struct state_file *kind, const char *path, struct sp
 		memcpy(file->bytes, bytes.at, bytes.len);
 	save_retry_cancel(path);
 	pthread_mutex_lock(&retries.lock);
-	LIST_INSERT_HEAD(&retries.files, file, link);
+	TAILQ_INSERT_TAIL(&retries.files, file, link);
 	if (!retries.is_started || strlen(path) >= sizeof(file->path))
-		pending_save_free(file);
+		pending_save_drop(file);
 	else if (!retries.has_thread)
 		retries.has_thread =
 			thread_create("state-retry", save_retry_thread, NULL, &retries.thread) == 0;
+	if (disk_call_hung()) /* the disk may be only slow, so the retry starts at once */
+		pthread_cond_signal(&retries.wake);
 	pthread_mutex_unlock(&retries.lock);
 }
 
@@ -161,7 +214,7 @@ int state_file_save(const struct state_file *file, const char *path, struct span
 		r = small_file_write_nosync(path, bytes, file->mode);
 	else if (r == 0)
 		r = small_file_write(path, bytes, file->mode);
-	if (storage_is_unwritable(r) && !file->no_retry)
+	if (disk_error_is_transient(r) && !file->no_retry)
 		state_file_retry(file, path, bytes);
 	return err_pass(r);
 }
@@ -177,9 +230,9 @@ int state_file_remove(const struct state_file *file, const char *path)
 	save_retry_cancel(path);
 	int r = format_check(file->format, path);
 
-	if (r == 0 && unlink(path) < 0 && errno != ENOENT)
-		r = err_new(-errno);
-	return err_pass(r);
+	if (r == 0)
+		r = disk_unlink(path);
+	return r == -ENOENT ? 0 : err_pass(r);
 }
 
 int state_file_save_json(const struct state_file *file, const char *path, const json_t *root)
@@ -231,8 +284,8 @@ static struct {
 	pthread_mutex_t lock; /* protects what follows */
 	pthread_cond_t changed;
 	pthread_t thread;
-	struct state_write *queue;
-	bool is_started, has_thread, is_writing;
+	struct state_write *queue, *running;
+	bool is_started, has_thread;
 } writer = { .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER };
 
 static void *state_writer_thread(void *arg)
@@ -247,12 +300,12 @@ static void *state_writer_thread(void *arg)
 			continue;
 		}
 		TABLE_DELETE(writer.queue, write);
-		writer.is_writing = true;
+		writer.running = write;
 		pthread_mutex_unlock(&writer.lock);
 		write->run(write);
-		write->free(write);
 		pthread_mutex_lock(&writer.lock);
-		writer.is_writing = false;
+		write->free(write);
+		writer.running = NULL;
 		pthread_cond_broadcast(&writer.changed);
 	}
 	pthread_mutex_unlock(&writer.lock);
@@ -283,6 +336,17 @@ static bool enqueue_write(struct state_write *write, struct state_write **ret_ol
 	return TABLE_ADD(writer.queue, span_str(write->path), write);
 }
 
+static int wait_for_writer(const struct disk_op *op)
+{
+	(void)op;
+	pthread_mutex_lock(&writer.lock);
+	MUST(!writer.has_thread || !pthread_equal(writer.thread, pthread_self())); /* deadlock */
+	while (writer.queue || writer.running)
+		pthread_cond_wait(&writer.changed, &writer.lock);
+	pthread_mutex_unlock(&writer.lock);
+	return 0;
+}
+
 void state_file_submit(struct state_write *write)
 {
 	struct state_write *older = NULL;
@@ -295,18 +359,30 @@ void state_file_submit(struct state_write *write)
 		older->free(older);
 	if (is_queued)
 		return;
-	state_files_flush();
+	(void)wait_for_writer(NULL);
 	write->run(write);
 	write->free(write);
 }
 
 void state_files_flush(void)
 {
+	(void)disk_call((struct disk_op){ wait_for_writer, .path = "" });
+}
+
+bool state_file_is_unsaved(const char *path)
+{
+	const struct pending_save *file;
+	struct state_write *write;
+
 	pthread_mutex_lock(&writer.lock);
-	MUST(!writer.has_thread || !pthread_equal(writer.thread, pthread_self())); /* deadlock */
-	while (writer.queue || writer.is_writing)
-		pthread_cond_wait(&writer.changed, &writer.lock);
+	TABLE_FIND(writer.queue, span_str(path), write);
+	bool is_unsaved = write || (writer.running && strcmp(writer.running->path, path) == 0);
 	pthread_mutex_unlock(&writer.lock);
+	pthread_mutex_lock(&retries.lock);
+	TAILQ_FOREACH (file, &retries.files, link)
+		is_unsaved |= strcmp(file->path, path) == 0;
+	pthread_mutex_unlock(&retries.lock);
+	return is_unsaved;
 }
 
 void state_files_start(void)

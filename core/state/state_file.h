@@ -4,14 +4,16 @@
  * (docs/reference/formats.md). Append-only logs and cache segments are not state files.
  *
  * A save replaces the whole file atomically. A file of a newer format is never loaded, replaced or
- * removed: the call logs `format.newer` and returns -FORMAT_ENEWER. A save that fails on a full or
- * read-only file system returns its error, and is then retried every second until it succeeds, or
- * until the file is saved again or removed.
+ * removed: the call logs `format.newer` and returns -FORMAT_ENEWER. A save that fails on a full,
+ * read-only, failing or hung disk returns its error, and is then retried every second until it
+ * succeeds, or until the file is saved again or removed.
  *
- * Any thread, unless stated otherwise. Calls block on the disk; see state_file_submit().
+ * Any thread, unless stated otherwise. Calls wait for the disk up to the thread's limit
+ * (disk_call.h); see also state_file_submit().
  */
 #pragma once
 
+#include "core/base/disk_call.h"
 #include "core/base/hash_table.h"
 #include "core/base/json.h"
 #include "core/state/format_version.h"
@@ -51,13 +53,18 @@ struct state_write {
 	char path[SMALL_FILE_PATH_MAX];
 	bool must_sync; /* for run(); also set if the write that this one replaced had it */
 	void (*run)(struct state_write *write);  /* encodes, saves and logs errors */
-	void (*free)(struct state_write *write); /* on either thread */
+	void (*free)(struct state_write *write); /* on either thread; it must not use this module */
 };
 /* Takes `write` and runs it on the writer thread, in order of submission. It replaces a queued
  * write of the same path. Without a thread or memory, it runs before this returns. */
 void state_file_submit(struct state_write *write);
-/* Waits until all submitted writes have finished. Not from run() or free(). */
+/* Waits until all submitted writes have finished, up to the thread's limit. Not from run() or
+ * free(). */
 void state_files_flush(void);
+/* Whether a submitted write or a retry of this file has yet to succeed. */
+bool state_file_is_unsaved(const char *path);
+/* Calls `fn`, which must not use the disk, for each file whose last retry failed. */
+void state_files_each_unsaved(void (*fn)(struct span dir, int r, void *arg), void *arg);
 
 /* Control thread. Before the start and after the stop, nothing is retried and submitted writes run
  * at once. The stop finishes the submitted writes and discards the retries. */

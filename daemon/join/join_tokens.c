@@ -197,7 +197,8 @@ static void pack_tokens(struct token_table *table, struct buf *text)
 	json_into(text, root);
 }
 
-static void publish_tokens(struct token_table *table)
+/* False: they are not saved. */
+static bool publish_tokens(struct token_table *table)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf text;
@@ -215,6 +216,7 @@ static void publish_tokens(struct token_table *table)
 		LOG_ERROR("token.unsaved", kv_err(r),
 			  kv_str("msg", "cannot publish or save the join tokens; check meridianctl "
 					"token list on each GTM"));
+	return r == 0;
 }
 
 /* ---- the admin route ---- */
@@ -230,6 +232,16 @@ static json_t *token_json(const struct token_table *table, const char *hash, jso
 	json_object_update_new(json, json_pack("{s:s#, s:s, s:s}", "id", hash, (int)JOIN_ID_DIGITS,
 					       "cluster", pin, "mark", mark_text));
 	return json;
+}
+
+static void publish_and_reply(struct token_table *table, struct admin_request *request,
+			      const char *hash, json_t *entry)
+{
+	json_t *json = token_json(table, hash, entry);
+
+	if (!publish_tokens(table))
+		json_object_set_new(json, "unsaved", json_true());
+	admin_reply_json(request, json);
 }
 
 static bool regions_are_valid(struct span regions)
@@ -292,10 +304,10 @@ static void create_token(struct token_table *table, struct admin_request *reques
 			   "until some expire; one token serves any number of hosts");
 		return;
 	}
-	admin_reply_json(request, json_object_set(table->tokens, hash, entry) == 0
-					  ? token_json(table, hash, entry)
-					  : NULL);
-	publish_tokens(table);
+	if (json_object_set(table->tokens, hash, entry) == 0)
+		publish_and_reply(table, request, hash, entry);
+	else
+		admin_reply_json(request, NULL);
 }
 
 static void revoke_token(struct token_table *table, struct admin_request *request)
@@ -308,8 +320,7 @@ static void revoke_token(struct token_table *table, struct admin_request *reques
 		if (id.len < JOIN_ID_DIGITS || !span_starts(span_str(hash), id))
 			continue;
 		json_object_set_new(entry, "revoked", json_true());
-		admin_reply_json(request, token_json(table, hash, entry));
-		publish_tokens(table);
+		publish_and_reply(table, request, hash, entry);
 		return;
 	}
 	admin_fail(request, 404, "no token has this ID; meridianctl token list shows them");

@@ -10,11 +10,11 @@
 #include "daemon/problems/own_problems.h"
 
 extern const struct feature rollout_feature, tokens_feature, evictions_feature, forget_feature,
-	drift_feature;
+	drift_feature, disk_problems_feature;
 
 static const struct feature *const all_features[MAX_FEATURES + 1] = {
 	&rollout_feature,      &tokens_feature,       &evictions_feature, &forget_feature,
-	&cert_renewal_feature, &own_problems_feature, &drift_feature,
+	&cert_renewal_feature, &own_problems_feature, &drift_feature,     &disk_problems_feature,
 };
 
 int features_open(struct features *features)

@@ -7,6 +7,7 @@
  */
 #include "daemon/lifecycle/startup_shutdown.h"
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/conf/conf_layers.h"
@@ -14,6 +15,7 @@
 #include "core/net/conn_limit.h"
 #include "core/tls/skipped_certs.h"
 #include "daemon/dashboard/dashboard_server.h"
+#include "daemon/lifecycle/exit_deadline.h"
 #include "daemon/lifecycle/worker_thread.h"
 
 #define DAEMON_KIND OBJ_KIND('d', 'm', 'o', 'n')
@@ -140,7 +142,9 @@ static void on_upgrade_begins(void *arg)
 static void on_upgrade_complete(void *arg)
 {
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
+	CLEANUP(exit_deadline_stop) struct exit_deadline deadline;
 
+	exit_deadline_start(&deadline);
 	MUST(daemon->phase != DAEMON_STARTING && !daemon->has_successor);
 	fault_injector_close(daemon->faults);
 	features_close(&daemon->features);
@@ -213,6 +217,7 @@ static int start_serving(struct daemon *daemon)
 	skipped_certs_log(false);
 	process_ready(daemon->start.ready_fd);
 	reload_start(daemon->reload);
+	disk_call_set_limit(DISK_LIMIT_MS); /* start-up needs its files, however long they take */
 	daemon_enter_phase(daemon, DAEMON_SERVING);
 	return 0;
 }
@@ -474,6 +479,8 @@ enum process_exit daemon_main(const struct daemon_ops *ops, const struct program
 	if (daemon_new(ops, start, &daemon, &status) < 0)
 		return status;
 	status = daemon_run(daemon);
+	CLEANUP(exit_deadline_stop) struct exit_deadline deadline;
+	exit_deadline_start(&deadline);
 	daemon_free(daemon);
 	return status;
 }

@@ -69,21 +69,12 @@ static int write_bundle_file(const char *dir, size_t from, const struct bundle_f
 	return err_pass(r);
 }
 
-static int sync_dir(const char *dir)
-{
-	CLEANUP(fd_drop) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	return fd < 0 || fsync(fd) < 0 ? err_new(-errno) : 0;
-}
-
 static int sync_tree_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
 {
-	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
-
 	(void)st;
 	(void)type;
 	(void)walk;
-	return fd < 0 || fsync(fd) < 0 ? errno : 0;
+	return -disk_sync(path);
 }
 
 static int sync_tree(const char *dir)
@@ -149,9 +140,9 @@ bool bundle_store_has(const char *state_dir, const struct bundle_id *id)
 	char path[SMALL_FILE_PATH_MAX];
 	struct stat st;
 
-	return store_path(state_dir, "bundles", id, path) == 0 && stat(path, &st) == 0 &&
+	return store_path(state_dir, "bundles", id, path) == 0 && disk_stat(path, &st) == 0 &&
 	       st.st_size == id->n_bytes && bundle_store_files_dir(state_dir, id, path) == 0 &&
-	       stat(path, &st) == 0;
+	       disk_stat(path, &st) == 0;
 }
 
 int bundle_store_read(const char *state_dir, const struct bundle_id *id, size_t offset,
@@ -159,23 +150,12 @@ int bundle_store_read(const char *state_dir, const struct bundle_id *id, size_t 
 {
 	char path[SMALL_FILE_PATH_MAX];
 	size_t len = offset < id->n_bytes ? MIN(max_bytes, id->n_bytes - offset) : 0;
+	size_t end = out->len + len;
 	int r = store_path(state_dir, "bundles", id, path);
 
-	if (r < 0)
-		return err_pass(r);
-	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return err_new(-errno);
-	if (len == 0)
-		return 0;
-	uint8_t *at = buf_reserve(out, len);
-	if (!at)
-		return err_new(-ENOMEM);
-	ssize_t n = pread(fd, at, len, (off_t)offset);
-	if (n != (ssize_t)len)
-		return err_new(n < 0 ? -errno : -EIO);
-	buf_grew(out, len);
-	return 0;
+	if (r == 0)
+		r = disk_read_at(path, offset, len, out);
+	return r == 0 && out->len != end ? err_new(-EIO) : err_pass(r);
 }
 
 static void prune_store_dir(const char *state_dir, const char *kind, const struct bundle_id *keep,
@@ -207,21 +187,34 @@ void bundle_store_prune(const char *state_dir, const struct bundle_id *keep, siz
 	pthread_mutex_unlock(&store_lock);
 }
 
+/* Points the link `path` to `in`, which ends with its NUL. */
+static int replace_current_link(const struct disk_op *op)
+{
+	char next[SMALL_FILE_PATH_MAX];
+
+	snprintf(next, sizeof(next), "%s.next", op->path);
+	(void)unlink(next);
+	if (symlink((const char *)op->in.at, next) < 0)
+		return err_new(-errno);
+	if (!disk_call_may_commit())
+		return err_new(-DISK_EHUNG);
+	if (rename(next, op->path) < 0)
+		return err_new(-errno);
+	next[disk_dir_of(next).len] = '\0';
+	return err_pass(disk_sync(next));
+}
+
 int bundle_store_set_current(const char *state_dir, const struct bundle_id *id)
 {
-	char link[SMALL_FILE_PATH_MAX], next[SMALL_FILE_PATH_MAX], dir[SMALL_FILE_PATH_MAX];
+	char link[SMALL_FILE_PATH_MAX], dir[SMALL_FILE_PATH_MAX];
 	int r = bundle_store_files_dir(state_dir, id, dir); /* the longest of the paths */
 
 	if (r < 0)
 		return err_pass(r);
+	const char *target = dir + strlen(state_dir) + strlen("/rollout/");
 	(void)store_path(state_dir, "current", NULL, link);
-	(void)store_path(state_dir, "current.next", NULL, next);
-	(void)unlink(next);
-	if (symlink(dir + strlen(state_dir) + strlen("/rollout/"), next) < 0 ||
-	    rename(next, link) < 0)
-		return err_new(-errno);
-	(void)store_path(state_dir, "", NULL, dir);
-	return err_pass(sync_dir(dir));
+	return disk_call((struct disk_op){ replace_current_link, link,
+					   span_of(target, strlen(target) + 1), .is_write = true });
 }
 
 bool bundle_store_identify(const char *state_dir, const char *files_dir, struct bundle_id *ret_id)
@@ -232,7 +225,7 @@ bool bundle_store_identify(const char *state_dir, const char *files_dir, struct 
 	struct stat st;
 
 	if (!slash || !hex_read(span_str(slash + 1), id.hash, sizeof(id.hash)) ||
-	    store_path(state_dir, "bundles", &id, path) < 0 || stat(path, &st) < 0)
+	    store_path(state_dir, "bundles", &id, path) < 0 || disk_stat(path, &st) < 0)
 		return false;
 	id.n_bytes = (uint32_t)st.st_size;
 	*ret_id = id;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "cluster/rollout/bundle_fetch.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 
 #define BUNDLE_ROUTE_KIND  OBJ_KIND('b', 'r', 't', 'e')
@@ -94,10 +95,8 @@ static void serve_bundle_chunk(struct bundle_route *route, struct admin_request 
 
 /* ---- uploads ---- */
 
-static void reset_bundle_upload(void *arg)
+static void reset_bundle_upload(struct bundle_upload *upload)
 {
-	struct bundle_upload *upload = OBJ_CAST(struct bundle_upload, arg, BUNDLE_UPLOAD_KIND);
-
 	loop_timer_stop(&upload->idle_timer);
 	buf_fini(&upload->bytes);
 	buf_init(&upload->bytes, BUNDLE_MAX_BYTES);
@@ -147,11 +146,25 @@ static void on_upload_saved(const struct bundle_id *id, int r, const char *error
 	end_bundle_upload(upload, 422, error);
 }
 
+/* Ends an idle upload, or one whose save waits for a hung disk. */
+static void on_upload_timer(void *arg)
+{
+	struct bundle_upload *upload = OBJ_CAST(struct bundle_upload, arg, BUNDLE_UPLOAD_KIND);
+
+	if (upload->save && !disk_calls_overdue(NULL, NULL))
+		loop_timer_set(&upload->idle_timer,
+			       mono_add_ms(loop_now(upload->route->env->loop), DISK_HUNG_MS / 5));
+	else
+		end_bundle_upload(upload, 422,
+				  "cannot save the bundle, because a disk does not respond; see "
+				  "meridianctl status");
+}
+
 static void save_bundle_upload(struct bundle_upload *upload, struct admin_request *request)
 {
 	struct bundle_route *route = upload->route;
 
-	loop_timer_stop(&upload->idle_timer);
+	loop_timer_set(&upload->idle_timer, mono_add_ms(loop_now(route->env->loop), DISK_HUNG_MS));
 	upload->save = bundle_save_start(route->pool, route->env->state_dir, &upload->id,
 					 &upload->bytes, on_upload_saved, upload);
 	upload->response = upload->save ? admin_defer(request) : NULL;
@@ -270,7 +283,7 @@ int bundle_route_new(const struct feature_env *env, struct thread_pool *pool, bu
 
 		*upload = (struct bundle_upload){ .kind = BUNDLE_UPLOAD_KIND, .route = route };
 		buf_init(&upload->bytes, BUNDLE_MAX_BYTES);
-		loop_timer_init(&upload->idle_timer, env->loop, reset_bundle_upload, upload);
+		loop_timer_init(&upload->idle_timer, env->loop, on_upload_timer, upload);
 	}
 	int r = admin_route_add(env->admin, "/rollout/bundle", ADMIN_GET | ADMIN_POST,
 				serve_bundle_route, route,

@@ -176,9 +176,7 @@ static int prepare_cert_dir(const struct cert_state *state)
 
 	if (r == 0)
 		r = format_check(&format_plain, state->spec->file);
-	if (r < 0)
-		return err_pass(r);
-	return mkdir(state->spec->dir, 0700) < 0 && errno != EEXIST ? err_new(-errno) : 0;
+	return err_pass(r < 0 ? r : disk_mkdir(state->spec->dir, 0700));
 }
 
 int cert_state_save(const struct cert_state *state, const struct acme_status *status)
@@ -253,7 +251,8 @@ void cert_state_restore(struct cert_state *state)
 {
 	const char *file = state->spec->file;
 
-	if (state->status.version == 0 || hash_file_stamp(file, 0) == state->file_stamp)
+	if (state->status.version == 0 || hash_file_stamp(file, 0) == state->file_stamp ||
+	    disk_call_hung())
 		return;
 	int r = bundle_write(state, buf_span(&state->bundle));
 	if (r < 0)

@@ -3,10 +3,10 @@
  * discover_file: reads servers from a file, or from all files of a directory, once writes have
  * settled. Each file keeps its last valid list, so that one invalid file blocks no other.
  */
-#include <dirent.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -65,13 +65,10 @@ static void list_files_fini(struct list_files *files)
 }
 
 /* Skips the temporary files of editors and of atomic renames. */
-static int is_list_file(const struct dirent *file)
+static bool is_list_file(struct span name)
 {
-	struct span name = span_str(file->d_name);
-
-	return file->d_name[0] != '.' &&
-	       (span_ends(name, SPAN_LIT(".yaml")) || span_ends(name, SPAN_LIT(".yml")) ||
-		span_ends(name, SPAN_LIT(".json")));
+	return span_ends(name, SPAN_LIT(".yaml")) || span_ends(name, SPAN_LIT(".yml")) ||
+	       span_ends(name, SPAN_LIT(".json"));
 }
 
 static int list_file_add(struct list_files *files, const char *dir, const char *name)
@@ -84,38 +81,34 @@ static int list_file_add(struct list_files *files, const char *dir, const char *
 	}
 	listed->state = file_writer_state(listed->path);
 	files->n++;
-	return 0;
-}
-
-static int compare_dirents(const struct dirent **a, const struct dirent **b)
-{
-	return strcmp((*a)->d_name, (*b)->d_name);
+	return disk_call_hung() ? err_new(-DISK_EHUNG) : 0;
 }
 
 static int scan_list_dir(const char *path, struct list_files *ret_files)
 {
-	struct dirent **names = NULL;
-	int n = scandir(path, &names, is_list_file, compare_dirents);
+	CLEANUP(buf_fini) struct buf names;
+	struct span name;
 
-	if (n < 0)
-		return err_new(-errno);
-	ret_files->at = calloc((size_t)n + 1, sizeof(*ret_files->at));
-	int r = ret_files->at ? 0 : err_new(-ENOMEM);
-	for (int i = 0; i < n; i++) {
-		if (r == 0)
-			r = list_file_add(ret_files, path, names[i]->d_name);
-		free(names[i]);
+	buf_init(&names, SIZE_MAX);
+	int r = disk_list(path, &names);
+	if (r < 0)
+		return err_pass(r);
+	ret_files->at = calloc(names.len / sizeof(".yml") + 1, sizeof(*ret_files->at));
+	r = ret_files->at ? 0 : err_new(-ENOMEM);
+	for (struct span rest = buf_span(&names); r == 0 && span_cut(&rest, '\0', &name);) {
+		if (is_list_file(name))
+			r = list_file_add(ret_files, path, (const char *)name.at);
 	}
-	free(names);
 	return err_pass(r);
 }
 
 static int find_list_files(const char *path, struct list_files *ret_files)
 {
 	struct stat st;
+	int r = disk_stat(path, &st);
 
-	if (stat(path, &st) < 0)
-		return err_new(-errno);
+	if (r < 0)
+		return err_pass(r);
 	if (S_ISDIR(st.st_mode))
 		return err_pass(scan_list_dir(path, ret_files));
 	ret_files->at = calloc(1, sizeof(*ret_files->at));

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -313,7 +314,7 @@ static bool source_awaits_content(const struct cred_source *source)
 	struct stat st;
 
 	return mono_diff_ms(mono_read(), source->changed_at) < EMPTY_WAIT_MS &&
-	       stat(source->setup.file, &st) == 0 && st.st_size == 0;
+	       disk_stat(source->setup.file, &st) == 0 && st.st_size == 0;
 }
 
 static bool source_poll_file(struct cred_source *source, const struct cred_updater *updater)
@@ -322,6 +323,8 @@ static bool source_poll_file(struct cred_source *source, const struct cred_updat
 		return true;
 	file_watch_path(updater->watch, source->setup.file);
 	uint64_t version = file_writer_state(source->setup.file).stamp;
+	if (disk_call_hung())
+		return false;
 	pthread_mutex_lock(&source->lock);
 	enum file_change news = file_change_of(&source->age, version);
 	pthread_mutex_unlock(&source->lock);

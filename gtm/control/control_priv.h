@@ -139,6 +139,7 @@ void gtm_state_load(struct gtm_control *control);
 void gtm_state_save_holds(struct gtm_control *control);
 /* Writes the parts that are due. */
 void gtm_state_save_due(struct gtm_control *control);
+bool gtm_overrides_are_unsaved(const struct gtm_control *control);
 /* Writes all parts, and waits for the disk. */
 void gtm_state_save_all(struct gtm_control *control);
 

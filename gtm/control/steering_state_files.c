@@ -168,6 +168,13 @@ void gtm_state_save_due(struct gtm_control *control)
 	save_steering_part(control, SAVED_LATENCY);
 }
 
+bool gtm_overrides_are_unsaved(const struct gtm_control *control)
+{
+	char path[SMALL_FILE_PATH_MAX];
+
+	return steering_state_path(control, SAVED_OVERRIDES, path) && state_file_is_unsaved(path);
+}
+
 /* A process without a view saves nothing: it may have failed to start beside one that is running.
  */
 void gtm_state_save_all(struct gtm_control *control)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -404,7 +405,7 @@ static void on_xfr_end(const struct xfr_in_result *result, void *arg)
 		return;
 	case XFR_IN_SAME:
 		release_lane(zone);
-		(void)utimensat(AT_FDCWD, zone->file, NULL, 0);
+		(void)disk_touch(zone->file);
 		confirm_zone(zone);
 		return;
 	case XFR_IN_FAILED:
@@ -489,7 +490,7 @@ static void init_secondary(struct zone_refresh *refresh, struct secondary_zone *
 					 .file = config->gtm->dns.zones[rule->zone_index].file };
 	loop_timer_init(&zone->timer, refresh->setup.loop, query_primary, zone);
 	read_soa_timers(zone, zone_set_at(config->zones, rule->zone_index));
-	if (stat(zone->file, &file) == 0)
+	if (disk_stat(zone->file, &file) == 0)
 		zone->confirmed_s = file.st_mtime;
 	expire_zone_if_due(zone);
 	loop_timer_set(&zone->timer, loop_now(refresh->setup.loop));
