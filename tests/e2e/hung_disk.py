@@ -36,7 +36,7 @@ MODES = {
     "nonsense": "read() returns garbage",
     "slow": "each fsync() takes SLOW_S",
 }
-SLOW_S = 2
+SLOW_S = 1.3
 
 
 class HungDisk:
@@ -78,8 +78,8 @@ class HungDisk:
 OPCODES = {1: "lookup", 2: "forget", 3: "getattr", 4: "setattr", 5: "readlink", 6: "symlink", 8: "mknod", 9: "mkdir",
            10: "unlink", 11: "rmdir", 12: "rename", 13: "link", 14: "open", 15: "read", 16: "write", 17: "statfs",
            18: "release", 20: "fsync", 26: "init", 27: "opendir", 28: "readdir", 29: "releasedir", 30: "fsyncdir",
-           35: "create", 36: "interrupt", 42: "forget"}
-CHANGES = {"setattr", "symlink", "mknod", "mkdir", "unlink", "rmdir", "rename", "link", "write", "create"}
+           35: "create", 36: "interrupt", 42: "forget", 51: "tmpfile"}
+CHANGES = {"setattr", "symlink", "mknod", "mkdir", "unlink", "rmdir", "rename", "link", "write", "create", "tmpfile"}
 SYNCS = {"fsync", "fsyncdir"}
 FAULTY = set(OPCODES.values()) - {"init", "forget", "interrupt", "release", "releasedir"}
 BLOCKED = {"hang": FAULTY, "hang-write": SYNCS | {"write"}, "hang-fsync": SYNCS, "hang-rename": {"rename"}, "slow": SYNCS}
@@ -165,6 +165,14 @@ class Files:
         flags, mode = r.numbers("II")
         entry = self.make(r, 16, lambda path: os.mknod(path, mode))
         return entry + self.handle(self.path(r.node, r.names(16)[0]), flags)
+
+    def tmpfile(self, r):
+        fd = os.open(self.path(r.node), os.O_TMPFILE | os.O_RDWR, 0o600)
+        node = r.unique | 1 << 63  # unused once the file is closed
+        self.nodes[node] = fd
+        attributes = bytearray(self.attributes(node))
+        struct.pack_into("<I", attributes, 64, 1)  # the link count, which the kernel decrements
+        return struct.pack("<Q32x", node) + attributes + struct.pack("<QI4x", fd, DIRECT_IO)
 
     def unlink(self, r):
         os.unlink(self.path(r.node, r.names()[0]))
