@@ -47,6 +47,9 @@ static int print_drains(struct buf *out, const json_t *root)
 		text_add_plain(out, string_at(root, "node"));
 		buf_add_str(out, ": no edge or origin drains are active\n");
 	}
+	if (flag_at(root, "unsaved"))
+		buf_add_str(out, "! The edge could not save this change, so a restart will undo "
+				 "it. See edge.drains in its log.\n");
 	return 0;
 }
 

@@ -328,12 +328,10 @@ int command_send(struct ctl *ctl, const struct api_request *req, json_t **ret_js
 		ctl->send(&ctl->api, &again, &answer);
 	}
 	if (answer.r == 0) {
-		if (json_is_true(json_object_get(answer.json, "unsaved")))
-			command_warn(ctl,
-				     "the change applies, but %s could not save it, so a restart "
-				     "may undo it; see meridianctl status",
-				     json_string_value(json_object_get(answer.json, "node"))
-					     ?: "the GTM");
+		if (span_eq(span_str(req->at), SPAN_LIT("@gtm")) &&
+		    json_is_true(json_object_get(answer.json, "unsaved")))
+			command_warn(ctl, "the change applies, but the GTM could not save it; see "
+					  "meridianctl status");
 		*ret_json = answer.json;
 		return COMMAND_OK;
 	}

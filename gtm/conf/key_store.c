@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cluster/identity/key_file_format.h"
+#include "core/base/clock.h"
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
 #include "core/process/privileges.h"
@@ -171,9 +172,11 @@ static int read_set_file(struct stored_keys *stored, struct key_set *ret_set)
 
 	buf_init(&text, KEY_SET_MAX_BYTES);
 	buf_init(&ignored, KEY_STORE_MAX_ERROR_BYTES);
-	if (!store_entry_path(stored->zone, "json", path) ||
-	    state_file_load(&set_file, path, &text) < 0)
-		return err_pass(key_set_init(ret_set));
+	int r = store_entry_path(stored->zone, "json", path)
+			? state_file_load(&set_file, path, &text)
+			: -ENOENT;
+	if (r < 0) /* a file on a slow disk is intact, and must not be replaced */
+		return err_pass(r == -DISK_EHUNG ? r : key_set_init(ret_set));
 	CLEANUP(json_drop)
 	json_t *json = json_from(buf_span(&text), text.len, error, sizeof(error));
 	if (key_set_from_json(json, stored->name, &ignored, ret_set) < 0) {
@@ -238,14 +241,35 @@ static int read_stored_keys(struct stored_keys *stored, struct buf *errors, stru
 	return err_new(-EINVAL);
 }
 
+/* The directory is used without a time limit, so a thread that has one tests it first. */
+static int lock_key_store(const struct gtm_dnssec_conf *conf)
+{
+	int64_t limit_ms = disk_call_set_limit(0);
+	struct timespec until;
+	struct stat st;
+
+	disk_call_set_limit(limit_ms);
+	if (!limit_ms)
+		return -pthread_mutex_lock(&store_mutex);
+	if ((conf->dir && disk_stat(conf->dir, &st) == -DISK_EHUNG) ||
+	    (conf->state && disk_stat(conf->state, &st) == -DISK_EHUNG))
+		return err_new(-DISK_EHUNG);
+	clock_gettime(CLOCK_REALTIME, &until);
+	until.tv_sec += disk_calls_overdue(NULL, NULL) ? 0 : limit_ms / MS_PER_S;
+	return pthread_mutex_timedlock(&store_mutex, &until) ? err_new(-EWOULDBLOCK) : 0;
+}
+
 int key_store_read(const struct gtm_zone_conf *zone, struct buf *errors, struct key_set *ret_set)
 {
 	struct stored_keys stored = { .zone = zone };
 
 	if (!zone->dnssec.dir) /* one file, which is replaced atomically */
 		return err_pass(read_stored_keys(&stored, errors, ret_set));
-	pthread_mutex_lock(&store_mutex);
-	int r = read_stored_keys(&stored, errors, ret_set);
+	*ret_set = (struct key_set){ 0 };
+	int r = lock_key_store(&zone->dnssec);
+	if (r < 0)
+		return err_pass(r);
+	r = read_stored_keys(&stored, errors, ret_set);
 	pthread_mutex_unlock(&store_mutex);
 	return r == 0 && stored.file_digest && !stored.is_mirror ? KEY_STORE_UNSAVED : r;
 }
@@ -323,9 +347,11 @@ int key_store_edit(const struct gtm_zone_conf *zone, key_store_fn fn, void *arg,
 	struct stored_keys stored = { .zone = zone };
 	CLEANUP(key_set_fini) struct key_set set = { 0 };
 	int lock = -1;
+	int r = lock_key_store(conf);
 
-	pthread_mutex_lock(&store_mutex);
-	int r = key_store_make_dirs(zone, NULL);
+	if (r < 0)
+		return err_pass(r);
+	r = key_store_make_dirs(zone, NULL);
 	if (r == 0 && conf->dir && conf->policy != GTM_POLICY_FILES) /* else it may be read-only */
 		r = lock_key_dir(conf->dir, &lock);
 	if (r == 0)
