@@ -17,7 +17,7 @@ from wait import until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a FUSE file system needs root")
 EDGE, WITNESS, GTM = "eu-west-1", "eu-west-2", "gtm-1"
-UNSAVED, DEADLINE_S = "could not save it", 60
+UNSAVED, DEADLINE_S = "could not save", 60
 
 
 def disk_problems(ctl, member: str) -> list[str]:
