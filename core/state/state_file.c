@@ -4,8 +4,7 @@
  *
  * The retry thread and the writer thread each start on first use. Neither holds its lock while it
  * writes, so no other thread waits for the disk behind them. A save cancels the file's retry, and
- * disk_call() orders it after a retry that has begun.
- * The writer's queue is a hash table by path,
+ * disk_call() orders it after a retry that has begun. The writer's queue is a hash table by path,
  * which keeps the order of insertion. The configuration parser reads JSON, a subset of YAML.
  */
 #include "core/state/state_file.h"
