@@ -5,8 +5,6 @@
  */
 #include "edge/guard/waf_upload.h"
 
-#include <ctype.h>
-
 #include "core/base/obj.h"
 
 #define CRLF SPAN_LIT("\r\n")
@@ -30,6 +28,8 @@ static struct span upload_take_value(struct span *text)
 	*text = span_from(*text, is_quoted);
 	struct span value = span_first(*text, span_find(*text, is_quoted ? '"' : ';'));
 
+	if (is_quoted && value.len == text->len)
+		return SPAN_NONE;
 	*text = span_from(*text, value.len + is_quoted);
 	for (size_t i = 0; i < value.len; i++) {
 		if (strchr(is_quoted ? "\\" : "\\\"' \t", value.at[i]))
@@ -68,18 +68,24 @@ void waf_upload_fini(struct waf_upload *upload)
 	buf_fini(&upload->kept);
 }
 
-/* A part with an empty file name is a field. */
+/* A part with an empty file name is a field, and `filename*` overrides `filename`. */
 static bool disposition_is_file(struct span value)
 {
-	if (!upload_skip(&value, ":") || !upload_skip(&value, "form-data") ||
-	    !upload_skip(&value, ";"))
+	bool is_file = false;
+
+	if (!upload_skip(&value, ":") || !upload_skip(&value, "form-data"))
 		return false;
-	if (upload_skip(&value, "name=") &&
-	    (!upload_take_value(&value).len || !upload_skip(&value, ";")))
-		return false;
-	if (!upload_skip(&value, "filename=") || !value.len)
-		return false;
-	return value.at[0] == '"' ? value.len > 1 && value.at[1] != '"' : isalnum(value.at[0]);
+	while (upload_skip(&value, ";")) {
+		if (upload_skip(&value, "filename*=utf-8''"))
+			return is_file && upload_take_value(&value).len && !value.len;
+		if (upload_skip(&value, "filename="))
+			is_file = true;
+		else if (!upload_skip(&value, "name="))
+			return false;
+		if (!upload_take_value(&value).len)
+			return false;
+	}
+	return is_file && !value.len;
 }
 
 /* Returns false if the line is incomplete. */
@@ -93,7 +99,7 @@ static bool upload_read_line(struct waf_upload *upload)
 		return false;
 	upload->at += len;
 	struct span line = span_first(rest, len - CRLF.len);
-	if (!span_ends(span_first(rest, len), CRLF)) {
+	if (span_find(span_first(rest, len), '\r') + CRLF.len != len) { /* a bare CR or LF */
 		upload->state = UPLOAD_FIELD;
 	} else if (upload->state == UPLOAD_FIELD) {
 		if (span_eq(line, span_of(upload->delimiter, upload->delimiter_len)) &&

@@ -40,6 +40,8 @@ static void test_only_the_content_of_files_is_omitted(void **state)
 		    FILE_PART "\r\n" PART("name=b") CONTENT "\r\n" FILE_PART END);
 	assert_copy(PART("name=a; filename=f") CONTENT END, PART("name=a; filename=f") END);
 	assert_copy(PART("filename=\"f\"; name=a") CONTENT END, PART("filename=\"f\"; name=a") END);
+	assert_copy(PART("name=a; filename=_f; filename*=utf-8''_f") CONTENT END,
+		    PART("name=a; filename=_f; filename*=utf-8''_f") END);
 }
 
 static void test_a_file_ends_wherever_the_boundary_occurs(void **state)
@@ -54,6 +56,10 @@ static void test_a_doubtful_file_is_kept(void **state)
 	static const char *const bodies[] = {
 		PART("name=a; filename=\"\"") CONTENT END,
 		PART("name=a; filename=") CONTENT END,
+		PART("name=a; filename=\"f") CONTENT END,
+		PART("name=a; filename=f; filename=\"\"") CONTENT END,
+		PART("name=a; filename=f; filename*=utf-8''") CONTENT END,
+		PART("name=a; filename=f\r\nX: y\rContent-Disposition: form-data") CONTENT END,
 		PART("name=\"a; filename=f\"") CONTENT END,
 		PART("name=\"a\\\"; filename=f\"") CONTENT END,
 		PART("name='a; filename=f'") CONTENT END,
