@@ -74,11 +74,13 @@ static enum exchange_step proxy_request(struct exchange *x)
 		return exchange_refuse(x, REASON_RESCUE_DECLINED);
 	if (has_cache && !x->is_rescued_out)
 		return enter_state(x, EXCHANGE_LOOKUP);
-	if (!proxy->buffer_request_bytes || x->request->body == HTTP_BODY_NONE || x->is_buffered)
+	if (!proxy->buffer_request_bytes || x->request->body == HTTP_BODY_NONE)
 		return enter_state(x, EXCHANGE_FETCH);
-	if (x->request->has_length && x->request->body_length > proxy->buffer_request_bytes)
+	if ((x->request->has_length && x->request->body_length > proxy->buffer_request_bytes) ||
+	    (x->buffer && x->buffer->n_bytes > proxy->buffer_request_bytes)) /* read by a guard */
 		return exchange_refuse(x, REASON_CLIENT_BODY_LARGE);
-	return exchange_buffer_body(x, proxy->buffer_request_bytes);
+	return x->is_buffered ? enter_state(x, EXCHANGE_FETCH)
+			      : exchange_buffer_body(x, proxy->buffer_request_bytes);
 }
 
 static enum exchange_step act_on_route(struct exchange *x)

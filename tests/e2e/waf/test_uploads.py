@@ -32,6 +32,8 @@ def edge(transport, tmp_path_factory):
     config = edge.program.config
     config["guards"] = [{"name": name, "waf": waf | {"audit_log": "audit.log"}} for name, waf in WAFS.items()]
     config["services"][0]["routes"] += [{"path": {"prefix": f"/{name}/"}, "guards": [name], "proxy": "app"} for name in WAFS]
+    config["services"][0]["routes"].append(
+        {"path": {"prefix": "/held/"}, "guards": ["pass"], "proxy": {"pool": "app", "buffer_request": "1MiB"}})
     edge.program.write_config()
     need_waf(edge)
     yield edge.over(transport).start()
@@ -115,6 +117,12 @@ def test_configured_limits(edge, framing):
     assert post(edge, "/pass/", form(file(MB), field(ATTACK)), framing) == 403
     assert post(edge, "/pass/", form(file(14 * MB)), framing) == 200
     assert post(edge, "/pass/", form(file(MB), field(b"a" * MB)), framing) == 200
+
+
+@tcp_only
+@pytest.mark.parametrize("framing", ["length", "chunked"])
+def test_buffer_request_limits_an_upload_that_the_waf_has_read(edge, framing):
+    assert [post(edge, "/held/", form(file(size)), framing) for size in (MB, 2 * MB)] == [200, 413]
 
 
 @tcp_only
