@@ -32,6 +32,8 @@ static bool selects_other_responses(struct span name)
 		"surrogate-key", "xkey",  "xkey-purge", "-softpurge"
 	};
 
+	if (span_ieq(name, SPAN_LIT("x-datadog-tags"))) /* a tracer adds it to every request */
+		return false;
 	for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
 		struct span ending = span_str(endings[i]);
 
@@ -53,9 +55,8 @@ static const char *parse_purge_pattern(struct span *target)
 	return is_prefix ? NULL : "the only supported pattern is a path that ends in .* or *";
 }
 
-/* Returns an error text, or NULL. */
-static const char *parse_purge_request(const struct http_head *head, enum purge_kind *ret_kind,
-				       struct span *ret_target)
+const char *purge_request_parse(const struct http_head *head, enum purge_kind *ret_kind,
+				struct span *ret_target)
 {
 	struct span method = SPAN_LIT("default");
 	bool is_pattern = span_ends(head->target, SPAN_LIT("*")) && !head->query.len;
@@ -149,7 +150,7 @@ enum exchange_step step_purge(struct exchange *x)
 
 	if (!prefixes_have(x->config->purge_allow, x->config->n_purge_allow, x->client.addr))
 		return exchange_refuse(x, REASON_METHOD_REFUSED);
-	const char *error = parse_purge_request(head, &kind, &target);
+	const char *error = purge_request_parse(head, &kind, &target);
 	if (error)
 		return respond_to_purge(x, REASON_PURGE_INVALID, error);
 	size_t size = head->authority.len + target.len + 1;

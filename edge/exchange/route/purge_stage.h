@@ -43,6 +43,9 @@ struct purge_request {
 /* `reason` is the result of identifying the client and the service. */
 bool purge_stage_applies(const struct exchange *x, enum close_reason reason);
 enum exchange_step step_purge(struct exchange *x);
+/* Returns an error text, or NULL. The target is borrowed from `head`. */
+const char *purge_request_parse(const struct http_head *head, enum purge_kind *ret_kind,
+				struct span *ret_target);
 
 /* Both release the control thread's reference. Only the second is safe after the workers' end. */
 void purge_request_reply(struct purge_request *request);

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """The HTTP method PURGE, as MediaWiki and WordPress plugins send it."""
 import contextlib
+import gzip
 import http.client
+import random
 
 import pytest
 
@@ -9,8 +11,10 @@ from cache_origin import ok
 from cache_site import CacheEdge, Site, read_response, request_bytes
 from cluster import WWW
 from h2_wire import H2
+from ports import free_port
 from share_site import Sharing
 from stall import stalled
+from test_cache_slices import File
 from wait import until
 
 ALLOW = {"allow": ["127.0.0.0/8"]}
@@ -28,6 +32,8 @@ def cache_edge(tmp_path_factory):
     config["services"].append({"name": "secure", "hosts": [SECURE], "https_only": True, "routes": [
         {"path": {"prefix": "/"}, "match": {"methods": ["GET"]}, "guards": ["closed"], "proxy": {"pool": "app"},
          "cache": {"store": "main"}}]})
+    edge.proxied = f"{edge.at.rsplit(':', 1)[0]}:{free_port()}"
+    config["listeners"].append({"name": "proxied", "address": edge.proxied, "proxy_protocol": {"trusted": ["127.0.0.0/8"]}})
     edge.program.write_config()
     try:
         yield edge.start()
@@ -65,6 +71,39 @@ def test_an_unlisted_client_is_refused(site):
     assert site.get(path, "PURGE", X_Forwarded_For=OUTSIDER).status == 405
     assert site.get(path, "PURGE", X_Forwarded_For=f"127.0.0.1, {OUTSIDER}").status == 405
     assert site.get(path).cache == "hit" and site.asked(path) == 1
+
+
+def test_the_proxy_protocol_names_the_client(h1):
+    path = stored(h1, h1.says(ok()))
+    for client, status, cache in ((OUTSIDER, 405, "hit"), ("127.0.0.9", 200, "miss")):
+        with h1.edge.client(20, h1.edge.proxied) as peer:
+            peer.sock.sendall(f"PROXY TCP4 {client} 127.0.0.1 4000 80\r\n".encode() + request_bytes(path, "PURGE"))
+            assert (read_response(peer).status, h1.get(path).cache) == (status, cache)
+
+
+def test_slices_and_compressed_copies_are_purged(h1):
+    old, new = (random.Random(seed).randbytes(200_000) for seed in (1, 2))
+    sliced = stored(h1, h1.says(File(old), "sliced"))
+    text = stored(h1, h1.says(ok("old " * 2000, Content_Type="text/plain"), "compress"))
+    until(lambda: h1.get(text, Accept_Encoding="gzip").field("Content-Length"), "the compressed copy is stored")
+    h1.says(File(new, '"v2"'), "sliced")
+    h1.says(ok("new " * 2000, Content_Type="text/plain"), "compress")
+    assert h1.get(sliced, "PURGE").status == h1.get(text, "PURGE").status == 200
+    assert h1.get(sliced, Range="bytes=150000-").body == new[150000:]
+    assert gzip.decompress(h1.get(text, Accept_Encoding="gzip").body) == b"new " * 2000
+
+
+def test_a_tracing_header_is_not_a_cache_tag(h1):
+    path = stored(h1, h1.says(ok()))
+    assert h1.get(path, "PURGE", x_datadog_tags="_dd.p.dm=-0").status == 200
+    assert h1.get(path).cache == "miss"
+
+
+def test_a_client_need_not_wait_for_the_response(h1):
+    path = stored(h1, h1.says(ok()))
+    with h1.client() as peer:
+        peer.sock.sendall(request_bytes(path, "PURGE"))
+    until(lambda: h1.get(path).cache == "miss", "it is purged")
 
 
 def test_redirects_methods_and_guards_do_not_apply(h1):
@@ -155,6 +194,9 @@ def test_a_reload_turns_it_off_and_on(h1):
     edge.reload()
     try:
         until(lambda: h1.get(path, "PURGE").body == b"fine", "PURGE reaches the origin")
+        assert h1.ask_http1(request_bytes(f"https://{WWW}{path}", "PURGE", {"Connection": "close"})).endswith(b"fine")
+        seen = h1.requests(path)[-1]
+        assert (seen.line, seen.header("X-Forwarded-Proto")) == (f"PURGE {path} HTTP/1.1", "http")
         assert edge.metric("meridian_config_restart_needed") == 0
         edge.program.config["purge"] = ALLOW | {"retention": "2h", "strict": "10s"}
         edge.reload()
