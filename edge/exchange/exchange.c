@@ -46,8 +46,15 @@ static bool uses_cache(const struct exchange *x)
  * starts an ordinary lookup. */
 static enum exchange_step bypass_cache(struct exchange *x)
 {
-	if (!x->lookup->hits_only)
+	const struct cache_lookup *lookup = x->lookup;
+
+	if (!lookup->hits_only) {
+		/* HEAD starts no fill, but would be a hit without the hold. */
+		if (x->request->method == HTTP_METHOD_HEAD && !lookup->bypass && lookup->stored &&
+		    lookup->stored->hold)
+			x->try_stale = lookup_try_stale;
 		return enter_state(x, EXCHANGE_FETCH);
+	}
 	lookup_discard(x);
 	if (!rescue_out_decide(x, false))
 		return exchange_refuse(x, REASON_RESCUE_DECLINED);

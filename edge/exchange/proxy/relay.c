@@ -40,6 +40,14 @@ static void log_invalid_handshake(const struct exchange *x, const struct http_he
 		 kv_uint("status", head->status));
 }
 
+static bool relay_try_stale(struct exchange *x)
+{
+	if (!x->try_stale || !x->try_stale(x))
+		return false;
+	fetch_leave(TAKE(x->fetch));
+	return true;
+}
+
 static void on_relay_head(void *arg, struct http_head *head, bool end)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
@@ -47,6 +55,8 @@ static void on_relay_head(void *arg, struct http_head *head, bool end)
 	if (x->is_local)
 		return;
 	x->first_byte_us = exchange_elapsed_us(x);
+	if (allows_stale_if_error(head->status) && relay_try_stale(x))
+		return;
 	int r = x->upgrade.len || head->body == HTTP_BODY_TUNNEL
 			? tunnel_check_response(x->request, x->upstream, head,
 						fetch_arena(x->fetch))
@@ -117,7 +127,7 @@ static void on_relay_failed(void *arg, enum close_reason reason)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (!x->is_local)
+	if (!x->is_local && !relay_try_stale(x))
 		exchange_fail(x, rescue_out_failure_reason(x, reason));
 }
 

@@ -66,7 +66,8 @@ struct exchange {
 	struct bandwidth_filter *bandwidth;
 	struct rescue_out *rescue;
 	struct cache_lookup *lookup;
-	struct peer_serve *peer_serve; /* the request is another edge's cache fill */
+	bool (*try_stale)(struct exchange *x); /* hides a failure of `fetch`; may be NULL */
+	struct peer_serve *peer_serve;         /* the request is another edge's cache fill */
 	struct file_send *file;
 	struct mirror *mirror; /* on the heap; NULL once it has the whole request */
 	struct outcome_tracker *outcome;
