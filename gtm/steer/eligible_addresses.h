@@ -15,6 +15,7 @@ enum answer_tier {
 	TIER_ENABLED, /* all that were not taken out by an operator */
 	TIER_ALL,
 };
+enum { STEP_UNRESOLVED = TIER_ALL + 2 }; /* a `fail_open_step`: CNAMEs that do not resolve */
 
 /* One pass over a name's regions. */
 struct fill_options {

@@ -119,7 +119,7 @@ static int fill_alone(struct steer_table *table, size_t name, uint8_t region)
 	opts.has_unresolved = true;
 	if (r == 0 && row->has_cname && !table->conf->names[name].n_fallback &&
 	    !steer_site_n_edges(site))
-		r = fill_step(table, name, region, opts, TIER_ALL + 2);
+		r = fill_step(table, name, region, opts, STEP_UNRESOLVED);
 	return err_pass(r);
 }
 
@@ -145,7 +145,7 @@ static int fill_each_alone(struct steer_table *table, size_t name)
 	return err_pass(r);
 }
 
-/* Fills the regions of geofences that fill_together() has left empty. */
+/* Fills the regions of geofences that fill_together() has left empty, or without IPv4. */
 static int fill_fences(struct steer_table *table, size_t name)
 {
 	struct steer_row *row = &table->rows[name];
@@ -155,11 +155,18 @@ static int fill_fences(struct steer_table *table, size_t name)
 	for (; r == 0 && left; left &= left - 1) {
 		uint8_t region = (uint8_t)__builtin_ctzll(left);
 
-		if (steer_site_n_edges(&row->sites[region]))
-			continue;
-		row->is_separable = false;
-		row->fence_only |= region_bit(region);
-		r = fill_alone(table, name, region);
+		mark_lost_ipv4(table, name, region);
+		if (row->sites[region].has_lost_ipv4) {
+			struct fill_options opts = tier_options(table, name, TIER_UP);
+
+			opts.unreachable = NULL;
+			row->is_separable = false;
+			r = fill_step(table, name, region, opts, 1);
+		} else if (!steer_site_n_edges(&row->sites[region])) {
+			row->is_separable = false;
+			row->fence_only |= region_bit(region);
+			r = fill_alone(table, name, region);
+		}
 	}
 	return err_pass(r);
 }

@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/prefix_tree.h"
+#include "gtm/steer/eligible_addresses.h"
 #include "gtm/steer/region_select_scope.h"
 
 enum { MAX_NODES = 1 << 24 };
@@ -260,6 +261,16 @@ static unsigned fail_open_rank(const struct steer_query *query, uint8_t region)
 	return 2U * family->fail_open_step + (!status->is_up && !finding_works(status->finding));
 }
 
+/* A geofence passes over a region that would give SERVFAIL or, unlike its usual answer, NODATA. */
+static bool has_no_answer(const struct steer_query *query, uint8_t region)
+{
+	const struct steer_site *site = &query->row->sites[region];
+
+	return query->row->statuses[region].finding == FINDING_UNRESOLVED ||
+	       site->families[STEER_A].fail_open_step == STEP_UNRESOLVED ||
+	       (site->has_lost_ipv4 && !site->families[query->family].n_edges);
+}
+
 /* Selects the best of the rule's regions that has an address, even if it is down. */
 static void select_failing_open(const struct steer_query *query, struct steer_route *route)
 {
@@ -269,9 +280,7 @@ static void select_failing_open(const struct steer_query *query, struct steer_ro
 		uint8_t region = route->order.at[i];
 		unsigned rank = fail_open_rank(query, region);
 
-		/* A flattened name could not follow a CNAME that does not resolve. */
-		if (rank < best && !(route->rule->is_strict &&
-				     query->row->statuses[region].finding == FINDING_UNRESOLVED)) {
+		if (rank < best && !(route->rule->is_strict && has_no_answer(query, region))) {
 			best = rank;
 			route->region = region;
 		}
@@ -325,8 +334,10 @@ bool select_geo_rule(const struct steer_query *query, struct steer_route *route)
 	if (!override->is_strict)
 		return select_first(query, STEER_BY_OVERRIDE, route->order, route);
 	route->by = STEER_BY_GEOFENCE;
-	if (query->row->fail_open || !select_first(query, STEER_BY_GEOFENCE, route->order, route))
+	if (query->row->fail_open || !select_first(query, STEER_BY_GEOFENCE, route->order, route)) {
 		select_failing_open(query, route);
+		route->fails_open = true; /* also if the region is up for the other family */
+	}
 	return true;
 }
 
