@@ -224,6 +224,15 @@ groups:
           description: "Resolvers retry at another GTM. If all GTMs fail, names do not resolve."
           runbook: runbooks.md#meridiandnserrors
 
+      - alert: MeridianGeofenceDown
+        expr: rate(meridian_gtm_geofence_refused_total[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "GTM {{ $labels.instance }} has no working region for the clients of a geofence"
+          description: "They get a region that is down, or 0.0.0.0."
+          runbook: runbooks.md#meridiangeofencedown
+
       - alert: MeridianFallback
         expr: rate(meridian_gtm_fallback_total[5m]) > 0
         for: 10m

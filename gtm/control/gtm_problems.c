@@ -148,6 +148,36 @@ static void gtm_problems_report_unrelieved(const struct decision *decision,
 	}
 }
 
+/* Their clients get NOERROR, so no error rate shows these. */
+static void gtm_problems_report_rules(const struct decision *decision, struct problem_list *list)
+{
+	const struct steer_conf *conf = decision->conf;
+
+	for (size_t k = 0; k < conf->n_names; k++) {
+		const struct steer_name_conf *name = &conf->names[k];
+		region_set up = 0, drained = 0, known = 0;
+
+		if (!name->n_fences && !name->n_rules)
+			continue;
+		const struct site_status *sites =
+			decision_sites(decision, steer_conf_service(conf, name->service));
+		EACH_REGION (i, steer_name_regions(name)) {
+			up |= sites[i].is_up && !site_role_is_passive(sites[i].role) ? region_bit(i)
+										     : 0;
+			drained |= sites[i].is_out ? region_bit(i) : 0;
+			known |= sites[i].finding != FINDING_UNKNOWN ? region_bit(i) : 0;
+		}
+		region_set down =
+			steer_name_fences_down(name, up) | steer_name_rules_down(name, known);
+		if (down)
+			problem_add(list, down & ~drained ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+				    "geofence",
+				    "A geofence or geolocation rule of %s has no working region, "
+				    "and DNS cannot move its clients: restore or undrain %s",
+				    name->name, conf->regions[__builtin_ctzll(down)].name);
+	}
+}
+
 void gtm_problems_report(struct problem_list *list, void *arg)
 {
 	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
@@ -179,5 +209,6 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 	if (planner_decision(control->planner)->is_cut_off)
 		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
 	gtm_problems_report_unrelieved(planner_decision(control->planner), list);
+	gtm_problems_report_rules(planner_decision(control->planner), list);
 	gtm_problems_report_load(planner_decision(control->planner), list);
 }

@@ -226,6 +226,15 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'meridian_gtm_geofence_refused_total{instance="bad"}', values: 0+60x90}
+      - {series: 'meridian_gtm_geofence_refused_total{instance="good"}', values: 0 9+0x89}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianGeofenceDown",alertstate="firing"})
+        eval_time: 80m
+        exp_samples: [{labels: '{instance="bad"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'meridian_gtm_fallback_total{instance="bad"}', values: 0+60x90}
       - {series: 'meridian_gtm_fallback_total{instance="good"}', values: 0 9+0x89}
     promql_expr_test:
