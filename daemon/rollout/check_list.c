@@ -47,7 +47,7 @@ static const struct conf_key query_keys[] = {
 	CONF_SCALAR(struct rollout_check, CONF_TYPE_PREFIX, subnet, CONF_OPTIONAL, "Sets the EDNS Client Subnet (ECS) of the query."),
 	CONF_CHOICE(struct rollout_check, rcode, rcodes, "NOERROR", "Sets the expected response code."),
 	{ .name = "answers", .type = CONF_TYPE_LIST, CONF_AT(struct rollout_check, answers), .n_offset = offsetof(struct rollout_check, n_answers), .item = CONF_TYPE_STRING, .max_items = 1000, .set_offset = offsetof(struct rollout_check, has_answers),
-	  .help = "Lists the data of all expected records of `type`, in any order, such as `[10 mail.example.com]`. `[]` expects none. Without it, a `NOERROR` response needs at least one record." },
+	  .help = "Lists the data of all expected records of `type`, in any order, such as `[10 mail.example.com]`. `[]` expects none. Without it, a `NOERROR` response needs at least one record, and no address may be `0.0.0.0` or `::`." },
 	CONF_BOOL(struct rollout_check, subset, "false", "Accepts any non-empty subset of `answers`. Use it for a steered name."),
 	COMMON_CHECK_KEYS,
 	CONF_END,

@@ -213,9 +213,11 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 		*a->ret_steered = steered;
 	a->scope_bits = MAX(a->scope_bits, chosen.scope_bits); /* of all names in a chain */
 	if (a->ctx->trace) {
-		*a->ctx->trace =
-			(struct answer_trace){ steered, 0, lookup->seek.zone,
-					       zone_node_rrset(lookup->node, ZONE_ALIAS_TYPE) };
+		*a->ctx->trace = (struct answer_trace){
+			steered, 0,
+			a->ctx->trace->is_unusable || chosen.is_fence_down || chosen.is_null,
+			lookup->seek.zone, zone_node_rrset(lookup->node, ZONE_ALIAS_TYPE)
+		};
 		trace_steered(a->ctx, type, &client);
 	} else if (outcome == STEER_CHOSEN && steered != ZONE_NO_STEER) {
 		metric_add(a->ctx->metrics,

@@ -16,8 +16,10 @@ struct query_sample {
 
 /* How steering answered a replayed query. */
 struct answer_trace {
-	int32_t steered; /* the last steered name of the chain, or ZONE_NO_STEER */
-	int region;      /* as in struct steer_answer */
+	int32_t steered;  /* the last steered name of the chain, or ZONE_NO_STEER */
+	int region;       /* as in struct steer_answer */
+	bool is_unusable; /* the null address, or a geofence that fails open, anywhere in the chain
+			   */
 	const struct zone *zone;
 	const struct rrset_wire *alias; /* the ALIAS record in `zone` that answered; NULL: none */
 };

@@ -143,6 +143,9 @@ static bool check_answers_match(const struct query_check *attempt)
 	json_t *received = attempt->received;
 	size_t n = json_object_size(received);
 
+	if (!check->has_answers &&
+	    (json_object_get(received, "0.0.0.0") || json_object_get(received, "::")))
+		return false; /* the answer of a geolocation rule that has no address */
 	if (!check->has_answers)
 		return check->rcode != RCODE_NOERROR || n > 0 || attempt->has_external_target;
 	for (void *at = json_object_iter(received); at; at = json_object_iter_next(received, at)) {
@@ -240,7 +243,9 @@ static void on_query_check_end(const struct dns_exchange_end *end, void *arg)
 	} else if (check_answers_match(attempt)) {
 		check_runner_pass(attempt->runner);
 	} else if (!check->has_answers) {
-		check_runner_fail(attempt->runner, "expected a record, received an empty answer");
+		check_runner_fail(attempt->runner, "expected a record, received %s",
+				  json_object_size(attempt->received) ? "the null address"
+								      : "an empty answer");
 	} else {
 		print_check_records(&text, attempt->expected);
 		buf_add_str(&text, "; received ");

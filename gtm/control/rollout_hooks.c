@@ -21,7 +21,7 @@ static bool has_rule_down(const struct steer_name_conf *name, const struct steer
 
 	EACH_REGION (i, steer_name_regions(name))
 		up |= row->statuses[i].is_up || row->statuses[i].is_out ? region_bit(i) : 0;
-	return steer_name_rules_down(name, up) != 0;
+	return steer_name_rules_down(name, up) || steer_name_fences_down(name, up);
 }
 
 /* Degraded: the answers are the fallback addresses, or regions that are down. */

@@ -73,6 +73,7 @@ static void follow_served_cnames(struct dns_effects *effects, struct answer_cont
 		query.name_len = last.cname_len;
 		memcpy(query.name, last.cname, last.cname_len);
 		last = query_sample_replay(&query, ctx, effects->scratch);
+		last.trace.is_unusable |= answer->trace.is_unusable;
 		if (!last.zone || zone_is_absent(last.zone))
 			return;
 		if (i == MAX_CNAME_RESTARTS)
@@ -85,7 +86,7 @@ static void follow_served_cnames(struct dns_effects *effects, struct answer_cont
 		answer->trace = last.trace;
 }
 
-/* Returns whether the client gets records or a referral. */
+/* Returns whether the client gets usable records or a referral. */
 static bool replay_query(struct dns_effects *effects, struct answer_source *source)
 {
 	const struct answer_context ctx = { .zones = source->side->zones,
@@ -94,7 +95,8 @@ static bool replay_query(struct dns_effects *effects, struct answer_source *sour
 
 	source->answer = query_sample_replay(&effects->query, ctx, effects->scratch);
 	follow_served_cnames(effects, ctx, &source->answer);
-	return source->answer.rcode == RCODE_NOERROR && !source->answer.is_negative;
+	return source->answer.rcode == RCODE_NOERROR && !source->answer.is_negative &&
+	       !source->answer.trace.is_unusable;
 }
 
 static const struct steer_name_conf *answering_name(const struct answer_source *source)
@@ -164,6 +166,9 @@ static void note_lost_answer(struct dns_effects *effects)
 	else if (after->rcode != RCODE_NOERROR)
 		NOTE_EFFECT(effects, EFFECT_LOSS, "would get no answer (%s)",
 			    dns_rcode_text(after->rcode));
+	else if (after->trace.is_unusable && !after->is_negative)
+		NOTE_EFFECT(effects, EFFECT_LOSS,
+			    "would get no working address, because their rule has no region up");
 	/* Browsers ask every name for AAAA and HTTPS records, which few targets have. */
 	else if (!before->has_type && effects->query.type != DNS_TYPE_A)
 		NOTE_EFFECT(effects, EFFECT_WARNING, "would get an empty answer instead of a %s",

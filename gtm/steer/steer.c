@@ -109,6 +109,7 @@ static void choose_null_address(const struct steer_row *row, uint16_t type,
 		record = NULL;
 	if (!record)
 		return;
+	answer->is_null = true;
 	answer->records[answer->n_records++] = record->wire;
 	answer->signatures = record->signatures;
 }
@@ -128,6 +129,7 @@ static int choose_in_row(const struct steer_table *table, size_t name, uint16_t 
 	answer->ttl_s = row->ttl_s;
 	answer->scope_bits = 0;
 	answer->region = -1;
+	answer->is_null = false;
 	answer->is_fence_down = is_indirect &&
 				(table->conf->names[name].n_fences || row->is_fenced_tree) &&
 				steer_is_prohibited(table, name, type, client, &answer->scope_bits);

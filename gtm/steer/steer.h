@@ -62,6 +62,7 @@ struct steer_answer {
 	const struct zone_node *denier;      /* proves NODATA; NULL: use the zone's proof */
 	uint32_t ttl_s; /* limits a NODATA too; UINT32_MAX if the name can never have the type */
 	uint8_t scope_bits; /* ECS scope, at most 32 for IPv4 (RFC 7871 7.2.1) */
+	bool is_null;       /* the record is 0.0.0.0 or ::, or an HTTPS record in their place */
 	bool is_fence_down; /* no region of the client's geofence is up */
 	int region;         /* index in the configuration; n_regions: all regions; -1: fallback */
 };

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A geofence without a working region keeps its clients inside, and does not affect a resolver's other clients."""
 import contextlib
+import json
+import socket
 import subprocess
 
 import dns.exception
@@ -8,9 +10,13 @@ import dns.flags
 import dns.rcode
 import pytest
 
+from clients import dig
+from cluster import ZONE_NAME
+from managed_cluster import ManagedCluster
 from ports import free_port
 from signed_site import ZONE, ask
-from test_geolocation_policy import DE, EU, FALLBACK, FRANCE, GERMANY, JAPAN, WORLD, address_of, answers, ctl, explain, make_site, running
+from test_geolocation_policy import (DE, EU, FALLBACK, FRANCE, GERMANY, JAPAN, SPAIN, WORLD, address_of, answers, ctl, explain, make_site,
+                                     running)
 from wait import until
 
 REGIONS = [{"name": "world", "static_addresses": [WORLD]}, {"name": "eu", "static_addresses": [EU]},
@@ -90,3 +96,69 @@ def test_a_name_without_any_address_fails_for_all_clients_alike(tmp_path):
         assert answers(site, "app", (FRANCE, JAPAN)) == [NULL, FALLBACK]
         assert FALLBACK not in ask(site.port, f"app.{ZONE}", "HTTPS", FRANCE).to_text()
         assert ask(site.resolver(), f"app.{ZONE}", "A", FRANCE).flags & dns.flags.AD
+
+
+def test_a_geofence_whose_ipv4_fails_its_probe_gets_no_nodata(tmp_path):
+    port = free_port()
+    steer = {"policy": "failover", "endpoints": {"world": [WORLD], "eu": [EU, "::1"]}, "https": {},
+             "probe": {"scheme": "tcp", "port": port, "interval": "200ms"},
+             "overrides": [{"countries": ["FR"], "regions": ["eu"], "strict": True},
+                           {"countries": ["DE"], "regions": ["eu", "world"]}]}
+    with socket.create_server((WORLD, port), backlog=4096), socket.create_server(("::1", port), family=socket.AF_INET6, backlog=4096), \
+            running(make_site(tmp_path, {"app": steer})) as site:
+        until(lambda: answers(site, clients=[GERMANY]) == [WORLD], "the probe fails")
+        assert answers(site, clients=CLIENTS) == [WORLD, EU, WORLD]
+        assert "::1" in ask(site.port, f"app.{ZONE}", "AAAA", FRANCE).to_text()
+        assert EU not in ask(site.port, f"app.{ZONE}", "HTTPS", GERMANY).to_text()
+        assert ask(site.resolver(), f"app.{ZONE}", "A", FRANCE).flags & dns.flags.AD
+
+
+def test_status_reports_a_geofence_without_a_working_region(tmp_path):
+    def problems() -> list[tuple]:
+        return [(problem["severity"], problem["text"].split()[6])
+                for problem in json.loads(ctl(site, "status", "--json"))["problems"] if problem["kind"] == "geofence"]
+
+    names = {name: {"service": "web", "overrides": [fence]} for name, fence in zip(("app", "bare"), FENCES)}
+    names["app"]["overrides"] = [FENCES[0] | {"regions": ["de"]}]
+    with running(make_site(tmp_path, names, regions=REGIONS)) as site:
+        until(lambda: problems() == [("critical", f"bare.{ZONE}")], "status reports the geofence without an address")
+        ctl(site, "override", "de", "down")
+        until(lambda: ("warning", f"app.{ZONE}") in problems(), "status reports the drained geofence")
+
+
+def test_a_rollout_notices_a_rule_that_loses_its_regions(tmp_path):
+    cluster, app = ManagedCluster(tmp_path), f"app.{ZONE_NAME}"
+
+    def route(clients: str, region: str, **more) -> None:
+        strict = {"strict": True} if more.get("policy") != "geolocation" else {}
+        steer[1:] = [{"name": app, "service": "web", "regions": ["de", "empty"], **more,
+                      "overrides": [{"clients": [clients], "regions": [region], **strict},
+                                    {"clients": [f"{JAPAN}/16"], "regions": ["de"]}]}]
+
+    try:
+        cluster.add_region("eu-west", 1)
+        cluster.add_gtm("gtm-1")
+        cluster.files["gtm.yaml"]["regions"] += REGIONS[2:]
+        cluster.files["gtm.yaml"].setdefault("steering", {})["default_probe"] = False
+        steer = cluster.files["gtm.yaml"]["dns"]["zones"][0]["steer"]
+        route(f"{FRANCE}/16", "de")
+        cluster.deploy()
+        route(f"{SPAIN}/16", "empty")  # no sampled query is from there
+        assert f"{app} as degraded" in cluster.apply("--stage-wait", "8s", status=2)
+        cluster.files["rollout.yaml"]["queries"] = [{"name": app, "subnet": f"{SPAIN}/24"}]
+        assert "received the null address" in cluster.apply("--stage-wait", "60s", status=2)
+        assert dig(cluster.dns("gtm-1"), app, subnet=f"{FRANCE}/24").addresses == [DE]
+        for policy in "failover", "geolocation":
+            route(f"{FRANCE}/16", "empty", policy=policy)
+            assert "would get no working address" in cluster.rollout("plan", cluster.write_directory()), policy
+    finally:
+        cluster.stop()
+
+
+@pytest.mark.parametrize("policy", ["failover", "geolocation"])
+def test_a_geofence_gives_no_cname_to_a_name_without_an_address(tmp_path, policy):
+    rules = [{"countries": ["FR"], "regions": ["eu"], "strict": True}, {"countries": ["JP"], "regions": ["world"]}]
+    names = {"child": {"service": "web", "regions": ["empty"]},
+             "app": {"policy": policy, "endpoints": {"world": [f"de.{ZONE}"], "eu": [f"child.{ZONE}"]}, "overrides": rules}}
+    with running(make_site(tmp_path, names, regions=REGIONS)) as site:
+        assert answers(site, clients=(FRANCE, JAPAN)) == [NULL, DE]
