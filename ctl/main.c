@@ -4,6 +4,7 @@
  */
 #include <stdio.h>
 
+#include "core/net/http_client.h"
 #include "ctl/lib/command.h"
 
 int main(int argc, char **argv)
@@ -15,6 +16,7 @@ int main(int argc, char **argv)
 			   .send = api_send,
 			   .wait_ms = 10000 };
 
+	http_client_allow_nss();
 	buf_init(&ctl.out, COMMAND_MAX_OUTPUT_BYTES);
 	buf_init(&ctl.err, COMMAND_MAX_OUTPUT_BYTES);
 	int status = command_run(&ctl, argc, argv);

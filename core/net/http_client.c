@@ -1,8 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * http_client: connects libcurl's sockets and timer to the event loop. It follows no redirects,
- * ignores proxy environment variables, and bounds the response size. Each deferred task completes
+ * http_client: connects libcurl's sockets and timer to the event loop. Each deferred task completes
  * one request, so that a callback may cancel other requests or free the client.
+ *
+ * These defaults of libcurl 7.88.1 and 8.14.1 are overridden:
+ * - It resolves names on a thread, and blocks on that thread when a request ends. Here a request
+ *   that needs a lookup is aborted, and is started again with the addresses from resolver.h.
+ * - It keeps an HTTP/2 connection after a timeout, and adds streams to it. Here a connection
+ *   carries one request at a time, and none that is older than the last timeout is reused.
+ * - It caches addresses for 60 s, and never replaces a connection that is in regular use.
+ * - It trusts the system's CA directory in addition to a CA file, caches that file for 24 h, and
+ *   resumes TLS sessions without verifying the certificate again.
+ * - It has no total timeout, so a response could trickle for ever, and no limit on the body.
+ * - It uses proxies from the environment, allows every protocol, and sends Expect.
+ *
+ * These are relied on: no redirects, cookies, .netrc, HSTS, Alt-Svc, HTTP/0.9 or decompression; at
+ * most 300 KiB of headers; idle connections are dropped after 118 s; a request is sent again if a
+ * reused connection was closed; each address but the last gets half of the time left to connect.
  */
 #include "core/net/http_client.h"
 
@@ -12,6 +26,8 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/base/small_file.h"
+#include "core/net/resolver.h"
 #include "core/tls/tls.h"
 #include "core/tls/tls_member.h"
 
@@ -23,6 +39,12 @@ enum {
 	HEADER_NAME_TEXT = 128,
 	CONNECT_TIMEOUT_MS = 10000,
 	KEEPALIVE_S = 15,
+	MAX_CONNECTION_AGE_S =
+		300, /* for reuse; then a new address or client certificate applies */
+	ADDRESS_CACHE_S = 5,
+	LOOKUP_TRIES = 2, /* 6 s for a silent server, which is within most requests' timeouts */
+	MAX_LOOKUPS = 2, /* for a request; the second follows a reused connection that was closed */
+	MAX_CA_FILE_BYTES = 4 << 20,
 };
 
 struct http_call {
@@ -32,6 +54,14 @@ struct http_call {
 	CURL *easy; /* owned, as are the lists */
 	struct curl_slist *headers;
 	struct curl_slist *connect_to;
+	struct curl_slist *addresses;
+	char *host, *port; /* owned; NULL: the request has an address of its own */
+	unsigned n_lookups;
+	bool is_resolving;
+	bool is_fresh; /* its connection is not shared */
+	int64_t timeout_ms;
+	mono_t deadline;
+	struct loop_timer timer; /* for lookups and streams; libcurl times the rest */
 	struct buf body;
 	char response_headers[HTTP_CALL_MAX_HEADERS][HEADER_NAME_TEXT]; /* names; "": unused */
 	http_call_chunk_fn on_chunk; /* NULL: the body is buffered */
@@ -56,15 +86,192 @@ struct http_client {
 	uint32_t kind;
 	struct loop *loop;
 	CURLM *multi;
+	struct resolver *resolver; /* NULL until the first lookup */
+	mono_t timed_out_at;       /* the last timeout on a reusable connection; zero: none */
 	struct loop_timer timer;
 	struct loop_task task; /* completes the first finished request */
 	struct http_call_list running, finished;
 	LIST_HEAD(, http_client_socket) sockets;
 };
 
+static bool allows_nss;
+
 static void libcurl_init(void)
 {
 	curl_global_init(CURL_GLOBAL_DEFAULT);
+}
+
+static bool slist_append(struct curl_slist **list, const char *text)
+{
+	struct curl_slist *longer = curl_slist_append(*list, text);
+
+	if (longer)
+		*list = longer;
+	return longer != NULL;
+}
+
+/* ---- running a request ---- */
+
+/* libcurl rounds a connection's age down to seconds, and takes 0 as no limit. */
+static void http_call_limit_reuse(struct http_call *call, mono_t now)
+{
+	const mono_t timed_out_at = call->client->timed_out_at;
+	long max_age_s = MAX_CONNECTION_AGE_S;
+
+	if (timed_out_at.ns)
+		max_age_s = MIN(max_age_s, mono_diff_ms(now, timed_out_at) / MS_PER_S - 1);
+	curl_easy_setopt(call->easy, CURLOPT_MAXLIFETIME_CONN, MAX(max_age_s, 1L));
+	curl_easy_setopt(call->easy, CURLOPT_FRESH_CONNECT,
+			 (long)(call->is_fresh || max_age_s < 1));
+}
+
+/* Gives the request to libcurl, with the time that is left. */
+static bool http_call_run(struct http_call *call)
+{
+	const mono_t now = mono_read();
+
+	/* A member takes a large body only on a connection that has carried a signature. It speaks
+	 * HTTP/1.1, where a timeout closes the connection. */
+	if (call->is_fresh || !call->verify_member)
+		http_call_limit_reuse(call, now);
+	if (call->on_chunk) {
+		curl_easy_setopt(call->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_TIMEOUT_MS);
+		loop_timer_set(&call->timer, call->deadline);
+	} else {
+		curl_easy_setopt(call->easy, CURLOPT_TIMEOUT_MS,
+				 MAX((long)mono_diff_ms(call->deadline, now), 1L));
+		loop_timer_stop(&call->timer);
+	}
+	return curl_multi_add_handle(call->client->multi, call->easy) == CURLM_OK;
+}
+
+static void http_call_stop(struct http_call *call)
+{
+	if (call->is_resolving)
+		resolver_cancel(call->client->resolver, call);
+	loop_timer_stop(&call->timer);
+	curl_multi_remove_handle(call->client->multi, call->easy);
+}
+
+static void http_call_finish(struct http_call *call, CURLcode code)
+{
+	struct http_client *client = call->client;
+
+	if (code == CURLE_OPERATION_TIMEDOUT && !call->is_fresh && !call->is_resolving)
+		client->timed_out_at = mono_read();
+	http_call_stop(call);
+	call->code = code;
+	call->is_finished = true;
+	TAILQ_REMOVE(&client->running, call, link);
+	TAILQ_INSERT_TAIL(&client->finished, call, link);
+	loop_defer(client->loop, &client->task);
+}
+
+/* ---- host names ---- */
+
+void http_client_allow_nss(void)
+{
+	allows_nss = true;
+}
+
+static void http_call_fail_lookup(struct http_call *call, int r)
+{
+	snprintf(call->error, sizeof(call->error), "Could not resolve host: %.160s (%s)",
+		 call->host,
+		 r == -ENOENT      ? "no such name"
+		 : r == -ETIMEDOUT ? "the name servers in /etc/resolv.conf do not answer"
+		 : r == -ENOMEM
+			 ? "out of memory"
+			 : "the name servers in /etc/resolv.conf refused or failed the query");
+	http_call_finish(call,
+			 r == -ETIMEDOUT ? CURLE_OPERATION_TIMEDOUT : CURLE_COULDNT_RESOLVE_HOST);
+}
+
+static bool http_call_set_addresses(struct http_call *call, const struct resolved *resolved)
+{
+	CLEANUP(buf_fini) struct buf entry;
+	char ip[IP_TEXT_MAX];
+
+	buf_init(&entry, SIZE_MAX / 2);                       /* bounded by RESOLVER_MAX_ADDRS */
+	buf_printf(&entry, "+%s:%s", call->host, call->port); /* "+": it expires */
+	for (size_t i = 0; i < resolved->n_addrs; i++)
+		buf_printf(&entry, "%c%s", i ? ',' : ':', addr_ip_text(&resolved->addrs[i], ip));
+	return buf_text(&entry) && slist_append(&call->addresses, buf_text(&entry)) &&
+	       curl_easy_setopt(call->easy, CURLOPT_RESOLVE, call->addresses) == CURLE_OK;
+}
+
+static void on_http_call_resolved(const struct resolved *resolved, void *arg)
+{
+	struct http_call *call = OBJ_CAST(struct http_call, arg, HTTP_CALL_KIND);
+
+	if (resolved->r < 0 && !allows_nss) {
+		http_call_fail_lookup(call, resolved->r);
+		return;
+	}
+	call->is_resolving = false;
+	if (resolved->r < 0) {
+		call->n_lookups = MAX_LOOKUPS;
+		curl_easy_setopt(call->easy, CURLOPT_RESOLVER_START_FUNCTION, NULL);
+		curl_easy_setopt(call->easy, CURLOPT_QUICK_EXIT, 1L); /* abandons the thread */
+	}
+	if ((resolved->r == 0 && !http_call_set_addresses(call, resolved)) || !http_call_run(call))
+		http_call_fail_lookup(call, -ENOMEM);
+}
+
+static void http_call_resolve(struct http_call *call)
+{
+	static const struct resolver_conf conf = { .tries = LOOKUP_TRIES };
+	struct http_client *client = call->client;
+	int r = client->resolver ? 0 : resolver_new(client->loop, &conf, &client->resolver);
+
+	http_call_stop(call);
+	if (r == 0)
+		r = resolver_query(client->resolver, call->host, on_http_call_resolved, call);
+	call->is_resolving = r == 0;
+	if (r < 0)
+		http_call_fail_lookup(call, r);
+	else
+		loop_timer_set(&call->timer, call->deadline);
+}
+
+/* Runs only if libcurl has neither a connection nor cached addresses for the host. */
+static int on_curl_lookup(void *resolver, void *reserved, void *arg)
+{
+	(void)resolver, (void)reserved, (void)arg;
+	return 1; /* ends the transfer with CURLE_COULDNT_RESOLVE_HOST */
+}
+
+/* libcurl itself handles IP literals and localhost without a thread, and reports an invalid URL. */
+static bool http_call_set_host(struct http_call *call, const char *text)
+{
+	CURLU *url = curl_url();
+	struct addr literal;
+
+	if (!url)
+		return false;
+	if (curl_url_set(url, CURLUPART_URL, text, CURLU_GUESS_SCHEME) == CURLUE_OK &&
+	    curl_url_get(url, CURLUPART_PORT, &call->port, CURLU_DEFAULT_PORT) == CURLUE_OK)
+		curl_url_get(url, CURLUPART_HOST, &call->host, CURLU_PUNYCODE);
+	curl_url_cleanup(url);
+	const char *dot = call->host ? strrchr(call->host, '.') : NULL;
+	if (call->host && (addr_parse_ip(span_str(call->host), &literal) ||
+			   strcasecmp(dot ? dot + 1 : call->host, "localhost") == 0))
+		return true;
+	return curl_easy_setopt(call->easy, CURLOPT_RESOLVER_START_FUNCTION, on_curl_lookup) ==
+	       CURLE_OK;
+}
+
+static void on_http_call_timeout(void *arg)
+{
+	struct http_call *call = OBJ_CAST(struct http_call, arg, HTTP_CALL_KIND);
+
+	if (call->is_resolving) {
+		http_call_fail_lookup(call, -ETIMEDOUT);
+		return;
+	}
+	snprintf(call->error, sizeof(call->error), "the server has sent nothing for %g s",
+		 (double)call->timeout_ms / MS_PER_S);
+	http_call_finish(call, CURLE_OPERATION_TIMEDOUT);
 }
 
 /* ---- libcurl and the loop ---- */
@@ -82,14 +289,12 @@ static void http_client_collect(struct http_client *client)
 		curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &private);
 		struct http_call *call =
 			OBJ_CAST(struct http_call, (void *)private, HTTP_CALL_KIND);
-		call->code = code;
-		call->is_finished = true;
-		curl_multi_remove_handle(client->multi, call->easy);
-		TAILQ_REMOVE(&client->running, call, link);
-		TAILQ_INSERT_TAIL(&client->finished, call, link);
+		if (code == CURLE_COULDNT_RESOLVE_HOST && call->host &&
+		    call->n_lookups++ < MAX_LOOKUPS)
+			http_call_resolve(call);
+		else
+			http_call_finish(call, code);
 	}
-	if (!TAILQ_EMPTY(&client->finished))
-		loop_defer(client->loop, &client->task);
 }
 
 static void http_client_process(struct http_client *client, curl_socket_t fd, int events)
@@ -170,7 +375,7 @@ static void http_call_free(struct http_call *call)
 	struct http_client *client = call->client;
 
 	if (!call->is_finished) {
-		curl_multi_remove_handle(client->multi, call->easy);
+		http_call_stop(call);
 		TAILQ_REMOVE(&client->running, call, link);
 	} else {
 		TAILQ_REMOVE(&client->finished, call, link);
@@ -178,6 +383,9 @@ static void http_call_free(struct http_call *call)
 	curl_easy_cleanup(call->easy);
 	curl_slist_free_all(call->headers);
 	curl_slist_free_all(call->connect_to);
+	curl_slist_free_all(call->addresses);
+	curl_free(call->host);
+	curl_free(call->port);
 	buf_fini(&call->body);
 	OBJ_FREE(call);
 }
@@ -319,6 +527,7 @@ int http_client_new(struct loop *loop, struct http_client **ret_client)
 	curl_multi_setopt(client->multi, CURLMOPT_TIMERFUNCTION, on_curl_set_timer);
 	curl_multi_setopt(client->multi, CURLMOPT_TIMERDATA, client);
 	curl_multi_setopt(client->multi, CURLMOPT_MAXCONNECTS, (long)MAX_IDLE_CONNECTIONS);
+	curl_multi_setopt(client->multi, CURLMOPT_PIPELINING, (long)CURLPIPE_NOTHING);
 	*ret_client = client;
 	return 0;
 }
@@ -336,6 +545,7 @@ void http_client_free(struct http_client *client)
 	TAILQ_FOREACH_SAFE (call, &client->finished, link, next)
 		http_call_free(call);
 	curl_multi_cleanup(client->multi);
+	resolver_free(client->resolver);
 	LIST_FOREACH_SAFE (sock, &client->sockets, link, next_sock)
 		http_client_socket_free(sock);
 	loop_timer_stop(&client->timer);
@@ -350,6 +560,7 @@ static bool http_call_deliver_chunk(struct http_call *call, struct span chunk)
 	long status = 0;
 
 	curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
+	loop_timer_set(&call->timer, mono_add_ms(mono_read(), call->timeout_ms));
 	call->is_truncated = !call->on_chunk(status, chunk, call->arg);
 	return !call->is_truncated;
 }
@@ -371,15 +582,6 @@ static size_t on_curl_body(char *at, size_t size, size_t n, void *arg)
 	return body->failed || call->is_truncated ? 0 : size * n; /* 0 ends the transfer */
 }
 
-static bool slist_append(struct curl_slist **list, const char *text)
-{
-	struct curl_slist *longer = curl_slist_append(*list, text);
-
-	if (longer)
-		*list = longer;
-	return longer != NULL;
-}
-
 static bool http_call_set_headers(struct http_call *call, const char *const *headers)
 {
 	bool ok = slist_append(&call->headers, "Expect:"); /* no waiting for 100 Continue */
@@ -399,7 +601,7 @@ static bool http_call_set_address(struct http_call *call, const struct http_call
 	if (path)
 		return curl_easy_setopt(call->easy, CURLOPT_UNIX_SOCKET_PATH, path) == CURLE_OK;
 	if (!to)
-		return true;
+		return http_call_set_host(call, request->url);
 	snprintf(rule, sizeof(rule), "::%s", addr_text(to, text));
 	return slist_append(&call->connect_to, rule) &&
 	       curl_easy_setopt(call->easy, CURLOPT_CONNECT_TO, call->connect_to) == CURLE_OK;
@@ -454,14 +656,35 @@ static CURLcode on_http_call_tls_context(CURL *easy, void *ctx, void *arg)
 	return CURLE_OK;
 }
 
+/* libcurl gets the file's content, so that it reuses no connection that an earlier content has
+ * verified. It gets the path if that fails, and then reports the error. */
+static bool http_call_set_ca(CURL *easy, const struct http_call_request *request)
+{
+	CLEANUP(buf_fini) struct buf file;
+	struct span pem = request->ca_pem;
+
+	buf_init(&file, MAX_CA_FILE_BYTES);
+	if (request->ca_file && small_file_read(request->ca_file, &file) == 0 && buf_text(&file) &&
+	    strstr(buf_text(&file), "-----END CERTIFICATE"))
+		pem = buf_span(&file);
+	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
+	struct curl_blob blob = { (void *)(uintptr_t)pem.at, pem.len, CURL_BLOB_COPY };
+
+	/* libcurl does not cache the CA bundle while a CA directory is set. */
+	if (request->ca_file || pem.len || request->cache_ca_bundle)
+		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+	if (pem.len)
+		return curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob) == CURLE_OK;
+	return !request->ca_file ||
+	       (curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L) == CURLE_OK &&
+		curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file) == CURLE_OK);
+}
+
 static bool http_call_set_tls(CURL *easy, const struct http_call_request *request)
 {
 	bool skips_x509 = request->insecure || request->verify_member;
-	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
-	struct curl_blob pem = { .data = (void *)(uintptr_t)request->ca_pem.at,
-				 .len = request->ca_pem.len,
-				 .flags = CURL_BLOB_COPY };
 
+	curl_easy_setopt(easy, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, skips_x509 ? 0L : 1L);
 	curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, skips_x509 ? 0L : 2L);
 	if (request->prefers_x25519)
@@ -472,13 +695,7 @@ static bool http_call_set_tls(CURL *easy, const struct http_call_request *reques
 					 ? (long)CURL_SSLVERSION_TLSv1_3
 					 : (long)CURL_SSLVERSION_TLSv1_2 |
 						   CURL_SSLVERSION_MAX_TLSv1_2);
-	if (request->ca_file &&
-	    curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file) != CURLE_OK)
-		return false;
-	/* libcurl does not cache the CA bundle while a CA directory is set. */
-	if (request->cache_ca_bundle || pem.len > 0)
-		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-	if (pem.len > 0 && curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &pem) != CURLE_OK)
+	if (!http_call_set_ca(easy, request))
 		return false;
 	if (!request->certificate_file)
 		return true;
@@ -487,35 +704,20 @@ static bool http_call_set_tls(CURL *easy, const struct http_call_request *reques
 	       curl_easy_setopt(easy, CURLOPT_SSLKEY, key) == CURLE_OK;
 }
 
-/* A streamed response has an idle timeout instead of a total one. */
-static void http_call_set_timeouts(CURL *easy, const struct http_call_request *request)
-{
-	/* For every request, because a stream may reuse the connection that it opens. */
-	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
-	curl_easy_setopt(easy, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_S);
-	curl_easy_setopt(easy, CURLOPT_TCP_KEEPINTVL, (long)KEEPALIVE_S);
-	if (!request->on_chunk) {
-		curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)request->timeout_ms);
-		return;
-	}
-	curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_TIMEOUT_MS);
-	curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
-	curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, (long)(request->timeout_ms / MS_PER_S) + 1);
-}
-
 static bool http_call_configure(struct http_call *call, const struct http_call_request *request)
 {
 	CURL *easy = call->easy;
-	long fresh = request->fresh_connection;
 
 	curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)call);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, call->error);
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_curl_body);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, (void *)call);
-	http_call_set_timeouts(easy, request);
-	curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, fresh);
-	curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, fresh);
+	curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
+	curl_easy_setopt(easy, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_S);
+	curl_easy_setopt(easy, CURLOPT_TCP_KEEPINTVL, (long)KEEPALIVE_S);
+	curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, (long)ADDRESS_CACHE_S);
+	curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, (long)request->fresh_connection);
 	curl_easy_setopt(easy, CURLOPT_HAPROXYPROTOCOL, (long)request->proxy_header);
 	curl_easy_setopt(easy, CURLOPT_CERTINFO, (long)request->want_cert_expiry);
 	if (request->http2)
@@ -544,14 +746,17 @@ int http_call_start(struct http_client *client, const struct http_call_request *
 	call->truncate_body = request->truncate_body;
 	call->on_chunk = request->on_chunk;
 	call->verify_member = request->verify_member;
+	call->is_fresh = request->fresh_connection;
+	call->timeout_ms = request->timeout_ms;
+	call->deadline = mono_add_ms(mono_read(), request->timeout_ms);
+	loop_timer_init(&call->timer, client->loop, on_http_call_timeout, call);
 	buf_init(&call->body, request->max_body_bytes);
 	for (size_t i = 0; i < HTTP_CALL_MAX_HEADERS && request->response_headers[i]; i++)
 		snprintf(call->response_headers[i], HEADER_NAME_TEXT, "%s",
 			 request->response_headers[i]);
 	TAILQ_INSERT_TAIL(&client->running, call, link);
 	call->easy = curl_easy_init();
-	if (!call->easy || !http_call_configure(call, request) ||
-	    curl_multi_add_handle(client->multi, call->easy) != CURLM_OK) {
+	if (!call->easy || !http_call_configure(call, request) || !http_call_run(call)) {
 		http_call_free(call);
 		return err_new(-ENOMEM);
 	}

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * http_client: the control plane's HTTP client, which runs libcurl's multi interface on the event
- * loop. Health checks, probes and meridianctl use it; the data path never does.
+ * loop. Health checks, probes and meridianctl use it; the data path never does. Host names are
+ * looked up in /etc/hosts, and at the name servers of /etc/resolv.conf.
  */
 #pragma once
 
@@ -14,6 +15,9 @@ struct http_call;   /* one request in flight */
 
 int http_client_new(struct loop *loop, struct http_client **ret_client);
 void http_client_free(struct http_client *client); /* aborts requests, without callbacks */
+/* For the whole process, before its first request: a name that cannot be resolved is also given to
+ * getaddrinfo(), for mDNS or LDAP. Not for daemons: a lookup that hangs leaves a thread behind. */
+void http_client_allow_nss(void);
 
 /* Receives the body as it arrives. Returning false ends the request successfully. The callback must
  * not start or cancel a request. */
@@ -35,8 +39,8 @@ struct http_call_request {
 								return */
 	const char *unix_socket;       /* overrides the URL's address; may be NULL */
 	const struct addr *connect_to; /* the same; keeps the URL's host and SNI */
-	const char *ca_file;
-	struct span ca_pem; /* instead of ca_file: trust only these CAs */
+	const char *ca_file;           /* trust only its CAs; read for each request */
+	struct span ca_pem;            /* the same, instead of ca_file */
 	/* Without either: reads the system's CA bundle once a day, not for each connection. */
 	bool cache_ca_bundle;
 	bool insecure;
@@ -45,7 +49,7 @@ struct http_call_request {
 	bool prefers_x25519;               /* instead of the order of groups in openssl.cnf */
 	const char *certificate_file;      /* client certificate, PEM; NULL: none */
 	const char *key_file;              /* NULL: the key is in certificate_file */
-	int64_t timeout_ms; /* total, > 0; with on_chunk an idle timeout, in whole seconds */
+	int64_t timeout_ms; /* > 0; total, with the lookup; with on_chunk an idle timeout */
 	http_call_chunk_fn on_chunk; /* streams the body; NULL: fn gets all of it */
 	size_t max_body_bytes;
 	bool truncate_body;    /* stop at max_body_bytes without an error */
@@ -57,7 +61,7 @@ struct http_call_request {
 
 struct http_call_response {
 	int r; /* 0, or -ETIMEDOUT, -ECONNREFUSED, -EPROTO, -EMSGSIZE (body too long), -EIO */
-	const char *error;   /* libcurl's text when r < 0 */
+	const char *error;   /* when r < 0; never has the URL's query or userinfo */
 	bool is_local_error; /* no descriptor, port, memory or CA file: not the server's fault */
 	long connect_errno;  /* of a failed connect(); otherwise 0 */
 	long status;
