@@ -210,6 +210,7 @@ static enum registry_outcome etcd_parse_events(struct etcd_state *state, const j
 		const json_t *pair = json_object_get(event, "kv");
 		if (etcd_put_pair(state->entries, pair, is_delete(event)) < 0)
 			return registry_error(reterr, "out of memory");
+		state->revision = MAX(state->revision, etcd_get_u64(pair, "mod_revision"));
 	}
 	return REGISTRY_CHANGED;
 }

@@ -15,7 +15,7 @@ struct etcd_state {
 	const struct etcd_conf *conf;
 	struct registry_entries *entries;
 	enum etcd_phase phase;
-	uint64_t revision; /* of the last list */
+	uint64_t revision; /* of the last list or event */
 	char token[ETCD_TOKEN_BYTES];
 };
 

@@ -16,7 +16,6 @@ enum {
 	MAX_FILE_BYTES = 8192,
 	MAX_ENDPOINTS = 1000, /* per slice, as the API defines */
 	ADDRESS_BYTES = 280,
-	WATCH_S = 290, /* servers end a watch after some minutes anyway */
 	GONE = 410,
 	PORTS_TEXT = 160,
 };
@@ -88,7 +87,7 @@ void kubernetes_build_request(void *arg, struct registry_request *request)
 	if (state->watches)
 		buf_printf(&request->path,
 			   "&watch=1&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s",
-			   WATCH_S, state->version);
+			   REGISTRY_WATCH_S, state->version);
 	request->streams = state->watches;
 }
 
@@ -150,6 +149,15 @@ static bool is_unready(const json_t *endpoint)
 	const json_t *conditions = json_object_get(endpoint, "conditions");
 
 	return !is_ready(endpoint) && !json_is_true(json_object_get(conditions, "terminating"));
+}
+
+/* Being deleted, but it passes its readiness probe. An absent `serving` means true. */
+static bool is_draining(const json_t *endpoint)
+{
+	const json_t *conditions = json_object_get(endpoint, "conditions");
+
+	return json_is_true(json_object_get(conditions, "terminating")) &&
+	       !json_is_false(json_object_get(conditions, "serving"));
 }
 
 /* All addresses of an endpoint belong to one pod, so only the first is used. */
@@ -318,6 +326,27 @@ static void mismatch_describe(const struct kubernetes_state *state,
 			 service, state->conf->port, ports_len, summary->ports);
 }
 
+/* Returns 1 if a slice has the port, and otherwise 0. Errors: -ENOMEM. */
+static int slices_put(const struct kubernetes_state *state, const struct slice_summary *summary,
+		      const char *wanted_port, bool (*is_wanted)(const json_t *endpoint),
+		      struct registry_entries *entries)
+{
+	const char *name;
+	const json_t *slice;
+	bool has_port = false;
+
+	json_object_foreach (state->slices, name, slice) {
+		unsigned port = slice_port(slice, wanted_port);
+		if (!port || is_unused(summary, slice) || !has_endpoints(slice))
+			continue;
+		has_port = true;
+		int r = endpoints_put(slice, port, is_wanted, entries);
+		if (r < 0)
+			return err_pass(r);
+	}
+	return has_port;
+}
+
 int kubernetes_fill(void *arg, char *ret_error)
 {
 	struct kubernetes_state *state = arg;
@@ -325,7 +354,6 @@ int kubernetes_fill(void *arg, char *ret_error)
 	const char *name, *wanted = state->conf->port;
 	const json_t *slice;
 	char port_used[24];
-	bool has_port = false;
 
 	json_object_foreach (state->slices, name, slice) {
 		if (!is_unused(&summary, slice))
@@ -340,18 +368,14 @@ int kubernetes_fill(void *arg, char *ret_error)
 		state->port_used = tcp_port_of(summary.first_port);
 	}
 	registry_entries_clear(state->entries);
-	json_object_foreach (state->slices, name, slice) {
-		unsigned port = slice_port(slice, wanted);
-		if (!port || is_unused(&summary, slice) || !has_endpoints(slice))
-			continue;
-		has_port = true;
-		int r = endpoints_put(slice, port, is_ready, state->entries);
-		if (r == 0 && state->entries->unready)
-			r = endpoints_put(slice, port, is_unready, state->entries->unready);
-		if (r < 0)
-			return err_pass(r);
-	}
-	mismatch_describe(state, &summary, has_port, ret_error);
+	int r = slices_put(state, &summary, wanted, is_ready, state->entries);
+	if (r > 0 && !state->entries->n_servers) /* as kube-proxy does */
+		r = slices_put(state, &summary, wanted, is_draining, state->entries);
+	if (r > 0 && state->entries->unready)
+		r = slices_put(state, &summary, wanted, is_unready, state->entries->unready);
+	if (r < 0)
+		return err_pass(r);
+	mismatch_describe(state, &summary, r > 0, ret_error);
 	return 0;
 }
 
@@ -431,6 +455,7 @@ static enum registry_outcome parse_slice_event(struct kubernetes_state *state, c
 		return parse_api_status(state,
 					(long)json_integer_value(json_object_get(object, "code")),
 					object, reterr);
+	(void)set_resource_version(state, object);
 	if (strcmp(type, "BOOKMARK") == 0)
 		return REGISTRY_UNCHANGED;
 	if (strcmp(type, "DELETED") == 0)
@@ -506,6 +531,7 @@ static const struct registry_kind kubernetes_kind = {
 	.fill = kubernetes_fill,
 	.server = kubernetes_server_url,
 	.tls = kubernetes_tls_conf,
+	.ends_watch = true,
 	.tracks_unready = true,
 };
 

@@ -14,7 +14,7 @@ struct kubernetes_state {
 	const struct kubernetes_conf *conf;
 	struct registry_entries *entries;
 	bool watches;                           /* false: the next request is a list */
-	char version[KUBERNETES_VERSION_BYTES]; /* of the last list */
+	char version[KUBERNETES_VERSION_BYTES]; /* of the last list or event */
 	char name_space[KUBERNETES_NAME_BYTES];
 	json_t *slices;     /* owned; an object, by name */
 	bool has_had_ipv4;  /* an IPv4 slice has had endpoints since the last list */

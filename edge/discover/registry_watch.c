@@ -2,6 +2,10 @@
  *
  * registry_watch: sends one request at a time to etcd or Kubernetes. After a failure it tries the
  * next server, with exponential backoff.
+ *
+ * A hung server looks like a quiet watch, and libcurl cannot await an HTTP/2 PING. A watch is
+ * therefore renewed from its last position, which makes the server respond. Kubernetes ends a watch
+ * on request; etcd does not, so its watch is ended when it is quiet.
  */
 #include "edge/discover/registry_watch.h"
 
@@ -19,8 +23,10 @@ enum {
 	MAX_REQUEST_BYTES = 16 * 1024,
 	MAX_URL_BYTES = 4096,
 	RESPONSE_MS = 10000,
-	SILENCE_MS = 15 * 60 * 1000, /* of a watch; TCP keep-alive notices sooner */
-	WAIT_MS = 200,               /* after a failure; doubled with each */
+	SILENCE_MS = (REGISTRY_WATCH_S + 15) * 1000, /* fails a watch that the server should end */
+	QUIET_MS = 20000,                            /* ends any other watch */
+	RELIST_MS = 290 * 1000, /* limits how much history the server searches for a renewal */
+	WAIT_MS = 200,          /* after a failure; doubled with each */
 	MAX_DOUBLED = 6,
 	STABLE_MS = 2000, /* a watch that stays open this long works */
 };
@@ -43,6 +49,9 @@ struct registry {
 	unsigned n_failures; /* since a watch last worked */
 	bool watch_works;    /* the current one has brought a change, or has lasted STABLE_MS */
 	bool watch_failed;   /* the last one never worked: a successful list keeps the error */
+	bool watch_has_data;
+	bool is_renewal; /* the current watch continues the previous one */
+	mono_t sent_at, listed_at;
 	struct rng rng;
 	struct loop_timer timer; /* during a watch: STABLE_MS; otherwise the next request */
 };
@@ -225,14 +234,16 @@ static void registry_back_off(struct registry *registry)
 		       mono_add_ms(loop_now(registry->setup->loop), (int64_t)wait_ms));
 }
 
-/* The URL's query is left out: it changes with each attempt, and each new text is logged. */
+/* The URL's userinfo is left out. So is its query, because each new text is logged. */
 static void registry_fail(struct registry *registry, const char *reason)
 {
-	struct span url = buf_span(&registry->url);
+	const char *url = buf_text(&registry->url) ?: "", *at = strrchr(url, '@');
+	const char *rest = at ? at + 1 : url;
 
-	discover_fail(registry->discover, "%.*s: %s%s",
-		      SPAN_FMT(span_first(url, span_find(url, '?'))),
-		      registry->request.streams ? "watch: " : "", reason);
+	discover_fail(registry->discover, "%.*s%.*s: %s%s",
+		      at ? (int)(strcspn(url, "/") + strlen("//")) : 0, url,
+		      (int)strcspn(rest, "?"), rest, registry->request.streams ? "watch: " : "",
+		      reason);
 	registry->watch_failed = registry->request.streams && !registry->watch_works;
 	registry->server++;
 	registry_back_off(registry);
@@ -294,6 +305,7 @@ static bool on_watch_data(long status, struct span piece, void *arg)
 {
 	struct registry *registry = OBJ_CAST(struct registry, arg, REGISTRY_KIND);
 
+	registry->watch_has_data = true;
 	buf_add(&registry->line, piece);
 	if (registry->line.failed) {
 		snprintf(registry->reason, sizeof(registry->reason), "a line of more than %d bytes",
@@ -313,6 +325,37 @@ static enum registry_outcome watch_end_outcome(struct registry *registry, long s
 		return REGISTRY_RELIST;
 	return registry->type->parse(registry->state, status, buf_span(&registry->line),
 				     registry->reason);
+}
+
+static bool watch_ended_as_planned(const struct registry *registry,
+				   const struct http_call_response *response)
+{
+	int64_t age_ms = mono_diff_ms(loop_now(registry->setup->loop), registry->sent_at);
+
+	if (response->status != 200 || registry->line.len || registry->last == REGISTRY_RELIST ||
+	    registry->last == REGISTRY_ERROR)
+		return false;
+	if (registry->type->ends_watch)
+		return response->r == 0 && age_ms >= (REGISTRY_WATCH_S - 1) * MS_PER_S;
+	return response->r == -ETIMEDOUT && registry->watch_has_data;
+}
+
+static void watch_finish(struct registry *registry, const struct http_call_response *response)
+{
+	if (watch_ended_as_planned(registry, response)) {
+		if (mono_diff_ms(loop_now(registry->setup->loop), registry->listed_at) >= RELIST_MS)
+			registry->type->relist(registry->state);
+		registry_send(registry);
+	} else if (response->r < 0 && registry->last != REGISTRY_ERROR) {
+		registry_fail(registry, response->error);
+	} else {
+		enum registry_outcome outcome = watch_end_outcome(registry, response->status);
+		/* An etcd token may have expired. If the cause is another, the next try reports it.
+		 */
+		registry_advance(registry, registry->is_renewal && !registry->watch_works
+						   ? REGISTRY_RELIST
+						   : outcome);
+	}
 }
 
 /* ---- requests ---- */
@@ -380,8 +423,8 @@ static void on_registry_response(const struct http_call_response *response, void
 	struct registry *registry = OBJ_CAST(struct registry, arg, REGISTRY_KIND);
 
 	registry->fetch = NULL;
-	if (registry->request.streams && (response->r == 0 || registry->last == REGISTRY_ERROR))
-		registry_advance(registry, watch_end_outcome(registry, response->status));
+	if (registry->request.streams)
+		watch_finish(registry, response);
 	else if (response->r < 0)
 		registry_fail(registry, response->error);
 	else if (!parse_in_background(registry, response))
@@ -394,6 +437,7 @@ static int registry_start_call(struct registry *registry)
 	struct registry_request *req = &registry->request;
 	const struct registry_tls_conf tls = registry->type->tls(registry->setup->conf);
 	const char *headers[5] = { "Content-Type: application/json", "Accept: application/json" };
+	const int64_t idle_ms = registry->type->ends_watch ? SILENCE_MS : QUIET_MS;
 	size_t n_headers = 2;
 
 	if (registry->type->header)
@@ -413,7 +457,7 @@ static int registry_start_call(struct registry *registry)
 		.ca_file = tls.ca,
 		.certificate_file = tls.certificate,
 		.key_file = tls.key,
-		.timeout_ms = req->streams ? SILENCE_MS : RESPONSE_MS,
+		.timeout_ms = req->streams ? idle_ms : RESPONSE_MS,
 		.on_chunk = req->streams ? on_watch_data : NULL,
 		.max_body_bytes = MAX_TEXT_BYTES,
 	};
@@ -429,10 +473,14 @@ static void registry_send(struct registry *registry)
 	buf_reset(&request->body);
 	buf_reset(&request->header);
 	buf_reset(&registry->line);
-	request->streams = false;
-	registry->watch_works = false;
+	loop_timer_stop(&registry->timer);
+	registry->is_renewal = request->streams;
+	request->streams = registry->watch_works = registry->watch_has_data = false;
 	registry->last = REGISTRY_UNCHANGED;
 	registry->type->build_request(registry->state, request);
+	registry->sent_at = loop_now(registry->setup->loop);
+	if (!request->streams)
+		registry->listed_at = registry->sent_at;
 	bool is_complete =
 		!request->path.failed && !request->body.failed && !request->header.failed;
 	int r = is_complete ? registry_start_call(registry) : err_new(-ENOMEM);

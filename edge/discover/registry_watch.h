@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * registry_watch: list-and-watch of a service registry over HTTP and JSON. It lists all servers,
- * follows the changes, and lists again whenever the watch ends. Control thread only.
+ * follows the changes, and lists again after a failure. Control thread only.
  *
  * A registry_kind (etcd.c, kubernetes.c) builds requests and parses responses. registry_watch.c
  * handles the connection, timers and failures.
@@ -50,7 +50,7 @@ enum registry_outcome {
 	REGISTRY_RELIST = 2,    /* the watch has ended: list again; not an error */
 	REGISTRY_ERROR = 3,     /* `reterr` has the reason; retry later */
 };
-enum { REGISTRY_TEXT = 400 };
+enum { REGISTRY_TEXT = 400, REGISTRY_WATCH_S = 30 };
 
 static inline enum registry_outcome registry_error(char *reterr, const char *reason)
 {
@@ -67,9 +67,10 @@ struct registry_kind {
 	void (*fini)(void *state);                                       /* may be NULL */
 	/* After a reload or an upgrade: one of the servers in use. May be NULL. */
 	void (*resume)(void *state, const struct origin_conf *server);
+	/* A watch starts after the last change that was parsed. */
 	void (*build_request)(void *state, struct registry_request *request);
-	/* After a failure or the end of a watch: the next request lists everything. If the registry
-	 * was restored from a backup, a watch from the old position would stay silent. */
+	/* After a failure or an early end of a watch: the next request lists everything. If the
+	 * registry was restored from a backup, a watch from the old position would stay silent. */
 	void (*relist)(void *state);
 	/* Parses a complete response, or one line of a watch. */
 	enum registry_outcome (*parse)(void *state, long status, struct span text, char *reterr);
@@ -82,6 +83,7 @@ struct registry_kind {
 	void (*server)(const struct discover_conf *conf, size_t number, struct buf *url);
 	struct registry_tls_conf (*tls)(const struct discover_conf *conf);
 	const char *header;  /* sent with every request; NULL: none */
+	bool ends_watch;     /* the server does, after REGISTRY_WATCH_S */
 	bool tracks_unready; /* it fills registry_entries.unready */
 };
 

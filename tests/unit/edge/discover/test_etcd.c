@@ -76,6 +76,7 @@ static void list_is_followed_from_its_revision(void **state)
 	book_is(&book, "10.0.0.2:80*3");
 	assert_int_equal(hear("{\"result\":{\"header\":{\"revision\":\"70\"}}}"),
 			 REGISTRY_UNCHANGED);
+	asks("/v3/watch", "\"start_revision\":\"53\"", true);
 	etcd_relist(&etcd);
 	asks("/v3/kv/range", "", false);
 }

@@ -91,8 +91,26 @@ static void slices_are_listed_then_watched_from_the_lists_version(void **state)
 				   "\"resourceVersion\":\"99\"}}}"),
 			 REGISTRY_UNCHANGED);
 	book_is(&book, "10.1.0.2:8080@z1");
+	asks("&resourceVersion=99");
 	kubernetes_relist(&kubernetes);
 	assert_false(kubernetes.watches);
+}
+
+#define ENDING(ip, serving)                                                                        \
+	"{\"addresses\":[\"" ip                                                                    \
+	"\"],\"conditions\":{\"ready\":false,\"terminating\":true,\"serving\":" serving "}}"
+#define CHANGE(name, endpoints) "{\"type\":\"MODIFIED\",\"object\":" SLICE(name, "9", endpoints) "}"
+
+static void terminating_pods_serve_only_while_none_is_ready(void **state)
+{
+	(void)state;
+	list();
+	hear(200, CHANGE("app-1", ENDING("10.1.0.1", "true") "," ENDING("10.1.0.2", "false")));
+	book_is(&book, "[fd00::1]:8080@z1");
+	hear(200, CHANGE("app-2", UNREADY("fd00::1")));
+	book_is(&book, "10.1.0.1:8080");
+	hear(200, CHANGE("app-2", READY("fd00::1")));
+	book_is(&book, "[fd00::1]:8080@z1");
 }
 
 static void forgotten_version_asks_for_all_again(void **state)
@@ -218,6 +236,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 			slices_are_listed_then_watched_from_the_lists_version, begin, end),
+		cmocka_unit_test_setup_teardown(terminating_pods_serve_only_while_none_is_ready,
+						begin, end),
 		cmocka_unit_test(port_and_family_are_chosen_or_the_mismatch_is_named),
 		cmocka_unit_test_setup_teardown(service_that_gains_a_port_keeps_its_traffic, begin,
 						end),
