@@ -46,7 +46,7 @@ static const struct conf_key acme_keys[] = {
 	CONF_STRING  (struct acme_conf, contact, CONF_OPTIONAL, CONF_NO_INITIAL, "The email address of the ACME account. A change is sent to the CA with the next order."),
 	CONF_SECTION_OPTIONAL(struct acme_conf, external_account, &external_account_section, "Credentials for a CA that requires external account binding (EAB)."),
 	CONF_STRING  (struct acme_conf, profile, CONF_OPTIONAL, CONF_NO_INITIAL, "A certificate profile that the CA's directory lists, such as `shortlived`. Without it, the CA chooses. Changing it orders new certificates."),
-	CONF_PATH    (struct acme_conf, directory_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with CAs to trust for the ACME server's own HTTPS certificate, in addition to the system's."),
+	CONF_PATH    (struct acme_conf, directory_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with the CAs to trust for the ACME server's own HTTPS certificate. Without it, the system's CAs are used."),
 	CONF_PATH    (struct acme_conf, roots, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with the root CAs that an issued certificate must chain to. Without it, the system's roots are used. Staging and private CAs need it."),
 	CONF_DURATION(struct acme_conf, "settle", settle_ms, 100, 300 * S, "10s", "The time that gossip is given to reach all members. An edge in a cluster waits this long before it orders a certificate, and again before it asks the CA to validate."),
 	CONF_DURATION(struct acme_conf, "retry", retry_ms, 1 * S, 12 * 3600 * S, "5m", "How long the edges wait after a failed order, in whole seconds. The delay doubles with each of the next eight failures, and stays under a day."),

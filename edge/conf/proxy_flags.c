@@ -36,7 +36,7 @@ const struct cli_flag proxy_flag_table[N_PROXY_FLAGS + 1] = {
 	[PROXY_FLAG_AGREE_TO_TERMS]  = { "agree-to-terms", NULL, "Accept the CA's terms of service. HTTPS needs it." },
 	[PROXY_FLAG_CONTACT]         = { "acme-contact", "EMAIL", "The email address of the ACME account." },
 	[PROXY_FLAG_DIRECTORY]       = { "acme-directory", "URL", "The ACME directory of another CA." },
-	[PROXY_FLAG_DIRECTORY_CA]    = { "acme-directory-ca", "FILE", "Further CAs to trust for that URL." },
+	[PROXY_FLAG_DIRECTORY_CA]    = { "acme-directory-ca", "FILE", "The only CAs to trust for that URL." },
 	[PROXY_FLAG_ROOTS]           = { "acme-roots", "FILE", "The root CAs of a staging or private CA." },
 	[PROXY_FLAG_HTTP_PORT]       = { "acme-http-port", "PORT", "The port for HTTP-01 challenges and the redirect\nto HTTPS. The default is 80." },
 };

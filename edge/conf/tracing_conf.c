@@ -34,7 +34,7 @@ static const struct conf_key tracing_keys[] = {
 	CONF_BOOL    (struct trace_conf, exemplars, "false", "Adds a trace ID as an exemplar to each bucket of `meridian_edge_request_duration_seconds`, in the OpenMetrics format. Requires `endpoint`."),
 	CONF_STRING  (struct trace_conf, service_name, CONF_OPTIONAL, "meridian-edge", "The `service.name` resource attribute of the exported spans."),
 	CONF_DURATION(struct trace_conf, "timeout", timeout_ms, 10, 60 * S, "5s", "How long the edge waits for the collector to accept a batch of spans before it drops the batch."),
-	CONF_PATH    (struct trace_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with CAs to trust for an HTTPS collector, in addition to the system's."),
+	CONF_PATH    (struct trace_conf, ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with the CAs to trust for an HTTPS collector. Without it, the system's CAs are used."),
 	CONF_PATH    (struct trace_conf, authorization_file, CONF_OPTIONAL, CONF_NO_INITIAL, "A file with the value of the `Authorization` header for the collector, such as `Bearer TOKEN`. The edge reads it for each batch, as `process.user`."),
 	CONF_MAP     (struct trace_conf, headers, n_headers, &header_section, "Up to 32 request headers for the collector: `{X-Scope-OrgID: shop, X-Api-Key: {file: otlp.key}}`."),
 	CONF_END
