@@ -67,6 +67,8 @@ static void conn_free(struct conn *conn)
 	loop_io_stop(&conn->io);
 	loop_timer_stop(&conn->deadline);
 	loop_undefer(conn->loop, &conn->task);
+	if (conn->tls && conn->state == STATE_OPEN)
+		conn_tls_log_alert(conn->tls, &conn->info.remote);
 	if (conn->tls)
 		conn_tls_fini(conn->tls);
 	close(conn->fd);

@@ -18,6 +18,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/log/log.h"
 #include "core/net/conn.h"
 #include "core/tls/tls_priv.h"
 
@@ -291,6 +292,15 @@ static void ssl_errors_clear(void)
 		ERR_clear_error();
 }
 
+static void conn_tls_note_alert(struct conn_tls *tls)
+{
+	unsigned long e = ERR_peek_error();
+	int alert = ERR_GET_REASON(e) - SSL_AD_REASON_OFFSET;
+
+	if (ERR_GET_LIB(e) == ERR_LIB_SSL && alert > 0 && alert <= UINT8_MAX)
+		tls->alert = (uint8_t)alert;
+}
+
 /* Returns the outcome of a failed operation. */
 static int ssl_error_outcome(struct conn_tls *tls, int result)
 {
@@ -302,6 +312,7 @@ static int ssl_error_outcome(struct conn_tls *tls, int result)
 		tls->ended = CONN_EOF;
 		return CONN_EOF;
 	default: /* SSL_ERROR_SSL, SSL_ERROR_SYSCALL or a future code */
+		conn_tls_note_alert(tls);
 		if (tls->reason)
 			ERR_clear_error(); /* the socket's error is clearer than "unexpected eof" */
 		return conn_tls_fail(tls, tls_failure_text(tls->ssl));
@@ -458,6 +469,28 @@ void conn_tls_finish(struct conn_tls *tls)
 	if (SSL_shutdown(tls->ssl) < 0)
 		ssl_errors_clear();
 	scratch_send(tls);
+}
+
+void conn_tls_log_alert(struct conn_tls *tls, const struct addr *server)
+{
+	uint8_t byte;
+	size_t n;
+
+	if (tls->ended != CONN_BROKEN || !tls->ssl || SSL_is_server(tls->ssl))
+		return;
+	if (!tls->alert) { /* a write may have failed before the alert was read */
+		tls->ended = 0;
+		conn_tls_on_readable(tls);
+		(void)conn_tls_read(tls, &byte, 1, &n);
+	}
+	if (!tls->alert)
+		return;
+	const char *name = ERR_reason_error_string(
+		ERR_PACK(ERR_LIB_SSL, 0, SSL_AD_REASON_OFFSET + tls->alert));
+	LOG_WARN("tls.alert", kv_addr("server", server), kv_str("alert", name ?: "unknown"),
+		 kv_int("code", tls->alert),
+		 kv_str("msg", "the server ended the connection with a TLS alert; if the alert is "
+			       "about a certificate or a CA, check the client certificate"));
 }
 
 void conn_tls_end(struct conn_tls *tls)

@@ -7,6 +7,7 @@
 
 #include <sys/uio.h>
 
+#include "core/base/addr.h"
 #include "core/event/loop.h"
 #include "core/tls/tls.h"
 
@@ -17,6 +18,7 @@ struct conn_tls {
 	bool wants_input; /* OpenSSL needs more input than the socket had */
 	int ended;        /* how reading ended: CONN_EOF, CONN_BROKEN; 0: not yet */
 	bool end_is_reported;
+	uint8_t alert;      /* the fatal one that the peer sent; 0: none */
 	const char *reason; /* static text */
 	mono_t drained_at;  /* the loop iteration in which recv() returned a short read */
 	/* Encrypted bytes that the socket did not accept: owned, [backlog_at, backlog_len). */
@@ -50,6 +52,9 @@ int conn_tls_writev(struct conn_tls *tls, const struct iovec *iov, int n_iov, bo
 int conn_tls_flush(struct conn_tls *tls);
 /* Sends close_notify; flush afterwards. */
 void conn_tls_finish(struct conn_tls *tls);
+/* If a client's connection broke after the handshake, logs the server's alert, if there is one. In
+ * TLS 1.3, that is how a server rejects a client certificate. */
+void conn_tls_log_alert(struct conn_tls *tls, const struct addr *server);
 /* Finishes and frees OpenSSL's state. Only a flush may follow. */
 void conn_tls_end(struct conn_tls *tls);
 

@@ -102,6 +102,7 @@ static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)
 		return;
 	tls_versions_check(conf, &tls->min_version, &tls->max_version);
 	secret_file_check(conf, tls->key ? &tls->key : &tls->certificate);
+	client_certificate_file_check(conf, &tls->certificate);
 	if (tls->key && !tls->certificate)
 		conf_error(conf, &tls->key,
 			   "\"key\" needs \"certificate\": add the client certificate");
