@@ -6,10 +6,6 @@
  */
 #include "core/conf/path_warnings.h"
 
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
-
 #include <errno.h>
 #include <fnmatch.h>
 #include <stdio.h>
@@ -119,22 +115,4 @@ void secret_file_check(struct conf *conf, const char *const *path)
 			  "the secret in %s is world-readable or writable by others: give it to "
 			  "the group of process.user, and chmod 640",
 			  *path);
-}
-
-void client_certificate_file_check(struct conf *conf, const char *const *path)
-{
-	BIO *file = *path && small_file_check_regular(*path) == 0 ? BIO_new_file(*path, "r") : NULL;
-	/* The empty passphrase prevents a prompt. */
-	X509 *leaf = file ? PEM_read_bio_X509_AUX(file, NULL, NULL, (char[]){ "" }) : NULL;
-
-	/* Without the extension, all bits are set. */
-	if (leaf && !(X509_get_extended_key_usage(leaf) & XKU_SSL_CLIENT))
-		conf_warn(
-			conf, path,
-			"the extended key usage of the client certificate %s lacks clientAuth, so "
-			"most servers reject it: use a certificate for TLS client authentication",
-			*path);
-	X509_free(leaf);
-	BIO_free(file);
-	ERR_clear_error();
 }

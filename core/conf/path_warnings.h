@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * path_warnings: warnings about configured paths: outputs, secrets and certificates. `path` is the
- * address of the bound value, which may be NULL.
+ * path_warnings: warnings about configured paths: outputs and secrets. `path` is the address of the
+ * bound value, which may be NULL.
  */
 #pragma once
 
@@ -16,9 +16,6 @@ void path_dir_warn(struct conf *conf, const char *const *path);
 void path_output_warn(struct conf *conf, const char *const *path, const char *key);
 /* Warns if a secret's file is world-readable or writable by others. NULL or missing: no warning. */
 void secret_file_check(struct conf *conf, const char *const *path);
-/* Warns if a client certificate's extended key usage lacks clientAuth. NULL or unreadable: no
- * warning. */
-void client_certificate_file_check(struct conf *conf, const char *const *path);
 
 /* Whether the text is `off` or a synonym, or `on` or a synonym. */
 bool word_means_off(const char *text);

@@ -12,6 +12,7 @@
  * - It trusts the system's CA directory in addition to a CA file, caches that file for 24 h, and
  *   resumes TLS sessions without verifying the certificate again.
  * - It has no total timeout, so a response could trickle for ever, and no limit on the body.
+ *   Connecting may take 300 s.
  * - It uses proxies from the environment, allows every protocol, and sends Expect.
  *
  * These are relied on: no redirects, cookies, .netrc, HSTS, Alt-Svc, HTTP/0.9 or decompression; at
@@ -39,8 +40,7 @@ enum {
 	HEADER_NAME_TEXT = 128,
 	CONNECT_TIMEOUT_MS = 10000,
 	KEEPALIVE_S = 15,
-	MAX_CONNECTION_AGE_S =
-		300, /* for reuse; then a new address or client certificate applies */
+	MAX_CONNECTION_AGE_S = 300, /* then a new address or client certificate applies */
 	ADDRESS_CACHE_S = 5,
 	LOOKUP_TRIES = 2, /* 6 s for a silent server, which is within most requests' timeouts */
 	MAX_LOOKUPS = 2, /* for a request; the second follows a reused connection that was closed */
@@ -134,12 +134,13 @@ static bool http_call_run(struct http_call *call)
 	 * HTTP/1.1, where a timeout closes the connection. */
 	if (call->is_fresh || !call->verify_member)
 		http_call_limit_reuse(call, now);
-	if (call->on_chunk) {
+	if (!call->is_fresh && !call->verify_member)
 		curl_easy_setopt(call->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_TIMEOUT_MS);
+	if (call->on_chunk) {
 		loop_timer_set(&call->timer, call->deadline);
 	} else {
 		curl_easy_setopt(call->easy, CURLOPT_TIMEOUT_MS,
-				 MAX((long)mono_diff_ms(call->deadline, now), 1L));
+				 MAX((long)mono_diff_ms(call->deadline, now), 0L) + 1);
 		loop_timer_stop(&call->timer);
 	}
 	return curl_multi_add_handle(call->client->multi, call->easy) == CURLM_OK;

@@ -57,6 +57,10 @@ struct tls_client_conf {
 	bool prefers_x25519;          /* instead of the order of groups in openssl.cnf */
 };
 int tls_client_new(const struct tls_client_conf *conf, struct tls_context **ret_tls, char *reterr);
+struct conf;
+/* Warns if the extended key usage of the client certificate in the file lacks clientAuth. `path` is
+ * the address of the bound value. NULL or unreadable: no warning. */
+void tls_client_check_certificate(struct conf *conf, const char *const *path);
 
 struct ssl_ctx_st;
 /* For a client. An OpenSSL without X25519 keeps its own groups. */

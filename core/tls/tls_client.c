@@ -8,10 +8,14 @@
  */
 #include "core/tls/tls_priv.h"
 
+#include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include "core/base/addr.h"
 #include "core/base/error.h"
+#include "core/base/small_file.h"
+#include "core/conf/conf.h"
 
 #define RESUME_KIND OBJ_KIND('r', 'e', 's', 'u')
 
@@ -137,4 +141,22 @@ bool tls_client_set_peer_name(SSL *ssl, const char *server_name)
 		    SSL_set_tlsext_host_name(ssl, sni) == 1;
 	free(sni);
 	return done;
+}
+
+void tls_client_check_certificate(struct conf *conf, const char *const *path)
+{
+	BIO *file = *path && small_file_check_regular(*path) == 0 ? BIO_new_file(*path, "r") : NULL;
+	/* The empty passphrase prevents a prompt. */
+	X509 *leaf = file ? PEM_read_bio_X509_AUX(file, NULL, NULL, (char[]){ "" }) : NULL;
+
+	/* Without the extension, all bits are set. */
+	if (leaf && !(X509_get_extended_key_usage(leaf) & XKU_SSL_CLIENT))
+		conf_warn(
+			conf, path,
+			"the extended key usage of the client certificate %s lacks clientAuth, so "
+			"most servers reject it: use a certificate for TLS client authentication",
+			*path);
+	X509_free(leaf);
+	BIO_free(file);
+	ERR_clear_error();
 }

@@ -5,7 +5,7 @@
 #include "ctl/rollout/rollout_yaml_settings.h"
 
 #include "core/base/error.h"
-#include "core/conf/path_warnings.h"
+#include "core/tls/tls.h"
 
 /* Every file in the directory reaches all members. */
 static void check_password_file(struct conf *conf, const char *path, const char *const *file)
@@ -35,7 +35,7 @@ static int read_settings_at(struct ctl *ctl, const char *path, struct settings_f
 	rollout_settings_check(file->conf, file->settings);
 	if (path && file->settings->etcd.password_file)
 		check_password_file(file->conf, path, &file->settings->etcd.password_file);
-	client_certificate_file_check(file->conf, &file->settings->etcd.certificate);
+	tls_client_check_certificate(file->conf, &file->settings->etcd.certificate);
 	conf_print_warnings(file->conf, &ctl->err);
 	if (conf_n_errors(file->conf) == 0)
 		return COMMAND_OK;

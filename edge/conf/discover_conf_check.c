@@ -7,7 +7,7 @@
 
 #include "core/base/error.h"
 #include "core/conf/conf_confine_paths.h"
-#include "core/conf/path_warnings.h"
+#include "core/tls/tls.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/discover/discover.h"
 
@@ -110,7 +110,7 @@ static void registry_tls_check(struct conf *conf, const struct registry_tls_conf
 	registry_file_check(conf, &tls->ca);
 	registry_file_check(conf, &tls->certificate);
 	registry_file_check(conf, &tls->key);
-	client_certificate_file_check(conf, &tls->certificate);
+	tls_client_check_certificate(conf, &tls->certificate);
 }
 
 static void etcd_check(struct conf *conf, const struct etcd_conf *etcd)

@@ -3,6 +3,7 @@
  * pools: keys and validation of `pools`.
  */
 #include "core/base/obj.h"
+#include "core/tls/tls.h"
 #include "edge/balance/pool_pick.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/http/proxy_protocol_codec.h"
@@ -102,7 +103,7 @@ static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)
 		return;
 	tls_versions_check(conf, &tls->min_version, &tls->max_version);
 	secret_file_check(conf, tls->key ? &tls->key : &tls->certificate);
-	client_certificate_file_check(conf, &tls->certificate);
+	tls_client_check_certificate(conf, &tls->certificate);
 	if (tls->key && !tls->certificate)
 		conf_error(conf, &tls->key,
 			   "\"key\" needs \"certificate\": add the client certificate");

@@ -23,8 +23,8 @@ enum {
 	MAX_REQUEST_BYTES = 16 * 1024,
 	MAX_URL_BYTES = 4096,
 	RESPONSE_MS = 10000,
-	SILENCE_MS = (REGISTRY_WATCH_S + 15) * 1000, /* fails a watch that the server should end */
-	QUIET_MS = 20000,                            /* ends any other watch */
+	SILENCE_MS = 45000,     /* fails a watch that the server should end */
+	QUIET_MS = 20000,       /* ends any other watch */
 	RELIST_MS = 290 * 1000, /* limits how much history the server searches for a renewal */
 	WAIT_MS = 200,          /* after a failure; doubled with each */
 	MAX_DOUBLED = 6,
