@@ -153,7 +153,7 @@ static bool lookup_gives_up(struct exchange *x)
 		mono_add_ms(lookup->waits_since, cache_rules_conf(lookup->rules)->lock_timeout_ms);
 	lookup->is_impatient = !mono_before(now, deadline);
 	loop_timer_set(&lookup->wait_timer, deadline);
-	return lookup->is_impatient || inflight_get_pace(lookup->inflight) == INFLIGHT_OVERDUE;
+	return lookup->is_impatient;
 }
 
 /* A response that has begun cannot move to another fetch, so it does not begin while the body is
@@ -185,6 +185,10 @@ enum inflight_state lookup_await(struct exchange *x, bool is_own, struct cache_o
 		if (is_bounded && lookup_gives_up(x))
 			return INFLIGHT_RETRY;
 		r = lookup_wait(x, state, filled);
+		/* Only now, because another thread wakes only the requests that already wait. */
+		if (is_bounded && lookup->inflight &&
+		    inflight_get_pace(lookup->inflight) == INFLIGHT_OVERDUE)
+			return INFLIGHT_RETRY;
 	}
 	*ret_reason = REASON_MEMORY;
 	if (r < 0)
