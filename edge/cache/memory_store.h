@@ -136,7 +136,7 @@ enum inflight_pace inflight_get_pace(const struct cache_inflight *inflight);
 /* Wakes the waiters if the fetch has become overdue. */
 void inflight_set_pace(struct cache_inflight *inflight, enum inflight_pace pace);
 /* Call it after publishing an object that any client may get. Requests may then join the fetch,
- * also from the key's other fetches that are late. Those that began earlier are not stored. */
+ * also from the key's other fetches that are late. Earlier ones without a head are not stored. */
 void inflight_share(struct cache_inflight *inflight);
 bool inflight_is_invalidated(struct cache_inflight *inflight);
 

@@ -263,8 +263,10 @@ void inflight_share(struct cache_inflight *inflight)
 		bool is_late = other->state == INFLIGHT_PENDING || other->pace == INFLIGHT_OVERDUE;
 		if (inflight->closed || !is_late || !inflight_has_key(other, &inflight->key))
 			continue;
-		if (other->fetch_seq < inflight->fetch_seq)
-			other->closed = other->invalidated = true;
+		bool is_older = other->fetch_seq < inflight->fetch_seq;
+		other->closed |= is_older;
+		/* A body that has begun may still end first, if every response pauses. */
+		other->invalidated |= is_older && other->state == INFLIGHT_PENDING;
 		other->pace = INFLIGHT_OVERDUE;
 		waiters_dequeue(other, &moved);
 		TAILQ_CONCAT(&woken, &moved, link);
@@ -313,6 +315,20 @@ bool inflight_is_invalidated(struct cache_inflight *inflight)
 	return invalidated;
 }
 
+/* An older body must not replace this one, even after it has left the memory for the disk. */
+static void inflight_invalidate_older(struct cache_inflight *inflight)
+{
+	struct cache_inflight *other;
+
+	pthread_mutex_lock(&inflight->shard->lock);
+	LIST_FOREACH (other, &inflight->shard->inflights, link) {
+		if (other->fetch_seq < inflight->fetch_seq &&
+		    inflight_has_key(other, &inflight->key))
+			other->closed = other->invalidated = true;
+	}
+	pthread_mutex_unlock(&inflight->shard->lock);
+}
+
 static void inflight_store_object(struct cache_inflight *inflight, int64_t now_s)
 {
 	struct cache_object *object = inflight->object, *compact = NULL;
@@ -321,6 +337,7 @@ static void inflight_store_object(struct cache_inflight *inflight, int64_t now_s
 	    cache_object_compact(object, &compact) == 0)
 		object = compact;
 	if (cache_store_fetched(inflight, object, now_s) && !inflight->from_disk) {
+		inflight_invalidate_older(inflight);
 		cache_disk_put(inflight->cache, object);
 		/* A concurrent invalidation may have dropped the record before it was queued. */
 		if (inflight_is_invalidated(inflight))

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cache_origin import Crowd, in_turn, ok, play
+from cache_origin import Crowd, chunked, in_turn, ok, play
 from cache_site import CacheEdge, Site, read_head, read_response, request_bytes
 from origin import plain
 from rescue_site import US
@@ -158,6 +158,27 @@ def test_a_body_that_hangs_is_passed(site):
         read_head(first)
         until(is_answered, "a later request gets another fetch", 30)
         assert site.get(path).cache == "hit"
+
+
+@pytest.mark.parametrize("ends_first", ["old", "new"])
+def test_a_page_that_pauses_after_its_headers_is_stored(site, ends_first):
+    """Under steady traffic, another fetch always begins before such a page is complete."""
+    held = {name: Held(chunked(name.encode())[-5:], chunked(name.encode())[:-5]) for name in ("old", "new")}
+    path = site.says(in_turn(held["old"], held["new"], ok("third")), "brief")
+
+    def begins_another_fetch() -> bool:
+        clients["new"] = stack.enter_context(asking(site, path))
+        read_head(clients["new"])
+        return held["new"].arrived.is_set()
+
+    with contextlib.ExitStack() as stack:
+        clients = {"old": stack.enter_context(hanging(site, path, held["old"]))}
+        stack.callback(held["new"].release.set)
+        until(begins_another_fetch, "the first fetch is overdue", 30)
+        for name, stored in zip(sorted(held, key=lambda name: name != ends_first), (ends_first, "new")):
+            held[name].release.set()
+            clients[name].until(b"\r\n0\r\n\r\n")
+            until(lambda: site.get(path, "HEAD").cache == "hit" and site.get(path).body == stored.encode(), f"{stored} is stored")
 
 
 def test_an_invalidation_beats_both_fetches(site):
