@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * backup_completeness: lists in the manifest what a backup should hold and lacks.
+ */
+#include <fnmatch.h>
+
+#include "core/base/error.h"
+#include "ctl/backup/collector.h"
+#include "ctl/backup/revision_zones.h"
+
+int note_missing_part(struct collector *collector, const char *what, const char *name)
+{
+	CLEANUP(json_drop) json_t *text = json_sprintf("%s %s", what, name);
+
+	JSON_EACH (known, collector->missing) {
+		if (json_equal(known, text))
+			return COMMAND_OK;
+	}
+	command_warn(collector->ctl, "no live member returned %s %s", what, name);
+	return json_array_append(collector->missing, text) < 0 ? COMMAND_FAILED : COMMAND_OK;
+}
+
+/* ---- dynamic records ---- */
+
+/* True if the GTM lacks its journal, if one that has not answered had more, or if a follower has
+ * reached none since its start. */
+static bool zone_copy_is_behind(const struct collector *collector, const json_t *update)
+{
+	bool is_alone = true;
+
+	if (json_is_false(json_object_get(update, "complete")))
+		return true;
+	if (has_text(update, "role", "primary"))
+		return false;
+	JSON_EACH (peer, json_object_get(update, "peers")) {
+		if (!json_object_get(collector->answered, string_at(peer, "name")) &&
+		    number_at(peer, "sequence") > number_at(update, "sequence"))
+			return true;
+		is_alone &= !json_is_integer(json_object_get(peer, "sequence"));
+	}
+	return is_alone;
+}
+
+int require_latest_records(struct collector *collector)
+{
+	const json_t *saved = json_object_get(collector->earlier.manifest, "zones");
+	const char *zone;
+	json_t *update;
+
+	json_object_foreach (collector->zones, zone, update) {
+		/* A zone's only GTM cannot tell that it has lost its journal. */
+		bool is_older = compare_zone_versions(update, json_object_get(saved, zone)) < 0;
+
+		if (is_older)
+			command_warn(collector->ctl,
+				     "the earlier backup has newer records of %s than %s; restore "
+				     "them, or move that file away to give them up",
+				     zone, string_at(update, "gtm"));
+		if ((is_older || zone_copy_is_behind(collector, update)) &&
+		    note_missing_part(collector, "the latest dynamic records of", zone) !=
+			    COMMAND_OK)
+			return COMMAND_FAILED;
+	}
+	return COMMAND_OK;
+}
+
+/* ---- the zones of the revision ---- */
+
+/* `zone` ends with a dot. The name is that of key_store_file_name(). */
+static bool has_zone_keys(const struct collector *collector, const char *zone)
+{
+	CLEANUP(buf_fini) struct buf name;
+
+	buf_init(&name, SMALL_FILE_PATH_MAX);
+	for (; *zone; zone++)
+		buf_add(&name, *zone == '/' ? SPAN_LIT("%2F") : span_of(zone, 1));
+	buf_add_str(&name, "json");
+	return json_object_get(collector->keys, buf_text(&name));
+}
+
+static int require_zones_of(struct collector *collector, const struct temp_tree *tree,
+			    const json_t *gtm)
+{
+	const char *name = string_at(gtm, "name"), *zone;
+	CLEANUP(json_drop)
+	json_t *zones = revision_zones_read(tree, name, string_at(gtm, "region"));
+	int status = zones ? COMMAND_OK : note_missing_part(collector, "the zones of", name);
+	json_t *has;
+
+	json_object_foreach (zones, zone, has) {
+		if (status == COMMAND_OK && flag_at(has, "dynamic") &&
+		    !json_object_get(collector->zones, zone))
+			status = note_missing_part(collector, "the dynamic records of", zone);
+		if (status == COMMAND_OK && flag_at(has, "signed") &&
+		    !has_zone_keys(collector, zone))
+			status = note_missing_part(collector, "the DNSSEC keys of", zone);
+	}
+	return status;
+}
+
+/* A GTM that runs the revision has listed its zones itself. A live one may be unmanaged. */
+static bool gtm_needs_revision_check(struct collector *collector, const json_t *gtm)
+{
+	const struct api_request req = { .path = "/rollout", .at = string_at(gtm, "name") };
+	const json_t *answered = json_object_get(collector->answered, req.at);
+
+	if (answered && has_live_state(gtm))
+		return revision_id_at(answered, "revision_id") != collector->backup->head.id;
+	CLEANUP(json_drop)
+	json_t *state = has_live_state(gtm) ? command_try_get(collector->ctl, req) : NULL;
+	return !json_is_false(json_object_get(state, "managed"));
+}
+
+static bool overlay_has_gtm(const char *path, const json_t *members)
+{
+	char node[BUNDLE_PATH_MAX], region[BUNDLE_PATH_MAX];
+
+	JSON_EACH (member, members) {
+		snprintf(node, sizeof(node), "nodes/%.63s/gtm.yaml", string_at(member, "name"));
+		snprintf(region, sizeof(region), "regions/%.63s/gtm.yaml",
+			 string_at(member, "region"));
+		if (has_role(member, "gtm") &&
+		    (strcmp(path, node) == 0 || strcmp(path, region) == 0))
+			return true;
+	}
+	return false;
+}
+
+int require_revision_zones(struct collector *collector)
+{
+	const struct backup *backup = collector->backup;
+	const json_t *members = json_object_get(backup->manifest, "members");
+	CLEANUP(bundle_fini) struct bundle bundle = { .n_files = 0 };
+	CLEANUP(temp_tree_remove) struct temp_tree tree = { "" };
+	char error[ROLLOUT_ERROR_MAX];
+
+	if (bundle_parse(backup_bundle(backup, &backup->head.bundle), &bundle, error) < 0)
+		return command_fail(collector->ctl, COMMAND_FAILED, "%s", error);
+	JSON_EACH (member, members) {
+		if (!has_role(member, "gtm") || !gtm_needs_revision_check(collector, member))
+			continue;
+		collector->lacks_gtm = true;
+		int r = tree.dir[0] ? 0 : revision_zones_unpack(&tree, &bundle);
+		if (r < 0)
+			return command_fail(collector->ctl, COMMAND_FAILED,
+					    "cannot unpack the revision: %s; check TMPDIR",
+					    err_text(r));
+		if (require_zones_of(collector, &tree, member) != COMMAND_OK)
+			return COMMAND_FAILED;
+	}
+	for (size_t i = 0; i < bundle.n_files; i++) {
+		const char *path = bundle.files[i].path;
+
+		if (fnmatch("@(nodes|regions)/*/gtm.yaml", path, FNM_EXTMATCH | FNM_PATHNAME) !=
+			    0 ||
+		    overlay_has_gtm(path, members))
+			continue;
+		collector->lacks_gtm = true;
+		command_warn(collector->ctl, "warning: %s matches no GTM", path);
+	}
+	return COMMAND_OK;
+}
