@@ -177,7 +177,9 @@ static void run_admin_handler(const struct admin_request *original, admin_fn fn,
 		admin_audit_event(request.admin, request.caller.actor,
 				  admin_method_name(request.method), request.target,
 				  request.status);
-	if (!admin_client_is_valid(request.admin, &original->caller.key, NULL))
+	/* A bare acknowledgement reveals nothing, and may be that of the key's own eviction. */
+	if (!span_eq(buf_span(&out), SPAN_LIT("{}")) &&
+	    !admin_client_is_valid(request.admin, &original->caller.key, NULL))
 		admin_fail(&request, 403,
 			   "the operator key was evicted or expired while the request ran; a "
 			   "change may have been made");

@@ -242,6 +242,13 @@ def test_an_evicted_key(site):
     site.run(GTM, "status")
 
 
+@pytest.mark.parametrize("at", [(), ("--at", EDGE)], ids=["direct", "forwarded"])
+def test_a_key_can_evict_itself(site, at):
+    key = OperatorKey(site.keys, f"self-{len(at)}")
+    assert "is evicted" in site.run(GTM, "cluster", "evict", site.keys, key.id, *at, key=key)
+    until(lambda: "evicted" in site.run(GTM, "status", key=key, status=77), "the GTM refuses the key")
+
+
 def open_stream(site, connection, key: OperatorKey):
     connection.request("GET", "/overview/stream", headers=key.sign("GET", "/overview/stream", site.recipient(GTM)))
     response = connection.getresponse()
