@@ -5,6 +5,7 @@
 #include "ctl/backup/backup.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 
 #include "core/base/error.h"
 
@@ -19,11 +20,19 @@ static struct span backup_passphrase(const struct backup *backup)
 	return text;
 }
 
+static void wipe_and_free(void *block)
+{
+	if (block)
+		crypto_wipe(block, malloc_usable_size(block));
+	free(block);
+}
+
 int backup_init(struct backup *backup, struct ctl *ctl, const char *passphrase_file)
 {
 	struct buf *text = &backup->passphrase;
 	int r = 0;
 
+	json_set_alloc_funcs(malloc, wipe_and_free); /* DNSSEC private keys arrive as JSON */
 	backup->ctl = ctl;
 	buf_init(text, PASSPHRASE_MAX_BYTES);
 	buf_init(&backup->archive, BACKUP_MAX_BYTES);

@@ -138,7 +138,7 @@ int collect_files(struct collector *collector)
 {
 	CLEANUP(json_drop)
 	json_t *members = list_sorted(collector->members, compare_backup_sources);
-	size_t len = collector->backup->archive.len;
+	struct buf *archive = &collector->backup->archive;
 
 	JSON_EACH (member, members) {
 		if (!member_takes_part(member) || !has_text(member, "role", "gtm") ||
@@ -149,7 +149,7 @@ int collect_files(struct collector *collector)
 		int status = collect_files_at(collector, string_at(member, "name"));
 		if (status == COMMAND_OK || status == COMMAND_FORBIDDEN)
 			return status;
-		collector->backup->archive.len = len;
+		secret_buf_fini(archive); /* it holds only this GTM's files */
 	}
 	return command_fail(collector->ctl, COMMAND_FAILED,
 			    "no GTM returned its state; a backup needs a live GTM with release "
@@ -204,7 +204,6 @@ int collect_gtms(struct collector *collector)
 		       : note_missing_part(collector, "all zones and keys of", "any GTM");
 }
 
-/* The status also lists the members that have shut down. */
 int collect_members(struct collector *collector)
 {
 	const struct api_request req = { .path = "/status",
