@@ -150,8 +150,7 @@ static void add_json_entry(struct buf *archive, const char *prefix, const char *
 	backup_file_add(archive, prefix, name, buf_span(&text));
 }
 
-/* The earlier backup may have the last copy of a zone whose GTM the cluster has forgotten, or that
- * only a GTM's local file defines. */
+/* The earlier backup may have the last copy of a zone that only a GTM's local file defines. */
 static int keep_earlier_zones(struct collector *collector)
 {
 	struct span rest = buf_span(&collector->earlier.archive);

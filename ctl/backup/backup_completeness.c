@@ -41,15 +41,53 @@ static bool zone_copy_is_behind(const struct collector *collector, const json_t 
 	return is_alone;
 }
 
+/* As revision_zones_read(). NULL also if the backup lacks the revision's files. */
+static json_t *zones_in_revision(const struct backup *backup, const struct revision *revision,
+				 const json_t *gtm)
+{
+	CLEANUP(bundle_fini) struct bundle bundle = { .n_files = 0 };
+	CLEANUP(temp_tree_remove) struct temp_tree tree = { "" };
+	struct span bytes = backup_bundle(backup, &revision->bundle);
+	char error[ROLLOUT_ERROR_MAX];
+
+	if (!bytes.len || bundle_parse(bytes, &bundle, error) < 0 ||
+	    revision_zones_unpack(&tree, &bundle) < 0)
+		return NULL;
+	return revision_zones_read(&tree, string_at(gtm, "name"), string_at(gtm, "region"));
+}
+
+/* Whether rollouts since the earlier backup have removed the dynamic zone from the GTM that
+ * supplied it, and added it again. */
+static bool zone_was_recreated(const struct collector *collector, const char *zone,
+			       const json_t *saved)
+{
+	const struct backup *backup = collector->backup;
+	const json_t *gtm = json_object_get(collector->answered, string_at(saved, "gtm"));
+
+	for (size_t i = 0; gtm && i < backup->log.n_entries; i++) { /* newest first */
+		const struct revision *revision = &backup->log.entries[i]->revision;
+
+		if (backup->log.entries[i]->status.phase != ROLLOUT_COMPLETE ||
+		    revision->plan_serial || revision->number <= collector->earlier.head.number)
+			continue;
+		CLEANUP(json_drop) json_t *zones = zones_in_revision(backup, revision, gtm);
+		if (!flag_at(json_object_get(zones, zone), "dynamic"))
+			return zones && revision->id != backup->head.id;
+	}
+	return false;
+}
+
 int require_latest_records(struct collector *collector)
 {
-	const json_t *saved = json_object_get(collector->earlier.manifest, "zones");
+	const json_t *saved_zones = json_object_get(collector->earlier.manifest, "zones");
 	const char *zone;
 	json_t *update;
 
 	json_object_foreach (collector->zones, zone, update) {
+		const json_t *saved = json_object_get(saved_zones, zone);
 		/* A zone's only GTM cannot tell that it has lost its journal. */
-		bool is_older = compare_zone_versions(update, json_object_get(saved, zone)) < 0;
+		bool is_older = compare_zone_versions(update, saved) < 0 &&
+				!zone_was_recreated(collector, zone, saved);
 
 		if (is_older)
 			command_warn(collector->ctl,
@@ -84,7 +122,10 @@ static int require_zones_of(struct collector *collector, const struct temp_tree 
 	const char *name = string_at(gtm, "name"), *zone;
 	CLEANUP(json_drop)
 	json_t *zones = revision_zones_read(tree, name, string_at(gtm, "region"));
-	int status = zones ? COMMAND_OK : note_missing_part(collector, "the zones of", name);
+	/* The files that a former GTM included may have been removed with it. */
+	int status = zones || flag_at(gtm, "is_former")
+			     ? COMMAND_OK
+			     : note_missing_part(collector, "the zones of", name);
 	json_t *has;
 
 	json_object_foreach (zones, zone, has) {
@@ -126,37 +167,76 @@ static bool overlay_has_gtm(const char *path, const json_t *members)
 	return false;
 }
 
+/* An overlay names only the node or the region of its GTM. */
+static json_t *overlay_stand_in(const char *path)
+{
+	const char *key = strchr(path, '/') + 1;
+	bool is_node = path[0] == 'n';
+
+	return json_pack("{s:s%, s:s}", is_node ? "name" : "region", key, strcspn(key, "/"),
+			 is_node ? "region" : "name", "unknown");
+}
+
+/* A GTM that joined with a token drops out of the member list seconds after a shutdown. Only its
+ * overlays and the earlier backup then show that it exists. */
+static json_t *list_absent_gtms(struct collector *collector, const struct bundle *bundle)
+{
+	const json_t *members = json_object_get(collector->backup->manifest, "members");
+	json_t *absent = json_array();
+	int r = absent ? 0 : -1;
+
+	JSON_EACH (member, members) {
+		if (has_role(member, "gtm") && gtm_needs_revision_check(collector, member))
+			r |= json_array_append(absent, member);
+	}
+	JSON_EACH (member, json_object_get(collector->earlier.manifest, "members")) {
+		bool is_listed = false;
+
+		JSON_EACH (listed, members)
+			is_listed |= has_text(listed, "name", string_at(member, "name"));
+		if (has_role(member, "gtm") && !is_listed)
+			r |= json_array_append_new(
+				absent, json_pack("{s:s, s:s, s:b}", "name",
+						  string_at(member, "name"), "region",
+						  string_at(member, "region"), "is_former", true));
+	}
+	for (size_t i = 0; i < bundle->n_files; i++) {
+		const char *path = bundle->files[i].path;
+
+		if (fnmatch("@(nodes|regions)/*/gtm.yaml", path, FNM_EXTMATCH | FNM_PATHNAME) !=
+			    0 ||
+		    overlay_has_gtm(path, members))
+			continue;
+		command_warn(collector->ctl,
+			     "warning: %s matches no GTM; start that GTM, or remove the overlay",
+			     path);
+		r |= json_array_append_new(absent, overlay_stand_in(path));
+	}
+	if (r < 0)
+		json_decref(TAKE(absent));
+	return absent;
+}
+
 int require_revision_zones(struct collector *collector)
 {
 	const struct backup *backup = collector->backup;
-	const json_t *members = json_object_get(backup->manifest, "members");
 	CLEANUP(bundle_fini) struct bundle bundle = { .n_files = 0 };
 	CLEANUP(temp_tree_remove) struct temp_tree tree = { "" };
 	char error[ROLLOUT_ERROR_MAX];
 
 	if (bundle_parse(backup_bundle(backup, &backup->head.bundle), &bundle, error) < 0)
 		return command_fail(collector->ctl, COMMAND_FAILED, "%s", error);
-	JSON_EACH (member, members) {
-		if (!has_role(member, "gtm") || !gtm_needs_revision_check(collector, member))
-			continue;
-		collector->lacks_gtm = true;
-		int r = tree.dir[0] ? 0 : revision_zones_unpack(&tree, &bundle);
-		if (r < 0)
-			return command_fail(collector->ctl, COMMAND_FAILED,
-					    "cannot unpack the revision: %s; check TMPDIR",
-					    err_text(r));
-		if (require_zones_of(collector, &tree, member) != COMMAND_OK)
+	CLEANUP(json_drop) json_t *absent = list_absent_gtms(collector, &bundle);
+	if (!absent)
+		return command_fail(collector->ctl, COMMAND_FAILED, "out of memory");
+	collector->lacks_gtm = json_array_size(absent) > 0;
+	int r = collector->lacks_gtm ? revision_zones_unpack(&tree, &bundle) : 0;
+	if (r < 0)
+		return command_fail(collector->ctl, COMMAND_FAILED,
+				    "cannot unpack the revision: %s; check TMPDIR", err_text(r));
+	JSON_EACH (gtm, absent) {
+		if (require_zones_of(collector, &tree, gtm) != COMMAND_OK)
 			return COMMAND_FAILED;
-	}
-	for (size_t i = 0; i < bundle.n_files; i++) {
-		const char *path = bundle.files[i].path;
-
-		if (fnmatch("@(nodes|regions)/*/gtm.yaml", path, FNM_EXTMATCH | FNM_PATHNAME) !=
-			    0 ||
-		    overlay_has_gtm(path, members))
-			continue;
-		collector->lacks_gtm = true;
-		command_warn(collector->ctl, "warning: %s matches no GTM", path);
 	}
 	return COMMAND_OK;
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A backup has the zones that only one GTM serves, or it does not replace the earlier file. The tests share one
 cluster, and run in order."""
+import base64
 import json
 import os
 import shutil
@@ -95,6 +96,18 @@ def test_a_full_disk_keeps_the_earlier_backup(site):
         subprocess.run(["umount", disk], check=True)
 
 
+def test_a_500_for_a_gtms_serials_loses_no_records_or_keys(site):
+    serials = site.folder / REGIONAL / "serials.json"
+    aside = serials.rename(site.folder / "serials.aside")
+    serials.mkdir()
+    try:
+        said = backup(site)
+        assert "cannot read serials.json" in said and "dynamic zones: 1, signed zones: 1" in said
+    finally:
+        serials.rmdir()
+        aside.rename(serials)
+
+
 def test_a_gtm_that_hangs_or_has_shut_down_makes_the_backup_incomplete(site):
     site.members[REGIONAL].signal(signal.SIGSTOP)
     try:
@@ -104,7 +117,8 @@ def test_a_gtm_that_hangs_or_has_shut_down_makes_the_backup_incomplete(site):
     until(lambda: state_of_regional() == "alive", "gtm-2 is back", 60, 0.3)
     site.serial = serial()
     site.members[REGIONAL].shut_down()
-    until(lambda: state_of_regional() in ("left", "dead"), "gtm-2 has left", 60, 0.3)
+    until(lambda: state_of_regional() is None, "gtm-2 has left the member list", 60, 0.3)
+    assert "the dynamic records of b.test." in backup(site, status=FAILED)
     assert "the dynamic records of b.test." in backup(site, site.folder / "new", FAILED)
     assert [file.name for file in site.folder.glob("new*")] == ["new.incomplete"]
 
@@ -121,9 +135,8 @@ def test_the_zone_of_a_forgotten_gtm_stays_in_the_backup(site):
     backup(site, status=FAILED)
     site.ctl("forget", "gtm-2")
     until(lambda: state_of_regional() is None, "gtm-2 is forgotten", 60, 0.3)
-    for _ in range(2):
-        said = backup(site)
-        assert "regions/us/gtm.yaml matches no GTM" in said and "kept b.test.journal" in said
+    said = backup(site, status=FAILED)
+    assert "regions/us/gtm.yaml matches no GTM" in said and "the dynamic records of b.test." in said
 
 
 def test_a_restore_brings_back_the_records_the_keys_and_a_higher_serial(site):
@@ -138,3 +151,47 @@ def test_a_restored_gtm_gets_its_own_region(site):
     until(lambda: "warning" not in backup(site), "the backup is complete again", 60, 0.5)
     site.lose(REGIONAL)
     assert json.loads(site.restore(REGIONAL, "--name", "gtm-2", "--json").splitlines()[0])["region"] == "us"
+
+
+def roll_out_zone(site: Site, zone: str) -> None:
+    """Adds the zone to gtm-2's overlay, or with "" restores the overlay."""
+    overlay = "nodes/gtm-2/gtm.yaml"
+    (site.directory / overlay).write_text(FILES[overlay].replace("zones: [", f"zones: [{zone}{', ' * bool(zone)}"))
+    site.ctl("rollout", "apply", site.directory, "--wait", "--force", "--stage-wait", "0s")
+
+
+def add_record(site: Site, name: str) -> None:
+    until(lambda: site.ctl("record", "add", name, "A", "192.0.2.7", "--at", "gtm-2"), "the record is added", 60, 0.5)
+
+
+def test_a_zone_that_rollouts_removed_and_added_again_may_start_empty(site):
+    zone = '{name: c.test, file: ../../shop.zone, update: {gtms: [{name: gtm-2, address: "127.0.53.2:5353"}]}}'
+    start_regional(site)
+    roll_out_zone(site, zone)
+    add_record(site, "db.c.test")
+    assert "dynamic zones: 2" in backup(site)
+    roll_out_zone(site, "")
+    (site.folder / REGIONAL / "updates/c.test.journal").unlink()
+    roll_out_zone(site, zone)
+    until(lambda: "dynamic zones: 2" in backup(site), "the backup is complete", 30, 0.5)
+
+
+def test_a_follower_without_its_journal_makes_the_backup_incomplete(site):
+    (site.directory / "gtms.key").write_bytes(base64.b64encode(os.urandom(32)))
+    (site.directory / "gtms.key").chmod(0o600)
+    (site.directory / "gtm.yaml").write_text(FILES["gtm.yaml"].replace("zones: [", """keys: [{name: gtms, secret: gtms.key}],
+  zones: [{name: d.test, file: shop.zone, update: {replication_key: gtms, gtms: [
+    {name: gtm-2, address: "127.0.53.2:5353"}, {name: gtm-1, address: "127.0.53.1:5353"}]}}, """))
+    roll_out_zone(site, "")
+    add_record(site, "db.d.test")
+    site.members[REGIONAL].shut_down()
+    site.members[FIRST].shut_down()
+    shutil.rmtree(site.folder / FIRST / "updates")
+    site.start(FIRST)
+    until(lambda: "latest dynamic records of d.test." in backup(site, site.folder / "new", FAILED), "it is found", 60, 0.5)
+
+
+def test_a_gtm_on_an_earlier_revision_makes_the_backup_incomplete(site):
+    roll_out_zone(site, '{name: e.test, file: /no/such.zone, dnssec: {policy: csk}}')
+    start_regional(site)
+    assert "the DNSSEC keys of e.test." in backup(site, status=FAILED)
