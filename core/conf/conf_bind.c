@@ -4,6 +4,7 @@
  * tables bound the recursion depth, and conf_yaml.c bounds alias expansion. An invalid value keeps
  * its default, and binding continues.
  */
+#include "core/base/url_redact.h"
 #include "core/conf/conf_priv.h"
 
 #include <stdio.h>
@@ -161,6 +162,8 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 			"this is the placeholder for a hidden secret; replace it with the secret");
 		return false;
 	}
+	if (conf_url_holds_secrets(key->name, (const char *)text.at))
+		url_redact_register(text);
 	bool has_reference =
 		conf->section->layers && !conf->files && conf_has_reference(text, key->is_template);
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "core/base/obj.h"
-#include "core/base/url_userinfo.h"
+#include "core/base/url_redact.h"
 #include "core/conf/conf_layers.h"
 #include "core/conf/conf_tolerate.h"
 
@@ -46,7 +46,7 @@ __attribute__((format(printf, 4, 0))) static void insert_conf_error(const struct
 	bool is_cut =
 		vsnprintf(error->text, sizeof(error->text), fmt, args) >= (int)sizeof(error->text);
 	/* Hides URL credentials, because errors have a wider audience than the file. */
-	size_t len = url_userinfo_redact(error->text, strlen(error->text), is_cut);
+	size_t len = url_redact(error->text, strlen(error->text), is_cut);
 	len = conf_shorten_paths(conf, error->text, len);
 	snprintf(error->text + len, sizeof(error->text) - len, "%s",
 		 pos->has_reference && errors == &conf->errors ? "; " CONF_INTERPOLATE_HINT : "");

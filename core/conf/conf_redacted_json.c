@@ -30,12 +30,16 @@ bool conf_key_holds_secrets(struct span name)
 	return false;
 }
 
-/* For URLs that the daemon itself requests: key sets, a collector, a health check. */
+/* For URLs that the daemon itself requests: key sets, a collector, a CA, a health check. */
 static bool has_url_query(const char *name, struct span text)
 {
-	return (span_ends(span_str(name), SPAN_LIT("url")) || strcmp(name, "endpoint") == 0 ||
-		strcmp(name, "path") == 0) &&
-	       text.len && memchr(text.at, '?', text.len);
+	static const char *const names[] = { "endpoint", "endpoints", "directory", "server",
+					     "path" };
+	bool is_requested = span_ends(span_str(name), SPAN_LIT("url"));
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		is_requested |= strcmp(name, names[i]) == 0;
+	return is_requested && span_find(text, '?') < text.len;
 }
 
 static bool has_url_user(const char *text)
@@ -66,7 +70,8 @@ static json_t *scalar_to_json(struct json_walk walk, const struct conf_key *key,
 	if (type == CONF_TYPE_COUNT && conf_scalar_parse(NULL, key, type, text, &count))
 		return json_integer(count);
 	walk.is_secret |= node->tag && strstr((const char *)node->tag, "${secret.");
-	if (type == CONF_TYPE_STRING && (walk.is_secret || has_url_user((const char *)text.at)))
+	if (type == CONF_TYPE_STRING &&
+	    (walk.is_secret || conf_url_holds_secrets(key->name, (const char *)text.at)))
 		return json_sprintf(CONF_HIDDEN "%08x)", (unsigned)siphash(walk.salt, text));
 	const char *dir = walk.files ? walk.files[node->start_mark.index]->shown_dir : "";
 	json_t *path = type == CONF_TYPE_PATH && *dir && text.at[0] != '/'
@@ -181,7 +186,6 @@ static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
 		return list_to_json(walk, key, node);
 	if (key->type == CONF_TYPE_MAP)
 		return map_to_json(walk, key, node);
-	walk.is_secret |= has_url_query(key->name, conf_node_text(node));
 	return scalar_to_json(walk, key, node);
 }
 

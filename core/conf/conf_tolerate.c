@@ -8,7 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "core/base/url_userinfo.h"
+#include "core/base/url_redact.h"
 #include "core/conf/conf_confine_paths.h"
 #include "core/conf/conf_layers.h"
 #include "core/conf/conf_priv.h"
@@ -63,7 +63,7 @@ bool conf_tolerate(struct conf *conf, const void *value, const char *effect, con
 	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	size_t len = url_userinfo_redact(text, strlen(text), strlen(text) + 1 == sizeof(text));
+	size_t len = url_redact(text, strlen(text), strlen(text) + 1 == sizeof(text));
 
 	text[conf_shorten_paths(conf, text, len)] = '\0'; /* as it is stored */
 	if (is_over_limit)

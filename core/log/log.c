@@ -25,7 +25,7 @@
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "core/base/signal_text.h"
-#include "core/base/url_userinfo.h"
+#include "core/base/url_redact.h"
 #include "core/base/version.h"
 #include "core/log/event_timeline.h"
 #include "core/log/log_crash.h"
@@ -36,6 +36,7 @@ enum {
 	LINE_BYTES = 4096, /* at most PIPE_BUF, so that a write to a pipe is atomic */
 	TAIL_BYTES = 24,   /* for truncated=true and the end of the line */
 	VALUE_BYTES = 1024,
+	LINK_VALUE_BYTES = 3072, /* of a value with a link, which is useless if it is cut */
 	MAX_LINES_PER_S = 10,
 	CRASH_WAIT_MS = 500,
 };
@@ -178,9 +179,11 @@ static bool must_escape(uint8_t byte)
 
 static void line_add_quoted(struct log_line *line, struct span value)
 {
-	bool is_cut = value.len > VALUE_BYTES;
+	bool has_link = memmem(value.at, value.len, "https://", strlen("https://"));
+	size_t max_len = has_link ? LINK_VALUE_BYTES : VALUE_BYTES;
+	bool is_cut = value.len > max_len;
 
-	value = span_first(value, VALUE_BYTES);
+	value = span_first(value, max_len);
 	line_add_str(line, "\"");
 	while (value.len) {
 		size_t len = printable_utf8_len(value);
@@ -215,7 +218,7 @@ static void line_add_text(struct log_line *line, struct span value)
 		log_line_add(line, (const char *)value.at, value.len);
 	else
 		line_add_quoted(line, value);
-	line->len = before + url_userinfo_redact(line->at + before, line->len - before, false);
+	line->len = before + url_redact(line->at + before, line->len - before, false);
 }
 
 static void line_add_real(struct log_line *line, double value)

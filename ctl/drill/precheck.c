@@ -4,6 +4,7 @@
  */
 #include "ctl/drill/precheck.h"
 
+#include "core/base/url_redact.h"
 #include "ctl/drill/discover_defaults.h"
 #include "ctl/drill/objective_limits.h"
 
@@ -144,8 +145,8 @@ static json_t *clients_json(const struct drill *drill)
 				  script->subnet.len ? prefix_text(&script->subnet, subnet) : NULL,
 				  "resolvers", script->resolvers));
 	}
-	return json_pack("{s:s, s:b, s:o}", "url", drill->clients.url, "skip_verify",
-			 drill->clients.skip_verify, "observers", observers);
+	return json_pack("{s:s, s:b, s:o}", "url", url_redacted(drill->clients.url).text,
+			 "skip_verify", drill->clients.skip_verify, "observers", observers);
 }
 
 int precheck_run(struct ctl *ctl, struct conf *conf, struct drill *drill, const char *target,

@@ -4,6 +4,7 @@
  */
 #include "ctl/drill/report_json.h"
 
+#include "core/base/url_redact.h"
 #include "ctl/drill/verdict.h"
 
 enum { MAX_STEPS = 180 };
@@ -235,7 +236,8 @@ static json_t *drill_json(const struct drill *drill)
 			 "owner", drill->owner, "hypothesis", drill->hypothesis, "target",
 			 drill->target_text, "fault", drill_kind_name(drill), "order",
 			 buf_text(&query), "ramp_ms", (json_int_t)drill->ramp_ms, "duration_ms",
-			 (json_int_t)drill->duration_ms, "url", drill->clients.url);
+			 (json_int_t)drill->duration_ms, "url",
+			 url_redacted(drill->clients.url).text);
 }
 
 json_t *report_build(const struct record *record, const char *id, int64_t began_wall_ms)

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "core/base/url_redact.h"
 #include "ctl/drill/gtm_decision_tracker.h"
 #include "ctl/drill/objective_limits.h"
 
@@ -31,11 +32,12 @@ bool evaluate_baseline(struct record *record)
 		    stats_pct(&stats, stats.n_failed) <= BASELINE_MAX_FAILED_PCT)
 			continue;
 		snprintf(record->inconclusive, sizeof(record->inconclusive),
-			 "only %u of %u baseline requests from %s succeeded%s%s; check the URL %s, "
+			 "only %u of %u baseline requests from %s succeeded%s%s; check the URL "
+			 "%.300s, "
 			 "or give another with --url",
 			 stats.by_outcome[OUTCOME_SERVED], stats.n_requests, window.observer->name,
 			 error ? "; the first error: " : "", error ? error : "",
-			 record->drill->clients.url);
+			 url_redacted(record->drill->clients.url).text);
 		return false;
 	}
 	if (n_at_target > 0 || !plan_targets_edges(record->plan))

@@ -3,6 +3,7 @@
  * synthetic_settings: the JSON form is one object whose keys follow the struct's fields.
  */
 #include "daemon/drill/synthetic_settings.h"
+#include "core/base/url_redact.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -22,6 +23,7 @@ bool script_parse_url(const char *url, struct script_endpoint *ret_endpoint)
 	const bool is_tls = span_starts(rest, SPAN_LIT("https://"));
 	uint64_t port = is_tls ? 443 : 80;
 
+	url_redact_register(rest);
 	if (!is_tls && !span_starts(rest, SPAN_LIT("http://")))
 		return false;
 	for (size_t i = 0; i < rest.len; i++) {

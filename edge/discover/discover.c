@@ -12,7 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "core/base/url_userinfo.h"
+#include "core/base/url_redact.h"
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 #include "edge/discover/discover_source.h"
@@ -272,7 +272,7 @@ void discover_fail(struct discover *discover, const char *fmt, ...)
 	va_end(args);
 	MUST(discover->kind == DISCOVER_KIND && error[0]);
 	bool is_cut = len >= (int)sizeof(error); /* the admin port shows the text too */
-	error[url_userinfo_redact(error, strlen(error), is_cut)] = 0;
+	error[url_redact(error, strlen(error), is_cut)] = 0;
 	(void)load_saved_list(discover);
 	set_discover_error(discover, error);
 }
