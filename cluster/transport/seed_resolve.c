@@ -9,6 +9,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/log/dependency.h"
 #include "core/log/log.h"
 #include "core/net/dns_refresh.h"
 #include "core/net/resolver.h"
@@ -25,6 +26,7 @@ struct seed {
 	struct seeds *seeds;
 	const char *text;
 	uint16_t port;
+	struct dependency dependency;
 };
 
 struct seeds {
@@ -80,6 +82,7 @@ static void on_seed_resolved(const struct resolved *resolved, void *arg)
 	struct seed *seed = arg;
 	struct seeds *seeds = OBJ_CAST(struct seeds, seed->seeds, SEEDS_KIND);
 
+	resolver_report(seeds->resolver, &seed->dependency, seed->text, resolved->r);
 	if (resolved->r < 0) {
 		seeds->n_failed++;
 		LOG_WARN("cluster.join_unresolved", kv_str("seed", seed->text),
@@ -168,6 +171,8 @@ void seeds_free(struct seeds *seeds)
 	MUST(seeds->kind == SEEDS_KIND);
 	loop_timer_stop(&seeds->refresh.timer);
 	resolver_free(seeds->resolver);
+	for (size_t i = 0; i < seeds->n; i++)
+		dependency_clear(&seeds->all[i].dependency);
 	free(seeds->all);
 	OBJ_FREE(seeds);
 }

@@ -11,12 +11,14 @@
 #include "core/base/obj.h"
 #include "core/event/loop_thread.h"
 #include "core/log/log.h"
+#include "core/log/syslog_failure.h"
 
-enum { MAX_WAITING = 1024 };
+enum { MAX_WAITING = 1024, RETEST_MS = 10000 };
 
 static struct {
 	struct loop_thread thread;
 	struct syslog *syslog;
+	struct loop_timer retest;
 	_Atomic uint32_t n_waiting;
 } sender;
 
@@ -29,6 +31,22 @@ struct line_mail {
 	uint8_t line[];
 };
 
+/* Without a line, a quiet process would not notice that the server has returned. */
+static void on_syslog_retest(void *arg)
+{
+	(void)arg;
+	if (syslog_is_failing(sender.syslog))
+		LOG_ERROR("log.syslog_failed",
+			  kv_str("msg",
+				 "the syslog server was failing; earlier lines may be missing"));
+}
+
+static void on_syslog_thread_end(void *arg)
+{
+	(void)arg;
+	loop_timer_stop(&sender.retest);
+}
+
 static void on_syslog_line(struct mail *mail, bool dropped)
 {
 	struct line_mail *message = CONTAINER_OF(mail, struct line_mail, mail);
@@ -39,6 +57,8 @@ static void on_syslog_line(struct mail *mail, bool dropped)
 
 	if (n_lost)
 		log_lost(message->n_reported + n_lost);
+	if (!dropped && syslog_is_failing(sender.syslog))
+		loop_timer_set(&sender.retest, mono_add_ms(mono_read(), RETEST_MS));
 	free(message);
 	atomic_fetch_sub(&sender.n_waiting, 1);
 }
@@ -73,6 +93,7 @@ static int syslog_thread_start(void)
 	};
 	sigset_t others, before;
 
+	loop_timer_init(&sender.retest, sender.thread.loop, on_syslog_retest, NULL);
 	sigfillset(&others);
 	for (size_t i = 0; i < ARRAY_LEN(synchronous); i++)
 		sigdelset(&others, synchronous[i]);
@@ -96,7 +117,7 @@ static int syslog_thread_open(const struct syslog_conf *conf, const char *progra
 	syslog_thread_close();
 	int r = syslog_new(conf, program, SYSLOG_TIMEOUT_MS, &sender.syslog);
 	if (r == 0)
-		r = loop_thread_init(&sender.thread, "log", NULL, NULL);
+		r = loop_thread_init(&sender.thread, "log", on_syslog_thread_end, NULL);
 	if (r == 0)
 		r = syslog_thread_start();
 	if (r < 0)

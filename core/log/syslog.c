@@ -18,7 +18,9 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/signal_text.h"
+#include "core/log/dependency.h"
 #include "core/log/log_crash.h"
+#include "core/log/syslog_failure.h"
 
 #define SYSLOG_KIND OBJ_KIND('s', 'l', 'o', 'g')
 
@@ -32,6 +34,7 @@ enum {
 	BATCH_MESSAGES = 256,
 	RETRY_MS = 50,
 	USER_TIMEOUT_MS = 10000, /* for unacknowledged TCP data */
+	STALLED_BACKOFF = 4,     /* TCP timeouts in a row: about 3 s without progress */
 };
 
 enum send_result { SEND_OK, SEND_BLOCKED, SEND_FAILED };
@@ -44,9 +47,12 @@ struct syslog {
 	char identity[IDENTITY_BYTES]; /* host, program and PID */
 	int fd;                        /* -1: none */
 	bool is_connected;
-	bool timed_out;   /* sends do not wait until the server is back */
-	mono_t deadline;  /* of the current call */
-	uint32_t n_lost;  /* in the current call */
+	bool timed_out;  /* sends do not wait until the server is back */
+	mono_t deadline; /* of the current call */
+	uint32_t n_lost; /* in the current call */
+	int error;       /* the last errno in the current call; EPROTO: the server sent data */
+	int failure;     /* the errno that `server` reports; 0: none */
+	struct dependency server;
 	uint32_t n, next; /* messages in the batch; the first unsent one */
 	size_t sent;      /* bytes of the batch already sent */
 	bool has_rest;    /* the first message is the rest of a partly sent one */
@@ -227,6 +233,12 @@ static bool syslog_connect(struct syslog *syslog)
 	return syslog->is_connected || errno == EINPROGRESS;
 }
 
+static enum send_result send_failed(struct syslog *syslog, int error)
+{
+	syslog->error = error;
+	return SEND_FAILED;
+}
+
 /* A connect that is still in progress continues in the next call. */
 static enum send_result syslog_await_connect(struct syslog *syslog)
 {
@@ -234,41 +246,43 @@ static enum send_result syslog_await_connect(struct syslog *syslog)
 	socklen_t len = sizeof(error);
 
 	if (syslog->fd < 0 && !syslog_connect(syslog))
-		return SEND_FAILED;
+		return send_failed(syslog, errno);
 	if (syslog->is_connected)
 		return SEND_OK;
 	if (!syslog_wait_writable(syslog))
 		return SEND_BLOCKED;
 	if (getsockopt(syslog->fd, SOL_SOCKET, SO_ERROR, &error, &len) < 0 || error)
-		return SEND_FAILED;
+		return send_failed(syslog, error);
 	syslog->is_connected = true;
 	return SEND_OK;
 }
 
-static enum send_result send_result_of(int error)
+static enum send_result send_result_of(struct syslog *syslog, int error)
 {
-	return error == EAGAIN || error == ENOBUFS ? SEND_BLOCKED : SEND_FAILED;
+	return error == EAGAIN || error == ENOBUFS ? SEND_BLOCKED : send_failed(syslog, error);
 }
 
 /* ---- sending ---- */
 
 /* After the server has closed, one more write would succeed and be lost. */
-static bool has_closed(const struct syslog *syslog)
+static bool has_closed(struct syslog *syslog)
 {
 	uint8_t nothing[64];
 	ssize_t n = recv(syslog->fd, nothing, sizeof(nothing), MSG_DONTWAIT);
 
+	if (n > 0)
+		syslog->error = EPROTO;
 	return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
 }
 
 static enum send_result send_stream(struct syslog *syslog)
 {
 	if (has_closed(syslog))
-		return SEND_FAILED;
+		return send_failed(syslog, ECONNRESET);
 	ssize_t n = send(syslog->fd, syslog->batch + syslog->sent,
 			 syslog->ends[syslog->n - 1] - syslog->sent, MSG_DONTWAIT | MSG_NOSIGNAL);
 	if (n < 0)
-		return errno == EINTR ? SEND_OK : send_result_of(errno);
+		return errno == EINTR ? SEND_OK : send_result_of(syslog, errno);
 	syslog->sent += (size_t)n;
 	while (syslog->next < syslog->n && syslog->ends[syslog->next] <= syslog->sent)
 		syslog->next++;
@@ -285,10 +299,11 @@ static enum send_result send_datagram(struct syslog *syslog)
 		return SEND_OK;
 	if (n < 0 && errno == ECONNREFUSED && syslog->conf.server.any.sa_family != AF_UNIX) {
 		syslog->n_lost++; /* the error is for the previous message */
+		syslog->error = errno;
 		return SEND_OK;
 	}
 	if (n < 0 && errno != EMSGSIZE)
-		return send_result_of(errno);
+		return send_result_of(syslog, errno);
 	syslog->n_lost += n < 0;
 	syslog->sent = end;
 	syslog->next++;
@@ -349,6 +364,7 @@ uint32_t syslog_send_signal_safe(struct syslog *syslog, enum syslog_severity sev
 	MUST(syslog->kind == SYSLOG_KIND);
 	size_t header_len = syslog_format_header(syslog, severity, id, header);
 	syslog->n_lost = 0;
+	syslog->error = 0;
 	syslog->deadline = mono_add_ms(mono_read(), syslog->timed_out ? 0 : syslog->timeout_ms);
 	while (span_cut(&lines, '\n', &line)) {
 		if (line.len)
@@ -363,11 +379,52 @@ uint32_t syslog_send_signal_safe(struct syslog *syslog, enum syslog_severity sev
 	return syslog->n_lost;
 }
 
+/* The socket accepts megabytes while the server reads nothing. */
+static bool syslog_is_stalled(const struct syslog *syslog)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof(info);
+
+	return syslog->is_stream &&
+	       getsockopt(syslog->fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
+	       info.tcpi_backoff >= STALLED_BACKOFF;
+}
+
+/* A server of another protocol accepts the first message of each connection. */
+static void syslog_report(struct syslog *syslog, bool was_connected)
+{
+	char server[ADDR_TEXT_MAX];
+
+	if (syslog->error == EPROTO || (syslog->n_lost && syslog->error))
+		syslog->failure = syslog->error;
+	else if (syslog->timed_out || syslog_is_stalled(syslog))
+		syslog->failure = ETIMEDOUT;
+	else if (syslog->failure != EPROTO || (was_connected && !syslog->error))
+		syslog->failure = 0;
+	if (!syslog->failure)
+		dependency_clear(&syslog->server);
+	else
+		dependency_fail(&syslog->server,
+				"The syslog server %s fails, so log lines are lost: %s",
+				addr_text(&syslog->conf.server, server),
+				syslog->failure == EPROTO ? "it responds in another protocol"
+							  : err_text(-syslog->failure));
+}
+
+bool syslog_is_failing(const struct syslog *syslog)
+{
+	return syslog->failure;
+}
+
 uint32_t syslog_send(struct syslog *syslog, enum syslog_severity severity, struct span id,
 		     struct span lines)
 {
+	bool was_connected = syslog->is_connected;
+
 	update_utc_offset(syslog);
-	return syslog_send_signal_safe(syslog, severity, id, lines);
+	uint32_t n_lost = syslog_send_signal_safe(syslog, severity, id, lines);
+	syslog_report(syslog, was_connected);
+	return n_lost;
 }
 
 /* ---- life cycle ---- */
@@ -396,6 +453,7 @@ void syslog_free(struct syslog *syslog)
 {
 	if (!syslog)
 		return;
+	dependency_clear(&syslog->server);
 	fd_drop(&syslog->fd);
 	OBJ_FREE(syslog);
 }

@@ -15,6 +15,7 @@
 #include "core/base/error.h"
 #include "core/base/must.h"
 #include "core/base/obj.h"
+#include "core/log/dependency.h"
 
 enum { TIMEOUT_MS = 2000, TRIES = 3, NXDOMAIN_TIMEOUT_DIVISOR = 10, CARES_TIMEOUT_MS = 3600000 };
 enum { EDNS_BYTES = 1232, OPTION_SUBNET = 8, CHANNEL_SOCKETS = 2 /* UDP and TCP */ };
@@ -167,6 +168,11 @@ const struct resolv_conf *name_servers_system(struct name_servers *servers)
 	return &servers->system;
 }
 
+static const char *name_servers_list(struct name_servers *servers)
+{
+	return servers->configured[0] ? servers->configured : name_servers_system(servers)->servers;
+}
+
 /* Adds the server if it is new. NULL: out of memory. */
 static struct name_server *find_name_server(struct name_servers *servers, struct span address)
 {
@@ -182,8 +188,7 @@ static struct name_server *find_name_server(struct name_servers *servers, struct
 /* Puts demoted servers last. When a demotion ends, one query at a time tests the server. */
 static void plan_attempts(struct name_servers *servers, struct name_query *query)
 {
-	struct span list = span_str(servers->configured[0] ? servers->configured
-							   : name_servers_system(servers)->servers);
+	struct span list = span_str(name_servers_list(servers));
 	const mono_t now = query->started_at = loop_now(servers->loop);
 	size_t n = 1, n_preferred = 0;
 
@@ -373,6 +378,26 @@ int name_servers_query(struct name_servers *servers, const struct name_question 
 	else if (ret_query)
 		*ret_query = query;
 	return err_pass(r);
+}
+
+const char *name_servers_error_text(int r)
+{
+	if (r == -ETIMEDOUT)
+		return "no resolver responded";
+	if (r == -EPROTO)
+		return "the response is malformed, or the server is not a recursive resolver";
+	return r == -EIO ? "the resolvers are unreachable, or returned SERVFAIL or REFUSED"
+			 : err_text(r);
+}
+
+void name_servers_report(struct name_servers *servers, struct dependency *dependency,
+			 const char *name, int r)
+{
+	if (r >= 0 || r == -ENOENT)
+		dependency_clear(dependency);
+	else
+		dependency_fail(dependency, "DNS resolver %s fails to look up %s: %s",
+				name_servers_list(servers), name, name_servers_error_text(r));
 }
 
 static void cares_init(void)

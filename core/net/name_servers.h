@@ -16,6 +16,7 @@ enum {
 	NAME_SERVERS_DEMOTE_MS = 10000,
 };
 
+struct dependency; /* core/log/dependency.h */
 struct name_servers;
 struct name_query;
 
@@ -46,3 +47,9 @@ struct name_question {
 int name_servers_query(struct name_servers *servers, const struct name_question *question,
 		       struct name_query **ret_query);
 void name_servers_cancel(struct name_query *query); /* accepts NULL */
+
+/* Explains the error of a query. */
+const char *name_servers_error_text(int r);
+/* Records how a lookup that will be repeated has ended. 0 and -ENOENT are answers. */
+void name_servers_report(struct name_servers *servers, struct dependency *dependency,
+			 const char *name, int r);

@@ -99,6 +99,12 @@ void resolver_free(struct resolver *resolver)
 	free(resolver);
 }
 
+void resolver_report(struct resolver *resolver, struct dependency *dependency, const char *name,
+		     int r)
+{
+	name_servers_report(resolver->servers, dependency, name, r);
+}
+
 int resolver_compare_addrs(const void *a, const void *b)
 {
 	struct span left = addr_ip(a), right = addr_ip(b);

@@ -43,5 +43,9 @@ int resolver_query_ecs(struct resolver *resolver, const char *name, int family,
  * response without setting the TC bit. UDP is the fallback. */
 int resolver_query_srv(struct resolver *resolver, const char *name, resolver_fn fn, void *arg);
 
+/* name_servers_report() for this resolver's servers. */
+void resolver_report(struct resolver *resolver, struct dependency *dependency, const char *name,
+		     int r);
+
 /* Cancels the callbacks of all queries that were made with `arg`. */
 void resolver_cancel(struct resolver *resolver, const void *arg);

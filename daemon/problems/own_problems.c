@@ -12,6 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
 #include "core/conf/conf_tolerate.h"
+#include "core/log/dependency.h"
 #include "core/log/event_timeline.h"
 #include "core/metrics/process_metrics.h"
 #include "core/tls/skipped_certs.h"
@@ -105,6 +106,12 @@ static void own_problems_report_operators(const struct feature_env *env, const s
 	}
 }
 
+static void on_failing_dependency(const struct dependency *dependency, void *list)
+{
+	problem_add(list, dependency->is_minor ? PROBLEM_INFO : PROBLEM_WARNING, "dependency", "%s",
+		    dependency->text);
+}
+
 static void own_problems_report(struct problem_list *list, void *arg)
 {
 	struct own_problems *own = arg;
@@ -113,6 +120,7 @@ static void own_problems_report(struct problem_list *list, void *arg)
 
 	own_problems_report_config(env, list);
 	own_problems_report_cert_reload(own, list);
+	dependency_each_failing(on_failing_dependency, list);
 	if (*env->view)
 		own_problems_report_operators(env, *env->view, list);
 	own->is_admin_tls_due =

@@ -15,7 +15,7 @@ enum problem_severity {
 	N_PROBLEM_SEVERITIES,
 };
 
-enum { PROBLEM_MAX_KIND_BYTES = 32, PROBLEM_MAX_TEXT_BYTES = 1024 };
+enum { PROBLEM_MAX_KIND_BYTES = 32, PROBLEM_MAX_TEXT_BYTES = 4096 };
 
 struct problem_list;
 

@@ -5,9 +5,23 @@
  */
 #include "daemon/problems/proxy_problems.h"
 
-#include <ctype.h>
+#include <stdio.h>
 
 #include "core/base/json_fields.h"
+#include "core/log/dependency.h"
+
+struct stable_cause {
+	char text[PROBLEM_MAX_TEXT_BYTES];
+};
+
+static struct stable_cause stable_cause(const char *text)
+{
+	struct stable_cause cause;
+
+	snprintf(cause.text, sizeof(cause.text), "%s", text);
+	dependency_strip_timing(cause.text);
+	return cause;
+}
 
 void proxy_problems_add_service(struct problem_list *list, const char *name, const char *health)
 {
@@ -32,17 +46,11 @@ void proxy_problems_add_failing_origin(struct problem_list *list, const char *po
 		    ORIGIN_MIN_REPORTED_FAILURES);
 }
 
-/* libcurl's "after 3 ms" differs on each edge, which would prevent one line for them all. */
 static void report_origin_down(struct problem_list *list, const char *pool, const json_t *origin)
 {
-	const char *reason = string_at(origin, "reason");
-	const char *timing = strstr(reason, " after ") ?: strchr(reason, '\0');
-	const char *rest = timing;
-
-	if (*timing && isdigit((unsigned char)timing[strlen(" after ")]))
-		rest = strchrnul(timing, ':');
-	problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is down: %.*s%s",
-		    string_at(origin, "server"), pool, (int)(timing - reason), reason, rest);
+	problem_add(list, PROBLEM_WARNING, "origin", "Origin %s in pool %s is down: %s",
+		    string_at(origin, "server"), pool,
+		    stable_cause(string_at(origin, "reason")).text);
 }
 
 static void report_origin(struct problem_list *list, const char *pool, const json_t *origin)
@@ -81,7 +89,7 @@ void proxy_problems_add_pool(struct problem_list *list, const json_t *pool)
 	if (error && error[0])
 		problem_add(list, PROBLEM_WARNING, "pool",
 			    "Pool %s may be out of date, because service discovery fails: %s", name,
-			    error);
+			    stable_cause(error).text);
 	JSON_EACH (origin, json_object_get(pool, "origins"))
 		report_origin(list, name, origin);
 }
@@ -91,10 +99,13 @@ void proxy_problems_add_acme(struct problem_list *list, const json_t *certificat
 	JSON_EACH (row, certificates) {
 		bool is_absent =
 			has_text(row, "state", "missing") || has_text(row, "state", "expired");
+		const char *error = json_string_value(json_object_get(row, "problem"));
 
 		if (!has_text(row, "state", "valid"))
-			problem_add(list, is_absent ? PROBLEM_CRITICAL : PROBLEM_WARNING, "acme",
-				    "ACME certificate %s is %s: see meridianctl certificates{at}",
-				    string_at(row, "name"), string_at(row, "state"));
+			problem_add(
+				list, is_absent ? PROBLEM_CRITICAL : PROBLEM_WARNING, "acme",
+				"ACME certificate %s is %s: see meridianctl certificates{at}%s%s",
+				string_at(row, "name"), string_at(row, "state"),
+				error ? "; last error: " : "", error ?: "");
 	}
 }

@@ -91,7 +91,8 @@ static void on_srv_answer(const struct resolved *resolved, void *arg)
 	if (r == 0 || r == -ENOENT)
 		r = publish_srv_records(source, srv->records, srv->n_records);
 	if (r < 0)
-		discover_fail(source->discover, "%s: %s", source->setup->conf->srv, err_text(r));
+		discover_fail(source->discover, "%s: %s", source->setup->conf->srv,
+			      name_servers_error_text(r));
 	if (r == 0 && srv->n_records)
 		dns_refresh_answered(&source->refresh, srv->ttl_s * MS_PER_S,
 				     source->setup->max_ttl_ms);

@@ -15,6 +15,7 @@
 #include "core/base/small_file.h"
 #include "core/event/file_writer.h"
 #include "core/event/thread_pool.h"
+#include "core/log/dependency.h"
 #include "core/log/log.h"
 #include "edge/guard/lines.h"
 
@@ -22,6 +23,7 @@ enum {
 	FETCH_TIMEOUT_MS = 10000,
 	PAUSE_MS = 10000, /* between early fetches, and after a failed one */
 	EMPTY_WAIT_MS = 1000,
+	IN_USE_MS = 10000, /* several periods of cred_source_update() */
 };
 
 struct cred_source {
@@ -35,6 +37,7 @@ struct cred_source {
 	mono_t fetched_at;      /* MONO_ZERO: never */
 	struct cred_data *old;  /* references: workers may still be using them */
 	struct file_stamps age; /* of the file */
+	struct dependency dependency;
 
 	/* Guarded by read_lock for a file; used only by the control thread for a URL. */
 	pthread_mutex_t read_lock;
@@ -254,6 +257,8 @@ static int source_load_file(struct cred_source *source, char *reterr)
 		source->age.loaded = 0;
 	pthread_mutex_unlock(&source->lock);
 	pthread_mutex_unlock(&source->read_lock);
+	if (r == 0)
+		dependency_clear(&source->dependency);
 	return err_pass(r);
 }
 
@@ -266,8 +271,14 @@ static void source_reload_file(struct cred_source *source)
 	if (r == -EAGAIN)
 		return;
 	if (r < 0) {
+		const char *reason = r == -EINVAL ? reterr : err_text(r);
+
 		LOG_ERROR("guard.file-kept", kv_str("file", source->setup.file),
-			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
+			  kv_str("reason", reason));
+		dependency_fail(
+			&source->dependency,
+			"File %s cannot be loaded, so a guard uses its previous content: %s",
+			source->setup.file, reason);
 		return;
 	}
 	LOG_INFO("guard.file-loaded", kv_str("file", source->setup.file));
@@ -353,6 +364,15 @@ static int source_apply_response(struct cred_source *source,
 	return err_pass(source_publish(source, response->body, reterr));
 }
 
+static void source_report_url(struct cred_source *source, const char *cause)
+{
+	dependency_fail(&source->dependency, "JWT keys cannot be fetched from %s, so %s: %s",
+			source->setup.url,
+			source->current ? "the previous keys stay in use"
+					: "no token can be verified",
+			cause);
+}
+
 static void source_fetch_done(struct cred_source *source, const struct cred_updater *updater,
 			      int64_t wait_ms)
 {
@@ -373,9 +393,15 @@ static void on_source_response(const struct http_call_response *response, void *
 	pthread_mutex_lock(&source->lock);
 	int64_t wait_ms = r < 0 ? PAUSE_MS : source->setup.refresh_ms;
 	pthread_mutex_unlock(&source->lock);
-	if (r < 0)
+	if (r < 0) {
+		const char *reason = r == -EINVAL ? reterr : err_text(r);
+
 		LOG_ERROR("guard.url-kept", kv_str("url", source->setup.url),
-			  kv_str("reason", r == -EINVAL ? reterr : err_text(r)));
+			  kv_str("reason", reason));
+		source_report_url(source, reason);
+	} else {
+		dependency_clear(&source->dependency);
+	}
 	source_fetch_done(source, fetch->updater, wait_ms);
 	LIST_REMOVE(fetch, link);
 	cred_source_unref(source);
@@ -418,6 +444,7 @@ static void source_poll_url(struct cred_source *source, struct cred_updater *upd
 	int r = due ? source_start_fetch(source, updater) : 0;
 	if (r < 0) {
 		LOG_ERROR("guard.url-kept", kv_str("url", source->setup.url), kv_err(r));
+		source_report_url(source, err_text(r));
 		source_fetch_done(source, updater, PAUSE_MS);
 	}
 }
@@ -426,6 +453,8 @@ bool cred_source_update(struct cred_source *source, struct cred_updater *updater
 {
 	bool is_pending = false;
 
+	/* After a reload, a long request can keep a source that is never updated again. */
+	dependency_renew(&source->dependency, IN_USE_MS);
 	if (source->setup.file)
 		is_pending = source_poll_file(source, updater);
 	else if (source->setup.url)
@@ -458,6 +487,7 @@ void cred_source_unref(struct cred_source *source)
 {
 	if (!source || atomic_fetch_sub_explicit(&source->n_refs, 1, memory_order_acq_rel) > 1)
 		return;
+	dependency_clear(&source->dependency);
 	source_release_old(source, NULL);
 	if (source->current)
 		snapshot_unref(&source->current->snapshot);

@@ -9,6 +9,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/log/dependency.h"
 #include "core/log/log.h"
 #include "core/net/dns_refresh.h"
 #include "edge/discover/discover_conf.h"
@@ -21,6 +22,7 @@ struct resolve {
 	uint32_t kind;
 	struct resolve_setup setup;
 	struct dns_refresh refresh;
+	struct dependency dependency;
 	mono_t due_at; /* of the next query, if the addresses work until then */
 	char host[HOST_BYTES];
 	uint16_t port;
@@ -128,6 +130,7 @@ static void on_origin_resolved(const struct resolved *resolved, void *arg)
 				: replace_addrs(resolve, resolved->addrs, resolved->n_addrs);
 
 	resolve->answered = true;
+	resolver_report(resolve->setup.resolver, &resolve->dependency, resolve->host, resolved->r);
 	if (r < 0) {
 		resolve_failed(resolve, r);
 	} else {
@@ -192,6 +195,7 @@ void resolve_free(struct resolve *resolve)
 		return;
 	loop_timer_stop(&resolve->refresh.timer);
 	resolver_cancel(resolve->setup.resolver, resolve);
+	dependency_clear(&resolve->dependency);
 	free(resolve->addrs);
 	OBJ_FREE(resolve);
 }

@@ -15,6 +15,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
+#include "core/log/dependency.h"
 #include "core/log/log.h"
 #include "core/net/http_client.h"
 
@@ -184,8 +185,8 @@ enum ocsp_outcome ocsp_verify(X509 *leaf, X509 *issuer, struct span response, in
 enum {
 	FETCH_TIMEOUT_MS = 10000,
 	REFRESH_MAX_S = 86400,
-	RETRY_MIN_S = 30,
-	RETRY_MAX_S = 3600,
+	RETRY_MIN_S = 10,
+	RETRY_MAX_S = 300,
 	NAME_BYTES = 256,
 };
 
@@ -208,6 +209,7 @@ struct staple {
 	struct buf response; /* the last good one */
 	int64_t until_s;
 	unsigned n_failures; /* consecutive */
+	struct dependency responder;
 	struct http_call *fetch;
 	struct loop_timer timer;
 	TAILQ_ENTRY(staple) link;
@@ -262,6 +264,7 @@ static void staple_free(struct staple *entry)
 	if (entry->is_queued)
 		TAILQ_REMOVE(&entry->stapler->queue, entry, link);
 	loop_timer_stop(&entry->timer);
+	dependency_clear(&entry->responder);
 	staple_clear_uses(entry);
 	buf_fini(&entry->request);
 	buf_fini(&entry->response);
@@ -299,6 +302,9 @@ static void staple_failed(struct staple *entry, const char *reason)
 		LOG_WARN("ocsp.failed", kv_str("certificate", staple_subject(entry, name)),
 			 kv_str("url", entry->url), kv_str("reason", reason),
 			 kv_int("answer_holds_s", MAX(left_s, 0)));
+	dependency_fail(&entry->responder,
+			"OCSP responder %s fails, so stapled responses are not renewed: %s",
+			entry->url, reason);
 	staple_schedule(entry, stapler_retry_s(entry->n_failures));
 }
 
@@ -316,6 +322,7 @@ static void staple_update(struct staple *entry, struct span response,
 	}
 	entry->until_s = validity->until_s;
 	entry->n_failures = 0;
+	dependency_clear(&entry->responder);
 	for (size_t i = 0; i < entry->n_uses; i++)
 		staple_apply(entry, &entry->uses[i]);
 	LOG_INFO("ocsp.stapled", kv_str("certificate", staple_subject(entry, name)),
@@ -323,13 +330,15 @@ static void staple_update(struct staple *entry, struct span response,
 	staple_schedule(entry, stapler_refresh_s(now_s, validity->until_s));
 }
 
-/* Stapling this response would make clients reject the certificate, so it is only logged. */
+/* Stapling this response would make clients reject the certificate, so it is only reported. */
 static void staple_log_bad_status(struct staple *entry, const char *status)
 {
 	char name[NAME_BYTES];
 
 	LOG_ERROR("ocsp.bad", kv_str("certificate", staple_subject(entry, name)),
 		  kv_str("status", status));
+	dependency_fail(&entry->responder, "OCSP responder %s reports certificate %s as %s",
+			entry->url, staple_subject(entry, name), status);
 	entry->n_failures++;
 	staple_schedule(entry, RETRY_MAX_S);
 }

@@ -12,6 +12,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "core/event/loop_thread.h"
+#include "core/log/dependency.h"
 #include "core/log/log.h"
 #include "core/net/http_client.h"
 #include "edge/http/header_validation.h"
@@ -28,7 +29,8 @@ static const struct metric_def metric_defs[N_METRICS] = {
 };
 /* clang-format on */
 
-#define EXPORTER_KIND OBJ_KIND('o', 't', 'l', 'p')
+#define COLLECTOR_FAILS "Trace collector %s fails, so spans are dropped: "
+#define EXPORTER_KIND   OBJ_KIND('o', 't', 'l', 'p')
 
 struct export_target {
 	struct mail mail;
@@ -52,6 +54,7 @@ struct trace_exporter {
 	const struct trace_record *batch[MAX_BATCH];
 	size_t n_batch; /* 0: no batch is in flight */
 	bool is_failing, is_stopping;
+	struct dependency collector;
 };
 
 /* ---- request headers ---- */
@@ -163,6 +166,11 @@ static void export_fail(struct trace_exporter *exporter, const char *why, long s
 		LOG_WARN("tracing.failing", kv_str("endpoint", endpoint), kv_str("why", why),
 			 kv_uint("status", (uint64_t)status),
 			 kv_str("then", "spans are dropped until the collector accepts them"));
+	if (endpoint && status / 100 > 2)
+		dependency_fail(&exporter->collector, COLLECTOR_FAILS "status %ld", endpoint,
+				status);
+	else if (endpoint)
+		dependency_fail(&exporter->collector, COLLECTOR_FAILS "%s", endpoint, why);
 	export_finish(exporter, FAILED, AFTER_FAILURE_MS);
 }
 
@@ -186,6 +194,11 @@ static void on_export_response(const struct http_call_response *response, void *
 			    response->status);
 		return;
 	}
+	if (span_starts(response->body, SPAN_LIT("<"))) { /* no protobuf message starts so */
+		export_fail(exporter, "the response is a web page, not OTLP", response->status);
+		return;
+	}
+	dependency_clear(&exporter->collector);
 	if (exporter->is_failing)
 		LOG_INFO("tracing.works", kv_uint("spans", exporter->n_batch));
 	for (size_t i = 0; exporter->target->conf->exemplars && i < exporter->n_batch; i++)
@@ -266,6 +279,7 @@ static void on_export_target(struct mail *mail, bool dropped)
 	export_target_free(exporter->target);
 	exporter->target = target;
 	exporter->is_failing = false; /* log again if a reload did not fix the failure */
+	dependency_clear(&exporter->collector);
 	schedule_export(exporter, 0);
 }
 
@@ -308,6 +322,7 @@ static void on_exporter_exit(void *arg)
 
 	loop_timer_stop(&exporter->poll);
 	loop_timer_stop(&exporter->end);
+	dependency_clear(&exporter->collector);
 	http_client_free(exporter->fetcher);
 	metric_block_free(exporter->metrics);
 	export_target_free(exporter->target);
@@ -335,6 +350,7 @@ int trace_exporter_new(const char *node, const char *region, struct trace_export
 		return err_new(-ENOMEM);
 	exporter->node = node;
 	exporter->region = region;
+	exporter->collector.is_minor = true;
 	exporter->end_mail.fn = on_exporter_stop;
 	int r = loop_thread_init(&exporter->thread, "traces", on_exporter_exit, exporter);
 	if (r == 0)

@@ -6,6 +6,7 @@
 #include "gtm/resolve/target_refresh_cache.h"
 
 #include "core/base/hash_table.h"
+#include "core/log/dependency.h"
 #include "core/log/log.h"
 #include "core/net/dns_refresh.h"
 #include "core/net/name_servers.h"
@@ -21,6 +22,7 @@ struct target_lookup {
 	struct target_answer answer;
 	mono_t expires_at;
 	struct dns_refresh refresh;
+	struct dependency resolver;
 	struct name_query *query; /* while in flight */
 };
 
@@ -76,16 +78,6 @@ static void note_cache_change(struct target_cache *cache)
 
 /* ---- lookups ---- */
 
-static const char *lookup_failure_text(int r)
-{
-	if (r == -ETIMEDOUT)
-		return "no resolver responded";
-	if (r == -EPROTO)
-		return "the response is malformed, or the server is not a recursive resolver";
-	return r == -EIO ? "the resolvers are unreachable, or returned SERVFAIL or REFUSED"
-			 : err_text(r);
-}
-
 static void lookup_failed(struct target_lookup *lookup, int r)
 {
 	struct target_cache *cache = lookup->target->cache;
@@ -99,7 +91,7 @@ static void lookup_failed(struct target_lookup *lookup, int r)
 			 kv_str("target",
 				zone_name_to_text(cached_name(lookup->target), name, sizeof(name))),
 			 kv_str("type", family_names[lookup->family]),
-			 kv_str("reason", lookup_failure_text(r)),
+			 kv_str("reason", name_servers_error_text(r)),
 			 kv_str("msg",
 				"a host-name target cannot be resolved; its last good answer, "
 				"if any, stays in use; check dns.resolvers"));
@@ -147,8 +139,11 @@ static void on_target_response(int r, struct dns_reply *reply, void *arg)
 {
 	struct target_lookup *lookup = arg;
 	struct target_answer answer;
+	char name[4 * ZONE_MAX_NAME];
 
 	lookup->query = NULL;
+	name_servers_report(lookup->target->cache->resolvers, &lookup->resolver,
+			    zone_name_to_text(cached_name(lookup->target), name, sizeof(name)), r);
 	if (r < 0) {
 		lookup_failed(lookup, r);
 		return;
@@ -184,6 +179,7 @@ static void stop_lookup(struct target_lookup *lookup)
 {
 	loop_timer_stop(&lookup->refresh.timer);
 	name_servers_cancel(TAKE(lookup->query));
+	dependency_clear(&lookup->resolver);
 }
 
 static void cached_target_free(void *arg)

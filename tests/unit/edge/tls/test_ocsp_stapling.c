@@ -252,9 +252,9 @@ static void waits_fit_the_answer_and_the_failures(void **state)
 	assert_int_equal(stapler_refresh_s(1000, 1000 + 7200), 3600);
 	assert_int_equal(stapler_refresh_s(1000, 1000 + 30 * 86400), 86400);
 	assert_int_equal(stapler_refresh_s(1000, 1001), 1);
-	assert_int_equal(stapler_retry_s(1), 30);
-	assert_int_equal(stapler_retry_s(2), 60);
-	assert_int_equal(stapler_retry_s(100), 3600);
+	assert_int_equal(stapler_retry_s(1), 10);
+	assert_int_equal(stapler_retry_s(2), 20);
+	assert_int_equal(stapler_retry_s(100), 300);
 }
 
 #define STAGE_TEST(test) cmocka_unit_test_setup_teardown(test, stage_open, stage_close)
