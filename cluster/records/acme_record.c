@@ -12,7 +12,7 @@
 #include "core/base/obj.h"
 #include "proto/acme.pb-c.h"
 
-enum { MAX_PROBLEMS = 8, MAX_LABEL = 63 };
+enum { MAX_PROBLEMS_BYTES = 3200, MAX_LABEL = 63 };
 #define MAX_TIME   (UINT64_C(1) << 53)
 #define HOST_CHARS "abcdefghijklmnopqrstuvwxyz0123456789-"
 
@@ -54,7 +54,7 @@ struct packed_acme_rows {
 
 static void encode_acme_statuses(const struct acme_record *record, struct packed_acme_rows *rows)
 {
-	size_t n_problems = 0;
+	size_t problems_len = 0;
 
 	MUST(record->n_statuses <= ACME_MAX_CERTIFICATES);
 	for (size_t i = 0; i < record->n_statuses; i++) {
@@ -66,8 +66,9 @@ static void encode_acme_statuses(const struct acme_record *record, struct packed
 		row->n_failures = from->n_failures;
 		row->retry_at_s = (uint64_t)from->retry_at_s;
 		row->is_ordering = from->is_ordering;
-		bool has_problem = from->n_failures && n_problems++ < MAX_PROBLEMS;
+		bool has_problem = from->n_failures && problems_len < MAX_PROBLEMS_BYTES;
 		row->problem = pb_borrow(has_problem ? span_str(from->problem) : SPAN_LIT(""));
+		problems_len += row->problem.len;
 	}
 }
 

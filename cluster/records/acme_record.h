@@ -18,7 +18,7 @@ enum {
 	ACME_MAX_FAILURES = 1000000,
 	ACME_HOST_TEXT = 254, /* text sizes include the NUL */
 	ACME_ANSWER_TEXT = 192,
-	ACME_PROBLEM_TEXT = 400,
+	ACME_PROBLEM_TEXT = 3072, /* a link from the CA can hold a token with 15 host names */
 };
 
 struct acme_status {

@@ -8,6 +8,8 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/url_redact.h"
+#include "core/log/dependency.h"
 #include "edge/acme/ca_json_parse.h"
 
 #define SESSION_KIND OBJ_KIND('a', 'c', 's', 'e')
@@ -17,7 +19,9 @@ enum {
 	MAX_BODY_BYTES = 256 * 1024,
 	MAX_BAD_NONCES = 20, /* per request, like MAX_REPEATS */
 	MAX_REPEATS = 2,
-	MAX_RETRY_AFTER_S = 60, /* a longer Retry-After fails the request */
+	MAX_RETRY_AFTER_S = 60,  /* a longer Retry-After fails the request */
+	MAX_DETAIL_BYTES = 2560, /* of an error; a link is at its end, so the middle is cut */
+	DETAIL_HEAD_BYTES = 160,
 };
 enum { HDR_NONCE, HDR_LOCATION, HDR_RETRY_AFTER };
 
@@ -38,6 +42,13 @@ struct acme_session {
 	unsigned n_bad_nonces, n_repeats;
 };
 
+static struct dependency ca; /* a process uses one CA */
+
+void acme_ca_clear_failure(void)
+{
+	dependency_clear(&ca);
+}
+
 static void acme_send_after(struct acme_session *session, int64_t wait_s)
 {
 	loop_timer_set(&session->timer,
@@ -51,7 +62,13 @@ static const char *acme_phase_url(const struct acme_session *session)
 	return session->phase == PHASE_NONCE ? acme_session_url(session, "newNonce") : session->url;
 }
 
-/* `refusal` is NULL if the request did not fail at the HTTP level. */
+static void acme_ca_report_failure(const struct acme_session *session, const char *why)
+{
+	dependency_fail(&ca, "ACME CA %s fails, so certificates cannot be ordered or renewed: %s",
+			session->setup.conf->directory, why);
+}
+
+/* `failure` is NULL if the request did not fail at the HTTP level. */
 static void acme_request_fail(struct acme_session *session, const char *why,
 			      const struct acme_reply *failure)
 {
@@ -59,7 +76,11 @@ static void acme_request_fail(struct acme_session *session, const char *why,
 	struct acme_reply reply = failure ? *failure : (struct acme_reply){ .location = "" };
 
 	reply.problem = problem;
-	snprintf(problem, sizeof(problem), "%.290s (at \"%.100s\")", why, acme_phase_url(session));
+	reply.lacks_directory = !session->directory;
+	if (reply.lacks_directory)
+		acme_ca_report_failure(session, why);
+	snprintf(problem, sizeof(problem), "%.2700s (at \"%.100s\")", why,
+		 url_redacted(acme_phase_url(session)).text);
 	session->setup.fn(&reply, session->setup.arg);
 }
 
@@ -71,17 +92,26 @@ static void handle_acme_error(struct acme_session *session,
 	bool may_retry = reply->is_transient
 				 ? session->is_idempotent || session->phase != PHASE_POST
 				 : reply->status == 429 && reply->retry_after_s;
+	const char *detail = acme_text(reply->json, "detail");
+	size_t len = strlen(detail);
+	bool is_cut = len > MAX_DETAIL_BYTES;
 	char why[ACME_PROBLEM_TEXT];
 
+	if (response->r < 0)
+		snprintf(why, sizeof(why), "%s", response->error);
+	else
+		snprintf(why, sizeof(why), "%ld %.60s: %.*s%s%s", response->status, type,
+			 is_cut ? DETAIL_HEAD_BYTES : 0, detail, is_cut ? " ... " : "",
+			 is_cut ? detail + len - MAX_DETAIL_BYTES + DETAIL_HEAD_BYTES : detail);
+	if (reply->is_transient)
+		acme_ca_report_failure(session, why);
 	if (strcmp(type, "badNonce") == 0 && session->n_bad_nonces++ < MAX_BAD_NONCES) {
 		acme_send_after(session, 0);
 	} else if (may_retry && reply->retry_after_s <= MAX_RETRY_AFTER_S &&
 		   session->n_repeats++ < MAX_REPEATS) {
 		acme_send_after(session, MAX(reply->retry_after_s, (int64_t)session->n_repeats));
 	} else {
-		snprintf(why, sizeof(why), "%ld %s: %s", response->status, type,
-			 acme_text(reply->json, "detail"));
-		acme_request_fail(session, response->r < 0 ? response->error : why, reply);
+		acme_request_fail(session, why, reply);
 	}
 }
 
@@ -131,6 +161,8 @@ static void on_acme_response(const struct http_call_response *response, void *ar
 
 	snprintf(session->nonce, sizeof(session->nonce), "%s",
 		 headers[HDR_NONCE] ? headers[HDR_NONCE] : "");
+	if (!reply.is_transient)
+		acme_ca_clear_failure();
 	if (response->r == 0 && response->status / 100 == 2)
 		handle_acme_success(session, &reply);
 	else

@@ -21,6 +21,7 @@ struct acme_reply {
 	long status;           /* 0: there was no response */
 	/* A network error, a timeout or a 5xx. The CA may have executed the request. */
 	bool is_transient;
+	bool lacks_directory; /* the CA is down, or is no ACME server; nothing was asked of it */
 };
 /* May send the next request, but must not free the session. */
 typedef void (*acme_reply_fn)(const struct acme_reply *reply, void *arg);
@@ -35,6 +36,8 @@ struct acme_session_setup { /* borrowed for the session's lifetime */
 /* The first reply is the directory. Errors: -ENOMEM. */
 int acme_session_new(const struct acme_session_setup *setup, struct acme_session **ret_session);
 void acme_session_free(struct acme_session *session); /* accepts NULL */
+/* Sessions list a failing CA as a dependency. Call this when it will not be asked again. */
+void acme_ca_clear_failure(void);
 /* Returns the directory's URL for a resource such as "newOrder". */
 const char *acme_session_url(const struct acme_session *session, const char *name);
 const json_t *acme_session_meta(const struct acme_session *session); /* may be NULL */

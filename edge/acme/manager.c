@@ -166,6 +166,7 @@ void acme_manager_free(struct acme_manager *mgr)
 		return;
 	loop_timer_stop(&mgr->tick);
 	acme_certs_free(mgr);
+	acme_ca_clear_failure();
 	acme_registry_fini(&mgr->registry);
 	snapshot_unref(mgr->owner);
 	crypto_wipe(mgr->private_key, sizeof(mgr->private_key));

@@ -18,6 +18,9 @@
 
 #define ACME_MANAGER_KIND OBJ_KIND('a', 'c', 'k', 'p')
 
+/* While the CA is down, only this many failures lengthen the backoff: no rate limit applies. */
+enum { ACME_MAX_OUTAGE_FAILURES = 4 };
+
 struct acme_cert {
 	struct cert_state state;
 	struct metric_block *metrics;

@@ -34,10 +34,14 @@ static int64_t order_backoff_s(struct acme_manager *mgr, const struct cert_state
 static struct acme_status status_after_failure(struct acme_manager *mgr,
 					       const struct cert_state *state, int64_t min_delay_s)
 {
+	const struct acme_order *order = mgr->ordering.order;
+	uint32_t max_counted = order && acme_order_progress(order)->is_ca_down
+				       ? ACME_MAX_OUTAGE_FAILURES
+				       : ACME_MAX_FAILURES;
 	struct acme_status failed = state->status;
 
 	failed.n_failures += failed.n_failures < ACME_MAX_FAILURES;
-	int64_t delay_s = order_backoff_s(mgr, state, failed.n_failures);
+	int64_t delay_s = order_backoff_s(mgr, state, MIN(failed.n_failures, max_counted));
 	failed.retry_at_s = manager_wall_s(mgr) + MAX(delay_s, min_delay_s);
 	return failed;
 }
@@ -255,7 +259,7 @@ static void on_order_failed(struct acme_manager *mgr, const struct acme_progress
 		manager_order_stop(mgr);
 		order_attempt(mgr, cert, false);
 	} else {
-		snprintf(why, sizeof(why), "%.300s (account key: acme%.40s)", progress->problem,
+		snprintf(why, sizeof(why), "%.2900s (account key: acme%.40s)", progress->problem,
 			 strrchr(account->file, '/'));
 		manager_order_fail(mgr, why, progress->retry_after_s);
 	}

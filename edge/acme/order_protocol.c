@@ -529,6 +529,7 @@ static void on_order_reply(const struct acme_reply *reply, void *arg)
 
 	MUST(order->progress.state == ACME_ORDER_BUSY);
 	order->progress.retry_after_s = reply->retry_after_s;
+	order->progress.is_ca_down = reply->lacks_directory;
 	note_account_refusal(order, reply->json);
 	if (!reply->problem) {
 		order->step(order, reply);

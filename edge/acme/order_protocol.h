@@ -21,6 +21,7 @@ struct acme_progress {
 	struct buf bundle;               /* ISSUED; not yet validated */
 	char problem[ACME_PROBLEM_TEXT]; /* FAILED */
 	bool is_account_refused;         /* FAILED: another account may succeed */
+	bool is_ca_down;                 /* FAILED: before any request that the CA rate-limits */
 	int64_t retry_after_s;           /* the CA's last Retry-After; 0: none */
 };
 

@@ -120,6 +120,7 @@ static void ari_apply_reply(const struct acme_manager *mgr, struct acme_cert *ce
 			    const struct acme_reply *reply)
 {
 	struct acme_renewal *renewal = &cert->renewal;
+	bool is_outage = reply->is_transient || reply->lacks_directory;
 	struct acme_window window;
 
 	if (!reply->problem && acme_window_read(reply->json, &window)) {
@@ -133,10 +134,12 @@ static void ari_apply_reply(const struct acme_manager *mgr, struct acme_cert *ce
 			 kv_str("msg", "cannot get renewal information from the CA; the renewal "
 				       "time stays as it is, and the request will be retried"));
 	}
-	ari_poll_after(mgr, cert,
-		       acme_poll_delay_s(manager_retry_s(mgr), reply->retry_after_s,
-					 reply->is_transient ? renewal->n_errors : 0,
-					 cert->state.validity));
+	ari_poll_after(
+		mgr, cert,
+		acme_poll_delay_s(
+			manager_retry_s(mgr), reply->retry_after_s,
+			is_outage ? MIN(renewal->n_errors, (uint32_t)ACME_MAX_OUTAGE_FAILURES) : 0,
+			cert->state.validity));
 }
 
 /* False: the CA or the certificate does not support ARI, which is not an error. */
@@ -184,6 +187,8 @@ void manager_renewal_poll(struct acme_manager *mgr)
 
 	if (mgr->polling.is_done)
 		manager_renewal_stop(mgr);
+	if (mgr->n_certs == 0 || manager_is_local(mgr))
+		acme_ca_clear_failure();
 	/* Without memory, the next round tries again. */
 	if (!mgr->polling.session && !manager_is_local(mgr) && next_due_cert(mgr))
 		acme_session_new(&setup, &mgr->polling.session);

@@ -156,6 +156,20 @@ static void acme_profile_check(struct conf *conf, const char *const *profile)
 			   "the profile is empty: name one that the CA offers, or remove the key");
 }
 
+/* A warning, because the CA may raise its limit. */
+static void acme_profile_hosts_warn(struct conf *conf, const struct acme_certificate_conf *cert)
+{
+	enum { MAX_HOSTS = 25 };
+	const struct span profile = span_str(cert->profile);
+
+	if (cert->n_hosts > MAX_HOSTS &&
+	    (span_eq(profile, SPAN_LIT("tlsserver")) || span_eq(profile, SPAN_LIT("shortlived"))))
+		conf_warn(conf, &cert->hosts,
+			  "Let's Encrypt refuses more than %d hosts with the profile \"%s\": split "
+			  "the certificate, or use the profile \"classic\"",
+			  MAX_HOSTS, cert->profile);
+}
+
 static void acme_certificate_check(struct conf *conf, const struct edge_conf *edge,
 				   struct acme_certificate_conf *cert)
 {
@@ -163,6 +177,7 @@ static void acme_certificate_check(struct conf *conf, const struct edge_conf *ed
 	acme_profile_check(conf, &cert->profile);
 	if (!cert->profile)
 		cert->profile = edge->acme.profile;
+	acme_profile_hosts_warn(conf, cert);
 	if (cert->profile)
 		cert->id = hash_fixed(span_str(cert->profile), cert->id);
 	cert->file = acme_file_path(conf, edge, cert->name, ".pem");

@@ -77,7 +77,8 @@ static void registry_url_check(struct conf *conf, const char *const *url)
 	if (*url && (!span_starts(text, scheme) || text.len == scheme.len ||
 		     span_find(span_from(text, scheme.len), '/') + scheme.len < text.len))
 		conf_error(conf, url,
-			   "expected \"https://host:port\", without a path, found \"%s\"", *url);
+			   "expected \"https://host:port\", without a path, found \"%s\"",
+			   strpbrk(*url, "?@") && !strstr(*url, "://") ? "***" : *url);
 }
 
 /* Only a warning: the file is read for each connection, so it may appear later. */

@@ -263,3 +263,39 @@ def test_check_reports_a_name_that_its_wildcard_covers(site, edges, hosts, is_re
     edge.config["acme"]["certificates"][0].update(hosts=hosts, challenge="dns-01")
     edge.write_config()
     assert ("is redundant with the wildcard" in run_tool("meridian-edge", "--check", edge.path)) == is_redundant
+
+
+@pytest.mark.parametrize("profile, n_hosts, warns", [("tlsserver", 26, True), ("shortlived", 26, True), ("shortlived", 25, False),
+                                                     ("classic", 50, False)])
+def test_check_reports_more_hosts_than_the_profile_allows(edges, profile, n_hosts, warns):
+    edge = edges[0]
+    edge.config["acme"].update(profile=profile, certificates=[{"name": "web", "hosts": [f"h{n}.a.test" for n in range(n_hosts)]}])
+    edge.write_config()
+    assert ("refuses more than 25 hosts" in run_tool("meridian-edge", "--check", edge.path)) == warns
+
+
+def test_an_unpause_link_stays_whole_on_every_edge(site, ca, edges):
+    """The message has up to 15 host names, and the link's token has them again."""
+    hosts = [f"{'a' * 60}.{n}.{WWW}" for n in range(15)]
+    link = f"https://portal.ca.test/sfe/v1/unpause?jwt={base64url(b'h' * 180 + ','.join(hosts).encode())}.{'s' * 43}"
+    detail = f"Orders for {', '.join(hosts)} are paused. Visit: {link}"
+    ca.faults = [("identifiers", False, (429, {}, json.dumps({"type": "urn:ietf:params:acme:error:rateLimited", "detail": detail}).encode()))]
+    seed = site.membership[edges[0].name]["listen"]
+    for edge in edges:
+        edge.config["cluster"] = {**site.membership[edge.name], "join": [seed]}
+        configure(edge, settle="1s", retry="1h")
+    for edge in edges:
+        until(lambda: link in (state(site, edge)["problem"] or ""), f"{edge.name} has the link", 120, 0.5)
+        until(lambda: link in site.ctl(edge.name, "status"), "status has the link", 60, 1)
+        assert link in site.ctl(edge.name, "certificates", status=2)
+    assert any(link in edge.log() for edge in edges)
+
+
+def test_the_backoff_stays_short_while_the_ca_is_down(site, ca, edges):
+    ca.faults = [("/dir", False, (200, {}, b"<html>"))] * 100
+    edge = configure(edges[0], retry="1m")
+    for n in range(1, 7):
+        until(lambda: state(site, edge)["failures"] == n, f"{n} orders have failed", 60)
+        if n < 6:
+            site.ctl(edge.name, "certificates", "renew", "web")
+    assert 480 <= int(re.findall(r"retry_in_s=(\d+)", edge.log())[-1]) <= 600
