@@ -47,11 +47,12 @@ struct syslog {
 	char identity[IDENTITY_BYTES]; /* host, program and PID */
 	int fd;                        /* -1: none */
 	bool is_connected;
-	bool timed_out;  /* sends do not wait until the server is back */
-	mono_t deadline; /* of the current call */
-	uint32_t n_lost; /* in the current call */
-	int error;       /* the last errno in the current call; EPROTO: the server sent data */
-	int failure;     /* the errno that `server` reports; 0: none */
+	bool has_responded; /* on this connection, which no syslog server does */
+	bool timed_out;     /* sends do not wait until the server is back */
+	mono_t deadline;    /* of the current call */
+	uint32_t n_lost;    /* in the current call */
+	int error;          /* the last errno in the current call */
+	int failure;        /* the errno that `server` reports; 0: none */
 	struct dependency server;
 	uint32_t n, next; /* messages in the batch; the first unsent one */
 	size_t sent;      /* bytes of the batch already sent */
@@ -175,7 +176,7 @@ static void message_add(struct syslog *syslog, struct span header, struct span l
 static void syslog_disconnect(struct syslog *syslog)
 {
 	fd_drop(&syslog->fd);
-	syslog->is_connected = false;
+	syslog->is_connected = syslog->has_responded = false;
 	if (syslog->has_rest && syslog->next == 0) {
 		syslog->next = 1;
 		syslog->n_lost++;
@@ -270,8 +271,7 @@ static bool has_closed(struct syslog *syslog)
 	uint8_t nothing[64];
 	ssize_t n = recv(syslog->fd, nothing, sizeof(nothing), MSG_DONTWAIT);
 
-	if (n > 0)
-		syslog->error = EPROTO;
+	syslog->has_responded |= n > 0;
 	return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
 }
 
@@ -395,7 +395,9 @@ static void syslog_report(struct syslog *syslog, bool was_connected)
 {
 	char server[ADDR_TEXT_MAX];
 
-	if (syslog->error == EPROTO || (syslog->n_lost && syslog->error))
+	if (syslog->has_responded)
+		syslog->failure = EPROTO;
+	else if (syslog->n_lost && syslog->error)
 		syslog->failure = syslog->error;
 	else if (syslog->timed_out || syslog_is_stalled(syslog))
 		syslog->failure = ETIMEDOUT;
