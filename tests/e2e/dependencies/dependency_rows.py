@@ -3,9 +3,12 @@
 import contextlib
 import http.client
 import json
+import os
 import re
+import signal
 import ssl
 import subprocess
+import threading
 import time
 
 import jwt
@@ -15,7 +18,8 @@ from acme_proxy import ProxiedCa
 from clients import resolve
 from cluster import WWW, ZONE_NAME, Cluster
 from etcd import Etcd
-from faulty_relay import FAULTS, NO_CONNECT, NONSENSE, PAGE, REFUSES, WORKS, FaultyRelay
+from faulty_relay import FAULTS, NO_CONNECT, NONSENSE, PAGE, REFUSES, STALLS, WORKS, FaultyRelay
+from hung_disk import HungDisk
 from kubernetes import TOKEN, Kubernetes, endpoint_slice
 from name_server import NameServer
 from origin import Origin, plain
@@ -50,7 +54,8 @@ class Site(Cluster):
 
 class Row:
     faults = FAULTS
-    relay: FaultyRelay
+    relay: FaultyRelay | None = None
+    turn: contextlib.AbstractContextManager = contextlib.nullcontext()  # held while the cell runs
     lines: list[str]  # patterns of the problems that name the dependency
 
     def __init__(self, site: Site, edge: Program, gtm: Program):
@@ -180,7 +185,8 @@ class EdgeResolverAndSrv(Registry):
         self.publish(self.site.old)
         self.pool(self.name, discover={"srv": f"{self.service}."})
         self.keys = self.NamedJwtKeys(self.site, self.edge, self.gtm)
-        self.lines = [f"DNS resolver {self.relay.listen[0]}\\b.* origin.test: .", f"Pool srv may be out of date, .*{self.service}.*resolver"]
+        self.lines = [f"DNS resolver {self.relay.listen[0]}\\b.* origin.test: .", f"Pool srv may be out of date, .*{self.service}.*resolver",
+                      f"{self.keys.lines[0]}*[Rr]esol"]
 
     def publish(self, origin):
         self.names.records[self.service, "SRV"] = [f"1 1 {origin.address.split(':')[1]} origin.test."]
@@ -346,11 +352,34 @@ class ProcessLogSyslog(Syslog):
     def set(self, mode):
         super().set(mode)
         if mode != WORKS:
-            self.site.ctl(self.gtm.name, "reload")
+            self.gtm.signal(signal.SIGHUP)
 
     def has_new_data(self):
         return any("lost=" in text for text in self.server.texts)
 
 
+class StateDirectory(Row):
+    """It would disturb the ACME row, so the columns take turns on one more edge."""
+    faults = FAULTS if os.geteuid() == 0 else []  # mounting needs root
+    modes = {WORKS: "ok", REFUSES: "refuse", NO_CONNECT: "hang", STALLS: "hang-write", NONSENSE: "nonsense"}
+    turn, disk = threading.Lock(), None
+
+    def add(self):
+        self.edge = self.site.edges_of("eu-west")[-1]
+        if not self.disk:
+            StateDirectory.disk = self.site.cleanup.enter_context(HungDisk(self.edge.folder / "state"))
+            self.pool("spare", origins=[self.site.old.address, self.site.new.address])
+        self.lines = [f"cannot use {self.disk.path}.*: ."]
+
+    def set(self, mode):
+        self.disk.set(self.modes[mode])
+        if mode != WORKS:
+            self.reason = f"during {mode}"
+            self.site.ctl(self.edge.name, "drain", "origin", "spare", self.site.old.address, "--reason", self.reason)
+
+    def has_new_data(self):
+        return self.reason in (self.disk.stored / "drains.json").read_text()
+
+
 ROWS = [EdgeResolverAndSrv, GtmResolver, AcmeCa, OcspResponder, JwtKeys, Blocklist, EtcdRegistry, KubernetesRegistry, TraceCollector,
-        AccessLogSyslog, ProcessLogSyslog]
+        AccessLogSyslog, ProcessLogSyslog, StateDirectory]

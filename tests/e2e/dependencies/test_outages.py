@@ -13,17 +13,19 @@ import pytest
 from clients import admin_get, resolve
 from cluster import CLIENTS, WWW
 from dependency_rows import ROWS, Row, Site
-from faulty_relay import FAULTS, REFUSES, WORKS, FaultyRelay
+from faulty_relay import FAULTS, REFUSES, WORKS
 from wait import until
 
 DEADLINE_S = 180
+MIN_ROUNDS = 8  # of the watcher during a fault, a second or more each: enough for a member to become stale
 CELLS = [(row, fault) for row in ROWS for fault in row.faults]
 
 
 class Table:
     def __init__(self, site: Site):
         self.site, self.problems, self.harm, self.ended = site, [], [], threading.Event()
-        site.add_region("eu-west", len(FAULTS))
+        self.n_rounds = 0
+        site.add_region("eu-west", len(FAULTS) + 1)
         site.add_region("us-east", 1)
         self.columns = {fault: (site.edges[f"eu-west-{n}"], site.add_gtm(f"gtm-{n}")) for n, fault in enumerate(FAULTS, 1)}
         with open(site.folder / "zone", "a") as zone:
@@ -41,12 +43,16 @@ class Table:
         for program in self.site.programs:
             program.write_config()
         self.site.start()
-        until(lambda: not list(self.find_harm()), "all members serve", DEADLINE_S, 1)
+        until(self.all_serve, "all members serve", DEADLINE_S, 1)
+
+    def all_serve(self) -> bool:
+        assert not list(self.find_harm())
+        return True
 
     def find_harm(self):
         site = self.site
         for member in site.programs:
-            if site.get(site.admin(member.name), "/livez")[0] != 200:
+            if site.get(site.admin(member.name), "/livez", Host=site.admin(member.name))[0] != 200:
                 yield f"{member.name} is not live"
         for edge in site.edges:
             if site.get(site.http(edge), "/", **{"User-Agent": "x" * 500})[0] != 200:
@@ -60,7 +66,9 @@ class Table:
     def watch(self) -> None:
         while not self.ended.wait(1):
             self.harm += self.find_harm()
-            self.problems = [each["text"] for each in json.loads(admin_get(self.site.admin("gtm-1"), "/overview"))["problems"]]
+            self.problems = [each["text"] for each in json.loads(admin_get(self.site.admin("gtm-1"), "/overview"))["problems"]
+                             if each["kind"] != "drift"]
+            self.n_rounds += 1
 
     def listed(self, cell: Row) -> list[str]:
         return [line for line in cell.lines if any(re.search(line, text) for text in self.problems)]
@@ -72,16 +80,18 @@ class Table:
         return all(re.search(line, status) for line in cell.lines)
 
     def run(self, cell: Row, fault: str) -> None:
-        until(lambda: cell.has_old_data() and not self.listed(cell), "it works at first", DEADLINE_S, 1)
-        cell.set(fault)
-        try:
-            until(lambda: self.status_names(cell), f"status has {cell.lines}", DEADLINE_S, 1)
-            cell.change()
-            assert cell.has_old_data()
-        finally:
-            cell.set(WORKS)
-        until(lambda: not self.listed(cell), "the problem clears", DEADLINE_S, 1)
-        until(cell.has_new_data, "it works again", DEADLINE_S, 1)
+        with cell.turn:
+            until(lambda: cell.has_old_data() and not self.listed(cell), "it works at first", DEADLINE_S, 1)
+            try:
+                cell.set(fault)
+                last_round = self.n_rounds + MIN_ROUNDS
+                until(lambda: self.n_rounds >= last_round and self.status_names(cell), f"status has {cell.lines}", DEADLINE_S, 1)
+                cell.change()
+                assert cell.has_old_data()
+            finally:
+                cell.set(WORKS)
+            until(lambda: not self.listed(cell), "the problem clears", DEADLINE_S, 1)
+            until(cell.has_new_data, "it works again", DEADLINE_S, 1)
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +100,7 @@ def table(tmp_path_factory):
     with site.cleanup:
         table = Table(site)
         for cell in table.cells.values():
-            if isinstance(getattr(cell, "relay", None), FaultyRelay):
+            if cell.relay:
                 site.cleanup.callback(cell.relay.set, REFUSES)
         site.cleanup.callback(site.stop)
         table.start()

@@ -16,7 +16,7 @@ def test_no_output_has_the_secret_of_a_failing_url(empty_cluster, log_format):
     site, server = empty_cluster, f"127.0.0.1:{free_port()}"
     site.add_region("eu-west", 1)
     gtm, edge = site.add_gtm("gtm-1"), site.edges["eu-west-1"]
-    gtm.config["dns"]["zones"][0]["steer"].append({"name": f"cdn.{WWW}", "endpoints": {"main": [
+    gtm.config["dns"]["zones"][0]["steer"].append({"name": f"cdn.{WWW}", "endpoints": {"eu-west": [
         {"address": "127.0.0.1", "probe": {"scheme": "http", "port": free_port(), "path": f"/health?key={SECRET}"}}]}})
     edge.config["listeners"][1]["tls"]["certificates"].append({"acme": "web"})
     edge.config["pools"][0]["health_check"]["http"]["path"] = f"/health?key={SECRET}"
