@@ -32,8 +32,10 @@ static struct span url_next(struct span text)
 
 static size_t url_bit(struct span url)
 {
-	url = span_first(url, span_find(url, '?'));
-	return hash_fixed(span_from(url, url_userinfo_len(url)), 0) % N_BITS;
+	size_t userinfo_len = url_userinfo_len(url);
+
+	url = span_from(url, userinfo_len ? userinfo_len + strlen("@") : 0);
+	return hash_fixed(span_first(url, span_find(url, '?')), 0) % N_BITS;
 }
 
 void url_redact_register(struct span url)
