@@ -115,7 +115,7 @@ class JwtKeys(Row):
     def publish(self, kid):
         key = self.keys[kid] = ed25519.Ed25519PrivateKey.generate()
         public = json.loads(jwt.algorithms.OKPAlgorithm.to_jwk(key.public_key()))
-        self.issuer.answers["/jwks"] = plain(json.dumps({"keys": [{**public, "kid": kid}]}))
+        self.issuer.answers["/jwks"] = plain(json.dumps({"keys": [{**public, "kid": kid}]}), Connection="close")  # each fetch resolves
 
     def accepts(self, kid):
         token = jwt.encode({"exp": int(time.time()) + 600}, self.keys[kid], "EdDSA", {"kid": kid})
