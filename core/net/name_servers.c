@@ -383,7 +383,7 @@ int name_servers_query(struct name_servers *servers, const struct name_question 
 const char *name_servers_error_text(int r)
 {
 	if (r == -ETIMEDOUT)
-		return "no resolver responded";
+		return "no resolver responded before the query timed out";
 	if (r == -EPROTO)
 		return "the response is malformed, or the server is not a recursive resolver";
 	return r == -EIO ? "the resolvers are unreachable, or returned SERVFAIL or REFUSED"
