@@ -73,14 +73,15 @@ static void acme_request_fail(struct acme_session *session, const char *why,
 			      const struct acme_reply *failure)
 {
 	char problem[ACME_PROBLEM_TEXT];
+	struct url_shown url = url_redacted(acme_phase_url(session));
 	struct acme_reply reply = failure ? *failure : (struct acme_reply){ .location = "" };
 
 	reply.problem = problem;
 	reply.lacks_directory = !session->directory;
 	if (reply.lacks_directory)
 		acme_ca_report_failure(session, why);
-	snprintf(problem, sizeof(problem), "%.2700s (at \"%.100s\")", why,
-		 url_redacted(acme_phase_url(session)).text);
+	url.text[strcspn(url.text, "?")] = '\0'; /* the CA's URLs may repeat the directory's key */
+	snprintf(problem, sizeof(problem), "%.2700s (at \"%.100s\")", why, url.text);
 	session->setup.fn(&reply, session->setup.arg);
 }
 

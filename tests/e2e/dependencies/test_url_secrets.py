@@ -38,8 +38,9 @@ def test_no_output_has_the_secret_of_a_failing_url(empty_cluster, log_format):
     site.start()
     for path in "/jwt", "/ask":
         curl(f"http://{site.http(edge.name)}{path}", "-H", f"Host: {WWW}")
-    named = [f"{server}/v1/traces?***", f"***@{server}/jwks?***", f"{server}/dir?***\")", f"http://***@{server}"]
-    until(lambda: all(url in site.ctl("gtm-1", "status") for url in named), "status names each URL", 90, 1)
+    named = [f"{server}/v1/traces?***", f"***@{server}/jwks?***", f"{server}/dir?***", f"{server}/dir\")", f"{server}/v3/kv/range"]
+    for url in named:
+        until(lambda: url in site.ctl("gtm-1", "status"), f"status names {url}", 90, 1)
 
     for program in site.programs:
         outputs = [program.log(), run_tool(program.program, "--check", program.path)]
