@@ -23,8 +23,9 @@ struct running_call {
 	TAILQ_ENTRY(running_call) link;
 	struct disk_op op;
 	mono_t began_at;
-	int64_t limit_ms;  /* the caller's; 0: it runs the call itself */
-	int64_t commit_ms; /* when it began to commit, since `began_at` */
+	mono_t progress_at; /* when it began to run or to commit; 0: it still waits */
+	int64_t limit_ms;   /* the caller's; 0: it runs the call itself */
+	int64_t commit_ms;  /* when it began to commit, since `began_at` */
 	bool is_queued, is_abandoned, is_done;
 	int r;
 	pthread_cond_t done;
@@ -72,6 +73,7 @@ static void run_listed_call(struct running_call *call)
 {
 	while (call->op.is_write && follows_a_write(call))
 		pthread_cond_wait(&disk.ended, &disk.lock);
+	call->progress_at = mono_read();
 	pthread_mutex_unlock(&disk.lock);
 	current_call = call;
 	call->r = call->op.fn(&call->op);
@@ -203,29 +205,33 @@ static int call_with_limit(const struct disk_op *op)
 	return err_pass(r);
 }
 
-int disk_call(struct disk_op op)
+int disk_call_unlimited(struct disk_op op)
 {
 	struct running_call call = { .op = op, .began_at = mono_read() };
 
 	if (current_call)
 		return err_pass(op.fn(&op));
-	if (thread_limit_ms) {
-		call.r = call_with_limit(&op);
-	} else {
-		pthread_mutex_lock(&disk.lock);
-		TAILQ_INSERT_TAIL(&disk.calls, &call, link);
-		run_listed_call(&call);
-		pthread_mutex_unlock(&disk.lock);
-	}
-	last_call_hung = call.r == -DISK_EHUNG;
+	pthread_mutex_lock(&disk.lock);
+	TAILQ_INSERT_TAIL(&disk.calls, &call, link);
+	run_listed_call(&call);
+	pthread_mutex_unlock(&disk.lock);
 	return err_pass(call.r);
+}
+
+int disk_call(struct disk_op op)
+{
+	int r = thread_limit_ms ? call_with_limit(&op) : disk_call_unlimited(op);
+
+	last_call_hung = r == -DISK_EHUNG;
+	return err_pass(r);
 }
 
 bool disk_call_may_commit(void)
 {
 	pthread_mutex_lock(&disk.lock);
 	bool may_commit = !current_call->is_abandoned;
-	current_call->commit_ms = mono_diff_ms(mono_read(), current_call->began_at);
+	current_call->progress_at = mono_read();
+	current_call->commit_ms = mono_diff_ms(current_call->progress_at, current_call->began_at);
 	pthread_mutex_unlock(&disk.lock);
 	return may_commit;
 }
@@ -250,8 +256,8 @@ bool disk_calls_overdue(void (*fn)(struct span dir, int r, void *arg), void *arg
 
 	pthread_mutex_lock(&disk.lock);
 	TAILQ_FOREACH (call, &disk.calls, link) {
-		if (!call->op.path[0] ||
-		    mono_diff_ms(mono_read(), call->began_at) < DISK_HUNG_MS + transfer_ms(call))
+		if (!call->op.path[0] || !call->progress_at.ns ||
+		    mono_diff_ms(mono_read(), call->progress_at) < DISK_HUNG_MS + transfer_ms(call))
 			continue;
 		any = true;
 		if (fn)

@@ -17,7 +17,7 @@ enum {
 	DISK_EHUNG = ETIME,   /* the call was abandoned or refused */
 	DISK_LIMIT_MS = 2500, /* a slow disk is within it, and the member does not become stale */
 	DISK_POLL_MS = 100,   /* the limit for a check that is repeated anyway */
-	DISK_HUNG_MS = 5000,  /* a call that is this old is reported */
+	DISK_HUNG_MS = 5000,  /* a call without progress for this long is reported */
 };
 
 /* The disk is full, read-only, failing or hung, so a later attempt may succeed. */
@@ -38,6 +38,7 @@ struct disk_op {
 /* Returns the result of fn(). A call from within fn() runs directly. Errors: -DISK_EHUNG, -ENOMEM,
  * -EAGAIN (threads). */
 int disk_call(struct disk_op op);
+int disk_call_unlimited(struct disk_op op); /* on this thread; it leaves disk_call_hung() alone */
 /* For fn(), before the step that makes its change visible. False: the call was abandoned, and must
  * not take that step. Otherwise the caller's limit starts again, up to 180% in all. */
 bool disk_call_may_commit(void);
@@ -45,8 +46,8 @@ bool disk_call_may_commit(void);
 bool disk_call_hung(void);
 /* Sets this thread's limit, and returns the previous one. 0, the default: no limit. */
 int64_t disk_call_set_limit(int64_t limit_ms);
-/* Whether a call of any thread is older than DISK_HUNG_MS. `fn` may be NULL; it gets the directory
- * of each, and must not use the disk. */
+/* Whether a call of any thread has stalled for DISK_HUNG_MS. `fn` may be NULL; it gets the
+ * directory of each, and must not use the disk. */
 bool disk_calls_overdue(void (*fn)(struct span dir, int r, void *arg), void *arg);
 
 struct span disk_dir_of(const char *path); /* a path without a slash is returned whole */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * log: composes each line in a stack buffer and writes it at once, so that the last line before a
- * crash is not lost. Only syslog output goes through a thread. A field that does not fit is
- * omitted, and the line gets truncated=true.
+ * crash is not lost. Syslog and regular files have a thread that writes. A field that does not fit
+ * is omitted, and the line gets truncated=true.
  *
  * The crash handler composes a line of string fields, so that path must stay async-signal-safe.
  */
@@ -21,6 +21,7 @@
 
 #include "core/base/addr.h"
 #include "core/base/clock.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -31,6 +32,7 @@
 #include "core/log/log_crash.h"
 #include "core/log/log_fd_write.h"
 #include "core/log/log_message.h"
+#include "core/log/log_queue.h"
 
 enum {
 	LINE_BYTES = 4096, /* at most PIPE_BUF, so that a write to a pipe is atomic */
@@ -53,8 +55,10 @@ struct log_record {
 struct log_line {
 	char at[LINE_BYTES];
 	size_t len;
-	size_t body; /* the offset of the event; syslog has its own time and level */
-	bool json;
+	size_t body;    /* the offset of the event; syslog has its own time and level */
+	size_t lost_at; /* the offset of lost=N, or of the tail */
+	uint32_t n_lost;
+	bool json, is_truncated;
 	bool full; /* the last addition did not fit */
 };
 
@@ -64,6 +68,7 @@ static struct {
 	struct syslog *_Atomic crash_syslog; /* owned; the sink's client may be in use at a crash */
 	_Atomic bool has_crashed; /* log_crash() takes no lock, so no target is closed any more */
 	_Atomic bool truncate_clients;
+	_Atomic bool may_block;  /* a write to `file` has no time limit */
 	_Atomic uint32_t n_lost; /* for the next line to report */
 	pthread_mutex_t lock;    /* protects what follows */
 	struct log_file file;
@@ -356,6 +361,9 @@ static void line_compose(struct log_line *line, const struct log_record *record,
 		is_truncated |= !line_add_field(line, &message);
 	}
 	is_truncated |= !line_add_count(line, "suppressed", record->n_suppressed);
+	line->lost_at = line->len;
+	line->n_lost = record->n_lost;
+	line->is_truncated = is_truncated;
 	is_truncated |= !line_add_count(line, "lost", record->n_lost);
 	log_line_end(line, is_truncated);
 }
@@ -368,41 +376,59 @@ void log_lost(uint32_t n_lines)
 }
 
 /* The log file's disk is full or read-only: the line goes to standard error instead. */
-static void record_divert(struct log_record record, const char *path, int r)
+static void line_divert(const struct log_line *original, const char *path, int r)
 {
 	struct log_file fallback = { .fd = STDERR_FILENO };
-	struct log_line line;
+	struct log_line line = *original;
 
 	/* This line is diverted too, but does not recurse further: it is a repeated disk error. */
 	LOG_ERROR("log.write", kv_str("file", path), kv_err(r),
 		  kv_str("msg", "cannot write the log file; lines go to standard error until "
 				"writing succeeds"));
-	record.n_lost = 0; /* they are missing from the file only */
-	line_compose(&line, &record, atomic_load_explicit(&the_log.format, memory_order_relaxed));
+	line.len = line.lost_at; /* lines are missing from the file only */
+	log_line_end(&line, line.is_truncated);
 	struct span rest = span_of(line.at, line.len);
 	(void)log_file_write(&fallback, &rest);
 }
 
-static void line_send(const struct log_line *line, const struct log_record *record)
+static int append_to_log_file(const struct disk_op *op)
 {
-	struct span rest = span_of(line->at, line->len);
-	const struct log_sink *sink = atomic_load(&the_log.sink);
+	struct span rest = op->in;
 
-	if (sink) {
-		sink->post(syslog_severity(record->level), record->event,
-			   span_of(line->at + line->body, line->len - line->body - 1),
-			   record->n_lost);
-		return;
-	}
+	return log_file_write(&the_log.file, &rest);
+}
+
+static void line_write(const void *arg)
+{
+	const struct log_line *line = arg;
+	struct span rest = span_of(line->at, line->len);
+
 	pthread_mutex_lock(&the_log.lock);
-	int r = log_file_write(&the_log.file, &rest);
+	/* As a disk call without a limit, a write that hangs is reported. */
+	int r = the_log.path ? disk_call_unlimited((struct disk_op){ append_to_log_file,
+								     the_log.path, .in = rest })
+			     : log_file_write(&the_log.file, &rest);
 	CLEANUP(free_drop)
 	char *path = storage_is_unwritable(r) && the_log.path ? strdup(the_log.path) : NULL;
 	pthread_mutex_unlock(&the_log.lock);
 	if (path)
-		record_divert(*record, path, r);
+		line_divert(line, path, r);
 	if (r < 0) /* the next line also reports this line's lost count */
-		log_lost(record->n_lost + 1);
+		log_lost(line->n_lost + 1);
+}
+
+static void line_send(const struct log_line *line, const struct log_record *record)
+{
+	const struct log_sink *sink = atomic_load(&the_log.sink);
+
+	if (sink)
+		sink->post(syslog_severity(record->level), record->event,
+			   span_of(line->at + line->body, line->len - line->body - 1),
+			   record->n_lost);
+	else if (!the_log.may_block)
+		line_write(line);
+	else if (!log_queue_run(line_write, span_of(line, sizeof(*line))))
+		log_lost(line->n_lost + 1);
 }
 
 /* Racing threads may let one extra line through when the second changes. */
@@ -451,13 +477,14 @@ static void add_to_timeline(const struct log_site *site, const struct log_record
 		     span_of(line.at, line.len - 1), wall_read_us());
 }
 
-/* A full or read-only disk fails every write: it is reported once for each event and file. */
+/* A full, read-only or hung disk fails every write: it is reported once for each event and file. */
 static bool is_repeated_disk_error(const struct log_record *record)
 {
 	for (size_t i = 0; i < record->n_fields; i++) {
 		const struct log_field *field = &record->fields[i];
 
-		if (field->type == LOG_FIELD_ERR && storage_is_unwritable((int)field->i))
+		if (field->type == LOG_FIELD_ERR &&
+		    (storage_is_unwritable((int)field->i) || field->i == -DISK_EHUNG))
 			return !log_reminder_is_due(subject_of(record));
 	}
 	return false;
@@ -558,6 +585,7 @@ static void log_set_target(struct log_file file, char *path)
 	char *path_before = the_log.path;
 	the_log.file = file;
 	the_log.path = path;
+	the_log.may_block = path || file.is_regular;
 	pthread_mutex_unlock(&the_log.lock);
 	if (the_log.has_crashed)
 		return;
@@ -626,8 +654,9 @@ int log_chown_file(uid_t uid, gid_t gid)
 	return r < 0 ? err_new(r) : 0;
 }
 
-void log_reopen(void)
+static void reopen_log_file(const void *arg)
 {
+	(void)arg;
 	pthread_mutex_lock(&the_log.lock);
 	CLEANUP(free_drop) char *path = the_log.path ? strdup(the_log.path) : NULL;
 	pthread_mutex_unlock(&the_log.lock);
@@ -636,8 +665,15 @@ void log_reopen(void)
 		LOG_ERROR("log.reopen_failed", kv_str("file", path), kv_err(r));
 }
 
+void log_reopen(void)
+{
+	(void)log_queue_run(reopen_log_file, SPAN_NONE);
+}
+
 void log_close(void)
 {
+	if (!log_queue_stop()) /* its thread holds the lock */
+		return;
 	atomic_store(&the_log.level, LOG_LEVEL_INFO);
 	atomic_store(&the_log.format, LOG_FORMAT_TEXT);
 	atomic_store(&the_log.truncate_clients, false);

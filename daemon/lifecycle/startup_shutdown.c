@@ -12,6 +12,7 @@
 #include "core/base/obj.h"
 #include "core/conf/conf_layers.h"
 #include "core/log/log.h"
+#include "core/log/log_queue.h"
 #include "core/net/conn_limit.h"
 #include "core/tls/skipped_certs.h"
 #include "daemon/dashboard/dashboard_server.h"
@@ -218,6 +219,7 @@ static int start_serving(struct daemon *daemon)
 	process_ready(daemon->start.ready_fd);
 	reload_start(daemon->reload);
 	disk_call_set_limit(DISK_LIMIT_MS); /* start-up needs its files, however long they take */
+	log_queue_start();
 	daemon_enter_phase(daemon, DAEMON_SERVING);
 	return 0;
 }
