@@ -218,6 +218,18 @@ int state_file_save(const struct state_file *file, const char *path, struct span
 	return err_pass(r);
 }
 
+bool state_file_has(const char *path, struct span bytes)
+{
+	CLEANUP(buf_fini) struct buf saved;
+
+	buf_init(&saved, bytes.len + 1);
+	bool is_same = disk_read_at(path, 0, bytes.len + 1, &saved) == 0 &&
+		       span_eq(buf_span(&saved), bytes);
+	if (saved.len) /* it may be a keyring */
+		explicit_bzero(saved.at, saved.len);
+	return is_same;
+}
+
 int state_file_create(const struct state_file *file, const char *path, struct span bytes)
 {
 	MUST(!(file->mode & ~0644U) && !file->no_sync);

@@ -61,6 +61,8 @@ void state_file_submit(struct state_write *write);
 /* Waits until all submitted writes have finished, up to the thread's limit. Not from run() or
  * free(). */
 void state_files_flush(void);
+/* Whether the file has this content. A retry may have saved it after a save timed out. */
+bool state_file_has(const char *path, struct span bytes);
 /* Whether a submitted write or a retry of this file has yet to succeed. */
 bool state_file_is_unsaved(const char *path);
 /* Calls `fn`, which must not use the disk, for each file whose last retry failed. */

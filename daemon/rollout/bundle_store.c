@@ -198,10 +198,7 @@ static int replace_current_link(const struct disk_op *op)
 		return err_new(-errno);
 	if (!disk_call_may_commit())
 		return err_new(-DISK_EHUNG);
-	if (rename(next, op->path) < 0)
-		return err_new(-errno);
-	next[disk_dir_of(next).len] = '\0';
-	return err_pass(disk_sync(next));
+	return rename(next, op->path) < 0 ? err_new(-errno) : 0;
 }
 
 int bundle_store_set_current(const char *state_dir, const struct bundle_id *id)
@@ -213,8 +210,13 @@ int bundle_store_set_current(const char *state_dir, const struct bundle_id *id)
 		return err_pass(r);
 	const char *target = dir + strlen(state_dir) + strlen("/rollout/");
 	(void)store_path(state_dir, "current", NULL, link);
-	return disk_call((struct disk_op){ replace_current_link, link,
-					   span_of(target, strlen(target) + 1), .is_write = true });
+	r = disk_call((struct disk_op){ replace_current_link, link,
+					span_of(target, strlen(target) + 1), .is_write = true });
+	if (r < 0)
+		return err_pass(r);
+	link[disk_dir_of(link).len] = '\0';
+	r = disk_sync(link);
+	return r == -DISK_EHUNG ? 0 : err_pass(r); /* the link is set, and the sync continues */
 }
 
 bool bundle_store_identify(const char *state_dir, const char *files_dir, struct bundle_id *ret_id)
@@ -261,7 +263,9 @@ int bundle_store_save_log(const char *state_dir, const struct rollout_log *log)
 		r = make_parent_dirs(path, strlen(state_dir), 0700);
 	if (r == 0)
 		r = rollout_log_pack(log, SPAN_NONE, MONO_NEVER, &bytes);
-	return err_pass(r < 0 ? r : state_file_save(&state_plain, path, buf_span(&bytes)));
+	if (r == 0 && !state_file_has(path, buf_span(&bytes)))
+		r = state_file_save(&state_plain, path, buf_span(&bytes));
+	return err_pass(r);
 }
 
 /* ---- saving on a thread pool ---- */

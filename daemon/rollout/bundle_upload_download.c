@@ -146,6 +146,8 @@ static void on_upload_saved(const struct bundle_id *id, int r, const char *error
 	end_bundle_upload(upload, 422, error);
 }
 
+enum { SAVE_WAIT_MS = 20000 }; /* a busy disk gets this long; meridianctl waits 30 s */
+
 /* Ends an idle upload, or one whose save waits for a hung disk. */
 static void on_upload_timer(void *arg)
 {
@@ -164,7 +166,7 @@ static void save_bundle_upload(struct bundle_upload *upload, struct admin_reques
 {
 	struct bundle_route *route = upload->route;
 
-	loop_timer_set(&upload->idle_timer, mono_add_ms(loop_now(route->env->loop), DISK_HUNG_MS));
+	loop_timer_set(&upload->idle_timer, mono_add_ms(loop_now(route->env->loop), SAVE_WAIT_MS));
 	upload->save = bundle_save_start(route->pool, route->env->state_dir, &upload->id,
 					 &upload->bytes, on_upload_saved, upload);
 	upload->response = upload->save ? admin_defer(request) : NULL;
