@@ -42,13 +42,18 @@ int save_identity_file(const struct agent *agent, const char *name, struct span 
 	return err_pass(r);
 }
 
-static int save_keyring(const struct agent *agent)
+/* With `may_be_saved`, it first checks whether a retry has saved the keyring. */
+static int save_keyring(const struct agent *agent, bool may_be_saved)
 {
+	char path[SMALL_FILE_PATH_MAX];
 	struct buf text;
 
 	buf_init(&text, KEYRING_MAX_BYTES);
 	keyring_print(&agent->keyring, &text);
-	int r = save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
+	bool is_saved = may_be_saved &&
+			small_file_path(agent->conf->identity, IDENTITY_KEYRING_FILE, path) == 0 &&
+			state_file_has(path, buf_span(&text));
+	int r = is_saved ? 0 : save_identity_file(agent, IDENTITY_KEYRING_FILE, buf_span(&text));
 	crypto_wipe(text.at, text.len);
 	buf_fini(&text);
 	return err_pass(r);
@@ -79,7 +84,8 @@ static void adopt_keyring(struct agent *agent, const struct keyring *newer, cons
 
 /* Saves at once, so that a member that is killed now does not restart with a removed secret. Only a
  * flood of keyring changes is delayed. Publishing a new secret lets the others remove the old one,
- * so that waits for disk space. After other errors, the operator maintains the configured file. */
+ * so that waits for a full or hung disk. After other errors, the operator maintains the configured
+ * file. */
 static void save_and_publish_keyring(struct agent *agent)
 {
 	struct keyring_channel *channel = CHANNEL_STATE(agent, keyring_channel);
@@ -88,9 +94,9 @@ static void save_and_publish_keyring(struct agent *agent)
 	channel->keyring_unsaved =
 		!gcra_take(&rate, loop_now(agent->loop), &channel->keyring_saves_ns).passes;
 	if (!channel->keyring_unsaved) {
-		int r = save_keyring(agent);
+		int r = save_keyring(agent, channel->has_unsaved_secret);
 
-		channel->has_unsaved_secret &= storage_is_full(r);
+		channel->has_unsaved_secret &= storage_is_full(r) || r == -DISK_EHUNG;
 	}
 	if (!channel->has_unsaved_secret)
 		publish_keyring(agent);
@@ -193,7 +199,7 @@ static void load_learned_keyring(struct agent *agent)
 	    !keyring_file_is_newer(&learned, file))
 		adopt_keyring(agent, &learned, path);
 	else
-		save_keyring(agent);
+		save_keyring(agent, false);
 }
 
 static int keyring_channel_load(struct agent *agent)
