@@ -353,17 +353,19 @@ static void serve_tokens(struct admin_request *request, void *arg)
 
 /* ---- enrolment ---- */
 
-/* A missing file gives an empty string. */
+/* A missing file gives an empty string, and a hung disk NULL. */
 static json_t *state_file_json(const char *dir, const char *name)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf bytes;
 
 	buf_init(&bytes, ROLLOUT_LOG_MAX_BYTES);
-	if (!dir || small_file_path(dir, name, path) < 0 ||
-	    state_file_load(&state_plain, path, &bytes) < 0)
+	int r = dir ? small_file_path(dir, name, path) : -ENOENT;
+	if (r == 0)
+		r = state_file_load(&state_plain, path, &bytes);
+	if (r < 0)
 		buf_reset(&bytes);
-	return json_base64_new(buf_span(&bytes));
+	return r == -DISK_EHUNG ? NULL : json_base64_new(buf_span(&bytes));
 }
 
 static json_t *seeds_json(const struct view *view)
@@ -475,11 +477,21 @@ static json_t *short_evictions_json(const struct view *view)
 	return json_base64_new(evictions_short_bytes(&evictions));
 }
 
+static json_t *enrolment_files_json(const struct feature_env *env, const struct certificate *wanted)
+{
+	const char *identity = env->cluster_conf->identity;
+
+	return json_pack(
+		"{s:o, s:o, s:o}", "keyring", state_file_json(identity, IDENTITY_KEYRING_FILE),
+		"issuer",
+		state_file_json(wanted->roles == ROLE_GTM ? identity : NULL, ISSUER_KEY_FILE),
+		"log", state_file_json(env->state_dir, "rollout/log"));
+}
+
 static void enrol_member(struct token_table *table, struct admin_request *request, json_t *body,
 			 const struct token_scope *scope, const char *hash)
 {
 	const struct feature_env *env = table->env;
-	const char *identity = env->cluster_conf->identity;
 	char error[IDENTITY_ERROR_MAX] = "", actor[ADMIN_ACTOR_MAX], target[256];
 	uint8_t bytes[CERTIFICATE_MAX_BYTES];
 	char id_text[2 * MEMBER_ID_BYTES + 1] = "";
@@ -489,8 +501,15 @@ static void enrol_member(struct token_table *table, struct admin_request *reques
 	int status = read_enrolment(*env->view, body, scope, &wanted, error);
 
 	int r = status == 200 ? issue_enrolment(env, &wanted, bytes, &len, error) : 0;
-	if (r < 0) /* the host retries after a 503, while the new issuer key arrives */
-		status = r == -EKEYREVOKED ? 503 : 422;
+	/* Before any save: one that is slow makes the next reads fail. */
+	CLEANUP(json_drop)
+	json_t *files = status == 200 && r == 0 ? enrolment_files_json(env, &wanted) : NULL;
+	if (status == 200 && r == 0 && !files) {
+		r = -DISK_EHUNG;
+		snprintf(error, sizeof(error), "this GTM cannot read its state: %s", err_text(r));
+	}
+	if (r < 0) /* the host retries after a 503, while the new issuer key or the disk returns */
+		status = r == -EKEYREVOKED || r == -DISK_EHUNG ? 503 : 422;
 	if (status != 200) {
 		admin_fail(request, status, error);
 		return;
@@ -508,17 +527,14 @@ static void enrol_member(struct token_table *table, struct admin_request *reques
 	admin_audit_event(env->admin, actor, "POST", target, 200);
 	LOG_INFO("cluster.enrolled", kv_str("member", wanted.name), kv_str("region", wanted.region),
 		 kv_str("role", scope->role), kv_str("id", id_text));
-	admin_reply_json(request,
-			 json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "region",
-				   wanted.region, "certificate",
-				   json_base64_new(span_of(bytes, len)), "keyring",
-				   state_file_json(identity, IDENTITY_KEYRING_FILE), "evictions",
-				   short_evictions_json(*env->view), "all_evictions",
-				   json_base64_new((*env->view)->signed_evictions), "issuer",
-				   state_file_json(wanted.roles == ROLE_GTM ? identity : NULL,
-						   ISSUER_KEY_FILE),
-				   "log", state_file_json(env->state_dir, "rollout/log"), "seeds",
-				   seeds_json(*env->view)));
+	json_t *reply = json_pack("{s:s, s:o, s:o, s:o, s:o}", "region", wanted.region,
+				  "certificate", json_base64_new(span_of(bytes, len)), "evictions",
+				  short_evictions_json(*env->view), "all_evictions",
+				  json_base64_new((*env->view)->signed_evictions), "seeds",
+				  seeds_json(*env->view));
+	if (json_object_update(reply, files) < 0)
+		json_decref(TAKE(reply));
+	admin_reply_json(request, reply);
 }
 
 static void send_bundle_part(const struct feature_env *env, struct admin_request *request,

@@ -28,7 +28,7 @@ struct gtm_config {
 	struct gtm_updates updates;     /* in conf's memory */
 	struct dynamic_zone **dynamic;  /* owned; for each zone; NULL without `update` */
 	struct serial_base *serials;    /* owned; for each zone */
-	json_t *saved_serials;          /* only during load_zones() */
+	json_t *saved_serials;          /* as load_zones() read them */
 	struct rrl *limit;              /* owned; NULL: none */
 	struct query_sinks sinks;       /* owned */
 	struct tls_context *tls;        /* a reference; NULL: none */

@@ -264,7 +264,6 @@ int load_zones(struct gtm_config *config, const struct gtm_config_served *served
 		if (r == -EEXIST)
 			r = 0;
 	}
-	json_decref(TAKE(config->saved_serials));
 	if (r == 0 && zone_set_n_zones(config->zones) == config->gtm->dns.n_zones)
 		warn_of_removed_zones(config, served);
 	return err_pass(r);

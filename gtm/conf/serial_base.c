@@ -98,7 +98,8 @@ json_t *serial_base_load(const struct gtm_conf *gtm)
 void serial_base_save(const struct gtm_config *config, const char *path)
 {
 	CLEANUP(json_drop) json_t *saved = read_saved_serials(path);
-	CLEANUP(json_drop) json_t *zones = json_copy(saved);
+	CLEANUP(json_drop)
+	json_t *zones = json_copy(disk_call_hung() ? config->saved_serials : saved);
 	char name[ZONE_MAX_NAME * 4];
 
 	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++) {
