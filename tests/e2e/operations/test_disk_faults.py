@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 
 import pytest
 
@@ -122,11 +123,42 @@ def test_purges_spread_and_a_rollout_is_refused(site, mode):
     assert site.versions() == {mode}
 
 
+def test_a_new_gossip_key_is_confirmed_only_once_it_is_saved(site):
+    def holders(member: str) -> list[int]:
+        return [secret["members"] for secret in json.loads(site.ctl(member, "keyring", "list", "--json"))["secrets"]]
+
+    site.disk.set("hang-fsync")
+    site.ctl(WITNESS, "keyring", "install")
+    until(lambda: all(len(holders(name)) == 2 and disk_problems(site.ctl, name) for name in (GTM, EDGE)),
+          "the members have the key in memory", DEADLINE_S, 0.5)
+    assert holders(WITNESS) == [3, 1]
+    site.disk.set("slow")  # each save outlasts the cluster thread's limit
+    until(lambda: holders(WITNESS) == [3, 3], "all members have saved the key", DEADLINE_S, 0.5)
+
+
 def test_status_reports_a_disk_that_returns_nonsense(site):
     site.disk.set("nonsense")
     until(lambda: any(f"{site.disk.path}/{EDGE}/state" in text for text in disk_problems(site.ctl, GTM)),
           "status names the state directory", DEADLINE_S, 0.5)
     assert site.in_dns("eu-west") == {EDGE, WITNESS}
+
+
+def test_a_read_only_identity_directory_is_not_reported(empty_cluster):
+    site = empty_cluster
+    site.add_region("eu-west", 1)
+    program = site.edges[EDGE]
+    state, identity = program.folder / "state", program.config["cluster"]["identity"]
+    state.mkdir()
+    program.config["state_directory"] = str(state)
+    program.write_config()
+    try:
+        for path in identity, state:
+            subprocess.run(["mount", "--bind", "-o", "ro", path, path], check=True)
+        program.start()
+        problems = until(lambda: disk_problems(site.ctl, EDGE), "the state directory is reported", DEADLINE_S, 0.5)
+        assert not any(identity in text for text in problems)
+    finally:
+        subprocess.run(["umount", "-l", identity, state])
 
 
 @pytest.fixture
@@ -179,6 +211,24 @@ def test_watched_files_on_a_hung_disk_keep_their_content(edge, disk):
     until(lambda: edge.metric("meridian_config_reloads_total") == 1, "the new included file is loaded", DEADLINE_S)
     until(lambda: not disk_problems(edge.cluster.ctl, EDGE), "no disk is reported", DEADLINE_S, 0.5)
     assert not edge.program.says("cluster.report_stale")
+
+
+def test_a_log_file_on_a_hung_disk_blocks_no_other_thread(tmp_path, disk):
+    edge = OneEdge(tmp_path, log={"target": "file", "file": str(disk.path / "edge.log")})
+    try:
+        edge.start()
+        disk.set("hang")
+        edge.cluster.ctl(EDGE, "drain", "edge", "--reason", "while hung")
+        edge.program.signal(signal.SIGUSR1)
+        until(lambda: any(str(disk.path) in text for text in disk_problems(edge.cluster.ctl, EDGE)),
+              "status names the directory", DEADLINE_S, 0.5)
+        disk.set("ok")
+        until(lambda: "edge.drain" in (disk.stored / "edge.log").read_text(), "the queued line is written", DEADLINE_S)
+        disk.set("hang")
+        assert edge.program.stop(DEADLINE_S) == 0
+    finally:
+        disk.set("ok")
+        edge.stop()
 
 
 def test_a_slow_disk_fails_no_save(edge, disk):
