@@ -9,7 +9,7 @@ set(main
 	steering tcp tls tracing_headers version waf_list websocket)
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
 set(release_first
-	acme_cluster active_passive backup cluster_groups cluster_limit_partition cluster_purge completion config
+	acme_cluster active_passive backup backup/regional_zones cluster_groups cluster_limit_partition cluster_purge completion config
 	dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs drain_cache drift drill_run
 	edge_ejection error_messages error_steering eviction failover faults forget full_disk importer/command
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
