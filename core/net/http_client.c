@@ -25,6 +25,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
@@ -40,11 +41,11 @@ enum {
 	HEADER_NAME_TEXT = 128,
 	CONNECT_TIMEOUT_MS = 10000,
 	KEEPALIVE_S = 15,
-	MAX_CONNECTION_AGE_S = 300, /* then a new address or client certificate applies */
+	MAX_CONNECTION_AGE_S = 300, /* then a new address applies */
 	ADDRESS_CACHE_S = 5,
 	LOOKUP_TRIES = 2, /* 6 s for a silent server, which is within most requests' timeouts */
 	MAX_LOOKUPS = 2, /* for a request; the second follows a reused connection that was closed */
-	MAX_CA_FILE_BYTES = 4 << 20,
+	MAX_PEM_FILE_BYTES = 4 << 20,
 };
 
 struct http_call {
@@ -657,28 +658,45 @@ static CURLcode on_http_call_tls_context(CURL *easy, void *ctx, void *arg)
 	return CURLE_OK;
 }
 
-/* libcurl gets the file's content, so that it reuses no connection that an earlier content has
- * verified. It gets the path if that fails, and then reports the error. */
-static bool http_call_set_ca(CURL *easy, const struct http_call_request *request)
+static bool http_call_set_blob(CURL *easy, CURLoption option, struct span pem)
 {
-	CLEANUP(buf_fini) struct buf file;
-	struct span pem = request->ca_pem;
-
-	buf_init(&file, MAX_CA_FILE_BYTES);
-	if (request->ca_file && small_file_read(request->ca_file, &file) == 0 && buf_text(&file) &&
-	    strstr(buf_text(&file), "-----END CERTIFICATE"))
-		pem = buf_span(&file);
 	/* NOLINTNEXTLINE(performance-no-int-to-ptr): it only drops the const */
 	struct curl_blob blob = { (void *)(uintptr_t)pem.at, pem.len, CURL_BLOB_COPY };
 
-	/* libcurl does not cache the CA bundle while a CA directory is set. */
-	if (request->ca_file || pem.len || request->cache_ca_bundle)
-		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-	if (pem.len)
-		return curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob) == CURLE_OK;
-	return !request->ca_file ||
-	       (curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L) == CURLE_OK &&
-		curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca_file) == CURLE_OK);
+	return !pem.len || curl_easy_setopt(easy, option, &blob) == CURLE_OK;
+}
+
+/* libcurl gets the content, so that it does not block on the disk, and reuses no connection of an
+ * earlier content. Without content it opens the path, and reports the error. */
+static int http_call_set_file(CURL *easy, const char *path, CURLoption path_option,
+			      CURLoption blob_option)
+{
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, MAX_PEM_FILE_BYTES);
+	if (!path)
+		return 0;
+	int r = small_file_read(path, &file);
+	if (disk_error_is_transient(r))
+		return err_pass(r);
+	if (r < 0 || !strstr(buf_text(&file) ?: "", "-----END "))
+		buf_reset(&file);
+	bool ok = curl_easy_setopt(easy, path_option, path) == CURLE_OK &&
+		  http_call_set_blob(easy, blob_option, buf_span(&file));
+	return ok ? 0 : err_new(-ENOMEM);
+}
+
+static int http_call_set_files(CURL *easy, const struct http_call_request *request)
+{
+	int r = http_call_set_file(easy, request->ca_file, CURLOPT_CAINFO, CURLOPT_CAINFO_BLOB);
+
+	if (r == 0)
+		r = http_call_set_file(easy, request->certificate_file, CURLOPT_SSLCERT,
+				       CURLOPT_SSLCERT_BLOB);
+	if (r == 0 && request->certificate_file)
+		r = http_call_set_file(easy, request->key_file ?: request->certificate_file,
+				       CURLOPT_SSLKEY, CURLOPT_SSLKEY_BLOB);
+	return err_pass(r);
 }
 
 static bool http_call_set_tls(CURL *easy, const struct http_call_request *request)
@@ -696,13 +714,12 @@ static bool http_call_set_tls(CURL *easy, const struct http_call_request *reques
 					 ? (long)CURL_SSLVERSION_TLSv1_3
 					 : (long)CURL_SSLVERSION_TLSv1_2 |
 						   CURL_SSLVERSION_MAX_TLSv1_2);
-	if (!http_call_set_ca(easy, request))
-		return false;
-	if (!request->certificate_file)
-		return true;
-	const char *key = request->key_file ? request->key_file : request->certificate_file;
-	return curl_easy_setopt(easy, CURLOPT_SSLCERT, request->certificate_file) == CURLE_OK &&
-	       curl_easy_setopt(easy, CURLOPT_SSLKEY, key) == CURLE_OK;
+	/* libcurl does not cache the CA bundle while a CA directory is set. */
+	if (request->ca_file || request->ca_pem.len || request->cache_ca_bundle)
+		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+	if (request->ca_file)
+		curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+	return http_call_set_blob(easy, CURLOPT_CAINFO_BLOB, request->ca_pem);
 }
 
 static bool http_call_configure(struct http_call *call, const struct http_call_request *request)
@@ -757,9 +774,10 @@ int http_call_start(struct http_client *client, const struct http_call_request *
 			 request->response_headers[i]);
 	TAILQ_INSERT_TAIL(&client->running, call, link);
 	call->easy = curl_easy_init();
-	if (!call->easy || !http_call_configure(call, request) || !http_call_run(call)) {
+	int r = call->easy ? http_call_set_files(call->easy, request) : err_new(-ENOMEM);
+	if (r < 0 || !http_call_configure(call, request) || !http_call_run(call)) {
 		http_call_free(call);
-		return err_new(-ENOMEM);
+		return r < 0 ? err_pass(r) : err_new(-ENOMEM);
 	}
 	*ret_call = call;
 	return 0;

@@ -72,7 +72,8 @@ struct http_call_response {
 };
 typedef void (*http_call_fn)(const struct http_call_response *response, void *arg);
 
-/* Copies all of `request`. fn runs once, in a later loop iteration, unless cancelled. */
+/* Copies all of `request`. fn runs once, in a later loop iteration, unless cancelled. Errors:
+ * -ENOMEM, or that of a hung or failing disk with the CA, certificate or key. */
 int http_call_start(struct http_client *client, const struct http_call_request *request,
 		    http_call_fn fn, void *arg, struct http_call **ret_call);
 void http_call_cancel(struct http_call *call); /* only before its fn has run */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which CAs the TLS clients trust, and what the edge reports about a client certificate that is rejected."""
 import json
+import os
 import shutil
 import ssl
 import subprocess
@@ -9,6 +10,7 @@ import pytest
 
 from clients import curl
 from discover_edge import DiscoverEdge
+from hung_disk import HungDisk
 from kubernetes import endpoint_slice
 from origin import Peer, plain
 from pki import Pki
@@ -120,3 +122,30 @@ def test_a_client_certificate_without_client_auth_is_reported(tmp_path, protocol
                           for line in edge.program.log().splitlines()), "the alert is logged")
     finally:
         edge.stop()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a FUSE file system needs root")
+@pytest.mark.parametrize("name, mode", [("ca", "hang"), ("certificate", "refuse"), ("key", "hang")])
+def test_a_tls_file_on_a_broken_disk_fails_no_health_check(tmp_path, name, mode):
+    pki = Pki(tmp_path / "pki")
+    origin, tls = Https(pki.issue("server", "localhost"), pki.ca), {"ca": str(pki.ca), **pki.issue("client")}
+    with HungDisk(tmp_path / "disk") as disk:
+        tls[name] = str(shutil.copy(tls[name], disk.path / "file.pem"))
+        edge = DiscoverEdge(tmp_path, {"pods": origin.source(**tls)})
+        edge.program.config["pools"].append({
+            "name": "checked", "origins": [origin.address], "tls": {**tls, "server_name": "localhost"},
+            "health_check": {"http": {"path": "/health"}, "interval": "200ms", "timeout": "30s", "fall": 1}})
+        edge.program.write_config()
+        try:
+            edge.program.start()
+            edge.wait_for("pods", POD)
+            until(lambda: "/health" in origin.paths, "the origin is checked")
+            disk.set(mode)
+            until(lambda: edge.program.says("probe.failed"), "a check is skipped")
+            edge.wait_for("pods", POD, error="disk" if mode == "hang" else "error")
+            disk.set("ok")
+            edge.wait_for("pods", POD)
+            assert not edge.program.says("origin.down")
+        finally:
+            disk.set("ok")
+            edge.stop()
