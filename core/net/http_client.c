@@ -43,7 +43,8 @@ enum {
 	KEEPALIVE_S = 15,
 	MAX_CONNECTION_AGE_S = 300, /* then a new address applies */
 	ADDRESS_CACHE_S = 5,
-	LOOKUP_TRIES = 2, /* 6 s for a silent server, which is within most requests' timeouts */
+	LOOKUP_TRIES = 2,   /* 6 s for a silent server, which is within most requests' timeouts */
+	AAAA_WAIT_MS = 500, /* some name servers and firewalls drop AAAA queries */
 	MAX_LOOKUPS = 2, /* for a request; the second follows a reused connection that was closed */
 	MAX_PEM_FILE_BYTES = 4 << 20,
 };
@@ -89,6 +90,7 @@ struct http_client {
 	CURLM *multi;
 	struct resolver *resolver; /* NULL until the first lookup */
 	mono_t timed_out_at;       /* the last timeout on a reusable connection; zero: none */
+	long n_calls;
 	struct loop_timer timer;
 	struct loop_task task; /* completes the first finished request */
 	struct http_call_list running, finished;
@@ -222,7 +224,8 @@ static void on_http_call_resolved(const struct resolved *resolved, void *arg)
 
 static void http_call_resolve(struct http_call *call)
 {
-	static const struct resolver_conf conf = { .tries = LOOKUP_TRIES };
+	static const struct resolver_conf conf = { .tries = LOOKUP_TRIES,
+						   .aaaa_wait_ms = AAAA_WAIT_MS };
 	struct http_client *client = call->client;
 	int r = client->resolver ? 0 : resolver_new(client->loop, &conf, &client->resolver);
 
@@ -382,6 +385,7 @@ static void http_call_free(struct http_call *call)
 	} else {
 		TAILQ_REMOVE(&client->finished, call, link);
 	}
+	client->n_calls--;
 	curl_easy_cleanup(call->easy);
 	curl_slist_free_all(call->headers);
 	curl_slist_free_all(call->connect_to);
@@ -528,7 +532,6 @@ int http_client_new(struct loop *loop, struct http_client **ret_client)
 	curl_multi_setopt(client->multi, CURLMOPT_SOCKETDATA, client);
 	curl_multi_setopt(client->multi, CURLMOPT_TIMERFUNCTION, on_curl_set_timer);
 	curl_multi_setopt(client->multi, CURLMOPT_TIMERDATA, client);
-	curl_multi_setopt(client->multi, CURLMOPT_MAXCONNECTS, (long)MAX_IDLE_CONNECTIONS);
 	curl_multi_setopt(client->multi, CURLMOPT_PIPELINING, (long)CURLPIPE_NOTHING);
 	*ret_client = client;
 	return 0;
@@ -773,6 +776,9 @@ int http_call_start(struct http_client *client, const struct http_call_request *
 		snprintf(call->response_headers[i], HEADER_NAME_TEXT, "%s",
 			 request->response_headers[i]);
 	TAILQ_INSERT_TAIL(&client->running, call, link);
+	/* libcurl's limit includes the connections that are in use. */
+	curl_multi_setopt(client->multi, CURLMOPT_MAXCONNECTS,
+			  ++client->n_calls + MAX_IDLE_CONNECTIONS);
 	call->easy = curl_easy_init();
 	int r = call->easy ? http_call_set_files(call->easy, request) : err_new(-ENOMEM);
 	if (r < 0 || !http_call_configure(call, request) || !http_call_run(call)) {

@@ -28,6 +28,7 @@ struct resolver_lookup {
 	resolver_fn fn;
 	void *arg;
 	struct loop_task task;
+	struct loop_timer aaaa_timer;
 	struct prefix subnet;
 	struct buf names; /* the current name and the remaining ones, each with its NUL */
 	bool has_started;
@@ -39,6 +40,7 @@ struct resolver_lookup {
 struct resolver {
 	struct loop *loop;
 	struct name_servers *servers;
+	int64_t aaaa_wait_ms;
 	ares_channel hosts; /* reads only /etc/hosts */
 	LIST_HEAD(, resolver_lookup) lookups;
 };
@@ -52,6 +54,7 @@ int resolver_new(struct loop *loop, const struct resolver_conf *conf,
 	if (!resolver)
 		return err_new(-ENOMEM);
 	resolver->loop = loop;
+	resolver->aaaa_wait_ms = conf->aaaa_wait_ms;
 	int r = name_servers_new(loop, conf, &resolver->servers);
 	if (r == 0 &&
 	    ares_init_options(&resolver->hosts, &options, ARES_OPT_LOOKUPS) != ARES_SUCCESS)
@@ -66,6 +69,7 @@ static void resolver_lookup_free(struct resolver_lookup *lookup)
 {
 	LIST_REMOVE(lookup, link);
 	loop_undefer(lookup->resolver->loop, &lookup->task);
+	loop_timer_stop(&lookup->aaaa_timer);
 	for (size_t i = 0; i < N_PARTS; i++) {
 		name_servers_cancel(lookup->parts[i].query);
 		buf_fini(&lookup->parts[i].addrs);
@@ -123,8 +127,9 @@ static void lookup_add_addr(struct resolver_lookup *lookup, struct addr addr, ui
 }
 
 /* Name servers shuffle their answers, so the addresses are sorted before any is dropped. */
-static void lookup_deliver(struct resolver_lookup *lookup)
+static void lookup_deliver(void *lookup_arg)
 {
+	struct resolver_lookup *lookup = lookup_arg;
 	struct resolved result = lookup->result;
 	CLEANUP(buf_fini) struct buf addrs = lookup->parts[0].addrs;
 	resolver_fn fn = lookup->fn;
@@ -174,6 +179,9 @@ static void on_lookup_step(void *arg)
 	struct resolver_lookup *lookup = arg;
 	struct buf *names = &lookup->names;
 
+	if (lookup->parts[1].query && lookup->result.r == 0 && lookup->resolver->aaaa_wait_ms)
+		loop_timer_set(&lookup->aaaa_timer,
+			       mono_add_ms(mono_read(), lookup->resolver->aaaa_wait_ms));
 	if (lookup->parts[0].query || lookup->parts[1].query)
 		return;
 	if (lookup->result.is_tcp && lookup->result.r < 0 && lookup->result.r != -ENOENT) {
@@ -239,6 +247,7 @@ static struct resolver_lookup *resolver_lookup_new(struct resolver *resolver, ui
 	buf_init(&lookup->names, SIZE_MAX / 2); /* bounded by the size of the search list */
 	for (size_t i = 0; i < N_PARTS; i++)
 		buf_init(&lookup->parts[i].addrs, SIZE_MAX / 2); /* and of DNS messages */
+	loop_timer_init(&lookup->aaaa_timer, resolver->loop, lookup_deliver, lookup);
 	LIST_INSERT_HEAD(&resolver->lookups, lookup, link);
 	loop_defer(resolver->loop, &lookup->task);
 	return lookup;

@@ -157,7 +157,9 @@ static void on_lookup_due(void *arg)
 	struct target_lookup *lookup = arg;
 	struct target_cache *cache = lookup->target->cache;
 	char name[4 * ZONE_MAX_NAME];
-	const struct resolver_conf conf = { cache->servers, TRY_MS, N_TRIES };
+	const struct resolver_conf conf = { .servers = cache->servers,
+					    .timeout_ms = TRY_MS,
+					    .tries = N_TRIES };
 	const struct name_question question = {
 		.name = zone_name_to_text(cached_name(lookup->target), name, sizeof(name)),
 		.type = target_family_type(lookup->family),

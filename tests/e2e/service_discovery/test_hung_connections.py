@@ -136,3 +136,21 @@ def test_a_quiet_kubernetes_watch_is_renewed_without_a_list(site):
 def test_a_silent_etcd_watch_is_renewed_without_a_list(site):
     site.edge.wait_for("etcd", NEW)
     assert site.balancer.sent.count(b"/v3/kv/range") == 1
+
+
+def test_each_of_many_watches_keeps_its_connection(tmp_path):
+    pki, n_pools = Pki(tmp_path / "pki"), 60
+    api = ApiServer(pki.issue("api", "localhost"))
+    source = {"kubernetes": {"service": "app", "server": f"https://localhost:{api.port}", "token_file": "/dev/null",
+                             "tls": {"ca": str(pki.ca)}}}
+    edge = DiscoverEdge(tmp_path, {f"p{i}": source for i in range(n_pools)})
+    try:
+        edge.program.start()
+        until(lambda: len(api.watches) >= n_pools, "all watches are open", DEADLINE_S)
+        before = api.connections
+        for end in api.watches[:10]:
+            end()
+        until(lambda: len(api.watches) >= n_pools + 10, "the ended watches are open again", DEADLINE_S)
+        assert api.connections == before
+    finally:
+        edge.stop()

@@ -3,6 +3,7 @@
 import pathlib
 import subprocess
 
+import dns.rdatatype
 import pytest
 
 from discover_edge import DiscoverEdge
@@ -36,12 +37,12 @@ def with_etc(folder: pathlib.Path, **files: str) -> list[str]:
     return ["unshare", "--mount", "sh", "-c", mounts + 'exec "$@"', "sh"]
 
 
-def start(folder: pathlib.Path, api: Kubernetes, *hosts: str) -> DiscoverEdge:
+def start(folder: pathlib.Path, api: Kubernetes, *hosts: str, servers: str = "127.0.9.1") -> DiscoverEdge:
     """The pool `pN` finds the API server at host N. `resolver.servers` does not apply to these hosts."""
     edge = DiscoverEdge(folder, {f"p{i}": {"kubernetes": {
         "service": "app", "server": api.url.replace("127.0.0.1", host), "token_file": str(folder / "token")}}
         for i, host in enumerate(hosts)}, resolver={"servers": ["127.0.9.2:53"]})
-    edge.program.prefix = with_etc(folder, resolv_conf="nameserver 127.0.9.1\nsearch corp.test\n",
+    edge.program.prefix = with_etc(folder, resolv_conf=f"nameserver {servers}\nsearch corp.test\n",
                                    hosts="127.0.0.1 in-hosts\n")
     edge.program.start()
     return edge
@@ -73,6 +74,22 @@ def test_a_silent_name_server_fails_only_the_request_that_needs_it(tmp_path, api
         edge.wait_for("p0", POD)
     finally:
         edge.stop()
+
+
+def test_a_name_server_that_drops_aaaa_queries_fails_no_request(tmp_path, api):
+    """With a second, silent server, the AAAA query outlasts the request's timeout."""
+    class OnlyA(NameServer):
+        def _datagram(self, query) -> bytes:
+            return super()._datagram(query) if query.question[0].rdtype == dns.rdatatype.A else b"\0"
+    first, second = OnlyA(listen=("127.0.9.4", 53)), NameServer(listen=("127.0.9.5", 53))
+    first.records, second.silent = {("api.test", "A"): ["127.0.0.1"]}, True
+    edge = start(tmp_path, api, "api.test", servers="127.0.9.4 127.0.9.5")
+    try:
+        edge.wait_for("p0", POD)
+    finally:
+        edge.stop()
+        first.stop()
+        second.stop()
 
 
 def test_meridianctl_falls_back_to_the_c_library(tmp_path, api):
