@@ -139,8 +139,12 @@ static void uncacheable_answer_is_handed_over_and_the_other_asks_for_himself(voi
 	guest_comes(&third, &stage, "/app");
 	origin_is_asked(&stage, &stage.origin, 2);
 	origin_is_asked(&stage, &stage.more[0], 2);
-	guest_leaves(&first);
-	guest_leaves(&third);
+	origin_gives(&stage.origin, 200, "Cache-Control: no-store\nContent-Length: 5", "again");
+	origin_gives(&stage.more[0], 200, "Cache-Control: no-store\nContent-Length: 5", "third");
+	guest_got(&first, 200, "again");
+	guest_got(&third, 200, "third");
+	guest_ends(&first);
+	guest_ends(&third);
 	assert_int_equal(metric_read("meridian_edge_cache_passed_total", NULL), 4);
 	stage_end(&stage);
 }
