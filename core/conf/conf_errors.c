@@ -281,7 +281,11 @@ const char *conf_describe_node(const struct conf *conf, const yaml_node_t *node,
 		return "a list";
 	if (node->type == YAML_MAPPING_NODE)
 		return "a section of keys and values";
-	return conf->is_in_secret ? "a string" : conf_quote(conf_node_text(node), out);
+	struct span text = conf_node_text(node), path = span_first(text, span_find(text, '?'));
+	bool has_query =
+		path.len < text.len && span_find(path, '/') < path.len; /* it may hold a key */
+
+	return conf->is_in_secret || has_query ? "a string" : conf_quote(text, out);
 }
 
 void conf_bind_error(struct conf *conf, yaml_mark_t mark, const char *fmt, ...)

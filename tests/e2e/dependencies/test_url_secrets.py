@@ -63,3 +63,13 @@ def test_no_configuration_error_has_the_secret(empty_cluster, url):
                                {"name": "ask", "forward_auth": {"pool": "app", "path": f"/$nothing?key={SECRET}"}}])
     edge.write_config()
     assert SECRET not in run_tool("meridian-edge", "--check", edge.path, status=78)
+
+
+def test_no_error_about_a_misplaced_url_has_the_secret(empty_cluster):
+    empty_cluster.add_region("eu-west", 1)
+    edge, url = empty_cluster.edges["eu-west-1"], f"https://a.test/x?key={SECRET}"
+    edge.config["pools"] += [{"name": "keys", "discover": {"etcd": {"endpoints": url, "prefix": "/app/"}}},
+                             {"name": "bad", "origins": ["127.0.0.1:1"], "health_check": {"http": f"/x?key={SECRET}"}}]
+    edge.config.update(tracing=url, acme=url, guards=[{"name": "jwt", "jwt": url}])
+    edge.write_config()
+    assert SECRET not in run_tool("meridian-edge", "--check", edge.path, status=78)
