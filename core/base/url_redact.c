@@ -42,7 +42,8 @@ void url_redact_register(struct span url)
 {
 	size_t bit = url_bit(url_next(url));
 
-	atomic_fetch_or(&registered[bit / 8], (uint8_t)(1U << bit % 8));
+	if (span_find(url, '?') < url.len)
+		atomic_fetch_or(&registered[bit / 8], (uint8_t)(1U << bit % 8));
 }
 
 size_t url_redact(char *text, size_t len, bool is_cut)
