@@ -323,6 +323,7 @@ static void staple_update(struct staple *entry, struct span response,
 	entry->until_s = validity->until_s;
 	entry->n_failures = 0;
 	dependency_clear(&entry->responder);
+	entry->responder.is_minor = false;
 	for (size_t i = 0; i < entry->n_uses; i++)
 		staple_apply(entry, &entry->uses[i]);
 	LOG_INFO("ocsp.stapled", kv_str("certificate", staple_subject(entry, name)),
@@ -337,6 +338,7 @@ static void staple_log_bad_status(struct staple *entry, const char *status)
 
 	LOG_ERROR("ocsp.bad", kv_str("certificate", staple_subject(entry, name)),
 		  kv_str("status", status));
+	entry->responder.is_minor = false;
 	dependency_fail(&entry->responder, "OCSP responder %s reports certificate %s as %s",
 			entry->url, staple_subject(entry, name), status);
 	entry->n_failures++;
@@ -435,6 +437,8 @@ static int staple_new(struct stapler *stapler, X509 *leaf, X509 *issuer,
 	X509_up_ref(issuer);
 	entry->leaf = leaf;
 	entry->issuer = issuer;
+	/* Stapling is on by default, also on hosts that can reach no responder. */
+	entry->responder.is_minor = X509_get_ext_by_NID(leaf, NID_tlsfeature, -1) < 0;
 	buf_init(&entry->request, OCSP_MAX_BYTES);
 	buf_init(&entry->response, OCSP_MAX_BYTES);
 	loop_timer_init(&entry->timer, stapler->loop, on_staple_timer, entry);
