@@ -65,6 +65,13 @@ void dependency_renew(struct dependency *dependency, int64_t ms)
 	pthread_mutex_unlock(&failing_lock);
 }
 
+void dependency_set_in_use(struct dependency *dependency, bool is_in_use)
+{
+	pthread_mutex_lock(&failing_lock);
+	dependency->expires_at = is_in_use ? MONO_ZERO : mono_read();
+	pthread_mutex_unlock(&failing_lock);
+}
+
 void dependency_each_failing(void (*fn)(const struct dependency *dependency, void *arg), void *arg)
 {
 	const mono_t now = mono_read();

@@ -25,6 +25,8 @@ __attribute__((format(printf, 2, 3))) void dependency_fail(struct dependency *de
 void dependency_clear(struct dependency *dependency);
 /* For an owner that may outlive its use: a failure is listed only for `ms` from the last call. */
 void dependency_renew(struct dependency *dependency, int64_t ms);
+/* For an owner that knows when its use ends: a failure is listed only while it is in use. */
+void dependency_set_in_use(struct dependency *dependency, bool is_in_use);
 void dependency_each_failing(void (*fn)(const struct dependency *dependency, void *arg), void *arg);
 
 /* Removes libcurl's "after 3 ms", which would give each attempt and member a line of its own. */

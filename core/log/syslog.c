@@ -413,6 +413,11 @@ static void syslog_report(struct syslog *syslog, bool was_connected)
 							  : err_text(-syslog->failure));
 }
 
+void syslog_set_in_use(struct syslog *syslog, bool is_in_use)
+{
+	dependency_set_in_use(&syslog->server, is_in_use);
+}
+
 bool syslog_is_failing(const struct syslog *syslog)
 {
 	return syslog->failure;

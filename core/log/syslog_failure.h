@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * syslog_failure: the part of syslog.c for a sender that tests a failing server again.
+ * syslog_failure: the part of syslog.c that lists a failing server as a dependency.
  */
 #pragma once
 
@@ -8,3 +8,5 @@
 
 /* Whether the server is listed as a failing dependency. Only a send changes that. */
 bool syslog_is_failing(const struct syslog *syslog);
+/* False: the configuration lacks the server, so it is not listed. Any thread. */
+void syslog_set_in_use(struct syslog *syslog, bool is_in_use);

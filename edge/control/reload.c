@@ -121,6 +121,14 @@ int edge_logs_open(struct edge_control *control, struct edge_config *config)
 	return err_pass(r);
 }
 
+static void mark_configured_log_writers(struct edge_control *control)
+{
+	for (size_t i = 0; i < control->n_logs; i++)
+		access_log_writer_set_configured(control->logs[i], false);
+	for (size_t i = 0; i < control->config->edge->n_access_logs; i++)
+		access_log_writer_set_configured(control->config->logs[i].writer, true);
+}
+
 void edge_logs_reopen(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
@@ -252,6 +260,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	cert_reload_apply(control);
 	edge_cache_apply(control);
 	edge_tracing_apply(control);
+	mark_configured_log_writers(control);
 	edge_guards_set_share(control);
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
 		r = edge_worker_set_config(control->daemon.workers[i], config, control->origins,

@@ -18,6 +18,7 @@
 #include "core/event/loop_thread.h"
 #include "core/log/log.h"
 #include "core/log/log_fd_write.h"
+#include "core/log/syslog_failure.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/log/variables.h"
 
@@ -243,6 +244,12 @@ struct access_log_writer *access_log_writer_ref(struct access_log_writer *writer
 bool access_log_writer_is_unused(const struct access_log_writer *writer)
 {
 	return atomic_load(&writer->n_refs) == 1;
+}
+
+void access_log_writer_set_configured(struct access_log_writer *writer, bool is_configured)
+{
+	if (writer->syslog)
+		syslog_set_in_use(writer->syslog, is_configured);
 }
 
 void access_log_writer_stop(struct access_log_writer *writer)

@@ -42,6 +42,8 @@ struct access_log_writer *access_log_writer_ref(struct access_log_writer *writer
 void access_log_writer_unref(struct access_log_writer *writer);
 /* Returns true if the caller holds the only reference. */
 bool access_log_writer_is_unused(const struct access_log_writer *writer);
+/* A failing syslog server is a problem only while the current configuration has it. */
+void access_log_writer_set_configured(struct access_log_writer *writer, bool is_configured);
 /* Reopens the file after log rotation. On failure it logs an error and keeps the old file. Any
  * thread. Errors: -ENOMEM. */
 int access_log_writer_reopen(struct access_log_writer *writer);
