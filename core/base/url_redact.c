@@ -30,19 +30,25 @@ static struct span url_next(struct span text)
 	return span_first(text, len - (len && strchr(":;,", text.at[len - 1]))); /* punctuation */
 }
 
+/* The offset of the query or the fragment, or the length if there is neither. */
+static size_t url_path_end(struct span url)
+{
+	return MIN(span_find(url, '?'), span_find(url, '#'));
+}
+
 static size_t url_bit(struct span url)
 {
 	size_t userinfo_len = url_userinfo_len(url);
 
 	url = span_from(url, userinfo_len ? userinfo_len + strlen("@") : 0);
-	return hash_fixed(span_first(url, span_find(url, '?')), 0) % N_BITS;
+	return hash_fixed(span_first(url, url_path_end(url)), 0) % N_BITS;
 }
 
 void url_redact_register(struct span url)
 {
 	size_t bit = url_bit(url_next(url));
 
-	if (span_find(url, '?') < url.len)
+	if (url_path_end(url) < url.len)
 		atomic_fetch_or(&registered[bit / 8], (uint8_t)(1U << bit % 8));
 }
 
@@ -51,7 +57,7 @@ size_t url_redact(char *text, size_t len, bool is_cut)
 	struct span url;
 
 	for (size_t at = 0; (url = url_next(span_of(text + at, len - at))).at;) {
-		size_t bit = url_bit(url), offset = span_find(url, '?') + 1;
+		size_t bit = url_bit(url), offset = url_path_end(url) + 1;
 
 		at = (size_t)((const char *)url.at - text);
 		if (offset >= url.len || !(registered[bit / 8] & 1U << bit % 8))

@@ -8,7 +8,8 @@
 
 #include "core/base/span.h"
 
-/* If the URL has a query, hides that of each URL with its host and path until the process exits. */
+/* If the URL has a query or a fragment, hides those of each URL with its host and path, until the
+ * process exits. */
 void url_redact_register(struct span url);
 
 /* Like url_userinfo_redact(), but also replaces registered queries. Async-signal-safe. */

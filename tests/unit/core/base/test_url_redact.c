@@ -20,6 +20,7 @@ static void only_registered_urls_lose_their_query(void **state)
 		{ "https://a.example/unpause?jwt=a.b.c", "https://a.example/unpause?jwt=a.b.c" },
 		{ "https://a.example/keys?", "https://a.example/keys?" },
 		{ "https://a.example/keys", "https://a.example/keys" },
+		{ "https://zoe:pw@c.example/k#secret", "https://***@c.example/k#***" },
 		{ "why? ://", "why? ://" },
 		{ "", "" },
 	};
@@ -28,6 +29,7 @@ static void only_registered_urls_lose_their_query(void **state)
 	url_redact_register(SPAN_LIT("https://a.example/keys?key=secret"));
 	url_redact_register(SPAN_LIT("http://zoe:secret@b.example?secret"));
 	url_redact_register(SPAN_LIT("https://a.example/unpause"));
+	url_redact_register(SPAN_LIT("https://zoe:pw@c.example/k#secret"));
 	url_redact_register(SPAN_LIT("/health?secret"));
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
 		assert_string_equal(url_redacted(rows[i][0]).text, rows[i][1]);
