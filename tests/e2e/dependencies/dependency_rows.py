@@ -96,7 +96,8 @@ class Row:
     def system_resolver(self, program: Program) -> NameServer:
         names = self.site.own(NameServer())
         self.relay = FaultyRelay(names.address, listen=f"127.0.53.{self.site.programs.index(program) + 1}")
-        (program.folder / "resolv.conf").write_text(f"nameserver {self.relay.listen[0]}\n")
+        # With the default options, a blocking getaddrinfo() would end with the request's timeout, and do no harm.
+        (program.folder / "resolv.conf").write_text(f"nameserver {self.relay.listen[0]}\noptions timeout:30 attempts:2\n")
         program.prefix = ["unshare", "--mount", "sh", "-c", 'mount --bind resolv.conf /etc/resolv.conf && exec "$@"', "sh"]
         return names
 

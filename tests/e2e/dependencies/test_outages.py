@@ -46,10 +46,10 @@ class Table:
         until(self.all_serve, "all members serve", DEADLINE_S, 1)
 
     def all_serve(self) -> bool:
-        assert not list(self.find_harm())
+        assert not [*self.find_member_harm(), *self.find_dns_harm()]
         return True
 
-    def find_harm(self):
+    def find_member_harm(self):
         site = self.site
         for member in site.programs:
             if site.get(site.admin(member.name), "/livez", Host=site.admin(member.name))[0] != 200:
@@ -57,15 +57,23 @@ class Table:
         for edge in site.edges:
             if site.get(site.http(edge), "/", **{"User-Agent": "x" * 500})[0] != 200:
                 yield f"{edge} does not serve"
+
+    def find_dns_harm(self):
+        site = self.site
         for gtm in site.gtms:
             listed = until(lambda: resolve(site.dns(gtm), WWW, CLIENTS["eu-west"]), f"{gtm} answers")
             if set(listed) != {site.address[edge.name] for edge in site.edges_of("eu-west")}:
                 yield f"{gtm} answers {listed}"
         yield from (f"{member['name']} is stale" for member in site.status("gtm-1")["view"]["members"] if member.get("stale"))
 
+    def watch_dns(self) -> None:
+        """A thread of its own: watch() waits for a stalled member, and would look only after the stall."""
+        while not self.ended.wait(1):
+            self.harm += self.find_dns_harm()
+
     def watch(self) -> None:
         while not self.ended.wait(1):
-            self.harm += self.find_harm()
+            self.harm += self.find_member_harm()
             self.problems = [each["text"] for each in json.loads(admin_get(self.site.admin("gtm-1"), "/overview"))["problems"]
                              if each["kind"] != "drift"]
             self.n_rounds += 1
@@ -104,8 +112,8 @@ def table(tmp_path_factory):
                 site.cleanup.callback(cell.relay.set, REFUSES)
         site.cleanup.callback(site.stop)
         table.start()
-        with concurrent.futures.ThreadPoolExecutor(len(table.cells) + 1) as threads:
-            table.watcher = threads.submit(table.watch)
+        with concurrent.futures.ThreadPoolExecutor(len(table.cells) + 2) as threads:
+            table.watchers = [threads.submit(table.watch), threads.submit(table.watch_dns)]
             table.results = {key: threads.submit(table.run, cell, key[1]) for key, cell in table.cells.items()}
             concurrent.futures.wait(table.results.values())
             table.ended.set()
@@ -118,5 +126,6 @@ def test_status_names_the_dependency_and_it_recovers(table, row, fault):
 
 
 def test_other_traffic_is_served_and_all_members_stay_live_and_in_dns(table):
-    table.watcher.result()
     assert not table.harm
+    for watcher in table.watchers:
+        watcher.result()
