@@ -398,7 +398,7 @@ static int roll_out_change(struct change *change)
 	bool is_invalid = check_report_show(client, &change->bundle, false);
 	check_coverage_report(client, change_checks(change));
 	if (change->options->wait)
-		status = rollout_follow_to_end(client, revision->id, revision->timeout_ms);
+		status = rollout_follow_to_end(client, revision->id, revision->timeout_ms, false);
 	const json_t *entry = change_state_at(change, "rollout");
 	if (has_text(entry, "state", "complete"))
 		rollout_say(change->ctl, "revision %" PRIu32 " is complete", revision->number);
@@ -673,8 +673,12 @@ static int stop_running_rollout(const struct change *change, const json_t *activ
 	rollout_say(change->ctl,
 		    "stopped the rollout of revision %lld; members return to the previous revision",
 		    number);
-	return change->options->wait ? rollout_follow_to_end(client, id, ABORT_SETTLE_MS)
-				     : COMMAND_OK;
+	if (!change->options->wait)
+		return COMMAND_OK;
+	status = rollout_follow_to_end(client, id, ABORT_SETTLE_MS, true);
+	if (status == COMMAND_OK)
+		rollout_say(change->ctl, "all members have left revision %lld", number);
+	return status;
 }
 
 static int report_lost_files(const struct change *change, const struct revision *revision)

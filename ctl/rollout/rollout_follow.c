@@ -6,7 +6,8 @@
 #include "ctl/rollout/rollout_follow.h"
 
 enum {
-	SILENCE_LIMIT_MS = 60000,    /* two leases */
+	SILENCE_LIMIT_MS = 60000, /* two leases */
+	DEAD_MEMBER_GRACE_MS = 30000,
 	CANNOT_LOAD_GRACE_MS = 5000, /* the flag may still refer to the previous revision */
 };
 
@@ -15,7 +16,8 @@ struct follower {
 	uint64_t id;
 	size_t next_member;
 	size_t n_stages_shown; /* with their summaries */
-	bool has_counter;      /* the terminal's last line is the live counter */
+	bool awaits_dead;
+	bool has_counter; /* the terminal's last line is the live counter */
 	char stage[STAGE_TEXT_MAX];
 };
 
@@ -160,11 +162,15 @@ static void show_stage_progress(struct follower *follower)
 	(void)command_flush(ctl);
 }
 
-static bool member_lags_result(const json_t *member, const json_t *entry)
+static bool member_lags_result(const struct follower *follower, const json_t *member)
 {
+	const json_t *entry = followed_entry(follower);
 	bool runs_it = revision_id_at(member, "revision_id") == revision_id_at(entry, "id");
+	/* A dead member may only be paused or cut off. */
+	bool is_awaited = member_takes_part(member) ||
+			  (follower->awaits_dead && has_text(member, "state", "dead"));
 
-	if (!member_takes_part(member) || has_text(entry, "state", "refused"))
+	if (!is_awaited || has_text(entry, "state", "refused"))
 		return false;
 	if (flag_at(member, "changing") &&
 	    revision_id_at(member, "attempt") == revision_id_at(entry, "id"))
@@ -180,7 +186,7 @@ static const json_t *find_lagging_member(const struct follower *follower)
 	const json_t *found = NULL;
 
 	JSON_EACH (member, json_object_get(follower->client->state, "members")) {
-		if (member_lags_result(member, followed_entry(follower)) &&
+		if (member_lags_result(follower, member) &&
 		    (!found || flag_at(found, "cannot_load")))
 			found = member;
 	}
@@ -194,6 +200,15 @@ static int await_lagging_members(struct follower *follower, int64_t timeout_ms)
 	for (const json_t *member; (member = find_lagging_member(follower));) {
 		bool is_stuck = flag_at(member, "cannot_load");
 
+		if (!flag_at(member, "live") &&
+		    mono_diff_ms(mono_read(), began) > DEAD_MEMBER_GRACE_MS) {
+			command_warn(follower->client->ctl,
+				     "the rollout has ended, but %s does not respond, and may "
+				     "still serve "
+				     "its revision; do not repeat the undo",
+				     string_at(member, "name"));
+			return COMMAND_FAILED;
+		}
 		if (!rollout_pause_until(
 			    mono_add_ms(began, is_stuck ? CANNOT_LOAD_GRACE_MS : timeout_ms))) {
 			command_warn(follower->client->ctl,
@@ -210,9 +225,10 @@ static int await_lagging_members(struct follower *follower, int64_t timeout_ms)
 	return COMMAND_OK;
 }
 
-int rollout_follow_to_end(struct rollout_client *client, uint64_t id, int64_t timeout_ms)
+int rollout_follow_to_end(struct rollout_client *client, uint64_t id, int64_t timeout_ms,
+			  bool awaits_dead)
 {
-	struct follower follower = { .client = client, .id = id };
+	struct follower follower = { .client = client, .id = id, .awaits_dead = awaits_dead };
 	int status = followed_entry(&follower) ? COMMAND_OK : poll_followed_rollout(&follower);
 
 	while (status == COMMAND_OK && !entry_has_ended(followed_entry(&follower))) {

@@ -11,8 +11,9 @@
 /* Until the members have checked the revision. */
 int rollout_follow_check(struct rollout_client *client, uint64_t id);
 /* Until the rollout has ended, and every live member runs the resulting revision. Members get
- * `timeout_ms` for that. */
-int rollout_follow_to_end(struct rollout_client *client, uint64_t id, int64_t timeout_ms);
+ * `timeout_ms` for that. `awaits_dead`: also those that took part in it, and have died since. */
+int rollout_follow_to_end(struct rollout_client *client, uint64_t id, int64_t timeout_ms,
+			  bool awaits_dead);
 
 enum { STAGE_TEXT_MAX = 128 };
 /* Which members an unfinished rollout has reached: "canary edge-1". Returns `text`. */

@@ -2,6 +2,7 @@
 """With --wait, a rollout command returns only when no live member can serve anything but the result."""
 import contextlib
 import pathlib
+import signal
 import subprocess
 import types
 
@@ -69,6 +70,27 @@ def test_a_rollback_waits_for_a_member_that_is_still_loading_the_revision(cluste
     assert cluster.versions() == {"1"}
     assert apply.wait(COMMAND_S) == 2
     until(lambda: canary.log().count("config.loaded") == n_loads + 2, "the canary has loaded the revision and left it")
+
+
+@pytest.mark.parametrize("returns", [True, False])
+def test_an_undo_waits_for_a_canary_that_has_gone_silent(cluster, spawn, returns):
+    canary = cluster.edges[CANARY]
+    cluster.set_version("stopped")
+    cluster.rollout("apply", cluster.write_directory(), "--canary", CANARY, "--stage-wait", "1h")
+    until(lambda: report_of(cluster, CANARY)["revision_id"] == cluster.rollouts()["active"]["id"], "the canary runs it", 60)
+    canary.signal(signal.SIGSTOP)
+    try:
+        undo = spawn("undo")
+        until(lambda: report_of(cluster, CANARY)["state"] == "dead", "the canary counts as dead", 90)
+        if not returns:
+            assert f"{CANARY} does not respond" in undo.communicate(timeout=COMMAND_S)[1] and undo.returncode == 1
+    finally:
+        canary.signal(signal.SIGCONT)
+    if returns:
+        assert undo.wait(COMMAND_S) == 0 and cluster.versions() == {"1"}
+    cluster.await_members(cluster.managed)
+    until(lambda: cluster.versions() == {"1"}, "the canary has gone back")
+    cluster.settle(120)
 
 
 def test_a_complete_rollout_waits_for_a_worker_that_has_not_switched(cluster, spawn):
