@@ -321,7 +321,7 @@ void cache_object_hold(struct cache_object *object, enum cache_hold hold, int64_
 	enum { MARGIN_S = 86400 /* it stays stale if the clock is set back */ };
 	int64_t until_s = object->stale_at_s;
 
-	object->hold = hold;
+	object->hold = hold & 3;
 	if (hold == CACHE_HOLD_NONE)
 		return;
 	if (!(object->flags & 1u << CACHE_MUST_REVALIDATE))
