@@ -52,14 +52,17 @@ class FaultyRelay:
             udp.bind(self.listen)
             event_loop().add_reader(udp, self._on_query, udp)
             self.opened.callback(event_loop().remove_reader, udp)
-        listener = self.opened.enter_context(socket.create_server(self.listen, backlog=0))
+        listener = self.opened.enter_context(socket.socket())
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if mode == STALLS:  # before any client can connect
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+        listener.bind(self.listen)
+        listener.listen(0)
         if mode == NO_CONNECT:  # the kernel drops each SYN while the backlog is full
             filler = self.opened.enter_context(socket.socket())
             filler.setblocking(False)
             filler.connect_ex(self.listen)
             return
-        if mode == STALLS:
-            listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
         self.opened.callback((await asyncio.start_server(self._on_connection, sock=listener, ssl=self.tls[0])).close)
 
     def _on_query(self, udp: socket.socket) -> None:

@@ -103,7 +103,7 @@ def test_a_client_certificate_without_client_auth_is_reported(tmp_path, protocol
                     pki.ca_key, "-addext", f"extendedKeyUsage={usage}", "-out", name, "-keyout", name + ".key")
         return {"ca": str(pki.ca), "certificate": str(pki.folder / name), "key": str(pki.folder / name) + ".key"}
     good, bad = tls("good", "serverAuth,clientAuth"), tls("bad", "serverAuth")
-    edge = DiscoverEdge(tmp_path, {"good": origin.source(**good), "plain": origin.source(**pki.issue("client"))})
+    edge = DiscoverEdge(tmp_path, {"good": origin.source(**good), "plain": origin.source(ca=good["ca"], **pki.issue("client"))})
     config = edge.program.config
     try:
         edge.program.start()
