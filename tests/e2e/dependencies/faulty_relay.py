@@ -63,7 +63,8 @@ class FaultyRelay:
             filler.setblocking(False)
             filler.connect_ex(self.listen)
             return
-        self.opened.callback((await asyncio.start_server(self._on_connection, sock=listener, ssl=self.tls[0])).close)
+        on_connection = functools.partial(self._on_connection, listener)
+        self.opened.callback((await asyncio.start_server(on_connection, sock=listener, ssl=self.tls[0])).close)
 
     def _on_query(self, udp: socket.socket) -> None:
         query, client = udp.recvfrom(4096)
@@ -76,12 +77,14 @@ class FaultyRelay:
                 upstream.sendto(query, self.server)
                 udp.sendto(upstream.recv(4096), client)
 
-    async def _on_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _on_connection(self, listener: socket.socket, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
         self.tasks.add(task)
         with contextlib.ExitStack() as stack, contextlib.suppress(OSError, asyncio.CancelledError):
             stack.callback(self.tasks.discard, task)
             stack.callback(writer.transport.abort)
+            if listener.fileno() < 0:  # it was accepted just before set()
+                return
             if self.mode == NONSENSE:
                 await reader.read(65536)
                 writer.write(PAGE_RESPONSE)
