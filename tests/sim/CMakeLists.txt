@@ -156,3 +156,4 @@ set_tests_properties(sim.rollout sim.pauses sim.cache sim.break.cache_touch sim.
 	PROPERTIES LABELS ${label})
 
 add_subdirectory(steer)
+add_subdirectory(health)

@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * faults: the result of a request or a probe at an edge. It depends on the request's dice, so the
+ * same request has the same luck under every policy.
+ */
+#include "tests/sim/health/world.h"
+
+enum { RTT_MS = 80, RTO_MS = 280, GRPC_NOT_FOUND = 5, GRPC_INTERNAL = 13, GRPC_UNAVAILABLE = 14 };
+enum { DICE_TIME = 20, DICE_BACKGROUND, DICE_POLL, DICE_FAULT, DICE_DELAY = 30, DICE_PACKET = 40 };
+
+/* ---- scope ---- */
+
+static int fault_number(const struct world *w, const struct fault *fault)
+{
+	return (int)(fault - w->scenario->faults);
+}
+
+static bool covers_edge(const struct world *w, const struct fault *fault, int edge)
+{
+	int region = w->members[edge].region;
+
+	return fault->scope != SCOPE_LINK && w->now_s < fault->end_s - region * fault->stagger_s &&
+	       (fault->region == ANY || fault->region == region) &&
+	       (fault->edge == ANY || fault->edge == edge - w->regions[region].first_edge);
+}
+
+static bool covers_request(const struct world *w, const struct fault *fault,
+			   const struct network *network, int route_number)
+{
+	const struct route *route = route_number == ANY ? NULL : &w->scenario->routes[route_number];
+
+	if (fault->symptom == SYMPTOM_GRPC && !(route && route->is_grpc))
+		return false;
+	if (fault->scope == SCOPE_CLIENTS) /* a region's last network is always among them */
+		return network &&
+		       (dice_unit(network->dice, DICE_FAULT) < fault->clients ||
+			network == w->regions->networks + w->regions->spec->n_networks - 1);
+	if (fault->scope == SCOPE_HOST)
+		return route && route->host == fault->subject;
+	if (fault->scope == SCOPE_METHOD)
+		return route && (int)route->method == fault->subject;
+	return fault->scope != SCOPE_ROUTE || route_number == fault->subject;
+}
+
+const struct fault *fault_at(const struct world *w, int edge, enum symptom symptom)
+{
+	for (int i = 0; i < w->n_active; i++) {
+		const struct fault *fault = w->active[i];
+
+		if (fault->symptom == symptom && fault->scope != SCOPE_CLIENTS &&
+		    covers_edge(w, fault, edge))
+			return fault;
+	}
+	return NULL;
+}
+
+static const struct fault *link_fault(const struct world *w, int a, int b)
+{
+	for (int i = 0; i < w->n_active; i++) {
+		const struct fault *fault = w->active[i];
+
+		if (fault->scope == SCOPE_LINK && ((fault->region == a && fault->subject == b) ||
+						   (fault->region == b && fault->subject == a)))
+			return fault;
+	}
+	return NULL;
+}
+
+bool faults_cut_link(const struct world *w, int region, int other)
+{
+	const struct fault *fault = link_fault(w, region, other);
+
+	return fault && fault->symptom == SYMPTOM_BLACK_HOLE;
+}
+
+/* ---- packet loss ---- */
+
+/* TCP doubles its timeout with each retransmission. `loss` applies in each direction. */
+static int retransmit_ms(double loss, int timeout_ms, uint64_t dice)
+{
+	int ms = 0;
+
+	for (uint64_t k = 0; k < 6 && dice_unit(dice, k) >= (1 - loss) * (1 - loss); k++)
+		ms += timeout_ms << k;
+	return ms;
+}
+
+static struct connection lossy_connection(double loss, uint64_t dice)
+{
+	struct connection c = { .connect_ms = RTT_MS, .total_ms = 3 * RTT_MS };
+
+	if (loss <= 0)
+		return c;
+	c.connect_ms += retransmit_ms(loss, MS_PER_S, dice_u64(dice, DICE_PACKET));
+	c.total_ms += c.connect_ms - RTT_MS +
+		      retransmit_ms(loss, RTO_MS, dice_u64(dice, DICE_PACKET + 1)) +
+		      retransmit_ms(loss, RTO_MS, dice_u64(dice, DICE_PACKET + 2));
+	return c;
+}
+
+static double loss_harm(double loss)
+{
+	enum { N = 2000 };
+	int n = 0;
+
+	for (uint64_t i = 0; i < N; i++)
+		n += lossy_connection(loss, dice_u64(i, 0)).total_ms > 3 * RTT_MS + TOO_SLOW_MS;
+	return (double)n / N;
+}
+
+bool faults_step(struct world *w)
+{
+	bool has_changed = false;
+
+	w->n_active = 0;
+	for (int i = 0; i < w->scenario->n_faults; i++) {
+		const struct fault *fault = &w->scenario->faults[i];
+
+		if (fault->scope == SCOPE_NONE)
+			continue;
+		if (w->now_s == fault->start_s && fault->symptom == SYMPTOM_LOSS)
+			w->loss_harm[i] = loss_harm(fault->share);
+		has_changed |= w->now_s == fault->start_s || w->now_s == fault->end_s;
+		if (w->now_s >= fault->start_s && w->now_s < fault->end_s)
+			w->active[w->n_active++] = fault;
+	}
+	return has_changed;
+}
+
+/* ---- capacity ---- */
+
+double faults_capacity_rps(const struct world *w, int region)
+{
+	const struct region_spec *spec = w->regions[region].spec;
+	const struct fault *fault = fault_at(w, w->regions[region].first_edge, SYMPTOM_OVERLOAD);
+
+	return fault && fault->edge == ANY ? (1 - fault->share) * spec->rps : spec->capacity_rps;
+}
+
+double faults_edge_capacity_rps(const struct world *w, int edge)
+{
+	const struct fault *fault = fault_at(w, edge, SYMPTOM_OVERLOAD);
+	const struct region_spec *spec = w->regions[w->members[edge].region].spec;
+
+	return fault && fault->edge != ANY ? (1 - fault->share) * spec->rps / spec->n_edges
+					   : INFINITY;
+}
+
+/* Origins serve the first requests of each second, so a poller's luck depends on its phase. */
+static void shed_excess(const struct world *w, const struct loads *loads,
+			const struct request *request, int edge, struct result *result)
+{
+	int region = w->members[edge].region;
+	double load = loads->regions[region] / faults_capacity_rps(w, region);
+
+	if (w->n_active)
+		load = fmax(load, loads->edges[edge] / faults_edge_capacity_rps(w, edge));
+	result->is_exposed |= load > 1;
+	if (load * request->at_ms >= MS_PER_S)
+		*result = (struct result){
+			.status = 503, .took_ms = 2, .harm = HARM_CLEAR, .is_exposed = true
+		};
+}
+
+/* ---- clients' requests ---- */
+
+/* The share of the requests in scope that fail. */
+static double fault_harm(const struct world *w, const struct fault *fault)
+{
+	if (fault->symptom == SYMPTOM_LOSS)
+		return w->loss_harm[fault_number(w, fault)];
+	if (fault->symptom == SYMPTOM_OVERLOAD ||
+	    (fault->symptom == SYMPTOM_SLOW && fault->delay_ms < TOO_SLOW_MS))
+		return 0;
+	return fault->share;
+}
+
+double faults_expected(const struct world *w, const struct network *network, int edge)
+{
+	const struct scenario *s = w->scenario;
+	double failing = 0;
+
+	for (int k = 0; k < s->n_routes; k++) {
+		double works = 1;
+
+		for (int i = 0; i < w->n_active && !s->routes[k].is_long_poll; i++) {
+			const struct fault *fault = w->active[i];
+
+			if (covers_edge(w, fault, edge) && covers_request(w, fault, network, k))
+				works *= 1 -
+					 fault_harm(w, fault) * (fault->symptom < SYMPTOM_BLACK_HOLE
+									 ? 1 - s->routes[k].hits
+									 : 1);
+		}
+		failing += s->regions[network->home].routes[k] * (1 - works);
+	}
+	return failing;
+}
+
+static double fault_luck(const struct world *w, const struct fault *fault, uint64_t dice)
+{
+	return dice_unit(dice, DICE_FAULT + (uint64_t)fault_number(w, fault));
+}
+
+bool faults_reach(const struct world *w, const struct request *request, int edge,
+		  struct result *result)
+{
+	*result = (struct result){ 0 };
+	for (int i = 0; i < w->n_active; i++) {
+		const struct fault *fault = w->active[i];
+
+		if (fault->symptom < SYMPTOM_BLACK_HOLE || !covers_edge(w, fault, edge) ||
+		    !covers_request(w, fault, request->network, request->route))
+			continue;
+		result->is_exposed = true;
+		if (fault_luck(w, fault, request->dice) < fault_harm(w, fault))
+			result->harm = HARM_CLEAR;
+	}
+	return result->harm == HARM_NONE;
+}
+
+static struct result usual_result(const struct world *w, const struct request *request, int edge)
+{
+	if (request->route == ANY)
+		return (struct result){ .status = request->is_probe ? 200
+								    : w->scenario->scanner.status,
+					.took_ms = 5 };
+	const struct route *route = &w->scenario->routes[request->route];
+	double luck = dice_unit(request->dice, DICE_BACKGROUND);
+	double pace = 0.6 + 0.8 * dice_unit(request->dice, DICE_TIME);
+	struct result result = { .status = 200, .took_ms = (int)(route->usual_ms * pace) };
+
+	result.took_ms += (int)(w->regions[w->members[edge].region].spec->extra_ms * pace);
+	if (route->is_long_poll) { /* a third end early, with an event */
+		double part = 3 * dice_unit(request->dice, DICE_POLL);
+
+		result.took_ms = (int)(route->usual_ms * fmin(1, part));
+		if (part >= 1 && w->scenario->clients_end_polls)
+			return (struct result){ ENDING_GAVE_UP, .took_ms = result.took_ms };
+	}
+	if (luck < route->errors_5xx && route->is_grpc)
+		result.grpc_status = GRPC_INTERNAL;
+	else if (luck < route->errors_5xx)
+		result.status = 500;
+	else if (1 - luck < route->errors_4xx && route->is_grpc)
+		result.grpc_status = GRPC_NOT_FOUND;
+	else if (1 - luck < route->errors_4xx && !request->is_probe)
+		result.status = 404;
+	return result;
+}
+
+static void add_delay(const struct world *w, const struct fault *fault,
+		      const struct request *request, struct result *result)
+{
+	double ramp = fmin(1, (w->now_s + 1.0 - fault->start_s) / MAX(fault->ramp_s, 1));
+	int ms = (int)(fault->delay_ms * ramp * (1 + 0.66 * dice_unit(request->dice, DICE_DELAY)));
+
+	result->took_ms += ms;
+	if (ms > TOO_SLOW_MS)
+		result->harm = HARM_CLEAR;
+}
+
+static void apply_symptom(const struct world *w, const struct fault *fault,
+			  const struct request *request, struct result *result)
+{
+	if (fault->symptom == SYMPTOM_SLOW) {
+		add_delay(w, fault, request, result);
+		return;
+	}
+	*result = (struct result){ .status = 200,
+				   .took_ms = MIN(result->took_ms, 50),
+				   .harm = HARM_CLEAR,
+				   .is_exposed = true };
+	if (fault->symptom == SYMPTOM_GRPC) {
+		result->grpc_status = fault->status == 503 ? GRPC_UNAVAILABLE : GRPC_INTERNAL;
+		result->is_trailers_only = fault->is_trailers_only;
+	} else if (fault->symptom == SYMPTOM_HANG) {
+		result->took_ms = NEVER_MS / 2;
+	} else if (fault->symptom == SYMPTOM_CUT) {
+		result->ending = ENDING_CUT;
+	} else {
+		result->status = fault->status;
+		if (fault->symptom == SYMPTOM_4XX && fault->region == ANY)
+			result->harm = HARM_AMBIGUOUS;
+	}
+}
+
+struct result faults_serve(const struct world *w, enum policy policy, const struct request *request,
+			   int edge)
+{
+	if (request->is_hit)
+		return (struct result){ .status = 200 };
+	const struct fault *stopped = fault_at(w, edge, SYMPTOM_STOPPED);
+	bool is_down = w->members[edge].origins_are_down;
+	if (stopped)
+		return (struct result){ .status = is_down ? 503 : 502,
+					.has_no_origin = true,
+					.took_ms = is_down ? 0 : stopped->delay_ms,
+					.harm = HARM_CLEAR,
+					.is_exposed = true };
+	struct result result = usual_result(w, request, edge);
+	for (int i = 0; i < w->n_active && request->route != ANY; i++) {
+		const struct fault *fault = w->active[i];
+
+		if (fault->symptom > SYMPTOM_CUT || !covers_edge(w, fault, edge) ||
+		    !covers_request(w, fault, request->network, request->route))
+			continue;
+		result.is_exposed |= fault_harm(w, fault) > 0;
+		if (fault_luck(w, fault, request->dice) < fault->share)
+			apply_symptom(w, fault, request, &result);
+	}
+	shed_excess(w, &w->loads[policy], request, edge, &result);
+	int timeout_ms = w->scenario->client_timeout_ms;
+	if (request->route != ANY && w->scenario->routes[request->route].is_long_poll)
+		timeout_ms = w->scenario->routes[request->route].usual_ms + 5000;
+	else if (request->route != ANY) /* no client gives up on its usual time */
+		timeout_ms = MAX(timeout_ms, 3 * w->scenario->routes[request->route].usual_ms);
+	if (result.took_ms > timeout_ms)
+		result = (struct result){ ENDING_GAVE_UP, .took_ms = timeout_ms, .harm = HARM_CLEAR,
+					  .is_exposed = true };
+	return result;
+}
+
+/* ---- probes ---- */
+
+struct connection faults_connect(const struct world *w, const struct member *from, int edge,
+				 uint64_t dice)
+{
+	if (!w->n_active)
+		return lossy_connection(0, dice);
+	const struct fault *link = link_fault(w, from->region, w->members[edge].region);
+	const struct fault *loss = fault_at(w, edge, SYMPTOM_LOSS);
+	const struct fault *stuck = fault_at(w, edge, SYMPTOM_STUCK);
+	const struct fault *certificate = fault_at(w, edge, SYMPTOM_CERTIFICATE);
+	struct connection c =
+		lossy_connection(fmax(link ? link->share : 0, loss ? loss->share : 0), dice);
+
+	if (fault_at(w, edge, SYMPTOM_BLACK_HOLE) || (link && link->symptom == SYMPTOM_BLACK_HOLE))
+		c.fate = FATE_NO_CONNECT;
+	else if (fault_at(w, edge, SYMPTOM_MTU) ||
+		 (stuck && fault_luck(w, stuck, dice) < stuck->share))
+		c.fate = FATE_STALLED;
+	else if (fault_at(w, edge, SYMPTOM_FULL))
+		c.fate = FATE_RESET;
+	c.is_expired = certificate && certificate->is_expired;
+	c.has_wrong_name = certificate && !certificate->is_expired;
+	return c;
+}

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * health-sim: runs a range of seeds, and prints one line of JSON for each. run.py evaluates them.
+ */
+#include "core/log/log.h"
+#include "tests/sim/health/world.h"
+
+const char *const scope_names[N_SCOPES] = { "none",   "edge",    "region", "host",      "route",
+					    "method", "clients", "link",   "everywhere" };
+const char *const symptom_names[N_SYMPTOMS] = { "5xx",  "4xx",      "grpc",    "slow",       "hang",
+						"cut",  "overload", "stopped", "black-hole", "loss",
+						"full", "stuck",    "mtu",     "certificate" };
+
+static void describe_fault(const struct scenario *s, const struct fault *f)
+{
+	printf("fault from %+d s for %d s: scope %s, symptom %s, share %.0f%%",
+	       f->start_s - s->faults->start_s, f->end_s - f->start_s, scope_names[f->scope],
+	       symptom_names[f->symptom], 100 * f->share);
+	if (f->region == ANY)
+		printf(", in all regions");
+	else
+		printf(", in r%d", f->region);
+	if (f->edge != ANY)
+		printf(" at edge %d", f->edge);
+	if (f->scope == SCOPE_CLIENTS)
+		printf(", %.0f%% of the networks", 100 * f->clients);
+	else if (f->scope >= SCOPE_HOST && f->scope <= SCOPE_LINK)
+		printf(", %s %d", f->scope == SCOPE_LINK ? "to region" : scope_names[f->scope],
+		       f->subject);
+	if (f->symptom <= SYMPTOM_4XX)
+		printf(", status %u", f->status);
+	if (f->symptom == SYMPTOM_SLOW || f->symptom == SYMPTOM_STOPPED)
+		printf(", delay %d ms, reached in %d s", f->delay_ms, f->ramp_s);
+	printf("%s\n", f->kills_gossip ? ", gossip too" : "");
+}
+
+static void describe_routes(const struct scenario *s)
+{
+	static const char *const styles[] = { "", "ID", "NAME" };
+
+	for (int k = 0; k < s->n_routes; k++) {
+		const struct route *r = &s->routes[k];
+
+		printf("route %d: %s%s, host %d, method %d%s, %d ms, %.0f%% hits, %.1f%% 4xx, "
+		       "%.2f%% "
+		       "5xx; shares",
+		       k, r->path, styles[r->style], r->host, (int)r->method,
+		       r->is_grpc ? ", gRPC" : "", r->usual_ms, 100 * r->hits, 100 * r->errors_4xx,
+		       100 * r->errors_5xx);
+		for (int i = 0; i < MIN(s->n_regions, 6); i++)
+			printf(" %.0f%%", 100 * s->regions[i].routes[k]);
+		printf("%s\n", r->is_long_poll && s->clients_end_polls ? "; clients end it" : "");
+	}
+}
+
+void scenario_describe(const struct scenario *s)
+{
+	static const char *const events[] = { "", "r0's edges restart", "r0's edges reload",
+					      "the GTMs restart", "the GTMs reload" };
+	static const char *const probes[] = { "none", "/health", "route 0" };
+	const struct scanner *scanner = &s->scanner;
+
+	printf("TTL %d s, rescue %s, HTTP probe %s, client timeout %d ms, GTMs in", s->ttl_s,
+	       s->has_rescue ? "on" : "off", probes[s->probe], s->client_timeout_ms);
+	for (int i = 0; i < s->n_gtms; i++)
+		printf(" r%d%s", s->gtm_regions[i],
+		       s->gtm_regions[i] == CONTROL ? " (control)" : "");
+	printf("\n");
+	for (const struct region_spec *r = s->regions; r < s->regions + s->n_regions; r++)
+		printf("r%td: %d edges, %.1f rps (%.0f%% every %d s), %d networks (skew %.1f), "
+		       "capacity %.0f rps%s, always %d ms slower\n",
+		       r - s->regions, r->n_edges, r->rps, 100 * r->periodic, s->period_s,
+		       r->n_networks, r->skew, r->capacity_rps,
+		       r->reports_capacity ? " (configured)" : "", r->extra_ms);
+	describe_routes(s);
+	if (scanner->rps > 0)
+		printf("scanner near r%d from %+d s: %.1f rps, %d networks, %d URLs (0: all new), "
+		       "status %u, %s DNS\n",
+		       scanner->region, scanner->start_s - s->faults->start_s, scanner->rps,
+		       scanner->n_networks, scanner->n_paths, scanner->status,
+		       scanner->follows_dns ? "follows" : "ignores");
+	for (int i = 0; i < s->n_faults && s->faults[i].scope != SCOPE_NONE; i++)
+		describe_fault(s, &s->faults[i]);
+	if (s->event.kind)
+		printf("%s from %+d s, %d s apart, %s their disks\n", events[s->event.kind],
+		       s->event.at_s - s->faults->start_s, s->event.gap_s,
+		       s->event.keeps_disk ? "with" : "without");
+}
+
+static void run(const struct scenario *scenario, uint64_t seed, bool traces)
+{
+	struct world *w = calloc(1, sizeof(*w));
+
+	MUST(w);
+	w->scenario = scenario;
+	w->traces = traces;
+	if (traces)
+		scenario_describe(scenario);
+	members_start(w);
+	traffic_start(w);
+	for (bool goes_on = true; goes_on; w->now_s++) {
+		traffic_step(w);
+		members_step(w);
+		goes_on = score_step(w);
+	}
+	printf("{\"seed\": %" PRIu64 ", ", seed);
+	score_print(w);
+	printf("}\n");
+	traffic_stop(w);
+	members_stop(w);
+	free(w);
+}
+
+int main(int argc, char **argv)
+{
+	bool traces = argc == 5 && strcmp(argv[4], "--trace") == 0;
+	struct scenario scenario;
+	uint64_t first, last;
+
+	if (argc != 4 + traces || !span_to_u64(span_str(argv[2]), UINT32_MAX, &first) ||
+	    !span_to_u64(span_str(argv[3]), UINT32_MAX, &last)) {
+		fprintf(stderr,
+			"usage: health-sim any|CASE[/defaults] FIRST-SEED LAST-SEED [--trace]\n");
+		return 64;
+	}
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	MUST(log_open(&(struct log_conf){ .level = traces ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR }) ==
+	     0);
+	for (uint64_t seed = first; seed <= last; seed++) {
+		if (strcmp(argv[1], "any") == 0) {
+			scenario_generate(seed, &scenario);
+		} else if (!scenario_named(argv[1], seed, &scenario)) {
+			fprintf(stderr, "health-sim: there is no case %s\n", argv[1]);
+			return 64;
+		}
+		run(&scenario, seed, traces);
+	}
+	return 0;
+}

@@ -1,0 +1,164 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the health simulator (docs/internals/health-simulation.md), and evaluates its scores.
+
+    tests/sim/health/run.py --seeds 1-400             mean scores by scope and symptom, and the worst seeds
+    tests/sim/health/run.py --seeds 1-400 --baseline  fails unless each score is at most a third of 0.3.0's
+    tests/sim/health/run.py --seed 7 --trace          the world, the fault and a timeline
+    tests/sim/health/run.py --cases [NAME ...]        the named cases, each against its right result
+    tests/sim/health/run.py --cases deploy --seed 1 --trace
+
+Tune on seeds 1 to 999. Seeds 10000 to 11999 are held out, and only their totals are shown.
+"""
+import argparse
+import collections
+import concurrent.futures
+import json
+import pathlib
+import statistics
+import subprocess
+import sys
+
+HERE = pathlib.Path(__file__).resolve().parent
+SCORES = ("failures", "away", "status")
+HELD_OUT = range(10000, 12000)
+CASE_SEEDS = range(1, 13)
+FEW = 0.15  # of a region's clients
+
+Run = dict
+# Each check is true of a right run. `late_failed` allows for the few requests that test a failed place.
+CHECKS = {
+    "served": lambda r: r["late_failed"] <= 0.03,  # from 20 s plus the TTL on
+    "75% served": lambda r: r["late_failed"] <= 0.30,
+    "nobody moves": lambda r: r["peak_away"] == r["peak_others_away"] == 0,
+    "few move": lambda r: max(r["peak_away"], r["peak_others_away"]) <= FEW,
+    "others stay": lambda r: r["peak_others_away"] == 0,
+    "soon back": lambda r: r["last_away"] <= r["duration"] + 30 + r["ttl"],
+    "reported": lambda r: r["reported"] >= 0.85 * r["duration"] and r["missed"] + r["silent"] <= 5,
+    "never critical": lambda r: r["critical"] == 0,
+}
+LEAVE, EDGE_LEAVES = ("served", "others stay", "reported"), ("served", "nobody moves", "reported")
+ALL_SUFFER = ("few move", "reported")
+CASES = {
+    **dict.fromkeys(("path-30", "path-90", "grpc-trailers", "all-404", "shed-fifth", "slow-restart"), LEAVE),
+    "local-pages": ALL_SUFFER,
+    "deploy": ("soon back", "others stay"),
+    "lossy-link": ("nobody moves", "never critical"),
+    **dict.fromkeys(("long-polls", "scanner"), ("few move", "never critical")),
+    # tests/e2e/outage_scenarios.py
+    **dict.fromkeys(("connections", "stuck-1-of-1", "stuck-1-of-4", "edge-loses-origins", "edge-is-refused",
+                     "edge-gets-500"), EDGE_LEAVES),
+    **dict.fromkeys(("expired", "wrong-name", "mtu", "loss", "slow-suddenly", "slow-gradually"), LEAVE),
+    **dict.fromkeys(("expired-everywhere", "loss-everywhere", "errors-everywhere", "slow-everywhere"), ALL_SUFFER),
+    **dict.fromkeys(("crawler", "always-slower"), ("nobody moves",)),
+    "no-spare-capacity": ("75% served", "reported"),
+    "staggered-recovery": ("soon back", "reported"),
+}
+
+
+def simulate(args: argparse.Namespace, name: str, seeds: range) -> list[Run]:
+    def chunk(first: int) -> list[Run]:
+        command = [args.program, name, str(first), str(min(first + 5, seeds[-1]))]
+        return [json.loads(line) for line in subprocess.check_output(command, text=True).splitlines()]
+
+    with concurrent.futures.ThreadPoolExecutor(args.jobs) as pool:
+        return [run for runs in pool.map(chunk, seeds[::6]) for run in runs]
+
+
+def run_cases(args: argparse.Namespace) -> bool:
+    is_right = True
+    print(f"{'case (medians of 12 runs)':30} last bad  failing  peak away  others  last away  wrong status")
+    for name in args.cases or [name + variant for name in CASES for variant in ("", "/defaults")]:
+        runs = simulate(args, name, CASE_SEEDS)
+        missed = collections.Counter(check for check in CASES[name.split("/")[0]] for run in runs if not CHECKS[check](run))
+        m = {key: statistics.median(run[key] for run in runs) for key in runs[0] if key not in ("scope", "symptom")}
+        print(f"{name:30} {m['last_bad']:6.0f} s {m['late_failed']:8.1%} {m['peak_away']:10.0%} {m['peak_others_away']:7.0%}"
+              f" {m['last_away']:8.0f} s {m['status']:11.0f} s  " + ", ".join(f"NOT {c} in {n}" for c, n in missed.items()))
+        is_right &= not missed
+    return is_right
+
+
+def by_kind(runs: list[Run]) -> dict[str, list[Run]]:
+    kinds = collections.defaultdict(list, all=runs)
+    for key in ("scope", "symptom"):
+        for run in sorted(runs, key=lambda run: run[key]):
+            kinds[f"{key} {run[key]}"].append(run)
+    return kinds
+
+
+def means(runs: list[Run]) -> list[float]:
+    return [round(statistics.fmean(run[score] for run in runs), 2) for score in SCORES]
+
+
+def baseline_path(seeds: range) -> pathlib.Path:
+    return HERE / ("baseline-held-out.json" if seeds == HELD_OUT else "baseline.json")
+
+
+def save_baseline(runs: list[Run], seeds: range) -> None:
+    """The means by kind for the held-out seeds, and otherwise each seed's scores."""
+    rows = ({kind: means(some) for kind, some in by_kind(runs).items()} if seeds == HELD_OUT
+            else {run["seed"]: [run[score] for score in SCORES] for run in runs})
+    baseline_path(seeds).write_text("{\n" + ",\n".join(f'"{key}": {row}' for key, row in rows.items()) + "\n}\n")
+
+
+def load_baseline(runs: list[Run], seeds: range) -> dict[str, list[float]]:
+    stored = json.loads(baseline_path(seeds).read_text())
+    if seeds == HELD_OUT:
+        return stored
+    if any(str(seed) not in stored for seed in seeds):
+        sys.exit("the baseline has only seeds 1-400 and 10000-11999")
+    old = [run | dict(zip(SCORES, stored[str(run["seed"])])) for run in runs]
+    return {kind: means(some) for kind, some in by_kind(old).items()}
+
+
+def run_seeds(args: argparse.Namespace) -> bool:
+    first, _, last = args.seeds.partition("-")
+    seeds = range(int(first), int(last or first) + 1)
+    runs = simulate(args, "any", seeds)
+    names_seeds = seeds[-1] < HELD_OUT[0] or seeds[0] > HELD_OUT[-1]
+    if args.json and names_seeds:
+        args.json.write_text("".join(json.dumps(run) + "\n" for run in runs))
+    if args.save_baseline:
+        save_baseline(runs, seeds)
+    old = load_baseline(runs, seeds) if args.baseline else {}
+    print(f"{'mean seconds' + (' (0.3.0)' if old else ''):24} runs" + "".join(f"{score:>10}{'':{9 if old else 1}}" for score in SCORES),
+          "worse", " worst seed for each score" if names_seeds else "")
+    for kind, some in by_kind(runs).items():
+        cells = [f"{mean:10.1f} " + (f"({old[kind][i]:6.1f})" if old else "") for i, mean in enumerate(means(some))]
+        worst = [max(some, key=lambda run: run[score]) for score in SCORES] if names_seeds else []
+        print(f"{kind:24} {len(some):4}{''.join(cells)} {sum(run['worse'] for run in some):5} ",
+              " ".join(f"{run['seed']}={run[score]:.0f}" for run, score in zip(worst, SCORES)))
+    for title, keys in (("wrong status", ("missed", "silent", "false_critical")),
+                        ("all failures", ("failed", "failed_off", "failed_oracle"))):
+        print(f"{title}:", ", ".join(f"{key} {statistics.fmean(run[key] for run in runs):.1f}" for key in keys))
+    for score in SCORES if names_seeds else ():
+        print(f"worst {score}:", " ".join(f"{run['seed']}={run[score]:.0f}" for run in sorted(runs, key=lambda run: -run[score])[:12]))
+    worse = [run["seed"] for run in runs if run["worse"]]
+    print(f"worse than steering off: {len(worse)} runs", *(worse if names_seeds else ()))
+    if not old:
+        return True
+    ratios = [new / before if before else float(new > 0) for new, before in zip(means(runs), old["all"])]
+    print("of 0.3.0's scores:", ", ".join(f"{score} {ratio:.0%}" for score, ratio in zip(SCORES, ratios)))
+    return max(ratios) <= 1 / 3 and not worse
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", type=pathlib.Path, default=HERE.parents[2] / "build/release")
+    parser.add_argument("--seeds", "--seed", default="1-400", metavar="A[-B]")
+    parser.add_argument("--cases", nargs="*", metavar="NAME[/defaults]")
+    parser.add_argument("--jobs", type=int, default=2)
+    parser.add_argument("--trace", action="store_true")
+    parser.add_argument("--baseline", action="store_true")
+    parser.add_argument("--save-baseline", action="store_true", help="only with the rules of 0.3.0")
+    parser.add_argument("--json", type=pathlib.Path, metavar="FILE", help="writes each run's results")
+    args = parser.parse_args()
+    args.program = args.build / "tests/health-sim"
+    if args.trace:
+        seed = args.seeds.partition("-")[0]
+        return subprocess.call([args.program, (args.cases or ["any"])[0], seed, seed, "--trace"], stderr=subprocess.STDOUT)
+    return 0 if (run_seeds if args.cases is None else run_cases)(args) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
