@@ -14,6 +14,7 @@
 #include "tests/sim/health/world.h"
 
 enum { HTTP_TIMEOUT_MS = 2000, RELAXED_FACTOR = 5, REGION_POINTS = 5, STUCK_AFTER_S = 5 };
+enum { STILL_FULL_S = 120 };
 enum probe_kind { KIND_CONNECT, KIND_TLS, KIND_CERTIFICATE, KIND_HTTP, N_KINDS };
 
 struct address_monitor {
@@ -45,7 +46,7 @@ struct probe_state {
 	struct fault_hold full, stuck;
 	struct withdrawal for_edge, for_certificate;
 	enum self_fault of_edge, of_certificate;
-	int stuck_for_s;
+	int stuck_for_s, refused_at_s;
 };
 
 struct probe_health_shared {
@@ -377,7 +378,11 @@ static void check_self(struct world *w, struct member *edge)
 	struct withdrawal_peers peers;
 
 	state->stuck_for_s = fault_at(w, edge->index, SYMPTOM_STUCK) ? state->stuck_for_s + 1 : 0;
-	fault_hold_step(&state->full, fault_at(w, edge->index, SYMPTOM_FULL), 3, 30);
+	bool is_full = fault_at(w, edge->index, SYMPTOM_FULL);
+	if (is_full && (w->loads[STEERED].edges[edge->index] > 0 || !state->full.left_s))
+		state->refused_at_s = w->now_s; /* a client, or a client probe */
+	fault_hold_step(&state->full, is_full && w->now_s - state->refused_at_s < STILL_FULL_S, 3,
+			30);
 	fault_hold_step(&state->stuck, state->stuck_for_s > STUCK_AFTER_S, 1, 10);
 	state->of_edge = state->stuck_for_s > STUCK_AFTER_S  ? SELF_FAULT_BROKEN
 			 : fault_hold_is_acute(&state->full) ? SELF_FAULT_FULL
