@@ -62,7 +62,7 @@ static void restart_edges(struct scenario *s)
 	s->event = (struct restart){ EVENT_EDGE_RESTART, s->faults->start_s + 60, 2, true };
 }
 
-/* Clients begin to use a long poll, and end it themselves. */
+/* Half of the polls find an event waiting. Their clients end the others. */
 static void long_polls(struct scenario *s)
 {
 	for (int i = 0; i < s->n_regions; i++) {
@@ -72,7 +72,8 @@ static void long_polls(struct scenario *s)
 	}
 	s->routes[s->n_routes++] =
 		(struct route){ "/poll", .usual_ms = 25000, .is_long_poll = true };
-	s->clients_end_polls = true;
+	s->poll_events = 0.5;
+	s->clients_end_polls = s->has_prompt_events = true;
 }
 
 static void crawler(struct scenario *s)
@@ -82,7 +83,8 @@ static void crawler(struct scenario *s)
 
 static void scanner(struct scenario *s)
 {
-	s->scanner = (struct scanner){ 3 * RPS, 0, 8, s->faults->start_s, 0, 500, false };
+	s->scanner =
+		(struct scanner){ RPS, 0, SIM_SCANNERS / 2, s->faults->start_s, 0, 500, false };
 }
 
 static void little_capacity(struct scenario *s)
@@ -166,6 +168,7 @@ static void make_outage_site(struct scenario *s, uint64_t seed)
 				.ttl_s = 5,
 				.period_s = N_NETWORKS / RPS,
 				.client_timeout_ms = 10000,
+				.drift_ms = scenario_drift_ms(seed),
 				.has_rescue = true };
 	for (int k = 0; k < N_PAGES; k++)
 		s->routes[k] = (struct route){ paths[k], .usual_ms = 10 };

@@ -6,7 +6,7 @@
 #include "core/base/hash.h"
 #include "tests/sim/health/world.h"
 
-enum { FIRST_OCTET = 32, DETECTION_S = 3, N_GATEWAYS = 5, CHECK_FALL_S = 5, CHECK_RISE_S = 3 };
+enum { DETECTION_S = 3, N_GATEWAYS = 5, CHECK_FALL_S = 5, CHECK_RISE_S = 3 };
 
 /* ---- configuration ---- */
 

@@ -156,7 +156,7 @@ static void shed_excess(const struct world *w, const struct loads *loads,
 	if (w->n_active)
 		load = fmax(load, loads->edges[edge] / faults_edge_capacity_rps(w, edge));
 	result->is_exposed |= load > 1;
-	if (load * request->at_ms >= MS_PER_S)
+	if (load > 1 && load * ((request->at_ms + w->now_s * w->scenario->drift_ms) % 1000) >= 1000)
 		*result = (struct result){
 			.status = 503, .took_ms = 2, .harm = HARM_CLEAR, .is_exposed = true
 		};
@@ -231,10 +231,13 @@ static struct result usual_result(const struct world *w, const struct request *r
 	struct result result = { .status = 200, .took_ms = (int)(route->usual_ms * pace) };
 
 	result.took_ms += (int)(w->regions[w->members[edge].region].spec->extra_ms * pace);
-	if (route->is_long_poll) { /* a third end early, with an event */
-		double part = 3 * dice_unit(request->dice, DICE_POLL);
+	if (route->is_long_poll) {
+		double part =
+			dice_unit(request->dice, DICE_POLL) / fmax(w->scenario->poll_events, 1e-9);
 
-		result.took_ms = (int)(route->usual_ms * fmin(1, part));
+		result.took_ms = part < 1 && w->scenario->has_prompt_events
+					 ? (int)(50 * pace)
+					 : (int)(route->usual_ms * fmin(1, part));
 		if (part >= 1 && w->scenario->clients_end_polls)
 			return (struct result){ ENDING_GAVE_UP, .took_ms = result.took_ms };
 	}

@@ -82,11 +82,13 @@ static void draw_routes(struct rng *rng, struct scenario *s, double grpc)
 	if (chance(rng, 0.3))
 		s->routes[s->n_routes++] =
 			(struct route){ "/report", .usual_ms = between(rng, 1500, 6000) };
-	if (chance(rng, 0.2))
+	if (chance(rng, s->faults->scope == SCOPE_NONE ? 0.5 : 0.15))
 		s->routes[s->n_routes++] =
 			(struct route){ "/poll", .usual_ms = between(rng, 20000, 50000),
 					.is_long_poll = true };
 	s->clients_end_polls = chance(rng, 0.4);
+	s->poll_events = chance(rng, 0.2) ? 0 : 0.9 * rng_unit(rng);
+	s->has_prompt_events = chance(rng, 0.5);
 }
 
 static void draw_route_shares(struct rng *rng, struct scenario *s)
@@ -271,8 +273,8 @@ static void draw_overlap(struct rng *rng, struct scenario *s)
 	int at_s = between(rng, first->start_s, MIN(first->end_s, first->start_s + 300));
 
 	if (chance(rng, 0.25))
-		s->event = (struct restart){ (enum event_kind)between(rng, 1, EVENT_GTM_RELOAD), at_s,
-					   between(rng, 0, 10), chance(rng, 0.8) };
+		s->event = (struct restart){ (enum event_kind)between(rng, 1, EVENT_GTM_RELOAD),
+					     at_s, between(rng, 0, 10), chance(rng, 0.8) };
 	if (first->scope == SCOPE_NONE || !chance(rng, 0.12))
 		return;
 	struct fault *second = &s->faults[s->n_faults++];
@@ -290,11 +292,16 @@ static void draw_scanner(struct rng *rng, struct scenario *s)
 
 	s->scanner.rps = fmin(50, s->regions->rps * log_uniform(rng, 0.05, 3));
 	s->scanner.region = chance(rng, 0.7) ? 0 : 1;
-	s->scanner.n_networks = between(rng, 1, 6);
+	s->scanner.n_networks = (int)log_uniform(rng, 1, SIM_SCANNERS + 1);
 	s->scanner.start_s = chance(rng, 0.3) ? 0 : s->faults->start_s - between(rng, 0, 20);
 	s->scanner.n_paths = chance(rng, 0.5) ? 0 : between(rng, 3, 50);
 	s->scanner.status = statuses[between(rng, 0, ARRAY_LEN(statuses) - 1)];
 	s->scanner.follows_dns = chance(rng, 0.5);
+}
+
+int scenario_drift_ms(uint64_t seed)
+{
+	return seed % 6 ? (int)(20 * pow(25, dice_unit(seed, 1))) : 0;
 }
 
 void scenario_generate(uint64_t seed, struct scenario *s)
@@ -319,6 +326,7 @@ void scenario_generate(uint64_t seed, struct scenario *s)
 		draw_scanner(rng, s);
 	s->ttl_s = chance(rng, 0.7) ? 30 : chance(rng, 0.6) ? 5 : 60;
 	s->period_s = (int)log_uniform(rng, 1, 31);
+	s->drift_ms = scenario_drift_ms(seed);
 	s->client_timeout_ms = chance(rng, 0.5) ? 10000 : 30000;
 	s->overstayers = chance(rng, 0.6) ? 0.08 * rng_unit(rng) : 0;
 	s->has_rescue = chance(rng, 0.5);

@@ -49,11 +49,15 @@ static void describe_routes(const struct scenario *s)
 		       100 * r->errors_5xx);
 		for (int i = 0; i < MIN(s->n_regions, 6); i++)
 			printf(" %.0f%%", 100 * s->regions[i].routes[k]);
-		printf("%s\n", r->is_long_poll && s->clients_end_polls ? "; clients end it" : "");
+		if (r->is_long_poll)
+			printf("; %.0f%% are answered %s, and %s end the others",
+			       100 * s->poll_events, s->has_prompt_events ? "at once" : "early",
+			       s->clients_end_polls ? "clients" : "origins");
+		printf("\n");
 	}
 }
 
-void scenario_describe(const struct scenario *s)
+static void describe_scenario(const struct scenario *s)
 {
 	static const char *const events[] = { "", "r0's edges restart", "r0's edges reload",
 					      "the GTMs restart", "the GTMs reload" };
@@ -95,7 +99,7 @@ static void run(const struct scenario *scenario, uint64_t seed, bool traces)
 	w->scenario = scenario;
 	w->traces = traces;
 	if (traces)
-		scenario_describe(scenario);
+		describe_scenario(scenario);
 	members_start(w);
 	traffic_start(w);
 	for (bool goes_on = true; goes_on; w->now_s++) {

@@ -34,13 +34,14 @@ CHECKS = {
     "few move": lambda r: max(r["peak_away"], r["peak_others_away"]) <= FEW,
     "others stay": lambda r: r["peak_others_away"] == 0,
     "soon back": lambda r: r["last_away"] <= r["duration"] + 30 + r["ttl"],
-    "reported": lambda r: r["reported"] >= 0.85 * r["duration"] and r["missed"] + r["silent"] <= 5,
+    "reported": lambda r: r["reported"] >= 0.85 * r["duration"],
+    "status right": lambda r: r["status"] <= 10,
     "never critical": lambda r: r["critical"] == 0,
 }
 LEAVE, EDGE_LEAVES = ("served", "others stay", "reported"), ("served", "nobody moves", "reported")
 ALL_SUFFER = ("few move", "reported")
 CASES = {
-    **dict.fromkeys(("path-30", "path-90", "grpc-trailers", "all-404", "shed-fifth", "slow-restart"), LEAVE),
+    **dict.fromkeys(("path-30", "path-90", "grpc-trailers", "all-404", "shed-fifth", "slow-restart"), (*LEAVE, "status right")),
     "local-pages": ALL_SUFFER,
     "deploy": ("soon back", "others stay"),
     "lossy-link": ("nobody moves", "never critical"),

@@ -17,6 +17,7 @@ enum {
 	SIM_MEMBERS = SIM_EDGES + SIM_GTMS,
 	SIM_ROUTES = 12,
 	SIM_FAULTS = 2,
+	SIM_SCANNERS = 40,     /* networks */
 	CONTROL = SIM_REGIONS, /* the region of a GTM that has no edge beside it */
 	ANY = -1,
 	DRAWN_PER_EDGE = 128, /* requests a second; above that, one stands for several */
@@ -131,16 +132,20 @@ struct scenario {
 	struct restart event;
 	int ttl_s, period_s, client_timeout_ms;
 	double overstayers; /* the share of networks whose resolver ignores the TTL */
-	bool has_rescue, clients_end_polls;
+	int drift_ms;       /* each second, of the pollers' clocks against the origins' */
+	double poll_events; /* the share of long polls that an event ends early */
+	bool has_rescue, clients_end_polls, has_prompt_events;
 	enum http_probe_kind probe;
 };
+
+/* How far pollers drift against an origin that sheds load. One in six does not. */
+int scenario_drift_ms(uint64_t seed);
 
 extern const char *const scope_names[N_SCOPES], *const symptom_names[N_SYMPTOMS];
 
 void scenario_generate(uint64_t seed, struct scenario *ret_scenario);
 /* False: there is no such case. */
 bool scenario_named(const char *name, uint64_t seed, struct scenario *ret_scenario);
-void scenario_describe(const struct scenario *scenario);
 
 /* The k-th random number that `dice` stands for (SplitMix64). Each decision has its own k, so that
  * it does not depend on which other decisions were made. */

@@ -22,6 +22,7 @@ enum {
 	BEGIN_S = 10,       /* clients start, after the cluster has formed */
 	TOO_SLOW_MS = 2500, /* beyond the usual time */
 	REACTION_S = 20,    /* failures count from this time plus the TTL */
+	FIRST_OCTET = 32,   /* of the first region's clients */
 	WHEEL_S = 64,
 	WINDOW_S = 20,
 };
@@ -161,7 +162,7 @@ struct world {
 	int n_edges, n_members;
 	struct region regions[SIM_REGIONS + 1]; /* and CONTROL, which has only a name */
 	struct member members[SIM_MEMBERS];
-	struct network scanners[8];
+	struct network scanners[SIM_SCANNERS];
 	const struct fault *active[SIM_FAULTS];
 	int n_active;
 	double loss_harm[SIM_FAULTS]; /* the share of requests that the packet loss makes too slow
