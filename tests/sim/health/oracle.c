@@ -13,6 +13,17 @@ static double excess_share(double load_rps, double rps, double capacity_rps)
 	return fmin(1, fmax(0, load_rps + rps - capacity_rps) / rps);
 }
 
+/* An overloaded origin fails no cache hit. */
+static double miss_share(const struct world *w, const struct network *network)
+{
+	const struct scenario *s = w->scenario;
+	double share = 0;
+
+	for (int k = 0; k < s->n_routes; k++)
+		share += s->regions[network->home].routes[k] * (1 - s->routes[k].hits);
+	return share;
+}
+
 /* The network's own load must not be in the oracle's loads. */
 static double added_failures(const struct world *w, const struct network *network, int edge)
 {
@@ -22,7 +33,7 @@ static double added_failures(const struct world *w, const struct network *networ
 		excess_share(loads->regions[region], network->rps, faults_capacity_rps(w, region)),
 		excess_share(loads->edges[edge], network->rps, faults_edge_capacity_rps(w, edge)));
 
-	return 1 - (1 - shed) * (1 - faults_expected(w, network, edge));
+	return 1 - (1 - shed * miss_share(w, network)) * (1 - faults_expected(w, network, edge));
 }
 
 static void add_load(struct world *w, const struct network *network, double sign)
