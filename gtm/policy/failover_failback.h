@@ -7,6 +7,7 @@
 #pragma once
 
 #include "gtm/policy/capacity_signals.h"
+#include "gtm/policy/failback.h"
 #include "gtm/policy/probe_votes.h"
 
 enum finding {
@@ -23,8 +24,6 @@ struct health_signals {
 	struct probe_health probes;
 	bool has_static;
 };
-
-enum { ALL_PERMILLE = 1000 };
 
 /* With `failback: manual`; see active_passive.h. The last two are passive. */
 enum site_role {
