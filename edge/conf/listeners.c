@@ -163,6 +163,14 @@ static void rescue_listener_check(struct conf *conf, const struct edge_conf *edg
 		conf_error(
 			conf, advertised,
 			"other edges connect to this address: expected an IP address and a port");
+	const struct cluster_conf *cluster = &edge->cluster.conf;
+	const struct addr rescue = edge_conf_rescue_addr(edge);
+	if (edge->cluster.set && addr_port(&rescue) &&
+	    addr_eq(&rescue, cluster->advertise.len ? &cluster->advertise : &cluster->listen))
+		conf_warn(conf, advertised,
+			  "port %u is the gossip port, so rescue cannot work: give the listener "
+			  "another port, such as 7947",
+			  addr_port(&rescue));
 }
 
 void listeners_check(struct conf *conf, const struct edge_conf *edge)

@@ -22,6 +22,7 @@
 #include "edge/control/region_limit_share.h"
 #include "edge/control/self_check.h"
 #include "edge/origin/origin_watch.h"
+#include "edge/rescue/port_check.h"
 #include "edge/worker/worker.h"
 
 #define CONTROL_KIND      OBJ_KIND('c', 't', 'r', 'l')
@@ -92,6 +93,7 @@ struct edge_control {
 		struct target_snapshot *targets; /* a reference; the workers have it too */
 		bool is_reporter;                /* this edge publishes the routes for its region */
 		mono_t confirm_until;            /* the end of the wait for current routes */
+		struct rescue_port_check ports;
 	} rescue;
 	struct owner_publish owners;
 	uint64_t probe_trust_sent, old_probers_sent; /* hashes: probe_trust_publish.c */

@@ -16,12 +16,14 @@ enum { CONFIRM_ROUTES_MS = 30000 };
 void edge_rescue_init(struct edge_control *control)
 {
 	buf_init(&control->rescue.scratch, GOSSIP_RECORD_MAX_BYTES);
+	rescue_port_check_init(&control->rescue.ports);
 	owner_publish_init(&control->owners);
 }
 
 void edge_rescue_fini(struct edge_control *control)
 {
 	buf_fini(&control->rescue.scratch);
+	rescue_port_check_fini(&control->rescue.ports);
 	owner_publish_fini(&control->owners);
 	target_snapshot_unref(control->rescue.targets);
 }
@@ -48,7 +50,13 @@ static void update_rescue_budget(const struct edge_control *control,
 void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n)
 {
 	const struct edge_config *config = control->config;
+	const struct target_snapshot *targets = control->rescue.targets;
+	bool is_used = false;
 
+	for (size_t i = 0; config->rescue.budget && i < config->edge->n_services; i++)
+		is_used |= config->edge->services[i].rescue;
+	rescue_port_check_run(&control->rescue.ports, control->loop, control->daemon.view,
+			      is_used && targets ? &targets->routes : NULL);
 	if (!config->rescue.budget)
 		return;
 	if (control->rescue.targets && control->rescue.targets->source.is_unconfirmed)
