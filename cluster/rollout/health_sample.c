@@ -27,6 +27,7 @@ static const char *const kind_names[N_HEALTH_ROW_KINDS] = {
 	[ROW_OUTCOMES] = "outcomes",
 	[ROW_STEERED_SERVICE] = "steered_service",
 	[ROW_FAILED_PROBE] = "failed_probe",
+	[ROW_SERVICE_PROBES] = "service_probes",
 	[ROW_PROBES] = "probes",
 };
 

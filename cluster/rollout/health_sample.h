@@ -26,8 +26,9 @@ enum health_row_kind {
 	ROW_OUTCOMES,        /* a service's sampled origin requests, by enum outcome_column */
 	ROW_STEERED_SERVICE, /* a GTM needs it from the edges */
 	ROW_FAILED_PROBE,    /* a GTM's; named "EDGE SERVICE", or "EDGE " for the default probe */
+	ROW_SERVICE_PROBES,  /* the probes that an edge got for a service; class 0: 5xx */
 	/* These have no name. */
-	ROW_PROBES, /* the part of ROW_HTTP's total that answered probes */
+	ROW_PROBES, /* from edges before 0.4.0: the probes in ROW_HTTP's total */
 	ROW_HTTP,   /* all responses; its failures are only those that no service's row has */
 	ROW_TLS,    /* handshakes with clients; class 0 */
 	ROW_TCP,    /* proxied connections; class 0 */

@@ -48,6 +48,7 @@ static const struct row_words row_words[N_HEALTH_ROW_KINDS] = {
 	[ROW_REGION]       = { .noun = "region" },
 	[ROW_PORT]         = { .noun = "port" },
 	[ROW_OUTCOMES]     = { "service", "failed", "sampled origin requests", { " with 5xx, a gRPC error or a truncated response", " with a stall or a slow response" }, 0 },
+	[ROW_SERVICE_PROBES] = { "service", "answered", "probes", { " with 5xx" }, 0 },
 	[ROW_HTTP]         = { NULL, "answered", "requests", HTTP_CLASSES, 1 << FAILED_5XX | 1 << FAILED_RESCUED },
 	[ROW_TLS]          = { NULL, "failed", "TLS handshakes", { "" }, 0 },
 	[ROW_TCP]          = { NULL, "failed to proxy", "TCP connections", { "" }, 1 },

@@ -193,6 +193,19 @@ static void sample_outcomes(struct edge_control *control, struct health_sample *
 	metric_read_each("meridian_edge_requests_overdue", NULL, add_overdue_count, sample);
 }
 
+/* By default, a probe passes with any other status. Only the GTMs know the configured ones. */
+static void add_probe_count(struct span service, uint64_t n, void *arg)
+{
+	const struct response_counter *counter = arg;
+	struct health_row *row =
+		n && health_sample_find(counter->sample, ROW_SERVICE, service)
+			? health_sample_add_spare(counter->sample, ROW_SERVICE_PROBES, service)
+			: NULL;
+
+	if (row)
+		*(counter->failure < 0 ? &row->counts.total : &row->counts.failed[FAILED_5XX]) += n;
+}
+
 static void add_connection_row(struct health_sample *sample, enum health_row_kind kind,
 			       int64_t total, int64_t failed)
 {
@@ -223,9 +236,11 @@ static void edge_sample_health(void *arg, struct health_sample *sample)
 	sample_origin_health(control, sample);
 	excuse_pending_names(control, sample);
 	sample_response_counts(sample);
-	add_connection_row(sample, ROW_PROBES,
-			   metric_read("meridian_edge_probe_responses_total", NULL), 0);
 	sample_outcomes(control, sample);
+	metric_read_each("meridian_edge_probe_requests_total", "class=\"5xx\"", add_probe_count,
+			 &(struct response_counter){ .failure = FAILED_5XX, .sample = sample });
+	metric_read_each("meridian_edge_probe_requests_total", NULL, add_probe_count,
+			 &(struct response_counter){ .failure = -1, .sample = sample });
 }
 
 static void edge_set_catching_up(void *arg, bool is_catching_up)

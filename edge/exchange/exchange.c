@@ -180,7 +180,7 @@ static enum close_reason identify_client(struct exchange *x)
 	if (!x->service)
 		return REASON_NO_SERVICE;
 	/* Counted on arrival: a request that hangs is load now, not when it times out. */
-	if (!x->is_check)
+	if (!exchange_is_probe(x))
 		request_rate_count(x->config->request_rates, exchange_service_at(x));
 	return REASON_DONE;
 }
@@ -432,7 +432,7 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 	x->from_edge = conn_info_member(x->conn);
 	if (protocol_error == REASON_DONE)
 		probe_detect(x);
-	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge && !x->is_check);
+	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge && !exchange_is_probe(x));
 	metric_move(ctx->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
 	*ret_events = &request_events;
 	exchange_resume(x, STEP_AGAIN);

@@ -291,6 +291,7 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 		.config = worker_config_ref(setup->config),
 		.pool = &setup->config->pools[setup->pool],
 		.route = setup->route,
+		.is_probe = setup->is_probe,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
 		.request = setup->request,

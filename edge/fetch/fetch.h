@@ -68,6 +68,7 @@ struct fetch_setup {
 	uint32_t pool;                /* index into config->pools */
 	struct fetch_route route;     /* borrowed until the response head arrives */
 	bool follows_reload; /* it begins in the current configuration's pool, if that accepts it */
+	bool is_probe;       /* its retries and hedges are not counted in the metrics */
 	struct pool_request pool_req;
 	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
 	/* Borrowed until the subscriber leaves. */

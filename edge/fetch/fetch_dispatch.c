@@ -103,7 +103,7 @@ enum pool_outcome fetch_pick(struct fetch_try *try)
 static bool fetch_launch_try(struct fetch *fetch, struct fetch_try *try)
 {
 	if (fetch->n_tries++) {
-		metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_RETRIES, 1);
+		metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_RETRIES, !fetch->is_probe);
 		fetch_body_rewind(fetch);
 	}
 	fetch->try = try;

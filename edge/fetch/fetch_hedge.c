@@ -100,7 +100,7 @@ void fetch_hedge(struct fetch *fetch)
 		fetch_try_end(next, POOL_CANCELLED);
 		return;
 	}
-	metric_add(fetch->ctx->metrics, EDGE_METRIC_HEDGES, 1);
+	metric_add(fetch->ctx->metrics, EDGE_METRIC_HEDGES, !fetch->is_probe);
 	fetch->n_tries++;
 	fetch->reason = fetch_try_begin(next);
 	if (fetch->reason != REASON_DONE)
@@ -136,7 +136,7 @@ void fetch_hedge_resolve(struct fetch_try *try)
 	if (!other)
 		return;
 	if (try == &fetch->tries[1])
-		metric_add(fetch->ctx->metrics, EDGE_METRIC_HEDGES_WON, 1);
+		metric_add(fetch->ctx->metrics, EDGE_METRIC_HEDGES_WON, !fetch->is_probe);
 	int64_t took_us = hedge_record_latency(other);
 	if (took_us > origin_stats_latency_us(other->pick.stats, now))
 		origin_stats_latency(other->pick.stats, (uint32_t)MIN(took_us, INT32_MAX), now);

@@ -192,7 +192,7 @@ bool fetch_admit_retry(const struct fetch_try *try, enum retry_verdict verdict)
 	if (verdict != RETRY_BUDGETED ||
 	    retry_budget_charge(&pool->budget, &pool->retry, loop_now(fetch->ctx->loop)))
 		return true;
-	metric_add(fetch->ctx->metrics, EDGE_METRIC_RETRIES_OVER_BUDGET, 1);
+	metric_add(fetch->ctx->metrics, EDGE_METRIC_RETRIES_OVER_BUDGET, !fetch->is_probe);
 	return false;
 }
 
@@ -268,7 +268,7 @@ static bool retry_stale_conn(struct fetch_try *try, enum retry_cause cause)
 
 	if (!try->reused || cause != RETRY_REFUSED_STREAM || fetch->body.lost)
 		return false;
-	metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_RETRIES, 1);
+	metric_add(fetch->ctx->metrics, EDGE_METRIC_ORIGIN_RETRIES, !fetch->is_probe);
 	fetch_body_rewind(fetch);
 	fetch->reason = fetch_try_repeat(try);
 	return fetch->reason == REASON_DONE;

@@ -333,13 +333,19 @@ static bool rule_passed(struct guard_request *req, enum guard_outcome outcome)
 	return true;
 }
 
+static bool rule_is_limit(const struct guard_rule *rule)
+{
+	return rule->stage == GUARD_STAGE_LIMIT || rule->stage == GUARD_STAGE_QUOTA;
+}
+
 enum guard_outcome guard_admit(struct guard_request *req)
 {
 	const struct guard_chain *chain = req->chain;
 
 	while (req->next < chain->n) {
 		const struct guard_link *link = &chain->links[req->next];
-		if (req->exempt >> link->guard & 1) {
+		if ((req->exempt >> link->guard & 1) ||
+		    (req->is_probe && rule_is_limit(link->rule))) {
 			req->next++;
 			continue;
 		}
@@ -411,7 +417,8 @@ enum guard_outcome guard_refuse(struct guard_request *req, const struct guard_la
 {
 	req->rejected_by = label;
 	metric_add_shared(label->metrics,
-			  label->dry_run ? GUARD_METRIC_DRY_RUN : GUARD_METRIC_REFUSED, 1);
+			  label->dry_run ? GUARD_METRIC_DRY_RUN : GUARD_METRIC_REFUSED,
+			  !req->is_probe);
 	if (label->dry_run)
 		return GUARD_PASSED;
 	req->refusal = (struct guard_refusal){ .label = label, .reason = reason };

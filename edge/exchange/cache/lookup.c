@@ -290,6 +290,7 @@ int lookup_fill_start(struct exchange *x, struct cache_inflight *inflight, bool 
 		.timeouts = x->route->conf->merged_timeouts,
 		.route = relay_route(x),
 		.follows_reload = !x->head_sent, /* later slices must match the first */
+		.is_probe = exchange_is_probe(x),
 		.rules = lookup->rules,
 		.inflight = inflight,
 		.key = &lookup->key,
@@ -708,7 +709,7 @@ bool lookup_is_hit(const struct exchange *x)
 
 void lookup_count(const struct exchange *x)
 {
-	if (x->lookup && !x->peer_serve)
+	if (x->lookup && !x->peer_serve && !exchange_is_probe(x))
 		metric_add(x->ctx->metrics,
 			   (size_t)EDGE_METRIC_CACHE_NONE + lookup_result(x->lookup), 1);
 }

@@ -165,6 +165,7 @@ int guard_stage_begin(struct exchange *x)
 		.scratch = x->config->scratch,
 		.decided = on_guard_decision,
 		.subrequest = on_guard_subrequest,
+		.is_probe = exchange_is_probe(x),
 	};
 	if (x->rescue_header)
 		skip_passed_guards(x, &guards->req);
