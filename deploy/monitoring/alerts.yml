@@ -86,11 +86,13 @@ groups:
           description: "These members run no health checks or purges, and their health reports are out of date."
           runbook: runbooks.md#meridianreportsstale
 
+      # The members' own evidence decides whether clients fail. The counters name the service and the region.
       - alert: MeridianErrors
         expr: |
           sum by (service, region) (rate(meridian_edge_responses_total{class="5xx"}[5m]))
             / sum by (service, region) (rate(meridian_edge_responses_total[5m])) > 0.05
           and sum by (service, region) (rate(meridian_edge_responses_total[5m])) > 1
+          and on () max(meridian_problems_by_kind{kind="errors",severity="critical"}) > 0
         for: 5m
         labels: {severity: critical}
         annotations:

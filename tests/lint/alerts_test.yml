@@ -92,7 +92,13 @@ tests:
       - {series: 'meridian_edge_responses_total{region="bad",service="web",class="2xx"}', values: 0+600x90}
       - {series: 'meridian_edge_responses_total{region="good",service="web",class="2xx"}', values: 0+600x90}
       - {series: 'meridian_edge_responses_total{region="quiet",service="web",class="5xx"}', values: 0+1x90}
+      # At first, only a scanner gets the errors.
+      - {series: 'meridian_problems_by_kind{kind="errors",severity="warning"}', values: 1+0x40}
+      - {series: 'meridian_problems_by_kind{kind="errors",severity="critical"}', values: _x40 1+0x50}
     promql_expr_test:
+      - expr: ALERTS{alertname="MeridianErrors"}
+        eval_time: 35m
+        exp_samples: []
       - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MeridianErrors",alertstate="firing"})
         eval_time: 80m
         exp_samples: [{labels: '{region="bad",service="web"}', value: 1}]
