@@ -8,24 +8,17 @@
 
 #include "cluster/model/view.h"
 
-/* In heartbeats, one per second of the cluster thread. A process that is paused as a whole sends no
- * heartbeats, so it misses none. */
-enum {
-	STALE_LATE_AFTER = 2,  /* missed in a row */
-	STALE_AFTER = 5,       /* missed in a row */
-	STALE_FRESH_AFTER = 5, /* answered in a row */
-};
-
 /* Starts as zeros. */
 struct stale_watch {
 	enum staleness staleness;
 	unsigned n_missed, n_answered; /* in a row */
 };
 
-/* Counts one heartbeat. `self` is this member in the latest view, or NULL. */
+/* Counts one heartbeat, of which the cluster thread sends one per second. A process that is paused
+ * as a whole sends none, and so misses none. `self` is this member in the latest view, or NULL. */
 void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct view_member *self);
 
-/* Finishes a new view. A service of a stale edge is marked down if at least a third of the edges
- * that serve it are fresh. Records that a stalled thread no longer updates are removed. Returns
- * whether any member is stale. */
+/* Finishes a new view. A service of a stale edge is marked down if a fresh edge serves it, and at
+ * least a third of all edges are fresh. Records that a stalled thread no longer updates are
+ * removed. Returns whether any member is stale. */
 bool stale_apply(struct view *view);

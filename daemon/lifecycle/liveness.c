@@ -88,7 +88,8 @@ static void list_liveness_problems(struct problem_list *list, void *arg)
 
 	if (liveness->has_stuck_worker)
 		problem_add(
-			list, PROBLEM_CRITICAL, "worker_stuck",
+			list, liveness->has_no_clients ? PROBLEM_WARNING : PROBLEM_CRITICAL,
+			"worker_stuck",
 			"A worker thread is stuck, so its clients time out: check for a hung disk, "
 			"or send SIGABRT to log a backtrace and then restart the process");
 }

@@ -24,6 +24,7 @@ struct liveness {
 	struct loop_timer timer;
 	struct problem_source problems;
 	bool has_stuck_worker;
+	bool has_no_clients; /* set by an edge that has left DNS */
 	const char *unready;
 };
 

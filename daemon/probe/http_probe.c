@@ -14,15 +14,11 @@
 
 #define HTTP_PROBE_KIND OBJ_KIND('l', 'o', 'o', 'k')
 
-enum {
-	MAX_BODY_BYTES = 16 * 1024,
-	STALLED_MS = 1000, /* a timeout noticed this late means that the process stalled */
-};
+enum { MAX_BODY_BYTES = 16 * 1024 };
 
 struct http_probe {
 	uint32_t kind;
 	struct status_set statuses;
-	uint32_t timeout_ms;
 	char *body; /* owned; NULL: any */
 	struct probe_attempt {
 		struct http_probe *probe;
@@ -61,10 +57,6 @@ static struct http_probe_result classify_probe_response(const struct probe_attem
 			attempt, PROBE_INCONCLUSIVE,
 			response->is_local_error ? REACH_HTTP_FAILED : REACH_NO_ROUTE,
 			"this host has no route to the address, or no free file descriptor");
-	if (response->r == -ETIMEDOUT &&
-	    response->elapsed_us / 1000 > probe->timeout_ms + STALLED_MS)
-		return probe_attempt_result(attempt, PROBE_INCONCLUSIVE, REACH_TIMEOUT,
-					    "the probing process was stalled");
 	if (response->r < 0)
 		return probe_attempt_result(
 			attempt, response->is_local_error ? PROBE_INCONCLUSIVE : PROBE_FAILED,
@@ -151,7 +143,6 @@ int http_probe_new(const struct probe_sender *sender, const struct probe_request
 	probe->statuses = status_set_of(request->statuses, request->n_statuses);
 	if (request->n_statuses == 0)
 		status_set_add(&probe->statuses, (struct status_range){ 200, 499 });
-	probe->timeout_ms = request->timeout_ms;
 	probe->result.outcome = PROBE_INCONCLUSIVE;
 	probe->n_pending = target->n_addresses;
 	probe->fn = fn;

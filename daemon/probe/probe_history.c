@@ -2,28 +2,13 @@
  *
  * probe_history: half-open and explicit probes count failures in a row. A client probe must also
  * find faults that let most probes pass, so it keeps a CUSUM score: a failed or late probe adds
- * SCORE_FAILURE, and a good one subtracts 1. The score thus rises if more than one probe in eight
- * fails. Follow-up probes supply the samples quickly, and only while they are needed.
+ * SCORE_BAD_PROBE, and a good one subtracts 1. Follow-up probes supply the samples quickly, and
+ * only while they are needed.
  */
 #include "daemon/probe/probe_history.h"
-#include "core/base/obj.h"
 
-enum {
-	SCORE_FAILURE = 7,
-	SCORE_SUSPECT = 15,
-	SCORE_FAILING = 32,
-	SCORE_MAX = 64,  /* a failing target starts here, and passes again at 0 */
-	OUTAGE_RISE = 8, /* good probes in a row that end an outage in which none had passed */
-	N_FOLLOW_UPS = 16,
-	N_PEERS_TO_CHECK = 6,
-	SERIES_LENGTH = 12,
-	FOLLOW_UP_MS = 100,
-	SUSPECT_MS = 30000,
-	/* Less than the 1 s that a lost SYN costs, and more than two other retransmissions. */
-	LATE_MS = 750,
-	MAX_TIMEOUT_MS = 3000,
-	USUAL_PERIOD_MS = 5 * 60 * 1000,
-};
+#include "cluster/model/thresholds.h"
+#include "core/base/obj.h"
 
 static void set_passing(struct probe_history *history)
 {
@@ -47,18 +32,25 @@ static void set_failing(struct probe_history *history, enum reach_outcome outcom
 static void count_in_a_row(struct probe_history *history, const struct probe_sample *sample,
 			   bool passed)
 {
-	if (!passed && history->score == 0 && history->n_failed == 0)
+	struct probe_peers *peers = history->peers;
+
+	if (!passed && history->state == CLIENT_PROBE_PASSING && history->n_failed == 0)
 		history->first_failed_at = sample->ended_at;
 	history->n_passed = passed ? history->n_passed + 1 : 0;
 	history->n_failed = passed ? 0 : history->n_failed + 1;
+	if (!passed || history->score || history->state != CLIENT_PROBE_PASSING)
+		return;
+	/* One good client probe does not show that a target is free of another's fault. */
+	if (peers->n_to_check)
+		peers->n_to_check--;
+	else
+		peers->passed_at = mono_max(peers->passed_at, sample->began_at);
 }
 
 static void judge_by_rise_fall(struct probe_history *history, const struct probe_sample *sample,
 			       uint32_t rise, uint32_t fall)
 {
 	count_in_a_row(history, sample, sample->outcome == REACH_OK);
-	if (history->n_passed)
-		history->peers->passed_at = mono_max(history->peers->passed_at, sample->began_at);
 	if (history->n_failed >= fall)
 		set_failing(history, (enum reach_outcome)sample->outcome);
 	else if (history->n_passed >= (history->has_result || history->starts_down ? rise : 1))
@@ -80,67 +72,23 @@ static void learn_usual_duration(struct probe_history *history, const struct pro
 	history->usual_ms = MIN(history->usual_ms, ms);
 }
 
-static uint32_t late_after_ms(const struct probe_history *history)
-{
-	return history->usual_ms + MAX(history->usual_ms / 2, (uint32_t)LATE_MS);
-}
-
-/* One good probe does not show that a target is free of another's intermittent fault. */
-static void count_series(struct probe_history *history, const struct probe_sample *sample)
-{
-	struct probe_peers *peers = history->peers;
-
-	if (history->n_in_series == 0)
-		history->series_began_at = sample->began_at;
-	history->n_in_series = history->score ? 0 : history->n_in_series + 1;
-	if (history->n_in_series < SERIES_LENGTH)
-		return;
-	peers->passed_at = mono_max(peers->passed_at, history->series_began_at);
-	history->n_in_series = 0;
-}
-
-static void score_good_probe(struct probe_history *history)
-{
-	bool is_outage_over = !history->is_intermittent && history->n_passed >= OUTAGE_RISE;
-
-	history->score -= history->score > 0;
-	history->n_follow_ups -= history->n_follow_ups > 0;
-	if (history->is_failing && (history->score == 0 || is_outage_over)) {
-		history->is_failing = false;
-		history->score = MIN(history->score, (uint32_t)SCORE_FAILING);
-		if (is_outage_over)
-			history->suspect_until = MONO_ZERO;
-	}
-	if (history->peers->n_to_check && !history->n_follow_ups && !history->result.is_suspect) {
-		history->peers->n_to_check--;
-		history->n_in_series = 0;
-		history->n_follow_ups = N_FOLLOW_UPS;
-	}
-	history->is_intermittent &= history->score > 0;
-	if (!history->is_failing)
-		set_passing(history);
-}
-
 static void score_bad_probe(struct probe_history *history, const struct probe_sample *sample)
 {
 	enum reach_outcome outcome = (enum reach_outcome)sample->outcome;
 	bool is_timeout = outcome == REACH_TIMEOUT || outcome == REACH_STALLED;
 
-	history->is_intermittent |= history->score > 0 && history->n_failed == 1;
-	history->score = MIN(history->score + SCORE_FAILURE, (uint32_t)SCORE_MAX);
-	history->n_follow_ups = N_FOLLOW_UPS;
-	if (history->score >= (history->result.is_suspect ? SCORE_FAILURE + 1 : SCORE_SUSPECT))
-		history->suspect_until = mono_add_ms(sample->ended_at, SUSPECT_MS);
-	/* At the steady pace, peers with the same intermittent fault would long seem healthy. */
-	if (!history->is_failing && history->score >= SCORE_SUSPECT)
-		history->peers->n_to_check = N_PEERS_TO_CHECK;
-	if (!history->is_failing && history->score >= SCORE_FAILING) {
-		history->is_failing = true;
-		history->score = SCORE_MAX;
+	if (history->score > 0 && history->state == CLIENT_PROBE_PASSING) {
+		history->state = CLIENT_PROBE_SUSPECT;
+		history->first_failed_at = sample->ended_at;
+		history->peers->n_to_check = SCORE_FAILING;
 	}
+	history->is_intermittent |= history->score > 0 && history->n_failed == 1;
+	history->score = MIN(history->score + SCORE_BAD_PROBE, (uint32_t)SCORE_FAILING);
+	if (history->score == SCORE_FAILING)
+		history->state = CLIENT_PROBE_FAILING;
 	if (outcome == REACH_OK || (is_timeout && history->is_intermittent))
 		outcome = REACH_UNRELIABLE;
-	if (history->is_failing)
+	if (history->state == CLIENT_PROBE_FAILING)
 		set_failing(history, outcome);
 }
 
@@ -149,14 +97,19 @@ static void judge_by_score(struct probe_history *history, const struct probe_sam
 	if (sample->outcome == REACH_OK)
 		learn_usual_duration(history, sample);
 	count_in_a_row(history, sample,
-		       sample->outcome == REACH_OK && sample->elapsed_ms < late_after_ms(history));
-	if (history->n_passed)
-		score_good_probe(history);
-	else
+		       sample->outcome == REACH_OK &&
+			       sample->elapsed_ms < history->usual_ms + PROBE_LATE_MS);
+	if (history->n_failed)
 		score_bad_probe(history, sample);
-	count_series(history, sample);
-	history->result.is_suspect =
-		!history->is_failing && mono_before(sample->ended_at, history->suspect_until);
+	else
+		history->score -= history->score > 0;
+	if (history->n_passed >= SCORE_FAILING) {
+		history->state = CLIENT_PROBE_PASSING;
+		history->is_intermittent = false;
+	}
+	if (history->n_passed && history->state != CLIENT_PROBE_FAILING)
+		set_passing(history);
+	history->result.is_suspect = history->state == CLIENT_PROBE_SUSPECT;
 }
 
 bool probe_history_add(struct probe_history *history, const struct probe_sample *sample)
@@ -193,15 +146,10 @@ bool probe_history_is_unsettled(const struct probe_history *history)
 	if (history->layer == LAYER_BASIC)
 		return history->n_passed ? history->result.outcome != REACH_OK
 					 : history->n_failed < (history->fall ?: REACH_FALL);
-	if (history->n_passed)
-		return history->score || history->n_follow_ups;
-	return history->n_failed && !history->is_failing;
-}
-
-void probe_history_add_connect(struct probe_history *history, const struct probe_sample *connect)
-{
-	if (mono_diff_ms(connect->ended_at, connect->began_at) >= MS_PER_S)
-		history->n_follow_ups = N_FOLLOW_UPS;
+	if (history->n_failed)
+		return history->state != CLIENT_PROBE_FAILING;
+	return history->score || history->state != CLIENT_PROBE_PASSING ||
+	       history->peers->n_to_check;
 }
 
 /* An immediate reset takes as long as a timeout, so that a brief fault cannot fill the score. */
@@ -209,13 +157,13 @@ uint32_t probe_history_interval_ms(const struct probe_history *history)
 {
 	if (!probe_history_is_unsettled(history))
 		return CLIENT_PROBE_INTERVAL_MS;
-	return history->n_failed ? LATE_MS : FOLLOW_UP_MS;
+	return history->n_failed ? PROBE_LATE_MS : FOLLOW_UP_MS;
 }
 
 /* A late probe is worth waiting for only to learn a new usual duration. */
 uint32_t probe_history_timeout_ms(const struct probe_history *history)
 {
-	if (history->is_failing || !history->usual_ms)
-		return MAX_TIMEOUT_MS;
-	return MIN(late_after_ms(history), (uint32_t)MAX_TIMEOUT_MS);
+	if (history->state == CLIENT_PROBE_FAILING || !history->usual_ms)
+		return CLIENT_PROBE_TIMEOUT_MS;
+	return MIN(history->usual_ms + PROBE_LATE_MS, (uint32_t)CLIENT_PROBE_TIMEOUT_MS);
 }

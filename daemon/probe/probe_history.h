@@ -8,12 +8,10 @@
 #include "cluster/records/address_probe_record.h"
 #include "core/base/clock.h"
 
-enum { CLIENT_PROBE_INTERVAL_MS = 2000 }; /* while the result is steady */
-
 /* Shared by a vantage point's targets of one kind. Starts zeroed. */
 struct probe_peers {
-	mono_t passed_at;    /* when their last good probe, or series of client probes, began */
-	uint32_t n_to_check; /* how many of them are still to be checked for another's fault */
+	mono_t passed_at;    /* when the last probe began that showed one of them to be good */
+	uint32_t n_to_check; /* the good client probes that this takes, after one had trouble */
 };
 
 struct probe_history {
@@ -28,10 +26,10 @@ struct probe_history {
 	uint32_t n_failed, n_passed, n_inconclusive; /* in a row */
 	mono_t first_failed_at;
 	/* Of client probes: */
-	uint32_t score, n_follow_ups;
-	uint32_t n_in_series; /* good probes since series_began_at */
-	bool is_failing, is_intermittent;
-	mono_t series_began_at, suspect_until, period_ends_at;
+	enum { CLIENT_PROBE_PASSING, CLIENT_PROBE_SUSPECT, CLIENT_PROBE_FAILING } state;
+	uint32_t score;
+	bool is_intermittent; /* since it last was CLIENT_PROBE_PASSING */
+	mono_t period_ends_at;
 	uint32_t usual_ms, period_min_ms; /* 0: none yet */
 };
 
@@ -48,8 +46,6 @@ bool probe_history_is_unsettled(const struct probe_history *history);
 
 /* ---- client probes ---- */
 
-/* Asks for follow-up probes if the half-open connect to the same port needed a second SYN. */
-void probe_history_add_connect(struct probe_history *history, const struct probe_sample *connect);
 /* The time from the start of the last probe to that of the next, and the next one's timeout. */
 uint32_t probe_history_interval_ms(const struct probe_history *history);
 uint32_t probe_history_timeout_ms(const struct probe_history *history);

@@ -11,6 +11,8 @@
  */
 #include "daemon/probe/prober_priv.h"
 
+#include "cluster/model/thresholds.h"
+
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
 	[REGION_PROBES]       = { "meridian_probe_looks_total",         METRIC_COUNTER, "Counts the probes (looks) that this member sent to a service in another region." },
@@ -245,7 +247,7 @@ static void monitor_schedule(struct monitor *mon)
 
 static void refresh_region_result(struct monitor *mon)
 {
-	int64_t ttl_ms = STALE_PROBES * (monitor_interval_ms(mon) + mon->request->timeout_ms);
+	int64_t ttl_ms = PROBE_MAX_FAILED * (monitor_interval_ms(mon) + mon->timeout_ms);
 	uint32_t n_failed = mon->history.n_failed;
 
 	loop_timer_set(&mon->expiry, prober_in_ms(mon->prober, ttl_ms));
@@ -291,34 +293,16 @@ static void end_region_run(struct probe_run *run, const struct http_probe_result
 	}
 }
 
-/* Returns the monitor of a client probe at the run's address and port, or NULL. */
-static struct monitor *find_layer_monitor(const struct probe_run *run, enum reach_layer layer)
+/* A TLS handshake has also shown the certificate. */
+static void add_certificate_sample(const struct probe_run *run, struct probe_sample sample)
 {
-	struct monitor *mon = monitor_find(
-		run->mon->set, reach_layer_key(&run->mon->addr, layer, run->client.host));
+	struct monitor *mon =
+		monitor_find(run->mon->set,
+			     reach_layer_key(&run->mon->addr, LAYER_CERTIFICATE, run->client.host));
 
-	return mon && mon->is_assigned ? mon : NULL;
-}
-
-/* A handshake has shown the certificate, and a half-open connect may have shown packet loss. */
-static void inform_other_layers(const struct probe_run *run, struct probe_sample sample)
-{
-	struct monitor *other;
-
-	if (run->client.layer == LAYER_TLS &&
-	    (run->client.certificate >= 0 || sample.outcome < 0)) {
-		other = find_layer_monitor(run, LAYER_CERTIFICATE);
-		sample.outcome = run->client.certificate;
-		if (other && probe_history_add(&other->history, &sample))
-			monitor_set_publish_soon(other->set);
-	} else if (run->tcp.fn) {
-		other = find_layer_monitor(run, LAYER_TLS)
-				?: find_layer_monitor(run, LAYER_CLEARTEXT);
-		if (!other)
-			return;
-		probe_history_add_connect(&other->history, &sample);
-		monitor_schedule(other);
-	}
+	sample.outcome = run->client.certificate;
+	if (mon && mon->is_assigned && probe_history_add(&mon->history, &sample))
+		monitor_set_publish_soon(mon->set);
 }
 
 /* `outcome` is an enum reach_outcome, or negative if the run was inconclusive. */
@@ -329,8 +313,6 @@ static void end_address_run(int outcome, void *arg)
 
 	if (outcome == REACH_RESET && mon->may_refuse)
 		outcome = -EACCES;
-	if (outcome == REACH_TIMEOUT && run->has_stalled)
-		outcome = -EIO;
 	if (mon->is_inverted && outcome >= 0)
 		outcome = outcome == REACH_OK ? REACH_INVERTED : REACH_OK;
 	const struct probe_sample sample = { outcome, run->began_at, loop_now(mon->prober->loop),
@@ -340,7 +322,8 @@ static void end_address_run(int outcome, void *arg)
 	metric_add(mon->prober->metrics, ADDRESS_FAILED, outcome > 0);
 	if (probe_history_add(&mon->history, &sample))
 		monitor_set_publish_soon(mon->set);
-	inform_other_layers(run, sample);
+	if (run->client.layer == LAYER_TLS && (run->client.certificate >= 0 || outcome < 0))
+		add_certificate_sample(run, sample);
 	probe_run_free(run);
 	if (!monitor_overlaps_runs(mon)) {
 		loop_timer_set(&mon->due, mono_add_ms(sample.began_at, monitor_interval_ms(mon)));
@@ -361,15 +344,17 @@ static void end_address_run(int outcome, void *arg)
 static void end_http_run(const struct http_probe_result *result, void *arg)
 {
 	struct probe_run *run = OBJ_CAST(struct probe_run, arg, RUN_KIND);
+	const struct http_probe_result stalled = { PROBE_INCONCLUSIVE, .addr = result->addr,
+						   .reason = "the probing process was stalled" };
 
+	if (run->has_stalled && result->detail == REACH_TIMEOUT)
+		result = &stalled;
 	if (run->mon->target)
 		end_region_run(run, result);
+	else if (result->outcome == PROBE_INCONCLUSIVE && result->detail != REACH_NO_ROUTE)
+		end_address_run(-EIO, run);
 	else
-		end_address_run(result->outcome == PROBE_INCONCLUSIVE &&
-						result->detail != REACH_NO_ROUTE
-					? -EIO
-					: (int)result->detail,
-				run);
+		end_address_run((int)result->detail, run);
 }
 
 /* ---- the start of a run ---- */
@@ -431,7 +416,7 @@ static void probe_run_start(struct monitor *mon, struct probe_queue *queue)
 	} else if (http_probe_new(&prober->sender, mon->request, &target, end_http_run, run,
 				  &run->http) < 0) {
 		end_http_run(&no_memory, run);
-	} else if (mon->history.fall) {
+	} else {
 		loop_timer_init(&run->halfway, prober->loop, on_probe_run_halfway, run);
 		loop_timer_set(&run->halfway, prober_in_ms(prober, mon->timeout_ms / 2));
 	}
@@ -571,10 +556,11 @@ void monitor_set_begin_update(struct monitor_set *set, uint64_t inputs_hash)
 		mon->is_assigned = false;
 }
 
-/* A monitor that stays keeps its history. Returns the number of those assigned. */
+/* A monitor that stays keeps its history, and so does a failing client probe while its edge
+ * restarts. Returns the number of those assigned. */
 int64_t monitor_set_end_update(struct monitor_set *set)
 {
-	mono_t expires_at = prober_in_ms(set->prober, KEEP_HISTORY_MS);
+	mono_t expires_at = prober_in_ms(set->prober, NO_EVIDENCE_MS);
 	struct monitor *mon, *next;
 	int64_t n_assigned = 0, n_kept = 0;
 
@@ -582,7 +568,8 @@ int64_t monitor_set_end_update(struct monitor_set *set)
 		if (mon->is_assigned) {
 			monitor_schedule(mon);
 			n_assigned++;
-		} else if (mon->history.is_failing && n_kept++ < ASSIGNMENT_MAX_CLIENT) {
+		} else if (mon->history.state == CLIENT_PROBE_FAILING &&
+			   n_kept++ < ASSIGNMENT_MAX_CLIENT) {
 			monitor_stop(mon);
 			loop_timer_set(&mon->expiry, mono_min(mon->expiry.at, expires_at));
 		} else {

@@ -7,6 +7,8 @@
 
 #include <sys/resource.h>
 
+#include "cluster/model/thresholds.h"
+
 /* ---- assigning regions ---- */
 
 struct region_selection {
@@ -38,6 +40,7 @@ static void on_region_probe_request(const struct probe_request *request, void *a
 		mon->request = request;
 		mon->target = request->targets[i];
 		mon->interval_ms = request->interval_ms;
+		mon->timeout_ms = request->timeout_ms;
 	}
 }
 

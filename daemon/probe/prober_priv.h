@@ -28,12 +28,6 @@ enum {
 	LOCAL_BURST_MS = 20,
 	BATCH_MS = 50, /* results that change together are published together */
 	RETRY_MS = 10000,
-	STALE_PROBES = 3, /* a region's result expires after this many probes fail to refresh it */
-	/* A failing client probe's history outlasts a restart or a drain of its edge this long. */
-	KEEP_HISTORY_MS = 10 * 60 * 1000,
-	/* While its result is steady, an HTTP probe runs this much less often if the default probe
-	 * watches the same port. This spares the origins, also when they are overloaded. */
-	RELAXED_FACTOR = 5,
 	N_PEER_SLOTS = 1024,
 	MAX_UNDISPUTED = 512, /* passing local results that are published */
 	ARENA_BYTES = 32 * 1024 * 1024,
@@ -88,7 +82,7 @@ struct probe_run {
 	size_t n_connections;
 	bool probes_all; /* addresses of its region */
 	struct http_probe *http;
-	struct loop_timer halfway; /* to the timeout of a local HTTP probe */
+	struct loop_timer halfway; /* to the timeout of an HTTP probe */
 	bool has_stalled;          /* this process did not run from then until the timeout */
 	struct tcp_probe tcp;
 	struct client_probe client;

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"

@@ -28,7 +28,6 @@ bool vantage_is_selected(struct vantage *vantage, const char *service, const cha
 /* The per-address probes that one member runs. */
 
 enum {
-	DEFAULT_PROBE_VANTAGE_POINTS = 3,
 	ASSIGNMENT_MAX_HTTP = 1024,   /* of REACH_MAX_RESULTS */
 	ASSIGNMENT_MAX_CLIENT = 1024, /* likewise, of client probes */
 };

@@ -6,7 +6,7 @@
 
 #include "core/state/state_file.h"
 
-enum { MAX_FILE_BYTES = 4096, MAX_CRASHES = 4, FIRST_HOLD_S = 30 };
+enum { MAX_FILE_BYTES = 4096, MAX_CRASHES = 255 };
 
 unsigned crash_loop_count(const char *path)
 {
@@ -22,12 +22,6 @@ unsigned crash_loop_count(const char *path)
 	json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
 	json_int_t n = json_integer_value(json_object_get(root, "crashes"));
 	return n < 0 ? 1 : n < MAX_CRASHES ? (unsigned)n + 1 : MAX_CRASHES;
-}
-
-/* At most 120 s, because /healthz fails meanwhile, and a Kubernetes startup probe must pass. */
-unsigned crash_loop_hold_s(unsigned n_crashes)
-{
-	return n_crashes < 2 ? 0 : (unsigned)FIRST_HOLD_S << (n_crashes - 2);
 }
 
 void crash_loop_mark_running(const char *path, unsigned n_crashes)

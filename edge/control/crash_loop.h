@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * crash_loop: counts consecutive crashes in a file that exists only while the edge runs. A clean
- * stop, a binary upgrade and a run of CRASH_LOOP_STABLE_S each reset the count. Control thread
+ * stop, a binary upgrade and a run of FAULT_MEMORY_S each reset the count. Control thread
  * only. An empty path means that nothing is counted.
  */
 #pragma once
 
-enum { CRASH_LOOP_STABLE_S = 300 };
-
 /* The number of crashes in a row before this start. Removes the file. */
 unsigned crash_loop_count(const char *path);
-/* How long the edge must run after them before it gets clients again. */
-unsigned crash_loop_hold_s(unsigned n_crashes);
 void crash_loop_mark_running(const char *path, unsigned n_crashes);
 void crash_loop_mark_stopped(const char *path);

@@ -4,6 +4,7 @@
  */
 #include "edge/control/self_check.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/hash_table.h"
 #include "edge/conf/memory_check.h"
 #include "edge/control/control_priv.h"
@@ -14,12 +15,6 @@
 
 enum {
 	STEP_MS = 1000,
-	FULL_MIN_SEEN = 3,
-	FULL_HOLD_S = 30,
-	STUCK_HOLD_S = 10,
-	STILL_FULL_PCT = 90,
-	STILL_FULL_MAX_S = 120,
-	STARTUP_PROBE_S = 15,
 	MAX_LOOKUPS =
 		250000, /* of a service at a peer, in one step; beyond it, services take turns */
 	MAX_SERVICE_PROBLEMS = 20, /* of each kind */
@@ -31,6 +26,7 @@ struct impaired_service {
 	enum health_state health; /* HEALTH_UP: the fault is over */
 	uint16_t share_pct;       /* marks the kind of fault */
 	unsigned seen_at_s;       /* when the configuration last had the service */
+	unsigned in_dns_at_s;     /* when it last was not withdrawn */
 	char name[];
 };
 
@@ -43,9 +39,9 @@ struct self_check {
 	struct fd_reserve fds;
 	unsigned refusal_causes; /* the latest, while they are of interest */
 	unsigned full_at_s;      /* when it last refused a client, or would have */
-	struct fault_hold full, stuck;
+	struct fault_hold full;
 	char crashes_path[SMALL_FILE_PATH_MAX];
-	unsigned n_crashes;
+	unsigned crash_hold_s; /* how long it must run before it gets clients */
 	struct host_certs certs;
 	struct impaired_service *services;
 	size_t n_impaired, n_withdrawn; /* services */
@@ -81,16 +77,16 @@ static void collect_refusals(struct self_check *check)
 	if (causes)
 		check->full_at_s = check->uptime_s;
 	else if (cannot_evict && check->refusal_causes &&
-		 check->uptime_s - check->full_at_s < STILL_FULL_MAX_S)
+		 check->uptime_s - check->full_at_s < MAX_HOLD_S)
 		causes = check->refusal_causes & limits_used_to_pct(check, STILL_FULL_PCT);
-	fault_hold_step(&check->full, causes != 0, FULL_MIN_SEEN, FULL_HOLD_S);
+	fault_hold_step(&check->full, causes != 0);
 	if (causes || !(check->full.left_s || check->full.history))
 		check->refusal_causes = causes;
 }
 
 static bool is_crash_looping(const struct self_check *check)
 {
-	return check->uptime_s < crash_loop_hold_s(check->n_crashes);
+	return check->uptime_s < check->crash_hold_s;
 }
 
 static enum self_fault edge_wide_fault(const struct self_check *check)
@@ -99,14 +95,12 @@ static enum self_fault edge_wide_fault(const struct self_check *check)
 		return SELF_FAULT_BROKEN;
 	if (fault_hold_is_acute(&check->full))
 		return SELF_FAULT_FULL;
-	if (check->stuck.left_s)
-		return SELF_FAULT_WAS_BROKEN;
 	return check->full.left_s ? SELF_FAULT_WAS_FULL : SELF_FAULT_NONE;
 }
 
 static const char *self_fault_cause(const struct self_check *check)
 {
-	if (check->stuck.left_s)
+	if (check->control->daemon.liveness.has_stuck_worker)
 		return "a worker thread has been stuck";
 	if (is_crash_looping(check))
 		return "the edge has crashed repeatedly";
@@ -132,6 +126,7 @@ static struct impaired_service *impaired_add(struct self_check *check, const cha
 		return NULL;
 	memcpy(service->name, name, strlen(name) + 1);
 	service->health = HEALTH_UP;
+	service->in_dns_at_s = check->uptime_s;
 	service->for_edge.is_starting = check->uptime_s == 0 && check->control->daemon.cluster;
 	service->for_edge.is_out = service->for_edge.is_starting && is_crash_looping(check);
 	service->for_certificate.is_starting = service->for_edge.is_starting;
@@ -174,9 +169,17 @@ static bool step_service_fault(struct self_check *check, const char *name,
 	return service->health != health || service->share_pct != share_pct;
 }
 
+/* A fault is critical until cached DNS answers have expired. */
+static bool clients_have_left(const struct self_check *check,
+			      const struct impaired_service *service)
+{
+	return service && check->uptime_s - service->in_dns_at_s >= FIRST_HOLD_S;
+}
+
 static void prune_and_count_impaired(struct self_check *check)
 {
 	struct impaired_service *service, *next;
+	size_t n_left = 0;
 
 	check->n_impaired = check->n_withdrawn = 0;
 	TABLE_FOREACH (check->services, service, next) {
@@ -188,7 +191,12 @@ static void prune_and_count_impaired(struct self_check *check)
 		}
 		check->n_impaired += service->health != HEALTH_UP;
 		check->n_withdrawn += service->health == HEALTH_DOWN;
+		if (service->health != HEALTH_DOWN)
+			service->in_dns_at_s = check->uptime_s;
+		n_left += clients_have_left(check, service);
 	}
+	check->control->daemon.liveness.has_no_clients =
+		n_left && n_left == check->control->config->edge->n_services;
 }
 
 static void report_self_faults(struct self_check *check)
@@ -232,11 +240,9 @@ static void on_self_check_timer(void *arg)
 	struct self_check *check = arg;
 	bool was_full = self_check_is_full(check);
 
-	if (++check->uptime_s == CRASH_LOOP_STABLE_S && check->n_crashes)
+	if (++check->uptime_s == FAULT_MEMORY_S)
 		crash_loop_mark_running(check->crashes_path, 0);
 	collect_refusals(check);
-	fault_hold_step(&check->stuck, check->control->daemon.liveness.has_stuck_worker, 1,
-			STUCK_HOLD_S);
 	step_service_faults(check);
 	if (self_check_is_full(check) != was_full) /* a full edge offers no client probes */
 		edge_report_services(check->control);
@@ -265,8 +271,7 @@ void self_check_adjust(const struct self_check *check, struct service_report *re
 const char *self_check_unready(const struct self_check *check)
 {
 	/* A failed Kubernetes startup probe restarts the edge, which fixes no certificate. */
-	if (check->uptime_s < crash_loop_hold_s(check->n_crashes) + STARTUP_PROBE_S &&
-	    !edge_wide_fault(check))
+	if (check->uptime_s < check->crash_hold_s + STARTUP_PROBE_S && !edge_wide_fault(check))
 		return NULL;
 	return check->n_withdrawn && check->n_withdrawn == check->control->config->edge->n_services
 		       ? self_fault_cause(check)
@@ -288,10 +293,11 @@ static void list_refusal_problems(struct problem_list *list, const struct self_c
 				   "raise net.core.somaxconn" },
 	};
 	bool is_current = check->full.history != 0;
+	bool is_critical = is_current && !check->control->daemon.liveness.has_no_clients;
 
 	for (size_t i = 0; check->full.left_s && i < ARRAY_LEN(causes); i++) {
 		if (check->refusal_causes & causes[i].cause)
-			problem_add(list, is_current ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+			problem_add(list, is_critical ? PROBLEM_CRITICAL : PROBLEM_WARNING,
 				    "edge_full", "The edge %s %s",
 				    is_current ? "refuses clients because it is"
 					       : "recently refused clients because it was",
@@ -308,9 +314,10 @@ static void list_service_problems(struct problem_list *list, const struct self_c
 		const struct service_conf *service = &edge->services[i];
 		const char *text = host_certs_problem(&check->certs, service->name), *pool;
 		bool is_fault = host_certs_fault(&check->certs, service->name) != SELF_FAULT_NONE;
+		bool is_out = clients_have_left(check, impaired_find(check, service->name));
 
 		if (text && (is_fault ? n_certs++ : n_uncovered++) < MAX_SERVICE_PROBLEMS)
-			problem_add(list, is_fault ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+			problem_add(list, is_fault && !is_out ? PROBLEM_CRITICAL : PROBLEM_WARNING,
 				    "service_certificate", "%s", text);
 		/* It is normal in a standby or drained region. `service_down` pages if none is
 		 * left. */
@@ -339,13 +346,9 @@ static void list_self_check_problems(struct problem_list *list, void *arg)
 	list_service_problems(list, check);
 	if (memory_check(config->conf, config->edge, text))
 		problem_add(list, PROBLEM_WARNING, "memory", "Too little memory: %s", text);
-	if (check->stuck.left_s && !check->control->daemon.liveness.has_stuck_worker)
-		problem_add(list, PROBLEM_WARNING, "worker_stuck",
-			    "A worker thread was stuck recently: check for a slow disk or CPU "
-			    "starvation");
 	if (is_crash_looping(check))
 		problem_add(
-			list, PROBLEM_CRITICAL, "crash_loop",
+			list, PROBLEM_WARNING, "crash_loop",
 			"The edge has restarted after repeated crashes: look for process.crashed "
 			"in its log, and for the OOM killer in the kernel's log");
 }
@@ -386,9 +389,10 @@ void self_check_start(struct self_check *check)
 
 	self_check_path(control->initial->edge, "crashes.json", check->crashes_path);
 	self_check_path(control->initial->edge, "certified-hosts.json", check->certs.path);
-	check->n_crashes =
+	unsigned n_crashes =
 		control->daemon.features.env.is_upgrade ? 0 : crash_loop_count(check->crashes_path);
-	crash_loop_mark_running(check->crashes_path, check->n_crashes);
+	check->crash_hold_s = fault_hold_s(n_crashes ? n_crashes - 1 : 0); /* one is no loop */
+	crash_loop_mark_running(check->crashes_path, n_crashes);
 	step_service_faults(check);
 	problem_source_add(&check->problems);
 	loop_timer_set(&check->timer, mono_add_ms(loop_now(control->loop), STEP_MS));

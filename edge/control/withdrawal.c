@@ -5,42 +5,38 @@
  */
 #include "edge/control/withdrawal.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
-
-enum {
-	HISTORY_MASK = (1 << 10) - 1,
-	ACUTE_STEPS = 3,
-	MAX_HOLD_S = 120,
-	FORGET_HOLD_S = 600,
-	LEAVE_STEPS = 4, /* for the reports of edges that fail at the same time to arrive */
-	RETURN_STEPS = 2,
-	MIN_START_STEPS = 2,
-	MAX_START_STEPS = 5,
-	STAY_S = 300,
-};
 
 /* ---- hold times ---- */
 
-void fault_hold_step(struct fault_hold *hold, bool is_seen, int min_seen, unsigned first_hold_s)
+void fault_hold_step(struct fault_hold *hold, bool is_seen)
 {
-	hold->history = (hold->history << 1 | is_seen) & HISTORY_MASK;
-	bool is_repeated = is_seen && __builtin_popcount(hold->history) >= min_seen;
+	hold->history = (hold->history << 1 | is_seen) & ((1U << FULL_WINDOW_S) - 1);
+	bool is_repeated = is_seen && __builtin_popcount(hold->history) >= FULL_MIN_SEEN;
 
 	if (hold->left_s) {
-		hold->left_s = is_repeated ? hold->hold_s : hold->left_s - 1;
+		hold->left_s = is_repeated ? fault_hold_s(hold->n_faults) : hold->left_s - 1;
 	} else if (is_repeated) {
-		hold->hold_s =
-			hold->hold_s ? MIN(2 * hold->hold_s, (unsigned)MAX_HOLD_S) : first_hold_s;
-		hold->left_s = hold->hold_s;
+		hold->left_s = fault_hold_s(++hold->n_faults);
 		hold->quiet_s = 0;
-	} else if (++hold->quiet_s == FORGET_HOLD_S) {
-		hold->hold_s = 0;
+	} else if (++hold->quiet_s == FAULT_MEMORY_S) {
+		hold->n_faults = 0;
 	}
+}
+
+unsigned fault_hold_s(unsigned n_faults)
+{
+	unsigned hold_s = n_faults ? FIRST_HOLD_S : 0;
+
+	while (hold_s < MAX_HOLD_S && n_faults-- > 1)
+		hold_s *= 2;
+	return hold_s;
 }
 
 bool fault_hold_is_acute(const struct fault_hold *hold)
 {
-	return hold->left_s && hold->hold_s - hold->left_s < ACUTE_STEPS;
+	return hold->left_s && fault_hold_s(hold->n_faults) - hold->left_s + 1 < WITHDRAW_AFTER_S;
 }
 
 /* ---- peers ---- */
@@ -156,17 +152,6 @@ static bool peers_can_take_over(const struct peer_counts *counts, enum self_faul
 	       counts->all[PEER_HEALTHY] > counts->all[PEER_IMPAIRED] + counts->all[PEER_WITHDRAWN];
 }
 
-static unsigned steps_before_change(const struct withdrawal *withdrawal,
-				    const struct peer_counts *counts)
-{
-	if (withdrawal->is_starting)
-		return counts->all[PEER_HEALTHY] || counts->all[PEER_IMPAIRED] ? MIN_START_STEPS
-									       : MAX_START_STEPS;
-	if (withdrawal->is_out)
-		return RETURN_STEPS;
-	return counts->gateways[PEER_WITHDRAWN] ? 1 : LEAVE_STEPS;
-}
-
 void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 		     const struct withdrawal_peers *peers, const char *service,
 		     bool ignores_certificates)
@@ -184,12 +169,15 @@ void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 	const struct peer_counts counts = count_peer_states(peers, service, is_full, least_mark);
 	bool is_out = (withdrawal->is_out || may_leave) && peers_can_take_over(&counts, fault);
 
-	/* An older edge reports as healthy with the same certificate. An upgrade must move nobody.
-	 */
+	/* An older edge reports as healthy with the same certificate. */
 	is_out &= fault != SELF_FAULT_NEVER_VALID || !peers->has_older_edge;
+	/* Its gateway has waited already, and a return needs no wait. */
+	bool waits = withdrawal->is_starting || (is_out && !counts.gateways[PEER_WITHDRAWN]);
+
 	if (is_out == withdrawal->is_out && !withdrawal->is_starting)
 		withdrawal->n_steps = 0;
-	else if (++withdrawal->n_steps >= steps_before_change(withdrawal, &counts))
-		*withdrawal = (struct withdrawal){ .is_out = is_out,
-						   .stay_s = is_full && !is_out ? STAY_S : 0 };
+	else if (!waits || ++withdrawal->n_steps >= WITHDRAW_AFTER_S)
+		*withdrawal =
+			(struct withdrawal){ .is_out = is_out,
+					     .stay_s = is_full && !is_out ? FAULT_MEMORY_S : 0 };
 }

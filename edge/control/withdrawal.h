@@ -15,11 +15,13 @@
 struct fault_hold {
 	uint32_t history; /* bit i: the symptom was seen i steps ago */
 	unsigned left_s;  /* 0: no fault */
-	unsigned hold_s, quiet_s;
+	unsigned n_faults, quiet_s;
 };
-/* The wait begins again whenever the symptom was seen in `min_seen` of the last 10 steps. */
-void fault_hold_step(struct fault_hold *hold, bool is_seen, int min_seen, unsigned first_hold_s);
-/* Whether there is a fault, and its wait began in the last 3 steps. */
+/* The wait begins again whenever the symptom was seen in several recent steps. */
+void fault_hold_step(struct fault_hold *hold, bool is_seen);
+/* The wait after that many faults in a row. */
+unsigned fault_hold_s(unsigned n_faults);
+/* Whether there is a fault, and its symptom is too recent to be over. */
 bool fault_hold_is_acute(const struct fault_hold *hold);
 
 /* The other edges that take clients, grouped by equal reports. */
@@ -39,7 +41,6 @@ bool withdrawal_find_peers(const struct view *view, struct withdrawal_peers *ret
 enum self_fault {
 	SELF_FAULT_NONE,
 	SELF_FAULT_WAS_FULL,    /* only the hold time remains */
-	SELF_FAULT_WAS_BROKEN,  /* likewise */
 	SELF_FAULT_FULL,        /* may be caused by the clients, and follow them */
 	SELF_FAULT_BROKEN,      /* a stuck worker, a crash loop, or another certificate fault */
 	SELF_FAULT_NEVER_VALID, /* an expired certificate, which clients may be ignoring */

@@ -133,6 +133,7 @@ static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
 		.n_answers = steer->answers,
 	};
 	name->explores = steer->explore && steer_is_by_distance(name);
+	name->has_probe = steer->probe.set;
 	if (name->policy == STEER_WEIGHTED && (!steer->n_weights || steer->n_regions))
 		conf_error(conf, &steer->policy,
 			   "`policy: weighted` needs `weights`, and does not take `regions`");

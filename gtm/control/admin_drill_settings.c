@@ -131,7 +131,7 @@ static json_t *drill_regions_json(struct gtm_control *control, size_t index)
 				  find_service_edge(control->daemon.view, region, name->service),
 				  "return_after_ms", return_after_ms, "slow_start_ms",
 				  (json_int_t)recovery.slow_start_ms, "flap_penalty_ms",
-				  recovery.wait_ms - return_after_ms + recovery.damping_ms));
+				  recovery.wait_ms - return_after_ms));
 	}
 	return regions;
 }

@@ -10,7 +10,6 @@
 #include "gtm/conf/probe_target_select.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/control_priv.h"
-#include "gtm/policy/probe_hold.h"
 
 enum { REVIEW_MS = 250, MAX_PAUSE_MS = 1000, SAVE_MS = 1000 };
 
@@ -171,8 +170,6 @@ static void on_probes_timer(void *arg)
 	if (r == 0 &&
 	    !span_eq(buf_span(&requests), self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
 		r = publish_probe_record(control, RECORD_PROBE_REQUESTS, buf_span(&requests));
-	if (r == 0 && (view || !control->initial->gtm->cluster.set))
-		probe_hold_end_unprobed(control->planner, buf_span(&requests));
 	/* Saved verdicts apply from the first query on, which needs a view. */
 	if (r == 0 && !control->daemon.view && !control->initial->gtm->cluster.set &&
 	    has_address_targets(control->probes))

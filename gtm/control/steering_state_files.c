@@ -52,7 +52,7 @@ static void load_probe_holds(struct gtm_control *control)
 			? state_file_load(&state_plain_cache, path, &file)
 			: -ENOENT;
 	if (r == 0)
-		r = probe_hold_load(control->planner, buf_span(&file), loop_now(control->loop));
+		probe_hold_load(control->planner, buf_span(&file), loop_now(control->loop));
 	if (r < 0 && r != -ENOENT)
 		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
 			 kv_str("then", "the state is rebuilt from probe results"));

@@ -215,12 +215,11 @@ const char *active_passive_obstacle(const struct planner *planner, size_t servic
 	return site_obstacle(planner, planner->services[service].sites[region]);
 }
 
-/* Edges drain before they stop and while they catch up. Without flap damping, only a failure that
- * began with a drain has BLAME_OWN. */
+/* Edges drain before they stop and while they catch up. */
 static bool site_is_restarting(const struct planner_site *site)
 {
 	return !site->health.is_up && !site->signals.edges.any_fails &&
-	       (site->health.blame == BLAME_OWN || site->finding == FINDING_DRAINING ||
+	       (site->health.cause == FINDING_DRAINING || site->finding == FINDING_DRAINING ||
 		site->signals.edges.any_starts);
 }
 

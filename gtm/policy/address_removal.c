@@ -1,182 +1,210 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * address_removal: an update lists the targets, counts the votes on each, sums them up by
- * address, port and family, and then evaluates each target.
+ * address_removal: an update lists the targets, counts the votes on each, and groups it with its
+ * peers. probe_judge() then gives the verdict, and failback.h times the return.
  */
-#include "gtm/policy/address_removal_priv.h"
+#include "gtm/policy/address_removal.h"
 
 #include <math.h>
 
 #include "cluster/model/error_report.h"
+#include "cluster/model/thresholds.h"
 #include "core/base/cursor.h"
 #include "core/base/error.h"
+#include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "gtm/policy/failover_failback.h"
 
 enum {
-	/* Weak evidence must last this long, so that the other vantage points can report. */
-	CONFIRM_MS = 1500,
-	OBJECTION_MS = 3000, /* other GTMs publish a passing local probe only once it is disputed */
-	/* A failing client probe waits this long, to show whether the fault reaches all addresses.
-	 * It waits longer if the fault has reached a second region. */
-	LOCAL_FAULT_WAIT_MS = 6000,
-	INTERMITTENT_WAIT_MS = 8000, /* such a fault takes longer to show at other addresses */
-	WIDE_FAULT_WAIT_MS = 20000,
-	/* A removal this shortly before an edge fell silent was part of the same outage. */
-	SAME_OUTAGE_MS = 30000,
-	NO_EVIDENCE_MS = 5 * 60 * 1000, /* a removed address returns after this */
-	FORGET_MS = 24 * 3600 * 1000,
-	MAX_IDLE_ENTRIES = 65536, /* remembered, but not among the present targets */
+	/* These limit the memory for targets that are no longer listed. */
+	MAX_IDLE_MS = 24 * 3600 * 1000,
+	MAX_IDLE_ENTRIES = 65536,
 	SCRATCH_BYTES = 256 * 1024 * 1024,
 };
-#define MAX_PENALTY 8.0
 enum { SAVED_HAS_WORKED = 0x80, SAVED_IS_OUT = 0x40, SAVED_OUTCOME = 0x0f };
+_Static_assert(N_REACH_OUTCOMES == SAVED_OUTCOME + 1, "each saved value is an outcome");
+
+/* The targets that have something in common, during one update. */
+struct target_group {
+	UT_hash_handle hh;
+	uint64_t key;
+	bool any_ok, any_unknown;
+	uint64_t regions;           /* with targets that are expected to work */
+	uint64_t troubled_regions;  /* with troubled client probes that have removed nothing yet */
+	uint64_t passing_regions;   /* with a passing static address, endpoint or certificate */
+	struct address_votes votes; /* of the targets that use one probe */
+	const struct probe_state *failed; /* of a host name: one of its removed addresses */
+	/* Of a service. It has hope unless all its addresses are known to fail. */
+	bool has_non_endpoint, has_own_probes, has_hope;
+	/* Of an IP address: */
+	bool is_address, has_path_trouble;
+	enum address_state state;
+};
+
+/* The state of a target that lasts between updates. A failed host name has one too. */
+struct probe_state {
+	UT_hash_handle hh;
+	uint64_t key;
+	struct probed_target *candidate; /* NULL outside an update */
+	bool has_worked;                 /* and no vantage point was blocked at the time */
+	bool is_warned, was_listed;      /* the latter in the last update */
+	enum probe_verdict verdict;
+	struct failback failback;
+	struct probe_failure {
+		enum reach_outcome outcome;
+		uint16_t n_failing, n_voters;
+		mono_t at;
+	} failure; /* the last */
+	mono_t listed_at, failing_since;
+	double usual_rps; /* of its edge: a peak that decays */
+};
+
+struct probed_target {
+	struct probed_target *next;
+	struct probe_state *entry;
+	struct reach_target target;
+	const struct address_votes *votes;
+	struct target_group *address, *family, *service;
+	struct target_group *peers; /* the same probe: by port, or by layer and family */
+	struct target_group *paths; /* the cleartext and TLS probes of its family */
+	bool is_ignored, is_served, may_be_link, may_fail;
+};
+
+struct host_address {
+	struct host_address *next;
+	struct target_group *host;
+	const struct probe_state *entry;
+	bool fails_host; /* if it is removed, even while others pass */
+};
+
+struct address_removal {
+	struct probe_state *entries;
+	struct address_summary summary;
+	uint64_t fingerprint; /* of summary.unreachable */
+	bool is_capped;       /* REACH_MAX_CHECK_TARGETS has been logged */
+};
+
+struct probes_update {
+	struct address_removal *probes;
+	const struct reach_request *request;
+	const struct view *view;
+	const struct failover_conf *conf;
+	mono_t now;
+	struct arena arena;
+	struct probed_target *candidates;
+	size_t n_candidates;
+	struct host_address *hosts;
+	struct target_group *groups, spare;  /* `spare` stands in for a group if memory runs out */
+	int path_trouble[REACH_MAX_REGIONS]; /* edge addresses with it, less those without */
+	unsigned n_gtms;                     /* that can vote */
+	struct buf failing;                  /* of struct unreachable_address */
+	uint64_t fingerprint;                /* of these */
+	bool is_waiting;                     /* time or load may change a result */
+	bool is_out_of_memory;
+};
+
+static struct probe_state *probe_state_find(const struct address_removal *probes, uint64_t key)
+{
+	struct probe_state *entry;
+
+	TABLE_FIND(probes->entries, span_of(&key, sizeof(key)), entry);
+	return entry;
+}
 
 static struct probe_state *probe_state_get(struct address_removal *probes, uint64_t key)
 {
 	struct probe_state *entry = probe_state_find(probes, key);
 
-	if (entry)
+	if (entry || !(entry = calloc(1, sizeof(*entry))))
 		return entry;
-	entry = calloc(1, sizeof(*entry));
-	if (!entry)
-		return NULL;
 	entry->key = key;
 	entry->failing_since = MONO_NEVER;
-	if (TABLE_ADD(probes->entries, span_of(&entry->key, sizeof(key)), entry))
-		return entry;
-	free(entry);
-	return NULL;
+	if (!TABLE_ADD(probes->entries, span_of(&entry->key, sizeof(key)), entry))
+		free(TAKE(entry));
+	return entry;
 }
 
 static void probe_state_free(struct address_removal *probes, struct probe_state *entry)
 {
-	probes->summary.memory_revision += entry->has_worked;
+	probes->summary.memory_revision++;
 	/* The analyzer believes that a table which is not empty may have no first item. */
 	TABLE_DELETE(probes->entries, entry); /* NOLINT(clang-analyzer-core.NullDereference) */
 	free(entry);
 }
 
-/* ---- host names ---- */
+static bool probe_state_is_out(const struct probe_state *entry)
+{
+	return entry && entry->failback.state != FAILBACK_IN;
+}
+
+static void inherit_failure(struct address_removal *probes, struct probe_state *entry,
+			    const struct probe_state *from)
+{
+	probes->summary.memory_revision += !probe_state_is_out(entry);
+	entry->failback = (struct failback){ FAILBACK_OUT, .shed_permille = ALL_PERMILLE };
+	entry->has_worked |= from->has_worked;
+	entry->failure = from->failure;
+}
+
+static struct target_group *target_group_get(struct probes_update *update, uint64_t key)
+{
+	struct target_group *group;
+
+	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
+	if (group)
+		return group;
+	group = ARENA_NEW(&update->arena, struct target_group);
+	if (group)
+		group->key = key;
+	if (group && TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group))
+		return group;
+	update->is_out_of_memory = true;
+	return &update->spare;
+}
+
+/* ---- evidence ---- */
 
 /* A failed load balancer does not recover by getting other addresses. While all addresses of a host
  * name are removed, each new one therefore starts as removed. */
-
-struct host_address {
-	uint64_t host_key;
-	const struct probe_state *entry;
-	bool fails_host; /* if it is removed, even while others pass */
-};
-
-static void inherit_host_failure(struct probes_update *update, const struct reach_target *target,
-				 struct probe_state *entry)
+static void list_host_address(struct probes_update *update, const struct reach_target *target,
+			      struct probe_state *entry)
 {
 	const struct probe_state *host = probe_state_find(update->probes, target->host_key);
-	const struct host_address address = {
-		target->host_key, entry, target->endpoints->owner && target->check->is_inverted
-	};
+	struct host_address *address = ARENA_NEW(&update->arena, struct host_address);
 
-	buf_add(&update->hosts, span_of(&address, sizeof(address)));
-	if (entry->was_listed || !host || !host->is_out)
+	update->is_out_of_memory |= !address;
+	if (!address)
 		return;
-	update->probes->summary.memory_revision += !entry->is_out;
-	entry->is_out = entry->is_inherited = true;
-	entry->has_worked |= host->has_worked;
-	entry->outcome = host->outcome;
-	entry->n_failing = host->n_failing;
-	entry->n_voters = host->n_voters;
-	entry->failed_at = update->now;
-}
-
-/* `failed` is one of its addresses, or NULL if the host name works. */
-static void set_host_failure(struct probes_update *update, uint64_t key,
-			     const struct probe_state *failed)
-{
-	struct probe_state *host = probe_state_find(update->probes, key);
-
-	update->probes->summary.memory_revision += !host != !failed;
-	if (host && !failed)
-		probe_state_free(update->probes, host);
-	host = failed ? probe_state_get(update->probes, key) : NULL;
-	if (!host)
-		return;
-	host->is_out = true;
-	host->has_worked = failed->has_worked;
-	host->outcome = failed->outcome;
-	host->n_failing = failed->n_failing;
-	host->n_voters = failed->n_voters;
-	host->listed_at = update->now;
-}
-
-static int compare_host_addresses(const void *left, const void *right)
-{
-	const struct host_address *a = left, *b = right;
-
-	return (a->host_key > b->host_key) - (a->host_key < b->host_key);
+	*address = (struct host_address){ update->hosts, target_group_get(update, target->host_key),
+					  entry,
+					  target->endpoints->owner && target->check->is_inverted };
+	update->hosts = address;
+	if (!entry->was_listed && probe_state_is_out(host)) {
+		inherit_failure(update->probes, entry, host);
+		entry->failure.at = update->now;
+	}
 }
 
 static void remember_host_failures(struct probes_update *update)
 {
-	struct host_address *all = (void *)update->hosts.at;
-	size_t n = update->hosts.failed ? 0 : update->hosts.len / sizeof(*all);
+	for (const struct host_address *at = update->hosts; at; at = at->next) {
+		if (probe_state_is_out(at->entry))
+			at->host->failed = at->entry;
+		else
+			at->host->any_ok |= !at->fails_host;
+	}
+	for (const struct host_address *at = update->hosts; at; at = at->next) {
+		struct probe_state *host = probe_state_find(update->probes, at->host->key);
 
-	if (n > 0)
-		qsort(all, n, sizeof(*all), compare_host_addresses);
-	for (size_t from = 0, to = 0; from < n; from = to) {
-		const struct probe_state *failed = NULL;
-		bool works = false;
-
-		for (; to < n && all[to].host_key == all[from].host_key; to++) {
-			if (all[to].entry->is_out)
-				failed = all[to].entry;
-			else
-				works = !all[to].fails_host;
+		if (host && (at->host->any_ok || !at->host->failed)) {
+			probe_state_free(update->probes, host);
+		} else if (!at->host->any_ok && at->host->failed &&
+			   (host = probe_state_get(update->probes, at->host->key))) {
+			inherit_failure(update->probes, host, at->host->failed);
+			host->listed_at = update->now;
 		}
-		set_host_failure(update, all[from].host_key, works ? NULL : failed);
 	}
-}
-
-/* ---- targets and votes ---- */
-
-static const char *probed_service(const struct probed_target *candidate)
-{
-	const struct view_member *edge = candidate->target.edge;
-
-	if (candidate->target.layer != LAYER_CERTIFICATE)
-		return candidate->target.check ? candidate->target.check->service : NULL;
-	for (size_t i = 0; i < edge->n_services; i++) {
-		if (error_service_key(edge->services[i].name) == edge->ports.offer.service)
-			return edge->services[i].name;
-	}
-	return candidate->target.host; /* not NULL, which would stand for all services */
-}
-
-static struct shared_votes *find_shared_votes(const struct probes_update *update, uint64_t key)
-{
-	struct shared_votes *shared;
-
-	TABLE_FIND(update->shared, span_of(&key, sizeof(key)), shared);
-	return shared;
-}
-
-static struct shared_votes *shared_votes_new(struct probes_update *update,
-					     const struct reach_target *target)
-{
-	struct shared_votes *shared = ARENA_NEW(&update->arena, struct shared_votes);
-
-	if (!shared)
-		return NULL;
-	shared->key = target->local_key;
-	shared->votes =
-		(struct address_votes){ "", .is_explicit = target->check, .is_local = true };
-	if (target->check && target->addr.len == 0) {
-		shared->votes.n_ok = target->check->is_inverted;
-		shared->votes.n_failed = !target->check->is_inverted;
-		shared->votes.outcome = REACH_UNRESOLVED;
-	}
-	return TABLE_ADD(update->shared, span_of(&shared->key, sizeof(shared->key)), shared)
-		       ? shared
-		       : NULL;
 }
 
 static void on_probe_target(const struct reach_target *target, void *arg)
@@ -184,385 +212,470 @@ static void on_probe_target(const struct reach_target *target, void *arg)
 	struct probes_update *update = arg;
 	struct probe_state *entry = probe_state_get(update->probes, target->key);
 
-	if (entry && !entry->candidate) {
-		entry->candidate = ARENA_NEW(&update->arena, struct probed_target);
-		if (entry->candidate) {
-			*update->last = entry->candidate;
-			update->last = &entry->candidate->next;
-			update->n_candidates++;
-		}
+	if (entry && !entry->candidate &&
+	    (entry->candidate = ARENA_NEW(&update->arena, struct probed_target))) {
+		*entry->candidate = (struct probed_target){ update->candidates, .entry = entry };
+		update->candidates = entry->candidate;
+		update->n_candidates++;
 	}
 	if (!entry || !entry->candidate) {
 		update->is_out_of_memory = true;
 		return;
 	}
-	struct probed_target *candidate = entry->candidate;
-	bool has_standby = candidate->target.has_standby || target->has_standby;
+	struct reach_target *chosen = &entry->candidate->target;
+	bool has_standby = chosen->has_standby || target->has_standby;
 
 	/* Edges and names may share an address. A gossiped probe has more vantage points. */
-	if (!candidate->target.is_probed ||
-	    (candidate->shared && !target->local_key && !target->edge)) {
-		entry->listed_at = update->now;
-		candidate->entry = entry;
-		candidate->target = *target;
-		candidate->target.is_probed &= !target->edge || !update->view->is_isolated;
-		candidate->votes.region = update->request->regions[target->region].name;
-		candidate->votes.is_explicit = target->check;
-		candidate->shared = NULL;
-		if (target->local_key && !(target->endpoints && target->endpoints->is_pending)) {
-			candidate->shared = find_shared_votes(update, target->local_key)
-						    ?: shared_votes_new(update, target);
-			update->is_out_of_memory |= !candidate->shared;
-		}
-	}
-	candidate->target.has_standby = has_standby;
+	if (!chosen->is_probed || (chosen->local_key && !target->local_key && !target->edge))
+		*chosen = *target;
+	chosen->is_probed &= !chosen->edge || !update->view->is_isolated;
+	chosen->has_standby = has_standby;
+	chosen->region_name = update->request->regions[chosen->region].name;
 	if (target->endpoints && target->host_key)
-		inherit_host_failure(update, target, entry);
+		list_host_address(update, target, entry);
 }
 
 static struct address_votes *find_address_votes(uint64_t key, void *arg)
 {
-	struct probed_target *candidate = find_probed_target(arg, key);
-	struct shared_votes *shared = find_shared_votes(arg, key);
+	const struct probes_update *update = arg;
+	struct target_group *group;
 
-	if (shared)
-		return &shared->votes;
-	return candidate ? &candidate->votes : NULL;
+	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
+	return group && group->votes.region ? &group->votes : NULL;
 }
 
 static void count_target_votes(struct probes_update *update, struct reach_results local)
 {
-	const struct view *view = update->view;
+	static const struct address_votes none;
 
-	probe_votes_count_addresses(view, local, find_address_votes, update);
 	for (struct probed_target *at = update->candidates; at; at = at->next) {
-		if (!at->shared)
+		const struct reach_target *target = &at->target;
+
+		at->votes = &none;
+		if (!target->is_probed || (target->endpoints && target->endpoints->is_pending))
 			continue;
-		at->votes = at->shared->votes;
-		at->votes.region = update->request->regions[at->target.region].name;
+		struct address_votes *votes =
+			&target_group_get(update, target->local_key ?: target->key)->votes;
+
+		*votes = (struct address_votes){ target->local_key ? "" : target->region_name,
+						 target->check, .is_local = target->local_key };
+		if (target->check && target->addr.len == 0) {
+			votes->all.n_ok = target->check->is_inverted;
+			votes->all.n_failed = !target->check->is_inverted;
+			votes->proven = votes->all;
+			votes->outcome = REACH_UNRESOLVED;
+		}
+		at->votes = votes;
 	}
-	for (size_t i = 0; update->shared && i < view->n_members; i++)
-		update->n_gtms += (view->members[i].roles & ROLE_GTM) &&
-				  member_is_known_live(&view->members[i]);
+	probe_votes_count_addresses(update->view, local, find_address_votes, update);
+	for (size_t i = 0; i < update->view->n_members; i++)
+		update->n_gtms += (update->view->members[i].roles & ROLE_GTM) &&
+				  member_is_known_live(&update->view->members[i]);
+}
+
+/* ---- peers ---- */
+
+/* The votes that count. If a firewall admits only some vantage points, or has never admitted any,
+ * the failure of the others proves nothing. */
+static const struct probe_health *counted_votes(const struct probed_target *at)
+{
+	return at->entry->has_worked && !at->votes->all.n_ok ? &at->votes->all : &at->votes->proven;
+}
+
+static bool is_path_outcome(enum reach_outcome outcome)
+{
+	return outcome <= REACH_TIMEOUT || outcome == REACH_NO_ROUTE || outcome == REACH_STALLED ||
+	       outcome == REACH_UNRELIABLE || outcome == REACH_NO_QUIC;
+}
+
+/* A closed port is left to the half-open connect. So is a client probe's failure to connect, which
+ * is still reported for a while after an outage. Vantage points of release 0.2.0 send no client
+ * probes, and a single newer one may have a bad path of its own. */
+static bool client_probe_is_ignored(const struct probes_update *update,
+				    const struct probed_target *at)
+{
+	const struct probe_state *port =
+		probe_state_find(update->probes, reach_key(&at->target.addr, NULL));
+	const struct probe_health *votes = counted_votes(at);
+
+	if (!port || !port->candidate || !(votes->n_ok + votes->n_failed))
+		return true;
+	const struct probe_health *connects = &port->candidate->votes->all;
+	if (at->target.layer <= LAYER_TLS && votes->n_ok + votes->n_failed < MIN(connects->n_ok, 2))
+		return true;
+	return at->votes->outcome != REACH_UNRELIABLE &&
+	       (connects->n_ok <= connects->n_credible ||
+		reach_is_connect_failure(at->votes->outcome));
+}
+
+static void join_client_probe(struct probes_update *update, struct probed_target *at)
+{
+	const struct reach_target *target = &at->target;
+	const char *host = target->layer == LAYER_CERTIFICATE ? target->host : "";
+	uint64_t region = UINT64_C(1) << target->region;
+
+	at->peers = target_group_get(
+		update,
+		hash_fixed(span_str(host), (addr_ip(&target->addr).len + target->layer) << 24));
+	at->is_ignored = client_probe_is_ignored(update, at);
+	if (target->layer == LAYER_CERTIFICATE && at->votes->all.n_ok)
+		at->peers->passing_regions |= region;
+	if (target->layer > LAYER_TLS)
+		at->paths = at->peers;
+	if (at->is_ignored)
+		return;
+	at->peers->regions |= region;
+	if (!probes_are_troubled(&at->votes->all))
+		at->peers->any_ok = true;
+	else if (!probe_state_is_out(at->entry))
+		at->paths->troubled_regions |= region;
+}
+
+static void join_basic_group(struct target_group *group, const struct probed_target *at)
+{
+	const struct probe_health *votes = &at->votes->all;
+
+	group->any_ok |= votes->n_ok > 0;
+	group->any_unknown |= votes->n_ok + votes->n_failed == 0;
+	if (votes->n_ok && !at->target.edge)
+		group->passing_regions |= UINT64_C(1) << at->target.region;
+	if (at->target.check || at->entry->has_worked || at->votes->proven.n_failed)
+		group->regions |= UINT64_C(1) << at->target.region;
+}
+
+static void join_target_groups(struct probes_update *update, struct probed_target *at)
+{
+	const struct reach_target *target = &at->target;
+	const struct span ip = addr_ip(&target->addr);
+	const struct span service = span_str(target->check ? target->check->service : "");
+	struct target_group *address = at->address = target_group_get(update, hash_keyed(ip));
+
+	if (target->edge && !address->is_address)
+		update->path_trouble[target->region]--;
+	address->is_address = ip.len > 0;
+	if (target->edge && !target->check && target->layer <= LAYER_TLS &&
+	    at->votes->all.n_troubled && is_path_outcome(at->votes->outcome)) {
+		update->path_trouble[target->region] += address->has_path_trouble ? 0 : 2;
+		address->has_path_trouble = true;
+	}
+	at->family = target_group_get(update, hash_fixed(service, ip.len << 16));
+	at->paths = target_group_get(update, hash_fixed(SPAN_NONE, ip.len << 24));
+	if (target->layer != LAYER_BASIC) {
+		join_client_probe(update, at);
+		return;
+	}
+	at->peers = target_group_get(update, hash_fixed(service, addr_port(&target->addr)));
+	join_basic_group(address, at);
+	join_basic_group(at->family, at);
+	join_basic_group(at->peers, at);
+	if (!target->check)
+		return;
+	at->service = target_group_get(update, hash_fixed(service, UINT64_MAX));
+	at->service->any_ok |= at->votes->all.n_ok > 0;
+	at->service->has_non_endpoint |= !target->endpoints;
+	at->service->has_own_probes |= target->endpoints && target->endpoints->id;
+	at->service->has_hope |= target->has_standby || at->votes->all.n_ok ||
+				 (!at->votes->all.n_failed && !probe_state_is_out(at->entry));
+}
+
+/* True if the clients' alternative does not get the same probe, so there is nothing to compare.
+ * Omitting h3 moves no client. An edge's default probe concerns all services, which must not lose
+ * IPv6 because the vantage points have. */
+static bool target_has_no_peers(const struct probed_target *at)
+{
+	if (at->target.layer != LAYER_BASIC)
+		return at->target.layer == LAYER_QUIC;
+	if (at->target.edge && !at->target.check && addr_ip(&at->target.addr).len == 16)
+		return false;
+	return at->target.has_standby || (at->service && at->service->has_own_probes);
+}
+
+static bool fails_in_many_regions(const struct target_group *group)
+{
+	return !group->any_ok && __builtin_popcountll(group->regions) > 1;
+}
+
+/* Such a probe is more likely misconfigured, or its port has been closed on purpose, or the vantage
+ * points have lost that address family. */
+static bool probe_fails_everywhere(const struct probed_target *at)
+{
+	const struct reach_target *target = &at->target;
+
+	/* Edges without a client probe may be full, or older and have the same fault. */
+	if (target->layer != LAYER_BASIC)
+		return fails_in_many_regions(at->peers) ||
+		       (!at->peers->any_ok &&
+			!(at->family->passing_regions & ~(UINT64_C(1) << target->region)));
+	/* After a restart, its failure may be reported before its peers pass. */
+	if (probe_state_is_out(at->entry) && at->family->any_unknown)
+		return false;
+	/* A service with only endpoints has no other source of health. */
+	if (at->service && !at->service->has_non_endpoint &&
+	    (!at->service->any_ok || addr_ip(&target->addr).len == 4))
+		return false;
+	if (fails_in_many_regions(at->family))
+		return true;
+	if (target->check)
+		return !at->peers->any_ok;
+	return fails_in_many_regions(at->peers) && at->address->any_ok;
+}
+
+static enum probe_peers_state compare_with_peers(const struct probed_target *at)
+{
+	bool may_be_loss = at->target.layer != LAYER_BASIC || at->votes->outcome == REACH_TIMEOUT;
+
+	if (target_has_no_peers(at))
+		return PEERS_NONE;
+	if (probe_fails_everywhere(at))
+		return PEERS_FAIL;
+	if (may_be_loss && (at->paths->troubled_regions & ~(UINT64_C(1) << at->target.region)))
+		return PEERS_TROUBLED;
+	return PEERS_PASS;
 }
 
 /* ---- one target ---- */
 
-enum probe_evidence { EVIDENCE_NONE, EVIDENCE_WORKS, EVIDENCE_WEAK_FAILURE, EVIDENCE_FAILURE };
-
-static enum probe_evidence weigh_votes(const struct probes_update *update,
-				       const struct probed_target *candidate)
+static void remember_votes(struct probes_update *update, struct probed_target *at)
 {
-	const struct address_votes *votes = &candidate->votes;
-	bool is_decisive = address_groups_is_decisive(candidate);
+	const struct probe_health *all = &at->votes->all;
+	const enum reach_outcome outcome = at->votes->outcome;
+	struct probe_state *entry = at->entry;
+	bool had_worked = entry->has_worked;
 
-	if (votes->n_ok)
-		return probes_fail(is_decisive && votes->is_explicit ? &votes->trouble
-								     : &votes->health,
-				   1)
-			       ? EVIDENCE_FAILURE
-			       : EVIDENCE_WORKS;
-	bool has_worked = candidate->entry->has_worked;
-	unsigned n_failed = votes->n_failed + (has_worked ? votes->n_new : 0U);
-	/* Older vantage points send no client probes. One alone may have a bad path of its own. */
-	if (candidate->layer && candidate->target.layer <= LAYER_TLS &&
-	    n_failed < MIN(candidate->n_port_voters, 2U))
-		return EVIDENCE_NONE;
-	bool has_quorum = votes->is_local ? 2 * n_failed > update->n_gtms ||
-						    votes->outcome == REACH_UNRESOLVED
-					  : n_failed > 1 || update->view->n_members == 1;
-	if (votes->health.n_failing[0] || (has_worked && votes->is_new_confirmed) ||
-	    (is_decisive && n_failed))
-		return has_quorum ? EVIDENCE_FAILURE : EVIDENCE_WEAK_FAILURE;
-	/* A reply from the target shows that the vantage point's network works. */
-	bool has_replied = votes->outcome == REACH_REFUSED || votes->outcome == REACH_BAD_STATUS ||
-			   votes->outcome >= REACH_BAD_BODY;
-	/* No region probe backs a local probe up. */
-	bool one_suffices = has_replied || (!update->view->is_isolated &&
-					    (address_groups_only_endpoints(candidate) ||
-					     (votes->is_local && votes->is_explicit)));
-	return n_failed >= (one_suffices ? 1U : 2U) ? EVIDENCE_WEAK_FAILURE : EVIDENCE_NONE;
+	if (all->n_ok && !at->target.check)
+		entry->has_worked = all->n_failed == at->votes->proven.n_failed;
+	/* A certificate is expected where the region has a valid one. Other regions prove nothing:
+	 * this one may have a placeholder behind a CDN. */
+	else if (outcome >= REACH_CERT_EXPIRED && outcome <= REACH_CERT_WRONG_NAME)
+		entry->has_worked |= at->peers->passing_regions >> at->target.region & 1;
+	update->probes->summary.memory_revision += entry->has_worked != had_worked;
+	if (all->n_failed > all->n_ok)
+		entry->failure = (struct probe_failure){ outcome, all->n_failed,
+							 (uint16_t)(all->n_failed + all->n_ok),
+							 entry->failure.at };
+	double load_rps = at->target.edge ? at->target.edge->load_rps : 0;
+	double age = (double)mono_diff_ms(update->now, entry->listed_at) / USUAL_PERIOD_MS;
+
+	entry->usual_rps = fmax(load_rps, entry->usual_rps * exp2(-age));
+	at->is_served = load_rps > 0 && 100 * load_rps >= SERVED_PCT * entry->usual_rps;
 }
 
-/* True if `at` has come; otherwise an update is scheduled for then. */
-static bool is_probe_deadline_due(struct probes_update *update, mono_t at)
+static enum probe_verdict judge_target(const struct probes_update *update, struct probed_target *at)
 {
-	if (!mono_before(update->now, at))
-		return true;
-	update->update_at = mono_min(update->update_at, at);
-	return false;
+	struct probe_health votes = *counted_votes(at);
+
+	if (at->is_ignored && !probe_state_is_out(at->entry))
+		return VERDICT_UNKNOWN;
+	votes.peers = compare_with_peers(at);
+	/* The wait for other addresses to show the fault begins with the first signs. */
+	at->may_fail = votes.peers == PEERS_PASS && at->target.layer != LAYER_BASIC &&
+		       probes_are_troubled(&votes);
+	votes.quorum = update->view->n_members == 1 ? 1 : 2;
+	if (at->votes->is_local)
+		votes.quorum = at->target.addr.len ? update->n_gtms / 2 + 1 : 1;
+	/* A fault of the link to the vantage points affects most addresses of the region. */
+	at->may_be_link =
+		update->path_trouble[at->target.region] > 0 && is_path_outcome(at->votes->outcome);
+	return probe_judge(&votes, at->may_be_link && at->is_served);
 }
 
-static int64_t local_fault_wait_ms(const struct probed_target *candidate)
+static const char *probed_service(const struct reach_target *target)
 {
-	const struct address_votes *votes = &candidate->votes;
-
-	/* Other addresses may seem healthy only because their results are late. */
-	if (candidate->layer && candidate->layer->any_ok && candidate->target.layer <= LAYER_TLS &&
-	    !votes->health.n_failing[0] && !votes->is_new_confirmed)
-		return WIDE_FAULT_WAIT_MS;
-	return votes->outcome == REACH_UNRELIABLE ? INTERMITTENT_WAIT_MS : LOCAL_FAULT_WAIT_MS;
-}
-
-/* A client probe must have been troubled for a while, and another address untroubled. While several
- * regions are troubled, any probe may time out by chance, so all vantage points must agree. Other
- * probes also wait after a failure of all addresses, which recover a few seconds apart. */
-static bool fault_has_stayed_local(struct probes_update *update,
-				   const struct probed_target *candidate)
-{
-	const struct target_group *layer = candidate->layer ?: candidate->address->responses;
-	struct probe_state *entry = candidate->entry;
-	bool is_wide =
-		layer && candidate->target.layer != LAYER_QUIC &&
-		(address_groups_fault_is_wide(layer) || address_groups_loss_is_wide(candidate));
-	bool may_be_loss = layer && candidate->votes.outcome == REACH_TIMEOUT &&
-			   (is_wide || candidate->votes.n_ok);
-
-	if (!candidate->layer && !may_be_loss && !entry->failed_everywhere)
-		return true;
-	if (is_wide && candidate->votes.n_ok) {
-		entry->failing_since = MONO_NEVER;
-		return false;
+	if (target->layer != LAYER_CERTIFICATE)
+		return target->check ? target->check->service : NULL;
+	for (size_t i = 0; i < target->edge->n_services; i++) {
+		if (error_service_key(target->edge->services[i].name) ==
+		    target->edge->ports.offer.service)
+			return target->edge->services[i].name;
 	}
-	mono_t since = candidate->layer ? mono_max(entry->trend_since, candidate->layer->ok_since)
-					: entry->failing_since;
-	return is_probe_deadline_due(
-		update,
-		mono_add_ms(since, is_wide ? WIDE_FAULT_WAIT_MS : local_fault_wait_ms(candidate)));
+	return target->host; /* not NULL, which would stand for all services */
 }
 
-static struct unreachable_address describe_address(const struct probed_target *candidate,
+static struct unreachable_address describe_address(const struct probed_target *at,
 						   enum unreachable_state state)
 {
-	const struct probe_state *entry = candidate->entry;
+	const struct reach_target *target = &at->target;
+	bool may_be_link =
+		at->may_be_link && __builtin_popcountll(at->votes->all.failed_regions) == 1;
 
-	if (candidate->target.layer == LAYER_QUIC && state <= UNREACHABLE_DAMPED)
+	if (target->layer == LAYER_QUIC && state <= UNREACHABLE_DAMPED)
 		state = UNREACHABLE_NO_HTTP3;
 	return (struct unreachable_address){
-		.addr = candidate->target.addr,
-		.region = candidate->votes.region,
-		.edge = candidate->target.edge ? candidate->target.edge->name : NULL,
-		.service = probed_service(candidate),
-		.is_endpoint = candidate->target.endpoints,
-		.endpoint_id = candidate->target.endpoints ? candidate->target.endpoints->id : 0,
-		.owner = candidate->target.endpoints ? candidate->target.endpoints->owner : NULL,
-		.is_last = state == UNREACHABLE_REMOVED && candidate->service &&
-			   !candidate->service->has_hope,
+		.addr = target->addr,
+		.region = target->region_name,
+		.edge = target->edge ? target->edge->name : NULL,
+		.service = probed_service(target),
+		.is_endpoint = target->endpoints,
+		.endpoint_id = target->endpoints ? target->endpoints->id : 0,
+		.owner = target->endpoints ? target->endpoints->owner : NULL,
+		.is_last = state == UNREACHABLE_REMOVED && at->service && !at->service->has_hope,
+		.may_be_harmless = state == UNREACHABLE_EVERYWHERE &&
+				   (may_be_link || (target->layer == LAYER_BASIC && at->is_served)),
 		.state = state,
-		.outcome = entry->outcome,
-		.n_failing = entry->n_failing,
-		.n_vantage_points = entry->n_voters,
+		.outcome = at->entry->failure.outcome,
+		.n_failing = at->entry->failure.n_failing,
+		.n_vantage_points = at->entry->failure.n_voters,
 	};
 }
 
-#define KV_CANDIDATE(candidate)                                                                    \
-	kv_addr("address", &(candidate)->target.addr), kv_str("region", (candidate)->votes.region)
+#define KV_TARGET(at)                                                                              \
+	kv_addr("address", &(at)->target.addr), kv_str("region", (at)->target.region_name)
 
-static void remove_address(const struct probes_update *update,
-			   const struct probed_target *candidate)
-{
-	const struct unreachable_address address = describe_address(candidate, UNREACHABLE_REMOVED);
-	struct probe_state *entry = candidate->entry;
-	double half_life_ms = (double)update->conf->flap_half_life_ms;
-	double age_ms = (double)mono_diff_ms(update->now, entry->removed_at);
-	double left = half_life_ms > 0 ? entry->penalty * exp2(-age_ms / half_life_ms) : 0;
-	char text[UNREACHABLE_TEXT_MAX];
-
-	entry->is_out = true;
-	update->probes->summary.memory_revision++;
-	entry->penalty = fmin(left + 1, MAX_PENALTY);
-	entry->removed_at = update->now;
-	if (candidate->target.layer == LAYER_QUIC)
-		LOG_WARN("steer.http3_down", KV_CANDIDATE(candidate),
-			 kv_str("msg", unreachable_text(&address, text)));
-	else
-		LOG_WARN("steer.address_down", KV_CANDIDATE(candidate),
-			 kv_str("msg", unreachable_text(&address, text)));
-}
-
-static void restore_address(const struct probes_update *update,
-			    const struct probed_target *candidate, const char *reason)
-{
-	update->probes->summary.memory_revision += candidate->entry->is_out;
-	if (candidate->entry->is_out && candidate->target.layer == LAYER_QUIC)
-		LOG_INFO("steer.http3_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
-	else if (candidate->entry->is_out)
-		LOG_INFO("steer.address_up", KV_CANDIDATE(candidate), kv_str("reason", reason));
-	candidate->entry->is_out = candidate->entry->is_inherited = false;
-}
-
-/* After a restart, a slow probe needs this long for its first result. */
-static int64_t no_evidence_ms(const struct reach_check *check)
-{
-	int64_t ms = check ? (int64_t)MAX(check->fall, check->rise) *
-				     (check->interval_ms + check->timeout_ms)
-			   : 0;
-
-	return MAX(ms, (int64_t)NO_EVIDENCE_MS);
-}
-
-static void apply_evidence(struct probes_update *update, const struct probed_target *candidate,
-			   enum probe_evidence evidence)
-{
-	const struct view_member *edge = candidate->target.edge;
-	struct probe_state *entry = candidate->entry;
-	double wait_ms = (double)update->conf->return_after_ms * fmax(0, entry->penalty - 1);
-
-	if (evidence < EVIDENCE_WEAK_FAILURE) {
-		entry->failing_since = MONO_NEVER;
-		entry->failed_everywhere &= evidence != EVIDENCE_WORKS;
-		/* Under packet loss, two connects in a row pass by chance. */
-		if (!entry->is_out || (!candidate->layer && candidate->address->is_lossy &&
-				       candidate->address->responses->any_ok))
-			return;
-		bool works = evidence == EVIDENCE_WORKS;
-		if (is_probe_deadline_due(
-			    update, mono_add_ms(entry->failed_at,
-						works ? (int64_t)wait_ms
-						      : no_evidence_ms(candidate->target.check))))
-			restore_address(update, candidate,
-					works ? "it passes its probe"
-					      : "no vantage point reports a failure any more");
-		return;
-	}
-	entry->failing_since = mono_min(entry->failing_since, update->now);
-	/* Gossip decides the health of a suspect edge: this GTM may be the one cut off. */
-	if (entry->is_out || (edge && edge->state == MEMBER_SUSPECT))
-		return;
-	if (!fault_has_stayed_local(update, candidate))
-		return;
-	int64_t confirm_ms = candidate->shared && update->n_gtms > 1 ? OBJECTION_MS : CONFIRM_MS;
-	if (evidence == EVIDENCE_FAILURE ||
-	    is_probe_deadline_due(update, mono_add_ms(entry->failing_since, confirm_ms)))
-		remove_address(update, candidate);
-}
-
-/* A target that is not probed keeps its state. But if its edge has fallen silent, the failed probes
- * may have been the start of a partition, and a GTM that fails static must answer as before it. */
-static void hold_unprobed_target(const struct probes_update *update,
-				 const struct probed_target *candidate)
-{
-	const struct view_member *edge = candidate->target.edge;
-	struct probe_state *entry = candidate->entry;
-
-	entry->failing_since = MONO_NEVER;
-	entry->trend = TREND_UNKNOWN;
-	if (entry->is_out && (edge->state == MEMBER_DEAD || update->view->is_isolated) &&
-	    mono_diff_ms(update->now, entry->removed_at) < SAME_OUTAGE_MS) {
-		entry->penalty--;
-		restore_address(update, candidate,
-				"its edge has stopped responding, so gossip decides its health");
-	}
-}
-
-static void list_failing(struct probes_update *update, const struct probed_target *candidate,
+static void list_failing(struct probes_update *update, const struct probed_target *at,
 			 enum unreachable_state state)
 {
-	const struct unreachable_address address = describe_address(candidate, state);
-	const uint64_t numbers[] = { candidate->entry->key,    state,
+	const struct unreachable_address address = describe_address(at, state);
+	const uint64_t numbers[] = { at->entry->key,           state,
 				     address.outcome,          address.n_failing,
 				     address.n_vantage_points, address.is_last,
-				     addr_port(&address.addr) };
+				     address.may_be_harmless,  addr_port(&address.addr) };
 	char text[UNREACHABLE_TEXT_MAX];
 
 	buf_add(&update->failing, span_of(&address, sizeof(address)));
 	update->fingerprint += hash_fixed(span_of(numbers, sizeof(numbers)),
 					  hash_fixed(span_str(address.edge ?: address.region),
 						     hash_fixed(span_str(address.service), 0)));
-	if (state < UNREACHABLE_NEVER_WORKED || candidate->entry->is_warned)
+	if (state < UNREACHABLE_NEVER_WORKED || at->entry->is_warned)
 		return;
-	candidate->entry->is_warned = true;
-	LOG_WARN("steer.address_unverified", KV_CANDIDATE(candidate),
+	at->entry->is_warned = true;
+	LOG_WARN("steer.address_unverified", KV_TARGET(at),
 		 kv_str("msg", unreachable_text(&address, text)));
 }
 
-static void remember_votes(struct probes_update *update, const struct probed_target *candidate)
+static void log_address_change(const struct probed_target *at, enum probe_verdict verdict)
 {
-	const struct address_votes *votes = &candidate->votes;
-	struct probe_state *entry = candidate->entry;
+	static const char *const reasons[VERDICT_FAILS + 1] = {
+		[VERDICT_UNKNOWN] = "no vantage point reports a failure any more",
+		[VERDICT_PASSES] = "it passes its probe",
+		[VERDICT_OUTVOTED] = "clients still reach it",
+		[VERDICT_EVERYWHERE] = "the probe fails everywhere",
+	};
+	const struct unreachable_address address = describe_address(at, UNREACHABLE_REMOVED);
+	char text[UNREACHABLE_TEXT_MAX];
 
-	/* If a firewall admits only some vantage points, a new one's failure proves nothing. */
-	if (votes->n_ok && !candidate->target.check && entry->has_worked != !votes->n_new) {
-		entry->has_worked = !votes->n_new;
+	if (!probe_state_is_out(at->entry) && at->target.layer == LAYER_QUIC)
+		LOG_INFO("steer.http3_up", KV_TARGET(at), kv_str("reason", reasons[verdict]));
+	else if (!probe_state_is_out(at->entry))
+		LOG_INFO("steer.address_up", KV_TARGET(at), kv_str("reason", reasons[verdict]));
+	else if (at->target.layer == LAYER_QUIC)
+		LOG_WARN("steer.http3_down", KV_TARGET(at),
+			 kv_str("msg", unreachable_text(&address, text)));
+	else
+		LOG_WARN("steer.address_down", KV_TARGET(at),
+			 kv_str("msg", unreachable_text(&address, text)));
+}
+
+/* How long the verdict must last. Client probes find a fault by chance, so its extent shows late.
+ * After a failure of all addresses, they recover a few seconds apart. */
+static int64_t removal_wait_ms(const struct probed_target *at, enum probe_verdict verdict)
+{
+	bool is_client_probe = at->target.layer != LAYER_BASIC;
+
+	if (verdict == VERDICT_SPREADING ||
+	    (verdict == VERDICT_UNCONFIRMED && is_client_probe && !counted_votes(at)->n_credible))
+		return SAME_OUTAGE_MS;
+	if (verdict == VERDICT_UNCONFIRMED || is_client_probe ||
+	    at->entry->verdict == VERDICT_EVERYWHERE)
+		return CONFIRM_MS;
+	return 0;
+}
+
+/* A slow probe needs longer for its first result after a restart. */
+static bool failure_has_expired(const struct probed_target *at, mono_t now)
+{
+	const struct reach_check *check = at->target.check;
+	int64_t ms = check ? (int64_t)MAX(check->fall, check->rise) *
+				     (check->interval_ms + check->timeout_ms)
+			   : 0;
+
+	return mono_diff_ms(now, at->entry->failure.at) >= MAX(ms, (int64_t)NO_EVIDENCE_MS);
+}
+
+static void follow_verdict(struct probes_update *update, const struct probed_target *at,
+			   enum probe_verdict verdict)
+{
+	const struct failover_conf *conf = update->conf;
+	struct probe_state *entry = at->entry;
+	struct failback *failback = &entry->failback;
+	bool fails = verdict >= VERDICT_SPREADING;
+	mono_t now = update->now;
+	/* Gossip decides the health of a suspect edge: this GTM may be the one cut off. */
+	bool is_suspect = at->target.edge && at->target.edge->state == MEMBER_SUSPECT;
+
+	entry->failing_since = fails || (at->may_fail && verdict == VERDICT_PASSES)
+				       ? mono_min(entry->failing_since, now)
+				       : MONO_NEVER;
+	if (fails) {
+		entry->failure.at = now;
+		if (probe_state_is_out(entry) ||
+		    (!is_suspect &&
+		     mono_diff_ms(now, entry->failing_since) >= removal_wait_ms(at, verdict)))
+			failback_fail(failback, 0, conf->flap_half_life_ms, now);
+		if (at->service && !at->service->has_hope)
+			failback->penalty = 0;
+	} else if (verdict == VERDICT_EVERYWHERE || verdict == VERDICT_OUTVOTED) {
+		*failback = (struct failback){ 0 };
+	} else if (verdict == VERDICT_PASSES || failure_has_expired(at, now)) {
+		/* The probe's `rise` has been the wait after a first failure. */
+		int64_t wait_ms =
+			health_pace(failback, 0, conf, now).wait_ms - conf->return_after_ms;
+
+		failback_pass(failback, &(struct failback_pace){ .wait_ms = wait_ms }, now);
+	}
+	update->is_waiting |= failback->state == FAILBACK_WAITING ||
+			      (failback->state == FAILBACK_IN &&
+			       (fails || (verdict > VERDICT_PASSES && at->is_served)));
+}
+
+/* The edge itself reports a host that has no certificate. */
+static bool has_never_worked(const struct probed_target *at)
+{
+	if (!at->votes->all.n_failed || at->votes->all.n_ok || counted_votes(at)->n_failed)
+		return false;
+	if (at->target.layer != LAYER_BASIC)
+		return at->target.layer != LAYER_CERTIFICATE &&
+		       !reach_is_connect_failure(at->votes->outcome);
+	return at->target.is_first_port && !at->address->any_ok;
+}
+
+static void evaluate_target(struct probes_update *update, struct probed_target *at)
+{
+	struct probe_state *entry = at->entry;
+	bool was_out = probe_state_is_out(entry), is_probed = at->target.is_probed;
+	enum address_state state = at->votes->all.n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
+
+	remember_votes(update, at);
+	enum probe_verdict verdict = is_probed ? judge_target(update, at) : VERDICT_UNKNOWN;
+	if (is_probed)
+		follow_verdict(update, at, verdict);
+	else /* it keeps its state while its edge is dead or draining */
+		entry->failing_since = MONO_NEVER;
+	if (entry->verdict != VERDICT_EVERYWHERE || verdict == VERDICT_PASSES)
+		entry->verdict = verdict;
+	entry->is_warned &= verdict != VERDICT_PASSES;
+	if (probe_state_is_out(entry) != was_out) {
 		update->probes->summary.memory_revision++;
+		log_address_change(at, verdict);
 	}
-	entry->is_warned &= !votes->n_ok;
-	if (votes->n_failed + votes->n_new > votes->n_ok) {
-		entry->outcome = votes->outcome;
-		entry->n_failing = (uint16_t)(votes->n_failed + votes->n_new);
-		entry->n_voters = (uint16_t)(entry->n_failing + votes->n_ok);
+	if (probe_state_is_out(entry)) {
+		list_failing(update, at,
+			     verdict == VERDICT_PASSES ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
+		state = ADDRESS_UNREACHABLE;
+	} else if (verdict == VERDICT_EVERYWHERE) {
+		list_failing(update, at, UNREACHABLE_EVERYWHERE);
+	} else if (verdict == VERDICT_OUTVOTED) {
+		list_failing(update, at, UNREACHABLE_OUTVOTED);
+	} else if (has_never_worked(at)) {
+		list_failing(update, at, UNREACHABLE_NEVER_WORKED);
+	} else if (at->votes->all.n_ok) {
+		state = ADDRESS_REACHABLE;
 	}
-}
-
-/* For a probe that has never passed. The edge itself reports a host that has no certificate. */
-static bool deserves_warning(const struct probed_target *candidate)
-{
-	if (candidate->layer)
-		return candidate->target.layer != LAYER_CERTIFICATE;
-	return candidate->target.is_first_port && !candidate->address->any_ok;
-}
-
-static enum address_state evaluate_target(struct probes_update *update,
-					  const struct probed_target *candidate)
-{
-	const struct address_votes *votes = &candidate->votes;
-	struct probe_state *entry = candidate->entry;
-
-	remember_votes(update, candidate);
-	if (candidate->layer && !candidate->port_is_open && !entry->is_out) {
-		entry->failing_since = MONO_NEVER;
-		return ADDRESS_UNKNOWN;
-	}
-	enum probe_evidence evidence = weigh_votes(update, candidate);
-	/* Also in the update that first sees the failure's end. */
-	if (evidence >= EVIDENCE_WEAK_FAILURE || entry->failing_since.ns != MONO_NEVER.ns)
-		entry->failed_at = update->now;
-	/* After a restart, its failure may be reported before the other addresses pass. */
-	if (evidence >= EVIDENCE_WEAK_FAILURE && !(entry->is_inherited && update->lacks_votes) &&
-	    address_groups_fail_everywhere(candidate)) {
-		entry->failing_since = MONO_NEVER;
-		entry->failed_everywhere = true;
-		entry->penalty = 0;
-		restore_address(update, candidate, "the probe fails everywhere");
-		list_failing(update, candidate, UNREACHABLE_EVERYWHERE);
-		return ADDRESS_UNVERIFIED;
-	}
-	apply_evidence(update, candidate, evidence);
-	if (entry->is_out) {
-		if (candidate->service && !candidate->service->has_hope)
-			entry->penalty = 0;
-		list_failing(update, candidate,
-			     evidence == EVIDENCE_WORKS ? UNREACHABLE_DAMPED : UNREACHABLE_REMOVED);
-		return ADDRESS_UNREACHABLE;
-	}
-	if (votes->n_ok)
-		return ADDRESS_REACHABLE;
-	if (votes->n_new && !votes->n_failed && !entry->has_worked && deserves_warning(candidate))
-		list_failing(update, candidate, UNREACHABLE_NEVER_WORKED);
-	return votes->n_new || votes->n_failed ? ADDRESS_UNVERIFIED : ADDRESS_UNKNOWN;
+	if (is_probed && (at->target.layer == LAYER_BASIC ||
+			  (state == ADDRESS_UNREACHABLE && at->target.layer != LAYER_QUIC)))
+		at->address->state = MAX(at->address->state, state);
 }
 
 /* ---- an update ---- */
-
-static void evaluate_targets(struct probes_update *update)
-{
-	for (const struct probed_target *at = update->candidates; at; at = at->next)
-		update->lacks_votes |= at->target.is_probed && !at->layer &&
-				       at->votes.n_ok + at->votes.n_failed + at->votes.n_new == 0;
-	for (const struct probed_target *at = update->candidates; at; at = at->next) {
-		if (at->target.is_probed) {
-			enum address_state state = evaluate_target(update, at);
-
-			if (!at->layer ||
-			    (state == ADDRESS_UNREACHABLE && at->target.layer != LAYER_QUIC))
-				at->address->state = MAX(at->address->state, state);
-			continue;
-		}
-		hold_unprobed_target(update, at);
-		if (at->entry->is_out)
-			list_failing(update, at, UNREACHABLE_REMOVED);
-	}
-}
 
 static int summarize_addresses(struct probes_update *update)
 {
@@ -575,7 +688,8 @@ static int summarize_addresses(struct probes_update *update)
 	memset(summary->n_addresses, 0, sizeof(summary->n_addresses));
 	TABLE_FOREACH (update->groups, group, next)
 		summary->n_addresses[group->state] += group->is_address;
-	summary->update_at = update->update_at;
+	summary->update_at =
+		update->is_waiting ? mono_add_ms(update->now, REACH_INTERVAL_MS) : MONO_NEVER;
 	const struct reach_request *request = update->request;
 	for (size_t i = 0; n > 0 && i < request->n_checks + request->n_local_checks; i++)
 		update->fingerprint += hash_fixed(span_str(reach_check_at(request, i)->service), 0);
@@ -598,14 +712,11 @@ static void expire_targets(const struct probes_update *update)
 	struct probe_state *entry, *next;
 
 	TABLE_FOREACH (probes->entries, entry, next) {
-		bool is_full =
-			TABLE_COUNT(probes->entries) > update->n_candidates + MAX_IDLE_ENTRIES;
-
 		entry->was_listed = entry->candidate;
-		if (!entry->candidate)
-			entry->trend = TREND_UNKNOWN;
-		if (!TAKE(entry->candidate) &&
-		    (is_full || mono_diff_ms(update->now, entry->listed_at) > FORGET_MS))
+		if (TAKE(entry->candidate))
+			entry->listed_at = update->now;
+		else if (TABLE_COUNT(probes->entries) > update->n_candidates + MAX_IDLE_ENTRIES ||
+			 mono_diff_ms(update->now, entry->listed_at) > MAX_IDLE_MS)
 			probe_state_free(probes, entry);
 	}
 }
@@ -614,12 +725,10 @@ int address_removal_update(struct address_removal *probes, const struct reach_re
 			   const struct view *view, struct reach_results local,
 			   const struct failover_conf *conf, mono_t now)
 {
-	struct probes_update update = { probes, request, view, conf, now, .update_at = MONO_NEVER };
+	struct probes_update update = { probes, request, view, conf, .now = now };
 
-	update.last = &update.candidates;
 	arena_init(&update.arena, SCRATCH_BYTES);
 	buf_init(&update.failing, SCRATCH_BYTES);
-	buf_init(&update.hosts, SCRATCH_BYTES);
 	if (!reach_targets_each(request, view, 0, on_probe_target, &update) && !probes->is_capped) {
 		probes->is_capped = true;
 		LOG_WARN("probe.too_many", kv_uint("limit", REACH_MAX_CHECK_TARGETS),
@@ -628,22 +737,20 @@ int address_removal_update(struct address_removal *probes, const struct reach_re
 				"the rest get only the default probe"));
 	}
 	count_target_votes(&update, local);
-	address_groups_expect_certificates(&update);
-	for (struct probed_target *at = update.candidates; at; at = at->next)
-		update.is_out_of_memory |=
-			at->target.is_probed && !address_groups_join(&update, at);
-
+	for (struct probed_target *at = update.candidates; at; at = at->next) {
+		if (at->target.is_probed)
+			join_target_groups(&update, at);
+	}
 	int r = update.is_out_of_memory ? err_new(-ENOMEM) : 0;
 	if (r == 0) {
-		evaluate_targets(&update);
+		for (struct probed_target *at = update.candidates; at; at = at->next)
+			evaluate_target(&update, at);
 		remember_host_failures(&update);
 		r = summarize_addresses(&update);
 	}
 	expire_targets(&update);
 	TABLE_CLEAR(update.groups);
-	TABLE_CLEAR(update.shared);
 	buf_fini(&update.failing);
-	buf_fini(&update.hosts);
 	arena_fini(&update.arena);
 	return err_pass(r);
 }
@@ -680,9 +787,7 @@ const struct address_summary *address_removal_summary(const struct address_remov
 
 bool address_removal_is_out(const struct address_removal *probes, uint64_t key)
 {
-	const struct probe_state *entry = probe_state_find(probes, key);
-
-	return entry && entry->is_out;
+	return probe_state_is_out(probe_state_find(probes, key));
 }
 
 /* Each key as 8 bytes, big-endian, and a byte of SAVED_ bits. */
@@ -691,12 +796,14 @@ void address_removal_save(const struct address_removal *probes, struct buf *out)
 	struct probe_state *entry, *next;
 
 	TABLE_FOREACH (probes->entries, entry, next) {
-		if (!entry->has_worked && !entry->is_out)
-			continue;
-		for (int shift = 56; shift >= 0; shift -= 8)
+		uint8_t bits = entry->has_worked ? SAVED_HAS_WORKED : 0;
+
+		if (probe_state_is_out(entry))
+			bits |= (uint8_t)(SAVED_IS_OUT | entry->failure.outcome);
+		for (int shift = 56; bits && shift >= 0; shift -= 8)
 			buf_add_byte(out, (uint8_t)(entry->key >> shift));
-		buf_add_byte(out, (uint8_t)((entry->has_worked ? SAVED_HAS_WORKED : 0) |
-					    (entry->is_out ? SAVED_IS_OUT | entry->outcome : 0)));
+		if (bits)
+			buf_add_byte(out, bits);
 	}
 }
 
@@ -712,11 +819,10 @@ void address_removal_load(struct address_removal *probes, struct span bytes, mon
 		if (!entry)
 			return;
 		entry->has_worked = bits & SAVED_HAS_WORKED;
-		entry->is_out = (bits & SAVED_IS_OUT) && (bits & SAVED_OUTCOME) < N_REACH_OUTCOMES;
-		entry->outcome =
-			entry->is_out ? (enum reach_outcome)(bits & SAVED_OUTCOME) : REACH_OK;
-		entry->is_inherited = entry->is_out;
-		entry->listed_at = entry->failed_at = now;
-		entry->removed_at = mono_add_ms(now, -SAME_OUTAGE_MS);
+		entry->listed_at = now;
+		entry->failure = (struct probe_failure){ bits & SAVED_OUTCOME, .at = now };
+		if (bits & SAVED_IS_OUT)
+			entry->failback =
+				(struct failback){ FAILBACK_OUT, .shed_permille = ALL_PERMILLE };
 	}
 }

@@ -7,22 +7,10 @@
 
 #include <math.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 #include "gtm/policy/active_passive.h"
 #include "gtm/policy/planner_priv.h"
-#include "gtm/policy/probe_hold.h"
-
-enum {
-	WEAK_MS = 5000,       /* too few healthy edges are tolerated this long if probes pass */
-	PROBE_LAG_MS = 15000, /* how long probe results may lag after edges stop */
-	STARTING_MS = 15000,  /* the time allowed for a new process's first health checks */
-	NEW_MS = 120000,      /* a region that first works later than this was down, not starting */
-	SHARED_GAP_MS = 15000,    /* failures this close to each other may have one cause */
-	SHARED_RETURN_MS = 60000, /* a region that recovers this long after the rest has its own */
-};
-#define FLAPPING_FROM    2.5
-#define FLAPPING_UNTIL   1.0
-#define MAX_FLAP_PENALTY 8.0
 
 static const struct {
 	bool works;
@@ -45,45 +33,56 @@ const char *finding_text(enum finding finding)
 
 /* ---- at one moment ---- */
 
-/* Blind vantage points take no region out, but their going blind brings none back either. */
-static bool region_is_unreachable(const struct region_health *health,
-				  const struct probe_health *probes, unsigned min_voters)
+/* A failure stands until the probe passes. A reload or a restart loses the votes for a moment. */
+static void judge_region_probe(const struct planner *planner, const struct planner_service *service,
+			       size_t region, const struct probe_health *votes, mono_t now)
 {
-	if (health->finding == FINDING_UNREACHABLE && probes->n_blind &&
-	    probes->n_failing[0] == probes->n_voters)
-		return true;
-	return health->awaits_probe || (probes->n_voters >= min_voters && probes_fail(probes, 3));
+	struct planner_site *site = service->sites[region];
+	bool is_served =
+		votes->n_failed &&
+		unreachable_is_outvoted(planner->unreachable, planner->conf->regions[region].name);
+	enum probe_verdict verdict = probe_judge(votes, is_served);
+	bool stands = site->health.finding == FINDING_UNREACHABLE;
+
+	if (votes->n_troubled)
+		site->health.probe_failed_at = now;
+	if (verdict == VERDICT_UNKNOWN)
+		stands &= service->conf->has_probe &&
+			  mono_diff_ms(now, site->health.probe_failed_at) < SAME_OUTAGE_MS;
+	else if (verdict == VERDICT_PASSES)
+		stands &= votes->n_troubled == votes->n_ok + votes->n_failed;
+	site->signals.probes = *votes;
+	site->signals.verdict = verdict;
+	site->signals.is_unreachable =
+		verdict == VERDICT_FAILS || (stands && verdict != VERDICT_OUTVOTED);
 }
 
 static enum finding finding_in_contact(const struct region_health *health,
 				       const struct health_signals *signals, mono_t now)
 {
-	int64_t weak_ms = mono_diff_ms(now, health->healthy_at);
-	bool is_tolerated = health->is_up && signals->edges.n_works &&
-			    probes_pass(&signals->probes) && weak_ms < WEAK_MS;
-
 	if (!signals->edges.n_live)
 		return signals->edges.n_draining ? FINDING_DRAINING : FINDING_GONE;
-	if (mono_before(health->healthy_at, now) && !is_tolerated)
+	if (mono_before(health->healthy_at, now))
 		return signals->edges.any_stale ? FINDING_STALE : FINDING_UNHEALTHY;
-	/* One vantage point does not outweigh a region's own reports. */
-	return region_is_unreachable(health, &signals->probes, 2) ? FINDING_UNREACHABLE
-								  : FINDING_UP;
+	return signals->is_unreachable ? FINDING_UNREACHABLE : FINDING_UP;
 }
 
 static enum finding finding_no_contact(const struct region_health *health,
 				       const struct health_signals *signals, mono_t now)
 {
 	const struct region_contact *contact = signals->contact;
+	const struct probe_health *votes = &signals->probes;
 	bool is_silent = contact->state == CONTACT_SILENT;
-	bool is_seen = !health->awaits_probe && probes_pass(&signals->probes) &&
-		       (is_silent || mono_diff_ms(now, contact->since) > PROBE_LAG_MS);
+	/* Probe results lag behind edges that are known to have stopped. */
+	bool is_seen = !signals->is_unreachable && votes->n_ok > votes->n_credible &&
+		       (is_silent || mono_diff_ms(now, contact->since) > SAME_OUTAGE_MS);
 
 	if (is_seen && !mono_before(health->healthy_at, now))
 		return FINDING_PROBES_ONLY;
 	if (!contact->is_held)
 		return is_silent ? FINDING_NO_LIVE_EDGE : FINDING_GONE;
-	if (probes_fail(&signals->probes, 3) || health->finding == FINDING_UNREACHABLE)
+	/* A GTM that is cut off has only its own vote. */
+	if (signals->verdict == VERDICT_UNCONFIRMED && votes->n_credible)
 		return FINDING_UNREACHABLE;
 	enum finding last = finding_in_contact(health, signals, now);
 	return finding_works(last) ? FINDING_LAST_KNOWN : last;
@@ -119,99 +118,84 @@ static enum finding health_finding(struct region_health *health, const struct fa
 		finding = FINDING_ADDRESSES_FAIL;
 	if (finding_works(finding) || (!signals->has_static && !signals->edges.all_static_fail))
 		return finding;
-	if (region_is_unreachable(health, &signals->probes, 1))
+	if (signals->is_unreachable)
 		return FINDING_UNREACHABLE;
 	return signals->has_static ? FINDING_STATIC : FINDING_ADDRESSES_FAIL;
 }
 
 /* ---- over time ---- */
 
-static double flap_penalty(const struct region_health *health, const struct failover_conf *conf,
-			   mono_t now)
+/* After a short outage, caches are warm and many clients have never left. */
+struct failback_pace health_pace(const struct failback *failback, int64_t outage_ms,
+				 const struct failover_conf *conf, mono_t now)
 {
-	if (conf->flap_half_life_ms == 0 || health->penalty <= 0)
-		return 0;
-	return health->penalty * exp2((double)mono_diff_ms(health->penalty_at, now) /
-				      (double)conf->flap_half_life_ms);
+	static const uint16_t steps[] = { 100, 250, 500, ALL_PERMILLE };
+	double penalty = fmax(1, failback_penalty(failback, conf->flap_half_life_ms, now));
+
+	return (struct failback_pace){ (int64_t)((double)conf->return_after_ms * penalty * penalty),
+				       MIN(conf->slow_start_ms, outage_ms) /
+					       (int64_t)(ARRAY_LEN(steps) - 1),
+				       steps };
 }
 
 /* Draining adds no flap penalty. */
-static void mark_region_down(struct region_health *health, const struct failover_conf *conf,
-			     enum finding finding, mono_t now)
+static void follow_region_failure(struct region_health *health, const struct failover_conf *conf,
+				  enum finding finding, mono_t now)
 {
-	health->is_up = false;
-	health->blame = health->is_flapping || finding == FINDING_DRAINING ? BLAME_OWN : BLAME_OPEN;
-	health->failed_by_silence = finding == FINDING_NO_LIVE_EDGE;
-	health->penalty = fmin(flap_penalty(health, conf, now) + (finding != FINDING_DRAINING),
-			       MAX_FLAP_PENALTY);
-	health->penalty_at = now;
-}
+	struct failback *failback = &health->failback;
+	double penalty = failback_penalty(failback, conf->flap_half_life_ms, now);
 
-static void try_failback(struct region_health *health, const struct failover_conf *conf,
-			 bool is_needed, mono_t now)
-{
-	bool was_false_alarm = health->failed_by_silence && health->finding == FINDING_LAST_KNOWN;
-	bool is_new = !health->was_ever_up && mono_diff_ms(now, health->known_since) < NEW_MS;
-	double wait_ms = (double)conf->return_after_ms * fmax(1, flap_penalty(health, conf, now));
-
-	if (health->blame == BLAME_SHARED && mono_before(now, health->shared_until)) {
-		health->is_up = true;
-	} else if (was_false_alarm || is_new) {
-		health->penalty = fmax(0, health->penalty - 1);
-		health->is_up = health->was_ever_up = true;
-	} else if (is_needed || (double)mono_diff_ms(now, health->works_since) >= wait_ms) {
-		health->is_up = health->was_ever_up = true;
-		health->starts_until = mono_add_ms(now, is_needed ? 0 : conf->slow_start_ms);
-	}
-}
-
-static uint16_t health_permille(const struct region_health *health,
-				const struct failover_conf *conf, mono_t now)
-{
-	static const uint16_t by_thirds_left[] = { 500, 250, 100 };
-	int64_t left_ms = MIN(mono_diff_ms(health->starts_until, now), conf->slow_start_ms);
-
-	if (!health->is_up)
-		return 0;
-	if (left_ms > 0)
-		return by_thirds_left[(left_ms - 1) * 3 / conf->slow_start_ms];
-	return health->is_flapping ? ALL_PERMILLE / 2 : ALL_PERMILLE;
+	if (failback->state == FAILBACK_IN)
+		health->left_at = now;
+	if (health->is_up)
+		health->cause = finding;
+	bool is_excused = failback->state != FAILBACK_OUT &&
+			  (finding == FINDING_DRAINING || !health->was_ever_up);
+	failback_fail(failback, 0, conf->flap_half_life_ms, now);
+	if (is_excused)
+		failback->penalty = penalty;
 }
 
 void health_follow(struct region_health *health, const struct failover_conf *conf,
 		   enum finding finding, bool is_needed, mono_t now)
 {
-	if (health->finding == FINDING_UNKNOWN)
-		health->known_since = now;
-	if (!finding_works(health->finding))
-		health->works_since = now;
+	struct failback *failback = &health->failback;
+	bool is_new = health->finding == FINDING_UNKNOWN && !health->was_ever_up;
+	bool was_false_alarm =
+		health->finding == FINDING_NO_LIVE_EDGE && finding == FINDING_LAST_KNOWN;
+
+	health->needed_until = is_needed || is_new ? MONO_NEVER
+						   : mono_min(health->needed_until,
+							      mono_add_ms(now, RETURN_GRACE_MS));
+	if (failback->state == FAILBACK_OUT)
+		health->outage_ms = mono_diff_ms(now, health->left_at);
+	const struct failback_pace pace = health_pace(failback, health->outage_ms, conf, now);
+
+	if (!finding_works(finding))
+		follow_region_failure(health, conf, finding, now);
+	else if (!health->is_up && (was_false_alarm || mono_before(now, health->needed_until)))
+		*failback = (struct failback){ 0 };
+	else
+		failback_pass(failback, &pace, now);
 	health->finding = finding;
-	if (health->blame == BLAME_SHARED && !is_needed)
-		health->shared_until =
-			mono_min(health->shared_until, mono_add_ms(now, SHARED_RETURN_MS));
-	if (health->is_up && !finding_works(finding))
-		mark_region_down(health, conf, finding, now);
-	else if (!health->is_up && finding_works(finding))
-		try_failback(health, conf, is_needed, now);
-	health->is_flapping = flap_penalty(health, conf, now) >
-			      (health->is_flapping ? FLAPPING_UNTIL : FLAPPING_FROM);
-	health->permille = health_permille(health, conf, now);
+	health->permille = (uint16_t)failback_share(failback);
+	health->is_up = health->permille > 0;
+	health->was_ever_up |= health->is_up;
+	if (health->is_up)
+		health->needed_until = MONO_ZERO;
 }
 
 bool site_health_is_steady(const struct planner_site *site, mono_t now)
 {
 	const struct region_health *health = &site->health;
 	const struct region_contact *contact = site->signals.contact;
-	bool has_edges = site->signals.edges.known || site->signals.edges.any_starts;
 
-	_Static_assert(WEAK_MS <= STARTING_MS, "both periods end within STARTING_MS");
-	if (has_edges && mono_before(health->healthy_at, now) &&
-	    mono_diff_ms(now, health->healthy_at) < STARTING_MS)
+	if (health->finding == FINDING_STARTING ||
+	    (site->signals.is_unreachable && site->signals.verdict == VERDICT_UNKNOWN))
 		return false;
-	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= PROBE_LAG_MS)
+	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= SAME_OUTAGE_MS)
 		return false;
-	return !site->has_moved && !health->awaits_probe && !health->standby.is_waiting &&
-	       !health->is_flapping &&
+	return !site->has_moved && !health->standby.is_waiting &&
 	       health->permille == (finding_works(health->finding) ? ALL_PERMILLE : 0);
 }
 
@@ -227,15 +211,14 @@ static enum finding endpoints_finding(const struct planner_site *site, enum endp
 		return FINDING_ENDPOINTS;
 	if (state < ENDPOINT_FAILING)
 		return FINDING_UNRESOLVED;
-	if (region_is_unreachable(&site->health, &site->signals.probes, 1))
+	if (site->signals.is_unreachable)
 		return FINDING_UNREACHABLE;
 	return state == ENDPOINT_UP ? FINDING_ENDPOINTS : FINDING_ADDRESSES_FAIL;
 }
 
 /* The region's edges have no bearing on a site with endpoints. */
 static void evaluate_endpoints(const struct planner *planner, struct planner_service *service,
-			       size_t region, const struct endpoints *endpoints,
-			       const struct probe_health *probes)
+			       size_t region, const struct endpoints *endpoints)
 {
 	static const struct region_contact no_edges = { .state = CONTACT_NEVER };
 	const struct endpoint_signals signals = { planner->targets, planner->unreachable,
@@ -244,10 +227,8 @@ static void evaluate_endpoints(const struct planner *planner, struct planner_ser
 							  !endpoints->n_addresses };
 	struct planner_site *site = service->sites[region];
 
-	site->signals = (struct health_signals){ .contact = &no_edges };
-	/* The votes on the region leave out the addresses of nested names. */
-	if (!nested_health_applies(endpoints, planner->targets))
-		site->signals.probes = *probes;
+	site->signals.contact = &no_edges;
+	site->signals.edges = (struct edge_health){ 0 };
 	site->finding = endpoints_finding(site, endpoints_state(endpoints, &signals));
 	site->signals.has_static = finding_works(site->finding);
 }
@@ -268,9 +249,12 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 			overrides_for(&planner->overrides, service->conf->name, region->name, now);
 		if (service->conf->is_active_passive) /* its clients cannot be split */
 			site->override.permille = site->override.is_out ? 0 : ALL_PERMILLE;
-		probe_hold_update(&site->health, &probes[i], now);
+		/* The votes on the region leave out the addresses of nested names. */
+		bool is_nested = endpoints && nested_health_applies(endpoints, planner->targets);
+		judge_region_probe(planner, service, i,
+				   is_nested ? &(struct probe_health){ 0 } : &probes[i], now);
 		if (endpoints) {
-			evaluate_endpoints(planner, service, i, endpoints, &probes[i]);
+			evaluate_endpoints(planner, service, i, endpoints);
 			continue;
 		}
 		if (changed & region_bit(i))
@@ -278,7 +262,6 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 				signals_of_edges(planner->edges[i], service->conf->name, region,
 						 planner->unreachable);
 		site->signals.contact = &planner->partition.regions[i];
-		site->signals.probes = probes[i];
 		site->signals.has_static = site->signals.edges.n_static > 0;
 		site->finding = health_finding(&site->health, &planner->conf->rules->health,
 					       &site->signals, now);
@@ -376,7 +359,7 @@ static void update_service_health(struct planner *planner, struct planner_servic
 		site->has_moved =
 			before.finding != site->finding || before.is_up != site->health.is_up;
 		if (!site->override.permille) /* failures during maintenance are expected */
-			site->health.penalty = 0;
+			site->health.failback.penalty = 0;
 		site->is_last_resort =
 			(service->in_failed_fence & region_bit(i)) && site_is_only_impaired(site);
 		/* The smallest share keeps the clients that a rule assigns to the region. */
@@ -395,60 +378,6 @@ static void update_service_health(struct planner *planner, struct planner_servic
 			 site->finding ==
 				 FINDING_STARTING) /* if it is up, all edges are answered */
 			spill->usage.capacity_rps = planner->usages[i].capacity_rps;
-	}
-}
-
-/* The `candidates` whose failures form a chain that ends now, without a gap of SHARED_GAP_MS. */
-static region_set failed_together(const struct planner_service *service, region_set candidates,
-				  mono_t now)
-{
-	region_set chain = 0, before;
-	mono_t first_at = now;
-
-	do {
-		before = chain;
-		for (region_set left = candidates & ~chain; left; left &= left - 1) {
-			size_t i = (size_t)__builtin_ctzll(left);
-			mono_t failed_at = service->sites[i]->health.penalty_at;
-
-			if (mono_diff_ms(first_at, failed_at) > SHARED_GAP_MS)
-				continue;
-			chain |= region_bit(i);
-			first_at = mono_min(first_at, failed_at);
-		}
-	} while (chain != before);
-	return chain;
-}
-
-/* A failure of most regions that were up says nothing about any one of them. */
-static void excuse_shared_failure(struct planner_service *service,
-				  const struct steer_name_conf *name, mono_t now)
-{
-	region_set candidates = 0, up = 0;
-
-	for (size_t i = 0; i < name->n_regions; i++) {
-		const struct planner_site *site = service->sites[name->regions[i]];
-
-		if (!site->override.permille)
-			continue;
-		up |= site->health.is_up ? region_bit(name->regions[i]) : 0;
-		if (site->health.is_up
-			    ? site->health.blame == BLAME_SHARED
-			    : site->health.was_ever_up && site->finding != FINDING_DRAINING)
-			candidates |= region_bit(name->regions[i]);
-	}
-	region_set failed = failed_together(service, candidates, now);
-	if (__builtin_popcountll(failed) <= MAX(__builtin_popcountll(up & ~failed), 1))
-		return;
-	for (; failed; failed &= failed - 1) {
-		struct region_health *health = &service->sites[__builtin_ctzll(failed)]->health;
-
-		if (health->blame != BLAME_OPEN)
-			continue;
-		health->blame = BLAME_SHARED;
-		health->shared_until = MONO_NEVER;
-		health->penalty = fmax(0, health->penalty - 1);
-		health->is_flapping = health->failed_by_silence = false;
 	}
 }
 
@@ -477,12 +406,6 @@ int update_all_health(struct planner *planner, const struct view *view, mono_t n
 	find_needed(planner);
 	EACH_ACTIVE_SERVICE (planner, service)
 		update_service_health(planner, service, now);
-	for (size_t i = 0; i < conf->n_names; i++) {
-		size_t service = planner->service_of_name[i];
-
-		if (!planner->is_settled[service])
-			excuse_shared_failure(&planner->services[service], &conf->names[i], now);
-	}
 	r = planner_limit_errors(planner, view, now);
 	active_passive_apply(planner, now);
 	return err_pass(r < 0 ? r : nested_health_publish(planner));

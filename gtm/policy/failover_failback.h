@@ -22,6 +22,8 @@ struct health_signals {
 	const struct region_contact *contact;
 	struct edge_health edges; /* the last known, if the region is silent */
 	struct probe_health probes;
+	enum probe_verdict verdict; /* of `probes` */
+	bool is_unreachable;        /* by that verdict, or by an earlier one that still stands */
 	bool has_static;
 };
 
@@ -48,17 +50,14 @@ struct standby_state {
 
 struct region_health { /* zero-initialized */
 	enum finding finding;
-	bool is_up, was_ever_up, is_flapping;
+	enum finding cause; /* of the last failure */
+	struct failback failback;
+	bool is_up, was_ever_up;
 	uint16_t permille; /* of its clients that it may get */
-	mono_t known_since, works_since, starts_until, healthy_at;
-	double penalty; /* 1 for each failure, as of penalty_at */
-	mono_t penalty_at;
-	bool failed_by_silence;
-	/* For the last failure. OPEN becomes SHARED if most regions fail at about that time. */
-	enum { BLAME_OWN, BLAME_OPEN, BLAME_SHARED } blame;
-	mono_t shared_until; /* a shared failure that ends before this costs no delay */
-	bool awaits_probe;   /* see probe_hold.h */
-	mono_t voted_at;
+	int64_t outage_ms; /* from `left_at` to the end of the last failure */
+	mono_t left_at;    /* when it last had all its clients */
+	mono_t healthy_at, probe_failed_at;
+	mono_t needed_until; /* it returns at once if it recovers before this */
 	struct standby_state standby;
 };
 
@@ -66,6 +65,9 @@ struct planner_site;
 /* By its finding and the overrides at this moment, whatever its delays or its role. */
 bool site_is_healthy(const struct planner_site *site);
 
+/* The flap penalty lengthens `failback_delay`. The slow start is no longer than the outage. */
+struct failback_pace health_pace(const struct failback *failback, int64_t outage_ms,
+				 const struct failover_conf *conf, mono_t now);
 /* `is_needed`: most regions are down, so this one returns without delay. */
 void health_follow(struct region_health *health, const struct failover_conf *conf,
 		   enum finding finding, bool is_needed, mono_t now);

@@ -7,13 +7,9 @@
  */
 #include "gtm/policy/partition_fail_static.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-
-enum {
-	HEAL_MS = 15000, /* from regaining most regions to regaining all live ones */
-	JOIN_MS = 5000,  /* a restarted GTM counts as cut off until it has joined */
-};
 
 static void free_edge_set(struct snapshot *snapshot)
 {

@@ -40,8 +40,6 @@ struct region_lookup {
 uint8_t region_lookup_find(struct region_lookup *lookup, const struct steer_conf *conf,
 			   const struct view_member *member);
 
-enum { LOSS_WINDOW_MS = 5 * 60 * 1000 }; /* losses within it count together */
-
 enum contact_state {
 	CONTACT_NEVER,
 	CONTACT_LIVE,   /* it has a live edge */

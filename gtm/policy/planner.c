@@ -6,7 +6,6 @@
 
 #include "core/base/hash.h"
 #include "core/log/log.h"
-#include "gtm/policy/probe_hold.h"
 
 /* ---- life cycle ---- */
 
@@ -101,8 +100,7 @@ static void inherit_service(struct planner_service *service, const struct planne
 			planner_catch_up(from, index, site);
 			*service->spill.sites[i] = *spill.sites[was[i]];
 		}
-		if (service->conf != before->conf && site->health.finding == FINDING_UNREACHABLE)
-			probe_hold_begin(&site->health, from->errors_at);
+		site->health.probe_failed_at = from->errors_at; /* the reload loses the votes */
 	}
 	if (service->conf->has_only_endpoints)
 		return;

@@ -60,8 +60,7 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 		return requests_fail;
 	if (admits.rest == site->override.permille)
 		return "limited by an operator override or drain";
-	return site->health.is_flapping ? "flap damping after repeated failures"
-					: "slow start after failback";
+	return "slow start after failback";
 }
 
 static uint32_t utilization_pct(double load_rps, double capacity_rps)
@@ -98,8 +97,9 @@ static void fill_site_status(const struct planner *planner, const struct planner
 	memcpy(&status->errors, &site->error_status, sizeof(status->errors));
 	status->is_error_limited =
 		status->why == requests_fail || status->why_limited == requests_fail;
-	status->n_voters = site->signals.probes.n_voters;
-	status->n_failing = site->signals.probes.n_failing[0];
+	const struct probe_health *votes = &site->signals.probes;
+	status->n_voters = (uint16_t)(votes->n_ok + votes->n_credible);
+	status->n_failing = (uint16_t)(votes->n_troubled - votes->n_failed + votes->n_credible);
 	if (in_contact || status->uses_last_known) {
 		status->n_live = site->signals.edges.n_live;
 		status->n_works = site->signals.edges.n_works;

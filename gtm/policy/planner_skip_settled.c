@@ -119,9 +119,7 @@ static int count_changed_probes(struct planner *planner, const struct view *view
 		calloc(conf->n_services * conf->n_regions + 1, sizeof(*probes));
 	if (!probes)
 		return err_new(-ENOMEM);
-	int r = signals_of_probes(conf, view, probes);
-	if (r < 0)
-		return err_pass(r);
+	signals_of_probes(conf, view, probes);
 	for (size_t k = 0; planner->probes && k < conf->n_services; k++) {
 		EACH_REGION (i, conf->services[k].evaluated) {
 			size_t at = k * conf->n_regions + i;

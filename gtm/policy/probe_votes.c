@@ -1,13 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_votes: an edge has no vote on its own region. A vantage point that is probably at fault
- * itself is discounted, and so is a region probe that fails everywhere.
+ * probe_votes: an edge has no vote on its own region.
  */
 #include "gtm/policy/probe_votes.h"
 
-#include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+
+static bool has_majority(unsigned n_for, unsigned n_against, uint64_t regions,
+			 const struct probe_health *votes)
+{
+	return n_for > n_against &&
+	       __builtin_popcountll(regions) >= MIN(2, __builtin_popcountll(votes->voter_regions));
+}
+
+bool probes_are_troubled(const struct probe_health *votes)
+{
+	return has_majority(votes->n_troubled, votes->n_ok + votes->n_failed - votes->n_troubled,
+			    votes->troubled_regions, votes);
+}
+
+enum probe_verdict probe_judge(const struct probe_health *votes, bool is_served)
+{
+	unsigned n_credible = votes->peers == PEERS_NONE ? votes->n_failed : votes->n_credible;
+
+	if (votes->n_ok && !has_majority(n_credible, votes->n_ok, votes->failed_regions, votes))
+		return VERDICT_PASSES;
+	if (!votes->n_failed)
+		return VERDICT_UNKNOWN;
+	if (is_served && __builtin_popcountll(votes->failed_regions) == 1)
+		return VERDICT_OUTVOTED;
+	if (votes->peers == PEERS_FAIL)
+		return VERDICT_EVERYWHERE;
+	if (votes->peers == PEERS_TROUBLED) /* any probe may then fail by chance */
+		return votes->n_ok ? VERDICT_UNKNOWN : VERDICT_SPREADING;
+	if (!n_credible || votes->n_failed < votes->quorum)
+		return VERDICT_UNCONFIRMED;
+	return VERDICT_FAILS;
+}
 
 /* An iterator over the members whose record of one kind counts. */
 struct voters {
@@ -51,17 +81,23 @@ static bool may_vote_on(const struct view_member *member, const char *region)
 	return !(member->roles & ROLE_EDGE) || strcmp(member->region, region) != 0;
 }
 
-static void add_vote(struct probe_health *health, uint64_t place, size_t n_failed, bool is_credible)
+enum probe_vote { VOTE_OK, VOTE_TROUBLED, VOTE_FAILED };
+
+static void add_vote(struct probe_health *votes, uint64_t place, enum probe_vote vote,
+		     bool is_credible)
 {
-	if (n_failed && !is_credible) {
-		health->n_blind++;
+	votes->voter_regions |= place;
+	if (vote != VOTE_OK) {
+		votes->n_troubled++;
+		votes->troubled_regions |= place;
+	}
+	if (vote != VOTE_FAILED) {
+		votes->n_ok++;
 		return;
 	}
-	health->n_voters++;
-	health->voter_regions |= place;
-	health->failing_regions |= n_failed ? place : 0;
-	for (size_t i = 0; i < n_failed; i++)
-		health->n_failing[i]++;
+	votes->n_failed++;
+	votes->n_credible += is_credible;
+	votes->failed_regions |= place;
 }
 
 /* ---- addresses ---- */
@@ -77,21 +113,17 @@ static void on_address_vote(const struct reach_result *result, void *arg)
 {
 	const struct address_count *count = arg;
 	struct address_votes *votes = count->find(result->key, count->arg);
-	bool fails = result->outcome != REACH_OK;
+	enum probe_vote vote = result->is_suspect ? VOTE_TROUBLED : VOTE_OK;
 
 	if (!votes || (votes->is_local && count->skips_local) ||
 	    !may_vote_on(count->voters.member, votes->region))
 		return;
+	if (result->outcome != REACH_OK)
+		vote = VOTE_FAILED;
 	votes->outcome = MAX(votes->outcome, result->outcome);
-	add_vote(&votes->trouble, count->voters.place, fails || result->is_suspect, true);
-	if (fails && !result->has_worked && !votes->is_explicit) {
-		votes->n_new++;
-		votes->is_new_confirmed |= result->is_confirmed;
-		return;
-	}
-	votes->n_ok += !fails;
-	votes->n_failed += fails;
-	add_vote(&votes->health, count->voters.place, fails, result->is_confirmed);
+	add_vote(&votes->all, count->voters.place, vote, result->is_confirmed);
+	if (vote != VOTE_FAILED || result->has_worked || votes->is_explicit)
+		add_vote(&votes->proven, count->voters.place, vote, result->is_confirmed);
 }
 
 void probe_votes_count_addresses(const struct view *view, struct reach_results local,
@@ -117,16 +149,11 @@ void probe_votes_count_addresses(const struct view *view, struct reach_results l
 
 /* ---- regions ---- */
 
-struct service_probes { /* of one service */
-	region_set probed, failing[PROBE_MAX_FAILED];
-};
-
-struct probe_voter {
+struct region_count {
+	struct voters voters;
 	const struct steer_conf *conf;
-	const struct view_member *member;
-	bool is_self;
-	region_set probed, reached; /* for any service */
-	struct service_probes *seen;
+	region_set probed, reached; /* by the current voter, for any service */
+	struct probe_health *all;   /* NULL: only those two sets are filled */
 };
 
 /* A GTM with an older configuration may still request such a region probe. */
@@ -142,86 +169,59 @@ static bool has_own_endpoint_probes(const struct steer_service_conf *service, ui
 	return false;
 }
 
-static void on_voter_result(const struct probe_result *result, void *arg)
+static void on_region_vote(const struct probe_result *result, void *arg)
 {
-	struct probe_voter *voter = arg;
-	size_t service = steer_conf_service(voter->conf, result->service);
-	uint8_t region = baseline_region(voter->conf->baseline, span_str(result->region));
+	struct region_count *count = arg;
+	const struct steer_conf *conf = count->conf;
+	size_t service = steer_conf_service(conf, result->service);
+	uint8_t region = baseline_region(conf->baseline, span_str(result->region));
+	enum probe_vote vote = result->n_failed ? VOTE_TROUBLED : VOTE_OK;
 
-	if (service == voter->conf->n_services || region == NO_REGION ||
-	    !may_vote_on(voter->member, result->region) ||
-	    has_own_endpoint_probes(&voter->conf->services[service], region))
+	if (service == conf->n_services || region == NO_REGION ||
+	    !may_vote_on(count->voters.member, result->region) ||
+	    has_own_endpoint_probes(&conf->services[service], region))
 		return;
-	voter->probed |= region_bit(region);
-	voter->reached |= result->n_failed ? 0 : region_bit(region);
-	voter->seen[service].probed |= region_bit(region);
-	for (size_t i = 0; i < result->n_failed; i++)
-		voter->seen[service].failing[i] |= region_bit(region);
+	count->probed |= region_bit(region);
+	count->reached |= result->n_failed ? 0 : region_bit(region);
+	if (count->all)
+		add_vote(&count->all[service * conf->n_regions + region], count->voters.place,
+			 result->n_failed == PROBE_MAX_FAILED ? VOTE_FAILED : vote,
+			 (count->reached & ~region_bit(region)) ||
+				 count->probed == region_bit(region));
 }
 
-/* A vantage point that misses more than half of the other regions is probably at fault itself. One
- * other region is too little evidence, unless the vantage point is this GTM. */
-static bool voter_is_blind(const struct probe_voter *voter, region_set region)
-{
-	int n_others = __builtin_popcountll(voter->probed & ~region);
-
-	return (n_others > 1 || voter->is_self) &&
-	       2 * __builtin_popcountll(voter->reached & ~region) < n_others;
-}
-
-static void count_voter(const struct probe_voter *voter, const struct service_probes *seen,
-			uint64_t place, struct probe_health *regions)
-{
-	for (size_t i = 0; seen->probed && i < voter->conf->n_regions; i++) {
-		size_t n_failed = 0;
-
-		while (n_failed < PROBE_MAX_FAILED && (seen->failing[n_failed] & region_bit(i)))
-			n_failed++;
-		if (seen->probed & region_bit(i))
-			add_vote(&regions[i], place, n_failed,
-				 !voter_is_blind(voter, region_bit(i)));
-	}
-}
-
-/* A probe that succeeds nowhere is probably misconfigured. If it took all regions out, the GTM
- * would fail open: also to regions that really fail, and without rescue. */
-static void ignore_broken_probe(struct probe_health *regions, size_t n_regions)
+static void compare_regions(struct probe_health *regions, size_t n_regions, unsigned quorum)
 {
 	size_t n_probed = 0;
+	bool any_ok = false;
 
 	for (size_t i = 0; i < n_regions; i++) {
-		if (regions[i].n_failing[0] < regions[i].n_voters)
-			return;
-		n_probed += regions[i].n_voters || regions[i].n_blind;
+		n_probed += regions[i].voter_regions != 0;
+		any_ok |= regions[i].n_troubled < regions[i].n_ok + regions[i].n_failed;
 	}
-	for (size_t i = 0; n_probed > 1 && i < n_regions; i++)
-		regions[i] = (struct probe_health){ .n_blind = regions[i].n_blind +
-							       regions[i].n_voters };
+	for (size_t i = 0; i < n_regions; i++) {
+		regions[i].peers = n_probed > 1 && !any_ok ? PEERS_FAIL : PEERS_PASS;
+		regions[i].quorum = quorum;
+	}
 }
 
-int signals_of_probes(const struct steer_conf *conf, const struct view *view,
-		      struct probe_health *ret_all)
+void signals_of_probes(const struct steer_conf *conf, const struct view *view,
+		       struct probe_health *ret_all)
 {
-	CLEANUP(free_drop)
-	struct service_probes *seen = calloc(conf->n_services + 1, sizeof(*seen));
+	struct region_count count = { { .view = view, .kind = RECORD_PROBE_RESULTS },
+				      .conf = conf };
 
-	if (!seen)
-		return err_new(-ENOMEM);
-	for (struct voters voters = { .view = view, .kind = RECORD_PROBE_RESULTS };
-	     voters_next(&voters);) {
-		const struct view_member *member = voters.member;
-		struct probe_voter voter = { conf, member,
-					     member_id_equal(&member->id, &view->self),
-					     .seen = seen };
+	while (voters_next(&count.voters)) {
+		struct span record = count.voters.member->records[RECORD_PROBE_RESULTS];
 
-		memset(seen, 0, conf->n_services * sizeof(*seen));
-		probe_results_read(member->records[RECORD_PROBE_RESULTS], on_voter_result, &voter);
-		for (size_t k = 0; k < conf->n_services; k++)
-			count_voter(&voter, &seen[k], voters.place, ret_all + k * conf->n_regions);
+		count = (struct region_count){ count.voters, .conf = conf };
+		probe_results_read(record, on_region_vote, &count);
+		count.all = ret_all;
+		probe_results_read(record, on_region_vote, &count);
 	}
-	for (size_t k = 0; k < conf->n_services; k++)
-		ignore_broken_probe(ret_all + k * conf->n_regions, conf->n_regions);
-	return 0;
+	for (size_t k = 0; view && k < conf->n_services; k++)
+		compare_regions(ret_all + k * conf->n_regions, conf->n_regions,
+				view->n_members == 1 ? 1 : 2);
 }
 
 uint64_t probe_votes_hash(const struct view *view)
@@ -235,26 +235,12 @@ uint64_t probe_votes_hash(const struct view *view)
 			hash += hash_fixed(span_str(member->region),
 					   hash_keyed(member->records[RECORD_PROBE_RESULTS]) +
 						   UINT64_C(2) * member->roles +
-						   member_id_equal(&member->id, &view->self));
+						   (view->n_members == 1));
 	}
 	return hash;
 }
 
 bool probe_votes_equal(const struct probe_health *a, const struct probe_health *b)
 {
-	return a->n_blind == b->n_blind && a->n_voters == b->n_voters &&
-	       memcmp(a->n_failing, b->n_failing, sizeof(a->n_failing)) == 0 &&
-	       a->voter_regions == b->voter_regions && a->failing_regions == b->failing_regions;
-}
-
-bool probes_fail(const struct probe_health *probes, unsigned n_times)
-{
-	return 2 * probes->n_failing[n_times - 1] > probes->n_voters &&
-	       __builtin_popcountll(probes->failing_regions) >=
-		       MIN(2, __builtin_popcountll(probes->voter_regions));
-}
-
-bool probes_pass(const struct probe_health *probes)
-{
-	return 2 * probes->n_failing[1] < probes->n_voters;
+	return memcmp(a, b, sizeof(*a)) == 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * probe_votes: counts the vantage points' votes on regions and on single addresses, and applies
- * the quorum. Pure; any thread.
+ * probe_votes: counts the vantage points' votes on regions and on single addresses, and gives
+ * the verdict on either (docs/internals/health.md). Pure; any thread.
  */
 #pragma once
 
@@ -10,24 +10,39 @@
 #include "cluster/records/region_probe_record.h"
 #include "gtm/policy/steer_conf.h"
 
+/* How the same probe does at the other addresses or regions. */
+enum probe_peers_state { PEERS_PASS, PEERS_TROUBLED, PEERS_FAIL, PEERS_NONE };
+
 struct probe_health {
-	uint16_t n_blind; /* failures that do not count: the vantage point may be at fault */
-	uint16_t n_voters;
-	/* [i]: voters with at least i + 1 failures in a row */
-	uint16_t n_failing[PROBE_MAX_FAILED];
-	uint64_t voter_regions, failing_regions; /* a bit for each region that has such a voter */
+	uint16_t n_ok, n_failed;
+	uint16_t n_credible; /* failures from vantage points whose probes pass elsewhere */
+	uint16_t n_troubled; /* all failures, and passes despite recent bad attempts */
+	uint64_t voter_regions, failed_regions, troubled_regions; /* a bit for each */
+	enum probe_peers_state peers;
+	unsigned quorum; /* the failures that leave no doubt */
 };
+
+enum probe_verdict {
+	VERDICT_UNKNOWN,
+	VERDICT_PASSES,
+	VERDICT_OUTVOTED,   /* it fails from one region, but clients reach it */
+	VERDICT_EVERYWHERE, /* its peers fail too, so moving clients cannot help */
+	/* The rest are failures. The first two must last a while before they count. */
+	VERDICT_SPREADING,   /* its peers may be about to fail too */
+	VERDICT_UNCONFIRMED, /* the vantage points may be at fault */
+	VERDICT_FAILS,
+};
+/* `is_served`: the fault may be on the vantage points' link, and clients still arrive. */
+enum probe_verdict probe_judge(const struct probe_health *votes, bool is_served);
+/* True if most voters have trouble, in two regions if voters are in several. */
+bool probes_are_troubled(const struct probe_health *votes);
 
 struct address_votes {
 	const char *region; /* the address's; set by the caller */
 	bool is_explicit;   /* likewise: a failure counts even if the probe has never passed */
 	bool is_local;      /* likewise */
-	struct probe_health health;
-	struct probe_health trouble; /* here every failure counts, and so does a suspect result */
-	uint16_t n_ok, n_failed;
-	uint16_t
-		n_new; /* failures, not in n_failed, of voters that have never reached the target */
-	bool is_new_confirmed;
+	struct probe_health all;
+	struct probe_health proven; /* without failures of voters that have never reached it */
 	enum reach_outcome outcome; /* of a failure */
 };
 /* Adds each vote to the counter that `find` returns for its key, unless that is NULL. `local`
@@ -36,13 +51,9 @@ typedef struct address_votes *(*address_votes_fn)(uint64_t key, void *arg);
 void probe_votes_count_addresses(const struct view *view, struct reach_results local,
 				 address_votes_fn find, void *arg);
 
-/* Fills a zeroed array, indexed by service and then region. `view` may be NULL. Errors: -ENOMEM. */
-int signals_of_probes(const struct steer_conf *conf, const struct view *view,
-		      struct probe_health *ret_all);
+/* Fills a zeroed array, indexed by service and then region. `view` may be NULL. */
+void signals_of_probes(const struct steer_conf *conf, const struct view *view,
+		       struct probe_health *ret_all);
 /* Changes whenever the result of signals_of_probes() may change. `view` may be NULL. */
 uint64_t probe_votes_hash(const struct view *view);
 bool probe_votes_equal(const struct probe_health *a, const struct probe_health *b);
-/* True if most voters have failed `n_times` in a row, from two regions if voters are in several. */
-bool probes_fail(const struct probe_health *probes, unsigned n_times);
-/* True if most voters have succeeded with their last probe or the one before. */
-bool probes_pass(const struct probe_health *probes);

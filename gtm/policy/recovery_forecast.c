@@ -16,7 +16,7 @@ const char *recovery_state(const struct recovery *recovery)
 		return "returning after failed requests";
 	if (recovery->wait_ms)
 		return "waiting to return";
-	return recovery->slow_start_ms ? "in slow start" : "damped after flapping";
+	return "in slow start";
 }
 
 struct recovery recovery_of_health(struct region_health health, const struct failover_conf *conf,
@@ -26,22 +26,19 @@ struct recovery recovery_of_health(struct region_health health, const struct fai
 
 	if (fails_now) {
 		health_follow(&health, conf, FINDING_UNHEALTHY, false, now);
+		health.left_at = mono_add_ms(now, -conf->slow_start_ms); /* for a full slow start */
 		health_follow(&health, conf, FINDING_UP, false, now);
 	}
-	for (int i = 0; i < MAX_STEPS && health.permille < ALL_PERMILLE; i++) {
+	for (int i = 0; i < MAX_STEPS && !health.is_up; i++) {
 		int64_t step_ms = MAX(recovery_total_ms(&recovery) / STEP_DIVISOR, MIN_STEP_MS);
 
-		if (!health.is_up) {
-			recovery.wait_ms += step_ms;
-		} else if (mono_diff_ms(health.starts_until, now) > 0) {
-			step_ms = mono_diff_ms(health.starts_until, now);
-			recovery.slow_start_ms += step_ms;
-		} else {
-			recovery.damping_ms += step_ms;
-		}
+		recovery.wait_ms += step_ms;
 		now = mono_add_ms(now, step_ms);
 		health_follow(&health, conf, FINDING_UP, false, now);
 	}
+	const struct failback_pace pace =
+		health_pace(&health.failback, health.outage_ms, conf, now);
+	recovery.slow_start_ms = failback_left_ms(health.failback, &pace, now);
 	return recovery;
 }
 

@@ -8,6 +8,7 @@
 
 #include <math.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 #include "gtm/policy/planner_priv.h"
 

@@ -71,7 +71,8 @@ struct steer_name_conf {
 	const struct addr *fallback;          /* before anything is known */
 	size_t n_fallback;
 	const struct endpoints *const *endpoints; /* by region; see steer_name_endpoints() */
-	bool allows_cname;                        /* while the name has no other records */
+	bool has_probe;
+	bool allows_cname; /* while the name has no other records */
 };
 
 /* NULL: the name uses the region's edges and static addresses. */
@@ -122,6 +123,7 @@ struct steer_service_conf {
 	const struct steer_name_conf *leads[STEER_MAX_REGIONS]; /* the widest with each region */
 	region_set regions;                                     /* of all its names */
 	bool is_active_passive;                                 /* its names have FAILBACK_MANUAL */
+	bool has_probe;                                         /* on any of its names */
 	/* No edge, load or error report bears on it, and no `depends_on` names it. */
 	bool has_only_endpoints;
 	region_set evaluated; /* by the planner: then `regions`, and otherwise all */

@@ -167,6 +167,16 @@ bool unreachable_lacks_http3(const struct unreachable *set, const struct addr *i
 	return false;
 }
 
+bool unreachable_is_outvoted(const struct unreachable *set, const char *region)
+{
+	for (size_t i = 0; set && i < set->n; i++) {
+		if (set->all[i].state == UNREACHABLE_OUTVOTED &&
+		    strcmp(set->all[i].region, region) == 0)
+			return true;
+	}
+	return false;
+}
+
 static bool is_left_out_by(const struct unreachable *set, const struct addr *ip, uint64_t scope)
 {
 	uint64_t key = hash_fixed(addr_ip(ip), scope);
@@ -200,6 +210,9 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 		[UNREACHABLE_EVERYWHERE] = ("the probe passes nowhere else either, so the address "
 					    "stays in DNS answers"),
 		[UNREACHABLE_NO_HTTP3] = "HTTPS records omit h3; check the firewall",
+		[UNREACHABLE_OUTVOTED] =
+			("clients still reach it, so it stays in DNS answers; check "
+			 "the link from the region that sends the probes"),
 	};
 	char addr[ADDR_TEXT_MAX], votes[128] = " again";
 	bool passes = address->state == UNREACHABLE_DAMPED;

@@ -13,6 +13,7 @@ enum unreachable_state {
 	UNREACHABLE_NEVER_WORKED, /* answered: the default probe has never seen it working */
 	UNREACHABLE_EVERYWHERE,   /* answered: the same probe fails at all other addresses too */
 	UNREACHABLE_NO_HTTP3,     /* answered, but HTTPS records do not list h3 for it */
+	UNREACHABLE_OUTVOTED,     /* answered: it fails from one region, but clients reach it */
 };
 
 struct unreachable_address {
@@ -24,14 +25,17 @@ struct unreachable_address {
 	uint64_t endpoint_id; /* of the endpoint whose own probe fails; else 0 */
 	const char *owner;    /* that endpoint, if the address is its probe's `target`; else NULL */
 	bool is_last; /* it is down, but answered, because all of its service's addresses are */
+	bool may_be_harmless; /* it fails everywhere, but requests arrive or one region sees it */
 	enum unreachable_state state;
 	enum reach_outcome outcome;
 	uint16_t n_failing, n_vantage_points;
 };
 
+/* True if the probe fails everywhere, and nothing shows that clients fare better. */
 static inline bool unreachable_is_everywhere(const struct unreachable_address *address)
 {
-	return address->state == UNREACHABLE_EVERYWHERE || address->is_last;
+	return (address->state == UNREACHABLE_EVERYWHERE && !address->may_be_harmless) ||
+	       address->is_last;
 }
 
 struct unreachable {
@@ -61,6 +65,9 @@ bool unreachable_has(const struct unreachable *set, const struct addr *ip, const
 /* Whether the IP address fails an endpoint's own probe. */
 bool unreachable_has_own(const struct unreachable *set, const struct addr *ip,
 			 uint64_t endpoint_id);
+
+/* Whether clients outvote the probes of an address in the region. */
+bool unreachable_is_outvoted(const struct unreachable *set, const char *region);
 
 /* Whether QUIC probes of the IP address fail at the UDP port. */
 bool unreachable_lacks_http3(const struct unreachable *set, const struct addr *ip, uint16_t port);

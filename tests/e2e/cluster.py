@@ -182,12 +182,12 @@ class Cluster:
         self.edges[name] = edge
         return edge
 
-    def add_gtm(self, name: str) -> Program:
+    def add_gtm(self, name: str, region: str = "control") -> Program:
         address = f"127.{self.octet}.0.{len(self.gtms) + 1}"
         self.address[name] = address
         zone = self.folder / "zone"
         zone.write_text(ZONE.format(gtm_1=self._seeds()[0], gtm_2=self._seeds()[1]))
-        config = self._common(name, "control", "gtm", address)
+        config = self._common(name, region, "gtm", address)
         del config["node"]["location"]
         config.update({
             "dns": {

@@ -42,7 +42,7 @@ def test_a_shipped_drill_fits_the_cluster(site, name):
     if name in ("origin-errors", "origin-hang", "slow-region"):
         assert "errors.hold 60 s + return steps" in times["recovered_ms"]["derivation"]
     elif name not in ("brownout", "gtm-loss"):
-        assert "failback_delay 30 s + slow_start 90 s + TTL 30 s" in times["recovered_ms"]["derivation"]
+        assert "failback_delay 10 s + slow_start 30 s + TTL 30 s" in times["recovered_ms"]["derivation"]
 
 
 def test_options_replace_what_is_discovered(site):

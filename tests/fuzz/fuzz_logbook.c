@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				   "failover, failback: manual");
 
 	(void)planner_load(bridge->pilot, span_of(data, size), bridge->moment);
-	(void)probe_hold_load(bridge->pilot, span_of(data, size), bridge->moment.now);
+	probe_hold_load(bridge->pilot, span_of(data, size), bridge->moment.now);
 	bridge->edges[DUBLIN].load_rps[WEB] = 2000;
 	bridge_pass(bridge, 1);
 	json_decref(overrides_to_json(planner_overrides(bridge->pilot), bridge->moment.now));

@@ -5,6 +5,7 @@
  * an event loop: prober.c, probe_setup.c and self_check.c.
  */
 #include "cluster/model/error_report.h"
+#include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "daemon/probe/probe_history.h"
 #include "daemon/probe/vantage_points.h"
@@ -13,8 +14,7 @@
 #include "gtm/policy/address_removal.h"
 #include "tests/sim/health/world.h"
 
-enum { HTTP_TIMEOUT_MS = 2000, RELAXED_FACTOR = 5, REGION_POINTS = 5, STUCK_AFTER_S = 5 };
-enum { STILL_FULL_S = 120 };
+enum { HTTP_TIMEOUT_MS = 2000, REGION_POINTS = 5, STUCK_AFTER_S = 5 };
 enum probe_kind { KIND_CONNECT, KIND_TLS, KIND_CERTIFICATE, KIND_HTTP, N_KINDS };
 
 struct address_monitor {
@@ -43,10 +43,10 @@ struct probe_state {
 	struct address_removal *removal;
 	uint64_t reviewed;
 	/* An edge: */
-	struct fault_hold full, stuck;
+	struct fault_hold full;
 	struct withdrawal for_edge, for_certificate;
 	enum self_fault of_edge, of_certificate;
-	int stuck_for_s, refused_at_s;
+	int stuck_for_s, out_for_s, refused_at_s;
 };
 
 struct probe_health_shared {
@@ -168,7 +168,7 @@ static void assign_probes(struct world *w, struct member *member)
 	     m < *state->monitors + w->n_edges * N_KINDS; m++) {
 		if (m->is_assigned) {
 			state->assigned[state->n_assigned++] = m;
-		} else if (m->history.is_failing) {
+		} else if (m->history.state == CLIENT_PROBE_FAILING) {
 			*m = (struct address_monitor){ .history = m->history };
 			m->history.has_result = false;
 		} else if (m->due_at.ns) {
@@ -253,19 +253,12 @@ static void begin_run(struct world *w, struct member *from, int edge, enum probe
 
 static void end_run(struct probe_state *state, int edge, enum probe_kind kind)
 {
-	struct address_monitor *all = state->monitors[edge], *monitor = &all[kind],
-			       *tls = &all[KIND_TLS];
+	struct address_monitor *all = state->monitors[edge], *monitor = &all[kind];
 	struct probe_sample sample = monitor->sample;
 	int64_t interval_ms = REACH_INTERVAL_MS;
 
 	state->has_news |= probe_history_add(&monitor->history, &sample);
-	if (kind == KIND_CONNECT && tls->is_assigned) {
-		probe_history_add_connect(&tls->history, &sample);
-		if (!tls->is_running)
-			tls->due_at = mono_min(
-				tls->due_at, mono_add_ms(sample.ended_at,
-							 probe_history_interval_ms(&tls->history)));
-	} else if (kind == KIND_TLS) {
+	if (kind == KIND_TLS) {
 		interval_ms = probe_history_interval_ms(&monitor->history);
 		if (sample.outcome == REACH_OK && all[KIND_CERTIFICATE].is_assigned) {
 			sample.outcome = monitor->certificate;
@@ -381,12 +374,9 @@ static void check_self(struct world *w, struct member *edge)
 	bool is_full = fault_at(w, edge->index, SYMPTOM_FULL);
 	if (is_full && (w->loads[STEERED].edges[edge->index] > 0 || !state->full.left_s))
 		state->refused_at_s = w->now_s; /* a client, or a client probe */
-	fault_hold_step(&state->full, is_full && w->now_s - state->refused_at_s < STILL_FULL_S, 3,
-			30);
-	fault_hold_step(&state->stuck, state->stuck_for_s > STUCK_AFTER_S, 1, 10);
+	fault_hold_step(&state->full, is_full && w->now_s - state->refused_at_s < MAX_HOLD_S);
 	state->of_edge = state->stuck_for_s > STUCK_AFTER_S  ? SELF_FAULT_BROKEN
 			 : fault_hold_is_acute(&state->full) ? SELF_FAULT_FULL
-			 : state->stuck.left_s               ? SELF_FAULT_WAS_BROKEN
 			 : state->full.left_s                ? SELF_FAULT_WAS_FULL
 							     : SELF_FAULT_NONE;
 	state->of_certificate = !certificate              ? SELF_FAULT_NONE
@@ -398,6 +388,8 @@ static void check_self(struct world *w, struct member *edge)
 	withdrawal_step(&state->for_certificate, state->of_certificate, &peers, SERVICE, false);
 	withdrawal_step(&state->for_edge, state->of_edge, &peers, SERVICE, certificate != NULL);
 	free(peers.groups);
+	state->out_for_s =
+		state->for_edge.is_out || state->for_certificate.is_out ? state->out_for_s + 1 : 0;
 }
 
 void probe_health_publish(const struct member *edge, struct view_member *to)
@@ -472,6 +464,8 @@ enum problem_severity probe_health_status(const struct world *w, const struct me
 
 	(void)w;
 	if (!member->is_gtm) {
+		if (state->out_for_s >= FIRST_HOLD_S)
+			return PROBLEM_WARNING;
 		if ((state->full.left_s && state->full.history) || state->of_certificate ||
 		    state->of_edge == SELF_FAULT_BROKEN)
 			return PROBLEM_CRITICAL;

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
 enum { N_EDGES = 10000, N_SERVICES = 5000, N_GTMS = 2, N_REPRESENTATIVES = 5, N_REGIONS = 4 };

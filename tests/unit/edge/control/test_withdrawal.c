@@ -4,7 +4,6 @@
  */
 #include "tests/unit/edge/edge_test.h"
 
-#include "edge/control/crash_loop.h"
 #include "edge/control/withdrawal.h"
 
 enum { MAX_EDGES = 8 };
@@ -45,11 +44,11 @@ static struct view *fleet_view(const struct fleet *fleet, size_t self)
 	return view;
 }
 
-/* One letter for each edge: '.' none, 'F'ull, 'B'roken, 'C'ertificate, 'o'rigins; 'f', 'b': past.
+/* One letter for each edge: '.' none, 'F'ull, 'B'roken, 'C'ertificate, 'o'rigins; 'f': was full.
  * 'N': a certificate that was never valid. */
 static const char *run_fleet(struct fleet *fleet, const char *faults, int n_steps)
 {
-	static const char letters[] = ".fbFBNC";
+	static const char letters[] = ".fFBNC";
 
 	while (n_steps-- > 0) {
 		const struct fleet before = *fleet;
@@ -94,7 +93,7 @@ static void at_most_half_of_the_edges_leave(void **state)
 	expect_fleet(0, "B", "~");
 	expect_fleet(0, "Booo", "~ooo");
 	expect_fleet(0, "Booo.", "-ooo+");
-	expect_fleet(0, "fb....", "~~++++");
+	expect_fleet(0, "ff....", "~~++++");
 }
 
 static void one_valid_certificate_is_enough(void **state)
@@ -136,7 +135,7 @@ static void a_crowd_is_not_passed_from_edge_to_edge(void **state)
 
 		assert_true(crowded <= (step < 20 ? 1U : 0U));
 		for (size_t i = 0; i < MAX_EDGES; i++) {
-			fault_hold_step(&holds[i], i == crowded, 3, 30);
+			fault_hold_step(&holds[i], i == crowded);
 			faults[i] = *(fault_hold_is_acute(&holds[i]) ? "F"
 				      : holds[i].left_s              ? "f"
 								     : ".");
@@ -151,9 +150,9 @@ static unsigned held_for_s(struct fault_hold *hold, int n_seen, int quiet_s)
 	unsigned n = 0;
 
 	for (int i = 0; i < quiet_s + n_seen; i++)
-		fault_hold_step(hold, i >= quiet_s, 3, 30);
+		fault_hold_step(hold, i >= quiet_s);
 	for (; hold->left_s; n++)
-		fault_hold_step(hold, false, 3, 30);
+		fault_hold_step(hold, false);
 	return n;
 }
 
@@ -166,9 +165,8 @@ static void a_repeated_fault_is_held_for_longer(void **state)
 	for (unsigned i = 0; i < 6; i++)
 		assert_int_equal(held_for_s(&hold, 3, 10), MIN(30U << i, 120U));
 	assert_int_equal(held_for_s(&hold, 3, 600), 30);
-	assert_int_equal(crash_loop_hold_s(1), 0);
-	assert_int_equal(crash_loop_hold_s(2), 30);
-	assert_int_equal(crash_loop_hold_s(4), 120);
+	assert_int_equal(fault_hold_s(0), 0);
+	assert_int_equal(fault_hold_s(255), 120);
 }
 
 static void single_refusals_do_not_prolong_a_fault(void **state)
@@ -177,7 +175,7 @@ static void single_refusals_do_not_prolong_a_fault(void **state)
 
 	(void)state;
 	for (int i = 0; i < 100; i++) {
-		fault_hold_step(&hold, i < 3 || i % 20 == 0, 3, 30);
+		fault_hold_step(&hold, i < 3 || i % 20 == 0);
 		assert_int_equal(hold.left_s > 0, i >= 2 && i < 32);
 		assert_int_equal(fault_hold_is_acute(&hold), i >= 2 && i < 5);
 	}

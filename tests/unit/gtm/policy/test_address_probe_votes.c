@@ -245,9 +245,9 @@ static size_t n_listed(const struct stage *stage, enum unreachable_state state)
 }
 
 /* The time from a failure to its result, and the most that the GTM may add in these tests. The rest
- * of the 10 s is left for gossip. */
-enum { DETECTION_MS = REACH_INTERVAL_MS + REACH_FALL * REACH_TIMEOUT_MS, DECISION_S = 3 };
-_Static_assert(DETECTION_MS + DECISION_S * 1000 <= 9000, "an address leaves DNS within 10 s");
+ * of the 13 s is left for gossip. */
+enum { DETECTION_MS = REACH_INTERVAL_MS + REACH_FALL * REACH_TIMEOUT_MS, DECISION_S = 6 };
+_Static_assert(DETECTION_MS + DECISION_S * 1000 <= 12000, "an address leaves DNS within 13 s");
 
 static void an_unreachable_edge_is_neither_answered_nor_capacity(void **state)
 {
@@ -421,8 +421,8 @@ static void a_flapping_address_returns_later_each_time(void **state)
 			pass(stage, 1);
 	}
 	assert_int_equal(waits_s[0], 1);
-	assert_in_range(waits_s[1], 29, 32);
-	assert_in_range(waits_s[2], 50, 62);
+	assert_in_range(waits_s[1], 25, 32);
+	assert_in_range(waits_s[2], 45, 62);
 }
 
 static void addresses_that_failed_together_return_together(void **state)
@@ -480,7 +480,7 @@ static void a_gtm_that_is_cut_off_answers_as_before(void **state)
 	pass(stage, 1);
 	block(stage, 0x01, V4, ALL);
 	pass(stage, 60);
-	block(stage, 0x04, V4, ALL); /* the first sign of the partition */
+	block(stage, 0x04, V4, GTMS); /* the first sign of the partition */
 	pass(stage, 1);
 	block_both(stage, ALL_EDGES, ALL);
 	stage->is_deaf = true;

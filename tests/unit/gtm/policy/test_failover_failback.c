@@ -20,20 +20,34 @@ static void down_is_at_once_and_up_is_by_steps(void **state)
 	BRIDGE b = bridge_new("", "");
 	static const int shares_pct[] = { 10, 25, 50, 100 };
 
-	fail_for(b, 1);
+	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
+	bridge_pass(b, 1);
 	assert_int_equal(bridge_share_pct(b, WEB, PARIS), 100);
 	assert_int_equal(bridge_share_pct(b, API, DUBLIN), 100);
-	bridge_pass(b, 29);
+	fail_for(b, 60);
+	bridge_pass(b, 9);
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
 	for (size_t i = 0; i < ARRAY_LEN(shares_pct); i++) {
-		bridge_pass(b, 30);
+		bridge_pass(b, 10);
 		assert_in_range(bridge_share_pct(b, WEB, DUBLIN), shares_pct[i] - 2,
 				shares_pct[i] + 2);
 		bridge_reload(b, "", "");
 	}
 }
 
-static void who_falls_often_waits_longer_and_gets_half(void **state)
+static void a_short_outage_has_a_short_slow_start(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	fail_for(b, 3);
+	bridge_pass(b, 10);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
+	bridge_pass(b, 4);
+	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
+static void a_flapping_region_waits_longer_each_time(void **state)
 {
 	(void)state;
 	BRIDGE b = bridge_new("", "");
@@ -46,9 +60,8 @@ static void who_falls_often_waits_longer_and_gets_half(void **state)
 			bridge_pass(b, 1);
 		assert_true(waited_s > before_s);
 	}
-	bridge_pass(b, 200);
-	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 48, 52);
-	bridge_pass(b, 400);
+	assert_true(waited_s > 60);
+	bridge_pass(b, 30);
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
@@ -168,7 +181,7 @@ static void a_gtm_that_has_started_during_an_outage_ends_it_slowly_too(void **st
 	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
 	bridge_restart(b, 1);
 	fail_for(b, 300);
-	bridge_pass(b, 40);
+	bridge_pass(b, 15);
 	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 8, 12);
 }
 
@@ -298,8 +311,8 @@ static void repeat_shared_failure(size_t n_regions, size_t n_failing, int apart_
 		}
 	}
 	fleet_pass(&f, 20);
-	fleet_set(&f, 0, true, 1); /* its own failure counts as its first */
-	assert_int_equal(fleet_set(&f, 0, false, 30), 0);
+	fleet_set(&f, 0, true, 30); /* its own failure counts as its first */
+	assert_int_equal(fleet_set(&f, 0, false, 10), 0);
 	assert_int_equal(fleet_set(&f, 0, false, 1), 100);
 }
 
@@ -315,35 +328,28 @@ static void a_shared_failure_costs_no_region_anything(void **state)
 	}
 }
 
-static void a_shared_failure_does_not_excuse_a_region_s_own(void **state)
+static void a_shared_failure_does_not_excuse_a_late_region(void **state)
 {
 	(void)state;
-	enum { FLAPPING, DOWN_BEFORE, DOWN_AFTER, OTHERS };
 	CLEANUP(fleet_stop) struct fleet f = { .n = 7 };
 
 	fleet_start(&f);
-	fleet_set(&f, DOWN_BEFORE, true, 1);
-	for (int i = 0; i < 5; i++) {
-		fleet_set(&f, FLAPPING, true, 1);
-		while (!fleet_set(&f, FLAPPING, false, 1))
-			continue;
-	}
 	for (size_t i = 0; i < f.n; i++)
 		fleet_set(&f, i, true, 1);
-	for (size_t i = OTHERS; i < f.n; i++)
+	for (size_t i = 1; i < f.n; i++)
 		assert_int_equal(fleet_set(&f, i, false, 1), 1000);
-	assert_int_equal(fleet_set(&f, DOWN_BEFORE, false, 5), 0);
-	assert_int_equal(fleet_set(&f, FLAPPING, false, 60), 0);
-	assert_int_equal(fleet_set(&f, DOWN_AFTER, false, 29), 0);
+	fleet_pass(&f, 70);
+	assert_int_equal(fleet_set(&f, 0, false, 9), 0);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_shared_failure_costs_no_region_anything),
-		cmocka_unit_test(a_shared_failure_does_not_excuse_a_region_s_own),
+		cmocka_unit_test(a_shared_failure_does_not_excuse_a_late_region),
+		cmocka_unit_test(a_short_outage_has_a_short_slow_start),
 		cmocka_unit_test(down_is_at_once_and_up_is_by_steps),
-		cmocka_unit_test(who_falls_often_waits_longer_and_gets_half),
+		cmocka_unit_test(a_flapping_region_waits_longer_each_time),
 		cmocka_unit_test(falls_during_maintenance_are_not_held_against_it),
 		cmocka_unit_test(a_successor_has_some_time_to_check_its_origins),
 		cmocka_unit_test(the_last_region_does_not_wait),

@@ -69,7 +69,7 @@ static void failover_takes_one_step_and_failback_one_delay(void **state)
 	assert_int_equal(top_region(bridge), VIRGINIA);
 	set_health(bridge, PARIS, WEB, HEALTH_DOWN, 1);
 	assert_int_equal(top_region(bridge), SINGAPORE);
-	set_health(bridge, PARIS, WEB, HEALTH_UP, 29);
+	set_health(bridge, PARIS, WEB, HEALTH_UP, 9);
 	assert_int_equal(top_region(bridge), SINGAPORE);
 	bridge_pass(bridge, 2);
 	assert_int_equal(top_region(bridge), VIRGINIA);

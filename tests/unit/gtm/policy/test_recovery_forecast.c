@@ -35,7 +35,6 @@ static void a_first_failure_costs_return_after_and_slow_start(void **state)
 	assert_int_equal(recovery_total_ms(&none), 0);
 	assert_int_equal(first.wait_ms, 30000);
 	assert_int_equal(first.slow_start_ms, 90000);
-	assert_int_equal(first.damping_ms, 0);
 }
 
 static void the_time_left_counts_down(void **state)
@@ -43,7 +42,7 @@ static void the_time_left_counts_down(void **state)
 	struct region_health verdict = healthy();
 
 	(void)state;
-	health_follow(&verdict, &defaults, FINDING_GONE, false, at(1000));
+	health_follow(&verdict, &defaults, FINDING_GONE, false, at(900));
 	for (int64_t s = 0; s < 120; s++) {
 		health_follow(&verdict, &defaults, FINDING_UP, false, at(1010 + s));
 		const struct recovery left =
@@ -54,17 +53,17 @@ static void the_time_left_counts_down(void **state)
 	}
 }
 
-/* A penalty of 3 needs 300 s * log2(3) = 475.5 s to decay to 1. */
+/* The wait is 30 s times the square of the penalty, which decays from 3 meanwhile. */
 static void flapping_adds_its_penalty(void **state)
 {
 	struct region_health verdict = healthy();
 
 	(void)state;
-	verdict.penalty = 2;
-	verdict.penalty_at = at(1000);
+	verdict.failback.penalty = 2;
+	verdict.failback.failed_at = at(1000);
 	const struct recovery third = recovery_of_health(verdict, &defaults, true, at(1000));
-	assert_in_range(third.wait_ms, 75000, 77000);
-	assert_in_range(recovery_total_ms(&third), 475500, 481000);
+	assert_in_range(third.wait_ms, 140000, 143000);
+	assert_int_equal(third.slow_start_ms, 90000);
 }
 
 int main(void)

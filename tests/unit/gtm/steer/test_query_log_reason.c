@@ -208,7 +208,7 @@ static void weight_0_hands_clients_back_by_slow_start(void **state)
 	set_web_health(b, PARIS, HEALTH_DOWN);
 	bridge_pass(b, 60);
 	set_web_health(b, PARIS, HEALTH_UP);
-	bridge_pass(b, 40);
+	bridge_pass(b, 15);
 	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 80, 95);
 	bridge_pass(b, 90);
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 0);
@@ -224,6 +224,7 @@ static void a_geofence_without_a_region_waits_for_no_failback_delay(void **state
 	bridge_pass(b, 60);
 	set_web_health(b, PARIS, HEALTH_UP);
 	assert_string_equal(decided(b, IRISH_NET), "paris failover dublin");
+	bridge_pass(b, 70);
 	set_web_health(b, DUBLIN, HEALTH_UP);
 	assert_string_equal(decided(b, IRISH_NET), "paris failover dublin");
 }
