@@ -274,49 +274,117 @@ void load_fact_add(struct load_fact *sum, const struct load_fact *more)
 		add_service_rps(sum, more->services[i], more->services_rps[i]);
 }
 
-struct packed_errors {
-	Meridian__ErrorReport message;
-	Meridian__ErrorCounts rows[ERROR_MAX_SERVICES], *pointers[ERROR_MAX_SERVICES];
+struct packed_row {
+	Meridian__ErrorCounts message;
+	uint32_t keys[ERROR_MAX_GROUPS], counts[2 * ERROR_MAX_GROUPS];
 };
 
-static void encode_error_counts(const struct error_counts *counts, Meridian__ErrorCounts *row)
+struct packed_errors {
+	Meridian__ErrorReport message;
+	struct packed_row rows[ERROR_MAX_SERVICES];
+	Meridian__ErrorCounts *pointers[ERROR_MAX_SERVICES];
+};
+
+/* GTMs before 0.4.0 excuse one network and one path. They get the networks that are set apart, and
+ * the kind with the most failures. */
+static void encode_excuses(const struct error_counts *counts, Meridian__ErrorCounts *row)
 {
+	row->network_requests = counts->suspects.requests + counts->ignored.requests;
+	row->network_failures = counts->suspects.failures + counts->ignored.failures;
+	for (size_t i = 0; i < ERROR_MAX_KINDS; i++) {
+		if (counts->groups[i].count.failures <= row->path_failures)
+			continue;
+		row->path = counts->groups[i].key;
+		row->path_requests = counts->groups[i].count.requests;
+		row->path_failures = counts->groups[i].count.failures;
+	}
+	row->other_requests = row->requests - row->network_requests - row->path_requests;
+	row->other_failures = row->failures - row->network_failures - row->path_failures;
+}
+
+static void encode_error_counts(const struct error_counts *counts, struct packed_row *packed)
+{
+	Meridian__ErrorCounts *row = &packed->message;
+
 	meridian__error_counts__init(row);
 	row->service = counts->service;
 	row->load_rps = counts->load_rps;
 	row->requests = counts->all.requests;
 	row->failures = counts->all.failures;
-	row->network = counts->worst_network.key;
-	row->network_requests = counts->worst_network.count.requests;
-	row->network_failures = counts->worst_network.count.failures;
-	row->path = counts->worst_path.key;
-	row->path_requests = counts->worst_path.count.requests;
-	row->path_failures = counts->worst_path.count.failures;
-	row->other_requests = counts->other_paths.requests;
-	row->other_failures = counts->other_paths.failures;
+	encode_excuses(counts, row);
 	row->networks = counts->networks;
 	row->failed_networks = counts->failed_networks;
 	row->has_edge = counts->edge != 0;
 	row->edge = counts->edge;
 	row->has_slow = counts->n_slow != 0;
-	row->slow = (uint32_t)counts->n_slow;
+	row->slow = counts->n_slow;
+	row->has_refused = counts->n_refused != 0;
+	row->refused = counts->n_refused;
+	row->has_suspect_requests = row->has_suspect_failures = counts->suspects.requests != 0;
+	row->suspect_requests = counts->suspects.requests;
+	row->suspect_failures = counts->suspects.failures;
+	row->groups = packed->keys;
+	row->group_counts = packed->counts;
+	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
+		if (!counts->groups[i].key)
+			continue;
+		row->groups[row->n_groups++] = counts->groups[i].key;
+		row->group_counts[row->n_group_counts++] = counts->groups[i].count.requests;
+		row->group_counts[row->n_group_counts++] = counts->groups[i].count.failures;
+	}
 }
 
 /* The message lives in `storage`. Returns NULL if the report is not present. */
 static Meridian__ErrorReport *encode_error_report(const struct error_report *report,
 						  struct packed_errors *storage)
 {
+	Meridian__ErrorReport *message = &storage->message;
+
 	if (!report->is_present)
 		return NULL;
-	meridian__error_report__init(&storage->message);
-	storage->message.has_truncated = storage->message.truncated = report->is_truncated;
-	storage->message.n_services = report->n_rows;
-	storage->message.services = storage->pointers;
+	meridian__error_report__init(message);
+	message->has_truncated = message->truncated = report->is_truncated;
+	message->has_has_groups = message->has_groups = !report->lacks_groups;
 	for (size_t i = 0; i < report->n_rows; i++) {
 		encode_error_counts(&report->rows[i], &storage->rows[i]);
-		storage->pointers[i] = &storage->rows[i];
+		storage->pointers[i] = &storage->rows[i].message;
+		message->n_services += report->rows[i].all.failures > 0;
 	}
-	return &storage->message;
+	message->services = storage->pointers;
+	message->witnesses = storage->pointers + message->n_services;
+	message->n_witnesses = report->n_rows - message->n_services;
+	return message;
+}
+
+static bool decode_error_rows(Meridian__ErrorCounts *const *rows, size_t n,
+			      struct error_report *report)
+{
+	for (size_t i = 0; i < n; i++) {
+		const Meridian__ErrorCounts *row = rows[i];
+		struct error_counts counts = {
+			.service = row->service,
+			.load_rps = row->load_rps,
+			.all = { row->requests, row->failures },
+			.suspects = { row->suspect_requests, row->suspect_failures },
+			.ignored = { row->network_requests - row->suspect_requests,
+				     row->network_failures - row->suspect_failures },
+			.n_slow = row->slow,
+			.n_refused = row->refused,
+			.networks = row->networks,
+			.failed_networks = row->failed_networks,
+			.edge = row->edge,
+		};
+
+		for (size_t k = 0; k < MIN(row->n_groups, row->n_group_counts / 2); k++)
+			error_counts_add_group(
+				&counts, (struct error_group){ row->groups[k],
+							       { row->group_counts[2 * k],
+								 row->group_counts[2 * k + 1] } });
+		if (!error_counts_valid(&counts))
+			return false;
+		error_report_add_row(report, &counts);
+	}
+	return true;
 }
 
 /* `report` must be zeroed. `message` may be NULL. Returns false if it is invalid. */
@@ -326,30 +394,12 @@ static bool decode_error_report(const Meridian__ErrorReport *message, struct err
 		return true;
 	report->is_present = true;
 	report->is_truncated = message->truncated;
-	for (size_t i = 0; i < message->n_services; i++) {
-		const Meridian__ErrorCounts *row = message->services[i];
-		const struct error_counts counts = {
-			.service = row->service,
-			.load_rps = row->load_rps,
-			.all = { row->requests, row->failures },
-			.worst_network = { row->network,
-					   { row->network_requests, row->network_failures } },
-			.worst_path = { row->path, { row->path_requests, row->path_failures } },
-			.other_paths = { row->other_requests, row->other_failures },
-			.networks = row->networks,
-			.failed_networks = row->failed_networks,
-			.edge = row->edge,
-			.n_slow = row->slow,
-		};
-
-		if (!error_counts_valid(&counts))
-			return false;
-		error_report_add_row(report, &counts);
-	}
-	return true;
+	report->lacks_groups = !message->has_groups;
+	return decode_error_rows(message->services, message->n_services, report) &&
+	       decode_error_rows(message->witnesses, message->n_witnesses, report);
 }
 
-size_t fact_pack_load(const struct load_fact *load, uint8_t *at)
+size_t fact_pack_load_within(const struct load_fact *load, size_t max, uint8_t *at)
 {
 	Meridian__LoadFact fact = MERIDIAN__LOAD_FACT__INIT;
 	struct load_fact copy = *load;
@@ -366,8 +416,18 @@ size_t fact_pack_load(const struct load_fact *load, uint8_t *at)
 	fact.n_traffic = N_TRAFFIC_COUNTS;
 	while (fact.n_traffic > 0 && fact.traffic[fact.n_traffic - 1] == 0)
 		fact.n_traffic--;
-	fact.errors = encode_error_report(&load->errors, &errors);
+	fact.errors = encode_error_report(&copy.errors, &errors);
+	while (copy.errors.n_rows && protobuf_c_message_get_packed_size(&fact.base) > max) {
+		for (size_t n = 1 + copy.errors.n_rows / 8; n > 0; n--)
+			error_report_shrink(&copy.errors);
+		fact.errors = encode_error_report(&copy.errors, &errors);
+	}
 	return pb_pack(&fact.base, at, FACT_MAX_BYTES);
+}
+
+size_t fact_pack_load(const struct load_fact *load, uint8_t *at)
+{
+	return fact_pack_load_within(load, FACT_MAX_BYTES, at);
 }
 
 bool fact_unpack_load(struct pb_decoder *decoder, struct span bytes, struct load_fact *ret_load)

@@ -107,6 +107,8 @@ size_t fact_pack_node(const struct node_fact *node, uint8_t *at);
 /* Packs one page; n is at most FACT_PAGE_SERVICES. */
 size_t fact_pack_services(const struct view_service *services, size_t n, uint8_t *at);
 size_t fact_pack_load(const struct load_fact *load, uint8_t *at);
+/* Shrinks the error report until the fact has at most `max` bytes. */
+size_t fact_pack_load_within(const struct load_fact *load, size_t max, uint8_t *at);
 size_t fact_pack_drain(bool draining, enum staleness staleness, uint8_t *at);
 size_t fact_pack_keyring(const struct keyring *keyring, uint8_t *at);
 

@@ -1,120 +1,49 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_report: counts and merges request failures. When two edges name different worst groups, the
- * sum keeps the one with more failures.
+ * error_report: when edges list different groups, a sum keeps those with the most failures.
  */
 #include "cluster/model/error_report.h"
 
-#include <stdlib.h>
+#include <string.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 
 enum { MAX_REQUESTS = 1 << 30 }; /* so that two rows add up without overflow */
-enum { SUSPECTS_KEY = INT32_MAX };
 
 uint32_t error_service_key(const char *service)
 {
 	return (uint32_t)hash_fixed(span_str(service), 0);
 }
 
-/* ---- from samples ---- */
+/* ---- counts ---- */
 
-enum group_by { BY_NETWORK, BY_PATH, BY_PATTERN };
-
-static uint32_t sample_key(const struct error_sample *sample, enum group_by by)
+/* Takes `part` out of `rest`. False: it does not fit. */
+static bool take_error_ratio(struct error_ratio *rest, struct error_ratio part)
 {
-	if (by == BY_NETWORK)
-		return sample->is_suspect ? SUSPECTS_KEY : sample->network;
-	return by == BY_PATH ? sample->path : sample->pattern;
-}
-
-static int compare_sample_keys(const void *a, const void *b, void *by)
-{
-	uint32_t x = sample_key(a, *(enum group_by *)by), y = sample_key(b, *(enum group_by *)by);
-
-	return (x > y) - (x < y);
-}
-
-static struct error_group find_worst_group(struct error_sample *samples, size_t n, enum group_by by)
-{
-	struct error_group worst = { 0 }, group = { 0 };
-
-	qsort_r(samples, n, sizeof(*samples), compare_sample_keys, &by);
-	for (size_t i = 0; i < n; i++) {
-		if (sample_key(&samples[i], by) != group.key)
-			group = (struct error_group){ .key = sample_key(&samples[i], by) };
-		group.count.requests++;
-		group.count.failures += samples[i].failed;
-		if (group.key == worst.key || group.count.failures > worst.count.failures)
-			worst = group;
-	}
-	return worst;
-}
-
-/* True: the failures are confined to the worst path. */
-static bool count_paths(struct error_sample *samples, size_t n, enum group_by by,
-			struct error_counts *counts)
-{
-	const struct error_ratio *worst = &counts->worst_path.count;
-	struct error_ratio *others = &counts->other_paths;
-
-	counts->worst_path = find_worst_group(samples, n, by);
-	*others = (struct error_ratio){ 0 };
-	for (size_t i = 0; i < n; i++) {
-		if (!samples[i].path || sample_key(&samples[i], by) == counts->worst_path.key ||
-		    (samples[i].failed &&
-		     sample_key(&samples[i], BY_NETWORK) == counts->worst_network.key))
-			continue;
-		others->requests++;
-		others->failures += samples[i].failed;
-	}
-	return error_is_one_path((double)worst->failures / MAX(worst->requests, 1U),
-				 others->requests, others->failures);
-}
-
-struct error_counts error_counts_of(struct error_sample *samples, size_t n)
-{
-	struct error_counts counts = { .all.requests = (uint32_t)n };
-
-	for (size_t i = 0; i < n; i++) {
-		uint64_t bit = UINT64_C(1) << samples[i].network % 64;
-
-		counts.all.failures += samples[i].failed;
-		counts.n_slow += samples[i].is_slow;
-		counts.networks |= bit;
-		counts.failed_networks |= samples[i].failed ? bit : 0;
-	}
-	if (!counts.all.failures)
-		return counts;
-	counts.worst_network = find_worst_group(samples, n, BY_NETWORK);
-
-	/* /orders/1 and /orders/2 count as one path if that accounts for more of the failures. */
-	struct error_counts by_pattern = counts;
-	(void)count_paths(samples, n, BY_PATH, &counts);
-	return counts.other_paths.failures && count_paths(samples, n, BY_PATTERN, &by_pattern)
-		       ? by_pattern
-		       : counts;
-}
-
-static bool is_subset_count(struct error_ratio part, struct error_ratio all)
-{
-	return part.failures <= part.requests && part.requests <= all.requests &&
-	       part.failures <= all.failures;
+	if (part.failures > part.requests || part.failures > rest->failures ||
+	    part.requests - part.failures > rest->requests - rest->failures)
+		return false;
+	rest->requests -= part.requests;
+	rest->failures -= part.failures;
+	return true;
 }
 
 bool error_counts_valid(const struct error_counts *counts)
 {
-	const struct error_ratio max = { MAX_REQUESTS, MAX_REQUESTS };
+	struct error_ratio of_kinds = counts->all, of_networks = counts->all;
+	bool is_valid = counts->all.requests <= MAX_REQUESTS &&
+			counts->all.failures <= counts->all.requests &&
+			take_error_ratio(&of_kinds, counts->suspects) &&
+			take_error_ratio(&of_kinds, counts->ignored);
 
-	return is_subset_count(counts->all, max) && is_subset_count(counts->other_paths, max) &&
-	       is_subset_count(counts->worst_network.count, counts->all) &&
-	       is_subset_count(counts->worst_path.count, counts->all) &&
-	       counts->n_slow <= counts->all.failures && counts->load_rps <= MAX_REQUESTS &&
-	       !(counts->failed_networks & ~counts->networks);
+	for (size_t i = 0; is_valid && i < ERROR_MAX_GROUPS; i++)
+		is_valid = take_error_ratio(i < ERROR_MAX_KINDS ? &of_kinds : &of_networks,
+					    counts->groups[i].count);
+	return is_valid && (uint64_t)counts->n_slow + counts->n_refused <= counts->all.failures &&
+	       counts->load_rps <= MAX_REQUESTS && !(counts->failed_networks & ~counts->networks);
 }
-
-/* ---- sums ---- */
 
 static void add_error_ratio(struct error_ratio *sum, struct error_ratio more)
 {
@@ -122,20 +51,31 @@ static void add_error_ratio(struct error_ratio *sum, struct error_ratio more)
 	sum->failures += more.failures;
 }
 
-/* Returns the counts of the group that is no longer the worst. */
-static struct error_ratio merge_worst_group(struct error_group *worst, struct error_group more)
+void error_counts_add_group(struct error_counts *counts, struct error_group group)
 {
-	struct error_ratio lesser = { 0 };
+	struct error_group *least = &counts->groups[error_slots_begin(group.key)];
 
-	if (worst->key == more.key) {
-		add_error_ratio(&worst->count, more.count);
-	} else if (more.count.failures > worst->count.failures) {
-		lesser = worst->count;
-		*worst = more;
-	} else {
-		lesser = more.count;
+	for (size_t i = error_slots_begin(group.key); i < error_slots_end(group.key); i++) {
+		struct error_group *slot = &counts->groups[i];
+
+		if (slot->key == group.key) {
+			add_error_ratio(&slot->count, group.count);
+			return;
+		}
+		if (least->key && (!slot->key || slot->count.failures < least->count.failures))
+			least = slot;
 	}
-	return lesser;
+	if (!least->key || least->count.failures < group.count.failures)
+		*least = group;
+}
+
+struct error_ratio error_counts_group(const struct error_counts *counts, uint32_t key)
+{
+	for (size_t i = error_slots_begin(key); i < error_slots_end(key); i++) {
+		if (counts->groups[i].key == key)
+			return counts->groups[i].count;
+	}
+	return (struct error_ratio){ 0 };
 }
 
 void error_counts_add(struct error_counts *counts, const struct error_counts *more)
@@ -144,14 +84,24 @@ void error_counts_add(struct error_counts *counts, const struct error_counts *mo
 
 	sum.load_rps += more->load_rps;
 	add_error_ratio(&sum.all, more->all);
-	(void)merge_worst_group(&sum.worst_network, more->worst_network);
-	add_error_ratio(&sum.other_paths, merge_worst_group(&sum.worst_path, more->worst_path));
-	add_error_ratio(&sum.other_paths, more->other_paths);
+	add_error_ratio(&sum.suspects, more->suspects);
+	add_error_ratio(&sum.ignored, more->ignored);
 	sum.n_slow += more->n_slow;
+	sum.n_refused += more->n_refused;
+	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
+		if (more->groups[i].key)
+			error_counts_add_group(&sum, more->groups[i]);
+	}
 	sum.networks |= more->networks;
 	sum.failed_networks |= more->failed_networks;
 	if (error_counts_valid(&sum))
 		*counts = sum;
+}
+
+bool error_counts_ask(const struct error_counts *counts)
+{
+	return 100.0 * (counts->all.failures - counts->ignored.failures) >
+	       WATCH_PCT * (double)(counts->all.requests - counts->ignored.requests);
 }
 
 /* ---- rows ---- */
@@ -176,6 +126,12 @@ static size_t find_error_row(const struct error_report *report, const struct err
 	return at;
 }
 
+static void note_dropped_row(struct error_report *report, uint32_t n_failures)
+{
+	report->is_truncated |= n_failures > 0;
+	report->lacks_groups = true;
+}
+
 /* A full report drops the row with the fewest failures. */
 static void insert_error_row(struct error_report *report, struct error_counts row)
 {
@@ -187,7 +143,7 @@ static void insert_error_row(struct error_report *report, struct error_counts ro
 		row = take_error_row(report, at);
 		error_counts_add(&row, &more);
 	} else if (at == ERROR_MAX_SERVICES) {
-		report->is_truncated = true;
+		note_dropped_row(report, MIN(row.all.failures, report->rows[at - 1].all.failures));
 		if (row.all.failures <= report->rows[at - 1].all.failures)
 			return;
 		report->n_rows--;
@@ -239,10 +195,17 @@ static bool merge_any_rows(struct error_report *report)
 
 void error_report_shrink(struct error_report *report)
 {
-	if (report->n_rows && !merge_any_rows(report)) {
-		report->n_rows--;
-		report->is_truncated = true;
+	for (size_t i = report->n_rows; i-- > 0 && report->rows[i].all.failures;) {
+		struct error_group *groups = report->rows[i].groups;
+
+		if (groups[0].key || groups[ERROR_MAX_KINDS].key) {
+			memset(groups, 0, sizeof(report->rows[i].groups));
+			report->lacks_groups = true;
+			return;
+		}
 	}
+	if (report->n_rows && !merge_any_rows(report))
+		note_dropped_row(report, report->rows[--report->n_rows].all.failures);
 }
 
 void error_report_set_edge(struct error_report *report, uint64_t edge)
@@ -250,7 +213,7 @@ void error_report_set_edge(struct error_report *report, uint64_t edge)
 	while (merge_any_rows(report))
 		continue;
 	for (size_t i = 0; i < report->n_rows; i++)
-		report->rows[i].edge = edge;
+		report->rows[i].edge = report->rows[i].all.failures ? edge : 0;
 }
 
 void error_report_add_row(struct error_report *report, const struct error_counts *counts)
@@ -269,6 +232,7 @@ void error_report_add(struct error_report *report, const struct error_report *mo
 {
 	report->is_present |= more->is_present;
 	report->is_truncated |= more->is_truncated;
+	report->lacks_groups |= more->lacks_groups;
 	for (size_t i = 0; i < more->n_rows; i++)
 		error_report_add_row(report, &more->rows[i]);
 }

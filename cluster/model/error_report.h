@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * error_report: failure counts of a service's sampled requests in the last seconds, at one edge or
- * several. It names the client network and the path with the most failures, so that a GTM can
- * exclude them. Reports of different edges add up. Pure; any thread.
+ * error_report: the evidence from real traffic: counts of a service's sampled requests in the last
+ * seconds, at one edge or several (docs/internals/health.md). A *group* is one kind of request or
+ * one client network. An edge lists the groups that fail, there or at any other edge, so that a GTM
+ * can compare like with like. Reports of different edges add up. Pure; any thread.
  */
 #pragma once
 
@@ -12,19 +13,11 @@
 
 enum {
 	ERROR_WINDOW_S = 3,
+	ERROR_SAMPLES_PER_S = 128, /* for each service, by all workers of an edge together */
 	ERROR_MAX_SERVICES = 64,
 	ERROR_MAX_EDGES = 5, /* with a row of their own, for each service in a region's total */
-};
-
-/* One request. The keys are hashes that are the same at every edge. */
-struct error_sample {
-	uint32_t network; /* the client's /24 or /48 */
-	uint32_t path;    /* without the query; 0: a fixed response or a redirect */
-	uint32_t pattern; /* the path and the query's names, with IDs masked */
-	bool failed;
-	bool is_slow;    /* it counts as failed, although it was answered */
-	bool is_suspect; /* its client fails while most do not; these count as one network */
-	bool is_broken;  /* it failed without a 5xx status: it was cut off, or is a gRPC error */
+	ERROR_MAX_KINDS = 5,
+	ERROR_MAX_GROUPS = 8, /* the kinds, and then the networks */
 };
 
 struct error_ratio {
@@ -32,50 +25,76 @@ struct error_ratio {
 };
 
 struct error_group {
-	uint32_t key;
+	uint32_t key; /* the same at every edge; 0: the slot is free */
 	struct error_ratio count;
 };
+
+static inline uint32_t error_kind_key(uint64_t hash)
+{
+	return (uint32_t)hash & ~1U;
+}
+
+static inline uint32_t error_network_key(uint64_t hash)
+{
+	return (uint32_t)hash | 1;
+}
+
+static inline bool error_key_is_network(uint32_t key)
+{
+	return key & 1;
+}
+
+/* The slots for a key of this type are from error_slots_begin() up to error_slots_end(). */
+static inline size_t error_slots_begin(uint32_t key)
+{
+	return error_key_is_network(key) ? ERROR_MAX_KINDS : 0;
+}
+
+static inline size_t error_slots_end(uint32_t key)
+{
+	return error_key_is_network(key) ? ERROR_MAX_GROUPS : ERROR_MAX_KINDS;
+}
 
 struct error_counts {
 	uint32_t service;  /* error_service_key() */
 	uint32_t load_rps; /* of the edges that contributed; the others had no failure */
 	struct error_ratio all;
-	struct error_group worst_network, worst_path;
-	struct error_ratio other_paths;     /* without the failures of the worst network */
+	/* Parts of `all`, from networks that keep failing while others are served. Suspects were
+	 * served before; the ignored never were. Neither counts in the group of a kind. */
+	struct error_ratio suspects, ignored;
+	uint32_t n_slow, n_refused; /* of the failures: unusually slow; an unusual 4xx */
+	struct error_group groups[ERROR_MAX_GROUPS];
 	uint64_t networks, failed_networks; /* bitmaps, by hash */
-	uint64_t edge;   /* in a region's total: member_id_number(); 0: all edges without a row */
-	uint64_t n_slow; /* of the failures */
+	uint64_t edge; /* in a region's total: member_id_number(); 0: all edges without a row */
 };
 
-/* Only services with failures have a row. */
+/* A service has a row if requests have failed, or if its groups answer another edge's row. */
 struct error_report {
 	bool is_present;   /* false: the sender does not count failures */
 	bool is_truncated; /* a service without a row may have failures too */
+	bool lacks_groups; /* the sender is older than 0.4.0, or had no room for them */
 	uint32_t n_rows;
 	struct error_counts rows[ERROR_MAX_SERVICES]; /* the most failures first */
 };
 
 /* Identifies a service on the wire, here and in the load fact's request rates. */
 uint32_t error_service_key(const char *service);
-/* Counts the samples of one window, and reorders them. Leaves `service` and `load_rps` at 0. */
-struct error_counts error_counts_of(struct error_sample *samples, size_t n);
-/* True if other paths exist and fail much less often than the worst one. */
-static inline bool error_is_one_path(double worst_ratio, double other_requests,
-				     double other_failures)
-{
-	return other_failures < other_requests * worst_ratio / 4;
-}
+
 /* Checks that counts received from the network are consistent. */
 bool error_counts_valid(const struct error_counts *counts);
-
 /* Leaves `service` and `edge` unchanged. */
 void error_counts_add(struct error_counts *counts, const struct error_counts *more);
+/* Adds to the group of the same key, or replaces one with fewer failures. */
+void error_counts_add_group(struct error_counts *counts, struct error_group group);
+struct error_ratio error_counts_group(const struct error_counts *counts, uint32_t key);
+/* True if so many requests fail that other edges should count the row's groups. */
+bool error_counts_ask(const struct error_counts *counts);
 
 /* Adds to the row of the same service and edge. A full report shrinks. */
 void error_report_add_row(struct error_report *report, const struct error_counts *counts);
-/* Frees one row. It merges the rows of two edges if it can, and otherwise drops the service with
- * the fewest failures. */
+/* Frees some space. It first drops the groups of one row, then merges the rows of two edges, and
+ * lastly drops the service with the fewest failures. */
 void error_report_shrink(struct error_report *report);
 void error_report_add(struct error_report *report, const struct error_report *more);
-/* Marks the rows as those of one edge, so that a sum keeps them apart. */
+/* Marks the rows with failures as those of one edge, so that a sum keeps them apart. */
 void error_report_set_edge(struct error_report *report, uint64_t edge);

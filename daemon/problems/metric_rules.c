@@ -44,9 +44,6 @@ static const struct metric_rule {
 	const char *unless;                   /* a gauge: failures are expected while it is not 0 */
 	bool ignores_trickle;                 /* failures more than QUIET_MS apart do no harm */
 } rule_table[] = {
-	{ RULE_RATE, PROBLEM_CRITICAL, "errors", "meridian_edge_responses_total",
-	  "More than 5% of the responses are 5xx errors: see the access log, and meridianctl pool list{at}",
-	  .label = "Service", .selectors = { "class=\"5xx\"" }, .min_ratio = 0.05 },
 	{ RULE_RATE, PROBLEM_CRITICAL, "overload", "meridian_edge_ended_total",
 	  "Requests are rejected for lack of CPU or memory: add capacity",
 	  .selectors = { "reason=\"overloaded\"", "reason=\"memory\"" } },
@@ -109,8 +106,6 @@ struct metric_rules {
 	struct arena arena; /* holds the series, which the metrics registry never drops either */
 	struct rule_series *series[ARRAY_LEN(rule_table)];
 	mono_t sampled_at;
-	bool (*is_confined)(const char *service, void *arg);
-	void *arg;
 };
 
 /* ---- sampling ---- */
@@ -208,17 +203,14 @@ static bool rule_series_fires(const struct metric_rule *rule, struct rule_series
 	       mono_diff_ms(series->last_at, series->first_at) >= rule->for_ms;
 }
 
-/* A trickle of failures does not page, nor do a crawler's own. */
+/* A trickle of failures does not page. */
 static void rule_series_report(const struct metric_rules *rules, const struct metric_rule *rule,
 			       const struct rule_series *series, struct problem_list *list)
 {
 	bool is_trickle = series->failed < MIN_CRITICAL_FAILURES ||
 			  mono_diff_ms(rules->sampled_at, series->last_at) > QUIET_MS;
-	bool is_confined = strcmp(rule->kind, "errors") == 0 && rules->is_confined &&
-			   rules->is_confined(series->label, rules->arg);
 	enum problem_severity severity =
-		(is_trickle || is_confined) && rule->severity == PROBLEM_CRITICAL ? PROBLEM_WARNING
-										  : rule->severity;
+		is_trickle && rule->severity == PROBLEM_CRITICAL ? PROBLEM_WARNING : rule->severity;
 
 	if (rule->label && series->label[0])
 		problem_add(list, severity, rule->kind, "%s %s: %s", rule->label, series->label,
@@ -244,16 +236,13 @@ void metric_rules_report(struct metric_rules *rules, mono_t now, struct problem_
 	}
 }
 
-struct metric_rules *metric_rules_new(bool (*is_confined)(const char *service, void *arg),
-				      void *arg)
+struct metric_rules *metric_rules_new(void)
 {
 	struct metric_rules *rules = calloc(1, sizeof(*rules));
 
 	if (!rules)
 		return NULL;
 	arena_init(&rules->arena, SIZE_MAX / 2);
-	rules->is_confined = is_confined;
-	rules->arg = arg;
 	return rules;
 }
 

@@ -10,10 +10,7 @@
 
 struct metric_rules;
 
-/* A service's errors are only a warning while `is_confined`, which may be NULL, returns true.
- * Returns NULL without memory. */
-struct metric_rules *metric_rules_new(bool (*is_confined)(const char *service, void *arg),
-				      void *arg);
+struct metric_rules *metric_rules_new(void);        /* NULL without memory */
 void metric_rules_free(struct metric_rules *rules); /* NULL is fine */
 /* Samples the metrics, and adds the problems. Call it every few seconds, or more often. */
 void metric_rules_report(struct metric_rules *rules, mono_t now, struct problem_list *list);

@@ -195,7 +195,7 @@ static int own_problems_open(const struct feature_env *env, void **ret_state)
 		return err_new(-ENOMEM);
 	own->env = env;
 	loop_timer_init(&own->timer, env->loop, on_own_problems_timer, own);
-	own->rules = metric_rules_new(env->hooks->errors_are_confined, env->arg);
+	own->rules = metric_rules_new();
 	if (!own->rules)
 		return err_new(-ENOMEM);
 	own->source = (struct problem_source){ .fn = own_problems_report, .arg = own };

@@ -348,6 +348,7 @@ static void edge_upgrade_begins(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
+	edge_usual_save(control);
 	state_files_flush(); /* the new process reads these files next */
 	edge_save_for_successor(control);
 	cluster_purge_hand_over(control);
@@ -374,6 +375,7 @@ static void edge_stop(void *arg)
 	control->loader.is_stopping = true;
 	edge_reload_cancel(control);
 	loop_timer_stop(&control->report);
+	edge_usual_save(control);
 	loop_timer_stop(&control->sweep);
 	prober_free(TAKE(control->prober));
 	edge_drains_stop(control);

@@ -359,3 +359,8 @@ enum health_state service_required_health(const struct edge_control *control,
 void edge_report_services(struct edge_control *control);
 /* Starts the load report, which runs once a second. */
 void edge_report_start(struct edge_control *control);
+
+/* usual_file.c */
+void edge_usual_load(struct edge_control *control);
+void edge_usual_tick(struct edge_control *control); /* once a second; saves now and then */
+void edge_usual_save(struct edge_control *control);

@@ -25,8 +25,6 @@ static void edge_problems_report_pool(const struct edge_control *control, size_t
 {
 	const struct origin_pool_info *pool = &control->origins->pools[number];
 	const struct discover *discover = origin_watch_discover(control->watch, number);
-	/* The services past this limit share one error rate, in which a small one disappears. */
-	bool lacks_rates = control->config->edge->n_services > EDGE_METRICS_MAX_SERVICES;
 	bool has_fault = pool->panics || pool->n_servers_unresolved || pool->n_origins == 0 ||
 			 (discover && discover_report(discover).error[0]);
 
@@ -36,8 +34,7 @@ static void edge_problems_report_pool(const struct edge_control *control, size_t
 		if (origin->state == ORIGIN_DOWN || origin->ejection != ORIGIN_ACTIVE ||
 		    origin->draining)
 			has_fault = true;
-		else if ((lacks_rates || !pool->checked) && origin->stats &&
-			 has_failed_lately(origin->stats))
+		else if (!pool->checked && origin->stats && has_failed_lately(origin->stats))
 			proxy_problems_add_failing_origin(list, pool->name, origin->server);
 	}
 	if (!has_fault)
@@ -63,11 +60,31 @@ static void edge_problems_report_certificates(const struct edge_control *control
 		expiry_report_tls(list, control->config->pool_tls[i], "TLS to origins", now_s);
 }
 
-bool edge_problems_are_confined(const char *service, void *arg)
+static void edge_problems_report_impact(struct edge_control *control, const char *service,
+					struct problem_list *list)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	static const struct {
+		const char *kind, *text;
+	} failures[N_FAILURE_KINDS] = {
+		[FAILURE_ERROR] = { "errors",
+				    "More than 5% of the responses are 5xx errors: see the "
+				    "access log, and meridianctl pool list{at}" },
+		[FAILURE_BROKEN] = { "errors", "More than 5% of the responses are cut off by the "
+					       "origin, or are gRPC errors: see the access log" },
+		[FAILURE_LATE] = { "slow", "Origins answer much later than usual, or clients give "
+					   "up waiting: see the access log" },
+		[FAILURE_REFUSED] = { "errors", "Origins answer 4xx to requests that usually "
+						"succeed: see the access log" },
+	};
 
-	return outcome_windows_impact(&control->outcomes.windows, service).is_confined;
+	for (enum failure_kind i = 0; i < N_FAILURE_KINDS; i++) {
+		enum impact impact = outcome_windows_impact(&control->outcomes.windows, service, i);
+
+		if (impact != IMPACT_NONE)
+			problem_add(list,
+				    impact == IMPACT_CRITICAL ? PROBLEM_CRITICAL : PROBLEM_WARNING,
+				    failures[i].kind, "Service %s: %s", service, failures[i].text);
+	}
 }
 
 void edge_problems_report(struct problem_list *list, void *arg)
@@ -85,21 +102,8 @@ void edge_problems_report(struct problem_list *list, void *arg)
 		return;
 	for (size_t i = 0; i < control->config->edge->n_services; i++) {
 		const struct service_report report = edge_origin_report(control, i);
-		const struct client_impact_verdict impact =
-			outcome_windows_impact(&control->outcomes.windows, report.name);
 
-		if (impact.is_slow)
-			problem_add(list, impact.is_confined ? PROBLEM_WARNING : PROBLEM_CRITICAL,
-				    "slow",
-				    "Service %s: Origins answer much later than usual, or clients "
-				    "give up waiting: see the access log",
-				    report.name);
-		if (impact.is_broken)
-			problem_add(list, impact.is_confined ? PROBLEM_WARNING : PROBLEM_CRITICAL,
-				    "errors",
-				    "Service %s: More than 5%% of the responses are cut off by the "
-				    "origin, or are gRPC errors: see the access log",
-				    report.name);
+		edge_problems_report_impact(control, report.name, list);
 		proxy_problems_add_service(list, report.name, health_state_name(report.health));
 	}
 	for (size_t i = 0; i < control->origins->n_pools; i++)

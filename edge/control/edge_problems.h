@@ -11,6 +11,5 @@
 struct edge_control;
 
 void edge_problems_report(struct problem_list *list, void *arg);
-bool edge_problems_are_confined(const char *service, void *arg);
 /* From admin_pools.c: one item of /pools. Owned by the caller. */
 json_t *edge_pool_json(const struct edge_control *control, size_t number);

@@ -72,10 +72,16 @@ static struct traffic sample_traffic(struct edge_control *control)
 static void sample_service_errors(struct edge_control *control, const struct service_load *loads,
 				  size_t n, struct error_report *report)
 {
+	const struct view *view = control->daemon.view;
 	struct error_counts counts;
 
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		if (view->members[i].errors && member_is_known_live(&view->members[i]))
+			outcome_windows_watch(&control->outcomes.windows, view->members[i].errors);
+	}
 	for (size_t i = 0; i < n && !edge_is_draining(control); i++) {
-		if (!outcome_windows_count(&control->outcomes.windows, loads[i].name, &counts) ||
+		if (!control->config->edge->services[i].error_steering ||
+		    !outcome_windows_count(&control->outcomes.windows, loads[i].name, &counts) ||
 		    edge_service_report(control, i).health == HEALTH_DOWN)
 			continue;
 		counts.load_rps = loads[i].requests_per_second;
@@ -125,10 +131,12 @@ static void on_load_report_timer(void *arg)
 	if (control->daemon.cluster)
 		report_edge_load(control, n_open > 0 ? (uint32_t)n_open : 0);
 	outcome_windows_advance(&control->outcomes.windows);
+	edge_usual_tick(control);
 }
 
 void edge_report_start(struct edge_control *control)
 {
+	edge_usual_load(control);
 	loop_timer_init(&control->report, control->loop, on_load_report_timer, control);
 	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
 }

@@ -266,7 +266,6 @@ const struct feature_hooks edge_feature_hooks = {
 	.set_provisional = edge_set_provisional,
 	.revision_loads = edge_revision_loads,
 	.report_problems = edge_problems_report,
-	.errors_are_confined = edge_problems_are_confined,
 	.root_section = &edge_section,
 	.check_driver = &request_check_driver,
 };

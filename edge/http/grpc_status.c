@@ -39,17 +39,17 @@ unsigned grpc_code(unsigned http_status)
 	}
 }
 
-unsigned grpc_effective_status(const struct http_head *response)
+unsigned grpc_http_status(const struct http_head *head)
 {
 	uint64_t code = 0;
 
-	if (response->status != 200 || !http_head_is_grpc(response))
-		return response->status;
-	for (size_t i = 0; i < response->n_headers; i++) {
-		if (span_ieq(response->headers[i].name, SPAN_LIT("grpc-status")))
-			span_to_u64(response->headers[i].value, UINT32_MAX, &code);
+	for (size_t i = 0; i < head->n_headers; i++) {
+		if (span_ieq(head->headers[i].name, SPAN_LIT("grpc-status")))
+			span_to_u64(head->headers[i].value, UINT32_MAX, &code);
 	}
 	switch (code) {
+	case 0:
+		return 200;
 	case CODE_UNKNOWN:
 	case CODE_INTERNAL:
 	case CODE_DATA_LOSS:
@@ -59,8 +59,14 @@ unsigned grpc_effective_status(const struct http_head *response)
 	case CODE_DEADLINE_EXCEEDED:
 		return 504;
 	default: /* the request is at fault, not the origin */
-		return 200;
+		return 400;
 	}
+}
+
+unsigned grpc_effective_status(const struct http_head *response)
+{
+	return response->status == 200 && http_head_is_grpc(response) ? grpc_http_status(response)
+								      : response->status;
 }
 
 /* Percent-encodes '%' and unprintable bytes. */

@@ -1,49 +1,44 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_impact: the shares are moving averages over requests, so they work at any request rate.
+ * client_impact: a busy service is judged by its last seconds, and a quiet one by its last
+ * requests.
  */
 #include "edge/outcome/client_impact.h"
 
-enum {
-	LATE_MEMORY = 16, /* in requests */
-	BROKEN_MEMORY = 128,
-	OTHERS_MEMORY = 128,
-	LISTED_S = 30,
-	CONFINED_S = 60, /* longer than an error rate stays critical after the last failure */
-};
-#define MIN_LATE_SHARE   0.25F
-#define MIN_BROKEN_SHARE 0.05F
-#define MAX_OTHERS_SHARE 0.025F /* half of the error rate that is listed */
+#include <math.h>
+#include <stdbool.h>
+#include <stddef.h>
 
-void client_impact_add(struct client_impact *impact, const struct error_sample *request,
-		       bool is_abandoned, uint32_t second)
+#include "cluster/model/thresholds.h"
+
+void client_impact_decay(struct client_impact *impact)
 {
-	bool is_late = request->is_slow || is_abandoned;
+	float kept = fmaxf(1 - 4.0F / IMPACT_S, IMPACT_S / fmaxf(impact->n_responses, IMPACT_S));
 
-	impact->late_share += ((float)is_late - impact->late_share) / LATE_MEMORY;
-	if (is_late)
-		impact->late_until = second + LISTED_S;
-	impact->broken_share += ((float)request->is_broken - impact->broken_share) / BROKEN_MEMORY;
-	if (request->is_broken)
-		impact->broken_until = second + LISTED_S;
-	if (request->is_suspect && request->failed)
-		impact->suspects_fail_until = second + CONFINED_S;
-	if (request->is_suspect)
-		return;
-	impact->others_share += ((float)request->failed - impact->others_share) / OTHERS_MEMORY;
-	impact->others_served_until = request->failed ? 0 : second + CONFINED_S;
+	impact->n_responses *= kept;
+	for (size_t i = 0; i < N_FAILURE_KINDS; i++) {
+		impact->failures[i].n_failed *= kept;
+		impact->failures[i].n_own *= kept;
+	}
 }
 
-struct client_impact_verdict client_impact_judge(const struct client_impact *impact,
-						 const struct suspects *suspects, uint32_t second)
+static bool impact_exceeds(const struct client_impact *impact, float n, float least, float share)
 {
-	return (struct client_impact_verdict){
-		.is_slow = second < impact->late_until && impact->late_share > MIN_LATE_SHARE,
-		.is_broken =
-			second < impact->broken_until && impact->broken_share > MIN_BROKEN_SHARE,
-		.is_confined = second < impact->suspects_fail_until &&
-			       second < impact->others_served_until &&
-			       impact->others_share < MAX_OTHERS_SHARE &&
-			       suspects_are_few(suspects, second),
-	};
+	return n >= least && n > share * impact->n_responses;
+}
+
+/* A slow or 4xx response may be what the client should get, unless most are. */
+enum impact client_impact_of(const struct client_impact *impact, enum failure_kind failure,
+			     uint32_t second)
+{
+	const struct failure_count *count = &impact->failures[failure];
+	float share = IMPACT_PCT / 100.0F;
+
+	if (second - count->failed_at > IMPACT_S ||
+	    !impact_exceeds(impact, count->n_failed, CONFIRM_FAILURES / 2.0F, share))
+		return IMPACT_NONE;
+	return impact_exceeds(impact, count->n_failed - count->n_own, CONFIRM_FAILURES,
+			      failure < FAILURE_LATE ? share : 0.5F)
+		       ? IMPACT_CRITICAL
+		       : IMPACT_WARNING;
 }

@@ -1,27 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * client_impact: what a service's sampled requests add to its 5xx rate in the list of problems:
- * whether clients wait too long, whether responses fail without such a status, and whether only
- * suspects fail. Pure; one thread at a time.
+ * client_impact: whether a service's clients fail, for `status` and the alerts. It counts the same
+ * samples as steering, but as shares of all responses. Pure; one thread at a time.
  */
 #pragma once
 
-#include "edge/outcome/suspects.h"
+#include <stdint.h>
 
-/* One service. Starts zeroed. */
+enum failure_kind {
+	FAILURE_ERROR,   /* 5xx */
+	FAILURE_BROKEN,  /* cut off, or a gRPC error */
+	FAILURE_LATE,    /* unusually slow, stalled or abandoned */
+	FAILURE_REFUSED, /* an unusual 4xx */
+	N_FAILURE_KINDS,
+};
+
+enum impact { IMPACT_NONE, IMPACT_WARNING, IMPACT_CRITICAL };
+
+/* One service. Starts zeroed. The sums decay. */
 struct client_impact {
-	float late_share, broken_share; /* of the latest requests */
-	float others_share; /* of failures, in the latest requests that were not suspect */
-	uint32_t late_until, broken_until, suspects_fail_until, others_served_until; /* seconds */
+	float n_responses;
+	struct failure_count {
+		float n_failed;
+		float n_own; /* of these, from networks that may cause their own failures */
+		uint32_t failed_at;
+	} failures[N_FAILURE_KINDS];
 };
 
-struct client_impact_verdict {
-	bool is_slow, is_broken;
-	bool is_confined; /* a few client networks fail, and the others are served */
-};
-
-/* Counts a request's final result. `is_abandoned`: its client gave up waiting. */
-void client_impact_add(struct client_impact *impact, const struct error_sample *request,
-		       bool is_abandoned, uint32_t second);
-struct client_impact_verdict client_impact_judge(const struct client_impact *impact,
-						 const struct suspects *suspects, uint32_t second);
+/* Once a second. */
+void client_impact_decay(struct client_impact *impact);
+enum impact client_impact_of(const struct client_impact *impact, enum failure_kind failure,
+			     uint32_t second);

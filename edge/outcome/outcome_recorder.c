@@ -69,11 +69,10 @@ float outcome_recorder_selects(const struct outcome_recorder *recorder, struct o
 	rate->n++;
 	/* Each worker takes its part of the samples, but at least the minimum. */
 	uint64_t n_parts =
-		MIN(recorder->shared->n_workers, (size_t)OUTCOME_SAMPLES_PER_S / MIN_SAMPLES_PER_S);
+		MIN(recorder->shared->n_workers, (size_t)ERROR_SAMPLES_PER_S / MIN_SAMPLES_PER_S);
 	uint64_t n = MAX(rate->n, rate->n_before) * n_parts;
-	return rng_below(rng, n) < OUTCOME_SAMPLES_PER_S
-		       ? MAX((float)n / OUTCOME_SAMPLES_PER_S, 1.0F)
-		       : 0;
+	return rng_below(rng, n) < ERROR_SAMPLES_PER_S ? MAX((float)n / ERROR_SAMPLES_PER_S, 1.0F)
+						       : 0;
 }
 
 void outcome_recorder_add(struct outcome_recorder *recorder, const struct outcome_sample *sample)

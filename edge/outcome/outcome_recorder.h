@@ -10,10 +10,7 @@
 #include "edge/outcome/outcome_windows.h"
 #include "edge/outcome/path_times.h"
 
-enum {
-	OUTCOME_SAMPLES_PER_S = 128, /* for each service and class, by all workers together */
-	OUTCOME_BATCH = 1024,
-};
+enum { OUTCOME_BATCH = 1024 };
 
 /* Shared by all workers. */
 struct outcomes {                       /* starts zeroed */

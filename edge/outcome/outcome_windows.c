@@ -1,35 +1,40 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outcome_windows: each service has an array of samples, in a hash table.
+ * outcome_windows: each service has an array of judged samples, in a hash table.
  */
 #include "edge/outcome/outcome_windows.h"
 
+#include <string.h>
+
+#include "cluster/model/thresholds.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
-#include "edge/outcome/slowdown.h"
 #include "edge/outcome/suspects.h"
 
-enum { MAX_SAMPLES = 4096, RECENT_S = 10, FORGET_S = 24 * 3600, PATTERN_BITS = 4096 };
+enum { MAX_SAMPLES = 4096, FORGET_S = 7 * 24 * 3600 };
+
+struct window_sample {
+	uint32_t second, network, kind, directory;
+	uint32_t group; /* of a failure: as from usual_group() */
+	enum outcome_class class;
+	enum standing standing;
+	enum failure_kind failure; /* N_FAILURE_KINDS: it succeeded */
+};
 
 struct outcome_window {
 	UT_hash_handle hh;
 	uint32_t service, last_second;
-	uint32_t ignores_stalls_until; /* a second */
-	struct window_sample {
-		uint32_t second;
-		enum outcome_class class;
-		struct error_sample request;
-		enum outcome_evidence evidence;
-		uint32_t pool;
-	} * samples; /* owned; the oldest first */
+	struct window_sample *samples; /* owned; the oldest first */
 	size_t n, max;
-	/* The last two paths that succeeded and have not failed since. They stand for "other paths"
-	 * when the window has none: those may be rare, or served from the cache. */
-	struct window_sample successes[2];
+	struct watched_group {
+		uint32_t key, until;
+		float share; /* the highest of any edge's requests that fail in it; it decays */
+	} watched[ERROR_MAX_GROUPS];
+	uint32_t last_suspect, suspects_differ_until; /* a network; a second */
 	struct client_impact impact;
 	struct outcome_totals totals;
-	struct slowdown slowdown;
-	struct suspects suspects; /* of OUTCOME_ORIGIN */
+	struct usual usual;
+	struct suspects suspects;
 };
 
 static struct outcome_window *outcome_window_find(struct outcome_windows *windows, uint32_t service)
@@ -50,25 +55,11 @@ static struct outcome_window *outcome_window_get(struct outcome_windows *windows
 	if (!window)
 		return NULL;
 	window->service = service;
+	window->last_second = windows->second;
 	if (TABLE_ADD(windows->table, span_of(&window->service, sizeof(service)), window))
 		return window;
 	free(window);
 	return NULL;
-}
-
-static void track_successes(struct outcome_window *window, const struct window_sample *sample)
-{
-	struct window_sample *last = window->successes;
-
-	for (size_t i = 0; sample->request.failed && i < ARRAY_LEN(window->successes); i++) {
-		if (last[i].request.path == sample->request.path)
-			last[i].request.path = 0;
-	}
-	if (sample->request.failed || !sample->request.path)
-		return;
-	if (last[0].request.path && last[0].request.path != sample->request.path)
-		last[1] = last[0];
-	last[0] = *sample;
 }
 
 static void outcome_window_append(struct outcome_window *window, const struct window_sample *sample)
@@ -86,45 +77,117 @@ static void outcome_window_append(struct outcome_window *window, const struct wi
 	window->samples[window->n++] = *sample;
 }
 
-static enum outcome_evidence ignored_evidence(const struct outcome_window *window, uint32_t second)
+/* ---- judging a sample ---- */
+
+/* Returns ERROR_MAX_GROUPS if the group is not watched. */
+static size_t watched_slot(const struct outcome_window *window, uint32_t key)
 {
-	return second < window->ignores_stalls_until ? OUTCOME_STALL : OUTCOME_AFTER_STALL;
+	for (size_t i = error_slots_begin(key); key && i < error_slots_end(key); i++) {
+		if (window->watched[i].key == key)
+			return i;
+	}
+	return ERROR_MAX_GROUPS;
 }
 
-static void add_to_totals(struct outcome_totals *totals, const struct outcome_sample *sample,
-			  bool is_slow)
+static size_t watched_kind(const struct outcome_window *window, uint32_t kind, uint32_t directory)
 {
-	bool is_late = is_slow || sample->is_abandoned || sample->evidence == OUTCOME_STALL;
+	size_t slot = watched_slot(window, kind);
 
-	if (sample->weight == 0 || sample->evidence == OUTCOME_AFTER_STALL)
+	return slot < ERROR_MAX_GROUPS ? slot : watched_slot(window, directory);
+}
+
+static enum stray stray_of(const struct outcome_window *window, const struct outcome_sample *sample)
+{
+	if (sample->class != OUTCOME_ORIGIN || sample->result == OUTCOME_ANSWERED ||
+	    !usual_is_settled(&window->usual.any) || usual_has_worked(&window->usual, sample))
+		return STRAY_NO;
+	return watched_kind(window, sample->kind, sample->directory) < ERROR_MAX_GROUPS
+		       ? STRAY_WATCHED
+		       : STRAY_YES;
+}
+
+/* The 4xx responses of an ignored client are its own, and teach nothing. */
+static enum failure_kind failure_of(struct outcome_window *window,
+				    const struct outcome_sample *sample, enum standing standing)
+{
+	static const enum failure_kind failures[] = {
+		[OUTCOME_ANSWERED] = FAILURE_LATE, [OUTCOME_REFUSED] = FAILURE_REFUSED,
+		[OUTCOME_STALLED] = FAILURE_LATE,  [OUTCOME_ABANDONED] = FAILURE_LATE,
+		[OUTCOME_BROKEN] = FAILURE_BROKEN, [OUTCOME_ERROR] = FAILURE_ERROR,
+	};
+	bool failed = sample->result != OUTCOME_ANSWERED;
+
+	if (sample->class == OUTCOME_ORIGIN &&
+	    (sample->result != OUTCOME_REFUSED || standing != STANDING_IGNORED))
+		failed = usual_judge(&window->usual, sample, window->last_second + 1);
+	return failed ? failures[sample->result] : N_FAILURE_KINDS;
+}
+
+/* Rollouts compare 4xx responses by their own counters. */
+static void add_to_totals(struct outcome_totals *totals, enum failure_kind failure, float weight)
+{
+	if (weight == 0)
 		return;
 	totals->n++;
-	totals->n_late += is_late;
-	totals->n_errors += sample->request.failed && !is_late;
-	if (sample->request.failed || is_late)
-		totals->n_estimated += sample->weight;
+	totals->n_late += failure == FAILURE_LATE;
+	totals->n_errors += failure < FAILURE_LATE;
+	totals->n_estimated += failure <= FAILURE_LATE ? (double)weight : 0;
 }
 
-/* Compares a request with the past of its URL and of its client. */
-static void judge_origin_request(struct outcome_window *window, const struct outcome_sample *sample,
-				 struct error_sample *request)
+/* An origin's error counts only if the client gets it, which rescue and stale responses prevent. */
+static void add_to_impact(struct outcome_window *window, const struct window_sample *sample,
+			  float weight)
 {
-	const struct slowdown_response response = { request->pattern, sample->took_ms,
-						    sample->min_slow_ms };
-	bool is_known = slowdown_knows(&window->slowdown, request->pattern), is_slow = false;
+	window->impact.n_responses += sample->class == OUTCOME_EDGE ? weight : 0;
+	if (sample->failure == N_FAILURE_KINDS ||
+	    (sample->class == OUTCOME_ORIGIN && sample->failure == FAILURE_ERROR))
+		return;
+	struct failure_count *count = &window->impact.failures[sample->failure];
 
-	if (!request->failed) {
-		request->failed = request->is_slow =
-			slowdown_add(&window->slowdown, response, window->last_second);
-		is_slow =
-			request->is_slow || (is_known && slowdown_last_was_slow(&window->slowdown));
+	if (sample->standing == STANDING_SUSPECT) {
+		if (window->last_suspect && window->last_suspect != sample->network)
+			window->suspects_differ_until = sample->second + IMPACT_S;
+		window->last_suspect = sample->network;
 	}
-	add_to_totals(&window->totals, sample, is_slow);
-	if (!sample->is_unsteered &&
-	    sample->evidence != ignored_evidence(window, window->last_second))
-		request->is_suspect = suspects_add(
-			&window->suspects, request,
-			slowdown_knows(&window->slowdown, request->pattern), window->last_second);
+	count->n_failed += weight;
+	count->failed_at = sample->second;
+	if (sample->standing == STANDING_IGNORED ||
+	    (sample->standing == STANDING_SUSPECT &&
+	     sample->second >= window->suspects_differ_until))
+		count->n_own += weight;
+}
+
+static void outcome_window_add(struct outcome_window *window, const struct outcome_sample *sample)
+{
+	uint32_t second = window->last_second;
+	bool is_origin = sample->class == OUTCOME_ORIGIN;
+	bool is_counted = usual_had_stalled(&window->usual, sample);
+	struct window_sample judged = {
+		second,
+		sample->network,
+		sample->kind,
+		sample->directory,
+		.class = sample->class,
+		.standing = suspects_standing(&window->suspects, sample->network,
+					      stray_of(window, sample), second),
+	};
+
+	judged.failure = failure_of(window, sample, judged.standing);
+	bool failed = judged.failure != N_FAILURE_KINDS;
+	if (is_counted || (sample->result == OUTCOME_STALLED && !failed))
+		return; /* the request counts once, by its other sample */
+	if (is_origin)
+		add_to_totals(&window->totals, judged.failure, sample->weight);
+	if (is_origin && sample->is_unsteered)
+		return;
+	if (!sample->is_unsteered)
+		suspects_add(&window->suspects, sample->network, failed, second);
+	if (judged.failure == FAILURE_REFUSED && judged.standing == STANDING_IGNORED)
+		return;
+	add_to_impact(window, &judged, sample->weight);
+	judged.failure = sample->is_unsteered ? N_FAILURE_KINDS : judged.failure;
+	judged.group = failed ? usual_group(&window->usual, sample) : 0;
+	outcome_window_append(window, &judged);
 }
 
 void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
@@ -132,90 +195,129 @@ void outcome_windows_add(struct outcome_windows *windows, const struct outcome_s
 {
 	for (size_t i = 0; i < n; i++) {
 		struct outcome_window *window = outcome_window_get(windows, samples[i].service);
-		struct window_sample sample = { windows->second, samples[i].class,
-						samples[i].request, samples[i].evidence,
-						samples[i].pool };
 
 		if (!window)
 			continue;
 		window->last_second = windows->second;
-		if (sample.class == OUTCOME_ORIGIN)
-			judge_origin_request(window, &samples[i], &sample.request);
-		if (samples[i].is_unsteered)
-			continue;
-		/* A URL that was never answered may be a long poll. */
-		bool is_abandoned = samples[i].is_abandoned &&
-				    slowdown_knows(&window->slowdown, sample.request.pattern);
-		if (sample.evidence != OUTCOME_STALL &&
-		    (sample.class == OUTCOME_ORIGIN || sample.request.failed))
-			client_impact_add(&window->impact, &sample.request, is_abandoned,
-					  windows->second);
-		track_successes(window, &sample);
-		outcome_window_append(window, &sample);
+		outcome_window_add(window, &samples[i]);
 	}
 }
 
-/* True if, while requests stall, their pools answer mostly other paths. A hung origin stalls all
- * paths alike. Only the last two seconds count: older responses may precede the hang. */
-static bool stalls_are_selective(const struct outcome_window *window, uint32_t second)
+/* ---- the groups to count ---- */
+
+static void watch_group(struct outcome_window *window, uint32_t key, float share, uint32_t second)
 {
-	uint64_t patterns[PATTERN_BITS / 64] = { 0 }, pools = 0;
-	int balance = 0;
+	struct watched_group *least = &window->watched[error_slots_begin(key)];
 
-	for (size_t i = 0; i < window->n; i++) {
-		const struct window_sample *sample = &window->samples[i];
-		uint32_t bit = sample->request.pattern % PATTERN_BITS;
+	for (size_t i = error_slots_begin(key); i < error_slots_end(key); i++) {
+		struct watched_group *slot = &window->watched[i];
 
-		if (sample->evidence != OUTCOME_STALL)
-			continue;
-		patterns[bit / 64] |= UINT64_C(1) << bit % 64;
-		pools |= UINT64_C(1) << sample->pool % 64;
+		if (key && slot->key == key) {
+			*slot = (struct watched_group){ key, second + WATCH_S,
+							MAX(share, slot->share) };
+			return;
+		}
+		least = slot->share < least->share ? slot : least;
 	}
-	for (size_t i = 0; pools && i < window->n; i++) {
-		const struct window_sample *sample = &window->samples[i];
-		uint32_t bit = sample->request.pattern % PATTERN_BITS;
-
-		if (sample->class == OUTCOME_ORIGIN && !sample->request.failed &&
-		    sample->evidence == OUTCOME_FINAL && second - sample->second < 2 &&
-		    (pools >> sample->pool % 64 & 1))
-			balance += patterns[bit / 64] >> bit % 64 & 1 ? -1 : 1;
-	}
-	return balance > 0;
+	if (key && share > least->share)
+		*least = (struct watched_group){ key, second + WATCH_S, share };
 }
 
-/* When the other clients fail too, the suspects' failures are not their own. */
-static bool others_mostly_fail(const struct outcome_window *window, uint32_t second)
+void outcome_windows_watch(struct outcome_windows *windows, const struct error_report *report)
 {
-	unsigned n = 0, n_failed = 0;
+	for (size_t i = 0; i < report->n_rows && report->rows[i].all.failures; i++) {
+		const struct error_counts *row = &report->rows[i];
+		struct outcome_window *window =
+			error_counts_ask(row) ? outcome_window_find(windows, row->service) : NULL;
 
-	for (size_t i = 0; i < window->n; i++) {
-		const struct window_sample *sample = &window->samples[i];
-
-		if (sample->class == OUTCOME_ORIGIN && !sample->request.is_suspect &&
-		    sample->evidence != ignored_evidence(window, second)) {
-			n++;
-			n_failed += sample->request.failed;
+		for (size_t k = 0; window && k < ERROR_MAX_GROUPS; k++) {
+			if (row->groups[k].count.failures)
+				watch_group(window, row->groups[k].key,
+					    (float)row->groups[k].count.failures /
+						    (float)row->all.requests,
+					    windows->second);
 		}
 	}
-	return 2 * n_failed > n;
 }
 
-static struct error_counts count_class(const struct outcome_window *window,
-				       enum outcome_class class, uint32_t second)
+static bool sample_is_evidence(const struct window_sample *sample)
 {
-	struct error_sample samples[MAX_SAMPLES];
-	bool has_suspects = class == OUTCOME_ORIGIN && !others_mostly_fail(window, second) &&
-			    suspects_are_few(&window->suspects, second);
-	size_t n = 0;
+	return sample->class == OUTCOME_ORIGIN && sample->failure != N_FAILURE_KINDS &&
+	       sample->standing != STANDING_IGNORED;
+}
+
+/* Takes the groups of a few failures as candidates. Those with many are likely to be among them. */
+static void watch_own_failures(struct outcome_window *window, const struct error_counts *counts,
+			       uint32_t second)
+{
+	const struct window_sample *end = window->samples + window->n;
+	size_t stride = 1 + (counts->all.failures - counts->ignored.failures) / ERROR_MAX_GROUPS;
+	size_t n_seen = second;
+
+	for (const struct window_sample *one = window->samples; one < end; one++) {
+		float of_kind = 0, of_network = 0;
+
+		if (!sample_is_evidence(one) || n_seen++ % stride)
+			continue;
+		for (const struct window_sample *other = window->samples; other < end; other++) {
+			if (!sample_is_evidence(other))
+				continue;
+			of_kind +=
+				other->group == one->group && other->standing == STANDING_ORDINARY;
+			of_network += other->network == one->network;
+		}
+		watch_group(window, one->group, of_kind / (float)counts->all.requests, second);
+		watch_group(window, one->network, of_network / (float)counts->all.requests, second);
+	}
+}
+
+/* ---- counting ---- */
+
+static void count_sample(struct error_ratio *count, const struct window_sample *sample)
+{
+	count->requests++;
+	count->failures += sample->failure != N_FAILURE_KINDS;
+}
+
+static void count_classes(const struct outcome_window *window, struct error_counts *classes)
+{
+	for (size_t i = 0; i < window->n; i++) {
+		const struct window_sample *sample = &window->samples[i];
+		struct error_counts *counts = &classes[sample->class];
+		uint64_t bit = UINT64_C(1) << sample->network / 2 % 64;
+
+		count_sample(&counts->all, sample);
+		if (sample->standing != STANDING_ORDINARY)
+			count_sample(sample->standing == STANDING_SUSPECT ? &counts->suspects
+									  : &counts->ignored,
+				     sample);
+		counts->n_slow += sample->failure == FAILURE_LATE;
+		counts->n_refused += sample->failure == FAILURE_REFUSED;
+		counts->networks |= bit;
+		counts->failed_networks |= sample->failure != N_FAILURE_KINDS ? bit : 0;
+	}
+}
+
+static void count_groups(const struct outcome_window *window, enum outcome_class class,
+			 struct error_counts *counts)
+{
+	struct error_ratio slots[ERROR_MAX_GROUPS + 1] = { 0 };
 
 	for (size_t i = 0; i < window->n; i++) {
-		if (window->samples[i].class != class ||
-		    window->samples[i].evidence == ignored_evidence(window, second))
+		const struct window_sample *sample = &window->samples[i];
+
+		if (sample->class != class)
 			continue;
-		samples[n] = window->samples[i].request;
-		samples[n++].is_suspect &= has_suspects;
+		count_sample(&slots[watched_slot(window, sample->network)], sample);
+		if (sample->standing == STANDING_ORDINARY)
+			count_sample(&slots[watched_kind(window, sample->kind, sample->directory)],
+				     sample);
 	}
-	return error_counts_of(samples, n);
+	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
+		if (slots[i].requests)
+			error_counts_add_group(
+				counts, (struct error_group){ window->watched[i].key, slots[i] });
+	}
 }
 
 static double failure_ratio(const struct error_counts *counts)
@@ -227,36 +329,37 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts)
 {
 	struct outcome_window *window = outcome_window_find(windows, error_service_key(service));
+	struct error_counts classes[N_OUTCOME_CLASSES] = { 0 };
+	bool is_watching = false;
 
 	if (!window || !window->n)
 		return false;
-	if (stalls_are_selective(window, windows->second))
-		window->ignores_stalls_until = windows->second + RECENT_S;
-	const struct error_counts origin = count_class(window, OUTCOME_ORIGIN, windows->second),
-				  edge = count_class(window, OUTCOME_EDGE, windows->second);
-	struct error_counts counts = failure_ratio(&edge) > failure_ratio(&origin) ? edge : origin;
-	if (!counts.all.failures)
-		return false;
-	for (size_t i = 0; i < ARRAY_LEN(window->successes) && !counts.other_paths.requests; i++) {
-		const struct window_sample *success = &window->successes[i];
+	count_classes(window, classes);
+	enum outcome_class class =
+		failure_ratio(&classes[OUTCOME_EDGE]) > failure_ratio(&classes[OUTCOME_ORIGIN])
+			? OUTCOME_EDGE
+			: OUTCOME_ORIGIN;
+	struct error_counts *counts = &classes[class];
 
-		counts.other_paths.requests = success->request.path &&
-					      success->request.path != counts.worst_path.key &&
-					      windows->second - success->second < RECENT_S;
-	}
-	counts.service = window->service;
-	*ret_counts = counts;
+	if (class == OUTCOME_ORIGIN && error_counts_ask(counts))
+		watch_own_failures(window, counts, windows->second);
+	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++)
+		is_watching |= window->watched[i].key != 0;
+	if (!counts->all.failures && !(is_watching && counts->all.requests))
+		return false;
+	count_groups(window, class, counts);
+	counts->service = window->service;
+	*ret_counts = *counts;
 	return true;
 }
 
-struct client_impact_verdict outcome_windows_impact(struct outcome_windows *windows,
-						    const char *service)
+enum impact outcome_windows_impact(struct outcome_windows *windows, const char *service,
+				   enum failure_kind failure)
 {
 	const struct outcome_window *window =
 		outcome_window_find(windows, error_service_key(service));
 
-	return window ? client_impact_judge(&window->impact, &window->suspects, windows->second)
-		      : (struct client_impact_verdict){ 0 };
+	return window ? client_impact_of(&window->impact, failure, windows->second) : IMPACT_NONE;
 }
 
 const struct outcome_totals *outcome_windows_totals(struct outcome_windows *windows,
@@ -268,6 +371,17 @@ const struct outcome_totals *outcome_windows_totals(struct outcome_windows *wind
 	return window ? &window->totals : NULL;
 }
 
+struct usual *outcome_windows_usual(struct outcome_windows *windows, const char *service,
+				    bool may_add)
+{
+	struct outcome_window *window = (may_add ? outcome_window_get : outcome_window_find)(
+		windows, error_service_key(service));
+
+	return window ? &window->usual : NULL;
+}
+
+/* ---- time ---- */
+
 static void outcome_window_free(struct outcome_windows *windows, struct outcome_window *window)
 {
 	/* The analyzer assumes that a table that is not empty may have no first item. */
@@ -276,25 +390,35 @@ static void outcome_window_free(struct outcome_windows *windows, struct outcome_
 	free(window);
 }
 
+static void outcome_window_advance(struct outcome_window *window, uint32_t second)
+{
+	size_t n_old = 0;
+
+	while (n_old < window->n && second - window->samples[n_old].second >= ERROR_WINDOW_S)
+		n_old++;
+	window->n -= n_old;
+	if (n_old)
+		memmove(window->samples, window->samples + n_old,
+			window->n * sizeof(*window->samples));
+	if (second - window->last_second == WATCH_S) {
+		free(TAKE(window->samples));
+		window->max = 0;
+	}
+	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
+		window->watched[i].share *= 1 - 1.0F / EVIDENCE_S;
+		if (window->watched[i].until <= second)
+			window->watched[i] = (struct watched_group){ 0 };
+	}
+	client_impact_decay(&window->impact);
+}
+
 void outcome_windows_advance(struct outcome_windows *windows)
 {
 	struct outcome_window *window, *next;
 
 	windows->second++;
 	TABLE_FOREACH (windows->table, window, next) {
-		size_t n_old = 0;
-
-		while (n_old < window->n &&
-		       windows->second - window->samples[n_old].second >= ERROR_WINDOW_S)
-			n_old++;
-		window->n -= n_old;
-		if (n_old)
-			memmove(window->samples, window->samples + n_old,
-				window->n * sizeof(*window->samples));
-		if (windows->second - window->last_second == RECENT_S) {
-			free(TAKE(window->samples));
-			window->max = 0;
-		}
+		outcome_window_advance(window, windows->second);
 		if (windows->second - window->last_second >= FORGET_S)
 			outcome_window_free(windows, window);
 	}

@@ -1,42 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * outcome_windows: the sampled requests of the last ERROR_WINDOW_S seconds, for each service
- * that had any. Services are known by name, so a reload loses nothing. The control thread.
+ * outcome_windows: turns the sampled requests of each service into evidence for steering, `status`
+ * and rollouts. Services are known by name, so a reload loses nothing. The control thread.
  */
 #pragma once
 
 #include "cluster/model/error_report.h"
 #include "edge/outcome/client_impact.h"
+#include "edge/outcome/usual.h"
 
-/* The two are sampled separately, so that cache hits do not hide failing origins. */
-enum outcome_class {
-	OUTCOME_ORIGIN, /* requests that needed an origin, and their failures */
-	OUTCOME_EDGE,   /* all requests, and the 5xx responses that involved no origin */
-	N_OUTCOME_CLASSES,
-};
-
-/* Waiting is weak evidence: a long poll that has so far answered at once looks the same. */
-enum outcome_evidence {
-	OUTCOME_FINAL,
-	OUTCOME_STALL,       /* counts unless other paths of its pool are being answered */
-	OUTCOME_AFTER_STALL, /* the final result of such a request; counts if stalls do not */
-};
-
-struct outcome_sample {
-	uint32_t service; /* error_service_key() */
-	enum outcome_class class;
-	struct error_sample request;
-	enum outcome_evidence evidence;
-	uint32_t pool;                 /* its index */
-	uint32_t took_ms, min_slow_ms; /* of a success; as in struct slowdown_response */
-	bool is_abandoned;             /* its client gave up waiting */
-	bool is_unsteered;             /* it counts only in the totals */
-	float weight; /* how many requests it stands for; 0: it does not count in the totals */
-};
-
-/* A service's sampled requests that needed an origin, for rollouts. Steering excuses the failures
- * of one path or client, because another region would not help. An undo may, so here they all
- * count. */
+/* A service's sampled requests that needed an origin, for rollouts. Steering sets some networks
+ * apart, because another region may not help them. An undo may, so here they all count. */
 struct outcome_totals {
 	uint64_t n, n_errors;
 	uint64_t n_late;    /* stalled, abandoned or slow */
@@ -51,14 +25,20 @@ struct outcome_windows { /* starts zeroed */
 /* Without memory, samples are dropped. */
 void outcome_windows_add(struct outcome_windows *windows, const struct outcome_sample *samples,
 			 size_t n);
-/* Returns false if the service had no failure. */
+/* Begins to count the groups that fail in another edge's report. Once a second for each. */
+void outcome_windows_watch(struct outcome_windows *windows, const struct error_report *report);
+/* Counts the last ERROR_WINDOW_S seconds. Returns false if the service needs no row. */
 bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 			   struct error_counts *ret_counts);
-struct client_impact_verdict outcome_windows_impact(struct outcome_windows *windows,
-						    const char *service);
-/* NULL: the service has had no request for a day. */
-const struct outcome_totals *outcome_windows_totals(struct outcome_windows *windows,
-						    const char *service);
 /* Once a second, after counting. */
 void outcome_windows_advance(struct outcome_windows *windows);
 void outcome_windows_fini(struct outcome_windows *windows);
+
+enum impact outcome_windows_impact(struct outcome_windows *windows, const char *service,
+				   enum failure_kind failure);
+/* NULL: the service has had no request for a week. */
+const struct outcome_totals *outcome_windows_totals(struct outcome_windows *windows,
+						    const char *service);
+/* NULL likewise, or with `may_add` for lack of memory. */
+struct usual *outcome_windows_usual(struct outcome_windows *windows, const char *service,
+				    bool may_add);

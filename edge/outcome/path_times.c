@@ -32,9 +32,16 @@ static uint64_t hash_parts(struct span text, uint8_t separator, uint64_t hash)
 	return hash;
 }
 
-uint64_t path_times_pattern(struct span path, struct span query, uint32_t service)
+uint64_t path_times_pattern(struct span path, struct span query, uint64_t seed)
 {
-	return hash_parts(query, '&', hash_parts(path, '/', service));
+	return hash_parts(query, '&', hash_parts(path, '/', seed));
+}
+
+uint64_t path_times_directory(struct span path, uint64_t seed)
+{
+	size_t len = path.len ? 1 + span_find(span_from(path, 1), '/') : 0;
+
+	return len < path.len ? hash_parts(span_of(path.at, len), '/', ~seed) : 0;
 }
 
 static uint32_t path_slot_tag(uint32_t hash_or_slot)

@@ -4,84 +4,62 @@
  */
 #include "edge/outcome/suspects.h"
 
-#include "core/base/obj.h"
+#include <stddef.h>
 
-enum {
-	SUSPECT_S = 20, /* after a failure */
-	KNOWN_S = 600,
-	ACTIVE_S = 8,
-	FEW = 8, /* networks, even if they outnumber the served ones two to one */
-	MAX_EXCUSES = 12,
-	EXCUSE_S = 10, /* until one more is available */
-};
+#include "cluster/model/thresholds.h"
 
-struct client_counts {
-	unsigned n_failing, n_served;
-};
-
-static struct client_counts count_active_clients(const struct suspects *suspects, uint32_t second)
+/* Returns the network's way, or else the oldest. The lowest bit of a network is always 1. */
+static size_t suspects_way(const struct client_record *set, uint32_t network)
 {
-	struct client_counts counts = { 0 };
-
-	for (size_t i = 0; i < (size_t)SUSPECTS_SETS * SUSPECTS_WAYS; i++) {
-		const struct client_record *client =
-			&suspects->sets[i / SUSPECTS_WAYS][i % SUSPECTS_WAYS];
-
-		counts.n_failing += client->suspect_until + ACTIVE_S > second + SUSPECT_S;
-		counts.n_served += client->suspect_until <= second &&
-				   client->known_until + ACTIVE_S > second + KNOWN_S;
-	}
-	return counts;
-}
-
-static uint32_t client_rank(const struct client_record *client, uint32_t second)
-{
-	return client->known_until + (client->suspect_until > second ? ACTIVE_S : 0);
-}
-
-static struct client_record *client_record_get(struct suspects *suspects, uint32_t network,
-					       uint32_t second)
-{
-	struct client_record *set = suspects->sets[network % SUSPECTS_SETS], *oldest = set;
+	size_t oldest = 0;
 
 	for (size_t i = 0; i < SUSPECTS_WAYS; i++) {
 		if (set[i].network == network)
-			return &set[i];
-		if (client_rank(&set[i], second) < client_rank(oldest, second))
-			oldest = &set[i];
+			return i;
+		if (set[i].seen_at + set[i].is_failing <
+		    set[oldest].seen_at + set[oldest].is_failing)
+			oldest = i;
 	}
-	*oldest = (struct client_record){ .network = network };
 	return oldest;
 }
 
-/* The first failure of a new client or URL is no sign of a fault. That depends on the request's
- * result, which would bias the sample, so it is rate-limited. */
-static bool take_excuse(struct suspects *suspects, uint32_t second)
+enum standing suspects_standing(const struct suspects *suspects, uint32_t network, enum stray stray,
+				uint32_t second)
 {
-	if (suspects->excuses_full_at >= second + MAX_EXCUSES * EXCUSE_S)
-		return false;
-	suspects->excuses_full_at = MAX(suspects->excuses_full_at, second) + EXCUSE_S;
-	return true;
+	const struct client_record *set = suspects->sets[network / 2 % SUSPECTS_SETS];
+	const struct client_record *client = &set[suspects_way(set, network)];
+	bool others_are_served = second < suspects->served_until;
+
+	if (client->network != network)
+		return stray == STRAY_YES ? STANDING_IGNORED : STANDING_ORDINARY;
+	if (!client->is_failing)
+		return STANDING_ORDINARY;
+	if (client->was_served)
+		return others_are_served && suspects->last_was_served ? STANDING_SUSPECT
+								      : STANDING_ORDINARY;
+	return others_are_served || stray || suspects->last_failed == network ? STANDING_IGNORED
+									      : STANDING_ORDINARY;
 }
 
-bool suspects_add(struct suspects *suspects, const struct error_sample *request,
-		  bool url_has_worked, uint32_t second)
+void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint32_t second)
 {
-	struct client_record *client = client_record_get(suspects, request->network, second);
-	bool has_worked = url_has_worked && client->known_until > second;
-	bool is_suspect = client->suspect_until > second ||
-			  (request->failed && !has_worked && take_excuse(suspects, second));
+	struct client_record *set = suspects->sets[network / 2 % SUSPECTS_SETS];
+	struct client_record *client = &set[suspects_way(set, network)];
 
-	client->known_until = second + KNOWN_S;
-	if (request->failed)
-		client->suspect_until = second + SUSPECT_S;
-	return is_suspect;
-}
-
-bool suspects_are_few(const struct suspects *suspects, uint32_t second)
-{
-	const struct client_counts counts = count_active_clients(suspects, second);
-
-	return counts.n_failing <=
-	       MAX(counts.n_served / 2, MIN(2 * counts.n_served, (unsigned)FEW));
+	if (client->network != network)
+		*client = (struct client_record){ .network = network };
+	client->seen_at = second;
+	if (!client->is_failing) {
+		suspects->last_was_served = !failed;
+		suspects->served_until = failed ? suspects->served_until : second + SERVED_S;
+	}
+	if (failed) {
+		suspects->last_failed = network;
+		client->is_failing = true;
+		client->n_in_run = 0;
+	} else if (++client->n_in_run >=
+		   (client->is_failing && !client->was_served ? 2 : 1) * SERVED_RUN) {
+		client->is_failing = false;
+		client->was_served = true;
+	}
 }

@@ -1,26 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * suspects: finds the client networks that may cause their own failures, such as a crawler's. A
- * network is suspect because of its earlier requests, so the other networks' requests remain a fair
- * sample: a real fault fails them at the same rate. Pure; one thread at a time.
+ * suspects: sets apart the client networks that keep failing while others are served, because their
+ * requests are not comparable with anyone else's. Earlier requests decide that, so the other
+ * networks' requests remain a fair sample. Pure; one thread at a time.
  */
 #pragma once
 
-#include "cluster/model/error_report.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 enum { SUSPECTS_SETS = 64, SUSPECTS_WAYS = 4 };
+
+enum standing {
+	STANDING_ORDINARY,
+	STANDING_SUSPECT, /* it was served before, so it may do better elsewhere */
+	STANDING_IGNORED, /* it never was, like a scanner */
+	N_STANDINGS,
+};
 
 /* The latest client networks of one service. Starts zeroed. */
 struct suspects {
 	struct client_record {
-		uint32_t network;
-		uint32_t known_until, suspect_until; /* seconds */
+		uint32_t network, seen_at;
+		uint8_t n_in_run; /* successes */
+		bool is_failing, was_served;
 	} sets[SUSPECTS_SETS][SUSPECTS_WAYS];
-	uint32_t excuses_full_at; /* a second */
+	uint32_t served_until; /* a second */
+	bool last_was_served;  /* the last request of a network that was not failing */
+	uint32_t last_failed;  /* a network */
 };
 
-/* Counts a request, and returns whether it is suspect. `url_has_worked`: for any client. */
-bool suspects_add(struct suspects *suspects, const struct error_sample *request,
-		  bool url_has_worked, uint32_t second);
-/* True if the failing networks are few, beside others that are being served. */
-bool suspects_are_few(const struct suspects *suspects, uint32_t second);
+enum stray {
+	STRAY_NO,
+	STRAY_WATCHED, /* as the next, but other clients have had that failure elsewhere */
+	STRAY_YES,     /* the request failed, and none like it has worked, although others have */
+};
+
+enum standing suspects_standing(const struct suspects *suspects, uint32_t network, enum stray stray,
+				uint32_t second);
+void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint32_t second);

@@ -76,20 +76,17 @@ static json_t *drill_timings_json(const struct gtm_conf *gtm, const char *servic
 			 (json_int_t)gossip.failure_detection_ms, "rejoin_ms",
 			 (json_int_t)gossip.rejoin_ms, "probe_ms",
 			 (json_int_t)probe_detection_ms(gtm, service), "error_detection_ms",
-			 (json_int_t)ERROR_DETECTION_MS);
+			 (json_int_t)error_limit_timing(&gtm->steering.errors).detection_ms);
 }
 
 /* The timing of a region's return after error steering has moved all of its clients. */
-static json_t *error_return_json(const struct steer_conf *steer, const char *service)
+static json_t *error_return_json(const struct errors_conf *conf)
 {
-	const struct errors_conf *conf = &steer->rules->errors;
-	const uint32_t ttl_s = steer->services[steer_conf_service(steer, service)].lead->ttl_s;
-	const struct error_limit due = { .shed_permille = ALL_PERMILLE, .usual_rps = INFINITY };
-	const json_int_t steps_ms = error_limit_return_ms(&due, conf, ttl_s, due.step_at);
-	const json_int_t longest_ms = error_limit_return_ms(NULL, conf, ttl_s, due.step_at);
+	const struct error_timing timing = error_limit_timing(conf);
 
 	return json_pack("{s:I, s:I, s:I}", "hold_ms", (json_int_t)conf->hold_ms, "longest_hold_ms",
-			 longest_ms - steps_ms, "steps_ms", steps_ms);
+			 (json_int_t)timing.longest_wait_ms, "steps_ms",
+			 (json_int_t)timing.steps_ms);
 }
 
 /* A live edge of that region that has the service, or NULL. */
@@ -187,7 +184,7 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 			  drill_timings_json(config->gtm, name->service), "regions",
 			  drill_regions_json(control, index));
 
-	json_object_set_new(root, "error_return", error_return_json(steer, name->service));
+	json_object_set_new(root, "error_return", error_return_json(&steer->rules->errors));
 	if (name->failback == FAILBACK_MANUAL) {
 		json_object_set_new(root, "switch_ms",
 				    json_integer(ACTIVE_PASSIVE_SWITCH_MS + STEER_STEP_MS));

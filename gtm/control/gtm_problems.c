@@ -128,7 +128,11 @@ static void gtm_problems_report_unrelieved(const struct decision *decision,
 
 		EACH_REGION (i, conf->services[k].regions) {
 			if (sites[i].is_up && error_status_is_unrelieved(&sites[i].errors))
-				problem_add(list, PROBLEM_CRITICAL, "no_failover",
+				problem_add(list,
+					    error_status_is_critical(&sites[i].errors)
+						    ? PROBLEM_CRITICAL
+						    : PROBLEM_WARNING,
+					    "no_failover",
 					    "Service %s: Requests fail or are slow, and error "
 					    "steering cannot move the clients: %s",
 					    conf->services[k].name,

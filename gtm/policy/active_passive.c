@@ -70,8 +70,9 @@ static const char *switch_reason(const struct planner_site *left)
 		return "taken out by an operator override or drain";
 	if (!finding_works(left->finding))
 		return finding_text(left->finding);
-	return left->errors.shed_permille ? "requests failed or were slow"
-					  : "`meridianctl failback`, or another GTM's decision";
+	return left->errors.failback.shed_permille
+		       ? "requests failed or were slow"
+		       : "`meridianctl failback`, or another GTM's decision";
 }
 
 static void assign_roles(struct planner *planner, struct planner_service *service, size_t place,
@@ -90,7 +91,7 @@ static void assign_roles(struct planner *planner, struct planner_service *servic
 		if (!is_new)
 			continue;
 		state->since = now;
-		state->is_unproven = i == place && left && left->errors.shed_permille;
+		state->is_unproven = i == place && left && left->errors.failback.shed_permille;
 	}
 	planner->overrides.revision += is_new;
 	if (is_new && planner->decision) /* not at a start or reload, nor in a forecast */
@@ -273,13 +274,13 @@ static void limit_to_role(struct planner_site *site, struct spill_site *spill, m
 
 	if (!is_active || mono_diff_ms(now, state->since) < ACTIVE_PASSIVE_SWITCH_MS) {
 		site->errors = (struct error_limit){ 0 };
-		site->error_rate = (struct error_rate){ 0 };
+		site->evidence = (struct evidence){ 0 };
 		site->error_status =
 			(struct error_status){ .ejections_hash =
 						       site->error_status.ejections_hash };
 	}
-	if (mono_diff_ms(now, state->since) >= PROOF_MS && site->error_rate.load_rps > 0 &&
-	    site->error_rate.score <= 0 && !site->errors.shed_permille)
+	if (mono_diff_ms(now, state->since) >= PROOF_MS && site->evidence.window.load_rps > 0 &&
+	    site->evidence.score <= 0 && !site->errors.failback.shed_permille)
 		state->is_unproven = false;
 	site->error_status.shed_permille = 0;
 	site->error_status.is_on_trial &= site->error_status.ejections_hash != 0; /* an edge's */
@@ -290,8 +291,8 @@ static void limit_to_role(struct planner_site *site, struct spill_site *spill, m
 /* A cut outlasts the errors, which normally end because clients have left. Here none has left. */
 static void drop_outdated_cut(struct planner_site *site, const struct errors_conf *conf)
 {
-	if (site->errors.shed_permille && site->error_rate.score <= 0 &&
-	    100 * error_mean_ratio(site->error_rate.window) <= conf->threshold_pct)
+	if (site->errors.failback.shed_permille && site->evidence.score <= 0 &&
+	    !evidence_still_fails(&site->evidence, conf, true))
 		site->errors = (struct error_limit){ 0 };
 }
 

@@ -9,10 +9,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "gtm/policy/failover_failback.h"
-
-enum { AWAIT_EJECTION_MS = 15 * MS_PER_S };
-#define BROKEN_RATIO 0.5 /* such an edge is no standard for its neighbours */
+#include "gtm/policy/capacity_signals.h"
 
 /* ---- the table ---- */
 
@@ -66,12 +63,12 @@ size_t ejection_list(const struct ejections *ejections, struct ejected_edge out[
 	for (size_t i = 0; i < ejections->n; i++) {
 		const struct ejection *ejection = &ejections->all[i];
 
-		if (!ejection->limit.shed_permille || ejection->region == NO_REGION)
+		if (!ejection->limit.failback.shed_permille || ejection->region == NO_REGION)
 			continue;
 		out[n].edge = ejection->edge;
 		out[n].service = ejection->service;
 		out[n].region = ejection->region;
-		out[n].shed_permille = ejection->limit.shed_permille;
+		out[n].shed_permille = ejection->limit.failback.shed_permille;
 		out[n].evidence = ejection->limit.evidence;
 		memcpy(out[n++].name, ejection->name, sizeof(ejection->name));
 	}
@@ -154,14 +151,21 @@ static bool is_ejectable(const struct ejection_site *site, uint64_t number)
 	return edge && has_own_addresses(site->edges, edge) && neighbours_report(site->edges, edge);
 }
 
+static const struct error_counts *find_edge_row(const struct ejection_site *site, uint64_t edge)
+{
+	for (size_t i = 0; i < site->report->n_rows; i++) {
+		if (site->report->rows[i].edge == edge)
+			return &site->report->rows[i];
+	}
+	return NULL;
+}
+
 static void track_failing_edges(struct ejections *ejections, const struct ejection_site *site)
 {
 	for (size_t i = 0; i < site->report->n_rows; i++) {
 		const struct error_counts *row = &site->report->rows[i];
 
-		if (100.0 * row->all.failures >
-			    (double)row->all.requests * site->input.conf->threshold_pct &&
-		    find_serving_edge(site, row->edge))
+		if (error_counts_ask(row) && find_serving_edge(site, row->edge))
 			(void)ejection_find(ejections, site->service, row->edge, true);
 	}
 }
@@ -169,7 +173,10 @@ static void track_failing_edges(struct ejections *ejections, const struct ejecti
 static void measure_edge(struct ejection *ejection, const struct ejection_site *site,
 			 const struct view_member *edge)
 {
-	const struct error_counts *counts = NULL;
+	const struct evidence_step step = { site->input.conf, site->input.elapsed_ms };
+	const struct error_counts *row = find_edge_row(site, ejection->edge);
+	struct evidence_window window = { .is_measured = true,
+					  .lacks_groups = site->report->lacks_groups };
 	double load_rps = view_service_load(edge, view_service_by_name(edge, site->service_name));
 
 	if (ejection->region == NO_REGION) {
@@ -178,19 +185,26 @@ static void measure_edge(struct ejection *ejection, const struct ejection_site *
 		snprintf(ejection->rescue_name, sizeof(ejection->rescue_name),
 			 RESCUE_EJECTED_PREFIX "%s", ejection->edge, site->service_name);
 	}
-	for (size_t i = 0; i < site->report->n_rows; i++)
-		counts = site->report->rows[i].edge == ejection->edge ? &site->report->rows[i]
-								      : counts;
 	if (edge->load_is_share)
-		load_rps *= 1 - ejection->limit.shed_permille / (double)ALL_PERMILLE;
-	error_rate_update(&ejection->rate, site->input.conf, counts,
-			  counts ? counts->load_rps : load_rps, site->input.elapsed_ms);
+		load_rps *= failback_share(&ejection->limit.failback) / (double)ALL_PERMILLE;
+	if (row)
+		window.counts = *row;
+	evidence_window_fill(&window, row ? 0 : load_rps,
+			     failback_share(&ejection->limit.failback)
+				     ? fmin(site->sampled_rps, ERROR_SAMPLES_PER_S)
+				     : 0);
+	evidence_add(&ejection->evidence, &window, error_limit_is_set(&ejection->limit), &step);
 }
 
 static bool ejection_is_over(const struct ejection *ejection, mono_t now)
 {
-	return !ejection->limit.shed_permille && ejection->rate.score <= 0 &&
-	       !(ejection->limit.futile.n && mono_before(now, ejection->limit.futile.retry_at));
+	return !error_limit_is_set(&ejection->limit) && !evidence_is_open(&ejection->evidence) &&
+	       !mono_before(now, ejection->limit.futile.retry_at);
+}
+
+static bool ejection_is_out(const struct ejection *ejection)
+{
+	return ejection->limit.failback.shed_permille > 0;
 }
 
 struct site_ejections {
@@ -216,7 +230,7 @@ static void measure_edges(struct ejections *ejections, const struct ejection_sit
 		if (ejection->region != site->region)
 			continue;
 		if (!edge || ejection_is_over(ejection, site->input.now) ||
-		    (ejection->limit.shed_permille && ++n_ejected > site->max_ejected))
+		    (ejection_is_out(ejection) && ++n_ejected > site->max_ejected))
 			remove_ejection(ejections, --i);
 		else
 			ret_own->all[ret_own->n++] = ejection;
@@ -225,132 +239,102 @@ static void measure_edges(struct ejections *ejections, const struct ejection_sit
 
 /* ---- comparing them ---- */
 
-static bool includes_edge(const struct site_ejections *edges, uint64_t number)
+enum edge_selection { WITHOUT_EJECTED, WITHOUT_FAILING };
+
+/* Sums the site's edges, except for `self`, which may be NULL, and those of the selection. */
+static struct evidence_window sum_edges(const struct ejection_site *site,
+					const struct site_ejections *own,
+					const struct ejection *self, enum edge_selection selection)
 {
-	for (size_t i = 0; i < edges->n; i++) {
-		if (edges->all[i]->edge == number)
-			return true;
-	}
-	return false;
-}
+	struct evidence_window sum = { .is_measured = true,
+				       .lacks_groups = site->report->lacks_groups };
+	bool is_left_out[ERROR_MAX_SERVICES] = { false };
+	double unlisted_rps = site->load_rps;
 
-/* Sums the site's edges other than `without`. */
-static struct ejection_result sum_other_edges(const struct ejection_site *site,
-					      const struct site_ejections *without)
-{
-	struct ejection_result sum = { .load_rps = site->load_rps };
+	for (size_t k = 0; k < own->n; k++) {
+		const struct ejection *ejection = own->all[k];
+		const struct error_counts *row = find_edge_row(site, ejection->edge);
 
-	for (size_t k = 0; k < without->n; k++) {
-		const struct error_rate *rate = &without->all[k]->rate;
-
-		sum.load_rps =
-			fmax(0, sum.load_rps - (rate->counts.all.requests ? rate->counts.load_rps
-									  : rate->load_rps));
+		if (ejection != self && !error_limit_is_set(&ejection->limit) &&
+		    !(selection == WITHOUT_FAILING && ejection->evidence.is_confirmed))
+			continue;
+		if (row)
+			is_left_out[row - site->report->rows] = true;
+		else
+			unlisted_rps -= ejection->evidence.window.load_rps;
 	}
 	for (size_t i = 0; i < site->report->n_rows; i++) {
-		if (!includes_edge(without, site->report->rows[i].edge))
+		unlisted_rps -= site->report->rows[i].load_rps;
+		if (!is_left_out[i])
 			error_counts_add(&sum.counts, &site->report->rows[i]);
 	}
+	evidence_window_fill(&sum, unlisted_rps, site->sampled_rps);
 	return sum;
 }
 
-/* Selects the ejected edges, `also` if it is not NULL, and optionally those that mostly fail. */
-static void select_edges(const struct site_ejections *own, const struct ejection *also,
-			 bool with_broken, struct site_ejections *ret_edges)
+static size_t count_edges(const struct site_ejections *own, bool only_confirmed)
 {
-	ret_edges->n = 0;
-	for (size_t i = 0; i < own->n; i++) {
-		struct ejection *ejection = own->all[i];
+	size_t n = 0;
 
-		if (ejection == also || ejection->limit.shed_permille ||
-		    (with_broken && error_mean_ratio(ejection->rate.window) >= BROKEN_RATIO))
-			ret_edges->all[ret_edges->n++] = ejection;
-	}
+	for (size_t i = 0; i < own->n; i++)
+		n += ejection_is_out(own->all[i]) || own->all[i]->evidence.is_confirmed ||
+		     (!only_confirmed && evidence_is_open(&own->all[i]->evidence));
+	return n;
 }
 
-/* Under light traffic, a neighbour may escape a shared fault or overload by chance. */
-static bool fails_more_than_all(const struct ejection *ejection, const struct ejection_site *site)
-{
-	struct error_baseline all = *site->input.baseline;
-
-	error_baseline_add(&all, &ejection->rate, &ejection->peers, false);
-	bool is_shared = site->is_overloaded || (all.n_failing && all.n_working <= 1);
-
-	return (!is_shared || error_mean_ratio(ejection->rate.recent) >= BROKEN_RATIO) &&
-	       error_baseline_is_better(&all, &ejection->rate, false);
-}
-
-static void judge_edge(struct ejection *ejection, const struct ejection_site *site,
+/* Moving clients within a region costs little, so the ejection itself is the trial. Returns true if
+ * the edge may still be ejected later. */
+static bool judge_edge(struct ejection *ejection, const struct ejection_site *site,
 		       const struct site_ejections *own)
 {
-	struct error_baseline baseline = { .moved_networks = ejection->limit.failed_networks };
+	const struct evidence_step step = { site->input.conf, site->input.elapsed_ms };
+	const struct evidence_window peers = sum_edges(site, own, ejection, WITHOUT_FAILING);
 	struct error_limit_input input = site->input;
-	struct site_ejections outliers;
+	bool is_minority = count_edges(own, true) <= site->max_ejected;
 
-	select_edges(own, ejection, true, &outliers);
-	bool is_minority = outliers.n <= site->max_ejected;
-	if (!is_minority)
-		select_edges(own, ejection, false, &outliers);
-	const struct ejection_result peers = sum_other_edges(site, &outliers);
-	ejection->peers.is_measured = true;
-	error_rate_update(&ejection->peers, input.conf, &peers.counts, peers.load_rps,
-			  input.elapsed_ms);
-	error_baseline_add(&baseline, &ejection->rate, &ejection->peers, false);
+	if (is_minority) {
+		evidence_add_peer(&ejection->evidence, &peers, true, &step);
+	} else {
+		const struct evidence_window all = sum_edges(site, own, ejection, WITHOUT_EJECTED);
 
-	bool was_in = !ejection->limit.shed_permille;
-	input.rate = &ejection->rate;
-	input.baseline = &baseline;
-	input.may_begin &= was_in && is_minority && ejection->rate.is_failing &&
-			   peers.load_rps > 0 && fails_more_than_all(ejection, site) &&
-			   is_ejectable(site, ejection->edge);
+		evidence_add_peer(&ejection->evidence, &all, false, &step);
+	}
+	input.evidence = &ejection->evidence;
+	input.verdict = verdict_of(input.evidence, input.conf);
+	input.trial = TRIAL_ALL_CLIENTS;
+	input.may_cut &= is_minority && is_ejectable(site, ejection->edge);
 	error_limit_update(&ejection->limit, &input);
-	if (was_in && ejection->limit.shed_permille) { /* the region's record was this edge's */
-		ejection->peers.mean_rps = site->input.rate->mean_rps;
-		*site->input.rate = ejection->peers;
-	}
-}
-
-/* Under light traffic, the sum of several edges raises an alarm before any one of them does. */
-static bool awaits_ejection(const struct ejection_site *site, const struct site_ejections *ejected,
-			    const struct ejection_result *rest)
-{
-	size_t n_failing = ejected->n;
-
-	if ((site->input.rate->score <= 0 && !site->is_limited) ||
-	    site->input.rate->score_ms >= AWAIT_EJECTION_MS ||
-	    rest->load_rps <= rest->counts.load_rps)
-		return false;
-	for (size_t i = 0; i < site->report->n_rows; i++) {
-		uint64_t edge = site->report->rows[i].edge;
-
-		if (!includes_edge(ejected, edge) &&
-		    (++n_failing > site->max_ejected || !is_ejectable(site, edge)))
-			return false;
-	}
-	return n_failing > ejected->n;
+	return input.may_cut && input.verdict.comparison != COMPARISON_NO_BETTER &&
+	       !mono_before(input.now, ejection->limit.futile.retry_at);
 }
 
 struct ejection_result ejection_step(struct ejections *ejections, const struct ejection_site *site)
 {
-	struct site_ejections own, ejected;
+	struct ejection_result result = { 0 };
+	struct site_ejections own;
+	size_t n_pending = 0, n_failing = 0;
 
 	track_failing_edges(ejections, site);
 	measure_edges(ejections, site, &own);
-	for (size_t i = 0; i < own.n && !site->is_frozen; i++)
-		judge_edge(own.all[i], site, &own);
-	select_edges(&own, NULL, false, &ejected);
+	for (size_t i = 0; i < own.n; i++) {
+		struct ejection *ejection = own.all[i];
+		bool was_set = error_limit_is_set(&ejection->limit);
+		bool may_leave = !site->is_frozen && judge_edge(ejection, site, &own);
+		uint16_t shed = ejection->limit.failback.shed_permille;
 
-	struct ejection_result result = sum_other_edges(site, &ejected);
-	result.is_pending = awaits_ejection(site, &ejected, &result);
-	for (size_t i = 0; i < ejected.n; i++) {
-		const struct ejection *ejection = ejected.all[i];
-		uint16_t shed = ejection->limit.shed_permille;
-
+		result.has_ejected |= shed && !was_set;
+		n_failing += !shed && evidence_is_open(&ejection->evidence);
+		n_pending += !shed && evidence_is_open(&ejection->evidence) && may_leave;
 		result.n_edges_out += shed / (double)ALL_PERMILLE;
-		result.is_on_trial |= ejection->limit.is_on_trial && shed < ALL_PERMILLE;
-		result.hash +=
-			1 +
-			(uint32_t)(hash_fixed(span_of(&shed, sizeof(shed)), ejection->edge) >> 41);
+		result.is_on_trial |=
+			ejection->limit.phase == LIMIT_UNPROVEN && shed < ALL_PERMILLE;
+		if (shed)
+			result.hash += 1 + (uint32_t)(hash_fixed(span_of(&shed, sizeof(shed)),
+								 ejection->edge) >>
+						      41);
 	}
+	result.window = sum_edges(site, &own, NULL, WITHOUT_EJECTED);
+	result.is_pending = n_pending && n_pending == n_failing &&
+			    count_edges(&own, false) <= site->max_ejected;
 	return result;
 }

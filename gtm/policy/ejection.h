@@ -18,7 +18,7 @@ struct ejection {
 	uint8_t region; /* NO_REGION: adopted, and the edge is not known yet */
 	char name[VIEW_NAME_MAX];
 	char rescue_name[RESCUE_EJECTED_PREFIX_BYTES + FACT_NAME_MAX];
-	struct error_rate rate, peers;
+	struct evidence evidence;
 	struct error_limit limit;
 };
 
@@ -35,25 +35,23 @@ struct ejection_site {
 	const struct edge_set *edges;
 	unsigned max_ejected;
 	const struct error_report *report; /* only this service's rows */
-	double load_rps;
-	bool is_limited;    /* the region has lost clients for its errors */
-	bool is_overloaded; /* and has kept some, because it failed less with fewer */
-	bool is_frozen;     /* no new decision: the reports are missing */
-	/* The region's own. Its baseline is the other regions. */
+	double load_rps, sampled_rps;      /* as for evidence_window_fill() */
+	bool is_frozen;                    /* no new decision: the reports are missing */
 	struct error_limit_input input;
 };
 
 /* What remains of a site without its ejected edges. */
 struct ejection_result {
-	struct error_counts counts;
-	double load_rps;
+	struct evidence_window window;
 	double n_edges_out; /* a partial ejection counts in part */
 	bool is_on_trial;
-	bool is_pending; /* all failures are at edges that may yet be ejected */
-	uint32_t hash;   /* as `ejections_hash` in struct error_status */
+	bool has_ejected; /* in this step */
+	bool is_pending;  /* all failures are at edges that may yet be ejected */
+	uint32_t hash;    /* as `ejections_hash` in struct error_status */
 };
 
 struct ejection_result ejection_step(struct ejections *ejections, const struct ejection_site *site);
+
 /* True if the edge is out of DNS anyway, by its health or a drain. */
 bool ejection_is_needless(const struct edge_set *edges, const char *service_name, uint64_t number);
 /* NULL: the edge has none. With `may_add`, only if the table is full. */

@@ -14,10 +14,11 @@ enum error_state {
 	/* Requests fail, and no client is moved: */
 	ERRORS_FEW,
 	ERRORS_ONE_NETWORK,
-	ERRORS_ONE_PATH,
+	ERRORS_ONE_PATH, /* as the next, for one kind of request */
 	ERRORS_EVERYWHERE,
 	ERRORS_OVER_CAPACITY,
 	/* Clients are moved: */
+	ERRORS_TRYING,
 	ERRORS_LIMITED,
 	ERRORS_RETURNING,
 };
@@ -26,18 +27,20 @@ struct error_status {
 	enum error_state state;
 	uint16_t shed_permille;
 	bool is_capped;                 /* by `steering.errors.max_capacity` */
-	bool is_on_trial;               /* the region, or one of its edges */
+	bool is_on_trial;               /* the return of the region or an edge is unproven */
 	uint32_t ejections_hash;        /* of its ejected edges and their shares; 0: it has none */
 	struct error_evidence evidence; /* while clients are moved: of the last cut */
 };
 
-enum { ERROR_TEXT_MAX = 384 };
+enum { ERROR_TEXT_MAX = 448 };
 /* Writes a sentence without a full stop into `text`, and returns it. Not for ERRORS_NONE. */
 const char *error_status_text(const struct error_status *status, char text[ERROR_TEXT_MAX]);
 /* Returns NULL for ERRORS_NONE. */
 json_t *error_status_to_json(const struct error_status *status);
 /* True if many clients fail, although none is moved. */
 bool error_status_is_unrelieved(const struct error_status *status);
+/* A slow or 4xx response may be what the client should get, unless peers do better. */
+bool error_status_is_critical(const struct error_status *status);
 
 /* An edge that gets fewer of a service's clients than its neighbours, or none. */
 struct ejected_edge {

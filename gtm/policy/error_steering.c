@@ -8,15 +8,14 @@
 
 #include <math.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
-enum { ADOPT_MS = 10 * MS_PER_S };
-#define FORWARD_ABOVE 1.25 /* of the load that the share is meant to bring */
-#define FULL_FROM     0.8  /* of its capacity, a region may begin to fail from load */
+enum { ADOPT_MS = 10 * MS_PER_S }; /* for the other GTMs' records to arrive */
 
 /* The edges of one region that report failures. In a large region, one has the total. */
 struct region_reports {
-	bool is_present, is_truncated;
+	bool is_present, is_truncated, lacks_groups;
 	size_t n;
 	const struct view_member *edges[4 * ERROR_MAX_EDGES];
 };
@@ -35,28 +34,6 @@ static bool site_is_up(const struct planner_service *service, size_t region)
 	return service->spill.sites[region]->ceiling_permille > 0;
 }
 
-static struct error_baseline error_baseline_for(const struct planner_service *service,
-						size_t region)
-{
-	const struct planner_site *site = service->sites[region];
-	struct error_baseline baseline = { .moved_networks = site->errors.failed_networks };
-
-	if (!site->errors.shed_permille && !site->error_rate.counts.all.failures)
-		return baseline;
-	for (size_t i = 0; i < service->spill.n_sites; i++) {
-		const struct planner_site *other = service->sites[i];
-
-		if (i == region || !(service->known & region_bit(i)))
-			continue;
-		baseline.n_out += service->spill.sites[i]->ceiling_permille < ALL_PERMILLE ||
-				  (other->errors.shed_permille && !other->errors.cut_to_permille);
-		if (site_is_up(service, i))
-			error_baseline_add(&baseline, &site->error_rate, &other->error_rate,
-					   other->errors.shed_permille);
-	}
-	return baseline;
-}
-
 static bool is_over_capacity(const struct planner *planner, const struct planner_service *service,
 			     size_t region)
 {
@@ -65,63 +42,128 @@ static bool is_over_capacity(const struct planner *planner, const struct planner
 	double full = fmax(its->load_rps / fmax(its->capacity_rps, 1),
 			   total->load_rps / fmax(total->capacity_rps, 1));
 
+	/* It should still serve half of the load that it has room for. */
 	return steer_name_can_spill(service->conf->lead) &&
 	       100 * full > planner->conf->rules->room.high_pct &&
-	       error_mean_ratio(service->sites[region]->error_rate.recent) <
-		       1 - FULL_FROM / 2 / full;
-}
-
-static enum error_state error_state_of(const struct error_limit *limit,
-				       const struct error_limit_input *input)
-{
-	const struct error_rate *rate = input->rate;
-	const struct error_ratio all = rate->counts.all;
-
-	if (limit->shed_permille)
-		return limit->is_returning ? ERRORS_RETURNING : ERRORS_LIMITED;
-	if (error_rate_alarms(rate, input->conf) && !error_limit_is_undecided(input))
-		return input->may_begin ? ERRORS_EVERYWHERE : ERRORS_OVER_CAPACITY;
-	if (!all.failures || !rate->is_measured)
-		return ERRORS_NONE;
-	if (rate->score > 0 ||
-	    100.0 * all.failures <= (double)all.requests * input->conf->threshold_pct)
-		return ERRORS_FEW;
-	return rate->is_one_path && __builtin_popcountll(rate->counts.failed_networks) > 1
-		       ? ERRORS_ONE_PATH
-		       : ERRORS_ONE_NETWORK;
+	       failure_share(service->sites[region]->evidence.all) <
+		       1 - HEADROOM_PCT / 200.0 / full;
 }
 
 static struct error_limit_input site_limit_input(const struct errors_step *step,
-						 struct planner_service *service, size_t region,
-						 const struct error_baseline *baseline)
+						 const struct planner_service *service,
+						 size_t region)
 {
 	return (struct error_limit_input){
 		.conf = &step->planner->conf->rules->errors,
-		.rate = &service->sites[region]->error_rate,
-		.baseline = baseline,
-		.may_begin = !is_over_capacity(step->planner, service, region),
+		.may_cut = !is_over_capacity(step->planner, service, region),
 		.ttl_s = service->conf->lead->ttl_s,
 		.now = step->now,
 		.elapsed_ms = step->elapsed_ms,
 	};
 }
 
+static bool region_can_rescue(const struct edge_set *edges)
+{
+	for (size_t i = 0; i < edges->n; i++) {
+		if (edges->edges[i]->rescue_addr.len)
+			return true;
+	}
+	return false;
+}
+
+/* Adds the other regions to a site's evidence, and sets what the input says about them. One trial
+ * or unproven move runs at a time, so that failures that follow their clients move no others. */
+static void compare_with_peers(const struct errors_step *step, struct planner_service *service,
+			       size_t region, struct error_limit_input *input)
+{
+	const struct evidence_step counting = { input->conf, step->elapsed_ms };
+	bool any_works = false, any_moves = false;
+	double peers_rps = 0;
+
+	EACH_REGION (i, service->known & ~region_bit(region)) {
+		const struct planner_site *peer = service->sites[i];
+		const struct evidence *its = &peer->evidence;
+		bool is_working = !its->is_confirmed && !peer->errors.failback.shed_permille;
+
+		if (!site_is_up(service, i) || !its->window.is_measured)
+			continue;
+		evidence_add_peer(input->evidence, &its->window, is_working, &counting);
+		any_works |= is_working;
+		any_moves |= peer->errors.phase == LIMIT_TRYING ||
+			     peer->errors.phase == LIMIT_LEAVING ||
+			     mono_before(step->now, peer->errors.futile.retry_at);
+		peers_rps += its->window.load_rps + its->usual_rps;
+		input->peers_fail |= its->is_confirmed;
+		if (!error_status_is_unrelieved(&peer->error_status))
+			input->peers_settle |= its->score >= CONFIRM_FAILURES;
+		else
+			input->passed_on_rps +=
+				fmax(0, fmin(its->failed_rps - its->usual_failed_rps,
+					     its->window.load_rps - its->usual_rps));
+	}
+	input->verdict = verdict_of(input->evidence, input->conf);
+	/* Peers that are full themselves are better only than a region that serves little. */
+	input->may_cut &= any_works || 100 * input->verdict.ratio > MOST_PCT;
+	if (!any_works || (any_moves && service->sites[region]->errors.phase != LIMIT_TRYING))
+		input->trial = TRIAL_NONE;
+	else if (service->conf->is_active_passive || peers_rps * WATCH_S < 1)
+		input->trial = input->peers_fail ? TRIAL_NONE : TRIAL_ALL_CLIENTS;
+	else
+		input->trial = region_can_rescue(step->planner->edges[region]) ? TRIAL_BY_RESCUE
+									       : TRIAL_BY_DNS;
+}
+
+static enum error_state error_state_of(const struct error_limit *limit,
+				       const struct error_limit_input *input, bool is_over_capacity,
+				       bool awaits_edges)
+{
+	const struct error_counts *counts = &input->evidence->window.counts;
+	enum comparison comparison = input->verdict.comparison;
+
+	if (limit->failback.shed_permille)
+		return limit->failback.state == FAILBACK_RETURNING ? ERRORS_RETURNING
+								   : ERRORS_LIMITED;
+	if (!counts->all.failures && limit->phase != LIMIT_TRYING)
+		return ERRORS_NONE;
+	if (limit->phase == LIMIT_TRYING)
+		return ERRORS_TRYING;
+	if (!input->evidence->is_confirmed ||
+	    !evidence_still_fails(input->evidence, input->conf, true))
+		return 2 * counts->ignored.failures > counts->all.failures ? ERRORS_ONE_NETWORK
+									   : ERRORS_FEW;
+	if (is_over_capacity)
+		return ERRORS_OVER_CAPACITY;
+	if (awaits_edges)
+		return ERRORS_FEW;
+	if (comparison == COMPARISON_ONE_NETWORK || comparison == COMPARISON_NEW_CLIENTS)
+		return ERRORS_ONE_NETWORK;
+	return input->verdict.is_confined ? ERRORS_ONE_PATH : ERRORS_EVERYWHERE;
+}
+
+/* Under light traffic, the sum of several edges is confirmed before any one of them is. */
 static void decide_error_limit(const struct errors_step *step, struct planner_service *service,
 			       size_t region, bool awaits_ejection)
 {
 	struct planner_site *site = service->sites[region];
 	struct error_status *status = &site->error_status;
-	const struct error_baseline baseline = error_baseline_for(service, region);
-	struct error_limit_input input = site_limit_input(step, service, region, &baseline);
+	struct error_limit_input input = site_limit_input(step, service, region);
+	bool is_over_capacity = !input.may_cut;
 
-	input.awaits_ejection = awaits_ejection;
-	if (site->error_rate.is_measured || site->errors.shed_permille)
-		error_limit_update(&site->errors, &input);
-	status->state = error_state_of(&site->errors, &input);
-	status->evidence =
-		site->errors.shed_permille ? site->errors.evidence : (struct error_evidence){ 0 };
-	if (status->state != ERRORS_NONE && !site->errors.shed_permille)
-		status->evidence = error_limit_evidence(input.rate, &baseline);
+	input.evidence = &site->evidence;
+	input.verdict = (struct verdict){ COMPARISON_ONE_NETWORK, .peers_ratio = -1 };
+	if (evidence_is_open(&site->evidence) || error_limit_is_set(&site->errors))
+		compare_with_peers(step, service, region, &input);
+	awaits_ejection &= site->evidence.failing_ms < 2L * CONFIRM_FAILURES_MS &&
+			   site->errors.phase != LIMIT_UNPROVEN;
+	input.may_cut &= !awaits_ejection;
+	error_limit_update(&site->errors, &input);
+	status->state = error_state_of(&site->errors, &input, is_over_capacity, awaits_ejection);
+	if (site->errors.failback.shed_permille)
+		status->evidence = site->errors.evidence;
+	else if (status->state != ERRORS_NONE)
+		status->evidence = error_limit_evidence(input.evidence, &input.verdict);
+	else
+		status->evidence = (struct error_evidence){ 0 };
 }
 
 /* ---- measuring a site, edge by edge ---- */
@@ -132,6 +174,7 @@ static void collect_service_rows(const struct region_reports *reports, const str
 				 struct error_report *ret_report)
 {
 	ret_report->n_rows = 0;
+	ret_report->lacks_groups = reports->lacks_groups;
 	for (size_t i = 0; i < reports->n; i++) {
 		const struct view_member *edge = reports->edges[i];
 
@@ -168,13 +211,12 @@ static void apply_ejections(struct planner *planner, struct planner_service *ser
 }
 
 /* Returns true if the decision about the region must wait for those about its edges. */
-static bool measure_error_rate(const struct errors_step *step, struct planner_service *service,
-			       size_t region)
+static bool measure_site(const struct errors_step *step, struct planner_service *service,
+			 size_t region)
 {
 	struct planner *planner = step->planner;
 	struct planner_site *site = service->sites[region];
 	const struct region_reports *reports = &step->reports[region];
-	const struct error_baseline baseline = error_baseline_for(service, region);
 	struct error_report report;
 	/* A region that was down returns by slow start, and with a clean record. The errors of a
 	 * region's edges are not those of its endpoints. */
@@ -188,27 +230,31 @@ static bool measure_error_rate(const struct errors_step *step, struct planner_se
 		.service_name = service->conf->name,
 		.region = (uint8_t)region,
 		.edges = planner->edges[region],
+		.sampled_rps = fmin(site->signals.edges.usage.load_rps *
+					    (1 - site->forward / (double)RESCUE_FORWARD_ALL),
+				    (double)site->signals.edges.n_works * ERROR_SAMPLES_PER_S),
 		.max_ejected = is_exempt ? 0 : max_ejected_edges(site),
 		.report = &report,
 		.load_rps = site->signals.edges.usage.load_rps,
-		.is_limited = site->errors.shed_permille > 0,
-		.is_overloaded = site->errors.shed_permille && site->errors.cut_to_permille,
 		.is_frozen = planner->partition.is_cut_off,
-		.input = site_limit_input(step, service, region, &baseline),
+		.input = site_limit_input(step, service, region),
 	};
-	const struct ejection_result rest = ejection_step(&planner->ejections, &edges);
+	struct ejection_result rest = ejection_step(&planner->ejections, &edges);
 
 	apply_ejections(planner, service, region, &rest);
 	if (is_exempt) {
-		site->error_rate = (struct error_rate){ 0 };
+		site->evidence = (struct evidence){ 0 };
 		site->errors = (struct error_limit){ 0 };
 		return false;
 	}
-	site->error_rate.is_measured =
-		report.n_rows || (reports->is_present && !reports->is_truncated);
-	if (site->error_rate.is_measured)
-		error_rate_update(&site->error_rate, edges.input.conf, &rest.counts, rest.load_rps,
-				  step->elapsed_ms);
+	if (rest.has_ejected &&
+	    !error_limit_is_set(&site->errors)) /* the failures were the edge's */
+		evidence_close(&site->evidence);
+	rest.window.is_measured = report.n_rows || (reports->is_present && !reports->is_truncated);
+	if (!rest.window.is_measured)
+		rest.window.counts = (struct error_counts){ 0 };
+	evidence_add(&site->evidence, &rest.window, error_limit_is_set(&site->errors),
+		     &(struct evidence_step){ edges.input.conf, step->elapsed_ms });
 	return rest.is_pending;
 }
 
@@ -216,11 +262,18 @@ static bool measure_error_rate(const struct errors_step *step, struct planner_se
 
 static unsigned wanted_shed(const struct planner_site *site)
 {
-	return site->override.is_forced_up ? 0 : site->errors.shed_permille;
+	return site->override.is_forced_up ? 0 : error_limit_shed(&site->errors);
+}
+
+/* It has only passed on the clients that overloaded it, so it loses no capacity. */
+static bool site_stays_full(const struct planner_site *site)
+{
+	return site->errors.cause == CAUSE_OVERLOAD &&
+	       site->errors.usual_rps * HEADROOM_PCT / 100 > site->evidence.usual_rps;
 }
 
 /* The factor by which the regions' cuts fit the cap. Capacity is in requests a second if all
- * regions state one, and else in edges. A balancing region stays full, so it loses none. */
+ * regions state one, and else in edges. */
 static double fit_to_cap(const struct planner *planner, const struct planner_service *service)
 {
 	struct {
@@ -230,7 +283,7 @@ static double fit_to_cap(const struct planner *planner, const struct planner_ser
 	for (size_t i = 0; i < service->spill.n_sites; i++) {
 		const struct planner_site *site = service->sites[i];
 		double up = service->spill.sites[i]->ceiling_permille / (double)ALL_PERMILLE;
-		double shed = site->errors.is_balancing ? 0 : up * wanted_shed(site) / ALL_PERMILLE;
+		double shed = site_stays_full(site) ? 0 : up * wanted_shed(site) / ALL_PERMILLE;
 		double capacity_rps = service->spill.sites[i]->usage.capacity_rps;
 		double n_edges =
 			site->signals.has_static
@@ -254,12 +307,18 @@ static uint8_t forward_of(const struct planner_site *site)
 	double share = 1 - site->error_status.shed_permille / (double)ALL_PERMILLE;
 	double meant_rps = share * site->errors.usual_rps;
 
+	double load_rps = site->evidence.window.load_rps;
+	double forward = load_rps * HEADROOM_PCT / 100 > meant_rps ? 1 - meant_rps / load_rps : 0;
+
 	if (share <= 0)
 		return RESCUE_FORWARD_ALL;
-	if (share >= 1 || site->error_rate.load_rps <= FORWARD_ABOVE * meant_rps)
+	if (site->errors.phase == LIMIT_TRYING && !site->override.is_forced_up)
+		forward = site->errors.trial_shed
+				  ? 0
+				  : site->errors.trial_permille / (double)ALL_PERMILLE;
+	else if (share >= 1)
 		return 0;
-	return (uint8_t)fmin(RESCUE_FORWARD_ALL * (1 - meant_rps / site->error_rate.load_rps),
-			     RESCUE_FORWARD_ALL - 1);
+	return (uint8_t)fmin(RESCUE_FORWARD_ALL * forward, RESCUE_FORWARD_ALL - 1);
 }
 
 /* The regions that must stay up: the clients of a geofence have no other region,
@@ -283,6 +342,21 @@ static region_set last_fenced_regions(const struct planner *planner,
 	return last;
 }
 
+/* A region that other regions' clients have overloaded passes those on first. */
+static void shed_clients(const struct planner_site *site, struct spill_site *spill)
+{
+	double kept = ALL_PERMILLE - site->error_status.shed_permille, guests = ALL_PERMILLE;
+
+	if (site->error_status.shed_permille && site_stays_full(site)) {
+		double own = site->evidence.usual_rps / site->errors.usual_rps;
+
+		guests = fmax(0, kept - ALL_PERMILLE * own) / (1 - own);
+		kept = fmin(kept / fmax(own, 1e-3), ALL_PERMILLE);
+	}
+	spill->refused_permille = (uint16_t)(ALL_PERMILLE - (int)guests / 10 * 10);
+	spill->ceiling_permille = (uint16_t)MIN((int)spill->ceiling_permille, (int)kept / 10 * 10);
+}
+
 static void apply_error_limits(struct planner *planner, struct planner_service *service)
 {
 	enum { LEAST_KEPT_PERMILLE = 10 };
@@ -291,17 +365,15 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 
 	for (size_t i = 0; i < service->spill.n_sites; i++) {
 		struct planner_site *site = service->sites[i];
-		uint16_t *ceiling = &service->spill.sites[i]->ceiling_permille;
-		bool is_capped = factor < 1 && wanted_shed(site) && !site->errors.is_balancing;
+		bool is_capped = factor < 1 && wanted_shed(site) && !site_stays_full(site);
 		unsigned shed = (unsigned)((is_capped ? factor : 1) * wanted_shed(site)) / 10 * 10;
 
 		if (last & region_bit(i))
 			shed = MIN(shed, (unsigned)ALL_PERMILLE - LEAST_KEPT_PERMILLE);
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;
-		site->error_status.is_on_trial |=
-			site->errors.shed_permille && site->errors.is_on_trial;
-		*ceiling = (uint16_t)MIN(*ceiling, ALL_PERMILLE - shed);
+		site->error_status.is_on_trial |= site->errors.phase == LIMIT_UNPROVEN;
+		shed_clients(site, service->spill.sites[i]);
 		uint8_t forward = forward_of(site);
 		planner->has_new_forward |= forward != site->forward;
 		site->forward = forward;
@@ -332,6 +404,7 @@ static void gather_error_reports(const struct planner *planner, const struct vie
 		bool is_full = its->n == ARRAY_LEN(its->edges);
 
 		its->is_present |= edge->errors->is_present;
+		its->lacks_groups |= edge->errors->lacks_groups;
 		its->is_truncated |= edge->errors->is_truncated || is_full;
 		if (edge->errors->n_rows && !is_full)
 			its->edges[its->n++] = edge;
@@ -361,7 +434,7 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 			continue;
 		region_set pending = 0;
 		for (size_t i = 0; i < n_regions; i++)
-			pending |= measure_error_rate(&step, service, i) ? region_bit(i) : 0;
+			pending |= measure_site(&step, service, i) ? region_bit(i) : 0;
 		for (size_t i = 0; i < n_regions && !planner->partition.is_cut_off; i++)
 			decide_error_limit(&step, service, i, pending & region_bit(i));
 		apply_error_limits(planner, service);

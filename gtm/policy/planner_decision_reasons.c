@@ -54,10 +54,11 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 		return NULL;
 	if (site->is_last_resort && !site->override.is_forced_up)
 		return "it is failing, but the clients of a geofence have no other region";
+	if (site->error_status.shed_permille &&
+	    admits.own_permille >= ALL_PERMILLE - site->error_status.shed_permille)
+		return requests_fail;
 	if (admits.own_permille < admits.rest || admits.rest == ALL_PERMILLE)
 		return "spillover: it is or recently was near its capacity";
-	if (admits.rest == ALL_PERMILLE - site->error_status.shed_permille)
-		return requests_fail;
 	if (admits.rest == site->override.permille)
 		return "limited by an operator override or drain";
 	return "slow start after failback";

@@ -21,7 +21,7 @@ struct planner_site { /* one service in one region */
 	bool has_moved; /* the last step changed its finding, or whether it is up */
 	struct override_effect override;
 	uint16_t saved_closed[N_CHECKPOINTS];
-	struct error_rate error_rate;
+	struct evidence evidence;
 	struct error_limit errors;
 	struct error_status error_status;
 	uint8_t forward;     /* as in struct rescue_row */

@@ -202,7 +202,8 @@ static size_t add_ejection_rows(const struct planner *planner, struct rescue_sou
 	for (size_t i = 0; i < planner->ejections.n; i++) {
 		const struct ejection *ejection = &planner->ejections.all[i];
 
-		if (ejection->limit.shed_permille < ALL_PERMILLE || ejection->region == NO_REGION)
+		if (ejection->limit.failback.shed_permille < ALL_PERMILLE ||
+		    ejection->region == NO_REGION)
 			continue;
 		rows[n] = (struct rescue_row){
 			.service = ejection->rescue_name,

@@ -16,12 +16,9 @@
 
 static bool site_is_idle(const struct planner_site *site, const struct spill_site *spill)
 {
-	const struct error_rate *rate = &site->error_rate;
-
 	return spill->usage.load_rps <= 0 && spill->demand_rps + spill->expected_rps < NEGLIGIBLE &&
-	       !rate->counts.all.requests && rate->score <= 0 &&
-	       rate->history.requests + rate->worst_path.requests + site->errors.usual_rps <
-		       NEGLIGIBLE;
+	       !site->evidence.window.counts.all.requests && !evidence_is_open(&site->evidence) &&
+	       site->evidence.usual_rps < NEGLIGIBLE;
 }
 
 static bool service_has_limits(const struct planner_service *service)
@@ -33,7 +30,7 @@ static bool service_has_limits(const struct planner_service *service)
 		const struct planner_site *site = service->sites[i];
 
 		has |= service->spill.sites[i]->closed || site->saved_closed[CHECKPOINT_CALM] ||
-		       site->saved_closed[CHECKPOINT_NEXT] || site->errors.shed_permille;
+		       site->saved_closed[CHECKPOINT_NEXT] || site->errors.phase != LIMIT_NONE;
 	}
 	return has;
 }

@@ -52,7 +52,7 @@ struct recovery recovery_left(const struct planner *planner, size_t service, siz
 		return (struct recovery){ 0 };
 	const struct steer_rules *rules = planner->conf->rules;
 	struct recovery recovery = recovery_of_health(site->health, &rules->health, false, now);
-	if (site->errors.shed_permille) {
+	if (site->errors.failback.shed_permille) {
 		const uint32_t ttl_s = planner->services[service].conf->lead->ttl_s;
 		const int64_t left_ms =
 			error_limit_return_ms(&site->errors, &rules->errors, ttl_s, now);

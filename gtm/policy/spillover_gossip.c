@@ -65,7 +65,7 @@ static size_t list_ejected_edges(const struct planner *planner,
 		const struct ejection *ejection = &planner->ejections.all[i];
 
 		if (&planner->services[ejection->service] == service &&
-		    ejection->limit.shed_permille == ALL_PERMILLE)
+		    ejection->limit.failback.shed_permille == ALL_PERMILLE)
 			out[n++] = ejection->edge;
 	}
 	return n;
@@ -100,7 +100,7 @@ int planner_pack_admission(struct planner *planner, struct buf *out)
 
 		bool any_shed = false;
 		for (size_t i = 0; i < conf->n_regions; i++) {
-			entry->shed[i] = service->sites[i]->errors.shed_permille;
+			entry->shed[i] = service->sites[i]->errors.failback.shed_permille;
 			any_shed |= entry->shed[i] > 0;
 		}
 		if (!any_shed && !n_ejected && !has_admission_state(&service->spill))

@@ -46,15 +46,15 @@ static const struct conf_section spillover_section = {
 
 static const struct conf_key errors_keys[] = {
 	{ .name = "threshold", .type = CONF_TYPE_COUNT, CONF_AT(struct errors_conf, threshold_pct), .suffix = "%", .has_range = true, .min = 1, .max = 99, .initial = "5",
-	  .help = "Clients are moved away when more than this percentage of a region's requests fail, and other regions have a much lower error rate." },
+	  .help = "Clients are moved away when more than this percentage of a region's requests fail, and the same requests do better in other regions." },
 	PERCENT      (struct errors_conf, max_capacity, 0, "50", "The largest percentage of a service's capacity that steering by error rate may remove. 0 turns steering by error rate off."),
-	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "1m", "How long the GTM waits after moving clients away before it starts to send them back. If the errors then recur, the wait is up to five times as long."),
-	CONF_DURATION(struct errors_conf, "step", step_ms, S, HOUR, "10s", "The shortest wait between two steps in which clients return to a region. A long TTL lengthens the steps."),
+	CONF_DURATION(struct errors_conf, "hold", hold_ms, S, HOUR, "10s", "The shortest wait after moving clients away before the GTM starts to send them back. If the errors then recur, it waits longer, up to 5 minutes."),
+	CONF_DURATION(struct errors_conf, "step", step_ms, S, HOUR, "5s", "The shortest wait between two steps in which clients return to a region. After an overload, a long TTL lengthens the steps."),
 	CONF_END
 };
 static const struct conf_section errors_section = {
 	.name = "steering.errors", .struct_size = sizeof(struct errors_conf), .keys = errors_keys,
-	.help = "Steering by error rate moves clients away from a region with 5xx responses, timeouts or stalled requests. See docs/guides/dns/error-steering.md.",
+	.help = "Steering by error rate moves clients away from a region whose requests fail, are slow or get unusual 4xx responses. See docs/guides/dns/error-steering.md.",
 };
 
 static const struct conf_key latency_keys[] = {

@@ -17,7 +17,8 @@ uint32_t steer_row_ttl_s(const struct steer_table *table, const struct steer_row
 	for (size_t i = 0; i < name->n_regions; i++) {
 		const struct site_status *status = &row->statuses[name->regions[i]];
 
-		any_down |= status->finding != FINDING_UNKNOWN && !status->is_up;
+		any_down |= (status->finding != FINDING_UNKNOWN && !status->is_up) ||
+			    status->errors.shed_permille;
 	}
 	return steer_name_ttl_s(name, any_down || table->decision->is_cut_off);
 }

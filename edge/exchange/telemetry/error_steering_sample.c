@@ -9,6 +9,7 @@
 #include "edge/exchange/telemetry/error_steering_sample.h"
 
 #include "cluster/latency/rtt_digest_codec.h"
+#include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/exchange/route/drill_brownout.h"
@@ -16,47 +17,44 @@
 #include "edge/http/grpc_status.h"
 #include "edge/outcome/outcome_recorder.h"
 
-enum {
-	ABANDONED_MS = 750,   /* a client that leaves sooner has not timed out */
-	FIRST_CHECK_MS = 100, /* after the head; its first body bytes have been sent by then */
-	PEAK_FACTOR = 2,      /* a path may take this many times its longest recent time */
-	SLOW_DIVISOR = 3,     /* a response may be slow from this part of `stall_timeout` on */
-};
+enum { FIRST_CHECK_MS = 100 }; /* after the head; its first body bytes have been sent by then */
 
 struct outcome_tracker {
 	struct outcome_sample sample;
 	struct loop_timer stall, progress;
-	mono_t waits_since;    /* MONO_NEVER: the request is not complete */
-	int64_t header_ms;     /* from then until the response head */
-	bool awaits_body;      /* a successful header has announced one */
+	mono_t waits_since; /* MONO_NEVER: the request is not complete */
+	int64_t header_ms;  /* from then until the response head */
+	enum { BODY_NONE, BODY_SIZED, BODY_STREAM } body; /* after a head that is no failure */
 	mono_t paused_since;   /* in the body; MONO_NEVER: the body is not watched */
 	uint64_t paused_bytes; /* sent until then */
 	bool is_download;      /* a successful response that is not declared as a stream */
 	bool is_overdue;       /* it is counted in EDGE_METRIC_REQUESTS_OVERDUE */
-	bool has_stalled, is_recorded, client_closed;
+	bool is_grpc, is_recorded, client_closed;
 };
 
 /* ---- the keys of a sample ---- */
 
 static struct outcome_sample build_outcome_sample(const struct exchange *x,
-						  enum outcome_class class)
+						  enum outcome_class class, float weight)
 {
-	const struct http_head *request = x->request;
 	struct span ip = addr_ip(x->client.addr);
 	net_key network = ip.len ? net_of_ip(ip) : 0;
-	uint32_t service = error_service_key(x->service->conf->name);
-	uint64_t pattern = path_times_pattern(request->path, request->query, service);
 
 	return (struct outcome_sample){
-		.service = service,
+		.service = error_service_key(x->service->conf->name),
 		.class = class,
-		.pool = x->pool,
-		.is_unsteered = !x->service->conf->error_steering,
-		.request = { .network = (uint32_t)hash_fixed(span_of(&network, sizeof(network)),
-							     brownout_drill_client(x)),
-			     .path = MAX((uint32_t)hash_fixed(request->path, 0), 1U),
-			     .pattern = (uint32_t)pattern },
+		.network = error_network_key(
+			hash_fixed(span_of(&network, sizeof(network)), brownout_drill_client(x))),
+		.weight = weight,
 	};
+}
+
+static void set_request_kind(struct outcome_sample *sample, const struct http_head *request)
+{
+	uint64_t seed = hash_fixed(request->host, (uint64_t)sample->service << 8 | request->method);
+
+	sample->kind = error_kind_key(path_times_pattern(request->path, request->query, seed));
+	sample->directory = error_kind_key(path_times_directory(request->path, seed));
 }
 
 /* 0: the request is not sampled. */
@@ -73,9 +71,11 @@ static float sampled_weight(struct exchange *x, enum outcome_class class)
 /* ---- results ---- */
 
 /* 501 and 505 reject the request itself. */
-static bool is_failure_status(unsigned status)
+static enum outcome_result result_of_status(unsigned status)
 {
-	return status >= 500 && status != 501 && status != 505;
+	if (status >= 500 && status != 501 && status != 505)
+		return OUTCOME_ERROR;
+	return status >= 400 ? OUTCOME_REFUSED : OUTCOME_ANSWERED;
 }
 
 /* A request that began before a reload says nothing about the new configuration. */
@@ -87,45 +87,39 @@ static void send_outcome_sample(const struct exchange *x, struct outcome_sample 
 		outcome_recorder_add(x->ctx->outcomes, &sample);
 }
 
-static void record_outcome(struct exchange *x, bool failed)
-{
-	struct outcome_tracker *outcome = x->outcome;
-
-	loop_timer_stop(&outcome->stall);
-	outcome->sample.request.failed = failed;
-	outcome->sample.evidence = outcome->has_stalled ? OUTCOME_AFTER_STALL : OUTCOME_FINAL;
-	if (!outcome->is_recorded)
-		send_outcome_sample(x, outcome->sample);
-	outcome->is_recorded = true;
-}
-
-static void record_failure(struct exchange *x, bool is_broken)
-{
-	x->outcome->sample.request.is_broken = is_broken;
-	record_outcome(x, true);
-}
-
 static int64_t outcome_waited_ms(const struct exchange *x)
 {
 	mono_t now = loop_now(x->ctx->loop);
 
-	return mono_diff_ms(now, mono_min(x->outcome->waits_since, now));
+	return MIN(mono_diff_ms(now, mono_min(x->outcome->waits_since, now)), (int64_t)INT32_MAX);
 }
 
 static int64_t outcome_peak_ms(const struct exchange *x)
 {
-	return path_times_peak_ms(&x->ctx->outcomes->shared->times,
-				  x->outcome->sample.request.pattern);
+	return path_times_peak_ms(&x->ctx->outcomes->shared->times, x->outcome->sample.kind);
 }
 
 /* A late response shows that its path is slow only if the client still waited for it. */
-static void record_success(struct exchange *x, int64_t took_ms)
+static void record_outcome(struct exchange *x, enum outcome_result result, int64_t took_ms)
 {
-	if ((!x->outcome->client_closed || took_ms < ABANDONED_MS) && !x->is_rescued_out)
-		path_times_add(&x->ctx->outcomes->shared->times, x->outcome->sample.request.pattern,
-			       took_ms);
-	x->outcome->sample.took_ms = (uint32_t)MIN(took_ms, (int64_t)INT32_MAX);
-	record_outcome(x, false);
+	struct outcome_tracker *outcome = x->outcome;
+
+	loop_timer_stop(&outcome->stall);
+	if (result <= OUTCOME_REFUSED && (!outcome->client_closed || took_ms < ABANDONED_MS) &&
+	    !x->is_rescued_out)
+		path_times_add(&x->ctx->outcomes->shared->times, outcome->sample.kind, took_ms);
+	if (outcome->is_recorded)
+		return;
+	outcome->is_recorded = true;
+	outcome->sample.result = result;
+	outcome->sample.took_ms = (uint32_t)took_ms;
+	send_outcome_sample(x, outcome->sample);
+}
+
+/* Records the result that the head and the trailers have shown. */
+static void record_answer(struct exchange *x, int64_t took_ms)
+{
+	record_outcome(x, x->outcome->sample.result, took_ms);
 }
 
 static bool outcome_is_waiting(const struct exchange *x)
@@ -137,19 +131,22 @@ static void record_stall(struct exchange *x)
 {
 	struct outcome_sample sample = x->outcome->sample;
 
-	if (x->outcome->has_stalled)
+	if (sample.stalled_ms)
 		return;
-	x->outcome->has_stalled = sample.request.failed = true;
-	sample.evidence = OUTCOME_STALL;
-	sample.is_unsteered |= x->outcome->is_recorded; /* without a length, it may be a stream */
+	sample.result = OUTCOME_STALLED;
+	sample.took_ms = x->outcome->sample.stalled_ms = (uint32_t)outcome_waited_ms(x);
+	sample.is_unsteered = x->outcome->is_recorded; /* without a length, it may be a stream */
 	send_outcome_sample(x, sample);
 }
 
+/* Streams end when an origin restarts, so only the early end of a stream is part of its result. */
 static void on_stall_timer(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (outcome_is_waiting(x) && !x->is_rescued_out)
+	if (x->outcome->body == BODY_STREAM)
+		record_answer(x, x->outcome->header_ms);
+	else if (outcome_is_waiting(x) && !x->is_rescued_out)
 		record_stall(x);
 }
 
@@ -190,7 +187,7 @@ static void set_overdue(struct exchange *x, bool is_overdue)
 /* The key of a URL's time from the head to the end of the body. */
 static uint32_t body_time_key(const struct exchange *x)
 {
-	return ~x->outcome->sample.request.pattern;
+	return ~x->outcome->sample.kind;
 }
 
 static int64_t body_peak_ms(const struct exchange *x)
@@ -250,7 +247,6 @@ static void watch_body(struct exchange *x, const struct http_head *head)
 
 /* ---- events ---- */
 
-/* A path that was never answered may be a long poll: it fails only when its client gives up. */
 static void begin_waiting(struct exchange *x)
 {
 	struct outcome_tracker *outcome = x->outcome;
@@ -262,10 +258,9 @@ static void begin_waiting(struct exchange *x)
 	outcome->sample.min_slow_ms = (uint32_t)(x->service->conf->stall_timeout_ms / SLOW_DIVISOR);
 	loop_timer_set(&outcome->progress,
 		       mono_add_ms(outcome->waits_since, overdue_after_ms(usual_ms)));
-	if (usual_ms != PATH_TIME_UNKNOWN)
-		loop_timer_set(&outcome->stall, mono_add_ms(outcome->waits_since,
-							    MAX(x->service->conf->stall_timeout_ms,
-								PEAK_FACTOR * usual_ms)));
+	loop_timer_set(&outcome->stall,
+		       mono_add_ms(outcome->waits_since, MAX(x->service->conf->stall_timeout_ms,
+							     PEAK_FACTOR * usual_ms)));
 }
 
 void outcome_on_origin(struct exchange *x)
@@ -276,8 +271,8 @@ void outcome_on_origin(struct exchange *x)
 	float weight = sampled_weight(x, OUTCOME_ORIGIN);
 	if (weight == 0 || !(x->outcome = ARENA_NEW(x->arena, struct outcome_tracker)))
 		return;
-	x->outcome->sample = build_outcome_sample(x, OUTCOME_ORIGIN);
-	x->outcome->sample.weight = weight;
+	x->outcome->sample = build_outcome_sample(x, OUTCOME_ORIGIN, weight);
+	set_request_kind(&x->outcome->sample, x->request);
 	x->outcome->waits_since = x->outcome->paused_since = MONO_NEVER;
 	loop_timer_init(&x->outcome->progress, x->ctx->loop, on_progress_timer, x);
 	loop_timer_init(&x->outcome->stall, x->ctx->loop, on_stall_timer, x);
@@ -288,16 +283,17 @@ void outcome_on_origin(struct exchange *x)
 void outcome_on_origin_failure(struct exchange *x)
 {
 	if (x->outcome)
-		record_outcome(x, true);
+		record_outcome(x, OUTCOME_ERROR, 0);
 }
 
 void outcome_on_stale_if_error(struct exchange *x)
 {
-	if (!x->outcome || x->outcome->is_recorded || x->outcome->has_stalled)
+	if (!x->outcome || x->outcome->is_recorded || x->outcome->sample.stalled_ms)
 		return;
 	struct outcome_sample sample = x->outcome->sample;
 
-	sample.request.failed = sample.is_unsteered = true;
+	sample.result = OUTCOME_ERROR;
+	sample.is_unsteered = true;
 	send_outcome_sample(x, sample);
 	x->outcome->sample.weight = 0; /* the success that follows is for steering alone */
 }
@@ -314,84 +310,100 @@ void outcome_on_client_close(struct exchange *x)
 		return;
 	x->outcome->client_closed = true;
 	bool is_paused = check_body_pause(x) > 0;
-	if (is_paused && x->outcome->is_recorded && !x->outcome->sample.request.failed) {
+	if (is_paused && x->outcome->body == BODY_STREAM) {
+		record_answer(x, x->outcome->header_ms);
 		record_stall(x);
-	} else if (is_paused || (outcome_is_waiting(x) && may_stall(x) &&
-				 outcome_waited_ms(x) >= overdue_after_ms(outcome_peak_ms(x)))) {
-		x->outcome->sample.is_abandoned = true;
-		record_outcome(x, true);
+	} else if (is_paused ||
+		   (outcome_is_waiting(x) && x->outcome->body != BODY_STREAM && may_stall(x) &&
+		    outcome_waited_ms(x) >= overdue_after_ms(outcome_peak_ms(x)))) {
+		record_outcome(x, OUTCOME_ABANDONED, outcome_waited_ms(x));
 	}
 }
 
 /* The edge's own refusal of a gRPC call has status 200. */
-static unsigned outcome_status(const struct exchange *x, const struct http_head *head, bool end)
+static enum outcome_result result_of_head(const struct exchange *x, const struct http_head *head)
 {
 	if (x->is_local && x->reason != REASON_DONE)
-		return reason_status(x->reason);
-	return end ? grpc_effective_status(head) : head->status;
+		return result_of_status(reason_status(x->reason));
+	enum outcome_result result =
+		result_of_status(x->is_head_only ? grpc_effective_status(head) : head->status);
+
+	return result == OUTCOME_ERROR && head->status < 500 ? OUTCOME_BROKEN : result;
 }
 
-/* A configured response and a drill's are intended; only-if-cached is the client's choice. */
-static void sample_edge_response(struct exchange *x, unsigned status)
+/* Steering gets the responses that the edge has served or failed by itself. A configured response
+ * and a drill's are intended, and only-if-cached is the client's choice. The edge that serves a
+ * forwarded request counts its response. */
+static void sample_edge_response(struct exchange *x, const struct http_head *head, float weight)
 {
-	struct outcome_sample sample = build_outcome_sample(x, OUTCOME_EDGE);
+	struct outcome_sample sample = build_outcome_sample(x, OUTCOME_EDGE, weight);
+	enum outcome_result result = result_of_head(x, head);
+	bool is_own_failure = x->is_local && x->reason != REASON_DONE &&
+			      x->reason != REASON_DRILL && x->reason != REASON_NOT_CACHED;
 
-	sample.request.failed = x->is_local && !x->needs_origin && !x->needs_peer &&
-				is_failure_status(status) && x->reason != REASON_DONE &&
-				x->reason != REASON_DRILL && x->reason != REASON_NOT_CACHED;
-	if (!sample.request.failed && (x->is_local || is_failure_status(status)))
-		sample.request.path = sample.request.pattern = 0;
+	if (result == OUTCOME_ERROR && (x->is_local || !x->is_rescued_out))
+		sample.result = OUTCOME_ERROR;
+	sample.is_unsteered =
+		x->needs_origin || x->needs_peer || x->is_rescued_out ||
+		(result == OUTCOME_ANSWERED ? x->is_local
+					    : result != OUTCOME_ERROR || !is_own_failure);
 	outcome_recorder_add(x->ctx->outcomes, &sample);
 }
 
 int outcome_on_head(struct exchange *x, const struct http_head *head)
 {
-	bool end = x->is_head_only;
+	struct outcome_tracker *outcome = x->outcome;
+	float weight = sampled_weight(x, OUTCOME_EDGE);
 
-	if (!x->is_rescued_out && sampled_weight(x, OUTCOME_EDGE) > 0)
-		sample_edge_response(x, outcome_status(x, head, end));
-	if (!x->outcome)
+	if (weight > 0)
+		sample_edge_response(x, head, weight);
+	if (!outcome)
 		return 0;
-	x->outcome->header_ms = outcome_waited_ms(x);
+	outcome->header_ms = outcome_waited_ms(x);
 	stop_progress_timer(x);
 	watch_body(x, head);
-	if (is_failure_status(outcome_status(x, head, end)))
-		record_failure(x, head->status < 500);
-	else if (end || !head->has_length || x->is_local)
-		record_success(x, x->outcome->header_ms);
-	else
-		x->outcome->awaits_body = true;
+	outcome->sample.result = result_of_head(x, head);
+	if (outcome->sample.result != OUTCOME_ANSWERED || x->is_head_only || x->is_local ||
+	    x->upgrade.len || (!head->has_length && expects_to_wait(x->request))) {
+		record_answer(x, outcome->header_ms);
+		return 0;
+	}
+	outcome->body = head->has_length ? BODY_SIZED : BODY_STREAM;
+	outcome->is_grpc = http_head_is_grpc(head);
+	if (outcome->body == BODY_STREAM)
+		loop_timer_set(&outcome->stall,
+			       mono_add_ms(loop_now(x->ctx->loop), ERROR_WINDOW_S * MS_PER_S));
 	return 0;
 }
 
-/* A response without a length may be a stream, so its head has counted as a success. Streams end
- * when an origin restarts, so only an early end is a failure. It is a second sample. */
-static bool stream_has_broken_early(const struct exchange *x)
+void outcome_on_trailers(struct exchange *x, const struct http_head *trailers)
 {
-	return x->reason == REASON_ORIGIN_CLOSED && x->outcome->is_recorded &&
-	       !x->outcome->sample.request.failed && may_stall(x) &&
-	       outcome_waited_ms(x) - x->outcome->header_ms < x->service->conf->stall_timeout_ms;
+	if (!x->outcome || !x->outcome->is_grpc)
+		return;
+	enum outcome_result result = result_of_status(grpc_http_status(trailers));
+
+	x->outcome->sample.result = result == OUTCOME_ERROR ? OUTCOME_BROKEN : result;
 }
 
 void outcome_on_finish(struct exchange *x)
 {
-	if (!x->outcome)
+	struct outcome_tracker *outcome = x->outcome;
+
+	if (!outcome)
 		return;
 	if (x->reason == REASON_CLIENT_GONE)
 		outcome_on_client_close(x);
-	if (x->outcome->awaits_body && is_failure_status(reason_status(x->reason))) {
-		record_failure(x, true);
-	} else if (x->outcome->awaits_body && !outcome_is_waiting(x)) {
-		/* Any stall was in the body. */
-		record_success(x, x->outcome->has_stalled ? outcome_waited_ms(x)
-							  : x->outcome->header_ms);
-	} else if (stream_has_broken_early(x)) {
-		x->outcome->is_recorded = false;
-		record_failure(x, true);
-	}
-	if (x->outcome->is_download && x->reason == REASON_DONE && !x->outcome->sample.is_abandoned)
+	if (outcome->body && result_of_status(reason_status(x->reason)) == OUTCOME_ERROR)
+		record_outcome(x, OUTCOME_BROKEN, 0);
+	else if (outcome->body == BODY_STREAM)
+		record_answer(x, outcome->header_ms);
+	else if (outcome->body && !outcome_is_waiting(x)) /* any stall was in the body */
+		record_answer(x, outcome->sample.stalled_ms ? outcome_waited_ms(x)
+							    : outcome->header_ms);
+	if (outcome->is_download && x->reason == REASON_DONE &&
+	    outcome->sample.result != OUTCOME_ABANDONED)
 		path_times_add(&x->ctx->outcomes->shared->times, body_time_key(x),
-			       outcome_waited_ms(x) - x->outcome->header_ms);
-	loop_timer_stop(&x->outcome->stall);
+			       outcome_waited_ms(x) - outcome->header_ms);
+	loop_timer_stop(&outcome->stall);
 	stop_progress_timer(x);
 }

@@ -21,4 +21,5 @@ void outcome_on_request_end(struct exchange *x);
 void outcome_on_client_close(struct exchange *x);
 /* The response head is about to be sent. Returns 0. */
 int outcome_on_head(struct exchange *x, const struct http_head *head);
+void outcome_on_trailers(struct exchange *x, const struct http_head *trailers);
 void outcome_on_finish(struct exchange *x);

@@ -2,17 +2,18 @@
  *
  * edge_health: connects the simulator to the rules that judge requests. It calls edge/outcome/, and
  * models what needs an exchange or the metrics registry: error_steering_sample.c, load_report.c,
- * the 5xx rule of metric_rules.c, edge_problems.c and gtm_problems.c.
+ * usual_file.c, edge_problems.c and gtm_problems.c.
  */
 #include "cluster/latency/rtt_digest_codec.h"
+#include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/rng.h"
 #include "edge/log/request_rate.h"
 #include "edge/outcome/outcome_recorder.h"
 #include "tests/sim/health/world.h"
 
-enum { STALL_MS = 3000, ABANDONED_MS = 750, PEAK_FACTOR = 2, STATUS_PERIOD_S = 2, QUIET_S = 30 };
-enum { NOTE_IS_SAMPLED, NOTE_HAS_STALLED, NOTE_PATTERN, NOTE_KEYS };
+enum { STALL_MS = 3000, STATUS_PERIOD_S = 2, GRPC_FIRST_SERVER_ERROR = 13 };
+enum { NOTE_WEIGHT, NOTE_STALL_MS, NOTE_HAS_STALLED, NOTE_KEYS };
 
 struct edge_state {
 	struct outcome_windows windows;
@@ -22,10 +23,6 @@ struct edge_state {
 	double n_now[N_OUTCOME_CLASSES], n_before[N_OUTCOME_CLASSES];
 	double n_requests, load_rps;
 	struct error_report report;
-	struct error_rule {
-		double n_all, n_failed, all, failed;
-		int last_s, gap_s;
-	} rule;
 	enum problem_severity status;
 };
 
@@ -46,9 +43,19 @@ void edge_health_stop(struct member *edge)
 
 void edge_health_restart(struct world *w, struct member *edge, bool keeps_disk)
 {
-	(void)keeps_disk;
+	const struct usual saved = *outcome_windows_usual(&edge->health->windows, SERVICE, true);
+
 	edge_health_stop(edge);
 	edge_health_start(w, edge);
+	for (size_t i = 0; keeps_disk && i <= USUAL_KINDS; i++) {
+		const struct usual_kind *kind = i < USUAL_KINDS ? &saved.kinds[i] : &saved.any;
+
+		if (usual_is_settled(kind))
+			usual_restore(outcome_windows_usual(&edge->health->windows, SERVICE, true),
+				      (struct usual_kind){ kind->key, kind->n_answers,
+							   .mean_ms = kind->mean_ms,
+							   .odd_share = kind->odd_share });
+	}
 }
 
 void edge_health_reload(struct world *w, struct member *edge)
@@ -80,33 +87,40 @@ bool edge_health_accepts(const struct world *w, const struct member *edge,
 
 /* ---- sampling ---- */
 
-static bool is_selected(struct edge_state *h, const struct request *request,
-			enum outcome_class class)
+/* Returns the sample's weight, or 0. */
+static float sampled_weight(struct edge_state *h, const struct request *request,
+			    enum outcome_class class)
 {
+	if (request->is_probe)
+		return 0;
 	h->n_now[class] += request->weight;
 	double n = MAX(h->n_now[class], h->n_before[class]) / request->weight;
 
-	return !request->is_probe &&
-	       (n <= OUTCOME_SAMPLES_PER_S || rng_unit(&h->rng) * n < OUTCOME_SAMPLES_PER_S);
+	if (n <= ERROR_SAMPLES_PER_S)
+		return request->weight;
+	return rng_unit(&h->rng) * n < ERROR_SAMPLES_PER_S
+		       ? (float)n / ERROR_SAMPLES_PER_S * request->weight
+		       : 0;
 }
 
 static struct outcome_sample sample_of(const struct edge_state *h, struct request *request)
 {
 	if (!request->note[NOTE_KEYS]) {
 		const struct span path = span_of(request->path, request->path_len);
+		uint64_t seed = hash_fixed(span_str(request->host), (uint8_t)request->method[0]);
 
-		request->note[NOTE_PATTERN] = path_times_pattern(path, SPAN_NONE, h->service);
 		request->note[NOTE_KEYS] =
-			dice_u64(request->ip, 0) << 32 | (uint32_t)hash_fixed(path, 0);
+			(uint64_t)error_kind_key(path_times_directory(path, seed)) << 32 |
+			error_kind_key(path_times_pattern(path, SPAN_NONE, seed));
 	}
 	return (struct outcome_sample){
 		.service = h->service,
-		.request = { .network = (uint32_t)(request->note[NOTE_KEYS] >> 32),
-			     .path = (uint32_t)request->note[NOTE_KEYS],
-			     .pattern = (uint32_t)request->note[NOTE_PATTERN] },
-		.evidence = request->note[NOTE_HAS_STALLED] ? OUTCOME_AFTER_STALL : OUTCOME_FINAL,
-		.min_slow_ms = STALL_MS / 3,
-		.weight = 1,
+		.network = error_network_key(dice_u64(request->ip, 0)),
+		.kind = (uint32_t)request->note[NOTE_KEYS],
+		.directory = (uint32_t)(request->note[NOTE_KEYS] >> 32),
+		.min_slow_ms = STALL_MS / SLOW_DIVISOR,
+		.stalled_ms = (uint32_t)request->note[NOTE_HAS_STALLED],
+		.weight = (float)request->note[NOTE_WEIGHT] / 1000,
 	};
 }
 
@@ -114,110 +128,87 @@ int edge_health_begin(struct member *edge, struct request *request)
 {
 	struct edge_state *h = edge->health;
 
-	h->n_requests += request->rescue == RESCUE_IN ? 0 : request->weight;
-	if (request->rescue == RESCUE_OUT || request->is_hit ||
-	    !is_selected(h, request, OUTCOME_ORIGIN))
+	h->n_requests += request->rescue == RESCUE_IN || request->is_probe ? 0 : request->weight;
+	if (request->rescue == RESCUE_OUT || request->is_hit)
 		return NEVER_MS;
-	request->note[NOTE_IS_SAMPLED] = true;
+	request->note[NOTE_WEIGHT] = (uint64_t)(1000 * sampled_weight(h, request, OUTCOME_ORIGIN));
+	if (!request->note[NOTE_WEIGHT])
+		return NEVER_MS;
 	if (request->rescue == RESCUE_AFTER_FAILURE)
 		return request->local_ms;
-	int64_t peak_ms = path_times_peak_ms(&h->times, sample_of(h, request).request.pattern);
-	return peak_ms == PATH_TIME_UNKNOWN ? NEVER_MS
-					    : MAX((int)STALL_MS, PEAK_FACTOR * (int)peak_ms);
+	int64_t peak_ms = path_times_peak_ms(&h->times, sample_of(h, request).kind);
+	request->note[NOTE_STALL_MS] = MAX((int)STALL_MS, PEAK_FACTOR * (int)peak_ms);
+	return (int)request->note[NOTE_STALL_MS];
 }
 
 void edge_health_waiting(struct member *edge, struct request *request)
 {
 	struct outcome_sample sample = sample_of(edge->health, request);
 
-	sample.request.failed = true;
-	if (request->rescue != RESCUE_AFTER_FAILURE)
-		sample.evidence = OUTCOME_STALL;
-	request->note[NOTE_HAS_STALLED] = true;
+	sample.result = request->rescue == RESCUE_AFTER_FAILURE ? OUTCOME_ERROR : OUTCOME_STALLED;
+	sample.took_ms = (uint32_t)request->note[NOTE_STALL_MS];
+	request->note[NOTE_HAS_STALLED] = sample.took_ms;
 	outcome_windows_add(&edge->health->windows, &sample, 1);
 }
 
-/* A response has a length unless it is gRPC, whose trailers are not read. */
-static void sample_origin(struct edge_state *h, struct request *request, bool is_error)
+static enum outcome_result outcome_of(const struct result *result)
 {
-	const struct result *result = &request->result;
+	if (result->ending == ENDING_GAVE_UP)
+		return OUTCOME_ABANDONED;
+	if (result->status >= 500)
+		return OUTCOME_ERROR;
+	if (result->ending == ENDING_CUT || result->grpc_status >= GRPC_FIRST_SERVER_ERROR)
+		return OUTCOME_BROKEN;
+	return result->status >= 400 || result->grpc_status ? OUTCOME_REFUSED : OUTCOME_ANSWERED;
+}
+
+static void sample_origin(struct edge_state *h, struct request *request)
+{
 	struct outcome_sample sample = sample_of(h, request);
 
-	if (result->ending == ENDING_GAVE_UP) {
-		int64_t peak_ms = path_times_peak_ms(&h->times, sample.request.pattern);
-
-		if (result->took_ms < MAX((int64_t)ABANDONED_MS, PEAK_FACTOR * peak_ms))
-			return;
-		sample.is_abandoned = true;
-	} else if (!is_error && (result->ending == ENDING_ANSWERED || request->is_grpc)) {
-		path_times_add(&h->times, sample.request.pattern, result->took_ms);
-		sample.took_ms = (uint32_t)result->took_ms;
-		outcome_windows_add(&h->windows, &sample, 1);
-		if (result->ending == ENDING_ANSWERED)
-			return;
-	}
-	sample.request.failed = true;
-	sample.request.is_broken = !sample.is_abandoned && result->status < 500;
+	sample.result = outcome_of(&request->result);
+	sample.took_ms = (uint32_t)request->result.took_ms;
+	if (sample.result == OUTCOME_ABANDONED &&
+	    sample.took_ms < MAX((int64_t)ABANDONED_MS,
+				 PEAK_FACTOR * path_times_peak_ms(&h->times, sample.kind)))
+		return;
+	if (sample.result <= OUTCOME_REFUSED)
+		path_times_add(&h->times, sample.kind, sample.took_ms);
 	outcome_windows_add(&h->windows, &sample, 1);
 }
 
 void edge_health_end(struct member *edge, struct request *request)
 {
 	struct edge_state *h = edge->health;
-	const struct result *result = &request->result;
-	bool is_error = result->status >= 500 || result->is_trailers_only;
+	bool is_forwarded =
+		request->rescue == RESCUE_OUT || request->rescue == RESCUE_AFTER_FAILURE;
+	const struct outcome_sample sample = {
+		.service = h->service,
+		.class = OUTCOME_EDGE,
+		.result = request->result.status >= 500 && !is_forwarded ? OUTCOME_ERROR
+									 : OUTCOME_ANSWERED,
+		.network = error_network_key(dice_u64(request->ip, 0)),
+		.is_unsteered = !request->is_hit || is_forwarded,
+		.weight = request->result.status ? sampled_weight(h, request, OUTCOME_EDGE) : 0,
+	};
 
-	if (request->rescue != RESCUE_IN && result->status) {
-		h->rule.n_all += request->weight;
-		h->rule.n_failed += result->status >= 500 ? request->weight : 0;
-	}
-	if (request->rescue == RESCUE_OUT || request->rescue == RESCUE_AFTER_FAILURE)
-		return;
-	if (result->status && is_selected(h, request, OUTCOME_EDGE)) {
-		struct outcome_sample sample = sample_of(h, request);
-
-		sample.class = OUTCOME_EDGE;
-		sample.evidence = OUTCOME_FINAL;
-		if (is_error)
-			sample.request.path = sample.request.pattern = 0;
+	if (sample.weight > 0)
 		outcome_windows_add(&h->windows, &sample, 1);
-	}
-	if (request->note[NOTE_IS_SAMPLED])
-		sample_origin(h, request, is_error);
+	if (request->note[NOTE_WEIGHT] && !is_forwarded)
+		sample_origin(h, request);
 }
 
 /* ---- status ---- */
 
-static enum problem_severity step_error_rule(struct error_rule *rule, int now_s)
+static void update_status(struct edge_state *h)
 {
-	double kept = fmax(exp(-STATUS_PERIOD_S / 10.0), 60 / fmax(rule->all, 60));
-	int quiet_s = now_s - rule->last_s;
+	static const enum problem_severity severities[] = { PROBLEM_INFO, PROBLEM_WARNING,
+							    PROBLEM_CRITICAL };
+	enum impact worst = IMPACT_NONE;
 
-	if (quiet_s > 600)
-		rule->failed = 0;
-	if (rule->n_failed > 0) {
-		rule->gap_s = rule->failed > 0 ? quiet_s : 0;
-		rule->last_s = now_s;
-		quiet_s = 0;
-	}
-	rule->failed = rule->failed * kept + rule->n_failed;
-	rule->all = rule->all * kept + rule->n_all;
-	rule->n_failed = rule->n_all = 0;
-	if (rule->failed < 3 || rule->failed <= 0.05 * rule->all ||
-	    quiet_s > MAX(4 * rule->gap_s, (int)QUIET_S))
-		return PROBLEM_INFO;
-	return rule->failed < 10 || quiet_s > QUIET_S ? PROBLEM_WARNING : PROBLEM_CRITICAL;
-}
-
-static void update_status(struct edge_state *h, int now_s)
-{
-	const struct client_impact_verdict impact = outcome_windows_impact(&h->windows, SERVICE);
-
-	h->status = step_error_rule(&h->rule, now_s);
-	if (impact.is_slow || impact.is_broken)
-		h->status = PROBLEM_CRITICAL;
-	if (impact.is_confined && h->status == PROBLEM_CRITICAL)
-		h->status = PROBLEM_WARNING;
+	for (enum failure_kind i = 0; i < N_FAILURE_KINDS; i++)
+		worst = MAX(worst, outcome_windows_impact(&h->windows, SERVICE, i));
+	h->status = severities[worst];
 }
 
 enum problem_severity edge_health_status(const struct member *edge)
@@ -233,8 +224,10 @@ enum problem_severity gtm_health_status(const struct member *gtm)
 	for (size_t i = 0; i < decision->conf->n_regions; i++) {
 		const struct site_status *site = &decision_sites(decision, 0)[i];
 
-		if (site->is_up && error_status_is_unrelieved(&site->errors))
+		if (site->is_up && error_status_is_unrelieved(&site->errors) &&
+		    error_status_is_critical(&site->errors))
 			return PROBLEM_CRITICAL;
+		has_warning |= error_status_is_unrelieved(&site->errors);
 		is_any_up |= site->is_up;
 		has_warning |= !site->is_up || site->why_limited || site->finding != FINDING_UP ||
 			       (site->has_capacity && site->full_pct > 90);
@@ -275,13 +268,18 @@ void edge_health_tick(struct world *w, struct member *edge)
 	h->n_requests = 0;
 	memcpy(h->n_before, h->n_now, sizeof(h->n_now));
 	memset(h->n_now, 0, sizeof(h->n_now));
+	const struct view *view = w->n_views ? cluster_view(w, edge) : NULL;
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		if (view->members[i].errors && member_is_known_live(&view->members[i]))
+			outcome_windows_watch(&h->windows, view->members[i].errors);
+	}
 	h->report.n_rows = 0;
 	if (outcome_windows_count(&h->windows, SERVICE, &counts) && !edge->origins_are_down) {
 		counts.load_rps = (uint32_t)lround(h->load_rps);
 		error_report_add_row(&h->report, &counts);
 	}
 	if ((w->now_s + edge->index) % STATUS_PERIOD_S == 0)
-		update_status(h, w->now_s);
+		update_status(h);
 	outcome_windows_advance(&h->windows);
 }
 

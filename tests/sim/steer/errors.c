@@ -33,30 +33,34 @@ static struct error_second *second_of(struct region *region, int at_s)
 static void add_sample(struct world_traffic *traffic, struct region *region, int at_s, uint32_t ip)
 {
 	struct rng *rng = &traffic->sampling;
-	struct error_sample sample = { .path = BROKEN_PATH + 1 + (uint32_t)rng_below(rng, N_PATHS),
-				       .failed = rng_unit(rng) < errors_ratio(region) };
+	uint64_t path = BROKEN_PATH + 1 + rng_below(rng, N_PATHS);
+	bool fails = rng_unit(rng) < errors_ratio(region);
 
-	if (rng_unit(rng) < region->faults.on_one_path)
-		sample = (struct error_sample){ .path = BROKEN_PATH, .failed = true };
+	if (rng_unit(rng) < region->faults.on_one_path) {
+		path = BROKEN_PATH;
+		fails = true;
+	}
 	if (rng_unit(rng) < region->faults.from_crawler) {
 		ip = CRAWLER_IP + (uint32_t)rng_below(rng, region->faults.n_crawlers);
-		sample.failed = true;
+		fails = true;
 	}
-	sample.pattern = sample.path;
-	sample.network = (uint32_t)hash_fixed(span_of(&ip, sizeof(ip)), 0);
 	uint32_t took_ms =
 		MAX(region->faults.takes_ms,
 		    region == &traffic->regions[VICTIM] ? traffic->scenario->victim_ms : 0);
 	struct error_second *second = second_of(
-		region, at_s + (sample.failed && region->faults.hang ? STALL_S
-								     : (int)(took_ms / MS_PER_S)));
+		region,
+		at_s + (fails && region->faults.hang ? STALL_S : (int)(took_ms / MS_PER_S)));
 
 	if (second->n < ARRAY_LEN(second->samples))
-		second->samples[second->n++] =
-			(struct outcome_sample){ .service = error_service_key("web"),
-						 .request = sample,
-						 .took_ms = took_ms,
-						 .min_slow_ms = SLOW_MS };
+		second->samples[second->n++] = (struct outcome_sample){
+			.service = error_service_key("web"),
+			.result = fails ? OUTCOME_ERROR : OUTCOME_ANSWERED,
+			.network = error_network_key(hash_fixed(span_of(&ip, sizeof(ip)), 0)),
+			.kind = error_kind_key(hash_fixed(SPAN_NONE, path)),
+			.directory = 2,
+			.took_ms = took_ms,
+			.min_slow_ms = SLOW_MS
+		};
 }
 
 /* `odds`: for each region, the samples that one request a second yields. */

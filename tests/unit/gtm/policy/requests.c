@@ -30,6 +30,14 @@ static bool is_overloaded(const struct world *w, int region)
 	       (w->collapses ? w->load_rps[region] : w->served[region]) >= w->capacity_rps[region];
 }
 
+static void report_later(struct world *w, int edge, const struct outcome_sample *sample)
+{
+	size_t slot = ((size_t)w->now_s + sample->took_ms / MS_PER_S) % MAX_DELAY_S;
+
+	MUST(w->n_late[slot] < ARRAY_LEN(w->late[slot]));
+	w->late[slot][w->n_late[slot]++] = (struct late_sample){ edge, *sample };
+}
+
 static bool request(struct world *w, int edge, uint32_t ip, uint32_t path, bool fails)
 {
 	uint32_t network = (uint32_t)hash_fixed(span_of(&ip, sizeof(ip)), 0);
@@ -47,14 +55,22 @@ static bool request(struct world *w, int edge, uint32_t ip, uint32_t path, bool 
 	w->n_now[edge]++;
 	w->n_all_requests++;
 	w->n_all_failed += fails;
-	size_t slot = ((size_t)w->now_s + took_ms / MS_PER_S) % MAX_DELAY_S;
-	MUST(w->n_late[slot] < ARRAY_LEN(w->late[slot]));
-	w->late[slot][w->n_late[slot]++] =
-		(struct late_sample){ edge,
-				      { .service = error_service_key("web"),
-					.request = { network, path, pattern, .failed = fails },
-					.took_ms = took_ms,
-					.min_slow_ms = SLOW_MS } };
+	struct outcome_sample sample = { .service = error_service_key("web"),
+					 .result = fails ? OUTCOME_ERROR : OUTCOME_ANSWERED,
+					 .network = error_network_key(network),
+					 .kind = error_kind_key(hash_fixed(SPAN_NONE, pattern)),
+					 .directory = 2,
+					 .took_ms = took_ms,
+					 .min_slow_ms = SLOW_MS };
+
+	if (took_ms > STALL_MS) {
+		struct outcome_sample stall = sample;
+
+		stall.result = OUTCOME_STALLED;
+		stall.took_ms = sample.stalled_ms = STALL_MS;
+		report_later(w, edge, &stall);
+	}
+	report_later(w, edge, &sample);
 	return fails;
 }
 
@@ -186,6 +202,9 @@ void pass(struct world *w, int seconds)
 			outcome_windows_add(&w->windows[w->late[slot][i].edge],
 					    &w->late[slot][i].sample, 1);
 		w->n_late[slot] = 0;
+		for (size_t i = 0; i < (size_t)MAX_EDGES * MAX_EDGES; i++)
+			outcome_windows_watch(&w->windows[i / MAX_EDGES],
+					      &w->reports[i % MAX_EDGES]);
 		for (size_t edge = 0; edge < MAX_EDGES; edge++)
 			report(w, edge);
 		if (w->dublin_is_large)

@@ -48,7 +48,7 @@ struct world {
 	struct late_sample {
 		int edge;
 		struct outcome_sample sample;
-	} late[MAX_DELAY_S][256];
+	} late[MAX_DELAY_S][512];
 	size_t n_late[MAX_DELAY_S];
 
 	/* Since count_from_now(). The first four count Dublin's clients. */

@@ -430,32 +430,6 @@ static void clients_leave_a_dead_region_although_requests_fail_elsewhere_too(voi
 	assert_int_equal(status(w, DUBLIN)->shed_permille, ALL_PERMILLE);
 }
 
-static void broken_peers_send_no_clients_back_to_a_full_region(void **state)
-{
-	(void)state;
-	const struct errors_conf conf = { .threshold_pct = 5, .hold_ms = 60000 };
-
-	for (int is_broken = 0; is_broken < 2; is_broken++) {
-		const struct error_baseline peers = {
-			.n_working = 1,
-			.working = { .requests = 100 },
-			.n_failing = 2,
-			.failing = { .requests = 10, .failures = is_broken ? 10 : 3 },
-		};
-		struct error_limit limit = { .shed_permille = 400,
-					     .is_balancing = true,
-					     .step_at = MONO_NEVER };
-		struct error_limit_input input = { .conf = &conf,
-						   .rate = &(struct error_rate){ 0 },
-						   .baseline = &peers,
-						   .elapsed_ms = 10000 };
-
-		input.now = mono_add_ms(input.now, input.elapsed_ms);
-		error_limit_update(&limit, &input);
-		assert_int_equal(limit.shed_permille, is_broken ? 400 : 300);
-	}
-}
-
 static void regions_that_collapse_under_overload_do_not_take_turns(void **state)
 {
 	(void)state;
@@ -493,7 +467,6 @@ int main(void)
 		cmocka_unit_test(a_fault_that_fails_some_requests_of_all_clients_is_not_theirs),
 		cmocka_unit_test(the_remaining_regions_serve_what_they_can_without_swings),
 		cmocka_unit_test(clients_leave_a_dead_region_although_requests_fail_elsewhere_too),
-		cmocka_unit_test(broken_peers_send_no_clients_back_to_a_full_region),
 		cmocka_unit_test(regions_that_collapse_under_overload_do_not_take_turns),
 	};
 

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * outcome_sample: what a worker tells the control thread about one sampled request.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The two are sampled separately, so that cache hits do not hide failing origins. */
+enum outcome_class {
+	OUTCOME_ORIGIN, /* what this region's origins did with a request */
+	OUTCOME_EDGE,   /* the status that a client got, for any request */
+	N_OUTCOME_CLASSES,
+};
+
+enum outcome_result {
+	OUTCOME_ANSWERED,
+	/* These are failures unless they are usual for the kind of request: */
+	OUTCOME_REFUSED,   /* 4xx, or a gRPC status that blames the request */
+	OUTCOME_STALLED,   /* no answer yet; another sample follows */
+	OUTCOME_ABANDONED, /* its client gave up waiting */
+	/* These always are: */
+	OUTCOME_BROKEN, /* it was cut off, or is a gRPC error, without a 5xx status */
+	OUTCOME_ERROR,
+};
+
+struct outcome_sample {
+	uint32_t service; /* error_service_key() */
+	enum outcome_class class;
+	enum outcome_result result;
+	uint32_t network;   /* error_network_key() of the client's /24 or /48 */
+	uint32_t kind;      /* error_kind_key() of the host, the method and the URL without IDs */
+	uint32_t directory; /* the same with only the first directory, for rare URLs; or 0 */
+	uint32_t took_ms;
+	uint32_t min_slow_ms; /* a faster response is never slow; 0: none is */
+	uint32_t stalled_ms;  /* `took_ms` of its earlier sample; 0: it had none */
+	/* It is not for steering. Of OUTCOME_ORIGIN, it is only for rollouts. Of OUTCOME_EDGE, it
+	 * is only for `status`: its status was intended, or came from elsewhere. */
+	bool is_unsteered;
+	float weight; /* how many requests it stands for; 0: it is only for steering */
+};

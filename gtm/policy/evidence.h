@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * evidence: what the edges' error reports show about one *target*, which is a service in a region
+ * or at one edge, and about the same requests at its peers. Pure; one thread at a time.
+ */
+#pragma once
+
+#include "cluster/model/error_report.h"
+#include "gtm/policy/steer_conf.h"
+
+/* Sums that decay. */
+struct attempts {
+	double requests, failures;
+};
+
+static inline double failure_share(struct attempts sum)
+{
+	return sum.requests > 0 ? sum.failures / sum.requests : 0;
+}
+
+enum peers { PEERS_WORKING, PEERS_ALL, N_PEERS };
+
+/* The slots are those of an error report's groups, and then one for all other kinds. */
+enum { EVIDENCE_REST = ERROR_MAX_GROUPS };
+struct evidence_group {
+	uint32_t key;
+	struct attempts here, there[N_PEERS];
+};
+
+/* The last window of a target or a peer. Edges without a row add their load as successes. */
+struct evidence_window {
+	struct error_counts counts;
+	double load_rps;
+	bool is_measured; /* its edges report failures, and this service's would be listed */
+	bool lacks_groups;
+};
+
+struct evidence { /* zero-initialized */
+	struct evidence_window window;
+	double failed_rps;                  /* of all its requests, not only the sampled ones */
+	double usual_rps, usual_failed_rps; /* over some minutes in which it had its clients */
+	int64_t usual_ms;                   /* less than that at first */
+
+	double score;       /* CUSUM: failures above the threshold */
+	int64_t failing_ms; /* how long it has been above 0 */
+	bool is_confirmed;  /* from enough failures for long enough, until the score is 0 */
+	struct attempts all, suspects;
+	struct evidence_group groups[ERROR_MAX_GROUPS + 1];
+};
+
+struct evidence_step {
+	const struct errors_conf *conf;
+	int64_t elapsed_ms;
+};
+
+/* `unlisted_rps` is the load of the edges that are not in `window->counts`. They sample at most
+ * `sampled_rps` of it, and none of what they forward. */
+void evidence_window_fill(struct evidence_window *window, double unlisted_rps, double sampled_rps);
+
+/* Accounts for one step of traffic. A target that `is_limited` keeps its evidence. */
+void evidence_add(struct evidence *evidence, const struct evidence_window *window, bool is_limited,
+		  const struct evidence_step *step);
+/* After evidence_add(), and only while evidence_is_open(). */
+void evidence_add_peer(struct evidence *evidence, const struct evidence_window *peer,
+		       bool is_working, const struct evidence_step *step);
+
+static inline bool evidence_is_open(const struct evidence *evidence)
+{
+	return evidence->all.failures > 0;
+}
+
+/* True if more than the threshold of the last window's requests failed. Without `with_suspects`,
+ * only those of ordinary networks count. */
+bool evidence_still_fails(const struct evidence *evidence, const struct errors_conf *conf,
+			  bool with_suspects);
+/* Forgets the score: it belongs to another share of the clients. */
+void evidence_restart(struct evidence *evidence);
+/* Forgets all failures. */
+void evidence_close(struct evidence *evidence);
