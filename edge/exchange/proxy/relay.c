@@ -102,8 +102,10 @@ static void on_relay_trailers(void *arg, const struct http_head *trailers)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	if (!x->is_local)
-		exchange_send_trailers(x, trailers);
+	if (x->is_local)
+		return;
+	outcome_on_trailers(x, trailers);
+	exchange_send_trailers(x, trailers);
 }
 
 static void on_relay_ready(void *arg)

@@ -8,7 +8,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/exchange/state_machine/machine.h"
-#include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/http/edge_metrics_list.h"
 
 /* ---- sources ---- */
@@ -159,7 +158,6 @@ void exchange_send_trailers(struct exchange *x, const struct http_head *trailers
 {
 	struct responder *responder = machine_of(x)->responder;
 
-	outcome_on_trailers(x, trailers);
 	responder->ops->set_trailers(responder, trailers);
 }
 
