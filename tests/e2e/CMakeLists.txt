@@ -9,8 +9,8 @@ set(main
 	steering tcp tls tracing_headers version waf_list websocket)
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
 set(release_first
-	acme_cluster active_passive backup backup/regional_zones cluster_groups cluster_limit_partition cluster_purge completion config
-	dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs drain_cache drift drill_run
+	acme_cluster active_passive backup backup/regional_zones capacity cluster_groups cluster_limit_partition
+	cluster_purge completion config dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs drain_cache drift drill_run
 	edge_ejection error_messages error_steering eviction failover faults forget full_disk importer/command
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
 	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
@@ -31,11 +31,10 @@ set(release_too cache crash_report http1 http3_protocol life rights secrets tcp 
 set(release_later cache_disk ctl edge files http2 steering)
 # `tests/run --long`: tests that take minutes or sustain a load, and then, one at a time, soaks and packaging.
 set(slow
-	acme_cluster active_passive address_change capacity change dns_many_names dns_update_durability
-	dns_update_promotions dnssec_rsa dnssec_year drain_large_region drill_run endpoint_probes_scale graders
-	helm_values idle importer/large latency rescue_drills rollout_etcd rollout_failures rollout_good_changes
-	rollout_watch_variants self_checks share_capacity share_cluster share_large_regions share_owner_failures slow
-	zone_compare_large)
+	acme_cluster address_change change dns_many_names dns_update_durability dns_update_promotions dnssec_rsa
+	dnssec_year drain_large_region drill_run endpoint_probes_scale graders helm_values idle importer/large latency
+	rescue_drills rollout_etcd rollout_failures rollout_good_changes rollout_watch_variants share_capacity
+	share_cluster share_large_regions share_owner_failures slow zone_compare_large)
 set(serial
 	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network
 	outage_origins platforms robustness/mutants scale soak)
