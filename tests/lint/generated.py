@@ -97,6 +97,18 @@ def reasons() -> str:
                   for word, status, meaning, check in rows))
 
 
+def thresholds() -> str:
+    text = pathlib.Path("cluster/model/thresholds.def").read_text()
+    parts = re.split(r"^/\* ---- (.*) ---- \*/$", text, flags=re.M)
+    sections = []
+    for title, body in zip(parts[1::2], parts[2::2]):
+        rows = re.findall(r'^THRESHOLD\((\w+), +(\d+), +"(.*)"\)$', body, re.M)
+        assert len(rows) == body.count("\nTHRESHOLD("), "a row of thresholds.def has an unexpected form"
+        sections.append(f"## {title}\n\n" + table(["Name", "Value", "Reason"],
+                                                  ([f"`{name}`", f"{int(value):,}", reason] for name, value, reason in rows)))
+    return "\n".join(sections)
+
+
 def durations(program: str) -> Iterator[list[str]]:
     section = ""
     for line in (REFERENCE / f"{program}.md").read_text().splitlines():
@@ -123,7 +135,8 @@ def timeouts() -> str:
 
 def main() -> int:
     differs = False
-    for name, generate in (("log-events", log_events), ("access-log-reasons", reasons), ("timeouts", timeouts)):
+    for name, generate in (("log-events", log_events), ("access-log-reasons", reasons), ("timeouts", timeouts),
+                           ("health-thresholds", thresholds)):
         page = REFERENCE / f"{name}.md"
         old = page.read_text()
         new = old[:old.index(MARKER)] + MARKER + "\n" + generate()
