@@ -333,11 +333,6 @@ static bool rule_passed(struct guard_request *req, enum guard_outcome outcome)
 	return true;
 }
 
-static bool rule_is_limit(const struct guard_rule *rule)
-{
-	return rule->stage == GUARD_STAGE_LIMIT || rule->stage == GUARD_STAGE_QUOTA;
-}
-
 enum guard_outcome guard_admit(struct guard_request *req)
 {
 	const struct guard_chain *chain = req->chain;
@@ -345,7 +340,7 @@ enum guard_outcome guard_admit(struct guard_request *req)
 	while (req->next < chain->n) {
 		const struct guard_link *link = &chain->links[req->next];
 		if ((req->exempt >> link->guard & 1) ||
-		    (req->is_probe && rule_is_limit(link->rule))) {
+		    (req->is_probe && link->rule->stage == GUARD_STAGE_LIMIT)) {
 			req->next++;
 			continue;
 		}

@@ -179,7 +179,7 @@ struct guard_request {
 	int (*subrequest)(struct guard_request *req, const struct guard_subrequest *subrequest);
 	struct body_buffer *body; /* NULL: not requested, or there is none */
 	bool body_is_large;       /* `body` is only the start; the rule may ask for more */
-	bool is_probe;            /* limits do not apply, and a rejection is not counted */
+	bool is_probe;            /* skips GUARD_STAGE_LIMIT; a rejection is not counted */
 	uint64_t exempt;          /* bit mask of guards to skip, by their index in the chain */
 
 	/* Set by rules. */

@@ -8,6 +8,7 @@
 #include "core/base/obj.h"
 #include "edge/exchange/guard/forward_auth_subrequest.h"
 #include "edge/exchange/output/bandwidth_limit.h"
+#include "edge/exchange/route/probe_detect.h"
 #include "edge/rescue/rescue_header.h"
 
 struct exchange_guards {
@@ -145,6 +146,23 @@ const struct http_head *guard_stage_received(const struct exchange *x)
 	return x->guards->received ?: x->request;
 }
 
+/* A member's probe has no credentials, body or upgrade; such a request has a copied proof. An older
+ * member's address proves too little, because clients may share it behind NAT or a proxy. */
+static bool is_trusted_probe(const struct exchange *x)
+{
+	const struct http_head *request = x->request;
+
+	if (!exchange_is_probe(x) || x->is_check)
+		return x->is_check;
+	const struct probe_trust *trust =
+		CONTAINER_OF(x->ctx->probe_trust, struct probe_trust, snapshot);
+	return request->body == HTTP_BODY_NONE && !request->upgrade.len &&
+	       !http_head_find(request, HTTP_NAME_AUTHORIZATION) &&
+	       !http_head_find(request, HTTP_NAME_COOKIE) &&
+	       !prefixes_have(trust->old_probers, trust->n_old_probers,
+			      conn_info_remote_addr(x->conn));
+}
+
 int guard_stage_begin(struct exchange *x)
 {
 	struct worker_context *ctx = x->ctx;
@@ -165,7 +183,7 @@ int guard_stage_begin(struct exchange *x)
 		.scratch = x->config->scratch,
 		.decided = on_guard_decision,
 		.subrequest = on_guard_subrequest,
-		.is_probe = exchange_is_probe(x),
+		.is_probe = is_trusted_probe(x),
 	};
 	if (x->rescue_header)
 		skip_passed_guards(x, &guards->req);

@@ -88,6 +88,10 @@ def test_a_rate_limit_applies_only_to_clients(site):
     await_probes(site, EU, "2xx")
     assert [Rescuing.ask(site, "/", Meridian_Probe="1").status for _ in range(3)] == [200, 200, 429]
     assert Rescuing.ask(site, "/probe", **probe_headers(site, "/probe")).status == 200
+    for more in ({"Authorization": "Basic YTpi"}, {"Cookie": "a=b"}, {"Transfer_Encoding": "chunked"},
+                 {"Connection": "upgrade", "Upgrade": "websocket"}):  # no member sends these
+        assert Rescuing.ask(site, "/probe", **probe_headers(site, "/probe"), **more).status == 429, more
+    assert site.metric(EU, 'meridian_edge_guard_refused_total{guard="public"}') == 5
 
 
 def test_access_rules_apply_to_probes_but_a_passing_probe_is_no_rollback(site):
