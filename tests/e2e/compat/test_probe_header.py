@@ -80,3 +80,17 @@ def test_an_edge_that_sees_only_its_region_honours_a_released_prober(tmp_path):
         assert not send_header(site, local, CLIENT)[1]
     finally:
         site.stop()
+
+
+def test_a_client_at_a_released_members_address_is_rate_limited(tmp_path):
+    site = probed_site(tmp_path, {"eu-west": 1})
+    RELEASED.assign(site.gtms["gtm-1"])
+    edge = site.edges[EU].config
+    edge["guards"] = [{"name": "slow", "limits": [{"name": "path", "key": "$path", "rate": "1/m", "burst": 1}]}]
+    edge["services"][0]["guards"] = ["slow"]
+    try:
+        site.start()
+        until(lambda: send_header(site, EU, LOOPBACK)[1], "the edge knows the GTM's address", 60)
+        assert [site.ask("/limited", Meridian_Probe="1").status for _ in range(3)] == [200, 200, 429]
+    finally:
+        site.stop()
