@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "cluster/conf/gossip_timing_conf.h"
+#include "cluster/model/thresholds.h"
 #include "cluster/records/address_probe_record.h"
 #include "gtm/control/control.h"
 #include "gtm/policy/active_passive.h"
@@ -75,7 +76,8 @@ static json_t *drill_timings_json(const struct gtm_conf *gtm, const char *servic
 			 (json_int_t)gossip.spread_ms + STEER_STEP_MS, "failure_detection_ms",
 			 (json_int_t)gossip.failure_detection_ms, "rejoin_ms",
 			 (json_int_t)gossip.rejoin_ms, "probe_ms",
-			 (json_int_t)probe_detection_ms(gtm, service), "error_detection_ms",
+			 (json_int_t)probe_detection_ms(gtm, service) + CONFIRM_MS,
+			 "error_detection_ms",
 			 (json_int_t)error_limit_timing(&gtm->steering.errors).detection_ms);
 }
 

@@ -473,10 +473,15 @@ static enum probe_verdict judge_target(const struct probes_update *update, struc
 	votes.quorum = update->view->n_members == 1 ? 1 : 2;
 	if (at->votes->is_local)
 		votes.quorum = at->target.addr.len ? update->n_gtms / 2 + 1 : 1;
-	/* A fault of the link to the vantage points affects most addresses of the region. */
-	at->may_be_link =
-		update->path_trouble[at->target.region] > 0 && is_path_outcome(at->votes->outcome);
-	return probe_judge(&votes, at->may_be_link && at->is_served);
+	/* A fault of the link to the vantage points affects most addresses of the region, and
+	 * closes no single port. */
+	bool is_one_port = at->target.layer == LAYER_BASIC && !at->target.check && !votes.n_ok &&
+			   at->address->any_ok;
+	at->may_be_link = update->path_trouble[at->target.region] > 0 && !is_one_port &&
+			  is_path_outcome(at->votes->outcome);
+	/* The stray requests of a removed address prove nothing. */
+	return probe_judge(&votes,
+			   at->may_be_link && at->is_served && !probe_state_is_out(at->entry));
 }
 
 static const char *probed_service(const struct reach_target *target)
@@ -547,7 +552,6 @@ static void log_address_change(const struct probed_target *at, enum probe_verdic
 	static const char *const reasons[VERDICT_FAILS + 1] = {
 		[VERDICT_UNKNOWN] = "no vantage point reports a failure any more",
 		[VERDICT_PASSES] = "it passes its probe",
-		[VERDICT_OUTVOTED] = "clients still reach it",
 		[VERDICT_EVERYWHERE] = "the probe fails everywhere",
 	};
 	const struct unreachable_address address = describe_address(at, UNREACHABLE_REMOVED);
@@ -569,12 +573,9 @@ static void log_address_change(const struct probed_target *at, enum probe_verdic
  * After a failure of all addresses, they recover a few seconds apart. */
 static int64_t removal_wait_ms(const struct probed_target *at, enum probe_verdict verdict)
 {
-	bool is_client_probe = at->target.layer != LAYER_BASIC;
-
-	if (verdict == VERDICT_SPREADING ||
-	    (verdict == VERDICT_UNCONFIRMED && is_client_probe && !counted_votes(at)->n_credible))
+	if (verdict == VERDICT_SPREADING)
 		return SAME_OUTAGE_MS;
-	if (verdict == VERDICT_UNCONFIRMED || is_client_probe ||
+	if (verdict == VERDICT_UNCONFIRMED || at->target.layer != LAYER_BASIC ||
 	    at->entry->verdict == VERDICT_EVERYWHERE)
 		return CONFIRM_MS;
 	return 0;
@@ -613,7 +614,7 @@ static void follow_verdict(struct probes_update *update, const struct probed_tar
 			failback_fail(failback, 0, conf->flap_half_life_ms, now);
 		if (at->service && !at->service->has_hope)
 			failback->penalty = 0;
-	} else if (verdict == VERDICT_EVERYWHERE || verdict == VERDICT_OUTVOTED) {
+	} else if (verdict == VERDICT_EVERYWHERE) {
 		*failback = (struct failback){ 0 };
 	} else if (verdict == VERDICT_PASSES || failure_has_expired(at, now)) {
 		/* The probe's `rise` has been the wait after a first failure. */

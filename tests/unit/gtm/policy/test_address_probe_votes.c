@@ -31,6 +31,7 @@ struct stage {
 	uint8_t dead, draining, released, without_ipv6; /* members, as bits */
 	uint8_t ipv4_only;                              /* edges without an IPv6 address */
 	bool is_deaf;
+	uint8_t idle; /* edges without requests */
 	bool has_worked[N_MEMBERS][N_EDGES][2][2];
 
 	mono_t now;
@@ -92,7 +93,7 @@ static struct view *make_view(const struct stage *stage)
 							       .n = 2,
 							       .at = { { 443, 3 }, { 80, 3 } } };
 		member->capacity_rps = 1000;
-		member->load_rps = 100;
+		member->load_rps = stage->idle >> i & 1 ? 0 : 100;
 		member->services = view_services(view, 1);
 		member->services[member->n_services++] =
 			(struct view_service){ "web", HEALTH_UP, .share_pct = 100 };
@@ -350,6 +351,24 @@ static void vantage_points_that_lose_their_own_network_remove_nothing(void **sta
 	assert_int_equal(answered(stage, V6), ALL_EDGES);
 }
 
+static void clients_outvote_a_single_probing_region(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->released = ALL_EDGES; /* only the GTMs probe */
+	pass(stage, 1);
+	block_both(stage, A, ALL);
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	assert_true(n_listed(stage, UNREACHABLE_OUTVOTED) > 0);
+	stage->idle = A;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+	stage->idle = 0;
+	pass(stage, 60);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
 static void a_firewall_that_always_blocked_the_probes_costs_no_region(void **state)
 {
 	struct stage *stage = *state;
@@ -521,6 +540,7 @@ int main(void)
 		STAGED(the_only_ipv6_may_be_removed_but_not_the_only_ipv4),
 		STAGED(ipv6_is_probed_by_the_members_that_have_it),
 		STAGED(vantage_points_that_lose_their_own_network_remove_nothing),
+		STAGED(clients_outvote_a_single_probing_region),
 		STAGED(a_firewall_that_always_blocked_the_probes_costs_no_region),
 		STAGED(released_edges_are_probed_at_the_standard_ports),
 		STAGED(what_has_worked_survives_new_vantage_points_and_a_restart),
