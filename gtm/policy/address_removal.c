@@ -147,20 +147,24 @@ static void inherit_failure(struct address_removal *probes, struct probe_state *
 	entry->failure = from->failure;
 }
 
-static struct target_group *target_group_get(struct probes_update *update, uint64_t key)
+static struct target_group *target_group_new(struct probes_update *update, uint64_t key)
 {
-	struct target_group *group;
+	struct target_group *group = ARENA_NEW(&update->arena, struct target_group);
 
-	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
-	if (group)
-		return group;
-	group = ARENA_NEW(&update->arena, struct target_group);
 	if (group)
 		group->key = key;
 	if (group && TABLE_ADD(update->groups, span_of(&group->key, sizeof(key)), group))
 		return group;
 	update->is_out_of_memory = true;
 	return &update->spare;
+}
+
+static struct target_group *target_group_get(struct probes_update *update, uint64_t key)
+{
+	struct target_group *group;
+
+	TABLE_FIND(update->groups, span_of(&key, sizeof(key)), group);
+	return group ?: target_group_new(update, key);
 }
 
 /* ---- evidence ---- */
