@@ -117,6 +117,11 @@ static inline bool drill_is_auto(const char *text)
 }
 bool drill_has_auto(const struct drill *drill);
 
+static inline bool drill_tests_error_steering(const struct drill *drill)
+{
+	return drill_hits_origins(drill) && drill->fault.kind != DRILL_ORIGINS;
+}
+
 static inline int64_t drill_fault_ms(const struct drill *drill)
 {
 	return drill->ramp_ms + drill->duration_ms;

@@ -197,7 +197,38 @@ struct client_move {
 	int64_t last_at_target_ms, moved_ms;
 };
 
-/* A client has moved at its first request elsewhere after which it does not return. */
+/* Error steering tests a failing target by sending it clients that had left. */
+static void mark_recovery_tests(struct record *record, struct recovery_tests *tests)
+{
+	const struct drill_stats before = record_stats(record, record_baseline(record));
+	const double usual = record_stats(record, record_fault(record)).n_requests *
+			     stats_pct(&before, before.n_at_target) / 100;
+	const double usual_clients = usual * MS_PER_S / (double)drill_fault_ms(record->drill);
+	int32_t left_ms[RECORD_MAX_CLIENTS] = { 0 };
+	bool is_back[RECORD_MAX_CLIENTS] = { false };
+
+	for (size_t i = 0; i < record->n_entries; i++) {
+		struct drill_entry *entry = &record->entries[i];
+		const size_t client = client_index(entry);
+
+		if (!left_ms[client] && !entry->is_at_target && entry->outcome != OUTCOME_DNS &&
+		    entry->at_ms >= record->stamps_ms[STAMP_ALL_DECIDED])
+			left_ms[client] = entry->at_ms;
+		if (!entry->is_at_target || !left_ms[client] || entry->at_ms < left_ms[client] ||
+		    entry->at_ms >= record->stamps_ms[STAMP_BACK])
+			continue;
+		tests->n_requests++;
+		tests->n_failed += entry->outcome != OUTCOME_SERVED;
+		tests->n_clients += !is_back[client];
+		entry->is_recovery_test = is_back[client] = true;
+	}
+	tests->is_over_margin = 100 * tests->n_requests > RECOVERY_TEST_REQUESTS_PCT * usual ||
+				100 * tests->n_clients > RECOVERY_TEST_CLIENTS_PCT * usual_clients;
+	for (size_t i = 0; tests->is_over_margin && i < record->n_entries; i++)
+		record->entries[i].is_recovery_test = false;
+}
+
+/* A client has moved at its first request elsewhere after which it returns only for a test. */
 static void follow_clients(const struct record *record, struct client_move *moves)
 {
 	const struct window fault = record_fault(record);
@@ -207,7 +238,7 @@ static void follow_clients(const struct record *record, struct client_move *move
 		struct client_move *move = &moves[client_index(entry)];
 
 		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
-		    entry->at_ms < fault.until_ms)
+		    entry->at_ms < fault.until_ms && !entry->is_recovery_test)
 			*move = (struct client_move){ true,
 						      MAX(move->last_at_target_ms, entry->at_ms),
 						      NEVER_MS };
@@ -251,14 +282,21 @@ static void stamp_moves(struct record *record)
 
 void evaluate_stamps(struct record *record)
 {
+	const int64_t injected_ms = record->stamps_ms[STAMP_INJECTED];
 	int64_t last_error_ms = -1;
 
+	if (drill_tests_error_steering(record->drill))
+		mark_recovery_tests(record, &record->recovery_tests);
 	stamp_moves(record);
 	for (size_t i = 0; i < record->n_entries; i++) {
-		if (record->entries[i].outcome != OUTCOME_SERVED)
-			last_error_ms = MAX(last_error_ms, record->entries[i].at_ms);
+		const struct drill_entry *entry = &record->entries[i];
+		const int64_t at_ms = entry->outcome == OUTCOME_SERVED ? -1 : entry->at_ms;
+
+		last_error_ms = MAX(last_error_ms, at_ms);
+		if (at_ms >= injected_ms && !entry->is_recovery_test)
+			record->errors_end_ms = MAX(record->errors_end_ms, at_ms - injected_ms);
 	}
-	if (last_error_ms >= record->stamps_ms[STAMP_INJECTED])
+	if (last_error_ms >= injected_ms)
 		record_stamp(record, STAMP_LAST_ERROR, last_error_ms);
 }
 
@@ -287,14 +325,12 @@ json_t *evaluate_measures(const struct record *record)
 {
 	const struct drill_stats stats = record_stats(record, record_fault(record));
 	const uint32_t n_served = stats.by_outcome[OUTCOME_SERVED];
-	const bool is_clean =
-		stats.n_requests > 0 && record->stamps_ms[STAMP_LAST_ERROR] == NEVER_MS;
 
 	return json_pack(
 		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
 		json_real(between_ms(record, STAMP_INJECTED, STAMP_ALL_DECIDED)), "moved_ms",
 		json_real(between_ms(record, STAMP_INJECTED, STAMP_MOVED_95)), "errors_end_ms",
-		json_real(is_clean ? 0 : between_ms(record, STAMP_INJECTED, STAMP_LAST_ERROR)),
+		json_real(stats.n_requests ? (double)record->errors_end_ms : NAN),
 		"availability_pct", json_real(stats.n_requests ? stats_pct(&stats, n_served) : NAN),
 		"p99_ms", json_real(n_served ? stats.p99_ms : NAN), "recovered_ms",
 		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));

@@ -24,8 +24,11 @@ struct drill_entry {
 	int32_t at_ms;
 	uint32_t took_us;
 	uint8_t observer, client, region, outcome;
-	bool is_at_target;
+	bool is_at_target, is_recovery_test;
 };
+
+/* The margins for recovery tests, of the target's usual requests and clients. */
+enum { RECOVERY_TEST_REQUESTS_PCT = 10, RECOVERY_TEST_CLIENTS_PCT = 75 };
 
 struct record {
 	const struct drill *drill;
@@ -44,8 +47,12 @@ struct record {
 	json_t *loads;              /* per second: [requests per second, by region] */
 	int64_t gtm_seen_ms;        /* time of the coordinating GTM's last status */
 
-	int64_t stamps_ms[N_STAMPS]; /* or NEVER_MS */
-	int64_t end_ms;
+	int64_t stamps_ms[N_STAMPS];   /* or NEVER_MS */
+	int64_t end_ms, errors_end_ms; /* the latter from the injection, without recovery tests */
+	struct recovery_tests {
+		int n_requests, n_failed, n_clients;
+		bool is_over_margin;
+	} recovery_tests;
 	char aborted[RECORD_REASON_MAX];      /* the reason, or "" */
 	char inconclusive[RECORD_REASON_MAX]; /* the reason, or "" */
 };

@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "core/base/clock.h"
+#include "ctl/drill/measurements.h"
 
 enum {
 	SAMPLING_MS = 2000, /* a client sends one request per second, and is polled */
@@ -125,7 +126,7 @@ static void add_failback(json_t *parts, const struct drill *drill, const json_t 
 		add_time_part(parts, "manual failback", DRILL_FAILBACK_HOLD_MS + SAMPLING_MS);
 	if (has_number_at(json_object_get(plan, "settings"), "switch_ms"))
 		return;
-	if (drill_hits_origins(drill) && kind != DRILL_ORIGINS) {
+	if (drill_tests_error_steering(drill)) {
 		/* A failback attempt during the fault fails, and lengthens the next hold. */
 		const bool is_retried = drill_fault_ms(drill) > number_at(errors, "hold_ms");
 
@@ -160,7 +161,9 @@ static double derive_availability(json_t *derived, const struct drill *drill, in
 {
 	const unsigned share_pct = 100 - drill->other_clients_pct;
 	const double fault_ms = (double)drill_fault_ms(drill);
-	const double failing_ms = fmin((double)moved_ms, fault_ms);
+	const double tests_pct = drill_tests_error_steering(drill) ? RECOVERY_TEST_REQUESTS_PCT : 0;
+	const double failing_ms =
+		fault_ms - fdim(fault_ms, (double)moved_ms) * (1 - tests_pct / 100);
 	const double pct = fmax(floor(10 * (100 - share_pct * failing_ms / fault_ms)) / 10, 0.1);
 
 	json_object_set_new(

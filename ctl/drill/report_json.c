@@ -247,6 +247,7 @@ json_t *report_build(const struct record *record, const char *id, int64_t began_
 	json_t *report =
 		json_pack("{s:i, s:s, s:I, s:I}", "report", REPORT_VERSION, "id", id, "began_at_ms",
 			  (json_int_t)began_wall_ms, "took_ms", (json_int_t)record->end_ms);
+	const struct recovery_tests *tests = &record->recovery_tests;
 	struct steps steps = {
 		.record = record,
 		.zero_ms = MIN(record->stamps_ms[STAMP_INJECTED], record->end_ms),
@@ -261,11 +262,13 @@ json_t *report_build(const struct record *record, const char *id, int64_t began_
 	steps.from_ms = steps.zero_ms % steps.step_ms;
 	steps.n = MAX(record->end_ms - MS_PER_S - steps.from_ms, 0) / steps.step_ms;
 	json_t *seen = json_pack(
-		"{s:o, s:o, s:O, s:o, s:o, s:o, s:o, s:O}", "timeline",
+		"{s:o, s:o, s:O, s:o, s:o, s:o, s:o, s:O, s:{s:i, s:i, s:i, s:b}}", "timeline",
 		timeline_json(record, steps.zero_ms), "visits", periods_json(record, NULL),
 		"errors", record->errors, "budget", budget_json(record), "steering",
 		steering_json(record, steps.zero_ms), "series", series_json(&steps), "observers",
-		observers_json(&steps), "plan", record->plan);
+		observers_json(&steps), "plan", record->plan, "recovery_tests", "requests",
+		tests->n_requests, "failed", tests->n_failed, "clients", tests->n_clients,
+		"over_margin", tests->is_over_margin);
 	return json_object_update_new(report, seen) < 0 ? NULL : TAKE(report);
 }
 

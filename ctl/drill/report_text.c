@@ -108,6 +108,7 @@ int drill_print_plan(struct buf *out, const json_t *plan)
 static void print_findings(struct buf *out, const json_t *report)
 {
 	const json_t *fault = json_object_get(json_object_get(report, "visits"), "fault");
+	const json_t *tests = json_object_get(report, "recovery_tests");
 
 	JSON_EACH (stamp, json_object_get(report, "timeline"))
 		drill_line(out, "%+8.1f s  %s", real_at(stamp, "at_ms") / 1e3,
@@ -127,6 +128,9 @@ static void print_findings(struct buf *out, const json_t *report)
 		   "%s\n",
 		   number_at(fault, "failed"), number_at(fault, "visits"),
 		   human_at(json_object_get(report, "budget"), "spent_pct").text);
+	if (number_at(tests, "requests"))
+		drill_line(out, "Recovery tests of the target: %lld requests, %lld failed",
+			   number_at(tests, "requests"), number_at(tests, "failed"));
 }
 
 int drill_print_report(struct buf *out, const json_t *report)

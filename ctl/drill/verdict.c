@@ -147,6 +147,9 @@ static void explain_steering(struct buf *out, const struct record *record)
 		buf_printf(out, "; all GTMs had steered away after %s, and the TTL is %lld s",
 			   since_fault(record, STAMP_ALL_DECIDED).text,
 			   number_at(record->plan, "ttl_s"));
+	if (record->recovery_tests.is_over_margin)
+		buf_printf(out, "; %d clients returned for %d requests, more than a recovery test",
+			   record->recovery_tests.n_clients, record->recovery_tests.n_requests);
 }
 
 static void explain_moved(struct buf *out, const struct record *record)

@@ -40,7 +40,7 @@ def test_a_shipped_drill_fits_the_cluster(site, name):
         assert measure == "recovered_ms" or row["wanted"] < plan["fault_ms"]
     assert name != "region-kill" or times["decided_ms"]["derivation"] == "derived: failure detection 5 s + gossip 3 s"
     if name in ("origin-errors", "origin-hang", "slow-region"):
-        assert "errors.hold 60 s + return steps" in times["recovered_ms"]["derivation"]
+        assert "errors.hold 5 min + return steps" in times["recovered_ms"]["derivation"]
     elif name not in ("brownout", "gtm-loss"):
         assert "failback_delay 10 s + slow_start 30 s + TTL 30 s" in times["recovered_ms"]["derivation"]
 
@@ -72,7 +72,7 @@ def test_discovered_clients_are_served_and_a_failed_objective_is_explained(site)
 
 
 def test_none_begins_while_a_region_is_returning(site):
-    """The last test, because the region needs two minutes to return."""
+    """The last test, because the region needs 40 s to return."""
     def refusal(verb: str = "plan") -> str:
         return site.ctl("drill", verb, site.drills / "region-kill.yaml", status=2)
 

@@ -79,6 +79,8 @@ static void failing_origins_return_by_the_error_settings(void **state)
 				"'longest_hold_ms': 240000, 'steps_ms': 100000}}}")
 				 ->recovered_ms,
 			 199000);
+	/* 5 s remain after the move. Without recovery tests, it would be 56.2. */
+	assert_float_equal(derive(*state, yaml, "{}")->availability, 55.6, 0.01);
 	assert_int_equal(derive(*state, yaml, "{'settings': {'ttl_ms': 60000}}")->recovered_ms,
 			 409000);
 }

@@ -101,6 +101,82 @@ static void a_missed_objective_is_explained_with_its_numbers(void **state)
 	assert_verdict(stage, "fail", "no GTM saw a sign of the fault; g1 did not steer away");
 }
 
+/* A fault of 50 s. The clients leave after 10 s, and `n_clients` return for its last `n_seconds`.
+ */
+static void return_during_fault(struct stage *stage, enum drill_kind kind, int n_clients,
+				int n_seconds)
+{
+	stage->drill->fault.kind = kind;
+	stage->drill->duration_ms = 50000;
+	stage->drill->objectives =
+		(struct drill_objectives){ .moved_ms = 15000, .errors_end_ms = 15000 };
+	stage_inject(stage);
+	stage_seconds(stage, 10, 10, OUTCOME_SERVER_ERROR);
+	stage_stamp(stage, STAMP_ALL_DECIDED);
+	stage_seconds(stage, 40 - n_seconds, 0, OUTCOME_SERVED);
+	stage_seconds(stage, n_seconds, n_clients, OUTCOME_SERVER_ERROR);
+	stage_stamp(stage, STAMP_RESTORED);
+	stage_stamp(stage, STAMP_BACK);
+	stage_stamp(stage, STAMP_STEADY);
+}
+
+static void assert_outcome(struct stage *stage, const char *outcome, const char *reason)
+{
+	evaluate_stamps(&stage->record);
+	assert_verdict(stage, outcome, reason);
+}
+
+static void a_recovery_test_is_reported_apart(void **state)
+{
+	struct stage *stage = *state;
+
+	return_during_fault(stage, DRILL_ORIGIN_ERRORS, 4, 6);
+	assert_outcome(stage, "pass", "");
+	assert_int_equal(stage->record.recovery_tests.n_failed, 24);
+	assert_int_equal(stage->record.recovery_tests.n_clients, 4);
+	assert_int_equal(stage->record.stamps_ms[STAMP_LAST_ERROR], 59300);
+	stage->drill->objectives.availability = 90;
+	assert_verdict(stage, "fail", "124 of 1000 requests failed");
+}
+
+static void most_clients_are_no_recovery_test(void **state)
+{
+	return_during_fault(*state, DRILL_ORIGIN_ERRORS, 8, 1);
+	assert_outcome(*state, "fail", "8 clients returned for 8 requests");
+}
+
+static void a_long_return_is_no_recovery_test(void **state)
+{
+	return_during_fault(*state, DRILL_ORIGIN_ERRORS, 2, 26);
+	assert_outcome(*state, "fail", "52 requests, more than a recovery test");
+}
+
+static void only_error_steering_tests_with_clients(void **state)
+{
+	return_during_fault(*state, DRILL_KILL, 1, 1);
+	assert_outcome(*state, "fail", "traffic moves");
+}
+
+static void a_client_that_never_left_is_no_recovery_test(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->drill->fault.kind = DRILL_ORIGIN_ERRORS;
+	stage->drill->objectives.errors_end_ms = 15000;
+	stage_inject(stage);
+	stage_stamp(stage, STAMP_ALL_DECIDED);
+	stage_seconds(stage, 50, 1, OUTCOME_SERVER_ERROR);
+	assert_outcome(stage, "fail", "");
+	assert_int_equal(stage->record.errors_end_ms, 49000);
+}
+
+static void errors_after_the_fault_are_no_recovery_test(void **state)
+{
+	return_during_fault(*state, DRILL_ORIGIN_ERRORS, 1, 1);
+	stage_seconds(*state, 1, 1, OUTCOME_SERVER_ERROR);
+	assert_outcome(*state, "fail", "errors end");
+}
+
 static void steady_is_when_the_clients_are_back_and_served(void **state)
 {
 	struct stage *stage = *state;
@@ -166,6 +242,12 @@ int main(void)
 		STAGED(a_fault_that_has_not_held_proves_nothing),
 		STAGED(each_objective_counts),
 		STAGED(a_missed_objective_is_explained_with_its_numbers),
+		STAGED(a_recovery_test_is_reported_apart),
+		STAGED(most_clients_are_no_recovery_test),
+		STAGED(a_long_return_is_no_recovery_test),
+		STAGED(only_error_steering_tests_with_clients),
+		STAGED(a_client_that_never_left_is_no_recovery_test),
+		STAGED(errors_after_the_fault_are_no_recovery_test),
 		STAGED(steady_is_when_the_clients_are_back_and_served),
 		STAGED(a_baseline_that_could_show_nothing_is_inconclusive),
 	};
