@@ -38,5 +38,6 @@ struct outcome_sample {
 	/* It is not for steering. Of OUTCOME_ORIGIN, it is only for rollouts. Of OUTCOME_EDGE, it
 	 * is only for `status`: its status was intended, or came from elsewhere. */
 	bool is_unsteered;
+	bool is_drill_client; /* its `network` began with the fault, so it has no history */
 	float weight; /* how many requests it stands for; 0: it is only for steering */
 };

@@ -172,6 +172,8 @@ static void outcome_window_add(struct outcome_window *window, const struct outco
 					      stray_of(window, sample), second),
 	};
 
+	if (sample->is_drill_client)
+		judged.standing = STANDING_ORDINARY;
 	judged.failure = failure_of(window, sample, judged.standing);
 	bool failed = judged.failure != N_FAILURE_KINDS;
 	if (is_counted || (sample->result == OUTCOME_STALLED && !failed))

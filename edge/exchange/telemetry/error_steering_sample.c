@@ -45,6 +45,7 @@ static struct outcome_sample build_outcome_sample(const struct exchange *x,
 		.class = class,
 		.network = error_network_key(
 			hash_fixed(span_of(&network, sizeof(network)), brownout_drill_client(x))),
+		.is_drill_client = brownout_drill_client(x) != 0,
 		.weight = weight,
 	};
 }
