@@ -148,8 +148,8 @@ bool probe_history_is_unsettled(const struct probe_history *history)
 					 : history->n_failed < (history->fall ?: REACH_FALL);
 	if (history->n_failed)
 		return history->state != CLIENT_PROBE_FAILING;
-	return history->score || history->state != CLIENT_PROBE_PASSING ||
-	       history->peers->n_to_check;
+	return history->n_passed && (history->score || history->state != CLIENT_PROBE_PASSING ||
+				     history->peers->n_to_check);
 }
 
 /* An immediate reset takes as long as a timeout, so that a brief fault cannot fill the score. */

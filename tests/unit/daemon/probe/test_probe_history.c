@@ -535,9 +535,21 @@ static void a_stall_does_not_restart_the_count_of_a_local_probe(void **state)
 	assert_false(history.has_result);
 }
 
+static void a_listener_that_refuses_the_vantage_point_gets_no_follow_ups(void **state)
+{
+	struct probe_peers peers = { 0 };
+	struct probe_history history = { LAYER_TLS, .peers = &peers };
+
+	(void)state;
+	(void)probe_history_add(&history, &(struct probe_sample){ .outcome = REACH_STALLED });
+	(void)probe_history_add(&history, &(struct probe_sample){ .outcome = -EACCES });
+	assert_false(probe_history_is_unsettled(&history));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_listener_that_refuses_the_vantage_point_gets_no_follow_ups),
 		cmocka_unit_test(a_stall_does_not_restart_the_count_of_a_local_probe),
 		cmocka_unit_test(a_local_fault_is_removed_in_time_and_stays_out_while_it_lasts),
 		cmocka_unit_test(a_fault_that_reaches_all_regions_is_reported_and_moves_nobody),
