@@ -42,7 +42,7 @@ static void judge_region_probe(const struct planner *planner, const struct plann
 		votes->n_failed &&
 		unreachable_is_outvoted(planner->unreachable, planner->conf->regions[region].name);
 	enum probe_verdict verdict = probe_judge(votes, is_served);
-	bool stands = site->health.finding == FINDING_UNREACHABLE;
+	bool stands = site->health.fails_probe || site->health.finding == FINDING_UNREACHABLE;
 
 	if (votes->n_troubled)
 		site->health.probe_failed_at = now;
@@ -53,7 +53,7 @@ static void judge_region_probe(const struct planner *planner, const struct plann
 		stands &= votes->n_troubled == votes->n_ok + votes->n_failed;
 	site->signals.probes = *votes;
 	site->signals.verdict = verdict;
-	site->signals.is_unreachable =
+	site->health.fails_probe =
 		verdict == VERDICT_FAILS || (stands && verdict != VERDICT_OUTVOTED);
 }
 
@@ -64,7 +64,7 @@ static enum finding finding_in_contact(const struct region_health *health,
 		return signals->edges.n_draining ? FINDING_DRAINING : FINDING_GONE;
 	if (mono_before(health->healthy_at, now))
 		return signals->edges.any_stale ? FINDING_STALE : FINDING_UNHEALTHY;
-	return signals->is_unreachable ? FINDING_UNREACHABLE : FINDING_UP;
+	return health->fails_probe ? FINDING_UNREACHABLE : FINDING_UP;
 }
 
 static enum finding finding_no_contact(const struct region_health *health,
@@ -74,7 +74,7 @@ static enum finding finding_no_contact(const struct region_health *health,
 	const struct probe_health *votes = &signals->probes;
 	bool is_silent = contact->state == CONTACT_SILENT;
 	/* Probe results lag behind edges that are known to have stopped. */
-	bool is_seen = !signals->is_unreachable && votes->n_ok > votes->n_credible &&
+	bool is_seen = !health->fails_probe && votes->n_ok > votes->n_credible &&
 		       (is_silent || mono_diff_ms(now, contact->since) > SAME_OUTAGE_MS);
 
 	if (is_seen && !mono_before(health->healthy_at, now))
@@ -118,7 +118,7 @@ static enum finding health_finding(struct region_health *health, const struct fa
 		finding = FINDING_ADDRESSES_FAIL;
 	if (finding_works(finding) || (!signals->has_static && !signals->edges.all_static_fail))
 		return finding;
-	if (signals->is_unreachable)
+	if (health->fails_probe)
 		return FINDING_UNREACHABLE;
 	return signals->has_static ? FINDING_STATIC : FINDING_ADDRESSES_FAIL;
 }
@@ -191,7 +191,7 @@ bool site_health_is_steady(const struct planner_site *site, mono_t now)
 	const struct region_contact *contact = site->signals.contact;
 
 	if (health->finding == FINDING_STARTING ||
-	    (site->signals.is_unreachable && site->signals.verdict == VERDICT_UNKNOWN))
+	    (health->fails_probe && site->signals.verdict == VERDICT_UNKNOWN))
 		return false;
 	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= SAME_OUTAGE_MS)
 		return false;
@@ -211,7 +211,7 @@ static enum finding endpoints_finding(const struct planner_site *site, enum endp
 		return FINDING_ENDPOINTS;
 	if (state < ENDPOINT_FAILING)
 		return FINDING_UNRESOLVED;
-	if (site->signals.is_unreachable)
+	if (site->health.fails_probe)
 		return FINDING_UNREACHABLE;
 	return state == ENDPOINT_UP ? FINDING_ENDPOINTS : FINDING_ADDRESSES_FAIL;
 }

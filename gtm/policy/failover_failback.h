@@ -23,7 +23,6 @@ struct health_signals {
 	struct edge_health edges; /* the last known, if the region is silent */
 	struct probe_health probes;
 	enum probe_verdict verdict; /* of `probes` */
-	bool is_unreachable;        /* by that verdict, or by an earlier one that still stands */
 	bool has_static;
 };
 
@@ -53,6 +52,7 @@ struct region_health { /* zero-initialized */
 	enum finding cause; /* of the last failure */
 	struct failback failback;
 	bool is_up, was_ever_up;
+	bool fails_probe;  /* by the verdict, or by an earlier one that still stands */
 	uint16_t permille; /* of its clients that it may get */
 	int64_t outage_ms; /* from `left_at` to the end of the last failure */
 	mono_t left_at;    /* when it last had all its clients */

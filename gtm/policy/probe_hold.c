@@ -17,7 +17,7 @@ void probe_hold_save(const struct planner *planner, struct buf *out)
 {
 	EACH_SERVICE (planner, service) {
 		EACH_REGION (i, service->conf->regions) {
-			if (service->sites[i]->health.finding == FINDING_UNREACHABLE)
+			if (service->sites[i]->health.fails_probe)
 				buf_add(out,
 					span_of(&(uint64_t){ held_site_key(planner, service, i) },
 						sizeof(uint64_t)));
@@ -33,7 +33,7 @@ void probe_hold_load(struct planner *planner, struct span bytes, mono_t now)
 
 			if (!bytes.len || !memmem(bytes.at, bytes.len, &key, sizeof(key)))
 				continue;
-			service->sites[i]->health.finding = FINDING_UNREACHABLE;
+			service->sites[i]->health.fails_probe = true;
 			service->sites[i]->health.probe_failed_at = now;
 		}
 	}

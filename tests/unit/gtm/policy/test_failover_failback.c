@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include "gtm/policy/probe_hold.h"
+
 static void fail_for(struct bridge *b, int seconds)
 {
 	b->edges[DUBLIN].health[WEB] = HEALTH_DOWN;
@@ -155,6 +157,32 @@ static void what_is_unreachable_does_not_return_because_more_are(void **state)
 	b->edges[VIRGINIA].n_failed[DUBLIN] = b->edges[SINGAPORE].n_failed[DUBLIN] = 0;
 	bridge_pass(b, 200);
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
+}
+
+static void a_saved_probe_failure_outlasts_the_wait_for_gossip(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "probe: {}");
+	CLEANUP(buf_fini) struct buf saved;
+
+	for (int i = 0; i < N_REGIONS; i++) {
+		b->edges[i].looks = true;
+		b->edges[i].n_failed[DUBLIN] = 3;
+	}
+	bridge_pass(b, 1);
+	buf_init(&saved, SAVED_MAX_BYTES);
+	probe_hold_save(b->pilot, &saved);
+	planner_free(b->pilot);
+	assert_int_equal(planner_new(&b->steering->conf, NULL, b->moment, &b->pilot), 0);
+	probe_hold_load(b->pilot, buf_span(&saved), b->moment.now);
+	assert_true(planner_step(b->pilot, NULL, b->moment) >= 0);
+	for (int i = 0; i < N_REGIONS; i++)
+		b->edges[i].looks = false;
+	bridge_pass(b, 5);
+	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UNREACHABLE);
+	b->edges[PARIS] = (struct bridge_edge){ .health = { HEALTH_UP, HEALTH_UP }, .looks = true };
+	bridge_pass(b, 1);
+	assert_int_equal(bridge_standing(b, DUBLIN)->finding, FINDING_UP);
 }
 
 static void a_probe_that_fails_everywhere_does_not_hide_a_real_failure(void **state)
@@ -358,6 +386,7 @@ int main(void)
 		cmocka_unit_test(silence_is_outweighed_from_outside_and_a_refusal_is_not),
 		cmocka_unit_test(nor_does_the_last_of_a_name),
 		cmocka_unit_test(what_is_unreachable_does_not_return_because_more_are),
+		cmocka_unit_test(a_saved_probe_failure_outlasts_the_wait_for_gossip),
 		cmocka_unit_test(a_probe_that_fails_everywhere_does_not_hide_a_real_failure),
 		cmocka_unit_test(a_gtm_that_has_started_during_an_outage_ends_it_slowly_too),
 		cmocka_unit_test(silence_makes_no_region_better_than_it_was),
