@@ -39,6 +39,7 @@ struct target_group {
 	bool has_non_endpoint, has_own_probes, has_hope;
 	/* Of an IP address: */
 	bool is_address, has_path_trouble;
+	bool responds; /* a cleartext or TLS probe has no trouble */
 	enum address_state state;
 };
 
@@ -95,12 +96,13 @@ struct probes_update {
 	struct probed_target *candidates;
 	size_t n_candidates;
 	struct host_address *hosts;
-	struct target_group *groups, spare;  /* `spare` stands in for a group if memory runs out */
-	int path_trouble[REACH_MAX_REGIONS]; /* edge addresses with it, less those without */
-	unsigned n_gtms;                     /* that can vote */
-	struct buf failing;                  /* of struct unreachable_address */
-	uint64_t fingerprint;                /* of these */
-	bool is_waiting;                     /* time or load may change a result */
+	struct target_group *groups, spare; /* `spare` stands in for a group if memory runs out */
+	/* By region and family: the edge addresses with path trouble, less those without. */
+	int path_trouble[REACH_MAX_REGIONS][2];
+	unsigned n_gtms;      /* that can vote */
+	struct buf failing;   /* of struct unreachable_address */
+	uint64_t fingerprint; /* of these */
+	bool is_waiting;      /* time or load may change a result */
 	bool is_out_of_memory;
 };
 
@@ -304,7 +306,7 @@ static bool client_probe_is_ignored(const struct probes_update *update,
 
 	if (!port || !port->candidate || !(votes->n_ok + votes->n_failed))
 		return true;
-	const struct probe_health *connects = &port->candidate->votes->all;
+	const struct probe_health *connects = &port->candidate->votes->proven;
 	if (at->target.layer <= LAYER_TLS && votes->n_ok + votes->n_failed < MIN(connects->n_ok, 2))
 		return true;
 	return at->votes->outcome != REACH_UNRELIABLE &&
@@ -329,6 +331,7 @@ static void join_client_probe(struct probes_update *update, struct probed_target
 	if (at->is_ignored)
 		return;
 	at->peers->regions |= region;
+	at->address->responds |= target->layer <= LAYER_TLS && !at->votes->all.n_troubled;
 	if (!probes_are_troubled(&at->votes->all))
 		at->peers->any_ok = true;
 	else if (!probe_state_is_out(at->entry))
@@ -353,13 +356,13 @@ static void join_target_groups(struct probes_update *update, struct probed_targe
 	const struct span ip = addr_ip(&target->addr);
 	const struct span service = span_str(target->check ? target->check->service : "");
 	struct target_group *address = at->address = target_group_get(update, hash_keyed(ip));
+	int *path_trouble = &update->path_trouble[target->region][ip.len == 16];
 
-	if (target->edge && !address->is_address)
-		update->path_trouble[target->region]--;
+	*path_trouble -= target->edge && !address->is_address;
 	address->is_address = ip.len > 0;
 	if (target->edge && !target->check && target->layer <= LAYER_TLS &&
 	    at->votes->all.n_troubled && is_path_outcome(at->votes->outcome)) {
-		update->path_trouble[target->region] += address->has_path_trouble ? 0 : 2;
+		*path_trouble += address->has_path_trouble ? 0 : 2;
 		address->has_path_trouble = true;
 	}
 	at->family = target_group_get(update, hash_fixed(service, ip.len << 16));
@@ -464,6 +467,20 @@ static void remember_votes(struct probes_update *update, struct probed_target *a
 	at->is_served = load_rps > 0 && 100 * load_rps >= SERVED_PCT * entry->usual_rps;
 }
 
+/* A fault of the link to the vantage points affects most addresses of the region, in each family,
+ * and breaks no single port. Otherwise, the edge's requests may arrive at its other addresses. */
+static bool fault_may_be_link(const struct probes_update *update, const struct probed_target *at)
+{
+	const int *trouble = update->path_trouble[at->target.region];
+	bool other_port_works =
+		at->target.layer == LAYER_BASIC
+			? !at->target.check && at->address->any_ok
+			: at->address->responds && at->votes->outcome != REACH_UNRELIABLE;
+
+	return MAX(trouble[0], trouble[1]) > 0 && MIN(trouble[0], trouble[1]) >= 0 &&
+	       is_path_outcome(at->votes->outcome) && (at->votes->all.n_ok || !other_port_works);
+}
+
 static enum probe_verdict judge_target(const struct probes_update *update, struct probed_target *at)
 {
 	struct probe_health votes = *counted_votes(at);
@@ -477,12 +494,7 @@ static enum probe_verdict judge_target(const struct probes_update *update, struc
 	votes.quorum = update->view->n_members == 1 ? 1 : 2;
 	if (at->votes->is_local)
 		votes.quorum = at->target.addr.len ? update->n_gtms / 2 + 1 : 1;
-	/* A fault of the link to the vantage points affects most addresses of the region, and
-	 * closes no single port. */
-	bool is_one_port = at->target.layer == LAYER_BASIC && !at->target.check && !votes.n_ok &&
-			   at->address->any_ok;
-	at->may_be_link = update->path_trouble[at->target.region] > 0 && !is_one_port &&
-			  is_path_outcome(at->votes->outcome);
+	at->may_be_link = fault_may_be_link(update, at);
 	/* The stray requests of a removed address prove nothing. */
 	return probe_judge(&votes,
 			   at->may_be_link && at->is_served && !probe_state_is_out(at->entry));
@@ -627,9 +639,8 @@ static void follow_verdict(struct probes_update *update, const struct probed_tar
 
 		failback_pass(failback, &(struct failback_pace){ .wait_ms = wait_ms }, now);
 	}
-	update->is_waiting |= failback->state == FAILBACK_WAITING ||
-			      (failback->state == FAILBACK_IN &&
-			       (fails || (verdict > VERDICT_PASSES && at->is_served)));
+	update->is_waiting |= fails != probe_state_is_out(entry) ||
+			      (verdict > VERDICT_PASSES && at->is_served && !fails);
 }
 
 /* The edge itself reports a host that has no certificate. */

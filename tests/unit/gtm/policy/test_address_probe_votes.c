@@ -31,7 +31,10 @@ struct stage {
 	uint8_t dead, draining, released, without_ipv6; /* members, as bits */
 	uint8_t ipv4_only;                              /* edges without an IPv6 address */
 	bool is_deaf;
+	uint8_t mute; /* members without results */
 	uint8_t idle; /* edges without requests */
+	bool has_client_probes;
+	uint8_t tls_stalls; /* edges */
 	bool has_worked[N_MEMBERS][N_EDGES][2][2];
 
 	mono_t now;
@@ -92,6 +95,9 @@ static struct view *make_view(const struct stage *stage)
 			member->ports = (struct public_ports){ .is_published = true,
 							       .n = 2,
 							       .at = { { 443, 3 }, { 80, 3 } } };
+		if (stage->has_client_probes)
+			member->ports.offer =
+				(struct probe_offer){ .ports = { OFFER_TLS, OFFER_CLEARTEXT } };
 		member->capacity_rps = 1000;
 		member->load_rps = stage->idle >> i & 1 ? 0 : 100;
 		member->services = view_services(view, 1);
@@ -105,8 +111,8 @@ static struct view *make_view(const struct stage *stage)
 static void probe(struct stage *stage, struct view *view, size_t i)
 {
 	CLEANUP(arena_fini) struct arena arena;
-	struct reach_result results[N_EDGES * 4];
-	int families[N_EDGES * 4];
+	struct reach_result results[N_EDGES * 8];
+	int families[N_EDGES * 8];
 	struct assignment assignment;
 	bool any_ok[2] = { false };
 
@@ -128,10 +134,12 @@ static void probe(struct stage *stage, struct view *view, size_t i)
 			(struct reach_result){ target->key, ok ? REACH_OK : REACH_TIMEOUT,
 					       .has_worked =
 						       stage->has_worked[i][edge][family][is_80] };
+		if (ok && target->layer == LAYER_TLS && (stage->tls_stalls >> edge & 1))
+			results[k].outcome = REACH_STALLED;
 	}
 	for (size_t k = 0; k < assignment.n; k++)
 		results[k].is_confirmed = results[k].outcome != REACH_OK && any_ok[families[k]];
-	publish(stage, view, i, results, assignment.n);
+	publish(stage, view, i, results, stage->mute >> i & 1 ? 0 : assignment.n);
 }
 
 /* Steps of one second, or of ten if the time is long. */
@@ -369,6 +377,59 @@ static void clients_outvote_a_single_probing_region(void **state)
 	assert_int_equal(answered(stage, V4), B | C);
 }
 
+static void clients_of_another_family_outvote_nothing(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->released = ALL_EDGES;
+	stage->ipv4_only = 0x02;
+	pass(stage, 1);
+	block(stage, A, V4, ALL);
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void clients_of_another_port_outvote_nothing(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->has_client_probes = true;
+	stage->mute = ALL_EDGES;
+	pass(stage, 1);
+	stage->tls_stalls = A;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), B | C);
+}
+
+static void client_probes_count_behind_a_firewall_that_admits_only_gtms(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->has_client_probes = true;
+	block_both(stage, 0x01, ALL_EDGES);
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+	stage->tls_stalls = 0x01;
+	pass(stage, DECISION_S);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+}
+
+static void a_failure_without_new_results_expires(void **state)
+{
+	struct stage *stage = *state;
+
+	pass(stage, 1);
+	block(stage, 0x01, V4, ALL);
+	pass(stage, 1);
+	stage->mute = ALL;
+	pass(stage, 290);
+	assert_int_equal(answered(stage, V4), ALL_EDGES & ~0x01);
+	assert_true(
+		mono_before(address_removal_summary(stage->reachability)->update_at, MONO_NEVER));
+	pass(stage, 10);
+	assert_int_equal(answered(stage, V4), ALL_EDGES);
+}
+
 static void a_firewall_that_always_blocked_the_probes_costs_no_region(void **state)
 {
 	struct stage *stage = *state;
@@ -541,6 +602,10 @@ int main(void)
 		STAGED(ipv6_is_probed_by_the_members_that_have_it),
 		STAGED(vantage_points_that_lose_their_own_network_remove_nothing),
 		STAGED(clients_outvote_a_single_probing_region),
+		STAGED(clients_of_another_family_outvote_nothing),
+		STAGED(clients_of_another_port_outvote_nothing),
+		STAGED(client_probes_count_behind_a_firewall_that_admits_only_gtms),
+		STAGED(a_failure_without_new_results_expires),
 		STAGED(a_firewall_that_always_blocked_the_probes_costs_no_region),
 		STAGED(released_edges_are_probed_at_the_standard_ports),
 		STAGED(what_has_worked_survives_new_vantage_points_and_a_restart),
