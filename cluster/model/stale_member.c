@@ -7,6 +7,7 @@
 #include "cluster/model/stale_member.h"
 
 #include "cluster/model/thresholds.h"
+#include "core/base/hash_table.h"
 #include "core/base/obj.h"
 
 static bool service_is_working(const struct view_service *service)
@@ -42,52 +43,107 @@ void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct 
 
 /* ---- views ---- */
 
+/* The edges at which one service works. */
+struct service_freshness {
+	UT_hash_handle hh;
+	size_t n_edges, n_fresh;
+};
+
 static bool edge_takes_clients(const struct view_member *member)
 {
-	return (member->roles & ROLE_EDGE) && member_is_known_live(member) && !member->draining;
+	return member_is_known_live(member) && !member->draining;
 }
 
-static bool has_fresh_replacement(const struct view *view, const char *name)
+static struct service_freshness *freshness_find(struct service_freshness *table,
+						const char *service)
 {
-	uint64_t tried_hash = 0;
+	struct service_freshness *freshness;
+
+	TABLE_FIND(table, span_str(service), freshness);
+	return freshness;
+}
+
+/* NULL: out of memory. */
+static struct service_freshness *freshness_get(struct service_freshness **table,
+					       const char *service)
+{
+	struct service_freshness *freshness = freshness_find(*table, service);
+
+	if (freshness)
+		return freshness;
+	freshness = calloc(1, sizeof(*freshness));
+	if (freshness && !TABLE_ADD(*table, span_str(service), freshness))
+		free(TAKE(freshness));
+	return freshness;
+}
+
+/* Consecutive edges with equal service reports, which are counted together. */
+struct edge_run {
+	const struct view_member *first;
+	size_t n_edges, n_fresh;
+};
+
+static void count_fresh_services(struct service_freshness **table, const struct edge_run *run)
+{
+	for (size_t i = 0; run->first && i < run->first->n_services; i++) {
+		const struct view_service *service = &run->first->services[i];
+		struct service_freshness *freshness =
+			service_is_working(service) ? freshness_get(table, service->name) : NULL;
+
+		if (!freshness)
+			continue;
+		freshness->n_edges += run->n_edges;
+		freshness->n_fresh += run->n_fresh;
+	}
+}
+
+static void count_fresh_edges(struct service_freshness **table, const struct view *view)
+{
+	struct edge_run run = { 0 };
 
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *edge = &view->members[i];
 
-		if (!edge_takes_clients(edge) || edge->staleness != REPORT_FRESH ||
-		    (tried_hash && edge->services_hash == tried_hash))
+		if (!edge_takes_clients(edge))
 			continue;
-		const struct view_service *service = view_service_by_name(edge, name);
-		if (service && service_is_working(service))
-			return true;
-		tried_hash = edge->services_hash;
+		if (!run.first || !edge->services_hash ||
+		    edge->services_hash != run.first->services_hash) {
+			count_fresh_services(table, &run);
+			run = (struct edge_run){ .first = edge };
+		}
+		run.n_edges++;
+		run.n_fresh += edge->staleness == REPORT_FRESH;
 	}
-	return false;
+	count_fresh_services(table, &run);
 }
 
-static void mark_stale_services(struct view *view)
+static void mark_stale_services(struct service_freshness *table, struct view_member *edge)
 {
-	size_t n_edges = 0, n_fresh = 0;
+	for (size_t i = 0; i < edge->n_services; i++) {
+		struct view_service *service = &edge->services[i];
+		const struct service_freshness *freshness = freshness_find(table, service->name);
 
-	for (size_t i = 0; i < view->n_members; i++) {
-		bool counts = edge_takes_clients(&view->members[i]);
-
-		n_edges += counts;
-		n_fresh += counts && view->members[i].staleness == REPORT_FRESH;
-	}
-	for (size_t i = 0; n_fresh * MAX_EDGES_PER_FRESH >= n_edges && i < view->n_members; i++) {
-		struct view_member *edge = &view->members[i];
-
-		if (!member_is_stale(edge) || !view_own_services(view, edge))
+		if (!freshness || !service_is_working(service) ||
+		    freshness->n_fresh * MAX_EDGES_PER_FRESH < freshness->n_edges)
 			continue;
-		for (size_t k = 0; k < edge->n_services; k++) {
-			struct view_service *at = &edge->services[k];
+		service->health = HEALTH_DOWN;
+		service->is_stale = true;
+	}
+}
 
-			if (service_is_working(at) && has_fresh_replacement(view, at->name)) {
-				at->health = HEALTH_DOWN;
-				at->is_stale = true;
-			}
-		}
+static void mark_all_stale_services(struct view *view)
+{
+	struct service_freshness *table = NULL, *freshness, *next;
+
+	count_fresh_edges(&table, view);
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (member_is_stale(&view->members[i]) &&
+		    view_own_services(view, &view->members[i]))
+			mark_stale_services(table, &view->members[i]);
+	}
+	TABLE_FOREACH (table, freshness, next) {
+		TABLE_DELETE(table, freshness);
+		free(freshness);
 	}
 }
 
@@ -114,6 +170,6 @@ bool stale_apply(struct view *view)
 		member->records[RECORD_RESCUE_ROUTES] = SPAN_NONE;
 	}
 	if (any)
-		mark_stale_services(view);
+		mark_all_stale_services(view);
 	return any;
 }

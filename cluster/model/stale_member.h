@@ -18,7 +18,7 @@ struct stale_watch {
  * as a whole sends none, and so misses none. `self` is this member in the latest view, or NULL. */
 void stale_watch_step(struct stale_watch *watch, bool is_answered, const struct view_member *self);
 
-/* Finishes a new view. A service of a stale edge is marked down if a fresh edge serves it, and at
- * least a third of all edges are fresh. Records that a stalled thread no longer updates are
- * removed. Returns whether any member is stale. */
+/* Finishes a new view. A service of a stale edge is marked down if at least a third of the edges
+ * that serve it are fresh. Records that a stalled thread no longer updates are removed. Returns
+ * whether any member is stale. */
 bool stale_apply(struct view *view);

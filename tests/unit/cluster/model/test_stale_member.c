@@ -66,6 +66,9 @@ static void only_an_edge_that_serves_the_service_is_a_replacement(void **state)
 	(void)state;
 	view->members[0].services[0].health = HEALTH_DOWN;
 	expect_serving(view, "-+");
+	view = view_of("000222");
+	view->members[0].services[0].health = view->members[1].services[0].health = HEALTH_DOWN;
+	expect_serving(view, "--++++");
 	view = view_of("02");
 	view->members[0].draining = true;
 	expect_serving(view, "-+");
