@@ -131,11 +131,11 @@ struct failback_pace health_pace(const struct failback *failback, int64_t outage
 {
 	static const uint16_t steps[] = { 100, 250, 500, ALL_PERMILLE };
 	double penalty = fmax(1, failback_penalty(failback, conf->flap_half_life_ms, now));
+	int64_t slow_start_ms =
+		conf->has_slow_start ? conf->slow_start_ms : MIN(conf->slow_start_ms, outage_ms);
 
 	return (struct failback_pace){ (int64_t)((double)conf->return_after_ms * penalty * penalty),
-				       MIN(conf->slow_start_ms, outage_ms) /
-					       (int64_t)(ARRAY_LEN(steps) - 1),
-				       steps };
+				       slow_start_ms / (int64_t)(ARRAY_LEN(steps) - 1), steps };
 }
 
 /* Draining adds no flap penalty. */
