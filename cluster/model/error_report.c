@@ -55,6 +55,8 @@ void error_counts_add_group(struct error_counts *counts, struct error_group grou
 {
 	struct error_group *least = &counts->groups[error_slots_begin(group.key)];
 
+	if (!group.key)
+		return;
 	for (size_t i = error_slots_begin(group.key); i < error_slots_end(group.key); i++) {
 		struct error_group *slot = &counts->groups[i];
 
@@ -88,10 +90,8 @@ void error_counts_add(struct error_counts *counts, const struct error_counts *mo
 	add_error_ratio(&sum.ignored, more->ignored);
 	sum.n_slow += more->n_slow;
 	sum.n_refused += more->n_refused;
-	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++) {
-		if (more->groups[i].key)
-			error_counts_add_group(&sum, more->groups[i]);
-	}
+	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++)
+		error_counts_add_group(&sum, more->groups[i]);
 	sum.networks |= more->networks;
 	sum.failed_networks |= more->failed_networks;
 	if (error_counts_valid(&sum))
@@ -177,6 +177,12 @@ static void merge_edge_rows(struct error_report *report, uint32_t service, size_
 	}
 }
 
+/* Rows without failures come last. They are the first to give way. */
+static bool ends_with_witness(const struct error_report *report)
+{
+	return report->n_rows && !report->rows[report->n_rows - 1].all.failures;
+}
+
 /* False: no service has two rows. */
 static bool merge_any_rows(struct error_report *report)
 {
@@ -195,7 +201,7 @@ static bool merge_any_rows(struct error_report *report)
 
 void error_report_shrink(struct error_report *report)
 {
-	for (size_t i = report->n_rows; i-- > 0 && report->rows[i].all.failures;) {
+	for (size_t i = report->n_rows; !ends_with_witness(report) && i-- > 0;) {
 		struct error_group *groups = report->rows[i].groups;
 
 		if (groups[0].key || groups[ERROR_MAX_KINDS].key) {
@@ -204,7 +210,7 @@ void error_report_shrink(struct error_report *report)
 			return;
 		}
 	}
-	if (report->n_rows && !merge_any_rows(report))
+	if (ends_with_witness(report) || (report->n_rows && !merge_any_rows(report)))
 		note_dropped_row(report, report->rows[--report->n_rows].all.failures);
 }
 
@@ -220,7 +226,8 @@ void error_report_add_row(struct error_report *report, const struct error_counts
 {
 	struct error_counts row = *counts;
 
-	if (report->n_rows == ERROR_MAX_SERVICES && !merge_any_rows(report)) {
+	if (report->n_rows == ERROR_MAX_SERVICES && row.all.failures &&
+	    !ends_with_witness(report) && !merge_any_rows(report)) {
 		error_report_set_edge(report, 0); /* there is room for one row per service */
 		row.edge = 0;
 	}

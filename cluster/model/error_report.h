@@ -92,8 +92,8 @@ bool error_counts_ask(const struct error_counts *counts);
 
 /* Adds to the row of the same service and edge. A full report shrinks. */
 void error_report_add_row(struct error_report *report, const struct error_counts *counts);
-/* Frees some space. It first drops the groups of one row, then merges the rows of two edges, and
- * lastly drops the service with the fewest failures. */
+/* Frees some space. In order of preference, it drops a row without failures, drops the groups of
+ * one row, merges the rows of two edges, or drops the service with the fewest failures. */
 void error_report_shrink(struct error_report *report);
 void error_report_add(struct error_report *report, const struct error_report *more);
 /* Marks the rows with failures as those of one edge, so that a sum keeps them apart. */

@@ -65,8 +65,10 @@ unsigned grpc_http_status(const struct http_head *head)
 
 unsigned grpc_effective_status(const struct http_head *response)
 {
-	return response->status == 200 && http_head_is_grpc(response) ? grpc_http_status(response)
-								      : response->status;
+	bool is_grpc = response->status == 200 && http_head_is_grpc(response);
+	unsigned status = is_grpc ? grpc_http_status(response) : 0;
+
+	return status >= 500 ? status : response->status;
 }
 
 /* Percent-encodes '%' and unprintable bytes. */

@@ -11,8 +11,8 @@
 unsigned grpc_code(unsigned http_status);
 /* The HTTP equivalent of the grpc-status in a head or in trailers; 200 if there is none. */
 unsigned grpc_http_status(const struct http_head *head);
-/* Returns the HTTP status by which to rate an origin: the equivalent of a trailers-only gRPC
- * response, otherwise the response's own status. */
+/* Returns the HTTP status by which to rate an origin: the equivalent of a trailers-only gRPC server
+ * error, otherwise the response's own status. */
 unsigned grpc_effective_status(const struct http_head *response);
 /* Adds Content-Type, grpc-status and grpc-message to a 200 head. Errors: -ENOBUFS. */
 int grpc_refuse(struct http_head *head, unsigned http_status, const char *message);

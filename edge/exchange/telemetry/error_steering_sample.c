@@ -79,6 +79,13 @@ static enum outcome_result result_of_status(unsigned status)
 	return status >= 400 ? OUTCOME_REFUSED : OUTCOME_ANSWERED;
 }
 
+static enum outcome_result result_of_grpc_status(const struct http_head *head)
+{
+	enum outcome_result result = result_of_status(grpc_http_status(head));
+
+	return result == OUTCOME_ERROR ? OUTCOME_BROKEN : result;
+}
+
 /* A request that began before a reload says nothing about the new configuration. */
 static void send_outcome_sample(const struct exchange *x, struct outcome_sample sample)
 {
@@ -128,15 +135,18 @@ static bool outcome_is_waiting(const struct exchange *x)
 	return !x->head_sent || !x->response_bytes;
 }
 
+/* A body without a length may be a stream, so a pause in it is not for steering. */
 static void record_stall(struct exchange *x)
 {
 	struct outcome_sample sample = x->outcome->sample;
 
+	if (x->outcome->body == BODY_STREAM)
+		record_answer(x, x->outcome->header_ms);
 	if (sample.stalled_ms)
 		return;
 	sample.result = OUTCOME_STALLED;
 	sample.took_ms = x->outcome->sample.stalled_ms = (uint32_t)outcome_waited_ms(x);
-	sample.is_unsteered = x->outcome->is_recorded; /* without a length, it may be a stream */
+	sample.is_unsteered = x->outcome->is_recorded;
 	send_outcome_sample(x, sample);
 }
 
@@ -311,12 +321,11 @@ void outcome_on_client_close(struct exchange *x)
 		return;
 	x->outcome->client_closed = true;
 	bool is_paused = check_body_pause(x) > 0;
-	if (is_paused && x->outcome->body == BODY_STREAM) {
-		record_answer(x, x->outcome->header_ms);
-		record_stall(x);
-	} else if (is_paused ||
-		   (outcome_is_waiting(x) && x->outcome->body != BODY_STREAM && may_stall(x) &&
-		    outcome_waited_ms(x) >= overdue_after_ms(outcome_peak_ms(x)))) {
+	if (x->outcome->body == BODY_STREAM) {
+		if (is_paused)
+			record_stall(x);
+	} else if (is_paused || (outcome_is_waiting(x) && may_stall(x) &&
+				 outcome_waited_ms(x) >= overdue_after_ms(outcome_peak_ms(x)))) {
 		record_outcome(x, OUTCOME_ABANDONED, outcome_waited_ms(x));
 	}
 }
@@ -326,10 +335,9 @@ static enum outcome_result result_of_head(const struct exchange *x, const struct
 {
 	if (x->is_local && x->reason != REASON_DONE)
 		return result_of_status(reason_status(x->reason));
-	enum outcome_result result =
-		result_of_status(x->is_head_only ? grpc_effective_status(head) : head->status);
-
-	return result == OUTCOME_ERROR && head->status < 500 ? OUTCOME_BROKEN : result;
+	if (x->is_head_only && head->status == 200 && http_head_is_grpc(head))
+		return result_of_grpc_status(head);
+	return result_of_status(head->status);
 }
 
 /* Steering gets the responses that the edge has served or failed by itself. A configured response
@@ -379,11 +387,8 @@ int outcome_on_head(struct exchange *x, const struct http_head *head)
 
 void outcome_on_trailers(struct exchange *x, const struct http_head *trailers)
 {
-	if (!x->outcome || !x->outcome->is_grpc)
-		return;
-	enum outcome_result result = result_of_status(grpc_http_status(trailers));
-
-	x->outcome->sample.result = result == OUTCOME_ERROR ? OUTCOME_BROKEN : result;
+	if (x->outcome && x->outcome->is_grpc)
+		x->outcome->sample.result = result_of_grpc_status(trailers);
 }
 
 void outcome_on_finish(struct exchange *x)
@@ -398,8 +403,8 @@ void outcome_on_finish(struct exchange *x)
 		record_outcome(x, OUTCOME_BROKEN, 0);
 	else if (outcome->body == BODY_STREAM)
 		record_answer(x, outcome->header_ms);
-	else if (outcome->body && !outcome_is_waiting(x)) /* any stall was in the body */
-		record_answer(x, outcome->sample.stalled_ms ? outcome_waited_ms(x)
+	else if (outcome->body && (x->response_bytes || x->reason == REASON_DONE))
+		record_answer(x, outcome->sample.stalled_ms ? outcome_waited_ms(x) /* in the body */
 							    : outcome->header_ms);
 	if (outcome->is_download && x->reason == REASON_DONE &&
 	    outcome->sample.result != OUTCOME_ABANDONED)

@@ -23,13 +23,17 @@ static void answer_without_a_body_says_how_the_origin_is(void **state)
 	static const struct {
 		unsigned status;
 		const char *type, *code;
-		unsigned meant;
+		unsigned meant, of_code;
 	} rows[] = {
-		{ 200, "application/grpc", "14", 503 }, { 200, "application/grpc", "0", 200 },
-		{ 200, "application/grpc", "13", 500 }, { 200, "application/grpc", "4", 504 },
-		{ 200, "application/grpc", "5", 200 },  { 200, "application/grpc", "x", 200 },
-		{ 502, "application/grpc", "0", 502 },  { 200, "text/plain", "14", 200 },
-		{ 404, "text/plain", "14", 404 },
+		{ 200, "application/grpc", "14", 503, 503 },
+		{ 200, "application/grpc", "0", 200, 200 },
+		{ 200, "application/grpc", "13", 500, 500 },
+		{ 200, "application/grpc", "4", 504, 504 },
+		{ 200, "application/grpc", "5", 200, 400 },
+		{ 200, "application/grpc", "x", 200, 200 },
+		{ 502, "application/grpc", "0", 502, 200 },
+		{ 200, "text/plain", "14", 200, 503 },
+		{ 404, "text/plain", "14", 404, 503 },
 	};
 
 	(void)state;
@@ -45,6 +49,7 @@ static void answer_without_a_body_says_how_the_origin_is(void **state)
 			http_head_add_other(&head, SPAN_LIT("grpc-status"), span_str(rows[i].code)),
 			0);
 		assert_int_equal(grpc_effective_status(&head), rows[i].meant);
+		assert_int_equal(grpc_http_status(&head), rows[i].of_code);
 		arena_fini(&arena);
 	}
 }
