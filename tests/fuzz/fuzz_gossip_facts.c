@@ -60,6 +60,33 @@ static void fuzz_roster(struct pb_decoder *door, struct span bytes)
 	arena_fini(&arena);
 }
 
+static void check_error_report(const struct error_report *report)
+{
+	MUST(report->n_rows <= ERROR_MAX_SERVICES);
+	for (size_t i = 0; i < report->n_rows; i++) {
+		MUST(error_counts_valid(&report->rows[i]));
+		MUST(i == 0 || report->rows[i].all.failures <= report->rows[i - 1].all.failures);
+	}
+}
+
+/* A region's first reporter adds up such facts, and sends the sum in one datagram. */
+static void fuzz_load(struct pb_decoder *door, struct span bytes)
+{
+	uint8_t packed[FACT_MAX_BYTES];
+	struct load_fact load, sum;
+
+	if (!fact_unpack_load(door, bytes, &load))
+		return;
+	check_error_report(&load.errors);
+	sum = load;
+	error_report_set_edge(&sum.errors, 1);
+	error_report_add(&sum.errors, &load.errors);
+	size_t len = fact_pack_load_within(&sum, SWIM_MAX_DATAGRAM_BYTES, packed);
+	MUST(len <= SWIM_MAX_DATAGRAM_BYTES);
+	MUST(fact_unpack_load(door, span_of(packed, len), &sum));
+	check_error_report(&sum.errors);
+}
+
 static void check_keyring(const struct keyring *keyring)
 {
 	MUST(keyring->n_secrets > 0 && keyring->n_secrets <= KEYRING_MAX_SECRETS);
@@ -103,7 +130,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct span bytes = span_of(data, size);
 	struct evictions evictions;
 	struct node_fact node;
-	struct load_fact load;
 	struct pb_decoder door;
 	bool draining;
 
@@ -118,7 +144,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_services(&door, bytes);
 	fuzz_service_pages(&door, bytes);
 	fuzz_roster(&door, bytes);
-	(void)fact_unpack_load(&door, bytes, &load);
+	fuzz_load(&door, bytes);
 	(void)fact_unpack_drain(&door, bytes, &draining, &(enum staleness){ REPORT_FRESH });
 	fuzz_keyring(&door, bytes);
 	fuzz_keyring_file(bytes);

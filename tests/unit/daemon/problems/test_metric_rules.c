@@ -25,7 +25,7 @@ struct rig {
 
 static struct rig rig_of(const struct metric_def *defs, size_t n, const char *kind)
 {
-	struct rig rig = { metric_rules_new(NULL, NULL), .kind = kind };
+	struct rig rig = { metric_rules_new(), .kind = kind };
 
 	assert_int_equal(metric_block_new(defs, n, NULL, &rig.block), 0);
 	return rig;
@@ -52,8 +52,8 @@ static int severity_after(struct rig *rig, int64_t seconds)
 }
 
 static const struct metric_def responses[] = {
-	{ "meridian_edge_responses_total{class=\"2xx\"}", METRIC_COUNTER, "" },
-	{ "meridian_edge_responses_total{class=\"5xx\"}", METRIC_COUNTER, "" },
+	{ "meridian_gtm_answers_total{rcode=\"NOERROR\"}", METRIC_COUNTER, "" },
+	{ "meridian_gtm_answers_total{rcode=\"SERVFAIL\"}", METRIC_COUNTER, "" },
 };
 
 static int serve(struct rig *rig, int seconds, uint64_t good_rps, uint64_t bad_rps)
@@ -68,22 +68,22 @@ static int serve(struct rig *rig, int seconds, uint64_t good_rps, uint64_t bad_r
 	return severity;
 }
 
-static void a_busy_service_is_judged_by_its_last_seconds(void **state)
+static void a_busy_daemon_is_judged_by_its_last_seconds(void **state)
 {
-	CLEANUP(rig_fini) struct rig rig = rig_of(responses, 2, "errors");
+	CLEANUP(rig_fini) struct rig rig = rig_of(responses, 2, "dns_errors");
 
 	(void)state;
-	assert_int_equal(serve(&rig, 600, 980, 20), NONE);
-	assert_int_equal(serve(&rig, 6, 900, 100), PROBLEM_CRITICAL);
+	assert_int_equal(serve(&rig, 600, 996, 4), NONE);
+	assert_int_equal(serve(&rig, 6, 980, 20), PROBLEM_CRITICAL);
 	assert_int_equal(serve(&rig, 60, 0, 1000), PROBLEM_CRITICAL);
-	assert_int_equal(serve(&rig, 40, 980, 20), NONE);
+	assert_int_equal(serve(&rig, 60, 996, 4), NONE);
 	assert_int_equal(serve(&rig, 2, 0, 1000), PROBLEM_CRITICAL);
 	assert_int_equal(serve(&rig, 31, 0, 0), NONE);
 }
 
 static void one_failing_request_a_minute_is_never_ok(void **state)
 {
-	CLEANUP(rig_fini) struct rig rig = rig_of(responses, 2, "errors");
+	CLEANUP(rig_fini) struct rig rig = rig_of(responses, 2, "dns_errors");
 
 	(void)state;
 	for (int i = 0; i < 1200; i++)
@@ -150,7 +150,7 @@ static void fills_that_a_rollout_declines_are_no_problem(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_busy_service_is_judged_by_its_last_seconds),
+		cmocka_unit_test(a_busy_daemon_is_judged_by_its_last_seconds),
 		cmocka_unit_test(one_failing_request_a_minute_is_never_ok),
 		cmocka_unit_test(the_metric_of_each_alert_raises_its_kind),
 		cmocka_unit_test(fills_that_a_rollout_declines_are_no_problem),

@@ -164,13 +164,11 @@ static void errors_move_all_clients_and_none_returns_on_trial(void **state)
 
 	for (uint32_t failing_pct = 15; failing_pct <= 100; failing_pct += 85) {
 		BRIDGE b = bridge_new(TOP, TWO);
-		struct error_sample samples[300];
 
-		for (uint32_t i = 0; i < ARRAY_LEN(samples); i++)
-			samples[i] = (struct error_sample){ i * 2654435761U, 1 + i, 1 + i,
-							    .failed = i % 100 < failing_pct };
-		report.rows[0] = error_counts_of(samples, ARRAY_LEN(samples));
-		report.rows[0].service = error_service_key("web");
+		report.rows[0] = (struct error_counts){ .service = error_service_key("web"),
+							.all = { 300, 3 * failing_pct },
+							.networks = UINT64_MAX,
+							.failed_networks = UINT64_MAX };
 		report.rows[0].load_rps = b->edges[DUBLIN].load_rps[WEB] = 100;
 		b->edges[DUBLIN].errors = b->edges[PARIS].errors = &clean;
 		pass(b, 10);
