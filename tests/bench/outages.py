@@ -6,7 +6,8 @@ tests/e2e/run_isolated.
     tests/bench/outages.py --bin build/release/bin                     all scenarios
     tests/bench/outages.py --bin build/release/bin --seconds 90 mtu 'slow-*'
 
-The origin scenarios share one cluster. Every other scenario gets its own, in its own network namespace.
+The origin scenarios share one cluster, and the request scenarios another. Every other scenario, and one that restarts
+edges, gets its own, in its own network namespace.
 A request is bad if it fails or takes over 2.5 s. Its time is when it was sent, counted from the start of the fault."""
 import argparse
 import collections
@@ -25,12 +26,14 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import program
 from error_site import EU
 from outage_faults import EDGE, stuck_worker
-from outage_scenarios import OBSERVERS, ORIGIN_SCENARIOS, SCENARIOS, Run, count_swings, share, wait
+from outage_scenarios import OBSERVERS, ORIGIN_SCENARIOS, REQUEST_SCENARIOS, SCENARIOS, SERVICE_SCENARIOS, Run
+from outage_scenarios import count_swings, share, wait, without_rescue
 from outage_site import Request, running_site
 
 SLOW_S = 2.5
 POLL_S = 5
 OUTAGE_BEFORE_RECOVERY_S = 15
+OUTAGE_BEFORE_DISRUPTION_S = 25
 
 
 def is_bad(request: Request) -> bool:
@@ -56,10 +59,16 @@ def figures(run: Run) -> list[str]:
             f"all users, served: {row(everyone, lambda r: r.served).partition(';')[0]}; swings: {count_swings(everyone)}"]
 
 
+def verdict(problems: list[str]) -> str:
+    if any(problem.startswith("critical") for problem in problems):
+        return "critical"
+    return "not OK" if problems else "OK"
+
+
 def observe(run: Run) -> dict[str, tuple[str, list[str]]]:
     """The state of each subject, and its details."""
     problems = {member: run.problems(member) for member in OBSERVERS}
-    states = {f"status at {member}": ("not OK" if found else "OK", found) for member, found in problems.items()}
+    states = {f"status at {member}": (verdict(found), found) for member, found in problems.items()}
     states["h3"] = "offered" if any(run.offers_h3()) else "withdrawn", []
     if run.scenario.fault is stuck_worker:
         states["liveness"] = str(run.liveness()), []
@@ -72,13 +81,17 @@ def measure(run: Run, before: dict[str, tuple[str, list[str]]], seconds: float) 
         if run.scenario.recovery:
             time.sleep(OUTAGE_BEFORE_RECOVERY_S)
             run.repair()
+        if run.scenario.disruption:
+            time.sleep(OUTAGE_BEFORE_DISRUPTION_S)
+            run.disrupt()
         samples, end = [("before", before)], time.monotonic() + seconds
         while (left_s := end - time.monotonic()) > 0:
             time.sleep(min(POLL_S - time.monotonic() % POLL_S, left_s))  # in step, so that runs share one `status`
             samples.append((f"at {time.monotonic() - run.began:.0f} s", observe(run)))
         run.stop_users()
         wait(lambda: all(r.outcome for r in run.requests()), "the requests end")
-        lines = ["times count from the recovery"] * bool(run.scenario.recovery) + figures(run)
+        lines = ["times count from the recovery"] * bool(run.scenario.recovery)
+        lines += ["times count from the disruption"] * bool(run.scenario.disruption) + figures(run)
     for subject in before:
         changes, previous, details = [], "", before[subject][1]
         for when, sample in samples:
@@ -94,10 +107,10 @@ def measure_cluster(names: list[str], args: argparse.Namespace) -> str:
     program.BIN = args.bin.absolute()
     with contextlib.ExitStack() as stack:
         directory = tempfile.mkdtemp(prefix="outage-") if args.keep else stack.enter_context(tempfile.TemporaryDirectory())
-        services = names if names[0] in ORIGIN_SCENARIOS else ["web"]
+        services = names if names[0] in SERVICE_SCENARIOS else ["web"]
         first = SCENARIOS[names[0]]
-        site = stack.enter_context(
-            running_site(pathlib.Path(directory), services, workers=first.workers, max_files=first.max_files, check_timeout="2s"))
+        site = stack.enter_context(running_site(pathlib.Path(directory), services, workers=first.workers, max_files=first.max_files,
+                                                check_timeout="2s", without_rescue=without_rescue(names)))
         runs = [stack.enter_context(Run(site, name)) for name in names]
         time.sleep(args.warm_up)
         with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
@@ -120,8 +133,9 @@ def main() -> int:
         if not fnmatch.filter(SCENARIOS, pattern):
             parser.error(f"no scenario matches {pattern}; --help lists them")
     names = [name for name in SCENARIOS if any(fnmatch.fnmatch(name, pattern) for pattern in args.scenarios)]
-    shared = [name for name in names if name in ORIGIN_SCENARIOS]
-    groups = [[name] for name in names if name not in shared] + [shared] * bool(shared)
+    shared = [[name for name in names if name in scenarios and not scenarios[name].disruption]
+              for scenarios in (ORIGIN_SCENARIOS, REQUEST_SCENARIOS)]
+    groups = [[name] for name in names if not any(name in group for group in shared)] + [group for group in shared if group]
     with concurrent.futures.ProcessPoolExecutor(min(args.jobs, len(groups))) as pool:
         futures = [pool.submit(measure_cluster, group, args) for group in groups]
         for group, future in zip(groups, futures):

@@ -7,18 +7,26 @@ import os
 import pathlib
 import resource
 import socket
+import string
 import subprocess
 import time
 
 from cluster import PLACES
-from error_site import AP, EU, US, RateLimit, host_of
+from error_site import AP, EU, US, RateLimit, hang, host_of
 from origin import Peer, plain
-from outage_site import MAX_CONNECTIONS, N_NETWORKS, PAGE, PATHS, Clients
+from outage_site import MAX_CONNECTIONS, N_NETWORKS, PAGE, PATHS, RPS, Clients
 from stall import LIBC, PTRACE_DETACH, _stop_if_idle
 from wait import until
 
 EDGE, OTHER_EDGE = f"{EU}-1", f"{EU}-2"  # a fault of one edge is at the first
 ERROR = plain("failed\n", "500 Internal Server Error")
+NOT_FOUND = plain("missing\n", "404 Not Found")
+
+
+def grpc_answer(status: int) -> bytes:
+    """An empty message, and the status in the trailers."""
+    return (b"HTTP/1.1 200 OK\r\nContent-Type: application/grpc\r\nTransfer-Encoding: chunked\r\n\r\n"
+            b"5\r\n\0\0\0\0\0\r\n0\r\ngrpc-status: %d\r\n\r\n" % status)
 
 
 @contextlib.contextmanager
@@ -130,6 +138,27 @@ def slow_origins(run, places=(EU,), delays_s=(3, 4.5, 3.5, 5, 4, 3.2, 4.8), ramp
     return answering(run, answer, places)
 
 
+def deployment(run, seconds: float = 3):
+    ends_at = time.monotonic() + seconds
+
+    def answer(seen, peer) -> None:
+        peer.sock.sendall(plain("starting\n", "503 Service Unavailable") if time.monotonic() < ends_at else PAGE)
+    return answering(run, answer)
+
+
+def load_shedding(run, share: float):
+    return answering(run, RateLimit(RPS * (1 - share)))
+
+
+def restart_edges(run) -> None:
+    """One edge of eu-west stops by SIGTERM, and the other by SIGKILL."""
+    stopped, killed = run.site.edges[EDGE], run.site.edges[OTHER_EDGE]
+    stopped.shut_down()
+    killed.kill()
+    stopped.start()
+    killed.start()
+
+
 @contextlib.contextmanager
 def stopped_origins(run, places=(EU,)):
     with contextlib.ExitStack() as stack:
@@ -147,6 +176,29 @@ def crawler(run):
             run.site, run.service, networks=range(N_NETWORKS, N_NETWORKS + 6), paths=paths, keep_alive=True) as clients:
         yield
     assert any(request.outcome == "500" for request in clients.requests)
+
+
+@contextlib.contextmanager
+def scanner(run):
+    """Two more networks near eu-west request URLs that no user does. Every region answers 404 or 500."""
+    paths = [f"/{first}{second}.php" for first in string.ascii_lowercase[:13] for second in "vwxyz"]
+    with answering(run, NOT_FOUND, PLACES, paths), answering(run, ERROR, PLACES, paths[::2]), Clients(
+            run.site, run.service, networks=range(N_NETWORKS, N_NETWORKS + 2), paths=paths, keep_alive=True) as clients:
+        yield
+    assert {"404", "500"} <= {request.outcome for request in clients.requests}
+
+
+@contextlib.contextmanager
+def long_polls(run):
+    """Users near eu-west also poll. Half of the polls find an event waiting, and their clients end the others."""
+    has_event = itertools.cycle((True, False))
+
+    def answer(seen, peer) -> None:
+        peer.sock.sendall(PAGE) if next(has_event) else hang(seen, peer)
+    with answering(run, answer, PLACES, ["/poll"]), Clients(
+            run.site, run.service, rps=RPS * 2 / 3, paths=["/poll"], keep_alive=True) as clients:
+        yield
+    assert {"200", "TimeoutError"} <= {request.outcome for request in clients.requests}
 
 
 @contextlib.contextmanager

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Outages, and what users must get during each. test_outage_*.py check them, and tests/bench/outages.py times them.
+"""Outages, and what users must get during each. test_outage_*.py and error_steering/test_comparison.py check them, and
+tests/bench/outages.py times them.
 
 Checks count time in rounds of requests, so a slow machine only makes them take longer."""
 import collections
@@ -15,7 +16,7 @@ import outage_faults as faults
 from cluster import PLACES, ROOT
 from error_site import AP, EU, US
 from outage_faults import EDGE, ERROR, OTHER_EDGE
-from outage_site import N_NETWORKS, ROUND_S, RPS, Clients, Request, Site
+from outage_site import N_NETWORKS, PAGE, PATHS, ROUND_S, RPS, Clients, Request, Site
 from wait import until
 
 OBSERVERS = ("gtm-1", f"{US}-1")  # the members whose `status` is checked
@@ -34,6 +35,11 @@ class Scenario:
     other_rps: int = 2  # from each of the other two regions
     from_start: bool = False  # the fault precedes the first request
     recovery: Callable | None = None  # the check after the repair, if the scenario is about that
+    paths: tuple[str, ...] = PATHS  # requested in turn
+    eu_paths: tuple[str, ...] | None = None  # if the users near eu-west request others
+    page: bytes = PAGE  # the origins' usual answer
+    rescue: bool = True
+    disruption: Callable | None = None  # happens during the fault, to every service; `check` must then pass again
 
 
 class Run(contextlib.ExitStack):
@@ -42,10 +48,13 @@ class Run(contextlib.ExitStack):
     def __init__(self, site: Site, name: str):
         super().__init__()
         self.site, self.scenario = site, SCENARIOS[name]
-        self.service = name if name in ORIGIN_SCENARIOS else "web"
+        self.service = name if name in SERVICE_SCENARIOS else "web"
         rates = {EU: RPS, US: self.scenario.other_rps, AP: self.scenario.other_rps}
-        self.users = [Clients(site, self.service, home, range(int(rps * ROUND_S)), rps, keep_alive=name in ORIGIN_SCENARIOS)
-                      for home, rps in rates.items()]
+        paths = dict.fromkeys(PLACES, self.scenario.paths) | {EU: self.scenario.eu_paths or self.scenario.paths}
+        self.users = [Clients(site, self.service, home, range(int(rps * ROUND_S)), rps, paths[home],
+                              keep_alive=name in SERVICE_SCENARIOS) for home, rps in rates.items()]
+        for origin in self.origins(PLACES):
+            origin.answers.update(dict.fromkeys(paths[EU] + paths[US], self.scenario.page))
         self.began = 0.0
         self._fault = contextlib.ExitStack()
 
@@ -69,6 +78,10 @@ class Run(contextlib.ExitStack):
         self._fault.close()
         self.began = time.monotonic()
 
+    def disrupt(self) -> None:
+        self.scenario.disruption(self)
+        self.began = time.monotonic()
+
     def stop_users(self) -> None:
         for clients in self.users:
             clients.stop()
@@ -77,7 +90,7 @@ class Run(contextlib.ExitStack):
         return [self.site.origins[f"{edge}/{self.service}"] for edge in self.site.edges_in(places)]
 
     def requests(self, homes=PLACES) -> list[Request]:
-        """Those sent since the fault, or since the repair."""
+        """Those sent since the fault, the disruption or the repair."""
         return [r for clients in self.users if clients.home in homes for r in clients.requests if r.sent_at >= self.began]
 
     def next_rounds(self, n: int) -> list[Request]:
@@ -98,6 +111,9 @@ class Run(contextlib.ExitStack):
             assert "+" * n in marks, tally(requests[-n:])
             return True
         wait(is_served, f"{', '.join(by)} serve {n} requests in a row")
+
+    def wait_until_home(self) -> None:
+        wait(lambda: not any(r.moved for r in self.next_rounds(1)), "all users are in their own region")
 
     def problems(self, member: str) -> list[str]:
         """Among several services, only the problems that name this one."""
@@ -175,6 +191,12 @@ def assert_nobody_moved(run: Run, homes=PLACES) -> None:
     assert not (moved := tally(r for r in run.requests(homes) if r.moved)), f"users left their region: {moved}"
 
 
+def assert_few_moved(run: Run) -> None:
+    """A trial may move some users of eu-west for a while."""
+    assert share(run.requests([EU]), lambda r: r.moved) <= 0.15, tally(run.requests([EU]))
+    assert_nobody_moved(run, [US, AP])
+
+
 def only_the_edge_leaves(run: Run) -> None:
     run.wait_until_served([OTHER_EDGE])
     assert_nobody_moved(run)
@@ -215,6 +237,46 @@ def load_is_stable(run: Run) -> None:
     requests = run.next_rounds(10)
     swings, served = count_swings(requests), share(requests, lambda r: r.served)
     assert swings <= 1 and served >= 0.70, f"{swings} swings, {served:.0%} served: {tally(requests)}"
+
+
+def few_users_move(run: Run) -> None:
+    """A trial shows that the pages fail in other regions too. It sends no request twice."""
+    wait(lambda: any(origin.requests(path) for origin in run.origins([US, AP]) for path in LOCAL_PATHS), "a trial begins")
+    run.next_rounds(6)
+    run.wait_until_home()
+    assert_few_moved(run)
+    serials = collections.Counter(seen.header("Serial") for origin in run.origins(PLACES) for seen in list(origin.seen))
+    assert not [serial for serial, n in serials.items() if serial and n > 1], "requests reached two origins"
+
+
+def users_are_soon_home(run: Run) -> None:
+    """A busy machine may stretch the failures until they move users. These then return within a minute or two."""
+    assert any(r.outcome == "503" for r in run.requests() + run.next_rounds(4))
+    run.wait_until_served([EU])
+    assert_nobody_moved(run, [US, AP])
+
+
+def some_users_leave(run: Run) -> None:
+    wait(lambda: any(r.moved for r in run.requests([EU])), "users move")
+    run.wait_until_served()
+    assert_nobody_moved(run, [US, AP])
+
+
+def slow_region_loses_its_users(run: Run) -> None:
+    wait(lambda: any(not r.moved and r.served and r.took_s >= 3 for r in run.requests([EU])), f"{EU} serves a user slowly")
+    users_leave(run)
+
+
+def nothing_is_critical(run: Run) -> None:
+    count = len(run.requests([EU])) + 8 * N_NETWORKS
+    critical: set[str] = set()
+
+    def has_watched() -> bool:
+        critical.update(problem for problem in run.problems(OBSERVERS[0]) if problem.startswith("critical"))
+        return len(run.requests([EU])) >= count
+    wait(has_watched, "8 rounds are sent")
+    assert not critical
+    assert_few_moved(run)
 
 
 def all_fail(run: Run) -> None:
@@ -269,11 +331,35 @@ ORIGIN_SCENARIOS = {
     "errors-everywhere": Scenario(partial(faults.answering, answer=ERROR, places=PLACES), all_suffer_and_nobody_moves, ANY),
     "slow-everywhere": Scenario(partial(faults.slow_origins, places=PLACES), all_suffer_and_nobody_moves, ANY),
 }
-SCENARIOS = EDGE_SCENARIOS | NETWORK_SCENARIOS | ORIGIN_SCENARIOS
+# Likewise. In these, it matters which requests fail, and whether the same ones do better elsewhere. The numbers of
+# paths and of networks are coprime, so that each network requests each path.
+LOCAL_PATHS = ("/de/start", "/fr/accueil", "/it/inizio", "/es/inicio")
+broken_path = partial(faults.answering, answer=ERROR, paths=["/order"])
+local_pages = partial(Scenario, partial(faults.answering, answer=ERROR, places=PLACES, paths=LOCAL_PATHS), few_users_move,
+                      eu_paths=(*PATHS, *LOCAL_PATHS[:2], *PATHS[1:], *LOCAL_PATHS[2:]))
+REQUEST_SCENARIOS = {
+    "path-30": Scenario(broken_path, users_leave, paths=("/order", "/", "/cart") * 4 + ("/news",)),
+    "path-90": Scenario(broken_path, users_leave, paths=("/order",) * 10 + ("/",)),
+    "grpc-trailers": Scenario(partial(faults.answering, answer=faults.grpc_answer(13)), users_leave, page=faults.grpc_answer(0)),
+    "all-404": Scenario(partial(faults.answering, answer=faults.NOT_FOUND), users_leave),
+    "local-pages": local_pages(),
+    "local-no-rescue": local_pages(rescue=False),
+    "deploy": Scenario(faults.deployment, users_are_soon_home, None),
+    "shed-fifth": Scenario(partial(faults.load_shedding, share=0.2), some_users_leave),
+    "long-polls": Scenario(faults.long_polls, nothing_is_critical, None),
+    "scanner": Scenario(faults.scanner, nothing_is_critical, None),
+    "slow-restart": Scenario(faults.slow_origins, slow_region_loses_its_users, disruption=faults.restart_edges),
+}
+SERVICE_SCENARIOS = ORIGIN_SCENARIOS | REQUEST_SCENARIOS
+SCENARIOS = EDGE_SCENARIOS | NETWORK_SCENARIOS | SERVICE_SCENARIOS
 
 
 def names_to_test(scenarios: dict[str, Scenario]) -> list[str]:
     return [name for name, scenario in scenarios.items() if scenario.tested]
+
+
+def without_rescue(names: list[str]) -> list[str]:
+    return [name for name in names if not SCENARIOS[name].rescue]
 
 
 def verify_and_repair(site: Site, name: str) -> None:

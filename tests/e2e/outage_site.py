@@ -6,6 +6,7 @@ import dataclasses
 import datetime
 import functools
 import itertools
+import json
 import re
 import resource
 import socket
@@ -40,7 +41,7 @@ class Site(Cluster):
     the default of 2 s, which Python origins exceed on a busy machine."""
 
     def __init__(self, folder, services: list[str], workers: int = 2, max_files: int = 0, immediate_failback: bool = False,
-                 check_timeout: str = "10s"):
+                 check_timeout: str = "10s", without_rescue=(), default_probe: bool = True):
         super().__init__(folder)
         self.services = services
         self._status: dict[str, tuple[float, str]] = {}
@@ -67,9 +68,13 @@ class Site(Cluster):
                 config["services"].append({"name": service, "hosts": [host_of(service)], "routes": [
                     {"path": {"prefix": "/upload"}, "proxy": {"pool": service, "buffer_request": "1KiB"}},
                     {"path": {"prefix": "/"}, "proxy": {"pool": service}}]})
+                if service in without_rescue:
+                    config["services"][-1]["rescue"] = False
         for gtm in self.gtms.values():
             if not immediate_failback:
                 del gtm.config["steering"]
+            if not default_probe:
+                gtm.config.setdefault("steering", {})["default_probe"] = False
             gtm.config["dns"]["zones"][0]["steer"] = [
                 {"name": host_of(service), "service": service, "ttl": "5s", "explore": False,
                  "https": {"alpn": ["h3", "h2"], "port": self.ports.https}} for service in services]
@@ -109,15 +114,13 @@ class Site(Cluster):
         return response.answer[0]
 
     def problems(self, member: str) -> list[str]:
-        """The problems that `meridianctl status` lists. Empty if it says OK. Callers share a result for a second."""
+        """Each problem that `meridianctl status` lists, as "severity: text". Callers share a result for a second."""
         with self._status_lock:
             expires_at, text = self._status.get(member, (0, ""))
             if expires_at <= time.monotonic():
-                text = self.ctl(member, "status", "--all")
+                text = self.ctl(member, "status", "--all", "--json")
                 self._status[member] = time.monotonic() + 1, text
-        problems = [" ".join(item.split()) for item in re.findall(r"^! (.*(?:\n +\S.*)*)", text, re.M)]
-        assert bool(problems) != ("OK: no problems found" in text), text
-        return problems
+        return [f"{problem['severity']}: {problem['text']}" for problem in json.loads(text)["problems"]]
 
 
 # Cached, because dnspython would use more CPU than the daemons.
@@ -154,7 +157,7 @@ class Request:
     home: str
     network: int
     edge: str  # from DNS
-    outcome: str = ""  # the status or the exception's name; empty while in flight
+    outcome: str = ""  # the status, "grpc-status: N" or the exception's name; empty while in flight
     took_s: float = 0
 
     @property
@@ -168,6 +171,7 @@ class Request:
 
 class Clients:
     """Sends requests at a steady rate from `networks` in turn. Verifies certificates, and never retries."""
+    _serials = itertools.count()
 
     def __init__(self, site: Site, service: str, home: str = EU, networks=range(N_NETWORKS), rps: float = RPS,
                  paths=PATHS, keep_alive: bool = False):
@@ -229,11 +233,15 @@ class Clients:
         try:
             with contextlib.ExitStack() as cleanup:
                 sock = cleanup.enter_context(self._connect(request))
-                sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {host_of(self.service)}\r\n\r\n".encode())
+                sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {host_of(self.service)}\r\nTE: trailers\r\n"
+                             f"Serial: {next(self._serials)}\r\n\r\n".encode())
                 peer, idle = Peer(sock), (request.edge, sock)
                 headers = peer.until(b"\r\n\r\n").decode().lower()
-                peer.exactly(int(re.search(r"content-length: (\d+)", headers)[1]))
                 outcome = headers.split()[1]
+                if length := re.search(r"content-length: (\d+)", headers):
+                    peer.exactly(int(length[1]))
+                elif failure := re.search(r"grpc-status: [1-9]\d*", peer.until(b"\r\n\r\n").decode().lower()):
+                    outcome = failure[0]
                 if self.keep_alive and "connection: close" not in headers:
                     if self._idle.setdefault(request.network, idle) is idle:
                         cleanup.pop_all()

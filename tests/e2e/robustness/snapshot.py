@@ -16,7 +16,7 @@ from content import SERVICES
 from wait import until
 from workload import FAILURES, values
 
-SETTLE_S = 180  # after steering by error rate, a region takes over two minutes to get all its clients back
+SETTLE_S = 120
 REVISION_FIELDS = ("number", "parent", "restores", "message", "state", "conflict", "bundle")
 
 
