@@ -55,7 +55,7 @@ def test_clients_leave_origins_that_fail_hang_or_are_overloaded(site):
         for each in clients.values():
             stack.enter_context(each)
         stack.callback(site.origin(EU, "hangs").stop)  # which ends the requests that hang
-        clients["hangs"].wait_for_successes(8)
+        clients["hangs"].wait_for_successes(64)  # the edge takes the first seconds as usual
         site.origin(EU, "hangs").answers["/"] = hang
         until(lambda: moves(site, "hangs"), "clients of hangs are moved", 120)
         assert all(result.status == 200 for result in clients["hangs"].results), "no request had to time out first"
@@ -98,18 +98,19 @@ def slowly(first: bytes, rest: bytes):
 
 def test_what_moves_no_client(site):
     for region in EU, US, AP:
-        site.origin(region, "everywhere").answers["/"] = ERROR
+        site.origin(region, "everywhere").answers["/"] = site.origin(region, "path").answers["/broken"] = ERROR
     site.origin(EU, "network").answers |= {"/a": ERROR, "/b": ERROR}
-    site.origin(EU, "path").answers["/broken"] = site.origin(EU, "off").answers["/"] = ERROR
+    site.origin(EU, "off").answers["/"] = ERROR
     stream = slowly(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", b"0\r\n\r\n")
     site.origin(EU, "polls").answers |= {"/poll": slowly(b"", plain("news")), "/events": slowly(b"", plain("news")),
                                          "/stream": stream}
     with contextlib.ExitStack() as stack:
         polls = stack.enter_context(Clients(site, "polls", ["/poll", "/events", "/stream"], rps=6))
         stack.enter_context(Clients(site, "off"))
+        stack.enter_context(Clients(site, "network", networks=range(7), rps=4)).wait_for_successes(28)
         stack.enter_context(Clients(site, "network", ["/a", "/b"], networks=[7], region=EU))
-        stack.enter_context(Clients(site, "path", rps=4)).wait_for_successes(4)
-        stack.enter_context(Clients(site, "path", ["/broken"]))
+        for region in US, EU:
+            stack.enter_context(Clients(site, "path", ["/", "/", "/broken"], region=region))
         for region in US, AP, EU:
             stack.enter_context(Clients(site, "everywhere", region=region, rps=5))
         until(lambda: site.state("network") == "one-network", "the network is named", 120)

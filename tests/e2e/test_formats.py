@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from clients import curl
 from cluster import WWW, Cluster
 from name_site import ZONE, NameSite
 from ports import free_port
@@ -107,7 +108,8 @@ def test_newer_state_survives_a_run_with_saves(site, tmp_path):
     (tmp_path / "keys").mkdir()
     files = {
         edge: [NewerFiles(tmp_path / EDGE, {
-            **dict.fromkeys(("origins.json", "addresses.json", "discovered-app.json", "drains.json", "acme/a.json"), NEWER_JSON),
+            **dict.fromkeys(("origins.json", "addresses.json", "discovered-app.json", "drains.json", "usual.json", "acme/a.json"),
+                            NEWER_JSON),
             "acme/b.pem": NEWER, "acme/account.key": NEWER, "audit.log": b'{"after": ""}\n' + NEWER_JSON + b"\n",
             "a/store": b"mDisk2\n", "b/00000001.seg": b"mDr2" + bytes(60), "c/purges": NEWER}),
             NewerFiles(edge.folder / "identity", {"remembered": NEWER, "cluster.keys": b"# keyring\nversion 2\n"})],
@@ -119,6 +121,8 @@ def test_newer_state_survives_a_run_with_saves(site, tmp_path):
         program.write_config()
     site.start()
     until(lambda: site.sees_all(GTM), "the members know each other")
+    for _ in range(5):  # the edge saves what is usual when it stops
+        curl(f"http://{site.http(EDGE)}/", "-H", f"Host: {WWW}")
     site.ctl(EDGE, "pool", "save", status=1)
     assert "edge.drains" in site.ctl(EDGE, "drain", "edge", EDGE)
     site.override(GTM, "eu-west", "up")

@@ -86,6 +86,14 @@ def test_a_servers_error_reaches_the_caller_whole(ask):
     assert ask("fail") == {"code": 5, "details": "no such thing: 100% \u00fc", "why": "because"}
 
 
+def test_status_lists_calls_that_fail_in_their_trailers(ask, edge):
+    def is_listed() -> bool:
+        assert ask("fail_late") == {"codes": [13]}
+        problems = json.loads(edge.cluster.ctl(edge.program.name, "status", "--json"))["problems"]
+        return any("gRPC errors" in problem["text"] for problem in problems)
+    until(is_listed, "the failures are listed", 60)
+
+
 @pytest.mark.parametrize("name,code", [("dead", 14), ("bare", 12)])
 def test_what_the_edge_refuses_has_a_status_of_grpc(ask, name, code):
     """gRPC's own mapping (http-grpc-status-mapping.md): 502 UNAVAILABLE, 404 UNIMPLEMENTED."""

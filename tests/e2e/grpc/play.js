@@ -57,6 +57,10 @@ const handlers = {
 	fail(call, done) {
 		if (call.request.toString() === 'hung')
 			return done(null, Buffer.from(`${hung} ${cancelled}`));
+		if (call.request.toString() === 'late') {
+			call.sendMetadata(new grpc.Metadata());
+			return done({ code: grpc.status.INTERNAL, details: 'after the headers' });
+		}
 		const trailers = new grpc.Metadata();
 		trailers.set('x-why', 'because');
 		done({ code: grpc.status.NOT_FOUND, details: 'no such thing: 100% \u00fc', metadata: trailers });
@@ -141,6 +145,10 @@ const cases = {
 	async fail(client) {
 		const out = await call(client, 'fail', Buffer.from('x'));
 		return { code: out.code, details: out.details, why: out.trailers['x-why'] };
+	},
+	async fail_late(client) {
+		const all = await Promise.all(Array.from({ length: 100 }, () => call(client, 'fail', Buffer.from('late'))));
+		return { codes: [...new Set(all.map((out) => out.code))] };
 	},
 	async deadline(client) {
 		const stream = client.hang(Buffer.from('x'), { deadline: Date.now() + 3000 });
