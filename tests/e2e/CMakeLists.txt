@@ -10,8 +10,9 @@ set(main
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
 set(release_first
 	acme_cluster active_passive backup backup/regional_zones capacity cluster_groups cluster_limit_partition
-	cluster_purge completion config dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs drain_cache drift drill_run
-	edge_ejection error_messages error_steering eviction failover faults forget full_disk importer/command
+	cluster_purge completion config dashboard dns_failover_restart dnssec_cluster dnssec_rsa doc_examples docs
+	drain_cache drift drill_run edge_ejection error_messages error_steering error_steering/comparison eviction
+	failover faults forget full_disk importer/command
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
 	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
 	probes purge_restart reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
@@ -39,7 +40,7 @@ set(serial
 	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network
 	outage_origins platforms robustness/mutants scale soak)
 # compat/ and `package` run against each release, except for these.
-set(not_0.1.0 compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
+set(not_0.1.0 compat/error_reports compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
 set(not_0.2.0 compat/signed_requests)
 set(not_0.3.0 compat/signed_requests)
 # These download packages. All others run in a network namespace that has only loopback.
@@ -49,7 +50,8 @@ set(cpu_heavy capacity change graders idle)
 # Started first, because they take longest.
 set(longest
 	acme acme_cluster acme_protocol active_passive cache_collapse cache_disk change client_probes dashboard dnssec
-	docs drill_run error_steering eviction failover faults graders idle join quickstart reachability reload_origins
+	docs drill_run error_steering error_steering/comparison eviction failover faults graders idle join quickstart
+	reachability reload_origins
 	rollout rollout_failures secret_distribution self_checks share_fill share_purge share_responses slow status waf)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
