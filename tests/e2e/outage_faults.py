@@ -180,10 +180,10 @@ def crawler(run):
 
 @contextlib.contextmanager
 def scanner(run):
-    """Two more networks near eu-west request URLs that no user does. Every region answers 404 or 500."""
+    """32 more networks near eu-west request URLs that no user does. Every region answers 404 or 500."""
     paths = [f"/{first}{second}.php" for first in string.ascii_lowercase[:13] for second in "vwxyz"]
     with answering(run, NOT_FOUND, PLACES, paths), answering(run, ERROR, PLACES, paths[::2]), Clients(
-            run.site, run.service, networks=range(N_NETWORKS, N_NETWORKS + 2), paths=paths, keep_alive=True) as clients:
+            run.site, run.service, networks=range(N_NETWORKS, N_NETWORKS + 32), paths=paths, keep_alive=True) as clients:
         yield
     assert {"404", "500"} <= {request.outcome for request in clients.requests}
 

@@ -200,10 +200,12 @@ class Clients:
         sent, due = [], time.monotonic()
         with concurrent.futures.ThreadPoolExecutor(200) as pool:
             for network, path in zip(itertools.cycle(networks), itertools.cycle(paths)):
-                self._refresh([network, *self._answers])
+                self._refresh([network])
                 self.requests.append(request := Request(time.monotonic(), self.home, network, self._answers[network][0]))
                 sent.append(pool.submit(self._send, request, path))
                 due = max(due + 1 / rps, time.monotonic() - 1)
+                # Only in spare time: on a starved machine, the queries would leave none for requests.
+                self._refresh(itertools.takewhile(lambda _: time.monotonic() < due, list(self._answers)))
                 if self._stopped.wait(due - time.monotonic()):
                     break
         for future in sent:
