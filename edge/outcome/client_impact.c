@@ -13,7 +13,8 @@
 
 void client_impact_decay(struct client_impact *impact)
 {
-	float kept = fmaxf(1 - 4.0F / IMPACT_S, IMPACT_S / fmaxf(impact->n_responses, IMPACT_S));
+	float kept =
+		fmaxf(1 - 4.0F / EVIDENCE_S, EVIDENCE_S / fmaxf(impact->n_responses, EVIDENCE_S));
 
 	impact->n_responses *= kept;
 	for (size_t i = 0; i < N_FAILURE_KINDS; i++) {
@@ -34,8 +35,8 @@ enum impact client_impact_of(const struct client_impact *impact, enum failure_ki
 	const struct failure_count *count = &impact->failures[failure];
 	float share = IMPACT_PCT / 100.0F;
 
-	if (second - count->failed_at > IMPACT_S ||
-	    !impact_exceeds(impact, count->n_failed, CONFIRM_FAILURES / 2.0F, share))
+	if (second - count->failed_at > EVIDENCE_S ||
+	    !impact_exceeds(impact, count->n_failed, REPEAT_FAILURES, share))
 		return IMPACT_NONE;
 	return impact_exceeds(impact, count->n_failed - count->n_own, CONFIRM_FAILURES,
 			      failure < FAILURE_LATE ? share : 0.5F)

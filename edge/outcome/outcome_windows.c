@@ -107,20 +107,13 @@ static enum stray stray_of(const struct outcome_window *window, const struct out
 }
 
 /* The 4xx responses of an ignored client are its own, and teach nothing. */
-static enum failure_kind failure_of(struct outcome_window *window,
-				    const struct outcome_sample *sample, enum standing standing)
+static enum usual_verdict judge_sample(struct outcome_window *window,
+				       const struct outcome_sample *sample, enum standing standing)
 {
-	static const enum failure_kind failures[] = {
-		[OUTCOME_ANSWERED] = FAILURE_LATE, [OUTCOME_REFUSED] = FAILURE_REFUSED,
-		[OUTCOME_STALLED] = FAILURE_LATE,  [OUTCOME_ABANDONED] = FAILURE_LATE,
-		[OUTCOME_BROKEN] = FAILURE_BROKEN, [OUTCOME_ERROR] = FAILURE_ERROR,
-	};
-	bool failed = sample->result != OUTCOME_ANSWERED;
-
 	if (sample->class == OUTCOME_ORIGIN &&
 	    (sample->result != OUTCOME_REFUSED || standing != STANDING_IGNORED))
-		failed = usual_judge(&window->usual, sample, window->last_second + 1);
-	return failed ? failures[sample->result] : N_FAILURE_KINDS;
+		return usual_judge(&window->usual, sample, window->last_second + 1);
+	return sample->result == OUTCOME_ANSWERED ? USUAL_SUCCESS : USUAL_FAILURE;
 }
 
 /* Rollouts compare 4xx responses by their own counters. */
@@ -136,21 +129,24 @@ static void add_to_totals(struct outcome_totals *totals, enum failure_kind failu
 
 /* An origin's error counts only if the client gets it, which rescue and stale responses prevent. */
 static void add_to_impact(struct outcome_window *window, const struct window_sample *sample,
-			  float weight)
+			  float weight, bool is_unsteered)
 {
 	window->impact.n_responses += sample->class == OUTCOME_EDGE ? weight : 0;
-	if (sample->failure == N_FAILURE_KINDS ||
-	    (sample->class == OUTCOME_ORIGIN && sample->failure == FAILURE_ERROR))
+	if (sample->failure == N_FAILURE_KINDS)
 		return;
 	struct failure_count *count = &window->impact.failures[sample->failure];
 
 	if (sample->standing == STANDING_SUSPECT) {
 		if (window->last_suspect && window->last_suspect != sample->network)
-			window->suspects_differ_until = sample->second + IMPACT_S;
+			window->suspects_differ_until = sample->second + EVIDENCE_S;
 		window->last_suspect = sample->network;
 	}
-	count->n_failed += weight;
-	count->failed_at = sample->second;
+	if (sample->class == OUTCOME_EDGE || sample->failure != FAILURE_ERROR) {
+		count->n_failed += weight;
+		count->failed_at = sample->second;
+	}
+	if (is_unsteered)
+		return;
 	if (sample->standing == STANDING_IGNORED ||
 	    (sample->standing == STANDING_SUSPECT &&
 	     sample->second >= window->suspects_differ_until))
@@ -159,6 +155,11 @@ static void add_to_impact(struct outcome_window *window, const struct window_sam
 
 static void outcome_window_add(struct outcome_window *window, const struct outcome_sample *sample)
 {
+	static const enum failure_kind failures[] = {
+		[OUTCOME_ANSWERED] = FAILURE_LATE, [OUTCOME_REFUSED] = FAILURE_REFUSED,
+		[OUTCOME_STALLED] = FAILURE_LATE,  [OUTCOME_ABANDONED] = FAILURE_LATE,
+		[OUTCOME_BROKEN] = FAILURE_BROKEN, [OUTCOME_ERROR] = FAILURE_ERROR,
+	};
 	uint32_t second = window->last_second;
 	bool is_origin = sample->class == OUTCOME_ORIGIN;
 	bool is_counted = usual_had_stalled(&window->usual, sample);
@@ -174,19 +175,21 @@ static void outcome_window_add(struct outcome_window *window, const struct outco
 
 	if (sample->is_drill_client)
 		judged.standing = STANDING_ORDINARY;
-	judged.failure = failure_of(window, sample, judged.standing);
-	bool failed = judged.failure != N_FAILURE_KINDS;
+	enum usual_verdict verdict = judge_sample(window, sample, judged.standing);
+	bool failed = verdict == USUAL_FAILURE;
+
+	judged.failure = failed ? failures[sample->result] : N_FAILURE_KINDS;
 	if (is_counted || (sample->result == OUTCOME_STALLED && !failed))
 		return; /* the request counts once, by its other sample */
 	if (is_origin)
 		add_to_totals(&window->totals, judged.failure, sample->weight);
-	if (is_origin && sample->is_unsteered)
+	if ((is_origin && sample->is_unsteered) || verdict == USUAL_DOUBTFUL)
 		return;
 	if (!sample->is_unsteered)
 		suspects_add(&window->suspects, sample->network, failed, second);
 	if (judged.failure == FAILURE_REFUSED && judged.standing == STANDING_IGNORED)
 		return;
-	add_to_impact(window, &judged, sample->weight);
+	add_to_impact(window, &judged, sample->weight, sample->is_unsteered);
 	judged.failure = sample->is_unsteered ? N_FAILURE_KINDS : judged.failure;
 	judged.group = failed ? usual_group(&window->usual, sample) : 0;
 	outcome_window_append(window, &judged);
@@ -334,7 +337,7 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 	struct error_counts classes[N_OUTCOME_CLASSES] = { 0 };
 	bool is_watching = false;
 
-	if (!window || !window->n)
+	if (!window)
 		return false;
 	count_classes(window, classes);
 	enum outcome_class class =
@@ -347,7 +350,8 @@ bool outcome_windows_count(struct outcome_windows *windows, const char *service,
 		watch_own_failures(window, counts, windows->second);
 	for (size_t i = 0; i < ERROR_MAX_GROUPS; i++)
 		is_watching |= window->watched[i].key != 0;
-	if (!counts->all.failures && !(is_watching && counts->all.requests))
+	/* Without a row, its load would count as successes. */
+	if (!counts->all.failures && !is_watching)
 		return false;
 	count_groups(window, class, counts);
 	counts->service = window->service;

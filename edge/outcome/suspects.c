@@ -37,8 +37,10 @@ enum standing suspects_standing(const struct suspects *suspects, uint32_t networ
 	if (client->was_served)
 		return others_are_served && suspects->last_was_served ? STANDING_SUSPECT
 								      : STANDING_ORDINARY;
-	return others_are_served || stray || suspects->last_failed == network ? STANDING_IGNORED
-									      : STANDING_ORDINARY;
+	return others_are_served || client->n_alone == SERVED_RUN || stray ||
+			       suspects->last_failed == network
+		       ? STANDING_IGNORED
+		       : STANDING_ORDINARY;
 }
 
 void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint32_t second)
@@ -51,8 +53,10 @@ void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint
 	client->seen_at = second;
 	if (!client->is_failing) {
 		suspects->last_was_served = !failed;
-		suspects->served_until = failed ? suspects->served_until : second + SERVED_S;
+		suspects->served_until = failed ? suspects->served_until : second + EVIDENCE_S;
 	}
+	if (!failed || (client->n_alone < SERVED_RUN && suspects->last_was_served))
+		client->n_alone = failed ? client->n_alone + 1 : 0;
 	if (failed) {
 		suspects->last_failed = network;
 		client->is_failing = true;

@@ -23,6 +23,7 @@ struct suspects {
 	struct client_record {
 		uint32_t network, seen_at;
 		uint8_t n_in_run; /* successes */
+		uint8_t n_alone;  /* failures in a row, while other networks were served */
 		bool is_failing, was_served;
 	} sets[SUSPECTS_SETS][SUSPECTS_WAYS];
 	uint32_t served_until; /* a second */

@@ -87,7 +87,8 @@ void usual_restore(struct usual *usual, struct usual_kind saved)
 static bool usual_is_late(const struct usual_kind *kind, const struct outcome_sample *sample,
 			  uint32_t took_ms)
 {
-	return sample->min_slow_ms && took_ms >= sample->min_slow_ms &&
+	return (sample->result == OUTCOME_ABANDONED ||
+		(sample->min_slow_ms && took_ms >= sample->min_slow_ms)) &&
 	       (float)took_ms > SLOW_FACTOR * kind->mean_ms;
 }
 
@@ -125,7 +126,7 @@ static bool usual_is_changing(const struct usual_kind *kind)
 
 /* A settled kind learns from one response a second, so that its memory is a time. */
 static void usual_learn(struct usual_kind *kind, const struct outcome_sample *sample,
-			uint32_t second)
+			uint32_t second, bool is_changing)
 {
 	bool is_first = usual_is_learning(kind, sample, second);
 
@@ -140,8 +141,7 @@ static void usual_learn(struct usual_kind *kind, const struct outcome_sample *sa
 		kind->n_answers++;
 	if (kind->n_answers == USUAL_FIRST)
 		kind->settled_at = second + USUAL_FIRST;
-	float memory =
-		is_odd && !is_first && usual_is_changing(kind) ? UNUSUAL_MEMORY : kind->n_answers;
+	float memory = !is_first && is_changing ? UNUSUAL_MEMORY : kind->n_answers;
 
 	kind->odd_share += ((float)is_odd - kind->odd_share) / memory;
 	kind->mean_ms += ((float)sample->took_ms - kind->mean_ms) /
@@ -162,51 +162,59 @@ bool usual_had_stalled(const struct usual *usual, const struct outcome_sample *s
 	return false;
 }
 
-/* Sets `ret_judge` to the level that has judged, or to N_LEVELS. A kind that is still learning can
- * only excuse a response that is like its first ones. */
+/* A kind that is still learning can only excuse a response that is like its first ones. */
 static bool usual_finds_unusual(struct usual_kind *const *levels,
-				const struct outcome_sample *sample, uint32_t second,
-				size_t *ret_judge)
+				const struct outcome_sample *sample, uint32_t second)
 {
-	for (*ret_judge = 0; *ret_judge < N_LEVELS; ++*ret_judge) {
-		struct usual_kind *kind = levels[*ret_judge];
+	for (size_t i = 0; i < N_LEVELS; i++) {
+		struct usual_kind *kind = levels[i];
 
-		if (!kind)
-			continue;
-		if (!usual_is_learning(kind, sample, second))
+		if (kind && !usual_is_learning(kind, sample, second))
 			return !usual_allows(kind, sample);
-		if (kind->mean_ms > 0 && (kind->odd_share > 0 || !usual_is_odd(kind, sample)))
+		if (kind && kind->mean_ms > 0 &&
+		    (kind->odd_share > 0 || !usual_is_odd(kind, sample)))
 			break;
 	}
-	*ret_judge = N_LEVELS;
 	return false;
 }
 
-bool usual_judge(struct usual *usual, const struct outcome_sample *sample, uint32_t second)
+enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample *sample,
+			       uint32_t second)
 {
 	struct usual_kind *levels[N_LEVELS] = { usual_get(usual, sample->kind),
 						usual_get(usual, sample->directory), &usual->any };
-	size_t judge;
 
 	if (levels[0] == levels[1]) /* the directory has taken the kind's slot */
 		levels[0] = NULL;
-	if (sample->result == OUTCOME_ABANDONED)
-		return !levels[0] || !levels[0]->n_answers ||
-		       (float)sample->took_ms > SLOW_FACTOR * levels[0]->mean_ms;
 	if (sample->result > OUTCOME_ABANDONED)
-		return true;
-	bool is_unusual = usual_finds_unusual(levels, sample, second, &judge);
-	/* A kind that first appears during a fault must not take the fault as usual. */
-	size_t from = is_unusual && usual_is_changing(levels[judge]) ? judge : 0;
+		return USUAL_FAILURE;
+	const struct usual_kind *mature = &usual->any;
 
-	for (size_t i = from; i < N_LEVELS; i++) {
+	for (size_t i = N_LEVELS; i-- > 0;)
+		mature = levels[i] && levels[i]->n_answers >= USUAL_RECENT ? levels[i] : mature;
+	bool is_odd = usual_is_odd(mature, sample);
+	/* A service may not have shown its long polls in its first minute. */
+	float tolerated = 1.0F / (usual->any.n_answers < WATCH_S ? SLOW_FACTOR : USUAL_RECENT);
+	bool is_judged = usual_had_stalled(usual, sample);
+	bool is_unusual = !is_judged && usual_finds_unusual(levels, sample, second);
+
+	for (size_t i = 0; i < N_LEVELS; i++) {
 		struct usual_kind *kind = levels[i];
 
-		if (!kind)
+		/* A kind that first appears during a fault must not take the fault as usual. */
+		if (!kind || (is_odd && usual_is_changing(&usual->any) &&
+			      usual_is_learning(kind, sample, second)))
 			continue;
-		kind->excess += is_unusual ? 1 : -1.0F / USUAL_RECENT;
+		/* If the service has long waits, a kind needs more answers to show its own. */
+		if (kind->settled_at && kind->n_answers < USUAL_RECENT &&
+		    usual_is_learning(kind, sample, second) &&
+		    2 * usual->any.mean_ms > (float)sample->min_slow_ms)
+			kind->settled_at = second + USUAL_FIRST;
+		if (!is_judged)
+			kind->excess += is_unusual ? 1 : -tolerated;
 		kind->excess = fminf(fmaxf(kind->excess, 0), 2 * USUAL_FIRST);
-		usual_learn(kind, sample, second);
+		usual_learn(kind, sample, second,
+			    usual_is_changing(kind) || usual_is_changing(&usual->any));
 	}
-	return is_unusual;
+	return is_unusual ? USUAL_FAILURE : is_odd ? USUAL_DOUBTFUL : USUAL_SUCCESS;
 }

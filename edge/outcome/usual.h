@@ -28,8 +28,14 @@ struct usual {
 	struct usual_kind kinds[USUAL_KINDS], any;
 };
 
-/* Counts a sample. Returns true if it is a failure. `second` is above 0. */
-bool usual_judge(struct usual *usual, const struct outcome_sample *sample, uint32_t second);
+enum usual_verdict {
+	USUAL_SUCCESS,
+	USUAL_DOUBTFUL, /* it is slow or 4xx, but that may be usual: it is no evidence either way */
+	USUAL_FAILURE,
+};
+
+/* Counts a sample. `second` is above 0. */
+enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample *sample, uint32_t second);
 /* Whether an earlier sample of the request, when it stalled, was a failure. */
 bool usual_had_stalled(const struct usual *usual, const struct outcome_sample *sample);
 /* The group by which to compare the request: its kind, or its directory if the kind is rare. */

@@ -7,6 +7,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "gtm/policy/capacity_signals.h"
@@ -282,8 +283,9 @@ static size_t count_edges(const struct site_ejections *own, bool only_confirmed)
 	return n;
 }
 
-/* Moving clients within a region costs little, so the ejection itself is the trial. Returns true if
- * the edge may still be ejected later. */
+/* Moving clients within a region costs little. So for one edge, the ejection itself is the trial if
+ * most requests fail, the other edges are idle, or it may be keeping its region out. Returns true
+ * if the edge may still be ejected later. */
 static bool judge_edge(struct ejection *ejection, const struct ejection_site *site,
 		       const struct site_ejections *own)
 {
@@ -301,11 +303,13 @@ static bool judge_edge(struct ejection *ejection, const struct ejection_site *si
 	}
 	input.evidence = &ejection->evidence;
 	input.verdict = verdict_of(input.evidence, input.conf);
-	input.trial = TRIAL_ALL_CLIENTS;
+	if (count_edges(own, true) > 1)
+		input.trial = TRIAL_NONE;
+	else if (100 * input.verdict.ratio > MOST_PCT || !peers.counts.all.requests)
+		input.trial = TRIAL_ALL_CLIENTS;
 	input.may_cut &= is_minority && is_ejectable(site, ejection->edge);
 	error_limit_update(&ejection->limit, &input);
-	return input.may_cut && input.verdict.comparison != COMPARISON_NO_BETTER &&
-	       !mono_before(input.now, ejection->limit.futile.retry_at);
+	return input.may_cut && !mono_before(input.now, ejection->limit.futile.retry_at);
 }
 
 struct ejection_result ejection_step(struct ejections *ejections, const struct ejection_site *site)
@@ -316,8 +320,13 @@ struct ejection_result ejection_step(struct ejections *ejections, const struct e
 
 	track_failing_edges(ejections, site);
 	measure_edges(ejections, site, &own);
+	bool are_few = count_edges(&own, false) <= site->max_ejected;
+
 	for (size_t i = 0; i < own.n; i++) {
 		struct ejection *ejection = own.all[i];
+
+		if (site->is_leaving && !are_few && !error_limit_is_set(&ejection->limit))
+			evidence_close(&ejection->evidence); /* the failures were the region's */
 		bool was_set = error_limit_is_set(&ejection->limit);
 		bool may_leave = !site->is_frozen && judge_edge(ejection, site, &own);
 		uint16_t shed = ejection->limit.failback.shed_permille;
@@ -334,7 +343,6 @@ struct ejection_result ejection_step(struct ejections *ejections, const struct e
 						      41);
 	}
 	result.window = sum_edges(site, &own, NULL, WITHOUT_EJECTED);
-	result.is_pending = n_pending && n_pending == n_failing &&
-			    count_edges(&own, false) <= site->max_ejected;
+	result.is_pending = n_pending && n_pending == n_failing && are_few;
 	return result;
 }

@@ -36,6 +36,7 @@ struct ejection_site {
 	unsigned max_ejected;
 	const struct error_report *report; /* only this service's rows */
 	double load_rps, sampled_rps;      /* as for evidence_window_fill() */
+	bool is_leaving; /* the region has just lost clients */
 	bool is_frozen;                    /* no new decision: the reports are missing */
 	struct error_limit_input input;
 };

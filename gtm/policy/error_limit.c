@@ -11,7 +11,6 @@
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
-enum { SHARE_UNIT = 50 }; /* thousandths; GTMs with slightly different numbers then agree */
 #define MOST (MOST_PCT / 100.0)
 
 /* A fault shows with the first clients. An overload shows only near the load that it had before. */
@@ -38,12 +37,6 @@ struct error_evidence error_limit_evidence(const struct evidence *evidence,
 	};
 }
 
-/* From a change in DNS until the reports show its whole effect. */
-static int64_t settle_ms(uint32_t ttl_s)
-{
-	return ((int64_t)ttl_s + 2L * ERROR_WINDOW_S) * MS_PER_S;
-}
-
 static int64_t phase_ms(const struct error_limit *limit, const struct error_limit_input *input)
 {
 	return mono_diff_ms(input->now, limit->since);
@@ -58,9 +51,13 @@ static struct failback_pace limit_pace(const struct error_limit *limit,
 				       const struct errors_conf *conf, uint32_t ttl_s)
 {
 	if (limit->cause == CAUSE_OVERLOAD)
-		return (struct failback_pace){ limit->wait_ms,
-					       MAX(conf->step_ms, settle_ms(ttl_s) / 3),
-					       steps_after_overload };
+		return (struct failback_pace){
+			limit->wait_ms,
+			MAX(conf->step_ms,
+			    error_limit_settle_ms(ttl_s) /
+				    (limit->since.ns == limit->first_cut_at.ns ? 3 : 1)),
+			steps_after_overload
+		};
 	return (struct failback_pace){ limit->wait_ms,
 				       (limit->phase == LIMIT_UNPROVEN ? 2 : 1) * conf->step_ms,
 				       limit->cause == CAUSE_FAULT ? steps_after_fault : NULL };
@@ -76,14 +73,17 @@ static double origin_rps(const struct error_limit *limit, const struct evidence 
 	return fmin(evidence->window.load_rps, share_rps * 100 / HEADROOM_PCT);
 }
 
-/* The share that would end the failures if they were an overload; 0 if they cannot be one. */
+/* The share that would end the failures if they were an overload. 0: most requests fail, or they go
+ * on below a load that was served. A very low load cannot be measured, and counts as that. */
 static unsigned share_to_keep(const struct error_limit *limit, double load_rps, double ratio)
 {
-	double share = fmin(failback_share(&limit->failback),
-			    ALL_PERMILLE * load_rps / fmax(limit->usual_rps, 1e-3));
+	double share = failback_share(&limit->failback);
+	bool is_served = (100 + SURGE_PCT) * load_rps < 100 * limit->served_rps ||
+			 (error_limit_is_set(limit) &&
+			  limit->usual_rps * ERROR_WINDOW_S < 2 * CONFIRM_FAILURES);
 
-	if (ratio > MOST || limit->phase == LIMIT_UNPROVEN ||
-	    (error_limit_is_set(limit) && !has_stepped(limit) && 2 * ratio > limit->ratio))
+	if (fmax(ratio, failure_share(limit->returned)) > MOST || limit->phase == LIMIT_UNPROVEN ||
+	    (is_served && failure_share(limit->returned) > MOST * limit->ratio))
 		return 0;
 	share *= 1 - ratio;
 	share = has_stepped(limit) ? fmax(share - SHARE_UNIT, 0) : share * HEADROOM_PCT / 100;
@@ -94,7 +94,7 @@ static unsigned share_to_keep(const struct error_limit *limit, double load_rps, 
 static int64_t wait_after_return(const struct error_limit *limit,
 				 const struct error_limit_input *input)
 {
-	double cost_ms = MS_PER_S * limit->returned.failures / fmax(limit->usual_rps, 1e-3);
+	double cost_ms = MS_PER_S * limit->returned_failures / fmax(limit->usual_rps, 1e-3);
 	int64_t ms = (int64_t)fmin(cost_ms * ALL_PERMILLE / RETURN_BUDGET_PERMILLE,
 				   MAX_RETURN_WAIT_S * MS_PER_S);
 
@@ -105,21 +105,22 @@ static void cut_share(struct error_limit *limit, const struct error_limit_input 
 {
 	const struct evidence *evidence = input->evidence;
 	const struct error_ratio now = evidence->window.counts.all;
-	double ratio = now.failures / fmax(now.requests, 1), load_rps = origin_rps(limit, evidence);
+	double ratio = now.failures / (double)(now.requests + CONFIRM_FAILURES),
+	       load_rps = origin_rps(limit, evidence);
 
 	if (!error_limit_is_set(limit)) {
 		limit->first_cut_at = input->now;
 		load_rps = limit->usual_rps = fmax(evidence->usual_rps, evidence->window.load_rps);
-		limit->ratio = failure_share(evidence->all);
+		limit->ratio = fmax(ratio, failure_share(evidence->all));
 		limit->evidence = error_limit_evidence(evidence, &input->verdict);
-		ratio = input->verdict.ratio;
+		ratio = fmax(ratio, input->verdict.ratio);
 	}
 	unsigned share = share_to_keep(limit, load_rps, ratio);
 
 	limit->served_rps = load_rps * (1 - ratio);
 	limit->wait_ms = wait_after_return(limit, input);
 	limit->returned = (struct attempts){ 0 };
-	limit->before_permille = (uint16_t)failback_share(&limit->failback);
+	limit->returned_failures = 0;
 	limit->cause = share ? CAUSE_OVERLOAD : CAUSE_FAULT;
 	limit->trial_permille = limit->trial_shed = 0;
 	limit->phase = LIMIT_LEAVING;
@@ -135,59 +136,27 @@ static void limit_end(struct error_limit *limit)
 /* ---- moves that do not help ---- */
 
 /* Without the wait, the same move would follow as soon as the peers have recovered. */
-static void note_futile_move(struct futile_move *futile, const struct error_limit_input *input)
+static void end_futile_move(struct error_limit *limit, const struct error_limit_input *input)
 {
-	const int64_t first_ms = (int64_t)FUTILE_WAIT_S * MS_PER_S;
+	struct futile_move *futile = &limit->futile;
+	const int64_t first_ms = (int64_t)WATCH_S * MS_PER_S;
 	bool is_repeat = mono_diff_ms(input->now, futile->retry_at) < 2 * futile->wait_ms;
 
 	futile->wait_ms = is_repeat ? MIN(4 * futile->wait_ms, 60 * first_ms) : first_ms;
 	futile->retry_at = mono_add_ms(input->now, futile->wait_ms);
 	futile->ratio = failure_share(input->evidence->all);
+	limit_end(limit);
 }
 
 /* A much worse failure is a new one. */
 static bool waits_after_futile_move(const struct error_limit *limit,
 				    const struct error_limit_input *input)
 {
-	double before = limit->futile.ratio;
+	double before = limit->futile.ratio, ratio = failure_share(input->evidence->all);
 
 	return mono_before(input->now, limit->futile.retry_at) &&
-	       (input->verdict.comparison != COMPARISON_BETTER ||
-		failure_share(input->evidence->all) <= fmin(2 * before, (1 + before) / 2));
-}
-
-/* Whether the peers have got most of the failures that the last cut avoids here. */
-static bool cut_is_futile(const struct error_limit *limit, const struct error_limit_input *input)
-{
-	double moved = (double)limit->before_permille - failback_share(&limit->failback);
-	double avoided = limit->failback.state == FAILBACK_OUT
-				 ? limit->ratio * moved / ALL_PERMILLE
-				 : fmin(limit->ratio, moved / ALL_PERMILLE);
-	bool is_recent = moved > 0 && phase_ms(limit, input) < 2 * settle_ms(input->ttl_s);
-
-	return input->verdict.clients_fail_there ||
-	       (input->verdict.kinds_fail_there && !input->peers_settle &&
-		(is_recent || limit->cause != CAUSE_OVERLOAD)) ||
-	       (is_recent && limit->ratio <= MOST &&
-		input->passed_on_rps > MOST * avoided * limit->usual_rps);
-}
-
-/* An overloaded target takes back only the clients that it can serve. */
-static void undo_cut(struct error_limit *limit, const struct error_limit_input *input)
-{
-	unsigned share = limit->before_permille ?: ALL_PERMILLE;
-
-	if (limit->cause == CAUSE_OVERLOAD && limit->failback.state != FAILBACK_OUT)
-		share = (unsigned)(ALL_PERMILLE * limit->served_rps / fmax(limit->usual_rps, 1e-3));
-	share = MAX(share / SHARE_UNIT * SHARE_UNIT, failback_share(&limit->failback));
-	note_futile_move(&limit->futile, input);
-	limit->before_permille = 0;
-	limit->wait_ms = MAX(limit->wait_ms, (int64_t)FUTILE_WAIT_S * MS_PER_S);
-	limit->failback.shed_permille =
-		(uint16_t)(ALL_PERMILLE - MIN(share, (unsigned)ALL_PERMILLE));
-	limit->cause = CAUSE_OVERLOAD;
-	if (share >= ALL_PERMILLE || input->verdict.clients_fail_there)
-		limit_end(limit);
+	       ((input->verdict.comparison != COMPARISON_BETTER && ratio <= MOST) ||
+		ratio <= fmin(2 * before, (1 + before) / 2));
 }
 
 /* ---- trials ---- */
@@ -205,7 +174,9 @@ static void continue_trial(struct error_limit *limit, const struct error_limit_i
 		fmax(least, CONFIRM_FAILURES / fmax(ratio * limit->usual_rps * TRIAL_STEP_S, 1));
 
 	if (dns_ms >= 0)
-		share = fmin(share, 2 * least) * exp2((double)n_steps);
+		share = least * exp2((double)n_steps);
+	if (dns_ms >= 0 && input->verdict.comparison == COMPARISON_NEW_KINDS)
+		share = fmin(share, 1 - MOST);
 	share = fmin(share, fmin(2 * ratio + least, 1));
 	limit->trial_permille = MAX(limit->trial_permille, (uint16_t)(share * ALL_PERMILLE));
 	if (dns_ms >= 0)
@@ -227,15 +198,16 @@ static void judge_calm_target(struct error_limit *limit, const struct error_limi
 		limit->futile.ratio = 0;
 	} else if (is_due && (comparison == COMPARISON_BETTER ||
 			      (comparison == COMPARISON_NEW_KINDS &&
+			       evidence->score >= 2 * CONFIRM_FAILURES &&
 			       input->trial == TRIAL_ALL_CLIENTS && limit->phase == LIMIT_NONE))) {
 		cut_share(limit, input);
 	} else if (limit->phase == LIMIT_TRYING) {
 		continue_trial(limit, input);
 		if ((is_new || comparison == COMPARISON_BETTER) &&
-		    phase_ms(limit, input) < 2 * settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S)
+		    phase_ms(limit, input) <
+			    2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S)
 			return;
-		note_futile_move(&limit->futile, input);
-		limit_end(limit);
+		end_futile_move(limit, input);
 	} else if (is_due && is_new &&
 		   (input->trial == TRIAL_BY_RESCUE || input->trial == TRIAL_BY_DNS)) {
 		limit->phase = LIMIT_TRYING;
@@ -253,10 +225,10 @@ static bool target_relapses(const struct error_limit *limit, const struct error_
 {
 	const struct evidence *evidence = input->evidence;
 	double needed = limit->phase == LIMIT_UNPROVEN ? fmin(0.5 / limit->ratio, CONFIRM_FAILURES)
-						       : CONFIRM_FAILURES / 2.0;
+						       : REPEAT_FAILURES;
 
 	return evidence->score >= needed && evidence_still_fails(evidence, input->conf, true) &&
-	       (evidence->window.counts.failed_networks & ~limit->stayers) &&
+
 	       input->verdict.comparison != COMPARISON_NO_BETTER &&
 	       input->verdict.comparison != COMPARISON_ONE_NETWORK;
 }
@@ -267,9 +239,8 @@ static bool count_returned(struct error_limit *limit, const struct error_limit_i
 	const struct evidence *evidence = input->evidence;
 	double elapsed_s = (double)input->elapsed_ms / MS_PER_S;
 
-	limit->returned.requests +=
-		evidence->window.counts.all.requests * elapsed_s / ERROR_WINDOW_S;
-	limit->returned.failures += evidence->failed_rps * elapsed_s;
+	attempts_add(&limit->returned, evidence_counted(evidence), input->elapsed_ms);
+	limit->returned_failures += evidence->failed_rps * elapsed_s;
 	return limit->returned.requests * limit->ratio >= 2 * CONFIRM_FAILURES;
 }
 
@@ -278,7 +249,7 @@ static bool watch_clients_leave(struct error_limit *limit, const struct error_li
 {
 	if (evidence_still_fails(input->evidence, input->conf, true)) {
 		limit->returned = (struct attempts){ 0 };
-		limit->cause = limit->cause == CAUSE_ENDED ? CAUSE_FAULT : limit->cause;
+		limit->cause = failback_share(&limit->failback) ? CAUSE_OVERLOAD : CAUSE_FAULT;
 		failback_fail(&limit->failback, failback_share(&limit->failback), 0, input->now);
 		return false;
 	}
@@ -292,29 +263,21 @@ static bool watch_clients_leave(struct error_limit *limit, const struct error_li
 	return true;
 }
 
-static void note_stayers(struct error_limit *limit, struct evidence *evidence)
-{
-	limit->stayers |= evidence->window.counts.failed_networks;
-	if (__builtin_popcountll(limit->stayers) > ERROR_MAX_GROUPS)
-		limit->stayers = 0;
-	evidence_restart(evidence);
-}
-
-/* Returns false while it fails. When all regions are full, nobody moves. */
+/* Returns false while it fails. */
 static bool watch_clients_return(struct error_limit *limit, const struct error_limit_input *input)
 {
-	if (has_stepped(limit) && count_returned(limit, input) && input->evidence->score <= 0 &&
+	if (count_returned(limit, input) && has_stepped(limit) && input->evidence->score <= 0 &&
 	    limit->phase == LIMIT_UNPROVEN) {
 		limit->phase = LIMIT_WATCHING;
-		if (mono_diff_ms(input->now, limit->first_cut_at) < settle_ms(input->ttl_s))
+		if (mono_diff_ms(input->now, limit->first_cut_at) <
+		    error_limit_settle_ms(input->ttl_s))
 			limit->cause = CAUSE_ENDED;
 	}
 	if (limit->cause == CAUSE_OVERLOAD && input->evidence->score <= 0 &&
 	    origin_rps(limit, input->evidence) * MOST > limit->served_rps)
 		limit->cause = CAUSE_ENDED;
 	if (!target_relapses(limit, input))
-		return limit->cause != CAUSE_OVERLOAD || !input->peers_fail ||
-		       input->evidence->score <= 0;
+		return true;
 	if (input->may_cut && !waits_after_futile_move(limit, input))
 		cut_share(limit, input);
 	return false;
@@ -326,9 +289,10 @@ static void judge_limited_target(struct error_limit *limit, const struct error_l
 	bool passes = true;
 
 	if (limit->phase == LIMIT_LEAVING &&
-	    (has_stepped(limit) || phase_ms(limit, input) >= settle_ms(input->ttl_s))) {
+	    (has_stepped(limit) || phase_ms(limit, input) >= error_limit_settle_ms(input->ttl_s))) {
 		limit->phase = limit->cause == CAUSE_FAULT ? LIMIT_UNPROVEN : LIMIT_WATCHING;
 		limit->returned = (struct attempts){ 0 };
+		limit->returned_failures = 0;
 		evidence_restart(input->evidence);
 	}
 	if (limit->phase == LIMIT_LEAVING)
@@ -336,14 +300,14 @@ static void judge_limited_target(struct error_limit *limit, const struct error_l
 	else if (failback_share(failback))
 		passes = watch_clients_return(limit, input);
 	else
-		note_stayers(limit, input->evidence);
+		evidence_restart(input->evidence);
 	const struct failback_pace pace = limit_pace(limit, input->conf, input->ttl_s);
 
 	if (passes)
 		failback_pass(failback, &pace, input->now);
 	if (failback->state == FAILBACK_IN &&
 	    mono_diff_ms(input->now, failback->since) >=
-		    (limit->phase == LIMIT_UNPROVEN ? 2 : 1) * settle_ms(input->ttl_s))
+		    (limit->phase == LIMIT_UNPROVEN ? 2 : 1) * error_limit_settle_ms(input->ttl_s))
 		limit_end(limit);
 }
 
@@ -354,8 +318,9 @@ void error_limit_update(struct error_limit *limit, const struct error_limit_inpu
 				   failback_share(&limit->failback);
 	if (!error_limit_is_set(limit))
 		judge_calm_target(limit, input);
-	else if (limit->failback.shed_permille && cut_is_futile(limit, input))
-		undo_cut(limit, input);
+	else if (limit->failback.shed_permille &&
+		 (input->verdict.clients_fail_there || input->verdict.kinds_fail_there))
+		end_futile_move(limit, input);
 	else
 		judge_limited_target(limit, input);
 }

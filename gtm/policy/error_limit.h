@@ -11,6 +11,8 @@
 /* The TTL of answers with a target whose return is unproven, which limits what a relapse costs. */
 enum { ERROR_TRIAL_TTL_S = 1 };
 
+enum { SHARE_UNIT = 50 }; /* thousandths; GTMs with slightly different numbers then agree */
+
 /* The evidence and the comparison behind a decision, for the operator. */
 struct error_evidence {
 	uint32_t requests, failures; /* sampled in one window; 0: unknown */
@@ -38,7 +40,6 @@ struct error_limit {
 	struct failback failback;
 	uint16_t trial_permille;  /* of the requests, or else of the networks */
 	uint16_t trial_shed;      /* of the networks */
-	uint16_t before_permille; /* its share before the last cut */
 	enum {
 		CAUSE_FAULT,
 		CAUSE_OVERLOAD, /* assumed while a cut leaves it clients */
@@ -49,9 +50,8 @@ struct error_limit {
 	double served_rps;       /* at the last cut */
 	mono_t first_cut_at;
 	int64_t wait_ms;
-	struct attempts
-		returned; /* the requests since the wait ended; while leaving, since a failure */
-	uint64_t stayers; /* networks that have failed here although DNS had moved them */
+	struct attempts returned; /* sampled since clients left; until then, since a failure */
+	double returned_failures; /* all of them, sampled or not */
 	/* After a move or a trial that did not help: */
 	struct futile_move {
 		mono_t retry_at;
@@ -68,15 +68,18 @@ struct error_limit_input {
 	struct verdict verdict;
 	enum trial_kind trial;
 	bool may_cut;
-	bool peers_fail;
-	bool peers_settle;    /* one fails, and may yet pass the moved clients on */
-	double passed_on_rps; /* new failures at peers, as far as new load explains them */
 	uint32_t ttl_s;
 	mono_t now;
 	int64_t elapsed_ms;
 };
 
 void error_limit_update(struct error_limit *limit, const struct error_limit_input *input);
+
+/* From a change in DNS until the reports show its whole effect. */
+static inline int64_t error_limit_settle_ms(uint32_t ttl_s)
+{
+	return ((int64_t)ttl_s + 2L * ERROR_WINDOW_S) * MS_PER_S;
+}
 
 /* The clients that DNS moves away. */
 static inline unsigned error_limit_shed(const struct error_limit *limit)

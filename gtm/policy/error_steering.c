@@ -43,10 +43,12 @@ static bool is_over_capacity(const struct planner *planner, const struct planner
 			   total->load_rps / fmax(total->capacity_rps, 1));
 
 	/* It should still serve half of the load that it has room for. */
-	return steer_name_can_spill(service->conf->lead) &&
-	       100 * full > planner->conf->rules->room.high_pct &&
-	       failure_share(service->sites[region]->evidence.all) <
-		       1 - HEADROOM_PCT / 200.0 / full;
+	return service->sites[region]->evidence.is_swamped ||
+	       (steer_name_can_spill(service->conf->lead) &&
+		!service->spill.sites[region]->keeps_own &&
+		100 * full > planner->conf->rules->room.high_pct &&
+		failure_share(service->sites[region]->evidence.all) <
+			1 - HEADROOM_PCT / 200.0 / full);
 }
 
 static struct error_limit_input site_limit_input(const struct errors_step *step,
@@ -56,6 +58,8 @@ static struct error_limit_input site_limit_input(const struct errors_step *step,
 	return (struct error_limit_input){
 		.conf = &step->planner->conf->rules->errors,
 		.may_cut = !is_over_capacity(step->planner, service, region),
+		.trial = error_limit_is_set(&service->sites[region]->errors) ? TRIAL_ALL_CLIENTS
+									     : TRIAL_NONE,
 		.ttl_s = service->conf->lead->ttl_s,
 		.now = step->now,
 		.elapsed_ms = step->elapsed_ms,
@@ -77,7 +81,8 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 			       size_t region, struct error_limit_input *input)
 {
 	const struct evidence_step counting = { input->conf, step->elapsed_ms };
-	bool any_works = false, any_moves = false;
+	const struct error_limit *limit = &service->sites[region]->errors;
+	bool any_works = false, any_moves = false, any_fails = false;
 	double peers_rps = 0;
 
 	EACH_REGION (i, service->known & ~region_bit(region)) {
@@ -87,27 +92,25 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 
 		if (!site_is_up(service, i) || !its->window.is_measured)
 			continue;
-		evidence_add_peer(input->evidence, &its->window, is_working, &counting);
+		if (!its->is_swamped || limit->evidence.comparison != COMPARISON_BETTER)
+			evidence_add_peer(input->evidence, &its->window, is_working, &counting);
 		any_works |= is_working;
 		any_moves |= peer->errors.phase == LIMIT_TRYING ||
 			     peer->errors.phase == LIMIT_LEAVING ||
 			     mono_before(step->now, peer->errors.futile.retry_at);
 		peers_rps += its->window.load_rps + its->usual_rps;
-		input->peers_fail |= its->is_confirmed;
-		if (!error_status_is_unrelieved(&peer->error_status))
-			input->peers_settle |= its->score >= CONFIRM_FAILURES;
-		else
-			input->passed_on_rps +=
-				fmax(0, fmin(its->failed_rps - its->usual_failed_rps,
-					     its->window.load_rps - its->usual_rps));
+		any_fails |= its->is_confirmed;
 	}
 	input->verdict = verdict_of(input->evidence, input->conf);
 	/* Peers that are full themselves are better only than a region that serves little. */
 	input->may_cut &= any_works || 100 * input->verdict.ratio > MOST_PCT;
-	if (!any_works || (any_moves && service->sites[region]->errors.phase != LIMIT_TRYING))
+	if (!any_works || (any_moves && limit->phase != LIMIT_TRYING))
 		input->trial = TRIAL_NONE;
-	else if (service->conf->is_active_passive || peers_rps * WATCH_S < 1)
-		input->trial = input->peers_fail ? TRIAL_NONE : TRIAL_ALL_CLIENTS;
+	else if (service->conf->is_active_passive ||
+		 (peers_rps * WATCH_S < 1 && (!input->verdict.is_confined ||
+					      100 * input->evidence->failed_rps >
+						      MOST_PCT * input->evidence->window.load_rps)))
+		input->trial = any_fails ? TRIAL_NONE : TRIAL_ALL_CLIENTS;
 	else
 		input->trial = region_can_rescue(step->planner->edges[region]) ? TRIAL_BY_RESCUE
 									       : TRIAL_BY_DNS;
@@ -153,7 +156,7 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 	input.verdict = (struct verdict){ COMPARISON_ONE_NETWORK, .peers_ratio = -1 };
 	if (evidence_is_open(&site->evidence) || error_limit_is_set(&site->errors))
 		compare_with_peers(step, service, region, &input);
-	awaits_ejection &= site->evidence.failing_ms < 2L * CONFIRM_FAILURES_MS &&
+	awaits_ejection &= site->evidence.failing_ms < EVIDENCE_S * MS_PER_S &&
 			   site->errors.phase != LIMIT_UNPROVEN;
 	input.may_cut &= !awaits_ejection;
 	error_limit_update(&site->errors, &input);
@@ -236,6 +239,7 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 		.max_ejected = is_exempt ? 0 : max_ejected_edges(site),
 		.report = &report,
 		.load_rps = site->signals.edges.usage.load_rps,
+		.is_leaving = site->errors.phase == LIMIT_LEAVING,
 		.is_frozen = planner->partition.is_cut_off,
 		.input = site_limit_input(step, service, region),
 	};
@@ -258,18 +262,81 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 	return rest.is_pending;
 }
 
+/* ---- overload by spillover ---- */
+
+static bool peers_shed_clients(const struct planner_service *service, size_t region)
+{
+	EACH_REGION (i, service->known & ~region_bit(region)) {
+		if (service->spill.sites[i]->ceiling_permille < ALL_PERMILLE ||
+		    error_limit_is_set(&service->sites[i]->errors))
+			return true;
+	}
+	return false;
+}
+
+/* A region that fails under the clients of other regions keeps its own. The load that it serves
+ * becomes its capacity, so that spillover passes the rest on. Origins that collapse serve nothing,
+ * and differ from dead ones only in that their load has just risen. */
+static void learn_capacity(const struct errors_step *step, struct planner_service *service,
+			   size_t region)
+{
+	struct evidence *its = &service->sites[region]->evidence;
+	struct spill_site *spill = service->spill.sites[region];
+	const double surge = 1 + SURGE_PCT / 100.0, load_rps = its->window.load_rps;
+	double served_rps = fmax(load_rps - its->failed_rps, 1);
+	double elapsed_s = (double)step->elapsed_ms / MS_PER_S;
+	bool is_needed = (its->full_rps > 0 || spill->expected_rps > surge * spill->demand_rps) &&
+			 !service->conf->is_active_passive && peers_shed_clients(service, region);
+
+	its->hosts_ms = MAX(its->hosts_ms - step->elapsed_ms, (int64_t)0);
+	/* Failures that began earlier have another cause. */
+	if (is_needed && spill->expected_rps > surge * spill->demand_rps &&
+	    (its->hosts_ms || !its->is_confirmed))
+		its->hosts_ms = 2 * error_limit_settle_ms(service->conf->lead->ttl_s);
+	its->is_swamped = its->hosts_ms && its->score > 0 && load_rps > surge * its->usual_rps &&
+			  surge * load_rps > its->full_rps;
+	if (!is_needed && !its->hosts_ms)
+		its->full_rps = 0;
+	else if (its->is_swamped && its->full_rps <= 0 &&
+		 (its->is_confirmed || its->score >= 2 * CONFIRM_FAILURES))
+		its->full_rps = served_rps;
+	else if (its->is_swamped && its->full_rps > 0 && surge * served_rps < load_rps)
+		its->full_rps += (served_rps - its->full_rps) * elapsed_s / EVIDENCE_S;
+	else if (its->score <= 0) /* the estimate may be too low */
+		its->full_rps *= pow(surge, elapsed_s / MAX_RETURN_WAIT_S);
+	/* Spillover leaves a margin of its own. */
+	spill->keeps_own = its->full_rps > 0 && surge * its->full_rps < spill->usage.capacity_rps;
+	if (spill->keeps_own)
+		spill->usage.capacity_rps = surge * its->full_rps;
+}
+
+/* The part of a region's clients that the other regions can serve. It keeps the rest, unless most
+ * of their requests would fail. */
+static unsigned shed_that_fits(const struct planner_service *service, size_t region)
+{
+	double spare_rps = 0;
+	bool any_full = false;
+
+	EACH_REGION (i, service->known & ~region_bit(region)) {
+		const struct planner_site *peer = service->sites[i];
+
+		if (!site_is_up(service, i) || !failback_share(&peer->errors.failback))
+			continue;
+		if (peer->evidence.full_rps <= 0)
+			return ALL_PERMILLE;
+		any_full = true;
+		spare_rps += fmax(0, peer->evidence.full_rps - peer->evidence.usual_rps);
+	}
+	double share = spare_rps / fmax(service->sites[region]->errors.usual_rps, 1);
+	return any_full ? (unsigned)(ALL_PERMILLE * fmin(share, 1)) / SHARE_UNIT * SHARE_UNIT
+			: ALL_PERMILLE;
+}
+
 /* ---- the cap ---- */
 
 static unsigned wanted_shed(const struct planner_site *site)
 {
 	return site->override.is_forced_up ? 0 : error_limit_shed(&site->errors);
-}
-
-/* It has only passed on the clients that overloaded it, so it loses no capacity. */
-static bool site_stays_full(const struct planner_site *site)
-{
-	return site->errors.cause == CAUSE_OVERLOAD &&
-	       site->errors.usual_rps * HEADROOM_PCT / 100 > site->evidence.usual_rps;
 }
 
 /* The factor by which the regions' cuts fit the cap. Capacity is in requests a second if all
@@ -283,7 +350,7 @@ static double fit_to_cap(const struct planner *planner, const struct planner_ser
 	for (size_t i = 0; i < service->spill.n_sites; i++) {
 		const struct planner_site *site = service->sites[i];
 		double up = service->spill.sites[i]->ceiling_permille / (double)ALL_PERMILLE;
-		double shed = site_stays_full(site) ? 0 : up * wanted_shed(site) / ALL_PERMILLE;
+		double shed = up * wanted_shed(site) / ALL_PERMILLE;
 		double capacity_rps = service->spill.sites[i]->usage.capacity_rps;
 		double n_edges =
 			site->signals.has_static
@@ -342,21 +409,6 @@ static region_set last_fenced_regions(const struct planner *planner,
 	return last;
 }
 
-/* A region that other regions' clients have overloaded passes those on first. */
-static void shed_clients(const struct planner_site *site, struct spill_site *spill)
-{
-	double kept = ALL_PERMILLE - site->error_status.shed_permille, guests = ALL_PERMILLE;
-
-	if (site->error_status.shed_permille && site_stays_full(site)) {
-		double own = site->evidence.usual_rps / site->errors.usual_rps;
-
-		guests = fmax(0, kept - ALL_PERMILLE * own) / (1 - own);
-		kept = fmin(kept / fmax(own, 1e-3), ALL_PERMILLE);
-	}
-	spill->refused_permille = (uint16_t)(ALL_PERMILLE - (int)guests / 10 * 10);
-	spill->ceiling_permille = (uint16_t)MIN((int)spill->ceiling_permille, (int)kept / 10 * 10);
-}
-
 static void apply_error_limits(struct planner *planner, struct planner_service *service)
 {
 	enum { LEAST_KEPT_PERMILLE = 10 };
@@ -365,15 +417,18 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 
 	for (size_t i = 0; i < service->spill.n_sites; i++) {
 		struct planner_site *site = service->sites[i];
-		bool is_capped = factor < 1 && wanted_shed(site) && !site_stays_full(site);
+		bool is_capped = factor < 1 && wanted_shed(site);
 		unsigned shed = (unsigned)((is_capped ? factor : 1) * wanted_shed(site)) / 10 * 10;
 
+		if (shed && 100 * site->errors.ratio <= MOST_PCT)
+			shed = MIN(shed, shed_that_fits(service, i));
 		if (last & region_bit(i))
 			shed = MIN(shed, (unsigned)ALL_PERMILLE - LEAST_KEPT_PERMILLE);
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;
 		site->error_status.is_on_trial |= site->errors.phase == LIMIT_UNPROVEN;
-		shed_clients(site, service->spill.sites[i]);
+		service->spill.sites[i]->ceiling_permille = (uint16_t)MIN(
+			(unsigned)service->spill.sites[i]->ceiling_permille, ALL_PERMILLE - shed);
 		uint8_t forward = forward_of(site);
 		planner->has_new_forward |= forward != site->forward;
 		site->forward = forward;
@@ -435,6 +490,8 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 		region_set pending = 0;
 		for (size_t i = 0; i < n_regions; i++)
 			pending |= measure_site(&step, service, i) ? region_bit(i) : 0;
+		for (size_t i = 0; i < n_regions; i++)
+			learn_capacity(&step, service, i);
 		for (size_t i = 0; i < n_regions && !planner->partition.is_cut_off; i++)
 			decide_error_limit(&step, service, i, pending & region_bit(i));
 		apply_error_limits(planner, service);

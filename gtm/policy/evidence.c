@@ -32,10 +32,14 @@ static struct error_ratio ordinary_counts(const struct error_counts *counts)
 	return ratio_without(ratio_without(counts->all, counts->ignored), counts->suspects);
 }
 
-static void attempts_add(struct attempts *sum, struct error_ratio count,
-			 const struct evidence_step *step)
+struct error_ratio evidence_counted(const struct evidence *evidence)
 {
-	double weight = (double)step->elapsed_ms / (ERROR_WINDOW_S * MS_PER_S);
+	return ratio_without(evidence->window.counts.all, evidence->window.counts.ignored);
+}
+
+void attempts_add(struct attempts *sum, struct error_ratio count, int64_t elapsed_ms)
+{
+	double weight = (double)elapsed_ms / (ERROR_WINDOW_S * MS_PER_S);
 
 	sum->requests += count.requests * weight;
 	sum->failures += count.failures * weight;
@@ -110,9 +114,9 @@ static void evidence_count(struct evidence *evidence, const struct evidence_step
 	}
 	evidence_split(evidence, counts, split);
 	for (size_t i = 0; i < ARRAY_LEN(split); i++)
-		attempts_add(&evidence->groups[i].here, split[i], step);
-	attempts_add(&evidence->all, ratio_without(counts->all, counts->ignored), step);
-	attempts_add(&evidence->suspects, counts->suspects, step);
+		attempts_add(&evidence->groups[i].here, split[i], step->elapsed_ms);
+	attempts_add(&evidence->all, ratio_without(counts->all, counts->ignored), step->elapsed_ms);
+	attempts_add(&evidence->suspects, counts->suspects, step->elapsed_ms);
 }
 
 /* All requests of a peer without groups stand for each kind. */
@@ -127,9 +131,10 @@ void evidence_add_peer(struct evidence *evidence, const struct evidence_window *
 	for (size_t i = 0; i < ARRAY_LEN(split); i++) {
 		if (peer->lacks_groups && i < ERROR_MAX_KINDS && !split[i].requests)
 			split[i] = split[EVIDENCE_REST];
-		attempts_add(&evidence->groups[i].there[PEERS_ALL], split[i], step);
+		attempts_add(&evidence->groups[i].there[PEERS_ALL], split[i], step->elapsed_ms);
 		if (is_working)
-			attempts_add(&evidence->groups[i].there[PEERS_WORKING], split[i], step);
+			attempts_add(&evidence->groups[i].there[PEERS_WORKING], split[i],
+				     step->elapsed_ms);
 	}
 }
 
@@ -166,8 +171,8 @@ static void evidence_score(struct evidence *evidence, const struct evidence_step
 	double allowed = step->conf->threshold_pct / 100.0;
 	struct attempts now = { 0 };
 
-	attempts_add(&now, ratio_without(counts->all, counts->ignored), step);
-	if (now.failures <= 0 && evidence->score >= CONFIRM_FAILURES / 2.0)
+	attempts_add(&now, ratio_without(counts->all, counts->ignored), step->elapsed_ms);
+	if (now.failures <= 0 && evidence->score >= REPEAT_FAILURES)
 		allowed = fmax(allowed, failure_share(evidence->all) / 2);
 	evidence->failing_ms += evidence->score > 0 ? step->elapsed_ms : 0;
 	evidence->score = fmin(evidence->score + now.failures - now.requests * allowed -
@@ -183,20 +188,16 @@ static void evidence_score(struct evidence *evidence, const struct evidence_step
 void evidence_add(struct evidence *evidence, const struct evidence_window *window, bool is_limited,
 		  const struct evidence_step *step)
 {
-	const struct error_counts *counts = &window->counts;
+	const struct error_ratio count = ratio_without(window->counts.all, window->counts.ignored);
 
 	evidence->usual_ms =
-		MIN(evidence->usual_ms + step->elapsed_ms, (int64_t)MAX_RETURN_WAIT_S * MS_PER_S);
+		MIN(evidence->usual_ms + step->elapsed_ms, (int64_t)WATCH_S * MS_PER_S);
 	double weight = (double)step->elapsed_ms / (double)MAX(evidence->usual_ms, 1L);
 
 	evidence->window = *window;
-	evidence->failed_rps =
-		window->load_rps * counts->all.failures / fmax(counts->all.requests, 1);
-	if (!is_limited) {
+	evidence->failed_rps = window->load_rps * count.failures / fmax(count.requests, 1);
+	if (!is_limited && evidence->score <= 0 && evidence->full_rps <= 0)
 		evidence->usual_rps += (window->load_rps - evidence->usual_rps) * weight;
-		evidence->usual_failed_rps +=
-			(evidence->failed_rps - evidence->usual_failed_rps) * weight;
-	}
 	evidence_score(evidence, step);
 	if (evidence->score > 0 || is_limited)
 		evidence_count(evidence, step);

@@ -18,6 +18,8 @@ static inline double failure_share(struct attempts sum)
 	return sum.requests > 0 ? sum.failures / sum.requests : 0;
 }
 
+void attempts_add(struct attempts *sum, struct error_ratio count, int64_t elapsed_ms);
+
 enum peers { PEERS_WORKING, PEERS_ALL, N_PEERS };
 
 /* The slots are those of an error report's groups, and then one for all other kinds. */
@@ -37,9 +39,12 @@ struct evidence_window {
 
 struct evidence { /* zero-initialized */
 	struct evidence_window window;
-	double failed_rps;                  /* of all its requests, not only the sampled ones */
-	double usual_rps, usual_failed_rps; /* over some minutes in which it had its clients */
-	int64_t usual_ms;                   /* less than that at first */
+	double failed_rps; /* of all its requests, not only the sampled ones */
+	double usual_rps;  /* over the last WATCH_S in which it had its own clients and served them */
+	int64_t usual_ms;  /* less than that at first */
+	double full_rps;   /* the load that it served when spillover overloaded it; or 0 */
+	int64_t hosts_ms;  /* how much longer it may have other regions' clients */
+	bool is_swamped;   /* they overload it */
 
 	double score;       /* CUSUM: failures above the threshold */
 	int64_t failing_ms; /* how long it has been above 0 */
@@ -69,8 +74,9 @@ static inline bool evidence_is_open(const struct evidence *evidence)
 	return evidence->all.failures > 0;
 }
 
-/* True if more than the threshold of the last window's requests failed. Without `with_suspects`,
- * only those of ordinary networks count. */
+/* The last window, without the ignored networks. */
+struct error_ratio evidence_counted(const struct evidence *evidence);
+/* True if more than the threshold of those requests failed. */
 bool evidence_still_fails(const struct evidence *evidence, const struct errors_conf *conf,
 			  bool with_suspects);
 /* Forgets the score: it belongs to another share of the clients. */

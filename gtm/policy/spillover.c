@@ -38,10 +38,10 @@ struct admit_shares spill_admits(const struct spill_site *site)
 	int open = CLOSED_TO_ALL - site->closed;
 
 	return (struct admit_shares){
-		.own_permille = (uint16_t)MIN(open, site->ceiling_permille),
-		.spill_permille = (uint16_t)MIN(
-			MAX(open - ALL_PERMILLE, 0),
-			MIN((int)site->ceiling_permille, ALL_PERMILLE - site->refused_permille)),
+		.own_permille = (uint16_t)MIN(site->keeps_own ? ALL_PERMILLE : open,
+					      site->ceiling_permille),
+		.spill_permille =
+			(uint16_t)MIN(MAX(open - ALL_PERMILLE, 0), site->ceiling_permille),
 		.rest = site->ceiling_permille,
 	};
 }
@@ -217,8 +217,7 @@ static void try_limit(struct spill_draft *draft, size_t region, int closed)
 {
 	const struct spill_site site = { .ceiling_permille =
 						 draft->spill->sites[region]->ceiling_permille,
-					 .refused_permille =
-						 draft->spill->sites[region]->refused_permille,
+					 .keeps_own = draft->spill->sites[region]->keeps_own,
 					 .closed = (uint16_t)closed };
 
 	draft->closed[region] = site.closed;

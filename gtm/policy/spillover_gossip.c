@@ -65,7 +65,8 @@ static size_t list_ejected_edges(const struct planner *planner,
 		const struct ejection *ejection = &planner->ejections.all[i];
 
 		if (&planner->services[ejection->service] == service &&
-		    ejection->limit.failback.shed_permille == ALL_PERMILLE)
+		    (ejection->limit.failback.shed_permille == ALL_PERMILLE ||
+		     ejection->limit.phase == LIMIT_UNPROVEN))
 			out[n++] = ejection->edge;
 	}
 	return n;

@@ -90,8 +90,7 @@ static struct match best_match_of_kinds(const struct evidence *evidence)
 /* `n_failures` are those that the match must account for. */
 static bool match_fails_alike(const struct match *match, double n_failures)
 {
-	return 2 * match->here.failures >= n_failures &&
-	       match->observed >= CONFIRM_FAILURES / 2.0 &&
+	return 2 * match->here.failures >= n_failures && match->observed >= REPEAT_FAILURES &&
 	       100 * match->observed >= MOST_PCT * match->expected;
 }
 
@@ -122,7 +121,7 @@ static struct verdict verdict_of_suspects(struct verdict verdict, const struct e
 	unsigned n_networks = 0;
 
 	for (size_t i = ERROR_MAX_KINDS; i < ERROR_MAX_GROUPS; i++)
-		n_networks += evidence->groups[i].here.failures >= CONFIRM_FAILURES / 2.0;
+		n_networks += evidence->groups[i].here.failures >= REPEAT_FAILURES;
 	if (n_networks < 2)
 		verdict.comparison = COMPARISON_ONE_NETWORK;
 	else if (match_gain(&networks) > 0)
@@ -153,7 +152,10 @@ struct verdict verdict_of(const struct evidence *evidence, const struct errors_c
 	const struct match kinds = match_of(evidence, false, PEERS_ALL);
 	const struct match networks = match_of(evidence, true, PEERS_ALL);
 	const struct match best = best_match_of_kinds(evidence);
-	double tolerated = ordinary.requests * conf->threshold_pct / 100;
+	const struct error_counts *now = &evidence->window.counts;
+	/* Edges learn different shares of 4xx as usual, so a small difference proves nothing. */
+	double tolerated = ordinary.requests * conf->threshold_pct / 100 *
+			   (1 + now->n_refused / fmax(now->all.failures, 1));
 	const struct attempts uncompared = { ordinary.requests - kinds.here.requests,
 					     ordinary.failures - kinds.here.failures };
 	struct verdict verdict = {

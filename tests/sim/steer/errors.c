@@ -36,9 +36,9 @@ static void add_sample(struct world_traffic *traffic, struct region *region, int
 	uint64_t path = BROKEN_PATH + 1 + rng_below(rng, N_PATHS);
 	bool fails = rng_unit(rng) < errors_ratio(region);
 
-	if (rng_unit(rng) < region->faults.on_one_path) {
+	if (rng_unit(rng) < traffic->regions[VICTIM].faults.on_one_path) {
 		path = BROKEN_PATH;
-		fails = true;
+		fails |= region->faults.on_one_path > 0;
 	}
 	if (rng_unit(rng) < region->faults.from_crawler) {
 		ip = CRAWLER_IP + (uint32_t)rng_below(rng, region->faults.n_crawlers);
@@ -80,6 +80,24 @@ static void sample_second(struct world_traffic *traffic, const double *odds, int
 	}
 }
 
+/* Each region counts the groups that failed anywhere in the last second. Returns true if any did.
+ */
+static bool watch_failures(struct world_traffic *traffic, int at_s)
+{
+	static struct error_report report = { .n_rows = 1 };
+	bool any = false;
+
+	for (size_t i = 0; i < N_PLACES; i++) {
+		const struct region *region = &traffic->regions[i];
+
+		report.rows[0] = region->told_errors[(size_t)at_s % ARRAY_LEN(region->told_errors)];
+		any |= report.rows[0].all.failures > 0;
+		for (size_t k = 0; report.rows[0].all.failures && k < N_PLACES; k++)
+			outcome_windows_watch(&traffic->regions[k].windows, &report);
+	}
+	return any;
+}
+
 static void report(struct region *region, int at_s)
 {
 	struct error_second *second = second_of(region, at_s);
@@ -94,12 +112,12 @@ static void report(struct region *region, int at_s)
 	region->told_errors[(size_t)(at_s + 1) % ARRAY_LEN(region->told_errors)] = counts;
 }
 
-/* To save time, a healthy region is sampled only just before the scenario begins. */
+/* To save time, a healthy region is sampled only just before the scenario begins, and while
+ * another fails. */
 static bool is_sampled(const struct world_traffic *traffic, const struct region *region)
 {
 	return has_failures(region) || region->faults.takes_ms ||
-	       region->told_errors[(size_t)traffic->now_s % ARRAY_LEN(region->told_errors)]
-		       .all.failures ||
+
 	       (traffic->now_s >= HOUR_S - WARM_S &&
 		(traffic->now_s < HOUR_S || traffic->scenario->victim_ms));
 }
@@ -107,16 +125,12 @@ static bool is_sampled(const struct world_traffic *traffic, const struct region 
 void errors_step(struct world_traffic *traffic)
 {
 	double odds[N_PLACES];
-	bool any = false;
+	bool any = watch_failures(traffic, traffic->now_s);
 
-	for (size_t i = 0; i < N_PLACES; i++) {
-		const struct region *region = &traffic->regions[i];
-
-		odds[i] = is_sampled(traffic, region)
-				  ? fmin(1, SAMPLES_PER_S / fmax(region->load_rps, 1))
-				  : 0;
-		any |= odds[i] > 0;
-	}
+	for (size_t i = 0; i < N_PLACES; i++)
+		any |= is_sampled(traffic, &traffic->regions[i]);
+	for (size_t i = 0; i < N_PLACES; i++)
+		odds[i] = fmin(1, SAMPLES_PER_S / fmax(traffic->regions[i].load_rps, 1));
 	for (int at_s = traffic->now_s; at_s < traffic->now_s + traffic->step_s; at_s++) {
 		if (any)
 			sample_second(traffic, odds, at_s);

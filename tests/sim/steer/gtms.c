@@ -157,7 +157,7 @@ static void tell_load(const struct world_traffic *traffic, const struct gtm *gtm
 	struct error_report errors = { .is_present = true };
 
 	edge->load_rps = edge->services->load_rps = (uint32_t)rps;
-	if (region->told_errors[at].all.failures)
+	if (region->told_errors[at].service)
 		error_report_add_row(&errors, &region->told_errors[at]);
 	edge->errors = view_errors(view, &errors);
 	if (traffic->scenario->hides_capacity)

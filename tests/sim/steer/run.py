@@ -60,7 +60,7 @@ SCENARIOS = {
     "always-slow": ("Germany's origins have always taken 4 s", {"moved_pct": 0}),
     "shortage": ("six regions are dark; the others have 12.5% to spare, and no capacity is configured",
                  {"avoidable_pct": 1}),
-    "one-path": ("80% of Germany's requests are for one path, which fails", {"moved_pct": 0}),
+    "one-path": ("80% of the requests are for one path, which fails in Germany", FAILING),
     "most-regions-fail": ("all requests fail in 15 of the 20 regions", {"removed_pct": 50}),
 }
 STEPPED = {"brownout": [VICTIM], "flash-crowd": EUROPE, "stale-state": EUROPE}

@@ -214,8 +214,7 @@ static void shortage(struct world_traffic *traffic, int at_s)
 
 static void one_path(struct world_traffic *traffic, int at_s)
 {
-	(void)at_s;
-	traffic->regions[VICTIM].faults.on_one_path = 0.8;
+	traffic->regions[VICTIM].faults.on_one_path = at_s < FAULT_S ? 0.8 : 0;
 }
 
 static void most_regions_fail(struct world_traffic *traffic, int at_s)
@@ -255,7 +254,7 @@ const struct scenario scenarios[] = {
 	{ "slow-everywhere", slow_everywhere, FAULT_S / 2, .step_s = 1 },
 	{ "always-slow",     NULL,          FAULT_S / 2, .step_s = 1, .victim_ms = 4000 },
 	{ "shortage",        shortage,      SHORT_S, .step_s = 1, .hides_capacity = true },
-	{ "one-path",        one_path,      FAULT_S / 2, .step_s = 1 },
+	{ "one-path",        one_path,      SHORT_S, .step_s = 1, .heals_s = FAULT_S, .grace_s = TTL_S + 10 },
 	{ "most-regions-fail", most_regions_fail, FAULT_S / 2, .step_s = 1 },
 	{ .name = NULL },
 };

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * outcome_windows: what an edge reports.
+ */
 #include "edge/outcome/outcome_windows.h"
 
 #include <setjmp.h>
@@ -7,37 +10,50 @@
 
 #include <cmocka.h>
 
+#include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
-#define WINDOWS CLEANUP(outcome_windows_fini) struct outcome_windows
+#define WINDOWS              CLEANUP(outcome_windows_fini) struct outcome_windows
+#define ADD(windows, n, ...) add(windows, n, (struct outcome_sample){ __VA_ARGS__ })
 
-static void add(struct outcome_windows *windows, enum outcome_class class, uint32_t path,
-		bool failed, uint32_t n)
+enum { PAGE = 2, CART = 4 };
+
+/* Each request is from another network. */
+static void add(struct outcome_windows *windows, uint32_t n, struct outcome_sample sample)
 {
-	for (uint32_t i = 0; i < n; i++) {
-		const struct outcome_sample sample = { .service = error_service_key("web"),
-						       .class = class,
-						       .request = { i, path, path,
-								    .failed = failed } };
+	static uint32_t network = 1;
 
+	sample.service = error_service_key("web");
+	sample.min_slow_ms = 1000;
+	for (uint32_t i = 0; i < n; i++) {
+		sample.network = network += 2;
 		outcome_windows_add(windows, &sample, 1);
 	}
 }
 
-static void a_failure_is_reported_for_one_window(void **state)
+static void warm_up(struct outcome_windows *windows)
+{
+	for (int second = 0; second < WATCH_S + ERROR_WINDOW_S; second++) {
+		ADD(windows, second < WATCH_S, .kind = PAGE, .took_ms = 20);
+		ADD(windows, second < WATCH_S, .kind = CART, .took_ms = 20);
+		outcome_windows_advance(windows);
+	}
+}
+
+static void failures_are_reported_for_one_window(void **state)
 {
 	(void)state;
 	WINDOWS windows = { 0 };
 	struct error_counts counts;
 
-	add(&windows, OUTCOME_ORIGIN, 1, true, 1);
-	for (int second = 0; second < ERROR_WINDOW_S; second++) {
+	ADD(&windows, 1, .result = OUTCOME_ERROR);
+	for (int second = 0; second <= ERROR_WINDOW_S; second++) {
 		assert_true(outcome_windows_count(&windows, "web", &counts));
+		assert_int_equal(counts.all.failures, second < ERROR_WINDOW_S);
 		assert_false(outcome_windows_count(&windows, "api", &counts));
 		outcome_windows_advance(&windows);
 	}
-	assert_false(outcome_windows_count(&windows, "web", &counts));
-	for (int second = 0; second < 24 * 3600; second++)
+	for (int second = 0; second < 7 * 24 * 3600; second++)
 		outcome_windows_advance(&windows);
 	assert_null(windows.table);
 }
@@ -48,93 +64,58 @@ static void cache_hits_do_not_dilute_failing_origins(void **state)
 	WINDOWS windows = { 0 };
 	struct error_counts counts;
 
-	add(&windows, OUTCOME_EDGE, 9, false, 300);
-	add(&windows, OUTCOME_ORIGIN, 1, true, 5);
-	add(&windows, OUTCOME_ORIGIN, 2, true, 4);
+	ADD(&windows, 300, .class = OUTCOME_EDGE);
+	ADD(&windows, 9, .result = OUTCOME_ERROR, .kind = PAGE);
 	assert_true(outcome_windows_count(&windows, "web", &counts));
 	assert_int_equal(counts.all.requests, 9);
-	assert_int_equal(counts.other_paths.failures, 3); /* without the worst network's */
 }
 
-static void a_recent_success_stands_for_other_paths_until_it_fails(void **state)
+static void another_edge_counts_the_failing_kind_for_a_while(void **state)
+{
+	(void)state;
+	WINDOWS failing = { 0 };
+	WINDOWS other = { 0 };
+	struct error_report report = { .n_rows = 1 };
+	struct error_counts counts;
+
+	warm_up(&failing);
+	warm_up(&other);
+	ADD(&failing, 5, .result = OUTCOME_ERROR, .kind = CART);
+	assert_true(outcome_windows_count(&failing, "web", report.rows));
+	assert_false(outcome_windows_count(&other, "web", &counts));
+	outcome_windows_watch(&other, &report);
+	assert_true(outcome_windows_count(&other, "web", &counts)); /* it has had no request */
+	assert_true(error_counts_valid(&counts));
+	ADD(&other, 3, .kind = CART);
+	ADD(&other, 4, .kind = PAGE);
+	assert_true(outcome_windows_count(&other, "web", &counts));
+	assert_int_equal(error_counts_group(&counts, CART).requests, 3);
+	for (int second = 0; second < WATCH_S; second++)
+		outcome_windows_advance(&other);
+	assert_false(outcome_windows_count(&other, "web", &counts));
+}
+
+static void a_stalled_request_counts_once(void **state)
 {
 	(void)state;
 	WINDOWS windows = { 0 };
 	struct error_counts counts;
 
-	add(&windows, OUTCOME_ORIGIN, 9, false, 1);
-	for (int second = 0; second < 5; second++)
-		outcome_windows_advance(&windows);
-	add(&windows, OUTCOME_ORIGIN, 1, true, 5);
+	warm_up(&windows);
+	ADD(&windows, 5, .result = OUTCOME_STALLED, .kind = PAGE, .took_ms = 3000);
+	ADD(&windows, 5, .kind = PAGE, .took_ms = 4000, .stalled_ms = 3000);
 	assert_true(outcome_windows_count(&windows, "web", &counts));
-	assert_int_equal(counts.other_paths.requests, 1);
-
-	add(&windows, OUTCOME_ORIGIN, 9, true, 1);
-	for (int second = 0; second < ERROR_WINDOW_S; second++)
-		outcome_windows_advance(&windows);
-	add(&windows, OUTCOME_ORIGIN, 1, true, 5);
-	assert_true(outcome_windows_count(&windows, "web", &counts));
-	assert_int_equal(counts.other_paths.requests, 0);
-}
-
-static void add_waiting(struct outcome_windows *windows, enum outcome_evidence evidence,
-			uint32_t path, uint32_t pool)
-{
-	const struct outcome_sample sample = { .service = error_service_key("web"),
-					       .request = { path, path, path, .failed = true },
-					       .evidence = evidence,
-					       .pool = pool };
-
-	outcome_windows_add(windows, &sample, 1);
-}
-
-static void stalls_do_not_count_while_their_pool_answers_other_paths(void **state)
-{
-	(void)state;
-	WINDOWS windows = { 0 };
-	struct error_counts counts;
-
-	add(&windows, OUTCOME_ORIGIN, 9, false, 1);
-	for (int second = 0; second < 8; second++) {
-		add_waiting(&windows, OUTCOME_STALL, 1, 0);
-		add_waiting(&windows, OUTCOME_STALL, 2, 0);
-		assert_false(outcome_windows_count(&windows, "web", &counts));
-		outcome_windows_advance(&windows);
-	}
-	add_waiting(&windows, OUTCOME_AFTER_STALL, 1, 0);
-	assert_true(outcome_windows_count(&windows, "web", &counts));
-	assert_int_equal(counts.all.failures, 1);
-}
-
-static void stalls_count_once_if_the_pool_answers_nothing_or_the_same_paths(void **state)
-{
-	(void)state;
-	WINDOWS windows = { 0 };
-	struct error_counts counts;
-
-	add(&windows, OUTCOME_ORIGIN, 9, false, 5); /* before the hang */
-	outcome_windows_advance(&windows);
-	outcome_windows_advance(&windows);
-	add_waiting(&windows, OUTCOME_STALL, 1, 0);
-	add_waiting(&windows, OUTCOME_AFTER_STALL, 1, 0);
-	add(&windows, OUTCOME_ORIGIN, 1, false, 1);
-	assert_true(outcome_windows_count(&windows, "web", &counts));
-	assert_int_equal(counts.all.failures, 1);
-
-	WINDOWS other_pool = { 0 };
-	add(&other_pool, OUTCOME_ORIGIN, 9, false, 5);
-	add_waiting(&other_pool, OUTCOME_STALL, 1, 1);
-	assert_true(outcome_windows_count(&other_pool, "web", &counts));
+	assert_int_equal(counts.all.requests, 5);
+	assert_int_equal(counts.n_slow, 5);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_failure_is_reported_for_one_window),
-		cmocka_unit_test(stalls_do_not_count_while_their_pool_answers_other_paths),
-		cmocka_unit_test(stalls_count_once_if_the_pool_answers_nothing_or_the_same_paths),
+		cmocka_unit_test(failures_are_reported_for_one_window),
 		cmocka_unit_test(cache_hits_do_not_dilute_failing_origins),
-		cmocka_unit_test(a_recent_success_stands_for_other_paths_until_it_fails),
+		cmocka_unit_test(another_edge_counts_the_failing_kind_for_a_while),
+		cmocka_unit_test(a_stalled_request_counts_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,7 +59,7 @@ static bool request(struct world *w, int edge, uint32_t ip, uint32_t path, bool 
 					 .result = fails ? OUTCOME_ERROR : OUTCOME_ANSWERED,
 					 .network = error_network_key(network),
 					 .kind = error_kind_key(hash_fixed(SPAN_NONE, pattern)),
-					 .directory = 2,
+					 .directory = path > w->n_paths && pattern == path ? 0 : 2,
 					 .took_ms = took_ms,
 					 .min_slow_ms = SLOW_MS };
 
@@ -126,12 +126,12 @@ static void send_requests(struct world *w)
 	for (int n = arrivals(w, w->crawler_rps); n > 0; n--) {
 		const struct client_network *from = any_client(w, w->crawlers, w->n_crawlers);
 
-		request(w, from->edge, from->ip, (uint32_t)rng_u64(&w->rng) | 1,
+		request(w, from->edge, from->ip, (uint32_t)rng_u64(&w->rng) | 1U << 31,
 			rng_unit(&w->rng) >= w->crawler_successes);
 	}
 	for (int n = arrivals(w, w->broken_path_rps); n > 0; n--)
-		request(w, n % 2 ? DUBLIN : SECOND, (uint32_t)rng_below(&w->rng, 50), BROKEN_PATH,
-			true);
+		request(w, n % 2 ? DUBLIN : SECOND,
+			w->networks[rng_below(&w->rng, w->n_networks)].ip, BROKEN_PATH, true);
 	for (int n = w->paris_broken_path_rps; n > 0; n--)
 		request(w, PARIS, (uint32_t)rng_below(&w->rng, 50), BROKEN_PATH, true);
 	for (int n = arrivals(w, w->broken_network_rps); n > 0; n--)
@@ -181,6 +181,8 @@ static void count_decisions(struct world *w)
 	for (int region = 0; region < N_REGIONS; region++) {
 		unsigned shed = status(w, region)->shed_permille;
 
+		if (status(w, region)->state == ERRORS_TRYING)
+			continue;
 		w->n_limited_s += shed > 0;
 		if (region != DUBLIN && shed > w->shed[region] + 100 &&
 		    w->now_s > w->cut_s[region] + CUT_S) {
