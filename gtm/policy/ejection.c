@@ -240,12 +240,10 @@ static void measure_edges(struct ejections *ejections, const struct ejection_sit
 
 /* ---- comparing them ---- */
 
-enum edge_selection { WITHOUT_EJECTED, WITHOUT_FAILING };
-
-/* Sums the site's edges, except for `self`, which may be NULL, and those of the selection. */
+/* Sums the site's edges, except for `self`, which may be NULL, and those that are ejected. */
 static struct evidence_window sum_edges(const struct ejection_site *site,
 					const struct site_ejections *own,
-					const struct ejection *self, enum edge_selection selection)
+					const struct ejection *self)
 {
 	struct evidence_window sum = { .is_measured = true,
 				       .lacks_groups = site->report->lacks_groups };
@@ -256,8 +254,7 @@ static struct evidence_window sum_edges(const struct ejection_site *site,
 		const struct ejection *ejection = own->all[k];
 		const struct error_counts *row = find_edge_row(site, ejection->edge);
 
-		if (ejection != self && !error_limit_is_set(&ejection->limit) &&
-		    !(selection == WITHOUT_FAILING && ejection->evidence.is_confirmed))
+		if (ejection != self && !error_limit_is_set(&ejection->limit))
 			continue;
 		if (row)
 			is_left_out[row - site->report->rows] = true;
@@ -290,17 +287,11 @@ static bool judge_edge(struct ejection *ejection, const struct ejection_site *si
 		       const struct site_ejections *own)
 {
 	const struct evidence_step step = { site->input.conf, site->input.elapsed_ms };
-	const struct evidence_window peers = sum_edges(site, own, ejection, WITHOUT_FAILING);
+	const struct evidence_window peers = sum_edges(site, own, ejection);
 	struct error_limit_input input = site->input;
 	bool is_minority = count_edges(own, true) <= site->max_ejected;
 
-	if (is_minority) {
-		evidence_add_peer(&ejection->evidence, &peers, true, &step);
-	} else {
-		const struct evidence_window all = sum_edges(site, own, ejection, WITHOUT_EJECTED);
-
-		evidence_add_peer(&ejection->evidence, &all, false, &step);
-	}
+	evidence_add_peer(&ejection->evidence, &peers, true, &step);
 	input.evidence = &ejection->evidence;
 	input.verdict = verdict_of(input.evidence, input.conf);
 	if (count_edges(own, true) > 1)
@@ -327,11 +318,10 @@ struct ejection_result ejection_step(struct ejections *ejections, const struct e
 
 		if (site->is_leaving && !are_few && !error_limit_is_set(&ejection->limit))
 			evidence_close(&ejection->evidence); /* the failures were the region's */
-		bool was_set = error_limit_is_set(&ejection->limit);
+
 		bool may_leave = !site->is_frozen && judge_edge(ejection, site, &own);
 		uint16_t shed = ejection->limit.failback.shed_permille;
 
-		result.has_ejected |= shed && !was_set;
 		n_failing += !shed && evidence_is_open(&ejection->evidence);
 		n_pending += !shed && evidence_is_open(&ejection->evidence) && may_leave;
 		result.n_edges_out += shed / (double)ALL_PERMILLE;
@@ -342,7 +332,7 @@ struct ejection_result ejection_step(struct ejections *ejections, const struct e
 								 ejection->edge) >>
 						      41);
 	}
-	result.window = sum_edges(site, &own, NULL, WITHOUT_EJECTED);
+	result.window = sum_edges(site, &own, NULL);
 	result.is_pending = n_pending && n_pending == n_failing && are_few;
 	return result;
 }

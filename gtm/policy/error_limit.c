@@ -65,6 +65,14 @@ static struct failback_pace limit_pace(const struct error_limit *limit,
 
 /* ---- cuts ---- */
 
+/* A few failures do not make a high ratio. */
+static double window_ratio(const struct evidence *evidence)
+{
+	const struct error_ratio count = evidence_counted(evidence);
+
+	return count.failures / (double)(count.requests + REPEAT_FAILURES);
+}
+
 /* The load that reaches its origins: rescue forwards what arrives well above its share. */
 static double origin_rps(const struct error_limit *limit, const struct evidence *evidence)
 {
@@ -104,9 +112,7 @@ static int64_t wait_after_return(const struct error_limit *limit,
 static void cut_share(struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct evidence *evidence = input->evidence;
-	const struct error_ratio now = evidence->window.counts.all;
-	double ratio = now.failures / (double)(now.requests + CONFIRM_FAILURES),
-	       load_rps = origin_rps(limit, evidence);
+	double ratio = window_ratio(evidence), load_rps = origin_rps(limit, evidence);
 
 	if (!error_limit_is_set(limit)) {
 		limit->first_cut_at = input->now;
@@ -144,7 +150,7 @@ static void end_futile_move(struct error_limit *limit, const struct error_limit_
 
 	futile->wait_ms = is_repeat ? MIN(4 * futile->wait_ms, 60 * first_ms) : first_ms;
 	futile->retry_at = mono_add_ms(input->now, futile->wait_ms);
-	futile->ratio = failure_share(input->evidence->all);
+	futile->ratio = fmax(window_ratio(input->evidence), failure_share(input->evidence->all));
 	limit_end(limit);
 }
 
@@ -152,7 +158,7 @@ static void end_futile_move(struct error_limit *limit, const struct error_limit_
 static bool waits_after_futile_move(const struct error_limit *limit,
 				    const struct error_limit_input *input)
 {
-	double before = limit->futile.ratio, ratio = failure_share(input->evidence->all);
+	double before = limit->futile.ratio, ratio = window_ratio(input->evidence);
 
 	return mono_before(input->now, limit->futile.retry_at) &&
 	       ((input->verdict.comparison != COMPARISON_BETTER && ratio <= MOST) ||
@@ -162,7 +168,7 @@ static bool waits_after_futile_move(const struct error_limit *limit,
 /* ---- trials ---- */
 
 /* It starts with the share that brings a few failing requests to the peers in one step. It never
- * moves many more clients than fail. */
+ * moves many more clients than fail, and a kind of request needs only a few. */
 static void continue_trial(struct error_limit *limit, const struct error_limit_input *input)
 {
 	int64_t dns_ms = phase_ms(limit, input) -
@@ -175,40 +181,53 @@ static void continue_trial(struct error_limit *limit, const struct error_limit_i
 
 	if (dns_ms >= 0)
 		share = least * exp2((double)n_steps);
-	if (dns_ms >= 0 && input->verdict.comparison == COMPARISON_NEW_KINDS)
-		share = fmin(share, 1 - MOST);
+	if (dns_ms >= 0 && input->verdict.comparison != COMPARISON_NEW_CLIENTS)
+		share = fmin(share, 2 * least);
 	share = fmin(share, fmin(2 * ratio + least, 1));
 	limit->trial_permille = MAX(limit->trial_permille, (uint16_t)(share * ALL_PERMILLE));
 	if (dns_ms >= 0)
 		limit->trial_shed = MAX(limit->trial_shed, (uint16_t)((int)(share * 100) * 10));
 }
 
+/* Failures that end because the trial has taken load away were an overload. */
+static void judge_trial(struct error_limit *limit, const struct error_limit_input *input)
+{
+	const struct verdict *verdict = &input->verdict;
+
+	continue_trial(limit, input);
+	if (verdict->clients_fail_there || verdict->comparison == COMPARISON_NO_BETTER ||
+	    phase_ms(limit, input) >=
+		    2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S)
+		end_futile_move(limit, input);
+	else if (input->evidence->score < CONFIRM_FAILURES && input->may_cut &&
+		 !evidence_still_fails(input->evidence, input->conf, true) &&
+		 limit->trial_permille > ALL_PERMILLE * failure_share(input->evidence->all))
+		cut_share(limit, input);
+}
+
 static void judge_calm_target(struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct evidence *evidence = input->evidence;
 	enum comparison comparison = input->verdict.comparison;
-	bool is_new = comparison == COMPARISON_NEW_KINDS || comparison == COMPARISON_NEW_CLIENTS;
-	const struct error_ratio now = evidence->window.counts.all;
 	bool is_due = evidence->is_confirmed && evidence_still_fails(evidence, input->conf, true) &&
-		      now.failures >= MOST * now.requests * failure_share(evidence->all) &&
 		      input->may_cut && !waits_after_futile_move(limit, input);
+	bool is_own_trial = comparison == COMPARISON_NEW_KINDS &&
+			    input->trial == TRIAL_ALL_CLIENTS &&
+			    evidence->score >= 2 * CONFIRM_FAILURES;
+	const struct error_ratio now = evidence->window.counts.all;
 
+	/* A failure that is ending still fills a part of the window. */
+	is_due &= now.failures >= MOST * now.requests * failure_share(evidence->all);
 	if (!evidence_is_open(evidence)) {
 		limit_end(limit);
 		limit->futile.ratio = 0;
 	} else if (is_due && (comparison == COMPARISON_BETTER ||
-			      (comparison == COMPARISON_NEW_KINDS &&
-			       evidence->score >= 2 * CONFIRM_FAILURES &&
-			       input->trial == TRIAL_ALL_CLIENTS && limit->phase == LIMIT_NONE))) {
+			      (is_own_trial && limit->phase == LIMIT_NONE))) {
 		cut_share(limit, input);
 	} else if (limit->phase == LIMIT_TRYING) {
-		continue_trial(limit, input);
-		if ((is_new || comparison == COMPARISON_BETTER) &&
-		    phase_ms(limit, input) <
-			    2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S)
-			return;
-		end_futile_move(limit, input);
-	} else if (is_due && is_new &&
+		judge_trial(limit, input);
+	} else if (is_due &&
+		   (comparison == COMPARISON_NEW_KINDS || comparison == COMPARISON_NEW_CLIENTS) &&
 		   (input->trial == TRIAL_BY_RESCUE || input->trial == TRIAL_BY_DNS)) {
 		limit->phase = LIMIT_TRYING;
 		limit->since = input->now;
@@ -219,8 +238,7 @@ static void judge_calm_target(struct error_limit *limit, const struct error_limi
 
 /* ---- the return ---- */
 
-/* A target that failed most requests fails again at its first failure. Networks that ignore DNS
- * prove nothing, or one of them could keep the target out. */
+/* A target that failed most requests fails again at its first failure. */
 static bool target_relapses(const struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct evidence *evidence = input->evidence;
@@ -228,7 +246,6 @@ static bool target_relapses(const struct error_limit *limit, const struct error_
 						       : REPEAT_FAILURES;
 
 	return evidence->score >= needed && evidence_still_fails(evidence, input->conf, true) &&
-
 	       input->verdict.comparison != COMPARISON_NO_BETTER &&
 	       input->verdict.comparison != COMPARISON_ONE_NETWORK;
 }
@@ -267,12 +284,8 @@ static bool watch_clients_leave(struct error_limit *limit, const struct error_li
 static bool watch_clients_return(struct error_limit *limit, const struct error_limit_input *input)
 {
 	if (count_returned(limit, input) && has_stepped(limit) && input->evidence->score <= 0 &&
-	    limit->phase == LIMIT_UNPROVEN) {
+	    limit->phase == LIMIT_UNPROVEN)
 		limit->phase = LIMIT_WATCHING;
-		if (mono_diff_ms(input->now, limit->first_cut_at) <
-		    error_limit_settle_ms(input->ttl_s))
-			limit->cause = CAUSE_ENDED;
-	}
 	if (limit->cause == CAUSE_OVERLOAD && input->evidence->score <= 0 &&
 	    origin_rps(limit, input->evidence) * MOST > limit->served_rps)
 		limit->cause = CAUSE_ENDED;

@@ -11,6 +11,7 @@
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 
+#define SURGE (1 + SURGE_PCT / 100.0)
 enum { ADOPT_MS = 10 * MS_PER_S }; /* for the other GTMs' records to arrive */
 
 /* The edges of one region that report failures. In a large region, one has the total. */
@@ -75,41 +76,41 @@ static bool region_can_rescue(const struct edge_set *edges)
 	return false;
 }
 
-/* Adds the other regions to a site's evidence, and sets what the input says about them. One trial
- * or unproven move runs at a time, so that failures that follow their clients move no others. */
+/* Adds the other regions to a site's evidence, and sets what the input says about them. A region
+ * that the move has overloaded says nothing about a comparison that it had won. */
 static void compare_with_peers(const struct errors_step *step, struct planner_service *service,
 			       size_t region, struct error_limit_input *input)
 {
 	const struct evidence_step counting = { input->conf, step->elapsed_ms };
 	const struct error_limit *limit = &service->sites[region]->errors;
-	bool any_works = false, any_moves = false, any_fails = false;
+	bool any_works = false, any_fails = false;
 	double peers_rps = 0;
 
 	EACH_REGION (i, service->known & ~region_bit(region)) {
 		const struct planner_site *peer = service->sites[i];
 		const struct evidence *its = &peer->evidence;
-		bool is_working = !its->is_confirmed && !peer->errors.failback.shed_permille;
+		bool fails = its->is_confirmed &&
+			     its->window.load_rps > 0; /* idle, it may have recovered */
+		bool is_working = !fails && !peer->errors.failback.shed_permille;
 
 		if (!site_is_up(service, i) || !its->window.is_measured)
 			continue;
 		if (!its->is_swamped || limit->evidence.comparison != COMPARISON_BETTER)
 			evidence_add_peer(input->evidence, &its->window, is_working, &counting);
 		any_works |= is_working;
-		any_moves |= peer->errors.phase == LIMIT_TRYING ||
-			     peer->errors.phase == LIMIT_LEAVING ||
-			     mono_before(step->now, peer->errors.futile.retry_at);
 		peers_rps += its->window.load_rps + its->usual_rps;
-		any_fails |= its->is_confirmed;
+		any_fails |= fails;
 	}
 	input->verdict = verdict_of(input->evidence, input->conf);
 	/* Peers that are full themselves are better only than a region that serves little. */
 	input->may_cut &= any_works || 100 * input->verdict.ratio > MOST_PCT;
-	if (!any_works || (any_moves && limit->phase != LIMIT_TRYING))
+	if (!any_works)
 		input->trial = TRIAL_NONE;
 	else if (service->conf->is_active_passive ||
-		 (peers_rps * WATCH_S < 1 && (!input->verdict.is_confined ||
-					      100 * input->evidence->failed_rps >
-						      MOST_PCT * input->evidence->window.load_rps)))
+		 (peers_rps * TRIAL_STEP_S < CONFIRM_FAILURES &&
+		  (!input->verdict.is_confined ||
+		   100 * input->evidence->failed_rps >
+			   MOST_PCT * input->evidence->window.load_rps)))
 		input->trial = any_fails ? TRIAL_NONE : TRIAL_ALL_CLIENTS;
 	else
 		input->trial = region_can_rescue(step->planner->edges[region]) ? TRIAL_BY_RESCUE
@@ -251,9 +252,6 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 		site->errors = (struct error_limit){ 0 };
 		return false;
 	}
-	if (rest.has_ejected &&
-	    !error_limit_is_set(&site->errors)) /* the failures were the edge's */
-		evidence_close(&site->evidence);
 	rest.window.is_measured = report.n_rows || (reports->is_present && !reports->is_truncated);
 	if (!rest.window.is_measured)
 		rest.window.counts = (struct error_counts){ 0 };
@@ -282,32 +280,29 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 {
 	struct evidence *its = &service->sites[region]->evidence;
 	struct spill_site *spill = service->spill.sites[region];
-	const double surge = 1 + SURGE_PCT / 100.0, load_rps = its->window.load_rps;
+	const double load_rps = its->window.load_rps;
 	double served_rps = fmax(load_rps - its->failed_rps, 1);
 	double elapsed_s = (double)step->elapsed_ms / MS_PER_S;
-	bool is_needed = (its->full_rps > 0 || spill->expected_rps > surge * spill->demand_rps) &&
+	bool is_needed = (its->full_rps > 0 || spill->expected_rps > SURGE * spill->demand_rps) &&
 			 !service->conf->is_active_passive && peers_shed_clients(service, region);
 
 	its->hosts_ms = MAX(its->hosts_ms - step->elapsed_ms, (int64_t)0);
 	/* Failures that began earlier have another cause. */
-	if (is_needed && spill->expected_rps > surge * spill->demand_rps &&
+	if (is_needed && spill->expected_rps > SURGE * spill->demand_rps &&
 	    (its->hosts_ms || !its->is_confirmed))
 		its->hosts_ms = 2 * error_limit_settle_ms(service->conf->lead->ttl_s);
-	its->is_swamped = its->hosts_ms && its->score > 0 && load_rps > surge * its->usual_rps &&
-			  surge * load_rps > its->full_rps;
+	its->is_swamped = its->hosts_ms && its->score > 0 && load_rps > SURGE * its->usual_rps &&
+			  SURGE * load_rps > its->full_rps;
 	if (!is_needed && !its->hosts_ms)
 		its->full_rps = 0;
 	else if (its->is_swamped && its->full_rps <= 0 &&
 		 (its->is_confirmed || its->score >= 2 * CONFIRM_FAILURES))
 		its->full_rps = served_rps;
-	else if (its->is_swamped && its->full_rps > 0 && surge * served_rps < load_rps)
+	else if (its->is_swamped && its->full_rps > 0 && SURGE * served_rps < load_rps)
 		its->full_rps += (served_rps - its->full_rps) * elapsed_s / EVIDENCE_S;
 	else if (its->score <= 0) /* the estimate may be too low */
-		its->full_rps *= pow(surge, elapsed_s / MAX_RETURN_WAIT_S);
-	/* Spillover leaves a margin of its own. */
-	spill->keeps_own = its->full_rps > 0 && surge * its->full_rps < spill->usage.capacity_rps;
-	if (spill->keeps_own)
-		spill->usage.capacity_rps = surge * its->full_rps;
+		its->full_rps *= pow(SURGE, elapsed_s / MAX_RETURN_WAIT_S);
+	spill->keeps_own = its->full_rps > 0 && SURGE * its->full_rps < spill->usage.capacity_rps;
 }
 
 /* The part of a region's clients that the other regions can serve. It keeps the rest, unless most
@@ -417,6 +412,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 
 	for (size_t i = 0; i < service->spill.n_sites; i++) {
 		struct planner_site *site = service->sites[i];
+		struct spill_site *spill = service->spill.sites[i];
 		bool is_capped = factor < 1 && wanted_shed(site);
 		unsigned shed = (unsigned)((is_capped ? factor : 1) * wanted_shed(site)) / 10 * 10;
 
@@ -427,8 +423,10 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;
 		site->error_status.is_on_trial |= site->errors.phase == LIMIT_UNPROVEN;
-		service->spill.sites[i]->ceiling_permille = (uint16_t)MIN(
-			(unsigned)service->spill.sites[i]->ceiling_permille, ALL_PERMILLE - shed);
+		spill->ceiling_permille =
+			(uint16_t)MIN((unsigned)spill->ceiling_permille, ALL_PERMILLE - shed);
+		if (spill->keeps_own) /* spillover leaves a margin of its own */
+			spill->usage.capacity_rps = SURGE * site->evidence.full_rps;
 		uint8_t forward = forward_of(site);
 		planner->has_new_forward |= forward != site->forward;
 		site->forward = forward;

@@ -156,8 +156,6 @@ struct verdict verdict_of(const struct evidence *evidence, const struct errors_c
 	/* Edges learn different shares of 4xx as usual, so a small difference proves nothing. */
 	double tolerated = ordinary.requests * conf->threshold_pct / 100 *
 			   (1 + now->n_refused / fmax(now->all.failures, 1));
-	const struct attempts uncompared = { ordinary.requests - kinds.here.requests,
-					     ordinary.failures - kinds.here.failures };
 	struct verdict verdict = {
 		.ratio = failure_share(evidence->all),
 		.peers_ratio = -1,
@@ -171,10 +169,7 @@ struct verdict verdict_of(const struct evidence *evidence, const struct errors_c
 		return verdict_of_suspects(verdict, evidence);
 	if (verdict.clients_fail_there)
 		return verdict_from(verdict, COMPARISON_NO_BETTER, &networks);
-	/* What was compared must stand for the rest: it has more failures, or fails as often. */
-	if (match_gain(&best) > tolerated &&
-	    (match_gain(&best) > uncompared.failures ||
-	     BETTER_FACTOR * failure_share(best.here) > failure_share(uncompared)))
+	if (match_gain(&best) > tolerated)
 		return verdict_from(verdict, COMPARISON_BETTER, &best);
 	if (match_is_too_small(&kinds, ordinary.failures))
 		return verdict_from(verdict, COMPARISON_NEW_KINDS, &(struct match){ 0 });

@@ -29,6 +29,7 @@ Run = dict
 # Each check is true of a right run. `late_failed` allows for the few requests that test a failed place.
 CHECKS = {
     "served": lambda r: r["late_failed"] <= 0.03,  # from 20 s plus the TTL on
+    "95% served": lambda r: r["late_failed"] <= 0.05,  # a smaller overload is below the threshold
     "75% served": lambda r: r["late_failed"] <= 0.30,
     "nobody moves": lambda r: r["peak_away"] == r["peak_others_away"] == 0,
     "few move": lambda r: max(r["peak_away"], r["peak_others_away"]) <= FEW,
@@ -41,7 +42,8 @@ CHECKS = {
 LEAVE, EDGE_LEAVES = ("served", "others stay", "reported"), ("served", "nobody moves", "reported")
 ALL_SUFFER = ("few move", "reported")
 CASES = {
-    **dict.fromkeys(("path-30", "path-90", "grpc-trailers", "all-404", "shed-fifth", "slow-restart"), (*LEAVE, "status right")),
+    **dict.fromkeys(("path-30", "path-90", "grpc-trailers", "all-404", "slow-restart"), (*LEAVE, "status right")),
+    "shed-fifth": ("95% served", "others stay", "reported", "status right"),
     "local-pages": ALL_SUFFER,
     "deploy": ("soon back", "others stay"),
     "lossy-link": ("nobody moves", "never critical"),

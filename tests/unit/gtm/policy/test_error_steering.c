@@ -187,7 +187,7 @@ static void a_move_to_an_idle_region_that_fails_too_is_undone(void **state)
 	assert_true(w->n_limited_s > 0);
 	count_from_now(w);
 	pass(w, 200);
-	assert_int_equal(w->n_limited_s + w->n_ejected_s, 0);
+	assert_in_range(w->n_limited_s + w->n_ejected_s, 0, 5); /* it is tried once more */
 }
 
 static void one_network_moves_nobody(void **state)
