@@ -30,7 +30,6 @@ struct outcome_window {
 		uint32_t key, until;
 		float share; /* the highest of any edge's requests that fail in it; it decays */
 	} watched[ERROR_MAX_GROUPS];
-	uint32_t last_suspect, suspects_differ_until; /* a network; a second */
 	struct client_impact impact;
 	struct outcome_totals totals;
 	struct usual usual;
@@ -96,14 +95,11 @@ static size_t watched_kind(const struct outcome_window *window, uint32_t kind, u
 	return slot < ERROR_MAX_GROUPS ? slot : watched_slot(window, directory);
 }
 
-static enum stray stray_of(const struct outcome_window *window, const struct outcome_sample *sample)
+static bool is_stray(const struct outcome_window *window, const struct outcome_sample *sample)
 {
-	if (sample->class != OUTCOME_ORIGIN || sample->result == OUTCOME_ANSWERED ||
-	    !usual_is_settled(&window->usual.any) || usual_has_worked(&window->usual, sample))
-		return STRAY_NO;
-	return watched_kind(window, sample->kind, sample->directory) < ERROR_MAX_GROUPS
-		       ? STRAY_WATCHED
-		       : STRAY_YES;
+	return sample->class == OUTCOME_ORIGIN && sample->result != OUTCOME_ANSWERED &&
+	       usual_is_settled(&window->usual.any) && !usual_has_worked(&window->usual, sample) &&
+	       watched_kind(window, sample->kind, sample->directory) == ERROR_MAX_GROUPS;
 }
 
 /* The 4xx responses of an ignored client are its own, and teach nothing. */
@@ -127,7 +123,8 @@ static void add_to_totals(struct outcome_totals *totals, enum failure_kind failu
 	totals->n_estimated += failure <= FAILURE_LATE ? (double)weight : 0;
 }
 
-/* An origin's error counts only if the client gets it, which rescue and stale responses prevent. */
+/* An origin's error counts only if the client gets it, which rescue and stale responses prevent.
+ * Whether it is a scanner's shows only in the origin's sample, which has the URL. */
 static void add_to_impact(struct outcome_window *window, const struct window_sample *sample,
 			  float weight, bool is_unsteered)
 {
@@ -136,20 +133,11 @@ static void add_to_impact(struct outcome_window *window, const struct window_sam
 		return;
 	struct failure_count *count = &window->impact.failures[sample->failure];
 
-	if (sample->standing == STANDING_SUSPECT) {
-		if (window->last_suspect && window->last_suspect != sample->network)
-			window->suspects_differ_until = sample->second + EVIDENCE_S;
-		window->last_suspect = sample->network;
-	}
 	if (sample->class == OUTCOME_EDGE || sample->failure != FAILURE_ERROR) {
 		count->n_failed += weight;
 		count->failed_at = sample->second;
 	}
-	if (is_unsteered)
-		return;
-	if (sample->standing == STANDING_IGNORED ||
-	    (sample->standing == STANDING_SUSPECT &&
-	     sample->second >= window->suspects_differ_until))
+	if (!is_unsteered && sample->standing == STANDING_IGNORED)
 		count->n_own += weight;
 }
 
@@ -170,7 +158,7 @@ static void outcome_window_add(struct outcome_window *window, const struct outco
 		sample->directory,
 		.class = sample->class,
 		.standing = suspects_standing(&window->suspects, sample->network,
-					      stray_of(window, sample), second),
+					      is_stray(window, sample), second),
 	};
 
 	if (sample->is_drill_client)

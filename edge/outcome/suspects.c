@@ -23,7 +23,7 @@ static size_t suspects_way(const struct client_record *set, uint32_t network)
 	return oldest;
 }
 
-enum standing suspects_standing(const struct suspects *suspects, uint32_t network, enum stray stray,
+enum standing suspects_standing(const struct suspects *suspects, uint32_t network, bool is_stray,
 				uint32_t second)
 {
 	const struct client_record *set = suspects->sets[network / 2 % SUSPECTS_SETS];
@@ -31,16 +31,14 @@ enum standing suspects_standing(const struct suspects *suspects, uint32_t networ
 	bool others_are_served = second < suspects->served_until;
 
 	if (client->network != network)
-		return stray == STRAY_YES ? STANDING_IGNORED : STANDING_ORDINARY;
+		return is_stray ? STANDING_IGNORED : STANDING_ORDINARY;
 	if (!client->is_failing)
 		return STANDING_ORDINARY;
 	if (client->was_served)
 		return others_are_served && suspects->last_was_served ? STANDING_SUSPECT
 								      : STANDING_ORDINARY;
-	return others_are_served || client->n_alone == SERVED_RUN || stray ||
-			       suspects->last_failed == network
-		       ? STANDING_IGNORED
-		       : STANDING_ORDINARY;
+	return others_are_served || client->n_alone == SERVED_RUN || is_stray ? STANDING_IGNORED
+									      : STANDING_ORDINARY;
 }
 
 void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint32_t second)
@@ -58,7 +56,7 @@ void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint
 	if (!failed || (client->n_alone < SERVED_RUN && suspects->last_was_served))
 		client->n_alone = failed ? client->n_alone + 1 : 0;
 	if (failed) {
-		suspects->last_failed = network;
+
 		client->is_failing = true;
 		client->n_in_run = 0;
 	} else if (++client->n_in_run >=

@@ -15,7 +15,6 @@ enum standing {
 	STANDING_ORDINARY,
 	STANDING_SUSPECT, /* it was served before, so it may do better elsewhere */
 	STANDING_IGNORED, /* it never was, like a scanner */
-	N_STANDINGS,
 };
 
 /* The latest client networks of one service. Starts zeroed. */
@@ -28,15 +27,9 @@ struct suspects {
 	} sets[SUSPECTS_SETS][SUSPECTS_WAYS];
 	uint32_t served_until; /* a second */
 	bool last_was_served;  /* the last request of a network that was not failing */
-	uint32_t last_failed;  /* a network */
-};
+	};
 
-enum stray {
-	STRAY_NO,
-	STRAY_WATCHED, /* as the next, but other clients have had that failure elsewhere */
-	STRAY_YES,     /* the request failed, and none like it has worked, although others have */
-};
-
-enum standing suspects_standing(const struct suspects *suspects, uint32_t network, enum stray stray,
+/* A request `is_stray` if it has failed, and none like it has worked, although others have. */
+enum standing suspects_standing(const struct suspects *suspects, uint32_t network, bool is_stray,
 				uint32_t second);
 void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint32_t second);

@@ -189,19 +189,20 @@ static void continue_trial(struct error_limit *limit, const struct error_limit_i
 		limit->trial_shed = MAX(limit->trial_shed, (uint16_t)((int)(share * 100) * 10));
 }
 
-/* Failures that end because the trial has taken load away were an overload. */
+/* Failures that subside because the trial has taken load away were an overload. */
 static void judge_trial(struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct verdict *verdict = &input->verdict;
+	double ratio = failure_share(input->evidence->all);
 
 	continue_trial(limit, input);
 	if (verdict->clients_fail_there || verdict->comparison == COMPARISON_NO_BETTER ||
 	    phase_ms(limit, input) >=
 		    2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S)
 		end_futile_move(limit, input);
-	else if (input->evidence->score < CONFIRM_FAILURES && input->may_cut &&
-		 !evidence_still_fails(input->evidence, input->conf, true) &&
-		 limit->trial_permille > ALL_PERMILLE * failure_share(input->evidence->all))
+	else if (input->may_cut && phase_ms(limit, input) >= TRIAL_STEP_S * MS_PER_S &&
+		 limit->trial_permille > ALL_PERMILLE * ratio &&
+		 BETTER_FACTOR * window_ratio(input->evidence) < ratio)
 		cut_share(limit, input);
 }
 

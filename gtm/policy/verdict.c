@@ -119,10 +119,13 @@ static struct verdict verdict_of_suspects(struct verdict verdict, const struct e
 {
 	const struct match networks = match_of(evidence, true, PEERS_ALL);
 	unsigned n_networks = 0;
+	double most = 0;
 
-	for (size_t i = ERROR_MAX_KINDS; i < ERROR_MAX_GROUPS; i++)
+	for (size_t i = ERROR_MAX_KINDS; i < ERROR_MAX_GROUPS; i++) {
 		n_networks += evidence->groups[i].here.failures >= REPEAT_FAILURES;
-	if (n_networks < 2)
+		most = fmax(most, evidence->groups[i].here.failures);
+	}
+	if (n_networks < 2 && 2 * most >= evidence->suspects.failures)
 		verdict.comparison = COMPARISON_ONE_NETWORK;
 	else if (match_gain(&networks) > 0)
 		verdict.comparison = COMPARISON_BETTER;

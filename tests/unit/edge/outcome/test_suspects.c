@@ -30,10 +30,10 @@ static void a_served_network_that_fails_alone_is_a_suspect(void **state)
 
 	add(&suspects, false, OTHER, false);
 	add(&suspects, false, OTHER, true);
-	assert_int_equal(suspects_standing(&suspects, OTHER, STRAY_NO, 1), STANDING_SUSPECT);
-	assert_int_equal(suspects_standing(&suspects, USER, STRAY_NO, 1), STANDING_ORDINARY);
+	assert_int_equal(suspects_standing(&suspects, OTHER, false, 1), STANDING_SUSPECT);
+	assert_int_equal(suspects_standing(&suspects, USER, false, 1), STANDING_ORDINARY);
 	add(&suspects, true, OTHER, true);
-	assert_int_equal(suspects_standing(&suspects, OTHER, STRAY_NO, 1), STANDING_ORDINARY);
+	assert_int_equal(suspects_standing(&suspects, OTHER, false, 1), STANDING_ORDINARY);
 }
 
 static void a_scanner_stays_ignored_after_the_clients_have_left(void **state)
@@ -43,10 +43,9 @@ static void a_scanner_stays_ignored_after_the_clients_have_left(void **state)
 
 	add(&suspects, false, SCANNER, true);
 	suspects_add(&suspects, OTHER, true, LATER_S);
-	assert_int_equal(suspects_standing(&suspects, SCANNER, STRAY_NO, LATER_S),
-			 STANDING_IGNORED);
+	assert_int_equal(suspects_standing(&suspects, SCANNER, false, LATER_S), STANDING_IGNORED);
 	add(&suspects, false, SCANNER, false);
-	assert_int_equal(suspects_standing(&suspects, SCANNER, STRAY_NO, 1), STANDING_ORDINARY);
+	assert_int_equal(suspects_standing(&suspects, SCANNER, false, 1), STANDING_ORDINARY);
 }
 
 static void new_networks_count_when_nobody_is_served(void **state)
@@ -55,7 +54,7 @@ static void new_networks_count_when_nobody_is_served(void **state)
 	struct suspects suspects = { 0 };
 
 	add(&suspects, true, OTHER, true);
-	assert_int_equal(suspects_standing(&suspects, USER, STRAY_NO, 1), STANDING_ORDINARY);
+	assert_int_equal(suspects_standing(&suspects, USER, false, 1), STANDING_ORDINARY);
 }
 
 int main(void)
