@@ -34,10 +34,14 @@ enum impact client_impact_of(const struct client_impact *impact, enum failure_ki
 {
 	const struct failure_count *count = &impact->failures[failure];
 	float share = IMPACT_PCT / 100.0F;
+	uint32_t quiet_s = second - count->failed_at;
 
-	if (second - count->failed_at > EVIDENCE_S ||
-	    !impact_exceeds(impact, count->n_failed, REPEAT_FAILURES, share))
+	if (!impact_exceeds(impact, count->n_failed, REPEAT_FAILURES, share))
 		return IMPACT_NONE;
+	if (quiet_s > EVIDENCE_S) /* the next request of a quiet service may still be due */
+		return quiet_s < 2 * count->gap_s && count->gap_s <= MAX_RETURN_WAIT_S
+			       ? IMPACT_WARNING
+			       : IMPACT_NONE;
 	return impact_exceeds(impact, count->n_failed - count->n_own, CONFIRM_FAILURES,
 			      failure < FAILURE_LATE ? share : 0.5F)
 		       ? IMPACT_CRITICAL

@@ -23,7 +23,7 @@ struct client_impact {
 	struct failure_count {
 		float n_failed;
 		float n_own; /* of these, from networks that may cause their own failures */
-		uint32_t failed_at;
+		uint32_t failed_at, gap_s; /* the last failure, and the time since the one before */
 	} failures[N_FAILURE_KINDS];
 };
 

@@ -39,5 +39,5 @@ struct outcome_sample {
 	 * is only for `status`: its status was intended, or came from elsewhere. */
 	bool is_unsteered;
 	bool is_drill_client; /* its `network` began with the fault, so it has no history */
-	float weight; /* how many requests it stands for; 0: it is only for steering */
+	float weight;         /* how many requests it stands for; 0: it is only for steering */
 };

@@ -28,7 +28,8 @@ enum standing suspects_standing(const struct suspects *suspects, uint32_t networ
 {
 	const struct client_record *set = suspects->sets[network / 2 % SUSPECTS_SETS];
 	const struct client_record *client = &set[suspects_way(set, network)];
-	bool others_are_served = second < suspects->served_until;
+	bool others_are_served =
+		second < suspects->served_until && network != suspects->served_network;
 
 	if (client->network != network)
 		return is_stray ? STANDING_IGNORED : STANDING_ORDINARY;
@@ -49,14 +50,15 @@ void suspects_add(struct suspects *suspects, uint32_t network, bool failed, uint
 	if (client->network != network)
 		*client = (struct client_record){ .network = network };
 	client->seen_at = second;
-	if (!client->is_failing) {
+	if (!client->is_failing)
 		suspects->last_was_served = !failed;
-		suspects->served_until = failed ? suspects->served_until : second + EVIDENCE_S;
+	if (!client->is_failing && !failed) {
+		suspects->served_network = network;
+		suspects->served_until = second + EVIDENCE_S;
 	}
 	if (!failed || (client->n_alone < SERVED_RUN && suspects->last_was_served))
 		client->n_alone = failed ? client->n_alone + 1 : 0;
 	if (failed) {
-
 		client->is_failing = true;
 		client->n_in_run = 0;
 	} else if (++client->n_in_run >=

@@ -25,9 +25,9 @@ struct suspects {
 		uint8_t n_alone;  /* failures in a row, while other networks were served */
 		bool is_failing, was_served;
 	} sets[SUSPECTS_SETS][SUSPECTS_WAYS];
-	uint32_t served_until; /* a second */
-	bool last_was_served;  /* the last request of a network that was not failing */
-	};
+	uint32_t served_network, served_until; /* the last one served, and a second */
+	bool last_was_served; /* the last request of a network that was not failing */
+};
 
 /* A request `is_stray` if it has failed, and none like it has worked, although others have. */
 enum standing suspects_standing(const struct suspects *suspects, uint32_t network, bool is_stray,

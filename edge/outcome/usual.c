@@ -97,12 +97,16 @@ static bool usual_is_odd(const struct usual_kind *kind, const struct outcome_sam
 	return sample->result == OUTCOME_REFUSED || usual_is_late(kind, sample, sample->took_ms);
 }
 
-/* Slow responses return last, so the start of the request decides. */
+/* Slow responses return last, so the start of the request decides. A kind whose answers have
+ * stopped is hanging: among long polls, the quick answers go on. */
 static bool usual_is_learning(const struct usual_kind *kind, const struct outcome_sample *sample,
 			      uint32_t second)
 {
-	return !usual_is_settled(kind) ||
-	       (kind->settled_at && second <= kind->settled_at + sample->took_ms / MS_PER_S);
+	bool has_stopped = sample->result >= OUTCOME_STALLED &&
+			   2 * kind->n_answers >= USUAL_RECENT && kind->learned_at + 1 < second;
+
+	return !usual_is_settled(kind) || (kind->settled_at && !has_stopped &&
+					   second <= kind->settled_at + sample->took_ms / MS_PER_S);
 }
 
 /* The allowance of a young kind is larger, because its share is less certain. */
@@ -186,7 +190,9 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 
 	if (levels[0] == levels[1]) /* the directory has taken the kind's slot */
 		levels[0] = NULL;
-	if (sample->result > OUTCOME_ABANDONED)
+	/* Clients end long polls too, but a service that has hardly answered yet is hanging. */
+	if (sample->result > OUTCOME_ABANDONED ||
+	    (sample->result == OUTCOME_ABANDONED && !usual_is_settled(&usual->any)))
 		return USUAL_FAILURE;
 	const struct usual_kind *mature = &usual->any;
 

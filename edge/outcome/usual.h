@@ -35,7 +35,8 @@ enum usual_verdict {
 };
 
 /* Counts a sample. `second` is above 0. */
-enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample *sample, uint32_t second);
+enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample *sample,
+			       uint32_t second);
 /* Whether an earlier sample of the request, when it stalled, was a failure. */
 bool usual_had_stalled(const struct usual *usual, const struct outcome_sample *sample);
 /* The group by which to compare the request: its kind, or its directory if the kind is rare. */

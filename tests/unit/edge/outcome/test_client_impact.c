@@ -99,9 +99,38 @@ static void usual_slowness_is_not_listed(void **state)
 	assert_int_equal(RUN(300, .took_ms = 4000).listed, 0);
 }
 
+static void the_only_client_network_can_be_critical(void **state)
+{
+	(void)state;
+	CLEANUP(outcome_windows_fini) struct outcome_windows windows = { 0 };
+
+	add(&windows, 1, 2, false, 0);
+	for (int i = 0; i < 12; i++)
+		add(&windows, 1, 2, true, 0);
+	assert_int_equal(outcome_windows_impact(&windows, "web", FAILURE_ERROR), IMPACT_CRITICAL);
+}
+
+static void one_failing_request_a_minute_is_never_ok(void **state)
+{
+	(void)state;
+	CLEANUP(outcome_windows_fini) struct outcome_windows windows = { 0 };
+
+	for (unsigned s = 0; s < 900; s++) {
+		if (s % 60 == 0 && s <= 600)
+			add(&windows, 1, 2, true, 0);
+		bool is_listed =
+			outcome_windows_impact(&windows, "web", FAILURE_ERROR) != IMPACT_NONE;
+
+		assert_int_equal(is_listed, s >= 60 && s < 720);
+		outcome_windows_advance(&windows);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_only_client_network_can_be_critical),
+		cmocka_unit_test(one_failing_request_a_minute_is_never_ok),
 		cmocka_unit_test(a_crawler_is_a_warning_and_hides_no_fault),
 		cmocka_unit_test(a_slowdown_is_listed_while_it_lasts),
 		cmocka_unit_test(usual_slowness_is_not_listed),
