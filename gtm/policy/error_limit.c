@@ -196,14 +196,17 @@ static void judge_trial(struct error_limit *limit, const struct error_limit_inpu
 	double ratio = failure_share(input->evidence->all);
 
 	continue_trial(limit, input);
-	if (verdict->clients_fail_there || verdict->comparison == COMPARISON_NO_BETTER ||
-	    phase_ms(limit, input) >=
-		    2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S)
+	if (verdict->clients_fail_there || verdict->comparison == COMPARISON_NO_BETTER) {
 		end_futile_move(limit, input);
-	else if (input->may_cut && phase_ms(limit, input) >= TRIAL_STEP_S * MS_PER_S &&
-		 limit->trial_permille > ALL_PERMILLE * ratio &&
-		 BETTER_FACTOR * window_ratio(input->evidence) < ratio)
+	} else if (phase_ms(limit, input) >=
+		   2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S) {
+		end_futile_move(limit, input);
+		limit->futile.ratio = 0; /* it has refuted no later comparison */
+	} else if (input->may_cut && phase_ms(limit, input) >= TRIAL_STEP_S * MS_PER_S &&
+		   limit->trial_permille > ALL_PERMILLE * ratio &&
+		   BETTER_FACTOR * window_ratio(input->evidence) < ratio) {
 		cut_share(limit, input);
+	}
 }
 
 static void judge_calm_target(struct error_limit *limit, const struct error_limit_input *input)
@@ -381,6 +384,6 @@ struct error_timing error_limit_timing(const struct errors_conf *conf)
 	return (struct error_timing){
 		.detection_ms = 5 * MS_PER_S + CONFIRM_FAILURES_MS,
 		.longest_wait_ms = MAX(conf->hold_ms, (int64_t)MAX_RETURN_WAIT_S * MS_PER_S),
-		.steps_ms = (int64_t)(ARRAY_LEN(steps_after_fault) - 1) * conf->step_ms,
+		.steps_ms = (int64_t)(ARRAY_LEN(steps_after_fault) - 1) * 2 * conf->step_ms,
 	};
 }

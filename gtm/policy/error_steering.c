@@ -115,6 +115,10 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 	else
 		input->trial = region_can_rescue(step->planner->edges[region]) ? TRIAL_BY_RESCUE
 									       : TRIAL_BY_DNS;
+	/* One client must not be able to empty a region on no evidence. */
+	if (input->trial == TRIAL_ALL_CLIENTS && input->verdict.is_one_network &&
+	    input->verdict.comparison == COMPARISON_NEW_KINDS && !error_limit_is_set(limit))
+		input->verdict.comparison = COMPARISON_ONE_NETWORK;
 }
 
 static enum error_state error_state_of(const struct error_limit *limit,

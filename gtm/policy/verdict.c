@@ -114,10 +114,8 @@ static bool match_is_too_small(const struct match *match, double n_failures)
 	       (match->expected < 2 * CONFIRM_FAILURES && !is_no_better);
 }
 
-/* The listed networks stand for all suspects. */
-static struct verdict verdict_of_suspects(struct verdict verdict, const struct evidence *evidence)
+static bool evidence_is_one_network(const struct evidence *evidence, double n_failures)
 {
-	const struct match networks = match_of(evidence, true, PEERS_ALL);
 	unsigned n_networks = 0;
 	double most = 0;
 
@@ -125,7 +123,15 @@ static struct verdict verdict_of_suspects(struct verdict verdict, const struct e
 		n_networks += evidence->groups[i].here.failures >= REPEAT_FAILURES;
 		most = fmax(most, evidence->groups[i].here.failures);
 	}
-	if (n_networks < 2 && 2 * most >= evidence->suspects.failures)
+	return n_networks < 2 && 2 * most >= n_failures;
+}
+
+/* The listed networks stand for all suspects. */
+static struct verdict verdict_of_suspects(struct verdict verdict, const struct evidence *evidence)
+{
+	const struct match networks = match_of(evidence, true, PEERS_ALL);
+
+	if (evidence_is_one_network(evidence, evidence->suspects.failures))
 		verdict.comparison = COMPARISON_ONE_NETWORK;
 	else if (match_gain(&networks) > 0)
 		verdict.comparison = COMPARISON_BETTER;
@@ -163,6 +169,7 @@ struct verdict verdict_of(const struct evidence *evidence, const struct errors_c
 		.ratio = failure_share(evidence->all),
 		.peers_ratio = -1,
 		.is_confined = evidence_is_confined(evidence, ordinary),
+		.is_one_network = evidence_is_one_network(evidence, evidence->all.failures),
 		.kinds_fail_there = match_fails_alike(&kinds, evidence->all.failures),
 		.clients_fail_there = match_fails_alike(&networks, evidence->all.failures),
 	};

@@ -18,9 +18,10 @@ enum comparison {
 
 struct verdict {
 	enum comparison comparison;
-	double ratio;       /* of failures here, in the requests that decided */
-	double peers_ratio; /* in the same requests there; negative: they have had none */
-	bool is_confined;   /* one kind of request fails, and the others succeed */
+	double ratio;        /* of failures here, in the requests that decided */
+	double peers_ratio;  /* in the same requests there; negative: they have had none */
+	bool is_confined;    /* one kind of request fails, and the others succeed */
+	bool is_one_network; /* has most of the failures */
 	/* Most of the failures are known to happen at the peers too: */
 	bool kinds_fail_there, clients_fail_there;
 };

@@ -55,7 +55,7 @@ def test_clients_leave_origins_that_fail_hang_or_are_overloaded(site):
         for each in clients.values():
             stack.enter_context(each)
         stack.callback(site.origin(EU, "hangs").stop)  # which ends the requests that hang
-        clients["hangs"].wait_for_successes(64)  # the edge takes the first seconds as usual
+        clients["hangs"].wait_for_successes(8)
         site.origin(EU, "hangs").answers["/"] = hang
         until(lambda: moves(site, "hangs"), "clients of hangs are moved", 120)
         assert all(result.status == 200 for result in clients["hangs"].results), "no request had to time out first"
@@ -107,7 +107,6 @@ def test_what_moves_no_client(site):
     with contextlib.ExitStack() as stack:
         polls = stack.enter_context(Clients(site, "polls", ["/poll", "/events", "/stream"], rps=6))
         stack.enter_context(Clients(site, "off"))
-        stack.enter_context(Clients(site, "network", networks=range(7), rps=4)).wait_for_successes(28)
         stack.enter_context(Clients(site, "network", ["/a", "/b"], networks=[7], region=EU))
         for region in US, EU:
             stack.enter_context(Clients(site, "path", ["/", "/", "/broken"], region=region))
