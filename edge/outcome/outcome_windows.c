@@ -102,11 +102,19 @@ static bool is_stray(const struct outcome_window *window, const struct outcome_s
 	       watched_kind(window, sample->kind, sample->directory) == ERROR_MAX_GROUPS;
 }
 
-/* The 4xx responses of an ignored client are its own, and teach nothing. */
+/* The 4xx responses of an ignored client are its own, and teach nothing. An edge that was idle must
+ * not learn as usual what fails at the edge whose clients it gets. */
 static enum usual_verdict judge_sample(struct outcome_window *window,
 				       const struct outcome_sample *sample, enum standing standing)
 {
-	if (sample->class == OUTCOME_ORIGIN &&
+	const struct usual_kind *any = &window->usual.any;
+	bool is_inherited =
+		(sample->result == OUTCOME_REFUSED || sample->result == OUTCOME_ABANDONED) &&
+		(!usual_is_settled(any) || window->last_second < any->settled_at + WATCH_S) &&
+		!usual_has_worked(&window->usual, sample) &&
+		watched_kind(window, sample->kind, sample->directory) < ERROR_MAX_GROUPS;
+
+	if (sample->class == OUTCOME_ORIGIN && !is_inherited &&
 	    (sample->result != OUTCOME_REFUSED || standing != STANDING_IGNORED))
 		return usual_judge(&window->usual, sample, window->last_second + 1);
 	return sample->result == OUTCOME_ANSWERED ? USUAL_SUCCESS : USUAL_FAILURE;
@@ -223,6 +231,11 @@ void outcome_windows_watch(struct outcome_windows *windows, const struct error_r
 		const struct error_counts *row = &report->rows[i];
 		struct outcome_window *window =
 			error_counts_ask(row) ? outcome_window_find(windows, row->service) : NULL;
+
+		/* The number of windows bounds what reports of unknown services can allocate. */
+		if (!window && error_counts_ask(row) &&
+		    TABLE_COUNT(windows->table) < ERROR_MAX_SERVICES)
+			window = outcome_window_get(windows, row->service);
 
 		for (size_t k = 0; window && k < ERROR_MAX_GROUPS; k++) {
 			if (row->groups[k].count.failures)

@@ -95,6 +95,21 @@ static void another_edge_counts_the_failing_kind_for_a_while(void **state)
 	assert_false(outcome_windows_count(&other, "web", &counts));
 }
 
+static void an_idle_edge_does_not_learn_the_4xx_of_another(void **state)
+{
+	(void)state;
+	WINDOWS windows = { 0 };
+	const struct error_report report = { .n_rows = 1,
+					     .rows = { { error_service_key("web"), .all = { 9, 9 },
+							 .groups = { { CART, { 9, 9 } } } } } };
+	struct error_counts counts;
+
+	outcome_windows_watch(&windows, &report);
+	ADD(&windows, 9, .result = OUTCOME_REFUSED, .kind = CART);
+	assert_true(outcome_windows_count(&windows, "web", &counts));
+	assert_int_equal(counts.n_refused, 9);
+}
+
 static void a_stalled_request_counts_once(void **state)
 {
 	(void)state;
@@ -115,6 +130,7 @@ int main(void)
 		cmocka_unit_test(failures_are_reported_for_one_window),
 		cmocka_unit_test(cache_hits_do_not_dilute_failing_origins),
 		cmocka_unit_test(another_edge_counts_the_failing_kind_for_a_while),
+		cmocka_unit_test(an_idle_edge_does_not_learn_the_4xx_of_another),
 		cmocka_unit_test(a_stalled_request_counts_once),
 	};
 
