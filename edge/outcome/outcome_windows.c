@@ -110,7 +110,7 @@ static enum usual_verdict judge_sample(struct outcome_window *window,
 	const struct usual_kind *any = &window->usual.any;
 	bool is_inherited =
 		(sample->result == OUTCOME_REFUSED || sample->result == OUTCOME_ABANDONED) &&
-		(!usual_is_settled(any) || window->last_second < any->settled_at + WATCH_S) &&
+		(any->n_answers < WATCH_S || window->last_second < any->settled_at + WATCH_S) &&
 		!usual_has_worked(&window->usual, sample) &&
 		watched_kind(window, sample->kind, sample->directory) < ERROR_MAX_GROUPS;
 

@@ -140,6 +140,8 @@ static void usual_learn(struct usual_kind *kind, const struct outcome_sample *sa
 		return;
 	bool is_odd = usual_is_odd(kind, sample);
 
+	if (is_odd && sample->result == OUTCOME_ABANDONED) /* a hang never becomes usual */
+		return;
 	kind->learned_at = second;
 	if (kind->n_answers < USUAL_MAX_MEMORY)
 		kind->n_answers++;
