@@ -140,7 +140,7 @@ static void usual_learn(struct usual_kind *kind, const struct outcome_sample *sa
 		return;
 	bool is_odd = usual_is_odd(kind, sample);
 
-	if (is_odd && sample->result == OUTCOME_ABANDONED) /* a hang never becomes usual */
+	if (is_odd && sample->result == OUTCOME_ABANDONED) /* it would teach a hang */
 		return;
 	kind->learned_at = second;
 	if (kind->n_answers < USUAL_MAX_MEMORY)

@@ -36,7 +36,7 @@ struct ejection_site {
 	unsigned max_ejected;
 	const struct error_report *report; /* only this service's rows */
 	double load_rps, sampled_rps;      /* as for evidence_window_fill() */
-	bool is_leaving; /* the region has just lost clients */
+	bool is_leaving;                   /* the region has just lost clients */
 	bool is_frozen;                    /* no new decision: the reports are missing */
 	struct error_limit_input input;
 };
@@ -46,9 +46,8 @@ struct ejection_result {
 	struct evidence_window window;
 	double n_edges_out; /* a partial ejection counts in part */
 	bool is_on_trial;
-	bool has_ejected; /* in this step */
-	bool is_pending;  /* all failures are at edges that may yet be ejected */
-	uint32_t hash;    /* as `ejections_hash` in struct error_status */
+	bool is_pending; /* all failures are at edges that may yet be ejected */
+	uint32_t hash;   /* as `ejections_hash` in struct error_status */
 };
 
 struct ejection_result ejection_step(struct ejections *ejections, const struct ejection_site *site);

@@ -181,7 +181,8 @@ static void continue_trial(struct error_limit *limit, const struct error_limit_i
 
 	if (dns_ms >= 0)
 		share = least * exp2((double)n_steps);
-	if (dns_ms >= 0 && input->verdict.comparison != COMPARISON_NEW_CLIENTS)
+	if (dns_ms >= 0 && (input->verdict.comparison != COMPARISON_NEW_CLIENTS ||
+			    2 * failure_share(input->evidence->suspects) < 1))
 		share = fmin(share, 2 * least);
 	share = fmin(share, fmin(2 * ratio + least, 1));
 	limit->trial_permille = MAX(limit->trial_permille, (uint16_t)(share * ALL_PERMILLE));

@@ -38,8 +38,8 @@ struct error_limit {
 	enum limit_phase phase;
 	mono_t since; /* the last cut, or the start of the trial */
 	struct failback failback;
-	uint16_t trial_permille;  /* of the requests, or else of the networks */
-	uint16_t trial_shed;      /* of the networks */
+	uint16_t trial_permille; /* of the requests, or else of the networks */
+	uint16_t trial_shed;     /* of the networks */
 	enum {
 		CAUSE_FAULT,
 		CAUSE_OVERLOAD, /* assumed while a cut leaves it clients */

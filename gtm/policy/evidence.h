@@ -40,7 +40,8 @@ struct evidence_window {
 struct evidence { /* zero-initialized */
 	struct evidence_window window;
 	double failed_rps; /* of all its requests, not only the sampled ones */
-	double usual_rps;  /* over the last WATCH_S in which it had its own clients and served them */
+	double usual_rps;  /* over the last WATCH_S in which it had its own clients and served them
+			    */
 	int64_t usual_ms;  /* less than that at first */
 	double full_rps;   /* the load that it served when spillover overloaded it; or 0 */
 	int64_t hosts_ms;  /* how much longer it may have other regions' clients */

@@ -18,7 +18,7 @@ struct spill_site { /* zero-initialized */
 	/* Set by the caller. */
 	struct usage usage;
 	uint16_t ceiling_permille; /* from health and overrides; 0: it is down */
-	bool keeps_own; /* its capacity limits only spillover */
+	bool keeps_own;            /* its capacity limits only spillover */
 	bool is_measured;          /* `usage` is current */
 	bool is_external;          /* endpoints: it does not share the capacity of the edges */
 
