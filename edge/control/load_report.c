@@ -75,6 +75,7 @@ static void sample_service_errors(struct edge_control *control, const struct ser
 	const struct view *view = control->daemon.view;
 	struct error_counts counts;
 
+	control->outcomes.windows.n_services = n;
 	for (size_t i = 0; view && i < view->n_members; i++) {
 		if (view->members[i].errors && member_is_known_live(&view->members[i]))
 			outcome_windows_watch(&control->outcomes.windows, view->members[i].errors);

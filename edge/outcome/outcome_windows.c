@@ -234,7 +234,7 @@ void outcome_windows_watch(struct outcome_windows *windows, const struct error_r
 
 		/* The number of windows bounds what reports of unknown services can allocate. */
 		if (!window && error_counts_ask(row) &&
-		    TABLE_COUNT(windows->table) < ERROR_MAX_SERVICES)
+		    TABLE_COUNT(windows->table) < windows->n_services + ERROR_MAX_SERVICES)
 			window = outcome_window_get(windows, row->service);
 
 		for (size_t k = 0; window && k < ERROR_MAX_GROUPS; k++) {

@@ -20,6 +20,7 @@ struct outcome_totals {
 struct outcome_windows { /* starts zeroed */
 	struct outcome_window *table;
 	uint32_t second;
+	size_t n_services; /* that the edge has; the caller sets it before watching */
 };
 
 /* Without memory, samples are dropped. */

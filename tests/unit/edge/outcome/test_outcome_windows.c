@@ -110,6 +110,23 @@ static void an_idle_edge_does_not_learn_the_4xx_of_another(void **state)
 	assert_int_equal(counts.n_refused, 9);
 }
 
+static void an_idle_service_among_many_is_watched(void **state)
+{
+	(void)state;
+	WINDOWS windows = { .n_services = 100 };
+	const struct error_report report = { .n_rows = 1,
+					     .rows = { { error_service_key("web"), .all = { 9, 9 },
+							 .groups = { { CART, { 9, 9 } } } } } };
+	struct error_counts counts;
+
+	for (uint32_t service = 1; service < windows.n_services; service++)
+		outcome_windows_add(&windows, &(struct outcome_sample){ .service = service }, 1);
+	outcome_windows_watch(&windows, &report);
+	ADD(&windows, 9, .result = OUTCOME_REFUSED, .kind = CART);
+	assert_true(outcome_windows_count(&windows, "web", &counts));
+	assert_int_equal(counts.n_refused, 9);
+}
+
 static void a_stalled_request_counts_once(void **state)
 {
 	(void)state;
@@ -131,6 +148,7 @@ int main(void)
 		cmocka_unit_test(cache_hits_do_not_dilute_failing_origins),
 		cmocka_unit_test(another_edge_counts_the_failing_kind_for_a_while),
 		cmocka_unit_test(an_idle_edge_does_not_learn_the_4xx_of_another),
+		cmocka_unit_test(an_idle_service_among_many_is_watched),
 		cmocka_unit_test(a_stalled_request_counts_once),
 	};
 
