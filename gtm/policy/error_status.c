@@ -77,8 +77,10 @@ const char *error_status_text(const struct error_status *status, char text[ERROR
 			 : status->state == ERRORS_TRYING  ? "during a trial, it keeps"
 							   : "it keeps",
 			 (ALL_PERMILLE - status->shed_permille) / 10,
-			 status->is_capped ? ", the least that steering.errors.max_capacity allows"
-					   : "");
+			 status->peers_are_full ? ", because the other regions are full"
+			 : status->is_capped
+				 ? ", the least that steering.errors.max_capacity allows"
+				 : "");
 	return text;
 }
 

@@ -27,6 +27,8 @@ struct error_status {
 	enum error_state state;
 	uint16_t shed_permille;
 	bool is_capped;                 /* by `steering.errors.max_capacity` */
+	bool peers_are_full;            /* they have no capacity for more of its clients */
+	bool has_learned_capacity;      /* it replaces the configured one */
 	bool is_on_trial;               /* the return of the region or an edge is unproven */
 	uint32_t ejections_hash;        /* of its ejected edges and their shares; 0: it has none */
 	struct error_evidence evidence; /* while clients are moved: of the last cut */

@@ -419,9 +419,13 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		struct spill_site *spill = service->spill.sites[i];
 		bool is_capped = factor < 1 && wanted_shed(site);
 		unsigned shed = (unsigned)((is_capped ? factor : 1) * wanted_shed(site)) / 10 * 10;
+		unsigned fits = shed && 100 * site->errors.ratio <= MOST_PCT
+					? shed_that_fits(service, i)
+					: shed;
 
-		if (shed && 100 * site->errors.ratio <= MOST_PCT)
-			shed = MIN(shed, shed_that_fits(service, i));
+		site->error_status.peers_are_full = fits < shed;
+		site->error_status.has_learned_capacity = spill->keeps_own;
+		shed = MIN(shed, fits);
 		if (last & region_bit(i))
 			shed = MIN(shed, (unsigned)ALL_PERMILLE - LEAST_KEPT_PERMILLE);
 		site->error_status.shed_permille = (uint16_t)shed;

@@ -198,8 +198,12 @@ static void explain_site(json_t *steps, const struct steer_region_conf *region,
 				 status->n_voters - status->n_failing, status->n_voters);
 	if (status->is_up && status->has_capacity)
 		add_explain_step(steps, "room",
-				 "%s is at %u%% utilization; projected after the TTL: %u%%",
-				 region->name, status->full_pct, status->expected_pct);
+				 "%s is at %u%% utilization%s; projected after the TTL: %u%%",
+				 region->name, status->full_pct,
+				 status->errors.has_learned_capacity
+					 ? " of the capacity learned from an overload"
+					 : "",
+				 status->expected_pct);
 	if (!status->why_limited || !client)
 		return;
 	if (status->admits.rest == ALL_PERMILLE &&

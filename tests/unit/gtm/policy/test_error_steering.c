@@ -333,6 +333,25 @@ static void a_full_region_keeps_only_the_clients_of_its_geofence(void **state)
 	assert_false(bridge_standing(b, DUBLIN)->is_up);
 }
 
+static void the_status_shows_that_the_other_regions_are_full(void **state)
+{
+	(void)state;
+	WORLD w = world_new(1);
+	char text[ERROR_TEXT_MAX];
+
+	w->n_networks = MAX_NETWORKS;
+	w->rps = 40;
+	w->bridge->edges[VIRGINIA].health[WEB] = HEALTH_DOWN;
+	w->bridge->edges[SINGAPORE].health[WEB] = HEALTH_DOWN;
+	w->capacity_rps[PARIS] = 14;
+	pass(w, 60);
+	w->fails[DUBLIN] = 0.5;
+	while (!status(w, DUBLIN)->peers_are_full && w->now_s < 300)
+		pass(w, 1);
+	assert_non_null(strstr(error_status_text(status(w, DUBLIN), text), "regions are full"));
+	assert_true(status(w, PARIS)->has_learned_capacity);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -356,6 +375,7 @@ int main(void)
 		cmocka_unit_test(it_can_be_turned_off),
 		cmocka_unit_test(errors_do_not_take_out_the_last_region_of_a_geofence),
 		cmocka_unit_test(a_full_region_keeps_only_the_clients_of_its_geofence),
+		cmocka_unit_test(the_status_shows_that_the_other_regions_are_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
