@@ -168,10 +168,10 @@ static void decide_error_limit(const struct errors_step *step, struct planner_se
 	status->state = error_state_of(&site->errors, &input, is_over_capacity, awaits_ejection);
 	if (site->errors.failback.shed_permille)
 		status->evidence = site->errors.evidence;
-	else if (status->state != ERRORS_NONE)
-		status->evidence = error_limit_evidence(input.evidence, &input.verdict);
-	else
+	else if (status->state == ERRORS_NONE)
 		status->evidence = (struct error_evidence){ 0 };
+	else if (site->evidence.window.counts.all.requests) /* a trial outlasts an empty window */
+		status->evidence = error_limit_evidence(input.evidence, &input.verdict);
 }
 
 /* ---- measuring a site, edge by edge ---- */

@@ -352,6 +352,22 @@ static void the_status_shows_that_the_other_regions_are_full(void **state)
 	assert_true(status(w, PARIS)->has_learned_capacity);
 }
 
+static void a_trial_keeps_its_evidence_while_no_request_arrives(void **state)
+{
+	(void)state;
+	WORLD w = world_new(1);
+
+	w->broken_path_rps = 40;
+	while (status(w, DUBLIN)->state != ERRORS_TRYING && w->now_s < 100)
+		pass(w, 1);
+	w->rps = w->broken_path_rps = 0;
+	for (int s = 0; s < 20; s++) {
+		pass(w, 1);
+		assert_true(status(w, DUBLIN)->state != ERRORS_TRYING ||
+			    status(w, DUBLIN)->evidence.requests);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -376,6 +392,7 @@ int main(void)
 		cmocka_unit_test(errors_do_not_take_out_the_last_region_of_a_geofence),
 		cmocka_unit_test(a_full_region_keeps_only_the_clients_of_its_geofence),
 		cmocka_unit_test(the_status_shows_that_the_other_regions_are_full),
+		cmocka_unit_test(a_trial_keeps_its_evidence_while_no_request_arrives),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
