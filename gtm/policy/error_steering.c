@@ -428,6 +428,10 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		shed = MIN(shed, fits);
 		if (last & region_bit(i))
 			shed = MIN(shed, (unsigned)ALL_PERMILLE - LEAST_KEPT_PERMILLE);
+		/* A cut that moves no client is of interest only while requests fail. */
+		if (!shed && site->errors.failback.shed_permille &&
+		    !site->evidence.window.counts.all.failures)
+			site->error_status.state = ERRORS_NONE;
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;
 		site->error_status.is_on_trial |= site->errors.phase == LIMIT_UNPROVEN;

@@ -156,6 +156,10 @@ static void an_operator_can_force_the_region_up(void **state)
 							  .to_permille = ALL_PERMILLE });
 	pass(w, 70);
 	assert_int_equal(bridge_share_pct(w->bridge, WEB, DUBLIN), 100);
+	assert_true(error_status_is_unrelieved(status(w, DUBLIN)));
+	w->fails[DUBLIN] = 0;
+	pass(w, 5);
+	assert_false(error_status_is_unrelieved(status(w, DUBLIN)));
 }
 
 /* ---- what moves no client ------------------------------------------------------------------- */
