@@ -62,13 +62,17 @@ static void format_error_evidence(const struct error_evidence *evidence, const c
 
 const char *error_status_text(const struct error_status *status, char text[ERROR_TEXT_MAX])
 {
+	const char *reason = states[status->state].reason;
 	char numbers[2 * ERROR_TEXT_MAX / 3];
 
 	MUST(status->state != ERRORS_NONE);
 	format_error_evidence(&status->evidence, "in other regions", numbers, sizeof(numbers));
-	if (states[status->state].reason)
-		snprintf(text, ERROR_TEXT_MAX, "%s; no client is moved: %s", numbers,
-			 states[status->state].reason);
+	if (status->evidence.comparison == COMPARISON_BETTER &&
+	    (status->state == ERRORS_ONE_PATH || status->state == ERRORS_EVERYWHERE))
+		reason = "the failures are subsiding, other regions fail too, or a recent move did "
+			 "not help";
+	if (reason)
+		snprintf(text, ERROR_TEXT_MAX, "%s; no client is moved: %s", numbers, reason);
 	else if (status->state == ERRORS_TRYING && !status->shed_permille)
 		snprintf(text, ERROR_TEXT_MAX, "%s; a trial forwards some requests", numbers);
 	else

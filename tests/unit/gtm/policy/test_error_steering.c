@@ -372,6 +372,17 @@ static void a_trial_keeps_its_evidence_while_no_request_arrives(void **state)
 	}
 }
 
+static void a_better_region_is_not_called_unknown(void **state)
+{
+	(void)state;
+	const struct error_status waiting = {
+		ERRORS_EVERYWHERE, .evidence = { 9, 9, .comparison = COMPARISON_BETTER }
+	};
+	char text[ERROR_TEXT_MAX];
+
+	assert_null(strstr(error_status_text(&waiting, text), "no other region"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -397,6 +408,7 @@ int main(void)
 		cmocka_unit_test(a_full_region_keeps_only_the_clients_of_its_geofence),
 		cmocka_unit_test(the_status_shows_that_the_other_regions_are_full),
 		cmocka_unit_test(a_trial_keeps_its_evidence_while_no_request_arrives),
+		cmocka_unit_test(a_better_region_is_not_called_unknown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
