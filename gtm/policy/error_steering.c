@@ -128,13 +128,10 @@ static enum error_state error_state_of(const struct error_limit *limit,
 	const struct error_counts *counts = &input->evidence->window.counts;
 	enum comparison comparison = input->verdict.comparison;
 
-	if (limit->failback.shed_permille)
-		return limit->failback.state == FAILBACK_RETURNING ? ERRORS_RETURNING
-								   : ERRORS_LIMITED;
-	if (!counts->all.failures && limit->phase != LIMIT_TRYING)
-		return ERRORS_NONE;
 	if (limit->phase == LIMIT_TRYING)
 		return ERRORS_TRYING;
+	if (!counts->all.failures)
+		return ERRORS_NONE;
 	if (!input->evidence->is_confirmed ||
 	    !evidence_still_fails(input->evidence, input->conf, true))
 		return 2 * counts->ignored.failures > counts->all.failures ? ERRORS_ONE_NETWORK
@@ -408,6 +405,15 @@ static region_set last_fenced_regions(const struct planner *planner,
 	return last;
 }
 
+/* A cut that moves no client is of interest only while requests fail. */
+static enum error_state state_of_cut(const struct planner_site *site, unsigned shed)
+{
+	if (!shed && !site->evidence.window.counts.all.failures)
+		return ERRORS_NONE;
+	return site->errors.failback.state == FAILBACK_RETURNING ? ERRORS_RETURNING
+								 : ERRORS_LIMITED;
+}
+
 static void apply_error_limits(struct planner *planner, struct planner_service *service)
 {
 	enum { LEAST_KEPT_PERMILLE = 10 };
@@ -428,10 +434,8 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		shed = MIN(shed, fits);
 		if (last & region_bit(i))
 			shed = MIN(shed, (unsigned)ALL_PERMILLE - LEAST_KEPT_PERMILLE);
-		/* A cut that moves no client is of interest only while requests fail. */
-		if (!shed && site->errors.failback.shed_permille &&
-		    !site->evidence.window.counts.all.failures)
-			site->error_status.state = ERRORS_NONE;
+		if (site->errors.failback.shed_permille) /* also while the GTM is cut off */
+			site->error_status.state = state_of_cut(site, shed);
 		site->error_status.shed_permille = (uint16_t)shed;
 		site->error_status.is_capped = is_capped;
 		site->error_status.is_on_trial |= site->errors.phase == LIMIT_UNPROVEN;

@@ -383,6 +383,21 @@ static void a_better_region_is_not_called_unknown(void **state)
 	assert_null(strstr(error_status_text(&waiting, text), "no other region"));
 }
 
+static void a_gtm_that_restarts_cut_off_explains_its_saved_limit(void **state)
+{
+	(void)state;
+	WORLD w = world_new(1);
+
+	w->fails[DUBLIN] = 1;
+	pass(w, 15);
+	w->bridge->is_deaf = true;
+	bridge_restart(w->bridge, 1);
+	pass(w, 1);
+	assert_true(planner_decision(w->bridge->pilot)->is_cut_off);
+	assert_true(status(w, DUBLIN)->shed_permille > 0);
+	assert_int_equal(status(w, DUBLIN)->state, ERRORS_LIMITED);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -409,6 +424,7 @@ int main(void)
 		cmocka_unit_test(the_status_shows_that_the_other_regions_are_full),
 		cmocka_unit_test(a_trial_keeps_its_evidence_while_no_request_arrives),
 		cmocka_unit_test(a_better_region_is_not_called_unknown),
+		cmocka_unit_test(a_gtm_that_restarts_cut_off_explains_its_saved_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
