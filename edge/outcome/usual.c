@@ -97,16 +97,12 @@ static bool usual_is_odd(const struct usual_kind *kind, const struct outcome_sam
 	return sample->result == OUTCOME_REFUSED || usual_is_late(kind, sample, sample->took_ms);
 }
 
-/* Slow responses return last, so the start of the request decides. A kind whose answers have
- * stopped is hanging: among long polls, the quick answers go on. */
+/* Slow responses return last, so the start of the request decides. */
 static bool usual_is_learning(const struct usual_kind *kind, const struct outcome_sample *sample,
 			      uint32_t second)
 {
-	bool has_stopped = sample->result >= OUTCOME_STALLED &&
-			   2 * kind->n_answers >= USUAL_RECENT && kind->learned_at + 1 < second;
-
-	return !usual_is_settled(kind) || (kind->settled_at && !has_stopped &&
-					   second <= kind->settled_at + sample->took_ms / MS_PER_S);
+	return !usual_is_settled(kind) ||
+	       (kind->settled_at && second <= kind->settled_at + sample->took_ms / MS_PER_S);
 }
 
 /* The allowance of a young kind is larger, because its share is less certain. */
@@ -140,8 +136,6 @@ static void usual_learn(struct usual_kind *kind, const struct outcome_sample *sa
 		return;
 	bool is_odd = usual_is_odd(kind, sample);
 
-	if (is_odd && sample->result == OUTCOME_ABANDONED) /* it would teach a hang */
-		return;
 	kind->learned_at = second;
 	if (kind->n_answers < USUAL_MAX_MEMORY)
 		kind->n_answers++;
@@ -162,7 +156,7 @@ bool usual_had_stalled(const struct usual *usual, const struct outcome_sample *s
 					      usual_find(usual, sample->directory), &usual->any };
 
 	for (size_t i = 0; sample->stalled_ms && i < N_LEVELS; i++) {
-		if (levels[i] && levels[i]->mean_ms > 0)
+		if (levels[i] && (levels[i]->mean_ms > 0 || usual_is_settled(levels[i])))
 			return usual_is_late(levels[i], sample, sample->stalled_ms);
 	}
 	return false;
@@ -184,6 +178,15 @@ static bool usual_finds_unusual(struct usual_kind *const *levels,
 	return false;
 }
 
+static const struct usual_kind *usual_mature_level(struct usual_kind *const *levels)
+{
+	size_t i = 0;
+
+	while (i + 1 < N_LEVELS && !(levels[i] && levels[i]->n_answers >= USUAL_RECENT))
+		i++;
+	return levels[i];
+}
+
 enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample *sample,
 			       uint32_t second)
 {
@@ -196,10 +199,11 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 	if (sample->result > OUTCOME_ABANDONED ||
 	    (sample->result == OUTCOME_ABANDONED && !usual_is_settled(&usual->any)))
 		return USUAL_FAILURE;
-	const struct usual_kind *mature = &usual->any;
-
-	for (size_t i = N_LEVELS; i-- > 0;)
-		mature = levels[i] && levels[i]->n_answers >= USUAL_RECENT ? levels[i] : mature;
+	/* Among long polls, other answers go on. If they have stopped, the first ones were normal. */
+	if (sample->result == OUTCOME_STALLED && usual->any.learned_at + 1 < second && levels[0] &&
+	    2 * levels[0]->n_answers >= USUAL_RECENT)
+		levels[0]->settled_at = 0;
+	const struct usual_kind *mature = usual_mature_level(levels);
 	bool is_odd = usual_is_odd(mature, sample);
 	/* A service may not have shown its long polls in its first minute. */
 	float tolerated = 1.0F / (usual->any.n_answers < WATCH_S ? SLOW_FACTOR : USUAL_RECENT);

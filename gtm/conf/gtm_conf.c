@@ -79,7 +79,7 @@ static const struct conf_key steer_keys[] = {
 	CONF_MAP    (struct gtm_steer_conf, weights, n_weights, &weight_section, "The share of clients for each region with `policy: weighted`, such as `{eu-west: 3, us-east: 1}`."),
 	CONF_LIST   (struct gtm_steer_conf, overrides, n_overrides, &override_section, CONF_OPTIONAL, "Rules that send clients to fixed regions by network, autonomous system, subdivision, country or continent."),
 	CONF_DURATION(struct gtm_steer_conf, "ttl", ttl_ms, 1 * S, DAY_MS, "30s", "The TTL of steered answers: how long resolvers may cache them, and so how long clients take to follow a failover."),
-	DURATION_GIVEN(struct gtm_steer_conf, failover_ttl, failover_ttl_ms, 1 * S, DAY_MS, "10s", "The maximum TTL of steered answers while one of the name's regions is down, or the GTM is cut off from the cluster. A short value speeds up failback."),
+	DURATION_GIVEN(struct gtm_steer_conf, failover_ttl, failover_ttl_ms, 1 * S, DAY_MS, "10s", "The maximum TTL of steered answers while one of the name's regions is down or has lost clients for errors, or the GTM is cut off from the cluster. A short value speeds up failback."),
 	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, https, &https_section, "Publishes an HTTPS record for the name. Without it, the GTM generates none."),
 	CONF_SECTION_OPTIONAL(struct gtm_steer_conf, probe, &probe_section, "Probes the name's regions from other regions (external health checks)."),
 	CONF_COUNT   (struct gtm_steer_conf, answers, 1, STEER_MAX_ANSWERS, "1", "The number of addresses in an answer (multivalue answers). They come from the chosen region, or from all healthy regions with `policy: all`."),
