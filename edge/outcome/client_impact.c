@@ -13,8 +13,9 @@
 
 void client_impact_decay(struct client_impact *impact)
 {
-	float kept =
-		fmaxf(1 - 4.0F / EVIDENCE_S, EVIDENCE_S / fmaxf(impact->n_responses, EVIDENCE_S));
+	/* In this many responses, twice the listed share of failures is critical. */
+	const float least = 100.0F * CONFIRM_FAILURES / (2 * IMPACT_PCT);
+	float kept = fmaxf(1 - 4.0F / EVIDENCE_S, least / fmaxf(impact->n_responses, least));
 
 	impact->n_responses *= kept;
 	for (size_t i = 0; i < N_FAILURE_KINDS; i++) {
