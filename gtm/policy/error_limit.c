@@ -190,7 +190,8 @@ static void continue_trial(struct error_limit *limit, const struct error_limit_i
 		limit->trial_shed = MAX(limit->trial_shed, (uint16_t)((int)(share * 100) * 10));
 }
 
-/* Failures that subside because the trial has taken load away were an overload. */
+/* Failures that subside because the trial has taken load away, and appear nowhere else, were an
+ * overload. */
 static void judge_trial(struct error_limit *limit, const struct error_limit_input *input)
 {
 	const struct verdict *verdict = &input->verdict;
@@ -203,7 +204,8 @@ static void judge_trial(struct error_limit *limit, const struct error_limit_inpu
 		   2 * error_limit_settle_ms(input->ttl_s) + TRIAL_STEP_S * MS_PER_S) {
 		end_futile_move(limit, input);
 		limit->futile.ratio = 0; /* it has refuted no later comparison */
-	} else if (input->may_cut && phase_ms(limit, input) >= TRIAL_STEP_S * MS_PER_S &&
+	} else if (input->may_cut && !input->peers_fail &&
+		   phase_ms(limit, input) >= TRIAL_STEP_S * MS_PER_S &&
 		   limit->trial_permille > ALL_PERMILLE * ratio &&
 		   BETTER_FACTOR * window_ratio(input->evidence) < ratio) {
 		cut_share(limit, input);

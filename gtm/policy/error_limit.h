@@ -67,6 +67,7 @@ struct error_limit_input {
 	struct evidence *evidence;
 	struct verdict verdict;
 	enum trial_kind trial;
+	bool peers_fail;
 	bool may_cut;
 	uint32_t ttl_s;
 	mono_t now;

@@ -101,6 +101,7 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 		peers_rps += its->window.load_rps + its->usual_rps;
 		any_fails |= fails;
 	}
+	input->peers_fail = any_fails;
 	input->verdict = verdict_of(input->evidence, input->conf);
 	/* Peers that are full themselves are better only than a region that serves little. */
 	input->may_cut &= any_works || 100 * input->verdict.ratio > MOST_PCT;
