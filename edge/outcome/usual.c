@@ -199,9 +199,11 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 	if (sample->result > OUTCOME_ABANDONED ||
 	    (sample->result == OUTCOME_ABANDONED && !usual_is_settled(&usual->any)))
 		return USUAL_FAILURE;
-	/* Among long polls, other answers go on. If they have stopped, the first ones were normal. */
+	/* Among long polls, other answers go on. If they have stopped, the first ones were normal.
+	 */
 	if (sample->result == OUTCOME_STALLED && usual->any.learned_at + 1 < second && levels[0] &&
-	    2 * levels[0]->n_answers >= USUAL_RECENT)
+	    2 * levels[0]->n_answers >= USUAL_RECENT &&
+	    usual_is_late(levels[0], sample, sample->took_ms))
 		levels[0]->settled_at = 0;
 	const struct usual_kind *mature = usual_mature_level(levels);
 	bool is_odd = usual_is_odd(mature, sample);
