@@ -225,6 +225,8 @@ static void judge_calm_target(struct error_limit *limit, const struct error_limi
 
 	/* A failure that is ending still fills a part of the window. */
 	is_due &= now.failures >= MOST * now.requests * failure_share(evidence->all);
+	/* One network is a weaker witness, so its failures must fill the whole comparison. */
+	is_due &= !input->verdict.is_one_network || evidence->failing_ms >= EVIDENCE_S * MS_PER_S;
 	if (!evidence_is_open(evidence)) {
 		limit_end(limit);
 		limit->futile.ratio = 0;

@@ -224,9 +224,10 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 	struct planner_site *site = service->sites[region];
 	const struct region_reports *reports = &step->reports[region];
 	struct error_report report;
-	/* A region that was down returns by slow start, and with a clean record. The errors of a
-	 * region's edges are not those of its endpoints. */
-	bool is_exempt = (!site_is_up(service, region) && site->finding != FINDING_UNKNOWN) ||
+	/* A region that is down gathers no evidence, but a move outlasts a restart of its edges.
+	 * The errors of a region's edges are not those of its endpoints. */
+	bool is_exempt = (!site_is_up(service, region) && site->finding != FINDING_UNKNOWN &&
+			  !error_limit_is_set(&site->errors)) ||
 			 planner_endpoints(service, region) ||
 			 !planner->conf->rules->errors.max_capacity_pct;
 

@@ -50,6 +50,21 @@ static void clients_leave_origins_that_hang(void **state)
 	assert_total_failure_is_avoided(true);
 }
 
+static void a_move_outlasts_a_restart_of_the_edges(void **state)
+{
+	(void)state;
+	WORLD w = world_new(1);
+
+	w->fails[DUBLIN] = 1;
+	pass(w, 12);
+	w->bridge->edges[DUBLIN].health[WEB] = w->bridge->edges[SECOND].health[WEB] = HEALTH_DOWN;
+	pass(w, 2);
+	w->bridge->edges[DUBLIN].health[WEB] = w->bridge->edges[SECOND].health[WEB] = HEALTH_UP;
+	count_from_now(w);
+	pass(w, 45);
+	assert_under_pct(w, 1, 5);
+}
+
 static void a_past_bad_deploy_does_not_delay_the_next_failover(void **state)
 {
 	(void)state;
@@ -403,6 +418,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(clients_leave_origins_that_answer_500),
 		cmocka_unit_test(clients_leave_origins_that_hang),
+		cmocka_unit_test(a_move_outlasts_a_restart_of_the_edges),
 		cmocka_unit_test(a_past_bad_deploy_does_not_delay_the_next_failover),
 		cmocka_unit_test(an_overloaded_region_keeps_a_part_of_its_clients),
 		cmocka_unit_test(clients_return_in_steps_with_or_without_traffic),
