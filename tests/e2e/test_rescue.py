@@ -55,6 +55,7 @@ def configure(cluster: Rescuing, edge: Program, dead: str, users: str) -> None:
     (edge.folder / "users").write_text(users)
     config["guards"] = [{"name": "staff", "basic": {"users": "users", "forward": False}},
                         {"name": "embargo", "access": [{"name": "one", "action": "deny", "clients": ["127.0.0.77"]}]}]
+    config["services"][0]["error_steering"] = False  # the dead pools would move the client
     config["services"][0]["routes"] += [route(f"/{name}/", name) for name in DEAD_IN] + [
         route("/meridian.Play/", "grpc"),
         route("/facts", request_headers={"set": {"X-Facts": FACTS}}),
