@@ -32,7 +32,7 @@ def six(tmp_path_factory):
         edge.config["services"][0]["request_headers"] = {"set": {"X-Edge": "$node in $region", "X-Name": name}}
         edge.config["services"][0]["routes"] = [
             {"path": {"prefix": "/"}, "proxy": pool, "cache": site.cache},
-            {"path": {"prefix": "/shield/"}, "proxy": pool, "cache": {"store": "main", "shield": "us-east"}}]
+            {"path": {"prefix": "/shield/"}, "proxy": pool, "cache": {"store": "main", "shield": "us-east", "lock_timeout": "20s"}}]
     try:
         site.start().shares()
         until(lambda: site.fetches(*request_everywhere(site, objects(site, 12, "shield"))) == 12, "the shield is known", 60, 0.3)
