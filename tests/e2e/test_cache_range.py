@@ -231,7 +231,7 @@ def test_a_seek_does_not_wait_for_the_fill(site, has_length):
     slow.let(1)
     for first in (2_000_000, 1_500_000):
         assert site.get(path, Range=f"bytes={first}-{first + 9}").body == body[first:first + 10]
-    assert slow.n_sent == 1
+    assert until(lambda: slow.n_sent, "the fill has begun") == 1
     slow.let(1)
     assert site.get(path).body == body and site.asked(path) == 3
 

@@ -32,6 +32,10 @@ CHANGED_IN_0_2_0 = {
     GTM: {"dns.workers": ("0", "auto")},
     "drill": {"objectives.recovered_within": ("5m", "")},
 }
+CHANGED_IN_0_4_0 = {GTM: {"steering.errors.hold": ("1m", "10s"),
+                          "steering.errors.step": ("10s", "5s"),
+                          "steering.health.return_after": ("30s", "10s"),
+                          "steering.health.slow_start": ("90s", "30s")}}
 # Derived defaults for cases that had none: a cloud region's location, and the host of a wildcard or a `target`.
 DERIVED_IN_0_3_0 = {GTM: {"regions.location": ("", "`eu-west-1`"), "dns.zones.steer.probe.host": ("", "`probe` `target`")}}
 
@@ -172,7 +176,8 @@ def changed_defaults(released: str, current: str, read=default_of) -> dict[str, 
 def test_only_the_defaults_in_the_upgrade_notes_have_changed(program):
     released, current = reference(RELEASED, program), reference(CURRENT, program)
     assert sum(key.default.startswith("`") for key in parse(released).values()) >= MIN_KEYS[program] / 3
-    assert changed_defaults(released, current) == ({} if since("0.2.0") else CHANGED_IN_0_2_0[program])
+    changed = {path: pair for path, pair in CHANGED_IN_0_4_0.get(program, {}).items() if path in parse(released)}
+    assert changed_defaults(released, current) == changed | ({} if since("0.2.0") else CHANGED_IN_0_2_0[program])
     if since("0.2.0"):  # which reworded every description
         assert changed_defaults(released, current, described_default) == ({} if since("0.3.0") else DERIVED_IN_0_3_0.get(program, {}))
 
