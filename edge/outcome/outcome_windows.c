@@ -262,7 +262,7 @@ static void watch_own_failures(struct outcome_window *window, const struct error
 	size_t n_seen = second;
 
 	for (const struct window_sample *one = window->samples; one < end; one++) {
-		float of_kind = 0, of_network = 0;
+		unsigned of_kind = 0, of_network = 0;
 
 		if (!sample_is_evidence(one) || n_seen++ % stride)
 			continue;
@@ -273,8 +273,10 @@ static void watch_own_failures(struct outcome_window *window, const struct error
 				other->group == one->group && other->standing == STANDING_ORDINARY;
 			of_network += other->network == one->network;
 		}
-		watch_group(window, one->group, of_kind / (float)counts->all.requests, second);
-		watch_group(window, one->network, of_network / (float)counts->all.requests, second);
+		watch_group(window, one->group, (float)of_kind / (float)counts->all.requests,
+			    second);
+		watch_group(window, one->network, (float)of_network / (float)counts->all.requests,
+			    second);
 	}
 }
 

@@ -108,7 +108,8 @@ static bool usual_is_learning(const struct usual_kind *kind, const struct outcom
 /* The allowance of a young kind is larger, because its share is less certain. */
 static bool usual_allows(struct usual_kind *kind, const struct outcome_sample *sample)
 {
-	float earned = kind->odd_share * (2 - kind->odd_share) + 1.0F / (kind->n_answers + 2.0F);
+	float earned =
+		kind->odd_share * (2 - kind->odd_share) + 1.0F / ((float)kind->n_answers + 2);
 
 	kind->allowance = fminf(kind->allowance + earned, USUAL_RECENT * earned);
 	if (!usual_is_odd(kind, sample))
@@ -141,7 +142,7 @@ static void usual_learn(struct usual_kind *kind, const struct outcome_sample *sa
 		kind->n_answers++;
 	if (kind->n_answers == USUAL_FIRST)
 		kind->settled_at = second + USUAL_FIRST;
-	float memory = !is_first && is_changing ? UNUSUAL_MEMORY : kind->n_answers;
+	float memory = (float)(!is_first && is_changing ? UNUSUAL_MEMORY : kind->n_answers);
 
 	kind->odd_share += ((float)is_odd - kind->odd_share) / memory;
 	kind->mean_ms += ((float)sample->took_ms - kind->mean_ms) /
@@ -208,7 +209,7 @@ enum usual_verdict usual_judge(struct usual *usual, const struct outcome_sample 
 	const struct usual_kind *mature = usual_mature_level(levels);
 	bool is_odd = usual_is_odd(mature, sample);
 	/* A service may not have shown its long polls in its first minute. */
-	float tolerated = 1.0F / (usual->any.n_answers < WATCH_S ? SLOW_FACTOR : USUAL_RECENT);
+	float tolerated = 1 / (float)(usual->any.n_answers < WATCH_S ? SLOW_FACTOR : USUAL_RECENT);
 	bool is_judged = usual_had_stalled(usual, sample);
 	bool is_unusual = !is_judged && usual_finds_unusual(levels, sample, second);
 

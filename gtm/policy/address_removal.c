@@ -504,7 +504,7 @@ static const char *probed_service(const struct reach_target *target)
 {
 	if (target->layer != LAYER_CERTIFICATE)
 		return target->check ? target->check->service : NULL;
-	for (size_t i = 0; i < target->edge->n_services; i++) {
+	for (size_t i = 0; target->edge && i < target->edge->n_services; i++) {
 		if (error_service_key(target->edge->services[i].name) ==
 		    target->edge->ports.offer.service)
 			return target->edge->services[i].name;

@@ -2,7 +2,7 @@
 add_executable(health-sim main.c cases.c cluster.c edge_health.c faults.c generate.c oracle.c probe_health.c score.c
 	traffic.c)
 target_link_libraries(health-sim PRIVATE gtm-lib edge-lib meridian-flags m)
-target_compile_options(health-sim PRIVATE -O2 -Wno-missing-field-initializers)
+target_compile_options(health-sim PRIVATE -O2)
 set_target_properties(health-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Under the sanitizers a few seeds run, and their scores are not checked.

@@ -22,7 +22,7 @@ static bool chance(struct rng *rng, double p)
 
 static int between(struct rng *rng, int low, int high)
 {
-	return low + (int)rng_below(rng, (uint64_t)(high - low + 1));
+	return low + (int)rng_below(rng, (uint64_t)high - (uint64_t)low + 1);
 }
 
 static double log_uniform(struct rng *rng, double low, double high)

@@ -165,7 +165,7 @@ static void assign_probes(struct world *w, struct member *member)
 				w, (int)(probe_dice(w, member, target->key, MONO_ZERO) % 1000));
 	}
 	for (struct address_monitor *m = *state->monitors;
-	     m < *state->monitors + w->n_edges * N_KINDS; m++) {
+	     m < *state->monitors + (size_t)w->n_edges * N_KINDS; m++) {
 		if (m->is_assigned) {
 			state->assigned[state->n_assigned++] = m;
 		} else if (m->history.state == CLIENT_PROBE_FAILING) {
@@ -188,10 +188,10 @@ static uint64_t shape_of(const struct world *w)
 		for (int i = 0; i < w->n_members; i++) {
 			const struct view_member *m = &w->views[side]->members[i];
 
-			hash = hash * 1000003 + m->state + 4U * !m->records[RECORD_REACH].len +
-			       8U * !m->records[RECORD_PROBE_REQUESTS].len +
-			       16U * m->ports.offer.ports[0] +
-			       256U * (m->n_services ? m->services->health : 0);
+			hash = hash * 1000003 + m->state + 4UL * !m->records[RECORD_REACH].len +
+			       8UL * !m->records[RECORD_PROBE_REQUESTS].len +
+			       16UL * m->ports.offer.ports[0] +
+			       256UL * (m->n_services ? m->services->health : 0);
 		}
 	}
 	return hash;

@@ -5,6 +5,9 @@
  */
 #pragma once
 
+/* The tables of routes and cases leave most fields 0. */
+#pragma GCC diagnostic ignored "-Wmissing-field-initializers"
+
 #include <math.h>
 #include <stdio.h>
 
