@@ -13,7 +13,6 @@
 #include "cluster/model/thresholds.h"
 #include "cluster/records/address_probe_record.h"
 #include "gtm/control/control.h"
-#include "gtm/policy/active_passive.h"
 #include "gtm/policy/error_limit.h"
 #include "gtm/policy/recovery_forecast.h"
 #include "gtm/steer/drill_subnets.h"

@@ -6,15 +6,10 @@
  */
 #include "gtm/policy/active_passive.h"
 
+#include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/log/log.h"
 #include "gtm/policy/planner_priv.h"
-
-enum {
-	SHARED_OUTAGE_MS = 30000, /* replaces the switch delay if the standby was down too */
-	COLD_START_MS = 60000,    /* and this, if the GTM has never seen the active region work */
-	PROOF_MS = 30000, /* after a switch, until a region without errors is taken to work */
-};
 
 /* All names of the service have the same regions. Returns n_regions if none is active. */
 static size_t active_place(const struct planner_service *service)
@@ -232,7 +227,7 @@ static int64_t switch_delay_ms(const struct planner *planner, const struct plann
 	if (!active->health.standby.has_worked)
 		return COLD_START_MS;
 	if (!standby->health.standby.is_warm)
-		return SHARED_OUTAGE_MS;
+		return STANDBY_PROOF_MS;
 	return site_is_restarting(active) ? ACTIVE_PASSIVE_RESTART_MS : ACTIVE_PASSIVE_SWITCH_MS;
 }
 
@@ -279,8 +274,9 @@ static void limit_to_role(struct planner_site *site, struct spill_site *spill, m
 			(struct error_status){ .ejections_hash =
 						       site->error_status.ejections_hash };
 	}
-	if (mono_diff_ms(now, state->since) >= PROOF_MS && site->evidence.window.load_rps > 0 &&
-	    site->evidence.score <= 0 && !site->errors.failback.shed_permille)
+	if (mono_diff_ms(now, state->since) >= STANDBY_PROOF_MS &&
+	    site->evidence.window.load_rps > 0 && site->evidence.score <= 0 &&
+	    !site->errors.failback.shed_permille)
 		state->is_unproven = false;
 	site->error_status.shed_permille = 0;
 	site->error_status.is_on_trial &= site->error_status.ejections_hash != 0; /* an edge's */

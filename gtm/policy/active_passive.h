@@ -8,11 +8,6 @@
 
 #include "gtm/policy/planner.h"
 
-/* How long the active region must fail, while a standby works, before clients move. */
-enum { ACTIVE_PASSIVE_SWITCH_MS = 5000 };
-/* The same, if its edges seem to be restarting. */
-enum { ACTIVE_PASSIVE_RESTART_MS = 20000 };
-
 /* The two stages of a step. The first, before health is evaluated, takes the roles from the shared
  * state; `view` may be NULL. The second, after error steering, fails over and sets the ceilings. */
 void active_passive_sync(struct planner *planner, const struct view *view, mono_t now);
