@@ -110,7 +110,8 @@ def measure_cluster(names: list[str], args: argparse.Namespace) -> str:
         services = names if names[0] in SERVICE_SCENARIOS else ["web"]
         first = SCENARIOS[names[0]]
         site = stack.enter_context(running_site(pathlib.Path(directory), services, workers=first.workers, max_files=first.max_files,
-                                                check_timeout="2s", without_rescue=without_rescue(names)))
+                                                check_timeout="2s", without_rescue=without_rescue(names),
+                                                older=args.older and args.older.absolute()))
         runs = [stack.enter_context(Run(site, name)) for name in names]
         time.sleep(args.warm_up)
         with concurrent.futures.ThreadPoolExecutor(len(runs)) as pool:
@@ -124,6 +125,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", default=["*"], help=f"names or patterns: {', '.join(SCENARIOS)}")
     parser.add_argument("--bin", type=pathlib.Path, default=program.BIN, help="the directory of the programs")
+    parser.add_argument("--older", type=pathlib.Path, help="the directory of another release's programs, for half of the members")
     parser.add_argument("--seconds", type=float, default=60, help="the duration of each fault (default: 60)")
     parser.add_argument("--warm-up", type=float, default=30, help="seconds of traffic before the fault (default: 30)")
     parser.add_argument("--jobs", type=int, default=1 + (os.cpu_count() or 1), help="clusters at a time (default: CPUs + 1)")

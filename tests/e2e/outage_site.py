@@ -38,10 +38,11 @@ PATHS = ("/", "/cart", "/search", "/account", "/news")
 class Site(Cluster):
     """Three regions of two edges with rescue and HTTP/3, and two GTMs. Each edge has its own origin for each service.
     No capacity is set. Exploration is off, so that only a failure moves a client. Health checks wait longer than
-    the default of 2 s, which Python origins exceed on a busy machine."""
+    the default of 2 s, which Python origins exceed on a busy machine. With `older`, a directory of programs, the second
+    edge of each region and the second GTM run those."""
 
     def __init__(self, folder, services: list[str], workers: int = 2, max_files: int = 0, immediate_failback: bool = False,
-                 check_timeout: str = "10s", without_rescue=(), default_probe: bool = True):
+                 check_timeout: str = "10s", without_rescue=(), default_probe: bool = True, older=None):
         super().__init__(folder)
         self.services = services
         self._status: dict[str, tuple[float, str]] = {}
@@ -79,6 +80,8 @@ class Site(Cluster):
                 {"name": host_of(service), "service": service, "ttl": "5s", "explore": False,
                  "https": {"alpn": ["h3", "h2"], "port": self.ports.https}} for service in services]
         for program in self.programs:
+            if older and program.name.endswith("-2"):
+                program.program = str(older / program.program)
             program.write_config()
 
     def install_certificate(self, regions, name: str = f"*.{ZONE_NAME}", valid_s: float = 90 * 86400) -> None:
