@@ -115,7 +115,7 @@ static void evidence_count(struct evidence *evidence, const struct evidence_step
 	evidence_split(evidence, counts, split);
 	for (size_t i = 0; i < ARRAY_LEN(split); i++)
 		attempts_add(&evidence->groups[i].here, split[i], step->elapsed_ms);
-	attempts_add(&evidence->all, ratio_without(counts->all, counts->ignored), step->elapsed_ms);
+	attempts_add(&evidence->all, evidence_counted(evidence), step->elapsed_ms);
 	attempts_add(&evidence->suspects, counts->suspects, step->elapsed_ms);
 }
 
@@ -143,9 +143,8 @@ void evidence_add_peer(struct evidence *evidence, const struct evidence_window *
 bool evidence_still_fails(const struct evidence *evidence, const struct errors_conf *conf,
 			  bool with_suspects)
 {
-	const struct error_counts *counts = &evidence->window.counts;
-	struct error_ratio count = with_suspects ? ratio_without(counts->all, counts->ignored)
-						 : ordinary_counts(counts);
+	struct error_ratio count = with_suspects ? evidence_counted(evidence)
+						 : ordinary_counts(&evidence->window.counts);
 
 	return 100.0 * count.failures > (double)count.requests * conf->threshold_pct;
 }
@@ -167,11 +166,10 @@ void evidence_close(struct evidence *evidence)
 /* A window without failures counts against a confirmed failure as much as the failure predicts. */
 static void evidence_score(struct evidence *evidence, const struct evidence_step *step)
 {
-	const struct error_counts *counts = &evidence->window.counts;
 	double allowed = step->conf->threshold_pct / 100.0;
 	struct attempts now = { 0 };
 
-	attempts_add(&now, ratio_without(counts->all, counts->ignored), step->elapsed_ms);
+	attempts_add(&now, evidence_counted(evidence), step->elapsed_ms);
 	if (now.failures <= 0 && evidence->score >= REPEAT_FAILURES)
 		allowed = fmax(allowed, failure_share(evidence->all) / 2);
 	evidence->failing_ms += evidence->score > 0 ? step->elapsed_ms : 0;
