@@ -127,6 +127,11 @@ static void gtm_problems_report_unrelieved(const struct decision *decision,
 		const struct site_status *sites = decision_sites(decision, k);
 
 		EACH_REGION (i, conf->services[k].regions) {
+			if (sites[i].keeps_excess)
+				problem_add(list, PROBLEM_CRITICAL, "no_failover",
+					    "Service %s: Region %s loses packets, and the other "
+					    "regions cannot serve all its clients: add capacity",
+					    conf->services[k].name, conf->regions[i].name);
 			if (sites[i].is_up && error_status_is_unrelieved(&sites[i].errors))
 				problem_add(list,
 					    error_status_is_critical(&sites[i].errors)

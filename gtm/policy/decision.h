@@ -22,6 +22,7 @@ struct site_status {
 	bool is_forced;       /* up regardless of edge health: all edges are answered */
 	bool uses_last_known; /* use the edges of `intact` */
 	bool has_stopped;     /* its edges are known to have stopped */
+	bool keeps_excess;    /* it loses packets, but the other regions are full */
 	bool has_headroom;    /* enough for latency exploration */
 	enum finding finding;
 	const char *why;         /* why it is up or down; static text */

@@ -47,17 +47,20 @@ static bool has_stepped(const struct error_limit *limit)
 	return limit->failback.state == FAILBACK_RETURNING || limit->failback.state == FAILBACK_IN;
 }
 
+static bool is_first_cut(const struct error_limit *limit)
+{
+	return limit->since.ns == limit->first_cut_at.ns;
+}
+
 static struct failback_pace limit_pace(const struct error_limit *limit,
 				       const struct errors_conf *conf, uint32_t ttl_s)
 {
 	if (limit->cause == CAUSE_OVERLOAD)
-		return (struct failback_pace){
-			limit->wait_ms,
-			MAX(conf->step_ms,
-			    error_limit_settle_ms(ttl_s) /
-				    (limit->since.ns == limit->first_cut_at.ns ? 3 : 1)),
-			steps_after_overload
-		};
+		return (struct failback_pace){ limit->wait_ms,
+					       MAX(conf->step_ms,
+						   error_limit_settle_ms(ttl_s) /
+							   (is_first_cut(limit) ? 3 : 1)),
+					       steps_after_overload };
 	return (struct failback_pace){ limit->wait_ms,
 				       (limit->phase == LIMIT_UNPROVEN ? 2 : 1) * conf->step_ms,
 				       limit->cause == CAUSE_FAULT ? steps_after_fault : NULL };
@@ -281,7 +284,7 @@ static bool watch_clients_leave(struct error_limit *limit, const struct error_li
 	}
 	bool is_proven = count_returned(limit, input);
 
-	if (limit->since.ns == limit->first_cut_at.ns &&
+	if (is_first_cut(limit) &&
 	    (limit->cause == CAUSE_FAULT ? is_proven
 					 : origin_rps(limit, input->evidence) >
 						   limit->usual_rps * (1 - limit->ratio / 2)))
@@ -323,8 +326,12 @@ static void judge_limited_target(struct error_limit *limit, const struct error_l
 		passes = watch_clients_return(limit, input);
 	else
 		evidence_restart(input->evidence);
-	const struct failback_pace pace = limit_pace(limit, input->conf, input->ttl_s);
+	struct failback_pace pace = limit_pace(limit, input->conf, input->ttl_s);
 
+	if (input->is_needed && is_first_cut(limit)) {
+		pace.wait_ms = MIN(pace.wait_ms, (int64_t)ERROR_WINDOW_S * MS_PER_S);
+		pace.step_ms = MIN(pace.step_ms, (int64_t)ERROR_WINDOW_S * MS_PER_S);
+	}
 	if (passes)
 		failback_pass(failback, &pace, input->now);
 	if (failback->state == FAILBACK_IN &&

@@ -68,6 +68,7 @@ struct error_limit_input {
 	struct verdict verdict;
 	enum trial_kind trial;
 	bool peers_fail;
+	bool is_needed; /* clients that were moved overload a region, so the first return is fast */
 	bool may_cut;
 	uint32_t ttl_s;
 	mono_t now;

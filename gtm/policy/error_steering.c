@@ -61,6 +61,7 @@ static struct error_limit_input site_limit_input(const struct errors_step *step,
 		.may_cut = !is_over_capacity(step->planner, service, region),
 		.trial = error_limit_is_set(&service->sites[region]->errors) ? TRIAL_ALL_CLIENTS
 									     : TRIAL_NONE,
+		.is_needed = service->is_overloaded,
 		.ttl_s = service->conf->lead->ttl_s,
 		.now = step->now,
 		.elapsed_ms = step->elapsed_ms,
@@ -76,8 +77,7 @@ static bool region_can_rescue(const struct edge_set *edges)
 	return false;
 }
 
-/* Adds the other regions to a site's evidence, and sets what the input says about them. A region
- * that the move has overloaded says nothing about a comparison that it had won. */
+/* Adds the other regions to a site's evidence, and sets what the input says about them. */
 static void compare_with_peers(const struct errors_step *step, struct planner_service *service,
 			       size_t region, struct error_limit_input *input)
 {
@@ -95,8 +95,7 @@ static void compare_with_peers(const struct errors_step *step, struct planner_se
 
 		if (!site_is_up(service, i) || !its->window.is_measured)
 			continue;
-		if (!its->is_swamped || limit->evidence.comparison != COMPARISON_BETTER)
-			evidence_add_peer(input->evidence, &its->window, is_working, &counting);
+		evidence_add_peer(input->evidence, &its->window, is_working, &counting);
 		any_works |= is_working;
 		peers_rps += its->window.load_rps + its->usual_rps;
 		any_fails |= fails;
@@ -251,7 +250,8 @@ static bool measure_site(const struct errors_step *step, struct planner_service 
 
 	apply_ejections(planner, service, region, &rest);
 	if (is_exempt) {
-		site->evidence = (struct evidence){ 0 };
+		site->evidence = (struct evidence){ .usual_rps = site->evidence.usual_rps,
+						    .usual_ms = site->evidence.usual_ms };
 		site->errors = (struct error_limit){ 0 };
 		return false;
 	}
@@ -305,12 +305,13 @@ static void learn_capacity(const struct errors_step *step, struct planner_servic
 		its->full_rps += (served_rps - its->full_rps) * elapsed_s / EVIDENCE_S;
 	else if (its->score <= 0) /* the estimate may be too low */
 		its->full_rps *= pow(SURGE, elapsed_s / MAX_RETURN_WAIT_S);
+	service->is_overloaded |= its->is_swamped && its->full_rps > 0;
 	spill->keeps_own = its->full_rps > 0 && SURGE * its->full_rps < spill->usage.capacity_rps;
 }
 
-/* The part of a region's clients that the other regions can serve. It keeps the rest, unless most
- * of their requests would fail. */
-static unsigned shed_that_fits(const struct planner_service *service, size_t region)
+/* The part of a region's clients that the other regions can serve. */
+static unsigned shed_that_fits(const struct planner_service *service, size_t region,
+			       double usual_rps)
 {
 	double spare_rps = 0;
 	bool any_full = false;
@@ -323,9 +324,10 @@ static unsigned shed_that_fits(const struct planner_service *service, size_t reg
 		if (peer->evidence.full_rps <= 0)
 			return ALL_PERMILLE;
 		any_full = true;
-		spare_rps += fmax(0, peer->evidence.full_rps - peer->evidence.usual_rps);
+		spare_rps += fmax(0, peer->evidence.full_rps * HEADROOM_PCT / 100 -
+					     service->spill.sites[i]->demand_rps);
 	}
-	double share = spare_rps / fmax(service->sites[region]->errors.usual_rps, 1);
+	double share = spare_rps / fmax(usual_rps, 1);
 	return any_full ? (unsigned)(ALL_PERMILLE * fmin(share, 1)) / SHARE_UNIT * SHARE_UNIT
 			: ALL_PERMILLE;
 }
@@ -416,6 +418,27 @@ static enum error_state state_of_cut(const struct planner_site *site, unsigned s
 								 : ERRORS_LIMITED;
 }
 
+/* Packet loss slows some requests down, but an overload fails them. A region that is down for
+ * packet loss therefore keeps the clients that the others cannot serve. */
+static void keep_lossy_region(const struct planner *planner, struct planner_service *service,
+			      size_t region)
+{
+	struct planner_site *site = service->sites[region];
+	struct spill_site *spill = service->spill.sites[region];
+
+	site->keeps_excess = false;
+	if (spill->ceiling_permille || wanted_shed(site) ||
+	    site->finding != FINDING_ADDRESSES_FAIL || service->conf->is_active_passive ||
+	    !site->signals.edges.unreachable_pct || site->override.permille < ALL_PERMILLE ||
+	    !unreachable_is_lossy(planner->unreachable, planner->conf->regions[region].name))
+		return;
+	spill->ceiling_permille =
+		(uint16_t)(ALL_PERMILLE -
+			   shed_that_fits(service, region, site->evidence.usual_rps));
+	spill->is_measured = false;
+	site->keeps_excess = spill->ceiling_permille > 0;
+}
+
 static void apply_error_limits(struct planner *planner, struct planner_service *service)
 {
 	enum { LEAST_KEPT_PERMILLE = 10 };
@@ -427,8 +450,8 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		struct spill_site *spill = service->spill.sites[i];
 		bool is_capped = factor < 1 && wanted_shed(site);
 		unsigned shed = (unsigned)((is_capped ? factor : 1) * wanted_shed(site)) / 10 * 10;
-		unsigned fits = shed && 100 * site->errors.ratio <= MOST_PCT
-					? shed_that_fits(service, i)
+		unsigned fits = shed && 100 * failure_share(site->evidence.all) <= MOST_PCT
+					? shed_that_fits(service, i, site->errors.usual_rps)
 					: shed;
 
 		site->error_status.peers_are_full = fits < shed;
@@ -448,6 +471,7 @@ static void apply_error_limits(struct planner *planner, struct planner_service *
 		uint8_t forward = forward_of(site);
 		planner->has_new_forward |= forward != site->forward;
 		site->forward = forward;
+		keep_lossy_region(planner, service, i);
 	}
 }
 
@@ -506,6 +530,7 @@ int planner_limit_errors(struct planner *planner, const struct view *view, mono_
 		region_set pending = 0;
 		for (size_t i = 0; i < n_regions; i++)
 			pending |= measure_site(&step, service, i) ? region_bit(i) : 0;
+		service->is_overloaded = false;
 		for (size_t i = 0; i < n_regions; i++)
 			learn_capacity(&step, service, i);
 		for (size_t i = 0; i < n_regions && !planner->partition.is_cut_off; i++)

@@ -173,7 +173,8 @@ void health_follow(struct region_health *health, const struct failover_conf *con
 
 	if (!finding_works(finding))
 		follow_region_failure(health, conf, finding, now);
-	else if (!health->is_up && (was_false_alarm || mono_before(now, health->needed_until)))
+	else if (failback->state != FAILBACK_IN &&
+		 (was_false_alarm || mono_before(now, health->needed_until)))
 		*failback = (struct failback){ 0 };
 	else
 		failback_pass(failback, &pace, now);
@@ -308,8 +309,10 @@ static void find_needed(struct planner *planner)
 {
 	const struct steer_conf *conf = planner->conf;
 
-	EACH_ACTIVE_SERVICE (planner, service)
-		service->known = service->needed = service->in_failed_fence = 0;
+	EACH_ACTIVE_SERVICE (planner, service) {
+		service->known = service->in_failed_fence = 0;
+		service->needed = service->is_overloaded ? service->conf->evaluated : 0;
+	}
 	for (size_t n = 0; n < conf->n_names; n++) {
 		if (planner->is_settled[planner->service_of_name[n]])
 			continue;

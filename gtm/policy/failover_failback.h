@@ -68,6 +68,7 @@ bool site_is_healthy(const struct planner_site *site);
 /* The flap penalty lengthens `failback_delay`. The slow start is no longer than the outage. */
 struct failback_pace health_pace(const struct failback *failback, int64_t outage_ms,
 				 const struct failover_conf *conf, mono_t now);
-/* `is_needed`: most regions are down, so this one returns without delay. */
+/* `is_needed`: most regions are down, or one is overloaded by clients that were moved. This one
+ * then returns without delay. */
 void health_follow(struct region_health *health, const struct failover_conf *conf,
 		   enum finding finding, bool is_needed, mono_t now);

@@ -54,6 +54,8 @@ static const char *limit_reason(const struct planner_site *site, struct admit_sh
 		return NULL;
 	if (site->is_last_resort && !site->override.is_forced_up)
 		return "it is failing, but the clients of a geofence have no other region";
+	if (site->keeps_excess)
+		return "it loses packets, but the other regions are full";
 	if (site->error_status.shed_permille &&
 	    admits.own_permille >= ALL_PERMILLE - site->error_status.shed_permille)
 		return requests_fail;
@@ -91,6 +93,7 @@ static void fill_site_status(const struct planner *planner, const struct planner
 	status->is_partly_out = site->override.permille < ALL_PERMILLE;
 	status->uses_last_known =
 		site->finding == FINDING_LAST_KNOWN || site->finding == FINDING_PROBES_ONLY;
+	status->keeps_excess = site->keeps_excess;
 	status->has_stopped = site->signals.contact->state == CONTACT_GONE;
 	status->finding = site->finding;
 	status->why = site_reason(site);

@@ -26,6 +26,7 @@ struct planner_site { /* one service in one region */
 	struct error_status error_status;
 	uint8_t forward;     /* as in struct rescue_row */
 	bool is_last_resort; /* it is down, but stays in DNS for the clients of a geofence */
+	bool keeps_excess;   /* likewise, for the clients that the other regions cannot serve */
 };
 
 struct planner_service {
@@ -35,7 +36,8 @@ struct planner_service {
 	struct planner_site **sites;
 	struct spillover spill;
 	region_set known;
-	region_set needed;          /* by a name that has most of its regions down */
+	region_set needed;          /* as for health_follow() */
+	bool is_overloaded;         /* a region fails under the clients of others */
 	region_set in_failed_fence; /* of a geofence that has no region up */
 	uint64_t saved_rounds[N_CHECKPOINTS];
 	uint32_t key;        /* error_service_key() */

@@ -177,6 +177,16 @@ bool unreachable_is_outvoted(const struct unreachable *set, const char *region)
 	return false;
 }
 
+bool unreachable_is_lossy(const struct unreachable *set, const char *region)
+{
+	for (size_t i = 0; set && i < set->n_left_out; i++) {
+		if (set->all[i].outcome == REACH_UNRELIABLE &&
+		    strcmp(set->all[i].region, region) == 0)
+			return true;
+	}
+	return false;
+}
+
 static bool is_left_out_by(const struct unreachable *set, const struct addr *ip, uint64_t scope)
 {
 	uint64_t key = hash_fixed(addr_ip(ip), scope);

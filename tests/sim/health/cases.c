@@ -96,6 +96,22 @@ static void little_capacity(struct scenario *s)
 	}
 }
 
+/* The other regions can serve a fifth of the first region's requests. */
+static void full_peers(struct scenario *s)
+{
+	for (int i = 0; i < s->n_regions; i++) {
+		s->regions[i].rps = i ? 2 * RPS : 10 * RPS;
+		s->regions[i].n_networks = 10 * N_NETWORKS;
+		s->regions[i].capacity_rps = i ? 3 * RPS : 20 * RPS;
+	}
+}
+
+static void brief_with_full_peers(struct scenario *s)
+{
+	full_peers(s);
+	s->faults->end_s = s->faults->start_s + 15;
+}
+
 static void always_slower(struct scenario *s)
 {
 	s->regions->extra_ms = 1500;
@@ -131,6 +147,9 @@ static const struct named_case {
 	{ "slow-restart",       IN_REGION(SLOW, .delay_ms = 3000), restart_edges },
 	{ "long-polls",         { SCOPE_NONE }, long_polls },
 	{ "scanner",            { SCOPE_NONE }, scanner },
+	{ "loss-full-peers",    IN_REGION(LOSS, .share = 0.2), full_peers },
+	{ "stop-full-peers",    IN_REGION(STOPPED), brief_with_full_peers },
+	{ "500-full-peers",     IN_REGION(5XX), brief_with_full_peers },
 	/* tests/e2e/outage_scenarios.py */
 	{ "connections",        AT_EDGE(FULL) },
 	{ "stuck-1-of-1",       AT_EDGE(STUCK) },

@@ -224,8 +224,9 @@ enum problem_severity gtm_health_status(const struct member *gtm)
 	for (size_t i = 0; i < decision->conf->n_regions; i++) {
 		const struct site_status *site = &decision_sites(decision, 0)[i];
 
-		if (site->is_up && error_status_is_unrelieved(&site->errors) &&
-		    error_status_is_critical(&site->errors))
+		if (site->keeps_excess ||
+		    (site->is_up && error_status_is_unrelieved(&site->errors) &&
+		     error_status_is_critical(&site->errors)))
 			return PROBLEM_CRITICAL;
 		has_warning |= error_status_is_unrelieved(&site->errors);
 		is_any_up |= site->is_up;

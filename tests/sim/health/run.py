@@ -8,7 +8,7 @@
     tests/sim/health/run.py --cases [NAME ...]        the named cases, each against its right result
     tests/sim/health/run.py --cases deploy --seed 1 --trace
 
-Tune on seeds 1 to 999. Seeds 10000 to 11999 are held out, and only their totals are shown.
+Tune on seeds 1 to 9999. Seeds 10000 to 11999 are held out, and only their totals are shown.
 """
 import argparse
 import collections
@@ -22,7 +22,7 @@ import sys
 HERE = pathlib.Path(__file__).resolve().parent
 SCORES = ("failures", "away", "status")
 HELD_OUT = range(10000, 12000)
-KNOWN_WORSE = {55, 150, 175, 279, 374}  # than steering off; the documentation has their kinds
+KNOWN_WORSE = {150, 279}  # than steering off; the documentation has their kinds
 CASE_SEEDS = range(1, 13)
 FEW = 0.15  # of a region's clients
 
@@ -31,11 +31,13 @@ Run = dict
 CHECKS = {
     "served": lambda r: r["late_failed"] <= 0.03,  # from 20 s plus the TTL on
     "95% served": lambda r: r["late_failed"] <= 0.05,  # a smaller overload is below the threshold
+    "85% served": lambda r: r["late_failed"] <= 0.15,
     "75% served": lambda r: r["late_failed"] <= 0.30,
     "nobody moves": lambda r: r["peak_away"] == r["peak_others_away"] == 0,
     "few move": lambda r: max(r["peak_away"], r["peak_others_away"]) <= FEW,
     "others stay": lambda r: r["peak_others_away"] == 0,
     "soon back": lambda r: r["last_away"] <= r["duration"] + 30 + r["ttl"],
+    "soon served": lambda r: r["last_bad"] <= r["duration"] + 18,
     "reported": lambda r: r["reported"] >= 0.85 * r["duration"],
     "status right": lambda r: r["status"] <= 10,
     "never critical": lambda r: r["critical"] == 0,
@@ -49,6 +51,8 @@ CASES = {
     "deploy": ("soon back", "others stay"),
     "lossy-link": ("nobody moves", "never critical"),
     **dict.fromkeys(("long-polls", "scanner"), ("few move", "never critical")),
+    "loss-full-peers": ("85% served", "reported", "status right"),
+    **dict.fromkeys(("stop-full-peers", "500-full-peers"), ("soon served", "status right")),
     # tests/e2e/outage_scenarios.py
     **dict.fromkeys(("connections", "stuck-1-of-1", "stuck-1-of-4", "edge-loses-origins", "edge-is-refused",
                      "edge-gets-500"), EDGE_LEAVES),
