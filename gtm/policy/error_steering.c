@@ -319,7 +319,8 @@ static unsigned shed_that_fits(const struct planner_service *service, size_t reg
 	EACH_REGION (i, service->known & ~region_bit(region)) {
 		const struct planner_site *peer = service->sites[i];
 
-		if (!site_is_up(service, i) || !failback_share(&peer->errors.failback))
+		if (!site_is_up(service, i) || !failback_share(&peer->errors.failback) ||
+		    !finding_works(peer->finding))
 			continue;
 		if (peer->evidence.full_rps <= 0)
 			return ALL_PERMILLE;
@@ -418,6 +419,25 @@ static enum error_state state_of_cut(const struct planner_site *site, unsigned s
 								 : ERRORS_LIMITED;
 }
 
+/* True if packet loss is all that is known to be wrong with the site. */
+static bool site_is_only_lossy(const struct planner *planner, const struct planner_service *service,
+			       size_t region)
+{
+	const struct planner_site *site = service->sites[region];
+	const struct edge_health *edges = &site->signals.edges;
+
+	if (site->finding != FINDING_ADDRESSES_FAIL ||
+	    edges->share_pct + edges->unreachable_pct < 100 ||
+	    site->override.permille < ALL_PERMILLE || wanted_shed(site))
+		return false;
+	for (size_t i = 0; i < planner->n_dependencies; i++) {
+		if (&planner->services[planner->dependencies[i].service] == service)
+			return false;
+	}
+	return unreachable_is_lossy(planner->unreachable, planner->conf->regions[region].name,
+				    service->conf->name);
+}
+
 /* Packet loss slows some requests down, but an overload fails them. A region that is down for
  * packet loss therefore keeps the clients that the others cannot serve. */
 static void keep_lossy_region(const struct planner *planner, struct planner_service *service,
@@ -425,18 +445,16 @@ static void keep_lossy_region(const struct planner *planner, struct planner_serv
 {
 	struct planner_site *site = service->sites[region];
 	struct spill_site *spill = service->spill.sites[region];
+	unsigned kept =
+		site_is_only_lossy(planner, service, region)
+			? ALL_PERMILLE - shed_that_fits(service, region, site->evidence.usual_rps)
+			: 0;
 
-	site->keeps_excess = false;
-	if (spill->ceiling_permille || wanted_shed(site) ||
-	    site->finding != FINDING_ADDRESSES_FAIL || service->conf->is_active_passive ||
-	    !site->signals.edges.unreachable_pct || site->override.permille < ALL_PERMILLE ||
-	    !unreachable_is_lossy(planner->unreachable, planner->conf->regions[region].name))
+	site->keeps_excess = kept > spill->ceiling_permille;
+	if (!site->keeps_excess)
 		return;
-	spill->ceiling_permille =
-		(uint16_t)(ALL_PERMILLE -
-			   shed_that_fits(service, region, site->evidence.usual_rps));
-	spill->is_measured = false;
-	site->keeps_excess = spill->ceiling_permille > 0;
+	spill->ceiling_permille = (uint16_t)kept;
+	spill->is_measured = false; /* the loss hides a part of its demand */
 }
 
 static void apply_error_limits(struct planner *planner, struct planner_service *service)

@@ -177,14 +177,25 @@ bool unreachable_is_outvoted(const struct unreachable *set, const char *region)
 	return false;
 }
 
-bool unreachable_is_lossy(const struct unreachable *set, const char *region)
+/* Other probes of a lossy address fail by chance. */
+bool unreachable_is_lossy(const struct unreachable *set, const char *region, const char *service)
 {
+	bool applies = false, is_lossy = false;
+
 	for (size_t i = 0; set && i < set->n_left_out; i++) {
-		if (set->all[i].outcome == REACH_UNRELIABLE &&
-		    strcmp(set->all[i].region, region) == 0)
-			return true;
+		const struct unreachable_address *at = &set->all[i];
+
+		if (strcmp(at->region, region) == 0 && unreachable_applies(set, at, service)) {
+			applies = true;
+			is_lossy |= at->outcome == REACH_UNRELIABLE;
+		}
+		if (i + 1 < set->n_left_out && compare_ips(&at->addr, &at[1].addr) == 0)
+			continue;
+		if (applies && !is_lossy)
+			return false;
+		applies = is_lossy = false;
 	}
-	return false;
+	return true;
 }
 
 static bool is_left_out_by(const struct unreachable *set, const struct addr *ip, uint64_t scope)

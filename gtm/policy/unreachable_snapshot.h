@@ -68,8 +68,8 @@ bool unreachable_has_own(const struct unreachable *set, const struct addr *ip,
 
 /* Whether clients outvote the probes of an address in the region. */
 bool unreachable_is_outvoted(const struct unreachable *set, const char *region);
-/* Whether an address in the region is left out although some of its probes pass. */
-bool unreachable_is_lossy(const struct unreachable *set, const char *region);
+/* Whether each address of the region that is left out for the service still passes some probes. */
+bool unreachable_is_lossy(const struct unreachable *set, const char *region, const char *service);
 
 /* Whether QUIC probes of the IP address fail at the UDP port. */
 bool unreachable_lacks_http3(const struct unreachable *set, const struct addr *ip, uint16_t port);

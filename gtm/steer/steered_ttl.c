@@ -18,7 +18,7 @@ uint32_t steer_row_ttl_s(const struct steer_table *table, const struct steer_row
 		const struct site_status *status = &row->statuses[name->regions[i]];
 
 		any_down |= (status->finding != FINDING_UNKNOWN && !status->is_up) ||
-			    status->errors.shed_permille;
+			    status->errors.shed_permille || status->keeps_excess;
 	}
 	return steer_name_ttl_s(name, any_down || table->decision->is_cut_off);
 }

@@ -192,7 +192,7 @@ static bool selects_same_edges(const struct site_status *a, const struct site_st
 {
 	return a->is_up == b->is_up && a->role == b->role && a->is_out == b->is_out &&
 	       a->is_forced == b->is_forced && a->has_stopped == b->has_stopped &&
-	       a->uses_last_known == b->uses_last_known &&
+	       a->uses_last_known == b->uses_last_known && a->keeps_excess == b->keeps_excess &&
 	       a->errors.is_on_trial == b->errors.is_on_trial &&
 	       a->errors.ejections_hash == b->errors.ejections_hash &&
 	       (a->finding == FINDING_UNKNOWN) == (b->finding == FINDING_UNKNOWN);

@@ -209,6 +209,13 @@ def overload(run, rps: float):
 
 
 @contextlib.contextmanager
+def loss_and_overload(run, rps: float):
+    """eu-west loses packets. Each other region serves `rps` requests a second, and answers 503 to the rest."""
+    with answering(run, RateLimit(rps), [US]), answering(run, RateLimit(rps), [AP]), dropping(run, "numgen random mod 100 < 20"):
+        yield
+
+
+@contextlib.contextmanager
 def all_regions_down(run):
     """The regions recover a second apart, and eu-west is the last."""
     with contextlib.ExitStack() as stack:

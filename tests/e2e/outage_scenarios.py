@@ -239,6 +239,12 @@ def load_is_stable(run: Run) -> None:
     assert swings <= 1 and served >= 0.70, f"{swings} swings, {served:.0%} served: {tally(requests)}"
 
 
+def excess_users_stay(run: Run) -> None:
+    """The lossy region gets back the users that the others cannot serve."""
+    wait(lambda: any("loses packets" in problem for problem in run.problems(OBSERVERS[0])), "status names the packet loss")
+    wait(lambda: share(run.next_rounds(3), lambda r: r.served) >= 0.9, "90% of all requests are served")
+
+
 def few_users_move(run: Run) -> None:
     """A trial shows that the pages fail in other regions too. It sends no request twice."""
     wait(lambda: any(origin.requests(path) for origin in run.origins([US, AP]) for path in LOCAL_PATHS), "a trial begins")
@@ -314,6 +320,7 @@ NETWORK_SCENARIOS = {
     "mtu": Scenario(partial(faults.dropping, match="meta length > 1400", both_ways=False), users_leave),
     "loss": Scenario(loss, users_leave),
     "loss-one-way": Scenario(partial(loss, both_ways=False), users_leave, tested=False),
+    "loss-no-capacity": Scenario(partial(faults.loss_and_overload, rps=3), excess_users_stay),
     "udp-blocked": Scenario(partial(faults.dropping, match="meta l4proto udp"), h3_is_withdrawn),
     "loss-everywhere": Scenario(partial(loss, places=PLACES), all_suffer_and_nobody_moves, ANY),
 }

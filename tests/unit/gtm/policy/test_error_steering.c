@@ -371,6 +371,61 @@ static void the_status_shows_that_the_other_regions_are_full(void **state)
 	assert_true(status(w, PARIS)->has_learned_capacity);
 }
 
+/* Dublin's first address loses packets, and Paris, the only other region, has little capacity. */
+static struct world *lossy_world(enum reach_outcome second, const char *www)
+{
+	struct unreachable_address all[] = {
+		{ .edge = "first", .outcome = REACH_UNRELIABLE },
+		{ .edge = "first", .outcome = REACH_TIMEOUT },
+		{ .edge = "second", .outcome = second },
+		{ .edge = "second", .outcome = REACH_UNRELIABLE, .service = "api" },
+	};
+	struct world *w = world_new(1);
+	struct unreachable *set;
+
+	bridge_reload(w->bridge, "", www);
+	w->n_networks = MAX_NETWORKS;
+	w->rps = 40;
+	w->bridge->edges[VIRGINIA].health[WEB] = HEALTH_DOWN;
+	w->bridge->edges[SINGAPORE].health[WEB] = HEALTH_DOWN;
+	w->capacity_rps[PARIS] = 14;
+	pass(w, 60);
+	for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+		const uint8_t ip[] = { 10, 0, 0, i < 2 ? DUBLIN : SECOND };
+
+		all[i].addr = addr_from_ip(span_of(ip, sizeof(ip)), 443);
+		all[i].region = "dublin";
+	}
+	assert_int_equal(unreachable_new(all, ARRAY_LEN(all), &(struct reach_request){ 0 }, &set),
+			 0);
+	planner_set_unreachable(w->bridge->pilot, set);
+	unreachable_unref(set);
+	pass(w, 60);
+	return w;
+}
+
+static void a_lossy_region_keeps_the_clients_that_the_others_cannot_serve(void **state)
+{
+	(void)state;
+	WORLD w = lossy_world(REACH_UNRELIABLE, "ttl: 30s");
+
+	assert_in_range(bridge_share_pct(w->bridge, WEB, DUBLIN), 60, 95);
+	assert_int_equal(bridge_ask(w->bridge, WEB, SPAN_LIT("\x0a\0\0\0")).ttl_s, 10);
+	bridge_order(w->bridge, (struct region_override){ "dublin", "web", .kind = OVERRIDE_DOWN });
+	pass(w, 1);
+	assert_int_equal(bridge_share_pct(w->bridge, WEB, DUBLIN), 0);
+}
+
+static void it_keeps_none_if_an_address_or_a_dependency_may_be_down(void **state)
+{
+	(void)state;
+	WORLD dead = lossy_world(REACH_TIMEOUT, "ttl: 30s");
+	WORLD dependent = lossy_world(REACH_UNRELIABLE, "depends_on: [api]");
+
+	assert_int_equal(bridge_share_pct(dead->bridge, WEB, DUBLIN), 0);
+	assert_int_equal(bridge_share_pct(dependent->bridge, WEB, DUBLIN), 0);
+}
+
 static void a_trial_keeps_its_evidence_while_no_request_arrives(void **state)
 {
 	(void)state;
@@ -438,6 +493,8 @@ int main(void)
 		cmocka_unit_test(errors_do_not_take_out_the_last_region_of_a_geofence),
 		cmocka_unit_test(a_full_region_keeps_only_the_clients_of_its_geofence),
 		cmocka_unit_test(the_status_shows_that_the_other_regions_are_full),
+		cmocka_unit_test(a_lossy_region_keeps_the_clients_that_the_others_cannot_serve),
+		cmocka_unit_test(it_keeps_none_if_an_address_or_a_dependency_may_be_down),
 		cmocka_unit_test(a_trial_keeps_its_evidence_while_no_request_arrives),
 		cmocka_unit_test(a_better_region_is_not_called_unknown),
 		cmocka_unit_test(a_gtm_that_restarts_cut_off_explains_its_saved_limit),
