@@ -21,6 +21,7 @@ void client_impact_decay(struct client_impact *impact)
 	for (size_t i = 0; i < N_FAILURE_KINDS; i++) {
 		impact->failures[i].n_failed *= kept;
 		impact->failures[i].n_own *= kept;
+		impact->failures[i].n_recent *= 1 - 2.0F / EVIDENCE_S;
 	}
 }
 
@@ -43,6 +44,9 @@ enum impact client_impact_of(const struct client_impact *impact, enum failure_ki
 		return quiet_s < 2 * count->gap_s && count->gap_s <= MAX_RETURN_WAIT_S
 			       ? IMPACT_WARNING
 			       : IMPACT_NONE;
+	/* An edge that has lost its clients keeps its old counts, and gets a few test requests. */
+	if (count->n_recent < CONFIRM_FAILURES)
+		return IMPACT_WARNING;
 	return impact_exceeds(impact, count->n_failed - count->n_own, CONFIRM_FAILURES,
 			      failure < FAILURE_LATE ? share : 0.5F)
 		       ? IMPACT_CRITICAL

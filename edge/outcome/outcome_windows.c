@@ -143,6 +143,7 @@ static void add_to_impact(struct outcome_window *window, const struct window_sam
 
 	if (sample->class == OUTCOME_EDGE || sample->failure != FAILURE_ERROR) {
 		count->n_failed += weight;
+		count->n_recent += weight;
 		count->gap_s = sample->second - count->failed_at;
 		count->failed_at = sample->second;
 	}

@@ -110,6 +110,19 @@ static void the_only_client_network_can_be_critical(void **state)
 	assert_int_equal(outcome_windows_impact(&windows, "web", FAILURE_ERROR), IMPACT_CRITICAL);
 }
 
+static void a_failed_test_after_a_failover_is_only_a_warning(void **state)
+{
+	(void)state;
+	CLEANUP(outcome_windows_fini) struct outcome_windows windows = { 0 };
+
+	RUN(60);
+	assert_in_range(RUN(10, .fail_pct = 100).critical, 8, 10);
+	for (int i = 0; i < 40; i++)
+		outcome_windows_advance(&windows);
+	add(&windows, 1, 2, true, 0);
+	assert_int_equal(outcome_windows_impact(&windows, "web", FAILURE_ERROR), IMPACT_WARNING);
+}
+
 static void one_failing_request_a_minute_is_never_ok(void **state)
 {
 	(void)state;
@@ -130,6 +143,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_only_client_network_can_be_critical),
+		cmocka_unit_test(a_failed_test_after_a_failover_is_only_a_warning),
 		cmocka_unit_test(one_failing_request_a_minute_is_never_ok),
 		cmocka_unit_test(a_crawler_is_a_warning_and_hides_no_fault),
 		cmocka_unit_test(a_slowdown_is_listed_while_it_lasts),
