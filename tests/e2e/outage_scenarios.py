@@ -154,7 +154,7 @@ def wait_until_ok(site: Site) -> None:
     def is_ok() -> bool:
         assert not (problems := [(member, p) for member in OBSERVERS for p in site.problems(member)]), problems
         return True
-    wait(is_ok, "status says OK")
+    wait(is_ok, "status says OK", 2 * DEADLINE_S)  # regions reopen to spillover one at a time
 
 
 def tally(requests) -> dict[str, int]:
