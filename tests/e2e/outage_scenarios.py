@@ -281,7 +281,7 @@ def nothing_is_critical(run: Run) -> None:
         critical.update(problem for problem in run.problems(OBSERVERS[0]) if problem.startswith("critical"))
         return len(run.requests([EU])) >= count
     wait(has_watched, "8 rounds are sent")
-    assert not critical
+    assert not critical, critical
     assert_few_moved(run)
 
 
