@@ -39,6 +39,7 @@ class Scenario:
     eu_paths: tuple[str, ...] | None = None  # if the users near eu-west request others
     page: bytes = PAGE  # the origins' usual answer
     rescue: bool = True
+    ok_within_s: float = DEADLINE_S  # after the repair; overloaded regions reopen to spillover one at a time
     disruption: Callable | None = None  # happens during the fault, to every service; `check` must then pass again
 
 
@@ -150,11 +151,11 @@ def wait(condition, what: str, deadline_s: float = DEADLINE_S):
     return until(condition, what, deadline_s, pause_s=1)
 
 
-def wait_until_ok(site: Site) -> None:
+def wait_until_ok(site: Site, deadline_s: float = DEADLINE_S) -> None:
     def is_ok() -> bool:
         assert not (problems := [(member, p) for member in OBSERVERS for p in site.problems(member)]), problems
         return True
-    wait(is_ok, "status says OK", 2 * DEADLINE_S)  # regions reopen to spillover one at a time
+    wait(is_ok, "status says OK", deadline_s)
 
 
 def tally(requests) -> dict[str, int]:
@@ -320,7 +321,7 @@ NETWORK_SCENARIOS = {
     "mtu": Scenario(partial(faults.dropping, match="meta length > 1400", both_ways=False), users_leave),
     "loss": Scenario(loss, users_leave),
     "loss-one-way": Scenario(partial(loss, both_ways=False), users_leave, tested=False),
-    "loss-no-capacity": Scenario(partial(faults.loss_and_overload, rps=3), excess_users_stay),
+    "loss-no-capacity": Scenario(partial(faults.loss_and_overload, rps=3), excess_users_stay, ok_within_s=2 * DEADLINE_S),
     "udp-blocked": Scenario(partial(faults.dropping, match="meta l4proto udp"), h3_is_withdrawn),
     "loss-everywhere": Scenario(partial(loss, places=PLACES), all_suffer_and_nobody_moves, ANY),
 }
@@ -378,4 +379,4 @@ def verify_and_repair(site: Site, name: str) -> None:
         run.verify()
         run.repair()
         wait(lambda: {EDGE, OTHER_EDGE} <= {r.edge for r in run.requests([EU]) if r.served}, "both edges serve users again")
-        wait_until_ok(site)
+        wait_until_ok(site, run.scenario.ok_within_s)
