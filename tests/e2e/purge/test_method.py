@@ -246,8 +246,9 @@ def test_a_purge_reaches_the_whole_cluster(tmp_path):
 
         del site.edges[EU].config["purge"]  # it forwards PURGE, like any other request
         site.reload(EU)
+        # A worker that still has the previous configuration answers 405 itself.
+        until(lambda: purge(site, EU, path) == 200 and site.counted(US, "taken"), "PURGE is forwarded")
         until(lambda: purge(site, EU, path, source="127.0.0.2") == 405, "the client's address counts")
-        assert site.counted(US, "taken") and purge(site, EU, path) == 200
     finally:
         site.stop()
 
