@@ -242,7 +242,8 @@ struct fault_injector {
 	struct rpc_call *call; /* NULL: none in flight */
 	mono_t polled_at;
 
-	enum sock_fault sock_fault; /* with `cut`, the state that is in effect */
+	uint32_t strength_pct; /* with the next two, the state that is in effect */
+	enum sock_fault sock_fault;
 	struct cluster_partition cut;
 	bool apply_failed; /* the last attempt to apply that state failed */
 };
@@ -266,6 +267,7 @@ static int apply_fault_effect(struct fault_injector *inj, const struct fault_eff
 	if (*inj->rpc_conf->cluster &&
 	    (inj->apply_failed || memcmp(&effect->cut, &inj->cut, sizeof(inj->cut)) != 0))
 		cut = cluster_set_partition(*inj->rpc_conf->cluster, &effect->cut);
+	inj->strength_pct = effect->strength_pct;
 	inj->sock_fault = effect->sock_fault;
 	inj->cut = effect->cut;
 	return err_pass(sock_r < 0 ? sock_r : MIN(cut, hook_r));
@@ -454,7 +456,7 @@ json_t *fault_injector_to_json(const struct fault_injector *inj)
 			 inj->began_at_ms ? json_integer(inj->began_at_ms) : NULL, "left_ms",
 			 (json_int_t)(fault->spec.for_ms - mono_diff_ms(now, fault->accepted_at)),
 			 "lease_ms", (json_int_t)mono_diff_ms(fault->leased_until, now),
-			 "strength_pct", (int)effect_now(inj).strength_pct);
+			 "strength_pct", (int)inj->strength_pct);
 }
 
 static json_t *last_fault_to_json(const struct fault_injector *inj)
