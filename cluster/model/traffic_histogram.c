@@ -4,7 +4,7 @@
  */
 #include "cluster/model/traffic_histogram.h"
 
-#include "core/base/obj.h"
+#include "core/base/json.h"
 
 const uint64_t traffic_bounds_us[] = { 200,    500,     1000,    2000,    5000,
 				       10000,  20000,   50000,   100000,  200000,
@@ -51,4 +51,14 @@ struct traffic traffic_window_step(struct traffic_window *window, const struct t
 		since.counts[i] = counters->counts[i] - oldest->counts[i];
 	*oldest = *counters;
 	return since;
+}
+
+json_t *traffic_quantiles_json(const struct traffic *traffic, enum traffic_count first)
+{
+	if (traffic_n(traffic, first) == 0)
+		return json_null();
+	return json_pack("{s:I, s:I, s:I}", "p50",
+			 (json_int_t)traffic_quantile_us(traffic, first, 50), "p90",
+			 (json_int_t)traffic_quantile_us(traffic, first, 90), "p99",
+			 (json_int_t)traffic_quantile_us(traffic, first, 99));
 }

@@ -21,8 +21,9 @@ enum traffic_count {
 	TRAFFIC_RTTS = TRAFFIC_TIMES + TRAFFIC_BUCKETS, /* buckets: client round-trip times */
 	/* Releases up to 0.2.0 report none of these three, so they have a total of their own. */
 	TRAFFIC_LOOKUPS = TRAFFIC_RTTS + TRAFFIC_BUCKETS,
-	TRAFFIC_OFFLOADED, /* lookups that caused no origin request */
-	TRAFFIC_PEER_HITS, /* lookups that another edge's cache answered */
+	TRAFFIC_OFFLOADED,  /* lookups that caused no origin request */
+	TRAFFIC_PEER_HITS,  /* lookups that another edge's cache answered */
+	TRAFFIC_RESCUED_IN, /* requests that other edges forwarded; they are in TRAFFIC_TIMES */
 	N_TRAFFIC_COUNTS,
 };
 struct traffic {
@@ -35,6 +36,8 @@ void traffic_add(struct traffic *sum, const struct traffic *more);
 uint64_t traffic_n(const struct traffic *traffic, enum traffic_count first);
 /* Interpolates linearly within a bucket. Returns -1 if there are no samples. */
 int64_t traffic_quantile_us(const struct traffic *traffic, enum traffic_count first, unsigned pct);
+/* {p50, p90, p99} in microseconds, or JSON null. The caller owns it. */
+struct json_t *traffic_quantiles_json(const struct traffic *traffic, enum traffic_count first);
 
 /* Turns monotonic counters, which may wrap, into a sliding window. Starts as zeros. */
 struct traffic_window {

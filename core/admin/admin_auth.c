@@ -166,6 +166,8 @@ static bool has_admin_certificate(const SSL *ssl, struct buf *actor)
 static bool is_monitoring_path(const struct admin_request *request)
 {
 	return strcmp(request->target, "/metrics") == 0 ||
+	       span_eq(span_of(request->target, strcspn(request->target, "?")),
+		       SPAN_LIT("/targets")) ||
 	       strcmp(request->target, "/healthz") == 0 || strcmp(request->target, "/livez") == 0;
 }
 

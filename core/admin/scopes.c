@@ -10,7 +10,8 @@
 #include "core/base/obj.h"
 
 /* In the order of the bits of enum scope. */
-static const char *const scope_names[] = { "read", "purge", "records", "traffic", "rollout" };
+static const char *const scope_names[] = { "read",    "purge",   "records",
+					   "traffic", "rollout", "requests" };
 
 struct scope_entry {
 	unsigned scope;   /* 0: the entry is invalid */
@@ -56,7 +57,8 @@ bool scopes_parse(struct span text, char ret_scopes[SCOPES_MAX], char *reterr)
 	else
 		snprintf(reterr, SCOPES_ERROR_MAX,
 			 "invalid scope '%.*s'; expected read, purge, purge:SERVICE, records, "
-			 "records:ZONE, traffic or rollout, without wildcards, or admin alone",
+			 "records:ZONE, traffic, rollout or requests, without wildcards, or admin "
+			 "alone",
 			 SPAN_FMT(span_first(entry, 64)));
 	return is_valid;
 }

@@ -16,6 +16,7 @@ enum scope {
 	SCOPE_RECORDS = 4, /* may be limited to zones */
 	SCOPE_TRAFFIC = 8,
 	SCOPE_ROLLOUT = 16,
+	SCOPE_REQUESTS = 32, /* client addresses and URLs */
 	SCOPES_THAT_READ = SCOPE_READ | SCOPE_TRAFFIC | SCOPE_ROLLOUT,
 };
 

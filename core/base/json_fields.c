@@ -11,6 +11,11 @@ const char *string_at(const json_t *object, const char *key)
 	return text ? text : "-";
 }
 
+struct span span_at(const json_t *object, const char *key)
+{
+	return span_str(json_string_value(json_object_get(object, key)));
+}
+
 long long number_at(const json_t *object, const char *key)
 {
 	return (long long)json_integer_value(json_object_get(object, key));
@@ -24,4 +29,19 @@ bool flag_at(const json_t *object, const char *key)
 bool has_text(const json_t *object, const char *key, const char *text)
 {
 	return strcmp(string_at(object, key), text) == 0;
+}
+
+json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b))
+{
+	size_t n = json_array_size(items);
+	json_t **list = calloc(n + 1, sizeof(json_t *)), *result = json_array();
+
+	for (size_t i = 0; list && i < n; i++)
+		list[i] = json_array_get(items, i);
+	if (list)
+		qsort(list, n, sizeof(json_t *), compare);
+	for (size_t i = 0; list && i < n; i++)
+		json_array_append(result, list[i]);
+	free(list);
+	return result;
 }

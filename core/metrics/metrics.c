@@ -422,8 +422,45 @@ int64_t metric_read(const char *name, const char *labels)
 	return (int64_t)sum;
 }
 
-void metric_read_each(const char *name, const char *labels,
-		      void (*fn)(struct span label, uint64_t n, void *arg), void *arg)
+struct series_visitor {
+	void (*on_counter)(struct span label, uint64_t n, void *arg);
+	void (*on_buckets)(struct span label, const uint32_t *counts, size_t n, void *arg);
+	const uint64_t *bounds_us;
+	size_t n_bounds;
+	void *arg;
+};
+
+static void add_buckets(const uint64_t *cells, const uint64_t *bounds_us, size_t n_bounds,
+			uint32_t *counts)
+{
+	for (size_t from = 0, to = 0; from <= N_BOUNDS; from++) {
+		while (to < n_bounds &&
+		       (from == N_BOUNDS || metric_bounds_us[from] > bounds_us[to]))
+			to++;
+		counts[to] += (uint32_t)cells[from];
+	}
+}
+
+static void series_visit(const struct series_visitor *visitor, const struct metric_group *group,
+			 size_t i)
+{
+	const char *quote = strchr(group->labels, '"');
+	struct span label = quote ? span_of(quote + 1, strlen(quote) - 2) : SPAN_NONE;
+	uint64_t cells[HISTOGRAM_CELLS] = { 0 };
+	uint32_t counts[N_BOUNDS + 1] = { 0 };
+
+	series_add(group, i, cells);
+	if (visitor->on_counter) {
+		visitor->on_counter(label, cells[0], visitor->arg);
+		return;
+	}
+	MUST(visitor->on_buckets && visitor->n_bounds <= N_BOUNDS);
+	add_buckets(cells, visitor->bounds_us, visitor->n_bounds, counts);
+	visitor->on_buckets(label, counts, visitor->n_bounds + 1, visitor->arg);
+}
+
+static void series_visit_all(const char *name, const char *labels,
+			     const struct series_visitor *visitor)
 {
 	struct metric_group *group, *next;
 	const struct metric_group *unrelated = NULL; /* thousands of groups may share its table */
@@ -433,23 +470,32 @@ void metric_read_each(const char *name, const char *labels,
 		if (unrelated && unrelated->defs == group->defs &&
 		    unrelated->n_defs == group->n_defs)
 			continue;
-		const char *quote = strchr(group->labels, '"');
-
 		unrelated = group;
 		for (size_t i = 0; i < group->n_defs; i++) {
 			if (strncmp(group->defs[i].name, name, strlen(name)) != 0)
 				continue;
 			unrelated = NULL;
-			if (series_is_absent(group, i) ||
-			    !series_matches(group, i, name, span_str(labels)))
-				continue;
-			uint64_t cells[HISTOGRAM_CELLS] = { 0 };
-			series_add(group, i, cells);
-			fn(quote ? span_of(quote + 1, strlen(quote) - 2) : SPAN_NONE, cells[0],
-			   arg);
+			if (!series_is_absent(group, i) &&
+			    series_matches(group, i, name, span_str(labels)))
+				series_visit(visitor, group, i);
 		}
 	}
 	pthread_mutex_unlock(&registry.lock);
+}
+
+void metric_read_each(const char *name, const char *labels,
+		      void (*fn)(struct span label, uint64_t n, void *arg), void *arg)
+{
+	series_visit_all(name, labels, &(struct series_visitor){ .on_counter = fn, .arg = arg });
+}
+
+void metric_read_each_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
+			      void (*fn)(struct span label, const uint32_t *counts, size_t n,
+					 void *arg),
+			      void *arg)
+{
+	series_visit_all(name, NULL,
+			 &(struct series_visitor){ NULL, fn, bounds_us, n_bounds, arg });
 }
 
 void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
@@ -458,12 +504,7 @@ void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_b
 	uint64_t cells[HISTOGRAM_CELLS] = { 0 };
 
 	series_sum(name, NULL, cells);
-	for (size_t from = 0, to = 0; from <= N_BOUNDS; from++) {
-		while (to < n_bounds &&
-		       (from == N_BOUNDS || metric_bounds_us[from] > bounds_us[to]))
-			to++;
-		counts[to] += (uint32_t)cells[from];
-	}
+	add_buckets(cells, bounds_us, n_bounds, counts);
 }
 
 bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind)

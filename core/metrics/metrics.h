@@ -89,6 +89,11 @@ void metric_read_each(const char *name, const char *labels,
  * and one for larger values. The bounds should be among its own. Counts may wrap. Any thread. */
 void metric_read_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
 			 uint32_t *counts);
+/* The same for each block's label, as metric_read_each() does. `fn` gets n_bounds + 1 counts. */
+void metric_read_each_buckets(const char *name, const uint64_t *bounds_us, size_t n_bounds,
+			      void (*fn)(struct span label, const uint32_t *counts, size_t n,
+					 void *arg),
+			      void *arg);
 /* False if no series has this name and these labels. Any thread. */
 bool metric_kind_of(const char *name, const char *labels, enum metric_kind *ret_kind);
 

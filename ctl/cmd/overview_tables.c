@@ -80,8 +80,7 @@ int overview_print_regions(struct buf *out, const json_t *overview)
 	return print_keyed_table(out, headings, ARRAY_LEN(headings), rows, region_row);
 }
 
-/* A missing measurement is shown as "-", not as zero. */
-static void measure_cell(struct grid *table, const json_t *number, double factor, const char *unit)
+void measure_cell(struct grid *table, const json_t *number, double factor, const char *unit)
 {
 	if (json_is_number(number))
 		grid_cell(table, "%.1f%s", json_number_value(number) * factor, unit);
@@ -105,6 +104,7 @@ static void traffic_row(struct grid *table, const char *name, const json_t *regi
 	measure_cell(table, json_object_get(latency, "p90"), 1e-3, "ms");
 	measure_cell(table, json_object_get(latency, "p99"), 1e-3, "ms");
 	measure_cell(table, json_object_get(json_object_get(region, "rtt_us"), "p50"), 1e-3, "ms");
+	grid_cell(table, "%lld", number_at(region, "rescued_in_rps"));
 }
 
 int overview_print_traffic(struct buf *out, const json_t *overview)
@@ -113,7 +113,7 @@ int overview_print_traffic(struct buf *out, const json_t *overview)
 						">REQ/S",      ">UTILIZATION", ">CONNECTIONS",
 						">CACHE HITS", ">PEER HITS",   ">OFFLOAD",
 						">5XX",        ">P50",         ">P90",
-						">P99",        ">CLIENT RTT" };
+						">P99",        ">CLIENT RTT",  ">RESCUED IN/S" };
 	CLEANUP(json_drop) json_t *rows = regions_with_drains(overview);
 
 	json_object_set(rows, "(all)", json_object_get(overview, "total"));

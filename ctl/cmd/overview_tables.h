@@ -15,3 +15,5 @@ int overview_print_flows(struct buf *out, const json_t *overview);
 
 /* Adds "37%", or "-" if the capacity is unknown. */
 void load_cell(struct grid *table, long long load, long long capacity);
+/* A missing measurement is shown as "-", not as zero. */
+void measure_cell(struct grid *table, const json_t *number, double factor, const char *unit);

@@ -6,6 +6,7 @@
 #include "core/base/obj.h"
 #include "ctl/cmd/overview_tables.h"
 #include "ctl/cmd/status_problems.h"
+#include "ctl/cmd/status_worst.h"
 #include "ctl/lib/command.h"
 
 enum { VERSION_TEXT_MAX = 32 };
@@ -324,6 +325,7 @@ static int show_status(struct ctl *ctl, void *arg)
 	if (ctl->as_json || !json_object_get(overview, "problems"))
 		add_other_gtms_problems(ctl, overview);
 	json_object_set_new(root, "problems", status_problems_get(root, overview));
+	status_worst_add(ctl, json_object_get(root, "problems"), overview);
 	json_object_del(overview, "problems");
 	json_object_set(root, "overview", overview);
 	if (ctl->as_json)
@@ -367,6 +369,7 @@ const struct command command_status = {
 		  "regions. The list covers the whole cluster, from any member, and starts with the "
 		  "most severe problems. It includes failing requests, and the certificates, keys and "
 		  "tokens that have expired or soon will. "
+		  "With the scope requests, a problem with requests names its worst path and client. "
 		  "A standalone edge lists its services in place of regions. "
 		  "Problems do not change the exit status." }),
 	.options = COMMAND_FORMS(

@@ -4,7 +4,7 @@
  */
 #include "ctl/cmd/status_problems.h"
 
-#include "ctl/lib/command.h"
+#include "ctl/cmd/status_worst.h"
 #include "ctl/lib/text_table.h"
 #include "daemon/problems/cluster_problems.h"
 #include "daemon/problems/expiry.h"
@@ -111,6 +111,7 @@ void status_problems_print(struct buf *out, const json_t *problems, bool lists_a
 		text_add_after(out, "! ", string_at(problem, "text"));
 		buf_add_str(out,
 			    has_text(problem, "severity", "critical") ? " [critical]\n" : "\n");
+		status_worst_print(out, problem);
 	}
 	json_object_foreach (counts, kind, count) {
 		if (json_integer_value(count) <= MAX_OF_A_KIND)

@@ -476,18 +476,3 @@ bool has_live_state(const json_t *member)
 {
 	return has_text(member, "state", "alive") || has_text(member, "state", "suspect");
 }
-
-json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b))
-{
-	size_t n = json_array_size(items);
-	json_t **list = calloc(n + 1, sizeof(json_t *)), *result = json_array();
-
-	for (size_t i = 0; list && i < n; i++)
-		list[i] = json_array_get(items, i);
-	if (list)
-		qsort(list, n, sizeof(json_t *), compare);
-	for (size_t i = 0; list && i < n; i++)
-		json_array_append(result, list[i]);
-	free(list);
-	return result;
-}

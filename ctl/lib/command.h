@@ -134,5 +134,3 @@ int ctl_watch(struct ctl *ctl, const struct watch *watch);
 
 bool has_role(const json_t *member, const char *role);
 bool has_live_state(const json_t *member); /* alive or suspect */
-/* Returns a sorted shallow copy of a JSON list. The caller owns it. */
-json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b));

@@ -64,16 +64,6 @@ static json_t *ratio_json(uint64_t part, uint64_t total)
 	return total ? json_real((double)MIN(part, total) / (double)total) : json_null();
 }
 
-static json_t *quantiles_json(const struct traffic *traffic, enum traffic_count first)
-{
-	if (traffic_n(traffic, first) == 0)
-		return json_null();
-	return json_pack("{s:I, s:I, s:I}", "p50",
-			 (json_int_t)traffic_quantile_us(traffic, first, 50), "p90",
-			 (json_int_t)traffic_quantile_us(traffic, first, 90), "p99",
-			 (json_int_t)traffic_quantile_us(traffic, first, 99));
-}
-
 static json_t *edges_json(const struct edges_sum *sum)
 {
 	const struct traffic *traffic = &sum->traffic;
@@ -84,6 +74,10 @@ static json_t *edges_json(const struct edges_sum *sum)
 			  sum->n_live, "edges_draining", sum->n_draining, "load_rps", sum->load_rps,
 			  "capacity_rps", sum->capacity_rps, "connections", sum->n_connections);
 
+	json_object_set_new(json, "rescued_in_rps",
+			    json_integer(((json_int_t)traffic->counts[TRAFFIC_RESCUED_IN] +
+					  TRAFFIC_WINDOW_S - 1) /
+					 TRAFFIC_WINDOW_S));
 	json_object_set_new(json, "hit_ratio",
 			    ratio_json(n_hits, n_hits + traffic->counts[TRAFFIC_MISSES]));
 	json_object_set_new(json, "peer_hit_ratio",
@@ -93,8 +87,8 @@ static json_t *edges_json(const struct edges_sum *sum)
 	json_object_set_new(
 		json, "error_ratio",
 		ratio_json(traffic->counts[TRAFFIC_ERRORS], traffic_n(traffic, TRAFFIC_TIMES)));
-	json_object_set_new(json, "latency_us", quantiles_json(traffic, TRAFFIC_TIMES));
-	json_object_set_new(json, "rtt_us", quantiles_json(traffic, TRAFFIC_RTTS));
+	json_object_set_new(json, "latency_us", traffic_quantiles_json(traffic, TRAFFIC_TIMES));
+	json_object_set_new(json, "rtt_us", traffic_quantiles_json(traffic, TRAFFIC_RTTS));
 	return json;
 }
 

@@ -41,6 +41,9 @@ struct feature {
 	int (*open)(const struct feature_env *env, void **ret_state);
 	int (*joined)(void *state); /* the cluster has started; no view has arrived */
 	void (*view_changed)(void *state);
+	/* Submits its state files: at shutdown, and before a binary upgrade's new process reads
+	 * them. */
+	void (*save)(void *state);
 	/* At shutdown or after a binary upgrade, while the cluster and the admin API are still
 	 * open. It cancels its RPCs and completes its deferred responses. */
 	void (*close)(void *state);

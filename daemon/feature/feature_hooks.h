@@ -34,6 +34,8 @@ struct feature_hooks {
 	void (*revision_loads)(void *arg, bool is_new, bool is_undo);
 	/* Optional. As a problem source; it also runs while the member is starting. */
 	void (*report_problems)(struct problem_list *list, void *arg);
+	/* Only an edge has it. Returns why it records no requests of the service, or NULL. */
+	const char *(*why_unrecorded)(void *arg, const char *service);
 	const struct check_driver *check_driver; /* sends the checks of rollout.yaml */
 	const struct conf_section *root_section; /* of the configuration file */
 	/* Only a GTM has these. The version changes with every change of a zone between reloads. */

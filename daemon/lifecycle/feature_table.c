@@ -10,11 +10,12 @@
 #include "daemon/problems/own_problems.h"
 
 extern const struct feature rollout_feature, tokens_feature, evictions_feature, forget_feature,
-	drift_feature, disk_problems_feature;
+	drift_feature, disk_problems_feature, requests_feature, history_feature, targets_feature;
 
 static const struct feature *const all_features[MAX_FEATURES + 1] = {
 	&rollout_feature,      &tokens_feature,       &evictions_feature, &forget_feature,
 	&cert_renewal_feature, &own_problems_feature, &drift_feature,     &disk_problems_feature,
+	&requests_feature,     &history_feature,      &targets_feature,
 };
 
 int features_open(struct features *features)
@@ -42,6 +43,14 @@ void features_view_changed(struct features *features)
 	for (size_t i = 0; all_features[i]; i++) {
 		if (features->states[i] && all_features[i]->view_changed)
 			all_features[i]->view_changed(features->states[i]);
+	}
+}
+
+void features_save(struct features *features)
+{
+	for (size_t i = 0; all_features[i]; i++) {
+		if (features->states[i] && all_features[i]->save)
+			all_features[i]->save(features->states[i]);
 	}
 }
 

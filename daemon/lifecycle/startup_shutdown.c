@@ -14,6 +14,7 @@
 #include "core/log/log.h"
 #include "core/log/log_queue.h"
 #include "core/net/conn_limit.h"
+#include "core/state/state_file.h"
 #include "core/tls/skipped_certs.h"
 #include "daemon/dashboard/dashboard_server.h"
 #include "daemon/lifecycle/exit_deadline.h"
@@ -134,6 +135,8 @@ static void on_upgrade_begins(void *arg)
 {
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
 
+	features_save(&daemon->features);
+	state_files_flush();
 	if (daemon->ops->upgrade_begins)
 		daemon->ops->upgrade_begins(daemon->arg);
 }
@@ -441,6 +444,7 @@ void daemon_free(struct daemon *daemon)
 {
 	loop_timer_stop(&daemon->phase_timer);
 	fault_injector_close(daemon->faults);
+	features_save(&daemon->features);
 	features_close(&daemon->features);
 	daemon->ops->stop(daemon->arg);
 	cluster_stop(TAKE(daemon->cluster));

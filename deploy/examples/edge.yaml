@@ -18,6 +18,7 @@ process: {upgrade_socket: /run/meridian-edge/takeover.sock}
 # drills: {allow: true}   # allows fault injection by `meridianctl drill`: see guides/operations/drills.md
 state_directory: /var/lib/meridian-edge
 access_log: {file: /var/log/meridian-edge/access.log}
+forwarded: {request_id: true, request_id_response: true}   # X-Request-ID, for meridianctl tail --id
 listeners:
   - {name: http, address: "0.0.0.0:80"}
   - {name: http6, address: "[::]:80"}

@@ -104,6 +104,7 @@ static const struct conf_key forwarded_keys[] = {
 	CONF_BOOL  (struct forward_conf, forwarded, "false", "Sends the address of the connecting client or proxy, the edge's address, the scheme and the host to origins in the Forwarded header (RFC 7239)."),
 	CONF_BOOL  (struct forward_conf, client_certificate, "false", "Sends the client certificate (mTLS) to origins in X-SSL-Client-Verify, X-SSL-Client-Subject, X-SSL-Client-Fingerprint and Client-Cert (RFC 9440). A client's own copies of these headers are dropped."),
 	{ .name = "request_id", .type = CONF_TYPE_BOOL, CONF_AT(struct forward_conf, client.request_id), .initial = "false", .help = "Gives each request a unique request ID, which is sent to the origin and is available as `$request_id`." },
+	CONF_BOOL  (struct forward_conf, request_id_response, "false", "Also sends the request ID to the client: in a response header, and on the built-in error pages. It needs `request_id`."),
 	{ .name = "request_id_header", .type = CONF_TYPE_STRING, CONF_AT(struct forward_conf, client.request_id_header), .initial = "X-Request-ID", .help = "Name of the header that carries the request ID." },
 	{ .name = "request_id_accept", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.request_id_accept), .choices = request_id_accepts, .initial = "trusted", .help = "When an incoming request ID is kept instead of a generated one. `trusted` keeps only those from `forwarded.trusted` proxies." },
 	CONF_STRING(struct forward_conf, via, CONF_OPTIONAL, "meridian", "Name of the edge in the Via header of requests and responses. An empty string sends no Via header."),
@@ -203,6 +204,9 @@ static void request_id_check(struct conf *conf, const struct forward_conf *forwa
 	struct span name = span_str(*header);
 	enum http_name id = http_name_lookup(name);
 
+	if (forwarded->request_id_response && !forwarded->client.request_id)
+		conf_error(conf, &forwarded->request_id_response,
+			   "`request_id_response` needs `request_id: true`: add it");
 	if (!*header)
 		return;
 	if (!http_token_is_valid(name))

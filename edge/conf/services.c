@@ -66,6 +66,7 @@ static const struct conf_key service_keys[] = {
 	SECURITY_HEADER_KEYS(struct service_conf),
 	CONF_LIST   (struct service_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for this service."),
 	CONF_BOOL   (struct service_conf, access_log, "true", "Whether the service's requests are written to the access logs. A route can override it."),
+	CONF_BOOL   (struct service_conf, record_requests, "true", "Keeps the client addresses and URLs of recent requests in memory, for `meridianctl top --by` and `meridianctl tail`. See docs/guides/operations/top-tail.md."),
 	CONF_BOOL   (struct service_conf, rescue, "true", "Lets this service use rescue (cross-region request forwarding), both to and from other regions. It needs a listener with `rescue`."),
 	CONF_BOOL   (struct service_conf, error_steering, "true", "Reports failed requests to the cluster, so that GTMs move clients away from a region that fails while others work. See docs/guides/dns/error-steering.md."),
 	CONF_DURATION(struct service_conf, "stall_timeout", stall_timeout_ms, 0, DAY_MS, "3s", "How long a request may wait for a response before `error_steering` and rollouts count it as failed. To allow for paths that are always slow, the request must also have waited twice as long as the slowest recent response for its path. The request is not aborted. During a slowdown, responses count as failed from a third of this time on. 0s turns both off."),

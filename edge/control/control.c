@@ -133,6 +133,7 @@ static int edge_listen(void *arg, size_t n_workers)
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
 	struct edge_worker_setup setup = {
 		.max_blocks = (size_t)(edge->limits.buffers_bytes / BLOCK_BYTES),
+		.n_workers = n_workers,
 		.n_open = &control->n_open,
 		.outcomes = &control->outcomes,
 		.purge_inbox = purge_requests_open(control),

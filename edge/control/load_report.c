@@ -44,6 +44,7 @@ static struct traffic sample_traffic(struct edge_control *control)
 		{ TRAFFIC_OFFLOADED, "meridian_edge_cache_hits_total" },
 		{ TRAFFIC_OFFLOADED, "meridian_edge_cache_stale_total" },
 		{ TRAFFIC_OFFLOADED, "meridian_edge_cache_collapsed_total" },
+		{ TRAFFIC_RESCUED_IN, "meridian_edge_rescue_taken_total" },
 		{ TRAFFIC_PEER_HITS, "meridian_edge_cache_peer_hits_total" },
 		{ TRAFFIC_HITS, "meridian_edge_cache_revalidated_total" },
 		{ TRAFFIC_MISSES, "meridian_edge_cache_misses_total" },

@@ -260,12 +260,27 @@ static void edge_revision_loads(void *arg, bool is_new, bool is_undo)
 	OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->is_undo = is_undo;
 }
 
+static const char *edge_why_unrecorded(void *arg, const char *service)
+{
+	const struct edge_conf *edge =
+		OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		if (strcmp(edge->services[i].name, service) == 0)
+			return edge->services[i].record_requests
+				       ? NULL
+				       : "the service has record_requests: false";
+	}
+	return "it has no such service";
+}
+
 const struct feature_hooks edge_feature_hooks = {
 	.sample_health = edge_sample_health,
 	.set_catching_up = edge_set_catching_up,
 	.set_provisional = edge_set_provisional,
 	.revision_loads = edge_revision_loads,
 	.report_problems = edge_problems_report,
+	.why_unrecorded = edge_why_unrecorded,
 	.root_section = &edge_section,
 	.check_driver = &request_check_driver,
 };

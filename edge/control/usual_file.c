@@ -62,26 +62,6 @@ void edge_usual_load(struct edge_control *control)
 	}
 }
 
-struct usual_write {
-	struct state_write write;
-	struct buf text;
-};
-
-/* A failed save is retried, and `status` lists the disk. */
-static void usual_write_run(struct state_write *write)
-{
-	(void)state_file_save(&state_json_cache, write->path,
-			      buf_span(&CONTAINER_OF(write, struct usual_write, write)->text));
-}
-
-static void usual_write_free(struct state_write *write)
-{
-	struct usual_write *job = CONTAINER_OF(write, struct usual_write, write);
-
-	buf_fini(&job->text);
-	free(job);
-}
-
 static void usual_file_add(struct buf *text, const struct usual_kind *kind, const char *before)
 {
 	buf_printf(text, "%s[%u,%u,%.0f,%.0f]", before, kind->key, kind->n_answers,
@@ -118,18 +98,15 @@ static size_t usual_file_encode(struct edge_control *control, struct buf *text)
 
 void edge_usual_save(struct edge_control *control)
 {
-	struct usual_write *job = control->daemon.has_successor ? NULL : malloc(sizeof(*job));
+	char path[SMALL_FILE_PATH_MAX];
+	struct buf text;
 
-	if (!job)
-		return;
-	*job = (struct usual_write){ .write = { .run = usual_write_run,
-						.free = usual_write_free } };
-	buf_init(&job->text, MAX_FILE_BYTES);
-	if (usual_file_path(control, job->write.path) && usual_file_encode(control, &job->text) &&
-	    !job->text.failed)
-		state_file_submit(&job->write);
+	buf_init(&text, MAX_FILE_BYTES);
+	if (!control->daemon.has_successor && usual_file_path(control, path) &&
+	    usual_file_encode(control, &text))
+		state_file_submit_bytes(&state_json_cache, path, &text);
 	else
-		usual_write_free(&job->write);
+		buf_fini(&text);
 }
 
 void edge_usual_tick(struct edge_control *control)

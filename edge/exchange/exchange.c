@@ -17,6 +17,7 @@
 #include "edge/exchange/proxy/relay.h"
 #include "edge/exchange/proxy/websocket_handshake.h"
 #include "edge/exchange/request_body.h"
+#include "edge/exchange/request_record.h"
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
@@ -198,6 +199,9 @@ static enum exchange_step step_route(struct exchange *x)
 {
 	if (x->reason != REASON_DONE) { /* the head is invalid, and only partly parsed */
 		x->client.addr = conn_info_remote_addr(x->conn);
+		if (x->config->forward->request_id_response)
+			(void)generate_request_id(&x->ctx->rng, x->arena,
+						  &x->client); /* optional */
 		return exchange_refuse(x, x->reason);
 	}
 	enum close_reason reason = x->from_edge ? identify_edge(x) : identify_client(x);
@@ -275,6 +279,7 @@ static enum exchange_step step_finish(struct exchange *x)
 	output_filters_finish(x);
 	request_metrics_count(x, duration_us);
 	write_access_log(x, duration_us);
+	request_record_add(x, duration_us);
 	machine_run_cleanups(x);
 	fetch_leave(x->fetch); /* after the log, which reads the fetch's response head */
 	if (x->buffer)

@@ -54,6 +54,7 @@ enum {
 	X(ON_EDGE, guard_stage_forbid_caching, NONE, NONE) \
 	X(ON_SERVED, rescue_in_on_head, rescue_in_count, rescue_in_describe) \
 	X(ON_FETCHED, response_buffer_on_head, NONE, NONE) \
+	X(ON_SEND, add_request_id, NONE, NONE) \
 	X(ON_SEND, outcome_on_head, outcome_on_finish, NONE) \
 	X(ON_SEND, prediction_sample_on_head, NONE, NONE) \
 	X(ON_SEND, compress_on_head, NONE, NONE) \
@@ -72,6 +73,16 @@ static int add_proxy_headers(const struct exchange *x, struct http_head *head)
 static int add_alt_svc(const struct exchange *x, struct http_head *head)
 {
 	return x->alt_svc.port ? err_pass(alt_svc_add(&x->alt_svc, x->request, head, x->arena)) : 0;
+}
+
+/* It replaces the origin's, which in a cached response is that of another request. */
+static int add_request_id(const struct exchange *x, struct http_head *head)
+{
+	if (!x->client.id.len || !x->config->forward->request_id_response || x->from_edge)
+		return 0;
+	struct span name = span_str(x->config->forward->client.request_id_header);
+	http_head_remove_other(head, name);
+	return err_pass(http_head_add_other(head, name, x->client.id));
 }
 
 static int add_hsts(const struct exchange *x, struct http_head *head)

@@ -64,9 +64,11 @@ struct worker_config {
 	struct access_logs *logs;    /* owned; NULL: none */
 	int64_t total_timeout_ms;    /* of an exchange; 0: none */
 	int64_t tunnel_idle_ms;
-	int64_t max_lag_us; /* load is shed above this; 0: never */
-	bool is_revert;     /* it may have replaced a configuration whose origins hang */
-	uint64_t revision;  /* a hash of the rollout revision's files; 0: none */
+	int64_t max_lag_us;  /* load is shed above this; 0: never */
+	bool is_revert;      /* it may have replaced a configuration whose origins hang */
+	uint64_t revision;   /* a hash of the rollout revision's files; 0: none */
+	uint64_t unrecorded; /* a hash of the services whose requests are not recorded; 0: none */
+	bool truncates_clients; /* in records, because a log does */
 	struct worker_pool *pools;
 	size_t n_pools;
 	struct rescue_targets *rescue_targets; /* owned; NULL: rescue is off */
@@ -111,6 +113,7 @@ struct worker_context {
 	struct guard_worker guard_site;
 	struct load_shed overload;
 	struct outcome_recorder *outcomes; /* the worker's; NULL: the edge is in no cluster */
+	struct recorder *recorder;         /* the worker's; NULL: none */
 	struct mailbox *mailbox;           /* the worker's, for wake-ups from other threads */
 	struct purge_inbox *purge_inbox;   /* the control thread's */
 	struct thread_pool *disk_pool;     /* owned; jobs that may block on a disk */

@@ -40,6 +40,7 @@ int client_find(const struct client_conf *conf, const struct http_head *request,
 		const struct addr *peer, struct rng *rng, struct arena *arena,
 		struct client *ret_client);
 
-/* request_id.c: sets client->id, for client_find(). Errors: -ENOBUFS. */
+/* request_id.c: both set client->id. Errors: -ENOBUFS. */
+int generate_request_id(struct rng *rng, struct arena *arena, struct client *client);
 int assign_request_id(const struct client_conf *conf, const struct http_head *request,
 		      struct rng *rng, struct arena *arena, struct client *client);

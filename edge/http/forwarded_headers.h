@@ -16,7 +16,8 @@ struct forward_conf {
 	bool x_forwarded_proto, x_forwarded_host, x_forwarded_port, x_real_ip;
 	bool forwarded;          /* RFC 7239 */
 	bool client_certificate; /* X-SSL-Client-*, Client-Cert (RFC 9440) */
-	const char *via;         /* the edge's name in Via; "": no Via */
+	bool request_id_response;
+	const char *via; /* the edge's name in Via; "": no Via */
 };
 
 /* Builds the head for the origin in the arena. `request` is unchanged and must outlive the result.

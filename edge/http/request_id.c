@@ -35,20 +35,12 @@ static const struct http_header *find_request_id_header(const struct client_conf
 	return NULL;
 }
 
-int assign_request_id(const struct client_conf *conf, const struct http_head *request,
-		      struct rng *rng, struct arena *arena, struct client *client)
+int generate_request_id(struct rng *rng, struct arena *arena, struct client *client)
 {
 	static const char digits[] = "0123456789abcdef";
-	const struct http_header *header = find_request_id_header(conf, request);
-	bool accepted = conf->request_id_accept == REQUEST_ID_ALWAYS ||
-			(conf->request_id_accept == REQUEST_ID_TRUSTED && client->trusted);
+	uint8_t *text = arena_take_bytes(arena, ID_BYTES);
 	uint64_t bits = 0;
 
-	if (header && accepted && request_id_is_valid(header->value)) {
-		client->id = header->value;
-		return 0;
-	}
-	uint8_t *text = arena_take_bytes(arena, ID_BYTES);
 	if (!text)
 		return err_new(-ENOBUFS);
 	for (size_t i = 0; i < ID_BYTES; i++, bits >>= 4) {
@@ -57,5 +49,18 @@ int assign_request_id(const struct client_conf *conf, const struct http_head *re
 		text[i] = (uint8_t)digits[bits & 15];
 	}
 	client->id = span_of(text, ID_BYTES);
+	return 0;
+}
+
+int assign_request_id(const struct client_conf *conf, const struct http_head *request,
+		      struct rng *rng, struct arena *arena, struct client *client)
+{
+	const struct http_header *header = find_request_id_header(conf, request);
+	bool accepted = conf->request_id_accept == REQUEST_ID_ALWAYS ||
+			(conf->request_id_accept == REQUEST_ID_TRUSTED && client->trusted);
+
+	if (!header || !accepted || !request_id_is_valid(header->value))
+		return err_pass(generate_request_id(rng, arena, client));
+	client->id = header->value;
 	return 0;
 }

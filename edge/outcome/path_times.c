@@ -7,28 +7,14 @@
 
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/base/url_pattern.h"
 
 enum { PEAK_MASK = 0xffff, DECAY = 64, SLOW_MS = 1000 };
 
-static bool has_digit(struct span text)
-{
-	for (size_t i = 0; i < text.len; i++) {
-		if (text.at[i] >= '0' && text.at[i] <= '9')
-			return true;
-	}
-	return false;
-}
-
-/* Hashes each part up to its '='. Parts with a digit are taken for IDs and all count the same. */
 static uint64_t hash_parts(struct span text, uint8_t separator, uint64_t hash)
 {
-	while (text.len) {
-		size_t len = span_find(text, separator);
-		struct span part = span_of(text.at, span_find(span_of(text.at, len), '='));
-
-		hash = hash_fixed(has_digit(part) ? SPAN_LIT("0") : part, hash);
-		text = span_from(text, MIN(len + 1, text.len));
-	}
+	for (struct span part; url_pattern_next(&text, separator, &part);)
+		hash = hash_fixed(url_pattern_is_id(part) ? SPAN_LIT("0") : part, hash);
 	return hash;
 }
 

@@ -39,7 +39,8 @@ struct service_conf {
 	uint64_t max_body_bytes; /* of a request; 0: no limit */
 	bool trace;              /* TRACE requests are forwarded */
 	bool access_log;         /* the default for its routes */
-	const char **guards;     /* names; they apply to all routes */
+	bool record_requests;
+	const char **guards; /* names; they apply to all routes */
 	size_t n_guards;
 	struct request_timeouts timeouts;
 	struct hsts_conf hsts; /* RFC 6797 */

@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "daemon/requests/recorder.h"
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/exchange.h"
 #include "edge/http/edge_metrics_list.h"
@@ -64,6 +65,10 @@ static int worker_apply_config(struct edge_worker *worker, const struct config_m
 		worker_config_unref(instance);
 		return err_pass(r);
 	}
+	const struct worker_config *old = worker->ctx.config;
+	if (old && (old->unrecorded != instance->unrecorded ||
+		    old->truncates_clients != instance->truncates_clients))
+		recorder_clear(worker->ctx.recorder, loop_now(worker->ctx.loop));
 	worker_config_unref(worker->ctx.config);
 	worker->ctx.config = instance;
 	edge_ports_rename(worker, msg->config);
@@ -253,6 +258,8 @@ static int edge_worker_init(struct edge_worker *worker, struct daemon *daemon)
 		r = file_cache_new(worker->base.thread.loop, &worker->ctx.open_files);
 	if (r == 0)
 		r = start_rtt_sampler(worker);
+	if (r == 0)
+		r = recorder_new(worker->setup.n_workers, &worker->ctx.recorder);
 	if (r == 0 && worker->setup.predicts)
 		r = sampler_init(&worker->ctx.sampler, worker->ctx.loop,
 				 sizeof(struct request_sample), rng_u64(&worker->ctx.rng));
@@ -275,6 +282,7 @@ static void edge_worker_destroy(void *arg)
 	struct edge_worker *worker = OBJ_CAST(struct edge_worker, arg, WORKER_KIND);
 
 	metric_block_free(worker->metrics);
+	recorder_free(worker->ctx.recorder);
 	slab_free(worker->slab);
 	splice_pool_free(worker->pipes);
 	encoder_pool_free(worker->encoders);

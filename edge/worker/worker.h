@@ -14,6 +14,7 @@
 #include "edge/rescue/target_snapshot.h"
 
 struct edge_worker_setup {
+	size_t n_workers;
 	size_t max_blocks;                /* of its slab */
 	_Atomic int64_t *n_open;          /* borrowed; client connections of all workers */
 	struct refusals *refusals;        /* borrowed; NULL: not recorded */

@@ -138,6 +138,17 @@ static int init_service_metrics(const struct edge_conf *edge, struct worker_conf
 	return err_pass(r);
 }
 
+static void init_recording(const struct edge_conf *edge, struct worker_config *instance)
+{
+	instance->truncates_clients = edge->log.truncate_addresses;
+	for (size_t i = 0; i < edge->n_access_logs; i++)
+		instance->truncates_clients |= edge->access_logs[i].redact.truncate_addresses;
+	for (size_t i = 0; i < edge->n_services; i++) {
+		if (!edge->services[i].record_requests)
+			instance->unrecorded += hash_fixed(span_str(edge->services[i].name), 0);
+	}
+}
+
 int worker_config_new(const struct worker_context *ctx, struct edge_config *config,
 		      struct worker_config **ret_instance)
 {
@@ -172,6 +183,7 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		.tunnel_idle_ms = edge->timeouts.tunnel_idle_ms,
 		.pools = calloc(edge->n_pools + 1, sizeof(struct worker_pool)),
 	};
+	init_recording(edge, &node->base);
 	int r = node->base.pools && node->base.outcome_rates ? 0 : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < edge->n_pools; i++) {
 		node->base.n_pools = i + 1;

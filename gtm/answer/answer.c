@@ -238,7 +238,7 @@ size_t answer_write(const struct answer_context *ctx, const struct dns_request *
 	size_t len = question->query.signature_at
 			     ? answer_signed(ctx, question, &source, out, out_len)
 			     : build_response(ctx, question, &source, out, out_len);
-	if (ctx->sinks)
+	if (ctx->sinks || recorder_is_watched(ctx->recorder))
 		log_query(ctx, question, from, transport, span_of(out, len), steered);
 	return len;
 }

@@ -8,6 +8,7 @@
 #include "core/event/loop.h"
 #include "core/event/sampler.h"
 #include "core/metrics/metrics.h"
+#include "daemon/requests/recorder.h"
 #include "gtm/answer/cookie.h"
 #include "gtm/answer/dnstap.h"
 #include "gtm/answer/query_log.h"
@@ -74,6 +75,8 @@ struct answer_context {
 	struct metric_block *metrics;
 	struct query_stats *stats;
 	struct sampler *sampler;
+	struct recorder *recorder; /* NULL: none */
+	bool truncates_clients;
 	struct answer_trace *trace; /* only in a replay, where it replaces the counters */
 	const struct deferred_zones *update_zones; /* NULL: none */
 	struct deferred_queue *deferred;           /* NULL: nothing is deferred */

@@ -55,7 +55,7 @@ void write_dns_header(struct dns_response *a);
 /* Response rate limiting. Returns false if the response is dropped. */
 bool apply_rrl(struct dns_response *a);
 void count_response(const struct dns_response *a);
-/* Writes to ctx->sinks, which must be set. `answer` is empty if the response was dropped. */
+/* Writes to ctx->sinks and ctx->recorder. `answer` is empty if the response was dropped. */
 void log_query(const struct answer_context *ctx, const struct dns_request *question,
 	       const struct addr *from, enum answer_transport transport, struct span answer,
 	       int32_t steered);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * query_log: passes each query and its response to the query log and to dnstap. The log samples
- * by counting, like dnstap, and not at random.
+ * query_log: passes each query and its response to the query log, dnstap and the recorder. The log
+ * samples by counting, like dnstap, and not at random.
  */
 #include "gtm/answer/query_log.h"
 
@@ -13,6 +13,7 @@
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/query_parse.h"
 #include "gtm/steer/query_log_reason.h"
+#include "gtm/steer/table_rows.h"
 #include "gtm/zone/record_types.h"
 
 enum { ANONYMOUS_V4_BITS = 24, ANONYMOUS_V6_BITS = 48 }; /* as in addr_network() */
@@ -117,15 +118,20 @@ static uint32_t line_weight(struct query_log *log, const struct query_line *line
 	return n_seen % conf->one_in ? 0 : conf->one_in;
 }
 
-static const char *subnet_text(const struct query_log *log, const struct query *query,
-			       char text[PREFIX_TEXT_MAX])
+static struct prefix shown_subnet(const struct query *query, bool truncates)
 {
 	struct prefix subnet = query_subnet(query);
 	uint8_t anonymous_bits = subnet.len == 4 ? ANONYMOUS_V4_BITS : ANONYMOUS_V6_BITS;
 
-	if (log->truncates && subnet.bits > anonymous_bits)
-		subnet = prefix_cut(subnet, anonymous_bits);
-	return prefix_text(&subnet, text);
+	return truncates && subnet.bits > anonymous_bits ? prefix_cut(subnet, anonymous_bits)
+							 : subnet;
+}
+
+static const char *line_type(const struct query_line *line, char text[ZONE_TYPE_TEXT])
+{
+	if (line->query->opcode == OPCODE_UPDATE)
+		return "UPDATE";
+	return line->query->name_len ? zone_type_text(line->query->type, text) : "-";
 }
 
 /* Returns the number of fields, at most 5. */
@@ -163,18 +169,54 @@ static void query_log_write(struct query_log *log, const struct query_line *line
 		kv_client("client", line->from),
 		kv_str("over", line->transport),
 		kv_str("name", query->name_len ? name : "-"),
-		kv_str("type", query->opcode == OPCODE_UPDATE ? "UPDATE"
-			       : query->name_len              ? zone_type_text(query->type, type)
-							      : "-"),
+		kv_str("type", line_type(line, type)),
 		kv_str("answer", rcode_text(line)),
 		kv_uint("bytes", line->answer_bytes),
 		kv_uint("weight", weight),
 	};
-	if (line_has_subnet(line))
-		fields[n++] = kv_str("subnet", subnet_text(log, query, subnet));
+	if (line_has_subnet(line)) {
+		const struct prefix shown = shown_subnet(query, log->truncates);
+
+		fields[n++] = kv_str("subnet", prefix_text(&shown, subnet));
+	}
 	if (line->steered != ZONE_NO_STEER)
 		n += put_steering_fields(line, nested, fields + n);
 	log_write(&log->site, LOG_LEVEL_INFO, "dns.query", fields, n);
+}
+
+/* `tail --dns` reads only new queries, so one ring serves them all. */
+static void query_record(const struct answer_context *ctx, const struct query_line *line)
+{
+	const struct query *query = line->query;
+	struct record_ring *ring = &ctx->recorder->rings[REQUEST_SERVED];
+	struct request_record *record = record_ring_reserve(ring);
+	char name[ZONE_MAX_NAME * 4] = "-", type[ZONE_TYPE_TEXT];
+
+	*record = (struct request_record){
+		.ended_at = loop_now(ctx->loop),
+		.bytes = line->answer_bytes,
+		.client = ctx->truncates_clients ? addr_network(line->from).v6 : line->from->v6,
+	};
+	if (query->name_len)
+		zone_name_to_text(span_of(query->name, query->name_len), name, sizeof(name));
+	uint8_t *at = recorder_put(record->fields, RECORDED_NAME, span_str(name));
+	at = recorder_put(at, RECORDED_TYPE, span_str(line_type(line, type)));
+	at = recorder_put(at, RECORDED_RCODE, span_str(rcode_text(line)));
+	at = recorder_put(at, RECORDED_TRANSPORT, span_str(line->transport));
+	if (line_has_subnet(line)) {
+		const struct prefix subnet = shown_subnet(query, ctx->truncates_clients);
+
+		at = recorder_put(at, RECORDED_SUBNET, span_of(&subnet, sizeof(subnet)));
+	}
+	if (line->steered != ZONE_NO_STEER) {
+		const struct steer_reason reason = line_reason(line, NULL);
+
+		at = recorder_put(at, RECORDED_SERVICE,
+				  span_str(line->table->conf->names[line->steered].service));
+		at = recorder_put(at, RECORDED_ANSWER_REGION, span_str(reason.region));
+		at = recorder_put(at, RECORDED_STEERING, span_str(reason.word));
+	}
+	recorder_commit(ring, at);
 }
 
 /* The rcode's upper bits are in the OPT. Of the rcodes sent, only BADVERS has any. */
@@ -204,6 +246,11 @@ void log_query(const struct answer_context *ctx, const struct dns_request *quest
 					 .table = ctx->steer,
 					 .steered = steered };
 
+	if (recorder_is_watched(ctx->recorder) &&
+	    recorder_admits(ctx->recorder, loop_now(ctx->loop)))
+		query_record(ctx, &line);
+	if (!sinks)
+		return;
 	if (sinks->log)
 		query_log_write(sinks->log, &line);
 	if (sinks->tap && !dnstap_log(sinks->tap, from, over[transport].transport,

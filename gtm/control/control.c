@@ -76,6 +76,7 @@ static int gtm_listen(void *arg, size_t n_workers)
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	CLEANUP(free_drop) struct dns_socket *sockets = NULL;
 	struct gtm_worker_setup setup = {
+		.n_workers = n_workers,
 		.is_pinned = control->initial->gtm->dns.pin_workers,
 		.notify_wakeup = zone_refresh_wakeup(control->secondary),
 		.deferred = *replica_set_service(control->replicas),

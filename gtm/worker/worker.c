@@ -71,6 +71,7 @@ static int gtm_worker_apply_data(struct gtm_worker *worker, struct gtm_worker_co
 	worker->serving.update_zones = &data->config->updates.zones;
 	worker->serving.self = &data->config->self;
 	worker->serving.sinks = gtm_config_sinks(data->config);
+	worker->serving.truncates_clients = data->config->gtm->log.truncate_addresses;
 	worker->serving.limit = data->config->limit;
 	worker->serving.tcp = &data->config->gtm->dns.tcp;
 	worker->serving.tls = data->config->tls;
@@ -194,6 +195,7 @@ static void gtm_worker_destroy(void *arg)
 	struct gtm_worker *worker = OBJ_CAST(struct gtm_worker, arg, WORKER_KIND);
 
 	metric_block_free(worker->serving.metrics);
+	recorder_free(worker->serving.recorder);
 	query_stats_free(worker->serving.stats);
 	online_free(worker->serving.online);
 	OBJ_FREE(worker);
@@ -222,6 +224,8 @@ int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup)
 		.handover_fd = setup->handover_fd,
 	};
 	r = metric_block_new(gtm_metric_defs, GTM_METRIC_N, NULL, &worker->serving.metrics);
+	if (r == 0)
+		r = recorder_new(setup->n_workers, &worker->serving.recorder);
 	if (r == 0 && conf_is_managed(setup->data->config->conf))
 		r = sampler_init(&worker->sampler, worker->base.thread.loop,
 				 sizeof(struct query_sample), worker->base.slot);

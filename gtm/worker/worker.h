@@ -11,6 +11,7 @@
 #include "gtm/transport/listeners.h"
 
 struct gtm_worker_setup {
+	size_t n_workers;
 	bool is_pinned;                      /* to one CPU */
 	int handover_fd;                     /* the registry's, or HANDOVER_NONE */
 	struct notify_wakeup *notify_wakeup; /* borrowed; signalled when a NOTIFY arrives */

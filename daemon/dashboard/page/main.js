@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the page knows, and what the operator can do to it. Any change is followed by draw().
 import { $, html, patch } from "./dom.js";
+import { watchHistory } from "./history.js";
 import { legend, map } from "./map.js";
 import { chooseEdge, originSources, pollOrigins } from "./origins.js";
 import * as panels from "./panels.js";
+import { watchRequests } from "./requests.js";
 import { pollRollouts, rolloutList, rolloutNotices } from "./rollouts.js";
 import { follow, refusal } from "./stream.js";
 import { byName, moment } from "./words.js";
@@ -32,7 +34,7 @@ function draw() {
   if (!overview) return;
   document.title = `${lost ? "Disconnected" : panels.verdict(overview)[1]} · Meridian`;
   const steers = overview.steered_by === overview.member; // an edge has no right to
-  $("#lock").hidden = !steers;
+  $("#lock").hidden = false;
   $("main").hidden = false;
   $("main").classList.toggle("standalone", Boolean(overview.standalone_edge));
   for (const part of ["headline", "figures", "services", "events", "drills"]) patch($(`#${part}`), panels[part](overview, past));
@@ -80,8 +82,10 @@ setTheme(prefersDark.matches);
 prefersDark.onchange = () => setTheme(prefersDark.matches);
 $("#theme").onclick = () => setTheme(!document.documentElement.classList.contains("dark"));
 
+const clearRequests = watchRequests(() => token);
 $("#lock").onclick = () => {
   if (!token) $("#unlock").showModal();
+  clearRequests();
   token = null;
   draw();
 };
@@ -110,6 +114,7 @@ setInterval(() => {
 }, 1000);
 
 pollOrigins(() => (overview && !lost ? originSources(overview) : {}), draw);
+watchHistory(() => (lost ? null : overview));
 pollRollouts(() => !lost && overview && (overview.steered_by ?? overview.member), draw);
 
 follow("overview/stream", (news) => {

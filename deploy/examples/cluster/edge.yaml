@@ -4,6 +4,7 @@
 node:
   capacity: {requests_per_second: 20000}
 access_log: {file: /var/log/meridian-edge/access.log}
+forwarded: {request_id: true, request_id_response: true}   # X-Request-ID, for meridianctl tail --id
 listeners:
   - {name: http, address: "0.0.0.0:80"}
   - {name: http6, address: "[::]:80"}

@@ -709,9 +709,14 @@ bool lookup_is_hit(const struct exchange *x)
 
 void lookup_count(const struct exchange *x)
 {
-	if (x->lookup && !x->peer_serve && !exchange_is_probe(x))
-		metric_add(x->ctx->metrics,
-			   (size_t)EDGE_METRIC_CACHE_NONE + lookup_result(x->lookup), 1);
+	const unsigned misses = 1U << LOOKUP_MISS | 1U << LOOKUP_PASS | 1U << LOOKUP_BYPASS;
+
+	if (!x->lookup || x->peer_serve || exchange_is_probe(x))
+		return;
+	enum lookup_outcome result = lookup_result(x->lookup);
+	metric_add(x->ctx->metrics, (size_t)EDGE_METRIC_CACHE_NONE + result, 1);
+	metric_add(exchange_service_metrics(x), EDGE_METRIC_LOOKUPS_HIT + (misses >> result & 1),
+		   result != LOOKUP_NONE);
 }
 
 void lookup_describe(const struct exchange *x, struct request_info *info)

@@ -13,6 +13,7 @@
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky_hash_key.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
+#include "edge/http/grpc_status.h"
 
 /* ---- the response ---- */
 
@@ -104,6 +105,7 @@ static void on_relay_trailers(void *arg, const struct http_head *trailers)
 
 	if (x->is_local)
 		return;
+	x->grpc_failed = grpc_http_status(trailers) >= 500;
 	outcome_on_trailers(x, trailers);
 	exchange_send_trailers(x, trailers);
 }

@@ -59,6 +59,7 @@ struct exchange {
 	bool is_check;       /* a rollout check from this process, not a client's request */
 	bool is_local;       /* the edge generated the response itself */
 	bool is_head_only;   /* the response has no body; valid from exchange_send_head() on */
+	bool grpc_failed;    /* the response's trailers report a server error */
 	bool head_sent;      /* the response head has been sent */
 
 	/* Each feature's private state. */

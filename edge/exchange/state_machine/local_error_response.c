@@ -232,8 +232,11 @@ enum exchange_step exchange_refuse_as(struct exchange *x, enum close_reason reas
 {
 	if (http_head_is_grpc(x->request))
 		return refuse_grpc_call(x, reason);
-	const char *page = arena_printf(x->arena, "%u %.*s: %s\n", status,
-					SPAN_FMT(http_status_reason(status)), reason_help(reason));
+	bool shows_id = x->client.id.len && x->config->forward->request_id_response;
+	const char *page = arena_printf(
+		x->arena, shows_id ? "%u %.*s: %s\nRequest ID: %.*s\n" : "%u %.*s: %s\n%.*s",
+		status, SPAN_FMT(http_status_reason(status)), reason_help(reason),
+		SPAN_FMT(shows_id ? x->client.id : SPAN_LIT("")));
 
 	MUST(status != 0);
 	x->reason = reason;

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * status_worst: members of any release supply only a problem's text, so its service and region are
+ * read from that.
+ */
+#include "ctl/cmd/status_worst.h"
+
+#include "core/base/plain_text.h"
+#include "ctl/cmd/request_query.h"
+
+enum { WORST_BUDGET_MS = 2000, WORST_TIMEOUT_MS = 4000, WORST_NAME_BYTES = 128 };
+
+/* The first row that matches applies. Clients have left a failed region, so its evidence is older.
+ */
+/* clang-format off */
+static const struct worst_rule {
+	const char *kind, *text, *status, *sort, *since;
+} worst_rules[] = {
+	{ "errors",       "4xx",      "4xx",         "requests", "1m" },
+	{ "errors",       "",         "failed",      "requests", "1m" },
+	{ "slow",         "",         "failed,slow", "time",     "1m" },
+	{ "no_failover",  "Requests", "failed,slow", "time",     "1m" },
+	{ "service_down", "",         "failed,slow", "time",     "1m" },
+	{ "region",       "",         "failed,slow", "time",     "10m" },
+	{ "capacity",     "",         NULL,          "requests", "10s" },
+	{ "overload",     "",         NULL,          "time",     "10s" },
+};
+/* clang-format on */
+
+static const struct worst_rule *worst_rule_of(const json_t *problem)
+{
+	for (size_t i = 0; !has_text(problem, "severity", "info") && i < ARRAY_LEN(worst_rules);
+	     i++) {
+		if (has_text(problem, "kind", worst_rules[i].kind) &&
+		    strstr(string_at(problem, "text"), worst_rules[i].text))
+			return &worst_rules[i];
+	}
+	return NULL;
+}
+
+/* Returns the word after `label`, if it is a key of `names`. */
+static const char *worst_name_after(const char *text, const char *label, const json_t *names,
+				    char name[WORST_NAME_BYTES])
+{
+	const char *at = strcasestr(text, label);
+
+	if (!at)
+		return NULL;
+	at += strlen(label);
+	snprintf(name, WORST_NAME_BYTES, "%.*s", (int)strcspn(at, " :,"), at);
+	return !names || json_object_get(names, name) ? name : NULL;
+}
+
+static void worst_add(struct ctl *ctl, json_t *problem, const json_t *overview, const char *by)
+{
+	const struct worst_rule *rule = worst_rule_of(problem);
+	const json_t *members = json_object_get(problem, "members");
+	char service[WORST_NAME_BYTES], region[WORST_NAME_BYTES], key[sizeof("worst_client")];
+	const char *text = string_at(problem, "text");
+	CLEANUP(buf_fini) struct buf path, edges;
+	struct request_query query = {
+		.service = span_starts(span_str(text), SPAN_LIT("Region "))
+				   ? NULL
+				   : worst_name_after(text, "service ", NULL, service),
+		.region = worst_name_after(text, "region ", json_object_get(overview, "regions"),
+					   region),
+		.status = rule->status,
+		.since = rule->since,
+	};
+	struct api_response answer;
+
+	buf_init(&edges, COMMAND_MAX_PATH_BYTES);
+	JSON_EACH (member, members) {
+		const char *name = json_string_value(member) ?: "";
+
+		if (!json_object_get(json_object_get(overview, "gtms"), name))
+			buf_printf(&edges, "%s%s", edges.len ? "," : "", name);
+	}
+	if (edges.len && (long long)json_array_size(members) == number_at(problem, "member_count"))
+		query.edge = buf_text(&edges);
+	request_query_path(&query, "/top?limit=1", &path);
+	path_add(&path, "by", by);
+	path_add(&path, "sort", rule->sort);
+	if (!buf_text(&path))
+		return;
+	request_query_try(
+		ctl,
+		(struct api_request){ .path = buf_text(&path), .timeout_ms = WORST_TIMEOUT_MS },
+		&answer);
+	snprintf(key, sizeof(key), "worst_%s", by);
+	json_object_set(problem, key, json_array_get(json_object_get(answer.json, "rows"), 0));
+	json_decref(answer.json);
+}
+
+/* A refusal would be logged by the member. */
+static bool may_read_requests(const struct api_endpoint *api)
+{
+	if (api->signer)
+		return scopes_have(span_str(api->signer->cert.scopes), SCOPE_REQUESTS);
+	return api->token_file || api->certificate ||
+	       span_starts(span_str(api_address(api)), SPAN_LIT("unix:"));
+}
+
+void status_worst_add(struct ctl *ctl, json_t *problems, const json_t *overview)
+{
+	mono_t until = mono_add_ms(mono_read(), WORST_BUDGET_MS);
+
+	JSON_EACH (problem, may_read_requests(&ctl->api) ? problems : NULL) {
+		if (!worst_rule_of(problem) || !mono_before(mono_read(), until))
+			continue;
+		worst_add(ctl, problem, overview, "path");
+		if (json_object_get(problem, "worst_path"))
+			worst_add(ctl, problem, overview, "client");
+	}
+}
+
+void status_worst_print(struct buf *out, const json_t *problem)
+{
+	static const char *const keys[][2] = { { "worst_path", "    worst path:   " },
+					       { "worst_client", "    worst client: " } };
+	char mean[REQUEST_TIME_TEXT];
+
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+		const json_t *row = json_object_get(problem, keys[i][0]);
+
+		if (!row)
+			continue;
+		text_add_after(out, keys[i][1], string_at(row, "key"));
+		buf_printf(out, " (%.0f%% of these requests, mean %s)\n",
+			   100 * json_number_value(json_object_get(row, "share")),
+			   request_query_duration(number_at(row, "mean_us"), mean));
+	}
+}

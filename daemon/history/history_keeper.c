@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * history_keeper: the time between saves grows with the file, which bounds the bytes written.
+ */
+#include "daemon/history/history_keeper.h"
+
+#include "core/base/error.h"
+#include "core/log/log.h"
+#include "core/metrics/metrics.h"
+#include "core/state/state_file.h"
+#include "daemon/history/history_codec.h"
+
+enum {
+	SAMPLE_MS = TRAFFIC_WINDOW_S * 1000,
+	SAVE_BYTES_PER_MS = 1,
+	MIN_SAVE_MS = 10000,
+	MAX_SAVE_MS = 300000,
+};
+
+static uint32_t history_keeper_now_s(const struct history_keeper *keeper)
+{
+	return (uint32_t)loop_wall_s(keeper->gatherer.env->loop);
+}
+
+static void history_keeper_add(struct history_keeper *keeper, struct span name, const float *counts)
+{
+	bool is_idle = true;
+
+	for (size_t i = 0; i < N_HISTORY_COUNTS; i++)
+		is_idle &= counts[i] == 0;
+	if (!is_idle || !name.len)
+		history_add(&keeper->history, name, history_keeper_now_s(keeper), counts);
+	keeper->is_unsaved |= !is_idle;
+}
+
+/* ---- an edge's services ---- */
+
+/* The metrics keep a removed service's counters, and so does this. They may wrap. */
+struct history_counters {
+	UT_hash_handle hh;
+	uint32_t before[N_HISTORY_COUNTS], now[N_HISTORY_COUNTS];
+	char service[];
+};
+
+struct counter_pass {
+	struct history_keeper *keeper;
+	enum history_count count;
+};
+
+static void on_service_counter(struct span service, const uint32_t *counts, size_t n, void *arg)
+{
+	const struct counter_pass *pass = arg;
+	struct history_counters *counters;
+
+	TABLE_FIND(pass->keeper->counters, service, counters);
+	if (!counters && (counters = calloc(1, sizeof(*counters) + service.len + 1))) {
+		if (service.len)
+			memcpy(counters->service, service.at, service.len);
+		if (!TABLE_ADD(pass->keeper->counters, span_str(counters->service), counters))
+			free(TAKE(counters));
+	}
+	for (size_t i = 0; counters && i < n; i++)
+		counters->now[pass->count + i] += counts[i];
+}
+
+static void on_service_total(struct span service, uint64_t n, void *pass)
+{
+	on_service_counter(service, &(uint32_t){ (uint32_t)n }, 1, pass);
+}
+
+void history_keeper_sample(struct history_keeper *keeper)
+{
+	static const char *const metrics[][2] = {
+		[HISTORY_REQUESTS] = { "meridian_edge_responses_total", NULL },
+		[HISTORY_ERRORS] = { "meridian_edge_responses_total", "class=\"5xx\"" },
+		[HISTORY_HITS] = { "meridian_edge_cache_lookups_total", "result=\"hit\"" },
+		[HISTORY_MISSES] = { "meridian_edge_cache_lookups_total", "result=\"miss\"" },
+	};
+	struct counter_pass pass = { keeper, 0 };
+
+	for (; pass.count < ARRAY_LEN(metrics); pass.count++)
+		metric_read_each(metrics[pass.count][0], metrics[pass.count][1], on_service_total,
+				 &pass);
+	metric_read_each_buckets("meridian_edge_request_duration_seconds", traffic_bounds_us,
+				 ARRAY_LEN(traffic_bounds_us), on_service_counter, &pass);
+	for (struct history_counters *each = keeper->counters; each; each = each->hh.next) {
+		float counts[N_HISTORY_COUNTS];
+
+		for (size_t i = 0; i < N_HISTORY_COUNTS; i++)
+			counts[i] = (float)(each->now[i] - each->before[i]);
+		memcpy(each->before, each->now, sizeof(each->now));
+		memset(each->now, 0, sizeof(each->now));
+		history_keeper_add(keeper, span_str(each->service), counts);
+	}
+}
+
+/* ---- a GTM's regions ---- */
+
+static void history_keeper_sample_view(struct history_keeper *keeper, const struct view *view)
+{
+	history_keeper_add(keeper, SPAN_LIT(""), (float[N_HISTORY_COUNTS]){ 0 });
+	for (const struct view_member *edge = view->members; edge < view->members + view->n_members;
+	     edge++) {
+		const uint32_t *traffic = edge->traffic.counts;
+		uint64_t n = traffic_n(&edge->traffic, TRAFFIC_TIMES);
+
+		if (!n || edge->state != MEMBER_ALIVE || member_is_stale(edge))
+			continue;
+		float counts[N_HISTORY_COUNTS] = {
+			[HISTORY_REQUESTS] = (float)(n - MIN(n, traffic[TRAFFIC_RESCUED_IN])),
+			[HISTORY_ERRORS] = (float)traffic[TRAFFIC_ERRORS],
+			[HISTORY_HITS] = (float)traffic[TRAFFIC_HITS],
+			[HISTORY_MISSES] = (float)traffic[TRAFFIC_MISSES],
+		};
+		for (size_t i = 0; i < TRAFFIC_BUCKETS; i++)
+			counts[HISTORY_TIMES + i] = (float)traffic[TRAFFIC_TIMES + i];
+		history_keeper_add(keeper, span_str(edge->region), counts);
+	}
+}
+
+/* ---- the file ---- */
+
+static bool history_keeper_path(const struct feature_env *env, char *ret_path)
+{
+	const char *dir = env->state_dir ?: env->cluster_conf ? env->cluster_conf->identity : NULL;
+
+	return dir && small_file_path(dir, "history", ret_path) == 0;
+}
+
+static void history_keeper_load(struct history_keeper *keeper)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf bytes;
+
+	buf_init(&bytes, HISTORY_FILE_MAX_BYTES);
+	if (history_keeper_path(keeper->gatherer.env, path) &&
+	    state_file_load(&state_plain, path, &bytes) == 0 &&
+	    !history_decode(buf_span(&bytes), &keeper->history))
+		LOG_WARN("saved.wrong", kv_str("file", path));
+}
+
+static void history_keeper_save(struct history_keeper *keeper)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	struct buf bytes;
+
+	if (!keeper->is_unsaved || !history_keeper_path(keeper->gatherer.env, path))
+		return;
+	buf_init(&bytes, HISTORY_FILE_MAX_BYTES);
+	history_encode(&keeper->history, &bytes);
+	keeper->is_unsaved = false;
+	keeper->save_at = mono_add_ms(
+		loop_now(keeper->gatherer.env->loop),
+		MIN(MAX((int64_t)bytes.len / SAVE_BYTES_PER_MS, MIN_SAVE_MS), MAX_SAVE_MS));
+	state_file_submit_bytes(&state_plain, path, &bytes);
+}
+
+/* ---- the feature ---- */
+
+static void on_history_timer(void *arg)
+{
+	struct history_keeper *keeper = arg;
+	const struct feature_env *env = keeper->gatherer.env;
+
+	loop_timer_set(&keeper->timer, mono_add_ms(loop_now(env->loop), SAMPLE_MS));
+	if (env->role == ROLE_EDGE)
+		history_keeper_sample(keeper);
+	else if (*env->view)
+		history_keeper_sample_view(keeper, *env->view);
+	history_marks_update(keeper, history_keeper_now_s(keeper));
+	if (!mono_before(loop_now(env->loop), keeper->save_at))
+		history_keeper_save(keeper);
+}
+
+static int history_keeper_open(const struct feature_env *env, void **ret_state)
+{
+	struct history_keeper *keeper = *ret_state = calloc(1, sizeof(*keeper));
+
+	if (!keeper)
+		return err_new(-ENOMEM);
+	keeper->gatherer = (struct gatherer){ .env = env, .arg = keeper };
+	loop_timer_init(&keeper->timer, env->loop, on_history_timer, keeper);
+	loop_timer_set(&keeper->timer, mono_add_ms(loop_now(env->loop), SAMPLE_MS));
+	history_keeper_load(keeper);
+	int r = admin_route_add(env->admin, "/history", ADMIN_GET, history_route_serve, keeper,
+				"?since=1h: requests, errors, latency and cache hits over time");
+	if (r == 0)
+		admin_route_share(env->admin, "/history", 0);
+	return err_pass(r);
+}
+
+static void history_keeper_flush(void *state)
+{
+	struct history_keeper *keeper = state;
+
+	if (keeper->gatherer.env->role == ROLE_EDGE)
+		history_keeper_sample(keeper);
+	history_marks_update(keeper, history_keeper_now_s(keeper));
+	history_keeper_save(keeper);
+}
+
+static void history_keeper_close(void *state)
+{
+	struct history_keeper *keeper = state;
+	struct history_counters *counters = keeper->counters;
+
+	loop_timer_stop(&keeper->timer);
+	gatherer_fini(&keeper->gatherer);
+	history_fini(&keeper->history);
+	TABLE_CLEAR(keeper->counters);
+	for (struct history_counters *next; counters; counters = next) {
+		next = counters->hh.next;
+		free(counters);
+	}
+	free(keeper);
+}
+
+extern const struct feature history_feature;
+const struct feature history_feature = {
+	.open = history_keeper_open,
+	.save = history_keeper_flush,
+	.close = history_keeper_close,
+};

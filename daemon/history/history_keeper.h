@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * history_keeper: the feature that fills and saves this member's history. An edge counts its own
+ * services. A GTM adds up each region's load reports, so its series outlast the edges. The series
+ * with the empty name has a point for each time at which the member ran. Control thread only.
+ */
+#pragma once
+
+#include "daemon/admin/gather.h"
+#include "daemon/history/history.h"
+
+struct history_keeper {
+	struct gatherer gatherer;
+	struct history history;
+	struct loop_timer timer;
+	struct history_counters *counters; /* an edge's, at the last sample */
+	int64_t events_read_us;
+	uint32_t revision; /* the highest that a member ran at the last sample */
+	bool is_unsaved;
+	mono_t save_at;
+};
+
+/* Brings an edge's history up to date. */
+void history_keeper_sample(struct history_keeper *keeper);
+
+/* history_marks.c: adds the marks of what has happened since the last call. */
+void history_marks_update(struct history_keeper *keeper, uint32_t now_s);
+/* history_route.c: the handler of /history, whose argument is the keeper. */
+void history_route_serve(struct admin_request *request, void *arg);

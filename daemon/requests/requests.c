@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * requests: the feature that serves recorded requests. They are personal data, so reading them
+ * needs credentials, as the audit log does.
+ */
+#include "core/base/error.h"
+#include "core/base/json_fields.h"
+#include "core/conf/conf.h"
+#include "daemon/feature/feature_hooks.h"
+#include "daemon/requests/requests_priv.h"
+
+enum { MAX_SINCE_MS = 7 * 86400 * 1000 };
+
+int64_t requests_since_ms(const json_t *params)
+{
+	int64_t ms;
+
+	return conf_parse_duration_ms(span_at(params, "since"), &ms) && ms <= MAX_SINCE_MS ? ms
+											   : -1;
+}
+
+json_t *requests_accept(struct admin_request *request, const char *const *names, const char *since)
+{
+	struct request_filter filter;
+
+	if (!request->caller.may_change) {
+		admin_fail(
+			request, 403,
+			"client addresses and URLs need credentials: the unix socket, the token, "
+			"a client certificate, or an operator key with the scope requests");
+		return NULL;
+	}
+	CLEANUP(json_drop) json_t *params = gather_params(request, names);
+	if (!params)
+		return NULL;
+	json_object_update_missing_new(params, json_pack("{s:s}", "since", since));
+	const char *error = request_filter_parse(params, json_object_get(params, "dns"), &filter);
+	if (requests_since_ms(params) < 0)
+		error = "since: expected a duration with a unit, such as 5m, of at most 7 days";
+	if (!error)
+		return TAKE(params);
+	admin_fail(request, 400, error);
+	return NULL;
+}
+
+json_t *requests_begin(struct requests *requests, const json_t *params, struct request_scan *scan)
+{
+	const struct feature_env *env = requests->gatherer.env;
+	const char *service = json_string_value(json_object_get(params, "service"));
+	const char *error = service && env->hooks->why_unrecorded
+				    ? env->hooks->why_unrecorded(env->arg, service)
+				    : NULL;
+
+	*scan = (struct request_scan){ .now = mono_read() };
+	error = error ?: request_filter_parse(params, env->role == ROLE_GTM, &scan->filter);
+	if (!error &&
+	    request_scan_begin(scan, &requests->readers, params, requests_since_ms(params)) < 0)
+		error = "it is out of memory";
+	return error ? json_pack("{s:s}", "error", error) ?: json_null() : NULL;
+}
+
+static int requests_open(const struct feature_env *env, void **ret_state)
+{
+	struct requests *requests = *ret_state = calloc(1, sizeof(*requests));
+
+	if (!requests)
+		return err_new(-ENOMEM);
+	requests->gatherer = (struct gatherer){ .env = env, .arg = requests };
+	int r = admin_route_add(
+		env->admin, "/top", ADMIN_GET, top_route_serve, requests,
+		"?by=path|client|host|status|origin: the busiest of recent requests");
+	if (r == 0)
+		r = admin_route_add(env->admin, "/tail", ADMIN_GET, tail_route_serve, requests,
+				    "[?id=ID][&dns=1]: recent requests, or DNS queries");
+	if (r < 0)
+		return err_pass(r);
+	admin_route_share(env->admin, "/top", ROLE_GTM);
+	admin_route_share(env->admin, "/tail", ROLE_GTM);
+	return 0;
+}
+
+static void requests_close(void *state)
+{
+	struct requests *requests = state;
+
+	gatherer_fini(&requests->gatherer);
+	request_readers_fini(&requests->readers);
+	free(requests);
+}
+
+extern const struct feature requests_feature;
+const struct feature requests_feature = { .open = requests_open, .close = requests_close };

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * requests_priv: what the routes /top and /tail share. Control thread only.
+ */
+#pragma once
+
+#include "daemon/admin/gather.h"
+#include "daemon/requests/request_reader.h"
+
+struct requests {
+	struct gatherer gatherer;
+	struct request_readers readers;
+};
+
+/* Returns the checked parameters, or NULL after responding. It sets a default `since`. */
+json_t *requests_accept(struct admin_request *request, const char *const *names, const char *since);
+/* Begins a poll with accepted parameters. Returns NULL, or the part that reports an error. */
+json_t *requests_begin(struct requests *requests, const json_t *params, struct request_scan *scan);
+int64_t requests_since_ms(const json_t *params);
+
+/* Handlers whose argument is the struct requests. */
+void top_route_serve(struct admin_request *request, void *arg);
+void tail_route_serve(struct admin_request *request, void *arg);

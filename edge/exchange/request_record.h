@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * request_record: adds a finished request to the worker's recorder (daemon/requests/recorder.h).
+ */
+#pragma once
+
+#include "edge/exchange/state_machine/api.h"
+
+void request_record_add(const struct exchange *x, int64_t duration_us);

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests of daemon/history/history and history_codec.
+ */
+#include "daemon/history/history_codec.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#include "core/base/obj.h"
+
+enum { START_S = 1800000000, END_S = START_S + 9 * 86400 };
+
+static struct history history, loaded;
+static const float counts[N_HISTORY_COUNTS] = { 3, 1, [N_HISTORY_COUNTS - 1] = 2 };
+
+static void seven_days_are_kept_in_bounded_space_and_load_again(void **state)
+{
+	CLEANUP(buf_fini) struct buf bytes;
+
+	(void)state;
+	for (uint32_t at_s = START_S; at_s < END_S; at_s += 10)
+		history_add(&history, SPAN_LIT("web"), at_s, counts);
+	history_mark(&history, &(struct history_mark){ END_S, "failover", "eu-west", "removed" });
+	buf_init(&bytes, 32 << 10);
+	history_encode(&history, &bytes);
+	assert_false(bytes.failed);
+	assert_true(history_decode(buf_span(&bytes), &loaded));
+	assert_memory_equal(loaded.marks, history.marks, sizeof(history.marks));
+	for (uint32_t age_s = 1; age_s <= HISTORY_MAX_S; age_s += 1 + age_s / 100) {
+		size_t tier = history_tier(age_s);
+		const struct history_point *point =
+			history_find(loaded.series, tier, END_S - age_s);
+
+		assert_non_null(point);
+		for (size_t i = 0; i < N_HISTORY_COUNTS; i++)
+			assert_int_equal(point->counts[i] * 10,
+					 counts[i] * (float)history_steps_s[tier]);
+	}
+	assert_null(history_find(loaded.series, HISTORY_TIERS - 1, START_S));
+	assert_false(history_decode(span_first(buf_span(&bytes), bytes.len - 1), &loaded));
+	history_fini(&history);
+	history_fini(&loaded);
+}
+
+static void new_series_and_marks_replace_the_oldest(void **state)
+{
+	char name[16];
+
+	(void)state;
+	for (uint32_t i = 0; i < 2 * HISTORY_MAX_MARKS; i++) {
+		snprintf(name, sizeof(name), "s%u", i);
+		history_add(&history, span_str(name), START_S + i, counts);
+		history_add(&history, SPAN_LIT("busy"), START_S + i, counts);
+		history_mark(&history, &(struct history_mark){ .at_s = i });
+	}
+	assert_int_equal(TABLE_COUNT(history.series), HISTORY_MAX_SERIES);
+	assert_int_equal(
+		history_find(history_series(&history, SPAN_LIT("busy")), 1, START_S)->counts[0],
+		180);
+	assert_int_equal(history.marks[0].at_s, HISTORY_MAX_MARKS);
+	history_fini(&history);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(seven_days_are_kept_in_bounded_space_and_load_again),
+		cmocka_unit_test(new_series_and_marks_replace_the_oldest),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
