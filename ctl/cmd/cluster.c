@@ -321,8 +321,8 @@ const struct command command_cluster = {
 		  "Where to write the key and certificate. Set the member's cluster.identity to a copy "
 		  "of this directory. For an operator key, the file to create." },
 		{ "--scope SCOPE",
-		  "Limits an operator key to read, purge, purge:SERVICE, records, records:ZONE, traffic "
-		  "or rollout. Repeat the option, or separate scopes with commas. The default is admin, "
+		  "Limits an operator key to read, purge, purge:SERVICE, records, records:ZONE, traffic, "
+		  "requests or rollout. Repeat the option, or separate scopes with commas. The default is admin, "
 		  "which allows everything." },
 		{ "--replace",
 		  "Creates a new issuer although one exists. The previous key is kept as issuer.key.ID." },

@@ -5,8 +5,6 @@
  */
 #include "daemon/admin/gather.h"
 
-#include <event2/keyvalq_struct.h>
-
 #include "core/base/json_fields.h"
 
 enum {
@@ -32,35 +30,43 @@ struct gather {
 	} calls[GATHER_MAX_MEMBERS];
 };
 
-static bool gather_knows(const char *name, const char *const *names)
+bool gather_list_has(struct span list, struct span name)
 {
-	while (*names && strcmp(*names, name) != 0)
-		names++;
-	return *names != NULL;
+	struct span item;
+
+	if (!list.len)
+		return true;
+	while (span_cut(&list, ',', &item)) {
+		if (span_eq(item, name))
+			return true;
+	}
+	return false;
 }
 
-json_t *gather_params(struct admin_request *request, const char *const *names)
+json_t *gather_params(struct admin_request *request, const char *names)
 {
-	static const char *const routing[] = { "at", "via", NULL };
+	struct span rest = span_str(strchr(request->target, '?')), pair;
 	CLEANUP(json_drop) json_t *params = json_object();
-	const struct evkeyval *pair;
-	char error[128];
+	char key[32], error[128];
 
-	TAILQ_FOREACH (pair, request->query, next) {
-		bool is_known = gather_knows(pair->key, names) || strcmp(pair->key, "local") == 0;
+	for (rest = span_from(rest, 1); rest.len && span_cut(&rest, '&', &pair);) {
+		snprintf(key, sizeof(key), "%.*s",
+			 SPAN_FMT(span_first(pair, span_find(pair, '='))));
+		struct span value = span_str(admin_query(request, key));
+		bool is_known = gather_list_has(span_str(names), span_str(key)) ||
+				strcmp(key, "local") == 0;
 
-		if (gather_knows(pair->key, routing))
+		if (gather_list_has(SPAN_LIT("at,via"), span_str(key)))
 			continue;
-		if (!is_known || strlen(pair->value) > MAX_VALUE_BYTES) {
-			snprintf(error, sizeof(error),
-				 is_known ? "%.32s: expected at most %d bytes"
-					  : "%.32s: this route has no such parameter",
-				 pair->key, MAX_VALUE_BYTES);
+		if (!is_known || value.len > MAX_VALUE_BYTES) {
+			snprintf(error, sizeof(error), "%s: %s", key,
+				 is_known ? "the value is too long"
+					  : "this route has no such parameter");
 			admin_fail(request, 400, error);
 			return NULL;
 		}
-		if (pair->value[0])
-			json_set_span(params, pair->key, span_str(pair->value));
+		if (value.len)
+			json_set_span(params, key, value);
 	}
 	if (!params)
 		admin_fail(request, 500, "out of memory");
@@ -156,25 +162,12 @@ static void on_gather_part(const struct rpc_response *response, void *arg)
 		on_gather_timer(gather);
 }
 
-bool gather_list_has(struct span list, const char *name)
-{
-	struct span item;
-
-	if (!list.len)
-		return true;
-	while (span_cut(&list, ',', &item)) {
-		if (span_eq(item, span_str(name)))
-			return true;
-	}
-	return false;
-}
-
 /* For a GTM, `region` is that of its answers. */
 static bool gather_selects(const struct gather *gather, const char *name, const char *region)
 {
-	return gather_list_has(span_at(gather->params, "edge"), name) &&
+	return gather_list_has(span_at(gather->params, "edge"), span_str(name)) &&
 	       (gather->route->role == ROLE_GTM ||
-		gather_list_has(span_at(gather->params, "region"), region));
+		gather_list_has(span_at(gather->params, "region"), span_str(region)));
 }
 
 /* Returns NULL, or why the member is not asked. */

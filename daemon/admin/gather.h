@@ -31,10 +31,10 @@ struct gatherer {
 void gatherer_fini(struct gatherer *gatherer); /* admin_close() answers the waiting requests */
 
 /* Returns the request's parameters as an object of strings, without empty ones. NULL: it has
- * responded, because one is not among the NULL-terminated `names`, or is too long. */
-json_t *gather_params(struct admin_request *request, const char *const *names);
+ * responded, because one is not among the comma-separated `names`, or is too long. */
+json_t *gather_params(struct admin_request *request, const char *names);
 /* Whether a parameter, whose names are separated by commas, selects this one. Empty: all. */
-bool gather_list_has(struct span list, const char *name);
+bool gather_list_has(struct span list, struct span name);
 /* Responds, now or later. The response gets "members", the number of parts, and "missing". */
 void gather_start(struct gatherer *gatherer, const struct gather_route *route,
 		  struct admin_request *request, json_t *params);

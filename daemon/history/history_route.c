@@ -45,7 +45,7 @@ static bool history_query_init(struct history_query *query, const json_t *params
 static void history_query_add(struct history_query *query, const struct history_series *series,
 			      struct span wanted, struct history_sum *total)
 {
-	bool is_wanted = gather_list_has(wanted, series->name);
+	bool is_wanted = gather_list_has(wanted, span_str(series->name));
 
 	for (size_t k = 0; k < query->n; k++) {
 		const struct history_point *point = history_find(
@@ -249,8 +249,7 @@ static json_t *history_merge(json_t *params, json_t *parts, void *arg)
 
 void history_route_serve(struct admin_request *request, void *arg)
 {
-	static const char *const names[] = { "since", "until", "service", "region",
-					     "edge",  "brief", NULL };
+	static const char names[] = "since,until,service,region,edge,brief";
 	static const struct gather_route route = { "/history", ROLE_EDGE, history_part,
 						   history_merge };
 	struct history_keeper *keeper = arg;

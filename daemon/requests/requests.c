@@ -19,7 +19,7 @@ int64_t requests_since_ms(const json_t *params)
 											   : -1;
 }
 
-json_t *requests_accept(struct admin_request *request, const char *const *names, const char *since)
+json_t *requests_accept(struct admin_request *request, const char *names, const char *since)
 {
 	struct request_filter filter;
 

@@ -13,7 +13,7 @@ struct requests {
 };
 
 /* Returns the checked parameters, or NULL after responding. It sets a default `since`. */
-json_t *requests_accept(struct admin_request *request, const char *const *names, const char *since);
+json_t *requests_accept(struct admin_request *request, const char *names, const char *since);
 /* Begins a poll with accepted parameters. Returns NULL, or the part that reports an error. */
 json_t *requests_begin(struct requests *requests, const json_t *params, struct request_scan *scan);
 int64_t requests_since_ms(const json_t *params);

@@ -135,9 +135,8 @@ static json_t *tail_merge(json_t *params, json_t *parts, void *arg)
 
 void tail_route_serve(struct admin_request *request, void *arg)
 {
-	static const char *const names[] = { "dns",     "id",     "since",  "reader",
-					     "service", "region", "status", "edge",
-					     "client",  "path",   "host",   NULL };
+	static const char names[] =
+		"dns,id,since,reader,service,region,status,edge,client,path,host";
 	static const struct gather_route edges = { "/tail", ROLE_EDGE, tail_part, tail_merge },
 					 gtms = { "/tail", ROLE_GTM, tail_part, tail_merge };
 	struct requests *requests = arg;

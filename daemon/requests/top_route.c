@@ -288,9 +288,8 @@ static json_t *top_merge(json_t *params, json_t *parts, void *arg)
 
 void top_route_serve(struct admin_request *request, void *arg)
 {
-	static const char *const names[] = { "by",      "sort",   "limit", "since",  "reader",
-					     "service", "region", "edge",  "status", "path",
-					     "client",  "host",   NULL };
+	static const char names[] =
+		"by,sort,limit,since,reader,service,region,edge,status,path,client,host";
 	static const struct gather_route route = { "/top", ROLE_EDGE, top_part, top_merge };
 	struct requests *requests = arg;
 	CLEANUP(json_drop) json_t *params = requests_accept(request, names, "10s");

@@ -7,8 +7,8 @@ rule_files: [alerts.yml]
 scrape_configs:
   - job_name: meridian-edge
     http_sd_configs: # Prometheus merges equal targets, so either GTM may fail
-      - {url: "http://127.0.53.1:9101/targets?role=edge"}
-      - {url: "http://127.0.53.2:9101/targets?role=edge"}
+      - {url: "http://127.0.53.1:9101/targets?role=edge", refresh_interval: 15s}
+      - {url: "http://127.0.53.2:9101/targets?role=edge", refresh_interval: 15s}
   - job_name: meridian-gtm
     honor_labels: true # in GTM metrics, `region` is the region being described, not the GTM's own
     static_configs:

@@ -66,15 +66,17 @@ static void edge_problems_report_impact(struct edge_control *control, const char
 	static const struct {
 		const char *kind, *text;
 	} failures[N_FAILURE_KINDS] = {
-		[FAILURE_ERROR] = { "errors",
-				    "More than 5% of the responses are 5xx errors: see the "
-				    "access log, and meridianctl pool list{at}" },
+		[FAILURE_ERROR] = { "errors", "More than 5% of the responses are 5xx errors: see "
+					      "meridianctl tail --status failed, and meridianctl "
+					      "pool list{at}" },
 		[FAILURE_BROKEN] = { "errors", "More than 5% of the responses are cut off by the "
-					       "origin, or are gRPC errors: see the access log" },
-		[FAILURE_LATE] = { "slow", "Origins answer much later than usual, or clients give "
-					   "up waiting: see the access log" },
+					       "origin, or are gRPC errors: see meridianctl tail "
+					       "--status failed" },
+		[FAILURE_LATE] = { "slow",
+				   "Origins answer much later than usual, or clients give "
+				   "up waiting: see meridianctl tail --status slow,failed" },
 		[FAILURE_REFUSED] = { "errors", "Origins answer 4xx to requests that usually "
-						"succeed: see the access log" },
+						"succeed: see meridianctl tail --status 4xx" },
 	};
 
 	for (enum failure_kind i = 0; i < N_FAILURE_KINDS; i++) {

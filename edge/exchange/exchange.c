@@ -279,7 +279,7 @@ static enum exchange_step step_finish(struct exchange *x)
 	output_filters_finish(x);
 	request_metrics_count(x, duration_us);
 	write_access_log(x, duration_us);
-	request_record_add(x, duration_us);
+	request_record_add(x, x->head_sent ? m->response : NULL, duration_us);
 	machine_run_cleanups(x);
 	fetch_leave(x->fetch); /* after the log, which reads the fetch's response head */
 	if (x->buffer)

@@ -6,14 +6,13 @@
 
 #include "daemon/requests/recorder.h"
 #include "edge/exchange/cache/lookup.h"
-#include "edge/exchange/state_machine/machine.h"
 #include "edge/http/grpc_status.h"
 
 /* A request counts as slow by the wait for its response head, so a long download does not. */
-static enum request_class request_class_of(const struct exchange *x, int64_t duration_us)
+static enum request_class request_class_of(const struct exchange *x,
+					   const struct http_head *response, int64_t duration_us)
 {
-	const struct http_head *response = machine_of_const(x)->response;
-	unsigned status = x->head_sent ? response->status : 0;
+	unsigned status = response ? response->status : 0;
 
 	if (status >= 500 || x->grpc_failed || reason_status(x->reason) >= 500 ||
 	    (x->is_head_only && status == 200 && grpc_effective_status(response) >= 500))
@@ -65,19 +64,20 @@ static bool request_is_recorded(const struct exchange *x)
 				       x->config->unrecorded == config->unrecorded);
 }
 
-void request_record_add(const struct exchange *x, int64_t duration_us)
+void request_record_add(const struct exchange *x, const struct http_head *response,
+			int64_t duration_us)
 {
 	if (!request_is_recorded(x))
 		return;
 	const struct http_head *request = x->request;
 	const struct addr *client = x->client.addr ?: conn_info_remote_addr(x->conn);
-	unsigned status = x->head_sent ? machine_of_const(x)->response->status : 0;
+	unsigned status = response ? response->status : 0;
 	bool is_plain = x->lookup && x->lookup->outcome == LOOKUP_HIT && status - 200 < 200 &&
 			request->method == HTTP_METHOD_GET && x->reason == REASON_DONE &&
 			!x->from_edge && !x->guards;
 	struct record_ring *ring =
-		&x->ctx->recorder
-			 ->rings[is_plain ? REQUEST_SERVED : request_class_of(x, duration_us)];
+		&x->ctx->recorder->rings[is_plain ? REQUEST_SERVED
+						  : request_class_of(x, response, duration_us)];
 	struct request_record *record = record_ring_reserve(ring);
 
 	*record = (struct request_record){ .status = (uint16_t)status,

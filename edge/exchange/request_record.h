@@ -6,4 +6,6 @@
 
 #include "edge/exchange/state_machine/api.h"
 
-void request_record_add(const struct exchange *x, int64_t duration_us);
+/* `response` is the head that was sent, or NULL. */
+void request_record_add(const struct exchange *x, const struct http_head *response,
+			int64_t duration_us);

@@ -6,7 +6,7 @@ set(main
 	acme admin cache cache_purge cluster_limit compress config_input crash_report discover dns_transfer dns_update
 	dns_xdp dnssec_online drill_packaged edge files grpc guard health http1 http2 http3_protocol importer/nginx_sites
 	invalid_entries life logs long_streams overview pools rescue retry rollout routing share_upgrade silent_regions
-	steering tcp tls tracing_headers version waf_list websocket)
+	steering tcp tls top_tail/requests tracing_headers version waf_list websocket)
 # These start so many processes that `--extended` runs them on the release build. `--long` adds the sanitizers.
 set(release_first
 	acme_cluster active_passive backup backup/regional_zones capacity cluster_groups cluster_limit_partition
@@ -17,7 +17,7 @@ set(release_first
 	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
 	probes purge_restart reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
 	rollout_dashboard rollout_failures rollout_probes secret_distribution self_checks share_fill share_large_regions
-	share_owner_failures share_owners share_purge stale status)
+	share_owner_failures share_owners share_purge stale status top_tail/history top_tail/panels)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or
 # grade the release programs, or depend on response times.
 set(release_only

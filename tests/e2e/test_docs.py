@@ -19,7 +19,8 @@ def start_etcd(demo: Demo) -> None:
 READER_HAS = {"docs/guides/proxy/service-discovery.md": start_etcd}
 READ_ONLY = [f"docs/{page}.md" for page in (
     "guides/dns/authoritative-dns", "guides/dns/dnssec", "guides/dns/geolocation", "guides/dns/query-log",
-    "guides/dns/steering", "guides/operations/drift", "guides/operations/monitoring", "guides/proxy/acme",
+    "guides/dns/steering", "guides/operations/drift", "guides/operations/monitoring", "guides/operations/top-tail",
+    "guides/proxy/acme",
     "guides/proxy/authentication", "guides/proxy/migrating", "reference/command-line", "internals/gossip")]
 
 

@@ -111,7 +111,7 @@ def test_newer_state_survives_a_run_with_saves(site, tmp_path):
             **dict.fromkeys(("origins.json", "addresses.json", "discovered-app.json", "drains.json", "usual.json", "acme/a.json"),
                             NEWER_JSON),
             "acme/b.pem": NEWER, "acme/account.key": NEWER, "audit.log": b'{"after": ""}\n' + NEWER_JSON + b"\n",
-            "a/store": b"mDisk2\n", "b/00000001.seg": b"mDr2" + bytes(60), "c/purges": NEWER}),
+            "history": NEWER, "a/store": b"mDisk2\n", "b/00000001.seg": b"mDr2" + bytes(60), "c/purges": NEWER}),
             NewerFiles(edge.folder / "identity", {"remembered": NEWER, "cluster.keys": b"# keyring\nversion 2\n"})],
         gtm: [NewerFiles(tmp_path / GTM, {
             **dict.fromkeys(("steering.orders", "steering.gates", "steering.latency", "steering.reachable"), NEWER),
