@@ -16,6 +16,11 @@ void recorded_read(const struct request_record *record, enum request_class class
 		MUST(*at < N_REQUEST_FIELDS);
 		ret_recorded->fields[*at] = span_of(at + 2, at[1]);
 	}
+	if (record->flags & REQUEST_IS_PLAIN_HIT) {
+		ret_recorded->fields[RECORDED_METHOD] = SPAN_LIT("GET");
+		ret_recorded->fields[RECORDED_CACHE] = SPAN_LIT("hit");
+		ret_recorded->fields[RECORDED_REASON] = SPAN_LIT("done");
+	}
 }
 
 struct addr recorded_client(const struct recorded *recorded)
@@ -46,8 +51,10 @@ struct addr recorded_origin(const struct recorded *recorded)
 
 void recorded_url(const struct recorded *recorded, bool masks_ids, struct buf *out)
 {
-	url_pattern_write(out, recorded->fields[RECORDED_PATH], recorded->fields[RECORDED_QUERY],
-			  masks_ids);
+	struct span target = recorded->fields[RECORDED_TARGET];
+	size_t len = span_find(target, '?');
+
+	url_pattern_write(out, span_first(target, len), span_from(target, len + 1), masks_ids);
 }
 
 void recorded_status(const struct recorded *recorded, struct buf *out)
@@ -67,20 +74,21 @@ static json_t *recorded_http_json(const struct recorded *recorded)
 	const struct addr origin = recorded_origin(recorded);
 	CLEANUP(buf_fini) struct buf url;
 	char text[ADDR_TEXT_MAX];
+	uint32_t route = 0;
 
+	if (recorded->fields[RECORDED_ROUTE_INDEX].len)
+		memcpy(&route, recorded->fields[RECORDED_ROUTE_INDEX].at, sizeof(route));
 	buf_init(&url, MAX_URL_BYTES);
 	recorded_url(recorded, false, &url);
-	return json_pack(
-		"{s:s*, s:s?, s:i, s:s, s:s, s:o*, s:s*, s:s*, s:i, s:I, s:o*, s:b}", "method",
-		record->method, "path", buf_text(&url), "status",
-		record->status ?: STATUS_NO_RESPONSE, "result", results[recorded->class], "reason",
-		record->reason ?: "done", "route_index",
-		record->route_number ? json_integer(record->route_number - 1) : NULL, "cache",
-		span_eq(span_str(record->cache), SPAN_LIT("-")) ? NULL : record->cache, "origin",
-		origin.len ? addr_text(&origin, text) : NULL, "tries", record->n_tries,
-		"duration_us", (json_int_t)record->duration_us, "first_byte_us",
-		record->first_byte_us < 0 ? NULL : json_integer(record->first_byte_us), "from_edge",
-		(record->flags & REQUEST_FROM_EDGE) != 0);
+	return json_pack("{s:s?, s:i, s:s, s:o*, s:s*, s:i, s:I, s:o*, s:b}", "path",
+			 buf_text(&url), "status", record->status ?: STATUS_NO_RESPONSE, "result",
+			 results[recorded->class], "route_index",
+			 recorded->fields[RECORDED_ROUTE_INDEX].len ? json_integer(route) : NULL,
+			 "origin", origin.len ? addr_text(&origin, text) : NULL, "tries",
+			 record->n_tries, "duration_us", (json_int_t)record->duration_us,
+			 "first_byte_us",
+			 record->first_byte_us < 0 ? NULL : json_integer(record->first_byte_us),
+			 "from_edge", (record->flags & REQUEST_FROM_EDGE) != 0);
 }
 
 json_t *recorded_to_json(const struct recorded *recorded, int64_t wall_us)

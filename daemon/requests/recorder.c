@@ -8,7 +8,7 @@
 
 enum { CLASS_BYTES = 8 << 20, MIN_RING_BYTES = 256 << 10, MAX_RING_BYTES = 2 << 20 };
 
-_Static_assert(sizeof(struct request_record) + (size_t)13 * (2 + UINT8_MAX) <
+_Static_assert(sizeof(struct request_record) + (size_t)15 * (2 + UINT8_MAX) <
 		       RECORD_RING_MAX_RECORD_BYTES,
 	       "the largest record fits");
 

@@ -21,13 +21,13 @@ enum request_class {
 
 enum { RECORDER_SLOW_US = 1000000, RECORDER_QUERIES_PER_S = 10000 };
 
-/* X(ID, key in JSON; NULL: it needs conversion). A record has at most 13 of them. */
+/* X(ID, key in JSON; NULL: it needs conversion). A record has at most 15 of them. */
 /* clang-format off */
 #define REQUEST_FIELDS(X) \
-	X(ID, "id") X(SERVICE, "service") X(ROUTE, "route") X(METHOD, "method") X(HOST, "host") \
-	X(PATH, NULL) X(QUERY, NULL) X(POOL, "pool") X(ORIGIN, NULL) /* a struct sockaddr */ \
-	X(GUARD, "guard") X(RESCUE, "rescue") X(RESCUE_WITH, "rescue_with") \
-	X(CACHE_PEER, "cache_peer") \
+	X(ID, "id") X(METHOD, "method") X(HOST, "host") X(TARGET, NULL) X(SERVICE, "service") \
+	X(ROUTE, "route") X(ROUTE_INDEX, NULL) /* a uint32_t */ X(GUARD, "guard") X(CACHE, "cache") \
+	X(CACHE_PEER, "cache_peer") X(RESCUE, "rescue") X(RESCUE_WITH, "rescue_with") \
+	X(POOL, "pool") X(ORIGIN, NULL) /* a struct sockaddr */ X(REASON, "reason") \
 	/* of a DNS query */ \
 	X(NAME, "name") X(TYPE, "type") X(RCODE, "rcode") X(TRANSPORT, "transport") \
 	X(SUBNET, NULL) /* a struct prefix */ X(ANSWER_REGION, "answer_region") X(STEERING, "steering")
@@ -42,21 +42,19 @@ enum request_field {
 /* clang-format on */
 
 enum request_flag {
-	REQUEST_FROM_EDGE = 1, /* another edge has the client's connection */
-	REQUEST_IS_FILL = 2,   /* for that edge's cache */
-	REQUEST_TO_EDGE = 4,   /* the origin is another edge */
+	REQUEST_FROM_EDGE = 1,    /* another edge has the client's connection */
+	REQUEST_IS_FILL = 2,      /* for that edge's cache */
+	REQUEST_TO_EDGE = 4,      /* the origin is another edge */
+	REQUEST_IS_PLAIN_HIT = 8, /* a cache hit for GET, which ended normally */
 };
 
 struct request_record {
 	uint16_t len;
-	uint16_t status;       /* 0: no response, or a DNS query */
-	uint16_t route_number; /* in its service, from 1; 0: none */
+	uint16_t status; /* 0: no response, or a DNS query */
 	uint8_t flags, n_tries;
 	mono_t ended_at;
 	int64_t duration_us, first_byte_us; /* -1: no response came from an origin */
 	uint64_t bytes;                     /* of the response's body */
-	const char *method, *cache;         /* static; may be NULL */
-	const char *reason;                 /* static; NULL: it ended normally */
 	struct sockaddr_in6 client;         /* of any family */
 	uint8_t fields[];                   /* ID, length and bytes of each; then RECORDED_END */
 };

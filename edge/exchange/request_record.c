@@ -6,6 +6,7 @@
 
 #include "daemon/requests/recorder.h"
 #include "edge/exchange/cache/lookup.h"
+#include "edge/exchange/guard/guard_stage.h"
 #include "edge/http/grpc_status.h"
 
 /* A request counts as slow by the wait for its response head, so a long download does not. */
@@ -26,20 +27,54 @@ static enum request_class request_class_of(const struct exchange *x,
 									  : REQUEST_SERVED;
 }
 
-static uint8_t *request_record_details(const struct exchange *x, struct request_record *record,
-				       uint8_t *at)
+/* Returns the end of the fields. */
+static inline __attribute__((always_inline)) uint8_t *
+request_record_begin(const struct exchange *x, const struct addr *client, int64_t duration_us,
+		     struct request_record *record)
 {
+	record->ended_at = mono_add_us(x->began_at, duration_us);
+	record->duration_us = duration_us;
+	record->first_byte_us = x->first_byte_us;
+	record->bytes = x->response_bytes;
+	record->client = client->v6;
+	uint8_t *at = recorder_put(record->fields, RECORDED_ID, x->client.id);
+	at = recorder_put(at, RECORDED_HOST, x->request->host);
+	return recorder_put(at, RECORDED_TARGET, x->request->target);
+}
+
+/* An unidentified request, or one that began before a reload, may be of a service that is not
+ * recorded. */
+static bool request_is_recorded(const struct exchange *x)
+{
+	const struct worker_config *config = x->ctx->config;
+
+	return !config->unrecorded || (x->service && x->service->conf->record_requests &&
+				       x->config->unrecorded == config->unrecorded);
+}
+
+static __attribute__((noinline)) void
+request_record_any(const struct exchange *x, const struct http_head *response, int64_t duration_us)
+{
+	struct record_ring *ring =
+		&x->ctx->recorder->rings[request_class_of(x, response, duration_us)];
+	struct request_record *record = record_ring_reserve(ring);
+	bool is_to_edge = x->is_rescued_out || (x->lookup && x->lookup->peer_name);
 	struct request_info info;
 
 	exchange_info(x, &info);
-	record->flags =
-		(x->from_edge ? REQUEST_FROM_EDGE : 0) | (x->peer_serve ? REQUEST_IS_FILL : 0) |
-		(x->is_rescued_out || (x->lookup && x->lookup->peer_name) ? REQUEST_TO_EDGE : 0);
+	uint8_t *at = request_record_begin(x, info.client, duration_us, record);
+	if (x->ctx->config->truncates_clients)
+		record->client = addr_network(info.client).v6;
+	record->status = (uint16_t)info.status;
+	record->flags = (x->from_edge ? REQUEST_FROM_EDGE : 0) |
+			(x->peer_serve ? REQUEST_IS_FILL : 0) | (is_to_edge ? REQUEST_TO_EDGE : 0);
 	record->n_tries = (uint8_t)MIN(info.n_tries, (uint32_t)UINT8_MAX);
-	record->reason = x->reason == REASON_DONE ? NULL : reason_name(x->reason);
-	record->cache = info.cache;
-	record->method = NULL;
+	at = x->route ? mempcpy(at, x->route->recorded.at, x->route->recorded.len)
+		      : recorder_put(at, RECORDED_SERVICE, span_str(info.service));
 	at = recorder_put(at, RECORDED_METHOD, x->request->method_text);
+	at = recorder_put(at, RECORDED_REASON, span_str(reason_name(x->reason)));
+	if (info.cache && info.cache[0] != '-')
+		at = recorder_put(at, RECORDED_CACHE, span_str(info.cache));
 	if (info.origin)
 		at = recorder_put(at, RECORDED_ORIGIN,
 				  span_of(&info.origin->any, info.origin->len));
@@ -49,58 +84,32 @@ static uint8_t *request_record_details(const struct exchange *x, struct request_
 		at = recorder_put(at, RECORDED_RESCUE, span_str(info.rescue));
 		at = recorder_put(at, RECORDED_RESCUE_WITH, span_str(info.rescue_with));
 	}
-	return recorder_put(at, RECORDED_CACHE_PEER, span_str(info.cache_peer));
+	recorder_commit(ring, recorder_put(at, RECORDED_CACHE_PEER, span_str(info.cache_peer)));
 }
 
-/* An unidentified request, or one that began before a reload, may be of a service that is not
- * recorded. */
-static bool request_is_recorded(const struct exchange *x)
+static bool request_is_plain_hit(const struct exchange *x, const struct http_head *response)
 {
-	const struct worker_config *config = x->ctx->config;
-
-	if (exchange_is_probe(x) || !x->ctx->recorder)
-		return false;
-	return !config->unrecorded || (x->service && x->service->conf->record_requests &&
-				       x->config->unrecorded == config->unrecorded);
+	return x->lookup && x->lookup->outcome == LOOKUP_HIT && x->reason == REASON_DONE &&
+	       response && response->status < 400 && x->request->method == HTTP_METHOD_GET &&
+	       !x->from_edge && !(x->guards && guard_stage_has_objection(x)) &&
+	       !x->ctx->config->truncates_clients;
 }
 
 void request_record_add(const struct exchange *x, const struct http_head *response,
 			int64_t duration_us)
 {
-	if (!request_is_recorded(x))
+	if (exchange_is_probe(x) || !x->ctx->recorder || !request_is_recorded(x))
 		return;
-	const struct http_head *request = x->request;
-	const struct addr *client = x->client.addr ?: conn_info_remote_addr(x->conn);
-	unsigned status = response ? response->status : 0;
-	bool is_plain = x->lookup && x->lookup->outcome == LOOKUP_HIT && status - 200 < 200 &&
-			request->method == HTTP_METHOD_GET && x->reason == REASON_DONE &&
-			!x->from_edge && !x->guards;
-	struct record_ring *ring =
-		&x->ctx->recorder->rings[is_plain ? REQUEST_SERVED
-						  : request_class_of(x, response, duration_us)];
+	if (!request_is_plain_hit(x, response)) {
+		request_record_any(x, response, duration_us);
+		return;
+	}
+	struct record_ring *ring = &x->ctx->recorder->rings[REQUEST_SERVED];
 	struct request_record *record = record_ring_reserve(ring);
 
-	*record = (struct request_record){ .status = (uint16_t)status,
-					   .ended_at = mono_add_us(x->began_at, duration_us),
-					   .duration_us = duration_us,
-					   .first_byte_us = x->first_byte_us,
-					   .bytes = x->response_bytes,
-					   .method = "GET",
-					   .cache = "hit",
-					   .client = client->v6 };
-	if (x->ctx->config->truncates_clients)
-		record->client = addr_network(client).v6;
-	uint8_t *at = recorder_put(record->fields, RECORDED_ID, x->client.id);
-	at = recorder_put(at, RECORDED_HOST, request->host);
-	at = recorder_put(at, RECORDED_PATH, request->path);
-	at = recorder_put(at, RECORDED_QUERY, request->query);
-	if (x->service)
-		at = recorder_put(at, RECORDED_SERVICE, span_str(x->service->conf->name));
-	if (x->route) {
-		record->route_number = (uint16_t)(x->route->conf - x->service->conf->routes + 1);
-		at = recorder_put(at, RECORDED_ROUTE,
-				  x->route->regex ? span_str(x->route->conf->path.regex)
-						  : x->route->path);
-	}
-	recorder_commit(ring, is_plain ? at : request_record_details(x, record, at));
+	record->status = response->status;
+	record->flags = REQUEST_IS_PLAIN_HIT;
+	record->n_tries = 0;
+	uint8_t *at = request_record_begin(x, x->client.addr, duration_us, record);
+	recorder_commit(ring, mempcpy(at, x->route->recorded.at, x->route->recorded.len));
 }

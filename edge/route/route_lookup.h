@@ -118,6 +118,7 @@ struct route {
 	/* Owned; NULL: none. The request variables that the route's conditions and rewrites make
 	 * the response depend on. The cache key includes them. */
 	struct var_template *key_vars;
+	struct span recorded; /* its and its service's fields for the recorder; the service map's */
 };
 
 /* The routes of one path, in order of precedence. */

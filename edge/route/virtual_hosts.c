@@ -14,6 +14,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
+#include "daemon/requests/recorder.h"
 #include "edge/log/variables.h"
 
 enum { MAX_HOST_BYTES = 256 };
@@ -286,6 +287,24 @@ static int service_init_policies(struct service *service, const struct guard_set
 	return err_pass(r);
 }
 
+static int service_init_recorded(struct service_map *map, struct service *service)
+{
+	for (size_t i = 0; i < service->routes.n_routes; i++) {
+		struct route *route = &service->routes.routes[i];
+		const struct route_path_conf *path = &route->conf->path;
+		const uint32_t index = (uint32_t)(route->conf - service->conf->routes);
+		uint8_t bytes[3 * (2 + UINT8_MAX)];
+
+		uint8_t *end = recorder_put(bytes, RECORDED_SERVICE, span_str(service->conf->name));
+		end = recorder_put(end, RECORDED_ROUTE, span_str(path->exact ?: path->regex ?: path->prefix));
+		end = recorder_put(end, RECORDED_ROUTE_INDEX, span_of(&index, sizeof(index)));
+		route->recorded = arena_copy(&map->arena, span_of(bytes, (size_t)(end - bytes)));
+		if (!route->recorded.at)
+			return err_new(-ENOMEM);
+	}
+	return 0;
+}
+
 static int service_init(struct service_map *map, struct service *service,
 			const struct route_pools *pools)
 {
@@ -298,6 +317,8 @@ static int service_init(struct service_map *map, struct service *service,
 		r = service_init_headers(service);
 	if (r == 0)
 		r = route_table_init(&service->routes, conf->routes, conf->n_routes, pools);
+	if (r == 0)
+		r = service_init_recorded(map, service);
 	return err_pass(r < 0 ? r : service_init_policies(service, &pools->guards));
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * fuzz: a filter of /top and /tail, and the URL of a recorded request. The lines of the input are
- * the filter's status, path, client and host, and then the request's path and query.
+ * the filter's status, path, client and host, and then the request's target.
  */
 #include "daemon/requests/request_filter.h"
 
@@ -19,8 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	for (size_t i = 0; i < ARRAY_LEN(names) && span_cut(&rest, '\n', &line); i++)
 		json_set_span(params, names[i], line);
-	span_cut(&rest, '\n', &recorded.fields[RECORDED_PATH]);
-	recorded.fields[RECORDED_QUERY] = rest;
+	recorded.fields[RECORDED_TARGET] = rest;
 	buf_init(&text, 4096);
 	if (!request_filter_parse(params, size % 2, &filter))
 		(void)request_filter_matches(&filter, &recorded, &text);

@@ -250,3 +250,8 @@ const struct request_identity *guard_stage_identity(const struct exchange *x)
 {
 	return &x->guards->req.identity;
 }
+
+bool guard_stage_has_objection(const struct exchange *x)
+{
+	return x->guards->req.rejected_by != NULL;
+}

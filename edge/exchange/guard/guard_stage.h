@@ -20,6 +20,8 @@ int guard_stage_add_headers(const struct exchange *x, struct http_head *head);
 void guard_stage_describe(const struct exchange *x, struct request_info *info);
 /* The identity that the client has proved. The route must have guards. */
 const struct request_identity *guard_stage_identity(const struct exchange *x);
+/* Whether a guard has refused the request, or would have without `dry_run`. It needs x->guards. */
+bool guard_stage_has_objection(const struct exchange *x);
 /* The names of all its guards, each ending in NUL; .at is NULL if the arena is full. */
 struct span guard_stage_names(const struct exchange *x, struct arena *arena);
 /* Marks a sign-in redirect as no-store, whatever `response_headers` has set. Errors: -ENOBUFS. */
