@@ -54,7 +54,10 @@ void recorded_url(const struct recorded *recorded, bool masks_ids, struct buf *o
 	struct span target = recorded->fields[RECORDED_TARGET];
 	size_t len = span_find(target, '?');
 
-	url_pattern_write(out, span_first(target, len), span_from(target, len + 1), masks_ids);
+	/* An invalid request's target may be a whole URL, with a password. */
+	if (span_starts(target, SPAN_LIT("/")) || span_eq(target, SPAN_LIT("*")))
+		url_pattern_write(out, span_first(target, len), span_from(target, len + 1),
+				  masks_ids);
 }
 
 void recorded_status(const struct recorded *recorded, struct buf *out)

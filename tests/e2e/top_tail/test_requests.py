@@ -127,7 +127,7 @@ def test_secrets_are_left_out_and_markup_stays_text(site):
               Cookie="session=SECRET", Authorization="Bearer SECRET", Referer="http://x/?SECRET")
     record, = until(lambda: site.recorded("--client", "127.0.3.1"), "it is recorded")
     assert record["path"] == "/a;jsessionid/b?token&*&*&q"
-    for target in b"/\x1b[2J", b"/odd/\xc2\x9b\xff<b>":
+    for target in b"/\x1b[2J", b"http://user:SECRET@host/", b"/odd/\xc2\x9b\xff<b>":
         raw(site.http(EU), b"GET " + target + f" HTTP/1.1\r\nHost: {WWW}\r\nConnection: close\r\n\r\n".encode())
     for words in ("tail", "--for", "0s", "--edge", EU, "--status", "400"), ("top", "--by", "path", "--count", 1, "--limit", 100):
         for form in (), ("--json",):
