@@ -118,6 +118,7 @@ void prediction_merge(struct prediction *prediction, const json_t *report, const
 		if (!json_object_get(effect, "members"))
 			json_object_set_new(effect, "members", json_array());
 		json_array_append_new(json_object_get(effect, "members"), json_string(member));
+		json_object_set(effect, "general", json_object_get(theirs, "general"));
 	}
 }
 
@@ -157,7 +158,8 @@ static json_t *effect_text(const struct prediction *prediction, const json_t *ef
 	if (count <= 0)
 		return *subject
 			       ? json_sprintf("%s: %s %s (no recent %s)", subject, unit, text, unit)
-			       : json_sprintf("%s (no recent %s)", text, unit);
+		       : flag_at(effect, "general") ? json_string(text)
+						    : json_sprintf("%s (no recent %s)", text, unit);
 	if (100 * count >= prediction->total)
 		snprintf(share, sizeof(share), "%.0f%%",
 			 100 * count / MAX(count, prediction->total));
@@ -198,6 +200,25 @@ json_t *prediction_finish(struct prediction *prediction)
 			 (json_int_t)prediction->n_sampled, "synthetic",
 			 (json_int_t)prediction->n_synthetic, "omitted", (json_int_t)n_omitted,
 			 "effects", list);
+}
+
+void prediction_append(json_t *report, enum effect_kind kind, const char *fmt, ...)
+{
+	json_t *effects = json_object_get(report, "effects");
+	va_list args;
+
+	va_start(args, fmt);
+	CLEANUP(json_drop) json_t *text = json_vsprintf(fmt, args);
+	va_end(args);
+	JSON_EACH (effect, effects) {
+		if (json_equal(json_object_get(effect, "text"), text))
+			return;
+	}
+	if (json_array_size(effects) < 2 * (size_t)PREDICTION_MAX_EFFECTS)
+		json_array_append_new(effects, json_pack("{s:s, s:s, s:O, s:i, s:b, s:O, s:b}",
+							 "kind", effect_kind_names[kind], "subject",
+							 "", "effect", text, "count", 0, "stops", 0,
+							 "text", text, "general", 1));
 }
 
 const char *prediction_loss(const json_t *report)

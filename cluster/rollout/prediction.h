@@ -47,6 +47,10 @@ void prediction_merge(struct prediction *prediction, const json_t *report, const
  * [{kind, subject, effect, count, stops, text, members}]}, the worst first. NULL: out of memory. */
 json_t *prediction_finish(struct prediction *prediction);
 
+/* Adds an effect that has no share of the traffic to a member's report, which may be NULL. */
+__attribute__((format(printf, 3, 4))) void prediction_append(json_t *report, enum effect_kind kind,
+							     const char *fmt, ...);
+
 /* The text of the largest loss of real traffic in a report; NULL: none. */
 const char *prediction_loss(const json_t *report);
 bool prediction_needs_edges(const json_t *report); /* to keep real traffic, with no other loss */

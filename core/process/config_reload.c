@@ -433,6 +433,11 @@ bool reload_may_refuse(const struct reload *reload)
 
 void reload_set_prediction(struct reload *reload, json_t *report)
 {
+	if (reload->current && report)
+		json_object_set_new(report, "not_evaluated",
+				    conf_changed_keys_except(reload->program->section,
+							     reload->current->changes,
+							     reload->program->predicted_keys));
 	if (reload->current)
 		reload->current->prediction = report;
 	else

@@ -30,6 +30,8 @@ struct reload_program {
 	/* Returns one more such key, that no pattern covers, if the roots differ in it. May be
 	 * NULL. */
 	const char *(*restart_key)(const void *first, const void *next);
+	/* The keys that its prediction evaluates, for conf_changed_keys_except(). */
+	const char *const *predicted_keys;
 	/* Adds the other files that process.watch covers. May be NULL. */
 	void (*watch_files)(struct config_watch *watch, void *arg);
 	/* Takes ownership of `conf`, which may have errors, compiles it, and applies it unless
