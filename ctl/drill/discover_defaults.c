@@ -7,6 +7,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "ctl/drill/plan.h"
+
 enum {
 	TARGET_CLIENTS = 10,
 	OTHER_CLIENTS = 10, /* shared by the other regions, with at least one each */
@@ -82,29 +84,6 @@ static void set_target(struct defaults *ctx, const char *name, bool is_member)
 		target->members[0] = defaults_strdup(ctx, name);
 }
 
-static int pick_region(struct defaults *ctx)
-{
-	const json_t *regions = json_object_get(ctx->settings, "regions");
-	const char *name = NULL;
-
-	JSON_EACH (region, regions) {
-		if (!json_object_get(region, "edge"))
-			continue;
-		if (json_object_get(region, "subnet")) {
-			name = string_at(region, "region");
-			break;
-		}
-		name = name ? name : string_at(region, "region");
-	}
-	if (!name)
-		return command_fail(ctx->ctl, COMMAND_FAILED,
-				    "no live edge has the service %s, so there is no region to "
-				    "pick; see `meridianctl status`",
-				    string_at(ctx->settings, "service"));
-	set_target(ctx, name, false);
-	return COMMAND_OK;
-}
-
 static int pick_gtm(struct defaults *ctx)
 {
 	json_t *gtms = json_object_get(ctx->settings, "gtms");
@@ -131,6 +110,7 @@ static void cut_from_all_others(struct defaults *ctx)
 	const char *name;
 	json_t *value;
 
+	fault->n_from = 0;
 	fault->from = defaults_alloc(ctx, (json_object_size(regions) + 1) * sizeof(*fault->from));
 	json_object_foreach (regions, name, value) {
 		if (fault->from && !span_eq(span_str(name), span_str(ctx->drill->target.region)))
@@ -138,20 +118,75 @@ static void cut_from_all_others(struct defaults *ctx)
 	}
 }
 
+/* Fills in what depends on the target. */
+static void complete_target(struct defaults *ctx, bool needs_from)
+{
+	if (drill_hits_origins(ctx->drill) && !ctx->drill->target.service)
+		ctx->drill->target.service =
+			defaults_strdup(ctx, string_at(ctx->settings, "service"));
+	if (needs_from)
+		cut_from_all_others(ctx);
+}
+
+/* Counts the checks of the GTM's dry run that the current target fails. */
+static unsigned count_failed_checks(const struct defaults *ctx)
+{
+	CLEANUP(buf_fini) struct buf path;
+	unsigned n = 0;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/drill/plan?");
+	drill_add_fault_query(ctx->drill, &path);
+	drill_add_target_query(ctx->drill, &path);
+	CLEANUP(json_drop)
+	json_t *plan = command_try_get(ctx->ctl, (struct api_request){ .path = buf_text(&path) });
+	(void)plan_recheck(plan, ctx->drill, 0);
+	JSON_EACH (check, json_object_get(plan, "checks"))
+		n += !flag_at(check, "ok") && !has_text(check, "check", "schedule");
+	return plan ? n : UINT16_MAX;
+}
+
+/* The first region that fails the fewest checks, and among those one with clients. */
+static int pick_region(struct defaults *ctx, bool needs_from)
+{
+	unsigned best_rank = UINT_MAX;
+	const char *best = NULL;
+
+	JSON_EACH (region, json_object_get(ctx->settings, "regions")) {
+		if (!json_object_get(region, "edge") || best_rank == 0)
+			continue;
+		set_target(ctx, string_at(region, "region"), false);
+		complete_target(ctx, needs_from);
+		unsigned rank = 2 * count_failed_checks(ctx) + !json_object_get(region, "subnet");
+		best = rank < best_rank ? string_at(region, "region") : best;
+		best_rank = MIN(rank, best_rank);
+	}
+	if (!best)
+		return command_fail(ctx->ctl, COMMAND_FAILED,
+				    "no live edge has the service %s, so there is no region to "
+				    "pick; see `meridianctl status`",
+				    string_at(ctx->settings, "service"));
+	if (best_rank % 2)
+		command_warn(ctx->ctl,
+			     "note: no test client has the chosen region, %s, as its first choice",
+			     best);
+	set_target(ctx, best, false);
+	return COMMAND_OK;
+}
+
 static int fill_target(struct defaults *ctx)
 {
 	struct drill *drill = ctx->drill;
+	bool needs_from = drill->fault.kind == DRILL_PARTITION && !drill->fault.n_from;
 	int status = COMMAND_OK;
 
 	if (!drill->target.pick)
 		return COMMAND_OK;
 	if (!drill->target.region && !drill->target.n_members)
-		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(ctx) : pick_region(ctx);
+		status = drill->target.pick == DRILL_PICK_GTM ? pick_gtm(ctx)
+							      : pick_region(ctx, needs_from);
 	drill->target.pick = DRILL_PICK_NONE;
-	if (drill_hits_origins(drill) && !drill->target.service)
-		drill->target.service = defaults_strdup(ctx, string_at(ctx->settings, "service"));
-	if (drill->fault.kind == DRILL_PARTITION && !drill->fault.n_from)
-		cut_from_all_others(ctx);
+	complete_target(ctx, needs_from);
 	return status;
 }
 

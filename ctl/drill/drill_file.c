@@ -30,7 +30,7 @@ static const struct conf_choice directions[] = { { "both", 0 }, { "in", 1 }, { "
 static const struct conf_key target_keys[] = {
 	CONF_STRING(struct drill_target, region, CONF_OPTIONAL, CONF_NO_INITIAL, "Injects the fault on the members of this region. Set only one of `region`, `members` and `pick`."),
 	CONF_LIST_OF(struct drill_target, members, n_members, CONF_TYPE_STRING, CONF_OPTIONAL, "Injects the fault on these edges and GTMs, given by name."),
-	CONF_CHOICE(struct drill_target, pick, picks, CONF_NO_INITIAL, "Chooses the target automatically. `region` picks the first region that has clients, and `gtm` the first GTM other than the one that coordinates the drill. `service` then defaults to the steered name's service, and `fault.from` to all other regions."),
+	CONF_CHOICE(struct drill_target, pick, picks, CONF_NO_INITIAL, "Chooses the target automatically. `region` picks the first region within the drill's `limits`, preferring one that has clients, and `gtm` the first GTM other than the one that coordinates the drill. `service` then defaults to the steered name's service, and `fault.from` to all other regions."),
 	CONF_STRING(struct drill_target, service, CONF_OPTIONAL, CONF_NO_INITIAL, "Limits a `brownout` or an origin fault to this service. Without `region`, `members` or `pick`, the fault applies on all edges."),
 	CONF_COUNT(struct drill_target, share, 1, 100, "100", "Sets the percentage of the service's origins that fail in `origins`, `origin-errors`, `origin-hang` and `origin-slow`. The number of origins is rounded up."),
 	CONF_END,
