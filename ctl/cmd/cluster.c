@@ -85,7 +85,8 @@ static int print_new_cluster(struct ctl *ctl, const char *dir, const char *name,
 						   "bootstrap_token", dir, "/" CA_BOOTSTRAP_FILE));
 	buf_printf(&ctl->out, "%s/%-16s the cluster key: keep it off the members, and back it up\n",
 		   dir, CA_KEY_FILE);
-	buf_printf(&ctl->out, "%s/%-16s the keyring: copy it to every member, with mode 0600\n",
+	buf_printf(&ctl->out,
+		   "%s/%-16s the keyring: only a member that does not use `join` needs a copy\n",
 		   dir, CA_KEYRING_FILE);
 	buf_printf(&ctl->out, "%s/%-16s the operator key of %s (ID %s): keep it secret\n", dir,
 		   CA_OPERATOR_FILE, name, operator_text);
