@@ -4,6 +4,7 @@
  */
 #include "ctl/rollout/effects.h"
 
+#include "cluster/rollout/caa_check.h"
 #include "cluster/rollout/prediction.h"
 #include "core/event/sampler.h"
 #include "ctl/lib/text_table.h"
@@ -13,6 +14,8 @@ struct effects_role {
 	const char *name, *label, *unit, *not_evaluated;
 };
 
+static const char older_keys[] = "caching, timeouts, capacity, CAA and other keys (older release)";
+
 static const char *why_unpredicted(const json_t *check)
 {
 	if (json_object_get(check, "reason"))
@@ -21,7 +24,46 @@ static const char *why_unpredicted(const json_t *check)
 		return "invalid configuration";
 	if (!json_object_get(check, "reported"))
 		return "too many members to ask";
-	return flag_at(check, "reported") ? "older release" : "no response within 10 s";
+	if (!flag_at(check, "reported"))
+		return "no response within 10 s";
+	/* A failed load replaces the report of the check. */
+	return json_object_get(check, "changes") ? "older release" : "cannot load the revision";
+}
+
+static void check_all_caa(const json_t *checks)
+{
+	JSON_EACH (edge, checks) {
+		json_t *report = json_object_get(edge, "prediction");
+		bool has_gtm = false;
+
+		JSON_EACH (gtm, has_text(edge, "role", "edge") ? checks : NULL) {
+			json_t *theirs = json_object_get(gtm, "prediction");
+			const json_t *records = json_object_get(theirs, "caa");
+
+			if (!records)
+				continue;
+			has_gtm = true;
+			caa_check(report, theirs);
+			if (report && !json_object_get(report, "not_evaluated") &&
+			    !json_equal(records, json_object_get(theirs, "caa_before")))
+				prediction_append(
+					theirs, EFFECT_UNKNOWN,
+					"could not evaluate CAA records for %s: older release",
+					string_at(edge, "name"));
+		}
+		if (!has_gtm)
+			caa_check(report, NULL);
+	}
+}
+
+static void add_unevaluated_keys(json_t *findings, const json_t *report, const char *member)
+{
+	const json_t *keys = json_object_get(report, "not_evaluated");
+
+	if (!keys)
+		check_report_add_finding(findings, older_keys, member);
+	JSON_EACH (key, keys)
+		check_report_add_finding(findings, json_string_value(key) ?: "", member);
 }
 
 /* NULL: the revision changes no member of the role. */
@@ -29,7 +71,7 @@ static json_t *sum_predictions(const json_t *checks, const struct effects_role *
 			       bool changes_edges)
 {
 	struct prediction sum = { .unit = role->unit, .changes_edges = changes_edges };
-	json_t *members = json_array(), *missing = json_array();
+	json_t *members = json_array(), *missing = json_array(), *keys = json_array();
 	bool is_changed = false;
 
 	JSON_EACH (check, checks) {
@@ -41,6 +83,7 @@ static json_t *sum_predictions(const json_t *checks, const struct effects_role *
 		is_changed |= has_text(check, "result", "changes");
 		if (report) {
 			prediction_merge(&sum, report, name);
+			add_unevaluated_keys(keys, report, name);
 			json_array_append_new(members, json_string(name));
 		} else if (!has_text(check, "result", "unchanged")) {
 			check_report_add_finding(missing, why_unpredicted(check), name);
@@ -49,6 +92,7 @@ static json_t *sum_predictions(const json_t *checks, const struct effects_role *
 	}
 	CLEANUP(json_drop) json_t *json = prediction_finish(&sum);
 	json_object_set_new(json, "members", members);
+	json_object_set_new(json, "not_evaluated", keys);
 	json_object_set_new(json, "not_included", missing);
 	return is_changed ? TAKE(json) : NULL;
 }
@@ -79,7 +123,15 @@ static void print_effects(struct buf *out, const json_t *sum, const struct effec
 		buf_printf(out, "  and %lld more\n", number_at(sum, "omitted"));
 	if (n_members && !json_array_size(effects))
 		buf_add_str(out, "  no difference found\n");
-	buf_printf(out, "  not evaluated: %s\n", role->not_evaluated);
+	buf_add_str(out, "  not evaluated:");
+	JSON_EACH (key, json_object_get(sum, "not_evaluated")) {
+		text_add_after(out, " ", string_at(key, "text"));
+		if (json_array_size(json_object_get(key, "members")) < n_members ||
+		    has_text(key, "text", older_keys))
+			check_report_print_members(out, json_object_get(key, "members"));
+		buf_add_byte(out, ',');
+	}
+	buf_printf(out, " %s\n", role->not_evaluated);
 	check_report_print_findings(out, "  not included: ", json_object_get(sum, "not_included"));
 }
 
@@ -87,13 +139,13 @@ void effects_show(struct rollout_client *client)
 {
 	static const struct effects_role roles[] = {
 		{ "edge", "edge", "requests",
-		  "origins' responses, timeouts, header rules, credentials and limits" },
-		{ "gtm", "GTM", "queries",
-		  "new probes and resolvers, rate limits, zone transfers and updates" }
+		  "origins' behaviour, the contents of credential, WAF and page files" },
+		{ "gtm", "GTM", "queries", "future probe results" }
 	};
 	json_t *sums = json_object();
 	bool loses_traffic = false;
 
+	check_all_caa(json_object_get(client->result, "checks"));
 	for (size_t i = 0; i < ARRAY_LEN(roles); i++) {
 		json_t *sum = sum_predictions(json_object_get(client->result, "checks"), &roles[i],
 					      json_object_get(sums, "edge") != NULL);

@@ -419,6 +419,31 @@ bool can_be_reused(const struct http_head *head, const struct reuse_expiry *life
 	       http_head_find(head, HTTP_NAME_ETAG);
 }
 
+/* The edge adds these headers after the cache lookup, so a variant's key cannot hold them. */
+bool cache_rules_varies_by_client(const struct cache_rules *rules, const struct http_head *head)
+{
+	static const char *const names[] = {
+		"X-Forwarded-For",
+		"X-Real-IP",
+		"Forwarded",
+		"Client-Cert",
+		"X-SSL-Client-Subject",
+		"X-SSL-Client-Fingerprint",
+		"X-SSL-Client-Verify",
+	};
+
+	if (cache_rules_ignore(rules, SPAN_LIT("Vary")))
+		return false;
+	for (uint16_t i = 0; i < head->n_headers; i++) {
+		for (size_t n = 0; head->headers[i].id == HTTP_NAME_VARY && n < ARRAY_LEN(names);
+		     n++) {
+			if (cache_control_lists(head->headers[i].value, span_str(names[n])))
+				return true;
+		}
+	}
+	return false;
+}
+
 bool cache_rules_share_cookies(const struct cache_rules *rules)
 {
 	return rules->conf->set_cookie == CACHE_COOKIE_EXPLICIT;

@@ -114,6 +114,8 @@ bool cache_rules_is_request_error(uint16_t status);
 enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct http_head *request,
 				   const struct http_head *response, int64_t sent_at_s,
 				   int64_t now_s, struct reuse_expiry *ret_expiry);
+/* True if Vary names the client's address or certificate. Such a response is not stored. */
+bool cache_rules_varies_by_client(const struct cache_rules *rules, const struct http_head *head);
 /* True if a later request could use the stored response: fresh, stale or after revalidation. */
 bool can_be_reused(const struct http_head *head, const struct reuse_expiry *lifetime);
 

@@ -107,6 +107,7 @@ uint32_t utilization_update(struct utilization *util, const struct node_capacity
 	for (size_t i = 0; i < N_CAPACITY_LIMITS; i++) {
 		double limit = capacity_limit_of(capacity, i);
 
+		util->values[i] = request_rate_smooth(util->values[i], values[i]);
 		if (limit <= 0) {
 			util->shares[i] = 0;
 			continue;

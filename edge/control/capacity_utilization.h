@@ -23,6 +23,7 @@ struct utilization {
 		bool has_count;
 		unsigned n_missed;
 	} metric;
+	double values[N_CAPACITY_LIMITS]; /* smoothed; also without a limit */
 	double shares[N_CAPACITY_LIMITS]; /* smoothed; 1 is 100% */
 	uint32_t permille;
 };

@@ -287,6 +287,7 @@ struct edge_reload_job {
 	struct edge_certs *served; /* a reference; NULL: no prediction is wanted */
 	struct view *view;         /* a reference, or NULL */
 	struct buf sample;
+	struct edge_load load;
 	json_t *prediction;
 };
 
@@ -301,7 +302,7 @@ static void edge_reload_run(struct job *base)
 				     &job->config);
 	if (job->config && job->served && !job->sample.failed)
 		job->prediction = edge_predict(job->before, job->served, job->config,
-					       buf_span(&job->sample), job->view);
+					       buf_span(&job->sample), job->view, &job->load);
 	if (job->is_dry_run)
 		edge_config_unref(TAKE(job->config));
 	if (job->config)
@@ -445,9 +446,14 @@ static void on_edge_reload_done(struct mail *mail, bool dropped)
 
 static void copy_request_samples(const struct edge_control *control, struct edge_reload_job *job)
 {
+	const double *values = control->utilization.values;
+
 	job->served = control->loader.served;
 	snapshot_ref(&job->served->snapshot);
 	job->view = control->daemon.view ? view_ref(control->daemon.view) : NULL;
+	job->load = (struct edge_load){ control->requests_per_s, values[CAPACITY_CONNECTIONS],
+					100 * values[CAPACITY_CPU], values[CAPACITY_METRIC],
+					&control->outcomes.times };
 	buf_init(&job->sample, SIZE_MAX / 2); /* bounded by the samplers */
 	for (size_t i = 0; i < control->daemon.n_workers; i++)
 		sampler_copy(edge_worker_sampler(control->daemon.workers[i]),
@@ -490,6 +496,7 @@ static const char *const fixed_keys[] = { "workers",        "purge.keep",  "purg
 const struct reload_program edge_reload_program = {
 	.section = &edge_section,
 	.restart_keys = fixed_keys,
+	.predicted_keys = edge_predicted_keys,
 	.restart_key = changed_rescue_key,
 	.begin = edge_reload_begin,
 };

@@ -39,6 +39,7 @@ enum {
 /* clang-format off */
 #define OUTPUT_FILTERS(X) \
 	/* when      head hook  finish hook  describe hook */ \
+	X(ON_SEND, prediction_sample_on_head, NONE, NONE) \
 	X(ON_FETCHED, invalidate_on_response, NONE, NONE) \
 	X(ON_RESCUED, rescue_out_on_head, rescue_out_count, rescue_out_describe) \
 	X(ON_SERVED, rewrite_origin_headers, NONE, NONE) \
@@ -56,7 +57,6 @@ enum {
 	X(ON_FETCHED, response_buffer_on_head, NONE, NONE) \
 	X(ON_SEND, add_request_id, NONE, NONE) \
 	X(ON_SEND, outcome_on_head, outcome_on_finish, NONE) \
-	X(ON_SEND, prediction_sample_on_head, NONE, NONE) \
 	X(ON_SEND, compress_on_head, NONE, NONE) \
 	X(ON_SEND, bandwidth_limit_on_head, NONE, NONE) \
 	X(0, NONE, trace_span_end, trace_span_describe)

@@ -15,7 +15,7 @@ struct request_rate {
 	size_t stride;
 	_Atomic size_t n_workers;
 	_Atomic uint32_t *counters; /* owned */
-	double per_s[];             /* negative: no sample yet */
+	_Atomic double per_s[];     /* negative: no sample yet */
 };
 
 int request_rate_new(size_t n_services, struct request_rate **ret_rate)
@@ -52,12 +52,17 @@ _Atomic uint32_t *request_rate_counters(struct request_rate *rate)
 uint32_t request_rate_sample(struct request_rate *rate, size_t service)
 {
 	size_t n_workers = atomic_load(&rate->n_workers);
-	double *per_s = &rate->per_s[service], n = 0;
+	double past_per_s = rate->per_s[service], n = 0;
 
 	MUST(service + GAP < rate->stride);
 	for (size_t i = 0; i < MIN(n_workers, (size_t)N_STRIPES); i++)
 		n += atomic_exchange_explicit(&rate->counters[i * rate->stride + service], 0,
 					      memory_order_relaxed);
-	*per_s = *per_s < 0 ? n : request_rate_smooth(*per_s, n);
-	return (uint32_t)lround(*per_s);
+	rate->per_s[service] = past_per_s < 0 ? n : request_rate_smooth(past_per_s, n);
+	return request_rate_of(rate, service);
+}
+
+uint32_t request_rate_of(const struct request_rate *rate, size_t service)
+{
+	return (uint32_t)lround(fmax(rate->per_s[service], 0));
 }

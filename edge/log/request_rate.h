@@ -26,6 +26,8 @@ static inline void request_rate_count(_Atomic uint32_t *counters, size_t service
 
 /* Returns the smoothed requests per second. Control thread, once a second for each service. */
 uint32_t request_rate_sample(struct request_rate *rate, size_t service);
+/* The last result of that function. Any thread. */
+uint32_t request_rate_of(const struct request_rate *rate, size_t service);
 /* A moving average with a half-life of 2 s. */
 static inline double request_rate_smooth(double past_per_s, double now_per_s)
 {

@@ -8,6 +8,33 @@
 #include "core/event/sampler.h"
 #include "edge/predict/predict_priv.h"
 
+/* Only whole names, so that a new key is reported as not evaluated until it is added here. */
+/* clang-format off */
+const char *const edge_predicted_keys[] = {
+	"@(listeners|pools|stores|guards|maps|services|acme.certificates)?(.name)",
+	"listeners.@(address|http|http3|guards|rescue|tcp.pool)",
+	"listeners.tcp.routes.@(server_names|alpn|pool)",
+	"listeners.tls.@(min_version|strict_sni|certificates.@(certificate|key|directory|acme))",
+	"acme.@(directory|certificates.@(hosts|challenge))",
+	"pools.@(first_byte_timeout|retry.try_timeout)",
+	"guards.access?(.@(name|action|clients|lists|countries|methods|dry_run))",
+	"@(guards.access|services.routes.match).@(headers|query|cookies|variables)?(.@(name|value|prefix|regex|not))",
+	"services.@(hosts|listeners|route_order|normalize_paths|https_only|trace)",
+	"services?(.routes).@(guards|max_body|timeouts.first_byte)",
+	"?(services.|services.routes.)timeouts.total",
+	"services.routes.path.@(exact|prefix|regex|before_regex)",
+	"services.routes.match.@(methods|scheme|clients|except_clients)",
+	"services.routes.@(proxy.@(pool|split)|respond.status|rewrite.@(prefix|path))",
+	"services.routes.@(redirect.@(status|scheme|host|location)|files.@(root|strip_prefix))",
+	"services.routes.cache.@(store|valid|bypass|no_store|ignore|targets|set_cookie)",
+	"services.routes.cache.@(stale_while_revalidate|stale_if_error|heuristic_pct|heuristic_max)",
+	"services.routes.cache.key.@(headers|cookies)",
+	"@(node|services).capacity.requests_per_second",
+	"node.capacity.@(connections|cpu|metric.limit)",
+	NULL
+};
+/* clang-format on */
+
 static const struct listener_section *listener_with_id(const struct edge_conf *edge, uint32_t id)
 {
 	for (size_t i = 0; i < edge->n_listeners; i++) {
@@ -56,6 +83,10 @@ void predict_entry(struct predictor *p, const struct request_sample *sample,
 	if (will.failure && will.host && span_eq(span_str(was->host), span_str(will.host)))
 		is_served &= !redirects_to_failure(p, sample, was);
 	route_effects(p, was, &will, is_served);
+	if (!is_served || !will.route || will.failure)
+		return;
+	cache_effects(p, sample, was, &will);
+	timeout_effects(p, sample, was, &will);
 }
 
 static void predict_sampled(struct predictor *p, const struct request_sample *sample, double weight)
@@ -111,11 +142,12 @@ static void predict_shields(struct predictor *p, const struct view *view)
 }
 
 json_t *edge_predict(const struct edge_config *before, const struct edge_certs *served,
-		     const struct edge_config *after, struct span sample, const struct view *view)
+		     const struct edge_config *after, struct span sample, const struct view *view,
+		     const struct edge_load *load)
 {
 	CLEANUP(free_drop)
 	struct pool_fate *pools = calloc(before->edge->n_pools + 1, sizeof(*pools));
-	struct predictor p = { .report.unit = "requests", .pools = pools };
+	struct predictor p = { .report.unit = "requests", .load = load, .pools = pools };
 	struct regex_scratch *scratch;
 	struct request_sample record;
 	double weight;
@@ -132,5 +164,7 @@ json_t *edge_predict(const struct edge_config *before, const struct edge_certs *
 		predict_shields(&p, view);
 	arena_fini(&p.arena);
 	regex_scratch_free(scratch);
-	return prediction_finish(&p.report);
+	json_t *report = prediction_finish(&p.report);
+	edge_settings_predict(&p, report);
+	return report;
 }

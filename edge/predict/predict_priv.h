@@ -6,11 +6,13 @@
 #pragma once
 
 #include "cluster/rollout/prediction.h"
+#include "edge/predict/predict.h"
 #include "edge/predict/replay.h"
 
 struct predictor {
 	struct prediction report;
 	struct replay_config before, after;
+	const struct edge_load *load;
 	struct arena arena; /* of the current entry */
 	struct pool_fate {  /* per running pool, found on first use */
 		bool is_known, has_other_origins;
@@ -38,11 +40,27 @@ bool connection_effects(struct predictor *p, const struct request_sample *sample
 
 /* ---- route_effects.c ---- */
 
+size_t replay_n_pools(const struct replay *replay);
 /* Such as "shop.example /api/". It is in the arena. */
 const char *route_effects_subject(struct predictor *p, const struct replay *replay);
 /* Reports how the two results differ, as a loss only if `is_served`. */
 void route_effects(struct predictor *p, const struct replay *was, const struct replay *will,
 		   bool is_served);
+
+/* For a request that both configurations serve. */
+void timeout_effects(struct predictor *p, const struct request_sample *sample,
+		     const struct replay *was, const struct replay *will);
+
+/* ---- cache_effects.c ---- */
+
+/* For a request that the new configuration serves. */
+void cache_effects(struct predictor *p, const struct request_sample *sample,
+		   const struct replay *was, const struct replay *will);
+
+/* ---- edge_settings.c ---- */
+
+/* Adds capacities below the load to the finished report, and "acme" for caa_check(). */
+void edge_settings_predict(const struct predictor *p, json_t *report);
 
 /* ---- synthetic.c ---- */
 

@@ -289,7 +289,7 @@ static void replay_http(struct replay_run *run)
 		replay_action(run);
 }
 
-static struct http_head replayed_head(const struct request_sample *sample, struct arena *arena)
+struct http_head replay_head(const struct request_sample *sample, struct arena *arena)
 {
 	struct span method = span_of(sample->text, sample->method_len);
 
@@ -307,36 +307,48 @@ static struct http_head replayed_head(const struct request_sample *sample, struc
 	};
 }
 
+struct request_info *replay_describe(const struct replay_config *in,
+				     const struct request_sample *sample,
+				     const struct http_head *head,
+				     struct replay_subject *ret_subject)
+{
+	*ret_subject = (struct replay_subject){
+		.info = { .request = head,
+			  .conn = &ret_subject->conn.info,
+			  .client = &ret_subject->client,
+			  .node = in->config->edge->node.name,
+			  .region = in->config->edge->node.region,
+			  .maps = in->config->maps ? &ret_subject->maps.maps : NULL },
+		.client = replay_addr(&sample->client, 0),
+		.maps = map_view_of(in->config->maps, in->scratch, NULL, in->arena),
+		.conn = { .info.remote = replay_addr(&sample->peer, 0),
+			  .local = replay_addr(&sample->local, sample->port),
+			  .tls_version = "",
+			  .tls_cipher = "" },
+	};
+	conn_info_fixed_init(&ret_subject->conn);
+	return &ret_subject->info;
+}
+
 struct replay replay_request(const struct replay_config *in,
 			     const struct listener_section *listener,
 			     const struct request_sample *sample, bool is_synthetic)
 {
 	const struct edge_config *config = in->config;
-	const struct addr client = replay_addr(&sample->client, 0);
 	size_t at = (size_t)(listener - config->edge->listeners);
-	struct map_view maps = map_view_of(config->maps, in->scratch, NULL, in->arena);
-	struct conn_info_fixed conn = { .info.remote = replay_addr(&sample->peer, 0),
-					.local = replay_addr(&sample->local, sample->port),
-					.tls_version = "",
-					.tls_cipher = "" };
+	struct replay_subject subject;
 	struct replay_run run = { .in = in,
 				  .sample = sample,
 				  .is_synthetic = is_synthetic,
-				  .head = replayed_head(sample, in->arena),
+				  .head = replay_head(sample, in->arena),
 				  .result.listener = listener };
 
-	conn_info_fixed_init(&conn);
-	run.info = (struct request_info){ .request = &run.head,
-					  .conn = &conn.info,
-					  .client = &client,
-					  .node = config->edge->node.name,
-					  .region = config->edge->node.region,
-					  .maps = config->maps ? &maps.maps : NULL };
+	run.info = *replay_describe(in, sample, &run.head, &subject);
 	if (!listener->tcp.set)
 		run.result.service =
 			service_find_host(config->services, run.head.host, span_str(listener->name),
 					  in->scratch, &run.result.host);
-	if (!replay_guards(&run, config->listener_guards[at], &conn.info.remote))
+	if (!replay_guards(&run, config->listener_guards[at], &subject.conn.info.remote))
 		return run.result;
 	if (listener->tcp.set) {
 		run.result.pool =

@@ -31,6 +31,21 @@ struct replay {
 	const char *unknown_guard; /* a guard whose access rules need more than the sample */
 };
 
+/* What the variables of a replayed request read. */
+struct replay_subject {
+	struct request_info info;
+	struct addr client;
+	struct map_view maps;
+	struct conn_info_fixed conn;
+};
+/* The request, without headers. */
+struct http_head replay_head(const struct request_sample *sample, struct arena *arena);
+/* Returns the `info` of `ret_subject`, which borrows `head`. */
+struct request_info *replay_describe(const struct replay_config *in,
+				     const struct request_sample *sample,
+				     const struct http_head *head,
+				     struct replay_subject *ret_subject);
+
 /* The listener that accepts connections to this address, or NULL. */
 const struct listener_section *replay_listener_at(const struct edge_conf *edge,
 						  const struct addr *local);

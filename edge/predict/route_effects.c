@@ -76,7 +76,7 @@ static const struct pool_fate *pool_fate_of(struct predictor *p, uint32_t at)
 	return fate;
 }
 
-static size_t replay_n_pools(const struct replay *replay)
+size_t replay_n_pools(const struct replay *replay)
 {
 	if (replay->action != ROUTE_PROXY &&
 	    !(replay->action == ROUTE_FILES && replay->route->conf->proxy.set))
@@ -138,6 +138,52 @@ static bool pool_effects(struct predictor *p, const char *subject, const struct 
 		}
 	}
 	return any_stays;
+}
+
+/* ---- timeouts ---- */
+
+enum { TIMEOUT_TOTAL, TIMEOUT_FIRST_BYTE, TIMEOUT_TRY, N_TIMEOUTS };
+
+/* The lowest of the route's pools. INT64_MAX: none. */
+static int64_t replay_timeout_ms(const struct edge_conf *edge, const struct replay *replay,
+				 int which)
+{
+	const struct request_timeouts *own =
+		replay->route ? replay->route->conf->merged_timeouts : NULL;
+	int64_t ms = INT64_MAX;
+
+	if (which == TIMEOUT_TOTAL)
+		return (own && own->total_set ? own->total_ms : edge->timeouts.total_ms) ?: ms;
+	for (size_t i = 0; i < replay_n_pools(replay); i++) {
+		const struct pool_range range = pool_range_at(replay, i);
+		const struct pool_conf *pool = &edge->pools[range.pool];
+		int64_t of_pool = which == TIMEOUT_TRY ? pool->retry.try_timeout_ms
+						       : timeout_or(own ? own->first_byte_ms : 0,
+								    pool->first_byte_timeout_ms);
+
+		ms = of_pool && range.to > range.from ? MIN(ms, of_pool) : ms;
+	}
+	return ms;
+}
+
+void timeout_effects(struct predictor *p, const struct request_sample *sample,
+		     const struct replay *was, const struct replay *will)
+{
+	static const char *const names[N_TIMEOUTS] = { "total", "first-byte", "per-try" };
+	int64_t body_ms = sample->body_time_key
+				  ? path_times_peak_ms(p->load->times, sample->body_time_key)
+				  : 0;
+
+	for (int i = 0; i < N_TIMEOUTS && was->action == will->action; i++) {
+		int64_t ms = replay_timeout_ms(p->after.config->edge, will, i);
+		int64_t took_ms =
+			i == TIMEOUT_TOTAL ? sample->head_ms + MAX(body_ms, 0) : sample->origin_ms;
+
+		if (took_ms > ms && ms < replay_timeout_ms(p->before.config->edge, was, i))
+			prediction_add(&p->report, EFFECT_WARNING, route_effects_subject(p, will),
+				       "take longer than the new %s timeout of %lld ms", names[i],
+				       (long long)ms);
+	}
 }
 
 /* ---- guards ---- */

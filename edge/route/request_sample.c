@@ -5,6 +5,8 @@
  */
 #include "edge/route/request_sample.h"
 
+#include <stdio.h>
+
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/filter/cors.h"
@@ -161,6 +163,65 @@ static void add_sample_names(struct request_sample *sample, const struct http_he
 		add_sample_pairs(sample, MATCH_QUERY, http_query_pairs(head->query));
 	if (has_cookies)
 		add_sample_pairs(sample, MATCH_COOKIE, http_cookie_pairs(head));
+}
+
+bool sample_name_is_credential(struct span name)
+{
+	static const char *const parts[] = { "sess",  "sid",    "auth", "token",   "jwt",
+					     "login", "logged", "user", "api-key", "apikey" };
+	char text[64];
+
+	snprintf(text, sizeof(text), "%.*s", SPAN_FMT(name));
+	for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+		if (strcasestr(text, parts[i]))
+			return !strcasestr(text, "srf") && strncasecmp(text, "sec-", 4) != 0 &&
+			       !strcasestr(text, "user-agent");
+	}
+	return false;
+}
+
+/* Leaves out a string that does not fit. */
+static void add_sample_string(char *list, size_t size, struct span name, const char *separator,
+			      struct span value)
+{
+	size_t len = 0;
+
+	while (list[len])
+		len += strlen(list + len) + 1;
+	if (len + name.len + value.len + 3 <= size)
+		snprintf(list + len, size - len, "%.*s%s%.*s", SPAN_FMT(name), separator,
+			 SPAN_FMT(value));
+}
+
+void sample_set_cacheable(struct request_sample *sample, const struct http_head *request,
+			  const struct http_head *response)
+{
+	sample->cache_status =
+		response->status == 206 || response->status == 304 ? 200 : response->status;
+	for (size_t i = 0; i < request->n_headers; i++) {
+		if (sample_name_is_credential(request->headers[i].name))
+			add_sample_string(sample->credentials, sizeof(sample->credentials),
+					  request->headers[i].name, "", SPAN_LIT(""));
+	}
+	for (int pass = 0; pass < 2; pass++) { /* other cookies must not displace a session's */
+		struct http_pairs cookies = http_cookie_pairs(request);
+
+		for (struct http_pair cookie; http_pairs_next(&cookies, &cookie);) {
+			if (sample_name_is_credential(cookie.name) == (pass == 0))
+				add_sample_string(sample->credentials, sizeof(sample->credentials),
+						  cookie.name, "=", SPAN_LIT(""));
+		}
+	}
+	for (size_t i = 0; i < response->n_headers; i++) {
+		const struct http_header *header = &response->headers[i];
+		bool is_hidden = header->id == HTTP_NAME_SET_COOKIE || header->id == HTTP_NAME_ETAG;
+
+		if (is_hidden || header->id == HTTP_NAME_VARY || header->id == HTTP_NAME_EXPIRES ||
+		    header->id == HTTP_NAME_LAST_MODIFIED ||
+		    span_ieq(span_from(header->name, header->name.len - 8), SPAN_LIT("-control")))
+			add_sample_string(sample->response, sizeof(sample->response), header->name,
+					  ":", is_hidden ? SPAN_LIT("") : header->value);
+	}
 }
 
 /* In a full sample, a match replaces a mismatch: it also rules out the other values of its name. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * request_sample: what the edge keeps of a request or a TCP connection for a rollout's prediction.
- * It has no value of a header, cookie or query parameter. It has 16-bit hashes of their names, and
- * the results of the conditions that the configuration had on them. Any thread.
+ * It has no value of a request's header, cookie or query parameter. It has their names or 16-bit
+ * hashes of them, and the results of the conditions that the configuration had on them. Any thread.
  */
 #pragma once
 
@@ -32,6 +32,13 @@ struct request_sample {
 		uint16_t name;
 		bool matches, is_equality;
 	} results[SAMPLE_MAX_RESULTS];
+	uint32_t origin_ms, head_ms; /* until the head: of waiting for an origin, and in all */
+	uint32_t body_time_key;      /* for path_times_peak_ms(); 0: none */
+	/* For the cache. Each list has strings, and ends with an empty one. */
+	int64_t wall_s;
+	uint16_t cache_status; /* the origin's; 0: no cache would answer this request */
+	char credentials[128]; /* the names of headers, and "NAME=" for cookies */
+	char response[256];    /* "NAME:VALUE" of the response headers that control caching */
 	uint8_t text[SAMPLE_TEXT_BYTES]; /* method, host and path; for TCP: SNI name and ALPN list
 					  */
 };
@@ -45,6 +52,11 @@ void sample_set_text(struct request_sample *sample, struct span method, struct s
 void sample_set_request(struct request_sample *sample, const struct service *service,
 			const struct map_set *maps, struct match_request *request,
 			struct guard_request *guards);
+/* For a request that a cache could answer. `response` is the origin's, before any header rule. */
+void sample_set_cacheable(struct request_sample *sample, const struct http_head *request,
+			  const struct http_head *response);
+/* Whether the name of a header or cookie suggests that it identifies a user. */
+bool sample_name_is_credential(struct span name);
 /* Makes a synthetic sample meet the conditions on headers, cookies, parameters and variables. */
 void sample_assume(struct request_sample *sample, const struct match *match,
 		   const struct map_set *maps);

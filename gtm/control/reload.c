@@ -7,6 +7,7 @@
 
 #include "gtm/control/target_prefetch.h"
 #include "gtm/predict/dns_effects.h"
+#include "gtm/predict/dns_settings.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
 enum { MAX_ERRORS_BYTES = 64 * 1024 };
@@ -84,6 +85,7 @@ static void gtm_reload_predict(struct job *base)
 
 	reload->prediction = dns_effects_predict(&reload->sides[0], &reload->sides[1], reload->view,
 						 buf_span(&reload->sample));
+	dns_settings_predict(reload->prediction, &reload->sides[0], &reload->sides[1]);
 	reload->r = reload->prediction ? GTM_CONFIG_OK : -ENOMEM;
 }
 
@@ -321,6 +323,7 @@ static const char *const fixed_keys[] = { "dns.workers", "dns.pin_workers", "dns
 const struct reload_program gtm_reload_program = {
 	.section = &gtm_section,
 	.restart_keys = fixed_keys,
+	.predicted_keys = dns_predicted_keys,
 	.watch_files = watch_zone_files,
 	.begin = gtm_reload_begin,
 };

@@ -286,31 +286,6 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 
 /* ---- 304 ---- */
 
-/* The edge adds these headers after the cache lookup, so a variant's key cannot hold them. */
-static bool varies_by_client(const struct cache_rules *rules, const struct http_head *head)
-{
-	static const char *const names[] = {
-		"X-Forwarded-For",
-		"X-Real-IP",
-		"Forwarded",
-		"Client-Cert",
-		"X-SSL-Client-Subject",
-		"X-SSL-Client-Fingerprint",
-		"X-SSL-Client-Verify",
-	};
-
-	if (cache_rules_ignore(rules, SPAN_LIT("Vary")))
-		return false;
-	for (uint16_t i = 0; i < head->n_headers; i++) {
-		for (size_t n = 0; head->headers[i].id == HTTP_NAME_VARY && n < ARRAY_LEN(names);
-		     n++) {
-			if (cache_control_lists(head->headers[i].value, span_str(names[n])))
-				return true;
-		}
-	}
-	return false;
-}
-
 /* A slice is cacheable if the whole response would be. */
 static enum storable fill_check_storable(const struct fill *fill, const struct http_head *head,
 					 struct reuse_expiry *ret_lifetime)
@@ -326,7 +301,7 @@ static enum storable fill_check_storable(const struct fill *fill, const struct h
 		verdict = fill_peer_storable(fill, head, verdict, ret_lifetime);
 	if (verdict != STORABLE)
 		return verdict;
-	if (varies_by_client(fill->rules, head))
+	if (cache_rules_varies_by_client(fill->rules, head))
 		return STORABLE_NOT_VARY;
 	return can_be_reused(head, ret_lifetime) ? STORABLE : STORABLE_NOT_ALLOWED;
 }
@@ -343,7 +318,7 @@ void fill_observe_passed(struct exchange *x, const struct http_head *head)
 	full.status = 200;
 	if (cache_rules_evaluate(lookup->rules, x->cache_req, &full, lookup_now_s(x),
 				 lookup_now_s(x), &lifetime) == STORABLE &&
-	    reuse_is_shareable(&lifetime) && !varies_by_client(lookup->rules, head))
+	    reuse_is_shareable(&lifetime) && !cache_rules_varies_by_client(lookup->rules, head))
 		cache_end_pass(cache_rules_store(lookup->rules), &lookup->key);
 }
 

@@ -201,6 +201,12 @@ static uint32_t body_time_key(const struct exchange *x)
 	return ~x->outcome->sample.kind;
 }
 
+uint32_t outcome_get_times(const struct exchange *x, uint32_t *ret_waited_ms)
+{
+	*ret_waited_ms = (uint32_t)outcome_waited_ms(x);
+	return body_time_key(x);
+}
+
 static int64_t body_peak_ms(const struct exchange *x)
 {
 	return path_times_peak_ms(&x->ctx->outcomes->shared->times, body_time_key(x));

@@ -23,3 +23,6 @@ void outcome_on_client_close(struct exchange *x);
 int outcome_on_head(struct exchange *x, const struct http_head *head);
 void outcome_on_trailers(struct exchange *x, const struct http_head *trailers);
 void outcome_on_finish(struct exchange *x);
+/* Needs x->outcome. Returns the key of the URL's body time in struct path_times, and the time since
+ * the request was complete. */
+uint32_t outcome_get_times(const struct exchange *x, uint32_t *ret_waited_ms);

@@ -7,9 +7,10 @@
 
 #include "edge/exchange/guard/guard_stage.h"
 #include "edge/exchange/route/http01_response.h"
+#include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/route/request_sample.h"
 
-void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_served)
+void prediction_sample_add(const struct exchange *x, const struct http_head *head, uint32_t key)
 {
 	struct request_sample sample;
 	struct guard_request guards;
@@ -33,7 +34,16 @@ void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_serve
 						 .scratch = x->config->scratch };
 	}
 	sample_init(&sample, x->conn, x->listener);
-	sample.is_served = is_served;
+	sample.is_served = head->status < 400;
+	sample.wall_s = loop_wall_s(x->ctx->loop);
+	sample.head_ms = (uint32_t)(exchange_elapsed_us(x) / 1000);
+	if (x->first_byte_us >= 0 && x->request->body == HTTP_BODY_NONE)
+		sample.origin_ms = (uint32_t)(x->first_byte_us / 1000);
+	if (x->outcome)
+		sample.body_time_key = outcome_get_times(x, &sample.origin_ms);
+	if ((x->request->method == HTTP_METHOD_GET || x->request->method == HTTP_METHOD_HEAD) &&
+	    x->request->body == HTTP_BODY_NONE && !x->request->upgrade.len)
+		sample_set_cacheable(&sample, x->request, head);
 	sample_set_request(&sample, x->service, x->config->maps, &request,
 			   x->guards ? &guards : NULL);
 	sampler_add(&x->ctx->sampler, key, sample_bytes(&sample));

@@ -8,7 +8,7 @@
 #include "core/base/hash.h"
 #include "edge/exchange/state_machine/api.h"
 
-void prediction_sample_add(const struct exchange *x, uint32_t key, bool is_served);
+void prediction_sample_add(const struct exchange *x, const struct http_head *head, uint32_t key);
 
 /* A hash of the route, listener, method and host. Clients choose the hosts under a wildcard, so
  * those share a few keys. */
@@ -32,15 +32,14 @@ static inline uint32_t prediction_sample_key(const struct exchange *x)
 	return (uint32_t)((of_route * mix + of_host) >> 32);
 }
 
-/* A head hook of output_filters.c. */
+/* The first head hook of output_filters.c, so that it sees the headers that the cache sees. */
 static inline int prediction_sample_on_head(const struct exchange *x, const struct http_head *head)
 {
 	if (!x->ctx->sampler.store)
 		return 0;
-	bool is_served = head->status < 400 && x->service;
-	uint32_t key = is_served ? prediction_sample_key(x) : 0;
+	uint32_t key = head->status < 400 && x->service ? prediction_sample_key(x) : 0;
 
 	if (sampler_wants(&x->ctx->sampler, key))
-		prediction_sample_add(x, key, is_served);
+		prediction_sample_add(x, head, key);
 	return 0;
 }

@@ -170,6 +170,11 @@ def test_released_members_join_and_catch_up_through_a_current_gtm(site):
     site.await_revision("first")
 
 
+def test_a_plan_names_the_released_members_that_evaluate_less(site):
+    text = site.ctl(CURRENT, "rollout", "plan", site.directory("planned again"))
+    assert "older release" + (") [edge-2]" if since("0.3.0") else " [edge-2]") in text
+
+
 @each_direction
 def test_waiting_for_a_stopped_rollout_ends_with_both_versions(site, one, other):
     site.ctl(other, "rollout", "apply", site.directory("stopped"), "--stage-wait", "1h", "--canary", "edge-2")

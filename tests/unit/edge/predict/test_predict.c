@@ -236,7 +236,8 @@ static bool row_passes(const char *text, const struct edge_config *before, const
 		sample_text(before, row->request, &sampler);
 	sampler_copy(&sampler, loop_now(loop), &sample);
 	CLEANUP(json_drop)
-	json_t *report = edge_predict(before, before->certs, after, buf_span(&sample), NULL);
+	json_t *report = edge_predict(before, before->certs, after, buf_span(&sample), NULL,
+				      &(struct edge_load){ 0 });
 	sampler_fini(&sampler);
 	loop_free(loop);
 	edge_config_unref(after);
