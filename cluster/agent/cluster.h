@@ -164,7 +164,7 @@ struct load_report {
 int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 			const struct service_load *services, size_t n);
 int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports,
-			 const struct addr *rescue_addr, bool can_own_keys);
+			 const struct addr *rescue_addr, bool can_own_keys, uint32_t capacity_rps);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* Errors: also -EINVAL, above GOSSIP_RECORD_MAX_BYTES. */
 int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct span bytes);

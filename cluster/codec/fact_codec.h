@@ -3,7 +3,7 @@
  * fact_codec: encodes and decodes the contents of a member's facts. The gossip core stores and
  * forwards facts as opaque bytes; only publishers and the view builder decode them. The keys:
  *
- *     node       constant while the member runs: location, addresses, capacity, version
+ *     node       its configuration: location, addresses, ports, capacity, version
  *     services   the health of its services, in pages
  *     load       request rates (total and busiest services), open connections, failed requests
  *     drain      whether it wants no new clients

@@ -117,13 +117,8 @@ static bool key_needs_restart(const struct reload *reload, const char *key)
 {
 	static const char *const fixed[] = { "node", "cluster",      "admin", "process",
 					     "log",  "state_folder", NULL };
-	static const char *const exceptions[] = { "node.capacity.connections",
-						  "node.capacity.cpu",
-						  "node.capacity.metric",
-						  "node.zone",
-						  "process.watch",
-						  "log.level",
-						  NULL };
+	static const char *const exceptions[] = { "node.capacity", "node.zone", "process.watch",
+						  "log.level", NULL };
 
 	return is_under_any(key, reload->program->restart_keys) ||
 	       (is_under_any(key, fixed) && !is_under_any(key, exceptions));

@@ -14,7 +14,7 @@
 
 enum { MAX_HOLDERS_ASKED = 32, STATUS_NO_HOLDER = 410, GIVE_UP_MS = 30000 };
 /* The GTM or a holder may be restarting. A daemon that starts without a secret lacks the settings
- * that need a restart, such as its capacity. */
+ * that need a restart, such as its disk cache. */
 enum { AWAIT_HOLDER_MS = 10000, AWAIT_STEP_S = 1 };
 
 struct secret_download {

@@ -192,9 +192,10 @@ void edge_report_services(struct edge_control *control)
 		edge_conf_rescue_addr(control->initial->edge->n_listeners ? control->initial->edge
 									  : control->config->edge);
 	int r = cluster_report_services(control->daemon.cluster, reports, n);
-	if (r == 0) /* a reload may have changed the listeners */
+	if (r == 0) /* a reload may have changed the listeners or the capacity */
 		r = cluster_report_ports(control->daemon.cluster, &ports, &rescue_addr,
-					 owner_publish_is_wanted(control));
+					 owner_publish_is_wanted(control),
+					 control->config->edge->node.capacity.requests_per_second);
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }
