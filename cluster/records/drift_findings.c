@@ -75,7 +75,7 @@ static const struct drift_wording {
 	[ASPECT_BEHIND]      = { DRIFT_REVISION, "behind",        "",          "an outdated revision runs on ", ", and the current one on " },
 	[ASPECT_CATCHING_UP] = { DRIFT_REVISION, "catching_up",   "",          "the current revision is still being fetched by ", "" },
 	[ASPECT_CANNOT_LOAD] = { DRIFT_REVISION, "cannot_load",   "",          "the current revision cannot be loaded on ", "" },
-	[ASPECT_RESTART]     = { DRIFT_REVISION, "needs_restart", "",          "the running revision needs a restart or a binary upgrade on ", "" },
+	[ASPECT_RESTART]     = { DRIFT_REVISION, "needs_restart", "",          "the running revision needs a restart or a binary upgrade on ", ": run meridianctl restart" },
 };
 /* clang-format on */
 

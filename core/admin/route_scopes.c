@@ -52,6 +52,7 @@ static const struct route_scopes {
 	{ "/purge", ADMIN_POST, SCOPE_PURGE },
 	{ "/records", ADMIN_GET, READERS | SCOPE_RECORDS },
 	{ "/records", ADMIN_POST | ADMIN_DELETE, SCOPE_RECORDS },
+	{ "/restart", ADMIN_GET | ADMIN_POST, SCOPE_ROLLOUT },
 	{ "/rollout", ADMIN_GET, READERS },
 	{ "/rollout", ADMIN_POST, SCOPE_ROLLOUT },
 	{ "/rollout/abort", ADMIN_POST, SCOPE_ROLLOUT },

@@ -575,7 +575,7 @@ void reload_request(struct reload *reload)
 	const struct reload_attempt *attempt;
 
 	STAILQ_FOREACH (attempt, &reload->waiting, link)
-		if (!attempt->deferred &&
+		if (!attempt->deferred && !attempt->is_dry_run &&
 		    !attempt->is_revision) /* it will read the current file anyway */
 			return;
 	if (reload->phase != RELOAD_STOPPED && !reload_enqueue(reload, ""))
@@ -591,7 +591,7 @@ int reload_revision(struct reload *reload, const char *files_dir, enum reload_re
 	struct reload_attempt *attempt = reload_enqueue(reload, "");
 	if (!attempt)
 		return err_new(-ENOMEM);
-	attempt->is_revision = true;
+	attempt->is_revision = mode != RELOAD_CHECK_FILE;
 	attempt->is_dry_run = mode != RELOAD_APPLY && mode != RELOAD_APPLY_NEW;
 	attempt->must_load = mode == RELOAD_APPLY;
 	attempt->is_new_revision = mode == RELOAD_CHECK_NEW;

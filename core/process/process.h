@@ -20,9 +20,10 @@ enum { PID_TEXT_BYTES = 32 };
 enum process_exit {
 	PROCESS_EXIT_OK = 0,
 	PROCESS_EXIT_FAILED = 1,
-	PROCESS_EXIT_USAGE = 64,  /* EX_USAGE */
-	PROCESS_EXIT_BUSY = 75,   /* EX_TEMPFAIL: a port is in use */
-	PROCESS_EXIT_CONFIG = 78, /* EX_CONFIG */
+	PROCESS_EXIT_USAGE = 64,   /* EX_USAGE */
+	PROCESS_EXIT_BUSY = 75,    /* EX_TEMPFAIL: a port is in use */
+	PROCESS_EXIT_CONFIG = 78,  /* EX_CONFIG */
+	PROCESS_EXIT_RESTART = 79, /* the supervisor must start a new process */
 };
 
 struct process_handlers {

@@ -230,6 +230,8 @@ bool check_report_show(struct rollout_client *client, const struct bundle *bundl
 	check_report_print_findings(&ctl->err, "", json_object_get(client->result, "messages"));
 	check_report_print_findings(&ctl->err, "takes effect only after a restart: ",
 				    json_object_get(client->result, "restart_needed"));
+	if (json_array_size(json_object_get(client->result, "restart_needed")))
+		command_warn(ctl, "after the rollout, run meridianctl restart");
 	warn_if_role_unchecked(ctl, checks, bundle, "edge", "edge.yaml");
 	warn_if_role_unchecked(ctl, checks, bundle, "gtm", "gtm.yaml");
 	(void)command_flush(ctl);

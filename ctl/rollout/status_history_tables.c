@@ -96,7 +96,8 @@ static const char *member_rollout_note(const json_t *member, const json_t *state
 		return "being tested";
 	if (running != revision_id_at(json_object_get(state, "head"), "id"))
 		return "not on the current revision";
-	return flag_at(member, "restart_needed") ? "needs a restart" : "up to date";
+	return flag_at(member, "restart_needed") ? "needs a restart: run meridianctl restart"
+						 : "up to date";
 }
 
 static int compare_rollout_members(const void *a, const void *b)

@@ -86,6 +86,8 @@ static void on_stop_signal(void *arg, bool at_once)
 {
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
 
+	if (daemon->exit == PROCESS_EXIT_RESTART) /* a stop overrides a restart */
+		daemon->exit = PROCESS_EXIT_OK;
 	if (at_once || daemon->phase == DAEMON_STARTING) {
 		daemon_end(daemon);
 		return;
@@ -101,6 +103,12 @@ static void on_stop_signal(void *arg, bool at_once)
 	fault_injector_close(daemon->faults);
 	if (daemon->phase != DAEMON_NOTICE)
 		drain_workers(daemon);
+}
+
+void daemon_restart(struct daemon *daemon)
+{
+	on_stop_signal(daemon, false);
+	daemon->exit = PROCESS_EXIT_RESTART;
 }
 
 /* The drain shuts down sockets that a successor would share. So it waits for one that is starting,

@@ -105,6 +105,7 @@ struct daemon_ops {
 	void (*reopen_logs)(void *arg);      /* optional; SIGUSR1 */
 	void (*upgrade_begins)(void *arg);   /* optional; before the new process gets a socket */
 	void (*upgrade_complete)(void *arg); /* just before the admin port closes */
+	void (*drain_to_restart)(void *arg, bool is_set); /* optional; only in phase SERVING */
 
 	/* Optional, but both or neither. phase_ms() gives the time limit of STARTING, NOTICE or
 	 * DRAINING, and timed_out() logs that STARTING or DRAINING has reached it. Without them, a
@@ -130,6 +131,8 @@ enum process_exit daemon_main(const struct daemon_ops *ops, const struct program
 
 /* Ends phase STARTING before its time limit. A failure stops the daemon. */
 void daemon_serve(struct daemon *daemon);
+/* Shuts down as after SIGTERM, but with PROCESS_EXIT_RESTART. */
+void daemon_restart(struct daemon *daemon);
 /* Adds what all members share to `start`, and joins. Does nothing if no cluster is configured.
  * Errors: those of cluster_start() and of joined(). */
 int daemon_join_cluster(struct daemon *daemon, struct cluster_start start);

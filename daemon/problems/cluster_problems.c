@@ -210,5 +210,6 @@ void cluster_problems_add_reload(struct problem_list *list, bool has_failed, boo
 	if (needs_restart)
 		problem_add(list, PROBLEM_INFO, "restart_needed",
 			    "{member} needs a restart or a binary upgrade to apply a changed key: "
-			    "see meridianctl events{at}");
+			    "see meridianctl events{at}, and run meridianctl restart, or systemctl "
+			    "reload on its host");
 }

@@ -312,6 +312,11 @@ static void edge_phase_changed(void *arg, enum daemon_phase from)
 		edge_set_drain(control, DRAIN_TO_STOP, true);
 }
 
+static void edge_drain_to_restart(void *arg, bool is_set)
+{
+	edge_set_drain(OBJ_CAST(struct edge_control, arg, CONTROL_KIND), DRAIN_TO_STOP, is_set);
+}
+
 static int64_t edge_phase_ms(void *arg)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
@@ -447,6 +452,7 @@ const struct daemon_ops edge_daemon_ops = {
 	.reopen_logs = edge_logs_reopen,
 	.upgrade_begins = edge_upgrade_begins,
 	.upgrade_complete = edge_upgrade_complete,
+	.drain_to_restart = edge_drain_to_restart,
 	.phase_ms = edge_phase_ms,
 	.timed_out = edge_timed_out,
 	.stop = edge_stop,

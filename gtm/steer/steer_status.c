@@ -58,6 +58,20 @@ json_t *steer_status_endpoints_json(const struct steer_table *table, size_t name
 	return list;
 }
 
+/* Whether all of the region's clients would move to another region, and return automatically. */
+static bool site_can_fail_over(const struct steer_table *table, size_t name, uint8_t region)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	const struct site_status *statuses = table->rows[name].statuses;
+	region_set up = 0;
+
+	EACH_REGION (i, steer_name_regions(conf))
+		up |= i != region && statuses[i].is_up ? region_bit(i) : 0;
+	return up && statuses[region].role != SITE_ACTIVE &&
+	       !((steer_name_fences_down(conf, up) | steer_name_rules_down(conf, up)) &
+		 region_bit(region));
+}
+
 static json_t *site_to_json(const struct steer_table *table, size_t name, uint8_t region)
 {
 	const struct steer_row *row = &table->rows[name];
@@ -73,6 +87,8 @@ static json_t *site_to_json(const struct steer_table *table, size_t name, uint8_
 			  "admits_guests_pct", status->admits.spill_permille / 10, "why_fewer",
 			  site_why_limited(status, why_limited));
 
+	json_object_set_new(site, "can_fail_over",
+			    json_boolean(site_can_fail_over(table, name, region)));
 	if (steer_name_endpoints(&table->conf->names[name], region))
 		json_object_set_new(site, "endpoints",
 				    steer_status_endpoints_json(table, name, region));
@@ -96,11 +112,12 @@ json_t *steer_status_json(const struct steer_table *table)
 
 		for (size_t i = 0; i < name->n_regions; i++)
 			json_array_append_new(regions, site_to_json(table, n, name->regions[i]));
-		json_array_append_new(
-			names, json_pack("{s:s, s:s, s:b, s:b, s:b, s:o}", "name", name->name,
-					 "service", name->service, "known", row->known != 0,
-					 "fail_open", row->fail_open, "fail_static",
-					 table->decision->is_cut_off, "regions", regions));
+		json_array_append_new(names,
+				      json_pack("{s:s, s:s, s:b, s:b, s:b, s:I, s:o}", "name",
+						name->name, "service", name->service, "known",
+						row->known != 0, "fail_open", row->fail_open,
+						"fail_static", table->decision->is_cut_off, "ttl_s",
+						(json_int_t)name->ttl_s, "regions", regions));
 	}
 	return names;
 }

@@ -269,6 +269,17 @@ def test_an_upgrade_that_cannot_start_leaves_the_old_one_serving(hosts):
     assert host.unit("meridian-gtm", "MainPID") != old
 
 
+def test_systemd_starts_a_new_process_for_a_restart_from_the_workstation(hosts):
+    """Both main processes come from a binary upgrade."""
+    def n_restarts() -> list[int]:
+        return [int(hosts[HOST_OF[program]].unit(f"meridian-{program}", "NRestarts")) for program in ("edge", "gtm")]
+
+    before = n_restarts()
+    hosts["desk"].run("meridianctl restart eu-west-1 gtm-1 --drain-time 1s --admin cluster://192.0.2.53 "
+                      "--operator-key authority/operator.key")
+    assert n_restarts() == [n + 1 for n in before]
+
+
 @both
 def test_with_sockets_of_systemd_who_comes_meanwhile_is_served(hosts, program):
     """docs/guides/operations/install.md has switched them on."""

@@ -128,12 +128,11 @@ def test_who_stops_shuts_no_socket_that_a_successor_has_and_hands_over_none_that
     assert edge.program.wait(60) == 0
 
 
-def test_a_capacity_that_the_cluster_hears_only_at_the_start_is_said_to_wait(edge):
+def test_a_changed_capacity_needs_no_restart(edge):
     config = edge.program.config
     config["node"]["capacity"] = {"requests_per_second": 7, "connections": 7, "cpu": 7}
     edge.program.write_config()
-    said = run_tool("meridianctl", "config", "apply", "--admin", f"unix:{config['admin']['socket']}")
-    assert "binary upgrade: node.capacity.requests_per_second\n" in said
+    assert "restart" not in run_tool("meridianctl", "config", "apply", "--admin", f"unix:{config['admin']['socket']}")
 
 
 def test_an_address_that_is_not_there_yet_is_no_wrong_configuration(tmp_path):
