@@ -76,6 +76,24 @@ struct recorder *recorder_first(void);         /* of this process */
 
 /* ---- the worker ---- */
 
+/* Most values are short enough for two overlapping moves, which cost less than a call. */
+static inline uint8_t *recorder_copy(uint8_t *at, struct span bytes)
+{
+	if (bytes.len - 8 <= 8) {
+		memcpy(at, bytes.at, 8);
+		memcpy(at + bytes.len - 8, bytes.at + bytes.len - 8, 8);
+	} else if (bytes.len - 16 <= 16) {
+		memcpy(at, bytes.at, 16);
+		memcpy(at + bytes.len - 16, bytes.at + bytes.len - 16, 16);
+	} else if (bytes.len - 4 <= 4) {
+		memcpy(at, bytes.at, 4);
+		memcpy(at + bytes.len - 4, bytes.at + bytes.len - 4, 4);
+	} else {
+		memcpy(at, bytes.at, bytes.len);
+	}
+	return at + bytes.len;
+}
+
 /* Appends a field unless it is empty, and returns its end. It keeps at most 255 bytes. */
 static inline uint8_t *recorder_put(uint8_t *at, enum request_field field, struct span value)
 {
@@ -85,7 +103,7 @@ static inline uint8_t *recorder_put(uint8_t *at, enum request_field field, struc
 		return at;
 	at[0] = (uint8_t)field;
 	at[1] = (uint8_t)len;
-	return mempcpy(at + 2, value.at, len);
+	return recorder_copy(at + 2, span_first(value, len));
 }
 
 static inline void recorder_commit(struct record_ring *ring, uint8_t *end)

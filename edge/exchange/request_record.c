@@ -69,7 +69,7 @@ request_record_any(const struct exchange *x, const struct http_head *response, i
 	record->flags = (x->from_edge ? REQUEST_FROM_EDGE : 0) |
 			(x->peer_serve ? REQUEST_IS_FILL : 0) | (is_to_edge ? REQUEST_TO_EDGE : 0);
 	record->n_tries = (uint8_t)MIN(info.n_tries, (uint32_t)UINT8_MAX);
-	at = x->route ? mempcpy(at, x->route->recorded.at, x->route->recorded.len)
+	at = x->route ? recorder_copy(at, x->route->recorded)
 		      : recorder_put(at, RECORDED_SERVICE, span_str(info.service));
 	at = recorder_put(at, RECORDED_METHOD, x->request->method_text);
 	at = recorder_put(at, RECORDED_REASON, span_str(reason_name(x->reason)));
@@ -111,5 +111,5 @@ void request_record_add(const struct exchange *x, const struct http_head *respon
 	record->flags = REQUEST_IS_PLAIN_HIT;
 	record->n_tries = 0;
 	uint8_t *at = request_record_begin(x, x->client.addr, duration_us, record);
-	recorder_commit(ring, mempcpy(at, x->route->recorded.at, x->route->recorded.len));
+	recorder_commit(ring, recorder_copy(at, x->route->recorded));
 }

@@ -334,6 +334,7 @@ int service_map_new(const struct service_conf *confs, size_t n_confs,
 	int r = map->services ? host_table_new(&map->hosts) : err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < n_confs; i++) {
 		map->services[i].conf = &confs[i];
+		map->services[i].index = i;
 		map->n_services = i + 1;
 		r = service_init(map, &map->services[i], pools);
 	}

@@ -62,6 +62,7 @@ struct service_conf {
 
 struct service {
 	const struct service_conf *conf;                     /* borrowed */
+	size_t index;                                        /* in the configuration */
 	struct span hsts;                                    /* the header's value; empty: none */
 	struct header_rules *request_rules, *response_rules; /* owned; NULL: none */
 	struct var_template *key_vars;                       /* owned; as in struct route */

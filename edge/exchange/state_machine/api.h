@@ -79,7 +79,7 @@ struct exchange {
 
 static inline size_t exchange_service_at(const struct exchange *x)
 {
-	return (size_t)(x->service->conf - x->config->service_confs);
+	return x->service->index;
 }
 /* The metrics that count its response and duration. */
 static inline struct metric_block *exchange_service_metrics(const struct exchange *x)

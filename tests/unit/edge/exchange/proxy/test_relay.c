@@ -213,7 +213,6 @@ static void page_takes_the_place_of_an_origins_error_and_keeps_what_it_demands(v
 	begin_and_reach_origin(&stage);
 	assert_int_equal(error_pages_new(&conf, 1, &pages[0], &item, text), 0);
 	stage.world.error_pages = pages;
-	stage.world.service_confs = &stage.service;
 	struct requester_setup *setup = &stage.origin.setup;
 	struct http_head head;
 	assert_int_equal(http_head_init(&head, setup->arena), 0);
