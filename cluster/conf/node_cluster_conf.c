@@ -42,7 +42,7 @@ static const struct conf_section metric_section = {
 
 static const struct conf_key capacity_keys[] = {
 	CONF_COUNT(struct node_capacity, requests_per_second, 0, 100000000, "0",
-		   "The requests per second at which the edge's utilization is 100%, and its weight within its region. 0 means no limit and a weight of 1."),
+		   "The requests per second at which the edge's utilization is 100%, and its weight within its region. 0 means no limit, and the lowest weight that another edge of the region has."),
 	CONF_COUNT(struct node_capacity, connections, 0, 100000000, "0",
 		   "The number of open client connections at which the edge's utilization is 100%. 0 means no limit."),
 	{ .name = "cpu", .type = CONF_TYPE_COUNT, .offset = offsetof(struct node_capacity, cpu_pct), .suffix = "%",

@@ -17,6 +17,7 @@ struct region_load {
 	struct view_member *first;     /* it gets the statistics, which cannot be divided */
 	const struct view_member *self;
 	size_t n_edges;
+	uint32_t least_rps; /* the lowest capacity that an edge has set; 0: none has */
 	struct load_pool edges;
 	struct load_pool services[FACT_LOAD_SERVICES]; /* indexed like `total` */
 	UT_hash_handle hh;
@@ -27,6 +28,7 @@ struct edge_class {
 	struct region_load *region;
 	const struct view_member *sample;
 	struct view_service *services; /* with the load of the whole class */
+	size_t n_without_capacity;
 	struct load_pool edges;
 	UT_hash_handle hh;
 };
@@ -47,9 +49,10 @@ struct load_division {
 	} recent[256];
 };
 
-static uint64_t load_weight(const struct view_member *edge)
+/* The weight in DNS answers. */
+static uint64_t load_weight(const struct region_load *region, uint32_t capacity_rps)
 {
-	return MAX(edge->capacity_rps, 1U);
+	return capacity_rps ?: MAX(region->least_rps, 1U);
 }
 
 /* Rounds up, so that the last share ends at LOAD_SHARE_ALL and an even split is exact. */
@@ -133,12 +136,15 @@ static bool classify_edges(struct load_division *division)
 			return false;
 		division->class_of[i] = class;
 		class->region->n_edges++;
+		if (edge->capacity_rps)
+			class->region->least_rps =
+				MIN(class->region->least_rps ?: UINT32_MAX, edge->capacity_rps);
 		if (edge == division->self) {
 			class->region->self = edge;
 			continue;
 		}
-		class->edges.capacity += load_weight(edge);
-		class->region->edges.capacity += load_weight(edge);
+		class->edges.capacity += edge->capacity_rps;
+		class->n_without_capacity += !edge->capacity_rps;
 	}
 	return true;
 }
@@ -150,10 +156,12 @@ static uint32_t share_of_rest(struct load_share share, uint32_t total, uint32_t 
 	return load_share_of(share, total - MIN(total, own));
 }
 
-static void add_class_capacity(const struct edge_class *class)
+static void add_class_capacity(struct edge_class *class)
 {
 	struct region_load *region = class->region;
 
+	class->edges.capacity += class->n_without_capacity * load_weight(region, 0);
+	region->edges.capacity += class->edges.capacity;
 	for (size_t i = 0; i < class->sample->n_services; i++) {
 		size_t at = load_fact_find_key(region->total, class->sample->services[i].key);
 
@@ -197,7 +205,8 @@ static void assign_edge_load(struct view *view, struct edge_class *class, struct
 	}
 	if (edge == self)
 		return;
-	const struct load_share share = take_load_share(&region->edges, load_weight(edge));
+	const struct load_share share =
+		take_load_share(&region->edges, load_weight(region, edge->capacity_rps));
 	edge->load_rps =
 		share_of_rest(share, total->requests_per_second, self ? self->load_rps : 0);
 	edge->open_connections =
@@ -205,7 +214,8 @@ static void assign_edge_load(struct view *view, struct edge_class *class, struct
 	edge->busy_permille = total->busy_permille;
 	edge->load_is_share = true;
 	edge->services = class->services;
-	edge->services_share = take_load_share(&class->edges, load_weight(edge));
+	edge->services_share =
+		take_load_share(&class->edges, load_weight(region, edge->capacity_rps));
 }
 
 static bool assign_all_loads(struct load_division *division)

@@ -189,8 +189,8 @@ static void add_plan_members(const struct dry_run *run)
 			plan_append(run, "gtms", json_string(member->name));
 			n_gtms_left += !is_hit;
 		} else if (!member->draining) {
-			all_weight += signals_weight(member);
-			hit_weight += is_hit ? signals_weight(member) : 0;
+			all_weight += signals_weight(member, 0);
+			hit_weight += is_hit ? signals_weight(member, 0) : 0;
 		}
 	}
 	json_object_set_new(run->root, "gtms_left", json_integer(n_gtms_left));

@@ -66,25 +66,27 @@ struct capacities {
 	double other_load_rps, other_weight;
 };
 
-static void add_capacity(struct capacities *sum, const struct view_member *edge, struct usage its)
+static void add_capacity(struct capacities *sum, uint32_t weight, struct usage its)
 {
 	if (its.capacity_rps < NO_LIMIT_RPS) {
 		sum->limited_rps += its.capacity_rps;
-		sum->limited_weight += signals_weight(edge);
+		sum->limited_weight += weight;
 	} else {
 		sum->other_load_rps += its.load_rps;
-		sum->other_weight += signals_weight(edge);
+		sum->other_weight += weight;
 	}
 }
 
 /* Clients are distributed by weight, so an edge without a limit cannot relieve those that have one.
- * It gets their capacity for its weight, but never counts as busy. */
-static double total_capacity_rps(const struct capacities *sum)
+ * It gets their capacity for its weight. Unless one of them has set a capacity, it never counts as
+ * busy. */
+static double total_capacity_rps(const struct capacities *sum, const struct edge_set *edge_set)
 {
 	if (sum->limited_weight <= 0)
 		return sum->other_weight > 0 ? NO_LIMIT_RPS : 0;
-	return sum->limited_rps + fmax(sum->limited_rps * sum->other_weight / sum->limited_weight,
-				       sum->other_load_rps * 1000 / MIN_BUSY_PERMILLE);
+	return sum->limited_rps +
+	       fmax(sum->limited_rps * sum->other_weight / sum->limited_weight,
+		    edge_set->least_rps ? 0 : sum->other_load_rps * 1000 / MIN_BUSY_PERMILLE);
 }
 
 static size_t count_static(const struct steer_region_conf *region, const struct unreachable *failed,
@@ -157,22 +159,23 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 		if (!takes_clients(edge))
 			continue;
 		health.n_live++;
-		live += signals_weight(edge);
+		uint32_t weight = signals_weight(edge, edge_set->least_rps);
+		live += weight;
 		if (!signals_serves(edge, service))
 			continue;
-		healthy += signals_weight(edge);
+		healthy += weight;
 		if (!edge_is_reachable(edge, region, failed, service_name))
 			continue;
 		health.n_works++;
-		working += signals_weight(edge);
-		add_capacity(&sum, edge,
+		working += weight;
+		add_capacity(&sum, weight,
 			     (struct usage){ view_service_load(edge, service),
 					     edge_service_capacity_rps(edge, service) });
 	}
 	health.share_pct = (uint8_t)(live ? working * 100 / live : 0);
 	health.unreachable_pct = (uint8_t)(live ? healthy * 100 / live - health.share_pct : 0);
 	health.all_static_fail = region->n_static_addresses && !health.n_static;
-	health.usage.capacity_rps = total_capacity_rps(&sum);
+	health.usage.capacity_rps = total_capacity_rps(&sum, edge_set);
 	return health;
 }
 
@@ -189,8 +192,8 @@ struct usage signals_usage(const struct edge_set *edge_set, const struct steer_r
 		if (member_is_live(edge->state))
 			load_rps += edge->load_rps + idle_load_rps(edge);
 		if (takes_clients(edge) && edge_is_reachable(edge, region, failed, NULL))
-			add_capacity(&sum, edge,
+			add_capacity(&sum, signals_weight(edge, edge_set->least_rps),
 				     (struct usage){ edge->load_rps, edge_capacity_rps(edge) });
 	}
-	return (struct usage){ load_rps, total_capacity_rps(&sum) };
+	return (struct usage){ load_rps, total_capacity_rps(&sum, edge_set) };
 }

@@ -38,9 +38,11 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 struct usage signals_usage(const struct edge_set *edge_set, const struct steer_region_conf *region,
 			   const struct unreachable *failed);
 
-static inline uint32_t signals_weight(const struct view_member *edge)
+/* An edge without a capacity counts as its region's smallest, so that the canary of a rollout that
+ * adds a capacity does not get all of the region's clients. `least_rps` is of struct edge_set. */
+static inline uint32_t signals_weight(const struct view_member *edge, uint32_t least_rps)
 {
-	return edge->capacity_rps ? edge->capacity_rps : 1;
+	return edge->capacity_rps ?: least_rps ?: 1;
 }
 /* True if the edge is live and not draining, and the service works there. */
 bool signals_serves(const struct view_member *edge, const struct view_service *service);

@@ -83,7 +83,7 @@ static struct edge_set *edge_set_new(struct view *view, size_t max_edges)
 		return NULL;
 	snapshot_init(&edge_set->snapshot, free_edge_set);
 	edge_set->view = view ? view_ref(view) : NULL;
-	edge_set->n = edge_set->n_excluded = 0;
+	edge_set->n = edge_set->n_excluded = edge_set->least_rps = 0;
 	return edge_set;
 }
 
@@ -96,6 +96,7 @@ static int drop_removed_edges(struct region_contact *region, const struct view *
 
 	if (!kept)
 		return err_new(-ENOMEM);
+	kept->least_rps = all->least_rps;
 	for (size_t i = 0; i < all->n + all->n_excluded; i++) {
 		if (member_ids_contain(view->evicted, &all->edges[i]->id) ||
 		    (region->is_held && view_has_forgotten(view, &all->edges[i]->id)))
@@ -126,6 +127,8 @@ static void edge_set_add(struct edge_set *edge_set, const struct view_member *ed
 	}
 	edge_set->edges[end] = edge_set->edges[edge_set->n];
 	edge_set->edges[edge_set->n++] = edge;
+	if (edge->capacity_rps && member_is_live(edge->state))
+		edge_set->least_rps = MIN(edge_set->least_rps ?: UINT32_MAX, edge->capacity_rps);
 }
 
 void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)

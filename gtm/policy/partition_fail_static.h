@@ -12,9 +12,10 @@
 /* The edges of one region in one view. Immutable; any thread. */
 struct edge_set {
 	struct snapshot snapshot;
-	struct view *view; /* a reference; NULL: there is none yet */
-	size_t n;          /* edges that count as capacity */
-	size_t n_excluded; /* these follow in `edges`: DNS cannot answer with any of them */
+	struct view *view;  /* a reference; NULL: there is none yet */
+	size_t n;           /* edges that count as capacity */
+	size_t n_excluded;  /* these follow in `edges`: DNS cannot answer with any of them */
+	uint32_t least_rps; /* the lowest capacity that a live edge has set; 0: none has */
 	const struct view_member *edges[];
 };
 struct edge_set *edge_set_ref(struct edge_set *edge_set); /* both accept NULL */

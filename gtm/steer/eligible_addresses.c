@@ -103,12 +103,12 @@ static bool static_has_http3(const struct edge_set *edge_set,
 }
 
 static int add_site_member(struct steer_site *site, const struct steer_region_conf *region,
-			   const struct view_member *member, unsigned permille,
+			   const struct view_member *member, double weight,
 			   const struct fill_options *opts)
 {
 	struct steer_edge edge = {
 		.name = member->name,
-		.weight = signals_weight(member) * (permille / (double)ALL_PERMILLE),
+		.weight = weight,
 		.id_hash = hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0),
 	};
 	const struct public_port *http3 = edge_http3_port(member, opts->https_port);
@@ -368,8 +368,9 @@ static int fill_site_edges(struct steer_table *table, size_t name, uint8_t regio
 
 		if (!permille || edge_grade_of(edge_set->edges[i], conf->service, tier) < least)
 			continue;
+		double weight = signals_weight(edge_set->edges[i], edge_set->least_rps);
 		int r = add_site_member(site, &table->conf->regions[region], edge_set->edges[i],
-					permille, opts);
+					weight * (permille / (double)ALL_PERMILLE), opts);
 		if (r < 0)
 			return err_pass(r);
 	}

@@ -121,7 +121,7 @@ static void one_edge_without_a_limit_does_not_lift_that_of_its_region(void **sta
 	BRIDGE b = bridge_new("", "");
 
 	b->has_second = b->edges[SECOND].says_no_capacity = true;
-	b->edges[DUBLIN].load_rps[WEB] = 1640;
+	b->edges[DUBLIN].load_rps[WEB] = b->edges[SECOND].load_rps[WEB] = 1640; /* equal weights */
 	bridge_pass(b, 10);
 	assert_in_range(bridge_share_pct(b, WEB, DUBLIN), 48, 55);
 }

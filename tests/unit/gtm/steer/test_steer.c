@@ -189,6 +189,21 @@ static void edges_share_a_region_by_their_capacity(void **state)
 	world_free(w);
 }
 
+static void the_first_edge_with_a_capacity_keeps_its_share(void **state)
+{
+	(void)state;
+	struct world *w = world_new();
+	world_edges(w, "eu-west", 4, HEALTH_UP);
+	for (size_t i = 0; i < 4; i++)
+		w->view->members[i].capacity_rps = i ? 0 : 20000;
+	world_build(w);
+	unsigned n_first = 0;
+	for (unsigned i = 0; i < 512; i++)
+		n_first += world_edge_for(w, i) == &w->view->members[0];
+	assert_in_range(n_first, 512 / 8, 512 * 3 / 8);
+	world_free(w);
+}
+
 static void an_edge_that_leaves_moves_its_own_clients_alone(void **state)
 {
 	(void)state;
@@ -272,6 +287,7 @@ int main(void)
 		cmocka_unit_test(before_anything_is_known_there_is_the_fallback_or_nothing),
 		cmocka_unit_test(a_family_that_nobody_has_is_nodata),
 		cmocka_unit_test(edges_share_a_region_by_their_capacity),
+		cmocka_unit_test(the_first_edge_with_a_capacity_keeps_its_share),
 		cmocka_unit_test(an_edge_that_leaves_moves_its_own_clients_alone),
 		cmocka_unit_test(several_answers_are_distinct_edges),
 		cmocka_unit_test(two_gtms_with_one_view_choose_alike),
