@@ -157,16 +157,30 @@ static bool restart_cluster_is_idle(struct restart_run *run)
 /* Of two commands that each hold a GTM, at least one sees the other's lease. */
 static bool restart_has_other_gtm(struct restart_run *run, const json_t *member)
 {
+	CLEANUP(json_drop) json_t *served = json_object();
+	const json_t *zones = NULL;
+
 	JSON_EACH (gtm, run->gtms) {
-		if (has_text(member, "name", string_at(gtm, "node")) ||
-		    flag_at(gtm, "catching_up") || !json_array_size(json_object_get(gtm, "zones")))
+		if (has_text(member, "name", string_at(gtm, "node"))) {
+			zones = json_object_get(gtm, "zones");
 			continue;
+		}
 		CLEANUP(json_drop)
 		json_t *state = restart_request(run, string_at(gtm, "node"), "/restart");
-		if (state ? has_text(state, "state", "idle") : run->is_unsupported)
-			return true;
+		if (flag_at(gtm, "catching_up") ||
+		    !(state ? has_text(state, "state", "idle") : run->is_unsupported))
+			continue;
+		JSON_EACH (zone, json_object_get(gtm, "zones")) {
+			if (number_at(zone, "names")) /* a secondary may still lack the zone */
+				json_object_set_new(served, string_at(zone, "name"), json_true());
+		}
 	}
-	return restart_fail(run, "it is the last GTM that answers queries");
+	JSON_EACH (zone, zones) {
+		if (number_at(zone, "names") && !json_object_get(served, string_at(zone, "name")))
+			return restart_fail(run, "it is the last GTM that answers queries for %s",
+					    string_at(zone, "name"));
+	}
+	return json_object_size(served) || restart_fail(run, "it is the last GTM");
 }
 
 static bool restart_is_redundant(struct restart_run *run, const json_t *member)

@@ -214,6 +214,21 @@ def test_the_last_edge_and_the_last_gtm_need_force(site):
     ask(site, "gtm-2", "POST", "/restart", step="cancel", id=1)
 
 
+def test_the_only_gtm_of_a_zone_needs_force(site):
+    gtm, zone = site.gtms["gtm-2"], site.folder / "own.zone"
+    zone.write_text("$TTL 60\n@ SOA ns.example.net. admin 1 60 60 60 60\n@ NS ns.example.net.\n")
+    gtm.config["dns"]["zones"] = [{"name": "own.test", "file": str(zone)}]
+    gtm.write_config()
+    try:
+        site.ctl("gtm-2", "config", "apply")
+        assert "last GTM that answers queries for own.test" in site.results("gtm-2", "--dry-run", status=1)["gtm-2"]
+        assert site.results("gtm-1", "--dry-run") == {"gtm-1": "planned"}
+    finally:
+        del gtm.config["dns"]["zones"]
+        gtm.write_config()
+        site.ctl("gtm-2", "config", "apply")
+
+
 @pytest.mark.parametrize("change", [{"overrides": [{"clients": [CLIENTS["us-east"]], "regions": ["us-east"], "strict": True}]},
                                     {"failback": "manual", "policy": "failover", "regions": ["us-east", "eu-west"], "overrides": []}],
                          ids=["geofence", "active-passive"])
