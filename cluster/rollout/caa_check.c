@@ -124,8 +124,7 @@ void caa_check(json_t *edge, json_t *gtm)
 			prediction_append(
 				flag_at(host, "new") ? edge : gtm, EFFECT_WARNING,
 				"the CAA records of %s exclude the CA %s%s, so it would not issue "
-				"or "
-				"renew the certificate for %s with %s",
+				"or renew the certificate for %s with %s",
 				owner, string_at(acme, "ca"),
 				json_array_size(json_object_get(acme, "identities"))
 					? ""

@@ -165,19 +165,25 @@ static void add_sample_names(struct request_sample *sample, const struct http_he
 		add_sample_pairs(sample, MATCH_COOKIE, http_cookie_pairs(head));
 }
 
+static bool has_any_word(const char *text, const char *const *words)
+{
+	while (*words && !strcasestr(text, *words))
+		words++;
+	return *words;
+}
+
 bool sample_name_is_credential(struct span name)
 {
-	static const char *const parts[] = { "sess",  "sid",    "auth", "token",   "jwt",
-					     "login", "logged", "user", "api-key", "apikey" };
+	static const char *const words[] = { "sess",   "sid",  "auth",    "token",  "jwt", "login",
+					     "logged", "user", "api-key", "apikey", NULL };
+	/* Many users have the same value, as of "user_lang" or "sidebar", or it names no user. */
+	static const char *const except[] = { "srf",    "agent",   "sec-fetch", "side",     "lang",
+					      "locale", "country", "region",    "currency", "theme",
+					      "pref",   "consent", NULL };
 	char text[64];
 
 	snprintf(text, sizeof(text), "%.*s", SPAN_FMT(name));
-	for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
-		if (strcasestr(text, parts[i]))
-			return !strcasestr(text, "srf") && strncasecmp(text, "sec-", 4) != 0 &&
-			       !strcasestr(text, "user-agent");
-	}
-	return false;
+	return has_any_word(text, words) && !has_any_word(text, except);
 }
 
 /* Leaves out a string that does not fit. */
@@ -207,6 +213,9 @@ void sample_set_cacheable(struct request_sample *sample, const struct http_head 
 		struct http_pairs cookies = http_cookie_pairs(request);
 
 		for (struct http_pair cookie; http_pairs_next(&cookies, &cookie);) {
+			/* A cookie that has no name is all value, perhaps with base64 padding. */
+			if (!cookie.value.len || cookie.value.at[0] == '=')
+				cookie.name = SPAN_LIT("_");
 			if (sample_name_is_credential(cookie.name) == (pass == 0))
 				add_sample_string(sample->credentials, sizeof(sample->credentials),
 						  cookie.name, "=", SPAN_LIT(""));

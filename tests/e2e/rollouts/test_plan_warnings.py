@@ -54,6 +54,8 @@ SHARING = {
     "rule-hides": (SESSION, {}, {"response_headers": {"set": PRIVATE}}, cache(**VALID), COOKIES),
     "key-lost": (SESSION, {}, keyed(cookies=["session", "theme"]), keyed(cookies=["theme"]), COOKIES),
     "odd-key-lost": ({"Cookie": "u=1; theme=1"}, {}, keyed(cookies=["u", "theme"]), keyed(cookies=["theme"]), COOKIES),
+    "language-keyed": ({"Cookie": "user_lang=de; session=hunter2"}, {}, {}, keyed(cookies=["user_lang"]), COOKIES),
+    "sidebar": ({"Cookie": "sidebar_state=1"}, {}, {}, cache(**VALID, **skip("$cookie_session")), None),
     "key-typo": (SESSION, {}, {}, keyed(cookies=["session_id"]), COOKIES),
     "skip-lost": (SESSION, {}, cache(**VALID, **skip("$cookie_session")), cache(**VALID), COOKIES),
     "only-bypass": (SESSION, {}, {}, cache(**VALID, bypass=["$cookie_session"]), COOKIES),

@@ -67,6 +67,7 @@ static const struct row {
 	{ "80 shop.test /api/", "name: http,", "name: plain,", "" },
 	{ "80 shop.test /api/", "127.0.0.1:80", "0.0.0.0:80", "" },
 	{ "5432 private.db.test", ": db", ": sql", "" },
+	{ "443 www.shop.test /api/x Cookie:SECRET;SECRET==", "name: shop", "name: store", "" },
 	{ "80 shop.test /app/ Cookie:beta=SECRET", BETA TENANT, TENANT BETA, "" },
 	{ "80 shop.test /gold/ X-Plan:gold", "/old/a", "/old/b", "" },
 	{ "80 c1 /c/ User-Agent:SECRET", "name: cdn", "name: assets", "" },
@@ -178,6 +179,7 @@ static void sample_http(const struct edge_config *config, const struct conn_info
 	if (route_select(service, &request, &found) == REASON_DONE)
 		guards.chain = found.route->guards;
 	request.path = head->path;
+	sample_set_cacheable(sample, head, &(struct http_head){ .status = 200 });
 	sample_set_request(sample, service, config->maps, &request, &guards);
 	regex_scratch_free(scratch);
 }
