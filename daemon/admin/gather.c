@@ -5,6 +5,8 @@
  */
 #include "daemon/admin/gather.h"
 
+#include <math.h>
+
 #include "core/base/json_fields.h"
 
 enum {
@@ -41,6 +43,11 @@ bool gather_list_has(struct span list, struct span name)
 			return true;
 	}
 	return false;
+}
+
+double gather_amount(const json_t *number)
+{
+	return fmin(fmax(json_number_value(number), 0), 1e15);
 }
 
 json_t *gather_params(struct admin_request *request, const char *names)

@@ -35,6 +35,8 @@ void gatherer_fini(struct gatherer *gatherer); /* admin_close() answers the wait
 json_t *gather_params(struct admin_request *request, const char *names);
 /* Whether a parameter, whose names are separated by commas, selects this one. Empty: all. */
 bool gather_list_has(struct span list, struct span name);
+/* A number in a part, limited so that it cancels no other part's and sums stay finite. */
+double gather_amount(const json_t *number);
 /* Responds, now or later. The response gets "members", the number of parts, and "missing". */
 void gather_start(struct gatherer *gatherer, const struct gather_route *route,
 		  struct admin_request *request, json_t *params);

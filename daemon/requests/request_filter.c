@@ -20,9 +20,10 @@ static unsigned status_word_class(struct span term)
 /* Returns the classes that the term can match; 0: it is invalid. */
 static unsigned status_term_classes(struct span term, bool is_dns)
 {
-	static const char *const rcodes[] = { "NOERROR",  "FORMERR", "SERVFAIL",
-					      "NXDOMAIN", "NOTIMP",  "REFUSED",
-					      "NOTAUTH",  "BADVERS", "dropped" };
+	static const char *const rcodes[] = { "NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN",
+					      "NOTIMP",  "REFUSED", "YXDOMAIN", "YXRRSET",
+					      "NXRRSET", "NOTAUTH", "NOTZONE",  "BADVERS",
+					      "dropped" };
 
 	for (size_t i = 0; is_dns && i < ARRAY_LEN(rcodes); i++) {
 		if (span_ieq(term, span_str(rcodes[i])))
@@ -36,7 +37,8 @@ static unsigned status_term_classes(struct span term, bool is_dns)
 		return 0;
 	if (term.at[0] >= '5')
 		return 1U << REQUEST_FAILED;
-	return ALL_CLASSES & ~(1U << (term.at[0] == '4' ? REQUEST_SERVED : REQUEST_REFUSED));
+	/* A refusal may be a redirect, or a gRPC error in a 200. */
+	return term.at[0] == '4' ? ALL_CLASSES & ~(1U << REQUEST_SERVED) : ALL_CLASSES;
 }
 
 static struct span without_final_dot(struct span name)

@@ -21,16 +21,17 @@ struct tail_sample {
 	uint64_t n_left, n_wanted; /* for selection sampling: Knuth's Algorithm S */
 	struct rng rng;
 	int64_t wall_us;
-	size_t bytes;
+	size_t bytes, max_bytes;
 	json_t *records;
 };
 
 /* Takes `record`. */
 static void tail_append(struct tail_sample *sample, json_t *record)
 {
-	sample->bytes += json_dumpb(record, NULL, 0, JSON_COMPACT);
-	if (sample->bytes <= MAX_BYTES)
-		json_array_append(sample->records, record);
+	size_t bytes = sample->bytes + json_dumpb(record, NULL, 0, JSON_COMPACT);
+
+	if (bytes <= sample->max_bytes && json_array_append(sample->records, record) == 0)
+		sample->bytes = bytes;
 	json_decref(record);
 }
 
@@ -67,6 +68,7 @@ static json_t *tail_part(json_t *params, void *arg)
 	if (error)
 		return error;
 	struct tail_sample sample = { .n_wanted = MAX_RECORDS,
+				      .max_bytes = MAX_BYTES,
 				      .wall_us = wall_read_us() - scan.now.ns / NS_PER_US,
 				      .records = json_array() };
 	if (view && !scan.filter.id.len && !json_object_get(params, "edge"))
@@ -104,8 +106,8 @@ static uint32_t tail_count_at(const json_t *part, const char *key)
 static json_t *tail_merge(json_t *params, json_t *parts, void *arg)
 {
 	CLEANUP(json_drop) json_t *all = json_array();
-	struct tail_sample sample = { .records = all };
-	uint64_t n_matched = 0, n_unread = 0;
+	struct tail_sample sample = { .records = all, .max_bytes = MAX_BYTES / 2 };
+	uint64_t n_matched = 0, n_unread = 0, n_matching = 0;
 
 	(void)params;
 	(void)arg;
@@ -113,10 +115,15 @@ static json_t *tail_merge(json_t *params, json_t *parts, void *arg)
 	JSON_EACH (part, parts) {
 		n_matched += tail_count_at(part, "matched");
 		n_unread += tail_count_at(part, "unread");
+		n_matching += tail_count_at(part, "matched") > 0;
 	}
 	JSON_EACH (part, parts) {
 		const json_t *records = json_object_get(part, "records");
 
+		if (!tail_count_at(part, "matched"))
+			continue;
+		/* Half of the space is shared equally, so that no member displaces the others. */
+		sample.max_bytes += MAX_BYTES / 2 / MAX(n_matching, 1U);
 		sample.n_left = json_array_size(records);
 		sample.n_wanted =
 			(tail_count_at(part, "matched") * (uint64_t)MAX_RECORDS + n_matched - 1) /

@@ -201,8 +201,8 @@ static void top_sum_add(struct top_sum *sum, const json_t *row, double window_s)
 	const json_t *sums = json_object_get(row, "sums");
 
 	for (size_t i = 0; i < HEAVY_HITTERS_SUMS; i++)
-		sum->rates[i] += json_number_value(json_array_get(sums, i)) / window_s;
-	sum->requests += json_number_value(json_array_get(sums, SORT_REQUESTS));
+		sum->rates[i] += gather_amount(json_array_get(sums, i)) / window_s;
+	sum->requests += gather_amount(json_array_get(sums, SORT_REQUESTS));
 }
 
 static json_t *top_sum_json(const struct top_sum *sum, const struct top_sum *total)

@@ -204,6 +204,29 @@ def test_a_stopped_reader_delays_nothing_and_a_flood_is_sampled(site):
     assert site.hops(failure)[0]["status"] == 500, "a failure outlasts the successes"
 
 
+def test_long_records_of_one_edge_displace_no_others(site):
+    def members() -> set[str]:
+        late = threading.Timer(0.7, site.edges[US].signal, [signal.SIGCONT])  # the parts are merged in order of arrival
+        site.edges[US].signal(signal.SIGSTOP)
+        late.start()
+        try:
+            return {record["member"] for record in site.recorded("--path", "/long/")}
+        finally:
+            late.join()
+
+    path, host = "/long/" + "x" * 250, ".".join(["y" * 60] * 4)
+    pipeline(site, EU, [f"{path} HTTP/1.1\r\nHost: {host}"] * 199)
+    site.send(US, path, host=host)
+    until(lambda: members() == {EU, US}, "both edges are shown")
+    site.settle()
+
+
+def test_a_status_selects_a_refusal_that_is_no_4xx(site):
+    assert site.send(EU, "/admin/call", **{"Content-Type": "application/grpc"}).status == 200
+    record, = until(lambda: site.recorded("--path", "/admin/call", "--status", "200"), "it is found")
+    assert record["result"] == "refused"
+
+
 def test_tail_follows_dns_queries(site):
     def seen(records, *query, **more) -> dict:
         return until(lambda: dig(site.dns("gtm-1"), WWW, subnet="198.51.100.0/24") and dig(site.dns("gtm-1"), *query, **more) and records,
