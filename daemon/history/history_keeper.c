@@ -12,6 +12,7 @@
 
 enum {
 	SAMPLE_MS = TRAFFIC_WINDOW_S * 1000,
+	SAMPLE_DELAY_MS = 50, /* so that the timer is never early by the wall clock */
 	SAVE_BYTES_PER_MS = 1,
 	MIN_SAVE_MS = 10000,
 	MAX_SAVE_MS = 300000,
@@ -29,7 +30,7 @@ static void history_keeper_add(struct history_keeper *keeper, struct span name, 
 	for (size_t i = 0; i < N_HISTORY_COUNTS; i++)
 		is_idle &= counts[i] == 0;
 	if (!is_idle || !name.len)
-		history_add(&keeper->history, name, history_keeper_now_s(keeper), counts);
+		history_add(&keeper->history, name, keeper->sampled_at_s, counts);
 	keeper->is_unsaved |= !is_idle;
 }
 
@@ -92,6 +93,7 @@ void history_keeper_sample(struct history_keeper *keeper)
 		memset(each->now, 0, sizeof(each->now));
 		history_keeper_add(keeper, span_str(each->service), counts);
 	}
+	keeper->sampled_at_s = history_keeper_now_s(keeper);
 }
 
 /* ---- a GTM's regions ---- */
@@ -157,16 +159,26 @@ static void history_keeper_save(struct history_keeper *keeper)
 
 /* ---- the feature ---- */
 
+/* Samples are aligned with the wall clock, so that none spans two points. */
+static void history_keeper_schedule(struct history_keeper *keeper)
+{
+	int64_t passed_ms = wall_read_us() / MS_PER_S % SAMPLE_MS;
+
+	keeper->sampled_at_s = history_keeper_now_s(keeper);
+	loop_timer_set(&keeper->timer,
+		       mono_add_ms(mono_read(), SAMPLE_MS - passed_ms + SAMPLE_DELAY_MS));
+}
+
 static void on_history_timer(void *arg)
 {
 	struct history_keeper *keeper = arg;
 	const struct feature_env *env = keeper->gatherer.env;
 
-	loop_timer_set(&keeper->timer, mono_add_ms(loop_now(env->loop), SAMPLE_MS));
 	if (env->role == ROLE_EDGE)
 		history_keeper_sample(keeper);
 	else if (*env->view)
 		history_keeper_sample_view(keeper, *env->view);
+	history_keeper_schedule(keeper);
 	history_marks_update(keeper, history_keeper_now_s(keeper));
 	if (!mono_before(loop_now(env->loop), keeper->save_at))
 		history_keeper_save(keeper);
@@ -180,7 +192,7 @@ static int history_keeper_open(const struct feature_env *env, void **ret_state)
 		return err_new(-ENOMEM);
 	keeper->gatherer = (struct gatherer){ .env = env, .arg = keeper };
 	loop_timer_init(&keeper->timer, env->loop, on_history_timer, keeper);
-	loop_timer_set(&keeper->timer, mono_add_ms(loop_now(env->loop), SAMPLE_MS));
+	history_keeper_schedule(keeper);
 	history_keeper_load(keeper);
 	int r = admin_route_add(env->admin, "/history", ADMIN_GET, history_route_serve, keeper,
 				"?since=1h: requests, errors, latency and cache hits over time");

@@ -14,6 +14,7 @@ struct history_keeper {
 	struct history history;
 	struct loop_timer timer;
 	struct history_counters *counters; /* an edge's, at the last sample */
+	uint32_t sampled_at_s;             /* the next sample's counts belong to this time */
 	int64_t events_read_us;
 	uint32_t revision; /* the highest that a member ran at the last sample */
 	bool is_unsaved;

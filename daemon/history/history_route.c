@@ -75,7 +75,7 @@ static void history_unpack(struct history_sum *sum, const json_t *counts)
 {
 	sum->is_known |= json_is_array(counts);
 	for (size_t i = 0; i < N_HISTORY_COUNTS; i++)
-		sum->counts[i] += fmax(json_number_value(json_array_get(counts, i)), 0);
+		sum->counts[i] += gather_amount(json_array_get(counts, i));
 }
 
 static json_t *history_part(json_t *params, void *arg)
@@ -105,7 +105,7 @@ static json_t *history_ratio(double part, double total)
 	return total > 0 ? json_real(fmin(part / total, 1)) : json_null();
 }
 
-static json_t *history_sum_json(const struct history_sum *sum, uint32_t seconds)
+static json_t *history_sum_json(const struct history_sum *sum, double seconds)
 {
 	const double *counts = sum->counts;
 	struct traffic times = { 0 };
@@ -118,7 +118,7 @@ static json_t *history_sum_json(const struct history_sum *sum, uint32_t seconds)
 	return json_pack(
 		"{s:I, s:f, s:I, s:o, s:o, s:o}", "requests",
 		(json_int_t)llround(counts[HISTORY_REQUESTS]), "requests_per_s",
-		counts[HISTORY_REQUESTS] / MAX(seconds, 1U), "errors",
+		counts[HISTORY_REQUESTS] / fmax(seconds, 1), "errors",
 		(json_int_t)llround(counts[HISTORY_ERRORS]), "error_ratio",
 		history_ratio(counts[HISTORY_ERRORS], counts[HISTORY_REQUESTS]), "hit_ratio",
 		history_ratio(counts[HISTORY_HITS], counts[HISTORY_HITS] + counts[HISTORY_MISSES]),
@@ -142,6 +142,8 @@ static json_t *history_sum_services(json_t *parts)
 	JSON_EACH (part, parts) {
 		const char *region = string_at(part, "region");
 
+		if (json_object_size(json_object_get(part, "services")) > HISTORY_MAX_SERIES)
+			continue;
 		json_object_update_missing_new(regions, json_pack("{s:{}}", region));
 		json_t *services = json_object_get(regions, region);
 		json_object_foreach (json_object_get(part, "services"), service, counts) {
@@ -156,7 +158,7 @@ static json_t *history_sum_services(json_t *parts)
 	return regions;
 }
 
-static void history_add_services(json_t *response, json_t *parts, uint32_t seconds)
+static void history_add_services(json_t *response, json_t *parts, double seconds)
 {
 	CLEANUP(json_drop) json_t *regions = history_sum_services(parts), *rows = json_array();
 	const char *region, *service;
@@ -219,6 +221,7 @@ static json_t *history_merge(json_t *params, json_t *parts, void *arg)
 	struct history_sum unused = { .is_known = false };
 	struct history_query query;
 	json_t *points = json_array();
+	const double now_s = (double)wall_read_us() / (MS_PER_S * MS_PER_S);
 
 	(void)history_query_init(&query, params); /* checked by the route */
 	for (struct history_series *each = keeper->history.series;
@@ -227,6 +230,8 @@ static json_t *history_merge(json_t *params, json_t *parts, void *arg)
 	for (size_t k = 0; k < query.n; k++) {
 		uint32_t at_s = query.from_s + (uint32_t)k * query.step_s;
 		struct history_sum *sum = &query.points[k];
+		/* The last point may be incomplete. An edge takes a sample when it is asked. */
+		double seconds = (sum->is_known ? keeper->sampled_at_s : now_s) - at_s;
 
 		for (size_t i = sum->is_known ? SIZE_MAX : 0; i < json_array_size(parts); i++)
 			history_unpack(sum, json_array_get(json_object_get(json_array_get(parts, i),
@@ -235,15 +240,15 @@ static json_t *history_merge(json_t *params, json_t *parts, void *arg)
 		if (!sum->is_known)
 			continue;
 		json_t *point = json_pack("{s:I}", "at_s", (json_int_t)at_s);
-		uint32_t seconds = MAX(query.to_s + 1 - at_s, (uint32_t)TRAFFIC_WINDOW_S);
-		json_object_update_new(point, history_sum_json(sum, MIN(seconds, query.step_s)));
+		json_object_update_new(point, history_sum_json(sum, fmin(seconds, query.step_s)));
 		json_array_append_new(points, point);
 	}
 	json_t *response =
 		json_pack("{s:I, s:I, s:I, s:o, s:o}", "from_s", (json_int_t)query.from_s, "to_s",
 			  (json_int_t)query.to_s, "step_s", (json_int_t)query.step_s, "points",
 			  points, "marks", history_marks_json(&keeper->history, query.from_s));
-	history_add_services(response, parts, query.to_s + 1 - query.from_s);
+	history_add_services(response, parts,
+			     fmin(now_s - query.from_s, (double)query.n * query.step_s));
 	return response;
 }
 

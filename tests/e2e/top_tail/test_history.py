@@ -30,6 +30,11 @@ def test_it_is_exact_and_survives_the_process(site):
     points = site.json("top", "--since", "5m", "--service", "web")["points"]
     assert sum(point["requests"] for point in points) == 5 and any(point["latency_us"] for point in points)
 
+    at_s = next(point["at_s"] for point in points if point["requests"])
+    until(lambda: any(point["requests_per_s"] == point["requests"] / 10 > 0 for point in json.loads(curl(
+        f"http://{site.admin('gtm-1')}/history?service=web&since=1m&until={at_s}").body)["points"]),
+        "a past point's rate is that of its whole time", 60, 0.5)
+
     site.edges[EU].stop()
     site.edges[EU].start()
     site.edges[US].start()  # a binary upgrade
