@@ -50,8 +50,10 @@ void record_ring_advance(struct record_ring *ring)
 	ring->segments[i].end = ring->end;
 	do { /* the records of a segment that is passed over are lost too */
 		i = (i + 1) % ring->n_segments;
-		if (ring->segments[i].end > ring->floor)
+		if (ring->segments[i].end > ring->floor) {
 			ring->floor = ring->segments[i].end;
+			ring->has_overflowed = true;
+		}
 	} while (atomic_exchange(&ring->segments[i].is_held, true));
 	record_ring_enter(ring, i, ring->end);
 	ring->segments[i].is_held = false;
@@ -60,6 +62,7 @@ void record_ring_advance(struct record_ring *ring)
 void record_ring_clear(struct record_ring *ring)
 {
 	ring->floor = ring->end;
+	ring->has_overflowed = false;
 }
 
 struct record_range record_ring_range(const struct record_ring *ring)

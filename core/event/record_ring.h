@@ -18,9 +18,10 @@ enum { RECORD_RING_SEGMENT_BYTES = 32 << 10, RECORD_RING_MAX_RECORD_BYTES = 4 <<
 struct record_segment;
 
 struct record_ring {
-	uint8_t *at, *last;   /* the writer's: the next record, and the last place for one */
-	_Atomic uint64_t end; /* the next record's number */
-	_Atomic uint64_t floor;
+	uint8_t *at, *last;         /* the writer's: the next record, and the last place for one */
+	_Atomic uint64_t end;       /* the next record's number */
+	_Atomic uint64_t floor;     /* the oldest record's */
+	atomic_bool has_overflowed; /* since it was cleared */
 	_Atomic size_t current;
 	size_t n_segments;
 	struct record_segment *segments;

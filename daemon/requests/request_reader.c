@@ -73,7 +73,7 @@ static void request_scan_advance(struct request_scan *scan, struct record_ring *
 		place->n_lost = held.first - MIN(held.first, place->range.end);
 		held.first = MAX(held.first, place->range.end);
 		scan->n_lost += place->n_lost;
-	} else if (held.first > 0) {
+	} else if (ring->has_overflowed) {
 		record_ring_read(ring, held, note_oldest_record, &scan->complete_from);
 	}
 	place->range = held;

@@ -46,10 +46,10 @@ request_record_begin(const struct exchange *x, const struct addr *client, int64_
  * recorded. */
 static bool request_is_recorded(const struct exchange *x)
 {
-	const struct worker_config *config = x->ctx->config;
+	uint64_t unrecorded = x->config->unrecorded;
 
-	return !config->unrecorded || (x->service && x->service->conf->record_requests &&
-				       x->config->unrecorded == config->unrecorded);
+	return unrecorded == x->ctx->config->unrecorded &&
+	       (!unrecorded || (x->service && x->service->conf->record_requests));
 }
 
 static __attribute__((noinline)) void

@@ -71,6 +71,8 @@ static int gtm_worker_apply_data(struct gtm_worker *worker, struct gtm_worker_co
 	worker->serving.update_zones = &data->config->updates.zones;
 	worker->serving.self = &data->config->self;
 	worker->serving.sinks = gtm_config_sinks(data->config);
+	if (old && worker->serving.truncates_clients != data->config->gtm->log.truncate_addresses)
+		recorder_clear(worker->serving.recorder, loop_now(worker->serving.loop));
 	worker->serving.truncates_clients = data->config->gtm->log.truncate_addresses;
 	worker->serving.limit = data->config->limit;
 	worker->serving.tcp = &data->config->gtm->dns.tcp;
