@@ -445,7 +445,7 @@ static void series_visit(const struct series_visitor *visitor, const struct metr
 			 size_t i)
 {
 	const char *quote = strchr(group->labels, '"');
-	struct span label = quote ? span_of(quote + 1, strlen(quote) - 2) : SPAN_NONE;
+	struct span label = quote ? span_of(quote + 1, strlen(quote) - 2) : SPAN_LIT("");
 	uint64_t cells[HISTOGRAM_CELLS] = { 0 };
 	uint32_t counts[N_BOUNDS + 1] = { 0 };
 

@@ -55,8 +55,7 @@ static void on_service_counter(struct span service, const uint32_t *counts, size
 
 	TABLE_FIND(pass->keeper->counters, service, counters);
 	if (!counters && (counters = calloc(1, sizeof(*counters) + service.len + 1))) {
-		if (service.len)
-			memcpy(counters->service, service.at, service.len);
+		memcpy(counters->service, service.at, service.len);
 		if (!TABLE_ADD(pass->keeper->counters, span_str(counters->service), counters))
 			free(TAKE(counters));
 	}
