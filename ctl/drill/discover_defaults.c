@@ -128,8 +128,9 @@ static void complete_target(struct defaults *ctx, bool needs_from)
 		cut_from_all_others(ctx);
 }
 
-/* Counts the checks of the GTM's dry run that the current target fails. */
-static unsigned count_failed_checks(const struct defaults *ctx)
+/* Counts the limits on capacity and utilization that the current target exceeds. Other checks name
+ * a remedy, and must not turn the drill to a region without clients, such as a standby. */
+static unsigned count_exceeded_limits(const struct defaults *ctx)
 {
 	CLEANUP(buf_fini) struct buf path;
 	unsigned n = 0;
@@ -142,11 +143,12 @@ static unsigned count_failed_checks(const struct defaults *ctx)
 	json_t *plan = command_try_get(ctx->ctl, (struct api_request){ .path = buf_text(&path) });
 	(void)plan_recheck(plan, ctx->drill, 0);
 	JSON_EACH (check, json_object_get(plan, "checks"))
-		n += !flag_at(check, "ok") && !has_text(check, "check", "schedule");
+		n += !flag_at(check, "ok") &&
+		     (has_text(check, "check", "capacity") || has_text(check, "check", "headroom"));
 	return plan ? n : UINT16_MAX;
 }
 
-/* The first region that fails the fewest checks, and among those one with clients. */
+/* The first region that exceeds the fewest limits, and among those one with clients. */
 static int pick_region(struct defaults *ctx, bool needs_from)
 {
 	unsigned best_rank = UINT_MAX;
@@ -157,7 +159,7 @@ static int pick_region(struct defaults *ctx, bool needs_from)
 			continue;
 		set_target(ctx, string_at(region, "region"), false);
 		complete_target(ctx, needs_from);
-		unsigned rank = 2 * count_failed_checks(ctx) + !json_object_get(region, "subnet");
+		unsigned rank = 2 * count_exceeded_limits(ctx) + !json_object_get(region, "subnet");
 		best = rank < best_rank ? string_at(region, "region") : best;
 		best_rank = MIN(rank, best_rank);
 	}
