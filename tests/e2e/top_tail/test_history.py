@@ -68,10 +68,10 @@ def test_a_gtm_keeps_a_lost_regions_traffic_and_its_failover(site):
           "the failover is marked", 60, 0.5)
     assert [row["member"] for row in past()["missing"]] == [EU]
     assert targets("edge") == edges, "a dead edge is still scraped"
+    site.edges[US].stop()
+    until(lambda: site.admin(US) not in targets("edge"), "an edge that has left is not scraped")
     site.gtms["gtm-1"].stop()
     site.gtms["gtm-1"].start()
     history = until(past, "the GTM answers", 60, 0.5)
     assert any(point["requests"] for point in history["points"])
     assert "eu-west: removed from DNS" in site.run("top", "--since", "10m", member="gtm-1").stdout
-    site.edges[US].stop()
-    until(lambda: site.admin(US) not in targets("edge"), "an edge that has left is not scraped")
