@@ -35,6 +35,17 @@ static void heavy_hitters_sift(struct heavy_hitters *hitters, struct heavy_hitte
 	heavy_hitters_place(hitters, entry, at);
 }
 
+static void heavy_hitters_unlink(struct heavy_hitters *hitters, struct heavy_hitter *entry)
+{
+	MUST(hitters->table);
+	TABLE_DELETE(hitters->table, entry);
+}
+
+static bool heavy_hitters_link(struct heavy_hitters *hitters, struct heavy_hitter *entry)
+{
+	return TABLE_ADD(hitters->table, span_of(entry->key, entry->key_len), entry);
+}
+
 static struct heavy_hitter *heavy_hitters_insert(struct heavy_hitters *hitters, struct span key)
 {
 	struct heavy_hitter *entry = hitters->heap[0];
@@ -44,13 +55,12 @@ static struct heavy_hitter *heavy_hitters_insert(struct heavy_hitters *hitters, 
 		entry->weight = 0;
 		heavy_hitters_place(hitters, entry, hitters->n++);
 	} else {
-		MUST(hitters->table);
-		TABLE_DELETE(hitters->table, entry);
+		heavy_hitters_unlink(hitters, entry);
 	}
 	memset(entry->sums, 0, sizeof(entry->sums));
 	memcpy(entry->key, key.at, key.len);
 	entry->key_len = (uint16_t)key.len;
-	if (TABLE_ADD(hitters->table, span_of(entry->key, key.len), entry))
+	if (heavy_hitters_link(hitters, entry))
 		return entry;
 	heavy_hitters_clear(hitters);
 	return NULL;

@@ -48,6 +48,12 @@ struct counter_pass {
 	enum history_count count;
 };
 
+static bool history_counters_insert(struct history_keeper *keeper,
+				    struct history_counters *counters)
+{
+	return TABLE_ADD(keeper->counters, span_str(counters->service), counters);
+}
+
 static void on_service_counter(struct span service, const uint32_t *counts, size_t n, void *arg)
 {
 	const struct counter_pass *pass = arg;
@@ -56,7 +62,7 @@ static void on_service_counter(struct span service, const uint32_t *counts, size
 	TABLE_FIND(pass->keeper->counters, service, counters);
 	if (!counters && (counters = calloc(1, sizeof(*counters) + service.len + 1))) {
 		memcpy(counters->service, service.at, service.len);
-		if (!TABLE_ADD(pass->keeper->counters, span_str(counters->service), counters))
+		if (!history_counters_insert(pass->keeper, counters))
 			free(TAKE(counters));
 	}
 	for (size_t i = 0; counters && i < n; i++)

@@ -82,7 +82,7 @@ static json_t *history_part(json_t *params, void *arg)
 {
 	struct history_keeper *keeper = arg;
 	json_t *services = json_object(), *points = json_array();
-	struct history_query query;
+	struct history_query query = { .n = 0 };
 
 	(void)history_query_init(&query, params); /* checked by the route */
 	history_keeper_sample(keeper);
@@ -219,7 +219,7 @@ static json_t *history_merge(json_t *params, json_t *parts, void *arg)
 {
 	struct history_keeper *keeper = arg;
 	struct history_sum unused = { .is_known = false };
-	struct history_query query;
+	struct history_query query = { .n = 0 };
 	json_t *points = json_array();
 	const double now_s = (double)wall_read_us() / (MS_PER_S * MS_PER_S);
 
@@ -259,7 +259,7 @@ void history_route_serve(struct admin_request *request, void *arg)
 						   history_merge };
 	struct history_keeper *keeper = arg;
 	CLEANUP(json_drop) json_t *params = gather_params(request, names);
-	struct history_query query;
+	struct history_query query = { .n = 0 };
 
 	if (!params)
 		return;

@@ -107,7 +107,7 @@ json_t *recorded_to_json(const struct recorded *recorded, int64_t wall_us)
 	const struct prefix subnet = recorded_subnet(recorded);
 	char client_text[IP_TEXT_MAX], subnet_text[PREFIX_TEXT_MAX];
 	json_t *json = json_pack("{s:I, s:s, s:s*, s:I}", "at_us",
-				 (json_int_t)(wall_us + recorded->record->ended_at.ns / NS_PER_US),
+				 (json_int_t)wall_us + recorded->record->ended_at.ns / NS_PER_US,
 				 "client", client.len ? addr_ip_text(&client, client_text) : "unix",
 				 "subnet", subnet.len ? prefix_text(&subnet, subnet_text) : NULL,
 				 "bytes", (json_int_t)recorded->record->bytes);

@@ -230,6 +230,11 @@ static size_t top_limit(const json_t *params)
 	return limit;
 }
 
+static bool top_sum_insert(struct top_sum **table, struct span key, struct top_sum *sum)
+{
+	return TABLE_ADD(*table, key, sum);
+}
+
 /* Adds a part's rows to `sums`, and returns their new number. */
 static size_t top_merge_rows(struct top_sum **table, struct top_sum *sums, size_t n,
 			     const json_t *part, double window_s)
@@ -238,10 +243,10 @@ static size_t top_merge_rows(struct top_sum **table, struct top_sum *sums, size_
 		struct span key = span_at(row, "key");
 		struct top_sum *sum;
 
-		if (row_i >= MAX_ROWS || !key.len || key.len > 4 * HEAVY_HITTERS_KEY_BYTES)
+		if (row_i >= MAX_ROWS || !key.len || key.len > (size_t)4 * HEAVY_HITTERS_KEY_BYTES)
 			break;
 		TABLE_FIND(*table, key, sum);
-		if (!sum && TABLE_ADD(*table, key, &sums[n])) {
+		if (!sum && top_sum_insert(table, key, &sums[n])) {
 			sum = &sums[n++];
 			sum->key = (const char *)key.at;
 		}
