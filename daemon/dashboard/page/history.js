@@ -8,16 +8,16 @@ import { byName, count, duration, moment, percent } from "./words.js";
 const PERIOD_MS = 10000;
 const MARK_STATES = { failover: "degraded", rollout: "drained", reload: "drained", drill: "drill" };
 const GRAPHS = [
-  ["Requests/s", (point) => point.requests_per_s, (rate) => count(+rate.toPrecision(3))],
-  ["Errors, 5xx", (point) => point.error_ratio, percent],
-  ["Latency, p99", (point) => point.latency_us?.p99, duration],
-  ["Cache hit ratio", (point) => point.hit_ratio, percent],
+  { label: "Requests/s", read: (point) => point.requests_per_s, say: (rate) => count(+rate.toPrecision(3)) },
+  { label: "Errors, 5xx", read: (point) => point.error_ratio, say: percent },
+  { label: "Latency, p99", read: (point) => point.latency_us?.p99, say: duration },
+  { label: "Cache hit ratio", read: (point) => point.hit_ratio, say: percent },
 ];
 
 const markText = ({ region, text }) => (region ? `${region}: ${text}` : text);
 
 // A bar for each point, so that a time without data is a gap.
-function graph({ from_s, to_s, step_s, points, marks }, [label, read, say]) {
+function graph({ from_s, to_s, step_s, points, marks }, { label, read, say }) {
   const known = points.filter((point) => read(point) != null), top = Math.max(0, ...known.map(read));
   const span = (Math.floor((to_s - from_s) / step_s) + 1) * step_s, x = (at_s) => (100 * (at_s - from_s)) / span;
   const height = (point) => Math.max(0.4, (40 * read(point)) / (top || 1));

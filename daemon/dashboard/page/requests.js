@@ -44,7 +44,8 @@ function line(record) {
 }
 
 // Returns a function that polls once, and returns what to show.
-function viewOf({ view, sort, id, ...filters }, tokenNow) {
+function viewOf(fields, tokenNow) {
+  const { view, sort, id, ...filters } = fields;
   const reader = crypto.getRandomValues(new Uint32Array(2)).join("");
   let lines = [];
   return async () => {
@@ -72,7 +73,7 @@ export function watchRequests(tokenNow) {
   form.elements.pause.onclick = stop;
   form.onsubmit = async (event) => {
     event.preventDefault();
-    const fields = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, value.trim()]));
+    const fields = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()]));
     const poll = current = viewOf(fields, tokenNow);
     form.elements.pause.hidden = false;
     while (poll === current) {
