@@ -22,7 +22,7 @@ struct gather_route {
 	json_t *(*merge)(json_t *params, json_t *parts, void *arg);
 };
 
-/* Starts zeroed, but for `env` and `arg`. */
+/* Starts zeroed, except for `env` and `arg`. */
 struct gatherer {
 	const struct feature_env *env;
 	void *arg;
