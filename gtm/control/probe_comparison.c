@@ -12,7 +12,7 @@
 #include "daemon/probe/prober.h"
 #include "daemon/probe/tcp_probe.h"
 #include "gtm/control/control_priv.h"
-#include "gtm/control/probe_changes.h"
+#include "gtm/predict/probe_changes.h"
 
 enum {
 	MAX_COMPARED = 256, /* at a time */

@@ -2,7 +2,7 @@
  *
  * probe_changes: an endpoint is matched by its address, so its region or service may be renamed.
  */
-#include "gtm/control/probe_changes.h"
+#include "gtm/predict/probe_changes.h"
 
 #include "core/base/obj.h"
 
