@@ -8,6 +8,10 @@
 #include "core/base/clock.h"
 #include "daemon/problems/problem.h"
 
+/* The rule waits for a disk that may be opening. The edge reports a failed one at once. */
+#define DISK_CACHE_OFF_TEXT                                                                        \
+	"The disk cache is disabled, so origins get more requests: see meridianctl events{at}"
+
 struct metric_rules;
 
 struct metric_rules *metric_rules_new(void);        /* NULL without memory */

@@ -49,6 +49,8 @@ uint64_t cache_next_seq(struct cache *cache);
 /* Returns the size of the largest body that a store with this configuration can hold. */
 uint64_t cache_max_body_bytes(const struct cache_conf *conf);
 bool cache_has_disk(const struct cache *cache);
+/* True if the store's disk did not open, or has failed. */
+bool cache_disk_is_off(const struct cache *cache);
 /* True if a body of this size belongs in memory even if the store has a disk. */
 bool cache_is_small(const struct cache *cache, uint64_t bytes);
 /* True if the store has a disk that is large enough for this body. */

@@ -13,6 +13,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "core/metrics/metrics.h"
 #include "edge/cache/object_serialize.h"
 #include "edge/cache/store_priv.h"
 
@@ -32,6 +33,15 @@ uint64_t cache_max_body_bytes(const struct cache_conf *conf)
 bool cache_has_disk(const struct cache *cache)
 {
 	return cache->disk != NULL;
+}
+
+bool cache_disk_is_off(const struct cache *cache)
+{
+	struct disk_status status = { .state = cache->no_disk ? DISK_OFF : DISK_ON };
+
+	if (cache->disk)
+		disk_status(cache->disk, &status);
+	return status.state == DISK_OFF;
 }
 
 bool cache_fits_disk(const struct cache *cache, uint64_t bytes)
@@ -108,10 +118,12 @@ void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t
 	if (!conf->disk.set)
 		return;
 	int r = open_disk_and_purge_log(cache, &conf->disk, now_s);
-	if (r < 0) /* without the purge log, no record is known to be valid */
-		LOG_ERROR("cache.disk", kv_str("store", cache->name),
-			  kv_str("path", conf->disk.path), kv_err(r),
-			  kv_str("then", "the store runs in memory only"));
+	if (r >= 0)
+		return;
+	/* Without the purge log, no record is known to be valid. */
+	LOG_ERROR("cache.disk", kv_str("store", cache->name), kv_str("path", conf->disk.path),
+		  kv_err(r), kv_str("then", "the store runs in memory only"));
+	(void)disk_metrics_new(cache->name, &cache->no_disk);
 }
 
 void cache_release_disk(struct cache *cache)
@@ -124,6 +136,7 @@ void cache_release_disk(struct cache *cache)
 void cache_disk_close(struct cache *cache)
 {
 	disk_close(TAKE(cache->disk));
+	metric_block_free(TAKE(cache->no_disk));
 	purge_file_close(TAKE(cache->purge_file));
 }
 

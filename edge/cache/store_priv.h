@@ -52,6 +52,7 @@ struct cache {
 	bool is_released;              /* a successor owns the disk and that file */
 	bool is_disabled;              /* atomic */
 	struct disk *disk;             /* may be NULL */
+	struct metric_block *no_disk;  /* owned; the metrics of a disk that did not open */
 	uint64_t max_disk_body_bytes;
 	struct spool_space *spool_space; /* a reference */
 	bool opened;                     /* cache_open_disk() has been called */

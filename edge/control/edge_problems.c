@@ -5,6 +5,7 @@
 #include "edge/control/edge_problems.h"
 
 #include "daemon/problems/expiry.h"
+#include "daemon/problems/metric_rules.h"
 #include "daemon/problems/proxy_problems.h"
 #include "edge/acme/manager.h"
 #include "edge/control/control_priv.h"
@@ -102,6 +103,12 @@ void edge_problems_report(struct problem_list *list, void *arg)
 			    "Edge {member} is drained for bad content");
 	if (!control->origins)
 		return;
+	for (size_t i = 0; i < control->config->edge->n_stores; i++) {
+		if (cache_disk_is_off(control->config->caches[i]))
+			problem_add(list, PROBLEM_WARNING, "cache",
+				    "Store %s: " DISK_CACHE_OFF_TEXT,
+				    control->config->edge->stores[i].name);
+	}
 	for (size_t i = 0; i < control->config->edge->n_services; i++) {
 		const struct service_report report = edge_origin_report(control, i);
 

@@ -105,6 +105,12 @@ void disk_unref(struct disk *disk)
 		disk_free(disk);
 }
 
+int disk_metrics_new(const char *store, struct metric_block **ret_block)
+{
+	return err_pass(
+		metric_block_new_for(metric_defs, DISK_METRIC_N, "store", store, ret_block));
+}
+
 static int disk_init_parts(struct disk *disk, const struct disk_conf *conf)
 {
 	int r = disk_conf_defaults(conf, &disk->conf);
@@ -115,8 +121,7 @@ static int disk_init_parts(struct disk *disk, const struct disk_conf *conf)
 	disk->conf.name = disk->name = strdup(conf->name);
 	if (!disk->path || !disk->name)
 		return err_new(-ENOMEM);
-	r = metric_block_new_for(metric_defs, DISK_METRIC_N, "store", disk->conf.name,
-				 &disk->metrics);
+	r = disk_metrics_new(disk->conf.name, &disk->metrics);
 	if (r == 0)
 		r = disk_index_init(&disk->index, disk->conf.max_records);
 	if (r < 0)

@@ -55,6 +55,9 @@ void disk_release(struct disk *disk);
 /* Writes pending drops, and pending puts for up to 20 s, seals the segment for a quick restart, and
  * waits for all of that. Reads must be freed, before or afterwards. Accepts NULL. */
 void disk_close(struct disk *disk);
+/* The metrics of a store's disk, all 0. Errors: -ENOMEM. */
+struct metric_block;
+int disk_metrics_new(const char *store, struct metric_block **ret_block);
 
 enum disk_state { DISK_OPENING, DISK_ON, DISK_OFF };
 struct disk_status {
