@@ -34,6 +34,7 @@ static const char *const kind_names[N_HEALTH_ROW_KINDS] = {
 void health_sample_fini(struct health_sample *sample)
 {
 	free(sample->rows);
+	json_decref(sample->problems);
 	*sample = (struct health_sample){ 0 };
 }
 
@@ -144,7 +145,8 @@ int health_sample_since(const struct health_sample *now, const struct health_sam
 {
 	struct health_sample period = { .ms = now->ms - MIN(now->ms, base->ms),
 					.is_draining = now->is_draining,
-					.changed_probes = now->changed_probes };
+					.changed_probes = now->changed_probes,
+					.problems = json_incref(now->problems) };
 
 	for (size_t i = 0; i < now->n_rows; i++) {
 		const struct health_row *from = &now->rows[i];
@@ -185,9 +187,10 @@ static json_t *health_sample_json(const struct health_sample *sample)
 		if (json_array_append_new(rows, item) < 0)
 			return NULL;
 	}
-	return json_pack("{s:I, s:b, s:O, s:[i, s]}", "ms", (json_int_t)sample->ms, "draining",
-			 sample->is_draining, "rows", rows, "changed_probes",
-			 (int)sample->changed_probes.state, sample->changed_probes.text);
+	return json_pack("{s:I, s:b, s:O, s:[i, s], s:O*}", "ms", (json_int_t)sample->ms,
+			 "draining", sample->is_draining, "rows", rows, "changed_probes",
+			 (int)sample->changed_probes.state, sample->changed_probes.text, "problems",
+			 sample->problems);
 }
 
 json_t *health_report_json(const struct health_sample *before, const struct health_sample *now)
@@ -259,6 +262,7 @@ static bool health_sample_parse(const json_t *json, struct health_sample *sample
 		  health_count_parse(json_object_get(json, "ms"), &sample->ms);
 
 	sample->is_draining = json_is_true(draining);
+	sample->problems = json_incref(json_object_get(json, "problems"));
 	changed_probes_parse(json_object_get(json, "changed_probes"), &sample->changed_probes);
 	for (size_t i = 0; ok && i < json_array_size(rows); i++)
 		ok = health_row_parse(json_array_get(rows, i), sample);

@@ -78,6 +78,9 @@ struct health_sample {
 	struct health_row *rows; /* owned; sorted by kind and name */
 	size_t n_rows;
 	struct changed_probes changed_probes;
+	/* A reference: the texts of `status` that a configuration can cause, as {kind: [text]}.
+	 * NULL: unknown, as for releases up to 0.3.0. */
+	json_t *problems;
 };
 void health_sample_fini(struct health_sample *sample); /* leaves zeros */
 

@@ -644,6 +644,21 @@ static bool traffic_is_lost(const struct judged_group *group, const struct healt
 
 /* ---- health states: these judge one member ---- */
 
+/* A service that the revision adds must work, unless the edge had no service, or had an outage. */
+static bool added_service_must_work(const struct stage_member *member, const struct health_row *row)
+{
+	const struct health_sample *before = member->before;
+	size_t n = 0;
+
+	if (row->kind != ROW_SERVICE || member->during->is_draining)
+		return false;
+	for (; n < before->n_rows && before->rows[n].kind == ROW_SERVICE; n++) {
+		if (before->rows[n].health == HEALTH_DOWN)
+			return false;
+	}
+	return n > 0;
+}
+
 static enum stage_verdict judge_row_state(const struct judged_group *group,
 					  const struct health_row *row)
 {
@@ -655,7 +670,8 @@ static enum stage_verdict judge_row_state(const struct judged_group *group,
 	size_t n_peers = 0, n_alike = 0;
 	char peers[TEXT_BYTES], against[TEXT_BYTES] = "";
 
-	if (!old || !row_words[row->kind].noun || worst <= was)
+	if (!row_words[row->kind].noun || worst <= was ||
+	    (!old && !added_service_must_work(group->members, row)))
 		return STAGE_NOT_WORSE;
 	for (size_t i = 0; i < group->evidence->n_unchanged; i++) {
 		const struct health_row *theirs = same_row(peer_sample(group, i), row);
@@ -676,7 +692,7 @@ static enum stage_verdict judge_row_state(const struct judged_group *group,
 	group_is_worse(group, "reports %s %s as %s; it was %s before the change%s",
 		       row_words[row->kind].noun, row->name,
 		       is_decided ? health_state_name(state) : "not passing its health checks",
-		       health_state_name(old->health), against);
+		       old ? health_state_name(old->health) : "absent", against);
 	return STAGE_WORSE;
 }
 
@@ -693,6 +709,43 @@ static enum stage_verdict judge_changed_probes(const struct judged_group *group,
 		return STAGE_WORSE;
 	return is_final || probes->state == CHANGED_PROBES_PASSING ? STAGE_NOT_WORSE
 								   : STAGE_UNDECIDED;
+}
+
+static bool sample_has_problem(const struct health_sample *sample, const char *kind,
+			       const json_t *text)
+{
+	JSON_EACH (other, json_object_get(sample->problems, kind)) {
+		if (json_equal(other, text))
+			return true;
+	}
+	return false;
+}
+
+/* The text of an old problem may change, so its kind must also have become more frequent. */
+static bool has_new_problem(const struct judged_group *group)
+{
+	const struct health_sample *before = group->members->before;
+	const char *kind;
+	json_t *texts;
+
+	json_object_foreach (group->members->during->problems, kind, texts) {
+		const json_t *old = json_object_get(before->problems, kind);
+
+		if (!old || json_array_size(texts) <= json_array_size(old))
+			continue;
+		JSON_EACH (text, texts) {
+			bool is_new =
+				json_is_string(text) && !sample_has_problem(before, kind, text);
+
+			for (size_t i = 0; is_new && i < group->evidence->n_unchanged; i++)
+				is_new = !sample_has_problem(group->evidence->unchanged[i].during,
+							     kind, text);
+			if (is_new)
+				return group_is_worse(group, "has a new problem: %s",
+						      json_string_value(text));
+		}
+	}
+	return false;
 }
 
 /* ---- the stage ---- */
@@ -742,6 +795,8 @@ static enum stage_verdict judge_group(struct judged_group group)
 		if (traffic_is_lost(&group, &before->rows[i]))
 			verdict = STAGE_WORSE;
 	}
+	if (verdict < STAGE_WORSE_IF_LASTING && has_new_problem(&group))
+		verdict = STAGE_WORSE_IF_LASTING;
 	return worse_verdict(verdict, judge_changed_probes(&group, verdict));
 }
 

@@ -7,12 +7,22 @@
 #include "cluster/rollout/stage_health_verdict.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "core/base/json_fields.h"
 #include "core/metrics/metrics.h"
 #include "daemon/feature/feature_hooks.h"
+#include "daemon/problems/problem_list.h"
 
 #define HEALTH_HISTORY_KIND OBJ_KIND('h', 'h', 's', 't')
 
 enum { N_SAMPLES = 60, N_RECENT = 3, SAMPLE_MS = 1000, MAX_WORSE_NAMES = 16 };
+enum { MAX_PROBLEMS_OF_KIND = 16 };
+
+/* The other kinds have a rule of their own, follow from the load or from other members, or are
+ * expected until a rollout is complete. */
+static const char *const judged_problem_kinds[] = {
+	"audit",  "cache",  "certificate", "dependency", "descriptors", "disk", "invalid_entry",
+	"memory", "reload", "sandbox",     "telemetry",  "xdp",         "zone"
+};
 
 struct marked_name {
 	uint64_t hash;
@@ -45,6 +55,32 @@ static bool take_health_sample(const struct health_history *history, struct heal
 	env->hooks->sample_health(env->arg, sample);
 	sample->ms = (uint64_t)mono_diff_ms(loop_now(env->loop), MONO_ZERO);
 	return !sample->is_incomplete;
+}
+
+/* The texts name no member, so that they can be compared. NULL: out of memory. */
+static json_t *list_judged_problems(void)
+{
+	CLEANUP(problem_list_fini) struct problem_list list;
+
+	problem_list_init(&list);
+	list.is_standalone = true;
+	problem_list_about(&list, "this member");
+	problem_poll_sources(&list);
+	CLEANUP(json_drop) json_t *all = problem_list_to_json(&list);
+	json_t *by_kind = all ? json_object() : NULL;
+
+	for (size_t i = 0; i < ARRAY_LEN(judged_problem_kinds); i++) {
+		json_t *texts = json_array();
+
+		JSON_EACH (problem, all) {
+			if (has_text(problem, "kind", judged_problem_kinds[i]) &&
+			    !has_text(problem, "severity", "info") &&
+			    json_array_size(texts) < MAX_PROBLEMS_OF_KIND)
+				json_array_append(texts, json_object_get(problem, "text"));
+		}
+		json_object_set_new(by_kind, judged_problem_kinds[i], texts);
+	}
+	return by_kind;
 }
 
 static void trim_health_history(struct health_history *history, size_t n)
@@ -126,6 +162,7 @@ void health_history_mark(struct health_history *history)
 	health_sample_fini(&history->before);
 	if (!take_health_sample(history, &now))
 		return;
+	now.problems = list_judged_problems();
 	size_t n = history->n_samples;
 	(void)stage_health_baseline(n ? &history->samples[n - 1] : &now,
 				    n ? &history->samples[MIN(n, (size_t)N_RECENT) - 1] : &now,
@@ -201,6 +238,7 @@ static void on_rollout_health_route(struct admin_request *request, void *arg)
 
 	if (history->env->hooks->poll_changed_probes)
 		is_complete &= history->env->hooks->poll_changed_probes(history->env->arg, &now);
+	now.problems = list_judged_problems();
 	add_unsampled_services(history, &now);
 	add_unsampled_names(history, &now);
 	admin_reply_json(request, is_complete ? health_report_json(&history->before, &now) : NULL);

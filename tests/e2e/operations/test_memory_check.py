@@ -54,7 +54,7 @@ def test_the_plan_and_status_warn_until_the_undo(tmp_path):
         assert not problems()
         store["memory"] = f"{4 * HOST_MIB}MiB"
         assert warning in cluster.rollout("plan", cluster.write_directory())
-        assert warning in cluster.apply("--stage-wait", "0s")
+        assert warning in cluster.apply("--stage-wait", "0s", "--force")
         until(lambda: any(warning in text for text in problems()), "status warns")
         cluster.rollout("undo", "--wait")
         until(lambda: not problems(), "the warning clears")

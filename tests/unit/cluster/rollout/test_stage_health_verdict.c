@@ -143,7 +143,6 @@ static void good_changes_pass(void **state)
 	assert_true(web_is_worse(redirects, COUNTS(500, 200), redirects));
 	assert_false(web_is_worse(redirects, COUNTS(500, 0, 0, 50), redirects));
 	row(&during, ROW_SERVICE, "new")->counts = down;
-	row(&during, ROW_SERVICE, "new")->health = HEALTH_DOWN;
 	assert_int_equal(judge(), STAGE_NOT_WORSE);
 	evidence.n_unchanged = 0;
 	assert_true(web_is_worse(clean, down, down));
@@ -285,6 +284,39 @@ static void only_new_and_own_probe_failures_count(void **state)
 	row(&gtm, ROW_FAILED_PROBE, "eu-1 ");
 	assert_int_equal(judge(), STAGE_WORSE_IF_LASTING);
 	row(&gtm, ROW_FAILED_PROBE, "us-1 ");
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+}
+
+static void set_problems(struct health_sample *sample, const char *json)
+{
+	json_decref(sample->problems);
+	sample->problems = json_loads(json, 0, NULL);
+}
+
+static void only_new_and_own_problems_count(void **state)
+{
+	(void)state;
+	set_problems(&during, "{\"cache\": [\"A\", 7, \"B\"]}");
+	assert_int_equal(judge(), STAGE_NOT_WORSE); /* no baseline */
+	set_problems(&before, "{\"cache\": [\"A\"]}");
+	assert_int_equal(judge(), STAGE_WORSE_IF_LASTING);
+	assert_string_equal(reason, "eu-1 has a new problem: B");
+	set_problems(&peer, "{\"cache\": [\"B\"]}");
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+	set_problems(&during, "{\"cache\": [\"A, with another cause\"]}");
+	assert_int_equal(judge(), STAGE_NOT_WORSE);
+}
+
+static void an_added_service_must_work_unless_there_was_an_outage(void **state)
+{
+	(void)state;
+	row(&during, ROW_SERVICE, "blog")->worst = HEALTH_DOWN;
+	assert_int_equal(judge(), STAGE_NOT_WORSE); /* the first revision */
+	row(&before, ROW_SERVICE, "web");
+	assert_int_equal(judge(), STAGE_UNDECIDED);
+	row(&during, ROW_SERVICE, "blog")->health = HEALTH_DOWN;
+	assert_int_equal(judge(), STAGE_WORSE);
+	row(&before, ROW_SERVICE, "web")->health = HEALTH_DOWN;
 	assert_int_equal(judge(), STAGE_NOT_WORSE);
 }
 
@@ -445,6 +477,9 @@ int main(void)
 		cmocka_unit_test_setup(only_new_and_own_probe_failures_count, reset),
 		cmocka_unit_test_setup(a_changed_probe_extends_the_stage, reset),
 		cmocka_unit_test_setup(a_steered_service_may_go_only_if_unused, reset),
+		cmocka_unit_test_setup(only_new_and_own_problems_count, reset),
+		cmocka_unit_test_setup(an_added_service_must_work_unless_there_was_an_outage,
+				       reset),
 		cmocka_unit_test_setup(a_recent_outage_is_the_baseline, reset),
 		cmocka_unit_test_setup(false_alarms_are_rare_and_harm_is_found, reset),
 		cmocka_unit_test_setup(a_broken_route_is_found_with_little_traffic, reset),
