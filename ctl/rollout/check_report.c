@@ -7,6 +7,7 @@
 #include "ctl/rollout/check_report.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 
 #include "ctl/lib/text_table.h"
 #include "ctl/rollout/effects.h"
@@ -156,6 +157,23 @@ static void fetch_check_sample(struct rollout_client *client, const json_t *chec
 	}
 }
 
+/* A GTM warns of a service that no edge has, although the same revision may add it. */
+static void drop_warnings_of_added_services(json_t *messages, const json_t *check)
+{
+	char name[128], text[sizeof(name) + 40];
+
+	JSON_EACH (change, json_object_get(check, "changes")) {
+		if (json_object_get(change, "from") ||
+		    sscanf(string_at(change, "key"), "services[%127[^]]", name) != 1)
+			continue;
+		snprintf(text, sizeof(text), "No edge reports the service \"%s\"", name);
+		for (size_t i = json_array_size(messages); i-- > 0;) {
+			if (strstr(string_at(json_array_get(messages, i), "text"), text))
+				json_array_remove(messages, i);
+		}
+	}
+}
+
 static void print_check_table(struct buf *out, const json_t *checks)
 {
 	static const char *const headings[] = { "MEMBER", "ROLE", "REGION", "CHECK" };
@@ -223,6 +241,8 @@ bool check_report_show(struct rollout_client *client, const struct bundle *bundl
 	json_object_update_new(client->result, json_pack("{s:O, s:[], s:[]}", "checks", checks,
 							 "messages", "restart_needed"));
 	fetch_check_sample(client, checks, id);
+	JSON_EACH (check, checks)
+		drop_warnings_of_added_services(json_object_get(client->result, "messages"), check);
 	if (with_table && !ctl->as_json)
 		print_check_table(&ctl->out, checks);
 	if (!number_at(entry, "restores"))

@@ -141,6 +141,23 @@ static void predict_shields(struct predictor *p, const struct view *view)
 	}
 }
 
+static void predict_added_services(struct predictor *p)
+{
+	const struct edge_conf *before = p->before.config->edge, *after = p->after.config->edge;
+
+	p->report.weight = 0;
+	for (size_t i = 0; after->n_services > before->n_services && i < after->n_services; i++) {
+		size_t k = 0;
+
+		while (k < before->n_services &&
+		       strcmp(before->services[k].name, after->services[i].name) != 0)
+			k++;
+		if (k == before->n_services)
+			prediction_add(&p->report, EFFECT_CHANGE, NULL, "service %s is added",
+				       after->services[i].name);
+	}
+}
+
 json_t *edge_predict(const struct edge_config *before, const struct edge_certs *served,
 		     const struct edge_config *after, struct span sample, const struct view *view,
 		     const struct edge_load *load)
@@ -162,6 +179,7 @@ json_t *edge_predict(const struct edge_config *before, const struct edge_certs *
 	synthetic_predict(&p);
 	if (view && !view->is_regional)
 		predict_shields(&p, view);
+	predict_added_services(&p);
 	arena_fini(&p.arena);
 	regex_scratch_free(scratch);
 	json_t *report = prediction_finish(&p.report);
