@@ -98,6 +98,13 @@ void prediction_add_share(struct prediction *prediction, double share, enum effe
 	va_end(args);
 }
 
+void prediction_refuse(struct prediction *prediction, enum effect_kind kind, const char *subject,
+		       const char *text)
+{
+	json_object_set_new(count_effect(prediction, kind, subject, text, 0), "without_traffic",
+			    json_true());
+}
+
 /* Members mostly have the same synthetic entries, so those are not added up. */
 void prediction_merge(struct prediction *prediction, const json_t *report, const char *member)
 {
@@ -115,6 +122,8 @@ void prediction_merge(struct prediction *prediction, const json_t *report, const
 			count_effect(prediction, kind, string_at(theirs, "subject"),
 				     string_at(theirs, "effect"), count_at(theirs, "count"));
 
+		if (flag_at(theirs, "without_traffic"))
+			json_object_set_new(effect, "without_traffic", json_true());
 		if (!json_object_get(effect, "members"))
 			json_object_set_new(effect, "members", json_array());
 		json_array_append_new(json_object_get(effect, "members"), json_string(member));
@@ -124,9 +133,14 @@ void prediction_merge(struct prediction *prediction, const json_t *report, const
 
 /* ---- the report ---- */
 
+static bool effect_has_clients(const json_t *effect)
+{
+	return count_at(effect, "count") > 0 || flag_at(effect, "without_traffic");
+}
+
 static bool effect_stops(const json_t *effect)
 {
-	return effect_kind_of(effect) == EFFECT_LOSS && count_at(effect, "count") > 0;
+	return effect_kind_of(effect) == EFFECT_LOSS && effect_has_clients(effect);
 }
 
 /* The removal of something unused comes after every change that clients would notice. */
@@ -135,7 +149,7 @@ static int effect_rank(const json_t *effect)
 	enum effect_kind kind = effect_kind_of(effect);
 
 	return (int)kind +
-	       (count_at(effect, "count") > 0 || kind == EFFECT_WARNING ? 0 : N_EFFECT_KINDS);
+	       (effect_has_clients(effect) || kind == EFFECT_WARNING ? 0 : N_EFFECT_KINDS);
 }
 
 static int compare_effects(const void *left, const void *right)
@@ -155,6 +169,8 @@ static json_t *effect_text(const struct prediction *prediction, const json_t *ef
 	double count = count_at(effect, "count");
 	char share[16] = "under 1%";
 
+	if (count <= 0 && effect_has_clients(effect))
+		return json_sprintf("%s: %s %s", subject, unit, text);
 	if (count <= 0)
 		return *subject
 			       ? json_sprintf("%s: %s %s (no recent %s)", subject, unit, text, unit)
@@ -228,9 +244,11 @@ const char *prediction_loss(const json_t *report)
 	return effect_stops(worst) ? string_at(worst, "text") : NULL;
 }
 
-bool prediction_needs_edges(const json_t *report)
+const char *prediction_needs_edges(const json_t *report)
 {
 	const json_t *worst = json_array_get(json_object_get(report, "effects"), 0);
 
-	return effect_kind_of(worst) == EFFECT_NEEDS_EDGES && count_at(worst, "count") > 0;
+	return effect_kind_of(worst) == EFFECT_NEEDS_EDGES && effect_has_clients(worst)
+		       ? string_at(worst, "text")
+		       : NULL;
 }

@@ -41,6 +41,10 @@ __attribute__((format(printf, 5, 6))) void prediction_add_share(struct predictio
 								double share, enum effect_kind kind,
 								const char *subject,
 								const char *fmt, ...);
+/* Notes an EFFECT_LOSS or EFFECT_NEEDS_EDGES that stops a rollout even without recent traffic.
+ * Call it before the synthetic entries, which may fill the report. */
+void prediction_refuse(struct prediction *prediction, enum effect_kind kind, const char *subject,
+		       const char *text);
 /* Adds a member's report, which may be invalid. */
 void prediction_merge(struct prediction *prediction, const json_t *report, const char *member);
 /* Frees the counts, and returns the report: {unit, total, sampled, synthetic, omitted, effects:
@@ -53,4 +57,5 @@ __attribute__((format(printf, 3, 4))) void prediction_append(json_t *report, enu
 
 /* The text of the largest loss of real traffic in a report; NULL: none. */
 const char *prediction_loss(const json_t *report);
-bool prediction_needs_edges(const json_t *report); /* to keep real traffic, with no other loss */
+/* Likewise for EFFECT_NEEDS_EDGES, if there is no other loss. */
+const char *prediction_needs_edges(const json_t *report);

@@ -32,6 +32,9 @@ struct feature_hooks {
 	 * running one, so whatever it adds is new to the whole cluster. `is_undo`: the running one
 	 * was rolled back or undone. */
 	void (*revision_loads)(void *arg, bool is_new, bool is_undo);
+	/* Only a GTM has it. Precedes the check of a revision. `is_final`: the member's stage has
+	 * begun, so the edges run the revision, and may be sent requests. */
+	void (*revision_is_checked)(void *arg, bool is_final);
 	/* Optional. As a problem source; it also runs while the member is starting. */
 	void (*report_problems)(struct problem_list *list, void *arg);
 	/* Only an edge has it. Returns why it records no requests of the service, or NULL. */

@@ -98,11 +98,12 @@ static void on_probe_response(const struct http_call_response *response, void *a
 	probe->fn(&result, probe->arg);
 }
 
-static int probe_attempt_start(struct http_client *fetcher, const struct probe_request *query,
+static int probe_attempt_start(const struct probe_sender *sender, const struct probe_request *query,
 			       const char *proof, struct probe_attempt *attempt)
 {
 	/* If the server closes first, no port of this host stays in TIME_WAIT. */
-	const char *const headers[] = { PROBE_HEADER ": 1", "Connection: close", proof, NULL };
+	const char *const headers[] = { PROBE_HEADER ": 1", "Connection: close", proof,
+					sender->service_header, NULL };
 	char url[sizeof("https://:65535") + PROBE_MAX_HOST_BYTES + PROBE_MAX_PATH_BYTES];
 	const struct http_call_request request = {
 		.url = url,
@@ -121,8 +122,8 @@ static int probe_attempt_start(struct http_client *fetcher, const struct probe_r
 	addr_set_port(&attempt->addr, query->port);
 	snprintf(url, sizeof(url), "%s://%s:%u%s", query->tls ? "https" : "http", query->host,
 		 (unsigned)query->port, query->path);
-	return err_pass(
-		http_call_start(fetcher, &request, on_probe_response, attempt, &attempt->fetch));
+	return err_pass(http_call_start(sender->client, &request, on_probe_response, attempt,
+					&attempt->fetch));
 }
 
 int http_probe_new(const struct probe_sender *sender, const struct probe_request *request,
@@ -155,7 +156,7 @@ int http_probe_new(const struct probe_sender *sender, const struct probe_request
 	for (size_t i = 0; i < target->n_addresses; i++) {
 		probe->attempts[i] =
 			(struct probe_attempt){ .probe = probe, .addr = target->addresses[i] };
-		int r = probe_attempt_start(sender->client, request,
+		int r = probe_attempt_start(sender, request,
 					    sender->secret.has_probe_key ? proof : NULL,
 					    &probe->attempts[i]);
 		if (r < 0) {

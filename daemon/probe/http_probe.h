@@ -27,7 +27,8 @@ struct http_probe_result {
 
 struct probe_sender {
 	struct http_client *client;
-	struct view_secret secret; /* from probe_proof_secret() */
+	struct view_secret secret;  /* from probe_proof_secret() */
+	const char *service_header; /* a line with PROBE_SERVICE_HEADER, or NULL */
 };
 
 struct http_probe;

@@ -8,8 +8,9 @@
 
 #include "cluster/model/view.h"
 
-#define PROBE_HEADER       "Meridian-Probe"
-#define PROBE_PROOF_HEADER PROBE_HEADER "-Proof"
+#define PROBE_HEADER         "Meridian-Probe"
+#define PROBE_PROOF_HEADER   PROBE_HEADER "-Proof"
+#define PROBE_SERVICE_HEADER PROBE_HEADER "-Service"
 
 enum {
 	PROBE_PROOF_MAX = 48,

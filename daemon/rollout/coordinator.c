@@ -241,7 +241,7 @@ static bool member_predicts_loss(const struct view_member *member)
 	return rollout_record_read(member, &record) && record.predicts_loss;
 }
 
-/* A GTM cannot tell whether the revision gives the edges a service that it would steer by. */
+/* A GTM cannot tell whether the revision adds or repairs a service that it would steer by. */
 static const char *find_gtm_without_service(const struct coordinator *coordinator)
 {
 	if (coordinator->status.phase != ROLLOUT_CHECKING || coordinator->revision.plan_serial ||
@@ -265,10 +265,7 @@ static void begin_next_stage(struct coordinator *coordinator)
 	const char *gtm = find_gtm_without_service(coordinator);
 
 	if (gtm) {
-		coordinator_abort(coordinator,
-				  "%s would lose traffic: a name would be steered by a service "
-				  "that no edge has",
-				  gtm);
+		abort_with_report(coordinator, gtm, "would lose traffic");
 		return;
 	}
 	if (status->phase == ROLLOUT_CHECKING && coordinator->revision.canary[0] &&
@@ -475,7 +472,10 @@ static bool follow_participant(struct coordinator *coordinator, struct participa
 	(void)read_member_result(coordinator, member, &result);
 	if (result == RESULT_FAILED) {
 		abort_with_report(coordinator, participant->name,
-				  "could not load the configuration");
+				  member_predicts_loss(member) &&
+						  !revision_allows_loss(&coordinator->revision)
+					  ? "would lose traffic"
+					  : "could not load the configuration");
 		return false;
 	}
 	if (result == RESULT_APPLIED)

@@ -8,6 +8,7 @@
 
 #include "cluster/rollout/prediction.h"
 #include "core/base/error.h"
+#include "core/base/json_fields.h"
 #include "core/log/log.h"
 #include "daemon/feature/feature_hooks.h"
 #include "daemon/rollout/check_runner.h"
@@ -16,6 +17,8 @@
 #include "daemon/rollout/rollout_priv.h"
 
 enum { OFFER_HEAD = 0, OFFER_ACTIVE = 1 };
+/* The health of a service that the edges have just loaded takes some seconds to arrive. */
+enum { FINAL_CHECKS = 5, FINAL_CHECK_PAUSE_MS = 2000 };
 
 void local_revision_init(struct rollout *rollout)
 {
@@ -85,7 +88,8 @@ struct span local_revision_public_error(const json_t *report)
 
 		return span_first(is_place ? place : line, span_find(line, '"'));
 	}
-	return SPAN_LIT("see its log");
+	return span_str(prediction_needs_edges(json_object_get(report, "prediction"))
+				?: "see its log");
 }
 
 /* The revision may be why the previous process ended, so its trial is not repeated. */
@@ -167,6 +171,9 @@ static void on_used_files_compared(struct rollout *rollout, bool differs)
 	if (local->result == RESULT_INVALID)
 		return;
 	local->predicts_loss = loss || prediction_needs_edges(prediction);
+	local->needs_final_check =
+		flag_at(prediction, "moves_names") && !revision_allows_loss(revision);
+	local->n_final_failures = 0;
 	if (loss && !revision->plan_serial && !revision_allows_loss(revision)) {
 		local->result = RESULT_INVALID;
 		json_object_set_new(local->report, "messages", json_string(loss));
@@ -201,6 +208,30 @@ static void on_revision_checked(const struct reload_outcome *outcome, void *arg)
 		bundle_job_compare(rollout, &local->running, &local->subject.bundle,
 				   outcome->used_files, on_used_files_compared);
 	}
+}
+
+static void on_final_check(const struct reload_outcome *outcome, void *arg)
+{
+	struct rollout *rollout = arg;
+	struct local_revision *local = &rollout->local;
+	const char *loss =
+		prediction_loss(outcome->prediction) ?: prediction_needs_edges(outcome->prediction);
+
+	if (outcome->r == -ECANCELED)
+		return;
+	end_local_work(rollout);
+	if (local->attempt != local->subject.id)
+		return;
+	local->predicts_loss = local->needs_final_check = loss != NULL;
+	local->final_check_at = mono_add_ms(rollout_now(rollout), FINAL_CHECK_PAUSE_MS);
+	if (outcome->r != 0)
+		set_local_report(local, outcome);
+	else if (loss && ++local->n_final_failures == FINAL_CHECKS)
+		json_object_set_new(local->report, "messages",
+				    json_sprintf("%s; if you intend this, use --force", loss));
+	else
+		return;
+	local->result = RESULT_FAILED;
 }
 
 static void free_worker_fence(struct snapshot *fence)
@@ -281,10 +312,12 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 	local->subject = *subject;
 	local->is_busy = true;
 	local->is_loading = fn == on_revision_loaded;
+	if (!local->is_loading && rollout->env->hooks->revision_is_checked)
+		rollout->env->hooks->revision_is_checked(rollout->env->arg, fn == on_final_check);
 	int r = bundle_store_files_dir(rollout->env->state_dir, &subject->bundle, dir);
 	if (r == 0)
 		r = reload_revision(rollout->env->reload, subject->bundle.n_bytes ? dir : NULL,
-				    fn == on_revision_checked ? check : apply, fn, rollout);
+				    local->is_loading ? apply : check, fn, rollout);
 	if (r < 0)
 		fn(&(struct reload_outcome){ .r = r }, rollout);
 }
@@ -357,6 +390,12 @@ static void save_as_last_good(struct rollout *rollout)
 
 static void run_trial(struct rollout *rollout, const struct revision *revision)
 {
+	if (rollout->local.needs_final_check) {
+		if (!rollout->local.n_final_failures ||
+		    !mono_before(rollout_now(rollout), rollout->local.final_check_at))
+			start_local_reload(rollout, revision, on_final_check);
+		return;
+	}
 	if (!load_revision(rollout, revision, true))
 		return;
 	set_running_revision(&rollout->local, revision);

@@ -31,6 +31,9 @@ struct local_revision {
 	uint64_t attempt; /* the revision that `result` and `report` are about */
 	enum rollout_result result;
 	bool predicts_loss;
+	bool needs_final_check; /* before the trial, because the revision moves DNS names */
+	unsigned n_final_failures;
+	mono_t final_check_at;
 	uint64_t checked_head; /* the latest head in whose rollout this member took part */
 	json_t *report;        /* owned; the body of /rollout/check; may be NULL */
 

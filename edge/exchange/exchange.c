@@ -178,11 +178,12 @@ static enum close_reason identify_client(struct exchange *x)
 		return REASON_MISDIRECTED;
 	x->service = service_find(x->config->services, x->request->host, x->listener,
 				  x->config->scratch);
+	if (exchange_is_probe(x))
+		return probe_match_service(x);
 	if (!x->service)
 		return REASON_NO_SERVICE;
 	/* Counted on arrival: a request that hangs is load now, not when it times out. */
-	if (!exchange_is_probe(x))
-		request_rate_count(x->config->request_rates, exchange_service_at(x));
+	request_rate_count(x->config->request_rates, exchange_service_at(x));
 	return REASON_DONE;
 }
 

@@ -104,6 +104,25 @@ static void find_standbys(struct probe_plan *plan, struct planned_service *servi
 	}
 }
 
+static void hold_back_new_https_probe(struct probe_plan *plan, struct planned_service *service)
+{
+	const struct planned_service *old;
+
+	if (!plan->running || !service->edge_regions || !service->lead->probe.set ||
+	    service->lead->probe.scheme != PROBE_HTTPS)
+		return;
+	TABLE_FIND(plan->running->services, span_str(service->lead->service), old);
+	if (old && old->check.http && old->check.http->tls)
+		return;
+	struct gtm_steer_conf *unprobed = probe_plan_alloc(plan, 1, sizeof(*unprobed));
+	if (!unprobed)
+		return;
+	*unprobed = *service->lead;
+	unprobed->probe.set = false;
+	service->lead = unprobed;
+	plan->holds_back = true;
+}
+
 static bool plan_services(struct probe_plan *plan)
 {
 	struct planned_service *service, *next;
@@ -122,6 +141,7 @@ static bool plan_services(struct probe_plan *plan)
 			return false;
 	}
 	TABLE_FOREACH (plan->services, service, next) {
+		hold_back_new_https_probe(plan, service);
 		for (size_t i = 0; i < plan->request.n_regions; i++)
 			find_standbys(plan, service, i, n);
 	}
@@ -442,6 +462,12 @@ static int probe_plan_fill(struct probe_plan *plan)
 int probe_plan_new(const struct gtm_conf *gtm, const struct target_set *targets,
 		   struct probe_plan **ret_plan)
 {
+	return err_pass(probe_plan_new_held(gtm, targets, NULL, ret_plan));
+}
+
+int probe_plan_new_held(const struct gtm_conf *gtm, const struct target_set *targets,
+			const struct probe_plan *running, struct probe_plan **ret_plan)
+{
 	struct probe_plan *plan = calloc(1, sizeof(*plan));
 
 	_Static_assert((int)STEER_MAX_REGIONS <= (int)REACH_MAX_REGIONS,
@@ -450,6 +476,7 @@ int probe_plan_new(const struct gtm_conf *gtm, const struct target_set *targets,
 		return err_new(-ENOMEM);
 	plan->gtm = gtm;
 	plan->targets = targets;
+	plan->running = running;
 	arena_init(&plan->arena, PLAN_BYTES);
 	buf_init(&plan->entries, PLAN_BYTES);
 	buf_init(&plan->packed, REACH_MAX_REQUEST_BYTES);

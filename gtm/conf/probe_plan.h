@@ -25,6 +25,8 @@ struct planned_service {
 struct probe_plan {
 	const struct gtm_conf *gtm;
 	const struct target_set *targets;
+	const struct probe_plan *running; /* only while it is built */
+	bool holds_back;
 	struct planned_service *services; /* a table, in the configured order */
 	struct planned_service **of_name, **gossiped;
 	size_t n_gossiped;
@@ -39,4 +41,8 @@ struct probe_plan {
 /* Borrows `gtm`, and `targets`, which may be NULL. Errors: -ENOMEM. */
 int probe_plan_new(const struct gtm_conf *gtm, const struct target_set *targets,
 		   struct probe_plan **ret_plan);
+/* The same, but a service on edges gets an HTTPS probe only if it has one in `running`, which may
+ * be NULL. Otherwise it keeps the default probe, and `holds_back` is set. */
+int probe_plan_new_held(const struct gtm_conf *gtm, const struct target_set *targets,
+			const struct probe_plan *running, struct probe_plan **ret_plan);
 void probe_plan_free(struct probe_plan *plan); /* accepts NULL */

@@ -54,6 +54,7 @@ struct gtm_control {
 	bool is_catching_up;      /* with the cluster's revision: queries wait in the sockets */
 	bool is_provisional;      /* `config` may be rolled back; see feature_hooks.h */
 	bool is_new_revision;     /* the one being loaded; likewise */
+	bool is_final_check;      /* of a revision; likewise */
 	bool is_on_trial;         /* provisional ever since `config` was loaded */
 	bool is_reloading;        /* the background thread is loading the zones */
 	json_t *warnings;         /* owned; of the last check: message -> is logged */
@@ -173,6 +174,10 @@ json_t *gtm_addresses_json(const struct gtm_control *control);
 /* Errors: -ENOMEM. */
 int gtm_probes_open(struct gtm_control *control);
 void gtm_probes_close(struct gtm_control *control);
+/* As probe_plan_new(), but holds back new HTTPS probes while edges await an ACME certificate. */
+struct probe_plan;
+int gtm_probes_plan(const struct gtm_control *control, const struct gtm_conf *gtm,
+		    const struct target_set *targets, struct probe_plan **ret_plan);
 /* Call when the configuration or the view has changed. */
 void gtm_probes_schedule(struct gtm_control *control);
 void gtm_probes_update(struct gtm_control *control);

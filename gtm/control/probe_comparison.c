@@ -195,8 +195,9 @@ static void send_compared_probe(struct comparison_slot *slot, const struct reach
 				struct probe_target *target)
 {
 	const struct probe_comparison *comparison = slot->comparison;
-	const struct probe_sender sender = { comparison->client,
-					     probe_proof_secret(comparison->control->daemon.view) };
+	const struct probe_sender sender = { .client = comparison->client,
+					     .secret = probe_proof_secret(
+						     comparison->control->daemon.view) };
 
 	slot->due_at = MONO_NEVER;
 	slot->n_pending = target->n_addresses;
@@ -302,7 +303,8 @@ static void probe_comparison_start(struct probe_comparison *comparison)
 	comparison->has_started = true;
 	*after = compared_config_take(comparison->control);
 	if (probe_plan_new(before->config->gtm, before->targets, &before->plan) < 0 ||
-	    probe_plan_new(after->config->gtm, after->targets, &after->plan) < 0 ||
+	    gtm_probes_plan(comparison->control, after->config->gtm, after->targets, &after->plan) <
+		    0 ||
 	    http_client_new(comparison->control->loop, &comparison->client) < 0) {
 		comparison->changes.failed = true;
 		return;

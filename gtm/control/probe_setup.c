@@ -87,14 +87,37 @@ static void on_reachability_save_timer(void *arg)
 		address_health_save(control->probes->addresses, path);
 }
 
+/* A first certificate is ordered only after its rollout, and may need the new DNS answers. */
+static bool edges_await_certificate(const struct gtm_control *control)
+{
+	for (size_t i = 0; i < control->acme_state.n_statuses; i++) {
+		const struct acme_status *status = &control->acme_state.statuses[i];
+
+		if (!status->version && !status->n_failures)
+			return true;
+	}
+	return false;
+}
+
+int gtm_probes_plan(const struct gtm_control *control, const struct gtm_conf *gtm,
+		    const struct target_set *targets, struct probe_plan **ret_plan)
+{
+	const struct probe_plan *running = address_health_plan(control->probes->addresses);
+
+	return err_pass(probe_plan_new_held(
+		gtm, targets, edges_await_certificate(control) ? running : NULL, ret_plan));
+}
+
 static int request_address_probes(struct gtm_control *control)
 {
 	struct gtm_probes *probes = control->probes;
 	struct target_set *targets = gtm_targets_current(control);
 
-	if (probes->config != control->config || probes->targets != targets) {
+	if (probes->config != control->config || probes->targets != targets ||
+	    (address_health_plan(probes->addresses)->holds_back &&
+	     !edges_await_certificate(control))) {
 		struct probe_plan *plan;
-		int r = probe_plan_new(control->config->gtm, targets, &plan);
+		int r = gtm_probes_plan(control, control->config->gtm, targets, &plan);
 
 		if (r < 0)
 			return err_pass(r);

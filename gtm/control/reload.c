@@ -28,7 +28,7 @@ struct gtm_reload_job {
 	struct buf errors;
 	struct buf included; /* if the configuration is invalid */
 	/* A prediction is a second run of the job, because it needs the planner in between. */
-	struct dns_effects_side sides[2]; /* before and after; they own their decisions */
+	struct dns_effects_side sides[2]; /* before and after; they own their decisions and plans */
 	struct buf sample;
 	json_t *prediction;
 };
@@ -101,7 +101,9 @@ static bool preview_steering(const struct gtm_control *control, const struct gtm
 		side->decision = planner_preview(control->planner, &config->steering.conf, targets,
 						 control->daemon.view, gtm_now(control));
 	target_set_unref(targets);
-	return side->decision != NULL;
+	return side->decision &&
+	       (!control->is_final_check ||
+		gtm_probes_plan(control, config->gtm, side->decision->targets, &side->probes) == 0);
 }
 
 /* True if the job was queued again. */
@@ -211,6 +213,7 @@ static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job
 static void gtm_reload_free(struct gtm_reload_job *reload)
 {
 	for (size_t i = 0; i < ARRAY_LEN(reload->sides); i++) {
+		probe_plan_free(reload->sides[i].probes);
 		if (reload->sides[i].decision)
 			snapshot_unref(&reload->sides[i].decision->snapshot);
 	}

@@ -243,6 +243,11 @@ static void gtm_revision_loads(void *arg, bool is_new, bool is_undo)
 	control->probe_comparison = is_new ? probe_comparison_new(control) : NULL;
 }
 
+static void gtm_revision_is_checked(void *arg, bool is_final)
+{
+	OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->is_final_check = is_final;
+}
+
 const struct feature_hooks gtm_feature_hooks = {
 	.sample_health = gtm_sample_health,
 	.name_health = gtm_name_health,
@@ -253,6 +258,7 @@ const struct feature_hooks gtm_feature_hooks = {
 	.check_driver = &query_check_driver,
 	.set_provisional = gtm_set_provisional,
 	.revision_loads = gtm_revision_loads,
+	.revision_is_checked = gtm_revision_is_checked,
 	.zones_version = gtm_zones_version,
 	.describe_zone = gtm_describe_zone,
 };

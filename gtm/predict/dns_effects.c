@@ -10,6 +10,8 @@
 #include "cluster/rollout/prediction.h"
 #include "core/base/error.h"
 #include "gtm/answer/query_sample.h"
+#include "gtm/predict/moved_names.h"
+#include "gtm/predict/name_server_moves.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 #include "gtm/zone/alias_owner_list.h"
@@ -160,9 +162,7 @@ static void note_lost_answer(struct dns_effects *effects)
 			"could not be evaluated: the zone gets SERVFAIL until it is transferred");
 	else if (name && !name->endpoints && effects->view &&
 		 !steer_service_is_reported(effects->view, name->service))
-		NOTE_EFFECT(effects, EFFECT_NEEDS_EDGES,
-			    "would get no answer unless the edges add the service %s",
-			    name->service);
+		NOTE_EFFECT(effects, EFFECT_NEEDS_EDGES, SERVICE_MISSING_TEXT, name->service);
 	else if (after->rcode != RCODE_NOERROR)
 		NOTE_EFFECT(effects, EFFECT_LOSS, "would get no answer (%s)",
 			    dns_rcode_text(after->rcode));
@@ -393,12 +393,20 @@ json_t *dns_effects_predict(const struct dns_effects_side *before,
 	effects->view = view;
 	effects->prediction.has_failed = answer_source_init(&effects->before, before) < 0 ||
 					 answer_source_init(&effects->after, after) < 0;
-	if (!effects->prediction.has_failed) {
+	bool moves_names =
+		!effects->prediction.has_failed &&
+		moved_names_check(&(struct steered_side){ before, effects->before.steer },
+				  &(struct steered_side){ after, effects->after.steer }, view,
+				  &effects->prediction);
+	if (!effects->prediction.has_failed && !after->probes) {
+		name_server_moves_check(before, after, view, &effects->prediction);
 		for (double weight; sampler_next(&sample, &effects->query, &weight);)
 			evaluate_query(effects, weight);
 		evaluate_served_names(effects);
 	}
 	answer_source_fini(&effects->before);
 	answer_source_fini(&effects->after);
-	return prediction_finish(&effects->prediction);
+	json_t *report = prediction_finish(&effects->prediction);
+	json_object_set_new(report, "moves_names", json_boolean(moves_names));
+	return report;
 }

@@ -6,14 +6,17 @@
 #pragma once
 
 #include "gtm/conf/compiled.h"
+#include "gtm/conf/probe_plan.h"
 
 struct dns_effects_side {
 	const struct gtm_dns_conf *dns;
 	const struct zone_set *zones;
 	struct decision *decision; /* from planner_preview() */
+	struct probe_plan *probes; /* only for the final check, which tests just the moved names */
 };
 
-/* `sample` is from sampler_copy(). `view` may be NULL. Returns prediction_finish(). */
+/* `sample` is from sampler_copy(). `view` may be NULL. Returns prediction_finish(), with the
+ * flag `moves_names`. It blocks while it tests new addresses. */
 json_t *dns_effects_predict(const struct dns_effects_side *before,
 			    const struct dns_effects_side *after, const struct view *view,
 			    struct span sample);

@@ -19,9 +19,8 @@ static const struct reach_check *own_probe_check(const struct probe_plan *plan,
 	return NULL;
 }
 
-/* The service's i-th subject in the region. False after the last. */
-static bool probe_subject_at(const struct probe_plan *plan, const struct planned_service *service,
-			     size_t region, size_t i, struct probe_subject *ret)
+bool probe_subject_at(const struct probe_plan *plan, const struct planned_service *service,
+		      size_t region, size_t i, struct probe_subject *ret)
 {
 	const struct endpoints *endpoints = service->endpoints[region];
 

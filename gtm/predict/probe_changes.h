@@ -18,6 +18,10 @@ struct probe_subject {
 	const struct reach_check *check; /* NULL: it has no configured probe */
 };
 
+/* The service's i-th subject in the region. False after the last. */
+bool probe_subject_at(const struct probe_plan *plan, const struct planned_service *service,
+		      size_t region, size_t i, struct probe_subject *ret);
+
 struct probe_change {
 	uint64_t key; /* the same for changes that need the same probes */
 	struct probe_subject before, after;

@@ -2,6 +2,7 @@
 """What `rollout plan` predicts for DNS queries, and which changes `rollout apply` refuses."""
 import copy
 import json
+import socket
 
 import pytest
 
@@ -9,6 +10,7 @@ from clients import admin_get, dig
 from cluster import WWW, ZONE_NAME
 from managed_cluster import ManagedCluster
 from ports import free_port
+from wait import until
 
 ZONE = "zones/main.zone"
 RECORDS = """\
@@ -167,7 +169,10 @@ def test_a_name_that_fails_its_probe_is_noticed_among_many(cluster):
     names[-1]["ttl"] = "7s"
     cluster.apply()
     probed["endpoints"]["eu-west"] = ["127.9.9.9"]
-    assert f"steered name probed.{ZONE_NAME} as degraded" in cluster.apply("--stage-wait", "6s", status=2)
+    with socket.create_server(("127.9.9.9", cluster.ports.http)):  # passes the test before the load, and fails afterwards
+        cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "15s")
+        until(lambda: "127.9.9.9" in dig(cluster.dns("gtm-1"), probed["name"]).addresses, "the GTM runs the revision", 60)
+    assert f"steered name probed.{ZONE_NAME} as degraded" in cluster.await_end()["reason"]
     cluster.rollout("undo", "--to", "1", "--wait")
 
 

@@ -54,3 +54,25 @@ void probe_detect(struct exchange *x)
 	}
 	http_head_remove_other(x->request, SPAN_LIT(PROBE_PROOF_HEADER));
 }
+
+enum close_reason probe_match_service(struct exchange *x)
+{
+	const struct http_header *header =
+		find_probe_header(x->request, SPAN_LIT(PROBE_SERVICE_HEADER));
+	const struct service_map *map = x->config->services;
+	const struct service *named = NULL;
+	const char *entry = "*";
+
+	for (size_t i = 0; header && (named = service_at(map, i)); i++) {
+		if (span_eq(span_str(named->conf->name), header->value))
+			break;
+	}
+	if (!named || named == x->service)
+		return x->service ? REASON_DONE : REASON_NO_SERVICE;
+	if (named->conf->n_pools || !service_uses_listener(named->conf, x->listener))
+		return REASON_NO_ROUTE;
+	return service_find_host(map, x->request->host, x->listener, x->config->scratch, &entry) &&
+			       strcmp(entry, "*") != 0 && strcmp(entry, "_") != 0
+		       ? REASON_DONE
+		       : REASON_NO_SERVICE;
+}

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "cluster/model/view.h"
+#include "edge/http/close_reasons.h"
 
 struct exchange;
 
@@ -19,3 +20,6 @@ struct probe_trust {
 
 /* Sets `is_probe` and `is_check`. It removes a proof, and in a cluster also a client's header. */
 void probe_detect(struct exchange *x);
+/* For a probe whose `service` has been looked up. One that names a service gets 421 if its host has
+ * only another service's "*", and 404 if the named service does not use this listener. */
+enum close_reason probe_match_service(struct exchange *x);

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * address_test: only a status counts against an edge. A firewall may block this GTM, and whether
+ * clients reach the edge is known from the regular probes.
+ */
+#include "gtm/predict/address_test.h"
+
+#include <stdio.h>
+
+#include "core/base/error.h"
+#include "daemon/probe/tcp_probe.h"
+#include "gtm/predict/probe_changes.h"
+#include "gtm/steer/table_rows.h"
+
+enum { TURN_MS = 100, EDGE_TIMEOUT_MS = 2000, MAX_TIMEOUT_MS = 5000 };
+
+struct test_result {
+	bool is_done;
+	struct http_probe_result probe;
+};
+
+int address_test_init(struct address_test *test)
+{
+	int r = loop_new("addresses", &test->loop);
+
+	return err_pass(r < 0 ? r : http_client_new(test->loop, &test->client));
+}
+
+void address_test_fini(struct address_test *test)
+{
+	http_client_free(test->client);
+	loop_free(test->loop);
+}
+
+static void on_http_tested(const struct http_probe_result *result, void *arg)
+{
+	*(struct test_result *)arg = (struct test_result){ true, *result };
+}
+
+static void on_tcp_tested(int outcome, void *arg)
+{
+	struct test_result *result = arg;
+
+	result->is_done = true;
+	if (outcome < 0 || outcome == REACH_NO_ROUTE)
+		return;
+	result->probe.outcome = outcome == REACH_OK ? PROBE_PASSED : PROBE_FAILED;
+	snprintf(result->probe.reason, sizeof(result->probe.reason), "%s",
+		 reach_outcome_text((enum reach_outcome)outcome));
+}
+
+static struct http_probe_result run_test(const struct address_test *test,
+					 const struct reach_check *check,
+					 struct probe_target *target, const char *service_header)
+{
+	const struct probe_sender sender = { test->client, probe_proof_secret(test->view),
+					     service_header };
+	struct test_result result = { .probe.outcome = PROBE_INCONCLUSIVE };
+	mono_t deadline = mono_add_ms(mono_read(), MAX_TIMEOUT_MS);
+	struct tcp_probe tcp = { .has_socket = false };
+	struct http_probe *http = NULL;
+
+	addr_set_port(&target->addresses[0], check->port);
+	if (!check->http)
+		tcp_probe_start(&tcp, test->loop, &target->addresses[0], check->timeout_ms,
+				on_tcp_tested, &result);
+	else if (http_probe_new(&sender, check->http, target, on_http_tested, &result, &http) < 0)
+		return result.probe;
+	while (!result.is_done && mono_before(mono_read(), deadline) &&
+	       loop_turn(test->loop, TURN_MS) == 0)
+		continue;
+	http_probe_free(http);
+	tcp_probe_stop(&tcp);
+	return result.probe;
+}
+
+/* HTTPS goes first, because the cleartext port often only redirects. A port whose certificate lacks
+ * the host may answer 421 too, so that status counts only if no port serves the host. */
+static bool edge_fails_test(struct address_test *test, const struct view_member *edge,
+			    const char *service, const struct addr *addr)
+{
+	static const char *const statuses[] = { "200-420", "422-499" };
+	const struct public_ports *ports = &edge->ports;
+	struct probe_target target = { edge->region, { *addr }, 1 };
+	char header[PROBE_MAX_HOST_BYTES], ip[IP_TEXT_MAX];
+	bool fails = false;
+
+	snprintf(header, sizeof(header), PROBE_SERVICE_HEADER ": %s", service);
+	for (size_t i = 0; i < 2 * (size_t)ports->n && probe_host_ok(test->host); i++) {
+		const struct probe_request request = { .host = test->host,
+						       .path = "/",
+						       .port = ports->at[i % ports->n].port,
+						       .tls = i < ports->n,
+						       .statuses = statuses,
+						       .n_statuses = ARRAY_LEN(statuses),
+						       .timeout_ms = EDGE_TIMEOUT_MS };
+
+		if (!(ports->offer.ports[i % ports->n] &
+		      (request.tls ? OFFER_TLS : OFFER_CLEARTEXT)))
+			continue;
+		struct http_probe_result result =
+			run_test(test, &(struct reach_check){ .http = &request }, &target, header);
+		bool lacks_host = strcmp(result.reason, "status 421") == 0;
+
+		if (result.outcome == PROBE_PASSED || result.detail == REACH_TIMEOUT)
+			return false;
+		if (result.detail != REACH_BAD_STATUS)
+			continue;
+		snprintf(test->failure, sizeof(test->failure), "%s (%.64s), %s %.64s",
+			 addr_ip_text(addr, ip), edge->name,
+			 lacks_host ? "where the name is not in `hosts` of service"
+				    : "which answers GET / with",
+			 lacks_host ? service : result.reason);
+		if (!lacks_host)
+			return true;
+		fails = !test->may_lack_host;
+	}
+	return fails;
+}
+
+/* A host name passes if one of its addresses does. */
+static bool subject_fails_test(struct address_test *test, const struct probe_plan *plan,
+			       const struct probe_subject *subject)
+{
+	char ip[IP_TEXT_MAX];
+	size_t k = 0;
+
+	for (; subject->check && k < PROBE_MAX_ADDRESSES; k++) {
+		const struct addr *addr =
+			subject->endpoints
+				? endpoints_probed_address(subject->endpoints, plan->targets,
+							   subject->index, k)
+			: k == 0 ? subject->addr
+				 : NULL;
+		if (!addr || !addr->len)
+			break;
+		struct probe_target target = { subject->region->name, { *addr }, 1 };
+		struct http_probe_result result = run_test(test, subject->check, &target, NULL);
+
+		if (result.outcome != (subject->check->is_inverted ? PROBE_PASSED : PROBE_FAILED))
+			return false;
+		snprintf(test->failure, sizeof(test->failure),
+			 "%.80s, which fails its probe (%.120s)",
+			 subject->host ? subject->host->text : addr_ip_text(subject->addr, ip),
+			 subject->check->is_inverted ? reach_outcome_text(REACH_INVERTED)
+						     : result.reason);
+	}
+	return k > 0;
+}
+
+bool address_test_fails(struct address_test *test, const struct probe_plan *plan,
+			const char *service, const struct steer_edge *edge)
+{
+	const struct planned_service *planned;
+	struct probe_subject subject;
+
+	for (size_t i = 0; test->view && i < test->view->n_members; i++) {
+		const struct view_member *member = &test->view->members[i];
+
+		if (hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0) == edge->id_hash)
+			return edge_fails_test(test, member, service, &edge->addr);
+	}
+	TABLE_FIND(plan->services, span_str(service), planned);
+	for (size_t k = 0; planned && k < plan->request.n_regions; k++) {
+		for (size_t i = 0; probe_subject_at(plan, planned, k, i, &subject); i++) {
+			if (subject.host ? strcmp(subject.host->text, edge->name) == 0
+					 : subject.addr && addr_ip_eq(subject.addr, &edge->addr))
+				return subject_fails_test(test, plan, &subject);
+		}
+	}
+	return false;
+}

@@ -1,0 +1,206 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A rollout moves no served name to addresses that cannot serve it, and leaves no new problem in `status`."""
+import copy
+import json
+
+import pytest
+
+from clients import admin_get, dig
+from cluster import ZONE_NAME
+from managed_cluster import ManagedCluster
+from origin import plain
+from ports import free_port
+from program import Program
+from wait import until
+
+ZONE, EDGE, OLD = "zones/main.zone", "eu-west-1", "192.0.2.80"
+RECORDS = f"blog IN A {OLD}\n*.apps IN A {OLD}\nold IN A {OLD}\nlink IN CNAME old\n"
+
+
+class Site(ManagedCluster):
+    """One edge and one GTM, with stages that do not wait."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.add_region("eu-west", 1)
+        self.add_gtm("gtm-1")
+        self.files["rollout.yaml"] = {"wait": "0s"}
+        self.files[ZONE] += RECORDS
+        self.edges[EDGE].config["rollout"]["directories"].append(str(folder))
+        self.edges[EDGE].write_config()
+
+    def add_service(self, name: str, host: str, origin: str = "", is_checked: bool = True) -> None:
+        pool = {"name": name, "origins": [origin or f"127.0.0.1:{free_port()}"]}
+        if is_checked:
+            pool["health_check"] = {"http": {"path": "/health"}, "timeout": "5s"}
+        self.files["regions/eu-west/edge.yaml"]["pools"].append(pool)
+        self.files["edge.yaml"]["services"].append(
+            {"name": name, "hosts": [host], "routes": [{"path": {"prefix": "/"}, "proxy": {"pool": name}}]})
+
+    @property
+    def good_origin(self) -> str:
+        return self.origins["eu-west-origin-1"].address
+
+    @property
+    def names(self) -> list[dict]:
+        return self.files["gtm.yaml"]["dns"]["zones"][0]["steer"]
+
+    def steer(self, label: str, **keys) -> None:
+        self.files[ZONE] = "".join(line for line in self.files[ZONE].splitlines(True) if not line.startswith(f"{label} "))
+        self.names.append({"name": f"{label}.{ZONE_NAME}", "policy": "failover", **keys})
+
+    def resolve(self, label: str) -> list[str]:
+        return list(dig(self.dns("gtm-1"), f"{label}.{ZONE_NAME}").addresses)
+
+    def refusal(self) -> str:
+        """Why a rollout ended before the GTM loaded it."""
+        self.apply(status=2)
+        latest = self.rollouts()["latest"]
+        assert f"rollout.loaded revision={latest['number']} " not in self.gtms["gtm-1"].log()
+        return latest["reason"]
+
+
+@pytest.fixture(scope="module")
+def deployed(tmp_path_factory):
+    site = Site(tmp_path_factory.mktemp("end"))
+    try:
+        yield site.deploy()
+    finally:
+        site.stop()
+
+
+@pytest.fixture
+def site(deployed):
+    files, head = copy.deepcopy(deployed.files), deployed.rollouts()["head"]
+    yield deployed
+    deployed.files = files
+    if deployed.rollouts()["head"]["bundle"] != head["bundle"]:
+        deployed.apply("--force")
+
+
+def test_a_new_service_takes_over_a_name_in_one_rollout(site):
+    site.add_service("blog", f"blog.{ZONE_NAME}", site.good_origin)
+    site.steer("blog", service="blog")
+    site.add_service("shop", f"shop.{ZONE_NAME}", site.good_origin)
+    site.steer("shop", service="shop")
+    text = site.apply()
+    assert "No edge reports" not in text and "no difference found" not in text and "LOSS" not in text
+    assert site.resolve("blog") == site.resolve("shop") == [site.address[EDGE]]
+
+
+def test_a_misspelled_service_is_still_reported(site):
+    site.add_service("shop", f"shop.{ZONE_NAME}", site.good_origin)
+    site.steer("shop", service="shopp")
+    assert 'No edge reports the service "shopp"' in site.rollout("plan", site.write_directory())
+
+
+def test_a_new_service_that_is_down_fails_the_canary(site):
+    site.add_service("blog", f"blog.{ZONE_NAME}")
+    site.steer("blog", service="blog")
+    assert f"{EDGE} reports service blog as down" in site.refusal()
+
+
+def test_no_name_moves_to_a_service_that_is_already_down(site):
+    site.add_service("dead", f"*.{ZONE_NAME}")
+    site.apply("--force")
+    base = copy.deepcopy(site.files)
+
+    def planned_loss() -> list[str]:
+        plan = json.loads(site.rollout("plan", site.write_directory(), "--json"))
+        return [effect["subject"] for effect in plan["prediction"]["gtm"]["effects"]
+                if effect["stops"] and "service dead, which is down in eu-west" in effect["effect"]]
+
+    for label in "blog", "one.apps", "link", "unserved":
+        site.steer(label, service="dead")
+    site.names[0]["service"] = "dead"
+    expected = {f"{label}.{ZONE_NAME} A" for label in ("blog", "one.apps", "link", "www")}
+    until(lambda: set(planned_loss()) == expected, "the plan names each served name", 60)
+    assert "gtm-1 would lose traffic" in site.refusal()
+
+    site.files = copy.deepcopy(base)
+    site.steer("blog", service="dead")
+    site.set_version("2")  # the edges change, so they might repair the service
+    assert f"gtm-1 would lose traffic: blog.{ZONE_NAME} A: queries would go to service dead" in site.refusal()
+    assert site.resolve("blog") == [OLD]
+
+    site.apply("--force")
+    site.names[-1]["ttl"] = "7s"  # the outage is older than this change
+    site.steer("fresh", service="dead")
+    site.apply()
+
+    site.files["regions/eu-west/edge.yaml"]["pools"][-1]["origins"] = [site.good_origin]
+    site.steer("link", service="dead")
+    site.apply()
+    assert site.resolve("link") == [site.address[EDGE]]
+
+
+def test_no_name_moves_to_regions_that_are_down(site):
+    site.files["gtm.yaml"]["regions"].append({"name": "empty", "addresses": ["192.0.2.0/24"]})
+    site.steer("idle", service="web", regions=["eu-west"])
+    site.apply()
+    site.names[-1]["regions"] = ["empty"]
+    assert "which is down in empty" in site.refusal()
+
+
+@pytest.mark.parametrize("host, is_working, cause", [
+    ("", True, "the name is not in `hosts` of service web"),
+    ("*", True, "the name is not in `hosts` of service web"),
+    (f"blog.{ZONE_NAME}", False, "answers GET / with status 50")])
+def test_no_name_moves_to_edges_that_do_not_serve_it(site, host, is_working, cause):
+    if host:
+        site.add_service("other", host, site.good_origin if is_working else "", is_checked=False)
+    site.steer("blog", service="web" if is_working else "other")
+    assert cause in site.refusal()
+
+
+def test_a_name_that_clients_reach_by_a_cname_needs_no_host(site):
+    site.files["edge.yaml"]["services"][0]["hosts"].append(f"link.{ZONE_NAME}")
+    site.steer("old", service="web")
+    site.apply()
+
+
+def test_no_name_moves_to_an_endpoint_that_fails_its_probe(site):
+    origin = site.origins["eu-west-origin-1"]
+    origin.answers["/bad"] = plain("", "503 Service Unavailable")
+    address, port = origin.address.split(":")
+    probe = {"scheme": "http", "port": int(port), "path": "/bad", "timeout": "5s"}
+    site.steer("blog", endpoints={"eu-west": [address]}, probe=probe)
+    assert f"{address}, which fails its probe (status 503)" in site.refusal()
+    probe["path"] = "/health"
+    site.apply()
+
+
+def test_a_name_server_moves_only_to_an_address_that_answers(site):
+    elsewhere = f"127.{site.octet}.9.9"
+    site.files[ZONE] += f"@ IN NS ns3\nns3 IN A {elsewhere}\n"
+    assert f"warning  {ZONE_NAME} NS: " in site.rollout("plan", site.write_directory())
+
+    site.files[ZONE] = site.files[ZONE].replace(site.address["gtm-1"], elsewhere)
+    assert f"{elsewhere}, which no GTM has" in site.refusal()
+
+    secondary = Program("secondary", "meridian-gtm", {"node": {"name": "other", "region": "other"}, "dns": {
+        "listen": [f"{elsewhere}:{site.ports.dns}"], "workers": 1,
+        "zones": [{"name": ZONE_NAME, "file": str(site.folder / "zone")}]}}, site.folder)
+    try:
+        secondary.start()
+        until(lambda: dig(f"{elsewhere}:{site.ports.dns}", ZONE_NAME, "SOA").status == "NOERROR", "it answers")
+        site.apply()
+    finally:
+        secondary.stop()
+
+
+def test_a_disk_cache_that_does_not_open_fails_its_stage_only_once(site):
+    disk = {"path": str(site.folder / "missing" / "cache"), "size": "64MiB"}
+    site.files["edge.yaml"]["stores"] = [{"name": "main", "memory": "16MiB", "disk": disk}]
+    site.routes[-1]["cache"] = {"store": "main"}
+    assert f"{EDGE} has a new problem: Store main: The disk cache is disabled" in site.refusal()
+
+    site.apply("--force")
+    site.edges[EDGE].stop()
+    site.edges[EDGE].start()
+    site.await_members(site.managed)
+    site.settle()
+    assert 'meridian_cache_disk_on{store="main"} 0' in admin_get(site.admin(EDGE), "/metrics")
+    until(lambda: "The disk cache is disabled" in site.ctl(EDGE, "status"), "status has the problem")
+    site.set_version("2")
+    site.apply()
