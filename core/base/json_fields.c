@@ -31,6 +31,14 @@ bool has_text(const json_t *object, const char *key, const char *text)
 	return strcmp(string_at(object, key), text) == 0;
 }
 
+int json_compare_at_us(const void *a, const void *b)
+{
+	long long x = number_at(*(const json_t *const *)a, "at_us");
+	long long y = number_at(*(const json_t *const *)b, "at_us");
+
+	return (x > y) - (x < y);
+}
+
 json_t *list_sorted(const json_t *items, int (*compare)(const void *a, const void *b))
 {
 	size_t n = json_array_size(items);

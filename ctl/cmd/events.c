@@ -7,7 +7,7 @@
 #include "ctl/lib/command.h"
 #include "ctl/lib/text_table.h"
 
-enum { MAX_MEMBERS = 100, US_PER_MS = 1000, US_PER_S = 1000000 };
+enum { MAX_MEMBERS = 100, US_PER_MS = 1000 };
 
 struct event_reader {
 	bool all_members;
@@ -105,19 +105,14 @@ static void print_event_field(struct buf *line, const char *key, const json_t *v
 
 static void print_event(struct ctl *ctl, const json_t *event)
 {
-	long long at_us = number_at(event, "at_us");
 	CLEANUP(buf_fini) struct buf line;
-	char second[32] = "";
 	const json_t *value;
 	const char *key;
-	struct tm tm;
 
-	if (gmtime_r(&(time_t){ at_us / US_PER_S }, &tm))
-		strftime(second, sizeof(second), "%FT%T", &tm);
 	buf_init(&line, COMMAND_MAX_OUTPUT_BYTES);
-	buf_printf(&line, "%s.%03lldZ  %-14s  %-5s  %s", second, at_us % US_PER_S / US_PER_MS,
-		   string_at(event, "member"), string_at(event, "level"),
-		   string_at(event, "event"));
+	grid_add_time(&line, number_at(event, "at_us"));
+	buf_printf(&line, "  %-14s  %-5s  %s", string_at(event, "member"),
+		   string_at(event, "level"), string_at(event, "event"));
 	json_object_foreach (json_object_get(event, "fields"), key, value) {
 		if (strcmp(key, "hash") != 0) /* the audit log's hash chain */
 			print_event_field(&line, field_label(key), value);
@@ -127,14 +122,6 @@ static void print_event(struct ctl *ctl, const json_t *event)
 	const char *text = buf_text(&line);
 	text_add_plain(&ctl->out, text ? text : "out of memory");
 	buf_add_byte(&ctl->out, '\n');
-}
-
-static int compare_event_times(const void *a, const void *b)
-{
-	const json_t *const *x = a, *const *y = b;
-	long long x_us = number_at(*x, "at_us"), y_us = number_at(*y, "at_us");
-
-	return (x_us > y_us) - (x_us < y_us);
 }
 
 static int show_events(struct ctl *ctl, void *arg)
@@ -153,7 +140,7 @@ static int show_events(struct ctl *ctl, void *arg)
 	else if (!ctl->api.at)
 		query_member_events(ctl, reader, "@gtm", string_at(first, "member"));
 
-	CLEANUP(json_drop) json_t *events = list_sorted(reader->batch, compare_event_times);
+	CLEANUP(json_drop) json_t *events = list_sorted(reader->batch, json_compare_at_us);
 	for (size_t i = 0; i < json_array_size(events); i++)
 		(ctl->as_json ? command_print_json : print_event)(ctl, json_array_get(events, i));
 	json_array_clear(reader->batch);

@@ -4,11 +4,11 @@
  */
 #include <poll.h>
 
-#include "core/base/plain_text.h"
 #include "core/conf/conf.h"
 #include "ctl/cmd/request_query.h"
+#include "ctl/lib/text_table.h"
 
-enum { TAIL_POLL_MS = 500, TAIL_NOTICE_MS = 5000, TAIL_US_PER_S = 1000000 };
+enum { TAIL_POLL_MS = 500, TAIL_NOTICE_MS = 5000 };
 
 struct tail {
 	struct request_query query;
@@ -20,17 +20,6 @@ struct tail {
 	long long n_matched, n_shown, n_unread;
 	mono_t notice_at;
 };
-
-static void tail_add_time(struct buf *line, const json_t *record)
-{
-	long long at_us = number_at(record, "at_us");
-	char second[REQUEST_TIME_TEXT] = "";
-	struct tm tm;
-
-	if (gmtime_r(&(time_t){ at_us / TAIL_US_PER_S }, &tm))
-		strftime(second, sizeof(second), "%FT%T", &tm);
-	buf_printf(line, "%s.%03lldZ", second, at_us % TAIL_US_PER_S / MS_PER_S);
-}
 
 static void tail_print_text(struct ctl *ctl, struct buf *line)
 {
@@ -49,7 +38,7 @@ static void tail_print_line(struct ctl *ctl, const json_t *record)
 	char took[REQUEST_TIME_TEXT];
 
 	buf_init(&line, COMMAND_MAX_OUTPUT_BYTES);
-	tail_add_time(&line, record);
+	grid_add_time(&line, number_at(record, "at_us"));
 	buf_printf(&line, " %s %s ", string_at(record, "member"), string_at(record, "client"));
 	if (json_object_get(record, "rcode"))
 		buf_printf(&line, "%s %s %s", string_at(record, "type"), string_at(record, "name"),
@@ -91,7 +80,7 @@ static void tail_print_hop(struct ctl *ctl, const json_t *record)
 	buf_init(&line, COMMAND_MAX_OUTPUT_BYTES);
 	buf_printf(&line, "%s in %s, ended ", string_at(record, "member"),
 		   span_at(record, "region").len ? string_at(record, "region") : "no region");
-	tail_add_time(&line, record);
+	grid_add_time(&line, number_at(record, "at_us"));
 	tail_print_text(ctl, &line);
 	tail_print_row(ctl, "request", "%s %s%s from %s", string_at(record, "method"),
 		       string_at(record, "host"), string_at(record, "path"),
@@ -140,9 +129,8 @@ static int tail_send(struct ctl *ctl, const struct tail *tail, json_t **ret_resp
 static int tail_compare_hops(const void *a, const void *b)
 {
 	const json_t *const *x = a, *const *y = b;
-	long long x_us = number_at(*x, "at_us"), y_us = number_at(*y, "at_us");
 
-	return flag_at(*x, "from_edge") - flag_at(*y, "from_edge") ?: (x_us > y_us) - (x_us < y_us);
+	return flag_at(*x, "from_edge") - flag_at(*y, "from_edge") ?: json_compare_at_us(a, b);
 }
 
 static int tail_find(struct ctl *ctl, const struct tail *tail)

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "core/base/error.h"
 #include "core/base/must.h"
@@ -123,4 +124,15 @@ int grid_finish(struct grid *table, struct buf *out)
 
 	grid_free(table);
 	return err_pass(r);
+}
+
+void grid_add_time(struct buf *line, long long at_us)
+{
+	long long at_ms = at_us / 1000;
+	char second[32] = "";
+	struct tm tm;
+
+	if (gmtime_r(&(time_t){ at_ms / 1000 }, &tm))
+		strftime(second, sizeof(second), "%FT%T", &tm);
+	buf_printf(line, "%s.%03lldZ", second, at_ms % 1000);
 }

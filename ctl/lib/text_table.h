@@ -18,4 +18,5 @@ void grid_free(struct grid *table); /* accepts NULL */
 __attribute__((format(printf, 2, 3))) void grid_cell(struct grid *table, const char *fmt, ...);
 /* Prints headings and rows, with two spaces between columns and none trailing. Errors: -ENOMEM. */
 int grid_print(const struct grid *table, struct buf *out);
-int grid_finish(struct grid *table, struct buf *out); /* grid_print(), then grid_free() */
+int grid_finish(struct grid *table, struct buf *out);  /* grid_print(), then grid_free() */
+void grid_add_time(struct buf *line, long long at_us); /* as 2000-01-31T23:59:59.999Z */

@@ -89,14 +89,6 @@ static json_t *tail_part(json_t *params, void *arg)
 
 /* ---- the cluster's list ---- */
 
-static int tail_compare(const void *a, const void *b)
-{
-	long long x = number_at(*(const json_t *const *)a, "at_us");
-	long long y = number_at(*(const json_t *const *)b, "at_us");
-
-	return (x > y) - (x < y);
-}
-
 static uint32_t tail_count_at(const json_t *part, const char *key)
 {
 	return (uint32_t)MIN((unsigned long long)number_at(part, key),
@@ -137,7 +129,7 @@ static json_t *tail_merge(json_t *params, json_t *parts, void *arg)
 		}
 	}
 	return json_pack("{s:I, s:I, s:o}", "matched", (json_int_t)n_matched, "unread",
-			 (json_int_t)n_unread, "records", list_sorted(all, tail_compare));
+			 (json_int_t)n_unread, "records", list_sorted(all, json_compare_at_us));
 }
 
 void tail_route_serve(struct admin_request *request, void *arg)
