@@ -8,9 +8,11 @@
 #include "cluster/records/owner_record.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/metrics/metrics.h"
 #include "core/state/state_file.h"
 #include "daemon/problems/problem.h"
 #include "edge/control/control_priv.h"
+#include "edge/predict/predict.h"
 
 enum { COLD_MS = 10 * 60 * 1000, MAX_ROWS_BYTES = 64 * 1024 * 1024 };
 
@@ -315,9 +317,14 @@ void owner_publish_report(const struct edge_control *control, struct problem_lis
 		bool is_deliberate =
 			state == SHARING_FENCED &&
 			bsearch(&fallback, rows, n, sizeof(*rows), compare_shared_rows);
+		/* The shield's edges may get the revision in a later stage. */
+		bool is_early = state == SHARING_NO_OWNER &&
+				metric_read("meridian_rollout_in_progress", NULL) > 0 &&
+				(control->daemon.view->is_regional ||
+				 has_edge_in_region(control->daemon.view, rows[i].region));
 
 		if (state != SHARING_ACTIVE && !is_deliberate)
-			problem_add(list, PROBLEM_WARNING, "cache",
+			problem_add(list, is_early ? PROBLEM_INFO : PROBLEM_WARNING, "cache",
 				    "Service %s: `shield: %s` has no effect, because %s",
 				    rows[i].service, rows[i].region, sharing_states[state].cause);
 	}

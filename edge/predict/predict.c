@@ -108,7 +108,7 @@ static void predict_sampled(struct predictor *p, const struct request_sample *sa
 	predict_entry(p, sample, &local, &was);
 }
 
-static bool has_edge_in_region(const struct view *view, const char *region)
+bool has_edge_in_region(const struct view *view, const char *region)
 {
 	for (size_t i = 0; i < view->n_members; i++) {
 		if ((view->members[i].roles & ROLE_EDGE) &&

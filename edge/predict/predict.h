@@ -16,6 +16,7 @@ struct edge_load {
 };
 
 extern const char *const edge_predicted_keys[]; /* for struct reload_program */
+bool has_edge_in_region(const struct view *view, const char *region);
 
 /* `served`: the certificates in use with `before`. `sample`: from sampler_copy(). `view` may be
  * NULL. Returns the report of prediction_finish(), or NULL without memory. */
