@@ -96,7 +96,9 @@ static bool preview_steering(const struct gtm_control *control, const struct gtm
 {
 	struct target_set *targets;
 
-	*side = (struct dns_effects_side){ .dns = &config->gtm->dns, .zones = zones };
+	*side = (struct dns_effects_side){ .dns = &config->gtm->dns,
+					   .zones = zones,
+					   .is_stopping = &control->is_stopping };
 	if (gtm_targets_preview(control, config, zones, &targets) == 0)
 		side->decision = planner_preview(control->planner, &config->steering.conf, targets,
 						 control->daemon.view, gtm_now(control));

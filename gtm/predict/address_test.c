@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/net/peer_cert.h"
 #include "daemon/probe/tcp_probe.h"
 #include "gtm/predict/probe_changes.h"
 #include "gtm/steer/table_rows.h"
@@ -21,7 +22,9 @@ struct test_result {
 
 int address_test_init(struct address_test *test)
 {
-	int r = loop_new("addresses", &test->loop);
+	const struct tls_client_conf any_ca = { .insecure = true };
+	char error[256];
+	int r = loop_new("addresses", &test->loop) ?: tls_client_new(&any_ca, &test->tls, error);
 
 	return err_pass(r < 0 ? r : http_client_new(test->loop, &test->client));
 }
@@ -30,6 +33,22 @@ void address_test_fini(struct address_test *test)
 {
 	http_client_free(test->client);
 	loop_free(test->loop);
+	tls_unref(test->tls);
+}
+
+static bool test_has_time(const struct address_test *test)
+{
+	return !*test->is_stopping && mono_before(mono_read(), test->ends_at);
+}
+
+static void await_test(const struct address_test *test, const struct test_result *result,
+		       int64_t ms)
+{
+	mono_t deadline = mono_add_ms(mono_read(), ms);
+
+	while (!result->is_done && test_has_time(test) && mono_before(mono_read(), deadline) &&
+	       loop_turn(test->loop, TURN_MS) == 0)
+		continue;
 }
 
 static void on_http_tested(const struct http_probe_result *result, void *arg)
@@ -56,22 +75,89 @@ static struct http_probe_result run_test(const struct address_test *test,
 	const struct probe_sender sender = { test->client, probe_proof_secret(test->view),
 					     service_header };
 	struct test_result result = { .probe.outcome = PROBE_INCONCLUSIVE };
-	mono_t deadline = mono_add_ms(mono_read(), MAX_TIMEOUT_MS);
 	struct tcp_probe tcp = { .has_socket = false };
 	struct http_probe *http = NULL;
 
+	if (!test_has_time(test))
+		return result.probe;
 	addr_set_port(&target->addresses[0], check->port);
 	if (!check->http)
 		tcp_probe_start(&tcp, test->loop, &target->addresses[0], check->timeout_ms,
 				on_tcp_tested, &result);
 	else if (http_probe_new(&sender, check->http, target, on_http_tested, &result, &http) < 0)
 		return result.probe;
-	while (!result.is_done && mono_before(mono_read(), deadline) &&
-	       loop_turn(test->loop, TURN_MS) == 0)
-		continue;
+	await_test(test, &result, MAX_TIMEOUT_MS);
 	http_probe_free(http);
 	tcp_probe_stop(&tcp);
 	return result.probe;
+}
+
+static void on_port_tested(struct conn *conn, void *arg)
+{
+	(void)conn;
+	((struct test_result *)arg)->is_done = true;
+}
+
+/* A guard may reset a connection, and a firewall may refuse one to a port that `is_open`. */
+static enum probe_outcome test_port(const struct address_test *test, const struct addr *addr,
+				    uint16_t port, bool tls, bool is_open)
+{
+	static const struct conn_events events = { .on_open = on_port_tested,
+						   .on_failed = on_port_tested };
+	struct test_result result = { .is_done = false };
+	struct conn_target target = { *addr, tls ? test->tls : NULL,
+				      .server_name = tls ? test->host : NULL };
+	struct conn *conn;
+
+	addr_set_port(&target.addr, port);
+	if (!test_has_time(test) || conn_connect(test->loop, &target, &events, &result, &conn) < 0)
+		return PROBE_INCONCLUSIVE;
+	await_test(test, &result, EDGE_TIMEOUT_MS);
+	const char *reason = conn_reason(conn);
+	enum probe_outcome outcome = PROBE_INCONCLUSIVE;
+
+	if (result.is_done && !reason[0])
+		outcome = tls && peer_cert_check(conn, test->host) != PEER_CERT_VALID
+				  ? PROBE_FAILED
+				  : PROBE_PASSED;
+	else if (result.is_done &&
+		 (conn_is_established(conn) ? strcmp(reason, "reset") != 0
+					    : !is_open && strcmp(reason, "refused") == 0))
+		outcome = PROBE_FAILED;
+	conn_reset(conn);
+	return outcome;
+}
+
+/* The edges' first port with the `offer`; 0: none. */
+static uint16_t offered_port(const struct view *view, unsigned offer)
+{
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		for (size_t k = 0; k < view->members[i].ports.n; k++) {
+			if (view->members[i].ports.offer.ports[k] & offer)
+				return view->members[i].ports.at[k].port;
+		}
+	}
+	return 0;
+}
+
+bool address_test_loses_port(struct address_test *test, const struct addr *addr, bool is_edge)
+{
+	char ip[IP_TEXT_MAX];
+
+	for (int https = 0; https < 2 && addr->len && test->old.len; https++) {
+		uint16_t offered = offered_port(test->view, https ? OFFER_TLS : OFFER_CLEARTEXT);
+		uint16_t port = offered ?: https ? 443 : 80;
+		bool tls = https && !test->may_lack_host && probe_host_ok(test->host);
+
+		if (test_port(test, addr, port, tls, is_edge && offered) != PROBE_FAILED ||
+		    test_port(test, &test->old, port, tls, false) != PROBE_PASSED)
+			continue;
+		snprintf(test->failure, sizeof(test->failure), "%s, whose port %u is closed%s",
+			 addr_ip_text(addr, ip), (unsigned)port,
+			 tls ? " or has no valid certificate for the name" : "");
+		return true;
+	}
+	return false;
 }
 
 /* HTTPS goes first, because the cleartext port often only redirects. A port whose certificate lacks
@@ -125,7 +211,7 @@ static bool subject_fails_test(struct address_test *test, const struct probe_pla
 	char ip[IP_TEXT_MAX];
 	size_t k = 0;
 
-	for (; subject->check && k < PROBE_MAX_ADDRESSES; k++) {
+	for (; k < PROBE_MAX_ADDRESSES; k++) {
 		const struct addr *addr =
 			subject->endpoints
 				? endpoints_probed_address(subject->endpoints, plan->targets,
@@ -158,15 +244,17 @@ bool address_test_fails(struct address_test *test, const struct probe_plan *plan
 		const struct view_member *member = &test->view->members[i];
 
 		if (hash_fixed(span_of(member->id.bytes, MEMBER_ID_BYTES), 0) == edge->id_hash)
-			return edge_fails_test(test, member, service, &edge->addr);
+			return edge_fails_test(test, member, service, &edge->addr) ||
+			       address_test_loses_port(test, &edge->addr, true);
 	}
 	TABLE_FIND(plan->services, span_str(service), planned);
 	for (size_t k = 0; planned && k < plan->request.n_regions; k++) {
 		for (size_t i = 0; probe_subject_at(plan, planned, k, i, &subject); i++) {
-			if (subject.host ? strcmp(subject.host->text, edge->name) == 0
-					 : subject.addr && addr_ip_eq(subject.addr, &edge->addr))
+			if (subject.check &&
+			    (subject.host ? strcmp(subject.host->text, edge->name) == 0
+					  : subject.addr && addr_ip_eq(subject.addr, &edge->addr)))
 				return subject_fails_test(test, plan, &subject);
 		}
 	}
-	return false;
+	return address_test_loses_port(test, &edge->addr, false);
 }

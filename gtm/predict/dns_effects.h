@@ -13,6 +13,7 @@ struct dns_effects_side {
 	const struct zone_set *zones;
 	struct decision *decision; /* from planner_preview() */
 	struct probe_plan *probes; /* only for the final check, which tests just the moved names */
+	const _Atomic bool *is_stopping; /* ends the tests early */
 };
 
 /* `sample` is from sampler_copy(). `view` may be NULL. Returns prediction_finish(), with the

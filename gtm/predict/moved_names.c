@@ -12,7 +12,7 @@
 #include "gtm/steer/edge_mismatch_warnings.h"
 #include "gtm/steer/table_rows.h"
 
-enum { MAX_TESTS_OF_SITE = 4, ALL_TESTS_MS = 10000 };
+enum { MAX_TESTS_OF_SITE = 4, FINAL_MS = 10000, PLAN_MS = 3000 };
 
 /* A steered name in one configuration. `row` NULL: the name is not steered there. */
 struct steered {
@@ -27,7 +27,6 @@ struct move_search {
 	struct prediction *prediction;
 	struct address_test test;
 	bool *is_cname_target; /* by steered name */
-	mono_t tests_end_at;
 	bool has_moves;
 };
 
@@ -120,9 +119,8 @@ static enum address_finding find_new_addresses(struct move_search *search,
 				continue;
 			n++;
 			finding = NEW_ADDRESSES;
-			if (tests && mono_before(mono_read(), search->tests_end_at) &&
-			    address_test_fails(&search->test, name->side->config->probes,
-					       name->conf->service, &site->edges[k]))
+			if (tests && address_test_fails(&search->test, name->side->config->probes,
+							name->conf->service, &site->edges[k]))
 				return ADDRESS_FAILS;
 		}
 	}
@@ -150,7 +148,7 @@ static void describe_failed_service(const struct steered *name, const struct vie
 static void judge_move(struct move_search *search, const struct steered *before,
 		       const struct steered *after, char *text)
 {
-	if (before->row && failed_regions(before))
+	if (before->row && failed_regions(before) && (!before->up || after->up))
 		return;
 	if (before->row && steering_hash(before) == steering_hash(after) &&
 	    find_new_addresses(search, before, after, false) == NO_NEW_ADDRESS)
@@ -161,23 +159,67 @@ static void judge_move(struct move_search *search, const struct steered *before,
 	} else if (after->side->config->probes &&
 		   find_new_addresses(search, before, after, true) == ADDRESS_FAILS) {
 		snprintf(text, PREDICTION_TEXT_BYTES, "would go to %s", search->test.failure);
+		search->test.old.len = 0;
 		if (before->row && find_new_addresses(search, &(struct steered){ 0 }, before,
 						      true) == ADDRESS_FAILS)
 			text[0] = '\0';
 		else
-			search->tests_end_at = MONO_ZERO;
+			search->test.ends_at = MONO_ZERO;
 	}
+}
+
+static const struct rrset_wire *address_records(const struct target_chain *chain)
+{
+	if (chain->end != CHAIN_NODE)
+		return NULL;
+	return zone_node_rrset(chain->node, DNS_TYPE_A)
+		       ?: zone_node_rrset(chain->node, DNS_TYPE_AAAA);
 }
 
 static bool chain_has_address(const struct target_chain *chain, const struct zone_set *zones,
 			      struct span name)
 {
-	if (chain->end == CHAIN_NODE)
-		return zone_node_rrset(chain->node, DNS_TYPE_A) ||
-		       zone_node_rrset(chain->node, DNS_TYPE_AAAA);
 	const struct zone *zone = zone_set_find(zones, name);
-	return chain->end == CHAIN_STEERED ||
+
+	return address_records(chain) || chain->end == CHAIN_STEERED ||
 	       (chain->end == CHAIN_OUTSIDE && zone && !zone_is_absent(zone));
+}
+
+/* Empty if the chain leads to no address in the served zones. */
+static struct addr first_address(const struct target_chain *chain, const struct steered *name)
+{
+	const struct rrset_wire *set = address_records(chain);
+
+	for (size_t i = 0; name->row && i < name->conf->n_regions; i++) {
+		const struct steer_site_family *site = answered_site(name, i);
+
+		if (site && site->n_edges)
+			return site->edges[0].addr;
+	}
+	return set ? addr_from_ip(rrset_record_data(set->bytes), 0) : (struct addr){ 0 };
+}
+
+/* Plain records need not be for the web, so a lost port is only a warning. A name with an
+ * underscore is no host, and deleting a target is no move. A loss merges with a query's. */
+static void check_unsteered_name(struct move_search *search, const struct target_chain *from,
+				 const struct target_chain *to, const char *subject, bool is_alias)
+{
+	static const char *const losses[] = { [CHAIN_NODE] = "would get no answer",
+					      [CHAIN_NXDOMAIN] = "would get no answer (NXDOMAIN)",
+					      [CHAIN_LOOP] = "would get no answer (SERVFAIL)" };
+	const struct rrset_wire *old = address_records(from);
+	const struct addr addr = first_address(to, &(struct steered){ 0 });
+	const struct span ip = addr_ip(&addr);
+	bool moves = is_alias &&
+		     !span_eq(span_of(from->name, from->name_len), span_of(to->name, to->name_len));
+
+	if (!addr.len && losses[to->end] && !strchr(subject, '_') &&
+	    (moves || to->end == CHAIN_LOOP))
+		prediction_refuse(search->prediction, EFFECT_LOSS, subject, losses[to->end]);
+	else if (addr.len && !(old && memmem(old->bytes, old->len, ip.at, ip.len)) &&
+		 address_test_loses_port(&search->test, &addr, false))
+		prediction_add(search->prediction, EFFECT_WARNING, subject, "would go to %s",
+			       search->test.failure);
 }
 
 static void check_name_move(struct move_search *search, struct span name,
@@ -195,13 +237,16 @@ static void check_name_move(struct move_search *search, struct span name,
 	host[strlen(zone_name_to_text(name, host, sizeof(host))) - 1] = '\0';
 	snprintf(subject, sizeof(subject), "%s A", host);
 	search->test.host = host;
+	search->test.old = first_address(&from, &before);
 	/* Clients that reach a name through another one send the other one as the host. */
-	search->test.may_lack_host = is_own &&
+	search->test.may_lack_host = is_own && after.row &&
 				     (is_nested || search->is_cname_target[to->node->steer]) &&
 				     !span_eq(name, zone_name(to->zone));
-	if (chain_has_address(&from, old_zones, name))
+	if (!after.row && chain_has_address(&from, old_zones, name))
+		check_unsteered_name(search, &from, to, subject, !is_own);
+	else if (after.row && chain_has_address(&from, old_zones, name))
 		judge_move(search, &before, &after, text);
-	else if (is_own && !is_nested)
+	else if (after.row && is_own && !is_nested)
 		prediction_add(search->prediction, EFFECT_CHANGE, subject,
 			       "gain an answer from service %s", after.conf->service);
 	if (text[0])
@@ -211,14 +256,15 @@ static void check_name_move(struct move_search *search, struct span name,
 static void mark_cname_target(struct move_search *search, struct span name,
 			      const struct target_chain *to)
 {
-	search->is_cname_target[to->node->steer] |= !span_eq(name, span_of(to->name, to->name_len));
+	if (to->end == CHAIN_STEERED && !span_eq(name, span_of(to->name, to->name_len)))
+		search->is_cname_target[to->node->steer] = true;
 }
 
-/* Calls fn for the names in `zones` that the revision steers, except those that `skipped` has. */
-static void each_steered_owner(struct move_search *search, const struct zone_set *zones,
-			       const struct zone_set *skipped,
-			       void (*fn)(struct move_search *, struct span,
-					  const struct target_chain *))
+/* Calls fn for the names in `zones`, except those that `skipped` has. */
+static void each_zone_owner(struct move_search *search, const struct zone_set *zones,
+			    const struct zone_set *skipped,
+			    void (*fn)(struct move_search *, struct span,
+				       const struct target_chain *))
 {
 	uint8_t bytes[ZONE_MAX_NAME];
 	struct target_chain to;
@@ -236,7 +282,7 @@ static void each_steered_owner(struct move_search *search, const struct zone_set
 			    (other && !zone_is_absent(other) && zone_exact(other, name)))
 				continue;
 			target_chain_follow(search->after->config->zones, name, &to);
-			if (to.end == CHAIN_STEERED)
+			if (to.end == CHAIN_STEERED || !search->after->config->probes)
 				fn(search, name, &to);
 		}
 	}
@@ -247,21 +293,18 @@ bool moved_names_check(const struct steered_side *before, const struct steered_s
 {
 	CLEANUP(free_drop)
 	bool *is_cname_target = calloc(after->table->conf->n_names + 1, sizeof(bool));
-	struct move_search search = { before,
-				      after,
-				      prediction,
-				      { .view = view },
-				      is_cname_target,
-				      mono_add_ms(mono_read(), ALL_TESTS_MS),
-				      false };
+	struct move_search search = { before,           after,           prediction,
+				      { .view = view }, is_cname_target, false };
 
-	if (!is_cname_target || (after->config->probes && address_test_init(&search.test) < 0)) {
+	search.test.is_stopping = after->config->is_stopping;
+	search.test.ends_at = mono_add_ms(mono_read(), after->config->probes ? FINAL_MS : PLAN_MS);
+	if (!is_cname_target || address_test_init(&search.test) < 0) {
 		prediction->has_failed = true;
-	} else if (after->table->conf->n_names) {
-		each_steered_owner(&search, after->config->zones, NULL, mark_cname_target);
-		each_steered_owner(&search, after->config->zones, NULL, check_name_move);
-		each_steered_owner(&search, before->config->zones, after->config->zones,
-				   check_name_move);
+	} else {
+		each_zone_owner(&search, after->config->zones, NULL, mark_cname_target);
+		each_zone_owner(&search, after->config->zones, NULL, check_name_move);
+		each_zone_owner(&search, before->config->zones, after->config->zones,
+				check_name_move);
 	}
 	address_test_fini(&search.test);
 	return search.has_moves;

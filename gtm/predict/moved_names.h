@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * moved_names: finds the served names that a revision steers to addresses that cannot serve them
+ * moved_names: finds the served names that a revision moves to addresses that cannot serve them
  * (docs/internals/rollout-health.md). Any thread.
  */
 #pragma once
@@ -15,7 +15,7 @@ struct steered_side {
 	const struct steer_table *table;
 };
 
-/* Returns whether any served name gets another service or other addresses. With `probes` in the
- * configurations, it also tests those addresses, and blocks for up to about 20 s. */
+/* Returns whether a served name is steered to another service or other addresses. With `probes` in
+ * the configurations, it also tests those addresses. It blocks for up to 10 s. */
 bool moved_names_check(const struct steered_side *before, const struct steered_side *after,
 		       const struct view *view, struct prediction *prediction);

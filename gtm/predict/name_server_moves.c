@@ -130,10 +130,10 @@ void name_server_moves_check(const struct dns_effects_side *before,
 
 		for (size_t k = 0; k < old.n; k++)
 			drops_one |= !addresses_have_ip(new.at, new.n, &old.at[k]);
-		for (size_t k = 0; k < new.n &&mono_before(mono_read(), deadline); k++) {
+		for (size_t k = 0; mono_before(mono_read(), deadline) && k < new.n; k++) {
 			const struct addr *addr = &new.at[k];
 
-			if (addresses_have_ip(old.at, old.n, addr) ||
+			if (*after->is_stopping || addresses_have_ip(old.at, old.n, addr) ||
 			    is_gtm_address(after->dns, view, addr) ||
 			    answers_for_zone(*addr, port, apex) ||
 			    (port != DNS_PORT && answers_for_zone(*addr, DNS_PORT, apex)))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A rollout moves no served name to addresses that cannot serve it, and leaves no new problem in `status`."""
+import contextlib
 import copy
 import json
 
@@ -168,6 +169,89 @@ def test_no_name_moves_to_an_endpoint_that_fails_its_probe(site):
     assert f"{address}, which fails its probe (status 503)" in site.refusal()
     probe["path"] = "/health"
     site.apply()
+
+
+@contextlib.contextmanager
+def old_server(site):
+    """`blog` has a plain record for a server with HTTP and HTTPS. Yields an address where nothing listens."""
+    address = f"127.{site.octet}.8.1"
+    server = Program("old", "meridian-edge", {
+        "node": {"name": "old", "region": "other"}, "workers": 1, "timeouts": {"drain_notice": "0s"},
+        "listeners": [{"name": "http", "address": f"{address}:{site.ports.http}"},
+                      {"name": "https", "address": f"{address}:{site.ports.https}",
+                       "tls": {"certificates": [site.certificate]}}],
+        "services": [{"name": "old", "hosts": ["*"], "routes": [{"path": {"prefix": "/"}, "respond": {"body": "old"}}]}]},
+        site.folder)
+    try:
+        server.start()
+        site.files[ZONE] = site.files[ZONE].replace(f"blog IN A {OLD}", f"blog IN A {address}")
+        site.apply()
+        yield f"127.{site.octet}.8.2"
+    finally:
+        server.stop()
+
+
+@pytest.mark.parametrize("is_strict", [False, True])
+def test_no_https_name_moves_to_edges_without_its_certificate(site, is_strict):
+    tls = site.files["edge.yaml"]["listeners"][1]["tls"]
+    tls.update(certificates=[site.authority.issue(f"other.{ZONE_NAME}", f"www.{ZONE_NAME}")], strict_sni=is_strict)
+    with old_server(site):
+        site.add_service("blog", f"blog.{ZONE_NAME}", site.good_origin)
+        site.steer("blog", service="blog")
+        assert f"port {site.ports.https} is closed or has no valid certificate" in site.refusal()
+        tls["certificates"].append(site.certificate)
+        site.apply()
+
+
+def test_no_name_moves_to_an_endpoint_without_a_probe_that_refuses_connections(site):
+    elsewhere = f"127.{site.octet}.8.2"
+    site.names[0] = {"name": f"www.{ZONE_NAME}", "policy": "failover", "endpoints": {"eu-west": [elsewhere]}}
+    assert f"{elsewhere}, whose port {site.ports.http} is closed" in site.refusal()
+    site.apply("--force")
+    assert site.resolve("www") == [elsewhere]
+    site.rollout("undo", "--wait")
+    assert site.resolve("www") == [site.address[EDGE]]
+
+
+def test_the_plan_warns_of_a_plain_record_for_an_address_that_refuses_connections(site):
+    with old_server(site) as elsewhere:
+        site.files[ZONE] = site.files[ZONE].replace(f"127.{site.octet}.8.1", elsewhere) + f"www IN A {elsewhere}\n"
+        site.names.clear()
+        plan = site.rollout("plan", site.write_directory())
+        for label in "blog", "www":
+            assert f"warning  {label}.{ZONE_NAME} A: queries would go to {elsewhere}, whose port" in plan
+        site.files[ZONE] = site.files[ZONE].replace(elsewhere, site.address[EDGE])
+        assert "whose port" not in site.rollout("plan", site.write_directory())
+
+
+@pytest.mark.parametrize("record", ["CNAME nowhere", "ALIAS text\ntext IN TXT a", "CNAME ring\nring IN CNAME quiet", "CNAME text\ntext IN TXT a"])
+def test_no_name_becomes_a_cname_without_an_address(site, record):
+    base = site.files[ZONE]
+    site.files[ZONE] = base + f"quiet IN A {OLD}\nhush IN CNAME quiet\n"
+    site.apply()
+    site.files[ZONE] = base + f"quiet IN {record}\n"
+    assert f"quiet.{ZONE_NAME} A: queries would get no answer" in site.refusal()
+    site.files[ZONE] = base + "hush IN CNAME quiet\n"  # an unused target may be deleted
+    site.apply()
+
+
+def test_a_shield_in_a_later_stage_is_no_new_problem(tmp_path):
+    site = Site(tmp_path)
+    try:
+        site.add_region("us-east", 1)
+        shared = site.files["edge.yaml"]
+        shared["listeners"].append({"name": "rescue", "address": f"${{node.address}}:{free_port()}", "rescue": True})
+        shared["stores"] = [{"name": "main", "memory": "16MiB"}]
+        site.start()
+        site.await_members(site.managed)
+        site.apply()
+        site.routes[-1]["cache"] = {"store": "main", "shield": "us-east"}
+        site.apply("--canary", EDGE)
+        site.routes[-1]["cache"]["shield"] = "us-eats"
+        site.apply(status=2)
+        assert "`shield: us-eats` has no effect" in site.rollouts()["latest"]["reason"]
+    finally:
+        site.stop()
 
 
 def test_a_name_server_moves_only_to_an_address_that_answers(site):
