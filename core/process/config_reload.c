@@ -17,6 +17,7 @@
 #include "core/base/env.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "core/base/json_fields.h"
 #include "core/base/small_file.h"
 #include "core/conf/common_conf.h"
 #include "core/conf/conf_confine_paths.h"
@@ -303,6 +304,33 @@ static void report_tolerated_entries(struct reload *reload)
 	count_invalid_entries(reload);
 }
 
+/* A list item that a reload adds starts then, so its later changes are compared with that. */
+static void note_started_items(struct reload *reload)
+{
+	json_t *started = json_copy(reload->first_tree);
+
+	if (!started)
+		return;
+	for (const char *const *key = reload->program->restart_keys; *key; key++) {
+		size_t len = strcspn(*key, "[");
+		json_t *items = (*key)[len] ? json_array() : NULL;
+
+		if (!items)
+			continue;
+		JSON_EACH (item, json_object_getn(reload->tree, *key, len)) {
+			json_t *first = item;
+
+			JSON_EACH (old, json_object_getn(started, *key, len))
+				first = has_text(old, "name", string_at(item, "name")) ? old
+										       : first;
+			json_array_append(items, first);
+		}
+		json_object_setn_new(started, *key, len, items);
+	}
+	json_decref(reload->first_tree);
+	reload->first_tree = started;
+}
+
 static void commit_reload(struct reload *reload, const struct reload_attempt *attempt)
 {
 	const struct log_section *log = conf_section_get(attempt->conf, &log_section);
@@ -317,6 +345,7 @@ static void commit_reload(struct reload *reload, const struct reload_attempt *at
 	json_decref(reload->restart);
 	reload->tree = json_incref(attempt->tree);
 	reload->restart = json_incref(attempt->restart);
+	note_started_items(reload);
 	log_set_level((enum log_level)log->level);
 	log_changed_keys(attempt->changes);
 	json_array_foreach(reload->restart, i, key)
