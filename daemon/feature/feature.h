@@ -10,6 +10,7 @@
 #include "core/event/snapshot.h"
 #include "core/process/config_reload.h"
 
+struct rollout_log;
 struct feature_hooks; /* daemon/feature/feature_hooks.h */
 
 /* Everything is borrowed until close(). */
@@ -28,6 +29,7 @@ struct feature_env {
 	/* These point to the daemon's variables, which are NULL while it has no cluster or view. */
 	struct cluster *const *cluster;
 	struct view *const *view;
+	const struct rollout_log **rollout_log; /* the rollout feature sets it; else NULL */
 	/* Each worker gets a reference to the snapshot, and drops it after its earlier mail. */
 	void (*pass_through_workers)(const struct feature_env *env, struct snapshot *snapshot);
 	const struct feature_hooks *hooks;

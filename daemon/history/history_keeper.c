@@ -184,7 +184,7 @@ static void on_history_timer(void *arg)
 	else if (*env->view)
 		history_keeper_sample_view(keeper, *env->view);
 	history_keeper_schedule(keeper);
-	history_marks_update(keeper, history_keeper_now_s(keeper));
+	history_marks_update(keeper);
 	if (!mono_before(loop_now(env->loop), keeper->save_at))
 		history_keeper_save(keeper);
 }
@@ -212,7 +212,7 @@ static void history_keeper_flush(void *state)
 
 	if (keeper->gatherer.env->role == ROLE_EDGE)
 		history_keeper_sample(keeper);
-	history_marks_update(keeper, history_keeper_now_s(keeper));
+	history_marks_update(keeper);
 	history_keeper_save(keeper);
 }
 

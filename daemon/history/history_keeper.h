@@ -16,7 +16,7 @@ struct history_keeper {
 	struct history_counters *counters; /* an edge's, at the last sample */
 	uint32_t sampled_at_s;             /* the next sample's counts belong to this time */
 	int64_t events_read_us;
-	uint32_t revision; /* the highest that a member ran at the last sample */
+	uint64_t log_digest; /* of the rollout log that the marks reflect */
 	bool is_unsaved;
 	mono_t save_at;
 };
@@ -25,6 +25,6 @@ struct history_keeper {
 void history_keeper_sample(struct history_keeper *keeper);
 
 /* history_marks.c: adds the marks of what has happened since the last call. */
-void history_marks_update(struct history_keeper *keeper, uint32_t now_s);
+void history_marks_update(struct history_keeper *keeper);
 /* history_route.c: the handler of /history, whose argument is the keeper. */
 void history_route_serve(struct admin_request *request, void *arg);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * history_marks: failovers and drills come from the event timeline, and rollouts from the members'
- * revisions. Steering logs an event for each name, so a mark that repeats its region's last one is
- * dropped.
+ * history_marks: failovers and drills come from the event timeline, and rollouts from the
+ * rollout log. Steering logs an event for each name, so a mark that repeats its region's last one
+ * is dropped.
  */
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cluster/rollout/rollout_record.h"
+#include "cluster/rollout/rollout_log.h"
 #include "core/base/json_fields.h"
 #include "core/log/event_timeline.h"
 #include "daemon/history/history_keeper.h"
@@ -63,7 +63,7 @@ static void history_marks_read(struct history_keeper *keeper, const json_t *even
 
 	if (text && strcmp(text, last) != 0)
 		history_marks_add(keeper, at_s, "failover", region, text);
-	if (has_text(event, "event", "config.loaded") && !keeper->revision)
+	if (has_text(event, "event", "config.loaded") && !*keeper->gatherer.env->rollout_log)
 		history_marks_add(keeper, at_s, "reload", "", "configuration reloaded");
 	if (has_text(event, "event", "drill.began")) {
 		snprintf(drill, sizeof(drill), "drill: %s of %s", string_at(fields, "fault"),
@@ -72,38 +72,44 @@ static void history_marks_read(struct history_keeper *keeper, const json_t *even
 	}
 }
 
-static void history_marks_revision(struct history_keeper *keeper, const struct view *view,
-				   uint32_t now_s)
+static void history_marks_rollout(struct history_keeper *keeper, int64_t at_s, const char *text)
 {
-	uint32_t highest = 0;
-	char text[64];
-
-	for (size_t i = 0; i < view->n_members; i++) {
-		struct rollout_record record;
-
-		if (member_is_known_live(&view->members[i]) &&
-		    rollout_record_read(&view->members[i], &record))
-			highest = MAX(highest, record.running_number);
+	for (size_t i = 0; i < keeper->history.n_marks; i++) {
+		if (keeper->history.marks[i].at_s == at_s &&
+		    strcmp(keeper->history.marks[i].text, text) == 0)
+			return;
 	}
-	if (!highest || highest == keeper->revision)
-		return;
-	snprintf(text, sizeof(text),
-		 highest > keeper->revision ? "rollout of revision %" PRIu32
-					    : "revision %" PRIu32 " rolled back",
-		 MAX(highest, keeper->revision));
-	if (keeper->revision)
-		history_marks_add(keeper, now_s, "rollout", "", text);
-	keeper->revision = highest;
+	history_marks_add(keeper, (uint32_t)at_s, "rollout", "", text);
 }
 
-void history_marks_update(struct history_keeper *keeper, uint32_t now_s)
+static void history_marks_rollouts(struct history_keeper *keeper, const struct rollout_log *log)
 {
-	const struct view *view = *keeper->gatherer.env->view;
+	char text[64];
+
+	for (size_t i = log->n_entries; i-- > 0;) {
+		const struct revision *revision = &log->entries[i]->revision;
+		const struct rollout_status *status = &log->entries[i]->status;
+
+		if (revision->plan_serial || status->phase == ROLLOUT_CHECKING ||
+		    status->phase == ROLLOUT_REFUSED)
+			continue;
+		snprintf(text, sizeof(text), "rollout of revision %" PRIu32, revision->number);
+		history_marks_rollout(keeper, revision->created_s, text);
+		snprintf(text, sizeof(text), "revision %" PRIu32 " rolled back", revision->number);
+		if (status->phase == ROLLOUT_ROLLED_BACK)
+			history_marks_rollout(keeper, status->at_s, text);
+	}
+	keeper->log_digest = rollout_log_digest(log);
+}
+
+void history_marks_update(struct history_keeper *keeper)
+{
+	const struct rollout_log *log = *keeper->gatherer.env->rollout_log;
 	CLEANUP(json_drop)
 	json_t *events = timeline_to_json(keeper->events_read_us, TIMELINE_MAX_EVENTS);
 
-	if (view)
-		history_marks_revision(keeper, view, now_s);
+	if (log && rollout_log_digest(log) != keeper->log_digest)
+		history_marks_rollouts(keeper, log);
 	JSON_EACH (event, events) {
 		keeper->events_read_us = number_at(event, "at_us");
 		history_marks_read(keeper, event);

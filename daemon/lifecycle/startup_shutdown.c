@@ -382,6 +382,7 @@ static int open_features(struct daemon *daemon)
 		.is_upgrade = daemon->predecessor != NULL,
 		.cluster = &daemon->cluster,
 		.view = &daemon->view,
+		.rollout_log = &daemon->rollout_log,
 		.pass_through_workers = pass_through_workers,
 		.hooks = daemon->ops->feature_hooks,
 		.arg = daemon->arg,

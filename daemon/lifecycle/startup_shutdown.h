@@ -66,9 +66,10 @@ struct daemon {
 	struct dashboard *dashboard;
 	struct keyring_routes keyring;
 	struct features features;
-	struct fault_injector *faults; /* created by add_routes() */
-	struct cluster *cluster;       /* NULL: none, not joined yet, or handed over */
-	struct view *view;             /* the latest; NULL: none yet */
+	struct fault_injector *faults;         /* created by add_routes() */
+	struct cluster *cluster;               /* NULL: none, not joined yet, or handed over */
+	const struct rollout_log *rollout_log; /* NULL: it takes no rollouts */
+	struct view *view;                     /* the latest; NULL: none yet */
 	struct worker_thread **workers;
 	size_t n_workers, n_drained;
 	struct conn_counts *conn_counts; /* open connections by client, for all workers */

@@ -262,6 +262,7 @@ static void rollout_close(void *arg)
 	replication_free(rollout->replication);
 	health_history_free(rollout->history);
 	check_runner_free(rollout->checks);
+	*rollout->env->rollout_log = NULL;
 	rollout_log_fini(&rollout->log);
 	json_decref(rollout->local.report);
 	snapshot_unref(rollout->local.fence);
@@ -276,6 +277,7 @@ static int rollout_open(const struct feature_env *env, void **ret_state)
 	if (!rollout)
 		return err_new(-ENOMEM);
 	rollout->env = env;
+	*env->rollout_log = &rollout->log;
 	loop_timer_init(&rollout->timer, env->loop, on_rollout_timer, rollout);
 	rollout->gauges = (struct metric_source){ .fn = write_rollout_gauges, .arg = rollout };
 	metric_source_add(&rollout->gauges);
