@@ -153,7 +153,7 @@ static int tail_find(struct ctl *ctl, const struct tail *tail)
 		ctl, COMMAND_FAILED,
 		"no edge has a record of this ID: the request is still running, newer "
 		"ones have replaced it, its edge has restarted, or forwarded.request_id "
-		"is off");
+		"or its service's record_requests is off");
 }
 
 /* ---- following ---- */

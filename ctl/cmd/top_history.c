@@ -100,6 +100,9 @@ int top_history_show(struct ctl *ctl, void *query)
 	else if (print_history_points(&ctl->out, history) < 0 ||
 		 print_history_services(&ctl->out, history) < 0)
 		return command_fail(ctl, COMMAND_FAILED, "out of memory");
+	const char *service = ((const struct request_query *)query)->service;
+	if (service && !json_array_size(json_object_get(history, "services")))
+		command_warn(ctl, "no service named %s had a request in this period", service);
 	/* A GTM has the history of a region whose edges are gone. */
 	JSON_EACH (point, json_object_get(history, "points")) {
 		if (number_at(point, "requests") > 0)

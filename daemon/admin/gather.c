@@ -188,7 +188,8 @@ static const char *gather_ask(struct gather *gather, const struct view_member *m
 	if (!member_is_live(member->state))
 		return "it is dead";
 	if (env->role != ROLE_GTM)
-		return "only a GTM can ask other members; connect to one, or use an operator key";
+		return "only a GTM can ask other members; connect to one, or use an operator key "
+		       "without --at";
 	if (gather->n_calls == GATHER_MAX_MEMBERS)
 		return "too many members are selected; select a region or an edge";
 	if (!target || rpc_call_start(env->rpc, &request, on_gather_part, call, &call->call) < 0)
@@ -198,6 +199,27 @@ static const char *gather_ask(struct gather *gather, const struct view_member *m
 	snprintf(call->region, sizeof(call->region), "%s", member->region);
 	gather->n_pending = ++gather->n_calls;
 	return NULL;
+}
+
+/* Names each entry of the list `key` that selects no member, such as a misspelt one. */
+static void gather_miss_unknown(struct gather *gather, const struct view *view, const char *key)
+{
+	struct span rest = span_at(gather->params, key), name;
+	char text[VIEW_NAME_MAX];
+
+	while (rest.len && span_cut(&rest, ',', &name)) {
+		size_t i = 0;
+
+		while (i < view->n_members &&
+		       !span_eq(name, span_str(strcmp(key, "edge") == 0 ? view->members[i].name
+									: view->members[i].region)))
+			i++;
+		snprintf(text, sizeof(text), "%.*s", SPAN_FMT(name));
+		if (i == view->n_members && name.len)
+			gather_miss(gather, text, "",
+				    "no member is selected by this name; meridianctl status --all "
+				    "lists them");
+	}
 }
 
 static void gather_ask_all(struct gather *gather, const struct view *view)
@@ -222,9 +244,14 @@ static void gather_ask_all(struct gather *gather, const struct view *view)
 		if (why)
 			gather_miss(gather, member->name, member->region, why);
 	}
-	if (view->is_regional)
+	if (view->is_regional) {
 		gather_miss(gather, "the members of other regions", "",
 			    "this edge knows only its own region; connect to a GTM");
+		return;
+	}
+	gather_miss_unknown(gather, view, "edge");
+	if (gather->route->role == ROLE_EDGE)
+		gather_miss_unknown(gather, view, "region");
 }
 
 static struct gather *gather_new(struct gatherer *gatherer, const struct gather_route *route,

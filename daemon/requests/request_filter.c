@@ -62,6 +62,9 @@ const char *request_filter_parse(const json_t *params, bool is_dns,
 	};
 	if (client.len && !prefix_parse(client, &filter->client))
 		return "client: expected an IP address or a network, such as 192.0.2.0/24";
+	if (span_find(filter->host, ':') < filter->host.len &&
+	    !span_ends(filter->host, SPAN_LIT("]")))
+		return "host: expected a name without a scheme or a port";
 	if (is_dns && (filter->path.len || filter->id.len))
 		return "a DNS query has no path and no request ID";
 	if (filter->path.len && filter->path.at[0] != '/')

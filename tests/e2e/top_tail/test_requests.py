@@ -244,13 +244,16 @@ def test_tail_follows_dns_queries(site):
     (("top", "--by", "agent"), "by: expected"), (("top", "--by", "path", "--sort", "up"), "sort: expected"),
     (("top", "--since", "8d"), "7 days"), (("top", "--by", "path", "--limit", "0"), "limit: expected"),
     (("tail", "--client", "shop"), "client: expected"), (("tail", "--status", "5x"), "status: expected"),
-    (("tail", "--path", "/a?b=c"), "values are not recorded"), (("tail", "--dns", "--path", "/"), "no path")])
+    (("tail", "--path", "/a?b=c"), "values are not recorded"), (("tail", "--dns", "--path", "/"), "no path"),
+    (("tail", "--host", "example.com:8080"), "without a scheme or a port")])
 def test_a_wrong_option_is_named(site, words, cause):
     assert cause in site.run(*words, status=64).stderr
 
 
 def test_an_unknown_name_is_an_error(site):
     assert "no member is selected" in site.run("tail", "--region", "nowhere", status=1).stderr
+    assert "not included: us-esat: no member" in site.run("top", "--by", "host", "--count", "1", "--region", "eu-west,us-esat").stderr
+    assert "no service named nothing" in site.run("top", "--since", "1m", "--service", "nothing").stderr
     assert "no such service" in site.run("tail", "--service", "nothing", status=1).stderr
 
 
