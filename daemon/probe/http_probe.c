@@ -102,7 +102,7 @@ static int probe_attempt_start(const struct probe_sender *sender, const struct p
 			       const char *proof, struct probe_attempt *attempt)
 {
 	/* If the server closes first, no port of this host stays in TIME_WAIT. */
-	const char *const headers[] = { PROBE_HEADER ": 1", "Connection: close", proof,
+	const char *const headers[] = { (PROBE_HEADER ": 1"), "Connection: close", proof,
 					sender->service_header, NULL };
 	char url[sizeof("https://:65535") + PROBE_MAX_HOST_BYTES + PROBE_MAX_PATH_BYTES];
 	const struct http_call_request request = {

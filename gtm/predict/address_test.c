@@ -173,15 +173,16 @@ static bool edge_fails_test(struct address_test *test, const struct view_member 
 
 	snprintf(header, sizeof(header), PROBE_SERVICE_HEADER ": %s", service);
 	for (size_t i = 0; i < 2 * (size_t)ports->n && probe_host_ok(test->host); i++) {
+		size_t at = i < ports->n ? i : i - ports->n;
 		const struct probe_request request = { .host = test->host,
 						       .path = "/",
-						       .port = ports->at[i % ports->n].port,
+						       .port = ports->at[at].port,
 						       .tls = i < ports->n,
 						       .statuses = statuses,
 						       .n_statuses = ARRAY_LEN(statuses),
 						       .timeout_ms = EDGE_TIMEOUT_MS };
 
-		if (!(ports->offer.ports[i % ports->n] &
+		if (!(ports->offer.ports[at] &
 		      (request.tls ? OFFER_TLS : OFFER_CLEARTEXT)))
 			continue;
 		struct http_probe_result result =

@@ -222,6 +222,32 @@ static void check_unsteered_name(struct move_search *search, const struct target
 			       search->test.failure);
 }
 
+/* The same revision may open the port, and clients fall back to 443, so this is only a warning. */
+static void check_https_port(struct move_search *search, const struct steered *before,
+			     const struct steered *after)
+{
+	const struct view *view = search->test.view;
+	uint16_t port = steer_https_port(after->conf->https);
+	bool has_edges = false;
+
+	if (port == steer_https_port(before->row ? before->conf->https : NULL) ||
+	    !after->conf->https || after->conf->endpoints)
+		return;
+	for (size_t i = 0; view && i < view->n_members; i++) {
+		const struct public_ports *ports = &view->members[i].ports;
+
+		has_edges |= ports->is_published;
+		for (size_t k = 0; k < ports->n; k++) {
+			if (ports->at[k].port == port)
+				return;
+		}
+	}
+	if (has_edges)
+		prediction_add(search->prediction, EFFECT_WARNING, search->test.host,
+			       "would get an HTTPS record with port %u, which no edge has open now",
+			       (unsigned)port);
+}
+
 static void check_name_move(struct move_search *search, struct span name,
 			    const struct target_chain *to)
 {
@@ -249,6 +275,8 @@ static void check_name_move(struct move_search *search, struct span name,
 	else if (after.row && is_own && !is_nested)
 		prediction_add(search->prediction, EFFECT_CHANGE, subject,
 			       "gain an answer from service %s", after.conf->service);
+	if (after.row && is_own)
+		check_https_port(search, &before, &after);
 	if (text[0])
 		prediction_refuse(search->prediction, EFFECT_NEEDS_EDGES, subject, text);
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "daemon/probe/tcp_probe.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/xfr/dns_tcp_client.h"
 #include "gtm/zone/wire.h"
 
@@ -17,6 +18,8 @@ enum { MAX_ADDRESSES = 32, DNS_PORT = 53, QUERY_MS = 2000, ALL_QUERIES_MS = 8000
 struct name_servers {
 	struct addr at[MAX_ADDRESSES];
 	size_t n;
+	bool has_outside_name;
+	char dangling[4 * ZONE_MAX_NAME]; /* a name in the served zones without an address */
 };
 
 static void add_node_addresses(struct name_servers *servers, const struct rrset_wire *set)
@@ -31,22 +34,36 @@ static void add_node_addresses(struct name_servers *servers, const struct rrset_
 	}
 }
 
-/* The addresses that the zone has for its own NS records. `zone` may be NULL. */
-static struct name_servers list_name_servers(const struct zone *zone)
+/* The addresses that the served zones have for one zone's NS records. */
+static void list_name_servers(const struct zone_set *zones, struct span apex, uint8_t *scratch,
+			      struct name_servers *ret_servers)
 {
+	const struct zone *zone = zone_set_exact(zones, apex);
 	const struct rrset_wire *set = zone && !zone_is_absent(zone)
 					       ? zone_node_rrset(zone_first(zone), DNS_TYPE_NS)
 					       : NULL;
-	struct name_servers servers = { .n = 0 };
+	uint8_t *rdata = scratch + RRSET_READ_BYTES, name[ZONE_MAX_NAME];
+	struct rrset_reader reader;
+	struct target_chain chain;
 
-	for (size_t i = 0; set && i < set->n_names; i++) {
-		if (!rrset_names(set)[i].node)
-			continue;
-		const struct zone_node *node = zone_node_at(zone, rrset_names(set)[i].node);
-		add_node_addresses(&servers, zone_node_rrset(node, DNS_TYPE_A));
-		add_node_addresses(&servers, zone_node_rrset(node, DNS_TYPE_AAAA));
+	*ret_servers = (struct name_servers){ .n = 0 };
+	if (set)
+		rrset_read_begin(&reader, apex, set, scratch);
+	for (size_t len; set && rrset_read_next(&reader, rdata, &len);) {
+		struct span host = span_of(name, wire_read_name(span_of(rdata, len), 0, name));
+		size_t n = ret_servers->n;
+
+		target_chain_follow(zones, host, &chain);
+		if (chain.end == CHAIN_NODE) {
+			add_node_addresses(ret_servers, zone_node_rrset(chain.node, DNS_TYPE_A));
+			add_node_addresses(ret_servers, zone_node_rrset(chain.node, DNS_TYPE_AAAA));
+		}
+		if (chain.end == CHAIN_OUTSIDE || chain.end == CHAIN_STEERED || n == MAX_ADDRESSES)
+			ret_servers->has_outside_name = true;
+		else if (ret_servers->n == n)
+			zone_name_to_text(host, ret_servers->dangling,
+					  sizeof(ret_servers->dangling));
 	}
-	return servers;
 }
 
 static bool addresses_have_ip(const struct addr *all, size_t n, const struct addr *addr)
@@ -112,43 +129,78 @@ static bool answers_for_zone(struct addr server, uint16_t port, struct span apex
 	return state == SOA_ANSWERED;
 }
 
+struct server_move {
+	const struct gtm_dns_conf *dns;
+	const struct view *view;
+	struct prediction *prediction;
+	uint16_t port;
+	mono_t deadline;
+	struct name_servers old, new;
+};
+
+/* An address that cannot be asked, for lack of time or of IPv6, passes. */
+static bool server_works(const struct server_move *move, const struct addr *addr, struct span apex)
+{
+	return is_gtm_address(move->dns, move->view, addr) ||
+	       !mono_before(mono_read(), move->deadline) ||
+	       (addr_ip(addr).len != 4 && !host_has_route(addr)) ||
+	       answers_for_zone(*addr, move->port, apex) ||
+	       (move->port != DNS_PORT && answers_for_zone(*addr, DNS_PORT, apex));
+}
+
+static void check_server_move(const struct server_move *move, struct span apex)
+{
+	const struct name_servers *old = &move->old, *new = &move->new;
+	char zone[4 * ZONE_MAX_NAME], subject[sizeof(zone) + 4], ip[IP_TEXT_MAX];
+	char text[PREDICTION_TEXT_BYTES] = "";
+	bool drops_one = old->has_outside_name && !new->has_outside_name;
+	bool keeps_one = new->has_outside_name;
+
+	for (size_t k = 0; k < old->n; k++)
+		drops_one |= !addresses_have_ip(new->at, new->n, &old->at[k]);
+	for (size_t k = 0; k < new->n &&drops_one && !keeps_one; k++)
+		keeps_one = server_works(move, &new->at[k], apex);
+	if (new->dangling[0] && strcmp(new->dangling, old->dangling) != 0)
+		snprintf(text, sizeof(text),
+			 "would go to the name server %.200s, which has no address", new->dangling);
+	for (size_t k = 0; k < new->n && !text[0]; k++) {
+		if (((drops_one && !keeps_one) ||
+		     !addresses_have_ip(old->at, old->n, &new->at[k])) &&
+		    !server_works(move, &new->at[k], apex))
+			snprintf(text, sizeof(text),
+				 "would go to the name server address %s, which no GTM has and "
+				 "which does not answer for the zone",
+				 addr_ip_text(&new->at[k], ip));
+	}
+	zone_name_to_text(apex, zone, sizeof(zone));
+	snprintf(subject, sizeof(subject), "%.*s NS", (int)MAX(strlen(zone) - 1, (size_t)1), zone);
+	if (text[0] && drops_one)
+		prediction_refuse(move->prediction, EFFECT_LOSS, subject, text);
+	else if (text[0])
+		prediction_add(move->prediction, EFFECT_WARNING, subject, "%s", text);
+}
+
 void name_server_moves_check(const struct dns_effects_side *before,
 			     const struct dns_effects_side *after, const struct view *view,
 			     struct prediction *prediction)
 {
-	uint16_t port = before->dns->n_listen ? addr_port(&before->dns->listen[0]) : DNS_PORT;
-	mono_t deadline = mono_add_ms(mono_read(), ALL_QUERIES_MS);
-	char zone[4 * ZONE_MAX_NAME], subject[sizeof(zone) + 4], ip[IP_TEXT_MAX],
-		text[PREDICTION_TEXT_BYTES];
+	CLEANUP(free_drop) uint8_t *scratch = malloc(2 * (size_t)RRSET_READ_BYTES);
+	struct server_move move = {
+		.dns = after->dns,
+		.view = view,
+		.prediction = prediction,
+		.port = before->dns->n_listen ? addr_port(&before->dns->listen[0]) : DNS_PORT,
+		.deadline = mono_add_ms(mono_read(), ALL_QUERIES_MS),
+	};
 
-	for (size_t i = 0; i < zone_set_n_zones(before->zones); i++) {
+	prediction->has_failed |= !scratch;
+	for (size_t i = 0; scratch && i < zone_set_n_zones(before->zones) && !*after->is_stopping;
+	     i++) {
 		const struct span apex = zone_name(zone_set_at(before->zones, i));
-		const struct name_servers old = list_name_servers(zone_set_at(before->zones, i)),
-					  new = list_name_servers(
-						  zone_set_exact(after->zones, apex));
-		bool drops_one = false;
 
-		for (size_t k = 0; k < old.n; k++)
-			drops_one |= !addresses_have_ip(new.at, new.n, &old.at[k]);
-		for (size_t k = 0; mono_before(mono_read(), deadline) && k < new.n; k++) {
-			const struct addr *addr = &new.at[k];
-
-			if (*after->is_stopping || addresses_have_ip(old.at, old.n, addr) ||
-			    is_gtm_address(after->dns, view, addr) ||
-			    answers_for_zone(*addr, port, apex) ||
-			    (port != DNS_PORT && answers_for_zone(*addr, DNS_PORT, apex)))
-				continue;
-			zone_name_to_text(apex, zone, sizeof(zone));
-			snprintf(subject, sizeof(subject), "%.*s NS",
-				 (int)MAX(strlen(zone) - 1, (size_t)1), zone);
-			snprintf(text, sizeof(text),
-				 "would go to the name server address %s, which no GTM has and "
-				 "which does not answer for the zone",
-				 addr_ip_text(addr, ip));
-			if (drops_one && (addr_ip(addr).len == 4 || host_has_route(addr)))
-				prediction_refuse(prediction, EFFECT_LOSS, subject, text);
-			else
-				prediction_add(prediction, EFFECT_WARNING, subject, "%s", text);
-		}
+		list_name_servers(before->zones, apex, scratch, &move.old);
+		list_name_servers(after->zones, apex, scratch, &move.new);
+		if (move.new.n || move.new.dangling[0])
+			check_server_move(&move, apex);
 	}
 }

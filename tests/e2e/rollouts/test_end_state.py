@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A rollout moves no served name to addresses that cannot serve it, and leaves no new problem in `status`."""
+import base64
 import contextlib
 import copy
 import json
+import re
 
 import pytest
 
@@ -271,6 +273,65 @@ def test_a_name_server_moves_only_to_an_address_that_answers(site):
         site.apply()
     finally:
         secondary.stop()
+
+
+@pytest.mark.parametrize("is_dynamic", [False, True])
+def test_a_zone_keeps_a_name_server_that_works(site, is_dynamic):
+    def plan(old: str, new: str) -> str:
+        assert old in zone
+        site.files[ZONE] = zone.replace(old, new)
+        return site.rollout("plan", site.write_directory())
+
+    dead = f"127.{site.octet}.9.9"
+    site.files[ZONE] += f"@ IN NS ns3\nns3 IN A {dead}\n"
+    if is_dynamic:
+        dns = site.files["gtm.yaml"]["dns"]
+        dns["keys"] = [{"name": name, "secret": f"{name}.key"} for name in ("client", "gtms")]
+        for key in dns["keys"]:
+            site.files[key["secret"]] = base64.b64encode(key["name"].encode() * 8).decode()
+        dns["zones"][0]["update"] = {"allow": [{"key": "client"}], "replication_key": "gtms",
+                                     "gtms": [{"name": "gtm-1", "address": site.dns("gtm-1")}]}
+    site.apply()
+    zone = site.files[ZONE]
+    assert re.search(rf"LOSS .* NS: .* {dead}, which no GTM has", plan(site.address["gtm-1"], dead))
+    assert re.search(r"LOSS .* NS: .* 127.9.9.8, which no GTM has", plan(site.address["gtm-1"], "127.9.9.8"))
+    assert re.search(r"LOSS .* NS: .* server typo.*, which has no address", plan("IN NS ns3", "IN NS typo"))
+    assert "LOSS" not in plan("@ IN NS ns3\n", "")
+
+
+def test_the_plan_warns_of_an_https_record_with_a_closed_port(site):
+    site.names[0]["https"] = {"alpn": ["h2"], "port": 9}
+    assert "HTTPS record with port 9, which no edge has" in site.rollout("plan", site.write_directory())
+    site.names[0]["https"]["port"] = site.ports.https
+    assert "which no edge has" not in site.rollout("plan", site.write_directory())
+
+
+def test_a_disk_for_a_store_that_a_rollout_added_needs_a_restart(site):
+    def needs_restart() -> bool:
+        return "takes effect only after a restart: stores[late].disk.path" in site.rollout("plan", site.write_directory())
+
+    store, disk = {"name": "late", "memory": "16MiB"}, {"path": str(site.folder / "late"), "size": "64MiB"}
+    site.files["edge.yaml"]["stores"] = [store]
+    site.apply()
+    store["disk"] = disk
+    assert needs_restart()
+    del site.files["edge.yaml"]["stores"]
+    site.apply()
+    site.files["edge.yaml"]["stores"] = [store]
+    assert not needs_restart()
+
+
+def test_the_history_marks_each_rollout_and_rollback(site):
+    def marks() -> list[str]:
+        history = json.loads(admin_get(site.admin("gtm-1"), "/history?since=10m&brief=1"))
+        return [mark["text"] for mark in history["marks"]]
+
+    site.add_service("dead", "dead.example")
+    site.refusal()
+    failed = site.rollouts()["latest"]["number"]
+    site.apply("--force")
+    expected = [f"rollout of revision {failed}", f"revision {failed} rolled back", f"rollout of revision {failed + 1}"]
+    until(lambda: [marks().count(text) for text in expected] == [1, 1, 1], "each is marked once", 60, 0.5)
 
 
 def test_a_disk_cache_that_does_not_open_fails_its_stage_only_once(site):
