@@ -277,6 +277,7 @@ static void check_name_move(struct move_search *search, struct span name,
 			       "gain an answer from service %s", after.conf->service);
 	if (after.row && is_own)
 		check_https_port(search, &before, &after);
+	search->test.host = NULL;
 	if (text[0])
 		prediction_refuse(search->prediction, EFFECT_NEEDS_EDGES, subject, text);
 }
