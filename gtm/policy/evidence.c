@@ -53,19 +53,26 @@ static void attempts_scale(struct attempts *sum, double factor)
 
 /* ---- the groups ---- */
 
+/* A slot's failures include those of the window, which are not added yet. Otherwise groups that
+ * begin to fail together would displace each other, and be compared as part of the rest. */
 static void evidence_take_group(struct evidence *evidence, struct error_group group)
 {
 	struct evidence_group *least = NULL;
+	double fewest = group.count.failures;
 
 	for (size_t i = error_slots_begin(group.key); i < error_slots_end(group.key); i++) {
 		struct evidence_group *slot = &evidence->groups[i];
+		double failures = slot->here.failures +
+				  error_counts_group(&evidence->window.counts, slot->key).failures;
 
 		if (slot->key == group.key)
 			return;
-		if (!least || slot->here.failures < least->here.failures)
+		if (failures < fewest) {
 			least = slot;
+			fewest = failures;
+		}
 	}
-	if (least && least->here.failures < group.count.failures)
+	if (least)
 		*least = (struct evidence_group){ .key = group.key };
 }
 

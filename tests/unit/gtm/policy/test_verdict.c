@@ -61,6 +61,25 @@ static void a_kind_is_compared_with_the_same_kind(void **state)
 	assert_true(verdict.is_confined && verdict.kinds_fail_there);
 }
 
+/* An idle region gets only rescued requests, for URLs that fail everywhere. */
+static void kinds_that_begin_to_fail_together_are_not_compared_with_others(void **state)
+{
+	(void)state;
+	for (uint32_t n_kinds = 1; n_kinds <= ERROR_MAX_KINDS; n_kinds++) {
+		struct evidence evidence = { 0 };
+		struct evidence_window failing = { { .all = { 2 * n_kinds, 2 * n_kinds } },
+						   .is_measured = true };
+
+		for (uint32_t i = 0; i < n_kinds; i++)
+			failing.counts.groups[i] = (struct error_group){ CART + 2 * i, { 2, 2 } };
+		run(&evidence, ERROR_WINDOW_S, failing, failing);
+		run(&evidence, 4, cart(0, 0, 0), cart(0, 0, 75));
+		run(&evidence, 20, cart(0, 0, 0), cart(0, 0, 0));
+		assert_int_equal(run(&evidence, 1, cart(2, 2, 0), cart(2, 2, 0)).comparison,
+				 COMPARISON_NO_BETTER);
+	}
+}
+
 static void all_requests_of_an_older_edge_stand_for_each_kind(void **state)
 {
 	(void)state;
@@ -91,6 +110,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_a_lasting_failure_above_the_threshold_is_confirmed),
 		cmocka_unit_test(a_kind_is_compared_with_the_same_kind),
+		cmocka_unit_test(kinds_that_begin_to_fail_together_are_not_compared_with_others),
 		cmocka_unit_test(all_requests_of_an_older_edge_stand_for_each_kind),
 		cmocka_unit_test(one_network_gets_no_trial_and_two_do),
 	};
