@@ -182,8 +182,7 @@ static bool edge_fails_test(struct address_test *test, const struct view_member 
 						       .n_statuses = ARRAY_LEN(statuses),
 						       .timeout_ms = EDGE_TIMEOUT_MS };
 
-		if (!(ports->offer.ports[at] &
-		      (request.tls ? OFFER_TLS : OFFER_CLEARTEXT)))
+		if (!(ports->offer.ports[at] & (request.tls ? OFFER_TLS : OFFER_CLEARTEXT)))
 			continue;
 		struct http_probe_result result =
 			run_test(test, &(struct reach_check){ .http = &request }, &target, header);

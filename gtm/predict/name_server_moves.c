@@ -148,30 +148,58 @@ static bool server_works(const struct server_move *move, const struct addr *addr
 	       (move->port != DNS_PORT && answers_for_zone(*addr, DNS_PORT, apex));
 }
 
+/* Dropping a dead server is no loss, even if NAT hides the others from this GTM. */
+static bool loses_last_server(const struct server_move *move, struct span apex)
+{
+	const struct name_servers *old = &move->old, *new = &move->new;
+	bool is_lost = old->has_outside_name;
+
+	if (new->has_outside_name)
+		return false;
+	for (size_t k = 0; k < new->n; k++) {
+		if (is_gtm_address(move->dns, move->view, &new->at[k]))
+			return false;
+	}
+	for (size_t k = 0; k < old->n && !is_lost; k++)
+		is_lost = !addresses_have_ip(new->at, new->n, &old->at[k]) &&
+			  server_works(move, &old->at[k], apex);
+	for (size_t k = 0; is_lost && k < new->n; k++)
+		is_lost = !server_works(move, &new->at[k], apex);
+	return is_lost;
+}
+
+/* NULL: none. New addresses go first, because silent ones use up the time. */
+static const struct addr *find_failing_server(const struct server_move *move, struct span apex,
+					      bool drops_one)
+{
+	const struct name_servers *old = &move->old, *new = &move->new;
+
+	for (size_t k = 0; k < new->n; k++) {
+		if (!addresses_have_ip(old->at, old->n, &new->at[k]) &&
+		    !server_works(move, &new->at[k], apex))
+			return &new->at[k];
+	}
+	return drops_one && move->new.n &&loses_last_server(move, apex) ? &new->at[0] : NULL;
+}
+
 static void check_server_move(const struct server_move *move, struct span apex)
 {
 	const struct name_servers *old = &move->old, *new = &move->new;
 	char zone[4 * ZONE_MAX_NAME], subject[sizeof(zone) + 4], ip[IP_TEXT_MAX];
 	char text[PREDICTION_TEXT_BYTES] = "";
 	bool drops_one = old->has_outside_name && !new->has_outside_name;
-	bool keeps_one = new->has_outside_name;
+	const struct addr *failing;
 
 	for (size_t k = 0; k < old->n; k++)
 		drops_one |= !addresses_have_ip(new->at, new->n, &old->at[k]);
-	for (size_t k = 0; k < new->n &&drops_one && !keeps_one; k++)
-		keeps_one = server_works(move, &new->at[k], apex);
 	if (new->dangling[0] && strcmp(new->dangling, old->dangling) != 0)
 		snprintf(text, sizeof(text),
 			 "would go to the name server %.200s, which has no address", new->dangling);
-	for (size_t k = 0; k < new->n && !text[0]; k++) {
-		if (((drops_one && !keeps_one) ||
-		     !addresses_have_ip(old->at, old->n, &new->at[k])) &&
-		    !server_works(move, &new->at[k], apex))
-			snprintf(text, sizeof(text),
-				 "would go to the name server address %s, which no GTM has and "
-				 "which does not answer for the zone",
-				 addr_ip_text(&new->at[k], ip));
-	}
+	else if ((failing = find_failing_server(move, apex, drops_one)))
+		snprintf(text, sizeof(text),
+			 "would go to the name server address %s, which no GTM has and "
+			 "which does not answer for the zone",
+			 addr_ip_text(failing, ip));
 	zone_name_to_text(apex, zone, sizeof(zone));
 	snprintf(subject, sizeof(subject), "%.*s NS", (int)MAX(strlen(zone) - 1, (size_t)1), zone);
 	if (text[0] && drops_one)

@@ -5,6 +5,7 @@ import contextlib
 import copy
 import json
 import re
+import socket
 
 import pytest
 
@@ -297,6 +298,30 @@ def test_a_zone_keeps_a_name_server_that_works(site, is_dynamic):
     assert re.search(r"LOSS .* NS: .* 127.9.9.8, which no GTM has", plan(site.address["gtm-1"], "127.9.9.8"))
     assert re.search(r"LOSS .* NS: .* server typo.*, which has no address", plan("IN NS ns3", "IN NS typo"))
     assert "LOSS" not in plan("@ IN NS ns3\n", "")
+
+
+def test_no_zone_moves_to_many_silent_name_servers(site):
+    silent = [f"127.{site.octet}.9.{n}" for n in range(1, 6)]
+    site.files[ZONE] = site.files[ZONE].replace(site.address["gtm-1"], "\n  IN A ".join(silent))
+    with contextlib.ExitStack() as stack:
+        for address in silent:
+            stack.enter_context(socket.create_server((address, site.ports.dns)))
+        assert re.search(r"LOSS .* NS: .* which no GTM has", site.rollout("plan", site.write_directory()))
+
+
+def test_a_dead_name_server_can_go_although_the_gtm_cannot_reach_the_others(site):
+    zone = site.files[ZONE].replace(site.address["gtm-1"], f"127.{site.octet}.9.8")
+    site.files[ZONE] = zone + f"@ IN NS ns3\nns3 IN A 127.{site.octet}.9.9\n"
+    site.apply("--force")
+    site.files[ZONE] = zone
+    assert "which no GTM has" not in site.rollout("plan", site.write_directory())
+
+
+def test_a_zone_keeps_a_name_server_that_is_in_upper_case_or_delegated(site):
+    zone, gtm = site.files[ZONE], site.address["gtm-1"]
+    for records in f"@ IN NS NS9\nns9 IN A {gtm}\n", f"@ IN NS ns.sub\nsub IN NS ns.sub\nns.sub IN A {gtm}\n":
+        site.files[ZONE] = re.sub(r"(?m)^.*\sNS\s.*\n", "", zone) + records
+        assert "name server" not in site.rollout("plan", site.write_directory())
 
 
 def test_the_plan_warns_of_an_https_record_with_a_closed_port(site):
