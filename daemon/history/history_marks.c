@@ -74,9 +74,12 @@ static void history_marks_read(struct history_keeper *keeper, const json_t *even
 
 static void history_marks_rollout(struct history_keeper *keeper, int64_t at_s, const char *text)
 {
-	for (size_t i = 0; i < keeper->history.n_marks; i++) {
-		if (keeper->history.marks[i].at_s == at_s &&
-		    strcmp(keeper->history.marks[i].text, text) == 0)
+	const struct history *history = &keeper->history;
+
+	if (history->n_marks == HISTORY_MAX_MARKS && at_s <= history->marks[0].at_s)
+		return; /* it has been dropped */
+	for (size_t i = 0; i < history->n_marks; i++) {
+		if (history->marks[i].at_s == at_s && strcmp(history->marks[i].text, text) == 0)
 			return;
 	}
 	history_marks_add(keeper, (uint32_t)at_s, "rollout", "", text);

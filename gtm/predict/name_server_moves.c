@@ -179,7 +179,7 @@ static const struct addr *find_failing_server(const struct server_move *move, st
 		    !server_works(move, &new->at[k], apex))
 			return &new->at[k];
 	}
-	return drops_one && move->new.n &&loses_last_server(move, apex) ? &new->at[0] : NULL;
+	return drops_one && new->n > 0 && loses_last_server(move, apex) ? &new->at[0] : NULL;
 }
 
 static void check_server_move(const struct server_move *move, struct span apex)
