@@ -247,6 +247,15 @@ bool addr_eq(const struct addr *a, const struct addr *b)
 	       addr_is_dual_stack(a) == addr_is_dual_stack(b);
 }
 
+bool addrs_have_ip(const struct addr *addrs, size_t n, const struct addr *addr)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (addr_ip_eq(&addrs[i], addr))
+			return true;
+	}
+	return false;
+}
+
 bool addr_is_loopback(const struct addr *addr)
 {
 	struct span ip = addr_ip(addr);

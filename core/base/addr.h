@@ -44,6 +44,7 @@ void addr_set_port(struct addr *addr, uint16_t port);
 struct span addr_ip(const struct addr *addr);
 bool addr_eq(const struct addr *a, const struct addr *b); /* address and port */
 bool addr_ip_eq(const struct addr *a, const struct addr *b);
+bool addrs_have_ip(const struct addr *addrs, size_t n, const struct addr *addr);
 bool addr_is_loopback(const struct addr *addr); /* true for unix */
 bool addr_is_any(const struct addr *addr);      /* 0.0.0.0 or :: */
 struct addr addr_any(int family, uint16_t port);

@@ -10,11 +10,7 @@
 
 static bool is_public_address(const struct node_conf *node, const struct addr *address)
 {
-	for (size_t i = 0; i < node->n_addresses; i++) {
-		if (addr_ip_eq(&node->addresses[i], address))
-			return true;
-	}
-	return addr_is_any(address);
+	return addrs_have_ip(node->addresses, node->n_addresses, address) || addr_is_any(address);
 }
 
 /* 0: clients cannot use it. A listener at another address may still be reachable through NAT. */

@@ -12,11 +12,8 @@ static bool is_address_of_region(const struct steer_conf *steer, const struct st
 	const struct steer_region_conf *region = &steer->regions[index];
 	const struct endpoints *endpoints = steer_name_endpoints(name, index);
 
-	for (size_t i = 0; i < region->n_static_addresses; i++) {
-		if (addr_ip_eq(&region->static_addresses[i], addr))
-			return true;
-	}
-	return prefixes_have(region->addresses, region->n_addresses, addr) ||
+	return addrs_have_ip(region->static_addresses, region->n_static_addresses, addr) ||
+	       prefixes_have(region->addresses, region->n_addresses, addr) ||
 	       (endpoints && endpoints_have(endpoints, NULL, addr));
 }
 

@@ -520,9 +520,8 @@ static bool regions_have_address(const struct steer_conf *all, const struct stee
 		const struct endpoints *endpoints = steer_name_endpoints(name, index);
 
 		has |= prefixes_have(region->addresses, region->n_addresses, addr) ||
-		       (endpoints && endpoints_have(endpoints, NULL, addr));
-		for (size_t k = 0; k < region->n_static_addresses; k++)
-			has |= addr_ip_eq(&region->static_addresses[k], addr);
+		       (endpoints && endpoints_have(endpoints, NULL, addr)) ||
+		       addrs_have_ip(region->static_addresses, region->n_static_addresses, addr);
 	}
 	return has;
 }

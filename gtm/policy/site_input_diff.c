@@ -115,11 +115,8 @@ void site_changes_add_edges(struct site_changes *changes, size_t region, const s
 
 static bool region_may_answer_with(const struct steer_region_conf *region, const struct addr *addr)
 {
-	for (size_t i = 0; i < region->n_static_addresses; i++) {
-		if (addr_ip_eq(&region->static_addresses[i], addr))
-			return true;
-	}
-	return prefixes_have(region->addresses, region->n_addresses, addr);
+	return addrs_have_ip(region->static_addresses, region->n_static_addresses, addr) ||
+	       prefixes_have(region->addresses, region->n_addresses, addr);
 }
 
 /* Hashes what unreachable_has() and unreachable_lacks_http3() read for the region's addresses. */

@@ -66,15 +66,6 @@ static void list_name_servers(const struct zone_set *zones, struct span apex, ui
 	}
 }
 
-static bool addresses_have_ip(const struct addr *all, size_t n, const struct addr *addr)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (addr_ip_eq(&all[i], addr))
-			return true;
-	}
-	return false;
-}
-
 static bool is_gtm_address(const struct gtm_dns_conf *dns, const struct view *view,
 			   const struct addr *addr)
 {
@@ -83,10 +74,10 @@ static bool is_gtm_address(const struct gtm_dns_conf *dns, const struct view *vi
 
 		if ((member->roles & ROLE_GTM) && member->state != MEMBER_LEFT &&
 		    (addr_ip_eq(&member->gossip_addr, addr) ||
-		     addresses_have_ip(member->addresses, member->n_addresses, addr)))
+		     addrs_have_ip(member->addresses, member->n_addresses, addr)))
 			return true;
 	}
-	return addresses_have_ip(dns->listen, dns->n_listen, addr);
+	return addrs_have_ip(dns->listen, dns->n_listen, addr);
 }
 
 enum soa_state { SOA_PENDING, SOA_MISSING, SOA_ANSWERED };
@@ -161,7 +152,7 @@ static bool loses_last_server(const struct server_move *move, struct span apex)
 			return false;
 	}
 	for (size_t k = 0; k < old->n && !is_lost; k++)
-		is_lost = !addresses_have_ip(new->at, new->n, &old->at[k]) &&
+		is_lost = !addrs_have_ip(new->at, new->n, &old->at[k]) &&
 			  server_works(move, &old->at[k], apex);
 	for (size_t k = 0; is_lost && k < new->n; k++)
 		is_lost = !server_works(move, &new->at[k], apex);
@@ -175,7 +166,7 @@ static const struct addr *find_failing_server(const struct server_move *move, st
 	const struct name_servers *old = &move->old, *new = &move->new;
 
 	for (size_t k = 0; k < new->n; k++) {
-		if (!addresses_have_ip(old->at, old->n, &new->at[k]) &&
+		if (!addrs_have_ip(old->at, old->n, &new->at[k]) &&
 		    !server_works(move, &new->at[k], apex))
 			return &new->at[k];
 	}
@@ -191,7 +182,7 @@ static void check_server_move(const struct server_move *move, struct span apex)
 	const struct addr *failing;
 
 	for (size_t k = 0; k < old->n; k++)
-		drops_one |= !addresses_have_ip(new->at, new->n, &old->at[k]);
+		drops_one |= !addrs_have_ip(new->at, new->n, &old->at[k]);
 	if (new->dangling[0] && strcmp(new->dangling, old->dangling) != 0)
 		snprintf(text, sizeof(text),
 			 "would go to the name server %.200s, which has no address", new->dangling);
