@@ -186,8 +186,14 @@ def assert_all_appear(expected: set[tuple], observe, deadline_s: float = 60) -> 
 
 
 def test_every_metric_keeps_its_type_and_labels(sites):
+    def settled_metrics() -> set[tuple]:
+        """A member has this problem only until it has fetched another's changed list of problems."""
+        found = released.metrics()
+        assert ("meridian_problems_by_kind", "kind", "incomplete") not in {item[1:] for item in found}
+        return found
+
     released, current = sites
-    expected = released.metrics()
+    expected = until(settled_metrics, "the released members know each other's problems", 60, 0.5)
     page = (RELEASED.source / "docs/reference/metrics.md").read_text()
     documented = set(re.findall(r"^\| `(\w+)` \| (?:counter|gauge|histogram) ", page, re.M))
     assert len(documented) >= 200
