@@ -109,6 +109,7 @@ static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target
 	conn->info.ops = &conn_tcp_info_ops;
 	conn->info.remote = target->addr;
 	conn->info.is_tls = target->tls != NULL;
+	conn->info.opened_at = loop_now(loop);
 	conn->task = (struct loop_task){ .fn = on_conn_task, .arg = conn };
 	loop_io_init(&conn->io, loop, fd, on_conn_socket_readable, on_conn_socket_writable, conn);
 	loop_timer_init(&conn->deadline, loop, on_conn_timer, conn);

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "core/base/addr.h"
+#include "core/base/clock.h"
 #include "core/tls/tls.h"
 
 /* State that lives as long as the connection, whichever protocol runs on it. */
@@ -21,7 +22,9 @@ struct conn_info {
 	const struct conn_info_ops *ops;
 	struct conn_attachment *attachment; /* NULL: none */
 	struct addr remote;
-	bool is_tls;
+	bool is_tls : 1;
+	uint32_t n_requests : 31; /* counted by request processing */
+	mono_t opened_at;         /* before the handshake; 0 in a fixed conn_info */
 };
 
 /* The functions of the same names below have the contracts. Only the last two may be NULL. */

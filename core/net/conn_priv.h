@@ -39,8 +39,8 @@ struct conn {
 	enum conn_state state;
 	int fd; /* owned */
 	bool want_read, want_write;
-	bool write_failed;  /* without TLS: received data can still be read */
-	bool fin_requested; /* send FIN once the backlog is flushed */
+	bool write_failed : 1;  /* without TLS: received data can still be read */
+	bool fin_requested : 1; /* send FIN once the backlog is flushed */
 	bool established;
 	struct loop *loop;
 	struct conn_tls *tls; /* follows the conn in memory; NULL: no TLS */

@@ -87,6 +87,10 @@ struct responder_ops {
 	/* Ends a response that cannot be completed, in a way that the client can detect (RFC 9112
 	 * 8: close without the last chunk). on_gone does not follow. */
 	void (*abort)(struct responder *responder, enum close_reason reason);
+	/* Closes the client's connection gracefully: `Connection: close` on this response, or
+	 * GOAWAY. Running requests finish. In HTTP/1, a WebSocket and a response whose head was
+	 * sent are left alone. Returns true if this call is what closes the connection. */
+	bool (*retire)(struct responder *responder);
 	/* Describes the client's connection; all its requests get the same object. It is valid
 	 * until on_gone or on_sent has returned, or abort was called. */
 	struct conn_info *(*conn)(struct responder *responder);

@@ -743,7 +743,8 @@ static int h1s_send_head(struct responder *responder, const struct http_head *he
 	/* A client that still waits for its 100 may or may not send the body (RFC 9110 10.1.1), so
 	 * the next bytes would be ambiguous. */
 	bool is_last = server->eof && h1_in_unread(&request->in).len == 0;
-	if (request->continue_due || server->servers->draining || is_last)
+	if (request->continue_due || server->servers->draining || is_last ||
+	    h1s_retires_with(server, head))
 		request->keep_alive = false;
 	const struct h1_response_opts opts = {
 		.method = request->head.method,
@@ -870,5 +871,6 @@ const struct responder_ops h1_responder_ops = {
 	.want_body = h1s_want_body,
 	.set_timeouts = h1s_set_timeouts,
 	.abort = h1s_abort,
+	.retire = h1_retire,
 	.conn = h1s_conn_info,
 };

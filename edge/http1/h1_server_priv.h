@@ -34,9 +34,10 @@ struct h1_server {
 	uint8_t state; /* enum h1_server_state */
 	bool used;     /* has received a complete head */
 	bool eof;
-	bool reading;  /* the read interest last passed to conn_want() */
-	bool no_block; /* reading or the response body waits for a free block */
-	bool aborted;  /* CLOSING: the response was aborted, so do not linger */
+	bool reading;             /* the read interest last passed to conn_want() */
+	bool no_block : 1;        /* reading or the response body waits for a free block */
+	bool aborted : 1;         /* CLOSING: the response was aborted, so do not linger */
+	uint8_t n_responses_left; /* at most, after retire(); 0: not retired */
 	struct h1_unsent unsent;
 	struct h1_servers *servers; /* borrowed */
 	struct conn *conn;          /* owned */
@@ -101,6 +102,9 @@ extern const struct responder_ops h1_responder_ops;
 struct h1_request *h1_request_new(struct h1_server *server); /* NULL: out of memory */
 void h1_request_free(struct h1_request *request);
 struct span h1_servers_date(struct h1_servers *servers);
+bool h1_retire(struct responder *responder);
+/* Whether a retired connection closes after this response. Call it once for each response. */
+bool h1s_retires_with(struct h1_server *server, const struct http_head *response);
 /* Maps a parser outcome to a reason, and logs an exceeded limit (`limit`, for H1_HEAD_LARGE). */
 enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
 				      enum http_error_kind limit);

@@ -6,9 +6,14 @@
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/http/ntlm_negotiate_detect.h"
 #include "edge/http1/h1_server_priv.h"
 
-enum { MAX_SPARE = 64 };
+enum {
+	MAX_SPARE = 64,
+	/* Bounds how long a client that keeps pipelining can postpone its retirement. */
+	MAX_RETIRED_RESPONSES = 100,
+};
 
 const struct h1_server_limits h1_server_default_limits = {
 	.max_line_bytes = 8192,
@@ -120,6 +125,30 @@ enum close_reason h1_server_rejection(const struct h1_server *server, int outcom
 				       outcome == H1_URI_LONG ? HTTP_ERROR_LINE_BYTES : limit,
 				       values);
 	return h1_outcome_reason((enum h1_outcome)outcome);
+}
+
+bool h1_retire(struct responder *responder)
+{
+	const struct h1_request *request = CONTAINER_OF(responder, struct h1_request, responder);
+	struct h1_server *server = request->server;
+
+	if (server->n_responses_left || server->servers->draining || !request->keep_alive ||
+	    request->head_sent || span_ieq(request->head.upgrade, SPAN_LIT("websocket")))
+		return false;
+	server->n_responses_left = MAX_RETIRED_RESPONSES;
+	return true;
+}
+
+/* Closing would fail a pipelined request that has arrived, or an NTLM handshake. */
+bool h1s_retires_with(struct h1_server *server, const struct http_head *response)
+{
+	const struct h1_in *in = &server->request->in;
+
+	if (server->n_responses_left <= 1)
+		return server->n_responses_left;
+	server->n_responses_left--;
+	return !(h1_body_ended(&in->decoder) && h1_in_unread(in).len) &&
+	       connection_auth_in_response(response) != CONNECTION_AUTH_CONTINUED;
 }
 
 void h1_servers_drain(struct h1_servers *servers)

@@ -403,6 +403,11 @@ static void h2s_abort(struct responder *responder, enum close_reason reason)
 	h2_stream_close(&s->stream, H2_INTERNAL_ERROR);
 }
 
+static bool h2s_retire(struct responder *responder)
+{
+	return h2_session_drain(h2s_stream_of(responder)->stream.session);
+}
+
 static struct conn_info *h2s_conn_info(struct responder *responder)
 {
 	return conn_get_info(h2_session_conn(h2s_stream_of(responder)->stream.session));
@@ -416,6 +421,7 @@ static const struct responder_ops responder_ops = {
 	.want_body = h2s_want_body,
 	.set_timeouts = h2s_set_timeouts,
 	.abort = h2s_abort,
+	.retire = h2s_retire,
 	.conn = h2s_conn_info,
 };
 

@@ -608,23 +608,24 @@ void h2_session_start(struct h2_session *session, struct span first)
 	conn_want(session->conn, true, false);
 }
 
-void h2_session_drain(struct h2_session *session)
+bool h2_session_drain(struct h2_session *session)
 {
 	const struct h2_limits *limits = &session->shared->limits;
 
 	MUST(session->kind == H2_SESSION_KIND);
 	if (session->draining || session->state == H2_SESSION_CLOSING)
-		return;
+		return false;
 	session->draining = true;
 	h2_session_run_later(session);
 	if (!session->role->is_server)
-		return; /* a client just stops opening streams */
+		return true; /* a client just stops opening streams */
 	session->goaway_sent = true;
 	/* RFC 9113 6.8: the first GOAWAY stops new streams. The second, after the client has had
 	 * time to receive it, names the last stream that was accepted. */
 	h2_put_goaway(&session->out, H2_STREAM_MAX, H2_NO_ERROR);
 	session->drain_at = h2_in_ms(session, limits->drain_grace_ms);
 	h2_session_arm(session, session->drain_at);
+	return true;
 }
 
 bool h2_session_has_settings(const struct h2_session *session)

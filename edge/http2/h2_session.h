@@ -148,8 +148,9 @@ void h2_session_set_owner_ref(struct h2_session *session, struct h2_owner_ref ow
 void h2_session_end(struct h2_session *session, enum close_reason reason);
 /* Schedules deferred work and output for the end of this loop iteration. */
 void h2_session_run_later(struct h2_session *session);
-/* Stops new streams (a server sends GOAWAY), and closes after the last one. */
-void h2_session_drain(struct h2_session *session);
+/* Stops new streams (a server sends GOAWAY), and closes after the last one. Returns false if
+ * the session was already draining or closing. */
+bool h2_session_drain(struct h2_session *session);
 
 void *h2_session_owner(const struct h2_session *session);
 struct conn *h2_session_conn(const struct h2_session *session);

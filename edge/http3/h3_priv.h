@@ -161,6 +161,7 @@ bool h3_payload_collect(struct h3_stream *stream, struct span piece, struct span
 void h3_payload_clear(struct h3_stream *stream);
 /* Sends GOAWAY and closes the connection. */
 void h3_conn_finish(struct h3_conn *conn, enum close_reason reason);
+bool h3_conn_begin_drain(struct h3_conn *conn); /* false: it had already begun */
 void h3_conn_advance_drain(struct h3_conn *conn);
 
 /* h3_control.c */

@@ -159,6 +159,11 @@ static void h3_abort(struct responder *responder, enum close_reason reason)
 	h3_request_cancel(request, H3_INTERNAL_ERROR, reason);
 }
 
+static bool h3_retire(struct responder *responder)
+{
+	return h3_conn_begin_drain(h3_request_of(responder)->stream.conn);
+}
+
 static struct conn_info *h3_conn_info(struct responder *responder)
 {
 	return quic_conn_info(h3_request_of(responder)->stream.conn->quic);
@@ -172,5 +177,6 @@ const struct responder_ops h3_responder_ops = {
 	.want_body = h3_want_body,
 	.set_timeouts = h3_set_timeouts,
 	.abort = h3_abort,
+	.retire = h3_retire,
 	.conn = h3_conn_info,
 };

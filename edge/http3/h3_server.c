@@ -36,14 +36,15 @@ void h3_conn_spend_control(struct h3_conn *conn)
 
 /* RFC 9114 5.2: the first GOAWAY stops new requests without refusing those that are on their way.
  */
-static void h3_conn_begin_drain(struct h3_conn *conn)
+bool h3_conn_begin_drain(struct h3_conn *conn)
 {
 	if (conn->state != H3_CONN_SERVING)
-		return;
+		return false;
 	h3_control_send_goaway(conn, H3_MAX_VARINT - 3);
 	conn->state = H3_CONN_WARNED;
 	conn->drain_at = mono_add_ms(h3_now(conn), conn->server->limits.drain_grace_ms);
 	h3_timer_arm(conn, conn->drain_at);
+	return true;
 }
 
 void h3_conn_spend_reset(struct h3_conn *conn, mono_t opened_at)

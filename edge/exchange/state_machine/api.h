@@ -11,6 +11,7 @@
 #include "edge/fetch/fetch.h"
 #include "edge/http/alt_svc.h"
 #include "edge/http/body_buffer.h"
+#include "edge/http/edge_metrics_list.h"
 
 #define EXCHANGE_KIND OBJ_KIND('x', 'c', 'h', 'g')
 
@@ -99,6 +100,9 @@ void exchange_timeouts_apply(struct exchange *x);
 struct pin_client exchange_pin_client(const struct exchange *x);
 /* Does the request log in with NTLM, Negotiate or Kerberos, or may it rely on such a login? */
 bool exchange_has_connection_auth(const struct exchange *x);
+/* Closes the client's connection gracefully, as responder_ops.retire. If it returns true, `cause`
+ * (EDGE_METRIC_RETIRED_*) has counted it. Another edge's connection is left alone. */
+bool exchange_retire(struct exchange *x, enum edge_metric cause);
 /* Is the request an HTTP probe from a member of this cluster, or a rollout check? */
 static inline bool exchange_is_probe(const struct exchange *x)
 {

@@ -154,6 +154,16 @@ bool exchange_has_connection_auth(const struct exchange *x)
 	return pins_exist(&client) || connection_auth_in_request(x->cache_req);
 }
 
+bool exchange_retire(struct exchange *x, enum edge_metric cause)
+{
+	struct responder *responder = machine_of(x)->responder;
+
+	if (x->from_edge || !responder->ops->retire(responder))
+		return false;
+	metric_add(x->ctx->metrics, cause, 1);
+	return true;
+}
+
 static void exchange_describe_for_match(const void *x, struct request_info *ret_info)
 {
 	exchange_info(x, ret_info);

@@ -165,6 +165,12 @@ static void stage_abort(struct responder *responder, enum close_reason reason)
 	*client->exchange = NULL;
 }
 
+static bool stage_retire(struct responder *responder)
+{
+	(void)responder;
+	return true;
+}
+
 static struct conn_info *stage_client_conn(struct responder *responder)
 {
 	(void)responder;
@@ -180,6 +186,7 @@ static const struct responder_ops stage_responder_ops = {
 	.set_trailers = stage_set_trailers,
 	.want_body = stage_client_want_body,
 	.abort = stage_abort,
+	.retire = stage_retire,
 	.conn = stage_client_conn,
 };
 

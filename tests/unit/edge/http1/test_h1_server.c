@@ -78,6 +78,21 @@ static void pipelined_requests_are_answered_in_order(void **state)
 	assert_string_equal(play->target, "/4");
 }
 
+static void retired_connection_answers_pipelined_requests_and_closes(void **state)
+{
+	struct play *play = *state;
+
+	wire_say(&play->wire, GET GET);
+	EDGE_LOOP_UNTIL(play->wire.loop, play->n_begun == 1);
+	assert_true(play->responder->ops->retire(play->responder));
+	assert_false(play->responder->ops->retire(play->responder));
+	play->answer = "second";
+	play_answer(play, "first");
+	WIRE_EXPECT(&play->wire, "Connection: close\r\n");
+	WIRE_EXPECT(&play->wire, "second");
+	EDGE_LOOP_UNTIL(play->wire.loop, h1_servers_count(&play->servers) == 0);
+}
+
 static void next_request_waits_for_the_end_of_the_one_before(void **state)
 {
 	struct play *play = *state;
@@ -717,6 +732,7 @@ int main(void)
 		PLAY_TEST(waiting_exchange_holds_no_block),
 		PLAY_TEST(head_may_come_byte_by_byte),
 		PLAY_TEST(pipelined_requests_are_answered_in_order),
+		PLAY_TEST(retired_connection_answers_pipelined_requests_and_closes),
 		PLAY_TEST(next_request_waits_for_the_end_of_the_one_before),
 		PLAY_TEST(malformed_head_gets_400_and_a_close),
 		PLAY_TEST(refused_heads_get_the_status_of_their_reason),
