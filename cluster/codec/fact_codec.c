@@ -32,7 +32,8 @@ bool fact_is_allowed(uint32_t key, unsigned roles)
 
 	if (key == FACT_RECORDS + RECORD_ACME || key == FACT_RECORDS + RECORD_REACH ||
 	    key == fact_record_key(RECORD_CONFIG) || key == fact_record_key(RECORD_ROLLOUT) ||
-	    key == fact_record_key(RECORD_FORGOTTEN) || key == fact_record_key(RECORD_GEOFENCES))
+	    key == fact_record_key(RECORD_FORGOTTEN) || key == fact_record_key(RECORD_GEOFENCES) ||
+	    key == fact_record_key(RECORD_MOVES))
 		return true;
 	if (fact_is_regional(key) || key == fact_record_key(RECORD_REGION_RTTS))
 		return (roles & ROLE_EDGE) != 0;

@@ -238,7 +238,8 @@ static int edge_start(void *arg)
 	}
 	edge_cache_start(control);
 	cache_upgrade_receive(control);
-	int r = edge_join_cluster(control);
+	control->follow = follow_publish_new(control);
+	int r = control->follow ? edge_join_cluster(control) : err_new(-ENOMEM);
 	if (r == 0)
 		r = edge_acme_start(control);
 	if (r == 0)
@@ -381,6 +382,7 @@ static void edge_stop(void *arg)
 	control->loader.is_stopping = true;
 	edge_reload_cancel(control);
 	loop_timer_stop(&control->report);
+	follow_publish_stop(control->follow);
 	edge_usual_save(control);
 	loop_timer_stop(&control->sweep);
 	prober_free(TAKE(control->prober));
@@ -416,6 +418,7 @@ static void edge_fini(void *arg)
 	origin_stats_table_free(control->stats);
 	origin_edits_free(control->edits);
 	edge_rescue_fini(control);
+	follow_publish_free(control->follow);
 	outcome_windows_fini(&control->outcomes.windows);
 }
 

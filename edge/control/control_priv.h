@@ -14,6 +14,7 @@
 #include "edge/control/capacity_utilization.h"
 #include "edge/control/cluster_purge.h"
 #include "edge/control/control.h"
+#include "edge/control/follow_publish.h"
 #include "edge/control/loader.h"
 #include "edge/control/owner_publish.h"
 #include "edge/control/purge_relay.h"
@@ -96,6 +97,7 @@ struct edge_control {
 		struct rescue_port_check ports;
 	} rescue;
 	struct owner_publish owners;
+	struct follow_publish *follow;               /* owned */
 	uint64_t probe_trust_sent, old_probers_sent; /* hashes: probe_trust_publish.c */
 
 	/* Refreshes the guards' files and URLs: control.c. */

@@ -129,6 +129,7 @@ static void on_load_report_timer(void *arg)
 	metric_set(control->daemon.metrics, CONTROL_METRIC_POOLS_STALE, count_stale_pools(control));
 	control->requests_per_s = request_rate_smooth(control->requests_per_s, now_per_s);
 	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
+	follow_publish_tick(control->follow);
 	edge_guards_set_share(control);
 	if (control->daemon.cluster)
 		report_edge_load(control, n_open > 0 ? (uint32_t)n_open : 0);

@@ -29,6 +29,7 @@
 #include "edge/exchange/state_machine/machine.h"
 #include "edge/exchange/telemetry/error_steering_sample.h"
 #include "edge/exchange/telemetry/span_record.h"
+#include "edge/follow/follow.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/route/route_select.h"
 
@@ -166,6 +167,15 @@ static bool passes_load_shedding(struct exchange *x)
 				x->config->max_lag_us, loop_now(ctx->loop), &ctx->rng);
 }
 
+/* The peer has asked DNS, also if it is a proxy. */
+static void follow_dns(struct exchange *x)
+{
+	if (follow_should_close(CONTAINER_OF(x->ctx->dns_moves, struct follow_moves, snapshot),
+				x->service->conf->name, conn_info_remote_addr(x->conn),
+				x->conn->opened_at, x->began_at))
+		(void)exchange_retire(x, EDGE_METRIC_RETIRED_DNS);
+}
+
 /* Identifies the client and the service. Returns REASON_DONE on success. */
 static enum close_reason identify_client(struct exchange *x)
 {
@@ -184,6 +194,8 @@ static enum close_reason identify_client(struct exchange *x)
 		return REASON_NO_SERVICE;
 	/* Counted on arrival: a request that hangs is load now, not when it times out. */
 	request_rate_count(x->config->request_rates, exchange_service_at(x));
+	if (x->ctx->dns_moves)
+		follow_dns(x);
 	return REASON_DONE;
 }
 

@@ -107,6 +107,7 @@ struct worker_context {
 	struct worker_config *config; /* the current one; a reference */
 	struct snapshot *acme_tokens; /* a reference; edge/acme/http01_tokens.h; NULL: none */
 	struct snapshot *probe_trust; /* a reference; struct probe_trust; NULL: no cluster */
+	struct snapshot *dns_moves;   /* a reference; struct follow_moves; NULL: none */
 	struct exchange_free_list free_exchanges;
 	struct fetch_free_list free_fetches;
 	uint32_t n_free_exchanges, n_free_fetches;

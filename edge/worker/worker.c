@@ -151,6 +151,20 @@ int edge_worker_set_probe_trust(struct worker_thread *worker, struct snapshot *t
 	return err_pass(worker_thread_send(worker, trust, on_probe_trust_mail));
 }
 
+static void on_moves_mail(struct snapshot *moves, void *arg)
+{
+	struct edge_worker *worker = OBJ_CAST(struct edge_worker, arg, WORKER_KIND);
+
+	snapshot_unref(worker->ctx.dns_moves);
+	worker->ctx.dns_moves = moves;
+}
+
+int edge_worker_set_moves(struct worker_thread *worker, struct snapshot *moves)
+{
+	return err_pass(snapshot_post(&worker->thread.mailbox, moves ? snapshot_ref(moves) : NULL,
+				      on_moves_mail, worker->arg));
+}
+
 int edge_worker_set_origins(struct worker_thread *worker, struct origin_view *origins)
 {
 	return err_pass(worker_thread_send(worker, &origins->snapshot, on_origins_mail));
@@ -195,6 +209,7 @@ static void edge_worker_end(void *arg)
 	target_snapshot_unref(TAKE(worker->targets));
 	snapshot_unref(TAKE(worker->ctx.acme_tokens));
 	snapshot_unref(TAKE(worker->ctx.probe_trust));
+	snapshot_unref(TAKE(worker->ctx.dns_moves));
 	loop_timer_stop(&worker->linger_timer);
 	rtt_sampler_free(TAKE(worker->sampler));
 	conn_end_lingering(worker->base.thread.loop);

@@ -49,6 +49,8 @@ int edge_worker_set_certs(struct worker_thread *worker, struct edge_certs *certs
 int edge_worker_set_tokens(struct worker_thread *worker, struct snapshot *tokens);
 /* Sets the struct probe_trust. Errors: -ENOMEM. */
 int edge_worker_set_probe_trust(struct worker_thread *worker, struct snapshot *trust);
+/* Sets the struct follow_moves, which may be NULL. Errors: -ENOMEM. */
+int edge_worker_set_moves(struct worker_thread *worker, struct snapshot *moves);
 /* Sets the rescue targets, which outlive reloads. Errors: -ENOMEM. */
 int edge_worker_set_targets(struct worker_thread *worker, struct target_snapshot *targets);
 /* Holds a reference until the worker's next loop iteration, because it may be reading the snapshot.

@@ -75,6 +75,7 @@ struct answer_context {
 	struct metric_block *metrics;
 	struct query_stats *stats;
 	struct sampler *sampler;
+	struct askers *askers;     /* NULL: none */
 	struct recorder *recorder; /* NULL: none */
 	bool truncates_clients;
 	struct answer_trace *trace; /* only in a replay, where it replaces the counters */

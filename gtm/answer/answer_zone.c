@@ -9,6 +9,7 @@
 #include "gtm/answer/edns.h"
 #include "gtm/answer/gtm_metrics.h"
 #include "gtm/answer/query_sample.h"
+#include "gtm/steer/askers.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/zone_attachment.h"
 #include "gtm/zone/zone_targets.h"
@@ -223,6 +224,8 @@ static size_t answer_steered(struct dns_response *a, struct name_lookup *lookup,
 		metric_add(a->ctx->metrics,
 			   chosen.region < 0 ? GTM_METRIC_FALLBACK : GTM_METRIC_STEERED, 1);
 		query_stats_region(a->ctx->stats, chosen.region);
+		if (a->ctx->askers)
+			askers_add(a->ctx->askers, &client, a->from);
 	}
 	if (chosen.is_fence_down && !a->ctx->trace)
 		metric_add(a->ctx->metrics, GTM_METRIC_GEOFENCED, 1);

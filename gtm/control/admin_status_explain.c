@@ -193,6 +193,10 @@ int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 			admin, "/drill/sight", ADMIN_GET, on_drill_sight_route, control,
 			"?name=NAME: the regions of a steered name, and the unhealthy members");
 	if (r == 0)
+		r = admin_route_add(admin, "/moves", ADMIN_GET, on_gtm_moves_route, control,
+				    "?edge=NAME&region=NAME: the services of which DNS has moved "
+				    "clients away from this edge");
+	if (r == 0)
 		r = gtm_dnssec_add_routes(admin, control);
 	if (r == 0)
 		r = gtm_override_add_route(admin, control);
@@ -206,6 +210,7 @@ int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 		return err_pass(r);
 	admin_route_share(admin, "/status", 0);
 	admin_route_share(admin, "/explain", 0);
+	admin_route_share(admin, "/moves", 0);
 	admin_route_share(admin, "/drill/sight", 0);
 	admin_route_share(admin, "/dnssec", 0);
 	admin_route_share(admin, "/drain", ROLE_GTM);

@@ -52,7 +52,9 @@ static struct daemon *gtm_create(const struct program_start *start)
 static int gtm_init(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	int r = gtm_xdp_open(control);
+
+	control->moves = moves_new(loop_now(control->loop));
+	int r = control->moves ? gtm_xdp_open(control) : err_new(-ENOMEM);
 
 	if (r == 0)
 		r = gtm_config_write_keys(control->config, &control->is_stopping);
@@ -81,6 +83,7 @@ static int gtm_listen(void *arg, size_t n_workers)
 		.notify_wakeup = zone_refresh_wakeup(control->secondary),
 		.deferred = *replica_set_service(control->replicas),
 		.data = control->data,
+		.askers = &control->askers,
 	};
 	int r = gtm_bind_handover(control, "dns-clients", "tcp", &setup.handover_fd);
 
@@ -228,6 +231,7 @@ static void gtm_destroy(void *arg)
 	loop_timer_stop(&control->steer_timer);
 	dot_certificate_retry_stop(&control->dot_retry);
 	planner_free(control->planner);
+	moves_free(control->moves);
 	json_decref(control->warnings);
 	gtm_worker_config_unref(control->data);
 	gtm_config_unref(control->config);

@@ -22,6 +22,8 @@
 #include "gtm/keys/resign_timer.h"
 #include "gtm/policy/planner.h"
 #include "gtm/replica/replica.h"
+#include "gtm/steer/askers.h"
+#include "gtm/steer/moves.h"
 #include "gtm/worker/worker.h"
 #include "gtm/xfr/notify_out.h"
 #include "gtm/xfr/secondary_zone_refresh.h"
@@ -84,6 +86,9 @@ struct gtm_control {
 	struct probe_comparison *probe_comparison;
 	struct acme_registry acme_state;
 	struct overlay *overlay; /* a reference: the ACME challenge records, or NULL */
+	struct moves *moves;     /* owned */
+	uint64_t moves_serial;   /* the content of RECORD_MOVES */
+	struct askers askers;    /* shared with the workers */
 };
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')
@@ -128,6 +133,12 @@ int gtm_override_add_route(struct admin *admin, struct gtm_control *control);
 void on_gtm_drill_settings_route(struct admin_request *request, void *control);
 json_t *gtm_overview(void *control); /* owned by the caller; NULL: out of memory */
 void gtm_write_gauges(struct metric_scrape *sheet, void *control);
+
+/* ---- admin_moves.c ---- */
+
+/* Call before `table` replaces the one in control->data. */
+void gtm_moves_update(struct gtm_control *control, const struct steer_table *table);
+void on_gtm_moves_route(struct admin_request *request, void *arg);
 
 /* ---- steering_state_files.c ---- */
 

@@ -44,15 +44,23 @@ static void update_latency_metrics(struct gtm_control *control)
 	metric_set(control->daemon.metrics, METRIC_TRIALS, (int64_t)rtts.n_explorations);
 }
 
+static void publish_record(struct gtm_control *control, enum record_kind kind, struct span record)
+{
+	int r = control->daemon.cluster
+			? cluster_report_record(control->daemon.cluster, kind, record)
+			: 0;
+
+	if (r < 0)
+		LOG_WARN("cluster.report", kv_err(r));
+}
+
 static void publish_planner_records(struct gtm_control *control)
 {
-	for (size_t i = 0; control->daemon.cluster && i < ARRAY_LEN(planner_records); i++) {
-		int r = cluster_report_record(control->daemon.cluster, planner_records[i],
-					      planner_record(control->planner, planner_records[i]));
-
-		if (r < 0)
-			LOG_WARN("cluster.report", kv_err(r));
-	}
+	for (size_t i = 0; i < ARRAY_LEN(planner_records); i++)
+		publish_record(control, planner_records[i],
+			       planner_record(control->planner, planner_records[i]));
+	publish_record(control, RECORD_MOVES,
+		       span_of(&control->moves_serial, sizeof(control->moves_serial)));
 }
 
 static void add_geofence(const struct fence *fence, void *record)
@@ -77,9 +85,7 @@ static void publish_geofences(struct gtm_control *control)
 		geofences_end(&record);
 	if (control->is_catching_up) /* a newer revision may have more */
 		buf_reset(&record);
-	int r = cluster_report_record(control->daemon.cluster, RECORD_GEOFENCES, buf_span(&record));
-	if (r < 0)
-		LOG_WARN("cluster.report", kv_err(r));
+	publish_record(control, RECORD_GEOFENCES, buf_span(&record));
 	buf_fini(&record);
 }
 

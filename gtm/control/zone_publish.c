@@ -27,6 +27,7 @@ int gtm_publish_table(struct gtm_control *control)
 	data->overlay = gtm_challenges_overlay(control);
 	data->holds_queries = control->is_catching_up;
 	steer_log_changes(control->data ? control->data->steer : NULL, data->steer);
+	gtm_moves_update(control, data->steer);
 	gtm_worker_config_unref(control->data);
 	control->data = data;
 	metric_add(control->daemon.metrics, METRIC_TABLES, 1);

@@ -129,6 +129,15 @@ size_t steer_conf_service(const struct steer_conf *conf, const char *name)
 	return found ? (size_t)(found - conf->services) : conf->n_services;
 }
 
+size_t steer_conf_region(const struct steer_conf *conf, const char *name)
+{
+	size_t i = 0;
+
+	while (i < conf->n_regions && strcmp(conf->regions[i].name, name) != 0)
+		i++;
+	return i;
+}
+
 size_t steer_conf_name(const struct steer_conf *conf, const char *name)
 {
 	struct span wanted = span_str(name);

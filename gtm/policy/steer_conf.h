@@ -173,5 +173,7 @@ struct steer_conf {                              /* must outlive everything that
 int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer);
 /* Returns the service's index, or n_services if there is none of that name. */
 size_t steer_conf_service(const struct steer_conf *conf, const char *name);
+/* Likewise, or n_regions. */
+size_t steer_conf_region(const struct steer_conf *conf, const char *name);
 /* Ignores case and a final dot. Returns n_names if there is none, or `name` is NULL. */
 size_t steer_conf_name(const struct steer_conf *conf, const char *name);

@@ -169,6 +169,11 @@ const struct geo_rule *geo_rules_list(const struct geo_rules *overrides)
 	return overrides->list;
 }
 
+size_t geo_rules_count(const struct geo_rules *overrides)
+{
+	return overrides->n;
+}
+
 bool geo_rules_match_all(const struct geo_rule *list, size_t n)
 {
 	bool has_v4 = false, has_v6 = false;

@@ -31,6 +31,7 @@ int geo_rules_set_maps(struct geo_rules *overrides,
 		       struct geo_key_map *const maps[N_GEO_KEY_KINDS]);
 void geo_rules_free(struct geo_rules *overrides);
 const struct geo_rule *geo_rules_list(const struct geo_rules *overrides);
+size_t geo_rules_count(const struct geo_rules *overrides);
 /* True if the routes have both 0.0.0.0/0 and ::/0. */
 bool geo_rules_match_all(const struct geo_rule *list, size_t n);
 

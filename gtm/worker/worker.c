@@ -217,6 +217,7 @@ int gtm_worker_new(struct daemon *daemon, const struct gtm_worker_setup *setup)
 		return err_pass(r);
 	worker->cpu = setup->is_pinned ? affinity_cpu_of(worker->base.slot) : PIN_NONE;
 	worker->serving.sampler = &worker->sampler;
+	worker->serving.askers = setup->askers;
 	worker->serving.wakeup = setup->notify_wakeup;
 	worker->serving.loop = worker->base.thread.loop;
 	worker->ports = (struct dns_listeners){

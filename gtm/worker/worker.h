@@ -16,6 +16,7 @@ struct gtm_worker_setup {
 	int handover_fd;                     /* the registry's, or HANDOVER_NONE */
 	struct notify_wakeup *notify_wakeup; /* borrowed; signalled when a NOTIFY arrives */
 	struct gtm_worker_config *data;      /* a reference is taken */
+	struct askers *askers;               /* borrowed */
 	struct deferred_service deferred;    /* gets UPDATE and replication requests */
 };
 

@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connections follow DNS: an edge closes a keep-alive connection when DNS has moved its client."""
+import signal
+
+import pytest
+
+from cluster import CLIENTS, Cluster
+from keep_alive import TTL_S, Client, Crowd, own_networks, short_ttl
+from origin import plain
+from wait import until
+
+SETTLE_S = 2 * TTL_S + 5
+
+
+@pytest.fixture
+def start(tmp_path):
+    cluster = Cluster(tmp_path)
+
+    def start(eu: int = 1, gtms: int = 1, **steer) -> Cluster:
+        cluster.add_region("eu-west", eu)
+        cluster.add_region("us-east", 1)
+        for number in range(1, gtms + 1):
+            cluster.add_gtm(f"gtm-{number}")
+        short_ttl(cluster, **steer).start()
+        for member in cluster.programs:
+            until(lambda: cluster.sees_all(member.name), f"{member.name} sees all members", 60)
+        for gtm in cluster.gtms:
+            until(lambda: cluster.ctl(gtm, "status").startswith("OK"), f"{gtm} has settled", 60)
+        return cluster
+
+    yield start
+    cluster.stop()
+
+
+def quiet(crowd: Crowd) -> None:
+    """The cluster's start is a move too."""
+    def no_handshakes() -> bool:
+        before = crowd.handshakes()
+        crowd.run_for(TTL_S + 3)
+        return crowd.handshakes() == before
+
+    until(no_handshakes, "no connection is closed", 90)
+
+
+def sends(cluster: Cluster, client: Client, region: str) -> None:
+    until(lambda: all(cluster.region_of(client.answer()) == region for _ in cluster.gtms), f"DNS answers {region}", 60)
+
+
+def test_clients_that_the_edge_cannot_identify_leave_and_return(start):
+    cluster = start()
+    europe, america = ([Client(cluster, "127.0.0.1", CLIENTS[region]) for _ in range(10)]
+                       for region in ("eu-west", "us-east"))
+    with Crowd(europe + america + [Client(cluster, "127.0.0.1")]) as crowd:
+        quiet(crowd)
+        before = crowd.handshakes(america)
+        cluster.ctl("gtm-1", "drain", "region", "eu-west", "--ramp", "0s")
+        sends(cluster, europe[0], "us-east")
+        crowd.follows()
+        cluster.ctl("gtm-1", "undrain", "region", "eu-west")
+        sends(cluster, europe[0], "eu-west")
+        crowd.follows()
+        quiet(crowd)
+    assert crowd.handshakes(america) == before
+    assert not crowd.failures()
+    assert cluster.metric("us-east-1", 'meridian_edge_connections_retired_total{cause="dns"}') >= len(europe)
+
+
+@pytest.mark.parametrize("eu, gtms", [(2, 2), (7, 1)], ids=["two GTMs", "large region"])
+def test_a_partial_move_leaves_the_other_clients_alone(start, eu, gtms):
+    cluster = start(eu, gtms, policy="failover", regions=["eu-west", "us-east"])
+    if eu > 5:
+        cluster.local_edges("eu-west")
+    with Crowd(own_networks(cluster, 40)) as crowd:
+        crowd.follows()
+        quiet(crowd)
+        before = {client: (client.address, len(client.opened)) for client in crowd.clients}
+        cluster.ctl("gtm-1", "drain", "region", "eu-west", "--share", "50", "--ramp", "0s")
+        until(lambda: any(client.answer() != client.address for client in crowd.clients), "DNS has changed")
+        crowd.run_for(SETTLE_S)
+        crowd.follows()
+        stayed = [client for client in crowd.clients if client.address == before[client][0]]
+        assert 8 <= len(stayed) <= 32
+        assert sum(len(client.opened) > before[client][1] for client in stayed) <= 2
+        cluster.ctl("gtm-1", "undrain", "region", "eu-west")
+        until(lambda: all(client.address == before[client][0] for client in crowd.clients), "all are back", 60)
+    assert not crowd.failures()
+
+
+def test_a_drained_edge_loses_its_connections_and_gets_them_back(start):
+    cluster = start(2, policy="failover", regions=["eu-west", "us-east"])
+    drained = cluster.address["eu-west-1"]
+    with Crowd(own_networks(cluster, 20)) as crowd:
+        crowd.follows()
+        homes = [client.address for client in crowd.clients]
+        assert drained in homes
+        cluster.ctl("eu-west-1", "drain", "edge")
+        until(lambda: all(client.address != drained for client in crowd.clients), "all have left", 60)
+        cluster.ctl("eu-west-1", "undrain", "edge")
+        until(lambda: [client.address for client in crowd.clients] == homes, "all are back", 60)
+    assert not crowd.failures()
+
+
+def test_failover_and_failback_across_a_restart_of_the_gtm(start):
+    cluster = start()
+    origin = cluster.origins["eu-west-origin-1"]
+    with Crowd([Client(cluster, "127.0.0.1", CLIENTS["eu-west"]) for _ in range(5)]) as crowd:
+        origin.answers["/health"] = plain("down\n", 503)
+        sends(cluster, crowd.clients[0], "us-east")
+        crowd.follows()
+        quiet(crowd)
+        before = crowd.handshakes()
+        cluster.gtms["gtm-1"].stop()
+        cluster.gtms["gtm-1"].start()
+        crowd.run_for(12)
+        assert crowd.handshakes() == before
+        origin.answers["/health"] = plain("ok\n")
+        sends(cluster, crowd.clients[0], "eu-west")
+        crowd.follows()
+
+
+def test_a_reload_that_changes_the_policy_moves_connections(start):
+    cluster = start(policy="failover", regions=["eu-west", "us-east"])
+    gtm = cluster.gtms["gtm-1"]
+    with Crowd([Client(cluster, "127.0.0.1", CLIENTS["eu-west"]) for _ in range(5)]) as crowd:
+        for order in (["us-east", "eu-west"], ["eu-west", "us-east"]):
+            gtm.config["dns"]["zones"][0]["steer"][0]["regions"] = order
+            gtm.write_config()
+            gtm.signal(signal.SIGHUP)
+            sends(cluster, crowd.clients[0], order[0])
+            crowd.follows()
+    assert not crowd.failures()
+
+
+def test_a_client_that_ignores_dns_is_closed_less_and_less_often(start):
+    cluster = start()
+    client = Client(cluster, "127.0.0.1", address=cluster.address["eu-west-1"])
+    cluster.ctl("gtm-1", "drain", "region", "eu-west", "--ramp", "0s")
+    with Crowd([client], 0.1):
+        until(lambda: len(client.opened) >= 7, "it was closed six times", 120)
+    ages = [later - earlier for earlier, later in zip(client.opened, client.opened[1:])]
+    assert min(ages) >= TTL_S - 0.1 and ages[5] >= 2.5 * TTL_S
+
+
+def test_a_hung_gtm_does_not_keep_connections_in_place(start):
+    cluster = start(gtms=2)
+    with Crowd([Client(cluster, "127.0.0.1", CLIENTS["eu-west"]) for _ in range(5)]) as crowd:
+        for client in crowd.clients:
+            client.gtms = iter(lambda: "gtm-2", None)
+        cluster.gtms["gtm-1"].signal(signal.SIGSTOP)
+        try:
+            cluster.ctl("gtm-2", "override", "eu-west", "down")
+            sends(cluster, crowd.clients[0], "us-east")
+            crowd.follows()
+        finally:
+            cluster.gtms["gtm-1"].signal(signal.SIGCONT)
+    assert not crowd.failures()
