@@ -156,22 +156,12 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 	return err_pass(r);
 }
 
-static bool region_has_rescue(const struct view *view, const char *region)
-{
-	for (size_t i = 0; i < view->n_members; i++) {
-		if (view->members[i].rescue_addr.len &&
-		    strcmp(view->members[i].region, region) == 0)
-			return true;
-	}
-	return false;
-}
-
+/* A region without rescue needs them too, for the rows of its drains. */
 static int publish_rescue_routes(struct edge_control *control, struct span routes)
 {
 	const struct view_member *self =
 		view_member_by_id(control->daemon.view, &control->daemon.view->self);
-	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER &&
-			   region_has_rescue(control->daemon.view, self->region);
+	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER;
 	bool was_reporter = control->rescue.is_reporter;
 
 	control->rescue.is_reporter = is_reporter;
