@@ -36,6 +36,9 @@ enum { RESCUE_EJECTED_PREFIX_BYTES = 18 };
 /* Likewise, a row named with this prefix, a stamp, a space and a service (empty: all) tells the
  * region's edges to purge once for each higher stamp. It is even while the content is bad. */
 #define RESCUE_BAD_CONTENT_PREFIX "bad-content "
+/* A row named with this prefix and a service (empty: all) exists while a drain of the region is
+ * past its deadline. */
+#define RESCUE_DEADLINE_PREFIX "drain-deadline "
 
 /* The roles of `failback: manual`, in a form that older edges accept: they treat a passive region
  * as drained, and ignore a target in their own region. */

@@ -19,6 +19,7 @@ static const struct route_scopes {
 	{ "/dashboard", ADMIN_GET, READERS },
 	{ "/dashboard/*", ADMIN_GET, READERS },
 	{ "/dnssec", ADMIN_GET, READERS },
+	{ "/drain?traffic=clients", ADMIN_GET, SCOPE_REQUESTS },
 	{ "/drain", ADMIN_GET, READERS },
 	{ "/drain", ADMIN_POST, SCOPE_TRAFFIC },
 	{ "/drill", ADMIN_GET, READERS },

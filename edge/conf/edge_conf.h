@@ -44,7 +44,9 @@ struct listener_section {
 	const char **guards; /* names of the guards that check each new connection */
 	size_t n_guards;
 	bool http3, measure_latency, probe;
-	uint32_t public_port; /* 0: the port of `address` */
+	uint32_t public_port;             /* 0: the port of `address` */
+	int64_t max_connection_age_ms;    /* 0: no limit */
+	uint32_t max_connection_requests; /* 0: no limit */
 	struct proxy_protocol_conf {
 		bool set;
 		struct prefix *trusted;

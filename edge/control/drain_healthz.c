@@ -10,6 +10,7 @@
 #include "core/state/state_file.h"
 #include "edge/control/bad_content.h"
 #include "edge/control/control_priv.h"
+#include "edge/control/drain_traffic.h"
 
 enum { MAX_FILE_BYTES = 8 << 20, MAX_REASON_BYTES = 200, EXPIRY_CHECK_MS = 1000 };
 
@@ -42,8 +43,8 @@ void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool i
 		LOG_WARN("cluster.report", kv_err(r));
 }
 
-/* A drain is {"pool", "server", "who", "reason", "until_s", "bad_content"}. A drain of the edge has
- * no pool. */
+/* A drain is {"pool", "server", "who", "reason", "until_s", "bad_content", "deadline_at_s"}. A
+ * drain of the edge has no pool. */
 static const char *drain_text(const json_t *drain, const char *key)
 {
 	return json_string_value(json_object_get(drain, key));
@@ -54,10 +55,11 @@ static bool drains_match(const json_t *a, const json_t *b, const char *key)
 	return span_eq(span_str(drain_text(a, key)), span_str(drain_text(b, key)));
 }
 
-/* INT64_MAX: no expiry. */
-static int64_t drain_left_s(const struct edge_control *control, const json_t *drain)
+/* The time until the Unix time under `key`. INT64_MAX: there is none. */
+static int64_t drain_left_s(const struct edge_control *control, const json_t *drain,
+			    const char *key)
 {
-	int64_t until_s = json_integer_value(json_object_get(drain, "until_s"));
+	int64_t until_s = json_integer_value(json_object_get(drain, key));
 
 	return until_s > 0 ? until_s - loop_wall_s(control->loop) : INT64_MAX;
 }
@@ -121,12 +123,16 @@ static void on_drains_timer(void *arg)
 	for (size_t i = n; i-- > 0;) {
 		const json_t *drain = json_array_get(control->drains, i);
 
-		if (drain_left_s(control, drain) < 0 && apply_drain(control, drain, false) == 0)
+		if (drain_left_s(control, drain, "until_s") < 0 &&
+		    apply_drain(control, drain, false) == 0)
 			json_array_remove(control->drains, i);
+		else if (drain_left_s(control, drain, "deadline_at_s") < 0)
+			drain_traffic_end(control, "");
 	}
 	if (json_array_size(control->drains) != n)
 		(void)save_drains(control);
 	bad_content_update(control);
+	drain_traffic_follow_region(control);
 	loop_timer_set(&control->drains_timer,
 		       mono_add_ms(loop_now(control->loop), EXPIRY_CHECK_MS));
 }
@@ -159,6 +165,7 @@ static const char *parse_drain_query(const struct admin_request *request, int64_
 {
 	static const char *const keys[] = { "pool", "server", "reason" };
 	const char *duration = admin_query(request, "for");
+	const char *deadline = admin_query(request, "deadline");
 	int64_t ms = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
@@ -177,6 +184,11 @@ static const char *parse_drain_query(const struct admin_request *request, int64_
 		return "for: expected a duration with a unit, such as 30m, of at least 1s";
 	if (duration)
 		json_object_set_new(drain, "until_s", json_integer(now_s + ms / MS_PER_S));
+	if (deadline &&
+	    (drain_text(drain, "pool") || !conf_parse_duration_ms(span_str(deadline), &ms)))
+		return "deadline: expected a duration with a unit, such as 5m, and no origin";
+	if (deadline)
+		json_object_set_new(drain, "deadline_at_s", json_integer(now_s + ms / MS_PER_S));
 	return NULL;
 }
 
@@ -221,10 +233,23 @@ static const char *handle_drain_post(const struct admin_request *request,
 	return error ? error : update_drain_list(control, drain, on[0] != '0');
 }
 
+static void drain_add_left_s(const struct edge_control *control, json_t *drain, const char *from,
+			     const char *to)
+{
+	int64_t left_s = drain_left_s(control, drain, from);
+
+	if (left_s != INT64_MAX)
+		json_object_set_new(drain, to, json_integer(MAX(left_s, INT64_C(0))));
+}
+
 static void on_edge_drain_route(struct admin_request *request, void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
+	if (request->method == ADMIN_GET && admin_query(request, "traffic")) {
+		drain_traffic_serve(request, control);
+		return;
+	}
 	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon)) {
 		admin_fail(request, 503, CONTROL_UNSETTLED);
 		return;
@@ -245,10 +270,8 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 
 		if (!request->caller.may_change) /* as in the audit log */
 			json_object_del(drain, "who");
-		if (drain_left_s(control, drain) != INT64_MAX)
-			json_object_set_new(
-				drain, "left_s",
-				json_integer(MAX(drain_left_s(control, drain), INT64_C(0))));
+		drain_add_left_s(control, drain, "until_s", "left_s");
+		drain_add_left_s(control, drain, "deadline_at_s", "deadline_s");
 	}
 	if (control->drain_causes & DRAIN_TO_CATCH_UP)
 		json_array_append_new(drains, json_pack("{s:s}", "reason",
@@ -265,7 +288,8 @@ int edge_drains_start(struct edge_control *control)
 	int r = admin_route_add(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST,
 				on_edge_drain_route, control,
 				"the drains of this edge and its origins; POST "
-				"?on=1|0|bad-content[&pool=&server=][&for=&reason=]");
+				"?on=1|0|bad-content[&pool=&server=][&for=&deadline=&reason=]; GET "
+				"?traffic=count|clients[&service=]");
 
 	if (r < 0)
 		return err_pass(r);

@@ -288,6 +288,7 @@ static enum exchange_step step_finish(struct exchange *x)
 
 	loop_undefer(x->ctx->loop, &m->task);
 	loop_timer_stop(&m->timeout);
+	exchange_lifetime_end(x);
 	machine_drop_pipe(x);
 	output_filters_finish(x);
 	request_metrics_count(x, duration_us);
@@ -452,6 +453,7 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 		probe_detect(x);
 	metric_add(ctx->metrics, EDGE_METRIC_REQUESTS, !x->from_edge && !exchange_is_probe(x));
 	metric_move(ctx->metrics, EDGE_METRIC_REQUESTS_OPEN, 1);
+	exchange_lifetime_begin(x, source->max_age_ms, source->max_requests);
 	*ret_events = &request_events;
 	exchange_resume(x, STEP_AGAIN);
 	return x;

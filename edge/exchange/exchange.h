@@ -17,6 +17,8 @@ struct exchange_source {
 	struct worker_context *ctx;
 	struct span listener; /* its name, borrowed from ctx->config; empty: it is not in there */
 	struct alt_svc alt_svc;
+	int64_t max_age_ms;    /* of a connection; 0: no limit */
+	uint32_t max_requests; /* likewise */
 };
 
 /* Implements exchange_factory.begin for a struct exchange_source. It never calls the responder. */

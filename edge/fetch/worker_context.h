@@ -14,6 +14,7 @@
 #include "edge/balance/wait_queue.h"
 #include "edge/cache/load_from_disk.h"
 #include "edge/fetch/fetch_hedge.h"
+#include "edge/fetch/open_traffic.h"
 #include "edge/fetch/retry.h"
 #include "edge/files/open_file.h"
 #include "edge/filter/encoder.h"
@@ -52,10 +53,12 @@ struct worker_config {
 	const struct forward_conf *forward;
 	struct error_pages *const *error_pages;   /* the edge's, then each service's; NULL: none */
 	const struct service_conf *service_confs; /* per service */
-	const struct brownout *brownouts;         /* per service */
-	_Atomic uint32_t *request_rates;          /* per service: edge/log/request_rate.h */
-	struct outcome_rate *outcome_rates;       /* owned; per service and outcome_class */
-	struct metric_block **service_metrics;    /* owned; for the first services only */
+	size_t n_services;
+	const struct brownout *brownouts;   /* per service */
+	_Atomic uint32_t *request_rates;    /* per service: edge/log/request_rate.h */
+	struct outcome_rate *outcome_rates; /* owned; per service and outcome_class */
+	uint64_t *n_finished; /* owned; per service, as in open_traffic_list; may be NULL */
+	struct metric_block **service_metrics; /* owned; for the first services only */
 	size_t n_service_metrics;
 	const struct prefix *purge_allow; /* the clients that may send PURGE */
 	size_t n_purge_allow;
@@ -126,6 +129,7 @@ struct worker_context {
 	struct fetch_list detached;        /* tunnels that flush their last bytes to an origin */
 	struct mirror_list mirrors;
 	uint32_t n_mirrors;
+	struct open_traffic_list traffic;
 	struct sampler sampler; /* of struct request_sample */
 };
 

@@ -436,6 +436,7 @@ struct tcp_relay {
 	struct tcp_dial dial;
 	struct tcp_duplex duplex; /* valid in RELAY_OPEN */
 	mono_t begun_at;
+	struct open_traffic open;
 };
 
 /* ---- closing ---- */
@@ -516,6 +517,8 @@ static void relay_drop(struct tcp_relay *relay, enum close_reason reason)
 	relay_close_conn(relay, relay->origin);
 	LIST_REMOVE(relay, link);
 	relay->relays->n--;
+	LIST_REMOVE(&relay->open, link);
+	relay->relays->ctx->traffic.n_finished += relay->duplex.up.pump.n_bytes > 0;
 	if (relay->hello)
 		block_unref(relay->hello);
 	tcp_duplex_end(&relay->duplex);
@@ -532,6 +535,22 @@ static void relay_end(struct tcp_relay *relay, enum close_reason reason)
 	relay_drop(relay, reason);
 	if (relays->on_closed)
 		relays->on_closed(relays->on_closed_arg);
+}
+
+/* A TCP probe sends nothing, and closes at once. */
+static void relay_visit(struct open_traffic *open, struct traffic_census *census)
+{
+	struct tcp_relay *relay = CONTAINER_OF(open, struct tcp_relay, open);
+	const struct traffic_item item = { .kind = "tcp",
+					   .client = conn_remote_addr(relay->client),
+					   .host = span_str(relay->server_name),
+					   .began_at = relay->begun_at,
+					   .is_stream = true };
+
+	if ((relay->duplex.up.pump.n_bytes ||
+	     mono_diff_ms(census->now, relay->begun_at) >= TRAFFIC_STREAM_MS) &&
+	    traffic_census_add(census, &item))
+		relay_end(relay, REASON_DRAIN_DEADLINE);
 }
 
 void tcp_relays_close(struct tcp_relays *relays, enum close_reason reason)
@@ -814,6 +833,8 @@ int tcp_relay_begin(struct tcp_relays *relays, struct worker_config *config,
 	relay->begun_at = loop_now(relays->ctx->loop);
 	LIST_INSERT_HEAD(&relays->list, relay, link);
 	relays->n++;
+	relay->open.visit = relay_visit;
+	LIST_INSERT_HEAD(&relays->ctx->traffic.all, &relay->open, link);
 	metric_add(relays->ctx->metrics, EDGE_METRIC_TCP, 1);
 	metric_move(relays->ctx->metrics, EDGE_METRIC_TCP_OPEN, 1);
 	conn_set_events(conn, &hello_events, relay);

@@ -224,9 +224,11 @@ static struct exchange_source exchange_source_of(struct edge_worker *worker,
 		return (struct exchange_source){ .ctx = &worker->ctx };
 	uint32_t max_age_s = (uint32_t)(edge->http3.alt_svc_max_age_ms / MS_PER_S);
 
-	return (struct exchange_source){ &worker->ctx, span_str(section->name),
-					 alt_svc_of(listener_public_port(section),
-						    section->http3 ? max_age_s : 0) };
+	return (struct exchange_source){
+		&worker->ctx, span_str(section->name),
+		alt_svc_of(listener_public_port(section), section->http3 ? max_age_s : 0),
+		section->max_connection_age_ms, section->max_connection_requests
+	};
 }
 
 static int edge_port_open(struct edge_worker *worker, const struct edge_config *config, size_t i,
@@ -422,6 +424,11 @@ void edge_worker_drain(void *arg, bool has_successor)
 	TAILQ_FOREACH_SAFE (port, &worker->ports, link, next)
 		edge_port_drain(port, !has_successor);
 	report_if_drained(worker);
+}
+
+struct worker_context *edge_worker_context(const struct worker_thread *worker)
+{
+	return &OBJ_CAST(struct edge_worker, worker->arg, WORKER_KIND)->ctx;
 }
 
 void edge_ports_free(struct edge_worker *worker)

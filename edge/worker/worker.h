@@ -30,6 +30,9 @@ int edge_worker_new(struct daemon *daemon, const struct edge_worker_setup *setup
 /* For sampler_copy(), which needs no mail. */
 const struct sampler *edge_worker_sampler(const struct worker_thread *worker);
 
+/* For a mail to the worker, because only its thread may use the result. */
+struct worker_context *edge_worker_context(const struct worker_thread *worker);
+
 /* The sockets of one listener in one worker. */
 struct worker_socket {
 	int fd;

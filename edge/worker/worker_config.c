@@ -41,6 +41,7 @@ static void worker_config_free(struct worker_config *base)
 	}
 	free(base->pools);
 	free(base->outcome_rates);
+	free(base->n_finished);
 	for (size_t i = 0; i < base->n_service_metrics; i++)
 		metric_block_free(base->service_metrics[i]);
 	free(base->service_metrics);
@@ -171,6 +172,8 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		.n_purge_allow = edge->purge.n_allow,
 		.error_pages = config->error_pages,
 		.service_confs = edge->services,
+		.n_services = edge->n_services,
+		.n_finished = calloc(edge->n_services + 1, sizeof(uint64_t)),
 		.brownouts = config->brownouts,
 		.request_rates = request_rate_counters(config->demand),
 		.outcome_rates = calloc(edge->n_services * N_OUTCOME_CLASSES + 1,
@@ -184,7 +187,9 @@ int worker_config_new(const struct worker_context *ctx, struct edge_config *conf
 		.pools = calloc(edge->n_pools + 1, sizeof(struct worker_pool)),
 	};
 	init_recording(edge, &node->base);
-	int r = node->base.pools && node->base.outcome_rates ? 0 : err_new(-ENOMEM);
+	int r = node->base.pools && node->base.outcome_rates && node->base.n_finished
+			? 0
+			: err_new(-ENOMEM);
 	for (size_t i = 0; r == 0 && i < edge->n_pools; i++) {
 		node->base.n_pools = i + 1;
 		r = init_worker_pool(ctx, config, i, &rng, &node->base.pools[i]);

@@ -65,6 +65,9 @@ static const char *parse_override_action(const struct admin_request *request,
 		return "for: expected a duration with a unit, such as 30m, from 1s to 366d";
 	if (!parse_override_seconds(request, "ramp", 0, &override->ramp_s))
 		return "ramp: expected a duration with a unit, such as 60s, from 0s to 366d";
+	if (!parse_override_seconds(request, "deadline", 1, &override->deadline_s) ||
+	    (override->deadline_s && override->to_permille))
+		return "deadline: expected a duration from 1s to 366d, and a drain of all clients";
 	if (!parse_override_text(request, "reason", override->reason, sizeof(override->reason)))
 		return "reason: expected at most 95 plain ASCII characters";
 	return NULL;
@@ -162,6 +165,22 @@ static json_t *last_in_rule_json(struct gtm_control *control)
 	return names;
 }
 
+/* How long resolvers may cache an answer with the region's addresses. A NULL `service`: any. */
+static uint32_t longest_steered_ttl_s(const struct steer_conf *conf, const char *region,
+				      const char *service)
+{
+	size_t at = baseline_region(conf->baseline, span_str(region));
+	uint32_t ttl_s = 0;
+
+	for (const struct steer_name_conf *name = conf->names; name < conf->names + conf->n_names;
+	     name++) {
+		if (at != NO_REGION && (steer_name_regions(name) & region_bit(at)) &&
+		    (!service || strcmp(name->service, service) == 0))
+			ttl_s = MAX(ttl_s, name->ttl_s);
+	}
+	return ttl_s;
+}
+
 static void on_override_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = arg;
@@ -182,6 +201,12 @@ static void on_override_route(struct admin_request *request, void *arg)
 	CLEANUP(json_drop) json_t *last = last_in_rule_json(control);
 	if (json_object_size(last))
 		json_object_set(root, "last_in_rule", last);
+	if (request->method == ADMIN_GET && admin_query(request, "region"))
+		json_object_set_new(
+			root, "ttl_s",
+			json_integer(longest_steered_ttl_s(&control->config->steering.conf,
+							   admin_query(request, "region"),
+							   admin_query(request, "service"))));
 	if (request->method == ADMIN_POST && gtm_overrides_are_unsaved(control))
 		json_object_set_new(root, "unsaved", json_true());
 	admin_reply_json(request, TAKE(root));
@@ -193,5 +218,5 @@ int gtm_override_add_route(struct admin *admin, struct gtm_control *control)
 					on_override_route, control,
 					"lists the operator overrides of regions; to set one, POST "
 					"?region=&kind=up|down|drain|bad-content|clear[&service=&"
-					"share=&for=&ramp=&reason=]"));
+					"share=&for=&ramp=&deadline=&reason=]"));
 }

@@ -25,7 +25,8 @@ static uint32_t override_age_s(const struct region_override *entry, mono_t now)
 {
 	int64_t age = MAX(mono_diff_ms(now, entry->issued_at), 0) / MS_PER_S;
 
-	return (uint32_t)MIN(age, (int64_t)entry->duration_s + entry->ramp_s);
+	return (uint32_t)MIN(age,
+			     (int64_t)MAX(entry->duration_s + entry->ramp_s, entry->deadline_s));
 }
 
 static bool override_is_active(const struct region_override *entry, mono_t now)
@@ -37,6 +38,12 @@ static bool override_is_active(const struct region_override *entry, mono_t now)
 bool override_has_bad_content(const struct region_override *entry, mono_t now)
 {
 	return entry->bad_content_number == entry->number && override_is_active(entry, now);
+}
+
+bool override_is_past_deadline(const struct region_override *entry, mono_t now)
+{
+	return entry->deadline_s && override_age_s(entry, now) >= entry->deadline_s &&
+	       override_is_active(entry, now);
 }
 
 static uint32_t ramp_permille(uint32_t from, uint32_t to, uint32_t since_s, uint32_t ramp_s)
@@ -182,6 +189,11 @@ json_t *overrides_to_json(const struct overrides *set, mono_t now)
 			json_object_set_new(
 				one, "left_s",
 				json_integer(entry->duration_s - override_age_s(entry, now)));
+		if (in_force && entry->deadline_s)
+			json_object_set_new(
+				one, "deadline_s",
+				json_integer(entry->deadline_s -
+					     MIN(entry->deadline_s, override_age_s(entry, now))));
 		if (override_has_bad_content(entry, now))
 			json_object_set_new(one, "bad_content", json_true());
 		json_array_append_new(list, one);
@@ -219,6 +231,8 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 		rows[i].ramp_s = entry->ramp_s;
 		rows[i].since_bad_content = entry->number - entry->bad_content_number;
 		rows[i].has_since_bad_content = entry->bad_content_number != 0;
+		rows[i].deadline_s = entry->deadline_s;
+		rows[i].has_deadline_s = entry->deadline_s != 0;
 		pointers[i] = &rows[i];
 	}
 	record.orders = pointers;
@@ -228,11 +242,13 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 						 GOSSIP_RECORD_MAX_BYTES;
 	     i++)
 		rows[i].reason.len = 0;
-	/* With the longest names, the past drains for bad content must go too. */
+	/* With the longest names, the past drains for bad content and the deadlines must go too. */
 	for (size_t i = 0; i < set->n && protobuf_c_message_get_packed_size(&record.base) >
 						 GOSSIP_RECORD_MAX_BYTES;
-	     i++)
+	     i++) {
 		rows[i].has_since_bad_content &= rows[i].since_bad_content == 0;
+		rows[i].has_deadline_s = false;
+	}
 	return err_pass(pb_pack_record(&record.base, out));
 }
 
@@ -241,14 +257,16 @@ static bool read_override(const Meridian__Order *row, mono_t packed_at,
 {
 	if (row->kind >= N_OVERRIDE_KINDS ||
 	    MAX(row->from_permille, row->to_permille) > ALL_PERMILLE ||
-	    MAX(row->lasts_s, row->ramp_s) > OVERRIDE_MAX_S || row->age_s > 2 * OVERRIDE_MAX_S ||
-	    row->number == 0 || row->number > INT64_MAX || row->since_bad_content > row->number)
+	    MAX(row->lasts_s, row->ramp_s) > OVERRIDE_MAX_S || row->deadline_s > OVERRIDE_MAX_S ||
+	    row->age_s > 2 * OVERRIDE_MAX_S || row->number == 0 || row->number > INT64_MAX ||
+	    row->since_bad_content > row->number)
 		return false;
 	*ret_entry = (struct region_override){
 		.kind = (enum override_kind)row->kind,
 		.to_permille = row->to_permille,
 		.duration_s = row->lasts_s,
 		.ramp_s = row->ramp_s,
+		.deadline_s = row->deadline_s,
 		.number = row->number,
 		.bad_content_number =
 			row->has_since_bad_content ? row->number - row->since_bad_content : 0,
@@ -318,6 +336,8 @@ void overrides_merge(struct overrides *set, struct span record, mono_t packed_at
 			   !override_is_newer(
 				   slot, &entry)) { /* transit time only makes it seem younger */
 			slot->issued_at = mono_min(slot->issued_at, entry.issued_at);
+			/* Releases up to 0.3.0 pass an override on without its deadline. */
+			slot->deadline_s = MAX(slot->deadline_s, entry.deadline_s);
 		}
 	}
 }

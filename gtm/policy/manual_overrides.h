@@ -25,6 +25,7 @@ struct region_override {
 	uint32_t to_permille; /* of its clients that the region keeps */
 	uint32_t duration_s;  /* 0: until it is cleared */
 	uint32_t ramp_s;      /* to reach that share (except for OVERRIDE_DOWN), and to return */
+	uint32_t deadline_s;  /* the age at which a drain ends the open streams; 0: never */
 	/* The `number` of the latest drain for bad content; 0: none. Later overrides inherit it,
 	 * for edges that were down. For overrides_add(), any other value than 0 marks such a drain.
 	 */
@@ -36,6 +37,7 @@ struct region_override {
 };
 
 bool override_has_bad_content(const struct region_override *entry, mono_t now);
+bool override_is_past_deadline(const struct region_override *entry, mono_t now);
 
 struct overrides { /* zero-initialized */
 	struct region_override all[MAX_OVERRIDES];

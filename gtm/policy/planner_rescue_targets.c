@@ -216,37 +216,44 @@ static size_t add_ejection_rows(const struct planner *planner, struct rescue_sou
 	return n;
 }
 
-struct bad_content_name {
+struct drain_row_name {
 	char text[sizeof(RESCUE_BAD_CONTENT_PREFIX " ") + U64_MAX_DIGITS + FACT_NAME_MAX];
 };
 
-/* Appends a row for each drain for bad content, current or past, and returns their number. */
-static size_t add_bad_content_rows(const struct overrides *set, mono_t now,
-				   struct bad_content_name *names, struct rescue_source *sources,
-				   struct rescue_row *rows)
+/* Appends a row for each drain for bad content, current or past, and for each drain that is past
+ * its deadline. Returns their number. */
+static size_t add_drain_rows(const struct overrides *set, mono_t now, struct drain_row_name *names,
+			     struct rescue_source *sources, struct rescue_row *rows)
 {
 	size_t n = 0;
 
 	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
-		if (!entry->bad_content_number)
-			continue;
-		snprintf(names[n].text, sizeof(names[n].text),
-			 RESCUE_BAD_CONTENT_PREFIX "%" PRIu64 " %s",
-			 2 * entry->bad_content_number + !override_has_bad_content(entry, now),
-			 entry->service);
-		rows[n] = (struct rescue_row){ .service = names[n].text, .region = entry->region };
-		sources[n] = (struct rescue_source){ .row = &rows[n],
-						     .weight = NO_LIMIT_RPS,
-						     .is_in_need = true };
-		n++;
+		size_t i = n;
+
+		if (entry->bad_content_number)
+			snprintf(names[n++].text, sizeof(names->text),
+				 RESCUE_BAD_CONTENT_PREFIX "%" PRIu64 " %s",
+				 2 * entry->bad_content_number +
+					 !override_has_bad_content(entry, now),
+				 entry->service);
+		if (override_is_past_deadline(entry, now))
+			snprintf(names[n++].text, sizeof(names->text), RESCUE_DEADLINE_PREFIX "%s",
+				 entry->service);
+		for (; i < n; i++) {
+			rows[i] = (struct rescue_row){ .service = names[i].text,
+						       .region = entry->region };
+			sources[i] = (struct rescue_source){ .row = &rows[i],
+							     .weight = NO_LIMIT_RPS,
+							     .is_in_need = true };
+		}
 	}
 	return n;
 }
 
 int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out)
 {
-	size_t most = planner->ejections.n + planner->overrides.n + 1;
-	struct bad_content_name names[MAX_OVERRIDES];
+	size_t most = planner->ejections.n + 2 * planner->overrides.n + 1;
+	struct drain_row_name names[2 * MAX_OVERRIDES];
 
 	EACH_SERVICE (planner, service)
 		most += service->conf->has_only_endpoints ? 0 : planner->conf->n_regions;
@@ -259,7 +266,7 @@ int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out)
 	if (!rows || !sources || !prohibited ||
 	    fences_each(planner, mark_prohibited_targets, prohibited) < 0)
 		return err_new(-ENOMEM);
-	size_t n = add_bad_content_rows(&planner->overrides, now, names, sources, rows);
+	size_t n = add_drain_rows(&planner->overrides, now, names, sources, rows);
 	for (size_t i = 0; i < planner->conf->n_services; i++)
 		n += add_active_passive_rows(planner, i, sources + n, rows + n);
 	size_t n_fixed = n;

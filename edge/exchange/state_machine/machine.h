@@ -57,7 +57,10 @@ struct exchange_machine {
 	uint64_t request_bytes, piped_bytes;
 	bool is_responder_busy; /* it has left body bytes with their source, or has got the last */
 	struct loop_task task;  /* resumes the exchange */
-	struct loop_timer timeout; /* the total timeout; in TUNNEL, the idle timeout */
+	struct loop_timer timeout;  /* the total timeout; in TUNNEL, the idle timeout */
+	struct open_traffic open;   /* this and the next two are for lifetime.c */
+	struct loop_timer lifetime; /* the connection's maximum age, or a drain's deadline */
+	bool is_past_deadline;
 	SLIST_ENTRY(exchange_machine) free_link;
 };
 
@@ -86,3 +89,7 @@ void machine_drop_pipe(struct exchange *x);
 
 /* request_metrics.c */
 void request_metrics_count(const struct exchange *x, int64_t duration_us);
+
+/* lifetime.c. The limits are the connection's; 0: none. */
+void exchange_lifetime_begin(struct exchange *x, int64_t max_age_ms, uint32_t max_requests);
+void exchange_lifetime_end(struct exchange *x);
