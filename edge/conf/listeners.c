@@ -72,6 +72,8 @@ static const struct conf_key listener_keys[] = {
 	CONF_BOOL  (struct listener_section, measure_latency, "true", "Reports the round-trip times of clients to GTMs. Turn it off behind a load balancer that terminates TCP but preserves client addresses, because the times would be the load balancer's. Trusted proxies are never measured."),
 	CONF_BOOL  (struct listener_section, probe, "true", "Lets other regions probe this port. An address that stops answering is removed from DNS answers. Turn it off for a port that clients do not use. See docs/guides/dns/probes.md."),
 	CONF_COUNT (struct listener_section, public_port, 1, 65535, CONF_NO_INITIAL, "Port that other regions probe and that HTTP/3 is advertised on, when NAT or a load balancer forwards a different port to this listener. The default is the port of `address`."),
+	CONF_DURATION(struct listener_section, "max_connection_age", max_connection_age_ms, 0, INT64_C(366) * DAY_MS, "0s", "Age at which a client's HTTP connection is closed gracefully, like nginx's `keepalive_time`. Running requests and streams finish. Each connection's limit is up to 10% lower (jitter). 0s is no limit."),
+	CONF_COUNT (struct listener_section, max_connection_requests, 0, UINT32_MAX, "0", "Number of requests after which a client's HTTP connection is closed gracefully, like nginx's `keepalive_requests`. Each connection's limit is up to 10% lower (jitter). 0 is no limit."),
 	CONF_SECTION_OPTIONAL(struct listener_section, proxy_protocol, &proxy_protocol_section, "Accepts the PROXY protocol from trusted load balancers."),
 	CONF_SECTION_OPTIONAL(struct listener_section, tls, &listener_tls_section, "Terminates TLS from clients on this listener."),
 	CONF_SECTION_OPTIONAL(struct listener_section, tcp, &tcp_section, "Proxies TCP connections at layer 4 instead of serving HTTP."),
@@ -284,6 +286,11 @@ static void listener_warn(struct conf *conf, const struct listener_section *list
 		path_parent_warn(conf, &listener->address, listener->address.un.sun_path);
 	if (listener->tcp.set)
 		tcp_listener_warn(conf, listener);
+	if ((listener->tcp.set || listener->rescue) &&
+	    (listener->max_connection_age_ms || listener->max_connection_requests))
+		conf_warn(conf, &listener->address,
+			  "`max_connection_age` and `max_connection_requests` have no effect on a "
+			  "listener with `tcp` or `rescue`: remove them");
 	if (listener->proxy_protocol.set && listener->proxy_protocol.n_trusted == 0)
 		conf_warn(conf, &listener->proxy_protocol.trusted,
 			  "no PROXY header is ever read, because `trusted` is empty: list the "
