@@ -203,6 +203,22 @@ static void add_trusted_proxies(struct nginx *nginx, struct directive *server, j
 		NGINX_WARN(nginx, first, "these proxies are trusted by all services");
 }
 
+/* For nginx, 0 means one request; for the edge, it means no limit. */
+static void add_connection_limits(struct nginx *nginx, struct directive *server, json_t *listener)
+{
+	struct directive *age = nginx_find(server, "keepalive_time"),
+			 *count = nginx_find(server, "keepalive_requests");
+	const char *time = age ? nginx_convert(nginx, age, NGINX_TIME, age->args[0]) : NULL;
+	const char *n = count ? nginx_convert(nginx, count, NGINX_NUMBER, count->args[0]) : NULL;
+
+	if (time)
+		nginx_set_shared(nginx, age, listener, "max_connection_age",
+				 strcmp(time, "0s") == 0 ? "1ms" : time);
+	if (n)
+		nginx_set_shared(nginx, count, listener, "max_connection_requests",
+				 strcmp(n, "0") == 0 ? "1" : n);
+}
+
 void nginx_configure_listener(struct nginx *nginx, struct directive *server,
 			      const struct nginx_port *port)
 {
@@ -211,6 +227,7 @@ void nginx_configure_listener(struct nginx *nginx, struct directive *server,
 	nginx->lost_access = false;
 	if (port->has_tls)
 		add_listener_tls(nginx, server, listener, server == port->default_server);
+	add_connection_limits(nginx, server, listener);
 	add_trusted_proxies(nginx, server, listener, port->proxy_protocol != NULL);
 	if (port->proxy_protocol && !tree_get(listener, "proxy_protocol")) {
 		nginx_refuse(nginx, port->proxy_protocol,
