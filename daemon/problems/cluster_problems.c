@@ -86,12 +86,38 @@ static void report_fail_open(struct problem_list *list, const char *name, const 
 
 /* ---- the rest of the overview ---- */
 
-static void report_override(struct problem_list *list, const json_t *override)
+enum { TRAFFIC_TEXT_MAX = 96 };
+
+static const char *traffic_left_text(long long rps, long long n_connections, char *text)
 {
+	int n = rps || n_connections ? snprintf(text, TRAFFIC_TEXT_MAX,
+						"; traffic still arriving: %lld requests/s", rps)
+				     : 0;
+
+	if (n_connections)
+		snprintf(text + n, TRAFFIC_TEXT_MAX - (size_t)n, ", %lld open connection%s",
+			 n_connections, n_connections == 1 ? "" : "s");
+	return n ? text : "";
+}
+
+static void report_override(struct problem_list *list, const json_t *overview,
+			    const json_t *override)
+{
+	const char *region = string_at(override, "region");
+	const char *service = json_string_value(json_object_get(override, "service"));
+	const json_t *load =
+		service ? service_in_region(
+				  json_object_get(json_object_get(overview, "services"), service),
+				  region)
+			: json_object_get(json_object_get(overview, "regions"), region);
+	char left[TRAFFIC_TEXT_MAX];
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, PROBLEM_MAX_TEXT_BYTES);
 	override_describe(&text, override);
+	if (number_at(override, "will_keep_pct") == 0)
+		buf_add_str(&text, traffic_left_text(number_at(load, "load_rps"),
+						     number_at(load, "connections"), left));
 	problem_add(list, PROBLEM_INFO, "override", "%.*s", SPAN_FMT(buf_span(&text)));
 }
 
@@ -134,7 +160,7 @@ void cluster_problems_add_overview(struct problem_list *list, const json_t *over
 	}
 	report_regions(list, overview);
 	JSON_EACH (override, json_object_get(overview, "overrides"))
-		report_override(list, override);
+		report_override(list, overview, override);
 	for (size_t i = 0; i < MIN(n_warnings, json_array_size(warnings)); i++) {
 		const char *text = json_string_value(json_array_get(warnings, i));
 
@@ -164,6 +190,7 @@ void cluster_problems_add_member(struct problem_list *list, const struct view_me
 {
 	const char *role = member->roles & ROLE_EDGE ? "Edge" : "GTM",
 		   *fault = member_fault(member);
+	char left[TRAFFIC_TEXT_MAX];
 
 	problem_list_about(list, member->name);
 	if (member->state == MEMBER_LEFT) /* which is deliberate */
@@ -172,8 +199,12 @@ void cluster_problems_add_member(struct problem_list *list, const struct view_me
 		problem_add(list, PROBLEM_WARNING, "member", "%s {member} in region %s %s", role,
 			    member->region, fault);
 	else if (member->draining)
-		problem_add(list, PROBLEM_INFO, "drain", "%s {member} in region %s is draining",
-			    role, member->region);
+		problem_add(list, PROBLEM_INFO, "drain", "%s {member} in region %s is draining%s",
+			    role, member->region,
+			    member->load_is_share
+				    ? ""
+				    : traffic_left_text(member->load_rps, member->open_connections,
+							left));
 }
 
 void cluster_problems_add_view(struct problem_list *list, const struct view *view)

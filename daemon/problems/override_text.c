@@ -20,6 +20,17 @@ const char *override_state(const json_t *override)
 	return target_pct > 0 ? "partly drained" : "drained";
 }
 
+void deadline_describe(struct buf *out, const json_t *drain)
+{
+	char left[DURATION_TEXT_MAX];
+
+	if (number_at(drain, "deadline_s") > 0)
+		buf_printf(out, "; deadline in %s",
+			   duration_text(number_at(drain, "deadline_s"), left));
+	else if (json_object_get(drain, "deadline_s"))
+		buf_add_str(out, "; deadline passed");
+}
+
 void override_describe(struct buf *out, const json_t *override)
 {
 	const char *service = json_string_value(json_object_get(override, "service"));
@@ -39,6 +50,7 @@ void override_describe(struct buf *out, const json_t *override)
 		buf_add_str(out, "; bad content");
 	if (json_object_get(override, "left_s"))
 		buf_printf(out, "; ends in %s", duration_text(number_at(override, "left_s"), left));
+	deadline_describe(out, override);
 	if (reason && reason[0]) {
 		buf_add_str(out, "; reason: ");
 		text_add_plain(out, reason);
