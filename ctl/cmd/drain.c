@@ -4,14 +4,19 @@
  * and their origins.
  */
 #include "core/base/error.h"
+#include "core/conf/conf.h"
+#include "ctl/cmd/drain_wait.h"
 #include "ctl/cmd/override.h"
 #include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/text_table.h"
 
+enum { DEFAULT_WAIT_MS = 600 * 1000 };
+
 struct drain_args {
 	struct override spec;
 	const char *on; /* "1", "0" or "bad-content"; NULL: only list the drains */
-	const char *pool, *server;
+	const char *pool, *server, *timeout;
+	bool waits, is_bad;
 };
 
 static void print_drain(struct buf *out, const char *edge, const json_t *drain)
@@ -28,6 +33,7 @@ static void print_drain(struct buf *out, const char *edge, const json_t *drain)
 		buf_add_str(out, " (bad content)");
 	if (json_object_get(drain, "left_s"))
 		buf_printf(out, " for another %s", duration_text(number_at(drain, "left_s"), left));
+	deadline_describe(out, drain);
 	if (json_object_get(drain, "who"))
 		text_add_after(out, ", by ", string_at(drain, "who"));
 	if (json_object_get(drain, "reason"))
@@ -72,6 +78,7 @@ static int send_to_edge(struct ctl *ctl, const struct drain_args *args, const ch
 	path_add(&path, "pool", args->pool);
 	path_add(&path, "server", args->server);
 	path_add(&path, "for", args->spec.duration);
+	path_add(&path, "deadline", args->spec.deadline);
 	path_add(&path, "reason", args->spec.reason);
 	return command_show_done(ctl,
 				 &(struct api_request){ .path = buf_text(&path),
@@ -193,9 +200,67 @@ static int explain_drain_refusal(struct ctl *ctl, bool is_bad, int status)
 	return status;
 }
 
+/* Returns an error message, or NULL. */
+static const char *parse_drain_times(const struct drain_args *args, int64_t *ret_timeout_ms)
+{
+	const struct override *spec = &args->spec;
+	int64_t deadline_ms = 0, for_ms;
+
+	if ((args->waits || spec->deadline) && spec->share && strcmp(spec->share, "100") != 0)
+		return "--wait and --deadline need a drain of all clients; remove --share";
+	if (spec->deadline && (!conf_parse_duration_ms(span_str(spec->deadline), &deadline_ms) ||
+			       deadline_ms < MS_PER_S))
+		return "--deadline: expected a duration with a unit, such as 5m, of at least 1s";
+	if (spec->deadline && conf_parse_duration_ms(span_str(spec->duration), &for_ms) &&
+	    for_ms <= deadline_ms)
+		return "--for would end the drain before its --deadline";
+	*ret_timeout_ms = deadline_ms + DEFAULT_WAIT_MS;
+	if (args->timeout &&
+	    (!args->waits || !conf_parse_duration_ms(span_str(args->timeout), ret_timeout_ms)))
+		return "--timeout: expected --wait, and a duration with a unit, such as 5m";
+	return NULL;
+}
+
+/* Drains or undrains a region, a service or an edge. With --json, the result of --wait is held
+ * back and added to the member's response, so that the output is one document. */
+static int drain_clients(struct ctl *ctl, const struct drain_args *args, const char *edge)
+{
+	const struct drain_target target = { args->spec.region, args->spec.service, edge };
+	FILE *out_file = ctl->out_file;
+	int64_t timeout_ms;
+	const char *error = parse_drain_times(args, &timeout_ms);
+
+	if (error)
+		return command_fail(ctl, COMMAND_USAGE, "%s", error);
+	if (ctl->as_json)
+		ctl->out_file = NULL;
+	int status = explain_drain_refusal(ctl, args->is_bad,
+					   target.region ? override_send(ctl, &args->spec)
+							 : send_drain(ctl, args, edge));
+	bool waits = args->waits && status == COMMAND_OK;
+	CLEANUP(json_drop) json_t *result = json_object();
+
+	if (status == COMMAND_OK && args->spec.deadline)
+		status = drain_check_deadline(ctl, &target);
+	if (waits)
+		status = drain_wait(ctl, &target, timeout_ms, result);
+	ctl->out_file = out_file;
+	if (waits && ctl->as_json) {
+		char why[160];
+		CLEANUP(json_drop)
+		json_t *root =
+			json_from(buf_span(&ctl->out), COMMAND_MAX_OUTPUT_BYTES, why, sizeof(why));
+
+		json_object_set(root, "wait", result);
+		buf_reset(&ctl->out);
+		command_print_json(ctl, root);
+	}
+	return status;
+}
+
 static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 {
-	bool on = ctl->command == &command_drain, is_bad = false;
+	bool on = ctl->command == &command_drain;
 	struct drain_args args = { .spec.kind = on ? "drain" : "clear", .on = on ? "1" : "0" };
 	struct override *spec = &args.spec;
 	const struct command_option options[] = {
@@ -204,27 +269,29 @@ static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 		{ "for", &spec->duration, NULL },
 		{ "ramp", &spec->ramp, NULL },
 		{ "reason", &spec->reason, NULL },
-		{ on ? "bad-content" : NULL, NULL, &is_bad },
+		{ on ? "bad-content" : NULL, NULL, &args.is_bad },
+		{ "deadline", &spec->deadline, NULL },
+		{ "wait", NULL, &args.waits },
+		{ "timeout", &args.timeout, NULL },
 		{ .name = NULL },
 	};
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	const char *what = argc > 1 && (on || !spec->duration) ? argv[1] : "";
-	if (is_bad)
+	if (args.is_bad)
 		spec->kind = args.on = "bad-content";
 	if (strcmp(what, "region") == 0 && argc == 3 && !spec->region) {
 		spec->region = argv[2];
-		return explain_drain_refusal(ctl, is_bad, override_send(ctl, spec));
+		return drain_clients(ctl, &args, NULL);
 	}
 	if (strcmp(what, "service") == 0 && argc == 3 && spec->region) {
 		spec->service = argv[2];
-		return explain_drain_refusal(ctl, is_bad, override_send(ctl, spec));
+		return drain_clients(ctl, &args, NULL);
 	}
 	if (strcmp(what, "edge") == 0 && argc <= 3 && !spec->region)
-		return explain_drain_refusal(ctl, is_bad,
-					     send_drain(ctl, &args, argc == 3 ? argv[2] : NULL));
-	if (is_bad)
+		return drain_clients(ctl, &args, argc == 3 ? argv[2] : NULL);
+	if (args.is_bad || args.waits || args.timeout || spec->deadline)
 		return command_usage(ctl);
 	if (strcmp(what, "origin") == 0 && argc == 4) {
 		args.pool = argv[2];
@@ -241,12 +308,12 @@ const struct command command_drain = {
 	.name = "drain",
 	.summary = "take a region, service, edge or origin out of rotation",
 	.forms = COMMAND_FORMS(
-		{ "region REGION [--share PERCENT | --bad-content] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
+		{ "region REGION [--share PERCENT | --bad-content] [--for DURATION] [--ramp DURATION] [--deadline DURATION] [--wait] [--timeout DURATION] [--reason TEXT]",
 		  "Makes all GTMs send the region's clients to the next-nearest regions. The override "
 		  "command lists these drains." },
-		{ "service NAME --region REGION [--share PERCENT | --bad-content] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
+		{ "service NAME --region REGION [--share PERCENT | --bad-content] [--for DURATION] [--ramp DURATION] [--deadline DURATION] [--wait] [--timeout DURATION] [--reason TEXT]",
 		  "Drains one service in one region." },
-		{ "edge [EDGE] [--bad-content] [--for DURATION] [--reason TEXT]",
+		{ "edge [EDGE] [--bad-content] [--for DURATION] [--deadline DURATION] [--wait] [--timeout DURATION] [--reason TEXT]",
 		  "Removes an edge from DNS answers; the default is the connected edge. Requests that "
 		  "still arrive are served, or forwarded to another region. The drain survives restarts "
 		  "and upgrades." },
@@ -273,6 +340,15 @@ const struct command command_drain = {
 		{ "--ramp DURATION",
 		  "The time over which DNS moves the clients. The default is 60s; 0s moves them at "
 		  "once." },
+		{ "--deadline DURATION",
+		  "Ends WebSockets, streams and TCP connections after this time. Without it, they stay "
+		  "open. An undrain, or another drain without this option, cancels it." },
+		{ "--wait",
+		  "Shows progress, and returns when cached DNS answers have expired and the traffic "
+		  "has left." },
+		{ "--timeout DURATION",
+		  "The time limit of --wait, at which it fails and names the remaining clients. The "
+		  "default is 10m plus the deadline." },
 		{ "--reason TEXT",
 		  "A note for other operators and for the audit log." }),
 	.run = cmd_drain,

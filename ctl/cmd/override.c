@@ -148,6 +148,7 @@ int override_send(struct ctl *ctl, const struct override *override)
 	path_add(&path, "share", override->share);
 	path_add(&path, "for", override->duration);
 	path_add(&path, "ramp", override->ramp);
+	path_add(&path, "deadline", override->deadline);
 	path_add(&path, "reason", override->reason);
 	/* The request is sent in either case, because another GTM may know of an override. */
 	if (clears)

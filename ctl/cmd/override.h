@@ -9,7 +9,7 @@
 
 /* The arguments as typed. NULL: not given. */
 struct override {
-	const char *region, *kind, *service, *share, *duration, *ramp, *reason;
+	const char *region, *kind, *service, *share, *duration, *ramp, *deadline, *reason;
 };
 
 /* Sends the override to a GTM, and prints all active ones. Returns enum command_exit. */

@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * drain_wait: polls each drained edge once a second. The traffic has left when cached DNS answers
+ * have expired, and no edge has had an open or a finished request for a while.
+ */
+#include "ctl/cmd/drain_wait.h"
+
+#include <poll.h>
+
+#include "core/base/plain_text.h"
+#include "ctl/cmd/request_query.h"
+
+enum {
+	POLL_MS = 1000,
+	POLL_TIMEOUT_MS = 2000,
+	PROGRESS_MS = 5000,
+	GOSSIP_MS = 2000,   /* until all GTMs know of a change */
+	DEFAULT_TTL_S = 30, /* if no GTM reports it */
+	MIN_QUIET_S = 5,
+	MAX_QUIET_S = 30,
+};
+
+struct drain_wait {
+	struct ctl *ctl;
+	const struct drain_target *target;
+	json_t *edges; /* by name */
+	int64_t ttl_s, keeps_pct, quiet_ms;
+	mono_t expires_at;   /* of cached answers; MONO_NEVER during the ramp */
+	mono_t confirmed_at; /* when the drain was last seen in force */
+	long long n_open, rps;
+	size_t n_busy, n_silent; /* edges */
+};
+
+/* ---- the members ---- */
+
+static json_t *drained_status(struct ctl *ctl, const struct drain_target *target)
+{
+	return command_try_get(
+		ctl, (struct api_request){ .path = "/status",
+					   .at = target->region ? "@gtm" : target->edge });
+}
+
+static const json_t *status_members(const json_t *status)
+{
+	return json_object_get(json_object_get(status, "view"), "members");
+}
+
+static bool is_drained_edge(const json_t *member, const char *region)
+{
+	return has_role(member, "edge") && has_text(member, "region", region) &&
+	       !has_text(member, "state", "left");
+}
+
+static bool lacks_deadlines(struct ctl *ctl, const json_t *member, const char *name_key)
+{
+	const char *version = string_at(member, "version");
+
+	if (version[0] != '0' || strverscmp(version, "0.4") >= 0)
+		return false;
+	command_warn(ctl,
+		     "%s runs release %s, which ignores --deadline, so streams may stay open; the "
+		     "drain itself applies",
+		     string_at(member, name_key), version);
+	return true;
+}
+
+int drain_check_deadline(struct ctl *ctl, const struct drain_target *target)
+{
+	CLEANUP(json_drop) json_t *status = drained_status(ctl, target);
+	bool any = !target->region && lacks_deadlines(ctl, status, "node");
+
+	if (!status)
+		return command_fail(ctl, COMMAND_UNREACHABLE,
+				    "the drain applies, but no member has reported whether all "
+				    "know --deadline");
+	JSON_EACH (member, target->region ? status_members(status) : NULL) {
+		if (is_drained_edge(member, target->region) ||
+		    (has_role(member, "gtm") && has_live_state(member)))
+			any |= lacks_deadlines(ctl, member, "name");
+	}
+	return any ? COMMAND_FAILED : COMMAND_OK;
+}
+
+/* Keeps the previous list without an answer. */
+static void wait_list_edges(struct drain_wait *wait, const json_t *status)
+{
+	if (!status)
+		return;
+	CLEANUP(json_drop) json_t *before = wait->edges;
+
+	wait->edges = wait->target->region ? json_object()
+					   : json_pack("{s:{}}", string_at(status, "node"));
+	JSON_EACH (member, wait->target->region ? status_members(status) : NULL) {
+		if (is_drained_edge(member, wait->target->region))
+			json_object_set_new(wait->edges, string_at(member, "name"), json_object());
+	}
+	json_object_update_existing(wait->edges, before);
+}
+
+/* ---- one round ---- */
+
+static void wait_poll_gtm(struct drain_wait *wait, const char *region)
+{
+	const char *service = wait->target->service;
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_add_str(&path, "/override");
+	path_add(&path, "region", region);
+	path_add(&path, "service", service);
+	const char *at = wait->ctl->api.at;
+	if (!wait->target->region)
+		wait->ctl->api.at = NULL; /* it names the edge */
+	CLEANUP(json_drop)
+	json_t *root = command_try_get(
+		wait->ctl,
+		(struct api_request){ .path = buf_text(&path) ?: "/override", .at = "@gtm" });
+	wait->ctl->api.at = at;
+	if (json_object_get(root, "ttl_s"))
+		wait->ttl_s = number_at(root, "ttl_s");
+	if (!root)
+		wait->confirmed_at = mono_read();
+	JSON_EACH (one, wait->target->region ? json_object_get(root, "overrides") : NULL) {
+		if (has_text(one, "region", region) && number_at(one, "will_keep_pct") == 0 &&
+		    span_eq(span_at(one, "service"), span_str(service))) {
+			wait->keeps_pct = number_at(one, "keeps_pct");
+			wait->confirmed_at = mono_read();
+		}
+	}
+}
+
+static long long scraped_value(const json_t *text, const char *name)
+{
+	char line[96];
+
+	snprintf(line, sizeof(line), "\nmeridian_edge_%s ", name);
+	const char *at = strstr(json_string_value(text), line);
+	return at ? strtoll(at + strlen(line), NULL, 10) : 0;
+}
+
+/* An edge before 0.4.0 has only its totals. Returns NULL without an answer. */
+static json_t *wait_ask_edge(const struct drain_wait *wait, const char *name, const char *what)
+{
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	buf_printf(&path, "/drain?traffic=%s", what);
+	path_add(&path, "service", wait->target->service);
+	struct api_request request = { .path = buf_text(&path) ?: "/drain",
+				       .at = wait->target->region ? name : wait->target->edge,
+				       .timeout_ms = POLL_TIMEOUT_MS };
+	CLEANUP(json_drop) json_t *root = command_try_get(wait->ctl, request);
+	if (!json_object_get(root, "drains"))
+		return TAKE(root);
+	request.path = "/metrics";
+	request.wants_text = true;
+	CLEANUP(json_drop) json_t *text = command_try_get(wait->ctl, request);
+	if (!json_is_string(text))
+		return NULL;
+	return json_pack("{s:b, s:b, s:I, s:I}", "older", true, "draining",
+			 flag_at(root, "draining"), "open",
+			 scraped_value(text, "requests_open") +
+				 scraped_value(text, "tcp_connections_open"),
+			 "finished",
+			 scraped_value(text, "requests_total") -
+				 scraped_value(text, "probe_responses_total") +
+				 scraped_value(text, "tcp_connections_total"));
+}
+
+static bool edge_is_quiet(const struct drain_wait *wait, const json_t *edge)
+{
+	return number_at(edge, "quiet_ms") >= wait->quiet_ms;
+}
+
+/* `elapsed_ms` is the time since the previous round began. */
+static void wait_poll_edges(struct drain_wait *wait, int64_t elapsed_ms)
+{
+	const char *name;
+	json_t *edge;
+
+	wait->n_open = wait->rps = 0;
+	wait->n_busy = wait->n_silent = 0;
+	json_object_foreach (wait->edges, name, edge) {
+		CLEANUP(json_drop) json_t *now = wait_ask_edge(wait, name, "count");
+		long long n = number_at(now, "finished") - number_at(edge, "finished");
+		bool has_rate = now && flag_at(edge, "answered") && n >= 0;
+		long long rps = has_rate ? (n * MS_PER_S + elapsed_ms - 1) / elapsed_ms : 0;
+		long long quiet_ms =
+			has_rate && !n && !number_at(now, "open") && !number_at(edge, "open")
+				? number_at(edge, "quiet_ms") + elapsed_ms
+				: 0;
+
+		json_object_clear(edge);
+		json_object_update(edge, now);
+		json_object_update_new(edge,
+				       json_pack("{s:b, s:I, s:I}", "answered", now != NULL,
+						 "requests_per_s", rps, "quiet_ms", quiet_ms));
+		if (!wait->target->region && (!now || flag_at(now, "draining")))
+			wait->confirmed_at = mono_read();
+		wait->rps += rps;
+		wait->n_open += number_at(now, "open");
+		wait->n_silent += !now;
+		wait->n_busy += !edge_is_quiet(wait, edge);
+	}
+}
+
+static void wait_print_progress(const struct drain_wait *wait, int64_t waited_ms)
+{
+	struct buf *out = &wait->ctl->out;
+	int64_t left_ms = mono_diff_ms(wait->expires_at, mono_read());
+	char text[DURATION_TEXT_MAX];
+
+	buf_printf(out, "%s: %lld requests/s, %lld open", duration_text(waited_ms / MS_PER_S, text),
+		   wait->rps, wait->n_open);
+	if (wait->keeps_pct)
+		buf_printf(out, "; DNS still sends %lld%% of the clients",
+			   (long long)wait->keeps_pct);
+	else if (left_ms > 0)
+		buf_printf(out, "; cached DNS answers expire in %s",
+			   duration_text(left_ms / MS_PER_S + 1, text));
+	if (wait->n_silent)
+		buf_printf(out, "; edges that do not answer: %zu", wait->n_silent);
+	buf_add_byte(out, '\n');
+}
+
+/* ---- the time limit ---- */
+
+/* Without the scope requests, no client is named. */
+static void wait_report_edges(struct drain_wait *wait)
+{
+	struct ctl *ctl = wait->ctl;
+	const char *name;
+	json_t *edge;
+
+	json_object_foreach (wait->edges, name, edge) {
+		if (edge_is_quiet(wait, edge))
+			continue;
+		if (!flag_at(edge, "answered")) {
+			command_warn(ctl, "%s does not answer, so its traffic is unknown", name);
+			continue;
+		}
+		command_warn(ctl, "%s: %lld requests/s, %lld open%s", name,
+			     number_at(edge, "requests_per_s"), number_at(edge, "open"),
+			     flag_at(edge, "older")
+				     ? " (all services); a release before 0.4.0 neither closes "
+				       "keep-alive connections nor names clients"
+				     : "");
+		CLEANUP(json_drop)
+		json_t *now = number_at(edge, "open") ? wait_ask_edge(wait, name, "clients") : NULL;
+		json_object_set(edge, "clients", json_object_get(now, "clients"));
+		JSON_EACH (row, json_object_get(now, "clients"))
+			command_warn(ctl, "  %s from %s to %s, open for %llds",
+				     string_at(row, "kind"), string_at(row, "client"),
+				     span_at(row, "host").len ? string_at(row, "host")
+							      : "a TCP listener",
+				     number_at(row, "age_s"));
+	}
+}
+
+static void wait_report_top(const struct drain_wait *wait, const char *by, json_t *result)
+{
+	const struct drain_target *target = wait->target;
+	char since[32], key[32];
+	const struct request_query query = {
+		.service = target->service,
+		.region = target->region,
+		.edge = target->region ? NULL : json_object_iter_key(json_object_iter(wait->edges)),
+		.since = since
+	};
+	CLEANUP(buf_fini) struct buf path;
+	struct api_response answer;
+
+	snprintf(since, sizeof(since), "%lldms", (long long)wait->quiet_ms);
+	request_query_path(&query, "/top?limit=10", &path);
+	path_add(&path, "by", by);
+	request_query_try(wait->ctl, (struct api_request){ .path = buf_text(&path) ?: "/top" },
+			  &answer);
+	snprintf(key, sizeof(key), "top_%ss", by);
+	json_object_set(result, key, json_object_get(answer.json, "rows"));
+	JSON_EACH (row, json_object_get(answer.json, "rows"))
+		command_warn(wait->ctl, "%s %s: %.1f requests/s", by, string_at(row, "key"),
+			     json_number_value(json_object_get(row, "requests_per_s")));
+	if (answer.r < 0)
+		command_warn(wait->ctl, "the clients of recent requests are unknown: %s",
+			     answer.error);
+	json_decref(answer.json);
+}
+
+static int wait_give_up(struct drain_wait *wait, json_t *result)
+{
+	command_warn(wait->ctl, "the time limit is reached, and %s; the drain stays in force",
+		     mono_before(mono_read(), wait->expires_at)
+			     ? "cached DNS answers may still bring clients"
+			     : "the traffic has not left");
+	wait_report_edges(wait);
+	wait_report_top(wait, "client", result);
+	wait_report_top(wait, "host", result);
+	return COMMAND_FAILED;
+}
+
+static int wait_loop(struct drain_wait *wait, int64_t timeout_ms, json_t *result)
+{
+	struct ctl *ctl = wait->ctl;
+	mono_t began_at = mono_read(), last = began_at, prints_at = mono_add_ms(began_at, POLL_MS);
+
+	for (mono_t now = began_at;; last = now, now = mono_read()) {
+		wait->quiet_ms = MIN(MAX(wait->ttl_s, (int64_t)MIN_QUIET_S), (int64_t)MAX_QUIET_S) *
+				 MS_PER_S;
+		if (!wait->keeps_pct && wait->expires_at.ns == MONO_NEVER.ns)
+			wait->expires_at = mono_add_ms(now, wait->ttl_s * MS_PER_S + GOSSIP_MS);
+		wait_poll_edges(wait, MAX(mono_diff_ms(now, last), INT64_C(1)));
+		if (mono_diff_ms(last, wait->confirmed_at) > GOSSIP_MS)
+			return command_fail(ctl, COMMAND_FAILED,
+					    "the drain ended before the traffic had left");
+		if (!wait->n_busy && !mono_before(now, wait->expires_at) &&
+		    !mono_before(wait->confirmed_at, last))
+			return COMMAND_OK;
+		if (mono_diff_ms(mono_read(), began_at) >= timeout_ms)
+			return wait_give_up(wait, result);
+		if (!ctl->as_json && !mono_before(now, prints_at)) {
+			wait_print_progress(wait, mono_diff_ms(now, began_at));
+			prints_at = mono_add_ms(now, PROGRESS_MS);
+		}
+		(void)command_flush(ctl);
+		(void)poll(NULL, 0, POLL_MS);
+		if (wait->target->region)
+			wait_poll_gtm(wait, wait->target->region);
+		if (wait->target->region && wait->n_silent) { /* it may have left the cluster */
+			CLEANUP(json_drop) json_t *status = drained_status(ctl, wait->target);
+
+			wait_list_edges(wait, status);
+		}
+	}
+}
+
+int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeout_ms,
+	       json_t *result)
+{
+	CLEANUP(json_drop) json_t *root = drained_status(ctl, target);
+	struct drain_wait wait = { ctl,
+				   target,
+				   .ttl_s = json_object_get(root, "view") ? DEFAULT_TTL_S : 0,
+				   .keeps_pct = target->region ? 100 : 0,
+				   .expires_at = MONO_NEVER,
+				   .confirmed_at = mono_read() };
+
+	wait_list_edges(&wait, root);
+	if (!wait.edges)
+		return command_fail(ctl, COMMAND_UNREACHABLE,
+				    "the drain applies, but no member has listed its edges; repeat "
+				    "the command");
+	wait_poll_gtm(&wait, target->region ?: string_at(root, "region"));
+	int status = wait_loop(&wait, timeout_ms, result);
+	json_object_update_new(
+		result, json_pack("{s:b, s:o}", "done", status == COMMAND_OK, "edges", wait.edges));
+	if (status == COMMAND_OK && !ctl->as_json)
+		buf_add_str(&ctl->out, "the traffic has left\n");
+	return status;
+}

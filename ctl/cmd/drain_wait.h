@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * drain_wait: what follows a drain that has been set: `--wait`, and the check that all members know
+ * `--deadline`. The functions return enum command_exit.
+ */
+#pragma once
+
+#include "ctl/lib/command.h"
+
+struct drain_target {
+	const char *region, *service; /* no region: one edge is drained */
+	const char *edge;             /* NULL: the connected one */
+};
+
+/* Fails if members run a release that ignores the deadline, and names them. */
+int drain_check_deadline(struct ctl *ctl, const struct drain_target *target);
+/* Returns when the traffic has left. Sets `result`, an object for --json, and prints it as text. */
+int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeout_ms,
+	       json_t *result);
