@@ -96,7 +96,7 @@ static bool goes_down(const json_t *plan, const char *name)
 {
 	JSON_EACH (region, json_object_get(plan, "regions")) {
 		if (strcmp(string_at(region, "region"), name) == 0)
-			return flag_at(region, "up") && !flag_at(region, "up_after");
+			return plan_region_goes_down(region);
 	}
 	return false;
 }

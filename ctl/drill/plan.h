@@ -17,6 +17,11 @@
 
 bool plan_targets(const json_t *plan, const char *member);
 bool plan_targets_edges(const json_t *plan);
+/* Takes a row of the plan's "regions". */
+static inline bool plan_region_goes_down(const json_t *region)
+{
+	return flag_at(region, "up") && !flag_at(region, "up_after");
+}
 int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill);
 
 /* Adds "checks": [{"check", "ok", "text"}]. Returns true if all pass. */

@@ -157,6 +157,7 @@ static void enter_phase(struct drill_runner *run, const char *phase, const char 
 	print_progress(run, phase, "%s %s", subject, text);
 }
 
+/* Also names the regions that the drill took out, for `meridianctl readiness`. */
 static void release_lease(struct drill_runner *run)
 {
 	CLEANUP(json_drop) json_t *verdict = evaluate_verdict(run->record);
@@ -167,6 +168,14 @@ static void release_lease(struct drill_runner *run)
 			string_at(verdict, "outcome"));
 	buf_add_percent(&run->lease.path,
 			span_first(span_str(string_at(verdict, "reason")), DRILL_TEXT_MAX - 1));
+	buf_add_str(&run->lease.path, "&regions=");
+	JSON_EACH (region, json_object_get(run->record->plan, "regions")) {
+		if (!plan_region_goes_down(region) ||
+		    run->record->stamps_ms[STAMP_ALL_DECIDED] == NEVER_MS)
+			continue;
+		buf_add_percent(&run->lease.path, span_str(string_at(region, "region")));
+		buf_add_byte(&run->lease.path, ',');
+	}
 	while ((run->lease.is_busy || !observers_are_closed(&run->observers)) &&
 	       run_now_ms(run) < until_ms)
 		loop_turn(run->coord.loop, LOOP_WAIT_MS);

@@ -185,12 +185,30 @@ void drills_set_incident(struct drill_registry *registry, struct incident incide
 	drills_merge_incident(registry, &incident);
 }
 
+void drills_note_pass(struct drill_registry *registry, struct span region, int64_t at_ms)
+{
+	struct region_pass pass = { .at_ms = at_ms }, *slot = registry->passes;
+	char name[VIEW_NAME_MAX + 1];
+
+	snprintf(name, sizeof(name), "%.*s", SPAN_FMT(region));
+	drill_text_set(pass.region, name);
+	for (size_t i = 1; i < REGISTRY_REGIONS && strcmp(slot->region, pass.region) != 0; i++) {
+		struct region_pass *other = &registry->passes[i];
+
+		if (other->at_ms < slot->at_ms || strcmp(other->region, pass.region) == 0)
+			slot = other;
+	}
+	if (pass.region[0] && at_ms > slot->at_ms)
+		*slot = pass;
+}
+
 #define LATEST_MS (INT64_C(1) << 52)
 
 const char *const drill_text_keys[N_DRILL_TEXTS] = { "id",    "name", "owner",   "target", "fault",
 						     "phase", "gtm",  "outcome", "reason" };
 
-_Static_assert((REGISTRY_DRILLS + 1) * (N_DRILL_TEXTS + 2) * (DRILL_TEXT_BYTES + 16) <
+_Static_assert((REGISTRY_DRILLS + 1) * (N_DRILL_TEXTS + 2) * (DRILL_TEXT_BYTES + 16) +
+			       REGISTRY_REGIONS * (VIEW_NAME_MAX + 24) <
 		       GOSSIP_RECORD_MAX_BYTES,
 	       "a board fits a note, since no text has anything that JSON would escape");
 
@@ -230,6 +248,16 @@ static json_t *incident_to_json(const struct incident *incident)
 			 (json_int_t)incident->at_ms);
 }
 
+static json_t *passes_to_json(const struct drill_registry *registry)
+{
+	json_t *json = json_object();
+
+	for (size_t i = 0; i < REGISTRY_REGIONS && registry->passes[i].at_ms; i++)
+		json_object_set_new(json, registry->passes[i].region,
+				    json_integer(registry->passes[i].at_ms));
+	return json;
+}
+
 void drills_pack(const struct drill_registry *registry, struct buf *out)
 {
 	if (!registry->n_drills && !registry->incident.at_ms)
@@ -240,8 +268,9 @@ void drills_pack(const struct drill_registry *registry, struct buf *out)
 			json_array_append_new(drills, drill_to_json(&registry->drills[i]));
 	}
 	CLEANUP(json_drop)
-	json_t *record = json_pack("{s:o, s:o}", "drills", drills, "incident",
-				   incident_to_json(&registry->incident));
+	json_t *record = json_pack("{s:o, s:o, s:o}", "drills", drills, "incident",
+				   incident_to_json(&registry->incident), "passed_at_ms",
+				   passes_to_json(registry));
 	json_into(out, record);
 }
 
@@ -269,9 +298,9 @@ json_t *drills_to_json(struct drill_registry *registry, mono_t now)
 		if (&registry->drills[i] != running)
 			json_array_append_new(history, past_to_json(&registry->drills[i]));
 	}
-	return json_pack("{s:o?, s:o?, s:o}", "drill", drill, "incident",
+	return json_pack("{s:o?, s:o?, s:o, s:o}", "drill", drill, "incident",
 			 registry->incident.is_open ? incident_to_json(&registry->incident) : NULL,
-			 "history", history);
+			 "history", history, "passed_at_ms", passes_to_json(registry));
 }
 
 /* Returns 0 for a missing or invalid time. */
@@ -299,7 +328,11 @@ static void merge_drills_record(struct drill_registry *registry, struct span rec
 		     *flag = json_object_get(root, "incident");
 	struct incident incident = { .is_open = json_is_true(json_object_get(flag, "open")),
 				     .at_ms = read_drill_time(flag, "at_ms") };
+	json_t *passes = json_object_get(root, "passed_at_ms"), *value;
+	const char *region;
 
+	json_object_foreach (passes, region, value)
+		drills_note_pass(registry, span_str(region), read_drill_time(passes, region));
 	read_drill_text(flag, "reason", incident.reason);
 	read_drill_text(flag, "by", incident.by);
 	if (incident.at_ms)
@@ -396,6 +429,18 @@ static void serve_lease_renew(const struct drills_request *req)
 	admin_fail(req->request, 409, why);
 }
 
+/* The first outcome is final, so a drill that was aborted meanwhile has not passed. */
+static void release_drill(const struct drills_request *req, struct drill_lease *drill,
+			  const char *outcome)
+{
+	struct span regions = span_str(drills_param(req, "regions")), region;
+
+	drill_end(drill, outcome, drills_param(req, "reason"), req->moment);
+	while (strcmp(drill->texts[DRILL_OUTCOME], "pass") == 0 && regions.len &&
+	       span_cut(&regions, ',', &region))
+		drills_note_pass(req->registry, region, drill->ended_at_ms);
+}
+
 static void serve_lease_release(const struct drills_request *req)
 {
 	struct drill_lease *drill = drills_find(req->registry, drills_param(req, "id"));
@@ -407,7 +452,7 @@ static void serve_lease_release(const struct drills_request *req)
 		admin_fail(req->request, 400,
 			   "outcome: expected pass, fail, aborted or inconclusive");
 	else
-		drill_end(drill, outcome, drills_param(req, "reason"), req->moment);
+		release_drill(req, drill, outcome);
 }
 
 /* Also aborts the newest drill if its lease has lapsed here: it may have isolated this GTM. */

@@ -13,7 +13,7 @@
 #include "daemon/drill/fault_injection.h"
 #include "gtm/proximity/rtt_store.h"
 
-enum { REGISTRY_DRILLS = 16, DRILL_TEXT_BYTES = 121 };
+enum { REGISTRY_DRILLS = 16, REGISTRY_REGIONS = 64, DRILL_TEXT_BYTES = 121 };
 
 enum drill_text {
 	DRILL_ID,
@@ -47,6 +47,11 @@ struct drill_registry {                             /* initially zeroed */
 		int64_t at_ms; /* the last writer wins */
 		char reason[DRILL_TEXT_BYTES], by[DRILL_TEXT_BYTES];
 	} incident;
+	/* Each region's last passed drill, which outlasts the history. Unused slots come last. */
+	struct region_pass {
+		char region[DRILL_TEXT_BYTES];
+		int64_t at_ms;
+	} passes[REGISTRY_REGIONS];
 };
 
 /* Both return NULL if there is none. The result is valid until the registry changes. */
@@ -64,6 +69,9 @@ void drill_end(struct drill_lease *drill, const char *outcome, const char *reaso
 /* Returns the remaining lease of the drill's faults, or 0. Accepts NULL. */
 int64_t drill_fault_lease_ms(const struct drill_lease *drill, mono_t now);
 
+/* Records that a drill took the region out and passed. A full registry drops the oldest pass. */
+void drills_note_pass(struct drill_registry *registry, struct span region, int64_t at_ms);
+
 void drills_set_incident(struct drill_registry *registry, struct incident incident,
 			 struct steer_time moment);
 /* Aborts a local drill that must end. Call it periodically and after any change. */
@@ -76,7 +84,7 @@ void drills_merge(struct drill_registry *registry, struct span record, const cha
 		  mono_t now);
 /* Merges the previous process's record. Leases end with their process, so drills are aborted. */
 void drills_restore(struct drill_registry *registry, struct span record, struct steer_time moment);
-/* {"drill":…, "incident":…, "history":[…]}. Owned by the caller. */
+/* {"drill":…, "incident":…, "history":[…], "passed_at_ms":{region:…}}. Owned by the caller. */
 json_t *drills_to_json(struct drill_registry *registry, mono_t now);
 
 /* ---- POST /drill: leases, aborts and incidents (docs/internals/drills.md) ---- */

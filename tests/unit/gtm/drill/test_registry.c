@@ -103,6 +103,52 @@ static void the_later_word_holds_whatever_the_clocks_say(void **state)
 	assert_string_equal(a.drills[0].texts[DRILL_ID], "z");
 }
 
+static int64_t passed_at_ms(struct drill_registry *registry, const char *region)
+{
+	CLEANUP(json_drop) json_t *json = drills_to_json(registry, at(0).now);
+
+	return json_integer_value(json_object_get(json_object_get(json, "passed_at_ms"), region));
+}
+
+static void a_pass_outlasts_the_history_and_a_restart(void **state)
+{
+	struct drill_registry a = { 0 }, b = { 0 }, restarted = { 0 };
+	CLEANUP(buf_fini) struct buf file;
+
+	(void)state;
+	drills_note_pass(&a, SPAN_LIT("eu"), 5);
+	drills_note_pass(&a, SPAN_LIT("us"), 9);
+	drills_note_pass(&b, SPAN_LIT("eu"), 7);
+	for (char id[] = "a"; id[0] <= 'z'; id[0]++) {
+		assert_true(take(&a, "a", id, 0));
+		drill_end(drills_find(&a, id), "fail", NULL, at(0));
+	}
+	tell(&a, "a", &b, 0);
+	buf_init(&file, GOSSIP_RECORD_MAX_BYTES);
+	drills_pack(&b, &file);
+	drills_restore(&restarted, buf_span(&file), at(0));
+	assert_int_equal(passed_at_ms(&restarted, "eu"), 7);
+	assert_int_equal(passed_at_ms(&restarted, "us"), 9);
+	assert_int_equal(passed_at_ms(&restarted, "ap"), 0);
+}
+
+static void a_full_registry_drops_the_oldest_pass(void **state)
+{
+	struct drill_registry a = { 0 };
+
+	(void)state;
+	for (int i = 0; i <= REGISTRY_REGIONS; i++) {
+		const char name[] = { (char)('a' + i / 26), (char)('a' + i % 26), '\0' };
+
+		drills_note_pass(&a, span_str(name), 10 + i);
+	}
+	drills_note_pass(&a, SPAN_LIT("older"), 1);
+	assert_int_equal(passed_at_ms(&a, "aa"), 0);
+	assert_int_equal(passed_at_ms(&a, "older"), 0);
+	assert_int_equal(passed_at_ms(&a, "ab"), 11);
+	assert_int_equal(passed_at_ms(&a, "cm"), 10 + REGISTRY_REGIONS);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -110,6 +156,8 @@ int main(void)
 		cmocka_unit_test(who_is_cut_off_does_not_end_a_drill_but_his_lever_does),
 		cmocka_unit_test(who_hears_of_another_drill_ends_his_own),
 		cmocka_unit_test(the_later_word_holds_whatever_the_clocks_say),
+		cmocka_unit_test(a_pass_outlasts_the_history_and_a_restart),
+		cmocka_unit_test(a_full_registry_drops_the_oldest_pass),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
