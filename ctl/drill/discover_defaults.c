@@ -128,8 +128,9 @@ static void complete_target(struct defaults *ctx, bool needs_from)
 		cut_from_all_others(ctx);
 }
 
-/* Counts the limits on capacity and utilization that the current target exceeds. Other checks name
- * a remedy, and must not turn the drill to a region without clients, such as a standby. */
+/* Counts the limits on capacity, utilization and geofences that the current target exceeds. Other
+ * checks name a remedy, and must not turn the drill to a region without clients, such as a standby.
+ */
 static unsigned count_exceeded_limits(const struct defaults *ctx)
 {
 	CLEANUP(buf_fini) struct buf path;
@@ -143,8 +144,9 @@ static unsigned count_exceeded_limits(const struct defaults *ctx)
 	json_t *plan = command_try_get(ctx->ctl, (struct api_request){ .path = buf_text(&path) });
 	(void)plan_recheck(plan, ctx->drill, 0);
 	JSON_EACH (check, json_object_get(plan, "checks"))
-		n += !flag_at(check, "ok") &&
-		     (has_text(check, "check", "capacity") || has_text(check, "check", "headroom"));
+		n += !flag_at(check, "ok") && (has_text(check, "check", "capacity") ||
+					       has_text(check, "check", "headroom") ||
+					       has_text(check, "check", "geofences"));
 	return plan ? n : UINT16_MAX;
 }
 
