@@ -61,6 +61,7 @@ struct http_call {
 	unsigned n_lookups;
 	bool is_resolving;
 	bool is_fresh; /* its connection is not shared */
+	bool reuse_only;
 	int64_t timeout_ms;
 	mono_t deadline;
 	struct loop_timer timer; /* for lookups and streams; libcurl times the rest */
@@ -89,7 +90,7 @@ struct http_client {
 	struct loop *loop;
 	CURLM *multi;
 	struct resolver *resolver; /* NULL until the first lookup */
-	mono_t timed_out_at;       /* the last timeout on a reusable connection; zero: none */
+	mono_t retired_at;         /* older connections are not reused; zero: none */
 	long n_calls;
 	struct loop_timer timer;
 	struct loop_task task; /* completes the first finished request */
@@ -115,14 +116,19 @@ static bool slist_append(struct curl_slist **list, const char *text)
 
 /* ---- running a request ---- */
 
+void http_client_retire_connections(struct http_client *client)
+{
+	client->retired_at = mono_read();
+}
+
 /* libcurl rounds a connection's age down to seconds, and takes 0 as no limit. */
 static void http_call_limit_reuse(struct http_call *call, mono_t now)
 {
-	const mono_t timed_out_at = call->client->timed_out_at;
-	long max_age_s = MAX_CONNECTION_AGE_S;
+	const mono_t retired_at = call->client->retired_at;
+	long max_age_s = call->reuse_only ? INT32_MAX / MS_PER_S : MAX_CONNECTION_AGE_S;
 
-	if (timed_out_at.ns)
-		max_age_s = MIN(max_age_s, mono_diff_ms(now, timed_out_at) / MS_PER_S - 1);
+	if (retired_at.ns)
+		max_age_s = MIN(max_age_s, mono_diff_ms(now, retired_at) / MS_PER_S - 1);
 	curl_easy_setopt(call->easy, CURLOPT_MAXLIFETIME_CONN, MAX(max_age_s, 1L));
 	curl_easy_setopt(call->easy, CURLOPT_FRESH_CONNECT,
 			 (long)(call->is_fresh || max_age_s < 1));
@@ -162,7 +168,7 @@ static void http_call_finish(struct http_call *call, CURLcode code)
 	struct http_client *client = call->client;
 
 	if (code == CURLE_OPERATION_TIMEDOUT && !call->is_fresh && !call->is_resolving)
-		client->timed_out_at = mono_read();
+		http_client_retire_connections(client);
 	http_call_stop(call);
 	call->code = code;
 	call->is_finished = true;
@@ -725,6 +731,12 @@ static bool http_call_set_tls(CURL *easy, const struct http_call_request *reques
 	return http_call_set_blob(easy, CURLOPT_CAINFO_BLOB, request->ca_pem);
 }
 
+static curl_socket_t refuse_curl_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
+{
+	(void)arg, (void)purpose, (void)to;
+	return CURL_SOCKET_BAD;
+}
+
 static bool http_call_configure(struct http_call *call, const struct http_call_request *request)
 {
 	CURL *easy = call->easy;
@@ -741,6 +753,10 @@ static bool http_call_configure(struct http_call *call, const struct http_call_r
 	curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, (long)request->fresh_connection);
 	curl_easy_setopt(easy, CURLOPT_HAPROXYPROTOCOL, (long)request->proxy_header);
 	curl_easy_setopt(easy, CURLOPT_CERTINFO, (long)request->want_cert_expiry);
+	if (request->reuse_only)
+		curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, refuse_curl_socket);
+	if (request->http1)
+		curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 	if (request->http2)
 		curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
 	return curl_easy_setopt(easy, CURLOPT_URL, request->url) == CURLE_OK &&
@@ -768,6 +784,7 @@ int http_call_start(struct http_client *client, const struct http_call_request *
 	call->on_chunk = request->on_chunk;
 	call->verify_member = request->verify_member;
 	call->is_fresh = request->fresh_connection;
+	call->reuse_only = request->reuse_only;
 	call->timeout_ms = request->timeout_ms;
 	call->deadline = mono_add_ms(mono_read(), request->timeout_ms);
 	loop_timer_init(&call->timer, client->loop, on_http_call_timeout, call);

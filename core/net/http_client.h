@@ -15,6 +15,8 @@ struct http_call;   /* one request in flight */
 
 int http_client_new(struct loop *loop, struct http_client **ret_client);
 void http_client_free(struct http_client *client); /* aborts requests, without callbacks */
+/* Later requests reuse no connection that is open at this time. */
+void http_client_retire_connections(struct http_client *client);
 /* For the whole process, before its first request: a name that cannot be resolved is also given to
  * getaddrinfo(), for mDNS or LDAP. Not for daemons: a lookup that hangs leaves a thread behind. */
 void http_client_allow_nss(void);
@@ -54,6 +56,8 @@ struct http_call_request {
 	size_t max_body_bytes;
 	bool truncate_body;    /* stop at max_body_bytes without an error */
 	bool fresh_connection; /* health checks: no reuse */
+	bool reuse_only;       /* -ECONNREFUSED unless an idle connection, of any age, is open */
+	bool http1;            /* HTTP/1.1 also with TLS */
 	bool want_cert_expiry; /* report the expiry of the server's certificate */
 	bool http2;            /* HTTP/2 also without TLS, by prior knowledge */
 	bool proxy_header;     /* sends a PROXY v1 header with the connection's own addresses */

@@ -64,7 +64,7 @@ static const struct conf_key schedule_keys[] = {
 };
 static const struct conf_section schedule_section = {
 	.name = "schedule", .struct_size = sizeof(struct drill_schedule), .keys = schedule_keys,
-	.help = "The schedule is the time window, in UTC, in which the drill may start. It does not start the drill: use cron or a systemd timer for that.",
+	.help = "The schedule is the time window, in UTC, in which the drill may start. It does not start the drill: use `meridian-drill@.timer` or cron for that.",
 };
 
 static const struct conf_key limits_keys[] = {
@@ -97,11 +97,11 @@ static const struct conf_section abort_section = {
 
 static const struct conf_key objectives_keys[] = {
 	CONF_STRING(struct drill_objectives, decided_within, CONF_OPTIONAL, CONF_NO_INITIAL, "Sets the maximum time from the start of the fault until all GTMs steer away from the target: 1ms to 3h, or `auto`."),
-	CONF_STRING(struct drill_objectives, moved_within, CONF_OPTIONAL, CONF_NO_INITIAL, "Sets the maximum time from the start of the fault until 95% of the target's clients have moved: 1ms to 3h, or `auto`."),
+	CONF_STRING(struct drill_objectives, moved_within, CONF_OPTIONAL, CONF_NO_INITIAL, "Sets the maximum time from the start of the fault until 95% of the target's reconnecting clients have moved: 1ms to 3h, or `auto`."),
 	CONF_STRING(struct drill_objectives, errors_end_within, CONF_OPTIONAL, CONF_NO_INITIAL, "Sets the maximum time from the start of the fault until the last failed synthetic request: 1ms to 3h, or `auto`."),
 	TEXT_KEY(struct drill_objectives, "availability", availability_text, CONF_NO_INITIAL, "Sets the minimum percentage of synthetic requests that must succeed during the fault: 0 to 100, or `auto`."),
 	CONF_DURATION(struct drill_objectives, "p99", p99_ms, 1, 60e3, CONF_NO_INITIAL, "Sets the maximum p99 latency of successful synthetic requests during the fault, including the DNS lookup and the handshake."),
-	CONF_STRING(struct drill_objectives, recovered_within, CONF_OPTIONAL, CONF_NO_INITIAL, "Sets how long to wait, after the fault ends, for traffic to return to within 5 percentage points of the baseline: 1s to 1h, or `auto`. The default is 5m, or the derived time if that is longer."),
+	CONF_STRING(struct drill_objectives, recovered_within, CONF_OPTIONAL, CONF_NO_INITIAL, "Sets how long to wait, after the fault ends, for the reconnecting clients' traffic to return to within 5 percentage points of the baseline: 1s to 1h, or `auto`. The default is 5m, or the derived time if that is longer."),
 	CONF_END,
 };
 static const struct conf_section objectives_section = {
@@ -138,7 +138,7 @@ static const struct conf_section clients_section = {
 static const struct conf_key observer_keys[] = {
 	CONF_STRING(struct drill_observer, name, CONF_REQUIRED, CONF_NO_INITIAL, "Names the observer in the report. The name may contain letters, digits, `-` and `_`."),
 	CONF_STRING(struct drill_observer, member, CONF_OPTIONAL, CONF_NO_INITIAL, "Names the edge or GTM that runs this observer's clients. Without it, meridianctl runs them."),
-	CONF_COUNT(struct drill_observer, clients, 1, SCRIPT_MAX_CLIENTS, "10", "Sets the number of synthetic clients. Each client caches its own DNS answer and sends one request per second."),
+	CONF_COUNT(struct drill_observer, clients, 1, SCRIPT_MAX_CLIENTS, "10", "Sets the number of synthetic clients. Each client caches its own DNS answer and sends one request per second. Every second client keeps its connection."),
 	CONF_SCALAR(struct drill_observer, CONF_TYPE_PREFIX, subnet, CONF_OPTIONAL, "Sets the EDNS Client Subnet (ECS) of the DNS queries. If the prefix is wider than /24 or /56, each client uses a different /24 or /56 within it."),
 	CONF_LIST_OF(struct drill_observer, resolvers, n_resolvers, CONF_TYPE_NAME_SERVER, CONF_OPTIONAL, "Overrides `clients.resolvers` for this observer."),
 	CONF_BOOL(struct drill_observer, ipv6, "false", "Makes the clients query AAAA records instead of A records."),
@@ -158,7 +158,7 @@ static const struct conf_key drill_keys[] = {
 	CONF_SECTION(struct drill, fault, &fault_section, CONF_REQUIRED, "Selects the fault and its parameters."),
 	CONF_DURATION(struct drill, "baseline", baseline_ms, 2e3, HOUR_MS, CONF_NO_INITIAL, "Sets how long the synthetic clients run before the fault starts. The default is two TTLs, and at least 5 s."),
 	CONF_DURATION(struct drill, "ramp", ramp_ms, 0, HOUR_MS, "0s", "Sets how long the fault takes to reach full strength. A `brownout` or an origin fault grows gradually; other faults start on one member after another."),
-	CONF_STRING(struct drill, duration, CONF_OPTIONAL, "2m", "Sets how long the fault lasts after the ramp: 1s to 2h, or `auto` for long enough to move all clients."),
+	CONF_STRING(struct drill, duration, CONF_OPTIONAL, "2m", "Sets how long the fault lasts after the ramp: 1s to 2h, or `auto` for long enough to move all clients. A `drain` lasts longer if clients have not left yet."),
 	CONF_BOOL(struct drill, failback, "false", "Allows the fault to switch names with `failback: manual` to a standby, and moves their clients back after the fault. The first such name becomes the default for `clients.url`."),
 	CONF_SECTION(struct drill, schedule, &schedule_section, CONF_OPTIONAL, "Restricts the days and hours at which the drill may start."),
 	CONF_SECTION(struct drill, limits, &limits_section, CONF_OPTIONAL, "Limits the blast radius. The pre-checks enforce these limits."),
@@ -430,6 +430,7 @@ static struct script check_clients(struct conf *conf, struct drill_clients *clie
 		.expect = clients->expect,
 		.skip_verify = clients->skip_verify,
 		.bypass_cache = clients->bypass_cache,
+		.keep_alive = true,
 		.timeout_ms = clients->timeout_ms,
 		.max_age_ms = clients->max_age_ms,
 	};

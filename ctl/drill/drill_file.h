@@ -93,6 +93,8 @@ struct drill {
 		struct script script; /* derived */
 	} * observers;
 	size_t n_observers;
+	/* Derived: the limits for a drain's clients of both kinds to leave, and to return. */
+	int64_t max_fault_ms, max_return_ms;
 	uint32_t other_clients_pct; /* derived: the share that is known to use other regions */
 	char target_text[DRILL_TEXT_MAX]; /* derived: for display */
 };

@@ -111,6 +111,7 @@ void record_request(struct record *record, size_t observer, const struct synthet
 		.client = req->client,
 		.region = record_find_region(record, region),
 		.outcome = (uint8_t)req->outcome,
+		.kind = req->is_keep_alive ? CLIENTS_KEEP_ALIVE : CLIENTS_RECONNECTING,
 		.is_at_target = plan_targets(record->plan, string_at(owner, "member")),
 	};
 
@@ -129,6 +130,7 @@ void record_request(struct record *record, size_t observer, const struct synthet
 		entry.at_ms = (int32_t)MAX(entry.at_ms, injected_ms);
 	record->entries[record->n_entries++] = entry;
 	record->received_ms[observer] = now_ms;
+	record->keep_alive_clients[observer] |= (uint64_t)req->is_keep_alive << req->client;
 }
 
 void record_stamp(struct record *record, enum stamp stamp, int64_t at_ms)
@@ -147,6 +149,20 @@ struct window record_fault(const struct record *record)
 				.until_ms = record->stamps_ms[STAMP_RESTORED] };
 }
 
+struct window window_of_kind(struct window window, enum client_kind kind)
+{
+	window.kind = kind;
+	return window;
+}
+
+bool window_selects(const struct record *record, struct window window,
+		    const struct drill_entry *entry)
+{
+	return entry->at_ms >= window.from_ms && entry->at_ms < window.until_ms &&
+	       (!window.kind || window.kind == entry->kind) &&
+	       (!window.observer || window.observer == &record->drill->observers[entry->observer]);
+}
+
 static int compare_latencies(const void *a, const void *b)
 {
 	const uint32_t *left = a, *right = b;
@@ -162,9 +178,7 @@ struct drill_stats record_stats(const struct record *record, struct window windo
 	for (size_t i = window.first_entry; i < record->n_entries; i++) {
 		const struct drill_entry *entry = &record->entries[i];
 
-		if (entry->at_ms < window.from_ms || entry->at_ms >= window.until_ms ||
-		    (window.observer &&
-		     window.observer != &record->drill->observers[entry->observer]))
+		if (!window_selects(record, window, entry))
 			continue;
 		stats.n_requests++;
 		stats.n_at_target += entry->is_at_target;
@@ -200,9 +214,12 @@ struct client_move {
 /* Error steering tests a failing target by sending it clients that had left. */
 static void mark_recovery_tests(struct record *record, struct recovery_tests *tests)
 {
-	const struct drill_stats before = record_stats(record, record_baseline(record));
-	const double usual = record_stats(record, record_fault(record)).n_requests *
-			     stats_pct(&before, before.n_at_target) / 100;
+	const struct drill_stats before =
+		record_stats(record, window_of_kind(record_baseline(record), CLIENTS_RECONNECTING));
+	const double usual =
+		record_stats(record, window_of_kind(record_fault(record), CLIENTS_RECONNECTING))
+			.n_requests *
+		stats_pct(&before, before.n_at_target) / 100;
 	const double usual_clients = usual * MS_PER_S / (double)drill_fault_ms(record->drill);
 	int32_t left_ms[RECORD_MAX_CLIENTS] = { 0 };
 	bool is_back[RECORD_MAX_CLIENTS] = { false };
@@ -211,6 +228,8 @@ static void mark_recovery_tests(struct record *record, struct recovery_tests *te
 		struct drill_entry *entry = &record->entries[i];
 		const size_t client = client_index(entry);
 
+		if (entry->kind != CLIENTS_RECONNECTING)
+			continue;
 		if (!left_ms[client] && !entry->is_at_target && entry->outcome != OUTCOME_DNS &&
 		    entry->at_ms >= record->stamps_ms[STAMP_ALL_DECIDED])
 			left_ms[client] = entry->at_ms;
@@ -229,7 +248,8 @@ static void mark_recovery_tests(struct record *record, struct recovery_tests *te
 }
 
 /* A client has moved at its first request elsewhere after which it returns only for a test. */
-static void follow_clients(const struct record *record, struct client_move *moves)
+static void follow_clients(const struct record *record, enum client_kind kind,
+			   struct client_move *moves)
 {
 	const struct window fault = record_fault(record);
 
@@ -237,8 +257,9 @@ static void follow_clients(const struct record *record, struct client_move *move
 		const struct drill_entry *entry = &record->entries[i];
 		struct client_move *move = &moves[client_index(entry)];
 
-		if (entry->is_at_target && entry->at_ms >= fault.from_ms - MS_PER_S &&
-		    entry->at_ms < fault.until_ms && !entry->is_recovery_test)
+		if (entry->kind == kind && entry->is_at_target &&
+		    entry->at_ms >= fault.from_ms - MS_PER_S && entry->at_ms < fault.until_ms &&
+		    !entry->is_recovery_test)
 			*move = (struct client_move){ true,
 						      MAX(move->last_at_target_ms, entry->at_ms),
 						      NEVER_MS };
@@ -255,29 +276,42 @@ static void follow_clients(const struct record *record, struct client_move *move
 
 static int compare_move_times(const void *a, const void *b)
 {
-	const struct client_move *left = a, *right = b;
+	const int64_t *left = a, *right = b;
 
-	return (left->moved_ms > right->moved_ms) - (left->moved_ms < right->moved_ms);
+	return (*left > *right) - (*left < *right);
+}
+
+struct client_moves evaluate_moves(const struct record *record, enum client_kind kind)
+{
+	struct client_move clients[RECORD_MAX_CLIENTS] = { 0 };
+	struct client_moves moves = { 0 };
+
+	follow_clients(record, kind, clients);
+	for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+		if (!clients[i].was_at_target)
+			continue;
+		moves.at_ms[moves.n++] = clients[i].moved_ms;
+		moves.n_left += clients[i].moved_ms != NEVER_MS;
+	}
+	qsort(moves.at_ms, moves.n, sizeof(*moves.at_ms), compare_move_times);
+	return moves;
 }
 
 static void stamp_moves(struct record *record)
 {
 	static const size_t pcts[] = { 50, 90, 95, 99 }; /* as in milestones.def */
-	struct client_move moves[RECORD_MAX_CLIENTS] = { 0 };
-	size_t n = 0;
+	struct client_moves moves = evaluate_moves(record, CLIENTS_KEEP_ALIVE);
 
-	follow_clients(record, moves);
-	for (size_t i = 0; i < ARRAY_LEN(moves); i++) {
-		if (moves[i].was_at_target)
-			moves[n++] = moves[i];
-	}
-	if (n == 0)
+	if (moves.n > 0)
+		record_stamp(record, STAMP_KEEP_ALIVE_MOVED,
+			     moves.at_ms[percentile_index(moves.n, 99)]);
+	moves = evaluate_moves(record, CLIENTS_RECONNECTING);
+	if (moves.n == 0)
 		return;
-	qsort(moves, n, sizeof(*moves), compare_move_times);
-	record_stamp(record, STAMP_ANSWER, moves[0].moved_ms);
+	record_stamp(record, STAMP_ANSWER, moves.at_ms[0]);
 	for (unsigned i = 0; i < ARRAY_LEN(pcts); i++)
 		record_stamp(record, STAMP_MOVED_50 + i,
-			     moves[percentile_index(n, pcts[i])].moved_ms);
+			     moves.at_ms[percentile_index(moves.n, pcts[i])]);
 }
 
 void evaluate_stamps(struct record *record)
@@ -293,7 +327,10 @@ void evaluate_stamps(struct record *record)
 		const int64_t at_ms = entry->outcome == OUTCOME_SERVED ? -1 : entry->at_ms;
 
 		last_error_ms = MAX(last_error_ms, at_ms);
-		if (at_ms >= injected_ms && !entry->is_recovery_test)
+		/* A keep-alive client may meet a partial fault long after the others have left. */
+		if (at_ms >= injected_ms && !entry->is_recovery_test &&
+		    (entry->kind == CLIENTS_RECONNECTING ||
+		     record->drill->fault.kind == DRILL_DRAIN))
 			record->errors_end_ms = MAX(record->errors_end_ms, at_ms - injected_ms);
 	}
 	if (last_error_ms >= injected_ms)
@@ -327,11 +364,14 @@ json_t *evaluate_measures(const struct record *record)
 	const uint32_t n_served = stats.by_outcome[OUTCOME_SERVED];
 
 	return json_pack(
-		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
+		"{s:o?, s:o?, s:o?, s:o?, s:o?, s:o?, s:o?, s:o?}", "decided_ms",
 		json_real(between_ms(record, STAMP_INJECTED, STAMP_ALL_DECIDED)), "moved_ms",
 		json_real(between_ms(record, STAMP_INJECTED, STAMP_MOVED_95)), "errors_end_ms",
 		json_real(stats.n_requests ? (double)record->errors_end_ms : NAN),
 		"availability_pct", json_real(stats.n_requests ? stats_pct(&stats, n_served) : NAN),
 		"p99_ms", json_real(n_served ? stats.p99_ms : NAN), "recovered_ms",
-		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)));
+		json_real(between_ms(record, STAMP_RESTORED, STAMP_STEADY)), "keep_alive_moved_ms",
+		json_real(between_ms(record, STAMP_INJECTED, STAMP_KEEP_ALIVE_MOVED)),
+		"keep_alive_recovered_ms",
+		json_real(between_ms(record, STAMP_RESTORED, STAMP_KEEP_ALIVE_STEADY)));
 }

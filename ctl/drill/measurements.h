@@ -18,12 +18,16 @@ enum stamp {
 
 /* Regions are numbered as in the plan. An address in no region counts as REGION_ELSEWHERE. */
 enum { REGION_ELSEWHERE = UINT8_MAX, RECORD_REASON_MAX = 640 };
+enum { RECORD_MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS };
+
+enum client_kind { CLIENTS_ANY, CLIENTS_RECONNECTING, CLIENTS_KEEP_ALIVE };
 
 /* A synthetic request in compact form. */
 struct drill_entry {
 	int32_t at_ms;
 	uint32_t took_us;
 	uint8_t observer, client, region, outcome;
+	uint8_t kind; /* enum client_kind */
 	bool is_at_target, is_recovery_test;
 };
 
@@ -38,7 +42,9 @@ struct record {
 	uint32_t *scratch;           /* sort buffer of the same length */
 	size_t n_entries, max_entries;
 	int64_t received_ms[DRILL_MAX_OBSERVERS];
-	json_t *errors; /* {text: count} for the first 16 texts */
+	uint64_t
+		keep_alive_clients[DRILL_MAX_OBSERVERS]; /* a bit each; older observers have none */
+	json_t *errors;                                  /* {text: count} for the first 16 texts */
 
 	/* Written by gtm_decision_tracker.c. */
 	json_t *gtms, *gtms_before; /* {GTM: its last status}, now and before the fault */
@@ -73,9 +79,13 @@ struct window {
 	int64_t from_ms, until_ms;             /* selects requests by their due time */
 	size_t first_entry;                    /* skips entries before this index */
 	const struct drill_observer *observer; /* NULL: all */
+	enum client_kind kind;
 };
 struct window record_baseline(const struct record *record);
 struct window record_fault(const struct record *record);
+struct window window_of_kind(struct window window, enum client_kind kind);
+bool window_selects(const struct record *record, struct window window,
+		    const struct drill_entry *entry);
 
 struct drill_stats {
 	uint32_t n_requests, n_failed, n_at_target;
@@ -86,6 +96,12 @@ struct drill_stats {
 struct drill_stats record_stats(const struct record *record, struct window window);
 double stats_pct(const struct drill_stats *stats, uint32_t n); /* of all requests; 0 if none */
 
+struct client_moves {
+	size_t n, n_left;
+	int64_t at_ms[RECORD_MAX_CLIENTS]; /* sorted; NEVER_MS: the client is still there */
+};
+/* Returns when each client of that kind left the target, for those that used it. */
+struct client_moves evaluate_moves(const struct record *record, enum client_kind kind);
 /* Sets the stamps that derive from the synthetic requests. Call it when the drill ends. */
 void evaluate_stamps(struct record *record);
 /* Returns the length of a full outage that would fail as many requests. */
@@ -98,8 +114,6 @@ static inline size_t percentile_index(size_t n, size_t pct)
 {
 	return (n * pct - 1) / 100;
 }
-
-enum { RECORD_MAX_CLIENTS = DRILL_MAX_OBSERVERS * SCRIPT_MAX_CLIENTS };
 
 static inline size_t client_index(const struct drill_entry *entry)
 {

@@ -216,10 +216,30 @@ static json_t *derive_objectives(struct drill *drill, const json_t *plan)
 	return derived;
 }
 
+/* A drill file's limits are for reconnecting clients, so a drain allows the others more time. */
+static void derive_drain_limits(struct drill *drill, json_t *plan)
+{
+	const json_t *derived = json_object_get(plan, "derived");
+	const int64_t lag_ms = plan_keep_alive_lag_ms(plan);
+	const double moved_ms = fmax(real_at(json_object_get(derived, "moved_ms"), "value"),
+				     (double)drill->ramp_ms + real_at(plan, "ttl_s") * MS_PER_S);
+	const double recovered_ms = real_at(json_object_get(derived, "recovered_ms"), "value");
+	const int64_t left_ms = MAX((int64_t)moved_ms, drill->objectives.moved_ms) + lag_ms;
+
+	drill->max_fault_ms = MAX(drill_fault_ms(drill), left_ms + HOLD_MS);
+	drill->max_return_ms = MAX((int64_t)recovered_ms, drill->objectives.recovered_ms) + lag_ms;
+	json_object_set_new(plan, "drain",
+			    json_pack("{s:I, s:I}", "max_fault_ms", (json_int_t)drill->max_fault_ms,
+				      "max_return_ms", (json_int_t)drill->max_return_ms));
+}
+
 void objectives_derive(struct drill *drill, json_t *plan)
 {
 	if (json_object_get(plan, "settings"))
 		json_object_set_new(plan, "derived", derive_objectives(drill, plan));
+	drill->max_fault_ms = drill_fault_ms(drill);
+	if (drill->fault.kind == DRILL_DRAIN)
+		derive_drain_limits(drill, plan);
 	json_object_set_new(plan, "objectives", objectives_list(drill, plan));
 	json_object_set_new(plan, "fault_ms", json_integer(drill_fault_ms(drill)));
 }

@@ -12,6 +12,7 @@
  *     "derived"     {measure: {"value", "parts": [{"name", "ms"}], "text"}}, also for stated limits
  *     "objectives"  as objectives_list() returns them
  *     "fault_ms"    ramp and duration
+ *     "drain"       {"max_fault_ms", "max_return_ms"}, only for a drain
  */
 void objectives_derive(struct drill *drill, json_t *plan);
 

@@ -29,6 +29,12 @@ bool plan_targets_edges(const json_t *plan)
 	return rows_have(json_object_get(plan, "members"), "role", "edge");
 }
 
+/* Edges close a connection within two TTLs plus 10 s. Any client may need the first TTL. */
+int64_t plan_keep_alive_lag_ms(const json_t *plan)
+{
+	return MS_PER_S * ((int64_t)(uint32_t)number_at(plan, "ttl_s") + 10);
+}
+
 int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill)
 {
 	const int64_t two_ttls_ms = 2 * MS_PER_S * (uint32_t)number_at(plan, "ttl_s");

@@ -22,6 +22,8 @@ static inline bool plan_region_goes_down(const json_t *region)
 {
 	return flag_at(region, "up") && !flag_at(region, "up_after");
 }
+/* Returns how much later than a reconnecting client a keep-alive client may follow DNS. */
+int64_t plan_keep_alive_lag_ms(const json_t *plan);
 int64_t plan_baseline_ms(const json_t *plan, const struct drill *drill);
 
 /* Adds "checks": [{"check", "ok", "text"}]. Returns true if all pass. */

@@ -298,11 +298,13 @@ static const struct {
 	const char *key, *name, *note;
 } measures[] = {
 	{ "decided_ms", "DNS changed", "on all GTMs" },
-	{ "moved_ms", "Traffic moved", "95% of the target's clients" },
+	{ "moved_ms", "Traffic moved", "95% of reconnecting clients" },
 	{ "errors_end_ms", "Errors ended", "after the fault started" },
 	{ "availability_pct", "Availability", "during the fault" },
 	{ "p99_ms", "p99 latency", "during the fault" },
 	{ "recovered_ms", "Recovered", "after the fault ended" },
+	{ "keep_alive_moved_ms", "Keep-alive moved", "99% of keep-alive clients" },
+	{ "keep_alive_recovered_ms", "Keep-alive returned", "after the fault ended" },
 };
 
 static void open_section(struct buf *out, const char *id, const char *title, const char *note)
@@ -405,23 +407,38 @@ static void write_chart(struct buf *out, const json_t *report, const char *key,
 		     title);
 }
 
+/* A group is an observer or a kind of client. */
+static void write_client_group(struct buf *out, const json_t *report, const json_t *group)
+{
+	const json_t *fault = json_object_get(json_object_get(group, "visits"), "fault");
+
+	markup_printf(out, "<p class=observer><span><b>%s</b> %s clients, ",
+		      string_at(group, "name"), human_at(group, "clients").text);
+	if (json_object_get(group, "run_by"))
+		markup_printf(out, "run by %s", string_at(group, "run_by"));
+	else
+		markup_printf(out, "%s used the target and %s left it",
+			      human_at(group, "at_target").text, human_at(group, "left").text);
+	if (json_object_get(group, "note"))
+		markup_printf(out, " (%s)", string_at(group, "note"));
+	markup_printf(out,
+		      "</span><span>during the fault %s of %s failed &middot; p99 %s</span></p>",
+		      human_at(fault, "failed").text, human_at(fault, "visits").text,
+		      human_at(fault, "p99_ms").text);
+	chart_series(out, report, json_object_get(group, "traffic"), CHART_STRIP,
+		     string_at(group, "name"));
+}
+
 static void write_traffic(struct buf *out, const json_t *report)
 {
 	write_chart(out, report, "traffic", CHART_BARS, "Traffic by region",
-		    "Synthetic requests per second, by the region that DNS selected. The strips "
-		    "below show each observer.");
-	JSON_EACH (observer, json_object_get(report, "observers")) {
-		const json_t *fault = json_object_get(json_object_get(observer, "visits"), "fault");
-
-		markup_printf(out,
-			      "<p class=observer><span><b>%s</b> %s clients, run by %s</span>"
-			      "<span>during the fault %s of %s failed &middot; p99 %s</span></p>",
-			      string_at(observer, "name"), human_at(observer, "clients").text,
-			      string_at(observer, "run_by"), human_at(fault, "failed").text,
-			      human_at(fault, "visits").text, human_at(fault, "p99_ms").text);
-		chart_series(out, report, json_object_get(observer, "traffic"), CHART_STRIP,
-			     string_at(observer, "name"));
-	}
+		    "Synthetic requests per second, by the region that the client connected to. "
+		    "The strips "
+		    "below show each kind of client, and each observer.");
+	JSON_EACH (kind, json_object_get(report, "client_kinds"))
+		write_client_group(out, report, kind);
+	JSON_EACH (observer, json_object_get(report, "observers"))
+		write_client_group(out, report, observer);
 	buf_add_str(out, "</section>\n");
 }
 

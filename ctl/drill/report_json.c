@@ -13,13 +13,15 @@ struct steps {
 	const struct record *record;
 	int64_t zero_ms, from_ms, step_ms;
 	size_t n;
-	struct drill_stats *stats; /* one per step, for the last selected observer */
+	struct drill_stats *stats; /* one per step, for the last selected clients */
 };
 
-static void steps_count(const struct steps *steps, const struct drill_observer *observer)
+/* Here and below, `clients` selects only an observer or a kind. */
+static void steps_count(const struct steps *steps, struct window clients)
 {
-	struct window window = { .until_ms = steps->from_ms, .observer = observer };
+	struct window window = clients;
 
+	window.until_ms = steps->from_ms;
 	for (size_t i = 0; i < steps->n; i++) {
 		window.from_ms = window.until_ms;
 		window.until_ms += steps->step_ms;
@@ -110,7 +112,7 @@ static json_t *loads_json(const struct steps *steps)
 
 static json_t *series_json(const struct steps *steps)
 {
-	steps_count(steps, NULL);
+	steps_count(steps, (struct window){ 0 });
 	return json_pack("{s:I, s:I, s:o, s:o, s:o, s:o}", "from_ms",
 			 (json_int_t)(steps->from_ms - steps->zero_ms), "step_ms",
 			 (json_int_t)steps->step_ms, "traffic", traffic_json(steps), "errors",
@@ -119,11 +121,12 @@ static json_t *series_json(const struct steps *steps)
 }
 
 static json_t *window_stats_json(const struct record *record, struct window window,
-				 const struct drill_observer *observer)
+				 struct window clients)
 {
 	json_t *outcomes = json_object(), *regions = json_object();
 
-	window.observer = observer;
+	window.observer = clients.observer;
+	window.kind = clients.kind;
 	const struct drill_stats stats = record_stats(record, window);
 	for (enum request_outcome outcome = OUTCOME_SERVED + 1; outcome < N_OUTCOMES; outcome++) {
 		if (stats.by_outcome[outcome])
@@ -141,35 +144,67 @@ static json_t *window_stats_json(const struct record *record, struct window wind
 			 latency_json(&stats, stats.p99_ms));
 }
 
-static json_t *periods_json(const struct record *record, const struct drill_observer *observer)
+static json_t *periods_json(const struct record *record, struct window clients)
 {
 	const struct window recovery = { .from_ms = record->stamps_ms[STAMP_RESTORED],
 					 .until_ms = NEVER_MS };
 
 	return json_pack("{s:o, s:o, s:o}", "baseline",
-			 window_stats_json(record, record_baseline(record), observer), "fault",
-			 window_stats_json(record, record_fault(record), observer), "recovery",
-			 window_stats_json(record, recovery, observer));
+			 window_stats_json(record, record_baseline(record), clients), "fault",
+			 window_stats_json(record, record_fault(record), clients), "recovery",
+			 window_stats_json(record, recovery, clients));
+}
+
+static json_t *client_group_json(const struct steps *steps, const char *name, int n,
+				 struct window clients)
+{
+	steps_count(steps, clients);
+	return json_pack("{s:s, s:i, s:o, s:o}", "name", name, "clients", n, "visits",
+			 periods_json(steps->record, clients), "traffic", traffic_json(steps));
 }
 
 static json_t *observers_json(const struct steps *steps)
 {
-	const struct drill *drill = steps->record->drill;
+	const struct record *record = steps->record;
 	json_t *list = json_array();
 
-	for (size_t i = 0; i < drill->n_observers; i++) {
-		const struct drill_observer *observer = &drill->observers[i];
+	for (size_t i = 0; i < record->drill->n_observers; i++) {
+		const struct drill_observer *observer = &record->drill->observers[i];
+		const int n_keep_alive = __builtin_popcountll(record->keep_alive_clients[i]);
+		const bool is_older = observer->member && observer->clients > 1 &&
+				      record->received_ms[i] && !n_keep_alive;
+		json_t *json = client_group_json(steps, observer->name, (int)observer->clients,
+						 (struct window){ .observer = observer });
 
-		steps_count(steps, observer);
-		json_array_append_new(list,
-				      json_pack("{s:s, s:s, s:i, s:o, s:o}", "name", observer->name,
-						"run_by",
-						observer->member ? observer->member : "meridianctl",
-						"clients", (int)observer->clients, "visits",
-						periods_json(steps->record, observer), "traffic",
-						traffic_json(steps)));
+		json_object_update_new(json,
+				       json_pack("{s:s, s:i, s:s*}", "run_by",
+						 observer->member ?: "meridianctl",
+						 "keep_alive_clients", n_keep_alive, "note",
+						 is_older ? "no keep-alive clients, because its "
+							    "member runs release 0.3.0 or older"
+							  : NULL));
+		json_array_append_new(list, json);
 	}
 	return list;
+}
+
+static json_t *client_kind_json(const struct steps *steps, const char *name, enum client_kind kind)
+{
+	const struct record *record = steps->record;
+	const struct client_moves moves = evaluate_moves(record, kind);
+	int n = 0;
+
+	for (size_t i = 0; i < record->drill->n_observers; i++) {
+		const int n_keep_alive = __builtin_popcountll(record->keep_alive_clients[i]);
+
+		n += kind == CLIENTS_KEEP_ALIVE
+			     ? n_keep_alive
+			     : (int)record->drill->observers[i].clients - n_keep_alive;
+	}
+	json_t *json = client_group_json(steps, name, n, (struct window){ .kind = kind });
+	json_object_update_new(json, json_pack("{s:i, s:i}", "at_target", (int)moves.n, "left",
+					       (int)moves.n_left));
+	return json;
 }
 
 /* Sorted by time. */
@@ -262,13 +297,15 @@ json_t *report_build(const struct record *record, const char *id, int64_t began_
 	steps.from_ms = steps.zero_ms % steps.step_ms;
 	steps.n = MAX(record->end_ms - MS_PER_S - steps.from_ms, 0) / steps.step_ms;
 	json_t *seen = json_pack(
-		"{s:o, s:o, s:O, s:o, s:o, s:o, s:o, s:O, s:{s:i, s:i, s:i, s:b}}", "timeline",
-		timeline_json(record, steps.zero_ms), "visits", periods_json(record, NULL),
-		"errors", record->errors, "budget", budget_json(record), "steering",
-		steering_json(record, steps.zero_ms), "series", series_json(&steps), "observers",
-		observers_json(&steps), "plan", record->plan, "recovery_tests", "requests",
-		tests->n_requests, "failed", tests->n_failed, "clients", tests->n_clients,
-		"over_margin", tests->is_over_margin);
+		"{s:o, s:o, s:O, s:o, s:o, s:o, s:o, s:[o, o], s:O, s:{s:i, s:i, s:i, s:b}}",
+		"timeline", timeline_json(record, steps.zero_ms), "visits",
+		periods_json(record, (struct window){ 0 }), "errors", record->errors, "budget",
+		budget_json(record), "steering", steering_json(record, steps.zero_ms), "series",
+		series_json(&steps), "observers", observers_json(&steps), "client_kinds",
+		client_kind_json(&steps, "reconnecting", CLIENTS_RECONNECTING),
+		client_kind_json(&steps, "keep-alive", CLIENTS_KEEP_ALIVE), "plan", record->plan,
+		"recovery_tests", "requests", tests->n_requests, "failed", tests->n_failed,
+		"clients", tests->n_clients, "over_margin", tests->is_over_margin);
 	return json_object_update_new(report, seen) < 0 ? NULL : TAKE(report);
 }
 

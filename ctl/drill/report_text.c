@@ -67,11 +67,19 @@ static void print_note(struct buf *out, const json_t *row, const char *key)
 
 static void print_objectives(struct buf *out, const json_t *plan)
 {
+	const json_t *drain = json_object_get(plan, "drain");
+
 	drill_line(out, "The fault lasts %s. Objectives:", human_at(plan, "fault_ms").text);
 	JSON_EACH (objective, json_object_get(plan, "objectives")) {
 		drill_line(out, "  %s", string_at(objective, "text"));
 		print_note(out, objective, "derivation");
 	}
+	if (drain)
+		drill_line(out,
+			   "  all clients, also keep-alive ones, leave within %s (the drain lasts "
+			   "until they have) and return within %s",
+			   human_at(drain, "max_fault_ms").text,
+			   human_at(drain, "max_return_ms").text);
 }
 
 int drill_print_plan(struct buf *out, const json_t *plan)
@@ -105,6 +113,25 @@ int drill_print_plan(struct buf *out, const json_t *plan)
 	return err_pass(r);
 }
 
+static void print_client_kinds(struct buf *out, const json_t *report)
+{
+	JSON_EACH (kind, json_object_get(report, "client_kinds")) {
+		const json_t *fault = json_object_get(json_object_get(kind, "visits"), "fault");
+
+		drill_line(out,
+			   "  %lld %s clients: %lld used the target and %lld left it; %lld of %lld "
+			   "requests failed",
+			   number_at(kind, "clients"), string_at(kind, "name"),
+			   number_at(kind, "at_target"), number_at(kind, "left"),
+			   number_at(fault, "failed"), number_at(fault, "visits"));
+	}
+	JSON_EACH (observer, json_object_get(report, "observers")) {
+		if (json_object_get(observer, "note"))
+			drill_line(out, "  observer %s: %s", string_at(observer, "name"),
+				   string_at(observer, "note"));
+	}
+}
+
 static void print_findings(struct buf *out, const json_t *report)
 {
 	const json_t *fault = json_object_get(json_object_get(report, "visits"), "fault");
@@ -128,6 +155,7 @@ static void print_findings(struct buf *out, const json_t *report)
 		   "%s\n",
 		   number_at(fault, "failed"), number_at(fault, "visits"),
 		   human_at(json_object_get(report, "budget"), "spent_pct").text);
+	print_client_kinds(out, report);
 	if (number_at(tests, "requests"))
 		drill_line(out, "Recovery tests of the target: %lld requests, %lld failed",
 			   number_at(tests, "requests"), number_at(tests, "failed"));

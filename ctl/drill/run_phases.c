@@ -114,8 +114,10 @@ static int64_t longest_ms(const struct record *record)
 {
 	const struct drill *drill = record->drill;
 
-	return plan_baseline_ms(record->plan, drill) + drill_fault_ms(drill) +
-	       drill->objectives.recovered_ms + 2 * drill->abort.blind_ms + SPARE_MS;
+	return plan_baseline_ms(record->plan, drill) + drill->max_fault_ms +
+	       MAX(drill->objectives.recovered_ms + plan_keep_alive_lag_ms(record->plan),
+		   drill->max_return_ms) +
+	       2 * drill->abort.blind_ms + SPARE_MS;
 }
 
 static int take_lease(struct drill_runner *run, json_t **ret_answer)
@@ -258,7 +260,7 @@ static void phase_inject(struct drill_runner *run)
 		call->can_queue = true;
 		drill_call_send(call, on_fault_injected, "POST",
 				"/drill/fault?id=%s&for_ms=%lld&ramp_ms=%lld&", run->coord.id,
-				(long long)drill_fault_ms(drill), ramp_ms);
+				(long long)drill->max_fault_ms, ramp_ms);
 		drill_add_fault_query(drill, &call->path);
 	}
 }
@@ -273,10 +275,20 @@ static const char *busy_target(const struct drill_runner *run)
 	return NULL;
 }
 
+static bool all_have_left(const struct record *record, enum client_kind kind)
+{
+	const struct client_moves moves = evaluate_moves(record, kind);
+
+	return moves.n_left == moves.n;
+}
+
+/* Only a drain outlasts its duration, while clients remain. */
 static void phase_observe(struct drill_runner *run)
 {
 	struct record *record = run->record;
-	const int64_t until_ms = record->stamps_ms[STAMP_INJECTED] + drill_fault_ms(record->drill);
+	const int64_t planned_ms =
+		record->stamps_ms[STAMP_INJECTED] + drill_fault_ms(record->drill);
+	const int64_t until_ms = record->stamps_ms[STAMP_INJECTED] + record->drill->max_fault_ms;
 	struct abort_rules aborts = abort_rules_init(record);
 	char reason[RECORD_REASON_MAX];
 	bool is_injecting = true;
@@ -284,10 +296,13 @@ static void phase_observe(struct drill_runner *run)
 	for (int64_t due_ms = run_now_ms(run) + ABORT_SAMPLE_MS;
 	     wait_until(run, MIN(due_ms, until_ms)) && due_ms < until_ms;
 	     due_ms += ABORT_SAMPLE_MS) {
+		if (due_ms >= planned_ms && all_have_left(record, CLIENTS_RECONNECTING) &&
+		    all_have_left(record, CLIENTS_KEEP_ALIVE))
+			break;
 		if (abort_rules_check(&aborts, record, run_now_ms(run), reason))
 			coord_abort(&run->coord, "%s", reason);
 		if (is_injecting && !busy_target(run)) {
-			enter_phase(run, "observe", "press Ctrl-C to abort; the fault ends in",
+			enter_phase(run, "observe", "press Ctrl-C to abort; the fault ends within",
 				    human_ms((double)(until_ms - due_ms)).text);
 			is_injecting = false;
 		}
@@ -395,24 +410,41 @@ static void phase_failback(struct drill_runner *run, bool is_restored)
 	}
 }
 
-static void phase_verify(struct drill_runner *run)
+/* Returns true if the clients of that kind return within `for_ms` of the fault's end. */
+static bool await_return(struct drill_runner *run, enum client_kind kind, enum stamp stamp,
+			 int64_t for_ms)
 {
 	struct record *record = run->record;
-	const int64_t for_ms = record->drill->objectives.recovered_ms;
 
-	enter_phase(run, "verify", "waiting for traffic to return to the baseline, for at most",
-		    human_ms((double)for_ms).text);
 	for (int64_t due_ms = run_now_ms(run);
 	     !run->is_cut_short && due_ms <= record->stamps_ms[STAMP_RESTORED] + for_ms;
 	     run_loop_once(run)) {
 		if (run_now_ms(run) < due_ms)
 			continue;
-		if (evaluate_recovered(record, due_ms)) {
-			record_stamp(record, STAMP_STEADY, due_ms);
-			return;
+		if (evaluate_recovered(record, kind, due_ms)) {
+			record_stamp(record, stamp, due_ms);
+			return true;
 		}
 		due_ms += MS_PER_S;
 	}
+	return false;
+}
+
+static void phase_verify(struct drill_runner *run)
+{
+	const struct record *record = run->record;
+	int64_t for_ms = record->drill->objectives.recovered_ms;
+
+	enter_phase(run, "verify", "waiting for traffic to return to the baseline, for at most",
+		    human_ms((double)for_ms).text);
+	if (!await_return(run, CLIENTS_RECONNECTING, STAMP_STEADY, for_ms) || record->aborted[0] ||
+	    evaluate_moves(record, CLIENTS_KEEP_ALIVE).n_left == 0)
+		return;
+	for_ms = MAX(record->stamps_ms[STAMP_STEADY] - record->stamps_ms[STAMP_RESTORED] +
+			     plan_keep_alive_lag_ms(record->plan),
+		     record->drill->max_return_ms);
+	print_progress(run, "", "waiting for the keep-alive clients to return");
+	await_return(run, CLIENTS_KEEP_ALIVE, STAMP_KEEP_ALIVE_STEADY, for_ms);
 }
 
 static json_t *run_phases(struct drill_runner *run)

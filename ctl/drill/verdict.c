@@ -27,7 +27,8 @@ bool evaluate_baseline(struct record *record)
 		window.observer = &record->drill->observers[i];
 		const struct drill_stats stats = record_stats(record, window);
 
-		n_at_target += stats.n_at_target;
+		n_at_target += record_stats(record, window_of_kind(window, CLIENTS_RECONNECTING))
+				       .n_at_target;
 		if (stats.n_requests > 0 &&
 		    stats_pct(&stats, stats.n_failed) <= BASELINE_MAX_FAILED_PCT)
 			continue;
@@ -43,7 +44,8 @@ bool evaluate_baseline(struct record *record)
 	if (n_at_target > 0 || !plan_targets_edges(record->plan))
 		return true;
 	snprintf(record->inconclusive, sizeof(record->inconclusive),
-		 "no synthetic client uses the target, so the fault cannot be measured; add an "
+		 "no synthetic client uses the target for new connections, so the fault cannot be "
+		 "measured; add an "
 		 "observer near the target");
 	return false;
 }
@@ -83,8 +85,8 @@ static struct drill_stats last_requests(const struct record *record, struct wind
 		const struct drill_entry *entry = &record->entries[i];
 		const bool is_served = entry->outcome == OUTCOME_SERVED;
 
-		if (is_counted[client_index(entry)] || entry->at_ms < window.from_ms ||
-		    entry->at_ms >= window.until_ms || (only_served && !is_served))
+		if (is_counted[client_index(entry)] || !window_selects(record, window, entry) ||
+		    (only_served && !is_served))
 			continue;
 		is_counted[client_index(entry)] = true;
 		stats.n_requests++;
@@ -94,14 +96,16 @@ static struct drill_stats last_requests(const struct record *record, struct wind
 	return stats;
 }
 
-bool evaluate_recovered(const struct record *record, int64_t now_ms)
+bool evaluate_recovered(const struct record *record, enum client_kind kind, int64_t now_ms)
 {
 	const struct window recent = {
 		.from_ms = MAX(now_ms - record->drill->clients.timeout_ms - REPORT_DELAY_MS,
 			       record->stamps_ms[STAMP_RESTORED]),
 		.until_ms = NEVER_MS,
+		.kind = kind,
 	};
-	const struct drill_stats before = last_requests(record, record_baseline(record), true);
+	const struct drill_stats before =
+		last_requests(record, window_of_kind(record_baseline(record), kind), true);
 	const struct drill_stats now = last_requests(record, recent, false);
 
 	for (size_t i = 0; i < ARRAY_LEN(now.by_region); i++) {
@@ -154,7 +158,7 @@ static void explain_steering(struct buf *out, const struct record *record)
 
 static void explain_moved(struct buf *out, const struct record *record)
 {
-	struct window last = record_fault(record);
+	struct window last = window_of_kind(record_fault(record), CLIENTS_RECONNECTING);
 
 	last.from_ms = last.until_ms - LAST_SECOND_MS;
 	const struct drill_stats stats = record_stats(record, last);
@@ -326,13 +330,42 @@ static json_t *set_verdict(json_t *verdict, const char *outcome, const char *rea
 	return verdict;
 }
 
+/* A drain must move both kinds of client, whatever its objectives. Returns false if it did. */
+static bool explain_drain(struct buf *out, const struct record *record)
+{
+	const struct client_moves kept = evaluate_moves(record, CLIENTS_KEEP_ALIVE);
+	const int64_t *at_ms = record->stamps_ms;
+
+	if (at_ms[STAMP_MOVED_95] == NEVER_MS) {
+		buf_printf(out, "not met: reconnecting clients leave the target within %s",
+			   since_fault(record, STAMP_RESTORED).text);
+		explain_moved(out, record);
+		return true;
+	}
+	if (kept.n > 0 && at_ms[STAMP_KEEP_ALIVE_MOVED] == NEVER_MS)
+		buf_printf(out,
+			   "not met: keep-alive clients leave the target: %zu of %zu were still "
+			   "there after %s",
+			   kept.n - kept.n_left, kept.n, since_fault(record, STAMP_RESTORED).text);
+	else if (kept.n > 0 && at_ms[STAMP_KEEP_ALIVE_STEADY] == NEVER_MS)
+		buf_printf(out, "not met: keep-alive clients return to the baseline within %s",
+			   human_ms((double)record->drill->max_return_ms).text);
+	else
+		return false;
+	buf_add_str(out,
+		    "; they move only when an edge closes their connections, which needs edges and "
+		    "GTMs newer than release 0.3.0: check the versions in `meridianctl status`");
+	return true;
+}
+
 json_t *evaluate_verdict(const struct record *record)
 {
 	json_t *measures = evaluate_measures(record);
 	json_t *verdict = json_pack("{s:o, s:o}", "measures", measures, "objectives",
 				    objectives_json(record, measures));
-	char missed[RECORD_REASON_MAX];
+	CLEANUP(buf_fini) struct buf missed;
 
+	buf_init(&missed, COMMAND_MAX_OUTPUT_BYTES);
 	if (record->aborted[0])
 		return set_verdict(verdict, "aborted", record->aborted);
 	if (record->inconclusive[0])
@@ -340,9 +373,11 @@ json_t *evaluate_verdict(const struct record *record)
 	JSON_EACH (objective, json_object_get(verdict, "objectives")) {
 		if (flag_at(objective, "ok"))
 			continue;
-		snprintf(missed, sizeof(missed), "not met: %s: %s", string_at(objective, "text"),
-			 string_at(objective, "why"));
-		return set_verdict(verdict, "fail", missed);
+		buf_printf(&missed, "not met: %s: %s", string_at(objective, "text"),
+			   string_at(objective, "why"));
+		return set_verdict(verdict, "fail", buf_text(&missed));
 	}
+	if (record->drill->fault.kind == DRILL_DRAIN && explain_drain(&missed, record))
+		return set_verdict(verdict, "fail", buf_text(&missed));
 	return set_verdict(verdict, "pass", "all objectives are met");
 }

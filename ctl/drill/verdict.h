@@ -12,8 +12,8 @@ bool evaluate_baseline(struct record *record);
 /* Marks the drill `id` inconclusive if a target's /drill/fault shows an incomplete fault. */
 void evaluate_target_fault(struct record *record, const char *id, const json_t *response);
 /* Returns true if steering has recovered, traffic shares are within 5 points of the baseline, and
- * at most 5% of the clients' latest requests have failed. */
-bool evaluate_recovered(const struct record *record, int64_t now_ms);
+ * at most 5% of the latest requests have failed, for the clients of that kind. */
+bool evaluate_recovered(const struct record *record, enum client_kind kind, int64_t now_ms);
 
 /* Returns the report's {"outcome", "reason", "measures", "objectives"}, or NULL without memory. */
 json_t *evaluate_verdict(const struct record *record);

@@ -11,6 +11,8 @@
 #include "core/base/error.h"
 #include "core/net/resolver.h"
 
+enum { MAX_BODY_BYTES = 16 * 1024 };
+
 /* ---- results ---- */
 
 static const struct {
@@ -47,7 +49,8 @@ enum request_outcome outcome_of_response(const struct script *script,
 		return response->r == -ETIMEDOUT ? OUTCOME_TIMEOUT : OUTCOME_CONNECT;
 	if (response->status >= 500)
 		return OUTCOME_SERVER_ERROR;
-	if (response->status >= 400 || !body_contains(response->body, span_str(script->expect)))
+	if (response->status >= 400 ||
+	    !body_contains(span_first(response->body, MAX_BODY_BYTES), span_str(script->expect)))
 		return OUTCOME_CONTENT;
 	if (script->max_age_ms > 0 &&
 	    span_to_u64(span_str(response->headers[0]), UINT32_MAX, &age_s) &&
@@ -67,9 +70,9 @@ static void synthetic_set_error(struct synthetic_request *req, const char *error
 
 json_t *synthetic_to_json(const struct synthetic_request *req, mono_t now)
 {
-	return json_pack("[I, I, i, s, s, s]", (json_int_t)mono_diff_ms(now, req->at),
+	return json_pack("[I, I, i, s, s, s, b]", (json_int_t)mono_diff_ms(now, req->at),
 			 (json_int_t)req->took_us, req->client, outcome_name(req->outcome), req->ip,
-			 req->error);
+			 req->error, req->is_keep_alive);
 }
 
 bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret_req)
@@ -86,10 +89,12 @@ bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret
 	if (outcome == N_OUTCOMES || age_ms < 0 || age_ms > INT32_MAX || took_us < 0 ||
 	    took_us > UINT32_MAX || client < 0 || client >= SCRIPT_MAX_CLIENTS)
 		return false;
-	*ret_req = (struct synthetic_request){ .at = mono_add_ms(now, -age_ms),
-					       .took_us = (uint32_t)took_us,
-					       .client = (uint8_t)client,
-					       .outcome = outcome };
+	*ret_req =
+		(struct synthetic_request){ .at = mono_add_ms(now, -age_ms),
+					    .took_us = (uint32_t)took_us,
+					    .client = (uint8_t)client,
+					    .is_keep_alive = json_is_true(json_array_get(json, 6)),
+					    .outcome = outcome };
 	snprintf(ret_req->ip, sizeof(ret_req->ip), "%s", ip);
 	synthetic_set_error(ret_req, error);
 	return true;
@@ -102,7 +107,7 @@ bool synthetic_from_json(json_t *json, mono_t now, struct synthetic_request *ret
 
 enum {
 	ROUND_US = 1000000,
-	MAX_BODY_BYTES = 16 * 1024,
+	MAX_KEEP_ALIVE_BODY_BYTES = 1024 * 1024, /* truncating a body closes the connection */
 	TRIES_IN_TIMEOUT = 4, /* so that a silent resolver leaves time for the next */
 };
 
@@ -113,6 +118,7 @@ struct synthetic_clients {
 	struct script_endpoint endpoint;
 	struct resolver *resolver;
 	struct http_client *fetcher;
+	struct http_client *keep_alive[SCRIPT_MAX_CLIENTS]; /* a connection pool each, or NULL */
 	struct loop_timer timer;
 	mono_t due;
 	uint32_t next_client;
@@ -131,6 +137,7 @@ struct client_attempt {
 	struct synthetic_clients *clients;
 	struct loop_timer deadline;
 	struct http_call *fetch; /* NULL: none in flight */
+	bool is_reusing;
 	struct synthetic_request req;
 };
 
@@ -153,6 +160,8 @@ static void attempt_end(struct client_attempt *attempt, enum request_outcome out
 	attempt->req.took_us = (uint32_t)mono_diff_us(mono_read(), attempt->req.at);
 	if (outcome != OUTCOME_SERVED)
 		synthetic_set_error(&attempt->req, error);
+	if (outcome != OUTCOME_SERVED && attempt->req.is_keep_alive)
+		http_client_retire_connections(clients->keep_alive[attempt->req.client]);
 	clients->fn(&attempt->req, clients->arg);
 	attempt_free(attempt);
 }
@@ -165,6 +174,8 @@ static void on_attempt_timeout(void *arg)
 		    "no response within clients.timeout");
 }
 
+static void attempt_connect(struct client_attempt *attempt);
+
 static void on_attempt_response(const struct http_call_response *response, void *arg)
 {
 	struct client_attempt *attempt = OBJ_CAST(struct client_attempt, arg, ATTEMPT_KIND);
@@ -172,7 +183,9 @@ static void on_attempt_response(const struct http_call_response *response, void 
 
 	attempt->fetch = NULL;
 	snprintf(status, sizeof(status), "status %ld", response->status);
-	if (response->is_local_error)
+	if (attempt->is_reusing && response->r == -ECONNREFUSED)
+		attempt_connect(attempt);
+	else if (response->is_local_error)
 		attempt_free(attempt);
 	else if (response->r ==
 		 -ECONNREFUSED) /* libcurl's text has timings, so it would never repeat */
@@ -187,6 +200,7 @@ static void attempt_fetch(struct client_attempt *attempt)
 {
 	const struct synthetic_clients *clients = attempt->clients;
 	const struct script *script = &clients->script;
+	struct http_client *own = clients->keep_alive[attempt->req.client];
 	char client[48];
 	const char *const headers[] = { "User-Agent: meridian-drill", client, NULL };
 	CLEANUP(buf_fini) struct buf url;
@@ -207,13 +221,15 @@ static void attempt_fetch(struct client_attempt *attempt)
 		.insecure = script->skip_verify,
 		.cache_ca_bundle = true,
 		.timeout_ms = script->timeout_ms,
-		.max_body_bytes = MAX_BODY_BYTES,
+		.max_body_bytes = own ? MAX_KEEP_ALIVE_BODY_BYTES : MAX_BODY_BYTES,
 		.truncate_body = true,
-		.fresh_connection = true,
+		.fresh_connection = !own,
+		.reuse_only = attempt->is_reusing,
+		.http1 = own != NULL,
 	};
 
 	addr_ip_text(request.connect_to, attempt->req.ip);
-	if (!request.url || http_call_start(clients->fetcher, &request, on_attempt_response,
+	if (!request.url || http_call_start(own ?: clients->fetcher, &request, on_attempt_response,
 					    attempt, &attempt->fetch) < 0)
 		attempt_free(attempt);
 }
@@ -240,27 +256,42 @@ static void on_attempt_resolved(const struct resolved *resolved, void *arg)
 	attempt_fetch(attempt);
 }
 
+static void attempt_connect(struct client_attempt *attempt)
+{
+	const struct synthetic_clients *clients = attempt->clients;
+	const struct prefix subnet = script_subnet_of(&clients->script, attempt->req.client);
+
+	attempt->is_reusing = false;
+	attempt->req.ip[0] = '\0';
+	if (mono_before(attempt->req.at, clients->answers[attempt->req.client].until))
+		attempt_fetch(attempt);
+	else if (resolver_query_ecs(clients->resolver, clients->endpoint.host,
+				    clients->script.ipv6 ? AF_INET6 : AF_INET, &subnet,
+				    on_attempt_resolved, attempt) < 0)
+		attempt_free(attempt);
+}
+
 static void attempt_start(struct synthetic_clients *clients)
 {
-	const struct script *script = &clients->script;
-	const struct prefix subnet = script_subnet_of(script, clients->next_client);
+	const uint32_t client = clients->next_client;
 	struct client_attempt *attempt = OBJ_NEW(struct client_attempt, ATTEMPT_KIND);
 
 	if (!attempt)
 		return;
 	attempt->clients = clients;
-	attempt->req = (struct synthetic_request){ .at = clients->due,
-						   .client = (uint8_t)clients->next_client };
+	attempt->req =
+		(struct synthetic_request){ .at = clients->due,
+					    .client = (uint8_t)client,
+					    .is_keep_alive = clients->keep_alive[client] != NULL };
+	attempt->is_reusing = attempt->req.is_keep_alive && clients->answers[client].addr.len > 0;
 	LIST_INSERT_HEAD(&clients->attempts, attempt, link);
 	loop_timer_init(&attempt->deadline, clients->loop, on_attempt_timeout, attempt);
 	loop_timer_set(&attempt->deadline,
-		       mono_add_ms(loop_now(clients->loop), script->timeout_ms));
-	if (mono_before(clients->due, clients->answers[clients->next_client].until))
+		       mono_add_ms(loop_now(clients->loop), clients->script.timeout_ms));
+	if (attempt->is_reusing)
 		attempt_fetch(attempt);
-	else if (resolver_query_ecs(clients->resolver, clients->endpoint.host,
-				    script->ipv6 ? AF_INET6 : AF_INET, &subnet, on_attempt_resolved,
-				    attempt) < 0)
-		attempt_free(attempt);
+	else
+		attempt_connect(attempt);
 }
 
 static void on_client_due(void *arg)
@@ -298,6 +329,8 @@ int clients_new(struct loop *loop, const struct script *script, clients_fn fn, v
 		r = resolver_new(loop, &resolver, &clients->resolver);
 	if (r == 0)
 		r = http_client_new(loop, &clients->fetcher);
+	for (size_t i = 1; r == 0 && script->keep_alive && i < script->n_clients; i += 2)
+		r = http_client_new(loop, &clients->keep_alive[i]);
 	if (r < 0) {
 		clients_free(clients);
 		return err_pass(r);
@@ -319,6 +352,8 @@ void clients_free(struct synthetic_clients *clients)
 		attempt_free(attempt);
 	loop_timer_stop(&clients->timer);
 	http_client_free(clients->fetcher);
+	for (size_t i = 0; i < ARRAY_LEN(clients->keep_alive); i++)
+		http_client_free(clients->keep_alive[i]);
 	resolver_free(clients->resolver);
 	OBJ_FREE(clients);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * synthetic_clients: simulated users. Once a second, each resolves the name unless its cached
- * answer is valid, and fetches the URL from the first address on a new connection, without retry.
+ * synthetic_clients: simulated users. Each fetches the URL once a second, without retry. For a new
+ * connection it uses the first address of its cached DNS answer, or resolves the name again. A
+ * keep-alive client needs one only if its connection is closed or busy, or a request has failed.
  * The load is open-loop: latency counts from when a request was due. Loop thread only.
  */
 #pragma once
@@ -29,13 +30,14 @@ struct synthetic_request {
 	mono_t at; /* when it was due */
 	uint32_t took_us;
 	uint8_t client;
+	bool is_keep_alive; /* the client's kind */
 	enum request_outcome outcome;
 	char ip[IP_TEXT_MAX]; /* the server's address, or "" */
 	char error[128];      /* printable; "" if the outcome suffices */
 };
 
-/* The JSON form is [age_ms, took_us, client, outcome, ip, error]. The time is sent as an age, so
- * that clocks need not agree. */
+/* The JSON form is [age_ms, took_us, client, outcome, ip, error, is_keep_alive]; older members omit
+ * the last. The time is sent as an age, so that clocks need not agree. */
 json_t *synthetic_to_json(const struct synthetic_request *req, mono_t now);
 bool synthetic_from_json(json_t *json, mono_t now,
 			 struct synthetic_request *ret_req); /* false: malformed */

@@ -32,6 +32,7 @@ struct script {
 	bool ipv6;
 	bool skip_verify;
 	bool bypass_cache; /* each request gets a unique query parameter */
+	bool keep_alive;   /* every second client keeps its connection */
 	uint32_t n_clients;
 	int64_t timeout_ms; /* per request, from the DNS query to the last byte */
 	int64_t max_age_ms; /* 0: any */

@@ -25,7 +25,8 @@ struct stage {
 	json_t *plan, *addresses;
 	struct record record;
 	int64_t now_ms;
-	uint32_t took_us; /* of the visits to come */
+	uint32_t took_us;    /* of the visits to come */
+	bool has_keep_alive; /* clients 0 to 4 keep their connections, and so leave last */
 };
 
 /* With ' for ". */
@@ -82,6 +83,7 @@ static inline void stage_visit(struct stage *stage, size_t observer, uint8_t cli
 	struct synthetic_request visit = { .at = mono_add_ms(MONO_ZERO, stage->now_ms),
 					   .took_us = stage->took_us,
 					   .client = client,
+					   .is_keep_alive = stage->has_keep_alive && client < 5,
 					   .outcome = fate };
 
 	snprintf(visit.ip, sizeof(visit.ip), "%s", ip);

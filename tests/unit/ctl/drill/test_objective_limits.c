@@ -115,6 +115,23 @@ static void a_fault_must_outlast_its_derived_objectives(void **state)
 	assert_false(plan_check(stage->plan, stage->drill, 0));
 }
 
+static void only_a_drain_waits_for_keep_alive_clients(void **state)
+{
+	struct stage *stage = *state;
+
+	derive(stage,
+	       "target: {region: eu}\nfault: {kind: drain}\nduration: 5s\nobjectives: "
+	       "{recovered_within: 1s}",
+	       "{}");
+	assert_int_equal(drill_fault_ms(stage->drill), 5000);
+	assert_int_equal(stage->drill->max_fault_ms, 3000 + 2 * 30000 + 10000 + 2000 + 5000);
+	assert_int_equal(stage->drill->max_return_ms, 159000 + 30000 + 10000);
+	derive(stage, "target: {region: eu}\nfault: {kind: drain}\nduration: 10m", "{}");
+	assert_int_equal(stage->drill->max_fault_ms, 600000);
+	derive(stage, STAGE_KILL "duration: 5s", "{}");
+	assert_int_equal(stage->drill->max_fault_ms, 5000);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -123,6 +140,7 @@ int main(void)
 		STAGED(failing_origins_return_by_the_error_settings),
 		STAGED(a_stated_number_stays_and_nothing_is_added),
 		STAGED(the_default_recovery_time_only_grows),
+		STAGED(only_a_drain_waits_for_keep_alive_clients),
 		STAGED(a_fault_must_outlast_its_derived_objectives),
 	};
 

@@ -183,12 +183,13 @@ static void steady_is_when_the_clients_are_back_and_served(void **state)
 
 	fail_over(stage);
 	stage_seconds(stage, 3, 8, OUTCOME_SERVED);
-	assert_false(evaluate_recovered(&stage->record, stage->now_ms));
+	assert_false(evaluate_recovered(&stage->record, CLIENTS_RECONNECTING, stage->now_ms));
 	stage_seconds(stage, 3, 10, OUTCOME_SERVER_ERROR);
-	assert_false(evaluate_recovered(&stage->record, stage->now_ms));
+	assert_false(evaluate_recovered(&stage->record, CLIENTS_RECONNECTING, stage->now_ms));
 	stage_seconds(stage, 3, 9, OUTCOME_SERVED);
-	assert_true(evaluate_recovered(&stage->record, stage->now_ms));
-	assert_false(evaluate_recovered(&stage->record, stage->now_ms + 5000));
+	assert_true(evaluate_recovered(&stage->record, CLIENTS_RECONNECTING, stage->now_ms));
+	assert_false(
+		evaluate_recovered(&stage->record, CLIENTS_RECONNECTING, stage->now_ms + 5000));
 }
 
 static void a_baseline_that_could_show_nothing_is_inconclusive(void **state)
@@ -234,6 +235,69 @@ static void a_fault_that_has_not_held_proves_nothing(void **state)
 	}
 }
 
+/* The reconnecting clients leave in the first second, and the others meet `outcome` for 20 s. */
+static void leave_slowly(struct stage *stage, enum drill_kind kind, enum request_outcome outcome,
+			 int n_staying)
+{
+	stage->drill->fault.kind = kind;
+	stage->drill->objectives.moved_ms = 1000;
+	stage->drill->objectives.errors_end_ms = 1000;
+	stage->has_keep_alive = true;
+	stage_inject(stage);
+	stage_seconds(stage, 20, 5, outcome);
+	stage_seconds(stage, 2, n_staying, outcome);
+	stage_stamp(stage, STAMP_RESTORED);
+	stage_stamp(stage, STAMP_STEADY);
+	evaluate_stamps(&stage->record);
+}
+
+static void a_drain_needs_keep_alive_clients_to_leave(void **state)
+{
+	leave_slowly(*state, DRILL_DRAIN, OUTCOME_SERVED, 2);
+	assert_verdict(*state, "fail", "2 of 5 were still there after 22 s");
+	assert_verdict(*state, "fail", "release 0.3.0");
+}
+
+static void a_drain_needs_keep_alive_clients_to_return(void **state)
+{
+	struct stage *stage = *state;
+
+	leave_slowly(stage, DRILL_DRAIN, OUTCOME_SERVED, 0);
+	assert_int_equal(stage->record.stamps_ms[STAMP_MOVED_99], 10900);
+	assert_int_equal(stage->record.stamps_ms[STAMP_KEEP_ALIVE_MOVED], 30400);
+	assert_verdict(stage, "fail", "keep-alive clients return");
+	stage_seconds(stage, 1, 5, OUTCOME_SERVED);
+	assert_true(evaluate_recovered(&stage->record, CLIENTS_KEEP_ALIVE, stage->now_ms));
+	assert_false(evaluate_recovered(&stage->record, CLIENTS_RECONNECTING, stage->now_ms));
+	stage_stamp(stage, STAMP_KEEP_ALIVE_STEADY);
+	assert_verdict(stage, "pass", "");
+}
+
+static void a_drain_counts_the_errors_of_keep_alive_clients(void **state)
+{
+	leave_slowly(*state, DRILL_DRAIN, OUTCOME_CONNECT, 0);
+	assert_verdict(*state, "fail", "errors end");
+}
+
+static void a_drain_without_objectives_needs_its_clients_to_leave(void **state)
+{
+	struct stage *stage = *state;
+
+	stage->drill->fault.kind = DRILL_DRAIN;
+	stage_inject(stage);
+	stage_seconds(stage, 5, 10, OUTCOME_SERVED);
+	stage_stamp(stage, STAMP_RESTORED);
+	stage_stamp(stage, STAMP_STEADY);
+	evaluate_stamps(&stage->record);
+	assert_verdict(stage, "fail", "reconnecting clients leave");
+}
+
+static void other_faults_time_only_reconnecting_clients(void **state)
+{
+	leave_slowly(*state, DRILL_ORIGIN_ERRORS, OUTCOME_SERVER_ERROR, 2);
+	assert_verdict(*state, "pass", "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -249,6 +313,11 @@ int main(void)
 		STAGED(a_client_that_never_left_is_no_recovery_test),
 		STAGED(errors_after_the_fault_are_no_recovery_test),
 		STAGED(steady_is_when_the_clients_are_back_and_served),
+		STAGED(a_drain_needs_keep_alive_clients_to_leave),
+		STAGED(a_drain_needs_keep_alive_clients_to_return),
+		STAGED(a_drain_counts_the_errors_of_keep_alive_clients),
+		STAGED(a_drain_without_objectives_needs_its_clients_to_leave),
+		STAGED(other_faults_time_only_reconnecting_clients),
 		STAGED(a_baseline_that_could_show_nothing_is_inconclusive),
 	};
 

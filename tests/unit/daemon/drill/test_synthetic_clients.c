@@ -33,9 +33,9 @@ static void each_response_has_its_fate(void **state)
 
 static void it_is_as_old_by_another_clock(void **state)
 {
-	struct synthetic_request visit = { .at = MONO_ZERO,
-					   .outcome = OUTCOME_STALE,
-					   .error = "a\nb" };
+	struct synthetic_request visit = {
+		.at = MONO_ZERO, .outcome = OUTCOME_STALE, .is_keep_alive = true, .error = "a\nb"
+	};
 	CLEANUP(json_drop) json_t *json = synthetic_to_json(&visit, mono_add_ms(MONO_ZERO, 300));
 
 	(void)state;
@@ -43,6 +43,10 @@ static void it_is_as_old_by_another_clock(void **state)
 	assert_int_equal(mono_diff_ms(visit.at, MONO_ZERO), 8700);
 	assert_int_equal(visit.outcome, OUTCOME_STALE);
 	assert_string_equal(visit.error, "a?b");
+	assert_true(visit.is_keep_alive);
+	json_array_remove(json, 6); /* as an older member sends it */
+	assert_true(synthetic_from_json(json, MONO_ZERO, &visit));
+	assert_false(visit.is_keep_alive);
 	json_array_set_new(json, 2, json_integer(SCRIPT_MAX_CLIENTS));
 	assert_false(synthetic_from_json(json, MONO_ZERO, &visit));
 }
