@@ -315,7 +315,7 @@ static json_t *problems_to_count(bool is_own_only, void *arg)
 
 extern const struct span page_index_html, page_style_css, page_main_js, page_dom_js, page_map_js,
 	page_origins_js, page_panels_js, page_rollouts_js, page_stream_js, page_words_js,
-	page_history_js, page_requests_js, page_land_svg, page_icon_svg;
+	page_history_js, page_requests_js, page_readiness_js, page_land_svg, page_icon_svg;
 
 /* Read-only, but a handler's argument cannot be const. CMakeLists.txt generates the symbols. */
 static struct dashboard_file {
@@ -328,6 +328,7 @@ static struct dashboard_file {
 	{ "/dashboard/dom.js", "text/javascript", &page_dom_js },
 	{ "/dashboard/history.js", "text/javascript", &page_history_js },
 	{ "/dashboard/requests.js", "text/javascript", &page_requests_js },
+	{ "/dashboard/readiness.js", "text/javascript", &page_readiness_js },
 	{ "/dashboard/map.js", "text/javascript", &page_map_js },
 	{ "/dashboard/origins.js", "text/javascript", &page_origins_js },
 	{ "/dashboard/rollouts.js", "text/javascript", &page_rollouts_js },

@@ -90,6 +90,36 @@ size_t history_tier(uint32_t since_s)
 	return tier;
 }
 
+struct history_peak history_find_peak(const struct history *history, uint32_t now_s)
+{
+	struct history_peak peak = { 0 };
+
+	for (size_t tier = 0; tier < HISTORY_TIERS; tier++) {
+		uint32_t step_s = history_steps_s[tier], covered_s = 0;
+		uint32_t reach_s = MIN(step_s * (HISTORY_POINTS - 1), (uint32_t)HISTORY_MAX_S);
+
+		for (uint32_t ago_s = 0; ago_s <= MIN(reach_s, now_s); ago_s += step_s) {
+			uint32_t at_s = (now_s - ago_s) / step_s * step_s;
+			bool is_known = false;
+			double rps = 0;
+
+			for (const struct history_series *each = history->series; each;
+			     each = each->hh.next) {
+				const struct history_point *point = history_find(each, tier, at_s);
+
+				is_known |= point != NULL;
+				rps += point ? (double)point->counts[HISTORY_REQUESTS] / step_s : 0;
+			}
+			covered_s += is_known ? step_s : 0;
+			if (rps > peak.rps)
+				peak = (struct history_peak){ at_s, tier, rps, peak.covered_s };
+		}
+		/* The first and the last point are incomplete. */
+		peak.covered_s = MAX(peak.covered_s, covered_s - MIN(covered_s, 2 * step_s));
+	}
+	return peak;
+}
+
 void history_mark(struct history *history, const struct history_mark *mark)
 {
 	if (history->n_marks == HISTORY_MAX_MARKS)

@@ -18,6 +18,13 @@ enum {
 	MAX_SAVE_MS = 300000,
 };
 
+static const struct history *open_history;
+
+const struct history *history_keeper_history(void)
+{
+	return open_history;
+}
+
 static uint32_t history_keeper_now_s(const struct history_keeper *keeper)
 {
 	return (uint32_t)loop_wall_s(keeper->gatherer.env->loop);
@@ -199,6 +206,7 @@ static int history_keeper_open(const struct feature_env *env, void **ret_state)
 	loop_timer_init(&keeper->timer, env->loop, on_history_timer, keeper);
 	history_keeper_schedule(keeper);
 	history_keeper_load(keeper);
+	open_history = &keeper->history;
 	int r = admin_route_add(env->admin, "/history", ADMIN_GET, history_route_serve, keeper,
 				"?since=1h: requests, errors, latency and cache hits over time");
 	if (r == 0)
@@ -223,6 +231,7 @@ static void history_keeper_close(void *state)
 
 	loop_timer_stop(&keeper->timer);
 	gatherer_fini(&keeper->gatherer);
+	open_history = NULL;
 	history_fini(&keeper->history);
 	TABLE_CLEAR(keeper->counters);
 	for (struct history_counters *next; counters; counters = next) {

@@ -21,6 +21,8 @@ struct history_keeper {
 	mono_t save_at;
 };
 
+/* This process's history. NULL before the feature opens, and after it closes. */
+const struct history *history_keeper_history(void);
 /* Brings an edge's history up to date. */
 void history_keeper_sample(struct history_keeper *keeper);
 

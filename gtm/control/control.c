@@ -6,6 +6,7 @@
 #include "gtm/control/control_priv.h"
 #include "gtm/control/probe_comparison.h"
 
+#include "gtm/control/readiness.h"
 #include "gtm/control/target_prefetch.h"
 
 enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
@@ -112,7 +113,9 @@ static int gtm_add_routes(void *arg)
 
 	if (r == 0)
 		r = key_sync_new(&keys, &control->key_sync);
-	return err_pass(r < 0 ? r : gtm_drills_open(control));
+	if (r == 0)
+		r = gtm_drills_open(control);
+	return err_pass(r < 0 ? r : readiness_open(control));
 }
 
 /* The GTMs share their DNS cookie secrets, so each accepts the cookies of the others. */
@@ -187,7 +190,7 @@ static void gtm_upgrade_begins(void *arg)
 
 static void gtm_upgrade_complete(void *arg)
 {
-	(void)arg;
+	readiness_close(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND));
 	LOG_INFO("gtm.succeeded");
 }
 
@@ -198,6 +201,7 @@ static void gtm_stop(void *arg)
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
 	control->is_stopping = true;
+	readiness_close(control);
 	thread_pool_free(control->background);
 	gtm_targets_save(control);
 	gtm_state_save_all(control);

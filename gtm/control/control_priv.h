@@ -81,6 +81,7 @@ struct gtm_control {
 	struct gtm_probes *probes;      /* owned */
 	struct gtm_targets *targets;    /* owned */
 	struct gtm_drill *drill;        /* owned */
+	struct readiness *readiness;    /* owned */
 	struct gtm_xdp *xdp;            /* owned; may be NULL */
 	/* Owned. NULL unless a new revision is on trial. */
 	struct probe_comparison *probe_comparison;

@@ -187,6 +187,39 @@ static void gtm_problems_report_rules(const struct decision *decision, struct pr
 	}
 }
 
+/* The regions that the name's configuration relies on for failover. Elsewhere, a region may lack a
+ * service on purpose. */
+static region_set designated_regions(const struct steer_name_conf *name)
+{
+	region_set regions =
+		name->policy == STEER_FAILOVER ? steer_name_regions(name) : name->standby;
+
+	for (size_t i = 0; i < name->n_fences; i++)
+		regions |= name->fences[i];
+	return regions;
+}
+
+static void gtm_problems_report_standbys(const struct decision *decision, struct problem_list *list)
+{
+	const struct steer_conf *conf = decision->conf;
+
+	for (const struct steer_name_conf *name = conf->names; name < conf->names + conf->n_names;
+	     name++) {
+		const struct site_status *sites =
+			decision_sites(decision, steer_conf_service(conf, name->service));
+		region_set lacking = 0, all = steer_name_regions(name);
+
+		EACH_REGION (i, all)
+			lacking |= sites[i].finding == FINDING_UNKNOWN ? region_bit(i) : 0;
+		EACH_REGION (i, lacking == all ? 0 : lacking & designated_regions(name))
+			problem_add(list, PROBLEM_WARNING, "standby",
+				    "No edge in region %s has the service %s, so its names cannot "
+				    "fail over there: add the service, or remove the region from "
+				    "the names' `regions`",
+				    conf->regions[i].name, name->service);
+	}
+}
+
 void gtm_problems_report(struct problem_list *list, void *arg)
 {
 	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
@@ -219,5 +252,6 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
 	gtm_problems_report_unrelieved(planner_decision(control->planner), list);
 	gtm_problems_report_rules(planner_decision(control->planner), list);
+	gtm_problems_report_standbys(planner_decision(control->planner), list);
 	gtm_problems_report_load(planner_decision(control->planner), list);
 }

@@ -167,6 +167,14 @@ static double affected_pct(const struct fault_level *level)
 		       : 100;
 }
 
+static uint32_t plan_edge_weight(const struct dry_run *run, const struct view_member *edge)
+{
+	uint8_t region = baseline_region(run->decision->conf->baseline, span_str(edge->region));
+
+	return signals_weight(
+		edge, region == NO_REGION ? 0 : run->decision->edge_sets[region].now->least_rps);
+}
+
 static void add_plan_members(const struct dry_run *run)
 {
 	double all_weight = 0, hit_weight = 0;
@@ -189,8 +197,8 @@ static void add_plan_members(const struct dry_run *run)
 			plan_append(run, "gtms", json_string(member->name));
 			n_gtms_left += !is_hit;
 		} else if (!member->draining) {
-			all_weight += signals_weight(member, 0);
-			hit_weight += is_hit ? signals_weight(member, 0) : 0;
+			all_weight += plan_edge_weight(run, member);
+			hit_weight += is_hit ? plan_edge_weight(run, member) : 0;
 		}
 	}
 	json_object_set_new(run->root, "gtms_left", json_integer(n_gtms_left));

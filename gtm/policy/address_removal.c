@@ -643,13 +643,13 @@ static void follow_verdict(struct probes_update *update, const struct probed_tar
 			      (verdict > VERDICT_PASSES && at->is_served && !fails);
 }
 
-/* The edge itself reports a host that has no certificate. */
+/* A host may need no certificate, unless it has one elsewhere: a failover then depends on it. */
 static bool has_never_worked(const struct probed_target *at)
 {
 	if (!at->votes->all.n_failed || at->votes->all.n_ok || counted_votes(at)->n_failed)
 		return false;
 	if (at->target.layer != LAYER_BASIC)
-		return at->target.layer != LAYER_CERTIFICATE &&
+		return (at->target.layer != LAYER_CERTIFICATE || at->peers->passing_regions) &&
 		       !reach_is_connect_failure(at->votes->outcome);
 	return at->target.is_first_port && !at->address->any_ok;
 }

@@ -349,23 +349,19 @@ static void write_planner_records(struct planner *planner, mono_t now)
 	}
 }
 
-/* It continues the spill plans of `planner`, which may be NULL. */
-static int evaluate_clone(struct planner *clone, const struct planner *planner, struct view *view,
-			  struct steer_time moment)
+static int evaluate_clone(struct planner *clone, struct view *view, mono_t now)
 {
-	int r = partition_update(&clone->partition, clone->conf, view, moment.now);
+	int r = partition_update(&clone->partition, clone->conf, view, now);
 
-	if (r == 0)
-		r = update_all_health(clone, view, moment.now);
-	if (r != 0)
-		return err_pass(r);
-	if (planner)
-		clone->plans = spill_plans_copy(&planner->plans);
-	(void)record_admission(clone, moment.now);
+	return err_pass(r < 0 ? r : update_all_health(clone, view, now));
+}
+
+void planner_clone_spill(struct planner *clone, mono_t now)
+{
+	(void)record_admission(clone, now);
 	if (!clone->partition.is_cut_off)
-		plan_spillover(clone, moment.now);
-	planner_assign(clone, moment.now);
-	return 0;
+		plan_spillover(clone, now);
+	planner_assign(clone, now);
 }
 
 int planner_clone(const struct planner *planner, struct view *view, struct steer_time moment,
@@ -373,7 +369,10 @@ int planner_clone(const struct planner *planner, struct view *view, struct steer
 {
 	int r = planner_new(planner->conf, planner, moment, ret_clone);
 
-	return err_pass(r < 0 ? r : evaluate_clone(*ret_clone, planner, view, moment));
+	if (r < 0)
+		return err_pass(r);
+	(*ret_clone)->plans = spill_plans_copy(&planner->plans);
+	return err_pass(evaluate_clone(*ret_clone, view, moment.now));
 }
 
 struct decision *planner_preview(const struct planner *planner, const struct steer_conf *conf,
@@ -390,8 +389,10 @@ struct decision *planner_preview(const struct planner *planner, const struct ste
 		review_distances(clone, moment);
 		planner_count_clients(clone, view, true);
 	}
-	if (evaluate_clone(clone, NULL, view, moment) == 0 && planner_decide(clone) >= 0)
-		decision = TAKE(clone->decision);
+	if (evaluate_clone(clone, view, moment.now) == 0) {
+		planner_clone_spill(clone, moment.now);
+		decision = planner_decide(clone) >= 0 ? TAKE(clone->decision) : NULL;
+	}
 	planner_free(clone);
 	return decision;
 }

@@ -145,10 +145,12 @@ bool site_health_is_steady(const struct planner_site *site, mono_t now);
 /* Builds planner->flow for the service. Returns false if it has no steered name. */
 bool planner_model(struct planner *planner, const struct planner_service *service);
 
-/* Makes a copy that has evaluated health and spillover for `view`. It has no decision, and leaves
- * the shared RTT store unchanged. Errors: -ENOMEM; the caller must free the copy then too. */
+/* Makes a copy that has evaluated health for `view`. It has no decision, and leaves the shared RTT
+ * store unchanged. Errors: -ENOMEM; the caller must free the copy then too. */
 int planner_clone(const struct planner *planner, struct view *view, struct steer_time moment,
 		  struct planner **ret_clone);
+/* Evaluates the copy's spillover. The caller may change its loads first. */
+void planner_clone_spill(struct planner *clone, mono_t now);
 
 /* Returns enum planner_outcome. Errors: -ENOMEM. */
 int planner_decide(struct planner *planner);

@@ -250,6 +250,9 @@ const char *unreachable_text(const struct unreachable_address *address, char *te
 		consequences[address->is_last ? UNREACHABLE_EVERYWHERE : address->state];
 	if (address->owner && !address->is_last && !passes)
 		consequence = "the failure counts against that endpoint";
+	else if (address->state == UNREACHABLE_NEVER_WORKED && address->service)
+		consequence =
+			"it stays in DNS answers; install the certificate that other regions have";
 	else if (address->is_endpoint && consequence == consequences[UNREACHABLE_REMOVED])
 		consequence = "it is left out of DNS answers unless its name fails open";
 	snprintf(text, UNREACHABLE_TEXT_MAX, "%s (%s%s in %s) %s the %s%s%s: %s",

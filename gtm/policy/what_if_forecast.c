@@ -7,6 +7,7 @@
 #include "gtm/policy/what_if_forecast.h"
 
 #include <math.h>
+#include <stdio.h>
 
 #include "core/base/obj.h"
 #include "gtm/policy/active_passive.h"
@@ -14,6 +15,7 @@
 #include "gtm/policy/planner_priv.h"
 
 #define LEAST_SHARE 0.005
+#define TIE_BREAK   1e-6
 
 static double capacity_if_up(const struct spill_site *site)
 {
@@ -97,7 +99,8 @@ static void forecast_service(struct forecast *forecast, struct planner *const *c
 
 	memcpy(lifted_rps, more_rps, n * sizeof(double));
 	if (from != to) {
-		forecast->on_switch(now->conf->lead->name, from, to, forecast->arg);
+		if (forecast->on_switch)
+			forecast->on_switch(now->conf->lead->name, from, to, forecast->arg);
 		gains[from * n + from] = -1;
 		gains[from * n + to] = 1;
 	} else if (from == NO_REGION) {
@@ -191,32 +194,182 @@ static region_set admitting_regions(const struct planner *clone, const struct st
 	return up;
 }
 
-static void forecast_fences(const struct forecast *forecast, struct planner *const *clones,
-			    const struct steer_name_conf *name)
+/* `is_nested` has a flag for each name. */
+static void forecast_name(struct forecast *forecast, struct planner *const *clones, size_t at,
+			  const bool *is_nested)
 {
+	const struct steer_name_conf *name = &clones[FORECAST_NOW]->conf->names[at];
+	region_set now = admitting_regions(clones[FORECAST_NOW], name);
 	region_set after = admitting_regions(clones[FORECAST_AFTER], name);
 	region_set down = steer_name_fences_down(name, after) | steer_name_rules_down(name, after);
 
-	if (down & admitting_regions(clones[FORECAST_NOW], name))
+	if (down & now) {
+		forecast->stranded |= down;
 		forecast->on_fence_down(name->name, forecast->arg);
+	}
+	if (now && !after && !is_nested[at] && forecast->on_name_down) {
+		forecast->stranded |= steer_name_regions(name);
+		forecast->on_name_down(name->name, forecast->arg);
+	}
+}
+
+static int forecast_names(struct forecast *forecast, struct planner *const *clones)
+{
+	const struct planner *now = clones[FORECAST_NOW];
+	CLEANUP(free_drop) bool *is_nested = calloc(now->conf->n_names + 1, sizeof(bool));
+
+	if (!is_nested)
+		return err_new(-ENOMEM);
+	for (size_t k = 0; k < now->trees.n; k++) {
+		struct nested_cursor at = { .name = now->trees.order[k] };
+
+		for (int32_t child; (child = nested_health_next(now, &at)) >= 0;)
+			is_nested[MIN((size_t)child, now->conf->n_names)] = true;
+	}
+	for (size_t i = 0; i < now->conf->n_names; i++)
+		forecast_name(forecast, clones, i, is_nested);
+	return 0;
+}
+
+/* ---- the clones' loads ---- */
+
+static bool site_has_edges(const struct planner_service *service, size_t region)
+{
+	return (service->known & region_bit(region)) && !planner_endpoints(service, region);
+}
+
+/* An edge reports the load of only its busiest services. The others share the rest equally. */
+static void add_unlisted_load(struct planner *clone, size_t region)
+{
+	const struct edge_set *edge_set = clone->edges[region];
+	double rest_rps = 0, n_idle = 0;
+
+	for (size_t i = 0; i < edge_set->n; i++) {
+		const struct view_member *edge = edge_set->edges[i];
+
+		if (edge->n_services <= FACT_LOAD_SERVICES || !member_is_live(edge->state))
+			continue;
+		rest_rps += edge->load_rps;
+		for (size_t k = 0; k < edge->n_services; k++)
+			rest_rps -= view_service_load(edge, &edge->services[k]);
+	}
+	if (rest_rps <= 0)
+		return;
+	EACH_SERVICE (clone, service)
+		n_idle += site_has_edges(service, region) &&
+			  service->spill.sites[region]->usage.load_rps <= 0;
+	EACH_SERVICE (clone, service) {
+		struct usage *usage = &service->spill.sites[region]->usage;
+
+		if (site_has_edges(service, region) && usage->load_rps <= 0)
+			usage->load_rps = rest_rps / n_idle;
+	}
+}
+
+/* A region's demand is divided like its present load. If it is idle, the load of all regions
+ * decides, and if they are idle too, all services get the same. */
+static void weigh_sites(const struct planner_service *service, double *ret_weights)
+{
+	double all_rps = TIE_BREAK;
+
+	EACH_REGION (i, service->known)
+		all_rps += service->spill.sites[i]->usage.load_rps;
+	for (size_t i = 0; i < service->spill.n_sites; i++)
+		ret_weights[i] =
+			site_has_edges(service, i)
+				? service->spill.sites[i]->usage.load_rps + TIE_BREAK * all_rps
+				: 0;
+}
+
+/* Replaces the measured loads with those that this demand would cause under the present limits. */
+static void assume_demand(struct planner *clone, const double *demand_rps, mono_t now)
+{
+	double totals[STEER_MAX_REGIONS] = { 0 }, weights[STEER_MAX_REGIONS] = { 0 };
+	double shares[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
+	size_t n = clone->conf->n_regions;
+
+	EACH_SERVICE (clone, service) {
+		weigh_sites(service, weights);
+		for (size_t i = 0; i < n; i++)
+			totals[i] += weights[i];
+	}
+	for (size_t i = 0; i < n; i++)
+		clone->usages[i].load_rps = 0;
+	EACH_SERVICE (clone, service) {
+		struct spill_site **sites = service->spill.sites;
+
+		if (!service->known || service->conf->has_only_endpoints)
+			continue;
+		weigh_sites(service, weights);
+		service->spill.n_past = 0; /* no load is in flight */
+		memset(shares, 0, n * n * sizeof(*shares));
+		add_forecast_shares(clone, service, 1, shares);
+		for (size_t i = 0; i < n; i++)
+			sites[i]->demand_rps =
+				weights[i] > 0 ? demand_rps[i] * weights[i] / totals[i] : 0;
+		for (size_t i = 0; i < n; i++) {
+			sites[i]->usage.load_rps = 0;
+			EACH_REGION (home, service->known)
+				sites[i]->usage.load_rps +=
+					sites[home]->demand_rps * shares[home * n + i];
+			clone->usages[i].load_rps += sites[i]->usage.load_rps;
+		}
+	}
+	(void)record_admission(clone, now);
+}
+
+static void copy_clone_loads(struct planner *to, const struct planner *from)
+{
+	for (size_t i = 0; i < from->conf->n_regions; i++)
+		to->usages[i].load_rps = from->usages[i].load_rps;
+	for (size_t k = 0; k < from->conf->n_services; k++) {
+		EACH_REGION (i, from->conf->services[k].evaluated)
+			to->services[k].spill.sites[i]->usage.load_rps =
+				from->services[k].spill.sites[i]->usage.load_rps;
+	}
+}
+
+/* The caller frees the clones, also after an error. */
+static int make_forecast_clones(const struct forecast *forecast, const struct planner *planner,
+				struct steer_time moment, struct planner **clones)
+{
+	struct region_override loss = { .kind = OVERRIDE_DOWN };
+	int r = planner_clone(planner, forecast->views[FORECAST_NOW], moment,
+			      &clones[FORECAST_NOW]);
+	struct planner *now = clones[FORECAST_NOW];
+
+	if (r < 0)
+		return err_pass(r);
+	for (size_t i = 0; i < now->conf->n_regions; i++)
+		add_unlisted_load(now, i);
+	planner_clone_spill(now, moment.now);
+	if (forecast->demand_rps)
+		assume_demand(now, forecast->demand_rps, moment.now);
+	now->overrides.active.is_forecast = true;
+	if (forecast->lost_region) {
+		snprintf(loss.region, sizeof(loss.region), "%s", forecast->lost_region);
+		r = overrides_add(&now->overrides, &loss, moment);
+	}
+	if (r == 0)
+		r = planner_clone(now, forecast->views[FORECAST_AFTER], moment,
+				  &clones[FORECAST_AFTER]);
+	if (r != 0)
+		return err_pass(r);
+	copy_clone_loads(clones[FORECAST_AFTER], now);
+	planner_clone_spill(clones[FORECAST_AFTER], moment.now);
+	return 0;
 }
 
 int forecast_make(struct forecast *forecast, const struct planner *planner,
 		  struct steer_time moment)
 {
 	struct planner *clones[N_FORECAST_TIMES] = { NULL };
-	int r = planner_clone(planner, forecast->views[FORECAST_NOW], moment,
-			      &clones[FORECAST_NOW]);
+	int r = make_forecast_clones(forecast, planner, moment, clones);
 
-	if (r == 0) {
-		clones[FORECAST_NOW]->overrides.active.is_forecast = true;
-		r = planner_clone(clones[FORECAST_NOW], forecast->views[FORECAST_AFTER], moment,
-				  &clones[FORECAST_AFTER]);
-	}
 	if (r == 0)
 		r = forecast_services(forecast, clones);
-	for (size_t i = 0; r == 0 && i < planner->conf->n_names; i++)
-		forecast_fences(forecast, clones, &planner->conf->names[i]);
+	if (r == 0)
+		r = forecast_names(forecast, clones);
 	for (size_t i = 0; i < N_FORECAST_TIMES; i++) {
 		if (r == 0)
 			forecast_totals(forecast->regions[i], clones[i]);

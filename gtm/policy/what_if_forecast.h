@@ -19,9 +19,13 @@ struct forecast {
 	/* Set by the caller. */
 	struct view *views[N_FORECAST_TIMES]; /* with the same loads */
 	const char *service;                  /* that `is_up` refers to; "": any */
+	const char *lost_region;  /* it goes down, with its endpoints too; may be NULL */
+	const double *demand_rps; /* of each region's clients; NULL: the measured load */
 	void (*on_move)(const struct forecast_move *move, void *arg);
 	void (*on_fence_down)(const char *name, void *arg); /* a geofence loses its last region */
-	/* A service with `failback: manual` changes its active region. */
+	/* Optional. A name that is not nested in another loses its last region. */
+	void (*on_name_down)(const char *name, void *arg);
+	/* Optional. A service with `failback: manual` changes its active region. */
 	void (*on_switch)(const char *name, size_t from, size_t to, void *arg);
 	void *arg;
 
@@ -31,8 +35,9 @@ struct forecast {
 		double full;        /* of `usage` or of its fullest service; 1 is 100% */
 		bool has_limit;
 	} regions[N_FORECAST_TIMES][STEER_MAX_REGIONS];
+	region_set stranded; /* the regions of the names and geofences that go down */
 };
 
-/* Errors: -ENOMEM. */
+/* Errors: -ENOMEM; with `lost_region`, those of overrides_add(). */
 int forecast_make(struct forecast *forecast, const struct planner *planner,
 		  struct steer_time moment);

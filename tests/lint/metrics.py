@@ -37,6 +37,8 @@ LABELS = {
     "_edge_(responses|request_duration|probe_requests|cache_lookups)_": "service",
     "_gtm_address_down": "region address service reason",
     "_gtm_addresses": "state",
+    "_gtm_readiness_gtm": "gtm",
+    "_gtm_readiness_(load|region)": "region load",
     "_gtm_region_": "region",
     "_gtm_site_": "service region",
     "_gtm_target_queries_": "result",

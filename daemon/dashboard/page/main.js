@@ -5,6 +5,7 @@ import { watchHistory } from "./history.js";
 import { legend, map } from "./map.js";
 import { chooseEdge, originSources, pollOrigins } from "./origins.js";
 import * as panels from "./panels.js";
+import { watchReadiness } from "./readiness.js";
 import { watchRequests } from "./requests.js";
 import { pollRollouts, rolloutList, rolloutNotices } from "./rollouts.js";
 import { follow, refusal } from "./stream.js";
@@ -115,6 +116,7 @@ setInterval(() => {
 
 pollOrigins(() => (overview && !lost ? originSources(overview) : {}), draw);
 watchHistory(() => (lost ? null : overview));
+watchReadiness(() => (lost ? null : overview));
 pollRollouts(() => !lost && overview && (overview.steered_by ?? overview.member), draw);
 
 follow("overview/stream", (news) => {

@@ -1,0 +1,374 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * readiness: a reader starts a round, whose report serves all readers for a time that grows with
+ * the round's CPU time. A small configuration is checked at once. A large one is checked region by
+ * region, with pauses in which the control thread steers.
+ */
+#include "gtm/control/readiness.h"
+
+#include <stdarg.h>
+
+#include "core/base/plain_text.h"
+#include "daemon/history/history_keeper.h"
+#include "daemon/problems/peer_problems.h"
+#include "gtm/control/readiness_priv.h"
+
+enum {
+	REST_PER_WORK = 50,
+	MAX_SITES_AT_ONCE = 2048, /* in the forecasts of all regions */
+	PEERS_TIMEOUT_MS = 700,
+	POLL_MS = 2000, /* in which a reader that was told to wait returns */
+	MAX_FINDINGS_OF_KIND = 5,
+	FULL_HISTORY_S = HISTORY_MAX_S - 3 * 3600,
+};
+
+struct readiness {
+	struct readiness_round round;
+	struct gtm_config *config; /* a reference, while the regions are checked */
+	struct peer_problems *peers;
+	struct metric_source source;
+	struct loop_timer timer;
+	bool is_running, has_waited;
+	int64_t work_ns;
+	json_t *draft, *report; /* owned; `report` is NULL after an error */
+	mono_t fresh_until;
+};
+
+/* clang-format off */
+static const struct metric_def region_def = { "meridian_gtm_readiness_region", METRIC_GAUGE, "Is 1 if the region could be lost, otherwise 0, as in meridianctl readiness. The label `load` is `now`, or `peak` for the highest load of the last 7 days. A large configuration is reported one scrape late." };
+static const struct metric_def load_def = { "meridian_gtm_readiness_load_ratio", METRIC_GAUGE, "Reports the highest predicted utilization among the regions that would take over if this region were lost. It is absent if they have no capacity configured." };
+static const struct metric_def gtm_def = { "meridian_gtm_readiness_gtm", METRIC_GAUGE, "Is 1 if the other GTMs would answer for all zones of this GTM, otherwise 0." };
+/* clang-format on */
+
+/* ---- the report ---- */
+
+void readiness_add(json_t *entry, enum readiness_effect effect, const char *kind, const char *fmt,
+		   ...)
+{
+	json_t *findings = json_object_get(entry, "findings");
+	bool blocks = effect == READINESS_BLOCKS;
+	size_t n_alike = 0, n_blocking = 0;
+	va_list args;
+
+	if (blocks)
+		json_object_set_new(entry, "ready", json_false());
+	JSON_EACH (finding, findings) {
+		n_alike +=
+			has_text(finding, "kind", kind) && flag_at(finding, "blocking") == blocks;
+		n_blocking += flag_at(finding, "blocking");
+	}
+	if (n_alike >= MAX_FINDINGS_OF_KIND) {
+		json_object_set_new(entry, "findings_left_out",
+				    json_integer(number_at(entry, "findings_left_out") + 1));
+		return;
+	}
+	va_start(args, fmt);
+	json_array_insert_new(findings, blocks ? n_blocking : json_array_size(findings),
+			      json_pack("{s:s, s:b, s:o?}", "kind", kind, "blocking", blocks,
+					"text", json_vsprintf(fmt, args)));
+	va_end(args);
+}
+
+/* Returns the entry, which `list` owns. */
+static json_t *readiness_new_entry(const struct readiness *readiness, const char *list,
+				   const char *name)
+{
+	const struct readiness_round *round = &readiness->round;
+	json_t *entry = json_pack("{s:s, s:b, s:[], s:i}", "name", name, "ready", true, "findings",
+				  "findings_left_out", 0);
+
+	if (planner_decision(round->control->planner)->is_cut_off || round->view->is_isolated)
+		readiness_add(entry, READINESS_BLOCKS, "cut_off",
+			      "This GTM is cut off from the cluster, so it cannot tell: query "
+			      "another with --at");
+	return json_array_append_new(json_object_get(readiness->draft, list), entry) == 0 ? entry
+											  : NULL;
+}
+
+static void readiness_add_gtm(const struct readiness *readiness, const char *name,
+			      const char *region)
+{
+	json_t *entry = readiness_new_entry(readiness, "gtms", name);
+
+	json_object_set_new(entry, "region", json_pack("s?", region));
+	readiness_check_gtms(&readiness->round, name, NULL, entry);
+}
+
+/* ---- the start of a round ---- */
+
+/* Takes a region's load and problems from its edges. False: out of memory. */
+static bool readiness_read_edges(struct readiness *readiness, size_t region)
+{
+	struct readiness_round *round = &readiness->round;
+	const char *name = readiness->config->steering.conf.regions[region].name;
+	struct view *edges = view_new(round->view->n_members);
+	CLEANUP(problem_list_fini) struct problem_list list;
+	struct traffic traffic = { 0 };
+
+	problem_list_init(&list);
+	if (!edges)
+		return false;
+	edges->n_members = 0;
+	for (size_t i = 0; i < round->view->n_members; i++) {
+		const struct view_member *edge = &round->view->members[i];
+
+		if (!(edge->roles & ROLE_EDGE) || !member_is_known_live(edge) ||
+		    strcmp(edge->region, name) != 0)
+			continue;
+		edges->members[edges->n_members++] = *edge;
+		round->now.rps[region] += edge->load_rps;
+		traffic_add(&traffic, &edge->traffic);
+	}
+	round->now.hit_share[region] =
+		traffic.counts[TRAFFIC_HITS] / MAX((double)traffic_n(&traffic, TRAFFIC_TIMES), 1.0);
+	peer_problems_report(readiness->peers, edges, &list);
+	view_unref(edges);
+	return json_array_append_new(round->problems, problem_list_to_json(&list)) == 0;
+}
+
+static void readiness_read_history(struct readiness *readiness)
+{
+	const struct geo_baseline *baseline = readiness->config->steering.conf.baseline;
+	struct readiness_round *round = &readiness->round;
+	const struct history *history = history_keeper_history();
+	uint32_t now_s = (uint32_t)loop_wall_s(round->control->loop);
+	const struct history_peak peak = history_find_peak(history, now_s);
+	char text[DURATION_TEXT_MAX];
+	double more_rps = 0;
+
+	for (const struct history_series *each = history->series; each && peak.at_s;
+	     each = each->hh.next) {
+		const struct history_point *point = history_find(each, peak.tier, peak.at_s);
+		uint8_t region = baseline_region(baseline, span_str(each->name));
+
+		if (!point || region == NO_REGION)
+			continue;
+		double n = point->counts[HISTORY_REQUESTS];
+		round->peak.rps[region] = n / history_steps_s[peak.tier];
+		round->peak.hit_share[region] = (double)point->counts[HISTORY_HITS] / MAX(n, 1.0);
+	}
+	for (size_t i = 0; i < baseline->n_regions; i++)
+		more_rps += round->peak.rps[i] - round->now.rps[i];
+	round->has_higher_peak = more_rps > 0;
+	json_object_update_new(readiness->draft,
+			       json_pack("{s:I, s:I, s:I}", "checked_at_s", (json_int_t)now_s,
+					 "peak_at_s",
+					 (json_int_t)(round->has_higher_peak ? peak.at_s : now_s),
+					 "history_s", (json_int_t)peak.covered_s));
+	if (peak.covered_s < FULL_HISTORY_S)
+		json_array_append_new(json_object_get(readiness->draft, "notes"),
+				      json_sprintf("The history covers only %s of the last 7 days, "
+						   "so the real peak may be higher",
+						   duration_text(peak.covered_s, text)));
+}
+
+static void readiness_drop_round(struct readiness *readiness)
+{
+	struct readiness_round *round = &readiness->round;
+
+	view_unref(round->view);
+	drift_report_fini(&round->drift);
+	json_decref(round->problems);
+	json_decref(round->drills);
+	*round = (struct readiness_round){ .control = round->control };
+	json_decref(TAKE(readiness->draft));
+	if (readiness->config)
+		gtm_config_unref(TAKE(readiness->config));
+}
+
+static int readiness_begin_round(struct readiness *readiness)
+{
+	struct readiness_round *round = &readiness->round;
+	struct gtm_control *control = round->control;
+	const struct steer_conf *conf = &control->config->steering.conf;
+	const struct node_conf *node = &control->initial->gtm->node;
+
+	readiness_drop_round(readiness);
+	readiness->config = gtm_config_ref(control->config);
+	readiness->draft =
+		json_pack("{s:s, s:[], s:[], s:[]}", "gtm", node->name, "regions", "gtms", "notes");
+	round->view = control->daemon.view ? view_ref(control->daemon.view) : view_new(0);
+	round->problems = json_array();
+	round->drills = gtm_drills_json(control);
+	if (!readiness->draft || !round->view || drift_compare(round->view, &round->drift) < 0)
+		return err_new(-ENOMEM);
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		if (!readiness_read_edges(readiness, i))
+			return err_new(-ENOMEM);
+	}
+	region_latency_init(&round->latency, conf->baseline, round->view);
+	readiness_read_history(readiness);
+	for (size_t i = 0; i < round->view->n_members; i++) {
+		const struct view_member *gtm = &round->view->members[i];
+
+		if ((gtm->roles & ROLE_GTM) && member_is_known_live(gtm))
+			readiness_add_gtm(readiness, gtm->name, gtm->region);
+	}
+	if (!control->daemon.view)
+		readiness_add_gtm(readiness, node->name, node->region);
+	return 0;
+}
+
+/* ---- scheduling ---- */
+
+static int readiness_compare_entries(const void *a, const void *b)
+{
+	return strcmp(string_at(*(const json_t *const *)a, "name"),
+		      string_at(*(const json_t *const *)b, "name"));
+}
+
+static void readiness_end_round(struct readiness *readiness, bool is_complete)
+{
+	json_t *report = is_complete ? TAKE(readiness->draft) : NULL;
+	bool is_ready = true;
+
+	JSON_EACH (entry, json_object_get(report, "regions"))
+		is_ready &= flag_at(entry, "ready");
+	JSON_EACH (entry, json_object_get(report, "gtms"))
+		is_ready &= flag_at(entry, "ready");
+	json_object_set_new(report, "ready", json_boolean(is_ready));
+	json_object_set_new(
+		report, "gtms",
+		list_sorted(json_object_get(report, "gtms"), readiness_compare_entries));
+	json_decref(readiness->report);
+	readiness->report = report;
+	readiness->is_running = false;
+	readiness->fresh_until =
+		mono_add_ms(mono_read(), MAX(REST_PER_WORK * readiness->work_ns / NS_PER_MS,
+					     (int64_t)(readiness->has_waited ? POLL_MS : 0)));
+	readiness_drop_round(readiness);
+}
+
+static bool readiness_is_large(const struct readiness *readiness)
+{
+	const struct steer_conf *conf = &readiness->round.control->config->steering.conf;
+
+	return conf->n_names * conf->n_regions * conf->n_regions > MAX_SITES_AT_ONCE;
+}
+
+/* A reload starts the round again. */
+static void on_readiness_timer(void *arg)
+{
+	struct readiness *readiness = arg;
+	const struct gtm_config *config = readiness->round.control->config;
+	const struct steer_conf *conf = &config->steering.conf;
+	int64_t began_ns = thread_cpu_ns();
+	int r = readiness->config == config ? 0 : readiness_begin_round(readiness);
+	size_t next = json_array_size(json_object_get(readiness->draft, "regions"));
+	size_t end = MIN(readiness_is_large(readiness) ? next + 1 : SIZE_MAX, conf->n_regions);
+
+	for (; r == 0 && next < end; next++) {
+		json_t *entry = readiness_new_entry(readiness, "regions", conf->regions[next].name);
+
+		r = entry ? readiness_check_region(&readiness->round, next, entry)
+			  : err_new(-ENOMEM);
+	}
+	int64_t work_ns = thread_cpu_ns() - began_ns;
+	readiness->work_ns += work_ns;
+	if (r < 0 || next == conf->n_regions)
+		readiness_end_round(readiness, r == 0);
+	else
+		loop_timer_set(&readiness->timer, mono_add_us(mono_read(), work_ns / NS_PER_US));
+}
+
+static void on_readiness_peers(void *arg)
+{
+	struct readiness *readiness = arg;
+
+	if (readiness->is_running && !readiness->draft)
+		loop_timer_set(&readiness->timer, mono_read());
+}
+
+/* Afterwards the report is fresh, or a round is running. */
+static void readiness_refresh(struct readiness *readiness)
+{
+	const struct view *view = readiness->round.control->daemon.view;
+
+	if (readiness->is_running || mono_before(mono_read(), readiness->fresh_until))
+		return;
+	bool awaits_peers = view && peer_problems_fetch(readiness->peers, view);
+
+	readiness->is_running = true;
+	readiness->has_waited = awaits_peers || readiness_is_large(readiness);
+	readiness->work_ns = 0;
+	if (readiness->has_waited)
+		loop_timer_set(&readiness->timer,
+			       mono_add_ms(mono_read(), awaits_peers ? PEERS_TIMEOUT_MS : 0));
+	else
+		on_readiness_timer(readiness);
+}
+
+/* ---- readers ---- */
+
+static void on_readiness_route(struct admin_request *request, void *arg)
+{
+	struct readiness *readiness = arg;
+
+	readiness_refresh(readiness);
+	if (readiness->is_running)
+		admin_reply_json(request, json_pack("{s:b}", "pending", true));
+	else if (readiness->report)
+		admin_reply_json(request, json_incref(readiness->report));
+	else
+		admin_fail(request, 500,
+			   "the forecast failed: the GTM is out of memory, or has the maximum "
+			   "number of overrides");
+}
+
+static void readiness_write_gauges(struct metric_scrape *scrape, void *arg)
+{
+	static const char *const loads[] = { "now", "peak" };
+	struct readiness *readiness = arg;
+
+	readiness_refresh(readiness);
+	JSON_EACH (region, json_object_get(readiness->report, "regions")) {
+		for (size_t i = 0; i < ARRAY_LEN(loads); i++) {
+			const json_t *outcome = json_object_get(region, loads[i]);
+			const char *const *labels = METRIC_LABELS(
+				"region", string_at(region, "name"), "load", loads[i]);
+
+			metric_emit(scrape, &region_def, labels, flag_at(outcome, "ready"));
+			if (json_is_integer(json_object_get(outcome, "full_pct")))
+				metric_emit(scrape, &load_def, labels,
+					    (double)number_at(outcome, "full_pct") / 100);
+		}
+	}
+	JSON_EACH (gtm, json_object_get(readiness->report, "gtms"))
+		metric_emit(scrape, &gtm_def, METRIC_LABELS("gtm", string_at(gtm, "name")),
+			    flag_at(gtm, "ready"));
+}
+
+int readiness_open(struct gtm_control *control)
+{
+	struct readiness *readiness = control->readiness = calloc(1, sizeof(*readiness));
+
+	if (!readiness)
+		return err_new(-ENOMEM);
+	readiness->round.control = control;
+	readiness->source =
+		(struct metric_source){ .fn = readiness_write_gauges, .arg = readiness };
+	metric_source_add(&readiness->source);
+	loop_timer_init(&readiness->timer, control->loop, on_readiness_timer, readiness);
+	readiness->peers = peer_problems_new(control->daemon.rpc, on_readiness_peers, readiness);
+	if (!readiness->peers)
+		return err_new(-ENOMEM);
+	int r = admin_route_add(control->daemon.admin, "/readiness", ADMIN_GET, on_readiness_route,
+				readiness, "whether each region and each GTM could be lost");
+	if (r == 0)
+		admin_route_share(control->daemon.admin, "/readiness", 0);
+	return err_pass(r);
+}
+
+void readiness_close(struct gtm_control *control)
+{
+	struct readiness *readiness = TAKE(control->readiness);
+
+	if (!readiness)
+		return;
+	metric_source_remove(&readiness->source);
+	loop_timer_stop(&readiness->timer);
+	peer_problems_free(readiness->peers);
+	readiness_drop_round(readiness);
+	json_decref(readiness->report);
+	free(readiness);
+}
