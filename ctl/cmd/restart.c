@@ -301,6 +301,7 @@ static bool restart_is_healthy(struct restart_run *run, const json_t *member, co
 		return restart_fail(run, "it still needs a restart; see meridianctl events");
 	JSON_EACH (problem, json_object_get(state, "problems")) {
 		if (!has_text(problem, "severity", "info") &&
+		    !has_text(problem, "kind", "rescue_unreachable") && /* another edge's port */
 		    !restart_find(before, "problems", "kind", string_at(problem, "kind")))
 			return restart_fail(run, "it has a new problem: %s",
 					    string_at(problem, "text"));

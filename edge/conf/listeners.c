@@ -167,12 +167,15 @@ static void rescue_listener_check(struct conf *conf, const struct edge_conf *edg
 			"other edges connect to this address: expected an IP address and a port");
 	const struct cluster_conf *cluster = &edge->cluster.conf;
 	const struct addr rescue = edge_conf_rescue_addr(edge);
+	const struct addr *own = &listener->address, *gossip = &cluster->listen;
+	bool overlaps = addr_port(own) == addr_port(gossip) &&
+			(addr_is_any(own) || addr_is_any(gossip) || addr_eq(own, gossip));
 	if (edge->cluster.set && addr_port(&rescue) &&
-	    addr_eq(&rescue, cluster->advertise.len ? &cluster->advertise : &cluster->listen))
-		conf_warn(conf, advertised,
+	    (overlaps || addr_eq(&rescue, cluster->advertise.len ? &cluster->advertise : gossip)))
+		conf_warn(conf, overlaps ? own : advertised,
 			  "port %u is the gossip port, so rescue cannot work: give the listener "
 			  "another port, such as 7947",
-			  addr_port(&rescue));
+			  addr_port(overlaps ? own : &rescue));
 }
 
 void listeners_check(struct conf *conf, const struct edge_conf *edge)

@@ -94,7 +94,7 @@ struct edge_control {
 		struct target_snapshot *targets; /* a reference; the workers have it too */
 		bool is_reporter;                /* this edge publishes the routes for its region */
 		mono_t confirm_until;            /* the end of the wait for current routes */
-		struct rescue_port_check ports;
+		struct problem_source problems;
 	} rescue;
 	struct owner_publish owners;
 	struct follow_publish *follow;               /* owned */

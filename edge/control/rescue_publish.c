@@ -13,17 +13,31 @@
 
 enum { CONFIRM_ROUTES_MS = 30000 };
 
+static void report_rescue_problems(struct problem_list *list, void *arg)
+{
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct view *view = control->daemon.view;
+	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
+
+	if (self && addr_eq(&self->rescue_addr, &self->gossip_addr))
+		problem_add(list, PROBLEM_WARNING, "rescue",
+			    "The rescue listener has the gossip port: change it, and restart");
+	if (control->rescue.targets && control->config->rescue.budget)
+		rescue_port_check_report(control->rescue.targets, list);
+}
+
 void edge_rescue_init(struct edge_control *control)
 {
 	buf_init(&control->rescue.scratch, GOSSIP_RECORD_MAX_BYTES);
-	rescue_port_check_init(&control->rescue.ports);
+	control->rescue.problems = (struct problem_source){ report_rescue_problems, control, NULL };
+	problem_source_add(&control->rescue.problems);
 	owner_publish_init(&control->owners);
 }
 
 void edge_rescue_fini(struct edge_control *control)
 {
 	buf_fini(&control->rescue.scratch);
-	rescue_port_check_fini(&control->rescue.ports);
+	problem_source_remove(&control->rescue.problems);
 	owner_publish_fini(&control->owners);
 	target_snapshot_unref(control->rescue.targets);
 }
@@ -50,15 +64,11 @@ static void update_rescue_budget(const struct edge_control *control,
 void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n)
 {
 	const struct edge_config *config = control->config;
-	const struct target_snapshot *targets = control->rescue.targets;
-	bool is_used = false;
 
-	for (size_t i = 0; config->rescue.budget && i < config->edge->n_services; i++)
-		is_used |= config->edge->services[i].rescue;
-	rescue_port_check_run(&control->rescue.ports, control->loop, control->daemon.view,
-			      is_used && targets ? &targets->routes : NULL);
 	if (!config->rescue.budget)
 		return;
+	if (control->rescue.targets)
+		rescue_port_check_run(control->rescue.targets);
 	if (control->rescue.targets && control->rescue.targets->source.is_unconfirmed)
 		edge_rescue_update(control); /* an edge that is alone may get no new view */
 	update_rescue_budget(control, config);
@@ -147,7 +157,9 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		return err_pass(r);
 	struct target_snapshot *snapshot = target_snapshot_new(&source, &control->daemon.view->self,
 							       control->initial->edge->node.region);
-	r = snapshot ? 0 : err_new(-ENOMEM);
+	if (!snapshot)
+		return err_new(-ENOMEM);
+	target_snapshot_inherit(snapshot, rescue->targets);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
 		r = edge_worker_set_targets(control->daemon.workers[i], snapshot);
 	target_snapshot_unref(r < 0 ? snapshot : rescue->targets);
@@ -209,6 +221,7 @@ static json_t *rescue_targets_json(const struct target_snapshot *snapshot,
 						   ? json_null()
 						   : json_integer(target->spare_rps),
 					   "edges", region ? (int)region->n_edges : 0));
+		rescue_port_check_describe(snapshot, region, json_array_get(targets, i));
 	}
 	return targets;
 }

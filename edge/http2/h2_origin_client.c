@@ -439,6 +439,11 @@ bool h2_client_can_open(const struct h2_client *client)
 	return h2_session_can_open(client->session);
 }
 
+struct h2_session *h2_client_session(const struct h2_client *client)
+{
+	return client->session;
+}
+
 static struct h2_client_stream *h2c_alloc_stream(struct h2_clients *clients)
 {
 	struct h2_client_stream *s = SLIST_FIRST(&clients->spare);

@@ -29,6 +29,7 @@ int h2_client_new(struct h2_clients *clients, struct conn *conn,
 		  struct h2_client **ret_client);
 void h2_client_set_owner_ref(struct h2_client *client, struct h2_owner_ref owner_ref);
 bool h2_client_can_open(const struct h2_client *client);
+struct h2_session *h2_client_session(const struct h2_client *client);
 /* As requester_begin_fn, but the setup's connection and keep-alive are unused. Errors: -ENOMEM. */
 int h2_client_begin(struct h2_client *client, const struct requester_setup *setup,
 		    struct requester **ret_requester);

@@ -162,6 +162,8 @@ struct http_error h2_session_last_error(const struct h2_session *session);
 bool h2_session_can_open(const struct h2_session *session);
 bool h2_session_has_settings(const struct h2_session *session);   /* the peer's first SETTINGS */
 bool h2_session_allows_connect(const struct h2_session *session); /* RFC 8441 */
+/* Starts the check of h2_limits.silence_ms, even without a stream. */
+void h2_session_check_peer(struct h2_session *session);
 /* Assigns the stream ID. Requires h2_session_can_open(). Errors: -ENOMEM. */
 int h2_session_open(struct h2_session *session, struct h2_stream *stream);
 

@@ -144,6 +144,12 @@ void h2_arm_silence_timer(struct h2_session *session)
 	h2_session_arm(session, session->check_at);
 }
 
+void h2_session_check_peer(struct h2_session *session)
+{
+	session->n_silent = MAX(session->n_silent, (unsigned)TICKS_PING - 1);
+	h2_arm_silence_timer(session);
+}
+
 /* Once a silence has begun, it is tracked even after the last stream has ended. */
 static void h2_on_silence_tick(struct h2_session *session)
 {

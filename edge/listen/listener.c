@@ -51,9 +51,11 @@ size_t listener_n_conns(const struct listener *listener)
 	       h2_servers_count(&listener->http2) + listener->tcp.n;
 }
 
+/* Other edges' connections count against the limit, but are neither client traffic nor load. */
 void listener_count_add(struct listener *listener, int64_t by)
 {
-	metric_move(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_OPEN, by);
+	if (!listener->conf.member_tls)
+		metric_move(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_OPEN, by);
 	atomic_fetch_add_explicit(listener->n_open, by, memory_order_relaxed);
 }
 
@@ -166,7 +168,7 @@ static void on_pending_open(struct conn *conn, void *arg)
 		listener_answer_probe(listener, pending_conn_end(pending));
 		return;
 	}
-	if (conn_has_tls(conn))
+	if (conn_has_tls(conn) && !listener->conf.member_tls)
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_HANDSHAKES, 1);
 	if (!pending->is_proxied && !may_be_cleartext_probe(listener, conn))
 		listener_sample_rtt(listener, conn);
@@ -391,7 +393,7 @@ static int pending_conn_begin(struct listener *listener, int fd, const struct ad
 	}
 	LIST_INSERT_HEAD(&listener->pending, pending, link);
 	listener->n_pending++;
-	metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS, 1);
+	metric_add(listener->maker->metrics, EDGE_METRIC_CONNECTIONS, !listener->conf.member_tls);
 	listener_count_add(listener, 1);
 	return 0;
 }
@@ -586,6 +588,9 @@ int listener_open(const struct listener_setup *setup, const struct listener_conf
 void listener_update(struct listener *listener, const struct listener_conf *conf)
 {
 	MUST(listener->kind == LISTENER_KIND);
+	if (!conf->member_tls != !listener->conf.member_tls)
+		metric_move(listener->maker->metrics, EDGE_METRIC_CONNECTIONS_OPEN,
+			    (conf->member_tls ? -1 : 1) * (int64_t)listener_n_conns(listener));
 	listener_apply_conf(listener, conf);
 }
 

@@ -259,6 +259,7 @@ int origin_set_new(const struct origin_setup *setup, struct origin_set **ret_set
 static void origin_retire_conns(struct origin *origin)
 {
 	origin->retired = true;
+	conn_close(TAKE(origin->standby.conn));
 	origin_close_idle(origin);
 	origin_http2_retire(origin);
 }

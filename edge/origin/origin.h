@@ -125,3 +125,22 @@ void origin_http2_wait(struct origin *origin, struct origin_wait *wait);
 void origin_http2_unwait(struct origin_wait *wait); /* does nothing if it is not waiting */
 /* Wakes the waiting requests. */
 void origin_http2_connect_done(struct origin *origin, enum close_reason reason);
+
+/* A standby connection is opened before a request needs it, which also tests the path. */
+enum standby_state {
+	STANDBY_UNKNOWN,
+	STANDBY_OPEN,
+	/* The last attempt failed: */
+	STANDBY_REFUSED,
+	STANDBY_TIMEOUT,
+	STANDBY_TLS_FAILED,
+	STANDBY_REJECTED, /* no SETTINGS followed the handshake */
+};
+static inline bool standby_has_failed(enum standby_state state)
+{
+	return state > STANDBY_OPEN;
+}
+
+/* Call it about once per second. It PINGs an open connection, and opens one if `is_wanted`.
+ * Otherwise connections close at the idle timeout after `used_at`, the last request (0: none). */
+enum standby_state origin_standby_run(struct origin *origin, bool is_wanted, mono_t used_at);

@@ -55,6 +55,12 @@ struct origin {
 	struct origin_wait_queue waiting;
 	bool http2_known; /* its last connection used HTTP/2 */
 	bool http2_connecting;
+	struct origin_standby {
+		struct conn *conn; /* owned; until it has opened */
+		enum standby_state state;
+		bool awaits_settings;
+		mono_t opened_at, retry_at, ping_at;
+	} standby;
 	/* The copies for server names, most recently used first: a reference to each, until it is
 	 * retired. */
 	struct origin_name_list names;

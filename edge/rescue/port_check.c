@@ -1,83 +1,78 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * port_check: goes round robin through the edges by ID, which mixes the regions, and stays at one
- * that fails. The probe is half-open, so the other edge's process sees no connection.
+ * port_check: an edge that is dead, draining or leaving drops out of the snapshot, and its count of
+ * failures with it.
  */
 #include "edge/rescue/port_check.h"
 
-#include <stdio.h>
-
 #include "core/log/log.h"
 
-static void on_rescue_port_result(int result, void *arg)
-{
-	struct rescue_port_check *check = arg;
+static const char *const failure_texts[] = {
+	[STANDBY_REFUSED] = "the connection is refused or has no route",
+	[STANDBY_TIMEOUT] = "connecting times out",
+	[STANDBY_TLS_FAILED] = "the TLS handshake fails, so it may be another program's port",
+	[STANDBY_REJECTED] = "the edge there rejects this edge's certificate, or does not answer",
+};
 
-	if (result == REACH_OK) {
-		check->n_failures = 0;
-		check->cursor++;
-	} else if (result > 0 && ++check->n_failures == RESCUE_PORT_FAILURES) {
-		LOG_WARN("rescue.unreachable", kv_addr("address", &check->addr),
-			 kv_str("reason", reach_outcome_text(result)));
+void rescue_port_check_run(const struct target_snapshot *snap)
+{
+	for (size_t i = 0; i < snap->routes.n_regions * TARGET_MAX_EDGES; i++) {
+		const struct rescue_region *region = &snap->routes.regions[i / TARGET_MAX_EDGES];
+		enum standby_state state = snap->paths[i].state;
+
+		if (!standby_has_failed(state) || snap->source.is_unconfirmed)
+			snap->paths[i].failed_s = 0;
+		else if (++snap->paths[i].failed_s == RESCUE_UNREACHABLE_AFTER_S)
+			LOG_WARN("rescue.unreachable", kv_str("region", region->name),
+				 kv_addr("address", &region->edges[i % TARGET_MAX_EDGES].addr),
+				 kv_str("reason", failure_texts[state]));
 	}
 }
 
-void rescue_port_check_run(struct rescue_port_check *check, struct loop *loop,
-			   const struct view *view, const struct rescue_routes *routes)
+/* One line per region, so that the reports of many edges become few lines. */
+void rescue_port_check_report(const struct target_snapshot *snap, struct problem_list *list)
 {
-	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
-	uint64_t nearest = UINT64_MAX;
+	char text[ADDR_TEXT_MAX];
 
-	check->is_on_gossip_port = self && addr_eq(&self->rescue_addr, &self->gossip_addr);
-	if (mono_before(loop_now(loop), check->next_at))
-		return;
-	check->next_at = mono_add_ms(loop_now(loop), RESCUE_PORT_INTERVAL_MS);
-	tcp_probe_stop(&check->probe);
-	check->addr.len = 0;
-	for (size_t i = 0; routes && i < routes->n_regions; i++) {
-		for (size_t k = 0; k < routes->regions[i].n_edges; k++) {
-			const struct rescue_edge *edge = &routes->regions[i].edges[k];
-			uint64_t distance = member_id_number(&edge->id) - check->cursor; /* wraps */
+	for (size_t i = 0; i < snap->routes.n_regions; i++) {
+		const struct rescue_region *region = &snap->routes.regions[i];
+		const struct rescue_path *paths = target_snapshot_paths(snap, region);
 
-			if (distance > nearest)
+		for (size_t k = 0; k < region->n_edges; k++) {
+			const struct addr *addr = &region->edges[k].addr;
+			enum standby_state state = paths[k].state;
+
+			if (!standby_has_failed(state) ||
+			    paths[k].failed_s < RESCUE_UNREACHABLE_AFTER_S)
 				continue;
-			nearest = distance;
-			check->addr = edge->addr;
-			snprintf(check->region, VIEW_NAME_MAX, "%s", routes->regions[i].name);
+			problem_add(list, PROBLEM_WARNING, "rescue_unreachable",
+				    "Rescue port %u is unreachable in region %s, at %s: %s; check "
+				    "the firewall, and that listener's address and advertise",
+				    addr_port(addr), region->name, addr_text(addr, text),
+				    failure_texts[state]);
+			break;
 		}
 	}
-	check->cursor += nearest;
-	if (nearest > 0) /* another edge, or none */
-		check->n_failures = 0;
-	if (check->addr.len)
-		tcp_probe_start(&check->probe, loop, &check->addr, RESCUE_PORT_INTERVAL_MS * 3 / 4,
-				on_rescue_port_result, check);
 }
 
-/* The texts name no edge, so that the reports of many edges become one line. */
-static void report_rescue_ports(struct problem_list *list, void *arg)
+void rescue_port_check_describe(const struct target_snapshot *snap,
+				const struct rescue_region *region, json_t *target)
 {
-	const struct rescue_port_check *check = arg;
+	json_t *failed = json_array();
+	char text[ADDR_TEXT_MAX];
+	bool any_is_open = false;
 
-	if (check->is_on_gossip_port)
-		problem_add(list, PROBLEM_WARNING, "rescue",
-			    "The rescue listener has the gossip port: change it, and restart");
-	if (check->n_failures >= RESCUE_PORT_FAILURES)
-		problem_add(list, PROBLEM_WARNING, "rescue",
-			    "Rescue port %u is unreachable in region %s: open it for TCP between "
-			    "all edges; see rescue.unreachable in the log",
-			    addr_port(&check->addr), check->region);
-}
+	for (size_t k = 0; region && k < region->n_edges; k++) {
+		enum standby_state state = target_snapshot_paths(snap, region)[k].state;
 
-void rescue_port_check_init(struct rescue_port_check *check)
-{
-	*check =
-		(struct rescue_port_check){ .source.fn = report_rescue_ports, .source.arg = check };
-	problem_source_add(&check->source);
-}
-
-void rescue_port_check_fini(struct rescue_port_check *check)
-{
-	problem_source_remove(&check->source);
-	tcp_probe_stop(&check->probe);
+		any_is_open |= state == STANDBY_OPEN;
+		if (standby_has_failed(state))
+			json_array_append_new(failed,
+					      json_pack("{s:s, s:s}", "address",
+							addr_text(&region->edges[k].addr, text),
+							"reason", failure_texts[state]));
+	}
+	const char *without = json_array_size(failed) ? "unreachable" : "unknown";
+	json_object_set_new(target, "state", json_string(any_is_open ? "reachable" : without));
+	json_object_set_new(target, "unreachable", failed);
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 
 enum {
@@ -18,6 +19,9 @@ enum {
 	/* An edge that declines a request has read none of its body, so at most a stream's window
 	 * and queue have been sent. */
 	HELD_BODY_BYTES = 1024 * 1024,
+	MAX_STANDBY_REGIONS = 8,
+	MAX_STANDBY_PER_EDGE = 256, /* that an edge gets from the workers of one other region */
+	IN_USE_MS = 60 * 1000, /* after a request, a worker connects to all edges for this long */
 };
 
 struct rescue_targets {
@@ -149,7 +153,7 @@ static int rescue_target_add(struct rescue_targets *targets, const char *region)
 /* A peer trusts a connection only until the certificate of its
  * handshake expires, so a renewal changes the origins' IDs, which replaces their connections. */
 int rescue_pool_set_edges(struct worker_pool *pool, const struct rescue_region *region,
-			  uint64_t certificate_hash)
+			  uint64_t certificate_hash, struct rescue_edge_masks masks)
 {
 	char name[EDGE_TLS_NAME_MAX], servers[TARGET_MAX_EDGES][sizeof(name) + sizeof(":65535")];
 	struct origin_info edges[TARGET_MAX_EDGES];
@@ -168,10 +172,35 @@ int rescue_pool_set_edges(struct worker_pool *pool, const struct rescue_region *
 					      .server = servers[i],
 					      .addr = edge->addr,
 					      .weight = 1,
+					      .far = masks.open && !(masks.open >> i & 1),
+					      .backup = masks.failed >> i & 1,
 					      .state = ORIGIN_UP,
 					      .ejection = ORIGIN_ACTIVE };
 	}
 	return err_pass(worker_pool_set(pool, &descs));
+}
+
+/* Every service's first choice comes before any second one. */
+static void rescue_targets_rank(struct rescue_targets *targets)
+{
+	struct rescue_target *home = rescue_target_find(targets, targets->setup.ctx->region);
+	size_t n_services = targets->setup.n_services, n_standby = 0;
+
+	for (size_t i = 0; i < RESCUE_MAX_TARGETS * n_services; i++) {
+		const struct rescue_row *row = targets->rows[i % n_services];
+		size_t rank = i / n_services;
+
+		if (!targets->setup.config->service_confs[i % n_services].rescue)
+			continue;
+		if (home)
+			home->interest = RESCUE_CHECKED;
+		if (!row || rank >= row->n_targets)
+			continue;
+		struct rescue_target *to = rescue_target_find(targets, row->targets[rank].region);
+		if (to && to->interest == RESCUE_UNLISTED)
+			to->interest = n_standby++ < MAX_STANDBY_REGIONS ? RESCUE_ON_STANDBY
+									 : RESCUE_CHECKED;
+	}
 }
 
 int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap)
@@ -192,9 +221,82 @@ int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot
 			failed |= rescue_target_add(targets, region->name) < 0;
 	}
 	SLIST_FOREACH(target, &targets->all, link)
-	failed |= rescue_pool_set_edges(&target->pool, target_snapshot_region(snap, target->region),
-					snap->source.certificate_hash) < 0;
+	{
+		target->interest = RESCUE_UNLISTED;
+		target->edges = (struct rescue_edge_masks){ 0 };
+		failed |= rescue_pool_set_edges(&target->pool,
+						target_snapshot_region(snap, target->region),
+						snap->source.certificate_hash, target->edges) < 0;
+	}
+	rescue_targets_rank(targets);
 	return failed ? err_new(-ENOMEM) : 0;
+}
+
+/* ---- standby connections ---- */
+
+/* Returns the edge whose ID follows `id` on a ring, or n_edges if all are in `skipped`. */
+static size_t rescue_edge_after(const struct rescue_region *region, uint64_t id, uint32_t skipped)
+{
+	size_t next = region->n_edges;
+
+	for (size_t i = 0; i < region->n_edges; i++) {
+		if (!(skipped >> i & 1) && (next == region->n_edges ||
+					    member_id_number(&region->edges[i].id) - id <
+						    member_id_number(&region->edges[next].id) - id))
+			next = i;
+	}
+	return next;
+}
+
+static void rescue_target_keep_open(const struct rescue_targets *targets,
+				    struct rescue_target *target, size_t slot, size_t n_workers)
+{
+	const struct target_snapshot *snap = targets->snap;
+	const struct rescue_region *region = target_snapshot_region(snap, target->region);
+
+	if (!region || region->n_edges != origin_set_count(target->pool.origins))
+		return;
+	struct rescue_path *paths = target_snapshot_paths(snap, region);
+	uint64_t self = member_id_number(&snap->self), seed = hash_fixed(span_of(&self, 8), slot);
+	uint32_t own = 0, wanted = 0; /* this worker checks its own edges for the whole process */
+	struct rescue_edge_masks masks = { 0 };
+
+	for (size_t i = 0; i < region->n_edges; i++) {
+		own |= (uint32_t)(member_id_number(&region->edges[i].id) % n_workers == slot) << i;
+		masks.failed |= (uint32_t)standby_has_failed(paths[i].state) << i;
+	}
+	if (target->interest == RESCUE_CHECKED)
+		wanted = own & 1u << rescue_edge_after(region, self, 0);
+	else if (target->interest == RESCUE_ON_STANDBY)
+		wanted = own;
+	if (target->used_at.ns &&
+	    mono_diff_ms(loop_now(targets->setup.ctx->loop), target->used_at) < IN_USE_MS)
+		wanted = own | ~masks.failed;
+	else if (target->interest == RESCUE_ON_STANDBY && !(own & ~masks.failed) &&
+		 slot * snap->n_home_edges < MAX_STANDBY_PER_EDGE * region->n_edges)
+		wanted |= 1u << rescue_edge_after(region, seed, masks.failed);
+	for (size_t i = 0; i < region->n_edges; i++) {
+		enum standby_state state = origin_standby_run(
+			origin_set_at(target->pool.origins, i), wanted >> i & 1, target->used_at);
+
+		masks.open |= (uint32_t)(state == STANDBY_OPEN) << i;
+		/* A failure outlasts a reload, until the first new attempt has ended. */
+		if (own >> i & 1 &&
+		    (state != STANDBY_UNKNOWN || !((wanted & masks.failed) >> i & 1)))
+			paths[i].state = state;
+	}
+	masks.failed &= ~masks.open;
+	if ((masks.open != target->edges.open || masks.failed != target->edges.failed) &&
+	    rescue_pool_set_edges(&target->pool, region, snap->source.certificate_hash, masks) == 0)
+		target->edges = masks;
+}
+
+void rescue_targets_keep_open(struct rescue_targets *targets, size_t slot, size_t n_workers)
+{
+	struct rescue_target *target;
+
+	SLIST_FOREACH(target, &targets->all, link)
+	rescue_target_keep_open(targets, target, slot, n_workers);
 }
 
 /* ---- sending ---- */
@@ -254,11 +356,13 @@ static bool target_is_usable(const struct rescue_target *target, const struct re
 		if (tried->at[i] == target)
 			return false;
 	}
-	return target && origin_set_count(target->pool.origins) &&
-	       !mono_before(at, target->backoff_until);
+	size_t n_edges = target ? origin_set_count(target->pool.origins) : 0;
+
+	return n_edges && !mono_before(at, target->backoff_until) &&
+	       (at.ns == MONO_NEVER.ns || target->edges.failed != (1u << n_edges) - 1);
 }
 
-/* Skips targets that are in backoff at time `at`. */
+/* Skips targets that are unreachable or in backoff at time `at`, unless that is MONO_NEVER. */
 static struct rescue_target *best_rescue_target(struct rescue_targets *targets, size_t service,
 						const struct rescue_tried *tried, mono_t at)
 {
@@ -294,8 +398,10 @@ struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t
 		best_rescue_target(targets, service, tried, loop_now(targets->setup.ctx->loop));
 	if (!target && is_last_resort)
 		target = best_rescue_target(targets, service, tried, MONO_NEVER);
-	if (target)
+	if (target) {
 		tried->at[tried->n++] = target;
+		target->used_at = loop_now(targets->setup.ctx->loop);
+	}
 	return target;
 }
 

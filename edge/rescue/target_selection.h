@@ -25,7 +25,14 @@ struct rescue_target {
 	char name[sizeof("rescue:") + VIEW_NAME_MAX];
 	struct pool_conf conf;
 	struct worker_pool pool;
-	mono_t backoff_until;
+	mono_t backoff_until, used_at;
+	/* The standby connections: none, one to a single edge, or to all edges and from all
+	 * workers. */
+	enum rescue_interest { RESCUE_UNLISTED, RESCUE_CHECKED, RESCUE_ON_STANDBY } interest;
+	/* One bit per edge. Requests prefer those with a connection, and avoid failed ones. */
+	struct rescue_edge_masks {
+		uint32_t open, failed;
+	} edges;
 };
 
 struct rescue_targets_setup {
@@ -42,6 +49,8 @@ int rescue_targets_new(const struct rescue_targets_setup *setup,
 void rescue_targets_free(struct rescue_targets *targets); /* accepts NULL */
 /* Takes a reference. Errors: -ENOMEM (some regions are then not used). */
 int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap);
+/* Maintains the standby connections of worker `slot`. Call it once per second. */
+void rescue_targets_keep_open(struct rescue_targets *targets, size_t slot, size_t n_workers);
 
 /* ---- a pool whose origins are other edges ---- */
 
@@ -51,7 +60,7 @@ int rescue_pool_init(struct worker_pool *pool, const struct rescue_targets_setup
 void rescue_pool_fini(struct worker_pool *pool);
 /* A NULL `region` removes all edges. Errors: -ENOMEM. */
 int rescue_pool_set_edges(struct worker_pool *pool, const struct rescue_region *region,
-			  uint64_t certificate_hash);
+			  uint64_t certificate_hash, struct rescue_edge_masks masks);
 
 /* ---- sending; `service` is an index into the configuration ---- */
 
@@ -73,8 +82,8 @@ struct rescue_tried {
 	size_t n;
 };
 /* Returns the best untried target with spare capacity, or NULL, and adds it to `tried`. An edge
- * that is drained individually prefers its own region. A target that was recently unreachable is
- * returned only if `is_last_resort`. */
+ * that is drained individually prefers its own region. A target that is unreachable, or just was,
+ * is returned only if `is_last_resort`. */
 struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service,
 					  bool is_last_resort, struct rescue_tried *tried);
 void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was unreachable */

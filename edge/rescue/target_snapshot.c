@@ -79,11 +79,17 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 		*spans[i] = arena_copy(&snap->arena, *spans[i]);
 		ok = spans[i]->at != NULL;
 	}
-	if (!ok || (copy->routes.len &&
-		    !rescue_routes_unpack(copy->routes, region, &snap->arena, &snap->routes))) {
+	if (ok && copy->routes.len)
+		ok = rescue_routes_unpack(copy->routes, region, &snap->arena, &snap->routes);
+	size_t n_bytes = (snap->routes.n_regions * TARGET_MAX_EDGES + 1) * sizeof(*snap->paths);
+	snap->paths = ok ? arena_take(&snap->arena, n_bytes) : NULL;
+	if (!snap->paths) {
 		target_snapshot_unref(snap);
 		return NULL;
 	}
+	memset(snap->paths, 0, n_bytes);
+	const struct rescue_region *home = target_snapshot_region(snap, region);
+	snap->n_home_edges = home && home->n_edges ? home->n_edges : 1;
 	for (size_t i = 0; i < snap->routes.n_regions; i++)
 		select_region_edges(&snap->routes.regions[i], self, copy->evicted);
 	if (snap->routes.n_rows > 0)
@@ -91,6 +97,25 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 		      compare_rows_by_service);
 	mark_ejected_rows(snap, self);
 	return snap;
+}
+
+void target_snapshot_inherit(struct target_snapshot *snap, const struct target_snapshot *old)
+{
+	for (size_t i = 0; old && i < snap->routes.n_regions * TARGET_MAX_EDGES; i++) {
+		const struct rescue_region *now = &snap->routes.regions[i / TARGET_MAX_EDGES];
+		size_t at = i % TARGET_MAX_EDGES;
+		const struct rescue_region *then =
+			at < now->n_edges ? target_snapshot_region(old, now->name) : NULL;
+
+		for (size_t k = 0; then && k < then->n_edges; k++) {
+			const struct rescue_path *path = &target_snapshot_paths(old, then)[k];
+
+			if (member_id_equal(&now->edges[at].id, &then->edges[k].id) &&
+			    addr_eq(&now->edges[at].addr, &then->edges[k].addr))
+				snap->paths[i] =
+					(struct rescue_path){ path->state, path->failed_s };
+		}
+	}
 }
 
 bool target_snapshot_matches(const struct target_snapshot *snap, const struct target_source *source)

@@ -7,8 +7,9 @@
 
 #include "cluster/records/rescue_routes.h"
 #include "core/base/clock.h"
+#include "edge/origin/origin.h"
 
-enum { TARGET_MAX_EDGES = 16 }; /* per region; each worker connects to each */
+enum { TARGET_MAX_EDGES = 16 }; /* per region; a worker that forwards connects to each */
 
 struct target_source {
 	struct span routes; /* packed; empty: none are known */
@@ -22,12 +23,20 @@ struct target_source {
 	bool has_bad_content; /* this edge's own drain forbids cache hits */
 };
 
+/* The path to another edge's rescue port. It is the only part of a snapshot that changes. */
+struct rescue_path {
+	_Atomic enum standby_state state; /* written by the one worker that checks the edge */
+	uint32_t failed_s;                /* for how long; the control thread's */
+};
+
 struct target_snapshot {
 	struct snapshot snapshot;
 	struct arena arena; /* holds all the data */
 	struct target_source source;
 	struct member_id self;
 	struct rescue_routes routes; /* without this edge and evicted edges */
+	struct rescue_path *paths;   /* TARGET_MAX_EDGES per region */
+	size_t n_home_edges;         /* of this edge's whole region; at least 1 */
 };
 
 /* Copies the source. The caller owns one reference. Returns NULL without memory. */
@@ -38,6 +47,14 @@ static inline void target_snapshot_unref(struct target_snapshot *snap)
 	if (snap)
 		snapshot_unref(&snap->snapshot);
 }
+/* One for each edge of `region`, which is one of the snapshot's. */
+static inline struct rescue_path *target_snapshot_paths(const struct target_snapshot *snap,
+							const struct rescue_region *region)
+{
+	return &snap->paths[(region - snap->routes.regions) * TARGET_MAX_EDGES];
+}
+/* Copies the paths of the edges that both have, before `snap` is published. `old` may be NULL. */
+void target_snapshot_inherit(struct target_snapshot *snap, const struct target_snapshot *old);
 bool target_snapshot_matches(const struct target_snapshot *snap,
 			     const struct target_source *source);
 /* True if both result in the same owners, and in the same connections to them. */

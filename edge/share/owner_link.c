@@ -137,7 +137,8 @@ int owner_link_set_edge(struct owner_link *link, struct rescue_edge edge, const 
 	snprintf(link->peer.name, sizeof(link->peer.name), "%s", name);
 	if (link->probe) /* it borrows from the origin, which may be replaced */
 		on_owner_probe_failed(link->probe, link);
-	return err_pass(rescue_pool_set_edges(&link->peer.pool, &region, certificate_hash));
+	return err_pass(rescue_pool_set_edges(&link->peer.pool, &region, certificate_hash,
+					      (struct rescue_edge_masks){ 0 }));
 }
 
 void owner_link_unlist(struct owner_link *link)
@@ -145,5 +146,5 @@ void owner_link_unlist(struct owner_link *link)
 	owner_link_end_probes(link);
 	link->backoff_ms = 0;
 	link->unlisted_at = mono_min(link->unlisted_at, loop_now(link->timer.loop));
-	(void)rescue_pool_set_edges(&link->peer.pool, NULL, 0);
+	(void)rescue_pool_set_edges(&link->peer.pool, NULL, 0, (struct rescue_edge_masks){ 0 });
 }

@@ -27,6 +27,15 @@ struct config_mail {
 	struct worker_socket sockets[];
 };
 
+static void worker_keep_rescue_open(struct edge_worker *worker)
+{
+	const struct worker_config *config = worker->ctx.config;
+
+	if (config && config->rescue_targets && !worker->draining)
+		rescue_targets_keep_open(config->rescue_targets, worker->base.slot,
+					 worker->setup.n_workers);
+}
+
 static void worker_apply_targets(struct edge_worker *worker)
 {
 	const struct worker_config *config = worker->ctx.config;
@@ -38,6 +47,7 @@ static void worker_apply_targets(struct edge_worker *worker)
 		r = -ENOMEM;
 	if (r < 0)
 		LOG_ERROR("worker.rescue", kv_uint("worker", worker->base.slot), kv_err(r));
+	worker_keep_rescue_open(worker);
 }
 
 static void on_targets_mail(struct snapshot *snapshot, void *arg)
@@ -194,6 +204,7 @@ static void edge_worker_heartbeat(void *arg)
 		refusals_add(refusals, REFUSAL_BACKLOG);
 	if (refusals && !conn_set_can_evict(&worker->conns))
 		atomic_store(&refusals->cannot_evict, true);
+	worker_keep_rescue_open(worker);
 }
 
 /* ---- life cycle ---- */

@@ -7,6 +7,7 @@ import pathlib
 import signal
 import socket
 import ssl
+import subprocess
 import sys
 
 from cryptography import x509
@@ -42,6 +43,11 @@ class Rescuing(Cluster):
         door = f"{int.from_bytes(socket.inet_aton(self.address[edge]), sys.byteorder):08X}:{self.port:04X}"
         rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text().splitlines())
         return {row[2] for row in rows if (row[1], row[3]) == (door, "01")}
+
+    def rescue_connections_of(self, edge: str) -> set[tuple[str, str]]:
+        """The local and remote address of each connection that it has opened to a rescue port."""
+        rows = subprocess.check_output(["ss", "-Htnp", "state", "established", f"dport = :{self.port}"], text=True)
+        return {tuple(row.split()[2:4]) for row in rows.splitlines() if f"pid={self.edges[edge].pid}," in row}
 
     def start(self) -> "Rescuing":
         for program in self.programs:

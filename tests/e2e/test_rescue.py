@@ -294,7 +294,7 @@ def test_connections_are_kept_and_outlive_clients_who_give_up(cluster):
             for _ in range(90):
                 h2.ask("/far/slow")
             until(lambda: len(cluster.far.requests("/far/slow")) == 90 * turn, "all have arrived")
-            askers |= cluster.connected_to(US)
+            askers |= {local for local, remote in cluster.rescue_connections_of(EU) if remote == cluster.door(US)}
         until(lambda: cluster.metric(US, "meridian_edge_requests_open") == 0, "all are given up there, too")
     assert 1 <= len(askers) <= cluster.edges[EU].config["workers"]
 

@@ -19,7 +19,8 @@ def test_local_members_agree_with_gateways_and_obey_geofences(tmp_path):
         assert set(usual) <= shield
         for edge in site.edges:
             site.places(edge, usual)
-        assert len(site.connected_to(owner)) < len(site.edges)
+        n_standby = len(home) + 2  # for rescue: from the other region, and from its neighbours by ID
+        assert len(site.connected_to(owner)) < len(site.edges) + n_standby
 
         reporters = {member["name"] for member in site.status("gtm-1")["view"]["members"] if member.get("post") == "speaker"}
         gone = {owner, min(reporters & home), min(reporters & shield)}
