@@ -1,5 +1,5 @@
 # The traffic simulator, and the oracle, which links nothing of ours.
-add_executable(steer-sim main.c errors.c gtms.c people.c scenarios.c score.c traffic.c ../rtt.c)
+add_executable(steer-sim main.c connections.c errors.c gtms.c people.c scenarios.c score.c traffic.c ../rtt.c)
 target_link_libraries(steer-sim PRIVATE gtm-lib edge-lib meridian-flags)
 add_executable(steer-oracle oracle.c)
 target_link_libraries(steer-oracle PRIVATE meridian-flags m)

@@ -84,6 +84,10 @@ void gtms_restart(struct world_traffic *traffic, struct gtm *gtm, bool has_disk)
 		MUST(planner_load(gtm->pilot, buf_span(&file), moment_of(traffic, gtm)));
 	}
 	gtm->remembers = has_disk;
+	moves_free(gtm->moves);
+	gtm->moves = moves_new(traffic_now(traffic));
+	MUST(gtm->moves);
+	gtm->is_new = true;
 	planner_free(before);
 }
 
@@ -92,12 +96,13 @@ void gtms_stop(struct world_traffic *traffic)
 	for (size_t i = 0; i < N_GTMS; i++) {
 		snapshot_unref(steer_table_snapshot(traffic->gtms[i].table));
 		planner_free(traffic->gtms[i].pilot);
+		moves_free(traffic->gtms[i].moves);
 	}
 	gtm_steering_fini(&traffic->steering);
 	conf_free(traffic->conf);
 }
 
-struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip, bool has_ecs)
+struct steer_answer gtms_ask(const struct steer_table *table, uint32_t ip, bool has_ecs)
 {
 	uint32_t bytes = htonl(ip);
 	const struct addr resolver = addr_from_ip(span_of(&bytes, 4), 0);
@@ -106,7 +111,7 @@ struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip, bool has_ecs)
 			: client_net_of_addr(&resolver);
 	struct steer_answer answer;
 
-	if (steer_choose(gtm->table, 0, DNS_TYPE_A, &client, &answer) != STEER_CHOSEN)
+	if (steer_choose(table, 0, DNS_TYPE_A, &client, &answer) != STEER_CHOSEN)
 		answer.region = -1;
 	return answer;
 }
@@ -274,6 +279,13 @@ void gtms_step(struct world_traffic *traffic)
 
 		MUST(planner_step(gtm->pilot, views[i], moment_of(traffic, gtm)) >= 0);
 		MUST(steer_table_new(planner_decision(gtm->pilot), before, &gtm->table) == 0);
+		int r = moves_update(gtm->moves, gtm->is_new ? NULL : before, gtm->table,
+				     traffic_now(traffic));
+		MUST(r >= 0);
+		traffic->moves_serial += (uint64_t)r;
+		if (r && i == 0 && before)
+			connections_watch(traffic, before, gtm->table);
+		gtm->is_new = false;
 		if (before)
 			snapshot_unref(steer_table_snapshot(before));
 		view_unref(views[i]);

@@ -127,7 +127,8 @@ static void make_provider(struct world_traffic *traffic, struct provider *provid
 	     client++) {
 		client->weight = 5 * size * log_normal(rng, 0.8);
 		client->access_ms = (float)between(rng, 2, 20);
-		client->region = -1;
+		client->answer = client->region = -1;
+		client->keeps_alive = rng_below(&traffic->pacing, 100) < traffic->keep_alive_pct;
 		nearest->capacity_rps += client->weight * (1 + DAILY_SWING) / PEAK_FULL;
 	}
 }

@@ -63,6 +63,18 @@ SCENARIOS = {
     "one-path": ("80% of the requests are for one path, which fails in Germany", FAILING),
     "most-regions-fail": ("all requests fail in 15 of the 20 regions", {"removed_pct": 50}),
 }
+# NAME:PCT is the scenario with PCT percent of keep-alive clients.
+FOLLOWS = {"follow_s": 2 * TTL_S + 10}
+KEEP_ALIVE = {
+    "steady": {"closures": 0},
+    "region-loss": FOLLOWS,
+    "drain": FOLLOWS,
+    "brownout": FOLLOWS,
+    "flash-crowd": FOLLOWS,
+    "gradual-fill": FOLLOWS,
+}
+SCENARIOS |= {f"{name}:{pct}": (f"as `{name}`, with {pct}% keep-alive clients", limits)
+              for name, limits in KEEP_ALIVE.items() for pct in (50, 100)}
 STEPPED = {"brownout": [VICTIM], "flash-crowd": EUROPE, "stale-state": EUROPE}
 
 # What is taken out, by a user's configuration, and the scenario that must show it.
@@ -107,8 +119,11 @@ def simulate(build, scenario, seed, method="meridian", rules="{}", networks=NETW
     if oracle:
         run["regret_pct"] = 100 * (run["mean_ms"] / run["oracle_mean_ms"] - 1)
         run["spill_regret_pct"] = 100 * (run["mean_ms"] / run["headroom_oracle_mean_ms"] - 1)
-    if scenario in STEPPED:
-        swings = [overshoots([look[2 + region] for look in run["looks"] if look[0] >= 0]) for region in STEPPED[scenario]]
+    if regions := STEPPED.get(scenario.partition(":")[0]):
+        loads = [[look[2 + region] for look in run["looks"] if look[0] >= 0] for region in regions]
+        swings = list(map(overshoots, loads))
+        run["final_pct"] = sum(its[-1] for its in loads) / len(loads)
+        run["below_target_pct"] = TARGET_PCT - min(min(its[its.index(max(its)):]) for its in loads)
         run["overshoots"], run["overshoot_pct"] = max(map(len, swings)), max(sum(swings, []), default=0)
     return run
 

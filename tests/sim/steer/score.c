@@ -100,8 +100,8 @@ static void compare_gtms(struct world_traffic *traffic)
 		uint32_t ip =
 			traffic->providers[traffic->score.n_compared++ % traffic->n_providers].ip;
 
-		traffic->score.n_differing += gtms_ask(&traffic->gtms[0], ip, true).region !=
-					      gtms_ask(&traffic->gtms[1], ip, true).region;
+		traffic->score.n_differing += gtms_ask(traffic->gtms[0].table, ip, true).region !=
+					      gtms_ask(traffic->gtms[1].table, ip, true).region;
 	}
 }
 
@@ -161,6 +161,14 @@ void score_print(const struct world_traffic *traffic)
 	printf("differing_pct %.3f\n",
 	       100.0 * (double)score->n_differing / (double)score->n_compared);
 	printf("moved_pct %.1f\nremoved_pct %.1f\n", score->moved_pct, score->removed_pct);
+	if (traffic->keep_alive_pct) {
+		double n_kept = (double)(traffic->n_providers * PROVIDER_NETS *
+					 traffic->keep_alive_pct) / 100;
+
+		printf("follow_s %d\nclosures %.3f\nneedless_closures %.3f\n",
+		       connections_follow_s(traffic), score->closures / n_kept,
+		       score->needless_closures / n_kept);
+	}
 	if (traffic->scenario->grace_s)
 		printf("failed_pct %.3f\n", 100 * score->failed / score->due);
 	if (traffic->scenario->heals_s)

@@ -30,20 +30,15 @@ void region_forget(struct world_traffic *traffic, struct region *region)
 	     0);
 }
 
-static uint32_t ip_of(const struct provider *provider, const struct client *client)
-{
-	return provider->ip + 256 * (uint32_t)(client - provider->clients);
-}
-
 /* The answer holds for all of the provider's clients that its scope covers. */
 static void resolve(struct world_traffic *traffic, struct provider *provider,
 		    const struct client *asker)
 {
-	uint32_t ip = provider->resolver_ip ? provider->resolver_ip : ip_of(provider, asker);
+	uint32_t ip = provider->resolver_ip ? provider->resolver_ip : client_ip(provider, asker);
 	uint64_t lot = rng_u64(&traffic->rng);
 	/* Round robin is equal weights, and another lot for each question. */
 	const struct steer_answer answer =
-		gtms_ask(&traffic->gtms[lot % N_GTMS],
+		gtms_ask(traffic->gtms[lot % N_GTMS].table,
 			 traffic->method == METHOD_ROUND_ROBIN ? (uint32_t)(lot >> 32) : ip,
 			 !provider->resolver_ip);
 	size_t n = provider->resolver_ip || answer.scope_bits <= 20
@@ -52,26 +47,31 @@ static void resolve(struct world_traffic *traffic, struct provider *provider,
 	size_t first = (size_t)(asker - provider->clients) / n * n;
 	int keeps_s = MAX((int)rrset_ttl_s(answer.records[0]), provider->keeps_s);
 
-	if (asker->region < 0) /* it has asked at some time before we began */
+	if (asker->answer < 0) /* it has asked at some time before we began */
 		keeps_s = 1 + (int)rng_below(&traffic->rng, (uint64_t)keeps_s);
-	int expires_s = (asker->region < 0 ? traffic->now_s : asker->expires_s) + keeps_s;
+	int expires_s = (asker->answer < 0 ? traffic->now_s : asker->expires_s) + keeps_s;
 	for (size_t i = first; i < MIN(first + n, PROVIDER_NETS); i++) {
 		struct client *client = &provider->clients[i];
 
-		if (client->region != answer.region) {
-			client->moved_s = traffic->now_s;
-			traffic->score.changes += traffic->now_s >= HOUR_S;
-		}
-		client->region = answer.region;
+		client->answer = answer.region;
 		client->expires_s = expires_s;
 	}
+}
+
+static void follow_answer(struct world_traffic *traffic, struct client *client)
+{
+	if (client->region != client->answer) {
+		client->moved_s = traffic->now_s;
+		traffic->score.changes += traffic->now_s >= HOUR_S;
+	}
+	client->region = client->answer;
 }
 
 static void sample(struct world_traffic *traffic, const struct provider *provider,
 		   struct client *client, double rps)
 {
 	bool is_keen = traffic->now_s < client->moved_s + KEEN_S || traffic->scenario->has_jams;
-	uint32_t ip = htonl(ip_of(provider, client));
+	uint32_t ip = htonl(client_ip(provider, client));
 
 	if (!is_keen && traffic->now_s < client->sampled_s + SELDOM_S)
 		return;
@@ -130,6 +130,7 @@ static void step(struct world_traffic *traffic)
 	if (traffic->now_s >= HOUR_S && traffic->scenario->befall)
 		traffic->scenario->befall(traffic, traffic->now_s - HOUR_S);
 	gtms_step(traffic);
+	connections_ask_gtms(traffic);
 	for (size_t i = 0; i < N_PLACES; i++) {
 		struct region *region = &traffic->regions[i];
 		double hour = (double)(BEGINS_S + traffic->now_s) / HOUR_S +
@@ -145,7 +146,9 @@ static void step(struct world_traffic *traffic)
 		     client < provider->clients + PROVIDER_NETS; client++) {
 			if (client->expires_s <= traffic->now_s)
 				resolve(traffic, provider, client);
-			MUST(client->region >= 0); /* there is never an empty answer */
+			MUST(client->answer >= 0); /* there is never an empty answer */
+			if (!connection_is_kept(traffic, provider, client))
+				follow_answer(traffic, client);
 			send_requests(traffic, provider, client);
 		}
 	}

@@ -2,7 +2,7 @@
  *
  * traffic: a world of clients, resolvers and regions, steered by the GTM's own code in virtual
  * time. people.c makes the world, gtms.c shows it to the GTMs, traffic.c lets time pass, errors.c
- * makes requests fail, score.c watches, and scenarios.c says what befalls it.
+ * makes requests fail, connections.c has the keep-alive clients, score.c watches, and scenarios.c says what befalls it.
  */
 #pragma once
 
@@ -13,6 +13,7 @@
 #include "edge/outcome/outcome_windows.h"
 #include "gtm/conf/steering_compile.h"
 #include "gtm/policy/planner.h"
+#include "gtm/steer/moves.h"
 #include "tests/sim/rtt.h"
 
 enum {
@@ -25,6 +26,7 @@ enum {
 	SLOW_MS = 1000,
 	HOUR_S = 3600,
 	MAX_RTT_MS = 1000,
+	MAX_FOLLOW_S = 300,
 };
 #define DAILY_SWING 0.4
 #define ALL_REGIONS (region_bit(N_PLACES) - 1)
@@ -41,8 +43,18 @@ extern const struct place places[N_PLACES];
 struct client {
 	double weight; /* requests a second, on the day's average */
 	float access_ms;
-	int region; /* as its resolver has it; -1: nothing */
+	int answer; /* the region that its resolver has; -1: nothing */
+	int region; /* where its requests go */
 	int expires_s, moved_s, sampled_s;
+	bool keeps_alive;
+	struct connection {
+		int opened_s; /* 0: there is none */
+		int astray_s; /* when the GTM began to send it elsewhere; 0: it has followed */
+		double jitter;
+		enum dns_place place; /* as its edge learned at `moves_serial` */
+		mono_t since;
+		uint64_t moves_serial;
+	} conn;
 };
 
 struct provider {
@@ -66,6 +78,8 @@ struct region {
 	double told_rps[2 * TTL_S];  /* by its edge, at each of the last seconds */
 	struct rtt_table *rtts;
 	uint16_t gossip_rtt_ms[N_PLACES];
+	struct dns_move move; /* as its edge knows it */
+	mono_t out_since;
 
 	struct faults {       /* shares of its requests that fail, although health checks pass */
 		double ratio; /* at random */
@@ -85,6 +99,8 @@ struct region {
 struct gtm {
 	struct planner *pilot;
 	struct steer_table *table;
+	struct moves *moves;
+	bool is_new; /* `table` is from before its start */
 	region_set unheard; /* by a partition, which also parts it from the other */
 	int unheard_s;      /* since */
 	bool remembers;     /* it has started since, and knows them from its disk */
@@ -103,13 +119,17 @@ struct score {
 	double moved_pct,
 		removed_pct; /* for errors: the most of one region's clients; of all capacity */
 	uint64_t n_compared, n_differing;
+	double closures, needless_closures; /* the latter: the client came back to the region */
+	uint32_t by_follow_s[MAX_FOLLOW_S];
 };
 
 struct world_traffic {
 	const struct scenario *scenario;
 	enum method method;
 	struct rng rng, weather; /* the latter draws the same under any method */
-	struct rng sampling;
+	struct rng sampling, pacing;
+	uint64_t keep_alive_pct; /* of the networks */
+	uint64_t moves_serial; /* incremented when edges should ask the GTMs again */
 	int now_s, step_s;
 	struct provider *providers;
 	size_t n_providers;
@@ -147,9 +167,13 @@ void gtms_restart(struct world_traffic *traffic, struct gtm *gtm, bool has_disk)
 /* It reads the digests of those that it has not heard. */
 void gtms_catch_up(struct world_traffic *traffic, struct gtm *gtm);
 void gtms_step(struct world_traffic *traffic);
-struct steer_answer gtms_ask(const struct gtm *gtm, uint32_t ip, bool has_ecs);
+struct steer_answer gtms_ask(const struct steer_table *table, uint32_t ip, bool has_ecs);
 void gtms_stop(struct world_traffic *traffic);
 
+static inline uint32_t client_ip(const struct provider *provider, const struct client *client)
+{
+	return provider->ip + 256 * (uint32_t)(client - provider->clients);
+}
 static inline mono_t traffic_now(const struct world_traffic *traffic)
 {
 	return mono_add_ms(MONO_ZERO, (traffic->now_s + 1) * MS_PER_S);
@@ -164,6 +188,16 @@ double errors_ratio(const struct region *region);
 /* After the loads of a step are known. */
 void errors_step(struct world_traffic *traffic);
 void errors_stop(struct world_traffic *traffic);
+
+/* Notes the connections that a change of the first GTM's table has left in the wrong region. */
+void connections_watch(struct world_traffic *traffic, const struct steer_table *before,
+		       const struct steer_table *table);
+/* The time within which 99% of those have followed. */
+int connections_follow_s(const struct world_traffic *traffic);
+void connections_ask_gtms(struct world_traffic *traffic);
+/* False: the client connects to its resolver's answer in this step. */
+bool connection_is_kept(struct world_traffic *traffic, const struct provider *provider,
+			struct client *client);
 
 void score_step(struct world_traffic *traffic);
 void score_print(const struct world_traffic *traffic);

@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * connections: keep-alive clients. After the first hour, such a network has one busy connection,
+ * and uses its resolver's answer only to open the next. The edges close connections by the shipped
+ * rule, with what the GTMs would tell them at /moves.
+ */
+#include "traffic.h"
+
+enum { MAX_FIRST_AGE_S = 600 };
+
+static mono_t time_of(int at_s)
+{
+	return mono_add_ms(MONO_ZERO, (at_s + 1) * MS_PER_S);
+}
+
+static struct moves_edge edge_of(int region)
+{
+	return (struct moves_edge){ places[region].name, (size_t)region };
+}
+
+static int steered_region(const struct steer_table *table, const struct provider *provider,
+			  const struct client *client)
+{
+	return gtms_ask(table, provider->resolver_ip ?: client_ip(provider, client), !provider->resolver_ip)
+		.region;
+}
+
+/* ---- the time to follow DNS ---- */
+
+static void count_follow_time(struct world_traffic *traffic, struct connection *conn)
+{
+	if (conn->astray_s)
+		traffic->score.by_follow_s[MIN(traffic->now_s - conn->astray_s, MAX_FOLLOW_S - 1)]++;
+	conn->astray_s = 0;
+}
+
+/* Only resolvers that keep to the TTL count. */
+void connections_watch(struct world_traffic *traffic, const struct steer_table *before,
+		       const struct steer_table *table)
+{
+	for (size_t i = 0; i < traffic->n_providers * PROVIDER_NETS; i++) {
+		struct provider *provider = &traffic->providers[i / PROVIDER_NETS];
+		struct client *client = &provider->clients[i % PROVIDER_NETS];
+
+		if (!client->conn.opened_s || provider->keeps_s)
+			continue;
+		int region = steered_region(table, provider, client);
+		if (region == client->region)
+			count_follow_time(traffic, &client->conn);
+		else if (region != steered_region(before, provider, client))
+			client->conn.astray_s = traffic->now_s;
+	}
+}
+
+int connections_follow_s(const struct world_traffic *traffic)
+{
+	uint64_t n = 0, n_within = 0;
+	int follow_s = 0;
+
+	for (size_t i = 0; i < traffic->n_providers * PROVIDER_NETS; i++) {
+		int astray_s = traffic->providers[i / PROVIDER_NETS]
+				       .clients[i % PROVIDER_NETS]
+				       .conn.astray_s;
+
+		n += astray_s && traffic->now_s - astray_s >= MAX_FOLLOW_S;
+	}
+	for (size_t i = 0; i < MAX_FOLLOW_S; i++)
+		n += traffic->score.by_follow_s[i];
+	while (follow_s < MAX_FOLLOW_S &&
+	       100 * (n_within += traffic->score.by_follow_s[follow_s]) < 99 * n)
+		follow_s++;
+	return follow_s;
+}
+
+/* ---- the edges, as edge/control/follow_publish.c and edge/follow/follow.c ---- */
+
+void connections_ask_gtms(struct world_traffic *traffic)
+{
+	for (int i = 0; i < N_PLACES; i++) {
+		struct region *region = &traffic->regions[i];
+		const struct gtm *gtm = &traffic->gtms[traffic->gtms[0].unheard >> i & 1];
+		const struct moves_edge edge = edge_of(i);
+
+		if (!region->move.is_out)
+			region->out_since = traffic_now(traffic);
+		(void)moves_get(gtm->moves, gtm->table, 0, &edge, traffic_now(traffic),
+				&region->move);
+	}
+}
+
+static enum dns_place ask_place(const struct world_traffic *traffic,
+				const struct provider *provider, const struct client *client)
+{
+	const uint32_t ip = htonl(client_ip(provider, client));
+	const struct addr addr = addr_from_ip(span_of(&ip, 4), 0);
+	const struct moves_edge edge = edge_of(client->region);
+	enum dns_place place = 0;
+	bool is_universal;
+
+	for (const struct gtm *gtm = traffic->gtms; gtm < traffic->gtms + N_GTMS; gtm++) {
+		if (provider->resolver_ip || gtm->unheard & region_bit((size_t)client->region))
+			continue;
+		enum dns_place its =
+			moves_place(gtm->moves, gtm->table, 0, &edge, &addr, &is_universal);
+		place = !place || its == place ? its : DNS_PLACE_UNKNOWN;
+	}
+	return place ?: DNS_PLACE_UNKNOWN;
+}
+
+static bool edge_closes(const struct world_traffic *traffic, const struct provider *provider,
+			struct client *client)
+{
+	const struct region *region = &traffic->regions[client->region];
+	struct connection *conn = &client->conn;
+	struct dns_move_client its = { DNS_PLACE_ELSEWHERE, region->out_since,
+				       time_of(conn->opened_s), conn->jitter };
+
+	if (!region->move.ttl_s)
+		return false;
+	if (!region->move.is_out) {
+		if (conn->moves_serial != traffic->moves_serial) {
+			enum dns_place place = ask_place(traffic, provider, client);
+
+			conn->since = place == conn->place ? conn->since : region->move.last;
+			conn->place = place;
+			conn->moves_serial = traffic->moves_serial;
+		}
+		its.place = conn->place;
+		its.since = conn->since;
+	}
+	/* The news takes a second to reach the edge. */
+	return !mono_before(time_of(traffic->now_s - 1), dns_move_close_at(&region->move, &its));
+}
+
+bool connection_is_kept(struct world_traffic *traffic, const struct provider *provider,
+			struct client *client)
+{
+	struct connection *conn = &client->conn;
+	int opened_s = traffic->now_s;
+
+	if (!client->keeps_alive || traffic->now_s < HOUR_S)
+		return false;
+	if (!conn->opened_s) {
+		opened_s -= (int)rng_below(&traffic->pacing, MAX_FIRST_AGE_S);
+	} else if (!traffic->regions[client->region].is_dark) {
+		if (!edge_closes(traffic, provider, client))
+			return true;
+		traffic->score.closures++;
+		traffic->score.needless_closures += client->answer == client->region;
+	}
+	if (client->answer != client->region) /* another edge, which has not asked yet */
+		*conn = (struct connection){ .astray_s = conn->astray_s };
+	conn->opened_s = opened_s;
+	conn->jitter = rng_unit(&traffic->pacing);
+	if (conn->astray_s &&
+	    client->answer == steered_region(traffic->gtms[0].table, provider, client))
+		count_follow_time(traffic, conn);
+	return false;
+}
