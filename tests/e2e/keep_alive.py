@@ -100,7 +100,7 @@ def own_networks(cluster: Cluster, n: int) -> list[Client]:
 
 def short_ttl(cluster: Cluster, **steer) -> Cluster:
     for gtm in cluster.gtms.values():
-        gtm.config["dns"]["zones"][0]["steer"][0].update(ttl=f"{TTL_S}s", explore=False, **steer)
+        gtm.config["dns"]["zones"][0]["steer"][0].update({"ttl": f"{TTL_S}s", "explore": False} | steer)
     for edge in cluster.edges.values():
         edge.config["pools"][0]["health_check"]["timeout"] = "10s"
     for program in cluster.programs:

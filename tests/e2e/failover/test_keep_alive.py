@@ -56,7 +56,7 @@ def test_clients_that_the_edge_cannot_identify_leave_and_return(start):
         cluster.ctl("gtm-1", "drain", "region", "eu-west", "--ramp", "0s")
         sends(cluster, europe[0], "us-east")
         crowd.follows()
-        cluster.ctl("gtm-1", "undrain", "region", "eu-west")
+        cluster.ctl("gtm-1", "undrain", "region", "eu-west", "--ramp", "0s")
         sends(cluster, europe[0], "eu-west")
         crowd.follows()
         quiet(crowd)
@@ -81,7 +81,7 @@ def test_a_partial_move_leaves_the_other_clients_alone(start, eu, gtms):
         stayed = [client for client in crowd.clients if client.address == before[client][0]]
         assert 8 <= len(stayed) <= 32
         assert sum(len(client.opened) > before[client][1] for client in stayed) <= 2
-        cluster.ctl("gtm-1", "undrain", "region", "eu-west")
+        cluster.ctl("gtm-1", "undrain", "region", "eu-west", "--ramp", "0s")
         until(lambda: all(client.address == before[client][0] for client in crowd.clients), "all are back", 60)
     assert not crowd.failures()
 
