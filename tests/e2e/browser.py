@@ -8,10 +8,10 @@ import node
 
 
 class Page:
-    def __init__(self):
+    def __init__(self, prefix: list[str] = (), flags: list[str] = ()):
         self.complaints: list[str] = []  # errors and warnings of its console, and what was thrown
         self.urls: list[str] = []        # all that it has asked for
-        self._driver = subprocess.Popen(["node", node.install("chromium") / "drive.js"], text=True,
+        self._driver = subprocess.Popen([*prefix, "node", node.install("chromium") / "drive.js", *flags], text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def __enter__(self) -> "Page":

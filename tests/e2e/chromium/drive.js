@@ -5,7 +5,8 @@ const readline = require("node:readline");
 const { chromium } = require("playwright-core");
 
 (async () => {
-  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-proxy-server", "--disable-gpu"] });
+  const args = ["--no-proxy-server", "--disable-gpu", ...process.argv.slice(2)];
+  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args });
   const page = await browser.newPage();
   const complaints = [], urls = [];
   page.setDefaultTimeout(60000);

@@ -7,6 +7,7 @@ import dns.rdatatype
 import pytest
 
 from discover_edge import DiscoverEdge
+from etc_files import with_etc
 from kubernetes import TOKEN, Kubernetes, endpoint_slice
 from name_server import NameServer
 from program import BIN
@@ -27,14 +28,6 @@ def api(tmp_path, name_server):
     api.slices["a"] = endpoint_slice("a", 7, POD)
     yield api
     api.stop()
-
-
-def with_etc(folder: pathlib.Path, **files: str) -> list[str]:
-    """A command prefix that replaces files in /etc."""
-    for name, text in files.items():
-        (folder / name).write_text(text)
-    mounts = "".join(f"mount --bind {folder / name} /etc/{name.replace('_', '.')} && " for name in files)
-    return ["unshare", "--mount", "sh", "-c", mounts + 'exec "$@"', "sh"]
 
 
 def start(folder: pathlib.Path, api: Kubernetes, *hosts: str, servers: str = "127.0.9.1") -> DiscoverEdge:
