@@ -19,15 +19,21 @@ enum {
 };
 #define ALWAYS ((mono_t){ INT64_MIN / 2 })
 
+/* A time during which a region or its edges took fewer clients than before. */
+struct absence {
+	mono_t from;     /* zero: there was none */
+	mono_t returned; /* the last gain since */
+};
+
 /* One service in one region. */
 struct site_moves {
 	struct dns_move move;
-	mono_t limited_at, reduced_at; /* when it last lost full intake, and its full weight */
-	double full_weight;            /* of its edges before `reduced_at`; 0: not reduced */
+	struct absence limited, reduced; /* without full intake; without its full weight */
+	double full_weight;              /* of its edges before `reduced` */
 };
 
 struct moves {
-	mono_t started;
+	mono_t settled_at;
 	size_t n_regions;
 	struct site_moves *sites; /* owned; by service, then region; NULL: out of memory */
 	uint32_t *next_name;      /* owned; the next of the same service, or n_names */
@@ -53,7 +59,7 @@ struct moves *moves_new(mono_t now)
 	struct moves *moves = calloc(1, sizeof(*moves));
 
 	if (moves)
-		moves->started = now;
+		moves->settled_at = mono_add_ms(now, SETTLE_MS);
 	return moves;
 }
 
@@ -123,21 +129,36 @@ static void add_move(struct table_change *change, size_t name, region_set region
 	}
 }
 
+/* Soon after a return, connections from the last absence may still be elsewhere. */
+static void begin_absence(struct absence *absence, mono_t now)
+{
+	if (!absence->returned.ns || mono_diff_ms(now, absence->returned) > DNS_MOVE_KEEP_MS)
+		absence->from = now;
+}
+
 static void add_loss(struct table_change *change, region_set regions, mono_t from)
 {
 	const struct steer_name_conf *name = &change->table->conf->names[change->name];
 
-	add_move(change, change->name, regions & steer_name_regions(name), from,
+	add_move(change, change->name, regions, from,
 		 MAX(name->ttl_s, change->before->conf->names[change->old_name].ttl_s));
 }
 
-/* Something has joined or grown, at the expense of `regions`. `absent_at` is zero if it is new. */
-static void add_gain(struct table_change *change, region_set regions, mono_t absent_at)
+/* Something has joined or grown, at the expense of `regions`. `absence` is NULL if it is new. Until
+ * the GTM has settled, it may only have discovered the gain, or an absence that began earlier. */
+static void add_gain(struct table_change *change, region_set regions, struct absence *absence,
+		     bool is_certain)
 {
-	if (absent_at.ns)
-		add_loss(change, regions, absent_at);
-	else if (mono_diff_ms(change->now, change->moves->started) > SETTLE_MS)
-		add_loss(change, regions, ALWAYS);
+	const mono_t settled_at = change->moves->settled_at;
+	const mono_t from = absence ? absence->from : MONO_ZERO;
+
+	if (is_certain || mono_before(settled_at, change->now)) {
+		add_loss(change, regions, mono_before(settled_at, from) ? from : ALWAYS);
+		if (absence)
+			absence->returned = change->now;
+	} else if (from.ns) {
+		add_loss(change, regions, from);
+	}
 }
 
 static unsigned region_intake(const struct steer_table *table, size_t name, size_t region)
@@ -193,13 +214,13 @@ static void compare_edges(struct table_change *change, size_t region, struct sit
 
 	if (weight < old_weight && old_weight >= moves->full_weight) {
 		moves->full_weight = old_weight;
-		moves->reduced_at = change->now;
+		begin_absence(&moves->reduced, change->now);
 	}
 	change->has_changed |= weight != old_weight;
 	/* A nested name that has left is not an edge that could notice. */
 	if (!site_is_within(site, old) ||
 	    (change->table->rows[change->name].level && weight != old_weight))
-		add_gain(change, region_bit(region), is_return ? moves->reduced_at : MONO_ZERO);
+		add_gain(change, region_bit(region), is_return ? &moves->reduced : NULL, false);
 }
 
 static const struct spill_plan *service_plan(const struct steer_table *table, size_t name)
@@ -213,24 +234,34 @@ static const struct spill_plan *service_plan(const struct steer_table *table, si
 	return NULL;
 }
 
+static bool was_overridden(const struct table_change *change, size_t region)
+{
+	size_t old = change->old_regions[region];
+
+	return old < change->before->conf->n_regions &&
+	       change->before->rows[change->old_name].statuses[old].is_out;
+}
+
 static void compare_regions(struct table_change *change)
 {
 	const struct steer_table *table = change->table, *before = change->before;
+	const region_set regions = steer_name_regions(&table->conf->names[change->name]);
 
-	EACH_REGION (i, steer_name_regions(&table->conf->names[change->name])) {
+	EACH_REGION (i, regions) {
 		struct site_moves *moves =
 			site_moves(change->moves, table->rows[change->name].service, i);
 		unsigned intake = region_intake(table, change->name, i);
 		unsigned old = region_intake(before, change->old_name, change->old_regions[i]);
 
 		if (intake < old && old == FULL_INTAKE)
-			moves->limited_at = change->now;
+			begin_absence(&moves->limited, change->now);
 		if (intake < old ||
 		    (intake && intake < FULL_INTAKE &&
 		     service_plan(table, change->name) != service_plan(before, change->old_name)))
 			add_loss(change, region_bit(i), ALWAYS);
 		if (intake > old)
-			add_gain(change, ~region_bit(i), moves->limited_at);
+			add_gain(change, regions & ~region_bit(i), &moves->limited,
+				 old || was_overridden(change, i));
 		change->has_changed |= intake != old;
 		if (change->old_regions[i] < before->conf->n_regions)
 			compare_edges(change, i, moves);
@@ -305,6 +336,21 @@ static bool find_old_name(struct table_change *change)
 	return false;
 }
 
+/* Those that the name had before a reload, and that still exist. */
+static region_set old_name_regions(const struct table_change *change)
+{
+	const struct steer_conf *old = change->before->conf;
+	const region_set had = steer_name_regions(&old->names[change->old_name]);
+	region_set regions = 0;
+
+	for (size_t i = 0; i < change->table->conf->n_regions; i++) {
+		if (change->old_regions[i] < old->n_regions &&
+		    had & region_bit(change->old_regions[i]))
+			regions |= region_bit(i);
+	}
+	return regions;
+}
+
 static void compare_names(struct table_change *change)
 {
 	const struct steer_conf *conf = change->table->conf, *old = change->before->conf;
@@ -320,7 +366,7 @@ static void compare_names(struct table_change *change)
 			continue;
 		else if ((has_new_pins && steer_is_by_distance(name)) ||
 			 policy_hash(conf, name) != policy_hash(old, &old->names[change->old_name]))
-			add_loss(change, ~(region_set)0, ALWAYS);
+			add_loss(change, old_name_regions(change), ALWAYS);
 		compare_regions(change);
 	}
 }
@@ -357,7 +403,7 @@ static int moves_rebuild(struct table_change *change)
 		moves->services[k].first_name = (uint32_t)conf->n_names;
 		if (!old.sites || was == change->before->conf->n_services)
 			continue;
-		EACH_REGION (i, conf->services[k].regions) {
+		for (size_t i = 0; i < conf->n_regions; i++) {
 			if (change->old_regions[i] < old.n_regions)
 				*site_moves(moves, k, i) =
 					*site_moves(&old, was, change->old_regions[i]);
@@ -443,8 +489,8 @@ bool moves_get(const struct moves *moves, const struct steer_table *table, size_
 	if (!moves->sites)
 		return false;
 	*ret_move = site_moves(moves, service, edge->region)->move;
-	if (mono_diff_ms(now, ret_move->last) > DNS_MOVE_KEEP_MS)
-		*ret_move = (struct dns_move){ .ttl_s = 0 };
+	if (!ret_move->ttl_s || mono_diff_ms(now, ret_move->last) > DNS_MOVE_KEEP_MS)
+		*ret_move = (struct dns_move){ ALWAYS, ALWAYS, ALWAYS, .ttl_s = 0 };
 	EACH_NAME(i, moves, table, service)
 	{
 		if (may_get_clients(table, i, edge))

@@ -104,6 +104,7 @@ static void an_edge_that_returns_takes_fewer_connections_than_a_new_one(void **s
 	set_health(f, 0, HEALTH_DOWN);
 	const mono_t failed = step(f);
 	assert_true(move_of(f, "edge-0", EU).is_out);
+	assert_true(move_of(f, "edge-0", EU).last.ns < 0); /* not when the host booted */
 	assert_int_equal(move_of(f, "edge-1", EU).ttl_s, 0);
 	set_health(f, 0, HEALTH_UP);
 	step(f);
@@ -112,6 +113,51 @@ static void an_edge_that_returns_takes_fewer_connections_than_a_new_one(void **s
 	step(f);
 	assert_true(move_of(f, "edge-1", EU).from.ns < 0);
 	assert_int_equal(move_of(f, "edge-2", US).ttl_s, 0);
+}
+
+static void a_flap_does_not_strand_the_connections_of_the_first_outage(void **state)
+{
+	struct fixture *f = *state;
+	mono_t changed[4];
+
+	for (size_t i = 0; i < ARRAY_LEN(changed); i++) {
+		set_health(f, 0, i % 2 ? HEALTH_UP : HEALTH_DOWN);
+		set_health(f, 1, i % 2 ? HEALTH_UP : HEALTH_DOWN);
+		changed[i] = step(f);
+	}
+	assert_int_equal(move_of(f, "edge-2", US).from.ns, changed[0].ns);
+}
+
+static void an_outage_that_a_new_gtm_discovers_may_be_older(void **state)
+{
+	struct fixture *f = *state;
+
+	moves_free(f->moves);
+	f->moves = moves_new(mono_add_ms(f->now, 299 * MS_PER_S));
+	set_health(f, 0, HEALTH_DOWN);
+	set_health(f, 1, HEALTH_DOWN);
+	step(f);
+	set_health(f, 0, HEALTH_UP);
+	step(f);
+	assert_true(move_of(f, "edge-2", US).from.ns < 0);
+}
+
+/* The reloaded configuration has the name only in us-east. */
+static void a_region_that_a_reload_takes_from_a_name_loses_its_clients(void **state)
+{
+	struct fixture *f = *state;
+	struct world *old = f->w;
+	static const uint8_t only_us[] = { US };
+
+	f->w = world_new();
+	f->w->name.regions = only_us;
+	f->w->name.n_regions = 1;
+	world_edges(f->w, "eu-west", 2, HEALTH_UP);
+	world_edges(f->w, "us-east", 1, HEALTH_UP);
+	f->w->table = TAKE(old->table);
+	const mono_t reloaded = step(f);
+	assert_int_equal(move_of(f, "edge-0", EU).last.ns, reloaded.ns);
+	world_free(old);
 }
 
 static void no_edge_is_out_while_the_name_fails_open(void **state)
@@ -178,6 +224,9 @@ int main(void)
 		TEST(nothing_moves_in_a_stable_cluster),
 		TEST(a_failback_affects_only_connections_from_the_outage),
 		TEST(an_edge_that_returns_takes_fewer_connections_than_a_new_one),
+		TEST(a_flap_does_not_strand_the_connections_of_the_first_outage),
+		TEST(an_outage_that_a_new_gtm_discovers_may_be_older),
+		TEST(a_region_that_a_reload_takes_from_a_name_loses_its_clients),
 		TEST(no_edge_is_out_while_the_name_fails_open),
 		TEST(a_client_is_here_exactly_at_the_edge_of_its_answer),
 		cmocka_unit_test(a_resolver_of_other_networks_predicts_nothing),
