@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/base/clock.h"
+#include "core/base/hash.h"
 
 enum {
 	DNS_MOVE_KEEP_MS = 30 * 60 * 1000, /* after `last`; longer than any delay of the rule */
@@ -19,6 +20,12 @@ struct dns_move {
 	uint32_t ttl_s;     /* 0: there is no move */
 	bool is_out;        /* DNS sends no client to the edge; the times may then be unset */
 };
+
+/* Stands for the service in /moves, where thousands of names would not fit. */
+static inline uint64_t dns_move_service_key(const char *name)
+{
+	return hash_fixed(span_str(name), 0) >> 16;
+}
 
 /* Where DNS sends one client. The values are also the letters in a response of /moves. */
 enum dns_place { DNS_PLACE_UNKNOWN = '?', DNS_PLACE_HERE = 'h', DNS_PLACE_ELSEWHERE = 'e' };

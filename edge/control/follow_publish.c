@@ -19,7 +19,6 @@ enum {
 	GAP_PER_MEMBER_MS = 10, /* so that a region sends a GTM at most 100 requests a second */
 	RETRY_MS = 5000,
 	UNUSED_S = 120,
-	FROM_MARGIN_MS = 1000, /* for the delay of the response, and of the other GTMs */
 };
 
 struct gtm_serial {
@@ -43,84 +42,41 @@ struct follow_publish {
 	uint64_t gtms_hash, record_sent;
 	bool is_stale; /* `moves` is older than `gtms` */
 	mono_t drained_since, next_round_at;
+	mono_t outs_from; /* the start of the last complete round that asked for the moves */
 	/* The current round. */
 	struct gtm_call calls[MAX_GTMS];
 	size_t n_pending, n_questions;
-	bool has_response;
+	mono_t started;
+	bool asks_for_moves, has_response;
 	struct question {
 		struct follow_slot *slot;
-		uint8_t place;
-		bool is_trusted, is_distrusted;
+		struct follow_answer answer;
 	} questions[MAX_QUESTIONS];
 	struct follow_slot slots[FOLLOW_SLOTS];
 };
 
 /* ---- the workers' snapshot ---- */
 
-static void follow_moves_free(struct snapshot *snapshot)
-{
-	free(CONTAINER_OF(snapshot, struct follow_moves, snapshot));
-}
-
-static mono_t time_at(const json_t *item, const char *key, mono_t now)
-{
-	return mono_add_ms(now, -MIN(MAX(number_at(item, key), 0), DNS_MOVE_MAX_AGE_MS));
-}
-
-static struct follow_move read_move(const struct follow_moves *old, const json_t *item, mono_t now)
-{
-	struct follow_move its = {
-		follow_service_key(string_at(item, "name")),
-		{ mono_add_ms(time_at(item, "from_age_ms", now), -FROM_MARGIN_MS),
-		  time_at(item, "first_age_ms", now), time_at(item, "last_age_ms", now),
-		  (uint32_t)MIN(MAX(number_at(item, "ttl_s"), 1), DNS_MOVE_MAX_TTL_S),
-		  flag_at(item, "out") },
-		now,
-	};
-	const struct follow_move *before = follow_find(old, its.service);
-
-	if (before && before->move.is_out)
-		its.out_since = before->out_since;
-	return its;
-}
-
-static bool has_expired(const struct dns_move *move, mono_t now)
-{
-	return !move->is_out && mono_diff_ms(now, move->last) > DNS_MOVE_KEEP_MS;
-}
-
-/* `services` is from a GTM, or NULL. A move that it lacks runs its course, because the GTM may have
- * restarted. */
-static bool send_moves(struct follow_publish *publish, const json_t *services, mono_t now)
+/* `list` is from a GTM, or NULL. */
+static void send_moves(struct follow_publish *publish, const json_t *list, mono_t now)
 {
 	struct follow_moves *old = publish->moves;
-	size_t n = 0, max = json_array_size(services) + (old ? old->n : 0);
-	struct follow_moves *moves = malloc(sizeof(*moves) + max * sizeof(*moves->all));
+	struct follow_moves *moves = follow_merge(old, list, publish->outs_from, now);
 	int r = 0;
 
+	publish->is_stale |= !moves;
 	if (!moves)
-		return false;
-	*moves = (struct follow_moves){ .slots = publish->slots,
-					.drained_since = publish->drained_since };
-	snapshot_init(&moves->snapshot, follow_moves_free);
-	JSON_EACH (item, services)
-		moves->all[n++] = read_move(old, item, now);
-	qsort(moves->all, moves->n = n, sizeof(*moves->all), follow_move_compare);
-	for (size_t i = 0; old && i < old->n; i++) {
-		moves->all[n] = old->all[i];
-		moves->all[n].move.is_out &= !services;
-		n += !follow_find(moves, old->all[i].service) &&
-		     !has_expired(&moves->all[n].move, now);
-	}
-	qsort(moves->all, moves->n = n, sizeof(*moves->all), follow_move_compare);
-	if (!n && moves->drained_since.ns == MONO_NEVER.ns)
-		free(TAKE(moves));
+		return;
+	moves->slots = publish->slots;
+	moves->drained_since = publish->drained_since;
+	if (!moves->n && moves->drained_since.ns == MONO_NEVER.ns)
+		snapshot_unref(&TAKE(moves)->snapshot);
 	for (size_t i = 0; r == 0 && (moves || old) && i < publish->daemon->n_workers; i++)
 		r = edge_worker_set_moves(publish->daemon->workers[i],
 					  moves ? &moves->snapshot : NULL);
 	snapshot_unref(old ? &old->snapshot : NULL);
 	publish->moves = moves;
-	return r == 0;
+	publish->is_stale |= r < 0;
 }
 
 /* ---- a round ---- */
@@ -129,39 +85,24 @@ static void finish_round(struct follow_publish *publish, mono_t now)
 {
 	const struct view *view = publish->daemon->view;
 
+	if (publish->has_response && publish->asks_for_moves) {
+		publish->outs_from = publish->started;
+		send_moves(publish, NULL, now);
+	}
 	for (size_t i = 0; i < publish->n_questions; i++) {
-		const struct question *question = &publish->questions[i];
-		struct follow_slot *slot = question->slot;
+		struct follow_slot *slot = publish->questions[i].slot;
 		const struct follow_move *its = follow_find(publish->moves, slot->service);
-		uint8_t place = question->is_trusted && !question->is_distrusted
-					? question->place
-					: DNS_PLACE_UNKNOWN;
 
-		slot->asked_in = publish->has_response ? slot->asked_in : 0;
-		if (!publish->has_response || !its || place == slot->place)
-			continue;
-		slot->since_ns = its->move.last.ns;
-		slot->place = place;
+		if (publish->has_response && its)
+			follow_answer_apply(&publish->questions[i].answer, its, slot);
+		else
+			slot->asked_in = 0;
 	}
 	publish->is_stale |= !publish->has_response;
 	publish->next_round_at =
 		mono_add_ms(now, (publish->has_response ? ROUND_GAP_MS : RETRY_MS) +
 					 GAP_PER_MEMBER_MS * (int64_t)(view ? view->n_members : 0));
 	loop_timer_set(&publish->timer, publish->next_round_at);
-}
-
-static void read_places(struct follow_publish *publish, struct span letters)
-{
-	for (size_t i = 0; i < publish->n_questions && 2 * i + 1 < letters.len; i++) {
-		struct question *question = &publish->questions[i];
-		uint8_t place = letters.at[2 * i], trust = letters.at[2 * i + 1];
-
-		question->is_trusted |= trust == 'y';
-		question->is_distrusted |=
-			trust == 'n' || (question->place && question->place != place) ||
-			(place != DNS_PLACE_HERE && place != DNS_PLACE_ELSEWHERE);
-		question->place = place;
-	}
 }
 
 static void on_moves_response(const struct rpc_response *response, void *arg)
@@ -172,27 +113,20 @@ static void on_moves_response(const struct rpc_response *response, void *arg)
 	char error[160];
 	CLEANUP(json_drop)
 	json_t *root = json_from(response->body, RPC_MAX_BODY_BYTES, error, sizeof(error));
-	const json_t *services = json_object_get(root, "services");
+	const json_t *list = json_object_get(root, "moves");
+	const struct span letters = span_at(root, "clients");
 
 	call->call = NULL;
-	if (response->status == 200 && json_is_array(services)) {
-		read_places(publish, span_at(root, "clients"));
-		if (!publish->has_response)
-			publish->has_response = send_moves(publish, services, now);
+	if (response->status == 200 && json_is_array(list)) {
+		publish->has_response = true;
+		for (size_t i = 0; i < MIN(publish->n_questions, letters.len / 2); i++)
+			follow_answer_add(&publish->questions[i].answer, letters.at[2 * i],
+					  letters.at[2 * i + 1]);
+		if (json_array_size(list))
+			send_moves(publish, list, now);
 	}
 	if (--publish->n_pending == 0)
 		finish_round(publish, now);
-}
-
-static const char *service_name(const struct follow_publish *publish, uint64_t key)
-{
-	const struct edge_conf *edge = publish->control->config->edge;
-
-	for (size_t i = 0; i < edge->n_services; i++) {
-		if (follow_service_key(edge->services[i].name) == key)
-			return edge->services[i].name;
-	}
-	return NULL;
 }
 
 /* Also frees the slots that are no longer used. */
@@ -210,21 +144,21 @@ static void add_questions(struct follow_publish *publish, struct buf *target, mo
 		publish->cursor = (publish->cursor + 1) % FOLLOW_SLOTS;
 		if (!slot->used_s)
 			continue;
-		bool is_used = now_s - slot->used_s < UNUSED_S;
-		if (is_used && slot->asked_in == publish->gtms_hash)
-			continue;
-		const char *name = is_used ? service_name(publish, slot->service) : NULL;
-		const struct addr addr = follow_slot_addr(slot);
-
-		slot->asked_in = name ? publish->gtms_hash : 0;
-		if (name) {
-			buf_printf(target, "&.%s=%s", name, addr_ip_text(&addr, text));
-			publish->questions[publish->n_questions++] =
-				(struct question){ .slot = slot };
-		} else {
+		if (now_s - slot->used_s >= UNUSED_S ||
+		    !follow_find(publish->moves, slot->service)) {
+			slot->asked_in = 0;
+			slot->is_identified = false;
 			slot->used_s = 0;
 			slot->place = 0;
 			slot->key = 0;
+		} else if (slot->asked_in != publish->gtms_hash) {
+			const struct addr addr = follow_slot_addr(slot);
+
+			slot->asked_in = publish->gtms_hash;
+			buf_printf(target, "&%llu=%s", (unsigned long long)slot->service,
+				   addr_ip_text(&addr, text));
+			publish->questions[publish->n_questions++] =
+				(struct question){ .slot = slot };
 		}
 	}
 }
@@ -241,10 +175,13 @@ static void on_round_due(void *arg)
 	if (publish->n_pending || !publish->n_gtms || mono_before(now, publish->next_round_at) ||
 	    (publish->control->n_open == 0 && !publish->moves))
 		return;
-	buf_printf(&target, "/moves?edge=%s&region=%s", node->name, node->region);
+	buf_printf(&target, "/moves?edge=%s&region=%s%s", node->name, node->region,
+		   publish->is_stale ? "" : "&only=clients");
 	add_questions(publish, &target, now);
 	if (!publish->n_questions && !publish->is_stale)
 		return;
+	publish->started = now;
+	publish->asks_for_moves = publish->is_stale;
 	publish->is_stale = publish->has_response = false;
 	for (size_t i = 0; i < publish->n_gtms; i++) {
 		const struct rpc_request request = { publish->gtms[i].name, ADMIN_GET,
@@ -306,16 +243,17 @@ static void update_gtms(struct follow_publish *publish, const struct view *view)
 
 void follow_publish_tick(struct follow_publish *publish)
 {
-	bool is_drained = publish->control->drain_causes & (DRAIN_BY_OPERATOR | DRAIN_FOR_DRILL);
+	bool is_drained = publish->control->drain_causes & DRAINS_WITH_RESCUE;
 	const mono_t now = loop_now(publish->loop);
 	bool has_changed = is_drained != (publish->drained_since.ns != MONO_NEVER.ns);
 
 	if (has_changed)
 		publish->drained_since = is_drained ? now : MONO_NEVER;
 	for (size_t i = 0; publish->moves && i < publish->moves->n; i++)
-		has_changed |= has_expired(&publish->moves->all[i].move, now);
-	if (has_changed && !send_moves(publish, NULL, now))
-		publish->is_stale = true;
+		has_changed |= !publish->moves->all[i].move.is_out &&
+			       follow_has_expired(&publish->moves->all[i].move, now);
+	if (has_changed)
+		send_moves(publish, NULL, now);
 	if (publish->daemon->cluster && publish->daemon->view) {
 		update_gtms(publish, publish->daemon->view);
 		on_round_due(publish);

@@ -12,6 +12,7 @@
 
 #include "cluster/model/dns_move.h"
 #include "core/base/addr.h"
+#include "core/base/json.h"
 #include "core/event/snapshot.h"
 
 enum { FOLLOW_SLOTS = 8192 };
@@ -24,13 +25,15 @@ struct follow_slot {
 	_Atomic int64_t since_ns; /* the question, or the last change of `place` */
 	_Atomic uint32_t used_s;  /* 0: the question is not complete */
 	_Atomic uint8_t place;    /* enum dns_place; 0: not answered */
-	uint64_t asked_in;        /* control thread only: the GTMs' state when it was asked */
+	/* Control thread only: */
+	bool is_identified; /* a GTM has steered the network by its own address */
+	uint64_t asked_in;  /* the GTMs' state when it was asked */
 };
 
 struct follow_move {
-	uint64_t service; /* follow_service_key() */
+	uint64_t service; /* dns_move_service_key() */
 	struct dns_move move;
-	mono_t out_since;
+	mono_t out_since, out_until; /* the first and the last report of move.is_out */
 };
 
 struct follow_moves {
@@ -38,14 +41,29 @@ struct follow_moves {
 	struct follow_slot *slots; /* borrowed; FOLLOW_SLOTS */
 	mono_t drained_since;      /* the edge itself drains; MONO_NEVER: it does not */
 	size_t n;
-	struct follow_move all[]; /* sorted by follow_move_compare() */
+	struct follow_move all[]; /* sorted by service */
 };
 
-uint64_t follow_service_key(const char *name);
-int follow_move_compare(const void *a, const void *b);
+/* Adds the list "moves" of a GTM's response to `old`; either may be NULL. The caller sets `slots`
+ * and `drained_since`. A report of is_out from before `outs_from` has lapsed. NULL: out of memory.
+ */
+struct follow_moves *follow_merge(const struct follow_moves *old, const json_t *list,
+				  mono_t outs_from, mono_t now);
+bool follow_has_expired(const struct dns_move *move, mono_t now); /* regardless of is_out */
 /* NULL: none. `moves` may be NULL. */
 const struct follow_move *follow_find(const struct follow_moves *moves, uint64_t service);
 struct addr follow_slot_addr(const struct follow_slot *slot);
+
+/* What the GTMs have answered to one slot's question. */
+struct follow_answer { /* zero-initialized */
+	bool is_here, is_unknown, is_elsewhere;
+	bool is_identified, is_resolver, depends_on_client;
+};
+/* Takes the two letters of one GTM's response. */
+void follow_answer_add(struct follow_answer *answer, uint8_t place, uint8_t asker);
+/* Control thread. `its` is the move of the slot's service. */
+void follow_answer_apply(const struct follow_answer *answer, const struct follow_move *its,
+			 struct follow_slot *slot);
 
 /* Any worker. */
 bool follow_should_close(const struct follow_moves *moves, const char *service,

@@ -21,41 +21,60 @@ static json_int_t age_ms(mono_t now, mono_t at)
 	return MIN(mono_diff_ms(now, at), DNS_MOVE_MAX_AGE_MS);
 }
 
-static json_t *moved_services_json(const struct gtm_control *control, const struct moves_edge *edge)
+static bool is_same_move(const struct dns_move *a, const struct dns_move *b)
+{
+	return a->from.ns == b->from.ns && a->first.ns == b->first.ns && a->last.ns == b->last.ns &&
+	       a->ttl_s == b->ttl_s && a->is_out == b->is_out;
+}
+
+/* Consecutive services with the same move share an entry. */
+static json_t *moves_json(const struct gtm_control *control, const struct moves_edge *edge,
+			  const uint64_t *keys)
 {
 	const struct steer_table *table = control->data->steer;
 	const mono_t now = loop_now(control->loop);
-	json_t *services = json_array();
-	struct dns_move move;
+	json_t *list = json_array(), *services = NULL;
+	struct dns_move move, listed = { .ttl_s = 0 };
 
 	for (size_t i = 0; i < table->conf->n_services; i++) {
-		if (moves_get(control->moves, table, i, edge, now, &move))
-			json_array_append_new(services,
-					      json_pack("{s:s, s:i, s:b, s:I, s:I, s:I}", "name",
-							table->conf->services[i].name, "ttl_s",
-							(int)move.ttl_s, "out", move.is_out,
-							"from_age_ms", age_ms(now, move.from),
-							"first_age_ms", age_ms(now, move.first),
-							"last_age_ms", age_ms(now, move.last)));
+		if (!moves_get(control->moves, table, i, edge, now, &move))
+			continue;
+		if (!is_same_move(&move, &listed)) {
+			json_t *entry = json_pack("{s:[], s:i, s:b, s:I, s:I, s:I}", "services",
+						  "ttl_s", (int)move.ttl_s, "out", move.is_out,
+						  "from_age_ms", age_ms(now, move.from),
+						  "first_age_ms", age_ms(now, move.first),
+						  "last_age_ms", age_ms(now, move.last));
+
+			services = json_array_append_new(list, entry) == 0
+					   ? json_object_get(entry, "services")
+					   : NULL;
+			listed = move;
+		}
+		json_array_append_new(services, json_integer((json_int_t)keys[i]));
 	}
-	return services;
+	return list;
 }
 
-/* Each parameter ".SERVICE=ADDRESS" gets two letters: an enum dns_place, and whether the address
- * predicts the client's answer (y), does not (n), or has not been seen by this GTM (?). */
+/* Each parameter "SERVICE_KEY=ADDRESS" gets two letters: an enum dns_place, and whether the address
+ * predicts the client's answer (y), does not (n), has not been seen by this GTM (?), or does not
+ * matter, because all clients get that answer (a). */
 static void add_places(const struct gtm_control *control, const struct moves_edge *edge,
-		       const struct evkeyvalq *query, struct buf *letters)
+		       const uint64_t *keys, const struct evkeyvalq *query, struct buf *letters)
 {
 	const struct steer_table *table = control->data->steer;
 	const struct evkeyval *param;
 
 	TAILQ_FOREACH (param, query, next) {
-		if (param->key[0] != '.')
-			continue;
-		size_t service = steer_conf_service(table->conf, param->key + 1);
+		size_t service = 0;
 		struct addr client;
 		bool is_universal;
+		uint64_t key;
 
+		if (!span_to_u64(span_str(param->key), UINT64_MAX, &key))
+			continue;
+		while (service < table->conf->n_services && keys[service] != key)
+			service++;
 		if (service == table->conf->n_services ||
 		    !addr_parse_ip(span_str(param->value), &client)) {
 			buf_add_str(letters, "??");
@@ -64,7 +83,7 @@ static void add_places(const struct gtm_control *control, const struct moves_edg
 		buf_add_byte(letters, (uint8_t)moves_place(control->moves, table, service, edge,
 							   &client, &is_universal));
 		enum asker asker = askers_get(&control->askers, askers_hash(addr_ip(&client)));
-		buf_add_byte(letters, is_universal ? 'y' : (uint8_t) "?yn"[asker]);
+		buf_add_byte(letters, is_universal ? 'a' : (uint8_t) "?yn"[asker]);
 	}
 }
 
@@ -84,8 +103,16 @@ void on_gtm_moves_route(struct admin_request *request, void *arg)
 			   "edge and region are required; the region must be in `regions`");
 		return;
 	}
-	add_places(control, &edge, request->query, &letters);
+	CLEANUP(free_drop) uint64_t *keys = calloc(conf->n_services + 1, sizeof(*keys));
+	if (!keys) {
+		admin_fail(request, 500, "out of memory");
+		return;
+	}
+	for (size_t i = 0; i < conf->n_services; i++)
+		keys[i] = dns_move_service_key(conf->services[i].name);
+	add_places(control, &edge, keys, request->query, &letters);
+	json_t *moves =
+		admin_query(request, "only") ? json_array() : moves_json(control, &edge, keys);
 	admin_reply_json(request,
-			 json_pack("{s:o, s:s}", "services", moved_services_json(control, &edge),
-				   "clients", buf_text(&letters)));
+			 json_pack("{s:o, s:s}", "moves", moves, "clients", buf_text(&letters)));
 }

@@ -16,12 +16,14 @@ SETTLE_S = 2 * TTL_S + 5
 def start(tmp_path):
     cluster = Cluster(tmp_path)
 
-    def start(eu: int = 1, gtms: int = 1, **steer) -> Cluster:
+    def start(eu: int = 1, gtms: int = 1, service: str = "web", **steer) -> Cluster:
         cluster.add_region("eu-west", eu)
         cluster.add_region("us-east", 1)
         for number in range(1, gtms + 1):
             cluster.add_gtm(f"gtm-{number}")
-        short_ttl(cluster, **steer).start()
+        for edge in cluster.edges.values():
+            edge.config["services"][0]["name"] = service
+        short_ttl(cluster, service=service, **steer).start()
         for member in cluster.programs:
             until(lambda: cluster.sees_all(member.name), f"{member.name} sees all members", 60)
         for gtm in cluster.gtms:
@@ -51,6 +53,7 @@ def test_clients_that_the_edge_cannot_identify_leave_and_return(start):
     europe, america = ([Client(cluster, "127.0.0.1", CLIENTS[region]) for _ in range(10)]
                        for region in ("eu-west", "us-east"))
     with Crowd(europe + america + [Client(cluster, "127.0.0.1")]) as crowd:
+        crowd.run_for(5)  # for 10 s, a new GTM cannot tell when a drain began
         quiet(crowd)
         before = crowd.handshakes(america)
         cluster.ctl("gtm-1", "drain", "region", "eu-west", "--ramp", "0s")
@@ -67,7 +70,7 @@ def test_clients_that_the_edge_cannot_identify_leave_and_return(start):
 
 @pytest.mark.parametrize("eu, gtms", [(2, 2), (7, 1)], ids=["two GTMs", "large region"])
 def test_a_partial_move_leaves_the_other_clients_alone(start, eu, gtms):
-    cluster = start(eu, gtms, policy="failover", regions=["eu-west", "us-east"])
+    cluster = start(eu, gtms, "a&b =%c", policy="failover", regions=["eu-west", "us-east"])
     if eu > 5:
         cluster.local_edges("eu-west")
     with Crowd(own_networks(cluster, 40)) as crowd:
@@ -81,6 +84,14 @@ def test_a_partial_move_leaves_the_other_clients_alone(start, eu, gtms):
         stayed = [client for client in crowd.clients if client.address == before[client][0]]
         assert 8 <= len(stayed) <= 32
         assert sum(len(client.opened) > before[client][1] for client in stayed) <= 2
+        if gtms > 1:
+            handshakes = crowd.handshakes(stayed)
+            for name, gtm in cluster.gtms.items():
+                gtm.stop()
+                gtm.start()
+                until(lambda: cluster.sees_all(name), f"{name} sees all members", 60)
+            crowd.run_for(TTL_S + 3)
+            assert crowd.handshakes(stayed) <= handshakes + 2
         cluster.ctl("gtm-1", "undrain", "region", "eu-west", "--ramp", "0s")
         until(lambda: all(client.address == before[client][0] for client in crowd.clients), "all are back", 60)
     assert not crowd.failures()
@@ -118,11 +129,16 @@ def test_failover_and_failback_across_a_restart_of_the_gtm(start):
         crowd.follows()
 
 
-def test_a_reload_that_changes_the_policy_moves_connections(start):
+def test_only_a_reload_that_changes_the_policy_moves_connections(start):
     cluster = start(policy="failover", regions=["eu-west", "us-east"])
     gtm = cluster.gtms["gtm-1"]
     with Crowd([Client(cluster, "127.0.0.1", CLIENTS["eu-west"]) for _ in range(5)]) as crowd:
-        for order in (["us-east", "eu-west"], ["eu-west", "us-east"]):
+        quiet(crowd)
+        before = crowd.handshakes()
+        gtm.signal(signal.SIGHUP)
+        crowd.run_for(TTL_S + 5)
+        assert crowd.handshakes() == before
+        for order in (["us-east", "eu-west"], ["eu-west"]):
             gtm.config["dns"]["zones"][0]["steer"][0]["regions"] = order
             gtm.write_config()
             gtm.signal(signal.SIGHUP)

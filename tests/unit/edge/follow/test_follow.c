@@ -22,7 +22,7 @@ static int set_up(void **state)
 	moves->slots = calloc(FOLLOW_SLOTS, sizeof(*moves->slots));
 	moves->drained_since = MONO_NEVER;
 	moves->all[moves->n++] = (struct follow_move){
-		.service = follow_service_key("web"),
+		.service = dns_move_service_key("web"),
 		.move = { .first = at_s(100), .last = at_s(100), .ttl_s = 10 },
 	};
 	*state = moves;
@@ -99,6 +99,73 @@ static void a_drained_edge_needs_no_gtm(void **state)
 	assert_true(closes(moves, "web", "192.0.2.7", 220));
 }
 
+static void the_end_of_a_ramp_postpones_no_closure(void **state)
+{
+	struct follow_moves *moves = *state;
+
+	assert_false(closes(moves, "web", "192.0.2.7", 101));
+	moves->all[0].move.is_out = true;
+	moves->all[0].out_since = at_s(109);
+	assert_true(closes(moves, "web", "192.0.2.7", 117));
+}
+
+/* Applies two letters for each GTM. */
+static int place_after(const struct follow_moves *moves, const char *letters)
+{
+	struct follow_answer answer = { .is_here = false };
+
+	for (; *letters; letters += 2)
+		follow_answer_add(&answer, (uint8_t)letters[0], (uint8_t)letters[1]);
+	follow_answer_apply(&answer, moves->all, moves->slots);
+	return moves->slots->place;
+}
+
+static void a_client_stays_identified_when_a_gtm_restarts(void **state)
+{
+	assert_int_equal(place_after(*state, "ha"), DNS_PLACE_HERE);
+	assert_int_equal(place_after(*state, "h?"), DNS_PLACE_UNKNOWN);
+	assert_int_equal(place_after(*state, "h?hy"), DNS_PLACE_HERE);
+	assert_int_equal(place_after(*state, "h?"), DNS_PLACE_HERE);
+	assert_int_equal(place_after(*state, "??hye?"), DNS_PLACE_HERE);
+	assert_int_equal(place_after(*state, "e?e?"), DNS_PLACE_ELSEWHERE);
+	assert_int_equal(place_after(*state, "eyen"), DNS_PLACE_UNKNOWN);
+}
+
+/* Frees `old`. The entry is for the services 1 and 2; a negative `age_s` leaves it out. */
+static struct follow_moves *merged(struct follow_moves *old, int age_s, bool is_out,
+				   int outs_from_s, int now_s)
+{
+	json_t *list = age_s < 0
+			       ? json_array()
+			       : json_pack("[{s:[i,i], s:i, s:b, s:i}]", "services", 2, 1, "ttl_s",
+					   10, "out", is_out, "last_age_ms", age_s * 1000);
+	struct follow_moves *moves = follow_merge(old, list, at_s(outs_from_s), at_s(now_s));
+
+	snapshot_unref(old ? &old->snapshot : NULL);
+	json_decref(list);
+	return moves;
+}
+
+static void the_reports_of_all_gtms_are_merged(void **state)
+{
+	(void)state;
+	struct follow_moves *moves = merged(NULL, 5, true, 0, 100);
+
+	moves = merged(moves, -1, false, 0, 101);
+	moves = merged(moves, 50, false, 0, 102);
+	moves = merged(moves, 3000, true, 100, 110);
+	assert_int_equal(moves->n, 2);
+	assert_int_equal(follow_find(moves, 1)->move.last.ns, at_s(95).ns);
+	assert_int_equal(follow_find(moves, 1)->out_since.ns, at_s(100).ns);
+	moves = merged(moves, -1, false, 110, 111);
+	assert_true(follow_find(moves, 2)->move.is_out);
+	moves = merged(moves, -1, false, 120, 121);
+	assert_false(follow_find(moves, 2)->move.is_out);
+	moves = merged(moves, -1, false, 120, 2000);
+	assert_int_equal(moves->n, 0);
+	snapshot_unref(&moves->snapshot);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -108,6 +175,9 @@ int main(void)
 		TEST(an_answer_is_awaited_only_briefly),
 		TEST(a_full_table_closes_rather_than_keeps),
 		TEST(a_drained_edge_needs_no_gtm),
+		TEST(the_end_of_a_ramp_postpones_no_closure),
+		TEST(a_client_stays_identified_when_a_gtm_restarts),
+		cmocka_unit_test(the_reports_of_all_gtms_are_merged),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
