@@ -380,8 +380,9 @@ static void mark_trees(struct moves *moves, const struct steer_table *table)
 	}
 }
 
-/* Sizes the arrays for a new configuration, and keeps what it has in common with the last. */
-static int moves_rebuild(struct table_change *change)
+/* Sizes the arrays for a new configuration, and keeps what it has in common with the last.
+ * False: out of memory. */
+static bool moves_rebuild(struct table_change *change)
 {
 	const struct steer_conf *conf = change->table->conf;
 	struct moves *moves = change->moves, old = *moves;
@@ -393,15 +394,14 @@ static int moves_rebuild(struct table_change *change)
 	if (!moves->sites || !moves->next_name || !moves->services) {
 		moves_clear(&old);
 		moves_clear(moves);
-		return err_new(-ENOMEM);
+		return false;
 	}
 	for (size_t k = 0; k < conf->n_services; k++) {
-		size_t was =
-			old.sites ? steer_conf_service(change->before->conf, conf->services[k].name)
-				  : 0;
-
 		moves->services[k].first_name = (uint32_t)conf->n_names;
-		if (!old.sites || was == change->before->conf->n_services)
+		if (!old.sites || !change->before)
+			continue;
+		size_t was = steer_conf_service(change->before->conf, conf->services[k].name);
+		if (was == change->before->conf->n_services)
 			continue;
 		for (size_t i = 0; i < conf->n_regions; i++) {
 			if (change->old_regions[i] < old.n_regions)
@@ -417,7 +417,7 @@ static int moves_rebuild(struct table_change *change)
 	}
 	moves_clear(&old);
 	change->has_changed = true;
-	return 0;
+	return true;
 }
 
 int moves_update(struct moves *moves, const struct steer_table *before,
@@ -430,9 +430,8 @@ int moves_update(struct moves *moves, const struct steer_table *before,
 	for (size_t i = 0; before && i < table->conf->n_regions; i++)
 		change.old_regions[i] =
 			steer_conf_region(before->conf, table->conf->regions[i].name);
-	int r = moves->sites && before->conf == table->conf ? 0 : moves_rebuild(&change);
-	if (r < 0)
-		return err_pass(r);
+	if (!(before && moves->sites && before->conf == table->conf) && !moves_rebuild(&change))
+		return err_new(-ENOMEM);
 	mark_trees(moves, table);
 	if (before)
 		compare_names(&change);
