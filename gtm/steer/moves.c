@@ -17,7 +17,8 @@ enum {
 	MAX_PLACED_NAMES = 32,
 	FULL_INTAKE = 2 * ALL_PERMILLE,
 };
-#define ALWAYS ((mono_t){ INT64_MIN / 2 })
+#define ALL_EDGES UINT64_MAX
+#define ALWAYS    ((mono_t){ INT64_MIN / 2 })
 
 /* A time during which a region or its edges took fewer clients than before. */
 struct absence {
@@ -28,6 +29,7 @@ struct absence {
 /* One service in one region. */
 struct site_moves {
 	struct dns_move move;
+	uint64_t edges;                  /* that the move affects: edge_bit() of each */
 	struct absence limited, reduced; /* without full intake; without its full weight */
 	double full_weight;              /* of its edges before `reduced` */
 };
@@ -84,6 +86,18 @@ static const struct steer_site *serving_site(const struct steer_table *table, si
 	return &table->rows[name].sites[is_pooled ? table->everywhere : region];
 }
 
+/* Edges may be behind static addresses and endpoints, and then get what their region gets. */
+static bool has_own_addresses(const struct steer_table *table, size_t name, size_t region)
+{
+	return !table->conf->regions[region].n_static_addresses &&
+	       !steer_name_endpoints(&table->conf->names[name], region);
+}
+
+static uint64_t edge_bit(const char *name)
+{
+	return UINT64_C(1) << hash_fixed(span_str(name), 0) % 64;
+}
+
 /* ---- comparing tables ---- */
 
 struct table_change {
@@ -92,6 +106,7 @@ struct table_change {
 	mono_t now;
 	size_t old_regions[STEER_MAX_REGIONS]; /* the index in `before`, or its n_regions */
 	size_t name, old_name;
+	uint64_t edges; /* of the move that is being added */
 	bool has_changed;
 };
 
@@ -102,12 +117,15 @@ static void add_move(struct table_change *change, size_t name, region_set region
 	const struct steer_name_conf *conf = &table->conf->names[name];
 
 	EACH_REGION (i, regions) {
-		struct dns_move *move =
-			&site_moves(change->moves, table->rows[name].service, i)->move;
+		struct site_moves *site = site_moves(change->moves, table->rows[name].service, i);
+		struct dns_move *move = &site->move;
 		int64_t gap_ms = mono_diff_ms(change->now, move->last);
 
-		if (!move->ttl_s || gap_ms > 2 * (int64_t)move->ttl_s * MS_PER_S + RUN_GAP_MS)
+		if (!move->ttl_s || gap_ms > 2 * (int64_t)move->ttl_s * MS_PER_S + RUN_GAP_MS) {
 			*move = (struct dns_move){ .from = MONO_NEVER };
+			site->edges = 0;
+		}
+		site->edges |= change->edges;
 		if (mono_before(from, move->from)) {
 			move->from = from;
 			move->first = change->now;
@@ -183,21 +201,25 @@ static double site_weight(const struct steer_site *site)
 	return sum;
 }
 
-/* True if the edges of `part` are in `whole`, unchanged. Both are in the order of the view. */
-static bool site_is_within(const struct steer_site *part, const struct steer_site *whole)
+/* All edges lose clients to one that joins or grows. One that shrinks, as in an ejection, loses
+ * alone. Both sites are in the order of the view. */
+static uint64_t losing_edges(const struct steer_site *site, const struct steer_site *old)
 {
-	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
-		const struct steer_site_family *few = &part->families[f],
-					       *all = &whole->families[f];
-		size_t n = 0;
+	uint64_t edges = 0;
 
-		for (size_t i = 0; n < few->n_edges && i < all->n_edges; i++)
-			n += few->edges[n].id_hash == all->edges[i].id_hash &&
-			     few->edges[n].weight == all->edges[i].weight;
-		if (n < few->n_edges)
-			return false;
+	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
+		const struct steer_site_family *now = &site->families[f], *was = &old->families[f];
+
+		for (size_t i = 0, k = 0; i < now->n_edges; i++, k++) {
+			while (k < was->n_edges && was->edges[k].id_hash != now->edges[i].id_hash)
+				k++;
+			if (k == was->n_edges || now->edges[i].weight > was->edges[k].weight)
+				return ALL_EDGES;
+			if (now->edges[i].weight < was->edges[k].weight)
+				edges |= edge_bit(now->edges[i].name);
+		}
 	}
-	return true;
+	return edges;
 }
 
 /* An edge that has left is out, which moves_get() sees. The others have only gained. */
@@ -217,10 +239,14 @@ static void compare_edges(struct table_change *change, size_t region, struct sit
 		begin_absence(&moves->reduced, change->now);
 	}
 	change->has_changed |= weight != old_weight;
+	uint64_t edges = losing_edges(site, old);
 	/* A nested name that has left is not an edge that could notice. */
-	if (!site_is_within(site, old) ||
-	    (change->table->rows[change->name].level && weight != old_weight))
-		add_gain(change, region_bit(region), is_return ? &moves->reduced : NULL, false);
+	if (!edges && !(change->table->rows[change->name].level && weight != old_weight))
+		return;
+	if (edges && has_own_addresses(change->table, change->name, region))
+		change->edges = edges;
+	add_gain(change, region_bit(region), is_return ? &moves->reduced : NULL, false);
+	change->edges = ALL_EDGES;
 }
 
 static const struct spill_plan *service_plan(const struct steer_table *table, size_t name)
@@ -424,7 +450,7 @@ int moves_update(struct moves *moves, const struct steer_table *before,
 		 const struct steer_table *table, mono_t now)
 {
 	struct table_change change = {
-		.moves = moves, .before = before, .table = table, .now = now
+		.moves = moves, .before = before, .table = table, .now = now, .edges = ALL_EDGES
 	};
 
 	for (size_t i = 0; before && i < table->conf->n_regions; i++)
@@ -439,13 +465,6 @@ int moves_update(struct moves *moves, const struct steer_table *before,
 }
 
 /* ---- one edge ---- */
-
-/* Edges may be behind static addresses and endpoints, and then get what their region gets. */
-static bool has_own_addresses(const struct steer_table *table, size_t name, size_t region)
-{
-	return !table->conf->regions[region].n_static_addresses &&
-	       !steer_name_endpoints(&table->conf->names[name], region);
-}
 
 static bool may_get_clients(const struct steer_table *table, size_t name,
 			    const struct moves_edge *edge)
@@ -487,8 +506,11 @@ bool moves_get(const struct moves *moves, const struct steer_table *table, size_
 
 	if (!moves->sites)
 		return false;
-	*ret_move = site_moves(moves, service, edge->region)->move;
-	if (!ret_move->ttl_s || mono_diff_ms(now, ret_move->last) > DNS_MOVE_KEEP_MS)
+	const struct site_moves *site = site_moves(moves, service, edge->region);
+
+	*ret_move = site->move;
+	if (!(site->edges & edge_bit(edge->name)) ||
+	    mono_diff_ms(now, ret_move->last) > DNS_MOVE_KEEP_MS)
 		*ret_move = (struct dns_move){ ALWAYS, ALWAYS, ALWAYS, .ttl_s = 0 };
 	EACH_NAME(i, moves, table, service)
 	{

@@ -115,6 +115,22 @@ static void an_edge_that_returns_takes_fewer_connections_than_a_new_one(void **s
 	assert_int_equal(move_of(f, "edge-2", US).ttl_s, 0);
 }
 
+static void an_edge_that_shrinks_loses_clients_alone(void **state)
+{
+	struct fixture *f = *state;
+
+	for (size_t i = 0; i < 3; i++)
+		f->w->view->members[i].capacity_rps = 100;
+	step(f);
+	f->w->view->members[0].capacity_rps = 50;
+	const mono_t shrunk = step(f);
+	assert_int_equal(move_of(f, "edge-0", EU).last.ns, shrunk.ns);
+	assert_int_equal(move_of(f, "edge-1", EU).ttl_s, 0);
+	f->w->view->members[0].capacity_rps = 100;
+	step(f);
+	assert_int_equal(move_of(f, "edge-1", EU).from.ns, shrunk.ns);
+}
+
 static void a_flap_does_not_strand_the_connections_of_the_first_outage(void **state)
 {
 	struct fixture *f = *state;
@@ -224,6 +240,7 @@ int main(void)
 		TEST(nothing_moves_in_a_stable_cluster),
 		TEST(a_failback_affects_only_connections_from_the_outage),
 		TEST(an_edge_that_returns_takes_fewer_connections_than_a_new_one),
+		TEST(an_edge_that_shrinks_loses_clients_alone),
 		TEST(a_flap_does_not_strand_the_connections_of_the_first_outage),
 		TEST(an_outage_that_a_new_gtm_discovers_may_be_older),
 		TEST(a_region_that_a_reload_takes_from_a_name_loses_its_clients),
