@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drain_wait: polls each drained edge once a second. The traffic has left when cached DNS answers
- * have expired, and no edge has had an open or a finished request for a while.
+ * drain_wait: polls the drained edges and a GTM. The traffic has left when DNS no longer answers
+ * with those edges, cached answers have expired, and no edge has had a request for a while.
  */
 #include "ctl/cmd/drain_wait.h"
 
@@ -13,22 +13,26 @@
 enum {
 	POLL_MS = 1000,
 	POLL_TIMEOUT_MS = 2000,
-	PROGRESS_MS = 5000,
+	PROGRESS_MS = 5000, /* and between polls of the GTM, whose status can be large */
 	GOSSIP_MS = 2000,   /* until all GTMs know of a change */
-	DEFAULT_TTL_S = 30, /* if no GTM reports it */
 	MIN_QUIET_S = 5,
 	MAX_QUIET_S = 30,
 };
 
+#define UNCONFIRMED "no GTM has confirmed the drain"
+
 struct drain_wait {
 	struct ctl *ctl;
 	const struct drain_target *target;
-	json_t *edges; /* by name */
-	int64_t ttl_s, keeps_pct, quiet_ms;
-	mono_t expires_at;   /* of cached answers; MONO_NEVER during the ramp */
-	mono_t confirmed_at; /* when the drain was last seen in force */
+	const char *region; /* also of a drained edge */
+	json_t *edges;      /* by name */
+	bool has_gtms;
+	int n_denials; /* consecutive answers that the drain is not in force */
+	int64_t ttl_s;
+	char in_dns[384];  /* why DNS may still answer with the edges; "": it does not */
+	mono_t expires_at; /* of cached answers; MONO_NEVER while `in_dns` is set */
 	long long n_open, rps;
-	size_t n_busy, n_silent; /* edges */
+	size_t n_busy; /* edges */
 };
 
 /* ---- the members ---- */
@@ -81,53 +85,105 @@ int drain_check_deadline(struct ctl *ctl, const struct drain_target *target)
 	return any ? COMMAND_FAILED : COMMAND_OK;
 }
 
-/* Keeps the previous list without an answer. */
+/* ---- DNS ---- */
+
 static void wait_list_edges(struct drain_wait *wait, const json_t *status)
 {
-	if (!status)
-		return;
 	CLEANUP(json_drop) json_t *before = wait->edges;
 
-	wait->edges = wait->target->region ? json_object()
-					   : json_pack("{s:{}}", string_at(status, "node"));
-	JSON_EACH (member, wait->target->region ? status_members(status) : NULL) {
-		if (is_drained_edge(member, wait->target->region))
+	wait->edges = json_object();
+	JSON_EACH (member, status_members(status)) {
+		if (is_drained_edge(member, wait->region))
 			json_object_set_new(wait->edges, string_at(member, "name"), json_object());
 	}
 	json_object_update_existing(wait->edges, before);
 }
 
-/* ---- one round ---- */
-
-static void wait_poll_gtm(struct drain_wait *wait, const char *region)
+/* Returns the percentage of the clients that DNS still sends, or -1 if the drain has ended. */
+static long long wait_region_keeps_pct(const struct drain_wait *wait, const json_t *status)
 {
-	const char *service = wait->target->service;
-	CLEANUP(buf_fini) struct buf path;
+	JSON_EACH (one, json_object_get(status, "overrides")) {
+		if (has_text(one, "region", wait->region) && number_at(one, "will_keep_pct") == 0 &&
+		    span_eq(span_at(one, "service"), span_str(wait->target->service)))
+			return number_at(one, "keeps_pct");
+	}
+	return -1;
+}
 
-	buf_init(&path, COMMAND_MAX_PATH_BYTES);
-	buf_add_str(&path, "/override");
-	path_add(&path, "region", region);
-	path_add(&path, "service", service);
-	const char *at = wait->ctl->api.at;
-	if (!wait->target->region)
-		wait->ctl->api.at = NULL; /* it names the edge */
-	CLEANUP(json_drop)
-	json_t *root = command_try_get(
-		wait->ctl,
-		(struct api_request){ .path = buf_text(&path) ?: "/override", .at = "@gtm" });
-	wait->ctl->api.at = at;
-	if (json_object_get(root, "ttl_s"))
-		wait->ttl_s = number_at(root, "ttl_s");
-	if (!root)
-		wait->confirmed_at = mono_read();
-	JSON_EACH (one, wait->target->region ? json_object_get(root, "overrides") : NULL) {
-		if (has_text(one, "region", region) && number_at(one, "will_keep_pct") == 0 &&
-		    span_eq(span_at(one, "service"), span_str(service))) {
-			wait->keeps_pct = number_at(one, "keeps_pct");
-			wait->confirmed_at = mono_read();
+/* Sets the longest TTL of the region's names. Returns a name whose clients have no other region. */
+static const char *wait_read_names(struct drain_wait *wait, const json_t *status)
+{
+	const char *service = wait->target->service, *stranded = NULL;
+
+	JSON_EACH (name, json_object_get(status, "steering")) {
+		JSON_EACH (site, json_object_get(name, "regions")) {
+			if (!has_text(site, "region", wait->region) ||
+			    (service && !has_text(name, "service", service)))
+				continue;
+			wait->ttl_s = MAX(wait->ttl_s, (int64_t)number_at(name, "ttl_s"));
+			/* A draining edge does not count as live. */
+			bool is_served = wait->target->region ? number_at(site, "live_edges") > 0
+							      : flag_at(name, "known");
+			if (is_served && !flag_at(site, "up") &&
+			    json_is_false(json_object_get(site, "can_fail_over")))
+				stranded = string_at(name, "name");
 		}
 	}
+	return stranded;
 }
+
+static void wait_read_gtm(struct drain_wait *wait, const json_t *status)
+{
+	const char *stranded = wait_read_names(wait, status);
+	long long keeps_pct = 0;
+
+	if (wait->target->region) {
+		wait_list_edges(wait, status);
+		keeps_pct = wait_region_keeps_pct(wait, status);
+		wait->n_denials = keeps_pct < 0 ? wait->n_denials + 1 : 0;
+	}
+	JSON_EACH (member, wait->target->region ? NULL : status_members(status)) {
+		if (!is_drained_edge(member, wait->region) || !has_live_state(member) ||
+		    flag_at(member, "draining"))
+			continue;
+		if (json_object_get(wait->edges, string_at(member, "name")))
+			keeps_pct = 100;
+		stranded = NULL; /* the region has another edge */
+	}
+	wait->in_dns[0] = '\0';
+	if (keeps_pct < 0)
+		snprintf(wait->in_dns, sizeof(wait->in_dns), UNCONFIRMED);
+	else if (keeps_pct)
+		snprintf(wait->in_dns, sizeof(wait->in_dns),
+			 "DNS still sends %lld%% of the clients", keeps_pct);
+	else if (stranded)
+		snprintf(wait->in_dns, sizeof(wait->in_dns),
+			 "DNS fails open for %s, whose clients have no other healthy region",
+			 stranded);
+}
+
+/* Any member may read a GTM's /status. Without an answer, the last one applies. */
+static void wait_poll_gtm(struct drain_wait *wait)
+{
+	struct ctl *ctl = wait->ctl;
+	const char *at = ctl->api.at;
+
+	if (!wait->target->region)
+		ctl->api.at = NULL; /* it names the edge */
+	CLEANUP(json_drop)
+	json_t *status = command_try_get(
+		ctl,
+		(struct api_request){ .path = "/status", .at = "@gtm", .timeout_ms = PROGRESS_MS });
+	ctl->api.at = at;
+	if (status)
+		wait_read_gtm(wait, status);
+	if (wait->in_dns[0])
+		wait->expires_at = MONO_NEVER;
+	else if (wait->expires_at.ns == MONO_NEVER.ns)
+		wait->expires_at = mono_add_ms(mono_read(), wait->ttl_s * MS_PER_S + GOSSIP_MS);
+}
+
+/* ---- the edges ---- */
 
 static long long scraped_value(const json_t *text, const char *name)
 {
@@ -167,9 +223,14 @@ static json_t *wait_ask_edge(const struct drain_wait *wait, const char *name, co
 				 scraped_value(text, "tcp_connections_total"));
 }
 
+static int64_t wait_quiet_ms(const struct drain_wait *wait)
+{
+	return MIN(MAX(wait->ttl_s, (int64_t)MIN_QUIET_S), (int64_t)MAX_QUIET_S) * MS_PER_S;
+}
+
 static bool edge_is_quiet(const struct drain_wait *wait, const json_t *edge)
 {
-	return number_at(edge, "quiet_ms") >= wait->quiet_ms;
+	return number_at(edge, "quiet_ms") >= wait_quiet_ms(wait);
 }
 
 /* `elapsed_ms` is the time since the previous round began. */
@@ -179,7 +240,7 @@ static void wait_poll_edges(struct drain_wait *wait, int64_t elapsed_ms)
 	json_t *edge;
 
 	wait->n_open = wait->rps = 0;
-	wait->n_busy = wait->n_silent = 0;
+	wait->n_busy = 0;
 	json_object_foreach (wait->edges, name, edge) {
 		CLEANUP(json_drop) json_t *now = wait_ask_edge(wait, name, "count");
 		long long n = number_at(now, "finished") - number_at(edge, "finished");
@@ -195,11 +256,10 @@ static void wait_poll_edges(struct drain_wait *wait, int64_t elapsed_ms)
 		json_object_update_new(edge,
 				       json_pack("{s:b, s:I, s:I}", "answered", now != NULL,
 						 "requests_per_s", rps, "quiet_ms", quiet_ms));
-		if (!wait->target->region && (!now || flag_at(now, "draining")))
-			wait->confirmed_at = mono_read();
+		if (!wait->target->region && now)
+			wait->n_denials = flag_at(now, "draining") ? 0 : wait->n_denials + 1;
 		wait->rps += rps;
 		wait->n_open += number_at(now, "open");
-		wait->n_silent += !now;
 		wait->n_busy += !edge_is_quiet(wait, edge);
 	}
 }
@@ -209,17 +269,20 @@ static void wait_print_progress(const struct drain_wait *wait, int64_t waited_ms
 	struct buf *out = &wait->ctl->out;
 	int64_t left_ms = mono_diff_ms(wait->expires_at, mono_read());
 	char text[DURATION_TEXT_MAX];
+	const char *name;
+	json_t *edge;
 
 	buf_printf(out, "%s: %lld requests/s, %lld open", duration_text(waited_ms / MS_PER_S, text),
 		   wait->rps, wait->n_open);
-	if (wait->keeps_pct)
-		buf_printf(out, "; DNS still sends %lld%% of the clients",
-			   (long long)wait->keeps_pct);
+	if (wait->in_dns[0])
+		text_add_after(out, "; ", wait->in_dns);
 	else if (left_ms > 0)
 		buf_printf(out, "; cached DNS answers expire in %s",
 			   duration_text(left_ms / MS_PER_S + 1, text));
-	if (wait->n_silent)
-		buf_printf(out, "; edges that do not answer: %zu", wait->n_silent);
+	json_object_foreach (wait->edges, name, edge) {
+		if (!flag_at(edge, "answered"))
+			text_add_after(out, "; no answer from ", name);
+	}
 	buf_add_byte(out, '\n');
 }
 
@@ -236,7 +299,10 @@ static void wait_report_edges(struct drain_wait *wait)
 		if (edge_is_quiet(wait, edge))
 			continue;
 		if (!flag_at(edge, "answered")) {
-			command_warn(ctl, "%s does not answer, so its traffic is unknown", name);
+			command_warn(ctl,
+				     "%s does not answer, so its traffic is unknown; if it is gone "
+				     "for good, run `meridianctl forget`",
+				     name);
 			continue;
 		}
 		command_warn(ctl, "%s: %lld requests/s, %lld open%s", name,
@@ -270,7 +336,7 @@ static void wait_report_top(const struct drain_wait *wait, const char *by, json_
 	CLEANUP(buf_fini) struct buf path;
 	struct api_response answer;
 
-	snprintf(since, sizeof(since), "%lldms", (long long)wait->quiet_ms);
+	snprintf(since, sizeof(since), "%lldms", (long long)wait_quiet_ms(wait));
 	request_query_path(&query, "/top?limit=10", &path);
 	path_add(&path, "by", by);
 	request_query_try(wait->ctl, (struct api_request){ .path = buf_text(&path) ?: "/top" },
@@ -289,7 +355,8 @@ static void wait_report_top(const struct drain_wait *wait, const char *by, json_
 static int wait_give_up(struct drain_wait *wait, json_t *result)
 {
 	command_warn(wait->ctl, "the time limit is reached, and %s; the drain stays in force",
-		     mono_before(mono_read(), wait->expires_at)
+		     wait->in_dns[0] ? wait->in_dns
+		     : mono_before(mono_read(), wait->expires_at)
 			     ? "cached DNS answers may still bring clients"
 			     : "the traffic has not left");
 	wait_report_edges(wait);
@@ -298,38 +365,36 @@ static int wait_give_up(struct drain_wait *wait, json_t *result)
 	return COMMAND_FAILED;
 }
 
+static bool wait_is_over(const struct drain_wait *wait, mono_t polled_at)
+{
+	return !wait->n_busy && !mono_before(polled_at, wait->expires_at);
+}
+
 static int wait_loop(struct drain_wait *wait, int64_t timeout_ms, json_t *result)
 {
 	struct ctl *ctl = wait->ctl;
 	mono_t began_at = mono_read(), last = began_at, prints_at = mono_add_ms(began_at, POLL_MS);
 
 	for (mono_t now = began_at;; last = now, now = mono_read()) {
-		wait->quiet_ms = MIN(MAX(wait->ttl_s, (int64_t)MIN_QUIET_S), (int64_t)MAX_QUIET_S) *
-				 MS_PER_S;
-		if (!wait->keeps_pct && wait->expires_at.ns == MONO_NEVER.ns)
-			wait->expires_at = mono_add_ms(now, wait->ttl_s * MS_PER_S + GOSSIP_MS);
+		bool prints = !mono_before(now, prints_at);
+
 		wait_poll_edges(wait, MAX(mono_diff_ms(now, last), INT64_C(1)));
-		if (mono_diff_ms(last, wait->confirmed_at) > GOSSIP_MS)
+		if (wait->has_gtms &&
+		    (prints || now.ns == began_at.ns || wait->n_denials || wait_is_over(wait, now)))
+			wait_poll_gtm(wait);
+		if (wait->n_denials > GOSSIP_MS / POLL_MS) /* a GTM may hear of it late */
 			return command_fail(ctl, COMMAND_FAILED,
 					    "the drain ended before the traffic had left");
-		if (!wait->n_busy && !mono_before(now, wait->expires_at) &&
-		    !mono_before(wait->confirmed_at, last))
+		if (!wait->n_denials && wait_is_over(wait, now))
 			return COMMAND_OK;
 		if (mono_diff_ms(mono_read(), began_at) >= timeout_ms)
 			return wait_give_up(wait, result);
-		if (!ctl->as_json && !mono_before(now, prints_at)) {
-			wait_print_progress(wait, mono_diff_ms(now, began_at));
+		if (prints)
 			prints_at = mono_add_ms(now, PROGRESS_MS);
-		}
+		if (prints && !ctl->as_json)
+			wait_print_progress(wait, mono_diff_ms(now, began_at));
 		(void)command_flush(ctl);
 		(void)poll(NULL, 0, POLL_MS);
-		if (wait->target->region)
-			wait_poll_gtm(wait, wait->target->region);
-		if (wait->target->region && wait->n_silent) { /* it may have left the cluster */
-			CLEANUP(json_drop) json_t *status = drained_status(ctl, wait->target);
-
-			wait_list_edges(wait, status);
-		}
 	}
 }
 
@@ -337,19 +402,23 @@ int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeo
 	       json_t *result)
 {
 	CLEANUP(json_drop) json_t *root = drained_status(ctl, target);
-	struct drain_wait wait = { ctl,
-				   target,
-				   .ttl_s = json_object_get(root, "view") ? DEFAULT_TTL_S : 0,
-				   .keeps_pct = target->region ? 100 : 0,
-				   .expires_at = MONO_NEVER,
-				   .confirmed_at = mono_read() };
+	struct drain_wait wait = { ctl, target, target->region ?: string_at(root, "region"),
+				   .has_gtms = flag_at(json_object_get(root, "view"), "regional") };
 
-	wait_list_edges(&wait, root);
-	if (!wait.edges)
+	if (!root)
 		return command_fail(ctl, COMMAND_UNREACHABLE,
 				    "the drain applies, but no member has listed its edges; repeat "
 				    "the command");
-	wait_poll_gtm(&wait, target->region ?: string_at(root, "region"));
+	JSON_EACH (member, status_members(root))
+		wait.has_gtms |= has_role(member, "gtm");
+	if (wait.has_gtms) {
+		snprintf(wait.in_dns, sizeof(wait.in_dns), UNCONFIRMED);
+		wait.expires_at = MONO_NEVER;
+	}
+	if (target->region)
+		wait_list_edges(&wait, root);
+	else
+		wait.edges = json_pack("{s:{}}", string_at(root, "node"));
 	int status = wait_loop(&wait, timeout_ms, result);
 	json_object_update_new(
 		result, json_pack("{s:b, s:o}", "done", status == COMMAND_OK, "edges", wait.edges));

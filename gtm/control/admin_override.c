@@ -165,22 +165,6 @@ static json_t *last_in_rule_json(struct gtm_control *control)
 	return names;
 }
 
-/* How long resolvers may cache an answer with the region's addresses. A NULL `service`: any. */
-static uint32_t longest_steered_ttl_s(const struct steer_conf *conf, const char *region,
-				      const char *service)
-{
-	size_t at = baseline_region(conf->baseline, span_str(region));
-	uint32_t ttl_s = 0;
-
-	for (const struct steer_name_conf *name = conf->names; name < conf->names + conf->n_names;
-	     name++) {
-		if (at != NO_REGION && (steer_name_regions(name) & region_bit(at)) &&
-		    (!service || strcmp(name->service, service) == 0))
-			ttl_s = MAX(ttl_s, name->ttl_s);
-	}
-	return ttl_s;
-}
-
 static void on_override_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = arg;
@@ -201,12 +185,6 @@ static void on_override_route(struct admin_request *request, void *arg)
 	CLEANUP(json_drop) json_t *last = last_in_rule_json(control);
 	if (json_object_size(last))
 		json_object_set(root, "last_in_rule", last);
-	if (request->method == ADMIN_GET && admin_query(request, "region"))
-		json_object_set_new(
-			root, "ttl_s",
-			json_integer(longest_steered_ttl_s(&control->config->steering.conf,
-							   admin_query(request, "region"),
-							   admin_query(request, "service"))));
 	if (request->method == ADMIN_POST && gtm_overrides_are_unsaved(control))
 		json_object_set_new(root, "unsaved", json_true());
 	admin_reply_json(request, TAKE(root));

@@ -2,6 +2,7 @@
 """`drain --deadline` ends streams, `--wait` returns when the traffic has left, and `status` shows what still arrives."""
 import contextlib
 import json
+import re
 import select
 import signal
 import socket
@@ -37,11 +38,11 @@ def answers_then_waits(head: bytes):
 
 
 class Site(Cluster):
-    def __init__(self, folder, n_edges: int = 1):
+    def __init__(self, folder, n_edges: int = 1, ttl: str = "2s"):
         super().__init__(folder)
         self.add_region("eu-west", n_edges)
         self.add_region("us-east", 1)
-        self.add_gtm(GTM).config["dns"]["zones"][0]["steer"][0]["ttl"] = "2s"
+        self.add_gtm(GTM).config["dns"]["zones"][0]["steer"][0]["ttl"] = ttl
         self.echo, self.tcp_port = Server(echo), free_port()
         for name, edge in self.edges.items():
             edge.config["pools"].append({"name": "echo", "origins": [{"address": self.echo.address}]})
@@ -154,15 +155,30 @@ def test_an_edges_deadline_survives_its_restart(site):
     until(lambda: site.sees_all(GTM), "the edge is back")
 
 
-def test_the_deadline_reaches_an_edge_that_sees_only_its_region(tmp_path):
-    site = Site(tmp_path, 6)
+def test_an_edge_that_sees_only_its_region(tmp_path):
+    site = Site(tmp_path, 6, ttl="1h")
     with contextlib.ExitStack() as site.stack:
         site.stack.callback(site.echo.stop)
         site.stack.callback(site.stop)
         local, = site.start().local_edges("eu-west")
-        stream = site.open("stream", edge=local)
+        stream, elsewhere = site.open("stream", edge=local), site.open("stream", edge="us-east-1")
+        until(lambda: re.search("expire in (1h|59m)", site.ctl(local, "drain", "edge", "--wait", "--timeout", "2s", status=1)),
+              "the wait at the edge's own socket knows the TTL", 90)
+        site.ctl(local, "undrain", "edge")
+        assert f"{local}: 0 requests/s, 1 open" in site.drain("region", "--wait", "--timeout", "1s", status=1)
         site.drain("region", "--deadline", "1s")
-        assert has_ended(stream, 60)
+        assert has_ended(stream, 60) and not has_ended(elsewhere)
+
+
+def test_wait_does_not_return_while_dns_fails_open(site):
+    site.ctl(GTM, "drain", "region", "us-east", "--ramp", "0s")
+    try:
+        for what in "edge", "region":
+            until(lambda: f"the time limit is reached, and DNS fails open for {WWW}"
+                  in site.drain(what, "--wait", "--timeout", "2s", status=1), "the wait names the cause")
+            site.undrain(what)
+    finally:
+        site.ctl(GTM, "undrain", "region", "us-east", "--ramp", "0s")
 
 
 @pytest.mark.parametrize("what", ["region", "edge"])
