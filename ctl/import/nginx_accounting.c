@@ -153,11 +153,13 @@ void nginx_report_unused(struct nginx *nginx, struct directive *block)
 		const struct nginx_rule *rule = nginx_of(child)->rule;
 		if (!rule || nginx_of(child)->is_reported)
 			continue;
+		bool has_effect = rule->has_effect &&
+				  !(child->n_args && word_list_has(rule->harmless, child->args[0]));
 		if (nginx_of(child)->is_used)
 			nginx_report_unused(nginx, child);
 		else
 			import_report(nginx->import, child,
-				      rule->has_effect ? FINDING_WARNING : FINDING_IGNORED, "%s",
+				      has_effect ? FINDING_WARNING : FINDING_IGNORED, "%s",
 				      rule->unused ? rule->unused
 						   : "it is overridden, or applies to no request");
 	}

@@ -45,7 +45,7 @@ const struct nginx_rule nginx_rules[] = {
 	CODE("server_name", NGINX_SERVER, 1, NGINX_MANY, "`services[].hosts`; the default server has `*`"),
 	CODE("set_real_ip_from real_ip_header real_ip_recursive", IN_BOTH, 1, 1, "`forwarded`, or `listeners[].proxy_protocol`", ACCESS),
 	KEY("client_header_timeout", IN_SERVER, ROOT, TIME, "timeouts.client_header"),
-	CODE("keepalive_requests keepalive_time", IN_HTTP | NGINX_UPSTREAM, 1, 1, "`listeners[].max_connection_requests` and `max_connection_age`", .unused = "the edge limits only client connections, with one value for each listener"),
+	CODE("keepalive_requests keepalive_time", IN_HTTP | NGINX_UPSTREAM, 1, 1, "`listeners[].max_connection_requests` and `max_connection_age`", .unused = "the edge limits only client connections, with one value for each listener", .has_effect = true, .harmless = "1000 1h"),
 	CODE("keepalive_timeout", IN_HTTP | NGINX_UPSTREAM, 1, 2, "`timeouts.keep_alive`, or `pools[].idle_timeout`", .unused = "the edge has one value for all routes"),
 	CODE("large_client_header_buffers", IN_SERVER, 2, 2, "raises `limits.request_line` and `limits.request_header_size`"),
 	CODE("client_header_buffer_size", IN_SERVER, 1, 1, "raises `limits.request_line` and `limits.request_header_size`"),
@@ -142,7 +142,7 @@ const struct nginx_rule nginx_rules[] = {
 	IGNORED("sendfile sendfile_max_chunk tcp_nopush tcp_nodelay aio aio_write directio directio_alignment read_ahead output_buffers postpone_output open_file_cache* open_log_file_cache "
 		"send_lowat proxy_send_lowat connection_pool_size request_pool_size reset_timedout_connection lingering_* proxy_socket_keepalive grpc_socket_keepalive proxy_half_close preread_buffer_size",
 		"the edge tunes its own I/O"),
-	WARNED("keepalive_disable", "the edge treats all browsers alike", .harmless = "none"),
+	WARNED("keepalive_disable", "all browsers get keep-alive", .harmless = "none"),
 	WARNED("preread_timeout proxy_protocol_timeout ssl_handshake_timeout", "the edge waits for `timeouts.client_header` and `timeouts.tls_handshake`"),
 	WARNED("proxy_request_buffering", "request bodies are streamed, and a chunked one stays chunked, unless you set `proxy.buffer_request`", .harmless = "off"),
 	IGNORED("client_body_buffer_size client_body_in_single_buffer proxy_buffers proxy_busy_buffers_size proxy_max_temp_file_size proxy_temp_* "
@@ -204,7 +204,7 @@ const struct nginx_rule nginx_rules[] = {
 const char nginx_defaults[] =
 	"add_header_inherit=on add_trailer_inherit=on addition_types=text/html auth_delay=0 auth_delay=0s autoindex_exact_size=on autoindex_format=html "
 	"brotli_min_length=20 client_body_in_file_only=off dav_access=user:rw geoip_proxy_recursive=off grpc_bind=off grpc_intercept_errors=off grpc_ssl_ciphers=DEFAULT "
-	"gzip_proxied=off keepalive_disable=msie6 keepalive_min_timeout=0 keepalive_requests=1000 keepalive_time=1h limit_conn_dry_run=off min_delete_depth=0 "
+	"gzip_proxied=off keepalive_disable=msie6 keepalive_min_timeout=0 limit_conn_dry_run=off min_delete_depth=0 "
 	"mp4_buffer_size=512k mp4_max_buffer_size=10m mp4_start_key_frame=off msie_refresh=off override_charset=off port_in_redirect=on preread_timeout=30s "
 	"proxy_bind=off proxy_download_rate=0 proxy_force_ranges=off proxy_http_version=1.0 proxy_limit_rate=0 proxy_pass_request_headers=on proxy_pass_trailers=off "
 	"proxy_protocol_timeout=30s proxy_requests=0 proxy_ssl_certificate_cache=off proxy_ssl_ciphers=DEFAULT proxy_store=off proxy_store_access=user:rw proxy_upload_rate=0 "

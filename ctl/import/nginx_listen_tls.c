@@ -4,6 +4,7 @@
  * the latter two for each server, and the edge for each listener or for all.
  */
 #include "core/base/addr.h"
+#include "core/conf/conf.h"
 #include "ctl/import/import_alt_svc.h"
 #include "ctl/import/nginx.h"
 
@@ -203,20 +204,35 @@ static void add_trusted_proxies(struct nginx *nginx, struct directive *server, j
 		NGINX_WARN(nginx, first, "these proxies are trusted by all services");
 }
 
-/* For nginx, 0 means one request; for the edge, it means no limit. */
-static void add_connection_limits(struct nginx *nginx, struct directive *server, json_t *listener)
+/* Returns the default server's value, or NULL. Warns if this server's differs. */
+static const char *connection_limit(struct nginx *nginx, struct directive *server,
+				    const struct nginx_port *port, const char *name,
+				    enum nginx_type type)
 {
-	struct directive *age = nginx_find(server, "keepalive_time"),
-			 *count = nginx_find(server, "keepalive_requests");
-	const char *time = age ? nginx_convert(nginx, age, NGINX_TIME, age->args[0]) : NULL;
-	const char *n = count ? nginx_convert(nginx, count, NGINX_NUMBER, count->args[0]) : NULL;
+	struct directive *own = nginx_find(server, name),
+			 *shared = nginx_find(port->default_server, name);
 
-	if (time)
-		nginx_set_shared(nginx, age, listener, "max_connection_age",
-				 strcmp(time, "0s") == 0 ? "1ms" : time);
+	if (own != shared && !(own && shared && strcmp(own->args[0], shared->args[0]) == 0))
+		NGINX_WARN(nginx, own ?: shared,
+			   "the servers of a listener share one limit, that of the default server");
+	return shared ? nginx_convert(nginx, shared, type, shared->args[0]) : NULL;
+}
+
+/* For nginx, 0 means one request; for the edge, it means no limit. An age above the edge's maximum
+ * stands for "never". */
+static void add_connection_limits(struct nginx *nginx, struct directive *server,
+				  const struct nginx_port *port)
+{
+	const char *age = connection_limit(nginx, server, port, "keepalive_time", NGINX_TIME);
+	const char *n = connection_limit(nginx, server, port, "keepalive_requests", NGINX_NUMBER);
+	int64_t age_ms;
+
+	if (age && conf_parse_duration_ms(span_str(age), &age_ms) &&
+	    age_ms <= INT64_C(366) * 24 * 3600 * 1000)
+		tree_set_text(port->listener, "max_connection_age", age_ms ? age : "1ms");
 	if (n)
-		nginx_set_shared(nginx, count, listener, "max_connection_requests",
-				 strcmp(n, "0") == 0 ? "1" : n);
+		tree_set_text(port->listener, "max_connection_requests",
+			      n[strspn(n, "0")] ? n + strspn(n, "0") : "1");
 }
 
 void nginx_configure_listener(struct nginx *nginx, struct directive *server,
@@ -227,7 +243,7 @@ void nginx_configure_listener(struct nginx *nginx, struct directive *server,
 	nginx->lost_access = false;
 	if (port->has_tls)
 		add_listener_tls(nginx, server, listener, server == port->default_server);
-	add_connection_limits(nginx, server, listener);
+	add_connection_limits(nginx, server, port);
 	add_trusted_proxies(nginx, server, listener, port->proxy_protocol != NULL);
 	if (port->proxy_protocol && !tree_get(listener, "proxy_protocol")) {
 		nginx_refuse(nginx, port->proxy_protocol,

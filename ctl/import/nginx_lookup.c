@@ -99,9 +99,7 @@ static const char *harmless_reason(struct nginx *nginx, const struct directive *
 {
 	if (directive->n_args != 1 || directive->is_block)
 		return NULL;
-	if (rule && rule->kind == FINDING_WARNING && !rule->group && (rule->contexts & context) &&
-	    !(word_list_has("keepalive_requests keepalive_time", directive->name) &&
-	      !(context & (NGINX_HTTP | NGINX_SERVER))))
+	if (rule && rule->kind == FINDING_WARNING && !rule->group && (rule->contexts & context))
 		return NULL;
 	if (rule && word_list_has(rule->harmless, directive->args[0]))
 		return "this is the edge's default";
