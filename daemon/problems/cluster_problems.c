@@ -86,17 +86,18 @@ static void report_fail_open(struct problem_list *list, const char *name, const 
 
 /* ---- the rest of the overview ---- */
 
-enum { TRAFFIC_TEXT_MAX = 96 };
+enum { TRAFFIC_TEXT_MAX = 112 };
 
+/* An open connection may be idle, so it is not called traffic. */
 static const char *traffic_left_text(long long rps, long long n_connections, char *text)
 {
-	int n = rps || n_connections ? snprintf(text, TRAFFIC_TEXT_MAX,
-						"; traffic still arriving: %lld requests/s", rps)
-				     : 0;
+	int n = rps ? snprintf(text, TRAFFIC_TEXT_MAX, "; traffic still arriving: %lld requests/s",
+			       rps)
+		    : 0;
 
 	if (n_connections)
-		snprintf(text + n, TRAFFIC_TEXT_MAX - (size_t)n, ", %lld open connection%s",
-			 n_connections, n_connections == 1 ? "" : "s");
+		n += snprintf(text + n, TRAFFIC_TEXT_MAX - (size_t)n, "; open connections: %lld",
+			      n_connections);
 	return n ? text : "";
 }
 
