@@ -76,3 +76,35 @@ def test_a_long_stream_gets_goaway_and_finishes(tmp_path, version, limit):
     finally:
         release.set()
         edge.stop()
+
+
+@pytest.mark.parametrize("version", [2, 3])
+def test_concurrent_uploads_finish_after_goaway(tmp_path, version):
+    edge = (QuicEdge if version == 3 else OneEdge)(tmp_path)
+    try:
+        start(edge, max_connection_requests=4)
+        with H3(edge.quic) if version == 3 else H2(edge.at) as client:
+            streams = [client.ask("/", "POST", ("content-length", "2"), end=False) for _ in range(4)]
+            for stream in streams:
+                client.data(stream, b"a")
+            client.until(lambda: len(client.goaway) == 2)
+            for stream in streams:
+                client.data(stream, b"b", end=True)
+            assert [client.result(stream).status for stream in streams] == [200] * 4
+    finally:
+        edge.stop()
+
+
+def test_no_limit_by_default_and_a_reload_reaches_open_connections(tmp_path):
+    edge = OneEdge(tmp_path)
+    try:
+        conn = http.client.HTTPConnection(edge.start().at, timeout=30)
+        assert not any(is_last(conn) for _ in range(20))
+        edge.program.config["listeners"][0]["max_connection_requests"] = 4
+        edge.reload()
+        until(lambda: is_last(conn), "a response closes the connection")
+        assert not is_last(conn) and not is_last(conn)
+        edge.reload()
+        assert [is_last(conn), is_last(conn)] == [False, True]
+    finally:
+        edge.stop()
