@@ -21,7 +21,7 @@ struct exchange_source {
 	uint32_t max_requests; /* likewise */
 };
 
-/* Implements exchange_factory.begin for a struct exchange_source. It never calls the responder. */
+/* Implements exchange_factory.begin for a struct exchange_source. It sends no response yet. */
 void *exchange_begin(void *source, struct responder *responder, struct http_head *head,
 		     enum close_reason protocol_error, struct arena *arena,
 		     const struct request_events **ret_events);
