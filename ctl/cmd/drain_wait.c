@@ -15,6 +15,7 @@ enum {
 	POLL_TIMEOUT_MS = 2000,
 	PROGRESS_MS = 5000, /* and between polls of the GTM, whose status can be large */
 	GOSSIP_MS = 2000,   /* until all GTMs know of a change */
+	DEFAULT_TTL_S = 30,
 	MIN_QUIET_S = 5,
 	MAX_QUIET_S = 30,
 };
@@ -120,7 +121,13 @@ static const char *wait_read_names(struct drain_wait *wait, const json_t *status
 			if (!has_text(site, "region", wait->region) ||
 			    (service && !has_text(name, "service", service)))
 				continue;
-			wait->ttl_s = MAX(wait->ttl_s, (int64_t)number_at(name, "ttl_s"));
+			int64_t ttl_s = number_at(name, "ttl_s");
+			if (!ttl_s && !wait->ttl_s)
+				command_warn(wait->ctl,
+					     "the GTM runs a release before 0.4.0, and reports no "
+					     "TTL; assuming %d s",
+					     DEFAULT_TTL_S);
+			wait->ttl_s = MAX(wait->ttl_s, ttl_s ? ttl_s : (int64_t)DEFAULT_TTL_S);
 			/* A draining edge does not count as live. */
 			bool is_served = wait->target->region ? number_at(site, "live_edges") > 0
 							      : flag_at(name, "known");

@@ -17,3 +17,15 @@ def test_an_older_edge_is_named_and_waited_for(tmp_path):
         assert "the traffic has left" in site.ctl("gtm-1", "drain", "region", "eu-west", "--ramp", "0s", "--wait")
     finally:
         site.stop()
+
+
+def test_the_default_ttl_is_assumed_with_an_older_gtm(tmp_path):
+    site = Cluster(tmp_path)
+    site.add_region("eu-west", 2)
+    RELEASED.assign(site.add_gtm("gtm-1"))
+    try:
+        site.start().settle()
+        out = CURRENT.ctl(site.edges["eu-west-1"], "drain", "edge", "--wait", "--timeout", "8s", status=1)
+        assert "assuming 30 s" in out
+    finally:
+        site.stop()
