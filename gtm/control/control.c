@@ -9,7 +9,7 @@
 #include "gtm/control/readiness.h"
 #include "gtm/control/target_prefetch.h"
 
-enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000 };
+enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000, EDGES_JOIN_MS = 5000 };
 
 /* clang-format off */
 static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
@@ -152,6 +152,7 @@ static int gtm_start(void *arg)
 	const struct cluster_start start = { .secrets_subscriber = &secrets,
 					     .rtt_subscriber = &rtts };
 
+	control->knows_edges_at = mono_add_ms(mono_read(), EDGES_JOIN_MS);
 	replica_set_start(control->replicas, daemon->predecessor != NULL);
 	int r = daemon->conf.cluster ? daemon_join_cluster(daemon, start) : gtm_joined(control);
 	for (size_t i = 0; r == 0 && i < daemon->n_workers; i++)

@@ -83,6 +83,7 @@ struct gtm_control {
 	struct gtm_drill *drill;        /* owned */
 	struct readiness *readiness;    /* owned */
 	struct gtm_xdp *xdp;            /* owned; may be NULL */
+	mono_t knows_edges_at; /* from then on, an unknown edge is missing rather than joining */
 	/* Owned. NULL unless a new revision is on trial. */
 	struct probe_comparison *probe_comparison;
 	struct acme_registry acme_state;

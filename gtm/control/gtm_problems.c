@@ -252,6 +252,7 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
 	gtm_problems_report_unrelieved(planner_decision(control->planner), list);
 	gtm_problems_report_rules(planner_decision(control->planner), list);
-	gtm_problems_report_standbys(planner_decision(control->planner), list);
+	if (!mono_before(loop_now(control->loop), control->knows_edges_at))
+		gtm_problems_report_standbys(planner_decision(control->planner), list);
 	gtm_problems_report_load(planner_decision(control->planner), list);
 }
