@@ -42,11 +42,16 @@ static void add_outcome_rows(struct grid *table, const json_t *region, const cha
 static void print_readiness_entry(struct buf *out, const char *noun, const json_t *entry)
 {
 	long long passed_ms = number_at(entry, "drill_passed_at_ms");
+	long long peak_s = number_at(json_object_get(entry, "peak"), "at_s");
 
 	text_add_after(out, noun, string_at(entry, "name"));
 	buf_add_str(out, flag_at(entry, "ready") ? " could be lost" : " could NOT be lost");
 	if (json_is_false(json_object_get(entry, "up")))
 		buf_add_str(out, "; it is already out of DNS");
+	if (peak_s) {
+		buf_add_str(out, "; peak at ");
+		grid_add_time(out, peak_s * 1000000);
+	}
 	if (json_object_get(entry, "drill_passed_at_ms"))
 		buf_add_str(out, passed_ms ? "; last drill passed at " : "; no drill passed yet");
 	if (passed_ms)
@@ -85,8 +90,6 @@ static void print_readiness(struct buf *out, const json_t *root)
 	text_add_after(out, "\nChecked by ", string_at(root, "gtm"));
 	buf_add_str(out, " at ");
 	grid_add_time(out, number_at(root, "checked_at_s") * 1000000);
-	buf_add_str(out, "; the peak was at ");
-	grid_add_time(out, number_at(root, "peak_at_s") * 1000000);
 	JSON_EACH (note, json_object_get(root, "notes"))
 		text_add_after(out, "\n", json_string_value(note) ?: "");
 	buf_add_byte(out, '\n');
@@ -101,11 +104,16 @@ static int cmd_readiness(struct ctl *ctl, int argc, char **argv)
 	if (argc != 1)
 		return command_usage(ctl);
 	for (int i = 0; i < MAX_POLLS; i++) {
-		CLEANUP(json_drop) json_t *root = NULL;
-		int status = command_send(ctl, &request, &root);
+		struct api_response answer;
 
-		if (status != COMMAND_OK)
-			return status;
+		ctl->send(&ctl->api, &request, &answer);
+		CLEANUP(json_drop) json_t *root = answer.json;
+		if (answer.status == 404 && !is_standalone_error(&answer))
+			return command_fail(ctl, COMMAND_FAILED,
+					    "the report needs a GTM of release 0.4.0 or later; "
+					    "choose one with --at");
+		if (answer.r != 0)
+			return command_failure(ctl, &request, &answer);
 		if (flag_at(root, "pending")) {
 			(void)poll(NULL, 0, POLL_MS);
 			continue;

@@ -90,34 +90,55 @@ size_t history_tier(uint32_t since_s)
 	return tier;
 }
 
-struct history_peak history_find_peak(const struct history *history, uint32_t now_s)
+static uint32_t history_reach_s(size_t tier, uint32_t now_s)
+{
+	return MIN(history_steps_s[tier] * (HISTORY_POINTS - 1),
+		   MIN(now_s, (uint32_t)HISTORY_MAX_S));
+}
+
+struct history_peak history_find_peak(const struct history_series *const *series, size_t n,
+				      uint32_t now_s)
 {
 	struct history_peak peak = { 0 };
 
 	for (size_t tier = 0; tier < HISTORY_TIERS; tier++) {
-		uint32_t step_s = history_steps_s[tier], covered_s = 0;
-		uint32_t reach_s = MIN(step_s * (HISTORY_POINTS - 1), (uint32_t)HISTORY_MAX_S);
+		uint32_t step_s = history_steps_s[tier];
 
-		for (uint32_t ago_s = 0; ago_s <= MIN(reach_s, now_s); ago_s += step_s) {
+		for (uint32_t ago_s = 0; ago_s <= history_reach_s(tier, now_s); ago_s += step_s) {
 			uint32_t at_s = (now_s - ago_s) / step_s * step_s;
-			bool is_known = false;
 			double rps = 0;
 
-			for (const struct history_series *each = history->series; each;
-			     each = each->hh.next) {
-				const struct history_point *point = history_find(each, tier, at_s);
+			for (size_t i = 0; i < n; i++) {
+				const struct history_point *point =
+					history_find(series[i], tier, at_s);
 
-				is_known |= point != NULL;
 				rps += point ? (double)point->counts[HISTORY_REQUESTS] / step_s : 0;
 			}
-			covered_s += is_known ? step_s : 0;
 			if (rps > peak.rps)
-				peak = (struct history_peak){ at_s, tier, rps, peak.covered_s };
+				peak = (struct history_peak){ at_s, tier, rps };
 		}
-		/* The first and the last point are incomplete. */
-		peak.covered_s = MAX(peak.covered_s, covered_s - MIN(covered_s, 2 * step_s));
 	}
 	return peak;
+}
+
+uint32_t history_covered_s(const struct history *history, uint32_t now_s)
+{
+	uint32_t most_s = 0;
+
+	for (size_t tier = 0; tier < HISTORY_TIERS; tier++) {
+		uint32_t step_s = history_steps_s[tier], covered_s = 0;
+
+		for (uint32_t ago_s = 0; ago_s <= history_reach_s(tier, now_s); ago_s += step_s) {
+			const struct history_series *each = history->series;
+
+			while (each && !history_find(each, tier, now_s - ago_s))
+				each = each->hh.next;
+			covered_s += each ? step_s : 0;
+		}
+		/* The first and the last point are incomplete. */
+		most_s = MAX(most_s, covered_s - MIN(covered_s, 2 * step_s));
+	}
+	return most_s;
 }
 
 void history_mark(struct history *history, const struct history_mark *mark)

@@ -63,13 +63,15 @@ const struct history_point *history_find(const struct history_series *series, si
 /* The finest tier that reaches back this far. */
 size_t history_tier(uint32_t since_s);
 
-/* The point of the last 7 days at which all series together had the highest request rate. */
+/* The point of the last 7 days at which the chosen series together had the highest request rate. */
 struct history_peak {
 	uint32_t at_s; /* 0: there was no request */
 	size_t tier;
 	double rps;
-	uint32_t covered_s; /* how much of the 7 days the history has */
 };
-struct history_peak history_find_peak(const struct history *history, uint32_t now_s);
+struct history_peak history_find_peak(const struct history_series *const *series, size_t n,
+				      uint32_t now_s);
+/* How much of the last 7 days the history has. */
+uint32_t history_covered_s(const struct history *history, uint32_t now_s);
 
 void history_mark(struct history *history, const struct history_mark *mark);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * readiness: a reader starts a round, whose report serves all readers for a time that grows with
- * the round's CPU time. A small configuration is checked at once. A large one is checked region by
- * region, with pauses in which the control thread steers.
+ * the round's CPU time. A round that needs more than one slice of CPU time continues in the
+ * background, with pauses in which the control thread steers.
  */
 #include "gtm/control/readiness.h"
 
@@ -12,10 +12,11 @@
 #include "daemon/history/history_keeper.h"
 #include "daemon/problems/peer_problems.h"
 #include "gtm/control/readiness_priv.h"
+#include "gtm/policy/what_if_forecast.h"
 
 enum {
 	REST_PER_WORK = 50,
-	MAX_SITES_AT_ONCE = 2048, /* in the forecasts of all regions */
+	SLICE_MS = 10,
 	PEERS_TIMEOUT_MS = 700,
 	POLL_MS = 2000, /* in which a reader that was told to wait returns */
 	MAX_FINDINGS_OF_KIND = 5,
@@ -24,7 +25,8 @@ enum {
 
 struct readiness {
 	struct readiness_round round;
-	struct gtm_config *config; /* a reference, while the regions are checked */
+	struct gtm_config *config;  /* a reference, while the regions are checked */
+	struct region_check *check; /* owned; of the draft's last region, until it is done */
 	struct peer_problems *peers;
 	struct metric_source source;
 	struct loop_timer timer;
@@ -35,7 +37,7 @@ struct readiness {
 };
 
 /* clang-format off */
-static const struct metric_def region_def = { "meridian_gtm_readiness_region", METRIC_GAUGE, "Is 1 if the region could be lost, otherwise 0, as in meridianctl readiness. The label `load` is `now`, or `peak` for the highest load of the last 7 days. A large configuration is reported one scrape late." };
+static const struct metric_def region_def = { "meridian_gtm_readiness_region", METRIC_GAUGE, "Is 1 if the region could be lost, otherwise 0, as in meridianctl readiness. The label `load` is `now`, or `peak` for the highest load of the last 7 days. It may be one scrape late." };
 static const struct metric_def load_def = { "meridian_gtm_readiness_load_ratio", METRIC_GAUGE, "Reports the highest predicted utilization among the regions that would take over if this region were lost. It is absent if they have no capacity configured." };
 static const struct metric_def gtm_def = { "meridian_gtm_readiness_gtm", METRIC_GAUGE, "Is 1 if the other GTMs would answer for all zones of this GTM, otherwise 0." };
 /* clang-format on */
@@ -126,46 +128,27 @@ static bool readiness_read_edges(struct readiness *readiness, size_t region)
 	return json_array_append_new(round->problems, problem_list_to_json(&list)) == 0;
 }
 
-static void readiness_read_history(struct readiness *readiness)
+static void readiness_note_history(struct readiness *readiness)
 {
-	const struct geo_baseline *baseline = readiness->config->steering.conf.baseline;
-	struct readiness_round *round = &readiness->round;
-	const struct history *history = history_keeper_history();
-	uint32_t now_s = (uint32_t)loop_wall_s(round->control->loop);
-	const struct history_peak peak = history_find_peak(history, now_s);
+	uint32_t now_s = readiness->round.now.at_s;
+	uint32_t covered_s = history_covered_s(history_keeper_history(), now_s);
 	char text[DURATION_TEXT_MAX];
-	double more_rps = 0;
 
-	for (const struct history_series *each = history->series; each && peak.at_s;
-	     each = each->hh.next) {
-		const struct history_point *point = history_find(each, peak.tier, peak.at_s);
-		uint8_t region = baseline_region(baseline, span_str(each->name));
-
-		if (!point || region == NO_REGION)
-			continue;
-		double n = point->counts[HISTORY_REQUESTS];
-		round->peak.rps[region] = n / history_steps_s[peak.tier];
-		round->peak.hit_share[region] = (double)point->counts[HISTORY_HITS] / MAX(n, 1.0);
-	}
-	for (size_t i = 0; i < baseline->n_regions; i++)
-		more_rps += round->peak.rps[i] - round->now.rps[i];
-	round->has_higher_peak = more_rps > 0;
 	json_object_update_new(readiness->draft,
-			       json_pack("{s:I, s:I, s:I}", "checked_at_s", (json_int_t)now_s,
-					 "peak_at_s",
-					 (json_int_t)(round->has_higher_peak ? peak.at_s : now_s),
-					 "history_s", (json_int_t)peak.covered_s));
-	if (peak.covered_s < FULL_HISTORY_S)
+			       json_pack("{s:I, s:I}", "checked_at_s", (json_int_t)now_s,
+					 "history_s", (json_int_t)covered_s));
+	if (covered_s < FULL_HISTORY_S)
 		json_array_append_new(json_object_get(readiness->draft, "notes"),
 				      json_sprintf("The history covers only %s of the last 7 days, "
 						   "so the real peak may be higher",
-						   duration_text(peak.covered_s, text)));
+						   duration_text(covered_s, text)));
 }
 
 static void readiness_drop_round(struct readiness *readiness)
 {
 	struct readiness_round *round = &readiness->round;
 
+	region_check_free(TAKE(readiness->check));
 	view_unref(round->view);
 	drift_report_fini(&round->drift);
 	json_decref(round->problems);
@@ -197,7 +180,8 @@ static int readiness_begin_round(struct readiness *readiness)
 			return err_new(-ENOMEM);
 	}
 	region_latency_init(&round->latency, conf->baseline, round->view);
-	readiness_read_history(readiness);
+	round->now.at_s = (uint32_t)loop_wall_s(control->loop);
+	readiness_note_history(readiness);
 	for (size_t i = 0; i < round->view->n_members; i++) {
 		const struct view_member *gtm = &round->view->members[i];
 
@@ -239,36 +223,47 @@ static void readiness_end_round(struct readiness *readiness, bool is_complete)
 	readiness_drop_round(readiness);
 }
 
-static bool readiness_is_large(const struct readiness *readiness)
+/* Returns as forecast_step() does, for the whole round. A reload starts the round again. */
+static int readiness_step(struct readiness *readiness)
 {
-	const struct steer_conf *conf = &readiness->round.control->config->steering.conf;
+	const struct gtm_config *config = readiness->round.control->config;
+	const struct steer_conf *conf = &config->steering.conf;
+	size_t next = json_array_size(json_object_get(readiness->draft, "regions"));
+	int r = 0;
 
-	return conf->n_names * conf->n_regions * conf->n_regions > MAX_SITES_AT_ONCE;
+	if (readiness->config != config) {
+		r = readiness_begin_round(readiness);
+	} else if (readiness->check) {
+		r = region_check_step(readiness->check);
+		if (r == 0)
+			region_check_free(TAKE(readiness->check));
+	} else if (next < conf->n_regions) {
+		json_t *entry = readiness_new_entry(readiness, "regions", conf->regions[next].name);
+
+		readiness->check = entry ? region_check_new(&readiness->round, next, entry) : NULL;
+		r = readiness->check ? 0 : err_new(-ENOMEM);
+	} else {
+		return 0;
+	}
+	return r < 0 ? err_pass(r) : FORECAST_CONTINUES;
 }
 
-/* A reload starts the round again. */
 static void on_readiness_timer(void *arg)
 {
 	struct readiness *readiness = arg;
-	const struct gtm_config *config = readiness->round.control->config;
-	const struct steer_conf *conf = &config->steering.conf;
-	int64_t began_ns = thread_cpu_ns();
-	int r = readiness->config == config ? 0 : readiness_begin_round(readiness);
-	size_t next = json_array_size(json_object_get(readiness->draft, "regions"));
-	size_t end = MIN(readiness_is_large(readiness) ? next + 1 : SIZE_MAX, conf->n_regions);
+	int64_t began_ns = thread_cpu_ns(), work_ns = 0;
+	int r = FORECAST_CONTINUES;
 
-	for (; r == 0 && next < end; next++) {
-		json_t *entry = readiness_new_entry(readiness, "regions", conf->regions[next].name);
-
-		r = entry ? readiness_check_region(&readiness->round, next, entry)
-			  : err_new(-ENOMEM);
+	while (r == FORECAST_CONTINUES && work_ns < (int64_t)SLICE_MS * NS_PER_MS) {
+		r = readiness_step(readiness);
+		work_ns = thread_cpu_ns() - began_ns;
 	}
-	int64_t work_ns = thread_cpu_ns() - began_ns;
 	readiness->work_ns += work_ns;
-	if (r < 0 || next == conf->n_regions)
-		readiness_end_round(readiness, r == 0);
-	else
+	readiness->has_waited |= r == FORECAST_CONTINUES;
+	if (r == FORECAST_CONTINUES)
 		loop_timer_set(&readiness->timer, mono_add_us(mono_read(), work_ns / NS_PER_US));
+	else
+		readiness_end_round(readiness, r == 0);
 }
 
 static void on_readiness_peers(void *arg)
@@ -286,14 +281,11 @@ static void readiness_refresh(struct readiness *readiness)
 
 	if (readiness->is_running || mono_before(mono_read(), readiness->fresh_until))
 		return;
-	bool awaits_peers = view && peer_problems_fetch(readiness->peers, view);
-
 	readiness->is_running = true;
-	readiness->has_waited = awaits_peers || readiness_is_large(readiness);
+	readiness->has_waited = view && peer_problems_fetch(readiness->peers, view);
 	readiness->work_ns = 0;
 	if (readiness->has_waited)
-		loop_timer_set(&readiness->timer,
-			       mono_add_ms(mono_read(), awaits_peers ? PEERS_TIMEOUT_MS : 0));
+		loop_timer_set(&readiness->timer, mono_add_ms(mono_read(), PEERS_TIMEOUT_MS));
 	else
 		on_readiness_timer(readiness);
 }

@@ -10,11 +10,12 @@
 #include "gtm/control/control_priv.h"
 
 struct readiness_load { /* by region */
+	uint32_t at_s;
 	double rps[STEER_MAX_REGIONS];
 	double hit_share[STEER_MAX_REGIONS]; /* of the requests, served from a cache */
 };
 
-/* Taken when the round starts. The forecasts use the planner and the view of their own step. */
+/* Taken when the round starts. Each forecast uses the planner and the view of its own start. */
 struct readiness_round {
 	struct gtm_control *control;
 	struct view *view;         /* a reference; an empty one without a cluster */
@@ -22,8 +23,7 @@ struct readiness_round {
 	json_t *problems;          /* owned; for each region, the list of its edges' problems */
 	json_t *drills;            /* owned; as from gtm_drills_json() */
 	struct region_latency latency;
-	struct readiness_load now, peak;
-	bool has_higher_peak;
+	struct readiness_load now;
 };
 
 /* Adds a finding to the entry of a region or GTM. A blocking one makes it not ready. */
@@ -39,5 +39,9 @@ void readiness_check_gtms(const struct readiness_round *round, const char *name,
 void readiness_check_edges(const struct readiness_round *round, size_t lost, region_set targets,
 			   region_set others, json_t *entry);
 
-/* readiness_region.c. Errors: those of forecast_make(). */
-int readiness_check_region(const struct readiness_round *round, size_t lost, json_t *entry);
+/* readiness_region.c. A check borrows the round and the entry. NULL: out of memory. */
+struct region_check *region_check_new(const struct readiness_round *round, size_t lost,
+				      json_t *entry);
+/* Returns as forecast_step() does. */
+int region_check_step(struct region_check *check);
+void region_check_free(struct region_check *check); /* NULL is fine */

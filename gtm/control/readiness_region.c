@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * readiness_region: forecasts the loss of one region, at the present load and at the peak.
+ *
+ * Regions peak at different hours. So two times are tried, and the worse one is reported: the peak
+ * of the region together with its targets, and that of all regions, when spillover helps least.
  */
 #include <math.h>
 
+#include "daemon/history/history_keeper.h"
 #include "gtm/control/readiness_priv.h"
 #include "gtm/policy/what_if_forecast.h"
 
@@ -15,12 +19,22 @@ struct region_loss {
 	size_t lost;
 	json_t *entry;
 	bool is_peak; /* then only the load is checked */
+	struct readiness_load load;
 	struct forecast forecast;
+	struct steer_time moment;
 	region_set targets; /* that get the lost region's clients */
 	struct moved_clients {
 		double rps, weight;
 		double timed_weight, added_ms; /* of those whose latency is known; a weighted sum */
 	} to[STEER_MAX_REGIONS], all;
+};
+
+enum { LOSS_NOW, LOSS_AT_LOCAL_PEAK, LOSS_AT_GLOBAL_PEAK, N_LOSSES };
+
+struct region_check {
+	struct region_loss losses[N_LOSSES];
+	size_t n_losses, n_done;
+	struct view *view; /* a reference, or NULL; of the forecast that runs */
 };
 
 static void add_moved_clients(struct moved_clients *sum, double rps, double weight, double added_ms)
@@ -107,41 +121,77 @@ static json_t *loss_target_json(const struct region_loss *loss, size_t at, doubl
 }
 
 /* A region that takes none of the lost region's clients may get spillover from one that does. */
-static json_t *loss_outcome_json(const struct region_loss *loss, double hit_share)
+static region_set gaining_regions(const struct region_loss *loss)
 {
-	json_t *outcome = moved_clients_json(&loss->all, hit_share), *targets = json_array();
+	const struct forecast_region *now = loss->forecast.regions[FORECAST_NOW],
+				     *after = loss->forecast.regions[FORECAST_AFTER];
+	region_set gaining = loss->targets;
+
+	for (size_t i = 0; i < loss->conf->n_regions; i++)
+		gaining |= after[i].usage.load_rps >= now[i].usage.load_rps + 1 ? region_bit(i) : 0;
+	return gaining;
+}
+
+/* The highest utilization among them. Negative if none has a capacity. */
+static double loss_utilization(const struct region_loss *loss)
+{
+	const struct forecast_region *after = loss->forecast.regions[FORECAST_AFTER];
+	double full = -1;
+
+	EACH_REGION (i, gaining_regions(loss))
+		full = after[i].has_limit ? fmax(full, after[i].full) : full;
+	return full;
+}
+
+/* The highest utilization in the lost region's geofences, or negative. */
+static double fence_utilization(const struct region_loss *loss, size_t *ret_region)
+{
 	double full = -1;
 
 	for (size_t i = 0; i < loss->conf->n_regions; i++) {
-		const struct forecast_region *now = &loss->forecast.regions[FORECAST_NOW][i],
-					     *after = &loss->forecast.regions[FORECAST_AFTER][i];
+		const struct forecast_region *after = &loss->forecast.regions[FORECAST_AFTER][i];
 
-		if (!(loss->targets & region_bit(i)) &&
-		    after->usage.load_rps < now->usage.load_rps + 1)
+		if (after->fenced_rps <= 0 || after->fenced_rps <= full * after->usage.capacity_rps)
 			continue;
-		json_array_append_new(targets, loss_target_json(loss, i, hit_share));
-		full = after->has_limit ? fmax(full, after->full) : full;
+		full = after->fenced_rps / fmax(after->usage.capacity_rps, 1);
+		*ret_region = i;
 	}
-	json_object_update_new(outcome, json_pack("{s:o, s:o, s:b}", "full_pct",
+	return full;
+}
+
+static double loss_severity(const struct region_loss *loss)
+{
+	size_t region;
+
+	return fmax(loss_utilization(loss), fence_utilization(loss, &region));
+}
+
+static void check_fence_capacity(const struct region_loss *loss)
+{
+	size_t region = 0;
+	long long full_pct = llround(100 * fence_utilization(loss, &region));
+
+	if (full_pct > 100)
+		readiness_add(loss->entry, READINESS_BLOCKS, "geofence_capacity",
+			      "Geofenced clients cannot spill over, so region %s could be at "
+			      "%lld%% of its capacity%s",
+			      loss->conf->regions[region].name, full_pct,
+			      loss->is_peak ? " at the peak" : "");
+}
+
+static json_t *loss_outcome_json(const struct region_loss *loss)
+{
+	double hit_share = loss->load.hit_share[loss->lost], full = loss_utilization(loss);
+	json_t *outcome = moved_clients_json(&loss->all, hit_share), *targets = json_array();
+
+	EACH_REGION (i, gaining_regions(loss))
+		json_array_append_new(targets, loss_target_json(loss, i, hit_share));
+	check_fence_capacity(loss);
+	json_object_update_new(outcome, json_pack("{s:I, s:o, s:o, s:b}", "at_s",
+						  (json_int_t)loss->load.at_s, "full_pct",
 						  loss_number(full >= 0, 100 * full), "targets",
 						  targets, "ready", flag_at(loss->entry, "ready")));
 	return outcome;
-}
-
-static int forecast_loss(struct region_loss *loss)
-{
-	const struct gtm_control *control = loss->round->control;
-
-	loss->forecast =
-		(struct forecast){ .views = { control->daemon.view, control->daemon.view },
-				   .service = "",
-				   .lost_region = loss->conf->regions[loss->lost].name,
-				   .demand_rps = loss->is_peak ? loss->round->peak.rps : NULL,
-				   .on_move = on_loss_move,
-				   .on_fence_down = on_loss_fence_down,
-				   .on_name_down = on_loss_name_down,
-				   .arg = loss };
-	return err_pass(forecast_make(&loss->forecast, control->planner, gtm_now(control)));
 }
 
 /* Edges gossip their health, and so do nested names. Other addresses fail only by a probe. */
@@ -194,32 +244,123 @@ static void check_loss_detection(const struct region_loss *loss)
 	}
 }
 
-int readiness_check_region(const struct readiness_round *round, size_t lost, json_t *entry)
-{
-	struct region_loss now = { round, &round->control->config->steering.conf, lost,
-				   .entry = entry };
-	struct region_loss peak = now;
-	const char *name = now.conf->regions[lost].name;
-	long long passed_ms = number_at(json_object_get(round->drills, "passed_at_ms"), name);
-	int r = forecast_loss(&now);
+/* ---- the steps of a check ---- */
 
-	peak.is_peak = true;
-	if (r == 0 && round->has_higher_peak)
-		r = forecast_loss(&peak);
-	if (r < 0)
-		return err_pass(r);
-	check_loss_detection(&now);
-	readiness_check_gtms(round, NULL, name, entry);
-	readiness_check_edges(round, lost, now.targets | peak.targets, now.forecast.stranded,
-			      entry);
-	json_object_set_new(entry, "now", loss_outcome_json(&now, round->now.hit_share[lost]));
+/* Adds a forecast for the time at which these regions had the most load, unless that is now. */
+static void add_peak_loss(struct region_check *check, region_set regions)
+{
+	const struct region_loss *now = &check->losses[LOSS_NOW];
+	const struct history_series *all[STEER_MAX_REGIONS] = { NULL }, *chosen[STEER_MAX_REGIONS];
+	struct readiness_load load = { 0 };
+	double now_rps = 0;
+	size_t n = 0;
+
+	for (size_t i = 0; i < now->conf->n_regions; i++) {
+		TABLE_FIND(history_keeper_history()->series, span_str(now->conf->regions[i].name),
+			   all[i]);
+		now_rps += regions & region_bit(i) ? now->load.rps[i] : 0;
+		if (all[i] && (regions & region_bit(i)))
+			chosen[n++] = all[i];
+	}
+	const struct history_peak peak = history_find_peak(chosen, n, now->load.at_s);
+	if (peak.rps <= now_rps || peak.at_s == check->losses[check->n_losses - 1].load.at_s)
+		return;
+	load.at_s = peak.at_s;
+	for (size_t i = 0; i < now->conf->n_regions; i++) {
+		const struct history_point *point =
+			all[i] ? history_find(all[i], peak.tier, peak.at_s) : NULL;
+		double n_requests = point ? (double)point->counts[HISTORY_REQUESTS] : 0;
+
+		load.rps[i] = n_requests / history_steps_s[peak.tier];
+		load.hit_share[i] =
+			n_requests > 0 ? (double)point->counts[HISTORY_HITS] / n_requests : 0;
+	}
+	check->losses[check->n_losses++] =
+		(struct region_loss){ now->round, now->conf,       now->lost,
+				      now->entry, .is_peak = true, .load = load };
+}
+
+static void begin_loss(struct region_check *check, struct region_loss *loss)
+{
+	const struct gtm_control *control = loss->round->control;
+
+	view_unref(check->view);
+	check->view = control->daemon.view ? view_ref(control->daemon.view) : NULL;
+	loss->moment = gtm_now(control);
+	loss->forecast = (struct forecast){ .views = { check->view, check->view },
+					    .service = "",
+					    .lost_region = loss->conf->regions[loss->lost].name,
+					    .demand_rps = loss->is_peak ? loss->load.rps : NULL,
+					    .on_move = on_loss_move,
+					    .on_fence_down = on_loss_fence_down,
+					    .on_name_down = on_loss_name_down,
+					    .arg = loss };
+}
+
+static void report_region_check(const struct region_check *check)
+{
+	const struct region_loss *now = &check->losses[LOSS_NOW], *peak = now;
+	const char *name = now->conf->regions[now->lost].name;
+	long long passed_ms = number_at(json_object_get(now->round->drills, "passed_at_ms"), name);
+	json_t *entry = now->entry;
+
+	for (const struct region_loss *each = now + 1; each < now + check->n_losses; each++) {
+		double worse_by = loss_severity(each) - loss_severity(peak);
+
+		if (worse_by > 0 || (worse_by >= 0 && each->all.rps > peak->all.rps))
+			peak = each;
+	}
+	check_loss_detection(now);
+	readiness_check_gtms(now->round, NULL, name, entry);
+	readiness_check_edges(now->round, now->lost, now->targets | peak->targets,
+			      now->forecast.stranded, entry);
+	json_object_set_new(entry, "now", loss_outcome_json(now));
 	json_object_set_new(entry, "peak",
-			    round->has_higher_peak
-				    ? loss_outcome_json(&peak, round->peak.hit_share[lost])
-				    : json_incref(json_object_get(entry, "now")));
+			    peak == now ? json_incref(json_object_get(entry, "now"))
+					: loss_outcome_json(peak));
 	json_object_set_new(entry, "up",
-			    json_boolean(now.forecast.regions[FORECAST_NOW][lost].is_up));
+			    json_boolean(now->forecast.regions[FORECAST_NOW][now->lost].is_up));
 	json_object_set_new(entry, "drill_passed_at_ms",
 			    loss_number(passed_ms > 0, (double)passed_ms));
+}
+
+struct region_check *region_check_new(const struct readiness_round *round, size_t lost,
+				      json_t *entry)
+{
+	struct region_check *check = calloc(1, sizeof(*check));
+
+	if (check)
+		check->losses[check->n_losses++] =
+			(struct region_loss){ round, &round->control->config->steering.conf, lost,
+					      entry, .load = round->now };
+	return check;
+}
+
+int region_check_step(struct region_check *check)
+{
+	struct region_loss *loss = &check->losses[check->n_done];
+
+	if (!loss->forecast.arg)
+		begin_loss(check, loss);
+	int r = forecast_step(&loss->forecast, loss->round->control->planner, loss->moment);
+	if (r != 0)
+		return err_pass(r);
+	if (!loss->is_peak) {
+		add_peak_loss(check, loss->targets | region_bit(loss->lost));
+		add_peak_loss(check, ~(region_set)0);
+	}
+	if (++check->n_done < check->n_losses)
+		return FORECAST_CONTINUES;
+	report_region_check(check);
 	return 0;
+}
+
+void region_check_free(struct region_check *check)
+{
+	if (!check)
+		return;
+	for (size_t i = 0; i < check->n_losses; i++)
+		forecast_cancel(&check->losses[i].forecast);
+	view_unref(check->view);
+	free(check);
 }

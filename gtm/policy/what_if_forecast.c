@@ -11,6 +11,7 @@
 
 #include "core/base/obj.h"
 #include "gtm/policy/active_passive.h"
+#include "gtm/policy/fences.h"
 #include "gtm/policy/nested_forecast.h"
 #include "gtm/policy/planner_priv.h"
 
@@ -231,6 +232,51 @@ static int forecast_names(struct forecast *forecast, struct planner *const *clon
 	return 0;
 }
 
+/* ---- the load that cannot leave a geofence ---- */
+
+struct lost_fences {
+	size_t lost;
+	region_set *of_service; /* the union of its geofences that have the lost region */
+};
+
+static void add_lost_fence(const struct fence *fence, void *arg)
+{
+	const struct lost_fences *fences = arg;
+
+	if (fence->regions & region_bit(fences->lost))
+		fences->of_service[steer_conf_service(fence->conf, fence->service)] |=
+			fence->regions;
+}
+
+/* The flow model does not know which clients are geofenced, and lets them all spill over. This
+ * assumes the opposite, with the lost region's load divided in proportion to capacity. */
+static int forecast_fenced_load(struct forecast *forecast, struct planner *const *clones)
+{
+	const struct steer_conf *conf = clones[FORECAST_NOW]->conf;
+	CLEANUP(free_drop) region_set *all = calloc(conf->n_services + 1, sizeof(*all));
+	struct lost_fences fences = { steer_conf_region(conf, forecast->lost_region), all };
+	int r = all ? fences_each(clones[FORECAST_NOW], add_lost_fence, &fences) : err_new(-ENOMEM);
+
+	for (size_t k = 0; r == 0 && k < conf->n_services; k++) {
+		struct spill_site *const *now = clones[FORECAST_NOW]->services[k].spill.sites,
+					 *const *after =
+						 clones[FORECAST_AFTER]->services[k].spill.sites;
+		double all_rps = 0;
+
+		EACH_REGION (i, all[k])
+			all_rps += capacity_if_up(after[i]);
+		EACH_REGION (i, all[k]) {
+			double capacity_rps = capacity_if_up(after[i]);
+
+			if (capacity_rps > 0)
+				forecast->regions[FORECAST_AFTER][i].fenced_rps +=
+					now[i]->usage.load_rps +
+					now[fences.lost]->usage.load_rps * capacity_rps / all_rps;
+		}
+	}
+	return err_pass(r);
+}
+
 /* ---- the clones' loads ---- */
 
 static bool site_has_edges(const struct planner_service *service, size_t region)
@@ -329,51 +375,92 @@ static void copy_clone_loads(struct planner *to, const struct planner *from)
 	}
 }
 
-/* The caller frees the clones, also after an error. */
-static int make_forecast_clones(const struct forecast *forecast, const struct planner *planner,
-				struct steer_time moment, struct planner **clones)
-{
-	struct region_override loss = { .kind = OVERRIDE_DOWN };
-	int r = planner_clone(planner, forecast->views[FORECAST_NOW], moment,
-			      &clones[FORECAST_NOW]);
-	struct planner *now = clones[FORECAST_NOW];
+/* ---- steps ---- */
 
-	if (r < 0)
-		return err_pass(r);
-	for (size_t i = 0; i < now->conf->n_regions; i++)
-		add_unlisted_load(now, i);
-	planner_clone_spill(now, moment.now);
+/* Each takes about as long as a steering step in which all services change. */
+enum { STEP_HEALTH_NOW, STEP_SPILL_NOW, STEP_HEALTH_AFTER, STEP_SPILL_AFTER, STEP_COMPARE };
+
+static void spill_present_clone(const struct forecast *forecast, struct planner *clone, mono_t now)
+{
+	for (size_t i = 0; i < clone->conf->n_regions; i++)
+		add_unlisted_load(clone, i);
+	planner_clone_spill(clone, now);
 	if (forecast->demand_rps)
-		assume_demand(now, forecast->demand_rps, moment.now);
+		assume_demand(clone, forecast->demand_rps, now);
+}
+
+static int clone_after_change(struct forecast *forecast, struct steer_time moment)
+{
+	struct planner *now = forecast->clones[FORECAST_NOW];
+	struct region_override loss = { .kind = OVERRIDE_DOWN };
+	int r = 0;
+
 	now->overrides.active.is_forecast = true;
 	if (forecast->lost_region) {
 		snprintf(loss.region, sizeof(loss.region), "%s", forecast->lost_region);
 		r = overrides_add(&now->overrides, &loss, moment);
 	}
+	return err_pass(r < 0 ? r
+			      : planner_clone(now, forecast->views[FORECAST_AFTER], moment,
+					      &forecast->clones[FORECAST_AFTER]));
+}
+
+static int compare_clones(struct forecast *forecast, struct planner *const *clones)
+{
+	int r = forecast_services(forecast, clones);
+
 	if (r == 0)
-		r = planner_clone(now, forecast->views[FORECAST_AFTER], moment,
-				  &clones[FORECAST_AFTER]);
-	if (r != 0)
-		return err_pass(r);
-	copy_clone_loads(clones[FORECAST_AFTER], now);
-	planner_clone_spill(clones[FORECAST_AFTER], moment.now);
-	return 0;
+		r = forecast_names(forecast, clones);
+	if (r == 0 && forecast->lost_region)
+		r = forecast_fenced_load(forecast, clones);
+	for (size_t i = 0; r == 0 && i < N_FORECAST_TIMES; i++)
+		forecast_totals(forecast->regions[i], clones[i]);
+	return err_pass(r);
+}
+
+int forecast_step(struct forecast *forecast, const struct planner *planner,
+		  struct steer_time moment)
+{
+	struct planner **clones = forecast->clones;
+	int r = 0;
+
+	switch (forecast->n_steps++) {
+	case STEP_HEALTH_NOW:
+		r = planner_clone(planner, forecast->views[FORECAST_NOW], moment,
+				  &clones[FORECAST_NOW]);
+		break;
+	case STEP_SPILL_NOW:
+		spill_present_clone(forecast, clones[FORECAST_NOW], moment.now);
+		break;
+	case STEP_HEALTH_AFTER:
+		r = clone_after_change(forecast, moment);
+		break;
+	case STEP_SPILL_AFTER:
+		copy_clone_loads(clones[FORECAST_AFTER], clones[FORECAST_NOW]);
+		planner_clone_spill(clones[FORECAST_AFTER], moment.now);
+		break;
+	default:
+		r = compare_clones(forecast, clones);
+	}
+	if (r >= 0 && forecast->n_steps <= STEP_COMPARE)
+		return FORECAST_CONTINUES;
+	forecast_cancel(forecast);
+	return err_pass(r);
+}
+
+void forecast_cancel(struct forecast *forecast)
+{
+	for (size_t i = 0; i < N_FORECAST_TIMES; i++)
+		planner_free(TAKE(forecast->clones[i]));
+	forecast->n_steps = 0;
 }
 
 int forecast_make(struct forecast *forecast, const struct planner *planner,
 		  struct steer_time moment)
 {
-	struct planner *clones[N_FORECAST_TIMES] = { NULL };
-	int r = make_forecast_clones(forecast, planner, moment, clones);
+	int r = FORECAST_CONTINUES;
 
-	if (r == 0)
-		r = forecast_services(forecast, clones);
-	if (r == 0)
-		r = forecast_names(forecast, clones);
-	for (size_t i = 0; i < N_FORECAST_TIMES; i++) {
-		if (r == 0)
-			forecast_totals(forecast->regions[i], clones[i]);
-		planner_free(clones[i]);
-	}
+	while (r == FORECAST_CONTINUES)
+		r = forecast_step(forecast, planner, moment);
 	return err_pass(r);
 }

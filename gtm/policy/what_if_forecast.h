@@ -34,10 +34,22 @@ struct forecast {
 		struct usage usage; /* of all services */
 		double full;        /* of `usage` or of its fullest service; 1 is 100% */
 		bool has_limit;
+		double fenced_rps; /* its load if nothing left the geofences of `lost_region` */
 	} regions[N_FORECAST_TIMES][STEER_MAX_REGIONS];
 	region_set stranded; /* the regions of the names and geofences that go down */
+
+	/* Private, and zero-initialized. */
+	struct planner *clones[N_FORECAST_TIMES];
+	unsigned n_steps;
 };
 
 /* Errors: -ENOMEM; with `lost_region`, those of overrides_add(). */
 int forecast_make(struct forecast *forecast, const struct planner *planner,
 		  struct steer_time moment);
+
+/* The same in parts, between which the planner may go on. Every call gets the same `moment`, and
+ * the views and the planner's configuration must last until one returns 0 or an error. */
+enum { FORECAST_CONTINUES = 1 };
+int forecast_step(struct forecast *forecast, const struct planner *planner,
+		  struct steer_time moment);
+void forecast_cancel(struct forecast *forecast); /* needed only for one that continues */

@@ -16,7 +16,7 @@ const drill = (ms) => (ms ? `Last drill passed on ${new Date(ms).toISOString().s
 const item = (noun, { name, ready, findings }, ...details) =>
   html("li", { "data-state": ready ? "up" : "degraded", "data-name": name }, html("span.quiet", {}, noun),
     html("div", {}, `${name} ${ready ? "could be lost" : "could not be lost"}`,
-      [...findings.map(({ text }) => text), ...details].map((text) => text && html("small", {}, text))));
+      [...findings.map(({ blocking, text }) => `${blocking ? "Blocking" : "Warning"}: ${text}`), ...details].map((text) => text && html("small", {}, text))));
 
 const items = ({ regions, gtms, notes }) => [
   regions.map((each) => item("Region", each, outcome("Now", each.now), outcome("At the peak", each.peak), drill(each.drill_passed_at_ms))),

@@ -113,26 +113,26 @@ def test_the_predicted_load_is_within_5_points_of_a_real_kill(tmp_path, us_rps):
         cluster.stop()
 
 
-def write_history(path, at_s: int, rps: dict[str, int], hit_share: float) -> None:
-    """Hourly points for 8 days, in which only the hour of `at_s` has requests. See daemon/history/history_codec.c."""
+def write_history(path, rps: dict[int, dict[str, int]], hit_share: float) -> None:
+    """Hourly points for 8 days, in which only the hours in `rps` have requests. See daemon/history/history_codec.c."""
     def series(name: str) -> bytes:
         return b"S" + bytes([len(name)]) + name.encode()
 
     hours = range(int(time.time()) - 180 * 3600, int(time.time()), 3600)
     path.write_bytes(b"version 1\n" + series("") + b"".join(struct.pack(">cBII", b"P", 3, hour, 0) for hour in hours) + b"".join(
         series(region) + struct.pack(">cBIIff", b"P", 3, at_s, 0b101, 3600 * rate, 3600 * rate * hit_share)
-        for region, rate in rps.items()))
+        for at_s, rates in rps.items() for region, rate in rates.items()))
 
 
 def test_an_idle_cluster_is_checked_at_the_peak_of_its_history(tmp_path):
     cluster = Uneven(tmp_path, {EU: [1000], US: [300], AP: [200]})
     peak_at_s = (int(time.time()) // 3600 - 100) * 3600
-    write_history(tmp_path / "gtm-1" / "identity" / "history", peak_at_s, {EU: 500, US: 100, AP: 50}, 0.8)
+    write_history(tmp_path / "gtm-1" / "identity" / "history", {peak_at_s: {EU: 500, US: 100, AP: 50}}, 0.8)
     try:
         cluster.start().settle()
         report = json.loads(cluster.ctl("eu-west-1", "readiness", "--json", "--at", "gtm-1", status=2))
         eu, us, _ = report["regions"]
-        assert (report["peak_at_s"], report["notes"]) == (peak_at_s, [])
+        assert (eu["peak"]["at_s"], report["notes"]) == (peak_at_s, [])
         assert (eu["now"]["ready"], eu["peak"]["ready"], eu["ready"], us["ready"]) == (True, False, False, True)
         assert [(target["region"], target["share_pct"]) for target in eu["now"]["targets"]] == [(US, 100)]
         assert (eu["peak"]["moved_rps"], eu["peak"]["cold_cache_rps"]) == (500, 400)
@@ -152,14 +152,36 @@ def test_an_idle_cluster_is_checked_at_the_peak_of_its_history(tmp_path):
         until(lambda: cluster.loss(US)["drill_passed_at_ms"], "the drill is shown")
         text = cluster.ctl("gtm-1", "readiness", status=2)
         assert re.search(r"us-east +peak +yes +eu-west +100% +600 +60% +\d+ ms +80\n", text)
-        assert "Region eu-west could NOT be lost; no drill passed yet\n  blocking: Region" in text
-        assert "Region us-east could be lost; last drill passed at 20" in text
+        assert re.search(r"Region eu-west could NOT be lost; peak at 20\S+; no drill passed yet\n  blocking: Region", text)
+        assert re.search(r"Region us-east could be lost; peak at \S+; last drill passed at 20", text)
 
         with Page() as page:
             page.goto(f"http://{cluster.admin('gtm-1')}/dashboard")
             page.waitForSelector("#readiness [data-name=eu-west][data-state=degraded]")
             assert "At the peak: 100% to eu-west (600 req/s, 60% full" in page.textContent("#readiness [data-name=us-east]")
             assert not page.complaints
+    finally:
+        cluster.stop()
+
+
+def test_a_region_is_checked_at_its_own_peak_and_that_of_the_cluster(tmp_path):
+    """eu-west and us-east share a geofence, and are quiet while the cluster has its peak."""
+    cluster, hour_s = Uneven(tmp_path, {EU: [500], US: [500], AP: [2000]}), int(time.time()) // 3600 * 3600
+    day_s, night_s = hour_s - 50 * 3600, hour_s - 40 * 3600
+    write_history(tmp_path / "gtm-1" / "identity" / "history", {day_s: {EU: 300, US: 300}, night_s: {EU: 10, US: 10, AP: 1500}}, 0)
+    for gtm in cluster.gtms.values():
+        gtm.config["dns"]["zones"][0]["steer"][0]["overrides"] = [
+            {"countries": [country], "regions": regions, "strict": True} for country, regions in (("IE", [EU, US]), ("US", [US, EU]))]
+        gtm.write_config()
+
+    def peaks():
+        return [(each["at_s"], each["ready"]) for each in (cluster.loss(region)["peak"] for region in (EU, AP))]
+
+    try:
+        cluster.start().settle()
+        until(lambda: peaks() == [(day_s, False), (night_s, False)], "each region has its worst hour")
+        assert [(each["kind"], "us-east could be at 120%" in each["text"]) for each in cluster.loss(EU)["findings"]] == [
+            ("geofence_capacity", True)]
     finally:
         cluster.stop()
 
@@ -171,7 +193,7 @@ def test_an_idle_cluster_is_checked_at_the_peak_of_its_history(tmp_path):
 ], ids=["active_passive", "weighted", "all"])
 def test_the_peak_follows_the_policy(tmp_path, steer, expected):
     cluster = Uneven(tmp_path, {EU: [1000], US: [2000], AP: [1000]})
-    write_history(tmp_path / "gtm-1" / "identity" / "history", int(time.time()) // 3600 * 3600 - 7200, {EU: 600}, 0)
+    write_history(tmp_path / "gtm-1" / "identity" / "history", {int(time.time()) // 3600 * 3600 - 7200: {EU: 600}}, 0)
     for gtm in cluster.gtms.values():
         gtm.config["dns"]["zones"][0]["steer"][0] |= steer
         gtm.write_config()
@@ -203,7 +225,6 @@ def test_many_services_are_checked_in_the_background_with_all_their_load(tmp_pat
 
     try:
         cluster.start().settle()
-        assert ask(cluster, "gtm-1", "GET", "/readiness") == {"pending": True}
         until(lambda: "could be lost" in cluster.ctl("gtm-2", "readiness"), "meridianctl waits for the report")
         until(all_load_moves, "all the load moves", 90, 0.5)
     finally:

@@ -66,25 +66,28 @@ static void new_series_and_marks_replace_the_oldest(void **state)
 	history_fini(&history);
 }
 
-static void the_peak_is_that_of_all_series_in_the_last_seven_days(void **state)
+static void the_peak_is_that_of_the_chosen_series_in_the_last_seven_days(void **state)
 {
 	struct history *past = calloc(1, sizeof(*past));
 	const float hour[N_HISTORY_COUNTS] = { 100 * 3600 }, burst[N_HISTORY_COUNTS] = { 3000 };
+	const struct history_series *both[] = { history_series(past, SPAN_LIT("eu-west")),
+						history_series(past, SPAN_LIT("us-east")) };
 
 	(void)state;
-	assert_int_equal(history_find_peak(past, END_S).at_s, 0);
+	assert_int_equal(history_find_peak(both, 2, END_S).at_s, 0);
 	for (size_t i = 0; i < 3; i++)
 		history_add(past, SPAN_LIT("eu-west"), END_S - HISTORY_MAX_S - 7200, hour);
 	history_add(past, SPAN_LIT("eu-west"), END_S - 86400 * 3, hour);
 	history_add(past, SPAN_LIT("us-east"), END_S - 86400 * 3, hour);
 	history_add(past, SPAN_LIT("us-east"), END_S - 86400 * 2, hour);
-	struct history_peak peak = history_find_peak(past, END_S);
+	struct history_peak peak = history_find_peak(both, 2, END_S);
 	assert_int_equal(peak.at_s, END_S - 86400 * 3);
 	assert_int_equal((int)peak.rps, 200);
-	assert_in_range(peak.covered_s, 0, 7200);
+	assert_in_range(history_covered_s(past, END_S), 0, 7200);
 
 	history_add(past, SPAN_LIT("us-east"), END_S - 60, burst);
-	assert_int_equal((int)history_find_peak(past, END_S).rps, 300);
+	assert_int_equal((int)history_find_peak(both, 2, END_S).rps, 300);
+	assert_int_equal((int)history_find_peak(both, 1, END_S).rps, 100);
 	history_fini(past);
 	free(past);
 }
@@ -93,7 +96,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(seven_days_are_kept_in_bounded_space_and_load_again),
-		cmocka_unit_test(the_peak_is_that_of_all_series_in_the_last_seven_days),
+		cmocka_unit_test(the_peak_is_that_of_the_chosen_series_in_the_last_seven_days),
 		cmocka_unit_test(new_series_and_marks_replace_the_oldest),
 	};
 
