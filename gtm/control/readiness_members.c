@@ -3,6 +3,8 @@
  * readiness_members: checks the GTMs and edges that would take over, from their gossip and their
  * own problems.
  */
+#include <stdio.h>
+
 #include "cluster/model/partition.h"
 #include "cluster/records/config_record.h"
 #include "cluster/rollout/rollout_record.h"
@@ -297,17 +299,63 @@ static void check_target_addresses(const struct readiness_round *round, region_s
 	}
 }
 
+/* Whether a live edge of the region has a rescue listener, or else lacks one. */
+static bool any_edge_has_rescue(const struct readiness_round *round, const char *region, bool has)
+{
+	for (size_t i = 0; i < round->view->n_members; i++) {
+		const struct view_member *edge = &round->view->members[i];
+
+		if ((edge->roles & ROLE_EDGE) && member_is_known_live(edge) &&
+		    (edge->rescue_addr.len > 0) == has && strcmp(edge->region, region) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* A problem has no field for the region, so its text is searched. */
+static bool problem_names_region(const json_t *problem, const struct steer_conf *conf,
+				 region_set regions)
+{
+	char words[VIEW_NAME_MAX + 16];
+
+	for (size_t i = 0; i < conf->n_regions; i++) {
+		snprintf(words, sizeof(words), " region %s,", conf->regions[i].name);
+		if ((regions & region_bit(i)) && strstr(string_at(problem, "text"), words))
+			return true;
+	}
+	return false;
+}
+
+static void check_rescue_path(const struct readiness_round *round, size_t lost, region_set targets,
+			      json_t *entry)
+{
+	const struct steer_conf *conf = &round->control->config->steering.conf;
+
+	JSON_EACH (problem, json_array_get(round->problems, lost)) {
+		if (targets && has_text(problem, "kind", "rescue_unreachable"))
+			readiness_add(entry,
+				      problem_names_region(problem, conf, ~targets)
+					      ? READINESS_WARNS
+					      : READINESS_BLOCKS,
+				      "rescue_unreachable", "%s", string_at(problem, "text"));
+	}
+	EACH_REGION (i, any_edge_has_rescue(round, conf->regions[lost].name, true) ? targets : 0) {
+		if (!any_edge_has_rescue(round, conf->regions[i].name, true) &&
+		    any_edge_has_rescue(round, conf->regions[i].name, false))
+			readiness_add(entry, READINESS_WARNS, "no_rescue",
+				      "No edge in region %s has a rescue listener, so requests "
+				      "cannot be forwarded there until DNS has moved the clients",
+				      conf->regions[i].name);
+	}
+}
+
 void readiness_check_edges(const struct readiness_round *round, size_t lost, region_set targets,
 			   region_set others, json_t *entry)
 {
 	const struct steer_conf *conf = &round->control->config->steering.conf;
 	region_set regions = (targets | others) & ~region_bit(lost);
 
-	JSON_EACH (problem, json_array_get(round->problems, lost)) {
-		if (targets && has_text(problem, "kind", "rescue_unreachable"))
-			readiness_add(entry, READINESS_BLOCKS, "rescue_unreachable", "%s",
-				      string_at(problem, "text"));
-	}
+	check_rescue_path(round, lost, targets, entry);
 	check_target_addresses(round, targets, regions, entry);
 	EACH_REGION (i, regions) {
 		check_target_problems(round, lost, i, targets & region_bit(i), entry);

@@ -11,7 +11,7 @@ from conductor import ask
 from managed_cluster import ManagedCluster
 from origin import plain
 from ports import free_port
-from program import Program, shut_down
+from program import Program, now_s, shut_down
 from wait import until
 
 EU, US, AP = "eu-west", "us-east", "ap-southeast"
@@ -103,6 +103,33 @@ def test_the_rescue_port_of_the_standby_is_closed(cluster):
     cluster.edges[f"{US}-1"].config["listeners"][-1]["advertise"] = f"{cluster.address[f'{US}-1']}:{free_port()}"
     start(cluster)
     finds(cluster, EU, {"rescue_unreachable"})
+    warns(cluster, "rescue_unreachable")
+    for gtm in cluster.gtms.values():
+        steered(gtm)["regions"] = [EU, AP, US]
+    reload(*cluster.gtms.values())
+    finds(cluster, EU, set(), {"rescue_unreachable"})
+
+
+def test_the_standby_has_no_rescue_listener(cluster):
+    name = f"{EU}-1"
+    cluster.edges[name].config["listeners"].append(
+        {"name": "rescue", "address": f"{cluster.address[name]}:{free_port()}", "rescue": True})
+    start(cluster)
+    finds(cluster, EU, set(), {"no_rescue"})
+
+
+def test_a_gtm_waits_for_the_edges_before_it_warns_of_a_standby(cluster):
+    standby, gtm = cluster.edges.pop(f"{US}-1"), cluster.gtms.pop("gtm-1")
+    try:
+        start(cluster)
+        gtm.write_config()
+        began_s = now_s()
+        gtm.start()
+        until(lambda: "No edge in region us-east has the service web" in json.dumps([
+            each for each in ask(cluster, "gtm-1", "GET", "/overview")["problems"] if "gtm-1" in json.dumps(each)]), "it warns")
+        assert now_s() - began_s >= 5
+    finally:
+        cluster.gtms["gtm-1"], cluster.edges[standby.name] = gtm, standby
 
 
 def test_geofences_overrides_and_endpoints(cluster):
