@@ -269,11 +269,12 @@ static void add_peak_loss(struct region_check *check, region_set regions)
 	for (size_t i = 0; i < now->conf->n_regions; i++) {
 		const struct history_point *point =
 			all[i] ? history_find(all[i], peak.tier, peak.at_s) : NULL;
-		double n_requests = point ? (double)point->counts[HISTORY_REQUESTS] : 0;
 
+		if (!point)
+			continue;
+		double n_requests = point->counts[HISTORY_REQUESTS];
 		load.rps[i] = n_requests / history_steps_s[peak.tier];
-		load.hit_share[i] =
-			n_requests > 0 ? (double)point->counts[HISTORY_HITS] / n_requests : 0;
+		load.hit_share[i] = (double)point->counts[HISTORY_HITS] / fmax(n_requests, 1);
 	}
 	check->losses[check->n_losses++] =
 		(struct region_loss){ now->round, now->conf,       now->lost,

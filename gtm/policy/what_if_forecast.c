@@ -255,8 +255,10 @@ static int forecast_fenced_load(struct forecast *forecast, struct planner *const
 	const struct steer_conf *conf = clones[FORECAST_NOW]->conf;
 	CLEANUP(free_drop) region_set *all = calloc(conf->n_services + 1, sizeof(*all));
 	struct lost_fences fences = { steer_conf_region(conf, forecast->lost_region), all };
-	int r = all ? fences_each(clones[FORECAST_NOW], add_lost_fence, &fences) : err_new(-ENOMEM);
 
+	if (!all)
+		return err_new(-ENOMEM);
+	int r = fences_each(clones[FORECAST_NOW], add_lost_fence, &fences);
 	for (size_t k = 0; r == 0 && k < conf->n_services; k++) {
 		struct spill_site *const *now = clones[FORECAST_NOW]->services[k].spill.sites,
 					 *const *after =
