@@ -51,6 +51,7 @@ static const struct route_scopes {
 	{ "/pools", ADMIN_GET, READERS },
 	{ "/purge", ADMIN_GET, READERS | SCOPE_PURGE },
 	{ "/purge", ADMIN_POST, SCOPE_PURGE },
+	{ "/readiness", ADMIN_GET, READERS },
 	{ "/records", ADMIN_GET, READERS | SCOPE_RECORDS },
 	{ "/records", ADMIN_POST | ADMIN_DELETE, SCOPE_RECORDS },
 	{ "/restart", ADMIN_GET | ADMIN_POST, SCOPE_ROLLOUT },
