@@ -18,11 +18,13 @@ enum { MAX_ROUNDS = 24, MAX_REVERTS = 5, REVERT_HOLDS = 4, LEAST_STEP = 5 };
 #define MAX_UTILIZATION 0.97
 
 enum {
-	REPORT_LAG_MS = 3000, /* load smoothing at the edges, plus gossip delay */
-	STRETCH = 6,          /* some resolvers keep an answer for this many TTLs */
+	REPORT_LAG_MS = 3000,  /* load smoothing at the edges, plus gossip delay */
+	CLOSURE_LAG_MS = 5000, /* an edge learns of a move, and awaits a request */
+	STRETCH = 6,           /* some resolvers keep an answer for this many TTLs */
 	N_PASSES = 4,
 };
 #define STRETCHING_SHARE 0.05
+#define MIN_KEEP_ALIVE   0.25 /* a smaller share looks like a move that fell short */
 #define MIN_HOME_SHARE   0.25 /* of its own clients: with fewer, load reveals little demand */
 #define LEAST_SHARE      0.01
 #define MAX_OVERESTIMATE 4.0
@@ -150,6 +152,30 @@ static double unmodelled_rps(const struct spillover *spill, const double *shares
 	return rps;
 }
 
+/* Keep-alive clients follow DNS later, because edges wait for one TTL before they close connections
+ * (cluster/model/dns_move.h). Their share is unknown, so it is fitted to the loads of all regions
+ * by least squares. Otherwise their delay would pass for more demand, and more clients would move.
+ */
+static void mix_in_keep_alive(const struct spillover *spill, const double *late_shares,
+			      double *shares)
+{
+	double product = 0, square = 0;
+
+	for (size_t i = 0; i < spill->n_sites; i++) {
+		if (!spill->sites[i]->is_measured)
+			continue;
+		double more_rps = unmodelled_rps(spill, shares, i);
+		double late_rps = more_rps - unmodelled_rps(spill, late_shares, i);
+
+		product += more_rps * late_rps;
+		square += late_rps * late_rps;
+	}
+	if (square <= 0 || product < MIN_KEEP_ALIVE * square)
+		return;
+	for (size_t i = 0; i < spill->n_sites * spill->n_sites; i++)
+		shares[i] += fmin(product / square, 1) * (late_shares[i] - shares[i]);
+}
+
 /* A region that is down keeps its last demand. So does one that has moved most of its own clients
  * away, unless that demand is zero or far too high. */
 static void learn_demand(struct spillover *spill, const double *shares)
@@ -175,13 +201,18 @@ static void learn_demand(struct spillover *spill, const double *shares)
 
 /* First pass, for each service: computes the load in flight, and adds it to `totals`. */
 static void spill_expect(struct spillover *spill, const struct spill_conf *conf,
-			 const struct flow_model *flow, struct spill_total *totals, mono_t now)
+			 const struct flow_model *flow, uint32_t ttl_s, struct spill_total *totals,
+			 mono_t now)
 {
+	const mono_t earlier = mono_add_ms(now, -(int64_t)ttl_s * MS_PER_S - CLOSURE_LAG_MS);
 	double shares[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
+	double late_shares[STEER_MAX_REGIONS * STEER_MAX_REGIONS];
 	double demand_rps[STEER_MAX_REGIONS] = { 0 }, loads_rps[STEER_MAX_REGIONS];
 	struct admit_shares admits[STEER_MAX_REGIONS] = { 0 };
 
 	find_shares(spill, conf, flow, now, shares);
+	find_shares(spill, conf, flow, earlier, late_shares);
+	mix_in_keep_alive(spill, late_shares, shares);
 	learn_demand(spill, shares);
 	for (size_t i = 0; i < spill->n_sites; i++) {
 		admits[i] = spill_admits(spill->sites[i]);
@@ -546,7 +577,8 @@ void plan_spillover(struct planner *planner, mono_t now)
 		if (!can_spill(service))
 			continue;
 		(void)model_spillover(planner, service, now);
-		spill_expect(&service->spill, conf, &planner->flow, planner->totals, now);
+		spill_expect(&service->spill, conf, &planner->flow, service->conf->lead->ttl_s,
+			     planner->totals, now);
 	}
 	EACH_ACTIVE_SERVICE (planner, service) {
 		if (can_spill(service))

@@ -37,7 +37,7 @@ static const struct conf_key spillover_keys[] = {
 	PERCENT      (struct spill_conf, low,    1, "72", "A region takes clients back when its utilization is below this percentage of its capacity."),
 	PERCENT      (struct spill_conf, step,   1, "5",  "The most load that a region takes back in one `period`, as a percentage of its capacity."),
 	CONF_DURATION(struct spill_conf, "hold", hold_ms, 0, HOUR, "1m", "How long a region waits after spilling clients over before it takes any back. The wait doubles, up to 32 times this value, whenever returning clients overload it again."),
-	CONF_REAL    (struct spill_conf, lag, CONF_OPTIONAL, 0, 100, "1", "How long clients take to follow a changed DNS answer, as a multiple of the TTL. Raise it if clients keep their connections open much longer than the TTL."),
+	CONF_REAL    (struct spill_conf, lag, CONF_OPTIONAL, 0, 100, "1", "How long clients take to follow a changed DNS answer, as a multiple of the TTL. Raise it if most resolvers or clients cache addresses for longer than the TTL. The extra delay of keep-alive connections is allowed for automatically."),
 	CONF_END
 };
 static const struct conf_section spillover_section = {

@@ -84,6 +84,31 @@ static void who_has_moved_stays_until_there_is_room_and_a_pin_never_moves(void *
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
+/* Returns the share that Dublin keeps, if `followed_pct` of the moved clients leave within a TTL.
+ */
+static int kept_pct_after_a_ttl(uint32_t followed_pct)
+{
+	BRIDGE b = bridge_new("", "");
+
+	b->edges[PARIS].says_no_capacity = true;
+	b->edges[DUBLIN].load_rps[WEB] = 1640;
+	bridge_pass(b, 10);
+	uint32_t moved_rps = 1640 * (100 - (uint32_t)bridge_share_pct(b, WEB, DUBLIN)) / 100;
+	for (uint32_t i = 1; i <= 30; i++) {
+		b->edges[PARIS].load_rps[WEB] = moved_rps * followed_pct / 100 * i / 30;
+		b->edges[DUBLIN].load_rps[WEB] = 1640 - b->edges[PARIS].load_rps[WEB];
+		bridge_pass(b, 1);
+	}
+	return bridge_share_pct(b, WEB, DUBLIN);
+}
+
+static void keep_alive_clients_get_time_to_follow(void **state)
+{
+	(void)state;
+	assert_in_range(kept_pct_after_a_ttl(0), 48, 55);
+	assert_in_range(kept_pct_after_a_ttl(50), 48, 55);
+}
+
 /* What the first step brings, if after a crowd Dublin has so much. */
 static uint32_t taken_back_rps(uint32_t load_rps)
 {
@@ -225,6 +250,7 @@ int main(void)
 		cmocka_unit_test(nor_is_it_by_two_gtms_whose_views_differ),
 		cmocka_unit_test(a_lost_region_fills_its_neighbour_no_further_than_is_good),
 		cmocka_unit_test(who_has_moved_stays_until_there_is_room_and_a_pin_never_moves),
+		cmocka_unit_test(keep_alive_clients_get_time_to_follow),
 		cmocka_unit_test(steps_back_get_smaller_as_a_region_fills),
 		cmocka_unit_test(when_all_are_full_everybody_gets_the_nearest),
 		cmocka_unit_test(one_edge_without_a_limit_does_not_lift_that_of_its_region),
