@@ -11,6 +11,8 @@ if(MERIDIAN_SANITIZE)
 		add_test(NAME sim.steer.${scenario} COMMAND steer-sim ${scenario} meridian 1 1000 {})
 		set_tests_properties(sim.steer.${scenario} PROPERTIES TIMEOUT 300 LABELS sim)
 	endforeach()
+	add_test(NAME sim.steer.keep-alive COMMAND steer-sim drain:50 meridian 1 1000 {})
+	set_tests_properties(sim.steer.keep-alive PROPERTIES TIMEOUT 300 LABELS sim)
 	return()
 endif()
 
@@ -21,7 +23,7 @@ function(meridian_steer_test name)
 endfunction()
 
 meridian_steer_test(main_targets steady region-loss drain flash-crowd gtm-partition origin-errors bad-deploy
-	crawler slow-origins)
+	crawler slow-origins steady:100 flash-crowd:100)
 meridian_steer_test(targets)
 set_tests_properties(sim.steer.targets PROPERTIES LABELS sim-long)
 foreach(what in-flight damping hold trials patience errors)

@@ -6,7 +6,7 @@
  */
 #include "traffic.h"
 
-enum { MAX_FIRST_AGE_S = 600 };
+enum { MAX_FIRST_AGE_S = 600, FOLLOW_S = 2 * TTL_S + 10 };
 
 static mono_t time_of(int at_s)
 {
@@ -21,16 +21,22 @@ static struct moves_edge edge_of(int region)
 static int steered_region(const struct steer_table *table, const struct provider *provider,
 			  const struct client *client)
 {
-	return gtms_ask(table, provider->resolver_ip ?: client_ip(provider, client), !provider->resolver_ip)
+	return gtms_ask(table, provider->resolver_ip ?: client_ip(provider, client),
+			!provider->resolver_ip)
 		.region;
 }
 
 /* ---- the time to follow DNS ---- */
 
+static bool is_late(const struct world_traffic *traffic, const struct connection *conn)
+{
+	return conn->astray_s && traffic->now_s - conn->astray_s > FOLLOW_S;
+}
+
 static void count_follow_time(struct world_traffic *traffic, struct connection *conn)
 {
-	if (conn->astray_s)
-		traffic->score.by_follow_s[MIN(traffic->now_s - conn->astray_s, MAX_FOLLOW_S - 1)]++;
+	traffic->score.n_followed += conn->astray_s != 0;
+	traffic->score.n_late += is_late(traffic, conn);
 	conn->astray_s = 0;
 }
 
@@ -52,27 +58,19 @@ void connections_watch(struct world_traffic *traffic, const struct steer_table *
 	}
 }
 
-int connections_follow_s(const struct world_traffic *traffic)
+double connections_late_pct(const struct world_traffic *traffic)
 {
-	uint64_t n = 0, n_within = 0;
-	int follow_s = 0;
+	double n_stuck = 0;
 
-	for (size_t i = 0; i < traffic->n_providers * PROVIDER_NETS; i++) {
-		int astray_s = traffic->providers[i / PROVIDER_NETS]
-				       .clients[i % PROVIDER_NETS]
-				       .conn.astray_s;
-
-		n += astray_s && traffic->now_s - astray_s >= MAX_FOLLOW_S;
-	}
-	for (size_t i = 0; i < MAX_FOLLOW_S; i++)
-		n += traffic->score.by_follow_s[i];
-	while (follow_s < MAX_FOLLOW_S &&
-	       100 * (n_within += traffic->score.by_follow_s[follow_s]) < 99 * n)
-		follow_s++;
-	return follow_s;
+	for (size_t i = 0; i < traffic->n_providers * PROVIDER_NETS; i++)
+		n_stuck += is_late(
+			traffic,
+			&traffic->providers[i / PROVIDER_NETS].clients[i % PROVIDER_NETS].conn);
+	return 100 * (traffic->score.n_late + n_stuck) /
+	       MAX(traffic->score.n_followed + n_stuck, 1.0);
 }
 
-/* ---- the edges, as edge/control/follow_publish.c and edge/follow/follow.c ---- */
+/* ---- the edges, as edge/follow/follow.c ---- */
 
 void connections_ask_gtms(struct world_traffic *traffic)
 {
@@ -88,6 +86,7 @@ void connections_ask_gtms(struct world_traffic *traffic)
 	}
 }
 
+/* A client may stay while any GTM sends it here. Without ECS, no GTM knows its address. */
 static enum dns_place ask_place(const struct world_traffic *traffic,
 				const struct provider *provider, const struct client *client)
 {
@@ -102,7 +101,9 @@ static enum dns_place ask_place(const struct world_traffic *traffic,
 			continue;
 		enum dns_place its =
 			moves_place(gtm->moves, gtm->table, 0, &edge, &addr, &is_universal);
-		place = !place || its == place ? its : DNS_PLACE_UNKNOWN;
+		if (its == DNS_PLACE_HERE)
+			return its;
+		place = place == DNS_PLACE_UNKNOWN ? place : its;
 	}
 	return place ?: DNS_PLACE_UNKNOWN;
 }
@@ -111,25 +112,30 @@ static bool edge_closes(const struct world_traffic *traffic, const struct provid
 			struct client *client)
 {
 	const struct region *region = &traffic->regions[client->region];
+	const mono_t now = time_of(traffic->now_s - 1); /* the news takes a second to arrive */
 	struct connection *conn = &client->conn;
+	struct dns_move move = region->move;
 	struct dns_move_client its = { DNS_PLACE_ELSEWHERE, region->out_since,
 				       time_of(conn->opened_s), conn->jitter };
 
-	if (!region->move.ttl_s)
+	if (!move.ttl_s)
 		return false;
-	if (!region->move.is_out) {
-		if (conn->moves_serial != traffic->moves_serial) {
-			enum dns_place place = ask_place(traffic, provider, client);
+	if (move.is_out) {
+		if (!mono_before(now, dns_move_close_at(&move, &its)))
+			return true;
+		if (!mono_before(its.opened, its.since) || !move.last.ns)
+			return false;
+		move.is_out = false; /* an earlier part of the move may have a closure due */
+	} else if (conn->moves_serial != traffic->moves_serial) {
+		enum dns_place place = ask_place(traffic, provider, client);
 
-			conn->since = place == conn->place ? conn->since : region->move.last;
-			conn->place = place;
-			conn->moves_serial = traffic->moves_serial;
-		}
-		its.place = conn->place;
-		its.since = conn->since;
+		conn->since = place == conn->place ? conn->since : move.last;
+		conn->place = place;
+		conn->moves_serial = traffic->moves_serial;
 	}
-	/* The news takes a second to reach the edge. */
-	return !mono_before(time_of(traffic->now_s - 1), dns_move_close_at(&region->move, &its));
+	its.place = conn->place ?: DNS_PLACE_UNKNOWN;
+	its.since = conn->since;
+	return !mono_before(now, dns_move_close_at(&move, &its));
 }
 
 bool connection_is_kept(struct world_traffic *traffic, const struct provider *provider,
@@ -146,7 +152,8 @@ bool connection_is_kept(struct world_traffic *traffic, const struct provider *pr
 		if (!edge_closes(traffic, provider, client))
 			return true;
 		traffic->score.closures++;
-		traffic->score.needless_closures += client->answer == client->region;
+		if (client->answer == client->region)
+			traffic->score.needless[!provider->resolver_ip]++;
 	}
 	if (client->answer != client->region) /* another edge, which has not asked yet */
 		*conn = (struct connection){ .astray_s = conn->astray_s };

@@ -26,8 +26,8 @@ int main(int argc, char **argv)
 	    (share && !span_to_u64(span_str(share), 100, &traffic.keep_alive_pct)) ||
 	    !span_to_u64(span_str(argv[3]), UINT32_MAX, &seed) ||
 	    !span_to_u64(span_str(argv[4]), 600000, &n_nets) || n_nets < PROVIDER_NETS) {
-		fprintf(stderr,
-			"usage: steer-sim SCENARIO[:KEEP-ALIVE-PCT] METHOD SEED NETWORKS RULES [TRUTH-FILE]\n");
+		fprintf(stderr, "usage: steer-sim SCENARIO[:KEEP-ALIVE-PCT] METHOD SEED NETWORKS "
+				"RULES [TRUTH-FILE]\n");
 		return 64;
 	}
 	MUST(log_open(&(struct log_conf){ .level = LOG_LEVEL_ERROR }) == 0);

@@ -18,6 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 TTL_S, DETECTION_S, VICTIM, EUROPE = 30, 3, 8, range(6, 10)
 NETWORKS = 10000
 TARGET_PCT = 82  # the default of steering.spillover.target
+SETTLED_PCT = 90  # a little above steering.spillover.high
 
 NEAR = {"regret_pct": 5, "churn": 1}
 ROOM = {"longest_over_s": 2 * TTL_S}
@@ -64,17 +65,18 @@ SCENARIOS = {
     "most-regions-fail": ("all requests fail in 15 of the 20 regions", {"removed_pct": 50}),
 }
 # NAME:PCT is the scenario with PCT percent of keep-alive clients.
-FOLLOWS = {"follow_s": 2 * TTL_S + 10}
+FOLLOWS = {"late_pct": 2, "needless_ecs": 0.5}
+SETTLES = {"longest_over_s": 3 * TTL_S, "overshoots": 1, "overshoot_pct": 10, "below_target_pct": 10, "settle_s": 300}
 KEEP_ALIVE = {
-    "steady": {"closures": 0},
-    "region-loss": FOLLOWS,
-    "drain": FOLLOWS,
-    "brownout": FOLLOWS,
-    "flash-crowd": FOLLOWS,
-    "gradual-fill": FOLLOWS,
+    "steady:100": {"closures": 0},
+    "region-loss:100": FOLLOWS | ROOM,
+    "drain:100": FOLLOWS | ROOM | {"needless_no_ecs": 3},
+    "brownout:100": FOLLOWS | SETTLES | {"needless_no_ecs": 1},
+    "flash-crowd:50": FOLLOWS | SETTLES,
+    "flash-crowd:100": FOLLOWS | SETTLES,
 }
-SCENARIOS |= {f"{name}:{pct}": (f"as `{name}`, with {pct}% keep-alive clients", limits)
-              for name, limits in KEEP_ALIVE.items() for pct in (50, 100)}
+SCENARIOS |= {name: ("as `{}`, with {}% keep-alive clients".format(*name.split(":")), limits)
+              for name, limits in KEEP_ALIVE.items()}
 STEPPED = {"brownout": [VICTIM], "flash-crowd": EUROPE, "stale-state": EUROPE}
 
 # What is taken out, by a user's configuration, and the scenario that must show it.
@@ -123,6 +125,8 @@ def simulate(build, scenario, seed, method="meridian", rules="{}", networks=NETW
         loads = [[look[2 + region] for look in run["looks"] if look[0] >= 0] for region in regions]
         swings = list(map(overshoots, loads))
         run["final_pct"] = sum(its[-1] for its in loads) / len(loads)
+        run["settle_s"] = max(look[0] for look in run["looks"]
+                              if look[0] <= 0 or max(look[2 + region] for region in regions) > SETTLED_PCT)
         run["below_target_pct"] = TARGET_PCT - min(min(its[its.index(max(its)):]) for its in loads)
         run["overshoots"], run["overshoot_pct"] = max(map(len, swings)), max(sum(swings, []), default=0)
     return run

@@ -162,12 +162,14 @@ void score_print(const struct world_traffic *traffic)
 	       100.0 * (double)score->n_differing / (double)score->n_compared);
 	printf("moved_pct %.1f\nremoved_pct %.1f\n", score->moved_pct, score->removed_pct);
 	if (traffic->keep_alive_pct) {
-		double n_kept = (double)(traffic->n_providers * PROVIDER_NETS *
-					 traffic->keep_alive_pct) / 100;
+		double n_kept =
+			(double)(traffic->n_providers * PROVIDER_NETS * traffic->keep_alive_pct) /
+			100;
 
-		printf("follow_s %d\nclosures %.3f\nneedless_closures %.3f\n",
-		       connections_follow_s(traffic), score->closures / n_kept,
-		       score->needless_closures / n_kept);
+		printf("late_pct %.3f\nclosures %.4f\n", connections_late_pct(traffic),
+		       score->closures / n_kept);
+		printf("needless_no_ecs %.3f\nneedless_ecs %.3f\n", score->needless[false] / n_kept,
+		       score->needless[true] / n_kept);
 	}
 	if (traffic->scenario->grace_s)
 		printf("failed_pct %.3f\n", 100 * score->failed / score->due);

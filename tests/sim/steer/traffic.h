@@ -2,7 +2,8 @@
  *
  * traffic: a world of clients, resolvers and regions, steered by the GTM's own code in virtual
  * time. people.c makes the world, gtms.c shows it to the GTMs, traffic.c lets time pass, errors.c
- * makes requests fail, connections.c has the keep-alive clients, score.c watches, and scenarios.c says what befalls it.
+ * makes requests fail, connections.c has the keep-alive clients, score.c watches, and scenarios.c
+ * says what befalls it.
  */
 #pragma once
 
@@ -26,7 +27,6 @@ enum {
 	SLOW_MS = 1000,
 	HOUR_S = 3600,
 	MAX_RTT_MS = 1000,
-	MAX_FOLLOW_S = 300,
 };
 #define DAILY_SWING 0.4
 #define ALL_REGIONS (region_bit(N_PLACES) - 1)
@@ -100,7 +100,7 @@ struct gtm {
 	struct planner *pilot;
 	struct steer_table *table;
 	struct moves *moves;
-	bool is_new; /* `table` is from before its start */
+	bool is_new;        /* `table` is from before its start */
 	region_set unheard; /* by a partition, which also parts it from the other */
 	int unheard_s;      /* since */
 	bool remembers;     /* it has started since, and knows them from its disk */
@@ -119,8 +119,8 @@ struct score {
 	double moved_pct,
 		removed_pct; /* for errors: the most of one region's clients; of all capacity */
 	uint64_t n_compared, n_differing;
-	double closures, needless_closures; /* the latter: the client came back to the region */
-	uint32_t by_follow_s[MAX_FOLLOW_S];
+	double closures, needless[2]; /* the latter: the client came back; without and with ECS */
+	double n_followed, n_late;
 };
 
 struct world_traffic {
@@ -129,7 +129,7 @@ struct world_traffic {
 	struct rng rng, weather; /* the latter draws the same under any method */
 	struct rng sampling, pacing;
 	uint64_t keep_alive_pct; /* of the networks */
-	uint64_t moves_serial; /* incremented when edges should ask the GTMs again */
+	uint64_t moves_serial;   /* incremented when edges should ask the GTMs again */
 	int now_s, step_s;
 	struct provider *providers;
 	size_t n_providers;
@@ -192,8 +192,8 @@ void errors_stop(struct world_traffic *traffic);
 /* Notes the connections that a change of the first GTM's table has left in the wrong region. */
 void connections_watch(struct world_traffic *traffic, const struct steer_table *before,
 		       const struct steer_table *table);
-/* The time within which 99% of those have followed. */
-int connections_follow_s(const struct world_traffic *traffic);
+/* The share of those that have not followed within two TTLs plus 10 s. */
+double connections_late_pct(const struct world_traffic *traffic);
 void connections_ask_gtms(struct world_traffic *traffic);
 /* False: the client connects to its resolver's answer in this step. */
 bool connection_is_kept(struct world_traffic *traffic, const struct provider *provider,
