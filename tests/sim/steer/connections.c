@@ -6,6 +6,8 @@
  */
 #include "traffic.h"
 
+#include "gtm/steer/table_rows.h"
+
 enum { MAX_FIRST_AGE_S = 600, FOLLOW_S = 2 * TTL_S + 10 };
 
 static mono_t time_of(int at_s)
@@ -18,9 +20,22 @@ static struct moves_edge edge_of(int region)
 	return (struct moves_edge){ places[region].name, (size_t)region };
 }
 
+static struct addr addr_of(uint32_t ip)
+{
+	const uint32_t bytes = htonl(ip);
+
+	return addr_from_ip(span_of(&bytes, 4), 0);
+}
+
+/* Exploration is not meant to move open connections. */
 static int steered_region(const struct steer_table *table, const struct provider *provider,
 			  const struct client *client)
 {
+	const struct addr addr = addr_of(provider->resolver_ip ?: client_ip(provider, client));
+	const struct client_net net = client_net_of_addr(&addr);
+
+	if (steer_route(table, 0, STEER_A, &net).by == STEER_BY_EXPLORATION)
+		return client->region;
 	return gtms_ask(table, provider->resolver_ip ?: client_ip(provider, client),
 			!provider->resolver_ip)
 		.region;
@@ -51,9 +66,7 @@ void connections_watch(struct world_traffic *traffic, const struct steer_table *
 		if (!client->conn.opened_s || provider->keeps_s)
 			continue;
 		int region = steered_region(table, provider, client);
-		if (region == client->region)
-			count_follow_time(traffic, &client->conn);
-		else if (region != steered_region(before, provider, client))
+		if (region != client->region && region != steered_region(before, provider, client))
 			client->conn.astray_s = traffic->now_s;
 	}
 }
@@ -90,8 +103,7 @@ void connections_ask_gtms(struct world_traffic *traffic)
 static enum dns_place ask_place(const struct world_traffic *traffic,
 				const struct provider *provider, const struct client *client)
 {
-	const uint32_t ip = htonl(client_ip(provider, client));
-	const struct addr addr = addr_from_ip(span_of(&ip, 4), 0);
+	const struct addr addr = addr_of(client_ip(provider, client));
 	const struct moves_edge edge = edge_of(client->region);
 	enum dns_place place = 0;
 	bool is_universal;
@@ -146,6 +158,9 @@ bool connection_is_kept(struct world_traffic *traffic, const struct provider *pr
 
 	if (!client->keeps_alive || traffic->now_s < HOUR_S)
 		return false;
+	if (conn->astray_s &&
+	    client->region == steered_region(traffic->gtms[0].table, provider, client))
+		count_follow_time(traffic, conn);
 	if (!conn->opened_s) {
 		opened_s -= (int)rng_below(&traffic->pacing, MAX_FIRST_AGE_S);
 	} else if (!traffic->regions[client->region].is_dark) {
@@ -159,8 +174,5 @@ bool connection_is_kept(struct world_traffic *traffic, const struct provider *pr
 		*conn = (struct connection){ .astray_s = conn->astray_s };
 	conn->opened_s = opened_s;
 	conn->jitter = rng_unit(&traffic->pacing);
-	if (conn->astray_s &&
-	    client->answer == steered_region(traffic->gtms[0].table, provider, client))
-		count_follow_time(traffic, conn);
 	return false;
 }

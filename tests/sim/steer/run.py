@@ -64,16 +64,17 @@ SCENARIOS = {
     "one-path": ("80% of the requests are for one path, which fails in Germany", FAILING),
     "most-regions-fail": ("all requests fail in 15 of the 20 regions", {"removed_pct": 50}),
 }
-# NAME:PCT is the scenario with PCT percent of keep-alive clients.
+# NAME:PCT is the scenario with PCT percent of keep-alive clients. A closure is needless if the client returns to the
+# region; those are counted per connection, separately for resolvers with and without ECS.
 FOLLOWS = {"late_pct": 2, "needless_ecs": 0.5}
 SETTLES = {"longest_over_s": 3 * TTL_S, "overshoots": 1, "overshoot_pct": 10, "below_target_pct": 10, "settle_s": 300}
 KEEP_ALIVE = {
     "steady:100": {"closures": 0},
-    "region-loss:100": FOLLOWS | ROOM,
-    "drain:100": FOLLOWS | ROOM | {"needless_no_ecs": 3},
+    "region-loss:100": FOLLOWS | ROOM | {"late_pct": 1},
+    "drain:100": FOLLOWS | ROOM | {"late_pct": 1, "needless_no_ecs": 3},
     "brownout:100": FOLLOWS | SETTLES | {"needless_no_ecs": 1},
     "flash-crowd:50": FOLLOWS | SETTLES,
-    "flash-crowd:100": FOLLOWS | SETTLES,
+    "flash-crowd:100": FOLLOWS | SETTLES | {"needless_no_ecs": 4},
 }
 SCENARIOS |= {name: ("as `{}`, with {}% keep-alive clients".format(*name.split(":")), limits)
               for name, limits in KEEP_ALIVE.items()}
