@@ -37,3 +37,9 @@ mono_t dns_move_close_at(const struct dns_move *move, const struct dns_move_clie
 	return mono_max(add_jittered(since, ttl_ms, ttl_ms / 2 + PACE_MS, client->jitter),
 			add_jittered(client->opened, age_ms, PACE_MS, client->jitter));
 }
+
+bool dns_move_has_expired(const struct dns_move *move, mono_t now)
+{
+	return mono_diff_ms(now, move->last) >
+	       2 * (int64_t)move->ttl_s * MS_PER_S + DNS_MOVE_KEEP_MS;
+}

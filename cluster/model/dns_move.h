@@ -9,7 +9,7 @@
 #include "core/base/hash.h"
 
 enum {
-	DNS_MOVE_KEEP_MS = 30 * 60 * 1000, /* after `last`; longer than any delay of the rule */
+	DNS_MOVE_KEEP_MS = 30 * 60 * 1000, /* longer than the rule's fixed delays */
 	DNS_MOVE_MAX_TTL_S = 86400,
 };
 #define DNS_MOVE_MAX_AGE_MS (INT64_C(1) << 40) /* in a response of /moves: since ever */
@@ -39,3 +39,5 @@ struct dns_move_client {
 /* When the connection should close, or MONO_NEVER. For a move with `is_out`, every client is
  * DNS_PLACE_ELSEWHERE. */
 mono_t dns_move_close_at(const struct dns_move *move, const struct dns_move_client *client);
+/* True if the rule has no closure left for the move's changes. Ignores `is_out`. */
+bool dns_move_has_expired(const struct dns_move *move, mono_t now);

@@ -70,11 +70,32 @@ static void a_client_that_returns_stays_longer_each_time(void **state)
 	assert_in_range(n, 10, 25);
 }
 
+static void a_move_outlasts_its_closures_at_any_ttl(void **state)
+{
+	(void)state;
+	static const enum dns_place places[] = { DNS_PLACE_UNKNOWN, DNS_PLACE_HERE,
+						 DNS_PLACE_ELSEWHERE };
+
+	for (uint32_t ttl_s = 1; ttl_s <= DNS_MOVE_MAX_TTL_S; ttl_s *= 2) {
+		const struct dns_move move = { at_s(500), at_s(1000), at_s(1000), ttl_s, false };
+
+		for (size_t i = 0; i < 3; i++) {
+			const struct dns_move_client client = { places[i], move.last,
+								at_s(1000 + ttl_s), 1 };
+
+			assert_false(
+				dns_move_has_expired(&move, dns_move_close_at(&move, &client)));
+		}
+		assert_true(dns_move_has_expired(&move, at_s(1000 + 2 * ttl_s + 1801)));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_moved_client_closes_between_one_ttl_and_two_plus_five_seconds),
 		cmocka_unit_test(other_connections_stay_or_close_once_much_later),
+		cmocka_unit_test(a_move_outlasts_its_closures_at_any_ttl),
 		cmocka_unit_test(a_client_that_returns_stays_longer_each_time),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
