@@ -170,17 +170,18 @@ static void mix_in_keep_alive(const struct spillover *spill, const double *late_
 		product += more_rps * late_rps;
 		square += late_rps * late_rps;
 	}
-	if (square <= 0 || product < MIN_KEEP_ALIVE * square)
+	double late = square > 0 ? fmin(product / square, 1) : 0;
+	if (late < MIN_KEEP_ALIVE)
 		return;
 	for (size_t i = 0; i < spill->n_sites * spill->n_sites; i++)
-		shares[i] += fmin(product / square, 1) * (late_shares[i] - shares[i]);
+		shares[i] += late * (late_shares[i] - shares[i]);
 }
 
 /* A region that is down keeps its last demand. So does one that has moved most of its own clients
  * away, unless that demand is zero or far too high. */
 static void learn_demand(struct spillover *spill, const double *shares)
 {
-	for (size_t i = 0; i < N_PASSES * spill->n_sites; i++) {
+	for (size_t i = 0; spill->n_sites && i < N_PASSES * spill->n_sites; i++) {
 		size_t region = i % spill->n_sites;
 		struct spill_site *site = spill->sites[region];
 		double at_home = shares[region * spill->n_sites + region];
