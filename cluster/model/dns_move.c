@@ -5,6 +5,7 @@
 
 enum {
 	PACE_MS = 2000,            /* closures are spread over this, plus half a TTL */
+	BROWSER_CACHE_MS = 60000,  /* Chromium and curl keep any answer this long */
 	LONG_CACHE_MS = 5 * 60000, /* how far some clients exceed the TTL */
 	SWEEP_MS = 10 * 60000,
 };
@@ -26,6 +27,9 @@ mono_t dns_move_close_at(const struct dns_move *move, const struct dns_move_clie
 	if (client->place == DNS_PLACE_ELSEWHERE) {
 		since = client->since;
 		age_ms = MAX(ttl_ms, mono_diff_ms(client->opened, since) / 2);
+	} else if (client->place == DNS_PLACE_LIKELY_ELSEWHERE && after_expiry_ms > 0 &&
+		   after_expiry_ms < BROWSER_CACHE_MS) {
+		since = mono_add_ms(move->last, BROWSER_CACHE_MS);
 	} else if (client->place == DNS_PLACE_HERE || after_expiry_ms > 0) {
 		/* Probably in place, unless it has another resolver than its neighbours, or caches
 		 * for long. One late closure corrects both. */

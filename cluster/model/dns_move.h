@@ -28,7 +28,12 @@ static inline uint64_t dns_move_service_key(const char *name)
 }
 
 /* Where DNS sends one client. The values are also the letters in a response of /moves. */
-enum dns_place { DNS_PLACE_UNKNOWN = '?', DNS_PLACE_HERE = 'h', DNS_PLACE_ELSEWHERE = 'e' };
+enum dns_place {
+	DNS_PLACE_UNKNOWN = '?',
+	DNS_PLACE_HERE = 'h',
+	DNS_PLACE_ELSEWHERE = 'e',
+	DNS_PLACE_LIKELY_ELSEWHERE = 'l', /* by its address, but its resolver's decides; not sent */
+};
 
 struct dns_move_client {
 	enum dns_place place;

@@ -251,7 +251,7 @@ void follow_publish_tick(struct follow_publish *publish)
 		publish->drained_since = is_drained ? now : MONO_NEVER;
 	for (size_t i = 0; publish->moves && i < publish->moves->n; i++)
 		has_changed |= !publish->moves->all[i].move.is_out &&
-			       follow_has_expired(&publish->moves->all[i].move, now);
+			       dns_move_has_expired(&publish->moves->all[i].move, now);
 	if (has_changed)
 		send_moves(publish, NULL, now);
 	if (publish->daemon->cluster && publish->daemon->view) {

@@ -32,11 +32,6 @@ const struct follow_move *follow_find(const struct follow_moves *moves, uint64_t
 		     : NULL;
 }
 
-bool follow_has_expired(const struct dns_move *move, mono_t now)
-{
-	return mono_diff_ms(now, move->last) > DNS_MOVE_KEEP_MS;
-}
-
 static void follow_moves_free(struct snapshot *snapshot)
 {
 	free(CONTAINER_OF(snapshot, struct follow_moves, snapshot));
@@ -100,7 +95,7 @@ struct follow_moves *follow_merge(const struct follow_moves *old, const json_t *
 		its.move.is_out &= !mono_before(its.out_until, outs_from);
 		if (moves->n && moves->all[moves->n - 1].service == its.service)
 			merge_move(&moves->all[moves->n - 1], &its);
-		else if (its.move.is_out || !follow_has_expired(&its.move, now))
+		else if (its.move.is_out || !dns_move_has_expired(&its.move, now))
 			moves->all[moves->n++] = its;
 	}
 	return moves;
@@ -132,7 +127,8 @@ void follow_answer_apply(const struct follow_answer *answer, const struct follow
 	else if (answer->is_elsewhere && !answer->is_unknown)
 		place = DNS_PLACE_ELSEWHERE;
 	if (answer->depends_on_client && !slot->is_identified)
-		place = DNS_PLACE_UNKNOWN;
+		place = place == DNS_PLACE_ELSEWHERE ? DNS_PLACE_LIKELY_ELSEWHERE
+						     : DNS_PLACE_UNKNOWN;
 	if (place == slot->place || (slot->place && its->move.is_out))
 		return;
 	slot->since_ns = (its->move.is_out ? its->out_since : its->move.last).ns;
@@ -199,7 +195,7 @@ static bool has_moved(struct follow_slot *slots, const struct follow_move *its, 
 {
 	struct dns_move move = its->move;
 
-	if (mono_before(conn.opened, move.from) || follow_has_expired(&move, now))
+	if (mono_before(conn.opened, move.from) || dns_move_has_expired(&move, now))
 		return false;
 	const struct follow_slot *slot =
 		ip.len ? ask_place(slots, its->service, pack_net(ip), now) : NULL;

@@ -49,7 +49,6 @@ struct follow_moves {
  */
 struct follow_moves *follow_merge(const struct follow_moves *old, const json_t *list,
 				  mono_t outs_from, mono_t now);
-bool follow_has_expired(const struct dns_move *move, mono_t now); /* regardless of is_out */
 /* NULL: none. `moves` may be NULL. */
 const struct follow_move *follow_find(const struct follow_moves *moves, uint64_t service);
 struct addr follow_slot_addr(const struct follow_slot *slot);

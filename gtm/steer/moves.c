@@ -509,8 +509,7 @@ bool moves_get(const struct moves *moves, const struct steer_table *table, size_
 	const struct site_moves *site = site_moves(moves, service, edge->region);
 
 	*ret_move = site->move;
-	if (!(site->edges & edge_bit(edge->name)) ||
-	    mono_diff_ms(now, ret_move->last) > DNS_MOVE_KEEP_MS)
+	if (!(site->edges & edge_bit(edge->name)) || dns_move_has_expired(ret_move, now))
 		*ret_move = (struct dns_move){ ALWAYS, ALWAYS, ALWAYS, .ttl_s = 0 };
 	EACH_NAME(i, moves, table, service)
 	{

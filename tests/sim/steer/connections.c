@@ -109,14 +109,16 @@ static enum dns_place ask_place(const struct world_traffic *traffic,
 	bool is_universal;
 
 	for (const struct gtm *gtm = traffic->gtms; gtm < traffic->gtms + N_GTMS; gtm++) {
-		if (provider->resolver_ip || gtm->unheard & region_bit((size_t)client->region))
+		if (gtm->unheard & region_bit((size_t)client->region))
 			continue;
 		enum dns_place its =
 			moves_place(gtm->moves, gtm->table, 0, &edge, &addr, &is_universal);
 		if (its == DNS_PLACE_HERE)
-			return its;
+			return provider->resolver_ip ? DNS_PLACE_UNKNOWN : its;
 		place = place == DNS_PLACE_UNKNOWN ? place : its;
 	}
+	if (provider->resolver_ip && place == DNS_PLACE_ELSEWHERE)
+		return DNS_PLACE_LIKELY_ELSEWHERE;
 	return place ?: DNS_PLACE_UNKNOWN;
 }
 

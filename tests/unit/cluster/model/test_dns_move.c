@@ -59,6 +59,16 @@ static void other_connections_stay_or_close_once_much_later(void **state)
 	assert_true(closes_s(&move, DNS_PLACE_HERE, 1600) > INT32_MAX);
 }
 
+static void a_browser_without_ecs_is_closed_again_when_its_cache_has_expired(void **state)
+{
+	(void)state;
+	const struct dns_move move = { at_s(500), at_s(1000), at_s(1000), 30, false };
+
+	assert_in_range(closes_s(&move, DNS_PLACE_LIKELY_ELSEWHERE, 600), 1031, 1050);
+	assert_in_range(closes_s(&move, DNS_PLACE_LIKELY_ELSEWHERE, 1040), 1091, 1110);
+	assert_in_range(closes_s(&move, DNS_PLACE_LIKELY_ELSEWHERE, 1100), 1600, 2300);
+}
+
 static void a_client_that_returns_stays_longer_each_time(void **state)
 {
 	(void)state;
@@ -96,6 +106,7 @@ int main(void)
 		cmocka_unit_test(a_moved_client_closes_between_one_ttl_and_two_plus_five_seconds),
 		cmocka_unit_test(other_connections_stay_or_close_once_much_later),
 		cmocka_unit_test(a_move_outlasts_its_closures_at_any_ttl),
+		cmocka_unit_test(a_browser_without_ecs_is_closed_again_when_its_cache_has_expired),
 		cmocka_unit_test(a_client_that_returns_stays_longer_each_time),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -128,7 +128,7 @@ static void a_client_stays_identified_when_a_gtm_restarts(void **state)
 	assert_int_equal(place_after(*state, "h?"), DNS_PLACE_HERE);
 	assert_int_equal(place_after(*state, "??hye?"), DNS_PLACE_HERE);
 	assert_int_equal(place_after(*state, "e?e?"), DNS_PLACE_ELSEWHERE);
-	assert_int_equal(place_after(*state, "eyen"), DNS_PLACE_UNKNOWN);
+	assert_int_equal(place_after(*state, "eyen"), DNS_PLACE_LIKELY_ELSEWHERE);
 }
 
 /* Frees `old`. The entry is for the services 1 and 2; a negative `age_s` leaves it out. */
