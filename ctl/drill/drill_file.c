@@ -430,7 +430,6 @@ static struct script check_clients(struct conf *conf, struct drill_clients *clie
 		.expect = clients->expect,
 		.skip_verify = clients->skip_verify,
 		.bypass_cache = clients->bypass_cache,
-		.keep_alive = true,
 		.timeout_ms = clients->timeout_ms,
 		.max_age_ms = clients->max_age_ms,
 	};

@@ -42,9 +42,8 @@ struct record {
 	uint32_t *scratch;           /* sort buffer of the same length */
 	size_t n_entries, max_entries;
 	int64_t received_ms[DRILL_MAX_OBSERVERS];
-	uint64_t
-		keep_alive_clients[DRILL_MAX_OBSERVERS]; /* a bit each; older observers have none */
-	json_t *errors;                                  /* {text: count} for the first 16 texts */
+	uint64_t keep_alive_clients[DRILL_MAX_OBSERVERS]; /* a bit for each client */
+	json_t *errors;                                   /* {text: count} for the first 16 texts */
 
 	/* Written by gtm_decision_tracker.c. */
 	json_t *gtms, *gtms_before; /* {GTM: its last status}, now and before the fault */

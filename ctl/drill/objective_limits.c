@@ -238,7 +238,7 @@ void objectives_derive(struct drill *drill, json_t *plan)
 	if (json_object_get(plan, "settings"))
 		json_object_set_new(plan, "derived", derive_objectives(drill, plan));
 	drill->max_fault_ms = drill_fault_ms(drill);
-	if (drill->fault.kind == DRILL_DRAIN)
+	if (drill->fault.kind == DRILL_DRAIN && plan_has_keep_alive(plan))
 		derive_drain_limits(drill, plan);
 	json_object_set_new(plan, "objectives", objectives_list(drill, plan));
 	json_object_set_new(plan, "fault_ms", json_integer(drill_fault_ms(drill)));

@@ -12,7 +12,7 @@
  *     "derived"     {measure: {"value", "parts": [{"name", "ms"}], "text"}}, also for stated limits
  *     "objectives"  as objectives_list() returns them
  *     "fault_ms"    ramp and duration
- *     "drain"       {"max_fault_ms", "max_return_ms"}, only for a drain
+ *     "drain"       {"max_fault_ms", "max_return_ms"}, for a drain with keep-alive clients
  */
 void objectives_derive(struct drill *drill, json_t *plan);
 

@@ -9,6 +9,7 @@
  *   "refusals"  {member: reason} for targets and observers that refuse the drill
  *   "settings"  the response of /drill/settings, with that of one edge as "edge"
  *   "clients"   the URL and the observers
+ *   "no_keep_alive"  if all clients reconnect, the reason
  */
 #pragma once
 
@@ -21,6 +22,10 @@ bool plan_targets_edges(const json_t *plan);
 static inline bool plan_region_goes_down(const json_t *region)
 {
 	return flag_at(region, "up") && !flag_at(region, "up_after");
+}
+static inline bool plan_has_keep_alive(const json_t *plan)
+{
+	return !json_object_get(plan, "no_keep_alive");
 }
 /* Returns how much later than a reconnecting client a keep-alive client may follow DNS. */
 int64_t plan_keep_alive_lag_ms(const json_t *plan);

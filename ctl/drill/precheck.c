@@ -130,6 +130,37 @@ static int get_drill_plan(struct ctl *ctl, const struct drill *drill, json_t **r
 	return COMMAND_OK;
 }
 
+static bool shares_target_address(const struct precheck *precheck, const json_t *member)
+{
+	JSON_EACH (ip, json_object_get(member, "addresses")) {
+		const json_t *owner = json_object_get(precheck->addresses, json_string_value(ip));
+
+		if (plan_targets(precheck->plan, string_at(owner, "member")))
+			return !plan_targets(precheck->plan, string_at(member, "name"));
+	}
+	return false;
+}
+
+/* Returns why the drill could not see keep-alive clients follow DNS, or NULL. */
+static json_t *why_no_keep_alive(struct ctl *ctl, const struct precheck *precheck)
+{
+	CLEANUP(json_drop)
+	json_t *status = command_try_get(ctl, (struct api_request){ .path = "/status" });
+
+	JSON_EACH (member, json_object_get(json_object_get(status, "view"), "members")) {
+		const char *name = string_at(member, "name"),
+			   *version = string_at(member, "version");
+
+		if (!has_live_state(member))
+			continue;
+		if (version[0] == '0' && strverscmp(version, "0.4") < 0)
+			return json_sprintf("%s runs a release before 0.4.0", name);
+		if (shares_target_address(precheck, member))
+			return json_sprintf("%s shares its address with a target", name);
+	}
+	return NULL;
+}
+
 static json_t *clients_json(const struct drill *drill)
 {
 	json_t *observers = json_array();
@@ -170,8 +201,11 @@ int precheck_run(struct ctl *ctl, struct conf *conf, struct drill *drill, const 
 	json_object_set(precheck->plan, "ttl_s", json_object_get(brief, "ttl_s"));
 	json_object_set(precheck->plan, "settings", settings);
 	json_object_set_new(precheck->plan, "clients", clients_json(drill));
-	objectives_derive(drill, precheck->plan);
 	precheck->addresses = json_incref(json_object_get(brief, "addresses"));
+	json_object_set_new(precheck->plan, "no_keep_alive", why_no_keep_alive(ctl, precheck));
+	for (size_t i = 0; i < drill->n_observers; i++)
+		drill->observers[i].script.keep_alive = plan_has_keep_alive(precheck->plan);
+	objectives_derive(drill, precheck->plan);
 	precheck->passed = plan_check(precheck->plan, drill, time(NULL));
 	return COMMAND_OK;
 }

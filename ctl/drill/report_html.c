@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-#include "ctl/drill/json_read.h"
+#include "ctl/drill/plan.h"
 
 enum {
 	WIDTH = 960,
@@ -419,8 +419,6 @@ static void write_client_group(struct buf *out, const json_t *report, const json
 	else
 		markup_printf(out, "%s used the target and %s left it",
 			      human_at(group, "at_target").text, human_at(group, "left").text);
-	if (json_object_get(group, "note"))
-		markup_printf(out, " (%s)", string_at(group, "note"));
 	markup_printf(out,
 		      "</span><span>during the fault %s of %s failed &middot; p99 %s</span></p>",
 		      human_at(fault, "failed").text, human_at(fault, "visits").text,
@@ -431,12 +429,18 @@ static void write_client_group(struct buf *out, const json_t *report, const json
 
 static void write_traffic(struct buf *out, const json_t *report)
 {
+	const json_t *plan = json_object_get(report, "plan");
+
 	write_chart(out, report, "traffic", CHART_BARS, "Traffic by region",
 		    "Synthetic requests per second, by the region that the client connected to. "
-		    "The strips "
-		    "below show each kind of client, and each observer.");
-	JSON_EACH (kind, json_object_get(report, "client_kinds"))
-		write_client_group(out, report, kind);
+		    "The strips below show each kind of client, and each observer.");
+	if (!plan_has_keep_alive(plan))
+		markup_printf(out, "<p class=observer>No keep-alive clients: %s.</p>",
+			      string_at(plan, "no_keep_alive"));
+	JSON_EACH (kind, json_object_get(report, "client_kinds")) {
+		if (plan_has_keep_alive(plan))
+			write_client_group(out, report, kind);
+	}
 	JSON_EACH (observer, json_object_get(report, "observers"))
 		write_client_group(out, report, observer);
 	buf_add_str(out, "</section>\n");

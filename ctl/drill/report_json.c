@@ -171,18 +171,12 @@ static json_t *observers_json(const struct steps *steps)
 	for (size_t i = 0; i < record->drill->n_observers; i++) {
 		const struct drill_observer *observer = &record->drill->observers[i];
 		const int n_keep_alive = __builtin_popcountll(record->keep_alive_clients[i]);
-		const bool is_older = observer->member && observer->clients > 1 &&
-				      record->received_ms[i] && !n_keep_alive;
 		json_t *json = client_group_json(steps, observer->name, (int)observer->clients,
 						 (struct window){ .observer = observer });
 
-		json_object_update_new(json,
-				       json_pack("{s:s, s:i, s:s*}", "run_by",
-						 observer->member ?: "meridianctl",
-						 "keep_alive_clients", n_keep_alive, "note",
-						 is_older ? "no keep-alive clients, because its "
-							    "member runs release 0.3.0 or older"
-							  : NULL));
+		json_object_update_new(json, json_pack("{s:s, s:i}", "run_by",
+						       observer->member ?: "meridianctl",
+						       "keep_alive_clients", n_keep_alive));
 		json_array_append_new(list, json);
 	}
 	return list;

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
-#include "ctl/drill/json_read.h"
+#include "ctl/drill/plan.h"
 #include "ctl/lib/text_table.h"
 
 void drill_line(struct buf *out, const char *fmt, ...)
@@ -65,6 +65,12 @@ static void print_note(struct buf *out, const json_t *row, const char *key)
 		drill_line(out, "        %s", string_at(row, key));
 }
 
+static void print_no_keep_alive(struct buf *out, const json_t *plan)
+{
+	if (!plan_has_keep_alive(plan))
+		drill_line(out, "  No keep-alive clients: %s.", string_at(plan, "no_keep_alive"));
+}
+
 static void print_objectives(struct buf *out, const json_t *plan)
 {
 	const json_t *drain = json_object_get(plan, "drain");
@@ -104,6 +110,7 @@ int drill_print_plan(struct buf *out, const json_t *plan)
 			   string_at(move, "to"), number_at(move, "rps"));
 	buf_add_byte(out, '\n');
 	print_clients(out, json_object_get(plan, "clients"));
+	print_no_keep_alive(out, plan);
 	buf_add_byte(out, '\n');
 	print_objectives(out, plan);
 	buf_add_str(out, "\nPre-checks:\n");
@@ -125,11 +132,7 @@ static void print_client_kinds(struct buf *out, const json_t *report)
 			   number_at(kind, "at_target"), number_at(kind, "left"),
 			   number_at(fault, "failed"), number_at(fault, "visits"));
 	}
-	JSON_EACH (observer, json_object_get(report, "observers")) {
-		if (json_object_get(observer, "note"))
-			drill_line(out, "  observer %s: %s", string_at(observer, "name"),
-				   string_at(observer, "note"));
-	}
+	print_no_keep_alive(out, json_object_get(report, "plan"));
 }
 
 static void print_findings(struct buf *out, const json_t *report)

@@ -45,8 +45,7 @@ bool evaluate_baseline(struct record *record)
 		return true;
 	snprintf(record->inconclusive, sizeof(record->inconclusive),
 		 "no synthetic client uses the target for new connections, so the fault cannot be "
-		 "measured; add an "
-		 "observer near the target");
+		 "measured; add clients, or an observer near the target");
 	return false;
 }
 
@@ -352,9 +351,8 @@ static bool explain_drain(struct buf *out, const struct record *record)
 			   human_ms((double)record->drill->max_return_ms).text);
 	else
 		return false;
-	buf_add_str(out,
-		    "; they move only when an edge closes their connections, which needs edges and "
-		    "GTMs newer than release 0.3.0: check the versions in `meridianctl status`");
+	buf_add_str(out, "; they move only when the edge closes their connections, so check for a "
+			 "proxy in front of it");
 	return true;
 }
 
@@ -377,7 +375,8 @@ json_t *evaluate_verdict(const struct record *record)
 			   string_at(objective, "why"));
 		return set_verdict(verdict, "fail", buf_text(&missed));
 	}
-	if (record->drill->fault.kind == DRILL_DRAIN && explain_drain(&missed, record))
+	if (record->drill->fault.kind == DRILL_DRAIN && plan_has_keep_alive(record->plan) &&
+	    explain_drain(&missed, record))
 		return set_verdict(verdict, "fail", buf_text(&missed));
 	return set_verdict(verdict, "pass", "all objectives are met");
 }

@@ -2,6 +2,8 @@
 """The region that `drill plan` picks when the drill file names none."""
 import json
 
+import yaml
+
 from cluster import Cluster
 from conductor import allow_drills
 from program import ROOT, run_tool
@@ -41,5 +43,26 @@ def test_the_last_region_of_a_geofence_is_not_picked(tmp_path):
         allow_drills(cluster).start().settle()
         plan = until(lambda: cluster.ctl("gtm-1", "drill", "plan", ROOT / "deploy/drills/region-kill.yaml"), "it can start", 20, 0.5)
         assert "Target members: us-east-1" in plan
+    finally:
+        cluster.stop()
+
+
+def test_a_drain_does_not_wait_for_clients_to_leave_a_shared_address(tmp_path):
+    cluster = Cluster(tmp_path).three_regions(edges=2, gtms=1)
+    try:
+        for edge in cluster.edges_of("eu-west"):
+            edge.config["node"]["addresses"] = [cluster.address["eu-west-1"]]
+        allow_drills(cluster).start().settle()
+
+        def plan(**target) -> dict:
+            drill = yaml.safe_load((ROOT / "deploy/drills/region-drain.yaml").read_text()) | {"target": target}
+            (tmp_path / "drill.yaml").write_text(yaml.dump(drill))
+            return json.loads(until(lambda: cluster.ctl("gtm-1", "drill", "plan", tmp_path / "drill.yaml", "--json"),
+                                    "it can start", 60, 0.5))
+
+        assert "drain" in plan(region="eu-west")
+        # Requests count for one of the two edges. A drill of the other sees no client at its target.
+        shared, = (each for name in ("eu-west-1", "eu-west-2") if "drain" not in (each := plan(members=[name])))
+        assert "shares its address with a target" in shared["no_keep_alive"]
     finally:
         cluster.stop()

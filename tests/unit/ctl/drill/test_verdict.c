@@ -255,7 +255,6 @@ static void a_drain_needs_keep_alive_clients_to_leave(void **state)
 {
 	leave_slowly(*state, DRILL_DRAIN, OUTCOME_SERVED, 2);
 	assert_verdict(*state, "fail", "2 of 5 were still there after 22 s");
-	assert_verdict(*state, "fail", "release 0.3.0");
 }
 
 static void a_drain_needs_keep_alive_clients_to_return(void **state)
@@ -290,6 +289,8 @@ static void a_drain_without_objectives_needs_its_clients_to_leave(void **state)
 	stage_stamp(stage, STAMP_STEADY);
 	evaluate_stamps(&stage->record);
 	assert_verdict(stage, "fail", "reconnecting clients leave");
+	json_change(stage->plan, "{'no_keep_alive': 'eu-2 shares its address with a target'}");
+	assert_verdict(stage, "pass", "");
 }
 
 static void other_faults_time_only_reconnecting_clients(void **state)
