@@ -197,7 +197,8 @@ def test_three_regions_serve_their_own_clients(hosts):
 def test_the_package_has_what_an_operator_needs_and_starts_nothing(hosts):
     files = hosts["desk"].run("dpkg --listfiles meridian")
     for part in ("man1/meridianctl.1.gz", "man8/meridian-edge.8.gz", "man8/meridian-gtm.8.gz", "meridian/drills/",
-                 "meridian/monitoring/", "runbooks.md", "completions/meridianctl", "/_meridianctl", "meridianctl.fish"):
+                 "meridian/monitoring/", "runbooks.md", "completions/meridianctl", "/_meridianctl", "meridianctl.fish",
+                 "meridian-drill@.timer"):
         assert part in files
     assert hosts["desk"].run("dpkg --verify meridian; systemctl list-units --quiet 'meridian-*'") == ""
 

@@ -96,6 +96,14 @@ def test_keep_alive_clients_reconnect_after_an_error(cluster):
     assert report["client_kinds"][1]["visits"]["fault"]["failed"] and report["client_kinds"][1]["left"] == 2
 
 
+def test_systemd_accepts_the_service_and_its_timer(tmp_path):
+    for unit in (ROOT / "deploy/systemd").glob("meridian-drill@.*"):
+        (tmp_path / unit.name).write_text(unit.read_text())
+    verified = subprocess.run(["systemd-analyze", "verify", "--man=no", *(
+        tmp_path / f"meridian-drill@eu-west.{kind}" for kind in ("service", "timer"))], capture_output=True, text=True)
+    assert verified.returncode == 0 and "meridian-drill" not in verified.stderr, verified.stderr
+
+
 def test_every_gtm_keeps_the_time_of_a_pass(cluster):
     with Conductor(cluster) as drill:
         drill.do("abort")
