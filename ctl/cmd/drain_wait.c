@@ -128,11 +128,10 @@ static const char *wait_read_names(struct drain_wait *wait, const json_t *status
 					     "TTL; assuming %d s",
 					     DEFAULT_TTL_S);
 			wait->ttl_s = MAX(wait->ttl_s, ttl_s ? ttl_s : (int64_t)DEFAULT_TTL_S);
-			/* A draining edge does not count as live. */
-			bool is_served = wait->target->region ? number_at(site, "live_edges") > 0
-							      : flag_at(name, "known");
-			if (is_served && !flag_at(site, "up") &&
-			    json_is_false(json_object_get(site, "can_fail_over")))
+			/* Draining edges do not count as live, and are the last resort. */
+			if (flag_at(name, "known") && flag_at(site, "in_dns") &&
+			    !flag_at(site, "up") &&
+			    (wait->target->region || !number_at(site, "live_edges")))
 				stranded = string_at(name, "name");
 		}
 	}
@@ -150,12 +149,9 @@ static void wait_read_gtm(struct drain_wait *wait, const json_t *status)
 		wait->n_denials = keeps_pct < 0 ? wait->n_denials + 1 : 0;
 	}
 	JSON_EACH (member, wait->target->region ? NULL : status_members(status)) {
-		if (!is_drained_edge(member, wait->region) || !has_live_state(member) ||
-		    flag_at(member, "draining"))
-			continue;
-		if (json_object_get(wait->edges, string_at(member, "name")))
+		if (json_object_get(wait->edges, string_at(member, "name")) &&
+		    has_live_state(member) && !flag_at(member, "draining"))
 			keeps_pct = 100;
-		stranded = NULL; /* the region has another edge */
 	}
 	wait->in_dns[0] = '\0';
 	if (keeps_pct < 0)

@@ -87,6 +87,7 @@ static json_t *site_to_json(const struct steer_table *table, size_t name, uint8_
 			  "admits_guests_pct", status->admits.spill_permille / 10, "why_fewer",
 			  site_why_limited(status, why_limited));
 
+	json_object_set_new(site, "in_dns", json_boolean(steer_site_n_edges(&row->sites[region])));
 	json_object_set_new(site, "can_fail_over",
 			    json_boolean(site_can_fail_over(table, name, region)));
 	if (steer_name_endpoints(&table->conf->names[name], region))

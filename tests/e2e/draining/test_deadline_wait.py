@@ -176,9 +176,25 @@ def test_wait_does_not_return_while_dns_fails_open(site):
         for what in "edge", "region":
             until(lambda: f"the time limit is reached, and DNS fails open for {WWW}"
                   in site.drain(what, "--wait", "--timeout", "2s", status=1), "the wait names the cause")
-            site.undrain(what)
     finally:
+        site.undrain("edge"), site.undrain("region")
         site.ctl(GTM, "undrain", "region", "us-east", "--ramp", "0s")
+
+
+def test_wait_sees_fail_open_beside_an_edge_of_other_services(tmp_path):
+    site = Site(tmp_path, n_edges=2)
+    del site.edges["eu-west-2"].config["services"][0]
+    site.edges["eu-west-2"].write_config()
+    site.gtms[GTM].config["dns"]["zones"][0]["steer"][0]["regions"] = ["eu-west"]
+    site.gtms[GTM].write_config()
+    try:
+        site.start()
+        until(lambda: len(site.status(GTM)["view"]["members"]) == 4, "all members have joined")
+        until(lambda: f"DNS fails open for {WWW}" in site.drain("edge", "--wait", "--timeout", "2s", status=1),
+              "the wait names the cause")
+    finally:
+        site.stop()
+        site.echo.stop()
 
 
 @pytest.mark.parametrize("what", ["region", "edge"])
