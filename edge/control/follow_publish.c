@@ -155,7 +155,7 @@ static void add_questions(struct follow_publish *publish, struct buf *target, mo
 			const struct addr addr = follow_slot_addr(slot);
 
 			slot->asked_in = publish->gtms_hash;
-			buf_printf(target, "&%llu=%s", (unsigned long long)slot->service,
+			buf_printf(target, "%llu-%s,", (unsigned long long)slot->service,
 				   addr_ip_text(&addr, text));
 			publish->questions[publish->n_questions++] =
 				(struct question){ .slot = slot };
@@ -175,7 +175,7 @@ static void on_round_due(void *arg)
 	if (publish->n_pending || !publish->n_gtms || mono_before(now, publish->next_round_at) ||
 	    (publish->control->n_open == 0 && !publish->moves))
 		return;
-	buf_printf(&target, "/moves?edge=%s&region=%s%s", node->name, node->region,
+	buf_printf(&target, "/moves?edge=%s&region=%s%s&clients=", node->name, node->region,
 		   publish->is_stale ? "" : "&only=clients");
 	add_questions(publish, &target, now);
 	if (!publish->n_questions && !publish->is_stale)

@@ -3,8 +3,6 @@
  * admin_moves: /moves, at which an edge learns which of its clients DNS has moved. RECORD_MOVES
  * tells the edges when to ask.
  */
-#include <event2/keyvalq_struct.h>
-
 #include "cluster/codec/rpc_codec.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/steer/table_rows.h"
@@ -56,27 +54,26 @@ static json_t *moves_json(const struct gtm_control *control, const struct moves_
 	return list;
 }
 
-/* Each parameter "SERVICE_KEY=ADDRESS" gets two letters: an enum dns_place, and whether the address
+/* Each "SERVICE_KEY-ADDRESS," gets two letters: an enum dns_place, and whether the address
  * predicts the client's answer (y), does not (n), has not been seen by this GTM (?), or does not
  * matter, because all clients get that answer (a). */
 static void add_places(const struct gtm_control *control, const struct moves_edge *edge,
-		       const uint64_t *keys, const struct evkeyvalq *query, struct buf *letters)
+		       const uint64_t *keys, struct span questions, struct buf *letters)
 {
 	const struct steer_table *table = control->data->steer;
-	const struct evkeyval *param;
+	struct span ip, key_text;
 
-	TAILQ_FOREACH (param, query, next) {
+	while (span_cut(&questions, ',', &ip)) {
 		size_t service = 0;
 		struct addr client;
 		bool is_universal;
 		uint64_t key;
 
-		if (!span_to_u64(span_str(param->key), UINT64_MAX, &key))
+		if (!span_cut(&ip, '-', &key_text) || !span_to_u64(key_text, UINT64_MAX, &key))
 			continue;
 		while (service < table->conf->n_services && keys[service] != key)
 			service++;
-		if (service == table->conf->n_services ||
-		    !addr_parse_ip(span_str(param->value), &client)) {
+		if (service == table->conf->n_services || !addr_parse_ip(ip, &client)) {
 			buf_add_str(letters, "??");
 			continue;
 		}
@@ -110,7 +107,7 @@ void on_gtm_moves_route(struct admin_request *request, void *arg)
 	}
 	for (size_t i = 0; i < conf->n_services; i++)
 		keys[i] = dns_move_service_key(conf->services[i].name);
-	add_places(control, &edge, keys, request->query, &letters);
+	add_places(control, &edge, keys, span_str(admin_query(request, "clients") ?: ""), &letters);
 	json_t *moves =
 		admin_query(request, "only") ? json_array() : moves_json(control, &edge, keys);
 	admin_reply_json(request,
