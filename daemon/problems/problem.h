@@ -20,7 +20,7 @@ enum { PROBLEM_MAX_KIND_BYTES = 32, PROBLEM_MAX_TEXT_BYTES = 4096 };
 struct problem_list;
 
 /* `kind` is a literal of a-z and _, such as "worker_stuck". It becomes a metric label, and has a
- * row in docs/guides/operations/monitoring.md. The text is a capitalized sentence without a final
+ * row in docs/reference/problems.md. The text is a capitalized sentence without a final
  * period, with the cause or the remedy. A longer text than the limit is cut.
  *
  * Equal texts from several members become one line, which then names the members. So a source

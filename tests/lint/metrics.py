@@ -125,8 +125,9 @@ def check_mentions(metrics: dict[str, Metric]):
 
 
 def check_problem_kinds(alerts: set[str]) -> Iterator[str]:
-    guide = pathlib.Path("docs/guides/operations/monitoring.md")
-    section = guide.read_text().split("## The list of problems")[1].split("### Expiry")[0]
+    guide = pathlib.Path("docs/reference/problems.md")
+    severities = pathlib.Path("docs/guides/operations/monitoring.md").read_text().split("## The list of problems")[1]
+    section = severities.split("### Expiry")[0] + guide.read_text()
     rows = "\n".join(re.findall(r"^\|.*", section, re.M))
     for name in alerts ^ set(re.findall(r"`(Meridian\w+)`", rows)):
         yield f"{name}: expected both an alert, and a row in {guide} with its kind of problem or the reason for none"
