@@ -46,6 +46,15 @@ bool override_is_past_deadline(const struct region_override *entry, mono_t now)
 	       override_is_active(entry, now);
 }
 
+size_t overrides_n_past_deadline(const struct overrides *set, mono_t now)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < set->n; i++)
+		n += override_is_past_deadline(&set->all[i], now);
+	return n;
+}
+
 static uint32_t ramp_permille(uint32_t from, uint32_t to, uint32_t since_s, uint32_t ramp_s)
 {
 	uint32_t step = since_s >= ramp_s ? RAMP_STEPS : since_s * RAMP_STEPS / ramp_s;

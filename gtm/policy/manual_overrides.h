@@ -73,3 +73,4 @@ void overrides_merge(struct overrides *set, struct span record, mono_t packed_at
 void overrides_merge_active(struct overrides *set, struct span record, mono_t now);
 /* Lists the overrides that still have an effect. Owned by the caller. */
 json_t *overrides_to_json(const struct overrides *set, mono_t now);
+size_t overrides_n_past_deadline(const struct overrides *set, mono_t now);

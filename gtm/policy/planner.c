@@ -342,6 +342,7 @@ static void write_planner_records(struct planner *planner, mono_t now)
 					     "edges have no targets for rescue" };
 
 	planner->overrides_sent = planner->overrides.revision;
+	planner->n_deadlines_sent = overrides_n_past_deadline(&planner->overrides, now);
 	planner->has_new_forward = false;
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {
 		if (results[i] < 0)
@@ -430,7 +431,8 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 	if (is_due && !planner->partition.is_cut_off)
 		plan_spillover(planner, moment.now);
 	planner_assign(planner, moment.now);
-	if (is_due || is_count_due || planner->has_new_forward)
+	if (is_due || is_count_due || planner->has_new_forward ||
+	    planner->n_deadlines_sent != overrides_n_past_deadline(&planner->overrides, moment.now))
 		write_planner_records(planner, moment.now);
 	r = planner_decide(planner);
 	if (r >= 0)

@@ -84,6 +84,7 @@ struct planner {
 	bool is_record_full[N_RECORD_KINDS]; /* rows were left out of the last one */
 	int64_t slot;                        /* of exploration, at the last review */
 	uint64_t overrides_sent;             /* the revision in the last record */
+	size_t n_deadlines_sent;             /* that had passed then */
 	struct ejections ejections;
 	struct client_mix mix;
 	struct cohorts *cohorts; /* a reference; NULL: no client is measured */

@@ -43,6 +43,7 @@ class Site(Cluster):
         self.add_region("eu-west", n_edges)
         self.add_region("us-east", 1)
         self.add_gtm(GTM).config["dns"]["zones"][0]["steer"][0]["ttl"] = ttl
+        self.gtms[GTM].config["steering"]["spillover"] = {"period": "10m"}  # a deadline must not wait for it
         self.echo, self.tcp_port = Server(echo), free_port()
         for name, edge in self.edges.items():
             edge.config["pools"].append({"name": "echo", "origins": [{"address": self.echo.address}]})
