@@ -71,21 +71,26 @@ static void print_no_keep_alive(struct buf *out, const json_t *plan)
 		drill_line(out, "  No keep-alive clients: %s.", string_at(plan, "no_keep_alive"));
 }
 
-static void print_objectives(struct buf *out, const json_t *plan)
+static void print_drain_objective(struct buf *out, const json_t *plan)
 {
 	const json_t *drain = json_object_get(plan, "drain");
 
-	drill_line(out, "The fault lasts %s. Objectives:", human_at(plan, "fault_ms").text);
-	JSON_EACH (objective, json_object_get(plan, "objectives")) {
-		drill_line(out, "  %s", string_at(objective, "text"));
-		print_note(out, objective, "derivation");
-	}
 	if (drain)
 		drill_line(out,
 			   "  all clients, also keep-alive ones, leave within %s (the drain lasts "
 			   "until they have) and return within %s",
 			   human_at(drain, "max_fault_ms").text,
 			   human_at(drain, "max_return_ms").text);
+}
+
+static void print_objectives(struct buf *out, const json_t *plan)
+{
+	drill_line(out, "The fault lasts %s. Objectives:", human_at(plan, "fault_ms").text);
+	JSON_EACH (objective, json_object_get(plan, "objectives")) {
+		drill_line(out, "  %s", string_at(objective, "text"));
+		print_note(out, objective, "derivation");
+	}
+	print_drain_objective(out, plan);
 }
 
 int drill_print_plan(struct buf *out, const json_t *plan)
@@ -153,6 +158,7 @@ static void print_findings(struct buf *out, const json_t *report)
 		print_note(out, objective, "why");
 		print_note(out, objective, "derivation");
 	}
+	print_drain_objective(out, json_object_get(report, "plan"));
 	buf_printf(out,
 		   "\n%lld of %lld synthetic requests failed during the fault; error budget spent: "
 		   "%s\n",
