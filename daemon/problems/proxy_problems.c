@@ -70,12 +70,31 @@ static void report_origin(struct problem_list *list, const char *pool, const jso
 		proxy_problems_add_failing_origin(list, pool, server);
 }
 
+/* A pool whose origins are all drained is empty on purpose. */
+static bool pool_is_down(const json_t *pool)
+{
+	const json_t *origins = json_object_get(pool, "origins");
+	bool has_failed = json_array_size(origins) == 0;
+
+	JSON_EACH (origin, origins) {
+		if (flag_at(origin, "draining"))
+			continue;
+		if (!has_text(origin, "health", "down") && !origin_unchecked_failures(origin))
+			return false;
+		has_failed = true;
+	}
+	return has_failed;
+}
+
 void proxy_problems_add_pool(struct problem_list *list, const json_t *pool)
 {
 	const char *name = string_at(pool, "name");
 	const char *error =
 		json_string_value(json_object_get(json_object_get(pool, "discover"), "trouble"));
 
+	if (pool_is_down(pool))
+		problem_add(list, PROBLEM_WARNING, "pool_down", "Pool %s has no working origin",
+			    name);
 	if (flag_at(pool, "panics"))
 		problem_add(list, PROBLEM_WARNING, "pool",
 			    "Pool %s is in panic mode: too few origins are up, so all are used",

@@ -238,13 +238,15 @@ static void check_target_problems(const struct readiness_round *round, size_t lo
 				  bool is_target, json_t *entry)
 {
 	static const char kinds[] =
-		"service,required_pool_down,origin,pool,errors,slow,overload,edge_full,crash_loop,"
+		"service,required_pool_down,origin,pool,pool_down,errors,slow,overload,edge_full,"
+		"crash_loop,"
 		"certificate,service_certificate,acme,reload,invalid_entry,dependency,incomplete";
 
 	JSON_EACH (problem, json_array_get(round->problems, region)) {
 		const char *kind = string_at(problem, "kind");
-		bool is_broken = has_text(problem, "severity", "critical") ||
-				 has_text(problem, "kind", "service_certificate");
+		bool is_broken =
+			has_text(problem, "severity", "critical") ||
+			name_list_contains("service_certificate,pool_down", span_str(kind));
 
 		if (name_list_contains(kinds, span_str(kind)))
 			readiness_add(entry,

@@ -84,6 +84,15 @@ def test_the_standbys_origins_service_and_capacity(cluster):
     warns(cluster, "standby")
 
 
+def test_one_of_the_standbys_pools_has_no_working_origin(cluster):
+    standby = cluster.edges[f"{US}-1"].config
+    standby["pools"].append({**standby["pools"][0], "name": "api", "origins": [{"address": "127.0.0.1:1"}]})
+    standby["services"][0]["routes"].append({"path": {"prefix": "/api/"}, "proxy": {"pool": "api"}})
+    start(cluster)
+    finds(cluster, EU, {"pool_down"}, {"origin"})
+    finds(cluster, US, set())
+
+
 @pytest.mark.parametrize("hosts, kinds", [([WWW], {"probe", "service_certificate"}), ([WWW, OTHER], {"probe"})],
                          ids=["only_host", "one_of_two"])
 def test_the_standby_never_had_a_certificate_for_the_name(cluster, hosts, kinds):
