@@ -51,7 +51,7 @@ set(cpu_heavy capacity change graders idle)
 set(longest
 	acme acme_cluster acme_protocol active_passive cache_collapse cache_disk change client_probes dashboard dnssec
 	docs drill_run error_steering error_steering/comparison eviction failover faults graders idle join quickstart
-	operations/rolling_restart reachability reload_origins rollouts/end_state
+	draining/deadline_wait failover/keep_alive operations/rolling_restart reachability reload_origins rollouts/end_state
 	rollout rollout_failures secret_distribution self_checks share_fill share_purge share_responses slow status waf)
 
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
