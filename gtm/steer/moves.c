@@ -38,7 +38,10 @@ struct moves {
 	mono_t settled_at;
 	size_t n_regions;
 	struct site_moves *sites; /* owned; by service, then region; NULL: out of memory */
-	uint32_t *next_name;      /* owned; the next of the same service, or n_names */
+	struct name_moves {
+		uint32_t next;             /* of the same service, or n_names */
+		struct dns_move inherited; /* the last from its parents */
+	} * names;                         /* owned */
 	struct service_moves {
 		uint32_t first_name;
 		bool is_nested; /* one of its names is in a tree, whose parents decide too */
@@ -47,12 +50,12 @@ struct moves {
 
 #define EACH_NAME(i, moves, table, service)                                                        \
 	for (size_t i = (moves)->services[service].first_name; (i) < (table)->conf->n_names;       \
-	     (i) = (moves)->next_name[i])
+	     (i) = (moves)->names[i].next)
 
 static void moves_clear(struct moves *moves)
 {
 	free(TAKE(moves->sites));
-	free(TAKE(moves->next_name));
+	free(TAKE(moves->names));
 	free(TAKE(moves->services));
 }
 
@@ -110,6 +113,18 @@ struct table_change {
 	bool has_changed;
 };
 
+/* False if the name has had this move already, by another of the many paths that can lead to it. */
+static bool inherit_move(struct dns_move *inherited, mono_t now, mono_t from, uint32_t ttl_s)
+{
+	if (inherited->last.ns != now.ns)
+		*inherited = (struct dns_move){ .from = MONO_NEVER, .last = now };
+	bool is_new = mono_before(from, inherited->from) || ttl_s > inherited->ttl_s;
+
+	inherited->from = mono_min(inherited->from, from);
+	inherited->ttl_s = MAX(inherited->ttl_s, ttl_s);
+	return is_new;
+}
+
 static void add_move(struct table_change *change, size_t name, region_set regions, mono_t from,
 		     uint32_t ttl_s)
 {
@@ -139,7 +154,9 @@ static void add_move(struct table_change *change, size_t name, region_set region
 			int32_t child = nested_health_target(table->decision->targets,
 							     endpoints->hosts[k].name);
 
-			if (child >= 0 && table->rows[child].level < table->rows[name].level)
+			if (child >= 0 && table->rows[child].level < table->rows[name].level &&
+			    inherit_move(&change->moves->names[child].inherited, change->now, from,
+					 ttl_s))
 				add_move(change, (size_t)child,
 					 steer_name_regions(&table->conf->names[child]), from,
 					 ttl_s);
@@ -415,9 +432,9 @@ static bool moves_rebuild(struct table_change *change)
 
 	moves->n_regions = conf->n_regions;
 	moves->sites = calloc(conf->n_services * conf->n_regions + 1, sizeof(*moves->sites));
-	moves->next_name = calloc(conf->n_names + 1, sizeof(*moves->next_name));
+	moves->names = calloc(conf->n_names + 1, sizeof(*moves->names));
 	moves->services = calloc(conf->n_services + 1, sizeof(*moves->services));
-	if (!moves->sites || !moves->next_name || !moves->services) {
+	if (!moves->sites || !moves->names || !moves->services) {
 		moves_clear(&old);
 		moves_clear(moves);
 		return false;
@@ -438,7 +455,7 @@ static bool moves_rebuild(struct table_change *change)
 	for (size_t i = conf->n_names; i-- > 0;) {
 		struct service_moves *service = &moves->services[change->table->rows[i].service];
 
-		moves->next_name[i] = service->first_name;
+		moves->names[i].next = service->first_name;
 		service->first_name = (uint32_t)i;
 	}
 	moves_clear(&old);
