@@ -434,7 +434,8 @@ static void a_layer_that_never_worked_in_a_region_removes_nothing(void **state)
 	inject(B | ONE_OF_C, (struct fault){ .certificate = REACH_CERT_WRONG_NAME });
 	run(120);
 	assert_int_equal(world.ever_out, ONE_OF_C);
-	assert_int_equal(listed(UNREACHABLE_NEVER_WORKED), A);
+	/* B is listed, because a failover needs the certificate that other regions have. */
+	assert_int_equal(listed(UNREACHABLE_NEVER_WORKED), A | B);
 }
 
 static void edges_without_client_probes_prove_no_fault_local(void **state)
