@@ -77,6 +77,9 @@ static void add_places(const struct gtm_control *control, const struct moves_edg
 			buf_add_str(letters, "??");
 			continue;
 		}
+		if (planner_decision(control->planner)->conf == table->conf)
+			planner_expect_keep_alive(control->planner, service,
+						  loop_now(control->loop));
 		buf_add_byte(letters, (uint8_t)moves_place(control->moves, table, service, edge,
 							   &client, &is_universal));
 		enum asker asker = askers_get(&control->askers, askers_hash(addr_ip(&client)));

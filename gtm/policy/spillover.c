@@ -20,6 +20,7 @@ enum { MAX_ROUNDS = 24, MAX_REVERTS = 5, REVERT_HOLDS = 4, LEAST_STEP = 5 };
 enum {
 	REPORT_LAG_MS = 3000,  /* load smoothing at the edges, plus gossip delay */
 	CLOSURE_LAG_MS = 5000, /* an edge learns of a move, and awaits a request */
+	KEEP_ALIVE_TTLS = 3,   /* in which moved connections have closed, and the loads show it */
 	STRETCH = 6,           /* some resolvers keep an answer for this many TTLs */
 	N_PASSES = 4,
 };
@@ -212,8 +213,10 @@ static void spill_expect(struct spillover *spill, const struct spill_conf *conf,
 	struct admit_shares admits[STEER_MAX_REGIONS] = { 0 };
 
 	find_shares(spill, conf, flow, now, shares);
-	find_shares(spill, conf, flow, earlier, late_shares);
-	mix_in_keep_alive(spill, late_shares, shares);
+	if (mono_before(now, spill->keep_alive_until)) {
+		find_shares(spill, conf, flow, earlier, late_shares);
+		mix_in_keep_alive(spill, late_shares, shares);
+	}
 	learn_demand(spill, shares);
 	for (size_t i = 0; i < spill->n_sites; i++) {
 		admits[i] = spill_admits(spill->sites[i]);
@@ -565,6 +568,14 @@ bool record_admission(struct planner *planner, mono_t now)
 					     steer_name_ttl_s(service->conf->lead, any_down), now);
 	}
 	return has_changed;
+}
+
+void planner_expect_keep_alive(struct planner *planner, size_t service, mono_t now)
+{
+	struct planner_service *its = &planner->services[service];
+
+	its->spill.keep_alive_until = mono_add_ms(
+		now, KEEP_ALIVE_TTLS * (int64_t)its->conf->lead->ttl_s * MS_PER_S + CLOSURE_LAG_MS);
 }
 
 void plan_spillover(struct planner *planner, mono_t now)

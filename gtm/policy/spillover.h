@@ -43,7 +43,8 @@ struct spillover {                 /* one service; zero-initialized except for `
 		uint32_t ttl_s;
 	} epochs[SPILL_HISTORY]; /* the start time and TTL of each entry of `past` */
 	size_t n_past;
-	bool has_agreed_demand; /* false: every `agreed_rps` is 0 */
+	mono_t keep_alive_until; /* until then, open connections are known to be moving */
+	bool has_agreed_demand;  /* false: every `agreed_rps` is 0 */
 };
 
 /* One region, for all services. */

@@ -108,6 +108,8 @@ static enum dns_place ask_place(const struct world_traffic *traffic,
 	enum dns_place place = 0;
 	bool is_universal;
 
+	for (size_t i = 0; traffic->regions[client->region].move.last.ns > 0 && i < N_GTMS; i++)
+		planner_expect_keep_alive(traffic->gtms[i].pilot, 0, traffic_now(traffic));
 	for (const struct gtm *gtm = traffic->gtms; gtm < traffic->gtms + N_GTMS; gtm++) {
 		if (gtm->unheard & region_bit((size_t)client->region))
 			continue;

@@ -86,13 +86,15 @@ static void who_has_moved_stays_until_there_is_room_and_a_pin_never_moves(void *
 
 /* Returns the share that Dublin keeps, if `followed_pct` of the moved clients leave within a TTL.
  */
-static int kept_pct_after_a_ttl(uint32_t followed_pct)
+static int kept_pct_after_a_ttl(uint32_t followed_pct, bool has_keep_alive)
 {
 	BRIDGE b = bridge_new("", "");
 
 	b->edges[PARIS].says_no_capacity = true;
 	b->edges[DUBLIN].load_rps[WEB] = 1640;
 	bridge_pass(b, 10);
+	if (has_keep_alive)
+		planner_expect_keep_alive(b->pilot, WEB, b->moment.now);
 	uint32_t moved_rps = 1640 * (100 - (uint32_t)bridge_share_pct(b, WEB, DUBLIN)) / 100;
 	for (uint32_t i = 1; i <= 30; i++) {
 		b->edges[PARIS].load_rps[WEB] = moved_rps * followed_pct / 100 * i / 30;
@@ -105,8 +107,9 @@ static int kept_pct_after_a_ttl(uint32_t followed_pct)
 static void keep_alive_clients_get_time_to_follow(void **state)
 {
 	(void)state;
-	assert_in_range(kept_pct_after_a_ttl(0), 48, 55);
-	assert_in_range(kept_pct_after_a_ttl(50), 48, 55);
+	assert_in_range(kept_pct_after_a_ttl(0, true), 48, 55);
+	assert_in_range(kept_pct_after_a_ttl(50, true), 48, 55);
+	assert_in_range(kept_pct_after_a_ttl(0, false), 0, 47);
 }
 
 /* What the first step brings, if after a crowd Dublin has so much. */
