@@ -74,7 +74,7 @@ static void nothing_moves_in_a_stable_cluster(void **state)
 	step(*state);
 	assert_int_equal(move_of(*state, "edge-0", EU).ttl_s, 0);
 	assert_int_equal(move_of(*state, "edge-2", US).ttl_s, 0);
-	assert_int_equal(move_of(*state, "stranger", US).ttl_s, 0);
+	assert_int_equal(move_of(*state, "unlisted", US).ttl_s, 0);
 }
 
 static void a_failback_affects_only_connections_from_the_outage(void **state)
