@@ -17,7 +17,8 @@ bool fact_is_urgent(uint32_t key)
 	return key == FACT_DRAIN || key == FACT_EVICTIONS || key == FACT_ROLE ||
 	       fact_is_services(key) || key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
 	       key == FACT_RECORDS + RECORD_OVERRIDES || key == FACT_RECORDS + RECORD_DRILLS ||
-	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_GEOFENCES);
+	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_GEOFENCES) ||
+	       key == fact_record_key(RECORD_PRIMARY);
 }
 
 bool fact_is_progress(uint32_t key)
@@ -35,7 +36,8 @@ bool fact_is_allowed(uint32_t key, unsigned roles)
 	    key == fact_record_key(RECORD_FORGOTTEN) || key == fact_record_key(RECORD_GEOFENCES) ||
 	    key == fact_record_key(RECORD_MOVES))
 		return true;
-	if (fact_is_regional(key) || key == fact_record_key(RECORD_REGION_RTTS))
+	if (fact_is_regional(key) || key == fact_record_key(RECORD_REGION_RTTS) ||
+	    key == fact_record_key(RECORD_PRIMARY))
 		return (roles & ROLE_EDGE) != 0;
 	if (fact_is_record(key))
 		return key == FACT_RECORDS + RECORD_PROBE_RESULTS || (roles & ROLE_GTM) != 0;

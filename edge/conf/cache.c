@@ -120,30 +120,14 @@ static void cache_sharing_check(struct conf *conf, const struct edge_conf *edge,
 {
 	const char *key = cache->shield ? "shield" : "share";
 	const void *place = cache->shield ? (const void *)&cache->shield : &cache->share;
-	bool has_listener = false;
 
-	for (size_t i = 0; i < edge->n_listeners; i++)
-		has_listener |= edge->listeners[i].rescue;
 	if (cache->shield && !certificate_name_ok(span_str(cache->shield)))
 		conf_error(conf, place,
 			   "invalid region name \"%.80s\": expected the `node.region` of the "
 			   "shield's edges",
 			   cache->shield);
-	else if (!edge->cluster.set)
-		conf_error(conf, place,
-			   "`%s` needs a cluster: add a `cluster` section and a listener with "
-			   "`rescue: true`, or remove the key",
-			   key);
-	else if (!has_listener)
-		conf_error(conf, place,
-			   "`%s` needs a listener with `rescue: true`, on which edges reach each "
-			   "other: add one",
-			   key);
-	else if (!service->rescue)
-		conf_error(conf, place,
-			   "`%s` sends requests to other edges, which the service's `rescue: "
-			   "false` forbids: remove one of the two",
-			   key);
+	else
+		rescue_use_check(conf, edge, service, place, key);
 }
 
 void cache_check(struct conf *conf, const struct edge_conf *edge,

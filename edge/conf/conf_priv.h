@@ -20,11 +20,12 @@ extern const struct conf_section access_log_section, tracing_section, listener_s
 	http3_section, acme_section, tcp_section, pool_hash_section, pool_sticky_section,
 	discover_section, pool_queue_section, pool_retry_section, pool_hedge_section,
 	pool_breaker_section, health_check_section, outliers_section, pool_section, store_section,
-	cache_section, map_section, files_section, service_section, error_page_section,
-	compress_section, guard_section, guard_access_section, limit_section, cors_section,
-	cookies_section, jwt_section, route_section, match_headers_section, match_variables_section,
-	forward_auth_section, waf_section, request_headers_section, response_headers_section,
-	rewrite_section, mirror_section, redirect_section, request_timeouts_section;
+	cache_section, map_section, files_section, service_section, primary_section,
+	error_page_section, compress_section, guard_section, guard_access_section, limit_section,
+	cors_section, cookies_section, jwt_section, route_section, match_headers_section,
+	match_variables_section, forward_auth_section, waf_section, request_headers_section,
+	response_headers_section, rewrite_section, mirror_section, redirect_section,
+	request_timeouts_section;
 
 /* The keys of a service or route that are bound to its security header settings. */
 /* clang-format off */
@@ -83,6 +84,9 @@ void mirror_check(struct conf *conf, const struct edge_conf *edge, const struct 
 void access_logs_check(struct conf *conf, const struct edge_conf *edge);
 void tracing_check(struct conf *conf, const struct edge_conf *edge);
 void public_ports_check(struct conf *conf, const struct edge_conf *edge);
+/* Reports what the service lacks for `key`, which sends requests to other edges. */
+void rescue_use_check(struct conf *conf, const struct edge_conf *edge,
+		      const struct service_conf *service, const void *place, const char *key);
 void listeners_check(struct conf *conf, const struct edge_conf *edge);
 void http3_listener_check(struct conf *conf, const struct listener_section *listener);
 void acme_check(struct conf *conf, const struct edge_conf *edge); /* after listeners_check() */
@@ -127,6 +131,7 @@ void guard_waf_check(struct conf *conf, struct waf_conf *waf, struct name_set **
 /* Reports unknown guards, and a list that is too long. */
 void guard_names_check(struct conf *conf, const struct edge_conf *edge, const char *const *names,
 		       size_t n);
+void primary_conf_check(struct conf *conf, const struct edge_conf *edge);
 void services_check(struct conf *conf, const struct edge_conf *edge);
 void error_pages_warn(struct conf *conf, const struct error_page_conf *pages, size_t n);
 /* Sets each route's `merged_timeouts`, and warns of timeouts that have no effect. */

@@ -140,6 +140,26 @@ struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
 	return addr_from_ip(ip, addr_port(addr));
 }
 
+void rescue_use_check(struct conf *conf, const struct edge_conf *edge,
+		      const struct service_conf *service, const void *place, const char *key)
+{
+	if (!edge->cluster.set)
+		conf_error(conf, place,
+			   "`%s` needs a cluster: add a `cluster` section and a listener with "
+			   "`rescue: true`, or remove the key",
+			   key);
+	else if (!rescue_listener_find(edge))
+		conf_error(conf, place,
+			   "`%s` needs a listener with `rescue: true`, on which edges reach each "
+			   "other: add one",
+			   key);
+	else if (!service->rescue)
+		conf_error(conf, place,
+			   "`%s` sends requests to other edges, which the service's `rescue: "
+			   "false` forbids: remove one of the two",
+			   key);
+}
+
 static void rescue_listener_check(struct conf *conf, const struct edge_conf *edge,
 				  const struct listener_section *listener)
 {

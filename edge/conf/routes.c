@@ -117,6 +117,9 @@ static const struct conf_section respond_section = {
 };
 
 static const struct conf_choice priorities[] = { { "low", LOAD_SHED_LOW }, { "normal", LOAD_SHED_NORMAL }, { "high", LOAD_SHED_HIGH }, { NULL, 0 } };
+static const struct conf_choice primary_choices[] = {
+	{ "by_method", ROUTE_PRIMARY_BY_METHOD }, { "read", ROUTE_PRIMARY_READ }, { "write", ROUTE_PRIMARY_WRITE }, { "ignore", ROUTE_PRIMARY_IGNORE }, { NULL, 0 }
+};
 static const struct conf_key route_keys[] = {
 	CONF_SECTION(struct route_conf, path, &path_section, CONF_OPTIONAL, "The paths that this route matches. `path: /api/` is short for `{prefix: /api/}`. The default is all paths."),
 	CONF_SECTION(struct route_conf, match, &match_section, CONF_OPTIONAL, "Further conditions on the method, scheme, client, headers, query, cookies or variables."),
@@ -135,6 +138,7 @@ static const struct conf_key route_keys[] = {
 	CONF_SECTION_OPTIONAL(struct route_conf, compress, &compress_section, "Compresses responses. Give a list of encodings, such as `[zstd, br, gzip]`, or a section with further options."),
 	CONF_LIST   (struct route_conf, error_pages, n_error_pages, &error_page_section, CONF_OPTIONAL, "Custom error pages for this route. For other statuses, the service's pages apply."),
 	CONF_SECTION_OPTIONAL(struct route_conf, timeouts, &request_timeouts_section, "Timeouts for this route. Each overrides the service's, the pool's or the top-level one."),
+	CONF_CHOICE (struct route_conf, primary, primary_choices, "by_method", "What the route's requests are for the service's `primary`. `by_method`: GET, HEAD, OPTIONS and TRACE are reads, and other methods are writes. `read` or `write`: all are. `ignore`: they use no database, so they stay local and use the cache even after a write."),
 	CONF_CHOICE (struct route_conf, priority, priorities, "normal", "Load shedding priority of this route. Above `limits.max_queue_delay`, `low` requests are refused first and `high` requests last."),
 	{ .name = "max_body", .type = CONF_TYPE_SIZE, CONF_AT(struct route_conf, max_body_bytes), .has_range = true, .min = 0, .max = 1ULL << 50, .set_offset = offsetof(struct route_conf, max_body_set),
 	  .help = "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. The default is the service's `max_body`." },

@@ -56,6 +56,7 @@ static const struct conf_key service_keys[] = {
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "For DNS failover of a TCP (layer 4) service: the pools that its TCP listeners use. The edge reports their health to the GTMs as the service's health. A service with this key needs no hosts or routes."),
 	CONF_LIST_OF(struct service_conf, required_pools, n_required_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools that the service cannot work without. The edge reports the service as down while one of them has no healthy origin, so DNS fails over. A route need not use the pool: it may only check a database, for example."),
 	CONF_SECTION(struct service_conf, capacity, &capacity_section, CONF_OPTIONAL, "The request rate that the service can handle. Above it, DNS moves clients to other regions (spillover)."),
+	CONF_SECTION_OPTIONAL(struct service_conf, primary, &primary_section, "Sends writes to the region whose database is the primary, while reads stay local."),
 	CONF_SIZE   (struct service_conf, "max_body", max_body_bytes, 0, 1ULL << 50, "0", "Maximum request body (upload) size; a larger body gets 413. 0 means no limit. Like nginx's `client_max_body_size`."),
 	CONF_SECTION_OPTIONAL(struct service_conf, timeouts, &request_timeouts_section, "Timeouts for all routes of the service. Each overrides the pool's or the top-level one."),
 	CONF_LIST_OF(struct service_conf, guards, n_guards, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of `guards` that apply to all routes of the service."),
@@ -199,6 +200,7 @@ void services_check(struct conf *conf, const struct edge_conf *edge)
 		for (size_t j = 0; j < service->n_required_pools; j++)
 			pool_name_check(conf, edge, &service->required_pools[j]);
 	}
+	primary_conf_check(conf, edge);
 	if (edge->cluster.set)
 		report_limits_check(conf, edge);
 	if (edge->n_services == 0 && has_http_listener(edge))

@@ -19,6 +19,7 @@ static void service_uses_add(struct conf *conf, const struct service_conf *servi
 		used_name_add(conf, pools, service->pools[i]);
 	for (size_t i = 0; i < service->n_required_pools; i++)
 		used_name_add(conf, pools, service->required_pools[i]);
+	used_name_add(conf, pools, service->primary.pool);
 	for (size_t i = 0; i < service->n_routes; i++) {
 		const struct route_conf *route = &service->routes[i];
 

@@ -53,6 +53,13 @@ struct mirror_conf {
 	uint64_t max_body_bytes; /* larger requests are not mirrored */
 };
 
+enum route_primary {
+	ROUTE_PRIMARY_BY_METHOD,
+	ROUTE_PRIMARY_READ,
+	ROUTE_PRIMARY_WRITE,
+	ROUTE_PRIMARY_IGNORE,
+};
+
 struct route_conf {
 	/* Either `exact`, or `prefix`, `regex` or both; a path must then match both. */
 	struct route_path_conf {
@@ -83,6 +90,7 @@ struct route_conf {
 	uint64_t max_body_bytes;                        /* of a request; 0: no limit */
 	bool max_body_set;                              /* else the service's limit applies */
 	int priority;                                   /* enum load_shed_priority */
+	int primary;                                    /* enum route_primary */
 	bool access_log;
 	bool access_log_set; /* else the service's setting applies */
 };

@@ -22,6 +22,14 @@ struct hsts_conf {
 
 enum route_order { ROUTE_ORDER_SPECIFIC, ROUTE_ORDER_FILE };
 
+struct primary_conf {
+	bool set;
+	const char *pool, *path;
+	int64_t interval_ms, hold_ms;
+	int64_t read_your_writes_ms; /* 0: off */
+	uint64_t hold_memory_bytes;  /* per worker */
+};
+
 struct service_conf {
 	const char *name; /* GTMs steer by this name */
 	const char **hosts;
@@ -49,6 +57,7 @@ struct service_conf {
 	struct service_capacity {
 		uint32_t requests_per_second; /* 0: only the edge's limit applies */
 	} capacity;
+	struct primary_conf primary;
 	bool rescue;              /* requests may be forwarded to and from other edges */
 	bool error_steering;      /* its failed requests are reported to the cluster */
 	int64_t stall_timeout_ms; /* 0: a stall is not a failure */
