@@ -99,19 +99,26 @@ static struct span geofence_entries_of(struct span record, uint64_t key)
 	return span_of(entries + first * ENTRY_BYTES, (end - first) * ENTRY_BYTES);
 }
 
-bool geofences_allow(struct span record, const char *service, const char *region, const char *other)
+bool geofences_keep(struct span record, const char *service, const char *from, const char *to)
 {
-	if (strcmp(region, other) == 0)
+	if (strcmp(from, to) == 0)
 		return true;
 	if (!geofences_are_known(record))
 		return false;
-	struct span a = geofence_entries_of(record, geofence_key(service, region));
-	struct span b = geofence_entries_of(record, geofence_key(service, other));
-	bool are_equal = a.len == b.len;
+	struct span a = geofence_entries_of(record, geofence_key(service, from));
+	struct span b = geofence_entries_of(record, geofence_key(service, to));
 
-	for (size_t i = KEY_BYTES; are_equal && i < a.len; i += ENTRY_BYTES)
-		are_equal = memcmp(a.at + i, b.at + i, FENCE_BYTES) == 0;
-	return are_equal;
+	for (; a.len && b.len; b = span_from(b, ENTRY_BYTES)) { /* both are sorted */
+		if (memcmp(a.at + KEY_BYTES, b.at + KEY_BYTES, FENCE_BYTES) == 0)
+			a = span_from(a, ENTRY_BYTES);
+	}
+	return a.len == 0;
+}
+
+bool geofences_allow(struct span record, const char *service, const char *region, const char *other)
+{
+	return geofences_keep(record, service, region, other) &&
+	       geofences_keep(record, service, other, region);
 }
 
 /* ---- an edge's copy ---- */

@@ -22,6 +22,9 @@ bool geofences_are_known(struct span record);
 bool geofences_allow(struct span record, const char *service, const char *region,
 		     const char *other);
 
+/* True if each of the service's geofences that has `from` is known to have `to`. */
+bool geofences_keep(struct span record, const char *service, const char *from, const char *to);
+
 /* Builds an edge's record: the union of those of the live GTMs, or of a local member's reporters.
  * While all GTMs are down or starting, it is the union of `last` and of the live edges' records.
  * `record` is left empty if the view is too incomplete to tell. */

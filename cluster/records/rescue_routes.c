@@ -8,6 +8,7 @@
  */
 #include "cluster/records/rescue_routes.h"
 
+#include "cluster/records/primary_record.h"
 #include "core/base/cursor.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
@@ -103,6 +104,7 @@ bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *a
 struct route_search {
 	const struct view *view;
 	const char *home;
+	struct span primaries;
 	struct arena arena;
 	const struct view_member **next_free; /* unused space for the member lists */
 	struct region_edges {
@@ -113,10 +115,15 @@ struct route_search {
 	size_t n_regions;
 };
 
+static bool has_rescue_port(const struct view_member *member)
+{
+	return (member->roles & ROLE_EDGE) && member_is_live(member->state) &&
+	       member->rescue_addr.len;
+}
+
 static bool accepts_rescues(const struct view_member *member)
 {
-	if (!(member->roles & ROLE_EDGE) || !member_is_live(member->state) || member->draining ||
-	    member->rescue_addr.len == 0)
+	if (!has_rescue_port(member) || member->draining)
 		return false;
 	for (size_t i = 0; i < member->n_services; i++) {
 		if (member->services[i].health != HEALTH_DOWN)
@@ -125,8 +132,21 @@ static bool accepts_rescues(const struct view_member *member)
 	return false;
 }
 
+static void list_region_edges(struct route_search *search, struct region_edges *edges,
+			      bool (*is_listed)(const struct view_member *member))
+{
+	edges->members = search->next_free;
+	for (size_t i = 0; i < search->view->n_members; i++) {
+		const struct view_member *member = &search->view->members[i];
+
+		if (strcmp(member->region, edges->name) == 0 && is_listed(member))
+			edges->members[edges->n++] = member;
+	}
+	search->next_free += edges->n;
+}
+
 /* Finds or adds a region. Returns NULL if there are too many, or the name is too long. */
-static const struct region_edges *region_edges_of(struct route_search *search, const char *region)
+static struct region_edges *region_edges_of(struct route_search *search, const char *region)
 {
 	for (size_t i = 0; i < search->n_regions; i++) {
 		if (strcmp(search->regions[i].name, region) == 0)
@@ -135,14 +155,8 @@ static const struct region_edges *region_edges_of(struct route_search *search, c
 	if (search->n_regions == MAX_REGIONS || strlen(region) >= VIEW_NAME_MAX)
 		return NULL;
 	struct region_edges *edges = &search->regions[search->n_regions++];
-	*edges = (struct region_edges){ .name = region, .members = search->next_free };
-	for (size_t i = 0; i < search->view->n_members; i++) {
-		const struct view_member *member = &search->view->members[i];
-
-		if (strcmp(member->region, region) == 0 && accepts_rescues(member))
-			edges->members[edges->n++] = member;
-	}
-	search->next_free += edges->n;
+	*edges = (struct region_edges){ .name = region };
+	list_region_edges(search, edges, accepts_rescues);
 	return edges;
 }
 
@@ -171,6 +185,23 @@ static void drop_down_targets(struct route_search *search, struct rescue_row *ro
 			row->targets[n++] = row->targets[i];
 	}
 	row->n_targets = n;
+}
+
+/* Writes have nowhere else to go, so draining edges get them if their region has no other. That
+ * must follow drop_down_targets(), which would take such edges for a working region. */
+static void add_primary_regions(struct route_search *search)
+{
+	struct span rows = search->primaries;
+	struct primary_row row;
+
+	while (primary_record_next(&rows, &row)) {
+		struct region_edges *edges = row.region[0] && strcmp(row.region, search->home) != 0
+						     ? region_edges_of(search, row.region)
+						     : NULL;
+
+		if (edges && edges->n == 0)
+			list_region_edges(search, edges, has_rescue_port);
+	}
 }
 
 static void encode_rescue_region(struct route_search *search, const struct region_edges *edges,
@@ -267,6 +298,7 @@ static int routes_from_view(struct route_search *search, struct buf *last_target
 	(void)region_edges_of(search, search->home);
 	for (size_t i = 0; i < n; i++)
 		drop_down_targets(search, &rows[i]);
+	add_primary_regions(search);
 	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
 	int r = pack_rescue_rows(search, rows, n, &record);
 	if (r == 0)
@@ -299,14 +331,15 @@ static void routes_from_reporter(struct route_search *search, struct buf *last_t
 	}
 }
 
-int rescue_routes_find(const struct view *view, struct buf *last_targets, struct buf *out)
+int rescue_routes_find(const struct view *view, struct span primaries, struct buf *last_targets,
+		       struct buf *out)
 {
 	const struct view_member *self = view_member_by_id(view, &view->self);
 	int r = 0;
 
 	if (!self)
 		return 0;
-	struct route_search search = { .view = view, .home = self->region };
+	struct route_search search = { .view = view, .home = self->region, .primaries = primaries };
 	arena_init(&search.arena, SCRATCH_BYTES);
 	if (view->is_regional)
 		routes_from_reporter(&search, last_targets, out);

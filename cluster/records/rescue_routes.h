@@ -30,8 +30,10 @@ struct rescue_routes {
 
 /* Packs this member's routes into the empty `out`, which stays empty for a local member without a
  * reporter's record. `last_targets` caches the latest GTM record between calls, and applies while
- * no GTM is alive. Both buffers need GOSSIP_RECORD_MAX_BYTES. Errors: -ENOMEM, -EMSGSIZE. */
-int rescue_routes_find(const struct view *view, struct buf *last_targets, struct buf *out);
+ * no GTM is alive. The regions in `primaries`, a table of primary_record.h, are listed too. Both
+ * buffers need GOSSIP_RECORD_MAX_BYTES. Errors: -ENOMEM, -EMSGSIZE. */
+int rescue_routes_find(const struct view *view, struct span primaries, struct buf *last_targets,
+		       struct buf *out);
 /* The result is in `arena`; names point into `bytes`. False: invalid bytes, or a full arena. */
 bool rescue_routes_unpack(struct span bytes, const char *region, struct arena *arena,
 			  struct rescue_routes *ret_routes);

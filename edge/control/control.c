@@ -367,6 +367,7 @@ static void edge_upgrade_complete(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	prober_free(TAKE(control->prober));
+	primary_publish_stop(&control->primary);
 	edge_acme_stop(control);
 	edge_purge_cancel(control);
 	edge_cache_hand_over(control);
@@ -383,6 +384,7 @@ static void edge_stop(void *arg)
 	edge_reload_cancel(control);
 	loop_timer_stop(&control->report);
 	follow_publish_stop(control->follow);
+	primary_publish_stop(&control->primary);
 	edge_usual_save(control);
 	loop_timer_stop(&control->sweep);
 	prober_free(TAKE(control->prober));

@@ -17,6 +17,7 @@
 #include "edge/control/follow_publish.h"
 #include "edge/control/loader.h"
 #include "edge/control/owner_publish.h"
+#include "edge/control/primary_publish.h"
 #include "edge/control/purge_relay.h"
 #include "edge/control/purge_requests.h"
 #include "edge/control/purge_url_keys.h"
@@ -97,6 +98,7 @@ struct edge_control {
 		struct problem_source problems;
 	} rescue;
 	struct owner_publish owners;
+	struct primary_publish primary;
 	struct follow_publish *follow;               /* owned */
 	uint64_t probe_trust_sent, old_probers_sent; /* hashes: probe_trust_publish.c */
 
@@ -267,6 +269,8 @@ void edge_guards_set_share(const struct edge_control *control);
 
 /* Owned by the caller. JSON null if rescue is off. */
 json_t *edge_rescue_json(const struct edge_control *control);
+/* An object of metrics, each given as its key, name and labels. Owned by the caller. */
+json_t *edge_counts_json(const char *const (*counts)[3], size_t n);
 void edge_rescue_init(struct edge_control *control);
 void edge_rescue_fini(struct edge_control *control);
 /* Fills in config->rescue, after joining the cluster. Errors: -ENOMEM, -EIO, -EINVAL (logged). */

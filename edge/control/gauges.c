@@ -35,4 +35,5 @@ void edge_write_gauges(struct metric_scrape *sheet, void *arg)
 	metric_emit(sheet, &defs[MAX_CONNECTIONS], NULL, control->config->edge->limits.connections);
 	for (size_t i = 0; i < control->origins->n_pools; i++)
 		write_pool_gauges(sheet, &control->origins->pools[i]);
+	primary_publish_gauges(control, sheet);
 }

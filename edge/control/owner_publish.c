@@ -123,9 +123,10 @@ static void geofences_write_run(struct state_write *write)
 
 	if (r < 0)
 		LOG_WARN("cache.geofences_unsaved", kv_str("file", write->path), kv_err(r),
-			 kv_str("msg", "cannot save the geofences, which an origin shield needs "
-				       "after a restart without GTMs; check the disk and the "
-				       "directory's permissions"));
+			 kv_str("msg",
+				"cannot save the geofences, which `shield` and `primary` need "
+				"after a restart without GTMs; check the disk and the "
+				"directory's permissions"));
 }
 
 static void geofences_write_free(struct state_write *write)
@@ -148,8 +149,8 @@ static bool save_geofences(const char *path, struct span record)
 	return true;
 }
 
-/* Most clusters have no geofence and no shield, and so no file. */
-static void update_edge_geofences(struct edge_control *control, bool has_shield)
+/* Most clusters have no geofence, shield or primary, and so no file. */
+static void update_edge_geofences(struct edge_control *control, bool is_needed)
 {
 	struct owner_publish *publish = &control->owners;
 	struct buf *last = &publish->last_geofences;
@@ -169,7 +170,7 @@ static void update_edge_geofences(struct edge_control *control, bool has_shield)
 	struct span record = buf_span(&publish->geofences);
 	if (record.len == 0)
 		return;
-	if (publish->is_saved ? !span_eq(record, buf_span(last)) : has_shield || record.len > 1)
+	if (publish->is_saved ? !span_eq(record, buf_span(last)) : is_needed || record.len > 1)
 		publish->is_saved |= save_geofences(path, record);
 	buf_reset(last);
 	buf_add(last, record);
@@ -225,7 +226,8 @@ void owner_publish_update(struct edge_control *control)
 	struct owner_publish *publish = &control->owners;
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
-	bool has_shield = list_shared_rows(control, &publish->rows);
+	bool needs_geofences =
+		list_shared_rows(control, &publish->rows) || primary_publish_is_wanted(control);
 	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER;
 	bool is_owner = self && !self->draining && publish->rows.len;
 	struct buf shields;
@@ -234,9 +236,9 @@ void owner_publish_update(struct edge_control *control)
 		publish->cold_until = mono_add_ms(loop_now(control->loop), COLD_MS);
 	publish->is_owner = is_owner;
 	buf_init(&shields, GOSSIP_RECORD_MAX_BYTES);
-	update_edge_geofences(control, has_shield);
+	update_edge_geofences(control, needs_geofences);
 	update_edge_owners(control, &shields);
-	bool has_readers = is_reporter || (has_shield && !view->is_regional);
+	bool has_readers = is_reporter || (needs_geofences && !view->is_regional);
 	gossip_if_changed(control->daemon.cluster, RECORD_GEOFENCES,
 			  has_readers ? buf_span(&publish->geofences) : SPAN_NONE,
 			  &publish->geofences_sent);

@@ -24,6 +24,7 @@ static void report_rescue_problems(struct problem_list *list, void *arg)
 			    "The rescue listener has the gossip port: change it, and restart");
 	if (control->rescue.targets && control->config->rescue.budget)
 		rescue_port_check_report(control->rescue.targets, list);
+	primary_publish_report(control, list);
 }
 
 void edge_rescue_init(struct edge_control *control)
@@ -32,6 +33,7 @@ void edge_rescue_init(struct edge_control *control)
 	control->rescue.problems = (struct problem_source){ report_rescue_problems, control, NULL };
 	problem_source_add(&control->rescue.problems);
 	owner_publish_init(&control->owners);
+	primary_publish_init(control);
 }
 
 void edge_rescue_fini(struct edge_control *control)
@@ -39,6 +41,7 @@ void edge_rescue_fini(struct edge_control *control)
 	buf_fini(&control->rescue.scratch);
 	problem_source_remove(&control->rescue.problems);
 	owner_publish_fini(&control->owners);
+	primary_publish_fini(&control->primary);
 	target_snapshot_unref(control->rescue.targets);
 }
 
@@ -149,6 +152,7 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.is_unconfirmed = routes_are_unconfirmed(control),
 		.owners = buf_span(&control->owners.owners),
 		.geofences = buf_span(&control->owners.geofences),
+		.primaries = buf_span(&control->primary.own),
 		.cold_until = control->owners.cold_until,
 	};
 	int r = update_rescue_certificate(control->config, certificate);
@@ -193,7 +197,9 @@ void edge_rescue_update(struct edge_control *control)
 		control->rescue.confirm_until =
 			mono_add_ms(loop_now(control->loop), CONFIRM_ROUTES_MS);
 	buf_init(&routes, GOSSIP_RECORD_MAX_BYTES);
-	int found = rescue_routes_find(control->daemon.view, &control->rescue.scratch, &routes);
+	primary_publish_update(control);
+	int found = rescue_routes_find(control->daemon.view, buf_span(&control->primary.table),
+				       &control->rescue.scratch, &routes);
 	owner_publish_update(control);
 	int r = update_rescue_targets(control, found < 0 ? SPAN_NONE : buf_span(&routes));
 	if (r == 0)
@@ -226,6 +232,16 @@ static json_t *rescue_targets_json(const struct target_snapshot *snapshot,
 	return targets;
 }
 
+json_t *edge_counts_json(const char *const (*counts)[3], size_t n)
+{
+	json_t *object = json_object();
+
+	for (size_t i = 0; i < n; i++)
+		json_object_set_new(object, counts[i][0],
+				    json_integer(metric_read(counts[i][1], counts[i][2])));
+	return object;
+}
+
 json_t *edge_rescue_json(const struct edge_control *control)
 {
 	static const char *const counts[][3] = {
@@ -242,10 +258,7 @@ json_t *edge_rescue_json(const struct edge_control *control)
 
 	if (!config->rescue.budget)
 		return json_null();
-	json_t *services = json_array(), *requests = json_object();
-	for (size_t i = 0; i < ARRAY_LEN(counts); i++)
-		json_object_set_new(requests, counts[i][0],
-				    json_integer(metric_read(counts[i][1], counts[i][2])));
+	json_t *services = json_array();
 	for (size_t i = 0; snapshot && i < config->edge->n_services; i++) {
 		const struct service_conf *service = &config->edge->services[i];
 		const struct rescue_row *row = target_snapshot_row(snapshot, service->name);
@@ -259,5 +272,6 @@ json_t *edge_rescue_json(const struct edge_control *control)
 					  (int)budget_excess(config->rescue.budget, i), "targets",
 					  rescue_targets_json(snapshot, row)));
 	}
-	return json_pack("{s:o, s:o}", "requests", requests, "services", services);
+	return json_pack("{s:o, s:o}", "requests", edge_counts_json(counts, ARRAY_LEN(counts)),
+			 "services", services);
 }

@@ -18,6 +18,8 @@
 #include "edge/exchange/proxy/websocket_handshake.h"
 #include "edge/exchange/request_body.h"
 #include "edge/exchange/request_record.h"
+#include "edge/exchange/rescue/last_write.h"
+#include "edge/exchange/rescue/primary_out.h"
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/drill_brownout.h"
@@ -78,8 +80,13 @@ static enum exchange_step proxy_request(struct exchange *x)
 	}
 	if (x->route->conf->mirror.set && !x->from_edge)
 		mirror_begin(x);
-	bool has_cache = uses_cache(x);
-	if (x->config->rescue_targets && !rescue_out_decide(x, has_cache))
+	enum close_reason reason = x->service->conf->primary.set || x->rescue_header
+					   ? primary_out_begin(x)
+					   : REASON_DONE;
+	if (reason != REASON_DONE)
+		return exchange_refuse(x, reason);
+	bool has_cache = uses_cache(x) && !x->primary;
+	if (x->config->rescue_targets && !x->primary && !rescue_out_decide(x, has_cache))
 		return exchange_refuse(x, REASON_RESCUE_DECLINED);
 	if (has_cache && !x->is_rescued_out)
 		return enter_state(x, EXCHANGE_LOOKUP);
@@ -228,6 +235,8 @@ static enum exchange_step step_route(struct exchange *x)
 		return enter_state(x, EXCHANGE_PURGE);
 	if (reason != REASON_DONE)
 		return exchange_refuse(x, reason);
+	if (x->service->conf->primary.set && last_write_take(x) < 0)
+		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
 	if (redirect_to_https(x) || !select_route(x))
 		return STEP_WAIT;
 	if (x->route->conf->merged_timeouts)

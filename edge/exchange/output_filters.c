@@ -19,6 +19,8 @@
 #include "edge/exchange/output/bandwidth_limit.h"
 #include "edge/exchange/output/compress_response.h"
 #include "edge/exchange/output/response_buffer.h"
+#include "edge/exchange/rescue/last_write.h"
+#include "edge/exchange/rescue/primary_out.h"
 #include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
@@ -56,6 +58,7 @@ enum {
 	X(ON_SERVED, rescue_in_on_head, rescue_in_count, rescue_in_describe) \
 	X(ON_FETCHED, response_buffer_on_head, NONE, NONE) \
 	X(ON_SEND, add_request_id, NONE, NONE) \
+	X(ON_SEND, last_write_on_head, primary_out_count, primary_out_describe) \
 	X(ON_SEND, outcome_on_head, outcome_on_finish, NONE) \
 	X(ON_SEND, compress_on_head, NONE, NONE) \
 	X(ON_SEND, bandwidth_limit_on_head, NONE, NONE) \

@@ -167,7 +167,8 @@ static void try_record_response(struct fetch_try *try, unsigned status)
 {
 	mono_t now = loop_now(try->fetch->ctx->loop);
 
-	pool_on_response(&try->pick, status, mono_diff_us(now, try->sent_at), now);
+	if (status < 500 || !try->fetch->is_write)
+		pool_on_response(&try->pick, status, mono_diff_us(now, try->sent_at), now);
 }
 
 static void on_try_head(void *arg, struct http_head *head, bool end)
@@ -176,10 +177,9 @@ static void on_try_head(void *arg, struct http_head *head, bool end)
 	struct fetch *fetch = try->fetch;
 	unsigned status = end ? grpc_effective_status(head) : head->status;
 
-	if (fetch->pool->origins_are_edges && http_head_find(head, HTTP_NAME_MERIDIAN_RESCUE)) {
-		fetch_try_declined(try);
+	if ((fetch->pool->origins_are_edges || fetch->has_primary) &&
+	    fetch_retry_refusal(try, head, status))
 		return;
-	}
 	if (fetch->request->upgrade.len && fetch_retry_upgrade(try, head))
 		return;
 	fetch->pool->is_failing = false;
@@ -292,6 +292,7 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch)
 		.pool = &setup->config->pools[setup->pool],
 		.route = setup->route,
 		.is_probe = setup->is_probe,
+		.has_primary = setup->has_primary,
 		.pool_req = setup->pool_req,
 		.timeouts = setup->timeouts,
 		.request = setup->request,
@@ -413,6 +414,11 @@ bool fetch_has_ended(const struct fetch *fetch)
 bool fetch_pool_has_waiters(const struct fetch *fetch)
 {
 	return fetch->pool->queue && wait_queue_has_backlog(fetch->pool->queue);
+}
+
+uint64_t fetch_buffered_bytes(const struct fetch *fetch)
+{
+	return fetch->body.buffer ? fetch->body.buffer->n_bytes : 0;
 }
 
 uint32_t fetch_n_tries(const struct fetch *fetch)

@@ -36,8 +36,11 @@ extern const unsigned fetch_transitions[FETCH_N_STATES]; /* bits: 1 << state */
 
 /* A pool and a request that replace the original ones. */
 struct fetch_fallback {
-	struct worker_pool *pool;        /* in the fetch's worker_config */
+	struct worker_pool *pool; /* in the fetch's worker_config; NULL: fetch_resume() follows */
 	const struct http_head *request; /* borrowed as in fetch_setup; has the same body */
+	/* It is not repeated once an origin may have acted, whatever the pool's rules. Its errors
+	 * are the database's, and do not count against the origin. */
+	bool is_write;
 };
 
 struct fetch_events {
@@ -69,6 +72,7 @@ struct fetch_setup {
 	struct fetch_route route;     /* borrowed until the response head arrives */
 	bool follows_reload; /* it begins in the current configuration's pool, if that accepts it */
 	bool is_probe;       /* its retries and hedges are not counted in the metrics */
+	bool has_primary;    /* a read-only refusal ends a try with REASON_READ_ONLY */
 	struct pool_request pool_req;
 	const struct request_timeouts *timeouts; /* in `config`; NULL: the pool's */
 	/* Borrowed until the subscriber leaves. */
@@ -93,6 +97,9 @@ int fetch_begin(const struct fetch_setup *setup, struct fetch **ret_fetch);
 /* Stops the callbacks, releases the subscriber's reference and ends the fetch. A tunnel that both
  * sides have closed first flushes its last bytes to the origin. Accepts NULL. */
 void fetch_leave(struct fetch *fetch);
+
+/* Continues after a fallback without a pool. */
+void fetch_resume(struct fetch *fetch, const struct fetch_fallback *fallback);
 
 /* Passes the subscription and its reference to a new subscriber, during or after on_head. `request`
  * is borrowed until that subscriber leaves. */
@@ -126,5 +133,6 @@ const struct origin *fetch_origin(const struct fetch *fetch); /* the last one tr
 /* Returns the sticky cookie value to set for that origin; 0: unchanged or none. */
 uint64_t fetch_sticky(const struct fetch *fetch);
 bool fetch_has_ended(const struct fetch *fetch); /* it no longer occupies or awaits an origin */
-bool fetch_pool_has_waiters(const struct fetch *fetch); /* in its queue, on any worker */
+bool fetch_pool_has_waiters(const struct fetch *fetch);   /* in its queue, on any worker */
+uint64_t fetch_buffered_bytes(const struct fetch *fetch); /* of the request body */
 uint32_t fetch_n_tries(const struct fetch *fetch);

@@ -23,9 +23,10 @@ void fetch_body_begin(struct fetch *fetch, const struct fetch_setup *setup)
 					     .complete = !setup->body_is_partial,
 					     .trailers = setup->trailers };
 		setup->body->retain = true; /* even `retries: 0` replaces a stale connection */
-		return;
 	}
-	if (fetch->pool->retry.may_duplicate)
+	if (fetch->has_primary)
+		fetch_body_retain(fetch);
+	else if (fetch->pool->retry.may_duplicate)
 		fetch_body_retain_if_small(fetch);
 }
 
@@ -45,18 +46,19 @@ bool fetch_body_may_be_lost(const struct fetch *fetch)
 
 void fetch_body_retain(struct fetch *fetch)
 {
-	const struct retry_rules *rules = &fetch->pool->retry;
+	uint64_t max_bytes = MAX(fetch->pool->retry.max_body_bytes,
+				 fetch->has_primary ? (uint64_t)RETRY_DECLINED_BODY_BYTES : 0);
 	struct fetch_body *body = &fetch->body;
 
 	if (body->buffer)
-		body->buffer->max_bytes = MAX(body->buffer->max_bytes, rules->max_body_bytes);
+		body->buffer->max_bytes = MAX(body->buffer->max_bytes, max_bytes);
 	if (body->buffer || body->lost || fetch->request->body == HTTP_BODY_NONE)
 		return;
 	body->buffer = ARENA_NEW(&fetch->arena, struct body_buffer);
 	if (!body->buffer)
 		return;
 	body->owned = true;
-	body_buffer_init(body->buffer, fetch->ctx->slab, rules->max_body_bytes);
+	body_buffer_init(body->buffer, fetch->ctx->slab, max_bytes);
 	body->buffer->retain = true;
 }
 

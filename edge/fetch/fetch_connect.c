@@ -93,6 +93,7 @@ static struct requester_setup try_requester_setup(struct fetch_try *try, struct 
 		.slab = fetch->ctx->slab,
 		.conn = conn,
 		.reused = reused,
+		.is_write = fetch->is_write,
 		.arena = &fetch->arena,
 		.limits = fetch_try_limits(try),
 		.pool_name = fetch->pool->conf->name,
@@ -456,9 +457,11 @@ enum pool_result fetch_try_result(const struct fetch_try *try, enum close_reason
 	case REASON_MEMORY:
 	case REASON_UPGRADE_REFUSED:
 	case REASON_BREAKER_OPEN:
+	case REASON_READ_ONLY:
 		return POOL_CANCELLED;
 	default: /* nor by requesting an upgrade from one that speaks only HTTP/2 */
-		return try->is_http1_fallback ? POOL_CANCELLED : POOL_BROKEN;
+		return try->is_http1_fallback || try->fetch->is_write ? POOL_CANCELLED
+								      : POOL_BROKEN;
 	}
 }
 

@@ -173,18 +173,37 @@ void fetch_start_tries(struct fetch *fetch)
 	fetch_dispatch(try, behind ? POOL_ALL_BUSY : fetch_pick(try));
 }
 
-void fetch_fall_back(struct fetch *fetch, const struct fetch_fallback *fallback)
+static void fetch_switch_pool(struct fetch *fetch, const struct fetch_fallback *fallback)
 {
-	MUST(fetch->state == FETCH_IDLE && !fetch->body.lost);
-	if (fetch->timer.loop)
-		loop_timer_stop(&fetch->timer);
 	fetch->pool = fallback->pool;
 	fetch->request = fallback->request;
+	fetch->is_write = fallback->is_write;
 	fetch->n_tries_before += fetch->n_tries;
 	fetch->n_tries = 0;
 	fetch->tried.n = 0;
 	fetch->touched = false;
 	fetch_body_rewind(fetch);
 	fetch_body_retain(fetch);
+}
+
+void fetch_fall_back(struct fetch *fetch, const struct fetch_fallback *fallback)
+{
+	MUST(fetch->state == FETCH_IDLE && !fetch->body.lost);
+	if (fetch->timer.loop)
+		loop_timer_stop(&fetch->timer);
+	if (!fallback->pool)
+		return;
+	fetch_switch_pool(fetch, fallback);
+	fetch_start_tries(fetch);
+}
+
+void fetch_resume(struct fetch *fetch, const struct fetch_fallback *fallback)
+{
+	MUST(fetch->state == FETCH_IDLE && !fetch->body.lost && fallback->pool);
+	fetch_switch_pool(fetch, fallback);
+	if (fetch->config != fetch->ctx->config) {
+		worker_config_unref(TAKE(fetch->moved_to)); /* the pool is of `config` again */
+		fetch_move_unsent(fetch);
+	}
 	fetch_start_tries(fetch);
 }

@@ -79,7 +79,7 @@ int64_t fetch_hedge_delay_us(const struct fetch *fetch)
 	const struct http_head *request = fetch->request;
 
 	if (fetch->n_tries != 1 || request->body != HTTP_BODY_NONE || request->upgrade.len ||
-	    !(pool->retry.methods & 1u << request->method))
+	    fetch->is_write || !(pool->retry.methods & 1u << request->method))
 		return 0;
 	if (fetch_is_private(fetch))
 		return 0; /* the second origin's quick 401 would win, and end the login */

@@ -91,7 +91,8 @@ struct fetch {
 	bool touched;                     /* the origin of the last failed try may have acted */
 	bool sent_interim;  /* a 1xx response was delivered, so no other origin may take over */
 	bool has_conn_auth; /* the request has NTLM, Negotiate or Kerberos credentials */
-	bool is_probe;      /* as in fetch_setup */
+	bool is_probe, has_primary; /* as in fetch_setup */
+	bool is_write;              /* as in fetch_fallback */
 	bool tunnel, body_ended, response_ended;
 	bool detached; /* the subscriber has left, and a tunnel is still flushing */
 	struct arena arena;
@@ -159,8 +160,9 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 bool fetch_retry_status(struct fetch_try *try, unsigned status);
 /* Returns true if this response to an extended CONNECT is discarded in favour of HTTP/1.1. */
 bool fetch_retry_upgrade(struct fetch_try *try, const struct http_head *response);
-/* The origin is another edge, and has declined the rescue request. */
-void fetch_try_declined(struct fetch_try *try);
+/* Returns true if this response is discarded, because another edge has declined the request or an
+ * origin has refused it as read-only. */
+bool fetch_retry_refusal(struct fetch_try *try, const struct http_head *response, unsigned status);
 enum retry_verdict fetch_retry_verdict(const struct fetch *fetch, enum retry_cause cause,
 				       unsigned status);
 /* Arms the hedge delay or the per-try timeout. */

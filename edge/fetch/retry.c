@@ -173,11 +173,14 @@ bool retry_budget_charge(struct retry_budget *budget, const struct retry_rules *
 enum retry_verdict fetch_retry_verdict(const struct fetch *fetch, enum retry_cause cause,
 				       unsigned status)
 {
-	const struct retry_attempt attempt = { .cause = cause,
-					       .status = status,
-					       .method = fetch->request->method,
-					       .n_tries = fetch->n_tries,
-					       .body_lost = fetch->body.lost };
+	const struct retry_attempt attempt = {
+		.cause = cause,
+		.status = status,
+		.method = fetch->is_write ? HTTP_METHOD_OTHER /* never retryable */
+					  : fetch->request->method,
+		.n_tries = fetch->n_tries,
+		.body_lost = fetch->body.lost
+	};
 
 	return (enum retry_verdict)retry_decide(&fetch->pool->retry, &attempt);
 }
@@ -323,9 +326,34 @@ static void fetch_try_discard(struct fetch_try *try, enum close_reason reason)
 	fetch_try_failed(try, reason, true);
 }
 
-void fetch_try_declined(struct fetch_try *try)
+/* A success may have written, whatever its headers say. */
+static bool refuses_as_read_only(const struct http_head *response, unsigned status)
 {
-	fetch_try_discard(try, REASON_RESCUE_DECLINED);
+	for (size_t i = 0; status >= 400 && i < response->n_headers; i++) {
+		const struct http_header *header = &response->headers[i];
+
+		if (span_ieq(header->name, SPAN_LIT("Meridian-Read-Only")))
+			return span_ieq(header->value, SPAN_LIT("true")) ||
+			       span_eq(header->value, SPAN_LIT("1"));
+	}
+	return false;
+}
+
+bool fetch_retry_refusal(struct fetch_try *try, const struct http_head *response, unsigned status)
+{
+	const struct fetch *fetch = try->fetch;
+	const struct http_header *declined =
+		fetch->pool->origins_are_edges ? http_head_find(response, HTTP_NAME_MERIDIAN_RESCUE)
+					       : NULL;
+	bool is_read_only =
+		fetch->has_primary &&
+		(declined ? span_eq(declined->value, span_str(reason_name(REASON_READ_ONLY)))
+			  : refuses_as_read_only(response, status));
+
+	if (!declined && !is_read_only)
+		return false;
+	fetch_try_discard(try, is_read_only ? REASON_READ_ONLY : REASON_RESCUE_DECLINED);
+	return true;
 }
 
 /* SETTINGS do not name the protocols that extended CONNECT may carry, and most origins support only

@@ -127,6 +127,7 @@ struct worker_context {
 	struct cache_loads loads;          /* responses being read from disk */
 	struct fill_list fills;            /* responses being stored in a cache */
 	struct fetch_list detached;        /* tunnels that flush their last bytes to an origin */
+	LIST_HEAD(, primary_out) held;     /* requests that wait for a primary */
 	struct mirror_list mirrors;
 	uint32_t n_mirrors;
 	struct open_traffic_list traffic;

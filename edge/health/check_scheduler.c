@@ -131,7 +131,8 @@ static void on_check_result(const struct check_result *result, void *arg)
 		sched->setup.on_checked(result->passed, sched->setup.arg);
 	if (!changed)
 		return;
-	log_health_change(sched);
+	if (sched->setup.pool)
+		log_health_change(sched);
 	sched->setup.on_change(sched->setup.arg);
 }
 

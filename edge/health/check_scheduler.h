@@ -69,7 +69,7 @@ struct check_scheduler_setup {
 	 * copied. The scheduler sets `expect`. */
 	struct check_target target;
 	struct span server_name;
-	const char *pool;
+	const char *pool;        /* NULL: changes are not logged */
 	struct rng *rng;         /* for jitter */
 	struct health health;    /* the initial state */
 	const char *down_reason; /* of that state; copied. May be NULL */

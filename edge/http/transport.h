@@ -181,7 +181,8 @@ struct requester_setup {
 	struct loop *loop;
 	struct slab *slab;
 	struct conn *conn;
-	bool reused; /* a keep-alive conn: a close before the response may be `unprocessed` */
+	bool reused;   /* a keep-alive conn: a close before the response may be `unprocessed` */
+	bool is_write; /* the request is not idempotent, whatever its method */
 	struct arena *arena;
 	struct requester_limits limits;
 	const char *pool_name; /* for the log; borrowed */

@@ -303,7 +303,8 @@ static const struct {
 			      "\"$header_referer\",\"user_agent\":\"$header_user_agent\",\"tls\":"
 			      "\"$tls_version\",\"cache\":\"$cache_status\","
 			      "\"cache_peer\":\"$cache_peer\","
-			      "\"request_id\":\"$request_id\",\"trace_id\":\"$trace_id\"",
+			      "\"request_id\":\"$request_id\",\"trace_id\":\"$trace_id\","
+			      "\"held_ms\":$held_ms",
 			      ",\"weight\":$log_weight", "}" },
 };
 
@@ -532,12 +533,16 @@ static void format_access_line(struct access_logs *logs, const struct access_log
 	arena_reset(&logs->scratch);
 	var_expand_into(rules->template, info, &logs->scratch, &logs->line);
 	/* Only these lines have the fields, so that parsers of the other lines keep working. */
-	if (info->cache_peer && rules->conf->format == ACCESS_LOG_TEXT && !rules->conf->template &&
-	    !logs->line.failed) {
-		logs->line.len--; /* the newline */
-		buf_printf(&logs->line, " cache=%s cache_peer=%s\n", info->cache ?: "-",
+	if ((!info->cache_peer && !info->held_us) || rules->conf->format != ACCESS_LOG_TEXT ||
+	    rules->conf->template || logs->line.failed)
+		return;
+	logs->line.len--; /* the newline */
+	if (info->cache_peer)
+		buf_printf(&logs->line, " cache=%s cache_peer=%s", info->cache ?: "-",
 			   info->cache_peer);
-	}
+	if (info->held_us)
+		buf_printf(&logs->line, " held_ms=%.3f", (double)info->held_us / 1000);
+	buf_add_byte(&logs->line, '\n');
 }
 
 static void add_access_line(struct access_logs *logs, size_t i, struct request_info *info)

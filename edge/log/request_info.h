@@ -61,6 +61,7 @@ struct request_info {
 	int64_t wall_s;        /* at the end */
 	int64_t duration_us;   /* since the request head */
 	int64_t first_byte_us; /* until the origin's head; -1: none arrived */
+	int64_t held_us;       /* waiting for a primary */
 	uint32_t n_tries;      /* attempts at origins */
 	bool is_from_origin;   /* the response is an origin's, possibly from the cache */
 	enum close_reason reason;

@@ -540,6 +540,8 @@ static struct span format_us_as_ms(struct arena *arena, int64_t us)
 
 GETTER(get_duration_ms, format_us_as_ms(arena, info->duration_us))
 
+GETTER(get_held_ms, info->held_us ? format_us_as_ms(arena, info->held_us) : SPAN_LIT("0"))
+
 static struct span get_first_byte_ms(void *subject, struct span rest, struct arena *arena)
 {
 	const struct request_info *request = subject;
@@ -633,6 +635,7 @@ const struct var_def edge_vars[] = {
 	{ "duration_ms",          get_duration_ms,     "Milliseconds from the request headers to the end of the response." },
 	{ "first_byte_ms",        get_first_byte_ms,   "Milliseconds from the request headers to the origin's response headers, or -1 if none arrived." },
 	{ "duration_s",           get_duration_s,      "`$duration_ms` in seconds, with three decimals (nginx `$request_time`)." },
+	{ "held_ms",              get_held_ms,         "Milliseconds that the request waited for a [primary](primary.md)." },
 	{ "first_byte_s",         get_first_byte_s,    "`$first_byte_ms` in seconds, with three decimals, or `-` if no response headers arrived." },
 	{ "time_unix",            get_time_unix,       "The Unix time in seconds, with three decimals (nginx `$msec`)." },
 	{ "time",                 get_time,            "The time in ISO 8601 form, such as `2026-01-31T23:59:59Z`." },
@@ -643,7 +646,7 @@ const struct var_def edge_vars[] = {
 	{ "cache_status",         get_cache_status,    "The cache result: `hit`, `stale`, `revalidated`, `miss`, `collapsed`, `peer`, `pass` or `bypass`. It is `-` if no cache was consulted." },
 	{ "cache_peer",           get_cache_peer,      "With a shared cache, the edge that supplied the response. In that edge's log, the edge that asked for it. Otherwise empty." },
 	{ "tries",                get_tries,           "The number of attempts at origins, including retries." },
-	{ "rescue",               get_rescue,          "For a request forwarded to another region, the cause and target: `no-origin:REGION`, `drained:REGION`, `errors:REGION` or `excess:REGION`. For one received from another edge, `from:EDGE`. Otherwise empty." },
+	{ "rescue",               get_rescue,          "For a request forwarded to another region, the cause and target: `no-origin:REGION`, `drained:REGION`, `errors:REGION`, `excess:REGION`, `write:REGION` or `read-your-writes:REGION`. For one received from another edge, `from:EDGE`. Otherwise empty." },
 	{ "log_weight",           get_log_weight,      "The number of requests that a line in a sampled access log represents." },
 	{ "reason",               get_reason,          "Why the request ended, such as `done` or `client-gone`. See docs/reference/access-log-reasons.md." },
 	{ "guard",                get_guard,           "The rule that refused the request, or would have without `dry_run`, as `GUARD/RULE`." },

@@ -239,7 +239,8 @@ static const struct endpoint *server_endpoint(const struct watched_server *serve
 }
 
 /* Callers list the pools in order, so the search starts at the pool of the previous result. */
-static const struct endpoint *watch_endpoint(struct origin_watch *watch, uint64_t id)
+static const struct endpoint *watch_endpoint(struct origin_watch *watch, uint64_t id,
+					     const struct watched_server **ret_server)
 {
 	for (size_t i = 0; i < watch->n_pools; i++) {
 		size_t at = (watch->reported_pool + i) % watch->n_pools;
@@ -250,6 +251,7 @@ static const struct endpoint *watch_endpoint(struct origin_watch *watch, uint64_
 
 			if (found) {
 				watch->reported_pool = at;
+				*ret_server = pool->servers[j];
 				return found;
 			}
 		}
@@ -259,12 +261,24 @@ static const struct endpoint *watch_endpoint(struct origin_watch *watch, uint64_
 
 bool origin_watch_report(struct origin_watch *watch, uint64_t id, struct check_report *ret_report)
 {
-	const struct endpoint *endpoint = watch_endpoint(watch, id);
+	const struct watched_server *server;
+	const struct endpoint *endpoint = watch_endpoint(watch, id, &server);
 
 	if (!endpoint || !endpoint->checker)
 		return false;
 	*ret_report = check_scheduler_report(endpoint->checker);
 	return true;
+}
+
+bool origin_watch_check_target(struct origin_watch *watch, uint64_t id,
+			       struct check_scheduler_setup *setup)
+{
+	const struct watched_server *server;
+	const struct endpoint *endpoint = watch_endpoint(watch, id, &server);
+
+	if (endpoint)
+		endpoint_check_target(server, endpoint, setup);
+	return endpoint != NULL;
 }
 
 static struct watched_pool *find_watched_pool(const struct origin_watch *watch, const char *name)

@@ -55,6 +55,10 @@ bool origin_watch_loses_source(const struct origin_watch *watch, size_t i);
 int origin_watch_view(const struct origin_watch *watch, struct origin_view **ret_view);
 /* The origin's health check results; the strings are valid this turn. False: it has no checks. */
 bool origin_watch_report(struct origin_watch *watch, uint64_t id, struct check_report *ret_report);
+/* Sets `target` and `server_name` as for the origin's health checks. The target's `fetcher` and
+ * `server` are valid this turn. False: there is no such origin. */
+bool origin_watch_check_target(struct origin_watch *watch, uint64_t id,
+			       struct check_scheduler_setup *setup);
 /* Call it after the operator has edited the pool's servers. */
 void origin_watch_edited(struct origin_watch *watch, const char *pool);
 /* Returns "configuration", "operator", or a source's name. NULL: the server is not in the pool. */

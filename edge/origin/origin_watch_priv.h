@@ -77,6 +77,9 @@ struct origin_watch {
 
 /* Schedules the on_change callback. */
 void watch_change(struct origin_watch *watch);
+/* Sets `target` and `server_name`, which borrow from the server and its watch. */
+void endpoint_check_target(const struct watched_server *server, const struct endpoint *endpoint,
+			   struct check_scheduler_setup *setup);
 struct check_report endpoint_report(const struct endpoint *endpoint);
 
 /* Errors: -ENOMEM, -EINVAL (a configured server is no host:port). Close the pool even then. */

@@ -151,28 +151,39 @@ static struct span check_server_name(const struct pool_conf *pool, const char *s
 	return without_port.len ? without_port : resolve_host_name(NULL, host);
 }
 
+void endpoint_check_target(const struct watched_server *server, const struct endpoint *endpoint,
+			   struct check_scheduler_setup *setup)
+{
+	const struct origin_watch *watch = server->pool->watch;
+	const struct pool_conf *pool = server->pool->conf;
+
+	setup->target = (struct check_target){
+		.loop = watch->setup.loop,
+		.fetcher = watch->fetcher->client,
+		.conf = &pool->health_check,
+		.server = server->conf.address,
+		.addr = endpoint->addr,
+		.proxy_header = pool->proxy_protocol,
+		.http2 = pool->protocol == POOL_HTTP2,
+		.tls = pool_tls(server->pool),
+		.ca_file = pool->tls.ca,
+		.certificate_file = pool->tls.certificate,
+		.key_file = pool->tls.key,
+		.tls_version =
+			pool->tls.min_version == pool->tls.max_version ? pool->tls.min_version : 0,
+		.insecure = !pool->tls.verify,
+	};
+	setup->server_name = check_server_name(pool, server->conf.address);
+	if (server->conf.check_port)
+		addr_set_port(&setup->target.addr, (uint16_t)server->conf.check_port);
+}
+
 static int endpoint_start_checks(const struct watched_server *server, struct endpoint *endpoint)
 {
 	struct origin_watch *watch = server->pool->watch;
 	const struct pool_conf *pool = server->pool->conf;
 	const struct check_report before = report_before(server, endpoint->id);
 	struct check_scheduler_setup setup = {
-		.target = { .loop = watch->setup.loop,
-			    .fetcher = watch->fetcher->client,
-			    .conf = &pool->health_check,
-			    .server = server->conf.address,
-			    .addr = endpoint->addr,
-			    .proxy_header = pool->proxy_protocol,
-			    .http2 = pool->protocol == POOL_HTTP2,
-			    .tls = pool_tls(server->pool),
-			    .ca_file = pool->tls.ca,
-			    .certificate_file = pool->tls.certificate,
-			    .key_file = pool->tls.key,
-			    .tls_version = pool->tls.min_version == pool->tls.max_version
-						   ? pool->tls.min_version
-						   : 0,
-			    .insecure = !pool->tls.verify },
-		.server_name = check_server_name(pool, server->conf.address),
 		.pool = pool->name,
 		.rng = &watch->rng,
 		.health = before.health,
@@ -185,8 +196,7 @@ static int endpoint_start_checks(const struct watched_server *server, struct end
 
 	if (!pool->health_check.set)
 		return 0;
-	if (server->conf.check_port)
-		addr_set_port(&setup.target.addr, (uint16_t)server->conf.check_port);
+	endpoint_check_target(server, endpoint, &setup);
 	return err_pass(check_scheduler_start(&setup, &endpoint->checker));
 }
 

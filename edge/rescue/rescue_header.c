@@ -33,6 +33,7 @@ enum rescue_part {
 };
 /* IS_HTTP3 comes with IS_HTTP2, which is what an older edge then reports. */
 enum { IS_TRUSTED = 1, IS_SECURE = 2, IS_HTTP2 = 4, IS_MINOR_1 = 8, IS_HTTP3 = 16, IS_FILL = 32 };
+enum { IS_PRIMARY_READ = 64, IS_PRIMARY_WRITE = 128 };
 
 /* The address of a Unix socket means nothing on another host. */
 static struct span rescue_addr_format(const struct addr *addr, char *text)
@@ -69,6 +70,8 @@ struct span rescue_header_write(const struct rescue_header *header, struct arena
 				       (header->version_major > 1 ? IS_HTTP2 : 0) |
 				       (header->version_major > 2 ? IS_HTTP3 : 0) |
 				       (header->is_fill ? IS_FILL : 0) |
+				       (header->need == PRIMARY_NEED_READ ? IS_PRIMARY_READ : 0) |
+				       (header->need == PRIMARY_NEED_WRITE ? IS_PRIMARY_WRITE : 0) |
 				       (header->version_minor ? IS_MINOR_1 : 0));
 	const struct span parts[N_PARTS] = {
 		[PART_BITS] = span_of(&bits, 1),
@@ -161,6 +164,9 @@ bool rescue_header_read(struct span text, struct arena *arena, struct rescue_hea
 						   : 1,
 		.version_minor = bits & IS_MINOR_1 ? 1 : 0,
 		.is_fill = bits & IS_FILL,
+		.need = bits & IS_PRIMARY_WRITE  ? PRIMARY_NEED_WRITE
+			: bits & IS_PRIMARY_READ ? PRIMARY_NEED_READ
+						 : PRIMARY_NEED_NONE,
 	};
 	if (!header.conn.tls_version || !header.conn.tls_cipher ||
 	    !rescue_addr_parse(parts[PART_FROM], &header.conn.info.remote) ||

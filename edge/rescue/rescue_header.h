@@ -11,6 +11,9 @@
 
 enum { RESCUE_HEADER_MAX_BYTES = 24 * 1024 }; /* encoded */
 
+/* Why a request must go to its service's primary. */
+enum primary_need { PRIMARY_NEED_NONE, PRIMARY_NEED_READ, PRIMARY_NEED_WRITE };
+
 struct rescue_header {
 	struct span service;
 	struct span listener; /* the name of the client's; empty: unknown */
@@ -19,6 +22,7 @@ struct rescue_header {
 	struct client client;
 	struct request_identity identity;
 	uint8_t version_major, version_minor; /* the client's HTTP version */
+	enum primary_need need;
 	bool is_fill; /* for the sender's cache: edge/share/share_header.h */
 };
 

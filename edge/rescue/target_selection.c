@@ -16,9 +16,6 @@ enum {
 	CONNECT_MS = 2000, /* intercontinental TCP and TLS handshakes with one lost packet */
 	SILENCE_MS = 5000, /* an intercontinental PING that is lost three times */
 	BACKOFF_MS = 5000,
-	/* An edge that declines a request has read none of its body, so at most a stream's window
-	 * and queue have been sent. */
-	HELD_BODY_BYTES = 1024 * 1024,
 	MAX_STANDBY_REGIONS = 8,
 	MAX_STANDBY_PER_EDGE = 256, /* that an edge gets from the workers of one other region */
 	IN_USE_MS = 60 * 1000, /* after a request, a worker connects to all edges for this long */
@@ -29,6 +26,8 @@ struct rescue_targets {
 	struct target_snapshot *snap; /* a reference; NULL: none yet */
 	SLIST_HEAD(, rescue_target) all;
 	size_t n;
+	struct primary_route *primaries; /* owned; per service */
+	bool has_primary;
 	const struct rescue_row *rows[]; /* per service, in the snapshot; NULL: none */
 };
 
@@ -62,6 +61,17 @@ int rescue_targets_new(const struct rescue_targets_setup *setup,
 	if (!targets)
 		return err_new(-ENOMEM);
 	targets->setup = *setup;
+	targets->primaries = calloc(setup->n_services + 1, sizeof(*targets->primaries));
+	if (!targets->primaries) {
+		free(targets);
+		return err_new(-ENOMEM);
+	}
+	for (size_t i = 0; i < setup->n_services; i++) {
+		if (!setup->config->service_confs[i].primary.set)
+			continue;
+		targets->primaries[i].way = PRIMARY_WAY_HOLD;
+		targets->has_primary = true;
+	}
 	*ret_targets = targets;
 	return 0;
 }
@@ -81,6 +91,7 @@ void rescue_targets_free(struct rescue_targets *targets)
 	SLIST_FOREACH_SAFE(target, &targets->all, link, next)
 	rescue_target_free(target);
 	target_snapshot_unref(targets->snap);
+	free(targets->primaries);
 	free(targets);
 }
 
@@ -139,7 +150,7 @@ static int rescue_target_add(struct rescue_targets *targets, const char *region)
 	target->conf = (struct pool_conf){ .name = target->name,
 					   .connect_timeout_ms = CONNECT_MS,
 					   .retries = 1,
-					   .retry.max_body_bytes = HELD_BODY_BYTES };
+					   .retry.max_body_bytes = RETRY_DECLINED_BODY_BYTES };
 	int r = rescue_pool_init(&target->pool, &targets->setup, &target->conf, SILENCE_MS);
 	if (r < 0) {
 		rescue_target_free(target);
@@ -203,6 +214,26 @@ static void rescue_targets_rank(struct rescue_targets *targets)
 	}
 }
 
+/* The snapshot has no row for a service whose `primary` a later configuration has removed. */
+static void rescue_targets_find_primary(struct rescue_targets *targets, size_t service)
+{
+	const struct target_source *source = &targets->snap->source;
+	struct primary_route *route = &targets->primaries[service];
+	struct primary_row row = { .state = PRIMARY_PENDING };
+
+	(void)primary_record_find(source->primaries,
+				  targets->setup.config->service_confs[service].name, &row);
+	route->way = primary_way_of(&row, source->geofences, targets->setup.ctx->region);
+	route->prefers_peers = source->is_drained;
+	route->target = route->way == PRIMARY_WAY_HERE || route->way == PRIMARY_WAY_THERE
+				? rescue_target_find(targets, row.region)
+				: NULL;
+	if (route->target && origin_set_count(route->target->pool.origins) == 0)
+		route->target = NULL;
+	if (route->target && route->way == PRIMARY_WAY_THERE)
+		route->target->interest = RESCUE_ON_STANDBY;
+}
+
 int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot *snap)
 {
 	struct rescue_target *target;
@@ -229,6 +260,10 @@ int rescue_targets_update(struct rescue_targets *targets, struct target_snapshot
 						snap->source.certificate_hash, target->edges) < 0;
 	}
 	rescue_targets_rank(targets);
+	for (size_t i = 0; i < targets->setup.n_services; i++) {
+		if (targets->setup.config->service_confs[i].primary.set)
+			rescue_targets_find_primary(targets, i);
+	}
 	return failed ? err_new(-ENOMEM) : 0;
 }
 
@@ -408,6 +443,16 @@ struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t
 void rescue_target_back_off(struct rescue_target *target, mono_t now)
 {
 	target->backoff_until = mono_add_ms(now, BACKOFF_MS);
+}
+
+struct primary_route *rescue_targets_primary(struct rescue_targets *targets, size_t service)
+{
+	return &targets->primaries[service];
+}
+
+bool rescue_targets_has_primary(const struct rescue_targets *targets)
+{
+	return targets->has_primary;
 }
 
 /* ---- receiving ---- */

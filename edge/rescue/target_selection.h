@@ -88,6 +88,16 @@ struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t
 					  bool is_last_resort, struct rescue_tried *tried);
 void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was unreachable */
 
+struct primary_route {
+	enum primary_way way;
+	struct rescue_target *target; /* the primary's edges, except this one; NULL: none */
+	bool prefers_peers;           /* this edge is drained by itself */
+	uint64_t held_bytes;          /* the caller's count */
+};
+/* Lives as long as `targets`, and changes with each update. */
+struct primary_route *rescue_targets_primary(struct rescue_targets *targets, size_t service);
+bool rescue_targets_has_primary(const struct rescue_targets *targets);
+
 /* ---- receiving ---- */
 
 bool rescue_targets_trust(const struct rescue_targets *targets, const struct edge_peer *peer);

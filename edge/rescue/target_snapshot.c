@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "cluster/records/geofence_record.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 
@@ -72,7 +73,8 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 	snap->self = *self;
 	struct target_source *copy = &snap->source;
 	struct span *spans[] = { &copy->routes,          &copy->evicted, &copy->retirement.keys,
-				 &copy->retirement.kept, &copy->owners,  &copy->geofences };
+				 &copy->retirement.kept, &copy->owners,  &copy->geofences,
+				 &copy->primaries };
 	bool ok = true;
 
 	for (size_t i = 0; ok && i < ARRAY_LEN(spans); i++) {
@@ -121,6 +123,7 @@ void target_snapshot_inherit(struct target_snapshot *snap, const struct target_s
 bool target_snapshot_matches(const struct target_snapshot *snap, const struct target_source *source)
 {
 	return span_eq(snap->source.routes, source->routes) &&
+	       span_eq(snap->source.primaries, source->primaries) &&
 	       span_eq(snap->source.evicted, source->evicted) &&
 	       span_eq(snap->source.retirement.keys, source->retirement.keys) &&
 	       span_eq(snap->source.retirement.kept, source->retirement.kept) &&
@@ -156,4 +159,16 @@ const struct rescue_region *target_snapshot_region(const struct target_snapshot 
 			return &snap->routes.regions[i];
 	}
 	return NULL;
+}
+
+enum primary_way primary_way_of(const struct primary_row *row, struct span geofences,
+				const char *home)
+{
+	if (row->state != PRIMARY_KNOWN)
+		return row->state == PRIMARY_PENDING ? PRIMARY_WAY_OFF : PRIMARY_WAY_HOLD;
+	if (strcmp(row->region, home) == 0)
+		return PRIMARY_WAY_HERE;
+	if (geofences_keep(geofences, row->service, home, row->region))
+		return PRIMARY_WAY_THERE;
+	return geofences_are_known(geofences) ? PRIMARY_WAY_FENCED : PRIMARY_WAY_HOLD;
 }

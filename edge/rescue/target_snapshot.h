@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "cluster/records/primary_record.h"
 #include "cluster/records/rescue_routes.h"
 #include "core/base/clock.h"
 #include "edge/origin/origin.h"
@@ -19,6 +20,7 @@ struct target_source {
 	bool is_unconfirmed;       /* the routes were saved before this edge was down */
 	struct retirement retirement;
 	struct span owners, geofences; /* as in struct owner_publish */
+	struct span primaries;         /* as primary_publish.own */
 	mono_t cold_until;
 	bool has_bad_content; /* this edge's own drain forbids cache hits */
 };
@@ -64,3 +66,14 @@ const struct rescue_row *target_snapshot_row(const struct target_snapshot *snap,
 					     const char *service);
 const struct rescue_region *target_snapshot_region(const struct target_snapshot *snap,
 						   const char *name);
+
+/* Where an edge sends a service's writes. */
+enum primary_way {
+	PRIMARY_WAY_OFF, /* where it would without `primary` */
+	PRIMARY_WAY_HOLD,
+	PRIMARY_WAY_HERE,
+	PRIMARY_WAY_THERE,
+	PRIMARY_WAY_FENCED,
+};
+enum primary_way primary_way_of(const struct primary_row *row, struct span geofences,
+				const char *home);

@@ -9,6 +9,7 @@
 #include "daemon/requests/recorder.h"
 #include "edge/exchange/cache/fill.h"
 #include "edge/exchange/exchange.h"
+#include "edge/exchange/rescue/primary_out.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http1/h1_origin_client.h"
 #include "edge/rescue/target_selection.h"
@@ -38,16 +39,17 @@ static void worker_keep_rescue_open(struct edge_worker *worker)
 
 static void worker_apply_targets(struct edge_worker *worker)
 {
-	const struct worker_config *config = worker->ctx.config;
+	struct worker_config *config = worker->ctx.config;
 
 	if (!config || !config->rescue_targets || !worker->targets)
 		return;
-	int r = rescue_targets_update(config->rescue_targets, worker->targets);
+	int r = worker_config_set_targets(config, worker->targets);
 	if (owners_update(config->owners, worker->targets) < 0)
 		r = -ENOMEM;
 	if (r < 0)
 		LOG_ERROR("worker.rescue", kv_uint("worker", worker->base.slot), kv_err(r));
 	worker_keep_rescue_open(worker);
+	primary_out_wake(&worker->ctx);
 }
 
 static void on_targets_mail(struct snapshot *snapshot, void *arg)

@@ -248,3 +248,17 @@ int worker_config_set_origins(struct worker_config *instance, const struct origi
 	return err_pass(older_configs_set_origins(
 		CONTAINER_OF(instance, struct worker_config_node, base), origins));
 }
+
+int worker_config_set_targets(struct worker_config *instance, struct target_snapshot *snap)
+{
+	struct worker_config_node *node = CONTAINER_OF(instance, struct worker_config_node, base);
+	bool failed = rescue_targets_update(instance->rescue_targets, snap) < 0;
+
+	while ((node = node->older)) {
+		struct rescue_targets *targets = node->base.rescue_targets;
+
+		if (targets && rescue_targets_has_primary(targets))
+			failed |= rescue_targets_update(targets, snap) < 0;
+	}
+	return failed ? err_new(-ENOMEM) : 0;
+}

@@ -95,7 +95,7 @@ void fill_peer_select(struct fill *fill, struct exchange *x)
 		flags = SHARE_ONLY_IF_CACHED | SHARE_NEEDS_FRESH;
 	}
 	struct fill_peer *peer = edge ? ARENA_NEW(&fill->arena, struct fill_peer) : NULL;
-	if (!peer || !(peer->head = rescue_request_build(x, true, &fill->arena)))
+	if (!peer || !(peer->head = rescue_request_build(x, true, PRIMARY_NEED_NONE, &fill->arena)))
 		return;
 	peer->edge = edge;
 	peer->request = (struct share_request){
@@ -131,7 +131,8 @@ bool fill_peer_next(struct fill *fill, struct fetch_fallback *ret_fallback)
 	}
 	inflight_set_source(fill->inflight,
 			    asks_second_choice(peer) ? INFLIGHT_SECOND_CHOICE : INFLIGHT_OWNER);
-	*ret_fallback = (struct fetch_fallback){ &peer->edge->pool, &peer->sent };
+	*ret_fallback =
+		(struct fetch_fallback){ .pool = &peer->edge->pool, .request = &peer->sent };
 	return true;
 }
 

@@ -21,7 +21,8 @@ struct fetch_fallback rescue_slice_begin(struct exchange *x, const struct fill_s
 		return none;
 	struct rescue_target *target = rescue_targets_next(x->config->rescue_targets,
 							   exchange_service_at(x), false, &tried);
-	struct http_head *request = target ? rescue_request_build(x, false, arena) : NULL;
+	struct http_head *request =
+		target ? rescue_request_build(x, false, PRIMARY_NEED_NONE, arena) : NULL;
 	if (!request)
 		return none;
 	/* The client's conditions stay, because the same representation has met them. */
@@ -29,7 +30,7 @@ struct fetch_fallback rescue_slice_begin(struct exchange *x, const struct fill_s
 	http_head_remove(request, HTTP_NAME_IF_RANGE);
 	if (fill_slice_request(slice, arena, request, &copy) < 0)
 		return none;
-	return (struct fetch_fallback){ &target->pool, request };
+	return (struct fetch_fallback){ .pool = &target->pool, .request = request };
 }
 
 bool rescue_slice_accept(const struct fill_slice *slice, struct http_head *head)

@@ -9,6 +9,7 @@
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "edge/exchange/proxy/websocket_handshake.h"
+#include "edge/exchange/rescue/primary_out.h"
 #include "edge/exchange/rescue/rescue_out.h"
 #include "edge/exchange/route/rewrite_stage.h"
 #include "edge/exchange/route/sticky_hash_key.h"
@@ -123,8 +124,11 @@ static bool on_relay_stuck(void *arg, enum close_reason reason, bool untouched,
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
-	return !x->is_local && x->config->rescue_targets &&
-	       rescue_out_on_stuck(x, reason, untouched, ret_detour);
+	if (x->is_local || !x->config->rescue_targets)
+		return false;
+	if (primary_out_is_routed(x) || reason == REASON_READ_ONLY)
+		return primary_out_on_stuck(x, reason, untouched, ret_detour);
+	return rescue_out_on_stuck(x, reason, untouched, ret_detour);
 }
 
 static void on_relay_failed(void *arg, enum close_reason reason)
@@ -132,7 +136,8 @@ static void on_relay_failed(void *arg, enum close_reason reason)
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
 
 	if (!x->is_local && !relay_try_stale(x))
-		exchange_fail(x, rescue_out_failure_reason(x, reason));
+		exchange_fail(x,
+			      primary_out_failure_reason(x, rescue_out_failure_reason(x, reason)));
 }
 
 static const struct fetch_events relay_events = {
@@ -177,8 +182,12 @@ enum exchange_step step_fetch(struct exchange *x)
 
 	if (r < 0)
 		return exchange_refuse(x, REASON_CLIENT_HEAD_LARGE);
-	if (x->config->rescue_targets)
+	if (x->config->rescue_targets && !x->primary)
 		rescue_out_if_excess(x);
+	const struct fetch_fallback *first = rescue_out_detour(x);
+	enum close_reason reason = x->primary ? primary_out_start(x, &first) : REASON_DONE;
+	if (reason != REASON_DONE)
+		return exchange_refuse(x, reason);
 	outcome_on_origin(x);
 	bool sends_proxy = x->config->pools[x->pool].conf->proxy_protocol;
 	const struct fetch_setup setup = {
@@ -199,7 +208,8 @@ enum exchange_step step_fetch(struct exchange *x)
 		.body = x->buffer,
 		.body_is_partial = !x->is_buffered,
 		.trailers = x->trailers,
-		.fallback = rescue_out_detour(x),
+		.has_primary = x->has_primary,
+		.fallback = first,
 	};
 	return fetch_begin(&setup, &x->fetch) < 0 ? exchange_refuse(x, REASON_MEMORY) : STEP_WAIT;
 }

@@ -53,6 +53,8 @@ enum close_reason rescue_in_accept(struct exchange *x)
 	if (!x->service || !x->service->conf->rescue ||
 	    !span_eq(span_str(x->service->conf->name), x->rescue_header->service))
 		return REASON_RESCUE_DECLINED;
+	if (x->rescue_header->need != PRIMARY_NEED_NONE && !x->rescue_header->is_fill)
+		return REASON_DONE; /* no other region can take it: primary_out_begin() decides */
 	size_t at = exchange_service_at(x);
 	bool is_accepted = x->rescue_header->is_fill
 				   ? owners_may_serve(x->config->owners, at, x->from_edge)
@@ -66,7 +68,7 @@ static bool rescue_is_declined(const struct exchange *x)
 {
 	return !x->rescue_header || x->reason == REASON_RESCUE_DECLINED ||
 	       x->reason == REASON_NO_ROUTE || x->reason == REASON_OVERLOADED ||
-	       retry_was_unsent(x->reason);
+	       x->reason == REASON_READ_ONLY || retry_was_unsent(x->reason);
 }
 
 int rescue_in_on_head(const struct exchange *x, struct http_head *head)

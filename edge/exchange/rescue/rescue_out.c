@@ -50,7 +50,8 @@ static void try_next_target(struct exchange *x)
 				    rescue->local_failure != REASON_DONE, &rescue->tried);
 
 	if (target && !rescue->detour.request)
-		rescue->detour.request = rescue_request_build(x, false, x->arena);
+		rescue->detour.request =
+			rescue_request_build(x, false, PRIMARY_NEED_NONE, x->arena);
 	rescue->target = rescue->detour.request ? target : NULL;
 	x->is_rescued_out = rescue->target != NULL;
 	rescue->detour.pool = target ? &target->pool : NULL;
@@ -158,7 +159,8 @@ bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool unto
 	if (x->is_rescued_out)
 		*ret_detour = x->rescue->detour;
 	else if (x->rescue && x->rescue->local_failure == REASON_DONE && !rescue_out_is_required(x))
-		*ret_detour = (struct fetch_fallback){ &x->config->pools[x->pool], x->upstream };
+		*ret_detour = (struct fetch_fallback){ .pool = &x->config->pools[x->pool],
+						       .request = x->upstream };
 	else
 		return false;
 	return true;
@@ -181,7 +183,8 @@ enum close_reason rescue_out_failure_reason(const struct exchange *x, enum close
 int rescue_out_on_head(struct exchange *x, const struct http_head *head)
 {
 	(void)head;
-	x->rescue->is_answered = true;
+	if (x->rescue) /* otherwise it went to the primary */
+		x->rescue->is_answered = true;
 	return 0;
 }
 
@@ -194,7 +197,7 @@ void rescue_out_describe(const struct exchange *x, struct request_info *info)
 		[RESCUE_OUT_ERRORS] = "errors",
 	};
 
-	if (!x->is_rescued_out || !x->fetch)
+	if (!x->is_rescued_out || !x->fetch || !x->rescue)
 		return;
 	info->rescue = names[x->rescue->cause];
 	info->rescue_with = x->rescue->target->region;

@@ -5,7 +5,6 @@
 #include "edge/exchange/rescue/rescue_request.h"
 
 #include "edge/exchange/guard/guard_stage.h"
-#include "edge/rescue/rescue_header.h"
 
 /* Guards remove the headers and parameters that were meant for them. If the route was matched by
  * those, the other edge would select a different one. */
@@ -25,7 +24,8 @@ bool rescue_request_is_possible(const struct exchange *x)
 	       (!x->guards || route_survives_guards(x));
 }
 
-struct http_head *rescue_request_build(const struct exchange *x, bool is_fill, struct arena *arena)
+struct http_head *rescue_request_build(const struct exchange *x, bool is_fill,
+				       enum primary_need need, struct arena *arena)
 {
 	struct http_head *head = arena_take(arena, sizeof(*head));
 	struct rescue_header header = {
@@ -36,6 +36,7 @@ struct http_head *rescue_request_build(const struct exchange *x, bool is_fill, s
 		.version_major = x->request->version_major,
 		.version_minor = x->request->version_minor,
 		.is_fill = is_fill,
+		.need = need,
 	};
 
 	if (!head || !header.guards.at || http_head_copy(x->request, arena, head) < 0)

@@ -6,8 +6,10 @@
 #pragma once
 
 #include "edge/exchange/state_machine/api.h"
+#include "edge/rescue/rescue_header.h"
 
 /* HTTP/2 needs a host, a probe must test this edge, and the other edge must find the same route. */
 bool rescue_request_is_possible(const struct exchange *x);
 /* Returns a deep copy in `arena`, or NULL if that is full. */
-struct http_head *rescue_request_build(const struct exchange *x, bool is_fill, struct arena *arena);
+struct http_head *rescue_request_build(const struct exchange *x, bool is_fill,
+				       enum primary_need need, struct arena *arena);

@@ -30,6 +30,7 @@ struct exchange {
 	const struct rescue_header
 		*rescue_header; /* that edge's Meridian-Rescue header, if it is trusted */
 	mono_t began_at;
+	mono_t reads_primary_until; /* after the client's last write; zero: that is long ago */
 	int64_t first_byte_us;
 	uint64_t response_bytes; /* of the body, as passed to the responder */
 
@@ -56,6 +57,7 @@ struct exchange {
 	bool needs_origin;   /* it has waited for an origin of this region */
 	bool needs_peer;     /* it has waited for another edge's cache */
 	bool is_rescued_out; /* the fetch goes to another region's edge */
+	bool has_primary;    /* its service's `primary` applies to it */
 	bool is_probe;       /* see exchange_is_probe() */
 	bool is_check;       /* a rollout check from this process, not a client's request */
 	bool is_local;       /* the edge generated the response itself */
@@ -67,6 +69,7 @@ struct exchange {
 	struct exchange_guards *guards;
 	struct bandwidth_filter *bandwidth;
 	struct rescue_out *rescue;
+	struct primary_out *primary;
 	struct cache_lookup *lookup;
 	bool (*try_stale)(struct exchange *x); /* hides a failure of `fetch`; may be NULL */
 	struct peer_serve *peer_serve;         /* the request is another edge's cache fill */

@@ -42,6 +42,13 @@ static struct span allowed_methods(const struct exchange *x)
 	return SPAN_LIT("GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS");
 }
 
+static bool invites_retry(enum close_reason reason)
+{
+	return reason == REASON_OVERLOADED || reason == REASON_PURGE_FAILED ||
+	       reason == REASON_NO_PRIMARY || reason == REASON_HOLD_FULL ||
+	       reason == REASON_READ_ONLY;
+}
+
 /* A random delay keeps clients from retrying at the same time. */
 static int add_retry_after(struct exchange *x, struct http_head *head)
 {
@@ -75,7 +82,7 @@ static int build_local_head(struct exchange *x, unsigned status, struct span con
 	bool is_options = status == 204 && x->request->method == HTTP_METHOD_OPTIONS;
 	if (r == 0 && (status == 405 || is_options))
 		r = http_head_add_other(head, SPAN_LIT("Allow"), allowed_methods(x));
-	if (r == 0 && (x->reason == REASON_OVERLOADED || x->reason == REASON_PURGE_FAILED))
+	if (r == 0 && invites_retry(x->reason))
 		r = add_retry_after(x, head);
 	*ret_head = head;
 	return err_pass(r);

@@ -86,11 +86,13 @@ static enum outcome_result result_of_grpc_status(const struct http_head *head)
 	return result == OUTCOME_ERROR ? OUTCOME_BROKEN : result;
 }
 
-/* A request that began before a reload says nothing about the new configuration. */
+/* A request that began before a reload says nothing about the new configuration. One for the
+ * primary would fare the same if DNS had sent its client elsewhere. */
 static void send_outcome_sample(const struct exchange *x, struct outcome_sample sample)
 {
 	if (x->config != x->ctx->config)
 		sample.weight = 0;
+	sample.is_unsteered |= x->primary != NULL;
 	if (!x->is_rescued_out)
 		outcome_recorder_add(x->ctx->outcomes, &sample);
 }
@@ -359,7 +361,7 @@ static void sample_edge_response(struct exchange *x, const struct http_head *hea
 	if (result == OUTCOME_ERROR && (x->is_local || !x->is_rescued_out))
 		sample.result = OUTCOME_ERROR;
 	sample.is_unsteered =
-		x->needs_origin || x->needs_peer || x->is_rescued_out ||
+		x->needs_origin || x->needs_peer || x->is_rescued_out || x->primary ||
 		(result == OUTCOME_ANSWERED ? x->is_local
 					    : result != OUTCOME_ERROR || !is_own_failure);
 	outcome_recorder_add(x->ctx->outcomes, &sample);

@@ -70,7 +70,7 @@ static void end(void)
 static const char *first_target(void)
 {
 	buf_reset(&t.out);
-	assert_int_equal(rescue_routes_find(t.view, &t.heard, &t.out), 0);
+	assert_int_equal(rescue_routes_find(t.view, SPAN_NONE, &t.heard, &t.out), 0);
 	if (!rescue_routes_unpack(buf_span(&t.out), "home", &t.arena, &t.ways))
 		return "untold";
 	return t.ways.rows[0].targets[0].region;

@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * primary_publish: a large region's local members do not check, so an origin gets the checks of
+ * five edges at most. The edge's own results reach its table through the view, like any other's.
+ */
+#include "edge/control/primary_publish.h"
+
+#include "cluster/records/primary_record.h"
+#include "core/base/obj.h"
+#include "edge/control/control_priv.h"
+
+enum { TABLE_BYTES = 16 * GOSSIP_RECORD_MAX_BYTES };
+
+/* ---- this edge's checks ---- */
+
+static bool primary_is_local_member(const struct edge_control *control)
+{
+	return control->daemon.view && control->daemon.view->is_regional;
+}
+
+static bool primary_check_passes(const struct edge_control *control,
+				 const struct primary_conf *conf)
+{
+	const struct origin_pool_info *pool = origin_view_pool(control->origins, conf->pool);
+
+	for (size_t i = 0; pool && i < pool->n_origins; i++) {
+		if (primary_checks_report(&control->primary.checks, conf, pool->origins[i].id)
+			    .health.state == ORIGIN_UP)
+			return true;
+	}
+	return false;
+}
+
+static void primary_gossip(void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct edge_conf *edge = control->config->edge;
+	const struct view *view = control->daemon.view;
+	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
+	CLEANUP(buf_fini) struct buf record;
+
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	if (!control->daemon.cluster)
+		return;
+	for (size_t i = 0; i < edge->n_services && !primary_is_local_member(control); i++) {
+		const struct service_conf *service = &edge->services[i];
+		struct primary_row row = { PRIMARY_CHECK_FAILED, service->name, "", "" };
+
+		if (!service->primary.set)
+			continue;
+		if (primary_check_passes(control, &service->primary))
+			row.state = PRIMARY_CHECK_PASSED;
+		primary_record_add(&record, &row);
+	}
+	/* Other edges' services can overfill it. Readers ignore a last row that is cut. */
+	if (self && self->gossip_role == GOSSIP_REPORTER)
+		buf_add(&record, span_first(buf_span(&control->primary.table),
+					    GOSSIP_RECORD_MAX_BYTES - record.len));
+	gossip_if_changed(control->daemon.cluster, RECORD_PRIMARY, buf_span(&record),
+			  &control->primary.sent);
+}
+
+void primary_publish_check(struct edge_control *control)
+{
+	const struct edge_conf *edge = control->config->edge;
+
+	if (control->primary.is_stopped)
+		return;
+	int r = primary_checks_update(&control->primary.checks, control->watch, control->origins,
+				      edge->services,
+				      primary_is_local_member(control) ? 0 : edge->n_services);
+	if (r < 0) /* the next view tries again */
+		LOG_WARN("probe.failed", kv_err(r));
+	primary_gossip(control);
+}
+
+/* ---- the table ---- */
+
+bool primary_publish_is_wanted(const struct edge_control *control)
+{
+	const struct edge_conf *edge = control->config->edge;
+
+	for (size_t i = 0; i < edge->n_services; i++) {
+		if (edge->services[i].primary.set)
+			return true;
+	}
+	return false;
+}
+
+static int64_t primary_now_ms(const struct edge_control *control)
+{
+	return loop_now(control->loop).ns / NS_PER_MS;
+}
+
+static const char *primary_region_of(const struct primary_row *row)
+{
+	return row->state == PRIMARY_NONE ? "" : row->region;
+}
+
+static void primary_note_change(struct edge_control *control, const struct primary_row *row,
+				json_t *changed_ms)
+{
+	json_t *at = json_object_get(control->primary.changed_ms, row->service);
+	struct primary_row old;
+
+	if (at && primary_record_find(buf_span(&control->primary.own), row->service, &old) &&
+	    old.state == row->state && strcmp(old.region, row->region) == 0) {
+		json_object_set(changed_ms, row->service, at);
+		return;
+	}
+	json_object_set_new(changed_ms, row->service, json_integer(primary_now_ms(control)));
+	LOG_INFO("primary.changed", kv_str("service", row->service),
+		 kv_str("state", primary_state_name(row->state)),
+		 kv_str("region", primary_region_of(row)));
+}
+
+/* A service without a row has a check on its way to the view, unless reporters make the table. */
+static void primary_select_own(struct edge_control *control, enum primary_state missing)
+{
+	const struct edge_conf *edge = control->config->edge;
+	struct primary_publish *publish = &control->primary;
+	json_t *changed_ms = json_object();
+	struct buf own;
+
+	buf_init(&own, TABLE_BYTES);
+	for (size_t i = 0; i < edge->n_services; i++) {
+		struct primary_row row = { missing, edge->services[i].name, "",
+					   missing == PRIMARY_PENDING ? edge->node.region : "" };
+
+		if (!edge->services[i].primary.set)
+			continue;
+		(void)primary_record_find(buf_span(&publish->table), row.service, &row);
+		primary_record_add(&own, &row);
+		primary_note_change(control, &row, changed_ms);
+	}
+	json_decref(publish->changed_ms);
+	publish->changed_ms = changed_ms;
+	buf_fini(own.failed ? &own : &publish->own);
+	if (!own.failed)
+		publish->own = own;
+}
+
+void primary_publish_update(struct edge_control *control)
+{
+	struct primary_publish *publish = &control->primary;
+	const struct view *view = control->daemon.view;
+	const struct view_member *self = view_member_by_id(view, &view->self);
+	struct buf table;
+
+	buf_init(&table, TABLE_BYTES);
+	bool is_needed =
+		primary_publish_is_wanted(control) || (self && self->gossip_role >= GOSSIP_GATEWAY);
+	bool has_source =
+		is_needed && primary_record_resolve(view, buf_span(&publish->table), &table);
+	buf_fini(&publish->table);
+	publish->table = table;
+	primary_select_own(control,
+			   has_source && view->is_regional ? PRIMARY_PENDING : PRIMARY_NONE);
+	primary_publish_check(control);
+}
+
+void primary_publish_init(struct edge_control *control)
+{
+	control->primary.checks.on_change = primary_gossip;
+	control->primary.checks.arg = control;
+	buf_init(&control->primary.table, TABLE_BYTES);
+	buf_init(&control->primary.own, TABLE_BYTES);
+}
+
+void primary_publish_stop(struct primary_publish *publish)
+{
+	publish->is_stopped = true;
+	primary_checks_stop(&publish->checks);
+}
+
+void primary_publish_fini(struct primary_publish *publish)
+{
+	primary_publish_stop(publish);
+	buf_fini(&publish->table);
+	buf_fini(&publish->own);
+	json_decref(publish->changed_ms);
+}
+
+/* ---- /status, problems and metrics ---- */
+
+static bool primary_own_row(const struct edge_control *control, size_t i,
+			    struct primary_row *ret_row)
+{
+	const struct service_conf *service = &control->config->edge->services[i];
+
+	return service->primary.set &&
+	       primary_record_find(buf_span(&control->primary.own), service->name, ret_row);
+}
+
+static json_t *primary_origins_json(const struct edge_control *control,
+				    const struct primary_conf *conf)
+{
+	const struct origin_pool_info *pool = origin_view_pool(control->origins, conf->pool);
+	json_t *origins = json_array();
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; pool && i < pool->n_origins && !primary_is_local_member(control); i++) {
+		const struct check_report report =
+			primary_checks_report(&control->primary.checks, conf, pool->origins[i].id);
+
+		json_array_append_new(origins,
+				      json_pack("{s:s, s:b, s:s}", "address",
+						addr_text(&pool->origins[i].addr, text), "primary",
+						report.health.state == ORIGIN_UP, "reason",
+						report.down_reason));
+	}
+	return origins;
+}
+
+json_t *primary_publish_json(const struct edge_control *control)
+{
+	static const char *const counts[][3] = {
+		{ "forwarded_writes", "meridian_edge_primary_forwarded_total", "kind=\"write\"" },
+		{ "forwarded_reads", "meridian_edge_primary_forwarded_total", "kind=\"read\"" },
+		{ "held", "meridian_edge_writes_held_total" },
+		{ "waiting", "meridian_edge_writes_waiting" },
+		{ "refused", "meridian_edge_writes_refused_total" },
+	};
+	const struct edge_conf *edge = control->config->edge;
+	struct primary_row row;
+
+	if (!primary_publish_is_wanted(control))
+		return json_null();
+	json_t *services = json_array();
+	for (size_t i = 0; i < edge->n_services; i++) {
+		if (!primary_own_row(control, i, &row))
+			continue;
+		const char *region = primary_region_of(&row);
+		json_array_append_new(
+			services,
+			json_pack("{s:s, s:s, s:s?, s:s?, s:o}", "name", row.service, "state",
+				  primary_state_name(row.state), "region",
+				  region[0] ? region : NULL, "other_region",
+				  row.other[0] ? row.other : NULL, "origins",
+				  primary_origins_json(control, &edge->services[i].primary)));
+	}
+	return json_pack("{s:o, s:o}", "requests", edge_counts_json(counts, ARRAY_LEN(counts)),
+			 "services", services);
+}
+
+/* Writes fail only once they have waited for `hold`. */
+static void primary_report_row(const struct edge_control *control, const struct primary_conf *conf,
+			       const struct primary_row *row, struct problem_list *list)
+{
+	const char *home = control->initial->edge->node.region;
+	enum primary_way way = primary_way_of(row, buf_span(&control->owners.geofences), home);
+	int64_t age_ms =
+		primary_now_ms(control) -
+		json_integer_value(json_object_get(control->primary.changed_ms, row->service));
+	enum problem_severity held = age_ms > conf->hold_ms ? PROBLEM_CRITICAL : PROBLEM_INFO;
+
+	if (row->state == PRIMARY_CONFLICT)
+		problem_add(list, PROBLEM_CRITICAL, "primary",
+			    "Service %s: regions %s and %s both claim to be the primary, so writes "
+			    "wait and then fail; demote one of the databases",
+			    row->service, row->region, row->other);
+	else if (row->state == PRIMARY_NONE)
+		problem_add(list, held, "primary",
+			    "Service %s has no primary, so writes wait and then fail: no reachable "
+			    "region has an origin in pool %s that answers %s with 200",
+			    row->service, conf->pool, conf->path);
+	else if (way == PRIMARY_WAY_HOLD)
+		problem_add(list, held, "primary",
+			    "Service %s: writes are not forwarded while the geofences are unknown; "
+			    "start a GTM, and upgrade members of release 0.2.0 or earlier",
+			    row->service);
+	else if (way == PRIMARY_WAY_FENCED)
+		problem_add(list, PROBLEM_WARNING, "primary",
+			    "Service %s: region %s refuses writes, because the primary, %s, is "
+			    "outside its geofence",
+			    row->service, home, row->region);
+	if (row->state != PRIMARY_CONFLICT && row->other[0])
+		problem_add(list, control->is_provisional ? PROBLEM_INFO : PROBLEM_WARNING,
+			    "primary",
+			    "Service %s: region %s does not check for a primary, and keeps its "
+			    "writes; set `primary` on all of its edges",
+			    row->service, row->other);
+}
+
+void primary_publish_report(const struct edge_control *control, struct problem_list *list)
+{
+	struct primary_row row;
+
+	for (size_t i = 0; i < control->config->edge->n_services; i++) {
+		if (primary_own_row(control, i, &row))
+			primary_report_row(control, &control->config->edge->services[i].primary,
+					   &row, list);
+	}
+}
+
+void primary_publish_gauges(const struct edge_control *control, struct metric_scrape *sheet)
+{
+	/* clang-format off */
+	static const struct metric_def def = { "meridian_edge_primary", METRIC_GAUGE, "Is 1 for each service with `primary`. The state is known, none, conflict or pending, and the region is the primary's." };
+	/* clang-format on */
+	struct span rows = buf_span(&control->primary.own);
+	struct primary_row row;
+
+	while (primary_record_next(&rows, &row))
+		metric_emit(sheet, &def,
+			    METRIC_LABELS("service", row.service, "state",
+					  primary_state_name(row.state), "region",
+					  primary_region_of(&row)),
+			    1);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * primary_publish: checks for this region's primaries, gossips the results, and keeps the table of
+ * all regions' for the workers. Control thread only.
+ */
+#pragma once
+
+#include "core/base/json.h"
+#include "core/metrics/metrics.h"
+#include "daemon/problems/problem.h"
+#include "edge/origin/primary_check.h"
+
+struct edge_control;
+
+struct primary_publish {
+	struct primary_checks checks;
+	struct buf table;   /* of the cluster: cluster/records/primary_record.h */
+	struct buf own;     /* one row for each of this edge's services with `primary` */
+	json_t *changed_ms; /* by service: the monotonic time of its row's last change */
+	uint64_t sent;      /* as in gossip_if_changed() */
+	bool is_stopped;
+};
+
+void primary_publish_init(struct edge_control *control);
+void primary_publish_stop(struct primary_publish *publish); /* ends the checks for good */
+void primary_publish_fini(struct primary_publish *publish);
+/* Call when the origins or the configuration have changed. */
+void primary_publish_check(struct edge_control *control);
+/* Call when the view or the configuration has changed. It sets `table` and `own`. */
+void primary_publish_update(struct edge_control *control);
+bool primary_publish_is_wanted(const struct edge_control *control);
+
+json_t *primary_publish_json(const struct edge_control *control); /* JSON null without a primary */
+void primary_publish_report(const struct edge_control *control, struct problem_list *list);
+void primary_publish_gauges(const struct edge_control *control, struct metric_scrape *sheet);

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * last_write: a token has the wall time of the response, because another edge may read it.
+ */
+#include "edge/exchange/rescue/last_write.h"
+
+#include "core/base/error.h"
+#include "core/base/obj.h"
+#include "edge/exchange/rescue/primary_out.h"
+#include "edge/exchange/route/probe_detect.h"
+#include "edge/http/query_cookies.h"
+#include "edge/rescue/write_token.h"
+
+static const struct probe_trust *last_write_keys(const struct exchange *x)
+{
+	static const struct probe_trust none;
+
+	return x->ctx->probe_trust ? CONTAINER_OF(x->ctx->probe_trust, struct probe_trust, snapshot)
+				   : &none;
+}
+
+static int64_t last_write_time(const struct exchange *x, struct span token)
+{
+	const struct probe_trust *keys = last_write_keys(x);
+
+	return write_token_parse(keys->secrets, keys->n_secrets, x->service->conf->name, token);
+}
+
+/* Removes the header. Returns whether there was one. */
+static bool last_write_take_header(struct http_head *head, struct span *ret_value)
+{
+	for (size_t i = 0; i < head->n_headers; i++) {
+		if (!span_ieq(head->headers[i].name, SPAN_LIT(WRITE_TOKEN_HEADER)))
+			continue;
+		*ret_value = head->headers[i].value;
+		http_head_remove_other(head, SPAN_LIT(WRITE_TOKEN_HEADER));
+		return true;
+	}
+	return false;
+}
+
+int last_write_take(struct exchange *x)
+{
+	int64_t wrote_ms = 0, window_ms = x->service->conf->primary.read_your_writes_ms;
+	struct span token;
+	int r = 0;
+
+	if (last_write_take_header(x->request, &token))
+		wrote_ms = last_write_time(x, token);
+	if (http_pairs_find(http_cookie_pairs(x->request), SPAN_LIT(WRITE_TOKEN_COOKIE), &token)) {
+		wrote_ms = MAX(wrote_ms, last_write_time(x, token));
+		r = http_cookie_drop(x->request, SPAN_LIT(WRITE_TOKEN_COOKIE));
+	}
+	if (!wrote_ms || x->from_edge)
+		return err_pass(r);
+	int64_t left_ms = MIN(wrote_ms + window_ms - wall_read_us() / 1000, window_ms);
+	if (left_ms > 0)
+		x->reads_primary_until = mono_add_ms(loop_now(x->ctx->loop), left_ms);
+	return err_pass(r);
+}
+
+/* Caches store a response to an unsafe method only if it is public, and `no-store` there would
+ * break a browser's back button. */
+static int last_write_forbid_caching(const struct exchange *x, struct http_head *head)
+{
+	http_head_remove_other(head, SPAN_LIT("CDN-Cache-Control"));
+	http_head_remove_other(head, SPAN_LIT("Surrogate-Control"));
+	if (http_method_is_safe(x->request->method))
+		return err_pass(http_head_set(head, HTTP_NAME_CACHE_CONTROL, SPAN_LIT("no-store")));
+	return err_pass(http_head_add(head, HTTP_NAME_CACHE_CONTROL, SPAN_LIT("private")));
+}
+
+static int last_write_add(struct exchange *x, struct http_head *head)
+{
+	const struct probe_trust *keys = last_write_keys(x);
+	int64_t window_ms = x->service->conf->primary.read_your_writes_ms;
+	char text[WRITE_TOKEN_MAX];
+
+	if (!window_ms || !write_token_format(keys->secrets, keys->n_secrets,
+					      x->service->conf->name, wall_read_us() / 1000, text))
+		return 0;
+	/* Clients round a cookie's expiry down to a second. */
+	struct span cookie = span_str(arena_printf(
+		x->arena, WRITE_TOKEN_COOKIE "=%s; Path=/; Max-Age=%d; SameSite=Lax; HttpOnly%s",
+		text, (int)(window_ms / MS_PER_S + 2), x->client.secure ? "; Secure" : ""));
+	if (!cookie.len)
+		return err_new(-ENOBUFS);
+	struct span token = span_of(cookie.at + sizeof(WRITE_TOKEN_COOKIE), strlen(text));
+	int r = http_head_add(head, HTTP_NAME_SET_COOKIE, cookie);
+	if (r == 0)
+		r = http_head_add_other(head, SPAN_LIT(WRITE_TOKEN_HEADER), token);
+	return err_pass(r < 0 ? r : last_write_forbid_caching(x, head));
+}
+
+/* With the header, an origin reports that a read has written, as a GraphQL mutation does. */
+int last_write_on_head(struct exchange *x, struct http_head *head)
+{
+	struct span ignored;
+
+	if (!x->has_primary || x->from_edge)
+		return 0;
+	bool is_reported = last_write_take_header(head, &ignored) && x->fetch;
+	return is_reported || primary_out_may_have_written(x) ? err_pass(last_write_add(x, head))
+							      : 0;
+}

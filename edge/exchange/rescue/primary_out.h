@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * primary_out: sends a request to its service's primary, and holds it while none takes it
+ * (docs/reference/primary.md). Only the client's edge holds and repeats; an edge that was sent the
+ * request serves it or declines it. The exchange's own fetch is used, so the cache is bypassed.
+ */
+#pragma once
+
+#include "edge/exchange/state_machine/api.h"
+
+/* Sets x->has_primary, and x->primary for a write or a read that follows one. Call it for a proxied
+ * request. It returns the reason to refuse the request, or REASON_DONE. */
+enum close_reason primary_out_begin(struct exchange *x);
+/* True while the request is for the primary alone, so that the rules of rescue do not apply. */
+bool primary_out_is_routed(const struct exchange *x);
+/* The first destination, for fetch_setup.fallback, or why there is none. */
+enum close_reason primary_out_start(struct exchange *x, const struct fetch_fallback **ret_first);
+/* Implements fetch_events.on_exhausted if the request is routed, or was refused as read-only. */
+bool primary_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
+			  struct fetch_fallback *ret_next);
+/* Why the hold has failed, or else `reason`. */
+enum close_reason primary_out_failure_reason(const struct exchange *x, enum close_reason reason);
+/* Lets the held requests look for the primary again. */
+void primary_out_wake(struct worker_context *ctx);
+
+/* True if the request is a write that an origin may have run. */
+bool primary_out_may_have_written(const struct exchange *x);
+void primary_out_count(const struct exchange *x);
+void primary_out_describe(const struct exchange *x, struct request_info *info);
