@@ -223,6 +223,14 @@ static inline bool member_is_known_live(const struct view_member *member)
 	return member_is_live(member->state) && !member->is_cached;
 }
 
+/* True if it runs a release before `minor`, such as "0.4.", which is at most "0.9.". */
+static inline bool member_is_older(const struct view_member *member, const char *minor)
+{
+	const char *version = member->version ?: "";
+
+	return strlen(version) > 3 && version[3] == '.' && strncmp(version, minor, 4) < 0;
+}
+
 static inline bool member_is_stale(const struct view_member *member)
 {
 	return member_is_known_live(member) && member->staleness >= REPORT_STALE;

@@ -140,7 +140,7 @@ static void geofences_merge(struct buf *record, struct span other)
 static bool gtm_is_starting(const struct view_member *gtm)
 {
 	return member_is_known_live(gtm) && !gtm->records[RECORD_GEOFENCES].len &&
-	       strncmp(gtm->version, "0.1.", 4) != 0 && strncmp(gtm->version, "0.2.", 4) != 0;
+	       !member_is_older(gtm, "0.3.");
 }
 
 static bool is_geofence_source(const struct view *view, const struct view_member *member)

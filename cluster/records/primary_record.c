@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * primary_record: a claim counts only while its edge is live and reports on time. Nothing here
- * elects a primary: two claims are a conflict until one ends.
+ * elects a primary: two claims are a conflict until one ends. Facts arrive in any order, so a
+ * missing record proves nothing, and an edge without checks publishes an empty list.
  *
  *     record   rows
  *     row      u8 state, then service, region and other, each with a NUL
@@ -83,6 +84,11 @@ static bool primary_is_source(const struct view *view, const struct view_member 
 				 : member->gossip_role != GOSSIP_LOCAL;
 }
 
+static bool primary_has_published(const struct view_member *member)
+{
+	return member->records[RECORD_PRIMARY].len || member_is_older(member, "0.4.");
+}
+
 /* By service, then the highest state first, then by region. */
 static int primary_rows_compare(const void *left, const void *right)
 {
@@ -107,13 +113,14 @@ static bool primary_rows_list(const struct view *view, struct buf *rows)
 		view_prefetch(view, i);
 		if (!primary_is_source(view, member))
 			continue;
-		has_source = true;
+		has_source |= member_is_older(member, "0.4.");
 		struct span record = member->records[RECORD_PRIMARY];
 		while (primary_record_next(&record, &row)) {
 			bool is_check = row.state >= PRIMARY_CHECK_FAILED;
 
 			row.region = is_check ? member->region : row.region;
-			if (is_check != view->is_regional)
+			has_source |= !is_check && !row.service[0];
+			if (is_check != view->is_regional && row.service[0])
 				buf_add(rows, span_of(&row, sizeof(row)));
 		}
 	}
@@ -130,40 +137,31 @@ static bool primary_region_checks(const struct primary_row *checks, size_t n, co
 	return bsearch(&key, checks, n, sizeof(key), primary_rows_compare) != NULL;
 }
 
-/* Returns a region that has the service and does not check, `preferred` if it is one; or "". */
+/* Returns a region that has the service and does not check, or "". */
 static const char *primary_unchecked_region(const struct view *view,
-					    const struct primary_row *checks, size_t n,
-					    const char *preferred)
+					    const struct primary_row *checks, size_t n)
 {
-	const char *found = "";
-
 	for (size_t i = 0; i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
 
-		if (primary_is_source(view, member) &&
+		if (primary_is_source(view, member) && primary_has_published(member) &&
 		    !primary_region_checks(checks, n, member->region) &&
-		    view_service_by_name(member, checks->service) &&
-		    (!found[0] || strcmp(member->region, preferred) == 0))
-			found = member->region;
+		    view_service_by_name(member, checks->service))
+			return member->region;
 	}
-	return found;
+	return "";
 }
 
 /* `checks` are one service's, in order. */
 static struct primary_row primary_row_derive(const struct view *view,
-					     const struct primary_row *checks, size_t n,
-					     struct span last)
+					     const struct primary_row *checks, size_t n)
 {
-	struct primary_row row = { .region = "" };
+	struct primary_row row = { .service = checks->service,
+				   .region = "",
+				   .other = primary_unchecked_region(view, checks, n) };
 
-	(void)primary_record_find(last, checks->service, &row);
-	row.service = checks->service;
-	row.other = primary_unchecked_region(view, checks, n, row.region);
 	if (checks->state == PRIMARY_CHECK_FAILED) {
-		if (row.region[0])
-			row.state = strcmp(row.other, row.region) ? PRIMARY_NONE : PRIMARY_KNOWN;
-		else
-			row.state = row.other[0] ? PRIMARY_PENDING : PRIMARY_NONE;
+		row.state = row.other[0] ? PRIMARY_PENDING : PRIMARY_NONE;
 		return row;
 	}
 	row.state = PRIMARY_KNOWN;
@@ -177,7 +175,7 @@ static struct primary_row primary_row_derive(const struct view *view,
 	return row;
 }
 
-bool primary_record_resolve(const struct view *view, struct span last, struct buf *table)
+bool primary_record_resolve(const struct view *view, struct buf *table)
 {
 	CLEANUP(buf_fini) struct buf list;
 
@@ -194,9 +192,8 @@ bool primary_record_resolve(const struct view *view, struct span last, struct bu
 		while (end < n && strcmp(rows[end].service, rows[first].service) == 0)
 			end++;
 		const struct primary_row row =
-			view->is_regional
-				? rows[first]
-				: primary_row_derive(view, rows + first, end - first, last);
+			view->is_regional ? rows[first]
+					  : primary_row_derive(view, rows + first, end - first);
 		primary_record_add(table, &row);
 	}
 	return true;

@@ -11,8 +11,8 @@
 
 /* The values are on the wire. Of two reporters' rows, the higher state applies. */
 enum primary_state {
-	PRIMARY_PENDING,      /* no primary was seen yet, and a region does not check for one */
-	PRIMARY_NONE,         /* no region claims to be the primary */
+	PRIMARY_PENDING,      /* no region claims to be the primary, and one does not check */
+	PRIMARY_NONE,         /* all check, and none claims */
 	PRIMARY_KNOWN,        /* one does */
 	PRIMARY_CONFLICT,     /* several do */
 	PRIMARY_CHECK_FAILED, /* this and the next: not a table's row, but its publisher's check */
@@ -23,8 +23,9 @@ const char *primary_state_name(enum primary_state state); /* of a table's row: "
 /* The strings point into the record, and are "" where they do not apply. */
 struct primary_row {
 	enum primary_state state;
+	/* "" in the row that shows that a record has checks, or a table, even if empty. */
 	const char *service;
-	const char *region; /* the primary; with PRIMARY_NONE, the last one */
+	const char *region; /* the primary, or the first claimant */
 	/* With PRIMARY_CONFLICT, a second claimant. Otherwise a region that has the service and
 	 * does not check. */
 	const char *other;
@@ -42,7 +43,6 @@ bool primary_record_next(struct span *record, struct primary_row *ret_row);
 /* Finds a service's row in a table. */
 bool primary_record_find(struct span table, const char *service, struct primary_row *ret_row);
 
-/* Replaces `table` by one row for each service that an edge checks. `last` is the previous table,
- * or empty. A primary whose region stops checking stays the primary, so that the setting can be
- * removed in stages. Returns false, with an empty table, for a local member without a reporter. */
-bool primary_record_resolve(const struct view *view, struct span last, struct buf *table);
+/* Replaces `table` by one row for each service that an edge checks. Returns false, with an empty
+ * table, for a local member that has no reporter's table yet. */
+bool primary_record_resolve(const struct view *view, struct buf *table);

@@ -111,6 +111,7 @@ struct route_search {
 		const char *name;
 		const struct view_member **members; /* those that accept rescued requests */
 		size_t n;
+		bool has_draining; /* and those that accept only writes */
 	} regions[MAX_REGIONS];
 	size_t n_regions;
 };
@@ -136,6 +137,7 @@ static void list_region_edges(struct route_search *search, struct region_edges *
 			      bool (*is_listed)(const struct view_member *member))
 {
 	edges->members = search->next_free;
+	edges->n = 0;
 	for (size_t i = 0; i < search->view->n_members; i++) {
 		const struct view_member *member = &search->view->members[i];
 
@@ -199,8 +201,10 @@ static void add_primary_regions(struct route_search *search)
 						     ? region_edges_of(search, row.region)
 						     : NULL;
 
-		if (edges && edges->n == 0)
-			list_region_edges(search, edges, has_rescue_port);
+		if (!edges || edges->has_draining || region_has_service_up(edges, row.service))
+			continue;
+		edges->has_draining = true;
+		list_region_edges(search, edges, has_rescue_port);
 	}
 }
 
@@ -289,7 +293,7 @@ static int routes_from_view(struct route_search *search, struct buf *last_target
 	size_t n = 0;
 
 	cache_gtm_targets(search, last_targets);
-	search->next_free = arena_take(&search->arena, search->view->n_members *
+	search->next_free = arena_take(&search->arena, 2 * search->view->n_members *
 							       sizeof(const struct view_member *));
 	if (!search->next_free ||
 	    (last_targets->len &&
@@ -317,6 +321,7 @@ static void routes_from_reporter(struct route_search *search, struct buf *last_t
 		struct rescue_routes routes;
 
 		if (member->gossip_role != GOSSIP_REPORTER || !member_is_live(member->state) ||
+		    member_is_stale(member) ||
 		    !rescue_routes_unpack(member->records[RECORD_RESCUE_ROUTES], search->home,
 					  &search->arena, &routes))
 			continue;

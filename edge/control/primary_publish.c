@@ -52,10 +52,15 @@ static void primary_gossip(void *arg)
 			row.state = PRIMARY_CHECK_PASSED;
 		primary_record_add(&record, &row);
 	}
-	/* Other edges' services can overfill it. Readers ignore a last row that is cut. */
-	if (self && self->gossip_role == GOSSIP_REPORTER)
+	if (!primary_is_local_member(control))
+		primary_record_add(&record,
+				   &(struct primary_row){ PRIMARY_CHECK_FAILED, "", "", "" });
+	if (self && self->gossip_role == GOSSIP_REPORTER) {
+		/* Other edges' services can overfill it. Readers ignore a row that is cut. */
+		primary_record_add(&record, &(struct primary_row){ PRIMARY_NONE, "", "", "" });
 		buf_add(&record, span_first(buf_span(&control->primary.table),
 					    GOSSIP_RECORD_MAX_BYTES - record.len));
+	}
 	gossip_if_changed(control->daemon.cluster, RECORD_PRIMARY, buf_span(&record),
 			  &control->primary.sent);
 }
@@ -92,11 +97,6 @@ static int64_t primary_now_ms(const struct edge_control *control)
 	return loop_now(control->loop).ns / NS_PER_MS;
 }
 
-static const char *primary_region_of(const struct primary_row *row)
-{
-	return row->state == PRIMARY_NONE ? "" : row->region;
-}
-
 static void primary_note_change(struct edge_control *control, const struct primary_row *row,
 				json_t *changed_ms)
 {
@@ -110,8 +110,7 @@ static void primary_note_change(struct edge_control *control, const struct prima
 	}
 	json_object_set_new(changed_ms, row->service, json_integer(primary_now_ms(control)));
 	LOG_INFO("primary.changed", kv_str("service", row->service),
-		 kv_str("state", primary_state_name(row->state)),
-		 kv_str("region", primary_region_of(row)));
+		 kv_str("state", primary_state_name(row->state)), kv_str("region", row->region));
 }
 
 /* A service without a row has a check on its way to the view, unless reporters make the table. */
@@ -145,15 +144,11 @@ void primary_publish_update(struct edge_control *control)
 	struct primary_publish *publish = &control->primary;
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
-	struct buf table;
+	bool is_needed = primary_publish_is_wanted(control) ||
+			 (self && self->gossip_role == GOSSIP_REPORTER);
 
-	buf_init(&table, TABLE_BYTES);
-	bool is_needed =
-		primary_publish_is_wanted(control) || (self && self->gossip_role >= GOSSIP_GATEWAY);
-	bool has_source =
-		is_needed && primary_record_resolve(view, buf_span(&publish->table), &table);
-	buf_fini(&publish->table);
-	publish->table = table;
+	buf_reset(&publish->table);
+	bool has_source = is_needed && primary_record_resolve(view, &publish->table);
 	primary_select_own(control,
 			   has_source && view->is_regional ? PRIMARY_PENDING : PRIMARY_NONE);
 	primary_publish_check(control);
@@ -230,12 +225,11 @@ json_t *primary_publish_json(const struct edge_control *control)
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (!primary_own_row(control, i, &row))
 			continue;
-		const char *region = primary_region_of(&row);
 		json_array_append_new(
 			services,
 			json_pack("{s:s, s:s, s:s?, s:s?, s:o}", "name", row.service, "state",
 				  primary_state_name(row.state), "region",
-				  region[0] ? region : NULL, "other_region",
+				  row.region[0] ? row.region : NULL, "other_region",
 				  row.other[0] ? row.other : NULL, "origins",
 				  primary_origins_json(control, &edge->services[i].primary)));
 	}
@@ -304,7 +298,6 @@ void primary_publish_gauges(const struct edge_control *control, struct metric_sc
 	while (primary_record_next(&rows, &row))
 		metric_emit(sheet, &def,
 			    METRIC_LABELS("service", row.service, "state",
-					  primary_state_name(row.state), "region",
-					  primary_region_of(&row)),
+					  primary_state_name(row.state), "region", row.region),
 			    1);
 }

@@ -10,12 +10,8 @@
 
 static bool probes_without_proof(const struct view *view, const struct view_member *member)
 {
-	struct span version = span_str(member->version);
-
 	return (member_is_live(member->state) || view->is_isolated) &&
-	       member->gossip_role != GOSSIP_LOCAL &&
-	       (span_starts(version, SPAN_LIT("0.1.")) || span_starts(version, SPAN_LIT("0.2.")) ||
-		span_starts(version, SPAN_LIT("0.3.")));
+	       member->gossip_role != GOSSIP_LOCAL && member_is_older(member, "0.4.");
 }
 
 /* In RECORD_OLD_PROBERS, an address has 16 bytes; IPv4 is mapped. */

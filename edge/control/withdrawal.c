@@ -48,10 +48,8 @@ static bool edge_is_gateway(const struct view_member *edge)
 
 static bool edge_lacks_self_checks(const struct view_member *edge)
 {
-	struct span version = span_str(edge->version ?: "");
-
 	return (edge->roles & ROLE_EDGE) && member_is_live(edge->state) &&
-	       (span_starts(version, SPAN_LIT("0.1.")) || span_starts(version, SPAN_LIT("0.2.")));
+	       member_is_older(edge, "0.3.");
 }
 
 static uint64_t peer_group_key(const struct withdrawal_group *group)

@@ -93,7 +93,8 @@ static struct requester_setup try_requester_setup(struct fetch_try *try, struct 
 		.slab = fetch->ctx->slab,
 		.conn = conn,
 		.reused = reused,
-		.is_write = fetch->is_write,
+		.is_write = fetch->is_write ||
+			    (fetch->has_primary && !http_method_is_safe(fetch->request->method)),
 		.arena = &fetch->arena,
 		.limits = fetch_try_limits(try),
 		.pool_name = fetch->pool->conf->name,

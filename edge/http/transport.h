@@ -182,7 +182,7 @@ struct requester_setup {
 	struct slab *slab;
 	struct conn *conn;
 	bool reused;   /* a keep-alive conn: a close before the response may be `unprocessed` */
-	bool is_write; /* the request is not idempotent, whatever its method */
+	bool is_write; /* an origin may act on any part of the request, whatever its method */
 	struct arena *arena;
 	struct requester_limits limits;
 	const char *pool_name; /* for the log; borrowed */

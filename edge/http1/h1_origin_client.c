@@ -144,8 +144,8 @@ static void h1c_fail(struct h1_client *client, enum close_reason reason)
 	/* The origin closed a keep-alive connection before it saw the request. An origin that read
 	 * it and crashed looks the same, so a sent request must be idempotent (RFC 9110 9.2.2). */
 	bool stale = client->setup.reused && !client->got_bytes && reason == REASON_ORIGIN_CLOSED &&
-		     (!client->request_sent ||
-		      (http_method_is_idempotent(client->method) && !client->setup.is_write));
+		     !client->setup.is_write &&
+		     (!client->request_sent || http_method_is_idempotent(client->method));
 	bool untouched = stale || client->out.queue.n_written == 0;
 
 	conn_close(client->conn);

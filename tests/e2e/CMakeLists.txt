@@ -15,7 +15,7 @@ set(release_first
 	failover faults forget full_disk importer/command
 	importer/haproxy importer/haproxy_findings importer/nginx importer/nginx_repeatable importer/route53 join
 	keyring keyring_reboot latency limits monitoring operator_key operator_scopes overrides oversized partition
-	probes purge_restart reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
+	primary/primary_large_region probes purge_restart reachability rescue_drills restart rollout_cache rollout_checks rollout_ctl
 	rollout_dashboard rollout_failures rollout_probes secret_distribution self_checks share_fill share_large_regions
 	share_owner_failures share_owners share_purge stale status top_tail/history top_tail/panels)
 # libfaketime conflicts with the sanitizers, and large imports are too slow under them. The others build, package or

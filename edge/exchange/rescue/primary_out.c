@@ -15,8 +15,8 @@
 enum {
 	MIN_BACKOFF_MS = 50, /* about the time by which two edges learn of a switchover apart */
 	MAX_BACKOFF_MS = 1000,
-	HELD_BASE_BYTES = 16 * 1024,   /* the exchange, its fetch and their arenas */
-	HELD_WINDOW_BYTES = 64 * 1024, /* of a body that the client may send unasked */
+	HELD_BASE_BYTES = 8 * 1024,     /* the exchange, its fetch and its connection */
+	HELD_WINDOW_BYTES = 128 * 1024, /* of a body that the client may send unasked */
 };
 
 struct primary_out {
@@ -70,15 +70,17 @@ static void end_wait(void *arg)
 	metric_move(x->ctx->metrics, EDGE_METRIC_WRITES_WAITING, -is_write(out));
 }
 
-static uint64_t bytes_to_hold(const struct exchange *x)
+/* Once an attempt has asked for the body, the fetch goes on buffering it. */
+static uint64_t bytes_to_hold(const struct primary_out *out)
 {
+	const struct exchange *x = out->x;
 	const struct http_head *request = x->request;
-	uint64_t n_bytes = x->fetch    ? fetch_buffered_bytes(x->fetch)
-			   : x->buffer ? x->buffer->n_bytes
-				       : 0;
+	uint64_t n_bytes = x->buffer ? x->buffer->n_bytes : 0;
 
+	if (x->fetch && fetch_n_tries(x->fetch))
+		n_bytes = fetch_max_buffered_bytes(x->fetch);
 	n_bytes += request->body == HTTP_BODY_NONE ? 0 : HELD_WINDOW_BYTES;
-	return HELD_BASE_BYTES +
+	return HELD_BASE_BYTES + x->arena->used_bytes +
 	       (request->has_length ? MIN(n_bytes, request->body_length) : n_bytes);
 }
 
@@ -88,7 +90,7 @@ static enum close_reason begin_wait(struct primary_out *out, mono_t retry_at)
 	struct exchange *x = out->x;
 	const struct primary_conf *conf = &x->service->conf->primary;
 	const mono_t now = loop_now(x->ctx->loop);
-	uint64_t n_bytes = bytes_to_hold(x);
+	uint64_t n_bytes = bytes_to_hold(out);
 	bool is_first = out->until.ns == MONO_NEVER.ns;
 
 	if (is_first)
@@ -211,6 +213,7 @@ static bool set_need(struct exchange *x, enum primary_need need)
 	out->forwarded = NULL; /* its header has the need */
 	x->primary = out;
 	x->rescue = NULL;
+	x->is_rescued_out = false;
 	x->try_stale = NULL;
 	return true;
 }
@@ -240,9 +243,11 @@ enum close_reason primary_out_begin(struct exchange *x)
 	enum primary_need need = x->has_primary ? need_of(x) : PRIMARY_NEED_NONE;
 	if (need == PRIMARY_NEED_NONE)
 		return REASON_DONE;
-	if (x->from_edge && way != PRIMARY_WAY_HERE && way != PRIMARY_WAY_OFF)
-		return REASON_RESCUE_DECLINED;
-	return set_need(x, need) ? REASON_DONE : REASON_MEMORY;
+	if (!set_need(x, need))
+		return REASON_MEMORY;
+	return x->from_edge && way != PRIMARY_WAY_HERE && way != PRIMARY_WAY_OFF
+		       ? REASON_RESCUE_DECLINED
+		       : REASON_DONE;
 }
 
 enum close_reason primary_out_start(struct exchange *x, const struct fetch_fallback **ret_first)

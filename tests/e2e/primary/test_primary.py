@@ -218,7 +218,7 @@ def test_the_hold_has_a_time_and_a_memory_limit(site, later):
     until(lambda: [text for severity, text in problems(site) if severity == "critical" and "has no primary" in text],
           "status is critical", 60, 0.3)
 
-    writes = [later(site.send, AP, "POST", f"/rows?full-{i}", iter([b"x"])) for i in range(30)]  # 12 fit a worker
+    writes = [later(site.send, AP, "POST", f"/rows?full-{i}", iter([b"x"])) for i in range(30)]  # 7 fit a worker
     first = next(concurrent.futures.as_completed(writes)).result()
     assert first.status == 503 and "too many writes" in first.text and "Retry-After" in first.headers
     site.promote(HOME)
@@ -247,6 +247,14 @@ def test_a_write_that_may_have_run_is_not_repeated(site, edge):
         peer.sock.shutdown(socket.SHUT_RDWR)
 
     origin = site.origin(HOME)
+    origin.answers["/early"] = lambda _, peer: peer.sock.shutdown(socket.SHUT_RDWR)
+    with socket.create_connection((site.address[edge], site.ports.http), 60) as sock:
+        for _ in range(4):  # so that both origins have a keep-alive connection
+            sock.sendall(f"POST /x HTTP/1.1\r\nHost: {WWW}\r\nContent-Length: 0\r\n\r\n".encode())
+            Peer(sock).until(b"path=/x\n")
+        sock.sendall(f"POST /early?{edge} HTTP/1.1\r\nHost: {WWW}\r\nContent-Length: 9\r\n\r\nhalf".encode())
+        assert Peer(sock).until(b"\r\n").startswith(b"HTTP/1.1 502")
+    assert sum(edge in seen.line for seen in origin.requests("/early")) == 1
     for name, answer, status in (("crash", crash, 502), ("error", plain("", "500 Error"), 500),
                                  ("marked", plain("", Meridian_Read_Only="true"), 200)):
         for method, prefix in ("POST", ""), ("PUT", ""), ("GET", "/logout"):
@@ -273,6 +281,12 @@ def test_writes_reach_a_drained_primary(site):
     try:
         until(lambda: site.served_by("/x", EU) != HOME, "the region forwards its reads")
         assert [site.send(edge, "POST", f"/rows?drained-{edge}", b"x").text for edge in (EU, US)] == [HOME] * 2
+        for region in EAST, FAR:  # a mutation that is first rescued to a replica
+            site.origin(region).answers["/graphql/rescued"] = READ_ONLY
+        assert site.served_by("/graphql/rescued", EU, body=b"x") == HOME
+        configure(site, EU, hold="0s")
+        site.switch(None)
+        assert site.served_by("/graphql/rescued", EU, body=b"x") == 503
     finally:
         site.ctl("gtm-1", "undrain", "region", HOME)
     site.switch(FAR)
@@ -288,15 +302,13 @@ def test_writes_reach_a_drained_primary(site):
 def test_the_setting_is_removed_and_added_in_stages(site, later):
     for edge in EU, EU2:
         unconfigure(site, edge)
-    until(lambda: site.primary_at(US)["other_region"] == HOME, "the primary no longer checks")
-    assert site.send(US, "POST", "/rows?unchecked", b"x").text == HOME
-    for edge in US, AP:
-        unconfigure(site, edge)
-    configure(site, US)
-    until(lambda: site.primary_at(US)["state"] == "pending", "the setting waits for the primary's region", 60)
+    site.agree("pending")
     assert site.served_by("/x", US, body=b"x") == EAST
-    for edge in EU, EU2, AP:
-        configure(site, edge)
+    until(lambda: [text for _, text in problems(site) if f"region {HOME} does not check" in text], "a warning", 60, 0.3)
+    configure(site, EU)
+    site.agree("known", HOME)
+    assert {site.served_by("/x", US, body=b"x") for _ in range(20)} == {HOME}
+    configure(site, EU2)
     site.agree("known", HOME).switch(None)
     held = later(site.send, US, "POST", "/x", b"x")
     waiting(site, US, 1)

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Edges that are not gateways follow a switchover, also through a binary upgrade and without GTMs."""
+import concurrent.futures
+
+from primary_site import PrimarySite
+from rescue_site import US
+from wait import until
+
+
+def test_a_local_member_follows_the_primary(tmp_path):
+    site = PrimarySite(tmp_path, {"eu-west": 6, "us-east": 1}, hold="60s")
+    try:
+        local, = site.start().local_edges("eu-west")
+        site.agree("known", "eu-west")
+        assert site.primary_at(local)["origins"] == []
+        assert [site.send(edge, "POST", f"/rows?{edge}", b"x").text for edge in (local, US)] == ["eu-west"] * 2
+        site.gtms["gtm-1"].stop()
+        site.switch(None)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            held = pool.submit(site.send, local, "POST", "/rows?held", b"x")
+            until(lambda: site.count(local, "waiting") == 1, "the write is held")
+            site.promote("us-east")
+            assert held.result().text == "us-east"
+            for edge in site.edges[local], site.edges[US]:
+                old, upgrade = edge.process, pool.submit(edge.start)
+                while not upgrade.done() or old.poll() is None:
+                    assert site.send(local, "POST", "/x", b"x").text.startswith("origin=us-east")
+                upgrade.result()
+    finally:
+        site.stop()
