@@ -1,5 +1,5 @@
 # The demo's origin: it answers with its region and its name.
-add_executable(meridian-origin demo/meridian_origin.c)
+add_executable(meridian-origin demo/meridian_origin.c demo/mock_database.c)
 target_link_libraries(meridian-origin PRIVATE edge-lib)
 
 install(FILES geo/country.mmdb DESTINATION ${CMAKE_INSTALL_DATADIR}/meridian)

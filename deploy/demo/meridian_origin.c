@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * meridian-origin: a small origin for demos and drills, built on the edge's HTTP server. Every
- * response names the region and the server from the command line.
+ * response names the region and the server from the command line. With --database, it also serves
+ * the paths of mock_database.h.
  *
  *  meridian-origin --listen 127.0.0.1:9000 --region eu-west --server origin-1
  */
@@ -12,6 +13,7 @@
 #include "core/listen/sock.h"
 #include "core/log/log.h"
 #include "core/process/process.h"
+#include "deploy/demo/mock_database.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/listen/listener.h"
 
@@ -19,6 +21,7 @@ enum { MAX_BLOCKS = 1024, MAX_CONNS = 10000, HANDSHAKE_MS = 5000 };
 
 struct demo_origin {
 	const char *region, *server;
+	struct mock_database database; /* off without a file */
 	struct addr listen;
 	struct loop *loop;
 	struct process *process;
@@ -32,16 +35,45 @@ struct demo_request {
 	struct demo_origin *origin;
 	struct arena *arena;
 	struct span path;
+	enum http_method method;
 	bool is_head, responded;
 	uint64_t body_bytes;
 	struct chain body;
 };
+
+/* Sets the status and headers, and writes the end of the response's line into `text`. */
+static void demo_request_run(const struct demo_request *req, struct http_head *head, char *text,
+			     size_t text_bytes)
+{
+	const struct demo_origin *origin = req->origin;
+	struct mock_database_result result;
+	int r = MOCK_DATABASE_OTHER_PATH;
+
+	if (origin->database.file)
+		r = mock_database_request(&origin->database, origin->region, req->method, req->path,
+					  &result);
+	if (r == MOCK_DATABASE_OTHER_PATH) {
+		head->status = 200;
+		snprintf(text, text_bytes, "body_bytes=%llu", (unsigned long long)req->body_bytes);
+	} else if (r < 0) {
+		head->status = 500;
+		snprintf(text, text_bytes, "error=\"cannot use the --database file: %s\"",
+			 strerror(-r));
+	} else {
+		head->status = result.status;
+		if (result.refused_read_only)
+			http_head_add_other(head, SPAN_LIT("Meridian-Read-Only"), SPAN_LIT("true"));
+		snprintf(text, text_bytes, "role=%s counter=%llu", result.role,
+			 (unsigned long long)result.counter);
+	}
+}
 
 /* Returns false without memory; nothing has been sent then. */
 static bool demo_send_response(struct demo_request *req)
 {
 	struct block *block = slab_take(req->origin->slab);
 	struct http_head head;
+	char text[128];
 
 	req->responded = true;
 	if (!block || http_head_init(&head, req->arena) < 0) {
@@ -49,12 +81,11 @@ static bool demo_send_response(struct demo_request *req)
 			block_unref(block);
 		return false;
 	}
-	head.status = 200;
+	demo_request_run(req, &head, text, sizeof(text));
 	head.version_major = head.version_minor = 1;
-	int n = snprintf((char *)block->bytes, BLOCK_BYTES,
-			 "region=%s server=%s path=%.*s body_bytes=%llu\n", req->origin->region,
-			 req->origin->server, (int)MIN(req->path.len, (size_t)1024),
-			 (const char *)req->path.at, (unsigned long long)req->body_bytes);
+	int n = snprintf((char *)block->bytes, BLOCK_BYTES, "region=%s server=%s path=%.*s %s\n",
+			 req->origin->region, req->origin->server,
+			 (int)MIN(req->path.len, (size_t)1024), (const char *)req->path.at, text);
 	block->len = (uint32_t)n;
 	head.body = req->is_head ? HTTP_BODY_NONE : HTTP_BODY_LENGTH;
 	head.body_length = block->len;
@@ -155,6 +186,7 @@ static void *demo_request_begin(void *arg, struct responder *responder, struct h
 	req->origin = arg;
 	req->arena = arena;
 	req->path = head->path;
+	req->method = head->method;
 	req->is_head = head->method == HTTP_METHOD_HEAD;
 	*ret_events = &demo_request_events;
 	if (error != REASON_DONE)
@@ -234,6 +266,8 @@ static bool demo_parse_options(int argc, char **argv, struct demo_origin *origin
 	static const struct option known[] = { { "listen", required_argument, NULL, 'l' },
 					       { "region", required_argument, NULL, 'r' },
 					       { "server", required_argument, NULL, 's' },
+					       { "database", required_argument, NULL, 'd' },
+					       { "first-primary", required_argument, NULL, 'p' },
 					       { 0 } };
 	int c;
 
@@ -244,10 +278,19 @@ static bool demo_parse_options(int argc, char **argv, struct demo_origin *origin
 			origin->region = optarg;
 		if (c == 's')
 			origin->server = optarg;
+		if (c == 'd')
+			origin->database.file = optarg;
+		if (c == 'p')
+			origin->database.first_primary = optarg;
 		if (c == '?')
 			return false;
 	}
-	return optind == argc && origin->listen.len && origin->region && origin->server;
+	if (optind != argc || !origin->listen.len || !origin->region || !origin->server)
+		return false;
+	if (!origin->database.file)
+		return !origin->database.first_primary;
+	return origin->database.first_primary &&
+	       strlen(origin->region) <= MOCK_DATABASE_MAX_REGION_BYTES;
 }
 
 int main(int argc, char **argv)
@@ -259,7 +302,8 @@ int main(int argc, char **argv)
 	bool wants_help =
 		argc == 2 && (strcmp(argv[1], "-h") == 0 || strcmp(argv[1], "--help") == 0);
 	if (wants_help || !demo_parse_options(argc, argv, &origin)) {
-		fputs("usage: meridian-origin --listen ADDRESS:PORT --region NAME --server NAME\n",
+		fputs("usage: meridian-origin --listen ADDRESS:PORT --region NAME --server NAME\n"
+		      "                       [--database FILE --first-primary REGION]\n",
 		      wants_help ? stdout : stderr);
 		return wants_help ? 0 : PROCESS_EXIT_USAGE;
 	}
