@@ -24,6 +24,11 @@ enum traffic_count {
 	TRAFFIC_OFFLOADED,  /* lookups that caused no origin request */
 	TRAFFIC_PEER_HITS,  /* lookups that another edge's cache answered */
 	TRAFFIC_RESCUED_IN, /* requests that other edges forwarded; they are in TRAFFIC_TIMES */
+	/* Of services with `primary`, counted by the client's edge. */
+	TRAFFIC_WRITES_FORWARDED,
+	TRAFFIC_WRITES_HELD,
+	TRAFFIC_WRITES_REFUSED,
+	TRAFFIC_WRITES_WAITING, /* a gauge: at the end of the window */
 	N_TRAFFIC_COUNTS,
 };
 struct traffic {

@@ -50,11 +50,15 @@ static struct traffic sample_traffic(struct edge_control *control)
 		{ TRAFFIC_MISSES, "meridian_edge_cache_misses_total" },
 		{ TRAFFIC_MISSES, "meridian_edge_cache_passed_total" },
 		{ TRAFFIC_MISSES, "meridian_edge_cache_bypassed_total" },
+		{ TRAFFIC_WRITES_HELD, "meridian_edge_writes_held_total" },
+		{ TRAFFIC_WRITES_REFUSED, "meridian_edge_writes_refused_total" },
 	};
 	struct traffic totals = { 0 };
 
 	totals.counts[TRAFFIC_ERRORS] =
 		(uint32_t)metric_read("meridian_edge_responses_total", "class=\"5xx\"");
+	totals.counts[TRAFFIC_WRITES_FORWARDED] =
+		(uint32_t)metric_read("meridian_edge_primary_forwarded_total", "kind=\"write\"");
 	for (size_t i = 0; i < ARRAY_LEN(counters); i++)
 		totals.counts[counters[i].count] += (uint32_t)metric_read(counters[i].metric, NULL);
 	totals.counts[TRAFFIC_OFFLOADED] += totals.counts[TRAFFIC_PEER_HITS];
@@ -65,7 +69,11 @@ static struct traffic sample_traffic(struct edge_control *control)
 			    ARRAY_LEN(traffic_bounds_us), &totals.counts[TRAFFIC_TIMES]);
 	metric_read_buckets("meridian_edge_client_rtt_seconds", traffic_bounds_us,
 			    ARRAY_LEN(traffic_bounds_us), &totals.counts[TRAFFIC_RTTS]);
-	return traffic_window_step(&control->traffic, &totals);
+	struct traffic window = traffic_window_step(&control->traffic, &totals);
+	int64_t n_waiting = metric_read("meridian_edge_writes_waiting", NULL);
+
+	window.counts[TRAFFIC_WRITES_WAITING] = n_waiting > 0 ? (uint32_t)n_waiting : 0;
+	return window;
 }
 
 /* A service that is down here already gets no new clients, so its failures say nothing about the
