@@ -145,6 +145,14 @@ static void round_end(struct dashboard *dashboard, json_t *overview, int64_t beg
 		loop_timer_stop(&dashboard->timer);
 }
 
+/* A GTM's list takes precedence, but one before 0.4.0 has none. */
+static void add_primaries(const struct dashboard *dashboard, json_t *overview)
+{
+	if (!json_object_get(overview, "primaries"))
+		json_object_set_new(overview, "primaries",
+				    overview_primaries(*dashboard->setup.view));
+}
+
 static void list_own_problems(const struct dashboard *dashboard, struct problem_list *list)
 {
 	problem_list_init(list);
@@ -170,6 +178,7 @@ static void add_problems(struct dashboard *dashboard, json_t *overview, size_t n
 		problem_add(&list, PROBLEM_INFO, "incomplete",
 			    "The problems of other regions' members are unknown: the GTM runs a "
 			    "release before 0.3.0");
+	add_primaries(dashboard, overview);
 	cluster_problems_add_overview(&list, overview, n_warnings);
 	json_object_set_new(overview, "problems", problem_list_to_json(&list));
 }
@@ -238,6 +247,7 @@ static void on_gtm_overview(const struct rpc_response *answer, void *arg)
 	/* The GTM learns of this edge's problems seconds later, or not at all. */
 	CLEANUP(problem_list_fini) struct problem_list own;
 	list_own_problems(dashboard, &own);
+	add_primaries(dashboard, overview);
 	problem_list_merge_into(&own, json_object_get(overview, "problems"));
 	round_end(dashboard, overview, began_us);
 }

@@ -9,6 +9,7 @@
 
 #include "cluster/records/config_record.h"
 #include "cluster/records/drift_findings.h"
+#include "cluster/records/primary_record.h"
 #include "core/base/arena.h"
 #include "core/base/hash_table.h"
 #include "core/base/json_fields.h"
@@ -64,6 +65,26 @@ static json_t *ratio_json(uint64_t part, uint64_t total)
 	return total ? json_real((double)MIN(part, total) / (double)total) : json_null();
 }
 
+/* Rounds up, so that a single request shows. */
+static json_int_t traffic_rps(const struct traffic *traffic, enum traffic_count count)
+{
+	return ((json_int_t)traffic->counts[count] + TRAFFIC_WINDOW_S - 1) / TRAFFIC_WINDOW_S;
+}
+
+static void add_writes(json_t *json, const struct traffic *traffic)
+{
+	json_int_t forwarded = traffic_rps(traffic, TRAFFIC_WRITES_FORWARDED),
+		   held = traffic_rps(traffic, TRAFFIC_WRITES_HELD),
+		   refused = traffic_rps(traffic, TRAFFIC_WRITES_REFUSED),
+		   n_waiting = traffic->counts[TRAFFIC_WRITES_WAITING];
+
+	if (forwarded || held || refused || n_waiting)
+		json_object_set_new(json, "writes",
+				    json_pack("{s:I, s:I, s:I, s:I}", "forwarded_rps", forwarded,
+					      "held_rps", held, "refused_rps", refused, "waiting",
+					      n_waiting));
+}
+
 static json_t *edges_json(const struct edges_sum *sum)
 {
 	const struct traffic *traffic = &sum->traffic;
@@ -75,9 +96,8 @@ static json_t *edges_json(const struct edges_sum *sum)
 			  "capacity_rps", sum->capacity_rps, "connections", sum->n_connections);
 
 	json_object_set_new(json, "rescued_in_rps",
-			    json_integer(((json_int_t)traffic->counts[TRAFFIC_RESCUED_IN] +
-					  TRAFFIC_WINDOW_S - 1) /
-					 TRAFFIC_WINDOW_S));
+			    json_integer(traffic_rps(traffic, TRAFFIC_RESCUED_IN)));
+	add_writes(json, traffic);
 	json_object_set_new(json, "hit_ratio",
 			    ratio_json(n_hits, n_hits + traffic->counts[TRAFFIC_MISSES]));
 	json_object_set_new(json, "peer_hit_ratio",
@@ -554,6 +574,26 @@ json_t *overview_new(const struct view *view, json_t *decided)
 		warn_of_reloads(overview, view);
 	}
 	return TAKE(overview);
+}
+
+json_t *overview_primaries(const struct view *view)
+{
+	CLEANUP(buf_fini) struct buf resolved;
+	struct primary_row row;
+
+	buf_init(&resolved, GOSSIP_RECORD_MAX_BYTES);
+	if (!view || !primary_record_resolve(view, &resolved) || !resolved.len)
+		return NULL;
+	struct span table = buf_span(&resolved);
+	json_t *list = json_array();
+
+	while (primary_record_next(&table, &row))
+		json_array_append_new(list,
+				      json_pack("{s:s, s:s, s:s?, s:s?}", "name", row.service,
+						"state", primary_state_name(row.state), "region",
+						row.region[0] ? row.region : NULL, "other_region",
+						row.other[0] ? row.other : NULL));
+	return list;
 }
 
 void overview_warn(json_t *overview, const char *fmt, ...)

@@ -28,6 +28,9 @@ enum { OVERVIEW_MAX_REGION_EDGES = 12, OVERVIEW_MAX_EDGES = 256 };
  * come first. Either argument may be NULL. The caller owns the result, which is NULL without
  * memory. */
 json_t *overview_new(const struct view *view, json_t *decided);
+/* Each service's primary as {name, state, region, other_region}; the caller owns the list. NULL if
+ * no service has `primary`, or `view` is NULL. */
+json_t *overview_primaries(const struct view *view);
 void overview_trim(json_t *overview); /* applies OVERVIEW_MAX_SITES */
 /* Leaves out services and problems until the text fits in a message between members. */
 enum { OVERVIEW_MAX_BYTES = 255 << 10 };

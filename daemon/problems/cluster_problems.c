@@ -122,6 +122,31 @@ static void report_override(struct problem_list *list, const json_t *overview,
 	problem_add(list, PROBLEM_INFO, "override", "%.*s", SPAN_FMT(buf_span(&text)));
 }
 
+bool primary_is_claimed_by(const json_t *primary, const char *region)
+{
+	if (has_text(primary, "state", "conflict"))
+		return has_text(primary, "region", region) ||
+		       has_text(primary, "other_region", region);
+	return has_text(primary, "state", "known") && has_text(primary, "region", region);
+}
+
+static void report_drained_primary(struct problem_list *list, const json_t *overview,
+				   const json_t *primary)
+{
+	const char *name = string_at(primary, "name"), *region = string_at(primary, "region");
+	const json_t *service = json_object_get(json_object_get(overview, "services"), name);
+	bool is_drained = has_text(service_in_region(service, region), "state", "drained");
+
+	JSON_EACH (override, json_object_get(overview, "overrides"))
+		is_drained |=
+			has_text(override, "region", region) &&
+			number_at(override, "will_keep_pct") < 100 &&
+			(!span_at(override, "service").len || has_text(override, "service", name));
+	if (is_drained && primary_is_claimed_by(primary, region))
+		problem_add(list, PROBLEM_INFO, "drain", "The drained region " PRIMARY_DRAINED_TEXT,
+			    region, name);
+}
+
 static void report_drills(struct problem_list *list, const json_t *drills)
 {
 	const json_t *drill = json_object_get(drills, "drill");
@@ -162,6 +187,8 @@ void cluster_problems_add_overview(struct problem_list *list, const json_t *over
 	report_regions(list, overview);
 	JSON_EACH (override, json_object_get(overview, "overrides"))
 		report_override(list, overview, override);
+	JSON_EACH (primary, json_object_get(overview, "primaries"))
+		report_drained_primary(list, overview, primary);
 	for (size_t i = 0; i < MIN(n_warnings, json_array_size(warnings)); i++) {
 		const char *text = json_string_value(json_array_get(warnings, i));
 

@@ -58,7 +58,9 @@ function askForOrder(button) {
   const kind = button.dataset.order, { region } = button.closest("[data-region]").dataset, form = $("#order form");
   form.reset();
   patch($("#order h2"), `${button.textContent} ${region}?`);
-  patch($("#order p"), consequence(kind, region));
+  const written = kind === "clear" ? [] : panels.primariesIn(overview, region);
+  patch($("#order p"), consequence(kind, region),
+    written.length > 0 && ` The region is the primary of ${written.join(", ")}, so writes still arrive there.`);
   patch($("#order .primary"), button.textContent);
   form.onsubmit = async (event) => {
     event.preventDefault();

@@ -87,7 +87,15 @@ function loadBar({ load_rps, capacity_rps }) {
   ];
 }
 
-function regionFacts(region) {
+function writeFacts({ forwarded_rps = 0, held_rps = 0, waiting = 0, refused_rps = 0 } = {}) {
+  return {
+    "Writes forwarded": `${count(forwarded_rps)}/s`,
+    "Writes held": `${count(held_rps)}/s${waiting ? `, ${count(waiting)} waiting` : ""}`,
+    "Writes refused": `${count(refused_rps)}/s`,
+  };
+}
+
+function regionFacts(region, hasPrimaries) {
   return html("dl", {}, Object.entries({
     "Latency p50": duration(region.latency_us?.p50),
     "Latency p99": duration(region.latency_us?.p99),
@@ -97,6 +105,7 @@ function regionFacts(region) {
     "Origin offload": percent(region.offload_ratio),
     "Errors": percent(region.error_ratio),
     "Edges up": `${region.edges_live} of ${region.edges}${region.edges_draining ? `, ${region.edges_draining} draining` : ""}`,
+    ...(hasPrimaries && writeFacts(region.writes)),
   }).map(([label, value]) => html("div", {}, html("dt.quiet", {}, label), html("dd", {}, value))));
 }
 
@@ -140,7 +149,7 @@ export function regions(overview, mayChange) {
     return html("article.panel", { "data-region": name, "data-state": region.state },
       html("h2", {}, name, badge(region.state),
         mayChange && html("button", { "data-order": isOut ? "clear" : "drain" }, isOut ? "Undrain" : "Drain")),
-      loadBar(region), regionFacts(region), region.why && html("p.why", {}, region.why), orders.map(override),
+      loadBar(region), regionFacts(region, overview.primaries), region.why && html("p.why", {}, region.why), orders.map(override),
       region.edge_list && [edgeList(region, origins.edge), originList(origins)]);
   });
 }
@@ -152,10 +161,22 @@ function site({ regions: sites, flows = [] }, name) {
     flows.map(({ from, to, share_pct }) => from === name && to !== name && html("small", {}, `${share_pct}% sent to ${to}`)));
 }
 
+// The services whose writes go to this region, whether or not it is drained.
+export const primariesIn = ({ primaries = [] }, name) =>
+  primaries.filter(({ state, region }) => state === "known" && region === name).map((primary) => primary.name);
+
+function primaryBadge({ state, region, other_region }) {
+  if (state === "known") return badge("up", `primary: ${region}`);
+  if (state === "pending") return badge("none", "primary: pending");
+  return badge("down", state === "conflict" ? `primary: conflict of ${region} and ${other_region}` : "no primary");
+}
+
 export function services(overview) {
+  const primaries = new Map(overview.primaries?.map((primary) => [primary.name, primary]));
   const names = byName(overview.regions).map(([name]) => name);
   const row = ([name, service]) => html("tr", { "data-service": name },
-    html("th", { scope: "row" }, name, service.names?.map((each) => html("small", {}, each))),
+    html("th", { scope: "row" }, name, service.names?.map((each) => html("small", {}, each)),
+      primaries.has(name) && html("div", {}, primaryBadge(primaries.get(name)))),
     names.map((region) => site(service, region)));
   return [
     html("table", {},
