@@ -246,6 +246,22 @@ static void check_switches(json_t *plan, const struct drill *drill)
 			  "only automatic failback");
 }
 
+/* A warning, since such a drill is how a database failover is practised. The synthetic clients may
+ * not write, and then the drill's abort rules do not notice. */
+static void check_primaries(json_t *plan)
+{
+	json_t *checks = json_object_get(plan, "checks");
+
+	JSON_EACH (primary, json_object_get(plan, "primaries_hit")) {
+		add_check(plan, "primary", true,
+			  "%s is the primary of service %s: the fault delays or fails real writes, "
+			  "also of clients in other regions, and Meridian promotes no database",
+			  string_at(primary, "region"), string_at(primary, "name"));
+		json_object_set_new(json_array_get(checks, json_array_size(checks) - 1), "warning",
+				    json_true());
+	}
+}
+
 static void check_observer(json_t *plan, const struct drill_observer *observer)
 {
 	if (observer->member && plan_targets(plan, observer->member))
@@ -284,6 +300,7 @@ bool plan_check(json_t *plan, const struct drill *drill, int64_t wall_s)
 	check_blast_radius(plan, &drill->limits);
 	check_headroom(plan, drill);
 	check_switches(plan, drill);
+	check_primaries(plan);
 	for (size_t i = 0; i < drill->n_observers; i++)
 		check_observer(plan, &drill->observers[i]);
 	return !first_failed_check(plan);

@@ -355,8 +355,10 @@ static void write_measures(struct buf *out, const json_t *report)
 /* Starts the table row of an objective or a pre-check, and leaves it open. */
 static void write_check_row(struct buf *out, const json_t *row)
 {
-	buf_add_str(out, flag_at(row, "ok") ? "<tr><td class='tick pass' title=met>&check;"
-					    : "<tr><td class='tick fail' title='not met'>&cross;");
+	buf_add_str(out, flag_at(row, "warning") ? "<tr><td class=tick title=warning>!"
+			 : flag_at(row, "ok")
+				 ? "<tr><td class='tick pass' title=met>&check;"
+				 : "<tr><td class='tick fail' title='not met'>&cross;");
 	markup_printf(out, "<td>%s", string_at(row, "text"));
 }
 

@@ -120,7 +120,10 @@ int drill_print_plan(struct buf *out, const json_t *plan)
 	print_objectives(out, plan);
 	buf_add_str(out, "\nPre-checks:\n");
 	JSON_EACH (check, json_object_get(plan, "checks"))
-		drill_line(out, "  %s  %s", flag_at(check, "ok") ? "ok  " : "FAIL",
+		drill_line(out, "  %s  %s",
+			   flag_at(check, "warning") ? "WARN"
+			   : flag_at(check, "ok")    ? "ok  "
+						     : "FAIL",
 			   string_at(check, "text"));
 	return err_pass(r);
 }

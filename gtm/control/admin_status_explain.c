@@ -11,9 +11,11 @@
 #include "core/base/version.h"
 #include "core/conf/conf_tolerate.h"
 #include "core/tls/skipped_certs.h"
+#include "daemon/dashboard/overview_json.h"
 #include "gtm/control/address_health_status.h"
 #include "gtm/control/admin_backup.h"
 #include "gtm/control/admin_failback.h"
+#include "gtm/control/primary_report.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/drill_status.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
@@ -62,6 +64,10 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 	json_object_set_new(root, "warnings",
 			    steer_warnings(&control->config->steering.conf, control->daemon.view));
 	address_health_warn(planner_decision(control->planner)->unreachable, root);
+	/* json_pack() fails for NULL, so the field is absent without primaries. */
+	json_object_set_new(
+		root, "primary",
+		json_pack("{s:o}", "services", overview_primaries(control->daemon.view)));
 	if (control->daemon.view)
 		json_object_set_new(root, "view", view_to_json(control->daemon.view));
 	admin_reply_json(request, TAKE(root));
@@ -133,6 +139,7 @@ static void on_explain_route(struct admin_request *request, void *arg)
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
+	primary_report_explain(control, root);
 	if (is_alias)
 		json_object_set_new(root, "alias", json_string(name));
 	json_object_set_new(root, "client", json_string(client_text ? client_text : resolver));

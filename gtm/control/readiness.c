@@ -11,6 +11,7 @@
 #include "core/base/plain_text.h"
 #include "daemon/history/history_keeper.h"
 #include "daemon/problems/peer_problems.h"
+#include "gtm/control/primary_report.h"
 #include "gtm/control/readiness_priv.h"
 #include "gtm/policy/what_if_forecast.h"
 
@@ -182,6 +183,7 @@ static int readiness_begin_round(struct readiness *readiness)
 	region_latency_init(&round->latency, conf->baseline, round->view);
 	round->now.at_s = (uint32_t)loop_wall_s(control->loop);
 	readiness_note_history(readiness);
+	primary_report_notes(control, json_object_get(readiness->draft, "notes"));
 	for (size_t i = 0; i < round->view->n_members; i++) {
 		const struct view_member *gtm = &round->view->members[i];
 

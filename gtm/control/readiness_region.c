@@ -8,6 +8,7 @@
 #include <math.h>
 
 #include "daemon/history/history_keeper.h"
+#include "gtm/control/primary_report.h"
 #include "gtm/control/readiness_priv.h"
 #include "gtm/policy/what_if_forecast.h"
 
@@ -312,6 +313,7 @@ static void report_region_check(const struct region_check *check)
 			peak = each;
 	}
 	check_loss_detection(now);
+	primary_report_loss(now->round->control, now->lost, now->targets | peak->targets, entry);
 	readiness_check_gtms(now->round, NULL, name, entry);
 	readiness_check_edges(now->round, now->lost, now->targets | peak->targets,
 			      now->forecast.stranded, entry);

@@ -9,6 +9,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "cluster/records/primary_record.h"
 #include "core/base/hash.h"
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
@@ -380,6 +381,48 @@ static void add_recovering(const struct dry_run *run, const struct planner *plan
 	}
 }
 
+/* Writes arrive at the rescue listener of any edge of the primary's region, even a drained one. */
+static bool fault_hits_writes(const struct dry_run *run, const struct primary_row *primary)
+{
+	const struct fault_spec *spec = &run->what_if.spec;
+	size_t n = 0, n_hit = 0;
+
+	if (spec->kind == FAULT_DRAIN || spec->kind == FAULT_PORT_BLACKHOLE ||
+	    !fault_level_is_for(&spec->level, primary->service))
+		return false;
+	for (size_t i = 0; i < run->view->n_members; i++) {
+		const struct view_member *edge = &run->view->members[i];
+
+		if (!member_is_known_live(edge) || strcmp(edge->region, primary->region) != 0 ||
+		    !view_service_by_name(edge, primary->service))
+			continue;
+		n++;
+		n_hit += what_if_targets(&run->what_if, edge);
+	}
+	if (spec->kind == FAULT_PARTITION)
+		return n_hit || name_list_contains(spec->cut.regions, span_str(primary->region));
+	return n_hit && (n_hit == n || fault_kind_has_level(spec->kind));
+}
+
+static void add_plan_primaries(const struct dry_run *run)
+{
+	CLEANUP(buf_fini) struct buf resolved;
+	struct primary_row row;
+
+	buf_init(&resolved, GOSSIP_RECORD_MAX_BYTES);
+	(void)primary_record_resolve(run->view, &resolved);
+	struct span table = buf_span(&resolved);
+
+	if (table.len)
+		json_object_set_new(run->root, "primaries_hit", json_array());
+	while (primary_record_next(&table, &row)) {
+		if (row.state == PRIMARY_KNOWN && fault_hits_writes(run, &row))
+			plan_append(
+				run, "primaries_hit",
+				json_pack("{s:s, s:s}", "name", row.service, "region", row.region));
+	}
+}
+
 static bool read_what_if(struct admin_request *request, const struct view *view,
 			 struct what_if *what_if)
 {
@@ -428,6 +471,7 @@ void drill_plan_serve(struct admin_request *request, struct planner *planner, st
 		add_possible_switches(&run);
 		add_plan_regions(&run);
 		add_plan_steering(&run);
+		add_plan_primaries(&run);
 		add_recovering(&run, planner, moment.now);
 		json_object_set_new(root, "overrides",
 				    overrides_to_json(planner_overrides(planner), moment.now));
