@@ -240,6 +240,8 @@ static int drain_clients(struct ctl *ctl, const struct drain_args *args, const c
 	bool waits = args->waits && status == COMMAND_OK;
 	CLEANUP(json_drop) json_t *result = json_object();
 
+	if (status == COMMAND_OK && !target.region && ctl->command == &command_drain)
+		drain_warn_of_last_edge(ctl, &target);
 	if (status == COMMAND_OK && args->spec.deadline)
 		status = drain_check_deadline(ctl, &target);
 	if (waits)
@@ -345,7 +347,7 @@ const struct command command_drain = {
 		  "open. An undrain, or another drain without this option, cancels it." },
 		{ "--wait",
 		  "Shows progress, and returns when cached DNS answers have expired and the traffic "
-		  "has left." },
+		  "has left. In a service's primary region, it also waits for a database switchover." },
 		{ "--timeout DURATION",
 		  "The time limit of --wait, at which it fails and names the remaining clients. The "
 		  "default is 10m plus the deadline." },

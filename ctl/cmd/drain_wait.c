@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * drain_wait: polls the drained edges and a GTM. The traffic has left when DNS no longer answers
- * with those edges, cached answers have expired, and no edge has had a request for a while.
+ * with those edges, cached answers have expired, and no edge has had a request for a while. It
+ * never leaves a primary, even if no client writes at the moment.
  */
 #include "ctl/cmd/drain_wait.h"
 
@@ -9,6 +10,7 @@
 
 #include "core/base/plain_text.h"
 #include "ctl/cmd/request_query.h"
+#include "daemon/problems/cluster_problems.h"
 
 enum {
 	POLL_MS = 1000,
@@ -32,6 +34,8 @@ struct drain_wait {
 	int64_t ttl_s;
 	char in_dns[384];  /* why DNS may still answer with the edges; "": it does not */
 	mono_t expires_at; /* of cached answers; MONO_NEVER while `in_dns` is set */
+	bool has_primaries;
+	char writes[512]; /* why the edges still get writes; "": they do not */
 	long long n_open, rps;
 	size_t n_busy; /* edges */
 };
@@ -84,6 +88,69 @@ int drain_check_deadline(struct ctl *ctl, const struct drain_target *target)
 			any |= lacks_deadlines(ctl, member, "name");
 	}
 	return any ? COMMAND_FAILED : COMMAND_OK;
+}
+
+/* ---- writes ---- */
+
+static const json_t *status_primaries(const json_t *status)
+{
+	return json_object_get(json_object_get(status, "primary"), "services");
+}
+
+/* Whether another edge of this edge's region takes the service's writes in its place. */
+static bool has_standby_edge(const json_t *status, const char *service)
+{
+	JSON_EACH (member, status_members(status)) {
+		if (!has_text(member, "region", string_at(status, "region")) ||
+		    has_text(member, "name", string_at(status, "node")) ||
+		    !has_live_state(member) || flag_at(member, "draining"))
+			continue;
+		JSON_EACH (each, json_object_get(member, "services")) {
+			if (has_text(each, "name", service) && !has_text(each, "health", "down"))
+				return true;
+		}
+	}
+	return false;
+}
+
+static bool target_gets_writes(const struct drain_target *target, const json_t *status,
+			       const json_t *primary)
+{
+	if (target->region)
+		return primary_is_claimed_by(primary, target->region) &&
+		       (!target->service || has_text(primary, "name", target->service));
+	return primary_is_claimed_by(primary, string_at(status, "region")) &&
+	       !has_standby_edge(status, string_at(primary, "name"));
+}
+
+void drain_warn_of_last_edge(struct ctl *ctl, const struct drain_target *target)
+{
+	CLEANUP(json_drop) json_t *status = drained_status(ctl, target);
+
+	JSON_EACH (primary, status_primaries(status)) {
+		if (target_gets_writes(target, status, primary))
+			command_warn(ctl,
+				     "warning: %s was the last edge in rotation, and "
+				     "region " PRIMARY_DRAINED_TEXT,
+				     string_at(status, "node"), string_at(status, "region"),
+				     string_at(primary, "name"));
+	}
+}
+
+/* Without an answer, the last one applies. */
+static void wait_poll_writes(struct drain_wait *wait)
+{
+	CLEANUP(json_drop) json_t *status = drained_status(wait->ctl, wait->target);
+
+	if (status)
+		wait->writes[0] = '\0';
+	JSON_EACH (primary, status_primaries(status)) {
+		if (target_gets_writes(wait->target, status, primary))
+			snprintf(wait->writes, sizeof(wait->writes),
+				 "%s is still the primary of service %s, and gets its writes until "
+				 "the database is switched over",
+				 wait->region, string_at(primary, "name"));
+	}
 }
 
 /* ---- DNS ---- */
@@ -282,6 +349,8 @@ static void wait_print_progress(const struct drain_wait *wait, int64_t waited_ms
 	else if (left_ms > 0)
 		buf_printf(out, "; cached DNS answers expire in %s",
 			   duration_text(left_ms / MS_PER_S + 1, text));
+	if (wait->writes[0])
+		text_add_after(out, "; ", wait->writes);
 	json_object_foreach (wait->edges, name, edge) {
 		if (!flag_at(edge, "answered"))
 			text_add_after(out, "; no answer from ", name);
@@ -358,7 +427,8 @@ static void wait_report_top(const struct drain_wait *wait, const char *by, json_
 static int wait_give_up(struct drain_wait *wait, json_t *result)
 {
 	command_warn(wait->ctl, "the time limit is reached, and %s; the drain stays in force",
-		     wait->in_dns[0] ? wait->in_dns
+		     wait->writes[0]   ? wait->writes
+		     : wait->in_dns[0] ? wait->in_dns
 		     : mono_before(mono_read(), wait->expires_at)
 			     ? "cached DNS answers may still bring clients"
 			     : "the traffic has not left");
@@ -388,7 +458,10 @@ static int wait_loop(struct drain_wait *wait, int64_t timeout_ms, json_t *result
 		if (wait->n_denials > GOSSIP_MS / POLL_MS) /* a GTM may hear of it late */
 			return command_fail(ctl, COMMAND_FAILED,
 					    "the drain ended before the traffic had left");
-		if (!wait->n_denials && wait_is_over(wait, now))
+		if (wait->has_primaries &&
+		    (prints || now.ns == began_at.ns || wait_is_over(wait, now)))
+			wait_poll_writes(wait);
+		if (!wait->n_denials && !wait->writes[0] && wait_is_over(wait, now))
 			return COMMAND_OK;
 		if (mono_diff_ms(mono_read(), began_at) >= timeout_ms)
 			return wait_give_up(wait, result);
@@ -414,6 +487,7 @@ int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeo
 				    "the command");
 	JSON_EACH (member, status_members(root))
 		wait.has_gtms |= has_role(member, "gtm");
+	wait.has_primaries = json_array_size(status_primaries(root)) > 0;
 	if (wait.has_gtms) {
 		snprintf(wait.in_dns, sizeof(wait.in_dns), UNCONFIRMED);
 		wait.expires_at = MONO_NEVER;
@@ -425,6 +499,8 @@ int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeo
 	int status = wait_loop(&wait, timeout_ms, result);
 	json_object_update_new(
 		result, json_pack("{s:b, s:o}", "done", status == COMMAND_OK, "edges", wait.edges));
+	if (wait.writes[0])
+		json_set_span(result, "primary", span_str(wait.writes));
 	if (status == COMMAND_OK && !ctl->as_json)
 		buf_add_str(&ctl->out, "the traffic has left\n");
 	return status;

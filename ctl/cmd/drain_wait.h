@@ -17,3 +17,6 @@ int drain_check_deadline(struct ctl *ctl, const struct drain_target *target);
 /* Returns when the traffic has left. Sets `result`, an object for --json, and prints it as text. */
 int drain_wait(struct ctl *ctl, const struct drain_target *target, int64_t timeout_ms,
 	       json_t *result);
+
+/* Warns if the drained edge was the last one in rotation in a service's primary region. */
+void drain_warn_of_last_edge(struct ctl *ctl, const struct drain_target *target);

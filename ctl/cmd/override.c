@@ -8,6 +8,7 @@
 #include "core/base/obj.h"
 #include "ctl/lib/did_you_mean.h"
 #include "ctl/lib/text_table.h"
+#include "daemon/problems/cluster_problems.h"
 
 static int print_overrides(struct buf *out, const json_t *root)
 {
@@ -77,9 +78,22 @@ static bool has_healthy_region(json_t *sites, const json_t *overrides, const cha
 	return false;
 }
 
-/* The overview may be older than the change, so the overrides are requested separately. */
-static void warn_of_effects(struct ctl *ctl, const char *name)
+static void warn_of_writes(struct ctl *ctl, const json_t *overview, const struct override *override)
 {
+	JSON_EACH (primary, json_object_get(overview, "primaries")) {
+		if (strcmp(override->kind, "up") != 0 &&
+		    primary_is_claimed_by(primary, override->region) &&
+		    (!override->service || has_text(primary, "name", override->service)))
+			command_warn(ctl, "warning: region " PRIMARY_DRAINED_TEXT, override->region,
+				     string_at(primary, "name"));
+	}
+}
+
+/* The overview may be older than the change, so the overrides are requested separately. */
+static void warn_of_effects(struct ctl *ctl, const struct override *override)
+{
+	const char *name = override->region;
+
 	(void)command_flush(ctl);
 	CLEANUP(json_drop)
 	json_t *overview =
@@ -92,6 +106,7 @@ static void warn_of_effects(struct ctl *ctl, const char *name)
 	const json_t *last = json_object_get(json_object_get(active, "last_in_rule"), name);
 	const char *key;
 
+	warn_of_writes(ctl, overview, override);
 	if (json_is_string(last))
 		command_warn(
 			ctl,
@@ -162,7 +177,7 @@ int override_send(struct ctl *ctl, const struct override *override)
 		&(struct api_request){ .path = buf_text(&path), .method = "POST", .at = "@gtm" },
 		&overrides_view, done);
 	if (status == COMMAND_OK && !clears)
-		warn_of_effects(ctl, override->region);
+		warn_of_effects(ctl, override);
 	return status;
 }
 

@@ -120,6 +120,52 @@ int overview_print_traffic(struct buf *out, const json_t *overview)
 	return print_keyed_table(out, headings, ARRAY_LEN(headings), rows, traffic_row);
 }
 
+static void primary_cells(struct grid *table, const json_t *primary)
+{
+	const char *other = string_at(primary, "other_region");
+
+	grid_cell(table, "%.40s", string_at(primary, "name"));
+	if (has_text(primary, "state", "known"))
+		grid_cell(table, "%s", string_at(primary, "region"));
+	else if (has_text(primary, "state", "conflict"))
+		grid_cell(table, "conflict: %s and %s", string_at(primary, "region"), other);
+	else if (has_text(primary, "state", "pending"))
+		grid_cell(table, "pending: %s does not check yet", other);
+	else
+		grid_cell(table, "none");
+}
+
+static void writes_row(struct grid *table, const char *name, const json_t *region)
+{
+	static const char *const keys[] = { "forwarded_rps", "held_rps", "waiting", "refused_rps" };
+
+	grid_cell(table, "%.40s", name);
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+		grid_cell(table, "%lld", number_at(json_object_get(region, "writes"), keys[i]));
+}
+
+int overview_print_primaries(struct buf *out, const json_t *overview)
+{
+	static const char *const services[] = { "SERVICE", "PRIMARY" };
+	static const char *const writes[] = { "WRITES FROM", ">FORWARDED/S", ">HELD/S", ">WAITING",
+					      ">REFUSED/S" };
+	struct grid *table;
+
+	if (!json_object_get(overview, "primaries"))
+		return 0;
+	int r = grid_new(services, ARRAY_LEN(services), &table);
+	if (r < 0)
+		return err_pass(r);
+	JSON_EACH (primary, json_object_get(overview, "primaries"))
+		primary_cells(table, primary);
+	buf_add_byte(out, '\n');
+	r = grid_finish(table, out);
+	buf_add_byte(out, '\n');
+	return r < 0 ? err_pass(r)
+		     : print_keyed_table(out, writes, ARRAY_LEN(writes),
+					 json_object_get(overview, "regions"), writes_row);
+}
+
 static void flow_rows(struct grid *table, const char *name, const json_t *service)
 {
 	const json_t *names = json_object_get(service, "names");

@@ -173,6 +173,35 @@ static void print_rescue(struct buf *out, const json_t *requests)
 			   number_at(requests, "declined"));
 }
 
+static void primary_check_row(struct grid *table, const json_t *service, const json_t *origin)
+{
+	grid_cell(table, "%.40s", string_at(service, "name"));
+	grid_cell(table, "%s", string_at(origin, "address"));
+	grid_cell(table, "%s", flag_at(origin, "primary") ? "yes" : "no");
+	grid_cell(table, "%s", json_string_value(json_object_get(origin, "reason")) ?: "");
+}
+
+/* An edge's own counters and checks. A large region's local members do not check. */
+static int print_edge_primary(struct buf *out, const json_t *primary, const json_t *view)
+{
+	static const char *const headings[] = { "SERVICE", "CHECKED ORIGIN", "PRIMARY", "REASON" };
+	const json_t *requests = json_object_get(primary, "requests");
+
+	if (!requests)
+		return 0;
+	buf_printf(out,
+		   "\nWrites at this edge: %lld forwarded to the primary, %lld held, %lld waiting "
+		   "now, %lld refused; reads forwarded after a write: %lld\n",
+		   number_at(requests, "forwarded_writes"), number_at(requests, "held"),
+		   number_at(requests, "waiting"), number_at(requests, "refused"),
+		   number_at(requests, "forwarded_reads"));
+	if (flag_at(view, "regional"))
+		return 0;
+	buf_add_byte(out, '\n');
+	return print_items(out, headings, ARRAY_LEN(headings), json_object_get(primary, "services"),
+			   "origins", primary_check_row);
+}
+
 /* Sorts by region and name for the reader. The view is sorted by ID. */
 static int compare_member_rows(const void *a, const void *b)
 {
@@ -246,7 +275,8 @@ static int print_details(struct buf *out, const json_t *root)
 	if (r == 0)
 		r = overview_print_flows(out, json_object_get(root, "overview"));
 	print_rescue(out, json_object_get(json_object_get(root, "rescue"), "requests"));
-	return err_pass(r);
+	return r < 0 ? err_pass(r)
+		     : print_edge_primary(out, json_object_get(root, "primary"), view);
 }
 
 static void print_unchecked(struct buf *out, const json_t *pools)
@@ -271,6 +301,8 @@ static int print_status(struct buf *out, json_t *root, bool shows_all)
 	status_problems_print_verdict(out, json_object_get(root, "problems"));
 	status_problems_print(out, json_object_get(root, "problems"), shows_all);
 	int r = print_main_table(out, root);
+	if (r == 0)
+		r = overview_print_primaries(out, json_object_get(root, "overview"));
 	if (r == 0 && shows_all)
 		r = print_details(out, root);
 	print_source(out, root, shows_all);
@@ -370,6 +402,8 @@ const struct command command_status = {
 		  "most severe problems. It includes failing requests, and the certificates, keys and "
 		  "tokens that have expired or soon will. "
 		  "With the scope requests, a problem with requests names its worst path and client. "
+		  "Services with `primary` add their primary region, and each region's forwarded "
+		  "and held writes. "
 		  "A standalone edge lists its services in place of regions. "
 		  "Problems do not change the exit status." }),
 	.options = COMMAND_FORMS(
