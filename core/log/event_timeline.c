@@ -21,7 +21,7 @@ static const char *const kept_events[] = {
 	"gtm.serving",    "origin.down",     "origin.ejected",     "origin.returned",
 	"origin.up",      "pool.",           "steer.edge_",        "steer.fail_",
 	"steer.override", "steer.region_",   "steer.address_down", "steer.address_up",
-	"steer.http3_",   "cluster.report_", "takeover.given",
+	"steer.http3_",   "cluster.report_", "takeover.given",     "primary.changed",
 };
 /* Repeats of these are merged, as are those of other errors. A ramp logs a step every second. */
 static const char *const merged_events[] = { "admin.change", "cluster.alone", "steer.admits" };

@@ -25,6 +25,7 @@ export function moment(ms) {
 
 const joined = (...parts) => parts.filter(Boolean).join(" · ");
 const MEMBER_STATES = { alive: "up", suspect: "degraded", dead: "down", left: "drained" };
+const PRIMARY_STATES = { known: "up", none: "degraded", conflict: "down" };
 const LEVELS = { error: "down", warn: "degraded" };
 
 function rolloutStep({ target, status }, member) {
@@ -46,6 +47,7 @@ const SENTENCES = new Map(Object.entries({
   "origin.down": (f, times, member) => ["down", `Origin ${f.server} is down`, joined(f.reason, `pool ${f.pool}`, member)],
   "origin.up": (f, times, member) => ["up", `Origin ${f.server} is up`, joined(`pool ${f.pool}`, member)],
   "edge.drain": (f, times, member) => (String(f.draining) === "true" ? ["drained", `${member} is draining`] : ["up", `${member} is no longer draining`]),
+  "primary.changed": (f, times, member) => [PRIMARY_STATES[f.state], `Primary of ${f.service}: ${f.state === "known" ? f.region : f.state}`, member],
   "cluster.started": (f, times, member) => [null, `${member} started`],
   "config.loaded": (f, times, member) => [null, `${member} loaded its configuration`],
   "drill.incident_opened": (f) => ["down", "Incident opened", joined(f.reason, f.by)],
