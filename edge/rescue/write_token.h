@@ -7,7 +7,7 @@
 
 #include "cluster/model/view.h"
 
-#define WRITE_TOKEN_COOKIE "meridian_last_write"
+#define WRITE_TOKEN_COOKIE "meridian-last-write"
 #define WRITE_TOKEN_HEADER "Meridian-Last-Write"
 
 enum { WRITE_TOKEN_MAX = 48 };
