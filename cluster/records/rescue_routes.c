@@ -111,7 +111,6 @@ struct route_search {
 		const char *name;
 		const struct view_member **members; /* those that accept rescued requests */
 		size_t n;
-		bool has_draining; /* and those that accept only writes */
 	} regions[MAX_REGIONS];
 	size_t n_regions;
 };
@@ -201,10 +200,14 @@ static void add_primary_regions(struct route_search *search)
 						     ? region_edges_of(search, row.region)
 						     : NULL;
 
-		if (!edges || edges->has_draining || region_has_service_up(edges, row.service))
+		if (!edges || region_has_service_up(edges, row.service))
 			continue;
-		edges->has_draining = true;
-		list_region_edges(search, edges, has_rescue_port);
+		struct region_edges all = *edges;
+		list_region_edges(search, &all, has_rescue_port);
+		if (edges->n == 0 || region_has_service_up(&all, row.service))
+			*edges = all; /* this happens once per region */
+		else
+			search->next_free = all.members;
 	}
 }
 
@@ -293,7 +296,7 @@ static int routes_from_view(struct route_search *search, struct buf *last_target
 	size_t n = 0;
 
 	cache_gtm_targets(search, last_targets);
-	search->next_free = arena_take(&search->arena, 2 * search->view->n_members *
+	search->next_free = arena_take(&search->arena, 3 * search->view->n_members *
 							       sizeof(const struct view_member *));
 	if (!search->next_free ||
 	    (last_targets->len &&

@@ -137,20 +137,25 @@ void drain_warn_of_last_edge(struct ctl *ctl, const struct drain_target *target)
 	}
 }
 
-/* Without an answer, the last one applies. */
+/* The last answer applies without a new one, and until another region has become the primary. */
 static void wait_poll_writes(struct drain_wait *wait)
 {
 	CLEANUP(json_drop) json_t *status = drained_status(wait->ctl, wait->target);
+	bool is_settled = status != NULL;
 
-	if (status)
-		wait->writes[0] = '\0';
 	JSON_EACH (primary, status_primaries(status)) {
-		if (target_gets_writes(wait->target, status, primary))
+		if (target_gets_writes(wait->target, status, primary)) {
 			snprintf(wait->writes, sizeof(wait->writes),
 				 "%s is still the primary of service %s, and gets its writes until "
 				 "the database is switched over",
 				 wait->region, string_at(primary, "name"));
+			return;
+		}
+		if (!wait->target->service || has_text(primary, "name", wait->target->service))
+			is_settled &= !has_text(primary, "state", "none");
 	}
+	if (is_settled)
+		wait->writes[0] = '\0';
 }
 
 /* ---- DNS ---- */

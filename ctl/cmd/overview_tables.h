@@ -11,9 +11,9 @@ int overview_print_regions(struct buf *out, const json_t *overview); /* state an
 int overview_print_traffic(struct buf *out,
 			   const json_t *overview); /* cache hits, errors, latency */
 /* Prints an empty line, then the regions that each region's clients get. Needs data from a GTM. */
+int overview_print_flows(struct buf *out, const json_t *overview);
 /* Each service's primary, and each region's writes. Prints nothing without a `primary`. */
 int overview_print_primaries(struct buf *out, const json_t *overview);
-int overview_print_flows(struct buf *out, const json_t *overview);
 
 /* Adds "37%", or "-" if the capacity is unknown. */
 void load_cell(struct grid *table, long long load, long long capacity);

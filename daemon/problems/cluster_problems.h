@@ -14,7 +14,7 @@ bool primary_is_claimed_by(const json_t *primary, const char *region);
 /* Its arguments are the region and the service. */
 #define PRIMARY_DRAINED_TEXT                                                                       \
 	"%s is the primary of service %s, so writes still arrive there; switch the database to "   \
-	"another region before you stop it"
+	"another region before you stop this one"
 
 /* Takes only the first `n_warnings` of the overview's warnings. */
 void cluster_problems_add_overview(struct problem_list *list, const json_t *overview,

@@ -9,6 +9,7 @@
 #include <getopt.h>
 #include <stdio.h>
 
+#include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/listen/sock.h"
 #include "core/log/log.h"
@@ -58,7 +59,7 @@ static void demo_request_run(const struct demo_request *req, struct http_head *h
 	} else if (r < 0) {
 		head->status = 500;
 		snprintf(text, text_bytes, "error=\"cannot use the --database file: %s\"",
-			 strerror(-r));
+			 err_text(r));
 	} else {
 		head->status = result.status;
 		if (result.refused_read_only)

@@ -52,7 +52,7 @@ static void primary_gossip(void *arg)
 			row.state = PRIMARY_CHECK_PASSED;
 		primary_record_add(&record, &row);
 	}
-	if (!primary_is_local_member(control))
+	if (view && !view->is_regional && !view->is_joining)
 		primary_record_add(&record,
 				   &(struct primary_row){ PRIMARY_CHECK_FAILED, "", "", "" });
 	if (self && self->gossip_role == GOSSIP_REPORTER) {
@@ -75,7 +75,7 @@ void primary_publish_check(struct edge_control *control)
 				      edge->services,
 				      primary_is_local_member(control) ? 0 : edge->n_services);
 	if (r < 0) /* the next view tries again */
-		LOG_WARN("probe.failed", kv_err(r));
+		LOG_WARN("probe.failed", kv_str("server", "a primary"), kv_err(r));
 	primary_gossip(control);
 }
 

@@ -99,6 +99,12 @@ static json_t *client_writes_text(const struct primary_report *report,
 	if (!region || strcmp(region, row->region) == 0)
 		return json_sprintf("%s is the primary of service %s, and serves its writes",
 				    row->region, row->service);
+	size_t at = steer_conf_region(report->decision->conf, region);
+	if (strcmp(region, row->other) == 0 || at >= report->decision->conf->n_regions ||
+	    !(regions_with_service(report, row->service) & region_bit(at)))
+		return json_sprintf("%s is the primary of service %s, but %s has no edge that "
+				    "forwards writes there",
+				    row->region, row->service, region);
 	if (write_is_fenced(report, row->service, region, row->region))
 		return json_sprintf("%s serves reads, and refuses writes with 403: a geofence "
 				    "keeps them from %s, the primary of service %s",

@@ -163,7 +163,8 @@ function site({ regions: sites, flows = [] }, name) {
 
 // The services whose writes go to this region, whether or not it is drained.
 export const primariesIn = ({ primaries = [] }, name) =>
-  primaries.filter(({ state, region }) => state === "known" && region === name).map((primary) => primary.name);
+  primaries.filter(({ state, region, other_region }) =>
+    region === name || (state === "conflict" && other_region === name)).map((primary) => primary.name);
 
 function primaryBadge({ state, region, other_region }) {
   if (state === "known") return badge("up", `primary: ${region}`);
