@@ -91,6 +91,26 @@ static bool is_error_count(const char *line)
 	       fnmatch("*: [0-9]* errors", line, 0) == 0;
 }
 
+/* A release cannot tell a later release's key from a misspelt one. */
+static void explain_unknown_key(struct rollout_client *client, const char *name)
+{
+	CLEANUP(json_drop)
+	json_t *status = command_try_get(
+		client->ctl, (struct api_request){ .path = "/status", .at = client->coordinator });
+
+	JSON_EACH (member, json_object_get(json_object_get(status, "view"), "members")) {
+		const char *version = string_at(member, "version");
+
+		if (has_text(member, "name", name) && version[0] &&
+		    strverscmp(version, MERIDIAN_VERSION) < 0)
+			check_report_add_finding(json_object_get(client->result, "messages"),
+						 "a release before " MERIDIAN_VERSION
+						 " rejects newer keys; if the key is "
+						 "spelt correctly, upgrade these members first",
+						 name);
+	}
+}
+
 static void fetch_member_check(struct rollout_client *client, json_t *check, uint64_t id)
 {
 	const char *name = string_at(check, "name");
@@ -121,6 +141,8 @@ static void fetch_member_check(struct rollout_client *client, json_t *check, uin
 			check_report_add_finding(json_object_get(client->result, "messages"),
 						 buf_text(&text), name);
 	}
+	if (strstr(string_at(report, "messages"), ": unknown key "))
+		explain_unknown_key(client, name);
 	JSON_EACH (key, json_object_get(report, "restart_needed")) {
 		if (json_is_string(key))
 			check_report_add_finding(json_object_get(client->result, "restart_needed"),
