@@ -237,6 +237,24 @@ void prediction_append(json_t *report, enum effect_kind kind, const char *fmt, .
 							 "text", text, "general", 1));
 }
 
+void prediction_require(json_t *report, const char *key, json_t *error)
+{
+	if (!json_object_get(report, "requires"))
+		json_object_set_new(report, "requires", json_object());
+	json_object_set_new(json_object_get(report, "requires"), key, error);
+}
+
+const char *prediction_unmet(const json_t *report, const json_t *restart_needed)
+{
+	json_t *error = NULL;
+
+	JSON_EACH (key, restart_needed)
+		error = error
+				?: json_object_get(json_object_get(report, "requires"),
+						   json_string_value(key));
+	return json_string_value(error);
+}
+
 const char *prediction_loss(const json_t *report)
 {
 	const json_t *worst = json_array_get(json_object_get(report, "effects"), 0);

@@ -55,6 +55,12 @@ json_t *prediction_finish(struct prediction *prediction);
 __attribute__((format(printf, 3, 4))) void prediction_append(json_t *report, enum effect_kind kind,
 							     const char *fmt, ...);
 
+/* Notes in a member's report, which may be NULL, that the revision fails with `error` while `key`
+ * waits for a restart. Takes the reference to `error`, a string. */
+void prediction_require(json_t *report, const char *key, json_t *error);
+/* The error of the first such key in the array `restart_needed`, borrowed; NULL: none. */
+const char *prediction_unmet(const json_t *report, const json_t *restart_needed);
+
 /* The text of the largest loss of real traffic in a report; NULL: none. */
 const char *prediction_loss(const json_t *report);
 /* Likewise for EFFECT_NEEDS_EDGES, if there is no other loss. */

@@ -192,6 +192,7 @@ static void on_revision_checked(const struct reload_outcome *outcome, void *arg)
 		return;
 	}
 	set_local_report(local, outcome);
+	const char *unmet = prediction_unmet(outcome->prediction, outcome->restart_needed);
 	if (outcome->r != 0) {
 		const struct rollout_entry *head = rollout_log_head(&rollout->log);
 		/* A member that waits for several secrets must not block the revision that supplies
@@ -201,6 +202,12 @@ static void on_revision_checked(const struct reload_outcome *outcome, void *arg)
 				  !bundle_id_equal(&local->running, &head->revision.bundle);
 
 		local->result = is_waiting ? RESULT_FAILED : RESULT_INVALID;
+		end_local_work(rollout);
+	} else if (unmet && !local->subject.is_forced) {
+		/* Without the other findings, which would advise a restart after this rollout. */
+		set_local_report(local,
+				 &(struct reload_outcome){ .r = 1, .messages = span_str(unmet) });
+		local->result = RESULT_INVALID;
 		end_local_work(rollout);
 	} else if (json_array_size(outcome->changes) > 0) {
 		on_used_files_compared(rollout, true);

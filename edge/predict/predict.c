@@ -5,6 +5,7 @@
  */
 #include "edge/predict/predict.h"
 
+#include "cluster/records/primary_record.h"
 #include "core/event/sampler.h"
 #include "edge/predict/predict_priv.h"
 
@@ -29,6 +30,7 @@ const char *const edge_predicted_keys[] = {
 	"services.routes.cache.@(store|valid|bypass|no_store|ignore|targets|set_cookie)",
 	"services.routes.cache.@(stale_while_revalidate|stale_if_error|heuristic_pct|heuristic_max)",
 	"services.routes.cache.key.@(headers|cookies)",
+	"services.@(routes.primary|primary.@(pool|path|interval|read_your_writes|hold|hold_memory))",
 	"@(node|services).capacity.requests_per_second",
 	"node.capacity.@(connections|cpu|metric.limit)",
 	NULL
@@ -83,6 +85,7 @@ void predict_entry(struct predictor *p, const struct request_sample *sample,
 	if (will.failure && will.host && span_eq(span_str(was->host), span_str(will.host)))
 		is_served &= !redirects_to_failure(p, sample, was);
 	route_effects(p, was, &will, is_served);
+	primary_effects(p, replay_head(sample, &p->arena).method, was, &will);
 	if (!is_served || !will.route || will.failure)
 		return;
 	cache_effects(p, sample, was, &will);
@@ -167,8 +170,12 @@ json_t *edge_predict(const struct edge_config *before, const struct edge_certs *
 	struct predictor p = { .report.unit = "requests", .load = load, .pools = pools };
 	struct regex_scratch *scratch;
 	struct request_sample record;
+	CLEANUP(buf_fini) struct buf primaries;
 	double weight;
 
+	buf_init(&primaries, SIZE_MAX / 2); /* bounded by the view */
+	if (view && primary_record_resolve(view, &primaries))
+		p.primaries = buf_span(&primaries);
 	if (!pools || regex_scratch_new(REGEX_MAX_STEPS, &scratch) < 0)
 		return NULL;
 	arena_init(&p.arena, 2 * (size_t)HTTP_ARENA_BYTES);
@@ -184,5 +191,6 @@ json_t *edge_predict(const struct edge_config *before, const struct edge_certs *
 	regex_scratch_free(scratch);
 	json_t *report = prediction_finish(&p.report);
 	edge_settings_predict(&p, report);
+	primary_settings_predict(&p, report);
 	return report;
 }

@@ -13,8 +13,9 @@ struct predictor {
 	struct prediction report;
 	struct replay_config before, after;
 	const struct edge_load *load;
-	struct arena arena; /* of the current entry */
-	struct pool_fate {  /* per running pool, found on first use */
+	struct span primaries; /* from primary_record_resolve() */
+	struct arena arena;    /* of the current entry */
+	struct pool_fate {     /* per running pool, found on first use */
 		bool is_known, has_other_origins;
 		uint32_t
 			successor; /* the same pool in `after`, perhaps renamed; UINT32_MAX: none */
@@ -56,6 +57,14 @@ void timeout_effects(struct predictor *p, const struct request_sample *sample,
 /* For a request that the new configuration serves. */
 void cache_effects(struct predictor *p, const struct request_sample *sample,
 		   const struct replay *was, const struct replay *will);
+
+/* ---- primary_effects.c ---- */
+
+/* Also for a request that was not served: a replica may have refused it. */
+void primary_effects(struct predictor *p, enum http_method method, const struct replay *was,
+		     const struct replay *will);
+/* Adds to the finished report. */
+void primary_settings_predict(const struct predictor *p, json_t *report);
 
 /* ---- edge_settings.c ---- */
 

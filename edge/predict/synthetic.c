@@ -120,6 +120,11 @@ static void compare_with_twin(struct predictor *p, struct replay was, struct rep
 	}
 	replay_set_route(&will, twin, &p->arena);
 	route_effects(p, &was, &will, !was.failure);
+	primary_effects(p,
+			twin->conf->match.n_methods
+				? http_method_lookup(span_str(twin->conf->match.methods[0]))
+				: HTTP_METHOD_GET,
+			&was, &will);
 }
 
 /* `was` and `will` have only the listener, the service and the host. */

@@ -305,6 +305,42 @@ static void one_edit_is_found_among_thousands_of_routes(void **state)
 	edge_config_unref(before);
 }
 
+/* The sampled request is a GET. */
+static void primary_has_its_effects(void **state)
+{
+	/* clang-format off */
+#define PRIMARY "  primary: {pool: a, path: /primary}\n"
+#define ORDERS  "  - {path: {prefix: /orders/}, proxy: a, primary: write}\n"
+	static const struct row edits[] = {
+		{ "80 db.test /orders/", "by_method", "by_method, priority: low", "" },
+		{ NULL, "name: cdn,", "name: cdn, primary: {pool: a, path: /p},", "change service cdn: requests are writes, which every region but the primary's would forward" IDLE },
+		{ "80 db.test /", "by_method", "write", "change db.test /: 100% of requests are writes, which every region but the primary's would forward" },
+		{ "80 db.test / Failed:1", "by_method", "write", "change db.test /: 100% of requests are writes, which every region but the primary's would forward" },
+		{ "80 db.test /", "by_method", "read", "change db.test /: requests would no longer be forwarded to the primary" IDLE },
+		{ "80 db.test /", "by_method", "ignore", "change db.test /: 100% of requests would stay local after their client's write" },
+		{ "80 db.test /orders/", ORDERS PRIMARY, "", "warning service db: 100% of requests would no longer be forwarded to the primary" },
+		{ "80 db.test /", "/primary", "/leader", "unknown could not evaluate the new settings in services[db].primary" },
+	};
+	/* clang-format on */
+	CLEANUP(buf_fini) struct buf text;
+	const char *listeners = strstr(base, "- {name: http,");
+	unsigned n_failed = 0;
+
+	(void)state;
+	buf_init(&text, 1 << 20);
+	buf_printf(&text,
+		   "cluster: {listen: '127.0.0.1:7946', keyring: www.key, identity: .}\n%.*s"
+		   "- {name: rescue, address: '127.0.0.1:7947', rescue: true}\n%s"
+		   "- name: db\n  hosts: [db.test]\n  routes:\n"
+		   "  - {path: {prefix: /}, proxy: a, primary: by_method}\n" ORDERS PRIMARY,
+		   (int)(listeners - base), base, listeners);
+	struct edge_config *before = compile_edited(buf_text(&text), NULL, NULL);
+	for (size_t i = 0; i < ARRAY_LEN(edits); i++)
+		n_failed += !row_passes(buf_text(&text), before, &edits[i]);
+	edge_config_unref(before);
+	assert_int_equal(n_failed, 0);
+}
+
 static void each_byte_of_a_host_changes_its_key(void **state)
 {
 	const struct service_conf conf = { .n_hosts = 1000 };
@@ -332,6 +368,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_edit_has_its_effect),
 		cmocka_unit_test(one_edit_is_found_among_thousands_of_routes),
+		cmocka_unit_test(primary_has_its_effects),
 		cmocka_unit_test(each_byte_of_a_host_changes_its_key),
 	};
 
