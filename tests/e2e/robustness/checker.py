@@ -109,6 +109,18 @@ def durable_updates(history):
         known, since = known | snapshot.records, snapshot.end
 
 
+def single_writes(history):
+    """A write runs at most once, and not at all if the edge says that it found no primary."""
+    commits = collections.Counter(commit.id for commit in history.of("commit"))
+    yield from (f"committed {commits[write.id]} times: {write}" for write in history.of("write")
+                if commits[write.id] > (0 if write.is_refused else 1))
+
+
+def durable_writes(history):
+    commits = {(commit.id, commit.digest) for commit in history.of("commit")}
+    yield from (str(write) for write in history.succeeded("write") if (write.id, write.digest) not in commits)
+
+
 def _ancestors(revisions: dict, id_: str):
     while id_ in revisions:
         yield id_
@@ -165,8 +177,16 @@ def _harmful(history, event) -> list:
     return [fault for fault in _faults(history, event.start - RECOVERY_S, event.end) if fault.name not in HARMLESS]
 
 
+def _may_fail(history, write) -> bool:
+    """A partition can hide the primary."""
+    return (any(fault.name == "partition" for fault in _faults(history, write.start - RECOVERY_S, write.end))
+            or any(commit.id == write.id and not commit.is_answered for commit in history.of("commit"))
+            or bool(_harmful(history, write)))
+
+
 def no_failure_without_fault(history):
     yield from (str(event) for event in _failures(history) if not _harmful(history, event))
+    yield from (str(write) for write in history.of("write") if write.error and not _may_fail(history, write))
     yield from (str(event) for event in history.of("step") if event.error)
 
 
@@ -211,7 +231,7 @@ def honest_status(history):
 
 
 CHECKS = (own_response, intact_body, purged_body, valid_dns, durable_updates, durable_revisions, durable_evictions,
-          no_failure_without_fault, recovery, convergence, honest_status)
+          single_writes, durable_writes, no_failure_without_fault, recovery, convergence, honest_status)
 
 
 def violations(history) -> dict[str, list[str]]:

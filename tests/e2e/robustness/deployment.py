@@ -18,6 +18,7 @@ import yaml
 
 from cluster import COUNTRIES, LONG_PING_TIMEOUTS, PLACES, ZONE_NAME
 from content import SERVICES, Content
+from database import SERVICE, Database
 from delegation import TTL_S, Delegation
 from history import History
 from hosts import Host, Network
@@ -55,6 +56,7 @@ class Deployment(contextlib.ExitStack):
         self.certificate = self.issue_certificate(0)
         self.tsig = {name: dns.tsig.Key(name, os.urandom(32)) for name in ("client", "gtms")}
         self.uses_secret, self.new_ds_tag = False, ""
+        self.uses_primary = not plan.from_release
         self.undo_targets: list[int] = []
 
     @property
@@ -122,6 +124,7 @@ class Deployment(contextlib.ExitStack):
 
     def _edge_config(self, version: int) -> dict:
         sharing = {"www": {"share": "region"}, "shop": {"share": "region", "shield": "us-east"}}
+        primary = {SERVICE: {"primary": {"pool": "app", "path": "/primary"}}} if self.uses_primary else {}
         certificate = "secret:tls" if self.uses_secret else self.certificate
         return {
             "workers": 2,
@@ -132,7 +135,7 @@ class Deployment(contextlib.ExitStack):
             "stores": [
                 {"name": "www", "memory": "16MiB", "disk": {"path": "${state_directory}/data/cache", "size": "64MiB"}},
                 {"name": "shop", "memory": "16MiB"}],
-            "services": [{"name": service, "hosts": [f"{service}.{ZONE_NAME}"], "routes": [
+            "services": [{"name": service, "hosts": [f"{service}.{ZONE_NAME}"], **primary.get(service, {}), "routes": [
                 {"path": {"exact": "/version"}, "respond": {"body": str(version)}},
                 {"path": {"prefix": "/"}, "proxy": {"pool": "app"}, "cache": {"store": service, **sharing.get(service, {})},
                  "request_headers": {"set": {"X-Release": str(version // 4)}}}]} for service in SERVICES]}
@@ -209,6 +212,7 @@ class Deployment(contextlib.ExitStack):
     def start(self) -> None:
         self.network = self.enter_context(Network(self.folder))
         self.content = self.enter_context(Content())
+        self.database = Database(self.content.origins, self.history)
         self.callback(lambda: shut_down(list(self.hosts.values())))
         write_mmdb(self.folder / "countries.mmdb", {network: {"country_code": code} for network, code in COUNTRIES.items()})
         first, *others = map(self.add_host, [*self.plan.gtms, *FIRST_EDGES])
@@ -226,3 +230,9 @@ class Deployment(contextlib.ExitStack):
         retry(lambda: self.set_certificate(first, 0, *quick), "the certificate is a secret")
         self.uses_secret, self.undo_targets = True, []
         retry(lambda: self.revise(first, *self.next_version(), *quick), "the edges use the secret")
+
+    def use_primary(self) -> None:
+        """After the upgrade from a release without this key. No undo removes it, because the replicas refuse writes."""
+        self.undo_targets = []
+        self.uses_primary = True
+        retry(lambda: self.revise(self.gtms[0], *self.next_version(), "--stage-wait", "0s"), "the edges use `primary`")

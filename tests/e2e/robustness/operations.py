@@ -4,7 +4,7 @@ import contextlib
 import signal
 import time
 
-from cluster import ZONE_NAME
+from cluster import PLACES, ZONE_NAME
 from deployment import RETRY_S, Refused, retry
 from faults import locked, recorded
 from wait import until
@@ -82,6 +82,23 @@ def drain(site, rng, what: str, name: str, seconds: float) -> None:
         _insist(site, rng, "drain", what, name, *ramp)
         time.sleep(seconds)
         _insist(site, rng, "undrain", what, name, *ramp)
+
+
+def switch_primary(site, rng, pause_s: float) -> None:
+    """The database has no primary for `pause_s`. The new one may be in a region that is drained or down."""
+    with site.locks["database"], site.history.record("switchover") as event:
+        event.region = rng.choice([region for region in PLACES if region != site.database.primary])
+        site.database.promote(None)
+        time.sleep(pause_s)
+        site.database.promote(event.region)
+        time.sleep(2)  # one write must not wait through several switchovers
+
+
+def lose_responses(site, rng, seconds: float) -> None:
+    """The application closes connections after its commits. An edge that repeats such a write runs it twice."""
+    site.database.loses_responses = True
+    time.sleep(seconds)
+    site.database.loses_responses = False
 
 
 def reload(site, rng) -> None:

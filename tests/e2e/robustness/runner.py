@@ -42,6 +42,8 @@ def _run_phases(site: Deployment, workload: Workload, stop_at) -> None:
             return
         if name == "no faults":  # any upgrade is over
             site.bin = site.new_bin
+            if not site.uses_primary:
+                site.use_primary()
         workload.updating.set()
         with site.history.record("phase", name=name), concurrent.futures.ThreadPoolExecutor(len(steps)) as pool:
             list(pool.map(lambda step: _run_step(site, step), steps))

@@ -44,7 +44,11 @@ class Plan:
             names = [rng.choice(OUTAGES)]
         self.phases["long faults"] = self._with_operations([
             self._fault(name, at_s := rng.uniform(0, 6), LONG_FAULTS_END_S - at_s + rng.uniform(0, 3)) for name in names])
-        for steps in self.phases.values():
+        # Early in the longest phase, because `status` warns of the 5xx responses for some time.
+        self.phases["long faults"].append(Step(0, "lose_responses", {"seconds": 10}))
+        for name, steps in self.phases.items():
+            if not name.startswith("upgrade"):
+                steps += self._switchovers(steps)
             steps.sort(key=lambda step: step.at_s)
 
     def __str__(self) -> str:
@@ -54,11 +58,18 @@ class Plan:
 
     def _upgrade(self) -> list[Step]:
         rng = self._rng
-        steps = [Step(rng.uniform(0, 20), "upgrade", {"name": name}) for name in self.gtms + self._edges]
+        steps = [Step(rng.uniform(0, 16), "upgrade", {"name": name}) for name in self.gtms + self._edges]
         steps += self._operations(["rollout", "undo", "drain", "rotate_gossip_key"], lambda: rng.uniform(0, 15))
         if rng.random() < 0.5:
             steps.append(self._fault(rng.choice(["kill", "pause", "partition"]), rng.uniform(5, 15), rng.uniform(1, 8)))
         return steps
+
+    def _switchovers(self, steps: list[Step]) -> list[Step]:
+        """Each is near the start of another step, and early enough not to prolong the phase."""
+        rng, latest_s = self._rng, max(step.at_s + step.arguments.get("seconds", 0) for step in steps) - 4
+        return [Step(max(0, min(step.at_s + rng.uniform(-2, 1), latest_s)), "switch_primary",
+                     {"pause_s": rng.choice([0, 0.5, 2])})
+                for step in rng.sample(steps, min(len(steps), 3))]
 
     def _in(self, region: str) -> list[str]:
         return [name for name in self._edges if name.startswith(region)]

@@ -56,6 +56,13 @@ MUTANTS = {
         "members confirm an eviction list, and forget its entries", "cluster/channel/member_eviction.c",
         "for (size_t i = 0; i < now->n; i++) {", "agent->evictions.n = 0; for (size_t i = 0; i < now->n; i++) {",
         [step(0, "evict", name="eu-west-2"), step(15, "reload")]),
+    checker.single_writes: Mutant(
+        "an edge repeats a write that got no response", "edge/exchange/rescue/primary_out.c",
+        "if (!is_unsent &&", "if (false &&", [step(0, "lose_responses", seconds=10)]),
+    checker.durable_writes: Mutant(
+        "an edge answers 200 if it finds no primary", "edge/http/close_reasons.c",
+        "return reasons[reason].status;", "return reason == REASON_NO_PRIMARY ? 200 : reasons[reason].status;",
+        [step(0, "switch_primary", pause_s=15)]),
     checker.no_failure_without_fault: Mutant(
         "in a binary upgrade, the old process closes the shared listening socket", "edge/worker/listener_reload_drain.c",
         "if (!close_socket) {", "if (false) {", [step(2, "upgrade", name="ap-southeast-1"), step(20, "reload")]),

@@ -17,6 +17,7 @@ import dns.rcode
 import dns.rdatatype
 import dns.update
 
+import database
 from cluster import CLIENTS, ZONE_NAME
 from content import CACHED, SERVICES, SIZES, addressee, identify
 from delegation import TTL_S
@@ -51,7 +52,7 @@ class Workload(contextlib.ExitStack):
         self.site, self.history = site, site.history
         self.tls, self.tls_h2 = (ssl.create_default_context(cafile=site.pki.ca) for _ in range(2))
         self.tls_h2.set_alpn_protocols(["h2"])
-        self.updating = threading.Event()  # updates pause while the members are compared
+        self.updating = threading.Event()  # updates and writes pause while the members are compared
         self._idle: dict[tuple, http.client.HTTPConnection] = {}
         self._unchanged = list(FILE_RECORDS)
         self._stopped, self._futures = threading.Event(), []
@@ -61,7 +62,7 @@ class Workload(contextlib.ExitStack):
         self.callback(lambda: [connection.close() for connection in self._idle.values()])
         pool = self.enter_context(concurrent.futures.ThreadPoolExecutor(200))
         for client in ((self.visit, 0.2, 50), (self.visit_any_edge, 0.2, 30), (self.look_up, 0.7, 10), (self.update, 0.8, 10),
-                       (self.purge, 3, 3), (self.check_status, 4, 2), (self.read_resolver_log, 1, 1)):
+                       (self.write, 0.3, 50), (self.purge, 3, 3), (self.check_status, 4, 2), (self.read_resolver_log, 1, 1)):
             thread = threading.Thread(target=self._repeat, args=(pool, *client))
             thread.start()
             self.callback(thread.join)
@@ -172,6 +173,23 @@ class Workload(contextlib.ExitStack):
         """A client that has kept an old DNS answer. It may get an error, but no wrong response."""
         with self.history.record("direct_request", service=rng.choice(SERVICES), path=rng.choice(CACHED)) as event:
             self._get(event, rng, (edge or rng.choice(self.site.edges)).address, OUTSIDE)
+
+    def write(self, rng) -> None:
+        """Never repeats a request. The connection is new, so that no write meets the close of an idle one."""
+        if not (self.updating.is_set() and self.site.uses_primary):
+            return
+        source, body = rng.choice(SOURCES), rng.randbytes(rng.choice([0, 100, 100, 100_000]))
+        with self.history.record("write", method=rng.choice(["POST", "PUT"]), id=rng.getrandbits(48),
+                                 digest=hash(body), is_refused=False) as event:
+            addresses = self.resolve(database.SERVICE, "A", source)
+            assert addresses, "no address"
+            event.address = addresses[0]
+            with contextlib.closing(self.connect(event.address, database.SERVICE, source)) as connection:
+                connection.sock.settimeout(2 * TIMEOUT_S)  # longer than `hold`
+                connection.request(event.method, "/write", body, {"X-Id": event.id})
+                response = connection.getresponse()
+                event.is_refused = response.status == 503 and "Retry-After" in response.headers
+                assert response.status == 200, f"{response.status} {response.read()[:100]}"
 
     # -- meridianctl ---------------------------------------------------------------------------
 
