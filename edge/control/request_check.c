@@ -185,6 +185,14 @@ static void on_request_check_response(const struct http_call_response *response,
 				  response->error, attempt->hint);
 		return;
 	}
+	/* A replica cannot do more with a write, and clients' writes go to the primary. */
+	const char *read_only = check->n_expect_headers < HTTP_CALL_MAX_HEADERS
+					? response->headers[check->n_expect_headers]
+					: NULL;
+	if (retry_is_read_only((unsigned)response->status, span_str(read_only))) {
+		check_runner_pass(attempt->runner);
+		return;
+	}
 	if (!accept_check_status(attempt, response->status))
 		return;
 	for (size_t i = 0; i < check->n_expect_headers; i++) {
@@ -250,6 +258,8 @@ static int send_request_check(struct request_check *attempt, const struct edge_c
 		headers[i] = (const char *)lines.at + at;
 	for (size_t i = 0; i < check->n_expect_headers; i++)
 		request.response_headers[i] = check->expect_headers[i].name;
+	if (check->n_expect_headers < HTTP_CALL_MAX_HEADERS && primary_publish_is_wanted(control))
+		request.response_headers[check->n_expect_headers] = RETRY_READ_ONLY_HEADER;
 	int r = http_client_new(control->loop, &attempt->client);
 	if (r == 0)
 		r = http_call_start(attempt->client, &request, on_request_check_response, attempt,

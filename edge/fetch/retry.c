@@ -327,14 +327,17 @@ static void fetch_try_discard(struct fetch_try *try, enum close_reason reason)
 }
 
 /* A success may have written, whatever its headers say. */
+bool retry_is_read_only(unsigned status, struct span value)
+{
+	return status >= 400 &&
+	       (span_ieq(value, SPAN_LIT("true")) || span_eq(value, SPAN_LIT("1")));
+}
+
 static bool refuses_as_read_only(const struct http_head *response, unsigned status)
 {
-	for (size_t i = 0; status >= 400 && i < response->n_headers; i++) {
-		const struct http_header *header = &response->headers[i];
-
-		if (span_ieq(header->name, SPAN_LIT("Meridian-Read-Only")))
-			return span_ieq(header->value, SPAN_LIT("true")) ||
-			       span_eq(header->value, SPAN_LIT("1"));
+	for (size_t i = 0; i < response->n_headers; i++) {
+		if (span_ieq(response->headers[i].name, SPAN_LIT(RETRY_READ_ONLY_HEADER)))
+			return retry_is_read_only(status, response->headers[i].value);
 	}
 	return false;
 }

@@ -39,6 +39,10 @@ enum retry_cause retry_cause_of(enum close_reason reason, bool untouched);
 /* Returns true if `reason` means that the fetch found no origin to send the request to. */
 bool retry_was_unsent(enum close_reason reason);
 
+#define RETRY_READ_ONLY_HEADER "Meridian-Read-Only"
+/* Whether a response with this status and this value of the header has changed nothing. */
+bool retry_is_read_only(unsigned status, struct span value);
+
 /* An edge that declines a request has read none of its body, so at most a stream's window and queue
  * have been sent. A request that an origin may refuse as read-only keeps as much. */
 enum { RETRY_DECLINED_BODY_BYTES = 1024 * 1024 };

@@ -40,7 +40,8 @@ set(serial
 	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network
 	outage_origins platforms robustness/mutants scale soak)
 # compat/ and `package` run against each release, except for these.
-set(not_0.1.0 compat/error_reports compat/drill_digest compat/update_replication compat/rollouts_and_tokens)
+set(not_0.1.0 compat/error_reports compat/drill_digest compat/update_replication compat/rollouts_and_tokens
+	compat/primary_setting)
 set(not_0.2.0 compat/signed_requests)
 set(not_0.3.0 compat/signed_requests)
 # These download packages. All others run in a network namespace that has only loopback.

@@ -276,6 +276,20 @@ def test_a_refused_write_is_repeated_while_its_body_is_kept(site, later):
     assert small.result().text == EAST and site.rows["refused"][0][2] == b"x" * 500_000
 
 
+def test_refusals_that_no_client_sees_are_not_errors(tmp_path, later):
+    site = PrimarySite(tmp_path, {HOME: 1, EAST: 1}, **PATIENT)
+    site.writable = None
+    try:
+        site.start().agree("known")
+        writes = [later(site.send, US, "POST", f"/rows?{i}", b"x") for i in range(30)]
+        until(lambda: site.counted(EU, "declined") >= 30 * 8, "each has been refused for 3 s")
+        assert "errors" not in site.ctl(EU, "status")
+        site.writable = HOME
+        assert {write.result().text for write in writes} == {HOME}
+    finally:
+        site.stop()
+
+
 def test_writes_reach_a_drained_primary(site):
     site.ctl("gtm-1", "drain", "region", HOME, "--ramp", "0s")
     try:

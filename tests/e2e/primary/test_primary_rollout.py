@@ -112,6 +112,15 @@ def test_the_plan_knows_the_primary(site):
     assert effects == {f"{WWW} /: would be forwarded to the primary in {PRIMARY}": [f"{REPLICA}-1"]}
 
 
+def test_a_check_that_writes_passes_at_a_replica(site):
+    site.is_read_only = True
+    site.files["rollout.yaml"]["requests"] = [{"url": f"http://{WWW}/write", "method": "POST", "expect": PRIMARY}]
+    site.service["max_body"] = "1MiB"
+    site.apply()
+    del site.files["rollout.yaml"]["requests"]
+    site.is_read_only = False
+
+
 def test_removing_it_fails_no_write(site):
     del site.service["primary"]
     assert site.effects()["service web: would no longer be forwarded to the primary"]["kind"] == "warning"
