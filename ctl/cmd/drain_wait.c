@@ -35,7 +35,8 @@ struct drain_wait {
 	char in_dns[384];  /* why DNS may still answer with the edges; "": it does not */
 	mono_t expires_at; /* of cached answers; MONO_NEVER while `in_dns` is set */
 	bool has_primaries;
-	char writes[512]; /* why the edges still get writes; "": they do not */
+	char claimed[256]; /* the service that `writes` names */
+	char writes[512];  /* why the edges still get writes; "": they do not */
 	long long n_open, rps;
 	size_t n_busy; /* edges */
 };
@@ -149,9 +150,11 @@ static void wait_poll_writes(struct drain_wait *wait)
 				 "%s is still the primary of service %s, and gets its writes until "
 				 "the database is switched over",
 				 wait->region, string_at(primary, "name"));
+			snprintf(wait->claimed, sizeof(wait->claimed), "%s",
+				 string_at(primary, "name"));
 			return;
 		}
-		if (!wait->target->service || has_text(primary, "name", wait->target->service))
+		if (has_text(primary, "name", wait->claimed))
 			is_settled &= !has_text(primary, "state", "none");
 	}
 	if (is_settled)

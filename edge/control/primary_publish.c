@@ -110,7 +110,8 @@ static void primary_note_change(struct edge_control *control, const struct prima
 	}
 	json_object_set_new(changed_ms, row->service, json_integer(primary_now_ms(control)));
 	LOG_INFO("primary.changed", kv_str("service", row->service),
-		 kv_str("state", primary_state_name(row->state)), kv_str("region", row->region));
+		 kv_str("state", primary_state_name(row->state)), kv_str("region", row->region),
+		 kv_str("other_region", row->other));
 }
 
 /* A service without a row has a check on its way to the view, unless reporters make the table. */
@@ -237,6 +238,30 @@ json_t *primary_publish_json(const struct edge_control *control)
 			 "services", services);
 }
 
+/* It may be the primary. The reason is left out, because it has times that keep changing. */
+static void primary_report_silent(const struct edge_control *control,
+				  const struct primary_conf *conf, const char *service,
+				  struct problem_list *list)
+{
+	const struct origin_pool_info *pool = origin_view_pool(control->origins, conf->pool);
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; pool && i < pool->n_origins; i++) {
+		const struct check_report report =
+			primary_checks_report(&control->primary.checks, conf, pool->origins[i].id);
+
+		if (report.down_reason[0] &&
+		    !span_starts(span_str(report.down_reason), SPAN_LIT("status "))) {
+			problem_add(list, PROBLEM_WARNING, "primary",
+				    "Service %s: origin %s in pool %s is unreachable, or does not "
+				    "answer %s in time",
+				    service, addr_text(&pool->origins[i].addr, text), conf->pool,
+				    conf->path);
+			return;
+		}
+	}
+}
+
 /* Writes fail only once they have waited for `hold`. */
 static void primary_report_row(const struct edge_control *control, const struct primary_conf *conf,
 			       const struct primary_row *row, struct problem_list *list)
@@ -268,6 +293,8 @@ static void primary_report_row(const struct edge_control *control, const struct 
 			    "Service %s: region %s refuses writes, because the primary, %s, is "
 			    "outside its geofence",
 			    row->service, home, row->region);
+	if (row->state == PRIMARY_NONE && held == PROBLEM_CRITICAL)
+		primary_report_silent(control, conf, row->service, list);
 	if (row->state != PRIMARY_CONFLICT && row->other[0])
 		problem_add(list, control->is_provisional ? PROBLEM_INFO : PROBLEM_WARNING,
 			    "primary",

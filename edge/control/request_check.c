@@ -24,16 +24,18 @@ struct request_check {
 
 /* ---- the listener ---- */
 
-static bool listener_serves_host(const struct edge_config *config,
-				 const struct listener_section *listener, const char *host)
+static const struct service *listener_service(const struct edge_config *config,
+					      const struct listener_section *listener,
+					      const char *host)
 {
 	struct regex_scratch *scratch = NULL;
-	bool serves =
-		regex_scratch_new(REGEX_MAX_STEPS, &scratch) == 0 &&
-		service_find(config->services, span_str(host), span_str(listener->name), scratch);
+	const struct service *service = regex_scratch_new(REGEX_MAX_STEPS, &scratch) == 0
+						? service_find(config->services, span_str(host),
+							       span_str(listener->name), scratch)
+						: NULL;
 
 	regex_scratch_free(scratch);
-	return serves;
+	return service;
 }
 
 /* A URL without a port also fits other ports than 80 and 443, which NAT may hide. */
@@ -51,7 +53,7 @@ static const struct listener_section *choose_check_listener(const struct edge_co
 		if (at->tcp.set || at->rescue || at->tls.set != check->is_https ||
 		    (check->port && !has_port))
 			continue;
-		int rank = 4 * has_port + 2 * listener_serves_host(config, at, check->host) +
+		int rank = 4 * has_port + 2 * (listener_service(config, at, check->host) != NULL) +
 			   (addr_ip(&at->address).len == 4);
 		if (rank > best_rank) {
 			best = at;
@@ -229,6 +231,18 @@ static void write_check_headers(const struct rollout_check *check, struct buf *l
 	}
 }
 
+static bool check_writes_to_replica(const struct rollout_check *check,
+				    const struct edge_control *control,
+				    const struct listener_section *listener)
+{
+	const struct service *service = listener_service(control->config, listener, check->host);
+	struct primary_row row;
+
+	return service && !http_method_is_safe(http_method_lookup(span_str(check->method))) &&
+	       primary_record_find(buf_span(&control->primary.own), service->conf->name, &row) &&
+	       strcmp(row.region, control->initial->edge->node.region) != 0;
+}
+
 static int send_request_check(struct request_check *attempt, const struct edge_control *control,
 			      const struct listener_section *listener)
 {
@@ -258,7 +272,8 @@ static int send_request_check(struct request_check *attempt, const struct edge_c
 		headers[i] = (const char *)lines.at + at;
 	for (size_t i = 0; i < check->n_expect_headers; i++)
 		request.response_headers[i] = check->expect_headers[i].name;
-	if (check->n_expect_headers < HTTP_CALL_MAX_HEADERS && primary_publish_is_wanted(control))
+	if (check->n_expect_headers < HTTP_CALL_MAX_HEADERS &&
+	    check_writes_to_replica(check, control, listener))
 		request.response_headers[check->n_expect_headers] = RETRY_READ_ONLY_HEADER;
 	int r = http_client_new(control->loop, &attempt->client);
 	if (r == 0)
@@ -283,7 +298,7 @@ static void *request_check_start(void *arg, const struct rollout_check *check,
 	}
 	const struct client_certificate_conf *client = &listener->tls.client_certificate;
 	*attempt = (struct request_check){ check, runner, NULL, "" };
-	if (!listener_serves_host(control->config, listener, check->host))
+	if (!listener_service(control->config, listener, check->host))
 		attempt->hint = "; no service has this host here; if that is intended, set the "
 				"check's `regions`";
 	else if (client->set && client->verify == CLIENT_VERIFY_REQUIRED)

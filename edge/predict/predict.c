@@ -5,6 +5,7 @@
  */
 #include "edge/predict/predict.h"
 
+#include "cluster/records/geofence_record.h"
 #include "cluster/records/primary_record.h"
 #include "core/event/sampler.h"
 #include "edge/predict/predict_priv.h"
@@ -171,8 +172,13 @@ json_t *edge_predict(const struct edge_config *before, const struct edge_certs *
 	struct regex_scratch *scratch;
 	struct request_sample record;
 	CLEANUP(buf_fini) struct buf primaries;
+	CLEANUP(buf_fini) struct buf geofences;
 	double weight;
 
+	buf_init(&geofences, GEOFENCES_BUF_BYTES);
+	if (view)
+		geofences_from_view(view, SPAN_NONE, &geofences);
+	p.geofences = buf_span(&geofences);
 	buf_init(&primaries, SIZE_MAX / 2); /* bounded by the view */
 	if (view && primary_record_resolve(view, &primaries))
 		p.primaries = buf_span(&primaries);

@@ -14,8 +14,9 @@ struct predictor {
 	struct replay_config before, after;
 	const struct edge_load *load;
 	struct span primaries; /* from primary_record_resolve() */
-	struct arena arena;    /* of the current entry */
-	struct pool_fate {     /* per running pool, found on first use */
+	struct span geofences;
+	struct arena arena; /* of the current entry */
+	struct pool_fate {  /* per running pool, found on first use */
 		bool is_known, has_other_origins;
 		uint32_t
 			successor; /* the same pool in `after`, perhaps renamed; UINT32_MAX: none */

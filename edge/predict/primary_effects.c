@@ -3,6 +3,7 @@
  * primary_effects: which requests would begin or cease to go to a service's primary. The sample
  * does not link a client's requests, so the reads that follow a write are not counted.
  */
+#include "cluster/records/geofence_record.h"
 #include "cluster/records/primary_record.h"
 #include "edge/predict/predict_priv.h"
 
@@ -42,10 +43,22 @@ static void primary_method_effects(struct predictor *p, enum http_method method,
 	const char *region = known_primary_region(p, service);
 	const char *subject = had && has ? route_effects_subject(p, will)
 					 : arena_printf(&p->arena, "service %s", service);
+	const char *home = p->after.config->edge->node.region;
 
-	if (region && strcmp(region, p->after.config->edge->node.region) == 0)
+	if (region && strcmp(region, home) == 0)
 		return;
-	if (to == ROUTE_PRIMARY_WRITE && region)
+	/* No geofence has the region "". */
+	bool is_fenced = to == ROUTE_PRIMARY_WRITE && geofences_are_known(p->geofences) &&
+			 !geofences_keep(p->geofences, service, home, region ?: "");
+	if (is_fenced && region)
+		prediction_add(&p->report, EFFECT_LOSS, subject,
+			       "would get 403, because a geofence excludes the primary in %s",
+			       region);
+	else if (is_fenced)
+		prediction_add(
+			&p->report, EFFECT_WARNING, subject,
+			"are writes, which get 403 unless the primary is inside the geofence");
+	else if (to == ROUTE_PRIMARY_WRITE && region)
 		prediction_add(&p->report, EFFECT_CHANGE, subject,
 			       "would be forwarded to the primary in %s", region);
 	else if (to == ROUTE_PRIMARY_WRITE)
@@ -102,9 +115,10 @@ void primary_settings_predict(const struct predictor *p, json_t *report)
 		}
 	}
 	if (first)
-		prediction_require(report, "listeners[].rescue",
-				   json_sprintf("the rescue listener needs a restart before "
-						"`primary` of the service %s can use it; roll out "
-						"the listener alone, and run `meridianctl restart`",
-						first));
+		prediction_require(
+			report, "listeners[].rescue",
+			json_sprintf("the rescue listener needs a restart before `primary` of the "
+				     "service %s can use it; add the listener alone or move it "
+				     "with --force, and run `meridianctl restart`",
+				     first));
 }

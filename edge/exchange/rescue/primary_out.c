@@ -262,12 +262,15 @@ bool primary_out_on_stuck(struct exchange *x, enum close_reason reason, bool unt
 	bool was_routed = primary_out_is_routed(x);
 	bool is_unsent = retry_was_unsent(reason) ||
 			 retry_cause_of(reason, untouched) == RETRY_REFUSED_STREAM;
+	bool is_safe = http_method_is_safe(x->request->method);
+	/* A refusal shows that a request writes, unless the primary itself has refused a GET. */
+	bool turns_write =
+		reason == REASON_READ_ONLY && !(was_routed && (is_write(x->primary) || is_safe));
 
-	if (x->from_edge || (reason == REASON_READ_ONLY && !(was_routed && is_write(x->primary)) &&
-			     !set_need(x, PRIMARY_NEED_WRITE)))
+	if (x->from_edge || (turns_write && !set_need(x, PRIMARY_NEED_WRITE)))
 		return false;
 	struct primary_out *out = x->primary;
-	if (!is_unsent && (is_write(out) || !http_method_is_safe(x->request->method)))
+	if (!is_unsent && (is_write(out) || !is_safe))
 		return false;
 	const mono_t retry_at = mono_add_ms(loop_now(x->ctx->loop), out->backoff_ms);
 	out->backoff_ms = MIN(2 * out->backoff_ms, (int64_t)MAX_BACKOFF_MS);
@@ -279,7 +282,14 @@ bool primary_out_on_stuck(struct exchange *x, enum close_reason reason, bool unt
 
 enum close_reason primary_out_failure_reason(const struct exchange *x, enum close_reason reason)
 {
-	return x->primary && x->primary->failure != REASON_DONE ? x->primary->failure : reason;
+	if (!x->primary)
+		return reason;
+	if (x->primary->failure != REASON_DONE)
+		return x->primary->failure;
+	enum retry_cause cause = retry_cause_of(reason, false);
+	bool is_lost = is_write(x->primary) && x->is_rescued_out && !x->head_sent &&
+		       (cause == RETRY_RESET || cause == RETRY_TIMEOUT);
+	return is_lost ? REASON_PRIMARY_LOST : reason;
 }
 
 /* ---- output filter hooks ---- */

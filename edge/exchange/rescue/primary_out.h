@@ -18,7 +18,7 @@ enum close_reason primary_out_start(struct exchange *x, const struct fetch_fallb
 /* Implements fetch_events.on_exhausted if the request is routed, or was refused as read-only. */
 bool primary_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
 			  struct fetch_fallback *ret_next);
-/* Why the hold has failed, or else `reason`. */
+/* Why the hold or the primary's edge has failed, or else `reason`. */
 enum close_reason primary_out_failure_reason(const struct exchange *x, enum close_reason reason);
 /* Lets the held requests look for the primary again. */
 void primary_out_wake(struct worker_context *ctx);

@@ -63,7 +63,8 @@ enum close_reason rescue_in_accept(struct exchange *x)
 	return is_accepted ? REASON_DONE : REASON_RESCUE_DECLINED;
 }
 
-bool rescue_in_is_declined(const struct exchange *x)
+/* Declining means that the request is safe to repeat, and that another edge may do better. */
+static bool rescue_is_declined(const struct exchange *x)
 {
 	return !x->rescue_header || x->reason == REASON_RESCUE_DECLINED ||
 	       x->reason == REASON_NO_ROUTE || x->reason == REASON_OVERLOADED ||
@@ -75,7 +76,7 @@ int rescue_in_on_head(const struct exchange *x, struct http_head *head)
 	if (!x->from_edge)
 		return 0;
 	http_head_remove(head, HTTP_NAME_MERIDIAN_RESCUE); /* an origin must not cause a retry */
-	if (!rescue_in_is_declined(x))
+	if (!rescue_is_declined(x))
 		return 0;
 	return err_pass(
 		http_head_add(head, HTTP_NAME_MERIDIAN_RESCUE, span_str(reason_name(x->reason))));
@@ -85,8 +86,8 @@ void rescue_in_count(const struct exchange *x)
 {
 	if (x->from_edge && !x->peer_serve)
 		metric_add(x->ctx->metrics,
-			   rescue_in_is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED
-						    : EDGE_METRIC_RESCUE_TAKEN,
+			   rescue_is_declined(x) ? EDGE_METRIC_RESCUE_DECLINED
+						 : EDGE_METRIC_RESCUE_TAKEN,
 			   1);
 }
 

@@ -13,8 +13,6 @@
 /* Identifies the client and the service, and replaces x->conn with the original client's
  * connection. Returns REASON_DONE on success. */
 enum close_reason rescue_in_accept(struct exchange *x);
-/* Declining means that the request is safe to repeat, and that another edge may do better. */
-bool rescue_in_is_declined(const struct exchange *x);
 /* Marks a declined response. It must follow the header rules. Errors: -ENOBUFS. */
 int rescue_in_on_head(const struct exchange *x, struct http_head *head);
 void rescue_in_count(const struct exchange *x);

@@ -12,7 +12,6 @@
 #include "cluster/model/thresholds.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "edge/exchange/rescue/rescue_in.h"
 #include "edge/exchange/route/drill_brownout.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/http/grpc_status.h"
@@ -372,9 +371,9 @@ int outcome_on_head(struct exchange *x, const struct http_head *head)
 {
 	struct outcome_tracker *outcome = x->outcome;
 	float weight = sampled_weight(x, OUTCOME_EDGE);
-	/* The client's edge holds such a request, and counts what its client gets. */
-	bool is_returned = x->from_edge && (x->primary || x->reason == REASON_READ_ONLY) &&
-			   rescue_in_is_declined(x);
+	/* The client's edge repeats such a request, and counts what its client gets. */
+	bool is_returned = x->from_edge &&
+			   (x->reason == REASON_READ_ONLY || x->reason == REASON_RESCUE_DECLINED);
 
 	if (weight > 0 && !is_returned)
 		sample_edge_response(x, head, weight);

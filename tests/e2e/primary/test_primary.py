@@ -210,6 +210,8 @@ def test_the_hold_has_a_time_and_a_memory_limit(site, later):
     wrote = site.send(US, "POST", "/rows?before", b"x")
     configure(site, US, hold="200ms")
     configure(site, AP, hold_memory="1MiB")
+    site.origin(HOME).answers["/no-database"] = READ_ONLY
+    assert site.served_by("/no-database", US, **token_of(wrote)) == EAST
     site.switch(None)
     answer = site.send(US, "POST", "/rows?late", b"x")
     assert answer.status == 503 and int(answer.headers["Retry-After"]) > 0 and "Set-Cookie" not in answer.headers
@@ -356,7 +358,11 @@ def test_losing_the_primary_leaves_reads_and_dns_alone(site, later):
     site.switch(FAR)
     wrote = site.send(US, "POST", "/rows?last", b"x")
     configure(site, US, hold="50ms")
+    site.origin(FAR).answers["/hangs"] = lambda _, peer: peer.exactly(2)
+    in_flight = later(site.send, EU, "POST", "/hangs", b"x")
+    until(lambda: site.origin(FAR).requests("/hangs"), "a write is in flight")
     site.edges[AP].kill()
+    assert in_flight.result().status == 502 and "the write may have run" in in_flight.result().text
     site.agree("none")
     assert site.send(US, "GET", "/x", **token_of(wrote)).status == 200
     held = later(site.send, EU, "POST", "/rows?after", b"x")
@@ -364,4 +370,15 @@ def test_losing_the_primary_leaves_reads_and_dns_alone(site, later):
         assert write.result().status == 503
     assert site.region_for(CLIENTS[EAST]) == EAST and site.served_by("/x", US) == EAST
     site.edges[AP].start()
-    assert held.result().text == FAR
+    assert held.result().text == FAR and len(site.origin(FAR).requests("/hangs")) == 1
+
+
+def test_status_names_an_origin_whose_check_fails(site):
+    answers = site.origin(EAST).answers
+    configure(site, US, hold="0s")
+    working, answers["/primary"] = answers["/primary"], lambda _, peer: peer.sock.shutdown(socket.SHUT_RDWR)
+    try:
+        site.switch(None)
+        until(lambda: f"origin {site.origin(EAST).address} in pool app" in str(problems(site)), "it is named", 60, 0.3)
+    finally:
+        answers["/primary"] = working

@@ -112,6 +112,20 @@ def test_the_plan_knows_the_primary(site):
     assert effects == {f"{WWW} /: would be forwarded to the primary in {PRIMARY}": [f"{REPLICA}-1"]}
 
 
+def test_the_plan_knows_the_geofences(site):
+    steer = site.files["gtm.yaml"]["dns"]["zones"][0]["steer"][0]
+    steer["overrides"] = [{"clients": ["192.0.2.0/24"], "regions": [REPLICA], "strict": True}]
+    site.apply()
+    until(lambda: site.write(f"{REPLICA}-1")[0] == 403, "the edge knows the geofence")
+    assert site.get(f"{REPLICA}-1", "/")[0] == 200
+    site.routes.append({"path": {"exact": "/"}, "proxy": "app", "primary": "write"})
+    assert "would get 403, because a geofence excludes the primary in us-east" in site.apply(status=2)
+    site.routes.pop()
+    del steer["overrides"]
+    site.apply()
+    site.await_writes_in(PRIMARY)
+
+
 def test_a_check_that_writes_passes_at_a_replica(site):
     site.is_read_only = True
     site.files["rollout.yaml"]["requests"] = [{"url": f"http://{WWW}/write", "method": "POST", "expect": PRIMARY}]
