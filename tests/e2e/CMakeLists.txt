@@ -22,7 +22,7 @@ set(release_first
 # grade the release programs, or depend on response times.
 set(release_only
 	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
-	importer/large manifests outage_edges outage_network outage_origins package quickstart share_capacity)
+	importer/large manifests outage_edges outage_network outage_origins package primary/patroni quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
 set(quiet robustness/robustness)
 # Together, these have every operation and every fault of hosts.
@@ -38,7 +38,7 @@ set(slow
 	rollout_watch_variants share_capacity share_cluster share_large_regions share_owner_failures slow zone_compare_large)
 set(serial
 	chain cluster_soak delivery dns_soak drill_defaults drill_ready helm kube_apiserver outage_edges outage_network
-	outage_origins platforms robustness/mutants scale soak)
+	outage_origins platforms primary/patroni robustness/mutants scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/error_reports compat/drill_digest compat/update_replication compat/rollouts_and_tokens
 	compat/primary_setting)
@@ -87,7 +87,7 @@ function(meridian_e2e_test part suffix label)
 	if(part IN_LIST longest)
 		set_tests_properties(${name} PROPERTIES COST 1000)
 	endif()
-	if(part MATCHES "^(docs|helm|robustness/.*|rollout_good_changes)$") # hundreds of steps, one after the other
+	if(part MATCHES "^(docs|helm|primary/patroni|robustness/.*|rollout_good_changes)$") # hundreds of steps, one after the other
 		set_tests_properties(${name} PROPERTIES TIMEOUT 1800 COST 2000)
 	elseif(part MATCHES "^(cluster_soak|platforms)$")
 		set_tests_properties(${name} PROPERTIES TIMEOUT 7200)
