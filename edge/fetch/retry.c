@@ -333,7 +333,7 @@ bool retry_is_read_only(unsigned status, struct span value)
 	       (span_ieq(value, SPAN_LIT("true")) || span_eq(value, SPAN_LIT("1")));
 }
 
-static bool refuses_as_read_only(const struct http_head *response, unsigned status)
+bool retry_refuses_as_read_only(const struct http_head *response, unsigned status)
 {
 	for (size_t i = 0; i < response->n_headers; i++) {
 		if (span_ieq(response->headers[i].name, SPAN_LIT(RETRY_READ_ONLY_HEADER)))
@@ -351,7 +351,7 @@ bool fetch_retry_refusal(struct fetch_try *try, const struct http_head *response
 	bool is_read_only =
 		fetch->has_primary &&
 		(declined ? span_eq(declined->value, span_str(reason_name(REASON_READ_ONLY)))
-			  : refuses_as_read_only(response, status));
+			  : retry_refuses_as_read_only(response, status));
 
 	if (!declined && !is_read_only)
 		return false;

@@ -138,6 +138,8 @@ def test_routes_override_the_method(site):
         assert (answer.text, answer.headers["Cache-Control"]) == (HOME, "no-store") and token_of(answer)
     assert len(site.origin(HOME).requests("/logout")) == 3
 
+    site.origin(EAST).answers["/cached/no-database"] = READ_ONLY
+    assert [site.served_by("/cached/no-database", US) for _ in range(2)] == [HOME] * 2
     site.origin(EAST).answers["/graphql/mutation"] = READ_ONLY
     answer = site.send(US, "POST", "/graphql/mutation", b"mutation" * 10_000)
     assert HOME in answer.text and token_of(answer)
