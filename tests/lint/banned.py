@@ -26,12 +26,12 @@ MAY_REPLACE_FILES = (
     "core/conf/secret_store.c",  # users' bytes, whose reference has the version
 )
 PY_BANNED = [(re.compile(r"\btime\.sleep\("), "wait for a condition with a deadline (tests/e2e/wait.py)")]
-# The helper that waits may sleep, a measurement of what happens in a given time, and a fault that consists of a delay.
+# The helper that waits may sleep, an application under test, a measurement of what happens in a given time, and a fault that consists of a delay.
 MAY_SLEEP = {"tests/e2e/wait.py", "tests/bench/cluster_group.py", "tests/bench/driver/scenario.py",
              "tests/bench/driver/http_load.py", "tests/bench/driver/name_server.py", "tests/bench/driver/two_workers.py",
              "tests/bench/cluster_view.py", "tests/bench/gtm_idle.py", "tests/bench/outages.py",
-             "tests/e2e/outage_faults.py", "tests/e2e/paced_traffic.py",
-             *(f"tests/e2e/robustness/{name}.py" for name in ("content", "faults", "operations", "runner"))}
+             "tests/e2e/outage_faults.py", "tests/e2e/paced_traffic.py", "tests/e2e/primary/notes_app.py",
+             *(f"tests/e2e/robustness/{name}.py" for name in ("content", "database", "faults", "operations", "runner"))}
 
 
 def code_only(text: str) -> str:

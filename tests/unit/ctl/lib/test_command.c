@@ -29,8 +29,9 @@ static void short_help_works_everywhere_but_as_a_value(void **state)
 	EXPECT("cluster init -h", COMMAND_OK, "cluster init DIRECTORY");
 	EXPECT("purge --all -h", COMMAND_OK, "Options:");
 	fixture.answer = "{\"drains\":[]}";
-	EXPECT("drain edge --reason -h --admin a", COMMAND_OK, "no edge or origin drains");
-	assert_string_equal(fixture.asked, "POST a /drain?on=1&reason=-h");
+	EXPECT("drain origin app a:1 --reason -h --admin a", COMMAND_OK,
+	       "no edge or origin drains");
+	assert_string_equal(fixture.asked, "POST a /drain?on=1&pool=app&server=a%3A1&reason=-h");
 }
 
 static void options_stand_anywhere(void **state)
