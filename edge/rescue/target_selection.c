@@ -224,6 +224,7 @@ static void rescue_targets_find_primary(struct rescue_targets *targets, size_t s
 	(void)primary_record_find(source->primaries,
 				  targets->setup.config->service_confs[service].name, &row);
 	route->way = primary_way_of(&row, source->geofences, targets->setup.ctx->region);
+	route->region_hash = (uint32_t)hash_fixed(span_str(row.region), 0);
 	route->prefers_peers = source->is_drained;
 	route->target = route->way == PRIMARY_WAY_HERE || route->way == PRIMARY_WAY_THERE
 				? rescue_target_find(targets, row.region)

@@ -91,6 +91,7 @@ void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was
 struct primary_route {
 	enum primary_way way;
 	struct rescue_target *target; /* the primary's edges, except this one; NULL: none */
+	uint32_t region_hash;         /* of the primary's name */
 	bool prefers_peers;           /* this edge is drained by itself */
 	uint64_t held_bytes;          /* the caller's count */
 };

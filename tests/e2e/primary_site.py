@@ -23,6 +23,7 @@ class PrimarySite(Rescuing):
         self.writable: str | None = self.regions[0]
         self.claims = {self.writable}
         self.lag_s = 0.5
+        self.promoted_at: dict[str | None, float] = {}  # it then had every row
         self.rows: dict[str, list[tuple[str, float, bytes]]] = {}  # each time that a write has run
         self.lock = threading.Lock()
         for region in self.regions:
@@ -42,7 +43,7 @@ class PrimarySite(Rescuing):
         row, body = target.partition("?")[2], peer.body(seen.headers)
         with self.lock:
             if method == "GET":
-                found = any(region in (where, self.writable) or time.monotonic() > at + self.lag_s
+                found = any(region == where or at < max(self.promoted_at.get(region, 0), time.monotonic() - self.lag_s)
                             for where, at, _ in self.rows.get(row, []))
                 answer = plain(region, "200 OK" if found else "404 Not Found")
             elif region == self.writable:
@@ -55,6 +56,7 @@ class PrimarySite(Rescuing):
     def promote(self, region: str | None) -> None:
         with self.lock:
             self.writable, self.claims = region, {region}
+            self.promoted_at[region] = time.monotonic()
 
     def primary_at(self, edge: str) -> dict:
         return self.status(edge)["primary"]["services"][0]

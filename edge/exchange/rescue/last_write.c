@@ -9,6 +9,7 @@
 #include "edge/exchange/rescue/primary_out.h"
 #include "edge/exchange/route/probe_detect.h"
 #include "edge/http/query_cookies.h"
+#include "edge/rescue/target_selection.h"
 #include "edge/rescue/write_token.h"
 
 static const struct probe_trust *last_write_keys(const struct exchange *x)
@@ -19,11 +20,15 @@ static const struct probe_trust *last_write_keys(const struct exchange *x)
 				   : &none;
 }
 
-static int64_t last_write_time(const struct exchange *x, struct span token)
+/* Keeps the later of the two. */
+static void last_write_read(const struct exchange *x, struct span text, struct write_token *last)
 {
 	const struct probe_trust *keys = last_write_keys(x);
+	const struct write_token token =
+		write_token_parse(keys->secrets, keys->n_secrets, x->service->conf->name, text);
 
-	return write_token_parse(keys->secrets, keys->n_secrets, x->service->conf->name, token);
+	if (token.wall_ms > last->wall_ms)
+		*last = token;
 }
 
 /* Removes the header. Returns whether there was one. */
@@ -41,19 +46,21 @@ static bool last_write_take_header(struct http_head *head, struct span *ret_valu
 
 int last_write_take(struct exchange *x)
 {
-	int64_t wrote_ms = 0, window_ms = x->service->conf->primary.read_your_writes_ms;
+	int64_t window_ms = x->service->conf->primary.read_your_writes_ms;
+	struct write_token last = { 0 };
 	struct span token;
 	int r = 0;
 
 	if (last_write_take_header(x->request, &token))
-		wrote_ms = last_write_time(x, token);
+		last_write_read(x, token, &last);
 	if (http_pairs_find(http_cookie_pairs(x->request), SPAN_LIT(WRITE_TOKEN_COOKIE), &token)) {
-		wrote_ms = MAX(wrote_ms, last_write_time(x, token));
+		last_write_read(x, token, &last);
 		r = http_cookie_drop(x->request, SPAN_LIT(WRITE_TOKEN_COOKIE));
 	}
-	if (!wrote_ms || x->from_edge)
+	if (!last.wall_ms || x->from_edge)
 		return err_pass(r);
-	int64_t left_ms = MIN(wrote_ms + window_ms - wall_read_us() / 1000, window_ms);
+	int64_t left_ms = MIN(last.wall_ms + window_ms - wall_read_us() / 1000, window_ms);
+	x->wrote_to = last.primary;
 	if (left_ms > 0)
 		x->reads_primary_until = mono_add_ms(loop_now(x->ctx->loop), left_ms);
 	return err_pass(r);
@@ -74,10 +81,14 @@ static int last_write_add(struct exchange *x, struct http_head *head)
 {
 	const struct probe_trust *keys = last_write_keys(x);
 	int64_t window_ms = x->service->conf->primary.read_your_writes_ms;
+	const struct write_token last = { wall_read_us() / 1000,
+					  rescue_targets_primary(x->config->rescue_targets,
+								 exchange_service_at(x))
+						  ->region_hash };
 	char text[WRITE_TOKEN_MAX];
 
-	if (!window_ms || !write_token_format(keys->secrets, keys->n_secrets,
-					      x->service->conf->name, wall_read_us() / 1000, text))
+	if (!window_ms ||
+	    !write_token_format(keys->secrets, keys->n_secrets, x->service->conf->name, last, text))
 		return 0;
 	/* Clients round a cookie's expiry down to a second. */
 	struct span cookie = span_str(arena_printf(

@@ -15,7 +15,8 @@
 enum {
 	MIN_BACKOFF_MS = 50, /* about the time by which two edges learn of a switchover apart */
 	MAX_BACKOFF_MS = 1000,
-	HELD_BASE_BYTES = 8 * 1024,     /* the exchange, its fetch and its connection */
+	SPREAD_MS = 1000,           /* five rounds of gossip, in which a claim reaches all edges */
+	HELD_BASE_BYTES = 8 * 1024, /* the exchange, its fetch and its connection */
 	HELD_WINDOW_BYTES = 128 * 1024, /* of a body that the client may send unasked */
 };
 
@@ -158,6 +159,13 @@ static enum close_reason attempt_or_wait(struct primary_out *out)
 		return attempt_at(out, NULL);
 	if (route->way == PRIMARY_WAY_FENCED)
 		return REASON_GEOFENCE;
+	/* The edge that issued the token may have learned of a switchover first. The old primary
+	 * then lacks the write. If this edge is the one that is ahead, the new primary has it. */
+	const mono_t known_at = mono_add_ms(
+		x->reads_primary_until, SPREAD_MS - x->service->conf->primary.read_your_writes_ms);
+	if (!is_write(out) && x->wrote_to != route->region_hash &&
+	    mono_before(loop_now(x->ctx->loop), known_at))
+		return begin_wait(out, known_at);
 	if (route->way == PRIMARY_WAY_HERE) {
 		bool uses_peer = (out->n_attempts + route->prefers_peers) % 2 &&
 				 rescue_request_is_possible(x);

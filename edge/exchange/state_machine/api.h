@@ -39,6 +39,7 @@ struct exchange {
 	struct span path;              /* decoded, with `normalize_paths`; else .at is NULL */
 	struct request_captures captures;
 	struct map_view *maps;
+	uint32_t wrote_to;    /* with `reads_primary_until`: write_token.primary */
 	uint32_t pool;        /* an index into `config` */
 	uint32_t split_point; /* selects the pool, on a route that splits its traffic */
 

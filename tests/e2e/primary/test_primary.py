@@ -10,6 +10,7 @@ import os
 import signal
 import socket
 import threading
+import time
 
 import pytest
 
@@ -122,11 +123,21 @@ def test_a_client_reads_its_writes_at_any_edge_and_past_the_cache(site):
     seen = site.origin(HOME).requests("/rows")[-1]
     assert seen.header("Cookie") == "a=1; b=2" and b"eridian-Last" not in seen.raw_head
     assert site.logged(AP, "/rows?mine")["rescue"] == f"read-your-writes:{HOME}"
-    at, mac = wrote.headers["Meridian-Last-Write"].split(".")
-    for forged in f"{int(at) + 1}.{mac}", f"{at}.1", at, ".", "":
+    at, where, mac = wrote.headers["Meridian-Last-Write"].split(".")
+    for forged in f"{int(at) + 1}.{where}.{mac}", f"{at}.1.{mac}", f"{at}.{where}.1", at, "..", "":
         assert site.send(AP, "GET", "/rows?mine", Meridian_Last_Write=forged).text == FAR
     configure(site, AP, read_your_writes="100ms")
     until(lambda: site.send(AP, "GET", "/rows?mine", **token_of(wrote)).text == FAR, "the token has expired")
+
+
+def test_a_read_waits_while_its_edge_knows_another_primary_than_the_token(site):
+    """No edge can tell whether it is ahead of the token or behind it."""
+    at = time.time()
+    token = token_of(site.send(US, "POST", "/x", b"x"))
+    site.promote(EAST)
+    until(lambda: site.served_by("/x", AP, body=b"x") == EAST, "the edge knows the new primary", pause_s=0.01)
+    assert site.served_by("/x", AP, **token) == EAST
+    assert time.time() - at > 0.99
 
 
 def test_routes_override_the_method(site):
