@@ -95,29 +95,56 @@ static int print_promotion(struct buf *out, const json_t *root)
 	return 0;
 }
 
-static int cmd_zone(struct ctl *ctl, int argc, char **argv)
+static const char no_zones[] = "the response has no zones; check that this member is a GTM";
+
+static int cmd_zone_status(struct ctl *ctl, int argc, char **argv)
 {
-	static const char absent[] = "the response has no zones; check that this member is a GTM";
 	CLEANUP(buf_fini) struct buf path;
 
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
-	if (argc > 1 && strcmp(argv[1], "compare") == 0)
-		return comparison_run(ctl, argc, argv);
 	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
-	bool is_promotion = argc == 3 && strcmp(argv[1], "promote") == 0;
-	if (!is_promotion && (argc > 3 || (argc > 1 && strcmp(argv[1], "status") != 0)))
+	if (argc > 3 || (argc > 1 && strcmp(argv[1], "status") != 0))
 		return command_usage(ctl);
-	buf_add_str(&path, is_promotion ? "/zones/promote" : "/zones");
+	buf_add_str(&path, "/zones");
 	path_add(&path, "zone", argc == 3 ? argv[2] : NULL);
-	if (is_promotion)
-		return command_show(ctl,
-				    &(struct api_request){ .path = buf_text(&path),
-							   .method = "POST",
-							   .at = command_role(ctl, "@gtm") },
-				    &(struct command_view){ print_promotion, absent });
 	return command_show(ctl, &(struct api_request){ .path = buf_text(&path), .at = "@gtm" },
-			    &(struct command_view){ print_zone_status, absent });
+			    &(struct command_view){ print_zone_status, no_zones });
+}
+
+static int cmd_zone_promote(struct ctl *ctl, int argc, char **argv)
+{
+	CLEANUP(buf_fini) struct buf path;
+
+	buf_init(&path, COMMAND_MAX_PATH_BYTES);
+	if (command_options(ctl, command_no_options, &argc, argv) != COMMAND_OK)
+		return COMMAND_USAGE;
+	if (argc != 3)
+		return command_usage(ctl);
+	buf_add_str(&path, "/zones/promote");
+	path_add(&path, "zone", argv[2]);
+	return command_show(ctl,
+			    &(struct api_request){ .path = buf_text(&path),
+						   .method = "POST",
+						   .at = command_role(ctl, "@gtm") },
+			    &(struct command_view){ print_promotion, no_zones });
+}
+
+static int cmd_zone(struct ctl *ctl, int argc, char **argv)
+{
+	static const struct {
+		const char *name;
+		int (*run)(struct ctl *ctl, int argc, char **argv);
+	} subcommands[] = {
+		{ "compare", comparison_run },
+		{ "promote", cmd_zone_promote },
+	};
+
+	for (size_t i = 0; argc > 1 && i < ARRAY_LEN(subcommands); i++) {
+		if (strcmp(argv[1], subcommands[i].name) == 0)
+			return subcommands[i].run(ctl, argc, argv);
+	}
+	return cmd_zone_status(ctl, argc, argv); /* the default, which also rejects other words */
 }
 
 /* clang-format off */
