@@ -30,7 +30,8 @@ def test_each_field_has_its_name_type_and_meaning(tmp_path):
     for line, text, variables in zip(*((tmp_path / name).read_text().splitlines() for name in logs), strict=True):
         fields, values, pairs = json.loads(line), json.loads(variables), dict(re.findall(r' (\w+)="?([^" ]*)', text))
         assert list(fields) == [row[0] for row in rows]
-        assert pairs == {key: values[variable[1:]] or "-" for _, _, key, variable in rows if key}
+        assert pairs == {key: values[variable[1:]] or "-" for _, _, key, variable in rows
+                         if key and key != "held_ms"}, "a request that was not held has no held_ms"
         for name, kind, _, variable in rows:
             assert isinstance(fields[name], TYPES[kind]), name
             assert fields[name] == type(fields[name])(values[variable[1:]]), name
