@@ -25,6 +25,15 @@ EU, US, AP = "eu-west", "us-east", "ap-southeast"
 NETWORKS = [f"{prefix}.{number}.0" for prefix, n in (("193.1", 90), ("128.8", 50), ("165.21", 20)) for number in range(n)]
 
 
+def received(sock: socket.socket) -> list[bytes]:
+    """What has arrived; the last item is empty if the peer has closed."""
+    items = []
+    with contextlib.suppress(BlockingIOError):
+        while not items or items[-1]:
+            items.append(sock.recv(65536, socket.MSG_DONTWAIT))
+    return items
+
+
 class Uneven(Cluster):
     """`capacities` has one item for each edge; None leaves it unset."""
 
@@ -47,20 +56,34 @@ class Uneven(Cluster):
             sock.sendto(query_from(network), (self.address["gtm-1"], self.ports.dns))
             return address_in(sock.recv(4096))
 
+    def send_request(self, connections: dict[str, socket.socket], address: str) -> None:
+        try:
+            if address in connections and b"" in received(connections[address]):
+                connections.pop(address).close()
+            if address not in connections:
+                connections[address] = socket.create_connection((address, self.ports.http))
+                connections[address].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            connections[address].sendall(f"GET / HTTP/1.1\r\nHost: {WWW}\r\n\r\n".encode())
+        except OSError:
+            if address in connections:
+                connections.pop(address).close()
+
     @contextlib.contextmanager
     def clients(self):
+        """A client never waits for a response. On a busy machine it would fall behind, and then catch up in a burst,
+        for which the GTMs rightly move clients. Each request follows the network's last DNS answer."""
         def run():
-            connections, began_s = {}, now_s()
-            for number, network in enumerate(itertools.cycle(NETWORKS)):
-                if ended.wait(began_s + number / len(NETWORKS) - now_s()):
-                    break
-                address = self.answer(network)
-                client = connections.setdefault(address, http.client.HTTPConnection(address, self.ports.http, 30))
-                try:
-                    client.request("GET", "/", headers={"Host": WWW})
-                    client.getresponse().read()
-                except (OSError, http.client.HTTPException):
-                    client.close()
+            addresses, connections, began_s = [self.answer(network) for network in NETWORKS], {}, now_s()
+            with socket.socket(type=socket.SOCK_DGRAM) as resolver:
+                resolver.connect((self.address["gtm-1"], self.ports.dns))
+                for number in itertools.count():
+                    if ended.wait(began_s + number / len(NETWORKS) - now_s()):
+                        break
+                    for response in received(resolver):
+                        addresses[int.from_bytes(response[:2], "big")] = address_in(b"\0\0" + response[2:])
+                    ahead = (number + len(NETWORKS) // 4) % len(NETWORKS)
+                    resolver.send(ahead.to_bytes(2, "big") + query_from(NETWORKS[ahead])[2:])
+                    self.send_request(connections, addresses[number % len(NETWORKS)])
             for client in connections.values():
                 client.close()
 
