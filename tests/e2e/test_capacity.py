@@ -70,6 +70,8 @@ class Busy(Cluster):
         client = self.kept.setdefault(network, http.client.HTTPConnection(address, self.ports.http, 30))
         client.request("GET", "/", headers={"Host": WWW})
         client.getresponse().read()
+        if not client.sock:  # The edge closes it after a move. A gap would outlast `hold`, and pass for spare capacity.
+            client.connect()
 
     def run_client(self, network: str) -> None:
         """One thread for each network, so that slow round trips do not lower the total rate."""
