@@ -69,6 +69,7 @@ static const struct route_scopes {
 	{ "/targets", ADMIN_GET, READERS },
 	{ "/top", ADMIN_GET, SCOPE_REQUESTS },
 	{ "/zones", ADMIN_GET, READERS },
+	{ "/zones/check", ADMIN_GET, READERS | SCOPE_RECORDS },
 	{ "/zones/inventory", ADMIN_GET, READERS | SCOPE_RECORDS },
 };
 

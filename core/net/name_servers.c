@@ -19,6 +19,7 @@
 
 enum { TIMEOUT_MS = 2000, TRIES = 3, NXDOMAIN_TIMEOUT_DIVISOR = 10, CARES_TIMEOUT_MS = 3600000 };
 enum { EDNS_BYTES = 1232, OPTION_SUBNET = 8, CHANNEL_SOCKETS = 2 /* UDP and TCP */ };
+enum { CD_AT = 3, CD_BIT = 0x10, DO_FROM_END = 4, DO_BIT = 0x80 }; /* RFC 4035 3.2 */
 
 struct name_server {
 	struct name_server *next;
@@ -102,6 +103,15 @@ static void on_attempt_socket(void *arg, ares_socket_t fd, int readable, int wri
 	loop_io_want(&sock->io, readable, writable);
 }
 
+static int parse_name_reply(const struct name_query *query, struct span message,
+			    struct dns_reply *ret_reply)
+{
+	if (query->question.mode == NAME_LOOKUP)
+		return err_pass(dns_reply_parse(message, ret_reply));
+	*ret_reply = (struct dns_reply){ .message = message };
+	return 0;
+}
+
 /* Runs inside c-ares, so the next step is left to the query's timer. */
 static void on_attempt_reply(void *arg, int status, int n_timeouts, unsigned char *bytes, int len)
 {
@@ -112,7 +122,7 @@ static void on_attempt_reply(void *arg, int status, int n_timeouts, unsigned cha
 	(void)n_timeouts;
 	if (status == ARES_EDESTRUCTION || status == ARES_ETIMEOUT || attempt->r == 0)
 		return;
-	attempt->r = bytes ? dns_reply_parse(span_of(bytes, (size_t)len), &reply) : -EIO;
+	attempt->r = bytes ? parse_name_reply(query, span_of(bytes, (size_t)len), &reply) : -EIO;
 	if (attempt->r == 0) {
 		attempt->server->answered_at = loop_now(query->servers->loop);
 		attempt->server->demoted_until = MONO_ZERO;
@@ -133,7 +143,8 @@ static void send_attempt(struct name_attempt *attempt, int64_t timeout_ms)
 	MUST(attempt->query);
 	struct name_query *query = attempt->query;
 	struct ares_options options = {
-		.flags = ARES_FLAG_EDNS | (query->question.is_tcp ? ARES_FLAG_USEVC : 0),
+		.flags = ARES_FLAG_EDNS | (query->question.is_tcp ? ARES_FLAG_USEVC : 0) |
+			 (query->question.mode == NAME_DIRECT ? ARES_FLAG_NOCHECKRESP : 0),
 		.ednspsz = EDNS_BYTES,
 		.timeout = CARES_TIMEOUT_MS,
 		.tries = 1,
@@ -281,7 +292,7 @@ static void finish_name_query(struct name_query *query)
 		r = query->attempts[i].r;
 	if (query->answered && !response.failed) {
 		rate_name_servers(query);
-		r = dns_reply_parse(buf_span(&response), &reply);
+		r = parse_name_reply(query, buf_span(&response), &reply);
 	}
 	buf_init(&query->response, 0);
 	name_servers_cancel(query);
@@ -335,10 +346,14 @@ static int write_name_query(struct buf *request, const struct name_question *que
 
 	if (r < 0)
 		return err_pass(r);
-	r = ares_create_query(question->name, ns_c_in, question->type, id, true, &bare, &len,
+	r = ares_create_query(question->name, ns_c_in, question->type, id, question->mode != NAME_DIRECT, &bare, &len,
 			      EDNS_BYTES);
 	if (r != ARES_SUCCESS)
 		return err_new(r == ARES_ENOMEM ? -ENOMEM : -EINVAL);
+	if (question->mode == NAME_UNCHECKED)
+		bare[CD_AT] |= CD_BIT;
+	if (question->mode != NAME_LOOKUP)
+		bare[len - DO_FROM_END] |= DO_BIT;
 	buf_add(request, span_of(bare, (size_t)len - sizeof(uint16_t)));
 	ares_free_string(bare);
 	buf_add_u16(request, subnet->len ? 8 + ip.len : 0);

@@ -33,6 +33,13 @@ void name_servers_free(struct name_servers *servers); /* cancels its queries; ac
 /* The content of resolv.conf, at most 1 s old. */
 const struct resolv_conf *name_servers_system(struct name_servers *servers);
 
+/* All but the first ask for DNSSEC records, and accept any response: a reply has only `message`. */
+enum name_mode {
+	NAME_LOOKUP,
+	NAME_UNCHECKED, /* the resolver does not validate; SERVFAIL and REFUSED are failures */
+	NAME_DIRECT,    /* to an authoritative server, without recursion */
+};
+
 struct name_question {
 	const char *name; /* absolute; the final dot is optional */
 	uint16_t type;
@@ -43,6 +50,7 @@ struct name_question {
 	struct prefix subnet; /* EDNS Client Subnet (RFC 7871); len 0: none */
 	bool is_tcp;          /* with one pass only */
 	bool is_urgent;       /* goes ahead of the queries that wait */
+	enum name_mode mode;
 };
 /* `ret_query` may be NULL. Errors: -ENOMEM, -EINVAL (invalid name). */
 int name_servers_query(struct name_servers *servers, const struct name_question *question,

@@ -6,6 +6,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "ctl/compare/comparison.h"
+#include "ctl/compare/zone_check.h"
 #include "ctl/lib/command.h"
 #include "ctl/lib/text_table.h"
 
@@ -136,6 +137,7 @@ static int cmd_zone(struct ctl *ctl, int argc, char **argv)
 		const char *name;
 		int (*run)(struct ctl *ctl, int argc, char **argv);
 	} subcommands[] = {
+		{ "check", zone_check_run },
 		{ "compare", comparison_run },
 		{ "promote", cmd_zone_promote },
 	};
@@ -159,9 +161,13 @@ const struct command command_zone = {
 		  "Makes the GTM that receives the command the primary for the zone's dynamic "
 		  "updates. Choose the GTM with --admin or --at. Before it takes over, it fetches "
 		  "the latest updates from the GTMs that it can reach." },
+		{ "check ZONE",
+		  "Checks the zone as resolvers see it: the parent's NS, glue and DS records, and each "
+		  "name server's answers, serial and keys. Exits with 0 if all is well, with 2 if there "
+		  "is a fault or the zone is not delegated, and with 1 if the parent could not be asked." },
 		{ "compare ZONE --with ADDRESS [--names FILE] [--client NETWORK] [--rate N] [--gtm ADDRESS]",
 		  "Queries the old name server and the GTM for every name and type of the zone, from "
-		  "several client subnets, and lists the differences. Exits with 0 if there are only "
+		  "several client subnets, and lists the differences. It includes `zone check`. Exits with 0 if there are only "
 		  "expected differences, with 2 if there are others, and with 1 if a name could not be "
 		  "compared." }),
 	.options = COMMAND_FORMS(

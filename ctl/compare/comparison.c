@@ -7,6 +7,7 @@
 
 #include "core/base/thread.h"
 #include "core/conf/conf.h"
+#include "ctl/compare/zone_check.h"
 #include "ctl/import/route53.h"
 
 enum { N_THREADS = 32, MAX_ROUNDS = 16, MAX_RATE_PER_S = 100000, PROGRESS_MS = 10000 };
@@ -42,6 +43,7 @@ static void comparison_fini(struct comparison *run)
 	json_decref(run->clients);
 	json_decref(run->names);
 	json_decref(run->findings);
+	json_decref(run->delegation);
 }
 
 static bool comparison_step(struct comparison_round *round)
@@ -212,7 +214,7 @@ int comparison_run(struct ctl *ctl, int argc, char **argv)
 	if (status == COMMAND_OK && path)
 		status = comparison_read_names(&run, path);
 	if (status == COMMAND_OK)
-		status = server_pair_open(&run, old, gtm);
+		status = server_pair_open(&run, old, gtm) ?: zone_check_fetch(ctl, run.zone, &run.delegation);
 	if (status != COMMAND_OK)
 		return status;
 	name_list_complete(&run);

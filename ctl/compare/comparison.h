@@ -24,9 +24,10 @@ struct comparison {
 	 *   guess: it probably does not exist, and is not counted;
 	 *   extra: why only the GTM should have it (enum difference_kind). */
 	json_t *names;
-	json_t *findings; /* a list */
+	json_t *findings;   /* a list */
+	json_t *delegation; /* the report of /zones/check; NULL: the GTM is too old */
 	size_t n_compared;
-	bool is_transferred, has_names_file, has_listed_names, echoes_ecs;
+	bool is_transferred, has_names_file, has_listed_names, echoes_ecs, old_signs;
 	_Atomic unsigned n_unanswered;
 	_Atomic bool has_failed; /* out of memory, or too many names */
 };

@@ -5,6 +5,7 @@
  */
 #include "core/base/plain_text.h"
 #include "ctl/compare/comparison.h"
+#include "ctl/compare/zone_check.h"
 
 enum { MAX_EXPECTED_SHOWN = 20 };
 
@@ -14,7 +15,7 @@ static const struct finding_class {
 	const char *kind, *list, *heading;
 } classes[N_DIFFERENCE_KINDS] = {
 	[DIFFERENCE_APEX]    = { "apex",               "expected",    "Expected: the zone's SOA and name servers" },
-	[DIFFERENCE_DNSSEC]  = { "dnssec",             "expected",    "Expected: DNSSEC keys (a DS record at the parent must match the GTM's key)" },
+	[DIFFERENCE_DNSSEC]  = { "dnssec",             "expected",    "Expected: DNSSEC keys" },
 	[DIFFERENCE_HELPER]  = { "helper",             "expected",    "Expected: helper names of the Route 53 importer" },
 	[DIFFERENCE_EMPTY]   = { "empty_non_terminal", "expected",    "Expected: empty non-terminals" },
 	[DIFFERENCE_TTL]     = { "ttl",                "expected",    "Expected: only the TTL differs" },
@@ -183,6 +184,45 @@ static bool findings_list(const struct comparison *run, enum difference_kind kin
 	return true;
 }
 
+/* Adds a finding of the delegation check in the form of the others. */
+static void findings_add_trust(const struct comparison *run, json_t *list, const char *kind,
+			       const char *text)
+{
+	json_array_append_new(list, json_pack("{s:s, s:s, s:[s], s:[], s:{}, s:{s:s}}", "kind", kind,
+					      "name", run->zone, "types", "DS", "clients", "old",
+					      "gtm", "error", text));
+}
+
+/* Of the delegation's faults, only those that the cut-over would cause or keep change the result. */
+static void findings_add_delegation(const struct comparison *run, json_t *root)
+{
+	static const char unknown[] =
+		"the old server signs the zone, but the parent's DS records could not be looked up";
+	struct ctl *ctl = run->ctl;
+	bool is_blind = run->old_signs && !json_is_array(json_object_get(run->delegation, "ds"));
+
+	json_object_set(root, "delegation", run->delegation ?: json_null());
+	JSON_EACH (finding, json_object_get(run->delegation, "findings")) {
+		if (flag_at(finding, "outlasts_cut_over"))
+			findings_add_trust(run, json_object_get(root, "differences"), "trust",
+					   string_at(finding, "text"));
+	}
+	if (is_blind)
+		findings_add_trust(run, json_object_get(root, "errors"), "error", unknown);
+	if (!run->delegation)
+		findings_add_unique(json_object_get(root, "unchecked"),
+				    "the delegation, because the GTM is older than 0.4.0");
+	if (ctl->as_json)
+		return;
+	if (run->delegation) {
+		buf_add_str(&ctl->out, "Delegation (only a broken chain of trust is a difference)\n");
+		zone_check_print(&ctl->out, run->delegation);
+		buf_add_byte(&ctl->out, '\n');
+	}
+	if (is_blind)
+		buf_printf(&ctl->out, "Error: %s; check the GTM's dns.resolvers\n", unknown);
+}
+
 int findings_report(const struct comparison *run)
 {
 	char old[ADDR_TEXT_MAX], gtm[ADDR_TEXT_MAX];
@@ -199,6 +239,7 @@ int findings_report(const struct comparison *run)
 		if (!root || !findings_list(run, kind, json_object_get(root, classes[kind].list)))
 			return command_fail(ctl, COMMAND_FAILED, "out of memory");
 	}
+	findings_add_delegation(run, root);
 	size_t n_errors = json_array_size(json_object_get(root, "errors"));
 	size_t n_differences = json_array_size(json_object_get(root, "differences"));
 	const char *result = n_errors ? "incomplete" : n_differences ? "different" : "same";

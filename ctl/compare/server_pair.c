@@ -249,6 +249,15 @@ static bool server_pair_shares_cookie(struct comparison *run)
 	return false;
 }
 
+static bool server_pair_old_signs(struct comparison *run)
+{
+	const struct dns_client_query query = { .name = run->apex, .type = LDNS_RR_TYPE_DNSKEY };
+	CLEANUP(dns_packet_drop) ldns_pkt *response = NULL;
+
+	return dns_client_ask(&run->servers[SIDE_OLD], &query, &response) < 0 ||
+	       ldns_pkt_ancount(response) > 0;
+}
+
 int server_pair_open(struct comparison *run, const char *old, const char *gtm)
 {
 	int status = server_pair_find(run, SIDE_OLD, old) ?: server_pair_find(run, SIDE_GTM, gtm);
@@ -259,5 +268,6 @@ int server_pair_open(struct comparison *run, const char *old, const char *gtm)
 				    "nothing was compared: %s is the GTM itself, or a GTM of its "
 				    "cluster; set --with to the old name server",
 				    old);
+	run->old_signs = status == COMMAND_OK && server_pair_old_signs(run);
 	return status;
 }

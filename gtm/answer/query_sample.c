@@ -58,7 +58,7 @@ static void summarize_answer(const struct dns_response *a, size_t records_at,
 }
 
 // NOLINTBEGIN(readability-non-const-parameter): `scratch` is written, through a.out
-struct replayed_answer query_sample_replay(const struct query_sample *sample,
+static struct replayed_answer replay_sample(const struct query_sample *sample, bool wants_dnssec,
 					   struct answer_context ctx, uint8_t *scratch)
 // NOLINTEND(readability-non-const-parameter)
 {
@@ -70,6 +70,7 @@ struct replayed_answer query_sample_replay(const struct query_sample *sample,
 			   .class = CLASS_IN,
 			   .name_len = sample->name_len,
 			   .raw_name = name,
+			   .wants_dnssec = wants_dnssec,
 			   .has_ecs = sample->ecs_family != 0,
 			   .ecs_family = sample->ecs_family,
 			   .ecs_source_bits = sample->ecs_bits,
@@ -96,5 +97,24 @@ struct replayed_answer query_sample_replay(const struct query_sample *sample,
 	size_t records_at = a.len;
 	answer_from_zone(&a);
 	summarize_answer(&a, records_at, &answer);
+	memset(scratch, 0, DNS_HEAD);
+	wire_put_u16(scratch + 2, FLAG_QR | (answer.is_referral ? 0 : FLAG_AA) | (a.rcode & 15));
+	wire_put_u16(scratch + 4, 1);
+	for (size_t i = 0; i < N_SECTIONS; i++)
+		wire_put_u16(scratch + 6 + 2 * i, a.n_records[i]);
+	answer.len = a.len;
+	answer.scope_bits = a.scope_bits;
 	return answer;
+}
+
+struct replayed_answer query_sample_replay(const struct query_sample *sample,
+					   struct answer_context ctx, uint8_t *scratch)
+{
+	return replay_sample(sample, false, ctx, scratch);
+}
+
+struct replayed_answer query_sample_replay_signed(const struct query_sample *sample,
+						  struct answer_context ctx, uint8_t *scratch)
+{
+	return replay_sample(sample, true, ctx, scratch);
 }

@@ -32,6 +32,8 @@ struct replayed_answer {
 	uint64_t digest, ttl_sum; /* of the answer or the referral, in any order */
 	struct answer_trace trace;
 	uint8_t cname_len, cname[ZONE_MAX_NAME]; /* the target of the last CNAME */
+	uint8_t scope_bits;                      /* of the client subnet */
+	size_t len; /* of the response in `scratch`, which has no OPT record; 0: no zone answered */
 };
 
 struct dns_response;
@@ -40,3 +42,6 @@ void query_sample_add(const struct dns_response *a, uint32_t key);
  * aliases. `scratch` has ANSWER_MAX bytes. Any thread. */
 struct replayed_answer query_sample_replay(const struct query_sample *sample,
 					   struct answer_context ctx, uint8_t *scratch);
+/* With signatures. Only for the SOA or DNSKEY records of a zone, which are never signed online. */
+struct replayed_answer query_sample_replay_signed(const struct query_sample *sample,
+						  struct answer_context ctx, uint8_t *scratch);

@@ -118,6 +118,7 @@ struct gtm_zone_conf {
 	uint32_t max_records_per_type; /* 0: not set */
 	struct gtm_dnssec_conf dnssec;
 	bool allow_unsigned;
+	bool check_delegation;
 	struct gtm_steer_conf *steer;
 	size_t n_steer;
 	struct gtm_acme_conf *acme;
@@ -164,6 +165,7 @@ struct gtm_dns_conf {
 	size_t n_keys;
 	struct addr *ds_resolvers;
 	size_t n_ds_resolvers;
+	int64_t delegation_check_ms; /* 0: off */
 	struct addr *resolvers;
 	size_t n_resolvers;
 	struct addr *notify_source;

@@ -332,16 +332,10 @@ static bool warn_nearest(struct conf *conf, const struct gtm_conf *gtm,
 static void warn_dns(struct conf *conf, const struct gtm_conf *gtm)
 {
 	const struct gtm_dns_conf *dns = &gtm->dns;
-	bool has_policy = false, has_secondaries = false;
+	bool has_secondaries = false;
 
-	for (size_t i = 0; i < dns->n_zones; i++) {
-		has_policy |= dns->zones[i].dnssec.policy != GTM_POLICY_FILES;
+	for (size_t i = 0; i < dns->n_zones; i++)
 		has_secondaries |= dns->zones[i].n_secondaries > 0;
-	}
-	if (dns->n_ds_resolvers && !has_policy)
-		conf_warn(conf, &dns->ds_resolvers,
-			  "`ds_resolvers` has no effect: no zone has `dnssec.policy` csk or "
-			  "ksk-and-zsk");
 	for (size_t i = 0; i < dns->n_ds_resolvers; i++)
 		warn_unix(conf, &dns->ds_resolvers[i]);
 	if (dns->n_notify_source && !has_secondaries)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_records: the admin routes /records, /zones, /zones/inventory and /zones/promote.
+ * admin_records: the admin routes /records, /zones, and those below it.
  */
 #include <stdio.h>
 
@@ -509,6 +509,15 @@ static void on_inventory_route(struct admin_request *request, void *control)
 		inventory_respond(request, control, zone);
 }
 
+static void on_zone_check_route(struct admin_request *request, void *arg)
+{
+	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct zone *zone = find_readable_zone(request, control);
+
+	if (zone)
+		delegation_watch_respond(control->delegations, request, zone_index(zone));
+}
+
 static void on_promote_route(struct admin_request *request, void *control)
 {
 	const struct zone *zone = find_requested_zone(request, control);
@@ -532,6 +541,9 @@ int gtm_records_add_routes(struct admin *admin, struct gtm_control *control)
 		r = admin_route_add(
 			admin, "/zones", ADMIN_GET, on_zones_route, control,
 			"the zones, their serials and the replication of dynamic updates");
+	if (r == 0)
+		r = admin_route_add(admin, "/zones/check", ADMIN_GET, on_zone_check_route, control,
+				    "?zone=ZONE[&after=]: checks the zone's delegation and name servers");
 	if (r == 0)
 		r = admin_route_add(admin, "/zones/inventory", ADMIN_GET, on_inventory_route,
 				    control,

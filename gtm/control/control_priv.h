@@ -15,6 +15,7 @@
 #include "gtm/conf/dot_certificate.h"
 #include "gtm/control/alias_endpoint_targets.h"
 #include "gtm/control/control.h"
+#include "gtm/control/delegation_watch.h"
 #include "gtm/control/serial_sync.h"
 #include "gtm/control/xdp_lifecycle.h"
 #include "gtm/keys/ds_check.h"
@@ -77,6 +78,7 @@ struct gtm_control {
 	struct zone_refresh *secondary; /* owned */
 	struct replica_set *replicas;   /* owned */
 	struct ds_check *ds_check;      /* owned */
+	struct delegation_watch *delegations; /* owned */
 	struct key_sync *key_sync;      /* owned */
 	struct gtm_probes *probes;      /* owned */
 	struct gtm_targets *targets;    /* owned */

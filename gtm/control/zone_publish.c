@@ -70,6 +70,7 @@ static void on_zones_changed(struct zone_set *zones, void *arg)
 	else if (!control->is_provisional)
 		notify_changed_zones(control, zone_set_of(old));
 	gtm_save_zone_state(control); /* a KSK may have rolled over */
+	delegation_watch_keys(control->delegations);
 	snapshot_unref(old);
 }
 
@@ -158,6 +159,8 @@ int gtm_zones_open(struct gtm_control *control)
 	if (r == 0)
 		r = ds_check_new(control->loop, &control->ds_check);
 	if (r == 0)
+		r = delegation_watch_new(control, &control->delegations);
+	if (r == 0)
 		r = replica_set_new(&replicas, &control->replicas);
 	if (r == 0)
 		r = replica_set_watch(control->replicas, control->config);
@@ -166,11 +169,12 @@ int gtm_zones_open(struct gtm_control *control)
 
 void gtm_zones_watch(struct gtm_control *control)
 {
-	/* All three run even if one fails, because the previous configuration has no zones left. */
+	/* All run even if one fails, because the previous configuration has no zones left. */
 	const int results[] = {
 		zone_changes_watch(control->changes, control->config),
 		zone_refresh_watch(control->secondary, control->config),
 		ds_check_watch(control->ds_check, control->config),
+		delegation_watch_reload(control->delegations),
 	};
 
 	gtm_save_zone_state(control);

@@ -330,14 +330,20 @@ void target_cache_free(struct target_cache *cache)
 	free(cache);
 }
 
+void target_cache_list_resolvers(struct buf *list, const struct addr *servers, size_t n)
+{
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < n; i++)
+		buf_printf(list, "%s%s", i ? "," : "", addr_text(&servers[i], text));
+}
+
 int target_cache_set_resolvers(struct target_cache *cache, const struct addr *servers, size_t n)
 {
 	CLEANUP(buf_fini) struct buf list;
-	char text[ADDR_TEXT_MAX];
 
 	buf_init(&list, SIZE_MAX);
-	for (size_t i = 0; i < n; i++)
-		buf_printf(&list, "%s%s", i ? "," : "", addr_text(&servers[i], text));
+	target_cache_list_resolvers(&list, servers, n);
 	const char *wanted = buf_text(&list);
 	if (wanted && strcmp(wanted, cache->servers ?: "") == 0)
 		return 0;

@@ -50,3 +50,5 @@ json_t *target_cache_save(const struct target_cache *cache);
 int target_cache_load(struct target_cache *cache, struct span text);
 /* {"state", "ttl_s", "addresses"}. Owned by the caller. */
 json_t *target_rrset_to_json(const struct target_rrset *rrset);
+/* Appends the servers in the form of struct resolver_conf. */
+void target_cache_list_resolvers(struct buf *list, const struct addr *servers, size_t n);

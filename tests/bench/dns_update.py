@@ -82,7 +82,8 @@ def configure_meridian(build: pathlib.Path, work: pathlib.Path, port: int, ports
     (work / "secret").write_text(SECRET)
     (work / "gtm.yaml").write_text(json.dumps({
         "node": {"name": f"gtm-{port}", "region": "bench"}, "state_directory": str(work),
-        "dns": {"listen": [f"127.0.0.1:{port}"], "keys": [{"name": key, "secret": "secret"} for key in ("bench", "gtms")],
+        "dns": {"listen": [f"127.0.0.1:{port}"], "delegation_check_interval": "0s",
+                "keys": [{"name": key, "secret": "secret"} for key in ("bench", "gtms")],
                 "zones": [{"name": ZONE, "file": "zone", "dnssec": {"keys": "keys", "policy": "csk"}, "update": update}]}}))
     return [str(build / "bin/meridian-gtm"), str(work / "gtm.yaml")]
 

@@ -167,7 +167,6 @@ static void settings_without_effect_are_named(void **state)
 		{ "`dnssec.max_zone_ttl`", .steer = "ttl: 2h", .zone = KEYS("max_zone_ttl: 1h") },
 		{ "`allow_unsigned`", .zone = "allow_unsigned: true, " KEYS("") },
 		{ "`acme` has no effect", .zone = "acme: [{hosts: [X.Test.]}]" },
-		{ "`ds_resolvers`", .dns = "ds_resolvers: ['192.0.2.53:53']" },
 		{ "give an IP address", .zone = KEYS(""), .dns = "ds_resolvers: ['unix:/run/x']" },
 		{ "`notify_source`", .dns = "notify_source: [192.0.2.53]" },
 		{ "`signed_denials`", .dns = "signed_denials: 5000/s" },

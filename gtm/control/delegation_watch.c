@@ -1,0 +1,468 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * delegation_watch: checks one zone at a time, the most overdue first. While a zone has a problem
+ * or a withheld DS record, its pause starts short and doubles up to the interval.
+ */
+#include "gtm/control/delegation_watch.h"
+
+#include "core/base/hash.h"
+#include "core/base/json_fields.h"
+#include "core/state/state_file.h"
+#include "daemon/problems/problem.h"
+#include "gtm/answer/query_sample.h"
+#include "gtm/control/control_priv.h"
+#include "gtm/delegation/delegation.h"
+#include "gtm/delegation/delegation_alerts.h"
+#include "gtm/resolve/target_refresh_cache.h"
+
+#define DELEGATIONS_FILE "delegations.json"
+
+enum { GAP_MS = 1000, FIRST_PAUSE_MS = 2000, SETTLE_MS = 60000 };
+enum { MAX_RUNS = 4, MAX_STEERED_TRIED = 16, MAX_FILE_BYTES = 16 << 20 };
+
+struct watched_zone {
+	struct delegation_alerts alerts;
+	json_t *withheld; /* owned; that field of the last report */
+	json_t *report;   /* owned; of the last check that an operator asked for */
+	uint64_t report_number;
+	uint64_t version; /* a hash of the keys and NS records */
+	mono_t due_at;
+	int64_t pause_ms; /* 0: the interval */
+};
+
+struct watch_run {
+	struct delegation_watch *watch;
+	struct survey *survey;          /* owned; NULL: the slot is free */
+	struct gtm_worker_config *data; /* a reference: what this GTM answers from */
+	struct delegation_input input;  /* owns its names */
+	size_t index;
+	uint64_t number;
+};
+
+struct delegation_watch {
+	struct gtm_control *control;
+	struct gtm_config *config;  /* a reference; NULL until the GTM serves */
+	struct watched_zone *zones; /* owned; as in `config` */
+	struct buf resolvers, ds_resolvers;
+	struct loop_timer timer;
+	struct problem_source problems;
+	mono_t next_at; /* the earliest start of a periodic check */
+	uint64_t n_started;
+	struct watch_run runs[MAX_RUNS]; /* the first is periodic; the others are for operators */
+};
+
+static size_t watch_n_zones(const struct delegation_watch *watch)
+{
+	return watch->config ? watch->config->gtm->dns.n_zones : 0;
+}
+
+static bool watch_is_on(const struct delegation_watch *watch, size_t i)
+{
+	const struct gtm_dns_conf *dns = &watch->config->gtm->dns;
+
+	return dns->delegation_check_ms && dns->zones[i].check_delegation;
+}
+
+/* ---- which delegations have worked ---- */
+
+static void watch_save(const struct delegation_watch *watch)
+{
+	CLEANUP(json_drop) json_t *root = json_pack("{s:i, s:{}}", "version", 1, "zones");
+	char path[SMALL_FILE_PATH_MAX];
+	struct buf text;
+
+	if (!gtm_state_path(watch->control, DELEGATIONS_FILE, path))
+		return;
+	for (size_t i = 0; i < watch_n_zones(watch); i++)
+		json_object_set(json_object_get(root, "zones"), watch->config->gtm->dns.zones[i].name,
+				watch->zones[i].alerts.usual);
+	buf_init(&text, MAX_FILE_BYTES);
+	json_into(&text, root);
+	state_file_submit_bytes(&state_json_cache, path, &text);
+}
+
+/* Returns the number of saved zones. */
+static size_t watch_load(struct delegation_watch *watch)
+{
+	char path[SMALL_FILE_PATH_MAX], why[160];
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, MAX_FILE_BYTES);
+	if (!gtm_state_path(watch->control, DELEGATIONS_FILE, path) ||
+	    state_file_load(&state_json_cache, path, &text) < 0)
+		return 0;
+	CLEANUP(json_drop) json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
+	const json_t *zones = json_object_get(root, "zones");
+	for (size_t i = 0; i < watch_n_zones(watch); i++) {
+		if (watch_is_on(watch, i))
+			watch->zones[i].alerts.usual = json_incref(
+				json_object_get(zones, watch->config->gtm->dns.zones[i].name));
+	}
+	return json_object_size(zones);
+}
+
+/* ---- one check ---- */
+
+static bool watch_answer(const struct survey_question *question, struct survey_answer *ret_answer,
+			 void *arg)
+{
+	const struct gtm_worker_config *data = ((const struct watch_run *)arg)->data;
+	const struct answer_context ctx = { .zones = data->zones,
+					    .steer = data->steer,
+					    .aliases = data->aliases };
+	struct query_sample query = { .from.sin6_family = AF_INET6, .type = question->type };
+
+	if (question->target != SURVEY_SELF)
+		return false;
+	CLEANUP(free_drop) uint8_t *wire = malloc(ANSWER_MAX);
+	CLEANUP(free_drop) char *name = ldns_rdf2str(question->name);
+	*ret_answer = (struct survey_answer){ .r = -ENOMEM };
+	if (!wire || !name)
+		return true;
+	query.name_len = (uint8_t)zone_name_from_text(name, query.name);
+	if (question->has_subnet) {
+		query.ecs_family = 1;
+		query.ecs_bits = SURVEY_SUBNET.bits;
+		memcpy(query.ecs, SURVEY_SUBNET.ip, SURVEY_SUBNET.len);
+	}
+	const struct replayed_answer answer =
+		question->type == DNS_TYPE_SOA || question->type == DNS_TYPE_DNSKEY
+			? query_sample_replay_signed(&query, ctx, wire)
+			: query_sample_replay(&query, ctx, wire);
+	*ret_answer = survey_parse(span_of(wire, answer.len));
+	ret_answer->scope_bits = answer.scope_bits;
+	return true;
+}
+
+/* Prefers a name whose answer depends on the client. */
+static ldns_rdf *watch_pick_steered(struct watch_run *run, const struct gtm_zone_conf *conf)
+{
+	for (size_t i = MIN(conf->n_steer, (size_t)MAX_STEERED_TRIED); i-- > 0;) {
+		ldns_rdf *name = ldns_dname_new_frm_str(conf->steer[i].name);
+		struct survey_answer answer = { 0 };
+
+		if (name)
+			watch_answer(&(struct survey_question){ SURVEY_SELF, name, DNS_TYPE_A,
+								.has_subnet = true },
+				     &answer, run);
+		ldns_pkt_free(answer.packet);
+		if (i == 0 || answer.scope_bits > 0)
+			return name;
+		ldns_rdf_deep_free(name);
+	}
+	return NULL;
+}
+
+static void watch_end_run(struct watch_run *run)
+{
+	survey_free(run->survey);
+	gtm_worker_config_unref(run->data);
+	ldns_rdf_deep_free(run->input.zone);
+	ldns_rdf_deep_free(run->input.steered);
+	*run = (struct watch_run){ 0 };
+}
+
+static struct watched_zone *watch_most_overdue(const struct delegation_watch *watch)
+{
+	struct watched_zone *first = NULL;
+
+	for (size_t i = 0; i < watch_n_zones(watch); i++) {
+		if (watch_is_on(watch, i) &&
+		    (!first || mono_before(watch->zones[i].due_at, first->due_at)))
+			first = &watch->zones[i];
+	}
+	return first;
+}
+
+static void watch_schedule(struct delegation_watch *watch)
+{
+	const struct watched_zone *first = watch_most_overdue(watch);
+
+	if (first && !watch->runs[0].survey)
+		loop_timer_set(&watch->timer, mono_before(first->due_at, watch->next_at)
+						      ? watch->next_at
+						      : first->due_at);
+	else
+		loop_timer_stop(&watch->timer);
+}
+
+static void watch_log(const char *zone, const json_t *before, const json_t *now)
+{
+	if (json_array_size(now) && !json_equal(before, now))
+		LOG_WARN("zone.delegation_fault", kv_str("zone", zone),
+			 kv_str("fault", string_at(json_array_get(now, 0), "text")));
+	else if (json_array_size(before) && !json_array_size(now))
+		LOG_INFO("zone.delegation_repaired", kv_str("zone", zone));
+}
+
+static void watch_take_report(struct delegation_watch *watch, size_t i, const json_t *report)
+{
+	const struct gtm_dns_conf *dns = &watch->config->gtm->dns;
+	struct watched_zone *zone = &watch->zones[i];
+	struct loop *loop = watch->control->loop;
+	CLEANUP(json_drop) json_t *raised = json_incref(zone->alerts.raised);
+
+	if (delegation_alerts_update(&zone->alerts, report, loop_now(loop).ns / NS_PER_MS / MS_PER_S,
+				     MIN(dns->delegation_check_ms, (int64_t)SETTLE_MS) / MS_PER_S))
+		watch_save(watch);
+	watch_log(dns->zones[i].name, raised, zone->alerts.raised);
+	json_decref(zone->withheld);
+	zone->withheld = json_incref(json_object_get(report, "withheld_ds"));
+	bool is_unsettled = json_array_size(zone->alerts.raised) || zone->alerts.lag_hash ||
+			    json_array_size(zone->withheld);
+	zone->pause_ms = is_unsettled ? MIN(2 * zone->pause_ms ?: FIRST_PAUSE_MS,
+					    dns->delegation_check_ms)
+				      : 0;
+	zone->due_at = mono_add_ms(loop_now(loop), zone->pause_ms ?: dns->delegation_check_ms);
+}
+
+/* Changes when a check could have another result because of this GTM. */
+static uint64_t watch_version_of(const struct zone *zone)
+{
+	static const uint16_t types[] = { DNS_TYPE_NS, DNS_TYPE_DNSKEY };
+	uint64_t hash = zone_is_unavailable(zone);
+
+	for (size_t i = 0; !zone_is_unavailable(zone) && i < ARRAY_LEN(types); i++) {
+		const struct rrset_wire *set = zone_node_rrset(zone_first(zone), types[i]);
+
+		hash = set ? hash_fixed(span_of(set->bytes, set->len), hash) : hash;
+	}
+	return hash;
+}
+
+static void watch_on_survey(struct survey *survey, void *arg)
+{
+	struct watch_run *run = arg;
+	struct delegation_watch *watch = run->watch;
+	struct watched_zone *zone = &watch->zones[run->index];
+	CLEANUP(json_drop) json_t *report = delegation_check(survey, &run->input);
+
+	if (survey_waits(survey))
+		return;
+	/* A check that began later, or newer keys, make the result obsolete. */
+	if (report && watch_is_on(watch, run->index) && run->number > zone->report_number &&
+	    zone->version == watch_version_of(zone_set_at(run->data->zones, run->index)))
+		watch_take_report(watch, run->index, report);
+	if (run != watch->runs) {
+		json_decref(zone->report);
+		zone->report = TAKE(report);
+		zone->report_number = run->number;
+	}
+	watch_end_run(run);
+	watch_schedule(watch);
+}
+
+static void watch_start_run(struct delegation_watch *watch, struct watch_run *run, size_t i)
+{
+	struct gtm_control *control = watch->control;
+	const struct gtm_conf *gtm = watch->config->gtm;
+	const struct survey_setup setup = { control->loop,   buf_text(&watch->resolvers),
+					    buf_text(&watch->ds_resolvers), watch_answer,
+					    watch_on_survey, run };
+
+	if (control->data->config != watch->config ||
+	    zone_is_unavailable(zone_set_at(control->data->zones, i)))
+		return;
+	const struct gtm_signing *signing = gtm_signing_of(zone_set_at(control->data->zones, i));
+	*run = (struct watch_run){ watch, .data = control->data, .index = i,
+				   .number = ++watch->n_started };
+	snapshot_ref(&run->data->snapshot);
+	run->input = (struct delegation_input){
+		.zone = ldns_dname_new_frm_str(gtm->dns.zones[i].name),
+		.steered = watch_pick_steered(run, &gtm->dns.zones[i]),
+		.keys = signing ? &signing->keys.keys : NULL,
+		.listen = gtm->dns.listen,
+		.n_listen = gtm->dns.n_listen,
+		/* Such a serial is the time at which each GTM last signed. */
+		.serial_slack = signing && signing->signer.bumps_serial && gtm->cluster.set
+					? signing->signer.validity_s
+					: 0,
+		.now_s = loop_wall_s(control->loop),
+	};
+	run->survey = run->input.zone ? survey_start(&setup) : NULL;
+	if (!run->survey)
+		watch_end_run(run);
+}
+
+static void watch_on_timer(void *arg)
+{
+	struct delegation_watch *watch = arg;
+	struct watched_zone *zone = watch_most_overdue(watch);
+	const mono_t now = loop_now(watch->control->loop);
+
+	watch->next_at = mono_add_ms(now, GAP_MS);
+	zone->due_at = mono_add_ms(now, watch->config->gtm->dns.delegation_check_ms);
+	watch_start_run(watch, watch->runs, (size_t)(zone - watch->zones));
+	watch_schedule(watch);
+}
+
+/* ---- results ---- */
+
+const char *delegation_watch_withheld(const struct delegation_watch *watch, size_t i, uint16_t tag)
+{
+	if (watch->config != watch->control->config)
+		return NULL;
+	JSON_EACH (entry, watch->zones[i].withheld) {
+		if (number_at(entry, "key") == tag)
+			return string_at(entry, "reason");
+	}
+	return NULL;
+}
+
+static void watch_report_problems(struct problem_list *list, void *arg)
+{
+	const struct delegation_watch *watch = arg;
+
+	for (size_t i = 0; i < watch_n_zones(watch); i++) {
+		const char *name = watch->config->gtm->dns.zones[i].name;
+
+		JSON_EACH (finding, watch->zones[i].alerts.raised)
+			problem_add(list,
+				    has_text(finding, "severity", "critical") ? PROBLEM_CRITICAL
+									      : PROBLEM_WARNING,
+				    "delegation", "Zone %s: %s; see meridianctl zone check %s{at}",
+				    name, string_at(finding, "text"), name);
+	}
+}
+
+void delegation_watch_respond(struct delegation_watch *watch, struct admin_request *request,
+			      size_t i)
+{
+	uint64_t after = watch->n_started;
+	struct watch_run *free_run = NULL;
+	bool is_running = false;
+
+	if (watch->config != watch->control->config ||
+	    zone_is_unavailable(zone_set_at(watch->config->zones, i))) {
+		admin_fail(request, 503, "this GTM does not serve the zone yet; see its status");
+		return;
+	}
+	/* A number from another process may be out of range, which starts a new check. */
+	if (!span_to_u64(span_str(admin_query(request, "after")), watch->n_started, &after))
+		after = watch->n_started;
+	if (watch->zones[i].report && watch->zones[i].report_number > after) {
+		admin_reply_json(request, json_incref(watch->zones[i].report));
+		return;
+	}
+	for (struct watch_run *run = watch->runs + 1; run < watch->runs + MAX_RUNS; run++) {
+		is_running |= run->survey && run->index == i;
+		free_run = run->survey ? free_run : run;
+	}
+	if (free_run && !is_running)
+		watch_start_run(watch, free_run, i);
+	admin_reply_json(request,
+			 json_pack("{s:b, s:I}", "pending", true, "after", (json_int_t)after));
+}
+
+/* ---- set-up ---- */
+
+void delegation_watch_keys(struct delegation_watch *watch)
+{
+	const mono_t now = loop_now(watch->control->loop);
+
+	for (size_t i = 0; i < watch_n_zones(watch); i++) {
+		const struct zone *served = zone_set_at(watch->config->zones, i);
+		struct watched_zone *zone = &watch->zones[i];
+		uint64_t version = watch_version_of(served);
+
+		if (version == zone->version)
+			continue;
+		/* Only a DS record needs the result at once. */
+		int64_t wait_ms = gtm_signing_of(served) ? 0 : SETTLE_MS;
+		zone->due_at = mono_add_ms(
+			now, MIN(wait_ms, watch->config->gtm->dns.delegation_check_ms));
+		zone->version = version;
+		zone->pause_ms = 0;
+	}
+	watch_schedule(watch);
+}
+
+/* Returns how many of the zones had a delegation that has worked. */
+static size_t watch_free_zones(struct watched_zone *zones, size_t n)
+{
+	size_t n_known = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		n_known += zones[i].alerts.usual != NULL;
+		delegation_alerts_fini(&zones[i].alerts);
+		json_decref(zones[i].withheld);
+		json_decref(zones[i].report);
+	}
+	free(zones);
+	return n_known;
+}
+
+static void watch_stop(struct delegation_watch *watch)
+{
+	loop_timer_stop(&watch->timer);
+	for (size_t i = 0; i < MAX_RUNS; i++)
+		watch_end_run(&watch->runs[i]);
+}
+
+int delegation_watch_reload(struct delegation_watch *watch)
+{
+	struct gtm_config *config = watch->control->config, *old = watch->config;
+	const struct gtm_dns_conf *dns = &config->gtm->dns;
+	struct watched_zone *zones = calloc(dns->n_zones + 1, sizeof(*zones)), *before = watch->zones;
+	size_t n_before = watch_n_zones(watch);
+
+	watch_stop(watch);
+	watch->zones = zones;
+	watch->config = zones ? gtm_config_ref(config) : NULL;
+	for (size_t i = 0; i < n_before && zones; i++) {
+		/* The old zones have moved to the new configuration, so only their names remain. */
+		uint8_t name[ZONE_MAX_NAME];
+		const struct zone *zone = zone_set_exact(
+			config->zones,
+			span_of(name, zone_name_from_text(old->gtm->dns.zones[i].name, name)));
+
+		if (!zone || !watch_is_on(watch, zone_index(zone)))
+			continue;
+		zones[zone_index(zone)] = before[i];
+		zones[zone_index(zone)].version = 0; /* the resolvers may have changed too */
+		before[i] = (struct watched_zone){ 0 };
+	}
+	bool has_dropped = watch_free_zones(before, n_before) > 0;
+	if (zones && (old ? has_dropped : watch_load(watch) > 0))
+		watch_save(watch);
+	gtm_config_unref(old);
+	buf_reset(&watch->resolvers);
+	buf_reset(&watch->ds_resolvers);
+	target_cache_list_resolvers(&watch->resolvers,
+				    dns->n_resolvers ? dns->resolvers : dns->ds_resolvers,
+				    dns->n_resolvers ?: dns->n_ds_resolvers);
+	target_cache_list_resolvers(&watch->ds_resolvers,
+				    dns->n_ds_resolvers ? dns->ds_resolvers : dns->resolvers,
+				    dns->n_ds_resolvers ?: dns->n_resolvers);
+	delegation_watch_keys(watch);
+	return zones ? 0 : err_new(-ENOMEM);
+}
+
+int delegation_watch_new(struct gtm_control *control, struct delegation_watch **ret_watch)
+{
+	struct delegation_watch *watch = calloc(1, sizeof(*watch));
+
+	if (!watch)
+		return err_new(-ENOMEM);
+	watch->control = control;
+	watch->problems = (struct problem_source){ watch_report_problems, .arg = watch };
+	buf_init(&watch->resolvers, SIZE_MAX);
+	buf_init(&watch->ds_resolvers, SIZE_MAX);
+	loop_timer_init(&watch->timer, control->loop, watch_on_timer, watch);
+	problem_source_add(&watch->problems);
+	*ret_watch = watch;
+	return 0;
+}
+
+void delegation_watch_free(struct delegation_watch *watch)
+{
+	if (!watch)
+		return;
+	watch_stop(watch);
+	problem_source_remove(&watch->problems);
+	watch_free_zones(watch->zones, watch_n_zones(watch));
+	gtm_config_unref(watch->config);
+	buf_fini(&watch->resolvers);
+	buf_fini(&watch->ds_resolvers);
+	free(watch);
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * delegation_alerts: a fault of the chain of trust is always a problem in a delegated zone. Any
+ * other finding is one only if the delegation has worked without it.
+ */
+#include "gtm/delegation/delegation_alerts.h"
+
+#include "core/base/hash.h"
+#include "core/base/json_fields.h"
+
+enum { ID_BYTES = 400 };
+
+void delegation_alerts_fini(struct delegation_alerts *alerts)
+{
+	json_decref(alerts->usual);
+	json_decref(alerts->raised);
+	*alerts = (struct delegation_alerts){ 0 };
+}
+
+static const char *alerts_id(const json_t *finding, char id[ID_BYTES])
+{
+	snprintf(id, ID_BYTES, "%s %s", string_at(finding, "kind"), string_at(finding, "server"));
+	return id;
+}
+
+static bool alerts_has_kind(const json_t *findings, const char *kind)
+{
+	JSON_EACH (finding, findings) {
+		if (has_text(finding, "kind", kind))
+			return true;
+	}
+	return false;
+}
+
+static bool alerts_learn(struct delegation_alerts *alerts, const json_t *findings)
+{
+	json_t *before = alerts->usual;
+	char id[ID_BYTES];
+
+	if (!before && alerts_has_kind(findings, "unreachable"))
+		return false;
+	alerts->usual = json_object();
+	JSON_EACH (finding, findings) {
+		alerts_id(finding, id);
+		if (!has_text(finding, "kind", "serial") && (!before || json_object_get(before, id)))
+			json_object_set(alerts->usual, id, json_true());
+	}
+	bool has_changed = !json_equal(before, alerts->usual);
+	json_decref(before);
+	return has_changed;
+}
+
+static bool alerts_is_problem(const struct delegation_alerts *alerts, const json_t *finding,
+			      bool is_unreachable)
+{
+	char id[ID_BYTES];
+
+	/* It stands in for the listed servers if NAT or a firewall hides them. */
+	if (has_text(finding, "server", "this GTM"))
+		return is_unreachable;
+	if (has_text(finding, "kind", "ds") || flag_at(finding, "breaks_validation"))
+		return true;
+	return alerts->usual && !has_text(finding, "kind", "client_subnet") &&
+	       !json_object_get(alerts->usual, alerts_id(finding, id));
+}
+
+bool delegation_alerts_update(struct delegation_alerts *alerts, const json_t *report, int64_t now_s,
+			      int64_t grace_s)
+{
+	const json_t *findings = json_object_get(report, "findings");
+	bool is_delegated = flag_at(report, "delegated");
+	bool is_unreachable = alerts_has_kind(findings, "unreachable");
+	uint64_t lag_hash = 0;
+
+	if (!json_is_boolean(json_object_get(report, "delegated")))
+		return false; /* the resolvers failed, so what is known stays */
+	bool has_changed = is_delegated && alerts_learn(alerts, findings);
+	JSON_EACH (finding, findings) {
+		if (is_delegated && has_text(finding, "kind", "serial"))
+			lag_hash += hash_keyed(span_at(finding, "text"));
+	}
+	if (lag_hash != alerts->lag_hash)
+		alerts->lag_since_s = now_s;
+	alerts->lag_hash = lag_hash;
+	json_decref(alerts->raised);
+	alerts->raised = json_array();
+	JSON_EACH (finding, findings) {
+		if (is_delegated != has_text(finding, "kind", "undelegated") &&
+		    alerts_is_problem(alerts, finding, is_unreachable) &&
+		    (!has_text(finding, "kind", "serial") || now_s - alerts->lag_since_s >= grace_s))
+			json_array_append(alerts->raised, finding);
+	}
+	return has_changed;
+}

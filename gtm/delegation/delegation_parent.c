@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * delegation_parent: finds the parent zone through the resolvers, and then asks its servers, because
+ * a resolver returns the child's NS records, no glue, and cached DS records.
+ */
+#include "gtm/delegation/delegation_priv.h"
+
+enum { MAX_PARENTS = 3, MAX_ADDRS = 16 };
+
+struct host_addrs {
+	size_t n;
+	struct addr all[MAX_ADDRS];
+};
+
+static const uint16_t address_types[] = { LDNS_RR_TYPE_A, LDNS_RR_TYPE_AAAA };
+
+static bool host_has(const struct host_addrs *addrs, const struct addr *addr)
+{
+	for (size_t i = 0; i < addrs->n; i++) {
+		if (addr_ip_eq(&addrs->all[i], addr))
+			return true;
+	}
+	return false;
+}
+
+static void host_add(struct host_addrs *addrs, const struct delegation_records *records)
+{
+	EACH_RECORD (record, records) {
+		CLEANUP(free_drop) char *text = ldns_rdf2str(ldns_rr_rdf(*record, 0));
+		struct addr addr;
+
+		if (text && addrs->n < MAX_ADDRS && addr_parse_ip(span_str(text), &addr) &&
+		    !host_has(addrs, &addr))
+			addrs->all[addrs->n++] = addr;
+	}
+}
+
+/* A name server's name must not be an alias (RFC 2181 10.3), so CNAME records are not followed. */
+static struct host_addrs host_look_up(const struct delegation *check, enum survey_target target,
+				      const ldns_rdf *name)
+{
+	struct host_addrs addrs = { 0 };
+
+	for (size_t i = 0; i < ARRAY_LEN(address_types); i++) {
+		const struct delegation_records records = delegation_records(
+			delegation_ask(check, target, name, address_types[i]).packet,
+			LDNS_SECTION_ANSWER, name, address_types[i]);
+
+		host_add(&addrs, &records);
+	}
+	return addrs;
+}
+
+static bool is_settled(const ldns_pkt *packet)
+{
+	return packet && (ldns_pkt_get_rcode(packet) == LDNS_RCODE_NOERROR ||
+			  ldns_pkt_get_rcode(packet) == LDNS_RCODE_NXDOMAIN);
+}
+
+/* ---- the parent's records ---- */
+
+/* A referral says nothing about DS records, and neither does a denial from the zone itself. */
+static void parent_take_ds(struct delegation *check, const ldns_pkt *packet)
+{
+	const ldns_rdf *zone = check->input->zone;
+
+	if (!is_settled(packet) || (!ldns_pkt_aa(packet) && !ldns_pkt_ra(packet)) ||
+	    delegation_records(packet, LDNS_SECTION_AUTHORITY, zone, LDNS_RR_TYPE_SOA).n)
+		return;
+	check->knows_ds = true;
+	check->ds = delegation_records(packet, LDNS_SECTION_ANSWER, zone, LDNS_RR_TYPE_DS);
+}
+
+/* A server that has both zones answers from the child, without a referral. */
+static void parent_take_ns(struct delegation *check, const ldns_pkt *packet, bool trusts_answer)
+{
+	const ldns_rdf *zone = check->input->zone;
+
+	if (check->knows_ns || !is_settled(packet))
+		return;
+	check->parent_ns = delegation_records(
+		packet, ldns_pkt_ancount(packet) ? LDNS_SECTION_ANSWER : LDNS_SECTION_AUTHORITY,
+		zone, LDNS_RR_TYPE_NS);
+	if (check->parent_ns.n && !ldns_pkt_ancount(packet))
+		check->referral = packet;
+	check->knows_ns = check->referral || trusts_answer;
+	if (!check->knows_ns)
+		check->parent_ns.n = 0;
+}
+
+/* The NS records of the closest zone above. */
+static struct delegation_records parent_find(struct delegation *check)
+{
+	struct delegation_records found = { 0 };
+
+	for (size_t i = 1; !found.n && i <= ldns_dname_label_count(check->input->zone); i++) {
+		ldns_rdf *name = ldns_dname_clone_from(check->input->zone, (uint16_t)i);
+		const ldns_pkt *packet =
+			name ? delegation_ask(check, SURVEY_RESOLVER, name, LDNS_RR_TYPE_NS).packet
+			     : NULL;
+
+		found = delegation_records(packet, LDNS_SECTION_ANSWER, name, LDNS_RR_TYPE_NS);
+		ldns_rdf_deep_free(name);
+		if (!is_settled(packet))
+			break;
+	}
+	return found;
+}
+
+static void parent_ask_server(struct delegation *check, const ldns_rdf *name)
+{
+	const struct host_addrs addrs = host_look_up(check, SURVEY_RESOLVER, name);
+
+	for (size_t i = 0; i < addrs.n && !check->knows_ns && !survey_waits(check->survey); i++) {
+		struct survey_question question = { SURVEY_SERVER, check->input->zone,
+						    LDNS_RR_TYPE_NS, .server = addrs.all[i] };
+
+		if (i && addrs.all[i].any.sa_family == addrs.all[i - 1].any.sa_family)
+			continue;
+		const ldns_pkt *ns = survey_ask(check->survey, &question).packet;
+		question.type = LDNS_RR_TYPE_DS;
+		const ldns_pkt *ds = survey_ask(check->survey, &question).packet;
+
+		parent_take_ns(check, ns, ns && ldns_pkt_aa(ns));
+		if (ds && ldns_pkt_aa(ds))
+			parent_take_ds(check, ds);
+	}
+}
+
+void delegation_parent_ask(struct delegation *check)
+{
+	const ldns_rdf *zone = check->input->zone;
+	const ldns_pkt *ds = delegation_ask(check, SURVEY_DS_RESOLVER, zone, LDNS_RR_TYPE_DS).packet;
+	const struct delegation_records parents = parent_find(check);
+
+	parent_take_ds(check, ds);
+	for (size_t i = 0; i < MIN(parents.n, (size_t)MAX_PARENTS) && !check->knows_ns &&
+			   !survey_waits(check->survey);
+	     i++)
+		parent_ask_server(check, ldns_rr_rdf(parents.all[i], 0));
+	if (check->knows_ns || survey_waits(check->survey) || !is_settled(ds))
+		return;
+	/* No server of the parent answers. A resolver also knows the NS records of a private zone,
+	 * but only a delegation has DS records. */
+	if (ldns_pkt_get_rcode(ds) == LDNS_RCODE_NXDOMAIN) {
+		check->knows_ns = true;
+		return;
+	}
+	parent_take_ns(check, delegation_ask(check, SURVEY_RESOLVER, zone, LDNS_RR_TYPE_NS).packet,
+		       check->ds.n > 0);
+	if (check->knows_ns && !check->referral)
+		delegation_skip(check, "the parent's NS and glue records, because none of its "
+				       "servers answers; the resolver's NS records are used");
+}
+
+/* ---- the name servers ---- */
+
+static bool lists_name(const struct delegation_records *ns, const ldns_rdf *name)
+{
+	EACH_RECORD (record, ns) {
+		if (ldns_dname_compare(ldns_rr_rdf(*record, 0), name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static void parent_add_server(struct delegation *check, struct delegation_server server,
+			      const struct addr *addr)
+{
+	char ip[IP_TEXT_MAX];
+
+	if (check->n_servers == ARRAY_LEN(check->servers)) {
+		delegation_skip(check, "the name servers' addresses beyond the first 32");
+		return;
+	}
+	if (addr) {
+		size_t len = strlen(server.label);
+
+		server.addr = *addr;
+		snprintf(server.label + len, sizeof(server.label) - len, " (%s)",
+			 addr_ip_text(addr, ip));
+	}
+	for (size_t i = 0; addr && server.is_in_parent && i < check->input->n_listen; i++)
+		check->is_ours |= addr_ip_eq(addr, &check->input->listen[i]);
+	check->servers[check->n_servers++] = server;
+}
+
+static void parent_add_name(struct delegation *check, const ldns_rdf *name)
+{
+	struct delegation_server server = { name, .is_in_parent = lists_name(&check->parent_ns, name),
+					    .is_in_zone = lists_name(&check->zone_ns, name) };
+	struct host_addrs own = host_look_up(check, SURVEY_SELF, name), glue = { 0 };
+	CLEANUP(free_drop) char *text = ldns_rdf2str(name);
+	bool is_inside = ldns_dname_is_subdomain(name, check->input->zone) ||
+			 ldns_dname_compare(name, check->input->zone) == 0;
+
+	snprintf(server.label, sizeof(server.label), "%.255s", text ?: "");
+	check->is_ours |= server.is_in_parent && server.is_in_zone;
+	if (!own.n)
+		own = host_look_up(check, SURVEY_RESOLVER, name);
+	struct host_addrs all = own;
+	for (size_t i = 0; i < ARRAY_LEN(address_types); i++) {
+		const struct delegation_records records = delegation_records(
+			check->referral, LDNS_SECTION_ADDITIONAL, name, address_types[i]);
+
+		host_add(&glue, &records);
+		host_add(&all, &records);
+	}
+	if (check->referral && server.is_in_parent && is_inside && !glue.n)
+		delegation_find(check, "glue", false, &server,
+				"The parent has no glue record for %s: add it at the registrar",
+				server.label);
+	else if (own.n && all.n > own.n)
+		delegation_find(check, "glue", false, &server,
+				"The parent's glue for %s has the address %s, which that name does "
+				"not have: correct it at the registrar",
+				server.label, addr_ip_text(&all.all[own.n], (char[IP_TEXT_MAX]){ 0 }));
+	for (size_t i = 0; i < MAX(all.n, (size_t)1); i++)
+		parent_add_server(check, server, all.n ? &all.all[i] : NULL);
+}
+
+static int parent_order_ns(const void *a, const void *b)
+{
+	return ldns_dname_compare(ldns_rr_rdf(*(ldns_rr *const *)a, 0),
+				  ldns_rr_rdf(*(ldns_rr *const *)b, 0));
+}
+
+void delegation_parent_list_servers(struct delegation *check)
+{
+	const ldns_rdf *zone = check->input->zone;
+
+	check->zone_ns = delegation_records(
+		delegation_ask(check, SURVEY_SELF, zone, LDNS_RR_TYPE_NS).packet,
+		LDNS_SECTION_ANSWER, zone, LDNS_RR_TYPE_NS);
+	check->servers[check->n_servers++] = (struct delegation_server){ .label = "this GTM" };
+	/* The texts of findings must not depend on the order of a response. */
+	qsort(check->parent_ns.all, check->parent_ns.n, sizeof(ldns_rr *), parent_order_ns);
+	EACH_RECORD (record, &check->zone_ns)
+		parent_add_name(check, ldns_rr_rdf(*record, 0));
+	EACH_RECORD (record, &check->parent_ns) {
+		if (!lists_name(&check->zone_ns, ldns_rr_rdf(*record, 0)))
+			parent_add_name(check, ldns_rr_rdf(*record, 0));
+	}
+}
