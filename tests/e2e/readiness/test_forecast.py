@@ -5,9 +5,7 @@ import http.client
 import itertools
 import json
 import re
-import socket
 import struct
-import threading
 import time
 
 import pytest
@@ -16,22 +14,12 @@ from browser import Page
 from clients import admin_get
 from cluster import WWW, Cluster
 from conductor import Conductor, allow_drills, ask
-from program import now_s
-from test_capacity import address_in, query_from
+from steered_clients import SteeredClients, addresses_for
 from wait import until
 
 EU, US, AP = "eu-west", "us-east", "ap-southeast"
 # Each network sends one request a second.
 NETWORKS = [f"{prefix}.{number}.0" for prefix, n in (("193.1", 90), ("128.8", 50), ("165.21", 20)) for number in range(n)]
-
-
-def received(sock: socket.socket) -> list[bytes]:
-    """What has arrived; the last item is empty if the peer has closed."""
-    items = []
-    with contextlib.suppress(BlockingIOError):
-        while not items or items[-1]:
-            items.append(sock.recv(65536, socket.MSG_DONTWAIT))
-    return items
 
 
 class Uneven(Cluster):
@@ -49,51 +37,6 @@ class Uneven(Cluster):
             gtm.config["dns"]["zones"][0]["steer"][0]["ttl"] = "1s"
             gtm.config["steering"]["latency"] = {"trial_share": 0}
         allow_drills(self)
-
-    def answer(self, network: str) -> str:
-        with socket.socket(type=socket.SOCK_DGRAM) as sock:
-            sock.settimeout(30)
-            sock.sendto(query_from(network), (self.address["gtm-1"], self.ports.dns))
-            return address_in(sock.recv(4096))
-
-    def send_request(self, connections: dict[str, socket.socket], address: str) -> None:
-        try:
-            if address in connections and b"" in received(connections[address]):
-                connections.pop(address).close()
-            if address not in connections:
-                connections[address] = socket.create_connection((address, self.ports.http))
-                connections[address].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            connections[address].sendall(f"GET / HTTP/1.1\r\nHost: {WWW}\r\n\r\n".encode())
-        except OSError:
-            if address in connections:
-                connections.pop(address).close()
-
-    @contextlib.contextmanager
-    def clients(self):
-        """A client never waits for a response. On a busy machine it would fall behind, and then catch up in a burst,
-        for which the GTMs rightly move clients. Each request follows the network's last DNS answer."""
-        def run():
-            addresses, connections, began_s = [self.answer(network) for network in NETWORKS], {}, now_s()
-            with socket.socket(type=socket.SOCK_DGRAM) as resolver:
-                resolver.connect((self.address["gtm-1"], self.ports.dns))
-                for number in itertools.count():
-                    if ended.wait(began_s + number / len(NETWORKS) - now_s()):
-                        break
-                    for response in received(resolver):
-                        addresses[int.from_bytes(response[:2], "big")] = address_in(b"\0\0" + response[2:])
-                    ahead = (number + len(NETWORKS) // 4) % len(NETWORKS)
-                    resolver.send(ahead.to_bytes(2, "big") + query_from(NETWORKS[ahead])[2:])
-                    self.send_request(connections, addresses[number % len(NETWORKS)])
-            for client in connections.values():
-                client.close()
-
-        ended, thread = threading.Event(), threading.Thread(target=run)
-        thread.start()
-        try:
-            yield
-        finally:
-            ended.set()
-            thread.join()
 
     def report(self) -> dict:
         return until(lambda: (report := ask(self, "gtm-1", "GET", "/readiness")).get("regions") and report, "a report")
@@ -113,7 +56,7 @@ def test_the_predicted_load_is_within_5_points_of_a_real_kill(tmp_path, us_rps):
         return abs(now["moved_rps"] - 90) <= 2 and abs(sum(loads.values()) - len(NETWORKS)) <= 3 and (now, loads)
 
     def real_loads_match():
-        regions = [cluster.region_of(cluster.answer(network)) for network in NETWORKS]
+        regions = [cluster.region_of(address) for address in addresses_for(cluster, "gtm-1", NETWORKS)]
         measured = json.loads(admin_get(cluster.admin("gtm-1"), "/overview"))["regions"]
         for region, rps in capacities.items():
             assert abs(regions.count(region) - predicted[region]) <= 0.05 * rps, (region, regions.count(region), predicted)
@@ -124,7 +67,7 @@ def test_the_predicted_load_is_within_5_points_of_a_real_kill(tmp_path, us_rps):
         cluster.start().settle()
         plan = ask(cluster, "gtm-1", "GET", "/drill/plan", fault="kill", region=EU)
         assert plan["capacity_affected_pct"] == round(100 * 200 / (380 + us_rps)), "an unset capacity is the region's smallest"
-        with cluster.clients():
+        with SteeredClients(cluster, NETWORKS):
             now, predicted = until(steady_prediction, "the load is steady", 90, 0.5)
             assert now["ready"] and (AP in [target["region"] for target in now["targets"]]) == (us_rps == 130)
             assert now["added_latency_ms"] > 0
