@@ -24,13 +24,14 @@ METHODS = ("GET", "POST", "PUT", "DELETE")
 READ = """GET:/ GET:/certificates GET:/dashboard GET:/dnssec GET:/drain GET:/drill GET:/enrolments GET:/events GET:/evictions
     GET:/explain GET:/failback GET:/healthz GET:/keyring GET:/livez GET:/metrics GET:/override GET:/overview
     GET:/overview/stream GET:/pools GET:/purge GET:/records GET:/rollout GET:/rollout/health GET:/rollout/log GET:/secrets
-    GET:/history GET:/readiness GET:/targets GET:/status GET:/zones GET:/zones/inventory """
+    GET:/history GET:/readiness GET:/targets GET:/status GET:/zones GET:/zones/inventory
+    GET:/zones/check """
 # Everything else needs admin.
 ALLOWED = {
     "read": READ,
     "requests": "GET:/top GET:/tail",
     "purge": "GET:/purge POST:/purge",
-    "records": "GET:/records POST:/records DELETE:/records GET:/zones/inventory",
+    "records": "GET:/records POST:/records DELETE:/records GET:/zones/inventory GET:/zones/check",
     "traffic": READ + """POST:/drain POST:/override POST:/failback POST:/drill GET:/drill/fault POST:/drill/fault
         GET:/drill/clients PUT:/drill/clients DELETE:/drill/clients GET:/drill/lease GET:/drill/plan GET:/drill/settings
         GET:/drill/sight""",
