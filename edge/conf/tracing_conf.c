@@ -8,9 +8,8 @@
 
 #include "core/base/error.h"
 #include "core/base/url_userinfo.h"
+#include "core/conf/request_headers.h"
 #include "edge/conf/conf_priv.h"
-#include "edge/http/header_validation.h"
-#include "edge/trace/exporter.h"
 
 /* clang-format off */
 static const struct conf_choice accepts[] = {
@@ -18,12 +17,12 @@ static const struct conf_choice accepts[] = {
 };
 
 static const struct conf_key header_keys[] = {
-	{ .name = "", .type = CONF_TYPE_STRING, CONF_AT(struct trace_header_conf, value), .help = "The header's value, which is sent literally." },
-	CONF_PATH(struct trace_header_conf, file, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that contains the header's value on one line. The edge reads it for each batch, as `process.user`."),
+	{ .name = "", .type = CONF_TYPE_STRING, CONF_AT(struct request_header, value), .help = "The header's value, which is sent literally." },
+	CONF_PATH(struct request_header, file, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that contains the header's value on one line. The edge reads it for each batch, as `process.user`."),
 	CONF_END
 };
 static const struct conf_section header_section = {
-	.name = "tracing.headers", .struct_size = sizeof(struct trace_header_conf), .keys = header_keys, .key_offset = offsetof(struct trace_header_conf, name),
+	.name = "tracing.headers", .struct_size = sizeof(struct request_header), .keys = header_keys, .key_offset = offsetof(struct request_header, name),
 	.help = "Request headers for the collector, by name. Values are never logged or shown by the admin API.",
 };
 
@@ -47,30 +46,15 @@ const struct conf_section tracing_section = {
 
 enum { DEFAULT_TIMEOUT_MS = 5000 };
 
-static bool is_exporter_header(const char *name)
-{
-	static const char *const names[] = {
-		"Connection", "Content-Encoding",  "Content-Length",   "Content-Type",
-		"Expect",     "Keep-Alive",        "Proxy-Connection", "TE",
-		"Trailer",    "Transfer-Encoding", "Upgrade",
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-		if (strcasecmp(name, names[i]) == 0)
-			return true;
-	}
-	return false;
-}
-
 /* Only a warning: the exporter reads the file for each batch, so it may be written later. */
 static void tracing_value_file_check(struct conf *conf, const char *const *path)
 {
 	CLEANUP(buf_fini) struct buf value;
 
-	buf_init(&value, EXPORT_MAX_VALUE_BYTES);
+	buf_init(&value, REQUEST_MAX_VALUE_BYTES);
 	if (!*path)
 		return;
-	const char *cause = export_header_read(*path, &value);
+	const char *cause = request_header_read(*path, &value);
 	if (cause || value.len == 0)
 		conf_warn(conf, path, "cannot read a header value for the collector from %s: %s",
 			  *path, cause ? cause : "the file is empty");
@@ -92,35 +76,11 @@ static bool has_placeholder(const char *value)
 }
 
 static void tracing_header_check(struct conf *conf, const struct trace_conf *tracing,
-				 const struct trace_header_conf *header)
+				 const struct request_header *header)
 {
-	struct span value = span_str(header->value);
-
-	if (!http_token_is_valid(span_str(header->name))) {
-		conf_error(conf, &header->name,
-			   "invalid header name: expected letters, digits and `-`, as in "
-			   "`X-Api-Key: value`");
-		return;
-	}
-	if (is_exporter_header(header->name))
-		conf_error(conf, &header->name, "the exporter controls the header %s: remove it",
-			   header->name);
 	if (tracing->authorization_file && strcasecmp(header->name, "Authorization") == 0)
 		conf_error(conf, &header->name,
 			   "`authorization_file` also sets %s: remove one of them", header->name);
-	for (const struct trace_header_conf *other = tracing->headers; other < header; other++) {
-		if (span_ieq(span_str(other->name), span_str(header->name)))
-			conf_error(conf, &header->name,
-				   "the header %s is set twice, because names are "
-				   "case-insensitive: remove one",
-				   header->name);
-	}
-	if (!header->file &&
-	    (value.len == 0 || value.len > EXPORT_MAX_VALUE_BYTES || !http_value_is_valid(value)))
-		conf_error(conf, &header->name,
-			   "invalid value for the header %s: expected `{file: PATH}`, or 1 to %d "
-			   "bytes without control characters or surrounding spaces",
-			   header->name, EXPORT_MAX_VALUE_BYTES);
 	if (header->value && has_placeholder(header->value))
 		conf_warn(
 			conf, &header->name,
@@ -133,12 +93,9 @@ static void tracing_header_check(struct conf *conf, const struct trace_conf *tra
 
 static void tracing_headers_check(struct conf *conf, const struct trace_conf *tracing)
 {
-	if (tracing->n_headers > EXPORT_MAX_HEADERS) {
-		conf_error(conf, &tracing->headers,
-			   "%zu headers exceed the limit of %d: remove some", tracing->n_headers,
-			   EXPORT_MAX_HEADERS);
+	if (!request_headers_check(conf, &tracing->headers, tracing->n_headers, "exporter",
+				   "Content-@(Encoding|Type)"))
 		return;
-	}
 	for (size_t i = 0; i < tracing->n_headers; i++)
 		tracing_header_check(conf, tracing, &tracing->headers[i]);
 }

@@ -5,20 +5,18 @@
  */
 #include "edge/trace/exporter.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/base/small_file.h"
+#include "core/conf/request_headers.h"
 #include "core/event/loop_thread.h"
 #include "core/log/dependency.h"
 #include "core/log/log.h"
 #include "core/net/http_client.h"
-#include "edge/http/header_validation.h"
 #include "edge/trace/otlp.h"
 
-enum { POLL_MS = 200, AFTER_FAILURE_MS = 1000, FINAL_FLUSH_MS = 2000 };
+enum { POLL_MS = 200, AFTER_FAILURE_MS = 1000, FINAL_FLUSH_MS = 2000, EXPORT_ERROR_TEXT = 512 };
 enum { MAX_BATCH = 1024, MAX_BODY_BYTES = 4 << 20, MAX_RESPONSE_BYTES = 4096 };
 
 enum { SENT, FAILED, N_METRICS };
@@ -63,30 +61,10 @@ struct trace_exporter {
 
 struct export_headers {
 	/* "Name: value", with Content-Type, Authorization and a final NULL. The lines are owned. */
-	char *lines[EXPORT_MAX_HEADERS + 3];
+	char *lines[REQUEST_MAX_HEADERS + 3];
 	size_t n_lines;
 	char error[EXPORT_ERROR_TEXT];
 };
-
-const char *export_header_read(const char *path, struct buf *value)
-{
-	int r = small_file_check_regular(path);
-
-	if (r == 0)
-		r = small_file_read(path, value);
-	if (r < 0)
-		return r == -EFBIG ? "the file exceeds the limit of 16 KiB" : err_text(r);
-	size_t start = value->len - span_skip_bom(buf_span(value)).len;
-	while (start < value->len && isspace(value->at[start]))
-		start++;
-	while (value->len > start && value->at[value->len - 1] <= ' ')
-		value->len--;
-	if (start)
-		buf_drop_front(value, start);
-	return http_value_is_valid(buf_span(value))
-		       ? NULL
-		       : "expected one line without control characters";
-}
 
 static bool add_export_header(struct export_headers *headers, const char *name, struct span value)
 {
@@ -106,8 +84,8 @@ static bool add_export_header_file(struct export_headers *headers, const char *n
 {
 	CLEANUP(buf_fini) struct buf value;
 
-	buf_init(&value, EXPORT_MAX_VALUE_BYTES);
-	const char *cause = export_header_read(path, &value);
+	buf_init(&value, REQUEST_MAX_VALUE_BYTES);
+	const char *cause = request_header_read(path, &value);
 	if (!cause && value.len)
 		return add_export_header(headers, name, buf_span(&value));
 	if (!cause && may_be_empty)
@@ -127,7 +105,7 @@ static bool export_headers_init(struct export_headers *headers, const struct tra
 		ok = add_export_header_file(headers, "Authorization", conf->authorization_file,
 					    true);
 	for (size_t i = 0; ok && i < conf->n_headers; i++) {
-		const struct trace_header_conf *header = &conf->headers[i];
+		const struct request_header *header = &conf->headers[i];
 		ok = header->file
 			     ? add_export_header_file(headers, header->name, header->file, false)
 			     : add_export_header(headers, header->name, span_str(header->value));

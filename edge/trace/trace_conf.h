@@ -10,17 +10,14 @@
 
 enum trace_accept { TRACE_ACCEPT_NEVER, TRACE_ACCEPT_TRUSTED, TRACE_ACCEPT_ALWAYS };
 
-struct trace_header_conf {
-	const char *name;
-	const char *value, *file; /* one of them is NULL */
-};
+struct request_header;
 
 struct trace_conf {
 	bool set;
 	uint32_t one_in;                                /* 0: none */
 	int accept;                                     /* enum trace_accept */
 	const char *endpoint, *ca, *authorization_file; /* NULL: none */
-	struct trace_header_conf *headers;
+	struct request_header *headers;
 	size_t n_headers;
 	int64_t timeout_ms;
 	const char *service_name;
