@@ -31,7 +31,9 @@ struct probe_target {
 /* The probe of one service, in all its regions. */
 struct probe_request {
 	const char *service, *host, *path;
-	const char *body; /* must occur in the response, or NULL; only for local probes */
+	const char *body;           /* must occur in the response, or NULL; only for local probes */
+	const char *const *headers; /* "Name: value", which may be secret; likewise */
+	size_t n_headers;
 	uint16_t port;
 	bool tls, verify;
 	struct span ca_pem; /* empty: the system's CAs */

@@ -12,7 +12,7 @@
 #include "core/conf/conf_yaml.h"
 #include "core/conf/secret_ref.h"
 
-#define GTM_FILE_KEYS    ".dns.@(keys.secret|cookie_secrets)"
+#define GTM_FILE_KEYS    ".dns.@(keys.secret|cookie_secrets|*.probe.headers.*.file)"
 #define GUARD_FILE_KEYS  ".guards.@(basic.users|jwt.keys|signed_url.keys)"
 #define SHARED_FILE_KEYS "@(" GUARD_FILE_KEYS "|*.headers.*file|*@(token|key|authorization)_file)"
 

@@ -9,6 +9,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "core/conf/request_headers.h"
 #include "core/conf/status_set.h"
 #include "daemon/probe/tcp_probe.h"
 
@@ -102,8 +103,9 @@ static int probe_attempt_start(const struct probe_sender *sender, const struct p
 			       const char *proof, struct probe_attempt *attempt)
 {
 	/* If the server closes first, no port of this host stays in TIME_WAIT. */
-	const char *const headers[] = { (PROBE_HEADER ": 1"), "Connection: close", proof,
-					sender->service_header, NULL };
+	const char *headers[REQUEST_MAX_HEADERS + 5] = { (PROBE_HEADER ": 1"),
+							 "Connection: close" };
+	size_t n = 2;
 	char url[sizeof("https://:65535") + PROBE_MAX_HOST_BYTES + PROBE_MAX_PATH_BYTES];
 	const struct http_call_request request = {
 		.url = url,
@@ -119,6 +121,11 @@ static int probe_attempt_start(const struct probe_sender *sender, const struct p
 		.fresh_connection = true,
 	};
 
+	MUST(query->n_headers <= REQUEST_MAX_HEADERS);
+	for (size_t i = 0; i < query->n_headers; i++)
+		headers[n++] = query->headers[i];
+	headers[n++] = proof;
+	headers[n] = sender->service_header;
 	addr_set_port(&attempt->addr, query->port);
 	snprintf(url, sizeof(url), "%s://%s:%u%s", query->tls ? "https" : "http", query->host,
 		 (unsigned)query->port, query->path);

@@ -136,12 +136,16 @@ static bool endpoint_probes_equal(const struct probe_conf *a, const struct probe
 			a->n_statuses == b->n_statuses && a->interval_ms == b->interval_ms &&
 			a->timeout_ms == b->timeout_ms && a->vantage_points == b->vantage_points &&
 			a->fall == b->fall && a->rise == b->rise && a->verify == b->verify &&
-			a->invert == b->invert;
+			a->invert == b->invert && a->n_headers == b->n_headers;
 
 	for (size_t i = 0; is_equal && i < ARRAY_LEN(texts); i++)
 		is_equal = span_eq(span_str(texts[i][0]), span_str(texts[i][1]));
 	for (size_t i = 0; is_equal && i < a->n_statuses; i++)
 		is_equal = span_eq(span_str(a->statuses[i]), span_str(b->statuses[i]));
+	for (size_t i = 0; is_equal && i < a->n_headers; i++)
+		is_equal = strcmp(a->headers[i].name, b->headers[i].name) == 0 &&
+			   span_eq(span_str(a->headers[i].value), span_str(b->headers[i].value)) &&
+			   span_eq(span_str(a->headers[i].file), span_str(b->headers[i].file));
 	return is_equal;
 }
 

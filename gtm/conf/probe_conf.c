@@ -12,15 +12,27 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
+#include "core/conf/path_warnings.h"
 #include "core/conf/status_set.h"
+#include "daemon/probe/probe_proof.h"
 #include "daemon/probe/prober.h"
 #include "gtm/conf/probe_plan.h"
 #include "gtm/resolve/target_local_zones.h"
 
-enum { MAX_PEM_BYTES = 8192, SCRATCH_BYTES = 256 * 1024 * 1024 };
+enum { MAX_PEM_BYTES = 8192, MAX_PROBE_HEADER_BYTES = 16384, SCRATCH_BYTES = 256 * 1024 * 1024 };
 
 /* clang-format off */
 static const struct conf_choice schemes[] = { { "https", PROBE_HTTPS }, { "http", PROBE_HTTP }, { "tcp", PROBE_TCP }, { NULL, 0 } };
+
+static const struct conf_key probe_header_keys[] = {
+	{ .name = "", .type = CONF_TYPE_STRING, CONF_AT(struct request_header, value), .help = "The header's value. In a rolled-out file, it can contain `${secret.NAME}`." },
+	CONF_PATH(struct request_header, file, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that contains the header's value on one line. A reload reads it again."),
+	CONF_END
+};
+static const struct conf_section probe_header_section = {
+	.name = "dns.zones[].steer[].probe.headers", .struct_size = sizeof(struct request_header), .keys = probe_header_keys, .key_offset = offsetof(struct request_header, name),
+	.help = "Request headers of an HTTP probe, by name. Values are never logged or shown by the admin API.",
+};
 
 static const struct conf_key probe_keys[] = {
 	{ .name = "", .type = CONF_TYPE_BOOL, CONF_AT(struct probe_conf, enabled), .initial = "true", .help = "`false` sends no probe to an endpoint, not even the default probe, so that it is always up." },
@@ -29,6 +41,7 @@ static const struct conf_key probe_keys[] = {
 	CONF_STRING  (struct probe_conf, target, CONF_OPTIONAL, CONF_NO_INITIAL, "In an endpoint's probe, an IP address or host name to probe in place of the endpoint."),
 	CONF_STRING  (struct probe_conf, host, CONF_OPTIONAL, CONF_NO_INITIAL, "The host name or IP address for SNI, certificate verification and the Host header. The default is `target` if that is a host name, and otherwise the steered name, with `probe` in place of a wildcard."),
 	CONF_STRING  (struct probe_conf, path, CONF_OPTIONAL, "/", "The path of the GET request, with an optional query string."),
+	CONF_MAP     (struct probe_conf, headers, n_headers, &probe_header_section, "Up to 32 request headers, such as `{Accept: application/json, Authorization: {file: probe.token}}`. Only the GTMs send a probe that has them."),
 	{ .name = "statuses", .type = CONF_TYPE_LIST, .offset = offsetof(struct probe_conf, statuses), .n_offset = offsetof(struct probe_conf, n_statuses),
 	  .item = CONF_TYPE_STRING, .max_items = PROBE_MAX_STATUSES, .help = "The response statuses that pass, such as `[200, 204, 300-399, 4xx]`. The default is 200 to 499." },
 	CONF_STRING  (struct probe_conf, body, CONF_OPTIONAL, CONF_NO_INITIAL, "Text that must occur in the first 5,120 bytes of the response body (string matching)."),
@@ -62,12 +75,13 @@ uint64_t probe_conf_hash(const struct probe_conf *probe)
 		hash = hash_fixed(span_str(texts[i] ?: ""), hash);
 	for (size_t i = 0; i < probe->n_statuses; i++)
 		hash = hash_fixed(span_str(probe->statuses[i] ?: ""), hash);
-	return hash ?: 1;
+	return (probe->n_headers ? hash_fixed(SPAN_LIT("headers"), hash + probe->owner_id) : hash)
+		       ?: 1;
 }
 
 bool probe_conf_is_local(const struct probe_conf *probe)
 {
-	return probe->body || probe->invert || probe->fall != REACH_FALL ||
+	return probe->body || probe->n_headers || probe->invert || probe->fall != REACH_FALL ||
 	       probe->rise != REACH_RISE || (probe->host && !probe_host_ok(probe->host));
 }
 
@@ -98,15 +112,67 @@ static void read_probe_ca(struct conf *conf, struct probe_conf *probe)
 	probe->ca_pem = span_str(text);
 }
 
+/* Returns "Name: value", or "" after an error. */
+static const char *probe_header_line(struct conf *conf, const struct request_header *header)
+{
+	CLEANUP(buf_fini) struct buf file;
+
+	buf_init(&file, REQUEST_MAX_VALUE_BYTES);
+	const char *cause = header->file ? request_header_read(header->file, &file) : NULL;
+	if (header->file && (cause || !file.len)) {
+		conf_error(conf, &header->file, "cannot read a header value from %s: %s",
+			   header->file, cause ?: "the file is empty");
+		return "";
+	}
+	secret_file_check(conf, &header->file);
+	struct span value = header->file ? buf_span(&file) : span_str(header->value);
+	size_t size = strlen(header->name) + sizeof(": ") + value.len;
+	char *line = conf_alloc(conf, size);
+
+	if (line)
+		snprintf(line, size, "%s: %.*s", header->name, SPAN_FMT(value));
+	else
+		conf_error(conf, header, "out of memory while reading `headers`");
+	return line ?: "";
+}
+
+static void check_probe_headers(struct conf *conf, struct probe_conf *probe)
+{
+	size_t n_bytes = 0;
+
+	if (!probe->n_headers || !request_headers_check(conf, &probe->headers, probe->n_headers,
+							"probe", PROBE_HEADER "?(-*)"))
+		return;
+	probe->header_lines = conf_alloc(conf, probe->n_headers * sizeof(*probe->header_lines));
+	if (!probe->header_lines) {
+		conf_error(conf, probe, "out of memory while reading `headers`");
+		return;
+	}
+	for (size_t i = 0; i < probe->n_headers; i++) {
+		const struct request_header *header = &probe->headers[i];
+
+		if (strcasecmp(header->name, "Host") == 0)
+			conf_error(conf, &header->name,
+				   "set the Host header with the probe's `host`");
+		probe->header_lines[i] = probe_header_line(conf, header);
+		probe->headers_hash += hash_fixed(span_str(probe->header_lines[i]), 0);
+		n_bytes += strlen(probe->header_lines[i]);
+	}
+	if (n_bytes > MAX_PROBE_HEADER_BYTES)
+		conf_error(conf, &probe->headers,
+			   "%zu bytes of headers exceed the limit of %d: shorten them", n_bytes,
+			   MAX_PROBE_HEADER_BYTES);
+}
+
 static void check_tcp_probe(struct conf *conf, struct probe_conf *probe)
 {
 	if (!probe->port)
 		conf_error(conf, &probe->scheme, "a probe with `scheme: tcp` needs a `port`");
-	if (probe->host || probe->body || probe->n_statuses || probe->ca || !probe->verify ||
-	    (probe->path && strcmp(probe->path, "/") != 0))
+	if (probe->host || probe->body || probe->n_statuses || probe->n_headers || probe->ca ||
+	    !probe->verify || (probe->path && strcmp(probe->path, "/") != 0))
 		conf_error(conf, &probe->scheme,
 			   "a probe with `scheme: tcp` sends no request: remove `host`, `path`, "
-			   "`statuses`, `body`, `verify` and `ca`");
+			   "`headers`, `statuses`, `body`, `verify` and `ca`");
 }
 
 /* Leaves the host as it appears in a URL. */
@@ -163,6 +229,7 @@ static void check_probe(struct conf *conf, const struct gtm_steer_conf *steer,
 			   "invalid `path`: expected a URL path such as \"/health\", of at most %d "
 			   "bytes",
 			   PROBE_MAX_PATH_BYTES);
+	check_probe_headers(conf, probe);
 	status_ranges_check(conf, probe->statuses, probe->n_statuses);
 	if (probe->ca && (probe->scheme == PROBE_HTTP || !probe->verify))
 		conf_error(conf, &probe->ca,
@@ -223,6 +290,7 @@ static void check_own_probe(struct conf *conf, const struct gtm_steer_conf *stee
 		hash_fixed(span_str(entry->region), hash_fixed(span_str(steer->service), 0)));
 	for (size_t k = 0; k < i; k++) /* an address may be listed again, with another probe */
 		options->id += options->id == endpoints_options(&entry->parsed, k)->id;
+	probe->owner_id = options->id;
 	options->is_inverted = probe->invert;
 	if (probe->target)
 		parse_probe_target(conf, options);
@@ -254,6 +322,7 @@ static void check_name_probes(struct conf *conf, const struct gtm_conf *gtm,
 			   "`probe: false` does not apply to edges and static addresses: move it "
 			   "to the `endpoints`, or set `steering.default_probe` to false");
 	steer->probe.set &= !is_off;
+	steer->probe.owner_id = hash_fixed(span_str(steer->service), 0);
 	if (steer->probe.set)
 		check_probe(conf, steer, &steer->probe, steer->name);
 	for (size_t k = 0; k < steer->n_endpoints; k++) {

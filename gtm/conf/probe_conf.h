@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "core/conf/conf.h"
+#include "core/conf/request_headers.h"
 
 enum probe_scheme { PROBE_HTTPS, PROBE_HTTP, PROBE_TCP };
 
@@ -20,17 +20,23 @@ struct probe_conf {
 	bool verify, invert;
 	const char *ca;
 	struct span ca_pem; /* the contents of `ca` */
+	struct request_header *headers;
+	size_t n_headers;
+	const char **header_lines; /* "Name: value" for each */
+	uint64_t headers_hash;     /* of those lines, or 0; it must stay in this process */
+	uint64_t owner_id;         /* of its service or endpoint */
 };
 
 extern const struct conf_section probe_section;
 
-/* Equal for probes that behave the same at one address, on every GTM. Never 0. */
+/* Equal for probes that behave the same at one address, on every GTM. Never 0. It is gossiped, so a
+ * probe with headers is identified by its owner instead of their values. */
 uint64_t probe_conf_hash(const struct probe_conf *probe);
 /* True if the probe has a setting that gossip does not carry. */
 bool probe_conf_is_local(const struct probe_conf *probe);
 
-/* Checks the probes of all names and endpoints, and reads `ca`. Afterwards a service has at most
- * one probe that is `set`, with a port and, unless it is a TCP probe, a host. */
+/* Checks the probes of all names and endpoints, and reads their files. Afterwards a service has at
+ * most one probe that is `set`, with a port and, unless it is a TCP probe, a host. */
 struct gtm_conf;
 void probe_conf_check(struct conf *conf, const struct gtm_conf *gtm);
 /* Checks each `target` against the loaded zones. With `is_of_files`, it reports only errors;

@@ -162,6 +162,8 @@ static struct reach_check plan_check(struct probe_plan *plan, const char *servic
 			.host = probe->host,
 			.path = probe->path,
 			.body = probe->body,
+			.headers = probe->header_lines,
+			.n_headers = probe->n_headers,
 			.port = (uint16_t)probe->port,
 			.tls = probe->scheme == PROBE_HTTPS,
 			.verify = probe->verify,

@@ -64,9 +64,12 @@ static uint64_t probe_subject_hash(const struct probe_subject *subject)
 
 	if (!subject->check)
 		return 0;
+	uint64_t hash =
+		subject->check->local_id + (own ?: &subject->service->lead->probe)->headers_hash;
+
 	if (own && own->target)
-		return hash_fixed(span_str(own->target), subject->check->local_id);
-	return subject->check->local_id + probe_subject_id(subject) +
+		return hash_fixed(span_str(own->target), hash);
+	return hash + probe_subject_id(subject) +
 	       (subject->host ? subject->host->options.family : 0);
 }
 

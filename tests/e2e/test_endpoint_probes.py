@@ -104,6 +104,44 @@ def test_a_dead_primary_fails_over_to_an_unprobed_standby(site):
     assert {each["region"] for each in site.status("gtm-1")["probes"] if each["service"] == f"dead.{ZONE_NAME}"} == {"main", "sorry"}
 
 
+def test_a_probe_sends_its_own_headers(site):
+    token = site.folder / "token"
+    token.write_text("\ufeffBearer SECRET-1\r\n")
+    token.chmod(0o600)
+    site.server.answers["/h"] = lambda seen, peer: peer.sock.sendall(GOOD if seen.header("Authorization") == "Bearer SECRET-1" else BAD)
+    pairs = {name: site.pair(path="/h", host="a.test", headers={"Authorization": value, "User-Agent": name})
+             for name, value in {"file": {"file": str(token)}, "right": "Bearer SECRET-1", "wrong": "Bearer SECRET-2"}.items()}
+    pairs["twice"] = site.pair(path="/h", headers={"Authorization": "Bearer SECRET-2"})
+    pairs["twice"]["endpoints"]["main"] += site.pair(path="/h", headers={"Authorization": "Bearer SECRET-1"})["endpoints"]["main"]
+    gtm = site.configure(pairs).start()
+    site.expect(wrong=STANDBY, right=MAIN, file=MAIN)
+    until(lambda: {seen.header("User-Agent") for seen in site.server.requests("/h")} >= {"file", "right", "wrong"}, "none is merged")
+    assert "listed twice" not in gtm.log()
+    token.write_text("Bearer SECRET-3")
+    gtm.signal(signal.SIGHUP)
+    site.expect(file=STANDBY, right=MAIN)
+    shown = run_tool("meridianctl", "config", "show", "--admin", f"unix:{gtm.folder / 'admin.sock'}")
+    assert "User-Agent" in shown and "SECRET" not in shown + gtm.log() + str(site.status("gtm-1"))
+
+
+@pytest.mark.parametrize("keys, error", [
+    ({"headers": {"A": "SECRET\r\nB: c"}}, "invalid value for the header A"),
+    ({"headers": {"A": "SECRET\0"}}, ""),
+    ({"headers": {"A": None}}, ""),
+    ({"headers": {"A: SECRET": "b"}}, "invalid header name"),
+    ({"headers": {"host": "SECRET"}}, "the probe's `host`"),
+    ({"headers": {"content-length": "1"}}, "the probe controls"),
+    ({"headers": {"Meridian-Probe-Proof": "SECRET"}}, "the probe controls"),
+    ({"headers": {"A": "SECRET" * 2000, "B": "SECRET" * 2000}}, "bytes of headers exceed"),
+    ({"headers": {f"A{i}": "SECRET" for i in range(33)}}, "33 headers exceed"),
+    ({"headers": {"A": {"file": "absent"}}}, "cannot read a header value"),
+    ({"headers": {"A": "SECRET"}, "scheme": "tcp"}, "sends no request"),
+])
+def test_invalid_probe_headers_are_refused(site, keys, error):
+    said = run_tool("meridian-gtm", "--check", site.configure({"www": site.pair(**keys)}).path, status=78)
+    assert error in said and "SECRET" not in said
+
+
 def test_the_default_probe_reports_a_dead_pool(site):
     port = free_port()
     with socket.create_server((OTHER, port)), socket.create_server((CLOSED, port)):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A rollout tests new and changed probes, although `fall` × `interval` is far longer than its stages."""
 import copy
+import subprocess
 
 import pytest
 
@@ -10,8 +11,9 @@ from managed_cluster import ManagedCluster
 from name_server import NameServer
 from origin import Origin, plain
 from ports import free_port
+from wait import until
 
-MAIN, CLOSED, STANDBY = "127.1.9.1", "127.1.9.2", "127.1.9.3"
+MAIN, CLOSED, STANDBY, OTHER = "127.1.9.1", "127.1.9.2", "127.1.9.3", "127.1.9.4"
 BAD = plain("", "503 Service Unavailable")
 N_NAMES = 300  # more than a health report has rows for, and than a GTM compares at a time
 
@@ -101,6 +103,31 @@ def test_force_and_undo_accept_a_failing_probe(site):
     site.edit_probe("own", path="/repaired")
     site.apply()
     site.rollout("undo", "--wait")
+
+
+def test_a_secret_in_a_header_is_tested_and_stays_on_the_gtms(site):
+    def set_secret(value, status=0):
+        (site.folder / "value").write_text(value)
+        return site.ctl("gtm-1", "secret", "set", "probe", site.folder / "value", "--role", "gtm", "--wait", status=status)
+
+    site.server.answers["/secret"] = lambda seen, peer: peer.sock.sendall(plain("") if "Bearer SECRET-good" in seen.header("Authorization") else BAD)
+    said = set_secret("SECRET-good-1")
+    site.files["token"] = "SECRET-of-file\n"
+    site.edit_probe("own", path="/secret", interval="1s",
+                    headers={"Authorization": "Bearer ${secret.probe}", "A": {"file": "token"}, "B": {"file": "secret:probe"}})
+    said += site.rollout("plan", site.write_directory()) + site.apply() + set_secret("SECRET-good-2")
+    until(lambda: ("SECRET-of-file", "SECRET-good-2") in {(seen.header("A"), seen.header("B")) for seen in site.server.requests("/secret")},
+          "the new value is sent", 90)
+    said += set_secret("SECRET-bad", status=2)
+    assert f"the new probe of own.{ZONE_NAME} fails at {MAIN}" in said
+    site.origins[OTHER] = Origin(OTHER, OTHER, site.port)
+    site.origins[OTHER].answers["/secret"] = lambda seen, peer: peer.sock.sendall(BAD if seen.header("A") else plain(""))
+    site.names[1]["endpoints"]["main"][0]["address"] = OTHER
+    said += site.apply(status=2)
+    assert f"{OTHER}, which fails its probe (status 503)" in said
+    said += site.ctl("gtm-2", "config", "show") + "".join(member.log() + str(site.status(member.name)) for member in site.programs)
+    assert "SECRET" not in said
+    assert subprocess.run(["grep", "-rqs", "SECRET", site.folder / "eu-west-1"], check=False).returncode == 1
 
 
 def test_one_gtm_finds_one_wrong_probe_among_many_changed_ones(tmp_path):

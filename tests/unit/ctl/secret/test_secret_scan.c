@@ -20,6 +20,8 @@ static void files_are_classified_by_their_use_or_syntax(void **state)
 	} cases[] = {
 		{ "dns: {keys: [{secret: ../k}]}", "k", "anything", SECRET_FOR_GTMS },
 		{ "dns: {keys: {<<: {secret: k}}}", "conf/k", BASE64, SECRET_FOR_GTMS },
+		{ "dns: {zones: [{steer: [{probe: {headers: {A: {file: t}}}}]}]}", "conf/t", "a b",
+		  SECRET_FOR_GTMS },
 		{ "dns: {cookie_secrets: c}", "conf/c", "00ff", SECRET_FOR_GTMS },
 		{ "dns: {keys: [{secret: '${node.name}'}]}", "conf/gtm-1", BASE64,
 		  SECRET_FOR_GTMS },
