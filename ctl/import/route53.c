@@ -11,6 +11,11 @@
 
 enum { MAX_REASON_BYTES = 500, MAX_NOTE_NAMES_BYTES = 200, MAX_ALIAS_ADDRESSES = 16 };
 
+static const char OWNERSHIP_NOTE[] =
+	"ownership records of external-dns; those with a routing policy, or at a name that becomes "
+	"a CNAME, are left out (merged if encrypted), and external-dns no longer manages their "
+	"names; see docs/guides/dns/external-dns-octodns.md";
+
 void route53_init(struct route53 *r53)
 {
 	*r53 = (struct route53){ .index = json_object(),
@@ -188,37 +193,109 @@ bool route53_leads_to_steered(struct route53 *r53, const char *value, unsigned d
 	return false;
 }
 
+/* ---- aliases to a CDN ---- */
+
+/* The group whose steered name answers for an address group, or NULL for a simple alias. */
+static struct route53_group *answering_group(struct route53 *r53, struct route53_group *group)
+{
+	struct route53_group *steered =
+		common_alias_target(r53, group) ? group->sets->answer.nested : group;
+
+	if (steered)
+		(void)route53_steered_name(r53, steered);
+	return steered;
+}
+
+/* Whether the name answers with a CNAME, so that the client's resolver looks the CDN up. */
+static bool becomes_cname(struct route53 *r53, const char *name)
+{
+	struct route53_group *group = route53_group(r53, name, "A");
+
+	group = group && !group->is_omitted ? group : route53_group(r53, name, "AAAA");
+	if (!group || group->is_omitted || !group->plan.reaches_cdn ||
+	    !route53_allows_cname(r53, group))
+		return false;
+	const struct route53_group *steered = answering_group(r53, group);
+	return !steered || steered->plan.is_cname;
+}
+
+static void note_cdn_differences(struct route53 *r53, struct route53_group *group)
+{
+	bool is_cname = becomes_cname(r53, group->name), has_values = false;
+
+	if (!route53_is_address(group)) {
+		EACH_SET (group, set)
+			has_values |= !set->answer.is_cdn;
+		if (!is_cname || has_values)
+			route53_report(r53, group->sets, FINDING_WARNING,
+				       "left out, because only a CNAME gives CloudFront's HTTPS "
+				       "records; clients connect without them");
+		return;
+	}
+	const struct route53_group *steered = answering_group(r53, group);
+	/* Not a note, which names only the first records. */
+	if (!is_cname || (steered && steered->plan.flattens_cdn))
+		route53_report(r53,
+			       &(struct route53_set){ .group = group, .line = group->sets->line },
+			       FINDING_WARNING,
+			       "every client gets the CloudFront location nearest to the GTM; a "
+			       "CNAME keeps the client's, but needs a name below the apex with no "
+			       "other records, and the same routing for A and AAAA");
+	if (is_cname && !route53_other_family(r53, group))
+		route53_note(r53, group,
+			     "a CNAME to CloudFront gives both A and AAAA if its target has them, "
+			     "but Route 53 answered only one");
+}
+
+/* ---- one name and type ---- */
+
+static void add_alias_record(struct route53 *r53, const struct route53_group *group,
+			     const char *target)
+{
+	const struct route53_group *other = route53_other_family(r53, group),
+				   *last = other ?: group;
+	const struct route53_group *via = route53_group(r53, group->sets->alias, group->type);
+	bool adds_family = !other && group->sets->answer.host;
+
+	/* An alias to an ALIAS record, such as www to the apex, follows its later changes. */
+	if (via && strcmp(group->sets->alias, last->sets->alias) == 0 &&
+	    !route53_other_family(r53, via) == !other &&
+	    span_eq(span_str(via->sets->alias), span_str(target)) && common_alias_target(r53, via))
+		target = via->name;
+	add_zone_line(r53, group, MAX(group->sets->answer.ttl_s, last->sets->answer.ttl_s), "ALIAS",
+		      import_printf(&r53->import, "%s.%s%s", target,
+				    adds_family ? " ; Route 53 answered only " : "",
+				    adds_family ? group->type : ""));
+	if (adds_family)
+		route53_note(r53, group,
+			     "an ALIAS answers both A and AAAA if its target has them, but "
+			     "Route 53 answered only one; to keep that, use a steered name "
+			     "with `family`");
+}
+
 /* Translates the A and AAAA groups of a name together. */
 static void translate_record_group(struct route53 *r53, struct route53_group *group)
 {
 	const struct route53_group *other = route53_other_family(r53, group),
 				   *last = other ? other : group;
 	const char *target = common_alias_target(r53, group);
+	bool reaches_cdn = group->plan.reaches_cdn;
 
-	if (last < group)
+	if (reaches_cdn && (last >= group || !other->plan.reaches_cdn))
+		note_cdn_differences(r53, group);
+	if (group->has_ownership)
+		route53_note(r53, group, OWNERSHIP_NOTE);
+	if (last < group || (reaches_cdn && !route53_is_address(group)) ||
+	    (group->is_only_ownership && becomes_cname(r53, group->name)))
 		return;
-	if (target) {
-		const struct route53_group *via =
-			route53_group(r53, group->sets->alias, group->type);
-		bool adds_family = !other && group->sets->answer.host;
+	if (target && becomes_cname(r53, group->name)) {
+		const struct route53_group *steered = answering_group(r53, group);
 
-		/* An alias to an ALIAS record, such as www to the apex, follows its later changes.
-		 */
-		if (via && strcmp(group->sets->alias, last->sets->alias) == 0 &&
-		    !route53_other_family(r53, via) == !other &&
-		    span_eq(span_str(via->sets->alias), span_str(target)) &&
-		    common_alias_target(r53, via))
-			target = via->name;
-		add_zone_line(r53, group, MAX(group->sets->answer.ttl_s, last->sets->answer.ttl_s),
-			      "ALIAS",
-			      import_printf(&r53->import, "%s.%s%s", target,
-					    adds_family ? " ; Route 53 answered only " : "",
-					    adds_family ? group->type : ""));
-		if (adds_family)
-			route53_note(r53, group,
-				     "an ALIAS answers both A and AAAA if its target has them, but "
-				     "Route 53 answered only one; to keep that, use a steered name "
-				     "with `family`");
+		add_zone_line(r53, group, group->sets->answer.ttl_s, "CNAME",
+			      import_printf(&r53->import, "%s.",
+					    steered ? steered->plan.steered_name : target));
+	} else if (target) {
+		add_alias_record(r53, group, target);
 	} else if (is_static_group(group) && is_static_group(last)) {
 		add_static_records(r53, group);
 		if (other)

@@ -44,6 +44,7 @@ struct route53_answer {
 	const char *host; /* outside the zone */
 	struct route53_group *nested;
 	struct route53_check check;
+	bool is_cdn;           /* `host` is a CloudFront distribution */
 	bool evaluates_target; /* the health of `host` or `nested` counts */
 	uint32_t ttl_s;
 };
@@ -73,6 +74,7 @@ struct route53_group {
 	struct route53_set *sets;
 	size_t n_sets;
 	bool is_omitted;
+	bool has_ownership, is_only_ownership; /* TXT values of external-dns */
 	/* Set by each route53_translate(): */
 	struct route53_plan {
 		enum { GROUP_NEW, GROUP_RESOLVING, GROUP_RESOLVED } state;
@@ -80,6 +82,10 @@ struct route53_group {
 		bool is_nested;    /* it is another group's answer */
 		bool is_unhealthy; /* always */
 		bool is_merged;    /* A and AAAA share one steered name */
+		bool reaches_cdn;  /* an answer is, or leads to, a CDN that routes by location */
+		/* Set with `steered_name`, and only if it reaches a CDN: */
+		bool is_cname;     /* that name answers with CNAME records */
+		bool flattens_cdn; /* that name or a nested one resolves the CDN at the GTM */
 		const char *steered_name;
 		uint32_t ttl_s;
 	} plan;
@@ -160,6 +166,12 @@ bool route53_is_address(const struct route53_group *group);
 struct route53_group *route53_other_family(const struct route53 *r53,
 					   const struct route53_group *group);
 
+/* Whether the zone has nothing at this address group's name that rules out a CNAME. */
+bool route53_allows_cname(const struct route53 *r53, const struct route53_group *group);
+
+/* route53_external_dns.c: marks ownership records, and removes them from routed TXT groups. */
+void route53_merge_ownership(struct route53 *r53);
+
 /* route53_health_checks.c */
 struct route53_check route53_check_of(struct route53 *r53, const struct route53_set *set);
 /* A new `probe` for the endpoint `address`, or NULL for the default probe. */
@@ -174,5 +186,7 @@ struct route53_group *route53_find_target(struct route53 *r53, const char *name,
 /* route53_steer.c */
 /* False: it rejected a group, so aliases must be resolved again. */
 bool route53_name_regions(struct route53 *r53);
+/* The name that has the group's policy: its own, or a helper. */
+const char *route53_steered_name(struct route53 *r53, struct route53_group *group);
 /* Adds steered names to import.config for a group and its other family. */
 void route53_steer(struct route53 *r53, struct route53_group *group);

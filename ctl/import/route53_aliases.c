@@ -51,6 +51,15 @@ static void inherit_target_answer(struct route53_answer *answer, struct route53_
 		answer->check = (struct route53_check){ .kind = CHECK_UNHEALTHY };
 }
 
+/* Edge-optimized API Gateway, Amplify, AppSync and Cognito domains are CloudFront too. Global
+ * Accelerator has the same anycast addresses everywhere. */
+static bool is_cdn_alias(const struct route53_set *set)
+{
+	return word_list_has("Z2FDTNDATAQYW2 Z3RFFRIM2A3IF5",
+			     tree_text(set->json, "AliasTarget.HostedZoneId")) ||
+	       route53_is_within(set->alias, "cloudfront.net");
+}
+
 static void resolve_record_set(struct route53 *r53, struct route53_set *set, unsigned depth)
 {
 	set->answer = (struct route53_answer){
@@ -64,13 +73,15 @@ static void resolve_record_set(struct route53 *r53, struct route53_set *set, uns
 		return;
 	if (is_outside_hosted_zone(r53, set->alias)) {
 		set->answer.host = set->alias;
+		set->answer.is_cdn =
+			word_list_has("A AAAA HTTPS", set->group->type) && is_cdn_alias(set);
 		if (route53_is_within(set->alias, r53->apex) &&
 		    route53_group(r53, set->alias, set->group->type))
 			route53_reject(r53, set,
 				       "an NS record hides the alias target %s, and the delegated "
 				       "zone may answer differently; copy the target's records",
 				       set->alias);
-		else if (!route53_is_address(set->group))
+		else if (!route53_is_address(set->group) && !set->answer.is_cdn)
 			route53_reject(r53, set,
 				       "only A and AAAA aliases can leave the zone; write a CNAME "
 				       "to %s, or copy its records",
@@ -167,6 +178,9 @@ static void resolve_record_group(struct route53 *r53, struct route53_group *grou
 	group->plan.is_unhealthy = true;
 	EACH_SET (group, set) {
 		resolve_record_set(r53, set, depth);
+		group->plan.reaches_cdn |=
+			set->answer.is_cdn ||
+			(set->answer.nested && set->answer.nested->plan.reaches_cdn);
 		group->plan.is_unhealthy &= set->answer.check.kind == CHECK_UNHEALTHY;
 	}
 	group->plan.is_routed = group_needs_routing(group);
@@ -175,7 +189,7 @@ static void resolve_record_group(struct route53 *r53, struct route53_group *grou
 	    is_outside_hosted_zone(r53, group->name) && strcmp(group->type, "NS") != 0)
 		route53_reject(r53, group->sets,
 			       "an NS record delegates this name; move it to the delegated zone");
-	else if (group->plan.is_routed)
+	else if (group->plan.is_routed && (route53_is_address(group) || !group->plan.reaches_cdn))
 		check_group_routing(r53, group);
 	group->plan.state = GROUP_RESOLVED;
 }

@@ -51,6 +51,22 @@ struct route53_group *route53_other_family(const struct route53 *r53,
 	return other && !other->is_omitted ? other : NULL;
 }
 
+bool route53_allows_cname(const struct route53 *r53, const struct route53_group *group)
+{
+	struct span rest = span_str(TYPES), type;
+	char key[MAX_KEY_BYTES];
+
+	while (span_cut(&rest, ' ', &type)) {
+		(void)snprintf(key, sizeof(key), "%s %.*s", group->name, SPAN_FMT(type));
+		const struct route53_group *other = route53_group_of_source(r53, key);
+
+		if (other && !route53_is_address(other) && !other->is_only_ownership &&
+		    !other->plan.reaches_cdn)
+			return false;
+	}
+	return true;
+}
+
 static struct route53_group *find_or_add_group(struct route53 *r53, const char *name,
 					       const char *type)
 {
@@ -406,5 +422,6 @@ bool route53_load(struct route53 *r53, const char *zone, const char *name_server
 				       "check --zone",
 				       r53->apex);
 	}
+	route53_merge_ownership(r53);
 	return supply_apex_records(r53, name_servers);
 }

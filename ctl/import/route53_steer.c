@@ -102,11 +102,9 @@ bool route53_name_regions(struct route53 *r53)
 
 /* ---- address families ---- */
 
-static const char *steered_name_of(struct route53 *r53, struct route53_group *group);
-
 static const char *endpoint_host_of(struct route53 *r53, const struct route53_answer *answer)
 {
-	return answer->nested ? steered_name_of(r53, answer->nested) : answer->host;
+	return answer->nested ? route53_steered_name(r53, answer->nested) : answer->host;
 }
 
 static bool families_route_alike(struct route53 *r53, const struct route53_group *group,
@@ -129,9 +127,9 @@ static bool families_route_alike(struct route53 *r53, const struct route53_group
 	return is_alike;
 }
 
-/* The name that has the group's policy: its own, or a helper. A helper is directly below the apex,
- * where it hides no other name from a wildcard. */
-static const char *steered_name_of(struct route53 *r53, struct route53_group *group)
+/* A helper is directly below the apex, where it hides no other name from a wildcard. It also lets
+ * aliases keep a CNAME to a CDN when their target cannot have one. */
+const char *route53_steered_name(struct route53 *r53, struct route53_group *group)
 {
 	struct route53_plan *plan = &group->plan;
 
@@ -144,7 +142,9 @@ static const char *steered_name_of(struct route53 *r53, struct route53_group *gr
 
 	plan->is_merged = other && families_route_alike(r53, group, other);
 	plan->steered_name = group->name;
-	if ((other && !plan->is_merged) || (is_endpoint && strpbrk(group->name, "*/")))
+	bool lacks_cname = plan->reaches_cdn && !route53_allows_cname(r53, group);
+	if ((other && !plan->is_merged) ||
+	    (is_endpoint && (lacks_cname || strpbrk(group->name, "*/"))))
 		plan->steered_name =
 			import_printf(&r53->import, ROUTE53_HELPER_PREFIX "%.*s-%08x%s.%s",
 				      (int)MIN(hint_len, (size_t)MAX_HELPER_HINT_BYTES), hint,
@@ -153,6 +153,13 @@ static const char *steered_name_of(struct route53 *r53, struct route53_group *gr
 				      : group->type[1]          ? "-aaaa"
 								: "-a",
 				      r53->apex);
+	plan->is_cname =
+		plan->reaches_cdn && (!other || plan->is_merged) && (is_endpoint || !lacks_cname);
+	plan->flattens_cdn = plan->reaches_cdn && !plan->is_cname;
+	EACH_SET (group, set) {
+		(void)endpoint_host_of(r53, &set->answer);
+		plan->flattens_cdn |= set->answer.nested && set->answer.nested->plan.flattens_cdn;
+	}
 	return plan->steered_name;
 }
 
@@ -183,8 +190,9 @@ static void add_set_endpoints(struct route53 *r53, json_t *steer, const char *re
 
 	for (size_t i = 0; i < (host ? 1 : answer->records->n_values); i++) {
 		const char *address = host ? host : answer->records->values[i];
-		json_t *endpoint = TREE_OF("address", address, "family",
-					   host ? endpoint_family_of(set->group) : NULL);
+		json_t *endpoint = TREE_OF(
+			"address", address, "family",
+			host && !set->group->plan.is_cname ? endpoint_family_of(set->group) : NULL);
 		const json_t *probe = tree_set(endpoint, "probe", route53_probe(r53, set, address));
 		/* Route 53 never takes a CNAME's health from the name that it points to. */
 		if (!answer->evaluates_target && !json_is_string(probe) &&
@@ -313,15 +321,16 @@ static json_t *add_steered_name(struct route53 *r53, const struct route53_group 
 				   ttl));
 }
 
-static void add_answer_keys(struct route53 *r53, json_t *steer, const struct route53_group *group)
+static void add_answer_keys(struct route53 *r53, json_t *steer, const struct route53_group *group,
+			    bool is_cname)
 {
 	EACH_SET (group, set) {
 		const struct route53_answer *answer = &set->answer;
-		if (group->policy == ROUTE53_MULTIVALUE || answer->host ||
+		if (group->policy == ROUTE53_MULTIVALUE || (answer->host && !is_cname) ||
 		    (answer->records && answer->records->n_values > 1))
 			tree_set_text(steer, "answers",
 				      import_printf(&r53->import, "%d", ROUTE53_MAX_ANSWERS));
-		if (!answer->records && set->region && group->plan.is_merged)
+		if (!answer->records && set->region && group->plan.is_merged && !is_cname)
 			tree_set_text(steer, "flatten", "true");
 	}
 }
@@ -339,9 +348,9 @@ static void add_group_policy(struct route53 *r53, json_t *steer, const struct ro
 
 	r53->needs_geography |= policy == ROUTE53_LATENCY || policy == ROUTE53_GEOLOCATION;
 	tree_set_text(steer, "policy", policies[policy]);
-	add_answer_keys(r53, steer, group);
+	add_answer_keys(r53, steer, group, group->plan.is_cname);
 	if (merged)
-		add_answer_keys(r53, steer, merged);
+		add_answer_keys(r53, steer, merged, group->plan.is_cname);
 	EACH_SET (group, set) {
 		note_set_differences(r53, set, policy);
 		if (set->region && policy == ROUTE53_WEIGHTED)
@@ -365,7 +374,7 @@ static void add_group_policy(struct route53 *r53, json_t *steer, const struct ro
 
 static void steer_cname_group(struct route53 *r53, struct route53_group *group)
 {
-	const char *name = steered_name_of(r53, group);
+	const char *name = route53_steered_name(r53, group);
 	const struct route53_group *rules = group;
 
 	/* A CNAME cannot be flattened, so a simple alias gets a copy of its target's rules. */
@@ -388,21 +397,25 @@ void route53_steer(struct route53 *r53, struct route53_group *group)
 		steer_cname_group(r53, group);
 		return;
 	}
-	if (steered_name_of(r53, group) != group->name) {
+	bool has_helper = route53_steered_name(r53, group) != group->name;
+	bool is_cname = group->plan.is_cname && route53_allows_cname(r53, group);
+	if (has_helper) {
 		parent = add_steered_name(r53, group, group->name,
 					  MAX(group->plan.ttl_s, other ? other->plan.ttl_s : 0));
-		tree_set_text(parent, "flatten", group->plan.is_merged ? "true" : NULL);
+		tree_set_text(parent, "flatten",
+			      group->plan.is_merged && !is_cname ? "true" : NULL);
 		tree_set(parent, "endpoints", json_object());
 	}
 	for (size_t i = 0; i < (other && !group->plan.is_merged ? 2 : 1); i++) {
-		const char *name = steered_name_of(r53, families[i]);
+		const char *name = route53_steered_name(r53, families[i]);
 		add_group_policy(r53,
 				 add_steered_name(r53, families[i], name, families[i]->plan.ttl_s),
 				 families[i], group->plan.is_merged ? other : NULL);
 		if (parent)
-			add_region_endpoint(parent, ONLY_REGION,
-					    TREE_OF("address", name, "family",
-						    endpoint_family_of(families[i]),
-						    "evaluate_target_health", "false"));
+			add_region_endpoint(
+				parent, ONLY_REGION,
+				TREE_OF("address", name, "family",
+					is_cname ? NULL : endpoint_family_of(families[i]),
+					"evaluate_target_health", "false"));
 	}
 }

@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """`meridianctl import route53`: its files, messages and exit status."""
+import base64
 import json
+import re
 import subprocess
 
 import dns.zone
 import pytest
 import yaml
 
-from program import BIN, run_tool
+from clients import dig
+from name_server import NameServer
+from ports import free_port
+from program import BIN, Program, run_tool
+from wait import until
 
 ZONE, LB = "example.com", "lb.example.net."
 
@@ -182,6 +188,87 @@ def test_trees_and_address_families(tmp_path):
     assert [result.main(name)[0].get("evaluate_target_health") for name in ("c-hop", "c-host")] == [False, None]
     assert "warning: example.com: EvaluateTargetHealth" in result.stderr
     assert result.stderr.count("warning") == 2, result.stderr
+
+
+def owner(name, cluster="a", *others, **fields):
+    return record(name, "TXT", f'"heritage=external-dns,external-dns/owner={cluster},external-dns/resource=ingress/n/i"', *others, **fields)
+
+
+POLICIES = {"Weight": [1, 0], "Region": ["us-east-1", "eu-west-1"], "Failover": ["PRIMARY", "SECONDARY"],
+            "GeoLocation": [{"CountryCode": "DE"}, {"CountryCode": "US"}], "MultiValueAnswer": [True, True]}
+
+
+def test_ownership_records_of_external_dns(tmp_path):
+    sets, encrypted = [], ['"' + base64.b64encode(bytes([i]) * 200).decode() + '"' for i in range(2)]
+    for i, (field, values) in enumerate(POLICIES.items()):
+        for k, each in enumerate(routed(f"n{i}" if i else "\\052", field, values)):
+            policy = {"SetIdentifier": f"s{k}", field: values[k], "HealthCheckId": "alarm"}
+            label = each["Name"].split(".")[0]
+            sets += [each, owner(label, k, '"v=spf1 -all"', **policy), record(f"x-{label}", "TXT", encrypted[k], **policy),
+                     *(owner(name % label, k, **policy) for name in ("a-%s", "txt.a-%s", "%s-a-own"))]
+    result = Imported(tmp_path, [*sets, record("db", "A", "192.0.2.9"), owner("a-db"), owner("a-\\052.w"),
+                                 record("db", "TXT", '"see heritage=external-dns,"')])
+    texts = [line.split(" ", 4)[::4] for line in result.lines if " TXT " in line]
+    assert [name for name, text in texts if text.startswith('"heritage')] == ["a-db", "a-*.w"]
+    assert [name for name, text in texts if text == '"v=spf1 -all"'] == list(result.steer) == ["*", "n1", "n2", "n3", "n4"]
+    assert sorted(text.replace('" "', "") for name, text in texts if name == "x-n1") == encrypted
+    assert len(texts) == 18
+    assert result.stderr.count("external-dns no longer manages") == 1 and "different values" not in result.stderr
+
+
+def test_other_values_beside_ownership_records_are_kept(tmp_path):
+    result = Imported(tmp_path, failover(owner("t", "a", '"one"'), owner("t", "b", '"two"')))
+    assert result.lines[2:] == ['t 60 IN TXT "one"', 't 60 IN TXT "two"']
+    assert "t.example.com TXT: its sets have different values" in result.stderr
+
+
+CDN = "d1.cloudfront.net."
+
+
+def dual(name, target, types=("A", "AAAA")):
+    return [alias(name, rdtype, target) for rdtype in types]
+
+
+def dual_failover(name, primary, secondary, types=("A", "AAAA")):
+    return [each for rdtype in types for each in failover(alias(name, rdtype, primary), alias(name, rdtype, secondary), None)]
+
+
+def test_an_alias_to_a_cdn_keeps_the_location_or_gets_a_warning(tmp_path):
+    every = ("A", "AAAA", "HTTPS")
+    kept = {"www": dual("www", CDN, every), "*.w": dual("\\052.w", CDN), "v4": dual("v4", CDN, ["A"]),
+            "via": dual("via", "mail", every), "owned": [*dual("owned", CDN), owner("owned")],
+            "routed": [*dual_failover("routed", CDN, LB), *dual_failover("routed", CDN, CDN, ["HTTPS"])],
+            "routed4": [*dual_failover("routed4", CDN, LB, ["A"]), owner("routed4")], "*.r": dual_failover("\\052.r", CDN, LB),
+            "to-apex": dual("to-apex", "@"), "to-apex4": dual("to-apex4", "@", ["A"]), "to-wild": dual("to-wild", "x.r"),
+            "tree": dual_failover("tree", "@", LB),
+            "mixed": failover(alias("mixed", "A", CDN), record("mixed", "A", "192.0.2.1", "192.0.2.2"), None)}
+    lost = {"@": dual_failover("@", CDN, LB), "mail": [*dual("mail", CDN, every), record("mail", "MX", "0 .")],
+            "spf": [*dual("spf", "www"), owner("spf", "a", '"v=spf1 -all"')],
+            "split": [alias("split", "A", LB), alias("split", "AAAA", CDN)], "to-split": dual("to-split", "split")}
+    others = dual("anycast", "a1.awsglobalaccelerator.com.")
+    result = Imported(tmp_path, [each for sets in (*kept.values(), *lost.values(), others) for each in sets])
+    warned = [line.split()[2] for line in result.stderr.splitlines() if "nearest to the GTM" in line]
+    assert sorted(warned) == sorted(full(name)[:-1] for name in lost)
+    assert [line.split()[2] for line in result.stderr.splitlines() if " HTTPS" in line] == [f"mail.{ZONE}"]
+    assert "no effect" not in result.stderr and 'spf 60 IN TXT "v=spf1 -all"' in result.lines
+
+    resolver, address = NameServer(), f"127.0.0.1:{free_port()}"
+    resolver.records.update({(host[:-1], "A"): ["127.1.0.1"] for host in (CDN, LB)})
+    config = {key: result.config[key] for key in ("node", "steering", "dns")}
+    config["dns"].update(listen=[address], workers=1, resolvers=[resolver.address])
+    config["dns"]["zones"][0]["file"] = str(tmp_path / ZONE / f"{ZONE}.zone")
+    gtm = Program("gtm", "meridian-gtm", config, tmp_path)
+    try:
+        gtm.write_config()
+        gtm.start()
+        for name in kept:
+            until(lambda: re.search(rf"CNAME\s+{CDN}", dig(address, full(name.replace("*", "any"))).text), f"{name} is a CNAME")
+        for name in lost:
+            until(lambda: dig(address, full(name)).addresses == ["127.1.0.1"], f"{name} has the address")
+    finally:
+        gtm.stop()
+        resolver.stop()
+    assert "anycast 60 IN ALIAS a1.awsglobalaccelerator.com." in result.lines
 
 
 ERRORS = {
