@@ -181,6 +181,7 @@ static int compile_gtm_sections(struct gtm_config *config, const struct gtm_conf
 	zone_checks_run(config, served);
 	r = alias_checks_run(config);
 	signed_zones_check(config, served);
+	gtm_signing_check_signers(config->conf, config->gtm, config->zones);
 	if (r == 0)
 		r = gtm_steering_read(config->conf, config->gtm, &config->steering);
 	if (r == 0 && served->has_geography && config->gtm->geography.database &&

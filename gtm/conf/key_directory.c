@@ -99,6 +99,7 @@ static int read_zone_keys(const struct gtm_zone_conf *zone, const struct gtm_key
 	if (conf->is_shared)
 		key_set_mark_past(&set);
 	ret_keys->keys = set.keys;
+	ret_keys->keys.has_other_signer = before && before->keys.has_other_signer;
 	ret_keys->stored_digest = key_set_digest(&set);
 	ret_keys->is_tentative = key_set_is_tentative(&set);
 	ret_keys->is_unsaved = r == KEY_STORE_UNSAVED;
@@ -181,6 +182,15 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 	}
 	log_key_waits(zone, &ret_keys->keys, now_s, policy.key_delay_s);
 	return 0;
+}
+
+void gtm_keys_set_other_signer(struct gtm_keys *keys, bool has_other_signer)
+{
+	if (keys->keys.has_other_signer == has_other_signer)
+		return;
+	keys->keys.has_other_signer = has_other_signer;
+	keys->served_digest = key_set_served_digest(&keys->keys);
+	keys->next_s = 0; /* other steps are due */
 }
 
 void gtm_keys_fini(struct gtm_keys *keys)
@@ -359,7 +369,7 @@ int gtm_keys_update(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 }
 
 struct seen_ds {
-	uint16_t tag;
+	uint16_t tag, flags; /* the key must have these flags */
 	int64_t now_s;
 };
 
@@ -370,7 +380,7 @@ static int record_ds(const struct gtm_zone_conf *zone, struct key_set *set, void
 	(void)zone;
 	for (size_t i = 0; i < set->keys.n; i++) {
 		struct dnskey *key = &set->keys.keys[i];
-		if (key->tag != ds->tag || !key->secret || !(key->flags & DNSKEY_SEP))
+		if (key->tag != ds->tag || !key->secret || (key->flags & ds->flags) != ds->flags)
 			continue;
 		if (!key->times.ds_publish_s)
 			key->times.ds_publish_s = ds->now_s;
@@ -379,12 +389,22 @@ static int record_ds(const struct gtm_zone_conf *zone, struct key_set *set, void
 	return GTM_DS_NO_KEY;
 }
 
-int gtm_keys_ds_seen(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s)
+static int confirm_key(const struct gtm_zone_conf *zone, struct seen_ds seen)
 {
 	CLEANUP(buf_fini) struct buf errors;
 
 	buf_init(&errors, KEY_STORE_MAX_ERROR_BYTES);
 	if (zone->dnssec.policy == GTM_POLICY_FILES)
 		return GTM_DS_NO_POLICY;
-	return key_store_edit(zone, record_ds, &(struct seen_ds){ tag, now_s }, &errors);
+	return key_store_edit(zone, record_ds, &seen, &errors);
+}
+
+int gtm_keys_ds_seen(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s)
+{
+	return confirm_key(zone, (struct seen_ds){ tag, DNSKEY_SEP, now_s });
+}
+
+int gtm_keys_handed_over(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s)
+{
+	return confirm_key(zone, (struct seen_ds){ tag, 0, now_s });
 }

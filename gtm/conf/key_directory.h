@@ -35,6 +35,8 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 /* Whether the zone's `denial` works with these keys. Errors: -EINVAL, with a line in `errors`. */
 int gtm_keys_check_denial(const struct gtm_dnssec_conf *conf, const struct dnskeys *keys,
 			  struct buf *errors);
+/* Call with each newly signed zone, before it is served. */
+void gtm_keys_set_other_signer(struct gtm_keys *keys, bool has_other_signer);
 void gtm_keys_fini(struct gtm_keys *keys);
 /* Writes the zone's first keys when it starts to be served. Errors: -errno, logged. */
 int gtm_keys_start(const struct gtm_zone_conf *zone, const char *user, struct gtm_keys *keys);
@@ -53,8 +55,10 @@ int64_t gtm_keys_wait_s(const struct gtm_zone_conf *zone, const struct gtm_keys 
 
 enum gtm_ds_outcome {
 	GTM_DS_RECORDED = 0, /* the rollover continues */
-	GTM_DS_NO_KEY = 1,   /* no KSK or CSK has that tag */
+	GTM_DS_NO_KEY = 1,   /* no such key has that tag */
 	GTM_DS_NO_POLICY = 2 /* `policy: files` does not wait for a DS */
 };
 /* Records that the parent zone has the DS of the key with that tag. Errors: as key_store_edit(). */
 int gtm_keys_ds_seen(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s);
+/* Likewise for a key of any kind, which the other signer publishes. */
+int gtm_keys_handed_over(const struct gtm_zone_conf *zone, uint16_t tag, int64_t now_s);

@@ -222,7 +222,7 @@ static int read_stored_keys(struct stored_keys *stored, struct buf *errors, stru
 		r = read_set_file(stored, &file);
 	if (r < 0)
 		return err_pass(r);
-	stored->in_dir = (struct dnskeys){ stored->copies, set->keys.n };
+	stored->in_dir = (struct dnskeys){ .keys = stored->copies, .n = set->keys.n };
 	memcpy(stored->copies, set->keys.keys, set->keys.n * sizeof(struct dnskey));
 	/* Keys that an earlier configuration left behind must not hide an import. */
 	bool is_leftover = !stored->is_mirror && (!conf->keys || key_set_is_tentative(set));
@@ -285,7 +285,8 @@ static int drop_key_files(const struct stored_keys *stored, struct dnskey key)
 		return err_pass(key_files_set_aside(dir, stored->name, &key));
 	key.secret = NULL;
 	key.change = DNSKEY_REMOVED;
-	return err_pass(key_files_save(dir, stored->name, &(struct dnskeys){ &key, 1 }));
+	return err_pass(
+		key_files_save(dir, stored->name, &(struct dnskeys){ .keys = &key, .n = 1 }));
 }
 
 static int write_key_dir(const struct stored_keys *stored, struct dnskeys *keys)

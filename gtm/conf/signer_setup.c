@@ -88,6 +88,35 @@ int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *se
 	return err_pass(r);
 }
 
+static void check_other_signer(struct conf *conf, const struct gtm_zone_conf *zone_conf,
+			       struct gtm_signing *signing, const struct zone *zone)
+{
+	struct span other = zone_other_signer_key(zone, &signing->keys.keys);
+	bool is_automatic = zone_conf->dnssec.policy != GTM_POLICY_FILES;
+
+	gtm_keys_set_other_signer(&signing->keys, other.len > 0);
+	if (!other.len || signing->keys.is_placeholder ||
+	    (!is_automatic && (zone_node_rrset(zone_first(zone), DNS_TYPE_CDS) ||
+			       zone_node_rrset(zone_first(zone), DNS_TYPE_CDNSKEY))))
+		return;
+	conf_warn(conf, &zone_conf->name,
+		  "zone %s has another signer's DNSKEY (key tag %u), so the GTM creates no CDS or "
+		  "CDNSKEY records%s. Give that signer the DNSKEY records from `meridianctl "
+		  "dnssec`, or remove the key if it is unused",
+		  zone_conf->name, dnskey_tag(other),
+		  is_automatic ? ", and key rollovers wait for `meridianctl dnssec confirm`" : "");
+}
+
+void gtm_signing_check_signers(struct conf *conf, const struct gtm_conf *gtm,
+			       const struct zone_set *zones)
+{
+	for (size_t i = 0; i < zone_set_n_zones(zones); i++) {
+		const struct zone *zone = zone_set_at(zones, i);
+		if (gtm_signing_of(zone))
+			check_other_signer(conf, &gtm->dns.zones[i], gtm_signing_of(zone), zone);
+	}
+}
+
 /* Replaces the zone with a new version. */
 static int assign_serial(const struct zone_signer *signer, struct zone **zone)
 {
@@ -160,8 +189,8 @@ static void log_key_changes(const char *zone, const struct dnskeys *before,
 }
 
 /* Logs once for each key; the admin API keeps showing it. */
-static void log_awaited_ds(const char *zone, const struct gtm_signing *before,
-			   const struct gtm_signing *now)
+static void log_awaited_keys(const char *zone, const struct gtm_signing *before,
+			     const struct gtm_signing *now)
 {
 	const struct dnskey *key = key_policy_awaits_ds(&now->keys.keys, now->signer.now_s);
 	const struct dnskey *old = key ? dnskeys_find(&before->keys.keys, key) : NULL;
@@ -170,6 +199,12 @@ static void log_awaited_ds(const char *zone, const struct gtm_signing *before,
 		LOG_WARN("dnssec.awaits_ds", kv_str("zone", zone), kv_uint("key", key->tag),
 			 kv_str("advice",
 				"add the DS record from `meridianctl dnssec` to the parent zone"));
+	key = key_policy_awaits_handover(&now->keys.keys, now->signer.now_s);
+	old = key_policy_awaits_handover(&before->keys.keys, before->signer.now_s);
+	if (key && !(old && old->tag == key->tag))
+		LOG_WARN("dnssec.awaits_handover", kv_str("zone", zone), kv_uint("key", key->tag),
+			 kv_str("msg", "the zone has another signer, so its key rollover waits; "
+				       "`meridianctl dnssec` shows what to do"));
 }
 
 void gtm_signing_update(const struct gtm_conf *gtm, size_t i, const struct zone *zone,
@@ -187,6 +222,9 @@ void gtm_signing_update(const struct gtm_conf *gtm, size_t i, const struct zone 
 	int r = resign_with_new_keys(gtm, i, zone, signing, ret_zone);
 	signing->signer.stop = NULL;
 	if (r == 0) {
+		gtm_keys_set_other_signer(
+			&signing->keys,
+			zone_other_signer_key(*ret_zone, &signing->keys.keys).len > 0);
 		log_key_changes(conf->name,
 				before->keys.is_placeholder ? &(struct dnskeys){ 0 }
 							    : &before->keys.keys,
@@ -195,7 +233,7 @@ void gtm_signing_update(const struct gtm_conf *gtm, size_t i, const struct zone 
 		if (!before->keys.is_tentative)
 			log_lost_ksks(conf->name, &before->keys.keys, &signing->keys.keys);
 		if (conf->dnssec.policy != GTM_POLICY_FILES)
-			log_awaited_ds(conf->name, before, signing);
+			log_awaited_keys(conf->name, before, signing);
 		zone_attach(*ret_zone, &signing->base.snapshot);
 		return;
 	}

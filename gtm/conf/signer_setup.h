@@ -25,6 +25,9 @@ const struct zone_signer *gtm_signer_of(const struct zone *zone);
 int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *served,
 		     struct buf *errors, struct gtm_signing **ret_signing);
 void gtm_signing_unref(struct gtm_signing *signing); /* NULL is fine */
+/* After loading all zones: marks those that have another signer, and warns of what then waits. */
+void gtm_signing_check_signers(struct conf *conf, const struct gtm_conf *gtm,
+			       const struct zone_set *zones);
 /* After loading: gives the zone a serial for its secondaries, which may replace *zone. `served`
  * is its version before a reload, or NULL. Blocks. Errors: -ENOMEM, -EIO. */
 int gtm_signing_set_serial(struct gtm_signing *signing, const struct zone *served,

@@ -59,10 +59,11 @@ static json_t *dnssec_key_json(const struct dnskeys *keys, const struct dnskey *
 	int64_t next_at_s = 0;
 	const char *next = next_rollover_step(keys, key, now_s, spread_s, &next_at_s);
 
-	return json_pack("{s:i, s:s, s:b, s:s, s:o, s:s?, s:o}", "tag", key->tag, "algorithm",
+	return json_pack("{s:i, s:s, s:b, s:s, s:o, s:s?, s:o, s:o}", "tag", key->tag, "algorithm",
 			 dnskey_algorithm_text(key), "published", key->is_published, "signs",
 			 dnskey_role_text(key), "ds", dnskey_ds_json(key, zone), "next", next,
-			 "next_at", next ? iso_time_json(next_at_s) : json_null());
+			 "next_at", next ? iso_time_json(next_at_s) : json_null(), "dnskey",
+			 dnskey_handover_json(keys, key));
 }
 
 static const char *denial_name(const struct zone_signer *signer)
@@ -78,20 +79,23 @@ static json_t *signed_zone_json(const struct gtm_zone_conf *conf, const struct z
 	const struct gtm_signing *signing = gtm_signing_of(zone);
 	const struct dnskeys *keys = &signing->keys.keys;
 	uint32_t spread_s = gtm_keys_policy(&conf->dnssec).key_delay_s;
-	const struct dnskey *awaited =
-		conf->dnssec.policy == GTM_POLICY_FILES ? NULL : key_policy_awaits_ds(keys, now_s);
+	bool is_automatic = conf->dnssec.policy != GTM_POLICY_FILES;
+	const struct dnskey *awaited = is_automatic ? key_policy_awaits_ds(keys, now_s) : NULL;
+	const struct dnskey *handed = is_automatic ? key_policy_awaits_handover(keys, now_s) : NULL;
 	json_t *list = json_array();
 	char name[1024];
 
 	for (size_t i = 0; i < keys->n && !signing->keys.is_placeholder; i++)
 		json_array_append_new(list, dnssec_key_json(keys, &keys->keys[i], zone_name(zone),
 							    now_s, spread_s));
-	return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o?}", "name",
+	return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o?, s:b, s:o}", "name",
 			 zone_name_to_text(zone_name(zone), name, sizeof(name)), "denial",
 			 denial_name(&signing->signer), "signed_until",
 			 iso_time_json(zone_signed_until(zone, now_s)), "awaits_ds_of",
 			 awaited ? json_integer(awaited->tag) : json_null(), "keys", list,
-			 "problem", key_sync_explain(sync, conf->name));
+			 "problem", key_sync_explain(sync, conf->name), "has_other_signer",
+			 keys->has_other_signer, "awaits_handover_of",
+			 handed ? json_integer(handed->tag) : json_null());
 }
 
 static void on_dnssec_route(struct admin_request *request, void *arg)
@@ -111,16 +115,13 @@ static void on_dnssec_route(struct admin_request *request, void *arg)
 	admin_reply_json(request, TAKE(root));
 }
 
-static const struct gtm_zone_conf *find_signed_zone(const struct gtm_config *config,
-						    const char *name)
+static const struct zone *find_signed_zone(const struct gtm_config *config, const char *name)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	size_t len = name ? zone_name_from_text(name, wire) : 0;
 	const struct zone *zone = zone_set_exact(config->zones, span_of(wire, len));
 
-	if (!zone || !gtm_signing_of(zone))
-		return NULL;
-	return &config->gtm->dns.zones[zone_index(zone)];
+	return zone && gtm_signing_of(zone) ? zone : NULL;
 }
 
 static void fail_ds_seen(struct admin_request *request, const char *directory, int r)
@@ -134,8 +135,8 @@ static void fail_ds_seen(struct admin_request *request, const char *directory, i
 static void on_ds_seen_route(struct admin_request *request, void *arg)
 {
 	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct gtm_zone_conf *zone =
-		find_signed_zone(control->config, admin_query(request, "zone"));
+	const struct zone *served = find_signed_zone(control->config, admin_query(request, "zone"));
+	bool is_handover = admin_query(request, "handover");
 	uint64_t tag;
 
 	if (!span_to_u64(span_str(admin_query(request, "key")), UINT16_MAX, &tag)) {
@@ -144,18 +145,35 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 			"key: expected a key tag from 0 to 65535; `meridianctl dnssec` lists them");
 		return;
 	}
-	if (!zone) {
+	if (!served) {
 		admin_fail(request, 404,
 			   "this GTM signs no zone of that name; `meridianctl dnssec` lists the "
 			   "signed zones");
 		return;
 	}
-	int r = gtm_keys_ds_seen(zone, (uint16_t)tag, time(NULL));
+	const struct gtm_zone_conf *zone = &control->config->gtm->dns.zones[zone_index(served)];
+	const struct dnskeys *keys = &gtm_signing_of(served)->keys.keys;
+	if (zone->dnssec.policy != GTM_POLICY_FILES &&
+	    (is_handover ? !keys->has_other_signer
+			 : keys->has_other_signer && dnskeys_have_csk(keys))) {
+		admin_fail(request, 409,
+			   is_handover
+				   ? "the zone has no other signer; to confirm a DS record, run "
+				     "`meridianctl dnssec ds-seen`"
+				   : "the zone has another signer, which must publish the key's "
+				     "DNSKEY record too; then run `meridianctl dnssec confirm`");
+		return;
+	}
+	int r = (is_handover ? gtm_keys_handed_over : gtm_keys_ds_seen)(zone, (uint16_t)tag,
+									time(NULL));
 	key_sync_refresh(control->key_sync, zone->name);
 	if (r == GTM_DS_NO_KEY)
 		admin_fail(request, 404,
-			   "the zone has no KSK or CSK with that key tag; `meridianctl dnssec` "
-			   "lists its keys");
+			   is_handover ? "the GTM has no key with that key tag; `meridianctl "
+					 "dnssec` lists its keys"
+				       : "the zone has no KSK or CSK with that key tag; "
+					 "`meridianctl dnssec` "
+					 "lists its keys");
 	else if (r == GTM_DS_NO_POLICY)
 		admin_fail(request, 409,
 			   "the zone has `policy: files`, so no rollover waits for a DS record");
@@ -174,9 +192,9 @@ int gtm_dnssec_add_routes(struct admin *admin, struct gtm_control *control)
 				"the signed zones, with their keys and DS records");
 
 	if (r == 0)
-		r = admin_route_add(
-			admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, control,
-			"?zone=NAME&key=TAG: confirms that the parent zone publishes the DS "
-			"record of that key");
+		r = admin_route_add(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, control,
+				    "?zone=NAME&key=TAG[&handover=1]: confirms that the parent "
+				    "zone publishes the DS "
+				    "record of that key, or that the other signer has the key");
 	return err_pass(r < 0 ? r : gtm_dnssec_add_key_routes(admin, control));
 }

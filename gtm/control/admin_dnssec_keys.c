@@ -88,6 +88,9 @@ static int request_rollover(const struct gtm_zone_conf *zone, struct key_set *se
 	if (zone->dnssec.is_shared)
 		return 0;
 	/* Key files cannot record the request, so a standalone GTM must act on it now. */
+	const struct zone *served = zone_set_exact(edit->control->config->zones, edit->name);
+	set->keys.has_other_signer = gtm_signing_of(served)->keys.keys.has_other_signer;
+	(void)key_roles_assign(&set->keys, edit->now_s, policy.key_delay_s);
 	int r = key_policy_apply(&policy, edit->name, &set->keys, edit->now_s);
 	if (r == 0 && set->keys.n < n_before + 1 + (policy.is_split && !only_zsk))
 		return refuse_key_edit(edit, 409, "a rollover is in progress; complete it first");

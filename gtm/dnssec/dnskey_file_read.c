@@ -331,44 +331,45 @@ int dnskeys_read(const char *dir_path, struct span zone, struct buf *errors,
 	return err_pass(r);
 }
 
-static int parse_key_texts(struct key_reader *reader, struct span record, struct span secret,
+static int parse_key_texts(struct key_reader *reader, const struct dnskey_texts *texts,
 			   struct dnskey *key)
 {
+	const struct span record = texts->record, secret = texts->secret;
 	uint8_t bytes[MAX_FILE_BYTES];
 	struct buf text = { .at = bytes, .len = secret.len };
 
 	if (!record.len || MAX(record.len, secret.len) > sizeof(bytes))
-		return key_file_error(reader, "a key file", "expected 1 to %d bytes",
+		return key_file_error(reader, texts->record_file, "expected 1 to %d bytes",
 				      MAX_FILE_BYTES);
 	FILE *file = fmemopen(memcpy(bytes, record.at, record.len), record.len, "r");
 	if (!file)
 		return err_new(-ENOMEM);
 	ldns_rr *rr = read_dnskey_rr(file);
 	fclose(file);
-	int r = rr ? parse_public_key(reader, "a .key file", rr, key)
-		   : key_file_error(reader, "a .key file", "expected a DNSKEY");
+	int r = rr ? parse_public_key(reader, texts->record_file, rr, key)
+		   : key_file_error(reader, texts->record_file, "expected a DNSKEY");
 	ldns_rr_free(rr);
 	if (r < 0 || !secret.len)
 		return err_pass(r);
 	memcpy(bytes, secret.at, secret.len);
-	r = parse_private_key(reader, "a .private file", &text, key);
+	r = parse_private_key(reader, texts->secret_file, &text, key);
 	explicit_bzero(bytes, secret.len);
 	return err_pass(r);
 }
 
-int dnskeys_parse(struct span zone, struct span record, struct span secret, struct buf *errors,
+int dnskeys_parse(struct span zone, const struct dnskey_texts *texts, struct buf *errors,
 		  struct dnskeys *keys)
 {
 	struct key_reader reader = { NULL, zone, errors, keys };
 	struct dnskey key = { 0 };
 
 	if (keys->n == DNSKEYS_MAX)
-		return key_file_error(&reader, "a .key file", "there are more than %d keys",
+		return key_file_error(&reader, texts->record_file, "there are more than %d keys",
 				      DNSKEYS_MAX);
-	int r = parse_key_texts(&reader, record, secret, &key);
+	int r = parse_key_texts(&reader, texts, &key);
 	for (size_t i = 0; r == 0 && i < keys->n; i++) {
 		if (keys->keys[i].tag == key.tag && keys->keys[i].algorithm == key.algorithm)
-			r = key_file_error(&reader, "a .key file", "key tag %u appears twice",
+			r = key_file_error(&reader, texts->record_file, "key tag %u appears twice",
 					   key.tag);
 	}
 	if (r < 0)
@@ -382,6 +383,25 @@ bool dnskeys_have_secret(const struct dnskeys *keys, uint16_t flags)
 {
 	for (size_t i = 0; i < keys->n; i++) {
 		if (keys->keys[i].secret && (keys->keys[i].flags & flags) == flags)
+			return true;
+	}
+	return false;
+}
+
+bool dnskeys_own(const struct dnskeys *keys, struct span rdata)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		const struct dnskey *key = &keys->keys[i];
+		if (key->secret && span_eq(span_of(key->rdata, key->rdata_len), rdata))
+			return true;
+	}
+	return false;
+}
+
+bool dnskeys_have_csk(const struct dnskeys *keys)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		if (keys->keys[i].signs_data && keys->keys[i].flags & DNSKEY_SEP)
 			return true;
 	}
 	return false;

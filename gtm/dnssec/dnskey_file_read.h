@@ -41,16 +41,25 @@ struct dnskey {
 struct dnskeys {
 	struct dnskey *keys; /* owned; capacity DNSKEYS_MAX */
 	size_t n;
+	bool has_other_signer; /* the zone also has a DNSKEY whose private key is not here */
 };
 
 /* Reads the zone's keys (possibly none), without roles. `zone` is in wire form, lower case. Errors:
  * -ENOMEM; -EINVAL, with one line per problem appended to `errors`. */
 int dnskeys_read(const char *dir, struct span zone, struct buf *errors, struct dnskeys *ret_keys);
-/* Adds a key from the content of its two files; `secret` may be empty. Fails as dnskeys_read(). */
-int dnskeys_parse(struct span zone, struct span record, struct span secret, struct buf *errors,
+struct dnskey_texts {
+	struct span record, secret;            /* the latter may be empty */
+	const char *record_file, *secret_file; /* for errors */
+};
+/* Adds a key from the content of its two files. Fails as dnskeys_read(). */
+int dnskeys_parse(struct span zone, const struct dnskey_texts *texts, struct buf *errors,
 		  struct dnskeys *keys);
 /* True if a key with all of these flags has its private key. */
 bool dnskeys_have_secret(const struct dnskeys *keys, uint16_t flags);
+/* True if one of the keys has this RDATA, and its private key. */
+bool dnskeys_own(const struct dnskeys *keys, struct span rdata);
+/* True if a key with the SEP flag signs the zone's data. */
+bool dnskeys_have_csk(const struct dnskeys *keys);
 void dnskeys_free(struct dnskeys *keys);
 void dnskey_drop(struct dnskey *key); /* frees the private key */
 /* Returns the key with the same RDATA, or NULL. */

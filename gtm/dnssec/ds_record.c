@@ -7,7 +7,7 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone.h"
 
-enum { DIGEST_AT = 4 };
+enum { DIGEST_AT = 4, PUBLIC_KEY_AT = 4 };
 
 int dnskey_ds(const struct dnskey *key, struct span zone, uint8_t ret_rdata[DNSKEY_DS])
 {
@@ -32,4 +32,15 @@ json_t *dnskey_ds_json(const struct dnskey *key, struct span zone)
 		return json_null();
 	hex_write(span_of(rdata + DIGEST_AT, DNSKEY_DS - DIGEST_AT), digest);
 	return json_sprintf("%u %u %u %s", wire_get_u16(rdata), rdata[2], rdata[3], digest);
+}
+
+json_t *dnskey_handover_json(const struct dnskeys *keys, const struct dnskey *key)
+{
+	char text[CRYPTO_BASE64_BYTES(DNSKEY_MAX_RDATA)];
+
+	if (!key->secret || !key->is_published ||
+	    (key->flags & DNSKEY_SEP && !dnskeys_have_csk(keys)))
+		return json_null();
+	crypto_base64(span_of(key->rdata + PUBLIC_KEY_AT, key->rdata_len - PUBLIC_KEY_AT), text);
+	return json_sprintf("%u %u %u %s", key->flags, key->rdata[2], key->algorithm, text);
 }

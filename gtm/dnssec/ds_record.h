@@ -15,3 +15,5 @@ int dnskey_ds(const struct dnskey *key, struct span zone, uint8_t ret_rdata[DNSK
 /* In zone file form: key tag, algorithm, digest type, digest. JSON null if the parent should not
  * publish it, or on an error. The caller owns the result. */
 json_t *dnskey_ds_json(const struct dnskey *key, struct span zone);
+/* The key's DNSKEY RDATA in zone file form, if another signer must publish it; else JSON null. */
+json_t *dnskey_handover_json(const struct dnskeys *keys, const struct dnskey *key);

@@ -89,11 +89,17 @@ static bool has_top_rank(const struct dnskeys *keys, const struct dnskey *key, r
 	return key_rank > RANK_NONE;
 }
 
-static bool wants_parent_ds(const struct dnskey *key, const struct role_time *at)
+/* Decides `is_for_parent`, which the printed DS record, CDS, CDNSKEY and the DS check follow. */
+static bool is_ds_offered(const struct dnskeys *keys, const struct dnskey *key,
+			  const struct role_time *at)
 {
 	const struct key_times *times = &key->times;
+	/* In an algorithm rollover, the old ZSK may outlive its KSK. */
+	bool is_old_zsk = !(key->flags & DNSKEY_SEP) &&
+			  (times->inactive_s || keys->has_other_signer) &&
+			  dnskeys_have_secret(keys, DNSKEY_SEP);
 
-	return is_key_published(key, at) && !(key->flags & DNSKEY_REVOKED) &&
+	return is_key_published(key, at) && !(key->flags & DNSKEY_REVOKED) && !is_old_zsk &&
 	       !time_expired(times->sync_delete_s, at) &&
 	       (times->sync_publish_s ? time_reached(times->sync_publish_s, at) : key->signs_keys);
 }
@@ -162,10 +168,7 @@ bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t delay_s)
 		key->signs_keys = key->flags & DNSKEY_REVOKED
 					  ? may_sign(key, &at)
 					  : has_top_rank(keys, key, rank_for_keys, &at);
-		/* In an algorithm rollover, the old ZSK may outlive its KSK. */
-		bool is_old_zsk = !(key->flags & DNSKEY_SEP) && key->times.inactive_s &&
-				  dnskeys_have_secret(keys, DNSKEY_SEP);
-		key->is_for_parent = wants_parent_ds(key, &at) && !is_old_zsk;
+		key->is_for_parent = is_ds_offered(keys, key, &at);
 	}
 	return true;
 }

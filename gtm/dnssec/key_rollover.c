@@ -183,6 +183,57 @@ static int64_t replaced_at_s(const struct dnskeys *keys, const struct dnskey *ke
 	return first_s;
 }
 
+/* True for a ZSK that may be the only signing key in the other signer's DNSKEY RRset. */
+static bool must_keep_zsk(const struct key_policy *policy, const struct dnskeys *keys,
+			  const struct dnskey *key)
+{
+	if (!keys->has_other_signer || !is_key_of_kind(key, 0) || !key->is_published)
+		return false;
+	if (!policy->is_split)
+		return key->signs_data;
+	for (size_t i = 0; i < keys->n; i++) {
+		const struct dnskey *newer = &keys->keys[i];
+		if (is_key_of_kind(newer, 0) && is_newer_key(newer, key) &&
+		    (newer->times.ds_publish_s || (newer->signs_data && !key->signs_data)))
+			return false;
+	}
+	return true;
+}
+
+/* True for an unconfirmed ZSK that would take over from the keys that sign now. */
+static bool is_zsk_upcoming(const struct key_policy *policy, const struct dnskeys *keys,
+			    const struct dnskey *key, int64_t now_s)
+{
+	const struct key_times *times = &key->times;
+
+	return is_key_of_kind(key, 0) && !times->ds_publish_s && !key->signs_data &&
+	       signs_with_algorithm(keys, key->algorithm) &&
+	       (!times->inactive_s || times->inactive_s > now_s) &&
+	       MAX(times->activate_s, key->published_s + policy->key_delay_s) > now_s;
+}
+
+bool key_policy_hold(const struct key_policy *policy, struct dnskeys *keys, int64_t now_s)
+{
+	bool has_changed = false;
+
+	for (size_t i = 0; keys->has_other_signer && i < keys->n; i++) {
+		struct dnskey *key = &keys->keys[i];
+		const struct key_times before = key->times;
+		bool is_last = policy->is_split && key == find_newest_key(keys, 0);
+
+		if (is_zsk_upcoming(policy, keys, key, now_s))
+			set_key_time(key, &key->times.activate_s, KEY_TIME_PENDING);
+		/* The end of the last ZSK requests a successor, which a cluster may create late. */
+		if (must_keep_zsk(policy, keys, key) && (!is_last || policy->is_stepwise)) {
+			key->must_roll |= is_last && key->times.inactive_s;
+			set_key_time(key, &key->times.inactive_s, 0);
+			set_key_time(key, &key->times.delete_s, 0);
+		}
+		has_changed |= memcmp(&before, &key->times, sizeof(before)) != 0;
+	}
+	return has_changed;
+}
+
 static void retire_older_key(const struct key_policy *policy, const struct dnskeys *keys,
 			     const struct dnskey *newest, struct dnskey *key, int64_t now_s)
 {
@@ -190,14 +241,19 @@ static void retire_older_key(const struct key_policy *policy, const struct dnske
 	int64_t at_s = replaced_at_s(keys, key);
 
 	if (!(key->flags & DNSKEY_SEP)) {
-		if (at_s || !is_key_pending(newest))
-			retire_key(policy, key, at_s, now_s);
+		if (must_keep_zsk(policy, keys, key) || (!at_s && is_key_pending(newest)))
+			return;
+		/* A retirement that is scheduled late still waits for resolvers. */
+		retire_key(policy, key,
+			   times->inactive_s ? at_s : MAX(at_s, now_s + policy->key_delay_s),
+			   now_s);
 		return;
 	}
 	if (!times->sync_delete_s && !is_key_pending(newest))
 		set_key_time(key, &times->sync_delete_s, newest->times.sync_publish_s);
 	if (at_s) {
-		retire_key(policy, key, at_s + policy->ds_delay_s, now_s);
+		uint32_t handover_s = keys->has_other_signer ? policy->key_delay_s : 0;
+		retire_key(policy, key, at_s + MAX(policy->ds_delay_s, handover_s), now_s);
 	} else { /* the parent's DS still points to this key */
 		set_key_time(key, &times->inactive_s, 0);
 		set_key_time(key, &times->delete_s, 0);
@@ -227,7 +283,8 @@ static int roll_keys(const struct key_policy *policy, struct span zone, uint16_t
 		if (key == newest || !is_key_of_kind(key, sep))
 			continue;
 		retire_older_key(policy, keys, newest, key, now_s);
-		remove_expired_key(policy, key, now_s);
+		if (!must_keep_zsk(policy, keys, key))
+			remove_expired_key(policy, key, now_s);
 	}
 	return 0;
 }
@@ -245,6 +302,17 @@ static struct key_policy with_ksk_algorithm(const struct key_policy *policy,
 	return zsk_policy;
 }
 
+/* All signers need the same algorithms (RFC 8901 4), so only the operator starts a change. */
+static struct key_policy with_allowed_algorithm(const struct key_policy *policy,
+						const struct dnskeys *keys)
+{
+	const struct dnskey *newest = find_newest_key(keys, DNSKEY_SEP);
+
+	return keys->has_other_signer && newest && !newest->must_roll
+		       ? with_ksk_algorithm(policy, keys)
+		       : *policy;
+}
+
 /* Retires the ZSKs after a change to a CSK. A new ZSK gets a minimum lifetime, because a server
  * that shares the directory and still has the old policy replaces each retired one. */
 static void retire_zsks(const struct key_policy *policy, struct dnskeys *keys, int64_t now_s)
@@ -253,7 +321,7 @@ static void retire_zsks(const struct key_policy *policy, struct dnskeys *keys, i
 		struct dnskey *key = &keys->keys[i];
 		if (!is_key_of_kind(key, 0))
 			continue;
-		if (is_key_pending(key))
+		if (is_key_pending(key) || must_keep_zsk(policy, keys, key))
 			continue;
 		if (!key->times.inactive_s)
 			retire_key(policy, key,
@@ -267,8 +335,11 @@ static void retire_zsks(const struct key_policy *policy, struct dnskeys *keys, i
 }
 
 /* All servers publish the key, or sign with it, so resolvers' caches expire from now on. */
-static void schedule_pending_key(const struct key_policy *policy, struct dnskey *key, int64_t now_s)
+static void schedule_pending_key(const struct key_policy *policy, const struct dnskeys *keys,
+				 struct dnskey *key, int64_t now_s)
 {
+	if (keys->has_other_signer && is_key_of_kind(key, 0) && !key->times.ds_publish_s)
+		return;
 	if (key->times.activate_s == KEY_TIME_PENDING && key->is_published)
 		set_key_time(key, &key->times.activate_s, now_s + policy->key_delay_s);
 	else if (key->times.sync_publish_s == KEY_TIME_PENDING && key->signs_keys)
@@ -278,30 +349,55 @@ static void schedule_pending_key(const struct key_policy *policy, struct dnskey 
 int key_policy_apply(const struct key_policy *policy, struct span zone, struct dnskeys *keys,
 		     int64_t now_s)
 {
-	int r = roll_keys(policy, zone, DNSKEY_SEP, keys, now_s);
+	const struct key_policy for_keys = with_allowed_algorithm(policy, keys);
+	int r = roll_keys(&for_keys, zone, DNSKEY_SEP, keys, now_s);
 	const struct key_policy for_data = with_ksk_algorithm(policy, keys);
 
 	if (r == 0 && policy->is_split)
 		r = roll_keys(&for_data, zone, 0, keys, now_s);
 	else if (r == 0)
 		retire_zsks(policy, keys, now_s);
+	(void)key_policy_hold(policy, keys, now_s);
 	for (size_t i = 0; i < keys->n; i++)
-		schedule_pending_key(policy, &keys->keys[i], now_s);
+		schedule_pending_key(policy, keys, &keys->keys[i], now_s);
 	return err_pass(r);
+}
+
+/* The copies borrow the private keys. */
+static struct dnskeys copy_for_dry_run(const struct dnskeys *keys, struct dnskey *copies)
+{
+	for (size_t i = 0; i < keys->n; i++) {
+		copies[i] = keys->keys[i];
+		copies[i].change = DNSKEY_SAVED;
+	}
+	return (struct dnskeys){ copies, keys->n, keys->has_other_signer };
+}
+
+bool key_policy_needs_hold(const struct key_policy *policy, const struct dnskeys *keys,
+			   int64_t now_s)
+{
+	struct dnskey copies[DNSKEYS_MAX];
+
+	if (!keys->has_other_signer)
+		return false;
+	struct dnskeys copy = copy_for_dry_run(keys, copies);
+	return key_policy_hold(policy, &copy, now_s);
+}
+
+bool key_policy_is_postponed(const struct key_policy *policy, const struct dnskeys *keys)
+{
+	return with_allowed_algorithm(policy, keys).algorithm != policy->algorithm ||
+	       (keys->has_other_signer && !policy->is_split && !dnskeys_have_csk(keys));
 }
 
 bool key_policy_is_due(const struct key_policy *policy, const struct dnskeys *keys, int64_t now_s)
 {
 	struct dnskey copies[DNSKEYS_MAX];
+	struct dnskeys copy = copy_for_dry_run(keys, copies);
 	struct key_policy dry = *policy;
 
 	dry.is_dry_run = true;
-	for (size_t i = 0; i < keys->n; i++) {
-		copies[i] = keys->keys[i];
-		copies[i].change = DNSKEY_SAVED;
-	}
-	bool is_due =
-		key_policy_apply(&dry, SPAN_NONE, &(struct dnskeys){ copies, keys->n }, now_s) < 0;
+	bool is_due = key_policy_apply(&dry, SPAN_NONE, &copy, now_s) < 0;
 	for (size_t i = 0; i < keys->n; i++)
 		is_due |= copies[i].change != DNSKEY_SAVED;
 	return is_due;
@@ -311,7 +407,8 @@ int64_t key_policy_next_s(const struct key_policy *policy, const struct dnskeys 
 {
 	const struct dnskey *newest[] = { find_newest_key(keys, DNSKEY_SEP),
 					  policy->is_split ? find_newest_key(keys, 0) : NULL };
-	const struct key_policy policies[] = { *policy, with_ksk_algorithm(policy, keys) };
+	const struct key_policy policies[] = { with_allowed_algorithm(policy, keys),
+					       with_ksk_algorithm(policy, keys) };
 	int64_t next_s = INT64_MAX;
 
 	for (size_t i = 0; i < ARRAY_LEN(newest); i++) {
@@ -326,12 +423,28 @@ int64_t key_policy_next_s(const struct key_policy *policy, const struct dnskeys 
 	return next_s;
 }
 
-const struct dnskey *key_policy_awaits_ds(const struct dnskeys *keys, int64_t now_s)
+static const struct dnskey *find_awaited_ksk(const struct dnskeys *keys, int64_t now_s)
 {
 	const struct dnskey *newest = find_newest_key(keys, DNSKEY_SEP);
 
 	if (!newest || newest->times.ds_publish_s || newest->times.sync_publish_s > now_s ||
-	    is_rollover_settled(keys, newest))
+	    !newest->is_for_parent || is_rollover_settled(keys, newest))
 		return NULL;
 	return newest;
+}
+
+const struct dnskey *key_policy_awaits_ds(const struct dnskeys *keys, int64_t now_s)
+{
+	return keys->has_other_signer ? NULL : find_awaited_ksk(keys, now_s);
+}
+
+const struct dnskey *key_policy_awaits_handover(const struct dnskeys *keys, int64_t now_s)
+{
+	if (!keys->has_other_signer)
+		return NULL;
+	const struct dnskey *zsk = find_newest_key(keys, 0);
+	if (zsk && zsk->is_published && !zsk->times.ds_publish_s &&
+	    (is_key_pending(zsk) || !is_rollover_settled(keys, zsk)))
+		return zsk;
+	return find_awaited_ksk(keys, now_s);
 }

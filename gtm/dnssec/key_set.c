@@ -87,7 +87,7 @@ int64_t key_set_digest(const struct key_set *set)
 
 int64_t key_set_served_digest(const struct dnskeys *keys)
 {
-	uint64_t sum = 0;
+	uint64_t sum = keys->has_other_signer ? hash_fixed(SPAN_LIT("other signer"), 0) : 0;
 
 	for (size_t i = 0; i < keys->n; i++) {
 		const struct dnskey *key = &keys->keys[i];
@@ -238,9 +238,14 @@ int key_set_from_json(const json_t *json, struct span zone, struct buf *errors,
 		return err_pass(r);
 	ret_set->generation = bounded_time_at(json, "generation");
 	JSON_EACH (item, json_object_get(json, "keys")) {
-		r = dnskeys_parse(zone, span_str(json_string_value(json_object_get(item, "key"))),
-				  span_str(json_string_value(json_object_get(item, "private"))),
-				  errors, &ret_set->keys);
+		const struct dnskey_texts texts = {
+			span_at(item, "key"),
+			span_at(item, "private"),
+			json_string_value(json_object_get(item, "key_file")) ?: "a .key file",
+			json_string_value(json_object_get(item, "private_file"))
+				?: "a .private file",
+		};
+		r = dnskeys_parse(zone, &texts, errors, &ret_set->keys);
 		if (r < 0)
 			return err_pass(r);
 		struct dnskey *key = &ret_set->keys.keys[ret_set->keys.n - 1];

@@ -33,7 +33,7 @@ int key_set_merge(struct key_set *set, struct key_set *other);
 
 /* Equal for sets that need no merge. 0: there is no private key. */
 int64_t key_set_digest(const struct key_set *set);
-/* Equal for servers that have the same keys, times and roles. Never 0. */
+/* Equal for servers that have the same keys, times, roles and `has_other_signer`. Never 0. */
 int64_t key_set_served_digest(const struct dnskeys *keys);
 
 /* The result has the private keys. NULL: out of memory. */

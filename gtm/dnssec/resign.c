@@ -257,25 +257,62 @@ int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64
 struct rekeying {
 	const struct zone *zone;
 	const struct dnskeys *before;
+	bool has_generated_cds;
 };
 
-/* The zone file may have its own DNSKEY, CDS and CDNSKEY records. */
-static bool is_signer_record(uint16_t type, struct span rdata, void *arg)
+struct span zone_other_signer_key(const struct zone *zone, const struct dnskeys *keys)
 {
-	const struct rekeying *rekeying = arg;
+	const struct rrset_wire *set = zone_node_rrset(zone_first(zone), DNS_TYPE_DNSKEY);
+
+	for (size_t at = 0; set && at < set->len;) {
+		struct span rdata = rrset_record_data(set->bytes + at);
+		if (!dnskeys_own(keys, rdata))
+			return rdata;
+		at += WIRE_RECORD_HEAD + rdata.len;
+	}
+	return SPAN_NONE;
+}
+
+/* Returns the key that a DNSKEY, CDS or CDNSKEY record stands for, or NULL. */
+static const struct dnskey *key_of_record(const struct rekeying *rekeying, uint16_t type,
+					  struct span rdata)
+{
 	uint8_t ds[DNSKEY_DS];
 
-	if (type != DNS_TYPE_DNSKEY && type != DNS_TYPE_CDS && type != DNS_TYPE_CDNSKEY)
-		return zone_type_is_generated(type);
 	for (size_t i = 0; i < rekeying->before->n; i++) {
 		const struct dnskey *key = &rekeying->before->keys[i];
 		struct span key_rdata = span_of(key->rdata, key->rdata_len);
 		if (type == DNS_TYPE_CDS && dnskey_ds(key, zone_name(rekeying->zone), ds) == 0)
 			key_rdata = span_of(ds, sizeof(ds));
 		if (span_eq(rdata, key_rdata))
-			return true;
+			return key;
 	}
-	return false;
+	return NULL;
+}
+
+static bool has_only_offered_keys(const struct rekeying *rekeying, uint16_t type)
+{
+	const struct rrset_wire *set = zone_node_rrset(zone_first(rekeying->zone), type);
+
+	for (size_t at = 0; set && at < set->len;) {
+		struct span rdata = rrset_record_data(set->bytes + at);
+		const struct dnskey *key = key_of_record(rekeying, type, rdata);
+		if (!key || !key->is_for_parent)
+			return false;
+		at += WIRE_RECORD_HEAD + rdata.len;
+	}
+	return set != NULL;
+}
+
+/* The zone file may have its own DNSKEY, CDS and CDNSKEY records, also for the signer's keys. */
+static bool is_signer_record(uint16_t type, struct span rdata, void *arg)
+{
+	const struct rekeying *rekeying = arg;
+
+	if (type == DNS_TYPE_DNSKEY ||
+	    (rekeying->has_generated_cds && (type == DNS_TYPE_CDS || type == DNS_TYPE_CDNSKEY)))
+		return key_of_record(rekeying, type, rdata) != NULL;
+	return zone_type_is_generated(type);
 }
 
 static void on_rekey_error(struct zone_pos pos, const char *reason, void *arg)
@@ -292,13 +329,16 @@ static void on_rekey_error(struct zone_pos pos, const char *reason, void *arg)
 static int rekey_zone(const struct zone *zone, const struct rekey_source *source,
 		      const struct zone_signer *signer, size_t n_steer, struct zone **ret_zone)
 {
-	struct rekeying rekeying = { zone, source->before };
+	struct rekeying rekeying = { .zone = zone, .before = source->before };
 	struct zone_signer zone_signer = *signer;
 	struct zone_builder *builder;
 	int r = zone_builder_new(zone_name(zone), &builder);
 
 	if (r < 0)
 		return err_pass(r);
+	rekeying.has_generated_cds = !zone_other_signer_key(zone, source->before).len &&
+				     has_only_offered_keys(&rekeying, DNS_TYPE_CDS) &&
+				     has_only_offered_keys(&rekeying, DNS_TYPE_CDNSKEY);
 	r = zone_builder_add_zone(builder, zone, is_signer_record, &rekeying);
 	for (size_t i = 0; r == 0 && i < n_steer; i++) {
 		uint8_t name[ZONE_MAX_NAME];

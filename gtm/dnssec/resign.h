@@ -33,6 +33,10 @@ int64_t zone_signed_until(const struct zone *zone, int64_t now_s);
 int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		struct zone **ret_zone);
 
+/* Returns the RDATA of the zone's first DNSKEY that is not one of `keys` with its private key, or
+ * no bytes. */
+struct span zone_other_signer_key(const struct zone *zone, const struct dnskeys *keys);
+
 struct rekey_source {
 	const struct dnskeys *before;        /* the keys now in the zone */
 	const struct zone_steer_name *steer; /* as passed to zone_load() */

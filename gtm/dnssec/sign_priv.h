@@ -20,7 +20,7 @@ struct signing {
 	struct zone_errors *errors;
 	uint64_t old_keys;     /* one bit per key that may have signed signer->old */
 	uint32_t denial_ttl_s; /* RFC 9077 */
-	bool has_cds;          /* the zone file has its own CDS or CDNSKEY */
+	bool omits_cds;        /* the zone file has a CDS, a CDNSKEY or another signer's key */
 };
 
 /* Iterates over names in canonical order, except those occluded by a delegation or a DNAME. */

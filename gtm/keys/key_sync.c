@@ -124,6 +124,12 @@ static bool is_step_due(const struct synced_zone *zone, const struct gtm_keys *k
 	return key_policy_is_due(&policy, &keys->keys, now_s);
 }
 
+/* True if the operator may have continued the rollover at another GTM. */
+static bool awaits_operator(const struct dnskeys *keys, int64_t now_s)
+{
+	return key_policy_awaits_ds(keys, now_s) || key_policy_awaits_handover(keys, now_s);
+}
+
 static void update_served_keys(struct key_sync *sync)
 {
 	int64_t now_s = loop_wall_s(sync->setup.loop);
@@ -138,7 +144,7 @@ static void update_served_keys(struct key_sync *sync)
 		zone->report.served = keys->served_digest;
 		signing->base.is_withheld =
 			sync->is_in_doubt && zone->report.use == KEY_USE_SHARED &&
-			(key_sync_is_starting(sync) || key_policy_awaits_ds(&keys->keys, now_s) ||
+			(key_sync_is_starting(sync) || awaits_operator(&keys->keys, now_s) ||
 			 (!keys->is_tentative && is_step_due(zone, keys, now_s)));
 	}
 }
@@ -234,6 +240,15 @@ static bool may_take_key_step(struct key_sync *sync, struct synced_zone *zone)
 	       (sync->has_synced || !sync->setup.daemon->view->is_joining);
 }
 
+static bool needs_key_hold(const struct key_sync *sync, const struct synced_zone *zone,
+			   const struct gtm_signing *signing)
+{
+	if (!signing || zone->report.use != KEY_USE_SHARED)
+		return false;
+	const struct key_policy policy = gtm_keys_policy(&zone->conf->dnssec);
+	return key_policy_needs_hold(&policy, &signing->keys.keys, loop_wall_s(sync->setup.loop));
+}
+
 /* ---- a round ---- */
 
 static bool merge_pulled_sets(struct key_sync *sync, struct key_peer *peer)
@@ -270,9 +285,10 @@ static bool start_zone_work(struct key_sync *sync)
 			continue;
 		bool differs = signing && (signing->keys.stored_digest != zone->report.stored ||
 					   signing->keys.next_s <= loop_wall_s(sync->setup.loop));
-		if (differs || takes_step || zone->is_dirty || zone->error)
-			tasks[n++] =
-				(struct key_task){ zone, .takes_step = takes_step && !differs };
+		bool holds = needs_key_hold(sync, zone, signing);
+		if (differs || takes_step || holds || zone->is_dirty || zone->error)
+			tasks[n++] = (struct key_task){ zone, .takes_step = takes_step && !differs,
+							.holds = holds };
 	}
 	if (n)
 		(void)key_job_start(sync, tasks, n); /* the next round tries again */

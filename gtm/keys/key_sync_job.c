@@ -15,7 +15,7 @@ struct key_work {
 	struct key_task task; /* with a reference to `pulled` */
 	struct gtm_zone_conf conf;
 	struct key_report before;
-	bool is_from_files;
+	bool is_from_files, has_other_signer;
 	struct buf errors;
 	int r;
 	int64_t stored;
@@ -86,6 +86,17 @@ static int take_key_step(const struct key_work *work, struct span name, struct k
 	return err_pass(key_policy_apply(&policy, name, &set->keys, now_s));
 }
 
+/* The generation rises only by one, so that any step of another GTM outranks an outdated set. */
+static void hold_key_steps(const struct key_work *work, struct key_set *set)
+{
+	const struct key_policy policy = gtm_keys_policy(&work->conf.dnssec);
+	int64_t now_s = time(NULL);
+
+	if (key_roles_assign(&set->keys, now_s, policy.key_delay_s) &&
+	    key_policy_hold(&policy, &set->keys, now_s))
+		set->generation++;
+}
+
 static int edit_synced_keys(const struct gtm_zone_conf *zone, struct key_set *set, void *arg)
 {
 	struct key_work *work = arg;
@@ -93,8 +104,11 @@ static int edit_synced_keys(const struct gtm_zone_conf *zone, struct key_set *se
 	struct span name = span_of(wire, zone_name_from_text(zone->name, wire));
 	int r = 0;
 
+	set->keys.has_other_signer = work->has_other_signer;
 	if (work->task.pulled)
 		r = merge_pulled_set(work, name, set);
+	else if (work->task.holds)
+		hold_key_steps(work, set);
 	else if (work->task.takes_step)
 		r = take_key_step(work, name, set);
 	work->stored = key_set_digest(set);
@@ -186,12 +200,14 @@ int key_job_start(struct key_sync *sync, const struct key_task *tasks, size_t n)
 	job->n = n;
 	for (size_t i = 0; i < n; i++) {
 		const struct synced_zone *zone = tasks[i].zone;
+		const struct gtm_signing *signing = key_sync_signing(sync, zone);
 
 		job->work[i] = (struct key_work){
 			.task = tasks[i],
 			.conf = zone->conf ? *zone->conf
 					   : key_store_unsigned_zone(job->config->gtm, zone->name),
 			.before = zone->report,
+			.has_other_signer = signing && signing->keys.keys.has_other_signer,
 			.is_from_files = tasks[i].from &&
 					 key_peer_report(tasks[i].from, zone).use == KEY_USE_FILES,
 		};

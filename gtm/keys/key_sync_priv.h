@@ -111,6 +111,7 @@ void key_sync_report_problems(struct problem_list *list, void *sync);
 struct key_task {
 	struct synced_zone *zone;
 	bool takes_step; /* or creates first keys; only if the zone's report is still true */
+	bool holds;      /* as key_policy_hold(), which waits for no GTM */
 	json_t *pulled;  /* a key set to merge; may be NULL */
 	struct key_peer *from;
 };

@@ -23,7 +23,8 @@ static json_t *explain_key_wait(const struct synced_zone *zone, const char *step
 {
 	const struct key_peer *peer = zone->waits_for;
 	const char *name = zone->conf->name, *gtm = peer->gtm.name;
-	const char *why = "has not confirmed the current keys: check its clock and its events";
+	const char *why = "has not confirmed the current keys: check its clock, its events, and "
+			  "that it has the same DNSKEY records and release";
 	int64_t use = key_peer_report(peer, zone).use;
 
 	if (peer->status == 404)
@@ -35,6 +36,35 @@ static json_t *explain_key_wait(const struct synced_zone *zone, const char *step
 	else if (use == KEY_USE_UNSIGNED || use == KEY_USE_FILES)
 		why = "does not sign with these keys: give it the same dnssec.policy";
 	return json_sprintf("The %s of zone %s waits for %s, which %s", step, name, gtm, why);
+}
+
+static json_t *explain_other_signer(const struct gtm_zone_conf *zone, const struct dnskeys *keys,
+				    int64_t now_s)
+{
+	const struct key_policy policy = gtm_keys_policy(&zone->dnssec);
+	const struct dnskey *key = key_policy_awaits_handover(keys, now_s);
+
+	if (zone->dnssec.policy == GTM_POLICY_FILES)
+		return NULL;
+	if (key) {
+		const char *task = "add the DNSKEY record of the new key at that signer";
+		if (key->flags & DNSKEY_SEP)
+			task = dnskeys_have_csk(keys)
+				       ? "add the DNSKEY record of the new key at that signer, "
+					 "replace the GTM's DS record at the parent"
+				       : "replace the GTM's DS record at the parent";
+		return json_sprintf(
+			"The DNSSEC key rollover of zone %s waits, because the zone has another "
+			"signer: %s, then run meridianctl dnssec confirm %s %u",
+			zone->name, task, zone->name, key->tag);
+	}
+	if (!key_policy_is_postponed(&policy, keys))
+		return NULL;
+	return json_sprintf(
+		"Zone %s keeps its current DNSSEC keys, because it has another signer. A change to "
+		"policy csk waits until that signer's DNSKEY records are removed; to change the "
+		"algorithm at both signers, run meridianctl dnssec rollover %s",
+		zone->name, zone->name);
 }
 
 static json_t *explain_synced_zone(struct key_sync *sync, const struct synced_zone *zone)
@@ -67,7 +97,8 @@ static json_t *explain_synced_zone(struct key_sync *sync, const struct synced_zo
 	}
 	if (!zone->waits_for ||
 	    mono_diff_ms(loop_now(sync->setup.loop), zone->waits_since) < PATIENCE_MS)
-		return NULL;
+		return explain_other_signer(zone->conf, &signing->keys.keys,
+					    loop_wall_s(sync->setup.loop));
 	return explain_key_wait(zone, signing->keys.is_tentative ? "first DS record"
 								 : "DNSSEC key rollover");
 }

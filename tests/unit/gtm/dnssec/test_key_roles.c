@@ -101,7 +101,7 @@ static void who_does_what(void **state)
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct dnskey list[MAX_KEYS];
-		struct dnskeys keys = { list, 0 };
+		struct dnskeys keys = { .keys = list, .n = 0 };
 		print_message("%s\n", rows[i].what);
 		memcpy(list, rows[i].keys, sizeof(list));
 		while (keys.n < MAX_KEYS && rows[i].expected[keys.n])
@@ -130,7 +130,7 @@ static void the_next_moment_is_known(void **state)
 		{ .flags = KSK, .secret = SECRET, .published_s = LONG_AGO_S },
 		{ .flags = ZSK, .secret = SECRET, .published_s = NOW_S - 10 },
 	};
-	struct dnskeys keys = { list, 2 };
+	struct dnskeys keys = { .keys = list, .n = 2 };
 
 	assert_true(key_roles_assign(&keys, NOW_S, SPREAD_S));
 	assert_int_equal(key_roles_next_s(&keys, NOW_S, SPREAD_S), NOW_S + 90);
@@ -149,9 +149,9 @@ static void a_key_that_comes_late_is_as_new(void **state)
 	struct dnskey now[] = { { .rdata = "a", .rdata_len = 1, .published_s = NOW_S },
 				{ .rdata = "b", .rdata_len = 1, .published_s = 6 },
 				{ .rdata = "c", .rdata_len = 1, .published_s = NOW_S } };
-	struct dnskeys keys = { now, 3 };
+	struct dnskeys keys = { .keys = now, .n = 3 };
 
-	key_roles_inherit(&keys, &(struct dnskeys){ before, 1 }, NOW_S - 50);
+	key_roles_inherit(&keys, &(struct dnskeys){ .keys = before, .n = 1 }, NOW_S - 50);
 	assert_int_equal(now[0].published_s, 5);
 	assert_int_equal(now[1].published_s, NOW_S - 50);
 	assert_int_equal(now[2].published_s, NOW_S);

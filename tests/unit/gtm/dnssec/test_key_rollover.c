@@ -372,6 +372,102 @@ static void who_wants_another_key_gets_it(void **state)
 	world_free(world);
 }
 
+/* ---- with another signer, whose DNSKEY RRset has the keys that were last handed over ---- */
+
+static void hand_over(const struct world *world, struct tags *ret_theirs)
+{
+	*ret_theirs = (struct tags){ 0 };
+	for (size_t i = 0; i < world->keys.n; i++) {
+		const struct dnskey *key = &world->keys.keys[i];
+		if (key->is_published &&
+		    (!(key->flags & DNSKEY_SEP) || dnskeys_have_csk(&world->keys)))
+			add(ret_theirs, key->tag);
+	}
+}
+
+/* The parent changes nothing by itself, because there is no CDS. */
+static void live_beside(struct world *world, const struct tags *theirs, int64_t *now_s, int days)
+{
+	for (int64_t end_s = *now_s + days * DAY_S; *now_s < end_s; *now_s += HOUR_S) {
+		bool is_valid = false;
+
+		serve(world, *now_s);
+		for (size_t i = 0; i < world->keys.n; i++)
+			is_valid |= world->keys.keys[i].signs_data &&
+				    has(theirs, world->keys.keys[i].tag);
+		assert_true(is_valid);
+		assert_int_equal(key_policy_apply(&world->policy, ZONE, &world->keys, *now_s), 0);
+		save(world);
+		serve(world, *now_s);
+		validate(world, *now_s);
+	}
+	assert_null(world->broken);
+}
+
+static void confirm_awaited_key(struct world *world, struct tags *theirs, int64_t now_s)
+{
+	const struct dnskey *key = key_policy_awaits_handover(&world->keys, now_s);
+
+	assert_null(key_policy_awaits_ds(&world->keys, now_s));
+	if (!key)
+		return;
+	hand_over(world, theirs);
+	if (key->flags & DNSKEY_SEP)
+		ask_parent(world, now_s, 0);
+	world->keys.keys[key - world->keys.keys].times.ds_publish_s = now_s;
+}
+
+/* `variant` selects the policy before and after the other signer appears at `at_s`. */
+static void meet_other_signer(unsigned variant, int64_t at_s)
+{
+	struct key_policy first = policy;
+	struct tags theirs, original;
+	int64_t now_s = at_s;
+
+	first.is_split = variant & 1;
+	first.is_stepwise = variant & 2;
+	first.ksk_lifetime_s = first.zsk_lifetime_s = 10 * DAY_S;
+	struct world *world = world_new(&first);
+	live(world, START_S, now_s);
+	world->keys.has_other_signer = true;
+	world->policy.is_split ^= (variant & 4) != 0;
+	world->policy.algorithm = variant & 8 ? DNSKEY_ECDSA_P256 : DNSKEY_ED25519;
+	original = world->data.versions[world->data.n - 1].signers; /* the least that it has */
+	if (!first.is_split)
+		hand_over(world, &original);
+	theirs = original;
+	live_beside(world, &theirs, &now_s, 25);
+	assert_non_null(key_policy_awaits_handover(&world->keys, now_s));
+	assert_false(key_policy_is_due(&world->policy, &world->keys, now_s));
+	assert_int_equal(key_policy_is_postponed(&world->policy, &world->keys),
+			 variant & 8 || (variant & 5) == 5);
+	for (size_t i = 0; i < world->keys.n; i++)
+		world->keys.keys[i].must_roll = variant & 8;
+	for (unsigned i = 0; i < 8; i++) {
+		confirm_awaited_key(world, &theirs, now_s);
+		live_beside(world, &theirs, &now_s, 4);
+	}
+	for (size_t i = 0; (variant & 5) != 5 && i < world->keys.n; i++)
+		assert_false(has(&original, world->keys.keys[i].tag));
+	live_beside(world, &theirs, &now_s, 25);
+	world->keys.has_other_signer = false;
+	live(world, now_s, now_s + 30 * DAY_S);
+	assert_null(world->broken);
+	for (size_t i = 0; i < world->keys.n; i++)
+		assert_false(has(&theirs, world->keys.keys[i].tag));
+	world_free(world);
+}
+
+static void rollovers_wait_for_the_other_signer(void **state)
+{
+	(void)state;
+	for (unsigned variant = 0; variant < 16; variant++) {
+		print_message("variant %u\n", variant);
+		meet_other_signer(variant, START_S + 8 * DAY_S);
+		meet_other_signer(variant, START_S + 10 * DAY_S - HOUR_S); /* already under way */
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -382,6 +478,7 @@ int main(void)
 		cmocka_unit_test(servers_that_disagree_make_no_heap_of_keys),
 		cmocka_unit_test(without_a_wait_a_chain_breaks),
 		cmocka_unit_test(who_wants_another_key_gets_it),
+		cmocka_unit_test(rollovers_wait_for_the_other_signer),
 		cmocka_unit_test(nothing_ends_before_the_parent_has_changed),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

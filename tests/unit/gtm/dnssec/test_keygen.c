@@ -110,7 +110,7 @@ static void what_cannot_be_written_is_half_nowhere(void **state)
 
 	make(folder, DNSKEY_ED25519, 256);
 	struct dnskey *key = &folder->keys.keys[0];
-	twice = (struct dnskeys){ &(struct dnskey){ 0 }, 1 };
+	twice = (struct dnskeys){ .keys = &(struct dnskey){ 0 }, .n = 1 };
 	*twice.keys = *key;
 	assert_int_equal(key_files_save(folder->path, ZONE, &twice), 0);
 	assert_int_equal(key_files_save(folder->path, ZONE, &folder->keys), -EEXIST);

@@ -50,7 +50,7 @@ static void other_keys_sign_the_same_zone(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(denials); i++) {
 		struct key_folder *folder = key_folder_ready();
 		struct dnskey both[2] = { folder->keys.keys[0] };
-		struct dnskeys keys = { both, 2 };
+		struct dnskeys keys = { .keys = both, .n = 2 };
 		struct zone *rekeyed;
 		struct zone_signer signer = { .keys = &folder->keys,
 					      .key_ttl_s = 5,
