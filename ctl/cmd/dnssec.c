@@ -5,11 +5,9 @@
 #include "cluster/identity/key_file_format.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/base/small_file.h"
+#include "ctl/import/dnssec_key_files.h"
 #include "ctl/lib/command.h"
 #include "ctl/lib/text_table.h"
-
-enum { MAX_KEY_FILE_BYTES = 16384 };
 
 static void zone_key_rows(struct grid *table, struct buf *records, const json_t *zone)
 {
@@ -39,6 +37,22 @@ static void zone_key_rows(struct grid *table, struct buf *records, const json_t 
 	buf_printf(records, " %lld\n", (long long)json_integer_value(awaited));
 }
 
+static void print_handover_records(struct buf *out, const json_t *zone)
+{
+	if (!flag_at(zone, "has_other_signer"))
+		return;
+	text_add_after(out, "\nZone ", string_at(zone, "name"));
+	buf_add_str(out, " has another signer, so the GTM creates no CDS or CDNSKEY records.\n"
+			 "Keep that signer's DS record at the parent. It must publish:\n");
+	JSON_EACH (key, json_object_get(zone, "keys")) {
+		if (!json_is_string(json_object_get(key, "dnskey")))
+			continue;
+		text_add_plain(out, string_at(zone, "name"));
+		text_add_after(out, " IN DNSKEY ", string_at(key, "dnskey"));
+		buf_printf(out, " ; key tag %lld\n", number_at(key, "tag"));
+	}
+}
+
 static int print_signed_zones(struct buf *out, const json_t *root)
 {
 	static const char *const headings[] = { "ZONE",  ">KEY TAG",  "ALGORITHM",
@@ -66,6 +80,7 @@ static int print_signed_zones(struct buf *out, const json_t *root)
 	buf_add(out, buf_span(&records));
 	buf_fini(&records);
 	JSON_EACH (zone, zones) {
+		print_handover_records(out, zone);
 		if (!json_is_string(json_object_get(zone, "problem")))
 			continue;
 		text_add_after(out, "\n", string_at(zone, "problem"));
@@ -80,7 +95,7 @@ static const struct command_view zones_view = {
 
 struct dnssec_change {
 	const char *route;
-	const char *query[2][2]; /* names and values; a NULL value is left out */
+	const char *query[3][2]; /* names and values; a NULL value is left out */
 	struct span body;
 	const char *done;
 };
@@ -100,58 +115,15 @@ static int send_dnssec_change(struct ctl *ctl, struct dnssec_change change)
 	return command_do(ctl, &request, "%s", change.done);
 }
 
-/* Reads STEM.PART into key[PART]. */
-static int read_key_part(struct ctl *ctl, struct span stem, const char *part, json_t *key)
-{
-	CLEANUP(secret_buf_fini) struct buf text;
-	char path[SMALL_FILE_PATH_MAX];
-
-	buf_init(&text, MAX_KEY_FILE_BYTES);
-	snprintf(path, sizeof(path), "%.*s.%s", SPAN_FMT(stem), part);
-	int r = small_file_check_regular(path);
-	if (r == 0)
-		r = small_file_read(path, &text);
-	if (r == -ENOENT && strcmp(part, "private") == 0)
-		command_warn(ctl, "%s is missing, so this key is only published", path);
-	else if (r < 0 || (r = json_set_span(key, part, buf_span(&text))) < 0)
-		return command_fail(
-			ctl, COMMAND_FAILED,
-			"cannot read %s (%s); expected a key file as BIND or ldns writes it", path,
-			err_text(r));
-	return COMMAND_OK;
-}
-
-static struct span key_file_stem(const char *path)
-{
-	const char *dot = strrchr(path, '.');
-
-	if (dot && (strcmp(dot, ".key") == 0 || strcmp(dot, ".private") == 0 ||
-		    strcmp(dot, ".ds") == 0 || strcmp(dot, ".state") == 0))
-		return span_of(path, (size_t)(dot - path));
-	return span_str(path);
-}
-
-static int import_key_files(struct ctl *ctl, const char *zone, char **files, int n, bool replaces)
+static int import_key_files(struct ctl *ctl, const struct key_import *import, bool replaces)
 {
 	CLEANUP(json_drop) json_t *root = json_pack("{s:[]}", "keys");
 	CLEANUP(json_drop) json_t *checked = NULL;
 	CLEANUP(secret_buf_fini) struct buf body;
 
 	buf_init(&body, COMMAND_MAX_OUTPUT_BYTES);
-	for (int i = 0; i < n; i++) {
-		struct span stem = key_file_stem(files[i]);
-		bool is_repeated = false;
-
-		for (int k = 0; k < i; k++)
-			is_repeated |= span_eq(stem, key_file_stem(files[k]));
-		if (is_repeated)
-			continue;
-		CLEANUP(json_drop) json_t *key = json_object();
-		if (read_key_part(ctl, stem, "key", key) ||
-		    read_key_part(ctl, stem, "private", key))
-			return COMMAND_FAILED;
-		json_array_append(json_object_get(root, "keys"), key);
-	}
+	if (dnssec_key_files_read(ctl, import, json_object_get(root, "keys")) != COMMAND_OK)
+		return COMMAND_FAILED;
 	json_into(&body, root);
 	const struct api_request check = { .path = "/dnssec/import?check=1",
 					   .method = "POST",
@@ -159,7 +131,7 @@ static int import_key_files(struct ctl *ctl, const char *zone, char **files, int
 	int status = command_send(ctl, &check, &checked);
 	const struct dnssec_change change = {
 		"/dnssec/import",
-		{ { "zone", zone }, { "replace", replaces ? "1" : NULL } },
+		{ { "zone", import->zone }, { "replace", replaces ? "1" : NULL } },
 		buf_span(&body),
 		"imported: once the zone has a `dnssec` section, check that `meridianctl dnssec` "
 		"prints the parent's DS record"
@@ -185,6 +157,14 @@ static struct dnssec_change parse_dnssec_change(int argc, char **argv, bool only
 			.done = "confirmed: the old key is retired once its DS record has expired "
 				"from resolvers' caches"
 		};
+	if (argc == 4 && strcmp(argv[1], "confirm") == 0)
+		return (struct dnssec_change){
+			"/dnssec/ds-seen",
+			{ { "zone", argv[2] }, { "key", argv[3] }, { "handover", "1" } },
+			.done = "confirmed: keep the old key at the other signer while "
+				"`meridianctl "
+				"dnssec` prints its DNSKEY record"
+		};
 	if (argc == 3 && strcmp(argv[1], "reset") == 0)
 		return (struct dnssec_change){
 			"/dnssec/reset",
@@ -204,14 +184,20 @@ static struct dnssec_change parse_dnssec_change(int argc, char **argv, bool only
 static int cmd_dnssec(struct ctl *ctl, int argc, char **argv)
 {
 	bool only_zsk = false, replaces = false;
+	const char *dnskeys = NULL;
 	const struct command_option options[] = { { "zsk", NULL, &only_zsk },
 						  { "replace", NULL, &replaces },
+						  { "dnskeys", &dnskeys, NULL },
 						  { 0 } };
 
 	if (command_options(ctl, options, &argc, argv) != COMMAND_OK)
 		return COMMAND_USAGE;
 	if (argc >= 4 && strcmp(argv[1], "import") == 0 && !only_zsk)
-		return import_key_files(ctl, argv[2], argv + 3, argc - 3, replaces);
+		return import_key_files(
+			ctl, &(struct key_import){ argv[2], argv + 3, (size_t)argc - 3, dnskeys },
+			replaces);
+	if (dnskeys)
+		return command_usage(ctl);
 	const struct dnssec_change change = parse_dnssec_change(argc, argv, only_zsk);
 	if (change.route && !replaces)
 		return send_dnssec_change(ctl, change);
@@ -232,12 +218,17 @@ const struct command command_dnssec = {
 		{ "ds-seen ZONE KEY",
 		  "Confirms that the parent zone publishes the DS record for the key tag KEY. A key "
 		  "rollover that waits for this then continues." },
+		{ "confirm ZONE KEY",
+		  "Continues a key rollover in a zone that has another signer. Confirms that this "
+		  "signer publishes the new ZSK or CSK, and that the parent zone publishes the DS "
+		  "record of a new KSK or CSK." },
 		{ "rollover ZONE [--zsk]",
 		  "Replaces the zone's keys ahead of schedule, without breaking validation. A new KSK "
 		  "or CSK needs a new DS record." },
-		{ "import ZONE FILE... [--replace]",
-		  "Gives existing keys to the GTMs. Each FILE is a .key file with its .private file "
-		  "beside it. Connect to a GTM's cluster endpoint or admin socket." },
+		{ "import ZONE FILE... [--dnskeys FILE] [--replace]",
+		  "Gives existing keys to the GTMs. Each FILE is a key directory of BIND or Knot, a "
+		  ".key file with its .private file beside it, or a PEM file. Deleted keys and keys of "
+		  "other zones are skipped. Connect to a GTM's cluster endpoint or admin socket." },
 		{ "reset ZONE",
 		  "Creates new keys for a zone whose keys are lost. Validating resolvers reject the "
 		  "zone while the parent has the old DS record." },
@@ -246,6 +237,7 @@ const struct command command_dnssec = {
 		  "answers no queries." }),
 	.options = COMMAND_FORMS(
 		{ "--zsk", "Replaces only the ZSK, which needs no new DS record." },
+		{ "--dnskeys FILE", "The zone's DNSKEY records, as dig prints them. PEM files need them." },
 		{ "--replace", "Discards the zone's current keys at once." }),
 	.run = cmd_dnssec,
 };

@@ -98,6 +98,27 @@ def test_a_rollover_waits_for_a_missing_gtm(cluster):
     assert len(cluster.common_tags()) == 2
 
 
+def test_another_signer_holds_a_scheduled_rollover(cluster):
+    def steps(gtm: str) -> set[str]:
+        return {key["next"] for key in cluster.report(gtm)["keys"]} - {None}
+
+    signers = cluster.signers("gtm-1")
+    cluster.zones[0]["dnssec"]["propagation_delay"] = "1h"
+    cluster.apply("--stage-wait", "0s")
+    cluster.ctl("gtm-1", "dnssec", "rollover", ZONE_NAME, "--zsk")
+    until(lambda: steps("gtm-2") == {"signs", "retired"}, "the rollover is scheduled", 60, 0.2)
+    cluster.files["zones/main.zone"] += "@ DNSKEY 256 3 15 l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=\n"
+    cluster.zones[0]["dnssec"]["propagation_delay"] = "0s"
+    cluster.apply("--stage-wait", "0s")
+    for gtm in cluster.gtms:
+        cluster.await_problem(gtm, f"meridianctl dnssec confirm {ZONE_NAME}")
+        assert not steps(gtm) and cluster.signers(gtm) == signers and not cluster.tags(gtm, rdtype="CDNSKEY")
+    tag = cluster.report("gtm-2")["awaits_handover_of"]
+    cluster.ctl("gtm-2", "dnssec", "confirm", ZONE_NAME, tag)
+    until(lambda: cluster.signers("gtm-1") == {tag} and not cluster.common_tags() & signers, "the new ZSK took over", 60, 0.2)
+    cluster.files["zones/main.zone"] = TEXT  # with the next rollout
+
+
 def test_a_gtm_without_keys_invents_none(cluster):
     del cluster.zones[2]
     cluster.apply("--stage-wait", "0s")

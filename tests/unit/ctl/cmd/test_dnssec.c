@@ -29,6 +29,9 @@ static void who_has_seen_the_ds_says_so(void **state)
 	fixture.answer = "{}";
 	EXPECT("dnssec ds-seen a&b.example 7 --admin g:1", COMMAND_OK, "confirmed");
 	assert_string_equal(fixture.asked, "POST g:1 /dnssec/ds-seen?zone=a%26b.example&key=7");
+	EXPECT("dnssec confirm a.example 7 --admin g:1", COMMAND_OK, "confirmed");
+	assert_string_equal(fixture.asked,
+			    "POST g:1 /dnssec/ds-seen?zone=a.example&key=7&handover=1");
 	EXPECT("dnssec ds-seen example.com", COMMAND_USAGE, "usage");
 	fixture.answer = NULL;
 	fixture.error = "g:1: no such key";

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * dnssec_key_files: finds the keys that a zone uses in BIND's and Knot's key directories, for
+ * `meridianctl dnssec import`. The GTM checks the keys.
+ */
+#pragma once
+
+#include "ctl/lib/command.h"
+
+struct key_import {
+	const char *zone;
+	char *const *paths; /* files and directories */
+	size_t n_paths;
+	const char *dnskeys; /* a file with the zone's DNSKEY records, for PEM files; may be NULL */
+};
+
+/* Appends the keys to the list `keys`, in the form of /dnssec/import. Prints errors and what it
+ * skips. Returns enum command_exit. */
+int dnssec_key_files_read(struct ctl *ctl, const struct key_import *import, json_t *keys);
+
+/* The content of one key's .key, .private and .state files; empty for a missing file. */
+struct bind_key {
+	struct span record, secret, state;
+};
+/* `now` is a time as in the files: 20270131120000. Returns false if BIND has removed the key from
+ * the zone. Otherwise appends the .private file, without the times that .state overrides. */
+bool bind_key_filter(const struct bind_key *key, const char *now, struct buf *secret);
