@@ -346,8 +346,8 @@ static int write_name_query(struct buf *request, const struct name_question *que
 
 	if (r < 0)
 		return err_pass(r);
-	r = ares_create_query(question->name, ns_c_in, question->type, id, question->mode != NAME_DIRECT, &bare, &len,
-			      EDNS_BYTES);
+	r = ares_create_query(question->name, ns_c_in, question->type, id,
+			      question->mode != NAME_DIRECT, &bare, &len, EDNS_BYTES);
 	if (r != ARES_SUCCESS)
 		return err_new(r == ARES_ENOMEM ? -ENOMEM : -EINVAL);
 	if (question->mode == NAME_UNCHECKED)

@@ -37,6 +37,19 @@ static void zone_key_rows(struct grid *table, struct buf *records, const json_t 
 	buf_printf(records, " %lld\n", (long long)json_integer_value(awaited));
 }
 
+static void print_withheld_ds(struct buf *out, const json_t *zone)
+{
+	JSON_EACH (key, json_object_get(zone, "keys")) {
+		if (!json_object_get(key, "ds_withheld"))
+			continue;
+		buf_printf(out, "\nThe DS record of key %lld", number_at(key, "tag"));
+		text_add_after(out, " is not offered, because ", string_at(key, "ds_withheld"));
+		text_add_after(out, "; to check again, run meridianctl zone check ",
+			       string_at(zone, "name"));
+		buf_add_byte(out, '\n');
+	}
+}
+
 static void print_handover_records(struct buf *out, const json_t *zone)
 {
 	if (!flag_at(zone, "has_other_signer"))
@@ -80,6 +93,7 @@ static int print_signed_zones(struct buf *out, const json_t *root)
 	buf_add(out, buf_span(&records));
 	buf_fini(&records);
 	JSON_EACH (zone, zones) {
+		print_withheld_ds(out, zone);
 		print_handover_records(out, zone);
 		if (!json_is_string(json_object_get(zone, "problem")))
 			continue;

@@ -214,7 +214,8 @@ int comparison_run(struct ctl *ctl, int argc, char **argv)
 	if (status == COMMAND_OK && path)
 		status = comparison_read_names(&run, path);
 	if (status == COMMAND_OK)
-		status = server_pair_open(&run, old, gtm) ?: zone_check_fetch(ctl, run.zone, &run.delegation);
+		status = server_pair_open(&run, old, gtm)
+				 ?: zone_check_fetch(ctl, run.zone, &run.delegation);
 	if (status != COMMAND_OK)
 		return status;
 	name_list_complete(&run);

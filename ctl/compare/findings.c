@@ -20,6 +20,8 @@ static const struct finding_class {
 	[DIFFERENCE_EMPTY]   = { "empty_non_terminal", "expected",    "Expected: empty non-terminals" },
 	[DIFFERENCE_TTL]     = { "ttl",                "expected",    "Expected: only the TTL differs" },
 	[DIFFERENCE_ALIAS]   = { "alias",              "expected",    "Expected: other addresses of the same external ALIAS target" },
+	[DIFFERENCE_OWNERSHIP] = { "ownership",        "expected",    "Expected: ownership records of external-dns that the Route 53 importer left out or merged" },
+	[DIFFERENCE_CNAME]   = { "cname",              "expected",    "Expected: a CNAME to the target of the export's alias" },
 	[DIFFERENCE_STICKY]  = { "sticky",             "expected",    "Expected: the client network has too few subnets to get all of the GTM's answers" },
 	[DIFFERENCE_RECORDS] = { "records",            "differences", "Different answers" },
 	[DIFFERENCE_SHARES]  = { "shares",             "differences", "Different shares of the answers" },
@@ -77,7 +79,7 @@ bool findings_add(json_t *findings, const struct finding *finding)
 {
 	/* One example for each type is enough for these kinds. */
 	bool is_example = finding->kind == DIFFERENCE_TTL || finding->kind == DIFFERENCE_ALIAS ||
-			  finding->kind == DIFFERENCE_TARGET;
+			  finding->kind == DIFFERENCE_TARGET || finding->kind == DIFFERENCE_CNAME;
 	CLEANUP(json_drop)
 	json_t *identity = is_example ? json_pack("[i, i]", finding->kind, finding->type)
 				      : findings_entry(finding, false);
@@ -188,12 +190,13 @@ static bool findings_list(const struct comparison *run, enum difference_kind kin
 static void findings_add_trust(const struct comparison *run, json_t *list, const char *kind,
 			       const char *text)
 {
-	json_array_append_new(list, json_pack("{s:s, s:s, s:[s], s:[], s:{}, s:{s:s}}", "kind", kind,
-					      "name", run->zone, "types", "DS", "clients", "old",
-					      "gtm", "error", text));
+	json_array_append_new(list, json_pack("{s:s, s:s, s:[s], s:[], s:{}, s:{s:s}}", "kind",
+					      kind, "name", run->zone, "types", "DS", "clients",
+					      "old", "gtm", "error", text));
 }
 
-/* Of the delegation's faults, only those that the cut-over would cause or keep change the result. */
+/* Of the delegation's faults, only those that the cut-over would cause or keep change the result.
+ */
 static void findings_add_delegation(const struct comparison *run, json_t *root)
 {
 	static const char unknown[] =
@@ -215,7 +218,8 @@ static void findings_add_delegation(const struct comparison *run, json_t *root)
 	if (ctl->as_json)
 		return;
 	if (run->delegation) {
-		buf_add_str(&ctl->out, "Delegation (only a broken chain of trust is a difference)\n");
+		buf_add_str(&ctl->out,
+			    "Delegation (only a broken chain of trust is a difference)\n");
 		zone_check_print(&ctl->out, run->delegation);
 		buf_add_byte(&ctl->out, '\n');
 	}

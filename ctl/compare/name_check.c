@@ -102,6 +102,64 @@ static enum tally_verdict name_check_sample(struct name_check *check, struct fin
 	return verdict;
 }
 
+static json_t *name_check_exported(const struct comparison *run, const char *name, uint16_t type)
+{
+	const json_t *entry = json_object_get(run->names, name);
+
+	if (!flag_at(entry, "listed"))
+		entry = name_list_match(run, name);
+	return json_object_get(entry, type == LDNS_RR_TYPE_A ? "A" : "AAAA")
+		       ?: json_object_get(entry, "CNAME");
+}
+
+/* The importer drops or merges the ownership records that have a routing policy. */
+static bool name_check_is_ownership(const struct name_check *check, const struct finding *found)
+{
+	const json_t *types = json_object_get(check->entry, "types");
+	const char *text;
+	json_t *count;
+
+	if (!flag_at(check->entry, "routed"))
+		return false;
+	if (found->type != LDNS_RR_TYPE_TXT) /* the name is gone with its only records */
+		return !flag_at(check->entry, "served") && json_array_size(types) == 1 &&
+		       json_integer_value(json_array_get(types, 0)) == LDNS_RR_TYPE_TXT &&
+		       name_check_is_negative(&found->tallies[SIDE_OLD]);
+	json_object_foreach (found->tallies[SIDE_OLD].counts, text, count) {
+		if (!span_starts(span_str(text), SPAN_LIT("TXT \"heritage=external-dns,")) &&
+		    !json_object_get(found->tallies[SIDE_GTM].counts, text))
+			return false;
+	}
+	return true;
+}
+
+/* The importer turns an alias to a CDN into a CNAME, which answers every type. */
+static bool name_check_is_alias_cname(const struct name_check *check, const struct finding *found)
+{
+	const struct tally *old = &found->tallies[SIDE_OLD], *gtm = &found->tallies[SIDE_GTM];
+	CLEANUP(json_drop)
+	json_t *reached = json_copy(
+		name_check_exported(check->run, check->name, LDNS_RR_TYPE_A)
+			?: name_check_exported(check->run, check->name, LDNS_RR_TYPE_AAAA));
+	const char *text;
+	json_t *value;
+
+	if (!tally_has_only(gtm, "CNAME ") ||
+	    !(tally_has_only(old, "A ") || tally_has_only(old, "AAAA ") ||
+	      tally_has_only(old, "HTTPS ") || tally_has_only(old, "NODATA")))
+		return false;
+	json_object_foreach (reached, text, value) /* also visits the keys that it appends */
+		json_object_update_missing(reached,
+					   name_check_exported(check->run, text, LDNS_RR_TYPE_A));
+	json_object_foreach (gtm->targets, text, value) {
+		if (!json_object_get(reached, text) &&
+		    number_at(json_object_get(check->run->names, text), "extra") !=
+			    DIFFERENCE_HELPER)
+			return false;
+	}
+	return reached != NULL;
+}
+
 static enum difference_kind name_check_classify(const struct name_check *check,
 						const struct finding *found,
 						enum tally_verdict verdict)
@@ -117,6 +175,10 @@ static enum difference_kind name_check_classify(const struct name_check *check,
 
 	if (verdict == TALLY_SAME)
 		return old->ttl_s == gtm->ttl_s ? DIFFERENCE_NONE : DIFFERENCE_TTL;
+	if (verdict != TALLY_UNDECIDED && name_check_is_ownership(check, found))
+		return DIFFERENCE_OWNERSHIP;
+	if (verdict != TALLY_UNDECIDED && name_check_is_alias_cname(check, found))
+		return DIFFERENCE_CNAME;
 	if (verdict != TALLY_DIFFERENT &&
 	    (verdict != TALLY_DISJOINT || !number_at(check->entry, "extra")))
 		return kinds[verdict];
@@ -156,16 +218,6 @@ static bool name_check_client(struct name_check *check, uint16_t type, const cha
 		tally_fini(tally);
 	}
 	return may_vary || found.kind == DIFFERENCE_RECORDS;
-}
-
-static json_t *name_check_exported(const struct comparison *run, const char *name, uint16_t type)
-{
-	const json_t *entry = json_object_get(run->names, name);
-
-	if (!flag_at(entry, "listed"))
-		entry = name_list_match(run, name);
-	return json_object_get(entry, type == LDNS_RR_TYPE_A ? "A" : "AAAA")
-		       ?: json_object_get(entry, "CNAME");
 }
 
 /* Follows the export's aliases through the zone. An unknown address is no rotation if they lead to

@@ -96,7 +96,8 @@ void zone_check_print(struct buf *out, const json_t *report)
 			out, has_text(finding, "severity", "critical") ? "critical: " : "warning: ",
 			string_at(finding, "text"));
 	JSON_EACH (entry, json_object_get(report, "withheld_ds")) {
-		buf_printf(out, "The DS record of key %lld is not offered", number_at(entry, "key"));
+		buf_printf(out, "The DS record of key %lld is not offered",
+			   number_at(entry, "key"));
 		zone_check_add_line(out, ", because ", string_at(entry, "reason"));
 	}
 	JSON_EACH (text, json_object_get(report, "unchecked"))

@@ -59,7 +59,7 @@ static void summarize_answer(const struct dns_response *a, size_t records_at,
 
 // NOLINTBEGIN(readability-non-const-parameter): `scratch` is written, through a.out
 static struct replayed_answer replay_sample(const struct query_sample *sample, bool wants_dnssec,
-					   struct answer_context ctx, uint8_t *scratch)
+					    struct answer_context ctx, uint8_t *scratch)
 // NOLINTEND(readability-non-const-parameter)
 {
 	const struct span name = span_of(sample->name, sample->name_len);

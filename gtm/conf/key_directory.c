@@ -88,6 +88,26 @@ int gtm_keys_check_denial(const struct gtm_dnssec_conf *conf, const struct dnske
 	return 0;
 }
 
+static uint32_t unserved_keys(const struct dnskeys *keys)
+{
+	uint32_t bits = 0;
+
+	for (size_t i = 0; i < keys->n; i++)
+		bits |= (uint32_t)keys->keys[i].is_unserved << i;
+	return bits;
+}
+
+static void inherit_unserved(struct gtm_keys *keys, const struct gtm_keys *before)
+{
+	for (size_t i = 0; i < keys->keys.n; i++) {
+		const struct dnskey *old = dnskeys_find(&before->keys, &keys->keys.keys[i]);
+
+		keys->keys.keys[i].is_unserved =
+			old && before->unserved >> (old - before->keys.keys) & 1;
+	}
+	keys->unserved = unserved_keys(&keys->keys);
+}
+
 static int read_zone_keys(const struct gtm_zone_conf *zone, const struct gtm_keys *before,
 			  int64_t now_s, struct buf *errors, struct gtm_keys *ret_keys)
 {
@@ -100,6 +120,8 @@ static int read_zone_keys(const struct gtm_zone_conf *zone, const struct gtm_key
 		key_set_mark_past(&set);
 	ret_keys->keys = set.keys;
 	ret_keys->keys.has_other_signer = before && before->keys.has_other_signer;
+	if (before)
+		inherit_unserved(ret_keys, before);
 	ret_keys->stored_digest = key_set_digest(&set);
 	ret_keys->is_tentative = key_set_is_tentative(&set);
 	ret_keys->is_unsaved = r == KEY_STORE_UNSAVED;
@@ -268,7 +290,8 @@ static bool is_same_key(const struct dnskey *a, const struct dnskey *b)
 {
 	return a->is_published == b->is_published && a->is_for_parent == b->is_for_parent &&
 	       a->signs_keys == b->signs_keys && a->signs_data == b->signs_data &&
-	       a->must_roll == b->must_roll && memcmp(&a->times, &b->times, sizeof(a->times)) == 0;
+	       a->is_unserved == b->is_unserved && a->must_roll == b->must_roll &&
+	       memcmp(&a->times, &b->times, sizeof(a->times)) == 0;
 }
 
 static bool are_same_keys(const struct dnskeys *a, const struct dnskeys *b)
@@ -339,7 +362,7 @@ int gtm_keys_update(const struct gtm_zone_conf *zone, struct gtm_keys *before, i
 	struct gtm_keys keys = { 0 };
 	struct buf errors;
 
-	if (before->next_s > now_s &&
+	if (before->next_s > now_s && before->unserved == unserved_keys(&before->keys) &&
 	    key_dir_mtime_ns(zone->dnssec.dir, now_s) == before->dir_mtime_ns)
 		return GTM_KEYS_SAME;
 	buf_init(&errors, KEY_STORE_MAX_ERROR_BYTES);

@@ -15,8 +15,9 @@ struct gtm_keys {
 	_Atomic int64_t next_s, dir_mtime_ns;
 	_Atomic int64_t stored_digest; /* key_set_digest() at the last poll */
 	int64_t served_digest;
-	bool is_unsaved;   /* as KEY_STORE_UNSAVED */
-	bool is_tentative; /* as key_set_is_tentative() */
+	_Atomic uint32_t unserved; /* bit i: the next poll sets `is_unserved` of key i */
+	bool is_unsaved;           /* as KEY_STORE_UNSAVED */
+	bool is_tentative;         /* as key_set_is_tentative() */
 	/* Generated only so that the zone can be checked and loaded. Other GTMs may have the real
 	 * keys, so these are neither saved nor served, unless key_sync_admit() clears this. */
 	bool is_placeholder;

@@ -195,7 +195,7 @@ static void log_awaited_keys(const char *zone, const struct gtm_signing *before,
 	const struct dnskey *key = key_policy_awaits_ds(&now->keys.keys, now->signer.now_s);
 	const struct dnskey *old = key ? dnskeys_find(&before->keys.keys, key) : NULL;
 
-	if (key && !(old && old->is_for_parent))
+	if (key && key->is_for_parent && !(old && old->is_for_parent))
 		LOG_WARN("dnssec.awaits_ds", kv_str("zone", zone), kv_uint("key", key->tag),
 			 kv_str("advice",
 				"add the DS record from `meridianctl dnssec` to the parent zone"));

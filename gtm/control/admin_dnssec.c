@@ -73,9 +73,10 @@ static const char *denial_name(const struct zone_signer *signer)
 	return signer->denial_type == DNS_TYPE_NSEC3 ? "nsec3" : "nsec";
 }
 
-static json_t *signed_zone_json(const struct gtm_zone_conf *conf, const struct zone *zone,
-				struct key_sync *sync, int64_t now_s)
+static json_t *signed_zone_json(const struct gtm_control *control, const struct zone *zone,
+				int64_t now_s)
 {
+	const struct gtm_zone_conf *conf = &control->config->gtm->dns.zones[zone_index(zone)];
 	const struct gtm_signing *signing = gtm_signing_of(zone);
 	const struct dnskeys *keys = &signing->keys.keys;
 	uint32_t spread_s = gtm_keys_policy(&conf->dnssec).key_delay_s;
@@ -85,16 +86,25 @@ static json_t *signed_zone_json(const struct gtm_zone_conf *conf, const struct z
 	json_t *list = json_array();
 	char name[1024];
 
-	for (size_t i = 0; i < keys->n && !signing->keys.is_placeholder; i++)
-		json_array_append_new(list, dnssec_key_json(keys, &keys->keys[i], zone_name(zone),
-							    now_s, spread_s));
+	for (size_t i = 0; i < keys->n && !signing->keys.is_placeholder; i++) {
+		const struct dnskey *key = &keys->keys[i];
+		json_t *row = dnssec_key_json(keys, key, zone_name(zone), now_s, spread_s);
+
+		if (key->is_ds_withheld)
+			json_object_set_new(
+				row, "ds_withheld",
+				json_string(delegation_watch_withheld(control->delegations,
+								      zone_index(zone), key->tag)));
+		json_array_append_new(list, row);
+	}
 	return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o?, s:b, s:o}", "name",
 			 zone_name_to_text(zone_name(zone), name, sizeof(name)), "denial",
 			 denial_name(&signing->signer), "signed_until",
 			 iso_time_json(zone_signed_until(zone, now_s)), "awaits_ds_of",
-			 awaited ? json_integer(awaited->tag) : json_null(), "keys", list,
-			 "problem", key_sync_explain(sync, conf->name), "has_other_signer",
-			 keys->has_other_signer, "awaits_handover_of",
+			 awaited && awaited->is_for_parent ? json_integer(awaited->tag)
+							   : json_null(),
+			 "keys", list, "problem", key_sync_explain(control->key_sync, conf->name),
+			 "has_other_signer", keys->has_other_signer, "awaits_handover_of",
 			 handed ? json_integer(handed->tag) : json_null());
 }
 
@@ -107,9 +117,7 @@ static void on_dnssec_route(struct admin_request *request, void *arg)
 	for (size_t i = 0; i < config->gtm->dns.n_zones; i++) {
 		const struct zone *zone = zone_set_at(config->zones, i);
 		if (gtm_signing_of(zone))
-			json_array_append_new(zones,
-					      signed_zone_json(&config->gtm->dns.zones[i], zone,
-							       control->key_sync, time(NULL)));
+			json_array_append_new(zones, signed_zone_json(control, zone, time(NULL)));
 	}
 	CLEANUP(json_drop) json_t *root = json_pack("{s:o}", "signed_zones", zones);
 	admin_reply_json(request, TAKE(root));

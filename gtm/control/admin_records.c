@@ -542,8 +542,9 @@ int gtm_records_add_routes(struct admin *admin, struct gtm_control *control)
 			admin, "/zones", ADMIN_GET, on_zones_route, control,
 			"the zones, their serials and the replication of dynamic updates");
 	if (r == 0)
-		r = admin_route_add(admin, "/zones/check", ADMIN_GET, on_zone_check_route, control,
-				    "?zone=ZONE[&after=]: checks the zone's delegation and name servers");
+		r = admin_route_add(
+			admin, "/zones/check", ADMIN_GET, on_zone_check_route, control,
+			"?zone=ZONE[&after=]: checks the zone's delegation and name servers");
 	if (r == 0)
 		r = admin_route_add(admin, "/zones/inventory", ADMIN_GET, on_inventory_route,
 				    control,

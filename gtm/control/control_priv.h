@@ -70,21 +70,21 @@ struct gtm_control {
 	mono_t save_at;           /* the next full save */
 	/* Owned. One thread for slow jobs: reloads, loading transferred zones, signing. */
 	struct thread_pool *background;
-	_Atomic bool is_stopping;       /* the running job should give up */
-	struct zone_changes *changes;   /* owned */
-	uint64_t n_zone_changes;        /* by transfers and signing, not by reloads */
-	struct resigner *resigner;      /* owned */
-	struct notifier *notifier;      /* owned */
-	struct zone_refresh *secondary; /* owned */
-	struct replica_set *replicas;   /* owned */
-	struct ds_check *ds_check;      /* owned */
+	_Atomic bool is_stopping;             /* the running job should give up */
+	struct zone_changes *changes;         /* owned */
+	uint64_t n_zone_changes;              /* by transfers and signing, not by reloads */
+	struct resigner *resigner;            /* owned */
+	struct notifier *notifier;            /* owned */
+	struct zone_refresh *secondary;       /* owned */
+	struct replica_set *replicas;         /* owned */
+	struct ds_check *ds_check;            /* owned */
 	struct delegation_watch *delegations; /* owned */
-	struct key_sync *key_sync;      /* owned */
-	struct gtm_probes *probes;      /* owned */
-	struct gtm_targets *targets;    /* owned */
-	struct gtm_drill *drill;        /* owned */
-	struct readiness *readiness;    /* owned */
-	struct gtm_xdp *xdp;            /* owned; may be NULL */
+	struct key_sync *key_sync;            /* owned */
+	struct gtm_probes *probes;            /* owned */
+	struct gtm_targets *targets;          /* owned */
+	struct gtm_drill *drill;              /* owned */
+	struct readiness *readiness;          /* owned */
+	struct gtm_xdp *xdp;                  /* owned; may be NULL */
 	mono_t knows_edges_at; /* from then on, an unknown edge is missing rather than joining */
 	/* Owned. NULL unless a new revision is on trial. */
 	struct probe_comparison *probe_comparison;

@@ -5,6 +5,8 @@
  */
 #include "gtm/control/delegation_watch.h"
 
+#include <stdatomic.h>
+
 #include "core/base/hash.h"
 #include "core/base/json_fields.h"
 #include "core/state/state_file.h"
@@ -74,7 +76,8 @@ static void watch_save(const struct delegation_watch *watch)
 	if (!gtm_state_path(watch->control, DELEGATIONS_FILE, path))
 		return;
 	for (size_t i = 0; i < watch_n_zones(watch); i++)
-		json_object_set(json_object_get(root, "zones"), watch->config->gtm->dns.zones[i].name,
+		json_object_set(json_object_get(root, "zones"),
+				watch->config->gtm->dns.zones[i].name,
 				watch->zones[i].alerts.usual);
 	buf_init(&text, MAX_FILE_BYTES);
 	json_into(&text, root);
@@ -91,7 +94,8 @@ static size_t watch_load(struct delegation_watch *watch)
 	if (!gtm_state_path(watch->control, DELEGATIONS_FILE, path) ||
 	    state_file_load(&state_json_cache, path, &text) < 0)
 		return 0;
-	CLEANUP(json_drop) json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
+	CLEANUP(json_drop)
+	json_t *root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
 	const json_t *zones = json_object_get(root, "zones");
 	for (size_t i = 0; i < watch_n_zones(watch); i++) {
 		if (watch_is_on(watch, i))
@@ -195,6 +199,28 @@ static void watch_log(const char *zone, const json_t *before, const json_t *now)
 		LOG_INFO("zone.delegation_repaired", kv_str("zone", zone));
 }
 
+static const json_t *watch_withheld(const struct watched_zone *zone, uint16_t tag)
+{
+	JSON_EACH (entry, zone->withheld) {
+		if (number_at(entry, "key") == tag)
+			return entry;
+	}
+	return NULL;
+}
+
+static void watch_tell_signer(const struct delegation_watch *watch, size_t i)
+{
+	struct gtm_signing *signing = gtm_signing_of(zone_set_at(watch->config->zones, i));
+	uint32_t unserved = 0;
+
+	for (size_t k = 0; signing && k < signing->keys.keys.n; k++)
+		unserved |= (uint32_t) !!watch_withheld(&watch->zones[i],
+							signing->keys.keys.keys[k].tag)
+			    << k;
+	if (signing && atomic_exchange(&signing->keys.unserved, unserved) != unserved)
+		resigner_wake(watch->control->resigner);
+}
+
 static void watch_take_report(struct delegation_watch *watch, size_t i, const json_t *report)
 {
 	const struct gtm_dns_conf *dns = &watch->config->gtm->dns;
@@ -202,17 +228,19 @@ static void watch_take_report(struct delegation_watch *watch, size_t i, const js
 	struct loop *loop = watch->control->loop;
 	CLEANUP(json_drop) json_t *raised = json_incref(zone->alerts.raised);
 
-	if (delegation_alerts_update(&zone->alerts, report, loop_now(loop).ns / NS_PER_MS / MS_PER_S,
+	if (delegation_alerts_update(&zone->alerts, report,
+				     loop_now(loop).ns / NS_PER_MS / MS_PER_S,
 				     MIN(dns->delegation_check_ms, (int64_t)SETTLE_MS) / MS_PER_S))
 		watch_save(watch);
 	watch_log(dns->zones[i].name, raised, zone->alerts.raised);
 	json_decref(zone->withheld);
 	zone->withheld = json_incref(json_object_get(report, "withheld_ds"));
+	watch_tell_signer(watch, i);
 	bool is_unsettled = json_array_size(zone->alerts.raised) || zone->alerts.lag_hash ||
 			    json_array_size(zone->withheld);
-	zone->pause_ms = is_unsettled ? MIN(2 * zone->pause_ms ?: FIRST_PAUSE_MS,
-					    dns->delegation_check_ms)
-				      : 0;
+	zone->pause_ms =
+		is_unsettled ? MIN(2 * zone->pause_ms ?: FIRST_PAUSE_MS, dns->delegation_check_ms)
+			     : 0;
 	zone->due_at = mono_add_ms(loop_now(loop), zone->pause_ms ?: dns->delegation_check_ms);
 }
 
@@ -256,9 +284,12 @@ static void watch_start_run(struct delegation_watch *watch, struct watch_run *ru
 {
 	struct gtm_control *control = watch->control;
 	const struct gtm_conf *gtm = watch->config->gtm;
-	const struct survey_setup setup = { control->loop,   buf_text(&watch->resolvers),
-					    buf_text(&watch->ds_resolvers), watch_answer,
-					    watch_on_survey, run };
+	const struct survey_setup setup = { control->loop,
+					    buf_text(&watch->resolvers),
+					    buf_text(&watch->ds_resolvers),
+					    watch_answer,
+					    watch_on_survey,
+					    run };
 
 	if (control->data->config != watch->config ||
 	    zone_is_unavailable(zone_set_at(control->data->zones, i)))
@@ -300,13 +331,10 @@ static void watch_on_timer(void *arg)
 
 const char *delegation_watch_withheld(const struct delegation_watch *watch, size_t i, uint16_t tag)
 {
-	if (watch->config != watch->control->config)
-		return NULL;
-	JSON_EACH (entry, watch->zones[i].withheld) {
-		if (number_at(entry, "key") == tag)
-			return string_at(entry, "reason");
-	}
-	return NULL;
+	return watch->config == watch->control->config
+		       ? json_string_value(
+				 json_object_get(watch_withheld(&watch->zones[i], tag), "reason"))
+		       : NULL;
 }
 
 static void watch_report_problems(struct problem_list *list, void *arg)
@@ -322,6 +350,19 @@ static void watch_report_problems(struct problem_list *list, void *arg)
 									      : PROBLEM_WARNING,
 				    "delegation", "Zone %s: %s; see meridianctl zone check %s{at}",
 				    name, string_at(finding, "text"), name);
+		const struct gtm_signing *signing =
+			gtm_signing_of(zone_set_at(watch->config->zones, i));
+		for (size_t k = 0; signing && k < signing->keys.keys.n; k++) {
+			const struct dnskey *key = &signing->keys.keys.keys[k];
+			const json_t *entry = watch_withheld(&watch->zones[i], key->tag);
+
+			if (key->is_ds_withheld && flag_at(entry, "is_fault"))
+				problem_add(
+					list, PROBLEM_WARNING, "delegation",
+					"Zone %s: The DS record of key %u is not offered, because "
+					"%s; see meridianctl zone check %s{at}",
+					name, key->tag, string_at(entry, "reason"), name);
+		}
 	}
 }
 
@@ -365,12 +406,13 @@ void delegation_watch_keys(struct delegation_watch *watch)
 		struct watched_zone *zone = &watch->zones[i];
 		uint64_t version = watch_version_of(served);
 
+		watch_tell_signer(watch, i);
 		if (version == zone->version)
 			continue;
 		/* Only a DS record needs the result at once. */
 		int64_t wait_ms = gtm_signing_of(served) ? 0 : SETTLE_MS;
-		zone->due_at = mono_add_ms(
-			now, MIN(wait_ms, watch->config->gtm->dns.delegation_check_ms));
+		zone->due_at =
+			mono_add_ms(now, MIN(wait_ms, watch->config->gtm->dns.delegation_check_ms));
 		zone->version = version;
 		zone->pause_ms = 0;
 	}
@@ -403,7 +445,8 @@ int delegation_watch_reload(struct delegation_watch *watch)
 {
 	struct gtm_config *config = watch->control->config, *old = watch->config;
 	const struct gtm_dns_conf *dns = &config->gtm->dns;
-	struct watched_zone *zones = calloc(dns->n_zones + 1, sizeof(*zones)), *before = watch->zones;
+	struct watched_zone *zones = calloc(dns->n_zones + 1, sizeof(*zones)),
+			    *before = watch->zones;
 	size_t n_before = watch_n_zones(watch);
 
 	watch_stop(watch);

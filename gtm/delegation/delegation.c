@@ -13,10 +13,11 @@ struct delegation_records delegation_records(const ldns_pkt *packet, ldns_pkt_se
 					     const ldns_rdf *owner, uint16_t type)
 {
 	struct delegation_records records = { 0 };
-	const ldns_rr_list *list = !packet                             ? NULL
-				   : section == LDNS_SECTION_ANSWER    ? ldns_pkt_answer(packet)
-				   : section == LDNS_SECTION_AUTHORITY ? ldns_pkt_authority(packet)
-								       : ldns_pkt_additional(packet);
+	const ldns_rr_list *list = !packet                          ? NULL
+				   : section == LDNS_SECTION_ANSWER ? ldns_pkt_answer(packet)
+				   : section == LDNS_SECTION_AUTHORITY
+					   ? ldns_pkt_authority(packet)
+					   : ldns_pkt_additional(packet);
 
 	for (size_t i = 0; i < ldns_rr_list_rr_count(list) && records.n < DELEGATION_MAX_RECORDS;
 	     i++) {
@@ -42,9 +43,10 @@ json_t *delegation_find(struct delegation *check, const char *kind, bool is_crit
 	va_list args;
 
 	va_start(args, fmt);
-	json_t *finding = json_pack("{s:s, s:s, s:s?, s:o}", "kind", kind, "severity",
-				    is_critical ? "critical" : "warning", "server",
-				    server ? server->label : NULL, "text", json_vsprintf(fmt, args));
+	json_t *finding =
+		json_pack("{s:s, s:s, s:s?, s:o}", "kind", kind, "severity",
+			  is_critical ? "critical" : "warning", "server",
+			  server ? server->label : NULL, "text", json_vsprintf(fmt, args));
 	va_end(args);
 	return json_array_append_new(json_object_get(check->report, "findings"), finding) == 0
 		       ? finding
@@ -92,8 +94,9 @@ static const char *server_fault(struct survey_answer answer)
 static const char *server_ask_soa(const struct delegation *check, struct delegation_server *server,
 				  bool is_tcp)
 {
-	const struct survey_answer answer = server_ask(
-		check, server, (struct survey_question){ .type = LDNS_RR_TYPE_SOA, .is_tcp = is_tcp });
+	const struct survey_answer answer =
+		server_ask(check, server,
+			   (struct survey_question){ .type = LDNS_RR_TYPE_SOA, .is_tcp = is_tcp });
 	const struct delegation_records soa = delegation_records(
 		answer.packet, LDNS_SECTION_ANSWER, check->input->zone, LDNS_RR_TYPE_SOA);
 	const char *fault = server_fault(answer) ?: soa.n ? NULL : "no SOA record";
@@ -123,8 +126,12 @@ static void server_check_transports(struct delegation *check, struct delegation_
 	json_object_set_new(server->row, "udp", json_string(udp ?: "ok"));
 	json_object_set_new(server->row, "tcp", json_string(tcp ?: "ok"));
 	if (udp || tcp)
-		delegation_find(check, udp && tcp ? "lame" : udp ? "udp" : "tcp", false, server,
-				"Name server %s does not answer for the zone%s: %s", server->label,
+		delegation_find(check,
+				udp && tcp ? "lame"
+				: udp      ? "udp"
+					   : "tcp",
+				false, server, "Name server %s does not answer for the zone%s: %s",
+				server->label,
 				udp && tcp ? ""
 				: udp      ? " over UDP"
 					   : " over TCP",
@@ -177,7 +184,8 @@ static void server_check(struct delegation *check, struct delegation_server *ser
 	json_object_set_new(server->row, "serial", json_integer(server_serial(server)));
 	bool is_tcp = server->name && !has_text(server->row, "udp", "ok");
 	const struct survey_answer keys = server_ask(
-		check, server, (struct survey_question){ .type = LDNS_RR_TYPE_DNSKEY, .is_tcp = is_tcp });
+		check, server,
+		(struct survey_question){ .type = LDNS_RR_TYPE_DNSKEY, .is_tcp = is_tcp });
 	if (server_fault(keys))
 		delegation_find(check, "dnskey", false, server,
 				"Name server %s does not answer a query for the zone's keys: %s",
@@ -206,9 +214,10 @@ static void delegation_compare_serials(struct delegation *check)
 				newest = other;
 		}
 		if (server_serial(newest) - server_serial(server) > check->input->serial_slack)
-			delegation_find(check, "serial", false, server,
-					"Name server %s has serial %u, but another server has a higher one",
-					server->label, server_serial(server));
+			delegation_find(
+				check, "serial", false, server,
+				"Name server %s has serial %u, but another server has a higher one",
+				server->label, server_serial(server));
 	}
 }
 
@@ -224,11 +233,12 @@ static void delegation_compare_ns(struct delegation *check)
 		struct delegation_server host = { 0 };
 		last = server->name;
 		snprintf(host.label, sizeof(host.label), "%s", string_at(server->row, "name"));
-		delegation_find(check, "ns", false, &host,
-				server->is_in_zone
-					? "The zone has an NS record for %s, but the parent has none"
-					: "The parent has an NS record for %s, but the zone has none",
-				host.label);
+		delegation_find(
+			check, "ns", false, &host,
+			server->is_in_zone
+				? "The zone has an NS record for %s, but the parent has none"
+				: "The parent has an NS record for %s, but the zone has none",
+			host.label);
 	}
 	if (!is_served)
 		delegation_find(check, "unreachable", true, NULL,

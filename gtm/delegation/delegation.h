@@ -11,7 +11,7 @@
 
 struct delegation_input {
 	ldns_rdf *zone;
-	ldns_rdf *steered;    /* a steered name; may be NULL */
+	ldns_rdf *steered;          /* a steered name; may be NULL */
 	const struct dnskeys *keys; /* with which this GTM signs; may be NULL */
 	const struct addr *listen;  /* this GTM's DNS addresses */
 	size_t n_listen;

@@ -42,7 +42,8 @@ static bool alerts_learn(struct delegation_alerts *alerts, const json_t *finding
 	alerts->usual = json_object();
 	JSON_EACH (finding, findings) {
 		alerts_id(finding, id);
-		if (!has_text(finding, "kind", "serial") && (!before || json_object_get(before, id)))
+		if (!has_text(finding, "kind", "serial") &&
+		    (!before || json_object_get(before, id)))
 			json_object_set(alerts->usual, id, json_true());
 	}
 	bool has_changed = !json_equal(before, alerts->usual);
@@ -87,7 +88,8 @@ bool delegation_alerts_update(struct delegation_alerts *alerts, const json_t *re
 	JSON_EACH (finding, findings) {
 		if (is_delegated != has_text(finding, "kind", "undelegated") &&
 		    alerts_is_problem(alerts, finding, is_unreachable) &&
-		    (!has_text(finding, "kind", "serial") || now_s - alerts->lag_since_s >= grace_s))
+		    (!has_text(finding, "kind", "serial") ||
+		     now_s - alerts->lag_since_s >= grace_s))
 			json_array_append(alerts->raised, finding);
 	}
 	return has_changed;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * delegation_parent: finds the parent zone through the resolvers, and then asks its servers, because
- * a resolver returns the child's NS records, no glue, and cached DS records.
+ * delegation_parent: finds the parent zone through the resolvers, and then asks its servers,
+ * because a resolver returns the child's NS records, no glue, and cached DS records.
  */
 #include "gtm/delegation/delegation_priv.h"
 
@@ -130,7 +130,8 @@ static void parent_ask_server(struct delegation *check, const ldns_rdf *name)
 void delegation_parent_ask(struct delegation *check)
 {
 	const ldns_rdf *zone = check->input->zone;
-	const ldns_pkt *ds = delegation_ask(check, SURVEY_DS_RESOLVER, zone, LDNS_RR_TYPE_DS).packet;
+	const ldns_pkt *ds =
+		delegation_ask(check, SURVEY_DS_RESOLVER, zone, LDNS_RR_TYPE_DS).packet;
 	const struct delegation_records parents = parent_find(check);
 
 	parent_take_ds(check, ds);
@@ -187,7 +188,8 @@ static void parent_add_server(struct delegation *check, struct delegation_server
 
 static void parent_add_name(struct delegation *check, const ldns_rdf *name)
 {
-	struct delegation_server server = { name, .is_in_parent = lists_name(&check->parent_ns, name),
+	struct delegation_server server = { name,
+					    .is_in_parent = lists_name(&check->parent_ns, name),
 					    .is_in_zone = lists_name(&check->zone_ns, name) };
 	struct host_addrs own = host_look_up(check, SURVEY_SELF, name), glue = { 0 };
 	CLEANUP(free_drop) char *text = ldns_rdf2str(name);
@@ -214,7 +216,8 @@ static void parent_add_name(struct delegation *check, const ldns_rdf *name)
 		delegation_find(check, "glue", false, &server,
 				"The parent's glue for %s has the address %s, which that name does "
 				"not have: correct it at the registrar",
-				server.label, addr_ip_text(&all.all[own.n], (char[IP_TEXT_MAX]){ 0 }));
+				server.label,
+				addr_ip_text(&all.all[own.n], (char[IP_TEXT_MAX]){ 0 }));
 	for (size_t i = 0; i < MAX(all.n, (size_t)1); i++)
 		parent_add_server(check, server, all.n ? &all.all[i] : NULL);
 }
@@ -229,9 +232,9 @@ void delegation_parent_list_servers(struct delegation *check)
 {
 	const ldns_rdf *zone = check->input->zone;
 
-	check->zone_ns = delegation_records(
-		delegation_ask(check, SURVEY_SELF, zone, LDNS_RR_TYPE_NS).packet,
-		LDNS_SECTION_ANSWER, zone, LDNS_RR_TYPE_NS);
+	check->zone_ns =
+		delegation_records(delegation_ask(check, SURVEY_SELF, zone, LDNS_RR_TYPE_NS).packet,
+				   LDNS_SECTION_ANSWER, zone, LDNS_RR_TYPE_NS);
 	check->servers[check->n_servers++] = (struct delegation_server){ .label = "this GTM" };
 	/* The texts of findings must not depend on the order of a response. */
 	qsort(check->parent_ns.all, check->parent_ns.n, sizeof(ldns_rr *), parent_order_ns);

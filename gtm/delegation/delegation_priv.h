@@ -22,8 +22,8 @@ struct delegation_server {
 	const ldns_rdf *name; /* NULL: this GTM */
 	struct addr addr;
 	char label[DELEGATION_LABEL_BYTES];
-	json_t *row;         /* borrowed from the report */
-	const ldns_rr *soa;  /* NULL: it gave no authoritative answer */
+	json_t *row;        /* borrowed from the report */
+	const ldns_rr *soa; /* NULL: it gave no authoritative answer */
 	const ldns_pkt *soa_packet, *keys_packet;
 	struct delegation_records keys, signers; /* signers: the keys that validate the SOA */
 	bool is_in_parent, is_in_zone;           /* which NS records list it */

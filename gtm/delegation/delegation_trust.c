@@ -130,7 +130,8 @@ static void trust_check_chain(struct delegation *check, struct delegation_server
 	else if (!named.n)
 		fault = "the parent's DS records match none of its keys";
 	else if (!trust_signers(check, server->keys_packet, LDNS_RR_TYPE_DNSKEY, &named).n)
-		fault = "its DNSKEY records have no valid signature by a key that a DS record names";
+		fault = "its DNSKEY records have no valid signature by a key that a DS record "
+			"names";
 	else if (!server->signers.n)
 		fault = "its SOA record has no valid signature";
 	json_object_set_new(server->row, "dnssec", json_string(fault ? "bogus" : "secure"));
@@ -208,7 +209,8 @@ static bool trust_is_other_signer(const struct delegation *check,
 	bool is_other = server->signers.n > 0;
 
 	EACH_RECORD (key, &server->signers)
-		is_other &= trust_has_key(&self->keys, *key) && !trust_has_key(&self->signers, *key);
+		is_other &=
+			trust_has_key(&self->keys, *key) && !trust_has_key(&self->signers, *key);
 	EACH_RECORD (key, &self->signers)
 		is_other &= trust_has_key(&server->keys, *key);
 	return is_other && has_text(server->row, "dnssec", "secure");
@@ -245,7 +247,8 @@ static void trust_check_offer(struct delegation *check, const struct dnskey *key
 	json_array_append_new(
 		json_object_get(check->report, "withheld_ds"),
 		json_pack("{s:i, s:b, s:o}", "key", key->tag, "is_fault",
-			  check->is_ours || (is_served && lacking->is_in_zone && lacking->keys_packet),
+			  check->is_ours ||
+				  (is_served && lacking->is_in_zone && lacking->keys_packet),
 			  "reason",
 			  json_sprintf("name server %s %s", lacking->label,
 				       lacking->keys_packet ? "does not serve that key"
@@ -273,7 +276,10 @@ void delegation_trust_check(struct delegation *check)
 	}
 	trust_check_spare_ds(check);
 	for (size_t i = 0; keys && i < keys->n; i++) {
-		if (keys->keys[i].flags & DNSKEY_SEP || keys->keys[i].is_for_parent)
-			trust_check_offer(check, &keys->keys[i]);
+		const struct dnskey *key = &keys->keys[i];
+
+		/* Also before its DS record is due, so that it is not offered for a moment. */
+		if (key->flags & DNSKEY_SEP || key->is_for_parent || key->is_ds_withheld)
+			trust_check_offer(check, key);
 	}
 }

@@ -12,9 +12,9 @@ enum { UDP_MS = 1500, UDP_TRIES = 2, TCP_MS = 4000, OPTION_SUBNET = 8, SCOPE_AT 
 struct survey_entry {
 	struct survey *survey;
 	struct survey_question question;
-	ldns_rdf *name; /* owned; the question's */
-	struct survey_answer answer;     /* owns the packet */
-	struct name_servers *servers;    /* owned; NULL once it has ended */
+	ldns_rdf *name;               /* owned; the question's */
+	struct survey_answer answer;  /* owns the packet */
+	struct name_servers *servers; /* owned; NULL once it has ended */
 };
 
 struct survey {
@@ -79,7 +79,10 @@ static int survey_send(struct survey *survey, struct survey_entry *entry)
 		.tries = UDP_TRIES,
 	};
 	const struct name_question ask = {
-		name, question->type, survey_on_reply, entry,
+		name,
+		question->type,
+		survey_on_reply,
+		entry,
 		.subnet = question->has_subnet ? SURVEY_SUBNET : (struct prefix){ .len = 0 },
 		.is_tcp = question->is_tcp,
 		.mode = question->target == SURVEY_SERVER ? NAME_DIRECT : NAME_UNCHECKED

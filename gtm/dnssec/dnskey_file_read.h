@@ -33,7 +33,9 @@ struct dnskey {
 	int64_t published_s;       /* Unix time; defaults to the file's modification time */
 	bool must_roll;            /* an operator wants it replaced; not in the key's files */
 	bool was_published, was_activated; /* whatever the clock says: see key_set_mark_past() */
+	bool is_unserved;                  /* another name server of the zone lacks it */
 	/* Roles, set by key_roles_assign(): */
+	bool is_ds_withheld; /* only `is_unserved` keeps it from being for the parent */
 	bool is_published, is_for_parent; /* the latter: the parent should publish its DS */
 	bool signs_keys, signs_data;      /* a CSK does both */
 };

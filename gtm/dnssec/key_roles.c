@@ -89,9 +89,8 @@ static bool has_top_rank(const struct dnskeys *keys, const struct dnskey *key, r
 	return key_rank > RANK_NONE;
 }
 
-/* Decides `is_for_parent`, which the printed DS record, CDS, CDNSKEY and the DS check follow. */
-static bool is_ds_offered(const struct dnskeys *keys, const struct dnskey *key,
-			  const struct role_time *at)
+static bool is_ds_due(const struct dnskeys *keys, const struct dnskey *key,
+		      const struct role_time *at)
 {
 	const struct key_times *times = &key->times;
 	/* In an algorithm rollover, the old ZSK may outlive its KSK. */
@@ -168,7 +167,8 @@ bool key_roles_assign(struct dnskeys *keys, int64_t now_s, uint32_t delay_s)
 		key->signs_keys = key->flags & DNSKEY_REVOKED
 					  ? may_sign(key, &at)
 					  : has_top_rank(keys, key, rank_for_keys, &at);
-		key->is_for_parent = is_ds_offered(keys, key, &at);
+		key->is_for_parent = is_ds_due(keys, key, &at) && !key->is_unserved;
+		key->is_ds_withheld = is_ds_due(keys, key, &at) && key->is_unserved;
 	}
 	return true;
 }

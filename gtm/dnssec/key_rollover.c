@@ -428,7 +428,7 @@ static const struct dnskey *find_awaited_ksk(const struct dnskeys *keys, int64_t
 	const struct dnskey *newest = find_newest_key(keys, DNSKEY_SEP);
 
 	if (!newest || newest->times.ds_publish_s || newest->times.sync_publish_s > now_s ||
-	    !newest->is_for_parent || is_rollover_settled(keys, newest))
+	    !(newest->is_for_parent || newest->is_ds_withheld) || is_rollover_settled(keys, newest))
 		return NULL;
 	return newest;
 }

@@ -90,8 +90,8 @@ static void what_fits_is_gossiped(void **state)
 static void settings_that_older_members_lack_are_never_gossiped(void **state)
 {
 	(void)state;
-	static const char *const keys[] = { "probe: {fall: 1}", "probe: {rise: 1}",
-					    "probe: {body: ok}", "probe: {invert: true}",
+	static const char *const keys[] = { "probe: {fall: 1}",     "probe: {rise: 1}",
+					    "probe: {body: ok}",    "probe: {invert: true}",
 					    "probe: {host: '::1'}", "probe: {headers: {A: b}}" };
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
