@@ -6,22 +6,17 @@
 #include "gtm/xfr/secondary_zone_refresh.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/stat.h>
 
 #include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
-#include "core/base/small_file.h"
 #include "core/log/log.h"
-#include "core/state/format_version.h"
 #include "daemon/problems/expiry.h"
 #include "gtm/conf/transfers_conf.h"
-#include "gtm/xfr/xfr_in.h"
-#include "gtm/zone/ixfr_apply.h"
+#include "gtm/xfr/xfr_load.h"
 #include "gtm/zone/wire.h"
-#include "gtm/zone/zone_file_parse.h"
 
 enum {
 	MIN_WAIT_S = 2,
@@ -29,8 +24,6 @@ enum {
 	TIMES_BYTES = 20,
 	MAX_BUSY = 32, /* concurrent zones per primary; name servers limit this too */
 	N_LANES = 64,
-	MAX_ERRORS_BYTES = 4096,
-	FILE_MODE = 0644,
 };
 
 /* The primaries whose addresses share a hash. An unresponsive one does not delay other lanes. */
@@ -170,116 +163,6 @@ static void report_expiring_zones(struct problem_list *list, void *arg)
 			expiry_report(list, &expiry, "Secondary zone %s",
 				      refresh->config->gtm->dns.zones[zone->rule->zone_index].name);
 	}
-}
-
-/* ---- loading a transferred zone ---- */
-
-/* A zone may be large, so a thread pool job writes it to its file and loads it. */
-struct xfr_load {
-	struct job job;            /* the submitter sets mail.fn, and gets the job back */
-	void *arg;                 /* the submitter's */
-	struct gtm_config *config; /* a reference: the next two are borrowed from it */
-	const struct xfr_rule *rule;
-	const struct gtm_zone_conf *conf;
-	const _Atomic bool *ending;  /* the process is stopping: cancels the job */
-	enum xfr_in_outcome outcome; /* what `text` is */
-	struct buf text;
-	/* The result: */
-	int r;             /* negative: the file is unchanged, and `errors` may say why */
-	struct zone *zone; /* owned; with r == 0 */
-	struct buf errors;
-};
-
-/* Replaces the IXFR changes in `text` with the patched contents of the zone file. */
-static int patch_zone_text(const char *path, struct buf *text, struct buf *errors)
-{
-	struct buf local, next;
-
-	buf_init(&local, text->max_bytes);
-	buf_init(&next, text->max_bytes);
-	int r = small_file_read(path, &local);
-	if (r == 0)
-		r = ixfr_apply(buf_span(&local), buf_span(text), &next);
-	if (r == IXFR_MISMATCH) {
-		buf_add_str(errors, "the IXFR changes do not apply to the local copy of the zone");
-		r = err_new(-EINVAL);
-	}
-	if (r == 0) {
-		const struct buf changes = *text;
-		*text = next;
-		next = changes;
-	}
-	buf_fini(&local);
-	buf_fini(&next);
-	return err_pass(r);
-}
-
-/* A restart serves the zone file, so the new version replaces it only after it has loaded. */
-static int save_and_load_zone(struct xfr_load *load)
-{
-	const char *file = load->conf->file;
-	char path[SMALL_FILE_PATH_MAX];
-	const struct zone_source source = { .path = path,
-					    .origin = load->conf->name,
-					    .stop = load->ending };
-	int r = format_check(&format_plain, file);
-
-	if (r < 0)
-		return err_pass(r);
-	if (snprintf(path, sizeof(path), "%s.pulled", file) >= (int)sizeof(path))
-		return err_new(-ENAMETOOLONG);
-	if (load->outcome == XFR_IN_DIFF)
-		r = patch_zone_text(file, &load->text, &load->errors);
-	if (r == 0)
-		r = small_file_write_nosync(path, buf_span(&load->text), FILE_MODE);
-	buf_fini(&load->text);
-	if (r == 0)
-		r = transferred_zone_load(load->config->gtm, load->rule->zone_index, &source,
-					  &load->errors, &load->zone);
-	if (r == 0)
-		r = gtm_transfers_make_static(load->config->gtm, load->conf, NULL, &load->errors,
-					      load->zone);
-	if (r == 0 && rename(path, file) < 0) {
-		r = err_new(-errno);
-		zone_free(TAKE(load->zone));
-	}
-	return err_pass(r);
-}
-
-static void run_xfr_load(struct job *job)
-{
-	struct xfr_load *load = CONTAINER_OF(job, struct xfr_load, job);
-
-	load->r = save_and_load_zone(load);
-}
-
-/* Moves the text out of `result`. Errors: -ENOMEM. */
-static int xfr_load_new(struct gtm_config *config, const struct xfr_rule *rule,
-			const struct xfr_in_result *result, struct xfr_load **ret_load)
-{
-	struct xfr_load *load = calloc(1, sizeof(*load));
-
-	if (!load)
-		return err_new(-ENOMEM);
-	load->job.run = run_xfr_load;
-	load->config = gtm_config_ref(config);
-	load->rule = rule;
-	load->conf = &config->gtm->dns.zones[rule->zone_index];
-	load->outcome = result->outcome;
-	load->text = *result->text;
-	buf_init(result->text, 0);
-	buf_init(&load->errors, MAX_ERRORS_BYTES);
-	*ret_load = load;
-	return 0;
-}
-
-static void xfr_load_free(struct xfr_load *load)
-{
-	zone_free(load->zone);
-	gtm_config_unref(load->config);
-	buf_fini(&load->text);
-	buf_fini(&load->errors);
-	free(load);
 }
 
 /* ---- transfers ---- */

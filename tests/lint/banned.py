@@ -20,7 +20,7 @@ MAY_REPLACE_FILES = (
     "tests/", "ctl/", "core/state/", "core/base/small_file.",
     "core/process/", "core/listen/",  # the PID file and the upgrade socket
     "cluster/channel/purge_journal.c", "edge/cache/",  # append-only logs and the disk cache
-    "gtm/xfr/secondary_zone_refresh.c",  # parses the new zone file before it renames it
+    "gtm/xfr/xfr_load.c",  # parses the new zone file before it renames it
     "gtm/dnssec/keygen.c",  # keeps a replaced key under another name
     "daemon/rollout/bundle_store.c",  # replaces a symbolic link
     "core/conf/secret_store.c",  # users' bytes, whose reference has the version
