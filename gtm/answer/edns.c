@@ -8,12 +8,14 @@
 #include "core/base/cursor.h"
 #include "core/base/obj.h"
 #include "gtm/answer/answer_priv.h"
+#include "gtm/answer/xfr_out.h"
 
 enum {
 	OPT_BYTES = 11,
 	ECS_BYTES = 8, /* plus the address */
 	EDE_BYTES = 6,
 	KEEPALIVE_BYTES = 6,
+	EXPIRE_BYTES = 8,
 	PADDED_TO = 468,
 	OPTION_BYTES = 4, /* code and length */
 };
@@ -58,6 +60,9 @@ static bool read_option(uint16_t code, struct span option, struct query *query)
 		return read_cookie(option, query);
 	case OPTION_NSID:
 		query->wants_nsid = true;
+		return true;
+	case OPTION_EXPIRE:
+		query->wants_expire = query->type == DNS_TYPE_SOA;
 		return true;
 	case OPTION_KEEPALIVE:
 		query->wants_keepalive = true;
@@ -121,7 +126,8 @@ size_t answer_opt_max_len(const struct dns_response *a)
 	size_t cookie = query->cookie.len ? OPTION_BYTES + COOKIE_BYTES : 0;
 	size_t nsid = query->wants_nsid ? OPTION_BYTES + a->ctx->self->nsid.len : 0;
 	size_t padding = is_padded(a) ? OPTION_BYTES + PADDED_TO : 0;
-	return OPT_BYTES + ecs + cookie + nsid + EDE_BYTES + KEEPALIVE_BYTES + padding;
+	size_t expire = query->wants_expire ? EXPIRE_BYTES : 0;
+	return OPT_BYTES + ecs + cookie + nsid + expire + EDE_BYTES + KEEPALIVE_BYTES + padding;
 }
 
 void answer_set_max_len(struct dns_response *a, size_t out_len)
@@ -175,6 +181,22 @@ static uint8_t *put_keepalive(uint8_t *at, int64_t wait_ms)
 	return at + KEEPALIVE_BYTES - OPTION_BYTES;
 }
 
+/* The time that a secondary zone has left (RFC 7314 3.2). Without it, secondaries that list each
+ * other as primaries would keep a zone alive for ever. */
+static uint8_t *put_expire(uint8_t *at, const struct dns_response *a)
+{
+	const struct query *q = &a->question->query;
+	const struct xfr_rule *rule =
+		xfr_rule_find(a->ctx->primaries, span_of(q->name, q->name_len));
+	int64_t expires_s = rule && rule->expires_s ? *rule->expires_s : 0;
+
+	if (!expires_s)
+		return at;
+	at = put_option(at, OPTION_EXPIRE, EXPIRE_BYTES - OPTION_BYTES);
+	wire_put_u32(at, (uint32_t)MAX(expires_s - loop_wall_s(a->ctx->loop), INT64_C(0)));
+	return at + EXPIRE_BYTES - OPTION_BYTES;
+}
+
 /* Must be the last option. */
 static uint8_t *put_padding(uint8_t *at, const struct dns_response *a)
 {
@@ -217,6 +239,8 @@ void answer_add_opt(struct dns_response *a)
 		at = put_cookie(at, a);
 	if (q->wants_nsid && a->ctx->self->nsid.len)
 		at = put_nsid(at, a->ctx->self->nsid);
+	if (q->wants_expire && (a->flags & FLAG_AA))
+		at = put_expire(at, a);
 	if (a->ede || a->ede_text)
 		at = put_ede(at, a);
 	if (q->wants_keepalive && a->transport != ANSWER_UDP)

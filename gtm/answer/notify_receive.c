@@ -6,20 +6,38 @@
 #include "gtm/answer/notify_wakeup.h"
 #include "gtm/answer/xfr_out.h"
 
-/* RFC 1996 3.10: accepted only from a primary of the zone, with its TSIG key if it has one. */
+/* RFC 1996 3.10. A primary is recognized by its TSIG key, or else by its IP address: the source
+ * port is arbitrary, and a host with several addresses may send from any. Returns false if the
+ * sender is no primary. */
+static bool count_notify(const struct xfr_rule *rule, const struct dns_response *a)
+{
+	bool has_listed_address = xfr_is_peer(rule, a->from, a->key), is_counted = false;
+
+	for (size_t i = 0; i < rule->n_peers; i++) {
+		const struct xfr_peer *peer = &rule->peers[i];
+
+		if (peer->key && peer->key != a->key)
+			continue;
+		if (has_listed_address ? addr_ip_eq(&peer->address, a->from) : peer->key != NULL) {
+			atomic_fetch_add(&rule->n_notifies[i], 1);
+			is_counted = true;
+		}
+	}
+	return is_counted;
+}
+
 void answer_notify(struct dns_response *a)
 {
 	const struct query *q = &a->question->query;
 	const struct xfr_rule *rule =
 		xfr_rule_find(a->ctx->primaries, span_of(q->name, q->name_len));
 
-	if (!rule || !xfr_is_peer(rule, a->from, a->key)) {
+	if (!rule || !count_notify(rule, a)) {
 		a->rcode = rule || zone_set_find(a->ctx->zones, span_of(q->name, q->name_len))
 				   ? RCODE_REFUSED
 				   : RCODE_NOTAUTH;
 		return;
 	}
 	a->flags |= FLAG_AA;
-	atomic_fetch_add(rule->n_notifies, 1);
 	notify_wakeup_post(a->ctx->wakeup);
 }

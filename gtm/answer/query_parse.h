@@ -33,6 +33,7 @@ enum { FLAG_DO = 0x8000, FLAG_CO = 0x4000 }; /* in the OPT; CO: RFC 9824 5.1 */
 enum {
 	OPTION_NSID = 3,
 	OPTION_ECS = 8,
+	OPTION_EXPIRE = 9,
 	OPTION_COOKIE = 10,
 	OPTION_KEEPALIVE = 11,
 	OPTION_PADDING = 12,
@@ -49,7 +50,7 @@ struct query {
 	bool recursion_desired;
 	bool has_edns, wants_dnssec;
 	bool compact_ok; /* the CO flag: accepts NXDOMAIN with a compact denial (RFC 9824 5.1) */
-	bool has_ecs, wants_nsid;
+	bool has_ecs, wants_nsid, wants_expire;
 	bool wants_padding, wants_keepalive; /* RFC 7830, 7828 */
 	bool is_closing;    /* set by the transport: the connection is about to be closed */
 	struct span cookie; /* RFC 7873; empty, or at least the client cookie */

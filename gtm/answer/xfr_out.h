@@ -30,8 +30,10 @@ struct xfr_rule {
 	size_t zone_index; /* in the configuration */
 	const struct xfr_peer *peers;
 	size_t n_peers;
-	_Atomic uint32_t *n_notifies; /* NOTIFY messages accepted from primaries */
-	struct xfr_acl acl;           /* further clients that may transfer the zone */
+	struct xfr_acl acl; /* further clients that may transfer the zone */
+	/* For a zone with primaries: */
+	_Atomic uint32_t *n_notifies; /* accepted NOTIFY messages, for each peer */
+	_Atomic int64_t *expires_s;   /* Unix time; 0: not known yet */
 };
 struct xfr_rules {
 	const struct xfr_rule *rules; /* sorted by xfr_rule_compare() */

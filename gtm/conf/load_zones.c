@@ -27,6 +27,24 @@ static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct 
 		zone_new_absent(span_of(name, zone_name_from_text(zone->name, name)), ret_zone));
 }
 
+/* A start or a reload must not serve an expired copy, even for a moment. */
+static int drop_expired_zone(const struct gtm_zone_conf *conf,
+			     const struct gtm_config_served *served, struct zone **zone)
+{
+	const struct zone *old =
+		served->zones ? zone_set_exact(served->zones, zone_name(*zone)) : NULL;
+	int64_t confirmed_s = transferred_zone_confirmed_s(conf->file);
+
+	/* The refresh timers decide for a zone that is being served. */
+	if ((old && !zone_is_absent(old)) || !confirmed_s ||
+	    time(NULL) - confirmed_s <= transferred_zone_timers(*zone).expire_s)
+		return 0;
+	if (!old)
+		LOG_ERROR("zone.expired", kv_str("zone", conf->name));
+	zone_free(TAKE(*zone));
+	return err_pass(make_absent_zone(conf, -ENOENT, SPAN_NONE, zone));
+}
+
 static const char *confine_zone_include(const char *path, void *conf)
 {
 	return conf_confine_path(conf, path, CONF_ACCESS_READ);
@@ -197,6 +215,8 @@ static int load_zone(struct gtm_config *config, size_t i, const struct gtm_confi
 	size_t before = zone_errors->len;
 	r = sign_and_load(config, i, served, signing, zone_errors, &loaded);
 	gtm_signing_unref(signing);
+	if (r == 0 && zone->n_primaries)
+		r = drop_expired_zone(zone, served, &loaded);
 	if (r < 0 && !is_fatal_load_error(r) && zone->n_primaries) {
 		r = make_absent_zone(zone, r, span_from(buf_span(zone_errors), before), &loaded);
 		zone_errors->len = before;

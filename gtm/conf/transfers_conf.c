@@ -40,9 +40,10 @@ static int make_xfr_rule(struct conf *conf, const struct gtm_dns_conf *dns, size
 		.zone_index = zone,
 		.peers = peers,
 		.n_peers = n,
-		.n_notifies = conf_alloc(conf, sizeof(*ret_rule->n_notifies)),
+		.n_notifies = conf_alloc(conf, (n + 1) * sizeof(*ret_rule->n_notifies)),
+		.expires_s = conf_alloc(conf, sizeof(*ret_rule->expires_s)),
 	};
-	if (!peers || !ret_rule->n_notifies)
+	if (!peers || !ret_rule->n_notifies || !ret_rule->expires_s)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < n; i++) {
 		peers[i].address = list->list[i].address;

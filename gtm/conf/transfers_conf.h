@@ -36,6 +36,15 @@ void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zo
 int gtm_transfers_make_static(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
 			      const struct zone_signer *by, struct buf *errors, struct zone *zone);
 
+enum { SOA_MIN_TIMER_S = 2 };
+struct soa_timers {
+	int64_t refresh_s, retry_s, expire_s;
+};
+/* The timers of a zone that has data. As in BIND, it does not expire before the first retry. */
+struct soa_timers transferred_zone_timers(const struct zone *zone);
+/* When a primary last confirmed the zone in `file`: its mtime, in Unix time. 0: unknown. */
+int64_t transferred_zone_confirmed_s(const char *file);
+
 /* Like zone_load(), for a zone that has `primaries`; `file` needs no steered names. A zone that the
  * primary has signed is served unchanged, with a logged error, because steered answers would be
  * unsigned. Blocks. */

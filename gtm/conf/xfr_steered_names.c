@@ -5,14 +5,35 @@
  * transfer, they have their `fallback` addresses.
  */
 #include "core/base/arena.h"
+#include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/signer_setup.h"
 #include "gtm/conf/transfers_conf.h"
+#include "gtm/zone/wire.h"
 
 /* ---- as a secondary ---- */
+
+struct soa_timers transferred_zone_timers(const struct zone *zone)
+{
+	enum { TIMERS_BYTES = 16 };
+	const struct rrset_wire *soa = zone_node_rrset(zone_first(zone), DNS_TYPE_SOA);
+	const uint8_t *timers = soa->bytes + soa->len - TIMERS_BYTES;
+	int64_t refresh_s = MAX(wire_get_u32(timers), (uint32_t)SOA_MIN_TIMER_S);
+	int64_t retry_s = MAX(wire_get_u32(timers + 4), (uint32_t)SOA_MIN_TIMER_S);
+
+	return (struct soa_timers){ refresh_s, retry_s,
+				    MAX((int64_t)wire_get_u32(timers + 8), refresh_s + retry_s) };
+}
+
+int64_t transferred_zone_confirmed_s(const char *file)
+{
+	struct stat status;
+
+	return disk_stat(file, &status) == 0 ? status.st_mtime : 0;
+}
 
 int transferred_zone_load(const struct gtm_conf *gtm, size_t i, const struct zone_source *file,
 			  struct buf *errors, struct zone **ret_zone)

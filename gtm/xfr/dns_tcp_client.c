@@ -315,7 +315,7 @@ int dns_exchange_start(const struct dns_exchange_conf *conf, struct span request
 	return 0;
 }
 
-/* ---- extended errors ---- */
+/* ---- EDNS options ---- */
 
 static struct span find_edns_options(struct span message)
 {
@@ -341,17 +341,24 @@ static struct span find_edns_options(struct span message)
 	return SPAN_NONE;
 }
 
-const char *dns_exchange_error_text(struct span message, char *text, size_t text_len)
+struct span dns_exchange_option(struct span message, uint16_t code, size_t min_len)
 {
 	struct cursor c = cursor_over(find_edns_options(message));
-	struct span found = SPAN_NONE;
 
-	while (c.rest.len && !c.failed && found.len == 0) {
-		uint16_t code = cursor_u16(&c);
+	while (c.rest.len && !c.failed) {
+		bool matches = cursor_u16(&c) == code;
 		struct span option = cursor_bytes(&c, cursor_u16(&c));
-		if (code == OPTION_EDE)
-			found = span_first(span_from(option, 2), text_len - 1);
+		if (matches && option.len >= min_len)
+			return option;
 	}
+	return SPAN_NONE;
+}
+
+const char *dns_exchange_error_text(struct span message, char *text, size_t text_len)
+{
+	struct span option = dns_exchange_option(message, OPTION_EDE, 3);
+	struct span found = span_first(span_from(option, 2), text_len - 1);
+
 	for (size_t i = 0; i < found.len; i++)
 		text[i] = (char)(found.at[i] >= ' ' && found.at[i] <= '~' ? found.at[i] : '?');
 	text[found.len] = '\0';

@@ -52,6 +52,8 @@ int dns_exchange_start(const struct dns_exchange_conf *conf, struct span request
 void dns_exchange_continue(struct dns_exchange *exchange, struct span request);
 void dns_exchange_cancel(struct dns_exchange *exchange); /* NULL is fine; no on_end */
 
+/* Returns the data of the first such EDNS option that has at least `min_len` bytes, or nothing. */
+struct span dns_exchange_option(struct span message, uint16_t code, size_t min_len);
 /* Copies the text of a response's extended error (RFC 8914), with "?" for unprintable bytes.
  * Returns `text`, which is empty if there is none. */
 const char *dns_exchange_error_text(struct span message, char *text, size_t text_len);

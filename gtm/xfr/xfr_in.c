@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/answer/query_parse.h"
 #include "gtm/xfr/dns_tcp_client.h"
 #include "gtm/xfr/xfr_parse.h"
 #include "gtm/zone/wire.h"
@@ -15,8 +16,10 @@ enum {
 	MAX_QUERY = 512,
 	MAX_ZONE_BYTES = 1 << 30,
 	TIMEOUT_MS = 10000,
+	MAX_TRANSFER_MS = 2 * 3600 * 1000, /* BIND's max-transfer-time-in */
 	RCODE_MASK = 15,
 	N_AUTHORITIES_AT = 8,
+	N_ADDITIONAL_AT = 10,
 	SERIAL_AT = 2,
 	SOA_BYTES = SERIAL_AT + 5 * 4,
 };
@@ -33,6 +36,8 @@ struct xfr_in {
 	uint16_t query_type; /* of the last query */
 	enum xfr_in_outcome outcome;
 	const char *why;
+	bool rejects_edns;
+	uint32_t expire_s;
 };
 
 #define XFR_IN_KIND OBJ_KIND('p', 'u', 'l', 'l')
@@ -53,7 +58,9 @@ static void on_xfr_exchange_end(const struct dns_exchange_end *end, void *arg)
 					      .serial = xfr->parser.new_serial,
 					      .why = xfr->why ?: end->error,
 					      .text = &xfr->parser.text,
-					      .was_ixfr = xfr->query_type == DNS_TYPE_IXFR };
+					      .was_ixfr = xfr->query_type == DNS_TYPE_IXFR,
+					      .rejects_edns = xfr->rejects_edns,
+					      .expire_s = xfr->expire_s };
 
 	xfr->exchange = NULL;
 	xfr->on_end(&result, xfr->arg);
@@ -72,6 +79,30 @@ static size_t add_ixfr_soa(const struct xfr_in *xfr, uint8_t *message, size_t le
 	return len + WIRE_RECORD_HEAD + SOA_BYTES;
 }
 
+/* Appends an OPT record with an empty EXPIRE option (RFC 7314 2). Returns the new length. */
+static size_t add_expire_option(uint8_t *message, size_t len)
+{
+	static const uint8_t opt[] = { 0,
+				       0,
+				       DNS_TYPE_OPT,
+				       DNS_MAX_UDP >> 8,
+				       DNS_MAX_UDP & 0xff,
+				       0,
+				       0,
+				       0,
+				       0,
+				       0,
+				       4,
+				       0,
+				       OPTION_EXPIRE,
+				       0,
+				       0 };
+
+	wire_put_u16(message + N_ADDITIONAL_AT, 1);
+	memcpy(message + len, opt, sizeof(opt));
+	return len + sizeof(opt);
+}
+
 static struct span begin_xfr_query(struct xfr_in *xfr, uint16_t type)
 {
 	size_t len = wire_put_query(xfr->query, ++xfr->id, 0, xfr->conf.zone, type);
@@ -80,6 +111,8 @@ static struct span begin_xfr_query(struct xfr_in *xfr, uint16_t type)
 	xfr_parse_begin(&xfr->parser, type == DNS_TYPE_IXFR ? &xfr->conf.serial : NULL);
 	if (type == DNS_TYPE_IXFR)
 		len = add_ixfr_soa(xfr, xfr->query, len);
+	if (type == DNS_TYPE_SOA && !xfr->conf.lacks_edns)
+		len = add_expire_option(xfr->query, len);
 	return span_of(xfr->query, len);
 }
 
@@ -104,10 +137,15 @@ static bool request_xfr(struct xfr_in *xfr, uint16_t type)
 
 static bool on_soa_response(struct xfr_in *xfr, struct span message)
 {
+	struct span expire = dns_exchange_option(message, OPTION_EXPIRE, sizeof(uint32_t));
+
 	if (!xfr_parse_serial(message, &xfr->parser.new_serial))
 		return finish_xfr(xfr, XFR_IN_FAILED, "the primary returned no SOA for the zone");
-	if (!is_primary_newer(xfr, xfr->parser.new_serial))
-		return finish_xfr(xfr, XFR_IN_SAME, NULL);
+	xfr->expire_s = expire.len ? wire_get_u32(expire.at) : 0;
+	if (expire.len && !xfr->expire_s)
+		return finish_xfr(xfr, XFR_IN_FAILED, "the primary's own copy has expired");
+	if (xfr->conf.is_check || !is_primary_newer(xfr, xfr->parser.new_serial))
+		return finish_xfr(xfr, XFR_IN_SERIAL, NULL);
 	return request_xfr(xfr, xfr->conf.has_zone && !xfr->conf.force_axfr ? DNS_TYPE_IXFR
 									    : DNS_TYPE_AXFR);
 }
@@ -119,9 +157,13 @@ static bool on_xfr_response(struct xfr_in *xfr, struct span message)
 
 	if (why)
 		return finish_xfr(xfr, XFR_IN_FAILED, why);
-	if (xfr->query_type == DNS_TYPE_IXFR && parser->part == XFR_PARSE_SOA &&
-	    !is_primary_newer(xfr, parser->new_serial))
-		return finish_xfr(xfr, XFR_IN_SAME, NULL);
+	/* Another server behind the same address may have answered the SOA query. */
+	if (parser->part != XFR_PARSE_NOTHING && !is_primary_newer(xfr, parser->new_serial))
+		return parser->new_serial == xfr->conf.serial
+			       ? finish_xfr(xfr, XFR_IN_SERIAL, NULL)
+			       : finish_xfr(xfr, XFR_IN_FAILED,
+					    "the primary announced a newer serial, but sent an "
+					    "older one");
 	return parser->part == XFR_PARSE_END &&
 	       finish_xfr(xfr, parser->is_diff ? XFR_IN_DIFF : XFR_IN_FULL, NULL);
 }
@@ -129,8 +171,11 @@ static bool on_xfr_response(struct xfr_in *xfr, struct span message)
 static bool on_xfr_message(struct span message, void *arg)
 {
 	struct xfr_in *xfr = OBJ_CAST(struct xfr_in, arg, XFR_IN_KIND);
-	bool refused = message.at[3] & RCODE_MASK;
+	unsigned rcode = message.at[3] & RCODE_MASK;
+	bool refused = rcode != 0;
 
+	xfr->rejects_edns = xfr->query_type == DNS_TYPE_SOA && !xfr->conf.lacks_edns &&
+			    (rcode == RCODE_FORMERR || rcode == RCODE_NOTIMP); /* RFC 6891 7 */
 	if (refused && xfr->query_type == DNS_TYPE_IXFR)
 		return request_xfr(xfr, DNS_TYPE_AXFR); /* the primary lacks IXFR */
 	if (refused)
@@ -149,6 +194,8 @@ int xfr_in_start(const struct xfr_in_conf *conf,
 	const struct dns_exchange_conf exchange = { .loop = conf->loop,
 						    .server = conf->primary,
 						    .key = conf->key,
+						    .timeout_ms = conf->is_check ? TIMEOUT_MS
+										 : MAX_TRANSFER_MS,
 						    .idle_timeout_ms = TIMEOUT_MS,
 						    .on_message = on_xfr_message,
 						    .on_end = on_xfr_exchange_end,

@@ -16,7 +16,9 @@ struct xfr_in_conf {
 	struct span zone; /* its name; borrowed, as is the key */
 	struct addr primary;
 	const struct tsig_key *key; /* NULL: no TSIG */
-	bool has_zone;
+	bool is_check;              /* ends after the SOA query */
+	bool lacks_edns;
+	bool has_zone;   /* false: any serial is accepted */
 	uint32_t serial; /* of the local copy */
 	bool force_axfr; /* skips IXFR, which has failed before */
 };
@@ -24,7 +26,7 @@ struct xfr_in_conf {
 enum xfr_in_outcome {
 	XFR_IN_FULL,   /* `text` is the zone file */
 	XFR_IN_DIFF,   /* `text` is a patch for the local zone file */
-	XFR_IN_SAME,   /* the local copy is current */
+	XFR_IN_SERIAL, /* only `serial`: it was a check, or the primary has nothing newer */
 	XFR_IN_FAILED, /* `why` has the reason */
 };
 struct xfr_in_result {
@@ -33,6 +35,9 @@ struct xfr_in_result {
 	const char *why;  /* static */
 	struct buf *text; /* may be moved out, leaving an empty buffer */
 	bool was_ixfr;    /* the last request was IXFR */
+	bool rejects_edns;
+	uint32_t
+		expire_s; /* the time that the primary's own copy has left (RFC 7314); 0: unknown */
 };
 
 struct xfr_in;

@@ -18,6 +18,7 @@ struct xfr_load {
 	const _Atomic bool *ending;  /* the process is stopping: cancels the job */
 	enum xfr_in_outcome outcome; /* what `text` is */
 	struct buf text;
+	int64_t expires_s; /* the submitter's */
 	/* The result: */
 	int r;             /* negative: the file is unchanged, and `errors` may say why */
 	struct zone *zone; /* owned; with r == 0 */
