@@ -45,11 +45,12 @@ static json_t *zone_status_json(const struct gtm_control *control, const struct 
 	const char *kind = is_secondary ? "secondary" : "static";
 	char name[ZONE_MAX_NAME * 4];
 
-	return json_pack("{s:s, s:s, s:o?, s:o?}", "name",
+	return json_pack("{s:s, s:s, s:o?, s:o?, s:o*}", "name",
 			 zone_name_to_text(zone_name(zone), name, sizeof(name)), "kind",
 			 replica ? "dynamic" : kind, "serial",
 			 zone_is_absent(zone) ? NULL : json_integer(zone_serial(zone)), "update",
-			 replica ? replica_to_json(replica) : NULL);
+			 replica ? replica_to_json(replica) : NULL, "secondary",
+			 zone_refresh_to_json(control->secondary, zone_name(zone)));
 }
 
 /* Returns NULL after responding. */
@@ -484,9 +485,10 @@ static void on_records_route(struct admin_request *request, void *control)
 static void on_zones_route(struct admin_request *request, void *arg)
 {
 	const struct gtm_control *control = arg;
-	const struct zone_set *zones = control->config->zones;
 	const struct zone *only = NULL;
 
+	zone_changes_flush(control->changes); /* a transfer that is listed as done must be served */
+	const struct zone_set *zones = control->config->zones;
 	if (admin_query(request, "zone") && !(only = find_requested_zone(request, control)))
 		return;
 	json_t *list = json_array();
@@ -530,6 +532,26 @@ static void on_promote_route(struct admin_request *request, void *control)
 	replica_dispatch_promote(replica, &caller);
 }
 
+/* A transfer may outlast the request, so the client polls /zones. */
+static void on_retransfer_route(struct admin_request *request, void *arg)
+{
+	const struct gtm_control *control = arg;
+	const struct zone *zone = find_requested_zone(request, control);
+	char error[ERROR_TEXT];
+
+	if (!zone)
+		return;
+	if (zone_refresh_force(control->secondary, zone_name(zone))) {
+		on_zones_route(request, arg);
+		return;
+	}
+	snprintf(error, sizeof(error),
+		 "%s is not a secondary zone, because it has no `primaries`: reload to read its "
+		 "file",
+		 control->config->gtm->dns.zones[zone_index(zone)].name);
+	admin_fail(request, 409, error);
+}
+
 int gtm_records_add_routes(struct admin *admin, struct gtm_control *control)
 {
 	int r = admin_route_add(
@@ -552,8 +574,13 @@ int gtm_records_add_routes(struct admin *admin, struct gtm_control *control)
 	if (r == 0)
 		r = admin_route_add(admin, "/zones/promote", ADMIN_POST, on_promote_route, control,
 				    "?zone=ZONE: makes this GTM the primary for dynamic updates");
+	if (r == 0)
+		r = admin_route_add(admin, "/zones/retransfer", ADMIN_POST, on_retransfer_route,
+				    control,
+				    "?zone=ZONE: starts a full transfer of a secondary zone");
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(admin, "/zones", 0);
+	admin_route_share(admin, "/zones/retransfer", ROLE_GTM);
 	return 0;
 }
