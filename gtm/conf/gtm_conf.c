@@ -132,12 +132,12 @@ static const struct conf_section secondary_section = {
 
 static const struct conf_key primary_keys[] = {
 	CONF_SCALAR(struct gtm_peer_conf, CONF_TYPE_NAME_SERVER, address, CONF_REQUIRED, "The address to transfer the zone from, over TCP; the port defaults to 53. NOTIFY is accepted from this IP address."),
-	CONF_STRING(struct gtm_peer_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. Without it, messages are not signed."),
+	CONF_STRING(struct gtm_peer_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that signs transfers and NOTIFY. A NOTIFY with this key is accepted from any address. Without it, messages are not signed."),
 	CONF_END
 };
 static const struct conf_section primary_section = {
 	.name = "dns.zones[].primaries[]", .struct_size = sizeof(struct gtm_peer_conf), .keys = primary_keys,
-	.help = "A primary (master) name server that the GTM transfers the zone from. If it fails, the GTM tries the next one.",
+	.help = "A primary (master) name server that the GTM transfers the zone from. The GTM checks all primaries, and transfers the highest serial.",
 };
 
 static const struct conf_key allow_transfer_keys[] = {

@@ -270,8 +270,9 @@ int load_zones(struct gtm_config *config, const struct gtm_config_served *served
 	config->dynamic = calloc(config->gtm->dns.n_zones + 1, sizeof(struct dynamic_zone *));
 	config->serials = calloc(config->gtm->dns.n_zones + 1, sizeof(*config->serials));
 	config->saved_serials = serial_base_load(config->gtm);
-	int r = config->dynamic && config->serials ? zone_set_new(&config->zones)
-						   : err_new(-ENOMEM);
+	if (!config->dynamic || !config->serials)
+		return err_new(-ENOMEM);
+	int r = zone_set_new(&config->zones);
 
 	for (size_t i = 0; r == 0 && i < config->gtm->dns.n_zones; i++) {
 		const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];

@@ -89,8 +89,8 @@ struct secondary_zone {
 };
 
 #define EACH_PRIMARY(name, zone)                                                                   \
-	for (struct primary *name = (zone)->primaries;                                             \
-	     name < (zone)->primaries + (zone)->rule->n_peers; name++)
+	for (struct primary * (name) = (zone)->primaries;                                          \
+	     (name) < (zone)->primaries + (zone)->rule->n_peers; (name)++)
 
 struct zone_refresh {
 	uint32_t kind;
