@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A secondary zone whose primaries are behind, hang or disagree, and `meridianctl zone retransfer`."""
 import base64
+import concurrent.futures
 import json
 import os
 import signal
@@ -117,6 +118,18 @@ def test_a_forced_transfer_replaces_one_that_has_stalled(tmp_path, first):
         until(lambda: first.asked[ZONE, "AXFR", "tcp"], "the transfer has begun")
         first.zones[ZONE] = Version(7, SLOW, "no_edns")
         assert "transferred serial 7" in ctl(site, "zone", "retransfer", ZONE)
+
+
+def test_a_forced_transfer_continues_with_the_primaries_of_a_reload(tmp_path, first, second):
+    first.zones[ZONE], second.zones[ZONE] = Version(7, SLOW), Version(5, SLOW)
+    with secondary_site(tmp_path, {ZONE: [first]}) as site, concurrent.futures.ThreadPoolExecutor() as pool:
+        await_serial(site, 7)
+        first.zones[ZONE] = Version(7, SLOW, "stalls")
+        said = pool.submit(ctl, site, "zone", "retransfer", ZONE)
+        until(lambda: first.asked[ZONE, "AXFR", "tcp"] == 2, "the transfer has begun")
+        site.gtm.config["dns"]["zones"] = [secondary_zone(tmp_path, ZONE, [second])]
+        reload(site)
+        assert f"transferred serial 5 from {second.address}" in said.result()
 
 
 def test_a_notify_from_an_unlisted_address_needs_the_key_of_a_primary(tmp_path, first, second):

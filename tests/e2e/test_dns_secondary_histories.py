@@ -99,7 +99,8 @@ def await_agreement(histories: list[History], primaries: list[ScriptedPrimary], 
 
     def all_have_settled() -> bool:
         waiting[:] = [each for each in waiting if not has_settled(*each)]
-        assert not waiting, [(server, served_serial(ports[server], each.zone), each.zone, each.log) for each, server in waiting]
+        assert not waiting, "; ".join(f"{server} has {served_serial(ports[server], each.zone)} of {each.zone} after {each.log}"
+                                      for each, server in waiting)
         return True
 
     until(all_have_settled, "both secondaries serve the expected serials", 60, 0.5)
