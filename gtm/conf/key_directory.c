@@ -290,8 +290,8 @@ static bool is_same_key(const struct dnskey *a, const struct dnskey *b)
 {
 	return a->is_published == b->is_published && a->is_for_parent == b->is_for_parent &&
 	       a->signs_keys == b->signs_keys && a->signs_data == b->signs_data &&
-	       a->is_unserved == b->is_unserved && a->must_roll == b->must_roll &&
-	       memcmp(&a->times, &b->times, sizeof(a->times)) == 0;
+	       a->is_unserved == b->is_unserved && a->is_ds_withheld == b->is_ds_withheld &&
+	       a->must_roll == b->must_roll && memcmp(&a->times, &b->times, sizeof(a->times)) == 0;
 }
 
 static bool are_same_keys(const struct dnskeys *a, const struct dnskeys *b)

@@ -344,12 +344,13 @@ static void watch_report_problems(struct problem_list *list, void *arg)
 	for (size_t i = 0; i < watch_n_zones(watch); i++) {
 		const char *name = watch->config->gtm->dns.zones[i].name;
 
-		JSON_EACH (finding, watch->zones[i].alerts.raised)
-			problem_add(list,
-				    has_text(finding, "severity", "critical") ? PROBLEM_CRITICAL
-									      : PROBLEM_WARNING,
+		JSON_EACH (finding, watch->zones[i].alerts.raised) {
+			bool is_critical = has_text(finding, "severity", "critical");
+
+			problem_add(list, is_critical ? PROBLEM_CRITICAL : PROBLEM_WARNING,
 				    "delegation", "Zone %s: %s; see meridianctl zone check %s{at}",
 				    name, string_at(finding, "text"), name);
+		}
 		const struct gtm_signing *signing =
 			gtm_signing_of(zone_set_at(watch->config->zones, i));
 		for (size_t k = 0; signing && k < signing->keys.keys.n; k++) {

@@ -196,6 +196,7 @@ def with_flags(flags: int):
     return lambda response: response[:2] + flags.to_bytes(2, "big") + response[4:]
 
 
+OWNER = "heritage=external-dns,external-dns/owner=a"
 # Long names fill several pages of the inventory. Nothing fits below them, which saves queries.
 PAGED = HEAD + f"$GENERATE 1000-1399 ${'x' * 46}{('.' + 'y' * 60) * 3} CNAME a.test.\n"
 
@@ -208,6 +209,7 @@ def site(tmp_path_factory):
         made.start_bind({"same.test": HEAD + COMMON + f"ttl 60 A {A}\n@ A {A}\n@ A {C}\n", "open.test": OLD_CHANGED,
                          "child.same.test": HEAD.replace("ns.old.test.", "ns") + "ns A 192.0.2.4\n",
                          "cdn.test": HEAD + "".join(f"{name} A {C}\n" for name in ("@", "*", "two", "lost")) + f"lost A {A}\n",
+                         "imported.test": HEAD + f'cdn A {C}\nwrong A {C}\na-cdn TXT "{OWNER}"\nplain TXT "{OWNER}"\nspf TXT x\n',
                          "closed.test": OLD_CHANGED, "small.test": small, "dynamic.test": HEAD, "paged.test": PAGED})
         reordered = "\n".join(COMMON.replace("Mail", "mAIL").splitlines()[::-1])
         zones = [made.zone("same.test", f"{NEW_HEAD}{reordered}\nttl A {A}\n@ ALIAS {LB[0]}.\n",
@@ -215,6 +217,7 @@ def site(tmp_path_factory):
                  made.zone("cdn.test", HEAD + f"@ ALIAS {LB[0]}.\n* ALIAS cdn.test.\nlost ALIAS {LB[0]}.\n",
                            steer=[{"name": "two.cdn.test", **steered("failover", *LB, flatten=True)}]),
                  made.zone("open.test", NEW_CHANGED), made.zone("closed.test", NEW_CHANGED), made.zone("small.test", small),
+                 made.zone("imported.test", HEAD + f"cdn CNAME {LB[0]}.\nwrong CNAME {LB[1]}.\n"),
                  made.zone("dynamic.test", HEAD, update={}), made.zone("paged.test", PAGED + "zzz TXT last\n")]
         for zone, names in STEERED.items():
             made.write(f"zones/{zone}", HEAD + "".join(f"{name} 30 {old}\n" for name, (old, _) in names.items() if old))
@@ -277,6 +280,16 @@ def test_other_addresses_of_an_alias_need_evidence_of_the_same_target(site):
     assert kinds(site.compare("cdn.test", site.bind, status=2)["differences"]) >= {("", "target"), ("two", "target")}
     assert differing(LB[0].upper()) == {("two", "target"), ("lost", "records")}
     assert differing(LB[1]) >= {("", "records"), ("*", "records")}
+
+
+def test_what_the_import_changes_on_purpose_is_expected(site):
+    sets = [{"Name": f"{name}.imported.test.", "Type": "A", "AliasTarget": {"DNSName": LB[0]}} for name in ("cdn", "wrong")]
+    sets += [{"Name": f"{name}.imported.test.", "Type": "TXT", "SetIdentifier": "a"} for name in ("a-cdn", "spf")]
+    sets += [{"Name": "plain.imported.test.", "Type": "TXT"}]
+    export = site.write("imported.json", json.dumps({"ResourceRecordSets": sets}))
+    report = site.compare("imported.test", site.bind, "--names", export, status=2)
+    assert {("cdn", "cname"), ("a-cdn", "ownership")} <= kinds(report["expected"])
+    assert set(map(label, report["differences"])) == {"wrong", "plain", "spf"}
 
 
 def test_dynamic_records_are_compared(site):
