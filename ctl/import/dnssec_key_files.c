@@ -78,6 +78,13 @@ bool bind_key_filter(const struct bind_key *key, const char *now, struct buf *se
 
 /* ---- files ---- */
 
+/* Lines that end in a bare CR would read as one, which would hide a key's state. */
+static bool is_key_text(struct span text)
+{
+	return text.len && !memchr(text.at, '\0', text.len) &&
+	       (memchr(text.at, '\n', text.len) || !memchr(text.at, '\r', text.len));
+}
+
 static int read_import_file(const struct key_search *search, const char *path, bool is_optional,
 			    struct buf *text)
 {
@@ -85,6 +92,11 @@ static int read_import_file(const struct key_search *search, const char *path, b
 
 	if (r == 0)
 		r = small_file_read(path, text);
+	if (r == 0 && !is_key_text(buf_span(text)))
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "%s is empty, or is not ASCII text with LF or CRLF line ends: "
+				    "copy it again",
+				    path);
 	if (r == 0 || (r == -ENOENT && is_optional))
 		return COMMAND_OK;
 	return command_fail(search->ctl, COMMAND_FAILED,
@@ -188,7 +200,7 @@ static int read_bind_key(const struct key_search *search, struct span stem, bool
 	}
 	if (!secret.len)
 		command_warn(search->ctl,
-			     "%s is missing or empty, so this key is only published, as another "
+			     "%s is missing, so this key is only published, as another "
 			     "signer's",
 			     paths[1]);
 	return add_import_key(search, paths[0], key.record, paths[1], buf_span(&filtered));
@@ -382,7 +394,7 @@ static int search_key_paths(struct key_search *search)
 	int status = import->dnskeys ? read_dnskeys_file(search) : COMMAND_OK;
 
 	for (size_t i = 0; status == COMMAND_OK && i < 2 * import->n_paths; i++) {
-		const char *path = import->paths[i % import->n_paths];
+		const char *path = import->paths[i < import->n_paths ? i : i - import->n_paths];
 		struct stat st;
 		bool is_dir = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
 		if (is_dir == (i >= import->n_paths))

@@ -256,6 +256,8 @@ def test_import_takes_the_keys_in_use_from_a_bind_directory(tmp_path, gtm):
     assert f"{unsupported}.key: expected RSASHA256" in gtm.ctl("dnssec", "import", ZONE, keys, status=1)
     (keys / f"{signing}.private").write_text((keys / f"{used[1]}.private").read_text())
     assert f"{signing}.private: the private key does not match" in gtm.ctl("dnssec", "import", ZONE, keys / signing, status=1)
+    (keys / f"{signing}.private").write_text("")
+    assert f"{signing}.private is empty" in gtm.ctl("dnssec", "import", ZONE, keys / signing, status=1)
 
 
 def test_import_follows_the_state_files_of_dnssec_policy(tmp_path, stack, gtm):
