@@ -34,6 +34,22 @@ static bool request_header_value_ok(struct span value)
 	return span_trim(value).len == value.len;
 }
 
+/* ${NAME}, Caddy's {env.NAME}, or a last word $NAME, $name or secret:NAME. A token with a dollar
+ * sign in it is none of these. */
+static bool request_header_has_placeholder(const char *value)
+{
+	const char *word = strrchr(value, ' ');
+
+	word = word ? word + 1 : value;
+	if (span_starts(span_str(word), SPAN_LIT("secret:")))
+		return true;
+	if ((strstr(value, "${") || strstr(value, "{env.")) && strchr(value, '}'))
+		return true;
+	return word[0] == '$' && isalpha((unsigned char)word[1]) &&
+	       (!word[1 + strspn(word + 1, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789")] ||
+		!word[1 + strspn(word + 1, "abcdefghijklmnopqrstuvwxyz_")]);
+}
+
 const char *request_header_read(const char *path, struct buf *value)
 {
 	int r = small_file_check_regular(path);
@@ -89,6 +105,13 @@ bool request_headers_check(struct conf *conf, struct request_header *const *head
 				   "invalid value for the header %s: expected `{file: PATH}`, or 1 "
 				   "to %d bytes without control characters or surrounding spaces",
 				   header->name, REQUEST_MAX_VALUE_BYTES);
+		if (header->value && request_header_has_placeholder(header->value))
+			conf_warn(conf, &header->name,
+				  "the value of the header %s is sent literally, because neither "
+				  "environment "
+				  "nor request variables are expanded: write the value itself, or "
+				  "`{file: PATH}`",
+				  header->name);
 	}
 	return true;
 }

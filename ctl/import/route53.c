@@ -20,6 +20,7 @@ void route53_init(struct route53 *r53)
 {
 	*r53 = (struct route53){ .index = json_object(),
 				 .check_configs = json_object(),
+				 .hosts = json_object(),
 				 .notes = json_object(),
 				 .zone_sources = json_array(),
 				 .steer_sources = json_array() };
@@ -32,7 +33,8 @@ void route53_fini(struct route53 *r53)
 {
 	json_t *owned[] = { r53->records.items, r53->records.lines, r53->checks.items,
 			    r53->checks.lines,  r53->index,         r53->check_configs,
-			    r53->notes,         r53->zone_sources,  r53->steer_sources };
+			    r53->notes,         r53->zone_sources,  r53->steer_sources,
+			    r53->hosts };
 
 	for (size_t i = 0; i < ARRAY_LEN(owned); i++)
 		json_decref(owned[i]);

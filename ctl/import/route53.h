@@ -105,6 +105,7 @@ struct route53 {
 	/* "NAME TYPE" maps to an index in `groups`, and the "NAME" of each node in the zone to
 	 * null. */
 	json_t *index;
+	json_t *hosts;         /* its keys are the targets of MX, NS and SRV records */
 	json_t *check_configs; /* by ID */
 	json_t *notes;         /* a warning's text maps names to their lines */
 	/* The result. The sources have an item for each line; see route53_group_of_source(). */

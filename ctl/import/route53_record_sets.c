@@ -64,7 +64,23 @@ bool route53_allows_cname(const struct route53 *r53, const struct route53_group 
 		    !other->plan.reaches_cdn)
 			return false;
 	}
-	return true;
+	return !json_object_get(r53->hosts, group->name);
+}
+
+/* These records must not point to a CNAME (RFC 2181 10.3, RFC 2782). */
+static void note_hosts(struct route53 *r53, const struct route53_group *group)
+{
+	EACH_SET (group, set) {
+		for (size_t i = 0; i < set->n_values && word_list_has("MX NS SRV", group->type);
+		     i++) {
+			const char *space = strrchr(set->values[i], ' ');
+			const char *host =
+				route53_name(&r53->import, space ? space + 1 : set->values[i]);
+
+			if (host)
+				(void)json_object_set_new_nocheck(r53->hosts, host, json_true());
+		}
+	}
 }
 
 static struct route53_group *find_or_add_group(struct route53 *r53, const char *name,
@@ -421,6 +437,8 @@ bool route53_load(struct route53 *r53, const char *zone, const char *name_server
 				       "it is outside the zone %s; import one zone at a time, and "
 				       "check --zone",
 				       r53->apex);
+		if (!group->is_omitted)
+			note_hosts(r53, group);
 	}
 	route53_merge_ownership(r53);
 	return supply_apex_records(r53, name_servers);

@@ -12,7 +12,8 @@
 #include "core/conf/conf_yaml.h"
 #include "core/conf/secret_ref.h"
 
-#define GTM_FILE_KEYS    ".dns.@(keys.secret|cookie_secrets|*.probe.headers.*.file)"
+#define PROBE_FILE_KEYS  ".dns.*.probe.headers.*.file"
+#define GTM_FILE_KEYS    "@(.dns.keys.secret|.dns.cookie_secrets|" PROBE_FILE_KEYS ")"
 #define GUARD_FILE_KEYS  ".guards.@(basic.users|jwt.keys|signed_url.keys)"
 #define SHARED_FILE_KEYS "@(" GUARD_FILE_KEYS "|*.headers.*file|*@(token|key|authorization)_file)"
 
@@ -32,6 +33,7 @@ void secret_scan_init(struct secret_scan *scan)
 {
 	*scan = (struct secret_scan){ .files = json_object(),
 				      .patterns = json_object(),
+				      .probe_patterns = json_object(),
 				      .includes = json_object(),
 				      .roots = json_object() };
 	scan->failed = crypto_random(scan->salt, sizeof(scan->salt)) < 0;
@@ -41,6 +43,7 @@ void secret_scan_fini(struct secret_scan *scan)
 {
 	json_decref(scan->files);
 	json_decref(scan->patterns);
+	json_decref(scan->probe_patterns);
 	json_decref(scan->includes);
 	json_decref(scan->roots);
 }
@@ -101,8 +104,9 @@ static void note_scalar(const struct scan_walk *walk, const yaml_node_t *node,
 	bool is_pattern = strstr(value, "${") != NULL;
 	json_t *set = strcmp(walk->keys, ".include") == 0                  ? scan->includes
 		      : scan_matches("*.routes.files?(.root)", walk->keys) ? scan->roots
-		      : is_pattern                                         ? scan->patterns
-									   : scan->files;
+		      : !is_pattern                                        ? scan->files
+		      : scan_matches(PROBE_FILE_KEYS, walk->keys)          ? scan->probe_patterns
+									   : scan->patterns;
 
 	if (kind == SECRET_NONE &&
 	    (set == scan->patterns || (set == scan->roots && value[0] == '$') ||
@@ -252,6 +256,10 @@ enum secret_kind secret_scan_kind(const struct secret_scan *scan, const struct b
 	if (!text.len || file->content.len > SECRET_MAX_BYTES)
 		return SECRET_NONE;
 	if (has_tsig_syntax(text))
+		return SECRET_FOR_GTMS;
+	/* A header's value has no syntax, except that it is one line. */
+	if (!named && !is_yaml_file(scan, file) && set_matches_file(scan->probe_patterns, file) &&
+	    content_matches(text, "^[[:space:]]*[^\n]*[[:space:]]*$"))
 		return SECRET_FOR_GTMS;
 	json_object_foreach (scan->patterns, pattern, kind) {
 		if (!named && !is_yaml_file(scan, file) &&

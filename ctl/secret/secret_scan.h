@@ -17,7 +17,8 @@ enum secret_kind {
 };
 
 struct secret_scan {
-	json_t *files, *patterns; /* the secret_kind of each value, taken as a path */
+	json_t *files, *patterns,
+		*probe_patterns; /* the secret_kind of each value, taken as a path */
 	json_t *includes,
 		*roots; /* sets of patterns: YAML files, and directories that edges serve */
 	char unknown_file_at[BUNDLE_PATH_MAX +

@@ -2,7 +2,6 @@
  *
  * tracing_conf: keys and validation of `tracing` (OpenTelemetry).
  */
-#include <ctype.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -61,33 +60,12 @@ static void tracing_value_file_check(struct conf *conf, const char *const *path)
 	secret_file_check(conf, path);
 }
 
-/* ${NAME}, Caddy's {env.NAME}, or a last word $NAME or $name. A token with a dollar sign in it is
- * none of these. */
-static bool has_placeholder(const char *value)
-{
-	const char *word = strrchr(value, ' ');
-
-	word = word ? word + 1 : value;
-	if ((strstr(value, "${") || strstr(value, "{env.")) && strchr(value, '}'))
-		return true;
-	return word[0] == '$' && isalpha((unsigned char)word[1]) &&
-	       (!word[1 + strspn(word + 1, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789")] ||
-		!word[1 + strspn(word + 1, "abcdefghijklmnopqrstuvwxyz_")]);
-}
-
 static void tracing_header_check(struct conf *conf, const struct trace_conf *tracing,
 				 const struct request_header *header)
 {
 	if (tracing->authorization_file && strcasecmp(header->name, "Authorization") == 0)
 		conf_error(conf, &header->name,
 			   "`authorization_file` also sets %s: remove one of them", header->name);
-	if (header->value && has_placeholder(header->value))
-		conf_warn(
-			conf, &header->name,
-			"the value of the header %s is sent literally, because neither environment "
-			"nor request variables are expanded: write the value itself, or "
-			"`{file: PATH}`",
-			header->name);
 	tracing_value_file_check(conf, &header->file);
 }
 

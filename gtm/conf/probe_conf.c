@@ -154,6 +154,12 @@ static void check_probe_headers(struct conf *conf, struct probe_conf *probe)
 		if (strcasecmp(header->name, "Host") == 0)
 			conf_error(conf, &header->name,
 				   "set the Host header with the probe's `host`");
+		if (strcasecmp(header->name, "Authorization") == 0 && !probe->n_statuses &&
+		    !probe->body)
+			conf_warn(
+				conf, &header->name,
+				"if these credentials are refused, the probe still passes, because "
+				"401 and 403 do by default: set `statuses`, such as [2xx]");
 		probe->header_lines[i] = probe_header_line(conf, header);
 		probe->headers_hash += hash_fixed(span_str(probe->header_lines[i]), 0);
 		n_bytes += strlen(probe->header_lines[i]);

@@ -113,8 +113,10 @@ def test_a_secret_in_a_header_is_tested_and_stays_on_the_gtms(site):
     site.server.answers["/secret"] = lambda seen, peer: peer.sock.sendall(plain("") if "Bearer SECRET-good" in seen.header("Authorization") else BAD)
     said = set_secret("SECRET-good-1")
     site.files["token"] = "SECRET-of-file\n"
+    site.files |= {f"token-gtm-{n}": "Bearer SECRET-of-one\n" for n in (1, 2)}
     site.edit_probe("own", path="/secret", interval="1s",
-                    headers={"Authorization": "Bearer ${secret.probe}", "A": {"file": "token"}, "B": {"file": "secret:probe"}})
+                    headers={"Authorization": "Bearer ${secret.probe}", "A": {"file": "token"}, "B": {"file": "secret:probe"},
+                             "C": {"file": "token-${node.name}"}})
     said += site.rollout("plan", site.write_directory()) + site.apply() + set_secret("SECRET-good-2")
     until(lambda: ("SECRET-of-file", "SECRET-good-2") in {(seen.header("A"), seen.header("B")) for seen in site.server.requests("/secret")},
           "the new value is sent", 90)

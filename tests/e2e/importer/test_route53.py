@@ -243,6 +243,7 @@ def test_an_alias_to_a_cdn_keeps_the_location_or_gets_a_warning(tmp_path):
             "tree": dual_failover("tree", "@", LB),
             "mixed": failover(alias("mixed", "A", CDN), record("mixed", "A", "192.0.2.1", "192.0.2.2"), None)}
     lost = {"@": dual_failover("@", CDN, LB), "mail": [*dual("mail", CDN, every), record("mail", "MX", "0 .")],
+            "mx": [*dual("mx", CDN), record("domain", "MX", f"0 MX.{ZONE}.")],
             "spf": [*dual("spf", "www"), owner("spf", "a", '"v=spf1 -all"')],
             "split": [alias("split", "A", LB), alias("split", "AAAA", CDN)], "to-split": dual("to-split", "split")}
     others = dual("anycast", "a1.awsglobalaccelerator.com.")
