@@ -39,6 +39,7 @@ int gtm_transfers_make_static(const struct gtm_conf *gtm, const struct gtm_zone_
 enum { SOA_MIN_TIMER_S = 2 };
 struct soa_timers {
 	int64_t refresh_s, retry_s, expire_s;
+	int64_t stated_expire_s; /* as in the record, which EDNS EXPIRE counts down from */
 };
 /* The timers of a zone that has data. As in BIND, it does not expire before the first retry. */
 struct soa_timers transferred_zone_timers(const struct zone *zone);

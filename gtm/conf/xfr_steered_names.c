@@ -23,9 +23,10 @@ struct soa_timers transferred_zone_timers(const struct zone *zone)
 	const uint8_t *timers = soa->bytes + soa->len - TIMERS_BYTES;
 	int64_t refresh_s = MAX(wire_get_u32(timers), (uint32_t)SOA_MIN_TIMER_S);
 	int64_t retry_s = MAX(wire_get_u32(timers + 4), (uint32_t)SOA_MIN_TIMER_S);
+	int64_t expire_s = wire_get_u32(timers + 8);
 
-	return (struct soa_timers){ refresh_s, retry_s,
-				    MAX((int64_t)wire_get_u32(timers + 8), refresh_s + retry_s) };
+	return (struct soa_timers){ refresh_s, retry_s, MAX(expire_s, refresh_s + retry_s),
+				    expire_s };
 }
 
 int64_t transferred_zone_confirmed_s(const char *file)

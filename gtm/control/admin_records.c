@@ -45,12 +45,11 @@ static json_t *zone_status_json(const struct gtm_control *control, const struct 
 	const char *kind = is_secondary ? "secondary" : "static";
 	char name[ZONE_MAX_NAME * 4];
 
-	return json_pack("{s:s, s:s, s:o?, s:o?, s:o*}", "name",
+	return json_pack("{s:s, s:s, s:o?, s:o?}", "name",
 			 zone_name_to_text(zone_name(zone), name, sizeof(name)), "kind",
 			 replica ? "dynamic" : kind, "serial",
 			 zone_is_absent(zone) ? NULL : json_integer(zone_serial(zone)), "update",
-			 replica ? replica_to_json(replica) : NULL, "secondary",
-			 zone_refresh_to_json(control->secondary, zone_name(zone)));
+			 replica ? replica_to_json(replica) : NULL);
 }
 
 /* Returns NULL after responding. */
@@ -497,6 +496,9 @@ static void on_zones_route(struct admin_request *request, void *arg)
 			json_array_append_new(list,
 					      zone_status_json(control, zone_set_at(zones, i)));
 	}
+	if (only) /* for all zones, it could exceed the size of a relayed response */
+		json_object_set_new(json_array_get(list, 0), "secondary",
+				    zone_refresh_to_json(control->secondary, zone_name(only)));
 	admin_reply_json(request,
 			 json_pack("{s:s, s:o, s:o}", "gtm", control->initial->gtm->node.name,
 				   "zones", list, "problems",

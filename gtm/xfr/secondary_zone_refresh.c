@@ -71,6 +71,9 @@ struct retransfer {
 	size_t turn; /* the primary that is asked */
 	struct addr from;
 	uint32_t serial;
+	/* Other primaries may be GTMs that are forced next, and still have the previous serial. */
+	uint32_t replaced;
+	int64_t ignores_until_s;
 };
 
 struct secondary_zone {
@@ -409,7 +412,7 @@ static int run_set_mtime(const struct disk_op *op)
 static void confirm_zone(struct secondary_zone *zone, int64_t expires_s)
 {
 	int64_t now_s = refresh_now_s(zone);
-	int64_t granted_s = expires_s ? expires_s - zone->timers.expire_s : now_s;
+	int64_t granted_s = expires_s ? expires_s - zone->timers.stated_expire_s : now_s;
 
 	zone->confirmed_s = MIN(MAX(zone->confirmed_s, granted_s), now_s);
 	if (zone->confirmed_s == now_s)
@@ -516,12 +519,16 @@ static void end_transfer(struct primary *primary, struct xfr_load *load)
 			reject_transfer(primary, load->r, why);
 		return;
 	}
+	uint32_t replaced = zone->serial;
 	accept_transfer(zone, load);
 	note_serial(primary, zone->serial);
 	if (zone->is_forced)
 		zone->retransfer =
 			(struct retransfer){ RETRANSFER_DONE, .from = primary->peer->address,
-					     .serial = zone->serial };
+					     .serial = zone->serial, .replaced = replaced,
+					     .ignores_until_s = refresh_now_s(zone) +
+								zone->timers.refresh_s +
+								zone->timers.retry_s };
 	end_good_step(primary);
 }
 
@@ -587,7 +594,11 @@ static void on_primary_serial(struct primary *primary, const struct xfr_in_resul
 	struct secondary_zone *zone = primary->zone;
 
 	note_serial(primary, result->serial);
-	if (!zone->is_loaded || zone_serial_is_newer(result->serial, zone->serial)) {
+	bool is_replaced = result->serial == zone->retransfer.replaced &&
+			   refresh_now_s(zone) < zone->retransfer.ignores_until_s &&
+			   !addr_eq(&primary->peer->address, &zone->retransfer.from);
+	if (!zone->is_loaded ||
+	    (zone_serial_is_newer(result->serial, zone->serial) && !is_replaced)) {
 		primary->wants_transfer = true;
 		end_primary_step(primary);
 		schedule_primary(primary, 0);

@@ -141,9 +141,7 @@ static bool on_soa_response(struct xfr_in *xfr, struct span message)
 
 	if (!xfr_parse_serial(message, &xfr->parser.new_serial))
 		return finish_xfr(xfr, XFR_IN_FAILED, "the primary returned no SOA for the zone");
-	xfr->expire_s = expire.len ? wire_get_u32(expire.at) : 0;
-	if (expire.len && !xfr->expire_s)
-		return finish_xfr(xfr, XFR_IN_FAILED, "the primary's own copy has expired");
+	xfr->expire_s = expire.len ? MAX(wire_get_u32(expire.at), 1u) : 0;
 	if (xfr->conf.is_check || !is_primary_newer(xfr, xfr->parser.new_serial))
 		return finish_xfr(xfr, XFR_IN_SERIAL, NULL);
 	return request_xfr(xfr, xfr->conf.has_zone && !xfr->conf.force_axfr ? DNS_TYPE_IXFR

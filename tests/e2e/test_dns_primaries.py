@@ -194,3 +194,19 @@ def test_a_retransfer_reaches_every_gtm_of_a_cluster(tmp_path, first):
         assert done[1] in said and "gtm-1 did not answer" in said
     finally:
         cluster.stop()
+
+
+def test_a_forced_serial_is_not_undone_by_a_primary_that_is_forced_later(tmp_path, first, second):
+    first.zones[ZONE] = second.zones[ZONE] = Version(10, SLOW)
+    with secondary_site(tmp_path, {ZONE: [first, second]}) as site:
+        await_serial(site, 10)
+        first.zones[ZONE] = Version(5, SLOW)
+        ctl(site, "zone", "retransfer", ZONE)
+        for _ in range(3):
+            asked = second.asked[ZONE, "SOA", "tcp"]
+            reload(site)
+            until(lambda: second.asked[ZONE, "SOA", "tcp"] > asked, "the other primary is asked")
+        assert served_serial(site.port, ZONE) == 5
+        second.zones[ZONE] = Version(11, SLOW)
+        reload(site)
+        await_serial(site, 11)
