@@ -27,7 +27,8 @@ struct watched_zone {
 	json_t *withheld; /* owned; that field of the last report */
 	json_t *report;   /* owned; of the last check that an operator asked for */
 	uint64_t report_number;
-	uint64_t version; /* a hash of the keys and NS records */
+	uint64_t version;        /* a hash of the keys and NS records */
+	uint64_t judged_version; /* for which `withheld` was found with the DS records known */
 	mono_t due_at;
 	int64_t pause_ms; /* 0: the interval */
 };
@@ -221,6 +222,15 @@ static void watch_tell_signer(const struct delegation_watch *watch, size_t i)
 		resigner_wake(watch->control->resigner);
 }
 
+static void watch_set_due(const struct delegation_watch *watch, struct watched_zone *zone,
+			  bool is_unsettled)
+{
+	int64_t interval_ms = watch->config->gtm->dns.delegation_check_ms;
+
+	zone->pause_ms = is_unsettled ? MIN(2 * zone->pause_ms ?: FIRST_PAUSE_MS, interval_ms) : 0;
+	zone->due_at = mono_add_ms(loop_now(watch->control->loop), zone->pause_ms ?: interval_ms);
+}
+
 static void watch_take_report(struct delegation_watch *watch, size_t i, const json_t *report)
 {
 	const struct gtm_dns_conf *dns = &watch->config->gtm->dns;
@@ -233,15 +243,17 @@ static void watch_take_report(struct delegation_watch *watch, size_t i, const js
 				     MIN(dns->delegation_check_ms, (int64_t)SETTLE_MS) / MS_PER_S))
 		watch_save(watch);
 	watch_log(dns->zones[i].name, raised, zone->alerts.raised);
-	json_decref(zone->withheld);
-	zone->withheld = json_incref(json_object_get(report, "withheld_ds"));
+	/* Without the parent's DS records, a key that has one would look new. */
+	bool knows_ds = json_is_array(json_object_get(report, "ds"));
+	if (knows_ds || zone->version != zone->judged_version) {
+		json_decref(zone->withheld);
+		zone->withheld = json_incref(json_object_get(report, "withheld_ds"));
+		zone->judged_version = knows_ds ? zone->version : 0;
+	}
 	watch_tell_signer(watch, i);
-	bool is_unsettled = json_array_size(zone->alerts.raised) || zone->alerts.lag_hash ||
-			    json_array_size(zone->withheld);
-	zone->pause_ms =
-		is_unsettled ? MIN(2 * zone->pause_ms ?: FIRST_PAUSE_MS, dns->delegation_check_ms)
-			     : 0;
-	zone->due_at = mono_add_ms(loop_now(loop), zone->pause_ms ?: dns->delegation_check_ms);
+	watch_set_due(watch, zone,
+		      json_array_size(zone->alerts.raised) || zone->alerts.lag_hash ||
+			      json_array_size(zone->withheld));
 }
 
 /* Changes when a check could have another result because of this GTM. */
@@ -267,9 +279,10 @@ static void watch_on_survey(struct survey *survey, void *arg)
 
 	if (survey_waits(survey))
 		return;
-	/* A check that began later, or newer keys, make the result obsolete. */
-	if (report && watch_is_on(watch, run->index) && run->number > zone->report_number &&
-	    zone->version == watch_version_of(zone_set_at(run->data->zones, run->index)))
+	zone->version = watch_version_of(zone_set_at(watch->config->zones, run->index));
+	if (zone->version != watch_version_of(zone_set_at(run->data->zones, run->index)))
+		zone->due_at = loop_now(watch->control->loop); /* the result is obsolete */
+	else if (report && watch_is_on(watch, run->index) && run->number > zone->report_number)
 		watch_take_report(watch, run->index, report);
 	if (run != watch->runs) {
 		json_decref(zone->report);
@@ -324,6 +337,8 @@ static void watch_on_timer(void *arg)
 	watch->next_at = mono_add_ms(now, GAP_MS);
 	zone->due_at = mono_add_ms(now, watch->config->gtm->dns.delegation_check_ms);
 	watch_start_run(watch, watch->runs, (size_t)(zone - watch->zones));
+	if (!watch->runs[0].survey) /* the zone has no data or keys yet */
+		watch_set_due(watch, zone, true);
 	watch_schedule(watch);
 }
 
@@ -412,8 +427,9 @@ void delegation_watch_keys(struct delegation_watch *watch)
 			continue;
 		/* Only a DS record needs the result at once. */
 		int64_t wait_ms = gtm_signing_of(served) ? 0 : SETTLE_MS;
-		zone->due_at =
+		const mono_t due_at =
 			mono_add_ms(now, MIN(wait_ms, watch->config->gtm->dns.delegation_check_ms));
+		zone->due_at = zone->due_at.ns ? mono_min(zone->due_at, due_at) : due_at;
 		zone->version = version;
 		zone->pause_ms = 0;
 	}

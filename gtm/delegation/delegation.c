@@ -251,7 +251,7 @@ static const char *delegation_judge(struct delegation *check)
 		delegation_compare_ns(check);
 	else if (check->knows_ns)
 		delegation_find(check, "undelegated", true, NULL, "%s",
-				check->parent_ns.n ? "The parent delegates the zone only to name "
+				check->parent_ns.n ? "The parent delegates the zone only to "
 						     "servers that the zone does not list"
 						   : "The parent does not delegate the zone");
 	else

@@ -32,18 +32,21 @@ static bool alerts_has_kind(const json_t *findings, const char *kind)
 	return false;
 }
 
-static bool alerts_learn(struct delegation_alerts *alerts, const json_t *findings)
+static bool alerts_learn(struct delegation_alerts *alerts, const json_t *report)
 {
+	const json_t *findings = json_object_get(report, "findings");
 	json_t *before = alerts->usual;
 	char id[ID_BYTES];
 
 	if (!before && alerts_has_kind(findings, "unreachable"))
 		return false;
+	/* A finding has not cleared if the check could not look for it. */
+	if (before && (flag_at(report, "parent_is_silent") || alerts_has_kind(findings, "address")))
+		return false;
 	alerts->usual = json_object();
 	JSON_EACH (finding, findings) {
 		alerts_id(finding, id);
-		if (!has_text(finding, "kind", "serial") &&
-		    (!before || json_object_get(before, id)))
+		if (!before || json_object_get(before, id))
 			json_object_set(alerts->usual, id, json_true());
 	}
 	bool has_changed = !json_equal(before, alerts->usual);
@@ -75,7 +78,7 @@ bool delegation_alerts_update(struct delegation_alerts *alerts, const json_t *re
 
 	if (!json_is_boolean(json_object_get(report, "delegated")))
 		return false; /* the resolvers failed, so what is known stays */
-	bool has_changed = is_delegated && alerts_learn(alerts, findings);
+	bool has_changed = is_delegated && alerts_learn(alerts, report);
 	JSON_EACH (finding, findings) {
 		if (is_delegated && has_text(finding, "kind", "serial"))
 			lag_hash += hash_keyed(span_at(finding, "text"));

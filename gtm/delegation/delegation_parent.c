@@ -121,9 +121,14 @@ static void parent_ask_server(struct delegation *check, const ldns_rdf *name)
 		question.type = LDNS_RR_TYPE_DS;
 		const ldns_pkt *ds = survey_ask(check->survey, &question).packet;
 
-		parent_take_ns(check, ns, ns && ldns_pkt_aa(ns));
-		if (ds && ldns_pkt_aa(ds))
+		if (ds && ldns_pkt_aa(ds)) {
 			parent_take_ds(check, ds);
+			check->knows_ns = ldns_pkt_get_rcode(ds) == LDNS_RCODE_NXDOMAIN;
+		}
+		parent_take_ns(check, ns, ns && ldns_pkt_aa(ns));
+		if (check->parent_ns.n && !check->referral)
+			delegation_skip(check, "the parent's NS and glue records, because its "
+					       "server answers from the zone itself");
 	}
 }
 
@@ -149,9 +154,11 @@ void delegation_parent_ask(struct delegation *check)
 	}
 	parent_take_ns(check, delegation_ask(check, SURVEY_RESOLVER, zone, LDNS_RR_TYPE_NS).packet,
 		       check->ds.n > 0);
-	if (check->knows_ns && !check->referral)
-		delegation_skip(check, "the parent's NS and glue records, because none of its "
-				       "servers answers; the resolver's NS records are used");
+	if (!check->knows_ns || check->referral)
+		return;
+	delegation_skip(check, "the parent's NS and glue records, because none of its "
+			       "servers answers; the resolver's NS records are used");
+	json_object_set(check->report, "parent_is_silent", json_true());
 }
 
 /* ---- the name servers ---- */
@@ -181,8 +188,6 @@ static void parent_add_server(struct delegation *check, struct delegation_server
 		snprintf(server.label + len, sizeof(server.label) - len, " (%s)",
 			 addr_ip_text(addr, ip));
 	}
-	for (size_t i = 0; addr && server.is_in_parent && i < check->input->n_listen; i++)
-		check->is_ours |= addr_ip_eq(addr, &check->input->listen[i]);
 	check->servers[check->n_servers++] = server;
 }
 
@@ -197,7 +202,6 @@ static void parent_add_name(struct delegation *check, const ldns_rdf *name)
 			 ldns_dname_compare(name, check->input->zone) == 0;
 
 	snprintf(server.label, sizeof(server.label), "%.255s", text ?: "");
-	check->is_ours |= server.is_in_parent && server.is_in_zone;
 	if (!own.n)
 		own = host_look_up(check, SURVEY_RESOLVER, name);
 	struct host_addrs all = own;
@@ -208,6 +212,11 @@ static void parent_add_name(struct delegation *check, const ldns_rdf *name)
 		host_add(&glue, &records);
 		host_add(&all, &records);
 	}
+	/* An internal view of a public zone can have the same names, with other addresses. */
+	bool is_elsewhere = own.n && glue.n && all.n == own.n + glue.n;
+	check->is_ours |= server.is_in_parent && server.is_in_zone && !is_elsewhere;
+	for (size_t i = 0; server.is_in_parent && i < check->input->n_listen; i++)
+		check->is_ours |= host_has(glue.n ? &glue : &own, &check->input->listen[i]);
 	if (check->referral && server.is_in_parent && is_inside && !glue.n)
 		delegation_find(check, "glue", false, &server,
 				"The parent has no glue record for %s: add it at the registrar",

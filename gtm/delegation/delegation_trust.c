@@ -250,9 +250,12 @@ static void trust_check_offer(struct delegation *check, const struct dnskey *key
 			  check->is_ours ||
 				  (is_served && lacking->is_in_zone && lacking->keys_packet),
 			  "reason",
-			  json_sprintf("name server %s %s", lacking->label,
-				       lacking->keys_packet ? "does not serve that key"
-							    : "does not answer")));
+			  json_sprintf(
+				  "name server %s %s", lacking->label,
+				  lacking->keys_packet
+					  ? "does not serve that key"
+					  : "does not answer (if NAT or a firewall hides it from "
+					    "this GTM, set the zone's check_delegation: false)")));
 }
 
 void delegation_trust_check(struct delegation *check)

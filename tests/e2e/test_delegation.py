@@ -137,6 +137,7 @@ def test_each_fault_is_found_and_a_sound_zone_has_none(world):
 
     case("plain", "")
     case("private", "undelegated", parent=())
+    case("internal", "undelegated glue", listed=(ONE,), parent=(OTHER,))
     case("fewer", "ns", parent=(ONE,))
     case("more", "ns", listed=(ONE,), parent=(ONE, OTHER))
     case("glue", "glue lame", parent=(ONE, DEAD))
@@ -199,7 +200,7 @@ def test_status_reports_what_worked_and_has_broken(world):
     world.at_other("live", text)
     world.start()
     other = world.knot(OTHER)
-    gtm = world.gtm("one", ONE, {"live": (text, {}), "twin": (text, {})}, delegation_check_interval="1s")
+    gtm = world.gtm("one", ONE, {"live": (text, {"update": {}}), "twin": (text, {})}, delegation_check_interval="1s")
     until(lambda: "live.test" in (gtm.folder / "delegations.json").read_text(), "the delegation has worked")
     world.ctl("zone", "check", "twin.test", status=2)
     shows()  # nothing for the server that never answered, or for the private zone
@@ -212,8 +213,8 @@ def test_status_reports_what_worked_and_has_broken(world):
     shows(("warning", "has serial 4"))
 
     world.delegate("live", ONE, ds=(f"1 13 2 {'ab' * 32}",))
-    (world.folder / "one-live.zone").write_text(SOA.format(6) + servers(ONE))
-    gtm.signal(signal.SIGHUP)
+    for name in "ns2", "ns3":
+        world.ctl("record", "delete", "live.test", "NS", f"{name}.live.test.")
     world.publish()
     shows(("critical", "the parent has a DS record"))
 
