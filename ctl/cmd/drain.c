@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * drain: `meridianctl drain` and `undrain`. GTMs drain regions and services. Edges drain themselves
- * and their origins.
+ * drain: `meridianctl drain` and `undrain`. GTMs drain regions, services and endpoints. Edges drain
+ * themselves and their origins.
  */
 #include "core/base/error.h"
 #include "core/conf/conf.h"
+#include "ctl/cmd/drain_endpoint.h"
 #include "ctl/cmd/drain_wait.h"
 #include "ctl/cmd/override.h"
 #include "ctl/lib/did_you_mean.h"
@@ -184,6 +185,10 @@ static int list_drains(struct ctl *ctl, const char *region)
 		override_describe(&ctl->out, one);
 		buf_add_byte(&ctl->out, '\n');
 	}
+	JSON_EACH (one, json_object_get(root, "endpoint_drains")) {
+		endpoint_drain_describe(&ctl->out, one);
+		buf_add_byte(&ctl->out, '\n');
+	}
 	return status;
 }
 
@@ -260,6 +265,21 @@ static int drain_clients(struct ctl *ctl, const struct drain_args *args, const c
 	return status;
 }
 
+static int drain_one_endpoint(struct ctl *ctl, const struct drain_args *args, const char *endpoint)
+{
+	const struct override *spec = &args->spec;
+	int64_t timeout_ms = 0;
+	const char *error =
+		spec->region || spec->share || spec->ramp || spec->deadline || args->is_bad
+			? "an endpoint is drained at once, in all regions: it takes "
+			  "only --for, --reason, --wait and --timeout"
+			: parse_drain_times(args, &timeout_ms);
+
+	if (error)
+		return command_fail(ctl, COMMAND_USAGE, "%s", error);
+	return drain_endpoint(ctl, endpoint, spec, args->waits ? timeout_ms : -1);
+}
+
 static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 {
 	bool on = ctl->command == &command_drain;
@@ -293,6 +313,8 @@ static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 	}
 	if (strcmp(what, "edge") == 0 && argc <= 3 && !spec->region)
 		return drain_clients(ctl, &args, argc == 3 ? argv[2] : NULL);
+	if (strcmp(what, "endpoint") == 0 && argc == 3)
+		return drain_one_endpoint(ctl, &args, argv[2]);
 	if (args.is_bad || args.waits || args.timeout || spec->deadline)
 		return command_usage(ctl);
 	if (strcmp(what, "origin") == 0 && argc == 4) {
@@ -308,7 +330,7 @@ static int cmd_drain(struct ctl *ctl, int argc, char **argv)
 /* clang-format off */
 const struct command command_drain = {
 	.name = "drain",
-	.summary = "take a region, service, edge or origin out of rotation",
+	.summary = "take a region, service, edge, endpoint or origin out of rotation",
 	.forms = COMMAND_FORMS(
 		{ "region REGION [--share PERCENT | --bad-content] [--for DURATION] [--ramp DURATION] [--deadline DURATION] [--wait] [--timeout DURATION] [--reason TEXT]",
 		  "Makes all GTMs send the region's clients to the next-nearest regions. The override "
@@ -319,12 +341,15 @@ const struct command command_drain = {
 		  "Removes an edge from DNS answers; the default is the connected edge. Requests that "
 		  "still arrive are served, or forwarded to another region. The drain survives restarts "
 		  "and upgrades." },
+		{ "endpoint ADDRESS|HOST [--for DURATION] [--wait] [--timeout DURATION] [--reason TEXT]",
+		  "Makes all GTMs leave an endpoint or static address out of the answers of every "
+		  "steered name. With --wait, it returns when cached DNS answers have expired." },
 		{ "origin POOL SERVER [--region REGION] [--for DURATION] [--reason TEXT]",
 		  "Stops sending new clients to an origin. SERVER is its host and port, as pool list "
 		  "shows them." },
 		{ "list [--region REGION]",
 		  "Lists the edge and origin drains of an edge, with their author, reason and remaining "
-		  "time, and then the drains of regions and services." }),
+		  "time, and then the drains of regions, services and endpoints." }),
 	.options = COMMAND_FORMS(
 		{ "--region REGION",
 		  "With drain service, the region to drain. With drain origin and drain list, runs "
@@ -360,7 +385,7 @@ const struct command command_drain = {
 /* clang-format off */
 const struct command command_undrain = {
 	.name = "undrain",
-	.summary = "put a region, service, edge or origin back in rotation",
+	.summary = "put a region, service, edge, endpoint or origin back in rotation",
 	.forms = COMMAND_FORMS(
 		{ "region REGION [--ramp DURATION] [--reason TEXT]",
 		  "Returns clients to a region. This also ends the drains of its services." },
@@ -368,6 +393,8 @@ const struct command command_undrain = {
 		  "Returns one service's clients to a region, unless the whole region is drained." },
 		{ "edge [EDGE] [--reason TEXT]",
 		  "Puts an edge back into DNS answers; the default is the connected edge." },
+		{ "endpoint ADDRESS|HOST [--reason TEXT]",
+		  "Puts an endpoint or static address back into DNS answers." },
 		{ "origin POOL SERVER [--region REGION] [--reason TEXT]",
 		  "Sends new clients to an origin again." }),
 	.options = COMMAND_FORMS(

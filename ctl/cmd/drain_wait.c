@@ -61,16 +61,21 @@ static bool is_drained_edge(const json_t *member, const char *region)
 	       !has_text(member, "state", "left");
 }
 
-static bool lacks_deadlines(struct ctl *ctl, const json_t *member, const char *name_key)
+bool drain_member_is_older(const json_t *member)
 {
 	const char *version = string_at(member, "version");
 
-	if (version[0] != '0' || strverscmp(version, "0.4") >= 0)
+	return version[0] == '0' && strverscmp(version, "0.4") < 0;
+}
+
+static bool lacks_deadlines(struct ctl *ctl, const json_t *member, const char *name_key)
+{
+	if (!drain_member_is_older(member))
 		return false;
 	command_warn(ctl,
 		     "%s runs release %s, which ignores --deadline, so streams may stay open; the "
 		     "drain itself applies",
-		     string_at(member, name_key), version);
+		     string_at(member, name_key), string_at(member, "version"));
 	return true;
 }
 

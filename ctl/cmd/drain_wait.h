@@ -12,6 +12,8 @@ struct drain_target {
 	const char *edge;             /* NULL: the connected one */
 };
 
+/* True if a member of a view, or the one of a /status, runs a release before 0.4.0. */
+bool drain_member_is_older(const json_t *member);
 /* Fails if members run a release that ignores the deadline, and names them. */
 int drain_check_deadline(struct ctl *ctl, const struct drain_target *target);
 /* Returns when the traffic has left. Sets `result`, an object for --json, and prints it as text. */

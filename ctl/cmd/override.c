@@ -16,13 +16,18 @@ static int print_overrides(struct buf *out, const json_t *root)
 						">CLIENTS KEPT", ">AFTER RAMP", ">ENDS IN",
 						"REASON" };
 	const json_t *overrides = json_object_get(root, "overrides");
+	const json_t *drains = json_object_get(root, "endpoint_drains");
 	char left[DURATION_TEXT_MAX];
 	struct grid *table;
 
 	if (!json_is_array(overrides))
 		return err_new(-ENOENT);
+	JSON_EACH (drain, drains) {
+		endpoint_drain_describe(out, drain);
+		buf_add_byte(out, '\n');
+	}
 	if (json_array_size(overrides) == 0) {
-		buf_add_str(out, "no overrides are active\n");
+		buf_add_str(out, json_array_size(drains) ? "" : "no overrides are active\n");
 		return 0;
 	}
 	int r = grid_new(headings, ARRAY_LEN(headings), &table);
@@ -212,7 +217,7 @@ const struct command command_override = {
 	.summary = "force a region up or down, or list the overrides",
 	.forms = COMMAND_FORMS(
 		{ "",
-		  "Lists the active overrides, including drains of regions and services." },
+		  "Lists the active overrides, including drains of regions, services and endpoints." },
 		{ "REGION up|down|drain|clear [--service NAME] [--share PERCENT] [--for DURATION] [--ramp DURATION] [--reason TEXT]",
 		  "Overrides a region's health on all GTMs. With up, the region stays in DNS whatever "
 		  "its health. With down, it leaves DNS at once. With drain, its clients move away "

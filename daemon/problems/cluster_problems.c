@@ -122,6 +122,15 @@ static void report_override(struct problem_list *list, const json_t *overview,
 	problem_add(list, PROBLEM_INFO, "override", "%.*s", SPAN_FMT(buf_span(&text)));
 }
 
+static void report_endpoint_drain(struct problem_list *list, const json_t *drain)
+{
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, PROBLEM_MAX_TEXT_BYTES);
+	endpoint_drain_describe(&text, drain);
+	problem_add(list, PROBLEM_INFO, "drain", "%.*s", SPAN_FMT(buf_span(&text)));
+}
+
 bool primary_is_claimed_by(const json_t *primary, const char *region)
 {
 	if (has_text(primary, "state", "conflict"))
@@ -187,6 +196,8 @@ void cluster_problems_add_overview(struct problem_list *list, const json_t *over
 	report_regions(list, overview);
 	JSON_EACH (override, json_object_get(overview, "overrides"))
 		report_override(list, overview, override);
+	JSON_EACH (drain, json_object_get(overview, "endpoint_drains"))
+		report_endpoint_drain(list, drain);
 	JSON_EACH (primary, json_object_get(overview, "primaries"))
 		report_drained_primary(list, overview, primary);
 	for (size_t i = 0; i < MIN(n_warnings, json_array_size(warnings)); i++) {

@@ -31,12 +31,24 @@ void deadline_describe(struct buf *out, const json_t *drain)
 		buf_add_str(out, "; deadline passed");
 }
 
+static void override_describe_terms(struct buf *out, const json_t *override)
+{
+	const char *reason = json_string_value(json_object_get(override, "reason"));
+	char left[DURATION_TEXT_MAX];
+
+	if (json_object_get(override, "left_s"))
+		buf_printf(out, "; ends in %s", duration_text(number_at(override, "left_s"), left));
+	deadline_describe(out, override);
+	if (reason && reason[0]) {
+		buf_add_str(out, "; reason: ");
+		text_add_plain(out, reason);
+	}
+}
+
 void override_describe(struct buf *out, const json_t *override)
 {
 	const char *service = json_string_value(json_object_get(override, "service"));
-	const char *reason = json_string_value(json_object_get(override, "reason"));
 	long long kept_pct = number_at(override, "keeps_pct");
-	char left[DURATION_TEXT_MAX];
 
 	if (service)
 		text_add_after(out, "Service ", service);
@@ -48,11 +60,12 @@ void override_describe(struct buf *out, const json_t *override)
 		buf_printf(out, ", ramping to %lld%%", number_at(override, "will_keep_pct"));
 	if (flag_at(override, "bad_content"))
 		buf_add_str(out, "; bad content");
-	if (json_object_get(override, "left_s"))
-		buf_printf(out, "; ends in %s", duration_text(number_at(override, "left_s"), left));
-	deadline_describe(out, override);
-	if (reason && reason[0]) {
-		buf_add_str(out, "; reason: ");
-		text_add_plain(out, reason);
-	}
+	override_describe_terms(out, override);
+}
+
+void endpoint_drain_describe(struct buf *out, const json_t *drain)
+{
+	text_add_after(out, "Endpoint ", string_at(drain, "endpoint"));
+	buf_add_str(out, " is drained");
+	override_describe_terms(out, drain);
 }

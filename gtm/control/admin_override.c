@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * admin_override: the admin route /override, with which an operator sets a region up, down or
- * drained, whatever its health. Functions that return a string return an error message, or NULL.
+ * drained, whatever its health, or drains an endpoint. Functions that return a string return an
+ * error message, or NULL.
  */
 #include "gtm/control/control_priv.h"
 
 #include "core/admin/route_scopes.h"
 #include "core/base/error.h"
+#include "core/base/json_fields.h"
 #include "core/log/log.h"
+#include "gtm/conf/endpoints_conf.h"
 
 enum { DEFAULT_RAMP_S = 60 };
 
@@ -165,6 +168,88 @@ static json_t *last_in_rule_json(struct gtm_control *control)
 	return names;
 }
 
+/* ---- endpoints ---- */
+
+/* Sets the endpoint of `drain`. Returns its ID, in `bytes`; empty if the text is invalid. */
+static struct span parse_drained_endpoint(const char *text, uint8_t bytes[ZONE_MAX_NAME],
+					  struct region_override *drain)
+{
+	struct span ip = span_str(text), id;
+	char name[4 * ZONE_MAX_NAME];
+	struct addr addr;
+
+	if (span_starts(ip, SPAN_LIT("[")) && span_ends(ip, SPAN_LIT("]")))
+		ip = span_of(ip.at + 1, ip.len - 2);
+	if (addr_parse_ip(ip, &addr)) {
+		ip = addr_ip(&addr);
+		id = span_of(memcpy(bytes, ip.at, ip.len), ip.len);
+		addr_ip_text(&addr, name);
+	} else {
+		id = span_of(bytes, endpoints_conf_parse_host(text, bytes));
+		if (!id.len)
+			return id;
+		zone_name_to_text(id, name, sizeof(name));
+		name[id.len - 2] = '\0';
+	}
+	snprintf(drain->service, sizeof(drain->service), "%.*s", FACT_NAME_MAX, name);
+	drain->endpoint = endpoint_key(id);
+	return id;
+}
+
+/* A drain can be ended even if its endpoint is no longer configured. */
+static const char *set_endpoint_drain(const struct admin_request *request,
+				      struct gtm_control *control, struct span id,
+				      struct region_override *drain, bool is_drained)
+{
+	const char *error = parse_override_action(request, drain);
+
+	if (error)
+		return error;
+	if ((drain->kind != OVERRIDE_CLEAR && drain->kind != OVERRIDE_DRAIN) ||
+	    drain->bad_content_number || drain->deadline_s || drain->ramp_s ||
+	    admin_query(request, "share") || admin_query(request, "region") ||
+	    admin_query(request, "service"))
+		return "an endpoint takes only kind=drain or kind=clear, for and reason";
+	if (!is_drained && !steer_endpoint_use(control->data->steer, id).is_listed)
+		return "no steered name of this GTM has that endpoint or static address; give it "
+		       "as in `endpoints` or `static_addresses`, or use `meridianctl drain edge` "
+		       "for an edge";
+	if ((!is_drained && drain->kind == OVERRIDE_DRAIN &&
+	     planner_decision(control->planner)->drains.n >= MAX_NEW_ENDPOINT_DRAINS) ||
+	    overrides_add(planner_overrides(control->planner), drain, gtm_now(control)) < 0)
+		return "too many drains and overrides are in force: end one first";
+	LOG_INFO("steer.override", kv_str("endpoint", drain->service),
+		 kv_str("kind", override_kind_name(drain->kind)),
+		 kv_uint("for_s", drain->duration_s), kv_str("reason", drain->reason));
+	gtm_steer(control);
+	return NULL;
+}
+
+/* Serves a request that names an endpoint, and adds that endpoint's state to the response. */
+static const char *serve_endpoint_drain(const struct admin_request *request,
+					struct gtm_control *control, json_t *root)
+{
+	const struct overrides *overrides = planner_overrides(control->planner);
+	struct region_override drain = { 0 };
+	uint8_t bytes[ZONE_MAX_NAME];
+	struct span id = parse_drained_endpoint(admin_query(request, "endpoint"), bytes, &drain);
+
+	if (!id.len)
+		return "endpoint: expected an IP address or a full host name, without a port";
+	bool was_drained = endpoint_is_drained(&planner_decision(control->planner)->drains, id);
+	const char *error = request->method == ADMIN_POST
+				    ? set_endpoint_drain(request, control, id, &drain, was_drained)
+				    : NULL;
+	const struct endpoint_use use = steer_endpoint_use(control->data->steer, id);
+	json_t *now = overrides_drain_to_json(overrides, drain.endpoint, gtm_now(control).now);
+
+	json_object_set_new(root, "endpoint",
+			    json_pack("{s:s, s:b, s:I, s:s*, s:o*}", "name", drain.service,
+				      "was_drained", was_drained, "ttl_s", (json_int_t)use.ttl_s,
+				      "fails_open", now ? use.fails_open : NULL, "drain", now));
+	return error;
+}
+
 static void on_override_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = arg;
@@ -172,16 +257,22 @@ static void on_override_route(struct admin_request *request, void *arg)
 	if (span_eq(span_str(admin_query(request, "kind")), SPAN_LIT("bad-content")) &&
 	    !route_scopes_require(request, SCOPE_PURGE, admin_query(request, "service")))
 		return;
-	const char *error = request->method == ADMIN_POST ? set_override(request, control) : NULL;
+	CLEANUP(json_drop) json_t *root = json_object();
+	const char *error = NULL;
 
+	if (admin_query(request, "endpoint"))
+		error = serve_endpoint_drain(request, control, root);
+	else if (request->method == ADMIN_POST)
+		error = set_override(request, control);
 	if (error) {
-		admin_fail(request, 400, error);
+		const char *endpoint = string_at(json_object_get(root, "endpoint"), "name");
+		char text[512];
+
+		snprintf(text, sizeof(text), "%s: %s", endpoint, error);
+		admin_fail(request, 400, json_object_size(root) ? text : error);
 		return;
 	}
-	CLEANUP(json_drop)
-	json_t *root = json_pack(
-		"{s:o}", "overrides",
-		overrides_to_json(planner_overrides(control->planner), gtm_now(control).now));
+	overrides_add_json(planner_overrides(control->planner), gtm_now(control).now, root);
 	CLEANUP(json_drop) json_t *last = last_in_rule_json(control);
 	if (json_object_size(last))
 		json_object_set(root, "last_in_rule", last);
@@ -196,5 +287,6 @@ int gtm_override_add_route(struct admin *admin, struct gtm_control *control)
 					on_override_route, control,
 					"lists the operator overrides of regions; to set one, POST "
 					"?region=&kind=up|down|drain|bad-content|clear[&service=&"
-					"share=&for=&ramp=&deadline=&reason=]"));
+					"share=&for=&ramp=&deadline=&reason=], or "
+					"?endpoint=&kind=drain|clear[&for=&reason=]"));
 }

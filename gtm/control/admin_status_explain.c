@@ -51,9 +51,7 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
-	json_object_set_new(
-		root, "overrides",
-		overrides_to_json(planner_overrides(control->planner), gtm_now(control).now));
+	overrides_add_json(planner_overrides(control->planner), gtm_now(control).now, root);
 	json_object_set_new(root, "invalid_entries",
 			    skipped_certs_append(conf_tolerate_list(control->config->conf)));
 	json_object_set_new(root, "catching_up", json_boolean(control->is_catching_up));
@@ -171,7 +169,7 @@ static void on_gtm_drain_route(struct admin_request *request, void *arg)
 	(void)arg;
 	admin_fail(request, 404,
 		   "this is a GTM: select an edge with --at, or a region's edges with --region; "
-		   "`meridianctl override` shows drained regions");
+		   "`meridianctl override` shows drained regions and endpoints");
 }
 
 static void on_gtm_pools_route(struct admin_request *request, void *arg)

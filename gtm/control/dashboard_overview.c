@@ -20,7 +20,7 @@ static json_t *site_condition_json(const struct site_status *site)
 {
 	char text[ERROR_TEXT_MAX];
 
-	if (site->is_out || (!site->is_up && site->finding == FINDING_DRAINING))
+	if (site->is_out || (!site->is_up && finding_is_drain(site->finding)))
 		return condition_to_json(CONDITION_DRAINED, site->why);
 	if (!site->is_up)
 		return condition_to_json(CONDITION_DOWN, site_why(site, text));
@@ -210,13 +210,13 @@ json_t *gtm_overview(void *arg)
 	struct planner *planner = control->planner;
 	const struct decision *decision = planner_decision(planner);
 	json_int_t n_left_out = 0;
-	json_t *decided = json_pack(
-		"{s:s, s:o, s:o, s:o, s:o}", "steered_by", control->config->gtm->node.name,
-		"regions", steered_regions_json(decision), "services",
-		steered_services_json(planner, &n_left_out), "overrides",
-		overrides_to_json(planner_overrides(planner), gtm_now(control).now), "warnings",
-		steer_warnings(decision->conf, control->daemon.view));
+	json_t *decided =
+		json_pack("{s:s, s:o, s:o, s:o}", "steered_by", control->config->gtm->node.name,
+			  "regions", steered_regions_json(decision), "services",
+			  steered_services_json(planner, &n_left_out), "warnings",
+			  steer_warnings(decision->conf, control->daemon.view));
 
+	overrides_add_json(planner_overrides(planner), gtm_now(control).now, decided);
 	json_object_set_new(decided, "services_left_out", json_integer(n_left_out));
 	address_health_warn(decision->unreachable, decided);
 	warn_of_ejected_edges(decision, decided);

@@ -26,8 +26,7 @@ static void write_site_gauges(struct metric_scrape *sheet, const struct site_sta
 			      const char *const *labels)
 {
 	metric_emit(sheet, &defs[UP], labels, site->is_up);
-	metric_emit(sheet, &defs[DRAINED], labels,
-		    site->is_out || site->finding == FINDING_DRAINING);
+	metric_emit(sheet, &defs[DRAINED], labels, site->is_out || finding_is_drain(site->finding));
 	metric_emit(sheet, &defs[EDGES], labels, site->n_live);
 	metric_emit(sheet, &defs[EDGES_UP], labels, site->n_works);
 	metric_emit(sheet, &defs[ADMITTED], labels, site->admits.own_permille / 1000.0);

@@ -10,6 +10,7 @@
 #include "daemon/history/history_keeper.h"
 #include "gtm/control/primary_report.h"
 #include "gtm/control/readiness_priv.h"
+#include "gtm/policy/endpoint_share.h"
 #include "gtm/policy/what_if_forecast.h"
 
 #define IDLE_RPS 1e-6 /* so that the clients of an idle service count too */
@@ -206,13 +207,21 @@ static bool loss_is_noticed(const struct decision *decision, const struct steer_
 
 	if (!endpoints)
 		return is_probed || !conf->regions[region].n_static_addresses;
+	int n = 0, n_unchecked = 0;
+
 	for (size_t i = 0; i < endpoints->n_addresses + endpoints->n_hosts; i++) {
 		const struct endpoint_options *options = endpoints_options(endpoints, i);
+		struct span id = i < endpoints->n_addresses
+					 ? addr_ip(&endpoints->addresses[i])
+					 : endpoints->hosts[i - endpoints->n_addresses].name;
 
-		if (!options->probe && (options->is_unprobed || !is_probed))
-			return nested_health_applies(endpoints, decision->targets);
+		if (endpoint_is_drained(&decision->drains, id))
+			continue;
+		n++;
+		n_unchecked += !options->probe && (options->is_unprobed || !is_probed);
 	}
-	return true;
+	return !n_unchecked || endpoint_share_is_low(&conf->rules->health, 100 * n_unchecked / n) ||
+	       nested_health_applies(endpoints, decision->targets);
 }
 
 /* The forecast assumes that the GTM takes the region out of DNS. */

@@ -222,7 +222,8 @@ static bool site_is_restarting(const struct planner_site *site)
 static int64_t switch_delay_ms(const struct planner *planner, const struct planner_site *active,
 			       const struct planner_site *standby)
 {
-	if (!active->override.permille || planner->overrides.active.is_forecast)
+	if (!active->override.permille || active->finding == FINDING_DRAINED ||
+	    planner->overrides.active.is_forecast)
 		return 0;
 	if (!active->health.standby.has_worked)
 		return COLD_START_MS;
@@ -248,10 +249,14 @@ static size_t watch_standbys(const struct planner *planner, struct planner_servi
 		struct planner_site *site = service->sites[name->regions[i]];
 		struct standby_state *state = &site->health.standby;
 		bool works = !site_obstacle(planner, site), was_waiting = state->is_waiting;
+		/* Too few working addresses are better than none. */
+		bool is_low = site_has_low_share(site) && !planner->partition.is_cut_off;
+		bool is_better = is_low && !site_is_healthy(active) && !site_has_low_share(active);
 
 		state->has_worked |= works;
-		state->is_warm = works && (state->is_warm || !site_obstacle(planner, active));
-		state->is_waiting = works && has_failed && i > place;
+		state->is_warm =
+			(works || is_low) && (state->is_warm || !site_obstacle(planner, active));
+		state->is_waiting = (works || is_better) && has_failed && i > place;
 		if (state->is_waiting && !was_waiting)
 			state->since = now;
 		if (state->is_waiting && next == place &&

@@ -99,6 +99,16 @@ static size_t count_static(const struct steer_region_conf *region, const struct 
 	return n;
 }
 
+static bool edge_has_own_address(const struct view_member *edge,
+				 const struct steer_region_conf *region)
+{
+	for (size_t i = 0; i < edge->n_addresses; i++) {
+		if (prefixes_have(region->addresses, region->n_addresses, &edge->addresses[i]))
+			return true;
+	}
+	return false;
+}
+
 /* An edge without an address of its own gets its clients through the static addresses. */
 static bool edge_is_reachable(const struct view_member *edge,
 			      const struct steer_region_conf *region,
@@ -135,7 +145,7 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 				    const struct steer_region_conf *region,
 				    const struct unreachable *failed)
 {
-	struct edge_health health = { .n_static = count_static(region, failed, service_name) };
+	struct edge_health health = { 0 };
 	struct capacities sum = { 0 };
 	uint64_t live = 0, healthy = 0, working = 0;
 	const struct view_service *service = NULL;
@@ -151,6 +161,8 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 		if (!service)
 			continue;
 		health.known = true;
+		health.bypasses_static |= region->n_static_addresses && takes_clients(edge) &&
+					  edge_has_own_address(edge, region);
 		if (member_is_live(edge->state))
 			health.usage.load_rps += view_service_load(edge, service) +
 						 idle_load_rps(edge) / (double)edge->n_services;
@@ -174,7 +186,6 @@ struct edge_health signals_of_edges(const struct edge_set *edge_set, const char 
 	}
 	health.share_pct = (uint8_t)(live ? working * 100 / live : 0);
 	health.unreachable_pct = (uint8_t)(live ? healthy * 100 / live - health.share_pct : 0);
-	health.all_static_fail = region->n_static_addresses && !health.n_static;
 	health.usage.capacity_rps = total_capacity_rps(&sum, edge_set);
 	return health;
 }

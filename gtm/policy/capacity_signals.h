@@ -26,8 +26,7 @@ struct edge_health {
 	bool any_withdrawn;         /* a live edge reports it down for a fault of its own */
 	uint8_t share_pct;          /* of the live capacity that works */
 	uint8_t unreachable_pct;    /* a further share that is healthy, but fails its probes */
-	bool all_static_fail;       /* the region has static addresses, and all fail their probes */
-	size_t n_static;            /* static addresses that DNS may answer with */
+	bool bypasses_static; /* the region has static addresses, and an edge has its own too */
 	struct usage usage;
 };
 /* An edge whose addresses are all in `failed` does not work, and has no capacity. */

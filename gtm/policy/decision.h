@@ -27,7 +27,7 @@ struct site_status {
 	enum finding finding;
 	const char *why;         /* why it is up or down; static text */
 	const char *why_limited; /* why it admits only some clients; NULL: it admits all */
-	uint16_t n_live, n_works, share_pct; /* as in struct edge_health */
+	uint16_t n_live, n_works, share_pct; /* as in struct edge_health, or of endpoints */
 	uint16_t n_voters, n_failing;
 	struct error_status errors;
 	bool is_error_limited; /* `why_limited`, or `why` if it is down, refers to `errors` */
@@ -59,6 +59,7 @@ struct decision {
 	struct unreachable *unreachable; /* a reference; NULL: no address is left out */
 	struct target_set *targets;      /* a reference: the host names' addresses; may be NULL */
 	struct nested_health *nested;    /* a reference; NULL: no name is nested */
+	struct endpoint_drains drains;
 	struct spill_plans plans;
 	bool is_cut_off;
 	size_t n_ejected;

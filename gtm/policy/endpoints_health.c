@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "gtm/policy/endpoints_health.h"
 
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 
 /* Returns the host's *i-th address. Otherwise it subtracts the number of its addresses from *i. */
@@ -55,12 +56,29 @@ bool endpoints_have_ipv4(const struct endpoints *endpoints, const struct target_
 	return false;
 }
 
+uint64_t endpoint_key(struct span id)
+{
+	return hash_fixed(id, 0);
+}
+
+bool endpoint_is_drained(const struct endpoint_drains *drains, struct span id)
+{
+	if (!drains || !drains->n)
+		return false;
+	uint64_t key = endpoint_key(id);
+
+	for (size_t i = 0; i < drains->n; i++) {
+		if (drains->keys[i] == key)
+			return true;
+	}
+	return false;
+}
+
 const char *endpoint_state_name(enum endpoint_state state)
 {
 	static const char *const names[] = {
-		[ENDPOINT_UNRESOLVED] = "unresolved",
-		[ENDPOINT_PENDING] = "pending",
-		[ENDPOINT_FAILING] = "failing",
+		[ENDPOINT_DRAINED] = "drained", [ENDPOINT_UNRESOLVED] = "unresolved",
+		[ENDPOINT_PENDING] = "pending", [ENDPOINT_FAILING] = "failing",
 		[ENDPOINT_UP] = "up",
 	};
 
@@ -175,6 +193,8 @@ enum endpoint_state endpoint_state_at(const struct addr *addr,
 				      const struct endpoint_options *options,
 				      const struct endpoint_signals *signals)
 {
+	if (endpoint_is_drained(signals->drains, addr_ip(addr)))
+		return ENDPOINT_DRAINED;
 	return probed_state((struct target_rrset){ .n_addrs = 1, .addrs = addr }, options, signals);
 }
 
@@ -187,21 +207,34 @@ enum endpoint_state endpoint_host_state(const struct endpoint_host *host,
 	bool needs_addresses = !signals->is_cname || set.state == TARGET_LOOP ||
 			       !(options->is_unprobed || has_probe_target(options));
 
+	if (endpoint_is_drained(signals->drains, host->name))
+		return ENDPOINT_DRAINED;
 	if (needs_addresses && !set.n_addrs && set.state != TARGET_STEERED)
 		return set.state == TARGET_PENDING ? ENDPOINT_PENDING : ENDPOINT_UNRESOLVED;
-	return probed_state(set, options, signals);
+	if (!set.n_addrs || !signals->drains || !signals->drains->n)
+		return probed_state(set, options, signals);
+	/* Its addresses may be drained as the endpoints of other names. */
+	enum endpoint_state best = ENDPOINT_DRAINED;
+
+	for (size_t i = 0; best != ENDPOINT_UP && i < set.n_addrs; i++) {
+		enum endpoint_state state = endpoint_state_at(&set.addrs[i], options, signals);
+
+		best = MAX(best, state);
+	}
+	return best;
 }
 
 enum endpoint_state endpoints_state(const struct endpoints *endpoints,
 				    const struct endpoint_signals *signals)
 {
-	enum endpoint_state best = ENDPOINT_UNRESOLVED;
+	enum endpoint_state best = ENDPOINT_DRAINED;
+	size_t n = endpoints->n_addresses;
 
-	for (size_t i = 0; best != ENDPOINT_UP && i < endpoints->n_addresses; i++)
-		best = endpoint_state_at(&endpoints->addresses[i], &endpoints->address_options[i],
-					 signals);
-	for (size_t i = 0; best != ENDPOINT_UP && i < endpoints->n_hosts; i++) {
-		enum endpoint_state state = endpoint_host_state(&endpoints->hosts[i], signals);
+	for (size_t i = 0; best != ENDPOINT_UP && i < n + endpoints->n_hosts; i++) {
+		enum endpoint_state state =
+			i < n ? endpoint_state_at(&endpoints->addresses[i],
+						  &endpoints->address_options[i], signals)
+			      : endpoint_host_state(&endpoints->hosts[i - n], signals);
 
 		best = MAX(best, state);
 	}

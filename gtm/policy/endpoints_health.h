@@ -65,7 +65,20 @@ bool endpoints_have(const struct endpoints *endpoints, const struct target_set *
 		    const struct addr *ip);
 bool endpoints_have_ipv4(const struct endpoints *endpoints, const struct target_set *targets);
 
+/* An endpoint or static address has one key in all names and regions. `id` is the bytes of an IP
+ * address, or a host name in wire form. */
+uint64_t endpoint_key(struct span id);
+
+enum { MAX_ENDPOINT_DRAINS = 96 };
+struct endpoint_drains {
+	size_t n;
+	uint64_t keys[MAX_ENDPOINT_DRAINS];
+};
+/* `drains` may be NULL. */
+bool endpoint_is_drained(const struct endpoint_drains *drains, struct span id);
+
 enum endpoint_state {
+	ENDPOINT_DRAINED,
 	ENDPOINT_UNRESOLVED, /* a host name without addresses */
 	ENDPOINT_PENDING,    /* its first lookup has not finished */
 	ENDPOINT_FAILING,
@@ -77,7 +90,8 @@ struct endpoint_signals {
 	const struct target_set *targets;
 	const struct unreachable *failed;
 	const char *service;
-	bool is_cname; /* the region is answered with a CNAME */
+	bool is_cname;                        /* the region is answered with a CNAME */
+	const struct endpoint_drains *drains; /* NULL: they are ignored */
 };
 /* These give the true state, also of a name that fails open. An endpoint without a probe result is
  * up. For a nested steered name, they consider only the endpoint's own probe. */

@@ -10,6 +10,7 @@
 #include "cluster/model/thresholds.h"
 #include "core/base/obj.h"
 #include "gtm/policy/active_passive.h"
+#include "gtm/policy/endpoint_share.h"
 #include "gtm/policy/planner_priv.h"
 
 static const struct {
@@ -116,11 +117,13 @@ static enum finding health_finding(struct region_health *health, const struct fa
 	if (finding_works(finding) && signals->edges.unreachable_pct &&
 	    signals->edges.share_pct < conf->min_share_pct)
 		finding = FINDING_ADDRESSES_FAIL;
-	if (finding_works(finding) || (!signals->has_static && !signals->edges.all_static_fail))
+	if (signals->statics == FINDING_UNKNOWN)
 		return finding;
-	if (health->fails_probe)
-		return FINDING_UNREACHABLE;
-	return signals->has_static ? FINDING_STATIC : FINDING_ADDRESSES_FAIL;
+	if (signals->statics == FINDING_DRAINED)
+		return signals->edges.bypasses_static ? finding : FINDING_DRAINED;
+	if (finding_works(finding) && (signals->has_static || signals->edges.bypasses_static))
+		return finding;
+	return health->fails_probe ? FINDING_UNREACHABLE : signals->statics;
 }
 
 /* ---- over time ---- */
@@ -150,7 +153,7 @@ static void follow_region_failure(struct region_health *health, const struct fai
 	if (health->is_up)
 		health->cause = finding;
 	bool is_excused = failback->state != FAILBACK_OUT &&
-			  (finding == FINDING_DRAINING || !health->was_ever_up);
+			  (finding_is_drain(finding) || !health->was_ever_up);
 	failback_fail(failback, 0, conf->flap_half_life_ms, now);
 	if (is_excused)
 		failback->penalty = penalty;
@@ -210,11 +213,31 @@ static enum finding endpoints_finding(const struct planner_site *site, enum endp
 {
 	if (state == ENDPOINT_PENDING && site->health.is_up)
 		return FINDING_ENDPOINTS;
+	if (state == ENDPOINT_DRAINED)
+		return FINDING_DRAINED;
 	if (state < ENDPOINT_FAILING)
 		return FINDING_UNRESOLVED;
 	if (site->health.fails_probe)
 		return FINDING_UNREACHABLE;
 	return state == ENDPOINT_UP ? FINDING_ENDPOINTS : FINDING_ADDRESSES_FAIL;
+}
+
+void site_apply_min_share(const struct planner *planner, struct planner_site *site,
+			  const struct endpoints *endpoints, const struct endpoint_signals *signals,
+			  const size_t *parent)
+{
+	const struct failover_conf *conf = &planner->conf->rules->health;
+
+	site->signals.share_pct = 0;
+	if (conf->has_min_share && finding_has_endpoints(site->finding)) {
+		site->signals.share_pct =
+			endpoint_share_pct(endpoints, signals, parent ? planner->trees.draft : NULL,
+					   parent ? *parent : 0, site->health.is_up);
+		site->finding = endpoint_share_is_low(conf, site->signals.share_pct)
+					? FINDING_LOW_SHARE
+					: FINDING_ENDPOINTS;
+	}
+	site->signals.has_static = finding_works(site->finding);
 }
 
 /* The region's edges have no bearing on a site with endpoints. */
@@ -225,13 +248,42 @@ static void evaluate_endpoints(const struct planner *planner, struct planner_ser
 	const struct endpoint_signals signals = { planner->targets, planner->unreachable,
 						  service->conf->name,
 						  service->conf->leads[region]->allows_cname &&
-							  !endpoints->n_addresses };
+							  !endpoints->n_addresses,
+						  &planner->drains };
 	struct planner_site *site = service->sites[region];
 
 	site->signals.contact = &no_edges;
 	site->signals.edges = (struct edge_health){ 0 };
 	site->finding = endpoints_finding(site, endpoints_state(endpoints, &signals));
-	site->signals.has_static = finding_works(site->finding);
+	site_apply_min_share(planner, site, endpoints, &signals, NULL);
+}
+
+/* A region probe goes to a few of the addresses. If those are drained, or `min_share` allows them
+ * to fail, its failure proves nothing, and the probes of each address decide. */
+static bool region_probe_is_partial(const struct planner *planner,
+				    const struct endpoints *endpoints,
+				    const struct steer_region_conf *region)
+{
+	bool has_min_share = planner->conf->rules->health.has_min_share;
+
+	if (!has_min_share && !planner->drains.n)
+		return false;
+	for (size_t i = 0; endpoints && i < endpoints->n_hosts; i++) {
+		if (endpoint_is_drained(&planner->drains, endpoints->hosts[i].name))
+			return true;
+	}
+	for (size_t i = 0; endpoints || i < region->n_static_addresses; i++) {
+		const struct addr *addr =
+			endpoints ? endpoints_address(endpoints, planner->targets, i)
+				  : &region->static_addresses[i];
+
+		if (!addr)
+			break;
+		if ((has_min_share && i >= PROBE_MAX_ADDRESSES / 2) ||
+		    endpoint_is_drained(&planner->drains, addr_ip(addr)))
+			return true;
+	}
+	return false;
 }
 
 static void collect_findings(struct planner *planner, struct planner_service *service, mono_t now)
@@ -239,6 +291,9 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 	size_t index = (size_t)(service - planner->services);
 	const struct probe_health *probes = planner->probes + index * planner->conf->n_regions;
 	region_set changed = site_changes_of(&planner->changes, index);
+	const struct endpoint_signals statics = { .failed = planner->unreachable,
+						  .service = service->conf->name,
+						  .drains = &planner->drains };
 
 	planner->changes.of_service[index] = 0;
 	EACH_REGION (i, service->conf->evaluated) {
@@ -254,6 +309,8 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 		bool is_nested = endpoints && nested_health_applies(endpoints, planner->targets);
 		judge_region_probe(planner, service, i,
 				   is_nested ? &(struct probe_health){ 0 } : &probes[i], now);
+		if (site->health.fails_probe && region_probe_is_partial(planner, endpoints, region))
+			site->health.fails_probe = false;
 		if (endpoints) {
 			evaluate_endpoints(planner, service, i, endpoints);
 			continue;
@@ -263,7 +320,9 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 				signals_of_edges(planner->edges[i], service->conf->name, region,
 						 planner->unreachable);
 		site->signals.contact = &planner->partition.regions[i];
-		site->signals.has_static = site->signals.edges.n_static > 0;
+		site->signals.statics = endpoint_share_of_static(
+			region, &statics, &planner->conf->rules->health, &site->signals.share_pct);
+		site->signals.has_static = site->signals.statics == FINDING_STATIC;
 		site->finding = health_finding(&site->health, &planner->conf->rules->health,
 					       &site->signals, now);
 	}
@@ -310,7 +369,7 @@ static void find_needed(struct planner *planner)
 	const struct steer_conf *conf = planner->conf;
 
 	EACH_ACTIVE_SERVICE (planner, service) {
-		service->known = service->in_failed_fence = 0;
+		service->known = service->in_failed_fence = service->above_fence = 0;
 		service->needed = service->is_overloaded ? service->conf->evaluated : 0;
 	}
 	for (size_t n = 0; n < conf->n_names; n++) {
@@ -330,8 +389,8 @@ static void find_needed(struct planner *planner)
 		}
 		service->known |= known;
 		service->in_failed_fence |= known & steer_name_fences_down(name, up);
-		service->needed |=
-			service->in_failed_fence | (nested_health_fenced(planner, n) & ~up);
+		service->above_fence |= nested_health_fenced(planner, n) & ~up;
+		service->needed |= service->in_failed_fence | service->above_fence;
 		if (2 * __builtin_popcountll(up) < __builtin_popcountll(known) &&
 		    (name->n_regions > 1 || name == service->conf->leads[name->regions[0]]))
 			service->needed |= known;
@@ -363,8 +422,10 @@ static void update_service_health(struct planner *planner, struct planner_servic
 			before.finding != site->finding || before.is_up != site->health.is_up;
 		if (!site->override.permille) /* failures during maintenance are expected */
 			site->health.failback.penalty = 0;
-		site->is_last_resort =
-			(service->in_failed_fence & region_bit(i)) && site_is_only_impaired(site);
+		site->is_last_resort = ((service->in_failed_fence & region_bit(i)) &&
+					site_is_only_impaired(site)) ||
+				       ((service->above_fence & region_bit(i)) &&
+					site->finding == FINDING_LOW_SHARE);
 		/* The smallest share keeps the clients that a rule assigns to the region. */
 		uint16_t permille = site->override.is_forced_up ? ALL_PERMILLE
 				    : site->is_last_resort      ? 1
@@ -389,6 +450,7 @@ int update_all_health(struct planner *planner, const struct view *view, mono_t n
 	const struct steer_conf *conf = planner->conf;
 
 	active_passive_sync(planner, view, now);
+	overrides_list_drains(&planner->overrides, now, &planner->drains);
 	int r = nested_health_link(planner);
 	if (r == 0)
 		r = planner_activate(planner, view, now);

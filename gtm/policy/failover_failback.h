@@ -17,12 +17,23 @@ enum finding {
 };
 bool finding_works(enum finding finding);
 const char *finding_text(enum finding finding);
+static inline bool finding_is_drain(enum finding finding)
+{
+	return finding == FINDING_DRAINING || finding == FINDING_DRAINED;
+}
+/* Of a site with endpoints: at least one of them may work. */
+static inline bool finding_has_endpoints(enum finding finding)
+{
+	return finding == FINDING_ENDPOINTS || finding == FINDING_LOW_SHARE;
+}
 
 struct health_signals {
 	const struct region_contact *contact;
 	struct edge_health edges; /* the last known, if the region is silent */
 	struct probe_health probes;
 	enum probe_verdict verdict; /* of `probes` */
+	enum finding statics;       /* as from endpoint_share_of_static() */
+	int share_pct; /* of the static addresses; with `min_share`, also of endpoints */
 	bool has_static;
 };
 

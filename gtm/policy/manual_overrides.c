@@ -115,7 +115,8 @@ bool overrides_will_empty(const struct overrides *set, const char *service, cons
 
 static bool override_same_target(const struct region_override *a, const struct region_override *b)
 {
-	return strcmp(a->region, b->region) == 0 && strcmp(a->service, b->service) == 0;
+	return a->endpoint == b->endpoint && strcmp(a->region, b->region) == 0 &&
+	       strcmp(a->service, b->service) == 0;
 }
 
 /* The slot with the same region and service, a free one, or the oldest expired one; else NULL. */
@@ -172,7 +173,7 @@ int overrides_add(struct overrides *set, const struct region_override *entry,
 bool overrides_have(const struct overrides *set, const struct region_override *like)
 {
 	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
-		if (strcmp(entry->region, like->region) == 0 &&
+		if (!entry->endpoint && strcmp(entry->region, like->region) == 0 &&
 		    (!like->service[0] || strcmp(entry->service, like->service) == 0))
 			return true;
 	}
@@ -186,7 +187,7 @@ json_t *overrides_to_json(const struct overrides *set, mono_t now)
 	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
 		bool in_force = override_is_active(entry, now);
 
-		if (override_expired(entry, now))
+		if (entry->endpoint || override_expired(entry, now))
 			continue;
 		json_t *one = json_pack(
 			"{s:s, s:s?, s:s, s:i, s:i, s:s}", "region", entry->region, "service",
@@ -210,12 +211,56 @@ json_t *overrides_to_json(const struct overrides *set, mono_t now)
 	return list;
 }
 
+/* ---- drained endpoints ---- */
+
+void overrides_list_drains(const struct overrides *set, mono_t now,
+			   struct endpoint_drains *ret_drains)
+{
+	_Static_assert((int)MAX_OVERRIDES <= (int)MAX_ENDPOINT_DRAINS, "all may be drains");
+	*ret_drains = (struct endpoint_drains){ 0 };
+	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
+		if (entry->endpoint && override_is_active(entry, now))
+			ret_drains->keys[ret_drains->n++] = entry->endpoint;
+	}
+}
+
+static json_t *endpoint_drain_json(const struct region_override *entry, mono_t now)
+{
+	json_t *one = json_pack("{s:s, s:s}", "endpoint", entry->service, "reason", entry->reason);
+
+	if (entry->duration_s)
+		json_object_set_new(one, "left_s",
+				    json_integer(entry->duration_s - override_age_s(entry, now)));
+	return one;
+}
+
+json_t *overrides_drain_to_json(const struct overrides *set, uint64_t endpoint, mono_t now)
+{
+	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
+		if (entry->endpoint == endpoint && override_is_active(entry, now))
+			return endpoint_drain_json(entry, now);
+	}
+	return NULL;
+}
+
+void overrides_add_json(const struct overrides *set, mono_t now, json_t *object)
+{
+	json_t *drains = json_array();
+
+	for (const struct region_override *entry = set->all; entry < set->all + set->n; entry++) {
+		if (entry->endpoint && override_is_active(entry, now))
+			json_array_append_new(drains, endpoint_drain_json(entry, now));
+	}
+	json_object_set_new(object, "overrides", overrides_to_json(set, now));
+	json_object_set_new(object, "endpoint_drains", drains);
+}
+
 /* ---- the gossiped record ---- */
 
 int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 {
 	Meridian__OrdersNote record = MERIDIAN__ORDERS_NOTE__INIT;
-	Meridian__Order rows[MAX_OVERRIDES], *pointers[MAX_OVERRIDES];
+	Meridian__Order rows[MAX_OVERRIDES], *orders[MAX_OVERRIDES], *drains[MAX_OVERRIDES];
 	CLEANUP(buf_fini) struct buf active;
 
 	buf_init(&active, GOSSIP_RECORD_MAX_BYTES);
@@ -242,10 +287,15 @@ int overrides_pack(const struct overrides *set, mono_t now, struct buf *out)
 		rows[i].has_since_bad_content = entry->bad_content_number != 0;
 		rows[i].deadline_s = entry->deadline_s;
 		rows[i].has_deadline_s = entry->deadline_s != 0;
-		pointers[i] = &rows[i];
+		rows[i].endpoint = entry->endpoint;
+		rows[i].has_endpoint = entry->endpoint != 0;
+		if (entry->endpoint)
+			drains[record.n_endpoint_drains++] = &rows[i];
+		else
+			orders[record.n_orders++] = &rows[i];
 	}
-	record.orders = pointers;
-	record.n_orders = set->n;
+	record.orders = orders;
+	record.endpoint_drains = drains;
 	/* Without the reasons, the largest sets fit together. */
 	for (size_t i = 0; i < set->n && protobuf_c_message_get_packed_size(&record.base) >
 						 GOSSIP_RECORD_MAX_BYTES;
@@ -268,7 +318,7 @@ static bool read_override(const Meridian__Order *row, mono_t packed_at,
 	    MAX(row->from_permille, row->to_permille) > ALL_PERMILLE ||
 	    MAX(row->lasts_s, row->ramp_s) > OVERRIDE_MAX_S || row->deadline_s > OVERRIDE_MAX_S ||
 	    row->age_s > 2 * OVERRIDE_MAX_S || row->number == 0 || row->number > INT64_MAX ||
-	    row->since_bad_content > row->number)
+	    row->since_bad_content > row->number || (row->endpoint && row->region.len))
 		return false;
 	*ret_entry = (struct region_override){
 		.kind = (enum override_kind)row->kind,
@@ -280,6 +330,7 @@ static bool read_override(const Meridian__Order *row, mono_t packed_at,
 		.bad_content_number =
 			row->has_since_bad_content ? row->number - row->since_bad_content : 0,
 		.from_permille = row->from_permille,
+		.endpoint = row->endpoint,
 		.issued_at = mono_add_ms(packed_at, -MS_PER_S * row->age_s),
 	};
 	return pb_read_text(row->region, ret_entry->region, sizeof(ret_entry->region)) &&
@@ -327,8 +378,11 @@ void overrides_merge(struct overrides *set, struct span record, mono_t packed_at
 	const Meridian__OrdersNote *from = open_overrides_record(set, &decoder, record, packed_at);
 	struct region_override entry;
 
-	for (size_t i = 0; from && i < from->n_orders; i++) {
-		struct region_override *slot = read_override(from->orders[i], packed_at, &entry)
+	for (size_t i = 0; from && i < from->n_orders + from->n_endpoint_drains; i++) {
+		const Meridian__Order *row = i < from->n_orders
+						     ? from->orders[i]
+						     : from->endpoint_drains[i - from->n_orders];
+		struct region_override *slot = read_override(row, packed_at, &entry)
 						       ? override_slot(set, &entry, packed_at)
 						       : NULL;
 

@@ -20,7 +20,8 @@ static int32_t working_nested_name(const struct planner *planner, size_t name,
 {
 	const struct endpoint_signals signals = { .targets = planner->targets,
 						  .failed = planner->unreachable,
-						  .service = planner->conf->names[name].service };
+						  .service = planner->conf->names[name].service,
+						  .drains = &planner->drains };
 	struct nested_name part;
 
 	return nested_health_of_host(planner->trees.draft, name, host, &signals, &part) ==

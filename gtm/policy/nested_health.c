@@ -108,17 +108,20 @@ enum endpoint_state nested_health_of_host(const struct nested_health *health, si
 		part = health->names[child];
 	for (size_t f = 0; target && f < TARGET_N_FAMILIES; f++)
 		part.has |= (uint8_t)(target->families[f].n_addrs ? 1 << f : 0);
-	if (child < 0 && !part.has && state >= ENDPOINT_FAILING)
+	if (child < 0 && !part.has && (state >= ENDPOINT_FAILING || state == ENDPOINT_DRAINED))
 		part.has = NESTED_CNAME;
 	part.has &= families | NESTED_CNAME;
 	part.up &= families;
+	part.has_low_share &= state == ENDPOINT_UP && (part.has & (families | NESTED_CNAME));
 	if (child < 0 || host->options.ignores_target_health || host->options.is_unprobed) {
 		part.up = (part.has & families) ?: families;
 		part.is_enabled = true;
+		part.share_pct = 100;
 	} else if (state == ENDPOINT_UP) {
 		state = nested_name_state(&part);
 	}
 	part.up = state == ENDPOINT_UP ? part.up : 0;
+	part.is_enabled &= state != ENDPOINT_DRAINED;
 	*ret_part = part;
 	return state;
 }
@@ -250,6 +253,7 @@ static void add_nested_part(struct nested_name *sum, const struct nested_name *p
 	sum->up |= part->up;
 	sum->is_enabled |= part->is_enabled;
 	sum->is_pending |= part->is_pending;
+	sum->has_low_share |= part->has_low_share;
 }
 
 static struct nested_name sum_region_edges(const struct steer_region_conf *region)
@@ -264,12 +268,9 @@ static struct nested_name sum_region_edges(const struct steer_region_conf *regio
 }
 
 static struct nested_name sum_region_endpoints(const struct planner *planner, size_t name,
-					       const struct endpoints *endpoints)
+					       const struct endpoints *endpoints,
+					       const struct endpoint_signals *signals)
 {
-	const struct endpoint_signals signals = { planner->targets, planner->unreachable,
-						  planner->conf->names[name].service,
-						  planner->conf->names[name].allows_cname &&
-							  !endpoints->n_addresses };
 	struct nested_name sum = { .is_enabled = endpoints->n_addresses > 0 }, part;
 
 	for (size_t i = 0; i < endpoints->n_addresses; i++) {
@@ -277,41 +278,81 @@ static struct nested_name sum_region_endpoints(const struct planner *planner, si
 
 		sum.has |= family;
 		if (endpoint_state_at(&endpoints->addresses[i], &endpoints->address_options[i],
-				      &signals) == ENDPOINT_UP)
+				      signals) == ENDPOINT_UP)
 			sum.up |= family;
 	}
 	for (size_t i = 0; i < endpoints->n_hosts; i++) {
 		(void)nested_health_of_host(planner->trees.draft, name, &endpoints->hosts[i],
-					    &signals, &part);
+					    signals, &part);
 		add_nested_part(&sum, &part);
 	}
 	return sum;
 }
 
+/* The site's `share_pct` for its parent, given that it is up. */
+static int working_share_pct(const struct planner_site *site)
+{
+	if (site->finding == FINDING_UP)
+		return site->signals.edges.share_pct;
+	return site->finding == FINDING_ENDPOINTS || site->finding == FINDING_STATIC
+		       ? site->signals.share_pct
+		       : 100;
+}
+
 /* A healthy standby counts, because it is about to take over. A held primary does not. */
 static struct nested_name evaluate_nested_site(struct planner *planner, size_t name, uint8_t region)
 {
-	const struct endpoints *endpoints =
-		steer_name_endpoints(&planner->conf->names[name], region);
+	const struct steer_name_conf *conf = &planner->conf->names[name];
+	const struct endpoints *endpoints = steer_name_endpoints(conf, region);
+	const struct endpoint_signals signals = {
+		planner->targets, planner->unreachable, conf->service,
+		conf->allows_cname && endpoints && !endpoints->n_addresses, &planner->drains
+	};
 	struct planner_site *site = planner->services[planner->service_of_name[name]].sites[region];
 
 	if (site->finding == FINDING_UNKNOWN)
-		return (struct nested_name){ 0 };
-	struct nested_name part = endpoints ? sum_region_endpoints(planner, name, endpoints)
-					    : sum_region_edges(&planner->conf->regions[region]);
+		return (struct nested_name){ .share_pct = NO_SHARE };
+	struct nested_name part = endpoints
+					  ? sum_region_endpoints(planner, name, endpoints, &signals)
+					  : sum_region_edges(&planner->conf->regions[region]);
 
-	if (site->finding == FINDING_ENDPOINTS && !part.up &&
-	    !(part.is_pending && site->health.is_up)) {
-		site->finding = FINDING_NESTED_DOWN;
-		site->signals.has_static = false;
+	if (endpoints && finding_has_endpoints(site->finding)) {
+		if (!part.up && !part.has_low_share && !(part.is_pending && site->health.is_up))
+			site->finding = FINDING_NESTED_DOWN;
+		site_apply_min_share(planner, site, endpoints, &signals, &name);
 	}
+	part.has_low_share = site_has_low_share(site) && site->health.standby.role != SITE_HELD;
 	if (!site_is_healthy(site) || site->health.standby.role == SITE_HELD ||
 	    site->error_status.shed_permille == ALL_PERMILLE)
 		part.up = 0;
 	else if (site->override.is_forced_up)
 		part.up |= part.has & NESTED_CNAME ? NESTED_IPV4 | NESTED_IPV6 : part.has;
-	part.is_enabled &= site->override.permille > 0;
+	part.is_enabled &= site->override.permille && site->finding != FINDING_DRAINED;
+	if (!part.is_enabled || site->finding == FINDING_DRAINING)
+		part.share_pct = NO_SHARE;
+	else if (part.up)
+		part.share_pct = (int8_t)working_share_pct(site);
 	return part;
+}
+
+/* A name's regions share its clients by their weights, or else alike. If only one at a time gets
+ * clients, that one decides. `shares` has the `share_pct` of each of the name's regions. */
+static int nested_share_pct(const struct steer_name_conf *name, const int8_t *shares)
+{
+	int64_t sum = 0, total = 0;
+	int first = NO_SHARE;
+
+	for (size_t i = 0; i < name->n_regions; i++) {
+		int64_t weight = name->policy == STEER_WEIGHTED ? name->weights[i]
+								: name->policy != STEER_FAILOVER;
+
+		if (shares[i] == NO_SHARE)
+			continue;
+		sum += weight * shares[i];
+		total += weight;
+		first = first > 0 ? first : shares[i];
+	}
+	return sum ? (int)(sum / total) : first;
 }
 
 void nested_health_apply(struct planner *planner)
@@ -323,6 +364,7 @@ void nested_health_apply(struct planner *planner)
 			continue;
 		const struct steer_name_conf *name = &planner->conf->names[index];
 		struct nested_name *sum = &planner->trees.draft->names[index];
+		int8_t shares[STEER_MAX_REGIONS];
 
 		*sum = (struct nested_name){ .level = sum->level, .is_fenced = sum->is_fenced };
 		for (size_t i = 0; i < name->n_regions; i++) {
@@ -330,7 +372,10 @@ void nested_health_apply(struct planner *planner)
 				evaluate_nested_site(planner, index, name->regions[i]);
 
 			add_nested_part(sum, &part);
+			shares[i] = part.share_pct;
 		}
+		if (planner->conf->rules->health.has_min_share)
+			sum->share_pct = (int8_t)nested_share_pct(name, shares);
 		for (size_t i = 0, n = sum->has ? 0 : name->n_fallback; i < n; i++)
 			sum->has |= nested_family_of(addr_ip(&name->fallback[i]).len);
 	}

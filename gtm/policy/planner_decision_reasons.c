@@ -117,6 +117,9 @@ static void fill_site_status(const struct planner *planner, const struct planner
 			MAX(utilization_pct(spill->expected_rps, spill->usage.capacity_rps),
 			    total->expected_pct);
 	}
+	if (planner->conf->rules->health.has_min_share &&
+	    (finding_has_endpoints(site->finding) || site->finding == FINDING_STATIC))
+		status->share_pct = (uint16_t)MAX(site->signals.share_pct, 0);
 	status->is_forced = site->finding == FINDING_STARTING ||
 			    (status->is_up && !status->n_works && !finding_works(site->finding));
 	status->has_headroom = in_contact && status->admits.spill_permille == ALL_PERMILLE &&
@@ -211,6 +214,7 @@ int planner_decide(struct planner *planner)
 	decision->unreachable = unreachable_ref(planner->unreachable);
 	decision->targets = target_set_ref(planner->targets);
 	decision->nested = nested_health_ref(planner->trees.published);
+	decision->drains = planner->drains;
 	decision->plans = spill_plans_copy(&planner->plans);
 	decision->n_ejected = ejection_list(&planner->ejections, decision->ejected);
 	decision->is_cut_off = planner->partition.is_cut_off;

@@ -29,6 +29,12 @@ struct planner_site { /* one service in one region */
 	bool keeps_excess;   /* likewise, for the clients that the other regions cannot serve */
 };
 
+/* True if only `min_share` keeps its endpoints or static addresses out of DNS. */
+static inline bool site_has_low_share(const struct planner_site *site)
+{
+	return site->finding == FINDING_LOW_SHARE && site->override.permille;
+}
+
 struct planner_service {
 	const struct steer_service_conf *conf;
 	/* By region, like spill.sites. Those outside conf->evaluated share one site that stays
@@ -39,6 +45,7 @@ struct planner_service {
 	region_set needed;          /* as for health_follow() */
 	bool is_overloaded;         /* a region fails under the clients of others */
 	region_set in_failed_fence; /* of a geofence that has no region up */
+	region_set above_fence;     /* not up, and they lead to a nested name's geofence */
 	uint64_t saved_rounds[N_CHECKPOINTS];
 	uint32_t key;        /* error_service_key() */
 	mono_t evaluated_at; /* the last step that did not skip it */
@@ -69,6 +76,7 @@ struct planner {
 	struct rtt_store *rtts; /* a reference */
 	struct partition partition;
 	struct overrides overrides;
+	struct endpoint_drains drains;    /* those of `overrides` that are in force */
 	struct unreachable *unreachable;  /* a reference, or NULL */
 	struct target_set *targets;       /* a reference, or NULL */
 	struct planner_service *services; /* owned */
@@ -142,6 +150,12 @@ void planner_settle(struct planner *planner, mono_t now);
 void planner_catch_up(const struct planner *planner, size_t service, struct planner_site *site);
 /* True if time alone cannot change the health of a site that was evaluated at `now`. */
 bool site_health_is_steady(const struct planner_site *site, mono_t now);
+
+/* Completes the finding of a site with endpoints. `parent` is the index of its name; with NULL,
+ * nested names count as up. */
+void site_apply_min_share(const struct planner *planner, struct planner_site *site,
+			  const struct endpoints *endpoints, const struct endpoint_signals *signals,
+			  const size_t *parent);
 
 /* Builds planner->flow for the service. Returns false if it has no steered name. */
 bool planner_model(struct planner *planner, const struct planner_service *service);

@@ -74,6 +74,8 @@ static uint64_t hash_common_inputs(const struct planner *planner, mono_t now)
 	const struct overrides *overrides = &planner->overrides;
 	uint64_t hash = 2 * overrides->revision + planner->partition.is_cut_off;
 
+	hash = hash_fixed(span_of(planner->drains.keys, planner->drains.n * sizeof(uint64_t)),
+			  hash);
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
 		const struct region_contact *contact = &planner->partition.regions[i];
 		const int64_t values[] = { contact->state, contact->is_held, contact->since.ns };

@@ -19,7 +19,7 @@ const char *const dns_predicted_keys[] = {
 	"dns.zones.steer.@(endpoints?(.@(address|family))|https.@(alpn|port))",
 	"dns.zones.steer.overrides.@(clients|countries|continents|subdivisions|asns|strict|regions)",
 	"regions?(.@(name|static_addresses|location.@(latitude|longitude)))",
-	"steering.@(pins.@(clients|regions)|spillover.high)",
+	"steering.@(pins.@(clients|regions)|spillover.high|health.min_share)",
 	NULL
 };
 /* clang-format on */

@@ -132,7 +132,7 @@ static bool probe_subject_is_up(const struct probe_subject *subject,
 				const struct target_set *targets, const struct unreachable *failed)
 {
 	const struct endpoint_signals signals = { targets, failed, subject->service->lead->service,
-						  true };
+						  true, NULL };
 
 	if (subject->host)
 		return endpoint_host_state(subject->host, &signals) == ENDPOINT_UP;

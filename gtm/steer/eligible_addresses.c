@@ -141,7 +141,9 @@ static int add_static(struct steer_site *site, const struct steer_region_conf *r
 			.has_http3 = has_http3,
 			.id_hash = hash_fixed(addr_ip(addr), 0),
 		};
-		int r = add_site_edge(site, &edge, opts);
+		int r = endpoint_is_drained(opts->drains, addr_ip(addr))
+				? 0
+				: add_site_edge(site, &edge, opts);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -230,8 +232,8 @@ struct target_rrset steer_working_addresses(const struct steer_table *table, siz
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	const struct endpoint_host *host = find_endpoint_host(conf, target->name);
 	const struct endpoint_signals signals = { table->decision->targets,
-						  table->decision->unreachable, conf->service,
-						  true };
+						  table->decision->unreachable, conf->service, true,
+						  &table->decision->drains };
 	const struct target_rrset *all = &target->families[family];
 	struct target_rrset working = { all->state, all->ttl_s, 0, addrs };
 
@@ -283,6 +285,8 @@ static int add_nested_host(struct steer_site *site, const struct endpoint_host *
  * taken out come last, as regions do. */
 static bool nested_host_fails_open(const struct nested_name *part, const struct fill_options *opts)
 {
+	if (part->has_low_share && opts->has_low_share)
+		return true;
 	return !opts->unreachable && part->has &&
 	       (part->is_enabled || opts->tier == TIER_UP || opts->tier == TIER_ALL);
 }
@@ -294,7 +298,8 @@ static int add_endpoints(const struct steer_table *table, size_t name, struct st
 	const struct decision *decision = table->decision;
 	const struct endpoint_signals signals = { decision->targets, opts->unreachable,
 						  opts->service,
-						  steer_is_cname(&table->rows[name], endpoints) };
+						  steer_is_cname(&table->rows[name], endpoints),
+						  opts->drains };
 	int r = 0;
 
 	for (size_t i = 0; r == 0 && i < endpoints->n_addresses; i++) {
@@ -306,10 +311,12 @@ static int add_endpoints(const struct steer_table *table, size_t name, struct st
 		const struct endpoint_host *host = &endpoints->hosts[i];
 		bool is_nested = nested_health_target(decision->targets, host->name) >= 0;
 		struct nested_name part;
+		enum endpoint_state state =
+			nested_health_of_host(decision->nested, name, host, &signals, &part);
 
-		if (nested_health_of_host(decision->nested, name, host, &signals, &part) !=
-			    ENDPOINT_UP &&
-		    !opts->has_unresolved && !(is_nested && nested_host_fails_open(&part, opts)))
+		if (state == ENDPOINT_DRAINED ||
+		    (state != ENDPOINT_UP && !opts->has_unresolved &&
+		     !(is_nested && nested_host_fails_open(&part, opts))))
 			continue;
 		site->is_cname = signals.is_cname;
 		if (is_nested)
@@ -357,7 +364,7 @@ static int fill_site_edges(struct steer_table *table, size_t name, uint8_t regio
 	if (status->errors.is_on_trial && !opts->is_pooled)
 		opts = &on_trial;
 	site->n_refused = opts->is_pooled ? site->n_refused : 0;
-	enum edge_grade least = tier == TIER_UP && !status->is_forced
+	enum edge_grade least = tier <= TIER_LOW_SHARE && !status->is_forced
 					? GRADE_SERVING
 					: min_edge_grade(edge_set, conf->service, tier);
 	for (size_t i = 0; i < edge_set->n; i++) {
@@ -442,6 +449,8 @@ static bool is_in_tier(const struct site_status *region, enum answer_tier tier)
 		return false;
 	if (tier == TIER_UP)
 		return region->is_up;
+	if (tier == TIER_LOW_SHARE)
+		return region->finding == FINDING_LOW_SHARE && !region->is_out;
 	return tier == TIER_ALL ||
 	       (!region->is_out && (tier == TIER_ENABLED || !region->has_stopped));
 }
@@ -459,15 +468,14 @@ static int fill_site(struct steer_table *table, size_t name, uint8_t region,
 				      endpoints, opts));
 }
 
-/* A region that an operator has forced up is answered even if all its addresses fail. */
+/* A region that an operator has forced up is answered even if all its addresses fail. A drain does
+ * not take the last IPv4 address from a name that keeps IPv6. */
 static int fill_pass(struct steer_table *table, size_t name, const struct fill_options *opts)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
 	struct steer_row *row = &table->rows[name];
-	struct fill_options forced = *opts;
 	int r = 0;
 
-	forced.unreachable = NULL;
 	if (opts->is_pooled)
 		row->sites[table->everywhere].n_refused = 0;
 	for (size_t i = 0; r == 0 && i < conf->n_regions; i++) {
@@ -475,14 +483,20 @@ static int fill_pass(struct steer_table *table, size_t name, const struct fill_o
 		const struct steer_site *site =
 			&row->sites[opts->is_pooled ? table->everywhere : region];
 		size_t n_before = steer_site_n_edges(site);
+		struct fill_options its = *opts;
 
 		if (steer_site_is_shared(row, region) || (opts->skipped & region_bit(region)) ||
 		    !is_in_tier(&row->statuses[region], opts->tier))
 			continue;
-		r = fill_site(table, name, region, opts);
-		if (r == 0 && opts->unreachable && row->statuses[region].is_forced &&
-		    steer_site_n_edges(site) == n_before)
-			r = fill_site(table, name, region, &forced);
+		its.drains = opts->tier == TIER_ALL ? NULL : &table->decision->drains;
+		its.has_low_share = row->statuses[region].finding == FINDING_LOW_SHARE;
+		r = fill_site(table, name, region, &its);
+		if (r < 0 || steer_site_n_edges(site) > n_before)
+			continue;
+		its.unreachable = NULL;
+		its.drains = opts->is_ipv4_only ? NULL : its.drains;
+		if (opts->is_ipv4_only || (opts->unreachable && row->statuses[region].is_forced))
+			r = fill_site(table, name, region, &its);
 	}
 	return err_pass(r);
 }

@@ -11,9 +11,10 @@
 /* Which regions are answered. Each tier is tried if the previous one yields no address. */
 enum answer_tier {
 	TIER_UP,
-	TIER_RUNNING, /* like the next, without regions whose edges are known to have stopped */
-	TIER_ENABLED, /* all that were not taken out by an operator */
-	TIER_ALL,
+	TIER_LOW_SHARE, /* those that have working endpoints or static addresses, but too few */
+	TIER_RUNNING,   /* like the next, without regions whose edges are known to have stopped */
+	TIER_ENABLED,   /* all that were not taken out by an operator */
+	TIER_ALL,       /* with drained edges and endpoints */
 };
 enum { STEP_UNRESOLVED = TIER_ALL + 2 }; /* a `fail_open_step`: CNAMEs that do not resolve */
 
@@ -22,7 +23,9 @@ struct fill_options {
 	enum answer_tier tier;
 	region_set skipped;
 	const struct unreachable *unreachable; /* left out; NULL: probes are ignored */
+	const struct endpoint_drains *drains;  /* left out; set by fill_regions() */
 	bool is_ipv4_only;
+	bool has_low_share;  /* the region is answered although it is below `min_share` */
 	bool is_pooled;      /* into the site of all regions */
 	bool has_unresolved; /* host names without addresses are answered as CNAMEs */
 	const char *service;

@@ -223,6 +223,29 @@ static void explain_site(json_t *steps, const struct steer_region_conf *region,
 			selection_text(status, steer_admit_hash(steer_hash(client), region)));
 }
 
+static void explain_endpoint_share(json_t *steps, const struct steer_table *table, size_t name,
+				   uint8_t index)
+{
+	const struct failover_conf *rules = &table->conf->rules->health;
+	const struct steer_region_conf *region = &table->conf->regions[index];
+	const struct site_status *status = &table->rows[name].statuses[index];
+	bool is_static = !steer_name_endpoints(&table->conf->names[name], index);
+	char ip[IP_TEXT_MAX];
+
+	if (rules->has_min_share &&
+	    (finding_has_endpoints(status->finding) || status->finding == FINDING_STATIC))
+		add_explain_step(steps, "health", "%u%% of the %s in %s are up (min_share: %u%%)",
+				 status->share_pct, is_static ? "static addresses" : "endpoints",
+				 region->name, rules->min_share_pct);
+	for (size_t i = 0; is_static && i < region->n_static_addresses; i++) {
+		const struct addr *addr = &region->static_addresses[i];
+
+		if (endpoint_is_drained(&table->decision->drains, addr_ip(addr)))
+			add_explain_step(steps, "endpoint", "%s in %s (static address) is drained",
+					 addr_ip_text(addr, ip), region->name);
+	}
+}
+
 /* Appends a step for each of the name's endpoints in the region. */
 static void steer_explain_endpoints(json_t *steps, const struct steer_table *table, size_t name,
 				    uint8_t region)
@@ -317,6 +340,7 @@ static void explain_sites(json_t *steps, const struct steer_table *table, size_t
 		explain_site(steps, &table->conf->regions[conf->regions[i]],
 			     &row->statuses[conf->regions[i]], is_limited ? client : NULL,
 			     route->spill);
+		explain_endpoint_share(steps, table, name, conf->regions[i]);
 		steer_explain_endpoints(steps, table, name, conf->regions[i]);
 	}
 	if (route->spill != SPILL_WITHOUT_PLAN)

@@ -16,13 +16,13 @@ static struct fill_options tier_options(const struct steer_table *table, size_t 
 					enum answer_tier tier)
 {
 	const struct steer_name_conf *conf = &table->conf->names[name];
-	/* NULL would ignore the health of nested names too. */
+	/* NULL would ignore the health of nested names too, and end fill_tier() after one pass. */
 	static const struct unreachable none;
 	const struct unreachable *failed = table->decision->unreachable;
+	bool needs_set = table->rows[name].level || table->decision->drains.n;
 
 	return (struct fill_options){ .tier = tier,
-				      .unreachable =
-					      !failed && table->rows[name].level ? &none : failed,
+				      .unreachable = !failed && needs_set ? &none : failed,
 				      .service = conf->service,
 				      .ttl_s = table->rows[name].ttl_s,
 				      .https_port = steer_https_port(conf->https) };

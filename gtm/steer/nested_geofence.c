@@ -94,6 +94,7 @@ static bool region_fences_client(const struct steer_query *query, uint8_t region
 
 		if (!(nested_health_families(host) >> query->family & 1) ||
 		    (rival && rival->id_hash == id_hash) ||
+		    endpoint_is_drained(&query->table->decision->drains, host->name) ||
 		    (only_down && nested_host_is_up(query, host)))
 			continue;
 		if (rival) {

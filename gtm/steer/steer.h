@@ -89,3 +89,11 @@ json_t *steer_explain(const struct steer_table *table, size_t name, const struct
 		      const struct rtt_store *rtts, mono_t now);
 /* Regions and services as this GTM sees them, for /status. */
 json_t *steer_status_json(const struct steer_table *table);
+
+struct endpoint_use {
+	bool is_listed;         /* as an endpoint or static address of a steered name */
+	uint32_t ttl_s;         /* the longest of those names */
+	const char *fails_open; /* one of them that has no healthy replacement for it; or NULL */
+};
+/* `id` is as for endpoint_key(). */
+struct endpoint_use steer_endpoint_use(const struct steer_table *table, struct span id);

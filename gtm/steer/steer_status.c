@@ -2,6 +2,7 @@
  *
  * steer_status: reports a steer table's state as JSON, for /status.
  */
+#include "core/base/obj.h"
 #include "gtm/steer/table_rows.h"
 
 static json_t *host_addresses_json(const struct target *target)
@@ -24,7 +25,7 @@ json_t *steer_status_endpoints_json(const struct steer_table *table, size_t name
 	const struct endpoints *endpoints = steer_name_endpoints(conf, region);
 	const struct endpoint_signals signals = {
 		table->decision->targets, table->decision->unreachable, conf->service,
-		endpoints && steer_is_cname(&table->rows[name], endpoints)
+		endpoints && steer_is_cname(&table->rows[name], endpoints), &table->decision->drains
 	};
 	char ip[IP_TEXT_MAX];
 
@@ -56,6 +57,66 @@ json_t *steer_status_endpoints_json(const struct steer_table *table, size_t name
 				host_addresses_json(target_set_find(signals.targets, host->name))));
 	}
 	return list;
+}
+
+static bool site_lists_endpoint(const struct steer_conf *conf, size_t name, size_t region,
+				struct span id)
+{
+	const struct endpoints *endpoints = steer_name_endpoints(&conf->names[name], region);
+	const struct addr *addrs =
+		endpoints ? endpoints->addresses : conf->regions[region].static_addresses;
+	size_t n = endpoints ? endpoints->n_addresses : conf->regions[region].n_static_addresses;
+	bool is_listed = false;
+
+	for (size_t i = 0; i < n; i++)
+		is_listed |= span_eq(addr_ip(&addrs[i]), id);
+	for (size_t i = 0; endpoints && i < endpoints->n_hosts; i++)
+		is_listed |= span_eq(endpoints->hosts[i].name, id);
+	return is_listed;
+}
+
+/* True if the region's clients have no healthy region, or get a drained address as the last IPv4.
+ */
+static bool site_fails_open(const struct steer_table *table, size_t name, size_t region)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	const struct steer_row *row = &table->rows[name];
+	const struct steer_site_family *ipv4 =
+		&row->sites[conf->policy == STEER_ALL ? table->everywhere : region]
+			 .families[STEER_A];
+	region_set up = 0;
+
+	EACH_REGION (i, steer_name_regions(conf))
+		up |= row->statuses[i].is_up ? region_bit(i) : 0;
+	for (size_t i = 0; (up & region_bit(region)) && i < ipv4->n_edges; i++) {
+		if (!endpoint_is_drained(&table->decision->drains, addr_ip(&ipv4->edges[i].addr)))
+			continue;
+		if (!ipv4->fail_open_step)
+			return true;
+		up &= ~region_bit(region);
+	}
+	return row->fail_open ||
+	       ((steer_name_fences_down(conf, up) | steer_name_rules_down(conf, up)) &
+		region_bit(region));
+}
+
+struct endpoint_use steer_endpoint_use(const struct steer_table *table, struct span id)
+{
+	struct endpoint_use use = { 0 };
+
+	for (size_t n = 0; n < table->conf->n_names; n++) {
+		const struct steer_name_conf *name = &table->conf->names[n];
+
+		EACH_REGION (i, steer_name_regions(name)) {
+			if (!site_lists_endpoint(table->conf, n, i, id))
+				continue;
+			use.is_listed = true;
+			use.ttl_s = MAX(use.ttl_s, name->ttl_s);
+			if (!use.fails_open && site_fails_open(table, n, i))
+				use.fails_open = name->name;
+		}
+	}
+	return use;
 }
 
 /* Whether all of the region's clients would move to another region, and return automatically. */

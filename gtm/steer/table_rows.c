@@ -195,6 +195,7 @@ static bool selects_same_edges(const struct site_status *a, const struct site_st
 	       a->uses_last_known == b->uses_last_known && a->keeps_excess == b->keeps_excess &&
 	       a->errors.is_on_trial == b->errors.is_on_trial &&
 	       a->errors.ejections_hash == b->errors.ejections_hash &&
+	       (a->finding == FINDING_LOW_SHARE) == (b->finding == FINDING_LOW_SHARE) &&
 	       (a->finding == FINDING_UNKNOWN) == (b->finding == FINDING_UNKNOWN);
 }
 
@@ -240,8 +241,8 @@ static bool has_same_endpoints(const struct steer_row *row, const struct endpoin
 {
 	const char *service = a->conf->services[row->service].name;
 	const struct endpoint_signals both[] = {
-		{ a->targets, a->unreachable, service, steer_is_cname(row, endpoints) },
-		{ b->targets, b->unreachable, service, steer_is_cname(row, endpoints) },
+		{ a->targets, a->unreachable, service, steer_is_cname(row, endpoints), NULL },
+		{ b->targets, b->unreachable, service, steer_is_cname(row, endpoints), NULL },
 	};
 	bool is_same = has_same_nested_names(endpoints, a, b);
 
@@ -339,6 +340,9 @@ static int update_rows(struct steer_table *table, const struct steer_table *befo
 		decision_add_edge_changes(&changes, before->decision, table->decision);
 		site_changes_add_unreachable(&changes, before->decision->unreachable,
 					     table->decision->unreachable);
+		if (memcmp(&before->decision->drains, &table->decision->drains,
+			   sizeof(struct endpoint_drains)) != 0)
+			changes.of_all = ~(region_set)0;
 	}
 	for (size_t i = 0; r == 0 && i < conf->n_names; i++)
 		r = update_row(table, before, i, &changes);

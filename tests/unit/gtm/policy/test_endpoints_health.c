@@ -39,7 +39,7 @@ static enum endpoint_state host_state_of(enum target_state state, uint32_t n_v4,
 	assert_null(endpoints_address(&endpoints, targets, n_v4 + n_v6));
 
 	enum endpoint_state result = endpoints_state(
-		&endpoints, &(struct endpoint_signals){ targets, failed, "web", false });
+		&endpoints, &(struct endpoint_signals){ targets, failed, "web", false, NULL });
 	unreachable_unref(failed);
 	target_set_unref(targets);
 	return result;
