@@ -245,6 +245,8 @@ static int drain_clients(struct ctl *ctl, const struct drain_args *args, const c
 	bool waits = args->waits && status == COMMAND_OK;
 	CLEANUP(json_drop) json_t *result = json_object();
 
+	if (status != COMMAND_OK)
+		override_suggest_endpoint(ctl, edge);
 	if (status == COMMAND_OK && !target.region && ctl->command == &command_drain)
 		drain_warn_of_last_edge(ctl, &target);
 	if (status == COMMAND_OK && args->spec.deadline)

@@ -152,6 +152,15 @@ static bool has_override_to_clear(struct ctl *ctl, const struct override *clear)
 	return !active;
 }
 
+void override_suggest_endpoint(struct ctl *ctl, const char *name)
+{
+	struct addr addr;
+
+	if (addr_parse_ip(span_str(name), &addr))
+		command_warn(ctl, "for an endpoint or static address, use `meridianctl drain "
+				  "endpoint` or `undrain endpoint`");
+}
+
 int override_send(struct ctl *ctl, const struct override *override)
 {
 	bool clears = strcmp(override->kind, "clear") == 0;
@@ -183,6 +192,8 @@ int override_send(struct ctl *ctl, const struct override *override)
 		&overrides_view, done);
 	if (status == COMMAND_OK && !clears)
 		warn_of_effects(ctl, override);
+	if (status != COMMAND_OK)
+		override_suggest_endpoint(ctl, override->region);
 	return status;
 }
 
