@@ -28,7 +28,7 @@ static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct 
 }
 
 /* A start or a reload must not serve an expired copy, even for a moment. */
-static int drop_expired_zone(struct conf *file, const struct gtm_zone_conf *conf,
+static int drop_expired_zone(const struct gtm_zone_conf *conf,
 			     const struct gtm_config_served *served, struct zone **zone)
 {
 	const struct zone *old =
@@ -40,10 +40,7 @@ static int drop_expired_zone(struct conf *file, const struct gtm_zone_conf *conf
 	    time(NULL) - confirmed_s <= transferred_zone_timers(*zone).expire_s)
 		return 0;
 	if (!old)
-		conf_warn(file, &conf->file,
-			  "the stored copy of zone %s has expired, so it gets SERVFAIL until a "
-			  "primary answers",
-			  conf->name);
+		LOG_ERROR("zone.expired", kv_str("zone", conf->name));
 	zone_free(TAKE(*zone));
 	return err_pass(make_absent_zone(conf, -ENOENT, SPAN_NONE, zone));
 }
@@ -219,7 +216,7 @@ static int load_zone(struct gtm_config *config, size_t i, const struct gtm_confi
 	r = sign_and_load(config, i, served, signing, zone_errors, &loaded);
 	gtm_signing_unref(signing);
 	if (r == 0 && zone->n_primaries)
-		r = drop_expired_zone(config->conf, zone, served, &loaded);
+		r = drop_expired_zone(zone, served, &loaded);
 	if (r < 0 && !is_fatal_load_error(r) && zone->n_primaries) {
 		r = make_absent_zone(zone, r, span_from(buf_span(zone_errors), before), &loaded);
 		zone_errors->len = before;
