@@ -261,7 +261,7 @@ __attribute__((flatten)) enum query_outcome query_parse(struct span packet, stru
 	query->type = query->class = 0;
 	query->has_edns = query->has_ecs = query->wants_dnssec = query->wants_nsid = false;
 	query->wants_padding = query->wants_keepalive = query->compact_ok = false;
-	query->is_closing = false;
+	query->is_closing = query->wants_expire = false;
 	query->cookie = SPAN_NONE;
 	query->packet = packet;
 	query->signature_at = 0;
