@@ -213,7 +213,7 @@ static bool set_need(struct exchange *x, enum primary_need need)
 		*out = (struct primary_out){ .x = x,
 					     .backoff_ms = MIN_BACKOFF_MS,
 					     .until = MONO_NEVER,
-					     .cleanup = { end_wait, end_wait, out } };
+					     .cleanup = { end_wait, end_wait, .arg = out } };
 		loop_timer_init(&out->timer, x->ctx->loop, on_wait_over, out);
 		exchange_add_cleanup(x, &out->cleanup);
 	}
