@@ -163,11 +163,55 @@ static int send_drain(struct ctl *ctl, const struct drain_args *args, const char
 	return args->spec.region ? send_to_region(ctl, args) : send_to_edge(ctl, args, edge);
 }
 
+/* Call after /drain has failed. True if that leaves out no drain. */
+static bool is_gtm_without_edges(struct ctl *ctl)
+{
+	if (ctl->api.at || !strstr(buf_text(&ctl->err) ?: "", "this is a GTM"))
+		return false;
+	CLEANUP(json_drop)
+	json_t *root = command_try_get(ctl, (struct api_request){ .path = "/status" });
+
+	JSON_EACH (member, json_object_get(json_object_get(root, "view"), "members")) {
+		if (runs_as_edge(member))
+			return false;
+	}
+	return root != NULL;
+}
+
+static void print_gtm_drains(struct buf *out, const json_t *root, const char *region)
+{
+	JSON_EACH (one, json_object_get(root, "overrides")) {
+		if (has_text(one, "kind", "up") || (region && !has_text(one, "region", region)))
+			continue;
+		override_describe(out, one);
+		buf_add_byte(out, '\n');
+	}
+	JSON_EACH (one, json_object_get(root, "endpoint_drains")) {
+		endpoint_drain_describe(out, one);
+		buf_add_byte(out, '\n');
+	}
+}
+
+static int print_all_gtm_drains(struct buf *out, const json_t *root)
+{
+	size_t start = out->len;
+
+	print_gtm_drains(out, root, NULL);
+	if (out->len == start)
+		buf_add_str(out, "no drains are active\n");
+	return 0;
+}
+
 /* The GTMs hold the drains of regions and services. A NULL `region` lists all regions. */
 static int list_drains(struct ctl *ctl, const char *region)
 {
 	int status = send_drain(ctl, &(struct drain_args){ .spec.region = region }, NULL);
 
+	if (status != COMMAND_OK && !region && is_gtm_without_edges(ctl)) {
+		buf_reset(&ctl->err);
+		return command_show(ctl, &(struct api_request){ .path = "/override" },
+				    &(struct command_view){ print_all_gtm_drains, "" });
+	}
 	if (ctl->as_json || (status != COMMAND_OK && !region))
 		return status;
 	ctl->api.at = NULL;
@@ -179,16 +223,7 @@ static int list_drains(struct ctl *ctl, const char *region)
 		command_warn(
 			ctl,
 			"no GTM answered, so drains of the region and its services are not listed");
-	JSON_EACH (one, json_object_get(root, "overrides")) {
-		if (has_text(one, "kind", "up") || (region && !has_text(one, "region", region)))
-			continue;
-		override_describe(&ctl->out, one);
-		buf_add_byte(&ctl->out, '\n');
-	}
-	JSON_EACH (one, json_object_get(root, "endpoint_drains")) {
-		endpoint_drain_describe(&ctl->out, one);
-		buf_add_byte(&ctl->out, '\n');
-	}
+	print_gtm_drains(&ctl->out, root, region);
 	return status;
 }
 
