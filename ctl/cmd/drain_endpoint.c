@@ -11,10 +11,6 @@
 
 enum { POLL_MS = 1000, GOSSIP_MS = 2000 /* until all GTMs know of a change */ };
 
-#define FAILS_OPEN_TEXT                                                                            \
-	"clients of %s have no other healthy endpoint, so DNS fails open: it answers with "        \
-	"unhealthy or drained ones"
-
 /* False if a GTM ignores the drain, or if that is unknown. */
 static bool all_gtms_drain_endpoints(struct ctl *ctl)
 {
@@ -65,13 +61,15 @@ static int wait_for_endpoint(struct ctl *ctl, const char *path, int64_t timeout_
 				expires_at,
 				mono_add_ms(mono_read(),
 					    number_at(state, "ttl_s") * MS_PER_S + GOSSIP_MS));
+		if (mono_diff_ms(now, began_at) >= timeout_ms && name)
+			return command_fail(ctl, COMMAND_FAILED,
+					    "the time limit is reached, and clients of %s %s; the "
+					    "drain stays in force",
+					    name, string_at(state, "why"));
 		if (mono_diff_ms(now, began_at) >= timeout_ms)
 			return command_fail(ctl, COMMAND_FAILED,
-					    "the time limit is reached, and %s%s; the drain stays "
-					    "in force",
-					    name ? "DNS fails open for "
-						 : "cached DNS answers may still bring clients",
-					    name ?: "");
+					    "the time limit is reached, and cached DNS answers may "
+					    "still bring clients; the drain stays in force");
 		(void)command_flush(ctl);
 		(void)poll(NULL, 0, POLL_MS);
 	}
@@ -125,7 +123,8 @@ int drain_endpoint(struct ctl *ctl, const char *endpoint, const struct override 
 		command_warn(ctl, "warning: the GTM could not save this change; see steer.unsaved "
 				  "in its log");
 	if (json_object_get(state, "fails_open"))
-		command_warn(ctl, "warning: " FAILS_OPEN_TEXT, string_at(state, "fails_open"));
+		command_warn(ctl, "warning: clients of %s %s", string_at(state, "fails_open"),
+			     string_at(state, "why"));
 	if (json_object_get(state, "drain") && !all_gtms_drain_endpoints(ctl))
 		status = COMMAND_FAILED;
 	if (wait_ms >= 0 && status == COMMAND_OK)

@@ -428,7 +428,7 @@ static int pack_gossiped(struct probe_plan *plan, struct reach_check *local_chec
 			? reach_request_pack(&plan->request, &plan->packed)
 			: 0;
 	if (r == 0)
-		r = probe_requests_pack_regions(plan, NULL, &regions, &n_left_out);
+		r = probe_requests_pack_regions(plan, NULL, NULL, &regions, &n_left_out);
 	for (size_t i = 0; i < plan->n_gossiped; i++)
 		n_results += count_service_targets(plan, plan->gossiped[i]);
 	if (r == 0 && (n_left_out || n_results > reach_record_capacity(plan->packed.len)))

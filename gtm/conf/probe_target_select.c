@@ -95,24 +95,28 @@ static void offer_edge(struct target_selection *selection, const struct gtm_regi
 	}
 }
 
-static void offer_endpoints(struct target_selection *selection, const struct endpoints *endpoints,
-			    const struct target_set *targets)
-{
-	const struct addr *addr;
-
-	*selection = (struct target_selection){ .fitness = EDGE_NONE };
-	for (size_t i = 0; (addr = endpoints_address(endpoints, targets, i)); i++)
-		offer_address(selection, EDGE_SERVING, addr, 0);
-}
-
 struct request_builder {
 	const struct probe_plan *plan;
 	const struct planned_service *services[REACH_MAX_CHECKS];
 	const struct view *view;
+	const struct endpoint_drains *drains;
 	struct probe_request *requests;
 	size_t n;
 	struct arena *arena; /* of their targets */
 };
+
+static void offer_endpoints(struct target_selection *selection, const struct endpoints *endpoints,
+			    const struct request_builder *builder)
+{
+	const struct addr *addr;
+
+	for (size_t i = 0;
+	     (addr = endpoints_address(endpoints, builder->plan->targets, builder->drains, i));
+	     i++) {
+		if (!endpoint_is_drained(builder->drains, addr_ip(addr)))
+			offer_address(selection, EDGE_SERVING, addr, 0);
+	}
+}
 
 static int add_probe_target(struct probe_request *request, const char *region,
 			    const struct target_selection *selection, struct arena *arena)
@@ -134,6 +138,8 @@ static int add_probe_target(struct probe_request *request, const char *region,
 static int add_region_targets(const struct request_builder *builder, size_t index)
 {
 	const struct gtm_region_conf *region = &builder->plan->gtm->regions[index];
+	const struct endpoints statics = { .addresses = region->static_addresses,
+					   .n_addresses = region->n_static_addresses };
 	CLEANUP(free_drop)
 	struct target_selection *selections = calloc(builder->n, sizeof(*selections));
 	int r = 0;
@@ -155,11 +161,9 @@ static int add_region_targets(const struct request_builder *builder, size_t inde
 		if (!((endpoints ? ~service->mixed_regions : service->edge_regions) &
 		      region_bit(index)))
 			continue;
-		for (size_t k = 0; k < region->n_static_addresses; k++)
-			offer_address(&selections[i], EDGE_SERVING, &region->static_addresses[k],
-				      0);
 		if (endpoints)
-			offer_endpoints(&selections[i], endpoints, builder->plan->targets);
+			selections[i] = (struct target_selection){ .fitness = EDGE_NONE };
+		offer_endpoints(&selections[i], endpoints ?: &statics, builder);
 		if (selections[i].fitness != EDGE_NONE)
 			r = add_probe_target(&builder->requests[i], region->name, &selections[i],
 					     builder->arena);
@@ -168,10 +172,11 @@ static int add_region_targets(const struct request_builder *builder, size_t inde
 }
 
 int probe_requests_pack_regions(const struct probe_plan *plan, const struct view *view,
-				struct buf *out, size_t *ret_n_left_out)
+				const struct endpoint_drains *drains, struct buf *out,
+				size_t *ret_n_left_out)
 {
 	CLEANUP(arena_fini) struct arena arena;
-	struct request_builder builder = { plan, .view = view, .arena = &arena };
+	struct request_builder builder = { plan, .view = view, .drains = drains, .arena = &arena };
 	int r = 0;
 
 	arena_init(&arena, SCRATCH_BYTES);

@@ -9,7 +9,9 @@
 
 #include "gtm/conf/probe_plan.h"
 
-/* Appends the record to `out`. `view` may be NULL. If it is too large, the last services get no
- * regions. Their HTTP requests stay, for the address probes. Errors: -ENOMEM, -EMSGSIZE. */
+/* Appends the record to `out`. `view` and `drains` may be NULL. If it is too large, the last
+ * services get no regions. Their HTTP requests stay, for the address probes. Errors: -ENOMEM,
+ * -EMSGSIZE. */
 int probe_requests_pack_regions(const struct probe_plan *plan, const struct view *view,
-				struct buf *out, size_t *ret_n_left_out);
+				const struct endpoint_drains *drains, struct buf *out,
+				size_t *ret_n_left_out);

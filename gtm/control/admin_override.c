@@ -202,6 +202,7 @@ static const char *set_endpoint_drain(const struct admin_request *request,
 				      struct region_override *drain, bool is_drained)
 {
 	const char *error = parse_override_action(request, drain);
+	struct endpoint_use use;
 
 	if (error)
 		return error;
@@ -210,13 +211,17 @@ static const char *set_endpoint_drain(const struct admin_request *request,
 	    admin_query(request, "share") || admin_query(request, "region") ||
 	    admin_query(request, "service"))
 		return "an endpoint takes only kind=drain or kind=clear, for and reason";
-	if (!is_drained && !steer_endpoint_use(control->data->steer, id).is_listed)
+	if (steer_endpoint_use(control->data->steer, id, &use) < 0)
+		return "out of memory";
+	if (!is_drained && !use.is_listed)
 		return "no steered name of this GTM has that endpoint or static address; give it "
 		       "as in `endpoints` or `static_addresses`, or use `meridianctl drain edge` "
 		       "for an edge";
-	if ((!is_drained && drain->kind == OVERRIDE_DRAIN &&
-	     planner_decision(control->planner)->drains.n >= MAX_NEW_ENDPOINT_DRAINS) ||
-	    overrides_add(planner_overrides(control->planner), drain, gtm_now(control)) < 0)
+	_Static_assert(MAX_NEW_ENDPOINT_DRAINS == 64, "the message names it");
+	if (!is_drained && drain->kind == OVERRIDE_DRAIN &&
+	    planner_decision(control->planner)->drains.n >= MAX_NEW_ENDPOINT_DRAINS)
+		return "at most 64 endpoints can be drained at a time: undrain one first";
+	if (overrides_add(planner_overrides(control->planner), drain, gtm_now(control)) < 0)
 		return "too many drains and overrides are in force: end one first";
 	LOG_INFO("steer.override", kv_str("endpoint", drain->service),
 		 kv_str("kind", override_kind_name(drain->kind)),
@@ -240,13 +245,17 @@ static const char *serve_endpoint_drain(const struct admin_request *request,
 	const char *error = request->method == ADMIN_POST
 				    ? set_endpoint_drain(request, control, id, &drain, was_drained)
 				    : NULL;
-	const struct endpoint_use use = steer_endpoint_use(control->data->steer, id);
+	struct endpoint_use use;
+
+	if (steer_endpoint_use(control->data->steer, id, &use) < 0)
+		return "out of memory";
 	json_t *now = overrides_drain_to_json(overrides, drain.endpoint, gtm_now(control).now);
 
 	json_object_set_new(root, "endpoint",
-			    json_pack("{s:s, s:b, s:I, s:s*, s:o*}", "name", drain.service,
+			    json_pack("{s:s, s:b, s:I, s:s*, s:s*, s:o*}", "name", drain.service,
 				      "was_drained", was_drained, "ttl_s", (json_int_t)use.ttl_s,
-				      "fails_open", now ? use.fails_open : NULL, "drain", now));
+				      "fails_open", now ? use.fails_open : NULL, "why",
+				      now ? use.why : NULL, "drain", now));
 	return error;
 }
 

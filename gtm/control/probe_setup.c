@@ -181,15 +181,18 @@ static void on_probes_timer(void *arg)
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	CLEANUP(buf_fini) struct buf requests;
+	struct endpoint_drains drains;
 	size_t n_left_out = 0;
 
+	overrides_list_drains(planner_overrides(control->planner), loop_now(control->loop),
+			      &drains);
 	buf_init(&requests, GOSSIP_RECORD_MAX_BYTES);
 	int r = request_address_probes(control);
 	if (view)
 		prober_set_view(control->probes->prober, view);
 	if (r == 0)
 		r = probe_requests_pack_regions(address_health_plan(control->probes->addresses),
-						view, &requests, &n_left_out);
+						view, &drains, &requests, &n_left_out);
 	if (r == 0 &&
 	    !span_eq(buf_span(&requests), self ? self->records[RECORD_PROBE_REQUESTS] : SPAN_NONE))
 		r = publish_probe_record(control, RECORD_PROBE_REQUESTS, buf_span(&requests));

@@ -92,6 +92,7 @@ static void publish_geofences(struct gtm_control *control)
 void gtm_steer(struct gtm_control *control)
 {
 	struct target_set *targets = gtm_targets_current(control);
+	const struct endpoint_drains drains = planner_decision(control->planner)->drains;
 
 	/* A new address of a failed host name must be left out of the first table that has it. */
 	if (targets != planner_decision(control->planner)->targets)
@@ -102,6 +103,9 @@ void gtm_steer(struct gtm_control *control)
 	if (r == PLANNER_CHANGED) {
 		update_decision_metrics(control);
 		gtm_state_save_holds(control);
+		if (memcmp(&drains, &planner_decision(control->planner)->drains, sizeof(drains)) !=
+		    0)
+			gtm_probes_schedule(control);
 	}
 	if (r == PLANNER_CHANGED || control->table_is_stale) {
 		r = gtm_publish_table(control);

@@ -21,15 +21,18 @@ static const struct addr *endpoint_host_address(const struct endpoint_host *host
 }
 
 const struct addr *endpoints_address(const struct endpoints *endpoints,
-				     const struct target_set *targets, size_t i)
+				     const struct target_set *targets,
+				     const struct endpoint_drains *drains, size_t i)
 {
 	const struct addr *addr = NULL;
 
 	if (i < endpoints->n_addresses)
 		return &endpoints->addresses[i];
 	i -= endpoints->n_addresses;
-	for (size_t k = 0; !addr && k < endpoints->n_hosts; k++)
-		addr = endpoint_host_address(&endpoints->hosts[k], targets, &i);
+	for (size_t k = 0; !addr && k < endpoints->n_hosts; k++) {
+		if (!endpoint_is_drained(drains, endpoints->hosts[k].name))
+			addr = endpoint_host_address(&endpoints->hosts[k], targets, &i);
+	}
 	return addr;
 }
 
@@ -38,7 +41,7 @@ bool endpoints_have(const struct endpoints *endpoints, const struct target_set *
 {
 	const struct addr *addr;
 
-	for (size_t i = 0; (addr = endpoints_address(endpoints, targets, i)); i++) {
+	for (size_t i = 0; (addr = endpoints_address(endpoints, targets, NULL, i)); i++) {
 		if (addr_ip_eq(addr, ip))
 			return true;
 	}
@@ -49,7 +52,7 @@ bool endpoints_have_ipv4(const struct endpoints *endpoints, const struct target_
 {
 	const struct addr *addr;
 
-	for (size_t i = 0; (addr = endpoints_address(endpoints, targets, i)); i++) {
+	for (size_t i = 0; (addr = endpoints_address(endpoints, targets, NULL, i)); i++) {
 		if (addr_ip(addr).len == 4)
 			return true;
 	}
@@ -239,4 +242,25 @@ enum endpoint_state endpoints_state(const struct endpoints *endpoints,
 		best = MAX(best, state);
 	}
 	return best;
+}
+
+bool endpoints_ipv4_is_drained(const struct endpoints *endpoints,
+			       const struct endpoint_signals *signals)
+{
+	for (size_t i = 0; i < endpoints->n_addresses; i++) {
+		const struct span ip = addr_ip(&endpoints->addresses[i]);
+
+		if (ip.len == 4 && !endpoint_is_drained(signals->drains, ip))
+			return false;
+	}
+	for (size_t i = 0; i < endpoints->n_hosts; i++) {
+		const struct endpoint_host *host = &endpoints->hosts[i];
+		const struct target_rrset set =
+			judged_addresses(signals->targets, host->name, host->options.family);
+		bool is_ipv6 = set.n_addrs && addr_ip(&set.addrs[0]).len != 4;
+
+		if (!is_ipv6 && endpoint_host_state(host, signals) != ENDPOINT_DRAINED)
+			return false;
+	}
+	return endpoints_have_ipv4(endpoints, signals->targets);
 }

@@ -58,9 +58,12 @@ bool endpoint_target_is_pending(const struct endpoint_options *options,
 bool endpoints_depend_on(const struct endpoints *endpoints, const struct target_set *targets,
 			 const struct unreachable_address *address);
 
-/* The i-th of the configured addresses and then those of the host names. NULL after the last. */
+struct endpoint_drains;
+/* The i-th of the configured addresses and then those of the host names that are not in `drains`,
+ * which may be NULL. NULL after the last. */
 const struct addr *endpoints_address(const struct endpoints *endpoints,
-				     const struct target_set *targets, size_t i);
+				     const struct target_set *targets,
+				     const struct endpoint_drains *drains, size_t i);
 bool endpoints_have(const struct endpoints *endpoints, const struct target_set *targets,
 		    const struct addr *ip);
 bool endpoints_have_ipv4(const struct endpoints *endpoints, const struct target_set *targets);
@@ -103,3 +106,6 @@ enum endpoint_state endpoint_host_state(const struct endpoint_host *host,
 /* The best state of any endpoint. */
 enum endpoint_state endpoints_state(const struct endpoints *endpoints,
 				    const struct endpoint_signals *signals);
+/* True if they have IPv4 addresses, and all of those are drained. */
+bool endpoints_ipv4_is_drained(const struct endpoints *endpoints,
+			       const struct endpoint_signals *signals);

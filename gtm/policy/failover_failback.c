@@ -194,7 +194,7 @@ bool site_health_is_steady(const struct planner_site *site, mono_t now)
 	const struct region_health *health = &site->health;
 	const struct region_contact *contact = site->signals.contact;
 
-	if (health->finding == FINDING_STARTING ||
+	if (health->finding == FINDING_STARTING || health->is_probe_overruled ||
 	    (health->fails_probe && site->signals.verdict == VERDICT_UNKNOWN))
 		return false;
 	if (contact->state == CONTACT_GONE && mono_diff_ms(now, contact->since) <= SAME_OUTAGE_MS)
@@ -242,7 +242,7 @@ void site_apply_min_share(const struct planner *planner, struct planner_site *si
 
 /* The region's edges have no bearing on a site with endpoints. */
 static void evaluate_endpoints(const struct planner *planner, struct planner_service *service,
-			       size_t region, const struct endpoints *endpoints)
+			       size_t region, const struct endpoints *endpoints, bool is_drained)
 {
 	static const struct region_contact no_edges = { .state = CONTACT_NEVER };
 	const struct endpoint_signals signals = { planner->targets, planner->unreachable,
@@ -254,36 +254,54 @@ static void evaluate_endpoints(const struct planner *planner, struct planner_ser
 
 	site->signals.contact = &no_edges;
 	site->signals.edges = (struct edge_health){ 0 };
-	site->finding = endpoints_finding(site, endpoints_state(endpoints, &signals));
+	site->finding = is_drained ? FINDING_DRAINED
+				   : endpoints_finding(site, endpoints_state(endpoints, &signals));
 	site_apply_min_share(planner, site, endpoints, &signals, NULL);
 }
 
-/* A region probe goes to a few of the addresses. If those are drained, or `min_share` allows them
- * to fail, its failure proves nothing, and the probes of each address decide. */
-static bool region_probe_is_partial(const struct planner *planner,
-				    const struct endpoints *endpoints,
-				    const struct steer_region_conf *region)
+/* The site's endpoints, or else the region's static addresses. */
+static struct endpoints listed_addresses(const struct planner *planner,
+					 const struct planner_service *service, size_t index)
 {
-	bool has_min_share = planner->conf->rules->health.has_min_share;
+	const struct endpoints *endpoints = planner_endpoints(service, index);
+	const struct steer_region_conf *region = &planner->conf->regions[index];
 
-	if (!has_min_share && !planner->drains.n)
+	return endpoints ? *endpoints
+			 : (struct endpoints){ .addresses = region->static_addresses,
+					       .n_addresses = region->n_static_addresses };
+}
+
+/* A region probe goes to a few addresses, which `min_share` may allow to fail. The probes of each
+ * address then decide, provided that they find a failure too, for which they get some time. */
+static bool address_probes_decide(const struct planner *planner,
+				  const struct planner_service *service, size_t region, mono_t now)
+{
+	const struct endpoints listed = listed_addresses(planner, service, region);
+	bool may_decide = mono_before(now, service->sites[region]->health.probe_waits_until);
+	size_t n[TARGET_N_FAMILIES] = { 0 };
+	const struct addr *addr;
+
+	for (size_t i = 0;
+	     (addr = endpoints_address(&listed, planner->targets, &planner->drains, i)); i++) {
+		if (endpoint_is_drained(&planner->drains, addr_ip(addr)))
+			continue;
+		n[addr_ip(addr).len == 4 ? TARGET_IPV4 : TARGET_IPV6]++;
+		may_decide |= unreachable_has(planner->unreachable, addr, service->conf->name);
+	}
+	return may_decide && (n[TARGET_IPV4] ?: n[TARGET_IPV6]) > PROBE_MAX_ADDRESSES / 2;
+}
+
+/* With `failback: manual`, IPv4 clients cannot leave a region without the others. */
+static bool site_is_drained_by_ipv4(const struct planner *planner,
+				    const struct planner_service *service, size_t region)
+{
+	if (!planner->drains.n || !service->conf->is_active_passive)
 		return false;
-	for (size_t i = 0; endpoints && i < endpoints->n_hosts; i++) {
-		if (endpoint_is_drained(&planner->drains, endpoints->hosts[i].name))
-			return true;
-	}
-	for (size_t i = 0; endpoints || i < region->n_static_addresses; i++) {
-		const struct addr *addr =
-			endpoints ? endpoints_address(endpoints, planner->targets, i)
-				  : &region->static_addresses[i];
+	const struct endpoints listed = listed_addresses(planner, service, region);
 
-		if (!addr)
-			break;
-		if ((has_min_share && i >= PROBE_MAX_ADDRESSES / 2) ||
-		    endpoint_is_drained(&planner->drains, addr_ip(addr)))
-			return true;
-	}
-	return false;
+	return endpoints_ipv4_is_drained(&listed,
+					 &(struct endpoint_signals){ .targets = planner->targets,
+								     .drains = &planner->drains });
 }
 
 static void collect_findings(struct planner *planner, struct planner_service *service, mono_t now)
@@ -307,12 +325,18 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 			site->override.permille = site->override.is_out ? 0 : ALL_PERMILLE;
 		/* The votes on the region leave out the addresses of nested names. */
 		bool is_nested = endpoints && nested_health_applies(endpoints, planner->targets);
+		bool did_fail = site->health.fails_probe || site->health.is_probe_overruled;
 		judge_region_probe(planner, service, i,
 				   is_nested ? &(struct probe_health){ 0 } : &probes[i], now);
-		if (site->health.fails_probe && region_probe_is_partial(planner, endpoints, region))
-			site->health.fails_probe = false;
+		if (site->health.fails_probe && !did_fail)
+			site->health.probe_waits_until = mono_add_ms(now, SAME_OUTAGE_MS);
+		site->health.is_probe_overruled = site->health.fails_probe &&
+						  planner->conf->rules->health.has_min_share &&
+						  address_probes_decide(planner, service, i, now);
+		site->health.fails_probe &= !site->health.is_probe_overruled;
+		bool is_drained = site_is_drained_by_ipv4(planner, service, i);
 		if (endpoints) {
-			evaluate_endpoints(planner, service, i, endpoints);
+			evaluate_endpoints(planner, service, i, endpoints, is_drained);
 			continue;
 		}
 		if (changed & region_bit(i))
@@ -320,8 +344,11 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 				signals_of_edges(planner->edges[i], service->conf->name, region,
 						 planner->unreachable);
 		site->signals.contact = &planner->partition.regions[i];
-		site->signals.statics = endpoint_share_of_static(
-			region, &statics, &planner->conf->rules->health, &site->signals.share_pct);
+		site->signals.statics =
+			is_drained ? FINDING_DRAINED
+				   : endpoint_share_of_static(region, &statics,
+							      &planner->conf->rules->health,
+							      &site->signals.share_pct);
 		site->signals.has_static = site->signals.statics == FINDING_STATIC;
 		site->finding = health_finding(&site->health, &planner->conf->rules->health,
 					       &site->signals, now);

@@ -63,12 +63,14 @@ struct region_health { /* zero-initialized */
 	enum finding cause; /* of the last failure */
 	struct failback failback;
 	bool is_up, was_ever_up;
-	bool fails_probe;  /* by the verdict, or by an earlier one that still stands */
-	uint16_t permille; /* of its clients that it may get */
-	int64_t outage_ms; /* from `left_at` to the end of the last failure */
-	mono_t left_at;    /* when it last had all its clients */
+	bool fails_probe;        /* by the verdict, or by an earlier one that still stands */
+	bool is_probe_overruled; /* it fails, but the probes of each address decide */
+	uint16_t permille;       /* of its clients that it may get */
+	int64_t outage_ms;       /* from `left_at` to the end of the last failure */
+	mono_t left_at;          /* when it last had all its clients */
 	mono_t healthy_at, probe_failed_at;
-	mono_t needed_until; /* it returns at once if it recovers before this */
+	mono_t probe_waits_until; /* for the probes of each address to find its failure */
+	mono_t needed_until;      /* it returns at once if it recovers before this */
 	struct standby_state standby;
 };
 

@@ -81,6 +81,11 @@ bool nested_health_applies(const struct endpoints *endpoints, const struct targe
 	return false;
 }
 
+static bool nested_name_is_drained(const struct nested_name *name)
+{
+	return name->has_drain && !name->is_enabled && !name->up;
+}
+
 /* Like any other host name, a dual-stack name is judged by IPv4. */
 static enum endpoint_state nested_name_state(const struct nested_name *name)
 {
@@ -118,10 +123,12 @@ enum endpoint_state nested_health_of_host(const struct nested_health *health, si
 		part.is_enabled = true;
 		part.share_pct = 100;
 	} else if (state == ENDPOINT_UP) {
-		state = nested_name_state(&part);
+		state = signals->drains && nested_name_is_drained(&part) ? ENDPOINT_DRAINED
+									 : nested_name_state(&part);
 	}
 	part.up = state == ENDPOINT_UP ? part.up : 0;
 	part.is_enabled &= state != ENDPOINT_DRAINED;
+	part.has_drain = state == ENDPOINT_DRAINED;
 	*ret_part = part;
 	return state;
 }
@@ -252,6 +259,7 @@ static void add_nested_part(struct nested_name *sum, const struct nested_name *p
 	sum->has |= part->has;
 	sum->up |= part->up;
 	sum->is_enabled |= part->is_enabled;
+	sum->has_drain |= part->has_drain;
 	sum->is_pending |= part->is_pending;
 	sum->has_low_share |= part->has_low_share;
 }
@@ -271,15 +279,16 @@ static struct nested_name sum_region_endpoints(const struct planner *planner, si
 					       const struct endpoints *endpoints,
 					       const struct endpoint_signals *signals)
 {
-	struct nested_name sum = { .is_enabled = endpoints->n_addresses > 0 }, part;
+	struct nested_name sum = { 0 }, part;
 
 	for (size_t i = 0; i < endpoints->n_addresses; i++) {
 		uint8_t family = nested_family_of(addr_ip(&endpoints->addresses[i]).len);
+		enum endpoint_state state = endpoint_state_at(
+			&endpoints->addresses[i], &endpoints->address_options[i], signals);
 
 		sum.has |= family;
-		if (endpoint_state_at(&endpoints->addresses[i], &endpoints->address_options[i],
-				      signals) == ENDPOINT_UP)
-			sum.up |= family;
+		sum.up |= state == ENDPOINT_UP ? family : 0;
+		sum.is_enabled |= state != ENDPOINT_DRAINED;
 	}
 	for (size_t i = 0; i < endpoints->n_hosts; i++) {
 		(void)nested_health_of_host(planner->trees.draft, name, &endpoints->hosts[i],
@@ -317,7 +326,10 @@ static struct nested_name evaluate_nested_site(struct planner *planner, size_t n
 					  : sum_region_edges(&planner->conf->regions[region]);
 
 	if (endpoints && finding_has_endpoints(site->finding)) {
-		if (!part.up && !part.has_low_share && !(part.is_pending && site->health.is_up))
+		if (nested_name_is_drained(&part))
+			site->finding = FINDING_DRAINED;
+		else if (!part.up && !part.has_low_share &&
+			 !(part.is_pending && site->health.is_up))
 			site->finding = FINDING_NESTED_DOWN;
 		site_apply_min_share(planner, site, endpoints, &signals, &name);
 	}
@@ -327,7 +339,8 @@ static struct nested_name evaluate_nested_site(struct planner *planner, size_t n
 		part.up = 0;
 	else if (site->override.is_forced_up)
 		part.up |= part.has & NESTED_CNAME ? NESTED_IPV4 | NESTED_IPV6 : part.has;
-	part.is_enabled &= site->override.permille && site->finding != FINDING_DRAINED;
+	part.has_drain = site->finding == FINDING_DRAINED;
+	part.is_enabled &= site->override.permille && !part.has_drain;
 	if (!part.is_enabled || site->finding == FINDING_DRAINING)
 		part.share_pct = NO_SHARE;
 	else if (part.up)

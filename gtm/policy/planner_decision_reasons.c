@@ -95,6 +95,7 @@ static void fill_site_status(const struct planner *planner, const struct planner
 		site->finding == FINDING_LAST_KNOWN || site->finding == FINDING_PROBES_ONLY;
 	status->keeps_excess = site->keeps_excess;
 	status->has_stopped = site->signals.contact->state == CONTACT_GONE;
+	status->is_probe_overruled = site->health.is_probe_overruled;
 	status->finding = site->finding;
 	status->why = site_reason(site);
 	status->why_limited = limit_reason(site, status->admits);

@@ -22,7 +22,7 @@ struct steer_region_conf {
 	const struct prefix *addresses; /* that the region's edges may publish */
 	size_t n_addresses;
 	/* Of edges outside the cluster. They count as up unless they fail their probes. */
-	const struct addr *static_addresses;
+	struct addr *static_addresses;
 	size_t n_static_addresses;
 };
 enum { STEER_MAX_ALPN = 64 };

@@ -92,8 +92,10 @@ json_t *steer_status_json(const struct steer_table *table);
 
 struct endpoint_use {
 	bool is_listed;         /* as an endpoint or static address of a steered name */
-	uint32_t ttl_s;         /* the longest of those names */
-	const char *fails_open; /* one of them that has no healthy replacement for it; or NULL */
+	uint32_t ttl_s;         /* the longest of all names that can lead to it */
+	const char *fails_open; /* one of them whose clients may still get it; or NULL */
+	const char *why;        /* static text that follows "clients of NAME" */
 };
-/* `id` is as for endpoint_key(). */
-struct endpoint_use steer_endpoint_use(const struct steer_table *table, struct span id);
+/* `id` is as for endpoint_key(). Errors: -ENOMEM. */
+int steer_endpoint_use(const struct steer_table *table, struct span id,
+		       struct endpoint_use *ret_use);

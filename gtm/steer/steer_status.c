@@ -2,7 +2,9 @@
  *
  * steer_status: reports a steer table's state as JSON, for /status.
  */
+#include "core/base/error.h"
 #include "core/base/obj.h"
+#include "gtm/resolve/target_local_zones.h"
 #include "gtm/steer/table_rows.h"
 
 static json_t *host_addresses_json(const struct target *target)
@@ -100,23 +102,97 @@ static bool site_fails_open(const struct steer_table *table, size_t name, size_t
 		region_bit(region));
 }
 
-struct endpoint_use steer_endpoint_use(const struct steer_table *table, struct span id)
+static bool site_answers_host(const struct steer_site *site, const struct endpoint_host *host)
 {
-	struct endpoint_use use = { 0 };
+	for (size_t f = 0; f < STEER_N_FAMILIES; f++) {
+		for (size_t i = 0; i < site->families[f].n_edges; i++) {
+			const struct steer_edge *edge = &site->families[f].edges[i];
 
-	for (size_t n = 0; n < table->conf->n_names; n++) {
-		const struct steer_name_conf *name = &table->conf->names[n];
-
-		EACH_REGION (i, steer_name_regions(name)) {
-			if (!site_lists_endpoint(table->conf, n, i, id))
-				continue;
-			use.is_listed = true;
-			use.ttl_s = MAX(use.ttl_s, name->ttl_s);
-			if (!use.fails_open && site_fails_open(table, n, i))
-				use.fails_open = name->name;
+			if (steer_edge_is_name(edge) && strcmp(edge->name, host->text) == 0)
+				return true;
 		}
 	}
-	return use;
+	return false;
+}
+
+static bool host_resolves_to(const struct steer_table *table, struct endpoint_host host,
+			     struct span id)
+{
+	const struct addr ip = addr_from_ip(id, 0);
+
+	return endpoints_have(&(struct endpoints){ .hosts = &host, .n_hosts = 1 },
+			      table->decision->targets, &ip);
+}
+
+struct name_use {
+	bool can_lead, is_nested;
+	const char *why; /* as in struct endpoint_use; NULL: its clients avoid the endpoint */
+};
+
+/* `uses` is complete for the names of lower levels. */
+static void add_site_use(const struct steer_table *table, size_t name, size_t region,
+			 struct span id, struct name_use *uses)
+{
+	const struct steer_name_conf *conf = &table->conf->names[name];
+	const struct steer_site *site =
+		&table->rows[name].sites[conf->policy == STEER_ALL ? table->everywhere : region];
+	const struct endpoints *endpoints = steer_name_endpoints(conf, region);
+	bool can_lead = site_lists_endpoint(table->conf, name, region, id);
+
+	for (size_t i = 0; endpoints && i < endpoints->n_hosts; i++) {
+		const struct endpoint_host *host = &endpoints->hosts[i];
+		int32_t child = nested_health_target(table->decision->targets, host->name);
+		const char *why = NULL;
+
+		if (child >= 0 && table->rows[child].level < table->rows[name].level) {
+			uses[child].is_nested = true;
+			can_lead |= uses[child].can_lead;
+			why = uses[child].why;
+		} else if ((id.len == 4 || id.len == 16) && host_resolves_to(table, *host, id)) {
+			can_lead = true;
+			why = "get a CNAME to a host name that still resolves to the address";
+		}
+		if (why && !uses[name].why && site_answers_host(site, host))
+			uses[name].why = why;
+	}
+	uses[name].can_lead |= can_lead;
+	if (can_lead && site_fails_open(table, name, region))
+		uses[name].why = "have no other healthy endpoint, so DNS fails open: it answers "
+				 "with unhealthy or drained ones";
+}
+
+int steer_endpoint_use(const struct steer_table *table, struct span id,
+		       struct endpoint_use *ret_use)
+{
+	const struct steer_conf *conf = table->conf;
+	CLEANUP(free_drop) struct name_use *uses = calloc(conf->n_names + 1, sizeof(*uses));
+	struct endpoint_use use = { 0 };
+
+	if (!uses)
+		return err_new(-ENOMEM);
+	for (unsigned level = 0; level <= TARGET_MAX_CHAIN; level++) {
+		for (size_t n = 0; n < conf->n_names; n++) {
+			EACH_REGION (i, table->rows[n].level == level
+						? steer_name_regions(&conf->names[n])
+						: 0) {
+				use.is_listed |= site_lists_endpoint(conf, n, i, id);
+				add_site_use(table, n, i, id, uses);
+			}
+		}
+	}
+	/* The first name without a parent has priority. */
+	for (size_t n = conf->n_names; n-- > 0;) {
+		use.ttl_s = MAX(use.ttl_s, uses[n].can_lead ? conf->names[n].ttl_s : 0);
+		if (!uses[n].why || (use.why && uses[n].is_nested))
+			continue;
+		use.fails_open = conf->names[n].name;
+		use.why = uses[n].is_nested
+				  ? "may still get the endpoint if they query this nested name "
+				    "directly; the names above it have moved their clients"
+				  : uses[n].why;
+	}
+	*ret_use = use;
+	return 0;
 }
 
 /* Whether all of the region's clients would move to another region, and return automatically. */

@@ -8,7 +8,7 @@ import dns.rdatatype
 import pytest
 
 from name_server import NameServer
-from origin import Origin
+from origin import Origin, plain
 from ports import free_port
 from program import run_tool
 from signed_site import ZONE, SignedSite, ask
@@ -66,7 +66,7 @@ def test_a_drain_applies_to_every_name_and_survives_a_restart(site):
     assert site.answer("a", "HTTPS") == {f'1 . ipv4hint="{TWO}"'}
     site.expect("c", OTHER_HOST)
     assert "fully validated" in site.delv(f"a.{ZONE}", "HTTPS")
-    for words in ["status"], ["override"]:
+    for words in ["status"], ["override"], ["drain", "list"]:
         assert f"Endpoint {ONE} is drained; reason: disk" in site.ctl(*words)
     assert f"{ONE} in east (address) is drained" in site.ctl("explain", f"b.{ZONE}", "--client", "10.0.0.1")
     assert f"{STATIC[0]} in east (static address) is drained" in site.ctl("explain", f"s.{ZONE}", "--client", "10.0.0.1")
@@ -81,6 +81,7 @@ def test_a_drain_applies_to_every_name_and_survives_a_restart(site):
 
 
 def test_errors_the_last_endpoint_and_wait(site):
+    assert "no drains are active" in site.ctl("drain", "list")
     assert "127.9.9.9: no steered name" in site.ctl("drain", "endpoint", "127.9.9.9", status=1)
     assert "without a port" in site.ctl("drain", "endpoint", f"{ONE}:80", status=1)
     assert "takes only" in site.ctl("drain", "endpoint", ONE, "--share", "50", status=64)
@@ -88,11 +89,25 @@ def test_errors_the_last_endpoint_and_wait(site):
     out = site.ctl("drain", "endpoint", STANDBY, "--wait", "--timeout", "1s", status=1)
     assert f"warning: clients of b.{ZONE} have no other" in out and "time limit" in out
     assert site.answer("b") == {ONE}
+    site.ctl("drain", "region", "west")
+    assert "west" in site.ctl("drain", "list")
+    assert len(json.loads(site.ctl("drain", "list", "--json"))["endpoint_drains"]) == 2
+
+
+def test_the_limit_of_drains_is_named(site):
+    addresses = [f"127.6.0.{i}" for i in range(1, 66)]
+    site.gtm.config["dns"]["zones"][0]["steer"][1]["endpoints"] = {"east": addresses}
+    site.gtm.write_config()
+    site.gtm.signal(signal.SIGHUP)
+    until(lambda: site.answer("b") <= set(addresses), "the reload")
+    for address in addresses[:-1]:
+        site.ctl("drain", "endpoint", address)
+    assert "at most 64 endpoints" in site.ctl("drain", "endpoint", addresses[-1], status=1)
 
 
 @pytest.mark.parametrize("min_share", [None, 10])
 def test_the_region_probe_of_a_few_addresses_takes_no_region_down(site, min_share):
-    """Only one of eight servers runs. The others are drained, or allowed to fail."""
+    """Only one of eight servers runs. The others are drained, or allowed to fail. Then its application fails."""
     port, addresses = free_port(), [f"127.5.0.{i}" for i in range(1, 9)]
     servers = [Origin(ip, ip, port) for ip in (addresses[0], STANDBY)]
     try:
@@ -106,6 +121,10 @@ def test_the_region_probe_of_a_few_addresses_takes_no_region_down(site, min_shar
         for address in [] if min_share else addresses[1:]:
             site.ctl("drain", "endpoint", address)
         site.expect("b", addresses[0])
+        verdict = "min_share overrule it" if min_share else "east passes the probe from 1 of 1"
+        until(lambda: verdict in site.ctl("explain", f"b.{ZONE}", "--client", "10.0.0.1"), verdict)
+        servers[0].answers["/"] = plain("", "503 Service Unavailable")
+        site.expect("b", STANDBY)
     finally:
         for server in servers:
             server.stop()

@@ -425,7 +425,7 @@ void probe_health_step(struct world *w)
 			check_self(w, m);
 		if (is_new && m->is_gtm) {
 			buf_reset(&m->records[RECORD_PROBE_REQUESTS]);
-			MUST(probe_requests_pack_regions(w->probes->plan, cluster_view(w, m),
+			MUST(probe_requests_pack_regions(w->probes->plan, cluster_view(w, m), NULL,
 							 &m->records[RECORD_PROBE_REQUESTS],
 							 &(size_t){ 0 }) == 0);
 		}

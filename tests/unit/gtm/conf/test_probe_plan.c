@@ -71,7 +71,7 @@ static struct shares shares_of(size_t n, const char *keys, const char *other)
 	assert_string_equal(received->checks[received->n_checks - 1].service, "web");
 	assert_true(reach_targets_each(received, &view, 0, count_gossiped, &shares.n_gossiped));
 	assert_true(reach_targets_each(&plan->request, &view, 0, count_local, &shares.n_local));
-	assert_int_equal(probe_requests_pack_regions(plan, NULL, &record, &n_left_out), 0);
+	assert_int_equal(probe_requests_pack_regions(plan, NULL, NULL, &record, &n_left_out), 0);
 	probe_requests_read(buf_span(&record), &arena, count_request, &shares);
 	assert_int_equal(shares.n_requests, received->n_checks);
 	probe_plan_free(plan);

@@ -52,7 +52,7 @@ static size_t n_asked(const struct view *view, const char *part)
 	assert_int_equal(conf_n_errors(conf), 0);
 	struct probe_plan *plan;
 	assert_int_equal(probe_plan_new(gtm, NULL, &plan), 0);
-	assert_int_equal(probe_requests_pack_regions(plan, view, &note, &n_left_out), 0);
+	assert_int_equal(probe_requests_pack_regions(plan, view, NULL, &note, &n_left_out), 0);
 	probe_plan_free(plan);
 	conf_free(conf);
 	probe_requests_read(buf_span(&note), &arena, print, &text);

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "gtm/steer/table_rows.h"
 #include "tests/unit/gtm/policy/bridge.h"
 
 enum { TOP = N_SERVICES, CHILD };
@@ -101,6 +102,20 @@ static unsigned answered(const struct bridge *bridge)
 					: N(0);
 	}
 	return all;
+}
+
+static struct endpoint_use use_of(const struct bridge *bridge, unsigned n)
+{
+	const struct addr addr = endpoint_at(n);
+	struct endpoint_use use;
+
+	assert_int_equal(steer_endpoint_use(bridge->table, addr_ip(&addr), &use), 0);
+	return use;
+}
+
+static const struct site_status *first_site(const struct bridge *bridge)
+{
+	return &bridge->table->rows[TOP].statuses[bridge->table->conf->names[TOP].regions[0]];
 }
 
 static void the_default_moves_no_client(void **state)
@@ -221,27 +236,95 @@ static void drained_endpoints_are_not_counted_and_return_when_the_drain_ends(voi
 static void a_drained_endpoint_is_the_last_resort(void **state)
 {
 	BRIDGE bridge = names_new("", TO_CHILD, POOLS);
-	const struct addr last = endpoint_at(9);
 
 	(void)state;
 	drain_id(bridge, SPAN_LIT("\5child\4test\0"), 0);
 	assert_int_equal(answered(bridge), N(9));
-	assert_null(steer_endpoint_use(bridge->table, addr_ip(&last)).fails_open);
+	assert_null(use_of(bridge, 9).fails_open);
 	drain_endpoints(bridge, N(9), 0);
 	assert_int_equal(answered(bridge), N(1) | N(2) | N(3) | N(4));
-	assert_string_equal(steer_endpoint_use(bridge->table, addr_ip(&last)).fails_open,
-			    "top.test");
+	assert_string_equal(use_of(bridge, 9).fails_open, "top.test");
 }
 
 static void a_drain_leaves_ipv4_clients_an_address(void **state)
 {
 	BRIDGE bridge = names_new("", "endpoints: {dublin: [192.0.2.1, '2001:db8::1']}", NULL);
-	const struct addr last = endpoint_at(1);
 
 	(void)state;
 	drain_endpoints(bridge, N(1), 0);
 	assert_int_equal(answered(bridge), N(1));
-	assert_non_null(steer_endpoint_use(bridge->table, addr_ip(&last)).fails_open);
+	assert_non_null(use_of(bridge, 1).fails_open);
+}
+
+static void a_drain_concerns_the_names_that_resolve_to_the_address(void **state)
+{
+	static const char pool[] = "ttl: 1s, endpoints: {dublin: [192.0.2.1, 192.0.2.9]}";
+	BRIDGE flat = names_new("", "ttl: 300s, endpoints: {dublin: [lb.test, 192.0.2.2]}", pool);
+	BRIDGE cname = names_new("", "endpoints: {dublin: [lb.test]}", pool);
+
+	(void)state;
+	drain_endpoints(flat, N(1), 0);
+	assert_int_equal(use_of(flat, 1).ttl_s, 300);
+	assert_null(use_of(flat, 1).fails_open);
+	assert_false(use_of(flat, 3).is_listed);
+	drain_endpoints(cname, N(1), 0);
+	assert_string_equal(use_of(cname, 1).fails_open, "top.test");
+	assert_non_null(strstr(use_of(cname, 1).why, "CNAME"));
+	drain_endpoints(cname, N(2) | N(3) | N(4), 0);
+	assert_non_null(strstr(use_of(cname, 1).why, "no other healthy"));
+}
+
+static void a_drained_nested_name_drains_its_parents_region(void **state)
+{
+	BRIDGE bridge =
+		names_new("", "ttl: 300s, " TO_CHILD, "ttl: 1s, endpoints: {dublin: [192.0.2.30]}");
+
+	(void)state;
+	drain_endpoints(bridge, N(30), 0);
+	assert_int_equal(first_site(bridge)->finding, FINDING_DRAINED);
+	assert_int_equal(answered(bridge), N(9));
+	assert_int_equal(use_of(bridge, 30).ttl_s, 300);
+	assert_string_equal(use_of(bridge, 30).fails_open, "child.test");
+	assert_non_null(strstr(use_of(bridge, 30).why, "directly"));
+	drain_endpoints(bridge, N(9), 0);
+	assert_int_equal(answered(bridge), N(9));
+	assert_string_equal(use_of(bridge, 30).fails_open, "top.test");
+}
+
+static void a_standby_takes_over_when_ipv4_is_drained(void **state)
+{
+	BRIDGE bridge = names_new(HALF,
+				  "policy: failover, failback: manual, endpoints: "
+				  "{dublin: [192.0.2.1, 'fd00::1'], paris: [192.0.2.2, 'fd00::2']}",
+				  NULL);
+
+	(void)state;
+	drain_endpoints(bridge, N(1), 0);
+	assert_int_equal(answered(bridge), N(2));
+	assert_null(use_of(bridge, 1).fails_open);
+	drain_endpoints(bridge, N(2), 0);
+	assert_int_equal(answered(bridge), N(2));
+	assert_non_null(use_of(bridge, 2).fails_open);
+}
+
+/* No probe of a single address fails. */
+static void the_region_probe_alone_takes_a_region_down(void **state)
+{
+	(void)state;
+	for (int has_share = 0; has_share < 2; has_share++) {
+		BRIDGE bridge = bridge_new(has_share ? HALF : "", POOLS);
+
+		drain_endpoints(bridge, has_share ? 0 : N(1), 0);
+		for (int i = VIRGINIA; i <= SINGAPORE; i++) {
+			bridge->edges[i].looks = true;
+			bridge->edges[i].n_failed[DUBLIN] = PROBE_MAX_FAILED;
+		}
+		bridge_pass(bridge, 1);
+		assert_int_equal(bridge_standing(bridge, DUBLIN)->is_probe_overruled, has_share);
+		assert_int_equal(bridge_region(bridge, IRISH), has_share ? DUBLIN : PARIS);
+		bridge_pass(bridge, 20);
+		assert_int_equal(bridge_region(bridge, IRISH), PARIS);
+	}
 }
 
 int main(void)
@@ -257,6 +340,10 @@ int main(void)
 		cmocka_unit_test(drained_endpoints_are_not_counted_and_return_when_the_drain_ends),
 		cmocka_unit_test(a_drained_endpoint_is_the_last_resort),
 		cmocka_unit_test(a_drain_leaves_ipv4_clients_an_address),
+		cmocka_unit_test(a_drain_concerns_the_names_that_resolve_to_the_address),
+		cmocka_unit_test(a_drained_nested_name_drains_its_parents_region),
+		cmocka_unit_test(a_standby_takes_over_when_ipv4_is_drained),
+		cmocka_unit_test(the_region_probe_alone_takes_a_region_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,7 +36,7 @@ static enum endpoint_state host_state_of(enum target_state state, uint32_t n_v4,
 	assert_int_equal(target_set_add(&targets, &target), 0);
 	assert_int_equal(unreachable_new(all, n, &request, &failed), 0);
 	assert_int_equal(endpoints_have(&endpoints, targets, &addrs[3]), n_v6 == 2);
-	assert_null(endpoints_address(&endpoints, targets, n_v4 + n_v6));
+	assert_null(endpoints_address(&endpoints, targets, NULL, n_v4 + n_v6));
 
 	enum endpoint_state result = endpoints_state(
 		&endpoints, &(struct endpoint_signals){ targets, failed, "web", false, NULL });

@@ -71,7 +71,7 @@ static void a_refused_address_is_named(void **state)
 
 static void edges_behind_static_addresses_need_none(void **state)
 {
-	const struct addr balancer = world_ip("192.0.2.9");
+	struct addr balancer = world_ip("192.0.2.9");
 
 	(void)state;
 	w->regions[0].static_addresses = &balancer;

@@ -187,7 +187,7 @@ static void the_region_of_the_aaaa_answer_counts_too(void **state)
 static void static_addresses_follow_the_edges_behind_them(void **state)
 {
 	struct world *w = *state;
-	const struct addr balancer = world_ip("192.0.2.1");
+	struct addr balancer = world_ip("192.0.2.1");
 
 	w->regions[EU].static_addresses = &balancer;
 	w->regions[EU].n_static_addresses = 1;
