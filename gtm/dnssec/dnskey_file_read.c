@@ -388,16 +388,6 @@ bool dnskeys_have_secret(const struct dnskeys *keys, uint16_t flags)
 	return false;
 }
 
-bool dnskeys_own(const struct dnskeys *keys, struct span rdata)
-{
-	for (size_t i = 0; i < keys->n; i++) {
-		const struct dnskey *key = &keys->keys[i];
-		if (key->secret && span_eq(span_of(key->rdata, key->rdata_len), rdata))
-			return true;
-	}
-	return false;
-}
-
 bool dnskeys_have_csk(const struct dnskeys *keys)
 {
 	for (size_t i = 0; i < keys->n; i++) {
@@ -421,14 +411,18 @@ void dnskeys_free(struct dnskeys *keys)
 	*keys = (struct dnskeys){ 0 };
 }
 
-const struct dnskey *dnskeys_find(const struct dnskeys *keys, const struct dnskey *key)
+const struct dnskey *dnskeys_find_rdata(const struct dnskeys *keys, struct span rdata)
 {
 	for (size_t i = 0; i < keys->n; i++) {
-		if (span_eq(span_of(keys->keys[i].rdata, keys->keys[i].rdata_len),
-			    span_of(key->rdata, key->rdata_len)))
+		if (span_eq(span_of(keys->keys[i].rdata, keys->keys[i].rdata_len), rdata))
 			return &keys->keys[i];
 	}
 	return NULL;
+}
+
+const struct dnskey *dnskeys_find(const struct dnskeys *keys, const struct dnskey *key)
+{
+	return dnskeys_find_rdata(keys, span_of(key->rdata, key->rdata_len));
 }
 
 const char *dnskey_algorithm_text(const struct dnskey *key)

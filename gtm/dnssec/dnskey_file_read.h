@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * dnskey_file_read: a zone's DNSSEC keys, read from K<zone>.+<algorithm>+<tag>.key and .private, as
- * BIND and ldns name them. A key without a .private file belongs to another signer, and is only
- * published.
+ * BIND and ldns name them. A key without a .private file is only published.
  */
 #pragma once
 
@@ -43,7 +42,7 @@ struct dnskey {
 struct dnskeys {
 	struct dnskey *keys; /* owned; capacity DNSKEYS_MAX */
 	size_t n;
-	bool has_other_signer; /* the zone also has a DNSKEY whose private key is not here */
+	bool has_other_signer; /* the zone file has a DNSKEY that is none of these keys */
 };
 
 /* Reads the zone's keys (possibly none), without roles. `zone` is in wire form, lower case. Errors:
@@ -58,14 +57,13 @@ int dnskeys_parse(struct span zone, const struct dnskey_texts *texts, struct buf
 		  struct dnskeys *keys);
 /* True if a key with all of these flags has its private key. */
 bool dnskeys_have_secret(const struct dnskeys *keys, uint16_t flags);
-/* True if one of the keys has this RDATA, and its private key. */
-bool dnskeys_own(const struct dnskeys *keys, struct span rdata);
 /* True if a key with the SEP flag signs the zone's data. */
 bool dnskeys_have_csk(const struct dnskeys *keys);
 void dnskeys_free(struct dnskeys *keys);
 void dnskey_drop(struct dnskey *key); /* frees the private key */
 /* Returns the key with the same RDATA, or NULL. */
 const struct dnskey *dnskeys_find(const struct dnskeys *keys, const struct dnskey *key);
+const struct dnskey *dnskeys_find_rdata(const struct dnskeys *keys, struct span rdata);
 
 /* The mnemonic, such as "RSASHA256". */
 const char *dnskey_algorithm_text(const struct dnskey *key);

@@ -13,13 +13,14 @@ enum key_rank {
 	RANK_NEW,     /* not yet known to all resolvers */
 	RANK_RETIRED, /* past its inactive time */
 	RANK_SECOND,  /* a KSK, ranked for signing data */
+	RANK_SHARED,  /* a retired ZSK with another signer, which does not publish the KSK */
 	RANK_FIRST,
 };
 
 struct role_time {
 	int64_t now_s, first_s; /* the latter: the earliest publication of a key */
 	uint32_t delay_s;
-	bool with_deleted;
+	bool with_deleted, has_other_signer;
 };
 
 static bool time_reached(int64_t then_s, const struct role_time *at)
@@ -59,7 +60,8 @@ static enum key_rank rank_for_data(const struct dnskey *key, const struct role_t
 	if (!is_key_propagated(key, at))
 		return RANK_NEW;
 	if (time_expired(key->times.inactive_s, at))
-		return RANK_RETIRED;
+		return at->has_other_signer && !(key->flags & DNSKEY_SEP) ? RANK_SHARED
+									  : RANK_RETIRED;
 	return key->flags & DNSKEY_SEP ? RANK_SECOND : RANK_FIRST;
 }
 
@@ -106,7 +108,7 @@ static bool is_ds_due(const struct dnskeys *keys, const struct dnskey *key,
 static struct role_time role_time_at(const struct dnskeys *keys, int64_t now_s, uint32_t delay_s,
 				     bool with_deleted)
 {
-	struct role_time at = { now_s, INT64_MAX, delay_s, with_deleted };
+	struct role_time at = { now_s, INT64_MAX, delay_s, with_deleted, keys->has_other_signer };
 
 	for (size_t i = 0; i < keys->n; i++) {
 		if (is_key_published(&keys->keys[i], &at))

@@ -266,7 +266,7 @@ struct span zone_other_signer_key(const struct zone *zone, const struct dnskeys 
 
 	for (size_t at = 0; set && at < set->len;) {
 		struct span rdata = rrset_record_data(set->bytes + at);
-		if (!dnskeys_own(keys, rdata))
+		if (!dnskeys_find_rdata(keys, rdata))
 			return rdata;
 		at += WIRE_RECORD_HEAD + rdata.len;
 	}

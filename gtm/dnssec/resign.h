@@ -33,8 +33,7 @@ int64_t zone_signed_until(const struct zone *zone, int64_t now_s);
 int zone_resign(const struct zone *zone, const struct zone_signer *signer, int64_t until_s,
 		struct zone **ret_zone);
 
-/* Returns the RDATA of the zone's first DNSKEY that is not one of `keys` with its private key, or
- * no bytes. */
+/* Returns the RDATA of the zone's first DNSKEY that is not one of `keys`, or no bytes. */
 struct span zone_other_signer_key(const struct zone *zone, const struct dnskeys *keys);
 
 struct rekey_source {

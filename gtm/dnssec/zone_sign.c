@@ -82,7 +82,7 @@ static bool read_apex(struct signing *signing, const struct zone_item *items, si
 		signing->omits_cds |=
 			items[i].type == DNS_TYPE_CDS || items[i].type == DNS_TYPE_CDNSKEY ||
 			(items[i].type == DNS_TYPE_DNSKEY &&
-			 !dnskeys_own(signing->signer->keys, zone_item_rdata(&items[i])));
+			 !dnskeys_find_rdata(signing->signer->keys, zone_item_rdata(&items[i])));
 		if (items[i].type != DNS_TYPE_SOA || items[i].rdata_len < MINIMUM_BYTES)
 			continue;
 		signing->denial_ttl_s =
@@ -120,17 +120,14 @@ static int add_cds_records(const struct signing *signing, const struct dnskey *k
 static int add_dnskey_records(const struct signing *signing)
 {
 	const struct dnskeys *keys = signing->signer->keys;
-	bool adds_cds = !signing->omits_cds;
 	int r = 0;
 
-	for (size_t i = 0; i < keys->n; i++)
-		adds_cds &= keys->keys[i].secret || !keys->keys[i].is_published;
 	for (size_t i = 0; r == 0 && i < keys->n; i++) {
 		const struct dnskey *key = &keys->keys[i];
 		if (key->is_published)
 			r = add_to_apex(signing, DNS_TYPE_DNSKEY,
 					span_of(key->rdata, key->rdata_len));
-		if (r == 0 && adds_cds && key->is_for_parent)
+		if (r == 0 && !signing->omits_cds && key->is_for_parent)
 			r = add_cds_records(signing, key);
 	}
 	return err_pass(r);

@@ -123,6 +123,26 @@ static void who_does_what(void **state)
 	}
 }
 
+static void another_signer_keeps_a_retired_zsk_signing(void **state)
+{
+	(void)state;
+	struct dnskey list[] = {
+		{ .flags = KSK, .secret = SECRET },
+		{ .flags = ZSK, .secret = SECRET, .times.inactive_s = NOW_S },
+		{ .flags = ZSK, .secret = SECRET, .times.activate_s = NOW_S + 1 },
+	};
+
+	for (int has_other_signer = 0; has_other_signer < 2; has_other_signer++) {
+		struct dnskeys keys = { list, ARRAY_LEN(list), has_other_signer };
+
+		assert_true(key_roles_assign(&keys, NOW_S, SPREAD_S));
+		assert_int_equal(list[0].signs_data, !has_other_signer);
+		assert_int_equal(list[1].signs_data, has_other_signer);
+		assert_true(key_roles_assign(&keys, NOW_S + 1, SPREAD_S));
+		assert_true(!list[0].signs_data && !list[1].signs_data && list[2].signs_data);
+	}
+}
+
 static void the_next_moment_is_known(void **state)
 {
 	(void)state;
@@ -200,6 +220,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(who_does_what),
+		cmocka_unit_test(another_signer_keeps_a_retired_zsk_signing),
 		cmocka_unit_test(the_next_moment_is_known),
 		cmocka_unit_test(a_key_that_comes_late_is_as_new),
 		cmocka_unit_test(an_earlier_clock_withdraws_no_key),
