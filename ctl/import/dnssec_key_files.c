@@ -18,6 +18,8 @@
 
 enum { MAX_KEY_FILE_BYTES = 16384, TIME_DIGITS = 14, ALGORITHM_AT = 2, PUBLIC_KEY_AT = 3 };
 
+#define STANDBY_LINE "Activate: 21000101000000\n" /* KEY_TIME_PENDING */
+
 struct key_search {
 	struct ctl *ctl;
 	const struct key_import *import;
@@ -26,6 +28,7 @@ struct key_search {
 	json_t *keys;
 	json_t *seen; /* its keys are the paths that were read */
 	size_t n_unmatched;
+	bool has_ksk, has_directory; /* the former: a private key that signs now */
 	char now[TIME_DIGITS + 1];
 };
 
@@ -54,11 +57,17 @@ static bool is_in_bind_zone(struct span state, const char *record)
 	return span_eq(value, SPAN_LIT("rumoured")) || span_eq(value, SPAN_LIT("omnipresent"));
 }
 
+static bool has_time_passed(struct span text, const char *name, const char *now)
+{
+	struct span value = bind_field(text, name);
+
+	return value.len == TIME_DIGITS && memcmp(value.at, now, TIME_DIGITS) <= 0;
+}
+
 /* With dnssec-policy, times are only a plan: a KSK outlives them until its DS is withdrawn. */
 bool bind_key_filter(const struct bind_key *key, const char *now, struct buf *secret)
 {
-	struct span deleted = bind_field(key->secret.len ? key->secret : key->record, "Delete");
-	bool is_past = deleted.len == TIME_DIGITS && memcmp(deleted.at, now, TIME_DIGITS) <= 0;
+	bool is_past = has_time_passed(key->secret.len ? key->secret : key->record, "Delete", now);
 	bool signs = is_in_bind_zone(key->state, "KRRSIGState") ||
 		     is_in_bind_zone(key->state, "ZRRSIGState");
 	struct span rest = key->secret, line;
@@ -73,6 +82,11 @@ bool bind_key_filter(const struct bind_key *key, const char *now, struct buf *se
 		buf_add(secret, line);
 		buf_add_byte(secret, '\n');
 	}
+	/* BIND only publishes a standby key, but the GTM signs with a key that has no such time. */
+	if (!signs && bind_field(key->secret, "Created").len &&
+	    bind_field(key->secret, "Publish").len && !bind_field(key->secret, "Activate").len &&
+	    !has_time_passed(key->secret, "Inactive", now))
+		buf_add_str(secret, STANDBY_LINE);
 	return true;
 }
 
@@ -104,23 +118,70 @@ static int read_import_file(const struct key_search *search, const char *path, b
 			    path, err_text(r));
 }
 
-/* Adds the zone's DNSKEY records to `list`, and returns the number of other zones' ones. */
-static size_t parse_dnskey_records(const ldns_rdf *zone, struct buf *text, ldns_rr_list *list)
+/* Skips empty lines and comments. */
+static struct span skip_to_record(struct span text)
 {
-	size_t bom = text->len - span_skip_bom(buf_span(text)).len, n_others = 0;
-	FILE *file = text->len > bom ? fmemopen(text->at + bom, text->len - bom, "r") : NULL;
+	struct span rest = text, line;
+
+	for (; span_cut(&rest, '\n', &line); text = rest) {
+		line = span_trim(span_first(line, span_find(line, '\r')));
+		if (line.len && line.at[0] != ';')
+			break;
+	}
+	return text;
+}
+
+/* `dig +short` prints only RDATA. */
+static ldns_rr *parse_short_record(const ldns_rdf *zone, struct span text)
+{
+	CLEANUP(buf_fini) struct buf line;
+	ldns_rr *rr = NULL;
+
+	buf_init(&line, MAX_KEY_FILE_BYTES);
+	buf_add_str(&line, span_starts(text, SPAN_LIT("DNSKEY ")) ? "@ RRSIG " : "@ DNSKEY ");
+	buf_add(&line, text);
+	if (buf_text(&line))
+		(void)ldns_rr_new_frm_str(&rr, buf_text(&line), 0, zone, NULL);
+	return rr;
+}
+
+/* ldns accepts an unknown type as type 0, and a record that lacks fields. */
+static bool is_complete_record(const ldns_rr *rr)
+{
+	return rr && ldns_rr_get_type(rr) &&
+	       (ldns_rr_get_type(rr) != LDNS_RR_TYPE_DNSKEY ||
+		ldns_rr_rd_count(rr) > PUBLIC_KEY_AT);
+}
+
+size_t dnskey_records_parse(const ldns_rdf *zone, struct span text, ldns_rr_list *list,
+			    size_t *ret_n_others)
+{
+	text = span_skip_bom(text);
+	// NOLINTNEXTLINE(performance-no-int-to-ptr): fmemopen() only reads it
+	FILE *file = text.len ? fmemopen((void *)(uintptr_t)text.at, text.len, "r") : NULL;
 	ldns_rdf *origin = ldns_rdf_clone(zone), *previous = NULL;
+	struct span rest = skip_to_record(text);
 	uint32_t ttl_s = 0;
 
-	for (long at = -1; file && !feof(file) && ftell(file) > at;) {
+	*ret_n_others = 0;
+	for (; file && rest.len; rest = skip_to_record(span_from(text, (size_t)ftell(file)))) {
 		ldns_rr *rr = NULL;
-		at = ftell(file);
-		if (ldns_rr_new_frm_fp(&rr, file, &ttl_s, &origin, &previous) != LDNS_STATUS_OK)
+		(void)fseek(file, rest.at - text.at, SEEK_SET);
+		ldns_status status = ldns_rr_new_frm_fp(&rr, file, &ttl_s, &origin, &previous);
+		if (status == LDNS_STATUS_SYNTAX_TTL || status == LDNS_STATUS_SYNTAX_ORIGIN)
 			continue;
-		bool is_key = ldns_rr_get_type(rr) == LDNS_RR_TYPE_DNSKEY &&
-			      ldns_rr_rd_count(rr) > PUBLIC_KEY_AT;
+		if (!is_complete_record(rr)) {
+			ldns_rr_free(rr);
+			rr = parse_short_record(
+				zone, span_first(rest, (size_t)(text.at + ftell(file) - rest.at)));
+		}
+		if (!is_complete_record(rr)) {
+			ldns_rr_free(rr);
+			break;
+		}
+		bool is_key = ldns_rr_get_type(rr) == LDNS_RR_TYPE_DNSKEY;
 		bool is_other = ldns_dname_compare(ldns_rr_owner(rr), zone) != 0;
-		n_others += is_key && is_other;
+		*ret_n_others += is_key && is_other;
 		if (!is_key || is_other || ldns_rr_list_contains_rr(list, rr) ||
 		    !ldns_rr_list_push_rr(list, rr))
 			ldns_rr_free(rr);
@@ -129,15 +190,37 @@ static size_t parse_dnskey_records(const ldns_rdf *zone, struct buf *text, ldns_
 		fclose(file);
 	ldns_rdf_deep_free(origin);
 	ldns_rdf_deep_free(previous);
-	return n_others;
+	size_t line = rest.len > 0;
+	for (size_t i = 0; line && i < text.len - rest.len; i++)
+		line += text.at[i] == '\n';
+	return line;
 }
 
-static int add_import_key(const struct key_search *search, const char *record_path,
-			  struct span record, const char *secret_path, struct span secret)
+/* Returns the flags of the zone's DNSKEY in `record`; 0 if it is invalid; -1 for another zone. */
+static int key_record_flags(const struct key_search *search, struct span record)
+{
+	ldns_rr_list *own = ldns_rr_list_new();
+	size_t n_others = 0;
+
+	if (own)
+		(void)dnskey_records_parse(search->zone, record, own, &n_others);
+	const ldns_rr *rr = ldns_rr_list_rr(own, 0);
+	int flags = rr ? ldns_rdf2native_int16(ldns_rr_rdf(rr, 0)) : -(n_others > 0);
+	ldns_rr_list_deep_free(own);
+	return flags;
+}
+
+static int add_import_key(struct key_search *search, const char *record_path, struct span record,
+			  const char *secret_path, struct span secret)
 {
 	CLEANUP(json_drop) json_t *key = json_object();
 	const char *invalid = json_set_span(key, "key", record) < 0 ? record_path : NULL;
 
+	if (secret.len &&
+	    key_record_flags(search, record) == (LDNS_KEY_ZONE_KEY | LDNS_KEY_SEP_KEY))
+		search->has_ksk |= (!bind_field(secret, "Activate").len ||
+				    has_time_passed(secret, "Activate", search->now)) &&
+				   !has_time_passed(secret, "Inactive", search->now);
 	if (secret.len && json_set_span(key, "private", secret) < 0)
 		invalid = secret_path;
 	json_object_set_new(key, "key_file", json_string(record_path));
@@ -151,17 +234,7 @@ static int add_import_key(const struct key_search *search, const char *record_pa
 
 /* ---- BIND ---- */
 
-static bool is_key_of_other_zone(const struct key_search *search, struct buf *record)
-{
-	ldns_rr_list *own = ldns_rr_list_new();
-	bool is_other = own && parse_dnskey_records(search->zone, record, own) &&
-			!ldns_rr_list_rr_count(own);
-
-	ldns_rr_list_deep_free(own);
-	return is_other;
-}
-
-static int read_bind_key(const struct key_search *search, struct span stem, bool is_named)
+static int read_bind_key(struct key_search *search, struct span stem, bool is_named)
 {
 	char paths[3][SMALL_FILE_PATH_MAX + 16];
 	CLEANUP(buf_fini) struct buf record;
@@ -172,13 +245,13 @@ static int read_bind_key(const struct key_search *search, struct span stem, bool
 	buf_init(&record, MAX_KEY_FILE_BYTES);
 	buf_init(&state, MAX_KEY_FILE_BYTES);
 	buf_init(&secret, MAX_KEY_FILE_BYTES);
-	buf_init(&filtered, MAX_KEY_FILE_BYTES + 1);
+	buf_init(&filtered, MAX_KEY_FILE_BYTES + sizeof(STANDBY_LINE));
 	snprintf(paths[0], sizeof(paths[0]), "%.*s.key", SPAN_FMT(stem));
 	snprintf(paths[1], sizeof(paths[1]), "%.*s.private", SPAN_FMT(stem));
 	snprintf(paths[2], sizeof(paths[2]), "%.*s.state", SPAN_FMT(stem));
 	if (read_import_file(search, paths[0], false, &record))
 		return COMMAND_FAILED;
-	if (is_key_of_other_zone(search, &record)) {
+	if (key_record_flags(search, buf_span(&record)) < 0) {
 		command_warn(search->ctl, "skipped %s: not a DNSKEY of the zone", paths[0]);
 		return COMMAND_OK;
 	}
@@ -200,19 +273,25 @@ static int read_bind_key(const struct key_search *search, struct span stem, bool
 	}
 	if (!secret.len)
 		command_warn(search->ctl,
-			     "%s is missing, so this key is only published, as another "
-			     "signer's",
+			     "%s is missing, so this key is only published, until you delete its "
+			     ".key file at the GTM",
+			     paths[1]);
+	if (span_ends(buf_span(&filtered), SPAN_LIT(STANDBY_LINE)))
+		command_warn(search->ctl,
+			     "%s has no Activate time, so this standby key does not sign yet",
 			     paths[1]);
 	return add_import_key(search, paths[0], key.record, paths[1], buf_span(&filtered));
 }
 
 /* ---- Knot ---- */
 
-/* ldns reads a key as the type that the algorithm implies. */
+/* ldns reads a key as the type that the algorithm implies, and into a buffer of fixed size. */
 static bool is_key_type_of(const EVP_PKEY *secret, uint8_t algorithm)
 {
 	switch (EVP_PKEY_get_base_id(secret)) {
 	case EVP_PKEY_RSA:
+		if (i2d_PublicKey(secret, NULL) > LDNS_MAX_KEYLEN)
+			return false;
 		return algorithm == LDNS_RSASHA1 || algorithm == LDNS_RSASHA1_NSEC3 ||
 		       algorithm == LDNS_RSASHA256 || algorithm == LDNS_RSASHA512;
 	case EVP_PKEY_EC:
@@ -227,8 +306,17 @@ static bool is_key_type_of(const EVP_PKEY *secret, uint8_t algorithm)
 	}
 }
 
-/* Returns the key as a .private file if the record has its public key; else NULL. */
-static char *private_text_for(EVP_PKEY *secret, const ldns_rr *record)
+EVP_PKEY *pem_key_parse(struct span text)
+{
+	char no_password[] = ""; /* or OpenSSL would prompt for one */
+	BIO *bio = text.len ? BIO_new_mem_buf(text.at, (int)text.len) : NULL;
+	EVP_PKEY *secret = bio ? PEM_read_bio_PrivateKey(bio, NULL, NULL, no_password) : NULL;
+
+	BIO_free(bio);
+	return secret;
+}
+
+char *pem_key_private_text(EVP_PKEY *secret, const ldns_rr *record)
 {
 	uint8_t algorithm = ldns_rdf2native_int8(ldns_rr_rdf(record, ALGORITHM_AT));
 	ldns_key *key = is_key_type_of(secret, algorithm) ? ldns_key_new() : NULL;
@@ -251,7 +339,7 @@ static int match_pem_key(struct key_search *search, const char *path, EVP_PKEY *
 {
 	for (size_t i = 0; i < ldns_rr_list_rr_count(search->dnskeys); i++) {
 		ldns_rr *record = ldns_rr_list_rr(search->dnskeys, i);
-		CLEANUP(free_drop) char *text = private_text_for(secret, record);
+		CLEANUP(free_drop) char *text = pem_key_private_text(secret, record);
 		if (!text)
 			continue;
 		CLEANUP(free_drop) char *line = ldns_rr2str(record);
@@ -270,7 +358,6 @@ static int match_pem_key(struct key_search *search, const char *path, EVP_PKEY *
 static int read_pem_key(struct key_search *search, const char *path)
 {
 	CLEANUP(secret_buf_fini) struct buf text;
-	char no_password[] = ""; /* or OpenSSL would prompt for one */
 
 	buf_init(&text, MAX_KEY_FILE_BYTES);
 	if (!search->import->dnskeys)
@@ -281,8 +368,7 @@ static int read_pem_key(struct key_search *search, const char *path)
 			path, search->import->zone);
 	if (read_import_file(search, path, false, &text))
 		return COMMAND_FAILED;
-	BIO *bio = text.len ? BIO_new_mem_buf(text.at, (int)text.len) : NULL;
-	EVP_PKEY *secret = bio ? PEM_read_bio_PrivateKey(bio, NULL, NULL, no_password) : NULL;
+	EVP_PKEY *secret = pem_key_parse(buf_span(&text));
 	int status =
 		secret ? match_pem_key(search, path, secret)
 		       : command_fail(
@@ -290,7 +376,6 @@ static int read_pem_key(struct key_search *search, const char *path)
 				 "%s: expected a private key in PEM format, without a password",
 				 path);
 	EVP_PKEY_free(secret);
-	BIO_free(bio);
 	return status;
 }
 
@@ -298,16 +383,26 @@ static int read_dnskeys_file(const struct key_search *search)
 {
 	const char *path = search->import->dnskeys;
 	CLEANUP(buf_fini) struct buf text;
+	size_t n_others;
 
 	buf_init(&text, COMMAND_MAX_OUTPUT_BYTES);
 	if (read_import_file(search, path, false, &text))
 		return COMMAND_FAILED;
-	(void)parse_dnskey_records(search->zone, &text, search->dnskeys);
+	size_t line =
+		dnskey_records_parse(search->zone, buf_span(&text), search->dnskeys, &n_others);
+	if (line)
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "%s:%zu: expected a DNS record as in a zone file or dig's "
+				    "output: correct or remove the line",
+				    path, line);
+	if (n_others)
+		command_warn(search->ctl, "skipped %zu DNSKEY records of other zones in %s",
+			     n_others, path);
 	if (ldns_rr_list_rr_count(search->dnskeys))
 		return COMMAND_OK;
 	return command_fail(search->ctl, COMMAND_FAILED,
 			    "%s has no DNSKEY record of %s: expected a signed zone file, or the "
-			    "output of dig without +short",
+			    "output of dig",
 			    path, search->import->zone);
 }
 
@@ -327,6 +422,29 @@ static int check_pem_matches(const struct key_search *search)
 			    "%s: no PEM file has the key with tag %u; if it is another signer's, "
 			    "move its record to the zone file",
 			    search->import->dnskeys, ldns_calc_keytag(missing));
+}
+
+/* Only named BIND files pass without a KSK: the parent's DS may point to a key with flags 256. */
+static int check_imported_ksk(const struct key_search *search)
+{
+	const struct key_import *import = search->import;
+	const char *problem = "no active KSK (flags 257) has its private key, so resolvers would "
+			      "reject the zone if its DS record points to a KSK";
+
+	if (search->has_ksk)
+		return COMMAND_OK;
+	if (import->dnskeys)
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "%s: %s: list all of the zone's DNSKEY records",
+				    import->dnskeys, problem);
+	if (search->has_directory)
+		return command_fail(search->ctl, COMMAND_FAILED,
+				    "%s: %s: add the KSK's files, or name each .key file to import "
+				    "without them",
+				    import->paths[0], problem);
+	command_warn(search->ctl, "warning: %s: import again with the KSK's files and --replace",
+		     problem);
+	return COMMAND_OK;
 }
 
 /* ---- paths ---- */
@@ -397,14 +515,17 @@ static int search_key_paths(struct key_search *search)
 		const char *path = import->paths[i < import->n_paths ? i : i - import->n_paths];
 		struct stat st;
 		bool is_dir = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+		search->has_directory |= is_dir;
 		if (is_dir == (i >= import->n_paths))
 			status = is_dir ? read_key_directory(search, path)
 					: read_key_file(search, path, true);
 	}
 	if (status == COMMAND_OK)
 		status = check_pem_matches(search);
-	if (status != COMMAND_OK || json_array_size(search->keys))
+	if (status != COMMAND_OK)
 		return status;
+	if (json_array_size(search->keys))
+		return check_imported_ksk(search);
 	return command_fail(search->ctl, COMMAND_FAILED,
 			    "%s: found no key that %s uses: expected BIND's K*.key files; for "
 			    "Knot's PEM files, add --dnskeys FILE",

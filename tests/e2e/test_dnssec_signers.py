@@ -240,6 +240,7 @@ def test_import_takes_the_keys_in_use_from_a_bind_directory(tmp_path, gtm):
     keys = tmp_path / "keys"
     signing = keygen(keys, "-P -90d -A -89d -I +1d -D +9d")
     used = [signing, keygen(keys, "-P -1d -A +1d"), keygen(keys, "-P -99d -A -98d -I -1d -D +1d"),
+            keygen(keys, "-P -2d -A none"), keygen(keys, "-f KSK -P -2d -A none"),
             keygen(keys, "-f KSK -P -900d -A -900d"), keygen(keys, "-f KSK -P -1d -A -1d")]
     deleted = [keygen(keys, f"-a {algorithm} -P -900d -A -900d -I -400d -D -390d") for algorithm in [7, 14, 16] + [13] * 14]
     (keys / f"{deleted[1]}.private").unlink()
@@ -250,7 +251,7 @@ def test_import_takes_the_keys_in_use_from_a_bind_directory(tmp_path, gtm):
     gtm.ctl("dnssec", "import", f"{ZONE.upper()}.", keys)
     gtm.load(policy="files")
     assert gtm.tags() == {tag_of(stem) for stem in used} and gtm.signers() == {tag_of(signing)}
-    assert gtm.signers("DNSKEY") == {tag_of(stem) for stem in used[3:]}
+    assert gtm.signers("DNSKEY") == {tag_of(stem) for stem in used[-2:]}
 
     unsupported = keygen(keys, "-a 14")
     assert f"{unsupported}.key: expected RSASHA256" in gtm.ctl("dnssec", "import", ZONE, keys, status=1)
@@ -258,6 +259,29 @@ def test_import_takes_the_keys_in_use_from_a_bind_directory(tmp_path, gtm):
     assert f"{signing}.private: the private key does not match" in gtm.ctl("dnssec", "import", ZONE, keys / signing, status=1)
     (keys / f"{signing}.private").write_text("")
     assert f"{signing}.private is empty" in gtm.ctl("dnssec", "import", ZONE, keys / signing, status=1)
+
+
+def test_a_key_without_its_private_file_is_not_another_signers(tmp_path, gtm):
+    keys = tmp_path / "keys"
+    retired, zsk, standby, _ = (keygen(keys, options) for options in (
+        "-P -99d -A -98d -I -1d -D +9d", "-P -9d -A -1d", "-P -2d -A none", "-f KSK -P -99d -A -99d"))
+    (keys / f"{retired}.private").unlink()
+    output = gtm.ctl("dnssec", "import", ZONE, keys)
+    assert f"{retired}.private is missing" in output and f"{standby}.private has no Activate time" in output
+    gtm.load(policy="files")
+    assert tag_of(retired) in gtm.tags() and gtm.signers() == {tag_of(zsk)}
+    assert {cds.to_text() for cds in gtm.records("CDS")} == gtm.ds() and not gtm.report()["has_other_signer"]
+    gtm.load(policy="ksk-and-zsk", **FAST)
+    until(lambda: gtm.signers() == {tag_of(standby)}, "the standby key has taken over")
+    assert gtm.records("CDS")
+
+
+def test_import_needs_a_private_ksk_unless_files_are_named(tmp_path, gtm):
+    keys = tmp_path / "keys"
+    offline, *_ = (keygen(keys, options) for options in ("-f KSK", "", "-f KSK -P -2d -A none", "-f KSK -P -9d -A -9d -I -1d"))
+    (keys / f"{offline}.private").unlink()
+    assert "no active KSK" in gtm.ctl("dnssec", "import", ZONE, keys, status=1)
+    assert "warning: no active KSK" in gtm.ctl("dnssec", "import", ZONE, *keys.glob("*.key"))
 
 
 def test_import_follows_the_state_files_of_dnssec_policy(tmp_path, stack, gtm):
@@ -294,6 +318,18 @@ def test_import_matches_knots_pem_files_to_dnskey_records(tmp_path, stack, gtm, 
     assert "no PEM file has the key" in gtm.ctl("dnssec", "import", ZONE, knot / f"keys/keys/{last}.pem", "--dnskeys", records, status=1)
     for source in (records, knot / "zone"):
         assert "skipped 1 PEM" in gtm.ctl("dnssec", "import", ZONE, knot / "keys", "--dnskeys", source)
+    command = ("dnssec", "import", ZONE, knot / "keys", "--dnskeys", records)
+    for client in ("dig", "dig +multi", "dig +short", "dig +short +multi", "kdig", "kdig +multi", "kdig +short"):
+        text = tool(knot, *client.split(), "@127.0.0.1", "-p", server.port, "+dnssec", ZONE, "DNSKEY")
+        for encoded in (text, "\ufeff" + text.replace("\n", "\r\n") + "\r\n"):
+            records.write_bytes(encoded.encode())
+            assert "skipped 1 PEM" in gtm.ctl(*command), client
+    zsk, ksk = sorted(key_text(key) for key in server.records("DNSKEY"))
+    for line in (f"@ DNSKEY {ksk}!", f"@ DNSKY {ksk}", f"@ DNSKEY ( {ksk}", f") DNSKEY {ksk}", "@ DNSKEY 257 3", "$INCLUDE ksk", "two words"):
+        records.write_text(f"@ DNSKEY {zsk}\n\n; the KSK\n{line}\n@ NS ns.example.net.\n")
+        assert f"{records}:4: expected a DNS record" in gtm.ctl(*command, status=1), line
+    records.write_text(zsk)
+    assert "no active KSK" in gtm.ctl(*command, status=1)
     gtm.load(policy="files")
     assert gtm.records("DNSKEY") == server.records("DNSKEY")
     assert (gtm.signers(), gtm.signers("DNSKEY")) == (server.signers(), server.signers("DNSKEY"))
