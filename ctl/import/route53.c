@@ -12,8 +12,8 @@
 enum { MAX_REASON_BYTES = 500, MAX_NOTE_NAMES_BYTES = 200, MAX_ALIAS_ADDRESSES = 16 };
 
 static const char OWNERSHIP_NOTE[] =
-	"ownership records of external-dns; those with a routing policy, or at a name that becomes "
-	"a CNAME, are left out (merged if encrypted), and external-dns no longer manages their "
+	"these ownership records have a routing policy or share a name with a CNAME, so they are "
+	"left out (merged if encrypted), and external-dns no longer manages their "
 	"names; see docs/guides/dns/external-dns-octodns.md";
 
 void route53_init(struct route53 *r53)
@@ -285,10 +285,10 @@ static void translate_record_group(struct route53 *r53, struct route53_group *gr
 
 	if (reaches_cdn && (last >= group || !other->plan.reaches_cdn))
 		note_cdn_differences(r53, group);
-	if (group->has_ownership)
+	bool yields_to_cname = group->is_only_ownership && becomes_cname(r53, group->name);
+	if (group->has_ownership && (group->is_merged || yields_to_cname))
 		route53_note(r53, group, OWNERSHIP_NOTE);
-	if (last < group || (reaches_cdn && !route53_is_address(group)) ||
-	    (group->is_only_ownership && becomes_cname(r53, group->name)))
+	if (last < group || (reaches_cdn && !route53_is_address(group)) || yields_to_cname)
 		return;
 	if (target && becomes_cname(r53, group->name)) {
 		const struct route53_group *steered = answering_group(r53, group);

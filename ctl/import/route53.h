@@ -74,6 +74,7 @@ struct route53_group {
 	struct route53_set *sets;
 	size_t n_sets;
 	bool is_omitted;
+	bool is_merged;                        /* from routed sets */
 	bool has_ownership, is_only_ownership; /* TXT values of external-dns */
 	/* Set by each route53_translate(): */
 	struct route53_plan {

@@ -85,6 +85,7 @@ static void merge_txt_sets(struct route53 *r53, struct route53_group *group)
 				       .ttl_s = first->ttl_s };
 	group->policy = ROUTE53_SIMPLE;
 	group->n_sets = 1;
+	group->is_merged = true;
 	if (fewest < n_others)
 		route53_report(r53, first, FINDING_WARNING,
 			       "its sets have different values, and every client now gets all of "

@@ -317,6 +317,8 @@ static void watch_start_run(struct delegation_watch *watch, struct watch_run *ru
 		.keys = signing ? &signing->keys.keys : NULL,
 		.listen = gtm->dns.listen,
 		.n_listen = gtm->dns.n_listen,
+		.secondaries = gtm->dns.zones[i].secondaries,
+		.n_secondaries = gtm->dns.zones[i].n_secondaries,
 		/* Such a serial is the time at which each GTM last signed. */
 		.serial_slack = signing && signing->signer.bumps_serial && gtm->cluster.set
 					? signing->signer.validity_s

@@ -198,22 +198,39 @@ static void server_check(struct delegation *check, struct delegation_server *ser
 
 /* ---- all servers ---- */
 
-/* Another provider has a serial of its own, and names another primary in its SOA record. */
+static bool server_is_secondary(struct delegation *check, const ldns_rdf *name)
+{
+	EACH_SERVER (server, check, 1) {
+		for (size_t i = 0; server->name == name && i < check->input->n_secondaries; i++) {
+			if (addr_ip_eq(&check->input->secondaries[i].address, &server->addr))
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Another provider has a serial of its own, and names another primary in its SOA record. If each
+ * GTM counts its own serial, a secondary must have reached the lowest of them. */
+static bool server_is_behind(struct delegation *check, const struct delegation_server *server)
+{
+	int32_t most = 0, least = INT32_MAX;
+
+	EACH_SERVER (other, check, check->is_ours ? 0 : 1) {
+		if (!other->soa || ldns_dname_compare(ldns_rr_rdf(other->soa, 0),
+						      ldns_rr_rdf(server->soa, 0)) != 0)
+			continue;
+		int32_t lead = (int32_t)(server_serial(other) - server_serial(server));
+
+		most = MAX(most, lead);
+		least = server_is_secondary(check, other->name) ? least : MIN(least, lead);
+	}
+	return (uint32_t)most > check->input->serial_slack || (most > 0 && least > 0);
+}
+
 static void delegation_compare_serials(struct delegation *check)
 {
 	EACH_SERVER (server, check, 1) {
-		const struct delegation_server *newest = server;
-
-		if (!server->soa)
-			continue;
-		EACH_SERVER (other, check, check->is_ours ? 0 : 1) {
-			if (other->soa &&
-			    ldns_dname_compare(ldns_rr_rdf(other->soa, 0),
-					       ldns_rr_rdf(server->soa, 0)) == 0 &&
-			    (int32_t)(server_serial(other) - server_serial(newest)) > 0)
-				newest = other;
-		}
-		if (server_serial(newest) - server_serial(server) > check->input->serial_slack)
+		if (server->soa && server_is_behind(check, server))
 			delegation_find(
 				check, "serial", false, server,
 				"Name server %s has serial %u, but another server has a higher one",

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "core/base/json.h"
+#include "gtm/conf/gtm_conf.h"
 #include "gtm/delegation/survey.h"
 #include "gtm/dnssec/dnskey_file_read.h"
 
@@ -15,6 +16,8 @@ struct delegation_input {
 	const struct dnskeys *keys; /* with which this GTM signs; may be NULL */
 	const struct addr *listen;  /* this GTM's DNS addresses */
 	size_t n_listen;
+	const struct gtm_peer_conf *secondaries;
+	size_t n_secondaries;
 	uint32_t serial_slack; /* by which serials may differ, if each GTM counts its own */
 	int64_t now_s;
 };

@@ -179,7 +179,9 @@ static void trust_check_spare_ds(struct delegation *check)
 	}
 	for (size_t i = 0; spare.n < check->ds.n && i < spare.n; i++)
 		delegation_find(check, "ds", false, NULL,
-				"The parent's DS record for key %u matches no key of the zone",
+				"The parent's DS record for key %u matches no key of the listed "
+				"name servers: remove it, unless that key or its signer is being "
+				"added or removed",
 				ldns_rdf2native_int16(ldns_rr_rdf(spare.all[i], 0)));
 }
 

@@ -11,6 +11,7 @@ import dns.message
 import dns.query
 import pytest
 
+from cluster import Cluster
 from name_server import NameServer
 from program import BIN, Program, run_tool
 from wait import until
@@ -94,7 +95,7 @@ class World:
         for label, (text, _) in zones.items():
             (self.folder / f"{name}-{label}.zone").write_text(text)
         gtm = Program(name, "meridian-gtm", {
-            "node": {"name": name, "region": "here"}, "admin": {"socket": str(self.folder / f"{name}.sock")},
+            "node": {"name": name, "region": "control"}, "admin": {"socket": str(self.folder / f"{name}.sock")},
             "state_directory": str(self.folder / name),
             "dns": {"listen": [f"{address}:53"], "workers": 1, "resolvers": [RESOLVER], **keys, "zones": [
                 {"name": f"{label}.test", "file": str(self.folder / f"{name}-{label}.zone"), **more}
@@ -259,6 +260,28 @@ def test_a_ds_record_is_offered_once_all_name_servers_have_the_key(world):
     world.delegate("pair", ONE, TWO, ds=ds)
     world.publish()
     assert world.ctl("zone", "check", "pair.test").count(" secure ") == 3
+
+
+def test_gtms_with_serials_of_their_own_agree_but_their_secondary_must_keep_up(world):
+    def behind() -> list[str]:
+        report = world.report("zone", "check", "own.test")[1]
+        assert len({server.get("serial") for server in report["servers"]}) == 3, "all answer, each with its serial"
+        return [finding["server"] for finding in report["findings"] if finding["kind"] == "serial"]
+
+    text, keys = SOA + servers(ONE, TWO, OTHER), str(world.key("own", "ours")[0].parent)
+    zone = {"dnssec": {"keys": keys}, "secondaries": [{"address": f"{OTHER}:53"}]}
+    world.delegate("own", ONE, TWO, OTHER)
+    world.start()
+    world.gtm("two", TWO, {"own": (text.format(5000), zone)})
+    one = world.gtm("one", ONE, {"own": (text.format(5), zone)})
+    one.stop()
+    one.config["cluster"] = Cluster(world.folder / "cluster").add_gtm("one").config["cluster"]
+    one.write_config()
+    one.start()
+    serial = int(until(lambda: ask(ONE, "own.test", "SOA"), "it serves the zone")[0].split()[2])
+    world.at_other("own", text.format(serial - 10))
+    world.knot(OTHER)
+    until(lambda: behind() == [f"ns3.own.test. ({OTHER})"], "only the secondary is behind")
 
 
 def test_compare_fails_for_a_cut_over_that_breaks_the_chain_of_trust(world):
