@@ -24,7 +24,7 @@ set(release_only
 	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
 	importer/large manifests outage_edges outage_network outage_origins package primary/patroni quickstart share_capacity)
 # A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
-set(quiet robustness/robustness)
+set(quiet error_steering/comparison robustness/robustness)
 # Together, these have every operation and every fault of hosts.
 set(robustness_seeds 37 43)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
@@ -106,10 +106,10 @@ foreach(part ${parts})
 		continue()
 	elseif(part IN_LIST serial)
 		set(label serial)
-	elseif(part IN_LIST quiet)
-		set(label quiet)
 	elseif(part IN_LIST slow)
 		set(label slow)
+	elseif(part IN_LIST quiet)
+		set(label quiet)
 	elseif(part IN_LIST main AND NOT MERIDIAN_HARDEN)
 		set(label main)
 	else()
