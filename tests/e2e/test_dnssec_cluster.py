@@ -102,6 +102,7 @@ def test_another_signer_holds_a_scheduled_rollover(cluster):
     def steps(gtm: str) -> set[str]:
         return {key["next"] for key in cluster.report(gtm)["keys"]} - {None}
 
+    until(lambda: all(len(cluster.report(gtm)["keys"]) == 2 for gtm in cluster.gtms), "a longer delay prolongs no old key", 60, 0.2)
     signers = cluster.signers("gtm-1")
     cluster.zones[0]["dnssec"]["propagation_delay"] = "1h"
     cluster.apply("--stage-wait", "0s")

@@ -14,10 +14,12 @@ from browser import Page
 from clients import admin_get
 from cluster import WWW, Cluster
 from conductor import Conductor, allow_drills, ask
+from program import now_s
 from steered_clients import SteeredClients, addresses_for
 from wait import until
 
 EU, US, AP = "eu-west", "us-east", "ap-southeast"
+SPILLOVER_PERIOD_S = 10  # A lost region's demand is that of the last sample.
 # Each network sends one request a second.
 NETWORKS = [f"{prefix}.{number}.0" for prefix, n in (("193.1", 90), ("128.8", 50), ("165.21", 20)) for number in range(n)]
 
@@ -65,10 +67,12 @@ def test_the_predicted_load_is_within_5_points_of_a_real_kill(tmp_path, us_rps):
 
     try:
         cluster.start().settle()
-        plan = ask(cluster, "gtm-1", "GET", "/drill/plan", fault="kill", region=EU)
-        assert plan["capacity_affected_pct"] == round(100 * 200 / (380 + us_rps)), "an unset capacity is the region's smallest"
+        until(lambda: ask(cluster, "gtm-1", "GET", "/drill/plan", fault="kill", region=EU)["capacity_affected_pct"]
+              == round(100 * 200 / (380 + us_rps)), "an unset capacity is the region's smallest")
         with SteeredClients(cluster, NETWORKS):
-            now, predicted = until(steady_prediction, "the load is steady", 90, 0.5)
+            until(steady_prediction, "the load is steady", 90, 0.5)
+            sampled_s = now_s() + SPILLOVER_PERIOD_S + 1
+            now, predicted = until(lambda: now_s() > sampled_s and steady_prediction(), "spillover has seen that load", 90, 0.5)
             assert now["ready"] and (AP in [target["region"] for target in now["targets"]]) == (us_rps == 130)
             assert now["added_latency_ms"] > 0
             for edge in cluster.edges_of(EU):
