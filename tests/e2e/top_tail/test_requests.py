@@ -193,13 +193,21 @@ def test_tail_follows_all_edges_and_names_a_silent_one(site):
 
 
 def test_a_stopped_reader_delays_nothing_and_a_flood_is_sampled(site):
-    failure = site.send(EU, "/broken")
-    with following(site, "--path", "/local/flood", "--edge", EU) as (tail, records, warnings):
-        until(lambda: site.send(EU, "/local/flood") and records, "tail runs", 60, 0.3)
+    def says_so():
+        assert "sampled: showing" in "".join(warnings) and "too fast" in "".join(warnings), warnings
+        return True
+
+    def flood():
+        """A poll that times out loses its counts, so a busy machine may need a second flood."""
         tail.send_signal(signal.SIGSTOP)
         pipeline(site, EU, [f"/local/flood/{'x' * 200}?{'y' * 200} HTTP/1.1\r\nHost: {WWW}"] * 6000)
         tail.send_signal(signal.SIGCONT)
-        until(lambda: "sampled: showing" in "".join(warnings) and "too fast" in "".join(warnings), "it says so")
+        return until(says_so, "it says so")
+
+    failure = site.send(EU, "/broken")
+    with following(site, "--path", "/local/flood", "--edge", EU) as (tail, records, warnings):
+        until(lambda: site.send(EU, "/local/flood") and records, "tail runs", 60, 0.3)
+        until(flood, "the flood is reported", 60)
     assert 100 < len(records) < 1000
     assert site.hops(failure)[0]["status"] == 500, "a failure outlasts the successes"
 
