@@ -184,9 +184,7 @@ static void watch_schedule(struct delegation_watch *watch)
 	const struct watched_zone *first = watch_most_overdue(watch);
 
 	if (first && !watch->runs[0].survey)
-		loop_timer_set(&watch->timer, mono_before(first->due_at, watch->next_at)
-						      ? watch->next_at
-						      : first->due_at);
+		loop_timer_set(&watch->timer, mono_max(first->due_at, watch->next_at));
 	else
 		loop_timer_stop(&watch->timer);
 }

@@ -5,8 +5,6 @@
  */
 #include "gtm/delegation/delegation_priv.h"
 
-#include "gtm/dnssec/ds_record.h"
-
 enum { MAX_VERIFICATIONS = 8 }; /* for one RRset; keys with equal tags could make it many */
 
 static bool trust_has_key(const struct delegation_records *keys, const ldns_rr *key)

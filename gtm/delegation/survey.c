@@ -6,8 +6,10 @@
 
 #include "core/base/obj.h"
 #include "core/net/name_servers.h"
+#include "gtm/answer/query_parse.h"
+#include "gtm/xfr/dns_tcp_client.h"
 
-enum { UDP_MS = 1500, UDP_TRIES = 2, TCP_MS = 4000, OPTION_SUBNET = 8, SCOPE_AT = 3 };
+enum { UDP_MS = 1500, UDP_TRIES = 2, TCP_MS = 4000, SCOPE_AT = 3 };
 
 struct survey_entry {
 	struct survey *survey;
@@ -30,19 +32,10 @@ struct survey_answer survey_parse(struct span message)
 
 	if (ldns_wire2pkt(&packet, message.at, message.len) != LDNS_STATUS_OK)
 		return (struct survey_answer){ .r = -EPROTO };
-	struct survey_answer answer = { packet, .scope_bits = -1 };
-	const ldns_rdf *options = ldns_pkt_edns_data(packet);
-	struct cursor c = cursor_over(
-		options ? span_of(ldns_rdf_data(options), ldns_rdf_size(options)) : SPAN_NONE);
+	struct span subnet = dns_exchange_option(message, OPTION_ECS, SCOPE_AT + 1);
 
-	while (c.rest.len && !c.failed) {
-		uint16_t code = cursor_u16(&c);
-		struct span data = cursor_bytes(&c, cursor_u16(&c));
-
-		if (code == OPTION_SUBNET && data.len > SCOPE_AT)
-			answer.scope_bits = data.at[SCOPE_AT];
-	}
-	return answer;
+	return (struct survey_answer){ packet,
+				       .scope_bits = subnet.len ? subnet.at[SCOPE_AT] : -1 };
 }
 
 static void survey_on_reply(int r, struct dns_reply *reply, void *arg)
