@@ -13,6 +13,7 @@
 #include <fcntl.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/param.h>
 
 #include "core/base/error.h"
 #include "core/tls/tls_priv.h"
@@ -61,17 +62,20 @@ static void conn_release_owner(struct conn *conn)
 
 static void conn_free(struct conn *conn)
 {
-	conn_release_owner(conn);
 	if (conn->state == STATE_LINGERING)
 		LIST_REMOVE(conn, linger_link);
+	else
+		conn_release_owner(conn);
 	loop_io_stop(&conn->io);
 	loop_timer_stop(&conn->deadline);
-	loop_undefer(conn->loop, &conn->task);
-	if (conn->tls && conn->state == STATE_OPEN)
-		conn_tls_log_alert(conn->tls, &conn->info.remote);
+	loop_undefer(conn->io.loop, &conn->task);
+	if (conn->tls && conn->state == STATE_OPEN) {
+		const struct addr peer = conn_remote_addr(conn);
+		conn_tls_log_alert(conn->tls, &peer);
+	}
 	if (conn->tls)
 		conn_tls_fini(conn->tls);
-	close(conn->fd);
+	close(conn->io.fd);
 	free(conn->local);
 	free(conn->preamble);
 	OBJ_FREE(conn);
@@ -94,20 +98,20 @@ static bool preamble_copy(struct conn *conn, struct span text)
 static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target *target,
 			     const struct conn_events *events, void *arg)
 {
-	size_t tls_bytes = target->tls ? sizeof(struct conn_tls) : 0;
-	struct conn *conn = calloc(1, sizeof(*conn) + tls_bytes);
+	size_t tls_at = roundup(sizeof(struct conn) + target->addr.len, _Alignof(struct conn_tls));
+	struct conn *conn = calloc(1, tls_at + (target->tls ? sizeof(struct conn_tls) : 0));
 
 	if (!conn) {
 		close(fd);
 		return NULL;
 	}
 	conn->kind = CONN_KIND;
-	conn->fd = fd;
-	conn->loop = loop;
 	conn->events = events;
 	conn->arg = arg;
 	conn->info.ops = &conn_tcp_info_ops;
-	conn->info.remote = target->addr;
+	MUST(target->addr.len <= sizeof(target->addr.un));
+	conn->remote_len = (uint8_t)target->addr.len;
+	memcpy(conn->remote, &target->addr.un, conn->remote_len);
 	conn->info.is_tls = target->tls != NULL;
 	conn->info.opened_at = loop_now(loop);
 	conn->task = (struct loop_task){ .fn = on_conn_task, .arg = conn };
@@ -119,7 +123,7 @@ static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target
 	}
 	if (!target->tls)
 		return conn;
-	conn->tls = (struct conn_tls *)(void *)(conn + 1);
+	conn->tls = (struct conn_tls *)(void *)((uint8_t *)conn + tls_at);
 	if (conn_tls_init(conn->tls, loop, fd, target->tls, target->server_name) < 0 ||
 	    (target->alpn.len && conn_tls_offer(conn->tls, target->alpn) < 0)) {
 		conn_free(conn);
@@ -165,7 +169,7 @@ static bool conn_start(struct conn *conn, enum conn_state state)
 {
 	conn->state = state;
 	if (state == STATE_CONNECTED)
-		loop_defer(conn->loop, &conn->task);
+		loop_defer(conn->io.loop, &conn->task);
 	if (conn_update_events(conn) == 0)
 		return true;
 	conn_free(conn);
@@ -242,12 +246,12 @@ static void conn_linger(struct conn *conn, int64_t linger_ms)
 		(void)conn_tls_flush(conn->tls);
 	}
 	if (!conn_has_backlog(conn))
-		shutdown(conn->fd, SHUT_WR);
+		shutdown(conn->io.fd, SHUT_WR);
 	conn->fin_requested = true;
 	conn->state = STATE_LINGERING;
 	LIST_INSERT_HEAD(&lingering, conn, linger_link);
-	loop_undefer(conn->loop, &conn->task);
-	loop_timer_set(&conn->deadline, mono_add_ms(loop_now(conn->loop), linger_ms));
+	loop_undefer(conn->io.loop, &conn->task);
+	loop_timer_set(&conn->deadline, mono_add_ms(loop_now(conn->io.loop), linger_ms));
 	if (conn_update_events(conn) < 0)
 		conn_free(conn);
 }
@@ -274,7 +278,7 @@ void conn_reset(struct conn *conn)
 	if (!conn)
 		return;
 	MUST(conn->kind == CONN_KIND && conn->state != STATE_LINGERING);
-	setsockopt(conn->fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+	setsockopt(conn->io.fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
 	conn_free(conn);
 }
 
@@ -299,14 +303,14 @@ void conn_end_lingering(struct loop *loop)
 	struct conn *conn, *next;
 
 	LIST_FOREACH_SAFE (conn, &lingering, linger_link, next)
-		if (conn->loop == loop)
+		if (conn->io.loop == loop)
 			conn_free(conn);
 }
 
 /* MSG_TRUNC makes the kernel discard the input without a copy. */
 static void conn_discard_input(struct conn *conn)
 {
-	ssize_t n = recv(conn->fd, NULL, DROP_BYTES, MSG_TRUNC);
+	ssize_t n = recv(conn->io.fd, NULL, DROP_BYTES, MSG_TRUNC);
 
 	if (n > 0 || (n < 0 && (errno == EAGAIN || errno == EINTR)))
 		return;
@@ -361,7 +365,7 @@ static void conn_handshake(struct conn *conn)
 static bool preamble_send(struct conn *conn)
 {
 	struct preamble *preamble = TAKE(conn->preamble);
-	bool sent = !preamble || send(conn->fd, preamble->bytes, preamble->len, MSG_NOSIGNAL) ==
+	bool sent = !preamble || send(conn->io.fd, preamble->bytes, preamble->len, MSG_NOSIGNAL) ==
 					 (ssize_t)preamble->len;
 
 	free(preamble);
@@ -388,7 +392,7 @@ static void conn_on_connect_done(struct conn *conn)
 	int e = 0;
 	socklen_t len = sizeof(e);
 
-	if (getsockopt(conn->fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0)
+	if (getsockopt(conn->io.fd, SOL_SOCKET, SO_ERROR, &e, &len) != 0)
 		e = errno;
 	if (e)
 		conn_fail_open(conn, conn_errno_reason(e));
@@ -444,7 +448,7 @@ static bool conn_flush_backlog(struct conn *conn)
 		return false;
 	}
 	if (r == CONN_OK && conn->fin_requested)
-		shutdown(conn->fd, SHUT_WR);
+		shutdown(conn->io.fd, SHUT_WR);
 	if (conn_update_events(conn) == 0)
 		return true;
 	if (conn->state == STATE_LINGERING)
@@ -518,7 +522,7 @@ static int conn_read_outcome(struct conn *conn, ssize_t n, size_t *ret_n)
 static void conn_defer_buffered(struct conn *conn)
 {
 	if (conn->want_read && conn_tls_pending(conn->tls))
-		loop_defer(conn->loop, &conn->task);
+		loop_defer(conn->io.loop, &conn->task);
 }
 
 static int read_tls(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n)
@@ -537,7 +541,7 @@ int conn_read(struct conn *conn, uint8_t *at, size_t len, size_t *ret_n)
 		return CONN_BROKEN;
 	if (conn->tls)
 		return read_tls(conn, at, len, ret_n);
-	return conn_read_outcome(conn, recv(conn->fd, at, len, 0), ret_n);
+	return conn_read_outcome(conn, recv(conn->io.fd, at, len, 0), ret_n);
 }
 
 static int readv_tls(struct conn *conn, const struct iovec *iov, int n_iov, size_t *ret_n)
@@ -567,7 +571,7 @@ int conn_readv(struct conn *conn, const struct iovec *iov, int n_iov, size_t *re
 		return CONN_BROKEN;
 	if (conn->tls)
 		return readv_tls(conn, iov, n_iov, ret_n);
-	return conn_read_outcome(conn, readv(conn->fd, iov, n_iov), ret_n);
+	return conn_read_outcome(conn, readv(conn->io.fd, iov, n_iov), ret_n);
 }
 
 static int writev_tls(struct conn *conn, const struct iovec *iov, int n_iov, bool last,
@@ -605,8 +609,8 @@ static int writev_plain(struct conn *conn, const struct iovec *iov, int n_iov, b
 	struct msghdr message = { .msg_iov = pieces.out, .msg_iovlen = (size_t)n_iov };
 	int flags = MSG_NOSIGNAL | (last ? MSG_MORE : 0);
 	/* send() saves the kernel from copying and checking a msghdr. */
-	ssize_t n = n_iov == 1 ? send(conn->fd, iov->iov_base, iov->iov_len, flags)
-			       : sendmsg(conn->fd, &message, flags);
+	ssize_t n = n_iov == 1 ? send(conn->io.fd, iov->iov_base, iov->iov_len, flags)
+			       : sendmsg(conn->io.fd, &message, flags);
 
 	return conn_write_outcome(conn, n, ret_n);
 }
@@ -638,7 +642,7 @@ int conn_splice_in(struct conn *conn, struct splice_pipe *pipe, size_t max, size
 	*ret_n = 0;
 	if (conn->reason && !conn->write_failed)
 		return CONN_BROKEN;
-	ssize_t n = splice(conn->fd, NULL, pipe->in, NULL, MIN(max, pipe->max_bytes),
+	ssize_t n = splice(conn->io.fd, NULL, pipe->in, NULL, MIN(max, pipe->max_bytes),
 			   SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
 	int r = conn_read_outcome(conn, n, ret_n);
 	pipe->bytes += *ret_n;
@@ -654,7 +658,7 @@ int conn_splice_out(struct conn *conn, struct splice_pipe *pipe, size_t *ret_n)
 		return CONN_BROKEN;
 	if (!pipe->bytes)
 		return CONN_BLOCKED;
-	ssize_t n = splice(pipe->out, NULL, conn->fd, NULL, pipe->bytes,
+	ssize_t n = splice(pipe->out, NULL, conn->io.fd, NULL, pipe->bytes,
 			   SPLICE_F_MOVE | SPLICE_F_NONBLOCK);
 	int r = conn_write_outcome(conn, n, ret_n);
 	MUST(*ret_n <= pipe->bytes);
@@ -665,7 +669,7 @@ int conn_splice_out(struct conn *conn, struct splice_pipe *pipe, size_t *ret_n)
 void conn_limit_unsent(struct conn *conn, unsigned bytes)
 {
 	/* Unix sockets have no such limit. */
-	setsockopt(conn->fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+	setsockopt(conn->io.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
 }
 
 void conn_keep_alive(struct conn *conn, int64_t after_ms)
@@ -673,13 +677,13 @@ void conn_keep_alive(struct conn *conn, int64_t after_ms)
 	int on = 1, after_s = (int)MAX(after_ms / MS_PER_S, 1);
 
 	/* This has no effect on Unix sockets, which need no probes. */
-	setsockopt(conn->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
-	setsockopt(conn->fd, IPPROTO_TCP, TCP_KEEPIDLE, &after_s, sizeof(after_s));
+	setsockopt(conn->io.fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof(on));
+	setsockopt(conn->io.fd, IPPROTO_TCP, TCP_KEEPIDLE, &after_s, sizeof(after_s));
 }
 
 enum conn_outcome conn_peer_state(const struct conn *conn)
 {
-	struct pollfd state = { .fd = conn->fd, .events = POLLRDHUP };
+	struct pollfd state = { .fd = conn->io.fd, .events = POLLRDHUP };
 
 	if (poll(&state, 1, 0) <= 0)
 		return CONN_OK;
@@ -695,7 +699,7 @@ void conn_finish(struct conn *conn)
 	if (conn->tls)
 		conn_tls_finish(conn->tls);
 	if (!conn_has_backlog(conn) || conn_update_events(conn) < 0)
-		shutdown(conn->fd, SHUT_WR);
+		shutdown(conn->io.fd, SHUT_WR);
 }
 
 /* ---- events and deadline ---- */

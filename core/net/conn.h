@@ -124,7 +124,7 @@ void conn_set_deadline(struct conn *conn, mono_t at);
 
 /* Returns what request processing may know of the conn. Valid until the owner closes the conn. */
 struct conn_info *conn_get_info(struct conn *conn);
-const struct addr *conn_remote_addr(const struct conn *conn);
+struct addr conn_remote_addr(const struct conn *conn);
 const struct addr *conn_local_addr(struct conn *conn); /* calls getsockname() once */
 /* Overrides the local address with the one from a PROXY header. Errors: -ENOMEM. */
 int conn_set_local(struct conn *conn, const struct addr *local);

@@ -14,6 +14,11 @@ static const struct conn_info_fixed *fixed_of(const struct conn_info *info)
 	return (const struct conn_info_fixed *)info;
 }
 
+static struct addr fixed_remote_addr(const struct conn_info *info)
+{
+	return fixed_of(info)->remote;
+}
+
 static const struct addr *fixed_local_addr(const struct conn_info *info)
 {
 	return &fixed_of(info)->local;
@@ -43,6 +48,7 @@ static bool fixed_peer_cert(const struct conn_info *info, struct arena *arena,
 }
 
 static const struct conn_info_ops fixed_ops = {
+	.remote_addr = fixed_remote_addr,
 	.local_addr = fixed_local_addr,
 	.tls_version = fixed_tls_version,
 	.tls_cipher = fixed_tls_cipher,
@@ -61,7 +67,7 @@ void conn_info_copy(const struct conn_info *info, struct arena *arena,
 		    struct conn_info_fixed *ret_fixed)
 {
 	*ret_fixed = (struct conn_info_fixed){
-		.info.remote = info->remote,
+		.remote = conn_info_remote_addr(info),
 		.local = *conn_info_local_addr(info),
 		.tls_version = conn_info_tls_version(info),
 		.tls_cipher = conn_info_tls_cipher(info),

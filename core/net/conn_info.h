@@ -21,7 +21,6 @@ struct conn_attachment {
 struct conn_info {
 	const struct conn_info_ops *ops;
 	struct conn_attachment *attachment; /* NULL: none */
-	struct addr remote;
 	bool is_tls : 1;
 	uint32_t n_requests : 31; /* counted by request processing */
 	mono_t opened_at;         /* before the handshake; 0 in a fixed conn_info */
@@ -29,6 +28,7 @@ struct conn_info {
 
 /* The functions of the same names below have the contracts. Only the last two may be NULL. */
 struct conn_info_ops {
+	struct addr (*remote_addr)(const struct conn_info *info);
 	const struct addr *(*local_addr)(const struct conn_info *info);
 	const char *(*tls_version)(const struct conn_info *info);
 	const char *(*tls_cipher)(const struct conn_info *info);
@@ -43,13 +43,13 @@ struct conn_info_ops {
  * rescued request, which is connected to another edge. The strings are borrowed. */
 struct conn_info_fixed {
 	struct conn_info info;
-	struct addr local;
+	struct addr remote, local;
 	const char *tls_version, *tls_cipher; /* "" without TLS */
 	struct span server_name;
 	struct tls_peer peer; /* no fingerprint: no certificate */
 };
 
-/* Makes `fixed->info` usable, after the caller has set info.remote and the other values. */
+/* Makes `fixed->info` usable, after the caller has set the values. */
 void conn_info_fixed_init(struct conn_info_fixed *fixed);
 /* Copies the values of `info`. The certificate's strings go into the arena. */
 void conn_info_copy(const struct conn_info *info, struct arena *arena,
@@ -60,9 +60,9 @@ void conn_info_attach(struct conn_info *info, struct conn_attachment *attachment
 /* Releases the attachment. The transport calls this when the owner closes the connection. */
 void conn_info_close(struct conn_info *info);
 
-static inline const struct addr *conn_info_remote_addr(const struct conn_info *info)
+static inline struct addr conn_info_remote_addr(const struct conn_info *info)
 {
-	return &info->remote;
+	return info->ops->remote_addr(info);
 }
 /* Never NULL; the length is 0 if the lookup fails. */
 static inline const struct addr *conn_info_local_addr(const struct conn_info *info)

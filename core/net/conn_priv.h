@@ -34,15 +34,15 @@ struct preamble {
 	uint8_t bytes[CONN_PREAMBLE_BYTES];
 };
 
+/* Most of an idle connection's memory. */
 struct conn {
 	uint32_t kind;
-	enum conn_state state;
-	int fd; /* owned */
-	bool want_read, want_write;
+	enum conn_state state : 8;
+	uint8_t remote_len;
+	bool want_read : 1, want_write : 1;
 	bool write_failed : 1;  /* without TLS: received data can still be read */
 	bool fin_requested : 1; /* send FIN once the backlog is flushed */
-	bool established;
-	struct loop *loop;
+	bool established : 1;
 	struct conn_tls *tls; /* follows the conn in memory; NULL: no TLS */
 	const struct conn_events *events;
 	void *arg;
@@ -50,12 +50,15 @@ struct conn {
 	struct addr *local;        /* owned; NULL: not looked up yet */
 	struct preamble *preamble; /* owned; NULL: none, or already sent */
 	_Atomic uint32_t *count;   /* borrowed; NULL: not counted */
-	struct conn_set_entry set_entry;
-	LIST_ENTRY(conn) linger_link;
-	struct loop_io io;
+	union {
+		struct conn_set_entry set_entry;
+		LIST_ENTRY(conn) linger_link; /* while LINGERING */
+	};
+	struct loop_io io; /* its fd is owned */
 	struct loop_timer deadline;
 	struct loop_task task; /* on_open of an accepted conn; buffered TLS data */
 	struct conn_info info;
+	uint8_t remote[]; /* the peer's sockaddr; a struct addr is seven times an IPv4 one */
 };
 
 extern const struct conn_info_ops conn_tcp_info_ops;

@@ -29,9 +29,12 @@ static struct conn *conn_of_info(const struct conn_info *info)
 	return conn;
 }
 
-const struct addr *conn_remote_addr(const struct conn *conn)
+struct addr conn_remote_addr(const struct conn *conn)
 {
-	return &conn->info.remote;
+	struct addr addr = { .len = conn->remote_len };
+
+	memcpy(&addr.un, conn->remote, conn->remote_len);
+	return addr;
 }
 
 int conn_set_local(struct conn *conn, const struct addr *local)
@@ -55,7 +58,7 @@ const struct addr *conn_local_addr(struct conn *conn)
 
 	if (conn->local)
 		return conn->local;
-	if (getsockname(conn->fd, &sa.any, &len) != 0)
+	if (getsockname(conn->io.fd, &sa.any, &len) != 0)
 		return &none;
 	conn->local = malloc(sizeof(*conn->local));
 	if (!conn->local)
@@ -87,6 +90,11 @@ bool conn_is_established(const struct conn *conn)
 int64_t conn_peer_expiry_s(const struct conn *conn)
 {
 	return conn->tls && conn->tls->ssl ? tls_peer_expiry_s(conn->tls->ssl) : 0;
+}
+
+static struct addr tcp_info_remote_addr(const struct conn_info *info)
+{
+	return conn_remote_addr(conn_of_info(info));
 }
 
 static const struct addr *tcp_info_local_addr(const struct conn_info *info)
@@ -131,6 +139,7 @@ static bool tcp_info_covers_host(const struct conn_info *info, struct span host)
 }
 
 const struct conn_info_ops conn_tcp_info_ops = {
+	.remote_addr = tcp_info_remote_addr,
 	.local_addr = tcp_info_local_addr,
 	.tls_version = tcp_info_tls_version,
 	.tls_cipher = tcp_info_tls_cipher,
@@ -152,7 +161,7 @@ size_t conn_unacked_bytes(const struct conn *conn)
 	int n = 0;
 
 	/* This works on Unix sockets too. If it fails, nothing is assumed to be pending. */
-	if (ioctl(conn->fd, SIOCOUTQ, &n) != 0 || n < 0)
+	if (ioctl(conn->io.fd, SIOCOUTQ, &n) != 0 || n < 0)
 		n = 0;
 	return (size_t)n + (conn->tls && conn_tls_has_backlog(conn->tls) ? 1 : 0);
 }
@@ -162,7 +171,7 @@ int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt)
 	struct tcp_info info = { .tcpi_min_rtt = UINT32_MAX };
 	socklen_t len = sizeof(info);
 
-	if (getsockopt(conn->fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+	if (getsockopt(conn->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
 		return err_new(-errno);
 	if (info.tcpi_min_rtt == UINT32_MAX || info.tcpi_rtt == 0)
 		return err_new(-ENODATA);

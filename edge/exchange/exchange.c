@@ -178,16 +178,15 @@ static bool passes_load_shedding(struct exchange *x)
 static void follow_dns(struct exchange *x)
 {
 	if (follow_should_close(CONTAINER_OF(x->ctx->dns_moves, struct follow_moves, snapshot),
-				x->service->conf->name, conn_info_remote_addr(x->conn),
-				x->conn->opened_at, x->began_at))
+				x->service->conf->name, &x->peer, x->conn->opened_at, x->began_at))
 		(void)exchange_retire(x, EDGE_METRIC_RETIRED_DNS);
 }
 
 /* Identifies the client and the service. Returns REASON_DONE on success. */
 static enum close_reason identify_client(struct exchange *x)
 {
-	if (client_find(&x->config->forward->client, x->request, conn_info_remote_addr(x->conn),
-			&x->ctx->rng, x->arena, &x->client) < 0)
+	if (client_find(&x->config->forward->client, x->request, &x->peer, &x->ctx->rng, x->arena,
+			&x->client) < 0)
 		return REASON_CLIENT_HEAD_LARGE;
 	if (x->request->method == HTTP_METHOD_CONNECT)
 		return REASON_METHOD_REFUSED;
@@ -218,7 +217,7 @@ static enum close_reason identify_edge(struct exchange *x)
 static enum exchange_step step_route(struct exchange *x)
 {
 	if (x->reason != REASON_DONE) { /* the head is invalid, and only partly parsed */
-		x->client.addr = conn_info_remote_addr(x->conn);
+		x->client.addr = &x->peer;
 		if (x->config->forward->request_id_response)
 			(void)generate_request_id(&x->ctx->rng, x->arena,
 						  &x->client); /* optional */
@@ -452,6 +451,7 @@ void *exchange_begin(void *arg, struct responder *responder, struct http_head *h
 		.responder = responder,
 		.task = { .fn = exchange_on_wakeup, .arg = x },
 	};
+	x->peer = conn_info_remote_addr(x->conn);
 	if (x->config->maps && (x->maps = ARENA_NEW(arena, struct map_view)))
 		*x->maps = map_view_of(x->config->maps, x->config->scratch, ctx->metrics, arena);
 	loop_timer_init(&m->timeout, ctx->loop, on_exchange_timeout, x);

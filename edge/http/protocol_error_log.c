@@ -89,16 +89,15 @@ static const char *requester_pool_name(const struct requester_setup *setup)
 static void response_limit_log(struct log_site *site, const struct requester_setup *setup,
 			       const struct conn *origin, enum http_error_kind kind)
 {
+	const struct addr addr = conn_remote_addr(origin);
 	size_t limit = kind == HTTP_ERROR_HEADER_COUNT ? requester_max_headers(&setup->limits)
 						       : setup->limits.max_head_bytes;
 	struct limit_text text;
 
 	limit_describe("response", kind, limit, &text);
 	const struct log_field fields[] = {
-		kv_str("msg", text.message),
-		kv_str("pool", requester_pool_name(setup)),
-		kv_addr("origin", conn_remote_addr(origin)),
-		kv_str("key", text.key),
+		kv_str("msg", text.message), kv_str("pool", requester_pool_name(setup)),
+		kv_addr("origin", &addr),    kv_str("key", text.key),
 		kv_uint("limit", limit),
 	};
 	log_write(site, LOG_LEVEL_WARN, "origin.headers_too_large", fields, ARRAY_LEN(fields));
@@ -107,6 +106,7 @@ static void response_limit_log(struct log_site *site, const struct requester_set
 static void malformed_log(struct log_site *site, const struct requester_setup *setup,
 			  const struct conn *origin, struct http_error error, bool tolerated)
 {
+	const struct addr addr = conn_remote_addr(origin);
 	const char *remedy = "";
 	char message[MESSAGE_BYTES];
 
@@ -119,7 +119,7 @@ static void malformed_log(struct log_site *site, const struct requester_setup *s
 	struct log_field fields[6] = {
 		kv_str("msg", message),
 		kv_str("pool", requester_pool_name(setup)),
-		kv_addr("origin", conn_remote_addr(origin)),
+		kv_addr("origin", &addr),
 		kv_bool("accepted", tolerated),
 	};
 	size_t n = 4;

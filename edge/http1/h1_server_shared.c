@@ -116,14 +116,14 @@ struct span h1_servers_date(struct h1_servers *servers)
 enum close_reason h1_server_rejection(const struct h1_server *server, int outcome,
 				      enum http_error_kind limit)
 {
+	const struct addr client = conn_remote_addr(server->conn);
 	const struct h1_server_limits *limits = &server->servers->limits;
 	const struct http_request_limits values = { limits->max_line_bytes, limits->max_head_bytes,
 						    limits->max_headers };
 
 	if (outcome == H1_URI_LONG || outcome == H1_HEAD_LARGE)
-		http_error_log_request(conn_remote_addr(server->conn),
-				       outcome == H1_URI_LONG ? HTTP_ERROR_LINE_BYTES : limit,
-				       values);
+		http_error_log_request(
+			&client, outcome == H1_URI_LONG ? HTTP_ERROR_LINE_BYTES : limit, values);
 	return h1_outcome_reason((enum h1_outcome)outcome);
 }
 

@@ -103,11 +103,12 @@ void h2_session_fail(struct h2_session *session, enum h2_error error, enum close
 
 void h2_session_log_limit(const struct h2_session *session, enum http_error_kind kind)
 {
+	const struct addr client = conn_remote_addr(session->conn);
 	const struct h2_limits *limits = &session->shared->limits;
 	const struct http_request_limits values = { limits->max_line_bytes, limits->head.max_bytes,
 						    limits->head.max_headers };
 
-	http_error_log_request(conn_remote_addr(session->conn), kind, values);
+	http_error_log_request(&client, kind, values);
 }
 
 void h2_session_reject(struct h2_session *session, enum h2_error error, enum http_error_kind kind)

@@ -318,9 +318,11 @@ static void request_refuse(struct h3_request *request, enum close_reason reason,
 	const struct h2_limits *limits = &request->stream.conn->server->limits;
 	const struct http_request_limits values = { limits->max_line_bytes, limits->head.max_bytes,
 						    limits->head.max_headers };
+	const struct addr client =
+		conn_info_remote_addr(quic_conn_info(request->stream.conn->quic));
 	struct http_head *head = &request->head;
 
-	http_error_log_request(&quic_conn_info(request->stream.conn->quic)->remote, kind, values);
+	http_error_log_request(&client, kind, values);
 	head->version_major = 3;
 	head->n_headers = 0;
 	head->body = HTTP_BODY_NONE;

@@ -145,8 +145,10 @@ static bool may_be_cleartext_probe(const struct listener *listener, const struct
 
 static void listener_sample_rtt(struct listener *listener, struct conn *conn)
 {
+	const struct addr client = conn_remote_addr(conn);
+
 	if (listener->sampler && listener->conf.rtt_clients &&
-	    !client_is_trusted(listener->conf.rtt_clients, conn_remote_addr(conn)))
+	    !client_is_trusted(listener->conf.rtt_clients, &client))
 		rtt_sampler_add(listener->sampler, conn, loop_now(listener->maker->loop));
 }
 
@@ -181,6 +183,7 @@ static void on_pending_open(struct conn *conn, void *arg)
 /* The handshake failed or timed out. */
 static void on_pending_failed(struct conn *conn, void *arg)
 {
+	const struct addr client = conn_remote_addr(conn);
 	struct pending_conn *pending = arg;
 	struct listener *listener = pending->listener;
 
@@ -189,8 +192,7 @@ static void on_pending_failed(struct conn *conn, void *arg)
 		metric_add(listener->maker->metrics, EDGE_METRIC_TLS_FAILURES, 1);
 		edge_metrics_ended(listener->maker->metrics, REASON_CLIENT_TLS);
 		LOG_DEBUG("listener.handshake-failed", kv_str("listener", listener->name),
-			  kv_client("client", conn_remote_addr(conn)),
-			  kv_str("reason", conn_reason(conn)));
+			  kv_client("client", &client), kv_str("reason", conn_reason(conn)));
 	}
 	conn_close_lingering(pending_conn_end(pending), listener->conf.http1.linger_ms);
 	listener_count_closed(listener);

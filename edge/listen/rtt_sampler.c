@@ -149,7 +149,8 @@ void rtt_sampler_offer(struct rtt_sampler *sampler, const struct addr *client,
 
 void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now)
 {
-	struct span ip = addr_ip(conn_remote_addr(conn));
+	const struct addr client = conn_remote_addr(conn);
+	struct span ip = addr_ip(&client);
 	struct conn_rtt rtt;
 
 	if (ip.len == 0)
@@ -157,11 +158,12 @@ void rtt_sampler_add(struct rtt_sampler *sampler, struct conn *conn, mono_t now)
 	conn_get_set_entry(conn)->sample_at_s =
 		(mono_whole_seconds(now) + RTT_SAMPLER_INTERVAL_S) & INT32_MAX;
 	if (rtt_sampler_admit(sampler, ip, now) && conn_rtt(conn, &rtt) == 0)
-		rtt_sampler_record(sampler, conn_remote_addr(conn), &rtt);
+		rtt_sampler_record(sampler, &client, &rtt);
 }
 
 static void rtt_sampler_resample(struct rtt_sampler *sampler, struct conn *conn, mono_t now)
 {
+	const struct addr client = conn_remote_addr(conn);
 	struct conn_set_entry *entry = conn_get_set_entry(conn);
 	struct conn_rtt rtt;
 	bool pinged = false;
@@ -171,7 +173,7 @@ static void rtt_sampler_resample(struct rtt_sampler *sampler, struct conn *conn,
 		return;
 	if (conn_rtt(conn, &rtt) == 0) {
 		if (entry->is_pinged || rtt.idle_ms < STALE_MS)
-			rtt_sampler_record(sampler, conn_remote_addr(conn), &rtt);
+			rtt_sampler_record(sampler, &client, &rtt);
 		else
 			pinged = conn_ping(conn);
 	}

@@ -321,7 +321,7 @@ struct request_info *replay_describe(const struct replay_config *in,
 			  .maps = in->config->maps ? &ret_subject->maps.maps : NULL },
 		.client = replay_addr(&sample->client, 0),
 		.maps = map_view_of(in->config->maps, in->scratch, NULL, in->arena),
-		.conn = { .info.remote = replay_addr(&sample->peer, 0),
+		.conn = { .remote = replay_addr(&sample->peer, 0),
 			  .local = replay_addr(&sample->local, sample->port),
 			  .tls_version = "",
 			  .tls_cipher = "" },
@@ -348,7 +348,7 @@ struct replay replay_request(const struct replay_config *in,
 		run.result.service =
 			service_find_host(config->services, run.head.host, span_str(listener->name),
 					  in->scratch, &run.result.host);
-	if (!replay_guards(&run, config->listener_guards[at], &subject.conn.info.remote))
+	if (!replay_guards(&run, config->listener_guards[at], &subject.conn.remote))
 		return run.result;
 	if (listener->tcp.set) {
 		run.result.pool =

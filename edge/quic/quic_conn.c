@@ -96,7 +96,7 @@ void quic_conn_sample_rtt(struct quic_conn *conn)
 				      .deviation_us = (uint32_t)(info.rttvar / NS_PER_US),
 				      .n_segments =
 					      (uint32_t)MIN(conn->n_sent_packets, UINT32_MAX) };
-	setup->owner->on_rtt(setup->owner_arg, &conn->info.remote, &rtt);
+	setup->owner->on_rtt(setup->owner_arg, &conn->remote, &rtt);
 }
 
 int64_t quic_conn_rtt_us(struct quic_conn *conn)
@@ -186,7 +186,7 @@ bool quic_conn_admit(struct quic_conn *conn)
 	conn->is_verified = true;
 	conn->server->n_unverified--;
 	conn->is_admitted =
-		setup->owner->admit(setup->owner_arg, &conn->info.remote, &conn->client_count);
+		setup->owner->admit(setup->owner_arg, &conn->remote, &conn->client_count);
 	if (!conn->is_admitted)
 		quic_conn_abort(conn, NGTCP2_CONNECTION_REFUSED, REASON_DONE);
 	return conn->is_admitted;
@@ -301,9 +301,8 @@ struct quic_conn *quic_conn_new(struct quic_server *server, const struct quic_in
 		.kind = QUIC_CONN_KIND,
 		.server = server,
 		.certs = cert_set_ref(server->certs),
-		.info = { .remote = quic_client_addr(path),
-			  .is_tls = true,
-			  .opened_at = quic_now(server) },
+		.info = { .is_tls = true, .opened_at = quic_now(server) },
+		.remote = quic_client_addr(path),
 		.local = addr_from_sockaddr(&path->local.any, quic_addr_len(&path->local)),
 		.rtt_sample_at = MONO_NEVER,
 		.max_streams = server->limits.max_streams,
@@ -333,7 +332,7 @@ static void handshake_end_report(const struct quic_conn *conn)
 	quic_count(server, EDGE_METRIC_TLS_FAILURES);
 	edge_metrics_ended(server->setup.metrics, conn->reason);
 	LOG_DEBUG("listener.handshake-failed", kv_str("listener", server->setup.name),
-		  kv_client("client", &conn->info.remote), kv_str("reason", conn->failure));
+		  kv_client("client", &conn->remote), kv_str("reason", conn->failure));
 }
 
 void quic_conn_free(struct quic_conn *conn)

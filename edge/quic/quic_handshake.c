@@ -19,6 +19,11 @@ static const struct quic_conn *quic_conn_of_info(const struct conn_info *info)
 	return conn;
 }
 
+static struct addr quic_info_remote_addr(const struct conn_info *info)
+{
+	return quic_conn_of_info(info)->remote;
+}
+
 static const struct addr *quic_info_local_addr(const struct conn_info *info)
 {
 	return &quic_conn_of_info(info)->local;
@@ -52,6 +57,7 @@ static bool quic_info_covers_host(const struct conn_info *info, struct span host
 }
 
 static const struct conn_info_ops quic_info_ops = {
+	.remote_addr = quic_info_remote_addr,
 	.local_addr = quic_info_local_addr,
 	.tls_version = quic_info_tls_version,
 	.tls_cipher = quic_info_tls_cipher,

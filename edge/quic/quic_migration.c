@@ -29,11 +29,10 @@ static int on_path_validated(ngtcp2_conn *library, uint32_t flags, const ngtcp2_
 	(void)old_path;
 #endif
 	if (result != NGTCP2_PATH_VALIDATION_RESULT_SUCCESS ||
-	    !ngtcp2_path_eq(path, ngtcp2_conn_get_path(library)) ||
-	    addr_eq(&client, &conn->info.remote))
+	    !ngtcp2_path_eq(path, ngtcp2_conn_get_path(library)) || addr_eq(&client, &conn->remote))
 		return 0;
 	quic_count(conn->server, EDGE_METRIC_QUIC_MIGRATIONS);
-	conn->info.remote = client;
+	conn->remote = client;
 	if (!setup->owner->permits(setup->owner_arg, &client))
 		quic_conn_abort(conn, NGTCP2_CONNECTION_REFUSED, REASON_CLIENT_GONE);
 	return 0;

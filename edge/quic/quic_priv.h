@@ -50,7 +50,7 @@ struct quic_conn {
 	struct cert_set *certs; /* a reference, until the handshake ends */
 	void *protocol_state;   /* NULL before the handshake has completed */
 	struct conn_info info;
-	struct addr local;
+	struct addr remote, local;
 
 	struct loop_timer timer;
 	int64_t idle_packets_full_at_ns; /* a token bucket for packets that make no progress */

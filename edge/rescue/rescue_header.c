@@ -80,7 +80,7 @@ struct span rescue_header_write(const struct rescue_header *header, struct arena
 		[PART_SERVER_NAME] = conn->server_name,
 		[PART_USER] = header->identity.user,
 		[PART_CLAIMS] = header->identity.claims,
-		[PART_FROM] = rescue_addr_format(&conn->info.remote, from),
+		[PART_FROM] = rescue_addr_format(&conn->remote, from),
 		[PART_LOCAL] = rescue_addr_format(&conn->local, local),
 		[PART_CLIENT] = rescue_addr_format(header->client.addr, client),
 		[PART_ID] = header->client.id,
@@ -169,7 +169,7 @@ bool rescue_header_read(struct span text, struct arena *arena, struct rescue_hea
 						 : PRIMARY_NEED_NONE,
 	};
 	if (!header.conn.tls_version || !header.conn.tls_cipher ||
-	    !rescue_addr_parse(parts[PART_FROM], &header.conn.info.remote) ||
+	    !rescue_addr_parse(parts[PART_FROM], &header.conn.remote) ||
 	    !rescue_addr_parse(parts[PART_LOCAL], &header.conn.local) ||
 	    !rescue_addr_parse(parts[PART_CLIENT], client))
 		return false;

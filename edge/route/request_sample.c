@@ -92,6 +92,7 @@ uint32_t sample_listener_id(struct span name)
 
 void sample_init(struct request_sample *sample, const struct conn_info *conn, struct span listener)
 {
+	const struct addr remote = conn_info_remote_addr(conn);
 	const struct addr *local = conn_info_local_addr(conn);
 	struct tls_peer peer;
 
@@ -99,7 +100,7 @@ void sample_init(struct request_sample *sample, const struct conn_info *conn, st
 	sample->listener_id = sample_listener_id(listener);
 	sample->local = prefix_of(local, WHOLE_ADDRESS_BITS);
 	sample->port = addr_port(local);
-	sample->client = sample->peer = prefix_of(conn_info_remote_addr(conn), WHOLE_ADDRESS_BITS);
+	sample->client = sample->peer = prefix_of(&remote, WHOLE_ADDRESS_BITS);
 	if (!conn_info_is_tls(conn))
 		return;
 	sample->is_tls = true;

@@ -52,13 +52,13 @@ static void dial_release_slot(struct tcp_dial *dial, enum pool_result result)
 
 static int dial_connect(struct tcp_dial *dial)
 {
+	const struct addr client = conn_remote_addr(dial->client);
 	enum proxy_version version = (enum proxy_version)dial->pool->conf->proxy_protocol;
 	uint8_t header[PROXY_WRITE_BYTES];
 	size_t len = 0;
 
 	if (version != PROXY_OFF)
-		len = proxy_write(version, conn_remote_addr(dial->client),
-				  conn_local_addr(dial->client), header);
+		len = proxy_write(version, &client, conn_local_addr(dial->client), header);
 	if (dial->n_tries++)
 		metric_add(dial->ctx->metrics, EDGE_METRIC_ORIGIN_RETRIES, 1);
 	dial->begun_at = loop_now(dial->ctx->loop);

@@ -433,6 +433,7 @@ struct tcp_relay {
 	struct conn *client, *origin; /* owned; origin is NULL until connected */
 	struct block *hello;          /* owned; input read before the origin is connected */
 	char *server_name;            /* owned; NULL: no SNI */
+	struct addr client_addr;
 	struct tcp_dial dial;
 	struct tcp_duplex duplex; /* valid in RELAY_OPEN */
 	mono_t begun_at;
@@ -466,7 +467,7 @@ static void relay_fill_vars(const struct tcp_relay *relay, struct relay_vars *va
 	vars->info = (struct request_info){
 		.request = &vars->head,
 		.conn = conn_get_info(relay->client),
-		.client = conn_remote_addr(relay->client),
+		.client = &relay->client_addr,
 		.node = ctx->node,
 		.region = ctx->region,
 		.maps = relay->config->maps ? &vars->maps.maps : NULL,
@@ -542,7 +543,7 @@ static void relay_visit(struct open_traffic *open, struct traffic_census *census
 {
 	struct tcp_relay *relay = CONTAINER_OF(open, struct tcp_relay, open);
 	const struct traffic_item item = { .kind = "tcp",
-					   .client = conn_remote_addr(relay->client),
+					   .client = &relay->client_addr,
 					   .host = span_str(relay->server_name),
 					   .began_at = relay->begun_at,
 					   .is_stream = true };
@@ -660,7 +661,7 @@ static uint64_t relay_hash(const struct tcp_relay *relay)
 	struct arena arena;
 
 	if (pool->conf->balance == POOL_CLIENT_HASH)
-		return sticky_client_hash(conn_remote_addr(relay->client));
+		return sticky_client_hash(&relay->client_addr);
 	if (pool->conf->balance != POOL_HASH)
 		return 0;
 	relay_fill_vars(relay, &vars);
@@ -830,6 +831,7 @@ int tcp_relay_begin(struct tcp_relays *relays, struct worker_config *config,
 	relay->config = worker_config_ref(config);
 	relay->routes = routes;
 	relay->client = conn;
+	relay->client_addr = conn_remote_addr(conn);
 	relay->begun_at = loop_now(relays->ctx->loop);
 	LIST_INSERT_HEAD(&relays->list, relay, link);
 	relays->n++;

@@ -118,14 +118,14 @@ static bool is_xfr_query(const struct dns_request *question)
 	       (question->query.type == DNS_TYPE_AXFR || question->query.type == DNS_TYPE_IXFR);
 }
 
-static void log_transfer(const struct tcp_client *client, const struct query *query)
+static void log_transfer(const struct tcp_client *client, const struct query *query,
+			 const struct addr *to)
 {
 	char name[ZONE_MAX_NAME * 4];
 
 	metric_add(client->server->shared.ctx->metrics, GTM_METRIC_TRANSFERS, 1);
 	zone_name_to_text(span_of(query->name, query->name_len), name, sizeof(name));
-	LOG_INFO("zone.transfer", kv_str("zone", name),
-		 kv_addr("to", conn_remote_addr(client->conn)),
+	LOG_INFO("zone.transfer", kv_str("zone", name), kv_addr("to", to),
 		 kv_str("type", query->type == DNS_TYPE_IXFR ? "IXFR" : "AXFR"));
 }
 
@@ -139,7 +139,7 @@ static bool is_tcp_server_closing(const struct tcp_server *server)
 static bool answer_tcp_query(struct tcp_client *client, struct span packet, uint8_t *out)
 {
 	const struct answer_context *ctx = client->server->shared.ctx;
-	const struct addr *from = conn_remote_addr(client->conn);
+	const struct addr from = conn_remote_addr(client->conn);
 	enum answer_transport transport = client->server->tls ? ANSWER_TLS : ANSWER_TCP;
 	struct dns_request question;
 
@@ -149,18 +149,18 @@ static bool answer_tcp_query(struct tcp_client *client, struct span packet, uint
 		if (client->deferred.n == DEFERRED_MAX_PIPELINED)
 			return false;
 		if (deferred_start(&client->deferred, ctx, &question,
-				   &(struct deferred_source){ from, transport, SPAN_NONE }))
+				   &(struct deferred_source){ &from, transport, SPAN_NONE }))
 			return true;
 	}
 	if (is_xfr_query(&question)) {
 		if (client->transfer)
 			return false;
-		if (xfr_out_new(ctx, &question, from, &client->transfer) == 0) {
-			log_transfer(client, &question.query);
+		if (xfr_out_new(ctx, &question, &from, &client->transfer) == 0) {
+			log_transfer(client, &question.query, &from);
 			return true;
 		}
 	}
-	commit_message(client, answer_write(ctx, &question, from, transport, out, ANSWER_MAX));
+	commit_message(client, answer_write(ctx, &question, &from, transport, out, ANSWER_MAX));
 	return true;
 }
 

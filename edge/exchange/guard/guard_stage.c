@@ -159,8 +159,7 @@ static bool is_trusted_probe(const struct exchange *x)
 	return request->body == HTTP_BODY_NONE && !request->upgrade.len &&
 	       !http_head_find(request, HTTP_NAME_AUTHORIZATION) &&
 	       !http_head_find(request, HTTP_NAME_COOKIE) &&
-	       !prefixes_have(trust->old_probers, trust->n_old_probers,
-			      conn_info_remote_addr(x->conn));
+	       !prefixes_have(trust->old_probers, trust->n_old_probers, &x->peer);
 }
 
 int guard_stage_begin(struct exchange *x)

@@ -25,6 +25,7 @@ static const struct rescue_header *take_rescue_header(struct exchange *x)
 static void adopt_rescued_client(struct exchange *x)
 {
 	x->conn = &x->rescue_header->conn.info;
+	x->peer = x->rescue_header->conn.remote;
 	x->listener = x->rescue_header->listener;
 	x->client = x->rescue_header->client;
 	if (!x->config->forward->client.request_id)
@@ -39,7 +40,7 @@ enum close_reason rescue_in_accept(struct exchange *x)
 {
 	struct rescue_targets *targets = x->config->rescue_targets;
 
-	x->client.addr = conn_info_remote_addr(x->conn);
+	x->client.addr = &x->peer;
 	if (!targets)
 		return REASON_RESCUE_DECLINED;
 	if (rescue_targets_trust(targets, x->from_edge) &&

@@ -31,8 +31,7 @@ static bool is_member_probe(const struct exchange *x, const struct probe_trust *
 		return false;
 	if (proof)
 		return probe_proof_is_valid(trust->secrets, trust->n_secrets, claim, proof->value);
-	return prefixes_have(trust->old_probers, trust->n_old_probers,
-			     conn_info_remote_addr(x->conn));
+	return prefixes_have(trust->old_probers, trust->n_old_probers, &x->peer);
 }
 
 void probe_detect(struct exchange *x)

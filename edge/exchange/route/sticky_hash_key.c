@@ -94,8 +94,7 @@ struct pool_request sticky_pool_request(struct exchange *x, uint32_t pool_at)
 	struct request_info info;
 
 	if (conf->balance == POOL_CLIENT_HASH) {
-		pool_req.key_hash = sticky_client_hash(
-			x->client.addr ? x->client.addr : conn_info_remote_addr(x->conn));
+		pool_req.key_hash = sticky_client_hash(x->client.addr ? x->client.addr : &x->peer);
 	} else if (conf->balance == POOL_HASH) {
 		exchange_info(x, &info);
 		pool_req.key_hash = sticky_key_hash(pool, &info, x->arena);

@@ -23,6 +23,7 @@ struct exchange {
 	struct worker_config *config; /* a reference */
 	struct arena *arena;          /* the responder's */
 	const struct conn_info *conn; /* the client's; lives as long as the responder */
+	struct addr peer;             /* its remote address */
 	struct span listener;         /* the name of the client's; empty: a reload has removed it */
 	struct alt_svc alt_svc;       /* the listener's */
 	struct client client;

@@ -198,7 +198,7 @@ void exchange_info(const struct exchange *x, struct request_info *ret_info)
 		.request = x->request,
 		.response = x->head_sent ? m->response : NULL,
 		.conn = x->conn,
-		.client = x->client.addr ? x->client.addr : conn_info_remote_addr(x->conn),
+		.client = x->client.addr ? x->client.addr : &x->peer,
 		.request_id = x->client.id,
 		.node = x->ctx->node,
 		.region = x->ctx->region,

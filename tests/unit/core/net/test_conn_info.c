@@ -14,10 +14,15 @@
 /* A transport other than TCP, as QUIC would be. */
 struct mock_conn {
 	struct conn_info info;
-	struct addr local;
+	struct addr remote, local;
 	struct conn_attachment attachment;
 	int n_closed;
 };
+
+static struct addr mock_remote_addr(const struct conn_info *info)
+{
+	return ((const struct mock_conn *)info)->remote;
+}
 
 static const struct addr *mock_local_addr(const struct conn_info *info)
 {
@@ -69,6 +74,7 @@ static void mock_on_closed(struct conn_attachment *attachment)
 static void mock_init(struct mock_conn *mock)
 {
 	static const struct conn_info_ops ops = {
+		.remote_addr = mock_remote_addr,
 		.local_addr = mock_local_addr,
 		.tls_version = mock_tls_version,
 		.tls_cipher = mock_tls_cipher,
@@ -80,7 +86,7 @@ static void mock_init(struct mock_conn *mock)
 
 	*mock = (struct mock_conn){ .info = { .ops = &ops, .is_tls = true },
 				    .attachment.on_closed = mock_on_closed };
-	assert_true(addr_parse(SPAN_LIT("203.0.113.7:4711"), &mock->info.remote));
+	assert_true(addr_parse(SPAN_LIT("203.0.113.7:4711"), &mock->remote));
 	assert_true(addr_parse(SPAN_LIT("192.0.2.1:443"), &mock->local));
 }
 
@@ -100,6 +106,7 @@ static void only_tls_has_members_and_misdirected_requests(void **state)
 
 static void a_copy_has_the_values_but_no_member_or_attachment(void **state)
 {
+	const struct addr remote = conn_info_remote_addr(&copy.info);
 	struct mock_conn mock;
 	struct conn_info_fixed copy;
 	struct tls_peer peer;
@@ -112,7 +119,7 @@ static void a_copy_has_the_values_but_no_member_or_attachment(void **state)
 	conn_info_copy(&mock.info, &arena, &copy);
 	assert_null(copy.info.attachment);
 	assert_null(conn_info_member(&copy.info));
-	assert_true(addr_eq(conn_info_remote_addr(&copy.info), &mock.info.remote));
+	assert_true(addr_eq(&remote, &mock.remote));
 	assert_true(addr_eq(conn_info_local_addr(&copy.info), &mock.local));
 	assert_true(conn_info_is_tls(&copy.info));
 	assert_string_equal(conn_info_tls_version(&copy.info), "TLSv1.3");

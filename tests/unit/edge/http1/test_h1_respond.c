@@ -269,7 +269,8 @@ static void conn_is_lent(void **state)
 	begin_with(play, GET);
 	struct conn_info *conn = play->responder->ops->conn(play->responder);
 	assert_false(conn_info_is_tls(conn));
-	assert_int_equal(addr_port(conn_info_remote_addr(conn)), 1);
+	const struct addr peer = conn_info_remote_addr(conn);
+	assert_int_equal(addr_port(&peer), 1);
 	assert_true(span_eq(play->head->scheme, SPAN_LIT("http")));
 }
 

@@ -49,12 +49,13 @@ static void *begin(void *arg, struct responder *responder, struct http_head *hea
 		   enum close_reason fault, struct arena *arena,
 		   const struct request_events **ret_events)
 {
+	const struct addr peer = conn_info_remote_addr(responder->ops->conn(responder));
 	struct world *world = arg;
 	struct http_head answer;
 
 	(void)head;
 	world->n_begun += fault == REASON_DONE;
-	addr_text(conn_info_remote_addr(responder->ops->conn(responder)), world->from);
+	addr_text(&peer, world->from);
 	addr_text(conn_info_local_addr(responder->ops->conn(responder)), world->to);
 	*ret_events = &request_events;
 	assert_int_equal(http_head_init(&answer, arena), 0);

@@ -161,8 +161,9 @@ static void sample_http(const struct edge_config *config, const struct conn_info
 
 	assert_int_equal(regex_scratch_new(REGEX_MAX_STEPS, &scratch), 0);
 	struct map_view maps = map_view_of(config->maps, scratch, NULL, head->arena);
+	const struct addr client = conn_info_remote_addr(conn);
 	struct request_info info = {
-		.request = head, .conn = conn, .client = &conn->remote, .maps = &maps.maps
+		.request = head, .conn = conn, .client = &client, .maps = &maps.maps
 	};
 	struct match_request request = { .head = head,
 					 .path = head->path,
@@ -196,7 +197,7 @@ static void sample_text(const struct edge_config *config, const char *text, stru
 	assert_int_equal(http_head_init(&head, &arena), 0);
 	assert_true(span_cut(&rest, ' ', &word) && span_to_u64(word, UINT16_MAX, &port) &&
 		    span_cut(&rest, ' ', &head.host));
-	struct conn_info_fixed conn = { .info.remote = addr_from_ip(SPAN_LIT("\12\1\1\1"), 1),
+	struct conn_info_fixed conn = { .remote = addr_from_ip(SPAN_LIT("\12\1\1\1"), 1),
 					.local = addr_from_ip(SPAN_LIT("\177\0\0\1"),
 							      (uint16_t)port),
 					.tls_version = port == 443 ? "TLSv1.3" : "",

@@ -15,7 +15,7 @@
 
 static bool crosses(struct rescue_header said, struct arena *arena, struct rescue_header *ret_read)
 {
-	said.client.addr = &said.conn.info.remote;
+	said.client.addr = &said.conn.remote;
 	return rescue_header_read(rescue_header_write(&said, arena), arena, ret_read);
 }
 
@@ -32,14 +32,15 @@ static void what_is_said_is_read(void **state)
 
 	(void)state;
 	arena_init(&arena, 1 << 20);
-	assert_true(addr_parse(SPAN_LIT("[2001:db8::7]:4711"), &said.conn.info.remote));
+	assert_true(addr_parse(SPAN_LIT("[2001:db8::7]:4711"), &said.conn.remote));
 	assert_true(addr_parse(SPAN_LIT("unix:/run/edge"), &said.conn.local));
 	assert_true(crosses(said, &arena, &read));
 	assert_true(read.client.trusted && !read.client.secure && read.version_minor == 0);
 	assert_true(span_eq(read.identity.claims, said.identity.claims));
 	assert_true(span_eq(read.listener, said.listener));
 	const struct conn_info *conn = &read.conn.info;
-	assert_true(addr_eq(conn_info_remote_addr(conn), &said.conn.info.remote));
+	const struct addr remote = conn_info_remote_addr(conn);
+	assert_true(addr_eq(&remote, &said.conn.remote));
 	assert_int_equal(conn_info_local_addr(conn)->any.sa_family, AF_UNIX);
 	assert_true(conn_info_is_tls(conn) && conn_info_peer_cert(conn, &arena, &peer));
 	arena_fini(&arena);
@@ -52,7 +53,7 @@ static void http_version_is_kept(void **state)
 
 	(void)state;
 	arena_init(&arena, 1 << 20);
-	assert_true(addr_parse(SPAN_LIT("192.0.2.7:4711"), &sent.conn.info.remote));
+	assert_true(addr_parse(SPAN_LIT("192.0.2.7:4711"), &sent.conn.remote));
 	assert_true(addr_parse(SPAN_LIT("192.0.2.1:443"), &sent.conn.local));
 	for (sent.version_major = 1; sent.version_major <= 3; sent.version_major++) {
 		assert_true(crosses(sent, &arena, &read));

@@ -15,7 +15,7 @@ struct facts_sample {
 	int peer;
 	struct http_header fields[3];
 	struct http_head request;
-	struct addr origin;
+	struct addr from, origin;
 	struct request_info facts;
 };
 
@@ -30,17 +30,16 @@ static const struct conn_events facts_sample_events = { .on_open = facts_sample_
 static inline void facts_sample_make(struct facts_sample *sample)
 {
 	int fds[2];
-	struct addr from;
 	struct conn *conn;
 
 	assert_int_equal(loop_new("test", &sample->loop), 0);
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
 	sample->peer = fds[1];
-	assert_true(addr_parse(SPAN_LIT("203.0.113.7:4711"), &from));
+	assert_true(addr_parse(SPAN_LIT("203.0.113.7:4711"), &sample->from));
 	assert_true(addr_parse(SPAN_LIT("192.0.2.1:8080"), &sample->origin));
-	assert_int_equal(
-		conn_accept(sample->loop, fds[0], &from, NULL, &facts_sample_events, NULL, &conn),
-		0);
+	assert_int_equal(conn_accept(sample->loop, fds[0], &sample->from, NULL,
+				     &facts_sample_events, NULL, &conn),
+			 0);
 	sample->conn = conn;
 	sample->fields[0] = (struct http_header){ SPAN_LIT("User-Agent"), SPAN_LIT("a \"b\""),
 						  HTTP_NAME_USER_AGENT };
@@ -66,7 +65,7 @@ static inline void facts_sample_make(struct facts_sample *sample)
 	sample->facts = (struct request_info){
 		.request = &sample->request,
 		.conn = conn_get_info(conn),
-		.client = conn_remote_addr(conn),
+		.client = &sample->from,
 		.node = "eu-1",
 		.region = "eu",
 		.service = "web",
