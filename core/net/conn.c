@@ -25,6 +25,8 @@ enum {
 	DROP_BYTES = 256 * 1024,
 };
 
+_Static_assert(CONN_PREAMBLE_BYTES <= UINT8_MAX, "n_preamble_bytes is one byte");
+
 /* Conns that their owners have closed. Each thread has one loop, and so one list. */
 static _Thread_local LIST_HEAD(, conn) lingering = LIST_HEAD_INITIALIZER(lingering);
 
@@ -77,28 +79,26 @@ static void conn_free(struct conn *conn)
 		conn_tls_fini(conn->tls);
 	close(conn->io.fd);
 	free(conn->local);
-	free(conn->preamble);
 	OBJ_FREE(conn);
 }
 
-static bool preamble_copy(struct conn *conn, struct span text)
+/* A struct addr has room for a Unix socket's path, and is mostly zeros. */
+static struct span sockaddr_trimmed(const struct addr *addr)
 {
-	struct preamble *preamble = malloc(sizeof(*preamble));
+	struct span bytes = span_of(&addr->un, MIN((size_t)addr->len, sizeof(addr->un)));
 
-	MUST(text.len <= CONN_PREAMBLE_BYTES);
-	if (!preamble)
-		return false;
-	preamble->len = text.len;
-	memcpy(preamble->bytes, text.at, text.len);
-	conn->preamble = preamble;
-	return true;
+	while (bytes.len && !bytes.at[bytes.len - 1])
+		bytes.len--;
+	return bytes;
 }
 
 /* Takes ownership of fd, even on failure. NULL: out of memory. */
 static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target *target,
 			     const struct conn_events *events, void *arg)
 {
-	size_t tls_at = roundup(sizeof(struct conn) + target->addr.len, _Alignof(struct conn_tls));
+	struct span remote = sockaddr_trimmed(&target->addr), preamble = target->preamble;
+	size_t tls_at =
+		roundup(sizeof(struct conn) + remote.len + preamble.len, _Alignof(struct conn_tls));
 	struct conn *conn = calloc(1, tls_at + (target->tls ? sizeof(struct conn_tls) : 0));
 
 	if (!conn) {
@@ -109,18 +109,18 @@ static struct conn *conn_new(struct loop *loop, int fd, const struct conn_target
 	conn->events = events;
 	conn->arg = arg;
 	conn->info.ops = &conn_tcp_info_ops;
-	MUST(target->addr.len <= sizeof(target->addr.un));
 	conn->remote_len = (uint8_t)target->addr.len;
-	memcpy(conn->remote, &target->addr.un, conn->remote_len);
+	conn->n_remote_bytes = (uint8_t)remote.len;
+	memcpy(conn->bytes, remote.at, remote.len);
+	MUST(preamble.len <= CONN_PREAMBLE_BYTES);
+	conn->n_preamble_bytes = (uint8_t)preamble.len;
+	if (preamble.len)
+		memcpy(conn->bytes + remote.len, preamble.at, preamble.len);
 	conn->info.is_tls = target->tls != NULL;
 	conn->info.opened_at = loop_now(loop);
 	conn->task = (struct loop_task){ .fn = on_conn_task, .arg = conn };
 	loop_io_init(&conn->io, loop, fd, on_conn_socket_readable, on_conn_socket_writable, conn);
 	loop_timer_init(&conn->deadline, loop, on_conn_timer, conn);
-	if (target->preamble.len && !preamble_copy(conn, target->preamble)) {
-		conn_free(conn);
-		return NULL;
-	}
 	if (!target->tls)
 		return conn;
 	conn->tls = (struct conn_tls *)(void *)((uint8_t *)conn + tls_at);
@@ -362,14 +362,11 @@ static void conn_handshake(struct conn *conn)
 }
 
 /* Nothing has been sent yet, so the socket buffer has space. */
-static bool preamble_send(struct conn *conn)
+static bool preamble_send(const struct conn *conn)
 {
-	struct preamble *preamble = TAKE(conn->preamble);
-	bool sent = !preamble || send(conn->io.fd, preamble->bytes, preamble->len, MSG_NOSIGNAL) ==
-					 (ssize_t)preamble->len;
+	uint8_t n = conn->n_preamble_bytes;
 
-	free(preamble);
-	return sent;
+	return !n || send(conn->io.fd, conn->bytes + conn->n_remote_bytes, n, MSG_NOSIGNAL) == n;
 }
 
 static void conn_on_established(struct conn *conn)

@@ -28,28 +28,22 @@ enum conn_state {
 #undef X
 };
 
-/* Bytes to send first: a PROXY header. */
-struct preamble {
-	size_t len;
-	uint8_t bytes[CONN_PREAMBLE_BYTES];
-};
-
 /* Most of an idle connection's memory. */
 struct conn {
 	uint32_t kind;
-	enum conn_state state : 8;
-	uint8_t remote_len;
+	enum conn_state state : 3;
 	bool want_read : 1, want_write : 1;
 	bool write_failed : 1;  /* without TLS: received data can still be read */
 	bool fin_requested : 1; /* send FIN once the backlog is flushed */
 	bool established : 1;
+	uint8_t remote_len; /* addr.len */
+	uint8_t n_remote_bytes, n_preamble_bytes;
 	struct conn_tls *tls; /* follows the conn in memory; NULL: no TLS */
 	const struct conn_events *events;
 	void *arg;
-	const char *reason;        /* static text */
-	struct addr *local;        /* owned; NULL: not looked up yet */
-	struct preamble *preamble; /* owned; NULL: none, or already sent */
-	_Atomic uint32_t *count;   /* borrowed; NULL: not counted */
+	const char *reason;      /* static text */
+	struct addr *local;      /* owned; NULL: not looked up yet */
+	_Atomic uint32_t *count; /* borrowed; NULL: not counted */
 	union {
 		struct conn_set_entry set_entry;
 		LIST_ENTRY(conn) linger_link; /* while LINGERING */
@@ -58,7 +52,8 @@ struct conn {
 	struct loop_timer deadline;
 	struct loop_task task; /* on_open of an accepted conn; buffered TLS data */
 	struct conn_info info;
-	uint8_t remote[]; /* the peer's sockaddr; a struct addr is seven times an IPv4 one */
+	/* The peer's sockaddr without its trailing zeros, then the PROXY header to send first. */
+	uint8_t bytes[];
 };
 
 extern const struct conn_info_ops conn_tcp_info_ops;

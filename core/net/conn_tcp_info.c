@@ -33,7 +33,7 @@ struct addr conn_remote_addr(const struct conn *conn)
 {
 	struct addr addr = { .len = conn->remote_len };
 
-	memcpy(&addr.un, conn->remote, conn->remote_len);
+	memcpy(&addr.un, conn->bytes, conn->n_remote_bytes);
 	return addr;
 }
 

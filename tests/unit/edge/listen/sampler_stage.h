@@ -55,7 +55,7 @@ static inline void stage_meet(struct sampler_stage *stage, uint32_t number, mono
 {
 	uint32_t ip = htonl(number << 8);
 
-	memcpy(stage->conn->remote + offsetof(struct sockaddr_in, sin_addr), &ip, sizeof(ip));
+	memcpy(stage->conn->bytes + offsetof(struct sockaddr_in, sin_addr), &ip, sizeof(ip));
 	rtt_sampler_add(stage->sampler, stage->conn, now);
 }
 
