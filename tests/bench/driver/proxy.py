@@ -160,10 +160,13 @@ class StaticFile(Proxy):
 class IdleConnections(Proxy, OncePerStart):
     """The memory of a keep-alive connection that has carried one request."""
     FIELDS = ("Pss_Anon", "Pss_Shmem")  # The share of mapped libraries changes whenever another process starts.
+    N_WARM_UP_REQUESTS = 25_000  # fill the buffers of a fixed size, which do not grow with the number of connections
+    is_countable = False
 
     def sample(self, bed: Testbed, server: Server, stack: ExitStack) -> Sample:
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        h2load(self.url(server), len(self.body), "--h1", "-c4", f"-n{self.N_WARM_UP_REQUESTS}")
         before_bytes, poller = server.memory_bytes(self.FIELDS), select.poll()
         for _ in range(self.n_connections):
             sock = stack.enter_context(socket.create_connection(("127.0.0.1", server.ports[self.scheme.upper()]), TIMEOUT_S))
