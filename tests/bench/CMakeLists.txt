@@ -31,4 +31,5 @@ meridian_micro_bench(micro_steer test-bridge gtm-lib)
 
 meridian_pytest(bench.paired ${CMAKE_CURRENT_SOURCE_DIR}/test_paired.py unit)
 meridian_pytest(bench.report ${CMAKE_CURRENT_SOURCE_DIR}/test_report.py unit)
+meridian_pytest(bench.instructions ${CMAKE_CURRENT_SOURCE_DIR}/test_instructions.py instructions ${CMAKE_SOURCE_DIR}/tests/e2e/run_isolated)
 meridian_pytest(bench.driver ${CMAKE_CURRENT_SOURCE_DIR}/test_driver.py bench ${CMAKE_SOURCE_DIR}/tests/e2e/run_isolated)

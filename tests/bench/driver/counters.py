@@ -15,6 +15,7 @@ from driver.testbed import Testbed
 Counter = Callable[[Testbed, Scenario, Spec, ExitStack], Sample]
 
 TRACEFS = Path("/sys/kernel/tracing")
+BUSIEST_THREAD = "Instructions of the busiest thread"
 
 
 def count_syscalls(bed: Testbed, scenario: Scenario, spec: Spec, stack: ExitStack) -> Sample:
@@ -36,7 +37,8 @@ def count_syscalls(bed: Testbed, scenario: Scenario, spec: Spec, stack: ExitStac
 
 
 def count_instructions(bed: Testbed, scenario: Scenario, spec: Spec, stack: ExitStack) -> Sample:
-    """User-space instructions, by callgrind, because many virtual machines have no hardware counters."""
+    """User-space instructions, by callgrind, because many virtual machines have no hardware counters. Callgrind slows
+    requests down but not the clock, which inflates the share of periodic work. The busiest thread has little of that."""
     if spec.product == "nginx":  # vgdb cannot reach a worker that has changed its user
         spec = spec.edited({"worker_processes 1;": "master_process off;"})
     if spec.product == "meridian":
@@ -45,7 +47,7 @@ def count_instructions(bed: Testbed, scenario: Scenario, spec: Spec, stack: Exit
             spec = spec.edited({"pools:": "limits: {max_queue_delay: 0s}\npools:"})
     dumps = bed.new_directory(stack)
     pipes = f"--vgdb-prefix={dumps}/vgdb"
-    valgrind = ["valgrind", "--tool=callgrind", "--trace-children=yes", "--instr-atstart=no", pipes,
+    valgrind = ["valgrind", "--tool=callgrind", "--trace-children=yes", "--instr-atstart=no", "--separate-threads=yes", pipes,
                 f"--callgrind-out-file={dumps}/%p"]
     server = scenario.start(bed, replace(spec, command=valgrind + spec.command), stack)
     with server.checked():
@@ -55,8 +57,9 @@ def count_instructions(bed: Testbed, scenario: Scenario, spec: Spec, stack: Exit
             settled_cpu_ns(server.pids(), interval_s=0.1)
             for pid in server.pids():
                 run("vgdb", pipes, f"--pid={pid}", command)
-        total = sum(number_in((dumps / f"{pid}.1").read_text(), r"^totals: (\d+)") for pid in server.pids())
-        return {"Instructions": total / units * load.finish()}
+        n_requests = units / load.finish()
+        threads = [number_in(dump.read_text(), r"^totals: (\d+)") / n_requests for dump in dumps.glob("*.1-*")]
+        return {"Instructions": sum(threads), BUSIEST_THREAD: max(threads)}
 
 
 def count_allocations(bed: Testbed, scenario: Scenario, spec: Spec, stack: ExitStack) -> Sample:
