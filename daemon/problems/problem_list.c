@@ -130,6 +130,7 @@ void problem_add(struct problem_list *list, enum problem_severity severity, cons
 	char text[PROBLEM_MAX_TEXT_BYTES];
 	va_list args;
 
+	list->n_added++;
 	va_start(args, fmt);
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);

@@ -29,6 +29,7 @@ struct problem_list {
 	struct problem_members subject; /* the members that the next lines are about */
 	bool is_standalone;             /* the texts need not name the only member */
 	bool has_failed;                /* a line was lost, which the output reports */
+	size_t n_added;                 /* calls of problem_add() */
 	struct arena arena;
 	struct problem_line *lines;
 	size_t n_bytes[N_PROBLEM_SEVERITIES], n_groups;

@@ -60,6 +60,7 @@ struct gtm_control {
 	bool is_final_check;      /* of a revision; likewise */
 	bool is_on_trial;         /* provisional ever since `config` was loaded */
 	bool is_reloading;        /* the background thread is loading the zones */
+	bool is_steering_sound;   /* the planner's decision is known to have no problem to report */
 	json_t *warnings;         /* owned; of the last check: message -> is logged */
 	mono_t warnings_at;       /* the next check */
 	uint64_t overrides_saved; /* revision last saved */

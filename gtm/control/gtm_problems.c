@@ -6,6 +6,7 @@
 
 #include "core/tls/tls.h"
 #include "daemon/problems/expiry.h"
+#include "daemon/problems/problem_list.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/dnssec/rrsig.h"
 #include "gtm/zone/record_types.h"
@@ -205,13 +206,16 @@ static void gtm_problems_report_standbys(const struct decision *decision, struct
 
 	for (const struct steer_name_conf *name = conf->names; name < conf->names + conf->n_names;
 	     name++) {
+		region_set lacking = 0, designated = designated_regions(name);
+
+		if (!designated)
+			continue;
 		const struct site_status *sites =
 			decision_sites(decision, steer_conf_service(conf, name->service));
-		region_set lacking = 0, all = steer_name_regions(name);
-
+		region_set all = steer_name_regions(name);
 		EACH_REGION (i, all)
 			lacking |= sites[i].finding == FINDING_UNKNOWN ? region_bit(i) : 0;
-		EACH_REGION (i, lacking == all ? 0 : lacking & designated_regions(name))
+		EACH_REGION (i, lacking == all ? 0 : lacking & designated)
 			problem_add(list, PROBLEM_WARNING, "standby",
 				    "No edge in region %s has the service %s, so its names cannot "
 				    "fail over there: add the service, or remove the region from "
@@ -220,9 +224,28 @@ static void gtm_problems_report_standbys(const struct decision *decision, struct
 	}
 }
 
+/* This reads every name and service, so a decision without a problem is read only once. */
+static void gtm_problems_report_steering(struct gtm_control *control, struct problem_list *list)
+{
+	const struct decision *decision = planner_decision(control->planner);
+	bool knows_edges = !mono_before(loop_now(control->loop), control->knows_edges_at);
+	size_t n_before = list->n_added;
+
+	if (control->is_steering_sound)
+		return;
+	if (decision->is_cut_off)
+		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
+	gtm_problems_report_unrelieved(decision, list);
+	gtm_problems_report_rules(decision, list);
+	if (knows_edges)
+		gtm_problems_report_standbys(decision, list);
+	gtm_problems_report_load(decision, list);
+	control->is_steering_sound = knows_edges && list->n_added == n_before;
+}
+
 void gtm_problems_report(struct problem_list *list, void *arg)
 {
-	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 	const struct gtm_config *config = control->config;
 	bool is_dot_skipped = config->tls && tls_server_count(config->tls) == 0;
 	size_t n_gaps = 0;
@@ -248,11 +271,5 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 	JSON_EACH (text, updates)
 		problem_add(list, n_listed++ < n_gaps ? PROBLEM_CRITICAL : PROBLEM_WARNING,
 			    "dns_updates", "%s", json_string_value(text) ?: "");
-	if (planner_decision(control->planner)->is_cut_off)
-		problem_add(list, PROBLEM_WARNING, "steering", GTM_CUT_OFF_TEXT);
-	gtm_problems_report_unrelieved(planner_decision(control->planner), list);
-	gtm_problems_report_rules(planner_decision(control->planner), list);
-	if (!mono_before(loop_now(control->loop), control->knows_edges_at))
-		gtm_problems_report_standbys(planner_decision(control->planner), list);
-	gtm_problems_report_load(planner_decision(control->planner), list);
+	gtm_problems_report_steering(control, list);
 }

@@ -8,6 +8,7 @@
 #include <malloc.h>
 
 #include "cluster/records/geofence_record.h"
+#include "core/base/whole_second.h"
 #include "gtm/policy/fences.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
 
@@ -101,6 +102,7 @@ void gtm_steer(struct gtm_control *control)
 	int r = planner_step(control->planner, control->daemon.view, gtm_now(control));
 
 	if (r == PLANNER_CHANGED) {
+		control->is_steering_sound = false;
 		update_decision_metrics(control);
 		gtm_state_save_holds(control);
 		if (memcmp(&drains, &planner_decision(control->planner)->drains, sizeof(drains)) !=
@@ -152,8 +154,10 @@ static void log_steering_warnings(struct gtm_control *control)
 static void on_steer_timer(void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	mono_t next_at = mono_add_ms(loop_now(control->loop), MS_PER_S);
+	bool is_idle = control->steer_timer.at.ns == MONO_NEVER.ns; /* no view for a second */
 
-	loop_timer_set(&control->steer_timer, mono_add_ms(loop_now(control->loop), MS_PER_S));
+	loop_timer_set(&control->steer_timer, is_idle ? whole_second_before(next_at) : next_at);
 	gtm_steer(control);
 	gtm_drills_update(control);
 	serial_sync_step(control);
@@ -210,6 +214,7 @@ int gtm_replace_planner(struct gtm_control *control)
 		r = gtm_publish_table(control);
 	planner_free(r < 0 ? control->planner : before);
 	control->trim_at = mono_add_ms(mono_read(), TRIM_MS);
+	control->is_steering_sound = false;
 	if (r < 0)
 		control->planner = before;
 	else

@@ -334,6 +334,7 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 						  planner->conf->rules->health.has_min_share &&
 						  address_probes_decide(planner, service, i, now);
 		site->health.fails_probe &= !site->health.is_probe_overruled;
+		planner->has_failed_probe |= site->health.fails_probe;
 		bool is_drained = site_is_drained_by_ipv4(planner, service, i);
 		if (endpoints) {
 			evaluate_endpoints(planner, service, i, endpoints, is_drained);
@@ -395,6 +396,8 @@ static void find_needed(struct planner *planner)
 {
 	const struct steer_conf *conf = planner->conf;
 
+	if (!planner_next_active(planner, 0))
+		return;
 	EACH_ACTIVE_SERVICE (planner, service) {
 		service->known = service->in_failed_fence = service->above_fence = 0;
 		service->needed = service->is_overloaded ? service->conf->evaluated : 0;

@@ -68,6 +68,8 @@ static void fences_of_name(const struct planner *planner, size_t index, struct f
 
 int fences_each(const struct planner *planner, fence_fn fn, void *arg)
 {
+	if (!planner->has_fences)
+		return 0;
 	size_t n_names = planner->conf->n_names;
 	CLEANUP(free_drop) uint32_t *all = calloc(n_names + 1, sizeof(*all));
 	CLEANUP(free_drop) bool *is_listed = calloc(n_names + 1, sizeof(*is_listed));

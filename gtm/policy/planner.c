@@ -72,6 +72,7 @@ static int index_planner_names(struct planner *planner)
 		const struct steer_name_conf *name = &conf->names[i];
 
 		planner->service_of_name[i] = steer_conf_service(conf, name->service);
+		planner->has_fences |= name->n_fences > 0;
 		for (size_t k = 0; k < name->n_needs; k++)
 			planner->dependencies[planner->n_dependencies++] =
 				(struct service_dependency){ planner->service_of_name[i],
@@ -292,8 +293,10 @@ static region_set explorable_regions(const struct planner *planner)
 	const struct steer_conf *conf = planner->conf;
 	region_set open = 0;
 
-	for (size_t n = 0; planner->decision && !planner->partition.is_cut_off && n < conf->n_names;
-	     n++) {
+	if (!planner->decision || planner->partition.is_cut_off)
+		return 0;
+	for (size_t n = 0;
+	     n < conf->n_names && (size_t)__builtin_popcountll(open) < conf->n_regions; n++) {
 		const struct steer_name_conf *name = &conf->names[n];
 		const struct site_status *statuses =
 			decision_sites(planner->decision, planner->service_of_name[n]);

@@ -157,9 +157,13 @@ static bool update_statuses(const struct planner *planner, region_set regions,
 	size_t n_regions = planner->conf->n_regions;
 	struct site_status status;
 
+	if (!regions && !planner_next_active(planner, 0))
+		return false;
 	for (size_t k = 0; k < planner->conf->n_services; k++) {
 		region_set due = planner->is_settled[k] ? regions : ~(region_set)0;
 
+		if (!due) /* saves a cache miss */
+			continue;
 		EACH_REGION (i, due & planner->conf->services[k].evaluated) {
 			size_t at = k * n_regions + i;
 

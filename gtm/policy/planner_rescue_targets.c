@@ -250,8 +250,22 @@ static size_t add_drain_rows(const struct overrides *set, mono_t now, struct dra
 	return n;
 }
 
+/* Only edges, active-passive services, drains and ejections have rows. */
+static bool may_have_rescue_rows(const struct planner *planner)
+{
+	bool may = planner->overrides.active.n || planner->overrides.n || planner->ejections.n;
+
+	for (size_t i = 0; i < planner->conf->n_regions; i++)
+		may |= planner->edges[i] && planner->edges[i]->n;
+	return may;
+}
+
 int planner_pack_rescue(struct planner *planner, mono_t now, struct buf *out)
 {
+	if (!may_have_rescue_rows(planner)) {
+		planner->is_record_full[RECORD_RESCUE_TARGETS] = false;
+		return 0;
+	}
 	size_t most = planner->ejections.n + 2 * planner->overrides.n + 1;
 	struct drain_row_name names[2 * MAX_OVERRIDES];
 

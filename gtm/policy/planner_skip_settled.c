@@ -93,8 +93,11 @@ static uint64_t hash_common_inputs(const struct planner *planner, mono_t now)
 	return hash;
 }
 
-static void find_edge_changes(struct planner *planner)
+/* Returns false if every region has the edges of the last step. */
+static bool find_edge_changes(struct planner *planner)
 {
+	bool has_new = false;
+
 	for (size_t i = 0; i < planner->conf->n_regions; i++) {
 		const struct region_contact *contact = &planner->partition.regions[i];
 		struct edge_set *edges = contact->state != CONTACT_LIVE && contact->intact
@@ -102,8 +105,10 @@ static void find_edge_changes(struct planner *planner)
 						 : contact->now;
 
 		site_changes_add_edges(&planner->changes, i, planner->edges[i], edges);
+		has_new |= planner->edges[i] != edges;
 		edge_set_assign(&planner->edges[i], edges);
 	}
+	return has_new;
 }
 
 static int count_changed_probes(struct planner *planner, const struct view *view)
@@ -188,10 +193,10 @@ int planner_activate(struct planner *planner, const struct view *view, mono_t no
 		return err_pass(r);
 	planner->common_hash = hash;
 	planner->activates_all = false;
-	find_edge_changes(planner);
-	for (size_t i = 0; i < planner->conf->n_services; i++) {
-		if (is_for_all || (!planner->conf->services[i].has_only_endpoints &&
-				   site_changes_of(&planner->changes, i)))
+	bool has_changes = find_edge_changes(planner) || is_for_all || planner->changes.of_all;
+	for (size_t i = 0; has_changes && i < planner->conf->n_services; i++) {
+		if (is_for_all || (site_changes_of(&planner->changes, i) &&
+				   !planner->conf->services[i].has_only_endpoints))
 			activate_service(planner, i);
 	}
 	activate_reported(planner, view);

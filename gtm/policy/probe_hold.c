@@ -15,6 +15,8 @@ static uint64_t held_site_key(const struct planner *planner, const struct planne
 
 void probe_hold_save(const struct planner *planner, struct buf *out)
 {
+	if (!planner->has_failed_probe)
+		return;
 	EACH_SERVICE (planner, service) {
 		EACH_REGION (i, service->conf->regions) {
 			if (service->sites[i]->health.fails_probe)
@@ -33,7 +35,7 @@ void probe_hold_load(struct planner *planner, struct span bytes, mono_t now)
 
 			if (!bytes.len || !memmem(bytes.at, bytes.len, &key, sizeof(key)))
 				continue;
-			service->sites[i]->health.fails_probe = true;
+			service->sites[i]->health.fails_probe = planner->has_failed_probe = true;
 			service->sites[i]->health.probe_failed_at = now;
 		}
 	}

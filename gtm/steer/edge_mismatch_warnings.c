@@ -184,8 +184,6 @@ static void check_steered_services(struct warning_list *report, const char **nam
 		    steer_service_is_reported(report->view, service->name))
 			continue;
 		n_names = n_names ? n_names : list_reported(report->view, names);
-		if (!n_names) /* no edge has reported yet */
-			return;
 		if (count_warning(report))
 			add_steer_warning(report,
 					  "No edge reports the service \"%s\", which %s needs. It "
@@ -244,6 +242,15 @@ static void check_edge_services(struct warning_list *report, const char **names)
 	}
 }
 
+static bool any_reports_services(const struct view *view)
+{
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (view->members[i].n_services)
+			return true;
+	}
+	return false;
+}
+
 json_t *steer_warnings(const struct steer_conf *conf, const struct view *view)
 {
 	CLEANUP(free_drop) const char **names = malloc(MAX_CANDIDATES * sizeof(*names));
@@ -256,7 +263,7 @@ json_t *steer_warnings(const struct steer_conf *conf, const struct view *view)
 		return report.messages;
 	check_edges(&report, check_region, "edges are in regions that are missing from `regions`");
 	check_edges(&report, check_addresses, "edges have missing or refused addresses");
-	if (!view->is_incomplete) {
+	if (!view->is_incomplete && any_reports_services(view)) {
 		check_steered_services(&report, names);
 		check_edge_services(&report, names);
 	}
