@@ -9,6 +9,7 @@
 
 #include "cluster/records/drift_findings.h"
 #include "core/base/error.h"
+#include "core/base/whole_second.h"
 #include "core/event/thread_pool.h"
 #include "core/metrics/metrics.h"
 #include "daemon/drift/config_digest.h"
@@ -194,7 +195,8 @@ static void on_drift_timer(void *arg)
 	const struct feature_env *env = drift->env;
 	bool differs[ZONE_BUCKETS];
 
-	loop_timer_set(&drift->timer, mono_add_ms(loop_now(env->loop), PERIOD_MS));
+	loop_timer_set(&drift->timer,
+		       whole_second_before(mono_add_ms(loop_now(env->loop), PERIOD_MS)));
 	if (drift->is_reading || refresh_drift_inputs(drift) < 0)
 		return;
 	if (env->role == ROLE_GTM && *env->view) {

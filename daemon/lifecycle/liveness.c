@@ -10,6 +10,7 @@
 
 #include "core/base/crash.h"
 #include "core/base/error.h"
+#include "core/base/whole_second.h"
 #include "core/log/log.h"
 #include "daemon/lifecycle/worker_thread.h"
 
@@ -71,7 +72,7 @@ static void on_liveness_timer(void *arg)
 	crash_set_stuck_thread(worst->n_missed ? worst->tid : 0);
 	liveness->has_stuck_worker = worst->n_missed >= STUCK_AFTER_MISSED;
 	liveness_set_unready(daemon, liveness->unready);
-	loop_timer_set(&liveness->timer, mono_add_ms(mono_read(), HEARTBEAT_MS));
+	loop_timer_set(&liveness->timer, whole_second_near(mono_add_ms(mono_read(), HEARTBEAT_MS)));
 }
 
 static void on_livez_route(struct admin_request *request, void *arg)

@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 
 #include "core/base/obj.h"
+#include "core/base/whole_second.h"
 #include "core/state/state_file.h"
 #include "daemon/feature/feature.h"
 #include "daemon/problems/problem.h"
@@ -64,7 +65,8 @@ static void on_disk_probe_timer(void *arg)
 				disk_call((struct disk_op){ probe_directory, .path = path });
 	}
 	disk_call_set_limit(limit_ms);
-	loop_timer_set(&disks->timer, mono_add_ms(loop_now(disks->loop), PROBE_MS));
+	loop_timer_set(&disks->timer,
+		       whole_second_near(mono_add_ms(loop_now(disks->loop), PROBE_MS)));
 }
 
 static void add_disk_problem(struct span dir, int r, void *arg)

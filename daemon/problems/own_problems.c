@@ -11,6 +11,7 @@
 #include "core/admin/admin_tls.h"
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
+#include "core/base/whole_second.h"
 #include "core/conf/conf_tolerate.h"
 #include "core/log/dependency.h"
 #include "core/log/event_timeline.h"
@@ -164,7 +165,8 @@ static void on_own_problems_timer(void *arg)
 	int64_t rest_ms = MIN(REST_PER_WORK * (thread_cpu_ns() - began_ns) / NS_PER_MS,
 			      (int64_t)MAX_PERIOD_MS);
 	loop_timer_set(&own->timer,
-		       mono_add_ms(loop_now(own->env->loop), MAX(rest_ms, (int64_t)PERIOD_MS)));
+		       whole_second_before(mono_add_ms(loop_now(own->env->loop),
+						       MAX(rest_ms, (int64_t)PERIOD_MS))));
 }
 
 static void on_own_problems_route(struct admin_request *request, void *arg)
