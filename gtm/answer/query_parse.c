@@ -85,7 +85,8 @@ __attribute__((noinline)) static struct cursor skip_compressed_name(struct curso
 /* Returns 0 for a compressed name. Clients such as dnspython compress the name of a TSIG key. */
 static size_t skip_additional_owner(struct cursor *c, struct span packet)
 {
-	size_t len = wire_name_len(c->rest);
+	bool is_root = c->rest.len && c->rest.at[0] == 0; /* as for OPT */
+	size_t len = is_root ? 1 : wire_name_len(c->rest);
 
 	if (len)
 		cursor_skip(c, len);

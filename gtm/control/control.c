@@ -84,7 +84,7 @@ static int gtm_listen(void *arg, size_t n_workers)
 		.notify_wakeup = zone_refresh_wakeup(control->secondary),
 		.deferred = *replica_set_service(control->replicas),
 		.data = control->data,
-		.askers = &control->askers,
+		.askers = control->daemon.conf.cluster ? &control->askers : NULL, /* for edges */
 	};
 	int r = gtm_bind_handover(control, "dns-clients", "tcp", &setup.handover_fd);
 

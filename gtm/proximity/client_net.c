@@ -63,6 +63,11 @@ static const struct reserved_block reserved_v4[] = {
 	RESERVED(0xcb007100, 24), /* 203.0.113.0, documentation */
 	RESERVED(0xe0000000, 3),  /* multicast and reserved */
 };
+/* The first bytes of those blocks. Almost all clients have another, and need no search. */
+static const bool starts_reserved_v4[UINT8_MAX + 1] = {
+	[0] = true,   [10] = true,  [100] = true, [127] = true, [169] = true,
+	[172] = true, [192] = true, [198] = true, [203] = true, [224 ... 255] = true,
+};
 static const struct reserved_block reserved_v6[] = {
 	RESERVED(0x00000000, 3),  /* below the global unicast 2000::/3 */
 	RESERVED(0x20010db8, 32), /* documentation */
@@ -76,8 +81,10 @@ static uint32_t leading_word(struct span bytes)
 {
 	uint32_t word = 0;
 
-	for (size_t i = 0; i < MIN(bytes.len, 4); i++)
-		word |= (uint32_t)bytes.at[i] << (24 - 8 * i);
+#pragma GCC unroll 4
+	for (size_t i = 0; i < 4; i++)
+		if (i < bytes.len)
+			word |= (uint32_t)bytes.at[i] << (24 - 8 * i);
 	return word;
 }
 
@@ -94,6 +101,8 @@ static inline uint8_t block_bits_at(const struct reserved_block *blocks, size_t 
 
 static uint8_t reserved_bits(bool is_v4, uint32_t start)
 {
+	if (is_v4 && !starts_reserved_v4[start >> 24])
+		return 0;
 	return is_v4 ? block_bits_at(reserved_v4, ARRAY_LEN(reserved_v4), start)
 		     : block_bits_at(reserved_v6, ARRAY_LEN(reserved_v6), start);
 }

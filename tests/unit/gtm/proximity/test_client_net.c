@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include "core/base/obj.h"
+
 static struct addr ip(const char *text)
 {
 	struct addr addr;
@@ -51,12 +53,37 @@ static void a_client_that_hides_gets_the_resolvers_place(void **state)
 	assert_memory_equal(net.key + 12, "\xc0\x00\x02\x07", 4);
 }
 
+static void each_reserved_block_is_found_up_to_its_borders(void **state)
+{
+	(void)state;
+	static const char *const blocks[] = {
+		"0.0.0.0/8",      "10.0.0.0/8",    "100.64.0.0/10",   "127.0.0.0/8",
+		"169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24",    "192.0.2.0/24",
+		"192.168.0.0/16", "198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24",
+		"224.0.0.0/3",
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(blocks); i++) {
+		struct prefix block;
+		uint32_t first;
+
+		assert_true(prefix_parse(span_str(blocks[i]), &block));
+		memcpy(&first, block.ip, sizeof(first));
+		uint32_t last = first | htonl(UINT32_MAX >> block.bits),
+			 next = htonl(ntohl(last) + 1);
+		assert_true(client_ip_is_reserved(span_of(&first, sizeof(first))));
+		assert_true(client_ip_is_reserved(span_of(&last, sizeof(last))));
+		assert_int_equal(client_ip_is_reserved(span_of(&next, sizeof(next))), next == 0);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_resolver_is_known_to_its_last_bit),
 		cmocka_unit_test(a_client_subnet_goes_before_the_resolver),
 		cmocka_unit_test(a_client_that_hides_gets_the_resolvers_place),
+		cmocka_unit_test(each_reserved_block_is_found_up_to_its_borders),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
