@@ -456,7 +456,8 @@ static size_t list_item_size(const struct conf_key *key)
 	return key->section ? key->section->struct_size : conf_scalar_size(key->item);
 }
 
-/* Allocates the items of a list or map, and sets its field. NULL: nothing can be bound. */
+/* Allocates the items of a list or map with their defaults, and sets its field. NULL: nothing can
+ * be bound. */
 static uint8_t *alloc_list_items(struct conf *conf, const struct conf_key *key, struct node_ref ref,
 				 size_t n_items, void *base)
 {
@@ -473,8 +474,13 @@ static uint8_t *alloc_list_items(struct conf *conf, const struct conf_key *key, 
 		return NULL;
 	uint8_t *items =
 		bind_alloc(conf, key->item == CONF_TYPE_LISTEN ? 2 * n_items : n_items, size);
-	if (items)
-		memcpy((uint8_t *)base + key->offset, &items, sizeof(items));
+	if (!items)
+		return NULL;
+	memcpy((uint8_t *)base + key->offset, &items, sizeof(items));
+	if (key->section)
+		conf_bind_defaults(conf, key->section, items);
+	for (size_t i = 1; key->section && i < n_items; i++)
+		memcpy(items + i * size, items, size);
 	return items;
 }
 
@@ -504,7 +510,6 @@ static size_t bind_item(struct conf *conf, const struct conf_key *key, struct no
 	struct addr *addrs = at;
 
 	if (key->section) {
-		conf_bind_defaults(conf, key->section, at);
 		bind_struct(conf, key->section, ref, at);
 		return 1;
 	}
@@ -603,7 +608,6 @@ static bool bind_map_item(struct conf *conf, const struct conf_section *section,
 	const char *name = arena_copy_str(&conf->arena, ret_name->name);
 	if (!name)
 		conf->no_memory = true;
-	conf_bind_defaults(conf, section, at);
 	memcpy(at + section->key_offset, &name, sizeof(name));
 	conf_pos_add(conf, at + section->key_offset, 1, ref.mark);
 	if (ref.node->type == YAML_SCALAR_NODE)

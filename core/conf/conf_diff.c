@@ -23,6 +23,30 @@ static void diff_add_change(struct diff_state *diff, json_t *from, json_t *to, b
 	diff->key.failed |= json_array_append_new(diff->changes, change) < 0;
 }
 
+/* Unlike json_equal(), it also compares the order of keys, and skips shared subtrees. */
+static bool is_same_in_order(json_t *a, json_t *b)
+{
+	if (a == b)
+		return true;
+	if (json_is_object(a) && json_is_object(b)) {
+		void *x = json_object_iter(a), *y = json_object_iter(b);
+
+		while (x && y && strcmp(json_object_iter_key(x), json_object_iter_key(y)) == 0 &&
+		       is_same_in_order(json_object_iter_value(x), json_object_iter_value(y))) {
+			x = json_object_iter_next(a, x);
+			y = json_object_iter_next(b, y);
+		}
+		return !x && !y;
+	}
+	if (!json_is_array(a) || json_array_size(a) != json_array_size(b) || !json_is_array(b))
+		return json_equal(a, b);
+	for (size_t i = 0; i < json_array_size(a); i++) {
+		if (!is_same_in_order(json_array_get(a, i), json_array_get(b, i)))
+			return false;
+	}
+	return true;
+}
+
 static json_t *names_in_both(json_t *object, const json_t *other)
 {
 	json_t *names = json_array(), *value;
@@ -124,11 +148,13 @@ static void diff_values(struct diff_state *diff, json_t *from, json_t *to)
 {
 	bool same_type = !from || !to || json_typeof(from) == json_typeof(to);
 
+	if (is_same_in_order(from, to))
+		return;
 	if (same_type && (json_object_size(from) || json_object_size(to)))
 		diff_objects(diff, from, to, false);
 	else if (same_type && (json_array_size(from) || json_array_size(to)))
 		diff_lists(diff, from, to);
-	else if (!json_equal(from, to))
+	else
 		diff_add_change(diff, from, to, false);
 }
 

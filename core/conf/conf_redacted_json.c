@@ -189,6 +189,11 @@ static json_t *value_to_json(struct json_walk walk, const struct conf_key *key,
 	return scalar_to_json(walk, key, node);
 }
 
+bool conf_has_same_text(const struct conf *a, const struct conf *b)
+{
+	return !a->files && !b->files && span_eq(a->text, b->text);
+}
+
 json_t *conf_to_json(const struct conf *conf, const uint8_t salt[SIPHASH_KEY_BYTES])
 {
 	struct json_walk walk = { &conf->yaml.document, conf->files, salt, false };

@@ -187,7 +187,9 @@ static int read_and_compare(const struct reload *reload, struct reload_attempt *
 	/* A revision that the cluster has accepted must load, as at a start. */
 	if (!attempt->is_revision || attempt->is_new_revision)
 		conf_tolerate_only(attempt->conf, reload->running, attempt->is_new_revision);
-	attempt->tree = conf_to_json(attempt->conf, reload->salt);
+	attempt->tree = conf_has_same_text(attempt->conf, reload->running)
+				? json_incref(reload->tree)
+				: conf_to_json(attempt->conf, reload->salt);
 	if (!attempt->tree)
 		return err_new(-ENOMEM);
 	attempt->changes = conf_diff(reload->tree, attempt->tree);
