@@ -25,6 +25,20 @@ struct gtm_worker {
 
 #define WORKER_KIND OBJ_KIND('g', 'w', 'r', 'k')
 
+/* The query statistics have counters for each zone and region, by index. */
+static bool has_same_counters(const struct gtm_config *a, const struct gtm_config *b)
+{
+	const struct gtm_dns_conf *a_dns = &a->gtm->dns, *b_dns = &b->gtm->dns;
+	const struct steer_conf *a_steer = &a->steering.conf, *b_steer = &b->steering.conf;
+	bool is_same = a_dns->n_zones == b_dns->n_zones && a_steer->n_regions == b_steer->n_regions;
+
+	for (size_t i = 0; is_same && i < a_dns->n_zones; i++)
+		is_same = strcmp(a_dns->zones[i].name, b_dns->zones[i].name) == 0;
+	for (size_t i = 0; is_same && i < a_steer->n_regions; i++)
+		is_same = strcmp(a_steer->regions[i].name, b_steer->regions[i].name) == 0;
+	return is_same;
+}
+
 /* Rebuilds the online signer and the query statistics if the configuration has changed. */
 static int rebuild_worker_state(struct gtm_worker *worker, const struct gtm_worker_config *data)
 {
@@ -36,7 +50,9 @@ static int rebuild_worker_state(struct gtm_worker *worker, const struct gtm_work
 		return 0;
 	const struct online_conf conf = { gtm_signer_of, config->gtm->dns.signed_denials_per_s };
 	int r = gtm_signs_online(config->gtm) ? online_new(&conf, &online) : 0;
-	if (r == 0)
+	if (r == 0 && worker->data && has_same_counters(worker->data->config, config))
+		stats = TAKE(worker->serving.stats);
+	else if (r == 0)
 		r = query_stats_new(data->zones, &config->steering.conf, &stats);
 	if (r < 0) {
 		online_free(online);

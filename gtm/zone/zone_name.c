@@ -81,8 +81,12 @@ const char *zone_name_to_text(struct span name, char *text, size_t text_len)
 		for (size_t i = 1; i <= name.at[0]; i++) {
 			bool is_literal =
 				isgraph(name.at[i]) && name.at[i] != '.' && name.at[i] != '\\';
-			int n = snprintf(text + used, text_len - used, is_literal ? "%c" : "\\%03u",
-					 name.at[i]);
+			if (is_literal && used + 1 < text_len) {
+				text[used++] = (char)name.at[i];
+				text[used] = '\0';
+				continue;
+			}
+			int n = snprintf(text + used, text_len - used, "\\%03u", name.at[i]);
 			if (n < 0 || (size_t)n >= text_len - used)
 				return text;
 			used += (size_t)n;

@@ -205,10 +205,12 @@ int zone_build_lone_node(struct node_pass *pass, struct span key, uint8_t flags,
 int zone_build_nodes(struct zone *zone, const struct zone_item *items, size_t n_items,
 		     struct zone_errors *errors)
 {
-	struct node_pass *pass = calloc(1, sizeof(*pass));
+	struct node_pass *pass = malloc(sizeof(*pass));
 
 	if (!pass)
 		return err_new(-ENOMEM);
+	memset(pass, 0,
+	       offsetof(struct node_pass, rdata)); /* the rest is 64 KiB of scratch space */
 	pass->zone = zone;
 	pass->errors = errors;
 	buf_init(&pass->out, (size_t)UINT32_MAX / 2 * ZONE_UNIT);
