@@ -116,14 +116,13 @@ static void report_zone_warnings(struct conf *conf, const struct gtm_zone_conf *
 	}
 }
 
-static const struct dynamic_zone *find_served_dynamic(const struct gtm_config_served *served,
-						      const char *text)
+static const struct zone *find_served_zone(const struct gtm_config_served *served, const char *text)
 {
 	uint8_t wire[ZONE_MAX_NAME];
-	const struct span name = span_of(wire, zone_name_from_text(text, wire));
-	const struct zone *old = served->dynamic ? zone_set_exact(served->zones, name) : NULL;
 
-	return old ? served->dynamic[zone_index(old)] : NULL;
+	return served->zones ? zone_set_exact(served->zones,
+					      span_of(wire, zone_name_from_text(text, wire)))
+			     : NULL;
 }
 
 static int load_zone_records(struct gtm_config *config, size_t i,
@@ -138,12 +137,13 @@ static int load_zone_records(struct gtm_config *config, size_t i,
 		dynamic_zone_check_unused(config->conf, config->gtm, zone);
 	if (!zone->update.set || !config->gtm->state_folder) /* the latter is reported */
 		return err_pass(zone_load(file, zone_errors, ret_zone));
+	const struct zone *old = find_served_zone(served, zone->name);
 	const struct dynamic_zone_source source = {
 		.conf = config->conf,
 		.gtm = config->gtm,
 		.zone = zone,
 		.file = file,
-		.before = find_served_dynamic(served, zone->name),
+		.before = old && served->dynamic ? served->dynamic[zone_index(old)] : NULL,
 	};
 	return err_pass(dynamic_zone_load(&source, zone_errors, &config->dynamic[i], ret_zone));
 }
@@ -163,6 +163,8 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 		.n_steer = zone->n_steer,
 		.sign = signing ? zone_sign : NULL,
 		.signer = signing ? &signing->signer : NULL,
+		/* dynamic_zone_set_base() modifies the records in place. */
+		.before = zone->update.set ? NULL : find_served_zone(served, zone->name),
 		.stop = served->ending,
 		.included = zone->n_primaries ? NULL : &config->included,
 		.warnings = &warnings,

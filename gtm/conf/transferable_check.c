@@ -27,6 +27,7 @@ struct transferable_scan {
 	const struct zone *zone;
 	const struct zone *file; /* without the dynamic records; NULL: the zone has none */
 	unsigned n_warnings;
+	bool has_invalid;
 	uint8_t packet[RRSET_READ_BYTES], rdata[UINT16_MAX];
 };
 
@@ -107,6 +108,7 @@ static void report_invalid_rrset(struct transferable_scan *scan, const struct zo
 	char name[ZONE_MAX_NAME + 1], type_text[ZONE_TYPE_TEXT], text[4 * ZONE_MAX_NAME];
 	bool is_dynamic = is_dynamic_problem(scan, node, type);
 
+	scan->has_invalid = true;
 	snprintf(text, sizeof(text), "%s %s: %s; BIND secondaries can reject the zone: %s",
 		 scanned_name_text(scan, node, name), zone_type_text(type, type_text), problem,
 		 is_dynamic ? "use `meridianctl record delete`" : "correct or remove the record");
@@ -152,7 +154,10 @@ void transferable_check(const struct gtm_config *config, size_t i)
 	const struct gtm_zone_conf *zone_conf = &config->gtm->dns.zones[i];
 	const struct zone *zone = zone_static(zone_set_at(config->zones, i));
 
-	if (zone_is_absent(zone))
+	/* A reload shares the block of an unchanged zone file. */
+	const uint32_t limit = zone->input_hash ? transferable_max_records(zone_conf) + 1 : 0;
+
+	if (zone_is_absent(zone) || (limit && zone->block_owner->passed_limit == limit))
 		return;
 	CLEANUP(free_drop) struct transferable_scan *scan = malloc(sizeof(*scan));
 	if (!scan) {
@@ -165,8 +170,11 @@ void transferable_check(const struct gtm_config *config, size_t i)
 	scan->zone = zone;
 	scan->file = config->dynamic[i] ? config->dynamic[i]->file : NULL;
 	scan->n_warnings = 0;
+	scan->has_invalid = false;
 	for (const struct zone_node *node = zone_first(zone); node; node = zone_next(zone, node))
 		check_transferred_node(scan, node);
+	if (limit && !scan->n_warnings && !scan->has_invalid)
+		zone->block_owner->passed_limit = limit;
 	if (scan->n_warnings > MAX_WARNINGS)
 		conf_warn(config->conf, &zone_conf->file,
 			  "%u more warnings about BIND secondaries are not shown",

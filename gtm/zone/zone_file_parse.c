@@ -2,7 +2,8 @@
  *
  * zone_file_parse: parses a zone file's records and directives, and reports up to MAX_ERRORS
  * errors. $GENERATE and $INCLUDE can multiply a small file, so a dry run first follows only the
- * directives and refuses an oversized zone before any record is built.
+ * directives and refuses an oversized zone before any record is built. It also hashes all input,
+ * to find an unchanged zone: a timestamp can stay the same when the content changes.
  */
 #include "gtm/zone/zone_file_parse.h"
 
@@ -14,7 +15,6 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "core/state/format_version.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/foreign_syntax.h"
 #include "gtm/zone/rdata_parse.h"
@@ -22,6 +22,7 @@
 #include "gtm/zone/wire.h"
 #include "gtm/zone/zone_build.h"
 #include "gtm/zone/zone_generate.h"
+#include "gtm/zone/zone_input.h"
 #include "gtm/zone/zone_lexer.h"
 
 enum {
@@ -53,6 +54,8 @@ struct expansion {
 };
 
 struct zone_loader {
+	struct zone_input *main;      /* shared with the dry run, so that it is read once */
+	uint64_t input_hash;          /* of the settings, and of the files read so far */
 	struct zone_builder *builder; /* owned */
 	struct zone_rdata *rdata;     /* owned */
 	struct buf *errors;
@@ -742,17 +745,6 @@ static bool count_zone_file(struct zone_loader *loader, const struct stat *st)
 			      "MiB");
 }
 
-/* False if the text has neither $GENERATE nor $INCLUDE. */
-static bool may_expand(struct span text)
-{
-	for (size_t at; (at = span_find(text, '$')) + 1 < text.len;
-	     text = span_from(text, at + 1)) {
-		if (span_find(SPAN_LIT("GgIi"), text.at[at + 1]) < 4)
-			return true;
-	}
-	return false;
-}
-
 /* Returns the text without a byte order mark, and with LF if its lines end in CR alone. */
 static struct span normalize_zone_text(struct zone_loader *loader, struct buf *file)
 {
@@ -774,18 +766,19 @@ static struct span normalize_zone_text(struct zone_loader *loader, struct buf *f
 
 static int read_zone_file(struct zone_loader *loader, const char *path)
 {
-	CLEANUP(buf_fini) struct buf file;
-	struct stat st;
+	CLEANUP(zone_input_fini) struct zone_input included = { 0 };
+	struct zone_input *file = loader->depth ? &included : loader->main;
+	int r = zone_input_stat(file, path);
 
-	buf_init(&file, SIZE_MAX);
-	int r = stat(path, &st) < 0 ? err_new(-errno) : small_file_check_regular(path);
 	if (r == 0)
-		r = register_zone_file(loader, path, &st);
-	if (r < 0 || !count_zone_file(loader, &st))
+		r = register_zone_file(loader, path, &file->st);
+	if (r < 0 || !count_zone_file(loader, &file->st))
 		return err_pass(r);
-	r = format_read(&format_plain, path, &file);
-	if (r == 0 && (!loader->is_dry_run || may_expand(buf_span(&file))))
-		r = read_zone_entries(loader, normalize_zone_text(loader, &file));
+	r = zone_input_read(file, path, &loader->input_hash);
+	if (r == 0 && (!loader->is_dry_run || zone_input_may_expand(file)))
+		r = read_zone_entries(loader, normalize_zone_text(loader, &file->text));
+	if (!loader->is_dry_run)
+		zone_input_fini(file);
 	return err_pass(r);
 }
 
@@ -833,7 +826,8 @@ static int load_and_build_zone(struct zone_loader *loader, const struct zone_sou
 		zone_builder_finish(TAKE(loader->builder), load_error_at, loader, ret_zone));
 }
 
-static struct zone_loader *zone_loader_new(const struct zone_source *source, struct buf *errors)
+static struct zone_loader *zone_loader_new(const struct zone_source *source,
+					   struct zone_input *main, struct buf *errors)
 {
 	struct zone_loader *loader = calloc(1, sizeof(*loader));
 
@@ -841,6 +835,9 @@ static struct zone_loader *zone_loader_new(const struct zone_source *source, str
 		return NULL;
 	loader->errors = errors;
 	loader->source = source;
+	loader->main = main;
+	loader->input_hash = zone_input_hash_settings(source);
+	loader->included = source->included;
 	buf_init(&loader->routed, SIZE_MAX);
 	loader->origin.len = zone_name_from_text(source->origin, loader->origin.at);
 	MUST(loader->origin.len > 0);
@@ -862,21 +859,41 @@ static void zone_loader_drop(struct zone_loader **ref)
 	free(loader);
 }
 
+/* Signatures depend on keys and the time, and each load must repeat its findings. */
+static bool is_reusable(const struct zone_loader *loader)
+{
+	return !loader->source->sign && loader->source->warnings && !loader->n_errors &&
+	       !loader->n_skipped && !loader->n_warnings && !loader->routed.len &&
+	       !loader->has_reinterpreted;
+}
+
 int zone_load(const struct zone_source *source, struct buf *errors, struct zone **ret_zone)
 {
-	CLEANUP(zone_loader_drop) struct zone_loader *dry_run = zone_loader_new(source, errors);
-	CLEANUP(zone_loader_drop) struct zone_loader *loader = zone_loader_new(source, errors);
+	CLEANUP(zone_input_fini) struct zone_input main = { 0 };
+	CLEANUP(zone_loader_drop) struct zone_loader *dry = zone_loader_new(source, &main, errors);
+	const size_t included_len = source->included ? source->included->len : 0;
 
+	if (!dry)
+		return err_new(-ENOMEM);
+	dry->is_dry_run = true;
+	int r = read_zone_file(dry, source->path); /* the real load reports other errors */
+	if (dry->is_oversized)
+		return err_new(-EINVAL);
+	if (r == 0 && is_reusable(dry) && source->before &&
+	    source->before->input_hash == dry->input_hash)
+		return err_pass(zone_input_reuse(source->before, ret_zone));
+	CLEANUP(zone_loader_drop) struct zone_loader *real = zone_loader_new(source, &main, errors);
+
+	if (!real)
+		return err_new(-ENOMEM);
 	/* ldns allocates and frees 64 KiB per record. Without this, glibc trims the heap each time,
 	 * which took seven eighths of a large zone's load time. */
 	mallopt(M_TRIM_THRESHOLD, TRIM_THRESHOLD_BYTES);
-	if (!dry_run || !loader)
-		return err_new(-ENOMEM);
-	loader->included = source->included;
-	loader->warnings = source->warnings;
-	dry_run->is_dry_run = true;
-	(void)read_zone_file(dry_run, source->path); /* the real load reports other errors */
-	if (dry_run->is_oversized)
-		return err_new(-EINVAL);
-	return err_pass(load_and_build_zone(loader, source, ret_zone));
+	if (source->included)
+		source->included->len = included_len;
+	real->warnings = source->warnings;
+	r = load_and_build_zone(real, source, ret_zone);
+	if (r == 0 && is_reusable(real) && is_reusable(dry))
+		(*ret_zone)->input_hash = real->input_hash;
+	return err_pass(r);
 }

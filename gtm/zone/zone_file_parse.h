@@ -19,6 +19,9 @@ struct zone_source {
 	bool steering_replaces; /* skips records that conflict with a steered name */
 	zone_sign_fn sign;      /* NULL: do not sign */
 	const void *signer;
+	/* Optional. If it is unsigned and was loaded without warnings from the same bytes and
+	 * steered names, the result shares its records, which the caller must then not modify. */
+	const struct zone *before;
 	const _Atomic bool *stop; /* optional; true cancels the load */
 	/* Optional. Returns why an $INCLUDE of this path is refused, or NULL. */
 	const char *(*refuse_include)(const char *path, void *arg);

@@ -41,6 +41,8 @@ struct zone {
 	struct zone *block_owner;     /* this zone, or the one that the block is borrowed from */
 	_Atomic uint32_t n_borrowers; /* they delay freeing this struct and its block */
 	_Atomic bool was_sent;        /* a secondary has requested a version with this block */
+	/* A limit with which the block alone passed transferable_check(), plus 1; 0: none. */
+	_Atomic uint32_t passed_limit;
 	/* This version: */
 	size_t n_nodes;
 	struct zone_history *history; /* a reference, or NULL */
@@ -50,6 +52,7 @@ struct zone {
 	struct snapshot *attached;    /* a reference, or NULL */
 	struct snapshot *aliases;     /* a reference, or NULL; alias_owner_list.c */
 	uint64_t digest;              /* zone_digest.h */
+	uint64_t input_hash;          /* of what zone_load() built it from; 0: not reusable */
 	uint32_t serial;
 	uint32_t index;      /* the same in every set that holds it */
 	_Atomic uint8_t gap; /* enum zone_gap */

@@ -180,3 +180,40 @@ def test_included_files_are_watched(tmp_path):
     (gtm.folder / "later").write_text("h A 127.0.0.2\n")
     until(lambda: dig(gtm.server, f"h.{ZONE}").addresses == ["127.0.0.2"], "the new file is loaded", DEADLINE_S, 0.5)
     gtm.shut_down()
+
+
+def test_a_reload_finds_a_change_with_the_same_size_and_timestamp(tmp_path):
+    gtm = Gtm(tmp_path, {}, state_directory=".")
+    gtm.zone_file.write_text(zone_text(1, "$INCLUDE hosts\n"))
+
+    def write_address(address: str) -> None:
+        (gtm.folder / "hosts").write_text(f"h A {address}\n")
+        os.utime(gtm.folder / "hosts", (1, 1))
+
+    def serves(address: str) -> None:
+        until(lambda: dig(gtm.server, f"h.{ZONE}").addresses == [address], address, DEADLINE_S)
+
+    write_address("127.0.0.1")
+    gtm.start()
+    gtm.config["dns"]["zones"].insert(0, {"name": "first.test", "file": "zone"})  # moves the unchanged zone
+    gtm.reload()
+    serves("127.0.0.1")
+    write_address("127.0.0.x")
+    assert "hosts:1" in gtm.reload("config.kept")
+    write_address("127.0.0.2")
+    gtm.reload()
+    serves("127.0.0.2")
+    gtm.zone["update"] = {}
+    gtm.reload()
+    serves("127.0.0.2")
+    gtm.shut_down()
+
+
+def test_an_unchanged_zone_is_checked_against_new_settings(tmp_path):
+    gtm = Gtm(tmp_path, {})
+    gtm.zone_file.write_text(zone_text(1, "h A 127.0.0.1\nh A 127.0.0.2\n"))
+    gtm.start()
+    assert "has 2 records" not in gtm.reload()
+    gtm.zone["max_records_per_type"] = 1
+    assert "has 2 records" in gtm.reload() and "has 2 records" in gtm.reload()
+    gtm.shut_down()
