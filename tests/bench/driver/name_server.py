@@ -11,12 +11,12 @@ import dns.message
 
 from driver.dns_load import TcpQueries, UdpQueries, read_counts
 from driver.process import TIMEOUT_S, run, spawn_generator
-from driver.scenario import WARM_UP_S, Load, OncePerStart, Sample, Scenario
+from driver.scenario import WARM_UP_S, Load, OncePerStart, Sample, Scenario, settled_cpu_ns
 from driver.server import Server, Spec, product_of, read_conf
 from driver.testbed import Testbed
 from driver.zone import GENERATE_KEY, ZONE, geo_database, signed_zone_text, zone_text
 
-ZONE_FILE = f"zones/{ZONE}"  # where gdnsd looks for it
+ZONE_DIRECTORY = "zones"  # where gdnsd looks for a file with the zone's name
 COMMANDS = {"gdnsd": ["gdnsd", "-c", "@DIR@", "start"], "knot": ["knotd", "-c", "@CONFIG@"], "nsd": ["nsd", "-d", "-c", "@CONFIG@"]}
 # For the configurations in which the server signs the zone.
 KEY_COMMANDS = {"gtm-geo-signed": GENERATE_KEY,
@@ -64,15 +64,16 @@ class Dns(Scenario):
         return specs
 
     def start(self, bed: Testbed, spec: Spec, stack: ExitStack) -> Server:
-        values: dict[str, object] = {"ZONE": f"@DIR@/{ZONE_FILE}"}
+        values: dict[str, object] = {"ZONE": f"@DIR@/{ZONE_DIRECTORY}/{ZONE}"}
         if "@MMDB@" in spec.config:
             values["MMDB"] = geo_database(bed.directory)
-        server = Server(bed, replace(spec, values=values, files=spec.files | {ZONE_FILE: self.zone_file(bed, spec, 1)}), stack)
-        self.wait_for_serial(server, 1)
+        files = {f"{ZONE_DIRECTORY}/{zone}": self.zone_file(bed, spec, 1) for zone in self.zones()}
+        server = Server(bed, replace(spec, values=values, files=spec.files | files), stack)
+        self.wait_for_serial(server, self.zones(), 1)
         return server
 
-    def wait_for_serial(self, server: Server, serial: int) -> None:
-        for zone in self.zones()[::-500]:
+    def wait_for_serial(self, server: Server, zones: list[str], serial: int) -> None:
+        for zone in zones[::-500]:
             server.wait_until(lambda: serves_serial(server, zone, serial), f"serves serial {serial} of {zone}")
 
     def udp_queries(self, bed: Testbed, server: Server) -> UdpQueries:
@@ -88,21 +89,23 @@ class Dns(Scenario):
     def load(self, bed: Testbed, server: Server, stack: ExitStack) -> Load:
         return self.udp_queries(bed, server)
 
-    def write_next_serial(self, bed: Testbed, server: Server) -> None:
-        path, modified_at = server.directory / "next-zone", time.time() + 2  # some servers compare whole seconds
-        path.write_text(self.zone_file(bed, server.spec, 2))
-        os.utime(path, (modified_at, modified_at))
+    def write_serial(self, bed: Testbed, server: Server, zones: list[str], serial: int) -> None:
+        modified_at = time.time() + serial  # some servers compare whole seconds
+        for zone in zones:
+            path = server.directory / ZONE_DIRECTORY / zone
+            with path.open("r+") as file:  # truncating would make ext4 write each file to the disk
+                file.write(self.zone_file(bed, server.spec, serial))
+            os.utime(path, (modified_at, modified_at))
 
-    def reload(self, server: Server) -> Sample:
-        """Activates the file of write_next_serial()."""
+    def reload_ms(self, server: Server, zones: list[str], serial: int) -> float:
+        """Activates the files of write_serial(). The server is not told which ones have changed."""
         began = time.monotonic()
-        (server.directory / "next-zone").replace(server.directory / ZONE_FILE)
         if server.spec.product == "gdnsd":
             run("gdnsdctl", "-c", server.directory, "reload-zones")
         else:
             server.process.send_signal(signal.SIGHUP)
-        self.wait_for_serial(server, 2)
-        return {"Reload, ms": (time.monotonic() - began) * 1000}
+        self.wait_for_serial(server, zones, serial)
+        return (time.monotonic() - began) * 1000
 
 
 class DnsOverTcp(Dns):
@@ -114,11 +117,11 @@ class Reload(Dns, OncePerStart):
     """Reloads a zone under load."""
 
     def sample(self, bed: Testbed, server: Server, stack: ExitStack) -> Sample:
-        self.write_next_serial(bed, server)
+        self.write_serial(bed, server, self.zones(), 2)
         queries = self.udp_queries(bed, server)
         queries.send(WARM_UP_S)
         generator = spawn_generator(queries.command(TIMEOUT_S), stack)
-        sample = self.reload(server)
+        sample = {"Reload, ms": self.reload_ms(server, self.zones(), 2)}
         time.sleep(1)  # The load continues while the server frees the old zone.
         generator.send_signal(signal.SIGINT)
         counts = read_counts(generator.communicate(timeout=TIMEOUT_S)[0])
@@ -138,11 +141,18 @@ class Zones(Dns, OncePerStart):
     def specs(self, bed: Testbed) -> list[Spec]:
         def repeat_zone(spec: Spec) -> Spec:
             entry = spec.config[spec.config.rindex("    - " if spec.product == "meridian" else "zone:\n"):]
-            return spec.edited({entry: "".join(entry.replace(ZONE, zone) for zone in self.zones())})
+            template = entry.replace("@ZONE@", f"@DIR@/{ZONE_DIRECTORY}/{ZONE}")
+            return spec.edited({entry: "".join(template.replace(ZONE, zone) for zone in self.zones())})
 
         return [repeat_zone(spec) for spec in super().specs(bed)]
 
     def sample(self, bed: Testbed, server: Server, stack: ExitStack) -> Sample:
         sample = {"Start-up, ms": (time.monotonic() - server.started_at) * 1000, "Memory, MiB": server.memory_bytes() / (1 << 20)}
-        self.write_next_serial(bed, server)
-        return sample | self.reload(server)
+        reloads = {"Reload, ms": self.zones()}
+        if self.n_zones > 1:
+            reloads["Reload of one zone, ms"] = [self.zones()[self.n_zones // 2]]
+        for serial, (measure, zones) in enumerate(reloads.items(), 2):
+            self.write_serial(bed, server, zones, serial)
+            settled_cpu_ns(server.pids(), 0.05)  # The server may still be loading or freeing zones.
+            sample[measure] = self.reload_ms(server, zones, serial)
+        return sample
