@@ -768,14 +768,13 @@ static int read_zone_file(struct zone_loader *loader, const char *path)
 {
 	CLEANUP(zone_input_fini) struct zone_input included = { 0 };
 	struct zone_input *file = loader->depth ? &included : loader->main;
-	int r = zone_input_stat(file, path);
+	int r = zone_input_read(file, path, (uint64_t)MAX_FILE_MIB << 20, &loader->input_hash);
 
 	if (r == 0)
 		r = register_zone_file(loader, path, &file->st);
 	if (r < 0 || !count_zone_file(loader, &file->st))
 		return err_pass(r);
-	r = zone_input_read(file, path, &loader->input_hash);
-	if (r == 0 && (!loader->is_dry_run || zone_input_may_expand(file)))
+	if (!loader->is_dry_run || zone_input_may_expand(file))
 		r = read_zone_entries(loader, normalize_zone_text(loader, &file->text));
 	if (!loader->is_dry_run)
 		zone_input_fini(file);

@@ -1,31 +1,54 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_input: content is hashed with the process's secret, so that nobody can write a changed file
- * that looks unchanged. Paths are not hashed, because each revision has its own directory.
+ * zone_input: content is hashed with the process's secret, so that a changed file cannot be
+ * crafted to look unchanged. Paths are not hashed, because each revision has its own directory.
  */
 #include "gtm/zone/zone_input.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "core/base/disk_call.h"
 #include "core/state/format_version.h"
 #include "gtm/zone/zone_build.h"
 
-int zone_input_stat(struct zone_input *file, const char *path)
+/* Appends the content, unless it is too large, and then the struct stat. System calls are half of
+ * the time that a reload spends on a small unchanged zone, so this makes only four. */
+static int read_with_status(const struct disk_op *op)
 {
-	if (!file->is_read && stat(path, &file->st) < 0)
+	CLEANUP(fd_drop) int fd = open(op->path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	struct stat st;
+
+	if (fd < 0 || fstat(fd, &st) < 0)
 		return err_new(-errno);
-	return S_ISREG(file->st.st_mode) ? 0 : err_new(-ENOTSUP);
+	if (!S_ISREG(st.st_mode))
+		return err_new(-ENOTSUP);
+	size_t left = (uint64_t)st.st_size <= op->args[0] ? (size_t)st.st_size : 0;
+	if (!buf_reserve(op->out, left + sizeof(st)))
+		return err_new(-ENOMEM);
+	for (ssize_t n = 1; left && n; left -= (size_t)n) {
+		n = TEMP_FAILURE_RETRY(read(fd, op->out->at + op->out->len, left));
+		if (n < 0)
+			return err_new(-errno);
+		buf_grew(op->out, (size_t)n);
+	}
+	buf_add(op->out, span_of(&st, sizeof(st)));
+	return 0;
 }
 
-int zone_input_read(struct zone_input *file, const char *path, uint64_t *hash)
+int zone_input_read(struct zone_input *file, const char *path, uint64_t max_bytes, uint64_t *hash)
 {
 	if (!file->is_read) {
-		free(file->text.at);
+		buf_fini(&file->text);
 		buf_init(&file->text, SIZE_MAX);
-		int r = small_file_read(path, &file->text);
-		/* format_read() would open each file twice. */
+		int r = disk_call((struct disk_op){ read_with_status, path, .out = &file->text,
+						    .args = { max_bytes } });
 		if (r == 0 && span_starts(buf_span(&file->text), SPAN_LIT("version ")))
-			r = format_check(&format_plain, path);
+			r = format_check(&format_plain, path); /* it opens the file again */
 		if (r < 0)
 			return err_pass(r);
+		file->text.len -= sizeof(file->st);
+		memcpy(&file->st, file->text.at + file->text.len, sizeof(file->st));
 		file->hash = hash_keyed(buf_span(&file->text));
 		file->is_read = true;
 	}

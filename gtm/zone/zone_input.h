@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * zone_input: the files that a zone is loaded from, and the hash that identifies a load's input.
- * Only for zone_file_parse.c. The functions that take a path block.
+ * Only for zone_file_parse.c. Reading blocks.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 
 #include "gtm/zone/zone_file_parse.h"
 
-/* Starts zeroed. Once it is read, these functions do not access the file again. */
+/* Starts zeroed. */
 struct zone_input {
 	struct stat st;
 	struct buf text;
@@ -17,10 +17,9 @@ struct zone_input {
 	bool is_read;
 };
 
-/* Errors: -ENOTSUP (not a regular file), and those of stat(). */
-int zone_input_stat(struct zone_input *file, const char *path);
-/* Also mixes the content into `*hash`. Errors: as format_read(). */
-int zone_input_read(struct zone_input *file, const char *path, uint64_t *hash);
+/* Reads the file, unless it is read already, and mixes its content into `*hash`. A file larger than
+ * `max_bytes` gets only `st`. Errors: -ENOTSUP (not a regular file), and as format_read(). */
+int zone_input_read(struct zone_input *file, const char *path, uint64_t max_bytes, uint64_t *hash);
 void zone_input_fini(struct zone_input *file);
 /* False if the text has neither $GENERATE nor $INCLUDE. */
 bool zone_input_may_expand(const struct zone_input *file);
