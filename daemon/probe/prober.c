@@ -12,7 +12,6 @@
 #include "daemon/probe/prober_priv.h"
 
 #include "cluster/model/thresholds.h"
-#include "core/base/whole_second.h"
 
 /* clang-format off */
 static const struct metric_def metric_defs[N_METRICS] = {
@@ -228,17 +227,6 @@ static int64_t monitor_interval_ms(const struct monitor *mon)
 							 : mon->steady_interval_ms;
 }
 
-/* Steady TCP probes share a wake-up. Those that confirm a change keep their full spacing. */
-static mono_t monitor_next_at(const struct monitor *mon, mono_t began_at)
-{
-	mono_t at = mono_add_ms(began_at, monitor_interval_ms(mon));
-	bool is_plain_tcp = mon->history.layer == LAYER_BASIC && !mon->request &&
-			    monitor_interval_ms(mon) == REACH_INTERVAL_MS;
-
-	return is_plain_tcp && !probe_history_is_unsettled(&mon->history) ? whole_second_before(at)
-									  : at;
-}
-
 /* Schedules a new monitor, or one whose interval shrank. A certificate has no runs of its own. */
 static void monitor_schedule(struct monitor *mon)
 {
@@ -338,7 +326,7 @@ static void end_address_run(int outcome, void *arg)
 		add_certificate_sample(run, sample);
 	probe_run_free(run);
 	if (!monitor_overlaps_runs(mon)) {
-		loop_timer_set(&mon->due, monitor_next_at(mon, sample.began_at));
+		loop_timer_set(&mon->due, mono_add_ms(sample.began_at, monitor_interval_ms(mon)));
 		return;
 	}
 	if (outcome == (mon->is_inverted ? REACH_INVERTED : REACH_OK))
