@@ -67,6 +67,12 @@ struct chain {
 	size_t bytes; /* the sum of all lengths */
 };
 
+/* Cheaper than zeroing it, because the slices stay untouched. */
+static inline void chain_init(struct chain *chain)
+{
+	chain->first = chain->n = 0;
+	chain->bytes = 0;
+}
 static inline bool chain_empty(const struct chain *chain)
 {
 	return chain->n == 0;

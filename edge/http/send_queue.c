@@ -9,7 +9,9 @@
 
 void sendq_init(struct send_queue *queue, struct slab *slab)
 {
-	*queue = (struct send_queue){ .slab = slab };
+	memset(queue, 0, offsetof(struct send_queue, chain));
+	queue->slab = slab;
+	chain_init(&queue->chain);
 }
 
 static void sendq_drop_block(struct send_queue *queue)

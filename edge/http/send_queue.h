@@ -14,31 +14,41 @@
 struct send_queue {
 	struct slab *slab;   /* borrowed */
 	struct block *block; /* text is appended here; an owned reference, or NULL */
-	struct chain chain;
-	struct slice *open; /* the last slice, if appended text can extend it; otherwise NULL */
+	struct slice *open;  /* the last slice, if appended text can extend it; otherwise NULL */
 	bool failed;
 	uint64_t n_queued;  /* bytes */
 	uint64_t n_written; /* bytes that the conn has accepted */
+	/* Last, because sendq_init() zeroes only what precedes it. */
+	struct chain chain;
 };
 
 void sendq_init(struct send_queue *queue, struct slab *slab);
 void sendq_fini(struct send_queue *queue);
 void sendq_clear(struct send_queue *queue); /* drops unwritten bytes */
 void sendq_text_slow(struct send_queue *queue, struct span text);
-/* Copies the text. */
-static inline void sendq_text(struct send_queue *queue, struct span text)
+/* Queues n bytes in the open block, for the caller to fill. NULL: they do not fit there. */
+static inline uint8_t *sendq_extend(struct send_queue *queue, size_t n)
 {
 	struct block *block = queue->block;
 
-	if (!queue->open || block->len + text.len > BLOCK_BYTES) {
+	if (!queue->open || block->len + n > BLOCK_BYTES)
+		return NULL;
+	uint8_t *at = block->bytes + block->len;
+	block->len += (uint32_t)n;
+	queue->open->len += (uint32_t)n;
+	queue->chain.bytes += n;
+	queue->n_queued += n;
+	return at;
+}
+/* Copies the text. */
+static inline void sendq_text(struct send_queue *queue, struct span text)
+{
+	uint8_t *at = sendq_extend(queue, text.len);
+
+	if (!at)
 		sendq_text_slow(queue, text);
-	} else if (text.len) {
-		memcpy(block->bytes + block->len, text.at, text.len);
-		block->len += (uint32_t)text.len;
-		queue->open->len += (uint32_t)text.len;
-		queue->chain.bytes += text.len;
-		queue->n_queued += text.len;
-	}
+	else if (text.len)
+		memcpy(at, text.at, text.len);
 }
 /* Reserves n contiguous bytes (at most BLOCK_BYTES), or returns NULL. Fill them and call
  * sendq_commit() before queueing anything else. */

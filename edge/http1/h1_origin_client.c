@@ -54,8 +54,6 @@ struct h1_client {
 	struct span upgrade; /* the requested protocol; empty: none */
 	struct http_head head;
 	struct h1_scan scan;
-	struct h1_in in;
-	struct h1_out out;
 	struct splice_pool *pipes; /* borrowed; NULL: do not splice */
 	struct splice_pipe *pipe;  /* owned; filled but not yet delivered; NULL: none */
 	bool bulk;                 /* the last read returned at least a full block */
@@ -76,6 +74,9 @@ struct h1_client {
 	bool fin_sent;     /* the tunnel was half-closed towards the origin */
 	mono_t send_at, read_at;
 	mono_t drained_at; /* when a read last emptied the socket, or MONO_NEVER */
+	/* Last, because they are large, and are not zeroed with the rest. */
+	struct h1_in in;
+	struct h1_out out;
 };
 #define H1_CLIENT_KIND OBJ_KIND('h', '1', 'c', 'l')
 
@@ -733,17 +734,14 @@ int h1_client_begin(const struct requester_setup *setup, struct requester **ret_
 		conn_close(setup->conn);
 		return err_new(-ENOBUFS);
 	}
-	*client = (struct h1_client){
-		.kind = H1_CLIENT_KIND,
-		.state = STATE_HEAD,
-		.requester = { &client_ops },
-		.setup = *setup,
-		.conn = setup->conn,
-		.task = { .fn = h1c_run, .arg = client },
-		.send_at = MONO_NEVER,
-		.read_at = MONO_NEVER,
-		.drained_at = MONO_NEVER,
-	};
+	memset(client, 0, offsetof(struct h1_client, in));
+	client->kind = H1_CLIENT_KIND;
+	client->state = STATE_HEAD;
+	client->requester.ops = &client_ops;
+	client->setup = *setup;
+	client->conn = setup->conn;
+	client->task = (struct loop_task){ .fn = h1c_run, .arg = client };
+	client->send_at = client->read_at = client->drained_at = MONO_NEVER;
 	h1_in_init(&client->in, setup->slab);
 	h1_out_init(&client->out, setup->slab);
 	conn_set_events(client->conn, &client_events, client);

@@ -13,7 +13,9 @@ enum { MIN_READ_BYTES = 2048, MAX_STASH_BYTES = 4096 };
 
 void h1_in_init(struct h1_in *in, struct slab *slab)
 {
-	*in = (struct h1_in){ .slab = slab };
+	memset(in, 0, offsetof(struct h1_in, body));
+	in->slab = slab;
+	chain_init(&in->body);
 }
 
 static void h1_in_drop_block(struct h1_in *in)

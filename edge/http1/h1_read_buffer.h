@@ -19,10 +19,11 @@ struct h1_in {
 	 * bytes after the head, and so that the slab bounds the number of such connections. */
 	uint8_t *stash;
 	struct h1_body decoder;
-	struct chain body; /* decoded but not yet delivered */
 	/* The trailer section so far, as h1_body_decode.h returns it; owned reference; NULL: none.
 	 */
 	struct block *trailers;
+	/* Last, because h1_in_init() zeroes only what precedes it. */
+	struct chain body; /* decoded but not yet delivered */
 };
 
 void h1_in_init(struct h1_in *in, struct slab *slab);

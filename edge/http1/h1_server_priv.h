@@ -56,8 +56,6 @@ struct h1_request {
 	struct arena arena;
 	struct http_head head;
 	struct h1_scan scan;
-	struct h1_in in;
-	struct h1_out out;
 	const struct request_events *events;
 	void *exchange;  /* NULL: not started, or ended */
 	bool keep_alive; /* the connection is reused afterwards */
@@ -84,6 +82,9 @@ struct h1_request {
 	uint64_t checked_bytes; /* n_written at the previous check */
 	size_t unacked_bytes;   /* in the socket at the previous check; 0: none since the last write
 				 */
+	/* Last, because they are large, and are not zeroed with the rest. */
+	struct h1_in in;
+	struct h1_out out;
 };
 #define H1_REQUEST_KIND OBJ_KIND('h', '1', 'r', 'q')
 

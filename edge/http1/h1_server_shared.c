@@ -74,16 +74,13 @@ struct h1_request *h1_request_new(struct h1_server *server)
 		return NULL;
 	MUST(request->kind == H1_REQUEST_KIND);
 	struct arena arena = request->arena; /* empty; perhaps with a chunk */
-	*request = (struct h1_request){
-		.kind = H1_REQUEST_KIND,
-		.server = server,
-		.responder = { &h1_responder_ops },
-		.task = { .fn = h1_server_run, .arg = request },
-		.arena = arena,
-		.read = { .until = MONO_NEVER },
-		.write = { .until = MONO_NEVER },
-		.check_at = MONO_NEVER,
-	};
+	memset(request, 0, offsetof(struct h1_request, in));
+	request->kind = H1_REQUEST_KIND;
+	request->server = server;
+	request->responder.ops = &h1_responder_ops;
+	request->task = (struct loop_task){ .fn = h1_server_run, .arg = request };
+	request->read.until = request->write.until = request->check_at = MONO_NEVER;
+	request->arena = arena;
 	request->arena.max_bytes = HTTP_ARENA_BYTES;
 	h1_in_init(&request->in, servers->factory->slab);
 	h1_out_init(&request->out, servers->factory->slab);

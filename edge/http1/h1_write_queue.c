@@ -16,12 +16,7 @@ enum {
 
 void h1_out_init(struct h1_out *out, struct slab *slab)
 {
-	out->framing = HTTP_BODY_NONE;
-	out->length_left = 0;
-	out->trailers = NULL;
-	out->pipe = NULL;
-	out->ended = false;
-	out->is_fast = false;
+	memset(out, 0, offsetof(struct h1_out, queue));
 	sendq_init(&out->queue, slab);
 }
 
@@ -40,9 +35,18 @@ void h1_out_number(struct h1_out *out, uint64_t value)
 void h1_out_headers(struct h1_out *out, const struct http_head *head)
 {
 	for (size_t i = 0; i < head->n_headers; i++) {
-		h1_out_text(out, head->headers[i].name);
+		struct span name = head->headers[i].name, value = head->headers[i].value;
+		uint8_t *at =
+			value.len ? sendq_extend(&out->queue, name.len + value.len + 4) : NULL;
+
+		if (at) {
+			at = mempcpy(mempcpy(at, name.at, name.len), ": ", 2);
+			mempcpy(mempcpy(at, value.at, value.len), "\r\n", 2);
+			continue;
+		}
+		h1_out_text(out, name);
 		h1_out_text(out, SPAN_LIT(": "));
-		h1_out_text(out, head->headers[i].value);
+		h1_out_text(out, value);
 		h1_out_text(out, SPAN_LIT("\r\n"));
 	}
 }

@@ -11,9 +11,8 @@
 enum { H1_OUT_CHUNK_LINE = 20 }; /* 16 digits, CRLF */
 
 struct h1_out {
-	struct send_queue queue; /* if `failed`, the message is lost */
-	enum http_body framing;  /* of the current message */
-	uint64_t length_left;    /* HTTP_BODY_LENGTH */
+	enum http_body framing; /* of the current message */
+	uint64_t length_left;   /* HTTP_BODY_LENGTH */
 	/* Sent after a chunked body; borrowed until its end; NULL: none. */
 	const struct http_head *trailers;
 	/* Body that is sent after everything queued; borrowed until empty; NULL: none. */
@@ -22,6 +21,8 @@ struct h1_out {
 	bool ended;                   /* the whole message is queued or sent */
 	bool is_fast;                 /* the peer reads fast, which doubles H1_OUT_MAX_BYTES */
 	bool first_byte_sent; /* by h1_out_send_first_byte(), and not yet dropped from a response */
+	/* Last, because h1_out_init() zeroes only what precedes it. */
+	struct send_queue queue; /* if `failed`, the message is lost */
 };
 
 /* Queued bytes are limited to this plus one slice, or to one block while blocks are tight. */
