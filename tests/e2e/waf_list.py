@@ -27,12 +27,25 @@ def body_of(request: dict) -> bytes | None:
     return body.encode() if body else None
 
 
-def status(connection: http.client.HTTPConnection, host: str, request: dict) -> int:
+def passes(request: dict) -> bool:
+    """Whether the default rules allow it."""
+    return (request["kind"] == "innocents") != ("but" in request)
+
+
+def send(connection: http.client.HTTPConnection, host: str, request: dict) -> None:
     method, target = request["ask"].split(" ", 1)
     headers = BROWSER | {"Host": host} | request.get("headers", {})
     if "type" in request:
         headers["Content-Type"] = TYPES[request["type"]]
     connection.request(method, target, body_of(request), headers)
+
+
+def receive(connection: http.client.HTTPConnection) -> int:
     answer = connection.getresponse()
     answer.read()
     return answer.status
+
+
+def status(connection: http.client.HTTPConnection, host: str, request: dict) -> int:
+    send(connection, host, request)
+    return receive(connection)
