@@ -9,6 +9,7 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/guard/waf_alloc.h"
 #include "edge/guard/waf_dlopen.h"
 #include "edge/guard/waf_match_log_parse.h"
 #include "edge/guard/waf_rule_files.h"
@@ -177,9 +178,10 @@ int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 	struct waf_result result = { 0 };
 	char client[IP_TEXT_MAX], server[IP_TEXT_MAX];
 	CLEANUP(free_drop) char *id = strdup(input->id);
+
+	waf_alloc_use_cache();
 	Transaction *tx =
 		id ? lib->msc_new_transaction_with_id(lib->self, engine->set, id, &found) : NULL;
-
 	if (!tx)
 		return err_new(-ENOMEM);
 	lib->msc_process_connection(tx, addr_ip_text(input->client, client),
