@@ -7,6 +7,7 @@ from driver.proxy import FullHandshake, HalfLoad, Http2, IdleConnections, Proxy,
 from driver.quic import Http3
 from driver.scenario import Scenario
 from driver.two_workers import TwoWorkers
+from driver.waf import Waf
 
 EDGE: dict[str, Scenario] = {
     "h1-proxy-1k": Proxy("http", "/p/1k", has_floor=True),
@@ -20,6 +21,7 @@ EDGE: dict[str, Scenario] = {
     "two-workers-hit": TwoWorkers("http", "/c/1k", n_connections=128),
     "gzip-50k-json": Proxy("http", "/z/json", headers=("Accept-Encoding: gzip",)),
     "production": Production("https", "/p/1k"),
+    "waf": Waf(),
     "tls-full-handshake": FullHandshake("https", "/c/1k"),
     "tls-resumed-handshake": Proxy("https", "/c/1k", headers=("Connection: close",), n_connections=16),
     "h2-proxy-1k": Http2("https", "/p/1k"),
