@@ -11,13 +11,14 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
+#include <openssl/provider.h>
 
 #include <stdio.h>
 #include <sys/stat.h>
 
 #include "core/base/clock.h"
 #include "core/base/error.h"
-#include "core/base/hash.h"
+#include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
 #include "core/log/log_message.h"
@@ -193,6 +194,174 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 	    SSL_CTX_check_private_key(ctx) != 1 || SSL_CTX_get0_certificate(ctx) != leaf)
 		return tls_key_error(reterr, certificate_file, key);
 	tls_diagnose_dates(leaf, certificate_file);
-	tls_dates_note_chain(ctx);
+	tls_dates_note_chain(tls_context_of(ctx), ctx);
+	return 0;
+}
+
+/* ---- many certificates ---- */
+
+/* OpenSSL 3.0 searches its providers for a decoder each time that it reads a public or private key,
+ * which takes ten times as long as the rest. In a library context without algorithms, that search
+ * is empty: a certificate is read without its public key, and a private key by the built-in ASN.1
+ * methods. Files that this cannot load are left to tls_certificate_load(). */
+
+struct intermediate {
+	UT_hash_handle hh;
+	X509 *certificate;
+	uint8_t der[];
+};
+
+struct tls_loader {
+	SSL_CTX *ctx; /* checks each certificate */
+	struct intermediate *intermediates;
+};
+
+static OSSL_LIB_CTX *no_algorithms; /* never freed, because keys point to it */
+
+static void no_algorithms_init(void)
+{
+	no_algorithms = OSSL_LIB_CTX_new();
+	if (no_algorithms)
+		(void)OSSL_PROVIDER_load(no_algorithms, "null");
+}
+
+int tls_loader_new(const struct tls_context *base, struct tls_loader **ret_loader)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	CLEANUP(free_drop) struct tls_loader *loader = calloc(1, sizeof(*loader));
+
+	pthread_once(&once, no_algorithms_init);
+	if (!loader || tls_context_new(TLS_server_method(), SPAN_NONE, &loader->ctx) < 0)
+		return err_new(-ENOMEM);
+	SSL_CTX_set_security_level(loader->ctx, SSL_CTX_get_security_level(base->ctx));
+	*ret_loader = TAKE(loader);
+	return 0;
+}
+
+void tls_loader_free(struct tls_loader *loader)
+{
+	struct intermediate *known, *next;
+
+	if (!loader)
+		return;
+	TABLE_FOREACH (loader->intermediates, known, next) {
+		TABLE_DELETE(loader->intermediates, known);
+		X509_free(known->certificate);
+		free(known);
+	}
+	SSL_CTX_free(loader->ctx);
+	free(loader);
+}
+
+struct der {
+	uint8_t *at;
+	long len;
+};
+
+static void der_drop(struct der *der)
+{
+	OPENSSL_clear_free(der->at, (size_t)der->len);
+}
+
+/* The next block of this type. It is empty if there is none. */
+static struct der pem_next(BIO *bio, const char *type)
+{
+	struct der der = { NULL, 0 };
+	bool is_encrypted;
+
+	if (!bio || PEM_bytes_read_bio(&der.at, &der.len, NULL, type, bio, on_passphrase,
+				       &is_encrypted) != 1)
+		return (struct der){ NULL, 0 };
+	return der;
+}
+
+static EVP_PKEY *key_read(const char *file)
+{
+	CLEANUP(bio_drop) BIO *bio = BIO_new_file(file, "r");
+	CLEANUP(der_drop) struct der der = pem_next(bio, PEM_STRING_EVP_PKEY);
+	const uint8_t *at = der.at;
+
+	return at ? d2i_AutoPrivateKey_ex(NULL, &at, der.len, no_algorithms, NULL) : NULL;
+}
+
+/* Supplies the public key from `key`. If it is another one, the encoding changes: NULL. */
+static X509 *leaf_read(BIO *bio, EVP_PKEY *key)
+{
+	CLEANUP(der_drop) struct der der = pem_next(bio, PEM_STRING_X509_TRUSTED);
+	CLEANUP(der_drop) struct der encoded = { NULL, 0 };
+	const uint8_t *at = der.at;
+	X509 *leaf = at ? (X509 *)ASN1_item_d2i_ex(NULL, &at, der.len, ASN1_ITEM_rptr(X509),
+						   no_algorithms, NULL)
+			: NULL;
+
+	/* Without i2d_re_X509_tbs(), some versions would return the encoding that they read. */
+	if (leaf && X509_set_pubkey(leaf, key) == 1 && i2d_re_X509_tbs(leaf, NULL) > 0)
+		encoded.len = i2d_X509(leaf, &encoded.at);
+	if (encoded.at && encoded.len == der.len && !memcmp(encoded.at, der.at, (size_t)der.len))
+		return leaf;
+	X509_free(leaf);
+	return NULL;
+}
+
+/* Borrowed from the loader. */
+static X509 *intermediate_get(struct tls_loader *loader, struct span der)
+{
+	struct intermediate *known;
+
+	TABLE_FIND(loader->intermediates, der, known);
+	if (known)
+		return known->certificate;
+	known = malloc(sizeof(*known) + der.len);
+	if (!known)
+		return NULL;
+	memcpy(known->der, der.at, der.len);
+	known->certificate = d2i_X509(NULL, &der.at, (long)der.len);
+	if (TABLE_ADD(loader->intermediates, span_of(known->der, der.len), known))
+		return known->certificate;
+	X509_free(known->certificate);
+	free(known);
+	return NULL;
+}
+
+static bool chain_read(struct tls_loader *loader, BIO *bio)
+{
+	SSL_CTX_clear_chain_certs(loader->ctx);
+	for (;;) {
+		CLEANUP(der_drop) struct der der = pem_next(bio, PEM_STRING_X509);
+
+		if (!der.at)
+			return ERR_GET_LIB(ERR_peek_last_error()) == ERR_LIB_PEM &&
+			       ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+		X509 *certificate = intermediate_get(loader, span_of(der.at, (size_t)der.len));
+		if (!certificate || SSL_CTX_add1_chain_cert(loader->ctx, certificate) != 1)
+			return false;
+	}
+}
+
+static bool tls_loader_read(struct tls_loader *loader, const char *certificate_file,
+			    const char *key_file)
+{
+	CLEANUP(bio_drop) BIO *bio = BIO_new_file(certificate_file, "r");
+	EVP_PKEY *key = key_read(key_file);
+	X509 *leaf = key ? leaf_read(bio, key) : NULL;
+	bool is_loaded = leaf && SSL_CTX_use_certificate(loader->ctx, leaf) == 1 &&
+			 SSL_CTX_use_PrivateKey(loader->ctx, key) == 1 && chain_read(loader, bio);
+
+	X509_free(leaf);
+	EVP_PKEY_free(key);
+	ERR_clear_error();
+	return is_loaded;
+}
+
+int tls_loader_load(struct tls_loader *loader, const char *certificate_file, const char *key_file,
+		    SSL_CTX **ret_ctx, char *reterr)
+{
+	const char *key = key_file ? key_file : certificate_file;
+
+	*ret_ctx = loader->ctx;
+	if (tls_file_check(certificate_file, reterr) < 0 || tls_file_check(key, reterr) < 0 ||
+	    !tls_loader_read(loader, certificate_file, key))
+		return err_pass(tls_certificate_load(loader->ctx, certificate_file, key, reterr));
+	tls_diagnose_dates(SSL_CTX_get0_certificate(loader->ctx), certificate_file);
 	return 0;
 }

@@ -51,9 +51,9 @@ static void tls_dates_note(struct tls_dates *dates, const X509 *certificate)
 	GENERAL_NAMES_free(names);
 }
 
-void tls_dates_note_chain(SSL_CTX *ctx)
+void tls_dates_note_chain(struct tls_context *tls, SSL_CTX *ctx)
 {
-	struct tls_dates *dates = tls_context_of(ctx)->dates;
+	struct tls_dates *dates = tls->dates;
 	STACK_OF(X509) *chain = NULL;
 
 	tls_dates_note(&dates[TLS_DATED_LEAF], SSL_CTX_get0_certificate(ctx));

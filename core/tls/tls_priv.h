@@ -10,6 +10,7 @@
 #include "core/base/obj.h"
 #include "core/tls/tls.h"
 #include "core/tls/tls_dates.h"
+#include "core/tls/tls_loader.h"
 #include "core/tls/tls_member.h"
 
 #define TLS_KIND OBJ_KIND('t', 'l', 's', 'c')
@@ -18,8 +19,10 @@ enum { TLS_ERROR_TEXT = 256, TLS_NAME_MAX = 255 };
 
 /* One of a server's certificates. */
 struct tls_certificate {
-	X509 *leaf;   /* a reference */
-	X509 *issuer; /* a reference; NULL: not in the file */
+	X509 *leaf;             /* a reference */
+	EVP_PKEY *key;          /* a reference */
+	STACK_OF(X509) * chain; /* owned, with references; NULL: none */
+	X509 *issuer;           /* in `chain`; NULL: not in the file */
 	/* The OCSP response, protected by tls_context.lock. */
 	uint8_t *staple; /* owned; NULL: none */
 	size_t staple_len;
@@ -28,13 +31,16 @@ struct tls_certificate {
 
 struct tls_context {
 	uint32_t kind;
-	SSL_CTX *ctx; /* owns this struct */
+	SSL_CTX *ctx;            /* owns this struct; NULL: it comes from a tls_loader */
+	_Atomic uint32_t n_refs; /* without `ctx` */
+	uint8_t session_id_context[CRYPTO_HASH_BYTES];
 	bool is_server;
 	tls_sni_fn sni;
 	void *sni_arg;
 	struct tls_tickets *tickets; /* a reference; NULL: OpenSSL's own keys */
 	struct tls_certificate certificates[TLS_MAX_CERTIFICATES];
 	size_t n_certificates;
+	char *names; /* owned; those of the first certificate, each with a NUL, and then "" */
 	struct tls_dates dates[N_TLS_DATED];
 	tls_member_verify_fn verify; /* NULL: X.509 verification */
 	uint8_t ca_key[CRYPTO_KEY_BYTES];
@@ -48,8 +54,12 @@ int tls_context_new(const SSL_METHOD *method, struct span alpn, SSL_CTX **ret_ct
 struct tls_context *tls_context_of(const SSL_CTX *ctx);
 int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char *key_file,
 			 char *reterr);
-/* These record the dates of the chain that was just loaded, and of the CAs and CRLs. */
-void tls_dates_note_chain(SSL_CTX *ctx);
+/* The same checks and errors. *ret_ctx is borrowed, and has the certificate until the next call. */
+int tls_loader_load(struct tls_loader *loader, const char *certificate_file, const char *key_file,
+		    SSL_CTX **ret_ctx, char *reterr);
+void tls_context_free(struct tls_context *tls); /* after the last reference */
+/* These record the dates of the chain that `ctx` has just loaded, and of the CAs and CRLs. */
+void tls_dates_note_chain(struct tls_context *tls, SSL_CTX *ctx);
 void tls_dates_note_trust(SSL_CTX *ctx);
 /* Sets reterr to "FILE: why" and returns r. */
 int tls_error(char *reterr, const char *file, const char *why, int r);
@@ -65,7 +75,7 @@ int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *rete
 void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf);
 int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr);
 bool tls_quic_prepare_context(SSL_CTX *ctx); /* false without memory */
-int session_id_context_set(const struct tls_context *tls, const struct tls_server_conf *conf);
+int session_id_context_set(struct tls_context *tls, const struct tls_server_conf *conf);
 
 /* As conn_info_peer_cert(). */
 bool tls_peer_read(const SSL *ssl, struct arena *arena, struct tls_peer *ret_peer);

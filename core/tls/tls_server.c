@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <time.h>
 
+#include "core/base/buf.h"
 #include "core/base/cursor.h"
 #include "core/base/error.h"
 #include "core/tls/tls_priv.h"
@@ -47,10 +48,23 @@ static uint8_t *staple_copy(struct tls_context *tls, struct tls_certificate *cer
 	return copy;
 }
 
+/* Repeats the selection by SNI, because a context from a loader leaves no trace in `ssl`. */
+static struct tls_context *ssl_selected_context(const SSL *ssl)
+{
+	struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
+	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+	uint8_t name[TLS_NAME_MAX];
+	size_t len = 0;
+
+	for (; sni && sni[len] && len < sizeof(name); len++)
+		name[len] = (uint8_t)tolower((uint8_t)sni[len]);
+	return (tls->sni ? tls->sni(span_of(name, len), tls->sni_arg) : NULL) ?: tls;
+}
+
 /* The client requested OCSP status. The certificate has been selected by now. */
 static int on_ocsp_status(SSL *ssl, void *arg)
 {
-	struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
+	struct tls_context *tls = ssl_selected_context(ssl);
 	const X509 *leaf = SSL_get_certificate(ssl);
 	size_t len = 0;
 
@@ -102,11 +116,8 @@ static int tls_server_configure(SSL_CTX *ctx, const struct tls_server_conf *conf
 }
 
 /* Searches the chain from the certificate file. */
-static X509 *chain_find_issuer(SSL_CTX *ctx, X509 *leaf)
+static X509 *chain_find_issuer(const STACK_OF(X509) * chain, X509 *leaf)
 {
-	STACK_OF(X509) *chain = NULL;
-
-	SSL_CTX_get0_chain_certs(ctx, &chain);
 	for (int i = 0; i < sk_X509_num(chain); i++) {
 		X509 *candidate = sk_X509_value(chain, i);
 		if (X509_check_issued(candidate, leaf) == X509_V_OK)
@@ -115,52 +126,134 @@ static X509 *chain_find_issuer(SSL_CTX *ctx, X509 *leaf)
 	return NULL;
 }
 
-static int tls_certificate_add(struct tls_context *tls, const char *certificate_file,
-			       const char *key_file, char *reterr)
+static void name_add(struct buf *names, const ASN1_STRING *string)
 {
+	struct span text =
+		span_of(ASN1_STRING_get0_data(string), (size_t)ASN1_STRING_length(string));
+
+	if (text.len == 0 || text.len > TLS_NAME_MAX || span_find(text, 0) < text.len)
+		return;
+	for (size_t i = 0; i < text.len; i++)
+		buf_add_byte(names, (uint8_t)tolower(text.at[i]));
+	buf_add_byte(names, 0);
+}
+
+/* For tls_context.names. NULL: out of memory. */
+static char *names_read(const X509 *certificate)
+{
+	GENERAL_NAMES *sans = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+	const X509_NAME *subject = X509_get_subject_name(certificate);
+	int cn = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+	CLEANUP(buf_fini) struct buf names;
+
+	buf_init(&names, INT_MAX);
+	for (int i = 0; i < sk_GENERAL_NAME_num(sans); i++) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(sans, i);
+		if (name->type != GEN_DNS)
+			continue;
+		cn = -1;
+		name_add(&names, name->d.dNSName);
+	}
+	GENERAL_NAMES_free(sans);
+	if (cn >= 0)
+		name_add(&names, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, cn)));
+	buf_add_byte(&names, 0);
+	char *copy = names.failed ? NULL : malloc(names.len);
+	return copy ? memcpy(copy, names.at, names.len) : NULL;
+}
+
+int tls_server_add_with(struct tls_loader *loader, struct tls_context *tls, const char *file,
+			const char *key_file, char *reterr)
+{
+	STACK_OF(X509) *chain = NULL;
+	SSL_CTX *ctx = tls->ctx;
+
+	MUST(tls->kind == TLS_KIND && tls->is_server);
 	if (tls->n_certificates == TLS_MAX_CERTIFICATES)
-		return tls_error(reterr, certificate_file, "exceeds the limit on certificates",
-				 -EINVAL);
-	int r = tls_certificate_load(tls->ctx, certificate_file, key_file, reterr);
+		return tls_error(reterr, file, "exceeds the limit on certificates", -EINVAL);
+	int r = ctx ? tls_certificate_load(ctx, file, key_file, reterr)
+		    : tls_loader_load(loader, file, key_file, &ctx, reterr);
 	if (r < 0)
 		return err_pass(r);
-	X509 *leaf = SSL_CTX_get0_certificate(tls->ctx);
-	X509 *issuer = chain_find_issuer(tls->ctx, leaf);
-	X509_up_ref(leaf);
-	if (issuer)
-		X509_up_ref(issuer);
-	tls->certificates[tls->n_certificates++] =
-		(struct tls_certificate){ .leaf = leaf, .issuer = issuer };
+	struct tls_certificate added = { .leaf = SSL_CTX_get0_certificate(ctx),
+					 .key = SSL_CTX_get0_privatekey(ctx) };
+	SSL_CTX_get0_chain_certs(ctx, &chain);
+	if (!tls->names)
+		tls->names = names_read(added.leaf);
+	if (!tls->names || (chain && !(added.chain = X509_chain_up_ref(chain))))
+		return tls_error(reterr, file, err_text(-ENOMEM), -ENOMEM);
+	added.issuer = chain_find_issuer(added.chain, added.leaf);
+	X509_up_ref(added.leaf);
+	EVP_PKEY_up_ref(added.key);
+	tls->certificates[tls->n_certificates++] = added;
+	tls_dates_note_chain(tls, ctx);
+	return 0;
+}
+
+/* NULL: out of memory. */
+static struct tls_context *tls_server_alloc(const struct tls_loader *loader,
+					    const struct tls_server_conf *conf)
+{
+	SSL_CTX *ctx;
+
+	if (!loader) {
+		int r = tls_context_new(TLS_server_method(), span_of(conf->alpn, conf->alpn_len),
+					&ctx);
+		return r < 0 ? NULL : tls_context_of(ctx);
+	}
+	struct tls_context *tls = OBJ_NEW(struct tls_context, TLS_KIND);
+	if (tls) {
+		tls->n_refs = 1;
+		pthread_mutex_init(&tls->lock, NULL);
+	}
+	return tls;
+}
+
+int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf *conf,
+			struct tls_context **ret_tls, char *reterr)
+{
+	struct tls_context *tls = tls_server_alloc(loader, conf);
+
+	if (!tls)
+		return tls_error(reterr, conf->certificate_file, err_text(-ENOMEM), -ENOMEM);
+	tls->is_server = true;
+	int r = tls->ctx ? tls_server_configure(tls->ctx, conf, reterr) : 0;
+	if (r == 0 && conf->certificate_file)
+		r = tls_server_add_with(loader, tls, conf->certificate_file, conf->key_file,
+					reterr);
+	if (r == 0 && (r = session_id_context_set(tls, conf)) < 0)
+		tls_error(reterr, conf->certificate_file, err_text(r), r);
+	if (r < 0) {
+		tls_unref(tls);
+		return err_pass(r);
+	}
+	*ret_tls = tls;
 	return 0;
 }
 
 int tls_server_new(const struct tls_server_conf *conf, struct tls_context **ret_tls, char *reterr)
 {
-	CLEANUP(tls_ctx_drop) SSL_CTX *ctx = NULL;
-
-	int r = tls_context_new(TLS_server_method(), span_of(conf->alpn, conf->alpn_len), &ctx);
-	if (r < 0)
-		return tls_error(reterr, conf->certificate_file, err_text(r), r);
-	struct tls_context *tls = tls_context_of(ctx);
-	tls->is_server = true;
-	r = tls_server_configure(ctx, conf, reterr);
-	if (r == 0 && conf->certificate_file)
-		r = tls_certificate_add(tls, conf->certificate_file, conf->key_file, reterr);
-	if (r < 0)
-		return err_pass(r);
-	r = session_id_context_set(tls, conf);
-	if (r < 0)
-		return tls_error(reterr, conf->certificate_file, err_text(r), r);
-	*ret_tls = tls_context_of(TAKE(ctx));
-	return 0;
+	return err_pass(tls_server_new_with(NULL, conf, ret_tls, reterr));
 }
 
 int tls_server_add(struct tls_context *tls, const char *certificate_file, const char *key_file,
 		   char *reterr)
 {
-	MUST(tls->kind == TLS_KIND && tls->is_server);
-	int r = tls_certificate_add(tls, certificate_file, key_file, reterr);
-	return r < 0 ? err_pass(r) : 0;
+	return err_pass(tls_server_add_with(NULL, tls, certificate_file, key_file, reterr));
+}
+
+void tls_context_free(struct tls_context *tls)
+{
+	for (size_t i = 0; i < tls->n_certificates; i++) {
+		X509_free(tls->certificates[i].leaf);
+		EVP_PKEY_free(tls->certificates[i].key);
+		sk_X509_pop_free(tls->certificates[i].chain, X509_free);
+		free(tls->certificates[i].staple);
+	}
+	free(tls->names);
+	tls_tickets_unref(tls->tickets);
+	pthread_mutex_destroy(&tls->lock);
+	OBJ_FREE(tls);
 }
 
 enum tls_key_type tls_server_key_type(const struct tls_context *tls)
@@ -209,14 +302,16 @@ int tls_server_staple(struct tls_context *tls, size_t i, struct span response, i
 	return 0;
 }
 
+static bool leaf_covers(X509 *leaf, const char *host)
+{
+	return X509_check_host(leaf, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1 ||
+	       X509_check_ip_asc(leaf, host, 0) == 1;
+}
+
 bool tls_server_covers(const struct tls_context *tls, const char *host)
 {
-	X509 *certificate = tls_server_leaf(tls, 0);
-
 	MUST(tls->kind == TLS_KIND && tls->is_server);
-	return X509_check_host(certificate, host, 0, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) ==
-		       1 ||
-	       X509_check_ip_asc(certificate, host, 0) == 1;
+	return leaf_covers(tls_server_leaf(tls, 0), host);
 }
 
 bool tls_server_derive_key(const struct tls_context *tls, struct span purpose,
@@ -261,6 +356,18 @@ static bool sni_read(SSL *ssl, uint8_t name[TLS_NAME_MAX], size_t *ret_len)
 	return true;
 }
 
+static bool ssl_switch_certificates(SSL *ssl, const struct tls_context *to)
+{
+	SSL_certs_clear(ssl);
+	for (size_t i = 0; i < to->n_certificates; i++) {
+		const struct tls_certificate *at = &to->certificates[i];
+
+		if (SSL_use_cert_and_key(ssl, at->leaf, at->key, at->chain, 1) != 1)
+			return false;
+	}
+	return SSL_set_session_id_context(ssl, to->session_id_context, CRYPTO_HASH_BYTES) == 1;
+}
+
 /* SSL_set_SSL_CTX() changes certificates, ALPN and ciphers, but a connection keeps its own copy of
  * the versions. */
 static bool ssl_switch_context(SSL *ssl, const struct tls_context *to)
@@ -286,7 +393,7 @@ static int on_client_hello(SSL *ssl, int *ret_alert, void *arg)
 		*ret_alert = SSL_AD_UNRECOGNIZED_NAME;
 		return SSL_CLIENT_HELLO_ERROR;
 	}
-	if (to != tls && !ssl_switch_context(ssl, to)) {
+	if (to != tls && !(to->ctx ? ssl_switch_context : ssl_switch_certificates)(ssl, to)) {
 		*ret_alert = SSL_AD_INTERNAL_ERROR;
 		return SSL_CLIENT_HELLO_ERROR;
 	}
@@ -301,48 +408,12 @@ void tls_server_set_sni(struct tls_context *tls, tls_sni_fn fn, void *arg)
 	SSL_CTX_set_client_hello_cb(tls->ctx, fn ? on_client_hello : NULL, tls);
 }
 
-static void cert_name_emit(struct span text, void (*fn)(struct span name, void *arg), void *arg)
-{
-	uint8_t name[TLS_NAME_MAX];
-
-	if (text.len == 0 || text.len > sizeof(name) || span_find(text, 0) < text.len)
-		return;
-	for (size_t i = 0; i < text.len; i++)
-		name[i] = (uint8_t)tolower(text.at[i]);
-	fn(span_of(name, text.len), arg);
-}
-
-static struct span asn1_span(const ASN1_STRING *string)
-{
-	return span_of(ASN1_STRING_get0_data(string), (size_t)ASN1_STRING_length(string));
-}
-
 void tls_server_names(const struct tls_context *tls, void (*fn)(struct span name, void *arg),
 		      void *arg)
 {
-	bool any = false;
-
 	MUST(tls->kind == TLS_KIND && tls->is_server);
-	if (tls->n_certificates == 0)
-		return;
-	X509 *certificate = tls_server_leaf(tls, 0);
-	GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
-	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
-		if (name->type != GEN_DNS)
-			continue;
-		any = true;
-		cert_name_emit(asn1_span(name->d.dNSName), fn, arg);
-	}
-	GENERAL_NAMES_free(names);
-	if (any)
-		return;
-	const X509_NAME *subject = X509_get_subject_name(certificate);
-	int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-	if (at >= 0)
-		cert_name_emit(
-			asn1_span(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))), fn,
-			arg);
+	for (const char *name = tls->names; name && *name; name += strlen(name) + 1)
+		fn(span_str(name), arg);
 }
 
 /* ---- a request's host ---- */
@@ -359,11 +430,13 @@ static bool tls_ssl_sni_matches(const SSL *ssl, struct span host)
  * any host. */
 static bool tls_ssl_covers(const SSL *ssl, struct span host)
 {
-	const struct tls_context *tls = tls_context_of(SSL_get_SSL_CTX(ssl));
+	X509 *leaf = SSL_get_certificate(ssl);
 	const char *sni = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
 	char name[TLS_NAME_MAX + 1];
 
-	if (!sni || !tls_server_covers(tls, sni))
+	if (!leaf)
+		return false;
+	if (!sni || !leaf_covers(leaf, sni))
 		return true;
 	if (host.len > 2 && host.at[0] == '[') /* an IPv6 literal */
 		host = span_of(host.at + 1, host.len - 2);
@@ -371,7 +444,7 @@ static bool tls_ssl_covers(const SSL *ssl, struct span host)
 		return false;
 	memcpy(name, host.at, host.len);
 	name[host.len] = '\0';
-	return tls_server_covers(tls, name);
+	return leaf_covers(leaf, name);
 }
 
 bool tls_ssl_covers_host(const SSL *ssl, struct span host, char **cache)

@@ -17,6 +17,7 @@
 #include "edge/listen/listener.h"
 #include "edge/tcp/client_hello.h"
 #include "edge/tls/cert_directory.h"
+#include "edge/tls/sni_certs_stamp.h"
 
 enum { ALPN_MAX_BYTES = UINT16_MAX }; /* RFC 7301 3.1 */
 enum { PATHS_MAX_BYTES = 1 << 30 };
@@ -188,7 +189,10 @@ static int missing_key_report(const struct directory_loader *dir, int r, const c
 static int directory_cert_add(const char *certificate_file, const char *key_file, void *arg)
 {
 	struct directory_loader *dir = arg;
-	enum cert_file_kind kind = cert_file_classify(certificate_file);
+	uint64_t stamp = cert_stamp_of_files(certificate_file, key_file);
+	enum cert_file_kind kind = cert_set_can_reuse(dir->set, stamp)
+					   ? CERT_FILE_CHAIN
+					   : cert_file_classify(certificate_file);
 	bool has_key_file = key_file && kind != CERT_FILE_WITH_KEY;
 	char text[CERT_ERROR_TEXT] = "";
 
@@ -204,7 +208,8 @@ static int directory_cert_add(const char *certificate_file, const char *key_file
 
 	if (!certificate || (has_key_file && !key))
 		return err_new(-ENOMEM);
-	int r = cert_set_add(dir->set, certificate, key, text);
+	int r = key_file && !key ? cert_set_add(dir->set, certificate, NULL, text)
+				 : cert_set_add_stamped(dir->set, certificate, key, stamp, text);
 
 	dir->has_failed |= r < 0;
 	if (r < 0 && !key_file && kind == CERT_FILE_CHAIN && strstr(text, "no private key in PEM"))

@@ -18,17 +18,26 @@
 
 enum { SCAN_BYTES = 8192, SCAN_OVERLAP_BYTES = 32, PATH_BYTES = PATH_MAX + 2 * NAME_MAX };
 
-static const char skipped_names[] =
-	"@(.*|*~|*.@(key|ocsp|issuer|issuer.crt|sctl|csr|bak|old|orig|tmp)|@(ca|chain).@(crt|pem))";
-
-static bool name_matches(const char *pattern, const char *name)
+/* The patterns of fnmatch() would take longer than the rest of a walk. */
+static bool name_is_skipped(const char *text)
 {
-	return fnmatch(pattern, name, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
+	static const char *const suffixes[] = { "~",           ".key",  ".ocsp", ".issuer",
+						".issuer.crt", ".sctl", ".csr",  ".bak",
+						".old",        ".orig", ".tmp" };
+	static const char *const names[] = { "ca.crt", "ca.pem", "chain.crt", "chain.pem" };
+	const size_t len = strlen(text);
+	bool is_skipped = text[0] == '.';
+
+	for (size_t i = 0; i < ARRAY_LEN(suffixes); i++)
+		is_skipped |= !strcasecmp(text + len - MIN(len, strlen(suffixes[i])), suffixes[i]);
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		is_skipped |= !strcasecmp(text, names[i]);
+	return is_skipped;
 }
 
 static bool has_cert_extension(const char *path)
 {
-	return name_matches("*.@(pem|crt|cer)", path);
+	return fnmatch("*.@(pem|crt|cer)", path, FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
 /* A file that cannot be examined, or a broken link, counts as present. */
@@ -61,61 +70,76 @@ static int visit_subdirectory(const char *dir, cert_directory_fn fn, void *arg)
 	return r == NO_PAIR ? 0 : err_pass(r);
 }
 
-/* Finds NAME.crt.key, or else NAME.key. */
-static bool key_file_find(const char *path, char ret_key[PATH_BYTES])
-{
-	const char *dot = strrchr(basename(path), '.');
-
-	snprintf(ret_key, PATH_BYTES, "%s.key", path);
-	if (may_exist(ret_key))
-		return true;
-	snprintf(ret_key, PATH_BYTES, "%.*s.key", dot ? (int)(dot - path) : 0, path);
-	return dot && may_exist(ret_key);
-}
-
-static int visit_entry(const char *dir, const char *name, cert_directory_fn fn, void *arg)
-{
-	char path[PATH_MAX + NAME_MAX + 1], key[PATH_BYTES];
-	struct stat st;
-
-	if (strcmp(name, "lost+found") == 0)
-		return 0;
-	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	bool exists = stat(path, &st) == 0;
-
-	if (exists && S_ISDIR(st.st_mode))
-		return name[0] == '.' ? 0 : err_pass(visit_subdirectory(path, fn, arg));
-	if (name_matches(skipped_names, name) || (exists && !S_ISREG(st.st_mode)))
-		return 0;
-	/* certbot's cert.pem lacks the chain. */
-	snprintf(key, sizeof(key), "%s/privkey.pem", dir);
-	if (name_matches("@(cert|fullchain).pem", name) && may_exist(key)) {
-		bool is_chain = strcmp(name, "fullchain.pem") == 0;
-
-		return is_chain ? err_pass(fn(path, key, arg)) : 0;
-	}
-	return err_pass(fn(path, key_file_find(path, key) ? key : NULL, arg));
-}
+struct listing {
+	const char *dir;
+	struct dirent **entries; /* sorted */
+	int n;
+};
 
 static int dirent_compare(const struct dirent **a, const struct dirent **b)
 {
 	return strcmp((*a)->d_name, (*b)->d_name);
 }
 
+static int dirent_compare_name(const void *name, const void *entry)
+{
+	return strcmp(name, (*(struct dirent *const *)entry)->d_name);
+}
+
+/* Whether the listing has the file whose name is the stem and the suffix. */
+static bool listing_find(const struct listing *list, struct span stem, const char *suffix,
+			 char ret_path[PATH_BYTES])
+{
+	char name[PATH_MAX + NAME_MAX]; /* some file systems exceed NAME_MAX */
+
+	MUST(stem.len + strlen(suffix) < sizeof(name));
+	memcpy(mempcpy(name, stem.at, stem.len), suffix, strlen(suffix) + 1);
+	if (!bsearch(name, list->entries, (size_t)list->n, sizeof(struct dirent *),
+		     dirent_compare_name))
+		return false;
+	return snprintf(ret_path, PATH_BYTES, "%s/%s", list->dir, name) < PATH_BYTES;
+}
+
+static int visit_entry(const struct listing *list, const struct dirent *entry, cert_directory_fn fn,
+		       void *arg)
+{
+	char path[PATH_MAX + NAME_MAX + 1], key[PATH_BYTES];
+	const char *name = entry->d_name, *dot = strrchr(name, '.');
+	struct stat st;
+
+	if (strcmp(name, "lost+found") == 0)
+		return 0;
+	snprintf(path, sizeof(path), "%s/%s", list->dir, name);
+	bool is_special = entry->d_type != DT_REG && stat(path, &st) == 0 && !S_ISREG(st.st_mode);
+
+	if (is_special && S_ISDIR(st.st_mode))
+		return name[0] == '.' ? 0 : err_pass(visit_subdirectory(path, fn, arg));
+	if (is_special || name_is_skipped(name))
+		return 0;
+	/* certbot's cert.pem lacks the chain. */
+	if ((!strcasecmp(name, "cert.pem") || !strcasecmp(name, "fullchain.pem")) &&
+	    listing_find(list, SPAN_LIT("privkey"), ".pem", key))
+		return strcmp(name, "fullchain.pem") == 0 ? err_pass(fn(path, key, arg)) : 0;
+	/* NAME.crt.key, or else NAME.key */
+	bool has_key =
+		listing_find(list, span_str(name), ".key", key) ||
+		(dot && listing_find(list, span_of(name, (size_t)(dot - name)), ".key", key));
+	return err_pass(fn(path, has_key ? key : NULL, arg));
+}
+
 int cert_directory_walk(const char *dir, cert_directory_fn fn, void *arg)
 {
-	struct dirent **entries;
-	int n = scandir(dir, &entries, NULL, dirent_compare);
+	struct listing list = { .dir = dir };
 	int r = 0;
 
-	if (n < 0)
+	list.n = scandir(dir, &list.entries, NULL, dirent_compare);
+	if (list.n < 0)
 		return err_new(-errno);
-	for (int i = 0; i < n; i++) {
-		if (r == 0)
-			r = visit_entry(dir, entries[i]->d_name, fn, arg);
-		free(entries[i]);
-	}
-	free(entries);
+	for (int i = 0; r == 0 && i < list.n; i++)
+		r = visit_entry(&list, list.entries[i], fn, arg);
+	for (int i = 0; i < list.n; i++)
+		free(list.entries[i]);
+	free(list.entries);
 	return err_pass(r);
 }
 

@@ -12,6 +12,7 @@
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/metrics/metrics.h"
+#include "core/tls/tls_dates.h"
 
 enum { NAME_TEXT = 256, LABELS_BYTES = 1024 };
 
@@ -58,7 +59,7 @@ static void copy_first_name(struct span name, void *arg)
 		first[i] = name.at[i] < ' ' || name.at[i] > '~' ? '?' : name.at[i];
 }
 
-static struct cert_expiry *cert_expiry_add(struct cert_expiry **table, const char *name)
+static struct cert_expiry *cert_expiry_new(const char *name)
 {
 	CLEANUP(free_drop) struct cert_expiry *expiry = calloc(1, sizeof(*expiry));
 	CLEANUP(buf_fini) struct buf labels;
@@ -70,15 +71,32 @@ static struct cert_expiry *cert_expiry_add(struct cert_expiry **table, const cha
 			     &expiry->metrics) < 0)
 		return NULL;
 	snprintf(expiry->name, sizeof(expiry->name), "%s", name);
+	return TAKE(expiry);
+}
+
+/* Moves the name's entry from `before`, or creates it. */
+static struct cert_expiry *cert_expiry_add(struct cert_expiry **table, struct cert_expiry **before,
+					   const char *name)
+{
+	struct cert_expiry *expiry;
+
+	TABLE_FIND(*before, span_str(name), expiry);
+	if (expiry)
+		TABLE_DELETE(*before, expiry);
+	else if (!(expiry = cert_expiry_new(name)))
+		return NULL;
 	expiry->validity.until_s = INT64_MAX;
 	if (TABLE_ADD(*table, span_str(expiry->name), expiry))
-		return TAKE(expiry);
+		return expiry;
 	metric_block_free(expiry->metrics);
+	free(expiry);
 	return NULL;
 }
 
-static int expiry_add_context(struct cert_expiry **table, const struct tls_context *tls)
+static int expiry_add_context(struct cert_expiry **table, struct cert_expiry **before,
+			      const struct tls_context *tls)
 {
+	const struct tls_dates *dates = tls_dates_of(tls, TLS_DATED_LEAF);
 	char name[NAME_TEXT] = "";
 	struct cert_expiry *expiry;
 
@@ -87,14 +105,12 @@ static int expiry_add_context(struct cert_expiry **table, const struct tls_conte
 	tls_server_names(tls, copy_first_name, name);
 	TABLE_FIND(*table, span_str(name), expiry);
 	if (!expiry)
-		expiry = cert_expiry_add(table, name);
+		expiry = cert_expiry_add(table, before, name);
 	if (!expiry)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < tls_server_count(tls); i++) {
-		struct validity validity = cert_validity(tls_server_leaf(tls, i));
-		if (validity.until_s < expiry->validity.until_s)
-			expiry->validity = validity;
-	}
+	if (dates->until_s < expiry->validity.until_s)
+		expiry->validity =
+			(struct validity){ .from_s = dates->from_s, .until_s = dates->until_s };
 	metric_set(expiry->metrics, 0, expiry->validity.until_s);
 	metric_set(expiry->metrics, 1, expiry->validity.until_s - expiry->validity.from_s);
 	return 0;
@@ -102,13 +118,14 @@ static int expiry_add_context(struct cert_expiry **table, const struct tls_conte
 
 int cert_expiry_set(struct cert_expiry **table, struct cert_set *const *sets, size_t n_sets)
 {
+	struct cert_expiry *before = TAKE(*table);
 	int r = 0;
 
-	cert_expiry_free(table);
 	for (size_t i = 0; i < n_sets; i++) {
 		for (size_t k = 0; r == 0 && sets[i] && k < cert_set_count(sets[i]); k++)
-			r = expiry_add_context(table, cert_set_at(sets[i], k));
+			r = expiry_add_context(table, &before, cert_set_at(sets[i], k));
 	}
+	cert_expiry_free(&before);
 	return err_pass(r);
 }
 

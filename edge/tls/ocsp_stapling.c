@@ -472,9 +472,10 @@ static int stapler_add_cert(struct stapler *stapler, struct tls_context *tls, si
 {
 	X509 *leaf = tls_server_leaf(tls, index), *issuer = tls_server_issuer(tls, index);
 	uint8_t fingerprint[CRYPTO_HASH_BYTES];
+	char url[OCSP_URL_BYTES];
 	struct staple *entry;
 
-	if (!issuer || !fingerprint_of(leaf, fingerprint))
+	if (!issuer || !ocsp_find_url(leaf, url) || !fingerprint_of(leaf, fingerprint))
 		return 0;
 	TABLE_FIND(stapler->entries, span_of(fingerprint, CRYPTO_HASH_BYTES), entry);
 	if (!entry) {

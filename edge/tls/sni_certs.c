@@ -4,7 +4,7 @@
  * (".example.com"), so a lookup tries the name, and then the name without its first label.
  *
  * A context that is shared with an earlier set is in use, and is never changed. The first context
- * of a set is never shared, because its SNI callback points to the set.
+ * of a set is never shared, because its SNI callback points to the set. It alone has an SSL_CTX.
  */
 #include "edge/tls/sni_certs.h"
 
@@ -12,10 +12,13 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "core/base/error.h"
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
+#include "core/tls/tls_loader.h"
+#include "edge/tls/sni_certs_stamp.h"
 
 #define CERT_SET_KIND OBJ_KIND('c', 'e', 'r', 't')
 
@@ -26,9 +29,15 @@ struct cert_name {
 	uint8_t text[];
 };
 
+struct cert_stamp {
+	UT_hash_handle hh;
+	uint64_t value; /* cert_stamp_of_files(), taken before the files were read */
+};
+
 /* One certificate with its key. */
 struct cert_source {
 	UT_hash_handle hh;
+	struct cert_stamp stamp;
 	struct cert_digest digest;
 	const char *certificate_file, *key_file; /* borrowed while the set is built */
 	enum tls_key_type key_type;
@@ -55,7 +64,9 @@ struct cert_set {
 	size_t n_contexts, max_contexts, n_loaded;
 	struct cert_name *names;
 	struct cert_source *sources;   /* by digest: those that a later set may share */
+	struct cert_stamp *stamps;     /* of the same sources */
 	struct cert_context *unpaired; /* by names_hash */
+	struct tls_loader *loader;     /* while the set is built, after the first certificate */
 	const struct cert_set *before; /* while the set is built; NULL: nothing is shared */
 };
 
@@ -68,12 +79,14 @@ static void cert_set_free(struct cert_set *set)
 		free(name);
 	}
 	TABLE_CLEAR(set->sources);
+	TABLE_CLEAR(set->stamps);
 	TABLE_CLEAR(set->unpaired);
 	for (size_t i = 0; i < set->n_contexts; i++) {
 		tls_unref(set->contexts[i]->tls);
 		free(set->contexts[i]);
 	}
 	free(set->contexts);
+	tls_loader_free(set->loader);
 	OBJ_FREE(set);
 }
 
@@ -262,8 +275,12 @@ static int cert_context_add(struct cert_set *set, const struct cert_context *dra
 /* Files that changed while they were loaded must not be shared under their old digest. */
 static void cert_source_verify(struct cert_source *source)
 {
+	if (source->stamp.value &&
+	    source->stamp.value == cert_stamp_of_files(source->certificate_file, source->key_file))
+		return;
 	struct cert_digest now = cert_digest_of_files(source->certificate_file, source->key_file);
 
+	source->stamp.value = 0;
 	source->digest.is_valid = cert_digest_equal(&now, &source->digest);
 }
 
@@ -272,9 +289,14 @@ static int cert_source_load(struct cert_set *set, struct cert_source *source,
 {
 	struct tls_server_conf conf = set->conf.server;
 
+	if (set->n_contexts && !set->loader &&
+	    tls_loader_new(cert_set_context(set), &set->loader) < 0) {
+		snprintf(reterr, CERT_ERROR_TEXT, "%s", err_text(-ENOMEM));
+		return err_new(-ENOMEM);
+	}
 	conf.certificate_file = source->certificate_file;
 	conf.key_file = source->key_file;
-	int r = tls_server_new(&conf, ret_tls, reterr);
+	int r = tls_server_new_with(set->loader, &conf, ret_tls, reterr);
 	if (r < 0)
 		return err_pass(r);
 	source->key_type = conf.certificate_file ? tls_server_key_type(*ret_tls) : TLS_KEY_OTHER;
@@ -311,8 +333,8 @@ static int cert_set_load(struct cert_set *set, struct cert_source *source, char 
 	tls_unref(draft.tls);
 	r = partner->shared ? unshare_context(set, partner, reterr) : 0;
 	if (r == 0)
-		r = tls_server_add(partner->tls, source->certificate_file, source->key_file,
-				   reterr);
+		r = tls_server_add_with(set->loader, partner->tls, source->certificate_file,
+					source->key_file, reterr);
 	if (r < 0)
 		return err_pass(r);
 	cert_source_verify(source);
@@ -330,15 +352,42 @@ static const struct cert_source *cert_source_find(const struct cert_set *set,
 	return source;
 }
 
+static const struct cert_source *cert_stamp_find(const struct cert_set *set, uint64_t value)
+{
+	struct cert_stamp *stamp = NULL;
+
+	if (set && value)
+		TABLE_FIND(set->stamps, span_of(&value, sizeof(value)), stamp);
+	return stamp ? CONTAINER_OF(stamp, struct cert_source, stamp) : NULL;
+}
+
 int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
 		 char *reterr)
 {
-	struct cert_source source = { .digest = cert_digest_of_files(certificate_file, key_file),
-				      .certificate_file = certificate_file,
-				      .key_file = key_file };
+	return err_pass(cert_set_add_stamped(set, certificate_file, key_file,
+					     cert_stamp_of_files(certificate_file, key_file),
+					     reterr));
+}
+
+bool cert_set_can_reuse(const struct cert_set *set, uint64_t stamp)
+{
+	return cert_stamp_find(set->before, stamp) != NULL;
+}
+
+int cert_set_add_stamped(struct cert_set *set, const char *certificate_file, const char *key_file,
+			 uint64_t stamp, char *reterr)
+{
+	const struct cert_source *old = cert_stamp_find(set->before, stamp);
+	struct cert_source source = {
+		.stamp.value = stamp,
+		.digest = old ? old->digest : cert_digest_of_files(certificate_file, key_file),
+		.certificate_file = certificate_file,
+		.key_file = key_file,
+	};
 
 	MUST(set->kind == CERT_SET_KIND);
-	const struct cert_source *old = cert_source_find(set->before, &source.digest);
+	if (!old)
+		old = cert_source_find(set->before, &source.digest);
 	if (!old || set->n_contexts == 0)
 		return err_pass(cert_set_load(set, &source, reterr));
 	const struct cert_context *shared = old->context;
@@ -368,9 +417,14 @@ static void index_cert_sources(struct cert_set *set, struct cert_context *contex
 	for (size_t i = 0; i < context->n_sources; i++) {
 		struct cert_source *source = &context->sources[i];
 		struct span key = span_of(source->digest.bytes, sizeof(source->digest.bytes));
+		struct cert_stamp *stamp = &source->stamp;
 
-		if (source->digest.is_valid && !cert_source_find(set, &source->digest))
-			(void)TABLE_ADD(set->sources, key, source);
+		if (!source->digest.is_valid || cert_source_find(set, &source->digest))
+			continue;
+		(void)TABLE_ADD(set->sources, key, source);
+		if (stamp->value)
+			(void)TABLE_ADD(set->stamps, span_of(&stamp->value, sizeof(stamp->value)),
+					stamp);
 	}
 }
 
@@ -391,6 +445,7 @@ int cert_set_finish(struct cert_set *set, char *reterr)
 	const struct cert_digest settings = cert_digest_of_settings(&set->conf);
 	set->settings.is_valid = cert_digest_equal(&settings, &set->settings);
 	set->before = NULL;
+	tls_loader_free(TAKE(set->loader));
 	return 0;
 }
 
@@ -455,6 +510,32 @@ struct tls_context *cert_set_find(const struct cert_set *set, struct span text)
 /* ---- digests, for reuse after a reload ---- */
 
 enum { PIECE_BYTES = 8192 };
+enum { COARSEST_TIMESTAMP_S = 2 };
+
+/* Unlike stat(), open() checks the permissions, and refreshes the attributes of a file on NFS. */
+static bool stamp_add_file(uint64_t *stamp, const char *path)
+{
+	CLEANUP(fd_drop) int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	const time_t now_s = time(NULL);
+	struct stat st;
+
+	if (fd < 0 || fstat(fd, &st) < 0 || st.st_ctime >= now_s - COARSEST_TIMESTAMP_S)
+		return false;
+	const int64_t values[] = { (int64_t)st.st_dev, (int64_t)st.st_ino, st.st_size,
+				   st.st_mtime,        st.st_mtim.tv_nsec, st.st_ctime,
+				   st.st_ctim.tv_nsec };
+	*stamp = hash_fixed(span_of(values, sizeof(values)), *stamp);
+	return true;
+}
+
+uint64_t cert_stamp_of_files(const char *certificate_file, const char *key_file)
+{
+	uint64_t stamp = 0;
+	bool is_valid = certificate_file && stamp_add_file(&stamp, certificate_file) &&
+			(!key_file || stamp_add_file(&stamp, key_file));
+
+	return is_valid ? stamp : 0;
+}
 
 /* A hash chain. Each step hashes the digest so far and one more piece, so pieces cannot run into
  * each other. */

@@ -7,10 +7,11 @@
 
 #include "tests/unit/core/tls/tls_ends.h"
 
-static const char *const files[] = { "ca.crt",  "ca.key",    "ec.crt",    "ec.key",    "rsa.crt",
-				     "rsa.key", "other.crt", "other.key", "alice.crt", "alice.key",
-				     "bob.crt", "bob.key",   "none.crl",  "bob.crl",   "now.crl",
-				     "ca2.crt", "ca2.key",   "eve.crt",   "eve.key",   NULL };
+static const char *const files[] = { "ca.crt",   "ca.key",    "ec.crt",    "ec.key",    "rsa.crt",
+				     "rsa.key",  "other.crt", "other.key", "alice.crt", "alice.key",
+				     "bob.crt",  "bob.key",   "none.crl",  "bob.crl",   "now.crl",
+				     "ca2.crt",  "ca2.key",   "eve.crt",   "eve.key",   "made.crt",
+				     "made.key", NULL };
 static struct test_folder folder;
 static char paths[16][NET_TEST_PATH];
 
@@ -96,6 +97,129 @@ static void clients_get_the_key_that_they_can_verify(void **state)
 	assert_int_equal(type_for(server, client, "RSA-PSS+SHA256"), EVP_PKEY_RSA);
 	assert_int_equal(tls_server_add(server, at("rsa.crt"), at("ec.key"), error), -EINVAL);
 	tls_unref(server);
+	tls_unref(client);
+}
+
+/* ---- contexts from a loader ---- */
+
+static struct tls_context *choose_arg(struct span name, void *arg)
+{
+	(void)name;
+	return arg;
+}
+
+/* Writes made.crt, with the chain appended as it is, and made.key. The key is consumed. */
+static void make_files(EVP_PKEY *key, const EVP_MD *digest, const char *chain)
+{
+	X509 *cert = cert_body(&(struct cert_wish){ .cn = "a.test" }, key);
+	EVP_PKEY *signer = cert_key_read(&folder, "ca");
+
+	assert_true(X509_sign(cert, signer, digest) > 0);
+	cert_write_files(&folder, "made", cert, key);
+	FILE *out = fopen(at("made.crt"), "a");
+	assert_non_null(out);
+	fputs(chain, out);
+	fclose(out);
+	X509_free(cert);
+	EVP_PKEY_free(key);
+	EVP_PKEY_free(signer);
+}
+
+static void expect_load(struct tls_loader *loader, const char *certificate, const char *key,
+			int expected)
+{
+	struct tls_server_conf conf = conf_of(certificate, key);
+	char errors[2][256] = { "", "" };
+
+	conf.ciphers = "HIGH:!aNULL:@SECLEVEL=2";
+	for (int i = 0; i < 2; i++) {
+		struct tls_context *tls = NULL;
+
+		assert_int_equal(tls_server_new_with(i ? loader : NULL, &conf, &tls, errors[i]),
+				 expected);
+		tls_unref(tls);
+	}
+	assert_string_equal(errors[0], errors[1]);
+}
+
+static void a_loader_accepts_and_refuses_the_same_files(void **state)
+{
+	static const char *const broken_chains[] = {
+		"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+		"-----BEGIN CERTIFICATE-----\nAAAA\n",
+	};
+	struct tls_server_conf conf = conf_of("other.crt", "other.key");
+	struct tls_loader *loader;
+
+	(void)state;
+	conf.ciphers = "HIGH:!aNULL:@SECLEVEL=2";
+	struct tls_context *base = server_new(&conf);
+	assert_int_equal(tls_loader_new(base, &loader), 0);
+	expect_load(loader, "ec.crt", "ec.key", 0);
+	expect_load(loader, "rsa.crt", "rsa.key", 0);
+	expect_load(loader, "ec.crt", "other.key", -EINVAL);
+	expect_load(loader, "ec.crt", "rsa.key", -EINVAL);
+	expect_load(loader, "rsa.crt", "ec.key", -EINVAL);
+	expect_load(loader, "ec.crt", "ec.crt", -EINVAL);
+	expect_load(loader, "ec.key", "ec.key", -EINVAL);
+	expect_load(loader, "ec.crt", "absent", -ENOENT);
+	make_files(EVP_PKEY_Q_keygen(NULL, NULL, "ED25519"), EVP_sha256(), "");
+	expect_load(loader, "made.crt", "made.key", 0);
+	make_files(EVP_RSA_gen(1024), EVP_sha256(), "");
+	expect_load(loader, "made.crt", "made.key", -EINVAL);
+	make_files(EVP_EC_gen("P-256"), EVP_sha1(), "");
+	expect_load(loader, "made.crt", "made.key", -EINVAL);
+	for (size_t i = 0; i < ARRAY_LEN(broken_chains); i++) {
+		make_files(EVP_EC_gen("P-256"), EVP_sha256(), broken_chains[i]);
+		expect_load(loader, "made.crt", "made.key", -EINVAL);
+	}
+	tls_loader_free(loader);
+	tls_unref(base);
+}
+
+static void loaded_certificates_replace_those_of_the_base_and_share_a_chain(void **state)
+{
+	struct tls_server_conf conf = conf_of("rsa.crt", "rsa.key");
+	struct tls_context *base = server_new(&conf), *client, *loaded[2];
+	BIO *pem = BIO_new(BIO_s_mem());
+	X509 *ca = cert_read(&folder, "ca");
+	char error[256], chain[2048] = "";
+	struct tls_loader *loader;
+	struct ends ends;
+
+	(void)state;
+	assert_true(PEM_write_bio_X509(pem, ca) && BIO_read(pem, chain, sizeof(chain) - 1) > 0);
+	conf = conf_of("made.crt", "made.key");
+	assert_int_equal(tls_loader_new(base, &loader), 0);
+	for (size_t i = 0; i < ARRAY_LEN(loaded); i++) {
+		make_files(EVP_EC_gen("P-256"), EVP_sha256(), chain);
+		assert_int_equal(tls_server_new_with(loader, &conf, &loaded[i], error), 0);
+	}
+	tls_loader_free(loader);
+	assert_ptr_equal(sk_X509_value(loaded[0]->certificates[0].chain, 0),
+			 sk_X509_value(loaded[1]->certificates[0].chain, 0));
+	assert_int_equal(
+		tls_client_new(&(struct tls_client_conf){ .insecure = true }, &client, error), 0);
+	tls_server_set_sni(base, choose_arg, loaded[1]);
+	ends_open(&ends, base, client, "a.test");
+	ends_shake(&ends);
+	assert_true(ends.done);
+	X509 *leaf = cert_read(&folder, "made");
+	assert_int_equal(X509_cmp(SSL_get0_peer_certificate(ends.client), leaf), 0);
+	assert_int_equal(X509_cmp(sk_X509_value(SSL_get_peer_cert_chain(ends.client), 1), ca), 0);
+	ends_close(&ends);
+	char rsa_only[] = "RSA-PSS+SHA256";
+	ends_open(&ends, base, client, "a.test");
+	assert_int_equal(SSL_set1_sigalgs_list(ends.client, rsa_only), 1);
+	ends_shake(&ends);
+	assert_false(ends.done);
+	ends_close(&ends);
+	X509_free(leaf);
+	X509_free(ca);
+	BIO_free(pem);
+	tls_unref(loaded[0]);
+	tls_unref(loaded[1]);
+	tls_unref(base);
 	tls_unref(client);
 }
 
@@ -458,6 +582,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(clients_get_the_key_that_they_can_verify),
+		cmocka_unit_test(a_loader_accepts_and_refuses_the_same_files),
+		cmocka_unit_test(loaded_certificates_replace_those_of_the_base_and_share_a_chain),
 		cmocka_unit_test(tickets_outlive_their_context_but_cross_no_boundary),
 		cmocka_unit_test(ticket_opens_as_long_as_its_key_is_kept),
 		cmocka_unit_test(clients_are_verified_as_demanded),

@@ -4,6 +4,10 @@
  */
 #include "edge/tls/sni_certs.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "edge/tls/sni_certs_stamp.h"
 #include "tests/unit/core/net/net_test.h"
 
 static struct test_folder folder;
@@ -180,6 +184,39 @@ static void unchanged_certificates_are_shared_except_the_first(void **state)
 	cert_set_unref(set);
 }
 
+static void an_old_file_is_read_again_only_after_a_change(void **state)
+{
+	const struct cert_set_conf conf = { 0 };
+	char path[NET_TEST_PATH], link[NET_TEST_PATH];
+	struct stat st;
+
+	(void)state;
+	test_file(&folder, "cn.crt", path);
+	test_file(&folder, "link", link);
+	cert_make(&folder, "cn", "named.test", NULL);
+	assert_int_equal(cert_stamp_of_files(path, NULL), 0);
+	for (int i = 0; i < 300 && !cert_stamp_of_files(path, NULL); i++)
+		usleep(100000);
+	const uint64_t stamp = cert_stamp_of_files(path, NULL);
+	assert_int_not_equal(stamp, 0);
+	assert_int_equal(symlink("cn.crt", link), 0);
+	assert_int_equal(cert_stamp_of_files(link, NULL), stamp);
+	assert_true(unlink(link) == 0 && symlink("two.crt", link) == 0);
+	assert_int_not_equal(cert_stamp_of_files(link, NULL), stamp);
+	assert_int_equal(unlink(link), 0);
+
+	set = NULL;
+	assert_int_equal(REBUILD(&conf, "one", "two", "cn"), 3);
+	assert_int_equal(REBUILD(&conf, "one", "two", "cn"), 1);
+	assert_int_equal(stat(path, &st), 0);
+	cert_make(&folder, "cn", "other.test", NULL);
+	assert_int_equal(
+		utimensat(AT_FDCWD, path, (struct timespec[]){ st.st_atim, st.st_mtim }, 0), 0);
+	assert_int_equal(REBUILD(&conf, "one", "two", "cn"), 2);
+	assert_ptr_equal(find("other.test"), cert_set_at(set, 2));
+	cert_set_unref(set);
+}
+
 static void other_settings_share_nothing(void **state)
 {
 	const struct cert_set_conf plain = { 0 }, other = { .server.min_version = 0x0304 };
@@ -226,6 +263,7 @@ int main(void)
 		cmocka_unit_test(bad_file_is_named_and_changes_nothing),
 		cmocka_unit_test(set_lives_until_its_last_reference),
 		cmocka_unit_test(unchanged_certificates_are_shared_except_the_first),
+		cmocka_unit_test(an_old_file_is_read_again_only_after_a_change),
 		cmocka_unit_test(other_settings_share_nothing),
 		cmocka_unit_test(a_shared_context_neither_gains_nor_keeps_a_partner),
 	};

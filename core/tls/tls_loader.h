@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * tls_loader: loads many server certificates quickly, into contexts without an SSL_CTX. Such a
+ * context accepts no connection. When a tls_sni_fn returns it, its certificates replace those of
+ * the connection, whose settings stay. It may outlive the loader. One thread.
+ */
+#pragma once
+
+#include "core/tls/tls.h"
+
+struct tls_loader;
+
+/* Certificates must meet the security level of `base`. Errors: -ENOMEM. */
+int tls_loader_new(const struct tls_context *base, struct tls_loader **ret_loader);
+void tls_loader_free(struct tls_loader *loader); /* NULL is fine */
+
+/* As tls_server_new() and tls_server_add(), which they equal if `loader` is NULL. */
+int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf *conf,
+			struct tls_context **ret_tls, char *reterr);
+int tls_server_add_with(struct tls_loader *loader, struct tls_context *tls,
+			const char *certificate_file, const char *key_file, char *reterr);
