@@ -102,6 +102,8 @@ static void clients_get_the_key_that_they_can_verify(void **state)
 
 /* ---- contexts from a loader ---- */
 
+#define OCSP_TRY_LATER "\x30\x03\x0a\x01\x03"
+
 static struct tls_context *choose_arg(struct span name, void *arg)
 {
 	(void)name;
@@ -184,6 +186,7 @@ static void loaded_certificates_replace_those_of_the_base_and_share_a_chain(void
 	BIO *pem = BIO_new(BIO_s_mem());
 	X509 *ca = cert_read(&folder, "ca");
 	char error[256], chain[2048] = "";
+	uint8_t *staple;
 	struct tls_loader *loader;
 	struct ends ends;
 
@@ -201,9 +204,13 @@ static void loaded_certificates_replace_those_of_the_base_and_share_a_chain(void
 	assert_int_equal(
 		tls_client_new(&(struct tls_client_conf){ .insecure = true }, &client, error), 0);
 	tls_server_set_sni(base, choose_arg, loaded[1]);
+	assert_int_equal(tls_server_staple(loaded[1], 0, SPAN_LIT(OCSP_TRY_LATER), INT64_MAX), 0);
 	ends_open(&ends, base, client, "a.test");
+	SSL_set_tlsext_status_type(ends.client, TLSEXT_STATUSTYPE_ocsp);
 	ends_shake(&ends);
 	assert_true(ends.done);
+	assert_int_equal(SSL_get_tlsext_status_ocsp_resp(ends.client, &staple),
+			 sizeof(OCSP_TRY_LATER) - 1);
 	X509 *leaf = cert_read(&folder, "made");
 	assert_int_equal(X509_cmp(SSL_get0_peer_certificate(ends.client), leaf), 0);
 	assert_int_equal(X509_cmp(sk_X509_value(SSL_get_peer_cert_chain(ends.client), 1), ca), 0);
