@@ -35,6 +35,14 @@ enum {
 	START_AGAIN_MS = 1000, /* the kernel also restarts slow start after a pause */
 	/* Beyond one call's records, only alerts and handshake messages are added. */
 	MAX_BACKLOG_BYTES = 256 * 1024,
+	READ_AHEAD_BYTES = 4096, /* a client's flight, with the first request */
+};
+
+/* Since version 3.2, OpenSSL does not read ahead during a handshake. It asks for each record's
+ * header and then for its body, which would take two system calls for each record. */
+struct read_ahead {
+	size_t at, len;
+	char bytes[READ_AHEAD_BYTES];
 };
 
 /* Per-thread buffers, used only within one call, so that idle conns hold no memory for them. */
@@ -85,11 +93,12 @@ static void backlog_free(struct conn_tls *tls)
 }
 
 /* Returns CONN_OK, CONN_BLOCKED or CONN_BROKEN; *ret_n bytes were sent. */
-static int conn_tls_send(struct conn_tls *tls, const uint8_t *at, size_t len, size_t *ret_n)
+static int conn_tls_send(struct conn_tls *tls, const uint8_t *at, size_t len, int flags,
+			 size_t *ret_n)
 {
 	*ret_n = 0;
 	while (*ret_n < len) {
-		ssize_t n = send(tls->fd, at + *ret_n, len - *ret_n, MSG_NOSIGNAL);
+		ssize_t n = send(tls->fd, at + *ret_n, len - *ret_n, MSG_NOSIGNAL | flags);
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
@@ -110,7 +119,7 @@ int conn_tls_flush(struct conn_tls *tls)
 	if (!conn_tls_has_backlog(tls))
 		return CONN_OK;
 	int r = conn_tls_send(tls, tls->backlog + tls->backlog_at,
-			      tls->backlog_len - tls->backlog_at, &n);
+			      tls->backlog_len - tls->backlog_at, 0, &n);
 	tls->backlog_at += n;
 	if (r != CONN_BLOCKED)
 		backlog_free(tls);
@@ -118,7 +127,7 @@ int conn_tls_flush(struct conn_tls *tls)
 }
 
 /* Sends the backlog, then the records of this call. */
-static int scratch_send(struct conn_tls *tls)
+static int scratch_send_with(struct conn_tls *tls, int flags)
 {
 	size_t n = 0, len = scratch.encrypted_len;
 
@@ -128,10 +137,15 @@ static int scratch_send(struct conn_tls *tls)
 	tls->delayed = false;
 	int r = conn_tls_flush(tls);
 	if (r == CONN_OK)
-		r = conn_tls_send(tls, scratch.encrypted, len, &n);
+		r = conn_tls_send(tls, scratch.encrypted, len, flags, &n);
 	if (r == CONN_BLOCKED && !backlog_append(tls, scratch.encrypted + n, len - n))
 		return conn_tls_fail(tls, "out of memory for pending output");
 	return r;
+}
+
+static int scratch_send(struct conn_tls *tls)
+{
+	return scratch_send_with(tls, 0);
 }
 
 /* Delays the records of this call until the next write. */
@@ -187,11 +201,10 @@ static bool socket_is_drained(const struct conn_tls *tls)
 	return tls->drained_at.ns == loop_now(tls->loop).ns;
 }
 
-static int conn_bio_read(BIO *bio, char *at, int len)
+static int conn_bio_recv(BIO *bio, char *at, int len)
 {
 	struct conn_tls *tls = BIO_get_data(bio);
 
-	BIO_clear_retry_flags(bio);
 	if (socket_is_drained(tls)) {
 		BIO_set_retry_read(bio);
 		return -1;
@@ -208,6 +221,37 @@ static int conn_bio_read(BIO *bio, char *at, int len)
 	else if (n < len)
 		tls->drained_at = loop_now(tls->loop);
 	return (int)n;
+}
+
+static int conn_bio_read(BIO *bio, char *at, int len)
+{
+	struct conn_tls *tls = BIO_get_data(bio);
+
+	BIO_clear_retry_flags(bio);
+	if (!tls->ahead) {
+		if (len > SSL3_RT_HEADER_LENGTH || socket_is_drained(tls) ||
+		    !(tls->ahead = malloc(sizeof(*tls->ahead))))
+			return conn_bio_recv(bio, at, len);
+		int received = conn_bio_recv(bio, tls->ahead->bytes, READ_AHEAD_BYTES);
+		if (received <= 0) {
+			free(TAKE(tls->ahead));
+			return received;
+		}
+		tls->ahead->at = 0;
+		tls->ahead->len = (size_t)received;
+	}
+	struct read_ahead *ahead = tls->ahead;
+	size_t n = MIN((size_t)len, ahead->len - ahead->at);
+	memcpy(at, ahead->bytes + ahead->at, n);
+	ahead->at += n;
+	if (ahead->at == ahead->len)
+		free(TAKE(tls->ahead));
+	return (int)n;
+}
+
+static bool has_buffered_input(const struct conn_tls *tls)
+{
+	return tls->ahead || SSL_has_pending(tls->ssl);
 }
 
 static long conn_bio_ctrl(BIO *bio, int command, long number, void *pointer)
@@ -270,6 +314,7 @@ void conn_tls_fini(struct conn_tls *tls)
 	tls->resume = NULL;
 	free(tls->covered_host);
 	tls->covered_host = NULL;
+	free(TAKE(tls->ahead));
 	backlog_free(tls);
 }
 
@@ -340,7 +385,7 @@ int conn_tls_handshake(struct conn_tls *tls)
 		r == CONN_OK && SSL_is_server(tls->ssl) && SSL_version(tls->ssl) == TLS1_3_VERSION;
 	if ((tickets ? scratch_delay(tls) : scratch_send(tls)) == CONN_BROKEN)
 		return CONN_BROKEN;
-	if (tickets && !SSL_has_pending(tls->ssl))
+	if (tickets && !has_buffered_input(tls))
 		send_quick_ack(tls);
 	return r == CONN_EOF ? conn_tls_fail(tls, "closed during the handshake") : r;
 }
@@ -368,7 +413,7 @@ int conn_tls_read(struct conn_tls *tls, uint8_t *at, size_t len, size_t *ret_n)
 		}
 		n += got;
 		/* Another read would find nothing, but leave OpenSSL's read buffer allocated. */
-		if (socket_is_drained(tls) && !SSL_has_pending(tls->ssl))
+		if (socket_is_drained(tls) && !has_buffered_input(tls))
 			break;
 	}
 	scratch_send(tls); /* an alert, if any */
@@ -468,7 +513,9 @@ void conn_tls_finish(struct conn_tls *tls)
 	ssl_errors_clear();
 	if (SSL_shutdown(tls->ssl) < 0)
 		ssl_errors_clear();
-	scratch_send(tls);
+	/* FIN shares the last packet. close() would discard that packet if input is unread. */
+	if (scratch.encrypted_len && scratch_send_with(tls, MSG_MORE) == CONN_OK)
+		shutdown(tls->fd, SHUT_WR);
 }
 
 void conn_tls_log_alert(struct conn_tls *tls, const struct addr *server)
@@ -504,5 +551,5 @@ bool conn_tls_pending(const struct conn_tls *tls)
 {
 	if (tls->ended)
 		return !tls->end_is_reported;
-	return tls->ssl && !tls->wants_input && SSL_has_pending(tls->ssl);
+	return tls->ssl && !tls->wants_input && has_buffered_input(tls);
 }

@@ -14,18 +14,19 @@
 struct conn_tls {
 	struct ssl_st *ssl; /* owned; NULL after conn_tls_end() */
 	struct loop *loop;
-	int fd;           /* borrowed */
-	bool wants_input; /* OpenSSL needs more input than the socket had */
-	int ended;        /* how reading ended: CONN_EOF, CONN_BROKEN; 0: not yet */
+	struct read_ahead *ahead; /* owned; input that OpenSSL has not taken yet, or NULL */
+	int fd;                   /* borrowed */
+	int ended;                /* how reading ended: CONN_EOF, CONN_BROKEN; 0: not yet */
 	bool end_is_reported;
-	uint8_t alert;      /* the fatal one that the peer sent; 0: none */
-	const char *reason; /* static text */
-	mono_t drained_at;  /* the loop iteration in which recv() returned a short read */
+	bool wants_input; /* OpenSSL needs more input than the socket had */
+	bool delayed;     /* the backlog is delayed on purpose, and goes out with the next write */
+	uint8_t alert;    /* the fatal one that the peer sent; 0: none */
+	uint32_t slow_start_bytes; /* written since the start or the last pause; capped */
+	const char *reason;        /* static text */
+	mono_t drained_at;         /* the loop iteration in which recv() returned a short read */
 	/* Encrypted bytes that the socket did not accept: owned, [backlog_at, backlog_len). */
 	uint8_t *backlog;
 	size_t backlog_at, backlog_len, backlog_cap;
-	bool delayed; /* the backlog is delayed on purpose, and goes out with the next write */
-	uint32_t slow_start_bytes; /* written since the start or the last pause; capped */
 	mono_t wrote_at;
 	struct tls_resume *resume; /* a reference; NULL: none */
 	char *covered_host; /* owned; the last non-SNI host that the certificate covered, or NULL */
@@ -50,7 +51,7 @@ int conn_tls_writev(struct conn_tls *tls, const struct iovec *iov, int n_iov, bo
 		    size_t *ret_n);
 /* Sends the backlog. CONN_OK: it is empty. CONN_BLOCKED: call again when writable. */
 int conn_tls_flush(struct conn_tls *tls);
-/* Sends close_notify; flush afterwards. */
+/* Sends close_notify, and FIN unless a backlog remains; flush afterwards. */
 void conn_tls_finish(struct conn_tls *tls);
 /* If a client's connection broke after the handshake, logs the server's alert, if there is one. In
  * TLS 1.3, that is how a server rejects a client certificate. */

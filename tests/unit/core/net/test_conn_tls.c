@@ -5,8 +5,9 @@
 #include "core/net/conn_tls.h"
 
 #include <fcntl.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -175,6 +176,63 @@ static void last_bytes_leave_with_close_notify(void **state)
 	assert_int_equal(SSL_read(bench->ssl, text, sizeof(text)), 3);
 	assert_int_equal(SSL_read(bench->ssl, text, sizeof(text)), 0);
 	assert_int_equal(SSL_get_shutdown(bench->ssl), SSL_RECEIVED_SHUTDOWN);
+}
+
+static uint32_t segments_sent(int fd)
+{
+	struct tcp_info info;
+	socklen_t len = sizeof(info);
+
+	assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len), 0);
+	return info.tcpi_segs_out - info.tcpi_total_retrans;
+}
+
+static void fin_shares_the_last_packet(void **state)
+{
+	struct bench *bench = *state;
+	struct pollfd client = { .fd = bench->fds[1], .events = POLLRDHUP };
+	char text[8];
+
+	over_tcp(bench);
+	shake_hands(bench);
+	greet(bench);
+	uint32_t before = segments_sent(bench->fds[0]);
+	say(bench, "bye", true);
+	conn_tls_finish(&bench->pipe);
+	assert_int_equal(segments_sent(bench->fds[0]) - before, 1);
+	assert_int_equal(poll(&client, 1, 5000), 1);
+	assert_int_equal(SSL_read(bench->ssl, text, sizeof(text)), 3);
+}
+
+/* OpenSSL 3.0 would read ahead itself. The third request is longer than the read-ahead buffer. */
+static void requests_behind_the_handshake_are_read_ahead(void **state)
+{
+	struct bench *bench = *state;
+	static uint8_t sent[10000], got[sizeof(sent)];
+	size_t n;
+
+	for (size_t i = 0; i < sizeof(sent); i++)
+		sent[i] = (uint8_t)(i % 251);
+	SSL_set_read_ahead(bench->pipe.ssl, 0);
+	assert_int_equal(SSL_do_handshake(bench->ssl), -1);
+	assert_int_equal(conn_tls_handshake(&bench->pipe), CONN_BLOCKED);
+	assert_int_equal(SSL_write(bench->ssl, "one", 3), 3);
+	assert_int_equal(SSL_write(bench->ssl, "two", 3), 3);
+	conn_tls_on_readable(&bench->pipe);
+	assert_int_equal(conn_tls_handshake(&bench->pipe), CONN_OK);
+	assert_int_equal(waiting_bytes(bench->fds[0]), 0);
+	assert_true(conn_tls_pending(&bench->pipe));
+	assert_int_equal(conn_tls_read(&bench->pipe, got, sizeof(got), &n), CONN_OK);
+	assert_int_equal(n, 6);
+	assert_memory_equal(got, "onetwo", 6);
+	assert_false(conn_tls_pending(&bench->pipe));
+
+	assert_int_equal(SSL_write(bench->ssl, sent, sizeof(sent)), sizeof(sent));
+	conn_tls_on_readable(&bench->pipe);
+	assert_int_equal(conn_tls_read(&bench->pipe, got, sizeof(got), &n), CONN_OK);
+	assert_int_equal(n, sizeof(sent));
+	assert_memory_equal(got, sent, n);
+	assert_null(bench->pipe.ahead);
 }
 
 static void small_pieces_travel_in_one_record(void **state)
@@ -393,6 +451,8 @@ int main(void)
 		BENCH_TEST(ticket_waits_for_the_first_bytes),
 		BENCH_TEST(held_ticket_does_not_hold_the_acknowledgement),
 		BENCH_TEST(last_bytes_leave_with_close_notify),
+		BENCH_TEST(fin_shares_the_last_packet),
+		BENCH_TEST(requests_behind_the_handshake_are_read_ahead),
 		BENCH_TEST(small_pieces_travel_in_one_record),
 		BENCH_TEST(records_are_small_at_first_and_after_a_pause),
 		BENCH_TEST(long_body_arrives_whole_through_a_full_socket),
