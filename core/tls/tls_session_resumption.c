@@ -22,6 +22,7 @@
 struct tls_tickets {
 	uint32_t kind;
 	_Atomic uint32_t n_refs;
+	EVP_CIPHER *cipher; /* owned; fetched once, because a lookup by name takes a lock */
 	pthread_rwlock_t lock;
 	struct tls_ticket_key keys[TLS_TICKET_KEYS]; /* the first one encrypts */
 	size_t n_keys;
@@ -42,7 +43,8 @@ int tls_tickets_new(struct tls_tickets **ret_tickets)
 		return err_new(-ENOMEM);
 	tickets->n_refs = 1;
 	pthread_rwlock_init(&tickets->lock, NULL);
-	int r = tls_tickets_rotate(tickets);
+	tickets->cipher = EVP_CIPHER_fetch(NULL, "AES-256-CBC", NULL);
+	int r = tickets->cipher ? tls_tickets_rotate(tickets) : err_new(-ENOMEM);
 	if (r < 0) {
 		tls_tickets_unref(tickets);
 		return err_pass(r);
@@ -66,6 +68,7 @@ void tls_tickets_unref(struct tls_tickets *tickets)
 	if (atomic_fetch_sub_explicit(&tickets->n_refs, 1, memory_order_acq_rel) != 1)
 		return;
 	crypto_wipe(tickets->keys, sizeof(tickets->keys));
+	EVP_CIPHER_free(tickets->cipher);
 	pthread_rwlock_destroy(&tickets->lock);
 	OBJ_FREE(tickets);
 }
@@ -123,8 +126,7 @@ enum {
 	MAX_POLICY_BYTES = 64 << 20, /* CRLs can be large */
 };
 
-static int ticket_cipher_init(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
-			      const struct tls_ticket_key *key, const uint8_t *iv, int encrypt)
+static bool ticket_mac_init(EVP_MAC_CTX *mac, const struct tls_ticket_key *key)
 {
 	char digest[] = "SHA256";
 	union {
@@ -138,8 +140,7 @@ static int ticket_cipher_init(EVP_CIPHER_CTX *cipher, EVP_MAC_CTX *mac,
 		OSSL_PARAM_construct_end(),
 	};
 
-	return EVP_CipherInit_ex(cipher, EVP_aes_256_cbc(), NULL, key->aes, iv, encrypt) == 1 &&
-	       EVP_MAC_CTX_set_params(mac, params) == 1;
+	return EVP_MAC_CTX_set_params(mac, params) == 1;
 }
 
 /* Returns, as OpenSSL requires: 0 unknown key, -1 error, 1 success, 2 success and renew the ticket.
@@ -158,7 +159,9 @@ static int on_session_ticket(SSL *ssl, uint8_t *name, uint8_t *iv, EVP_CIPHER_CT
 		if (crypto_random(iv, EVP_MAX_IV_LENGTH) < 0)
 			return -1;
 	}
-	int done = ticket_cipher_init(cipher, mac, &key, iv, encrypt);
+	bool done =
+		EVP_CipherInit_ex(cipher, tls->tickets->cipher, NULL, key.aes, iv, encrypt) == 1 &&
+		ticket_mac_init(mac, &key);
 	crypto_wipe(&key, sizeof(key));
 	if (!done)
 		return -1;
