@@ -4,6 +4,7 @@
  */
 #include "core/event/loop_thread.h"
 
+#include "core/base/crypto_heap.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/thread.h"
@@ -39,11 +40,13 @@ static void loop_thread_cleanup(struct loop_thread *thread)
 static void *loop_thread_main(void *arg)
 {
 	struct loop_thread *thread = arg;
-	int r = loop_run(thread->loop);
 
+	crypto_heap_start();
+	int r = loop_run(thread->loop);
 	if (r < 0)
 		LOG_ERROR("thread.loop", kv_str("thread", loop_name(thread->loop)), kv_err(r));
 	loop_thread_cleanup(thread);
+	crypto_heap_stop();
 	return NULL;
 }
 
