@@ -15,7 +15,7 @@ from driver.cache_tiers import DiskHit, PeerHit
 from driver.http_load import Wrk, h2load
 from driver.name_server import Dns
 from driver.process import Failure
-from driver.proxy import Proxy, start_origin
+from driver.proxy import Proxy, ResumedHandshake, start_origin
 from driver.two_workers import ParallelLoad, Pipeline, TwoWorkers, worker_threads
 
 BUILD = Path(os.environ["MERIDIAN_BIN"]).absolute().parent
@@ -87,6 +87,17 @@ def test_an_error_status_or_a_short_body_fails(bed, stack, status, message):
         wrk.finish()
     with pytest.raises(Failure, match="unexpected status or body"):
         ParallelLoad([Pipeline(origin.ports["HTTP"], scenario.path, "x" * 1024, stack)], []).send(0.01)
+
+
+@pytest.mark.parametrize("edits, message", [({"tls: {": "tls: {groups: P-256, "}, "Temp Key: X25519"),
+                                            ({"tls: {": "tls: {cipher_suites: TLS_AES_256_GCM_SHA384, "}, "New, TLSv1.3"),
+                                            ({"log:": "tls: {session_tickets: false}\nlog:"}, "open session file")])
+def test_another_group_or_suite_or_no_resumption_fails(bed: testbed.Testbed, stack: ExitStack, edits: dict[str, str],
+                                                       message: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("OPENSSL_CONF", str(ROOT / "tests/bench/conf/openssl.cnf"))
+    scenario = ResumedHandshake("https", "/c/1k")
+    with pytest.raises(Failure, match=message):
+        scenario.start(bed, scenario.specs(bed)[0].edited(edits), stack)
 
 
 @pytest.mark.parametrize("kind, product", [(DiskHit, "meridian"), (PeerHit, "meridian"), (PeerHit, "nginx")])

@@ -25,10 +25,10 @@ def wait_until(condition: Callable[[], object], what: str) -> None:
         raise Failure(error) from None
 
 
-def run(*command: object, cwd: Path | None = None, timeout_s: float = TIMEOUT_S) -> str:
+def run(*command: object, cwd: Path | None = None, timeout_s: float = TIMEOUT_S, stdin: str | None = None) -> str:
     """Returns the command's standard output and standard error."""
     done = subprocess.run([str(word) for word in command], cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, errors="replace", timeout=timeout_s)
+                          input=stdin, text=True, errors="replace", timeout=timeout_s)
     if done.returncode:
         raise Failure(f"{command[0]} exited with {done.returncode}:\n{done.stdout[-2000:]}")
     return done.stdout

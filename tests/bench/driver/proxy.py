@@ -137,7 +137,28 @@ class Http2(Proxy):
         return Http2Streams(self.url(server), len(self.body))
 
 
-class FullHandshake(Proxy):
+class ResumedHandshake(Proxy):
+    """wrk resumes its TLS session on each new connection. By default, the peers would take wrk's first suite, with SHA-384."""
+    SUITE = "TLS_AES_128_GCM_SHA256"
+    EDITS = {"meridian": {}, "nginx": {"ssl_protocols": f"ssl_conf_command Ciphersuites {SUITE}; ssl_protocols"},
+             "haproxy": {" ssl crt": f" ssl ciphersuites {SUITE} crt"}}
+
+    def specs(self, bed: Testbed) -> list[Spec]:
+        return [spec.edited(self.EDITS[spec.product]) for spec in super().specs(bed)]
+
+    def check(self, server: Server) -> int:
+        """Also requires the same suite and key exchange of all servers, in a full and in a resumed handshake."""
+        session = server.directory / "session"
+        for kind, option in (("New", "-sess_out"), ("Reused", "-sess_in")):
+            report = run("openssl", "s_client", "-ign_eof", "-connect", f"127.0.0.1:{server.ports['HTTPS']}", option, session,
+                         stdin=f"GET {self.path} HTTP/1.1\r\nHost: 127.0.0.1:{server.ports['HTTPS']}\r\nConnection: close\r\n\r\n")
+            for expected in (f"{kind}, TLSv1.3, Cipher is {self.SUITE}", "Temp Key: X25519,"):
+                if expected not in report:
+                    raise Failure(f"expected '{expected}' in the report of a handshake:\n{report[-2000:]}")
+        return super().check(server)
+
+
+class FullHandshake(ResumedHandshake):
     def load(self, bed: Testbed, server: Server, stack: ExitStack) -> Load:
         return FullHandshakes(self.url(server), len(self.body))
 

@@ -21,6 +21,12 @@ def loader(root: Path) -> list[str]:
     return [str(path), "--library-path", str(path.parent)] if path else []
 
 
+def openssl_loader(root: Path) -> list[str]:
+    """The command prefix that runs a program with the OpenSSL of an installation prefix, and the host's other libraries."""
+    libraries = [root / "lib" / name for name in ("libssl.so.3", "libcrypto.so.3")]
+    return [loader(Path("/"))[0], "--preload", ":".join(map(str, libraries))] if all(map(Path.is_file, libraries)) else []
+
+
 @dataclass
 class Build:
     directory: Path
