@@ -17,7 +17,6 @@ enum {
 	SILENCE_MS = 5000, /* an intercontinental PING that is lost three times */
 	BACKOFF_MS = 5000,
 	MAX_STANDBY_REGIONS = 8,
-	MAX_STANDBY_PER_EDGE = 256, /* that an edge gets from the workers of one other region */
 	IN_USE_MS = 60 * 1000, /* after a request, a worker connects to all edges for this long */
 };
 
@@ -309,7 +308,7 @@ static void rescue_target_keep_open(const struct rescue_targets *targets,
 	    mono_diff_ms(loop_now(targets->setup.ctx->loop), target->used_at) < IN_USE_MS)
 		wanted = own | ~masks.failed;
 	else if (target->interest == RESCUE_ON_STANDBY && !(own & ~masks.failed) &&
-		 slot * snap->n_home_edges < MAX_STANDBY_PER_EDGE * region->n_edges)
+		 slot * snap->n_home_edges < RESCUE_MAX_STANDBY * region->n_edges)
 		wanted |= 1u << rescue_edge_after(region, seed, masks.failed);
 	for (size_t i = 0; i < region->n_edges; i++) {
 		enum standby_state state = origin_standby_run(

@@ -15,6 +15,8 @@
 enum { RESCUE_EXTRA_HEAD_BYTES = 32 * 1024 };
 /* The keep-alive timeout, shorter than that of firewalls between regions. */
 enum { RESCUE_IDLE_MS = 2 * 60 * 1000 };
+/* The standby connections that an edge gets from the workers of one other region. */
+enum { RESCUE_MAX_STANDBY = 256 };
 
 struct rescue_targets;
 

@@ -141,6 +141,15 @@ int owner_link_set_edge(struct owner_link *link, struct rescue_edge edge, const 
 					      (struct rescue_edge_masks){ 0 }));
 }
 
+/* Only a failed request makes the edge unreachable, and the probes then take over. */
+void owner_link_keep_open(struct owner_link *link)
+{
+	struct origin *origin = owner_link_origin(link);
+
+	if (origin && !link->is_unreachable)
+		(void)origin_standby_run(origin, true, (mono_t){ 0 });
+}
+
 void owner_link_unlist(struct owner_link *link)
 {
 	owner_link_end_probes(link);

@@ -32,5 +32,7 @@ void owner_link_free(struct owner_link *link);
 /* An unchanged edge keeps its connections. Errors: -ENOMEM. */
 int owner_link_set_edge(struct owner_link *link, struct rescue_edge edge, const char *name,
 			uint64_t certificate_hash);
+/* Maintains a standby connection. Call it once per second. */
+void owner_link_keep_open(struct owner_link *link);
 /* Closes the connections when their requests have ended. */
 void owner_link_unlist(struct owner_link *link);

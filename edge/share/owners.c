@@ -25,6 +25,7 @@ struct owner_ring {
 		uint64_t id_number;
 		struct owner_link *link; /* NULL: this edge */
 	} slots[OWNER_MAX_EDGES];
+	uint64_t shields; /* the slots that a route uses as its shield in another region */
 	uint64_t edges[]; /* per service: a bit for each slot */
 };
 
@@ -121,6 +122,17 @@ static struct owner_link *owner_ring_link(const struct owners *owners, struct ow
 	return link;
 }
 
+static bool service_has_shield(const struct service_conf *service, const char *region)
+{
+	for (size_t i = 0; i < service->n_routes; i++) {
+		const char *shield = service->routes[i].cache.shield;
+
+		if (shield && strcmp(shield, region) == 0)
+			return true;
+	}
+	return false;
+}
+
 static int owners_set_region(struct owners *owners, const struct owner_region *region)
 {
 	struct owner_ring *ring = owner_ring_of(owners, region->name);
@@ -141,12 +153,17 @@ static int owners_set_region(struct owners *owners, const struct owner_region *r
 						       owners->snap->source.certificate_hash) < 0)
 			return err_new(-ENOMEM);
 	}
+	bool is_remote = strcmp(region->name, owners->setup.ctx->region) != 0;
+
+	ring->shields = 0;
 	for (size_t i = 0; i < owners->setup.n_services; i++) {
-		const char *service = owners->setup.config->service_confs[i].name;
+		const struct service_conf *service = &owners->setup.config->service_confs[i];
 
 		ring->edges[i] = owners_share_with(owners, i, region->name)
-					 ? owner_region_edges(region, service)
+					 ? owner_region_edges(region, service->name)
 					 : 0;
+		if (is_remote && service_has_shield(service, region->name))
+			ring->shields |= ring->edges[i];
 	}
 	ring->n_edges = region->n_edges;
 	return 0;
@@ -192,6 +209,22 @@ int owners_update(struct owners *owners, struct target_snapshot *snap)
 		owner_ring_unlist_absent(ring);
 	}
 	return failed ? err_new(-ENOMEM) : 0;
+}
+
+/* A key selects the edge, so a worker needs a connection to each of them. */
+void owners_keep_open(struct owners *owners, size_t slot)
+{
+	struct owner_ring *ring;
+
+	if (!owners->snap || slot * owners->snap->n_home_edges >= RESCUE_MAX_STANDBY)
+		return;
+	SLIST_FOREACH(ring, &owners->rings, next)
+	{
+		for (size_t i = 0; i < ring->n_edges; i++) {
+			if (ring->shields >> i & 1 && ring->slots[i].link)
+				owner_link_keep_open(ring->slots[i].link);
+		}
+	}
 }
 
 /* ---- selecting ---- */

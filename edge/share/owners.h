@@ -33,6 +33,8 @@ int owners_new(const struct rescue_targets_setup *setup, struct owners **ret_own
 void owners_free(struct owners *owners); /* accepts NULL */
 /* Takes a reference. Errors: -ENOMEM (some regions are then not used). */
 int owners_update(struct owners *owners, struct target_snapshot *snap);
+/* Maintains worker `slot`'s standby connections to remote shields. Call it once per second. */
+void owners_keep_open(struct owners *owners, size_t slot);
 
 /* `hash` is the key's hash_fixed(). Skips unreachable peers. Both choices are OWNER_NONE if
  * `owners` is NULL, or the route does not share its cache. */

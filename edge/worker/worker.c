@@ -32,9 +32,11 @@ static void worker_keep_rescue_open(struct edge_worker *worker)
 {
 	const struct worker_config *config = worker->ctx.config;
 
-	if (config && config->rescue_targets && !worker->draining)
-		rescue_targets_keep_open(config->rescue_targets, worker->base.slot,
-					 worker->setup.n_workers);
+	if (!config || !config->rescue_targets || worker->draining)
+		return;
+	rescue_targets_keep_open(config->rescue_targets, worker->base.slot,
+				 worker->setup.n_workers);
+	owners_keep_open(config->owners, worker->base.slot);
 }
 
 static void worker_apply_targets(struct edge_worker *worker)

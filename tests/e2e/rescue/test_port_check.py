@@ -11,6 +11,7 @@ from managed_cluster import ManagedCluster
 from ports import free_port
 from program import BIN
 from rescue_site import AP, EU, US, Rescuing
+from share_site import PEER_REQUESTS, Sharing
 from wait import until
 
 
@@ -49,6 +50,33 @@ def test_the_first_forwarded_request_opens_no_connection(tmp_path):
         before, n_connects = site.connected_to(US), connects(site)
         assert all(site.served_by("/").startswith("us-east") for _ in range(20))
         assert (site.connected_to(US), connects(site)) == (before, n_connects)
+    finally:
+        site.stop()
+
+
+def test_each_worker_keeps_a_connection_to_each_edge_of_a_shield(tmp_path):
+    site = Sharing(tmp_path, {"eu-west": 1, "us-east": 2}, {"shield": "us-east"})
+    shield = [edge.name for edge in site.edges_of("us-east")]
+    site.edges[EU].config["workers"] = 3
+    del site.gtms["gtm-1"]  # without one, there are no rescue targets
+    for edge in site.edges.values():
+        edge.config["cluster"]["join"] = [site.edges[EU].config["cluster"]["listen"]]
+
+    def replaced(old: set[tuple[str, str]]) -> set[tuple[str, str]]:
+        return until(lambda: len(now := site.rescue_connections_of(EU)) == 3 * 2 and not now & old and now,
+                     "each worker has new connections", 60)
+
+    try:
+        site.start()
+        before = replaced(set())
+        site.reload(EU)
+        before = replaced(before)
+        site.edges[US].kill()
+        site.edges[US].start()
+        before = replaced({pair for pair in before if pair[1] == site.door(US)})
+        until(lambda: site.get(EU, site.publish("new")) and all(site.metric(edge, PEER_REQUESTS) for edge in shield),
+              "both edges have served a miss")
+        assert site.rescue_connections_of(EU) == before
     finally:
         site.stop()
 
