@@ -14,6 +14,8 @@ enum {
 	FRAGMENT_BYTES = 4096,
 	/* A full chain with fewer bytes is compacted too. */
 	SPARSE_BYTES = CHAIN_SLICES * BLOCK_BYTES / 2,
+	/* Until the consumer has shown its rate, a window gets this fraction of the usual limit. */
+	ADVANCE_DIVISOR = 4,
 };
 
 static struct block *backlog_pop(struct receive_buffer *buffer)
@@ -83,6 +85,16 @@ bool receive_buffer_fill_front(struct receive_buffer *buffer)
 			   (struct slice){ block->bytes, block->len, &block->owner });
 	}
 	return !buffer->first;
+}
+
+size_t receive_buffer_advance(struct receive_buffer *buffer, size_t wanted_bytes)
+{
+	size_t max_bytes = MIN(slab_credit_max(buffer->slab, 0), (size_t)RECEIVE_MAX_WINDOW_BYTES);
+
+	MUST(!buffer->window.extra_bytes);
+	buffer->window.extra_bytes = (uint32_t)MIN(wanted_bytes, max_bytes / ADVANCE_DIVISOR);
+	slab_credit_replace(buffer->slab, 0, buffer->window.extra_bytes);
+	return buffer->window.extra_bytes;
 }
 
 size_t receive_buffer_credit(struct receive_buffer *buffer, size_t n, uint64_t n_expected,

@@ -43,6 +43,8 @@ bool receive_buffer_copy(struct receive_buffer *buffer, struct span bytes);
 bool receive_buffer_add(struct receive_buffer *buffer, struct block *block, struct span bytes);
 /* Moves bytes up to `front`. Returns true if none remain behind it. */
 bool receive_buffer_fill_front(struct receive_buffer *buffer);
+/* Grows the window before the first byte, by at most `wanted_bytes`. Returns the credit. */
+size_t receive_buffer_advance(struct receive_buffer *buffer, size_t wanted_bytes);
 /* The consumer has taken n bytes from `front`. Returns the credit for the peer, which has at most
  * `n_expected` more bytes to send (UINT64_MAX: unknown). */
 size_t receive_buffer_credit(struct receive_buffer *buffer, size_t n, uint64_t n_expected,

@@ -35,6 +35,19 @@ void h2_stream_credit(struct h2_stream *stream, size_t n)
 	h2_session_run_later(session);
 }
 
+/* On a connection that has carried a large response, the sender's congestion window may exceed the
+ * initial stream window, which would then cost a round trip. Only a connection's sole stream gets
+ * the credit, so that slow readers cannot multiply it. */
+void h2_stream_advance_window(struct h2_stream *stream)
+{
+	struct h2_session *session = stream->session;
+
+	if (!session->peak_extra_bytes || stream->held || h2_session_n_streams(session) > 1 ||
+	    !h2_session_is_distant(session))
+		return;
+	h2_stream_credit(stream, receive_buffer_advance(&stream->in, session->peak_extra_bytes));
+}
+
 /* Padding counts against the stream's window too, but is never delivered. */
 void padding_credit(struct h2_session *session, const struct h2_incoming *frame)
 {

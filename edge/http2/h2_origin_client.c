@@ -21,8 +21,11 @@ struct h2_client_stream {
 	struct requester_setup setup;
 	enum http_method method;
 	const struct http_head *request; /* borrowed while `waits` */
-	bool tunnel;                     /* the request is an extended CONNECT */
-	bool waits;        /* a tunnel that has no stream ID until the origin's SETTINGS arrive */
+	uint64_t n_body_bytes;           /* announced or transferred, in both directions */
+	bool is_bulk;
+	bool tunnel; /* the request is an extended CONNECT */
+	bool waits;  /* a tunnel that has no stream ID until the origin's SETTINGS arrive */
+	bool has_request_length;
 	bool request_sent; /* completely */
 	bool has_response; /* the final response head was delivered */
 	bool live;         /* the fetch may be called */
@@ -33,7 +36,8 @@ struct h2_client {
 	struct h2_clients *clients; /* borrowed */
 	struct h2_session *session; /* owned until on_closed */
 	TAILQ_HEAD(, h2_client_stream) pending;
-	void (*on_closed)(struct h2_client *client, void *arg);
+	struct h2_client_load load;
+	const struct h2_client_events *events;
 	void *arg;
 };
 
@@ -67,6 +71,20 @@ static void h2c_reject(struct h2_client_stream *s, struct http_error cause)
 	h2c_fail(s, reason, false);
 }
 
+static void h2c_count_body(struct h2_client_stream *s, uint64_t n_bytes)
+{
+	s->n_body_bytes += MIN(n_bytes, (uint64_t)H2_BULK_BYTES);
+	if (s->n_body_bytes < H2_BULK_BYTES || s->is_bulk ||
+	    !h2_session_is_distant(s->stream.session))
+		return;
+	struct h2_client *client = h2c_of(s->stream.session);
+
+	s->is_bulk = true;
+	client->load.n_bulk++;
+	if (client->events->on_bulk)
+		client->events->on_bulk(client->arg);
+}
+
 /* ---- the response ---- */
 
 static void h2c_finish(struct h2_client_stream *s)
@@ -93,9 +111,16 @@ static void h2c_deliver_body(struct h2_stream *stream)
 
 	if (!s->live || !s->has_response)
 		return;
+	size_t n_buffered = receive_buffer_bytes(&stream->in);
+
 	h2_stream_deliver(&s->stream, &sink);
-	if (!s->live || stream->closed || !stream->body_done)
+	if (!s->live || stream->closed)
 		return;
+	if (!stream->body_done) {
+		if (!stream->head.has_length)
+			h2c_count_body(s, n_buffered - receive_buffer_bytes(&stream->in));
+		return;
+	}
 	if (!s->tunnel || s->request_sent || (stream->out_discarded && stream->out_closing))
 		h2c_finish(s);
 	else if (stream->out_discarded) /* failing now would drop what is queued for the client */
@@ -145,6 +170,8 @@ static void h2c_on_head(struct h2_stream *stream, enum h2_decoded outcome)
 	}
 	bool end = stream->in_ended || stream->head.body == HTTP_BODY_NONE;
 	s->has_response = true;
+	if (!end && stream->head.has_length)
+		h2c_count_body(s, stream->head.body_length);
 	h2_stream_set_timer(stream, 0);
 	events->on_head(s->setup.fetch, &stream->head, end);
 	if (s->live && end)
@@ -194,9 +221,13 @@ static void h2c_on_timeout(struct h2_stream *stream)
 			 false);
 }
 
-static void h2c_free_stream(struct h2_clients *clients, struct h2_client_stream *s)
+static void h2c_free_stream(struct h2_client *client, struct h2_client_stream *s)
 {
+	struct h2_clients *clients = client->clients;
+
 	MUST(!s->live && !s->waits);
+	client->load.n_streams--;
+	client->load.n_bulk -= s->is_bulk;
 	s->stream.kind = 0;
 	if (clients->n_spare == MAX_SPARE) {
 		free(s);
@@ -208,7 +239,7 @@ static void h2c_free_stream(struct h2_clients *clients, struct h2_client_stream 
 
 static void h2c_release(struct h2_stream *stream)
 {
-	h2c_free_stream(h2c_of(stream->session)->clients, h2c_stream(stream));
+	h2c_free_stream(h2c_of(stream->session), h2c_stream(stream));
 }
 
 /* Opens the stream and sends the head. Errors: -ENOTSUP (no tunnels), -ENOBUFS, -ENOMEM. */
@@ -237,6 +268,10 @@ static int h2c_open_stream(struct h2_client_stream *s, const struct http_head *h
 	r = h2_stream_send_block(&s->stream, buf_span(block), end);
 	if (r < 0)
 		s->stream.in_ended = s->stream.out_ended = true; /* the origin never saw it */
+	else if (end)
+		h2_stream_advance_window(&s->stream);
+	else if (head->has_length)
+		h2c_count_body(s, head->body_length);
 	return err_pass(r);
 }
 
@@ -247,7 +282,7 @@ static void h2c_drop_stream(struct h2_client_stream *s)
 	if (s->stream.id)
 		h2_stream_close(&s->stream, H2_CANCEL);
 	else
-		h2c_free_stream(h2c_of(s->stream.session)->clients, s);
+		h2c_free_stream(h2c_of(s->stream.session), s);
 }
 
 static void h2c_remove_pending(struct h2_client *client, struct h2_client_stream *s)
@@ -290,7 +325,7 @@ static void h2c_on_closed(struct h2_session *session)
 	struct h2_client *client = h2c_of(session);
 	struct h2_client_stream *s;
 
-	client->on_closed(client, client->arg);
+	client->events->on_closed(client, client->arg);
 	while ((s = TAILQ_FIRST(&client->pending))) {
 		h2c_remove_pending(client, s);
 		h2c_fail_pending(s, REASON_ORIGIN_CLOSED, true);
@@ -334,6 +369,7 @@ static int h2c_send_head(struct requester *requester, const struct http_head *he
 
 	MUST(!s->stream.head_sent && !s->waits);
 	s->method = head->method;
+	s->has_request_length = head->has_length;
 	s->tunnel = head->upgrade.len != 0;
 	if (!s->tunnel || h2_session_has_settings(client->session))
 		return err_pass(h2c_open_stream(s, head, end && !s->tunnel));
@@ -348,6 +384,8 @@ static int h2c_send_body(struct requester *requester, struct chain *body, bool e
 {
 	struct h2_client_stream *s = h2c_stream_of(requester);
 
+	if (!s->has_request_length)
+		h2c_count_body(s, body->bytes);
 	if (end && s->stream.out_discarded)
 		h2_stream_defer(&s->stream);
 	h2_stream_send_body(&s->stream, body, end);
@@ -406,8 +444,7 @@ void h2_clients_fini(struct h2_clients *clients)
 }
 
 int h2_client_new(struct h2_clients *clients, struct conn *conn,
-		  void (*on_client_closed)(struct h2_client *client, void *arg), void *arg,
-		  struct h2_client **ret_client)
+		  const struct h2_client_events *events, void *arg, struct h2_client **ret_client)
 {
 	struct h2_client *client = OBJ_NEW(struct h2_client, H2_CLIENT_KIND);
 
@@ -417,7 +454,7 @@ int h2_client_new(struct h2_clients *clients, struct conn *conn,
 	}
 	client->clients = clients;
 	TAILQ_INIT(&client->pending);
-	client->on_closed = on_client_closed;
+	client->events = events;
 	client->arg = arg;
 	int r = h2_session_new(&client_role, &clients->shared, client, conn, &client->session);
 	if (r < 0) {
@@ -437,6 +474,11 @@ void h2_client_set_owner_ref(struct h2_client *client, struct h2_owner_ref owner
 bool h2_client_can_open(const struct h2_client *client)
 {
 	return h2_session_can_open(client->session);
+}
+
+struct h2_client_load h2_client_load(const struct h2_client *client)
+{
+	return client->load;
 }
 
 struct h2_session *h2_client_session(const struct h2_client *client)
@@ -472,6 +514,7 @@ int h2_client_begin(struct h2_client *client, const struct requester_setup *setu
 		return err_pass(r);
 	}
 	s->live = true;
+	client->load.n_streams++;
 	*ret_requester = &s->requester;
 	return 0;
 }

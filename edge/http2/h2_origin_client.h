@@ -22,13 +22,27 @@ void h2_clients_init(struct h2_clients *clients, struct loop *loop, struct slab 
 		     struct metric_block *metrics, const struct h2_limits *limits);
 void h2_clients_fini(struct h2_clients *clients); /* all connections must have ended */
 
-/* The open `conn` is moved, also on failure. After `on_closed`, which h2_client_close() also calls,
- * the client must not be used. Errors: -ENOMEM. */
+/* A stream is a bulk transfer once its bodies are known to reach this size. */
+enum { H2_BULK_BYTES = 256 * 1024 };
+
+struct h2_client_events {
+	/* A bulk transfer has begun on a distant connection. May be NULL. */
+	void (*on_bulk)(void *arg);
+	/* Also called by h2_client_close(). The client must not be used afterwards. */
+	void (*on_closed)(struct h2_client *client, void *arg);
+};
+
+struct h2_client_load {
+	uint32_t n_streams;
+	uint32_t n_bulk; /* those that on_bulk has reported */
+};
+
+/* The open `conn` is moved, also on failure. Errors: -ENOMEM. */
 int h2_client_new(struct h2_clients *clients, struct conn *conn,
-		  void (*on_closed)(struct h2_client *client, void *arg), void *arg,
-		  struct h2_client **ret_client);
+		  const struct h2_client_events *events, void *arg, struct h2_client **ret_client);
 void h2_client_set_owner_ref(struct h2_client *client, struct h2_owner_ref owner_ref);
 bool h2_client_can_open(const struct h2_client *client);
+struct h2_client_load h2_client_load(const struct h2_client *client);
 struct h2_session *h2_client_session(const struct h2_client *client);
 /* As requester_begin_fn, but the setup's connection and keep-alive are unused. Errors: -ENOMEM. */
 int h2_client_begin(struct h2_client *client, const struct requester_setup *setup,

@@ -162,10 +162,16 @@ struct http_error h2_session_last_error(const struct h2_session *session);
 bool h2_session_can_open(const struct h2_session *session);
 bool h2_session_has_settings(const struct h2_session *session);   /* the peer's first SETTINGS */
 bool h2_session_allows_connect(const struct h2_session *session); /* RFC 8441 */
+/* Whether the measured round trip is so long that a client would notice one more. */
+bool h2_session_is_distant(const struct h2_session *session);
+/* When the idle timeout closes the connection. MONO_NEVER: it has streams. */
+mono_t h2_session_idle_at(const struct h2_session *session);
 /* Starts the check of h2_limits.silence_ms, even without a stream. */
 void h2_session_check_peer(struct h2_session *session);
 /* Assigns the stream ID. Requires h2_session_can_open(). Errors: -ENOMEM. */
 int h2_session_open(struct h2_session *session, struct h2_stream *stream);
+/* May enlarge the response's window. Call it once, after the request's head. */
+void h2_stream_advance_window(struct h2_stream *stream);
 
 /* ---- streams ---- */
 

@@ -77,10 +77,11 @@ struct h2_session {
 	struct h2_incoming frame;
 	struct h2_incoming_block headers;
 	struct h2_decoder decoder;
-	uint32_t uncredited;    /* of the connection's window */
-	uint32_t stream_window; /* as announced in SETTINGS; a reload does not change it */
-	uint32_t rtt_us;        /* from SETTINGS to its acknowledgement */
-	mono_t settings_at;     /* MONO_NEVER once they are acknowledged */
+	uint32_t uncredited;       /* of the connection's window */
+	uint32_t stream_window;    /* as announced in SETTINGS; a reload does not change it */
+	uint32_t rtt_us;           /* from SETTINGS to its acknowledgement */
+	uint32_t peak_extra_bytes; /* the most that a stream's window has grown */
+	mono_t settings_at;        /* MONO_NEVER once they are acknowledged */
 	/* Output. */
 	struct send_queue out;
 	int64_t send_window;

@@ -237,6 +237,8 @@ void h2_stream_deliver(struct h2_stream *stream, const struct h2_body_sink *sink
 		h2_stream_credit(stream, receive_buffer_credit(
 						 in, n, stream->in_ended ? 0 : stream->length_left,
 						 now, stream->session->rtt_us));
+	stream->session->peak_extra_bytes =
+		MAX(stream->session->peak_extra_bytes, in->window.extra_bytes);
 	h2_stream_input_progress(stream, n);
 	progress_record(&stream->body, now, sink->span, n);
 	h2_arm_body_timer(stream, sink->span);

@@ -86,7 +86,7 @@ static void origin_init(struct origin *origin, uint64_t id, const struct addr *a
 	origin->id = id;
 	origin->addr = *addr;
 	LIST_INIT(&origin->idle);
-	LIST_INIT(&origin->clients);
+	TAILQ_INIT(&origin->clients);
 	TAILQ_INIT(&origin->waiting);
 	TAILQ_INIT(&origin->names);
 }

@@ -29,8 +29,9 @@ struct origin_setup {
 	int64_t connect_timeout_ms;
 	uint32_t max_idle;
 	int64_t idle_timeout_ms;
-	int64_t silence_ms; /* of HTTP/2: as in struct h2_limits */
-	int max_fd;         /* higher descriptors are reserved; 0: no limit */
+	int64_t silence_ms;       /* of HTTP/2: as in struct h2_limits */
+	uint32_t max_connections; /* over all workers; no spare is opened beyond it; 0: no limit */
+	int max_fd;               /* higher descriptors are reserved; 0: no limit */
 };
 
 int origin_set_new(const struct origin_setup *setup, struct origin_set **ret_set);
@@ -105,7 +106,7 @@ enum origin_protocol {
 	ORIGIN_PROTO_MISMATCH, /* HTTP/2 is required, but ALPN did not select it */
 };
 enum origin_protocol origin_conn_protocol(struct origin *origin, const struct conn *conn);
-/* A connection that can take another stream, or NULL. Borrowed. */
+/* The best connection that can take another stream, or NULL. Borrowed. May open a spare one. */
 struct h2_client *origin_http2(struct origin *origin);
 /* Adds a new HTTP/2 connection. Takes `conn`, even on failure. Errors: -ENOMEM. */
 int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client **ret_client);

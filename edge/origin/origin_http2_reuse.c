@@ -2,11 +2,21 @@
  *
  * origin_http2_reuse: an origin's HTTP/2 connections. One connection serves many requests, so while
  * the first is being opened, other requests wait for it instead of opening their own.
+ *
+ * A lost packet stalls all streams of a connection for a round trip, and a bulk transfer loses
+ * packets all the time. Requests to a distant origin therefore avoid the connections that carry
+ * one. No request waits for the spare connections that this needs.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/http/edge_metrics_list.h"
 #include "edge/origin/origin_priv.h"
+
+enum {
+	MAX_SPREAD = 8,       /* connections without a bulk transfer */
+	MAX_WITH_SPARES = 32, /* no spare is opened beyond this many connections */
+	SPREAD_MS = 10000,
+};
 
 enum origin_protocol origin_conn_protocol(struct origin *origin, const struct conn *conn)
 {
@@ -25,22 +35,78 @@ static void on_origin_h2_closed(struct h2_client *client, void *arg)
 	struct origin_client *entry = arg;
 
 	MUST(entry->client == client);
-	LIST_REMOVE(entry, link);
+	TAILQ_REMOVE(&entry->origin->clients, entry, link);
 	free(entry);
+}
+
+static void origin_standby_connect(struct origin *origin, mono_t now);
+
+static void origin_open_spare(struct origin *origin, mono_t now)
+{
+	uint32_t max = origin->shared->setup.max_connections;
+
+	if (!origin->standby.conn && !mono_before(now, origin->standby.spare_at) &&
+	    (!max ||
+	     atomic_load_explicit(&origin->stats->n_connections, memory_order_relaxed) < max))
+		origin_standby_connect(origin, now);
+}
+
+/* Returns the first connection with the fewest bulk transfers. A download is recognized only a
+ * round trip after its request. While downloads keep starting, any stream may be one, so the
+ * connection with the fewest streams is better. Opens a spare if even the best one is shared. */
+static struct h2_client *origin_select_client(struct origin *origin)
+{
+	mono_t now = loop_now(origin->shared->setup.loop);
+	bool spreads = mono_before(now, origin->spread_until);
+	uint32_t best_cost = UINT32_MAX, n_all = 0, n_without_bulk = 0;
+	struct h2_client *best = NULL;
+	struct origin_client *entry;
+
+	TAILQ_FOREACH (entry, &origin->clients, link) {
+		n_all++;
+		if (!h2_client_can_open(entry->client))
+			continue;
+		struct h2_client_load load = h2_client_load(entry->client);
+		uint32_t cost = load.n_bulk * H2_MAX_STREAMS + (spreads ? load.n_streams : 0);
+
+		if (cost == 0)
+			return entry->client;
+		n_without_bulk += !load.n_bulk;
+		if (cost < best_cost) {
+			best_cost = cost;
+			best = entry->client;
+		}
+	}
+	if (best && n_without_bulk < MAX_SPREAD && n_all < MAX_WITH_SPARES)
+		origin_open_spare(origin, now);
+	return best;
 }
 
 struct h2_client *origin_http2(struct origin *origin)
 {
-	struct origin_client *entry;
-
 	MUST(origin->kind == ORIGIN_KIND);
-	LIST_FOREACH (entry, &origin->clients, link) {
-		if (h2_client_can_open(entry->client)) {
-			metric_add(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_REUSES, 1);
-			return entry->client;
-		}
-	}
-	return NULL;
+	struct h2_client *client = origin_select_client(origin);
+
+	if (client)
+		metric_add(origin->shared->setup.metrics, EDGE_METRIC_ORIGIN_REUSES, 1);
+	return client;
+}
+
+static void origin_prefer_client(struct origin_client *entry)
+{
+	TAILQ_REMOVE(&entry->origin->clients, entry, link);
+	TAILQ_INSERT_HEAD(&entry->origin->clients, entry, link);
+}
+
+/* The next download should find this connection, whose congestion window will have grown. */
+static void on_origin_h2_bulk(void *arg)
+{
+	struct origin_client *entry = arg;
+	struct origin *origin = entry->origin;
+
+	origin_prefer_client(entry);
+	origin->spread_until = mono_add_ms(loop_now(origin->shared->setup.loop), SPREAD_MS);
+	(void)origin_select_client(origin);
 }
 
 static void origin_ref_cb(void *origin)
@@ -53,8 +119,10 @@ static void origin_unref_cb(void *origin)
 	origin_unref(origin);
 }
 
-int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client **ret_client)
+/* Adds it as the least preferred. */
+static int origin_append_client(struct origin *origin, struct conn *conn)
 {
+	static const struct h2_client_events events = { on_origin_h2_bulk, on_origin_h2_closed };
 	struct origin_client *entry = calloc(1, sizeof(*entry));
 
 	if (!entry) {
@@ -62,15 +130,26 @@ int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client 
 		return err_new(-ENOMEM);
 	}
 	entry->origin = origin;
-	int r = h2_client_new(&origin->shared->http2, conn, on_origin_h2_closed, entry,
-			      &entry->client);
+	int r = h2_client_new(&origin->shared->http2, conn, &events, entry, &entry->client);
 	if (r < 0) {
 		free(entry);
 		return err_pass(r);
 	}
 	h2_client_set_owner_ref(entry->client,
 				(struct h2_owner_ref){ origin_ref_cb, origin_unref_cb, origin });
-	LIST_INSERT_HEAD(&origin->clients, entry, link);
+	TAILQ_INSERT_TAIL(&origin->clients, entry, link);
+	return 0;
+}
+
+int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client **ret_client)
+{
+	int r = origin_append_client(origin, conn);
+
+	if (r < 0)
+		return err_pass(r);
+	struct origin_client *entry = TAILQ_LAST(&origin->clients, origin_client_list);
+
+	origin_prefer_client(entry);
 	*ret_client = entry->client;
 	return 0;
 }
@@ -118,7 +197,7 @@ void origin_http2_retire(struct origin *origin)
 {
 	struct origin_client *entry;
 
-	LIST_FOREACH (entry, &origin->clients, link)
+	TAILQ_FOREACH (entry, &origin->clients, link)
 		h2_client_drain(entry->client);
 }
 
@@ -126,11 +205,12 @@ void origin_http2_close(struct origin *origin)
 {
 	struct origin_client *entry;
 
-	while ((entry = LIST_FIRST(&origin->clients)))
+	conn_close(TAKE(origin->standby.conn));
+	while ((entry = TAILQ_FIRST(&origin->clients)))
 		h2_client_close(entry->client);
 }
 
-/* ---- the standby connection ---- */
+/* ---- standby and spare connections ---- */
 
 enum { STANDBY_PING_MS = 5000, STANDBY_RETRY_MS = 3000, RENEW_MARGIN_MS = 10000 };
 
@@ -153,15 +233,14 @@ static void on_standby_open(struct conn *conn, void *arg)
 {
 	struct origin *origin = OBJ_CAST(struct origin, arg, ORIGIN_KIND);
 	struct origin_standby *standby = &origin->standby;
-	struct h2_client *client;
 
 	if (origin_conn_protocol(origin, conn) != ORIGIN_PROTO_HTTP2) {
 		on_standby_failed(conn, origin);
 		return;
 	}
-	standby->opened_at = loop_now(origin->shared->setup.loop);
-	standby->retry_at = mono_add_ms(standby->opened_at, STANDBY_RETRY_MS);
-	standby->awaits_settings = origin_http2_add(origin, TAKE(standby->conn), &client) == 0;
+	standby->spare_at = loop_now(origin->shared->setup.loop);
+	standby->retry_at = mono_add_ms(standby->spare_at, STANDBY_RETRY_MS);
+	standby->awaits_settings = origin_append_client(origin, TAKE(standby->conn)) == 0;
 }
 
 static void origin_standby_connect(struct origin *origin, mono_t now)
@@ -176,7 +255,7 @@ static void origin_standby_connect(struct origin *origin, mono_t now)
 	struct origin_standby *standby = &origin->standby;
 	int r = origin_connect(origin, SPAN_NONE, SPAN_NONE, &events, origin, &standby->conn);
 
-	standby->retry_at = mono_add_ms(now, STANDBY_RETRY_MS);
+	standby->retry_at = standby->spare_at = mono_add_ms(now, STANDBY_RETRY_MS);
 	if (r < 0 && r != -ENOMEM && r != -EMFILE && r != -ENFILE)
 		standby->state = STANDBY_REFUSED;
 	else if (standby->awaits_settings)
@@ -190,26 +269,28 @@ enum standby_state origin_standby_run(struct origin *origin, bool is_wanted, mon
 	const struct origin_setup *setup = &origin->shared->setup;
 	struct origin_standby *standby = &origin->standby;
 	mono_t now = loop_now(setup->loop);
-	bool is_open = false, pings = !mono_before(now, standby->ping_at);
+	bool is_open = false, lasts = false, pings = !mono_before(now, standby->ping_at);
 	struct origin_client *entry;
 
 	if (!is_wanted && (!used_at.ns || mono_diff_ms(now, used_at) >= setup->idle_timeout_ms))
 		origin_http2_retire(origin);
 	if (pings)
 		standby->ping_at = mono_add_ms(now, STANDBY_PING_MS);
-	LIST_FOREACH (entry, &origin->clients, link) {
+	TAILQ_FOREACH (entry, &origin->clients, link) {
 		struct h2_session *session = h2_client_session(entry->client);
 
-		is_open |= h2_session_can_open(session) && h2_session_has_settings(session);
+		if (h2_session_can_open(session) && h2_session_has_settings(session)) {
+			is_open = true;
+			lasts |= mono_before(mono_add_ms(now, RENEW_MARGIN_MS),
+					     h2_session_idle_at(session));
+		}
 		if (pings)
 			h2_session_check_peer(session);
 	}
 	standby->awaits_settings &= !is_open;
 	if (is_open || !is_wanted || standby->state == STANDBY_OPEN)
 		standby->state = is_open ? STANDBY_OPEN : STANDBY_UNKNOWN;
-	int64_t idle_ms = MIN(mono_diff_ms(now, standby->opened_at), mono_diff_ms(now, used_at));
-	if (is_wanted && !standby->conn && !mono_before(now, standby->retry_at) &&
-	    (!is_open || idle_ms >= setup->idle_timeout_ms - RENEW_MARGIN_MS))
+	if (is_wanted && !lasts && !standby->conn && !mono_before(now, standby->retry_at))
 		origin_standby_connect(origin, now);
 	return standby->state;
 }

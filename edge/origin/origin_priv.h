@@ -17,11 +17,11 @@ struct idle_conn {
 LIST_HEAD(idle_conn_list, idle_conn);
 
 struct origin_client {
-	LIST_ENTRY(origin_client) link;
+	TAILQ_ENTRY(origin_client) link;
 	struct origin *origin;
 	struct h2_client *client; /* owned until its close callback */
 };
-LIST_HEAD(origin_client_list, origin_client);
+TAILQ_HEAD(origin_client_list, origin_client);
 TAILQ_HEAD(origin_wait_queue, origin_wait);
 TAILQ_HEAD(origin_name_list, origin);
 
@@ -50,8 +50,9 @@ struct origin {
 	uint32_t n_idle;
 	uint32_t n_replaced; /* by origin_replace_idle(), in the second that ends at: */
 	mono_t replaced_until;
-	struct idle_conn_list idle; /* most recently used first */
-	struct origin_client_list clients;
+	struct idle_conn_list idle;        /* most recently used first */
+	struct origin_client_list clients; /* in order of preference */
+	mono_t spread_until;               /* a bulk transfer began recently */
 	struct origin_wait_queue waiting;
 	bool http2_known; /* its last connection used HTTP/2 */
 	bool http2_connecting;
@@ -59,7 +60,7 @@ struct origin {
 		struct conn *conn; /* owned; until it has opened */
 		enum standby_state state;
 		bool awaits_settings;
-		mono_t opened_at, retry_at, ping_at;
+		mono_t retry_at, spare_at, ping_at;
 	} standby;
 	/* The copies for server names, most recently used first: a reference to each, until it is
 	 * retired. */

@@ -4,7 +4,9 @@
  */
 #include "tests/unit/edge/http2/h2_play.h"
 
+#include "core/base/slab_credit.h"
 #include "edge/http2/h2_origin_client.h"
+#include "edge/http2/h2_session_priv.h"
 
 struct asking {
 	struct h2_play *play;
@@ -112,6 +114,7 @@ static struct asking *asking_new(const struct h2_limits *limits)
 {
 	static const struct conn_events wire = { on_wire, on_wire, on_wire, on_wire,
 						 on_wire, NULL,    NULL };
+	static const struct h2_client_events client_events = { .on_closed = on_closed };
 	struct asking *asking = calloc(1, sizeof(*asking));
 	struct conn *conn;
 
@@ -129,8 +132,8 @@ static struct asking *asking_new(const struct h2_limits *limits)
 			 0);
 	asking->play->wire.fd = -1; /* moved */
 	wire_turn(&asking->play->wire);
-	assert_int_equal(h2_client_new(&asking->clients, conn, on_closed, asking, &asking->client),
-			 0);
+	assert_int_equal(
+		h2_client_new(&asking->clients, conn, &client_events, asking, &asking->client), 0);
 	return asking;
 }
 
@@ -212,6 +215,52 @@ static void answer_comes_and_the_connection_serves_on(void **state)
 		assert_int_equal(asking->n_body, 5);
 	}
 	assert_memory_equal(asking->body, "hello", 5);
+	asking_free(asking);
+}
+
+/* Returns the window of a request that gets no response. */
+static int64_t window_of_held_request(struct asking *asking)
+{
+	const struct h2_session *session = h2_client_session(asking->client);
+
+	ask(asking, "/hold", NULL);
+	turn(asking);
+	return session->slots[session->n_streams - 1].stream->receive_window;
+}
+
+static void cancel_request(struct asking *asking)
+{
+	asking->requester->ops->cancel(asking->requester);
+	turn(asking);
+}
+
+static void sole_stream_after_a_distant_download_starts_with_a_large_window(void **state)
+{
+	struct asking *asking = asking_new(&h2_default_limits);
+	struct h2_session *session = h2_client_session(asking->client);
+	int64_t usual_bytes = h2_default_limits.window_bytes;
+
+	(void)state;
+	turn(asking);
+	session->rtt_us = 1000 * 1000;
+	assert_int_equal(window_of_held_request(asking), usual_bytes);
+	cancel_request(asking);
+
+	ask(asking, "/endless", NULL);
+	EDGE_LOOP_UNTIL(asking->play->wire.loop, asking->n_body > 4 * H2_BULK_BYTES);
+	assert_int_equal(h2_client_load(asking->client).n_bulk, 1);
+	cancel_request(asking);
+	EDGE_LOOP_UNTIL(asking->play->wire.loop, h2_client_load(asking->client).n_streams == 0);
+	assert_int_equal(h2_client_load(asking->client).n_bulk, 0);
+
+	session->rtt_us = 1000;
+	assert_int_equal(window_of_held_request(asking), usual_bytes);
+	cancel_request(asking);
+	session->rtt_us = 1000 * 1000;
+	int64_t advance_bytes = (int64_t)slab_credit_max(asking->play->wire.slab, 0) / 4;
+	assert_true(advance_bytes > 0);
+	assert_int_equal(window_of_held_request(asking), usual_bytes + advance_bytes);
+	assert_int_equal(window_of_held_request(asking), usual_bytes); /* a second stream */
 	asking_free(asking);
 }
 
@@ -389,6 +438,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(answer_comes_and_the_connection_serves_on),
+		cmocka_unit_test(sole_stream_after_a_distant_download_starts_with_a_large_window),
 		cmocka_unit_test(body_goes_up),
 		cmocka_unit_test(refused_stream_is_untouched),
 		cmocka_unit_test(silence_is_a_timeout),

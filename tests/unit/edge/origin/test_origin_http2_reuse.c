@@ -5,7 +5,8 @@
 #include "tests/unit/edge/edge_test.h"
 
 #include "edge/http/edge_metrics_list.h"
-#include "edge/origin/origin.h"
+#include "edge/http2/h2_session_priv.h"
+#include "edge/origin/origin_priv.h"
 
 struct stage {
 	struct loop *loop;
@@ -171,6 +172,109 @@ static void connection_that_ends_is_forgotten(void **state)
 	stage_close(&stage);
 }
 
+/* ---- bulk transfers ---- */
+
+enum { NEAR_US = 1000, DISTANT_US = 100 * 1000, MAX_REQUESTS = 64 };
+
+struct traffic {
+	struct stage stage;
+	struct arena arena;
+	struct requester *requests[MAX_REQUESTS];
+	size_t n_requests;
+	uint32_t rtt_us;
+};
+
+static void traffic_open(struct traffic *t, uint32_t rtt_us)
+{
+	struct h2_client *client;
+
+	*t = (struct traffic){ .rtt_us = rtt_us };
+	stage_open(&t->stage, POOL_HTTP2);
+	assert_int_equal(listen(t->stage.fd, MAX_REQUESTS), 0);
+	arena_init(&t->arena, 1 << 20);
+	assert_int_equal(origin_http2_add(t->stage.origin, connect_one(&t->stage), &client), 0);
+}
+
+static void traffic_cancel(struct traffic *t)
+{
+	while (t->n_requests--)
+		t->requests[t->n_requests]->ops->cancel(t->requests[t->n_requests]);
+	t->n_requests = 0;
+	assert_int_equal(loop_turn(t->stage.loop, 0), 0);
+}
+
+static void traffic_close(struct traffic *t)
+{
+	traffic_cancel(t);
+	stage_close(&t->stage);
+	arena_fini(&t->arena);
+}
+
+/* Begins an upload, waits for any spare connection, and returns the upload's connection. */
+static struct h2_client *traffic_upload(struct traffic *t, uint64_t n_bytes)
+{
+	const struct requester_setup setup = { .arena = &t->arena };
+	struct h2_client *client = origin_http2(t->stage.origin);
+	struct requester **request = &t->requests[t->n_requests++];
+	struct http_head head;
+
+	h2_client_session(client)->settings_at = MONO_NEVER;
+	h2_client_session(client)->rtt_us = t->rtt_us;
+	assert_int_equal(http_head_init(&head, &t->arena), 0);
+	head.method = HTTP_METHOD_POST;
+	head.scheme = SPAN_LIT("http");
+	head.target = SPAN_LIT("/");
+	head.body = HTTP_BODY_LENGTH;
+	head.has_length = true;
+	head.body_length = n_bytes;
+	assert_int_equal(h2_client_begin(client, &setup, request), 0);
+	assert_int_equal((*request)->ops->send_head(*request, &head, false), 0);
+	EDGE_LOOP_UNTIL(t->stage.loop, !t->stage.origin->standby.conn);
+	return client;
+}
+
+static size_t traffic_connections(const struct traffic *t)
+{
+	return origin_get_stats(t->stage.origin)->n_connections;
+}
+
+static void requests_avoid_a_distant_bulk_transfer(void **state)
+{
+	struct traffic t;
+
+	(void)state;
+	traffic_open(&t, DISTANT_US);
+	struct h2_client *first = traffic_upload(&t, H2_BULK_BYTES - 1);
+	assert_ptr_equal(traffic_upload(&t, 1), first);
+	assert_int_equal(traffic_connections(&t), 1);
+	assert_ptr_equal(traffic_upload(&t, H2_BULK_BYTES), first);
+	for (int i = 0; i < 40; i++)
+		assert_ptr_not_equal(traffic_upload(&t, 1), first);
+	assert_int_equal(traffic_connections(&t), 1 + 8);
+	traffic_cancel(&t);
+	assert_ptr_equal(origin_http2(t.stage.origin), first); /* its congestion window is large */
+	traffic_close(&t);
+}
+
+static void spare_connections_are_bounded(void **state)
+{
+	static const struct {
+		uint32_t rtt_us, max_connections, n_expected;
+	} cases[] = { { NEAR_US, 0, 1 }, { DISTANT_US, 3, 3 }, { DISTANT_US, 0, 32 } };
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct traffic t;
+
+		traffic_open(&t, cases[i].rtt_us);
+		t.stage.origin->shared->setup.max_connections = cases[i].max_connections;
+		while (t.n_requests < 40)
+			traffic_upload(&t, H2_BULK_BYTES);
+		assert_int_equal(traffic_connections(&t), cases[i].n_expected);
+		traffic_close(&t);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -178,6 +282,8 @@ int main(void)
 		cmocka_unit_test(failure_is_told_and_the_next_may_lead),
 		cmocka_unit_test(nobody_waits_for_http1),
 		cmocka_unit_test(connection_that_ends_is_forgotten),
+		cmocka_unit_test(requests_avoid_a_distant_bulk_transfer),
+		cmocka_unit_test(spare_connections_are_bounded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
