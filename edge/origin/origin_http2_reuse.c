@@ -13,7 +13,9 @@
 #include "edge/origin/origin_priv.h"
 
 enum {
-	MAX_SPREAD = 8,       /* connections without a bulk transfer */
+	/* Connections without a bulk transfer. On more, requests would often travel alone, and TCP
+	 * would need a timeout to notice a loss. */
+	MAX_SPREAD = 3,
 	MAX_WITH_SPARES = 32, /* no spare is opened beyond this many connections */
 	SPREAD_MS = 10000,
 };
@@ -51,13 +53,27 @@ static void origin_open_spare(struct origin *origin, mono_t now)
 		origin_standby_connect(origin, now);
 }
 
-/* Returns the first connection with the fewest bulk transfers. A download is recognized only a
- * round trip after its request. While downloads keep starting, any stream may be one, so the
- * connection with the fewest streams is better. Opens a spare if even the best one is shared. */
+/* A download is recognized only a round trip after its request. While downloads keep starting, any
+ * stream may be one, and counts. An origin may still reject a spare until it has sent SETTINGS. */
+static uint32_t origin_client_cost(struct origin_client *entry, mono_t now)
+{
+	struct h2_client_load load = h2_client_load(entry->client);
+	struct origin *origin = entry->origin;
+
+	if (entry->is_unconfirmed) {
+		if (!h2_session_has_settings(h2_client_session(entry->client)))
+			return UINT32_MAX - 1;
+		entry->is_unconfirmed = false;
+		origin->standby.spare_at = now;
+	}
+	return load.n_bulk * H2_MAX_STREAMS +
+	       (mono_before(now, origin->spread_until) ? load.n_streams : 0);
+}
+
+/* Returns the first connection with the lowest cost, and opens a spare unless that is 0. */
 static struct h2_client *origin_select_client(struct origin *origin)
 {
 	mono_t now = loop_now(origin->shared->setup.loop);
-	bool spreads = mono_before(now, origin->spread_until);
 	uint32_t best_cost = UINT32_MAX, n_all = 0, n_without_bulk = 0;
 	struct h2_client *best = NULL;
 	struct origin_client *entry;
@@ -66,12 +82,11 @@ static struct h2_client *origin_select_client(struct origin *origin)
 		n_all++;
 		if (!h2_client_can_open(entry->client))
 			continue;
-		struct h2_client_load load = h2_client_load(entry->client);
-		uint32_t cost = load.n_bulk * H2_MAX_STREAMS + (spreads ? load.n_streams : 0);
+		uint32_t cost = origin_client_cost(entry, now);
 
 		if (cost == 0)
 			return entry->client;
-		n_without_bulk += !load.n_bulk;
+		n_without_bulk += !h2_client_load(entry->client).n_bulk;
 		if (cost < best_cost) {
 			best_cost = cost;
 			best = entry->client;
@@ -129,7 +144,7 @@ static int origin_append_client(struct origin *origin, struct conn *conn)
 		conn_close(conn);
 		return err_new(-ENOMEM);
 	}
-	entry->origin = origin;
+	*entry = (struct origin_client){ .origin = origin, .is_unconfirmed = true };
 	int r = h2_client_new(&origin->shared->http2, conn, &events, entry, &entry->client);
 	if (r < 0) {
 		free(entry);
@@ -149,6 +164,7 @@ int origin_http2_add(struct origin *origin, struct conn *conn, struct h2_client 
 		return err_pass(r);
 	struct origin_client *entry = TAILQ_LAST(&origin->clients, origin_client_list);
 
+	entry->is_unconfirmed = false; /* the caller's request depends on it anyway */
 	origin_prefer_client(entry);
 	*ret_client = entry->client;
 	return 0;
@@ -238,8 +254,8 @@ static void on_standby_open(struct conn *conn, void *arg)
 		on_standby_failed(conn, origin);
 		return;
 	}
-	standby->spare_at = loop_now(origin->shared->setup.loop);
-	standby->retry_at = mono_add_ms(standby->spare_at, STANDBY_RETRY_MS);
+	standby->retry_at = standby->spare_at =
+		mono_add_ms(loop_now(origin->shared->setup.loop), STANDBY_RETRY_MS);
 	standby->awaits_settings = origin_append_client(origin, TAKE(standby->conn)) == 0;
 }
 

@@ -20,6 +20,7 @@ struct origin_client {
 	TAILQ_ENTRY(origin_client) link;
 	struct origin *origin;
 	struct h2_client *client; /* owned until its close callback */
+	bool is_unconfirmed; /* a spare or standby connection, until its SETTINGS are noticed */
 };
 TAILQ_HEAD(origin_client_list, origin_client);
 TAILQ_HEAD(origin_wait_queue, origin_wait);

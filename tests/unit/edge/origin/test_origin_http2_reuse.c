@@ -182,6 +182,7 @@ struct traffic {
 	struct requester *requests[MAX_REQUESTS];
 	size_t n_requests;
 	uint32_t rtt_us;
+	bool is_silent; /* the origin sends no SETTINGS on a spare */
 };
 
 static void traffic_open(struct traffic *t, uint32_t rtt_us)
@@ -230,6 +231,8 @@ static struct h2_client *traffic_upload(struct traffic *t, uint64_t n_bytes)
 	assert_int_equal(h2_client_begin(client, &setup, request), 0);
 	assert_int_equal((*request)->ops->send_head(*request, &head, false), 0);
 	EDGE_LOOP_UNTIL(t->stage.loop, !t->stage.origin->standby.conn);
+	h2_client_session(TAILQ_LAST(&t->stage.origin->clients, origin_client_list)->client)
+		->has_settings = !t->is_silent;
 	return client;
 }
 
@@ -250,9 +253,22 @@ static void requests_avoid_a_distant_bulk_transfer(void **state)
 	assert_ptr_equal(traffic_upload(&t, H2_BULK_BYTES), first);
 	for (int i = 0; i < 40; i++)
 		assert_ptr_not_equal(traffic_upload(&t, 1), first);
-	assert_int_equal(traffic_connections(&t), 1 + 8);
+	assert_int_equal(traffic_connections(&t), 1 + 3);
 	traffic_cancel(&t);
 	assert_ptr_equal(origin_http2(t.stage.origin), first); /* its congestion window is large */
+	traffic_close(&t);
+}
+
+static void spare_without_settings_is_not_used_or_repeated(void **state)
+{
+	struct traffic t;
+
+	(void)state;
+	traffic_open(&t, DISTANT_US);
+	t.is_silent = true;
+	struct h2_client *first = traffic_upload(&t, H2_BULK_BYTES);
+	assert_ptr_equal(traffic_upload(&t, 1), first);
+	assert_int_equal(traffic_connections(&t), 2);
 	traffic_close(&t);
 }
 
@@ -283,6 +299,7 @@ int main(void)
 		cmocka_unit_test(nobody_waits_for_http1),
 		cmocka_unit_test(connection_that_ends_is_forgotten),
 		cmocka_unit_test(requests_avoid_a_distant_bulk_transfer),
+		cmocka_unit_test(spare_without_settings_is_not_used_or_repeated),
 		cmocka_unit_test(spare_connections_are_bounded),
 	};
 
