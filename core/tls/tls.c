@@ -23,19 +23,9 @@
 static void on_tls_context_free(void *parent, void *pointer, CRYPTO_EX_DATA *ad, int index,
 				long argl, void *argp)
 {
-	struct tls_context *tls = pointer;
-
 	(void)parent, (void)ad, (void)index, (void)argl, (void)argp;
-	if (!tls)
-		return;
-	for (size_t i = 0; i < tls->n_certificates; i++) {
-		X509_free(tls->certificates[i].leaf);
-		X509_free(tls->certificates[i].issuer);
-		free(tls->certificates[i].staple);
-	}
-	tls_tickets_unref(tls->tickets);
-	pthread_mutex_destroy(&tls->lock);
-	OBJ_FREE(tls);
+	if (pointer)
+		tls_context_free(pointer);
 }
 
 static int context_index;
@@ -149,7 +139,8 @@ struct tls_context *tls_context_of(const SSL_CTX *ctx)
 
 struct tls_context *tls_ref(struct tls_context *tls)
 {
-	MUST(tls->kind == TLS_KIND && SSL_CTX_up_ref(tls->ctx) == 1);
+	MUST(tls->kind == TLS_KIND);
+	MUST(tls->ctx ? SSL_CTX_up_ref(tls->ctx) == 1 : ++tls->n_refs > 1);
 	return tls;
 }
 
@@ -158,5 +149,8 @@ void tls_unref(struct tls_context *tls)
 	if (!tls)
 		return;
 	MUST(tls->kind == TLS_KIND);
-	SSL_CTX_free(tls->ctx);
+	if (tls->ctx)
+		SSL_CTX_free(tls->ctx);
+	else if (--tls->n_refs == 0)
+		tls_context_free(tls);
 }

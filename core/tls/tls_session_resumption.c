@@ -192,9 +192,9 @@ static void policy_add_name(struct span name, void *arg)
 
 /* Sets the session ID context, which must match for OpenSSL to resume a session. A resumed session
  * is not verified again, so the digest covers everything that verified it. */
-int session_id_context_set(const struct tls_context *tls, const struct tls_server_conf *conf)
+int session_id_context_set(struct tls_context *tls, const struct tls_server_conf *conf)
 {
-	uint8_t digest[CRYPTO_HASH_BYTES];
+	uint8_t *digest = tls->session_id_context;
 	struct buf text;
 
 	buf_init(&text, MAX_POLICY_BYTES);
@@ -205,7 +205,8 @@ int session_id_context_set(const struct tls_context *tls, const struct tls_serve
 	tls_server_names(tls, policy_add_name, &text);
 	int r = text.failed ? err_new(-ENOMEM) : crypto_sha256(buf_span(&text), digest);
 	buf_fini(&text);
-	if (r == 0 && SSL_CTX_set_session_id_context(tls->ctx, digest, sizeof(digest)) != 1)
+	if (r == 0 && tls->ctx &&
+	    SSL_CTX_set_session_id_context(tls->ctx, digest, CRYPTO_HASH_BYTES) != 1)
 		r = err_new(-EIO);
 	return err_pass(r);
 }
