@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The scenarios. Each has a row in docs/reference/performance.md."""
 from driver.cache_tiers import DiskHit, PeerHit
+from driver.certificates import ManyCertificates
 from driver.name_server import Dns, DnsOverTcp, Reload, Zones
 from driver.production import Production
-from driver.proxy import FullHandshake, HalfLoad, Http2, IdleConnections, Proxy, StaticFile
+from driver.proxy import FullHandshake, HalfLoad, Http2, IdleConnections, Proxy, ResumedHandshake, StaticFile
 from driver.quic import Http3
 from driver.scenario import Scenario
 from driver.two_workers import TwoWorkers
@@ -23,7 +24,7 @@ EDGE: dict[str, Scenario] = {
     "production": Production("https", "/p/1k"),
     "waf": Waf(),
     "tls-full-handshake": FullHandshake("https", "/c/1k"),
-    "tls-resumed-handshake": Proxy("https", "/c/1k", headers=("Connection: close",), n_connections=16),
+    "tls-resumed-handshake": ResumedHandshake("https", "/c/1k", headers=("Connection: close",), n_connections=16),
     "h2-proxy-1k": Http2("https", "/p/1k"),
     "h2-hit-1k": Http2("https", "/c/1k"),
     "h3-proxy-1k": Http3("https", "/p/1k"),
@@ -37,6 +38,7 @@ EDGE: dict[str, Scenario] = {
     "idle-https": IdleConnections("https", "/p/1k", n_connections=2000),
     "h1-half-load": HalfLoad("http", "/p/1k"),
     "tls-half-load": HalfLoad("https", "/p/1k"),
+    "certs-10k": ManyCertificates("https", "/p/1k"),
 }
 DNS: dict[str, Scenario] = {
     "static": Dns(has_floor=True),

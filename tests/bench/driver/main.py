@@ -22,16 +22,16 @@ from driver.catalog import GROUPS, SCENARIOS
 from driver.counters import Counter, count_allocations, count_instructions, count_syscalls
 from driver.process import Failure
 from driver.scenario import CPU_TIME, Results, Scenario
-from driver.testbed import Build, Testbed, loader
+from driver.testbed import Build, Testbed, loader, openssl_loader
 
 RELEASE = (ROOT / "build/release").resolve()
 
 
 def build_argument(text: str) -> Build:
     directory, _, root = text.partition(":")
-    prefix = loader(Path(root).resolve()) if root else []
+    prefix = (loader(Path(root).resolve()) or openssl_loader(Path(root).resolve())) if root else []
     if root and not prefix:
-        raise argparse.ArgumentTypeError(f"{root} is not a Debian root file system")
+        raise argparse.ArgumentTypeError(f"{root} is neither a Debian root nor an installation prefix with OpenSSL 3")
     return Build(Path(directory).resolve(), prefix)
 
 
@@ -53,8 +53,8 @@ def parse_arguments() -> argparse.Namespace:
     add("--rounds", type=int, default=15, help="rounds after each start (default: 15)")
     add("--seconds", type=float, default=0.1, help="duration of one server's load in one round (default: 0.1)")
     add("--build", action="append", type=build_argument, metavar="DIR[:ROOT]",
-        help="measure the programs in DIR/bin, with the libraries of the Debian root ROOT; repeat it to compare builds "
-             "(default: build/release, the only one that is built automatically)")
+        help="measure the programs in DIR/bin, with the libraries of the Debian root ROOT, or the OpenSSL of the installation "
+             "prefix ROOT; repeat it to compare builds (default: build/release, the only one that is built automatically)")
     add("--tools", type=directory_argument, metavar="DIR", help="use the bench-tools target of this build (default: build/release)")
     add("--root", action="append", type=directory_argument, metavar="DIR",
         help="a Debian root or an installation prefix with another nginx or HAProxy (default: build/peers/*)")
