@@ -15,7 +15,6 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "edge/guard/lines.h"
-#include "edge/guard/waf_prune.h"
 #include "edge/guard/waf_rule_warnings.h"
 
 enum { RETERR_BYTES = 160, MAX_FILE_BYTES = 4 << 20 };
@@ -170,19 +169,8 @@ static int ruleset_read_error(const struct waf_loader *loader, const void *place
 	return ruleset_error(loader, place, text);
 }
 
-/* If the next file cannot be read, loading it reports that. */
-static void ruleset_prune(struct buf *text, const char *next_path)
-{
-	CLEANUP(buf_fini) struct buf next;
-
-	buf_init(&next, MAX_FILE_BYTES);
-	if (small_file_check_regular(next_path) == 0 && small_file_read(next_path, &next) == 0)
-		waf_prune_gates(text->at, text->len, buf_span(&next));
-}
-
-/* `next_path`: the file that is loaded next, or NULL if that is unknown. */
 static int ruleset_add_file(const struct waf_loader *loader, const void *place, const char *path,
-			    enum waf_file kind, const char *next_path)
+			    enum waf_file kind)
 {
 	CLEANUP(buf_fini) struct buf text;
 	const char *error = NULL;
@@ -200,8 +188,6 @@ static int ruleset_add_file(const struct waf_loader *loader, const void *place, 
 	if (kind == WAF_FILE_CRS) {
 		if (r < 0)
 			return ruleset_read_error(loader, place, path, r);
-		if (next_path)
-			ruleset_prune(&text, next_path);
 		/* Some CRS regular expressions take seconds on a few KiB of `<`, and the library
 		 * sets no limit. PCRE2 accepts one in the pattern, and exceeding it counts as no
 		 * match. */
@@ -225,8 +211,7 @@ static int ruleset_add_glob(const struct waf_loader *loader, const void *place, 
 	for (int i = 0; r == 0 && i < n; i++) {
 		const char *path = files.gl_pathv[i];
 		bool is_local = kind == WAF_FILE_CRS && strcmp(basename(path), CRS_BEFORE) == 0;
-		r = ruleset_add_file(loader, place, path, is_local ? WAF_FILE_BEFORE : kind,
-				     files.gl_pathv[i + 1]);
+		r = ruleset_add_file(loader, place, path, is_local ? WAF_FILE_BEFORE : kind);
 	}
 	globfree(&files);
 	return r < 0 ? err_pass(r) : n;
@@ -371,7 +356,7 @@ static int crs_setup_add(const struct waf_loader *loader, const struct waf_conf 
 	if (r == 0)
 		r = ruleset_add_builtin(loader, conf, core_defaults);
 	if (r == 0)
-		r = ruleset_add_file(loader, crs->setup_place, crs->setup, WAF_FILE_BEFORE, NULL);
+		r = ruleset_add_file(loader, crs->setup_place, crs->setup, WAF_FILE_BEFORE);
 	if (r == 0)
 		r = crs_files_add(loader, crs->place, crs->rules, "../plugins/*-config.conf",
 				  WAF_FILE_CRS);
@@ -396,7 +381,7 @@ static int crs_rules_add(const struct waf_loader *loader, const struct crs *crs)
 
 	if (r == 0 && !crs_path_exists(crs->rules, CRS_BEFORE, path) &&
 	    crs_path_exists(crs->setup_directory, CRS_BEFORE, path))
-		r = ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_BEFORE, NULL);
+		r = ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_BEFORE);
 	if (r == 0)
 		r = crs_files_add(loader, crs->place, crs->rules, "REQUEST-9*.conf", WAF_FILE_CRS);
 	if (r == 0)
@@ -411,7 +396,7 @@ static int crs_rules_add(const struct waf_loader *loader, const struct crs *crs)
 			   "the automatically loaded " CRS_AFTER LINES_INVALID
 			   "%.60s; change that ID, or do not list this file in `rules`",
 			   loader->conflict);
-	else if (ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER, NULL) < 0)
+	else if (ruleset_add_file(loader, crs->setup_place, path, WAF_FILE_AFTER) < 0)
 		guard_warn(loader->scan->warnings, crs->setup_place,
 			   CRS_AFTER LINES_INVALID "%s; correct it", loader->reterr);
 	return 0;
