@@ -8,6 +8,9 @@ target_link_libraries(core PUBLIC
 	PkgConfig::LIBEVENT PkgConfig::OPENSSL PkgConfig::CARES PkgConfig::CURL
 	PkgConfig::YAML PkgConfig::JANSSON PkgConfig::BSD PkgConfig::MAXMINDDB PkgConfig::XXHASH
 	PkgConfig::SECCOMP)
+if(MERIDIAN_SANITIZE)
+	set_source_files_properties(base/crypto.c PROPERTIES COMPILE_DEFINITIONS MERIDIAN_SANITIZED)
+endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
 	set_source_files_properties(base/hash_avx2.c PROPERTIES COMPILE_OPTIONS "-O2;-mavx2")
 endif()

@@ -21,11 +21,12 @@ target_link_libraries(edge-lib PUBLIC daemon PkgConfig::NGHTTP2 PkgConfig::ZLIB 
 
 add_executable(meridian-edge main.c)
 target_link_libraries(meridian-edge PRIVATE edge-lib)
-# libmodsecurity finds the operators of guard/waf_alloc.c in the program. A sanitizer has its own.
-if(NOT MERIDIAN_SANITIZE AND CMAKE_SIZEOF_VOID_P EQUAL 8)
-	set_source_files_properties(guard/waf_alloc.c PROPERTIES COMPILE_DEFINITIONS WAF_ALLOC_REPLACES_OPERATORS)
+# libmodsecurity finds the operators of guard/waf_alloc.c in the program.
+if(NOT MERIDIAN_SANITIZE)
 	foreach(symbol _Znwm _ZdlPv _ZdlPvm)
-		target_link_options(meridian-edge PRIVATE LINKER:--export-dynamic-symbol=${symbol})
+		target_link_options(meridian-edge PRIVATE LINKER:--undefined=${symbol},--export-dynamic-symbol=${symbol})
 	endforeach()
+else()
+	set_source_files_properties(guard/waf_alloc.c PROPERTIES COMPILE_DEFINITIONS MERIDIAN_SANITIZED)
 endif()
 install(TARGETS meridian-edge DESTINATION ${CMAKE_INSTALL_BINDIR})

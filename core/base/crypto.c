@@ -17,6 +17,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "core/base/block_cache.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 
@@ -489,3 +490,26 @@ bool aead_open(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struc
 	return EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_AEAD_SET_TAG, CRYPTO_TAG_BYTES, tag) == 1 &&
 	       EVP_DecryptFinal_ex(ctx, nothing, &n_last) == 1;
 }
+
+#ifdef MERIDIAN_SANITIZED
+void crypto_use_block_cache(void)
+{
+}
+#else
+static void *crypto_alloc(size_t bytes, const char *file, int line)
+{
+	(void)file, (void)line;
+	return block_cache_alloc(bytes);
+}
+
+static void crypto_free(void *at, const char *file, int line)
+{
+	(void)file, (void)line;
+	block_cache_free(at);
+}
+
+void crypto_use_block_cache(void)
+{
+	(void)CRYPTO_set_mem_functions(crypto_alloc, NULL, crypto_free);
+}
+#endif

@@ -80,3 +80,7 @@ int aead_seal(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct
 /* `out` needs sealed.len - CRYPTO_TAG_BYTES. False if authentication fails: do not read `out`. */
 bool aead_open(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struct span header,
 	       struct span sealed, uint8_t *out);
+
+/* Makes OpenSSL allocate through block_cache.h. Call it before any other use of OpenSSL. It does
+ * nothing under a sanitizer, which must see each free(). */
+void crypto_use_block_cache(void);

@@ -4,7 +4,7 @@
  */
 #include "core/event/loop_thread.h"
 
-#include "core/base/crypto_heap.h"
+#include "core/base/block_cache.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/thread.h"
@@ -41,12 +41,11 @@ static void *loop_thread_main(void *arg)
 {
 	struct loop_thread *thread = arg;
 
-	crypto_heap_start();
+	block_cache_enable();
 	int r = loop_run(thread->loop);
 	if (r < 0)
 		LOG_ERROR("thread.loop", kv_str("thread", loop_name(thread->loop)), kv_err(r));
 	loop_thread_cleanup(thread);
-	crypto_heap_stop();
 	return NULL;
 }
 

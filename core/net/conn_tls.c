@@ -513,7 +513,8 @@ void conn_tls_finish(struct conn_tls *tls)
 	ssl_errors_clear();
 	if (SSL_shutdown(tls->ssl) < 0)
 		ssl_errors_clear();
-	/* FIN shares the last packet. close() would discard that packet if input is unread. */
+	/* MSG_MORE holds the data, so that FIN shares its packet. shutdown() sends both, whereas
+	 * close() would discard them if input is unread. */
 	if (scratch.encrypted_len && scratch_send_with(tls, MSG_MORE) == CONN_OK)
 		shutdown(tls->fd, SHUT_WR);
 }

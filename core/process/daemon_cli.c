@@ -8,7 +8,7 @@
 #include <getopt.h>
 #include <stdio.h>
 
-#include "core/base/crypto_heap.h"
+#include "core/base/crypto.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/version.h"
@@ -361,7 +361,7 @@ int cli_main(const struct program *program, int argc, char **argv)
 	int status = PROCESS_EXIT_OK;
 
 	crash_install(log_crash);
-	crypto_heap_install();
+	crypto_use_block_cache();
 	buf_init(&options.text, MAX_TEXT_BYTES);
 	options.args = calloc((size_t)argc + 1, sizeof(*options.args));
 	if (!options.args)

@@ -4,6 +4,7 @@
  *
  * A tls_context is ex_data of its SSL_CTX, and uses OpenSSL's reference count. A connection whose
  * context a reload replaces during the handshake therefore keeps its ALPN list and SNI callback.
+ * A context from a tls_loader has no SSL_CTX, and counts its own references.
  */
 #include "core/tls/tls.h"
 

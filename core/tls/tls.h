@@ -38,10 +38,6 @@ struct tls_server_conf {
 /* `reterr` (256 bytes) receives the file and the cause. Errors: -EINVAL, -ENOENT, -ENOMEM. */
 int tls_server_new(const struct tls_server_conf *conf, struct tls_context **ret_tls, char *reterr);
 enum { TLS_MAX_CERTIFICATES = 3 };
-/* Adds a certificate for the same names with another key type. The client's capabilities select
- * one. Call it before the context is used. */
-int tls_server_add(struct tls_context *tls, const char *certificate_file, const char *key_file,
-		   char *reterr);
 enum tls_key_type { TLS_KEY_RSA, TLS_KEY_EC, TLS_KEY_OTHER };
 enum tls_key_type tls_server_key_type(const struct tls_context *tls); /* of the first certificate */
 
@@ -71,7 +67,8 @@ void tls_unref(struct tls_context *tls); /* NULL is fine */
 
 /* Selects a context by SNI during the ClientHello, on the connection's thread. `name` is lower
  * case, and empty without SNI. Returns a borrowed context, or NULL to refuse (unrecognized_name).
- * Set it on the listener's context; `arg` must outlive all its connections. */
+ * It runs again for OCSP, so it has no side effects. Set it on the listener's context; `arg` must
+ * outlive all its connections. */
 typedef struct tls_context *(*tls_sni_fn)(struct span name, void *arg);
 void tls_server_set_sni(struct tls_context *tls, tls_sni_fn fn, void *arg);
 /* The certificates in the order in which they were added; borrowed. The issuer is NULL if the

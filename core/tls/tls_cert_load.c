@@ -212,7 +212,8 @@ struct intermediate {
 };
 
 struct tls_loader {
-	SSL_CTX *ctx; /* checks each certificate */
+	const struct tls_context *base; /* borrowed */
+	SSL_CTX *ctx;                   /* checks each certificate */
 	struct intermediate *intermediates;
 };
 
@@ -234,8 +235,14 @@ int tls_loader_new(const struct tls_context *base, struct tls_loader **ret_loade
 	if (!loader || tls_context_new(TLS_server_method(), SPAN_NONE, &loader->ctx) < 0)
 		return err_new(-ENOMEM);
 	SSL_CTX_set_security_level(loader->ctx, SSL_CTX_get_security_level(base->ctx));
+	loader->base = base;
 	*ret_loader = TAKE(loader);
 	return 0;
+}
+
+const struct tls_context *tls_loader_base(const struct tls_loader *loader)
+{
+	return loader->base;
 }
 
 void tls_loader_free(struct tls_loader *loader)

@@ -10,12 +10,15 @@
 
 struct tls_loader;
 
-/* Certificates must meet the security level of `base`. Errors: -ENOMEM. */
+/* `base` is the borrowed context that accepts the connections. Its security level and its
+ * verification of clients apply. Errors: -ENOMEM. */
 int tls_loader_new(const struct tls_context *base, struct tls_loader **ret_loader);
 void tls_loader_free(struct tls_loader *loader); /* NULL is fine */
 
-/* As tls_server_new() and tls_server_add(), which they equal if `loader` is NULL. */
+/* As tls_server_new(), which it equals if `loader` is NULL. */
 int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf *conf,
 			struct tls_context **ret_tls, char *reterr);
-int tls_server_add_with(struct tls_loader *loader, struct tls_context *tls,
-			const char *certificate_file, const char *key_file, char *reterr);
+/* Adds a certificate for the same names with another key type. The client's capabilities select
+ * one. Call it before the context is used. `loader` is NULL if it was for the context. */
+int tls_server_add(struct tls_loader *loader, struct tls_context *tls, const char *certificate_file,
+		   const char *key_file, char *reterr);

@@ -33,6 +33,7 @@ struct tls_context {
 	uint32_t kind;
 	SSL_CTX *ctx;            /* owns this struct; NULL: it comes from a tls_loader */
 	_Atomic uint32_t n_refs; /* without `ctx` */
+	EVP_MD_CTX *policy;      /* owned, by a server with `ctx`; an unfinished hash */
 	uint8_t session_id_context[CRYPTO_HASH_BYTES];
 	bool is_server;
 	tls_sni_fn sni;
@@ -57,6 +58,7 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 /* The same checks and errors. *ret_ctx is borrowed, and has the certificate until the next call. */
 int tls_loader_load(struct tls_loader *loader, const char *certificate_file, const char *key_file,
 		    SSL_CTX **ret_ctx, char *reterr);
+const struct tls_context *tls_loader_base(const struct tls_loader *loader);
 void tls_context_free(struct tls_context *tls); /* after the last reference */
 /* These record the dates of the chain that `ctx` has just loaded, and of the CAs and CRLs. */
 void tls_dates_note_chain(struct tls_context *tls, SSL_CTX *ctx);
@@ -75,7 +77,11 @@ int tls_ciphers_set(SSL_CTX *ctx, const struct tls_server_conf *conf, char *rete
 void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf);
 int client_auth_configure(SSL_CTX *ctx, const struct tls_server_conf *conf, char *reterr);
 bool tls_quic_prepare_context(SSL_CTX *ctx); /* false without memory */
-int session_id_context_set(struct tls_context *tls, const struct tls_server_conf *conf);
+/* Call it before the CAs and CRLs are loaded, so that no session has a newer policy than the one
+ * that verified it. Errors of both: -ENOMEM. */
+int session_policy_read(struct tls_context *tls, const struct tls_server_conf *conf);
+/* Combines the names of `tls` with the policy of the context that verifies its clients. */
+int session_id_context_set(struct tls_context *tls, const struct tls_context *verifier);
 
 /* As conn_info_peer_cert(). */
 bool tls_peer_read(const SSL *ssl, struct arena *arena, struct tls_peer *ret_peer);

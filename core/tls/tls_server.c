@@ -98,6 +98,8 @@ static int tls_server_configure(SSL_CTX *ctx, const struct tls_server_conf *conf
 	if (SSL_CTX_set_min_proto_version(ctx, conf->min_version) != 1 ||
 	    SSL_CTX_set_max_proto_version(ctx, conf->max_version) != 1)
 		return tls_error(reterr, conf->certificate_file, "no such TLS version", -EINVAL);
+	if (session_policy_read(tls_context_of(ctx), conf) < 0)
+		return tls_error(reterr, conf->certificate_file, err_text(-ENOMEM), -ENOMEM);
 	int r = tls_ciphers_set(ctx, conf, reterr);
 	if (r < 0)
 		return err_pass(r);
@@ -162,8 +164,8 @@ static char *names_read(const X509 *certificate)
 	return copy ? memcpy(copy, names.at, names.len) : NULL;
 }
 
-int tls_server_add_with(struct tls_loader *loader, struct tls_context *tls, const char *file,
-			const char *key_file, char *reterr)
+int tls_server_add(struct tls_loader *loader, struct tls_context *tls, const char *file,
+		   const char *key_file, char *reterr)
 {
 	STACK_OF(X509) *chain = NULL;
 	SSL_CTX *ctx = tls->ctx;
@@ -219,9 +221,8 @@ int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf 
 	tls->is_server = true;
 	int r = tls->ctx ? tls_server_configure(tls->ctx, conf, reterr) : 0;
 	if (r == 0 && conf->certificate_file)
-		r = tls_server_add_with(loader, tls, conf->certificate_file, conf->key_file,
-					reterr);
-	if (r == 0 && (r = session_id_context_set(tls, conf)) < 0)
+		r = tls_server_add(loader, tls, conf->certificate_file, conf->key_file, reterr);
+	if (r == 0 && (r = session_id_context_set(tls, loader ? tls_loader_base(loader) : tls)) < 0)
 		tls_error(reterr, conf->certificate_file, err_text(r), r);
 	if (r < 0) {
 		tls_unref(tls);
@@ -236,12 +237,6 @@ int tls_server_new(const struct tls_server_conf *conf, struct tls_context **ret_
 	return err_pass(tls_server_new_with(NULL, conf, ret_tls, reterr));
 }
 
-int tls_server_add(struct tls_context *tls, const char *certificate_file, const char *key_file,
-		   char *reterr)
-{
-	return err_pass(tls_server_add_with(NULL, tls, certificate_file, key_file, reterr));
-}
-
 void tls_context_free(struct tls_context *tls)
 {
 	for (size_t i = 0; i < tls->n_certificates; i++) {
@@ -251,6 +246,7 @@ void tls_context_free(struct tls_context *tls)
 		free(tls->certificates[i].staple);
 	}
 	free(tls->names);
+	EVP_MD_CTX_free(tls->policy);
 	tls_tickets_unref(tls->tickets);
 	pthread_mutex_destroy(&tls->lock);
 	OBJ_FREE(tls);

@@ -182,33 +182,39 @@ static void policy_add_file(struct buf *text, const char *file)
 	BIO_free(bio);
 }
 
-static void policy_add_name(struct span name, void *arg)
+/* A resumed session is not verified again, so the hash covers everything that verified it. */
+int session_policy_read(struct tls_context *tls, const struct tls_server_conf *conf)
 {
-	struct buf *text = arg;
-
-	buf_add_byte(text, '|');
-	buf_add(text, name);
-}
-
-/* Sets the session ID context, which must match for OpenSSL to resume a session. A resumed session
- * is not verified again, so the digest covers everything that verified it. */
-int session_id_context_set(struct tls_context *tls, const struct tls_server_conf *conf)
-{
-	uint8_t *digest = tls->session_id_context;
-	struct buf text;
+	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_POLICY_BYTES);
 	buf_printf(&text, "%s|%d|%d", conf->policy ? conf->policy : "", conf->client_required,
 		   conf->client_depth);
 	policy_add_file(&text, conf->client_ca_file);
 	policy_add_file(&text, conf->client_crl_file);
-	tls_server_names(tls, policy_add_name, &text);
-	int r = text.failed ? err_new(-ENOMEM) : crypto_sha256(buf_span(&text), digest);
-	buf_fini(&text);
-	if (r == 0 && tls->ctx &&
-	    SSL_CTX_set_session_id_context(tls->ctx, digest, CRYPTO_HASH_BYTES) != 1)
-		r = err_new(-EIO);
-	return err_pass(r);
+	tls->policy = EVP_MD_CTX_new();
+	if (text.failed || !tls->policy || EVP_DigestInit(tls->policy, EVP_sha256()) != 1 ||
+	    EVP_DigestUpdate(tls->policy, text.at, text.len) != 1)
+		return err_new(-ENOMEM);
+	return 0;
+}
+
+/* The session ID context must match for OpenSSL to resume a session. */
+int session_id_context_set(struct tls_context *tls, const struct tls_context *verifier)
+{
+	uint8_t *digest = tls->session_id_context;
+	EVP_MD_CTX *hash = EVP_MD_CTX_new();
+	bool is_done = hash && EVP_MD_CTX_copy_ex(hash, verifier->policy) == 1;
+
+	for (const char *name = tls->names; is_done && name && *name; name += strlen(name) + 1)
+		is_done = EVP_DigestUpdate(hash, "|", 1) == 1 &&
+			  EVP_DigestUpdate(hash, name, strlen(name)) == 1;
+	is_done = is_done && EVP_DigestFinal_ex(hash, digest, NULL) == 1;
+	EVP_MD_CTX_free(hash);
+	if (!is_done ||
+	    (tls->ctx && SSL_CTX_set_session_id_context(tls->ctx, digest, CRYPTO_HASH_BYTES) != 1))
+		return err_new(-ENOMEM);
+	return 0;
 }
 
 void tls_sessions_configure(SSL_CTX *ctx, const struct tls_server_conf *conf)

@@ -17,7 +17,6 @@
 #include "edge/listen/listener.h"
 #include "edge/tcp/client_hello.h"
 #include "edge/tls/cert_directory.h"
-#include "edge/tls/sni_certs_stamp.h"
 
 enum { ALPN_MAX_BYTES = UINT16_MAX }; /* RFC 7301 3.1 */
 enum { PATHS_MAX_BYTES = 1 << 30 };

@@ -7,9 +7,9 @@
 
 #include <stdio.h>
 
+#include "core/base/block_cache.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "edge/guard/waf_alloc.h"
 #include "edge/guard/waf_dlopen.h"
 #include "edge/guard/waf_match_log_parse.h"
 #include "edge/guard/waf_rule_files.h"
@@ -179,7 +179,7 @@ int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 	char client[IP_TEXT_MAX], server[IP_TEXT_MAX];
 	CLEANUP(free_drop) char *id = strdup(input->id);
 
-	waf_alloc_use_cache();
+	block_cache_enable();
 	Transaction *tx =
 		id ? lib->msc_new_transaction_with_id(lib->self, engine->set, id, &found) : NULL;
 	if (!tx)

@@ -168,7 +168,8 @@ int client_find(const struct client_conf *conf, const struct http_head *request,
 	struct span scheme = trusted ? forwarded_scheme(conf, request) : request->scheme;
 	int r = 0;
 
-	*client = (struct client){ .addr = peer,
+	*client = (struct client){ .peer = peer,
+				   .addr = peer,
 				   .trusted = trusted,
 				   .secure = span_ieq(scheme, SPAN_LIT("https")) };
 	if (client->trusted)

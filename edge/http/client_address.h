@@ -27,7 +27,8 @@ struct client_conf {
 };
 
 struct client {
-	const struct addr *addr; /* the connection's, or in the arena */
+	const struct addr *peer; /* the connection's, when the request began */
+	const struct addr *addr; /* the peer, or in the arena */
 	bool trusted;            /* the peer is a trusted proxy */
 	bool secure;             /* the client used HTTPS to the edge or to a trusted proxy */
 	struct span id;          /* request ID; empty: none */

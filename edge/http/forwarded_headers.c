@@ -328,10 +328,8 @@ int forward_request(const struct forward_conf *conf, const struct http_head *req
 	int r = copy_client_headers(&builder);
 	if (r < 0)
 		return err_pass(r);
-	if (conf->x_forwarded_for != FORWARD_FOR_OFF || conf->forwarded) {
-		const struct addr peer = conn_info_remote_addr(conn);
-		builder.peer = ip_span(&peer, arena);
-	}
+	if (conf->x_forwarded_for != FORWARD_FOR_OFF || conf->forwarded)
+		builder.peer = ip_span(client->peer, arena);
 	add_client_headers(&builder);
 	if (builder.failed)
 		return err_new(-ENOBUFS);

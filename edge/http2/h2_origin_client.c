@@ -74,7 +74,7 @@ static void h2c_reject(struct h2_client_stream *s, struct http_error cause)
 static void h2c_count_body(struct h2_client_stream *s, uint64_t n_bytes)
 {
 	s->n_body_bytes += MIN(n_bytes, (uint64_t)H2_BULK_BYTES);
-	if (s->n_body_bytes < H2_BULK_BYTES || s->is_bulk ||
+	if (s->n_body_bytes < H2_BULK_BYTES || s->is_bulk || s->tunnel ||
 	    !h2_session_is_distant(s->stream.session))
 		return;
 	struct h2_client *client = h2c_of(s->stream.session);
@@ -320,6 +320,14 @@ static void h2c_on_change(struct h2_session *session)
 		h2c_start_pending(client, s);
 }
 
+static void h2c_on_suspect(struct h2_session *session)
+{
+	struct h2_client *client = h2c_of(session);
+
+	if (client->events->on_suspect)
+		client->events->on_suspect(client->arg);
+}
+
 static void h2c_on_closed(struct h2_session *session)
 {
 	struct h2_client *client = h2c_of(session);
@@ -348,6 +356,7 @@ static const struct h2_role client_role = {
 	.on_reset = h2c_on_reset,
 	.on_timeout = h2c_on_timeout,
 	.release = h2c_release,
+	.on_suspect = h2c_on_suspect,
 	.on_change = h2c_on_change,
 	.on_closed = h2c_on_closed,
 };
@@ -384,8 +393,8 @@ static int h2c_send_body(struct requester *requester, struct chain *body, bool e
 {
 	struct h2_client_stream *s = h2c_stream_of(requester);
 
-	if (!s->has_request_length)
-		h2c_count_body(s, body->bytes);
+	/* A new connection's round-trip time is unknown when the head is sent. */
+	h2c_count_body(s, s->has_request_length ? 0 : body->bytes);
 	if (end && s->stream.out_discarded)
 		h2_stream_defer(&s->stream);
 	h2_stream_send_body(&s->stream, body, end);

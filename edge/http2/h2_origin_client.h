@@ -28,6 +28,8 @@ enum { H2_BULK_BYTES = 256 * 1024 };
 struct h2_client_events {
 	/* A bulk transfer has begun on a distant connection. May be NULL. */
 	void (*on_bulk)(void *arg);
+	/* The origin is late to answer a PING. May be NULL. */
+	void (*on_suspect)(void *arg);
 	/* Also called by h2_client_close(). The client must not be used afterwards. */
 	void (*on_closed)(struct h2_client *client, void *arg);
 };

@@ -80,6 +80,8 @@ struct h2_role {
 	void (*release)(struct h2_stream *stream);
 	/* The peer sent SETTINGS or GOAWAY. */
 	void (*on_change)(struct h2_session *session);
+	/* With `silence_ms` only: the peer is late to answer a PING. */
+	void (*on_suspect)(struct h2_session *session);
 	/* The session has ended and is freed when this returns; all streams are released. */
 	void (*on_closed)(struct h2_session *session);
 };

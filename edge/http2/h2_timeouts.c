@@ -159,6 +159,8 @@ static void h2_on_silence_tick(struct h2_session *session)
 		return;
 	if (++session->n_silent == TICKS_PING)
 		h2_send_ping(session);
+	if (session->n_silent == TICKS_SUSPECT && session->role->on_suspect)
+		session->role->on_suspect(session);
 	if (session->n_silent == TICKS_DEAD)
 		h2_session_fail(session, H2_NO_ERROR, session->role->gone);
 	else

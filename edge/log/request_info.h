@@ -48,6 +48,7 @@ struct request_info {
 	const struct http_head *request;
 	const struct http_head *response; /* NULL: none yet */
 	const struct conn_info *conn;
+	const struct addr *peer;       /* the connection's, when the request began */
 	const struct addr *client;     /* the real client, possibly behind a proxy */
 	struct span request_id;        /* empty: none */
 	struct span trace_id, span_id; /* in hex; empty: none */

@@ -83,25 +83,9 @@ static struct span get_client_subscriber(void *subject, struct span rest, struct
 		     : get_client_address(subject, rest, arena);
 }
 
+GETTER(get_peer_address, format_logged_ip(info, info->peer, arena))
 GETTER(get_request_id, sanitize_value(info, info->request_id, arena))
-
-static struct span get_peer_address(void *subject, struct span rest, struct arena *arena)
-{
-	const struct request_info *request = subject;
-	const struct addr peer = conn_info_remote_addr(request->conn);
-
-	(void)rest;
-	return format_logged_ip(request, &peer, arena);
-}
-
-static struct span get_client_port(void *subject, struct span rest, struct arena *arena)
-{
-	const struct request_info *request = subject;
-	const struct addr peer = conn_info_remote_addr(request->conn);
-
-	(void)rest;
-	return number_var_text(arena, addr_port(&peer));
-}
+GETTER(get_client_port, number_var_text(arena, addr_port(info->peer)))
 
 static struct span get_server_address(void *subject, struct span rest, struct arena *arena)
 {

@@ -29,9 +29,9 @@ struct origin_setup {
 	int64_t connect_timeout_ms;
 	uint32_t max_idle;
 	int64_t idle_timeout_ms;
-	int64_t silence_ms;       /* of HTTP/2: as in struct h2_limits */
-	uint32_t max_connections; /* over all workers; no spare is opened beyond it; 0: no limit */
-	int max_fd;               /* higher descriptors are reserved; 0: no limit */
+	int64_t silence_ms;        /* of HTTP/2: as in struct h2_limits */
+	bool has_connection_limit; /* shared with other workers, which spares would starve */
+	int max_fd;                /* higher descriptors are reserved; 0: no limit */
 };
 
 int origin_set_new(const struct origin_setup *setup, struct origin_set **ret_set);

@@ -45,11 +45,9 @@ static void origin_standby_connect(struct origin *origin, mono_t now);
 
 static void origin_open_spare(struct origin *origin, mono_t now)
 {
-	uint32_t max = origin->shared->setup.max_connections;
-
-	if (!origin->standby.conn && !mono_before(now, origin->standby.spare_at) &&
-	    (!max ||
-	     atomic_load_explicit(&origin->stats->n_connections, memory_order_relaxed) < max))
+	/* A private origin's login is valid on one connection only. */
+	if (!origin->shared->setup.has_connection_limit && !origin->is_private &&
+	    !origin->standby.conn && !mono_before(now, origin->standby.spare_at))
 		origin_standby_connect(origin, now);
 }
 
@@ -124,6 +122,17 @@ static void on_origin_h2_bulk(void *arg)
 	(void)origin_select_client(origin);
 }
 
+/* Otherwise each idle connection would make one more request wait for an origin that hangs. */
+static void on_origin_h2_suspect(void *arg)
+{
+	struct origin_client *entry = arg, *other;
+
+	TAILQ_FOREACH (other, &entry->origin->clients, link) {
+		if (other != entry)
+			h2_session_check_peer(h2_client_session(other->client));
+	}
+}
+
 static void origin_ref_cb(void *origin)
 {
 	origin_ref(origin);
@@ -137,7 +146,9 @@ static void origin_unref_cb(void *origin)
 /* Adds it as the least preferred. */
 static int origin_append_client(struct origin *origin, struct conn *conn)
 {
-	static const struct h2_client_events events = { on_origin_h2_bulk, on_origin_h2_closed };
+	static const struct h2_client_events events = { .on_bulk = on_origin_h2_bulk,
+							.on_suspect = on_origin_h2_suspect,
+							.on_closed = on_origin_h2_closed };
 	struct origin_client *entry = calloc(1, sizeof(*entry));
 
 	if (!entry) {

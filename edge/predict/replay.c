@@ -315,6 +315,7 @@ struct request_info *replay_describe(const struct replay_config *in,
 	*ret_subject = (struct replay_subject){
 		.info = { .request = head,
 			  .conn = &ret_subject->conn.info,
+			  .peer = &ret_subject->conn.remote,
 			  .client = &ret_subject->client,
 			  .node = in->config->edge->node.name,
 			  .region = in->config->edge->node.region,

@@ -467,6 +467,7 @@ static void relay_fill_vars(const struct tcp_relay *relay, struct relay_vars *va
 	vars->info = (struct request_info){
 		.request = &vars->head,
 		.conn = conn_get_info(relay->client),
+		.peer = &relay->client_addr,
 		.client = &relay->client_addr,
 		.node = ctx->node,
 		.region = ctx->region,

@@ -18,7 +18,6 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "core/tls/tls_loader.h"
-#include "edge/tls/sni_certs_stamp.h"
 
 #define CERT_SET_KIND OBJ_KIND('c', 'e', 'r', 't')
 
@@ -32,6 +31,7 @@ struct cert_name {
 struct cert_stamp {
 	UT_hash_handle hh;
 	uint64_t value; /* cert_stamp_of_files(), taken before the files were read */
+	bool is_from_caller;
 };
 
 /* One certificate with its key. */
@@ -333,8 +333,8 @@ static int cert_set_load(struct cert_set *set, struct cert_source *source, char 
 	tls_unref(draft.tls);
 	r = partner->shared ? unshare_context(set, partner, reterr) : 0;
 	if (r == 0)
-		r = tls_server_add_with(set->loader, partner->tls, source->certificate_file,
-					source->key_file, reterr);
+		r = tls_server_add(set->loader, partner->tls, source->certificate_file,
+				   source->key_file, reterr);
 	if (r < 0)
 		return err_pass(r);
 	cert_source_verify(source);
@@ -361,25 +361,19 @@ static const struct cert_source *cert_stamp_find(const struct cert_set *set, uin
 	return stamp ? CONTAINER_OF(stamp, struct cert_source, stamp) : NULL;
 }
 
-int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
-		 char *reterr)
-{
-	return err_pass(cert_set_add_stamped(set, certificate_file, key_file,
-					     cert_stamp_of_files(certificate_file, key_file),
-					     reterr));
-}
-
 bool cert_set_can_reuse(const struct cert_set *set, uint64_t stamp)
 {
-	return cert_stamp_find(set->before, stamp) != NULL;
+	const struct cert_source *old = cert_stamp_find(set->before, stamp);
+
+	return old && old->stamp.is_from_caller;
 }
 
-int cert_set_add_stamped(struct cert_set *set, const char *certificate_file, const char *key_file,
-			 uint64_t stamp, char *reterr)
+static int cert_set_add_source(struct cert_set *set, const char *certificate_file,
+			       const char *key_file, struct cert_stamp stamp, char *reterr)
 {
-	const struct cert_source *old = cert_stamp_find(set->before, stamp);
+	const struct cert_source *old = cert_stamp_find(set->before, stamp.value);
 	struct cert_source source = {
-		.stamp.value = stamp,
+		.stamp = stamp,
 		.digest = old ? old->digest : cert_digest_of_files(certificate_file, key_file),
 		.certificate_file = certificate_file,
 		.key_file = key_file,
@@ -403,6 +397,23 @@ int cert_set_add_stamped(struct cert_set *set, const char *certificate_file, con
 					    .names_hash = shared->names_hash,
 					    .shared = shared };
 	return err_pass(cert_context_add(set, &draft, &source, reterr));
+}
+
+int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
+		 char *reterr)
+{
+	const struct cert_stamp stamp = { .value =
+						  cert_stamp_of_files(certificate_file, key_file) };
+
+	return err_pass(cert_set_add_source(set, certificate_file, key_file, stamp, reterr));
+}
+
+int cert_set_add_stamped(struct cert_set *set, const char *certificate_file, const char *key_file,
+			 uint64_t value, char *reterr)
+{
+	const struct cert_stamp stamp = { .value = value, .is_from_caller = true };
+
+	return err_pass(cert_set_add_source(set, certificate_file, key_file, stamp, reterr));
 }
 
 void cert_set_reuse(struct cert_set *set, const struct cert_set *before)

@@ -34,15 +34,15 @@ int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set);
 int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
 		 char *reterr);
 /* Before the first cert_set_add(): if `before` has the same settings, certificates whose files have
- * the same content are shared with it instead of loaded. The first certificate is always loaded.
- * `before` and the names of files are borrowed until cert_set_finish(). */
+ * the same stamp or content are shared with it instead of loaded. The first certificate is always
+ * loaded. `before` and the names of files are borrowed until cert_set_finish(). */
 void cert_set_reuse(struct cert_set *set, const struct cert_set *before);
 /* After the last cert_set_add(); needed for reuse, in either role. Errors: as cert_set_add(), but
  * the set must not be used then. */
 int cert_set_finish(struct cert_set *set, char *reterr);
 size_t cert_set_n_loaded(const struct cert_set *set); /* certificates that were not shared */
 
-/* Any thread. */
+/* Any thread. Only context 0 has an SSL_CTX; the others are as in tls_loader.h. */
 struct cert_set *cert_set_ref(struct cert_set *set);
 void cert_set_unref(struct cert_set *set); /* accepts NULL */
 size_t cert_set_count(const struct cert_set *set);
@@ -72,3 +72,12 @@ struct cert_digest cert_digest_of_files(const char *certificate_file, const char
 struct cert_digest cert_digest_of_settings(const struct cert_set_conf *conf);
 /* An invalid digest never compares equal. */
 bool cert_digest_equal(const struct cert_digest *a, const struct cert_digest *b);
+
+/* A hash of the files' inodes, sizes and times. It is 0 if one is unreadable, or so new that a
+ * further change might leave its times the same. `key_file` may be NULL. */
+uint64_t cert_stamp_of_files(const char *certificate_file, const char *key_file);
+/* Whether the set that was given to cert_set_reuse() got this stamp from cert_set_add_stamped(). */
+bool cert_set_can_reuse(const struct cert_set *set, uint64_t stamp);
+/* As cert_set_add(), for a caller that already has the stamp. */
+int cert_set_add_stamped(struct cert_set *set, const char *certificate_file, const char *key_file,
+			 uint64_t value, char *reterr);

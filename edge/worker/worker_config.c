@@ -74,7 +74,7 @@ static int init_worker_pool(const struct worker_context *ctx, const struct edge_
 		.connect_timeout_ms = conf->connect_timeout_ms,
 		.max_idle = conf->proxy_protocol ? 0 : conf->max_idle_connections,
 		.idle_timeout_ms = conf->idle_timeout_ms,
-		.max_connections = conf->breaker.connections,
+		.has_connection_limit = conf->breaker.connections || conf->breaker.connecting,
 		.max_fd = ctx->origin_max_fd,
 	};
 

@@ -48,6 +48,7 @@ struct reserved_block {
 
 /* From the IANA special-purpose address registries. Each list is sorted, and its last block reaches
  * the highest address. */
+/* A new first byte also belongs in starts_reserved_v4. */
 static const struct reserved_block reserved_v4[] = {
 	RESERVED(0x00000000, 8),  /* this network */
 	RESERVED(0x0a000000, 8),  /* 10.0.0.0, private */

@@ -94,7 +94,7 @@ struct node_pass {
 	struct buf out;             /* becomes zone->nodes */
 	struct span last, occluder; /* sort keys: the previous name; the last cut or DNAME */
 	bool has_occluder;
-	struct span rdata[MAX_RECORDS]; /* of the current RRset */
+	struct span rdata[MAX_RECORDS]; /* of the current RRset; last, because it is not zeroed */
 };
 
 /* Appends one node to pass->out, and the negative SOA after the apex. `flags` may have

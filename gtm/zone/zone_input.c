@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * zone_input: content is hashed with the process's secret, so that a changed file cannot be
- * crafted to look unchanged. Paths are not hashed, because each revision has its own directory.
+ * zone_input: paths are not hashed, because each revision has its own directory.
  */
 #include "gtm/zone/zone_input.h"
 
@@ -11,6 +10,8 @@
 #include "core/base/disk_call.h"
 #include "core/state/format_version.h"
 #include "gtm/zone/zone_build.h"
+
+enum { READ_BEYOND_BYTES = 1024 };
 
 /* Appends the content, unless it is too large, and then the struct stat. System calls are half of
  * the time that a reload spends on a small unchanged zone, so this makes only four. */
@@ -23,14 +24,20 @@ static int read_with_status(const struct disk_op *op)
 		return err_new(-errno);
 	if (!S_ISREG(st.st_mode))
 		return err_new(-ENOTSUP);
-	size_t left = (uint64_t)st.st_size <= op->args[0] ? (size_t)st.st_size : 0;
-	if (!buf_reserve(op->out, left + sizeof(st)))
-		return err_new(-ENOMEM);
-	for (ssize_t n = 1; left && n; left -= (size_t)n) {
-		n = TEMP_FAILURE_RETRY(read(fd, op->out->at + op->out->len, left));
+	/* A cached size can be stale, so each read asks for more than it promises. */
+	for (size_t len = 0; (uint64_t)st.st_size <= op->args[0];) {
+		size_t wanted = (size_t)st.st_size - len + READ_BEYOND_BYTES;
+
+		if (!buf_reserve(op->out, wanted + sizeof(st)))
+			return err_new(-ENOMEM);
+		ssize_t n = TEMP_FAILURE_RETRY(read(fd, op->out->at + op->out->len, wanted));
 		if (n < 0)
 			return err_new(-errno);
 		buf_grew(op->out, (size_t)n);
+		len += (size_t)n;
+		if (n == 0 || len == (size_t)st.st_size)
+			break;
+		st.st_size = MAX(st.st_size, (off_t)len);
 	}
 	buf_add(op->out, span_of(&st, sizeof(st)));
 	return 0;

@@ -209,8 +209,7 @@ int zone_build_nodes(struct zone *zone, const struct zone_item *items, size_t n_
 
 	if (!pass)
 		return err_new(-ENOMEM);
-	memset(pass, 0,
-	       offsetof(struct node_pass, rdata)); /* the rest is 64 KiB of scratch space */
+	memset(pass, 0, offsetof(struct node_pass, rdata));
 	pass->zone = zone;
 	pass->errors = errors;
 	buf_init(&pass->out, (size_t)UINT32_MAX / 2 * ZONE_UNIT);

@@ -28,6 +28,7 @@ static void adopt_rescued_client(struct exchange *x)
 	x->peer = x->rescue_header->conn.remote;
 	x->listener = x->rescue_header->listener;
 	x->client = x->rescue_header->client;
+	x->client.peer = &x->peer;
 	if (!x->config->forward->client.request_id)
 		x->client.id = SPAN_NONE;
 	if (x->request->upgrade.len) /* a tunnel's handshake depends on this hop's version */

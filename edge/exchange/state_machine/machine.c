@@ -198,6 +198,7 @@ void exchange_info(const struct exchange *x, struct request_info *ret_info)
 		.request = x->request,
 		.response = x->head_sent ? m->response : NULL,
 		.conn = x->conn,
+		.peer = &x->peer,
 		.client = x->client.addr ? x->client.addr : &x->peer,
 		.request_id = x->client.id,
 		.node = x->ctx->node,

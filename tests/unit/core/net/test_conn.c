@@ -219,8 +219,6 @@ static void exchange_words(struct bench *bench, bool is_tls)
 
 static void plain_conns_move_bytes_both_ways(void **state)
 {
-	const struct addr client = conn_remote_addr(bench->server.conn);
-	const struct addr server = conn_remote_addr(bench->client.conn);
 	struct bench *bench = *state;
 	struct conn_rtt rtt;
 
@@ -228,6 +226,8 @@ static void plain_conns_move_bytes_both_ways(void **state)
 	assert_false(conn_has_tls(bench->server.conn));
 	assert_string_equal(conn_info_tls_version(conn_get_info(bench->server.conn)), "");
 	assert_int_equal(conn_alpn(bench->server.conn).len, 0);
+	const struct addr client = conn_remote_addr(bench->server.conn);
+	const struct addr server = conn_remote_addr(bench->client.conn);
 	assert_true(addr_eq(&server, &bench->addr));
 	assert_true(addr_eq(conn_local_addr(bench->server.conn), &bench->addr));
 	assert_true(addr_eq(conn_local_addr(bench->client.conn), &client));

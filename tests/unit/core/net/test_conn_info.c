@@ -106,7 +106,6 @@ static void only_tls_has_members_and_misdirected_requests(void **state)
 
 static void a_copy_has_the_values_but_no_member_or_attachment(void **state)
 {
-	const struct addr remote = conn_info_remote_addr(&copy.info);
 	struct mock_conn mock;
 	struct conn_info_fixed copy;
 	struct tls_peer peer;
@@ -119,6 +118,7 @@ static void a_copy_has_the_values_but_no_member_or_attachment(void **state)
 	conn_info_copy(&mock.info, &arena, &copy);
 	assert_null(copy.info.attachment);
 	assert_null(conn_info_member(&copy.info));
+	const struct addr remote = conn_info_remote_addr(&copy.info);
 	assert_true(addr_eq(&remote, &mock.remote));
 	assert_true(addr_eq(conn_info_local_addr(&copy.info), &mock.local));
 	assert_true(conn_info_is_tls(&copy.info));

@@ -89,13 +89,13 @@ static void clients_get_the_key_that_they_can_verify(void **state)
 	char error[256] = "";
 
 	(void)state;
-	assert_int_equal(tls_server_add(server, at("rsa.crt"), at("rsa.key"), error), 0);
+	assert_int_equal(tls_server_add(NULL, server, at("rsa.crt"), at("rsa.key"), error), 0);
 	assert_int_equal(tls_server_key_type(server), TLS_KEY_EC);
 	assert_int_equal(tls_client_new(&trusting, &client, error), 0);
 	assert_int_equal(type_for(server, client, "ECDSA+SHA256"), EVP_PKEY_EC);
 	assert_int_equal(type_for(server, client, "ECDSA+SHA256:RSA-PSS+SHA256"), EVP_PKEY_EC);
 	assert_int_equal(type_for(server, client, "RSA-PSS+SHA256"), EVP_PKEY_RSA);
-	assert_int_equal(tls_server_add(server, at("rsa.crt"), at("ec.key"), error), -EINVAL);
+	assert_int_equal(tls_server_add(NULL, server, at("rsa.crt"), at("ec.key"), error), -EINVAL);
 	tls_unref(server);
 	tls_unref(client);
 }
@@ -228,6 +228,27 @@ static void loaded_certificates_replace_those_of_the_base_and_share_a_chain(void
 	tls_unref(loaded[1]);
 	tls_unref(base);
 	tls_unref(client);
+}
+
+/* Otherwise a ticket from before a revocation would resume under the newer CRL. */
+static void a_loaded_context_has_the_session_policy_of_its_base(void **state)
+{
+	struct tls_server_conf conf = conf_of("ec.crt", "ec.key");
+	struct tls_context *loaded;
+	struct tls_loader *loader;
+	char error[256];
+
+	(void)state;
+	conf.client_ca_file = at("ca.crt");
+	struct tls_context *base = server_new(&conf);
+	assert_int_equal(tls_loader_new(base, &loader), 0);
+	conf.client_ca_file = at("ca2.crt");
+	assert_int_equal(tls_server_new_with(loader, &conf, &loaded, error), 0);
+	assert_memory_equal(loaded->session_id_context, base->session_id_context,
+			    CRYPTO_HASH_BYTES);
+	tls_loader_free(loader);
+	tls_unref(loaded);
+	tls_unref(base);
 }
 
 /* ---- sessions ---- */
@@ -591,6 +612,7 @@ int main(void)
 		cmocka_unit_test(clients_get_the_key_that_they_can_verify),
 		cmocka_unit_test(a_loader_accepts_and_refuses_the_same_files),
 		cmocka_unit_test(loaded_certificates_replace_those_of_the_base_and_share_a_chain),
+		cmocka_unit_test(a_loaded_context_has_the_session_policy_of_its_base),
 		cmocka_unit_test(tickets_outlive_their_context_but_cross_no_boundary),
 		cmocka_unit_test(ticket_opens_as_long_as_its_key_is_kept),
 		cmocka_unit_test(clients_are_verified_as_demanded),

@@ -38,7 +38,7 @@ static void stage_open(struct stage *stage)
 	*stage = (struct stage){ .loop = NULL };
 	arena_init(&stage->arena, 65536);
 	assert_true(addr_parse(SPAN_LIT("203.0.113.7:99"), &stage->peer));
-	stage->client = (struct client){ .addr = &stage->peer };
+	stage->client = (struct client){ .peer = &stage->peer, .addr = &stage->peer };
 	assert_int_equal(loop_new("test", &stage->loop), 0);
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds), 0);
 	stage->other_end = fds[1];
@@ -157,7 +157,9 @@ static void trusted_proxy_is_believed(void **state)
 	(void)state;
 	stage_open(&stage);
 	assert_true(addr_parse_ip(SPAN_LIT("2001:db8::7"), &real));
-	stage.client = (struct client){ .addr = &real, .trusted = true, .id = SPAN_LIT("abc") };
+	stage.client = (struct client){
+		.peer = &stage.peer, .addr = &real, .trusted = true, .id = SPAN_LIT("abc")
+	};
 	assert_int_equal(
 		http_head_add(&stage.request, HTTP_NAME_X_FORWARDED_PROTO, SPAN_LIT("http")), 0);
 	assert_int_equal(http_head_add(&stage.request, HTTP_NAME_FORWARDED, SPAN_LIT("for=_x")), 0);

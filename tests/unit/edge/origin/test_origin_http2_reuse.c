@@ -272,18 +272,37 @@ static void spare_without_settings_is_not_used_or_repeated(void **state)
 	traffic_close(&t);
 }
 
+static void silence_on_one_connection_is_checked_on_the_idle_ones(void **state)
+{
+	struct traffic t;
+
+	(void)state;
+	traffic_open(&t, DISTANT_US);
+	struct h2_client *first = traffic_upload(&t, H2_BULK_BYTES);
+	struct h2_client *spare = origin_http2(t.stage.origin);
+	assert_ptr_not_equal(spare, first);
+	t.stage.origin->shared->http2.shared.limits.silence_ms = 500;
+	h2_session_check_peer(h2_client_session(first));
+	EDGE_LOOP_UNTIL(t.stage.loop, !h2_client_can_open(spare));
+	assert_int_equal(h2_client_load(first).n_streams, 1); /* its request has not failed yet */
+	assert_null(origin_http2(t.stage.origin));
+	traffic_close(&t);
+}
+
 static void spare_connections_are_bounded(void **state)
 {
 	static const struct {
-		uint32_t rtt_us, max_connections, n_expected;
-	} cases[] = { { NEAR_US, 0, 1 }, { DISTANT_US, 3, 3 }, { DISTANT_US, 0, 32 } };
+		uint32_t rtt_us;
+		bool has_limit;
+		uint32_t n_expected;
+	} cases[] = { { NEAR_US, false, 1 }, { DISTANT_US, true, 1 }, { DISTANT_US, false, 32 } };
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		struct traffic t;
 
 		traffic_open(&t, cases[i].rtt_us);
-		t.stage.origin->shared->setup.max_connections = cases[i].max_connections;
+		t.stage.origin->shared->setup.has_connection_limit = cases[i].has_limit;
 		while (t.n_requests < 40)
 			traffic_upload(&t, H2_BULK_BYTES);
 		assert_int_equal(traffic_connections(&t), cases[i].n_expected);
@@ -300,6 +319,7 @@ int main(void)
 		cmocka_unit_test(connection_that_ends_is_forgotten),
 		cmocka_unit_test(requests_avoid_a_distant_bulk_transfer),
 		cmocka_unit_test(spare_without_settings_is_not_used_or_repeated),
+		cmocka_unit_test(silence_on_one_connection_is_checked_on_the_idle_ones),
 		cmocka_unit_test(spare_connections_are_bounded),
 	};
 

@@ -65,6 +65,7 @@ static inline void facts_sample_make(struct facts_sample *sample)
 	sample->facts = (struct request_info){
 		.request = &sample->request,
 		.conn = conn_get_info(conn),
+		.peer = &sample->from,
 		.client = &sample->from,
 		.node = "eu-1",
 		.region = "eu",

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "edge/tls/sni_certs_stamp.h"
 #include "tests/unit/core/net/net_test.h"
 
 static struct test_folder folder;

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * crypto_heap: a TLS handshake allocates about 700 blocks, in the same few sizes. glibc's own
+ * block_cache: a TLS handshake allocates about 700 blocks, in the same few sizes. glibc's own
  * thread cache holds only 7 blocks of a size, and none over 1 KiB. For the rest it locks, splits
  * and merges. This cache has a list for each size up to a TLS record. When it is full it frees
  * everything, so that sizes that are no longer used cannot occupy it.
  */
-#include "core/base/crypto_heap.h"
-
-#include <openssl/crypto.h>
+#include "core/base/block_cache.h"
 
 #include <malloc.h>
+#include <pthread.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -32,6 +32,8 @@ static _Thread_local struct block_cache {
 } * thread_cache;
 
 static uintptr_t secret;
+static pthread_key_t exit_key;
+static bool is_usable;
 
 static size_t class_bytes(size_t size_class)
 {
@@ -62,11 +64,10 @@ static void block_cache_empty(struct block_cache *cache)
 			free(block_take(cache, size_class));
 }
 
-void *crypto_heap_alloc(size_t bytes, const char *file, int line)
+void *block_cache_alloc(size_t bytes)
 {
 	struct block_cache *cache = thread_cache;
 
-	(void)file, (void)line;
 	if (!cache || bytes > class_bytes(N_CLASSES - 1))
 		return malloc(bytes);
 	size_t size_class =
@@ -75,12 +76,11 @@ void *crypto_heap_alloc(size_t bytes, const char *file, int line)
 					: malloc(class_bytes(size_class));
 }
 
-void crypto_heap_free(void *at, const char *file, int line)
+void block_cache_free(void *at)
 {
 	struct block_cache *cache = thread_cache;
 	struct free_block *block = at;
 
-	(void)file, (void)line;
 	if (!at)
 		return;
 	size_t bytes = cache ? malloc_usable_size(at) : 0;
@@ -89,7 +89,7 @@ void crypto_heap_free(void *at, const char *file, int line)
 		return;
 	}
 	MUST(block->check != block_check(block));
-	if (cache->bytes + bytes > CRYPTO_HEAP_MAX_BYTES)
+	if (cache->bytes + bytes > BLOCK_CACHE_MAX_BYTES)
 		block_cache_empty(cache);
 	size_t size_class = (bytes - EXTRA_BYTES) / STEP_BYTES;
 	block->next = cache->lists[size_class];
@@ -98,24 +98,26 @@ void crypto_heap_free(void *at, const char *file, int line)
 	cache->bytes += class_bytes(size_class);
 }
 
-void crypto_heap_start(void)
+static void block_cache_destroy(void *cache)
 {
-	MUST(!thread_cache);
-	thread_cache = calloc(1, sizeof(*thread_cache));
-}
-
-void crypto_heap_stop(void)
-{
-	if (thread_cache)
-		block_cache_empty(thread_cache);
-	free(thread_cache);
 	thread_cache = NULL;
+	block_cache_empty(cache);
+	free(cache);
 }
 
-void crypto_heap_install(void)
+static void block_cache_init(void)
 {
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
-	if (getrandom(&secret, sizeof(secret), 0) == sizeof(secret))
-		(void)CRYPTO_set_mem_functions(crypto_heap_alloc, NULL, crypto_heap_free);
-#endif
+	is_usable = getrandom(&secret, sizeof(secret), 0) == sizeof(secret) &&
+		    pthread_key_create(&exit_key, block_cache_destroy) == 0;
+}
+
+void block_cache_enable(void)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	if (thread_cache || pthread_once(&once, block_cache_init) != 0 || !is_usable)
+		return;
+	thread_cache = calloc(1, sizeof(*thread_cache));
+	if (thread_cache && pthread_setspecific(exit_key, thread_cache) != 0)
+		block_cache_destroy(thread_cache);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests of core/base/crypto_heap: reuse, block sizes, the limit, and the detection of misuse.
+ * Tests of core/base/block_cache: reuse, block sizes, the limit, and the detection of misuse.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,9 +8,10 @@
 
 #include <cmocka.h>
 
-#include "core/base/crypto_heap.h"
+#include "core/base/block_cache.h"
 
 #include <malloc.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -18,7 +19,7 @@
 
 static void *take(size_t bytes)
 {
-	void *at = crypto_heap_alloc(bytes, NULL, 0);
+	void *at = block_cache_alloc(bytes);
 
 	assert_non_null(at);
 	assert_true(malloc_usable_size(at) >= bytes);
@@ -27,21 +28,7 @@ static void *take(size_t bytes)
 
 static void give(void *at)
 {
-	crypto_heap_free(at, NULL, 0);
-}
-
-static int cache_start(void **state)
-{
-	(void)state;
-	crypto_heap_start();
-	return 0;
-}
-
-static int cache_stop(void **state)
-{
-	(void)state;
-	crypto_heap_stop();
-	return 0;
+	block_cache_free(at);
 }
 
 static void freed_block_is_kept_for_the_next_allocation(void **state)
@@ -71,7 +58,7 @@ static void blocks_from_any_source_are_large_enough(void **state)
 /* The second pass gets the memory of the first from malloc(), which must not look cached. */
 static void full_cache_returns_its_blocks(void **state)
 {
-	enum { BYTES = 4000, N_BLOCKS = 8 * CRYPTO_HEAP_MAX_BYTES / BYTES };
+	enum { BYTES = 4000, N_BLOCKS = 8 * BLOCK_CACHE_MAX_BYTES / BYTES };
 	static void *blocks[N_BLOCKS];
 	size_t before = mallinfo2().uordblks;
 
@@ -82,7 +69,7 @@ static void full_cache_returns_its_blocks(void **state)
 		for (size_t i = 0; i < N_BLOCKS; i++)
 			give(blocks[i]);
 	}
-	assert_true(mallinfo2().uordblks < before + 2 * CRYPTO_HEAP_MAX_BYTES);
+	assert_true(mallinfo2().uordblks < before + 2 * BLOCK_CACHE_MAX_BYTES);
 }
 
 static void misuse_aborts(void **state)
@@ -109,14 +96,38 @@ static void misuse_aborts(void **state)
 	}
 }
 
+static void *cache_one_block(void *arg)
+{
+	(void)arg;
+	block_cache_enable();
+	char *live = take(16);
+	give(take(16));
+	return strncpy(live, "ip.counter", 16);
+}
+
+/* LeakSanitizer checks that the thread's cache is freed. */
+static void live_block_outlasts_its_thread(void **state)
+{
+	pthread_t thread;
+	void *live = NULL;
+
+	(void)state;
+	assert_int_equal(pthread_create(&thread, NULL, cache_one_block, NULL), 0);
+	assert_int_equal(pthread_join(thread, &live), 0);
+	assert_string_equal(live, "ip.counter");
+	give(live);
+}
+
 int main(void)
 {
-#define CACHE_TEST(name) cmocka_unit_test_setup_teardown(name, cache_start, cache_stop)
 	const struct CMUnitTest tests[] = {
-		CACHE_TEST(freed_block_is_kept_for_the_next_allocation),
-		CACHE_TEST(blocks_from_any_source_are_large_enough),
-		CACHE_TEST(full_cache_returns_its_blocks),
-		CACHE_TEST(misuse_aborts),
+		cmocka_unit_test(freed_block_is_kept_for_the_next_allocation),
+		cmocka_unit_test(blocks_from_any_source_are_large_enough),
+		cmocka_unit_test(full_cache_returns_its_blocks),
+		cmocka_unit_test(misuse_aborts),
+		cmocka_unit_test(live_block_outlasts_its_thread),
 	};
+
+	block_cache_enable();
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
