@@ -141,6 +141,11 @@ enum conn_outcome conn_peer_state(const struct conn *conn);
 /* Written bytes that the peer has not acknowledged, which conn_reset() may lose. */
 size_t conn_unacked_bytes(const struct conn *conn);
 
+/* The lowest conn_limit_unsent() that does not slow a long, fast path; 0 on other paths. It costs
+ * system calls, so ask once per CONN_UNSENT_CHECK_BYTES. */
+enum { CONN_UNSENT_CHECK_BYTES = 512 * 1024 };
+unsigned conn_unsent_needed(const struct conn *conn);
+
 /* The kernel's TCP_INFO. */
 struct conn_rtt {
 	uint32_t min_us; /* over the last five minutes with traffic */

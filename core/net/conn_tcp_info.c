@@ -166,6 +166,24 @@ size_t conn_unacked_bytes(const struct conn *conn)
 	return (size_t)n + (conn->tls && conn_tls_has_backlog(conn->tls) ? 1 : 0);
 }
 
+/* Linux reports a socket as writable only while a third of its send buffer is free. If the data in
+ * flight nears the buffer's maximum, a writer that stops at a low limit never uses that third. */
+unsigned conn_unsent_needed(const struct conn *conn)
+{
+	struct tcp_info info = { 0 };
+	int buffer_bytes = 0;
+	socklen_t len = sizeof(info), buffer_len = sizeof(buffer_bytes);
+
+	if (getsockopt(conn->io.fd, IPPROTO_TCP, TCP_INFO, &info, &len) != 0)
+		return 0;
+	uint64_t in_flight = (uint64_t)info.tcpi_unacked * info.tcpi_snd_mss;
+	if (in_flight < 2 * (uint64_t)CONN_UNSENT_CHECK_BYTES ||
+	    getsockopt(conn->io.fd, SOL_SOCKET, SO_SNDBUF, &buffer_bytes, &buffer_len) != 0)
+		return 0;
+	unsigned half = (unsigned)buffer_bytes / 2;
+	return in_flight >= half ? half : 0;
+}
+
 int conn_rtt(const struct conn *conn, struct conn_rtt *ret_rtt)
 {
 	struct tcp_info info = { .tcpi_min_rtt = UINT32_MAX };

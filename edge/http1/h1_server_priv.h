@@ -74,7 +74,8 @@ struct h1_request {
 	bool awaits_reset;      /* after that FIN, a reset cancels the exchange */
 	bool is_socket_full;    /* a pipe waits for on_writable; an earlier write would fail */
 	bool is_spliced;        /* part of the response went through a pipe */
-	mono_t received_at;     /* of the request's latest bytes */
+	unsigned needed_unsent_bytes; /* the latest conn_unsent_needed() */
+	mono_t received_at;           /* of the request's latest bytes */
 	mono_t reset_check_at;
 	struct progress_timer read, write;
 	int64_t body_timeout_ms, write_timeout_ms; /* 0: the listener's */

@@ -101,7 +101,12 @@ static void h1s_adapt_unsent(struct h1_request *request, mono_t now, uint64_t n)
 	unsigned max_bytes = request->is_spliced ? H1_UNSENT_SPLICED_BYTES
 			     : request->tunnel   ? H1_UNSENT_MIN_BYTES
 						 : H1_UNSENT_COPIED_BYTES;
-	unsigned bytes = h1_unsent_update(&request->server->unsent, now, n, max_bytes);
+
+	if (!request->is_spliced && request->out.queue.n_written % CONN_UNSENT_CHECK_BYTES < n)
+		request->needed_unsent_bytes = conn_unsent_needed(request->server->conn);
+	unsigned bytes =
+		h1_unsent_update(&request->server->unsent, now, n,
+				 request->is_spliced ? 0 : request->needed_unsent_bytes, max_bytes);
 
 	request->unacked_bytes = 0;
 	if (bytes)

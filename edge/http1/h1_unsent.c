@@ -10,12 +10,14 @@
 
 enum { UNSENT_PERIOD_NS = 250 * 1000 * 1000 };
 
-unsigned h1_unsent_update(struct h1_unsent *unsent, mono_t now, uint64_t n, unsigned max_bytes)
+unsigned h1_unsent_update(struct h1_unsent *unsent, mono_t now, uint64_t n, unsigned min_bytes,
+			  unsigned max_bytes)
 {
 	uint8_t period = (uint8_t)(now.ns / UNSENT_PERIOD_NS), n_doublings = 0;
 	uint64_t kib = (period == unsent->period ? unsent->recent_kib : unsent->recent_kib / 2u) +
 		       n / 1024;
-	uint64_t allowed_bytes = MIN(kib * 1024 / 4, (uint64_t)max_bytes);
+	max_bytes = MAX(max_bytes, min_bytes);
+	uint64_t allowed_bytes = MIN(MAX(kib * 1024 / 4, (uint64_t)min_bytes), (uint64_t)max_bytes);
 	unsigned bytes = H1_UNSENT_MIN_BYTES;
 
 	unsent->period = period;

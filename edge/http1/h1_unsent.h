@@ -23,5 +23,7 @@ struct h1_unsent {
 	uint8_t n_waits;     /* idle timeouts that were postponed since the last write */
 };
 
-/* Records a write of `n` bytes. Returns the new limit, at most `max_bytes`, or 0 to keep it. */
-unsigned h1_unsent_update(struct h1_unsent *unsent, mono_t now, uint64_t n, unsigned max_bytes);
+/* Records a write of `n` bytes. Returns the new limit, or 0 to keep it. `min_bytes` overrides
+ * the rate and `max_bytes`. */
+unsigned h1_unsent_update(struct h1_unsent *unsent, mono_t now, uint64_t n, unsigned min_bytes,
+			  unsigned max_bytes);

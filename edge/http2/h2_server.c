@@ -12,8 +12,6 @@
 
 enum {
 	MAX_SPARE = 256,
-	/* Priorities can reorder only the bytes that the kernel does not have yet (RFC 9218 10). */
-	MAX_UNSENT_BYTES = 128 * 1024,
 };
 
 #define H2_SERVER_KIND OBJ_KIND('h', '2', 's', 'v')
@@ -471,7 +469,7 @@ int h2_server_begin(struct h2_servers *servers, struct conn *conn, struct span f
 	}
 	LIST_INSERT_HEAD(&servers->list, server, link);
 	servers->n++;
-	conn_limit_unsent(conn, MAX_UNSENT_BYTES);
+	conn_limit_unsent(conn, H2_UNSENT_BYTES);
 	h2_session_start(server->session, first);
 	if (servers->draining)
 		h2_session_drain(server->session);

@@ -242,6 +242,20 @@ static bool h2_on_write_error(struct h2_session *session)
 	return true;
 }
 
+static void h2_adapt_unsent(struct h2_session *session, uint64_t n_written)
+{
+	/* A raised limit is checked at each write, so that it does not outlast a slowdown. */
+	if (!session->role->is_server ||
+	    (!session->needed_unsent_bytes &&
+	     session->out.n_written % CONN_UNSENT_CHECK_BYTES >= n_written))
+		return;
+	unsigned bytes = conn_unsent_needed(session->conn);
+
+	if (bytes != session->needed_unsent_bytes)
+		conn_limit_unsent(session->conn, bytes ?: H2_UNSENT_BYTES);
+	session->needed_unsent_bytes = bytes;
+}
+
 /* Writes, and lets the role refill the queue. Returns false if the session has ended. */
 static bool h2_flush(struct h2_session *session)
 {
@@ -266,6 +280,7 @@ static bool h2_flush(struct h2_session *session)
 		if (r == CONN_BROKEN)
 			return h2_on_write_error(session);
 		h2_write_progress(session, session->out.n_written - before);
+		h2_adapt_unsent(session, session->out.n_written - before);
 		h2_notify_sent(session);
 		h2_notify_writable(session);
 	}

@@ -55,6 +55,10 @@ struct h2_owner_ref {
 	void *arg;
 };
 
+/* The usual limit on a client socket's unsent data. Priorities can reorder only the bytes that the
+ * kernel does not have yet (RFC 9218 10). */
+enum { H2_UNSENT_BYTES = 128 * 1024 };
+
 struct h2_role {
 	bool is_server;
 	enum close_reason malformed, gone, abuse, idle, write_timeout; /* for this role */

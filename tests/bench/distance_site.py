@@ -145,7 +145,7 @@ class Site:
         folder.mkdir()
         (folder / "nginx.conf").write_text(
             NGINX.format(upstream=upstream, forward=forward, **proxy._asdict(), **self.cluster.certificate))
-        nginx = self.stack.enter_context(subprocess.Popen([binary, "-e", "stderr", "-p", folder, "-c", "nginx.conf"]))
+        nginx = self.stack.enter_context(subprocess.Popen([binary, "-e", folder / "error.log", "-p", folder, "-c", "nginx.conf"]))
         self.stack.callback(nginx.terminate)
         until(lambda: socket.create_connection((host, port)), "nginx listens").close()
         return proxy

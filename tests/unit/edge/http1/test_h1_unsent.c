@@ -22,7 +22,7 @@ static void refill(struct client *client, unsigned n_times, int64_t bytes_per_s)
 	for (unsigned i = 0; i < n_times; i++) {
 		int64_t n = client->limit / 2;
 		client->now.ns += n * 1000000000 / bytes_per_s;
-		unsigned limit = h1_unsent_update(&client->unsent, client->now, (uint64_t)n,
+		unsigned limit = h1_unsent_update(&client->unsent, client->now, (uint64_t)n, 0,
 						  H1_UNSENT_SPLICED_BYTES);
 		client->limit = limit ? limit : client->limit;
 		client->n_changes += limit != 0;
@@ -49,8 +49,21 @@ static void lower_maximum_applies_at_once(void **state)
 
 	(void)state;
 	refill(&client, 1000, 1000000000);
-	assert_int_equal(h1_unsent_update(&client.unsent, client.now, 1, H1_UNSENT_COPIED_BYTES),
+	assert_int_equal(h1_unsent_update(&client.unsent, client.now, 1, 0, H1_UNSENT_COPIED_BYTES),
 			 H1_UNSENT_COPIED_BYTES);
+}
+
+static void a_long_fast_path_overrides_the_maximum_while_it_needs_to(void **state)
+{
+	struct h1_unsent unsent = { 0 };
+	const mono_t now = { 0 };
+
+	(void)state;
+	assert_int_equal(h1_unsent_update(&unsent, now, 1, 2 << 20, H1_UNSENT_COPIED_BYTES),
+			 2 << 20);
+	assert_int_equal(h1_unsent_update(&unsent, now, 1, 2 << 20, H1_UNSENT_COPIED_BYTES), 0);
+	assert_int_equal(h1_unsent_update(&unsent, now, 1, 0, H1_UNSENT_COPIED_BYTES),
+			 H1_UNSENT_MIN_BYTES);
 }
 
 int main(void)
@@ -58,6 +71,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(limit_follows_the_rate),
 		cmocka_unit_test(lower_maximum_applies_at_once),
+		cmocka_unit_test(a_long_fast_path_overrides_the_maximum_while_it_needs_to),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
