@@ -491,7 +491,7 @@ bool aead_open(struct aead *aead, const uint8_t nonce[CRYPTO_NONCE_BYTES], struc
 	       EVP_DecryptFinal_ex(ctx, nothing, &n_last) == 1;
 }
 
-#ifdef MERIDIAN_SANITIZED
+#if defined(MERIDIAN_SANITIZED) || defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 void crypto_use_block_cache(void)
 {
 }

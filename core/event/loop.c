@@ -278,13 +278,11 @@ static void loop_io_unregister(struct loop_io *io)
 	io->loop->n_ios--;
 }
 
-int loop_io_want(struct loop_io *io, bool read, bool write)
+/* Not inlined, so that the callers of loop_io_want() can inline its comparison. */
+__attribute__((noinline)) static int loop_io_register(struct loop_io *io, short wanted)
 {
-	short wanted = (short)((read ? EV_READ : 0) | (write ? EV_WRITE : 0));
-
-	MUST(io->loop && (!read || io->on_readable) && (!write || io->on_writable));
-	if (wanted == io->wanted)
-		return 0;
+	MUST(io->loop && (!(wanted & EV_READ) || io->on_readable) &&
+	     (!(wanted & EV_WRITE) || io->on_writable));
 	loop_io_unregister(io);
 	if (!wanted)
 		return 0;
@@ -296,6 +294,13 @@ int loop_io_want(struct loop_io *io, bool read, bool write)
 	io->wanted = wanted;
 	io->loop->n_ios++;
 	return 0;
+}
+
+int loop_io_want(struct loop_io *io, bool read, bool write)
+{
+	short wanted = (short)((read ? EV_READ : 0) | (write ? EV_WRITE : 0));
+
+	return wanted == io->wanted ? 0 : err_pass(loop_io_register(io, wanted));
 }
 
 void loop_io_stop(struct loop_io *io)

@@ -717,7 +717,7 @@ void conn_want(struct conn *conn, bool read, bool write)
 		return;
 	/* Without memory for the event there is no wake-up. The deadline or the next read or write
 	 * reports the failure. */
-	if (conn_update_events(conn) < 0)
+	if (loop_io_want(&conn->io, read, write || conn_has_backlog(conn)) < 0)
 		conn->reason = "out of memory";
 	if (conn->tls)
 		conn_defer_buffered(conn);

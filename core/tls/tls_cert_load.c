@@ -186,8 +186,13 @@ int tls_certificate_load(SSL_CTX *ctx, const char *certificate_file, const char 
 		r = tls_file_check(key, reterr);
 	if (r < 0)
 		return err_pass(r);
-	if (SSL_CTX_use_certificate_chain_file(ctx, certificate_file) != 1)
-		return tls_error_from_ssl(reterr, certificate_file, "no certificate in PEM form");
+	if (SSL_CTX_use_certificate_chain_file(ctx, certificate_file) != 1) {
+		bool is_absent = ERR_GET_REASON(ERR_peek_error()) == PEM_R_NO_START_LINE;
+
+		return tls_error_from_ssl(reterr, certificate_file,
+					  is_absent ? "no certificate in PEM form"
+						    : "a certificate is damaged or too weak");
+	}
 	const X509 *leaf = SSL_CTX_get0_certificate(ctx);
 	/* This also checks the key against the certificate of the same key type. */
 	if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||

@@ -84,9 +84,12 @@ void h1_write_request(struct h1_out *out, const struct http_head *head, bool end
 
 static void write_status_line(struct h1_out *out, unsigned status, struct span reason)
 {
-	h1_puts(out, "HTTP/1.1 ");
-	h1_out_number(out, status);
-	h1_puts(out, " ");
+	char start[] = "HTTP/1.1 000 ";
+
+	start[9] = (char)('0' + status / 100);
+	start[10] = (char)('0' + status / 10 % 10);
+	start[11] = (char)('0' + status % 10);
+	h1_out_text(out, span_of(start, sizeof(start) - 1));
 	h1_out_text(out, reason.len ? reason : http_status_reason(status));
 	h1_puts(out, "\r\n");
 }

@@ -242,18 +242,14 @@ static bool h2_on_write_error(struct h2_session *session)
 	return true;
 }
 
+/* Only for other edges, which always read their socket. A client that slowed down would need too
+ * long for the unsent data, and its priorities would take effect late. */
 static void h2_adapt_unsent(struct h2_session *session, uint64_t n_written)
 {
-	/* A raised limit is checked at each write, so that it does not outlast a slowdown. */
-	if (!session->role->is_server ||
-	    (!session->needed_unsent_bytes &&
-	     session->out.n_written % CONN_UNSENT_CHECK_BYTES >= n_written))
+	if (session->out.n_written % CONN_UNSENT_CHECK_BYTES >= n_written ||
+	    !session->role->is_server || !conn_info_member(conn_get_info(session->conn)))
 		return;
-	unsigned bytes = conn_unsent_needed(session->conn);
-
-	if (bytes != session->needed_unsent_bytes)
-		conn_limit_unsent(session->conn, bytes ?: H2_UNSENT_BYTES);
-	session->needed_unsent_bytes = bytes;
+	conn_limit_unsent(session->conn, conn_unsent_needed(session->conn) ?: H2_UNSENT_BYTES);
 }
 
 /* Writes, and lets the role refill the queue. Returns false if the session has ended. */

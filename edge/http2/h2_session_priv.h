@@ -84,7 +84,6 @@ struct h2_session {
 	mono_t settings_at;        /* MONO_NEVER once they are acknowledged */
 	/* Output. */
 	struct send_queue out;
-	unsigned needed_unsent_bytes; /* the latest conn_unsent_needed() */
 	int64_t send_window;
 	struct h2_stream_queue held; /* streams whose header blocks wait for space */
 	struct h2_stream_queue ready[H2_URGENCIES];

@@ -103,10 +103,12 @@ class Site:
         peer.sock.sendall(plain("done"))
 
     def start_edges(self, near_origin: str = "127.0.0.1:1") -> dict[str, Proxy]:
-        """The query selects a pool of the near edge. Without one, its origin is down by default, so it rescues."""
+        """The query selects a pool of the near edge, whose origin is a far nginx. Without one, the edge's origin is down
+        by default, so it rescues."""
         cluster = self.cluster
-        remote = {"origins": [cluster.https(US)], "tls": {"ca": str(cluster.authority.ca), "server_name": WWW}}
         enter(self.far)
+        far_nginx = self.start_nginx("/usr/sbin/nginx", US, self.origin.address, "proxy_pass http://next")
+        remote = {"origins": [far_nginx.https], "tls": {"ca": str(cluster.authority.ca), "server_name": WWW}}
         self.start_edge(US, self.origin.address, {})
         enter(self.near)
         cluster.gtms["gtm-1"].start()  # it tells the edges where to forward
@@ -145,7 +147,7 @@ class Site:
         folder.mkdir()
         (folder / "nginx.conf").write_text(
             NGINX.format(upstream=upstream, forward=forward, **proxy._asdict(), **self.cluster.certificate))
-        nginx = self.stack.enter_context(subprocess.Popen([binary, "-e", folder / "error.log", "-p", folder, "-c", "nginx.conf"]))
+        nginx = self.stack.enter_context(subprocess.Popen([binary, "-e", "stderr", "-p", folder, "-c", "nginx.conf"]))
         self.stack.callback(nginx.terminate)
         until(lambda: socket.create_connection((host, port)), "nginx listens").close()
         return proxy

@@ -3,7 +3,6 @@
 
 A count depends on the compiler and the libraries, so each is a ratio to a release that the same run builds and counts."""
 import os
-import statistics
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
@@ -19,9 +18,10 @@ RELEASED = Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0
 MAX_RISE, N_COUNTS = 1.03, 3
 # The rows that are faster than the release. A change that lowers a count adds its ratio here, so that the gain is kept.
 KNOWN_RATIOS = {}
+NEEDS_OPENAT2 = {"h1-file-10m"}  # which Debian 12's Valgrind lacks
 
 
-@pytest.mark.parametrize("name", [name for name in GROUPS["headline"] if SCENARIOS[name].is_countable])
+@pytest.mark.parametrize("name", [name for name in GROUPS["headline"] if SCENARIOS[name].is_countable and name not in NEEDS_OPENAT2])
 def test_instructions_per_request(name, monkeypatch):
     monkeypatch.setenv("OPENSSL_CONF", str(ROOT / "tests/bench/conf/openssl.cnf"))
     builds = {"meridian": testbed.Build(BUILD), "meridian-released": testbed.Build(RELEASED)}
@@ -31,6 +31,6 @@ def test_instructions_per_request(name, monkeypatch):
         for spec in [spec for spec in scenario.specs(bed) if spec.name in builds] * N_COUNTS:
             with ExitStack() as stack:
                 counts[spec.name].append(round(count_instructions(bed, scenario, spec, stack)[BUSIEST_THREAD]))
-    ratio = statistics.median(counts["meridian"]) / statistics.median(counts["meridian-released"])
+    ratio = min(counts["meridian"]) / min(counts["meridian-released"])  # a busy host only adds loop iterations
     print(f"{name}: {ratio:.3f} {counts}")
     assert ratio <= KNOWN_RATIOS.get(name, 1) * MAX_RISE

@@ -48,6 +48,7 @@ struct http_head *rescue_request_build(const struct exchange *x, bool is_fill,
 	else if (x->rescue_header)
 		header.identity = x->rescue_header->identity;
 	conn_info_copy(x->conn, arena, &header.conn);
+	header.conn.remote = x->peer;
 	struct span text = rescue_header_write(&header, arena);
 	return text.len && http_head_set(head, HTTP_NAME_MERIDIAN_RESCUE, text) == 0 ? head : NULL;
 }

@@ -162,9 +162,11 @@ static void sample_http(const struct edge_config *config, const struct conn_info
 	assert_int_equal(regex_scratch_new(REGEX_MAX_STEPS, &scratch), 0);
 	struct map_view maps = map_view_of(config->maps, scratch, NULL, head->arena);
 	const struct addr client = conn_info_remote_addr(conn);
-	struct request_info info = {
-		.request = head, .conn = conn, .client = &client, .maps = &maps.maps
-	};
+	struct request_info info = { .request = head,
+				     .conn = conn,
+				     .peer = &client,
+				     .client = &client,
+				     .maps = &maps.maps };
 	struct match_request request = { .head = head,
 					 .path = head->path,
 					 .client = info.client,
