@@ -149,15 +149,21 @@ static enum h2_error apply_h2_setting(struct h2_session *session, uint16_t id, u
 	}
 }
 
+enum { DISTANT_RTT_US = 20 * 1000 };
+
 /* Unlike the kernel's round-trip time, this one reaches past a TCP load balancer. */
 static void on_settings_ack(struct h2_session *session)
 {
 	mono_t now = loop_now(session->shared->loop);
+	struct conn_rtt path;
 
 	if (session->settings_at.ns == MONO_NEVER.ns)
 		return;
 	session->rtt_us = (uint32_t)MIN((now.ns - session->settings_at.ns) / NS_PER_US, UINT32_MAX);
 	session->settings_at = MONO_NEVER;
+	/* A busy peer is late too, but its kernel is not. */
+	session->is_distant = !session->role->is_server && session->rtt_us >= DISTANT_RTT_US &&
+			      conn_rtt(session->conn, &path) == 0 && path.min_us >= DISTANT_RTT_US;
 }
 
 static void on_settings_frame(struct h2_session *session, struct span payload)

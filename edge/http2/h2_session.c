@@ -19,7 +19,6 @@ enum {
 	SCRATCH_MAX_BYTES = 3 * HTTP_MAX_HEAD_BYTES,
 	/* The round-trip time until the peer has acknowledged SETTINGS. */
 	ASSUMED_RTT_US = 100 * 1000,
-	DISTANT_RTT_US = 20 * 1000,
 	/* The peer's limit until its SETTINGS arrive: the minimum that RFC 9113 6.5.2 recommends.
 	 */
 	ASSUMED_STREAMS = 100,
@@ -648,7 +647,7 @@ bool h2_session_has_settings(const struct h2_session *session)
 
 bool h2_session_is_distant(const struct h2_session *session)
 {
-	return session->settings_at.ns == MONO_NEVER.ns && session->rtt_us >= DISTANT_RTT_US;
+	return session->is_distant;
 }
 
 mono_t h2_session_idle_at(const struct h2_session *session)

@@ -93,6 +93,7 @@ struct h2_session {
 	/* The peer's settings. */
 	uint32_t peer_window, peer_max_streams;
 	bool has_settings;
+	bool is_distant;
 	bool peer_allows_connect;
 	/* Streams. */
 	struct h2_slot *slots; /* dense; owned */

@@ -243,6 +243,7 @@ static void sole_stream_after_a_distant_download_starts_with_a_large_window(void
 	(void)state;
 	turn(asking);
 	session->rtt_us = 1000 * 1000;
+	session->is_distant = true;
 	assert_int_equal(window_of_held_request(asking), usual_bytes);
 	cancel_request(asking);
 
@@ -253,10 +254,10 @@ static void sole_stream_after_a_distant_download_starts_with_a_large_window(void
 	EDGE_LOOP_UNTIL(asking->play->wire.loop, h2_client_load(asking->client).n_streams == 0);
 	assert_int_equal(h2_client_load(asking->client).n_bulk, 0);
 
-	session->rtt_us = 1000;
+	session->is_distant = false;
 	assert_int_equal(window_of_held_request(asking), usual_bytes);
 	cancel_request(asking);
-	session->rtt_us = 1000 * 1000;
+	session->is_distant = true;
 	int64_t advance_bytes = (int64_t)slab_credit_max(asking->play->wire.slab, 0) / 4;
 	assert_true(advance_bytes > 0);
 	assert_int_equal(window_of_held_request(asking), usual_bytes + advance_bytes);

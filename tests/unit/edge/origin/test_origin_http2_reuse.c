@@ -174,22 +174,22 @@ static void connection_that_ends_is_forgotten(void **state)
 
 /* ---- bulk transfers ---- */
 
-enum { NEAR_US = 1000, DISTANT_US = 100 * 1000, MAX_REQUESTS = 64 };
+enum { MAX_REQUESTS = 64 };
 
 struct traffic {
 	struct stage stage;
 	struct arena arena;
 	struct requester *requests[MAX_REQUESTS];
 	size_t n_requests;
-	uint32_t rtt_us;
+	bool is_distant;
 	bool is_silent; /* the origin sends no SETTINGS on a spare */
 };
 
-static void traffic_open(struct traffic *t, uint32_t rtt_us)
+static void traffic_open(struct traffic *t, bool is_distant)
 {
 	struct h2_client *client;
 
-	*t = (struct traffic){ .rtt_us = rtt_us };
+	*t = (struct traffic){ .is_distant = is_distant };
 	stage_open(&t->stage, POOL_HTTP2);
 	assert_int_equal(listen(t->stage.fd, MAX_REQUESTS), 0);
 	arena_init(&t->arena, 1 << 20);
@@ -219,8 +219,7 @@ static struct h2_client *traffic_upload(struct traffic *t, uint64_t n_bytes)
 	struct requester **request = &t->requests[t->n_requests++];
 	struct http_head head;
 
-	h2_client_session(client)->settings_at = MONO_NEVER;
-	h2_client_session(client)->rtt_us = t->rtt_us;
+	h2_client_session(client)->is_distant = t->is_distant;
 	assert_int_equal(http_head_init(&head, &t->arena), 0);
 	head.method = HTTP_METHOD_POST;
 	head.scheme = SPAN_LIT("http");
@@ -246,7 +245,7 @@ static void requests_avoid_a_distant_bulk_transfer(void **state)
 	struct traffic t;
 
 	(void)state;
-	traffic_open(&t, DISTANT_US);
+	traffic_open(&t, true);
 	struct h2_client *first = traffic_upload(&t, H2_BULK_BYTES - 1);
 	assert_ptr_equal(traffic_upload(&t, 1), first);
 	assert_int_equal(traffic_connections(&t), 1);
@@ -264,7 +263,7 @@ static void spare_without_settings_is_not_used_or_repeated(void **state)
 	struct traffic t;
 
 	(void)state;
-	traffic_open(&t, DISTANT_US);
+	traffic_open(&t, true);
 	t.is_silent = true;
 	struct h2_client *first = traffic_upload(&t, H2_BULK_BYTES);
 	assert_ptr_equal(traffic_upload(&t, 1), first);
@@ -277,7 +276,7 @@ static void silence_on_one_connection_is_checked_on_the_idle_ones(void **state)
 	struct traffic t;
 
 	(void)state;
-	traffic_open(&t, DISTANT_US);
+	traffic_open(&t, true);
 	struct h2_client *first = traffic_upload(&t, H2_BULK_BYTES);
 	struct h2_client *spare = origin_http2(t.stage.origin);
 	assert_ptr_not_equal(spare, first);
@@ -292,16 +291,16 @@ static void silence_on_one_connection_is_checked_on_the_idle_ones(void **state)
 static void spare_connections_are_bounded(void **state)
 {
 	static const struct {
-		uint32_t rtt_us;
+		bool is_distant;
 		bool has_limit;
 		uint32_t n_expected;
-	} cases[] = { { NEAR_US, false, 1 }, { DISTANT_US, true, 1 }, { DISTANT_US, false, 32 } };
+	} cases[] = { { false, false, 1 }, { true, true, 1 }, { true, false, 32 } };
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
 		struct traffic t;
 
-		traffic_open(&t, cases[i].rtt_us);
+		traffic_open(&t, cases[i].is_distant);
 		t.stage.origin->shared->setup.has_connection_limit = cases[i].has_limit;
 		while (t.n_requests < 40)
 			traffic_upload(&t, H2_BULK_BYTES);
