@@ -17,7 +17,7 @@ BUILD = Path(os.environ["MERIDIAN_BIN"]).absolute().parent
 RELEASED = Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.3.0-optimized/bin")).absolute().parent
 MAX_RISE, N_COUNTS = 1.03, 3
 # The rows that are faster than the release. A change that lowers a count adds its ratio here, so that the gain is kept.
-KNOWN_RATIOS = {}
+KNOWN_RATIOS = {"tls-full-handshake": 0.98, "geo-ecs": 0.99}
 NEEDS_OPENAT2 = {"h1-file-10m"}  # which Debian 12's Valgrind lacks
 
 
