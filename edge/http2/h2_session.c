@@ -241,7 +241,7 @@ static bool h2_on_write_error(struct h2_session *session)
 	return true;
 }
 
-/* Only for other edges, which always read their socket. A client that slowed down would need too
+/* Only for other edges, whose backpressure is per stream. A client that slowed down would need too
  * long for the unsent data, and its priorities would take effect late. */
 static void h2_adapt_unsent(struct h2_session *session, uint64_t n_written)
 {
