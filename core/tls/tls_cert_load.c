@@ -315,15 +315,10 @@ static X509 *leaf_read(BIO *bio, EVP_PKEY *key)
 	return NULL;
 }
 
-/* Borrowed from the loader. */
-static X509 *intermediate_get(struct tls_loader *loader, struct span der)
+static X509 *intermediate_add(struct tls_loader *loader, struct span der)
 {
-	struct intermediate *known;
+	struct intermediate *known = malloc(sizeof(*known) + der.len);
 
-	TABLE_FIND(loader->intermediates, der, known);
-	if (known)
-		return known->certificate;
-	known = malloc(sizeof(*known) + der.len);
 	if (!known)
 		return NULL;
 	memcpy(known->der, der.at, der.len);
@@ -333,6 +328,15 @@ static X509 *intermediate_get(struct tls_loader *loader, struct span der)
 	X509_free(known->certificate);
 	free(known);
 	return NULL;
+}
+
+/* Borrowed from the loader. */
+static X509 *intermediate_get(struct tls_loader *loader, struct span der)
+{
+	struct intermediate *known;
+
+	TABLE_FIND(loader->intermediates, der, known);
+	return known ? known->certificate : intermediate_add(loader, der);
 }
 
 static bool chain_read(struct tls_loader *loader, BIO *bio)

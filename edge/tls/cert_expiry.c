@@ -74,16 +74,23 @@ static struct cert_expiry *cert_expiry_new(const char *name)
 	return TAKE(expiry);
 }
 
+static struct cert_expiry *cert_expiry_take(struct cert_expiry **table, const char *name)
+{
+	struct cert_expiry *expiry;
+
+	TABLE_FIND(*table, span_str(name), expiry);
+	if (expiry)
+		TABLE_DELETE(*table, expiry);
+	return expiry;
+}
+
 /* Moves the name's entry from `before`, or creates it. */
 static struct cert_expiry *cert_expiry_add(struct cert_expiry **table, struct cert_expiry **before,
 					   const char *name)
 {
-	struct cert_expiry *expiry;
+	struct cert_expiry *expiry = cert_expiry_take(before, name) ?: cert_expiry_new(name);
 
-	TABLE_FIND(*before, span_str(name), expiry);
-	if (expiry)
-		TABLE_DELETE(*before, expiry);
-	else if (!(expiry = cert_expiry_new(name)))
+	if (!expiry)
 		return NULL;
 	expiry->validity.until_s = INT64_MAX;
 	if (TABLE_ADD(*table, span_str(expiry->name), expiry))

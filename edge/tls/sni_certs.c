@@ -422,20 +422,23 @@ void cert_set_reuse(struct cert_set *set, const struct cert_set *before)
 		set->before = before;
 }
 
+static void index_cert_stamp(struct cert_set *set, struct cert_stamp *stamp)
+{
+	if (stamp->value)
+		(void)TABLE_ADD(set->stamps, span_of(&stamp->value, sizeof(stamp->value)), stamp);
+}
+
 /* Without memory, a later set loads the certificates again. */
 static void index_cert_sources(struct cert_set *set, struct cert_context *context)
 {
 	for (size_t i = 0; i < context->n_sources; i++) {
 		struct cert_source *source = &context->sources[i];
 		struct span key = span_of(source->digest.bytes, sizeof(source->digest.bytes));
-		struct cert_stamp *stamp = &source->stamp;
 
 		if (!source->digest.is_valid || cert_source_find(set, &source->digest))
 			continue;
 		(void)TABLE_ADD(set->sources, key, source);
-		if (stamp->value)
-			(void)TABLE_ADD(set->stamps, span_of(&stamp->value, sizeof(stamp->value)),
-					stamp);
+		index_cert_stamp(set, &source->stamp);
 	}
 }
 

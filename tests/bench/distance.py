@@ -21,6 +21,7 @@ import statistics
 import subprocess
 import threading
 import time
+from collections.abc import Callable
 from typing import TypeVar
 
 from distance_site import SMALL_BYTES, Proxy, Site  # adds tests/e2e to the path
@@ -248,8 +249,9 @@ def run_loss(stack: contextlib.ExitStack, args: argparse.Namespace) -> None:
                   f"{statistics.median(rate for _, rate in rounds) / 1e6:.1f}")
 
 
-SCENARIOS = {"idle": run_idle, "client": functools.partial(run_bodies, "client"),
-             "origin": functools.partial(run_bodies, "origin"), "loss": run_loss}
+SCENARIOS: dict[str, Callable[[contextlib.ExitStack, argparse.Namespace], None]] = {
+    "idle": run_idle, "client": functools.partial(run_bodies, "client"),
+    "origin": functools.partial(run_bodies, "origin"), "loss": run_loss}
 
 
 def main() -> None:

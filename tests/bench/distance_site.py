@@ -6,6 +6,7 @@ rate limit. All connections across it use TLS."""
 import collections
 import concurrent.futures
 import contextlib
+import ctypes
 import multiprocessing
 import os
 import pathlib
@@ -16,7 +17,6 @@ import subprocess
 import sys
 import tempfile
 import time
-from multiprocessing.sharedctypes import Synchronized
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from cluster import WWW
@@ -43,7 +43,7 @@ http {{
 Proxy = collections.namedtuple("Proxy", "http https query", defaults=[""])
 
 
-def carry_packets(tuns: list[int], delay_s: float, loss: Synchronized) -> None:
+def carry_packets(tuns: list[int], delay_s: float, loss: ctypes.c_double) -> None:
     queue: collections.deque[tuple[float, int, bytes]] = collections.deque()
     rng = random.Random(1)
     for tun in tuns:
@@ -80,7 +80,7 @@ class Site:
         with concurrent.futures.ThreadPoolExecutor(1) as thread:
             (self.near, self.far), tuns = zip(*(thread.submit(add_host, cluster.address[edge], congestion).result()
                                                 for edge in (EU, US)))
-        self.loss = multiprocessing.Value("d", 0)
+        self.loss: ctypes.c_double = multiprocessing.RawValue(ctypes.c_double, 0)
         link = multiprocessing.get_context("fork").Process(target=carry_packets, args=(tuns, rtt_ms / 2000, self.loss),
                                                            daemon=True)
         link.start()
@@ -121,7 +121,7 @@ class Site:
         edge = self.cluster.edges[name]
         service = edge.config["services"][0]
         edge.config["listeners"][1]["http3"] = True
-        edge.config["pools"] = [{"name": pool, **keys} for pool, keys in (pools | {"app": {"origins": [origin]}}).items()]
+        edge.config["pools"] = [*(keys | {"name": pool} for pool, keys in pools.items()), {"name": "app", "origins": [origin]}]
         service["max_body"] = "1GiB"
         service["routes"][:0] = [{"path": {"prefix": "/"}, "match": {"query": [{"name": pool}]}, "proxy": {"pool": pool}}
                                  for pool in pools]

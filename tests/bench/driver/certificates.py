@@ -78,7 +78,8 @@ class ManyCertificates(Proxy, OncePerStart):
                 self.last_certificate = self.issuer.write(self.directory / f"{name}.pem", name)
             self.last_name = name
             os.sync()
-            return super().measure(bed, specs)
+            results = super().measure(bed, specs)
+        return results
 
     def start(self, bed: Testbed, spec: Spec, stack: ExitStack) -> Server:
         server = Server(bed, replace(spec, values=bed.tls_files | {"ORIGIN": "@PORT@", "CERTS": self.directory}), stack)

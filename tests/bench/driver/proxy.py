@@ -140,11 +140,11 @@ class Http2(Proxy):
 class ResumedHandshake(Proxy):
     """wrk resumes its TLS session on each new connection. By default, the peers would take wrk's first suite, with SHA-384."""
     SUITE = "TLS_AES_128_GCM_SHA256"
-    EDITS = {"meridian": {}, "nginx": {"ssl_protocols": f"ssl_conf_command Ciphersuites {SUITE}; ssl_protocols"},
-             "haproxy": {" ssl crt": f" ssl ciphersuites {SUITE} crt"}}
 
     def specs(self, bed: Testbed) -> list[Spec]:
-        return [spec.edited(self.EDITS[spec.product]) for spec in super().specs(bed)]
+        edits = {"nginx": {"ssl_protocols": f"ssl_conf_command Ciphersuites {self.SUITE}; ssl_protocols"},
+                 "haproxy": {" ssl crt": f" ssl ciphersuites {self.SUITE} crt"}}
+        return [spec.edited(edits.get(spec.product, {})) for spec in super().specs(bed)]
 
     def check(self, server: Server) -> int:
         """Also requires the same suite and key exchange of all servers, in a full and in a resumed handshake."""

@@ -70,7 +70,7 @@ static void full_cache_returns_its_blocks(void **state)
 		for (size_t i = 0; i < N_BLOCKS; i++)
 			give(blocks[i]);
 	}
-	assert_true(mallinfo2().uordblks < before + 2 * BLOCK_CACHE_MAX_BYTES);
+	assert_true(mallinfo2().uordblks < before + (size_t)2 * BLOCK_CACHE_MAX_BYTES);
 }
 
 static void misuse_aborts(void **state)
