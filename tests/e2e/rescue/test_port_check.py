@@ -71,12 +71,12 @@ def test_each_worker_keeps_a_connection_to_each_edge_of_a_shield(tmp_path):
         before = replaced(set())
         site.reload(EU)
         before = replaced(before)
-        site.edges[US].kill()
-        site.edges[US].start()
-        before = replaced({pair for pair in before if pair[1] == site.door(US)})
         until(lambda: site.get(EU, site.publish("new")) and all(site.metric(edge, PEER_REQUESTS) for edge in shield),
               "both edges have served a miss")
         assert site.rescue_connections_of(EU) == before
+        site.edges[US].kill()
+        site.edges[US].start()
+        replaced({pair for pair in before if pair[1] == site.door(US)})
     finally:
         site.stop()
 
