@@ -73,7 +73,7 @@ def test_each_worker_keeps_a_connection_to_each_edge_of_a_shield(tmp_path):
         before = replaced(before)
         until(lambda: site.get(EU, site.publish("new")) and all(site.metric(edge, PEER_REQUESTS) for edge in shield),
               "both edges have served a miss")
-        assert site.rescue_connections_of(EU) == before
+        assert site.rescue_connections_of(EU) >= before  # a miss opens its own during their TLS handshakes
         site.edges[US].kill()
         site.edges[US].start()
         replaced({pair for pair in before if pair[1] == site.door(US)})
