@@ -220,8 +220,8 @@ def test_a_missing_certificate_is_a_warning(tmp_path):
     assert "warning: the edge cannot start on this host" in done.stderr and str(tmp_path / "a.crt") in done.stderr
 
 
-def test_the_guide_has_the_current_tables():
-    page = (ROOT / "docs/guides/proxy/migrating.md").read_text()
+def test_the_reference_has_the_current_tables():
+    page = (ROOT / "docs/reference/import.md").read_text()
     assert page.endswith(run_tool("meridianctl", "import", "reference")), "run tests/lint/regenerate"
 
 

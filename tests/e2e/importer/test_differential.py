@@ -77,7 +77,7 @@ def test_a_difference_fails_the_test():
 
 
 def test_each_tolerated_difference_is_documented():
-    page = (ROOT / "docs/guides/proxy/migrating.md").read_text()
+    page = (ROOT / "docs/reference/import.md").read_text()
     section = page.partition("\n## Remaining differences\n")[2].split("\n## ")[0]
     rows = {line.split("|")[1].strip().replace("`", "") for line in section.splitlines() if line.startswith("|")}
     assert [name for name in RULES if name not in rows] == []

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The differences from nginx and HAProxy that the differential test accepts. Each rule has a row of the same name under
-"Remaining differences" in docs/guides/proxy/migrating.md."""
+"Remaining differences" in docs/reference/import.md."""
 import email.utils
 import re
 import urllib.parse
