@@ -647,6 +647,19 @@ static int undo_target_find(struct change *change, uint32_t number, struct revis
 	return COMMAND_OK;
 }
 
+/* The coordinator answers 503 during its binary upgrade. */
+static int send_abort(struct ctl *ctl, const struct api_request *req, json_t **ret_entry)
+{
+	mono_t deadline = mono_add_ms(mono_read(), ROLLOUT_RETRY_MS);
+	struct api_response answer;
+
+	do
+		ctl->send(&ctl->api, req, &answer);
+	while (answer.status == 503 && rollout_pause_until(deadline));
+	*ret_entry = answer.json;
+	return answer.r < 0 ? command_failure(ctl, req, &answer) : COMMAND_OK;
+}
+
 static int stop_running_rollout(const struct change *change, const json_t *active)
 {
 	struct rollout_client *client = change->client;
@@ -662,10 +675,10 @@ static int stop_running_rollout(const struct change *change, const json_t *activ
 	const struct api_request req = { .path = path,
 					 .method = "POST",
 					 .at = client->coordinator };
-	int status = command_send(change->ctl, &req, &entry);
+	int status = send_abort(change->ctl, &req, &entry);
 	if (status == COMMAND_UNREACHABLE)
-		command_warn(change->ctl,
-			     "without its coordinator, a rollout is abandoned within 30 s");
+		command_warn(change->ctl, "without its coordinator, a rollout is abandoned within "
+					  "30 s; check that with `meridianctl rollout status`");
 	if (status != COMMAND_OK)
 		return status;
 	json_object_update_new(client->result,

@@ -32,6 +32,8 @@ struct feature_env {
 	const struct rollout_log **rollout_log; /* the rollout feature sets it; else NULL */
 	/* Each worker gets a reference to the snapshot, and drops it after its earlier mail. */
 	void (*pass_through_workers)(const struct feature_env *env, struct snapshot *snapshot);
+	/* Whether a new process is starting, and may have read the state that save() submitted. */
+	bool (*has_successor)(const struct feature_env *env);
 	const struct feature_hooks *hooks;
 	void *arg; /* for the hooks */
 };

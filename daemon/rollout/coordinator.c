@@ -4,31 +4,30 @@
  * then widens the trial stage by stage. Members learn each step from its signed statuses, and
  * answer in their gossiped records.
  *
- * Nothing here is saved. If this process stops, the lease runs out and the rollout is abandoned, so
- * a coordinator never signs two different outcomes.
+ * A coordinator never signs two different outcomes. If this process stops, the lease runs out and
+ * the rollout is abandoned. In a binary upgrade, it signs nothing once the new process may resume.
  */
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "cluster/rollout/stage_summary.h"
 #include "core/base/error.h"
+#include "core/base/json_fields.h"
 #include "core/log/log.h"
 #include "daemon/rollout/check_poll.h"
 #include "daemon/rollout/check_runner.h"
 #include "daemon/rollout/rollout_priv.h"
 #include "daemon/rollout/stage_bake.h"
 
-/* Another gateway's summary may briefly show an older record. */
-enum { REGRESS_GRACE_MS = 5000 };
-
 /* A live member whose configuration the revision changes. */
 struct participant {
 	struct member_id id;
 	char name[VIEW_NAME_MAX], region[VIEW_NAME_MAX];
 	enum member_role role;
-	unsigned stage;    /* in which it was told to load the revision; 0: not yet */
-	bool is_gone;      /* it has left the cluster, or was down at its stage */
-	mono_t applied_at; /* when it was last seen to run the revision; MONO_NEVER: never */
+	unsigned stage; /* in which it was told to load the revision; 0: not yet */
+	bool is_gone;   /* it has left the cluster, or was down at its stage */
+	bool runs_revision;
+	mono_t due_since; /* when it was told to load the revision, or was last seen to run it */
 };
 
 struct coordinator {
@@ -36,6 +35,7 @@ struct coordinator {
 	struct revision revision;
 	struct buf signed_revision;
 	struct buf live_at_start; /* packed IDs of the managed members */
+	bool awaits_view; /* it has resumed, and may not have heard of all those members yet */
 	struct rollout_status status;
 	mono_t stage_began_at, heartbeat_at;
 	mono_t wait_began_at;             /* MONO_NEVER: the stage's members are still loading */
@@ -49,6 +49,7 @@ struct coordinator {
 	struct stage_summary summary;
 	struct rpc_call *report_call; /* for a failed member's error; the rollout then ends */
 	char failure[ROLLOUT_REASON_MAX];
+	bool has_failed; /* during a binary upgrade, so the outcome is not signed yet */
 };
 
 static const struct view *coordinator_view(const struct coordinator *coordinator)
@@ -122,6 +123,13 @@ static void end_rollout(struct coordinator *coordinator, enum rollout_phase phas
 	coordinator_free(coordinator);
 }
 
+static void end_failed_rollout(struct coordinator *coordinator)
+{
+	end_rollout(coordinator, coordinator->status.phase == ROLLOUT_CHECKING
+					 ? ROLLOUT_REFUSED
+					 : ROLLOUT_ROLLED_BACK);
+}
+
 void coordinator_abort(struct coordinator *coordinator, const char *fmt, ...)
 {
 	char *reason = coordinator->status.reason;
@@ -132,9 +140,9 @@ void coordinator_abort(struct coordinator *coordinator, const char *fmt, ...)
 	va_end(args);
 	for (; *reason; reason++)
 		*reason = (char)(*reason >= ' ' && *reason <= '~' ? *reason : '?');
-	end_rollout(coordinator, coordinator->status.phase == ROLLOUT_CHECKING
-					 ? ROLLOUT_REFUSED
-					 : ROLLOUT_ROLLED_BACK);
+	coordinator->has_failed = true;
+	if (!coordinator->rollout->is_handed_over)
+		end_failed_rollout(coordinator);
 }
 
 static void on_member_report(const struct rpc_response *response, void *arg)
@@ -295,6 +303,7 @@ static void begin_next_stage(struct coordinator *coordinator)
 		    rollout_status_includes(status, &participant->id, participant->region,
 					    participant->role)) {
 			participant->stage = coordinator->stage;
+			participant->due_since = rollout_now(coordinator->rollout);
 			participant->is_gone = !live_participant(coordinator, participant);
 		}
 	}
@@ -319,7 +328,6 @@ static void list_live_members(struct coordinator *coordinator)
 	const struct view *view = coordinator_view(coordinator);
 	enum rollout_result result;
 
-	buf_init(&coordinator->live_at_start, SIZE_MAX);
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (read_member_result(coordinator, &view->members[i], &result))
 			buf_add(&coordinator->live_at_start,
@@ -341,8 +349,7 @@ static bool list_participants(struct coordinator *coordinator)
 		if (!read_member_result(coordinator, member, &result) || result != RESULT_CHECKED)
 			continue;
 		*participant = (struct participant){ .id = member->id,
-						     .role = rollout_member_role(member),
-						     .applied_at = MONO_NEVER };
+						     .role = rollout_member_role(member) };
 		snprintf(participant->name, sizeof(participant->name), "%s", member->name);
 		snprintf(participant->region, sizeof(participant->region), "%s", member->region);
 		coordinator->n_participants++;
@@ -466,11 +473,10 @@ static bool follow_participant(struct coordinator *coordinator, struct participa
 	const struct view_member *member = view_member_by_id(view, &participant->id);
 	mono_t now = rollout_now(coordinator->rollout);
 	enum rollout_result result = RESULT_PENDING;
-	bool has_applied = mono_before(participant->applied_at, MONO_NEVER);
 	const char *problem = NULL;
 
 	(void)read_member_result(coordinator, member, &result);
-	if (result == RESULT_FAILED) {
+	if (result == RESULT_FAILED || result == RESULT_INVALID) {
 		abort_with_report(coordinator, participant->name,
 				  member_predicts_loss(member) &&
 						  !revision_allows_loss(&coordinator->revision)
@@ -478,15 +484,14 @@ static bool follow_participant(struct coordinator *coordinator, struct participa
 					  : "could not load the configuration");
 		return false;
 	}
-	if (result == RESULT_APPLIED)
-		participant->applied_at = now;
+	participant->runs_revision = result == RESULT_APPLIED;
+	if (participant->runs_revision)
+		participant->due_since = now;
 	else if (member ? member->state == MEMBER_LEFT : !view->is_incomplete)
 		participant->is_gone = true;
 	else if (member && member->state == MEMBER_DEAD)
 		problem = "crashed or became unreachable during its trial of the revision";
-	else if (has_applied && mono_diff_ms(now, participant->applied_at) > REGRESS_GRACE_MS)
-		problem = "restarted during its trial of the revision";
-	else if (!has_applied && stage_has_timed_out(coordinator))
+	else if (mono_diff_ms(now, participant->due_since) > coordinator->revision.timeout_ms)
 		problem = "did not load the configuration within the timeout; see its log";
 	if (problem && !coordinator->revision.is_forced) {
 		coordinator_abort(coordinator, "%s %s", participant->name, problem);
@@ -505,7 +510,7 @@ static void count_stage(const struct coordinator *coordinator, size_t *ret_n_mem
 
 		if (participant->stage == coordinator->stage && !participant->is_gone) {
 			++*ret_n_members;
-			*ret_n_applied += mono_before(participant->applied_at, MONO_NEVER);
+			*ret_n_applied += participant->runs_revision;
 		}
 	}
 }
@@ -571,18 +576,32 @@ static void pass_stage(struct coordinator *coordinator)
 	begin_next_stage(coordinator);
 }
 
+/* The new process of a binary upgrade runs the previous revision at first, which proves nothing. */
+static void suspend_stage_tests(struct coordinator *coordinator)
+{
+	if (coordinator->watch) {
+		stage_watch_restart(coordinator->watch);
+		coordinator->wait_began_at = rollout_now(coordinator->rollout);
+	}
+	coordinator->n_check_rounds -= coordinator->checks != NULL;
+	check_poll_free(TAKE(coordinator->checks));
+}
+
 static void step_trial(struct coordinator *coordinator)
 {
 	const struct revision *revision = &coordinator->revision;
 	mono_t now = rollout_now(coordinator->rollout);
 	size_t n_members, n_applied;
+	bool all_run_it = true;
 
 	for (size_t i = 0; i < coordinator->n_participants; i++) {
 		struct participant *participant = &coordinator->participants[i];
 
-		if (participant->stage && !participant->is_gone &&
-		    !follow_participant(coordinator, participant))
+		if (!participant->stage || participant->is_gone)
+			continue;
+		if (!follow_participant(coordinator, participant))
 			return;
+		all_run_it &= participant->runs_revision || participant->is_gone;
 	}
 	count_stage(coordinator, &n_members, &n_applied);
 	if (n_members == 0 && !revision->is_forced) {
@@ -591,8 +610,10 @@ static void step_trial(struct coordinator *coordinator)
 			"all members of the stage left the cluster before it could be judged");
 		return;
 	}
-	if (n_applied < n_members)
+	if (!all_run_it) {
+		suspend_stage_tests(coordinator);
 		return;
+	}
 	if (!mono_before(coordinator->wait_began_at, MONO_NEVER)) {
 		coordinator->wait_began_at = now;
 		coordinator->has_passed = false;
@@ -606,6 +627,107 @@ static void step_trial(struct coordinator *coordinator)
 		pass_stage(coordinator);
 }
 
+/* ---- binary upgrades ---- */
+
+static bool view_describes(const struct coordinator *coordinator, const struct member_id *id)
+{
+	const struct view *view = coordinator_view(coordinator);
+	const struct view_member *member = view_member_by_id(view, id);
+	enum rollout_result result;
+
+	if (!member)
+		return view_has_forgotten(view, id) || member_ids_contain(view->evicted, id);
+	return !member_is_live(member->state) || read_member_result(coordinator, member, &result);
+}
+
+/* A member that the view lacks would be spared its check or its stage. */
+static void await_view(struct coordinator *coordinator)
+{
+	struct span ids = buf_span(&coordinator->live_at_start);
+	struct member_id id;
+
+	for (; ids.len >= sizeof(id); ids = span_from(ids, sizeof(id))) {
+		memcpy(&id, ids.at, sizeof(id));
+		if (!view_describes(coordinator, &id))
+			break;
+	}
+	coordinator->awaits_view = ids.len > 0 && !stage_has_timed_out(coordinator);
+	if (ids.len > 0 && !coordinator->awaits_view && !coordinator->revision.is_forced)
+		coordinator_abort(coordinator,
+				  "the coordinator has not heard of the member %s since its binary "
+				  "upgrade; apply again",
+				  member_id_text(&id).at);
+}
+
+void coordinator_renew_lease(struct coordinator *coordinator)
+{
+	const struct rollout *rollout = coordinator->rollout;
+	const struct rollout_entry *active =
+		rollout_log_active(&rollout->log, rollout_now(rollout));
+
+	if (active && active->revision.id == coordinator->revision.id)
+		(void)publish_status(coordinator);
+}
+
+json_t *coordinator_export(const struct coordinator *coordinator)
+{
+	CLEANUP(json_drop) json_t *live = json_array();
+	CLEANUP(json_drop) json_t *participants = json_array();
+	const struct member_id *ids = (const void *)coordinator->live_at_start.at;
+	int r = 0;
+
+	for (size_t i = 0; i < coordinator->live_at_start.len / sizeof(*ids); i++)
+		r |= json_array_append_new(live, json_string(member_id_text(&ids[i]).at));
+	for (size_t i = 0; i < coordinator->n_participants; i++) {
+		const struct participant *participant = &coordinator->participants[i];
+
+		r |= json_array_append_new(
+			participants,
+			json_pack("{s:s, s:s, s:s, s:b, s:i, s:b}", "id",
+				  member_id_text(&participant->id).at, "name", participant->name,
+				  "region", participant->region, "gtm",
+				  participant->role == ROLE_GTM, "stage", (int)participant->stage,
+				  "gone", participant->is_gone));
+	}
+	return r ? NULL
+		 : json_pack("{s:I, s:i, s:O, s:O}", "step", (json_int_t)coordinator->status.step,
+			     "stage", (int)coordinator->stage, "live", live, "participants",
+			     participants);
+}
+
+static bool import_state(struct coordinator *coordinator, const json_t *state)
+{
+	const json_t *participants = json_object_get(state, "participants");
+	size_t n = json_array_size(participants);
+	struct member_id id;
+
+	coordinator->stage = (unsigned)number_at(state, "stage");
+	JSON_EACH (text, json_object_get(state, "live")) {
+		if (!member_id_parse(json_string_value(text), &id))
+			return false;
+		buf_add(&coordinator->live_at_start, span_of(&id, sizeof(id)));
+	}
+	coordinator->participants = n ? calloc(n, sizeof(struct participant)) : NULL;
+	JSON_EACH (row, participants) {
+		if (!coordinator->participants || !member_id_parse(string_at(row, "id"), &id))
+			return false;
+		struct participant *participant =
+			&coordinator->participants[coordinator->n_participants++];
+
+		*participant =
+			(struct participant){ .id = id,
+					      .role = flag_at(row, "gtm") ? ROLE_GTM : ROLE_EDGE,
+					      .stage = (unsigned)number_at(row, "stage"),
+					      .is_gone = flag_at(row, "gone"),
+					      .due_since = coordinator->stage_began_at };
+		snprintf(participant->name, sizeof(participant->name), "%s",
+			 string_at(row, "name"));
+		snprintf(participant->region, sizeof(participant->region), "%s",
+			 string_at(row, "region"));
+	}
+	return !coordinator->live_at_start.failed;
+}
+
 /* ---- public functions ---- */
 
 void coordinator_step(struct coordinator *coordinator)
@@ -613,6 +735,10 @@ void coordinator_step(struct coordinator *coordinator)
 	struct rollout *rollout = coordinator->rollout;
 	const struct rollout_entry *own = rollout_log_find(&rollout->log, coordinator->revision.id);
 
+	if (coordinator->has_failed) {
+		end_failed_rollout(coordinator);
+		return;
+	}
 	if (own != rollout_log_active(&rollout->log, rollout_now(rollout)) || !own) {
 		coordinator_abort(
 			coordinator, "%s",
@@ -630,20 +756,22 @@ void coordinator_step(struct coordinator *coordinator)
 		(void)publish_status(coordinator);
 	if (coordinator->report_call)
 		return;
-	if (coordinator->status.phase == ROLLOUT_CHECKING)
+	if (coordinator->awaits_view)
+		await_view(coordinator);
+	else if (coordinator->status.phase == ROLLOUT_CHECKING)
 		step_check(coordinator);
 	else
 		step_trial(coordinator);
 }
 
-int coordinator_start(struct rollout *rollout, const struct revision *revision,
-		      struct span signed_revision)
+static struct coordinator *coordinator_new(struct rollout *rollout, const struct revision *revision,
+					   struct span signed_revision)
 {
 	struct coordinator *coordinator = calloc(1, sizeof(*coordinator));
 
 	MUST(!rollout->coordinator);
 	if (!coordinator)
-		return err_new(-ENOMEM);
+		return NULL;
 	rollout->coordinator = coordinator;
 	coordinator->rollout = rollout;
 	coordinator->revision = *revision;
@@ -651,6 +779,32 @@ int coordinator_start(struct rollout *rollout, const struct revision *revision,
 	coordinator->wait_began_at = MONO_NEVER;
 	buf_init(&coordinator->signed_revision, REVISION_MAX_BYTES);
 	buf_add(&coordinator->signed_revision, signed_revision);
+	buf_init(&coordinator->live_at_start, SIZE_MAX);
+	return coordinator;
+}
+
+void coordinator_resume(struct rollout *rollout, const struct rollout_entry *entry,
+			const json_t *state)
+{
+	struct coordinator *coordinator =
+		coordinator_new(rollout, &entry->revision, buf_span(&entry->signed_revision));
+
+	if (!coordinator)
+		return;
+	coordinator->status = entry->status;
+	coordinator->awaits_view = true;
+	if (number_at(state, "step") != (long long)entry->status.step ||
+	    !import_state(coordinator, state))
+		coordinator_free(coordinator);
+}
+
+int coordinator_start(struct rollout *rollout, const struct revision *revision,
+		      struct span signed_revision)
+{
+	struct coordinator *coordinator = coordinator_new(rollout, revision, signed_revision);
+
+	if (!coordinator)
+		return err_new(-ENOMEM);
 	list_live_members(coordinator);
 	int r = coordinator->live_at_start.failed ? err_new(-ENOMEM) : publish_status(coordinator);
 	if (r < 0)

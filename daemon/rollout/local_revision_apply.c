@@ -92,7 +92,8 @@ struct span local_revision_public_error(const json_t *report)
 				?: "see its log");
 }
 
-/* The revision may be why the previous process ended, so its trial is not repeated. */
+/* The revision may be why the previous process ended, so only a binary upgrade repeats its trial.
+ */
 void local_revision_resume(struct rollout *rollout)
 {
 	const struct feature_env *env = rollout->env;
@@ -101,7 +102,7 @@ void local_revision_resume(struct rollout *rollout)
 
 	identify_running_revision(rollout);
 	sign_key_public(cluster_member_key(*env->cluster), key);
-	if (member_id_of(key, &self) < 0)
+	if (env->is_upgrade || member_id_of(key, &self) < 0)
 		return;
 	for (size_t i = rollout->log.n_entries; i-- > 0;) {
 		const struct rollout_entry *entry = rollout->log.entries[i];
@@ -278,6 +279,8 @@ static void on_revision_loaded(const struct reload_outcome *outcome, void *arg)
 	if (outcome->r == -ECANCELED)
 		return;
 	end_local_work(rollout);
+	if (outcome->r == -EBUSY) /* if the binary upgrade fails, the next step tries again */
+		return;
 	local->n_undefined_secrets = outcome->n_undefined_secrets;
 	if (outcome->r == 0) {
 		remember_bundle(local,

@@ -205,7 +205,10 @@ static void on_rollout_timer(void *arg)
 	loop_timer_set(&rollout->timer, mono_add_ms(rollout_now(rollout), STEP_MS));
 	if (!view)
 		return;
-	if (rollout->coordinator)
+	bool is_upgrading = rollout->env->has_successor(rollout->env);
+	if (rollout->is_handed_over && !is_upgrading)
+		handover_revoke(rollout);
+	if (rollout->coordinator && !is_upgrading)
 		coordinator_step(rollout->coordinator);
 	replication_update(rollout->replication);
 	const struct rollout_entry *active =
@@ -213,7 +216,8 @@ static void on_rollout_timer(void *arg)
 	metric_set(rollout->in_progress, 0, active && !active->revision.plan_serial);
 	save_changed_log(rollout);
 	report_abandoned(rollout, active);
-	local_revision_step(rollout);
+	if (!is_upgrading) /* a reload would be refused */
+		local_revision_step(rollout);
 	update_catching_up(rollout, view);
 	publish_rollout_record(rollout);
 }
@@ -239,9 +243,24 @@ static int rollout_joined(void *arg)
 	rollout->catching_up_since = rollout_now(rollout);
 	report_conflicts(rollout);
 	local_revision_resume(rollout);
+	handover_resume(rollout);
 	publish_rollout_record(rollout);
 	rollout_step_soon(rollout);
 	return 0;
+}
+
+static void rollout_save(void *arg)
+{
+	struct rollout *rollout = arg;
+
+	if (!rollout->is_joined || !rollout->env->has_successor(rollout->env))
+		return;
+	if (rollout->is_handed_over)
+		handover_revoke(rollout);
+	if (rollout->coordinator)
+		coordinator_renew_lease(rollout->coordinator);
+	save_changed_log(rollout);
+	handover_save(rollout);
 }
 
 static void rollout_close(void *arg)
@@ -314,5 +333,6 @@ const struct feature rollout_feature = {
 	.open = rollout_open,
 	.joined = rollout_joined,
 	.view_changed = on_rollout_event,
+	.save = rollout_save,
 	.close = rollout_close,
 };

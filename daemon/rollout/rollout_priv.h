@@ -66,6 +66,7 @@ struct rollout {
 	struct problem_source problems;
 
 	bool is_joined;
+	bool is_handed_over; /* a new process may resume the coordinator, which must sign nothing */
 	bool is_starting;    /* it has not yet compared its log with another member's */
 	bool is_catching_up; /* it is starting, or has missed a rollout */
 	bool is_out_of_dns;  /* for that reason */
@@ -122,12 +123,25 @@ void bundle_job_cancel(struct rollout *rollout); /* fn does not run */
 int coordinator_start(struct rollout *rollout, const struct revision *revision,
 		      struct span signed_revision);
 void coordinator_step(struct coordinator *coordinator); /* may free it */
-/* Ends the rollout as refused or rolled back, and frees the coordinator. */
+/* Ends the rollout as refused or rolled back, and frees the coordinator; later if is_handed_over.
+ */
 __attribute__((format(printf, 2, 3))) void coordinator_abort(struct coordinator *coordinator,
 							     const char *fmt, ...);
 void coordinator_free(struct coordinator *coordinator); /* publishes nothing; NULL is fine */
 const struct revision *coordinator_revision(const struct coordinator *coordinator);
 json_t *coordinator_json(const struct coordinator *coordinator);
+void coordinator_renew_lease(struct coordinator *coordinator); /* unless it has ended */
+/* The state that the entry in the log lacks. NULL: out of memory. */
+json_t *coordinator_export(const struct coordinator *coordinator);
+/* Continues the entry's rollout with that state, and repeats the wait of its current stage. It does
+ * nothing if the state is invalid or outdated, and the rollout is then abandoned. */
+void coordinator_resume(struct rollout *rollout, const struct rollout_entry *entry,
+			const json_t *state);
+
+/* handover.c: passes the active rollout to the new process of a binary upgrade. */
+void handover_save(struct rollout *rollout);
+void handover_revoke(struct rollout *rollout); /* after an upgrade has failed */
+void handover_resume(struct rollout *rollout); /* call it once, after loading the saved log */
 
 /* rollout_routes.c */
 int rollout_add_routes(struct rollout *rollout);

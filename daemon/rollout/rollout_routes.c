@@ -238,6 +238,13 @@ static uint64_t query_revision_id(const struct admin_request *request)
 
 /* ---- submitting ---- */
 
+static bool check_no_upgrade(const struct rollout *rollout, struct admin_request *request)
+{
+	return !(rollout->is_handed_over || rollout->env->has_successor(rollout->env)) ||
+	       refuse_request(request, 503, "a binary upgrade of %s is in progress; try again",
+			      rollout->env->node->name);
+}
+
 static bool check_author(const struct rollout *rollout, struct admin_request *request,
 			 const struct revision *revision)
 {
@@ -380,7 +387,8 @@ static void submit_revision(struct rollout *rollout, struct admin_request *reque
 		admin_fail(request, 422, error);
 		return;
 	}
-	bool is_accepted = check_author(rollout, request, &revision) &&
+	bool is_accepted = check_no_upgrade(rollout, request) &&
+			   check_author(rollout, request, &revision) &&
 			   check_chain(rollout, request, &revision) &&
 			   check_reach(rollout, request, &revision) &&
 			   check_scopes_known(rollout, request, &revision) &&
@@ -429,6 +437,8 @@ static void serve_rollout_abort(struct admin_request *request, void *arg)
 			   "abandoned within 30 s");
 		return;
 	}
+	if (!check_no_upgrade(rollout, request))
+		return;
 	coordinator_abort(rollout->coordinator, "stopped by %s", request->caller.actor);
 	admin_reply_json(request, rollout_entry_json(rollout, rollout_log_find(&rollout->log, id)));
 }

@@ -38,6 +38,7 @@ struct polled_member {
 	struct rpc_call *call; /* NULL: none is pending */
 	mono_t polled_at;
 	bool has_final_answer; /* to a poll after the wait */
+	bool has_new_process;  /* which has no history, so `before` stays */
 	unsigned n_silent_rounds, n_answers;
 	struct health_sample first, before, during;
 	struct health_sample earlier, next_earlier; /* former values of `during` */
@@ -298,6 +299,23 @@ static void note_passing_probes(struct polled_member *polled)
 	}
 }
 
+/* The counters of a new process begin at 0. */
+static bool counters_were_reset(const struct polled_member *polled, const struct health_sample *now)
+{
+	for (enum health_row_kind kind = ROW_HTTP; kind < N_HEALTH_ROW_KINDS; kind++) {
+		const struct health_row *first =
+						health_sample_find(&polled->first, kind, SPAN_NONE),
+					*during = health_sample_find(&polled->during, kind,
+								     SPAN_NONE),
+					*row = health_sample_find(now, kind, SPAN_NONE);
+
+		if (first && during && row &&
+		    row->counts.total < first->counts.total + during->counts.total)
+			return true;
+	}
+	return false;
+}
+
 /* An invalid report counts as no answer. */
 static void take_health_report(struct polled_member *polled, struct span text)
 {
@@ -306,8 +324,18 @@ static void take_health_report(struct polled_member *polled, struct span text)
 
 	if (!health_report_parse(text, &before, &now))
 		return;
-	health_sample_fini(&polled->before);
-	polled->before = before;
+	if (polled->side != SIDE_WITNESS && counters_were_reset(polled, &now)) {
+		if (side_is_changed(polled->side))
+			stage_watch_restart(polled->watch);
+		polled->has_new_process = true;
+		health_sample_fini(&polled->first);
+		health_sample_fini(&polled->earlier);
+		health_sample_fini(&polled->next_earlier);
+		polled->n_answers = 0;
+	}
+	health_sample_fini(polled->has_new_process ? &before : &polled->before);
+	if (!polled->has_new_process)
+		polled->before = before;
 	int r = health_sample_since(&now, polled->n_answers ? &polled->first : &now, &during);
 	if (r < 0 || polled->n_answers)
 		health_sample_fini(&now);
@@ -406,6 +434,13 @@ int stage_watch_start(const struct feature_env *env, const struct stage_setup *s
 	loop_timer_set(&watch->timer, watch->started_at);
 	*ret_watch = watch;
 	return 0;
+}
+
+void stage_watch_restart(struct stage_watch *watch)
+{
+	watch->started_at = loop_now(watch->env->loop);
+	for (size_t i = 0; i < watch->n_polled; i++)
+		watch->polled[i].has_final_answer = false;
 }
 
 void stage_watch_free(struct stage_watch *watch)

@@ -32,6 +32,8 @@ typedef void (*stage_done_fn)(const char *worse, void *arg);
  * once, in a later turn, and may free the watch. Errors: -ENOMEM. */
 int stage_watch_start(const struct feature_env *env, const struct stage_setup *setup,
 		      stage_done_fn fn, void *arg, struct stage_watch **ret_watch);
+/* Begins the wait again, and keeps the counts. */
+void stage_watch_restart(struct stage_watch *watch);
 void stage_watch_free(struct stage_watch *watch); /* NULL is fine */
 /* {"waited_ms", "wait_ms", "requests", "failures", "unchanged_requests", "unchanged_failures"}, of
  * the polled members. Owned by the caller. */
