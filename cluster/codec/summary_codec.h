@@ -24,7 +24,7 @@ struct summary_row {
 	struct member_id id;
 	char name[VIEW_NAME_MAX];
 	enum member_state state;
-	uint64_t incarnation; /* 0 while it is live */
+	uint64_t incarnation; /* while it is live: 0, or one above a forgotten entry */
 	bool is_forgotten;
 	bool draining;
 	enum staleness staleness;

@@ -96,7 +96,6 @@ static bool collect_page_services(const struct summary_page *page, struct summar
 	return true;
 }
 
-/* A suspect is reported as alive, because suspicion is temporary. */
 static struct span summary_record(const struct member *member, enum record_kind kind)
 {
 	struct span bytes = facts_bytes(&member->facts, fact_record_key(kind));
@@ -104,6 +103,16 @@ static struct span summary_record(const struct member *member, enum record_kind 
 	return bytes.len <= SUMMARY_RECORD_MAX_BYTES ? bytes : SPAN_NONE;
 }
 
+/* A live edge's row does not change with each refutation. But it counts as dead if its reporter
+ * dies, so it must outdate any entry that remains from an earlier death, as at a stopped GTM. */
+static uint64_t summary_incarnation(const struct groups *groups, const struct member *member)
+{
+	return member_is_live(member->state)
+		       ? forgotten_next_incarnation(&groups->forgotten, &member->id)
+		       : member->incarnation;
+}
+
+/* A suspect is reported as alive, because suspicion is temporary. */
 static bool fill_summary_row(struct groups *groups, const struct summary_page *page, size_t i,
 			     struct summary_fact *summary)
 {
@@ -130,7 +139,7 @@ static bool fill_summary_row(struct groups *groups, const struct summary_page *p
 	summary->rows[i] = (struct summary_row){
 		.id = member->id,
 		.state = member_is_live(member->state) ? MEMBER_ALIVE : member->state,
-		.incarnation = member_is_live(member->state) ? 0 : member->incarnation,
+		.incarnation = summary_incarnation(groups, member),
 		.is_forgotten = is_forgotten,
 		.draining = described->draining,
 		.staleness = described->staleness,
@@ -402,7 +411,7 @@ static bool drafts_init(const struct groups *groups, struct summary_draft *draft
 		/* Other regions cannot tell which listed edges an evicted issuer has signed. */
 		if (!groups_is_evicted(groups, &all[i]->id))
 			sums[summary_page_of(all[i])] +=
-				all[i]->hash +
+				all[i]->hash + summary_incarnation(groups, all[i]) +
 				(groups_forget_causes(groups, all[i])
 					 ? 2
 					 : 1); /* an expiring tombstone's hash is 0 */

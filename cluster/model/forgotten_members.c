@@ -64,12 +64,12 @@ void forgotten_sort(struct forgotten *list)
 	list->bytes.len = n_kept * sizeof(*all);
 }
 
-unsigned forgotten_causes(const struct forgotten *list, const struct member_id *id,
-			  uint64_t incarnation)
+/* Returns the entries of one member. */
+static const struct forgotten_entry *find_forgotten(const struct forgotten *list,
+						    const struct member_id *id, size_t *ret_n)
 {
 	size_t n, low = 0;
 	const struct forgotten_entry *all = forgotten_entries(list, &n);
-	unsigned causes = 0;
 
 	for (size_t high = n; low < high;) {
 		size_t middle = low + (high - low) / 2;
@@ -79,9 +79,29 @@ unsigned forgotten_causes(const struct forgotten *list, const struct member_id *
 		else
 			high = middle;
 	}
-	for (; low < n && member_id_equal(&all[low].id, id); low++)
-		causes |= incarnation <= all[low].incarnation ? all[low].cause : 0;
+	for (*ret_n = 0; low + *ret_n < n && member_id_equal(&all[low + *ret_n].id, id);)
+		++*ret_n;
+	return *ret_n ? &all[low] : NULL;
+}
+
+unsigned forgotten_causes(const struct forgotten *list, const struct member_id *id,
+			  uint64_t incarnation)
+{
+	size_t n;
+	const struct forgotten_entry *entries = find_forgotten(list, id, &n);
+	unsigned causes = 0;
+
+	for (size_t i = 0; i < n; i++)
+		causes |= incarnation <= entries[i].incarnation ? entries[i].cause : 0;
 	return causes;
+}
+
+uint64_t forgotten_next_incarnation(const struct forgotten *list, const struct member_id *id)
+{
+	size_t n;
+	const struct forgotten_entry *first = find_forgotten(list, id, &n);
+
+	return first && first->cause == FORGET_BY_OPERATOR ? first->incarnation + 1 : 0;
 }
 
 static void add_forgotten_number(struct buf *out, uint64_t value, size_t n_bytes)

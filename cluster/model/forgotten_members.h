@@ -40,6 +40,8 @@ void forgotten_sort(struct forgotten *list);
 /* Returns the causes, as bits, for a member that is not live. The list must be sorted. */
 unsigned forgotten_causes(const struct forgotten *list, const struct member_id *id,
 			  uint64_t incarnation);
+/* The lowest incarnation to which no operator's entry applies. The list must be sorted. */
+uint64_t forgotten_next_incarnation(const struct forgotten *list, const struct member_id *id);
 
 /* Appends the record of the last FORGOTTEN_RECORD_MAX_ENTRIES entries. No entries give no bytes. */
 void forgotten_pack(const struct forgotten *list, struct buf *out);

@@ -164,8 +164,8 @@ struct view_member {
 	enum staleness staleness;
 	bool was_refused; /* dead because its host refused connections, not by timeout */
 	bool is_cached;   /* from the member cache, and not confirmed by gossip yet */
-	/* The member is known only from the region summary of `reporter`. It has no incarnation
-	 * while it is live, and its services have only health, load and capacity. */
+	/* The member is known only from the region summary of `reporter`. Its incarnation is
+	 * exact only once it is dead, and its services have only health, load and capacity. */
 	bool is_indirect;
 	bool draining;
 	bool load_is_share;       /* estimated from the region's total, by capacity */

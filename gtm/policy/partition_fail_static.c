@@ -88,7 +88,7 @@ static struct edge_set *edge_set_new(struct view *view, size_t max_edges)
 }
 
 /* An evicted or forgotten edge must not return to DNS with the last known state. A forgotten one
- * may only be rebooting, so it is kept until the region is held. */
+ * may only be rebooting, so it is kept until the region is silent. */
 static int drop_removed_edges(struct region_contact *region, const struct view *view)
 {
 	const struct edge_set *all = region->intact;
@@ -99,7 +99,8 @@ static int drop_removed_edges(struct region_contact *region, const struct view *
 	kept->least_rps = all->least_rps;
 	for (size_t i = 0; i < all->n + all->n_excluded; i++) {
 		if (member_ids_contain(view->evicted, &all->edges[i]->id) ||
-		    (region->is_held && view_has_forgotten(view, &all->edges[i]->id)))
+		    (region->state == CONTACT_SILENT &&
+		     view_has_forgotten(view, &all->edges[i]->id)))
 			continue;
 		kept->edges[kept->n + kept->n_excluded] = all->edges[i];
 		++*(i < all->n ? &kept->n : &kept->n_excluded);
@@ -138,7 +139,7 @@ void edge_set_assign(struct edge_set **place, struct edge_set *edge_set)
 	*place = edge_set;
 }
 
-static int apply_removals(struct partition *partition, size_t n_regions, const struct view *view)
+static int apply_evictions(struct partition *partition, size_t n_regions, const struct view *view)
 {
 	int r = 0;
 
@@ -147,7 +148,7 @@ static int apply_removals(struct partition *partition, size_t n_regions, const s
 		const struct view *last = region->now ? region->now->view : NULL;
 		bool has_new_eviction = !(last && span_eq(last->evicted, view->evicted));
 
-		if (region->intact && (has_new_eviction || (region->is_held && view->n_forgotten)))
+		if (region->intact && has_new_eviction)
 			r = drop_removed_edges(region, view);
 	}
 	return err_pass(r);
@@ -351,7 +352,7 @@ int partition_update(struct partition *partition, const struct steer_conf *conf,
 	bool is_deaf = view && view->is_isolated,
 	     may_be_isolated = is_deaf || partition->is_cut_off;
 	bool any_live = false;
-	int r = apply_removals(partition, conf->n_regions, view);
+	int r = apply_evictions(partition, conf->n_regions, view);
 
 	if (r == 0)
 		r = update_edge_sets(partition, conf, view);
@@ -361,6 +362,10 @@ int partition_update(struct partition *partition, const struct steer_conf *conf,
 		bool was_silent = partition->regions[i].state == CONTACT_SILENT;
 
 		any_live |= update_contact(&partition->regions[i], is_deaf, now);
+		if (partition->regions[i].state == CONTACT_SILENT && partition->regions[i].intact &&
+		    view && view->n_forgotten)
+			(void)drop_removed_edges(&partition->regions[i],
+						 view); /* the next step tries again */
 		may_be_isolated |= !was_silent && partition->regions[i].state == CONTACT_SILENT;
 		n_lost += region_is_lost(&partition->regions[i], now);
 		n_live += partition->regions[i].state == CONTACT_LIVE;

@@ -224,6 +224,26 @@ def test_a_restarted_gtm_omits_a_region_that_left_while_it_was_down(site):
     until(lambda: site.region_for(CLIENTS[LONE]) != LONE, "DNS does not wait 15 s for a partition to heal", 8)
 
 
+def test_a_stopped_gtm_does_not_hide_an_edge_that_returned_and_died_with_its_region(site):
+    for edge in site.edges_of(LARGE):
+        if not edge.alive():
+            site.restart(edge.name)
+    site.add_gtm("gtm-3").start()
+    name = site.local_edges(LARGE)[0]
+    site.wait_for(name, ["alive"], "gtm-1", "gtm-3")
+    site.kill(name, "gtm-1", "gtm-3")
+    site.ctl("gtm-3", "forget", name)
+    site.wait_until_forgotten(name)
+    site.gtms["gtm-3"].kill()
+    site.restart(name)
+    site.wait_for(name, ["alive"])
+    gateways = {*site.posted("speaker"), *site.posted("representative")}
+    assert name not in gateways
+    for edge in site.edges_of(LARGE):
+        edge.kill()
+    site.wait_for(name, ["dead"])
+
+
 def test_a_record_cannot_remove_a_live_member(site):
     """The record also names a dead member, whose removal shows that it has been read."""
     site.kill("us-east-1")

@@ -151,6 +151,22 @@ static void the_last_known_state_omits_a_forgotten_edge(void **state)
 	assert_int_equal(count_answers_with(b, DUBLIN), 100);
 }
 
+static void a_region_that_only_probes_reach_omits_a_forgotten_edge(void **state)
+{
+	(void)state;
+	BRIDGE b = bridge_new("", "");
+
+	b->has_second = true;
+	b->edges[PARIS].looks = b->edges[VIRGINIA].looks = b->edges[SINGAPORE].looks = true;
+	bridge_pass(b, 600);
+	b->edges[DUBLIN].state = b->edges[SECOND].state = MEMBER_DEAD;
+	bridge_pass(b, 10);
+	assert_in_range(count_answers_with(b, SECOND), 20, 80);
+	b->forgets_last_edge = true;
+	bridge_pass(b, 1);
+	assert_int_equal(count_answers_with(b, DUBLIN), 100);
+}
+
 static void the_last_known_state_omits_an_edge_that_died_before_a_restart(void **state)
 {
 	(void)state;
@@ -183,6 +199,7 @@ int main(void)
 		cmocka_unit_test(when_all_edges_have_left_the_answer_is_the_fallback),
 		cmocka_unit_test(a_restarted_gtm_removes_a_region_that_others_report_dead),
 		cmocka_unit_test(the_last_known_state_omits_a_forgotten_edge),
+		cmocka_unit_test(a_region_that_only_probes_reach_omits_a_forgotten_edge),
 		cmocka_unit_test(the_last_known_state_omits_an_edge_that_died_before_a_restart),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
