@@ -440,6 +440,18 @@ void conf_each_layer(const struct conf *conf, void (*fn)(const char *path))
 	}
 }
 
+bool conf_has_layer(const struct conf *conf, const char *path)
+{
+	struct stat st;
+	bool exists = stat(path, &st) == 0;
+
+	for (size_t i = 0; exists && i < conf->n_files; i++) {
+		if (conf->files[i]->device == st.st_dev && conf->files[i]->inode == st.st_ino)
+			return true;
+	}
+	return false;
+}
+
 const struct conf_include *conf_includes(const struct conf *conf)
 {
 	return conf->includes;

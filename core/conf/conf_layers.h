@@ -67,6 +67,8 @@ bool conf_is_generated(const struct conf *conf); /* as its source */
 size_t conf_shorten_paths(const struct conf *conf, char *text, size_t len);
 /* Calls `fn` for each YAML file other than the main one, and for their directories. */
 void conf_each_layer(const struct conf *conf, void (*fn)(const char *path));
+/* Whether the file at `path` is one of those, or the main file of a configuration with layers. */
+bool conf_has_layer(const struct conf *conf, const char *path);
 
 /* An `include` outside the revision, as an absolute pattern for glob(3). It may match nothing. */
 struct conf_include {

@@ -49,6 +49,7 @@ struct join {
 	struct buf old_text; /* of that file */
 	bool has_moved;      /* the file lacks the given --address or --listen */
 	bool has_changed;    /* this run has written the file */
+	bool lacks_include;  /* the file of --config would not start this member */
 	bool has_keyring;
 	bool was_member;   /* that join has finished, and its certificate is still valid */
 	char *allowed_dir; /* owned and absolute; for rollout.directories; NULL: none */

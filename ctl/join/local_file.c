@@ -10,7 +10,7 @@
 #include "cluster/identity/identity.h"
 #include "core/admin/admin.h"
 #include "core/base/error.h"
-#include "core/conf/conf.h"
+#include "core/conf/conf_layers.h"
 #include "ctl/join/join.h"
 #include "ctl/join/yaml_edit.h"
 #include "ctl/lib/spawn.h"
@@ -237,16 +237,50 @@ static bool daemon_accepts(const char *program, const char *file)
 	return spawn_and_wait((union program_words){ { program, "--check", file } }, NULL) == 0;
 }
 
+/* Reads only the includes, and leaves all errors to the daemon's check. */
+static bool includes_local_file(const struct join *join)
+{
+	struct includer {
+		struct conf_layer_keys layers;
+	};
+	static const struct conf_key keys[] = { CONF_LAYER_KEYS(struct includer), CONF_END };
+	static const char *const no_keys[] = { NULL };
+	static const struct conf_layers layers = { "", "listen", "listen", no_keys };
+	static const struct conf_section section = {
+		.name = "", .struct_size = sizeof(struct includer), .keys = keys, .layers = &layers
+	};
+	const struct conf_source source = { join->given.config, .skips_unknown_keys = true,
+					    .has_revision = true };
+	struct conf *conf;
+	void *root;
+
+	if (conf_read(&source, &section, &conf, &root) < 0)
+		return false;
+	bool has_layer = conf_has_layer(conf, join->file);
+	conf_free(conf);
+	return has_layer;
+}
+
 /* The file of --config can be checked only once the local file is in place. A failure undoes that,
  * so that a new host enrols again and gets the revision that corrects the error. */
-static int check_including_file(const struct join *join, const char *program, const char *backup)
+static int check_including_file(struct join *join, const char *program, const char *backup)
 {
-	if (daemon_accepts(program, join->given.config))
+	join->lacks_include = !includes_local_file(join);
+	if (!join->lacks_include && !join->has_changed)
 		return COMMAND_OK;
-	if (join->has_local_file)
-		(void)small_file_write(join->file, buf_span(&join->old_text), 0640);
-	else if (rename(backup, join->file) < 0)
+	bool is_accepted = daemon_accepts(program, join->given.config);
+	if (is_accepted && !join->lacks_include)
+		return COMMAND_OK;
+	if (!join->has_local_file && rename(backup, join->file) < 0)
 		(void)unlink(join->file);
+	if (join->has_local_file && join->has_changed)
+		(void)small_file_write(join->file, buf_span(&join->old_text), 0640);
+	if (is_accepted)
+		return command_fail(
+			join->ctl, COMMAND_CONFIG,
+			"%s does not include %s, so the daemon would not run as the member "
+			"that has joined; add `include: %s` to it, and run this command again",
+			join->given.config, join->file, join->file);
 	return command_fail(join->ctl, COMMAND_CONFIG,
 			    "%s rejects %s, which must include %s, or the cluster's configuration; "
 			    "correct the errors above, and run this command again",
@@ -265,7 +299,7 @@ int join_install_local_file(struct join *join, const char *program, const struct
 	apply_host_options(join, &text);
 	join->has_changed = text.failed || !span_eq(buf_span(&text), buf_span(&join->old_text));
 	if (!join->has_changed)
-		return COMMAND_OK;
+		return join->given.config ? check_including_file(join, program, "") : COMMAND_OK;
 	snprintf(next, sizeof(next), "%s.joining", join->file);
 	snprintf(old, sizeof(old), "%s.before-join", join->file);
 	int r = text.failed ? -EINVAL : small_file_write(next, buf_span(&text), 0640);

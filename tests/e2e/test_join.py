@@ -158,6 +158,10 @@ def test_config_names_a_file_that_includes_and_overrides_the_local_file(site):
         config.write_text(text)
         assert f"rejects {config}" in site.join(edge.name, "127.1.0.3", token, "--config", config, status=78)
         assert not local.exists()
+    standalone = "listeners: [{address: '127.1.0.3:8080'}]\nservices: [{routes: [{respond: {status: 200}}]}]"
+    config.write_text(standalone)
+    assert f"does not include {local}" in site.join(edge.name, "127.1.0.3", token, "--config", config, status=78)
+    assert not local.exists()
     config.write_text(f"include: {local}\nnode: {{addresses: [127.1.0.4]}}\ntimeouts: {{drain_notice: 0s}}")
     with open(edge.log_path, "ab") as log:
         edge.process = Child([BIN / "meridianctl", *site.join_words(edge.name, "127.1.0.3", token), "--config", config],
@@ -166,6 +170,10 @@ def test_config_names_a_file_that_includes_and_overrides_the_local_file(site):
     site.wait_for(edge.name, "alive")
     edge.shut_down()
     site.wait_for(edge.name, None)
+    config.write_text(standalone)
+    assert "does not include" in run_tool("meridianctl", *site.join_words(edge.name, "127.1.0.3", token), "--config", config,
+                                          status=78)
+    assert local.exists(), "a member keeps its file"
 
 
 def test_a_route_change_and_its_rollback_are_one_command_each(site):
