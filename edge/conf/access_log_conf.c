@@ -35,7 +35,7 @@ static const struct conf_key access_log_keys[] = {
 	{ .name = "truncate_addresses", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.truncate_addresses), .initial = "false", .help = "Anonymizes client IP addresses to their /24 (IPv4) or /48 (IPv6) network, also in headers such as `X-Forwarded-For`." },
 	{ .name = "drop_query", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.drop_query), .initial = "false", .help = "Omits query strings, also in headers such as `Referer` and `Location`." },
 	{ .name = "secrets", .type = CONF_TYPE_LIST, .offset = offsetof(struct access_log_conf, redact.secrets), .n_offset = offsetof(struct access_log_conf, redact.n_secrets), .item = CONF_TYPE_STRING,
-	  .set_offset = offsetof(struct access_log_conf, redact.secrets_set), .max_items = 256, .help = "Query parameters, cookies and headers whose values are redacted as `***`. Case is ignored, and `-` equals `_`. The list replaces the built-in one (`token`, `password` and others), and `[]` disables the built-in list." },
+	  .set_offset = offsetof(struct access_log_conf, redact.secrets_set), .max_items = 256, .help = "Query parameters, cookies and headers whose values are redacted as `***`. Case is ignored, and `-` equals `_`. The list replaces the built-in one (`token`, `password` and others), and `[]` disables the built-in list. The names in a guard's `jwt` are always redacted." },
 	CONF_END
 };
 const struct conf_section access_log_section = {

@@ -159,16 +159,25 @@ void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 
 void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
 {
-	const char **names =
-		edge->n_guards ? conf_alloc(conf, edge->n_guards * sizeof(*names)) : NULL;
-	size_t n = 0;
+	if (!edge->n_guards)
+		return;
+	const char **names = conf_alloc(conf, edge->n_guards * sizeof(*names));
+	const char **parameters = conf_alloc(conf, 2 * edge->n_guards * sizeof(*parameters));
+	size_t n = 0, n_parameters = 0;
 
+	if (!names || !parameters) {
+		conf_error(conf, &edge->guards, "out of memory");
+		return;
+	}
 	for (size_t i = 0; i < edge->n_guards; i++) {
-		const char *const *header = &edge->guards[i].jwt.header;
-		if (*header && names)
-			names[n++] = *header;
-		else if (*header)
-			conf_error(conf, header, "out of memory");
+		const struct jwt_conf *jwt = &edge->guards[i].jwt;
+
+		if (jwt->header)
+			names[n++] = jwt->header;
+		if (jwt->query)
+			parameters[n_parameters++] = jwt->query;
+		if (jwt->cookie)
+			parameters[n_parameters++] = jwt->cookie;
 	}
 	for (size_t i = 0; i < edge->n_guards; i++) {
 		edge->guards[i].waf.token_headers = names;
@@ -177,6 +186,8 @@ void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_access_logs; i++) {
 		edge->access_logs[i].redact.token_headers = names;
 		edge->access_logs[i].redact.n_token_headers = n;
+		edge->access_logs[i].redact.token_parameters = parameters;
+		edge->access_logs[i].redact.n_token_parameters = n_parameters;
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_routes; k++) {

@@ -26,6 +26,8 @@ struct redact redact_of(const struct redact_conf *conf)
 	struct redact redact = { .secrets = redact_default_secrets,
 				 .token_headers = conf->token_headers,
 				 .n_token_headers = conf->n_token_headers,
+				 .token_parameters = conf->token_parameters,
+				 .n_token_parameters = conf->n_token_parameters,
 				 .truncate_addresses = conf->truncate_addresses,
 				 .drop_query = conf->drop_query };
 
@@ -67,7 +69,8 @@ static bool secret_list_has(struct span name, const char *const *secrets, size_t
 
 bool redact_is_secret(const struct redact *redact, struct span name)
 {
-	return secret_list_has(name, redact->secrets, redact->n_secrets);
+	return secret_list_has(name, redact->secrets, redact->n_secrets) ||
+	       secret_list_has(name, redact->token_parameters, redact->n_token_parameters);
 }
 
 bool redact_is_secret_header(const struct redact *redact, struct span name)

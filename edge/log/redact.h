@@ -20,6 +20,8 @@ struct redact_conf {
 	bool secrets_set;
 	const char *const *token_headers; /* derived: every `jwt.header`; always secret */
 	size_t n_token_headers;
+	const char *const *token_parameters; /* likewise, every `jwt.query` and `jwt.cookie` */
+	size_t n_token_parameters;
 };
 
 struct redact {
@@ -27,6 +29,8 @@ struct redact {
 	size_t n_secrets;
 	const char *const *token_headers; /* borrowed */
 	size_t n_token_headers;
+	const char *const *token_parameters; /* borrowed */
+	size_t n_token_parameters;
 	bool truncate_addresses, drop_query;
 };
 

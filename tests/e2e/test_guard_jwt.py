@@ -73,7 +73,7 @@ def edge(transport, tmp_path_factory, issuer):
     edge = OneEdge(tmp_path_factory.mktemp("jwt"), [
         {"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
         route("api", request_headers={"set": {"X-User": "$user", "X-Mail": "$claim_email", "X-Groups": "$claim_groups"}}),
-        route("admin"), route("secret"), route("pem"), route("far"), route("alone"), route("quota"),
+        route("admin"), route("secret"), route("pem"), route("far"), route("alone"), route("quota"), route("closed"),
         route("shared", cache={"store": "main", "valid": {"200": "1m"}},
               request_headers={"set": {"X-User": "$user"}}),
     ], access_log={"template": "$target $status $reason $guard user=$user"})
@@ -88,6 +88,7 @@ def edge(transport, tmp_path_factory, issuer):
         {"name": "api", "jwt": api | {"cookie": "session", "query": "token"}},
         {"name": "admin", "jwt": api | {"claims": {"scope": "write", "email_verified": "true", "groups": "staff", "org": "*"}}},
         {"name": "secret", "jwt": {"keys": "secret", "algorithm": "HS256"}},
+        {"name": "closed", "jwt": api | {"query": "pass"}, "access": [{"name": "all"}]},
         {"name": "pem", "jwt": {"keys": "rsa.pem"}},
         {"name": "far", "jwt": {"keys_url": f"http://{issuer.address}/keys"}},
         {"name": "alone", "jwt": api | {"cookie": "session", "forward": False}},
@@ -221,7 +222,9 @@ def test_cookies_and_parameters_bring_tokens_which_no_log_sees(edge):
     for path in "/alone/a", "/alone/b":
         assert edge.origin.requests(path)[0].header("Authorization") is None
     assert edge.origin.requests("/alone/b")[0].header("Cookie") == "a=b; c=d"
+    assert status(ask(edge, f"/closed/?pass={good}")) == 403
     edge.log_line("/alone/b")
+    edge.log_line("/closed")
     assert good[:40] not in "".join(edge.access_log()) + edge.program.log()
 
 
