@@ -9,6 +9,9 @@
 #include "cluster/codec/limit_codec.h"
 #include "cluster/limits/limit_relay.h"
 #include "core/base/error.h"
+#include "core/log/log.h"
+
+enum { LOGGED_SILENCE_MS = 5000 };
 
 struct limit_list {
 	struct mail mail;
@@ -24,6 +27,8 @@ struct limit_channel {
 	bool is_current;           /* the relay knows the latest view */
 	struct loop_timer timer;
 	mono_t tick_at; /* MONO_NEVER: idle */
+	struct member_id silent_peer;
+	uint64_t n_silent_ticks; /* in a row, of that neighbour */
 };
 
 static void send_limit_report(const struct member_id *to, const struct addr *addr,
@@ -89,6 +94,23 @@ static bool limit_channel_wake(struct agent *agent, struct limit_channel *channe
 	return true;
 }
 
+/* A new neighbour is silent until its first report, so only a lasting silence is logged. */
+static void log_silent_peer(struct agent *agent, struct limit_channel *channel,
+			    const struct limit_stats *stats)
+{
+	bool is_same =
+		stats->n_silent && member_id_equal(&stats->first_silent, &channel->silent_peer);
+
+	channel->n_silent_ticks = is_same ? channel->n_silent_ticks + 1 : 0;
+	channel->silent_peer = stats->first_silent;
+	if (channel->n_silent_ticks != LOGGED_SILENCE_MS / LIMIT_TICK_MS)
+		return;
+	const struct view_member *peer = view_member_by_id(agent->view, &stats->first_silent);
+
+	LOG_WARN("cluster.limit_peer_silent", kv_str("peer", peer ? peer->name : ""),
+		 kv_uint("peers", stats->n_silent));
+}
+
 static void on_limit_tick(void *arg)
 {
 	struct agent *agent = agent_enter(arg);
@@ -103,6 +125,7 @@ static void on_limit_tick(void *arg)
 	struct limit_stats stats = limit_relay_tick(channel->relay, due, loop_now(agent->loop));
 	if (!has_limits)
 		stats.n_links = stats.n_silent = 0;
+	log_silent_peer(agent, channel, &stats);
 	metric_add(metrics, CLUSTER_METRIC_LIMIT_DROPPED, stats.n_dropped);
 	metric_set(metrics, CLUSTER_METRIC_LIMIT_PEERS, (int64_t)stats.n_links);
 	metric_set(metrics, CLUSTER_METRIC_LIMIT_SILENT, (int64_t)stats.n_silent);

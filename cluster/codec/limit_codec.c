@@ -37,6 +37,7 @@ size_t limit_codec_encode(struct pb_decoder *scratch, const struct limit_report 
 		limit_row_write(&report->rows[i], rows + i * ROW_BYTES);
 	limits.gap_ms = report->gap_ms;
 	limits.n_edges = report->n_edges;
+	limits.has_has_no_limits = limits.has_no_limits = report->has_no_limits;
 	limits.rows = pb_borrow(span_of(rows, report->n_rows * ROW_BYTES));
 	to.kind = KIND_LIMIT_REPORT;
 	to.limits = &limits;
@@ -67,7 +68,7 @@ int limit_codec_decode(struct pb_decoder *decoder, struct span bytes,
 		rows[i].n_admitted = (uint32_t)cursor_uint(&c, 3);
 		rows[i].n_used = cursor_u32(&c);
 	}
-	*ret_report =
-		(struct limit_report){ (uint16_t)from->gap_ms, (uint16_t)from->n_edges, rows, n };
+	*ret_report = (struct limit_report){ (uint16_t)from->gap_ms, (uint16_t)from->n_edges, rows,
+					     n, from->has_no_limits };
 	return CODEC_OK;
 }

@@ -21,7 +21,9 @@ enum {
 struct limit_link {
 	struct member_id id;
 	struct addr addr;
-	bool is_child; /* else the parent, or another root */
+	bool is_child;     /* else the parent, or another root */
+	bool is_older;     /* without limits, it never replies */
+	bool awaits_reply; /* it has limits, and has reported since `sent_at` */
 	mono_t sent_at, paced_at, silent_at;
 	struct buf received; /* a child's rows since the last tick, which it must not get back */
 };
@@ -136,6 +138,7 @@ static struct limit_link limit_link_make(struct limit_relay *relay, const struct
 	buf_init(old ? &old->received : &link.received, MAX_RECEIVED_BYTES);
 	link.addr = peer->gossip_addr;
 	link.is_child = is_child;
+	link.is_older = member_is_older(peer, "0.4.");
 	return link;
 }
 
@@ -228,6 +231,7 @@ bool limit_relay_receive(struct limit_relay *relay, const struct member_id *from
 	if (!link || !limit_link_pace(link, report->gap_ms, now))
 		return false;
 	link->silent_at = mono_add_ms(now, SILENT_MS);
+	link->awaits_reply = !report->has_no_limits;
 	if (link->is_child)
 		buf_add(&link->received,
 			span_of(report->rows, report->n_rows * sizeof(*report->rows)));
@@ -261,8 +265,8 @@ static const struct limit_usage *limit_link_usage(struct limit_relay *relay,
 	return &relay->scratch;
 }
 
-/* An edge without limits sends keep-alives only to its children, which need `n_edges`. Two such
- * edges thus never keep each other sending. */
+/* An edge without limits sends keep-alives only to its children, which need `n_edges`, and in reply
+ * to edges with limits. Two such edges thus never keep each other sending. */
 static void limit_link_send(struct limit_relay *relay, struct limit_link *link, mono_t now)
 {
 	const struct limit_report report = {
@@ -270,12 +274,15 @@ static void limit_link_send(struct limit_relay *relay, struct limit_link *link, 
 		.n_edges = limit_relay_n_edges(relay),
 		.rows = relay->rows,
 		.n_rows = limit_usage_list(limit_link_usage(relay, link), relay->rows),
+		.has_no_limits = relay->n_limits == 0,
 	};
-	bool keeps_alive = report.gap_ms == KEEPALIVE_MS && (relay->n_limits > 0 || link->is_child);
+	bool keeps_alive = report.gap_ms == KEEPALIVE_MS &&
+			   (relay->n_limits > 0 || link->is_child || link->awaits_reply);
 
 	if (report.n_rows == 0 && !keeps_alive)
 		return;
 	link->sent_at = now;
+	link->awaits_reply = false;
 	relay->send(&link->id, &link->addr, &report, relay->arg);
 }
 
@@ -296,7 +303,9 @@ struct limit_stats limit_relay_tick(struct limit_relay *relay, mono_t due, mono_
 		if (mono_diff_ms(now, due) <= MAX_BACKLOG_MS)
 			limit_link_send(relay, link, now);
 		buf_reset(&link->received);
-		stats.n_silent += !mono_before(now, link->silent_at);
+		bool may_lack_limits = link->is_older && link->silent_at.ns == 0;
+		if (!mono_before(now, link->silent_at) && !may_lack_limits && stats.n_silent++ == 0)
+			stats.first_silent = link->id;
 	}
 	limit_usage_clear(&relay->subtree);
 	limit_usage_clear(&relay->all);

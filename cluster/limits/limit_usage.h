@@ -36,7 +36,8 @@ struct limit_report {
 	uint16_t gap_ms;  /* since the sender's previous report to this edge */
 	uint16_t n_edges; /* in the cluster, as far as the sender knows */
 	const struct limit_row *rows;
-	size_t n_rows; /* up to LIMIT_MAX_ROWS */
+	size_t n_rows;      /* up to LIMIT_MAX_ROWS */
+	bool has_no_limits; /* the sender only relays, and expects no keep-alives */
 };
 
 /* Adding or subtracting a row touches only this set. */
