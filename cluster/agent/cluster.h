@@ -52,6 +52,8 @@ struct cluster_event_handler {
 	/* The saved position in each issuer's events. Borrowed during cluster_start(). */
 	const struct cluster_position *positions;
 	size_t n_positions;
+	bool has_horizon; /* from the process that this one replaces, which saved `positions` */
+	mono_t horizon;
 	int64_t keep_ms;    /* how long events are kept for members that missed them */
 	uint32_t strict_ms; /* revalidate after this long without other regions; 0: never */
 };
@@ -106,7 +108,7 @@ struct cluster_start {
 	enum member_role role;              /* the certificate must allow it */
 	struct addr rescue_addr;            /* as in struct view_member */
 	bool can_own_keys;                  /* likewise */
-	struct public_ports ports;          /* until cluster_report_ports() */
+	struct public_ports ports;          /* until cluster_report_node() */
 	bool is_draining;                   /* until cluster_report_drain() */
 	struct sock_registry *socks;
 	const struct cluster_event_handler *event_handler;   /* NULL: none */
@@ -163,8 +165,10 @@ struct load_report {
 };
 int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 			const struct service_load *services, size_t n);
-int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports,
-			 const struct addr *rescue_addr, bool can_own_keys, uint32_t capacity_rps);
+/* Of `node`, only the addresses and the capacity apply. */
+int cluster_report_node(struct cluster *cluster, const struct node_conf *node,
+			const struct public_ports *ports, const struct addr *rescue_addr,
+			bool can_own_keys);
 int cluster_report_drain(struct cluster *cluster, bool draining);
 /* Errors: also -EINVAL, above GOSSIP_RECORD_MAX_BYTES. */
 int cluster_report_record(struct cluster *cluster, enum record_kind kind, struct span bytes);

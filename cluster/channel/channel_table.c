@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * channel_table: lists everything that the cluster replicates. The agent starts and stops the
+ * channel_table: lists the channels of the cluster thread. The agent starts and stops the
  * channels, and offers them messages, in this order. cluster/agent/channel.h is the interface.
  */
 #include "cluster/agent/channel.h"

@@ -45,15 +45,15 @@ static int send_fact_report(struct cluster *cluster, uint32_t key, struct span b
 }
 
 /* Writes at most FACT_MAX_BYTES to `at`. Any thread. */
-static struct span pack_node_fact(const struct agent *agent, const struct public_ports *ports,
-				  const struct addr *rescue_addr, bool can_own_keys,
-				  uint32_t capacity_rps, uint8_t *at)
+static struct span pack_node_fact(const struct agent *agent, const struct node_conf *conf,
+				  const struct public_ports *ports, const struct addr *rescue_addr,
+				  bool can_own_keys, uint8_t *at)
 {
-	const struct node_conf *conf = agent->node;
-	struct node_fact node = { .has_location = conf->location.set,
-				  .latitude = conf->location.latitude,
-				  .longitude = conf->location.longitude,
-				  .capacity_rps = capacity_rps,
+	const struct node_location *location = &agent->node->location;
+	struct node_fact node = { .has_location = location->set,
+				  .latitude = location->latitude,
+				  .longitude = location->longitude,
+				  .capacity_rps = conf->capacity.requests_per_second,
 				  .rescue_addr = *rescue_addr,
 				  .can_own_keys = can_own_keys,
 				  .ports = *ports };
@@ -105,14 +105,15 @@ int cluster_report_load(struct cluster *cluster, const struct load_report *all,
 				0);
 }
 
-int cluster_report_ports(struct cluster *cluster, const struct public_ports *ports,
-			 const struct addr *rescue_addr, bool can_own_keys, uint32_t capacity_rps)
+int cluster_report_node(struct cluster *cluster, const struct node_conf *node,
+			const struct public_ports *ports, const struct addr *rescue_addr,
+			bool can_own_keys)
 {
 	uint8_t bytes[FACT_MAX_BYTES];
 
 	return send_fact_report(cluster, FACT_NODE,
-				pack_node_fact(cluster_agent(cluster), ports, rescue_addr,
-					       can_own_keys, capacity_rps, bytes),
+				pack_node_fact(cluster_agent(cluster), node, ports, rescue_addr,
+					       can_own_keys, bytes),
 				0);
 }
 
@@ -128,8 +129,8 @@ static int health_load_channel_start(struct agent *agent, const struct cluster_s
 	uint8_t bytes[FACT_MAX_BYTES];
 
 	agent_publish(agent, FACT_NODE,
-		      pack_node_fact(agent, &start->ports, &start->rescue_addr, start->can_own_keys,
-				     agent->node->capacity.requests_per_second, bytes));
+		      pack_node_fact(agent, agent->node, &start->ports, &start->rescue_addr,
+				     start->can_own_keys, bytes));
 	return 0;
 }
 

@@ -424,6 +424,8 @@ static int start_events(struct agent *agent, struct purge_channel *channel)
 	for (size_t i = 0; r == 0 && i < channel->handler.n_positions; i++)
 		r = events_restore(channel->events, &channel->handler.positions[i].issuer,
 				   channel->handler.positions[i].number);
+	if (r == 0 && channel->handler.has_horizon)
+		events_restore_horizon(channel->events, channel->handler.horizon);
 	return err_pass(r);
 }
 

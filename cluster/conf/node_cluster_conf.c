@@ -66,7 +66,7 @@ static const struct conf_key node_keys[] = {
 	CONF_SECTION_OPTIONAL(struct node_conf, location, &location_section, "The member's coordinates, for display only. A change needs a restart."),
 	{ .name = "addresses", .type = CONF_TYPE_LIST, .offset = offsetof(struct node_conf, addresses),
 	  .n_offset = offsetof(struct node_conf, n_addresses), .item = CONF_TYPE_IP,
-	  .max_items = MEMBER_MAX_ADDRESSES, .help = "Edges only. The public IP addresses that DNS answers with for this edge. The GTM's `regions[].addresses` must allow them. A change needs a restart." },
+	  .max_items = MEMBER_MAX_ADDRESSES, .help = "Edges only. The public IP addresses that DNS answers with for this edge. The GTM's `regions[].addresses` must allow them." },
 	CONF_SECTION(struct node_conf, capacity, &capacity_section, CONF_OPTIONAL, "Edges only. The edge's capacity, which GTMs use for spillover and to weight the edges of a region."),
 	CONF_END
 };

@@ -44,7 +44,7 @@ int events_new(const struct events_conf *conf, const struct events_env *env,
 	events->env = env;
 	events->self = self->id;
 	events->certificate = self->certificate;
-	events->poll_at = MONO_NEVER;
+	events->poll_at = events->horizon = MONO_NEVER;
 	events->min_number = MIN(self->min_number, (uint64_t)INT64_MAX / 2);
 	rng_seed(&events->rng, seed);
 	arena_init(&events->arena, STEP_MAX_BYTES);

@@ -59,6 +59,8 @@ void events_set_certificate(struct events *events, struct span certificate);
  * journal. Errors: -ENOMEM. */
 int events_restore(struct events *events, const struct member_id *issuer, uint64_t done);
 int events_restore_local(struct events *events, const struct signed_event *event);
+/* Likewise events_horizon(), if the member has not been stopped since it saved its positions. */
+void events_restore_horizon(struct events *events, mono_t horizon);
 
 struct events_member {
 	struct member_id id;

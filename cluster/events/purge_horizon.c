@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * purge_horizon: finds the time since which this member has applied every confirmed event. Issuers
- * do not wait for a stopped member, so that horizon begins at the start of the process. It moves
- * back to a peer's horizon once this member has reached that peer's positions.
+ * do not wait for a stopped member, so that horizon begins at the start of the process, except in a
+ * binary upgrade. It moves back to a peer's horizon once this member has reached that peer's
+ * positions.
  *
  * Messages carry ages, so clocks need not agree, and a delay only makes a horizon later.
  */
@@ -122,9 +123,15 @@ static mono_t horizon_ask(struct events *events)
 	return events->ask_horizon_at;
 }
 
+void events_restore_horizon(struct events *events, mono_t horizon)
+{
+	events->horizon = horizon;
+}
+
 void horizon_start(struct events *events)
 {
-	events->started_at = events->horizon = events->offered_horizon = events->now;
+	events->started_at = events->now;
+	events->horizon = events->offered_horizon = mono_min(events->horizon, events->now);
 	events->horizon_limit = HORIZON_UNLIMITED;
 	events->ask_horizon_at = mono_add_ms(events->now, EAGER_ASK_MS);
 	for (size_t i = 0; i < events->n_issuers; i++)

@@ -118,8 +118,8 @@ static bool key_needs_restart(const struct reload *reload, const char *key)
 {
 	static const char *const fixed[] = { "node", "cluster",      "admin", "process",
 					     "log",  "state_folder", NULL };
-	static const char *const exceptions[] = { "node.capacity", "node.zone", "process.watch",
-						  "log.level", NULL };
+	static const char *const exceptions[] = { "node.addresses", "node.capacity", "node.zone",
+						  "process.watch",  "log.level",     NULL };
 
 	return is_under_any(key, reload->program->restart_keys) ||
 	       (is_under_any(key, fixed) && !is_under_any(key, exceptions));
@@ -349,7 +349,7 @@ static void commit_reload(struct reload *reload, const struct reload_attempt *at
 	reload->restart = json_incref(attempt->restart);
 	note_started_items(reload);
 	log_set_level((enum log_level)log->level);
-	log_changed_keys(attempt->changes);
+	log_changed_keys(attempt->standard_changes);
 	json_array_foreach(reload->restart, i, key)
 	{
 		LOG_WARN("config.restart-needed", kv_str("key", json_string_value(key)),

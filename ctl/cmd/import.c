@@ -116,7 +116,7 @@ static int print_import(struct ctl *ctl, struct import *import, const char *file
 			buf_add_str(&ctl->out, "# This translation is incomplete:\n");
 		import_report_print(import, FINDING_ERROR, "# ", &ctl->out);
 		buf_add_str(&ctl->out,
-			    "# Written by meridianctl import. See docs/guides/proxy/migrating.md "
+			    "# Written by meridianctl import. See docs/reference/import.md "
 			    "for the reasons behind the settings.\n");
 		buf_add(&ctl->out, span_from(buf_span(&yaml), yaml.at[0] == '\n'));
 	}

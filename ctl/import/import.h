@@ -58,7 +58,7 @@ struct importer {
 	const char *name;
 	/* Reads `text` (see import_source_read()) and fills import->config. */
 	void (*translate)(struct import *import, const char *file, struct span text);
-	/* Prints the migration guide's rows with import_print_row(). */
+	/* Prints the import reference's rows with import_print_row(). */
 	void (*print_directives)(struct buf *out, enum finding_kind kind, bool translated);
 };
 extern const struct importer nginx_importer, haproxy_importer;
@@ -75,5 +75,6 @@ __attribute__((format(printf, 2, 3))) const char *import_printf(struct import *i
 								const char *fmt, ...);
 const char *import_copy(struct import *import, struct span text);
 const char *import_absolute_path(struct import *import, const char *path);
-/* One row of the migration guide. Commas separate `names` if there is one, and otherwise spaces. */
+/* One row of the import reference. Commas separate `names` if there is one, and otherwise spaces.
+ */
 void import_print_row(struct buf *out, const char *names, const char *text);

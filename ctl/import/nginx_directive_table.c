@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * nginx_directive_table: every nginx directive that the importer knows. The migration guide's
+ * nginx_directive_table: every nginx directive that the importer knows. The import reference's
  * tables are printed from these rows.
  */
 #include "ctl/import/nginx.h"

@@ -122,7 +122,7 @@ static bool lacks_semicolon(struct directive *directive)
 static bool accept_directive(struct nginx *nginx, struct directive *directive, unsigned context)
 {
 	const struct nginx_rule *rule = find_nginx_rule(directive->name);
-	const char *fault = "unknown directive; see the tables in docs/guides/proxy/migrating.md";
+	const char *fault = "unknown directive; see the tables in docs/reference/import.md";
 
 	if (lacks_semicolon(directive)) {
 		import_report(nginx->import, directive, FINDING_ERROR,

@@ -165,6 +165,9 @@ extern const struct conf_section edge_section;
 
 /* The address to which other edges forward requests. Its len is 0 if no listener has `rescue`. */
 struct addr edge_conf_rescue_addr(const struct edge_conf *edge);
+/* For an edge that started with `first`, and has reloaded `next`. */
+bool edge_conf_rescue_needs_restart(const struct edge_conf *first, const struct edge_conf *next);
+struct addr edge_conf_rescue_published(const struct edge_conf *first, const struct edge_conf *next);
 /* The port on which clients reach the listener. */
 uint16_t listener_public_port(const struct listener_section *listener);
 /* The ports that the default probe connects to. */

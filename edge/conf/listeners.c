@@ -77,7 +77,7 @@ static const struct conf_key listener_keys[] = {
 	CONF_SECTION_OPTIONAL(struct listener_section, proxy_protocol, &proxy_protocol_section, "Accepts the PROXY protocol from trusted load balancers."),
 	CONF_SECTION_OPTIONAL(struct listener_section, tls, &listener_tls_section, "Terminates TLS from clients on this listener."),
 	CONF_SECTION_OPTIONAL(struct listener_section, tcp, &tcp_section, "Proxies TCP connections at layer 4 instead of serving HTTP."),
-	CONF_BOOL  (struct listener_section, rescue, "false", "Reserves this listener for rescue (cross-region request forwarding) between edges, and lets this edge forward requests to other regions. Only one listener may set this. Other edges learn a changed address after a restart."),
+	CONF_BOOL  (struct listener_section, rescue, "false", "Reserves this listener for rescue (cross-region request forwarding) between edges, and lets this edge forward requests to other regions. Only one listener may set this. Adding or removing it, or changing its port, needs a restart."),
 	CONF_SCALAR(struct listener_section, CONF_TYPE_ADDRESS, advertise, CONF_OPTIONAL, "Address at which other edges reach the `rescue` listener. The default is `address`, with a wildcard replaced by the gossip IP address."),
 	CONF_END
 };
@@ -124,11 +124,10 @@ static const struct listener_section *rescue_listener_find(const struct edge_con
 	return NULL;
 }
 
-struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
+static struct addr rescue_addr_of(const struct edge_conf *edge, const struct cluster_conf *cluster)
 {
 	static const uint8_t wildcard[16];
 	const struct listener_section *listener = rescue_listener_find(edge);
-	const struct cluster_conf *cluster = &edge->cluster.conf;
 
 	if (!listener)
 		return (struct addr){ .len = 0 };
@@ -138,6 +137,26 @@ struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
 	if (span_starts(span_of(wildcard, sizeof(wildcard)), ip))
 		ip = addr_ip(cluster->advertise.len ? &cluster->advertise : &cluster->listen);
 	return addr_from_ip(ip, addr_port(addr));
+}
+
+struct addr edge_conf_rescue_addr(const struct edge_conf *edge)
+{
+	return rescue_addr_of(edge, &edge->cluster.conf);
+}
+
+bool edge_conf_rescue_needs_restart(const struct edge_conf *first, const struct edge_conf *next)
+{
+	const struct addr from = edge_conf_rescue_addr(first), to = edge_conf_rescue_addr(next);
+
+	/* An edge that started without a revision had no listeners. */
+	return first->n_listeners &&
+	       (from.len ? addr_port(&from) : 0) != (to.len ? addr_port(&to) : 0);
+}
+
+struct addr edge_conf_rescue_published(const struct edge_conf *first, const struct edge_conf *next)
+{
+	return rescue_addr_of(edge_conf_rescue_needs_restart(first, next) ? first : next,
+			      &first->cluster.conf);
 }
 
 void rescue_use_check(struct conf *conf, const struct edge_conf *edge,

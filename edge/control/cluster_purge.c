@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "cluster/events/purge_events.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
@@ -361,13 +362,18 @@ static void set_store_horizons(const struct edge_control *control)
 				  is_strict ? CACHE_HOLD_STRICT : CACHE_HOLD_FALLBACK);
 }
 
-static bool catch_up_affects_clients(const struct edge_control *control)
+static bool has_restored_store(const struct edge_control *control)
 {
 	bool has_disk = false;
 
 	for (size_t i = 0; i < control->config->edge->n_stores; i++)
 		has_disk |= cache_is_restored(control->config->caches[i]);
-	return has_disk && control->purge_catch_up.awaited[0];
+	return has_disk;
+}
+
+static bool catch_up_affects_clients(const struct edge_control *control)
+{
+	return has_restored_store(control) && control->purge_catch_up.awaited[0];
 }
 
 static void catch_up_report(struct problem_list *list, void *arg)
@@ -452,24 +458,28 @@ void cluster_purge_hand_over(const struct edge_control *control)
 	char path[SMALL_FILE_PATH_MAX];
 
 	horizon_file_path(control, path);
-	if (*horizon_us &&
-	    state_file_save(&horizon_file, path, span_of(horizon_us, sizeof(*horizon_us))) < 0)
+	if (control->daemon.cluster &&
+	    state_file_save(&horizon_file, path, span_of(horizon_us, sizeof(*horizon_us))) < 0 &&
+	    *horizon_us)
 		(void)revalidate_stores(control->config, SPAN_NONE, 0);
 }
 
-/* Issuers keep waiting for an edge during its binary upgrade, so the old horizon stays valid. */
-static uint64_t initial_horizon_us(const struct edge_control *control)
+/* Issuers keep waiting for an edge during its binary upgrade, so the old horizon stays valid.
+ * Without a file, this edge trusts its disk as the old process did, but vouches for nothing. */
+static uint64_t initial_horizon_us(const struct edge_control *control, bool *ret_is_inherited)
 {
 	uint64_t horizon_us = (uint64_t)wall_read_us();
 	char path[SMALL_FILE_PATH_MAX];
 
+	*ret_is_inherited = false;
 	if (!control->daemon.predecessor)
 		return horizon_us;
 	CLEANUP(buf_fini) struct buf saved;
 	buf_init(&saved, SMALL_FILE_PATH_MAX);
 	horizon_file_path(control, path);
 	int r = state_file_load(&horizon_file, path, &saved);
-	if (r == 0 && saved.len == sizeof(horizon_us))
+	*ret_is_inherited = r == 0 && saved.len == sizeof(horizon_us);
+	if (*ret_is_inherited)
 		memcpy(&horizon_us, saved.at, saved.len);
 	(void)state_file_remove(&horizon_file, path);
 	return r == -ENOENT ? 0 : horizon_us;
@@ -533,7 +543,8 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 	for (size_t i = 0; i < n; i++)
 		remember_purge_position(control, &positions[i].issuer, positions[i].number);
 	control->booted_us = wall_read_us() - mono_diff_us(mono_read(), MONO_ZERO);
-	control->purge_horizon_us = initial_horizon_us(control);
+	bool is_inherited;
+	control->purge_horizon_us = initial_horizon_us(control, &is_inherited);
 	if (!control->daemon.predecessor) /* a binary upgrade must not fail requests again */
 		catch_up_start(control);
 	cluster_purge_align(control);
@@ -544,6 +555,15 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 		.arg = control,
 		.positions = positions,
 		.n_positions = n,
+		/* Other edges rely on a horizon together with its positions, which only a disk
+		   keeps. */
+		.has_horizon = is_inherited && has_restored_store(control),
+		.horizon = control->purge_horizon_us
+				   ? mono_add_ms(MONO_ZERO, ((int64_t)control->purge_horizon_us -
+							     control->booted_us) /
+									    1000 +
+								    1)
+				   : HORIZON_UNLIMITED,
 		.keep_ms = control->initial->edge->purge.keep_ms,
 		.strict_ms = (uint32_t)control->initial->edge->purge.strict_ms,
 	};

@@ -220,14 +220,9 @@ int edge_bind_sockets(struct edge_control *control, const struct edge_config *co
 
 /* ---- reload ---- */
 
-/* The edge keeps publishing the rescue address that it started with, unless it had no listeners. */
 static const char *changed_rescue_key(const void *first, const void *next)
 {
-	const struct addr published = edge_conf_rescue_addr(first),
-			  wanted = edge_conf_rescue_addr(next);
-	const struct edge_conf *started = first;
-
-	return !started->n_listeners || addr_eq(&published, &wanted) ? NULL : "listeners[].rescue";
+	return edge_conf_rescue_needs_restart(first, next) ? "listeners[].rescue" : NULL;
 }
 
 /* Takes ownership of `watch` on success. */

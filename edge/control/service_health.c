@@ -187,15 +187,12 @@ void edge_report_services(struct edge_control *control)
 	/* A full edge decides itself whether others can take its clients (withdrawal.h). */
 	for (size_t i = 0; i < ports.n && self_check_is_full(control->self_check); i++)
 		ports.offer.ports[i] &= OFFER_QUIC;
-	/* An edge that started without a revision had no listeners, and gains its address later. */
-	const struct addr rescue_addr =
-		edge_conf_rescue_addr(control->initial->edge->n_listeners ? control->initial->edge
-									  : control->config->edge);
+	const struct edge_conf *edge = control->config->edge;
+	const struct addr rescue_addr = edge_conf_rescue_published(control->initial->edge, edge);
 	int r = cluster_report_services(control->daemon.cluster, reports, n);
-	if (r == 0) /* a reload may have changed the listeners or the capacity */
-		r = cluster_report_ports(control->daemon.cluster, &ports, &rescue_addr,
-					 owner_publish_is_wanted(control),
-					 control->config->edge->node.capacity.requests_per_second);
+	if (r == 0) /* a reload may have changed the addresses, listeners or capacity */
+		r = cluster_report_node(control->daemon.cluster, &edge->node, &ports, &rescue_addr,
+					owner_publish_is_wanted(control));
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }

@@ -4,6 +4,7 @@ The tests run in order, and each moves the same edge."""
 import contextlib
 import http.client
 import pathlib
+import signal
 import subprocess
 
 import pytest
@@ -61,7 +62,7 @@ def roll_out(site: Site, gtm_changes: dict[str, str]) -> None:
 
 
 def edit_and_reload(site: Site, old: str, new: str) -> None:
-    """For these keys, `systemctl reload` is a binary upgrade."""
+    """For the gossip address, `systemctl reload` is a binary upgrade."""
     edge = site.members[EDGE]
     file, old_process = pathlib.Path(edge.path), edge.process
     file.write_text(file.read_text().replace(old, new))
@@ -139,9 +140,12 @@ def test_the_gossip_address_changes_without_a_drain(site, client):
     client.await_arrival(SECOND)
 
 
-def test_the_public_address_changes_with_a_reload(site, client):
+def test_the_public_address_changes_with_sighup(site, client):
     with moving_public_address(site, client, SECOND, PUBLIC):
         host_address("delete", SECOND)
         host_address("add", PUBLIC)
-        edit_and_reload(site, SECOND, PUBLIC)
+        edge = site.members[EDGE]
+        file = pathlib.Path(edge.path)
+        file.write_text(file.read_text().replace(SECOND, PUBLIC))
+        edge.signal(signal.SIGHUP)
     await_ok(site, GOSSIP)

@@ -80,6 +80,8 @@ def test_text_output_has_the_standard_names(tmp_path):
             assert "binary upgrade: state_directory" in text and "state_folder" not in text
         until(lambda: member.program.says("the change of state_directory needs"), "the log has the standard name")
         assert member.program.says("config.restart-needed key=state_folder")
+        changed, = (line for line in member.program.log().splitlines() if "config.changed" in line)
+        assert "panic_threshold" in changed and "state_directory" in changed and "state_folder" not in changed
     finally:
         member.program.stop()
         member.cluster.stop()

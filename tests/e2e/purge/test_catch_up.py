@@ -166,3 +166,21 @@ def test_the_wait_for_an_absent_edge_is_reported_and_ends(site):
         origin.start()
     until(lambda: site.get(EDGE, purged).status == 200, "the origin is back")
     assert site.get(EDGE, changed, Cache_Control="max-stale").body == b"new"
+
+
+@pytest.mark.parametrize("site", [2], indirect=True)
+def test_an_upgraded_edge_vouches_for_the_time_before_its_upgrade(site):
+    edge, peer = site.edges[EDGE], site.edges[STRICT]
+    site.start().settle()
+    until(lambda: "revalidate_before=0" in peer.log(), "the peer has caught up")
+    kept, purged = site.on_disk(), site.on_disk()
+    site.edges[OTHER].stop()
+    edge.stop()
+    site.ctl(STRICT, "purge", f"//{WWW}{purged}")
+    old = peer.process
+    peer.start()
+    assert old.wait(60) == 0
+    site.stop_origins()
+    edge.start()
+    got = until(lambda: (got := site.get(EDGE, kept)).status == 200 and got, "the disk is served", 60)
+    assert got.cache == "hit" and site.get(EDGE, purged).status >= 500
