@@ -26,7 +26,7 @@ set(release_only
 # A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
 set(quiet error_steering/comparison robustness/robustness)
 # Together, these have every operation and every fault of hosts.
-set(robustness_seeds 37 43)
+set(robustness_seeds 284 93)
 # The paths that every request takes also run on the release build, in `--extended` and in `--long`.
 set(release_too cache crash_report http1 http3_protocol life rights secrets tcp tls)
 set(release_later cache_disk ctl edge files http2 steering)

@@ -13,11 +13,14 @@ from deployment import FILE_RECORDS
 from schedule import OUTAGES
 
 RECOVERY_S = 20 + TTL_S
+FOLLOW_S = 2 * TTL_S + 10
 STATUS_S = 20
+SERVFAIL_CACHED_S = 5  # by unbound, after the GTMs have returned
 REPLICATION_S = 10  # a follower polls every 5 s
 CATCH_UP_S = 30
 ORIGIN_FAULTS = ("origin_down", "all_origins_fail", "disconnect", "loss")
-HARMLESS = ("full_disk", "clock_step", "partition")  # these excuse no failed request
+LOCAL_FAULTS = ("full_disk", "hung_disk", "hung_services", "restart")
+HARMLESS = (*LOCAL_FAULTS, "clock_step", "partition")  # these excuse no failed request
 # How unbound reports that it got no response, and so could not fetch the keys.
 UNANSWERED = re.compile(r"no DNSKEY rrset|No DNSKEY record|marked as invalid")
 
@@ -51,7 +54,7 @@ def _may_have_missed(history, purge, event) -> bool:
     """The edge was stopped during the purge, has stopped waiting for it, and cannot revalidate."""
     faults = [fault for fault in history.of("fault") if event.edge in fault.hosts or fault.name == "all_origins_fail"]
     return any(fault.name in ORIGIN_FAULTS and fault.overlaps(event.start, event.end) for fault in faults) and any(
-        stop.name == "stop" and stop.overlaps(purge.start, purge.end) and (
+        stop.name in ("stop", "restart") and stop.overlaps(purge.start, purge.end) and (
             event.end > stop.start + CATCH_UP_S or any(other.overlaps(stop.start, event.end) for other in history.of("eviction")))
         for stop in faults)
 
@@ -74,7 +77,8 @@ def valid_dns(history):
         if not (UNANSWERED.search(event.reason) and _gtm_faults(history, event.start - RECOVERY_S, event.end)):
             yield str(event)
     for event in history.succeeded("lookup"):
-        pattern = r"10\.[123]\.0\.\d" if event.name in SERVICES else {"version": r"\d+", "dynamic": "added"}.get(event.name)
+        pattern = r"10\.[123]\.0\.\d" if event.name in SERVICES else {
+            "version": r"\d+", "dynamic": "added", "lb": r"192\.0\.2\.[12]"}.get(event.name)
         is_right = event.values and all(re.fullmatch(pattern, value) for value in event.values) if pattern else not event.values
         if not (is_right and event.validated):
             yield str(event)
@@ -150,8 +154,6 @@ def durable_revisions(history):
                     event.id in reported and _stops_replication(history, event.start - REPLICATION_S, event.end)):
                 yield f"missing at {snapshot.end:.0f} s: {event}"
         version, certificate = (_setting(snapshot.revisions, snapshot.head, what) for what in ("version", "certificate"))
-        if not next(event.uses_secret for event in history.of("version") if event.number == version):
-            certificate = "0"  # an undo has returned to the certificate file
         served = snapshot.edge_version, snapshot.zone_version, snapshot.certificate
         if served != (version, version, certificate):
             yield f"at {snapshot.end:.0f} s, members serve {served}, not version {version} and certificate {certificate}"
@@ -178,8 +180,9 @@ def _harmful(history, event) -> list:
 
 
 def _may_fail(history, write) -> bool:
-    """A partition can hide the primary."""
+    """A partition can hide the primary, and an evicted edge cannot reach it."""
     return (any(fault.name == "partition" for fault in _faults(history, write.start - RECOVERY_S, write.end))
+            or any(eviction.host == write.edge and eviction.start < write.end for eviction in history.of("eviction"))
             or any(commit.id == write.id and not commit.is_answered for commit in history.of("commit"))
             or bool(_harmful(history, write)))
 
@@ -213,6 +216,19 @@ def recovery(history):
             yield str(event)
 
 
+def drains_apply(history):
+    """A GTM that has missed a drain, or has no healthy region left, still answers with what was drained."""
+    for drain in history.of("drained", "drained_endpoint"):
+        if [fault for fault in _faults(history, drain.start - RECOVERY_S, drain.end) if fault.name not in LOCAL_FAULTS]:
+            continue
+        if drain.kind == "drained":
+            late = [event for event in history.succeeded("request") if event.edge == drain.edge
+                    and event.start > drain.start + drain.within_s]
+        else:
+            late = [event for event in history.succeeded("lookup") if drain.endpoint in event.values and event.start > drain.start]
+        yield from (f"{event}\n    during {drain}" for event in late if event.end < drain.end)
+
+
 def convergence(history):
     yield from (f"at {event.end:.0f} s: {event.error}" for event in history.of("snapshot") if event.error)
 
@@ -226,12 +242,14 @@ def honest_status(history):
         return sum(errors) > len(errors) / 10
 
     for status in history.succeeded("status"):
+        if any(0 <= status.start - fault.end < SERVFAIL_CACHED_S for fault in _gtm_faults(history, 0, status.start)):
+            continue
         if not status.problems and all(is_failing(status.start - ago) for ago in range(0, STATUS_S + 1, 5)):
             yield str(status)
 
 
 CHECKS = (own_response, intact_body, purged_body, valid_dns, durable_updates, durable_revisions, durable_evictions,
-          single_writes, durable_writes, no_failure_without_fault, recovery, convergence, honest_status)
+          single_writes, durable_writes, no_failure_without_fault, recovery, drains_apply, convergence, honest_status)
 
 
 def violations(history) -> dict[str, list[str]]:

@@ -11,6 +11,7 @@ from origin import Origin, plain
 
 SERVICES = ("www", "shop")
 SIZES = {"/small": 300, "/medium": 20_000, "/large": 300_000, "/slow": 40_000, "/vary": 2000, "/private": 2000}
+OTLP_PORT = 4318
 PERSONAL = ("/vary", "/private")
 CACHED = [path for path in SIZES if path != "/private"]
 
@@ -42,6 +43,14 @@ class Content(contextlib.ExitStack):
         for origin in self.origins.values():
             origin.answers = dict.fromkeys(SIZES, self._answer)
             self.callback(origin.stop)
+        collector = Origin("collector", OUTSIDE, OTLP_PORT)
+        collector.answers["/v1/traces"] = self._take_spans
+        self.callback(collector.stop)
+
+    @staticmethod
+    def _take_spans(seen, peer) -> None:
+        peer.body(seen.headers)
+        peer.sock.sendall(plain(""))
 
     def _answer(self, seen, peer) -> None:
         service, path = seen.header("Host").split(".")[0], seen.line.split()[1]

@@ -17,11 +17,11 @@ import dns.tsig
 import yaml
 
 from cluster import COUNTRIES, LONG_PING_TIMEOUTS, PLACES, ZONE_NAME
-from content import SERVICES, Content
+from content import OTLP_PORT, SERVICES, Content
 from database import SERVICE, Database
-from delegation import TTL_S, Delegation
+from delegation import ORIGIN_NAME, TTL_S, Delegation
 from history import History
-from hosts import Host, Network
+from hosts import OUTSIDE, Host, Network
 from mmdb import write_mmdb
 from pki import Pki
 from program import ROOT, shut_down
@@ -31,6 +31,7 @@ from wait import until
 RELEASED_BIN = pathlib.Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.3.0/bin"))
 FIRST_EDGES = ("eu-west-1", "eu-west-2", "us-east-1", "us-east-2", "ap-southeast-1")
 FILE_RECORDS = [f"file{number}" for number in range(10)]  # TXT records in the zone file, which updates also change
+ENDPOINTS = ["192.0.2.1", "192.0.2.2"]  # of the name `lb`
 PROPAGATION_S = 3
 RETRY_S = 150  # longer than any fault
 
@@ -56,7 +57,9 @@ class Deployment(contextlib.ExitStack):
         self.certificate = self.issue_certificate(0)
         self.tsig = {name: dns.tsig.Key(name, os.urandom(32)) for name in ("client", "gtms")}
         self.uses_secret, self.new_ds_tag = False, ""
-        self.uses_primary = not plan.from_release
+        self.is_upgraded = False  # the configuration has what release 0.3.0 lacks
+        self.takes_writes = False
+        self.evacuated: set[Host] = set()  # only clients that follow DNS use these edges
         self.undo_targets: list[int] = []
 
     @property
@@ -70,6 +73,11 @@ class Deployment(contextlib.ExitStack):
     @property
     def edges(self) -> list[Host]:
         return [host for host in self.members if host.role == "edge"]
+
+    def host_at(self, address: str) -> Host:
+        found = [host for host in list(self.hosts.values()) if host.address == address]
+        assert found, f"no host has the address {address}"
+        return found[0]
 
     # -- meridianctl ---------------------------------------------------------------------------
 
@@ -96,7 +104,7 @@ class Deployment(contextlib.ExitStack):
         status, expected = self.ctl(member, "status"), ()
         if self.history.of("eviction"):
             expected += ("Reason evicted:", "Reason no_secret:")
-        if any(fault.name == "full_disk" for fault in self.history.of("fault")):
+        if any(fault.name in ("full_disk", "hung_disk") for fault in self.history.of("fault")):
             expected += ("A write to the audit log failed",)
         if expected:
             status["problems"] = [problem for problem in status["problems"] if not problem["text"].startswith(expected)]
@@ -124,9 +132,12 @@ class Deployment(contextlib.ExitStack):
 
     def _edge_config(self, version: int) -> dict:
         sharing = {"www": {"share": "region"}, "shop": {"share": "region", "shield": "us-east"}}
-        primary = {SERVICE: {"primary": {"pool": "app", "path": "/primary"}}} if self.uses_primary else {}
+        primary = {SERVICE: {"primary": {"pool": "app", "path": "/primary"}}} if self.is_upgraded else {}
+        dependencies = {"resolver": {"servers": [OUTSIDE]},
+                        "tracing": {"endpoint": f"http://{OUTSIDE}:{OTLP_PORT}/v1/traces", "one_in": 10}}
         certificate = "secret:tls" if self.uses_secret else self.certificate
         return {
+            **(dependencies if self.is_upgraded else {}),
             "workers": 2,
             "access_log": {"file": "${state_directory}/data/access.log"},
             "listeners": [
@@ -146,10 +157,12 @@ class Deployment(contextlib.ExitStack):
                   "policy": self.plan.key_policy, "max_zone_ttl": ttl, "parent_ds_ttl": ttl}
         update = {"allow": [{"key": "client"}], "replication_key": "gtms", "min_copies": len(self.gtms) - 1,
                   "gtms": [{"name": gtm.name, "address": gtm.address} for gtm in self.gtms]}
+        steer = [*({"name": f"{service}.{ZONE_NAME}", "service": service, "ttl": ttl} for service in SERVICES),
+                 {"name": f"lb.{ZONE_NAME}", "policy": "all", "answers": 2, "ttl": ttl,
+                  "endpoints": {"eu-west": [{"address": address, "probe": False} for address in ENDPOINTS]}}]
         return {
             "dns": {"listen": ["0.0.0.0:53"], "keys": [{"name": name, "secret": f"{name}.key"} for name in self.tsig],
-                    "zones": [{"name": ZONE_NAME, "file": "zone", "dnssec": dnssec, "update": update, "steer": [
-                        {"name": f"{service}.{ZONE_NAME}", "service": service, "ttl": ttl} for service in SERVICES]}]},
+                    "zones": [{"name": ZONE_NAME, "file": "zone", "dnssec": dnssec, "update": update, "steer": steer}]},
             "regions": [{"name": name, "location": {"latitude": place[0], "longitude": place[1]},
                          "addresses": [f"10.{number}.0.0/24"]} for number, (name, place) in enumerate(PLACES.items(), 1)],
             "steering": {"health": {"return_after": "2s", "slow_start": "3s", "flap_half_life": "2s"}},
@@ -158,7 +171,6 @@ class Deployment(contextlib.ExitStack):
     def next_version(self) -> list:
         """Writes a new configuration directory, and returns the words that roll it out."""
         version = next(self.numbers)
-        self.history.add("version", number=str(version), uses_secret=self.uses_secret)
         files = {
             "edge.yaml": self._edge_config(version), "gtm.yaml": self._gtm_config(), "rollout.yaml": {"wait": "1s"},
             "zone": f"$ORIGIN {ZONE_NAME}.\n$TTL {TTL_S}\n@ SOA gtm-1 admin {version} 60 60 600 {TTL_S}\n{self.name_servers}"
@@ -167,7 +179,7 @@ class Deployment(contextlib.ExitStack):
             files[f"{name}.key"] = f"hmac-sha256:{name}:{base64.b64encode(key.secret).decode()}\n"
         for region, origin in self.content.origins.items():
             files[f"regions/{region}/edge.yaml"] = {"pools": [{
-                "name": "app", "origins": [{"address": origin.address}],
+                "name": "app", "origins": [{"address": origin.address.replace(OUTSIDE, ORIGIN_NAME if self.is_upgraded else OUTSIDE)}],
                 "health_check": {"http": {"path": "/health"}, "interval": "2s", "timeout": "5s"}}]}
         directory = self.folder / f"version-{version}"
         for name, text in files.items():
@@ -231,8 +243,11 @@ class Deployment(contextlib.ExitStack):
         self.uses_secret, self.undo_targets = True, []
         retry(lambda: self.revise(first, *self.next_version(), *quick), "the edges use the secret")
 
-    def use_primary(self) -> None:
-        """After the upgrade from a release without this key. No undo removes it, because the replicas refuse writes."""
-        self.undo_targets = []
-        self.uses_primary = True
-        retry(lambda: self.revise(self.gtms[0], *self.next_version(), "--stage-wait", "0s"), "the edges use `primary`")
+    def finish_upgrade(self) -> None:
+        """Turns on `primary` and the outside dependencies. Nothing may undo that, because the replicas refuse writes.
+
+        A `rollout undo` that comes too late to stop a rollout goes back one revision, so each gets a spare one."""
+        self.bin, self.is_upgraded, self.undo_targets = self.new_bin, True, []
+        for _ in range(1 + sum(step.name == "cancel_rollout" for steps in self.plan.phases.values() for step in steps)):
+            retry(lambda: self.revise(self.gtms[0], *self.next_version(), "--stage-wait", "0s"), "the edges use `primary`")
+        self.takes_writes = True

@@ -4,6 +4,7 @@ import contextlib
 import signal
 import time
 
+from content import OTLP_PORT
 from hosts import OUTSIDE
 from wait import until
 
@@ -83,6 +84,23 @@ def full_disk(site, hosts, seconds: float) -> None:
             time.sleep(0.1)
         for host in hosts:
             assert host.set_disk_full(False)
+
+
+def hung_disk(site, hosts, seconds: float) -> None:
+    """Only writes hang. A process that ends meanwhile exits with 1, so none is stopped."""
+    def begin(host) -> None:
+        for draining in host.unchecked[:-1]:
+            draining.status_is_checked = True
+        host.set_disk_hung(True)
+
+    _interrupt(site, "hung_disk", hosts, seconds, begin, lambda host: host.set_disk_hung(False))
+
+
+def hung_services(site, hosts, seconds: float) -> None:
+    """The resolver of the origins' name, and the trace collector."""
+    with recorded(site, "hung_services", hosts), site.network.dropping(*(
+            f"ip saddr {_addresses(hosts)} ip daddr {OUTSIDE} {port}" for port in ("udp dport 53", f"tcp dport {{ 53, {OTLP_PORT} }}"))):
+        time.sleep(seconds)
 
 
 def clock_step(site, hosts, seconds: float, step_s: int) -> None:

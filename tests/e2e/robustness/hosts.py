@@ -16,7 +16,7 @@ from veth import LIBC, inside, ip, open_namespace
 
 OUTSIDE = "10.9.0.1"  # the host of the clients, the resolver, the origins and the operator
 ROUTER = "10.9.9.9"
-DISK_BYTES, MS_REMOUNT = 1 << 30, 32
+DISK_BYTES, MS_REMOUNT, EXIT_RESTART = 1 << 30, 32, 79
 
 
 class Network(contextlib.ExitStack):
@@ -25,9 +25,9 @@ class Network(contextlib.ExitStack):
     def __init__(self, folder: pathlib.Path):
         super().__init__()
         self._numbers = itertools.count()
-        self.clock_library = folder / "clock_step.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", self.clock_library,
-                        pathlib.Path(__file__).with_name("clock_step.c")], check=True)
+        self.fault_library = folder / "host_faults.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-D_GNU_SOURCE", "-o", self.fault_library,
+                        pathlib.Path(__file__).with_name("host_faults.c")], check=True)
         self.router = self._new_namespace()
         with inside(self.router):
             ip(f"addr add {ROUTER} dev lo")
@@ -83,9 +83,10 @@ class Host(Program):
         network.callback(shutil.copytree, self.disk, self.folder / "state", symlinks=True,
                          ignore=shutil.ignore_patterns("cache", "*.sock"))
         self.path = self.disk / f"{self.role}.yaml"
-        self._clock = self.folder / "clock"
-        self._clock.write_bytes(bytes(8))
-        self.prefix = ["env", f"LD_PRELOAD={network.clock_library}", f"CLOCK_STEP_FILE={self._clock}",
+        self._faults = self.folder / "faults"
+        self._faults.write_bytes(bytes(16))
+        self.prefix = ["env", "MERIDIAN_SUPERVISED=1", f"LD_PRELOAD={network.fault_library}",
+                       f"HOST_FAULTS_FILE={self._faults}",
                        f"ASAN_OPTIONS={os.environ['ASAN_OPTIONS']}:verify_asan_link_order=0:quarantine_size_mb=16"]
 
     def __repr__(self) -> str:
@@ -114,8 +115,22 @@ class Host(Program):
             shutil.rmtree(path) if path.is_dir() else path.unlink()
 
     def set_clock(self, step_s: int) -> None:
-        with self._clock.open("r+b") as file:
+        with self._faults.open("r+b") as file:
             file.write(struct.pack("q", step_s))
+
+    def set_disk_hung(self, is_hung: bool) -> None:
+        with self._faults.open("r+b") as file:
+            file.seek(8)
+            file.write(struct.pack("Q", self.disk.stat().st_dev if is_hung else 0))
+
+    def restart_if_asked(self) -> None:
+        """As a supervisor does for `meridianctl restart`."""
+        process = self.process
+        if process and process.poll() == EXIT_RESTART and not process.status_is_checked:
+            process.status_is_checked = True
+            with self.lock:
+                if self.is_member and self.process is process:
+                    self.start()
 
     def set_disk_full(self, is_full: bool) -> bool:
         """Shrinks the disk to what it holds. That fails if the daemon writes at the same moment."""

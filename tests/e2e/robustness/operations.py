@@ -5,7 +5,8 @@ import signal
 import time
 
 from cluster import PLACES, ZONE_NAME
-from deployment import RETRY_S, Refused, retry
+from checker import FOLLOW_S
+from deployment import ENDPOINTS, RETRY_S, Refused, retry
 from faults import locked, recorded
 from wait import until
 
@@ -82,6 +83,47 @@ def drain(site, rng, what: str, name: str, seconds: float) -> None:
         _insist(site, rng, "drain", what, name, *ramp)
         time.sleep(seconds)
         _insist(site, rng, "undrain", what, name, *ramp)
+
+
+def evacuate(site, rng) -> None:
+    """Drains an edge that has a keep-alive client, until the wait ends or all connections must have left."""
+    with site.locks["drain"], site.locks["gtms"]:  # no eviction meanwhile
+        used = [site.hosts[event.edge] for event in site.history.succeeded("request") if hasattr(event, "is_kept")]
+        edge = next((host for host in reversed(used) if host.is_member), rng.choice(site.edges))
+        words = "drain", "edge", edge.name, "--deadline", f"{FOLLOW_S}s"
+        site.evacuated.add(edge)
+        with site.history.record("drain", name=edge.name):
+            _insist(site, rng, *words)
+            with site.history.record("drained", edge=edge.name, within_s=FOLLOW_S) as event:
+                with contextlib.suppress(Refused):  # the writes for a region's primary prolong the wait
+                    site.ctl(rng.choice(site.gtms), *words, "--wait", "--timeout", f"{FOLLOW_S}s")
+                    event.within_s = site.history.now() - event.start
+                time.sleep(3)
+            _insist(site, rng, "undrain", "edge", edge.name)
+        site.evacuated.remove(edge)
+
+
+def drain_endpoint(site, rng) -> None:
+    with site.locks["endpoint"]:
+        _insist(site, rng, "drain", "endpoint", endpoint := rng.choice(ENDPOINTS), "--wait")
+        with site.history.record("drained_endpoint", endpoint=endpoint):
+            time.sleep(5)
+        _insist(site, rng, "undrain", "endpoint", endpoint)
+
+
+def restart(site, rng, name: str) -> None:
+    """The command refuses while a rollout runs, and if clients could not move. A GTM cannot be drained."""
+    host = site.hosts[name]
+    with (site.locks["drain"], site.locks["gtms"], site.history.record("drain", name=name),
+          recorded(site, "stop" if host.role == "gtm" else "restart", [host]), contextlib.suppress(Refused)):
+        site.ctl(rng.choice(site.gtms), "restart", name, "--timeout", "20s")
+
+
+def inspect(site, rng) -> None:
+    """These commands exit with 1 if they find a problem, so only a crash of a member fails the test."""
+    for words in ["readiness"], ["top", "--since", "1h"], ["zone", "check", ZONE_NAME]:
+        with contextlib.suppress(Refused):
+            site.ctl(rng.choice(site.gtms), *words)
 
 
 def switch_primary(site, rng, pause_s: float) -> None:

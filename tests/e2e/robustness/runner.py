@@ -35,15 +35,15 @@ def _settle(site: Deployment, workload: Workload) -> None:
 
 def _run_phases(site: Deployment, workload: Workload, stop_at) -> None:
     retry(lambda: workload.set_record(site.gtms[0], "dynamic", "added"), "the first update")
+    if not site.plan.from_release:
+        site.finish_upgrade()
     _settle(site, workload)
     workload.start()
     for name, steps in site.plan.phases.items():
         if any(checker.convergence(site.history)):
             return
-        if name == "no faults":  # any upgrade is over
-            site.bin = site.new_bin
-            if not site.uses_primary:
-                site.use_primary()
+        if name == "no faults" and site.plan.from_release:
+            site.finish_upgrade()
         workload.updating.set()
         with site.history.record("phase", name=name), concurrent.futures.ThreadPoolExecutor(len(steps)) as pool:
             list(pool.map(lambda step: _run_step(site, step), steps))

@@ -7,9 +7,10 @@ from cluster import PLACES
 from deployment import FIRST_EDGES
 
 OPERATIONS = ("rollout", "undo", "cancel_rollout", "rotate_secret", "rotate_gossip_key", "roll_dnssec_keys", "promote",
-              "drain", "reload", "upgrade", "join", "evict")
+              "drain", "reload", "upgrade", "join", "evict", "evacuate", "drain_endpoint", "restart", "inspect")
 DISASTERS = ("replace_gtm", "restore")  # operations that begin with a fault
-HOST_FAULTS = ("kill", "stop", "pause", "disconnect", "partition", "loss", "full_disk", "clock_step")
+HOST_FAULTS = ("kill", "stop", "pause", "disconnect", "partition", "loss", "full_disk", "clock_step", "hung_disk",
+               "hung_services")
 OUTAGES = ("all_origins_fail", "https_blocked")
 FAULTS = (*HOST_FAULTS, "origin_down", *OUTAGES)
 LONG_FAULTS_END_S = 40  # so that clients must recover while the faults last
@@ -36,7 +37,7 @@ class Plan:
         self.phases: dict[str, list[Step]] = {}
         if self.from_release:
             self.phases["upgrade from 0.3.0"] = self._upgrade()
-        self.phases["no faults"] = self._operations(rng.sample(OPERATIONS, 7), lambda: rng.uniform(0, 10))
+        self.phases["no faults"] = self._operations(rng.sample(OPERATIONS, 9), lambda: rng.uniform(0, 10))
         self.phases["short faults"] = self._with_operations(
             [self._fault(name, rng.uniform(0, 20), rng.uniform(0.5, 10)) for name in rng.choices(HOST_FAULTS, k=6)])
         names = rng.choices([*HOST_FAULTS, "origin_down"], k=rng.choice([1, 2, 2, 3]))
@@ -89,7 +90,7 @@ class Plan:
         """Operations begin near the start or end of a fault, when members know different things."""
         rng = self._rng
         moments = [fault.at_s + offset for fault in faults for offset in (0, fault.arguments["seconds"])]
-        names = rng.sample(OPERATIONS, 5) + rng.sample(DISASTERS, rng.random() < 0.3)
+        names = rng.sample(OPERATIONS, 6) + rng.sample(DISASTERS, rng.random() < 0.3)
         if any(fault.name in OUTAGES for fault in faults):  # a failed operation would hide a false OK
             names = ["reload"]
         if any(abs(fault.arguments.get("step_s", 0)) > 2 and fault.arguments["hosts"][0] in self.gtms for fault in faults):
@@ -120,7 +121,7 @@ class Plan:
                     arguments = {"gtm": rng.choice(self.gtms)}
                 case "replace_gtm":
                     arguments = {"name": rng.choice(self.gtms)}
-                case "upgrade":
+                case "upgrade" | "restart":
                     arguments = {"name": rng.choice(self.gtms + self._edges)}
             steps.append(Step(moment(), name, arguments))
         self._edges += joined

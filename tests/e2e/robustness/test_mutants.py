@@ -70,6 +70,9 @@ MUTANTS = {
         "steering changes only in a reload", "gtm/control/steering_loop.c",
         "int r = planner_step(", "int r = 0 && planner_step(",
         [step(0, "kill", hosts=["ap-southeast-1"], seconds=35)]),
+    checker.drains_apply: Mutant(
+        "edges never close a connection that DNS has moved", "edge/follow/follow.c",
+        "if (mono_diff_ms(now, opened) < MIN_AGE_MS)", "if (true)", [step(5, "evacuate")]),
     checker.convergence: Mutant(
         "a member that was down does not load the revision that it missed", "daemon/rollout/local_revision_apply.c",
         "(void)load_revision(rollout, &head->revision, false);",

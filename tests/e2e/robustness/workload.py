@@ -2,8 +2,10 @@
 """The clients, which run during all operations and faults. They record what they get, and judge nothing."""
 import concurrent.futures
 import contextlib
+import dataclasses
 import functools
 import http.client
+import queue
 import random
 import socket
 import ssl
@@ -23,10 +25,11 @@ from content import CACHED, SERVICES, SIZES, addressee, identify
 from delegation import TTL_S
 from deployment import FILE_RECORDS, Deployment
 from h2_wire import H2
-from hosts import OUTSIDE
+from hosts import OUTSIDE, Host
 from wait import until
 
 TIMEOUT_S = 10
+N_KEPT = 6
 FAILURES = (OSError, EOFError, AssertionError, http.client.HTTPException, dns.exception.DNSException)
 SOURCES = [network.replace("0.0/24", f"{number}.1") for network in CLIENTS.values() for number in range(4)]
 
@@ -46,6 +49,14 @@ def _parse(wire: bytes) -> tuple[str, bool, list[str]]:
     return dns.rcode.to_text(response.rcode()), bool(response.flags & dns.flags.AD), values(response)
 
 
+@dataclasses.dataclass
+class KeptClient:
+    service: str
+    source: str
+    connection: http.client.HTTPConnection | None = None
+    edge: Host | None = None
+
+
 class Workload(contextlib.ExitStack):
     def __init__(self, site: Deployment):
         super().__init__()
@@ -54,15 +65,20 @@ class Workload(contextlib.ExitStack):
         self.tls_h2.set_alpn_protocols(["h2"])
         self.updating = threading.Event()  # updates and writes pause while the members are compared
         self._idle: dict[tuple, http.client.HTTPConnection] = {}
+        self._kept = queue.SimpleQueue()  # the keep-alive clients that have no request in flight
+        for number, source in enumerate(SOURCES[::len(SOURCES) // N_KEPT]):
+            self._kept.put(KeptClient(SERVICES[number % len(SERVICES)], source))
         self._unchanged = list(FILE_RECORDS)
         self._stopped, self._futures = threading.Event(), []
 
     def start(self) -> None:
         self.callback(lambda: [future.result() for future in self._futures])
         self.callback(lambda: [connection.close() for connection in self._idle.values()])
+        self.callback(lambda: [self._disconnect(self._kept.get()) for _ in range(N_KEPT)])
         pool = self.enter_context(concurrent.futures.ThreadPoolExecutor(200))
         for client in ((self.visit, 0.2, 50), (self.visit_any_edge, 0.2, 30), (self.look_up, 0.7, 10), (self.update, 0.8, 10),
-                       (self.write, 0.3, 50), (self.purge, 3, 3), (self.check_status, 4, 2), (self.read_resolver_log, 1, 1)):
+                       (self.write, 0.3, 50), (self.purge, 3, 3), (self.check_status, 4, 2), (self.read_resolver_log, 1, 1),
+                       (self.visit_again, 1 / N_KEPT, N_KEPT), (self.supervise, 0.3, 10)):
             thread = threading.Thread(target=self._repeat, args=(pool, *client))
             thread.start()
             self.callback(thread.join)
@@ -93,7 +109,8 @@ class Workload(contextlib.ExitStack):
         return event.values
 
     def look_up(self, rng) -> None:
-        self.resolve(rng.choice(["version", "dynamic", f"absent{rng.randrange(50)}"]), "TXT", rng.choice(SOURCES))
+        name = rng.choice(["version", "dynamic", "lb", f"absent{rng.randrange(50)}"])
+        self.resolve(name, "A" if name == "lb" else "TXT", rng.choice(SOURCES))
 
     def read_resolver_log(self, _) -> None:
         for reason in self.site.delegation.new_validation_failures():
@@ -155,7 +172,7 @@ class Workload(contextlib.ExitStack):
 
     def _get(self, event, rng, address: str, source: str) -> None:
         user = rng.choice(["ana", "bo"])
-        event.edge = next((host.name for host in list(self.site.hosts.values()) if host.address == address), address)
+        event.edge = self.site.host_at(address).name
         event.wanted = addressee(event.service, event.path, user)
         get = self._get_http2 if rng.random() < 0.1 else self._get_http1
         status, body, event.cache = get(address, event.service, source, event.path, user)
@@ -169,22 +186,63 @@ class Workload(contextlib.ExitStack):
             assert addresses, "no address"
             self._get(event, rng, addresses[0], source)
 
-    def visit_any_edge(self, rng, edge=None) -> None:
+    def visit_any_edge(self, rng) -> None:
         """A client that has kept an old DNS answer. It may get an error, but no wrong response."""
         with self.history.record("direct_request", service=rng.choice(SERVICES), path=rng.choice(CACHED)) as event:
-            self._get(event, rng, (edge or rng.choice(self.site.edges)).address, OUTSIDE)
+            edge = rng.choice([edge for edge in self.site.edges if edge not in self.site.evacuated])
+            self._get(event, rng, edge.address, OUTSIDE)
+
+    @staticmethod
+    def _disconnect(client: KeptClient) -> None:
+        if client.connection:
+            client.connection.close()
+        client.connection = None
+
+    def _get_kept(self, event, client: KeptClient) -> http.client.HTTPResponse:
+        is_reused = client.connection and client.connection.sock and client.edge.is_member
+        if not is_reused:
+            self._disconnect(client)
+            addresses = self.resolve(client.service, "A", client.source)
+            assert addresses, "no address"
+            client.edge = self.site.host_at(addresses[0])
+        event.edge = client.edge.name
+        try:
+            client.connection = client.connection or self.connect(client.edge.address, client.service, client.source)
+            client.connection.request("GET", event.path, headers={"X-User": client.source})
+            return client.connection.getresponse()
+        except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
+            if not is_reused:
+                raise
+            self._disconnect(client)
+            return self._get_kept(event, client)
+
+    def visit_again(self, rng) -> None:
+        """A client that asks DNS only after its connection has ended, or the operator has evicted its edge."""
+        client = self._kept.get()
+        try:
+            with self.history.record("request", service=client.service, path=rng.choice(["/small", "/private"]), is_kept=True) as event:
+                event.wanted = addressee(event.service, event.path, client.source)
+                response = self._get_kept(event, client)
+                body, event.cache = response.read(), response.getheader("Cache-Status")
+                assert response.status == 200, f"{response.status} {body[:100]}"
+                event.got, event.version = identify(body)
+        except (OSError, http.client.HTTPException):
+            self._disconnect(client)
+            raise
+        finally:
+            self._kept.put(client)
 
     def write(self, rng) -> None:
         """Never repeats a request. The connection is new, so that no write meets the close of an idle one."""
-        if not (self.updating.is_set() and self.site.uses_primary):
+        if not (self.updating.is_set() and self.site.takes_writes):
             return
         source, body = rng.choice(SOURCES), rng.randbytes(rng.choice([0, 100, 100, 100_000]))
         with self.history.record("write", method=rng.choice(["POST", "PUT"]), id=rng.getrandbits(48),
-                                 digest=hash(body), is_refused=False) as event:
+                                 digest=hash(body), is_refused=False, edge="") as event:
             addresses = self.resolve(database.SERVICE, "A", source)
             assert addresses, "no address"
-            event.address = addresses[0]
-            with contextlib.closing(self.connect(event.address, database.SERVICE, source)) as connection:
+            event.edge = self.site.host_at(addresses[0]).name
+            with contextlib.closing(self.connect(addresses[0], database.SERVICE, source)) as connection:
                 connection.sock.settimeout(2 * TIMEOUT_S)  # longer than `hold`
                 connection.request(event.method, "/write", body, {"X-Id": event.id})
                 response = connection.getresponse()
@@ -202,6 +260,10 @@ class Workload(contextlib.ExitStack):
             event.member = member.name
             self.site.ctl(member, "purge", "--wait", *rng.choice(
                 [[url], ["--prefix", url[:-1]], ["--tag", f"{service}-{path[1:]}"]] * 4 + [["--all"]]))
+
+    def supervise(self, _) -> None:
+        for host in list(self.site.hosts.values()):
+            host.restart_if_asked()
 
     def check_status(self, rng) -> None:
         member = rng.choice(self.site.members)
