@@ -141,15 +141,28 @@ bool rescue_out_if_failed(struct exchange *x, enum close_reason reason, bool unt
 	return x->is_rescued_out;
 }
 
+/* A partition must not fail a read that the local origins can serve. */
+static bool is_lost_between_edges(const struct exchange *x, enum close_reason reason,
+				  bool untouched)
+{
+	return x->is_rescued_out && retry_cause_of(reason, untouched) == RETRY_RESET &&
+	       http_method_is_safe(x->request->method) && x->rescue->local_failure == REASON_DONE &&
+	       !rescue_out_is_required(x);
+}
+
 bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool untouched,
 			 struct fetch_fallback *ret_detour)
 {
 	/* An edge of release 0.2.0 or earlier refuses HTTP/1.1 in the TLS handshake. */
 	bool is_refused = x->is_rescued_out && reason == REASON_UPGRADE_REFUSED;
 
-	if (!is_refused && !rescue_may_retry(x, reason, untouched))
-		return false;
-	if (x->is_rescued_out) {
+	if (!is_refused && !rescue_may_retry(x, reason, untouched)) {
+		if (!is_lost_between_edges(x, reason, untouched))
+			return false;
+		/* Only locally, in case the request has crashed the other edge. */
+		x->rescue->target = NULL;
+		x->is_rescued_out = false;
+	} else if (x->is_rescued_out) {
 		if (retry_cause_of(reason, untouched) == RETRY_CONNECT_FAILURE)
 			rescue_target_back_off(x->rescue->target, loop_now(x->ctx->loop));
 		try_next_target(x);

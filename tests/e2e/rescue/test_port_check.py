@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Standby connections: a rescue port that cannot work is reported before a request needs it."""
+import concurrent.futures
 import json
 import signal
 import socket
@@ -7,6 +8,8 @@ import subprocess
 
 import pytest
 
+from clients import curl
+from cluster import WWW
 from managed_cluster import ManagedCluster
 from ports import free_port
 from program import BIN
@@ -144,6 +147,24 @@ def test_requests_avoid_a_path_that_breaks_later(tmp_path):
         until(lambda: site.served_by("/").startswith("us-east"), "it is used again")
         site.edges[US].signal(signal.SIGTERM)
         assert site.edges[US].wait() == 0 and not site.edges[US].says("edge.drain-timeout")
+    finally:
+        site.stop()
+
+
+def test_a_read_that_is_lost_between_edges_is_served_locally_but_no_write(tmp_path):
+    site = Rescuing(tmp_path, {"eu-west": 1, "us-east": 1})
+    try:
+        site.start().knows(EU, "us-east")
+        site.ctl(EU, "drain", "edge")
+        until(lambda: site.served_by("/").startswith("us-east"), "it forwards")
+        remote, = (origin for name, origin in site.origins.items() if name.startswith("us-east"))
+        remote.answers["/hang"] = lambda _seen, peer: peer.sock.recv(1)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            read, write = (pool.submit(curl, f"http://{site.http(EU)}/hang", "-H", f"Host: {WWW}", "-X", method)
+                           for method in ("GET", "POST"))
+            until(lambda: len(remote.requests("/hang")) == 2, "both are in flight")
+            site.edges[US].kill()
+            assert "origin=eu-west" in read.result().body and write.result().status == 502
     finally:
         site.stop()
 
