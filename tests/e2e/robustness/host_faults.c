@@ -97,14 +97,14 @@ static void wait_for_disk(int fd)
 }
 
 /* Calls the next definition, which may be a sanitizer's. */
-#define HANGING(type, name, parameters, ...) \
-	type name parameters \
-	{ \
-		static __typeof__(name) *next; \
- \
-		wait_for_disk(fd); \
-		next = next ?: dlsym(RTLD_NEXT, #name); \
-		return next(__VA_ARGS__); \
+#define HANGING(type, name, parameters, ...)                                                       \
+	type name parameters                                                                       \
+	{                                                                                          \
+		static __typeof__(name) *next;                                                     \
+                                                                                                   \
+		wait_for_disk(fd);                                                                 \
+		next = next ?: dlsym(RTLD_NEXT, #name);                                            \
+		return next(__VA_ARGS__);                                                          \
 	}
 
 HANGING(int, fsync, (int fd), fd)

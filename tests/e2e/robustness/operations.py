@@ -198,7 +198,7 @@ def restore(site, rng) -> None:
         site.ctl(rng.choice(site.gtms), "backup", file)
         return began_at
 
-    with site.locks["keyring"], site.locks["dnssec"], site.locks["drain"], site.locks["gtms"]:
+    with site.locks["keyring"], site.locks["dnssec"], site.locks["endpoint"], site.locks["drain"], site.locks["gtms"]:
         backup_at = retry(back_up, "a backup is complete")
         time.sleep(rng.uniform(0, 3))
         with recorded(site, "lost_disk", site.gtms):
