@@ -211,10 +211,19 @@ def _can_be_served(history, event) -> bool:
     return n_gtms >= (1 if n_regions > 1 else 2) and any(not name.startswith(("gtm", *drained)) for name in healthy)
 
 
+def _changed_while_stalled(history, event) -> bool:
+    """The origin can continue a body that stalls on a lossy link between edges only if it has not changed."""
+    return bool(re.match(r"IncompleteRead|AssertionError: Stream", event.error)) and any(
+        fault.name == "loss" for fault in _faults(history, event.start, event.end)) and any(
+        (purge.service, purge.path) == (event.service, event.path) and purge.overlaps(event.start - 1, event.end)
+        for purge in history.of("purge"))
+
+
 def recovery(history):
     for event in _failures(history):
         faults = _harmful(history, event)
-        if faults and all(fault.start < event.start - RECOVERY_S for fault in faults) and _can_be_served(history, event):
+        if (faults and all(fault.start < event.start - RECOVERY_S for fault in faults) and _can_be_served(history, event)
+                and not _changed_while_stalled(history, event)):
             yield str(event)
 
 
