@@ -651,11 +651,12 @@ static int undo_target_find(struct change *change, uint32_t number, struct revis
 static int send_abort(struct ctl *ctl, const struct api_request *req, json_t **ret_entry)
 {
 	mono_t deadline = mono_add_ms(mono_read(), ROLLOUT_RETRY_MS);
-	struct api_response answer;
+	struct api_response answer = { .json = NULL };
 
-	do
+	do {
+		json_decref(answer.json);
 		ctl->send(&ctl->api, req, &answer);
-	while (answer.status == 503 && rollout_pause_until(deadline));
+	} while (answer.status == 503 && rollout_pause_until(deadline));
 	*ret_entry = answer.json;
 	return answer.r < 0 ? command_failure(ctl, req, &answer) : COMMAND_OK;
 }

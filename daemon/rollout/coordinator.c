@@ -19,6 +19,9 @@
 #include "daemon/rollout/rollout_priv.h"
 #include "daemon/rollout/stage_bake.h"
 
+/* Binary upgrades count, and so does an older record in another gateway's summary. */
+enum { MAX_RESTARTS = 4 };
+
 /* A live member whose configuration the revision changes. */
 struct participant {
 	struct member_id id;
@@ -27,7 +30,8 @@ struct participant {
 	unsigned stage; /* in which it was told to load the revision; 0: not yet */
 	bool is_gone;   /* it has left the cluster, or was down at its stage */
 	bool runs_revision;
-	mono_t due_since; /* when it was told to load the revision, or was last seen to run it */
+	unsigned n_restarts; /* a member that cannot save its log reports no crash */
+	mono_t due_since;    /* when it was told to load the revision, or was last seen to run it */
 };
 
 struct coordinator {
@@ -49,7 +53,6 @@ struct coordinator {
 	struct stage_summary summary;
 	struct rpc_call *report_call; /* for a failed member's error; the rollout then ends */
 	char failure[ROLLOUT_REASON_MAX];
-	bool has_failed; /* during a binary upgrade, so the outcome is not signed yet */
 };
 
 static const struct view *coordinator_view(const struct coordinator *coordinator)
@@ -123,13 +126,6 @@ static void end_rollout(struct coordinator *coordinator, enum rollout_phase phas
 	coordinator_free(coordinator);
 }
 
-static void end_failed_rollout(struct coordinator *coordinator)
-{
-	end_rollout(coordinator, coordinator->status.phase == ROLLOUT_CHECKING
-					 ? ROLLOUT_REFUSED
-					 : ROLLOUT_ROLLED_BACK);
-}
-
 void coordinator_abort(struct coordinator *coordinator, const char *fmt, ...)
 {
 	char *reason = coordinator->status.reason;
@@ -140,9 +136,10 @@ void coordinator_abort(struct coordinator *coordinator, const char *fmt, ...)
 	va_end(args);
 	for (; *reason; reason++)
 		*reason = (char)(*reason >= ' ' && *reason <= '~' ? *reason : '?');
-	coordinator->has_failed = true;
-	if (!coordinator->rollout->is_handed_over)
-		end_failed_rollout(coordinator);
+	if (handover_revoke(coordinator->rollout))
+		end_rollout(coordinator, coordinator->status.phase == ROLLOUT_CHECKING
+						 ? ROLLOUT_REFUSED
+						 : ROLLOUT_ROLLED_BACK);
 }
 
 static void on_member_report(const struct rpc_response *response, void *arg)
@@ -340,6 +337,7 @@ static bool list_participants(struct coordinator *coordinator)
 	const struct view *view = coordinator_view(coordinator);
 	enum rollout_result result;
 
+	MUST(coordinator->n_participants == 0);
 	coordinator->participants = calloc(view->n_members + 1, sizeof(struct participant));
 	for (size_t i = 0; coordinator->participants && i < view->n_members; i++) {
 		const struct view_member *member = &view->members[i];
@@ -484,6 +482,7 @@ static bool follow_participant(struct coordinator *coordinator, struct participa
 					  : "could not load the configuration");
 		return false;
 	}
+	participant->n_restarts += participant->runs_revision && result != RESULT_APPLIED;
 	participant->runs_revision = result == RESULT_APPLIED;
 	if (participant->runs_revision)
 		participant->due_since = now;
@@ -491,6 +490,8 @@ static bool follow_participant(struct coordinator *coordinator, struct participa
 		participant->is_gone = true;
 	else if (member && member->state == MEMBER_DEAD)
 		problem = "crashed or became unreachable during its trial of the revision";
+	else if (participant->n_restarts > MAX_RESTARTS)
+		problem = "restarted repeatedly during its trial of the revision";
 	else if (mono_diff_ms(now, participant->due_since) > coordinator->revision.timeout_ms)
 		problem = "did not load the configuration within the timeout; see its log";
 	if (problem && !coordinator->revision.is_forced) {
@@ -659,13 +660,15 @@ static void await_view(struct coordinator *coordinator)
 				  member_id_text(&id).at);
 }
 
-void coordinator_renew_lease(struct coordinator *coordinator)
+void coordinator_prepare_upgrade(struct coordinator *coordinator)
 {
 	const struct rollout *rollout = coordinator->rollout;
 	const struct rollout_entry *active =
 		rollout_log_active(&rollout->log, rollout_now(rollout));
 
-	if (active && active->revision.id == coordinator->revision.id)
+	if (coordinator->report_call)
+		coordinator_abort(coordinator, "%s", coordinator->failure);
+	else if (active && active->revision.id == coordinator->revision.id)
 		(void)publish_status(coordinator);
 }
 
@@ -701,6 +704,8 @@ static bool import_state(struct coordinator *coordinator, const json_t *state)
 	size_t n = json_array_size(participants);
 	struct member_id id;
 
+	if (n > 0 && coordinator->status.phase == ROLLOUT_CHECKING) /* the check lists them */
+		return false;
 	coordinator->stage = (unsigned)number_at(state, "stage");
 	JSON_EACH (text, json_object_get(state, "live")) {
 		if (!member_id_parse(json_string_value(text), &id))
@@ -735,10 +740,6 @@ void coordinator_step(struct coordinator *coordinator)
 	struct rollout *rollout = coordinator->rollout;
 	const struct rollout_entry *own = rollout_log_find(&rollout->log, coordinator->revision.id);
 
-	if (coordinator->has_failed) {
-		end_failed_rollout(coordinator);
-		return;
-	}
 	if (own != rollout_log_active(&rollout->log, rollout_now(rollout)) || !own) {
 		coordinator_abort(
 			coordinator, "%s",

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * handover: the saved log has no leases, and a restart resumes no rollout. For a binary upgrade,
- * the file STATE/rollout/handover adds the active rollout's lease and its coordinator's state. Only
- * the process that removes the file may continue to coordinate.
+ * the file STATE/rollout/handover adds the active rollout's lease, this member's health before its
+ * trial, and the coordinator's state. Only the process that removes the file may continue to
+ * coordinate.
  */
 #include "core/base/json_fields.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
+#include "daemon/rollout/health_history.h"
 #include "daemon/rollout/rollout_priv.h"
 
 enum { HANDOVER_MAX_BYTES = 64 << 20 };
@@ -33,23 +35,27 @@ void handover_save(struct rollout *rollout)
 	bool is_own = coordinator && coordinator_revision(coordinator)->id == active->revision.id;
 	/* Both processes have the same monotonic clock. */
 	CLEANUP(json_drop)
-	json_t *root = json_pack("{s:I, s:I, s:o*}", "id", (json_int_t)active->revision.id,
-				 "lease_ends_ms",
-				 (json_int_t)mono_diff_ms(active->lease_ends_at, MONO_ZERO),
-				 "coordinator", is_own ? coordinator_export(coordinator) : NULL);
+	json_t *root = json_pack(
+		"{s:I, s:I, s:o*, s:o*}", "id", (json_int_t)active->revision.id, "lease_ends_ms",
+		(json_int_t)mono_diff_ms(active->lease_ends_at, MONO_ZERO), "baseline",
+		health_history_export(rollout->history, active->revision.id), "coordinator",
+		is_own ? coordinator_export(coordinator) : NULL);
 
 	rollout->is_handed_over =
 		root && state_file_save_json(&handover_file, path, root) == 0 && is_own;
 }
 
-void handover_revoke(struct rollout *rollout)
+bool handover_revoke(struct rollout *rollout)
 {
 	char path[SMALL_FILE_PATH_MAX];
+	bool is_own = !rollout->is_handed_over ||
+		      (small_file_path(rollout->env->state_dir, handover_name, path) == 0 &&
+		       disk_unlink(path) == 0);
 
 	rollout->is_handed_over = false;
-	if (small_file_path(rollout->env->state_dir, handover_name, path) < 0 ||
-	    disk_unlink(path) < 0)
+	if (!is_own)
 		coordinator_free(rollout->coordinator);
+	return is_own;
 }
 
 void handover_resume(struct rollout *rollout)
@@ -70,10 +76,11 @@ void handover_resume(struct rollout *rollout)
 		struct rollout_entry *entry = rollout->log.entries[i];
 
 		if (entry->revision.id != (uint64_t)number_at(root, "id") || left_ms <= 0 ||
-		    rollout_phase_is_final(entry->status.phase))
+		    left_ms > ROLLOUT_LEASE_MS || rollout_phase_is_final(entry->status.phase))
 			continue;
-		entry->lease_ends_at =
-			mono_add_ms(rollout_now(rollout), MIN(left_ms, (int64_t)ROLLOUT_LEASE_MS));
+		entry->lease_ends_at = mono_add_ms(rollout_now(rollout), left_ms);
+		health_history_import(rollout->history, entry->revision.id,
+				      span_at(root, "baseline"));
 		if (json_object_get(root, "coordinator"))
 			coordinator_resume(rollout, entry, json_object_get(root, "coordinator"));
 	}

@@ -36,6 +36,7 @@ struct health_history {
 	struct health_sample samples[N_SAMPLES]; /* the newest first */
 	size_t n_samples;
 	struct health_sample before; /* frozen by the mark */
+	uint64_t revision_id;        /* of `before` */
 	struct view *marked_view;    /* a reference, or NULL */
 	int64_t rollback_reloads;    /* the reload count that means the trial was undone; 0: none */
 	struct marked_name *names;   /* owned; all steered names at the mark, sorted */
@@ -149,7 +150,7 @@ static void mark_steered_names(struct health_history *history)
 }
 
 /* Without memory there is no baseline, and only the unchanged members are compared. */
-void health_history_mark(struct health_history *history)
+void health_history_mark(struct health_history *history, uint64_t revision_id)
 {
 	CLEANUP(health_sample_fini) struct health_sample now = { 0 };
 	struct view *view = *history->env->view;
@@ -159,6 +160,9 @@ void health_history_mark(struct health_history *history)
 	view_unref(history->marked_view);
 	history->marked_view = view ? view_ref(view) : NULL;
 	mark_steered_names(history);
+	if (history->revision_id == revision_id)
+		return;
+	history->revision_id = revision_id;
 	health_sample_fini(&history->before);
 	if (!take_health_sample(history, &now))
 		return;
@@ -167,6 +171,28 @@ void health_history_mark(struct health_history *history)
 	(void)stage_health_baseline(n ? &history->samples[n - 1] : &now,
 				    n ? &history->samples[MIN(n, (size_t)N_RECENT) - 1] : &now,
 				    &now, &history->before);
+}
+
+json_t *health_history_export(const struct health_history *history, uint64_t revision_id)
+{
+	if (history->revision_id != revision_id)
+		return NULL;
+	CLEANUP(json_drop) json_t *report = health_report_json(&history->before, &history->before);
+	CLEANUP(free_drop) char *text = json_dumps(report, JSON_COMPACT);
+
+	return json_string(text);
+}
+
+void health_history_import(struct health_history *history, uint64_t revision_id, struct span text)
+{
+	struct health_sample before, copy;
+
+	if (!health_report_parse(text, &before, &copy))
+		return;
+	health_sample_fini(&copy);
+	health_sample_fini(&history->before);
+	history->before = before;
+	history->revision_id = revision_id;
 }
 
 /* A sample has only the first services of a large configuration. The view has the health of all. */

@@ -366,7 +366,7 @@ static bool load_revision(struct rollout *rollout, const struct revision *revisi
 	if (bundle_id_equal(&rollout->local.running, &revision->bundle))
 		return true;
 	if (is_on_trial)
-		health_history_mark(rollout->history);
+		health_history_mark(rollout->history, revision->id);
 	rollout->local.is_subject_on_trial = is_on_trial;
 	mark_provisional(rollout, true);
 	const struct rollout_entry *head = rollout_log_head(&rollout->log);

@@ -206,8 +206,8 @@ static void on_rollout_timer(void *arg)
 	if (!view)
 		return;
 	bool is_upgrading = rollout->env->has_successor(rollout->env);
-	if (rollout->is_handed_over && !is_upgrading)
-		handover_revoke(rollout);
+	if (!is_upgrading)
+		(void)handover_revoke(rollout);
 	if (rollout->coordinator && !is_upgrading)
 		coordinator_step(rollout->coordinator);
 	replication_update(rollout->replication);
@@ -255,10 +255,8 @@ static void rollout_save(void *arg)
 
 	if (!rollout->is_joined || !rollout->env->has_successor(rollout->env))
 		return;
-	if (rollout->is_handed_over)
-		handover_revoke(rollout);
-	if (rollout->coordinator)
-		coordinator_renew_lease(rollout->coordinator);
+	if (handover_revoke(rollout) && rollout->coordinator)
+		coordinator_prepare_upgrade(rollout->coordinator);
 	save_changed_log(rollout);
 	handover_save(rollout);
 }

@@ -123,14 +123,14 @@ void bundle_job_cancel(struct rollout *rollout); /* fn does not run */
 int coordinator_start(struct rollout *rollout, const struct revision *revision,
 		      struct span signed_revision);
 void coordinator_step(struct coordinator *coordinator); /* may free it */
-/* Ends the rollout as refused or rolled back, and frees the coordinator; later if is_handed_over.
- */
+/* Ends the rollout as refused or rolled back, and frees the coordinator. */
 __attribute__((format(printf, 2, 3))) void coordinator_abort(struct coordinator *coordinator,
 							     const char *fmt, ...);
 void coordinator_free(struct coordinator *coordinator); /* publishes nothing; NULL is fine */
 const struct revision *coordinator_revision(const struct coordinator *coordinator);
 json_t *coordinator_json(const struct coordinator *coordinator);
-void coordinator_renew_lease(struct coordinator *coordinator); /* unless it has ended */
+/* Renews the lease, or ends a rollout that has failed, and then frees the coordinator. */
+void coordinator_prepare_upgrade(struct coordinator *coordinator);
 /* The state that the entry in the log lacks. NULL: out of memory. */
 json_t *coordinator_export(const struct coordinator *coordinator);
 /* Continues the entry's rollout with that state, and repeats the wait of its current stage. It does
@@ -140,7 +140,8 @@ void coordinator_resume(struct rollout *rollout, const struct rollout_entry *ent
 
 /* handover.c: passes the active rollout to the new process of a binary upgrade. */
 void handover_save(struct rollout *rollout);
-void handover_revoke(struct rollout *rollout); /* after an upgrade has failed */
+/* False: the new process has resumed the coordinator already, and this one's has been freed. */
+bool handover_revoke(struct rollout *rollout);
 void handover_resume(struct rollout *rollout); /* call it once, after loading the saved log */
 
 /* rollout_routes.c */

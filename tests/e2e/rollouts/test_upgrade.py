@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """A rollout continues through the binary upgrade of its canary or its coordinator, and is still judged."""
+import re
+
 import pytest
 
+from clients import dig
+from cluster import ZONE_NAME
 from managed_cluster import ManagedCluster
 from paced_traffic import Traffic
 from wait import until
@@ -64,3 +68,22 @@ def test_errors_after_the_upgrades_roll_it_back(cluster):
     assert rollout["state"] == "rolled_back" and "5xx" in rollout["reason"], rollout
     assert traffic.n_started[CANARY] < 1500
     until(lambda: cluster.versions() == before, "the canary runs the previous revision", 60)
+
+
+def test_an_upgraded_member_is_compared_with_its_health_before_the_trial(cluster):
+    """The only GTM has no peer, and its new process has no history."""
+    def ask(name: str = "mail") -> str:
+        return dig(cluster.dns(COORDINATOR), f"{name}.{ZONE_NAME}").status
+
+    cluster.routes[:] = [route for route in cluster.routes if route["path"] != {"exact": "/page"}]
+    cluster.set_version(*cluster.versions())
+    for _ in range(100):
+        ask("www")
+    cluster.files["zones/main.zone"] = re.sub(r"(?m)^mail .*\n", "", cluster.files["zones/main.zone"])
+    cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "1h")
+    until(lambda: cluster.rollouts()["latest"]["state"] == "gtms" and ask() == "NXDOMAIN", "the GTM runs the revision", 60, 0.5)
+    upgrade(cluster.gtms[COORDINATOR])
+    with Traffic() as traffic:
+        traffic.add("queries", 20, ask)
+        rollout = cluster.await_end()
+    assert rollout["state"] == "rolled_back" and "NXDOMAIN" in rollout["reason"], rollout

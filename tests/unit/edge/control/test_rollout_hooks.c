@@ -132,13 +132,13 @@ static const char *watch_stage(size_t changed, uint32_t wait_ms, bool has_traffi
 static void health_checks_decide_without_traffic(void **state)
 {
 	(void)state;
-	health_history_mark(trial.history);
+	health_history_mark(trial.history, 1);
 	load_settings((struct edge_settings){ "127.0.0.1:1", "/healthz", "*" });
 	assert_string_equal(watch_stage(0, 60000, false),
 			    "n reports service web as down; it was up before the change");
 	load_good_settings();
 	/* This origin stays up until several checks have failed, which is after the wait. */
-	health_history_mark(trial.history);
+	health_history_mark(trial.history, 2);
 	load_settings((struct edge_settings){ NULL, "/missing", "*" });
 	assert_non_null(strstr(watch_stage(0, 0, false), "service web as down"));
 }
@@ -146,13 +146,13 @@ static void health_checks_decide_without_traffic(void **state)
 static void requests_decide_across_a_reload(void **state)
 {
 	(void)state;
-	health_history_mark(trial.history);
+	health_history_mark(trial.history, 3);
 	load_settings(good);
 	assert_string_equal(watch_stage(0, 1500, true), "");
 	assert_true(trial.n_requests > 0);
 	for (int i = 0; i < 50; i++)
 		send_request();
-	health_history_mark(trial.history);
+	health_history_mark(trial.history, 4);
 	load_settings((struct edge_settings){ NULL, "/healthz", "other.example" });
 	assert_non_null(strstr(watch_stage(0, 60000, true), "with 4xx (100%), against 0% before"));
 }
