@@ -109,7 +109,8 @@ static int cmd_join(struct ctl *ctl, int argc, char **argv)
 		return join_start(&join);
 	}
 	/* A boot script may name a GTM that was evicted, or whose address has been reused. */
-	if (join.was_member && !join.given.no_start && !join.lacks_include) {
+	if (join.was_member && !join.given.no_start &&
+	    (!join.given.config || join_config_includes_local_file(&join))) {
 		command_warn(ctl, "warning: starting %s with its unchanged local file", join.name);
 		join.has_changed = false;
 		(void)join_start(&join);

@@ -49,7 +49,6 @@ struct join {
 	struct buf old_text; /* of that file */
 	bool has_moved;      /* the file lacks the given --address or --listen */
 	bool has_changed;    /* this run has written the file */
-	bool lacks_include;  /* the file of --config would not start this member */
 	bool has_keyring;
 	bool was_member;   /* that join has finished, and its certificate is still valid */
 	char *allowed_dir; /* owned and absolute; for rollout.directories; NULL: none */
@@ -91,6 +90,7 @@ int rejoin_gtm(struct join *join);
 /* Sets has_local_file, has_keyring and was_member, and the name and region of an earlier join. It
  * refuses a host that belongs to another cluster or was evicted. */
 int join_inspect_host(struct join *join);
+bool join_config_includes_local_file(const struct join *join); /* the file of --config */
 /* The address and port that the earlier file has at this key; len 0: none. */
 struct addr join_local_address(const struct join *join, const char *section, const char *key);
 /* In a file from an earlier join, only the keys of the given options and the seeds change, because

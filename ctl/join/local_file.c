@@ -238,7 +238,7 @@ static bool daemon_accepts(const char *program, const char *file)
 }
 
 /* Reads only the includes, and leaves all errors to the daemon's check. */
-static bool includes_local_file(const struct join *join)
+bool join_config_includes_local_file(const struct join *join)
 {
 	struct includer {
 		struct conf_layer_keys layers;
@@ -263,13 +263,14 @@ static bool includes_local_file(const struct join *join)
 
 /* The file of --config can be checked only once the local file is in place. A failure undoes that,
  * so that a new host enrols again and gets the revision that corrects the error. */
-static int check_including_file(struct join *join, const char *program, const char *backup)
+static int check_including_file(const struct join *join, const char *program, const char *backup)
 {
-	join->lacks_include = !includes_local_file(join);
-	if (!join->lacks_include && !join->has_changed)
+	bool has_include = join_config_includes_local_file(join);
+
+	if (has_include && !join->has_changed)
 		return COMMAND_OK;
 	bool is_accepted = daemon_accepts(program, join->given.config);
-	if (is_accepted && !join->lacks_include)
+	if (is_accepted && has_include)
 		return COMMAND_OK;
 	if (!join->has_local_file && rename(backup, join->file) < 0)
 		(void)unlink(join->file);
