@@ -160,6 +160,7 @@ bool rescue_out_on_stuck(struct exchange *x, enum close_reason reason, bool unto
 		if (!is_lost_between_edges(x, reason, untouched))
 			return false;
 		/* Only locally, in case the request has crashed the other edge. */
+		x->rescue->tried.n = ARRAY_LEN(x->rescue->tried.at);
 		x->rescue->target = NULL;
 		x->is_rescued_out = false;
 	} else if (x->is_rescued_out) {
