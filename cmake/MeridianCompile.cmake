@@ -41,6 +41,7 @@ endif()
 if(MERIDIAN_SANITIZE)
 	target_compile_options(meridian-flags INTERFACE
 		-fsanitize=${MERIDIAN_SANITIZE} -fno-sanitize-recover=all
+		-ftrivial-auto-var-init=pattern # an uninitialized pointer then fails on every machine
 		$<$<BOOL:$<TARGET_PROPERTY:MERIDIAN_TEST>>:-fno-sanitize=undefined>) # a quarter of a test's compile time
 	target_link_options(meridian-flags INTERFACE -fsanitize=${MERIDIAN_SANITIZE})
 	# As a PIE, a sanitized program would apply 250,000 or more relocations at every start.

@@ -84,9 +84,9 @@ static void end_config_poll(struct config_watch *watch)
 	CLEANUP(buf_fini) struct buf stamp;
 	uint64_t before = watch->stamp;
 
+	buf_init(&stamp, sizeof(watch->stamp));
 	if (!watch->files.len)
 		return;
-	buf_init(&stamp, sizeof(watch->stamp));
 	int r = disk_call((struct disk_op){ stamp_watched_files, "the watched configuration files",
 					    buf_span(&watch->files), .out = &stamp });
 	if (stamp.len && !watch->files.failed)
