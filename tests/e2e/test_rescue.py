@@ -287,16 +287,19 @@ def test_what_one_region_declines_the_next_gets_whole(cluster, path, size, chunk
 
 
 def test_connections_are_kept_and_outlive_clients_who_give_up(cluster):
+    def connections():
+        return {local for local, remote in cluster.rescue_connections_of(EU) if remote == cluster.door(US)}
     cluster.far.answers["/far/slow"] = lambda seen, peer: peer.exactly(1)
-    askers = set()
+    before, askers = connections(), set()  # earlier tests can leave a spare connection
     for turn in range(1, 7):
         with H2(cluster.http(EU)) as h2:
             for _ in range(90):
                 h2.ask("/far/slow")
             until(lambda: len(cluster.far.requests("/far/slow")) == 90 * turn, "all have arrived")
-            askers |= {local for local, remote in cluster.rescue_connections_of(EU) if remote == cluster.door(US)}
+            askers |= connections()
         until(lambda: cluster.metric(US, "meridian_edge_requests_open") == 0, "all are given up there, too")
-    assert 1 <= len(askers) <= cluster.edges[EU].config["workers"]
+    assert askers and askers <= connections()
+    assert len(askers - before) <= cluster.edges[EU].config["workers"]
 
 
 def test_the_last_response_from_before_a_reload_may_break_off(cluster):
