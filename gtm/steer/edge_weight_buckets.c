@@ -10,7 +10,7 @@
 
 enum { EDGE_REMOVED = UINT16_MAX };
 
-/* From a site's previous edges to its present ones. An edge with another weight is a new edge. */
+/* From a site's previous edges to its present ones. Another weight or address makes a new edge. */
 struct edge_mapping {
 	uint16_t moved_to[STEER_MAX_EDGES]; /* for each previous edge: its index, or EDGE_REMOVED */
 	uint16_t added[STEER_MAX_EDGES];
@@ -27,7 +27,7 @@ struct bucket_ranking {
 
 static bool edges_score_equally(const struct steer_edge *a, const struct steer_edge *b)
 {
-	return a->id_hash == b->id_hash && a->weight == b->weight;
+	return a->id_hash == b->id_hash && a->weight == b->weight && addr_ip_eq(&a->addr, &b->addr);
 }
 
 /* The edges that are kept stay in order, so ties among them are broken as before. */
@@ -54,7 +54,31 @@ static void map_site_edges(const struct steer_site_family *before,
 		mapping->added[mapping->n_added++] = next++;
 }
 
-/* The addresses of one edge tie, and the first of them wins. */
+/* Returns the position of the edge's address among `picks`, or n. */
+static size_t find_picked_address(const struct steer_site_family *family, const uint16_t *picks,
+				  size_t n, size_t edge)
+{
+	size_t i = 0;
+
+	while (i < n && !addr_ip_eq(&family->edges[picks[i]].addr, &family->edges[edge].addr))
+		i++;
+	return i;
+}
+
+static size_t count_distinct_addresses(const struct steer_site_family *family, size_t max)
+{
+	uint16_t seen[STEER_MAX_ANSWERS];
+	size_t n = 0;
+
+	for (size_t i = 0; i < family->n_edges && n < max; i++) {
+		if (find_picked_address(family, seen, n, i) == n)
+			seen[n++] = (uint16_t)i;
+	}
+	return n;
+}
+
+/* The addresses of one edge tie, and the first of them wins. An RRset must not repeat an address,
+ * so one that edges share ranks once, by its best edge. */
 static void rank_bucket_edge(struct bucket_ranking *ranking, uint16_t index)
 {
 	const struct steer_edge *edge = &ranking->family->edges[index];
@@ -67,9 +91,16 @@ static void rank_bucket_edge(struct bucket_ranking *ranking, uint16_t index)
 		at--;
 	if (at == ranking->family->n_picks)
 		return;
-	ranking->n = MIN(ranking->n + 1, ranking->family->n_picks);
-	memmove(scores + at + 1, scores + at, (ranking->n - at - 1) * sizeof(*scores));
-	memmove(picks + at + 1, picks + at, (ranking->n - at - 1) * sizeof(*picks));
+	size_t replaced = find_picked_address(ranking->family, picks, ranking->n, index);
+
+	if (replaced < at)
+		return;
+	if (replaced == ranking->n) {
+		ranking->n = MIN(ranking->n + 1, ranking->family->n_picks);
+		replaced = ranking->n - 1;
+	}
+	memmove(scores + at + 1, scores + at, (replaced - at) * sizeof(*scores));
+	memmove(picks + at + 1, picks + at, (replaced - at) * sizeof(*picks));
 	scores[at] = score;
 	picks[at] = index;
 }
@@ -120,7 +151,8 @@ static int fill_family_buckets(struct steer_site_family *family, unsigned n_answ
 
 	if (family->n_edges == 0)
 		return 0;
-	family->n_picks = MIN(MIN(n_answers, (unsigned)STEER_MAX_ANSWERS), family->n_edges);
+	family->n_picks =
+		count_distinct_addresses(family, MIN(n_answers, (unsigned)STEER_MAX_ANSWERS));
 	family->buckets = family->n_edges == 1 ? of_one_edge
 					       : calloc(STEER_BUCKETS * family->n_picks,
 							sizeof(*family->buckets));

@@ -561,11 +561,16 @@ static enum dns_place place_by_name(const struct steer_table *table, size_t name
 	if (!has_own_addresses(table, name, edge->region))
 		return route.region == table->everywhere ? DNS_PLACE_UNKNOWN : DNS_PLACE_HERE;
 	*is_universal &= site->n_edges == site->n_picks;
-	for (size_t i = 0; i < site->n_picks; i++) {
-		uint16_t pick = site->buckets[steer_bucket(client, 0) * site->n_picks + i];
+	const uint16_t *picks = site->buckets + steer_bucket(client, 0) * site->n_picks;
 
-		if (strcmp(site->edges[pick].name, edge->name) == 0)
-			return DNS_PLACE_HERE;
+	/* By address, because edges behind a load balancer share one. */
+	for (size_t i = 0; i < site->n_edges; i++) {
+		if (strcmp(site->edges[i].name, edge->name) != 0)
+			continue;
+		for (size_t k = 0; k < site->n_picks; k++) {
+			if (addr_ip_eq(&site->edges[picks[k]].addr, &site->edges[i].addr))
+				return DNS_PLACE_HERE;
+		}
 	}
 	return DNS_PLACE_ELSEWHERE;
 }

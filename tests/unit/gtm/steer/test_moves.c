@@ -207,6 +207,22 @@ static void a_client_is_here_exactly_at_the_edge_of_its_answer(void **state)
 	}
 }
 
+static void a_client_is_here_at_every_edge_behind_its_address(void **state)
+{
+	struct fixture *f = *state;
+	const struct addr client = world_ip("193.1.0.9");
+	bool is_universal;
+
+	f->w->view->members[1].addresses[0] = f->w->view->members[0].addresses[0];
+	step(f);
+	for (size_t i = 0; i < 2; i++)
+		assert_int_equal(
+			moves_place(f->moves, f->w->table, 0,
+				    &(struct moves_edge){ f->w->view->members[i].name, EU },
+				    &client, &is_universal),
+			DNS_PLACE_HERE);
+}
+
 static enum asker asker_of(const struct askers *askers, const char *ip)
 {
 	const struct addr addr = world_ip(ip);
@@ -246,6 +262,7 @@ int main(void)
 		TEST(a_region_that_a_reload_takes_from_a_name_loses_its_clients),
 		TEST(no_edge_is_out_while_the_name_fails_open),
 		TEST(a_client_is_here_exactly_at_the_edge_of_its_answer),
+		TEST(a_client_is_here_at_every_edge_behind_its_address),
 		cmocka_unit_test(a_resolver_of_other_networks_predicts_nothing),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

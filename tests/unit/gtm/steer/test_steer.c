@@ -240,6 +240,39 @@ static void several_answers_are_distinct_edges(void **state)
 	world_free(w);
 }
 
+static void assert_distinct_answers(const struct world *w, size_t n)
+{
+	for (unsigned i = 0; i < 256; i++) {
+		struct steer_answer answer;
+		char text[32];
+
+		snprintf(text, sizeof(text), "193.1.%u.1", i);
+		struct client_net net = world_client(text);
+		assert_int_equal(steer_choose(w->table, 0, 1, &net, &answer), STEER_CHOSEN);
+		assert_int_equal(answer.n_records, n);
+		for (size_t k = 0; k < n; k++) {
+			for (size_t m = 0; m < k; m++)
+				assert_memory_not_equal(answer.records[k]->bytes,
+							answer.records[m]->bytes,
+							answer.records[k]->len);
+		}
+	}
+}
+
+static void an_address_that_edges_share_is_answered_once(void **state)
+{
+	(void)state;
+	struct world *w = world_new();
+	w->name.n_answers = 3;
+	world_edges(w, "eu-west", 5, HEALTH_UP);
+	for (size_t n_shared = 1; n_shared <= 5; n_shared++) {
+		w->view->members[n_shared - 1].addresses[0] = w->view->members[0].addresses[0];
+		world_build(w);
+		assert_distinct_answers(w, n_shared <= 3 ? 3 : 6 - n_shared);
+	}
+	world_free(w);
+}
+
 static void two_gtms_with_one_view_choose_alike(void **state)
 {
 	(void)state;
@@ -290,6 +323,7 @@ int main(void)
 		cmocka_unit_test(the_first_edge_with_a_capacity_keeps_its_share),
 		cmocka_unit_test(an_edge_that_leaves_moves_its_own_clients_alone),
 		cmocka_unit_test(several_answers_are_distinct_edges),
+		cmocka_unit_test(an_address_that_edges_share_is_answered_once),
 		cmocka_unit_test(two_gtms_with_one_view_choose_alike),
 		cmocka_unit_test(a_hidden_client_gets_scope_zero),
 	};
