@@ -5,13 +5,15 @@
  */
 #include "cluster/channel/limit_channel.h"
 
+#include <stdatomic.h>
+
 #include "cluster/agent/channel.h"
 #include "cluster/codec/limit_codec.h"
 #include "cluster/limits/limit_relay.h"
 #include "core/base/error.h"
 #include "core/log/log.h"
 
-enum { LOGGED_SILENCE_MS = 5000 };
+enum { LASTING_SILENCE_TICKS = 10000 / LIMIT_TICK_MS };
 
 struct limit_list {
 	struct mail mail;
@@ -28,7 +30,8 @@ struct limit_channel {
 	struct loop_timer timer;
 	mono_t tick_at; /* MONO_NEVER: idle */
 	struct member_id silent_peer;
-	uint64_t n_silent_ticks; /* in a row, of that neighbour */
+	uint64_t n_silent_ticks;              /* in a row, of that neighbour */
+	_Atomic uint64_t lasting_silent_peer; /* member_id_number(); 0: none */
 };
 
 static void send_limit_report(const struct member_id *to, const struct addr *addr,
@@ -94,16 +97,19 @@ static bool limit_channel_wake(struct agent *agent, struct limit_channel *channe
 	return true;
 }
 
-/* A new neighbour is silent until its first report, so only a lasting silence is logged. */
-static void log_silent_peer(struct agent *agent, struct limit_channel *channel,
-			    const struct limit_stats *stats)
+/* A new neighbour is silent until its first report, so only a lasting silence counts. */
+static void track_silent_peer(struct agent *agent, struct limit_channel *channel,
+			      const struct limit_stats *stats)
 {
 	bool is_same =
 		stats->n_silent && member_id_equal(&stats->first_silent, &channel->silent_peer);
 
 	channel->n_silent_ticks = is_same ? channel->n_silent_ticks + 1 : 0;
 	channel->silent_peer = stats->first_silent;
-	if (channel->n_silent_ticks != LOGGED_SILENCE_MS / LIMIT_TICK_MS)
+	atomic_store(&channel->lasting_silent_peer, channel->n_silent_ticks >= LASTING_SILENCE_TICKS
+							    ? member_id_number(&stats->first_silent)
+							    : 0);
+	if (channel->n_silent_ticks != LASTING_SILENCE_TICKS)
 		return;
 	const struct view_member *peer = view_member_by_id(agent->view, &stats->first_silent);
 
@@ -125,7 +131,7 @@ static void on_limit_tick(void *arg)
 	struct limit_stats stats = limit_relay_tick(channel->relay, due, loop_now(agent->loop));
 	if (!has_limits)
 		stats.n_links = stats.n_silent = 0;
-	log_silent_peer(agent, channel, &stats);
+	track_silent_peer(agent, channel, &stats);
 	metric_add(metrics, CLUSTER_METRIC_LIMIT_DROPPED, stats.n_dropped);
 	metric_set(metrics, CLUSTER_METRIC_LIMIT_PEERS, (int64_t)stats.n_links);
 	metric_set(metrics, CLUSTER_METRIC_LIMIT_SILENT, (int64_t)stats.n_silent);
@@ -187,6 +193,19 @@ int limit_channel_set_limits(struct cluster *cluster, const struct cluster_limit
 	}
 	mailbox_post(list->agent->mailbox, &list->mail);
 	return 0;
+}
+
+const struct view_member *limit_channel_silent_peer(struct cluster *cluster,
+						    const struct view *view)
+{
+	struct limit_channel *channel = CHANNEL_STATE(cluster_agent(cluster), limit_channel);
+	uint64_t peer = atomic_load(&channel->lasting_silent_peer);
+
+	for (size_t i = 0; peer && i < view->n_members; i++) {
+		if (member_id_number(&view->members[i].id) == peer)
+			return &view->members[i];
+	}
+	return NULL;
 }
 
 static void limit_channel_members_changed(struct agent *agent)

@@ -4,6 +4,7 @@
  */
 #include "edge/control/edge_problems.h"
 
+#include "cluster/channel/limit_channel.h"
 #include "daemon/problems/expiry.h"
 #include "daemon/problems/metric_rules.h"
 #include "daemon/problems/proxy_problems.h"
@@ -90,12 +91,27 @@ static void edge_problems_report_impact(struct edge_control *control, const char
 	}
 }
 
+static void edge_problems_report_limits(const struct daemon *daemon, struct problem_list *list)
+{
+	const struct view_member *peer =
+		daemon->cluster && daemon->view
+			? limit_channel_silent_peer(daemon->cluster, daemon->view)
+			: NULL;
+
+	if (peer)
+		problem_add(list, PROBLEM_WARNING, "rate_limit",
+			    "Edge %s sends no rate limit reports, so limits with `scope: cluster` "
+			    "admit too many requests: open the gossip TCP port between the edges",
+			    peer->name);
+}
+
 void edge_problems_report(struct problem_list *list, void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	edge_problems_report_certificates(control, list);
 	owner_publish_report(control, list);
+	edge_problems_report_limits(&control->daemon, list);
 	if (!control->daemon.conf.cluster && edge_is_draining(control)) /* otherwise in the view */
 		problem_add(list, PROBLEM_INFO, "drain", "Edge {member} is draining");
 	if (control->drain_causes & DRAINS_WITHOUT_HITS)

@@ -49,9 +49,9 @@ def test_status_names_silent_peers_but_not_edges_without_limits(tmp_path):
                         f"ip daddr {site.address['us-east-1']} tcp dport {site.ports.gossip} drop; "
                         f"ip saddr {site.address['us-east-1']} tcp sport {site.ports.gossip} drop; "
                         f"ip daddr {site.address['eu-west-1']} tcp dport {site.ports.gossip} drop; }}; }}"], check=True)
-        until(lambda: "Rate limit peers are silent" in site.ctl("eu-west-1", "status"), "status has the problem", 60, 0.5)
+        until(lambda: "us-east-1 sends no rate limit reports" in site.ctl("eu-west-1", "status"), "status names the peer", 60, 0.5)
         assert site.edges["eu-west-1"].says("cluster.limit_peer_silent peer=us-east-1")
         subprocess.run(["nft", "delete table ip wall"], check=True)
-        until(lambda: "Rate limit" not in site.ctl("eu-west-1", "status"), "the problem ends", 60, 0.5)
+        until(lambda: "rate limit" not in site.ctl("eu-west-1", "status"), "the problem ends", 60, 0.5)
     finally:
         site.stop()
