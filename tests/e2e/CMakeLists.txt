@@ -23,7 +23,7 @@ set(release_first
 set(release_only
 	clocks cluster_soak delivery dnssec_year endpoint_probes_scale graders helm helm_values http3_ngtcp2
 	importer/large manifests outage_edges outage_network outage_origins package primary/patroni quickstart share_capacity)
-# A starved cluster is slow, and rightly moves clients. `--extended` runs these after the others.
+# A starved cluster is slow, and rightly moves clients. `--extended` and `--long` run these after the others.
 set(quiet error_steering/comparison robustness/robustness)
 # Together, these have every operation and every fault of hosts.
 set(robustness_seeds 284 93)
@@ -104,7 +104,7 @@ foreach(part ${parts})
 			endif()
 		endforeach()
 		continue()
-	elseif(part IN_LIST serial)
+	elseif(part IN_LIST serial OR (part IN_LIST slow AND part IN_LIST quiet))
 		set(label serial)
 	elseif(part IN_LIST slow)
 		set(label slow)

@@ -116,7 +116,7 @@ def test_a_rollout_enables_sharing_and_a_gtm_restart_keeps_it(tmp_path):
         assert "has no effect" not in cluster.rollout("plan", cluster.write_directory())
         cluster.routes[-1]["cache"] = {"store": "main", "share": "region", "shield": SHIELD}
         assert f"`shield: {SHIELD}` has no effect" in cluster.rollout("plan", cluster.write_directory())
-        cluster.apply()
+        cluster.apply("--force")  # the missing shield is a new problem
         until(lambda: states() == [("active", 2), ("no-owner", 0)], "both edges own keys")
 
         saved = cluster.edges[EU].folder / "identity/geofences"
