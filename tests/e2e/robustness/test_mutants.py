@@ -49,9 +49,10 @@ MUTANTS = {
         "unlink(dynamic_journal_path(store->journal)), r = dynamic_journal_load(store->journal,",
         [step(8, "kill", hosts=["gtm-1", "gtm-2"], seconds=1)]),
     checker.durable_revisions: Mutant(
-        "members leave a completed undo", "cluster/rollout/rollout_log.c",
-        "!entry_is_superseded(log, log->entries[i]))", "!log->entries[i]->revision.restores)",
-        [step(0, "cancel_rollout", after_s=25)]),
+        "members leave a completed undo after 20 s", "cluster/rollout/rollout_log.c",
+        "!entry_is_superseded(log, log->entries[i]))",
+        "!(log->entries[i]->revision.restores && time(NULL) > log->entries[i]->revision.created_s + 20))",
+        [step(0, "cancel_rollout", after_s=25), step(60, "reload")]),
     checker.durable_evictions: Mutant(
         "members confirm an eviction list, and forget its entries", "cluster/channel/member_eviction.c",
         "for (size_t i = 0; i < now->n; i++) {", "agent->evictions.n = 0; for (size_t i = 0; i < now->n; i++) {",
