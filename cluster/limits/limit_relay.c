@@ -289,6 +289,7 @@ static void limit_link_send(struct limit_relay *relay, struct limit_link *link, 
 struct limit_stats limit_relay_tick(struct limit_relay *relay, mono_t due, mono_t now)
 {
 	struct limit_stats stats = { .n_links = relay->n_links };
+	mono_t earliest = MONO_NEVER;
 
 	limit_relay_join(relay);
 	for (size_t i = 0; i < relay->n_limits; i++) {
@@ -304,8 +305,13 @@ struct limit_stats limit_relay_tick(struct limit_relay *relay, mono_t due, mono_
 			limit_link_send(relay, link, now);
 		buf_reset(&link->received);
 		bool may_lack_limits = link->is_older && link->silent_at.ns == 0;
-		if (!mono_before(now, link->silent_at) && !may_lack_limits && stats.n_silent++ == 0)
+		if (mono_before(now, link->silent_at) || may_lack_limits)
+			continue;
+		stats.n_silent++;
+		if (mono_before(link->silent_at, earliest)) {
+			earliest = link->silent_at;
 			stats.first_silent = link->id;
+		}
 	}
 	limit_usage_clear(&relay->subtree);
 	limit_usage_clear(&relay->all);

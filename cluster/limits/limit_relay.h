@@ -39,9 +39,9 @@ bool limit_relay_receive(struct limit_relay *relay, const struct member_id *from
 			 const struct limit_report *report, mono_t now);
 
 struct limit_stats {
-	uint64_t n_dropped;       /* rows, since the last tick */
-	size_t n_links, n_silent; /* neighbours, and those that have not reported lately */
-	struct member_id first_silent;
+	uint64_t n_dropped;            /* rows, since the last tick */
+	size_t n_links, n_silent;      /* neighbours, and those that have not reported lately */
+	struct member_id first_silent; /* the one that has been silent longest */
 };
 /* Sends the reports. Call every LIMIT_TICK_MS while there are limits, and that long at most after
  * receiving. `due` is when the call should have happened. */
