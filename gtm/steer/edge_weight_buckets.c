@@ -65,12 +65,13 @@ static size_t find_picked_address(const struct steer_site_family *family, const 
 	return i;
 }
 
-static size_t count_distinct_addresses(const struct steer_site_family *family, size_t max)
+/* Stops counting above STEER_MAX_ANSWERS. */
+static size_t count_distinct_addresses(const struct steer_site_family *family)
 {
-	uint16_t seen[STEER_MAX_ANSWERS];
+	uint16_t seen[STEER_MAX_ANSWERS + 1];
 	size_t n = 0;
 
-	for (size_t i = 0; i < family->n_edges && n < max; i++) {
+	for (size_t i = 0; i < family->n_edges && n < ARRAY_LEN(seen); i++) {
 		if (find_picked_address(family, seen, n, i) == n)
 			seen[n++] = (uint16_t)i;
 	}
@@ -151,8 +152,10 @@ static int fill_family_buckets(struct steer_site_family *family, unsigned n_answ
 
 	if (family->n_edges == 0)
 		return 0;
-	family->n_picks =
-		count_distinct_addresses(family, MIN(n_answers, (unsigned)STEER_MAX_ANSWERS));
+	size_t n_addresses = count_distinct_addresses(family);
+
+	family->n_picks = MIN(MIN(n_answers, (unsigned)STEER_MAX_ANSWERS), n_addresses);
+	family->picks_all = family->n_picks == n_addresses;
 	family->buckets = family->n_edges == 1 ? of_one_edge
 					       : calloc(STEER_BUCKETS * family->n_picks,
 							sizeof(*family->buckets));

@@ -216,7 +216,8 @@ int make_fallback(struct steer_row *row, const struct steer_name_conf *name)
 	for (size_t i = 0; i < name->n_fallback; i++) {
 		bool v4 = addr_ip(&name->fallback[i]).len == 4;
 		enum steer_family family = v4 ? STEER_A : STEER_AAAA;
-		if (row->n_fallback[family] == STEER_MAX_ANSWERS)
+		if (row->n_fallback[family] == STEER_MAX_ANSWERS ||
+		    addrs_have_ip(name->fallback, i, &name->fallback[i]))
 			continue;
 		struct rrset_wire *wire = rrset_address(&name->fallback[i], name->ttl_s);
 		if (!wire)

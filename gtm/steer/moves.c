@@ -560,7 +560,7 @@ static enum dns_place place_by_name(const struct steer_table *table, size_t name
 		return DNS_PLACE_UNKNOWN;
 	if (!has_own_addresses(table, name, edge->region))
 		return route.region == table->everywhere ? DNS_PLACE_UNKNOWN : DNS_PLACE_HERE;
-	*is_universal &= site->n_edges == site->n_picks;
+	*is_universal &= site->picks_all;
 	const uint16_t *picks = site->buckets + steer_bucket(client, 0) * site->n_picks;
 
 	/* By address, because edges behind a load balancer share one. */

@@ -32,6 +32,7 @@ struct steer_site_family {
 	size_t n_edges;
 	uint16_t *buckets; /* owned: STEER_BUCKETS rows of n_picks edge indexes */
 	size_t n_picks;
+	bool picks_all;                       /* each bucket has every address */
 	const struct rrset_wire **signatures; /* owned; one for each bucket, if n_picks > 1 */
 	uint8_t fail_open_step; /* how much a rule must ignore to use these edges; 0: nothing */
 };

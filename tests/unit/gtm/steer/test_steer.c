@@ -144,9 +144,10 @@ static void before_anything_is_known_there_is_the_fallback_or_nothing(void **sta
 	struct client_net net = world_client("193.1.0.1");
 	assert_int_equal(steer_choose(w->table, 0, 1, &net, &answer), STEER_NOTHING);
 
-	struct addr fallback[] = { world_ip("192.0.2.1"), world_ip("2001:db8::1") };
+	struct addr fallback[] = { world_ip("192.0.2.1"), world_ip("2001:db8::1"),
+				   world_ip("192.0.2.1") };
 	w->name.fallback = fallback;
-	w->name.n_fallback = 2;
+	w->name.n_fallback = 3;
 	world_build(w);
 	assert_int_equal(steer_choose(w->table, 0, 1, &net, &answer), STEER_CHOSEN);
 	assert_int_equal(answer.n_records, 1);
