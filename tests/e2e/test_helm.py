@@ -332,8 +332,13 @@ def test_a_restricted_namespace_with_an_existing_secret_and_no_volume(site):
 
 
 def test_behind_a_load_balancer_dns_has_its_address_and_members_use_the_nodes(site):
+    def current_endpoints() -> dict | None:
+        found, = site.api.items("/apis/discovery.k8s.io/v1/endpointslices?labelSelector=kubernetes.io/service-name=meridian-edge")
+        first = found["endpoints"][0]
+        return found if first["conditions"]["ready"] and first["addresses"] == [site.pods[first["targetRef"]["name"]].ip] else None
+
     assert BALANCER in site.upgrade("--wait", gossip={"port": 7950}, **example("kubernetes"))
-    endpoints, = site.api.items("/apis/discovery.k8s.io/v1/endpointslices?labelSelector=kubernetes.io/service-name=meridian-edge")
+    endpoints = wait(current_endpoints, "the endpoint slice has the new pod")
     endpoint = endpoints["endpoints"][0]
     node = site.kubelet.nodes[endpoint["nodeName"]]
     run([*node, "ip", "address", "add", BALANCER, "dev", "eth0"])
