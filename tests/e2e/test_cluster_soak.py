@@ -155,17 +155,30 @@ def http1_requests(cluster, rng):
     for edge in itertools.cycle(cluster.edges):
         with cluster.connect(edge) as connection:
             for _ in range(3):
-                yield request(cluster, connection, rng)
+                if connection.sock:  # a drain closes it
+                    yield request(cluster, connection, rng)
+
+
+def was_refused_by_goaway(connection):
+    with contextlib.suppress(OSError):
+        while connection.hear(pause=1):
+            pass
+    return any(code == 0 and last < connection.next_id - 2 for last, code in connection.goaway)
 
 
 def http2_requests(cluster, rng):
-    """Each connection outlives several configurations."""
+    """Each connection outlives several configurations, unless a drain closes it."""
     while True:
         with contextlib.ExitStack() as stack:
-            connections = [stack.enter_context(H2(cluster.https(edge), cluster.tls_h2, timeout_s=PATIENCE_S))
-                           for edge in cluster.edges]
-            for connection in connections * 25:
-                yield request(cluster, connection, rng)
+            connections = {}
+            for edge in list(cluster.edges) * 25:
+                if edge not in connections:
+                    connections[edge] = stack.enter_context(H2(cluster.https(edge), cluster.tls_h2, timeout_s=PATIENCE_S))
+                try:
+                    yield request(cluster, connections[edge], rng)
+                except (AssertionError, OSError):
+                    if not was_refused_by_goaway(connections.pop(edge)):
+                        raise
 
 
 def dns_queries(cluster, rng):
