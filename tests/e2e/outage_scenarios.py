@@ -39,7 +39,7 @@ class Scenario:
     eu_paths: tuple[str, ...] | None = None  # if the users near eu-west request others
     page: bytes = PAGE  # the origins' usual answer
     rescue: bool = True
-    ok_within_s: float = DEADLINE_S  # after the repair; overloaded regions reopen to spillover one at a time
+    ok_within_s: float = DEADLINE_S  # after the repair; overloaded regions reopen after spillover's `hold`
     disruption: Callable | None = None  # happens during the fault, to every service; `check` must then pass again
 
 

@@ -42,7 +42,7 @@ class Site(Cluster):
     edge of each region and the second GTM run those."""
 
     def __init__(self, folder, services: list[str], workers: int = 2, max_files: int = 0, immediate_failback: bool = False,
-                 check_timeout: str = "10s", without_rescue=(), default_probe: bool = True, older=None):
+                 check_timeout: str = "10s", without_rescue=(), default_probe: bool = True, older=None, hold: str = ""):
         super().__init__(folder)
         self.services = services
         self._status: dict[str, tuple[float, str]] = {}
@@ -74,6 +74,8 @@ class Site(Cluster):
         for gtm in self.gtms.values():
             if not immediate_failback:
                 del gtm.config["steering"]
+            if hold:
+                gtm.config.setdefault("steering", {})["spillover"] = {"hold": hold}
             if not default_probe:
                 gtm.config.setdefault("steering", {})["default_probe"] = False
             gtm.config["dns"]["zones"][0]["steer"] = [

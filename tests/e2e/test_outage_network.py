@@ -8,7 +8,8 @@ from outage_site import running_site
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with running_site(tmp_path_factory.mktemp("outage"), ["web"], immediate_failback=True) as site:
+    """An overload can lengthen spillover's `hold` 32-fold, which the next scenario has to wait for."""
+    with running_site(tmp_path_factory.mktemp("outage"), ["web"], immediate_failback=True, hold="5s") as site:
         yield site
 
 
