@@ -130,9 +130,9 @@ static struct cache_exposure exposure_of(const struct cache_trial *trial,
 {
 	const struct cache_rules *rules = replay->route ? replay->route->cache : NULL;
 	struct cache_exposure found = { .sent = trial->certain & CERTIFICATE };
-	struct http_head received, sent = replay_head(trial->sample, trial->arena), first;
+	struct http_head received, sent = replay_head(trial->sample, trial->arena), first = sent;
 	struct replay_subject subject;
-	struct span first_key;
+	struct span first_key = SPAN_NONE;
 
 	if (!rules || replay->failure || !replay_n_pools(replay))
 		return found;

@@ -115,8 +115,8 @@ static void report_zone_cover(const struct gtm_loss *loss, struct span zone, enu
 {
 	static const char *const texts[] = {
 		[COVER_NONE] = "no other GTM serves it",
-		[COVER_SECONDARY] = "the other GTMs are only secondaries, whose copies expire "
-				    "without a primary",
+		[COVER_SECONDARY] = ("the other GTMs are only secondaries, whose copies expire "
+				     "without a primary"),
 		[COVER_OTHER_NAMES] = "no other GTM has the same settings for it, such as `steer`",
 		[COVER_UNKNOWN] = "it is unknown whether another GTM serves it",
 	};
