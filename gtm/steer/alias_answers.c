@@ -265,9 +265,7 @@ static int sign_alias_site(struct alias_build *build, enum target_family f,
 	const struct rrset_wire *records[STEER_MAX_ANSWERS];
 	const struct alias_rrset set = { f, records, site->n_picks };
 	bool is_single = site->n_picks == 1;
-	size_t n_answers = is_single                        ? site->n_edges
-			   : site->n_picks == site->n_edges ? 1
-							    : STEER_BUCKETS;
+	size_t n_answers = is_single ? site->n_edges : site->picks_all ? 1 : STEER_BUCKETS;
 	struct alias_family unused;
 	int r = 0;
 
