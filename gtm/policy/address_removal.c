@@ -99,6 +99,10 @@ struct probes_update {
 	struct target_group *groups, spare; /* `spare` stands in for a group if memory runs out */
 	/* By region and family: the edge addresses with path trouble, less those without. */
 	int path_trouble[REACH_MAX_REGIONS][2];
+	/* Likewise: the voters on cleartext and TLS probes, as in struct probe_health. */
+	struct path_voters {
+		uint64_t all, troubled;
+	} path_voters[REACH_MAX_REGIONS][2];
 	unsigned n_gtms;      /* that can vote */
 	struct buf failing;   /* of struct unreachable_address */
 	uint64_t fingerprint; /* of these */
@@ -331,6 +335,13 @@ static void join_client_probe(struct probes_update *update, struct probed_target
 	if (at->is_ignored)
 		return;
 	at->peers->regions |= region;
+	if (target->layer <= LAYER_TLS) {
+		struct path_voters *voters =
+			&update->path_voters[target->region][addr_ip(&target->addr).len == 16];
+
+		voters->all |= at->votes->all.voter_regions;
+		voters->troubled |= at->votes->all.troubled_regions;
+	}
 	at->address->responds |= target->layer <= LAYER_TLS && !at->votes->all.n_troubled;
 	if (!probes_are_troubled(&at->votes->all))
 		at->peers->any_ok = true;
@@ -427,12 +438,35 @@ static bool probe_fails_everywhere(const struct probed_target *at)
 	return fails_in_many_regions(at->peers) && at->address->any_ok;
 }
 
-static enum probe_peers_state compare_with_peers(const struct probed_target *at)
+/* Vantage points with packet loss of their own can be the majority at the other addresses. Two
+ * that have trouble with only this region outweigh them. */
+static bool fails_only_here(const struct probes_update *update, const struct probed_target *at)
+{
+	const struct reach_target *target = &at->target;
+	const bool is_v6 = addr_ip(&target->addr).len == 16;
+	struct path_voters elsewhere = { 0 };
+
+	if (target->layer == LAYER_BASIC || target->layer > LAYER_TLS || at->votes->all.n_ok)
+		return false;
+	for (size_t i = 0; i < REACH_MAX_REGIONS; i++) {
+		if (i == target->region || !(at->peers->regions >> i & 1))
+			continue;
+		elsewhere.all |= update->path_voters[i][is_v6].all;
+		elsewhere.troubled |= update->path_voters[i][is_v6].troubled;
+	}
+	return __builtin_popcountll(at->votes->all.failed_regions & elsewhere.all &
+				    ~elsewhere.troubled) > 1;
+}
+
+static enum probe_peers_state compare_with_peers(const struct probes_update *update,
+						 const struct probed_target *at)
 {
 	bool may_be_loss = at->target.layer != LAYER_BASIC || at->votes->outcome == REACH_TIMEOUT;
 
 	if (target_has_no_peers(at))
 		return PEERS_NONE;
+	if (fails_only_here(update, at))
+		return PEERS_PASS;
 	if (probe_fails_everywhere(at))
 		return PEERS_FAIL;
 	if (may_be_loss && (at->paths->troubled_regions & ~(UINT64_C(1) << at->target.region)))
@@ -487,7 +521,7 @@ static enum probe_verdict judge_target(const struct probes_update *update, struc
 
 	if (at->is_ignored && !probe_state_is_out(at->entry))
 		return VERDICT_UNKNOWN;
-	votes.peers = compare_with_peers(at);
+	votes.peers = compare_with_peers(update, at);
 	/* The wait for other addresses to show the fault begins with the first signs. */
 	at->may_fail = votes.peers == PEERS_PASS && at->target.layer != LAYER_BASIC &&
 		       probes_are_troubled(&votes);

@@ -14,6 +14,7 @@ from schedule import OUTAGES
 
 RECOVERY_S = 20 + TTL_S
 FOLLOW_S = 2 * TTL_S + 10
+SPREADING_S = 15  # the GTMs wait to see whether packet loss reaches all regions
 STATUS_S = 20
 SERVFAIL_CACHED_S = 5  # by unbound, after the GTMs have returned
 REPLICATION_S = 10  # a follower polls every 5 s
@@ -219,11 +220,19 @@ def _changed_while_stalled(history, event) -> bool:
         for purge in history.of("purge"))
 
 
+def _recovery_s(history, fault, event) -> int:
+    if fault.name != "loss":
+        return RECOVERY_S
+    regions = {host.rpartition("-")[0] for other in _faults(history, fault.start, event.start) if other.name == "loss"
+               for host in other.hosts if not host.startswith("gtm")}
+    return RECOVERY_S + SPREADING_S * (len(regions) > 1) + (FOLLOW_S - TTL_S) * getattr(event, "is_kept", False)
+
+
 def recovery(history):
     for event in _failures(history):
         faults = _harmful(history, event)
-        if (faults and all(fault.start < event.start - RECOVERY_S for fault in faults) and _can_be_served(history, event)
-                and not _changed_while_stalled(history, event)):
+        if (faults and all(fault.start < event.start - _recovery_s(history, fault, event) for fault in faults)
+                and _can_be_served(history, event) and not _changed_while_stalled(history, event)):
             yield str(event)
 
 

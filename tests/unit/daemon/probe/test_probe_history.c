@@ -426,6 +426,21 @@ static void two_regions_of_three_are_removed_unless_the_fault_is_brief(void **st
 	assert_int_equal(world.out, A | B);
 }
 
+/* The region's edges and the GTM are two of the three vantage points of most other addresses. */
+static void loss_at_a_gtm_does_not_hide_that_of_a_region(void **state)
+{
+	(void)state;
+	for (int seed = 0; seed < N_SEEDS; seed++) {
+		begin_world((uint8_t)seed, 10);
+		inject(A | 0x40, (struct fault){ .loss = 0.3, .inbound_loss = 0.3 });
+		run(20);
+		assert_int_equal(world.out, A);
+		run(90);
+		assert_int_equal(world.returned, 0);
+		assert_int_equal(world.ever_out, A);
+	}
+}
+
 static void a_layer_that_never_worked_in_a_region_removes_nothing(void **state)
 {
 	(void)state;
@@ -557,6 +572,7 @@ int main(void)
 		cmocka_unit_test(harmless_faults_remove_nothing),
 		cmocka_unit_test(a_far_target_is_not_slow_and_a_much_longer_route_is_learnt),
 		cmocka_unit_test(two_regions_of_three_are_removed_unless_the_fault_is_brief),
+		cmocka_unit_test(loss_at_a_gtm_does_not_hide_that_of_a_region),
 		cmocka_unit_test(a_layer_that_never_worked_in_a_region_removes_nothing),
 		cmocka_unit_test(edges_without_client_probes_prove_no_fault_local),
 		cmocka_unit_test(the_only_upgraded_vantage_point_removes_nothing),
