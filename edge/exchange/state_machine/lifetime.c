@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * lifetime: retires a connection at its listener's maximum age or request count, and ends an
- * exchange at a drain's deadline.
+ * lifetime: retires a connection at its listener's maximum age or request count, or when no origin
+ * can be reached, and ends an exchange at a drain's deadline.
  */
 #include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/exchange/state_machine/machine.h"
+#include "edge/fetch/retry.h"
+
+/* Limits the handshakes of clients that have nowhere else to go. */
+enum { NO_ORIGIN_MIN_AGE_MS = 10000 };
 
 static bool exchange_is_traffic(const struct exchange *x)
 {
@@ -93,6 +97,18 @@ void exchange_lifetime_begin(struct exchange *x, int64_t max_age_ms, uint32_t ma
 		(void)exchange_retire(x, EDGE_METRIC_RETIRED_AGE);
 	else if (max_age_ms) /* a connection with only long streams gets its GOAWAY too */
 		loop_timer_set(&m->lifetime, due);
+}
+
+/* The client must look for another edge itself, because one that is cut off learns of no DNS
+ * change. A busy origin is no reason: handshakes would add to the load. */
+void exchange_lifetime_refused(struct exchange *x, enum close_reason reason)
+{
+	bool is_unreachable = reason == REASON_NO_ORIGIN || reason == REASON_BREAKER_OPEN ||
+			      retry_cause_of(reason, false) == RETRY_CONNECT_FAILURE;
+
+	if (is_unreachable &&
+	    mono_diff_ms(loop_now(x->ctx->loop), x->conn->opened_at) >= NO_ORIGIN_MIN_AGE_MS)
+		(void)exchange_retire(x, EDGE_METRIC_RETIRED_NO_ORIGIN);
 }
 
 void exchange_lifetime_end(struct exchange *x)

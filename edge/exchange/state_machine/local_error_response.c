@@ -237,6 +237,7 @@ enum exchange_step exchange_refuse(struct exchange *x, enum close_reason reason)
 
 enum exchange_step exchange_refuse_as(struct exchange *x, enum close_reason reason, unsigned status)
 {
+	exchange_lifetime_refused(x, reason);
 	if (http_head_is_grpc(x->request))
 		return refuse_grpc_call(x, reason);
 	bool shows_id = x->client.id.len && x->config->forward->request_id_response;

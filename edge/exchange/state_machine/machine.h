@@ -92,4 +92,5 @@ void request_metrics_count(const struct exchange *x, int64_t duration_us);
 
 /* lifetime.c. The limits are the connection's; 0: none. */
 void exchange_lifetime_begin(struct exchange *x, int64_t max_age_ms, uint32_t max_requests);
+void exchange_lifetime_refused(struct exchange *x, enum close_reason reason);
 void exchange_lifetime_end(struct exchange *x);

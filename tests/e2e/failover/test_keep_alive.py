@@ -170,3 +170,21 @@ def test_a_hung_gtm_does_not_keep_connections_in_place(start):
         finally:
             cluster.gtms["gtm-1"].signal(signal.SIGCONT)
     assert not crowd.failures()
+
+
+@pytest.mark.parametrize("is_checked", [True, False], ids=["unhealthy", "refused"])
+def test_an_edge_without_origins_closes_connections_although_it_hears_no_gtm(start, is_checked):
+    cluster = start()
+    edge, gtm = cluster.edges["eu-west-1"], cluster.gtms["gtm-1"]
+    if not is_checked:
+        del edge.config["pools"][0]["health_check"]
+        edge.write_config()
+        cluster.ctl("eu-west-1", "config", "apply")
+    client = Client(cluster, "127.0.0.1", address=cluster.address["eu-west-1"])
+    gtm.stop()
+    with Crowd([client], 0.1):
+        cluster.origins["eu-west-origin-1"].stop()
+        until(lambda: len(client.opened) >= 3, "it was closed twice", 60)
+    assert set(client.failures) <= {502, 503}
+    assert min(later - earlier for earlier, later in zip(client.opened, client.opened[1:])) >= 9.9
+    assert cluster.metric("eu-west-1", 'meridian_edge_connections_retired_total{cause="no-origin"}') == 2
