@@ -182,6 +182,8 @@ void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_guards; i++) {
 		edge->guards[i].waf.token_headers = names;
 		edge->guards[i].waf.n_token_headers = n;
+		edge->guards[i].waf.token_parameters = parameters;
+		edge->guards[i].waf.n_token_parameters = n_parameters;
 	}
 	for (size_t i = 0; i < edge->n_access_logs; i++) {
 		edge->access_logs[i].redact.token_headers = names;

@@ -176,6 +176,8 @@ struct waf_conf {
 	size_t n_masked;
 	const char *const *token_headers; /* derived: every `jwt.header`; masked too */
 	size_t n_token_headers;
+	const char *const *token_parameters; /* likewise: every `jwt.query` and `jwt.cookie` */
+	size_t n_token_parameters;
 };
 
 /* ---- a guard ---- */

@@ -21,8 +21,9 @@ struct waf_engine {
 	uint32_t kind;
 	const struct waf_lib *lib;
 	RulesSet *set;
-	char **masked; /* owned, including the strings */
+	char **masked; /* owned, including the strings: keywords, then the token parameters */
 	size_t n_masked;
+	struct redact redact;
 };
 
 /* Matched data that contains one of these keywords is redacted. */
@@ -43,15 +44,19 @@ static bool waf_copy_keywords(struct waf_engine *engine, const char *const *keyw
 
 static int waf_init_masked(struct waf_engine *engine, const struct waf_conf *conf)
 {
-	size_t n = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
+	size_t n_keywords = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
 
-	engine->masked = calloc(n, sizeof(char *));
-	return engine->masked &&
-			       waf_copy_keywords(engine, always_masked, ARRAY_LEN(always_masked)) &&
-			       waf_copy_keywords(engine, conf->masked, conf->n_masked) &&
-			       waf_copy_keywords(engine, conf->token_headers, conf->n_token_headers)
-		       ? 0
-		       : err_new(-ENOMEM);
+	engine->masked = calloc(n_keywords + conf->n_token_parameters, sizeof(char *));
+	if (!engine->masked ||
+	    !waf_copy_keywords(engine, always_masked, ARRAY_LEN(always_masked)) ||
+	    !waf_copy_keywords(engine, conf->masked, conf->n_masked) ||
+	    !waf_copy_keywords(engine, conf->token_headers, conf->n_token_headers) ||
+	    !waf_copy_keywords(engine, conf->token_parameters, conf->n_token_parameters))
+		return err_new(-ENOMEM);
+	engine->redact = redact_of(&(struct redact_conf){ 0 });
+	engine->redact.token_parameters = (const char *const *)engine->masked + n_keywords;
+	engine->redact.n_token_parameters = conf->n_token_parameters;
+	return 0;
 }
 
 /* ---- inspection ---- */
@@ -64,13 +69,16 @@ struct waf_matches {
 
 static struct span waf_redact(const struct waf_matches *found, struct span data)
 {
-	const char *const *masked = (const char *const *)found->engine->masked;
-	const struct redact_conf defaults = { 0 };
-	const struct redact redact = redact_of(&defaults);
+	const struct waf_engine *engine = found->engine;
+	const struct span variable = waf_match_variable(data);
+	const size_t colon = span_find(variable, ':');
 
-	if (waf_match_has(data, masked, found->engine->n_masked))
+	if (waf_match_has(data, (const char *const *)engine->masked,
+			  engine->n_masked - engine->redact.n_token_parameters) ||
+	    (colon < variable.len &&
+	     redact_is_secret(&engine->redact, span_from(variable, colon + 1))))
 		return REDACT_MASK;
-	return redact_text(&redact, data, found->arena);
+	return redact_text(&engine->redact, data, found->arena);
 }
 
 static void waf_add_match(struct waf_matches *found, struct span text)

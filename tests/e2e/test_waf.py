@@ -20,6 +20,7 @@ PROXY = {"pool": "app"}
 ROUTES = [
     {"path": {"prefix": "/"}, "proxy": PROXY},
     {"path": {"prefix": "/off/"}, "guards": ["off"], "proxy": PROXY},
+    {"path": {"prefix": "/login/"}, "guards": ["login"], "proxy": PROXY},
     {"path": {"prefix": "/seen/"}, "guards": ["seen"], "proxy": PROXY},
     {"path": {"prefix": "/strict/"}, "guards": ["strict"], "proxy": PROXY},
     {"path": {"prefix": "/own/"}, "guards": ["own"], "proxy": PROXY},
@@ -40,6 +41,8 @@ def edge(transport, tmp_path_factory):
     edge.shadow = Origin("shadow")
     edge.audit, rules = folder / "audit.log", folder / "own.conf"
     rules.write_text(OWN_RULES)
+    key = folder / "jwt.key"
+    key.write_text("0123456789abcdef" * 4)
     small = {"max_body": "1KiB", "large_body": "pass"}
     config = edge.program.config
     config["pools"].append({"name": "shadow", "origins": [{"address": edge.shadow.address}]})
@@ -51,6 +54,7 @@ def edge(transport, tmp_path_factory):
         {"name": "own", "waf": {"core_rules": False, "rules": [str(rules)]}},
         {"name": "large", "waf": {"core_rules": False, "rules": [str(rules)]} | small},
         {"name": "strict", "waf": {"threshold": 3}},
+        {"name": "login", "jwt": {"keys": str(key), "algorithm": "HS256", "query": "t"}},
     ]
     edge.program.write_config()
     need_waf(edge)
@@ -136,7 +140,7 @@ def records(edge, path: str) -> list[dict]:
 
 
 def test_people_read_what_was_found_but_no_secrets(edge):
-    for name in ("q", "password", "pass", "colour"):
+    for name in ("q", "password", "pass", "colour", "sig", "t"):
         ask(edge, f"/audit/{name}?{name}=%3Cscript%3Ehunter2")
         until(lambda: records(edge, f"/audit/{name}"), "the record is written")
         record = records(edge, f"/audit/{name}")[0]
@@ -144,6 +148,13 @@ def test_people_read_what_was_found_but_no_secrets(edge):
         found = next(match for match in record["matches"] if match["rule"] == 941110)
         assert found["in"] == f"ARGS:{name}"
         assert ("hunter2" in json.dumps(record)) == (name == "q"), record
+
+
+def test_a_token_is_masked_in_a_match_of_the_whole_target(edge):
+    ask(edge, "/audit/whole?q=../../etc/hosts&t=hunter2")
+    until(lambda: records(edge, "/audit/whole"), "the record is written")
+    record = json.dumps(records(edge, "/audit/whole"))
+    assert "&t=***" in record and "hunter2" not in record
 
 
 def test_the_audit_log_may_be_moved_away(edge):
