@@ -103,7 +103,7 @@ void exchange_lifetime_begin(struct exchange *x, int64_t max_age_ms, uint32_t ma
  * change. A busy origin is no reason: handshakes would add to the load. */
 void exchange_lifetime_refused(struct exchange *x, enum close_reason reason)
 {
-	bool is_unreachable = reason == REASON_NO_ORIGIN || reason == REASON_BREAKER_OPEN ||
+	bool is_unreachable = reason == REASON_NO_ORIGIN ||
 			      retry_cause_of(reason, false) == RETRY_CONNECT_FAILURE;
 
 	if (is_unreachable &&
