@@ -67,18 +67,27 @@ struct waf_matches {
 	json_t *matches; /* NULL: none yet */
 };
 
-static struct span waf_redact(const struct waf_matches *found, struct span data)
+/* `text` may name a variable such as "ARGS:name", or begin with "name=". */
+static bool waf_is_secret(const struct waf_engine *engine, struct span text)
 {
-	const struct waf_engine *engine = found->engine;
-	const struct span variable = waf_match_variable(data);
-	const size_t colon = span_find(variable, ':');
+	struct span name = span_first(text, span_find(text, '='));
+	size_t colon = span_find(name, ':');
 
-	if (waf_match_has(data, (const char *const *)engine->masked,
-			  engine->n_masked - engine->redact.n_token_parameters) ||
-	    (colon < variable.len &&
-	     redact_is_secret(&engine->redact, span_from(variable, colon + 1))))
-		return REDACT_MASK;
-	return redact_text(&engine->redact, data, found->arena);
+	return waf_match_has(text, (const char *const *)engine->masked,
+			     engine->n_masked - engine->redact.n_token_parameters) ||
+	       redact_is_secret(&engine->redact, span_from(name, colon < name.len ? colon + 1 : 0));
+}
+
+static struct span waf_redact(const struct waf_matches *found, const struct waf_match *match)
+{
+	const struct span texts[] = { match->data, match->target, waf_match_variable(match->data),
+				      waf_match_value(match->data) };
+
+	for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+		if (waf_is_secret(found->engine, texts[i]))
+			return REDACT_MASK;
+	}
+	return redact_text(&found->engine->redact, match->data, found->arena);
 }
 
 static void waf_add_match(struct waf_matches *found, struct span text)
@@ -100,7 +109,7 @@ static void waf_add_match(struct waf_matches *found, struct span text)
 		json_set_span(object, "message", match.message);
 		json_set_span(object, "severity", match.severity);
 		json_set_span(object, "in", waf_match_variable(match.data));
-		json_set_span(object, "found", waf_redact(found, match.data));
+		json_set_span(object, "found", waf_redact(found, &match));
 	}
 	json_array_append_new(found->matches, object);
 }

@@ -50,6 +50,12 @@ bool waf_match_read(struct span text, struct waf_match *ret_match)
 			   &match.data) ||
 	    !waf_match_cut(&rest, SPAN_LIT("\"] [severity \""), SPAN_LIT("\""), &match.severity))
 		return false;
+	const struct span against = SPAN_LIT("' against variable `");
+
+	rest = span_first(text, at);
+	rest = span_from(rest, waf_match_find(rest, against, 0));
+	if (!waf_match_cut(&rest, against, SPAN_LIT("' (Value: `"), &match.target))
+		match.target = SPAN_NONE;
 	*ret_match = match;
 	return true;
 }
@@ -77,4 +83,12 @@ struct span waf_match_variable(struct span data)
 						       : SPAN_NONE;
 	struct span place = span_from(data, at + within.len);
 	return span_first(place, waf_match_find(place, SPAN_LIT(": "), 0));
+}
+
+struct span waf_match_value(struct span data)
+{
+	size_t at = waf_match_find(data, SPAN_LIT(" found within "), 0);
+
+	at = waf_match_find(data, SPAN_LIT(": "), at);
+	return at < data.len ? span_from(data, at + 2) : data;
 }

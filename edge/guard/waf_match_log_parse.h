@@ -10,6 +10,8 @@
 struct waf_match {
 	uint64_t rule; /* its id */
 	struct span message;
+	struct span
+		target;   /* what the rule's operator has matched, such as "ARGS:q"; may be empty */
 	struct span data; /* the matched text and its variable, still escaped; may be empty */
 	struct span severity;
 };
@@ -21,3 +23,5 @@ bool waf_match_read(struct span text, struct waf_match *ret_match);
 bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords);
 /* Returns the variable that `data` names, such as "ARGS:name", but never a value. May be empty. */
 struct span waf_match_variable(struct span data);
+/* Returns that variable's value, or all of `data` if it does not have the usual form. */
+struct span waf_match_value(struct span data);

@@ -20,6 +20,7 @@ PROXY = {"pool": "app"}
 ROUTES = [
     {"path": {"prefix": "/"}, "proxy": PROXY},
     {"path": {"prefix": "/off/"}, "guards": ["off"], "proxy": PROXY},
+    {"path": {"prefix": "/paranoid/"}, "guards": ["paranoid"], "proxy": PROXY},
     {"path": {"prefix": "/login/"}, "guards": ["login"], "proxy": PROXY},
     {"path": {"prefix": "/seen/"}, "guards": ["seen"], "proxy": PROXY},
     {"path": {"prefix": "/strict/"}, "guards": ["strict"], "proxy": PROXY},
@@ -54,6 +55,7 @@ def edge(transport, tmp_path_factory):
         {"name": "own", "waf": {"core_rules": False, "rules": [str(rules)]}},
         {"name": "large", "waf": {"core_rules": False, "rules": [str(rules)]} | small},
         {"name": "strict", "waf": {"threshold": 3}},
+        {"name": "paranoid", "waf": {"paranoia": 2, "threshold": 3, "audit_log": str(edge.audit)}},
         {"name": "login", "jwt": {"keys": str(key), "algorithm": "HS256", "query": "t"}},
     ]
     edge.program.write_config()
@@ -150,11 +152,14 @@ def test_people_read_what_was_found_but_no_secrets(edge):
         assert ("hunter2" in json.dumps(record)) == (name == "q"), record
 
 
-def test_a_token_is_masked_in_a_match_of_the_whole_target(edge):
-    ask(edge, "/audit/whole?q=../../etc/hosts&t=hunter2")
-    until(lambda: records(edge, "/audit/whole"), "the record is written")
-    record = json.dumps(records(edge, "/audit/whole"))
-    assert "&t=***" in record and "hunter2" not in record
+@pytest.mark.parametrize("rule, target", [
+    (930100, "/audit/later?q=../../etc/hosts&t=hunter2"), (931110, "/audit/first?t=hunter2&appserv_root=http://x"),
+    (920230, "/paranoid/token?t=hunter2%2541"), (920230, "/paranoid/password?password=hunter2%2541")])
+def test_a_secret_is_masked_if_the_match_does_not_name_its_parameter(edge, rule, target):
+    ask(edge, target)
+    record = until(lambda: records(edge, target.partition("?")[0]), "the record is written")[0]
+    assert rule in [match["rule"] for match in record["matches"]]
+    assert "hunter2" not in json.dumps(record)
 
 
 def test_the_audit_log_may_be_moved_away(edge):

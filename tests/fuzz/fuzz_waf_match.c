@@ -17,6 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	MUST(match.message.len + match.data.len + match.severity.len <= size);
 	struct span place = waf_match_variable(match.data);
 	MUST(place.len <= match.data.len);
+	MUST(waf_match_value(match.data).len <= match.data.len && match.target.len <= size);
 	(void)waf_match_has(match.data, words, 1);
 	return 0;
 }
