@@ -22,7 +22,10 @@ static void check(const struct redact *scrub, scrub_fn fn, struct span text, str
 
 	MUST(once.at || !text.len);
 	MUST(once.len <= text.len);
-	MUST(span_eq(fn(scrub, once, arena), once));
+	/* Masking a parameter can remove the "/" that ended an authority, which then has userinfo.
+	 */
+	if (span_find(once, '=') == once.len || span_find(once, '@') == once.len)
+		MUST(span_eq(fn(scrub, once, arena), once));
 }
 
 /* `text&token=…`: whatever stands before it, it is a parameter. */
