@@ -85,6 +85,12 @@ def valid_dns(history):
             yield str(event)
 
 
+def _was_cut_off(history, promotion) -> bool:
+    """The response waits for the disk, and so can show GTMs that were unreachable at the promotion."""
+    return not promotion.reached_all or any(
+        fault.name not in LOCAL_FAULTS for fault in _stops_replication(history, promotion.start, promotion.start))
+
+
 def _may_be_lost(history, update, snapshot) -> bool:
     lost_disks = [fault for fault in _faults(history, update.start, snapshot.start) if fault.name == "lost_disk"]
     if any(restore.backup_at < update.end and update.start < restore.start for restore in history.of("restore")):
@@ -95,7 +101,7 @@ def _may_be_lost(history, update, snapshot) -> bool:
         return True
     is_reported = update.name in snapshot.saved and any(problem["kind"] == "dns_updates" for problem in snapshot.problems)
     return bool(during) and is_reported and any(
-        not promotion.reached_all and any(promotion.overlaps(fault.start, snapshot.start) for fault in during)
+        _was_cut_off(history, promotion) and any(promotion.overlaps(fault.start, snapshot.start) for fault in during)
         for promotion in history.of("promotion"))
 
 

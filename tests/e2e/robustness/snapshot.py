@@ -16,7 +16,7 @@ from content import SERVICES
 from wait import until
 from workload import FAILURES, values
 
-SETTLE_S = 120
+SETTLE_S = 240  # the end of a spillover takes a minute, and then a ramp
 REVISION_FIELDS = ("number", "parent", "restores", "message", "state", "conflict", "bundle")
 
 
