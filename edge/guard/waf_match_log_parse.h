@@ -10,9 +10,8 @@
 struct waf_match {
 	uint64_t rule; /* its id */
 	struct span message;
-	struct span
-		target;   /* what the rule's operator has matched, such as "ARGS:q"; may be empty */
-	struct span data; /* the matched text and its variable, still escaped; may be empty */
+	struct span target; /* the rule's input, such as "ARGS:q"; may be empty */
+	struct span data;   /* the matched text and its variable, still escaped; may be empty */
 	struct span severity;
 };
 

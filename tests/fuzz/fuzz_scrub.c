@@ -22,8 +22,7 @@ static void check(const struct redact *scrub, scrub_fn fn, struct span text, str
 
 	MUST(once.at || !text.len);
 	MUST(once.len <= text.len);
-	/* Masking a parameter can remove the "/" that ended an authority, which then has userinfo.
-	 */
+	/* A mask can remove the "/" that ended an authority, which then has userinfo. */
 	if (span_find(once, '=') == once.len || span_find(once, '@') == once.len)
 		MUST(span_eq(fn(scrub, once, arena), once));
 }
