@@ -23,6 +23,11 @@ uint16_t listener_public_port(const struct listener_section *listener)
 				     : addr_port(&listener->address);
 }
 
+static bool listener_is_public(const struct listener_section *listener)
+{
+	return !listener->rescue && listener_public_port(listener);
+}
+
 static bool listener_is_bound_to(const struct listener_section *listener,
 				 const struct addr *address)
 {
@@ -93,8 +98,7 @@ static struct unpublished_listeners public_ports_collect(const struct edge_conf 
 		for (size_t i = 0; i < edge->n_listeners; i++) {
 			const struct listener_section *listener = &edge->listeners[i];
 
-			if (listener_port_rank(listener) != rank || listener->rescue ||
-			    !listener_public_port(listener))
+			if (listener_port_rank(listener) != rank || !listener_is_public(listener))
 				continue;
 			const struct public_port port = { listener_public_port(listener),
 							  listener_served_addresses(edge,
@@ -118,13 +122,38 @@ struct public_ports edge_conf_public_ports(const struct edge_conf *edge)
 	return ports;
 }
 
+/* Such an address has no ports, so the default probe cannot find that it refuses clients. */
+static void unserved_addresses_warn(struct conf *conf, const struct edge_conf *edge)
+{
+	char text[IP_TEXT_MAX];
+	unsigned served = 0;
+
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		if (listener_is_public(&edge->listeners[i]))
+			served |= listener_served_addresses(edge, &edge->listeners[i]);
+	}
+	for (size_t i = 0; i < edge->node.n_addresses; i++) {
+		const struct addr *address = &edge->node.addresses[i];
+
+		if (!(served & 1U << i) && !addr_is_any(address))
+			conf_warn(conf, address,
+				  "no listener serves %s, but DNS answers with it and the default "
+				  "probe "
+				  "skips it; add a listener for it, or remove it from "
+				  "`node.addresses`",
+				  addr_ip_text(address, text));
+	}
+}
+
 void public_ports_check(struct conf *conf, const struct edge_conf *edge)
 {
 	struct public_ports ports;
 	struct unpublished_listeners left_out = { NULL, NULL };
 
-	if (edge->cluster.set)
+	if (edge->cluster.set && edge->n_listeners > 0) {
 		left_out = public_ports_collect(edge, &ports);
+		unserved_addresses_warn(conf, edge);
+	}
 	if (left_out.http3)
 		conf_warn(conf, &left_out.http3->http3,
 			  "HTTPS records do not list h3 for port %u: an edge publishes at most %d "

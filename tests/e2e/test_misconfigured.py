@@ -35,6 +35,7 @@ def test_mistakes_are_named_and_corrected_by_a_reload(empty_cluster):
 
     assert "warning: edge eu-west-1 has no `node.addresses`" in run_tool(
         "meridian-edge", "--check", cluster.edges["eu-west-1"].path)
+    assert "warning: no listener serves 192.0.2.7" in run_tool("meridian-edge", "--check", cluster.edges["eu-west-2"].path)
     until(lambda: has_all(gtm.log().replace('\\"', '"')), "the GTM logs every mistake", 60)
     for member in ("gtm-1", "us-east-1"):
         until(lambda: has_all(cluster.ctl(member, "status")), f"status at {member} shows them", 60, 0.3)

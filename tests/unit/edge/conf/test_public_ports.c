@@ -107,6 +107,50 @@ static void a_wildcard_rescue_listener_is_published_at_the_gossip_address(void *
 	}
 }
 
+static void an_address_without_a_listener_is_a_warning(void **state)
+{
+	static const struct {
+		const char *listeners;
+		bool warns;
+	} cases[] = {
+		{ "{name: a, address: '192.0.2.1:80'}", true },
+		{ "{name: a, address: '192.0.2.1:80'}, {name: b, address: '127.0.0.1:80'}", true },
+		{ "{name: a, address: '192.0.2.1:80'}, {name: b, address: 'unix:/run/x'}", true },
+		{ "{name: a, address: '192.0.2.1:80'}, {name: b, address: ':81', rescue: true}",
+		  true },
+		{ "{name: a, address: '192.0.2.1:80'}, {name: b, address: '192.0.2.2:80'}", false },
+		{ "{name: a, address: '0.0.0.0:80', probe: false}", false },
+		{ "{name: a, address: '10.0.0.1:80'}", false },
+		{ "{name: a, address: '127.0.0.1:8080', public_port: 80}", false },
+		{ "", false },
+	};
+	struct conf *conf;
+	char text[512];
+	void *edge;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		CLEANUP(buf_fini) struct buf warnings;
+
+		buf_init(&warnings, 4096);
+		snprintf(text, sizeof(text),
+			 "node: {name: e, region: r, addresses: [192.0.2.1, 192.0.2.2]}\n"
+			 "cluster: {listen: '10.0.0.1:7946', keyring: k, identity: i}\n"
+			 "listeners: [%s]\n",
+			 cases[i].listeners);
+		assert_int_equal(
+			conf_read_text(span_str(text), "edge.yaml", &edge_section, &conf, &edge),
+			0);
+		edge_conf_check(conf, edge);
+		conf_print_warnings(conf, &warnings);
+		conf_free(conf);
+		const char *found = buf_text(&warnings);
+		if (strstr(found, "no listener serves 192.0.2.1") ||
+		    (strstr(found, "no listener serves 192.0.2.2") != NULL) != cases[i].warns)
+			fail_msg("%s: %s", cases[i].listeners, found);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -115,6 +159,7 @@ int main(void)
 		cmocka_unit_test(behind_nat_the_private_listeners_serve_the_public_addresses),
 		cmocka_unit_test(http3_ports_are_published_even_without_probes_or_addresses),
 		cmocka_unit_test(a_wildcard_rescue_listener_is_published_at_the_gossip_address),
+		cmocka_unit_test(an_address_without_a_listener_is_a_warning),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
