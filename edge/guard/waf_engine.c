@@ -5,6 +5,7 @@
  */
 #include "edge/guard/waf_engine.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "core/base/block_cache.h"
@@ -22,7 +23,7 @@ struct waf_engine {
 	const struct waf_lib *lib;
 	RulesSet *set;
 	char **masked; /* owned, including the strings: keywords, then the token parameters */
-	size_t n_masked;
+	size_t n_masked, n_keywords;
 	struct redact redact;
 };
 
@@ -44,9 +45,8 @@ static bool waf_copy_keywords(struct waf_engine *engine, const char *const *keyw
 
 static int waf_init_masked(struct waf_engine *engine, const struct waf_conf *conf)
 {
-	size_t n_keywords = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
-
-	engine->masked = calloc(n_keywords + conf->n_token_parameters, sizeof(char *));
+	engine->n_keywords = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
+	engine->masked = calloc(engine->n_keywords + conf->n_token_parameters, sizeof(char *));
 	if (!engine->masked ||
 	    !waf_copy_keywords(engine, always_masked, ARRAY_LEN(always_masked)) ||
 	    !waf_copy_keywords(engine, conf->masked, conf->n_masked) ||
@@ -54,8 +54,6 @@ static int waf_init_masked(struct waf_engine *engine, const struct waf_conf *con
 	    !waf_copy_keywords(engine, conf->token_parameters, conf->n_token_parameters))
 		return err_new(-ENOMEM);
 	engine->redact = redact_of(&(struct redact_conf){ 0 });
-	engine->redact.token_parameters = (const char *const *)engine->masked + n_keywords;
-	engine->redact.n_token_parameters = conf->n_token_parameters;
 	return 0;
 }
 
@@ -63,31 +61,65 @@ static int waf_init_masked(struct waf_engine *engine, const struct waf_conf *con
 
 struct waf_matches {
 	const struct waf_engine *engine;
-	struct arena *arena;
+	const struct waf_input *input;
+	bool is_request_searched, request_has_secret;
 	json_t *matches; /* NULL: none yet */
 };
 
-/* `text` may name a variable such as "ARGS:name", or begin with "name=". */
-static bool waf_is_secret(const struct waf_engine *engine, struct span text)
+/* Rules log in any format, so a name counts wherever it stands. */
+static bool waf_names_secret(const struct waf_engine *engine, struct span text)
 {
-	struct span name = span_first(text, span_find(text, '='));
-	size_t colon = span_find(name, ':');
+	const char *const *masked = (const char *const *)engine->masked;
 
-	return waf_match_has(text, (const char *const *)engine->masked,
-			     engine->n_masked - engine->redact.n_token_parameters) ||
-	       redact_is_secret(&engine->redact, span_from(name, colon < name.len ? colon + 1 : 0));
+	return waf_match_has(text, masked, engine->n_keywords, false) ||
+	       waf_match_has(text, masked + engine->n_keywords,
+			     engine->n_masked - engine->n_keywords, true) ||
+	       waf_match_has(text, engine->redact.secrets, engine->redact.n_secrets, true);
 }
 
-static struct span waf_redact(const struct waf_matches *found, const struct waf_match *match)
+static bool waf_request_has_secret(struct waf_matches *found)
 {
-	const struct span texts[] = { match->data, match->target, waf_match_variable(match->data),
-				      waf_match_value(match->data) };
+	const struct waf_input *input = found->input;
 
-	for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-		if (waf_is_secret(found->engine, texts[i]))
-			return REDACT_MASK;
-	}
-	return redact_text(&found->engine->redact, match->data, found->arena);
+	if (!found->is_request_searched)
+		found->request_has_secret =
+			waf_names_secret(found->engine, input->request->target) ||
+			(input->has_body && waf_names_secret(found->engine, input->body));
+	found->is_request_searched = true;
+	return found->request_has_secret;
+}
+
+static bool waf_is_secret(struct waf_matches *found, const struct waf_match *match)
+{
+	enum waf_source source = waf_match_source(match);
+
+	return source == WAF_SOURCE_UNKNOWN || waf_names_secret(found->engine, match->target) ||
+	       waf_names_secret(found->engine, match->data) ||
+	       (source == WAF_SOURCE_REQUEST && waf_request_has_secret(found));
+}
+
+/* A name can contain values, as when JSON is sent as a form. */
+static struct span waf_plain_name(struct span name)
+{
+	const struct span signs = SPAN_LIT(":_-.[]/*");
+	size_t len = 0;
+
+	while (len < name.len &&
+	       (isalnum(name.at[len]) || span_find(signs, name.at[len]) < signs.len))
+		len++;
+	return span_first(name, len);
+}
+
+static void waf_set_data(struct waf_matches *found, const struct waf_match *match, json_t *object)
+{
+	struct span variable = waf_match_variable(match);
+	bool is_secret = waf_is_secret(found, match);
+
+	json_set_span(object, "in", is_secret ? waf_plain_name(variable) : variable);
+	json_set_span(object, "found",
+		      is_secret && match->data.len ? REDACT_MASK
+						   : redact_text(&found->engine->redact,
+								 match->data, found->input->arena));
 }
 
 static void waf_add_match(struct waf_matches *found, struct span text)
@@ -108,8 +140,7 @@ static void waf_add_match(struct waf_matches *found, struct span text)
 		json_object_set_new(object, "rule", json_integer((json_int_t)match.rule));
 		json_set_span(object, "message", match.message);
 		json_set_span(object, "severity", match.severity);
-		json_set_span(object, "in", waf_match_variable(match.data));
-		json_set_span(object, "found", waf_redact(found, &match));
+		waf_set_data(found, &match, object);
 	}
 	json_array_append_new(found->matches, object);
 }
@@ -191,7 +222,7 @@ int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 		       struct waf_result *ret_result)
 {
 	const struct waf_lib *lib = engine->lib;
-	struct waf_matches found = { .engine = engine, .arena = input->arena };
+	struct waf_matches found = { .engine = engine, .input = input };
 	struct waf_result result = { 0 };
 	char client[IP_TEXT_MAX], server[IP_TEXT_MAX];
 	CLEANUP(free_drop) char *id = strdup(input->id);

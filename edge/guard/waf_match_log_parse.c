@@ -5,6 +5,8 @@
  */
 #include "edge/guard/waf_match_log_parse.h"
 
+#include <ctype.h>
+
 #include "core/base/obj.h"
 
 /* Returns the index of `needle` at or after `from`, or text.len. */
@@ -60,35 +62,49 @@ bool waf_match_read(struct span text, struct waf_match *ret_match)
 	return true;
 }
 
-bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords)
+/* An escape, such as %22 or \x22, stands for punctuation. */
+static bool waf_match_is_word(struct span text, size_t at, size_t len)
+{
+	bool follows_escape = (at >= 3 && text.at[at - 3] == '%') ||
+			      (at >= 4 && span_starts(span_from(text, at - 4), SPAN_LIT("\\x")));
+
+	return (at == 0 || !isalnum(text.at[at - 1]) || follows_escape) &&
+	       (at + len == text.len || !isalnum(text.at[at + len]));
+}
+
+bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords,
+		   bool whole_words)
 {
 	for (size_t i = 0; i < n_keywords; i++) {
 		struct span needle = span_str(keywords[i]);
 		for (size_t at = 0; at + needle.len <= text.len; at++) {
-			if (span_ieq(span_first(span_from(text, at), needle.len), needle))
+			if (span_ieq(span_first(span_from(text, at), needle.len), needle) &&
+			    (!whole_words || waf_match_is_word(text, at, needle.len)))
 				return true;
 		}
 	}
 	return false;
 }
 
-/* "Matched Data: X found within ARGS:q: value", or "ARGS:q=value". */
-struct span waf_match_variable(struct span data)
+struct span waf_match_variable(const struct waf_match *match)
 {
 	const struct span within = SPAN_LIT(" found within ");
-	size_t at = waf_match_find(data, within, 0);
+	size_t at = waf_match_find(match->data, within, 0);
 
-	if (at == data.len)
-		return span_find(data, '=') < data.len ? span_first(data, span_find(data, '='))
-						       : SPAN_NONE;
-	struct span place = span_from(data, at + within.len);
+	if (at == match->data.len)
+		return match->target;
+	struct span place = span_from(match->data, at + within.len);
 	return span_first(place, waf_match_find(place, SPAN_LIT(": "), 0));
 }
 
-struct span waf_match_value(struct span data)
+enum waf_source waf_match_source(const struct waf_match *match)
 {
-	size_t at = waf_match_find(data, SPAN_LIT(" found within "), 0);
+	struct span target = match->target;
 
-	at = waf_match_find(data, SPAN_LIT(": "), at);
-	return at < data.len ? span_from(data, at + 2) : data;
+	if (span_eq(target, SPAN_LIT("MATCHED_VAR")) ||
+	    (span_starts(target, SPAN_LIT("TX:")) && target.len > 3 && isdigit(target.at[3])))
+		return WAF_SOURCE_UNKNOWN;
+	return span_find(target, ':') == target.len || span_starts(target, SPAN_LIT("XML:"))
+		       ? WAF_SOURCE_REQUEST
+		       : WAF_SOURCE_NAMED;
 }

@@ -19,8 +19,16 @@ struct waf_match {
 bool waf_match_read(struct span text, struct waf_match *ret_match);
 
 /* True if the text contains one of the keywords, ignoring case. */
-bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords);
-/* Returns the variable that `data` names, such as "ARGS:name", but never a value. May be empty. */
-struct span waf_match_variable(struct span data);
-/* Returns that variable's value, or all of `data` if it does not have the usual form. */
-struct span waf_match_value(struct span data);
+bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords,
+		   bool whole_words);
+/* Returns the variable that matched, such as "ARGS:name". May be empty. */
+struct span waf_match_variable(const struct waf_match *match);
+
+/* Where the matched data comes from. */
+enum waf_source {
+	WAF_SOURCE_NAMED,   /* the parameter, header or cookie that `target` names */
+	WAF_SOURCE_REQUEST, /* any part of the URL or the body */
+	WAF_SOURCE_UNKNOWN, /* an earlier rule of a chain, whose input is not logged */
+};
+
+enum waf_source waf_match_source(const struct waf_match *match);

@@ -3,6 +3,8 @@
 import json
 import os
 import threading
+from html import escape
+from urllib.parse import quote
 
 import pytest
 
@@ -55,7 +57,7 @@ def edge(transport, tmp_path_factory):
         {"name": "own", "waf": {"core_rules": False, "rules": [str(rules)]}},
         {"name": "large", "waf": {"core_rules": False, "rules": [str(rules)]} | small},
         {"name": "strict", "waf": {"threshold": 3}},
-        {"name": "paranoid", "waf": {"paranoia": 2, "threshold": 3, "audit_log": str(edge.audit)}},
+        {"name": "paranoid", "waf": {"paranoia": 4, "threshold": 3, "audit_log": str(edge.audit)}},
         {"name": "login", "jwt": {"keys": str(key), "algorithm": "HS256", "query": "t"}},
     ]
     edge.program.write_config()
@@ -152,14 +154,35 @@ def test_people_read_what_was_found_but_no_secrets(edge):
         assert ("hunter2" in json.dumps(record)) == (name == "q"), record
 
 
-@pytest.mark.parametrize("rule, target", [
-    (930100, "/audit/later?q=../../etc/hosts&t=hunter2"), (931110, "/audit/first?t=hunter2&appserv_root=http://x"),
-    (920230, "/paranoid/token?t=hunter2%2541"), (920230, "/paranoid/password?password=hunter2%2541")])
-def test_a_secret_is_masked_if_the_match_does_not_name_its_parameter(edge, rule, target):
-    ask(edge, target)
-    record = until(lambda: records(edge, target.partition("?")[0]), "the record is written")[0]
-    assert rule in [match["rule"] for match in record["matches"]]
-    assert "hunter2" not in json.dumps(record)
+SUSPECT_VALUES = ["hunter2%41=", "hunter2<script>alert(1)</script>", "hunter2/a$b c", "http://hunter2.example/x",
+                  "java.lang.Runtime hunter2", "../../hunter2/etc/passwd", "hunter2' or 1=1 --", "<?php hunter2",
+                  "hunter2;cat /etc/hosts", "hunter2\u00e9|!!!!!!!", "x" * 250 + "<script hunter2>"]
+
+
+def requests_with(name: str, value: str) -> dict[str, tuple[str, ...]]:
+    """The query, and the options for curl."""
+    pair, document = f"{name}={quote(value, safe='')}", json.dumps({name: value})
+    return {"query": (pair,), "first": (f"{pair}&appserv_root=http://x",), "last": (f"q=../../etc/hosts&{pair}",),
+            "form": ("", "-d", f"{pair}&x=%uff01java.lang.Runtime"), "multipart": ("", "--form-string", f"{name}={value}"),
+            "json": ("", "-H", "Content-Type: application/json", "-d", document), "json-as-form": ("", "-d", document),
+            "text": ("", "-H", "Content-Type: text/plain", "-d", document),
+            "xml": ("", "-H", "Content-Type: text/xml", "-d", f"<a><{name}>{escape(value)}</{name}></a>"),
+            "cookie": ("", "-H", f"Cookie: {name}={value.replace(';', ',')}")}
+
+
+@pytest.mark.parametrize("name", ["password", "sig", "t", "q"])
+def test_a_secret_is_masked_wherever_the_request_has_it(edge, name):
+    shown = []
+    for number, value in enumerate(SUSPECT_VALUES):
+        for place, (query, *options) in requests_with(name, value).items():
+            path = f"/paranoid/{place}/n{len(name)}{name[0]}{number}"
+            if ask(edge, f"{path}?{query}", *options) != 200:
+                matches = until(lambda: records(edge, path), "the record is written")[0]["matches"]
+                shown += [(place, match) for match in matches if "hunter2" in json.dumps(match)]
+    if name == "q":
+        assert {place for place, _ in shown} >= {"query", "first", "last", "form", "multipart", "json", "xml"}
+    else:
+        assert not shown
 
 
 def test_the_audit_log_may_be_moved_away(edge):

@@ -15,9 +15,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!waf_match_read(span_of(data, size), &match))
 		return 0;
 	MUST(match.message.len + match.data.len + match.severity.len <= size);
-	struct span place = waf_match_variable(match.data);
-	MUST(place.len <= match.data.len);
-	MUST(waf_match_value(match.data).len <= match.data.len && match.target.len <= size);
-	(void)waf_match_has(match.data, words, 1);
+	MUST(waf_match_variable(&match).len <= MAX(match.data.len, match.target.len));
+	MUST(waf_match_source(&match) != WAF_SOURCE_NAMED || match.target.len > 0);
+	MUST(waf_match_has(match.data, words, 1, false) ||
+	     !waf_match_has(match.data, words, 1, true));
 	return 0;
 }

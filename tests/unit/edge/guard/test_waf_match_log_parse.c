@@ -20,7 +20,7 @@ static void test_a_line_says_what_was_found_and_where(void **state)
 	assert_int_equal(match.rule, 942100);
 	assert_true(span_eq(match.message, SPAN_LIT("SQL Injection")));
 	assert_true(span_eq(match.severity, SPAN_LIT("2")));
-	assert_true(span_eq(waf_match_variable(match.data), SPAN_LIT("ARGS:q")));
+	assert_true(span_eq(waf_match_variable(&match), SPAN_LIT("ARGS:q")));
 }
 
 static void test_a_client_cannot_write_one(void **state)
@@ -42,15 +42,18 @@ static void test_places_hold_no_values(void **state)
 		const char *data, *place;
 	} rows[] = {
 		{ "ARGS:password=hunter2", "ARGS:password" },
+		{ "hunter2=", "ARGS:password" },
 		{ "Matched Data: x found within REQUEST_COOKIES:a: b: c", "REQUEST_COOKIES:a" },
-		{ "|text/plain|", "" },
-		{ "", "" },
+		{ "", "ARGS:password" },
 	};
 
 	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		assert_true(span_eq(waf_match_variable(span_str(rows[i].data)),
-				    span_str(rows[i].place)));
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		const struct waf_match match = { .target = SPAN_LIT("ARGS:password"),
+						 .data = span_str(rows[i].data) };
+
+		assert_true(span_eq(waf_match_variable(&match), span_str(rows[i].place)));
+	}
 }
 
 static void test_words_are_found_in_any_case(void **state)
@@ -58,10 +61,15 @@ static void test_words_are_found_in_any_case(void **state)
 	const char *const words[] = { "passw", "token" };
 
 	(void)state;
-	assert_true(waf_match_has(SPAN_LIT("ARGS:userPassword=x"), words, 2));
-	assert_true(waf_match_has(SPAN_LIT("a TOKEN"), words, 2));
-	assert_false(waf_match_has(SPAN_LIT("toke"), words, 2));
-	assert_false(waf_match_has(SPAN_NONE, words, 2));
+	assert_true(waf_match_has(SPAN_LIT("ARGS:userPassword=x"), words, 2, false));
+	assert_true(waf_match_has(SPAN_LIT("a TOKEN"), words, 2, false));
+	assert_false(waf_match_has(SPAN_LIT("toke"), words, 2, false));
+	assert_false(waf_match_has(SPAN_NONE, words, 2, false));
+	assert_true(waf_match_has(SPAN_LIT("token"), words, 2, true));
+	assert_true(waf_match_has(SPAN_LIT("tokens ARGS:json.Token"), words, 2, true));
+	assert_true(waf_match_has(SPAN_LIT("\\x22token\\x22"), words, 2, true));
+	assert_true(waf_match_has(SPAN_LIT("%26token%3D"), words, 2, true));
+	assert_false(waf_match_has(SPAN_LIT("mytoken tokens"), words, 2, true));
 }
 
 int main(void)
