@@ -104,6 +104,8 @@ static struct span waf_plain_name(struct span name)
 	const struct span signs = SPAN_LIT(":_-.[]/*");
 	size_t len = 0;
 
+	if (span_starts(name, WAF_ARGS_NAMES))
+		return WAF_ARGS_NAMES;
 	while (len < name.len &&
 	       (isalnum(name.at[len]) || span_find(signs, name.at[len]) < signs.len))
 		len++;
@@ -112,14 +114,16 @@ static struct span waf_plain_name(struct span name)
 
 static void waf_set_data(struct waf_matches *found, const struct waf_match *match, json_t *object)
 {
-	struct span variable = waf_match_variable(match);
-	bool is_secret = waf_is_secret(found, match);
+	const struct redact *redact = &found->engine->redact;
+	struct span variable = redact_text(redact, waf_match_variable(match), found->input->arena);
+	struct span data = redact_text(redact, match->data, found->input->arena);
 
-	json_set_span(object, "in", is_secret ? waf_plain_name(variable) : variable);
-	json_set_span(object, "found",
-		      is_secret && match->data.len ? REDACT_MASK
-						   : redact_text(&found->engine->redact,
-								 match->data, found->input->arena));
+	if (waf_is_secret(found, match)) {
+		variable = waf_plain_name(variable);
+		data = data.len ? REDACT_MASK : data;
+	}
+	json_set_span(object, "in", variable);
+	json_set_span(object, "found", data);
 }
 
 static void waf_add_match(struct waf_matches *found, struct span text)

@@ -8,6 +8,7 @@
 #include <ctype.h>
 
 #include "core/base/obj.h"
+#include "edge/log/redact.h"
 
 /* Returns the index of `needle` at or after `from`, or text.len. */
 static size_t waf_match_find(struct span text, struct span needle, size_t from)
@@ -78,7 +79,12 @@ bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywo
 	for (size_t i = 0; i < n_keywords; i++) {
 		struct span needle = span_str(keywords[i]);
 		for (size_t at = 0; at + needle.len <= text.len; at++) {
-			if (span_ieq(span_first(span_from(text, at), needle.len), needle) &&
+			size_t n = 0;
+
+			while (n < needle.len &&
+			       redact_fold(text.at[at + n]) == redact_fold(needle.at[n]))
+				n++;
+			if (n == needle.len &&
 			    (!whole_words || waf_match_is_word(text, at, needle.len)))
 				return true;
 		}
@@ -99,12 +105,15 @@ struct span waf_match_variable(const struct waf_match *match)
 
 enum waf_source waf_match_source(const struct waf_match *match)
 {
-	struct span target = match->target;
+	struct span target = match->target.len ? match->target : waf_match_variable(match);
 
 	if (span_eq(target, SPAN_LIT("MATCHED_VAR")) ||
 	    (span_starts(target, SPAN_LIT("TX:")) && target.len > 3 && isdigit(target.at[3])))
 		return WAF_SOURCE_UNKNOWN;
-	return span_find(target, ':') == target.len || span_starts(target, SPAN_LIT("XML:"))
-		       ? WAF_SOURCE_REQUEST
-		       : WAF_SOURCE_NAMED;
+	bool is_unnamed = span_find(target, ':') == target.len ||
+			  span_starts(target, SPAN_LIT("XML:")) ||
+			  span_starts(target, WAF_ARGS_NAMES);
+	bool is_truncated = span_ends(match->data, SPAN_LIT(" characters omitted)"));
+
+	return is_unnamed || is_truncated ? WAF_SOURCE_REQUEST : WAF_SOURCE_NAMED;
 }

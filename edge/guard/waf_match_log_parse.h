@@ -18,16 +18,18 @@ struct waf_match {
 /* The result is borrowed from `text`. Returns false if the line is malformed or ambiguous. */
 bool waf_match_read(struct span text, struct waf_match *ret_match);
 
-/* True if the text contains one of the keywords, ignoring case. */
+/* True if the text contains one of the keywords, compared as by redact_fold(). */
 bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords,
 		   bool whole_words);
 /* Returns the variable that matched, such as "ARGS:name". May be empty. */
 struct span waf_match_variable(const struct waf_match *match);
 
+#define WAF_ARGS_NAMES SPAN_LIT("ARGS_NAMES")
+
 /* Where the matched data comes from. */
 enum waf_source {
-	WAF_SOURCE_NAMED,   /* the parameter, header or cookie that `target` names */
-	WAF_SOURCE_REQUEST, /* any part of the URL or the body */
+	WAF_SOURCE_NAMED,   /* one parameter, header or cookie, which the match shows whole */
+	WAF_SOURCE_REQUEST, /* the URL or the body, possibly without the name beside it */
 	WAF_SOURCE_UNKNOWN, /* an earlier rule of a chain, whose input is not logged */
 };
 

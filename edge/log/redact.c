@@ -41,19 +41,12 @@ struct redact redact_of(const struct redact_conf *conf)
 	return redact;
 }
 
-static inline uint8_t fold_secret_char(uint8_t byte)
-{
-	if (byte >= 'A' && byte <= 'Z')
-		return (uint8_t)(byte - 'A' + 'a');
-	return byte == '-' ? '_' : byte;
-}
-
 static bool secret_name_equals(struct span name, const char *secret)
 {
 	size_t i = 0;
 
 	while (i < name.len && secret[i] &&
-	       fold_secret_char(name.at[i]) == fold_secret_char((uint8_t)secret[i]))
+	       redact_fold(name.at[i]) == redact_fold((uint8_t)secret[i]))
 		i++;
 	return i == name.len && !secret[i];
 }

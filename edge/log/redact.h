@@ -41,6 +41,14 @@ struct redact redact_of(const struct redact_conf *conf);
 
 #define REDACT_MASK SPAN_LIT("***")
 
+/* The form in which the bytes of names are compared. */
+static inline uint8_t redact_fold(uint8_t byte)
+{
+	if (byte >= 'A' && byte <= 'Z')
+		return (uint8_t)(byte - 'A' + 'a');
+	return byte == '-' ? '_' : byte;
+}
+
 bool redact_is_secret(const struct redact *redact, struct span name);
 bool redact_is_secret_header(const struct redact *redact, struct span name);
 

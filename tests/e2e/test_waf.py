@@ -156,7 +156,7 @@ def test_people_read_what_was_found_but_no_secrets(edge):
 
 SUSPECT_VALUES = ["hunter2%41=", "hunter2<script>alert(1)</script>", "hunter2/a$b c", "http://hunter2.example/x",
                   "java.lang.Runtime hunter2", "../../hunter2/etc/passwd", "hunter2' or 1=1 --", "<?php hunter2",
-                  "hunter2;cat /etc/hosts", "hunter2\u00e9|!!!!!!!", "x" * 250 + "<script hunter2>"]
+                  "a$(hunter2)", "a&hunter2<script>", "hunter2\u00e9|!!!!!!!", "x" * 250 + "<script hunter2>"]
 
 
 def requests_with(name: str, value: str) -> dict[str, tuple[str, ...]]:
@@ -165,6 +165,7 @@ def requests_with(name: str, value: str) -> dict[str, tuple[str, ...]]:
     return {"query": (pair,), "first": (f"{pair}&appserv_root=http://x",), "last": (f"q=../../etc/hosts&{pair}",),
             "form": ("", "-d", f"{pair}&x=%uff01java.lang.Runtime"), "multipart": ("", "--form-string", f"{name}={value}"),
             "json": ("", "-H", "Content-Type: application/json", "-d", document), "json-as-form": ("", "-d", document),
+            "nested": ("", "--data-urlencode", "d=" + json.dumps({"note": "x" * 220, name: value})),
             "text": ("", "-H", "Content-Type: text/plain", "-d", document),
             "xml": ("", "-H", "Content-Type: text/xml", "-d", f"<a><{name}>{escape(value)}</{name}></a>"),
             "cookie": ("", "-H", f"Cookie: {name}={value.replace(';', ',')}")}
@@ -183,6 +184,14 @@ def test_a_secret_is_masked_wherever_the_request_has_it(edge, name):
         assert {place for place, _ in shown} >= {"query", "first", "last", "form", "multipart", "json", "xml"}
     else:
         assert not shown
+
+
+def test_a_password_in_a_url_is_masked_and_an_ordinary_field_beside_a_secret_is_not(edge):
+    ask(edge, "/paranoid/userinfo?https://bob:hunter2@h.example/x")
+    assert "hunter2" not in json.dumps(until(lambda: records(edge, "/paranoid/userinfo"), "the record is written"))
+    ask(edge, f"/audit/beside?{ATTACK}&password=hunter2")
+    matches = until(lambda: records(edge, "/audit/beside"), "the record is written")[0]["matches"]
+    assert "alert(1)" in next(match["found"] for match in matches if match["rule"] == 941100)
 
 
 def test_the_audit_log_may_be_moved_away(edge):

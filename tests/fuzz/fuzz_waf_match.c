@@ -15,8 +15,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (!waf_match_read(span_of(data, size), &match))
 		return 0;
 	MUST(match.message.len + match.data.len + match.severity.len <= size);
-	MUST(waf_match_variable(&match).len <= MAX(match.data.len, match.target.len));
-	MUST(waf_match_source(&match) != WAF_SOURCE_NAMED || match.target.len > 0);
+	MUST(waf_match_variable(&match).len <= match.data.len + match.target.len);
+	MUST(waf_match_source(&match) != WAF_SOURCE_NAMED ||
+	     match.target.len + waf_match_variable(&match).len > 0);
 	MUST(waf_match_has(match.data, words, 1, false) ||
 	     !waf_match_has(match.data, words, 1, true));
 	return 0;

@@ -69,6 +69,7 @@ static void test_words_are_found_in_any_case(void **state)
 	assert_true(waf_match_has(SPAN_LIT("tokens ARGS:json.Token"), words, 2, true));
 	assert_true(waf_match_has(SPAN_LIT("\\x22token\\x22"), words, 2, true));
 	assert_true(waf_match_has(SPAN_LIT("%26token%3D"), words, 2, true));
+	assert_true(waf_match_has(SPAN_LIT("My-Key"), (const char *[]){ "my_key" }, 1, true));
 	assert_false(waf_match_has(SPAN_LIT("mytoken tokens"), words, 2, true));
 }
 
