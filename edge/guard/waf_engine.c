@@ -28,9 +28,9 @@ struct waf_engine {
 };
 
 /* Matched data that contains one of these keywords is redacted. */
-static const char *const always_masked[] = { "authorization", "cookie",  "pass",    "pwd",
-					     "secret",        "token",   "session", "api_key",
-					     "apikey",        "api-key", "card" };
+static const char *const always_masked[] = { "authorization", "cookie", "pass",    "pwd",
+					     "secret",        "token",  "session", "api_key",
+					     "apikey",        "card" };
 
 static bool waf_copy_keywords(struct waf_engine *engine, const char *const *keywords, size_t n)
 {
@@ -98,14 +98,15 @@ static bool waf_is_secret(struct waf_matches *found, const struct waf_match *mat
 	       (source == WAF_SOURCE_REQUEST && waf_request_has_secret(found));
 }
 
-/* A name can contain values, as when JSON is sent as a form. */
+/* A name can contain values, as when JSON is sent as a form, or a separator is not escaped. */
 static struct span waf_plain_name(struct span name)
 {
 	const struct span signs = SPAN_LIT(":_-.[]/*");
+	struct span collection = span_first(name, span_find(name, ':'));
 	size_t len = 0;
 
-	if (span_starts(name, WAF_ARGS_NAMES))
-		return WAF_ARGS_NAMES;
+	if (span_ends(collection, SPAN_LIT("_NAMES")))
+		return collection;
 	while (len < name.len &&
 	       (isalnum(name.at[len]) || span_find(signs, name.at[len]) < signs.len))
 		len++;

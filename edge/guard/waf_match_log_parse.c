@@ -112,7 +112,7 @@ enum waf_source waf_match_source(const struct waf_match *match)
 		return WAF_SOURCE_UNKNOWN;
 	bool is_unnamed = span_find(target, ':') == target.len ||
 			  span_starts(target, SPAN_LIT("XML:")) ||
-			  span_starts(target, WAF_ARGS_NAMES);
+			  span_starts(target, SPAN_LIT("ARGS_NAMES:"));
 	bool is_truncated = span_ends(match->data, SPAN_LIT(" characters omitted)"));
 
 	return is_unnamed || is_truncated ? WAF_SOURCE_REQUEST : WAF_SOURCE_NAMED;

@@ -24,8 +24,6 @@ bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywo
 /* Returns the variable that matched, such as "ARGS:name". May be empty. */
 struct span waf_match_variable(const struct waf_match *match);
 
-#define WAF_ARGS_NAMES SPAN_LIT("ARGS_NAMES")
-
 /* Where the matched data comes from. */
 enum waf_source {
 	WAF_SOURCE_NAMED,   /* one parameter, header or cookie, which the match shows whole */

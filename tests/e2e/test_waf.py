@@ -168,7 +168,7 @@ def requests_with(name: str, value: str) -> dict[str, tuple[str, ...]]:
             "nested": ("", "--data-urlencode", "d=" + json.dumps({"note": "x" * 220, name: value})),
             "text": ("", "-H", "Content-Type: text/plain", "-d", document),
             "xml": ("", "-H", "Content-Type: text/xml", "-d", f"<a><{name}>{escape(value)}</{name}></a>"),
-            "cookie": ("", "-H", f"Cookie: {name}={value.replace(';', ',')}")}
+            "cookie": ("", "-H", f"Cookie: {name}={value.replace('&', ';')}")}
 
 
 @pytest.mark.parametrize("name", ["password", "sig", "t", "q"])
