@@ -135,10 +135,11 @@ static void add_local_problems(struct replica_problems *problems, const struct r
 		add_replica_problem(problems, replica, "cannot store or serve dynamic updates: %s",
 				    replica->error);
 	if (replica_is_primary(replica) && replica->state.newer_term.number)
-		add_replica_problem(problems, replica,
-				    "accepts no dynamic updates until it has the newer records of "
-				    "the primary %s",
-				    replica->state.newer_term.primary);
+		add_replica_problem(
+			problems, replica,
+			"accepts no dynamic updates until it has the newer records of "
+			"the primary %s; if they are lost, run `meridianctl zone promote %s` on it",
+			replica->state.newer_term.primary, replica->conf->name);
 	if (!replica_is_primary(replica) && !replica_peer_find(replica, primary))
 		add_replica_problem(
 			problems, replica,

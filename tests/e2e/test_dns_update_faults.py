@@ -98,6 +98,7 @@ def test_a_replaced_primary_stops_even_if_it_cannot_fetch(site):
         new.ctl("zone", "promote", ZONE)
         new.add("after", "A", "192.0.2.2")
         until(lambda: "accepts no dynamic updates" in old.ctl("status"), "the old primary knows", 10)
+        assert "if they are lost, run `meridianctl zone promote" in old.ctl("status")
         response = old.try_add("fork", "A", "192.0.2.3")
         assert rcode(response) == "SERVFAIL" and "from the primary gtm-2" in error_text(response)
         link.is_cut = False
