@@ -74,6 +74,7 @@ class Host(Program):
         self.role = "gtm" if name.startswith("gtm") else "edge"
         super().__init__(name, f"meridian-{self.role}", {}, folder)
         self.region, self.address, self.lock = region, address, threading.RLock()
+        self.restarting = threading.Lock()  # a supervisor does not upgrade a daemon that it is restarting
         self.namespace = network.attach(address)
         self.bin, self.is_member = BIN, False
         self.disk = self.folder / "disk"

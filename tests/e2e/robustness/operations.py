@@ -114,7 +114,7 @@ def drain_endpoint(site, rng) -> None:
 def restart(site, rng, name: str) -> None:
     """The command refuses while a rollout runs, and if clients could not move. A GTM cannot be drained."""
     host = site.hosts[name]
-    with (site.locks["drain"], site.locks["gtms"], site.history.record("drain", name=name),
+    with (site.locks["drain"], site.locks["gtms"], host.restarting, site.history.record("drain", name=name),
           recorded(site, "stop" if host.role == "gtm" else "restart", [host]), contextlib.suppress(Refused)):
         site.ctl(rng.choice(site.gtms), "restart", name, "--timeout", "20s")
 
@@ -151,7 +151,7 @@ def reload(site, rng) -> None:
 
 def upgrade(site, rng, name: str) -> None:
     host = site.hosts[name]
-    with host.lock:
+    with host.restarting, host.lock:
         if host.is_member:
             with site.history.record("upgrade", host=name):
                 host.bin = site.new_bin
@@ -186,6 +186,11 @@ def replace_gtm(site, rng, name: str) -> None:
         until(lambda: _insist(site, rng, "cluster", "evict", site.ca, name)["issuer_holders"],
               "a GTM confirms the new issuer key", RETRY_S, 2)
         join(site, rng, name)
+        # The lost disk may have had the only copy of a zone's newest records.
+        for gtm in site.gtms:
+            if any(f"GTM {gtm} accepts no dynamic updates" in problem["text"] and name in problem["text"]
+                   for problem in retry(lambda: site.status(gtm), f"{gtm} responds").get("problems", [])):
+                promote(site, rng, gtm.name)
 
 
 def restore(site, rng) -> None:
