@@ -27,9 +27,7 @@
 #include "edge/rescue/port_check.h"
 #include "edge/worker/worker.h"
 
-#define CONTROL_KIND      OBJ_KIND('c', 't', 'r', 'l')
-#define CONTROL_UNSETTLED "a binary upgrade is in progress; try again"
-
+#define CONTROL_KIND OBJ_KIND('c', 't', 'r', 'l')
 struct edge_control {
 	uint32_t kind;
 	struct daemon daemon;

@@ -251,7 +251,7 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 		return;
 	}
 	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon)) {
-		admin_fail(request, 503, CONTROL_UNSETTLED);
+		admin_fail(request, 503, DAEMON_UNSETTLED);
 		return;
 	}
 	if (span_eq(span_str(admin_query(request, "on")), SPAN_LIT("bad-content")) &&

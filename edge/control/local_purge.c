@@ -122,7 +122,7 @@ void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_don
 
 int edge_purge_refuse(char *reterr)
 {
-	snprintf(reterr, EDGE_PURGE_ERROR_MAX, CONTROL_UNSETTLED);
+	snprintf(reterr, EDGE_PURGE_ERROR_MAX, DAEMON_UNSETTLED);
 	return err_new(-EAGAIN);
 }
 

@@ -106,7 +106,7 @@ void purge_requests_cancel(struct edge_control *control)
 
 	while ((request = LIST_FIRST(&control->purge_inbox.started))) {
 		LIST_REMOVE(request, link);
-		fail_purge_request(request, REASON_PURGE_FAILED, CONTROL_UNSETTLED);
+		fail_purge_request(request, REASON_PURGE_FAILED, DAEMON_UNSETTLED);
 		purge_request_reply(request);
 	}
 }

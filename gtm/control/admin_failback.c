@@ -84,7 +84,9 @@ static void on_failback_route(struct admin_request *request, void *arg)
 	const char *name = admin_query(request, "name");
 	size_t index = steer_conf_name(conf, name);
 
-	if (request->method != ADMIN_POST && !name)
+	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon))
+		admin_fail(request, 503, DAEMON_UNSETTLED);
+	else if (request->method != ADMIN_POST && !name)
 		list_failback_names(request, control->planner);
 	else if (index == conf->n_names)
 		refuse_failback(

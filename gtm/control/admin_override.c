@@ -263,6 +263,10 @@ static void on_override_route(struct admin_request *request, void *arg)
 {
 	struct gtm_control *control = arg;
 
+	if (request->method == ADMIN_POST && !daemon_is_settled(&control->daemon)) {
+		admin_fail(request, 503, DAEMON_UNSETTLED);
+		return;
+	}
 	if (span_eq(span_str(admin_query(request, "kind")), SPAN_LIT("bad-content")) &&
 	    !route_scopes_require(request, SCOPE_PURGE, admin_query(request, "service")))
 		return;

@@ -177,6 +177,11 @@ static void gtm_phase_changed(void *arg, enum daemon_phase from)
 	(void)from;
 	if (control->daemon.phase != DAEMON_SERVING)
 		return;
+	/* The old process has accepted overrides since this one read the file. */
+	if (control->daemon.features.env.is_upgrade) {
+		gtm_state_merge_overrides(control);
+		gtm_steer(control);
+	}
 	gtm_xdp_start(control->xdp);
 	notifier_update(control->notifier, control->config, NULL);
 	gtm_zones_watch(control);

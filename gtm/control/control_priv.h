@@ -150,8 +150,10 @@ void on_gtm_moves_route(struct admin_request *request, void *arg);
 /* Writes a state file's path into SMALL_FILE_PATH_MAX bytes. False if there is no directory for it,
  * or a successor owns the files. */
 bool gtm_state_path(const struct gtm_control *control, const char *name, char *ret_path);
-/* These three log their errors. */
+/* These four log their errors. */
 void gtm_state_load(struct gtm_control *control);
+/* Reads the saved overrides again. */
+void gtm_state_merge_overrides(struct gtm_control *control);
 /* Saves the regions that have failed their probes, if they have changed. */
 void gtm_state_save_holds(struct gtm_control *control);
 /* Writes the parts that are due. */

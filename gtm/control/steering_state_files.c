@@ -77,23 +77,31 @@ void gtm_state_save_holds(struct gtm_control *control)
 				"after a restart, regions are up until their probes fail again"));
 }
 
-void gtm_state_load(struct gtm_control *control)
+static void load_steering_part(struct gtm_control *control, enum saved_part part)
 {
 	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf file;
 
-	for (enum saved_part part = 0; part < N_SAVED_PARTS; part++) {
-		CLEANUP(buf_fini) struct buf file;
+	buf_init(&file, SAVED_MAX_BYTES);
+	int r = steering_state_path(control, part, path)
+			? state_file_load(&state_plain, path, &file)
+			: -ENOENT;
+	if (r == 0 && !planner_load(control->planner, buf_span(&file), gtm_now(control)))
+		r = -EBADMSG;
+	if (r < 0 && r != -ENOENT)
+		LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
+			 kv_str("then", "the state is fetched from other members"));
+}
 
-		buf_init(&file, SAVED_MAX_BYTES);
-		int r = steering_state_path(control, part, path)
-				? state_file_load(&state_plain, path, &file)
-				: -ENOENT;
-		if (r == 0 && !planner_load(control->planner, buf_span(&file), gtm_now(control)))
-			r = -EBADMSG;
-		if (r < 0 && r != -ENOENT)
-			LOG_WARN("steer.unread", kv_str("file", path), kv_err(r),
-				 kv_str("then", "the state is fetched from other members"));
-	}
+void gtm_state_merge_overrides(struct gtm_control *control)
+{
+	load_steering_part(control, SAVED_OVERRIDES);
+}
+
+void gtm_state_load(struct gtm_control *control)
+{
+	for (enum saved_part part = 0; part < N_SAVED_PARTS; part++)
+		load_steering_part(control, part);
 	load_probe_holds(control);
 	control->overrides_saved = planner_overrides(control->planner)->revision;
 	control->admission_at = mono_add_ms(loop_now(control->loop), ADMISSION_MS);
