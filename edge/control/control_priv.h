@@ -28,6 +28,7 @@
 #include "edge/worker/worker.h"
 
 #define CONTROL_KIND OBJ_KIND('c', 't', 'r', 'l')
+
 struct edge_control {
 	uint32_t kind;
 	struct daemon daemon;

@@ -164,6 +164,8 @@ void gtm_state_save_due(struct gtm_control *control)
 	uint64_t revision = planner_overrides(control->planner)->revision;
 	bool is_due = !mono_before(loop_now(control->loop), control->save_at);
 
+	if (control->daemon.phase == DAEMON_STARTING) /* a predecessor may still own the files */
+		return;
 	if (is_due || revision != control->overrides_saved)
 		save_steering_part(control, SAVED_OVERRIDES);
 	if (revision != control->overrides_saved)

@@ -26,7 +26,11 @@ def takeover_sockets():
 def test_an_override_during_an_upgrade_is_kept_or_refused(empty_cluster, takeover_sockets):
     """The test relays the hand-over, so that it can send commands between the steps."""
     cluster, (listener, to_old) = empty_cluster.three_regions(edges=1, gtms=1), takeover_sockets
-    gtm = cluster.gtms["gtm-1"].start()
+    gtm = cluster.gtms["gtm-1"]
+    # With manual failback, a starting process has state of its own to save.
+    gtm.config["dns"]["zones"][0]["steer"][0].update(policy="failover", regions=["eu-west", "us-east"], failback="manual")
+    gtm.write_config()
+    gtm.start()
     old, path = gtm.process, gtm.config["process"]["takeover"]
     os.rename(path, f"{path}2")
     listener.bind(path)
