@@ -1,6 +1,6 @@
 # Meridian: a global multi-region proxy cluster with DNS-based traffic steering.
 cmake_minimum_required(VERSION 3.25)
-project(meridian VERSION 0.4.0 LANGUAGES C)
+project(meridian VERSION 0.5.0 LANGUAGES C)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
