@@ -254,6 +254,21 @@ struct section_binding {
 	bool merging; /* in a `<<` mapping, whose keys do not override those already set */
 };
 
+/* False: the section never had this key. */
+static bool skip_removed_key(struct conf *conf, const struct conf_section *section,
+			     struct span name, yaml_mark_t mark)
+{
+	for (const struct conf_removed_key *key = section->removed; key && key->name; key++) {
+		if (!span_eq(name, span_str(key->name)))
+			continue;
+		if (!conf->files || !conf->files[mark.index]->is_bundle)
+			conf_bind_error(conf, mark, "\"%s\" was removed, because %s; delete it",
+					key->name, key->reason);
+		return true;
+	}
+	return false;
+}
+
 static void bind_pair(struct conf *conf, struct section_binding *binding,
 		      const yaml_node_pair_t *pair)
 {
@@ -267,6 +282,8 @@ static void bind_pair(struct conf *conf, struct section_binding *binding,
 	const struct conf_key *key = conf_key_find(section, name);
 	if (!key) {
 		if (conf->skips_unknown_keys)
+			return;
+		if (skip_removed_key(conf, section, name, key_node->start_mark))
 			return;
 		key = conf_report_unknown_key(conf, section, name, key_node->start_mark);
 		if (key)

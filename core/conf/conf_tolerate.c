@@ -81,6 +81,21 @@ bool conf_tolerate(struct conf *conf, const void *value, const char *effect, con
 	return true;
 }
 
+bool conf_refuse(struct conf *conf, const void *value, const char *effect, const char *fmt, ...)
+{
+	char text[sizeof(conf->tolerated.at[0].text)];
+	va_list args;
+
+	va_start(args, fmt);
+	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
+	vsnprintf(text, sizeof(text), fmt, args);
+	va_end(args);
+	if (conf_is_from_bundle(conf, value))
+		return conf_tolerate(conf, value, effect, "%s", text);
+	conf_error(conf, value, "%s", text);
+	return false;
+}
+
 void conf_tolerate_only(struct conf *conf, const struct conf *running, bool refuses_bundle)
 {
 	conf->running = running;
