@@ -14,10 +14,10 @@ from driver.catalog import GROUPS, SCENARIOS
 from driver.counters import BUSIEST_THREAD, count_instructions
 
 BUILD = Path(os.environ["MERIDIAN_BIN"]).absolute().parent
-RELEASED = Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.3.0-optimized/bin")).absolute().parent
+RELEASED = Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.4.0-optimized/bin")).absolute().parent
 MAX_RISE, N_COUNTS = 1.03, 3
 # The rows that are faster than the release. A change that lowers a count adds its ratio here.
-KNOWN_RATIOS = {"tls-full-handshake": 0.98, "geo-ecs": 0.99}
+KNOWN_RATIOS = {}
 NEEDS_OPENAT2 = {"h1-file-10m"}  # which Debian 12's Valgrind lacks
 
 

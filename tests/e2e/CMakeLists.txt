@@ -96,7 +96,7 @@ endfunction()
 
 foreach(part ${parts})
 	if(part MATCHES "^(compat/|package$)")
-		foreach(release 0.1.0 0.2.0 0.3.0)
+		foreach(release 0.1.0 0.2.0 0.3.0 0.4.0)
 			set(tree ${CMAKE_SOURCE_DIR}/build/released/${release})
 			if(NOT part IN_LIST not_${release})
 				meridian_e2e_test(${part} .${release} compat-${release} MERIDIAN_RELEASED_VERSION=${release}

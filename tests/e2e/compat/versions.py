@@ -18,7 +18,7 @@ from program import BIN, ROOT, Program, run_tool
 from wait import until
 
 EDGE, GTM, CTL = "meridian-edge", "meridian-gtm", "meridianctl"
-RELEASES = ("0.1.0", "0.2.0", "0.3.0")
+RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0")
 RELEASE = os.environ.get("MERIDIAN_RELEASED_VERSION")  # the programs cannot tell: 0.2.0 prints 0.1.0
 assert RELEASE in RELEASES, f"set MERIDIAN_RELEASED_VERSION to one of {RELEASES}"
 COUNTRIES = {"eu-west": "IE", "us-east": "US", "ap-southeast": "SG"}

@@ -3,8 +3,8 @@ namespace: meridian
 bases: [../../common, ../../edge-deployment, ../../gtm]
 patchesStrategicMerge: [addresses.yaml]
 images:
-  - {name: meridian-edge, newName: registry.example.com/meridian-edge, newTag: 0.4.0}
-  - {name: meridian-gtm, newName: registry.example.com/meridian-gtm, newTag: 0.4.0}
+  - {name: meridian-edge, newName: registry.example.com/meridian-edge, newTag: 0.5.0}
+  - {name: meridian-gtm, newName: registry.example.com/meridian-gtm, newTag: 0.5.0}
 configMapGenerator:
   - name: meridian-region
     literals:
