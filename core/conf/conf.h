@@ -78,7 +78,7 @@ struct conf_key {
 	const struct conf_section *section; /* SECTION, LIST and MAP of structs */
 	enum conf_type item; /* LIST of scalars: their type; with a section: CONF_TYPE_SECTION */
 	size_t n_offset;     /* LIST, MAP: of the size_t count */
-	size_t set_offset;   /* of a bool that is set when the key was given; 0: none */
+	size_t set_offset;   /* of a bool that says what conf_is_set() does; 0: none */
 	uint32_t max_items;  /* LIST, MAP; 0: 65536 */
 	bool allows_single;  /* LIST: a mapping is one item, even if it has no known key */
 	bool merges_by_name; /* LIST: layers merge its items by `name`, and do not replace it */
@@ -210,7 +210,8 @@ __attribute__((format(printf, 3, 4))) void conf_warn(struct conf *conf, const vo
 unsigned conf_line(const struct conf *conf, const void *value);
 /* The text of a bound scalar before ${...} was substituted. NULL: nothing was. */
 const char *conf_template(const struct conf *conf, const void *value);
-/* Whether the file sets this scalar or list. False for a default. */
+/* Whether the file sets this scalar or list. False for a default, also if the file has it, so that
+ * writing a default cannot change the result. */
 bool conf_is_set(const struct conf *conf, const void *value);
 /* All errors as "file:line:column: text" lines, and a last line that counts them. */
 void conf_print_errors(const struct conf *conf, struct buf *out);

@@ -134,6 +134,17 @@ const char *conf_template(const struct conf *conf, const void *value)
 }
 
 /* Returns false after reporting an invalid value, and leaves `at` unchanged. */
+/* `at` still holds the default. */
+static bool is_default_value(const struct conf_key *key, const void *at, const void *value)
+{
+	if (!key->initial)
+		return false;
+	if (key->type == CONF_TYPE_STRING || key->type == CONF_TYPE_PATH ||
+	    key->type == CONF_TYPE_ENDPOINT)
+		return strcmp(*(const char *const *)at, *(const char *const *)value) == 0;
+	return memcmp(at, value, conf_scalar_size(key->type)) == 0;
+}
+
 static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf_type type,
 			struct node_ref ref, void *at)
 {
@@ -190,12 +201,15 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 		conf_report_out_of_range(conf, key, type, ref);
 		return false;
 	}
+	bool is_default = is_default_value(key, at, &value);
+
 	memcpy(at, &value, conf_scalar_size(type));
 	remember_template(conf, ref.node, at);
 	conf_pos_add(conf, at, 1, ref.mark);
 	if (!conf->no_memory) {
 		conf->positions[conf->n_positions - 1].is_path = type == CONF_TYPE_PATH;
 		conf->positions[conf->n_positions - 1].has_reference = has_reference;
+		conf->positions[conf->n_positions - 1].is_default = is_default;
 	}
 	if (has_reference)
 		conf_report(conf, &conf->warnings, conf_pos_at(ref.mark),
@@ -672,8 +686,6 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct nod
 		return;
 	conf->is_in_secret =
 		key->section && (was_in_secret || conf_key_holds_secrets(span_str(key->name)));
-	if (key->set_offset)
-		*(bool *)((uint8_t *)base + key->set_offset) = true;
 	if (ref.node->type == YAML_SEQUENCE_NODE && conf_key_is_chain(key))
 		bind_chain(conf, key->section, ref, at);
 	else if (key->type == CONF_TYPE_SECTION)
@@ -684,6 +696,9 @@ static void bind_value(struct conf *conf, const struct conf_key *key, struct nod
 		bind_map(conf, key, ref, base);
 	else
 		(void)bind_scalar(conf, key, key->type, ref, at);
+	if (key->set_offset)
+		*(bool *)((uint8_t *)base + key->set_offset) =
+			!key->initial || conf_is_set(conf, at);
 	conf->is_in_secret = was_in_secret;
 }
 

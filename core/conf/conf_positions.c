@@ -120,7 +120,8 @@ bool conf_is_set(const struct conf *conf, const void *value)
 {
 	uint32_t found = position_starting_at(conf, value);
 
-	return found && conf->positions[found - 1].len == 1;
+	return found && conf->positions[found - 1].len == 1 &&
+	       !conf->positions[found - 1].is_default;
 }
 
 /* ---- derived values ---- */

@@ -39,6 +39,7 @@ struct conf_pos {
 	unsigned line, column;
 	uint16_t file_index;
 	bool is_path;
+	bool is_default;    /* the key's default is written there */
 	bool has_reference; /* that was not substituted */
 };
 

@@ -31,12 +31,12 @@ extern const struct conf_section access_log_section, tracing_section, listener_s
 /* clang-format off */
 #define SECURITY_HEADER_KEYS(type_)                                                                                                                                              \
 	{ .name = "security_headers", .type = CONF_TYPE_CHOICE, .offset = offsetof(type_, security.security_headers), .choices = security_presets,                           \
-	  .help = "Adds a preset of security headers, except those that the origin sends. `basic` suits most sites; `strict` also blocks framing, inline scripts and content from other sites. A route's setting overrides its service's." }, \
+	  .help = "Adds a preset of security headers, except those that the origin sends. `basic` suits most sites; `strict` also blocks framing, inline scripts and content from other sites. It is off unless set, and a route's setting overrides its service's." }, \
 	{ .name = "cors", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, security.cors), .set_offset = offsetof(type_, security.cors.set), .section = &cors_section,   \
 	  .help = "Cross-origin resource sharing (CORS) policy. A route's policy replaces its service's." },                                                                        \
 	{ .name = "cookies", .type = CONF_TYPE_SECTION, .offset = offsetof(type_, security.cookies), .set_offset = offsetof(type_, security.cookies.set), .section = &cookies_section, \
 	  .help = "Security attributes for all cookies in responses. A route's section replaces its service's." },                                                                                 \
-	{ .name = "hide_server", .type = CONF_TYPE_BOOL, .offset = offsetof(type_, security.hide_server), .initial = "false",                                             \
+	{ .name = "hide_server", .type = CONF_TYPE_BOOL, .offset = offsetof(type_, security.hide_server),                                                                 \
 	  .set_offset = offsetof(type_, security.hide_server_set),                                                                                                        \
 	  .help = "Removes `Server`, `X-Powered-By`, `X-AspNet-Version` and `X-AspNetMvc-Version` from responses. A route's setting overrides its service's." }
 /* clang-format on */

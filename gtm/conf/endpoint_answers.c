@@ -75,7 +75,7 @@ static void check_endpoint_options(struct conf *conf, const struct gtm_endpoint_
 			"`evaluate_target_health` has no effect on the IP address %s: remove it; "
 			"`probe: false` keeps an endpoint up",
 			item->address);
-	else if (item->evaluate_target_health && item->probe.set && !item->probe.enabled)
+	else if (item->evaluate_target_health && probe_conf_is_off(&item->probe))
 		conf_error(conf, &item->evaluate_target_health,
 			   "`evaluate_target_health` has no effect, because `probe: false` keeps "
 			   "the endpoint up: remove one of them");

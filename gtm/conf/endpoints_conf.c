@@ -116,8 +116,8 @@ size_t endpoints_conf_parse_host(const char *text, uint8_t wire[ZONE_MAX_NAME])
 static struct endpoint_options endpoint_options_of(const struct gtm_endpoint_conf *from)
 {
 	return (struct endpoint_options){
-		.probe = from->probe.set && from->probe.enabled ? &from->probe : NULL,
-		.is_unprobed = from->probe.set && !from->probe.enabled,
+		.probe = from->probe.set && !probe_conf_is_off(&from->probe) ? &from->probe : NULL,
+		.is_unprobed = probe_conf_is_off(&from->probe),
 		.ignores_target_health = !from->evaluate_target_health,
 		.family = (enum endpoint_family)from->family,
 	};

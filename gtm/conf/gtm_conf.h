@@ -54,7 +54,7 @@ struct gtm_steer_conf {
 	struct gtm_endpoints_conf *endpoints;
 	size_t n_endpoints;
 	bool flatten, has_flatten;
-	bool has_explore, has_failover_ttl; /* the key is in the file */
+	bool has_failover_ttl; /* the key is in the file */
 };
 
 enum gtm_policy {

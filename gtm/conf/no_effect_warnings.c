@@ -114,7 +114,7 @@ static bool has_configured_probe(const struct gtm_steer_conf *steer)
 		for (size_t k = 0; k < steer->endpoints[i].n_items; k++) {
 			const struct probe_conf *probe = &steer->endpoints[i].items[k].probe;
 
-			if (probe->set && probe->enabled)
+			if (probe->set && !probe_conf_is_off(probe))
 				return true;
 		}
 	}
@@ -185,10 +185,6 @@ static void warn_steer(struct conf *conf, const struct gtm_conf *gtm,
 			conf, &steer->ttl_ms,
 			"`ttl` is longer than `dnssec.max_zone_ttl`, so cached answers can outlive "
 			"their key in a rollover: lower it, or raise `max_zone_ttl`");
-	if (steer->has_explore && steer->explore && steer->policy != STEER_NEAREST &&
-	    steer->policy != STEER_LATENCY)
-		conf_warn(conf, &steer->explore,
-			  "`explore` has no effect: it needs `policy: nearest` or `latency`");
 	if (steer->policy == STEER_LATENCY && !gtm->cluster.set)
 		conf_warn(conf, &steer->policy,
 			  "`policy: latency` needs the measurements of edges: without `cluster`, "

@@ -35,7 +35,7 @@ static const struct conf_section probe_header_section = {
 };
 
 static const struct conf_key probe_keys[] = {
-	{ .name = "", .type = CONF_TYPE_BOOL, CONF_AT(struct probe_conf, enabled), .initial = "true", .help = "`false` sends no probe to an endpoint, not even the default probe, so that it is always up." },
+	{ .name = "", .type = CONF_TYPE_BOOL, CONF_AT(struct probe_conf, enabled), .set_offset = offsetof(struct probe_conf, is_boolean), .help = "`false` sends no probe to an endpoint, not even the default probe, so that it is always up." },
 	CONF_CHOICE  (struct probe_conf, scheme, schemes, "https", "The kind of probe: an HTTP request with or without TLS, or a TCP connect for a service that is not HTTP."),
 	CONF_COUNT   (struct probe_conf, port, 1, 65535, CONF_NO_INITIAL, "The port to probe. The default is the name's `https.port` or 443, and 80 with `scheme: http`. It is required with `scheme: tcp`."),
 	CONF_STRING  (struct probe_conf, target, CONF_OPTIONAL, CONF_NO_INITIAL, "In an endpoint's probe, an IP address or host name to probe in place of the endpoint."),
@@ -213,7 +213,7 @@ static void check_probe(struct conf *conf, const struct gtm_steer_conf *steer,
 {
 	uint32_t https_port = steer->https.port ? steer->https.port : 443;
 
-	if (conf_is_set(conf, &probe->enabled))
+	if (probe->is_boolean)
 		conf_error(conf, probe,
 			   "`probe: true` does not say what to probe: remove it, or give settings "
 			   "such as `{path: /health}`");
@@ -311,7 +311,7 @@ static void check_own_probe(struct conf *conf, const struct gtm_steer_conf *stee
 static void check_name_probes(struct conf *conf, const struct gtm_conf *gtm,
 			      struct gtm_steer_conf *steer)
 {
-	bool is_off = steer->probe.set && !steer->probe.enabled, has_edges = false;
+	bool is_off = probe_conf_is_off(&steer->probe), has_edges = false;
 
 	if (steer->probe.set && steer->probe.target)
 		conf_error(conf, &steer->probe.target,

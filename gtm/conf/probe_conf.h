@@ -9,9 +9,10 @@
 enum probe_scheme { PROBE_HTTPS, PROBE_HTTP, PROBE_TCP };
 
 struct probe_conf {
-	bool set, enabled;
-	int scheme;    /* enum probe_scheme */
-	uint32_t port; /* 0: not set */
+	bool set;
+	bool is_boolean, enabled; /* `probe: false`, in place of the keys */
+	int scheme;               /* enum probe_scheme */
+	uint32_t port;            /* 0: not set */
 	const char *target, *host, *path, *body;
 	const char **statuses;
 	size_t n_statuses;
@@ -26,6 +27,11 @@ struct probe_conf {
 	uint64_t headers_hash;     /* of those lines, or 0; it must stay in this process */
 	uint64_t owner_id;         /* of its service or endpoint */
 };
+
+static inline bool probe_conf_is_off(const struct probe_conf *probe)
+{
+	return probe->is_boolean && !probe->enabled;
+}
 
 extern const struct conf_section probe_section;
 

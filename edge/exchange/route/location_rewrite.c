@@ -187,7 +187,7 @@ static struct span rewrite_redirect_url(const struct exchange *x, struct span ur
 
 static bool maps_redirects(const struct rewrite_conf *conf)
 {
-	return conf->redirects && (conf->redirects_set || !conf->response[RESPONSE_LOCATION].n);
+	return conf->redirects_set ? conf->redirects : !conf->response[RESPONSE_LOCATION].n;
 }
 
 static bool is_redirect_header(const struct http_header *header)

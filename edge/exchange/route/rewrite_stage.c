@@ -186,8 +186,7 @@ static bool response_is_from_origin(const struct exchange *x)
 
 int rewrite_origin_headers(const struct exchange *x, struct http_head *head)
 {
-	if (!x->service || !x->route || !response_is_from_origin(x) ||
-	    (!x->route->conf->rewrite.redirects && !x->route->rewrite))
+	if (!x->service || !x->route || !response_is_from_origin(x))
 		return 0;
 	return err_pass(rewrite_redirect_headers(x, head));
 }

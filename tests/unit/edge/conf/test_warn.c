@@ -84,7 +84,7 @@ static const struct {
 	  "false", "true", "`except` has no effect" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, cookies: {except: ['@'], http_only: true}}"),
 	  "a*", "a", "list each cookie" },
-	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], levels: {@: 3}}}"),
+	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], levels: {@: 4}}}"),
 	  "br", "gzip", "not in `encodings`" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], types: [@]}}"),
 	  "", "text/html", "nothing is compressed" },
