@@ -76,6 +76,8 @@ struct gtm_control {
 	uint64_t n_zone_changes;              /* by transfers and signing, not by reloads */
 	struct resigner *resigner;            /* owned */
 	struct notifier *notifier;            /* owned */
+	struct loop_timer secondaries_timer;  /* secondary_addresses.h */
+	mono_t secondaries_rest_until;        /* likewise */
 	struct zone_refresh *secondary;       /* owned */
 	struct replica_set *replicas;         /* owned */
 	struct ds_check *ds_check;            /* owned */
