@@ -72,7 +72,8 @@ struct listener_section {
 };
 
 struct purge_section_conf {
-	int64_t keep_ms, strict_ms;
+	int64_t keep_ms, strict_ms; /* strict_ms is derived from `strict`; 0: off */
+	const char *strict;
 	struct prefix *allow;
 	size_t n_allow;
 };

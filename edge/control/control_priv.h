@@ -76,6 +76,9 @@ struct edge_control {
 	struct purge_relay purge_relay;
 	struct purge_catch_up purge_catch_up;
 	struct purge_inbox purge_inbox;
+	struct purge_queue *purge_queue;     /* owned */
+	struct upgrade_link *upgrade_link;   /* owned */
+	struct shutdown_wait *shutdown_wait; /* owned */
 
 	/* drain_healthz.c. */
 	json_t *drains;
@@ -326,7 +329,7 @@ int edge_purge_local(struct edge_control *control, const struct edge_purge *purg
 		     purge_done_fn fn, void *arg);
 /* Fails the purges that have waited too long for a disk. Call often. */
 void edge_purge_expire(struct edge_control *control);
-/* Drops the callbacks of pending purges, because the admin port closes. */
+/* Drops the callbacks of pending purges, because the new process has taken over. */
 void edge_purge_cancel(struct edge_control *control);
 int edge_purge_refuse(char *reterr); /* sets `reterr`; returns -EAGAIN */
 /* Runs `fn` once, when all purges so far are on disk. */
