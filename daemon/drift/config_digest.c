@@ -2,9 +2,10 @@
  *
  * config_digest: walks the bound structs along the key tables, which bound the recursion depth.
  * Each value is hashed with its place, and a section's hash is the sum, so key order does not
- * matter. A default adds nothing, so a release with a new key still agrees with an older one.
+ * matter. A default adds nothing, so it may be written or omitted.
  *
- * A change to these hashes or rules needs a new version in cluster/records/config_record.c.
+ * Keys and defaults differ between release series, so each series is a drift group of its own.
+ * Within a series, these hashes and rules must not change.
  */
 #include "daemon/drift/config_digest.h"
 
@@ -479,6 +480,14 @@ static void digest_struct(struct digest_walk walk, const struct conf_section *se
 	}
 }
 
+/* Of "0.5" in 0.5.2. */
+static uint64_t hash_release_series(void)
+{
+	static const char version[] = MERIDIAN_VERSION;
+
+	return hash_fixed(span_of(version, (size_t)(strrchr(version, '.') - version)), 0);
+}
+
 int config_digest_init(struct config_digest *digest, const struct conf *conf,
 		       const struct conf_section *root, enum member_role role)
 {
@@ -492,8 +501,7 @@ int config_digest_init(struct config_digest *digest, const struct conf *conf,
 
 	*digest = (struct config_digest){ .role = role };
 	arena_init(&digest->arena, SIZE_MAX / 2);
-	if (drift->group)
-		digest->group = (uint32_t)hash_fixed(span_str(drift->group), 0);
+	digest->group = (uint32_t)hash_fixed(span_str(drift->group ?: ""), hash_release_series());
 	for (size_t i = 0; i < drift->n_ignore; i++) {
 		int section = config_section_index(role, drift->ignore[i]);
 
