@@ -225,6 +225,7 @@ static int read_conf_source(const struct conf_source *source, const struct conf_
 	conf->skips_unknown_keys = source->skips_unknown_keys;
 	conf->is_generated = source->is_generated;
 	conf->is_sealed = source->is_sealed;
+	conf->is_new_revision = source->is_new_revision;
 	r = is_file ? conf_read_bytes(source->path, &text) : 0;
 	if (r < 0) {
 		conf_report(conf, &conf->errors, (struct conf_pos){ 0 }, "cannot be read: %s",

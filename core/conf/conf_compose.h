@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * conf_compose: the state shared by conf_layers.c, conf_merge.c and conf_interpolate.c. All files
+ * conf_compose: the state shared by the files that compose a configuration. All files
  * are in one YAML document. A node is known by its index, because adding one moves the others; 0 is
  * no node. Private to conf.
  */
@@ -13,13 +13,14 @@ enum {
 	CONF_MAX_INCLUDE_DEPTH = 8,
 	CONF_MAX_COMPOSED_BYTES = 256 << 20,
 	CONF_MAX_REFERENCES = 1000000,
-	CONF_N_LAYERS = 4,
 };
+enum { LAYER_NODE, LAYER_REGION, LAYER_CLUSTER, LAYER_LOCAL, CONF_N_LAYERS };
 
 struct composer {
 	struct conf *conf;
 	const struct conf_source *source;
-	/* By priority: the local file, then those for the node, the region and the cluster. */
+	/* By priority: the revision's for the node, the region and the cluster, then the local one.
+	 */
 	struct conf_file *layers[CONF_N_LAYERS];
 	int environment; /* rollout.environment */
 	unsigned reference_depth;
@@ -46,8 +47,27 @@ bool compose_key_is_local(const char *path);
 int compose_flatten(struct composer *c, const struct conf_file *file);
 /* Merges two flattened roots. */
 int compose_override(struct composer *c, int low, int high);
+/* Adds the local values that the revision does not set, after its own. */
+int compose_fill_in(struct composer *c, int revision, int local);
+/* Whether the value is merged entry by entry. Any other is replaced whole. */
+bool compose_is_mergeable(const struct composer *c, const struct conf_key *key, int index);
+/* A revision's empty `node:` sets nothing, and must not remove the local entries. */
+bool compose_is_placeholder(const struct composer *c, const struct conf_key *key, int revision,
+			    int local);
+struct compose_entry {
+	const char *name; /* NULL: it merges with nothing, and `key` is unset */
+	struct conf_key key;
+	int value;
+};
+/* The i-th entry of a mergeable value. False past the end. */
+bool compose_entry_at(struct composer *c, const struct conf_key *key, int index, size_t i,
+		      struct compose_entry *ret_entry);
 /* Drops the keys that an idle member does not use. Returns the first one's node. */
 int compose_keep_idle_keys(struct composer *c, int root);
+
+/* conf_local_keys.c */
+/* Sets `local_keys` from two flattened roots, and warns of each value that has no effect. */
+void compose_list_local_keys(struct composer *c, int revision, int local);
 
 /* conf_interpolate.c */
 /* Appends a scalar's text with its references substituted. False: an error was reported. */

@@ -130,7 +130,7 @@ static int find_referenced(const struct composer *c, int at, const char *path)
 	bool sees_bundle = compose_file_of(c, at)->is_bundle && !compose_key_is_local(path);
 	int found = 0;
 
-	for (size_t i = 0; !found && i < (sees_bundle ? CONF_N_LAYERS : 1); i++)
+	for (size_t i = sees_bundle ? 0 : LAYER_LOCAL; !found && i < CONF_N_LAYERS; i++)
 		found = c->layers[i] ? find_in_includes(c, c->layers[i], path) : 0;
 	found = compose_item(c, found, 0);
 	return compose_node(c, found).type == YAML_SCALAR_NODE ? found : 0;

@@ -302,14 +302,14 @@ static int compose_revision(struct composer *c, int local)
 	int root = 0;
 
 	conf_confine_begin(c->conf);
-	read_revision_layer(c, 3, local, NULL, NULL);
-	read_revision_layer(c, 2, local, "regions", "node.region");
-	read_revision_layer(c, 1, local, "nodes", "node.name");
-	for (size_t i = CONF_N_LAYERS - 1; i > 0; i--) {
+	read_revision_layer(c, LAYER_CLUSTER, local, NULL, NULL);
+	read_revision_layer(c, LAYER_REGION, local, "regions", "node.region");
+	read_revision_layer(c, LAYER_NODE, local, "nodes", "node.name");
+	for (size_t i = LAYER_LOCAL; i-- > 0;) {
 		if (c->layers[i])
 			read_includes(c, c->layers[i]);
 	}
-	for (size_t i = CONF_N_LAYERS - 1; i > 0 && !conf_n_errors(c->conf); i--) {
+	for (size_t i = LAYER_LOCAL; i-- > 0 && !conf_n_errors(c->conf);) {
 		if (c->layers[i])
 			root = compose_override(c, root, compose_flatten(c, c->layers[i]));
 	}
@@ -335,8 +335,11 @@ static int compose_managed(struct composer *c, int local, int rollout)
 		find_revision(c, local);
 	int revision = conf->revision_dir && !conf->no_memory ? compose_revision(c, local) : 0;
 
-	if (c->layers[1] || c->layers[2] || c->layers[3] || serves_without_revision(c, local))
-		return compose_override(c, revision, local);
+	if (c->layers[LAYER_NODE] || c->layers[LAYER_REGION] || c->layers[LAYER_CLUSTER] ||
+	    serves_without_revision(c, local)) {
+		compose_list_local_keys(c, revision, local);
+		return compose_fill_in(c, revision, local);
+	}
 	conf->is_idle = true;
 	int dropped = compose_keep_idle_keys(c, local);
 
@@ -372,7 +375,7 @@ static struct conf_file *add_main_file(struct composer *c, int root)
 		.device = st.st_dev,
 		.inode = st.st_ino,
 	};
-	conf->files[conf->n_files++] = c->layers[0] = file;
+	conf->files[conf->n_files++] = c->layers[LAYER_LOCAL] = file;
 	conf_protect(conf, file->path);
 	read_interpolate_key(c, file);
 	return file;

@@ -49,6 +49,7 @@ struct conf_source {
 	/* False: a managed member uses the revision at STATE/rollout/current. */
 	bool has_revision;
 	const char *revision_dir; /* NULL: no revision */
+	bool is_new_revision;     /* it can still be corrected, unlike a stored one */
 };
 /* The general form of conf_read_file(), and of conf_read_text(), which is sealed. */
 int conf_read(const struct conf_source *source, const struct conf_section *section,

@@ -348,7 +348,11 @@ static int normalize_value(struct composer *c, const struct conf_key *key, int i
 struct merge_job {
 	struct composer *c;
 	const struct conf_key *key;
-	bool are_siblings;
+	enum merge_rule {
+		MERGE_SIBLINGS, /* as MERGE_HIGH_WINS, but both may not have the same list item */
+		MERGE_HIGH_WINS,
+		MERGE_LOW_WINS,
+	} rule;
 };
 
 static int merge_values(struct merge_job job, int low, int high);
@@ -383,13 +387,36 @@ static const char *merge_entry_name(struct merge_job job, yaml_node_pair_t pair)
 	return key ? key->name : NULL;
 }
 
+/* The key that describes a named entry's value. */
+static struct conf_key merge_entry_key(struct merge_job job, yaml_node_pair_t pair)
+{
+	if (job.key->type == CONF_TYPE_SECTION)
+		return *key_of_pair(job.c, job.key->section, pair);
+	return (struct conf_key){ .type = CONF_TYPE_SECTION, .section = job.key->section };
+}
+
+bool compose_entry_at(struct composer *c, const struct conf_key *key, int index, size_t i,
+		      struct compose_entry *ret_entry)
+{
+	const struct merge_job job = { .c = c, .key = key };
+	yaml_node_pair_t pair;
+
+	if (!merge_entry_at(job, index, i, &pair))
+		return false;
+	*ret_entry =
+		(struct compose_entry){ .name = merge_entry_name(job, pair), .value = pair.value };
+	if (ret_entry->name)
+		ret_entry->key = merge_entry_key(job, pair);
+	return true;
+}
+
 static void merge_entry(struct merge_job job, const char *name, yaml_node_pair_t *low,
 			yaml_node_pair_t high)
 {
-	const struct conf_key item = { .type = CONF_TYPE_SECTION, .section = job.key->section };
+	const struct conf_key key = merge_entry_key(job, high);
 	char quote[CONF_QUOTE_BYTES];
 
-	if (job.key->type == CONF_TYPE_LIST && job.are_siblings) {
+	if (job.key->type == CONF_TYPE_LIST && job.rule == MERGE_SIBLINGS) {
 		compose_error(job.c, high.value,
 			      "%s in `%s` is already defined at %s:%zu: rename one, or override it "
 			      "in the file that includes both",
@@ -398,8 +425,7 @@ static void merge_entry(struct merge_job job, const char *name, yaml_node_pair_t
 			      compose_node(job.c, low->value).start_mark.line + 1);
 		return;
 	}
-	job.key =
-		job.key->type == CONF_TYPE_SECTION ? key_of_pair(job.c, item.section, high) : &item;
+	job.key = &key;
 	low->value = merge_values(job, low->value, high.value);
 	if (low->value == high.value)
 		low->key = high.key;
@@ -448,35 +474,51 @@ static int merge_entries(struct merge_job job, int low, int high)
 	return add_composed_node(job.c, out);
 }
 
-static bool is_mergeable(struct merge_job job, int index)
+bool compose_is_mergeable(const struct composer *c, const struct conf_key *key, int index)
 {
-	const yaml_node_t node = compose_node(job.c, index);
+	const yaml_node_t node = compose_node(c, index);
 
-	if (job.key->type == CONF_TYPE_LIST)
-		return job.key->merges_by_name && node.type != YAML_SCALAR_NODE;
+	if (key->type == CONF_TYPE_LIST)
+		return key->merges_by_name && node.type != YAML_SCALAR_NODE;
 	return node.type == YAML_MAPPING_NODE &&
-	       (job.key->type == CONF_TYPE_MAP ||
-		(job.key->type == CONF_TYPE_SECTION && !conf_direct_key(job.key->section, &node)));
+	       (key->type == CONF_TYPE_MAP ||
+		(key->type == CONF_TYPE_SECTION && !conf_direct_key(key->section, &node)));
+}
+
+bool compose_is_placeholder(const struct composer *c, const struct conf_key *key, int revision,
+			    int local)
+{
+	const yaml_node_t node = compose_node(c, revision);
+
+	return conf_node_is_null(&node) && compose_is_mergeable(c, key, local);
 }
 
 static int merge_values(struct merge_job job, int low, int high)
 {
 	if (!low || !high)
 		return high ? high : low;
-	return is_mergeable(job, low) && is_mergeable(job, high) ? merge_entries(job, low, high)
-								 : high;
+	if (compose_is_mergeable(job.c, job.key, low) && compose_is_mergeable(job.c, job.key, high))
+		return merge_entries(job, low, high);
+	return job.rule == MERGE_LOW_WINS && !compose_is_placeholder(job.c, job.key, low, high)
+		       ? low
+		       : high;
 }
 
-static int merge_roots(struct composer *c, int low, int high, bool are_siblings)
+static int merge_roots(struct composer *c, int low, int high, enum merge_rule rule)
 {
 	const struct conf_key root = { .type = CONF_TYPE_SECTION, .section = c->conf->section };
 
-	return merge_values((struct merge_job){ c, &root, are_siblings }, low, high);
+	return merge_values((struct merge_job){ c, &root, rule }, low, high);
 }
 
 int compose_override(struct composer *c, int low, int high)
 {
-	return merge_roots(c, low, high, false);
+	return merge_roots(c, low, high, MERGE_HIGH_WINS);
+}
+
+int compose_fill_in(struct composer *c, int revision, int local)
+{
+	return merge_roots(c, revision, local, MERGE_LOW_WINS);
 }
 
 int compose_flatten(struct composer *c, const struct conf_file *file)
@@ -484,7 +526,7 @@ int compose_flatten(struct composer *c, const struct conf_file *file)
 	int included = 0;
 
 	for (const struct conf_file *child = file->first_child; child; child = child->next_sibling)
-		included = merge_roots(c, included, compose_flatten(c, child), true);
+		included = merge_roots(c, included, compose_flatten(c, child), MERGE_SIBLINGS);
 	return compose_override(c, included,
 				normalize_section(c, c->conf->section, file->root, ""));
 }

@@ -79,9 +79,8 @@ struct conf {
 	struct conf_errors errors, warnings, tolerated;
 	size_t n_tolerated, max_tolerated; /* see conf_tolerate.h */
 	const struct conf *running;        /* borrowed during the checks; may be NULL */
-	bool refuses_bundle;
-	struct conf_pos *positions; /* owned; inner after outer */
-	uint32_t *position_slots;   /* owned; a hash table of `positions` */
+	struct conf_pos *positions;        /* owned; inner after outer */
+	uint32_t *position_slots;          /* owned; a hash table of `positions` */
 	size_t n_positions, cap_positions;
 	struct conf_path *paths; /* all bound paths */
 	bool no_memory;          /* sticky: reading ends with -ENOMEM */
@@ -96,7 +95,8 @@ struct conf {
 	struct conf_file **files; /* by the `index` of a mark; NULL: not composed */
 	size_t n_files;
 	const struct conf_include *includes, *local_includes;
-	bool is_managed, is_idle;
+	bool is_managed, is_idle, is_new_revision;
+	struct conf_local_key *local_keys; /* see conf_local_keys.c */
 	const char *revision_dir, *state_dir;
 	struct conf_path *secret_files, *secret_values; /* in use, for conf_secret_redact() */
 	const char *missing_secret;                     /* a name; NULL: none */
@@ -140,6 +140,11 @@ void conf_path_push(struct conf *conf, struct conf_path **list, const char *path
 /* Returns the root of the composed document, or `root` itself for a file that needs no composing.
  * Sets `is_unbound` after an error. */
 int conf_compose(struct conf *conf, const struct conf_source *source, int root);
+
+/* conf_tolerate.c */
+/* An error, but only a warning in a stored revision. */
+void conf_report_removed_key(struct conf *conf, const struct conf_removed_key *key,
+			     yaml_mark_t mark);
 
 /* conf_interpolate.c */
 bool conf_has_reference(struct span text, bool is_template);

@@ -69,7 +69,7 @@ bool conf_tolerate(struct conf *conf, const void *value, const char *effect, con
 	if (is_over_limit)
 		refuse_tolerated(conf);
 	if (is_over_limit || (conf->running && !is_running_entry(conf->running, text)) ||
-	    (conf->refuses_bundle && conf_is_from_bundle(conf, value))) {
+	    (conf->is_new_revision && conf_is_from_bundle(conf, value))) {
 		conf_error(conf, value, "%s", text);
 		return false;
 	}
@@ -96,11 +96,21 @@ bool conf_refuse(struct conf *conf, const void *value, const char *effect, const
 	return false;
 }
 
-void conf_tolerate_only(struct conf *conf, const struct conf *running, bool refuses_bundle)
+void conf_report_removed_key(struct conf *conf, const struct conf_removed_key *key,
+			     yaml_mark_t mark)
+{
+	bool is_stored =
+		conf->files && conf->files[mark.index]->is_bundle && !conf->is_new_revision;
+
+	conf_report(conf, is_stored ? &conf->warnings : &conf->errors, conf_pos_at(mark),
+		    "\"%s\" was removed, because %s; delete it%s", key->name, key->reason,
+		    is_stored ? " before the next rollout" : "");
+}
+
+void conf_tolerate_only(struct conf *conf, const struct conf *running)
 {
 	conf->running = running;
 	conf->max_tolerated = running ? running->n_tolerated : 0;
-	conf->refuses_bundle = refuses_bundle;
 }
 
 size_t conf_tolerate_count(const struct conf *conf)

@@ -18,8 +18,8 @@
 __attribute__((format(printf, 4, 5))) bool conf_tolerate(struct conf *conf, const void *value,
 							 const char *effect, const char *fmt, ...);
 /* Call it before the checks. An entry is then an error unless `running` has it, which may
- * be NULL and must outlive the checks. With `refuses_bundle`, so is each one in a revision. */
-void conf_tolerate_only(struct conf *conf, const struct conf *running, bool refuses_bundle);
+ * be NULL and must outlive the checks. One in a new revision is always an error. */
+void conf_tolerate_only(struct conf *conf, const struct conf *running);
 size_t conf_tolerate_count(const struct conf *conf);
 /* The first CONF_MAX_ERRORS entries, as "file:line:column: text". NULL: out of memory. */
 json_t *conf_tolerate_list(const struct conf *conf);

@@ -23,6 +23,7 @@
 #include "core/conf/conf_confine_paths.h"
 #include "core/conf/conf_diff.h"
 #include "core/conf/conf_layers.h"
+#include "core/conf/conf_local_keys.h"
 #include "core/conf/conf_redacted_json.h"
 #include "core/conf/conf_standard_names.h"
 #include "core/conf/conf_tolerate.h"
@@ -55,7 +56,8 @@ struct reload_attempt {
 	bool is_remote;                  /* a dry run for a client without access to local files */
 	struct admin_deferred *deferred; /* NULL: no client waits */
 	bool is_revision;                /* from reload_revision() */
-	bool is_new_revision;            /* RELOAD_CHECK_NEW */
+	bool is_new_revision;            /* RELOAD_CHECK_NEW or RELOAD_CHECK_FORCED */
+	bool is_forced;                  /* RELOAD_CHECK_FORCED */
 	bool must_load;                  /* RELOAD_APPLY */
 	bool has_revision;               /* false: the one that a start would use */
 	char revision_dir[PATH_MAX];     /* empty: none */
@@ -160,6 +162,7 @@ static int read_attempt_conf(const struct reload *reload, struct reload_attempt 
 		.is_sealed = attempt->is_remote,
 		.has_revision = attempt->has_revision,
 		.revision_dir = attempt->revision_dir[0] ? attempt->revision_dir : NULL,
+		.is_new_revision = attempt->is_new_revision,
 	};
 	void *root;
 
@@ -182,11 +185,16 @@ static int read_and_compare(const struct reload *reload, struct reload_attempt *
 		conf_error(attempt->conf, conf_root(attempt->conf),
 			   "the member would serve nothing, because a new `rollout` section takes "
 			   "effect only at a restart: restart it, or keep its listeners");
+	if (r == 0 && !attempt->is_revision)
+		conf_local_keys_check_edit(attempt->conf, reload->running);
+	if (r == 0 && attempt->is_new_revision && !attempt->is_forced &&
+	    !conf_n_errors(attempt->conf))
+		conf_local_keys_check_removal(attempt->conf, reload->running);
 	if (r < 0 || conf_n_errors(attempt->conf))
 		return err_pass(r);
 	/* A revision that the cluster has accepted must load, as at a start. */
 	if (!attempt->is_revision || attempt->is_new_revision)
-		conf_tolerate_only(attempt->conf, reload->running, attempt->is_new_revision);
+		conf_tolerate_only(attempt->conf, reload->running);
 	attempt->tree = conf_has_same_text(attempt->conf, reload->running)
 				? json_incref(reload->tree)
 				: conf_to_json(attempt->conf, reload->salt);
@@ -625,7 +633,8 @@ int reload_revision(struct reload *reload, const char *files_dir, enum reload_re
 	attempt->is_revision = mode != RELOAD_CHECK_FILE;
 	attempt->is_dry_run = mode != RELOAD_APPLY && mode != RELOAD_APPLY_NEW;
 	attempt->must_load = mode == RELOAD_APPLY;
-	attempt->is_new_revision = mode == RELOAD_CHECK_NEW;
+	attempt->is_forced = mode == RELOAD_CHECK_FORCED;
+	attempt->is_new_revision = mode == RELOAD_CHECK_NEW || attempt->is_forced;
 	attempt->done = fn;
 	attempt->done_arg = arg;
 	set_attempt_revision(attempt, true, files_dir);

@@ -68,10 +68,11 @@ struct reload_outcome {
 typedef void (*reload_done_fn)(const struct reload_outcome *outcome, void *arg);
 enum reload_revision_mode {
 	RELOAD_APPLY,
-	RELOAD_APPLY_NEW,  /* on trial, and neither forced nor an undo */
-	RELOAD_CHECK_UNDO, /* a dry run */
-	RELOAD_CHECK_NEW,  /* a dry run that tolerates no invalid entry in the revision */
-	RELOAD_CHECK_FILE, /* a dry run of what a start would read; files_dir is ignored */
+	RELOAD_APPLY_NEW,    /* on trial, and neither forced nor an undo */
+	RELOAD_CHECK_UNDO,   /* a dry run */
+	RELOAD_CHECK_NEW,    /* a dry run that tolerates no invalid entry in the revision */
+	RELOAD_CHECK_FORCED, /* the same, but a local file may keep a key that it removes */
+	RELOAD_CHECK_FILE,   /* a dry run of what a start would read; files_dir is ignored */
 };
 /* Queues a reload or dry run with the revision in files_dir (NULL: none). fn runs once in a later
  * iteration; with -ECANCELED from reload_stop(). Errors: -ENOMEM, -ECANCELED. */

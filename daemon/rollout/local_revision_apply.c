@@ -314,7 +314,9 @@ static void start_local_reload(struct rollout *rollout, const struct revision *s
 			       reload_done_fn fn)
 {
 	struct local_revision *local = &rollout->local;
-	enum reload_revision_mode check = subject->restores ? RELOAD_CHECK_UNDO : RELOAD_CHECK_NEW;
+	enum reload_revision_mode check = subject->restores    ? RELOAD_CHECK_UNDO
+					  : subject->is_forced ? RELOAD_CHECK_FORCED
+							       : RELOAD_CHECK_NEW;
 	bool is_new = local->is_subject_on_trial && !subject->restores && !subject->is_forced;
 	enum reload_revision_mode apply = is_new ? RELOAD_APPLY_NEW : RELOAD_APPLY;
 	char dir[SMALL_FILE_PATH_MAX];

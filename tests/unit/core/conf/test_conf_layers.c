@@ -81,8 +81,8 @@ static void layers_apply_in_order(void **state)
 	put("rev/regions/eu/edge.yaml", "services: [{name: s, set: {b: 2, c: 2, d: 2}}]\n");
 	put("rev/regions/us/edge.yaml", "nonsense");
 	put("rev/nodes/a/edge.yaml", "services: [{name: s, set: {c: 3, d: 3}}]\n");
-	load(LAYERED_LOCAL "rollout: {}\nservices: [{name: s, set: {d: 4}}]\n");
-	expect_json("services", "[{'name':'s','set':{'a':'1','b':'2','c':'3','d':'4'}}]");
+	load(LAYERED_LOCAL "rollout: {}\nservices: [{name: s, set: {d: 4, e: 4}}]\n");
+	expect_json("services", "[{'name':'s','set':{'a':'1','b':'2','c':'3','d':'3','e':'4'}}]");
 	assert_true(conf_is_managed(conf));
 	put("rev/regions/eu/edge.yaml", "\nworkers: many\n");
 	load(LAYERED_LOCAL "rollout: {}\n");

@@ -96,7 +96,7 @@ static void check_row(const struct row *row)
 		 or_empty(row->top));
 	assert_int_equal(small_file_path(directory, "gtm.yaml", path), 0);
 	assert_int_equal(conf_read_text(span_str(text), path, &gtm_section, &conf, &root), 0);
-	conf_tolerate_only(conf, NULL, false); /* as in a reload */
+	conf_tolerate_only(conf, NULL); /* as in a reload */
 	buf_init(&messages, 65536);
 	int r = gtm_config_compile(conf, NULL, &messages, &plan);
 	const char *said = buf_text(&messages);
