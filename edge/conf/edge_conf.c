@@ -95,7 +95,7 @@ static const struct conf_choice client_froms[] = {
 static const struct conf_key forwarded_keys[] = {
 	{ .name = "trusted", .type = CONF_TYPE_LIST, CONF_AT(struct forward_conf, client.trusted), .n_offset = offsetof(struct forward_conf, client.n_trusted), .item = CONF_TYPE_PREFIX, .help = "Addresses (CIDR) of trusted proxies in front of the edge. Their forwarding headers give the real client IP and are passed on. Forwarding headers from other senders are dropped." },
 	{ .name = "client_header", .type = CONF_TYPE_STRING, CONF_AT(struct forward_conf, client.header), .help = "Another header in which trusted proxies name the client, such as `CF-Connecting-IP` or `X-Real-IP` (nginx `real_ip_header`). It cannot be combined with `client_from`." },
-	{ .name = "client_from", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.from), .choices = client_froms, .initial = "any", .help = "Header in which trusted proxies name the client. `any` reads X-Forwarded-For, or Forwarded if that is absent. If your proxies set only one of these headers, select it here, so that clients cannot spoof their address by sending the other header." },
+	{ .name = "client_from", .type = CONF_TYPE_CHOICE, CONF_AT(struct forward_conf, client.from), .choices = client_froms, .initial = "x_forwarded_for", .help = "Header in which trusted proxies name the client. `any` reads X-Forwarded-For, or Forwarded if that is absent; it suits only proxies that overwrite or remove both, because a client could send the other." },
 	CONF_CHOICE(struct forward_conf, x_forwarded_for, forward_choices, "append", "How the address of the connecting client or proxy is sent in X-Forwarded-For. `append` adds it to a trusted proxy's list, `replace` sends it alone, and `off` adds nothing."),
 	CONF_BOOL  (struct forward_conf, x_forwarded_proto, "true", "Sends the client's scheme, `http` or `https`, to origins in X-Forwarded-Proto. A trusted proxy's value is kept."),
 	CONF_BOOL  (struct forward_conf, x_forwarded_host,  "true", "Sends the client's Host to origins in X-Forwarded-Host. A trusted proxy's value is kept."),
@@ -188,7 +188,7 @@ static void via_check(struct conf *conf, const struct forward_conf *forwarded)
 static void client_header_check(struct conf *conf, const struct client_conf *client)
 {
 	header_name_check(conf, &client->header);
-	if (client->header && client->from != CLIENT_FROM_ANY)
+	if (client->header && client->from == CLIENT_FROM_FORWARDED)
 		conf_error(conf, &client->header,
 			   "`client_header` and `client_from` both name the header: remove one");
 	else if (client->header && !client->n_trusted)

@@ -11,7 +11,7 @@ HTTPS = {"X-Forwarded-Proto": "https"}
 
 @pytest.fixture(scope="module")
 def edge(tmp_path_factory):
-    edge = CacheEdge(tmp_path_factory.mktemp("forwarded"), forwarded={"trusted": ["127.0.0.0/8"]})
+    edge = CacheEdge(tmp_path_factory.mktemp("forwarded"), forwarded={"trusted": ["127.0.0.0/8"], "client_from": "any"})
     edge.program.config["services"][0] |= {"hsts": {}, "response_headers": {"set": {"X-Scheme": "$scheme"}}}
     edge.program.config["services"][0]["request_headers"] = {
         "remove": ["X-Url-Scheme", "X-Forwarded-Server"], "set": {"X-Script-Name": "/"}, "append": {"X-Forwarded-Path": "/a"}}
