@@ -102,8 +102,8 @@ void admin_section_check(struct conf *conf, const struct admin_section *admin)
 	if (admin->n_allow && !admin->listen.len && !admin->tls.set)
 		conf_warn(conf, &admin->allow, "`allow` has no effect without `listen` or `tls`");
 	if (admin->tls.client_crl && !admin->tls.client_ca)
-		conf_warn(conf, &admin->tls.client_crl,
-			  "`client_crl` has no effect without `client_ca`");
+		conf_refuse(conf, &admin->tls.client_crl, "no certificate is checked",
+			    "`client_crl` has no effect without `client_ca`");
 	if (admin->token_file && !admin->listen.len && !admin->tls.set)
 		conf_error(conf, &admin->token_file,
 			   "`token_file` has no effect without `listen` or `tls`");

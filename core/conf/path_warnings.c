@@ -87,23 +87,27 @@ void path_output_warn(struct conf *conf, const char *const *path, const char *ke
 		return;
 	const char *word = as_written(conf, path);
 	if (word_means_off(word))
-		conf_warn(conf, path,
-			  "\"%s\" is not a keyword here, but the file %s: remove `%s` to turn this "
-			  "off",
-			  word, *path, key);
+		conf_refuse(
+			conf, path, "that file is written",
+			"\"%s\" is not a keyword here, but the file %s: remove `%s` to turn this "
+			"off",
+			word, *path, key);
 	else if (word_means_on(word))
-		conf_warn(conf, path, "\"%s\" is not a keyword here, but the file %s: write a path",
-			  word, *path);
+		conf_refuse(conf, path, "that file is written",
+			    "\"%s\" is not a keyword here, but the file %s: write a path", word,
+			    *path);
 	else if (matches_extglob("@(stdout|stderr|-)", word))
-		conf_warn(conf, path,
-			  "\"%s\" is not a keyword here, but the file %s: write /dev/%s; `log` and "
-			  "`access_log` use standard error by default",
-			  word, *path, word[0] == '-' ? "stdout" : word);
+		conf_refuse(
+			conf, path, "that file is written",
+			"\"%s\" is not a keyword here, but the file %s: write /dev/%s; `log` and "
+			"`access_log` use standard error by default",
+			word, *path, word[0] == '-' ? "stdout" : word);
 	else if (matches_extglob("syslog?(:*)", word))
-		conf_warn(conf, path,
-			  "\"%s\" is not a keyword here, but the file %s: use `access_log.syslog` "
-			  "or `log.target: syslog`",
-			  word, *path);
+		conf_refuse(
+			conf, path, "that file is written",
+			"\"%s\" is not a keyword here, but the file %s: use `access_log.syslog` "
+			"or `log.target: syslog`",
+			word, *path);
 	else
 		path_parent_warn(conf, path, *path);
 }

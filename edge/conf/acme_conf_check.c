@@ -82,10 +82,11 @@ static void acme_host_warn(struct conf *conf, const struct acme_certificate_conf
 	struct addr ip;
 
 	if (addr_parse_ip(span_str(*host), &ip))
-		conf_warn(conf, host,
-			  "%s is an IP address, but it is ordered as a DNS name, which CAs refuse: "
-			  "remove it",
-			  *host);
+		conf_refuse(
+			conf, host, "the order fails",
+			"%s is an IP address, but it is ordered as a DNS name, which CAs refuse: "
+			"remove it",
+			*host);
 	for (size_t i = 0; parent && i < cert->n_hosts && cert->hosts[i]; i++) {
 		if (cert->hosts[i][0] == '*' && strcmp(cert->hosts[i] + 1, parent) == 0)
 			conf_warn(conf, host,

@@ -433,9 +433,10 @@ static int compile_country_map(struct edge_config *config, const struct edge_con
 	if (r < 0 && r != -ENOMEM)
 		conf_error(config->conf, &conf->database, "%s: %s", conf->database, why);
 	if (r == 0 && conf->n_country_path && !country_map_has_countries(config->countries))
-		conf_warn(config->conf, &conf->country_path,
-			  "no record of the database has a country code at `country_path`: correct "
-			  "it, or remove it to use the common layouts");
+		conf_refuse(
+			config->conf, &conf->country_path, "no client has a country",
+			"no record of the database has a country code at `country_path`: correct "
+			"it, or remove it to use the common layouts");
 	return r == -ENOMEM ? err_pass(r) : 0;
 }
 

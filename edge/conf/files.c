@@ -227,10 +227,6 @@ void files_warn(struct conf *conf, const struct route_conf *route)
 		conf_warn(conf, &files->reroute_index,
 			  "`reroute_index` has no effect, because this route serves no index file: "
 			  "remove it");
-	if (files->types_file && files->builtin_types && conf_is_set(conf, &files->builtin_types))
-		conf_warn(conf, &files->builtin_types,
-			  "`builtin_types` has no effect, because `types_file` replaces the "
-			  "built-in table: remove one of them");
 	if (files->cache_control && !files->cache_control[0] && !files->expires_ms)
 		conf_warn(conf, &files->cache_control,
 			  "an empty `cache_control` has no effect without `expires`: remove it");

@@ -45,8 +45,6 @@ static void waf_ignored_warn(struct conf *conf, const struct waf_conf *waf)
 		guard_ignored_warn(conf, &waf->paranoia, "paranoia", "`core_rules`");
 		guard_ignored_warn(conf, &waf->threshold, "threshold", "`core_rules`");
 	}
-	if (!waf->max_body_bytes && waf->large_body == WAF_REFUSE)
-		guard_ignored_warn(conf, &waf->large_body, "large_body", "a `max_body` above 0");
 	if (waf->max_upload_bytes &&
 	    (!waf->max_body_bytes || waf->max_upload_bytes <= waf->max_body_bytes))
 		guard_ignored_warn(conf, &waf->max_upload_bytes, "max_upload",

@@ -18,7 +18,7 @@ static const struct conf_section header_section = {
 };
 
 #define HEADER_RULE_KEYS                                                                                                                                        \
-	CONF_LIST_OF(struct header_rules_conf, remove, n_remove, CONF_TYPE_STRING, CONF_OPTIONAL, "Headers to remove; this step runs first. `X-Debug-*` matches all names with that prefix."),         \
+	CONF_LIST_OF(struct header_rules_conf, remove, n_remove, CONF_TYPE_STRING, CONF_OPTIONAL, "Headers to remove; this step runs first. A name may have one `*`, as in `X-Debug-*`."),         \
 	CONF_MAP(struct header_rules_conf, set,    n_set,    &header_section, "Headers to set, replacing existing values, such as `{X-Region: $region}`. This step runs after `remove`."),             \
 	CONF_MAP(struct header_rules_conf, append, n_append, &header_section, "Values to append to a header's comma-separated list: `a` becomes `a, b`. This step runs after `set`."),            \
 	CONF_MAP(struct header_rules_conf, add,    n_add,    &header_section, "Headers to add as separate lines, beside existing ones of the same name. This step runs last.")
@@ -151,6 +151,15 @@ void headers_check(struct conf *conf, const struct header_rules_conf *headers,
 		header_section_check(conf, headers, side);
 }
 
+void wildcards_check(struct conf *conf, const char *const *names, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (strchr(names[i], '*') != strrchr(names[i], '*'))
+			conf_refuse(conf, &names[i], "only the first is a wildcard",
+				    "\"%.80s\" has more than one \"*\": list the names", names[i]);
+	}
+}
+
 void wildcards_warn(struct conf *conf, const char *const *names, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
@@ -165,7 +174,7 @@ void wildcards_warn(struct conf *conf, const char *const *names, size_t n)
 	}
 }
 
-static void host_header_warn(struct conf *conf, const struct header_conf *header)
+static void host_header_check(struct conf *conf, const struct header_conf *header)
 {
 	uint16_t port;
 
@@ -173,24 +182,25 @@ static void host_header_warn(struct conf *conf, const struct header_conf *header
 	    !header->value[0] || strchr(header->value, '$'))
 		return;
 	if (!authority_is_valid(span_str(header->value), &port))
-		conf_warn(conf, &header->value,
-			  "this is not a valid Host, so requests get 400: write a host with an "
-			  "optional port");
+		conf_refuse(conf, &header->value, "requests get 400",
+			    "this is not a valid Host, so requests get 400: write a host with an "
+			    "optional port");
 }
 
 static void header_section_warn(struct conf *conf, const struct header_rules_conf *headers)
 {
-	wildcards_warn(conf, headers->remove, headers->n_remove);
+	wildcards_check(conf, headers->remove, headers->n_remove);
 	for (size_t i = 0; i < headers->n_set; i++) {
 		const struct header_conf *header = &headers->set[i];
 
-		host_header_warn(conf, header);
+		host_header_check(conf, header);
 		for (size_t k = 0; k < i; k++) {
 			if (span_ieq(span_str(header->name), span_str(headers->set[k].name)))
-				conf_warn(conf, &header->name,
-					  "\"%.60s\" replaces \"%.60s\", because header names are "
-					  "case-insensitive: use `add` for a second value",
-					  header->name, headers->set[k].name);
+				conf_refuse(
+					conf, &header->name, "the last value is sent",
+					"\"%.60s\" replaces \"%.60s\", because header names are "
+					"case-insensitive: use `add` for a second value",
+					header->name, headers->set[k].name);
 		}
 	}
 }

@@ -211,10 +211,10 @@ static void rescue_listener_check(struct conf *conf, const struct edge_conf *edg
 			(addr_is_any(own) || addr_is_any(gossip) || addr_eq(own, gossip));
 	if (edge->cluster.set && addr_port(&rescue) &&
 	    (overlaps || addr_eq(&rescue, cluster->advertise.len ? &cluster->advertise : gossip)))
-		conf_warn(conf, overlaps ? own : advertised,
-			  "port %u is the gossip port, so rescue cannot work: give the listener "
-			  "another port, such as 7947",
-			  addr_port(overlaps ? own : &rescue));
+		conf_refuse(conf, overlaps ? own : advertised, "no request is rescued",
+			    "port %u is the gossip port, so rescue cannot work: give the listener "
+			    "another port, such as 7947",
+			    addr_port(overlaps ? own : &rescue));
 }
 
 void listeners_check(struct conf *conf, const struct edge_conf *edge)
@@ -284,21 +284,22 @@ struct listener_summary listeners_summarize_for(const struct edge_conf *edge,
 	return all;
 }
 
-static void server_name_warn(struct conf *conf, const char *const *name)
+static void server_name_refuse(struct conf *conf, const char *const *name)
 {
 	struct addr ip;
 
 	if (strpbrk(*name, ":[]") || addr_parse_ip(span_str(*name), &ip))
-		conf_warn(conf, name,
-			  "\"%s\" can never match: SNI carries neither a port nor an IP address; "
-			  "write the host name only",
-			  *name);
+		conf_refuse(conf, name, "it matches no client",
+			    "\"%s\" can never match: SNI carries neither a port nor an IP address; "
+			    "write the host name only",
+			    *name);
 	else if (strcmp(*name, "_") == 0 || strcmp(*name, "default") == 0)
-		conf_warn(conf, name,
-			  "\"%s\" is compared as a host name; set `tcp.pool` for all other names",
-			  *name);
+		conf_refuse(conf, name, CONF_AS_WRITTEN,
+			    "\"%s\" is compared as a host name; set `tcp.pool` for all other names",
+			    *name);
 	else if (strstr(*name, ".."))
-		conf_warn(conf, name, "\"%s\" can never match: remove the empty label", *name);
+		conf_refuse(conf, name, "it matches no client",
+			    "\"%s\" can never match: remove the empty label", *name);
 }
 
 static void tcp_listener_warn(struct conf *conf, const struct listener_section *listener)
@@ -316,7 +317,7 @@ static void tcp_listener_warn(struct conf *conf, const struct listener_section *
 			  MAX_KEEP_ALIVE_S);
 	for (size_t i = 0; i < tcp->n_routes; i++) {
 		for (size_t k = 0; k < tcp->routes[i].n_server_names; k++)
-			server_name_warn(conf, &tcp->routes[i].server_names[k]);
+			server_name_refuse(conf, &tcp->routes[i].server_names[k]);
 	}
 }
 
@@ -355,19 +356,19 @@ static void forwarded_warn(struct conf *conf, const struct edge_conf *edge)
 		http_name_lookup(span_str(client->request_id_header)) != HTTP_NAME_X_REQUEST_ID;
 
 	if (via && (word_means_off(via) || word_means_on(via)))
-		conf_warn(conf, &edge->forwarded.via,
-			  "\"%s\" is not a keyword here, but the name that is sent in Via: write "
-			  "`via: \"\"` to send no Via, or remove `via` for the default name",
-			  via);
+		conf_refuse(conf, &edge->forwarded.via, CONF_AS_WRITTEN,
+			    "\"%s\" is not a keyword here, but the name that is sent in Via: write "
+			    "`via: \"\"` to send no Via, or remove `via` for the default name",
+			    via);
 	if (word_means_off(client->request_id_header))
-		conf_warn(conf, &client->request_id_header,
-			  "\"%s\" is not a keyword here, but the header's name: remove "
-			  "`request_id_header` and `request_id` to send no request ID",
-			  client->request_id_header);
+		conf_refuse(conf, &client->request_id_header, CONF_AS_WRITTEN,
+			    "\"%s\" is not a keyword here, but the header's name: remove "
+			    "`request_id_header` and `request_id` to send no request ID",
+			    client->request_id_header);
 	else if (!client->request_id && has_custom_header)
 		conf_warn(conf, &client->request_id_header,
 			  "`request_id_header` has no effect without `request_id: true`: add it");
-	if (client->from != CLIENT_FROM_ANY && client->n_trusted == 0)
+	if (conf_is_set(conf, &client->from) && client->n_trusted == 0)
 		conf_warn(conf, &client->from,
 			  "`client_from` has no effect without `forwarded.trusted`: list the "
 			  "prefixes of the proxies there");

@@ -17,7 +17,7 @@ static const struct conf_section parameter_section = {
 };
 static const struct conf_key query_keys[] = {
 	CONF_TEMPLATE(struct rewrite_query_conf, replace, CONF_OPTIONAL, CONF_NO_INITIAL, "Replaces the whole query, before `remove` and `set` apply, such as `page=$capture_1&$query`. An empty string drops the query. An `&` at either end is trimmed."),
-	CONF_LIST_OF(struct rewrite_query_conf, remove, n_remove, CONF_TYPE_STRING, CONF_OPTIONAL, "Query parameters to remove. `utm_*` matches all names with that prefix."),
+	CONF_LIST_OF(struct rewrite_query_conf, remove, n_remove, CONF_TYPE_STRING, CONF_OPTIONAL, "Query parameters to remove. A name may have one `*`, as in `utm_*`."),
 	CONF_MAP    (struct rewrite_query_conf, set, n_set, &parameter_section, "Query parameters to set, such as `{lang: $cookie_lang}`. They replace existing values and go at the end."),
 	CONF_END
 };

@@ -722,7 +722,7 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 	redirect_target_warn(conf, &route->redirect);
 	respond_warn(conf, service, route);
 	error_pages_warn(conf, route->error_pages, route->n_error_pages);
-	wildcards_warn(conf, route->rewrite.query.remove, route->rewrite.query.n_remove);
+	wildcards_check(conf, route->rewrite.query.remove, route->rewrite.query.n_remove);
 	headers_warn(conf, &route->request_headers);
 	headers_warn(conf, &route->response_headers);
 	security_headers_warn(conf, listeners, &route->security);

@@ -105,10 +105,10 @@ static void cors_warn(struct conf *conf, const struct cors_conf *cors)
 		bool is_https = span_starts(origin, SPAN_LIT("https:"));
 
 		if (span_ends(origin, is_https ? SPAN_LIT(":443") : SPAN_LIT(":80")))
-			conf_warn(conf, &cors->origins[i],
-				  "\"%.80s\" can never match, because browsers omit the default "
-				  "port: remove it",
-				  cors->origins[i]);
+			conf_refuse(conf, &cors->origins[i], "it matches no origin",
+				    "\"%.80s\" can never match, because browsers omit the default "
+				    "port: remove it",
+				    cors->origins[i]);
 	}
 	if (cors->credentials) {
 		cors_wildcard_warn(conf, cors->methods, cors->n_methods);

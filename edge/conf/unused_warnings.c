@@ -47,9 +47,9 @@ static void stores_warn(struct conf *conf, const struct edge_conf *edge, struct 
 		if (store->disk.set)
 			path_parent_warn(conf, &store->disk.path, store->disk.path);
 		if (store->disk.set && !name_set_add(conf, &paths, span_str(store->disk.path)))
-			conf_warn(conf, &store->disk.path,
-				  "another store uses this directory, so this one gets no disk: "
-				  "give each its own");
+			conf_refuse(conf, &store->disk.path, "the store has no disk",
+				    "another store uses this directory: "
+				    "give each its own");
 	}
 }
 

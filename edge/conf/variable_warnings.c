@@ -182,9 +182,9 @@ static void variable_names_warn(struct conf *conf, const char *const *text)
 		struct span name = span_of(at + 1, variable_word_len(at + 1));
 
 		if (span_eq(name, SPAN_LIT("query_string")))
-			conf_warn(conf, text,
-				  "$query_string is the parameter named \"string\": write $query "
-				  "for the whole query, or ${query_string} for that parameter");
+			conf_refuse(conf, text, CONF_AS_WRITTEN,
+				    "$query_string is the parameter named \"string\": write $query "
+				    "for the whole query, or ${query_string} for that parameter");
 		variable_tail_warn(conf, text, name);
 	}
 }
@@ -268,8 +268,8 @@ void variables_warn(struct conf *conf, const struct var_template *template, cons
 			empty_variable_warn(conf, text, def, rest, cause);
 		if (strcmp(def->name, "map_*") == 0 && !map_mark_used(edge, rest) &&
 		    conf_n_errors(conf) == 0)
-			conf_warn(conf, text,
-				  "this value names a map that is not in `maps`: add it");
+			conf_refuse(conf, text, "the variable is empty",
+				    "this value names a map that is not in `maps`: add it");
 	}
 }
 
@@ -331,10 +331,10 @@ static void route_template_warn(struct conf *conf, const struct route_conf *rout
 					    "the route has no such group; add it to `path.regex`");
 		if (phase == BEFORE_RESPONSE &&
 		    variable_is_one_of(span_str(def->name), of_response))
-			conf_warn(conf, text,
-				  "$%.*s%.*s has no value yet, because this is evaluated before "
-				  "the origin responds: use a variable of the request",
-				  (int)strcspn(def->name, "*"), def->name, SPAN_FMT(rest));
+			conf_refuse(conf, text, "the variable is empty",
+				    "$%.*s%.*s has no value yet, because this is evaluated before "
+				    "the origin responds: use a variable of the request",
+				    (int)strcspn(def->name, "*"), def->name, SPAN_FMT(rest));
 	}
 	var_free(template);
 }
@@ -378,7 +378,7 @@ void route_variables_warn(struct conf *conf, const struct route_conf *route)
 	header_templates_warn(conf, route, &route->response_headers, WITH_RESPONSE);
 	if (route->proxy.split.by && route->proxy.split.by[0] &&
 	    !strchr(route->proxy.split.by, '$'))
-		conf_warn(conf, &route->proxy.split.by,
-			  "`split_by` has no variable, so all clients get the same pool: write "
-			  "one, such as $cookie_user");
+		conf_refuse(conf, &route->proxy.split.by, CONF_AS_WRITTEN,
+			    "`split_by` has no variable, so all clients get the same pool: write "
+			    "one, such as $cookie_user");
 }

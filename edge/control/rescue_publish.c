@@ -16,12 +16,7 @@ enum { CONFIRM_ROUTES_MS = 30000 };
 static void report_rescue_problems(struct problem_list *list, void *arg)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct view *view = control->daemon.view;
-	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 
-	if (self && addr_eq(&self->rescue_addr, &self->gossip_addr))
-		problem_add(list, PROBLEM_WARNING, "rescue",
-			    "The rescue listener has the gossip port: change it, and restart");
 	if (control->rescue.targets && control->config->rescue.budget)
 		rescue_port_check_report(control->rescue.targets, list);
 	primary_publish_report(control, list);

@@ -13,7 +13,7 @@ enum { STATUS_ERROR = 400 }; /* and above */
 
 enum header_op {
 	HEADER_OP_REMOVE,
-	HEADER_OP_REMOVE_PREFIX,
+	HEADER_OP_REMOVE_WILDCARD,
 	HEADER_OP_SET,
 	HEADER_OP_APPEND,
 	HEADER_OP_ADD
@@ -36,12 +36,12 @@ struct header_rules {
 static void compile_remove_rule(struct header_rules *rules, const char *name)
 {
 	struct span text = span_str(name);
-	bool open = span_ends(text, SPAN_LIT("*"));
+	bool open = span_find(text, '*') < text.len;
 
 	rules->list[rules->n++] =
-		(struct header_rule){ .kind = open ? HEADER_OP_REMOVE_PREFIX : HEADER_OP_REMOVE,
+		(struct header_rule){ .kind = open ? HEADER_OP_REMOVE_WILDCARD : HEADER_OP_REMOVE,
 				      .id = open ? HTTP_NAME_OTHER : http_name_lookup(text),
-				      .name = span_first(text, text.len - open) };
+				      .name = text };
 }
 
 struct header_values {
@@ -221,7 +221,7 @@ static int apply_header_rule(const struct header_rule *rule, struct request_info
 			return err_new(-ENOBUFS);
 	}
 	switch (rule->kind) {
-	case HEADER_OP_REMOVE_PREFIX:
+	case HEADER_OP_REMOVE_WILDCARD:
 		http_head_remove_like(head, rule->name, true);
 		return 0;
 	case HEADER_OP_REMOVE:

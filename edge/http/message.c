@@ -301,13 +301,27 @@ bool http_name_reads_as(struct span name, struct span known)
 	return true;
 }
 
-void http_head_remove_like(struct http_head *head, struct span name, bool is_prefix)
+static bool name_reads_as_pattern(struct span name, struct span pattern)
+{
+	size_t star = span_find(pattern, '*');
+	struct span before = span_first(pattern, star), after = span_from(pattern, star + 1);
+
+	if (name.len < before.len + after.len)
+		return false;
+	return http_name_reads_as(span_first(name, before.len), before) &&
+	       http_name_reads_as(span_from(name, name.len - after.len), after);
+}
+
+void http_head_remove_like(struct http_head *head, struct span name, bool has_wildcard)
 {
 	uint16_t n = 0;
 
 	for (uint16_t i = 0; i < head->n_headers; i++) {
 		struct span found = head->headers[i].name;
-		if (!http_name_reads_as(is_prefix ? span_first(found, name.len) : found, name))
+		bool matches = has_wildcard ? name_reads_as_pattern(found, name)
+					    : http_name_reads_as(found, name);
+
+		if (!matches)
 			head->headers[n++] = head->headers[i];
 	}
 	head->n_headers = n;

@@ -119,8 +119,8 @@ void http_head_remove_other(struct http_head *head, struct span name);
 /* Returns true if an origin may read `name` as `known`: CGI and similar servers treat '_' as '-'.
  */
 bool http_name_reads_as(struct span name, struct span known);
-/* Removes every header whose name, or with `is_prefix` whose prefix, may be read as `name`. */
-void http_head_remove_like(struct http_head *head, struct span name, bool is_prefix);
+/* Removes every header whose name may be read as `name`. With `has_wildcard`, that has one '*'. */
+void http_head_remove_like(struct http_head *head, struct span name, bool has_wildcard);
 /* Replaces every header of that name with one. */
 int http_head_set(struct http_head *head, enum http_name id, struct span value);
 /* Adds a request header's name to Vary, unless Vary covers it. Borrows `name`. Errors: -ENOBUFS. */

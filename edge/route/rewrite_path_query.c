@@ -8,6 +8,7 @@
 #include "core/base/obj.h"
 #include "edge/http/uri_escape.h"
 #include "edge/log/variables.h"
+#include "edge/match/wildcard.h"
 
 struct rewrite {
 	const struct rewrite_conf *conf;   /* borrowed */
@@ -153,10 +154,9 @@ static bool parameter_is_dropped(const struct rewrite_query_conf *conf, struct s
 			return true;
 	}
 	for (size_t i = 0; i < conf->n_remove; i++) {
-		struct span pattern = span_str(conf->remove[i]);
-		bool open = span_ends(pattern, SPAN_LIT("*"));
-		if (open ? span_starts(name, span_first(pattern, pattern.len - 1))
-			 : span_eq(name, pattern))
+		struct span star;
+
+		if (wildcard_match(name, span_str(conf->remove[i]), &star))
 			return true;
 	}
 	return false;

@@ -32,7 +32,9 @@ def edge(tmp_path_factory):
         config["pools"].append({"name": version, "proxy_protocol": version, "origins": [{"address": origin}]})
     config["pools"].append({"name": "dead", "origins": [{"address": f"127.0.0.1:{free_port()}"}]})
     config["services"][0].update({
-        "routes": [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}}] +
+        "routes": [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
+                   {"path": "/wildcard", "proxy": "app", "request_headers": {"remove": ["X-*-Token"]},
+                    "rewrite": {"query": {"remove": ["*_token"]}}}] +
                   [{"path": {"prefix": f"/{pool}"}, "proxy": {"pool": pool}} for pool in ("v1", "v2", "dead")],
         "hsts": {"max_age": "365d", "include_subdomains": True},
         "error_pages": [{"status": [502], "body": "<b>$status</b> $path\n"},
@@ -103,6 +105,18 @@ def test_trusted_proxy_is_believed_and_its_words_are_passed_on(edge):
     assert request.header("X-Forwarded-Proto") == "https"
     assert request.header("X-Request-ID") == "theirs-1"
     assert edge.log_line("/trusted").startswith("203.0.113.9 ")
+
+
+def test_a_client_cannot_choose_the_header_that_names_it(edge):
+    ask_proxied(edge, v2("10.1.2.3", "198.51.100.1"), "/other-header", b"Forwarded: for=203.0.113.9;proto=https")
+    request = seen(edge, "/other-header")
+    assert (request.header("X-Real-IP"), request.header("X-Forwarded-Proto")) == ("10.1.2.3", "http")
+
+
+def test_a_wildcard_in_the_middle_removes_its_headers(edge):
+    ask_proxied(edge, v2("10.1.2.3", "198.51.100.1"), "/wildcard?a_token=1&token=2", b"x-App_token: 1", b"X-Token: 2")
+    request = seen(edge, "/wildcard?token=2")
+    assert (request.header("x-App_token"), request.header("X-Token")) == (None, "2")
 
 
 @pytest.mark.parametrize("header", [b"", b"PROXY TCP4 1.1.1.1 2.2.2.2 01 2\r\n", SIGNATURE + b"\x21\x11\0\1x"])

@@ -34,7 +34,7 @@ def limit(**rule) -> dict:
 # A guard, and the words of its warning; None: it has none.
 ROWS = [
     (access(**NET, action="tarpit", hold="1500ms"), None),
-    (access(**NET, tarpit_delay="10s"), "`tarpit_delay` has no effect without `action: tarpit`"),
+    (access(**NET, tarpit_delay="7s"), "`tarpit_delay` has no effect without `action: tarpit`"),
     (access(**NET, tarpit_max_clients=5), "`tarpit_max_clients` has no effect"),
     (access(**NET, action="allow", dry_run=True), "really lets clients in"),
     (access(clients=[], action="allow"), "an empty `clients`"),
@@ -88,7 +88,6 @@ WAF_ROWS = [
     ({"waf": WAF | {"paranoia": 2}}, "`paranoia` has no effect without `core_rules`"),
     ({"waf": WAF | {"threshold": 9}}, "`threshold` has no effect"),
     ({"waf": WAF | {"masked": ["pin"]}}, "`masked` has no effect"),
-    ({"waf": WAF | {"max_body": 0, "large_body": "refuse"}}, "`large_body` has no effect"),
     ({"waf": WAF | {"audit_log": "missing/waf.log"}}, "does not exist"),
 ]
 

@@ -174,7 +174,6 @@ def test_config_show_hides_the_value_of_a_condition(site):
     ([files("/", ".", _fallback="/b", _try=["$path", "404"])], 0, "because `fallback` answers"),
     ([files("/", ".", _reroute_index=True, _try=["$path"])], 0, "`reroute_index` has no effect"),
     ([files("/", ".", _reroute_index=True, _index=[])], 0, "`reroute_index` has no effect"),
-    ([files("/", ".", _builtin_types=True, _types_file="types")], 0, "`builtin_types` has no effect"),
     ([files("/", ".", _cache_control="")], 0, "no effect without `expires`"),
     ([says("a", match=when("$capture_1"))], 0, "no such group"),
     ([says("a", error_pages=[page(404, "$capture_1")])], 0, "no such group"),

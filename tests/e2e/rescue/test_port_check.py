@@ -170,7 +170,7 @@ def test_a_read_that_is_lost_between_edges_is_served_locally_but_no_write(tmp_pa
 
 
 @pytest.mark.parametrize("advertise", [None, "listener", "cluster"])
-def test_check_warns_of_a_rescue_listener_on_the_gossip_port(tmp_path, advertise):
+def test_check_refuses_a_rescue_listener_on_the_gossip_port(tmp_path, advertise):
     site = Rescuing(tmp_path, {"eu-west": 1})
     edge = site.edges[EU]
     edge.config["listeners"][-1]["address"] = f":{site.ports.gossip}"
@@ -178,20 +178,19 @@ def test_check_warns_of_a_rescue_listener_on_the_gossip_port(tmp_path, advertise
         (edge.config["cluster"] if advertise == "cluster" else edge.config["listeners"][-1])["advertise"] = "192.0.2.1:17946"
     edge.write_config()
     site.stop()
-    checked = subprocess.run([BIN / "meridian-edge", "--check", edge.path], capture_output=True, text=True, check=True)
-    assert f"warning: port {site.ports.gossip} is the gossip port" in checked.stderr + checked.stdout
+    checked = subprocess.run([BIN / "meridian-edge", "--check", edge.path], capture_output=True, text=True)
+    assert checked.returncode == 78 and f"port {site.ports.gossip} is the gossip port" in checked.stderr
 
 
-def test_a_rollout_and_status_warn_of_a_rescue_listener_on_the_gossip_port(tmp_path):
+def test_a_rollout_refuses_a_rescue_listener_on_the_gossip_port(tmp_path):
     site = ManagedCluster(tmp_path)
     try:
         site.add_region("eu-west", 1)
         site.add_gtm("gtm-1")
+        site.deploy()
         site.files["edge.yaml"]["listeners"].append({
             "name": "rescue", "address": f"${{node.address}}:{free_port()}", "rescue": True,
             "advertise": site.edges[EU].config["cluster"]["listen"]})
-        site.deploy().set_version("2")
-        assert "is the gossip port, so rescue cannot work" in site.apply()
-        until(lambda: any("gossip port" in problem["text"] for problem in problems(site, "rescue")), "status warns", 60, 1)
+        assert "is the gossip port, so rescue cannot work" in site.apply(status=78)
     finally:
         site.stop()

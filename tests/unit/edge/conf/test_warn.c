@@ -8,6 +8,7 @@
 #include "edge/conf/compiled.h"
 
 /* clang-format off */
+#define ERROR "error: " /* before a message: the setting would give a wrong result */
 #define POOL "pools: [{name: app, origins: [{address: '127.0.0.1:81'}]}]\n"
 #define STORE "stores: [{name: s, memory: 1MiB}]\n"
 #define SERVICE(keys, route) "services: [{name: web, hosts: [a.test], " keys "routes: [" route "]}]"
@@ -57,13 +58,13 @@ static const struct {
 	{ ROUTE("{path: {prefix: /}, redirect: {location: '@'}}"),
 	  "www.b.test/", "//www.b.test/", "relative path" },
 	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, rewrite: {query: {remove: ['@']}}}"),
-	  "*_id", "utm_*", "only at the end" },
+	  "*_id*", "*_id", ERROR "more than one" },
 	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, request_headers: {remove: ['@']}}"),
-	  "X-*-Id", "X-*", "only at the end" },
+	  "X-*-*", "X-*-Id", ERROR "more than one" },
 	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, request_headers: {set: {Host: '@'}}}"),
-	  "http://b", "b:81", "not a valid Host" },
+	  "http://b", "b:81", ERROR "not a valid Host" },
 	{ POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, request_headers: {set: {X-A: a, @: b}}}"),
-	  "x-a", "x-b", "case-insensitive" },
+	  "x-a", "x-b", ERROR "case-insensitive" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, @_headers: {set: {X-A: a}}}"),
 	  "request", "response", "without `proxy`" },
 	{ SERVICE("@_headers: {set: {X-A: a}}, ", "{path: {prefix: /}, respond: {}}"),
@@ -73,7 +74,7 @@ static const struct {
 	{ "guards: [{name: g, access: [{name: r}]}]\n" SERVICE("guards: [g], ", "{path: {prefix: /}, respond: {}, @}"),
 	  "guards: []", "", "does not turn off" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, cors: {origins: ['@']}}"),
-	  "https://b.test:443", "http://b.test:443", "default port" },
+	  "https://b.test:443", "http://b.test:443", ERROR "default port" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, cors: {origins: ['http://b'], expose: ['*'], credentials: @}}"),
 	  "true", "false", "with credentials" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, cors: {origins: ['*'], max_age: @}}"),
@@ -119,7 +120,7 @@ static const struct {
 	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, bypass: [@]}}"),
 	  "cookie_a", "$cookie_a, '1'", "every request" },
 	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, no_store: [@]}}"),
-	  "$response_header_a", "$header_a", "no value yet" },
+	  "$response_header_a", "$header_a", ERROR "no value yet" },
 	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, max_object: @}}"),
 	  "0", "1", "is a limit" },
 	{ STORE POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s, max_object: @}}"),
@@ -141,9 +142,9 @@ static const struct {
 	{ ROUTE("{path: {prefix: /}, respond: {body: '$header_@'}}"),
 	  "host", "accept", "$authority" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, response_headers: {set: {Authorization: @}}}"),
-	  "$map_m", "a", "not in `maps`" },
+	  "$map_m", "a", ERROR "not in `maps`" },
 	{ POOL ROUTE("{path: {prefix: /}, proxy: {split: {app: 1}, split_by: @}}"),
-	  "cookie_a", "$cookie_a", "same pool" },
+	  "cookie_a", "$cookie_a", ERROR "same pool" },
 	{ "maps: [{name: m, from: @}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
 	  "host", "$host", "never changes" },
 	{ "maps: [{name: m, from: $host, exact: {@: b}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
@@ -171,7 +172,7 @@ static const struct {
 	{ SERVICE("@", "{path: {prefix: /}, respond: {}}"),
 	  "hsts: {}, ", "", "only over TLS" },
 	{ SERVICE("down_below: 60, @", "{path: {prefix: /}, respond: {}}"),
-	  "degraded_below: 50, ", "", "down before" },
+	  "degraded_below: 55, ", "", "down before" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {client_from: forwarded, trusted: [@]}",
 	  "", "10.0.0.0/8", "`client_from` has no effect" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {request_id_header: X-Id, request_id: @}",
@@ -181,9 +182,9 @@ static const struct {
 	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, keep_alive: @}}]",
 	  "10h", "9h", "tcp_keepalive_time" },
 	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, routes: [{server_names: ['@'], pool: app}]}}]",
-	  "a.test:443", "a.test.", "SNI carries" },
+	  "a.test:443", "a.test.", ERROR "SNI carries" },
 	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, routes: [{server_names: [@], pool: app}]}}]",
-	  "_", ".a.test", "`tcp.pool`" },
+	  "_", ".a.test", ERROR "`tcp.pool`" },
 	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app, routes: [{alpn: [h2, a], pool: app}, {alpn: [@], pool: app}]}}]",
 	  "h2", "h2, b", "same protocols" },
 	{ POOL "listeners: [{name: t, address: '127.0.0.1:80', tcp: {pool: app}}]\nservices: [{name: db, pools: [app], @}]",
@@ -213,7 +214,7 @@ static const struct {
 	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
 	  "$query_page-size", "$query_id-small.jpg", "${query_page-size}" },
 	{ ROUTE("{path: {prefix: /}, respond: {body: '@'}}"),
-	  "$query_string", "$query ${query_string}", "write $query " },
+	  "$query_string", "$query ${query_string}", ERROR "write $query " },
 	{ "maps: [{name: m, from: $path, default: @}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
 	  "$remote_addr", "$client_address", "use $client_address" },
 	{ "maps: [{name: m, from: $path, regex: {'@': b}}]\n" ROUTE("{path: {prefix: /}, respond: {body: $map_m}}"),
@@ -247,17 +248,17 @@ static const struct {
 	{ ROUTE("{path: {prefix: /}, respond: {status: 301, body: 'https://b.test'}, @}"),
 	  "", "response_headers: {set: {location: /b}}", "redirect: {status: 301" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {via: @}",
-	  "off", "''", "to send no Via" },
+	  "off", "''", ERROR "to send no Via" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nforwarded: {request_id: true, request_id_header: @}",
-	  "off", "X-Id", "not a keyword" },
+	  "off", "X-Id", ERROR "not a keyword" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
-	  "off", "./off", "remove `access_log`" },
+	  "off", "./off", ERROR "remove `access_log`" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
-	  "stdout", "/dev/stdout", "write /dev/stdout" },
+	  "stdout", "/dev/stdout", ERROR "write /dev/stdout" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
-	  "syslog", "a.log", "`access_log.syslog`" },
+	  "syslog", "a.log", ERROR "`access_log.syslog`" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
-	  "true", "/a.log", "write a path" },
+	  "true", "/a.log", ERROR "write a path" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
 	  "/nonexistent/a.log", "/var/log/meridian-edge/a.log", "the directory /nonexistent does not exist" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\naccess_log: {file: @}",
@@ -308,8 +309,15 @@ static void check(const char *text, const char *value, enum edge_config_outcome 
 static void ignored_setting_gets_one_warning(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-		check(rows[i].text, rows[i].ignored, EDGE_CONFIG_OK, rows[i].warning);
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		const char *message = rows[i].warning;
+
+		if (span_starts(span_str(message), SPAN_LIT(ERROR)))
+			check(rows[i].text, rows[i].ignored, EDGE_CONFIG_INVALID,
+			      message + strlen(ERROR));
+		else
+			check(rows[i].text, rows[i].ignored, EDGE_CONFIG_OK, message);
+	}
 }
 
 static void corrected_setting_gets_no_warning(void **state)

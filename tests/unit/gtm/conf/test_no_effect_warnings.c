@@ -150,7 +150,7 @@ static void settings_without_effect_are_named(void **state)
 		{ "`verify`", .steer = "probe: {scheme: http, verify: false}" },
 		{ NULL, .steer = "probe: {scheme: http}" },
 		{ "`steering.spillover.high`", .top = "steering: {room: {high: 95}, health: {slow_start: 0s}}" },
-		{ "`steering.errors.threshold`", .top = "steering: {errors: {threshold: 5}}" },
+		{ "`steering.errors.threshold`", .top = "steering: {errors: {threshold: 7}}" },
 		{ "`steering.latency.margin`", .top = "steering: {latency: {margin: 5}}" },
 		{ "without `geography.database`", .steer = "policy: nearest", .more_steer = "{name: b.x.test, service: web}" },
 		{ NULL, .steer = "policy: nearest, regions: [a]" },
