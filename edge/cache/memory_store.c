@@ -178,6 +178,8 @@ enum purge_verdict cache_check_purges(struct cache *cache, struct cache_object *
 
 	if (object_is_invalidated(cache, object))
 		return PURGE_HARD;
+	if (object->fetch_seq < __atomic_load_n(&cache->doubt_seq, __ATOMIC_RELAXED))
+		cache_object_doubt(object);
 	if (checked >= purge_position(cache->purges))
 		return PURGE_NO_MATCH;
 	enum purge_verdict verdict = cache_match_purges(cache, object, &position);
@@ -355,6 +357,11 @@ void cache_set_horizon(struct cache *cache, uint64_t wall_us, enum cache_hold ho
 {
 	__atomic_store_n(&cache->hold, hold, __ATOMIC_RELAXED);
 	__atomic_store_n(&cache->horizon_seq, cache_seq_of_us(wall_us), __ATOMIC_RELEASE);
+}
+
+void cache_doubt(struct cache *cache)
+{
+	__atomic_store_n(&cache->doubt_seq, cache_next_seq(cache), __ATOMIC_RELAXED);
 }
 
 enum cache_hold cache_hold_of(const struct cache *cache, const struct cache_object *object)

@@ -238,6 +238,8 @@ int cache_purge(struct cache *cache, const struct purge *purge, uint64_t *ret_nu
 /* Purges before this wall time may be missing, so responses on disk that were fetched earlier are
  * held. Moving it back makes them usable again. 0: no purge is missing. */
 void cache_set_horizon(struct cache *cache, uint64_t wall_us, enum cache_hold hold);
+/* Makes all responses fetched so far revalidate. They are still served if that fails. */
+void cache_doubt(struct cache *cache);
 bool cache_is_restored(const struct cache *cache); /* its disk is from an earlier run */
 /* Makes all later requests bypass the store, for when purges no longer reach it. */
 void cache_disable(struct cache *cache);

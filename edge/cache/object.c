@@ -187,7 +187,7 @@ static void object_clone(struct cache_object *copy, const struct cache_object *o
 		.length = object->length,
 		.filled = object->length,
 		.bytes = copy->data + data,
-		.flags = object->flags,
+		.flags = __atomic_load_n(&object->flags, __ATOMIC_RELAXED),
 		.swr_s = object->swr_s,
 		.sie_s = object->sie_s,
 		.url_len = object->url_len,
@@ -290,15 +290,40 @@ bool cache_object_is_retired(struct cache_object *object)
 	return __atomic_load_n(&cache_object_body_owner(object)->is_retired, __ATOMIC_ACQUIRE);
 }
 
+#define OBJECT_DOUBTED (1u << 30) /* in `flags` */
+
+/* The remaining freshness becomes a stale-if-error period, which other edges understand too. */
+static void expiry_hold(struct reuse_expiry *expiry, enum cache_hold hold, int64_t now_s)
+{
+	enum { MARGIN_S = 86400 /* it stays stale if the clock is set back */ };
+	int64_t until_s = expiry->stale_at_s;
+
+	if (!(expiry->flags & 1u << CACHE_MUST_REVALIDATE))
+		until_s += expiry->sie_s;
+	expiry->stale_at_s =
+		MIN(expiry->stale_at_s, hold == CACHE_HOLD_STRICT ? 0 : now_s - MARGIN_S);
+	expiry->swr_s = 0;
+	expiry->sie_s = (int32_t)MIN(until_s - expiry->stale_at_s, INT32_MAX);
+	expiry->flags &= ~(1u << CACHE_MUST_REVALIDATE | OBJECT_DOUBTED);
+	expiry->flags |= 1u << CACHE_PROXY_REVALIDATE; /* no client may ask for it stale */
+}
+
+void cache_object_doubt(struct cache_object *object)
+{
+	__atomic_fetch_or(&object->flags, OBJECT_DOUBTED, __ATOMIC_RELAXED);
+}
+
 void cache_object_expiry(const struct cache_object *object, struct reuse_expiry *ret_expiry)
 {
 	*ret_expiry = (struct reuse_expiry){
-		.flags = object->flags,
+		.flags = __atomic_load_n(&object->flags, __ATOMIC_RELAXED),
 		.generated_s = object->generated_s,
 		.stale_at_s = __atomic_load_n(&object->stale_at_s, __ATOMIC_RELAXED),
 		.swr_s = object->swr_s,
 		.sie_s = object->sie_s,
 	};
+	if (ret_expiry->flags & OBJECT_DOUBTED)
+		expiry_hold(ret_expiry, CACHE_HOLD_FALLBACK, object->generated_s);
 }
 
 bool cache_object_is_shareable(const struct cache_object *object)
@@ -315,20 +340,17 @@ void cache_object_expire(struct cache_object *object, int64_t now_s)
 		__atomic_store_n(&object->stale_at_s, now_s, __ATOMIC_RELAXED);
 }
 
-/* The remaining freshness becomes a stale-if-error period, which other edges understand too. */
 void cache_object_hold(struct cache_object *object, enum cache_hold hold, int64_t now_s)
 {
-	enum { MARGIN_S = 86400 /* it stays stale if the clock is set back */ };
-	int64_t until_s = object->stale_at_s;
+	struct reuse_expiry expiry;
 
 	object->hold = hold & 3;
 	if (hold == CACHE_HOLD_NONE)
 		return;
-	if (!(object->flags & 1u << CACHE_MUST_REVALIDATE))
-		until_s += object->sie_s;
-	cache_object_expire(object, hold == CACHE_HOLD_STRICT ? 0 : now_s - MARGIN_S);
-	object->swr_s = 0;
-	object->sie_s = (int32_t)MIN(until_s - object->stale_at_s, INT32_MAX);
-	object->flags &= ~(1u << CACHE_MUST_REVALIDATE);
-	object->flags |= 1u << CACHE_PROXY_REVALIDATE; /* no client may ask for it stale */
+	cache_object_expiry(object, &expiry);
+	expiry_hold(&expiry, hold, now_s);
+	object->stale_at_s = expiry.stale_at_s;
+	object->swr_s = expiry.swr_s;
+	object->sie_s = expiry.sie_s;
+	object->flags = expiry.flags;
 }

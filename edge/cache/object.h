@@ -174,6 +174,8 @@ void cache_object_expiry(const struct cache_object *object, struct reuse_expiry 
 bool cache_object_is_shareable(const struct cache_object *object);
 /* Makes the object stale from `now_s` on, for a soft purge. */
 void cache_object_expire(struct cache_object *object, int64_t now_s);
+/* Gives the object the expiry of CACHE_HOLD_FALLBACK. It may be in use. */
+void cache_object_doubt(struct cache_object *object);
 /* Applies the hold to the expiry of a new, unshared object. */
 void cache_object_hold(struct cache_object *object, enum cache_hold hold, int64_t now_s);
 static inline enum cache_body cache_object_body(const struct cache_object *object)

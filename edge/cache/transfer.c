@@ -15,7 +15,8 @@
 #include "edge/cache/store_priv.h"
 
 enum frame_type {
-	FRAME_POSITION = 1, /* a purge source's name; `number` is its last purge */
+	FRAME_END,
+	FRAME_POSITION, /* a purge source's name; `number` is its last purge */
 	FRAME_POSITIONS_END,
 	FRAME_STORE,  /* the name of the store that the next items belong to */
 	FRAME_META,   /* a Vary record; `number` is the version of the key's slices */
@@ -24,7 +25,8 @@ enum frame_type {
 };
 
 struct transfer_frame {
-	uint8_t type, uses, is_copy, zero[5];
+	uint8_t type, uses, is_copy;
+	uint8_t has_link, zero[4]; /* in the first frame: see transfer_announces_link() */
 	uint32_t len, used_at_s;
 	uint64_t number;
 	int64_t fetched; /* `fetch_seq`, counted from the host's boot */
@@ -60,12 +62,15 @@ bool transfer_send_positions(int fd, const struct purge_sources *positions)
 	CLEANUP(buf_fini) struct buf out;
 
 	buf_init(&out, SIZE_MAX);
-	for (size_t i = 0; i < positions->n; i++) {
+	for (size_t i = 0; positions && i < positions->n; i++) {
 		const struct transfer_frame frame = { .type = FRAME_POSITION,
+						      .has_link = true,
 						      .number = positions->at[i].number };
 		transfer_put(&out, frame, span_str(positions->at[i].name));
 	}
-	transfer_put(&out, (struct transfer_frame){ .type = FRAME_POSITIONS_END }, SPAN_NONE);
+	const struct transfer_frame last = { .type = positions ? FRAME_POSITIONS_END : FRAME_END,
+					     .has_link = true };
+	transfer_put(&out, last, SPAN_NONE);
 	return !out.failed && send(fd, out.at, out.len, MSG_NOSIGNAL) == (ssize_t)out.len;
 }
 
@@ -224,6 +229,14 @@ void transfer_send_stores(int fd, struct cache *const *stores, size_t n_stores, 
 }
 
 /* ---- the new process ---- */
+
+bool transfer_announces_link(int fd)
+{
+	struct transfer_frame frame;
+
+	return recv(fd, &frame, sizeof(frame), MSG_PEEK) == (ssize_t)sizeof(frame) &&
+	       frame.has_link;
+}
 
 /* The cluster will not repeat the purges up to `number`. One record stands for them all, for the
  * objects of edges that have not applied them yet. */

@@ -9,7 +9,8 @@
 
 /* ---- the old process; `fd` is a non-blocking stream socket ---- */
 
-/* Begins the stream with the cluster purges that all stores have applied. Does not block. */
+/* Begins the stream with the cluster purges that all stores have applied. If `positions` is
+ * NULL, no contents follow. Does not block. */
 bool transfer_send_positions(int fd, const struct purge_sources *positions);
 /* Moves the stores' contents to the stream, and waits until they are read. Blocks for at most 10 s.
  * No request may use the stores any more. */
@@ -32,3 +33,5 @@ struct transfer_reader {
 /* Consumes the whole frames at the start of *bytes. Returns false if the stream must end. */
 bool transfer_read(struct transfer_reader *reader, struct span *bytes, int64_t now_s);
 void transfer_reader_fini(struct transfer_reader *reader);
+/* Whether the old process has edge/control/upgrade_link.h. Call it before reading the stream. */
+bool transfer_announces_link(int fd);
