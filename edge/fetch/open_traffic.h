@@ -19,6 +19,8 @@ struct worker_context;
 struct traffic_census {
 	const char *service; /* "": all services, and the TCP listeners */
 	bool ends_streams;
+	/* Ends the tunnels and endless streams that have been idle since then. MONO_ZERO: none. */
+	mono_t idle_since;
 	uint64_t n_open, n_finished;
 	json_t *clients; /* an array that names the first few items; NULL: none are named */
 	/* Set by traffic_census_run(). */
