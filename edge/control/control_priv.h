@@ -41,6 +41,7 @@ struct edge_control {
 
 	/* Origins: origin_publish.c. */
 	uint8_t secret[CRYPTO_KEY_BYTES]; /* for cookies, unless one is configured */
+	bool has_secret;                  /* see edge_load_sticky_key() */
 	struct origin_stats_table *stats; /* outlives reloads */
 	struct origin_edits *edits;       /* outlives reloads; saved_edits_addresses.c */
 	uint64_t addresses_hash;          /* hash of the addresses last saved */
@@ -198,7 +199,12 @@ bool edge_has_pool(const struct edge_control *control, const char *name);
 
 /* ---- saved_edits_addresses.c ---- */
 
-/* Saves the changes for the next process. Errors: -ENOENT (no state directory), -errno. */
+/* Where an operator's changes are saved: in the state directory, the identity directory, or beside
+ * the upgrade socket. Errors: -ENOENT (none is configured), -ENAMETOOLONG. */
+int edge_changes_path(const struct edge_control *control, const char *name, char *ret_path);
+/* Sets `secret` once a pool of `edge` needs it. Errors: -EIO. */
+int edge_load_sticky_key(struct edge_control *control, const struct edge_conf *edge);
+/* Saves the changes for the next process. Errors: those of edge_changes_path(), -errno. */
 int edge_save_origin_edits(const struct edge_control *control);
 /* Loads saved changes and addresses, before the first watch. Errors: -ENOMEM, -ENAMETOOLONG. */
 int edge_restore_origins(struct edge_control *control);
@@ -231,6 +237,8 @@ void edge_update_healthz(struct edge_control *control);
 /* Adds /drain and restores the saved drains, before the first watch. Errors: -ENOMEM. */
 int edge_drains_start(struct edge_control *control);
 void edge_drains_stop(struct edge_control *control);
+/* Exchanges the origin drains of the whole region. Call when the view has changed. */
+void edge_drains_gossip(struct edge_control *control);
 
 /* ---- rollout_hooks.c ---- */
 
