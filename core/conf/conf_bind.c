@@ -275,9 +275,7 @@ static bool skip_removed_key(struct conf *conf, const struct conf_section *secti
 	for (const struct conf_removed_key *key = section->removed; key && key->name; key++) {
 		if (!span_eq(name, span_str(key->name)))
 			continue;
-		if (!conf->files || !conf->files[mark.index]->is_bundle)
-			conf_bind_error(conf, mark, "\"%s\" was removed, because %s; delete it",
-					key->name, key->reason);
+		conf_report_removed_key(conf, key, mark);
 		return true;
 	}
 	return false;
