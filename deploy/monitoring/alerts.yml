@@ -232,7 +232,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "GTM {{ $labels.instance }} has no working region for the clients of a geofence"
-          description: "They get a region that is down, or 0.0.0.0."
+          description: "They get a region that is down, or the null address."
           runbook: runbooks.md#meridiangeofencedown
 
       - alert: MeridianFallback

@@ -8,6 +8,7 @@
 #include "core/base/error.h"
 #include "daemon/rollout/check_token.h"
 #include "gtm/control/control_priv.h"
+#include "gtm/steer/table_rows.h"
 #include "gtm/update/update_parse.h"
 #include "gtm/xfr/dns_tcp_client.h"
 #include "gtm/zone/rdata_print.h"
@@ -143,8 +144,8 @@ static bool check_answers_match(const struct query_check *attempt)
 	json_t *received = attempt->received;
 	size_t n = json_object_size(received);
 
-	if (!check->has_answers &&
-	    (json_object_get(received, "0.0.0.0") || json_object_get(received, "::")))
+	if (!check->has_answers && (json_object_get(received, STEER_NULL_IPV4) ||
+				    json_object_get(received, STEER_NULL_IPV6)))
 		return false; /* the answer of a geolocation rule that has no address */
 	if (!check->has_answers)
 		return check->rcode != RCODE_NOERROR || n > 0 || attempt->has_external_target;

@@ -418,7 +418,7 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 	char text[ADDR_TEXT_MAX];
 
 	if (is_null)
-		json_array_append_new(addresses, json_string("0.0.0.0"));
+		json_array_append_new(addresses, json_string(STEER_NULL_IPV4));
 	for (size_t i = 0; i < name->n_fallback; i++)
 		json_array_append_new(addresses,
 				      json_string(addr_ip_text(&name->fallback[i], text)));
@@ -430,7 +430,7 @@ static json_t *explain_fallback(json_t *steps, const struct steer_name_conf *nam
 		: name->n_rules                   ? " in the client's regions"
 						  : "",
 		name->n_fallback ? "the configured fallback"
-		: is_null        ? "0.0.0.0"
+		: is_null        ? STEER_NULL_IPV4
 				 : "SERVFAIL");
 	return json_pack("{s:n, s:o, s:i, s:i}", "region", "addresses", addresses, "ttl_s",
 			 is_null ? STEER_NULL_TTL_S : (int)name->ttl_s, "scope", scope_bits);

@@ -203,12 +203,14 @@ int fill_sites(struct steer_table *table, size_t name)
 
 int make_fallback(struct steer_row *row, const struct steer_name_conf *name)
 {
-	static const uint8_t zeros[16];
 	bool has_rules = name->policy == STEER_GEOLOCATION || name->n_fences || row->is_fenced_tree;
 
 	for (size_t f = 0; has_rules && f < STEER_N_FAMILIES; f++) {
-		const struct addr null = addr_from_ip(span_of(zeros, f == STEER_A ? 4 : 16), 0);
+		struct addr null;
+		bool is_valid = addr_parse_ip(
+			span_str(f == STEER_A ? STEER_NULL_IPV4 : STEER_NULL_IPV6), &null);
 
+		MUST(is_valid);
 		row->null_addresses[f].wire = rrset_address(&null, STEER_NULL_TTL_S);
 		if (!row->null_addresses[f].wire)
 			return err_new(-ENOMEM);

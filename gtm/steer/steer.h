@@ -52,7 +52,7 @@ int steer_table_sign(struct steer_table *table, const struct steer_signer *signe
 enum steer_outcome {
 	STEER_CHOSEN = 0,     /* records, or none: NODATA for this type */
 	STEER_NOTHING = 1,    /* nothing known and no fallback: SERVFAIL with an EDE */
-	STEER_PROHIBITED = 2, /* the client's geofence has no address: 0.0.0.0 or ::, with an EDE */
+	STEER_PROHIBITED = 2, /* the client's geofence has no address: the null one, with an EDE */
 	STEER_NESTED = 3,     /* a CNAME to a nested name, which alias_flatten() must replace */
 };
 struct steer_answer {
@@ -62,7 +62,7 @@ struct steer_answer {
 	const struct zone_node *denier;      /* proves NODATA; NULL: use the zone's proof */
 	uint32_t ttl_s; /* limits a NODATA too; UINT32_MAX if the name can never have the type */
 	uint8_t scope_bits; /* ECS scope, at most 32 for IPv4 (RFC 7871 7.2.1) */
-	bool is_null;       /* the record is 0.0.0.0 or ::, or an HTTPS record in their place */
+	bool is_null;       /* the record is the null address, or an HTTPS record in its place */
 	bool is_fence_down; /* no region of the client's geofence is up */
 	int region;         /* index in the configuration; n_regions: all regions; -1: fallback */
 };

@@ -14,6 +14,11 @@
 #include "core/base/hash.h"
 #include "gtm/steer/steer.h"
 
+/* The null addresses, which lead to no server: TEST-NET-1 (RFC 5737) and the discard prefix
+ * (RFC 6666). A connection to 0.0.0.0 or :: would reach the client's own host. */
+#define STEER_NULL_IPV4 "192.0.2.0"
+#define STEER_NULL_IPV6 "100::"
+
 enum { STEER_BUCKETS = 512, STEER_MAX_EDGES = 4096, STEER_N_FAMILIES = 2, STEER_NULL_TTL_S = 1 };
 enum steer_family { STEER_A, STEER_AAAA };
 
@@ -76,7 +81,7 @@ struct steer_row {                /* one steered name */
 	struct rrset_wire *fallback[STEER_N_FAMILIES][STEER_MAX_ANSWERS]; /* owned */
 	size_t n_fallback[STEER_N_FAMILIES];
 	const struct rrset_wire *fallback_signatures[STEER_N_FAMILIES];
-	/* 0.0.0.0 and ::, if a rule can leave some clients without an address; otherwise NULL */
+	/* NULL unless a rule can leave some clients without an address */
 	struct steer_signed null_addresses[STEER_N_FAMILIES];
 	struct steer_signed fallback_hints; /* also used when no region has an address */
 	const struct zone_node *deniers[STEER_N_FAMILIES]; /* the owner's; NULL: the zone's */

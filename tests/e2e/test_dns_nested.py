@@ -186,7 +186,7 @@ def test_only_clients_outside_a_nested_geofence_fail_over(site):
     before = {(name, "A", f"83.7.{i}.0"): answer(site, name, "A", f"83.7.{i}.0") for name in names for i in range(8)}
     with failing(site, [BLUE, GREEN], SPARE):
         for query, was in before.items():
-            assert answer(site, *query) == ({"0.0.0.0"} if was == {GREEN} else {SPARE}), query
+            assert answer(site, *query) == ({"192.0.2.0"} if was == {GREEN} else {SPARE}), query
         for name in names:
             response = ask(site.port, full(name), "A", "83.6.0.0")
             assert values(response) == {SPARE} and response.options[0].scopelen >= 16, name

@@ -178,7 +178,7 @@ def test_a_geofence_fails_open_when_its_address_fails_the_probe(tmp_path):
 def test_the_fallback_reaches_no_fenced_client_even_through_a_cache(tmp_path):
     steer = {"regions": ["empty"], "https": {"alpn": ["h2"]}}
     with geo_site(tmp_path, {"countries": ["DE"], "regions": ["empty"], "strict": True}, steer=steer, query_log={}) as site:
-        assert where(site, "50.0.0.0/24") == ("0.0.0.0", 20)
+        assert where(site, "50.0.0.0/24") == ("192.0.2.0", 20)
         assert where(site, "50.0.16.0/24") == (FALLBACK, 20)
         assert dig(site.server, APP, "HTTPS", subnet="50.0.16.0/24").scope == 20
         assert lines(site, 3)[:2] == ["1 subnet=50.0.0.0/24 region=- reason=geofence-refused rule=1",

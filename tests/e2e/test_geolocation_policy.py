@@ -166,9 +166,9 @@ def test_a_rule_without_any_address_gets_the_fallback(tmp_path):
     steer = {"policy": "geolocation", "service": "web", "overrides": RULES}
     regions = [{"name": "de", "static_addresses": [DE]}, {"name": "eu", "addresses": ["127.9.0.0/24"]}]
     with running(make_site(tmp_path, {"app": steer, "bare": steer}, regions=regions, fallback={f"app.{ZONE}": [FALLBACK]})) as site:
-        assert answers(site) == [DE, "0.0.0.0", FALLBACK, "NOERROR"]
-        assert answers(site, "bare") == [DE, "0.0.0.0", "0.0.0.0", "NOERROR"]
-        assert "Answer:  0.0.0.0 (TTL 1 s" in explain(site, SPAIN, "bare")
+        assert answers(site) == [DE, "192.0.2.0", FALLBACK, "NOERROR"]
+        assert answers(site, "bare") == [DE, "192.0.2.0", "192.0.2.0", "NOERROR"]
+        assert "Answer:  192.0.2.0 (TTL 1 s" in explain(site, SPAIN, "bare")
         assert FALLBACK in explain(site, SPAIN)
 
 

@@ -24,7 +24,7 @@ REGIONS = [{"name": "world", "static_addresses": [WORLD]}, {"name": "eu", "stati
 FENCES = [{"countries": ["DE"], "regions": ["empty", "de", "eu"], "strict": True},
           {"countries": ["FR"], "regions": ["empty"], "strict": True}]
 CLIENTS = GERMANY, FRANCE, JAPAN
-NULL = "0.0.0.0"
+NULL = "192.0.2.0"
 
 
 def fenced(policy: str) -> dict:
