@@ -4,7 +4,13 @@
  * each of them.
  *
  *     record   u8 0 if it is complete, then entries
- *     entry    u64 hash of a service and a region, u32 hash of a geofence that has the region
+ *     entry    u64 hash of a key, u32 hash of a set of regions
+ *
+ *     KEY_FENCE     a service and a region     a geofence that has the region
+ *     KEY_HOST      a service and a name       the regions that the name excludes
+ *     KEY_WILDCARD  the same, without "*."
+ *     KEY_HOME      a service and a region     the regions that a name of that region excludes
+ *     KEY_EXCLUDED  a region                   an excluded set that has the region
  */
 #include "cluster/records/geofence_record.h"
 
@@ -15,9 +21,11 @@
 enum { COMPLETE = 0, INCOMPLETE = 1, KEY_BYTES = 8, FENCE_BYTES = 4 };
 enum { ENTRY_BYTES = KEY_BYTES + FENCE_BYTES };
 
-static uint64_t geofence_key(const char *service, const char *region)
+enum key_kind { KEY_FENCE, KEY_HOST, KEY_WILDCARD, KEY_HOME, KEY_EXCLUDED };
+
+static uint64_t geofence_key(enum key_kind kind, const char *service, struct span text)
 {
-	return htobe64(hash_fixed(span_str(region), hash_fixed(span_str(service), 0)));
+	return htobe64(hash_fixed(text, hash_fixed(span_str(service), kind)));
 }
 
 /* ---- building ---- */
@@ -34,19 +42,50 @@ void geofences_set_unknown(struct buf *record)
 	buf_add_byte(record, INCOMPLETE);
 }
 
-void geofences_add(struct buf *record, const char *service, const char *const *regions, size_t n)
+static uint32_t hash_region_set(const char *const *regions, size_t n)
 {
-	uint32_t fence = 0;
+	uint32_t set = 0;
 
 	for (size_t i = 0; i < n; i++) /* GTMs may list the regions in different orders */
-		fence += (uint32_t)hash_fixed(span_str(regions[i]), 0);
-	fence = htobe32(fence);
-	for (size_t i = 0; i < n; i++) {
-		uint64_t key = geofence_key(service, regions[i]);
+		set += (uint32_t)hash_fixed(span_str(regions[i]), 0);
+	return htobe32(set);
+}
 
-		buf_add(record, span_of(&key, KEY_BYTES));
-		buf_add(record, span_of(&fence, FENCE_BYTES));
-	}
+static void add_geofence_entry(struct buf *record, uint64_t key, uint32_t set)
+{
+	buf_add(record, span_of(&key, KEY_BYTES));
+	buf_add(record, span_of(&set, FENCE_BYTES));
+}
+
+void geofences_add(struct buf *record, const char *service, const char *const *regions, size_t n)
+{
+	uint32_t fence = hash_region_set(regions, n);
+
+	for (size_t i = 0; i < n; i++)
+		add_geofence_entry(record, geofence_key(KEY_FENCE, service, span_str(regions[i])),
+				   fence);
+}
+
+void geofences_add_name(struct buf *record, const struct name_regions *name)
+{
+	uint32_t set = hash_region_set(name->excluded, name->n_excluded);
+	bool is_wildcard = span_starts(name->host, SPAN_LIT("*."));
+
+	if (record->len > GEOFENCES_BUF_BYTES / 2) /* most entries repeat */
+		geofences_end(record);
+	if (name->host.len)
+		add_geofence_entry(record,
+				   geofence_key(is_wildcard ? KEY_WILDCARD : KEY_HOST,
+						name->service,
+						span_from(name->host, is_wildcard ? 2 : 0)),
+				   set);
+	for (size_t i = 0; i < name->n_excluded; i++)
+		add_geofence_entry(
+			record, geofence_key(KEY_EXCLUDED, "", span_str(name->excluded[i])), set);
+	for (size_t i = 0; name->n_excluded && i < name->n_homes; i++)
+		add_geofence_entry(record,
+				   geofence_key(KEY_HOME, name->service, span_str(name->homes[i])),
+				   set);
 }
 
 static int compare_geofence_entries(const void *a, const void *b)
@@ -105,8 +144,9 @@ bool geofences_keep(struct span record, const char *service, const char *from, c
 		return true;
 	if (!geofences_are_known(record))
 		return false;
-	struct span a = geofence_entries_of(record, geofence_key(service, from));
-	struct span b = geofence_entries_of(record, geofence_key(service, to));
+	struct span a =
+		geofence_entries_of(record, geofence_key(KEY_FENCE, service, span_str(from)));
+	struct span b = geofence_entries_of(record, geofence_key(KEY_FENCE, service, span_str(to)));
 
 	for (; a.len && b.len; b = span_from(b, ENTRY_BYTES)) { /* both are sorted */
 		if (memcmp(a.at + KEY_BYTES, b.at + KEY_BYTES, FENCE_BYTES) == 0)
@@ -119,6 +159,43 @@ bool geofences_allow(struct span record, const char *service, const char *region
 {
 	return geofences_keep(record, service, region, other) &&
 	       geofences_keep(record, service, other, region);
+}
+
+/* The entries of the steered name that matches the host, or else of all names of the region. */
+static struct span excluded_sets_of(struct span record, const char *service, struct span host,
+				    const char *from)
+{
+	struct span sets = geofence_entries_of(record, geofence_key(KEY_HOST, service, host)),
+		    label;
+
+	while (!sets.len && host.len && span_cut(&host, '.', &label))
+		sets = geofence_entries_of(record, geofence_key(KEY_WILDCARD, service, host));
+	return sets.len ? sets
+			: geofence_entries_of(record,
+					      geofence_key(KEY_HOME, service, span_str(from)));
+}
+
+bool geofences_allow_host(struct span record, const char *service, struct span host,
+			  const char *from, const char *to)
+{
+	if (strcmp(from, to) == 0)
+		return true;
+	if (!geofences_are_known(record))
+		return false;
+	struct span a = geofence_entries_of(record, geofence_key(KEY_EXCLUDED, "", span_str(to)));
+	struct span b = a.len ? excluded_sets_of(record, service, host, from) : SPAN_NONE;
+
+	while (a.len && b.len) { /* both are sorted */
+		int order = memcmp(a.at + KEY_BYTES, b.at + KEY_BYTES, FENCE_BYTES);
+
+		if (order == 0)
+			return false;
+		if (order < 0)
+			a = span_from(a, ENTRY_BYTES);
+		else
+			b = span_from(b, ENTRY_BYTES);
+	}
+	return true;
 }
 
 /* ---- an edge's copy ---- */

@@ -147,6 +147,7 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.is_unconfirmed = routes_are_unconfirmed(control),
 		.owners = buf_span(&control->owners.owners),
 		.geofences = buf_span(&control->owners.geofences),
+		.last_geofences = buf_span(&control->owners.last_geofences),
 		.primaries = buf_span(&control->primary.own),
 		.cold_until = control->owners.cold_until,
 	};

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "cluster/records/geofence_record.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -384,6 +385,14 @@ uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t ser
 	return row->is_ejected ? RESCUE_FORWARD_ALL : row->forward;
 }
 
+bool rescue_targets_allow_host(const struct rescue_targets *targets, size_t service,
+			       struct span host, const char *region)
+{
+	return geofences_allow_host(targets->snap->source.last_geofences,
+				    targets->setup.config->service_confs[service].name, host,
+				    targets->setup.ctx->region, region);
+}
+
 static bool target_is_usable(const struct rescue_target *target, const struct rescue_tried *tried,
 			     mono_t at)
 {
@@ -399,7 +408,8 @@ static bool target_is_usable(const struct rescue_target *target, const struct re
 
 /* Skips targets that are unreachable or in backoff at time `at`, unless that is MONO_NEVER. */
 static struct rescue_target *best_rescue_target(struct rescue_targets *targets, size_t service,
-						const struct rescue_tried *tried, mono_t at)
+						struct span host, const struct rescue_tried *tried,
+						mono_t at)
 {
 	const struct worker_context *ctx = targets->setup.ctx;
 	const struct rescue_row *row = targets->rows[service];
@@ -413,14 +423,16 @@ static struct rescue_target *best_rescue_target(struct rescue_targets *targets, 
 	for (size_t i = 0; row && i < row->n_targets; i++) {
 		target = rescue_target_find(targets, row->targets[i].region);
 		if (target_is_usable(target, tried, at) &&
+		    rescue_targets_allow_host(targets, service, host, target->region) &&
 		    budget_send(targets->setup.budget, service, row, i, loop_now(ctx->loop)))
 			return target;
 	}
 	return NULL;
 }
 
-struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service,
-					  bool is_last_resort, struct rescue_tried *tried)
+struct rescue_target *rescue_targets_select(struct rescue_targets *targets, size_t service,
+					    struct span host, bool is_last_resort,
+					    struct rescue_tried *tried)
 {
 	if (!targets->snap || tried->n == ARRAY_LEN(tried->at))
 		return NULL;
@@ -429,10 +441,10 @@ struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t
 			return NULL;
 		is_last_resort = true;
 	}
-	struct rescue_target *target =
-		best_rescue_target(targets, service, tried, loop_now(targets->setup.ctx->loop));
+	struct rescue_target *target = best_rescue_target(targets, service, host, tried,
+							  loop_now(targets->setup.ctx->loop));
 	if (!target && is_last_resort)
-		target = best_rescue_target(targets, service, tried, MONO_NEVER);
+		target = best_rescue_target(targets, service, host, tried, MONO_NEVER);
 	if (target) {
 		tried->at[tried->n++] = target;
 		target->used_at = loop_now(targets->setup.ctx->loop);

@@ -79,15 +79,20 @@ uint32_t rescue_targets_excess(const struct rescue_targets *targets,
 uint32_t rescue_targets_forward(const struct rescue_targets *targets,
 				size_t service); /* as rescue_row.forward */
 
+/* False if the steered name of the request's host excludes the region, or that is not known. */
+bool rescue_targets_allow_host(const struct rescue_targets *targets, size_t service,
+			       struct span host, const char *region);
+
 struct rescue_tried {
 	struct rescue_target *at[RESCUE_MAX_TARGETS + 1];
 	size_t n;
 };
-/* Returns the best untried target with spare capacity, or NULL, and adds it to `tried`. An edge
- * that is drained individually prefers its own region. A target that is unreachable, or just was,
- * is returned only if `is_last_resort`. */
-struct rescue_target *rescue_targets_next(struct rescue_targets *targets, size_t service,
-					  bool is_last_resort, struct rescue_tried *tried);
+/* Returns the best untried target that has spare capacity and may serve `host`, or NULL, and adds
+ * it to `tried`. An edge that is drained individually prefers its own region. A target that is
+ * unreachable, or just was, is returned only if `is_last_resort`. */
+struct rescue_target *rescue_targets_select(struct rescue_targets *targets, size_t service,
+					    struct span host, bool is_last_resort,
+					    struct rescue_tried *tried);
 void rescue_target_back_off(struct rescue_target *target, mono_t now); /* it was unreachable */
 
 struct primary_route {
@@ -108,3 +113,10 @@ bool rescue_targets_trust(const struct rescue_targets *targets, const struct edg
 bool rescue_targets_accepts(const struct rescue_targets *targets, size_t service);
 /* Returns true, and takes a token, if the budget allows one more rescued request. */
 bool rescue_targets_take_token(struct rescue_targets *targets, size_t service);
+
+static inline struct rescue_target *rescue_targets_next(struct rescue_targets *targets,
+							size_t service, bool is_last_resort,
+							struct rescue_tried *tried)
+{
+	return rescue_targets_select(targets, service, SPAN_NONE, is_last_resort, tried);
+}

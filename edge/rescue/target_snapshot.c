@@ -72,9 +72,10 @@ struct target_snapshot *target_snapshot_new(const struct target_source *source,
 	snap->source = *source;
 	snap->self = *self;
 	struct target_source *copy = &snap->source;
-	struct span *spans[] = { &copy->routes,          &copy->evicted, &copy->retirement.keys,
-				 &copy->retirement.kept, &copy->owners,  &copy->geofences,
-				 &copy->primaries };
+	struct span *spans[] = { &copy->routes,          &copy->evicted,
+				 &copy->retirement.keys, &copy->retirement.kept,
+				 &copy->owners,          &copy->geofences,
+				 &copy->primaries,       &copy->last_geofences };
 	bool ok = true;
 
 	for (size_t i = 0; ok && i < ARRAY_LEN(spans); i++) {
@@ -124,6 +125,7 @@ bool target_snapshot_matches(const struct target_snapshot *snap, const struct ta
 {
 	return span_eq(snap->source.routes, source->routes) &&
 	       span_eq(snap->source.primaries, source->primaries) &&
+	       span_eq(snap->source.last_geofences, source->last_geofences) &&
 	       span_eq(snap->source.evicted, source->evicted) &&
 	       span_eq(snap->source.retirement.keys, source->retirement.keys) &&
 	       span_eq(snap->source.retirement.kept, source->retirement.kept) &&

@@ -20,6 +20,7 @@ struct target_source {
 	bool is_unconfirmed;       /* the routes were saved before this edge was down */
 	struct retirement retirement;
 	struct span owners, geofences; /* as in struct owner_publish */
+	struct span last_geofences;    /* likewise; they restrict the saved routes too */
 	struct span primaries;         /* as primary_publish.own */
 	mono_t cold_until;
 	bool has_bad_content; /* this edge's own drain forbids cache hits */

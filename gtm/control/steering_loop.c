@@ -64,28 +64,13 @@ static void publish_planner_records(struct gtm_control *control)
 		       span_of(&control->moves_serial, sizeof(control->moves_serial)));
 }
 
-static void add_geofence(const struct fence *fence, void *record)
-{
-	const char *regions[STEER_MAX_REGIONS] = { 0 };
-	size_t n = 0;
-
-	for (region_set left = fence->regions; left; left &= left - 1)
-		regions[n++] = fence->conf->regions[__builtin_ctzll(left)].name;
-	geofences_add(record, fence->service, regions, n);
-}
-
 static void publish_geofences(struct gtm_control *control)
 {
 	struct buf record;
 
 	buf_init(&record, GEOFENCES_BUF_BYTES);
-	geofences_begin(&record);
-	if (fences_each(control->planner, add_geofence, &record) < 0)
-		geofences_set_unknown(&record);
-	else
-		geofences_end(&record);
-	if (control->is_catching_up) /* a newer revision may have more */
-		buf_reset(&record);
+	if (!control->is_catching_up) /* a newer revision may have more */
+		fences_pack(control->planner, &record);
 	publish_record(control, RECORD_GEOFENCES, buf_span(&record));
 	buf_fini(&record);
 }

@@ -4,7 +4,11 @@
  */
 #include "gtm/policy/fences.h"
 
+#include <ctype.h>
+
+#include "cluster/records/geofence_record.h"
 #include "gtm/policy/planner_priv.h"
+#include "gtm/zone/zone.h"
 
 struct fenced_names {
 	uint32_t *all;
@@ -66,18 +70,109 @@ static void fences_of_name(const struct planner *planner, size_t index, struct f
 	}
 }
 
+static void fenced_names_fini(struct fenced_names *names)
+{
+	free(names->all);
+	free(names->is_listed);
+}
+
+static bool fenced_names_init(struct fenced_names *names, size_t n_names)
+{
+	names->all = calloc(n_names + 1, sizeof(*names->all));
+	names->is_listed = calloc(n_names + 1, sizeof(*names->is_listed));
+	return names->all && names->is_listed;
+}
+
 int fences_each(const struct planner *planner, fence_fn fn, void *arg)
 {
+	CLEANUP(fenced_names_fini) struct fenced_names names = { 0 };
+
 	if (!planner->has_fences)
 		return 0;
-	size_t n_names = planner->conf->n_names;
-	CLEANUP(free_drop) uint32_t *all = calloc(n_names + 1, sizeof(*all));
-	CLEANUP(free_drop) bool *is_listed = calloc(n_names + 1, sizeof(*is_listed));
-	struct fenced_names names = { .all = all, .is_listed = is_listed };
-
-	if (!all || !is_listed)
+	if (!fenced_names_init(&names, planner->conf->n_names))
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < n_names; i++)
+	for (size_t i = 0; i < planner->conf->n_names; i++)
 		fences_of_name(planner, i, &names, fn, arg);
 	return 0;
+}
+
+/* ---- the record ---- */
+
+static size_t list_region_names(const struct steer_conf *conf, region_set regions,
+				const char **ret_names)
+{
+	size_t n = 0;
+
+	EACH_REGION (i, regions)
+		ret_names[n++] = conf->regions[i].name;
+	return n;
+}
+
+static void pack_geofence(const struct fence *fence, void *record)
+{
+	const char *regions[STEER_MAX_REGIONS] = { 0 };
+
+	geofences_add(record, fence->service, regions,
+		      list_region_names(fence->conf, fence->regions, regions));
+}
+
+static void pack_name_of_service(const struct planner *planner, size_t of_name, struct span host,
+				 region_set regions, struct buf *record)
+{
+	const struct steer_conf *conf = planner->conf;
+	const struct steer_service_conf *service =
+		&conf->services[planner->service_of_name[of_name]];
+
+	if (!service->has_narrower_name || service->has_only_endpoints)
+		return;
+	const char *homes[STEER_MAX_REGIONS] = { 0 }, *excluded[STEER_MAX_REGIONS] = { 0 };
+
+	geofences_add_name(
+		record, &(struct name_regions){
+				service->name, host, homes, excluded,
+				list_region_names(conf, regions, homes),
+				list_region_names(conf, service->regions & ~regions, excluded) });
+}
+
+/* The requests for a parent arrive at the services of its nested names, in any of their regions. */
+static void pack_name_regions(const struct planner *planner, size_t index, bool lists_host,
+			      struct fenced_names *nested, struct buf *record)
+{
+	const struct steer_name_conf *name = &planner->conf->names[index];
+	region_set regions = steer_name_regions(name);
+	char text[ZONE_MAX_NAME];
+	size_t len = lists_host ? strnlen(name->name, sizeof(text)) : 0;
+
+	len -= len && name->name[len - 1] == '.';
+	for (size_t i = 0; i < len; i++)
+		text[i] = (char)tolower((unsigned char)name->name[i]);
+	regions |= fences_find_nested(planner, index, regions, nested);
+	pack_name_of_service(planner, index, span_of(text, len), regions, record);
+	for (size_t i = 0; i < nested->n; i++)
+		pack_name_of_service(planner, nested->all[i], span_of(text, len), regions, record);
+}
+
+static void pack_fences(const struct planner *planner, bool lists_hosts, struct buf *record)
+{
+	CLEANUP(fenced_names_fini) struct fenced_names nested = { 0 };
+	size_t n_names = planner->has_narrower_name ? planner->conf->n_names : 0;
+
+	geofences_begin(record);
+	if (fences_each(planner, pack_geofence, record) < 0 ||
+	    (n_names && !fenced_names_init(&nested, n_names))) {
+		geofences_set_unknown(record);
+		return;
+	}
+	for (size_t i = 0; i < n_names; i++)
+		pack_name_regions(planner, i, lists_hosts, &nested, record);
+	geofences_end(record);
+}
+
+/* Without the hosts, the record is smaller and stricter. Half of it stays free, because edges merge
+ * the records of GTMs, which differ during a rollout. */
+void fences_pack(const struct planner *planner, struct buf *record)
+{
+	pack_fences(planner, true, record);
+	if (!geofences_are_known(buf_span(record)) || record->len > GOSSIP_RECORD_MAX_BYTES / 2)
+		pack_fences(planner, false, record);
 }

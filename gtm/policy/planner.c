@@ -72,7 +72,12 @@ static int index_planner_names(struct planner *planner)
 		const struct steer_name_conf *name = &conf->names[i];
 
 		planner->service_of_name[i] = steer_conf_service(conf, name->service);
+		const struct steer_service_conf *service =
+			&conf->services[planner->service_of_name[i]];
+
 		planner->has_fences |= name->n_fences > 0;
+		planner->has_narrower_name |=
+			service->has_narrower_name && !service->has_only_endpoints;
 		for (size_t k = 0; k < name->n_needs; k++)
 			planner->dependencies[planner->n_dependencies++] =
 				(struct service_dependency){ planner->service_of_name[i],

@@ -104,8 +104,9 @@ struct planner {
 	size_t *service_of_name;                 /* owned */
 	struct service_dependency *dependencies; /* owned */
 	size_t n_dependencies;
-	bool has_fences;       /* on any name */
-	bool has_failed_probe; /* a site's `fails_probe` is set, or has been */
+	bool has_fences;        /* on any name */
+	bool has_narrower_name; /* in any service with edges */
+	bool has_failed_probe;  /* a site's `fails_probe` is set, or has been */
 	struct nested_trees trees;
 	struct region_utilization utilizations[STEER_MAX_REGIONS]; /* in `decision` */
 

@@ -222,6 +222,8 @@ int steer_conf_gather_services(struct conf *conf, struct steer_conf *steer)
 		struct steer_service_conf *service =
 			&services[steer_conf_service(steer, name->service)];
 
+		service->has_narrower_name |=
+			service->lead && service->regions != steer_name_regions(name);
 		service->lead = wider_name(service->lead, name);
 		service->has_probe |= name->has_probe;
 		service->is_active_passive = service->lead->failback == FAILBACK_MANUAL;

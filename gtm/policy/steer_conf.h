@@ -122,6 +122,7 @@ struct steer_service_conf {
 	const struct steer_name_conf *lead; /* its widest name; NULL: only a dependency */
 	const struct steer_name_conf *leads[STEER_MAX_REGIONS]; /* the widest with each region */
 	region_set regions;                                     /* of all its names */
+	bool has_narrower_name;                                 /* one lacks some of these */
 	bool is_active_passive;                                 /* its names have FAILBACK_MANUAL */
 	bool has_probe;                                         /* on any of its names */
 	/* No edge, load or error report bears on it, and no `depends_on` names it. */

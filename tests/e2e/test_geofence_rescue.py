@@ -53,3 +53,34 @@ def test_rescue_and_dns_stay_inside_the_geofence(tmp_path):
         assert cluster.ask("/", US).status == 200 and cluster.region_for(CLIENTS["us-east"]) == "us-east"
     finally:
         cluster.stop()
+
+
+def test_a_request_stays_in_the_regions_of_its_name(tmp_path):
+    cluster = Rescuing(tmp_path, {"eu-west": 1, "us-east": 1})
+    gtm, steer = cluster.gtms["gtm-1"], cluster.gtms["gtm-1"].config["dns"]["zones"][0]["steer"]
+    steer += [steer[0] | {"name": f"EU.{WWW}", "regions": ["eu-west"]}, steer[0] | {"name": f"*.shops.{WWW}"}]
+    expected = {WWW: "us-east", f"a.b.shops.{WWW}": "us-east", f"eu.{WWW}": None, f"Eu.{WWW}.:80": None, f"alias.{WWW}": None}
+    for edge in cluster.edges.values():
+        edge.config["services"][0]["hosts"] = [WWW, f"eu.{WWW}", f"alias.{WWW}", f"a.b.shops.{WWW}"]
+
+    def region_of(host):
+        answer = cluster.ask("/", body=b"order", Host=host)
+        return None if answer.status in (502, 503) else answer.body.split()[0].decode().removeprefix("region=")
+
+    def served():
+        return {host: region_of(host) for host in expected}
+
+    try:
+        cluster.start().knows(EU, "us-east")
+        assert set(served().values()) == {"eu-west"}
+        cluster.origins["eu-west-origin-1"].stop()
+        until(lambda: region_of(WWW) == "us-east", "the name that has us-east is rescued")
+        assert served() == expected
+
+        gtm.stop()
+        cluster.edges[EU].stop()
+        cluster.edges[EU].start()
+        until(lambda: region_of(WWW) == "us-east", "the edge uses its saved targets")
+        assert served() == expected
+    finally:
+        cluster.stop()

@@ -6,6 +6,7 @@ import yaml
 from owner_site import Owning
 from program import run_tool
 from share_site import PEER_REQUESTS
+from wait import until
 
 EU, SHIELD = "eu-west-1", "us-east"
 A, B, C = US = ["us-east-1", "us-east-2", "us-east-3"]
@@ -73,6 +74,28 @@ def test_no_fill_crosses_a_geofence(site, inside):
     site.reports("a geofence separates it", EU)
     site.fence("eu-west", SHIELD)
     site.places(EU, site.usual)
+
+
+def test_a_fill_stays_in_the_regions_of_its_name(site):
+    names = site.gtms["gtm-1"].config["dns"]["zones"][0]["steer"]
+    host = f"eu.{names[0]['name']}"
+
+    def fetcher() -> str:
+        path = site.publish("page")
+        assert site.get(EU, path, Host=host).status == 200
+        return site.requests(path)[0].header("X-Edge")
+
+    for name, edge in site.edges.items():
+        edge.config["services"][0]["hosts"].append(host)
+        site.reload(name)
+    until(lambda: fetcher() in US, "the host uses the shield")
+    names.append(names[0] | {"name": host, "regions": ["eu-west"]})
+    site.fence()
+    until(lambda: fetcher() == EU, "the edge fills from its own origins")
+    assert {fetcher() for _ in range(8)} == {EU}
+    site.places(EU, site.usual)
+    names.pop()
+    site.fence()
 
 
 def test_a_parents_geofence_covers_the_service_of_its_nested_name(site):

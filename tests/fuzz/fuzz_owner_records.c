@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			MUST(strlen(region.edge_names[i]) < VIEW_NAME_MAX);
 	}
 	MUST(geofences_allow(bytes, "web", "a", "b") == geofences_allow(bytes, "web", "b", "a"));
+	MUST(geofences_are_known(bytes) >= geofences_allow_host(bytes, "web", bytes, "a", "b"));
 	buf_init(&copy, GEOFENCES_BUF_BYTES);
 	geofences_from_view(&view, SPAN_NONE, &copy);
 	MUST(geofences_are_known(bytes) || !geofences_allow(buf_span(&copy), "web", "a", "b"));

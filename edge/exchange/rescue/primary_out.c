@@ -148,6 +148,15 @@ static enum close_reason attempt_at(struct primary_out *out, struct rescue_targe
 	return REASON_DONE;
 }
 
+/* By a geofence, or by the regions of the request's steered name. */
+static bool is_primary_excluded(const struct exchange *x, const struct primary_route *route)
+{
+	return route->way == PRIMARY_WAY_FENCED ||
+	       (route->target &&
+		!rescue_targets_allow_host(x->config->rescue_targets, exchange_service_at(x),
+					   x->request->host, route->target->region));
+}
+
 /* In the primary's region, the edge's own origins alternate with its other edges, which may have
  * other origins. An edge that is drained by itself begins with those. */
 static enum close_reason attempt_or_wait(struct primary_out *out)
@@ -157,7 +166,7 @@ static enum close_reason attempt_or_wait(struct primary_out *out)
 
 	if (x->from_edge || route->way == PRIMARY_WAY_OFF)
 		return attempt_at(out, NULL);
-	if (route->way == PRIMARY_WAY_FENCED)
+	if (is_primary_excluded(x, route))
 		return REASON_GEOFENCE;
 	/* The edge that issued the token may have learned of a switchover first. The old primary
 	 * then lacks the write. If this edge is the one that is ahead, the new primary has it. */

@@ -45,9 +45,9 @@ static bool rescue_out_begin(struct exchange *x, enum rescue_cause cause)
 static void try_next_target(struct exchange *x)
 {
 	struct rescue_out *rescue = x->rescue;
-	struct rescue_target *target =
-		rescue_targets_next(x->config->rescue_targets, exchange_service_at(x),
-				    rescue->local_failure != REASON_DONE, &rescue->tried);
+	struct rescue_target *target = rescue_targets_select(
+		x->config->rescue_targets, exchange_service_at(x), x->request->host,
+		rescue->local_failure != REASON_DONE, &rescue->tried);
 
 	if (target && !rescue->detour.request)
 		rescue->detour.request =

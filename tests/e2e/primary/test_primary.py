@@ -367,6 +367,27 @@ def test_a_write_stays_inside_its_geofence(site):
     until(lambda: site.served_by("/x", EU, body=b"x") == EAST, "the geofence has ended")
 
 
+def test_a_write_stays_in_the_regions_of_its_name(site):
+    gtm, host = site.gtms["gtm-1"], f"eu.{WWW}"
+    names = gtm.config["dns"]["zones"][0]["steer"]
+    names.append(names[0] | {"name": host, "regions": [HOME, FAR]})
+    gtm.write_config()
+    gtm.signal(signal.SIGHUP)
+    for edge in EU, AP:
+        site.edges[edge].config["services"][0]["hosts"].append(host)
+        site.reload(edge)
+    try:
+        site.switch(EAST)
+        until(lambda: site.send(EU, "POST", "/x", b"x", Host=host).status == 403, "the edge knows the name's regions")
+        assert site.send(EU, "POST", "/rows?wide", b"x").text == EAST
+        site.switch(FAR)
+        assert site.send(EU, "POST", "/rows?narrow", b"x", Host=host).text == FAR
+    finally:
+        names.pop()
+        gtm.write_config()
+        gtm.signal(signal.SIGHUP)
+
+
 def test_losing_the_primary_leaves_reads_and_dns_alone(site, later):
     site.switch(FAR)
     wrote = site.send(US, "POST", "/rows?last", b"x")

@@ -52,6 +52,39 @@ static const char *verdict(struct span last)
 	return geofences_are_known(buf_span(&result)) ? "fenced" : "unknown";
 }
 
+static bool allows_host(const char *host, const char *from, const char *to)
+{
+	return geofences_allow_host(buf_span(&result), "web", span_str(host), from, to);
+}
+
+static void a_host_stays_in_the_regions_of_its_name(void **state)
+{
+	static const char *const regions[] = { "ie", "de", "us" };
+	const struct name_regions names[] = {
+		{ "web", SPAN_LIT("www.test"), regions, NULL, 3, 0 },
+		{ "web", SPAN_LIT("*.shop.test"), regions, NULL, 3, 0 },
+		{ "web", SPAN_LIT("eu.shop.test"), regions, regions + 2, 2, 1 },
+	};
+
+	(void)state;
+	assert_false(allows_host("www.test", "ie", "us"));
+	geofences_begin(&result);
+	for (size_t i = 0; i < 100000; i++)
+		geofences_add_name(&result, &names[i % 3]);
+	geofences_end(&result);
+	assert_true(allows_host("www.test", "ie", "us") &&
+		    allows_host("a.b.shop.test", "ie", "us"));
+	assert_false(allows_host("eu.shop.test", "ie", "us") ||
+		     allows_host("eu.shop.test", "ap", "us"));
+	assert_true(allows_host("eu.shop.test", "ie", "de") &&
+		    allows_host("eu.shop.test", "ie", "shield"));
+	assert_false(allows_host("shop.test", "ie", "us") || allows_host("", "de", "us"));
+	assert_true(allows_host("alias.test", "ie", "de") && allows_host("alias.test", "us", "ie"));
+	assert_true(geofences_allow_host(buf_span(&result), "api", SPAN_LIT("eu.shop.test"), "ie",
+					 "us"));
+	assert_true(geofences_allow(buf_span(&result), "web", "ie", "us"));
+}
+
 static void regions_share_only_inside_the_same_geofences(void **state)
 {
 	struct span record = buf_span(&europe);
@@ -147,6 +180,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(regions_share_only_inside_the_same_geofences,
 						set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_host_stays_in_the_regions_of_its_name, set_up,
+						tear_down),
 		cmocka_unit_test_setup_teardown(too_many_geofences_forbid_all_sharing, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(every_live_gtm_must_allow_it, set_up, tear_down),
