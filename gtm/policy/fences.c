@@ -4,11 +4,8 @@
  */
 #include "gtm/policy/fences.h"
 
-#include <ctype.h>
-
 #include "cluster/records/geofence_record.h"
 #include "gtm/policy/planner_priv.h"
-#include "gtm/zone/zone.h"
 
 struct fenced_names {
 	uint32_t *all;
@@ -140,16 +137,12 @@ static void pack_name_regions(const struct planner *planner, size_t index, bool 
 {
 	const struct steer_name_conf *name = &planner->conf->names[index];
 	region_set regions = steer_name_regions(name);
-	char text[ZONE_MAX_NAME];
-	size_t len = lists_host ? strnlen(name->name, sizeof(text)) : 0;
+	struct span host = lists_host ? span_str(name->name) : SPAN_NONE;
 
-	len -= len && name->name[len - 1] == '.';
-	for (size_t i = 0; i < len; i++)
-		text[i] = (char)tolower((unsigned char)name->name[i]);
 	regions |= fences_find_nested(planner, index, regions, nested);
-	pack_name_of_service(planner, index, span_of(text, len), regions, record);
+	pack_name_of_service(planner, index, host, regions, record);
 	for (size_t i = 0; i < nested->n; i++)
-		pack_name_of_service(planner, nested->all[i], span_of(text, len), regions, record);
+		pack_name_of_service(planner, nested->all[i], host, regions, record);
 }
 
 static void pack_fences(const struct planner *planner, bool lists_hosts, struct buf *record)

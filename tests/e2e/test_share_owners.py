@@ -89,7 +89,7 @@ def test_a_fill_stays_in_the_regions_of_its_name(site):
         edge.config["services"][0]["hosts"].append(host)
         site.reload(name)
     until(lambda: fetcher() in US, "the host uses the shield")
-    names.append(names[0] | {"name": host, "regions": ["eu-west"]})
+    names.append(names[0] | {"name": host, "regions": ["eu-west"], "overrides": []})
     site.fence()
     until(lambda: fetcher() == EU, "the edge fills from its own origins")
     assert {fetcher() for _ in range(8)} == {EU}
