@@ -291,7 +291,8 @@ static void edge_reload_run(struct job *base)
 {
 	struct edge_reload_job *job = CONTAINER_OF(base, struct edge_reload_job, job);
 	struct edge_loader *loader = &job->control->loader;
-	const struct edge_certs_reload certs = { loader->certs, &loader->is_stopping };
+	const struct edge_certs_reload certs = { .before = loader->certs,
+						 .is_cancelled = &loader->is_stopping };
 
 	job->r = edge_config_compile(TAKE(job->conf), job->before, certs, &job->errors,
 				     &job->config);
