@@ -10,6 +10,7 @@
 #include "core/base/clock.h"
 #include "core/base/error.h"
 #include "core/base/hash.h"
+#include "core/conf/conf_empty_list.h"
 #include "edge/acme/ca_json_parse.h"
 #include "edge/acme/eab_key.h"
 #include "edge/conf/conf_priv.h"
@@ -202,6 +203,7 @@ static void acme_certificate_check(struct conf *conf, const struct edge_conf *ed
 		conf_error(conf, &cert->regions,
 			   "`regions` does not include this edge's region: add it, or remove the "
 			   "certificate from this edge");
+	conf_refuse_empty_names(conf, &cert->regions, &cert->n_regions);
 	for (const struct acme_certificate_conf *other = edge->acme.certificates; other < cert;
 	     other++) {
 		if (other->id == cert->id)

@@ -2,6 +2,7 @@
  *
  * tcp: keys and validation of a listener's `tcp` (layer 4 proxying, routing by SNI and ALPN).
  */
+#include "core/conf/conf_empty_list.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/tcp/sni_routes.h"
 
@@ -82,7 +83,7 @@ static void tcp_server_names_check(struct conf *conf, const struct tcp_conf *tcp
 }
 
 static void tcp_route_check(struct conf *conf, const struct tcp_conf *tcp,
-			    const struct tcp_route_conf *route)
+			    struct tcp_route_conf *route)
 {
 	if (!route->n_server_names && !route->n_alpn)
 		conf_error(conf, &route->pool,
@@ -103,6 +104,8 @@ static void tcp_route_check(struct conf *conf, const struct tcp_conf *tcp,
 			conf_error(conf, &route->alpn[i],
 				   "expected an ALPN protocol of 1 to 255 bytes, such as \"h2\"");
 	}
+	conf_refuse_empty_names(conf, &route->server_names, &route->n_server_names);
+	conf_refuse_empty_names(conf, &route->alpn, &route->n_alpn);
 }
 
 void tcp_listener_check(struct conf *conf, const struct edge_conf *edge, const struct tcp_conf *tcp)
