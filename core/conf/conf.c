@@ -151,6 +151,8 @@ int conf_parse_yaml(struct conf *conf, struct span text, size_t file_index)
 	pos.column = yaml->error.column;
 	if (yaml->error.text[0])
 		conf_report(conf, &conf->errors, pos, "%s", yaml->error.text);
+	if (is_loaded && !conf->skips_unknown_keys)
+		conf_check_invisible_spaces(conf, yaml->document.nodes.start + n_before);
 	return is_loaded && yaml->document.nodes.top - yaml->document.nodes.start > n_before
 		       ? (int)n_before + 1
 		       : 0;

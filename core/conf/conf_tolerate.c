@@ -96,11 +96,15 @@ bool conf_refuse(struct conf *conf, const void *value, const char *effect, const
 	return false;
 }
 
+bool conf_mark_is_stored(const struct conf *conf, yaml_mark_t mark)
+{
+	return conf->files && conf->files[mark.index]->is_bundle && !conf->is_new_revision;
+}
+
 void conf_report_removed_key(struct conf *conf, const struct conf_removed_key *key,
 			     yaml_mark_t mark)
 {
-	bool is_stored =
-		conf->files && conf->files[mark.index]->is_bundle && !conf->is_new_revision;
+	bool is_stored = conf_mark_is_stored(conf, mark);
 
 	conf_report(conf, is_stored ? &conf->warnings : &conf->errors, conf_pos_at(mark),
 		    "\"%s\" was removed, because %s; delete it%s", key->name, key->reason,

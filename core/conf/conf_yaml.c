@@ -63,8 +63,11 @@ static bool line_matches_glob(struct span line, const char *pattern)
 static const char *syntax_advice(struct span text, yaml_mark_t mark)
 {
 	struct span line = SPAN_NONE;
+	bool follows_bad_colon = false;
 
 	for (size_t i = 0; i <= mark.line; i++) {
+		if (span_trim(line).len)
+			follows_bad_colon = line_matches_glob(line, "*:\xc2\xa0*");
 		if (!span_cut(&text, '\n', &line))
 			return "";
 	}
@@ -73,6 +76,9 @@ static const char *syntax_advice(struct span text, yaml_mark_t mark)
 		return "; indent with spaces, not tabs";
 	if (line_matches_glob(line, "*\xc2\xa0*"))
 		return "; replace the non-breaking spaces on this line with plain ones";
+	if (follows_bad_colon)
+		return "; replace the non-breaking space after the previous key's colon with a "
+		       "plain one";
 	if (line_matches_glob(line, "```*"))
 		return "; remove the Markdown fence";
 	if (mark.column && span_starts(span_from(line, mark.column - 1), SPAN_LIT("${")))

@@ -43,6 +43,24 @@ def from_text(directory, program: str, text: str) -> Program:
     return it
 
 
+@pytest.mark.parametrize("line, words", [
+    ("path: /admin/\u00a0", 'edge.yaml:13:15: this value has a no-break space'),
+    ("path: \u00a0/admin/", 'this value has a no-break space'),
+    ("path: /admin/\u00a0# staff", 'this value has a no-break space'),
+    ("path: {prefix: /admin/\u200b\u00a0}", 'this value has a no-break space'),
+    ("path: /admin/\u200b", 'this value has a zero-width space'),
+    ("path:\u00a0/admin/", "non-breaking space after the previous key's colon")])
+def test_an_invisible_space_beside_a_value_is_named(tmp_path, line, words):
+    done = check(tmp_path, EDGE.replace("path: {prefix: /}", line))
+    assert done.returncode == 78 and words in done.stderr and "1 error" in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("body", ["Bonjour\u00a0!", "'Bonjour\u00a0'"])
+def test_a_no_break_space_inside_a_text_or_its_quotes_is_valid(tmp_path, body):
+    done = check(tmp_path, EDGE + f"      - {{path: /hello, respond: {{body: {body}}}}}\n")
+    assert (done.returncode, done.stderr) == (0, "")
+
+
 def test_check_says_that_a_file_is_valid(tmp_path):
     done = check(tmp_path, EDGE)
     assert (done.returncode, done.stdout, done.stderr) == (0, "edge.yaml: the configuration is valid\n", "")
