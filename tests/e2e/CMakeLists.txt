@@ -44,6 +44,8 @@ set(not_0.1.0 compat/error_reports compat/drill_digest compat/update_replication
 	compat/primary_setting)
 set(not_0.2.0 compat/signed_requests)
 set(not_0.3.0 compat/signed_requests)
+set(not_0.4.0 compat/signed_requests compat/drain_deadline compat/drill_keep_alive compat/endpoint_drain
+	compat/primary_setting compat/probe_header compat/readiness compat/top_tail)
 # These download packages. All others run in a network namespace that has only loopback.
 set(needs_network delivery helm helm_values kube_apiserver node platforms quickstart)
 # These keep a CPU busy, so each takes the place of three files.
@@ -58,7 +60,7 @@ set(longest
 file(GLOB_RECURSE parts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
 list(TRANSFORM parts REPLACE "test_([a-z0-9_]+)[.]py$" "\\1")
 foreach(part IN LISTS main release_first release_only release_too release_later slow serial not_0.1.0 not_0.2.0
-		not_0.3.0 quiet needs_network cpu_heavy longest)
+		not_0.3.0 not_0.4.0 quiet needs_network cpu_heavy longest)
 	if(NOT part IN_LIST parts)
 		message(FATAL_ERROR "tests/e2e/CMakeLists.txt lists ${part}, but there is no such test file")
 	endif()

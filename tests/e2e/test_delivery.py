@@ -26,7 +26,7 @@ HOST_OF = {"desk": "desk", "edge": "eu-west-1", "gtm": "gtm-1"}
 ASK = {"edge": "curl -fsS --resolve api.example.com:443:203.0.113.10 https://api.example.com/",
        "gtm": "dig +short +tries=1 +time=30 @192.0.2.53 api.example.com | grep ^203"}
 BUILD_PAGES = ["docs/guides/operations/install.md", "docs/guides/operations/containers.md", "docs/guides/operations/kubernetes.md"]
-RELEASED = ROOT / "build/released/0.3.0/CPackConfig.cmake"
+RELEASED = ROOT / "build/released/0.4.0/CPackConfig.cmake"
 both = pytest.mark.parametrize("program", ["edge", "gtm"])
 
 
@@ -251,11 +251,9 @@ def test_logs_are_rotated(hosts):
     edge.run("test -s /var/log/meridian-edge/access.log.1")
 
 
-@pytest.mark.skipif(not RELEASED.exists(), reason="needs release 0.3.0, which `tests/run --long` builds in a full clone")
+@pytest.mark.skipif(not RELEASED.exists(), reason="needs release 0.4.0, which `tests/run --long` builds in a full clone")
 def test_a_rollback_to_the_last_release_and_an_upgrade_from_it_lose_no_request(hosts):
-    hosts["desk"].run("""sed -i 's/, request_id_response: true//' cluster/edge.yaml  # a key of 0.4.0
-        meridianctl rollout apply cluster --wait --stage-wait 0s --admin cluster://192.0.2.53 --operator-key authority/operator.key""")
-    for package, version in ("released.deb", "0.3.0"), ("meridian_*.deb", "0.4.0"):
+    for package, version in ("released.deb", "0.4.0"), ("meridian_*.deb", "0.5.0"):
         with nobody_notices(hosts, "edge"), nobody_notices(hosts, "gtm"):
             for name in "gtm-1", "gtm-2", *EDGES:
                 assert "OLD VERSION" not in hosts[name].run(f"apt-get install -y --allow-downgrades ./{package}")

@@ -13,6 +13,9 @@ from program import NotReady
 from versions import CTL, CURRENT, EDGE, GTM, RELEASED, ReleasedCluster, Version, only_if, since, stop
 
 USAGE = 64
+RESTART = 79  # operations/test_rolling_restart.py checks it
+# A drain with a deadline can be neither partial nor timed.
+EXCLUSIVE = (r" --(deadline \w+|wait|timeout \w+)", r" --(for \w+|share \w+|bad-content)")
 ARGUMENTS = {"DURATION": "1s", "TIME": "1s", "N": "1", "PERCENT": "50", "KEY": "1", "PREFIX": "192.0.2.0/24",
              "URL": "//www.example/", "SERVER": "127.0.0.1:1", "COMMAND": "status", "WORD...": "status",
              "GTM": "127.0.0.1:1", "IP": "127.0.0.1", "TTL": "60", "ID": "0" * 12, "ROLE": "edge", "NETWORK": "192.0.2.0/24",
@@ -34,6 +37,7 @@ def expand(usage: str) -> list[str]:
     first, *others = re.sub(r" \[.+?\]", "", usage).split(" | ")
     required = [first, *(f"{first.split()[0]} {other}" for other in others)]
     lines = required + [" ".join([first, *chosen]) for chosen in itertools.product(*optional)]
+    lines = [re.sub(others, "", line) if "--deadline" in line else line for line in lines for others in EXCLUSIVE]
     return sorted({" ".join(words) for line in lines
                    for words in itertools.product(*(word.split("|") for word in line.split()))})
 
@@ -109,7 +113,7 @@ def test_daemon_options_and_exit_codes(cluster, program, tmp_path):
             assert member.process.returncode == code
             codes.add(code)
     page = (RELEASED.source / f"docs/man/{program}.8").read_text()
-    assert codes == set(map(int, re.findall(r"^\.It (\d+)$", page, re.M)))
+    assert codes | ({RESTART} if since("0.4.0") else set()) == set(map(int, re.findall(r"^\.It (\d+)$", page, re.M)))
 
 
 def test_exit_codes_of_meridianctl(cluster, tmp_path):

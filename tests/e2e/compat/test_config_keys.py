@@ -36,6 +36,13 @@ CHANGED_IN_0_4_0 = {GTM: {"steering.errors.hold": ("1m", "10s"),
                           "steering.errors.step": ("10s", "5s"),
                           "steering.health.return_after": ("30s", "10s"),
                           "steering.health.slow_start": ("90s", "30s")}}
+CHANGED_IN_0_5_0 = {
+    EDGE: {"forwarded.client_from": ("any", "x_forwarded_for"),
+           "services.hide_server": ("false", ""),
+           "services.routes.hide_server": ("false", ""),
+           "services.routes.rewrite.redirects": ("true", "")},
+    GTM: {"dns.zones.steer.probe.(value)": ("true", ""),
+          "dns.zones.steer.endpoints.(value).probe.(value)": ("true", "")}}
 # Derived defaults for cases that had none: a cloud region's location, and the host of a wildcard or a `target`.
 DERIVED_IN_0_3_0 = {GTM: {"regions.location": ("", "`eu-west-1`"), "dns.zones.steer.probe.host": ("", "`probe` `target`")}}
 
@@ -78,6 +85,7 @@ def parse(text: str) -> dict[str, Key]:
             value = re.sub(LINK, "section", value)
             words = re.sub(r"`.+`", "choice", value)
             limits = [float(number) * UNITS.get(unit, 1) for number, unit in re.findall(QUANTITY, words)]
+            limits += [math.inf] * ("at least" in words)
             yield path, Key(words.split(",")[0], set(re.findall(r"`(.+?)`", value)), limits, default, names, meaning)
             if link:
                 yield from walk(link[1], path + ".")
@@ -176,10 +184,12 @@ def changed_defaults(released: str, current: str, read=default_of) -> dict[str, 
 def test_only_the_defaults_in_the_upgrade_notes_have_changed(program):
     released, current = reference(RELEASED, program), reference(CURRENT, program)
     assert sum(key.default.startswith("`") for key in parse(released).values()) >= MIN_KEYS[program] / 3
-    changed = {path: pair for path, pair in CHANGED_IN_0_4_0.get(program, {}).items() if path in parse(released)}
+    changed = {path: pair for path, pair in CHANGED_IN_0_4_0.get(program, {}).items() if not since("0.4.0")} | CHANGED_IN_0_5_0.get(program, {})
+    changed = {path: pair for path, pair in changed.items() if path in parse(released)}
     assert changed_defaults(released, current) == changed | ({} if since("0.2.0") else CHANGED_IN_0_2_0[program])
     if since("0.2.0"):  # which reworded every description
-        assert changed_defaults(released, current, described_default) == ({} if since("0.3.0") else DERIVED_IN_0_3_0.get(program, {}))
+        described = {path: pair for path, pair in changed_defaults(released, current, described_default).items() if path not in changed}
+        assert described == ({} if since("0.3.0") else DERIVED_IN_0_3_0.get(program, {}))
 
 
 @pytest.mark.parametrize("new, expected", [

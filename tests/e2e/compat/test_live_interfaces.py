@@ -86,6 +86,9 @@ class Site(ReleasedCluster):
         self.resolver = NameServer(ttl=3600)
         if since("0.2.0"):
             self.enable_features_of_0_2_0()
+        if since("0.4.0"):
+            self.edge.config["services"].append({"name": "writes", "hosts": [f"writes.{WWW}"], "routes": [{"proxy": "app"}],
+                                                 "primary": {"pool": "app", "path": "/primary"}})
 
     def enable_features_of_0_2_0(self) -> None:
         self.edge.config["listeners"][1]["http3"] = True

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from operator_keys import OperatorKey
-from versions import CURRENT, ReleasedCluster, since
+from versions import CURRENT, ReleasedCluster, only_if, since
 from wait import until
 
 OLD_EDGE, EDGE, OLD_GTM, GTM = "eu-west-1", "eu-west-2", "gtm-1", "gtm-2"
@@ -30,6 +30,7 @@ def test_a_released_gtm_takes_a_reloaded_capacity(mixed):
     until(lambda: mixed.members_seen_by(mixed.gtms[OLD_GTM])[EDGE]["capacity_rps"] == 70, "the GTM has the new capacity")
 
 
+@only_if(not since("0.4.0"))
 @pytest.mark.parametrize("scopes", [None, "rollout"] if since("0.3.0") else [None])
 def test_a_released_member_that_needs_a_restart_is_refused(mixed, scopes):
     def reasons(*words: str, status: int) -> dict[str, str]:

@@ -170,6 +170,7 @@ def test_released_members_join_and_catch_up_through_a_current_gtm(site):
     site.await_revision("first")
 
 
+@only_if(not since("0.4.0"))
 def test_a_plan_names_the_released_members_that_evaluate_less(site):
     text = site.ctl(CURRENT, "rollout", "plan", site.directory("planned again"))
     assert "older release" + (") [edge-2]" if since("0.3.0") else " [edge-2]") in text

@@ -28,7 +28,7 @@ from program import ROOT, shut_down
 from veth import inside
 from wait import until
 
-RELEASED_BIN = pathlib.Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.3.0/bin"))
+RELEASED_BIN = pathlib.Path(os.environ.get("MERIDIAN_RELEASED_BIN", ROOT / "build/released/0.4.0/bin"))
 FIRST_EDGES = ("eu-west-1", "eu-west-2", "us-east-1", "us-east-2", "ap-southeast-1")
 FILE_RECORDS = [f"file{number}" for number in range(10)]  # TXT records in the zone file, which updates also change
 ENDPOINTS = ["192.0.2.1", "192.0.2.2"]  # of the name `lb`
@@ -57,7 +57,7 @@ class Deployment(contextlib.ExitStack):
         self.certificate = self.issue_certificate(0)
         self.tsig = {name: dns.tsig.Key(name, os.urandom(32)) for name in ("client", "gtms")}
         self.uses_secret, self.new_ds_tag = False, ""
-        self.is_upgraded = False  # the configuration has what release 0.3.0 lacks
+        self.is_upgraded = False  # the configuration has `primary` and the outside dependencies
         self.takes_writes = False
         self.evacuated: set[Host] = set()  # only clients that follow DNS use these edges
         self.undo_targets: list[int] = []

@@ -36,7 +36,7 @@ class Plan:
         self._edges, self._n_joins = list(FIRST_EDGES), 0
         self.phases: dict[str, list[Step]] = {}
         if self.from_release:
-            self.phases["upgrade from 0.3.0"] = self._upgrade()
+            self.phases["upgrade from 0.4.0"] = self._upgrade()
         self.phases["no faults"] = self._operations(rng.sample(OPERATIONS, 9), lambda: rng.uniform(0, 10))
         self.phases["short faults"] = self._with_operations(
             [self._fault(name, rng.uniform(0, 20), rng.uniform(0.5, 10)) for name in rng.choices(HOST_FAULTS, k=6)])

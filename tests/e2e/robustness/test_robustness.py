@@ -20,7 +20,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network interfaces an
 def test_the_cluster_keeps_its_guarantees(seed, tmp_path_factory):
     plan, folder = Plan(seed), tmp_path_factory.mktemp(f"{seed}-")
     if plan.from_release and not RELEASED_BIN.exists():
-        pytest.skip("needs release 0.3.0, which `tests/run --extended` builds in a full clone")
+        pytest.skip("needs release 0.4.0, which `tests/run --extended` builds in a full clone")
     print(f"{plan}\nhistory and logs: {folder}\nto repeat: MERIDIAN_SEEDS={seed} MERIDIAN_BIN={BIN} "
           "tests/e2e/run_isolated tests/run-pytest tests/e2e/robustness/test_robustness.py")
     history = runner.run(plan, BIN, folder)
