@@ -149,7 +149,7 @@ static bool save_geofences(const char *path, struct span record)
 	return true;
 }
 
-/* Most clusters have no geofence, shield or primary, and so no file. */
+/* Without a geofence, rescue, a shield or a primary, there is no file. */
 static void update_edge_geofences(struct edge_control *control, bool is_needed)
 {
 	struct owner_publish *publish = &control->owners;
@@ -226,8 +226,8 @@ void owner_publish_update(struct edge_control *control)
 	struct owner_publish *publish = &control->owners;
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
-	bool needs_geofences =
-		list_shared_rows(control, &publish->rows) || primary_publish_is_wanted(control);
+	bool needs_geofences = list_shared_rows(control, &publish->rows) ||
+			       primary_publish_is_wanted(control) || control->config->rescue.budget;
 	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER;
 	bool is_owner = self && !self->draining && publish->rows.len;
 	struct buf shields;

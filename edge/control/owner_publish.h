@@ -14,13 +14,13 @@ struct service_conf;
 struct problem_list;
 
 struct owner_publish {
-	struct buf owners;    /* cluster/records/owner_record.h; this edge's region is first */
-	struct buf geofences; /* cluster/records/geofence_record.h */
-	mono_t cold_until;    /* other edges may have newer objects for this edge's keys */
+	struct buf owners;         /* cluster/records/owner_record.h; this edge's region is first */
+	struct buf geofences;      /* cluster/records/geofence_record.h */
+	struct buf last_geofences; /* the last that were not empty */
+	mono_t cold_until;         /* other edges may have newer objects for this edge's keys */
 
 	/* Private. */
-	struct buf rows;           /* struct owner_row, sorted: what the configuration shares */
-	struct buf last_geofences; /* the last that were not empty */
+	struct buf rows; /* struct owner_row, sorted: what the configuration shares */
 	uint64_t geofences_sent, shields_sent; /* hashes of the published records; 0: none */
 	bool is_loaded, is_saved, is_owner;
 };

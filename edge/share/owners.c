@@ -258,7 +258,7 @@ static struct owner_choice owner_ring_pick(const struct owner_ring *ring, size_t
 	return choice;
 }
 
-struct owner_choice owners_pick(struct owners *owners, size_t service,
+struct owner_choice owners_pick(struct owners *owners, size_t service, struct span host,
 				const struct cache_rules_conf *cache, uint64_t hash)
 {
 	struct owner_choice choice = { .is_cold = false };
@@ -266,7 +266,8 @@ struct owner_choice owners_pick(struct owners *owners, size_t service,
 	if (!owners_are_current(owners))
 		return choice;
 	const struct worker_context *ctx = owners->setup.ctx;
-	if (cache->shield)
+	if (cache->shield && rescue_targets_allow_host(owners->setup.config->rescue_targets,
+						       service, host, cache->shield))
 		choice = owner_ring_pick(owner_ring_find(owners, cache->shield), service, hash);
 	if (choice.first.kind == OWNER_NONE && cache->share == CACHE_SHARE_REGION)
 		choice = owner_ring_pick(owner_ring_find(owners, ctx->region), service, hash);

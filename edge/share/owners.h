@@ -36,9 +36,10 @@ int owners_update(struct owners *owners, struct target_snapshot *snap);
 /* Maintains worker `slot`'s standby connections to remote shields. Call it once per second. */
 void owners_keep_open(struct owners *owners, size_t slot);
 
-/* `hash` is the key's hash_fixed(). Skips unreachable peers. Both choices are OWNER_NONE if
- * `owners` is NULL, or the route does not share its cache. */
-struct owner_choice owners_pick(struct owners *owners, size_t service,
+/* `hash` is the key's hash_fixed(). Skips unreachable peers, and a shield that may not serve
+ * `host`. Both choices are OWNER_NONE if `owners` is NULL, or the route does not share its cache.
+ */
+struct owner_choice owners_pick(struct owners *owners, size_t service, struct span host,
 				const struct cache_rules_conf *cache, uint64_t hash);
 /* Reports that a fetch from the peer has failed. If the connection failed, owners_pick() skips the
  * peer until a new connection to it succeeds. */

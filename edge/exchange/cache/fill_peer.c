@@ -53,7 +53,7 @@ static struct owner_choice choose_owners(struct exchange *x, uint64_t slice_inde
 
 	if (!cache_is_shared(conf) || must_go_directly(x))
 		return (struct owner_choice){ .first.kind = OWNER_NONE };
-	return owners_pick(x->config->owners, exchange_service_at(x), conf,
+	return owners_pick(x->config->owners, exchange_service_at(x), x->request->host, conf,
 			   hash_fixed(lookup_base_key(x), slice_index));
 }
 

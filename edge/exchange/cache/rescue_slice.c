@@ -19,8 +19,8 @@ struct fetch_fallback rescue_slice_begin(struct exchange *x, const struct fill_s
 
 	if (!slice->continues || !rescue_out_is_deferred(x))
 		return none;
-	struct rescue_target *target = rescue_targets_next(x->config->rescue_targets,
-							   exchange_service_at(x), false, &tried);
+	struct rescue_target *target = rescue_targets_select(
+		x->config->rescue_targets, exchange_service_at(x), x->request->host, false, &tried);
 	struct http_head *request =
 		target ? rescue_request_build(x, false, PRIMARY_NEED_NONE, arena) : NULL;
 	if (!request)
