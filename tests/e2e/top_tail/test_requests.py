@@ -179,7 +179,8 @@ def test_tail_follows_all_edges_and_names_a_silent_one(site):
         until(lambda: site.send(EU, "/follow/ready") and records, "tail runs", 60, 0.3)
         for n in range(10):
             site.send((EU, US)[n % 2], f"/follow/{n}", "/other")
-        until(lambda: records[-1]["path"] == "/follow/9" and len([r for r in records if r["path"][-1].isdigit()]) == 10, "all arrive")
+        # Each edge is polled at its own time, so only the records of one edge are in order.
+        until(lambda: {"/follow/8", "/follow/9"} <= {r["path"] for r in records}, "the last of each edge arrives")
         assert sorted((r["path"], r["member"]) for r in records if r["path"][-1].isdigit()) == [
             (f"/follow/{n}", (EU, US)[n % 2]) for n in range(10)]
         site.edges[US].signal(signal.SIGSTOP)
