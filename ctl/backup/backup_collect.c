@@ -203,11 +203,13 @@ int backup_collect(struct backup *backup, const char *path)
 	CLEANUP(json_drop) json_t *answered = json_object();
 	CLEANUP(json_drop) json_t *keys = json_object();
 	CLEANUP(json_drop) json_t *serials = json_object();
+	CLEANUP(json_drop) json_t *served = json_object();
 	struct collector collector = { backup,
 				       backup->ctl,
 				       .client = { .ctl = backup->ctl },
 				       .answered = answered,
 				       .keys = keys,
+				       .served = served,
 				       .serials = serials };
 
 	if (!command_operator_key(backup->ctl))

@@ -2,8 +2,6 @@
  *
  * backup_completeness: lists in the manifest what a backup should hold and lacks.
  */
-#include <fnmatch.h>
-
 #include "core/base/error.h"
 #include "ctl/backup/collector.h"
 #include "ctl/backup/revision_zones.h"
@@ -116,16 +114,11 @@ static bool has_zone_keys(const struct collector *collector, const char *zone)
 	return json_object_get(collector->keys, buf_text(&name));
 }
 
-static int require_zones_of(struct collector *collector, const struct temp_tree *tree,
-			    const json_t *gtm)
+/* `zones` is from revision_zones.h. */
+static int require_zones(struct collector *collector, json_t *zones)
 {
-	const char *name = string_at(gtm, "name"), *zone;
-	CLEANUP(json_drop)
-	json_t *zones = revision_zones_read(tree, name, string_at(gtm, "region"));
-	/* The files that a former GTM included may have been removed with it. */
-	int status = zones || flag_at(gtm, "is_former")
-			     ? COMMAND_OK
-			     : note_missing_part(collector, "the zones of", name);
+	int status = COMMAND_OK;
+	const char *zone;
 	json_t *has;
 
 	json_object_foreach (zones, zone, has) {
@@ -137,6 +130,33 @@ static int require_zones_of(struct collector *collector, const struct temp_tree 
 			status = note_missing_part(collector, "the DNSSEC keys of", zone);
 	}
 	return status;
+}
+
+static int require_zones_of(struct collector *collector, const struct temp_tree *tree,
+			    const json_t *gtm)
+{
+	const char *name = string_at(gtm, "name");
+	CLEANUP(json_drop)
+	json_t *zones = revision_zones_read(tree, name, string_at(gtm, "region"));
+
+	/* The files that a former GTM included may have been removed with it. */
+	return zones || flag_at(gtm, "is_former")
+		       ? require_zones(collector, zones)
+		       : note_missing_part(collector, "the zones of", name);
+}
+
+/* A GTM without an overlay leaves no other trace than the files that only it includes. */
+static int require_zones_of_unknown_gtms(struct collector *collector, const struct bundle *bundle)
+{
+	CLEANUP(json_drop) json_t *zones = revision_zones_of_some_gtms(bundle);
+	const char *zone;
+	json_t *value;
+
+	if (!zones)
+		return command_fail(collector->ctl, COMMAND_FAILED, "out of memory");
+	json_object_foreach (collector->served, zone, value)
+		json_object_del(zones, zone);
+	return require_zones(collector, zones);
 }
 
 /* A GTM that runs the revision has listed its zones itself. A live one may be unmanaged. */
@@ -203,9 +223,7 @@ static json_t *list_absent_gtms(struct collector *collector, const struct bundle
 	for (size_t i = 0; i < bundle->n_files; i++) {
 		const char *path = bundle->files[i].path;
 
-		if (fnmatch("@(nodes|regions)/*/gtm.yaml", path, FNM_EXTMATCH | FNM_PATHNAME) !=
-			    0 ||
-		    overlay_has_gtm(path, members))
+		if (!revision_zones_is_overlay(path) || overlay_has_gtm(path, members))
 			continue;
 		command_warn(collector->ctl,
 			     "warning: %s matches no GTM; start that GTM, or remove the overlay",
@@ -238,5 +256,5 @@ int require_revision_zones(struct collector *collector)
 		if (require_zones_of(collector, &tree, gtm) != COMMAND_OK)
 			return COMMAND_FAILED;
 	}
-	return COMMAND_OK;
+	return require_zones_of_unknown_gtms(collector, &bundle);
 }

@@ -163,9 +163,11 @@ int compare_zone_versions(const json_t *a, const json_t *b)
 	return (number_at(a, key) > number_at(b, key)) - (number_at(a, key) < number_at(b, key));
 }
 
-/* Keeps in `newest`, for each dynamic zone, the state of the GTM that has its newest records. */
-static int find_newest_zones(struct ctl *ctl, const char *gtm, json_t *newest)
+/* Keeps, for each dynamic zone, the state of the GTM that has its newest records. */
+static int find_newest_zones(struct collector *collector, const char *gtm)
 {
+	struct ctl *ctl = collector->ctl;
+	json_t *newest = collector->zones;
 	CLEANUP(json_drop) json_t *answer = NULL;
 	int status =
 		command_send(ctl, &(struct api_request){ .path = "/zones", .at = gtm }, &answer);
@@ -175,6 +177,7 @@ static int find_newest_zones(struct ctl *ctl, const char *gtm, json_t *newest)
 		const json_t *best = json_object_get(newest, string_at(zone, "name"));
 		int order = best ? compare_zone_versions(update, best) : 1;
 
+		json_object_set(collector->served, string_at(zone, "name"), json_true());
 		if (json_is_object(update) &&
 		    (order > 0 || (order == 0 && has_text(update, "role", "primary"))) &&
 		    (json_object_set_new(update, "gtm", json_string(gtm)) < 0 ||
@@ -191,7 +194,7 @@ int collect_gtms(struct collector *collector)
 
 		if (!member_takes_part(member) || !has_text(member, "role", "gtm"))
 			continue;
-		int status = find_newest_zones(collector->ctl, gtm, collector->zones);
+		int status = find_newest_zones(collector, gtm);
 		if (status == COMMAND_OK)
 			status = collect_serials(collector, gtm);
 		if (status == COMMAND_OK)

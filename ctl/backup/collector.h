@@ -17,6 +17,7 @@ struct collector {
 	json_t *missing, *zones; /* in the manifest */
 	/* By name: the GTMs that have answered, key set files, and the rows of serials.json. */
 	json_t *answered, *keys, *serials;
+	json_t *served;        /* the set of those GTMs' zones */
 	bool lacks_gtm;        /* some zones may have no GTM that answered */
 	struct backup earlier; /* the file to be replaced; may be empty */
 };

@@ -12,3 +12,7 @@ int revision_zones_unpack(struct temp_tree *tree, const struct bundle *bundle);
 /* Returns {"example.com.": {"dynamic": BOOL, "signed": BOOL}}, which the caller owns. NULL: the
  * result depends on that GTM's host, as with an include of a local file, or memory ran out. */
 json_t *revision_zones_read(const struct temp_tree *tree, const char *name, const char *region);
+/* The same for the zones in files that are included through a reference, as `${node.region}.yaml`
+ * is, whatever its value. NULL: out of memory. */
+json_t *revision_zones_of_some_gtms(const struct bundle *bundle);
+bool revision_zones_is_overlay(const char *path); /* of a GTM */

@@ -195,3 +195,17 @@ def test_a_gtm_on_an_earlier_revision_makes_the_backup_incomplete(site):
     roll_out_zone(site, '{name: e.test, file: /no/such.zone, dnssec: {policy: csk}}')
     start_regional(site)
     assert "the DNSSEC keys of e.test." in backup(site, status=FAILED)
+
+
+def test_an_include_for_a_gtm_that_is_not_a_member_makes_the_backup_incomplete(site):
+    (site.directory / "by-name").mkdir()
+    for name in ("gtm-1", "gtm-2"):
+        (site.directory / f"by-name/{name}.yaml").write_text("{}")
+    (site.directory / "by-name/gtm-3.yaml").write_text("include: ../third.yaml")
+    for name in ("third", "unused"):
+        (site.directory / f"{name}.yaml").write_text(f"dns: {{zones: [{{name: {name}.test, file: shop.zone, dnssec: {{policy: csk}}}}]}}")
+    with open(site.directory / "gtm.yaml", "a") as file:
+        file.write('\ninclude: "by-name/${node.name}.yaml"')
+    roll_out_zone(site, "")
+    said = backup(site, site.folder / "new", FAILED)
+    assert "the DNSSEC keys of third.test." in said and "unused.test" not in said
