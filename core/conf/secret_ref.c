@@ -39,6 +39,11 @@ bool secret_ref_file_name(struct span path, char *ret_name, size_t size)
 	return true;
 }
 
+bool secret_is_copy(const char *path)
+{
+	return span_starts(span_str(path), SPAN_LIT(SECRET_COPY_DIR "/"));
+}
+
 bool secret_ref_is_file(const struct secret_ref *ref)
 {
 	return span_starts(span_str(ref->name), SPAN_LIT(SECRET_FILE_PREFIX));

@@ -13,6 +13,8 @@
 #include "core/base/json.h"
 
 #define SECRET_REF_DIR ".secrets"
+/* Has the secrets' encrypted copies, which only operator keys open. */
+#define SECRET_COPY_DIR ".sealed"
 /* Starts the name of a secret that replaces a file of the directory. The file's path follows. */
 #define SECRET_FILE_PREFIX "./"
 
@@ -40,6 +42,7 @@ bool secret_ref_name_ok(struct span name);
  * directory, or is too long. */
 bool secret_ref_file_name(struct span path, char *ret_name, size_t size);
 bool secret_ref_is_file(const struct secret_ref *ref);
+bool secret_is_copy(const char *path); /* of a file of a revision */
 /* "edge", "gtm" or "edge,gtm". Parsing returns 0 for other text. */
 const char *secret_ref_roles_text(unsigned roles);
 unsigned secret_ref_roles_parse(const char *text);

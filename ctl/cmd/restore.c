@@ -70,6 +70,8 @@ static int extract_revision_file(const struct backup *backup, const char *dir,
 	struct secret_ref ref;
 	char name[sizeof(ref.name)];
 
+	if (secret_is_copy(file.path))
+		return 0;
 	if (secret_ref_of_file(file.path, file.content, &ref)) {
 		struct span salted = backup_secret(backup, &ref);
 

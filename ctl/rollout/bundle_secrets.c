@@ -7,6 +7,7 @@
 
 #include "cluster/identity/key_file_format.h"
 #include "cluster/identity/signed_bytes.h"
+#include "ctl/rollout/secret_copies.h"
 #include "ctl/secret/secret_client.h"
 #include "ctl/secret/secret_scan.h"
 
@@ -195,7 +196,12 @@ int bundle_secrets_from_dir(struct rollout_client *client, const struct bundle *
 			bundle_draft_add(&draft, *file);
 		}
 	}
-	return status == COMMAND_OK ? bundle_draft_pack(&draft, out) : status;
+	if (status == COMMAND_OK)
+		status = bundle_draft_pack(&draft, out);
+	if (status != COMMAND_OK)
+		return status;
+	secret_copies_deliver(client, head);
+	return secret_copies_add(client, head, SPAN_NONE, force, out);
 }
 
 /* ---- one named secret ---- */
@@ -254,23 +260,24 @@ int bundle_secrets_edit(struct rollout_client *client, const struct bundle *head
 				    "%s is a new secret, so it needs --role edge or --role gtm",
 				    edit->name);
 	for (size_t i = 0; i < head->n_files; i++) {
-		if (&head->files[i] != old)
+		if (&head->files[i] != old && !secret_is_copy(head->files[i].path))
 			bundle_draft_add(&draft, head->files[i]);
 	}
-	if (!edit->value.len)
-		return bundle_draft_pack(&draft, out);
-	snprintf(ref.name, sizeof(ref.name), "%s", edit->name);
-	ref.roles = edit->roles ? edit->roles : ref.roles;
-	if (edit->regions)
-		snprintf(ref.regions, sizeof(ref.regions), "%s", edit->regions);
-	draft.files.failed |= !salt_secret_value(client->ctl, edit->value, &salted) ||
-			      !secret_ref_set_id(&ref, buf_span(&salted));
-	bundle_draft_add_ref(&draft, &ref);
-	warn_of_empty_regions(&draft, &ref);
+	if (edit->value.len) {
+		snprintf(ref.name, sizeof(ref.name), "%s", edit->name);
+		ref.roles = edit->roles ? edit->roles : ref.roles;
+		if (edit->regions)
+			snprintf(ref.regions, sizeof(ref.regions), "%s", edit->regions);
+		draft.files.failed |= !salt_secret_value(client->ctl, edit->value, &salted) ||
+				      !secret_ref_set_id(&ref, buf_span(&salted));
+		bundle_draft_add_ref(&draft, &ref);
+		warn_of_empty_regions(&draft, &ref);
+	}
 	int status = bundle_draft_pack(&draft, out);
-	return status == COMMAND_OK
-		       ? secret_client_deliver(client->ctl, draft.members, &ref, buf_span(&salted))
-		       : status;
+	if (status == COMMAND_OK && edit->value.len)
+		status = secret_client_deliver(client->ctl, draft.members, &ref, buf_span(&salted));
+	return status == COMMAND_OK ? secret_copies_add(client, head, buf_span(&salted), false, out)
+				    : status;
 }
 
 /* ---- reporting ---- */
@@ -305,26 +312,32 @@ static void mask_bundle_files(struct secret_scan *scan, struct bundle *bundle, s
 	char plain[BUNDLE_PATH_MAX + 2];
 	CLEANUP(buf_fini) struct buf text;
 	struct secret_ref ref;
+	size_t n = 0;
 
 	buf_init(&text, SIZE_MAX);
 	scan->failed |= !files;
 	for (size_t i = 0; files && i < bundle->n_files; i++, buf_reset(&text)) {
-		files[i] = bundle->files[i];
-		if (secret_ref_of_file(files[i].path, files[i].content, &ref) &&
+		if (secret_is_copy(bundle->files[i].path))
+			continue;
+		struct bundle_file *file = &files[n++];
+
+		*file = bundle->files[i];
+		if (secret_ref_of_file(file->path, file->content, &ref) &&
 		    secret_ref_is_file(&ref) &&
 		    secret_ref_file_name(span_str(ref.name), plain, sizeof(plain))) {
-			files[i].path = arena_copy_str(
+			file->path = arena_copy_str(
 				arena, span_from(span_str(plain), strlen(SECRET_FILE_PREFIX)));
 			buf_printf(&text, "(hidden secret %.8s, only for GTMs)\n", ref.id);
 		} else {
-			secret_scan_mask(scan, &files[i], &text);
+			secret_scan_mask(scan, file, &text);
 		}
-		files[i].content = arena_copy(arena, buf_span(&text));
-		scan->failed |= !files[i].path || files[i].content.len != text.len;
+		file->content = arena_copy(arena, buf_span(&text));
+		scan->failed |= !file->path || file->content.len != text.len;
 	}
 	bundle->files = files;
+	bundle->n_files = n;
 	if (!scan->failed)
-		bundle_sort(files, bundle->n_files);
+		bundle_sort(files, n);
 }
 
 bool bundle_secrets_mask(struct bundle *before, struct bundle *after, struct arena *arena)

@@ -70,6 +70,7 @@ static bool has_removed_file(const struct bundle *before, const struct bundle *a
 {
 	for (size_t i = 0; i < before->n_files; i++) {
 		if (!span_starts(span_str(before->files[i].path), SPAN_LIT(SECRET_REF_DIR "/")) &&
+		    !secret_is_copy(before->files[i].path) &&
 		    !bundle_find(after, before->files[i].path))
 			return true;
 	}

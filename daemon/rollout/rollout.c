@@ -161,8 +161,8 @@ static void report_missing_secret(struct problem_list *list, const struct secret
 		problem_add(
 			list, PROBLEM_WARNING, "secret",
 			"No reachable member holds the secret %s: start one that has it, or repeat "
-			"meridianctl %s",
-			ref.name, secret_ref_is_file(&ref) ? "rollout apply" : "secret set");
+			"meridianctl rollout apply",
+			ref.name);
 }
 
 static void report_rollout_problems(struct problem_list *list, void *arg)
