@@ -10,7 +10,7 @@ file(COPY ${deploy}/examples/edge.yaml ${deploy}/examples/gtm.yaml ${deploy}/exa
 configure_file(${deploy}/debian/logrotate ${defaults}/logrotate.d/meridian COPYONLY)
 
 file(COPY ${deploy}/debian/copyright DESTINATION ${tree}/usr/share/doc/meridian)
-file(COPY ${deploy}/container/gather-root DESTINATION ${tree}/usr/libexec/meridian)
+file(COPY ${deploy}/container/gather-root ${deploy}/debian/check-upgrade DESTINATION ${tree}/usr/libexec/meridian)
 
 execute_process(COMMAND gzip -9nr ${tree}/usr/share/man COMMAND_ERROR_IS_FATAL ANY)
 execute_process(COMMAND chmod -R u=rwX,go=rX ${tree} COMMAND_ERROR_IS_FATAL ANY) # whatever the builder's umask
