@@ -173,6 +173,8 @@ def test_a_bundle_stays_within_its_zone_files(managed):
         write(managed.revision / "nodes/gtm-1/gtm.yaml", {"dns": {"zones": [{"name": ZONE_NAME, **keys}]}})
         assert "is written by the daemon" in managed.check(managed.gtm)
     write(managed.revision / "nodes/gtm-1/gtm.yaml", {"dns": {"zones": [{"name": ZONE_NAME, "primaries": ["127.0.0.1:1"]}]}})
+    del managed.shared["gtm"]["dns"]["zones"][0]["file"]
+    write(managed.revision / "gtm.yaml", managed.shared["gtm"])
     managed.gtm.config["dns"] = {"zones": [{"name": ZONE_NAME, "file": str(managed.cluster.folder / "zone")}]}
     managed.gtm.write_config()
     assert "is outside" in managed.check(managed.gtm)

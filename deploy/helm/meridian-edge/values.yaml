@@ -61,7 +61,7 @@ persistence:
   storageClass: "" # the default class
   size: 2Gi
 
-# Keys of edge.yaml. They override the cluster's configuration, and no rollout can change them.
+# Keys of edge.yaml. They apply unless the cluster's configuration sets the same key.
 config:
   workers: 2 # equal to the CPU request
   limits: {buffers: 256MiB, connections: 30000} # these and the cache must fit the memory limit

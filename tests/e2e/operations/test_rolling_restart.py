@@ -290,7 +290,7 @@ def test_a_process_that_cannot_start_ends_the_restart(site):
 
 def test_a_new_process_that_is_unhealthy_ends_the_restart(site):
     edge = site.edges[US]
-    edge.config["pools"] = [{"name": "app", "origins": [{"address": f"127.0.0.1:{free_port()}"}]}]
+    edge.config["pools"] = [{"name": "app", "health_check": {"port": free_port()}}]
     edge.write_config()
     try:
         results = site.results(US, "gtm-2", "--timeout", "15s", status=1)

@@ -108,7 +108,7 @@ def deployed(tmp_path_factory):
     try:
         cluster.add_region("eu-west", 1)
         cluster.add_gtm("gtm-1")
-        del cluster.edges[EDGE].config["node"]["capacity"]  # the local file would override a rollout
+        del cluster.edges[EDGE].config["node"]["capacity"]
         cluster.edges[EDGE].write_config()
         cluster.files["rollout.yaml"] = {"wait": "0s"}
         edge = cluster.files["edge.yaml"]

@@ -43,7 +43,7 @@ node: {addresses: {{ .Values.publicAddresses | default list | toJson }}}
 {{- with .Values.rescue.listener }}
 listeners:
   - name: {{ quote . }}
-    address: ${env.POD_IP}:{{ $.Values.rescue.port }}
+    address: ":{{ $.Values.rescue.port }}"
     advertise: ${env.MEMBER_IP}:{{ $.Values.rescue.port }}
     rescue: true
 {{- end }}

@@ -2,6 +2,7 @@
  *
  * Tests of conf_layers: which files are read.
  */
+#include "core/conf/conf_tolerate.h"
 #include "tests/unit/core/conf/layers_stage.h"
 
 static void paths_start_at_the_file_that_has_them(void **state)
@@ -109,6 +110,40 @@ static void a_member_is_idle_until_it_has_a_revision(void **state)
 	expect_json("services", "[{'name':'s'}]");
 }
 
+static void load_new_revision(void)
+{
+	load_source((struct conf_source){
+		.has_revision = true, .revision_dir = "rev", .is_new_revision = true });
+}
+
+static void only_a_stored_revision_may_have_a_removed_key(void **state)
+{
+	(void)state;
+	put("rev/edge.yaml", "turbo: true\nnote: rev\n");
+	load(LAYERED_LOCAL "rollout: {}\n");
+	expect_json("note", "'rev'");
+	load_new_revision();
+	expect_error("edge.yaml:1:1: \"turbo\" was removed, because it is always on; delete it");
+	load(LAYERED_LOCAL "rollout: {}\nturbo: true\n");
+	expect_error("main.yaml:5:1: \"turbo\" was removed");
+}
+
+static void only_a_stored_revision_may_have_a_refused_value(void **state)
+{
+	(void)state;
+	put("rev/edge.yaml", "services: [{name: s, hosts: []}]\n");
+	load(LAYERED_LOCAL "rollout: {}\nnote: own\n");
+	assert_true(conf_refuse(conf, &root->services[0].hosts, "it is closed", "written"));
+	assert_true(conf_refuse(conf, &root->services[0].body, "it is closed", "omitted"));
+	assert_int_equal(conf_tolerate_count(conf), 2);
+	expect_error(NULL);
+	assert_false(conf_refuse(conf, &root->note, "it is closed", "local"));
+	expect_error("main.yaml:5:7: local");
+	load_new_revision();
+	assert_false(conf_refuse(conf, &root->services[0].hosts, "it is closed", "written"));
+	expect_error(": written");
+}
+
 static void rollout_has_requirements(void **state)
 {
 	(void)state;
@@ -130,6 +165,8 @@ int main(void)
 		STAGED_TEST(sealed_text_reads_nothing_from_the_host),
 		STAGED_TEST(layers_apply_in_order),
 		STAGED_TEST(a_member_is_idle_until_it_has_a_revision),
+		STAGED_TEST(only_a_stored_revision_may_have_a_removed_key),
+		STAGED_TEST(only_a_stored_revision_may_have_a_refused_value),
 		STAGED_TEST(rollout_has_requirements),
 	};
 
