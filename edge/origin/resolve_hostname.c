@@ -126,13 +126,14 @@ static void on_origin_resolved(const struct resolved *resolved, void *arg)
 {
 	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
 	bool first = !resolve->answered;
-	int r = resolved->r < 0 ? resolved->r
-				: replace_addrs(resolve, resolved->addrs, resolved->n_addrs);
+	/* The addresses of a deleted name may be given to another server. */
+	bool is_answer = resolved->r == 0 || resolved->r == -ENOENT;
+	int r = is_answer ? replace_addrs(resolve, resolved->addrs, resolved->n_addrs) : 0;
 
 	resolve->answered = true;
 	resolver_report(resolve->setup.resolver, &resolve->dependency, resolve->host, resolved->r);
-	if (r < 0) {
-		resolve_failed(resolve, r);
+	if (r < 0 || resolved->r < 0) {
+		resolve_failed(resolve, r < 0 ? r : resolved->r);
 	} else {
 		log_too_many_addrs(resolve, resolved);
 		dns_refresh_answered(&resolve->refresh, resolved->ttl_s * MS_PER_S,

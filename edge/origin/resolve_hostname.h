@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * resolve_hostname: re-resolves an origin's host name when its DNS TTL expires, and every two
- * seconds while none of its addresses works. A failure keeps the known addresses. Control thread
- * only.
+ * seconds while none of its addresses works. NXDOMAIN and NODATA remove the addresses, and a failed
+ * lookup keeps them. Control thread only.
  */
 #pragma once
 
