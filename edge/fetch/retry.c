@@ -285,6 +285,26 @@ static enum close_reason retry_over_http1(struct fetch_try *try, enum close_reas
 	return reason == REASON_UPGRADE_REFUSED ? fetch_try_fall_back(try) : reason;
 }
 
+/* Picks the origin for the retry of a try that has ended. If the retry is refused, the try keeps
+ * the origin that failed, for the access log. */
+static enum pool_outcome retry_pick(struct fetch_try *try, enum retry_verdict verdict)
+{
+	struct origin *failed = try->origin;
+
+	origin_ref(failed);
+	enum pool_outcome outcome = fetch_pick(try);
+	if (outcome == POOL_PICKED && !fetch_admit_retry(try, verdict)) {
+		fetch_try_end(try, POOL_CANCELLED);
+		origin_unref(try->origin);
+		try->origin = failed;
+		return POOL_ALL_TRIED;
+	}
+	origin_unref(failed);
+	if (outcome == POOL_ALL_BUSY && verdict == RETRY_BUDGETED)
+		return POOL_ALL_TRIED; /* a full pool gets no duplicate work */
+	return outcome;
+}
+
 void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool untouched)
 {
 	struct fetch *fetch = try->fetch;
@@ -307,14 +327,7 @@ void fetch_try_failed(struct fetch_try *try, enum close_reason reason, bool unto
 	fetch_goto(fetch, FETCH_IDLE);
 	enum retry_verdict verdict =
 		fetch->sent_interim ? RETRY_DENIED : fetch_retry_verdict(fetch, cause, 0);
-	enum pool_outcome outcome = verdict == RETRY_DENIED ? POOL_ALL_TRIED : fetch_pick(try);
-	if (outcome == POOL_PICKED && !fetch_admit_retry(try, verdict)) {
-		fetch_try_end(try, POOL_CANCELLED);
-		outcome = POOL_ALL_TRIED;
-	} else if (outcome == POOL_ALL_BUSY && verdict == RETRY_BUDGETED) {
-		outcome = POOL_ALL_TRIED; /* a full pool gets no duplicate work */
-	}
-	fetch_dispatch(try, outcome);
+	fetch_dispatch(try, verdict == RETRY_DENIED ? POOL_ALL_TRIED : retry_pick(try, verdict));
 }
 
 static void fetch_try_discard(struct fetch_try *try, enum close_reason reason)

@@ -25,6 +25,7 @@ POOLS = {
     "posts": {"retry": {"on": ["503"], "methods": ["POST"]}},
     "hedged": {"hedge": {"percentile": 95}, "retry": {"budget": 50, "budget_floor": 1000}},
     "thrifty": {"retry": {"on": ["503"], "budget": 0, "budget_floor": 3}},
+    "spent": {"retry": {"on": ["reset"], "budget": 1, "budget_floor": 0}},
 }
 
 
@@ -199,6 +200,11 @@ def test_budget_bounds_what_is_sent_again(site):
     assert got[:3] == [200] * 3
     assert got.count(503) >= 3  # a new window may have begun once or twice
     assert site.metric("meridian_edge_retries_over_budget_total") == before + got.count(503)
+
+
+def test_log_names_the_failed_origin_after_a_retry_over_budget(site):
+    assert site.get("/spent/reset").status == 502
+    assert f" origin={site.red.address} " in site.log_line("/spent/reset")
 
 
 def test_log_says_how_many_were_asked(site):
