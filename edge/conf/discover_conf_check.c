@@ -68,6 +68,8 @@ const struct conf_section discover_section = {
 };
 /* clang-format on */
 
+static const char finds_nothing[] = "discovery finds no origin";
+
 static void registry_url_check(struct conf *conf, const char *const *url)
 {
 	struct span text = span_str(*url);
@@ -89,20 +91,14 @@ static void registry_file_check(struct conf *conf, const char *const *path)
 			  err_text(-errno));
 }
 
-static bool is_plain_http_url(const char *url)
-{
-	return span_starts(span_str(url), SPAN_LIT("http://"));
-}
-
 static void registry_tls_check(struct conf *conf, const struct registry_tls_conf *tls,
 			       const char *const *urls, size_t n_urls)
 {
-	for (size_t i = 0; (tls->ca || tls->certificate || tls->key) && i < n_urls; i++) {
-		if (is_plain_http_url(urls[i]))
-			conf_warn(conf, &urls[i],
-				  "\"tls\" has no effect on an http:// URL, and the connection is "
-				  "not "
-				  "encrypted: use https://, or remove \"tls\"");
+	for (size_t i = 0; i < n_urls; i++) {
+		if (registry_tls_is_bypassed(tls, urls[i]))
+			(void)conf_refuse(conf, &urls[i], "the edge does not connect to this URL",
+					  "an http:// URL is not encrypted, despite \"tls\": use "
+					  "https://, or remove \"tls\"");
 	}
 	if (tls->key && !tls->certificate)
 		conf_warn(conf, &tls->key,
@@ -162,19 +158,20 @@ static void kubernetes_check(struct conf *conf, const struct kubernetes_conf *ku
 			   "in a bundle, `server` needs `token_file` in the bundle too, because it "
 			   "would otherwise receive a token that the bundle may not read");
 	if (kubernetes->service && strchr(kubernetes->service, '.'))
-		conf_warn(
-			conf, &kubernetes->service,
+		(void)conf_refuse(
+			conf, &kubernetes->service, finds_nothing,
 			"\"%.100s\" matches no Service, because their names have no dots: give the "
 			"name alone, and the namespace in \"namespace\"",
 			kubernetes->service);
 	if (kubernetes->name_space && strchr(kubernetes->name_space, '.'))
-		conf_warn(conf, &kubernetes->name_space,
-			  "\"%.100s\" matches no namespace, because their names have no dots: give "
-			  "the name alone",
-			  kubernetes->name_space);
+		(void)conf_refuse(
+			conf, &kubernetes->name_space, finds_nothing,
+			"\"%.100s\" matches no namespace, because their names have no dots: give "
+			"the name alone",
+			kubernetes->name_space);
 	if (kubernetes->port && !is_kubernetes_port(kubernetes->port))
-		conf_warn(
-			conf, &kubernetes->port,
+		(void)conf_refuse(
+			conf, &kubernetes->port, finds_nothing,
 			"\"%.100s\" matches no port: use a lower-case name such as \"http\", or a "
 			"number from 1 to 65535",
 			kubernetes->port);
@@ -187,10 +184,11 @@ static void srv_name_check(struct conf *conf, const char *const *name)
 	const char *text = *name;
 
 	if (!text[0] || text[0] == '.' || strstr(text, "..") || strpbrk(text, ":/@*, \t"))
-		conf_warn(conf, name,
-			  "\"%.100s\" is not a DNS name, so no server is found: use a name such as "
-			  "\"_http._tcp.app.example\"; name servers go in \"resolver.servers\"",
-			  text);
+		(void)conf_refuse(
+			conf, name, finds_nothing,
+			"\"%.100s\" is not a DNS name, so no server is found: use a name such as "
+			"\"_http._tcp.app.example\"; name servers go in \"resolver.servers\"",
+			text);
 }
 
 static void origins_file_check(struct conf *conf, const char *const *path)

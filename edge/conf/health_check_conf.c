@@ -80,6 +80,8 @@ const struct conf_section health_check_section = {
 };
 /* clang-format on */
 
+static const char is_cut_short[] = "the health check is not sent in full";
+
 /* The edge or libcurl sets these headers. */
 static bool is_reserved_health_header(struct span name)
 {
@@ -99,7 +101,7 @@ static void health_host_check(struct conf *conf, const char *const *host)
 		conf_error(conf, host, "expected a host, with or without a port");
 }
 
-static void health_sizes_warn(struct conf *conf, const struct http_check_conf *http)
+static void health_sizes_check(struct conf *conf, const struct http_check_conf *http)
 {
 	size_t n_bytes = 0;
 
@@ -107,24 +109,24 @@ static void health_sizes_warn(struct conf *conf, const struct http_check_conf *h
 		n_bytes +=
 			span_str(http->headers[i].name).len + span_str(http->headers[i].value).len;
 	if (n_bytes > CHECK_MAX_HEADER_BYTES)
-		conf_warn(conf, &http->headers,
-			  "%zu bytes of headers exceed the limit of %d for a health check, so it "
-			  "may not be sent: remove some",
-			  n_bytes, CHECK_MAX_HEADER_BYTES);
+		(void)conf_refuse(conf, &http->headers, is_cut_short,
+				  "%zu bytes of headers exceed the limit of %d for a health check: "
+				  "remove some",
+				  n_bytes, CHECK_MAX_HEADER_BYTES);
 	if (strlen(http->path) > CHECK_MAX_PATH_BYTES)
-		conf_warn(conf, &http->path,
-			  "the path exceeds the limit of %d bytes for a health check, and may be "
-			  "cut off: shorten it",
-			  CHECK_MAX_PATH_BYTES);
+		(void)conf_refuse(
+			conf, &http->path, is_cut_short,
+			"the path exceeds the limit of %d bytes for a health check: shorten it",
+			CHECK_MAX_PATH_BYTES);
 }
 
 static void health_headers_check(struct conf *conf, const struct http_check_conf *http)
 {
 	if (http->n_headers > CHECK_MAX_HEADERS)
-		conf_warn(conf, &http->headers,
-			  "%zu headers exceed the limit of %d for a health check, and the others "
-			  "are not sent: remove some",
-			  http->n_headers, CHECK_MAX_HEADERS);
+		(void)conf_refuse(
+			conf, &http->headers, is_cut_short,
+			"%zu headers exceed the limit of %d for a health check: remove some",
+			http->n_headers, CHECK_MAX_HEADERS);
 	for (size_t i = 0; i < http->n_headers; i++) {
 		const struct check_header_conf *header = &http->headers[i];
 		if (!http_is_token(span_str(header->name)))
@@ -154,7 +156,7 @@ static void health_http_check(struct conf *conf, const struct http_check_conf *h
 			   "a response to HEAD has no body: use GET, or remove \"body\"");
 	url_path_check(conf, &http->path, "path");
 	health_host_check(conf, &http->host);
-	health_sizes_warn(conf, http);
+	health_sizes_check(conf, http);
 	health_headers_check(conf, http);
 	status_ranges_check(conf, http->expect, http->n_expect);
 }

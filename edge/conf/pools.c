@@ -118,9 +118,9 @@ static void pool_tls_check(struct conf *conf, const struct pool_tls_conf *tls)
 	else if (!host_is_valid(name))
 		conf_error(conf, &tls->server_name,
 			   "expected a host name, such as app.example.com");
-	else if (span_find(name, ':') < name.len && !addr_parse_ip(name, &ip))
-		conf_warn(
-			conf, &tls->server_name,
+	else if (tls->verify && span_find(name, ':') < name.len && !addr_parse_ip(name, &ip))
+		(void)conf_refuse(
+			conf, &tls->server_name, "connections with this name fail",
 			"\"%s\" matches no certificate; write the name without a port or brackets",
 			tls->server_name);
 }

@@ -209,7 +209,8 @@ static void schedule_list_save(struct discover *discover)
 	loop_timer_set(&discover->save, mono_add_ms(loop_now(discover->setup.loop), SAVE_MS));
 }
 
-/* Starts from the saved list, unless there is a list already. Errors: -ENOMEM. */
+/* A starting edge waits for the first answer, so the saved list serves only if that is late.
+ * Errors: -ENOMEM. */
 static int load_saved_list(struct discover *discover)
 {
 	const struct discover_setup *setup = &discover->setup;
@@ -217,7 +218,7 @@ static int load_saved_list(struct discover *discover)
 	char path[SMALL_FILE_PATH_MAX];
 	struct conf *conf;
 
-	if (discover->answered || discover->list.servers || !setup->state_dir)
+	if (!setup->state_dir)
 		return 0;
 	if (list_cache_path(setup->state_dir, setup->pool, path) < 0)
 		return 0; /* on_list_save() reports it */
@@ -273,7 +274,6 @@ void discover_fail(struct discover *discover, const char *fmt, ...)
 	MUST(discover->kind == DISCOVER_KIND && error[0]);
 	bool is_cut = len >= (int)sizeof(error); /* the admin port shows the text too */
 	error[url_redact(error, strlen(error), is_cut)] = 0;
-	(void)load_saved_list(discover);
 	set_discover_error(discover, error);
 }
 
@@ -350,7 +350,6 @@ void discover_publish_answer(struct discover *discover, const struct discover_an
 		keeps_unready ? calloc(n + answer->n_unready + 1, sizeof(*all)) : NULL;
 
 	MUST(discover->kind == DISCOVER_KIND);
-	(void)load_saved_list(discover);
 	for (size_t i = 0; all && i < answer->n; i++)
 		all[i] = answer->servers[i];
 	for (size_t i = 0; all && i < answer->n_unready; i++) {
@@ -376,7 +375,7 @@ int discover_start(const struct discover_setup *setup, struct discover **ret_dis
 	if (setup->known) {
 		r = server_list_make(setup->known, setup->n_known, &discover->list);
 		schedule_list_save(discover); /* the reload may have changed state_dir */
-	} else if (setup->is_upgrade || !discover->source_kind->distrusts_saved) {
+	} else {
 		r = load_saved_list(discover);
 	}
 	if (r == 0)

@@ -27,8 +27,7 @@ struct discover_setup {
 	const struct discover_conf *conf;
 	const struct origin_conf *known; /* the list before a reload; copied. NULL: none */
 	size_t n_known;
-	bool is_upgrade; /* the old process has kept the saved list up to date */
-	bool is_staged;  /* nothing is saved before discover_adopt() */
+	bool is_staged; /* nothing is saved before discover_adopt() */
 	/* Called in a later turn, after the first answer or failure and after each change. */
 	void (*on_change)(void *arg);
 	void *arg;

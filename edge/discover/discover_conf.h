@@ -37,6 +37,13 @@ struct registry_tls_conf {
 	const char *certificate, *key; /* client's; NULL: none, and key in the same file */
 };
 
+/* Whether TLS is configured, but the URL would connect without it. `url` may be NULL. */
+static inline bool registry_tls_is_bypassed(const struct registry_tls_conf *tls, const char *url)
+{
+	return (tls->ca || tls->certificate || tls->key) &&
+	       span_starts(span_str(url), SPAN_LIT("http://"));
+}
+
 struct etcd_conf {
 	bool set;
 	const char **endpoints;

@@ -9,8 +9,6 @@
 struct discover_kind {
 	const char *name; /* its configuration key */
 	enum discover_overlap overlap;
-	/* The saved list is not used while the source's first answer is pending. */
-	bool distrusts_saved;
 	bool (*is_set)(const struct discover_conf *conf);
 	/* `setup` lives as long as the discover. The source may publish at once. Errors: -ENOMEM;
 	 * any other failure is reported and retried. */

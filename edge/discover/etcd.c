@@ -332,7 +332,6 @@ static bool etcd_is_set(const struct discover_conf *conf)
 const struct discover_kind discover_etcd = {
 	.name = "etcd",
 	.overlap = DISCOVER_OVERLAP_NONE,
-	.distrusts_saved = true,
 	.is_set = etcd_is_set,
 	.start = etcd_start,
 	.stop = registry_stop,

@@ -549,7 +549,6 @@ static bool kubernetes_is_set(const struct discover_conf *conf)
 const struct discover_kind discover_kubernetes = {
 	.name = "kubernetes",
 	.overlap = DISCOVER_OVERLAP_NONE,
-	.distrusts_saved = true,
 	.is_set = kubernetes_is_set,
 	.start = kubernetes_start,
 	.stop = registry_stop,

@@ -449,6 +449,8 @@ static int registry_start_call(struct registry *registry)
 	buf_add(&registry->url, buf_span(&req->path));
 	if (registry->url.failed)
 		return err_new(-ENOMEM);
+	if (registry_tls_is_bypassed(&tls, buf_text(&registry->url))) /* in a stored revision */
+		return err_new(-EPROTONOSUPPORT);
 	const struct http_call_request request = {
 		.url = buf_text(&registry->url),
 		.headers = headers,

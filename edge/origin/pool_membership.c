@@ -674,7 +674,6 @@ static struct discover_setup pool_discover_setup(struct watched_pool *pool)
 		.pool = pool->conf->name,
 		.state_dir = watch->setup.state_dir,
 		.readers = watch->setup.readers,
-		.is_upgrade = watch->setup.is_upgrade,
 		.is_staged = watch->setup.previous != NULL,
 		.conf = &pool->conf->discover,
 		.on_change = on_discover_change,

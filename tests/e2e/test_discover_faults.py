@@ -143,31 +143,40 @@ def test_etcd_without_its_json_gateway_is_named(tmp_path):
         etcd.kill()
 
 
-def test_check_names_settings_that_cannot_work(tmp_path):
-    rows = [
-        ("{kubernetes: {service: app, port: http, tls: {ca: there}}}", None),
-        ("{kubernetes: {service: app, port: 8080, ip_family: ipv6}}", None),
-        ("{srv: _http._tcp.app.example.}", None),
-        ("{file: there}", None),
-        ("{kubernetes: {service: app.shop}}", "matches no Service"),
-        ("{kubernetes: {service: app, namespace: shop.svc}}", "matches no namespace"),
-        ("{kubernetes: {service: app, port: HTTP}}", "matches no port"),
-        ("{kubernetes: {service: app, port: 70000}}", "matches no port"),
-        ("{kubernetes: {service: app, token_file: missing}}", "until the file can be read"),
-        ("{kubernetes: {service: app, tls: {ca: missing}}}", "until the file can be read"),
-        ("{kubernetes: {service: app, tls: {key: there}}}", 'no effect without "certificate"'),
-        ("{etcd: {endpoints: ['http://127.0.0.1:1'], prefix: /, tls: {ca: there}}}", "not encrypted"),
-        ("{srv: 'app.service.consul:8600'}", "not a DNS name"),
-        ("{file: invalid}", "invalid:1:"),
-    ]
-    (tmp_path / "there").write_text("origins: []")
-    (tmp_path / "invalid").write_text("origins: [{adress: '127.0.0.1:1'}]")
-    (tmp_path / "edge.yaml").write_text("\n".join([
-        "pools:", *(f"- {{name: p{i}, discover: {source}}}" for i, (source, _) in enumerate(rows)),
-        "node: {name: e, region: r}", "listeners: [{name: http, address: '127.0.0.1:8080'}]",
-        "services: [{name: s, hosts: ['*'], routes: [",
-        *(f"  {{path: {{exact: /{i}}}, proxy: {{pool: p{i}}}}}," for i in range(len(rows))), "]}]"]))
-    output = run_tool("meridian-edge", "--check", tmp_path / "edge.yaml").splitlines()
-    for number, (source, warning) in enumerate(rows, 2):
-        found = [line for line in output if f"edge.yaml:{number}:" in line]
-        assert [warning and warning in line for line in found] == ([True] if warning else []), (source, found)
+def check_pool(folder, keys: str, status: int) -> str:
+    (folder / "there").write_text("origins: []")
+    (folder / "invalid").write_text("origins: [{adress: '127.0.0.1:1'}]")
+    (folder / "edge.yaml").write_text("\n".join([
+        f"pools: [{{name: app, {keys}}}]", "node: {name: e, region: r}",
+        "listeners: [{name: http, address: '127.0.0.1:8080'}]", "services: [{routes: [{path: /, proxy: app}]}]"]))
+    output = run_tool("meridian-edge", "--check", folder / "edge.yaml", status=status)
+    return "\n".join(line for line in output.splitlines() if "edge.yaml:1:" in line)
+
+
+@pytest.mark.parametrize("source, warning", [
+    ("{kubernetes: {service: app, port: http, tls: {ca: there}}}", None),
+    ("{kubernetes: {service: app, port: 8080, ip_family: ipv6}}", None),
+    ("{srv: _http._tcp.app.example.}", None),
+    ("{file: there}", None),
+    ("{kubernetes: {service: app, token_file: missing}}", "until the file can be read"),
+    ("{kubernetes: {service: app, tls: {ca: missing}}}", "until the file can be read"),
+    ("{kubernetes: {service: app, tls: {key: there}}}", 'no effect without "certificate"'),
+    ("{file: invalid}", "invalid:1:"),
+])
+def test_check_warns_of_settings_that_may_not_work(tmp_path, source, warning):
+    found = check_pool(tmp_path, f"discover: {source}", 0)
+    assert warning in found if warning else not found
+
+
+@pytest.mark.parametrize("keys, error", [
+    ("discover: {kubernetes: {service: app.shop}}", "matches no Service"),
+    ("discover: {kubernetes: {service: app, namespace: shop.svc}}", "matches no namespace"),
+    ("discover: {kubernetes: {service: app, port: HTTP}}", "matches no port"),
+    ("discover: {kubernetes: {service: app, port: 70000}}", "matches no port"),
+    ("discover: {kubernetes: {service: app, server: 'http://127.0.0.1:1', tls: {ca: there}}}", "not encrypted"),
+    ("discover: {etcd: {endpoints: ['http://127.0.0.1:1'], prefix: /, tls: {ca: there}}}", "not encrypted"),
+    ("discover: {srv: 'app.service.consul:8600'}", "not a DNS name"),
+    ("origins: ['127.0.0.1:1'], tls: {server_name: 'a.example:443'}", "without a port"),
+])
+def test_check_refuses_settings_that_cannot_work(tmp_path, keys, error):
+    assert error in check_pool(tmp_path, keys, 78)

@@ -195,14 +195,16 @@ def test_the_saved_list_does_not_bring_a_deleted_pod_back(pods, how):
     assert_unused(pods.site, server)
 
 
-def test_the_saved_list_is_not_used_while_the_api_is_only_slow(pods):
+def test_an_edge_starts_with_the_saved_list_while_the_api_hangs(pods):
     server = pods.add()
     pods.wait_saved(server)
     pods.crash()
     pods.api.slices.clear()
     pods.api.may_list.clear()
     pods.site.program.start()
-    assert_unused(pods.site, server)
+    assert b"loaded" in get(pods.site)
+    pods.api.may_list.set()
+    assert_emptied(pods.site, server, has_slices=False)
 
 
 def test_a_deleted_pod_does_not_stand_in_for_an_unhealthy_replacement(pods):
@@ -265,6 +267,32 @@ def test_the_last_srv_record_is_removed(tmp_path):
         assert_emptied(site, server)
         for name in ("addresses.json", "discovered-app.json"):
             until(lambda: "pod.test" not in (tmp_path / name).read_text(), f"the removal is saved in {name}", 60)
+    finally:
+        site.stop()
+        names.stop()
+
+
+def test_a_deleted_host_name_loses_its_address_but_a_failed_lookup_keeps_it(tmp_path):
+    names = NameServer()
+    site = Site(tmp_path, None, {"resolver": {"servers": [names.address], "timeout": "300ms", "tries": 1}})
+    try:
+        server = site.server()
+        names.records["app.test", "A"] = ["127.0.0.1"]
+        site.program.config["pools"][0]["origins"] = [server.address.replace("127.0.0.1", "app.test")]
+        site.program.config["state_directory"] = str(tmp_path)
+        site.program.write_config()
+        site.start()
+        names.silent = True
+        until(lambda: site.program.says("origin.unresolved"), "the lookup fails")
+        assert_served(site, server)
+        del names.records["app.test", "A"]
+        names.silent = False
+        site.knows()
+        until(lambda: not server._open, "its keep-alive connections are closed")
+        assert_unused(site, server)
+        until(lambda: "app.test" not in (tmp_path / "addresses.json").read_text(), "the removal is saved", 60)
+        names.records["app.test", "A"] = ["127.0.0.1"]
+        assert_served(site, server)
     finally:
         site.stop()
         names.stop()

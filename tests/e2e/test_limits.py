@@ -57,14 +57,14 @@ def test_services_that_cannot_be_reported_are_refused(cluster, names, message):
     assert status == EX_CONFIG and message in output, output
 
 
-def test_settings_that_are_truncated_cause_a_warning(cluster):
+def test_settings_that_would_be_truncated_are_reported(cluster):
     edge, gtm = cluster.edges["eu-west-1"], cluster.gtms["gtm-1"]
     edge.config["pools"][0]["health_check"]["http"]["headers"] = {f"X-{number}": "1" for number in range(65)}
     gtm.config["fallback"] = {WWW: [f"192.0.2.{number}" for number in range(1, 10)]}
-    for program, message in ((edge, "65 headers exceed the limit of 64"),
-                             (gtm, "9 addresses of one family exceed the limit of 8")):
+    for program, expected, message in ((edge, EX_CONFIG, "65 headers exceed the limit of 64"),
+                                       (gtm, 0, "9 addresses of one family exceed the limit of 8")):
         status, output = check(program)
-        assert status == 0 and message in output, output
+        assert status == expected and message in output, output
 
 
 def test_a_name_gives_all_its_addresses_up_to_the_limit(tmp_path):

@@ -119,7 +119,7 @@ static void settings_of_an_http_pool(void **state)
 		{ NAMED "protocol: auto, tls: {server_name: a.example.}", NULL },
 		{ NAMED "protocol: tcp", "`protocol: tcp`" },
 		{ NAMED "tls: {verify: false, ca: ca.pem}", "`tls.ca`" },
-		{ NAMED "tls: {server_name: 'a.example:443'}", "without a port" },
+		{ NAMED "tls: {server_name: 'a.example:443', verify: false}", NULL },
 	};
 
 	(void)state;
