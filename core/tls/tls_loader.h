@@ -22,3 +22,10 @@ int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf 
  * one. Call it before the context is used. `loader` is NULL if it was for the context. */
 int tls_server_add(struct tls_loader *loader, struct tls_context *tls, const char *certificate_file,
 		   const char *key_file, char *reterr);
+
+/* As tls_server_new_with() and tls_server_add(), with certificate i of `from` in place of files. */
+int tls_server_new_from(struct tls_loader *loader, const struct tls_server_conf *conf,
+			const struct tls_context *from, size_t i, struct tls_context **ret_tls,
+			char *reterr);
+int tls_server_add_from(struct tls_context *tls, const struct tls_context *from, size_t i,
+			char *reterr);

@@ -164,21 +164,14 @@ static char *names_read(const X509 *certificate)
 	return copy ? memcpy(copy, names.at, names.len) : NULL;
 }
 
-int tls_server_add(struct tls_loader *loader, struct tls_context *tls, const char *file,
-		   const char *key_file, char *reterr)
+/* Adds the certificate that `ctx` has loaded last. */
+static int tls_server_take_loaded(struct tls_context *tls, SSL_CTX *ctx, const char *file,
+				  char *reterr)
 {
-	STACK_OF(X509) *chain = NULL;
-	SSL_CTX *ctx = tls->ctx;
-
-	MUST(tls->kind == TLS_KIND && tls->is_server);
-	if (tls->n_certificates == TLS_MAX_CERTIFICATES)
-		return tls_error(reterr, file, "exceeds the limit on certificates", -EINVAL);
-	int r = ctx ? tls_certificate_load(ctx, file, key_file, reterr)
-		    : tls_loader_load(loader, file, key_file, &ctx, reterr);
-	if (r < 0)
-		return err_pass(r);
 	struct tls_certificate added = { .leaf = SSL_CTX_get0_certificate(ctx),
 					 .key = SSL_CTX_get0_privatekey(ctx) };
+	STACK_OF(X509) *chain = NULL;
+
 	SSL_CTX_get0_chain_certs(ctx, &chain);
 	if (!tls->names)
 		tls->names = names_read(added.leaf);
@@ -190,6 +183,38 @@ int tls_server_add(struct tls_loader *loader, struct tls_context *tls, const cha
 	tls->certificates[tls->n_certificates++] = added;
 	tls_dates_note_chain(tls, ctx);
 	return 0;
+}
+
+int tls_server_add(struct tls_loader *loader, struct tls_context *tls, const char *file,
+		   const char *key_file, char *reterr)
+{
+	SSL_CTX *ctx = tls->ctx;
+
+	MUST(tls->kind == TLS_KIND && tls->is_server);
+	if (tls->n_certificates == TLS_MAX_CERTIFICATES)
+		return tls_error(reterr, file, "exceeds the limit on certificates", -EINVAL);
+	int r = ctx ? tls_certificate_load(ctx, file, key_file, reterr)
+		    : tls_loader_load(loader, file, key_file, &ctx, reterr);
+	if (r < 0)
+		return err_pass(r);
+	return err_pass(tls_server_take_loaded(tls, ctx, file, reterr));
+}
+
+int tls_server_add_from(struct tls_context *tls, const struct tls_context *from, size_t i,
+			char *reterr)
+{
+	MUST(i < from->n_certificates && tls->n_certificates < TLS_MAX_CERTIFICATES);
+	const struct tls_certificate *kept = &from->certificates[i];
+	CLEANUP(tls_ctx_drop) SSL_CTX *scratch = NULL;
+
+	if (!tls->ctx && tls_context_new(TLS_server_method(), SPAN_NONE, &scratch) < 0)
+		return tls_error(reterr, NULL, err_text(-ENOMEM), -ENOMEM);
+	if (scratch) /* the certificate has been checked */
+		SSL_CTX_set_security_level(scratch, 0);
+	SSL_CTX *ctx = tls->ctx ? tls->ctx : scratch;
+	if (SSL_CTX_use_cert_and_key(ctx, kept->leaf, kept->key, kept->chain, 1) != 1)
+		return tls_error_from_ssl(reterr, NULL, "cannot keep the previous certificate");
+	return err_pass(tls_server_take_loaded(tls, ctx, NULL, reterr));
 }
 
 /* NULL: out of memory. */
@@ -211,8 +236,10 @@ static struct tls_context *tls_server_alloc(const struct tls_loader *loader,
 	return tls;
 }
 
-int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf *conf,
-			struct tls_context **ret_tls, char *reterr)
+/* `from` NULL: the certificate is read from the files in `conf`. */
+int tls_server_new_from(struct tls_loader *loader, const struct tls_server_conf *conf,
+			const struct tls_context *from, size_t i, struct tls_context **ret_tls,
+			char *reterr)
 {
 	struct tls_context *tls = tls_server_alloc(loader, conf);
 
@@ -220,7 +247,9 @@ int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf 
 		return tls_error(reterr, conf->certificate_file, err_text(-ENOMEM), -ENOMEM);
 	tls->is_server = true;
 	int r = tls->ctx ? tls_server_configure(tls->ctx, conf, reterr) : 0;
-	if (r == 0 && conf->certificate_file)
+	if (r == 0 && from)
+		r = tls_server_add_from(tls, from, i, reterr);
+	else if (r == 0 && conf->certificate_file)
 		r = tls_server_add(loader, tls, conf->certificate_file, conf->key_file, reterr);
 	if (r == 0 && (r = session_id_context_set(tls, loader ? tls_loader_base(loader) : tls)) < 0)
 		tls_error(reterr, conf->certificate_file, err_text(r), r);
@@ -230,6 +259,12 @@ int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf 
 	}
 	*ret_tls = tls;
 	return 0;
+}
+
+int tls_server_new_with(struct tls_loader *loader, const struct tls_server_conf *conf,
+			struct tls_context **ret_tls, char *reterr)
+{
+	return err_pass(tls_server_new_from(loader, conf, NULL, 0, ret_tls, reterr));
 }
 
 int tls_server_new(const struct tls_server_conf *conf, struct tls_context **ret_tls, char *reterr)

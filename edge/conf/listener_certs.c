@@ -122,7 +122,7 @@ static bool certs_have_skipped(const struct edge_certs *certs, const struct list
 {
 	const struct skipped_cert *at = certs->skipped;
 
-	while (at && at->tls != tls)
+	while (at && (at->tls != tls || at->is_harmless))
 		at = at->next;
 	return at;
 }
@@ -131,33 +131,69 @@ static bool was_skipped(const struct edge_certs *before, const char *listener_pa
 {
 	const struct skipped_cert *at = before ? before->skipped : NULL;
 
-	while (at && strcmp(at->path, listener_path) != 0)
+	while (at && (at->is_harmless || strcmp(at->path, listener_path) != 0))
 		at = at->next;
 	return at;
+}
+
+static int skipped_cert_add(struct edge_certs *certs, struct skipped_cert entry)
+{
+	struct skipped_cert *skipped = arena_take(&certs->paths, sizeof(*skipped));
+
+	entry.next = certs->skipped;
+	entry.path = arena_copy_str(&certs->paths, span_str(entry.path));
+	entry.reason = arena_copy_str(&certs->paths, span_str(entry.reason));
+	if (!skipped || !entry.path || !entry.reason)
+		return err_new(-ENOMEM);
+	*skipped = entry;
+	certs->skipped = skipped;
+	return 0;
+}
+
+static int harmless_fault_add(const struct certs_loader *loader, const char *text)
+{
+	return err_pass(skipped_cert_add(
+		loader->certs, (struct skipped_cert){ NULL, loader->tls, "", text, true }));
+}
+
+static const char *listener_path_of(const struct certs_loader *loader, const char *path,
+				    char ret_path[PATH_MAX])
+{
+	snprintf(ret_path, PATH_MAX, "%s:%s", loader->listener_name ? loader->listener_name : "",
+		 path);
+	return ret_path;
 }
 
 /* As cert_error_report(), but skips `path` if that loses no certificate that is being served. */
 static int cert_file_fault(const struct certs_loader *loader, int r, const void *place,
 			   const char *path, const char *text)
 {
-	struct edge_certs *certs = loader->certs;
 	char listener_path[PATH_MAX];
 
 	if (r == 0 || r == -ENOMEM)
 		return err_pass(r);
-	snprintf(listener_path, sizeof(listener_path), "%s:%s",
-		 loader->listener_name ? loader->listener_name : "", path);
+	listener_path_of(loader, path, listener_path);
 	if (!skipped_certs_are_allowed() && !was_skipped(loader->reload.before, listener_path))
 		return err_pass(cert_error_report(loader, r, place, text));
-	struct skipped_cert *skipped = arena_take(&certs->paths, sizeof(*skipped));
-	const char *copy = arena_copy_str(&certs->paths, span_str(listener_path));
-	const char *reason = arena_copy_str(&certs->paths, span_str(text));
+	return err_pass(skipped_cert_add(
+		loader->certs,
+		(struct skipped_cert){ NULL, loader->tls, listener_path, text, false }));
+}
 
-	if (!skipped || !copy || !reason)
-		return err_new(-ENOMEM);
-	*skipped = (struct skipped_cert){ certs->skipped, loader->tls, copy, reason };
-	certs->skipped = skipped;
-	return 0;
+/* Handles the result `r` of adding one certificate. */
+static int cert_add_finish(const struct certs_loader *loader, struct cert_set *set, int r,
+			   const void *place, const char *path, const char *text)
+{
+	char listener_path[PATH_MAX], keep_error[CERT_ERROR_TEXT];
+
+	if (r == CERT_KEPT)
+		return err_pass(harmless_fault_add(loader, text));
+	if (r == 0 || r == -ENOMEM || !loader->reload.is_renewal ||
+	    was_skipped(loader->reload.before, listener_path_of(loader, path, listener_path)))
+		return err_pass(cert_file_fault(loader, r, place, path, text));
+	r = cert_set_keep(set, path, keep_error);
+	return err_pass(r < 0 ? cert_error_report(loader, r, place, keep_error)
+			      : harmless_fault_add(loader, text));
 }
 
 static bool certs_load_is_cancelled(const struct certs_loader *loader)
@@ -182,7 +218,7 @@ static int missing_key_report(const struct directory_loader *dir, int r, const c
 		 "%.*s.key%s%.100s%s in the same directory",
 		 path, (int)MIN(dot ? (size_t)(dot - name) : strlen(name), (size_t)100), name,
 		 dot ? " or " : "", dot ? name : "", dot ? ".key" : "");
-	return err_pass(cert_file_fault(dir->loader, r, dir->place, path, text));
+	return err_pass(cert_add_finish(dir->loader, dir->set, r, dir->place, path, text));
 }
 
 static int directory_cert_add(const char *certificate_file, const char *key_file, void *arg)
@@ -213,7 +249,7 @@ static int directory_cert_add(const char *certificate_file, const char *key_file
 	dir->has_failed |= r < 0;
 	if (r < 0 && !key_file && kind == CERT_FILE_CHAIN && strstr(text, "no private key in PEM"))
 		return err_pass(missing_key_report(dir, r, certificate));
-	return err_pass(cert_file_fault(dir->loader, r, dir->place, certificate, text));
+	return err_pass(cert_add_finish(dir->loader, dir->set, r, dir->place, certificate, text));
 }
 
 /* *ret_is_empty: the directory has no certificate, not even an invalid one. */
@@ -269,7 +305,7 @@ static int listener_certs_add(const struct certs_loader *loader,
 		if (certificate->acme && (added == -ENOENT || added == -EINVAL))
 			pending = certificate;
 		else
-			r = cert_file_fault(loader, added, &certificate->certificate,
+			r = cert_add_finish(loader, set, added, &certificate->certificate,
 					    certificate->certificate, text);
 	}
 	if (r == 0 && pending && cert_set_count(set) == 0)
@@ -315,6 +351,41 @@ static int listener_certs_load(const struct certs_loader *loader, const struct c
 	return err_pass(closed_set_new(loader, *conf, ret_set));
 }
 
+static void on_renewal_error(void *first_error, const void *place, const char *text)
+{
+	(void)place;
+	if (!*(char *)first_error)
+		snprintf(first_error, CERT_ERROR_TEXT, "%s", text);
+}
+
+/* A fault that is not one certificate's, such as of a directory or the client CA, leaves the whole
+ * listener as it was. */
+static int listener_certs_renew(struct certs_loader loader, const struct cert_set_conf *conf,
+				size_t i)
+{
+	const struct edge_certs *before = loader.reload.before;
+	struct edge_certs *certs = loader.certs;
+	const struct skipped_cert *of_others = certs->skipped;
+	char error[CERT_ERROR_TEXT] = "";
+
+	MUST(before->n_sets == certs->n_sets);
+	loader.on_error = on_renewal_error;
+	loader.arg = error;
+	int r = listener_certs_load(&loader, conf, &certs->sets[i]);
+	if (r < 0 || (!error[0] && cert_set_count(certs->sets[i])))
+		return err_pass(r);
+	cert_set_unref(certs->sets[i]);
+	certs->sets[i] = cert_set_ref(before->sets[i]);
+	if (!error[0]) /* only new files are left, which are invalid and listed */
+		return 0;
+	certs->skipped = of_others;
+	for (const struct skipped_cert *at = before->skipped; r == 0 && at; at = at->next) {
+		if (at->tls == loader.tls && !at->is_harmless)
+			r = skipped_cert_add(certs, *at);
+	}
+	return err_pass(r < 0 ? r : harmless_fault_add(&loader, error));
+}
+
 int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		   struct edge_certs_reload reload, edge_certs_error_fn on_error, void *arg,
 		   struct edge_certs **ret_certs)
@@ -327,6 +398,7 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 	arena_init(&certs->paths, PATHS_MAX_BYTES);
 	snapshot_init(&certs->snapshot, edge_certs_free);
 	certs->n_sets = edge->n_listeners;
+	certs->retry_at_s = INT64_MAX;
 	certs->stamp = edge_certs_stamp(edge);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct listener_section *listener = &edge->listeners[i];
@@ -338,14 +410,18 @@ int edge_certs_new(const struct edge_conf *edge, struct tls_tickets *tickets,
 		buf_init(&storage, ALPN_MAX_BYTES);
 		const struct cert_set_conf conf =
 			listener_cert_set_conf(edge, listener, tickets, &storage);
-		int r = storage.failed ? err_new(-ENOMEM)
-				       : listener_certs_load(&loader, &conf, &certs->sets[i]);
+		int r = storage.failed      ? err_new(-ENOMEM)
+			: reload.is_renewal ? listener_certs_renew(loader, &conf, i)
+					    : listener_certs_load(&loader, &conf, &certs->sets[i]);
 		buf_fini(&storage);
 		if (r < 0) {
 			edge_certs_unref(certs);
 			return err_pass(r);
 		}
+		if (reload.is_renewal && certs->sets[i] == reload.before->sets[i])
+			continue;
 		certs->n_loaded += cert_set_n_loaded(certs->sets[i]);
+		certs->retry_at_s = MIN(certs->retry_at_s, cert_set_retry_at_s(certs->sets[i]));
 	}
 	*ret_certs = certs;
 	return 0;

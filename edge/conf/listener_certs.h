@@ -15,11 +15,13 @@ struct skipped_cert {
 	const struct skipped_cert *next;
 	const struct listener_tls_conf *tls;
 	const char *path, *reason; /* `path` is "LISTENER:FILE" */
+	bool is_harmless;          /* the listener still has all that it served before */
 };
 
 struct edge_certs {
 	struct snapshot snapshot;
 	uint64_t stamp;     /* edge_certs_stamp(), taken before the files were read */
+	int64_t retry_at_s; /* see cert_set_retry_at_s() */
 	size_t n_loaded;    /* certificates that could not be reused */
 	struct arena paths; /* of the files that were found in directories */
 	const struct skipped_cert *skipped; /* in `paths`; NULL: none */
@@ -33,6 +35,9 @@ typedef void (*edge_certs_error_fn)(void *arg, const void *place, const char *te
 struct edge_certs_reload {
 	const struct edge_certs *before; /* its unchanged certificates are reused; NULL: none */
 	const atomic_bool *is_cancelled; /* may be NULL */
+	/* `before` is in use, with the same configuration. No file is then an error: the listener
+	 * keeps what it had from that file. */
+	bool is_renewal;
 };
 
 /* Reads all files. After a reported error, sets may be empty and the result must not be used.

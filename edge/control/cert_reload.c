@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * cert_reload: reloads changed TLS certificate files and sets up OCSP stapling. The loader thread
- * checks the files every 2 s, and the workers get the new certificates. An invalid file is logged,
- * and the previous certificates stay in use.
+ * checks the files every 2 s, and the workers get the new certificates. An invalid file is
+ * reported, and its previous certificate stays in use.
  */
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -13,15 +13,6 @@
 #include "edge/tls/ocsp_stapling.h"
 
 enum { CHECK_MS = 2000 };
-
-static void on_cert_error(void *arg, const void *place, const char *text)
-{
-	unsigned *n_errors = arg;
-
-	(void)place;
-	(*n_errors)++;
-	LOG_ERROR("certificates.kept", kv_str("reason", text));
-}
 
 /* Lists the TLS contexts of listeners with OCSP stapling. With NULL, only counts them. */
 static size_t list_stapling_contexts(const struct edge_control *control,
@@ -62,8 +53,10 @@ void cert_reload_set_served(struct edge_control *control, struct edge_certs *cer
 	edge_certs_unref(control->loader.served);
 	control->loader.served = certs;
 	skipped_certs_clear(SKIPPED_BY_LISTENERS);
-	for (const struct skipped_cert *at = certs->skipped; at; at = at->next)
-		skipped_certs_add(SKIPPED_BY_LISTENERS, at->reason);
+	for (const struct skipped_cert *at = certs->skipped; at; at = at->next) {
+		if (!at->is_harmless)
+			skipped_certs_add(SKIPPED_BY_LISTENERS, at->reason);
+	}
 	self_check_certs_changed(control->self_check);
 	edge_update_healthz(control);
 }
@@ -93,22 +86,21 @@ struct certs_job {
 	struct job job;
 	struct edge_control *control;
 	struct edge_config *config;      /* a reference */
+	struct edge_certs *served;       /* a reference */
 	uint64_t hash_loaded, hash_seen; /* copies of the loader's, which the job updates */
 	bool must_load;
-	struct edge_certs *certs; /* a reference; NULL: unchanged, or refused */
+	struct edge_certs *certs; /* a reference; NULL: unchanged, or failed */
 };
 
 static void certs_load(struct edge_loader *loader, struct certs_job *job)
 {
-	const struct edge_certs_reload reload = { loader->certs, &loader->is_stopping };
-	unsigned n_errors = 0;
-	int r = edge_certs_new(job->config->edge, job->config->tickets, reload, on_cert_error,
-			       &n_errors, &job->certs);
+	const struct edge_certs_reload reload = { job->served, &loader->is_stopping,
+						  .is_renewal = true };
+	int r = edge_certs_new(job->config->edge, job->config->tickets, reload, NULL, NULL,
+			       &job->certs);
 
 	if (r < 0 && r != -ECANCELED)
 		LOG_ERROR("certificates.kept", kv_err(r));
-	if (n_errors)
-		edge_certs_unref(TAKE(job->certs));
 	if (job->certs)
 		loader_keep_certs(loader, job->certs);
 }
@@ -122,11 +114,25 @@ static void certs_job_run(struct job *base)
 	edge_certs_unref(TAKE(job->control->loader.retired));
 	/* A certificate and its key are two files, so they must be unchanged for two checks. */
 	job->must_load |= hash != job->hash_loaded && hash == job->hash_seen;
+	job->must_load |= wall_read_us() / 1000000 > job->served->retry_at_s;
 	job->hash_seen = hash;
 	if (!job->must_load)
 		return;
 	job->hash_loaded = hash;
 	certs_load(&job->control->loader, job);
+}
+
+/* Logs the files whose previous certificates stay in use. True: there are some. */
+static bool certs_log_kept(const struct edge_certs *certs)
+{
+	bool has_kept = false;
+
+	for (const struct skipped_cert *at = certs->skipped; at; at = at->next) {
+		if (at->is_harmless)
+			LOG_ERROR("certificates.kept", kv_str("reason", at->reason));
+		has_kept |= at->is_harmless;
+	}
+	return has_kept;
 }
 
 static void certs_job_finish(struct edge_control *control, const struct certs_job *job)
@@ -142,9 +148,10 @@ static void certs_job_finish(struct edge_control *control, const struct certs_jo
 		if (control->origins)
 			edge_report_services(control);
 	}
+	bool has_failed = !job->certs || certs_log_kept(job->certs);
 	if (job->must_load)
 		metric_add(control->daemon.metrics,
-			   job->certs ? CONTROL_METRIC_CERTS : CONTROL_METRIC_CERTS_FAILED, 1);
+			   has_failed ? CONTROL_METRIC_CERTS_FAILED : CONTROL_METRIC_CERTS, 1);
 	if (control->loader.must_read_certs)
 		cert_reload_now(control);
 }
@@ -157,6 +164,7 @@ static void on_certs_job_done(struct mail *mail, bool dropped)
 	if (!dropped)
 		certs_job_finish(job->control, job);
 	edge_certs_unref(job->certs);
+	edge_certs_unref(job->served);
 	edge_config_unref(job->config);
 	free(job);
 }
@@ -173,10 +181,12 @@ static void certs_check(struct edge_control *control)
 		.job = { .run = certs_job_run, .mail = { .fn = on_certs_job_done } },
 		.control = control,
 		.config = edge_config_ref(control->config),
+		.served = loader->served,
 		.hash_loaded = loader->hash_loaded,
 		.hash_seen = loader->hash_seen,
 		.must_load = loader->must_read_certs,
 	};
+	snapshot_ref(&job->served->snapshot);
 	loader->n_jobs++;
 	if (thread_pool_submit(loader->thread, &job->job) == 0)
 		loader->must_read_certs = false;
@@ -203,6 +213,9 @@ static void on_certs_timer(void *arg)
 
 void cert_reload_apply(struct edge_control *control)
 {
+	/* A reload clears the report of a kept certificate, so the next check repeats it. */
+	for (const struct skipped_cert *at = control->config->certs->skipped; at; at = at->next)
+		control->loader.must_read_certs |= at->is_harmless;
 	certs_watch(control, control->config->certs);
 	if (control->acme)
 		acme_manager_set(control->acme, &control->config->edge->acme,

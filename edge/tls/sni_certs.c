@@ -18,6 +18,7 @@
 #include "core/base/hash_table.h"
 #include "core/base/obj.h"
 #include "core/tls/tls_loader.h"
+#include "edge/tls/cert_expiry.h"
 
 #define CERT_SET_KIND OBJ_KIND('c', 'e', 'r', 't')
 
@@ -40,6 +41,8 @@ struct cert_source {
 	struct cert_stamp stamp;
 	struct cert_digest digest;
 	const char *certificate_file, *key_file; /* borrowed while the set is built */
+	uint64_t file_hash;                      /* of the name in `certificate_file` */
+	const struct cert_source *kept; /* while the set is built: loaded in place of the files */
 	enum tls_key_type key_type;
 	struct cert_context *context;
 };
@@ -63,11 +66,14 @@ struct cert_set {
 	struct cert_context **contexts; /* owned; in the order of addition */
 	size_t n_contexts, max_contexts, n_loaded;
 	struct cert_name *names;
-	struct cert_source *sources;   /* by digest: those that a later set may share */
-	struct cert_stamp *stamps;     /* of the same sources */
-	struct cert_context *unpaired; /* by names_hash */
-	struct tls_loader *loader;     /* while the set is built, after the first certificate */
-	const struct cert_set *before; /* while the set is built; NULL: nothing is shared */
+	struct cert_source *sources;     /* by digest: those that a later set may share */
+	struct cert_stamp *stamps;       /* of the same sources */
+	struct cert_context *unpaired;   /* by names_hash */
+	struct tls_loader *loader;       /* while the set is built, after the first certificate */
+	const struct cert_set *before;   /* while the set is built; NULL: nothing is shared */
+	const struct cert_set *previous; /* likewise: the same listener's, whatever its settings */
+	uint64_t listener_hash;
+	int64_t retry_at_s;
 };
 
 static void cert_set_free(struct cert_set *set)
@@ -97,7 +103,9 @@ int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set)
 	if (!set)
 		return err_new(-ENOMEM);
 	set->n_refs = 1;
+	set->retry_at_s = INT64_MAX;
 	set->conf = *conf;
+	set->listener_hash = hash_fixed(span_str(conf->server.policy), 0);
 	if (!conf->server.min_version)
 		set->conf.server.min_version = 0x0303;
 	if (!conf->server.max_version)
@@ -284,6 +292,11 @@ static void cert_source_verify(struct cert_source *source)
 	source->digest.is_valid = cert_digest_equal(&now, &source->digest);
 }
 
+static size_t cert_source_index(const struct cert_source *source)
+{
+	return (size_t)(source - source->context->sources);
+}
+
 static int cert_source_load(struct cert_set *set, struct cert_source *source,
 			    struct tls_context **ret_tls, char *reterr)
 {
@@ -296,7 +309,9 @@ static int cert_source_load(struct cert_set *set, struct cert_source *source,
 	}
 	conf.certificate_file = source->certificate_file;
 	conf.key_file = source->key_file;
-	int r = tls_server_new_with(set->loader, &conf, ret_tls, reterr);
+	int r = source->kept ? tls_server_new_from(set->loader, &conf, source->kept->context->tls,
+						   cert_source_index(source->kept), ret_tls, reterr)
+			     : tls_server_new_with(set->loader, &conf, ret_tls, reterr);
 	if (r < 0)
 		return err_pass(r);
 	source->key_type = conf.certificate_file ? tls_server_key_type(*ret_tls) : TLS_KEY_OTHER;
@@ -319,28 +334,122 @@ static int unshare_context(struct cert_set *set, struct cert_context *context, c
 	return 0;
 }
 
-static int cert_set_load(struct cert_set *set, struct cert_source *source, char *reterr)
+/* Takes over the reference to `tls`, which has the source's certificate. */
+static int cert_set_place(struct cert_set *set, struct cert_source *source, struct tls_context *tls,
+			  char *reterr)
 {
-	struct cert_context draft = { .tls = NULL };
-	int r = cert_source_load(set, source, &draft.tls, reterr);
-
-	if (r < 0)
-		return err_pass(r);
-	draft.names_hash = names_hash(draft.tls);
+	const struct cert_context draft = { .tls = tls, .names_hash = names_hash(tls) };
 	struct cert_context *partner = partner_find(set, draft.names_hash, source->key_type);
+
 	if (!partner)
 		return err_pass(cert_context_add(set, &draft, source, reterr));
-	tls_unref(draft.tls);
-	r = partner->shared ? unshare_context(set, partner, reterr) : 0;
+	int r = partner->shared ? unshare_context(set, partner, reterr) : 0;
 	if (r == 0)
-		r = tls_server_add(set->loader, partner->tls, source->certificate_file,
-				   source->key_file, reterr);
+		r = source->kept
+			    ? tls_server_add_from(partner->tls, tls, 0, reterr)
+			    : tls_server_add(set->loader, partner->tls, source->certificate_file,
+					     source->key_file, reterr);
+	tls_unref(tls);
 	if (r < 0)
 		return err_pass(r);
 	cert_source_verify(source);
 	cert_source_add(set, partner, source);
 	return 0;
 }
+
+/* ---- keeping the previous certificate ---- */
+
+/* The previous set's source from this file. Failing that, one like `tls`, unless that is NULL. */
+static const struct cert_source *previous_source(const struct cert_set *set, uint64_t file_hash,
+						 const struct tls_context *tls)
+{
+	const uint64_t names = tls ? names_hash(tls) : 0;
+	const struct cert_source *alike = NULL;
+
+	for (size_t i = 0; set->previous && i < set->previous->n_contexts; i++) {
+		const struct cert_context *context = set->previous->contexts[i];
+
+		for (size_t k = 0; k < tls_server_count(context->tls); k++) {
+			const struct cert_source *source = &context->sources[k];
+
+			if (source->file_hash == file_hash)
+				return source;
+			if (!alike && tls && context->names_hash == names &&
+			    source->key_type == tls_server_key_type(tls))
+				alike = source;
+		}
+	}
+	return alike;
+}
+
+/* It has no digest or stamp, so the next set reads the files again. */
+static int cert_set_add_kept(struct cert_set *set, const char *certificate_file,
+			     const struct cert_source *kept, char *reterr)
+{
+	struct cert_source source = { .certificate_file = certificate_file,
+				      .file_hash = hash_fixed(span_str(certificate_file), 0),
+				      .kept = kept };
+	struct tls_context *tls;
+	int r = cert_source_load(set, &source, &tls, reterr);
+
+	if (r == 0)
+		r = cert_set_place(set, &source, tls, reterr);
+	return r < 0 ? err_pass(r) : CERT_KEPT;
+}
+
+int cert_set_keep(struct cert_set *set, const char *certificate_file, char *reterr)
+{
+	const struct cert_source *kept =
+		previous_source(set, hash_fixed(span_str(certificate_file), 0), NULL);
+
+	return kept ? cert_set_add_kept(set, certificate_file, kept, reterr) : 0;
+}
+
+static bool leaf_is_current(const struct tls_context *tls, size_t i, int64_t now_s)
+{
+	const struct validity validity = cert_validity(tls_server_leaf(tls, i));
+
+	return now_s >= validity.from_s && now_s < validity.until_s;
+}
+
+/* The previous source, if its certificate is valid now and that of `tls` is not. */
+static const struct cert_source *better_source(const struct cert_set *set,
+					       const struct cert_source *source,
+					       const struct tls_context *tls, int64_t now_s)
+{
+	if (!set->previous || !tls_server_count(tls) || leaf_is_current(tls, 0, now_s))
+		return NULL;
+	const struct cert_source *old = previous_source(set, source->file_hash, tls);
+	return old && leaf_is_current(old->context->tls, cert_source_index(old), now_s) ? old
+											: NULL;
+}
+
+static int cert_set_load(struct cert_set *set, struct cert_source *source, char *reterr)
+{
+	const int64_t now_s = time(NULL);
+	struct tls_context *tls;
+	int r = cert_source_load(set, source, &tls, reterr);
+
+	if (r < 0)
+		return err_pass(r);
+	const struct cert_source *kept = better_source(set, source, tls, now_s);
+	if (!kept)
+		return err_pass(cert_set_place(set, source, tls, reterr));
+	const int64_t from_s = cert_validity(tls_server_leaf(tls, 0)).from_s;
+	tls_unref(tls);
+	if (now_s < from_s)
+		set->retry_at_s = MIN(set->retry_at_s, from_s);
+	snprintf(reterr, CERT_ERROR_TEXT, "%.160s: the certificate %s", source->certificate_file,
+		 now_s < from_s ? "is not valid yet" : "has expired");
+	return cert_set_add_kept(set, source->certificate_file, kept, reterr);
+}
+
+int64_t cert_set_retry_at_s(const struct cert_set *set)
+{
+	return set->retry_at_s;
+}
+
+/* ---- reusing unchanged certificates ---- */
 
 static const struct cert_source *cert_source_find(const struct cert_set *set,
 						  const struct cert_digest *digest)
@@ -377,6 +486,7 @@ static int cert_set_add_source(struct cert_set *set, const char *certificate_fil
 		.digest = old ? old->digest : cert_digest_of_files(certificate_file, key_file),
 		.certificate_file = certificate_file,
 		.key_file = key_file,
+		.file_hash = hash_fixed(span_str(certificate_file), 0),
 	};
 
 	MUST(set->kind == CERT_SET_KIND);
@@ -420,6 +530,8 @@ void cert_set_reuse(struct cert_set *set, const struct cert_set *before)
 {
 	if (before && cert_digest_equal(&set->settings, &before->settings))
 		set->before = before;
+	if (before && before->listener_hash == set->listener_hash)
+		set->previous = before;
 }
 
 static void index_cert_stamp(struct cert_set *set, struct cert_stamp *stamp)
@@ -458,7 +570,7 @@ int cert_set_finish(struct cert_set *set, char *reterr)
 	/* The files for client certificates may have changed meanwhile. */
 	const struct cert_digest settings = cert_digest_of_settings(&set->conf);
 	set->settings.is_valid = cert_digest_equal(&settings, &set->settings);
-	set->before = NULL;
+	set->before = set->previous = NULL;
 	tls_loader_free(TAKE(set->loader));
 	return 0;
 }

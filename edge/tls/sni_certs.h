@@ -12,6 +12,7 @@
 #include "core/tls/tls.h"
 
 enum { CERT_ERROR_TEXT = 256 };
+enum { CERT_KEPT = 1 };
 
 struct cert_set;
 
@@ -29,10 +30,17 @@ int cert_set_new(const struct cert_set_conf *conf, struct cert_set **ret_set);
  * `*.` for one label) that no earlier one has. The first is the default for a missing or unknown
  * name. One with the same names as an earlier one and another key type is paired with it, and
  * clients get the one that they support. If the only certificate has no files, all handshakes fail.
- * Errors, described in `reterr` (CERT_ERROR_TEXT), leave the set unchanged: -EINVAL, -ENOENT,
- * -EACCES, -ENOMEM. */
+ * Returns CERT_KEPT, with the reason in `reterr`, if the file has expired or is not valid yet, and
+ * the listener's previous certificate of that file, or of its names, is valid and was added
+ * instead. Errors, described in `reterr` (CERT_ERROR_TEXT), leave the set unchanged: -EINVAL,
+ * -ENOENT, -EACCES, -ENOMEM. */
 int cert_set_add(struct cert_set *set, const char *certificate_file, const char *key_file,
 		 char *reterr);
+/* Adds the certificate that the same listener's previous set had from this file, which has failed
+ * to load. Returns CERT_KEPT, or 0 if it had none. Errors: as cert_set_add(). */
+int cert_set_keep(struct cert_set *set, const char *certificate_file, char *reterr);
+/* When the first file that is not valid yet becomes valid, and must be read again; or INT64_MAX. */
+int64_t cert_set_retry_at_s(const struct cert_set *set);
 /* Before the first cert_set_add(): if `before` has the same settings, certificates whose files have
  * the same stamp or content are shared with it instead of loaded. The first certificate is always
  * loaded. `before` and the names of files are borrowed until cert_set_finish(). */

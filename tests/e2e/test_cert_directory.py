@@ -100,10 +100,9 @@ def test_changes_need_no_reload(edge):
     place(edge, "added", "added.crt", "added.key")
     place(edge, "certbot", "certbot.test/fullchain.pem", "certbot.test/privkey.pem")
     (edge.certs / "bare.test").unlink()
-    until(lambda: edge.program.says("certificates.kept"), "the empty file is refused")
-    assert "broken.pem" in edge.program.log() and served(edge, "bare") == "bare"
-    (edge.certs / "broken.pem").unlink()
     until(lambda: served(edge, "added") == "added", "the new certificate is served")
+    until(lambda: "broken.pem" in edge.program.log(), "the empty file is reported")
+    (edge.certs / "broken.pem").unlink()
     assert served(edge, "bare") == "first" and served(edge, "certbot", "serialNumber") != serial
 
 

@@ -73,8 +73,8 @@ class Site(Cluster):
                 return connection.getresponse().status
         return status_of("/healthz"), status_of("/livez")
 
-    def restart(self, number=signal.SIGTERM):
-        edge = self.edges[EU]
+    def restart(self, number=signal.SIGTERM, edge=EU):
+        edge = self.edges[edge]
         edge.signal(number)
         assert edge.wait() == (0 if number == signal.SIGTERM else -number)
         edge.write_config()
@@ -187,6 +187,7 @@ def test_a_lost_certificate_takes_out_only_its_service(site):
     site.certify(EU, until_s=6)
     site.expect("down", "up")
     site.certify(US, from_s=600)
+    site.restart(edge=US)  # a running edge keeps its valid certificate
     site.expect("degraded", "up")
     assert site.health(US) == ["degraded", "up"]
     (site.edges[EU].folder / "identity/certified-hosts.json").unlink()  # as if it had always been expired
@@ -200,6 +201,7 @@ def test_a_lost_certificate_takes_out_only_its_service(site):
 def test_a_certificate_fault_everywhere_hides_no_stuck_worker(site):
     for edge in site.edges:
         site.certify(edge, from_s=600)
+        site.restart(edge=edge)
     site.expect("degraded", "up")
     until(lambda: site.health(US) == ["degraded", "up"], "both edges have the fault", DEADLINE_S, 0.3)
     with stuck_worker(site.edges[EU]):
