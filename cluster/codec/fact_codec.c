@@ -18,7 +18,8 @@ bool fact_is_urgent(uint32_t key)
 	       fact_is_services(key) || key == FACT_RECORDS + RECORD_PROBE_RESULTS ||
 	       key == FACT_RECORDS + RECORD_OVERRIDES || key == FACT_RECORDS + RECORD_DRILLS ||
 	       key == FACT_RECORDS + RECORD_REACH || key == fact_record_key(RECORD_GEOFENCES) ||
-	       key == fact_record_key(RECORD_PRIMARY);
+	       key == fact_record_key(RECORD_PRIMARY) ||
+	       key == fact_record_key(RECORD_ORIGIN_DRAINS);
 }
 
 bool fact_is_progress(uint32_t key)
@@ -34,7 +35,7 @@ bool fact_is_allowed(uint32_t key, unsigned roles)
 	if (key == FACT_RECORDS + RECORD_ACME || key == FACT_RECORDS + RECORD_REACH ||
 	    key == fact_record_key(RECORD_CONFIG) || key == fact_record_key(RECORD_ROLLOUT) ||
 	    key == fact_record_key(RECORD_FORGOTTEN) || key == fact_record_key(RECORD_GEOFENCES) ||
-	    key == fact_record_key(RECORD_MOVES))
+	    key == fact_record_key(RECORD_MOVES) || key == fact_record_key(RECORD_ORIGIN_DRAINS))
 		return true;
 	if (fact_is_regional(key) || key == fact_record_key(RECORD_REGION_RTTS) ||
 	    key == fact_record_key(RECORD_PRIMARY))

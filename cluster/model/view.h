@@ -133,6 +133,7 @@ enum record_kind {
 	RECORD_OLD_PROBERS,    /* a reporter's: the addresses of vantage points before 0.4.0 */
 	RECORD_MOVES,          /* changes when DNS moves clients; a reporter's: those of the GTMs */
 	RECORD_PRIMARY,        /* an edge's: whether its region takes each service's writes */
+	RECORD_ORIGIN_DRAINS,  /* any member's: origins that are drained in a whole region */
 	N_RECORD_KINDS,
 };
 enum {

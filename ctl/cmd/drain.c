@@ -37,6 +37,8 @@ static void print_drain(struct buf *out, const char *edge, const json_t *drain)
 	deadline_describe(out, drain);
 	if (json_object_get(drain, "who"))
 		text_add_after(out, ", by ", string_at(drain, "who"));
+	if (json_object_get(drain, "region"))
+		buf_add_str(out, ", in the whole region");
 	if (json_object_get(drain, "reason"))
 		text_add_after(out, ": ", string_at(drain, "reason"));
 	buf_add_byte(out, '\n');
@@ -78,6 +80,7 @@ static int send_to_edge(struct ctl *ctl, const struct drain_args *args, const ch
 	path_add(&path, "on", args->on);
 	path_add(&path, "pool", args->pool);
 	path_add(&path, "server", args->server);
+	path_add(&path, "scope", args->pool && args->spec.region ? "region" : NULL);
 	path_add(&path, "for", args->spec.duration);
 	path_add(&path, "deadline", args->spec.deadline);
 	path_add(&path, "reason", args->spec.reason);
@@ -118,10 +121,7 @@ static int send_to_region(struct ctl *ctl, const struct drain_args *args)
 					: has_text(member, "state", "alive")))
 			continue;
 		if (has_text(member, "state", "left")) {
-			command_warn(ctl,
-				     "skipped %s, which has left the cluster; repeat the command "
-				     "when it is back",
-				     name);
+			command_warn(ctl, "skipped %s, which has left the cluster", name);
 			continue;
 		}
 		int edge_status = send_to_edge(ctl, args, name);
@@ -390,8 +390,8 @@ const struct command command_drain = {
 	.options = COMMAND_FORMS(
 		{ "--region REGION",
 		  "With drain service, the region to drain. With drain origin and drain list, runs "
-		  "the command on every edge of this region. To drain an origin this way, use an "
-		  "operator key or connect to a GTM." },
+		  "the command on every edge of this region. An origin's drain also applies to "
+		  "edges that join later; use an operator key or connect to a GTM." },
 		{ "--share PERCENT",
 		  "The percentage of clients that a drain moves away, from 1 to 100. The default is "
 		  "100." },

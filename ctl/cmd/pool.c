@@ -149,10 +149,19 @@ static int list_pools(struct ctl *ctl, const char *pool)
 	return COMMAND_OK;
 }
 
+static int print_pool_unsaved(struct buf *out, const json_t *root)
+{
+	if (flag_at(root, "unsaved"))
+		buf_add_str(out, "! The edge could not save this change, so a restart will undo "
+				 "it. See origin.unsaved in its log.\n");
+	return 0;
+}
+
 static int send_pool_change(struct ctl *ctl, const struct pool_args *args,
 			    const struct pool_verb *verb, char **argv)
 {
 	CLEANUP(buf_fini) struct buf path;
+	char done[1024];
 
 	buf_init(&path, COMMAND_MAX_PATH_BYTES);
 	buf_add_str(&path, "/pools");
@@ -163,9 +172,10 @@ static int send_pool_change(struct ctl *ctl, const struct pool_args *args,
 	path_add(&path, "zone", args->zone);
 	path_add(&path, "backup", args->backup ? "true" : NULL);
 	buf_add_str(&path, verb->query);
-	return command_do(ctl,
-			  &(struct api_request){ .path = buf_text(&path), .method = verb->method },
-			  "pool %s: %s %s", argv[2], argv[3], verb->done);
+	snprintf(done, sizeof(done), "pool %s: %s %s", argv[2], argv[3], verb->done);
+	return command_show_done(
+		ctl, &(struct api_request){ .path = buf_text(&path), .method = verb->method },
+		&(struct command_view){ print_pool_unsaved, "" }, done);
 }
 
 static int cmd_pool(struct ctl *ctl, int argc, char **argv)
@@ -184,10 +194,6 @@ static int cmd_pool(struct ctl *ctl, int argc, char **argv)
 	const char *word = argc > 1 ? argv[1] : "list";
 	if (strcmp(word, "list") == 0 && argc <= 3)
 		return list_pools(ctl, argc == 3 ? argv[2] : NULL);
-	if (strcmp(word, "save") == 0 && argc == 2)
-		return command_do(ctl,
-				  &(struct api_request){ .path = "/pools/save", .method = "POST" },
-				  "saved: the pool changes will survive a restart");
 	for (size_t i = 0; i < ARRAY_LEN(verbs); i++) {
 		if (strcmp(word, verbs[i].name) == 0 && argc == 4)
 			return send_pool_change(ctl, &args, &verbs[i], argv);
@@ -204,12 +210,10 @@ const struct command command_pool = {
 		  "Lists the origins, with their source, health and requests in flight." },
 		{ "add|set POOL SERVER [--weight N] [--max-connections N] [--zone ZONE] [--backup]",
 		  "Adds an origin to a pool, or changes one. SERVER is a host and port. Changes need "
-		  "the edge's own admin endpoint, or an operator key and --at. They survive a reload." },
+		  "the edge's own admin endpoint, or an operator key and --at. They survive restarts and upgrades." },
 		{ "remove|reset POOL SERVER",
 		  "With remove, takes an origin out of the pool, even if the configuration or service "
-		  "discovery lists it. With reset, discards the manual changes to it." },
-		{ "save",
-		  "Writes the manual changes to state_directory, so that they survive a restart." }),
+		  "discovery lists it. With reset, discards the manual changes to it." }),
 	.options = COMMAND_FORMS(
 		{ "--weight N",
 		  "The origin's share of requests, relative to the other origins." },

@@ -287,7 +287,7 @@ static void set_sticky_cookie(struct haproxy *hap, const struct directive *at, j
 				      isdigit((unsigned char)life[strlen(life) - 1]) ? "s" : ""));
 	import_report(hap->import, at, FINDING_WARNING,
 		      "the edge sets %s, with its own values and SameSite=Lax, so each client is "
-		      "balanced once more; set `sticky.secret` to keep sessions across restarts",
+		      "balanced once more; edges outside one cluster need the same `sticky.secret`",
 		      is_own ? "the cookie" : "a separate cookie");
 }
 

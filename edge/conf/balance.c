@@ -32,7 +32,7 @@ static const struct conf_key sticky_keys[] = {
 	CONF_BOOL    (struct pool_sticky_conf, secure, "false", "Adds the `Secure` attribute even to a cookie that is set over plain HTTP. A cookie that is set over TLS always has it."),
 	CONF_BOOL    (struct pool_sticky_conf, http_only, "true", "Adds the `HttpOnly` attribute, which hides the cookie from scripts."),
 	CONF_CHOICE  (struct pool_sticky_conf, same_site, same_sites, "lax", "The cookie's `SameSite` attribute. The value `none` requires `secure: true`."),
-	CONF_STRING  (struct pool_sticky_conf, secret, CONF_OPTIONAL, CONF_NO_INITIAL, "The secret from which cookie values are derived: at least 16 characters, the same on all edges. Without it, each process generates its own, and a restart loses all affinity."),
+	CONF_STRING  (struct pool_sticky_conf, secret, CONF_OPTIONAL, CONF_NO_INITIAL, "The secret from which cookie values are derived, of at least 16 characters. Set it so that edges outside one cluster accept each other's cookies. Without it, the key is the cluster's, or else the edge's own."),
 	CONF_END
 };
 const struct conf_section pool_sticky_section = {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_pools: the admin routes /pools and /pools/save, which list, add, change and remove origins.
+ * admin_pools: the admin route /pools, which lists, adds, changes and removes origins.
  */
 #include <stdio.h>
 
@@ -90,14 +90,18 @@ static json_t *discover_json(const struct discover *discover)
 }
 
 /* The servers that an operator has removed, although the configuration or discovery lists them. */
-static json_t *removed_origins_json(const struct edge_control *control, const char *pool)
+static json_t *removed_origins_json(const struct edge_control *control, size_t number)
 {
-	const struct origin_edits *edits = control->edits;
+	const struct edge_conf *edge = control->config->edge;
+	struct origin_place place = { edge->pools, &edge->pools[number], edge->n_pools, NULL };
 	const struct origin_edit *edit;
 	json_t *removed = json_array();
 
-	for (size_t i = 0; (edit = origin_edits_at(edits, i)); i++) {
-		if (edit->removed && strcmp(edit->pool, pool) == 0)
+	for (size_t i = 0; (edit = origin_edits_at(control->edits, i)); i++) {
+		place.address = edit->address;
+		if (edit->removed && (strcmp(edit->pool, place.pool->name) == 0 ||
+				      (origin_watch_lists(control->watch, number, edit->address) &&
+				       origin_edits_for(control->edits, &place) == edit)))
 			json_array_append_new(removed, json_string(edit->address));
 	}
 	return removed;
@@ -115,7 +119,7 @@ json_t *edge_pool_json(const struct edge_control *control, size_t number)
 			 (int)pool->n_servers_unresolved, "panics", pool->panics, "waiting",
 			 (int)wait_queue_shared_length(queue), "discover",
 			 discover_json(origin_watch_discover(control->watch, number)), "removed",
-			 removed_origins_json(control, pool->name), "origins", origins);
+			 removed_origins_json(control, number), "origins", origins);
 }
 
 json_t *edge_pools_json(const struct edge_control *control)
@@ -137,23 +141,15 @@ const char *origin_change_name(enum origin_change change)
 	return names[change];
 }
 
-bool edge_has_pool(const struct edge_control *control, const char *name)
-{
-	const struct edge_conf *edge = control->config->edge;
-
-	for (size_t i = 0; i < edge->n_pools; i++) {
-		if (strcmp(edge->pools[i].name, name) == 0)
-			return true;
-	}
-	return false;
-}
-
 /* Returns the server's edit after the change. `lister` is the source that lists it now, or NULL. */
 static struct origin_edit next_origin_edit(enum origin_change change,
 					   const struct origin_edit *before,
 					   const struct origin_edit *edit, const char *source)
 {
-	const struct origin_edit empty = { .pool = edit->pool, .address = edit->address };
+	const struct origin_edit *named = before && change != ORIGIN_ADD ? before : edit;
+	const struct origin_edit empty = { .pool = named->pool,
+					   .address = named->address,
+					   .shared_with = named->shared_with };
 	struct origin_edit next = before ? *before : empty;
 
 	switch (change) {
@@ -178,22 +174,26 @@ static struct origin_edit next_origin_edit(enum origin_change change,
 int edge_change_origin(struct edge_control *control, enum origin_change change,
 		       const struct origin_edit *edit)
 {
-	if (!edge_has_pool(control, edit->pool))
+	CLEANUP(buf_fini) struct buf shared_with;
+	struct origin_edit named = *edit;
+	struct origin_place place;
+
+	buf_init(&shared_with, SIZE_MAX);
+	if (!origin_watch_place(control->watch, edit->pool, edit->address, &place))
 		return ORIGIN_NO_POOL;
 	const char *source = origin_watch_listed_by(control->watch, edit->pool, edit->address);
 	if (change == ORIGIN_ADD && source)
 		return ORIGIN_EXISTS;
-	const struct origin_edit *before =
-		origin_edits_find(control->edits, edit->pool, edit->address);
+	const struct origin_edit *before = origin_edits_for(control->edits, &place);
 	if (change != ORIGIN_ADD && !source && !(change == ORIGIN_RESET && before))
 		return ORIGIN_NO_SERVER;
-	struct origin_edit next = next_origin_edit(change, before, edit, source);
-	next.draining = next.has[ORIGIN_DRAINING] =
-		before && before->draining; /* until undrained */
+	origin_watch_shared_with(control->watch, edit->pool, edit->address, &shared_with);
+	named.shared_with = buf_text(&shared_with);
+	struct origin_edit next = next_origin_edit(change, before, &named, source);
 	int r = origin_edits_put(control->edits, &next);
 	if (r < 0)
 		return err_pass(r);
-	origin_watch_edited(control->watch, edit->pool);
+	origin_watch_edited(control->watch);
 	return ORIGIN_CHANGED;
 }
 
@@ -232,6 +232,17 @@ static void fail_pools_request(struct admin_request *request, const char *what, 
 	admin_fail(request, 500, text);
 }
 
+static void save_pools_change(struct admin_request *request, const struct edge_control *control)
+{
+	int r = edge_save_origin_edits(control);
+
+	if (r < 0)
+		LOG_ERROR("origin.unsaved", kv_err(r),
+			  kv_str("msg", "cannot save origins.json, so a restart undoes the pool "
+					"change; set or check state_directory"));
+	admin_reply_json(request, json_pack("{s:o*}", "unsaved", r < 0 ? json_true() : NULL));
+}
+
 static void apply_pools_request(struct admin_request *request, struct edge_control *control,
 				const struct origin_edit *edit)
 {
@@ -254,7 +265,7 @@ static void apply_pools_request(struct admin_request *request, struct edge_contr
 		LOG_INFO("origin.by-hand", kv_str("pool", edit->pool),
 			 kv_str("server", edit->address),
 			 kv_str("change", origin_change_name(origin_change_of(request))));
-		buf_add_str(request->out, "{}");
+		save_pools_change(request, control);
 		return;
 	case ORIGIN_NO_POOL:
 		admin_fail(request, 404, "no pool has this name");
@@ -282,6 +293,10 @@ static void on_edge_pools_route(struct admin_request *request, void *arg)
 		json_into(request->out, pools);
 		return;
 	}
+	if (!daemon_is_settled(&control->daemon)) {
+		admin_fail(request, 503, DAEMON_UNSETTLED);
+		return;
+	}
 	buf_init(&text, MAX_EDIT_BYTES);
 	query_to_origin_edit(request, &text);
 	int r = text.failed ? err_new(-ENOMEM) : origin_edit_read(buf_span(&text), &conf, &edit);
@@ -297,20 +312,6 @@ static void on_edge_pools_route(struct admin_request *request, void *arg)
 	conf_free(conf);
 }
 
-static void on_pools_save_route(struct admin_request *request, void *arg)
-{
-	int r = edge_save_origin_edits(arg);
-
-	request->content_type = "application/json";
-	if (r == -ENOENT)
-		admin_fail(request, 409,
-			   "\"state_directory\" is not set, or the directory does not exist");
-	else if (r < 0)
-		fail_pools_request(request, "cannot save origins.json in state_directory", r);
-	else
-		buf_add_str(request->out, "{}");
-}
-
 int edge_pools_add_routes(struct admin *admin, struct edge_control *control)
 {
 	int r = admin_route_add(
@@ -320,8 +321,5 @@ int edge_pools_add_routes(struct admin *admin, struct edge_control *control)
 		"DELETE removes it, and PUT sets its weight, max_connections, backup "
 		"or zone (reset=1 undoes manual changes)");
 
-	if (r == 0)
-		r = admin_route_add(admin, "/pools/save", ADMIN_POST, on_pools_save_route, control,
-				    "saves manual pool changes in the state directory");
 	return err_pass(r);
 }

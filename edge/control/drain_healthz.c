@@ -4,8 +4,10 @@
  * edge or of origins are saved in drains.json, because a machine is often drained in order to be
  * restarted.
  */
+#include "cluster/records/origin_drain_record.h"
 #include "core/admin/route_scopes.h"
 #include "core/base/error.h"
+#include "core/base/json_fields.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
 #include "edge/control/bad_content.h"
@@ -43,8 +45,8 @@ void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool i
 		LOG_WARN("cluster.report", kv_err(r));
 }
 
-/* A drain is {"pool", "server", "who", "reason", "until_s", "bad_content", "deadline_at_s"}. A
- * drain of the edge has no pool. */
+/* The edge's own drain is {"who", "reason", "until_s", "bad_content", "deadline_at_s"}. Those of
+ * origins have a "pool", and are as in origin_drain_record.h. */
 static const char *drain_text(const json_t *drain, const char *key)
 {
 	return json_string_value(json_object_get(drain, key));
@@ -64,74 +66,105 @@ static int64_t drain_left_s(const struct edge_control *control, const json_t *dr
 	return until_s > 0 ? until_s - loop_wall_s(control->loop) : INT64_MAX;
 }
 
-static int apply_drain(struct edge_control *control, const json_t *drain, bool on)
+static bool drain_is_in_force(const struct edge_control *control, const json_t *drain)
 {
-	struct origin_edit edit = { .pool = drain_text(drain, "pool"),
-				    .address = drain_text(drain, "server") };
+	return !origin_drain_has_ended(drain, loop_wall_s(control->loop));
+}
 
-	if (!edit.pool || !edit.address) {
-		edge_set_drain(control, DRAIN_BY_OPERATOR, on);
-		edge_set_drain(control, DRAIN_BAD_CONTENT,
-			       on && json_is_true(json_object_get(drain, "bad_content")));
-		bad_content_update(control);
-		return 0;
+/* Call after control->drains has changed, or a drain has expired. */
+static void apply_drains(struct edge_control *control)
+{
+	CLEANUP(json_drop) json_t *origins = json_array();
+	const json_t *own = NULL;
+
+	JSON_EACH (drain, control->drains) {
+		if (!drain_is_in_force(control, drain))
+			continue;
+		if (drain_text(drain, "pool"))
+			json_array_append(origins, drain);
+		else
+			own = drain;
 	}
-	const struct origin_edit *before =
-		origin_edits_find(control->edits, edit.pool, edit.address);
-	if (before)
-		edit = *before;
-	edit.draining = edit.has[ORIGIN_DRAINING] = on;
-	int r = origin_edits_put(control->edits, &edit);
-	if (r == 0 && control->watch && edge_has_pool(control, drain_text(drain, "pool")))
-		origin_watch_edited(control->watch, drain_text(drain, "pool"));
-	return err_pass(r);
+	edge_set_drain(control, DRAIN_BY_OPERATOR, own != NULL);
+	edge_set_drain(control, DRAIN_BAD_CONTENT, flag_at(own, "bad_content"));
+	bad_content_update(control);
+	if (own && drain_left_s(control, own, "deadline_at_s") < 0)
+		drain_traffic_end(control, "");
+	if (origins && origin_edits_set_drains(control->edits, origins) && control->watch)
+		origin_watch_edited(control->watch);
 }
 
-/* ---- saving and expiry ---- */
+/* ---- saving, gossip and expiry ---- */
 
-static bool drains_path(const struct edge_control *control, char *ret_path)
-{
-	const struct edge_conf *edge = control->initial->edge;
-	const char *dir = edge->state_folder ? edge->state_folder : edge->cluster.conf.identity;
-
-	return dir && small_file_path(dir, "drains.json", ret_path) == 0;
-}
+static const char drains_name[] = "drains.json";
 
 /* False: the file could not be written. */
 static bool save_drains(const struct edge_control *control)
 {
-	char path[SMALL_FILE_PATH_MAX];
+	char path[SMALL_FILE_PATH_MAX] = "drains.json";
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (!drains_path(control, path) || !control->daemon.admin) /* a successor owns it */
+	if (!control->daemon.admin) /* a successor owns it */
 		return true;
 	json_into(&text, control->drains);
-	int r = text.failed ? err_new(-ENOMEM)
-			    : state_file_save(&state_json, path, buf_span(&text));
+	int r = text.failed ? err_new(-ENOMEM) : edge_changes_path(control, drains_name, path);
+	if (r == 0)
+		r = state_file_save(&state_json, path, buf_span(&text));
 	if (r < 0)
 		LOG_ERROR("edge.drains", kv_str("file", path), kv_err(r),
-			  kv_str("do", "the drains apply, but a restart loses them"));
+			  kv_str("do", "the drains apply, but a restart loses them; set or check "
+				       "state_directory"));
 	return r >= 0;
+}
+
+void edge_drains_gossip(struct edge_control *control)
+{
+	const struct daemon *daemon = &control->daemon;
+	const int64_t now_s = loop_wall_s(control->loop);
+	CLEANUP(buf_fini) struct buf record;
+
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	if (!daemon->cluster || !daemon->view)
+		return;
+	if (origin_drains_gather(control->drains, daemon->view, control->initial->edge->node.region,
+				 now_s)) {
+		apply_drains(control);
+		(void)save_drains(control);
+	}
+	if (origin_drains_pack(control->drains, daemon->view, now_s, &record))
+		(void)cluster_report_record(daemon->cluster, RECORD_ORIGIN_DRAINS,
+					    buf_span(&record));
+}
+
+/* In a cluster, an origin's drain is remembered after its end, because gossip may repeat it. */
+static bool drain_is_needed(const struct edge_control *control, const json_t *drain)
+{
+	if (drain_text(drain, "pool") && control->initial->edge->cluster.set)
+		return !origin_drain_is_obsolete(drain, loop_wall_s(control->loop));
+	return drain_is_in_force(control, drain);
+}
+
+/* True: one was dropped. */
+static bool drop_ended_drains(struct edge_control *control)
+{
+	size_t n = json_array_size(control->drains);
+
+	for (size_t i = n; i-- > 0;) {
+		if (!drain_is_needed(control, json_array_get(control->drains, i)))
+			json_array_remove(control->drains, i);
+	}
+	return json_array_size(control->drains) != n;
 }
 
 static void on_drains_timer(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	size_t n = json_array_size(control->drains);
 
-	for (size_t i = n; i-- > 0;) {
-		const json_t *drain = json_array_get(control->drains, i);
-
-		if (drain_left_s(control, drain, "until_s") < 0 &&
-		    apply_drain(control, drain, false) == 0)
-			json_array_remove(control->drains, i);
-		else if (drain_left_s(control, drain, "deadline_at_s") < 0)
-			drain_traffic_end(control, "");
-	}
-	if (json_array_size(control->drains) != n)
+	apply_drains(control);
+	if (drop_ended_drains(control))
 		(void)save_drains(control);
-	bad_content_update(control);
+	edge_drains_gossip(control);
 	drain_traffic_follow_region(control);
 	loop_timer_set(&control->drains_timer,
 		       mono_add_ms(loop_now(control->loop), EXPIRY_CHECK_MS));
@@ -144,7 +177,9 @@ static json_t *load_drains(const struct edge_control *control)
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	int r = drains_path(control, path) ? state_file_load(&state_json, path, &text) : -ENOENT;
+	int r = edge_changes_path(control, drains_name, path) == 0
+			? state_file_load(&state_json, path, &text)
+			: -ENOENT;
 	CLEANUP(json_drop)
 	json_t *drains =
 		r < 0 ? NULL : json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
@@ -192,24 +227,65 @@ static const char *parse_drain_query(const struct admin_request *request, int64_
 	return NULL;
 }
 
-static const char *update_drain_list(struct edge_control *control, json_t *drain, bool on)
+/* Returns the size of the list if it has no drain of the same edge or origin. */
+static size_t drain_index(const struct edge_control *control, const json_t *drain)
 {
-	const char *pool = drain_text(drain, "pool");
 	const json_t *old;
 	size_t i = 0;
 
 	while ((old = json_array_get(control->drains, i)) &&
 	       !(drains_match(old, drain, "pool") && drains_match(old, drain, "server")))
 		i++;
-	if (pool && !old &&
-	    !(edge_has_pool(control, pool) &&
-	      origin_watch_listed_by(control->watch, pool, drain_text(drain, "server"))))
-		return "no such pool, or no such server in it; see meridianctl pool list";
-	if (apply_drain(control, drain, on) < 0)
-		return "out of memory";
-	json_array_remove(control->drains, i);
-	if (on)
+	return i;
+}
+
+/* Replaces entry i, or appends. An origin's drain is stamped later than the one that it replaces.
+ */
+static void put_drain(struct edge_control *control, size_t i, json_t *drain)
+{
+	int64_t at_us = number_at(json_array_get(control->drains, i), "at_us") + 1;
+
+	if (drain_text(drain, "pool"))
+		json_object_set_new(drain, "at_us", json_integer(MAX(at_us, wall_read_us())));
+	if (json_array_set(control->drains, i, drain) < 0)
 		json_array_append(control->drains, drain);
+}
+
+/* Ends the drains that have followed the origin from another pool. */
+static void end_followed_drains(struct edge_control *control, const json_t *undrain,
+				const struct origin_place *place)
+{
+	for (size_t i = 0; i < json_array_size(control->drains); i++) {
+		json_t *old = json_array_get(control->drains, i);
+
+		if (!drain_is_in_force(control, old) || !origin_drain_applies(old, place))
+			continue;
+		CLEANUP(json_drop) json_t *ended = json_deep_copy(undrain);
+		if (json_object_set(ended, "pool", json_object_get(old, "pool")) == 0)
+			put_drain(control, i, ended);
+	}
+}
+
+static const char *update_origin_drain(struct edge_control *control, json_t *drain, bool on)
+{
+	const char *pool = drain_text(drain, "pool"), *server = drain_text(drain, "server");
+	const size_t i = drain_index(control, drain);
+	const json_t *old = json_array_get(control->drains, i);
+	CLEANUP(buf_fini) struct buf shared_with;
+	struct origin_place place;
+	bool has_pool = origin_watch_place(control->watch, pool, server, &place);
+	bool is_known = has_pool && (origin_watch_listed_by(control->watch, pool, server) ||
+				     origin_edits_drain(control->edits, &place));
+
+	buf_init(&shared_with, SIZE_MAX);
+	if (!is_known && !(old && (!on || drain_is_in_force(control, old))))
+		return "no such pool, or no such server in it; see meridianctl pool list";
+	origin_watch_shared_with(control->watch, pool, server, &shared_with);
+	if (on)
+		json_set_span(drain, "shared_with", buf_span(&shared_with));
+	put_drain(control, i, drain);
+	if (!on && has_pool)
+		end_followed_drains(control, drain, &place);
 	return NULL;
 }
 
@@ -230,7 +306,18 @@ static const char *handle_drain_post(const struct admin_request *request,
 	}
 	const char *error = drain ? parse_drain_query(request, loop_wall_s(control->loop), drain)
 				  : "out of memory";
-	return error ? error : update_drain_list(control, drain, on[0] != '0');
+	if (error)
+		return error;
+	if (on[0] == '0')
+		json_object_set_new(drain, "until_s", json_integer(ORIGIN_DRAIN_UNDRAINED_S));
+	if (!drain_text(drain, "pool")) {
+		put_drain(control, drain_index(control, drain), drain);
+		return NULL;
+	}
+	if (span_eq(span_str(admin_query(request, "scope")), SPAN_LIT("region")))
+		json_object_set_new(drain, "region",
+				    json_string(control->initial->edge->node.region));
+	return update_origin_drain(control, drain, on[0] != '0');
 }
 
 static void drain_add_left_s(const struct edge_control *control, json_t *drain, const char *from,
@@ -240,6 +327,36 @@ static void drain_add_left_s(const struct edge_control *control, json_t *drain, 
 
 	if (left_s != INT64_MAX)
 		json_object_set_new(drain, to, json_integer(MAX(left_s, INT64_C(0))));
+}
+
+/* Only a caller who may change drains sees their authors, as in the audit log. */
+static json_t *drains_json(const struct edge_control *control, bool with_who)
+{
+	json_t *drains = json_array();
+
+	JSON_EACH (listed, control->drains) {
+		if (!drain_is_in_force(control, listed))
+			continue;
+		json_t *drain = json_deep_copy(listed);
+
+		if (!with_who)
+			json_object_del(drain, "who");
+		json_object_del(drain, "at_us");
+		json_object_del(drain, "shared_with");
+		drain_add_left_s(control, drain, "until_s", "left_s");
+		drain_add_left_s(control, drain, "deadline_at_s", "deadline_s");
+		json_array_append_new(drains, drain);
+	}
+	return drains;
+}
+
+/* False: the change applies, but could not be saved. */
+static bool commit_drains(struct edge_control *control)
+{
+	(void)drop_ended_drains(control);
+	apply_drains(control);
+	edge_drains_gossip(control);
+	return save_drains(control);
 }
 
 static void on_edge_drain_route(struct admin_request *request, void *arg)
@@ -263,16 +380,8 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 		admin_fail(request, 400, error);
 		return;
 	}
-	bool is_unsaved = request->method == ADMIN_POST && !save_drains(control);
-	json_t *drains = json_deep_copy(control->drains);
-	for (size_t i = 0; i < json_array_size(drains); i++) {
-		json_t *drain = json_array_get(drains, i);
-
-		if (!request->caller.may_change) /* as in the audit log */
-			json_object_del(drain, "who");
-		drain_add_left_s(control, drain, "until_s", "left_s");
-		drain_add_left_s(control, drain, "deadline_at_s", "deadline_s");
-	}
+	bool is_unsaved = request->method == ADMIN_POST && !commit_drains(control);
+	json_t *drains = drains_json(control, request->caller.may_change);
 	if (control->drain_causes & DRAIN_TO_CATCH_UP)
 		json_array_append_new(drains, json_pack("{s:s}", "reason",
 							"it is catching up with the cluster's "
@@ -285,11 +394,12 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 
 int edge_drains_start(struct edge_control *control)
 {
-	int r = admin_route_add(control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST,
-				on_edge_drain_route, control,
-				"the drains of this edge and its origins; POST "
-				"?on=1|0|bad-content[&pool=&server=][&for=&deadline=&reason=]; GET "
-				"?traffic=count|clients[&service=]");
+	int r = admin_route_add(
+		control->daemon.admin, "/drain", ADMIN_GET | ADMIN_POST, on_edge_drain_route,
+		control,
+		"the drains of this edge and its origins; POST "
+		"?on=1|0|bad-content[&pool=&server=[&scope=region]][&for=&deadline=&reason=]; GET "
+		"?traffic=count|clients[&service=]");
 
 	if (r < 0)
 		return err_pass(r);
@@ -300,14 +410,12 @@ int edge_drains_start(struct edge_control *control)
 		return err_new(-ENOMEM);
 	loop_timer_init(&control->drains_timer, control->loop, on_drains_timer, control);
 	on_drains_timer(control);
-	for (size_t i = 0; r == 0 && i < json_array_size(control->drains); i++)
-		r = apply_drain(control, json_array_get(control->drains, i), true);
-	return err_pass(r);
+	return 0;
 }
 
 void edge_drains_stop(struct edge_control *control)
 {
 	loop_timer_stop(&control->drains_timer);
-	json_decref(control->drains);
+	json_decref(TAKE(control->drains));
 	json_decref(TAKE(control->bad_content_stamps));
 }

@@ -83,7 +83,10 @@ int edge_stage_origins(struct edge_control *control, const struct edge_config *c
 {
 	const struct resolver_section *resolver = &config->edge->resolver;
 	struct buf text;
+	int r = edge_load_sticky_key(control, config->edge);
 
+	if (r < 0)
+		return err_pass(r);
 	buf_init(&text, SERVERS_BYTES);
 	const struct origin_watch_setup setup = {
 		.loop = control->loop,
@@ -107,7 +110,7 @@ int edge_stage_origins(struct edge_control *control, const struct edge_config *c
 		.on_change = on_change,
 		.arg = control,
 	};
-	int r = origin_watch_new(&setup, ret_watch);
+	r = origin_watch_new(&setup, ret_watch);
 	buf_fini(&text);
 	return err_pass(r);
 }

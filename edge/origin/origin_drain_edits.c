@@ -6,6 +6,7 @@
 #include "edge/origin/origin_drain_edits.h"
 
 #include "core/base/error.h"
+#include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "core/state/state_file.h"
 
@@ -14,14 +15,16 @@
 enum { MAX_EDITS = 10000 };
 
 struct edit_entry {
-	struct origin_edit edit;     /* its strings point to these, which are owned: */
-	char *pool, *address, *zone; /* zone may be NULL */
+	struct origin_edit edit; /* its strings point to these, which are owned: */
+	char *pool, *address;
+	char *zone, *shared_with; /* may be NULL */
 };
 
 struct origin_edits {
 	uint32_t kind;
 	struct edit_entry *entries; /* owned */
 	size_t n;
+	json_t *drains; /* a reference; NULL: none */
 };
 
 struct saved_edits {
@@ -40,7 +43,7 @@ static const struct conf_key edit_keys[] = {
 	EDIT_KEY(CONF_TYPE_COUNT,  max_connections, ORIGIN_MAX_CONNECTIONS, .has_range = true, .max = 1000000),
 	EDIT_KEY(CONF_TYPE_BOOL,   backup,          ORIGIN_BACKUP),
 	EDIT_KEY(CONF_TYPE_STRING, zone,            ORIGIN_ZONE),
-	EDIT_KEY(CONF_TYPE_BOOL,   draining,        ORIGIN_DRAINING),
+	CONF_STRING(struct origin_edit, shared_with, CONF_OPTIONAL, CONF_NO_INITIAL, "other pools"),
 	CONF_BOOL  (struct origin_edit, added, "false", "whoever else lists it"),
 	CONF_BOOL  (struct origin_edit, removed, "false", "whoever lists it"),
 	CONF_END
@@ -67,8 +70,6 @@ void origin_edit_apply(const struct origin_edit *edit, struct origin_conf *conf)
 		conf->backup = edit->backup;
 	if (edit->has[ORIGIN_ZONE])
 		conf->zone = edit->zone;
-	if (edit->draining)
-		conf->weight = 0;
 }
 
 struct origin_edit origin_edit_merge(const struct origin_edit *edit, const struct origin_edit *more)
@@ -83,8 +84,6 @@ struct origin_edit origin_edit_merge(const struct origin_edit *edit, const struc
 		merged.backup = more->backup;
 	if (more->has[ORIGIN_ZONE])
 		merged.zone = more->zone;
-	if (more->has[ORIGIN_DRAINING])
-		merged.draining = more->draining;
 	for (size_t i = 0; i < ORIGIN_N_SETTINGS; i++)
 		merged.has[i] |= more->has[i];
 	return merged;
@@ -112,6 +111,7 @@ static void edit_entry_fini(struct edit_entry *entry)
 	free(entry->pool);
 	free(entry->address);
 	free(entry->zone);
+	free(entry->shared_with);
 }
 
 void origin_edits_free(struct origin_edits *edits)
@@ -122,6 +122,7 @@ void origin_edits_free(struct origin_edits *edits)
 	for (size_t i = 0; i < edits->n; i++)
 		edit_entry_fini(&edits->entries[i]);
 	free(edits->entries);
+	json_decref(edits->drains);
 	OBJ_FREE(edits);
 }
 
@@ -152,20 +153,106 @@ const struct origin_edit *origin_edits_find(const struct origin_edits *edits, co
 	return origin_edits_at(edits, edit_index(edits, pool, address));
 }
 
+/* ---- following an address ---- */
+
+/* Percent-encoded names, separated by spaces. */
+void origin_shared_add(struct buf *shared_with, const char *pool)
+{
+	if (shared_with->len)
+		buf_add_byte(shared_with, ' ');
+	buf_add_percent(shared_with, span_str(pool));
+}
+
+static bool is_shared_with(const char *shared_with, const char *pool)
+{
+	CLEANUP(buf_fini) struct buf name;
+	struct span rest = span_str(shared_with), word;
+
+	buf_init(&name, SIZE_MAX);
+	origin_shared_add(&name, pool);
+	while (span_cut(&rest, ' ', &word)) {
+		if (span_eq(word, buf_span(&name)))
+			return true;
+	}
+	return false;
+}
+
+static bool edit_applies(const struct origin_edit *edit, const struct origin_place *place)
+{
+	if (strcmp(edit->address, place->address) != 0)
+		return false;
+	if (strcmp(edit->pool, place->pool->name) == 0)
+		return true;
+	if (!edit->shared_with || is_shared_with(edit->shared_with, place->pool->name))
+		return false;
+	for (size_t i = 0; i < place->n_pools; i++) {
+		if (strcmp(place->pools[i].name, edit->pool) == 0)
+			return place->pools[i].is_implicit && place->pool->is_implicit;
+	}
+	return true;
+}
+
+const struct origin_edit *origin_edits_for(const struct origin_edits *edits,
+					   const struct origin_place *place)
+{
+	const struct origin_edit *edit =
+		origin_edits_find(edits, place->pool->name, place->address);
+
+	for (size_t i = edits->n; !edit && i-- > 0;) {
+		if (edit_applies(&edits->entries[i].edit, place))
+			edit = &edits->entries[i].edit;
+	}
+	return edit;
+}
+
+bool origin_drain_applies(const json_t *drain, const struct origin_place *place)
+{
+	const struct origin_edit edit = {
+		.pool = string_at(drain, "pool"),
+		.address = string_at(drain, "server"),
+		.shared_with = json_string_value(json_object_get(drain, "shared_with")),
+	};
+
+	return edit_applies(&edit, place);
+}
+
+bool origin_edits_drain(const struct origin_edits *edits, const struct origin_place *place)
+{
+	JSON_EACH (drain, edits->drains) {
+		if (origin_drain_applies(drain, place))
+			return true;
+	}
+	return false;
+}
+
+/* ---- changes ---- */
+
+bool origin_edits_set_drains(struct origin_edits *edits, json_t *drains)
+{
+	CLEANUP(json_drop) json_t *before = edits->drains;
+
+	edits->drains = json_incref(drains);
+	return !json_equal(before, drains);
+}
+
 static int edit_entry_init(const struct origin_edit *edit, struct edit_entry *ret_entry)
 {
 	struct edit_entry entry = { .edit = *edit,
 				    .pool = strdup(edit->pool),
 				    .address = strdup(edit->address),
-				    .zone = edit->zone ? strdup(edit->zone) : NULL };
+				    .zone = edit->zone ? strdup(edit->zone) : NULL,
+				    .shared_with =
+					    edit->shared_with ? strdup(edit->shared_with) : NULL };
 
-	if (!entry.pool || !entry.address || (edit->zone && !entry.zone)) {
+	if (!entry.pool || !entry.address || (edit->zone && !entry.zone) ||
+	    (edit->shared_with && !entry.shared_with)) {
 		edit_entry_fini(&entry);
 		return err_new(-ENOMEM);
 	}
 	entry.edit.pool = entry.pool;
 	entry.edit.address = entry.address;
 	entry.edit.zone = entry.zone;
+	entry.edit.shared_with = entry.shared_with;
 	*ret_entry = entry;
 	return 0;
 }
@@ -182,9 +269,9 @@ static void edit_entry_drop(struct origin_edits *edits, size_t at)
 
 static bool is_empty_edit(const struct origin_edit *edit)
 {
-	bool any = edit->draining || edit->added || edit->removed;
+	bool any = edit->added || edit->removed;
 
-	for (size_t i = 0; i < ORIGIN_DRAINING; i++)
+	for (size_t i = 0; i < ORIGIN_N_SETTINGS; i++)
 		any |= edit->has[i];
 	return !any;
 }
@@ -221,7 +308,8 @@ int origin_edits_put(struct origin_edits *edits, const struct origin_edit *edit)
 
 static json_t *edit_json(const struct origin_edit *edit)
 {
-	json_t *json = json_pack("{s:s, s:s}", "pool", edit->pool, "address", edit->address);
+	json_t *json = json_pack("{s:s, s:s, s:s*}", "pool", edit->pool, "address", edit->address,
+				 "shared_with", edit->shared_with);
 
 	if (edit->has[ORIGIN_WEIGHT])
 		json_object_set_new(json, "weight", json_integer(edit->weight));
@@ -231,8 +319,6 @@ static json_t *edit_json(const struct origin_edit *edit)
 		json_object_set_new(json, "backup", json_boolean(edit->backup));
 	if (edit->has[ORIGIN_ZONE] && edit->zone)
 		json_object_set_new(json, "zone", json_string(edit->zone));
-	if (edit->draining)
-		json_object_set_new(json, "draining", json_true());
 	if (edit->added)
 		json_object_set_new(json, "added", json_true());
 	if (edit->removed)

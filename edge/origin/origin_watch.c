@@ -65,6 +65,8 @@ int origin_watch_new(const struct origin_watch_setup *setup, struct origin_watch
 	if (!watch)
 		return err_new(-ENOMEM);
 	watch->setup = *setup;
+	if (setup->previous)
+		setup->previous->staged = watch;
 	if (setup->before)
 		snapshot_ref(&setup->before->snapshot);
 	watch->resolver_id = hash_fixed(span_str(setup->resolver.servers), 0);
@@ -85,6 +87,8 @@ void origin_watch_free(struct origin_watch *watch)
 {
 	if (!watch)
 		return;
+	if (watch->setup.previous)
+		watch->setup.previous->staged = NULL;
 	for (size_t i = 0; i < watch->n_pools; i++)
 		watched_pool_close(&watch->pools[i]);
 	resolver_free(watch->resolver);
@@ -290,11 +294,53 @@ static struct watched_pool *find_watched_pool(const struct origin_watch *watch, 
 	return NULL;
 }
 
-void origin_watch_edited(struct origin_watch *watch, const char *pool)
+void origin_watch_edited(struct origin_watch *watch)
 {
-	for (struct watched_pool *at = find_watched_pool(watch, pool); at; at = at->staged) {
-		watched_pool_update(at); /* failures are logged */
-		watch_change(at->watch);
+	for (; watch; watch = watch->staged) {
+		for (size_t i = 0; i < watch->n_pools; i++)
+			watched_pool_update(&watch->pools[i]); /* failures are logged */
+		watch_change(watch);
+	}
+}
+
+bool origin_watch_place(const struct origin_watch *watch, const char *pool, const char *address,
+			struct origin_place *ret_place)
+{
+	const struct watched_pool *found = find_watched_pool(watch, pool);
+
+	if (found)
+		*ret_place = watched_pool_place(found, address);
+	return found != NULL;
+}
+
+static bool origins_have(const struct origin_conf *origins, size_t n, const char *address)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (strcmp(origins[i].address, address) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool origin_watch_lists(const struct origin_watch *watch, size_t i, const char *address)
+{
+	const struct watched_pool *pool = &watch->pools[i];
+	size_t n = 0;
+	const struct origin_conf *discovered =
+		pool->discover ? discover_servers(pool->discover, &n) : NULL;
+
+	return watched_pool_server(pool, address) || origins_have(discovered, n, address) ||
+	       origins_have(pool->conf->origins, pool->conf->n_origins, address);
+}
+
+void origin_watch_shared_with(const struct origin_watch *watch, const char *pool,
+			      const char *address, struct buf *shared_with)
+{
+	for (size_t i = 0; i < watch->n_pools; i++) {
+		const char *name = watch->pools[i].conf->name;
+
+		if (strcmp(name, pool) != 0 && origin_watch_lists(watch, i, address))
+			origin_shared_add(shared_with, name);
 	}
 }
 

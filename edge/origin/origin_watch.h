@@ -28,7 +28,7 @@ struct origin_watch_setup {
 	bool is_upgrade;                  /* the first watch of a process that replaces another */
 	const char *state_dir;            /* NULL: nothing is saved */
 	struct thread_pool *readers;
-	struct span secret; /* the process's sticky secret, for pools that have none */
+	struct span secret; /* the edge's sticky key, for pools that have none */
 	struct origin_view
 		*before; /* the last view, or a saved one; a reference is taken. May be NULL */
 	/* The running watch, whose view is `before`; borrowed until activation. NULL: not staged.
@@ -59,8 +59,16 @@ bool origin_watch_report(struct origin_watch *watch, uint64_t id, struct check_r
  * `server` are valid this turn. False: there is no such origin. */
 bool origin_watch_check_target(struct origin_watch *watch, uint64_t id,
 			       struct check_scheduler_setup *setup);
-/* Call it after the operator has edited the pool's servers. */
-void origin_watch_edited(struct origin_watch *watch, const char *pool);
+/* Call it after the operator's edits or drains have changed. */
+void origin_watch_edited(struct origin_watch *watch);
+/* False: there is no such pool. `address` is borrowed. */
+bool origin_watch_place(const struct origin_watch *watch, const char *pool, const char *address,
+			struct origin_place *ret_place);
+/* Does pool i have the address, or would it if the operator had not removed it? */
+bool origin_watch_lists(const struct origin_watch *watch, size_t i, const char *address);
+/* Writes the `shared_with` of a new edit or drain. */
+void origin_watch_shared_with(const struct origin_watch *watch, const char *pool,
+			      const char *address, struct buf *shared_with);
 /* Returns "configuration", "operator", or a source's name. NULL: the server is not in the pool. */
 const char *origin_watch_listed_by(const struct origin_watch *watch, const char *pool,
 				   const char *address);

@@ -64,7 +64,8 @@ struct watched_pool {
 struct origin_watch {
 	uint32_t kind;
 	struct origin_watch_setup setup;
-	struct resolver *resolver; /* owned, as are the following */
+	struct origin_watch *staged; /* during a reload; otherwise NULL */
+	struct resolver *resolver;   /* owned, as are the following */
 	struct shared_fetcher *fetcher;
 	uint64_t resolver_id; /* a hash of its servers */
 	mono_t started_at;
@@ -93,6 +94,7 @@ int watched_pool_update(struct watched_pool *pool);
 /* NULL: there is no such server, or it is leaving. */
 const struct watched_server *watched_pool_server(const struct watched_pool *pool,
 						 const char *address);
+struct origin_place watched_pool_place(const struct watched_pool *pool, const char *address);
 /* Is server_works() true of any of its servers? */
 bool watched_pool_works(const struct watched_pool *pool);
 bool watched_pool_answered(const struct watched_pool *pool);

@@ -39,7 +39,7 @@ struct pool_sticky_conf {
 	int64_t ttl_ms; /* 0: a session cookie */
 	bool secure, http_only;
 	int same_site;      /* enum same_site */
-	const char *secret; /* NULL: the process's */
+	const char *secret; /* NULL: the edge's sticky key */
 };
 
 /* For requests that find every origin at max_connections. */

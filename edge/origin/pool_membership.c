@@ -497,11 +497,27 @@ static void server_leaves(struct watched_pool *pool, struct watched_server *serv
 	watched_server_remove(pool, server);
 }
 
+struct origin_place watched_pool_place(const struct watched_pool *pool, const char *address)
+{
+	const struct origin_watch_setup *setup = &pool->watch->setup;
+
+	return (struct origin_place){ setup->pools, pool->conf, setup->n_pools, address };
+}
+
 static const struct origin_edit *edit_of(const struct watched_pool *pool, const char *address)
 {
 	const struct origin_edits *edits = pool->watch->setup.edits;
+	const struct origin_place place = watched_pool_place(pool, address);
 
-	return edits ? origin_edits_find(edits, pool->conf->name, address) : NULL;
+	return edits ? origin_edits_for(edits, &place) : NULL;
+}
+
+static bool is_origin_drained(const struct watched_pool *pool, const char *address)
+{
+	const struct origin_edits *edits = pool->watch->setup.edits;
+	const struct origin_place place = watched_pool_place(pool, address);
+
+	return edits && origin_edits_drain(edits, &place);
 }
 
 /* Appends to pool->servers, which has space. Skips duplicates. `listed_by` NULL: the operator. */
@@ -510,12 +526,15 @@ static int pool_put_server(struct watched_pool *pool, const struct origin_conf *
 {
 	struct watched_server *server = watched_server_find(pool, conf->address);
 	const struct origin_edit *edit = edit_of(pool, conf->address);
+	bool is_drained = is_origin_drained(pool, conf->address);
 	struct origin_conf edited = *conf;
 
 	if ((server && server->round == pool->round) || (edit && edit->removed))
 		return 0;
 	if (edit)
 		origin_edit_apply(edit, &edited);
+	if (is_drained)
+		edited.weight = 0;
 	int r = server ? server_set_conf(server, &edited)
 		       : watched_server_add(pool, &edited, &server);
 	if (r < 0) {
@@ -527,7 +546,7 @@ static int pool_put_server(struct watched_pool *pool, const struct origin_conf *
 		origin_log("origin.joins", server);
 	server->listed_by = listed_by ? listed_by : "operator";
 	server->by_operator = !listed_by;
-	server->draining = edit && edit->draining;
+	server->draining = is_drained;
 	server->round = pool->round;
 	pool->servers[pool->n_servers++] = server;
 	return 0;

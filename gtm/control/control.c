@@ -6,6 +6,7 @@
 #include "gtm/control/control_priv.h"
 #include "gtm/control/probe_comparison.h"
 
+#include "cluster/records/origin_drain_record.h"
 #include "gtm/control/readiness.h"
 #include "gtm/control/target_prefetch.h"
 
@@ -189,6 +190,30 @@ static void gtm_phase_changed(void *arg, enum daemon_phase from)
 		 kv_uint("workers", control->daemon.n_workers));
 }
 
+/* Repeats the regions' origin drains, so that they outlive the edges. Its own record is the state.
+ */
+static void relay_origin_drains(const struct gtm_control *control)
+{
+	const struct daemon *daemon = &control->daemon;
+	const int64_t now_s = loop_wall_s(control->loop);
+	CLEANUP(json_drop) json_t *drains = json_array();
+	CLEANUP(buf_fini) struct buf record;
+
+	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
+	if (!drains || !daemon->cluster)
+		return;
+	(void)origin_drains_gather(drains, daemon->view, NULL, now_s);
+	if (origin_drains_pack(drains, daemon->view, now_s, &record))
+		(void)cluster_report_record(daemon->cluster, RECORD_ORIGIN_DRAINS,
+					    buf_span(&record));
+}
+
+static void on_gtm_view(void *arg)
+{
+	gtm_view_changed(arg);
+	relay_origin_drains(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND));
+}
+
 static void gtm_upgrade_begins(void *arg)
 {
 	gtm_xdp_offer(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->xdp);
@@ -240,6 +265,7 @@ static void gtm_destroy(void *arg)
 	free(control->drill);
 	loop_undefer(control->loop, &control->steer_task);
 	loop_timer_stop(&control->steer_timer);
+	loop_timer_stop(&control->secondaries_timer);
 	dot_certificate_retry_stop(&control->dot_retry);
 	planner_free(control->planner);
 	moves_free(control->moves);
@@ -268,7 +294,7 @@ const struct daemon_ops gtm_daemon_ops = {
 	.joined = gtm_joined,
 	.start_failed = gtm_start_failed,
 	.phase_changed = gtm_phase_changed,
-	.view_changed = gtm_view_changed,
+	.view_changed = on_gtm_view,
 	.upgrade_begins = gtm_upgrade_begins,
 	.upgrade_complete = gtm_upgrade_complete,
 	.stop = gtm_stop,

@@ -123,7 +123,7 @@ def test_newer_state_survives_a_run_with_saves(site, tmp_path):
     until(lambda: site.sees_all(GTM), "the members know each other")
     for _ in range(5):  # the edge saves what is usual when it stops
         curl(f"http://{site.http(EDGE)}/", "-H", f"Host: {WWW}")
-    site.ctl(EDGE, "pool", "save", status=1)
+    assert "origin.unsaved" in site.ctl(EDGE, "pool", "add", "app", "127.0.0.1:1", "--backup")
     assert "edge.drains" in site.ctl(EDGE, "drain", "edge", EDGE)
     site.override(GTM, "eu-west", "up")
     site.ctl(GTM, "drill", "incident", "open", "--reason", "a test")

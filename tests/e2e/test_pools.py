@@ -68,13 +68,11 @@ def test_a_drained_server_gets_nobody_until_it_is_undrained(by_hand):
     assert not failed
 
 
-def test_changes_by_hand_outlast_a_restart_once_they_are_saved(by_hand):
+def test_changes_by_hand_outlast_a_restart(by_hand):
     server = by_hand.server()
     by_hand.tell(server)
     by_hand.ctl("set", "app", server.address, "--weight", 7)
-    by_hand.ctl("save")
-    by_hand.ctl("set", "app", server.address, "--weight", 9)
-    by_hand.program.stop()
+    by_hand.program.kill()
     by_hand.program.start()
     by_hand.knows(server)
     assert [(origin["weight"], origin["by"]) for origin in by_hand.pool()["origins"]] == [(7, "operator")]

@@ -222,7 +222,6 @@ def test_meridianctl_changes_a_socket_but_cannot_add_one(edge):
     assert edge.a.address in ctl(edge, "pool", "list")
     ctl(edge, "pool", "set", "edit", edge.a.address, "--weight", "3")
     ctl(edge, "pool", "remove", "edit", edge.b.address)
-    ctl(edge, "pool", "save")
     assert edge.program.stop() == 0
     edge.start()
     assert [(item["address"], item["weight"]) for item in origins_of(edge, "edit")] == [(edge.a.address, 3)]

@@ -87,7 +87,7 @@ def test_changes_apply_unsaved_and_the_latest_is_saved_later(site, mode):
     for reason in "older", f"newer {mode}":
         assert UNSAVED in site.ctl(EDGE, "drain", "origin", "app", origin, "--reason", reason)
         assert UNSAVED in site.ctl(GTM, "override", "eu-west", "up", "--reason", reason)
-    assert "cannot save origins.json" in site.ctl(EDGE, "pool", "save", status=1)
+    assert UNSAVED in site.ctl(EDGE, "pool", "set", "app", origin, "--weight", "1")
     token = json.loads(site.ctl(GTM, "token", "create", "--role", "edge", "--region", "eu-west", "--json"))
     assert token["unsaved"]
     for name in GTM, EDGE:

@@ -20,7 +20,6 @@ static void each_change_is_one_request(void **state)
 		  "was reset" },
 		{ "pool remove app a.b:80", "DELETE unix:/s /pools?pool=app&server=a.b%3A80",
 		  "was removed" },
-		{ "pool save", "POST unix:/s /pools/save", "saved" },
 	};
 
 	(void)state;
@@ -31,6 +30,8 @@ static void each_change_is_one_request(void **state)
 		EXPECT(line, COMMAND_OK, rows[i].says);
 		assert_string_equal(fixture.asked, rows[i].asked);
 	}
+	fixture.answer = "{\"unsaved\": true}";
+	EXPECT("pool remove app a.b:80 --admin unix:/s", COMMAND_OK, "a restart will undo it");
 }
 
 static void servers_are_listed_with_who_lists_them(void **state)

@@ -80,8 +80,6 @@ static void changes_outlast_a_reload_and_need_the_socket(void **state)
 	assert_string_equal(servers(&stage), LISTED("1") ", 127.0.0.1:3 1 operator");
 	ask(&stage, "GET", "/pools", false, &answer);
 	assert_non_null(strstr(answer.body, "\"removed\":[\"127.0.0.1:2\"]"));
-	ask(&stage, "POST", "/pools/save", true, &answer);
-	assert_int_equal(answer.status, 409); /* no state_folder */
 	control_stage_close(&stage);
 }
 

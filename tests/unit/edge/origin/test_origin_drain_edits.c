@@ -31,7 +31,7 @@ static void only_what_was_said_is_applied(void **state)
 	origin_edit_apply(origin_edits_find(edits, "app", "a:1"), &conf);
 	assert_int_equal(conf.weight, 5);
 	assert_int_equal(conf.max_connections, 9);
-	say(edits, "{pool: app, address: 'a:1', draining: true}");
+	say(edits, "{pool: app, address: 'a:1', weight: 0}");
 	origin_edit_apply(origin_edits_find(edits, "app", "a:1"), &conf);
 	assert_int_equal(conf.weight, 0);
 	assert_null(origin_edits_find(edits, "web", "a:1"));
@@ -46,9 +46,9 @@ static void who_is_as_listed_again_is_forgotten(void **state)
 
 	(void)state;
 	assert_int_equal(origin_edits_new(&edits), 0);
-	say(edits, "{pool: app, address: 'a:1', draining: true}");
+	say(edits, "{pool: app, address: 'a:1', removed: true}");
 	say(edits, "{pool: app, address: 'b:1', weight: 1}");
-	say(edits, "{pool: app, address: 'a:1', draining: false}");
+	assert_int_equal(origin_edits_put(edits, &nothing), 0);
 	assert_int_equal(origin_edits_count(edits), 1);
 	assert_string_equal(origin_edits_at(edits, 0)->address, "b:1");
 	assert_int_equal(origin_edits_put(edits, &nothing), 0);
