@@ -605,6 +605,22 @@ const char *cert_set_unused_file(const struct cert_set *set, size_t i)
 	return i == 0 || context->has_own_name ? NULL : context->sources[0].certificate_file;
 }
 
+uint64_t cert_set_names_id(const struct cert_set *set, size_t i)
+{
+	MUST(i < set->n_contexts);
+	return set->listener_hash + set->contexts[i]->names_hash;
+}
+
+bool cert_set_is_current(const struct cert_set *set, size_t i, int64_t now_s)
+{
+	const struct tls_context *tls = cert_set_at(set, i);
+	bool is_current = tls_server_count(tls) > 0;
+
+	for (size_t k = 0; k < tls_server_count(tls); k++)
+		is_current &= leaf_is_current(tls, k, now_s);
+	return is_current;
+}
+
 static const struct cert_name *cert_name_match(const struct cert_set *set, struct span text)
 {
 	struct cert_name *name = NULL;

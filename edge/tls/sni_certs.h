@@ -63,6 +63,9 @@ struct tls_context *cert_set_context(const struct cert_set *set);
 bool cert_set_covers(const struct cert_set *set, struct span name);
 /* Returns the `certificate_file` of context i if no client can select that context, else NULL. */
 const char *cert_set_unused_file(const struct cert_set *set, size_t i);
+/* A hash of the listener and of the names of context i, the same in every process. */
+uint64_t cert_set_names_id(const struct cert_set *set, size_t i);
+bool cert_set_is_current(const struct cert_set *set, size_t i, int64_t now_s); /* by its dates */
 /* `name` is in lower case, or empty without SNI. Returns NULL to reject the handshake. */
 struct tls_context *cert_set_find(const struct cert_set *set, struct span name);
 

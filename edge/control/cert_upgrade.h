@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * cert_upgrade: refuses a binary upgrade that would replace a valid certificate with one that has
+ * expired or is not valid yet. The new process has only the files. Control thread.
+ */
+#pragma once
+
+struct edge_control;
+
+/* In the old process, when the new one starts. */
+void cert_upgrade_offer(const struct edge_control *control);
+/* In the new process. Errors: -EKEYREJECTED, which is logged. */
+int cert_upgrade_check(const struct edge_control *control);
