@@ -195,7 +195,6 @@ enum origin_change_result {
 /* Errors: those of origin_edits_put(). */
 int edge_change_origin(struct edge_control *control, enum origin_change change,
 		       const struct origin_edit *edit);
-bool edge_has_pool(const struct edge_control *control, const char *name);
 
 /* ---- saved_edits_addresses.c ---- */
 

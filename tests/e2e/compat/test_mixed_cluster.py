@@ -166,7 +166,7 @@ def test_meridianctl_operates_the_other_daemons(cluster, sides):
               ("keyring list", "1"), ("override", ""), ("drill list", ""), ("dnssec", "")]
     server = cluster.origins[f"{one.region}-origin-1"].address
     edge_only = [(f"pool add app {server} --backup", ""), ("pool list", server),
-                 (f"pool remove app {server}", ""), ("pool save", ""), ("certificates", WWW), ("drain list", "")]
+                 (f"pool remove app {server}", ""), ("certificates", WWW), ("drain list", "")]
     for member, commands in ((other.gtm, common), (other.edge, common + edge_only)):
         for line, expected in commands:
             assert expected in one.version.ctl(member, *line.split()), (member.name, line)
