@@ -163,6 +163,7 @@ static int cmd_import(struct ctl *ctl, int argc, char **argv)
 		{ "partial", NULL, &is_partial },
 		{ "prefix", &prefix, NULL },
 		{ "out", &route53.out, NULL },
+		{ "private", NULL, &route53.is_private },
 		{ "zone", &route53.zone, NULL },
 		{ "name-servers", &route53.name_servers, NULL },
 		{ NULL, NULL, NULL },
@@ -179,7 +180,7 @@ static int cmd_import(struct ctl *ctl, int argc, char **argv)
 		route53.name_servers = route53.name_servers ? buf_text(&name_servers) : NULL;
 		return route53_command_run(ctl, &route53, argv + 2, (size_t)argc - 2);
 	}
-	if (route53.out || route53.zone || route53.name_servers)
+	if (route53.out || route53.zone || route53.name_servers || route53.is_private)
 		return command_usage(ctl);
 	if (argc == 2 && strcmp(argv[1], "reference") == 0) {
 		print_directive_tables(&ctl->out);
@@ -201,7 +202,7 @@ const struct command command_import = {
 		  "Prints an edge.yaml with the same meaning on standard output, and lists ignored "
 		  "directives on standard error. If a directive cannot be translated, it is reported with "
 		  "the nearest alternative, nothing is printed, and the exit status is 78." },
-		{ "route53 RECORDS [HEALTH-CHECKS] [--out DIR] [--zone NAME] [--name-servers LIST] [--partial]",
+		{ "route53 RECORDS [HEALTH-CHECKS] [--out DIR] [--zone NAME] [--name-servers LIST] [--private] [--partial]",
 		  "Reads the JSON files from `aws route53 list-resource-record-sets` and `list-health-checks`, and "
 		  "writes a gtm.yaml and a zone file. It never calls AWS, and overwrites nothing. If a record cannot be "
 		  "translated, it is reported with the nearest alternative, nothing is written, and the exit status is 78." },
@@ -211,6 +212,7 @@ const struct command command_import = {
 		{ "--out DIR", "The directory for gtm.yaml and the zone file. The default is the zone's name." },
 		{ "--zone NAME", "The zone's name. The default is the owner of the SOA record." },
 		{ "--name-servers LIST", "The host names of the GTMs, separated by commas, which replace Amazon's name servers in the NS and SOA records. Write a name inside the zone as NAME=IP." },
+		{ "--private", "Imports a private hosted zone, which is otherwise refused. The GTM answers every client that can reach it, so set `dns.listen` to an internal address." },
 		{ "--prefix DIR", "The directory from which relative paths are resolved, like `nginx -p`. The default is the directory of FILE. For nginx, included files and certificates are looked for beside nginx.conf first." }),
 	.local = LOCAL_EITHER,
 	.run = cmd_import,

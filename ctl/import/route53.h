@@ -100,6 +100,7 @@ struct route53_listing {
 struct route53 {
 	struct import import;
 	struct route53_listing records, checks;
+	bool allows_private; /* a private hosted zone may be imported */
 	const char *apex;
 	struct route53_group *groups;
 	size_t n_groups;

@@ -167,6 +167,7 @@ int route53_command_run(struct ctl *ctl, const struct route53_options *options, 
 
 	mallopt(M_MXFAST, 0); /* merging the fast bins is slow with a million JSON values */
 	route53_init(&r53);
+	r53.allows_private = options->is_private;
 	for (size_t i = 0; i < n_paths; i++) {
 		CLEANUP(buf_fini) struct buf text;
 

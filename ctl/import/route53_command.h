@@ -9,7 +9,7 @@
 
 struct route53_options {
 	const char *out, *zone, *name_servers; /* or NULL */
-	bool is_partial;
+	bool is_partial, is_private;
 };
 
 /* Returns enum command_exit. */

@@ -360,10 +360,13 @@ static bool supply_apex_records(struct route53 *r53, const char *name_servers)
 	const struct route53_group *servers = route53_group(r53, r53->apex, "NS");
 
 	for (size_t i = 0; first_apex_value(r53, "NS") && i < servers->sets->n_values; i++) {
-		if (strcmp(servers->sets->values[i], "ns-0.awsdns-00.com.") == 0)
-			route53_report(r53, servers->sets, FINDING_WARNING,
-				       "this is a private hosted zone, but the GTM answers every "
-				       "client; set `dns.listen` to an internal address");
+		if (r53->allows_private ||
+		    strcmp(servers->sets->values[i], "ns-0.awsdns-00.com.") != 0)
+			continue;
+		route53_report(r53, servers->sets, FINDING_ERROR,
+			       "this is a private hosted zone, but the GTM answers every client; "
+			       "add --private, and set `dns.listen` to an internal address");
+		return false;
 	}
 	while (span_cut(&rest, ',', &item) && !import->exhausted) {
 		const char *error = supply_name_server(r53, span_trim(item));

@@ -349,8 +349,12 @@ def test_a_warning_about_the_zone_file_names_its_record(tmp_path):
     assert "warning: m.example.com: another record" in Imported(tmp_path, sets).stderr
 
 
-def test_a_private_zone_gets_a_warning(tmp_path):
-    assert "private hosted zone" in run_import(tmp_path, [record("@", "NS", "ns-512.awsdns-00.net.", "ns-0.awsdns-00.com.")]).stderr
+def test_a_private_zone_needs_confirmation(tmp_path):
+    listing = [record("@", "NS", "ns-512.awsdns-00.net.", "ns-0.awsdns-00.com.")]
+    refused = run_import(tmp_path, listing, options=["--zone", ZONE, "--partial"])
+    assert refused.returncode == 78 and "private hosted zone" in refused.stderr and not (tmp_path / ZONE).exists()
+    assert run_import(tmp_path, listing, options=["--zone", ZONE, "--private"]).returncode == 0
+    assert (tmp_path / ZONE / "gtm.yaml").exists()
 
 
 def test_a_listing_without_an_soa(tmp_path):
