@@ -63,7 +63,7 @@ static struct key_tags find_ksks(const struct zone *zone)
 	struct span rrsig;
 
 	if (signing && signing->keys.is_placeholder)
-		return all;
+		return (struct key_tags){ { signing->keys.lost_tag }, signing->keys.is_lost };
 	for (size_t at = 0; all.n < DNSKEYS_MAX && next_rdata(rrsigs, &at, &rrsig);) {
 		if (rrsig.len < RRSIG_HEAD)
 			continue;
@@ -218,6 +218,26 @@ static void check_signed_list(const struct gtm_config *config, struct span list)
 			refuse_unsigning(config->conf, zone);
 		check_ksks(config, name, &ksks, NULL);
 	}
+}
+
+json_t *signed_zones_ksks(const struct gtm_conf *gtm)
+{
+	char path[SMALL_FILE_PATH_MAX];
+	CLEANUP(buf_fini) struct buf list;
+	json_t *tags = json_object();
+	struct span line, name, token;
+	uint64_t tag;
+
+	buf_init(&list, MAX_FILE_BYTES);
+	if (!signed_list_path(gtm, path) || read_signed_list(path, &list) < 0)
+		return tags;
+	for (struct span rest = buf_span(&list); span_cut(&rest, '\n', &line);) {
+		if (span_cut(&line, ' ', &name) && span_cut(&line, ' ', &token) &&
+		    span_to_u64(token, UINT16_MAX, &tag))
+			json_object_setn_new(tags, (const char *)name.at, name.len,
+					     json_integer((json_int_t)tag));
+	}
+	return tags;
 }
 
 /* Release 0.1.0 writes no list. Its stored signatures may be of any age, so they only warn. */

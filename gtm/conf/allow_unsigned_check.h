@@ -20,6 +20,8 @@ bool zone_is_signed(const struct zone *zone);
 /* Adds errors and warnings to config->conf. All its zones must be loaded. `served` has no zones in
  * a new process. */
 void signed_zones_check(const struct gtm_config *config, const struct gtm_config_served *served);
+/* Maps each zone in the file that has a KSK to the first key tag. Owned by the caller. */
+json_t *signed_zones_ksks(const struct gtm_conf *gtm);
 /* Writes the file, if it changes, where `first` keeps state. A failure is logged. */
 void signed_zones_save(const struct gtm_conf *first, const struct gtm_config *config);
 

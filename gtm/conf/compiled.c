@@ -15,6 +15,7 @@
 #include "gtm/conf/alias_record_checks.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/dot_certificate.h"
+#include "gtm/conf/lost_keys.h"
 #include "gtm/conf/no_effect_warnings.h"
 #include "gtm/conf/zone_checks.h"
 
@@ -45,7 +46,7 @@ static void gtm_config_free(struct snapshot *snapshot)
 
 int gtm_config_write_keys(const struct gtm_config *config, const _Atomic bool *stop)
 {
-	int r = 0;
+	int r = lost_keys_detect(config);
 
 	for (size_t i = 0; r == 0 && i < zone_set_n_zones(config->zones); i++) {
 		struct gtm_signing *signing = gtm_signing_of(zone_set_at(config->zones, i));

@@ -60,8 +60,8 @@ int gtm_config_read(const char *path, const struct gtm_config_served *served, st
 /* Compiles a file that is already parsed, with or without errors. `conf` is moved. */
 int gtm_config_compile(struct conf *conf, const struct gtm_config_served *served,
 		       struct buf *errors, struct gtm_config **ret_config);
-/* Writes the zones' first keys, before they are served. Blocks. Errors: -ECANCELED; -errno, logged.
- */
+/* Writes the first keys of zones that were never signed, before they are served. Blocks. Errors:
+ * -ECANCELED, -errno. */
 int gtm_config_write_keys(const struct gtm_config *config, const _Atomic bool *stop);
 /* Starts the query log and dnstap. Call it once, before making a worker configuration. Errors:
  * -ENOMEM. */

@@ -176,7 +176,7 @@ static const char *missing_key_remedy(const struct gtm_zone_conf *zone, const st
 	if (zone->dnssec.is_shared)
 		return ". Restore the key files, or see `meridianctl dnssec import` and `reset`";
 	return ". The zone is signed already, and new keys would not match the parent's DS record: "
-	       "restore the key files. If the parent has no DS, a restart makes new keys";
+	       "restore the key files, or run `meridianctl dnssec reset` and replace the DS";
 }
 
 int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *before, int64_t now_s,
@@ -190,7 +190,11 @@ int gtm_keys_read(const struct gtm_zone_conf *zone, const struct gtm_keys *befor
 		(!before || before->is_placeholder) && !dnskeys_have_secret(&ret_keys->keys, 0);
 	if (r == 0 && is_first && zone->dnssec.policy != GTM_POLICY_FILES) {
 		r = key_policy_apply(&policy, zone_wire_name(zone, wire), &ret_keys->keys, now_s);
-		ret_keys->is_placeholder = ret_keys->is_tentative = zone->dnssec.is_shared;
+		ret_keys->is_first = true;
+		ret_keys->is_lost = before && before->is_lost;
+		ret_keys->lost_tag = before ? before->lost_tag : 0;
+		ret_keys->is_placeholder = ret_keys->is_tentative =
+			zone->dnssec.is_shared || ret_keys->is_lost;
 	}
 	if (r < 0)
 		return err_pass(r);
@@ -315,7 +319,7 @@ static int apply_key_policy(const struct gtm_zone_conf *zone, const struct gtm_k
 	uint8_t wire[ZONE_MAX_NAME];
 	int lock;
 
-	if (conf->policy == GTM_POLICY_FILES || conf->is_shared)
+	if (conf->policy == GTM_POLICY_FILES || conf->is_shared || before->is_placeholder)
 		return err_pass(read_zone_keys(zone, before, now_s, errors, keys));
 	int r = key_files_lock(conf->dir, &lock);
 	if (r < 0)

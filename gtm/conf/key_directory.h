@@ -21,6 +21,10 @@ struct gtm_keys {
 	/* Generated only so that the zone can be checked and loaded. Other GTMs may have the real
 	 * keys, so these are neither saved nor served, unless key_sync_admit() clears this. */
 	bool is_placeholder;
+	bool is_first; /* the zone had no keys, so these were generated */
+	/* Placeholders for a zone that was signed before, with the KSK `lost_tag`: lost_keys.h. */
+	bool is_lost;
+	uint16_t lost_tag;
 };
 
 /* Warns if the policy cannot create keys in the directory. */

@@ -63,6 +63,12 @@ const struct zone_signer *gtm_signer_of(const struct zone *zone)
 	return signing ? &signing->signer : NULL;
 }
 
+/* In a cluster, key_sync.h decides when real keys may be served. */
+static bool stays_withheld(const struct gtm_zone_conf *zone, const struct gtm_signing *before)
+{
+	return zone->dnssec.is_in_cluster && before->base.is_withheld;
+}
+
 int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *served,
 		     struct buf *errors, struct gtm_signing **ret_signing)
 {
@@ -80,7 +86,7 @@ int gtm_signing_read(const struct gtm_zone_conf *zone, const struct zone_set *se
 	int r = gtm_keys_read(zone, before ? &before->keys : NULL, signing->signer.now_s, errors,
 			      &signing->keys);
 	signing->base.is_withheld =
-		signing->keys.is_placeholder || (before && before->base.is_withheld);
+		signing->keys.is_placeholder || (before && stays_withheld(zone, before));
 	if (r < 0)
 		gtm_signing_unref(signing);
 	else
@@ -229,7 +235,7 @@ void gtm_signing_update(const struct gtm_conf *gtm, size_t i, const struct zone 
 				before->keys.is_placeholder ? &(struct dnskeys){ 0 }
 							    : &before->keys.keys,
 				&signing->keys.keys);
-		signing->base.is_withheld = before->base.is_withheld; /* key_sync.h ends it */
+		signing->base.is_withheld = stays_withheld(conf, before);
 		if (!before->keys.is_tentative)
 			log_lost_ksks(conf->name, &before->keys.keys, &signing->keys.keys);
 		if (conf->dnssec.policy != GTM_POLICY_FILES)

@@ -185,8 +185,9 @@ static void update_doubt(struct key_sync *sync, const struct view *view, bool is
 	if (!sync->has_synced && any_answers && !all_answer && !is_vouched)
 		sync->contact_s = 0; /* its keys come from a GTM in doubt */
 	sync->is_in_doubt = now_s - sync->contact_s > DOUBT_AFTER_S;
+	/* A member without a seed has joined at once, although its cluster may have the keys. */
 	if (!sync->has_synced && all_answer && is_settled && !view->is_joining &&
-	    !key_sync_is_starting(sync))
+	    view->n_members > 1 && !key_sync_is_starting(sync))
 		sync->has_synced = has_origin || !gtm_roster_has_lost(&sync->roster, view);
 }
 
@@ -211,8 +212,9 @@ static bool wants_key_step(const struct key_sync *sync, const struct synced_zone
 	if (!signing || zone->report.use != KEY_USE_SHARED)
 		return false;
 	if (signing->keys.is_placeholder)
-		return sync->has_synced && !conf_is_from_bundle((*sync->setup.config)->conf,
-								&zone->conf->dnssec.policy);
+		return sync->has_synced && !signing->keys.is_lost &&
+		       !conf_is_from_bundle((*sync->setup.config)->conf,
+					    &zone->conf->dnssec.policy);
 	return is_step_due(zone, &signing->keys, loop_wall_s(sync->setup.loop));
 }
 

@@ -5,6 +5,7 @@ import json
 import pathlib
 import signal
 import subprocess
+import time
 
 import dns.rcode
 import pytest
@@ -206,15 +207,16 @@ def plain_pair(folder: pathlib.Path, zone: str) -> tuple[SignedCluster, int]:
     return cluster, make_key(folder / "gtm-2/own", zone)
 
 
-def test_a_seed_that_starts_alone_replaces_no_keys(tmp_path):
+def test_a_seed_that_starts_alone_creates_no_keys(tmp_path):
     cluster, tag = plain_pair(tmp_path, ZONE_NAME)
     seed = cluster.gtms["gtm-1"]
     del seed.config["cluster"]["join"]
     seed.write_config()
     try:
         seed.start()
-        until(lambda: cluster.tags("gtm-1") and not files_with(seed.folder / "own", b"SyncPublish: 2100"),
-              "the seed confirms its own key", 60, 0.2)
+        ready = time.monotonic() + 5  # the first keys of a new cluster take 3 s
+        until(lambda: not cluster.fails("gtm-1") or time.monotonic() > ready, "the seed has had time to create keys")
+        assert cluster.fails("gtm-1") and not files_with(seed.folder / "own", b"PrivateKey")
         cluster.gtms["gtm-2"].start()
         assert cluster.common_tags() == {tag}
     finally:

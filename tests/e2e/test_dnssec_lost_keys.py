@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A GTM creates first keys only for a zone that was never signed, or on `dnssec reset`."""
+import shutil
+
+import pytest
+
+from name_server import NameServer
+from signed_site import ZONE
+from update_site import UpdateSite
+from wait import until
+
+
+@pytest.fixture
+def parent():
+    server = NameServer(1)
+    yield server
+    server.stop()
+
+
+@pytest.fixture
+def gtm(tmp_path, parent):
+    with UpdateSite(tmp_path) as site:
+        made, = site.gtms
+        del made.zone["update"]
+        made.zone["dnssec"] = {"policy": "csk"}
+        made.config["dns"]["resolvers"] = [parent.address]
+        yield made
+
+
+def test_lost_keys_withhold_the_zone_until_they_are_restored(gtm, tmp_path):
+    keys = gtm.start().records("@", "DNSKEY")
+    until((gtm.state / "signed-zones").exists, "the zone is recorded as signed")
+    gtm.stop()
+    shutil.move(gtm.state / "dnssec", tmp_path / "saved")
+    for _ in range(2):
+        gtm.start().reload()
+        assert gtm.rcode("www") == "SERVFAIL" and not list(gtm.state.glob("**/*.private"))
+        until(lambda: "has no DNSSEC keys here" in gtm.ctl("status"), "the problem is reported")
+        gtm.stop()
+    shutil.copytree(tmp_path / "saved", gtm.state / "dnssec", dirs_exist_ok=True)
+    assert keys and gtm.start().records("@", "DNSKEY") == keys
+
+
+def test_after_the_loss_of_the_disk_the_ds_record_demands_a_reset(gtm, parent):
+    parent.records = {(ZONE, "DS"): [f"4711 13 2 {'ab' * 32}"]}
+    assert gtm.start().rcode("www") == "SERVFAIL" and gtm.says("dnssec.keys_lost")
+    gtm.ctl("dnssec", "reset", ZONE)
+    keys = until(lambda: gtm.records("@", "DNSKEY"), "the zone has new keys")
+    assert gtm.records("www") == ["127.0.0.80"]
+    gtm.stop()
+    assert gtm.start().records("@", "DNSKEY") == keys
