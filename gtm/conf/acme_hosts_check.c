@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/error.h"
+#include "core/conf/conf_empty_list.h"
 #include "gtm/conf/signer_setup.h"
 
 #define LABEL "_acme-challenge."
@@ -78,6 +79,8 @@ void gtm_acme_check(struct conf *conf, const struct gtm_dns_conf *dns, const str
 				  "secondaries do not receive ACME challenges: if a CA can query "
 				  "them, delegate " LABEL "HOST to the GTMs only");
 		for (size_t k = 0; k < zone->n_acme; k++) {
+			conf_refuse_empty_names(conf, &zone->acme[k].regions,
+						&zone->acme[k].n_regions);
 			for (size_t h = 0; h < zone->acme[k].n_hosts; h++)
 				check_acme_host(conf, zones, i, zone, &zone->acme[k].hosts[h]);
 		}
