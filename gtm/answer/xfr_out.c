@@ -142,8 +142,11 @@ static int authorize_xfr(struct xfr_out *xfr, const struct answer_context *ctx,
 	bool is_peer = xfr_is_peer(rule, from, xfr->session.key);
 	if (!is_peer && !entry)
 		return err_new(-EPERM);
+	bool has_addresses = is_peer || !entry->omits_fallback;
+	if (has_addresses && zone_awaits_addresses(zone))
+		return err_new(-EPERM);
 	zone_history_note_sent(zone);
-	xfr->zone = !is_peer && entry->omits_fallback ? zone : zone_static(zone);
+	xfr->zone = has_addresses ? zone_static(zone) : zone;
 	xfr->after_soa = choose_xfr_phase(xfr, q);
 	return 0;
 }

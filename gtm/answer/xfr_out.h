@@ -13,7 +13,7 @@ struct xfr_acl_entry {
 	const struct prefix *clients; /* none: any address, if the entry has a key */
 	size_t n_clients;
 	const struct tsig_key *key; /* NULL: only the address is checked */
-	bool omits_fallback;        /* steered names have no addresses in the transfer */
+	bool omits_fallback;        /* steered names and ALIAS records get no addresses */
 };
 struct xfr_acl {
 	const struct xfr_acl_entry *entries;

@@ -110,16 +110,6 @@ static void check_zone_aliases(struct alias_check *check)
 			check, list.names[0], true,
 			"is in a pre-signed zone, so its addresses cannot be signed: let the GTM "
 			"sign the zone with `dnssec`, or use A and AAAA records");
-	if (list.n && gtm_zone_allows_transfers(check->conf))
-		report_alias(
-			check, list.names[0], false,
-			check->conf->dnssec.set
-				? "has no addresses at the zone's secondaries, which cannot sign "
-				  "them: use A and AAAA records, or serve the zone only from GTMs "
-				  "that have its keys"
-				: "is transferred as type 65401 without addresses, and BIND, Knot "
-				  "and NSD answer NODATA for it: use A and AAAA records, unless "
-				  "all secondaries are Meridian or PowerDNS");
 	for (size_t i = 0; i < list.n; i++)
 		check_alias_record(check, list.names[i]);
 }

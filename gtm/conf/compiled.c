@@ -192,6 +192,8 @@ static int compile_gtm_sections(struct gtm_config *config, const struct gtm_conf
 			   "with a valid database",
 			   config->gtm->geography.database);
 	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = secondary_fences_check(config);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
 		r = conf_warnings_add(config->conf, config->gtm, &config->steering);
 	if (r == 0)
 		r = open_sig_cache(config);

@@ -10,6 +10,7 @@
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/endpoint_answers.h"
 #include "gtm/conf/transferable_check.h"
+#include "gtm/conf/transfers_conf.h"
 #include "gtm/dnssec/soa_serial.h"
 #include "gtm/zone/record_types.h"
 
@@ -160,10 +161,14 @@ static int open_dynamic_merge(const struct dynamic_zone_source *source,
 		bool is_cname = steer->steered.has_cname && source->zone->steer[i].has_flatten;
 		merged[i] = (struct dynamic_steered){ .name = name, .steered = steer->steered };
 		const struct gtm_fallback_conf *fallback =
-			gtm_fallback_of(source->gtm, steer->name);
-		protected[i] = (struct update_steered){ name, steer->steered.has_https, is_cname,
+			gtm_transfers_fallback(source->gtm, &source->zone->steer[i]);
+		protected[i] = (struct update_steered){ name,
+							steer->steered.has_https,
+							is_cname,
 							fallback ? fallback->addresses : NULL,
-							fallback ? fallback->n_addresses : 0 };
+							fallback ? fallback->n_addresses : 0,
+							!fallback && gtm_zone_allows_transfers(
+									     source->zone) };
 	}
 	dynamic->is_replicated = source->zone->update.n_gtms > 1;
 	dynamic->rules = (struct update_zone){

@@ -20,7 +20,7 @@ static int make_absent_zone(const struct gtm_zone_conf *zone, int error, struct 
 {
 	uint8_t name[ZONE_MAX_NAME];
 
-	if (error != -ENOENT)
+	if (error != -ENOENT && error != -EKEYREJECTED)
 		LOG_WARN("zone.spoiled", kv_str("file", zone->file), kv_err(error),
 			 kv_span("reason", why), kv_str("then", "the zone is transferred again"));
 	return err_pass(
@@ -73,11 +73,12 @@ static int finish_zone(struct gtm_config *config, const struct gtm_zone_conf *co
 		       struct gtm_signing *signing, const struct zone *old, struct buf *zone_errors,
 		       struct zone **zone)
 {
+	const struct static_zone_setup setup = { config->gtm, conf,
+						 signing ? &signing->signer : NULL, old };
 	int r = signing ? gtm_signing_set_serial(signing, old, zone) : 0;
 
 	if (r == 0)
-		r = gtm_transfers_make_static(config->gtm, conf, signing ? &signing->signer : NULL,
-					      zone_errors, *zone);
+		r = gtm_transfers_make_static(&setup, zone_errors, *zone);
 	if (r < 0)
 		return err_pass(r);
 	if (signing)
@@ -176,7 +177,7 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 		.skip_arg = &(struct zone_file_key){ config->conf, &zone->file },
 		.has_generic_alias = zone->n_primaries ? NULL : &config->has_generic_alias,
 	};
-	const struct zone *old = signing ? signing->signer.old : NULL;
+	const struct zone *old = find_served_zone(served, zone->name);
 	struct zone *loaded;
 
 	buf_init(&warnings, MAX_ERROR_BYTES);
@@ -219,6 +220,9 @@ static int load_zone(struct gtm_config *config, size_t i, const struct gtm_confi
 	gtm_signing_unref(signing);
 	if (r == 0 && zone->n_primaries)
 		r = drop_expired_zone(zone, served, &loaded);
+	if (r == -EKEYREJECTED)
+		(void)conf_refuse(config->conf, &zone->steer[0].name, "the zone gets SERVFAIL",
+				  SIGNED_SECONDARY_TEXT, zone->name);
 	if (r < 0 && !is_fatal_load_error(r) && zone->n_primaries) {
 		r = make_absent_zone(zone, r, span_from(buf_span(zone_errors), before), &loaded);
 		zone_errors->len = before;

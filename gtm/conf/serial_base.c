@@ -2,7 +2,6 @@
 #include "gtm/conf/serial_base.h"
 
 #include "core/base/error.h"
-#include "core/conf/conf_confine_paths.h"
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 #include "gtm/conf/allow_unsigned_check.h"
@@ -11,7 +10,7 @@
 #include "gtm/zone/ixfr_history.h"
 #include "gtm/zone/zone_digest.h"
 
-enum { MAX_FILE_BYTES = 64 << 20, TYPE_ZONEMD = 63 };
+enum { MAX_FILE_BYTES = 64 << 20 };
 
 #define SAVED_FORMAT "{s:I, s:I, s:I, s:I, s:b, s:b}"
 
@@ -214,7 +213,7 @@ static void continue_serial(struct serial_base *is, const struct serial_past *pa
 	if (!is_chosen && is->source == was->rollback_source && !zone_history_was_sent(past->zone))
 		return; /* no secondary has the version that is rolled back */
 	is->rollback_source = was->source;
-	if (is->may_rise && (is_chosen || zone_serial_is_newer(past->serial, is->file_serial))) {
+	if (is->may_rise && (is_chosen || !zone_serial_is_newer(is->file_serial, past->serial))) {
 		raise_serial_base(is, past, added);
 		return;
 	}
@@ -240,13 +239,12 @@ int serial_base_choose(struct gtm_config *config, size_t i, const struct gtm_con
 				    .has_clock = signer && signer->bumps_serial };
 	bool has_past = find_served_serial(served, zone_name(file), &past) ||
 			find_saved_serial(config, i, zone_name(file), &past);
-	bool can_be_undone =
-		gtm_zone_allows_transfers(conf) && conf_is_from_bundle(config->conf, &conf->file);
+	bool has_zonemd = zone_node_rrset(zone_first(file), DNS_TYPE_ZONEMD) &&
+			  !gtm_transfers_need_static(conf, file);
 
-	is->is_sealed = !is_serial_chosen(is) && ((!signer && zone_is_signed(file)) ||
-						  zone_node_rrset(zone_first(file), TYPE_ZONEMD));
-	is->may_rise = !is->is_sealed &&
-		       (is_serial_chosen(is) || can_be_undone || is_serial_chosen(&past.was));
+	is->is_sealed = !is_serial_chosen(is) && ((!signer && zone_is_signed(file)) || has_zonemd);
+	is->may_rise = !is->is_sealed && (is_serial_chosen(is) || gtm_zone_allows_transfers(conf) ||
+					  is_serial_chosen(&past.was));
 	if (has_past)
 		continue_serial(
 			is, &past,

@@ -65,10 +65,6 @@ static void check_transfer_rule(struct conf *conf, const struct gtm_zone_conf *z
 	else if (!rule->n_clients && !rule->key)
 		conf_error(conf, rule,
 			   "the `allow_transfer` rule is empty: set `clients` or `key`");
-	if (rule->has_fallback && !zone->n_steer)
-		conf_warn(conf, &rule->fallback,
-			  "`fallback` has no effect, because the zone has no steered names: remove "
-			  "it");
 	for (size_t i = 0; !rule->key && i < rule->n_clients; i++) {
 		if (rule->clients[i].bits == 0)
 			conf_warn(conf, &rule->clients[i],

@@ -30,11 +30,27 @@ struct xfr_zones {
 void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zones *before,
 				struct dynamic_zone *const *dynamic);
 
-/* Makes the zone's version for secondaries, in which steered names have their `fallback`; a no-op
- * without steered names or secondaries. The zone must have its serial. Adds a line to `errors` for
- * each problem. `by` is NULL for an unsigned zone. Blocks. Errors: -ENOMEM, -EIO. */
-int gtm_transfers_make_static(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
-			      const struct zone_signer *by, struct buf *errors, struct zone *zone);
+/* The addresses that secondaries always have for the name. NULL: they follow its steering, as they
+ * do if it has a geofence. */
+const struct gtm_fallback_conf *gtm_transfers_fallback(const struct gtm_conf *gtm,
+						       const struct gtm_steer_conf *steer);
+/* The regions of the name that lie within all its geofences. */
+region_set gtm_transfers_regions(const struct steer_name_conf *name);
+/* The ALIAS at a name, if it gives the name's addresses; otherwise NULL. */
+const struct rrset_wire *gtm_transfers_alias(const struct zone *zone, struct span name);
+
+/* True if secondaries get a version of their own: see zone_static(). */
+bool gtm_transfers_need_static(const struct gtm_zone_conf *conf, const struct zone *zone);
+struct static_zone_setup {
+	const struct gtm_conf *gtm;
+	const struct gtm_zone_conf *conf;
+	const struct zone_signer *signer; /* NULL: the zone is unsigned */
+	const struct zone *before;        /* has the last known addresses; may be NULL */
+};
+/* Makes that version if it is needed and missing. The zone must have its serial. Adds a line to
+ * `errors` for each problem. Blocks. Errors: -ENOMEM, -EIO. */
+int gtm_transfers_make_static(const struct static_zone_setup *setup, struct buf *errors,
+			      struct zone *zone);
 
 enum { SOA_MIN_TIMER_S = 2 };
 struct soa_timers {
@@ -46,8 +62,11 @@ struct soa_timers transferred_zone_timers(const struct zone *zone);
 /* When a primary last confirmed the zone in `file`: its mtime, in Unix time. 0: unknown. */
 int64_t transferred_zone_confirmed_s(const char *file);
 
-/* Like zone_load(), for a zone that has `primaries`; `file` needs no steered names. A zone that the
- * primary has signed is served unchanged, with a logged error, because steered answers would be
- * unsigned. Blocks. */
+#define SIGNED_SECONDARY_TEXT                                                                      \
+	"the primary signs the zone %s, so its names cannot be steered: remove `steer`, and "      \
+	"delegate them to a zone that the GTMs sign"
+/* Like zone_load(), for a zone that has `primaries`; `file` needs no steered names. Blocks. A
+ * zone that the primary has signed cannot have steered names, whose answers would be unsigned:
+ * -EKEYREJECTED, with a line in `errors`. */
 int transferred_zone_load(const struct gtm_conf *gtm, size_t i, const struct zone_source *file,
 			  struct buf *errors, struct zone **ret_zone);

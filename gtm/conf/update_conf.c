@@ -183,30 +183,6 @@ static void read_below_wildcard(const struct update_reader *reader,
 			  "wildcard: remove it");
 }
 
-/* The GTM cannot tell a tool that lists the zone from a secondary that has the same key. */
-static void warn_of_listed_fallback(const struct update_reader *reader,
-				    const struct update_policy *policy,
-				    const struct gtm_allow_transfer_conf *transfer)
-{
-	uint8_t key[ZONE_MAX_NAME], name[ZONE_MAX_NAME];
-	struct update_access access = { .key = optional_wire_name(transfer->key, key) };
-
-	for (size_t i = 0; access.key.len && !transfer->has_fallback && i < reader->zone->n_steer;
-	     i++) {
-		const char *text = reader->zone->steer[i].name;
-
-		access.name = optional_wire_name(text, name);
-		if (!may_change_addresses(policy, access) || !gtm_fallback_of(reader->gtm, text))
-			continue;
-		conf_warn(reader->conf, &transfer->key,
-			  "\"%s\" also sends updates, and its transfers list the `fallback` of %s, "
-			  "which it cannot delete: in this rule, set `fallback: false` for "
-			  "octoDNS, or `fallback: true` for a secondary or external-dns",
-			  transfer->key, text);
-		return;
-	}
-}
-
 static void read_update_rules(struct update_reader *reader, struct update_rules *rules,
 			      struct deferred_zone *zone)
 {
@@ -237,8 +213,6 @@ static void read_update_rules(struct update_reader *reader, struct update_rules 
 		read_allowed_types(reader, allow, rule);
 		read_below_wildcard(reader, allow, rule);
 	}
-	for (size_t i = 0; i < reader->zone->n_allow_transfer; i++)
-		warn_of_listed_fallback(reader, &rules->policy, &reader->zone->allow_transfer[i]);
 }
 
 static void check_update_peer(struct conf *conf, const struct gtm_update_conf *update, size_t i)
@@ -311,8 +285,8 @@ static void check_update_zone(const struct update_reader *reader)
 }
 
 /* `replicated` has a zone's name for each key that is a `replication_key`. */
-static void warn_of_shared_key(const struct update_reader *reader, const char *const *replicated,
-			       const char *const *setting)
+static void refuse_shared_key(const struct update_reader *reader, const char *const *replicated,
+			      const char *const *setting)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct span name = optional_wire_name(*setting, wire);
@@ -320,8 +294,8 @@ static void warn_of_shared_key(const struct update_reader *reader, const char *c
 	const char *zone = key ? replicated[key - reader->keys->keys] : NULL;
 
 	if (zone)
-		conf_warn(
-			reader->conf, setting,
+		(void)conf_refuse(
+			reader->conf, setting, "whoever has the key keeps that permission",
 			"\"%s\" is the `replication_key` of the zone %s, so each server or client "
 			"that has it can change every record there: give replication a key of its "
 			"own",
@@ -342,13 +316,13 @@ static void check_replication_keys(struct update_reader *reader, const struct up
 		const struct gtm_zone_conf *zone = &dns->zones[i];
 
 		for (size_t k = 0; k < zone->update.n_allow; k++)
-			warn_of_shared_key(reader, replicated, &zone->update.allow[k].key);
+			refuse_shared_key(reader, replicated, &zone->update.allow[k].key);
 		for (size_t k = 0; k < zone->n_allow_transfer; k++)
-			warn_of_shared_key(reader, replicated, &zone->allow_transfer[k].key);
+			refuse_shared_key(reader, replicated, &zone->allow_transfer[k].key);
 		for (size_t k = 0; k < zone->n_secondaries; k++)
-			warn_of_shared_key(reader, replicated, &zone->secondaries[k].key);
+			refuse_shared_key(reader, replicated, &zone->secondaries[k].key);
 		for (size_t k = 0; k < zone->n_primaries; k++)
-			warn_of_shared_key(reader, replicated, &zone->primaries[k].key);
+			refuse_shared_key(reader, replicated, &zone->primaries[k].key);
 	}
 }
 

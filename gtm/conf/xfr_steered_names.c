@@ -2,16 +2,18 @@
  *
  * xfr_steered_names: steered names in zone transfers. In a zone that has `primaries`, steering
  * replaces the primary's addresses at these names. In the version of a zone that secondaries
- * transfer, they have their `fallback` addresses.
+ * transfer, they and ALIAS records have their `fallback` or their last known addresses, which
+ * gtm/control/secondary_addresses.h keeps current.
  */
 #include "core/base/arena.h"
 #include "core/base/disk_call.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
-#include "core/log/log.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/signer_setup.h"
 #include "gtm/conf/transfers_conf.h"
+#include "gtm/resolve/target_local_zones.h"
+#include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/wire.h"
 
 /* ---- as a secondary ---- */
@@ -51,12 +53,9 @@ int transferred_zone_load(const struct gtm_conf *gtm, size_t i, const struct zon
 	int r = zone_load(&source, errors, ret_zone);
 	if (r < 0 || !conf->n_steer || !zone_is_signed(*ret_zone))
 		return err_pass(r);
-	LOG_ERROR("zone.unsteered", kv_str("zone", conf->name),
-		  kv_str("msg", "the primary signs this zone, so it is served unchanged and not "
-				"steered; delegate the steered names to a zone of their own"));
 	zone_free(TAKE(*ret_zone));
-	source.n_steer = 0;
-	return err_pass(zone_load(&source, errors, ret_zone));
+	buf_printf(errors, SIGNED_SECONDARY_TEXT "\n", conf->name);
+	return err_new(-EKEYREJECTED);
 }
 
 /* ---- as a primary ---- */
@@ -74,70 +73,138 @@ static void on_secondary_view_error(struct zone_pos place, const char *why, void
 	buf_printf(sink->errors, "zone %s, in the version for secondaries: %s\n", sink->zone, why);
 }
 
-/* Appends the records of one name after the first `n`, and returns the new count. */
-static size_t add_fallback_records(const struct gtm_steer_conf *steer,
-				   const struct gtm_fallback_conf *fallback,
-				   uint8_t wire[ZONE_MAX_NAME], struct zone_record *records,
-				   size_t n)
+const struct gtm_fallback_conf *gtm_transfers_fallback(const struct gtm_conf *gtm,
+						       const struct gtm_steer_conf *steer)
 {
-	struct span name = span_of(wire, zone_name_from_text(steer->name, wire));
+	const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, steer->name);
 
-	for (size_t i = 0; i < fallback->n_addresses; i++) {
-		struct span ip = addr_ip(&fallback->addresses[i]);
-		records[n++] = (struct zone_record){
-			.name = name,
-			.type = ip.len == 4 ? DNS_TYPE_A : DNS_TYPE_AAAA,
-			.ttl_s = (uint32_t)(steer->ttl_ms / MS_PER_S),
-			.rdata = ip,
-		};
+	for (size_t i = 0; i < steer->n_overrides; i++) {
+		if (steer->overrides[i].strict)
+			return NULL;
 	}
-	return n;
+	return fallback && fallback->n_addresses ? fallback : NULL;
 }
 
-static int collect_fallbacks(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
-			     struct arena *arena, struct zone_static_source *source)
+region_set gtm_transfers_regions(const struct steer_name_conf *name)
 {
-	size_t n_all = 0;
+	region_set regions = steer_name_regions(name);
 
-	for (size_t i = 0; i < gtm->n_fallback; i++)
-		n_all += gtm->fallback[i].n_addresses;
-	struct zone_record *records = arena_take(arena, (n_all + 1) * sizeof(*records));
-	if (!records)
-		return err_new(-ENOMEM);
-	source->records = records;
-	for (size_t i = 0; i < conf->n_steer; i++) {
+	for (size_t i = 0; i < name->n_fences; i++)
+		regions &= name->fences[i];
+	return regions;
+}
+
+const struct rrset_wire *gtm_transfers_alias(const struct zone *zone, struct span name)
+{
+	const struct zone_node *node = zone_exact(zone, name);
+
+	if (!node || node->steer != ZONE_NO_STEER || zone_node_rrset(node, DNS_TYPE_A) ||
+	    zone_node_rrset(node, DNS_TYPE_AAAA))
+		return NULL;
+	return target_alias_at(zone, name);
+}
+
+bool gtm_transfers_need_static(const struct gtm_zone_conf *conf, const struct zone *zone)
+{
+	bool is_presigned = !conf->dnssec.set && zone_is_signed(zone);
+
+	return gtm_zone_allows_transfers(conf) &&
+	       (conf->n_steer || (zone_alias_names(zone).n && !is_presigned));
+}
+
+struct static_records {
+	const struct zone *before; /* a version for secondaries; may be NULL */
+	struct arena names;
+	struct buf list; /* of struct zone_record */
+	bool awaits_addresses;
+};
+
+static void add_static_address(struct static_records *records, struct span name, struct span ip,
+			       uint32_t ttl_s)
+{
+	const struct zone_record record = { .name = arena_copy(&records->names, name),
+					    .type = ip.len == 4 ? DNS_TYPE_A : DNS_TYPE_AAAA,
+					    .ttl_s = ttl_s,
+					    .rdata = ip };
+
+	records->list.failed |= !record.name.at;
+	buf_add(&records->list, span_of(&record, sizeof(record)));
+}
+
+static void add_last_known(struct static_records *records, struct span name, uint32_t max_ttl_s)
+{
+	static const uint16_t types[] = { DNS_TYPE_A, DNS_TYPE_AAAA };
+	const struct zone_node *node = records->before ? zone_exact(records->before, name) : NULL;
+	size_t len = records->list.len;
+	struct span ip;
+
+	for (size_t i = 0; node && i < ARRAY_LEN(types); i++) {
+		const struct rrset_wire *set = zone_node_rrset(node, types[i]);
+
+		for (size_t at = 0; set && at < set->len; at += WIRE_RECORD_HEAD + ip.len) {
+			ip = rrset_record_data(set->bytes + at);
+			add_static_address(records, name, ip, MIN(rrset_ttl_s(set), max_ttl_s));
+		}
+	}
+	records->awaits_addresses |= records->list.len == len;
+}
+
+static void collect_static_records(const struct static_zone_setup *setup, const struct zone *zone,
+				   struct static_records *records)
+{
+	const struct zone_aliases aliases = zone_alias_names(zone);
+	uint32_t limit_s = (setup->signer ? setup->signer->max_ttl_s : 0) ?: UINT32_MAX;
+	uint8_t wire[ZONE_MAX_NAME];
+
+	for (size_t i = 0; i < setup->conf->n_steer; i++) {
+		const struct gtm_steer_conf *steer = &setup->conf->steer[i];
 		const struct gtm_fallback_conf *fallback =
-			gtm_fallback_of(gtm, conf->steer[i].name);
-		uint8_t *wire = fallback ? arena_take_bytes(arena, ZONE_MAX_NAME) : NULL;
-		if (fallback && !wire)
-			return err_new(-ENOMEM);
-		if (fallback)
-			source->n_records = add_fallback_records(&conf->steer[i], fallback, wire,
-								 records, source->n_records);
+			gtm_transfers_fallback(setup->gtm, steer);
+		struct span name = span_of(wire, zone_name_from_text(steer->name, wire));
+		uint32_t ttl_s = (uint32_t)(steer->ttl_ms / MS_PER_S);
+
+		for (size_t k = 0; fallback && k < fallback->n_addresses; k++)
+			add_static_address(records, name, addr_ip(&fallback->addresses[k]), ttl_s);
+		if (!fallback)
+			add_last_known(records, name, MIN(ttl_s, limit_s));
 	}
-	return 0;
+	for (size_t i = 0; i < aliases.n; i++) {
+		const struct rrset_wire *record = gtm_transfers_alias(zone, aliases.names[i]);
+
+		if (record)
+			add_last_known(records, aliases.names[i],
+				       MIN(rrset_ttl_s(record), limit_s));
+	}
 }
 
-int gtm_transfers_make_static(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
-			      const struct zone_signer *by, struct buf *errors, struct zone *zone)
+int gtm_transfers_make_static(const struct static_zone_setup *setup, struct buf *errors,
+			      struct zone *zone)
 {
-	struct zone_signer signer = by ? *by : (struct zone_signer){ 0 };
-	struct view_errors sink = { conf->name, errors };
-	struct zone_static_source source = { .sign = by ? zone_sign : NULL,
-					     .signer = &signer,
-					     .on_error = on_secondary_view_error,
-					     .arg = &sink };
-	struct arena arena;
+	struct zone_signer signer = setup->signer ? *setup->signer : (struct zone_signer){ 0 };
+	struct view_errors sink = { setup->conf->name, errors };
+	struct static_records records = { 0 };
 
-	if (conf->n_primaries && zone_is_signed(zone)) /* it is not steered */
+	if (zone_static(zone) != zone || !gtm_transfers_need_static(setup->conf, zone))
 		return 0;
-	if (!conf->n_steer || !gtm_zone_allows_transfers(conf))
-		return 0;
+	if (setup->before && !zone_is_absent(setup->before))
+		records.before = zone_static(setup->before);
 	signer.old = zone; /* most signatures can be reused */
-	arena_init(&arena, SIZE_MAX);
-	int r = collect_fallbacks(gtm, conf, &arena, &source);
-	if (r == 0)
-		r = zone_build_static(zone, &source);
-	arena_fini(&arena);
+	arena_init(&records.names, SIZE_MAX);
+	buf_init(&records.list, SIZE_MAX);
+	collect_static_records(setup, zone, &records);
+	const struct zone_static_source source = {
+		.records = (const void *)records.list.at,
+		.n_records = records.list.len / sizeof(struct zone_record),
+		/* A pre-signed zone cannot get them later. */
+		.awaits_addresses =
+			records.awaits_addresses && (setup->signer || !zone_denial_type(zone)),
+		.sign = setup->signer ? zone_sign : NULL,
+		.signer = &signer,
+		.on_error = on_secondary_view_error,
+		.arg = &sink,
+	};
+	int r = records.list.failed ? err_new(-ENOMEM) : zone_build_static(zone, &source);
+	buf_fini(&records.list);
+	arena_fini(&records.names);
 	return r == -EINVAL ? 0 : err_pass(r);
 }

@@ -36,19 +36,9 @@ static void check_lifetimes(struct conf *conf, const struct gtm_dnssec_conf *dns
 	}
 }
 
-static bool transfers_fallback(const struct gtm_zone_conf *zone)
-{
-	for (size_t i = 0; i < zone->n_allow_transfer; i++) {
-		if (zone->allow_transfer[i].fallback)
-			return true;
-	}
-	return zone->n_secondaries > 0;
-}
-
 /* False: the name is missing, invalid or outside the zone. */
-static bool check_steered_name(struct conf *conf, const struct gtm_conf *gtm,
-			       const struct gtm_zone_conf *zone, struct span apex,
-			       const char *const *text)
+static bool check_steered_name(struct conf *conf, const struct gtm_zone_conf *zone,
+			       struct span apex, const char *const *text)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct span name = check_domain_name(conf, text, wire);
@@ -62,11 +52,6 @@ static bool check_steered_name(struct conf *conf, const struct gtm_conf *gtm,
 			   *text, zone->name, (int)strcspn(*text, "."), *text, zone->name);
 		return false;
 	}
-	if (transfers_fallback(zone) && !gtm_fallback_of(gtm, *text))
-		conf_warn(conf, text,
-			  "\"%s\" has no address at the zone's secondaries, which cannot steer: "
-			  "add the name to `fallback`",
-			  *text);
 	return true;
 }
 
@@ -82,7 +67,7 @@ bool check_zone(struct conf *conf, const struct gtm_conf *gtm, size_t i)
 		key_store_locate(conf, gtm, &gtm->dns.zones[i]);
 	check_key_dir(conf, gtm, &zone->dnssec);
 	for (size_t k = 0; k < zone->n_steer; k++)
-		has_valid_names &= check_steered_name(conf, gtm, zone, apex, &zone->steer[k].name);
+		has_valid_names &= check_steered_name(conf, zone, apex, &zone->steer[k].name);
 	if (zone->dnssec.denial >= GTM_DENIAL_MINIMAL && gtm_zone_allows_transfers(zone))
 		conf_error(conf, &zone->dnssec.denial,
 			   "a zone with `secondaries` or `allow_transfer` needs `denial: nsec` or "
@@ -120,29 +105,33 @@ static void check_steered(const struct gtm_config *config, const struct zone *zo
 	else if (is_delegated)
 		conf_tolerate(config->conf, text, CONF_SKIPPED, IS_DELEGATED, *text);
 	else if (closest != zone)
-		conf_warn(config->conf, text,
-			  "\"%s\" is never steered, because the zone \"%s\" answers for it: move "
-			  "this entry to that zone",
-			  *text, config->gtm->dns.zones[zone_index(closest)].name);
+		conf_tolerate(
+			config->conf, text, CONF_SKIPPED,
+			"\"%s\" is never steered, because the zone \"%s\" answers for it: move "
+			"this entry to that zone",
+			*text, config->gtm->dns.zones[zone_index(closest)].name);
 	else if (node && node->steer != (int32_t)index)
-		conf_warn(config->conf, text,
-			  "\"%s\" is steered twice, and this entry is not used: remove one", *text);
+		conf_tolerate(config->conf, text, CONF_SKIPPED,
+			      "\"%s\" is steered twice: remove one entry", *text);
 }
 
-static void check_serial(struct conf *conf, const struct gtm_zone_conf *zone_conf,
-			 const struct zone *zone, const struct gtm_config_served *served)
+/* For a zone whose serial the GTM cannot raise. A serial that falls may be an undo, which must
+ * load; serial_sync_report() reports it. */
+static void check_sealed_serial(struct conf *conf, const struct gtm_zone_conf *zone_conf,
+				const struct zone *zone, const struct gtm_config_served *served)
 {
 	if (!gtm_zone_allows_transfers(zone_conf) || zone_conf->n_primaries ||
 	    !served->secondaries || !xfr_rule_find(served->secondaries, zone_name(zone)))
 		return;
 	const struct zone *old = zone_set_find(served->zones, zone_name(zone));
 
-	if (!zone_is_absent(old) && !zone_serial_is_newer(zone_serial(zone), zone_serial(old)) &&
-	    !zone_is_same(zone_static(old), zone_static(zone)))
-		conf_warn(conf, &zone_conf->file,
-			  "zone %s or its `fallback` has changed, but serial %u is not higher than "
-			  "%u, so its secondaries keep the old data: raise the SOA serial",
-			  zone_conf->name, zone_serial(zone), zone_serial(old));
+	if (!zone_is_absent(old) && zone_serial(zone) == zone_serial(old) &&
+	    !zone_is_same(old, zone))
+		(void)conf_refuse(
+			conf, &zone_conf->file, "its secondaries keep the old data",
+			"zone %s has changed without a new serial, which the GTM cannot raise, "
+			"because a signature or ZONEMD record covers it: raise it above %u",
+			zone_conf->name, zone_serial(old));
 }
 
 void zone_checks_run(const struct gtm_config *config, const struct gtm_config_served *served)
@@ -154,7 +143,7 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 		const struct zone *zone = zone_set_at(config->zones, i);
 
 		transferable_check(config, i);
-		if (conf->n_primaries && (zone_is_absent(zone) || zone_is_signed(zone))) {
+		if (conf->n_primaries && zone_is_absent(zone)) {
 			index += conf->n_steer; /* no name is steered at present */
 			continue;
 		}
@@ -169,7 +158,8 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 				      conf->steer[k].name);
 		for (size_t k = 0; k < conf->n_steer; k++)
 			check_steered(config, zone, &conf->steer[k].name, index++);
-		check_serial(config->conf, conf, zone, served);
+		if (config->serials[i].is_sealed)
+			check_sealed_serial(config->conf, conf, zone, served);
 		if (is_presigned(conf, zone))
 			check_signatures(config->conf, conf, zone);
 	}

@@ -17,3 +17,6 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 bool is_presigned(const struct gtm_zone_conf *conf, const struct zone *zone);
 void check_signatures(struct conf *conf, const struct gtm_zone_conf *zone_conf,
 		      const struct zone *zone);
+
+/* secondary_fence_check.c. Call it once the steering has compiled. Errors: -ENOMEM. */
+int secondary_fences_check(const struct gtm_config *config);

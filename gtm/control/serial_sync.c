@@ -8,7 +8,6 @@
 #include "daemon/problems/problem.h"
 #include "gtm/control/control_priv.h"
 #include "gtm/dnssec/soa_serial.h"
-#include "gtm/dnssec/zone_update_incremental.h"
 
 void serial_sync_save(const struct gtm_control *control)
 {
@@ -30,38 +29,68 @@ void serial_sync_updated(struct gtm_control *control, size_t i)
 	serial_sync_save(control);
 }
 
-/* Drops the IXFR history, because the other GTM may have used its serials for other records.
- * After an error, the next step tries again. */
-static bool adopt_serial_base(struct gtm_control *control, size_t i, uint32_t base)
+/* Queues the zone's next version, whose serial starts from `base`. */
+static int update_with_base(struct gtm_control *control, size_t i, uint32_t base,
+			    struct zone_update update, char reason[ZONE_UPDATE_REASON_MAX])
 {
 	const struct zone *zone = zone_set_at(control->config->zones, i);
+	const struct dynamic_zone *dynamic = control->config->dynamic[i];
 	struct gtm_signing *signing = gtm_signing_of(zone);
 	struct zone_signer signer = signing ? signing->signer : (struct zone_signer){ 0 };
-	struct zone_update update = { .serial = base,
-				      .signer = signing ? &signer : NULL,
-				      .is_initial = true };
-	char reason[ZONE_UPDATE_REASON_MAX];
 	struct zone *raised;
 
 	signer.now_s = loop_wall_s(control->loop);
-	signer.first_serial = base;
+	signer.first_serial = base + (uint32_t)(dynamic ? dynamic->served_sequence : 0);
+	update.signer = signing ? &signer : NULL;
+	update.serial =
+		signer.bumps_serial ? zone_signer_next_serial(&signer, zone) : signer.first_serial;
+	int r = zone_update(zone, &update, reason, &raised);
+	if (r < 0)
+		return err_pass(r);
 	if (signer.bumps_serial)
-		update.serial = zone_signer_next_serial(&signer, zone);
-	if (zone_update(zone, &update, reason, &raised) < 0)
-		return false;
-	if (signer.bumps_serial)
-		signing->signer.first_serial = base;
+		signing->signer.first_serial = signer.first_serial;
 	zone_changes_add(control->changes, control->config, i, raised);
-	return true;
+	return 0;
 }
 
-/* Returns whether the base has risen. */
+/* The clock keeps GTMs without a cluster, or without saved state, close to each other. */
+int serial_sync_update(struct gtm_control *control, size_t i, const struct zone_update *update,
+		       char ret_reason[ZONE_UPDATE_REASON_MAX])
+{
+	const struct zone *zone = zone_set_at(control->config->zones, i);
+	struct serial_base *own = &control->config->serials[i];
+	struct dynamic_zone *dynamic = control->config->dynamic[i];
+	uint32_t base = (dynamic ? dynamic->base.serial : own->base) + 1;
+	uint32_t timed = own->file_serial + soa_serial_clock(loop_wall_s(control->loop));
+
+	if (own->is_sealed) { /* the serial is its primary's, so nothing else sends a NOTIFY */
+		notifier_zone_changed(control->notifier, zone_name(zone));
+		return err_pass(
+			update_with_base(control, i, zone_serial(zone), *update, ret_reason));
+	}
+	if (own->has_clock)
+		return err_pass(update_with_base(control, i, own->base, *update, ret_reason));
+	base = zone_serial_is_newer(timed, base) ? timed : base;
+	int r = update_with_base(control, i, base, *update, ret_reason);
+	if (r < 0)
+		return err_pass(r);
+	own->base = base;
+	if (dynamic)
+		dynamic_zone_set_base(dynamic, (struct dynamic_base){ own->source, base });
+	return 0;
+}
+
+/* Returns whether the base has risen. That drops the IXFR history, because the other GTM may have
+ * used its serials for other records. After an error, the next step tries again. */
 static bool follow_serial_base(struct gtm_control *control, size_t i, struct span gossiped)
 {
 	struct serial_base *own = &control->config->serials[i];
 	uint32_t base = serial_base_newest(own, gossiped);
+	char reason[ZONE_UPDATE_REASON_MAX];
 
-	if (base == own->base || !adopt_serial_base(control, i, base))
+	if (base == own->base ||
+	    update_with_base(control, i, base, (struct zone_update){ .is_initial = true }, reason) <
+		    0)
 		return false;
 	own->base = base;
 	own->may_rise = true;

@@ -6,6 +6,7 @@
 #include "gtm/control/control_priv.h"
 
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/control/secondary_addresses.h"
 
 int gtm_publish_table(struct gtm_control *control)
 {
@@ -30,6 +31,7 @@ int gtm_publish_table(struct gtm_control *control)
 	gtm_moves_update(control, data->steer);
 	gtm_worker_config_unref(control->data);
 	control->data = data;
+	secondary_addresses_wake(control);
 	metric_add(control->daemon.metrics, METRIC_TABLES, 1);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
 		r = gtm_worker_set_data(control->daemon.workers[i], data);
@@ -152,6 +154,7 @@ int gtm_zones_open(struct gtm_control *control)
 	};
 	int r = zone_changes_new(control->loop, on_zones_changed, control, &control->changes);
 
+	secondary_addresses_open(control);
 	if (r == 0)
 		r = resigner_new(&resigner, &control->resigner);
 	if (r == 0)
@@ -181,6 +184,7 @@ void gtm_zones_watch(struct gtm_control *control)
 	gtm_probes_schedule(control);
 	replica_set_release(control->replicas, REPLICA_HOLD_RESIGN); /* a pass is obsolete now */
 	resigner_watch(control->resigner, control->config);
+	secondary_addresses_update(control);
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {
 		if (results[i] < 0)
 			LOG_ERROR("zone.watch", kv_err(results[i]),

@@ -351,7 +351,10 @@ static int rekey_zone(const struct zone *zone, const struct rekey_source *source
 	}
 	zone_signer.old = zone;
 	zone_builder_sign_by(builder, zone_sign, &zone_signer);
-	return err_pass(zone_builder_finish(builder, on_rekey_error, &rekeying, ret_zone));
+	r = zone_builder_finish(builder, on_rekey_error, &rekeying, ret_zone);
+	if (r == 0)
+		(*ret_zone)->awaits_addresses = zone->awaits_addresses;
+	return err_pass(r);
 }
 
 int zone_rekey(const struct zone *zone, const struct rekey_source *source,

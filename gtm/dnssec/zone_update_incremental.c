@@ -159,12 +159,57 @@ static int prepare_rrset_edits(struct updating *u, const struct zone *zone)
 		u->edits_aliases |= edit->type == ZONE_ALIAS_TYPE;
 		if (edit->type == DNS_TYPE_SOA)
 			soa = edit;
-		else if (!deletes_nothing(zone, edit))
+		else if (!update->is_for_secondaries && !deletes_nothing(zone, edit))
 			u->edits[u->n_edits++] = *edit;
 	}
 	int r = add_serial_edit(u, zone, soa);
 	qsort(u->edits, u->n_edits, sizeof(*u->edits), compare_rrset_edits);
 	return err_pass(r);
+}
+
+/* The addresses that stood for a deleted ALIAS go with it, unless the name now has its own. */
+static void drop_alias_addresses(struct updating *u, const struct zone *next,
+				 const struct zone *static_zone, struct span name)
+{
+	static const uint16_t types[] = { DNS_TYPE_A, DNS_TYPE_AAAA };
+	const struct zone_node *node = zone_exact(next, name);
+
+	for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+		const struct rrset_edit edit = { .name = name, .type = types[i] };
+
+		if ((!node || node->steer == ZONE_NO_STEER) && deletes_nothing(next, &edit) &&
+		    !deletes_nothing(static_zone, &edit))
+			u->edits[u->n_edits++] = edit;
+	}
+}
+
+/* Turns the edits that have made `next` into those of the version for secondaries, which has no
+ * ALIAS records. Sets whether that version then awaits addresses. */
+static int prepare_static_edits(struct updating *u, const struct zone *next,
+				const struct zone *static_zone, bool *ret_awaits)
+{
+	const struct zone_update *update = u->update;
+	CLEANUP(free_drop) struct rrset_edit *applied = TAKE(u->edits);
+	size_t n_applied = u->n_edits;
+
+	u->edits = calloc(2 * update->n_edits + 1, sizeof(*u->edits));
+	if (!u->edits)
+		return err_new(-ENOMEM);
+	u->n_edits = 0;
+	u->edits_aliases = false;
+	*ret_awaits = static_zone->awaits_addresses && !update->is_for_secondaries;
+	for (size_t i = 0; i < n_applied; i++) {
+		if (applied[i].type != ZONE_ALIAS_TYPE)
+			u->edits[u->n_edits++] = applied[i];
+		else if (applied[i].n_rdata)
+			*ret_awaits = true;
+		else
+			drop_alias_addresses(u, next, static_zone, applied[i].name);
+	}
+	for (size_t i = 0; update->is_for_secondaries && i < update->n_edits; i++)
+		u->edits[u->n_edits++] = update->edits[i];
+	qsort(u->edits, u->n_edits, sizeof(*u->edits), compare_rrset_edits);
+	return 0;
 }
 
 /* ---- names ---- */
@@ -395,6 +440,22 @@ static int make_next_version(struct updating *u, const struct zone *zone, const 
 	return err_pass(r);
 }
 
+static int make_next_static(struct updating *u, const struct zone *static_zone,
+			    const struct zone *reused, struct zone *next)
+{
+	struct zone *next_static;
+	bool awaits;
+	int r = prepare_static_edits(u, next, static_zone, &awaits);
+
+	if (r == 0)
+		r = make_next_version(u, static_zone, reused, !u->update->is_initial, &next_static);
+	if (r < 0)
+		return err_pass(r);
+	next_static->awaits_addresses = awaits;
+	zone_adopt_static(next, next_static);
+	return 0;
+}
+
 int zone_update(const struct zone *zone, const struct zone_update *update,
 		char ret_reason[ZONE_UPDATE_REASON_MAX], struct zone **ret_zone)
 {
@@ -405,19 +466,15 @@ int zone_update(const struct zone *zone, const struct zone_update *update,
 			      .reason = ret_reason,
 			      .draft = { .errors = &u.errors, .drops_signatures = signer != NULL },
 			      .chain = { .draft = &u.draft, .signer = signer } };
-	struct zone *next = NULL, *next_static;
+	struct zone *next = NULL;
 
 	ret_reason[0] = '\0';
 	int r = prepare_rrset_edits(&u, zone);
 	if (r == 0)
 		r = make_next_version(&u, zone, reused, !update->is_initial && !zone->static_zone,
 				      &next);
-	if (r == 0 && zone->static_zone) {
-		r = make_next_version(&u, zone->static_zone, zone_static(reused),
-				      !update->is_initial, &next_static);
-		if (r == 0)
-			zone_adopt_static(next, next_static);
-	}
+	if (r == 0 && zone->static_zone)
+		r = make_next_static(&u, zone->static_zone, zone_static(reused), next);
 	free(u.edits);
 	if (r < 0)
 		zone_free(next);

@@ -20,6 +20,8 @@ struct zone_update {
 	const struct zone_signer *signer;
 	/* The input version was never served, so IXFR must not start from its serial. */
 	bool is_initial;
+	/* The edits are all the addresses that zone_static() lacks, and apply only to it. */
+	bool is_for_secondaries;
 };
 
 /* Applies the edits to `zone` and to zone_static(zone), and extends the IXFR history. The result

@@ -37,8 +37,8 @@ int replica_set_watch(struct replica_set *set, struct gtm_config *config);
  * that the old process has accepted since this one loaded its zones. */
 void replica_set_start(struct replica_set *set, bool is_upgrade);
 
-/* A reload or a re-signing replaces zones too, so no batch may start while one is under way. */
-enum replica_hold { REPLICA_HOLD_RELOAD = 1, REPLICA_HOLD_RESIGN = 2 };
+/* These replace zones too, so no batch may start while one is under way. */
+enum replica_hold { REPLICA_HOLD_RELOAD = 1, REPLICA_HOLD_RESIGN = 2, REPLICA_HOLD_ADDRESSES = 4 };
 /* Returns false if an earlier batch is still running. The hold applies either way. */
 bool replica_set_hold(struct replica_set *set, enum replica_hold hold);
 void replica_set_release(struct replica_set *set, enum replica_hold hold);

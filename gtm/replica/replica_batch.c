@@ -332,6 +332,15 @@ static bool needs_ixfr_history(const struct replica *replica)
 	       dynamic_zone_keeps_history(replica->dynamic);
 }
 
+static int make_version_for_secondaries(struct next_zone *next, struct zone *zone)
+{
+	const struct static_zone_setup setup = { next->replica->set->config->gtm,
+						 next->replica->conf, next->signer, next->served };
+	int r = gtm_transfers_make_static(&setup, &next->errors, zone);
+
+	return r == 0 && next->errors.len ? err_new(-EINVAL) : err_pass(r);
+}
+
 static int update_served_zone(struct next_zone *next, const struct zone *zone,
 			      const struct dynamic_edits *edits, struct zone **ret_zone)
 {
@@ -347,6 +356,11 @@ static int update_served_zone(struct next_zone *next, const struct zone *zone,
 
 	if (r == -EINVAL)
 		buf_add_str(&next->errors, reason);
+	if (r < 0)
+		return err_pass(r);
+	r = make_version_for_secondaries(next, *ret_zone); /* for the zone's first ALIAS */
+	if (r < 0)
+		zone_free(TAKE(*ret_zone));
 	return err_pass(r);
 }
 
@@ -359,10 +373,7 @@ static int rebuild_served_zone(struct next_zone *next, struct zone **ret_zone)
 
 	if (r < 0)
 		return err_pass(r);
-	r = gtm_transfers_make_static(replica->set->config->gtm, replica->conf, next->signer,
-				      &next->errors, built);
-	if (r == 0 && next->errors.len)
-		r = err_new(-EINVAL);
+	r = make_version_for_secondaries(next, built);
 	if (attached)
 		zone_attach(built, snapshot_ref(attached));
 	if (r == 0) /* sets the serial */

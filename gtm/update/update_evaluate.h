@@ -47,6 +47,7 @@ struct update_steered {
 	bool is_cname;  /* it must be answered with a CNAME, so it can have no other records */
 	const struct addr *fallback;
 	size_t n_fallback;
+	bool transfers_any; /* transfers list the addresses that steering chooses */
 };
 
 struct update_zone {
@@ -93,7 +94,7 @@ struct update_result {
 	size_t n_steps;
 };
 
-/* True if a TSIG client deletes one of the fallback addresses that zone transfers list. Like the
+/* True if a TSIG client deletes an address that zone transfers list for a steered name. Like the
  * deletion of the SOA, that is ignored. A message that has nothing else is refused. */
 bool update_deletes_fallback(const struct update_zone *zone, const struct update_client *client,
 			     const struct update_record *record);

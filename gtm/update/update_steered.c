@@ -27,6 +27,8 @@ bool update_deletes_fallback(const struct update_zone *zone, const struct update
 	for (size_t i = 0; i < zone->n_steered; i++) {
 		const struct update_steered *steered = &zone->steered[i];
 
+		if (steered->transfers_any && span_eq(steered->name, record->name))
+			return true;
 		for (size_t k = 0; k < steered->n_fallback && span_eq(steered->name, record->name);
 		     k++) {
 			if (span_eq(addr_ip(&steered->fallback[k]), record->rdata))
@@ -44,7 +46,7 @@ static int report_fallback_deletion(struct update_run *run, const struct update_
 	for (size_t i = 1; !has_others && i < message->n_updates; i++)
 		has_others = !update_deletes_fallback(run->zone, run->client, &message->updates[i]);
 	return update_report(run, has_others ? UPDATE_NOERROR : UPDATE_REFUSED, record,
-			     "%sthe name is steered, and an update cannot delete its `fallback` "
+			     "%sthe name is steered, and an update cannot delete its "
 			     "address; to hide it from this client, set `fallback: false` in its "
 			     "`allow_transfer` rule",
 			     has_others ? "ignored: " : "");

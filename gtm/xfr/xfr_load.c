@@ -60,8 +60,9 @@ static int save_and_load_zone(struct xfr_load *load)
 		r = transferred_zone_load(load->config->gtm, load->rule->zone_index, &source,
 					  &load->errors, &load->zone);
 	if (r == 0)
-		r = gtm_transfers_make_static(load->config->gtm, load->conf, NULL, &load->errors,
-					      load->zone);
+		r = gtm_transfers_make_static(
+			&(struct static_zone_setup){ .gtm = load->config->gtm, .conf = load->conf },
+			&load->errors, load->zone);
 	if (r == 0 && rename(path, file) < 0) {
 		r = err_new(-errno);
 		zone_free(TAKE(load->zone));

@@ -30,6 +30,7 @@ enum { /* the types that the code refers to (RFC 1035, 3596, 4034, 6672) */
        DNS_TYPE_NSEC3PARAM = 51,
        DNS_TYPE_CDS = 59,
        DNS_TYPE_CDNSKEY = 60,
+       DNS_TYPE_ZONEMD = 63,
        DNS_TYPE_HTTPS = 65,
        DNS_TYPE_NXNAME = 128, /* in an NSEC: the name does not exist (RFC 9824) */
        DNS_TYPE_TSIG = 250,
@@ -67,8 +68,11 @@ size_t zone_set_n_zones(const struct zone_set *set);
 const struct zone *zone_set_at(const struct zone_set *set, size_t i);
 
 struct span zone_name(const struct zone *zone);
-/* Returns the version for secondaries, which cannot steer; `zone` itself if no name is steered. */
+/* Returns the version for secondaries, which has addresses in place of steering and ALIAS records;
+ * `zone` itself if there are neither. */
 const struct zone *zone_static(const struct zone *zone);
+/* True while that version may lack such addresses, and so must not be transferred. */
+bool zone_awaits_addresses(const struct zone *zone);
 uint32_t zone_serial(const struct zone *zone);
 /* Serial number arithmetic (RFC 1982). */
 static inline bool zone_serial_is_newer(uint32_t serial, uint32_t other)
@@ -192,8 +196,9 @@ struct snapshot *zone_attached(const struct zone *zone); /* borrowed; may be NUL
 /* Makes a copy, without the static zone, to modify before publishing. Errors: -ENOMEM. */
 int zone_copy(const struct zone *zone, struct zone **ret_copy);
 
-/* Builds zone_static(): the zone with `records` instead of steering, signed by the optional `sign`.
- * Call once, before publishing the zone. Reports errors like zone_builder_finish(). */
+/* Builds zone_static(): the zone with `records` instead of steering and ALIAS records, without
+ * ZONEMD, and signed by the optional `sign`. Call once, before publishing the zone. Reports errors
+ * like zone_builder_finish(). */
 struct zone_static_source {
 	const struct zone_record *records;
 	size_t n_records;
@@ -201,6 +206,7 @@ struct zone_static_source {
 	const void *signer;
 	zone_error_fn on_error;
 	void *arg;
+	bool awaits_addresses;
 };
 int zone_build_static(struct zone *zone, const struct zone_static_source *source);
 /* Takes ownership of a static zone that is already built. */

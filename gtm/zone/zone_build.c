@@ -148,6 +148,7 @@ static int new_zone_like(const struct zone *zone, struct zone **ret_copy)
 	copy->digest = zone->digest;
 	copy->serial = zone->serial;
 	copy->index = zone->index;
+	copy->awaits_addresses = zone->awaits_addresses;
 	copy->attached = zone->attached ? snapshot_ref(zone->attached) : NULL;
 	copy->aliases = zone->aliases ? snapshot_ref(zone->aliases) : NULL;
 	*ret_copy = copy;
@@ -614,22 +615,23 @@ int zone_builder_add_node(struct zone_builder *builder, const struct zone *zone,
  * from the zone's records, so that its NSEC records and signatures match the static answers.
  */
 
-static bool skip_generated(uint16_t type, struct span rdata, void *arg)
+static bool skip_for_secondaries(uint16_t type, struct span rdata, void *is_signed_again)
 {
 	(void)rdata;
-	(void)arg;
-	return zone_type_is_generated(type);
+	return type == ZONE_ALIAS_TYPE || type == DNS_TYPE_ZONEMD ||
+	       (*(const bool *)is_signed_again && zone_type_is_generated(type));
 }
 
 int zone_build_static(struct zone *zone, const struct zone_static_source *source)
 {
 	struct zone_builder *builder;
 	struct zone *built = NULL;
+	bool is_signed_again = source->sign != NULL;
 	int r = zone_builder_new(zone_name(zone), &builder);
 
 	if (r < 0)
 		return err_pass(r);
-	r = zone_builder_add_zone(builder, zone, source->sign ? skip_generated : NULL, NULL);
+	r = zone_builder_add_zone(builder, zone, skip_for_secondaries, &is_signed_again);
 	for (size_t i = 0; r == 0 && i < source->n_records; i++)
 		r = zone_builder_add(builder, &source->records[i]);
 	if (r < 0) {
@@ -640,6 +642,7 @@ int zone_build_static(struct zone *zone, const struct zone_static_source *source
 	r = zone_builder_finish(builder, source->on_error, source->arg, &built);
 	if (r < 0)
 		return err_pass(r);
+	built->awaits_addresses = source->awaits_addresses;
 	zone_adopt_static(zone, built);
 	return 0;
 }
@@ -653,4 +656,9 @@ void zone_adopt_static(struct zone *zone, struct zone *static_zone)
 const struct zone *zone_static(const struct zone *zone)
 {
 	return zone->static_zone ? zone->static_zone : zone;
+}
+
+bool zone_awaits_addresses(const struct zone *zone)
+{
+	return zone_static(zone)->awaits_addresses;
 }

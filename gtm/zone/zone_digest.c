@@ -7,8 +7,7 @@
 #include "gtm/zone/record_types.h"
 #include "gtm/zone/zone_build.h"
 
-enum { DNS_TYPE_ZONEMD = 63 }; /* covers the signatures (RFC 8976) */
-
+/* A ZONEMD record covers the signatures (RFC 8976). */
 static bool is_digested(const struct zone_item *item)
 {
 	bool is_from_signer = item->type == DNS_TYPE_DNSKEY || item->type == DNS_TYPE_CDS ||

@@ -49,6 +49,7 @@ struct zone {
 	bool is_serial_reused;        /* a different version may have had the same serial... */
 	uint32_t reused_until;        /* ...or any serial up to this one */
 	struct zone *static_zone;     /* owned; NULL: the zone itself */
+	bool awaits_addresses;        /* of a static zone */
 	struct snapshot *attached;    /* a reference, or NULL */
 	struct snapshot *aliases;     /* a reference, or NULL; alias_owner_list.c */
 	uint64_t digest;              /* zone_digest.h */

@@ -238,9 +238,8 @@ def test_a_secondary_resolves_transferred_records_and_survives_a_loop(tmp_path, 
     (tmp_path / "other").write_text(TEXT + f"back CNAME loop.{ZONE}.\n")
     port = free_port()
     site = _site(tmp_path, resolver, f"@ ALIAS {LB}.\nloop ALIAS back.other.test.\n")
-    site.gtm.config["dns"]["zones"][0]["secondaries"] = [{"address": f"127.0.0.1:{port}"}]
+    site.gtm.config["dns"]["zones"][0]["allow_transfer"] = [{"clients": ["127.0.0.0/8"], "fallback": False}]
     site.gtm.write_config()
-    assert "is transferred as type 65401" in run_tool(BIN / "meridian-gtm", "--check", site.gtm.path)
     secondary = Program("secondary", "meridian-gtm", {
         "node": {"name": "secondary", "region": "here"}, "admin": {"listen": f"127.0.0.1:{free_port()}"},
         "dns": {"listen": [f"127.0.0.1:{port}"], "workers": 1, "resolvers": [resolver.address], "zones": [

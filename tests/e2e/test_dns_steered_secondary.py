@@ -39,13 +39,17 @@ def test_steering_replaces_the_addresses_of_the_primary(servers, tmp_path):
     assert gtm.start().records("www") == ["127.0.0.80"]
 
 
-def test_a_zone_that_the_primary_signs_is_served_unchanged(servers, tmp_path):
+def test_a_zone_that_the_primary_signs_cannot_be_steered(servers, tmp_path):
     gtm, nsd = servers
     key = make_key(tmp_path / "keys", "ECDSAP256SHA256", "-k")
     subprocess.run(["ldns-signzone", "-o", ZONE, "-f", "signed", "theirs", key.with_suffix("")], cwd=tmp_path, check=True)
     (tmp_path / "signed").rename(tmp_path / "theirs")
     with nsd:
         gtm.start()
+        until(lambda: "its names cannot be steered" in gtm.log(), "the transfer is rejected")
+        assert gtm.rcode("www") == "SERVFAIL"
+        steer, fallback = gtm.zone.pop("steer"), gtm.config.pop("fallback")
+        gtm.reload()
         until(lambda: gtm.records("www") == ["192.0.2.1"], "the primary's address is served")
-    gtm.stop()
-    assert gtm.start().records("www") == ["192.0.2.1"] and gtm.says("zone.unsteered")
+    gtm.zone["steer"], gtm.config["fallback"] = steer, fallback
+    assert "its names cannot be steered" in gtm.check(78)

@@ -114,8 +114,7 @@ def test_who_has_an_old_version_hears_that_a_name_is_steered(tmp_path):
         assert [rdata.address for rdata in zone.get_rdataset("www", "A")] == ["192.0.2.9"]
 
 
-def test_two_versions_of_one_serial_lead_to_the_same_next_one(tmp_path):
-    """Who changes `fallback` and forgets the serial leaves secondaries with what it was; the next version mends that."""
+def test_ixfr_follows_a_fallback_that_changes_without_a_new_serial(tmp_path):
     ring = dns.tsigkeyring.from_text({KEY: SECRET})
     signed = {"keyring": ring, "keyname": KEY, "keyalgorithm": "hmac-sha256"}
 
@@ -125,18 +124,15 @@ def test_two_versions_of_one_serial_lead_to_the_same_next_one(tmp_path):
     with _site(tmp_path, free_port()) as site:
         site.gtm.config["dns"]["zones"][0]["steer"] = [{"name": f"geo.{ZONE}", "service": "web"}]
         site.gtm.config["regions"] = [{"name": "here", "static_addresses": ["192.0.2.1"]}]
-        for address in ("192.0.2.8", "192.0.2.9"):
+        for serial, address in (8, "192.0.2.8"), (9, "192.0.2.9"):
             site.gtm.config["fallback"] = {f"geo.{ZONE}": [address]}
             site.gtm.write_config()
             site.gtm.signal(signal.SIGHUP)
-            until(lambda: serial_at(site.server) == 7 and fallback() == address, "the fallback is another")
+            until(lambda: serial_at(site.server) == serial and fallback() == address, "the fallback has changed")
             if address == "192.0.2.8":
                 zone = _xfr(site, **signed)
-        (tmp_path / "zone").write_text(TEXT.replace("hostmaster 7", "hostmaster 8"))
-        site.gtm.signal(signal.SIGHUP)
-        until(lambda: serial_at(site.server) == 8, "the new version is loaded")
         query, serial = dns.xfr.make_query(zone, **signed)
-        assert serial == 7
+        assert serial == 8
         dns.query.inbound_xfr("127.0.0.1", zone, query, port=site.port, timeout=20)
         assert zone.get_rdataset("geo", "A")[0].address == "192.0.2.9"
 

@@ -180,15 +180,39 @@ def test_secondaries_of_two_gtms_end_with_the_served_records(tmp_path, canary):
         until(is_incremental, "IXFR resumes", 30, 0.2)
 
 
-def test_status_reports_a_serial_that_a_reload_lowered(tmp_path):
+def test_a_change_without_a_higher_serial_gets_one(tmp_path):
     with UpdateSite(tmp_path) as site:
         gtm, = site.gtms
         del gtm.zone["update"]
         gtm.zone["allow_transfer"] = ANYONE
-        gtm.start().write_zone(serial=99)
+        gtm.start().reload()
+        assert gtm.serial() == 100
+        for serial, expected in (100, 101), (101, 102), (99, 103), (200, 200):
+            gtm.write_zone(f"n{expected} TXT x\n", serial)
+            gtm.reload()
+            assert gtm.serial() == expected
+        gtm.stop()
+        gtm.write_zone(serial=200)
+        assert gtm.start().serial() == 201
+        gtm.stop()
+        assert gtm.start().serial() == 201
+
+
+def test_the_operator_must_raise_a_serial_that_zonemd_covers(tmp_path):
+    zonemd = f"@ ZONEMD 100 1 1 {'00' * 48}\n"
+    with UpdateSite(tmp_path) as site:
+        gtm, = site.gtms
+        del gtm.zone["update"], gtm.zone["steer"], gtm.config["fallback"]
+        gtm.zone["allow_transfer"] = ANYONE
+        gtm.write_zone(zonemd)
+        gtm.start().write_zone(zonemd + BAD[0])
+        gtm.signal(signal.SIGHUP)
+        until(lambda: gtm.says("config.kept"), "the reload is refused")
+        assert "has changed without a new serial" in gtm.log()
+        gtm.write_zone(zonemd, 99)
         gtm.reload()
         until(lambda: "raise the serial above 100" in gtm.ctl("status"), "the problem is reported")
-        gtm.write_zone(serial=101)
+        gtm.write_zone(zonemd, 101)
         gtm.reload()
         until(lambda: "raise the serial" not in gtm.ctl("status"), "the problem has ended")
 
@@ -219,3 +243,6 @@ def test_a_rollback_and_an_undo_raise_the_serial_of_a_plain_zone(tmp_path, reque
     cluster.apply("--stage-wait", "0s")
     cluster.rollout("undo", "--wait")
     assert serials() == [trial + 1001] * 2
+    cluster.files["zones/main.zone"] += "added TXT x\n"
+    cluster.apply("--stage-wait", "0s")
+    until(lambda: serials() == [trial + 1002] * 2, "a change without a new serial gets one", 60, 0.2)

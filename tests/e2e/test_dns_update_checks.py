@@ -148,11 +148,11 @@ def test_an_empty_list_does_not_allow_everything(site, field):
 
 @pytest.mark.parametrize("use", [{"allow_transfer": [{"key": "gtms"}]}, {"update": {"allow": [{"key": "gtms"}]}},
                                  {"secondaries": [{"address": "127.0.0.9", "key": "gtms"}]}])
-def test_a_replication_key_that_others_hold_is_reported(tmp_path, use):
+def test_a_replication_key_that_others_hold_is_refused(tmp_path, use):
     gtm = UpdateSite(tmp_path, 2).gtms[0]
     assert "a key of its own" not in gtm.check()
     gtm.config["dns"]["zones"].insert(0, {"name": "other.test", "file": str(gtm.zone_file), **use})
-    assert "a key of its own" in gtm.check()
+    assert "a key of its own" in gtm.check(78)
 
 
 def test_nsupdate_reads_each_type_in_the_script_of_lost_updates(tmp_path):

@@ -86,6 +86,8 @@ def test_the_deletion_of_a_fallback_address_does_not_fail_its_batch(gtm):
     assert "`fallback: false`" in send(gtm, deletion, addition)
     assert gtm.records("unrelated") == ["192.0.2.9"] and gtm.records("www") == [STEERED_ADDRESS]
     assert f"www A {FALLBACK}" in listed(gtm, "unlisted")
+    assert send(gtm, f"- *.apps A {STEERED_ADDRESS}", "+ other A 192.0.2.9").startswith("NOERROR")
+    assert gtm.records("other") and f"*.apps A {STEERED_ADDRESS}" in listed(gtm, "unlisted")
 
 
 def test_only_the_tool_gets_a_transfer_without_the_fallback(gtm):
@@ -94,8 +96,10 @@ def test_only_the_tool_gets_a_transfer_without_the_fallback(gtm):
     records = listed(gtm)
     assert [record for record in records if record.startswith("www ")] == ['www TXT "listed"']
     assert listed(gtm, source="127.0.0.5") == listed(gtm, rdtype="IXFR", serial=serial) == records
+    alias, = (record for record in records if record.startswith("flat TYPE65401"))
+    addresses = {f"www A {FALLBACK}", f"*.apps A {STEERED_ADDRESS}", "flat A 192.0.2.25", "flat A 192.0.2.26"}
     for source in ("127.0.0.2", "127.0.0.3", "127.0.0.4"):
-        assert listed(gtm, source=source) == records | {f"www A {FALLBACK}"}
+        assert listed(gtm, source=source) == records - {alias} | addresses
         assert f"www A {FALLBACK}" in listed(gtm, source=source, rdtype="IXFR", serial=1)
 
 
@@ -122,11 +126,10 @@ def test_check_names_the_settings_until_they_are_chosen(tmp_path):
     gtm, = UpdateSite(tmp_path).gtms
     configure(gtm)
     text = gtm.check()
-    assert text.count("`fallback: false`") == text.count("`below_wildcard`") == 1
-    gtm.zone["allow_transfer"][0]["fallback"] = False
+    assert text.count("`below_wildcard`") == 1
     gtm.zone["update"]["allow"][-1]["below_wildcard"] = "none"
     text = gtm.check()
-    assert "`fallback" not in text and "`below_wildcard`" not in text
+    assert "`below_wildcard`" not in text
     del gtm.zone["steer"], gtm.config["fallback"]
     text = gtm.check()
-    assert "`fallback` has no effect" in text and "`below_wildcard` has no effect" in text
+    assert "`below_wildcard` has no effect" in text

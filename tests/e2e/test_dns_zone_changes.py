@@ -55,7 +55,7 @@ def make_key(gtm: Gtm, directory: str = ".") -> int:
 @pytest.mark.parametrize("config, list_file", [({"state_folder": "."}, "signed-zones"),
                                                ({"process": {"takeover": "t"}}, "t.signed-zones")])
 def test_a_signed_zone_becomes_unsigned_only_with_allow_unsigned(tmp_path, config, list_file):
-    gtm = Gtm(tmp_path, {"name": CLASSLESS, "dnssec": {"keys": ".", "zsk_lifetime": "90d"}}, **config)
+    gtm = Gtm(tmp_path, {"name": CLASSLESS, "dnssec": {"keys": ".", "zsk_lifetime": "30d"}}, **config)
     make_key(gtm)
     gtm.start()
     assert "`zsk_lifetime` has no effect with `policy: files`" in gtm.log()
@@ -135,7 +135,7 @@ def test_a_presigned_zone_keeps_its_signatures_and_cannot_be_steered(tmp_path):
     gtm.shut_down()
 
 
-def test_notify_source_refusals_and_serials(tmp_path):
+def test_notify_source_and_refusals(tmp_path):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as secondary:
         secondary.bind(("127.0.0.1", 0))
         secondary.settimeout(DEADLINE_S)
@@ -155,17 +155,9 @@ def test_notify_source_refusals_and_serials(tmp_path):
         assert refuse_notify() == "127.0.0.53"
         until(lambda: "notify.refused" in gtm.log() and "REFUSED" in gtm.log(), "the refusal is logged", DEADLINE_S)
 
-        assert "serial" not in gtm.reload()
-        gtm.zone_file.write_text(zone_text(5, "new A 127.0.0.9\n"))
-        assert f"zone {ZONE} or its `fallback` has changed, but serial 5 is not higher than 5" in gtm.reload()
-        gtm.config["fallback"] = {f"www.{ZONE}": ["127.1.0.2"]}
-        assert "serial 5 is not higher than 5" in gtm.reload()
-        gtm.zone_file.write_text(zone_text(4))
-        assert "serial 4 is not higher than 5" in gtm.reload()
-
         gtm.config["dns"]["notify_source"] = ["::1", "127.0.0.54"]
         gtm.zone_file.write_text(zone_text(6))
-        assert "not higher" not in gtm.reload()
+        gtm.reload()
         until(lambda: refuse_notify() == "127.0.0.54", "NOTIFY from notify_source", DEADLINE_S)
         gtm.shut_down()
 

@@ -183,9 +183,8 @@ static struct zone *build_model(const struct model *model)
 	zone_builder_sign_by(builder, sign, &signer);
 	if (zone_builder_finish(builder, ignore_error, NULL, &zone) < 0)
 		return NULL;
-	const struct zone_static_source source = {
-		&fallback, 1, sign, &signer, ignore_error, NULL
-	};
+	const struct zone_static_source source = { &fallback,    1,    sign, &signer,
+						   ignore_error, NULL, false };
 	assert_int_equal(zone_build_static(zone, &source), 0);
 	return zone;
 }
@@ -437,7 +436,7 @@ static void take_random_step(struct versions *v)
 	char reason[ZONE_UPDATE_REASON_MAX];
 	size_t n_edits = mutate_model(&next, edits, storage);
 	const struct zone_update update = { edits, n_edits, next.serial, current_signer(NULL),
-					    false };
+					    false, false };
 	struct zone *built = build_model(&next), *updated;
 	int r = zone_update(zone_set_at(v->updated[v->n - 1], 0), &update, reason, &updated);
 
@@ -500,8 +499,9 @@ static void random_updates_match_a_rebuild(void **state)
 static int update_once(struct zone **zone, const struct rrset_edit *edit,
 		       char reason[ZONE_UPDATE_REASON_MAX])
 {
-	const struct zone_update update = { edit, 1, zone_serial(*zone) + 1, current_signer(NULL),
-					    false };
+	const struct zone_update update = {
+		edit, 1, zone_serial(*zone) + 1, current_signer(NULL), false, false
+	};
 	struct zone *next;
 	int r = zone_update(*zone, &update, reason, &next);
 

@@ -51,9 +51,8 @@ static void others_have_what_a_steered_name_falls_back_to_and_all_of_it_is_signe
 				      .now_s = NOW_S,
 				      .validity_s = VALIDITY_S };
 	struct zone *zone = key_folder_sign(folder, zone_text, &signer), *fresh;
-	const struct zone_static_source source = {
-		&fallback, 1, zone_sign, &signer, on_fault, NULL
-	};
+	const struct zone_static_source source = { &fallback, 1,    zone_sign, &signer,
+						   on_fault,  NULL, false };
 
 	assert_ptr_equal(zone_static(zone), zone);
 	assert_int_equal(zone_build_static(zone, &source), 0);
