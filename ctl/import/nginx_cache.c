@@ -139,7 +139,7 @@ static void add_ignored_headers(struct nginx *nginx, struct directive *ignore, j
 {
 	for (size_t i = 0; i < ignore->n_args; i++) {
 		const char *name = ignore->args[i];
-		if (word_list_has("Cache-Control Expires Vary", name))
+		if (word_list_has("Cache-Control Expires X-Accel-Expires Vary", name))
 			tree_append_text(route, "cache.ignore", name);
 		if (strcasecmp(name, "Set-Cookie") == 0) {
 			tree_set_text(route, "cache.set_cookie", "strip");
@@ -181,11 +181,10 @@ void nginx_add_cache(struct nginx *nginx, const struct nginx_request *request, j
 	    (stale->n_args == 1 && nginx_option(stale, "updating")))
 		tree_set_text(route, "cache.stale_if_error", "0s");
 	if (nginx_option(stale, "updating"))
-		NGINX_WARN(
-			nginx, stale,
-			"`updating` is left out, so requests wait for the update; "
-			"`cache.stale_while_revalidate` would also share responses without a TTL");
-	tree_set(route, "cache.targets", json_array());
+		NGINX_WARN(nginx, stale,
+			   "`updating` is left out, so requests wait for the update; to serve a "
+			   "stale response meanwhile, set `cache.stale_while_revalidate`");
+	tree_append_text(route, "cache.targets", "X-Accel-Expires");
 	tree_set_text(route, "cache.client_cache_control", "false");
 	tree_set_text(route, "cache.heuristic_pct", "0");
 	tree_set_text(route, "cache.status_header", "false");

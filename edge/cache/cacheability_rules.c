@@ -102,7 +102,9 @@ enum storable storable_check(const struct http_head *request, const struct http_
 
 /* ---- a route's configuration ---- */
 
-enum { RETERR_BYTES = 160 };
+enum { RETERR_BYTES = 160, MEMORY_MAX_OBJECT_BYTES = 64 << 20 };
+
+#define ACCEL_EXPIRES SPAN_LIT("X-Accel-Expires")
 
 struct status_ttl {
 	uint16_t from, to; /* an inclusive range of statuses */
@@ -208,9 +210,9 @@ const struct cache_rules_conf *cache_rules_conf(const struct cache_rules *rules)
 
 uint64_t cache_rules_max_object(const struct cache_rules *rules)
 {
-	return rules->conf->max_object_set || !cache_has_disk(rules->store)
-		       ? rules->conf->max_object_bytes
-		       : UINT64_MAX;
+	if (rules->conf->max_object_set)
+		return rules->conf->max_object_bytes;
+	return cache_has_disk(rules->store) ? UINT64_MAX : MEMORY_MAX_OBJECT_BYTES;
 }
 
 struct cache *cache_rules_store(const struct cache_rules *rules)
@@ -264,9 +266,28 @@ static struct span join_header_values(const struct http_head *head, struct span 
 	return text->failed ? SPAN_NONE : buf_span(text);
 }
 
+/* nginx's X-Accel-Expires has seconds, or "@" and a Unix time. Returns -1 without a valid one. */
+static int64_t accel_expires_s(const struct cache_rules *rules, const struct http_head *response,
+			       int64_t now_s)
+{
+	for (uint16_t i = 0; i < response->n_headers; i++) {
+		const struct http_header *header = &response->headers[i];
+		uint64_t number;
+
+		if (!span_ieq(header->name, ACCEL_EXPIRES))
+			continue;
+		bool is_time = span_starts(header->value, SPAN_LIT("@"));
+		if (cache_rules_ignore(rules, ACCEL_EXPIRES) ||
+		    !span_to_u64(span_from(header->value, is_time), INT64_MAX, &number))
+			return -1;
+		return MIN(MAX((int64_t)number - (is_time ? now_s : 0), 0), CACHE_FOREVER_S);
+	}
+	return -1;
+}
+
 /* RFC 9213 2.2: the first valid targeted header replaces Cache-Control and Expires. */
 static void read_targeted_header(const struct cache_rules *rules, const struct http_head *response,
-				 struct freshness *fresh)
+				 int64_t accel_s, struct freshness *fresh)
 {
 	const struct cache_rules_conf *conf = rules->conf;
 	const char *const *names = conf->targets_set ? conf->targets : default_targets;
@@ -280,8 +301,13 @@ static void read_targeted_header(const struct cache_rules *rules, const struct h
 		buf_reset(&text);
 		struct span value = join_header_values(response, span_str(names[i]), &text);
 		cache_control_init(&control);
-		if (value.len == 0 || !cache_control_read_targeted(&control, value))
+		if (accel_s > 0 && span_ieq(span_str(names[i]), ACCEL_EXPIRES)) {
+			control.times_s[CACHE_MAX_AGE] = accel_s;
+			fresh->ttl_from_arrival = true;
+		} else if (value.len == 0 || span_ieq(span_str(names[i]), ACCEL_EXPIRES) ||
+			   !cache_control_read_targeted(&control, value)) {
 			continue;
+		}
 		/* These lists would point into `text`. */
 		control.no_cache_names = control.private_names = SPAN_NONE;
 		fresh->control = control;
@@ -304,7 +330,11 @@ static void read_response_freshness(const struct cache_rules *rules,
 		if (cache_rules_ignore(rules, SPAN_LIT("Age")))
 			fresh->age_s = 0;
 	}
-	read_targeted_header(rules, response, fresh);
+	int64_t accel_s = accel_expires_s(rules, response, now_s);
+	read_targeted_header(rules, response, accel_s, fresh);
+	if (accel_s ==
+	    0) /* on every route, because the origin relies on it to keep a page private */
+		fresh->control.flags |= 1u << CACHE_PRIVATE;
 }
 
 /* Caching these would let one bad request break a page for all clients. They are stored only if the
@@ -326,6 +356,11 @@ static int64_t configured_ttl_s(const struct cache_rules *rules, uint16_t status
 			return rules->valid[i].valid_s;
 	}
 	return -1;
+}
+
+bool cache_rules_has_ttl(const struct cache_rules *rules, uint16_t status)
+{
+	return configured_ttl_s(rules, status == 206 ? 200 : status) > 0;
 }
 
 /* RFC 9111 7.3: a cookie is private, unless the origin explicitly makes the response cacheable. */
@@ -364,32 +399,67 @@ bool cache_rules_has_token(const struct cache_rules_conf *conf, const struct htt
 	return false;
 }
 
+/* Returns what the response's own lifetime comes from. */
+static enum freshness_source calculate_expiry(const struct cache_rules *rules,
+					      struct freshness *fresh, int64_t sent_at_s,
+					      int64_t now_s, struct reuse_expiry *ret_expiry)
+{
+	const struct cache_rules_conf *conf = rules->conf;
+	/* Last-Modified alone does not say that a response is the same for every client. */
+	const struct freshness_heuristic heuristic = {
+		cache_control_has(&fresh->control, CACHE_PUBLIC) ? conf->heuristic_pct : 0,
+		conf->heuristic_max_ms / 1000
+	};
+	const struct reuse_grace grace = { conf->swr_ms / 1000, conf->sie_ms / 1000 };
+	enum freshness_source source;
+	int64_t lifetime_s = freshness_lifetime_s(fresh, &heuristic, &source);
+	int64_t configured_s =
+		source < FRESHNESS_EXPIRES ? configured_ttl_s(rules, fresh->status) : -1;
+
+	if (configured_s >= 0) { /* as if the response had set it */
+		lifetime_s = fresh->control.times_s[CACHE_MAX_AGE] = configured_s;
+		fresh->ttl_from_arrival = true;
+	}
+	reuse_expiry_init(fresh, lifetime_s, &grace, sent_at_s, now_s, ret_expiry);
+	if (configured_s > 0)
+		ret_expiry->flags |= REUSE_CONFIGURED_TTL;
+	return source;
+}
+
+/* RFC 9111 also allows storing a response without a lifetime, and revalidating it for each client.
+ * But an ETag often stands for a version, not for a user, and the edge cannot know which parts of a
+ * request identify one. So the response must be one that may be served without asking. */
+static bool is_declared_shared(const struct freshness *fresh, const struct reuse_expiry *expiry)
+{
+	bool may_be_stale = !(expiry->flags & (1u << CACHE_NO_CACHE | 1u << CACHE_MUST_REVALIDATE));
+
+	return reuse_is_shareable(expiry) || (may_be_stale && expiry->sie_s > 0) ||
+	       cache_control_has(&fresh->control, CACHE_PUBLIC);
+}
+
+bool cache_rules_may_share(const struct cache_rules *rules, const struct http_head *response,
+			   int64_t now_s, struct reuse_expiry *ret_expiry)
+{
+	struct freshness fresh;
+
+	read_response_freshness(rules, response, now_s, &fresh);
+	if (fresh.status == 206)
+		fresh.status = 200;
+	(void)calculate_expiry(rules, &fresh, now_s, now_s, ret_expiry);
+	return is_declared_shared(&fresh, ret_expiry) && !response_has_no_store(&fresh) &&
+	       !cache_control_has(&fresh.control, CACHE_PRIVATE);
+}
+
 enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct http_head *request,
 				   const struct http_head *response, int64_t sent_at_s,
 				   int64_t now_s, struct reuse_expiry *ret_expiry)
 {
 	const struct cache_rules_conf *conf = rules->conf;
-	enum freshness_source source;
 	struct freshness fresh;
 
 	read_response_freshness(rules, response, now_s, &fresh);
-	/* Last-Modified alone does not say that a response is the same for every client. */
-	bool heuristic_applies = conf->heuristic_pct_set || conf->heuristic_max_set ||
-				 cache_control_has(&fresh.control, CACHE_PUBLIC);
-	const struct freshness_heuristic heuristic = { heuristic_applies ? conf->heuristic_pct : 0,
-						       conf->heuristic_max_ms / 1000 };
-	int64_t lifetime_s = freshness_lifetime_s(&fresh, &heuristic, &source);
-	int64_t configured_s =
-		source < FRESHNESS_EXPIRES ? configured_ttl_s(rules, response->status) : -1;
-	if (configured_s >= 0) {
-		lifetime_s = configured_s;
-		fresh.control.times_s[CACHE_MAX_AGE] =
-			configured_s; /* as if the response had set it */
-	}
-	bool sie_applies = conf->sie_set || !reuse_is_never_fresh(&fresh, lifetime_s, now_s);
-	const struct reuse_grace grace = { conf->swr_ms / 1000,
-					   sie_applies ? conf->sie_ms / 1000 : 0 };
-	reuse_expiry_init(&fresh, lifetime_s, &grace, sent_at_s, now_s, ret_expiry);
+	enum freshness_source source =
+		calculate_expiry(rules, &fresh, sent_at_s, now_s, ret_expiry);
 	/* storable_check() reads only Vary from this head. */
 	const struct http_head *varies =
 		cache_rules_ignore(rules, SPAN_LIT("Vary")) ? &no_headers : response;
@@ -402,6 +472,8 @@ enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct
 		verdict = STORABLE;
 	if (verdict == STORABLE && !set_cookie_is_storable(rules, response, source))
 		return STORABLE_NOT_COOKIE;
+	if (verdict == STORABLE && !is_declared_shared(&fresh, ret_expiry))
+		return STORABLE_NOT_ALLOWED;
 	/* A stale response is useless if it has no validator and may not be served stale. */
 	bool has_validator = http_head_find(response, HTTP_NAME_ETAG) ||
 			     http_head_find(response, HTTP_NAME_LAST_MODIFIED);
@@ -444,16 +516,11 @@ bool cache_rules_varies_by_client(const struct cache_rules *rules, const struct 
 	return false;
 }
 
-bool cache_rules_share_cookies(const struct cache_rules *rules)
-{
-	return rules->conf->set_cookie == CACHE_COOKIE_EXPLICIT;
-}
-
 /* True if only the client that caused the fetch may receive the header. */
 static bool is_unshared_header(const struct cache_rules *rules, const struct cache_control *control,
 			       const struct http_header *header)
 {
-	if (header->id == HTTP_NAME_SET_COOKIE && !cache_rules_share_cookies(rules))
+	if (header->id == HTTP_NAME_SET_COOKIE && rules->conf->set_cookie != CACHE_COOKIE_EXPLICIT)
 		return true;
 	return cache_control_lists(control->no_cache_names, header->name) ||
 	       cache_control_lists(control->private_names, header->name);

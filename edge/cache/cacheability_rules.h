@@ -8,6 +8,7 @@
 #include "core/conf/variable_template.h"
 #include "edge/cache/freshness.h"
 #include "edge/cache/key.h"
+#include "edge/cache/scope.h"
 
 /* ---- what a shared cache may store (RFC 9111 3); pure ---- */
 
@@ -71,15 +72,15 @@ struct cache_rules_conf {
 	bool max_object_set;
 	uint64_t slice_bytes;   /* 0: no slicing */
 	int64_t swr_ms, sie_ms; /* apply if the response neither sets nor forbids them */
-	bool sie_set;           /* false: `sie_ms` is the default */
 	int64_t pass_ms;
 	int64_t lock_timeout_ms; /* the longest wait for other requests' fetches */
 	uint32_t heuristic_pct;
 	int64_t heuristic_max_ms;
-	bool heuristic_pct_set, heuristic_max_set; /* both false: the defaults */
-	bool status_field;                         /* send Cache-Status */
+	bool status_field;                /* send Cache-Status */
 	const char *const *token_headers; /* derived: every `jwt.header`; like Authorization */
 	size_t n_token_headers;
+	struct cache_scope scope; /* derived */
+	bool is_off;              /* derived: a stored revision has an invalid `key` */
 };
 
 static inline bool cache_is_shared(const struct cache_rules_conf *conf)
@@ -97,7 +98,7 @@ int cache_rules_new(const struct cache_rules_conf *conf, struct cache *store,
 void cache_rules_free(struct cache_rules *rules); /* accepts NULL */
 const struct cache_rules_conf *cache_rules_conf(const struct cache_rules *rules);
 struct cache *cache_rules_store(const struct cache_rules *rules);
-/* Returns the route's size limit. The default of `max_object` applies only without a disk. */
+/* Returns `max_object`. Without it, only a store without a disk has a limit. */
 uint64_t cache_rules_max_object(const struct cache_rules *rules);
 
 /* `info` supplies the request's variables. */
@@ -114,6 +115,12 @@ bool cache_rules_is_request_error(uint16_t status);
 enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct http_head *request,
 				   const struct http_head *response, int64_t sent_at_s,
 				   int64_t now_s, struct reuse_expiry *ret_expiry);
+/* True if the origin or the configuration declares the response shared, whatever the request. A 206
+ * counts as a 200. */
+bool cache_rules_may_share(const struct cache_rules *rules, const struct http_head *response,
+			   int64_t now_s, struct reuse_expiry *ret_expiry);
+/* True if `valid` gives this status a TTL. A 206 counts as a 200. */
+bool cache_rules_has_ttl(const struct cache_rules *rules, uint16_t status);
 /* True if Vary names the client's address or certificate. Such a response is not stored. */
 bool cache_rules_varies_by_client(const struct cache_rules *rules, const struct http_head *head);
 /* True if a later request could use the stored response: fresh, stale or after revalidation. */
@@ -123,9 +130,6 @@ bool can_be_reused(const struct http_head *head, const struct reuse_expiry *life
 bool is_request_specific(uint16_t status, enum storable verdict);
 /* When a hit-for-pass mark that is made now expires. It lasts at least as long as `pass`. */
 int64_t cache_rules_pass_until_s(const struct cache_rules *rules, int64_t now_s);
-
-/* May a client receive a Set-Cookie that the origin sent to another? */
-bool cache_rules_share_cookies(const struct cache_rules *rules);
 
 /* What cache_rules_strip() has removed from a response. */
 struct cache_stripped {

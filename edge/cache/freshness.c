@@ -134,7 +134,7 @@ static int64_t stale_period_s(const struct freshness *fresh, enum cache_time wha
 	return freshness_forbids_stale(fresh) ? 0 : grace_s;
 }
 
-bool reuse_is_never_fresh(const struct freshness *fresh, int64_t lifetime_s, int64_t now_s)
+static bool reuse_is_never_fresh(const struct freshness *fresh, int64_t lifetime_s, int64_t now_s)
 {
 	const int64_t *times_s = fresh->control.times_s;
 	bool by_expires = fresh->has_expires && times_s[CACHE_S_MAXAGE] == CACHE_UNSET &&
@@ -152,23 +152,11 @@ bool reuse_is_shareable(const struct reuse_expiry *expiry)
 	       (expiry->swr_s > 0 && !(expiry->flags & FLAG(MUST_REVALIDATE)));
 }
 
-void reuse_expiry_restore(struct reuse_expiry *expiry, const struct http_head *response,
-			  bool sie_is_configured)
-{
-	struct cache_control control;
-
-	if (expiry->stale_at_s > expiry->generated_s || (expiry->flags & REUSE_NEVER_FRESH))
-		return;
-	expiry->flags |= REUSE_NEVER_FRESH;
-	cache_control_of(response, &control);
-	if (!sie_is_configured && control.times_s[CACHE_SIE] == CACHE_UNSET)
-		expiry->sie_s = 0;
-}
-
 void reuse_expiry_init(const struct freshness *fresh, int64_t lifetime_s,
 		       const struct reuse_grace *grace, int64_t sent_at_s, int64_t now_s,
 		       struct reuse_expiry *ret_expiry)
 {
+	static const struct reuse_grace no_grace;
 	int64_t age_s = freshness_initial_age_s(fresh, sent_at_s, now_s);
 	uint32_t flags = fresh->control.flags & (FLAG(NO_CACHE) | FLAG(MUST_REVALIDATE));
 
@@ -176,11 +164,13 @@ void reuse_expiry_init(const struct freshness *fresh, int64_t lifetime_s,
 		flags |= FLAG(MUST_REVALIDATE);
 	if (freshness_forbids_stale(fresh))
 		flags |= FLAG(PROXY_REVALIDATE);
-	if (reuse_is_never_fresh(fresh, lifetime_s, now_s))
+	if (reuse_is_never_fresh(fresh, lifetime_s, now_s)) {
 		flags |= REUSE_NEVER_FRESH;
+		grace = &no_grace;
+	}
 	*ret_expiry = (struct reuse_expiry){
 		.generated_s = now_s - age_s,
-		.stale_at_s = now_s - age_s + lifetime_s,
+		.stale_at_s = now_s + lifetime_s - (fresh->ttl_from_arrival ? 0 : age_s),
 		.swr_s = stale_period_s(fresh, CACHE_SWR, grace->swr_s),
 		.sie_s = stale_period_s(fresh, CACHE_SIE, grace->sie_s),
 		.flags = flags,

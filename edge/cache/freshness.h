@@ -13,7 +13,8 @@ struct freshness {
 	struct cache_control control;
 	uint16_t status;
 	bool has_expires, has_last_modified;
-	int64_t date_s;    /* Date, or the time of receipt without one */
+	bool ttl_from_arrival; /* the lifetime is for this cache alone, so no age reduces it */
+	int64_t date_s;        /* Date, or the time of receipt without one */
 	int64_t expires_s; /* with `has_expires`; an invalid date is in the past (RFC 9111 5.3) */
 	int64_t last_modified_s; /* with `has_last_modified` */
 	int64_t age_s;           /* Age, or 0 without one */
@@ -55,8 +56,9 @@ enum reuse {
 	REUSE_REVALIDATE, /* revalidate it with the origin first */
 };
 
-/* A bit of reuse_expiry.flags, stored on disk: see reuse_is_never_fresh(). */
-#define REUSE_NEVER_FRESH (1u << 31)
+/* Bits of reuse_expiry.flags, stored on disk. */
+#define REUSE_NEVER_FRESH    (1u << 31) /* no lifetime, `no-cache`, or past its Expires on arrival */
+#define REUSE_CONFIGURED_TTL (1u << 29) /* only `valid` has made it fresh */
 
 /* When a response expires, in wall time. Calculated when it is received. */
 struct reuse_expiry {
@@ -66,22 +68,15 @@ struct reuse_expiry {
 	uint32_t flags;       /* restrictions, as bits: 1 << enum cache_flag */
 };
 
-/* The configured stale periods, for a response that neither sets nor forbids them. */
+/* The configured stale periods, for a response that neither sets nor forbids them. Like a client's
+ * directives, they do not apply with REUSE_NEVER_FRESH. */
 struct reuse_grace {
 	int64_t swr_s, sie_s;
 };
 
-/* True if the response has no lifetime, has `no-cache`, or arrives after its Expires. The origin
- * has then not released it to other clients, so it may be personal. Only the origin or the
- * configuration can allow serving it stale; a client or a default cannot. */
-bool reuse_is_never_fresh(const struct freshness *fresh, int64_t lifetime_s, int64_t now_s);
 /* True if there is or was a time at which any client could get the response without a request of
  * its own to the origin. */
 bool reuse_is_shareable(const struct reuse_expiry *expiry);
-/* Corrects the expiry from a disk record that predates REUSE_NEVER_FRESH, whose `sie_s` may be the
- * default. `sie_is_configured`: the route sets `stale_if_error`. */
-void reuse_expiry_restore(struct reuse_expiry *expiry, const struct http_head *response,
-			  bool sie_is_configured);
 
 /* Calculates the expiry of a response that was requested at `sent_at_s` and received now. */
 void reuse_expiry_init(const struct freshness *fresh, int64_t lifetime_s,
@@ -93,6 +88,11 @@ int64_t reuse_age_s(const struct reuse_expiry *expiry, int64_t now_s);
 /* `request` is the request's Cache-Control, or NULL if the configuration ignores it. */
 enum reuse reuse_check(const struct reuse_expiry *expiry, int64_t now_s,
 		       const struct cache_control *request);
+/* True if a request without directives would get the response without waiting for the origin. */
+static inline bool reuse_is_usable(const struct reuse_expiry *expiry, int64_t now_s)
+{
+	return reuse_check(expiry, now_s, NULL) != REUSE_REVALIDATE;
+}
 /* True if stale-if-error treats this status as an origin error. */
 bool allows_stale_if_error(unsigned status);
 /* True if the response may be served stale after an origin error (RFC 5861 4, RFC 9111 4.2.4). */

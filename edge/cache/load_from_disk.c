@@ -25,7 +25,6 @@ struct cache_load {
 	struct disk_read *read;      /* owned */
 	struct cache_object *object; /* a reference; NULL until the head has been read */
 	struct cache_writer writer;
-	bool sie_is_configured;
 	bool published; /* the waiters have been given the object */
 	uint8_t text[];
 };
@@ -109,7 +108,7 @@ static int cache_load_object(struct cache_load *load, const struct cache_record 
 		.length = block->body_bytes,
 		.is_external = is_external,
 	};
-	int r = cache_record_object(record, setup, load->sie_is_configured, &load->writer);
+	int r = cache_record_object(record, setup, &load->writer);
 
 	load->object = load->writer.object;
 	if (r == 0)
@@ -203,7 +202,6 @@ bool cache_load_begin(const struct cache_load_setup *setup)
 	load->kind = LOAD_KIND;
 	load->cache = cache;
 	load->loop = setup->loop;
-	load->sie_is_configured = setup->sie_is_configured;
 	load->key = setup->key;
 	load->key.text = span_of(load->text, setup->key.text.len);
 	memcpy(load->text, setup->key.text.at, setup->key.text.len);

@@ -23,7 +23,6 @@ struct cache_load_setup {
 	struct mailbox *mailbox;         /* of the calling thread */
 	struct cache_loads *loads;       /* lists the load while it runs */
 	bool head_only;                  /* for HEAD */
-	bool sie_is_configured;          /* the route sets `stale_if_error` */
 };
 
 /* Returns whether the key may be on disk. Does no I/O. */

@@ -492,6 +492,7 @@ int cache_new(const struct cache_conf *conf, int64_t now_us, struct cache **ret_
 				 .invalidated = calloc(CACHE_INVALIDATED_SLOTS, sizeof(uint64_t)),
 				 .n_buckets = cache_bucket_count(conf->memory_bytes),
 				 .max_reserved = conf->memory_bytes / 2,
+				 .first_routes = conf->routes,
 				 .inactive_ms = conf->inactive_ms };
 	cache->first_seq = cache_next_seq(cache);
 	pthread_mutex_init(&cache->evict_lock, NULL);

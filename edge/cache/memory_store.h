@@ -28,6 +28,7 @@ struct cache_conf {
 	uint64_t memory_bytes;
 	int64_t inactive_ms; /* objects unused for this long are dropped; 0: never */
 	struct cache_disk_conf disk;
+	uint64_t routes; /* derived: a hash of the routes that use the store */
 };
 
 /* Creates the memory cache; `now_us` is the wall time. The caller owns one reference. Dropping the

@@ -86,6 +86,7 @@ static void object_init(struct cache_object *object, const struct cache_object_s
 		.flags = setup->expiry.flags,
 		.swr_s = (int32_t)MIN(setup->expiry.swr_s, INT32_MAX),
 		.sie_s = (int32_t)MIN(setup->expiry.sie_s, INT32_MAX),
+		.scope = setup->scope,
 		.url_len = setup->url_len,
 		.head_len = (uint32_t)head_len,
 		.n_tags = setup->n_tags,
@@ -190,6 +191,7 @@ static void object_clone(struct cache_object *copy, const struct cache_object *o
 		.flags = __atomic_load_n(&object->flags, __ATOMIC_RELAXED),
 		.swr_s = object->swr_s,
 		.sie_s = object->sie_s,
+		.scope = __atomic_load_n(&object->scope, __ATOMIC_RELAXED),
 		.url_len = object->url_len,
 		.head_len = object->head_len,
 		.n_tags = object->n_tags,
@@ -350,7 +352,7 @@ void cache_object_hold(struct cache_object *object, enum cache_hold hold, int64_
 	cache_object_expiry(object, &expiry);
 	expiry_hold(&expiry, hold, now_s);
 	object->stale_at_s = expiry.stale_at_s;
-	object->swr_s = expiry.swr_s;
-	object->sie_s = expiry.sie_s;
+	object->swr_s = (int32_t)expiry.swr_s;
+	object->sie_s = (int32_t)expiry.sie_s;
 	object->flags = expiry.flags;
 }

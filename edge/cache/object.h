@@ -88,6 +88,7 @@ struct cache_object {
 	uint32_t used_at_s;   /* wall time; atomic */
 	uint32_t url_len;     /* length of the key's URL part */
 	uint32_t head_len;
+	uint32_t scope; /* cache_scope.id; 0: unknown; atomic */
 	uint16_t n_tags;
 	uint16_t status;
 	uint8_t body;                  /* enum cache_body; atomic */
@@ -115,6 +116,7 @@ struct cache_object_setup {
 	const uint32_t *tags;         /* hashes */
 	uint16_t n_tags;
 	struct reuse_expiry expiry;
+	uint32_t scope;
 	bool has_length;
 	uint64_t length;
 	bool is_external;                /* allocates no memory for the body */

@@ -20,7 +20,7 @@ struct record_prefix {
 	int32_t swr_s, sie_s;
 	uint32_t key_len, url_len, head_len, trailers_len;
 	uint16_t status, n_tags;
-	uint8_t zero[4];
+	uint32_t scope; /* 0 up to release 0.4.0 */
 };
 _Static_assert(sizeof(struct record_prefix) == 64, "a record's fixed part has no holes");
 
@@ -58,6 +58,7 @@ void cache_record_write(const struct cache_object *object, struct buf *out)
 		.trailers_len = object->trailers ? object->trailers->len : 0,
 		.status = object->status,
 		.n_tags = object->n_tags,
+		.scope = __atomic_load_n(&object->scope, __ATOMIC_RELAXED),
 	};
 	buf_add(out, span_of(&prefix, sizeof(prefix)));
 	buf_add(out, cache_item_key(&object->item));
@@ -110,6 +111,7 @@ bool cache_record_read(struct span packed, struct cache_record *ret_record)
 			    .swr_s = prefix.swr_s,
 			    .sie_s = prefix.sie_s },
 		.fetch_seq = prefix.fetch_seq,
+		.scope = prefix.scope,
 		.status = prefix.status,
 		.n_tags = prefix.n_tags,
 		.tags = cut_record_part(&packed, prefix.n_tags * sizeof(uint32_t)),
@@ -120,7 +122,7 @@ bool cache_record_read(struct span packed, struct cache_record *ret_record)
 }
 
 int cache_record_object(const struct cache_record *record, struct cache_object_setup setup,
-			bool sie_is_configured, struct cache_writer *writer)
+			struct cache_writer *writer)
 {
 	struct cache_object *object = NULL;
 	struct http_head head, trailers;
@@ -147,7 +149,7 @@ int cache_record_object(const struct cache_record *record, struct cache_object_s
 		setup.has_length = true;
 		setup.tags = tags;
 		setup.head = &head;
-		reuse_expiry_restore(&setup.expiry, &head, sie_is_configured);
+		setup.scope = record->scope;
 		r = cache_object_new(&setup, &object);
 	}
 	if (r == 0) {

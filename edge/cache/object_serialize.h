@@ -26,6 +26,7 @@ struct cache_record {
 	uint32_t url_len;
 	struct reuse_expiry expiry;
 	uint64_t fetch_seq;
+	uint32_t scope;
 	uint16_t status; /* 0: a Vary record, with the names in `head` */
 	uint16_t n_tags;
 	struct span tags;     /* uint32_t hashes, possibly unaligned */
@@ -38,4 +39,4 @@ bool cache_record_read(struct span packed, struct cache_record *ret_record);
  * record lacks, and `fetch_seq`. The caller owns writer->object, even on failure. Errors: -EBADMSG,
  * -ENOBUFS, -ENOMEM. */
 int cache_record_object(const struct cache_record *record, struct cache_object_setup setup,
-			bool sie_is_configured, struct cache_writer *writer);
+			struct cache_writer *writer);

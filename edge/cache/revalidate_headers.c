@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "core/base/error.h"
+#include "edge/cache/purge_match.h"
 #include "edge/http/conditional_request.h"
 
 /* A 304 does not update these headers of the stored response (RFC 9111 3.2). */
@@ -58,6 +59,38 @@ int revalidate_merge(const struct http_head *stored, const struct http_head *upd
 		if (is_updated_by_304(&update->headers[i]))
 			r = http_head_append(ret_head, update->headers[i]);
 	}
+	return err_pass(r);
+}
+
+static bool describes_freshness(const struct http_header *header)
+{
+	switch ((unsigned)header->id) {
+	case HTTP_NAME_AGE:
+	case HTTP_NAME_CACHE_CONTROL:
+	case HTTP_NAME_DATE:
+	case HTTP_NAME_EXPIRES:
+	case HTTP_NAME_LAST_MODIFIED:
+	case HTTP_NAME_VARY:
+		return true;
+	default:
+		return is_tag_header(header->name);
+	}
+}
+
+int revalidate_split(struct http_head *update, struct arena *arena, struct http_head *ret_others)
+{
+	int r = http_head_init(ret_others, arena);
+	uint16_t n = 0;
+
+	for (uint16_t i = 0; r == 0 && i < update->n_headers; i++) {
+		const struct http_header header = update->headers[i];
+
+		if (describes_freshness(&header) || !is_updated_by_304(&header))
+			update->headers[n++] = header;
+		else
+			r = http_head_append(ret_others, header);
+	}
+	update->n_headers = n;
 	return err_pass(r);
 }
 

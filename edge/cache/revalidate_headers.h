@@ -20,3 +20,6 @@ int revalidate_add_conditions(const struct http_head *stored, struct http_head *
 /* Returns the stored headers, updated with those of the 304. Errors: -ENOBUFS. */
 int revalidate_merge(const struct http_head *stored, const struct http_head *update,
 		     struct arena *arena, struct http_head *ret_head);
+/* Moves the headers that would update the stored response out of a 304, except those that concern
+ * caching. Errors: -ENOBUFS. */
+int revalidate_split(struct http_head *update, struct arena *arena, struct http_head *ret_others);

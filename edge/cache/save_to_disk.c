@@ -15,6 +15,7 @@
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
 #include "edge/cache/object_serialize.h"
+#include "edge/cache/scope.h"
 #include "edge/cache/store_priv.h"
 
 enum {
@@ -118,8 +119,10 @@ void cache_open_disk(struct cache *cache, const struct cache_conf *conf, int64_t
 	if (!conf->disk.set)
 		return;
 	int r = open_disk_and_purge_log(cache, &conf->disk, now_s);
-	if (r >= 0)
+	if (r >= 0) {
+		cache->first_routes = scope_first_routes(conf->disk.path, conf->routes);
 		return;
+	}
 	/* Without the purge log, no record is known to be valid. */
 	LOG_ERROR("cache.disk", kv_str("store", cache->name), kv_str("path", conf->disk.path),
 		  kv_err(r), kv_str("then", "the store runs in memory only"));

@@ -65,9 +65,10 @@ struct cache {
 	uint64_t *invalidated; /* owned, CACHE_INVALIDATED_SLOTS elements; atomic */
 	uint64_t *changed;     /* owned; atomic; see cache_invalidated_seq() */
 	uint64_t first_seq;
-	uint64_t doubt_seq;   /* atomic; see cache_doubt() */
-	uint64_t horizon_seq; /* atomic; see cache_set_horizon() */
-	enum cache_hold hold; /* likewise */
+	uint64_t first_routes; /* see scope_first_routes() */
+	uint64_t doubt_seq;    /* atomic; see cache_doubt() */
+	uint64_t horizon_seq;  /* atomic; see cache_set_horizon() */
+	enum cache_hold hold;  /* likewise */
 	int64_t booted_us; /* the wall time of the host's boot, as seen at the store's creation */
 	pthread_mutex_t evict_lock;
 	struct evict evict;

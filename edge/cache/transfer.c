@@ -133,9 +133,10 @@ static void transfer_send_object(struct transfer_sender *sender, struct cache *c
 	struct cache_reader reader;
 	struct chain chain = { 0 };
 
-	/* The disk has a held object with its real expiry. */
+	/* The disk has a held object with its real expiry. The new process would adopt an object
+	 * without a scope, although the routes may have changed. */
 	if (cache_object_body(object) != CACHE_BODY_COMPLETE || cache_object_is_external(object) ||
-	    cache_object_is_retired(object) || object->hold ||
+	    cache_object_is_retired(object) || object->hold || !object->scope ||
 	    cache_check_purges(cache, object, now_s) == PURGE_HARD)
 		return;
 	cache_record_write(object, &sender->record);
@@ -353,7 +354,7 @@ static bool transfer_read_object(struct transfer_reader *reader, const struct ca
 
 	if (!transfer_fits(reader->store, frame->number))
 		return true;
-	if (!record->status || cache_record_object(record, setup, true, &reader->writer) < 0)
+	if (!record->status || cache_record_object(record, setup, &reader->writer) < 0)
 		return false;
 	reader->writer.object->used_at_s = frame->used_at_s;
 	reader->writer.object->item.evict.uses = frame->uses;

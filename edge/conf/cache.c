@@ -3,6 +3,7 @@
  * cache: keys, validation and warnings for `stores` and for a route's `cache`.
  */
 #include "cluster/identity/certificate.h"
+#include "core/base/hash.h"
 #include "core/base/obj.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
@@ -54,7 +55,7 @@ static const struct conf_key cache_valid_keys[] = {
 };
 static const struct conf_section cache_valid_section = {
 	.name = "services[].routes[].cache.valid", .struct_size = sizeof(struct cache_valid_conf), .keys = cache_valid_keys, .key_offset = offsetof(struct cache_valid_conf, status),
-	.help = "The cache TTL by status (`200`, `4xx` or `any`), like nginx's `proxy_cache_valid`. It is used only if the origin's headers, such as `Cache-Control` and `Expires`, give no lifetime. The first matching entry applies.",
+	.help = "The cache TTL by status (`200`, `4xx` or `any`), like nginx's `proxy_cache_valid`. It is used only if the origin's headers, such as `Cache-Control` and `Expires`, give no lifetime. It starts when the response arrives. The first matching entry applies.",
 };
 
 static const struct conf_choice cache_set_cookies[] = { { "explicit", CACHE_COOKIE_EXPLICIT }, { "refuse", CACHE_COOKIE_REFUSE }, { "strip", CACHE_COOKIE_STRIP }, { NULL, 0 } };
@@ -67,24 +68,22 @@ static const struct conf_key cache_keys[] = {
 	CONF_SECTION (struct cache_rules_conf, key, &cache_key_section, CONF_OPTIONAL, "Which parts of a request form the cache key."),
 	{ .name = "bypass", .type = CONF_TYPE_LIST, CONF_AT(struct cache_rules_conf, bypass), .n_offset = offsetof(struct cache_rules_conf, n_bypass), .item = CONF_TYPE_STRING, .is_template = true, .help = "Cache bypass conditions, such as `[$header_x_refresh]`. If one expands to anything but an empty string or `0`, the request goes to the origin. The response may still be stored." },
 	{ .name = "no_store", .type = CONF_TYPE_LIST, CONF_AT(struct cache_rules_conf, no_store), .n_offset = offsetof(struct cache_rules_conf, n_no_store), .item = CONF_TYPE_STRING, .is_template = true, .help = "Conditions in the format of `bypass`. If one is true, the origin's response is not stored. The request may still be served from the cache." },
-	CONF_LIST_OF (struct cache_rules_conf, ignore, n_ignore, CONF_TYPE_STRING, CONF_OPTIONAL, "Response headers that the cache ignores: `Cache-Control`, `Expires`, `Age` or `Vary`. Ignoring `Cache-Control` also ignores `private` and `no-store`, so personal responses may be shared."),
+	CONF_LIST_OF (struct cache_rules_conf, ignore, n_ignore, CONF_TYPE_STRING, CONF_OPTIONAL, "Response headers that the cache ignores: `Cache-Control`, `Expires`, `X-Accel-Expires`, `Age` or `Vary`. Ignoring `Cache-Control` also ignores `private` and `no-store`, so personal responses may be shared."),
 	{ .name = "targets", .type = CONF_TYPE_LIST, .offset = offsetof(struct cache_rules_conf, targets), .n_offset = offsetof(struct cache_rules_conf, n_targets), .item = CONF_TYPE_STRING,
-	  .set_offset = offsetof(struct cache_rules_conf, targets_set), .max_items = 8, .help = "Response headers that give caching directives to the edge rather than to browsers (RFC 9213). The first one present in a response replaces `Cache-Control` and `Expires`. The default is `[CDN-Cache-Control]`." },
+	  .set_offset = offsetof(struct cache_rules_conf, targets_set), .max_items = 8, .help = "Response headers that give caching directives to the edge rather than to browsers (RFC 9213). The first one present in a response replaces `Cache-Control` and `Expires`. `X-Accel-Expires` is read as by nginx. The default is `[CDN-Cache-Control]`." },
 	CONF_BOOL    (struct cache_rules_conf, requests, "true", "Obeys the client's `Cache-Control` (`no-cache`, `no-store`, `max-age`, `min-fresh`, `max-stale`, `stale-if-error`, `only-if-cached`) and `Pragma: no-cache`. With `false`, clients cannot force a request to the origin."),
 	CONF_CHOICE  (struct cache_rules_conf, set_cookie, cache_set_cookies, "refuse", "What happens to a response with `Set-Cookie`. `refuse` does not store it. `strip` stores it without the cookie. `explicit` stores it if it states its own lifetime, and every client receives the cookie."),
 	CONF_COUNT   (struct cache_rules_conf, min_uses, 1, 1000000, "1", "The number of requests for a cache key before its response is stored."),
-	{ .name = "max_object", .type = CONF_TYPE_SIZE, CONF_AT(struct cache_rules_conf, max_object_bytes), .has_range = true, .min = 0, .max = 1ULL << 40, .initial = "64MiB",
-	  .set_offset = offsetof(struct cache_rules_conf, max_object_set), .help = "The largest response that is cached. A larger one is passed through. With `slice`, the limit applies to the whole file. The default applies only to a store without `disk`. Unless it is sliced, a response must also fit into half of the store's `memory` or `disk.size`." },
+	{ .name = "max_object", .type = CONF_TYPE_SIZE, CONF_AT(struct cache_rules_conf, max_object_bytes), .has_range = true, .min = 0, .max = 1ULL << 40,
+	  .set_offset = offsetof(struct cache_rules_conf, max_object_set), .help = "The largest response that is cached. A larger one is passed through. With `slice`, the limit applies to the whole file. Without this key, a store without `disk` has a limit of 64MiB. Unless it is sliced, a response must also fit into half of the store's `memory` or `disk.size`." },
 	CONF_SIZE    (struct cache_rules_conf, "slice", slice_bytes, 0, CACHE_SLICE_MAX_BYTES, "0", "Fetches and caches large files as range requests of this size, from 64KiB to 64MiB. A slice must fit into half of the store's `memory` or `disk.size`. 0 caches whole responses."),
-	CONF_DURATION(struct cache_rules_conf, "stale_while_revalidate", swr_ms, 0, 3650.0 * DAY_MS, "0s", "How long a stale response may be served during revalidation, unless the response has its own `stale-while-revalidate`. Setting this key also lets the edge serve responses that never had a TTL, which may be meant for one user only."),
-	{ .name = "stale_if_error", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, sie_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1h",
-	  .set_offset = offsetof(struct cache_rules_conf, sie_set), .help = "How long a stale response may be served when the origin fails or answers 500, 502, 503 or 504, unless the response has its own `stale-if-error`. The default covers only responses whose TTL has expired. Setting this key also covers responses that never had a TTL, which may be meant for one user only." },
+	CONF_DURATION(struct cache_rules_conf, "stale_while_revalidate", swr_ms, 0, 3650.0 * DAY_MS, "0s", "How long after the end of its TTL a response may be served during revalidation, unless it has its own `stale-while-revalidate`."),
+	CONF_DURATION(struct cache_rules_conf, "stale_if_error", sie_ms, 0, 3650.0 * DAY_MS, "1h", "How long after the end of its TTL a response may be served when the origin fails or answers 500, 502, 503 or 504, unless it has its own `stale-if-error`."),
 	CONF_DURATION(struct cache_rules_conf, "lock_timeout", lock_timeout_ms, 0, DAY_MS, "5s", "The longest time that a request waits for the response to another request for the same key (request collapsing). It then goes to the origin, and its response may be stored. With 0s, no request waits."),
 	CONF_DURATION(struct cache_rules_conf, "pass",  pass_ms,  0, DAY_MS, "10s", "How long requests for a key go straight to the origin, without request collapsing, after an uncacheable response. The first cacheable response ends it. The actual time may be up to 2 s longer. 0s disables hit-for-pass."),
 	{ .name = "heuristic_pct", .type = CONF_TYPE_COUNT, CONF_AT(struct cache_rules_conf, heuristic_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "10",
-	  .set_offset = offsetof(struct cache_rules_conf, heuristic_pct_set), .help = "The cache TTL of a response that states no lifetime, as a percentage of the time since `Last-Modified`. 0 disables it. The default applies only to `public` responses. Setting this key or `heuristic_max` extends it to responses without `public`, which may be meant for one user only." },
-	{ .name = "heuristic_max", .type = CONF_TYPE_DURATION, CONF_AT(struct cache_rules_conf, heuristic_max_ms), .has_range = true, .min = 0, .max = 3650.0 * DAY_MS, .initial = "1d",
-	  .set_offset = offsetof(struct cache_rules_conf, heuristic_max_set), .help = "The longest time that a response stays fresh by `heuristic_pct`." },
+	  .help = "The cache TTL of a `public` response that states no lifetime, as a percentage of the time since `Last-Modified`. 0 disables it." },
+	CONF_DURATION(struct cache_rules_conf, "heuristic_max", heuristic_max_ms, 0, 3650.0 * DAY_MS, "1d", "The longest time that a response stays fresh by `heuristic_pct`."),
 	CONF_BOOL    (struct cache_rules_conf, status_field, "true", "Adds the `Cache-Status` response header (RFC 9211), which reports a cache hit or miss."),
 	CONF_END
 };
@@ -95,15 +94,13 @@ const struct conf_section cache_section = {
 };
 /* clang-format on */
 
-static void store_name_check(struct conf *conf, const struct edge_conf *edge,
-			     const char *const *name)
+static struct cache_conf *store_named(const struct edge_conf *edge, const char *name)
 {
-	for (size_t i = 0; *name && i < edge->n_stores; i++) {
-		if (edge->stores[i].name && strcmp(edge->stores[i].name, *name) == 0)
-			return;
+	for (size_t i = 0; name && i < edge->n_stores; i++) {
+		if (edge->stores[i].name && strcmp(edge->stores[i].name, name) == 0)
+			return &edge->stores[i];
 	}
-	if (*name)
-		conf_error(conf, name, "unknown store \"%s\"", *name);
+	return NULL;
 }
 
 static void cache_header_names_check(struct conf *conf, const char *const *names, size_t n)
@@ -113,6 +110,171 @@ static void cache_header_names_check(struct conf *conf, const char *const *names
 			conf_error(conf, &names[i], "\"%s\" is not a valid header name", names[i]);
 	}
 }
+
+/* ---- names in `key` ---- */
+
+#define CACHE_IS_OFF "the route caches nothing"
+
+static bool has_inner_star(const char *name)
+{
+	const char *star = strchr(name, '*');
+
+	return star && star[1];
+}
+
+/* A name may begin with "$", as OData's $filter does. */
+static bool names_no_parameter(const char *name)
+{
+	return strpbrk(name, "?&= ") || span_starts(span_str(name), SPAN_LIT("$query_")) ||
+	       span_starts(span_str(name), SPAN_LIT("$arg_")) || has_inner_star(name);
+}
+
+/* "_.*" is a regular expression, whereas ".AspNetCore.*" is a prefix. */
+static bool names_no_cookie(const char *name)
+{
+	return strpbrk(name, "=;, |") || strspn(name, "$~^") || strstr(name, "_.*") ||
+	       has_inner_star(name);
+}
+
+/* An invalid token has its own error. */
+static bool names_no_header(const char *name)
+{
+	return http_token_is_valid(span_str(name)) && (strchr(name, '*') || names_no_cookie(name));
+}
+
+/* Returns true if a stored revision has a name that no request can match. */
+static bool cache_key_check(struct conf *conf, const struct cache_key_conf *key)
+{
+	const struct {
+		const char **names;
+		size_t n;
+		bool (*is_unmatchable)(const char *name);
+		const char *kind, *example;
+	} lists[] = {
+		{ key->query_only, key->n_query_only, names_no_parameter, "query parameter",
+		  "page" },
+		{ key->cookies, key->n_cookies, names_no_cookie, "cookie", "session_id" },
+		{ key->headers, key->n_headers, names_no_header, "header", "X-Tenant" },
+	};
+	bool is_refused = false;
+
+	for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+		for (size_t k = 0; k < lists[i].n; k++) {
+			const char *const *name = &lists[i].names[k];
+
+			if (*name && lists[i].is_unmatchable(*name))
+				is_refused |= conf_refuse(conf, name, CACHE_IS_OFF,
+							  "no %s is named \"%.80s\", so clients "
+							  "that differ in it would "
+							  "share cached responses: list each name "
+							  "as it is sent, such as %s",
+							  lists[i].kind, *name, lists[i].example);
+		}
+	}
+	for (size_t i = 0; i < key->n_headers && !key->host; i++) {
+		if (key->headers[i] && strcasecmp(key->headers[i], "Host") == 0)
+			is_refused |=
+				conf_refuse(conf, &key->headers[i], CACHE_IS_OFF,
+					    "Host has no effect in `headers`: set `host: true`");
+	}
+	if (key->query == CACHE_QUERY_NONE && (key->n_query_only || key->n_query_except))
+		is_refused |=
+			conf_refuse(conf, &key->query, CACHE_IS_OFF,
+				    "`query: none` drops all parameters, so `%s` has no effect: "
+				    "remove `query`",
+				    key->n_query_only ? "query_only" : "query_except");
+	return is_refused;
+}
+
+/* ---- a route's scope (edge/cache/scope.h) ---- */
+
+static uint64_t hash_text(const char *text, uint64_t seed)
+{
+	return hash_fixed(span_str(text), seed + (text != NULL));
+}
+
+static uint64_t hash_texts(const char *const *texts, size_t n, uint64_t seed)
+{
+	for (size_t i = 0; i < n; i++)
+		seed = hash_text(texts[i], seed);
+	return hash_text(NULL, seed);
+}
+
+static uint64_t hash_host_rules(const struct header_rules_conf *rules, uint64_t seed)
+{
+	for (; rules; rules = rules->next) {
+		for (size_t i = 0; i < rules->n_set; i++) {
+			if (span_ieq(span_str(rules->set[i].name), SPAN_LIT("Host")))
+				seed = hash_text(rules->set[i].value, seed);
+		}
+	}
+	return seed;
+}
+
+static uint64_t hash_url_rewrite(const struct rewrite_conf *rewrite, uint64_t seed)
+{
+	const char *const texts[] = { rewrite->prefix, rewrite->path, rewrite->query.replace };
+
+	seed = hash_texts(texts, ARRAY_LEN(texts), seed);
+	for (size_t i = 0; i < rewrite->query.n_set; i++)
+		seed = hash_text(rewrite->query.set[i].value,
+				 hash_text(rewrite->query.set[i].name, seed));
+	return hash_texts(rewrite->query.remove, rewrite->query.n_remove, seed);
+}
+
+/* Other request headers do not count, or rotating an origin's token would empty the cache. */
+static uint64_t hash_fetch(const struct service_conf *service, const struct route_conf *route,
+			   uint64_t path)
+{
+	const struct cache_rules_conf *cache = &route->cache;
+	uint64_t hash = hash_text(route->proxy.pool, hash_text(service->name, 0));
+
+	if (rewrite_changes_url(&route->rewrite))
+		hash = hash_url_rewrite(&route->rewrite, hash ^ path);
+	hash = hash_host_rules(&route->request_headers,
+			       hash_host_rules(&service->request_headers, hash));
+	hash = hash_texts(cache->ignore, cache->n_ignore, hash);
+	return cache->targets_set ? hash_texts(cache->targets, cache->n_targets, hash)
+				  : hash_text(NULL, hash_text("CDN-Cache-Control", hash));
+}
+
+/* Rate limits and the WAF judge a request, not who sends it. */
+static void scope_add_guards(struct cache_scope *scope, const struct edge_conf *edge,
+			     const char *const *names, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		for (size_t k = 0; names[i] && k < edge->n_guards; k++) {
+			const struct guard_conf *guard = &edge->guards[k];
+			bool admits = guard->n_access || guard->basic.set || guard->jwt.set ||
+				      guard->signed_url.set || guard->ask.set;
+
+			if (admits && guard->name && strcmp(guard->name, names[i]) == 0)
+				scope_add_guard(scope, names[i]);
+		}
+	}
+}
+
+static void route_scope_derive(const struct edge_conf *edge, const struct service_conf *service,
+			       struct route_conf *route)
+{
+	const char *const place[] = { service->name, route->path.prefix, route->path.exact,
+				      route->path.regex };
+	struct cache_conf *store = route->cache.set ? store_named(edge, route->cache.store) : NULL;
+	struct cache_scope *scope = &route->cache.scope;
+
+	if (!store)
+		return;
+	uint64_t path = hash_texts(place, ARRAY_LEN(place), 0);
+	scope_init(scope, hash_fetch(service, route, path), path);
+	scope_add_guards(scope, edge, service->guards, service->n_guards);
+	scope_add_guards(scope, edge, route->guards, route->n_guards);
+	scope->service = service->name;
+	scope->store_routes = &store->routes;
+	store->routes =
+		hash_texts(service->hosts, service->n_hosts, store->routes + scope->id + path);
+}
+
+/* ---- errors ---- */
 
 static void cache_sharing_check(struct conf *conf, const struct edge_conf *edge,
 				const struct service_conf *service,
@@ -143,7 +305,8 @@ void cache_check(struct conf *conf, const struct edge_conf *edge,
 		conf_error(conf, cache,
 			   "\"cache\" needs \"proxy\" on the same route: only origin responses are "
 			   "cached");
-	store_name_check(conf, edge, &cache->store);
+	if (cache->store && !store_named(edge, cache->store))
+		conf_error(conf, &cache->store, "unknown store \"%s\"", cache->store);
 	if (cache_is_shared(cache))
 		cache_sharing_check(conf, edge, service, cache);
 	if (cache->key.n_query_only && cache->key.n_query_except)
@@ -153,6 +316,7 @@ void cache_check(struct conf *conf, const struct edge_conf *edge,
 		conf_error(conf, &cache->slice_bytes,
 			   "expected at least 64KiB, or 0 to disable slices");
 	cache_header_names_check(conf, cache->key.headers, cache->key.n_headers);
+	service->routes[route - service->routes].cache.is_off = cache_key_check(conf, &cache->key);
 	cache_header_names_check(conf, cache->ignore, cache->n_ignore);
 	cache_header_names_check(conf, cache->targets, cache->n_targets);
 	size_t n_errors = conf_n_errors(conf);
@@ -171,7 +335,13 @@ void stores_check(struct conf *conf, const struct edge_conf *edge)
 
 	for (size_t i = 0; i < edge->n_stores; i++)
 		unique_name_check(conf, &names, &edge->stores[i].name, "store");
+	for (size_t i = 0; i < edge->n_services; i++) {
+		for (size_t k = 0; k < edge->services[i].n_routes; k++)
+			route_scope_derive(edge, &edge->services[i], &edge->services[i].routes[k]);
+	}
 }
+
+/* ---- warnings ---- */
 
 /* Whether the entry `wide` matches every status that `narrow` matches. */
 static bool status_covers(const char *wide, const char *narrow)
@@ -203,7 +373,8 @@ static void cache_valid_warn(struct conf *conf, const struct cache_rules_conf *c
 
 static void cache_ignore_warn(struct conf *conf, const char *const *name)
 {
-	static const char *const known[] = { "Cache-Control", "Expires", "Age", "Vary" };
+	static const char *const known[] = { "Cache-Control", "Expires", "X-Accel-Expires", "Age",
+					     "Vary" };
 	const char *remedy = "remove it";
 
 	for (size_t i = 0; i < ARRAY_LEN(known); i++) {
@@ -215,55 +386,21 @@ static void cache_ignore_warn(struct conf *conf, const char *const *name)
 	else if (strcasestr(*name, "-Control"))
 		remedy = "use `targets`";
 	conf_warn(conf, name,
-		  "\"%.60s\" has no effect: only Cache-Control, Expires, Age and Vary can be "
-		  "ignored; %s",
+		  "\"%.60s\" has no effect: only Cache-Control, Expires, X-Accel-Expires, Age and "
+		  "Vary "
+		  "can be ignored; %s",
 		  *name, remedy);
 }
 
-/* A name may begin with "$", as OData's $filter does. */
-static void cache_key_query_warn(struct conf *conf, const char *const *names, size_t n)
-{
-	wildcards_warn(conf, names, n);
-	for (size_t i = 0; i < n; i++) {
-		struct span name = span_str(names[i]);
-
-		if (strpbrk(names[i], "?&= ") || span_starts(name, SPAN_LIT("$query_")) ||
-		    span_starts(name, SPAN_LIT("$arg_")))
-			conf_warn(conf, &names[i],
-				  "no query parameter is named \"%.80s\": list each name as it is "
-				  "sent, such as page",
-				  names[i]);
-	}
-}
-
-static void cache_key_name_warn(struct conf *conf, const char *const *name, const char *foreign,
-				const char *kind, const char *example)
-{
-	/* "_.*" is a regular expression, whereas ".AspNetCore.*" is a prefix. */
-	if (strpbrk(*name, foreign) || strspn(*name, "$~^") || strstr(*name, "_.*"))
-		conf_warn(conf, name,
-			  "no %s is named \"%.80s\", so clients that differ in it share cached "
-			  "responses: list each name as it is sent, such as %s",
-			  kind, *name, example);
-}
-
+/* Such a parameter stays in the key, which costs only hits. */
 static void cache_key_warn(struct conf *conf, const struct cache_key_conf *key)
 {
-	cache_key_query_warn(conf, key->query_only, key->n_query_only);
-	cache_key_query_warn(conf, key->query_except, key->n_query_except);
-	wildcards_warn(conf, key->cookies, key->n_cookies);
-	for (size_t i = 0; i < key->n_cookies; i++)
-		cache_key_name_warn(conf, &key->cookies[i], "=;, |", "cookie", "session_id");
-	if (key->query == CACHE_QUERY_NONE && (key->n_query_only || key->n_query_except))
-		conf_warn(conf, &key->query,
-			  "`query: none` drops all parameters, so `%s` has no effect: remove "
-			  "`query`",
-			  key->n_query_only ? "query_only" : "query_except");
-	for (size_t i = 0; i < key->n_headers; i++) {
-		cache_key_name_warn(conf, &key->headers[i], "*|", "header", "X-Tenant");
-		if (!key->host && strcasecmp(key->headers[i], "Host") == 0)
-			conf_warn(conf, &key->headers[i],
-				  "Host has no effect in `headers`: set `host: true`");
+	for (size_t i = 0; i < key->n_query_except; i++) {
+		if (names_no_parameter(key->query_except[i]))
+			conf_warn(conf, &key->query_except[i],
+				  "no query parameter is named \"%.80s\": list each name as it is "
+				  "sent, such as page",
+				  key->query_except[i]);
 	}
 }
 
@@ -328,11 +465,8 @@ void cache_warn(struct conf *conf, const struct route_conf *route)
 	whole_seconds_warn(conf, &cache->swr_ms);
 	whole_seconds_warn(conf, &cache->sie_ms);
 	whole_seconds_warn(conf, &cache->heuristic_max_ms);
-	if (cache->max_object_bytes == 0)
+	if (cache->max_object_set && cache->max_object_bytes == 0)
 		conf_warn(conf, &cache->max_object_bytes,
 			  "`max_object: 0` is a limit, so no response with a body is stored: set "
 			  "the largest size to store");
-	if (cache->heuristic_max_set && cache->heuristic_max_ms && cache->heuristic_pct == 0)
-		conf_warn(conf, &cache->heuristic_max_ms,
-			  "`heuristic_max` has no effect with `heuristic_pct: 0`: remove it");
 }

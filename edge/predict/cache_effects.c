@@ -21,8 +21,8 @@ struct cache_trial {
 /* What one configuration does with the request. */
 struct cache_exposure {
 	uint32_t keyed, sent; /* masks of the credentials in the key, and in the origin request */
-	enum { SHARED_NEVER, SHARED_ON_ERRORS, SHARED_ALWAYS } own, anonymous; /* the response */
-	bool stores, reads; /* by `no_store` and `bypass` */
+	bool own, anonymous;  /* the response to such a request is shared */
+	bool stores, reads;   /* by `no_store` and `bypass` */
 };
 
 static void add_credential(struct cache_trial *trial, const char *name, bool is_certain)
@@ -88,16 +88,16 @@ static bool any_names_certificate(const struct cache_trial *trial, const char **
 	return n && trial->sample->has_certificate;
 }
 
-static int sharing_of(const struct cache_trial *trial, const struct cache_rules *rules,
-		      const struct http_head *request)
+static bool is_shared_response(const struct cache_trial *trial, const struct cache_rules *rules,
+			       const struct http_head *request)
 {
 	int64_t now_s = trial->sample->wall_s;
 	struct reuse_expiry expiry;
 
 	if (cache_rules_evaluate(rules, request, &trial->response, now_s, now_s, &expiry) ||
 	    cache_rules_varies_by_client(rules, &trial->response))
-		return SHARED_NEVER;
-	return reuse_is_shareable(&expiry) ? SHARED_ALWAYS : expiry.sie_s > 0;
+		return false;
+	return reuse_is_shareable(&expiry) || expiry.sie_s > 0;
 }
 
 /* Applies the header rules to `head`, and returns the key as rewrite_cache_key() and Vary make it.
@@ -137,7 +137,7 @@ static struct cache_exposure exposure_of(const struct cache_trial *trial,
 	if (!rules || replay->failure || !replay_n_pools(replay))
 		return found;
 	const struct cache_rules_conf *conf = cache_rules_conf(rules);
-	found.anonymous = sharing_of(trial, rules, &sent);
+	found.anonymous = is_shared_response(trial, rules, &sent);
 	for (size_t i = 0; i <= trial->n; i++) {
 		received = trial_request(trial, i);
 		sent = trial_request(trial, i);
@@ -147,7 +147,7 @@ static struct cache_exposure exposure_of(const struct cache_trial *trial,
 		if (i == 0) {
 			first = sent;
 			first_key = key;
-			found.own = sharing_of(trial, rules, &sent);
+			found.own = is_shared_response(trial, rules, &sent);
 			found.stores =
 				!cache_rules_no_store(rules, info, trial->arena) &&
 				!any_names_certificate(trial, conf->no_store, conf->n_no_store);
@@ -237,13 +237,13 @@ void cache_effects(struct predictor *p, const struct request_sample *sample,
 	bool was_private = before.keyed & personal || !(before.sent & personal);
 	const char *with = credentials_text(&trial, personal);
 
-	if (after.stores && after.own > (before.stores && !was_private ? before.own : 0))
+	if (after.stores && after.own && !(before.stores && !was_private && before.own))
 		prediction_add(&p->report, EFFECT_WARNING, route_effects_subject(p, will),
-			       "have %s, and would share their cached responses with other users%s",
-			       with, after.own == SHARED_ON_ERRORS ? " when the origin fails" : "");
-	else if (after.reads && after.anonymous == SHARED_ALWAYS &&
+			       "have %s, and would share their cached responses with other users",
+			       with);
+	else if (after.reads && after.anonymous &&
 		 (before.sent && (!before.reads || was_private) ? before.anonymous || after.own
-								: after.own > before.own))
+								: after.own && !before.own))
 		prediction_add(&p->report, EFFECT_WARNING, route_effects_subject(p, will),
 			       "have %s, and would get the cached responses of anonymous users",
 			       with);

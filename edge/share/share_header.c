@@ -69,7 +69,8 @@ static struct cursor share_take(struct http_head *head)
 
 int share_header_add_request(struct http_head *head, const struct share_request *request)
 {
-	uint8_t bytes[FIXED_BYTES], *at = share_put_uint(bytes, request->flags, 1);
+	uint8_t bytes[FIXED_BYTES + sizeof(request->access)];
+	uint8_t *at = share_put_uint(bytes, request->flags, 1);
 
 	at = share_put_uint(at, request->digest, 8);
 	at = share_put_uint(at, request->validators, 8);
@@ -78,6 +79,10 @@ int share_header_add_request(struct http_head *head, const struct share_request 
 		at = share_put_uint(at, request->slice_version, 8);
 	}
 	at = share_put_uint(at, request->waited_ms, 4);
+	at = share_put_uint(at, request->access.route, 4);
+	at = share_put_uint(at, request->access.n_guards, 1);
+	for (size_t i = 0; i < request->access.n_guards; i++)
+		at = share_put_uint(at, request->access.guards[i], 4);
 	return err_pass(share_append(head, bytes, at));
 }
 
@@ -93,7 +98,12 @@ bool share_header_take_request(struct http_head *head, struct share_request *ret
 		ret_request->slice_version = cursor_u64(&c);
 	}
 	bool is_valid = !c.failed;
-	ret_request->waited_ms = cursor_u32(&c); /* 0 if it is missing */
+	ret_request->waited_ms = cursor_u32(&c); /* 0 if it is missing, like the rest */
+	struct scope_access *access = &ret_request->access;
+	access->route = cursor_u32(&c);
+	uint8_t n_guards = cursor_u8(&c);
+	while (access->n_guards < n_guards && access->n_guards < SCOPE_MAX_GUARDS)
+		access->guards[access->n_guards++] = cursor_u32(&c);
 	return is_valid;
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "edge/cache/freshness.h"
+#include "edge/cache/scope.h"
 
 enum share_request_flag {
 	SHARE_ONLY_IF_CACHED = 1,
@@ -24,6 +25,7 @@ struct share_request {
 	uint64_t validators; /* share_header_validators() of the sender's stale copy; 0: none */
 	uint64_t slice_index, slice_version; /* with SHARE_SLICE; version 0: any */
 	uint32_t waited_ms;                  /* of the client's `lock_timeout`; 0.3.0 sends none */
+	struct scope_access access;          /* of the sender's route; 0.4.0 sends none */
 };
 
 /* The values are part of the protocol. */

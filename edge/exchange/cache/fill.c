@@ -225,6 +225,7 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 		.fetch_seq = inflight_fetch_seq(fill->inflight),
 		.head = head,
 		.expiry = *lifetime,
+		.scope = cache_rules_conf(fill->rules)->scope.id,
 		.has_length = head->body != HTTP_BODY_STREAM && head->body != HTTP_BODY_UNTIL_CLOSE,
 		.length = head->body == HTTP_BODY_LENGTH ? head->body_length : 0,
 		.is_external = fill->is_external,
@@ -276,10 +277,13 @@ static int fill_begin_object(struct fill *fill, struct http_head *head,
 		fill_slice_record(&fill->slice, fill->rules, fill_now_s(fill), head, vary.len > 0);
 	fill_on_progress(fill);
 	inflight_publish(fill->inflight, object, &fill->key, vary);
-	if (cache_object_is_shareable(object)) {
+	if (cache_object_is_shareable(object))
 		inflight_share(fill->inflight);
+	if (reuse_is_usable(&setup.expiry, fill_now_s(fill)))
 		cache_end_pass(cache_rules_store(fill->rules), &requested);
-	}
+	else if (fill->is_under_pass) /* waiting for the next response would be in vain too */
+		cache_mark_pass(cache_rules_store(fill->rules), &requested, CACHE_PASS_PERSONAL,
+				cache_rules_pass_until_s(fill->rules, fill_now_s(fill)));
 	cache_object_unref(object); /* the in-flight fetch has its own reference */
 	return 0;
 }
@@ -318,7 +322,8 @@ void fill_observe_passed(struct exchange *x, const struct http_head *head)
 	full.status = 200;
 	if (cache_rules_evaluate(lookup->rules, x->cache_req, &full, lookup_now_s(x),
 				 lookup_now_s(x), &lifetime) == STORABLE &&
-	    reuse_is_shareable(&lifetime) && !cache_rules_varies_by_client(lookup->rules, head))
+	    reuse_is_usable(&lifetime, lookup_now_s(x)) &&
+	    !cache_rules_varies_by_client(lookup->rules, head))
 		cache_end_pass(cache_rules_store(lookup->rules), &lookup->key);
 }
 
@@ -351,7 +356,28 @@ static int fill_renew(struct fill *fill, struct http_head *head, bool may_store)
 	return 0;
 }
 
-static int fill_revalidate(struct fill *fill, const struct http_head *update)
+/* A 304 has the Cache-Control that a 200 would have (RFC 9110 15.4.5). If only the stored one makes
+ * the merged head shared, the 304's other headers are for the leader alone. */
+static int fill_merge(struct fill *fill, const struct http_head *stored, struct http_head *update,
+		      struct http_head *ret_head)
+{
+	struct reuse_expiry lifetime;
+	struct http_head alone = *update, others;
+	struct exchange *leader = fill->leader;
+	int r = revalidate_merge(stored, update, &fill->arena, ret_head);
+
+	alone.status = stored->status;
+	if (r < 0 || cache_rules_may_share(fill->rules, &alone, fill_now_s(fill), &lifetime) ||
+	    fill_check_storable(fill, ret_head, &lifetime) != STORABLE)
+		return err_pass(r);
+	r = revalidate_split(update, &fill->arena, &others);
+	/* Another edge would store them. */
+	if (r == 0 && leader && !leader->head_sent && !leader->peer_serve)
+		r = lookup_keep_private(leader, &others);
+	return err_pass(r < 0 ? r : revalidate_merge(stored, update, &fill->arena, ret_head));
+}
+
+static int fill_revalidate(struct fill *fill, struct http_head *update)
 {
 	struct http_head stored, head = { .status = 0 };
 	int r = http_head_init(&stored, &fill->arena);
@@ -365,7 +391,7 @@ static int fill_revalidate(struct fill *fill, const struct http_head *update)
 	    revalidate_etag_differs(update, &stored))
 		return fill_discard_stored(fill);
 	if (r == 0)
-		r = revalidate_merge(&stored, update, &fill->arena, &head);
+		r = fill_merge(fill, &stored, update, &head);
 	if (r < 0)
 		return err_pass(r);
 	return err_pass(fill_renew(fill, &head, revalidate_matches(update, &stored)));

@@ -103,6 +103,7 @@ void fill_peer_select(struct fill *fill, struct exchange *x)
 			 (fill->slice.continues ? SHARE_CONTINUES : 0) |
 			 (fill->is_range ? SHARE_RANGE : 0),
 		.digest = peer_serve_digest(x),
+		.access = cache_rules_conf(fill->rules)->scope.access,
 		.validators = stored_validators(fill),
 		.slice_index = fill->slice.index,
 		.slice_version = fill->slice.version,
@@ -166,6 +167,19 @@ static void adopt_expiry(const struct fill *fill, struct share_response *respons
 		response->expiry.stale_at_s += local_s - response->now_s;
 }
 
+/* An owner of release 0.4.0 or earlier also stores responses that nobody has declared shared. */
+static bool is_shared_by_owner(const struct fill *fill, const struct http_head *head)
+{
+	const struct reuse_expiry *expiry = &fill->peer->response.expiry;
+	struct http_head full = *head;
+	struct reuse_expiry own;
+
+	if (head->status == 304 && fill->stored)
+		full.status = fill->stored->status;
+	return (expiry->flags & REUSE_CONFIGURED_TTL) ||
+	       cache_rules_may_share(fill->rules, &full, expiry->generated_s, &own);
+}
+
 /* Returns false, and begins another fetch, if this edge must not use the object. */
 static bool accept_peer_object(struct fill *fill, const struct http_head *head)
 {
@@ -186,7 +200,7 @@ static bool accept_peer_object(struct fill *fill, const struct http_head *head)
 		return false;
 	}
 	if (verdict != PURGE_NO_MATCH || !is_same_variant(fill, head) ||
-	    (head->status == 304 && !peer->request.validators)) {
+	    !is_shared_by_owner(fill, head) || (head->status == 304 && !peer->request.validators)) {
 		fill_peer_on_failure(fill, REASON_RESCUE_DECLINED);
 		return false;
 	}
@@ -268,6 +282,8 @@ void fill_peer_describe(const struct fill *fill, struct cache_object_setup *setu
 {
 	const struct fill_peer *peer = fill->peer;
 
+	if (!cache_rules_has_ttl(fill->rules, setup->head->status)) /* only the owner has `valid` */
+		setup->expiry.flags &= ~REUSE_CONFIGURED_TTL;
 	setup->tags = peer->response.tags;
 	setup->n_tags = peer->response.n_tags;
 	setup->fetch_seq = peer->fetch_seq;

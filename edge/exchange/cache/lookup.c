@@ -40,32 +40,25 @@ struct span lookup_base_key(const struct exchange *x)
 
 /* ---- what a client may receive ---- */
 
-/* Such an object was stored under `set_cookie: explicit`: by another route, or before a reload or a
- * restart. */
-static bool has_foreign_cookie(const struct cache_lookup *lookup, const struct cache_object *object)
-{
-	return object->sets_cookie && !cache_rules_share_cookies(lookup->rules);
-}
-
 int lookup_find(struct exchange *x, struct cache_key *key, struct arena *arena,
 		struct cache_found *ret_found)
 {
 	struct cache *store = cache_rules_store(x->lookup->rules);
 	int r = cache_find(store, key, x->cache_req, arena, lookup_now_s(x), ret_found);
 
-	if (r == 0 && ret_found->object && has_foreign_cookie(x->lookup, ret_found->object)) {
+	if (r == 0 && ret_found->object && !scope_admits(x->lookup->rules, ret_found->object)) {
 		cache_remove(store, ret_found->object);
 		cache_object_unref(TAKE(ret_found->object));
 	}
 	return err_pass(r);
 }
 
-bool lookup_may_reuse(const struct exchange *x, const struct cache_object *object)
+bool lookup_may_reuse(const struct exchange *x, struct cache_object *object)
 {
 	const struct cache_lookup *lookup = x->lookup;
 	struct reuse_expiry lifetime;
 
-	if (has_foreign_cookie(lookup, object))
+	if (!scope_admits(lookup->rules, object))
 		return false;
 	cache_object_expiry(object, &lifetime);
 	if (object == lookup->stored) /* the origin failed, and the fill fell back on it */
@@ -334,7 +327,7 @@ static int lookup_create(struct exchange *x)
 		reuse_read_request(x->cache_req, &lookup->control);
 		lookup->directives = &lookup->control;
 	}
-	if (cache_is_disabled(cache_rules_store(rules))) {
+	if (cache_is_disabled(cache_rules_store(rules)) || cache_rules_conf(rules)->is_off) {
 		lookup->bypass = lookup->no_store = true;
 	} else if (cache_rules_conf(rules)->n_bypass || cache_rules_conf(rules)->n_no_store) {
 		exchange_info(x, &info);
@@ -388,7 +381,6 @@ void lookup_load_start(struct exchange *x, struct cache_inflight *inflight)
 		.loads = &x->ctx->loads,
 		.head_only = x->request->method == HTTP_METHOD_HEAD ||
 			     (x->lookup->hits_only && x->lookup->slices), /* to pin it */
-		.sie_is_configured = cache_rules_conf(x->lookup->rules)->sie_set,
 	};
 
 	inflight_ref(inflight); /* for the disk load */
@@ -592,8 +584,11 @@ static enum exchange_step lookup_on_failure(struct exchange *x, enum close_reaso
 static enum exchange_step lookup_retry_solo(struct exchange *x, const struct cache_object *object)
 {
 	struct cache_lookup *lookup = x->lookup;
+	struct reuse_expiry lifetime;
 
-	if (!cache_object_is_shareable(object))
+	cache_object_expiry(object, &lifetime);
+	/* The stored object is no new response: the fill fell back on it. */
+	if (object != lookup->stored && !reuse_is_usable(&lifetime, lookup_now_s(x)))
 		cache_mark_pass(cache_rules_store(lookup->rules), &lookup->key, CACHE_PASS_PERSONAL,
 				cache_rules_pass_until_s(lookup->rules, lookup_now_s(x)));
 	lookup->solo = true;

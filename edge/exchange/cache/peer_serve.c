@@ -48,7 +48,10 @@ bool peer_serve_admit(struct exchange *x)
 		x->lookup->waits_since =
 			mono_add_ms(x->began_at, -(int64_t)serve->request.waited_ms);
 	x->lookup->bypass |= peer_serve_has(x, SHARE_REVALIDATE);
-	return serve->request.digest == peer_serve_digest(x);
+	/* Without a revision, one of the two edges may not have been reloaded yet. */
+	return serve->request.digest == peer_serve_digest(x) &&
+	       scope_access_allows(&cache_rules_conf(x->lookup->rules)->scope.access,
+				   &serve->request.access);
 }
 
 /* ---- the lookup ---- */

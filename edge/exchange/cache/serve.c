@@ -307,6 +307,8 @@ int serve_build_head(struct exchange *x, const struct cache_object *object,
 	if (slices)
 		slices_make_full_head(slices, head);
 	const struct http_head *private_headers = x->lookup->private_headers;
+	for (uint16_t i = 0; private_headers && i < private_headers->n_headers; i++)
+		http_head_remove_like(head, private_headers->headers[i].name, false);
 	for (uint16_t i = 0; private_headers && r == 0 && i < private_headers->n_headers; i++)
 		r = http_head_append(head, private_headers->headers[i]);
 	if (peer_serve_is_whole(x))

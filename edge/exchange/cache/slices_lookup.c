@@ -237,7 +237,7 @@ static bool slice_fetch_is_own(const struct cache_lookup *lookup)
 				     !inflight_is_from_disk(lookup->inflight));
 }
 
-static enum slice_result slice_on_object(struct exchange *x, const struct cache_object *object)
+static enum slice_result slice_on_object(struct exchange *x, struct cache_object *object)
 {
 	struct cache_lookup *lookup = x->lookup;
 	struct slices *slices = lookup->slices;

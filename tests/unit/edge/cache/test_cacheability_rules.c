@@ -68,7 +68,6 @@ static void who_said_nothing_lives_as_long_as_his_status_says(void **state)
 	static const struct cache_rules_conf conf = { .valid = valid,
 						      .n_valid = ARRAY_LEN(valid),
 						      .heuristic_pct = 10,
-						      .heuristic_pct_set = true,
 						      .heuristic_max_ms = 86400000 };
 	static const struct {
 		uint16_t status;
@@ -83,12 +82,20 @@ static void who_said_nothing_lives_as_long_as_his_status_says(void **state)
 		{ 200, { "Cache-Control: s-maxage=8, max-age=7" }, STORABLE, 8 },
 		{ 200, { "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE, 9 },
 		{ 200, { "Cache-Control: max-age=0" }, STORABLE_NOT_ALLOWED, 0 },
-		{ 200, { "Cache-Control: max-age=0", "ETag: \"a\"" }, STORABLE, 0 },
+		{ 200, { "Cache-Control: max-age=0", "ETag: \"a\"" }, STORABLE_NOT_ALLOWED, 0 },
+		{ 200, { "Cache-Control: public, max-age=0", "ETag: \"a\"" }, STORABLE, 0 },
+		{ 200, { "Cache-Control: max-age=0, stale-if-error=9" }, STORABLE, 0 },
+		{ 200, { "Cache-Control: no-cache, stale-if-error=9", "ETag: \"a\"" }, STORABLE_NOT_ALLOWED, 60 },
+		{ 200, { "Age: 600" }, STORABLE, 660 },
+		{ 200, { "Date: Sun, 06 Nov 1994 08:48:07 GMT" }, STORABLE, 150 },
+		{ 200, { "X-Accel-Expires: 0" }, STORABLE_NOT_PRIVATE, 60 },
+		{ 200, { "X-Accel-Expires: @1", "Cache-Control: max-age=7" }, STORABLE_NOT_PRIVATE, 7 },
+		{ 200, { "X-Accel-Expires: 9", "Cache-Control: max-age=0" }, STORABLE_NOT_ALLOWED, 0 },
 		{ 200, { "Cache-Control: no-store" }, STORABLE_NOT_NO_STORE, 60 },
 		{ 200, { "Cache-Control: private" }, STORABLE_NOT_PRIVATE, 60 },
 		{ 200, { "Last-Modified: Sat, 06 Nov 1993 08:49:37 GMT" }, STORABLE, 60 },
 		{ 404, { NULL }, STORABLE_NOT_ALLOWED, 0 },
-		{ 404, { "ETag: \"a\"" }, STORABLE, 0 },
+		{ 404, { "ETag: \"a\"" }, STORABLE_NOT_ALLOWED, 0 },
 		{ 403, { NULL }, STORABLE, 5 },
 		{ 302, { NULL }, STORABLE, 1 },
 		{ 307, { NULL }, STORABLE, 1 },
@@ -125,17 +132,19 @@ static void without_a_word_a_guess_within_bounds(void **state)
 		{ 10, 86400000, 200, "Last-Modified: Mon, 07 Nov 1994 08:32:57 GMT", 0, STORABLE },
 		{ 10, 86400000, 200, "ETag: \"a\"", 0, STORABLE },
 		{ 10, 86400000, 200, NULL, 0, STORABLE_NOT_ALLOWED },
-		{ 10, 86400000, 302, "Last-Modified: Sun, 06 Nov 1994 08:32:57 GMT", 0, STORABLE_NOT_ALLOWED },
+		{ 10, 86400000, 302, "Last-Modified: Sun, 06 Nov 1994 08:32:57 GMT", 100, STORABLE },
 		/* clang-format on */
 	};
 
 	(void)state;
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		const struct cache_rules_conf conf = { .heuristic_pct = rows[i].percent,
-						       .heuristic_pct_set = true,
 						       .heuristic_max_ms = rows[i].max_ms };
-		const char *const lines[LINES] = { rows[i].line };
+		const char *const lines[LINES] = { "Cache-Control: public", rows[i].line };
+		const char *const unmarked[LINES] = { rows[i].line };
 		struct reuse_expiry life;
+		assert_int_equal(judge(&conf, rows[i].status, unmarked, &life),
+				 STORABLE_NOT_ALLOWED);
 		enum storable verdict = judge(&conf, rows[i].status, lines, &life);
 		if (verdict != rows[i].verdict ||
 		    life.stale_at_s - life.generated_s != rows[i].lifetime_s)
@@ -184,7 +193,8 @@ static void what_is_ignored_has_no_say(void **state)
 	} rows[] = {
 		/* clang-format off */
 		{ "Cache-Control", 200, { "Cache-Control: max-age=7", "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE, 9, 0 },
-		{ "cache-control", 200, { "Cache-Control: private, no-store", "ETag: \"a\"" }, STORABLE, 0, 0 },
+		{ "cache-control", 200, { "Cache-Control: private, no-store", "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE, 9, 0 },
+		{ "X-Accel-Expires", 200, { "Cache-Control: max-age=7", "X-Accel-Expires: 0" }, STORABLE, 7, 0 },
 		{ "Expires", 200, { "Cache-Control: max-age=7", "Expires: 0" }, STORABLE, 7, 0 },
 		{ "Expires", 200, { "Expires: Sun, 06 Nov 1994 08:49:46 GMT" }, STORABLE_NOT_ALLOWED, 0, 0 },
 		{ "Age", 200, { "Cache-Control: max-age=7", "Age: 5" }, STORABLE, 7, 0 },
@@ -211,7 +221,8 @@ static void what_is_ignored_has_no_say(void **state)
 /* RFC 9213 2.2. */
 static void the_first_targeted_field_that_is_sound_says_it_all(void **state)
 {
-	static const char *ours[] = { "Ours-Cache-Control", "CDN-Cache-Control" };
+	static const char *ours[] = { "Ours-Cache-Control", "CDN-Cache-Control",
+				      "X-Accel-Expires" };
 	static const struct {
 		bool set;
 		size_t n;
@@ -230,6 +241,9 @@ static void the_first_targeted_field_that_is_sound_says_it_all(void **state)
 		{ false, 0, { "Ours-Cache-Control: max-age=8", "Cache-Control: max-age=7" }, STORABLE, 7 },
 		{ true, 2, { "CDN-Cache-Control: max-age=9", "Ours-Cache-Control: max-age=8" }, STORABLE, 8 },
 		{ true, 2, { "CDN-Cache-Control: max-age=9", "Ours-Cache-Control: max-age=" }, STORABLE, 9 },
+		{ true, 3, { "X-Accel-Expires: 9", "Cache-Control: no-cache" }, STORABLE, 9 },
+		{ true, 3, { "X-Accel-Expires: @784111787", "Age: 100" }, STORABLE, 110 },
+		{ true, 3, { "X-Accel-Expires: off", "Cache-Control: max-age=7" }, STORABLE, 7 },
 		{ true, 0, { "CDN-Cache-Control: max-age=9", "Cache-Control: max-age=7" }, STORABLE, 7 },
 		/* clang-format on */
 	};

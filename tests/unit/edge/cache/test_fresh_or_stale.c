@@ -49,6 +49,7 @@ static void stored_ones_are_reused_as_the_clauses_say(void **state)
 		{ "never fresh, origin allows", "max-age=0, stale-if-error=5", "", 4, 0, REUSE_REVALIDATE, true },
 		{ "never fresh, origin allows", "max-age=0, stale-if-error=5", "stale-if-error=60", 5, 0, REUSE_REVALIDATE, false },
 		{ "never fresh, origin allows", "max-age=0, stale-while-revalidate=5", "", 4, 0, REUSE_STALE, false },
+		{ "never fresh, grace", "max-age=0", "", 1, 60, REUSE_REVALIDATE, false },
 		{ "grace", "max-age=10", "", 69, 60, REUSE_STALE, true },
 		{ "grace", "max-age=10", "", 70, 60, REUSE_REVALIDATE, false },
 		/* clang-format on */
@@ -138,44 +139,11 @@ static void pragma_counts_where_cache_control_is_silent(void **state)
 	arena_fini(&arena);
 }
 
-static void an_unmarked_record_without_a_lifetime_loses_the_default_grace(void **state)
-{
-	static const struct {
-		const char *line;
-		int64_t lifetime_s;
-		uint32_t says;
-		bool configured, after_failure;
-	} rows[] = {
-		{ "Cache-Control: max-age=0", 0, 0, false, false },
-		{ "Cache-Control: max-age=0", 0, 0, true, true },
-		{ "Cache-Control: max-age=0, stale-if-error=3600", 0, 0, false, true },
-		{ "CDN-Cache-Control: stale-if-error=3600", 0, REUSE_NEVER_FRESH, false, true },
-		{ "Cache-Control: max-age=1", 1, 0, false, true },
-	};
-	struct arena arena;
-
-	(void)state;
-	arena_init(&arena, 65536);
-	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-		struct http_head head = head_of_lines(&arena, &rows[i].line, 1);
-		struct reuse_expiry life = { .generated_s = CAME_AT_S,
-					     .stale_at_s = CAME_AT_S + rows[i].lifetime_s,
-					     .sie_s = 3600,
-					     .flags = rows[i].says };
-		reuse_expiry_restore(&life, &head, rows[i].configured);
-		assert_int_equal(reuse_after_failure(&life, CAME_AT_S + 10, NULL),
-				 rows[i].after_failure);
-		assert_int_equal(reuse_is_shareable(&life), rows[i].lifetime_s > 0);
-	}
-	arena_fini(&arena);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(stored_ones_are_reused_as_the_clauses_say),
 		cmocka_unit_test(a_life_begins_before_the_response_came),
-		cmocka_unit_test(an_unmarked_record_without_a_lifetime_loses_the_default_grace),
 		cmocka_unit_test(pragma_counts_where_cache_control_is_silent),
 	};
 

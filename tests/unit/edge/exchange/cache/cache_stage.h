@@ -24,10 +24,10 @@ static const struct cache_rules_conf usual_rules = {
 	.requests = true,
 	.min_uses = 1,
 	.max_object_bytes = 8 << 20,
+	.max_object_set = true,
 	.pass_ms = 10000,
 	.lock_timeout_ms = 5000,
 	.heuristic_pct = 10,
-	.heuristic_pct_set = true,
 	.heuristic_max_ms = 86400000,
 	.status_field = true,
 };
