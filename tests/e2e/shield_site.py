@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An edge that owns no key: it fills its cache from a shield with the same routes and origins. There is no GTM."""
+"""An edge that owns no key: it fills its cache from a shield with the same routes and origins. No GTM is running."""
 import copy
 import itertools
 
@@ -12,6 +12,7 @@ from rescue_site import EU, US
 from wait import until
 
 FILLS = "meridian_edge_cache_peer_fills_total"
+NO_GEOFENCES = b"\0"  # what an edge saves when it has seen a GTM without any
 _numbers = itertools.count()
 
 
@@ -32,6 +33,7 @@ def add_shield(cluster: Cluster) -> None:
     front["cluster"] = shield["cluster"] | {"listen": gossip[0], "identity": str(cluster.folder / EU / "identity")}
     cluster.origins["us-east-origin-1"].answers["/ready"] = ok()
     for name, edge in cluster.edges.items():
+        (cluster.folder / name / "identity" / "geofences").write_bytes(NO_GEOFENCES)
         edge.config["services"][0]["error_steering"] = False  # the tests make origins fail
         edge.config["listeners"].append({"name": "rescue", "address": f"{cluster.address[name]}:{free_port()}", "rescue": True})
         edge.write_config()

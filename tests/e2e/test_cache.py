@@ -169,11 +169,11 @@ def test_a_field_that_is_named_private_goes_to_the_first_client_alone(site):
     assert (second.cache, second.field("X-Mine"), second.field("X-Ours")) == ("hit", None, "known")
 
 
-def test_no_cache_is_stored_and_asked_about_each_time(site):
+def test_public_no_cache_is_stored_and_asked_about_each_time(site):
     def answer(seen, peer):
         same = seen.header("If-None-Match") == '"1"'
         peer.sock.sendall(head("304 Not Modified", ETag='"1"') if same else
-                          ok("kept", ETag='"1"', Cache_Control="no-cache, max-age=60"))
+                          ok("kept", ETag='"1"', Cache_Control="public, no-cache, max-age=60"))
     path = site.says(answer)
     assert [site.get(path).cache for _ in range(3)] == ["miss", "revalidated", "revalidated"]
     assert site.get(path).body == b"kept" and site.asked(path) == 4

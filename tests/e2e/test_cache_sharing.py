@@ -111,8 +111,10 @@ def test_must_revalidate_does_not_hand_waiters_an_authorized_response(site1):
 
 
 @pytest.mark.parametrize("route, fields", [
-    ("plain", {"Cache_Control": "max-age=600"}), ("heuristic", {"Last_Modified": date(-100_000)}), ("valid", {}),
-    ("plain", {"Cache_Control": "max-age=0, stale-while-revalidate=600"})], ids=["fresh", "heuristic", "valid", "swr"])
+    ("plain", {"Cache_Control": "max-age=600"}), ("valid", {}), ("valid", {"Age": "7200"}),
+    ("valid", {"Date": date(-7200)}), ("plain", {"Cache_Control": "public", "Last_Modified": date(-100_000)}),
+    ("plain", {"Cache_Control": "max-age=0, stale-while-revalidate=600"})],
+    ids=["fresh", "valid", "valid-aged", "valid-slow-clock", "heuristic", "swr"])
 def test_a_reusable_response_is_collapsed(site1, route, fields):
     path = site1.path(route)
     assert set(bodies(collapse(site1, path, personal(**fields), BROKEN))) == {"alice"}
@@ -122,8 +124,8 @@ def test_a_reusable_response_is_collapsed(site1, route, fields):
 @pytest.mark.parametrize("route, fields, second_body", [
     ("plain", {}, "bob"), ("plain", {"Cache_Control": "must-revalidate"}, "bob"),
     ("plain", {"Cache_Control": "public"}, "alice"), ("noguess", {"Cache_Control": "public"}, "bob"),
-    ("heuristic", {}, "alice"), ("heuristicmax", {}, "alice")])
-def test_heuristic_freshness_needs_public_or_a_setting(site1, route, fields, second_body):
+    ("heuristic", {}, "bob"), ("heuristicmax", {}, "bob")])
+def test_heuristic_freshness_needs_public(site1, route, fields, second_body):
     def answer(seen, peer):
         peer.sock.sendall(plain(seen.header("X-Api-Key"), Last_Modified=date(-100_000), **fields))
 
@@ -137,8 +139,9 @@ def test_a_waiters_own_directives_apply(site1, directive):
     assert bodies(collapse(site1, site1.path(), answer, answer, Cache_Control=directive)) == ["alice", *WAITERS]
 
 
-def test_later_requests_do_not_wait_for_a_response_that_needs_validation(site1):
-    path, answer = site1.path(), personal(Cache_Control="no-cache", ETag='"1"')
+@pytest.mark.parametrize("fields", [{"Cache_Control": "public, no-cache"}, {"Cache_Control": "max-age=60", "Age": "100"}], ids=str)
+def test_later_requests_do_not_wait_for_a_response_that_needs_validation(site1, fields):
+    path, answer = site1.path(), personal(ETag='"1"', **fields)
     collapse(site1, path, answer, answer)
     crowd = site1.origin.answers[path] = Crowd(len(WAITERS), answer)
     with concurrent.futures.ThreadPoolExecutor(len(WAITERS)) as pool:
@@ -164,8 +167,9 @@ def test_a_late_client_does_not_join_a_personal_stream(site):
 
 @VALIDATORS
 @pytest.mark.parametrize("kind", NEVER_FRESH)
-def test_a_response_that_was_never_fresh_is_not_served_stale(site1, kind, validator):
-    path = site1.says(in_turn(personal(**NEVER_FRESH[kind], **validator), BROKEN))
+@pytest.mark.parametrize("route", ["plain", "sie", "swr"])
+def test_a_response_that_was_never_fresh_is_not_served_stale(site1, route, kind, validator):
+    path = site1.says(in_turn(personal(**NEVER_FRESH[kind], **validator), BROKEN), route)
     site1.get(path, X_Api_Key="alice")
     assert site1.get(path).status == 500
     for directive in ("max-stale", "stale-if-error=600"):
@@ -174,8 +178,8 @@ def test_a_response_that_was_never_fresh_is_not_served_stale(site1, kind, valida
 
 
 @pytest.mark.parametrize("route, fields", [
-    ("sie", {}), ("sie", {"Cache_Control": "max-age=0"}), ("plain", {"Cache_Control": "max-age=0, stale-if-error=600"}),
-    ("plain", {"Cache_Control": "max-age=60", "Age": "100"})], ids=["route", "route-max-age-0", "origin", "once-fresh"])
+    ("plain", {"Cache_Control": "max-age=0, stale-if-error=600"}),
+    ("plain", {"Cache_Control": "max-age=60", "Age": "100"})], ids=["origin", "once-fresh"])
 def test_stale_if_error_applies_when_explicit_or_once_fresh(site1, route, fields):
     path = site1.says(plain("old", **fields), route)
     site1.get(path)
@@ -206,17 +210,33 @@ def test_a_personal_304_goes_to_its_client_only(site, news, leader):
     assert not any("alice" in str(got.fields) for got in others)
 
 
+@pytest.mark.parametrize("kind", [kind for kind in NEVER_FRESH if kind != "public"])
+def test_an_etag_does_not_validate_another_users_page(site1, kind):
+    """The ETag is the version of each user's record."""
+    def answer(seen, peer):
+        play(head("304 Not Modified") if seen.header("If-None-Match") else personal(ETag='"1"', **NEVER_FRESH[kind]), seen, peer)
+    path = site1.says(answer)
+    assert [site1.get(path, X_Api_Key=user).body for user in ("alice", "bob")] == [b"alice", b"bob"]
+
+
+def test_the_headers_of_a_304_without_a_lifetime_go_to_its_client_only(site1):
+    path = site1.says(in_turn(ok("page", ETag='"1"', Age="100", X_Token="none"), head("304 Not Modified", X_Token="alice")))
+    answers = [site1.get(path) for _ in range(3)]
+    assert [got.field("X-Token") for got in answers] == ["none", "alice", "none"] and answers[2].cache == "hit"
+
+
 @pytest.mark.parametrize("etag", [{}, {"ETag": '"alice"'}], ids=["bare", "etag"])
 def test_a_date_does_not_validate_another_users_body(site1, etag):
     def by_date(seen, peer):
         play(head("304 Not Modified") if seen.header("If-Modified-Since") else personal(), seen, peer)
-    path = site1.says(in_turn(plain("alice", Cache_Control="no-cache", Last_Modified=date(-100), **etag), by_date))
+    path = site1.says(in_turn(plain("alice", Cache_Control="public, no-cache", Last_Modified=date(-100), **etag), by_date))
     site1.get(path)
     assert site1.get(path, X_Api_Key="bob").body == b"bob"
 
 
 def test_a_304_with_another_etag_does_not_validate_another_users_body(site1):
-    path = site1.says(in_turn(plain("alice", ETag='W/"alice"'), head("304 Not Modified", ETag='W/"bob"'), personal()))
+    path = site1.says(in_turn(plain("alice", ETag='W/"alice"', Cache_Control="public"),
+                              head("304 Not Modified", ETag='W/"bob"'), personal()))
     site1.get(path)
     assert site1.get(path, X_Api_Key="bob").body == b"bob"
 
@@ -258,14 +278,18 @@ def ranged(n_slices: int, fields_of):
     def answer(seen, peer):
         user = seen.header("X-Api-Key")
         data = user[:1].encode() * (n_slices * SLICE)
+        if not seen.header("Range"):
+            peer.sock.sendall(plain(data, ETag='"1"', **fields_of(user, 0)))
+            return
         first, last = map(int, re.fullmatch(r"bytes=(\d+)-(\d+)", seen.header("Range")).groups())
         peer.sock.sendall(plain(data[first:last + 1], "206 Partial Content", ETag='"1"',
                                 Content_Range=f"bytes {first}-{last}/{len(data)}", **fields_of(user, first)))
     return answer
 
 
-def test_slices_without_a_lifetime_are_not_shared(site):
-    answer = ranged(4, lambda user, offset: {})
+@pytest.mark.parametrize("fields", [{}, {"Cache_Control": "public"}], ids=["unmarked", "public"])
+def test_slices_without_a_lifetime_are_not_shared(site, fields):
+    answer = ranged(4, lambda user, offset: fields)
     answers = collapse(site, site.path("sliced"), answer, answer)
     assert [(set(got.body.decode()), len(got.body)) for got in answers] == [({c}, 4 * SLICE) for c in "abcd"]
 

@@ -354,7 +354,7 @@ def test_a_post_makes_the_slices_untrue(edge):
 
 
 def test_stale_slices_are_asked_about_one_by_one(edge):
-    file = File(BIG, control="max-age=0")
+    file = File(BIG, control="public, max-age=0")
     path = put(edge, file)
     get(edge, path, Range=f"bytes=0-{3 * MIB - 1}")
     assert file.statuses == [206] * 3

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Property test: no client receives another user's marker unless the origin made that response shareable.
+"""Users are kept apart: no client receives a byte that the origin would not have sent to it, unless the origin or the
+operator has declared the response shared. MERIDIAN_SEED=N runs one seed of your choice.
 
-Users request the same URLs at the same time. The origin marks each body, header, trailer and cookie with the user, and
-draws its caching headers, delay and failures from the seed. MERIDIAN_SEED=N runs one seed of your choice."""
+In the first test, users request the same URLs at the same time. The origin marks each body, header, trailer and cookie
+with the user, and draws its caching headers, delay and failures from the seed. The second draws routes and reloads."""
 import collections
 import concurrent.futures
+import itertools
 import os
 import random
 import re
@@ -15,16 +17,20 @@ import pytest
 
 from cache_origin import chunk, date, head
 from cache_site import CacheEdge
+from cluster import WWW
 from origin import Origin, plain
 from shield_site import ShieldedEdge
+from wait import until
 
 SEEDS = [int(os.environ["MERIDIAN_SEED"])] if "MERIDIAN_SEED" in os.environ else [1, 2, 3]
-N_URLS, N_REQUESTS = 32, 4  # per seed; per user and URL
+N_URLS, N_REQUESTS = 40, 4  # per seed; per user and URL
 SLICE = 64 << 10
 
 CREDENTIALS = {"alice": "Cookie", "bobby": "X-Api-Key", "carol": "Authorization", "david": "X-Tenant-Token"}
 ROUTES = {
     "plain": {"cache": {"store": "main"}},
+    "written": {"cache": {"store": "main", "stale_if_error": "1h", "heuristic_pct": 10, "heuristic_max": "1d"}},
+    "stale": {"cache": {"store": "main", "stale_while_revalidate": "1m"}},
     "eager": {"cache": {"store": "main", "pass": "0s"}},
     "strip": {"cache": {"store": "main", "set_cookie": "strip"}},
     "sliced": {"cache": {"store": "main", "slice": "64KiB", "pass": "0s"}},
@@ -37,6 +43,7 @@ PERSONAL = [
     {}, {"Expires": date(-100)}, {"Cache_Control": "max-age=0"}, {"Cache_Control": "no-cache"},
     {"Cache_Control": "must-revalidate"}, {"Cache_Control": "max-age=0, must-revalidate"},
     {"Cache_Control": "private, max-age=60"}, {"Cache_Control": "no-store"},
+    {"Cache_Control": "no-cache, stale-if-error=60"}, {"Cache_Control": "max-age=60", "X_Accel_Expires": "0"},
     {"Cache_Control": "max-age=60", "Vary": "*"},
     {"Cache_Control": "max-age=60", "Vary": ", ".join(CREDENTIALS.values())}]
 SHAREABLE = [
@@ -61,17 +68,19 @@ class App:
         rng = random.Random(seed)
         self.seed, self.route = seed, route
         self.policies = rng.sample(PERSONAL, rng.randint(1, 2)) + rng.sample(SHAREABLE, rng.choice([0, 0, 1, 2]))
-        self.etag = rng.choice(['"{}"', '"{}"', 'W/"{}"', None])
+        self.etag = rng.choice(['"{}"', 'W/"{}"', '"1"', '"1"', None])  # "1" is the version of each user's record
+        if route == "sliced" and self.etag == '"1"':  # shared slices of two users would join to a false marker
+            self.policies = [policy for policy in self.policies if policy in PERSONAL]
         self.dated = rng.random() < 0.3
         self.cookie_rate = rng.choice([0, 0, 0.5])
         self.size = 2 * SLICE + 4096 if route == "sliced" else 4096
         self.shared: set[str] = set()
 
-    def headers(self, rng: random.Random, user: str, tag: str, not_modified: bool) -> dict[str, str]:
+    def headers(self, rng: random.Random, user: str, tag: str) -> dict[str, str]:
         policy = rng.choice(self.policies)
         fields = policy | {"X_User": marker(user, "header", tag), "Content_Type": "text/plain"}
-        if not_modified:  # without Cache-Control, the stored one would apply
-            fields.setdefault("Cache_Control", "max-age=0")
+        if rng.random() < 0.3:  # like a token that is renewed only when it is due
+            del fields["X_User"]
         if self.etag:
             fields["ETag"] = self.etag.format(user)
         if self.dated:
@@ -80,7 +89,7 @@ class App:
             fields["Set_Cookie"] = "id=" + marker(user, "cookie", tag)
         if (policy in SHAREABLE and ("Set_Cookie" not in fields or self.route == "strip")
                 and (CREDENTIALS[user] != "Authorization" or "public" in policy["Cache_Control"])):
-            self.shared |= {fields["X_User"], marker(user, "body", "0")}
+            self.shared |= {marker(user, "header", tag), marker(user, "body", "0")}
         return fields
 
     def is_unchanged(self, seen, user: str) -> bool:
@@ -102,9 +111,9 @@ class App:
         if rng.random() < 0.1:
             peer.sock.sendall(head("103 Early Hints", Set_Cookie="id=" + marker(user, "cookie", tag)))
         if self.is_unchanged(seen, user):
-            peer.sock.sendall(head("304 Not Modified", **self.headers(rng, user, tag, True)))
+            peer.sock.sendall(head("304 Not Modified", **self.headers(rng, user, tag)))
             return
-        data = self.response(rng, seen, user, self.headers(rng, user, tag, False))
+        data = self.response(rng, seen, user, self.headers(rng, user, tag))
         peer.sock.sendall(data[:-50])
         if fault == "cut":
             raise EOFError
@@ -189,3 +198,103 @@ def test_no_client_receives_another_users_marker(cache_edge, seed):
     assert not leaks, f"seed {seed}: {len(leaks)} leaks\n" + "\n".join(leaks[:10])
     # An edge that served nothing, or cached nothing, would also have no leaks.
     assert counts["own"] >= len(visits) and counts["shared"] and cache_edge.shadow.seen, counts
+
+
+# -- routes and reloads --------------------------------------------------------------------------------
+
+GUARDS = {"staff": {"alice", "bobby"}, "admin": {"alice"}}
+PAGES = {"fresh": {"Cache_Control": "max-age=600"}, "stale": {"Cache_Control": "max-age=600", "Age": "700"},
+         "unmarked": {}, "private": {"Cache_Control": "private, max-age=600"}}
+CHOICES = {
+    "proxy": ["app", "other"], "guards": [[], [], ["staff"], ["admin"], ["staff", "admin"]],
+    "rewrite": [{}, {}, {"query": {"set": {"view": "internal"}}}], "request_headers": [{}, {}, {"set": {"Host": "intranet"}}],
+    "cache": [{}, {}, {"valid": {"200": "1h"}}, {"valid": {"200": "1h"}, "ignore": ["Cache-Control"]}]}
+N_RELOADS = 14
+
+
+class Routes:
+    """A service with a route for /area/ that comes and goes, and a record of which route has fetched what."""
+
+    def __init__(self, edge: CacheEdge, seed: int):
+        self.edge, self.rng, self.fetches = edge, random.Random(seed), []
+        self.service, self.has_area = "web", True
+        self.root, self.area = ({key: self.rng.choice(values) for key, values in CHOICES.items()} for _ in range(2))
+        self.root["guards"], self.area["guards"] = [], ["staff"]
+
+    @property
+    def current(self) -> dict:
+        return (self.area if self.has_area else self.root) | {"service": self.service}
+
+    def change(self) -> None:
+        what = self.rng.choice([*CHOICES, "guards", "cache", "area", "area", "service"])
+        if what == "area":
+            self.has_area = not self.has_area
+        elif what == "service":
+            self.service = "web" if self.service != "web" else "public"
+        else:
+            route = self.area if self.has_area else self.root
+            route[what] = self.rng.choice([value for value in CHOICES[what] if value != route[what]])
+
+    def configure(self) -> None:
+        routes = [{"path": path} | {key: value for key, value in route.items() if value} | {"cache": {"store": "main"} | route["cache"]}
+                  for path, route in [("/pages/", self.root), ("/pages/area/", self.area)][:1 + self.has_area]]
+        self.edge.program.config["services"] = [{"name": self.service, "hosts": [WWW], "routes": [{"proxy": "app"}, *routes]}]
+
+    def answer(self, seen, peer) -> None:
+        """Every page has the same validators, whoever requests it and whichever origin sends it."""
+        fields = PAGES[seen.line.split()[1].partition("?")[0].rpartition("/")[2]] | {"ETag": '"1"'}
+        self.fetches.append((seen.header("X-Name"), self.current))
+        peer.sock.sendall(head("304 Not Modified", **fields) if seen.header("If-None-Match") else
+                          plain(str(len(self.fetches) - 1), **fields))
+
+    def objection(self, user: str, page: str, got) -> str | None:
+        route = self.current
+        if got.status != (200 if all(user in GUARDS[name] for name in route["guards"]) else 403):
+            return f"status {got.status}"
+        if got.status == 403:
+            return None
+        fetcher, then = self.fetches[int(got.body)]
+        if any(then[key] != route[key] for key in ("service", "proxy", "rewrite", "request_headers")):
+            return f"the response to another request: {then}"
+        if not set(then["guards"]) <= set(route["guards"]):
+            return f"a response from behind {then['guards']}"
+        needs = {"unmarked": "valid", "private": "ignore"}.get(page)
+        return f"the page of {fetcher}" if fetcher != user and needs and needs not in route["cache"] else None
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_no_reload_gives_a_response_to_clients_of_another_route(tmp_path, seed):
+    edge = CacheEdge(tmp_path, stores=[{"name": "main", "disk": {"path": str(tmp_path / "disk"), "size": "64MiB"}}])
+    other, routes, config = Origin("other"), Routes(edge, seed), edge.program.config
+    other.answers = edge.origin.answers
+    edge.origin.answers.update({f"/pages/area/{page}{query}": routes.answer for page in PAGES for query in ("", "?view=internal")})
+    config["timeouts"]["drain_notice"] = "0s"
+    config["pools"].append({"name": "other", "origins": [other.address]})
+    config["guards"] = [{"name": name, "access": [
+        *({"name": user, "action": "allow", "headers": [{"name": "X-Name", "value": user}]} for user in sorted(users)),
+        {"name": "others", "action": "deny"}]} for name, users in GUARDS.items()]
+    routes.configure()
+    edge.program.write_config()
+    leaks, results = [], collections.Counter()
+    try:
+        edge.start()
+        for step in range(N_RELOADS):
+            until(lambda: edge.metric("meridian_cache_disk_on") == 1, "the disk is in use")
+            for user, page in itertools.product(routes.rng.sample(sorted(CREDENTIALS), len(CREDENTIALS)), PAGES):
+                got = edge.ask_h1(f"/pages/area/{page}", fields={"X-Name": user, CREDENTIALS[user]: f"user={user}"})
+                results[got.cache] += 1
+                if objection := routes.objection(user, page, got):
+                    leaks.append(f"step {step}, {routes.current}: for /{page}, {user} received {objection}")
+            routes.change()
+            routes.configure()
+            if step % 5 == 4:
+                assert edge.program.stop() == 0
+                edge.program.write_config()
+                edge.start()
+            else:
+                edge.reload()
+    finally:
+        edge.stop()
+        other.stop()
+    assert not leaks, f"seed {seed}: {len(leaks)} leaks\n" + "\n".join(leaks[:10])
+    assert results["hit"] and results["revalidated"], results

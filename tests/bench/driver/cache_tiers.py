@@ -132,6 +132,7 @@ class PeerHit(ManyObjects):
 
         def start_edge(name: str, join: str, edits: dict[str, str]) -> Server:
             run(*ctl, "admit", secrets / "ca", "--name", name, "--region", name, "--role", "edge", "--out", secrets / name)
+            (secrets / name / "geofences").write_bytes(b"\0")  # as saved from a GTM that has none
             edge = Server(bed, spec.edited(ADMIN | edits | {
                 "name: bench, region: bench}": f"name: {name}, region: {name}, addresses: [127.0.0.1]}}\n"
                                                f"cluster: {{listen: '127.0.0.1:@GOSSIP@', join: [{join}], "
