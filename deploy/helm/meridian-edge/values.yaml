@@ -65,7 +65,7 @@ persistence:
 config:
   workers: 2 # equal to the CPU request
   limits: {buffers: 256MiB, connections: 30000} # these and the cache must fit the memory limit
-  timeouts: {drain_notice: 35s} # more than the TTL of the steered names
+  timeouts: {drain_notice: 35s} # the edge serves longer if its steered names have a longer TTL
   admin:
     # These networks may read port 9101. They must include the source address of the kubelet's probes.
     allow: ["${env.HOST_IP}/32", 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10, 169.254.0.0/16]
@@ -76,7 +76,7 @@ config:
       - /var/lib/meridian-edge/data
       - /var/log/meridian-edge
       - /var/cache/meridian-edge
-terminationGracePeriodSeconds: 75 # more than timeouts.drain_notice plus timeouts.drain
+terminationGracePeriodSeconds: 180 # timeouts.drain_notice or the TTL, plus 2 min for requests
 # Time for a new edge to enter DNS answers before the next one is replaced. See "Limits of the chart" in the guide.
 minReadySeconds: 30
 
