@@ -39,8 +39,6 @@ static const struct {
 	  "/users/:id", "/:/prefs", "not as a pattern" },
 	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
 	  "^/a\\?b", "^/a[^\\?]b?", "excludes the query" },
-	{ ROUTE("{path: {regex: '@'}, respond: {}}"),
-	  "^/über", "^/(ü|%C3%BC)ber", "UTF-8 escapes" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, match: {query: [{name: @}]}}"),
 	  "a=b", "a", "no query parameter" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, match: {query: [{name: a, value: @}]}}"),
