@@ -18,12 +18,14 @@ static const struct conf_section claims_section = {
 	.name = "guards[].forward_auth.claims", .struct_size = sizeof(struct forward_auth_claim_conf), .keys = claim_keys, .key_offset = offsetof(struct forward_auth_claim_conf, name),
 };
 
+static const struct conf_choice sign_in_statuses[] = { { "301", 301 }, { "302", 302 }, { "303", 303 }, { "307", 307 }, { "308", 308 }, { NULL, 0 } };
 static const struct conf_key forward_auth_keys[] = {
 	CONF_STRING  (struct forward_auth_conf, name, CONF_OPTIONAL, "ask", "The rule's name in the access log's `guard` field and in the `rule` label of metrics."),
 	CONF_STRING  (struct forward_auth_conf, pool, CONF_REQUIRED, CONF_NO_INITIAL, "The name of the pool that runs the authentication service."),
 	CONF_TEMPLATE(struct forward_auth_conf, path, CONF_OPTIONAL, "/", "The path of the GET subrequest, optionally with a query string. It may use variables, such as `/verify?url=$url_encoded`."),
 	CONF_SECTION (struct forward_auth_conf, request_headers, &request_headers_section, CONF_OPTIONAL, "Changes the headers of the subrequest, including `Host`. The `request_headers` of services and routes do not apply to it."),
-	CONF_TEMPLATE(struct forward_auth_conf, sign_in, CONF_OPTIONAL, CONF_NO_INITIAL, "Turns a 401 into a 302 redirect to this URL, such as `/oauth2/start?rd=$url_encoded`. If the URL expands to nothing, the client gets the 401."),
+	CONF_TEMPLATE(struct forward_auth_conf, sign_in, CONF_OPTIONAL, CONF_NO_INITIAL, "Turns a 401 into a redirect to this URL, such as `/oauth2/start?rd=$url_encoded`. If the URL expands to nothing, the client gets the 401."),
+	CONF_CHOICE  (struct forward_auth_conf, sign_in_status, sign_in_statuses, "302", "The status of the `sign_in` redirect. With 307 or 308, the client repeats its method and body."),
 	CONF_DURATION(struct forward_auth_conf, "timeout", timeout_ms, 10, 60 * S, "5s", "How long the edge waits for the authentication service's response before it applies `on_error`."),
 	CONF_CHOICE  (struct forward_auth_conf, when_unheard, on_error_choices, "refuse", "What happens if the authentication service fails, times out or returns an unexpected status. `refuse` responds with 503 (fail closed), and `pass` allows the request (fail open)."),
 	CONF_STRING  (struct forward_auth_conf, user, CONF_OPTIONAL, CONF_NO_INITIAL, "The header of the authentication service's 2xx response whose value becomes `$user`."),

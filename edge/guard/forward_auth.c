@@ -97,7 +97,7 @@ static int forward_auth_sign_in(const struct forward_auth *auth, struct guard_re
 		return err_new(-ENOBUFS);
 	if (url.len == 0)
 		return 0;
-	req->refusal.status = 302;
+	req->refusal.status = (unsigned)auth->conf->sign_in_status;
 	req->refusal.no_store = true;
 	return err_pass(guard_set_header(req, SPAN_LIT("Location"), url));
 }
@@ -171,6 +171,9 @@ static enum close_reason forward_auth_address(const struct forward_auth *auth,
 
 	if (r != HTTP_HOST_OK)
 		return r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED;
+	/* The service could take the X-Forwarded-Uri `/public/../admin` for a public path. */
+	if (uri_path_has_dotdot(req->info->request->path))
+		return REASON_GUARD_BAD_PATH;
 	if (!auth->path || var_constant(auth->path, &subrequest->target))
 		return REASON_DONE;
 	struct span target =

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "edge/filter/header_rules.h"
+#include "edge/log/redact.h"
 #include "edge/match/match.h"
 
 /* ---- `access[]`: allow and deny rules ---- */
@@ -17,7 +18,7 @@ enum access_action {
 	ACCESS_DROP,   /* close the connection without a response */
 };
 
-/* The TLS client certificate must match one entry of each non-empty list. */
+/* The TLS client certificate must match one entry of each list that is set. */
 struct access_certificate_conf {
 	bool set;
 	bool missing; /* matches clients without a certificate; the lists are then empty */
@@ -45,7 +46,13 @@ struct access_conf {
 	int64_t hold_ms;   /* ACCESS_TARPIT: the delay */
 	uint32_t max_held; /* concurrent delayed requests; more are rejected at once */
 	bool dry_run;
+	bool is_closed; /* invalid, in a stored revision: it admits no request */
 };
+
+static inline bool access_refuses(const struct access_conf *access)
+{
+	return access->action != ACCESS_ALLOW && access->action != ACCESS_EXEMPT;
+}
 
 /* ---- `limits[]`: rate, concurrency and bandwidth limits ---- */
 
@@ -139,6 +146,7 @@ struct forward_auth_conf {
 	const char *pool;
 	const char *path;    /* a template of edge_vars; literal if it does not compile */
 	const char *sign_in; /* a template of the URL for a 401; NULL: none */
+	int sign_in_status;
 	struct header_rules_conf request_headers; /* of the subrequest */
 	int64_t timeout_ms;
 	const char *user; /* the response header with the user name; NULL: none */
@@ -167,7 +175,7 @@ struct waf_conf {
 	uint32_t *exclude; /* rule ids */
 	size_t n_exclude;
 	uint64_t max_body_bytes;   /* 0: bodies are not inspected */
-	uint64_t max_upload_bytes; /* of a multipart body with its files; 0: `max_body` applies */
+	uint64_t max_upload_bytes; /* of a body with its files; 0: `max_body` applies */
 	int large_body;            /* enum waf_overflow */
 	uint32_t max_waiting;      /* pending requests, across all workers */
 	int when_busy;             /* enum waf_overflow */
@@ -178,6 +186,7 @@ struct waf_conf {
 	size_t n_token_headers;
 	const char *const *token_parameters; /* likewise: every `jwt.query` and `jwt.cookie` */
 	size_t n_token_parameters;
+	struct redact_conf redact; /* derived: what all logs hide */
 };
 
 /* ---- a guard ---- */
@@ -186,6 +195,7 @@ struct guard_conf {
 	const char *name;
 	struct access_conf *access; /* the first match decides */
 	size_t n_access;
+	bool denies_others;        /* in a stored revision whose allowlist lacks its last rule */
 	struct limit_conf *limits; /* all apply */
 	size_t n_limits;
 	struct basic_conf basic;

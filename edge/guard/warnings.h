@@ -12,7 +12,8 @@ enum { GUARD_MAX_WARNINGS = 16, GUARD_WARNING_BYTES = 256 };
 struct guard_warnings {
 	size_t n; /* also counts those beyond GUARD_MAX_WARNINGS, which are not stored */
 	struct guard_warning {
-		const void *place; /* a bound configuration value; NULL: not known yet */
+		const void *place;  /* a bound configuration value; NULL: not known yet */
+		const char *effect; /* of an entry for conf_refuse(); NULL: a warning */
 		char text[GUARD_WARNING_BYTES];
 	} at[GUARD_MAX_WARNINGS];
 };
@@ -32,6 +33,7 @@ guard_warn(struct guard_warnings *warnings, const void *place, const char *forma
 		return;
 	struct guard_warning *warning = &warnings->at[warnings->n - 1];
 	warning->place = place;
+	warning->effect = NULL;
 	va_start(args, format);
 	vsnprintf(warning->text, sizeof(warning->text), format, args);
 	va_end(args);
