@@ -4,6 +4,7 @@
  */
 #include <unistd.h>
 
+#include "core/conf/conf_empty_list.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/guard/jwt.h"
 
@@ -34,7 +35,7 @@ static const struct conf_key jwt_keys[] = {
 	CONF_DURATION(struct jwt_conf, "keys_refresh", keys_refresh_ms, 10 * S, DAY_MS, "10m", "How long the edge waits between fetches of `keys_url`. A token with an unknown key triggers an earlier fetch, at most once in 10 s."),
 	CONF_CHOICE  (struct jwt_conf, algorithm, algorithms, "auto", "The signature algorithm for keys that have no `alg`. `auto` selects RS256 for RSA keys and the curve's algorithm for others. A token's own `alg` never selects it."),
 	CONF_STRING  (struct jwt_conf, issuer, CONF_OPTIONAL, CONF_NO_INITIAL, "The required value of the `iss` claim. Without it, any issuer is accepted."),
-	CONF_LIST_OF (struct jwt_conf, audiences, n_audiences, CONF_TYPE_STRING, CONF_OPTIONAL, "The `aud` claim must contain one of these values. Without it, any audience is accepted."),
+	CONF_LIST_OF (struct jwt_conf, audiences, n_audiences, CONF_TYPE_STRING, CONF_OPTIONAL, "The `aud` claim must contain one of these values. Without it, a token that has `aud` is refused."),
 	CONF_MAP     (struct jwt_conf, claims, n_claims, &claims_section, "Claims that must equal or contain a value, or the request gets 403: `{scope: \"orders:read\"}`. `\"*\"` only requires the claim to exist. Dots select a nested claim: `realm_access.roles`."),
 	CONF_DURATION(struct jwt_conf, "leeway", leeway_ms, 0, 3600 * S, "30s", "The clock skew that is tolerated when the `exp` and `nbf` claims are checked."),
 	CONF_STRING  (struct jwt_conf, header, CONF_OPTIONAL, CONF_NO_INITIAL, "The request header that carries the token instead of `Authorization`, with or without `Bearer `: `Cf-Access-Jwt-Assertion`. The cache and the logs treat it like `Authorization`."),
@@ -49,7 +50,8 @@ const struct conf_section jwt_section = {
 	.name = "guards[].jwt",
 	.struct_size = sizeof(struct jwt_conf),
 	.keys = jwt_keys,
-	.help = "Requires a signed JSON Web Token (JWT, RFC 7519), by default in `Authorization: "
+	.help = "Requires a signed JSON Web Token (JWT, RFC 7519) with `exp`, by default in "
+		"`Authorization: "
 		"Bearer`. Its subject becomes `$user`, and its claims become variables such as "
 		"`$claim_email`.",
 };
@@ -136,11 +138,8 @@ void guard_jwt_check(struct conf *conf, const struct jwt_conf *jwt)
 	jwt_token_source_check(conf, jwt);
 	jwt_key_source_warn(conf, jwt);
 	jwt_claims_warn(conf, jwt);
-	if (!jwt->n_audiences && conf_is_set(conf, &jwt->audiences))
-		conf_warn(
-			conf, &jwt->audiences,
-			"an empty `audiences` accepts tokens for every audience; add an entry, or "
-			"remove the key");
+	(void)conf_refuse_empty(conf, &jwt->audiences, jwt->n_audiences,
+				"every token with `aud` is refused");
 	if (is_secret)
 		secret_file_check(conf, &jwt->keys);
 	if (!jwt->keys_url)
@@ -162,10 +161,9 @@ void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
 	if (!edge->n_guards)
 		return;
 	const char **names = conf_alloc(conf, edge->n_guards * sizeof(*names));
-	const char **parameters = conf_alloc(conf, 2 * edge->n_guards * sizeof(*parameters));
-	size_t n = 0, n_parameters = 0;
+	size_t n = 0;
 
-	if (!names || !parameters) {
+	if (!names) {
 		conf_error(conf, &edge->guards, "out of memory");
 		return;
 	}
@@ -174,22 +172,6 @@ void guard_token_headers_derive(struct conf *conf, const struct edge_conf *edge)
 
 		if (jwt->header)
 			names[n++] = jwt->header;
-		if (jwt->query)
-			parameters[n_parameters++] = jwt->query;
-		if (jwt->cookie)
-			parameters[n_parameters++] = jwt->cookie;
-	}
-	for (size_t i = 0; i < edge->n_guards; i++) {
-		edge->guards[i].waf.token_headers = names;
-		edge->guards[i].waf.n_token_headers = n;
-		edge->guards[i].waf.token_parameters = parameters;
-		edge->guards[i].waf.n_token_parameters = n_parameters;
-	}
-	for (size_t i = 0; i < edge->n_access_logs; i++) {
-		edge->access_logs[i].redact.token_headers = names;
-		edge->access_logs[i].redact.n_token_headers = n;
-		edge->access_logs[i].redact.token_parameters = parameters;
-		edge->access_logs[i].redact.n_token_parameters = n_parameters;
 	}
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t k = 0; k < edge->services[i].n_routes; k++) {

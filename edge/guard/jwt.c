@@ -354,6 +354,8 @@ static const struct bearer_error too_large = { REASON_GUARD_BAD_LOGIN, 0, "inval
 					       "the token exceeds the limit of 16 KiB" };
 static const struct bearer_error expired = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
 					     "the token has expired" };
+static const struct bearer_error no_expiry = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
+					       "the token has no exp claim" };
 static const struct bearer_error not_yet_valid = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
 						   "the token is not valid yet" };
 static const struct bearer_error wrong_audience = { REASON_GUARD_BAD_LOGIN, 0, "invalid_token",
@@ -363,7 +365,8 @@ static const struct bearer_error missing_claim = { REASON_GUARD_CLAIMS, 0, "insu
 
 static bool jwt_issuer_audience_match(const struct jwt_conf *conf, struct span claims)
 {
-	bool is = conf->n_audiences == 0;
+	/* RFC 7519 4.1.3: a token that names its audience is valid nowhere else. */
+	bool is = conf->n_audiences == 0 && !jwt_claim(claims, SPAN_LIT("aud")).at;
 
 	if (conf->issuer && !span_eq(jwt_claim(claims, SPAN_LIT("iss")), span_str(conf->issuer)))
 		return false;
@@ -388,6 +391,8 @@ static bool jwt_has_required_claims(const struct jwt_conf *conf, struct span cla
 static const struct bearer_error *jwt_check_claims(const struct jwt_conf *conf, struct span claims,
 						   int64_t now_ms)
 {
+	if (!jwt_claim(claims, SPAN_LIT("exp")).at)
+		return &no_expiry;
 	switch (jwt_claims_time(claims, now_ms, conf->leeway_ms)) {
 	case JWT_EXPIRED:
 		return &expired;

@@ -90,7 +90,7 @@ def edge(transport, tmp_path_factory, issuer):
         {"name": "secret", "jwt": {"keys": "secret", "algorithm": "HS256"}},
         {"name": "closed", "jwt": api | {"query": "pass"}, "access": [{"name": "all"}]},
         {"name": "pem", "jwt": {"keys": "rsa.pem"}},
-        {"name": "far", "jwt": {"keys_url": f"http://{issuer.address}/keys"}},
+        {"name": "far", "jwt": {"keys_url": f"http://{issuer.address}/keys", "audiences": ["shop"]}},
         {"name": "alone", "jwt": api | {"cookie": "session", "forward": False}},
         {"name": "shared", "jwt": api | {"forward": False}},
         {"name": "quota", "jwt": api, "limits": [{"name": "each", "key": "$user", "rate": "1/m"}]},
@@ -202,11 +202,16 @@ def test_attacks_fail(edge):
 
 def test_a_secret_and_a_pem_file_do_too(edge):
     def signed(secret: str) -> str:
-        return jwt.encode({"sub": "bob"}, secret, "HS256", headers={"typ": "at+jwt"})
+        return jwt.encode({"sub": "bob", "exp": int(time.time()) + 600}, secret, "HS256", headers={"typ": "at+jwt"})
     assert status(ask(edge, "/secret/a", signed(SECRET))) == 200
     assert status(ask(edge, "/secret/a", signed(SECRET + "."))) == 401
     assert status(ask(edge, "/secret/a", token())) == 401
-    assert status(ask(edge, "/pem/a", token())) == 200
+    assert status(ask(edge, "/pem/a", token(aud=None))) == 200
+
+
+def test_a_token_for_an_unlisted_audience_or_without_expiry_is_refused(edge):
+    assert [status(ask(edge, "/pem/a", token(aud=aud))) for aud in ("shop", ["shop", "blog"], "", [])] == [401] * 4
+    assert b"no exp claim" in ask(edge, "/api/a", token(exp=None))
 
 
 def test_cookies_and_parameters_bring_tokens_which_no_log_sees(edge):

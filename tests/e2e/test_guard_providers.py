@@ -4,6 +4,7 @@ import base64
 import datetime
 import itertools
 import json
+import time
 
 import jwt
 import pytest
@@ -60,7 +61,7 @@ SETS = key_sets()
 
 
 def token(key=RSA, algorithm: str = "RS256", **claims) -> str:
-    return jwt.encode({"sub": "alice"} | claims, key, algorithm, headers={"kid": "k"})
+    return jwt.encode({"sub": "alice", "exp": int(time.time()) + 600} | claims, key, algorithm, headers={"kid": "k"})
 
 
 @pytest.fixture(scope="module")
