@@ -78,6 +78,12 @@ static struct arena_chunk *arena_chunk_new(size_t len)
 	return chunk;
 }
 
+__attribute__((cold)) static uint8_t *arena_fail(struct arena *arena)
+{
+	arena->n_failures++;
+	return NULL;
+}
+
 /* Starts a new chunk of the standard size. */
 static bool arena_extend(struct arena *arena)
 {
@@ -97,7 +103,7 @@ static uint8_t *arena_take_large(struct arena *arena, size_t len)
 	struct arena_chunk *chunk = arena_chunk_new(len);
 
 	if (!chunk)
-		return NULL;
+		return arena_fail(arena);
 	if (arena->chunks) {
 		chunk->next = arena->chunks->next;
 		arena->chunks->next = chunk;
@@ -116,7 +122,7 @@ __attribute__((noinline)) static uint8_t *arena_take_from_new_chunk(struct arena
 	if (len > CHUNK_PAYLOAD_BYTES / 2)
 		return arena_take_large(arena, len);
 	if (!arena_extend(arena))
-		return NULL;
+		return arena_fail(arena);
 	arena->at += len;
 	arena->used_bytes += len;
 	return arena->at - len;
@@ -129,11 +135,11 @@ static inline uint8_t *arena_take_aligned(struct arena *arena, size_t len, size_
 	size_t pad = -(uintptr_t)arena->at & (align - 1);
 
 	if (len > arena->max_bytes - arena->used_bytes)
-		return NULL;
+		return arena_fail(arena);
 	if (!arena->at || len > left || pad > left - len)
 		return arena_take_from_new_chunk(arena, len);
 	if (pad + len > arena->max_bytes - arena->used_bytes)
-		return NULL;
+		return arena_fail(arena);
 	uint8_t *at = arena->at + pad;
 	arena->at = at + len;
 	arena->used_bytes += pad + len;

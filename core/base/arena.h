@@ -13,6 +13,7 @@ struct arena {
 	uint8_t *at, *end;          /* the free part of the newest chunk */
 	size_t used_bytes;
 	size_t max_bytes;
+	uint32_t n_failures; /* shows a failure that a callee could not report */
 };
 
 /* Allocates nothing yet. Past max_bytes, arena_take() returns NULL: answer 431 or 500. */

@@ -287,10 +287,13 @@ struct span var_expand(const struct var_template *template, void *subject, struc
 	struct span *values;
 	struct span all;
 	size_t len = 0;
+	const uint32_t n_failures = arena->n_failures;
 
 	MUST(template->kind == VAR_TEMPLATE_KIND);
 	if (template->n_parts <= 1) {
 		all = template->n_parts ? var_part_value(template, 0, subject, arena) : SPAN_NONE;
+		if (arena->n_failures != n_failures)
+			return SPAN_NONE;
 		return all.at ? all : SPAN_LIT(""); /* an empty value is not a failure */
 	}
 	/* Each getter is called once, because it may compute a new value on every call. */
@@ -302,7 +305,7 @@ struct span var_expand(const struct var_template *template, void *subject, struc
 		len += values[i].len;
 	}
 	uint8_t *at = arena_take_bytes(arena, len ? len : 1);
-	if (!at)
+	if (arena->n_failures != n_failures)
 		return SPAN_NONE;
 	all = span_of(at, len);
 	for (size_t i = 0; i < template->n_parts; i++) {
@@ -311,6 +314,12 @@ struct span var_expand(const struct var_template *template, void *subject, struc
 		at += values[i].len;
 	}
 	return all;
+}
+
+struct span var_fail(struct arena *arena)
+{
+	arena->n_failures++;
+	return SPAN_NONE;
 }
 
 void var_expand_into(const struct var_template *template, void *subject, struct arena *arena,

@@ -40,9 +40,11 @@ bool var_constant(const struct var_template *template, struct span *ret_text);
 /* Returns the i-th variable, from 0, and the part that matched its *. NULL past the last. */
 const struct var_def *var_at(const struct var_template *template, size_t i, struct span *ret_rest);
 
-/* Expands into the arena; .at is NULL if the arena is full. A template of one variable or one
- * constant is not copied. */
+/* Expands into the arena; .at is NULL if the arena is full or a getter has failed. A template of
+ * one variable or one constant is not copied. */
 struct span var_expand(const struct var_template *template, void *subject, struct arena *arena);
+/* For a getter whose value is unknown rather than empty. Returns the getter's result. */
+struct span var_fail(struct arena *arena);
 /* As var_expand(), but appends to `out`. `arena` is for the getters. */
 void var_expand_into(const struct var_template *template, void *subject, struct arena *arena,
 		     struct buf *out);

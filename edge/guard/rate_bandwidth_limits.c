@@ -288,8 +288,10 @@ static enum guard_outcome concurrent_admit(struct guard_rule *rule, struct guard
 
 	if (!hold || !limit_key(limit, req, &hold->key))
 		return limit_no_memory(limit, req);
-	if (hold->key.len == 0 || limit_enter(limit, hold->key, 0, false, &place) == RATE_FULL)
+	if (hold->key.len == 0)
 		return GUARD_PASSED;
+	if (limit_enter(limit, hold->key, 0, false, &place) == RATE_FULL)
+		return limit_refuse(limit, req, REASON_GUARD_CONCURRENT, 1);
 	bool passes = *place.number < max;
 	bool counts = passes || conf->dry_run;
 	int64_t n = *place.number += counts;

@@ -299,7 +299,7 @@ bool captures_encode(struct request_captures *captures, struct arena *arena)
 	return values != NULL;
 }
 
-/* A full arena counts as a limit, so that it cannot satisfy an inverted condition. */
+/* A failed expansion counts as a limit, so that it cannot satisfy an inverted condition. */
 static bool match_variable(const struct match_condition *c, struct match_request *request,
 			   struct span *groups)
 {

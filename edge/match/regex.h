@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * regex: PCRE2 regular expressions over bytes, JIT-compiled where possible. Hostile input can cause
- * catastrophic backtracking, so each match has a step limit. Exceeding it is not a match.
+ * catastrophic backtracking, so each match has a step limit. The result is then unknown.
  */
 #pragma once
 

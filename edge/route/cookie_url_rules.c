@@ -142,9 +142,12 @@ static int response_rule_match(const struct response_rule *rule,
 		enum regex_outcome outcome =
 			regex_match(rule->regex, context->scratch, *value, groups);
 
-		if (outcome == REGEX_LIMIT)
+		if (outcome ==
+		    REGEX_LIMIT) { /* the value could reveal the origin, or widen a cookie */
 			metric_add(context->metrics, EDGE_METRIC_REGEX_LIMITS, 1);
-		if (outcome != REGEX_MATCH)
+			return err_new(-ENOBUFS);
+		}
+		if (outcome == REGEX_NO_MATCH)
 			return RESPONSE_UNCHANGED;
 		*ret_to = expand_with_groups(rule, groups, context);
 		return ret_to->at ? RESPONSE_REWRITTEN : err_new(-ENOBUFS);

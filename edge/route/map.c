@@ -438,6 +438,7 @@ static const struct map_entry *map_find_network(const struct map *map, struct sp
 	return found;
 }
 
+/* Returns NULL if a match is aborted. */
 static const struct map_entry *map_find_regex(const struct map_view *view, const struct map *map,
 					      struct span text)
 {
@@ -446,8 +447,11 @@ static const struct map_entry *map_find_regex(const struct map_view *view, const
 			regex_match(map->regexes[i].regex, view->scratch, text, NULL);
 		if (outcome == REGEX_MATCH)
 			return &map->regexes[i];
-		if (outcome == REGEX_LIMIT && view->metrics)
+		if (outcome == REGEX_NO_MATCH)
+			continue;
+		if (view->metrics)
 			metric_add(view->metrics, EDGE_METRIC_REGEX_LIMITS, 1);
+		return NULL;
 	}
 	return &map->otherwise;
 }
@@ -512,6 +516,8 @@ static struct span map_lookup(struct request_maps *maps, struct span name,
 	if (!entry)
 		entry = map->conf->n_regexes ? map_find_regex_cached(view, map, text)
 					     : &map->otherwise;
+	if (!entry)
+		return var_fail(arena);
 	bare.redact = info->redact;
 	return entry->template ? map_entry_expand(view, map, entry, bare, arena) : entry->value;
 }

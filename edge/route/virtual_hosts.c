@@ -205,7 +205,10 @@ static const struct host_owner *host_wildcard_find(const struct host_table *tabl
 static const struct host_owner *host_table_find(const struct host_table *table, struct span host,
 						struct span listener, struct regex_scratch *scratch)
 {
-	if (host.len == 0 || host.len > MAX_HOST_BYTES)
+	/* The default service might lack the guards of one whose wildcard matches. */
+	if (host.len > MAX_HOST_BYTES)
+		return NULL;
+	if (host.len == 0)
 		return host_owner_find(table->defaults, listener);
 	const struct host_owner *found = host_name_find(table->exact, host, listener);
 	if (!found)
