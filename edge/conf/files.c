@@ -143,8 +143,7 @@ void fallbacks_warn(struct conf *conf, const struct route_table *table,
 	for (size_t i = 0; i < table->n_routes; i++) {
 		const struct route_conf *route = table->routes[i].conf;
 
-		if (route->files.fallback && !table->routes[i].alias &&
-		    !fallback_is_served(table, route, scratch))
+		if (route->files.fallback && !fallback_is_served(table, route, scratch))
 			conf_warn(conf, &route->files.fallback,
 				  "%.80s is never served: its route needs `files`, and no guard "
 				  "that this route lacks",

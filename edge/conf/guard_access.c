@@ -4,7 +4,6 @@
  */
 #include <ctype.h>
 
-#include "core/geo/ip_country_map.h"
 #include "edge/conf/conf_priv.h"
 #include "edge/http/header_validation.h"
 
@@ -36,7 +35,7 @@ static const struct conf_key access_keys[] = {
 	CONF_SECTION_OPTIONAL(struct access_conf, certificate, &certificate_section, "Matches the client's TLS certificate (mTLS authorization)."),
 	CONF_DURATION(struct access_conf, "hold", hold_ms, 100, 600 * S, "10s", "How long `action: tarpit` makes a client wait for its 403 response."),
 	CONF_COUNT  (struct access_conf, max_held, 1, 1000000, "1000", "The maximum number of requests that this rule holds in the tarpit at once. Further requests get 403 immediately."),
-	CONF_BOOL   (struct access_conf, dry_run, "false", "Dry run: logs and counts the requests that the rule would refuse, and continues with the next rule. It has no effect on `allow` and `exempt`."),
+	CONF_BOOL   (struct access_conf, dry_run, "false", "Dry run: logs and counts the requests that the rule would refuse, and continues with the next rule. It is an error with `allow` and `exempt`."),
 	CONF_END
 };
 const struct conf_section guard_access_section = {
@@ -57,9 +56,6 @@ static void access_countries_check(struct conf *conf, const struct edge_conf *ed
 				"\"%s\" is not a country code: expected two capital letters (ISO "
 				"3166-1), such as \"IE\", or \"ZZ\" for an unknown location",
 				code);
-		else if (code && strcmp(code, "ZZ") != 0 && country_code_problem(code))
-			conf_warn(conf, &access->countries[i], "\"%s\" %s", code,
-				  country_code_problem(code));
 	}
 	if (access->n_countries && !edge->geography.database)
 		conf_error(conf, &access->countries,
@@ -80,52 +76,6 @@ static bool is_fingerprint(const char *text)
 	return n_digits == 64;
 }
 
-/* An empty list looks as if it matched no client, but it matches every client. */
-static void access_empty_list_warn(struct conf *conf, const void *list, size_t n, const char *key)
-{
-	if (n == 0 && conf_is_set(conf, list))
-		conf_warn(conf, list,
-			  "an empty `%s` does not restrict the rule, so it can match every client; "
-			  "add "
-			  "an entry, or remove the rule",
-			  key);
-}
-
-/* Patterns are compared with a name in the form of RFC 4514, byte for byte. */
-static void subject_patterns_warn(struct conf *conf, const char *const *patterns, size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		const char *pattern = patterns[i] ? patterns[i] : "*", *star = strchr(pattern, '*');
-		const char *comma = strstr(pattern, ", ");
-		if (pattern[0] == '/' || strstr(pattern, " = ") ||
-		    (!star && !strchr(pattern, '=')) ||
-		    (comma && comma > pattern && comma[-1] != '\\'))
-			conf_warn(conf, &patterns[i],
-				  "\"%s\" can never match; write the name as `openssl x509 -noout "
-				  "-subject -nameopt RFC2253` prints it: CN=alice,O=Example",
-				  pattern);
-		else if (star && strchr(star + 1, '*') && !strstr(star + 1, "=*."))
-			conf_warn(conf, &patterns[i],
-				  "only the first * in \"%s\" is a wildcard, and the others match "
-				  "themselves; use one *",
-				  pattern);
-	}
-}
-
-/* Accept and its relatives have a literal `*` in their values. */
-static void access_header_warn(struct conf *conf, const struct match_value_conf *header)
-{
-	const char *const *value = header->value ? &header->value : &header->prefix;
-	struct span text = span_str(*value);
-
-	if ((span_starts(text, SPAN_LIT("*")) || span_ends(text, SPAN_LIT("*"))) &&
-	    !span_ieq(span_first(span_str(header->name), 6), SPAN_LIT("Accept")))
-		conf_warn(conf, value,
-			  "the * in \"%s\" is not a wildcard and matches only itself; use `regex`, "
-			  "or only `name` to match any value",
-			  *value);
-}
-
 static void access_action_warn(struct conf *conf, const struct access_conf *access)
 {
 	if (access->action != ACCESS_TARPIT) {
@@ -133,11 +83,6 @@ static void access_action_warn(struct conf *conf, const struct access_conf *acce
 		guard_ignored_warn(conf, &access->max_held, "tarpit_max_clients",
 				   "`action: tarpit`");
 	}
-	if (access->dry_run && (access->action == ACCESS_ALLOW || access->action == ACCESS_EXEMPT))
-		conf_warn(conf, &access->dry_run,
-			  "`dry_run` applies only to rules that refuse, so this rule really lets "
-			  "clients "
-			  "in; remove `dry_run`, or the rule");
 }
 
 static void access_certificate_check(struct conf *conf,
@@ -151,12 +96,6 @@ static void access_certificate_check(struct conf *conf,
 				   "digits",
 				   *text);
 	}
-	subject_patterns_warn(conf, certificate->subjects, certificate->n_subjects);
-	subject_patterns_warn(conf, certificate->issuers, certificate->n_issuers);
-	access_empty_list_warn(conf, &certificate->subjects, certificate->n_subjects, "subjects");
-	access_empty_list_warn(conf, &certificate->issuers, certificate->n_issuers, "issuers");
-	access_empty_list_warn(conf, &certificate->fingerprints, certificate->n_fingerprints,
-			       "fingerprints");
 	if (certificate->missing &&
 	    certificate->n_subjects + certificate->n_issuers + certificate->n_fingerprints)
 		conf_error(conf, &certificate->missing,
@@ -191,13 +130,6 @@ void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 {
 	access_countries_check(conf, edge, access);
 	access_action_warn(conf, access);
-	access_empty_list_warn(conf, &access->clients, access->n_clients + access->n_lists,
-			       "clients");
-	access_empty_list_warn(conf, &access->lists, access->n_clients + access->n_lists, "lists");
-	access_empty_list_warn(conf, &access->countries, access->n_countries, "countries");
-	access_empty_list_warn(conf, &access->headers, access->n_headers, "headers");
-	access_empty_list_warn(conf, &access->methods, access->n_methods, "methods");
-	access_empty_list_warn(conf, &access->variables, access->n_variables, "variables");
 	access_methods_check(conf, access);
 	match_variables_check(conf, access->variables, access->n_variables, MATCH_IN_GUARD);
 	access_certificate_check(conf, &access->certificate);
@@ -206,8 +138,6 @@ void guard_access_check(struct conf *conf, const struct edge_conf *edge,
 			  "no listener asks clients for a certificate, so none ever sends one; set "
 			  "`tls.client_certificate` on the listener");
 	match_values_check(conf, access->headers, access->n_headers);
-	for (size_t i = 0; i < access->n_headers; i++) {
+	for (size_t i = 0; i < access->n_headers; i++)
 		header_name_check(conf, &access->headers[i].name);
-		access_header_warn(conf, &access->headers[i]);
-	}
 }

@@ -93,10 +93,11 @@ static void limit_ignored_warn(struct conf *conf, const struct edge_conf *edge,
 	if (limit->key && !strchr(limit->key, '$') &&
 	    (span_starts(span_str(limit->key), SPAN_LIT("client_")) ||
 	     span_starts(span_str(limit->key), SPAN_LIT("header_"))))
-		conf_warn(conf, &limit->key,
-			  "\"%s\" is a constant, so all clients share one limit; for the variable, "
-			  "write \"$%s\"",
-			  limit->key, limit->key);
+		conf_refuse(
+			conf, &limit->key, "the limit stays shared",
+			"\"%s\" is a constant, so all clients share one limit; for the variable, "
+			"write \"$%s\"",
+			limit->key, limit->key);
 }
 
 void guard_limit_check(struct conf *conf, const struct edge_conf *edge,

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * guard_use_warnings: warns of rules that cannot work where their guard is used, or with other
+ * guard_use_warnings: reports rules that cannot work where their guard is used, or with other
  * guards.
  */
 #include "edge/conf/conf_priv.h"
 #include "edge/log/variables.h"
+
+static const char *const identity_variables[] = { "user", "claim_*", NULL };
 
 /* Summarizes all guards of the routes that use one guard. */
 struct guard_use {
@@ -55,7 +57,6 @@ static bool variable_is_listed(const char *name, const char *const *names)
 
 static bool template_uses_identity(const char *text)
 {
-	static const char *const identity[] = { "user", "claim_*", NULL };
 	struct var_template *template = NULL;
 	const struct var_def *def;
 	struct span rest;
@@ -65,7 +66,7 @@ static bool template_uses_identity(const char *text)
 	if (!text || var_compile(edge_vars, span_str(text), &template, reterr) < 0)
 		return false;
 	for (size_t i = 0; (def = var_at(template, i, &rest)); i++)
-		names |= variable_is_listed(def->name, identity);
+		names |= variable_is_listed(def->name, identity_variables);
 	var_free(template);
 	return names;
 }
@@ -79,40 +80,60 @@ static bool map_uses_identity(const struct edge_conf *edge, struct span name)
 	return false;
 }
 
-static void limit_key_use_warn(struct conf *conf, const struct limit_conf *limit,
-			       const struct guard_use *use)
+/* Returns why the variable is always empty in the key of a limit, or NULL. */
+static const char *limit_variable_problem(const struct edge_conf *edge,
+					  const struct limit_conf *limit,
+					  const struct guard_use *use, const struct var_def *def,
+					  struct span rest)
 {
-	bool is_after_identity = template_uses_identity(limit->key);
 	static const char *const response[] = { "status", "origin", "cache_status",
 						"response_header_*", NULL };
+
+	if (variable_is_listed(def->name, response))
+		return "has no value yet when limits are applied; use variables of the request";
+	if (variable_is_listed(def->name, identity_variables) && use->is_on_route &&
+	    !use->has_identity)
+		return "is always empty here, and an empty key is not limited; add `basic`, `jwt` "
+		       "or `forward_auth.user` to a guard of the same route";
+	if (strcmp(def->name, "map_*") == 0 && map_uses_identity(edge, rest) &&
+	    !template_uses_identity(limit->key))
+		return "depends on $user or a claim, but this limit runs before authentication; "
+		       "put $user or the claim in the key too";
+	return NULL;
+}
+
+/* A key none of whose variables has a value limits nobody, or everybody together. */
+static void limit_key_use_check(struct conf *conf, struct limit_conf *limit,
+				const struct guard_use *use)
+{
+	const struct edge_conf *edge = conf_root(conf);
 	struct var_template *key = NULL;
 	const struct var_def *def;
+	bool has_value = false, is_closed = false;
 	struct span rest;
-	char reterr[160];
+	char text[256];
 
-	if (!limit->key || var_compile(edge_vars, span_str(limit->key), &key, reterr) < 0)
+	if (!limit->key || var_compile(edge_vars, span_str(limit->key), &key, text) < 0)
 		return;
+	for (size_t i = 0; (def = var_at(key, i, &rest)); i++)
+		has_value |= !limit_variable_problem(edge, limit, use, def, rest);
 	for (size_t i = 0; (def = var_at(key, i, &rest)); i++) {
-		if (variable_is_listed(def->name, response))
-			conf_warn(conf, &limit->key,
-				  "$%s has no value yet when limits are applied; use variables of "
-				  "the "
-				  "request",
-				  def->name);
-		if (!is_after_identity && strcmp(def->name, "map_*") == 0 &&
-		    map_uses_identity(conf_root(conf), rest))
-			conf_warn(
-				conf, &limit->key,
-				"$map_%.*s depends on $user or a claim, but this limit runs before "
-				"authentication; put $user or the claim in the key too",
-				SPAN_FMT(rest));
+		const char *problem = limit_variable_problem(edge, limit, use, def, rest);
+
+		if (!problem)
+			continue;
+		snprintf(text, sizeof(text), "$%.*s%.*s %s", (int)strcspn(def->name, "*"),
+			 def->name, SPAN_FMT(span_first(rest, 64)), problem);
+		if (has_value)
+			conf_warn(conf, &limit->key, "%s", text);
+		else
+			is_closed |=
+				conf_refuse(conf, &limit->key,
+					    "the limit applies to each client address", "%s", text);
 	}
-	if (is_after_identity && use->is_on_route && !use->has_identity)
-		conf_warn(
-			conf, &limit->key,
-			"$user and claims are always empty here, and an empty key is not limited; "
-			"add `basic`, `jwt` or `forward_auth.user` to a guard of the same route");
 	var_free(key);
+	if (is_closed)
+		limit->key = "$client_subscriber";
 }
 
 static void guard_use_warn(struct conf *conf, const struct guard_conf *guard,
@@ -121,7 +142,7 @@ static void guard_use_warn(struct conf *conf, const struct guard_conf *guard,
 	const struct jwt_conf *jwt = &guard->jwt;
 
 	for (size_t i = 0; i < guard->n_limits; i++)
-		limit_key_use_warn(conf, &guard->limits[i], use);
+		limit_key_use_check(conf, &guard->limits[i], use);
 	if (jwt->set && use->has_basic && !jwt->dry_run && !guard->n_access && !jwt->header &&
 	    !jwt->cookie && !jwt->query)
 		conf_warn(conf, jwt,

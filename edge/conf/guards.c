@@ -2,6 +2,7 @@
  *
  * guards: keys and validation of `guards`, including `basic` and `signed_url`.
  */
+#include "edge/conf/condition_checks.h"
 #include "edge/conf/conf_priv.h"
 
 /* clang-format off */
@@ -140,31 +141,44 @@ static bool guard_is_used(const struct edge_conf *edge, const char *name)
 	return false;
 }
 
-/* Warns of an unused guard or a final `allow` rule: both look like protection and give none. */
-static void guard_no_effect_warn(struct conf *conf, const struct edge_conf *edge,
-				 const struct guard_conf *guard)
+static bool access_has_conditions(const struct access_conf *rule)
+{
+	return rule->n_clients || rule->n_lists || rule->n_countries || rule->n_headers ||
+	       rule->n_methods || rule->n_variables || rule->certificate.set;
+}
+
+static bool guard_is_bare_allowlist(const struct guard_conf *guard)
+{
+	for (size_t i = 0; i < guard->n_access; i++) {
+		if (guard->access[i].action != ACCESS_ALLOW ||
+		    !access_has_conditions(&guard->access[i]))
+			return false;
+	}
+	return guard->n_access > 0;
+}
+
+#define ALLOWS_ALL                                                                                 \
+	"this `allow` rule has no effect, because clients that match no rule are allowed too; to " \
+	"deny them, add {name: others, action: deny} after it"
+
+/* Rules that only allow can only be meant as an allowlist. */
+static void final_allow_check(struct conf *conf, struct guard_conf *guard)
 {
 	const struct access_conf *last =
 		guard->n_access ? &guard->access[guard->n_access - 1] : NULL;
 
-	if (guard->name && !guard_is_used(edge, guard->name))
-		conf_warn(conf, &guard->name,
-			  "this guard has no effect; add it to the `guards` of a listener, service "
-			  "or route");
-	if (last && last->action == ACCESS_ALLOW)
-		conf_warn(conf, last,
-			  "this `allow` rule has no effect, because clients that match no rule are "
-			  "allowed too; to deny them, add {name: others, action: deny} after it");
+	if (guard_is_bare_allowlist(guard))
+		guard->denies_others =
+			conf_refuse(conf, last, "other clients are denied", ALLOWS_ALL);
+	else if (last && last->action == ACCESS_ALLOW)
+		conf_warn(conf, last, ALLOWS_ALL);
 }
 
 static void unreachable_rule_warn(struct conf *conf, const struct guard_conf *guard)
 {
 	for (size_t i = 0; i + 1 < guard->n_access; i++) {
 		const struct access_conf *rule = &guard->access[i];
-		bool refuses = rule->action != ACCESS_ALLOW && rule->action != ACCESS_EXEMPT;
-		if (rule->n_clients || rule->n_lists || rule->n_countries || rule->n_headers ||
-		    rule->n_methods || rule->n_variables || rule->certificate.set ||
-		    (rule->dry_run && refuses))
+		if (access_has_conditions(rule) || rule->dry_run || rule->is_closed)
 			continue;
 		conf_warn(conf, rule + 1,
 			  "this rule is never reached: the rule before it has no conditions and "
@@ -182,9 +196,14 @@ void guards_check(struct conf *conf, const struct edge_conf *edge)
 		const struct guard_conf *guard = &edge->guards[i];
 		CLEANUP(name_set_free) struct name_set *rules = NULL;
 		unique_name_check(conf, &names, &guard->name, "guard");
+		final_allow_check(conf, &edge->guards[i]);
 		for (size_t j = 0; j < guard->n_access; j++) {
+			size_t n_errors = conf_n_errors(conf);
+
 			unique_name_check(conf, &rules, &guard->access[j].name, "rule");
 			guard_access_check(conf, edge, &guard->access[j]);
+			if (conf_n_errors(conf) == n_errors)
+				access_conditions_check(conf, &guard->access[j]);
 		}
 		for (size_t j = 0; j < guard->n_limits; j++) {
 			unique_name_check(conf, &rules, &guard->limits[j].name, "rule");
@@ -193,8 +212,13 @@ void guards_check(struct conf *conf, const struct edge_conf *edge)
 		guard_auth_check(conf, guard, &rules);
 		guard_forward_auth_check(conf, edge, &edge->guards[i].ask, &rules);
 		guard_waf_check(conf, &edge->guards[i].waf, &rules);
-		guard_no_effect_warn(conf, edge, guard);
-		unreachable_rule_warn(conf, guard);
+		if (guard->name && !guard_is_used(edge, guard->name))
+			conf_warn(conf, &guard->name,
+				  "this guard has no effect; add it to the `guards` of a listener, "
+				  "service "
+				  "or route");
+		if (conf_n_errors(conf) == 0) /* an empty list is no condition */
+			unreachable_rule_warn(conf, guard);
 	}
 	guard_uses_check(conf, edge);
 	guard_token_headers_derive(conf, edge);

@@ -2,21 +2,19 @@
  *
  * routes: keys, validation and warnings for a service's `routes`.
  */
-#include <ctype.h>
-
 #include "core/base/obj.h"
+#include "edge/conf/condition_checks.h"
 #include "edge/conf/conf_priv.h"
+#include "edge/conf/route_paths.h"
 #include "edge/guard/load_shed.h"
 #include "edge/http/header_validation.h"
-#include "edge/http/path_normalize.h"
-#include "edge/http/uri_escape.h"
 #include "edge/log/variables.h"
 
 /* clang-format off */
 static const struct conf_key path_keys[] = {
 	CONF_STRING(struct route_path_conf, exact, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches this whole path. `/über` also matches its percent-encoded form."),
 	CONF_STRING(struct route_path_conf, prefix, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths that begin with this text. Characters that need percent-encoding, such as `ü`, also match in their encoded form. `/api/*` is the same as `/api/`."),
-	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths by an unanchored PCRE2 regular expression, without decoding them unless the service has `normalize_paths`. `(?i)` ignores case. With `prefix`, both must match. Groups become `$capture_1` and `$capture_NAME`."),
+	CONF_STRING(struct route_path_conf, regex, CONF_OPTIONAL, CONF_NO_INITIAL, "Matches paths by an unanchored PCRE2 regular expression, after percent-decoding and normalization. `(?i)` ignores case. With `prefix`, both must match. Groups become `$capture_1` and `$capture_NAME`."),
 	CONF_BOOL  (struct route_path_conf, before_regex, "false", "Gives this `prefix` precedence over routes with a `regex`, like nginx's `^~`."),
 	CONF_END
 };
@@ -152,54 +150,7 @@ const struct conf_section route_section = {
 };
 /* clang-format on */
 
-/* ---- route_order and normalize_paths ---- */
-
-/* Returns NULL if out of memory. */
-static const char *path_text_keep(struct conf *conf, struct span text)
-{
-	char *copy = text.at ? conf_alloc(conf, text.len + 1) : NULL;
-
-	if (copy)
-		*(char *)mempcpy(copy, text.at, text.len) = '\0';
-	return copy;
-}
-
-/* A prefix may end inside a segment: "/." matches "/.git". */
-static bool path_has_removed_segment(const char *path, bool is_exact)
-{
-	return strstr(path, "//") || strstr(path, "/./") || strstr(path, "/../") ||
-	       (is_exact && (span_ends(span_str(path), SPAN_LIT("/.")) ||
-			     span_ends(span_str(path), SPAN_LIT("/.."))));
-}
-
-static void route_path_decode(struct conf *conf, struct route_path_conf *path)
-{
-	CLEANUP(arena_fini) struct arena arena;
-	const char **text = path->exact ? &path->exact : &path->prefix;
-
-	arena_init(&arena, SIZE_MAX / 2); /* bounded by the configuration */
-	struct span decoded = path_decode(span_str(*text), &arena);
-	const char *encoded = path_text_keep(conf, uri_encode(decoded, URI_DECODED_PATH, &arena));
-	path->decoded = path_text_keep(conf, decoded);
-	if (!path->decoded || !encoded) {
-		conf_error(conf, text, "out of memory");
-		return;
-	}
-	if (strlen(path->decoded) < decoded.len)
-		conf_error(conf, text,
-			   "\"%.80s\" can never match: with `normalize_paths`, a path with %%00 "
-			   "gets 400; remove the route",
-			   *text);
-	else if (path_has_removed_segment(path->decoded, path->exact))
-		conf_warn(conf, text,
-			  "\"%.80s\" can never match, because `normalize_paths` removes empty, "
-			  "\".\" and \"..\" segments: write the path without them",
-			  *text);
-	*text = encoded;
-}
-
-/* Copies the service's `route_order` to the route, and derives the path that `normalize_paths`
- * compares. Call it after the path has been checked. */
+/* Call it after the path has been checked. */
 static void route_matching_derive(struct conf *conf, const struct service_conf *service,
 				  struct route_conf *route)
 {
@@ -208,8 +159,8 @@ static void route_matching_derive(struct conf *conf, const struct service_conf *
 		conf_warn(conf, &route->path.before_regex,
 			  "`before_regex` has no effect with `route_order: file`: remove it, and "
 			  "put the route before those with a `regex`");
-	if (service->normalize_paths && (route->path.exact || route->path.prefix))
-		route_path_decode(conf, &route->path);
+	route->rewrites_normalized = service->normalize_paths;
+	route_path_derive(conf, route);
 }
 
 /* ---- conditions on variables ---- */
@@ -350,8 +301,6 @@ static void route_regex_check(struct conf *conf, const char *const *text)
 
 	if (*text && regex_new(span_str(*text), &regex, reterr) < 0)
 		conf_error(conf, text, "%s", reterr);
-	if (*text)
-		regex_syntax_warn(conf, text);
 	regex_free(regex);
 }
 
@@ -467,6 +416,8 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 {
 	for (size_t i = 0; i < service->n_routes; i++) {
 		struct route_conf *route = &service->routes[i];
+		size_t n_errors = conf_n_errors(conf);
+
 		spelling_fix_prefix(conf, &route->path.prefix);
 		spelling_fix_methods(route->match.methods, route->match.n_methods);
 		route_path_check(conf, &route->path);
@@ -485,22 +436,38 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		compress_check(conf, &route->compress);
 		if (route->proxy.pool || route->proxy.split.n_parts)
 			proxy_pools_check(conf, edge, &route->proxy);
+		if (conf_n_errors(conf) == n_errors)
+			route_conditions_check(conf, route);
 	}
 	if (service->n_routes == 0)
 		conf_error(conf, &service->routes, "expected at least one route");
 }
 
-static void on_unreachable_route(void *arg, enum route_shadow reason, const void *place,
+#define IS_COVERED                                                                                 \
+	"this route can never match: the route on line %u takes precedence for all of its "        \
+	"requests"
+
+static void covered_route_report(struct conf *conf, const void *place, const struct route *route,
 				 const struct route *by)
+{
+	unsigned line = conf_line(conf, route_place(by));
+
+	if (route_refuses(by->conf) || route_has_guards_of(by->conf, route->conf))
+		conf_warn(conf, place, IS_COVERED, line);
+	else if (conf_refuse(conf, place, "that route refuses every request",
+			     IS_COVERED ", and lacks its guards", line))
+		((struct route_conf *)(uintptr_t)by->conf)->is_closed =
+			true; /* not yet published */
+}
+
+static void on_unreachable_route(void *arg, enum route_shadow reason, const void *place,
+				 const struct route *route, const struct route *by)
 {
 	struct conf *conf = arg;
 
 	switch (reason) {
 	case ROUTE_SHADOW_COVERED:
-		conf_warn(conf, place,
-			  "this route can never match: the route on line %u takes precedence for "
-			  "all of its requests",
-			  conf_line(conf, route_place(by)));
+		covered_route_report(conf, place, route, by);
 		return;
 	case ROUTE_SHADOW_CONTRADICTION:
 		conf_warn(conf, place,
@@ -520,148 +487,6 @@ void routes_warn(struct conf *conf, const struct route_table *table, struct rege
 {
 	route_shadows_find(table, scratch, on_unreachable_route, conf);
 	fallbacks_warn(conf, table, scratch);
-}
-
-static bool text_is_ascii(const char *text)
-{
-	while (*text && isascii(*text))
-		text++;
-	return !*text;
-}
-
-/* A glob, a regular expression, or a placeholder such as "/{id}" or "/:id". */
-static bool looks_like_pattern(const char *path)
-{
-	const char *colon = strstr(path, "/:");
-
-	return strpbrk(path, "*\\") || strstr(path, "/{") || strstr(path, "/(") ||
-	       strstr(path, "/[") || span_ends(span_str(path), SPAN_LIT("$")) ||
-	       (colon && isalpha((unsigned char)colon[2]));
-}
-
-/* "\?" outside a character class. */
-static bool has_literal_question_mark(const char *regex)
-{
-	bool in_class = false;
-
-	for (const char *at = regex; *at; at++) {
-		if (*at == '[' || *at == ']')
-			in_class = *at == '[';
-		else if (*at == '\\' && at[1] && *++at == '?' && !in_class)
-			return true;
-	}
-	return false;
-}
-
-static bool has_nginx_operator(struct span regex)
-{
-	static const char *const operators[] = {
-		"~ ", "~*", "~^", "~/", "~\\.", "^~ ", "= /", "!~"
-	};
-
-	for (size_t i = 0; i < ARRAY_LEN(operators); i++) {
-		if (span_starts(regex, span_str(operators[i])))
-			return true;
-	}
-	return false;
-}
-
-/* Paths also begin and end with a slash, so this requires an anchor inside the delimiters, or a
- * flag after an expression with escapes. */
-static bool has_regex_delimiters(const char *regex)
-{
-	if (!regex[0] || !strchr("/#@!~\"'", regex[0]))
-		return false;
-	const char *last = strrchr(regex, regex[0]);
-	if (last == regex || last[1 + strspn(last + 1, "gimsux")])
-		return false;
-	return regex[1] == '^' || (last[-1] == '$' && last[-2] != '\\') ||
-	       (strcmp(last + 1, "i") == 0 && strchr(regex, '\\'));
-}
-
-void regex_syntax_warn(struct conf *conf, const char *const *regex)
-{
-	if (has_regex_delimiters(*regex))
-		conf_warn(conf, regex,
-			  "the delimiters of \"%.80s\" are part of the regular expression: remove "
-			  "them and any flags; \"(?i)\" at the start ignores case",
-			  *regex);
-	else if (has_nginx_operator(span_str(*regex)))
-		conf_warn(conf, regex,
-			  "the nginx operator at the start of \"%.80s\" is part of the regular "
-			  "expression: remove it; nginx's \"~*\" is \"(?i)\"",
-			  *regex);
-}
-
-static bool service_serves_files(const struct service_conf *service)
-{
-	for (size_t i = 0; i < service->n_routes; i++) {
-		if (service->routes[i].files.set)
-			return true;
-	}
-	return false;
-}
-
-static void route_path_warn(struct conf *conf, const struct service_conf *service,
-			    const struct route_path_conf *path)
-{
-	const char *const *text = path->exact ? &path->exact : &path->prefix;
-
-	if (*text && looks_like_pattern(*text))
-		conf_warn(conf, text,
-			  "\"%.80s\" is compared literally, not as a pattern: use `prefix` for all "
-			  "paths below one, or `regex`",
-			  *text);
-	if (!path->regex)
-		return;
-	if (has_literal_question_mark(path->regex))
-		conf_warn(conf, &path->regex,
-			  "\"\\?\" never matches, because the path excludes the query: use "
-			  "`match.query`");
-	/* Paths of files are matched again after decoding. */
-	if (!text_is_ascii(path->regex) && !strchr(path->regex, '%') && !service->normalize_paths &&
-	    !service_serves_files(service))
-		conf_warn(conf, &path->regex,
-			  "a regular expression sees the path percent-encoded, as clients send it: "
-			  "write non-ASCII characters as their UTF-8 escapes, such as %%C3%%BC");
-}
-
-static void match_query_warn(struct conf *conf, const struct match_value_conf *query)
-{
-	const char *const *value = query->value ? &query->value : &query->prefix;
-
-	if (strpbrk(query->name, "?&=# ") || !text_is_ascii(query->name))
-		conf_warn(conf, &query->name,
-			  "no query parameter is named \"%.80s\": write only the name, "
-			  "percent-encoded, and the value in `value`",
-			  query->name);
-	if (*value && (strpbrk(*value, "&# ") || !text_is_ascii(*value)))
-		conf_warn(conf, value,
-			  "the query is compared without decoding: percent-encode \"%.80s\" as "
-			  "clients do",
-			  *value);
-}
-
-static void route_match_warn(struct conf *conf, const struct match_conf *match)
-{
-	for (size_t i = 0; i < match->n_query; i++)
-		match_query_warn(conf, &match->query[i]);
-	for (size_t i = 0; i < match->n_cookies; i++) {
-		if (strpbrk(match->cookies[i].name, "=;"))
-			conf_warn(conf, &match->cookies[i].name,
-				  "no cookie name contains \"=\" or \";\": write only the name, "
-				  "and the value in `value`");
-	}
-	for (size_t i = 0; i < match->n_methods; i++) {
-		const char *method = match->methods[i];
-
-		if (strpbrk(method, "*|") || strcasecmp(method, "any") == 0 ||
-		    strcasecmp(method, "all") == 0)
-			conf_warn(conf, &match->methods[i],
-				  "\"%.80s\" is compared literally: list each method, or remove "
-				  "`methods` to match all",
-				  method);
-	}
 }
 
 static void match_scheme_warn(struct conf *conf, const struct listener_summary *listeners,
@@ -716,8 +541,6 @@ void route_warn(struct conf *conf, const struct listener_summary *listeners,
 {
 	uint64_t buffer_bytes = route->proxy.buffer_request_bytes;
 
-	route_path_warn(conf, service, &route->path);
-	route_match_warn(conf, &route->match);
 	match_scheme_warn(conf, listeners, service, route);
 	redirect_target_warn(conf, &route->redirect);
 	respond_warn(conf, service, route);

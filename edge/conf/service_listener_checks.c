@@ -171,3 +171,44 @@ void service_listeners_warn(struct conf *conf, const struct edge_conf *edge)
 				  "service have `tls`: add the HTTP listener, or remove it");
 	}
 }
+
+static bool name_list_has(const char *const *names, size_t n, const char *name)
+{
+	for (size_t i = 0; name && i < n; i++) {
+		if (strcmp(names[i], name) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool listener_skips_guards(const struct listener_section *listener,
+				  const struct service_conf *service)
+{
+	const struct tcp_conf *tcp = &listener->tcp;
+	bool uses_pool = name_list_has(service->pools, service->n_pools, tcp->pool),
+	     lacks_guard = false;
+
+	for (size_t i = 0; i < tcp->n_routes; i++)
+		uses_pool |= name_list_has(service->pools, service->n_pools, tcp->routes[i].pool);
+	for (size_t i = 0; i < service->n_guards; i++)
+		lacks_guard |=
+			!name_list_has(listener->guards, listener->n_guards, service->guards[i]);
+	return uses_pool && lacks_guard;
+}
+
+void service_tcp_guards_check(struct conf *conf, const struct edge_conf *edge,
+			      const struct service_conf *service)
+{
+	for (size_t i = 0; i < edge->n_listeners; i++) {
+		struct listener_section *listener = &edge->listeners[i];
+
+		if (!listener_skips_guards(listener, service) ||
+		    !conf_refuse(conf, &service->guards, "the listener closes every connection",
+				 "`guards` applies only to HTTP, and this service has no routes: "
+				 "set `guards` on the TCP listener \"%s\"",
+				 listener->name))
+			continue;
+		listener->tcp.pool = NULL;
+		listener->tcp.n_routes = 0;
+	}
+}

@@ -27,3 +27,6 @@ void service_listeners_check(struct conf *conf, const struct edge_conf *edge,
 bool service_has_tls_listener(const struct edge_conf *edge, const struct service_conf *service);
 /* Warns of listeners without a service, and of `https_only` without an HTTP listener. */
 void service_listeners_warn(struct conf *conf, const struct edge_conf *edge);
+/* For a service that has only `pools`: its guards must be those of the listeners that use them. */
+void service_tcp_guards_check(struct conf *conf, const struct edge_conf *edge,
+			      const struct service_conf *service);

@@ -51,7 +51,7 @@ static const struct conf_key service_keys[] = {
 	CONF_LIST_OF(struct service_conf, hosts, n_hosts, CONF_TYPE_STRING, CONF_OPTIONAL, "Host names of the service, without a port. `*.example.com` matches all subdomains, and `.example.com` also the domain itself. `www.example.*` matches any ending, and `~` starts a regular expression. `*` or `_` matches all other hosts. A single service without this key matches every host."),
 	CONF_LIST_OF(struct service_conf, listeners, n_listeners, CONF_TYPE_STRING, CONF_OPTIONAL, "Names of the listeners on which the service is reachable. The default is all. Services on different listeners may have the same host."),
 	CONF_CHOICE (struct service_conf, route_order, route_orders, "specific", "Which of several matching routes wins: the most `specific` one, as in nginx, or the first in the `file`, as in HAProxy."),
-	CONF_BOOL   (struct service_conf, normalize_paths, "false", "Routes match the path after percent-decoding, merging slashes and resolving `.` and `..`, as in nginx. The origin receives the path as the client sent it, unless the route rewrites the path."),
+	CONF_BOOL   (struct service_conf, normalize_paths, "false", "Rewrites, captures and file names start from the normalized path, as in nginx, so `%2F` and `//` become `/`. Otherwise they keep the client's spelling. Routes always match the normalized path."),
 	CONF_LIST   (struct service_conf, routes, n_routes, &route_section, CONF_OPTIONAL, "The routes of the service. At least one is required, unless the service only has `pools`."),
 	CONF_LIST_OF(struct service_conf, pools, n_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "For DNS failover of a TCP (layer 4) service: the pools that its TCP listeners use. The edge reports their health to the GTMs as the service's health. A service with this key needs no hosts or routes."),
 	CONF_LIST_OF(struct service_conf, required_pools, n_required_pools, CONF_TYPE_STRING, CONF_OPTIONAL, "Pools that the service cannot work without. The edge reports the service as down while one of them has no healthy origin, so DNS fails over. A route need not use the pool: it may only check a database, for example."),
@@ -292,7 +292,6 @@ static void http_keys_warn(struct conf *conf, const struct service_conf *service
 		const void *place;
 		const char *key;
 	} keys[] = {
-		{ service->n_guards, &service->guards, "guards" },
 		{ service->n_listeners, &service->listeners, "listeners" },
 		{ service->route_order, &service->route_order, "route_order" },
 		{ service->normalize_paths, &service->normalize_paths, "normalize_paths" },
@@ -314,11 +313,9 @@ static void http_keys_warn(struct conf *conf, const struct service_conf *service
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
 		if (keys[i].is_set)
 			conf_warn(conf, keys[i].place,
-				  "`%s` applies only to HTTP, and this service has no routes: %s",
-				  keys[i].key,
-				  keys[i].place == &service->guards
-					  ? "set `guards` on the TCP listener"
-					  : "remove it");
+				  "`%s` applies only to HTTP, and this service has no routes: "
+				  "remove it",
+				  keys[i].key);
 	}
 }
 
@@ -356,6 +353,7 @@ static void service_warn(struct conf *conf, const struct listener_summary *liste
 	for (size_t i = 0; i < service->n_required_pools; i++)
 		required_pool_warn(conf, &service->required_pools[i]);
 	if (service->n_routes == 0) {
+		service_tcp_guards_check(conf, conf_root(conf), service);
 		http_keys_warn(conf, service);
 		return;
 	}

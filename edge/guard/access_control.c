@@ -14,6 +14,7 @@
 #include "edge/guard/ip_list_parse.h"
 #include "edge/guard/rule.h"
 #include "edge/http/edge_metrics_list.h"
+#include "edge/http/url_readings.h"
 #include "edge/match/wildcard.h"
 
 enum { MAX_FILE_BYTES = 256 << 20 };
@@ -54,7 +55,7 @@ struct access_lookup {
  * either, so a rejecting rule then matches and an allowing rule does not. */
 static bool matches_on_error(const struct access_entry *entry)
 {
-	return entry->conf->action != ACCESS_ALLOW && entry->conf->action != ACCESS_EXEMPT;
+	return access_refuses(entry->conf);
 }
 
 static bool access_list_has(struct cred_source *list, const struct guard_request *req)
@@ -101,10 +102,10 @@ static void access_describe_request(const void *info, struct request_info *ret_i
 	*ret_info = *(const struct request_info *)info;
 }
 
-static bool access_request_matches(const struct access_entry *entry,
-				   const struct guard_request *req)
+static bool access_head_matches(const struct access_entry *entry, const struct guard_request *req,
+				const struct http_head *head)
 {
-	struct match_request request = { .head = req->info->request,
+	struct match_request request = { .head = head,
 					 .client = req->info->client,
 					 .scratch = req->scratch,
 					 .arena = req->arena,
@@ -112,8 +113,6 @@ static bool access_request_matches(const struct access_entry *entry,
 					 .subject = req->info,
 					 .hook = req->preview };
 
-	if (!entry->match)
-		return true;
 	struct span *groups =
 		arena_take(req->arena, match_groups(entry->match, NULL) * sizeof(*groups));
 	if (!groups)
@@ -125,6 +124,27 @@ static bool access_request_matches(const struct access_entry *entry,
 	if (!req->preview)
 		metric_add(req->worker->metrics, EDGE_METRIC_REGEX_LIMITS, request.n_limits);
 	return matches_on_error(entry);
+}
+
+/* Variables may test the URL. A rule that refuses then applies if any reading of the URL matches,
+ * and one that allows only if all do. */
+static bool access_request_matches(const struct access_entry *entry,
+				   const struct guard_request *req)
+{
+	const struct http_head *head = req->info->request;
+	const bool decisive = matches_on_error(entry);
+	struct url_readings readings;
+
+	if (!entry->match)
+		return true;
+	if (access_head_matches(entry, req, head) == decisive)
+		return decisive;
+	if (!entry->conf->n_variables || !url_is_ambiguous(head, true))
+		return !decisive;
+	int r = url_readings_begin(&readings, head, ~0U, req->arena);
+	while (r == URL_READING && access_head_matches(entry, req, &readings.head) != decisive)
+		r = url_readings_next(&readings);
+	return r == URL_READINGS_END ? !decisive : decisive;
 }
 
 static bool dn_matches(struct span name, const char *const *patterns, size_t n)
@@ -231,6 +251,8 @@ static enum guard_outcome access_admit(struct guard_rule *rule, struct guard_req
 
 	for (size_t i = 0; i < access->n; i++) {
 		struct access_entry *entry = &access->entries[i];
+		if (entry->conf->is_closed && !access_refuses(entry->conf))
+			continue;
 		if (!access_client_matches(entry, req) || !access_country_matches(entry, &lookup) ||
 		    !access_request_matches(entry, req) || !access_cert_matches(entry, &lookup))
 			continue;
@@ -411,7 +433,9 @@ static int access_entry_init(struct guard_builder *builder, struct access *acces
 
 int access_rules_make(struct guard_builder *builder)
 {
-	size_t n = builder->conf->n_access;
+	static const struct access_conf others = { .name = "(others)", .action = ACCESS_DENY };
+	const struct guard_conf *conf = builder->conf;
+	size_t n = conf->n_access + conf->denies_others;
 	struct access *access;
 	int r = 0;
 
@@ -423,7 +447,7 @@ int access_rules_make(struct guard_builder *builder)
 	access->rule = (struct guard_rule){ .kind = &access_kind, .stage = GUARD_STAGE_ACCESS };
 	access->n = n;
 	for (size_t i = 0; r == 0 && i < n; i++) {
-		access->entries[i].conf = &builder->conf->access[i];
+		access->entries[i].conf = i < conf->n_access ? &conf->access[i] : &others;
 		r = access_entry_init(builder, access, &access->entries[i]);
 	}
 	if (r < 0) {

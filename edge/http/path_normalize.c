@@ -204,6 +204,27 @@ struct span path_canonical(struct span path, struct arena *arena)
 	return r < 0 ? SPAN_NONE : uri_encode(resolved, URI_DECODED_PATH, arena);
 }
 
+size_t path_sent_offset(struct span sent, struct span normal)
+{
+	size_t at = 0;
+
+	for (size_t i = 0; i < normal.len && at < sent.len; i++) {
+		/* Skips empty and "." segments. */
+		for (size_t next = at; i > 0 && normal.at[i - 1] == '/' && next < sent.len;) {
+			uint8_t byte = uri_decode_byte(sent, &next);
+
+			if (byte == '.' && next < sent.len)
+				byte = uri_decode_byte(sent, &next);
+			if (byte != '/')
+				break;
+			at = next;
+		}
+		if (at < sent.len)
+			(void)uri_decode_byte(sent, &at);
+	}
+	return at;
+}
+
 bool path_is_hidden(struct span normal)
 {
 	static const struct span well_known = { (const uint8_t *)"/.well-known/", 13 };

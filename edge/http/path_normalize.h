@@ -28,6 +28,9 @@ struct span path_canonical(struct span path, struct arena *arena);
  * slash, drops `;` parameters, and resolves empty, "." and ".." segments. The result is usually
  * `path` itself, otherwise in the arena. Errors: -ENOBUFS. */
 int path_resolve_lenient(struct span path, struct arena *arena, struct span *ret_resolved);
+/* Returns how many bytes of `sent`, which has no "..", spell `normal`, the beginning of its
+ * path_resolve(). */
+size_t path_sent_offset(struct span sent, struct span normal);
 /* Returns true if a segment starts with a dot, except a leading ".well-known" (RFC 8615). */
 bool path_is_hidden(struct span normal);
 /* Returns what follows the last dot of the last segment; empty without a dot. */

@@ -85,8 +85,7 @@ struct span uri_one_slash(struct span path)
 	return path;
 }
 
-/* Returns the next byte, percent-decoded once. */
-static uint8_t uri_decode_byte(struct span path, size_t *at)
+uint8_t uri_decode_byte(struct span path, size_t *at)
 {
 	size_t i = *at;
 

@@ -25,3 +25,5 @@ struct span uri_encode(struct span text, enum uri_part part, struct arena *arena
 struct span uri_one_slash(struct span path);
 /* Returns true if the path has a ".." segment, before or after decoding. */
 bool uri_path_has_dotdot(struct span path);
+/* Returns the byte at *at, percent-decoded once, and advances *at. Keeps a malformed escape. */
+uint8_t uri_decode_byte(struct span path, size_t *at);

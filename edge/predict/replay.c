@@ -204,9 +204,14 @@ static void replay_action(struct replay_run *run)
 	struct arena *arena = run->in->arena;
 	const struct http_head *input =
 		route_rewrite_input(route, &run->head, run->found.path, arena);
+	const struct match_request request = { .head = &run->head,
+					       .path = run->found.path,
+					       .scratch = run->in->scratch,
+					       .arena = arena };
 	struct url_target url = { .target = run->head.target };
 
 	replay_set_route(&run->result, route, arena);
+	(void)route_respell_captures(route, &request, &run->found.captures);
 	if (route->rewrite && input &&
 	    rewrite_target(route->rewrite, input, &run->info, arena, &url) == REWRITE_TRAVERSAL)
 		replay_refuse(run, REASON_CLIENT_MALFORMED);

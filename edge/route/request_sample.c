@@ -298,7 +298,8 @@ void sample_set_request(struct request_sample *sample, const struct service *ser
 	sample->client = prefix_of(request->client, WHOLE_ADDRESS_BITS);
 	sample->is_secure = request->secure;
 	sample->is_preflight = cors_is_preflight(head);
-	sample_set_text(sample, head->method_text, head->host, request->path);
+	sample_set_text(sample, head->method_text, head->host,
+			span_starts(head->path, SPAN_LIT("/")) ? head->path : request->path);
 	add_sample_names(sample, head);
 	request->hook = &writer.hook;
 	if (service->routes.has_conditions)

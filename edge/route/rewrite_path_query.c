@@ -6,16 +6,17 @@
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
+#include "edge/http/path_normalize.h"
 #include "edge/http/uri_escape.h"
 #include "edge/log/variables.h"
 #include "edge/match/wildcard.h"
 
 struct rewrite {
-	const struct rewrite_conf *conf;   /* borrowed */
-	struct span prefix;                /* borrowed; the route's, without a trailing slash */
-	struct var_template *path;         /* owned; the replacement; NULL: unchanged */
-	struct var_template **values;      /* owned; one for each parameter in `set` */
-	struct var_template *query;        /* owned; `query.replace`; NULL: none */
+	const struct rewrite_conf *conf; /* borrowed */
+	struct span prefix;              /* borrowed; the route's, decoded, without a last slash */
+	struct var_template *path;       /* owned; the replacement; NULL: unchanged */
+	struct var_template **values;    /* owned; one for each parameter in `set` */
+	struct var_template *query;      /* owned; `query.replace`; NULL: none */
 	struct response_rewrite *response; /* owned; NULL: none */
 };
 
@@ -111,21 +112,13 @@ void rewrite_key_vars(const struct rewrite *rewrite, struct buf *out)
 		edge_vars_vary_key(rewrite->values[i], out);
 }
 
-/* A route with `files` is chosen by the decoded path, so the request may encode its prefix. */
-static struct span after_prefix(struct span path, struct span prefix)
-{
-	if (span_starts(path, prefix))
-		return span_from(path, prefix.len);
-	for (size_t i = 0; i < prefix.len && path.len; i++)
-		path = span_from(path, path.at[0] == '%' ? strlen("%XX") : 1);
-	return path;
-}
-
 static int rewrite_path(const struct rewrite *rewrite, const struct http_head *request,
 			struct request_info *info, struct arena *arena, struct url_target *to)
 {
-	struct span rest =
-		rewrite->conf->path ? SPAN_LIT("") : after_prefix(request->path, rewrite->prefix);
+	struct span rest = rewrite->conf->path
+				   ? SPAN_LIT("")
+				   : span_from(request->path,
+					       path_sent_offset(request->path, rewrite->prefix));
 	struct span begin = uri_encode(var_expand(rewrite->path, info, arena), URI_PATH, arena);
 
 	if (!begin.at)

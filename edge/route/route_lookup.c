@@ -4,22 +4,13 @@
  * longest proper prefix. A binary search finds the last entry that does not sort after the
  * request's path, and its links lead to all matching prefixes. Regular expressions are tried in
  * order.
- *
- * Clients percent-encode a path such as /über in either case, or not at all. Such a route is added
- * once for each spelling (an alias), so that requests are still compared byte for byte.
  */
 #include "edge/route/route_lookup.h"
-
-#include <ctype.h>
 
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/cache/memory_store.h"
-#include "edge/http/path_normalize.h"
-#include "edge/http/uri_escape.h"
 #include "edge/log/variables.h"
-
-enum { MAX_ALIASES = 3 };
 
 static int route_init_cache(struct route *route, const struct route_pools *pools)
 {
@@ -45,11 +36,12 @@ static int route_init_path(struct route *route)
 		      : path->regex        ? ROUTE_REGEX
 		      : path->before_regex ? ROUTE_PREFIX_FIRST
 					   : ROUTE_PREFIX;
-	route->url_path = span_str(route->alias ?: path->exact ?: path->prefix);
+	route->url_path = span_str(path->encoded ?: path->exact ?: path->prefix);
 	route->path = path->decoded ? span_str(path->decoded) : route->url_path;
 	if (!path->regex)
 		return 0;
-	return err_pass(regex_new(span_str(path->regex), &route->regex, reterr));
+	return err_pass(
+		regex_new(span_str(path->decoded_regex ?: path->regex), &route->regex, reterr));
 }
 
 static int route_init_match(struct route *route)
@@ -100,7 +92,7 @@ static int route_init_rewrites(struct route *route)
 		r = header_rules_new(&conf->response_headers, &route->response_rules, &place,
 				     reterr);
 	if (r == 0)
-		r = rewrite_new(&conf->rewrite, route->url_path, &route->rewrite, &place, reterr);
+		r = rewrite_new(&conf->rewrite, route->path, &route->rewrite, &place, reterr);
 	if (r < 0)
 		return err_pass(r);
 	match_vary_key(route->match, &text);
@@ -182,72 +174,6 @@ static int route_init(struct route *route, const struct route_pools *pools)
 	return r < 0 ? err_pass(r) : err_pass(route_init_action(route, pools));
 }
 
-/* ---- aliases ---- */
-
-/* Converts the case of the hex digits in escapes. .at is NULL without memory. */
-static struct span escapes_convert(struct span path, int (*convert)(int), struct arena *arena)
-{
-	uint8_t *out = path.at ? arena_take_bytes(arena, path.len) : NULL;
-
-	for (size_t i = 0; out && i < path.len; i++) {
-		bool is_digit =
-			(i > 0 && path.at[i - 1] == '%') || (i > 1 && path.at[i - 2] == '%');
-		out[i] = is_digit ? (uint8_t)convert(path.at[i]) : path.at[i];
-	}
-	return span_of(out, out ? path.len : 0);
-}
-
-/* Returns the path itself if decoding would change its segments. */
-static struct span path_decoded(struct span path, struct arena *arena)
-{
-	struct span decoded = path;
-	size_t len = path.len;
-
-	for (size_t i = 0; i < path.len; i++)
-		len -= path.at[i] == '%' ? 2 : 0;
-	if (path_normalize(path, arena, &decoded) < 0)
-		return SPAN_NONE;
-	return decoded.len == len ? decoded : path;
-}
-
-static bool has_aliases(const struct route_conf *conf)
-{
-	if (conf->path.decoded)
-		return false;
-	for (const char *at = conf->path.exact ?: conf->path.prefix; at && *at; at++) {
-		if (!isalnum((unsigned char)*at) && !strchr("/-._~", *at))
-			return true;
-	}
-	return false;
-}
-
-/* Appends routes that have only `conf` and `alias` yet. */
-static int aliases_add(struct route_table *table, const struct route_conf *conf)
-{
-	CLEANUP(arena_fini) struct arena arena;
-	struct span path = span_str(conf->path.exact ?: conf->path.prefix);
-
-	arena_init(&arena, SIZE_MAX / 2); /* bounded by the configuration */
-	struct span encoded = uri_encode(path, URI_PATH, &arena);
-	const struct span spellings[1 + MAX_ALIASES] = {
-		path,
-		escapes_convert(encoded, toupper, &arena),
-		escapes_convert(encoded, tolower, &arena),
-		path_decoded(path, &arena),
-	};
-	for (size_t i = 1; i < ARRAY_LEN(spellings); i++) {
-		if (!spellings[i].at)
-			return err_new(-ENOMEM);
-		if (span_eq(spellings[i], path) || span_eq(spellings[i], spellings[i - 1]))
-			continue;
-		char *alias = strndup((const char *)spellings[i].at, spellings[i].len);
-		if (!alias)
-			return err_new(-ENOMEM);
-		table->routes[table->n_routes++] = (struct route){ .conf = conf, .alias = alias };
-	}
-	return 0;
-}
-
 /* ---- sorting ---- */
 
 static int compare_spans(struct span a, struct span b)
@@ -258,11 +184,8 @@ static int compare_spans(struct span a, struct span b)
 	return r ? r : (a.len > b.len) - (a.len < b.len);
 }
 
-/* Regular expressions keep the file's order. A configured spelling precedes an alias. */
 static int compare_positions(const struct route *a, const struct route *b)
 {
-	if ((a->kind == ROUTE_REGEX || a->conf->in_file_order) && a->conf != b->conf)
-		return a->conf < b->conf ? -1 : 1;
 	return (a > b) - (a < b);
 }
 
@@ -340,14 +263,11 @@ static void index_route_paths(struct route_table *table)
 static int compile_routes(struct route_table *table, const struct route_conf *confs,
 			  const struct route_pools *pools)
 {
-	for (size_t i = 0, n_confs = table->n_routes; i < n_confs; i++) {
-		table->routes[i].conf = &confs[i];
-		int r = has_aliases(&confs[i]) ? aliases_add(table, &confs[i]) : 0;
-		if (r < 0)
-			return err_pass(r);
-	}
+	bool has_default = false, restricts = false;
+
 	for (size_t i = 0; i < table->n_routes; i++) {
 		struct route *route = &table->routes[i];
+		route->conf = &confs[i];
 		int r = route_init(route, pools);
 		if (r < 0)
 			return err_pass(r);
@@ -355,9 +275,12 @@ static int compile_routes(struct route_table *table, const struct route_conf *co
 		table->max_captures = MAX(table->max_captures, route->n_captures);
 		table->has_conditions |= route->match != NULL;
 		table->caches |= route->cache != NULL;
-		table->guarded |= route->conf->n_guards > 0;
+		restricts |= route_restricts(route->conf);
+		has_default |= !route->match && !route->regex && route->kind != ROUTE_EXACT &&
+			       route->path.len <= 1;
 		table->in_file_order = route->conf->in_file_order;
 	}
+	table->is_open = has_default && !restricts;
 	if (table->n_routes)
 		qsort(table->order, table->n_routes, sizeof(const struct route *), compare_routes);
 	if (!table->in_file_order)
@@ -370,8 +293,6 @@ int route_table_init(struct route_table *table, const struct route_conf *confs, 
 {
 	size_t max = n_confs + 1;
 
-	for (size_t i = 0; i < n_confs; i++)
-		max += has_aliases(&confs[i]) ? MAX_ALIASES : 0;
 	*table = (struct route_table){ .n_routes = n_confs };
 	table->routes = calloc(max, sizeof(*table->routes));
 	table->order = calloc(max, sizeof(struct route *));
@@ -402,7 +323,6 @@ void route_table_fini(struct route_table *table)
 		match_free(route->match);
 		regex_free(route->regex);
 		free(route->captures);
-		free(route->alias);
 	}
 	free(table->routes);
 	free(table->order);

@@ -64,10 +64,15 @@ struct route_conf {
 	/* Either `exact`, or `prefix`, `regex` or both; a path must then match both. */
 	struct route_path_conf {
 		const char *prefix, *exact, *regex;
-		bool before_regex;   /* only with `prefix` alone */
-		const char *decoded; /* derived: `exact` or `prefix`, with `normalize_paths` */
+		bool before_regex; /* only with `prefix` alone */
+		/* Derived; NULL: as it is written. */
+		const char *decoded, *encoded; /* `exact` or `prefix` */
+		const char *decoded_regex;
 	} path;
-	bool in_file_order; /* derived from the service's `route_order` */
+	bool in_file_order;       /* derived from the service's `route_order` */
+	bool rewrites_normalized; /* derived from the service's `normalize_paths` */
+	bool is_closed; /* invalid, in a stored revision: it refuses every request that it matches
+			 */
 	struct match_conf match;
 	/* Exactly one is set, except that `proxy` may be the fallback of `files`. */
 	struct route_proxy_conf proxy;
@@ -103,9 +108,8 @@ enum route_path_kind { ROUTE_EXACT, ROUTE_PREFIX_FIRST, ROUTE_REGEX, ROUTE_PREFI
 struct route {
 	const struct route_conf *conf; /* borrowed */
 	enum route_path_kind kind;
-	struct span path;      /* the exact path or the prefix; empty: any */
-	struct span url_path;  /* `path`, but percent-encoded with `normalize_paths` */
-	char *alias;           /* owned; `path` in another percent-encoding; NULL: as configured */
+	struct span path;      /* the exact path or the prefix, decoded; empty: any */
+	struct span url_path;  /* `path`, but percent-encoded */
 	struct regex *regex;   /* owned; ROUTE_REGEX */
 	struct match *match;   /* owned; NULL: no other conditions */
 	struct span *captures; /* owned; group names, those of the path first */
@@ -143,7 +147,7 @@ struct route_path {
 };
 
 struct route_table {
-	struct route *routes; /* owned; in file order, then the aliases */
+	struct route *routes; /* owned; in file order */
 	size_t n_routes;
 	const struct route **order; /* owned; sorted for lookup */
 	struct route_path *paths;   /* owned, sorted by their text */
@@ -153,7 +157,7 @@ struct route_table {
 	bool has_first;      /* some route is ROUTE_PREFIX_FIRST */
 	bool has_conditions; /* some route has `match` */
 	bool caches;         /* some route has a cache */
-	bool guarded;        /* some route has its own guards */
+	bool is_open;        /* every path has a route, and no route restricts */
 	uint32_t max_captures;
 };
 
@@ -190,3 +194,15 @@ bool route_is_reachable(const struct route *route, const struct route *last,
 			struct match_request *request);
 /* Tests whether `route` lists every guard that `other` lists. */
 bool route_has_guards_of(const struct route_conf *route, const struct route_conf *other);
+
+/* Tests whether the route answers with an error. */
+static inline bool route_refuses(const struct route_conf *route)
+{
+	return route->is_closed || (route->respond.set && route->respond.status >= 400);
+}
+
+/* Tests whether a request could gain by missing the route. */
+static inline bool route_restricts(const struct route_conf *route)
+{
+	return route->n_guards || route_refuses(route);
+}

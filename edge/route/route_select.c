@@ -7,6 +7,7 @@
 #include "core/base/error.h"
 #include "edge/http/path_normalize.h"
 #include "edge/http/uri_escape.h"
+#include "edge/http/url_readings.h"
 
 /* As with nginx's proxy_pass without a URI. */
 static bool origin_gets_client_path(const struct route_conf *route)
@@ -14,10 +15,17 @@ static bool origin_gets_client_path(const struct route_conf *route)
 	return route->proxy.set && !route->rewrite.prefix && !route->rewrite.path;
 }
 
+/* With "..", no part of the client's path need correspond to the part that a route matched. */
+static bool keeps_spelling(const struct route_conf *route, struct span sent)
+{
+	return !route->rewrites_normalized && !uri_path_has_dotdot(sent);
+}
+
 const struct http_head *route_rewrite_input(const struct route *route, const struct http_head *head,
 					    struct span path, struct arena *arena)
 {
-	if (!path.at || origin_gets_client_path(route->conf))
+	if (!path.at || origin_gets_client_path(route->conf) ||
+	    keeps_spelling(route->conf, head->path))
 		return head;
 	struct http_head *copy = arena_take(arena, sizeof(*copy));
 	if (!copy)
@@ -27,79 +35,102 @@ const struct http_head *route_rewrite_input(const struct route *route, const str
 	return copy->path.at ? copy : NULL;
 }
 
-/* ---- paths that an origin could resolve to a route with other guards ---- */
-
-static bool has_same_guards(const struct route_conf *a, const struct route_conf *b)
+bool route_respell_captures(const struct route *route, const struct match_request *request,
+			    struct request_captures *captures)
 {
-	bool same = a->n_guards == b->n_guards;
+	const struct span sent = request->head->path, path = request->path;
 
-	for (size_t i = 0; same && i < a->n_guards; i++)
-		same = strcmp(a->guards[i], b->guards[i]) == 0;
-	return same;
-}
-
-/* Routes match the path as received, and it is forwarded unchanged. Most origins read /%61dmin as
- * /admin, so such a path could bypass the guards of /admin. */
-static bool raw_path_evades_guard(const struct route_table *table, struct match_request *request,
-				  const struct route *route)
-{
-	const struct route *other;
-	struct request_captures captures;
-	struct span normalized;
-
-	if (path_resolve_lenient(request->path, request->arena, &normalized) < 0)
+	if (!route->regex || path.at == sent.at || !span_starts(sent, SPAN_LIT("/")) ||
+	    !keeps_spelling(route->conf, sent))
 		return true;
-	if (normalized.at == request->path.at)
+	struct span *values = arena_take(request->arena, captures->n * sizeof(*values));
+	if (!values)
 		return false;
-	request->path = normalized;
-	int r = route_find(table, request, &other, &captures);
-	return r < 0 || (r == ROUTE_FOUND && !has_same_guards(route->conf, other->conf));
+	memcpy(values, captures->values, captures->n * sizeof(*values));
+	if (regex_match(route->regex, request->scratch, path, values) != REGEX_MATCH)
+		return false;
+	for (uint32_t i = 0; i < route->n_path_captures; i++) {
+		if (!values[i].at)
+			continue;
+		size_t from = (size_t)(values[i].at - path.at), to = from + values[i].len;
+		size_t end =
+			to == path.len ? sent.len : path_sent_offset(sent, span_first(path, to));
+
+		values[i] = span_from(span_first(sent, end),
+				      path_sent_offset(sent, span_first(path, from)));
+	}
+	captures->values = values;
+	return true;
 }
 
-static bool reading_evades_guard(const struct route_table *table, struct match_request *request,
-				 const struct route_selection *found, struct span path)
+/* ---- URLs that an origin could read as those of a more restricted route ---- */
+
+/* As in nginx, `//api/` may reach the origin of `/api/` although all other paths are refused. */
+static bool is_refused_by_default(const struct route *route, struct match_request request,
+				  const struct route_selection *found)
+{
+	request.path = found->path;
+	return !route->match && route_refuses(route->conf) && route_matches_path(route, &request);
+}
+
+static bool reading_evades_route(const struct route_table *table, struct match_request *request,
+				 const struct route_selection *found, unsigned deviations)
 {
 	struct request_captures captures;
 	const struct route *other;
 
-	if (!path.at)
-		return true;
-	if (!span_starts(path, SPAN_LIT("/")) || span_eq(path, found->path))
-		return false;
-	request->path = path;
 	int r = route_find(table, request, &other, &captures);
-	return r < 0 || (r == ROUTE_FOUND && !route_has_guards_of(found->route->conf, other->conf));
+	if (r < 0 || request->n_limits)
+		return true;
+	if (r == ROUTE_NONE)
+		return deviations & ~(unsigned)(URL_KEEPS_EMPTY_SEGMENTS | URL_KEEPS_DOT_SEGMENTS |
+						URL_KEEPS_ENCODED_DOTS);
+	if (deviations == URL_KEEPS_EMPTY_SEGMENTS && is_refused_by_default(other, *request, found))
+		return false;
+	return route_refuses(other->conf) || !route_has_guards_of(found->route->conf, other->conf);
 }
 
-/* An origin may resolve more than the edge (`/admin;x/`), or less (`/admin/../public`). A decoded
- * line feed can also make a regular expression fail, because "." does not match it. */
-static bool normalized_path_evades_guard(const struct route_table *table,
-					 struct match_request *request,
-					 const struct route_selection *found)
+/* Returns the deviations that can make a difference on this route. */
+static unsigned route_deviations(const struct route_table *table, const struct route *route,
+				 struct span sent)
 {
-	struct arena *arena = request->arena;
-	struct span lenient;
+	unsigned of_query = table->has_conditions ? URL_DECODES_QUERY : 0;
+	unsigned of_path = route->conf->proxy.set ? ~(unsigned)URL_DECODES_QUERY : 0;
 
-	if (!found->route->conf->proxy.set)
+	/* The route itself is written with "%2F". */
+	if (span_starts(sent, route->url_path) && route->conf->path.encoded &&
+	    strcasestr(route->conf->path.encoded, "%2F"))
+		of_path &= ~(unsigned)URL_KEEPS_ENCODED_SLASH;
+	return of_path | of_query;
+}
+
+static bool url_evades_route(const struct route_table *table, struct match_request *request,
+			     const struct route_selection *found)
+{
+	const struct http_head *received = request->head;
+	struct url_readings readings;
+
+	if (table->is_open || route_refuses(found->route->conf) ||
+	    !url_is_ambiguous(received, table->has_conditions))
 		return false;
 	const struct http_head *sent =
-		route_rewrite_input(found->route, request->head, found->path, arena);
-	return !sent || path_resolve_lenient(sent->path, arena, &lenient) < 0 ||
-	       reading_evades_guard(table, request, found, lenient) ||
-	       reading_evades_guard(table, request, found, path_decode(sent->path, arena)) ||
-	       (span_find(found->path, '\n') < found->path.len &&
-		reading_evades_guard(table, request, found, sent->path));
-}
+		route_rewrite_input(found->route, received, found->path, request->arena);
+	int r = sent ? url_readings_begin(&readings, sent,
+					  route_deviations(table, found->route, sent->path),
+					  request->arena)
+		     : -ENOBUFS;
 
-static bool path_evades_guard(const struct route_table *table, struct match_request *request,
-			      const struct route_selection *found)
-{
-	bool evades = table->guarded &&
-		      (found->path.at ? normalized_path_evades_guard(table, request, found)
-				      : raw_path_evades_guard(table, request, found->route));
-
-	/* In such a service, a route that was skipped at a limit may be one that refuses. */
-	return evades || (request->n_limits && (found->path.at || table->in_file_order));
+	for (; r == URL_READING; r = url_readings_next(&readings)) {
+		request->head = &readings.head;
+		request->path = readings.path;
+		/* Only a condition on a variable can tell the first reading from the lookup's. */
+		if ((readings.deviations || table->has_conditions) &&
+		    reading_evades_route(table, request, found, readings.deviations))
+			break;
+	}
+	request->head = received;
+	request->path = found->path;
+	return r != URL_READINGS_END;
 }
 
 /* ---- the lookup ---- */
@@ -119,27 +150,19 @@ static struct span target_with_slash(const struct route_table *table, struct mat
 	if (!target.at || route_find(table, &request, &route, &captures) != ROUTE_FOUND ||
 	    route->kind == ROUTE_EXACT || route->direct || !span_eq(route->path, request.path))
 		return SPAN_NONE;
-	if (request.is_decoded)
-		target = span_str(arena_printf(arena, "%.*s%.*s", SPAN_FMT(route->url_path),
-					       SPAN_FMT(span_from(target, request.path.len))));
+	target = span_str(arena_printf(arena, "%.*s%.*s", SPAN_FMT(route->url_path),
+				       SPAN_FMT(span_from(target, request.path.len))));
 	return uri_encode(uri_one_slash(target), URI_FULL, arena);
 }
 
-/* File names are percent-decoded, so the route is matched again by the file's name. Returns as
- * route_find() does. */
-static int route_find_by_file(const struct route_table *table, struct match_request *request,
-			      struct route_selection *found)
+/* Without `normalize_paths`, a path with ".." or "%2F" names no file. Errors: -ENOBUFS. */
+static int select_file_path(struct match_request *request, struct route_selection *found)
 {
-	found->file_path = found->path;
-	int r = found->path.at
-			? 0
-			: path_normalize(request->head->path, request->arena, &found->file_path);
-	if (r < 0)
-		return err_pass(r);
-	if (!found->file_path.len || span_eq(found->file_path, request->path))
-		return ROUTE_FOUND;
-	request->path = found->file_path;
-	return route_find(table, request, &found->route, &found->captures);
+	if (found->route->conf->rewrites_normalized) {
+		found->file_path = found->path;
+		return 0;
+	}
+	return err_pass(path_normalize(request->head->path, request->arena, &found->file_path));
 }
 
 enum close_reason route_select(const struct service *service, struct match_request *request,
@@ -147,26 +170,30 @@ enum close_reason route_select(const struct service *service, struct match_reque
 {
 	const struct route_table *table = &service->routes;
 	struct route_selection *found = ret_selection;
-	int r;
+	/* "OPTIONS *" asks about the whole server. */
+	struct span sent = span_starts(request->head->path, SPAN_LIT("/")) ? request->head->path
+									   : SPAN_LIT("/");
 
 	*found = (struct route_selection){ .route = NULL };
-	if (service->conf->normalize_paths) {
-		r = path_resolve(request->path, request->arena, &found->path);
-		/* In nginx and many origins, but not here, `$` also matches before a final newline.
-		 */
-		if (r != PATH_OK || span_ends(found->path, SPAN_LIT("\n")))
-			return r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED;
-		request->path = found->path;
-		request->is_decoded = true;
-	}
+	int r = path_resolve(sent, request->arena, &found->path);
+	/* In nginx and many origins, but not here, `$` also matches before a final newline. */
+	if (r != PATH_OK || found->path.at[found->path.len - 1] == '\n')
+		return r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED;
+	request->path = found->path;
+	request->is_decoded = service->conf->normalize_paths || found->path.at != sent.at;
 	r = route_find(table, request, &found->route, &found->captures);
+	/* A route that was skipped at a limit may be one that restricts. */
+	if (request->n_limits)
+		return REASON_GUARD_BAD_PATH;
 	if (r == ROUTE_NONE && !table->in_file_order)
 		found->with_slash = target_with_slash(table, *request);
-	if (r == ROUTE_FOUND && found->route->files)
-		r = route_find_by_file(table, request, found);
 	if (r != ROUTE_FOUND)
 		return r < 0 ? REASON_MEMORY : REASON_NO_ROUTE;
-	if (found->path.at && !captures_encode(&found->captures, request->arena))
+	if (found->route->conf->is_closed)
+		return REASON_GUARD_DENIED;
+	if (found->route->files && select_file_path(request, found) < 0)
 		return REASON_MEMORY;
-	return path_evades_guard(table, request, found) ? REASON_GUARD_BAD_PATH : REASON_DONE;
+	if (request->is_decoded && !captures_encode(&found->captures, request->arena))
+		return REASON_MEMORY;
+	return url_evades_route(table, request, found) ? REASON_GUARD_BAD_PATH : REASON_DONE;
 }

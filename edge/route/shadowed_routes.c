@@ -151,18 +151,18 @@ static void check_route_reachable(const struct shadow_search *search, const stru
 	const void *place = route_place(route);
 
 	if (match_is_contradictory(route->match, &place)) {
-		search->on_shadow(search->arg, ROUTE_SHADOW_CONTRADICTION, place, NULL);
+		search->on_shadow(search->arg, ROUTE_SHADOW_CONTRADICTION, place, route, NULL);
 		return;
 	}
 	if (route->regex && !regex_may_match_prefix(route->regex, search->scratch, begin)) {
-		search->on_shadow(search->arg, ROUTE_SHADOW_NO_PATH, place, NULL);
+		search->on_shadow(search->arg, ROUTE_SHADOW_NO_PATH, place, route, NULL);
 		return;
 	}
 	const struct route *by = search->table->in_file_order
 					 ? find_covering_earlier(search, route)
 					 : find_covering_route(search->table, route);
 	if (by)
-		search->on_shadow(search->arg, ROUTE_SHADOW_COVERED, place, by);
+		search->on_shadow(search->arg, ROUTE_SHADOW_COVERED, place, route, by);
 }
 
 void route_shadows_find(const struct route_table *table, struct regex_scratch *scratch,
@@ -170,6 +170,6 @@ void route_shadows_find(const struct route_table *table, struct regex_scratch *s
 {
 	const struct shadow_search search = { table, scratch, on_shadow, arg };
 
-	for (size_t i = 0; i < table->n_routes && !table->routes[i].alias; i++)
+	for (size_t i = 0; i < table->n_routes; i++)
 		check_route_reachable(&search, &table->routes[i]);
 }

@@ -14,7 +14,7 @@ enum route_shadow {
 
 /* `place` points into the route's configuration. `by` is set for ROUTE_SHADOW_COVERED. */
 typedef void (*route_shadow_fn)(void *arg, enum route_shadow shadow, const void *place,
-				const struct route *by);
+				const struct route *route, const struct route *by);
 /* Returns the address of the path in the route's configuration. */
 const void *route_place(const struct route *route);
 void route_shadows_find(const struct route_table *table, struct regex_scratch *scratch,

@@ -124,7 +124,7 @@ def test_files_come_whole_with_what_is_to_be_said_of_them(get, folder):
         assert again.status == 304 and again.body == b"" and again.fields["etag"] == got.fields["etag"]
 
 
-@pytest.mark.parametrize("path", [b"feature%2Flogin", b"docs%2findex.html", b".env", b"tree/.config/app", b"100%", b"a%00",
+@pytest.mark.parametrize("path", [b"feature%2Flogin", b"docs%2findex.html", b".env", b"tree/.config/app",
                                   b"docs/%2e%2e/small.txt", b"x" * 300, b"long/" * 1000, b"small.txt/x", b"out", b"fifo"],
                          ids=lambda path: path[:20].decode())
 def test_a_path_that_is_never_opened_goes_on_to_the_next_try(edge, path):
@@ -198,11 +198,16 @@ def test_compressed_files_go_to_who_takes_them(get):
     assert "vary" not in get("/small.txt").fields
 
 
+@pytest.mark.parametrize("path", [b"100%", b"a%00"])
+def test_an_invalid_path_is_refused(edge, path):
+    assert Got(ask(edge, b"/spa/" + path)).status == 400
+
+
 def test_rewritten_paths_are_what_is_looked_for(get):
     assert get("/u/index/page").body == b"<p>docs"
     assert get("/u/%69ndex/page").body == b"<p>docs"
     assert get("/u/other/page").status == 404
-    assert get("/u/%2e%2e%2findex/page").status == 400
+    assert get("/u/%2e%2e%2findex/page").status == 404
 
 
 def test_what_is_not_there_goes_to_the_pool(edge, get):

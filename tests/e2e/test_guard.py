@@ -68,12 +68,13 @@ def test_a_route_asks_its_service_s_guards_too(edge):
     assert edge.metric('meridian_edge_guard_refused_total{guard="staff",rule="rest"}') == 1
 
 
-@pytest.mark.parametrize("path", ["/%73taff/a", "//staff/a", "/x/../staff/a", "/x/%2e%2e/staff/a", "/x%2f..%2fstaff/a",
-                                  "/staff;x/a", "/x\\..\\staff/a", "/trial/../staff/a"])
-def test_another_spelling_does_not_lead_past_a_guard(edge, path):
-    assert curl(f"{edge.url}{path}", "-H", f"Host: {WWW}", "--path-as-is").status == 400
+@pytest.mark.parametrize("path, status", [
+    *[(path, 403) for path in ("/%73taff/a", "//staff/a", "/x/../staff/a", "/x/%2e%2e/staff/a", "/x%2f..%2fstaff/a")],
+    *[(path, 400) for path in ("/staff;x/a", "/x\\..\\staff/a", "/staff/../a", "/trial/../staff/a")]])
+def test_another_spelling_does_not_lead_past_a_guard(edge, path, status):
+    assert curl(f"{edge.url}{path}", "-H", f"Host: {WWW}", "--path-as-is").status == status
     assert not edge.origin.requests(path)
-    assert edge.log_line(" 400 guard-evaded -")
+    assert edge.log_line(" 400 guard-evaded -" if status == 400 else " 403 guard-denied ")
 
 
 def test_what_is_coded_passes_where_it_leads_past_nothing(edge):
@@ -109,7 +110,8 @@ def test_what_guards_nothing_is_told_of(tmp_path):
     edge = OneEdge(tmp_path)
     edge.program.config["guards"] = [
         {"name": "forgotten", "access": [{"name": "all"}]},
-        {"name": "open", "access": [{"name": "office", "action": "allow", "clients": ["192.0.2.0/24"]}]},
+        {"name": "open", "access": [{"name": "bots", "clients": ["198.51.100.0/24"]},
+                                    {"name": "office", "action": "allow", "clients": ["192.0.2.0/24"]}]},
     ]
     edge.program.config["services"][0]["guards"] = ["open"]
     edge.program.write_config()

@@ -59,7 +59,7 @@ def test_file_order_adds_no_slash(site):
 
 @pytest.mark.parametrize("host, prefix", [("file", "/o"), ("regex", "")])
 def test_another_spelling_does_not_evade_a_guard(site, host, prefix):
-    assert [site.get(prefix + path, host=host) for path in ("/admin", "/%61dmin", "/x/../admin")] == [403, 400, 400]
+    assert [site.get(prefix + path, host=host) for path in ("/admin", "/%61dmin", "/x/../admin")] == [403] * 3
 
 
 def test_variables_select_a_route(site):
@@ -88,7 +88,7 @@ def test_the_cache_key_follows_the_conditions(site):
 def test_access_rules_take_methods_and_variables(site):
     assert [site.get("/g", method=method) for method in ("GET", "PUT", "DELETE")] == ["guarded", 403, 403]
     assert site.get("/g", User_Agent="bot") == 403
-    assert [site.get(path) for path in ("/g/%73ecret", "/g//secret/%zz", "/g/../../g/secret")] == [403] * 3
+    assert [site.get(path) for path in ("/g/%73ecret", "/g//secret/%zz", "/g/../g/secret")] == [403, 400, 403]
 
 
 @pytest.mark.parametrize("routes, words", [

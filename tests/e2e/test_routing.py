@@ -94,10 +94,10 @@ def test_clients_choose_behind_a_trusted_proxy_too(get):
     assert get("/c", "-H", "X-Forwarded-For: 203.0.113.9") == "other"
 
 
-def test_an_expression_that_takes_too_long_does_not_fit_and_is_counted(edge, get):
+def test_an_expression_that_takes_too_long_refuses_the_request_and_is_counted(edge, get):
     before = edge.metric("meridian_edge_regex_limits_total")
     path = "/slow/" + 60 * "a" + "!"
-    assert get(path) == f"origin=eu-west-origin-1 path={path}\n"
+    assert get(path).startswith("400 Bad Request")
     assert edge.metric("meridian_edge_regex_limits_total") == before + 1
 
 

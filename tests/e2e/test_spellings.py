@@ -42,7 +42,6 @@ def edge(tmp_path_factory):
     edge = OneEdge(tmp_path_factory.mktemp("spellings"), routes=[
         {"path": {"exact": "/"}, "proxy": APP},
         says("über", {"exact": "/über"}),
-        says("raw", {"exact": "/é"}),
         says("encoded", {"exact": "/%C3%A9"}),
         says("get", {"exact": "/method"}, match={"methods": ["get"]}),
         says("$map_proto $map_dest", {"exact": "/maps"}),
@@ -80,7 +79,7 @@ def test_paths(edge):
     bodies = {"/%C3%BCber": "über", "/%c3%bcber": "über", "/%C3%A9": "encoded", "/method": "get",
               "/my%20docs/a.txt": "file", "/b%C3%BCcher/a.txt": "file"}
     assert {path: get(edge, path).body for path in bodies} == bodies
-    assert edge.ask(f"GET /é HTTP/1.0\r\nHost: {WWW}\r\n\r\n".encode()).endswith(b"raw")
+    assert edge.ask(f"GET /é HTTP/1.0\r\nHost: {WWW}\r\n\r\n".encode()).endswith(b"encoded")
     assert get(edge, "/b%C3%BCro/x").status == 403
 
 

@@ -93,11 +93,23 @@ static int rewrite_request_url(struct exchange *x)
 	}
 }
 
+static int respell_captures(struct exchange *x)
+{
+	const struct match_request request = { .head = x->request,
+					       .path = x->path,
+					       .scratch = x->config->scratch,
+					       .arena = x->arena };
+
+	return route_respell_captures(x->route, &request, &x->captures) ? 0 : err_new(-ENOBUFS);
+}
+
 int rewrite_stage_begin(struct exchange *x)
 {
 	bool proxied = x->route->conf->proxy.set; /* a files route may fall back to a pool */
-	int r = proxied ? sticky_select_pool(x) : 0;
+	int r = x->route->regex ? respell_captures(x) : 0;
 
+	if (r == 0 && proxied)
+		r = sticky_select_pool(x);
 	if (r == 0)
 		r = rewrite_request_url(x);
 	if (r != REWRITE_STAGE_OK || !proxied || !has_request_rules(x))
@@ -205,5 +217,8 @@ int rewrite_response_headers(const struct exchange *x, struct http_head *head)
 	info.duration_us = exchange_elapsed_us(x);
 	info.is_from_origin = response_is_from_origin(x);
 	int r = header_rules_apply(of_service, &info, head);
-	return r < 0 ? err_pass(r) : err_pass(header_rules_apply(of_route, &info, head));
+	if (r == 0)
+		r = header_rules_apply(of_route, &info, head);
+	/* The refusal of a request whose variables cannot be expanded must still be sent. */
+	return x->is_local && x->reason != REASON_DONE ? 0 : err_pass(r);
 }

@@ -92,7 +92,7 @@ static const struct row {
 	{ "80 private.blog.test /", "blog, hosts: ['*.blog.test']", "all, hosts: ['*']", "" },
 	{ NULL, ", www.shop.test]", "]", "loss www.shop.test: requests would get no route, because no service has this host" IDLE },
 	{ "80 shop.test /api/private", API, "", "STOP shop.test /api/: 100% of requests would get no route" },
-	{ "80 shop.test /api/../x", "  routes:\n", "  normalize_paths: true\n  routes:\n", "STOP shop.test /api/: 100% of requests would get no route" },
+	{ "80 shop.test /api/x/../y", "  routes:\n", "  normalize_paths: true\n  routes:\n", "" },
 	{ "80 shop.test /api/", API_WITH("respond: {status: 503}"), "STOP shop.test /api/: 100% of requests would get the fixed error 503" },
 	{ "80 shop.test /api/x", API_WITH("files: {root: .}"), "STOP shop.test /api/: 100% of requests would find no file" },
 	{ "80 shop.test /api/www.crt", API_WITH("files: {root: ., strip_prefix: true}"), "change shop.test /api/: 100% of requests move from pool a to static files" },

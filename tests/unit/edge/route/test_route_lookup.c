@@ -272,7 +272,9 @@ static void file_order_takes_the_first_match(void **state)
 	static const struct {
 		const char *path;
 		size_t at;
-	} rows[] = { { "/%C3%BC.php", 0 }, { "/a/b.php", 1 }, { "/a/c.php", 2 }, { "/a/long", 3 } };
+	} rows[] = {
+		{ "/\xc3\xbc.php", 0 }, { "/a/b.php", 1 }, { "/a/c.php", 2 }, { "/a/long", 3 }
+	};
 
 	confs[2].path.regex = "\\.php$";
 	confs[5].path.exact = "/a/long";
@@ -288,12 +290,15 @@ static void file_order_takes_the_first_match(void **state)
 static void guards_of_a_regex_route_mark_the_table(void **state)
 {
 	struct stage *stage = *state;
-	struct route_conf conf = proxy(NULL);
+	struct route_conf confs[] = { proxy("/"), proxy(NULL) };
 
-	conf.path.regex = "^/admin";
-	conf.n_guards = 1;
-	assert_int_equal(route_table_init(&stage->table, &conf, 1, &pools), 0);
-	assert_true(stage->table.guarded);
+	confs[1].path.regex = "^/admin";
+	assert_int_equal(route_table_init(&stage->table, confs, 2, &pools), 0);
+	assert_true(stage->table.is_open);
+	route_table_fini(&stage->table);
+	confs[1].n_guards = 1;
+	assert_int_equal(route_table_init(&stage->table, confs, 2, &pools), 0);
+	assert_false(stage->table.is_open);
 }
 
 #define STAGED(test) cmocka_unit_test_setup_teardown(test, open_stage, close_stage)

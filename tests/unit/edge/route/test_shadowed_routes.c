@@ -13,10 +13,11 @@ struct told {
 };
 
 static void on_shadow(void *arg, enum route_shadow shadow, const void *place,
-		      const struct route *by)
+		      const struct route *route, const struct route *by)
 {
 	struct told *told = arg;
 
+	assert_ptr_not_equal(route, by);
 	told->n++;
 	told->shadow = shadow;
 	told->place = place;
