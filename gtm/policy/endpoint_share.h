@@ -18,8 +18,7 @@ enum finding endpoint_share_of_static(const struct steer_region_conf *region,
 				      const struct endpoint_signals *signals,
 				      const struct failover_conf *conf, int *ret_share_pct);
 
-/* The default of `min_share` applies only to edges. */
 static inline bool endpoint_share_is_low(const struct failover_conf *conf, int share_pct)
 {
-	return conf->has_min_share && share_pct != NO_SHARE && share_pct < (int)conf->min_share_pct;
+	return share_pct != NO_SHARE && share_pct < (int)conf->min_share_pct;
 }

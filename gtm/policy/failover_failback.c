@@ -128,14 +128,16 @@ static enum finding health_finding(struct region_health *health, const struct fa
 
 /* ---- over time ---- */
 
+enum { SHORT_OUTAGE_MS = 30 * 1000 };
+
 /* After a short outage, caches are warm and many clients have never left. */
 struct failback_pace health_pace(const struct failback *failback, int64_t outage_ms,
 				 const struct failover_conf *conf, mono_t now)
 {
 	static const uint16_t steps[] = { 100, 250, 500, ALL_PERMILLE };
 	double penalty = fmax(1, failback_penalty(failback, conf->flap_half_life_ms, now));
-	int64_t slow_start_ms =
-		conf->has_slow_start ? conf->slow_start_ms : MIN(conf->slow_start_ms, outage_ms);
+	int64_t slow_start_ms = outage_ms >= SHORT_OUTAGE_MS ? conf->slow_start_ms
+							     : MIN(conf->slow_start_ms, outage_ms);
 
 	return (struct failback_pace){ (int64_t)((double)conf->return_after_ms * penalty * penalty),
 				       slow_start_ms / (int64_t)(ARRAY_LEN(steps) - 1), steps };
@@ -229,7 +231,7 @@ void site_apply_min_share(const struct planner *planner, struct planner_site *si
 	const struct failover_conf *conf = &planner->conf->rules->health;
 
 	site->signals.share_pct = 0;
-	if (conf->has_min_share && finding_has_endpoints(site->finding)) {
+	if (finding_has_endpoints(site->finding)) {
 		site->signals.share_pct =
 			endpoint_share_pct(endpoints, signals, parent ? planner->trees.draft : NULL,
 					   parent ? *parent : 0, site->health.is_up);
@@ -330,9 +332,8 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 				   is_nested ? &(struct probe_health){ 0 } : &probes[i], now);
 		if (site->health.fails_probe && !did_fail)
 			site->health.probe_waits_until = mono_add_ms(now, SAME_OUTAGE_MS);
-		site->health.is_probe_overruled = site->health.fails_probe &&
-						  planner->conf->rules->health.has_min_share &&
-						  address_probes_decide(planner, service, i, now);
+		site->health.is_probe_overruled =
+			site->health.fails_probe && address_probes_decide(planner, service, i, now);
 		site->health.fails_probe &= !site->health.is_probe_overruled;
 		planner->has_failed_probe |= site->health.fails_probe;
 		bool is_drained = site_is_drained_by_ipv4(planner, service, i);

@@ -33,7 +33,7 @@ struct health_signals {
 	struct probe_health probes;
 	enum probe_verdict verdict; /* of `probes` */
 	enum finding statics;       /* as from endpoint_share_of_static() */
-	int share_pct; /* of the static addresses; with `min_share`, also of endpoints */
+	int share_pct;              /* of the endpoints or static addresses */
 	bool has_static;
 };
 
@@ -78,7 +78,7 @@ struct planner_site;
 /* By its finding and the overrides at this moment, whatever its delays or its role. */
 bool site_is_healthy(const struct planner_site *site);
 
-/* The flap penalty lengthens `failback_delay`. The slow start is no longer than the outage. */
+/* The flap penalty lengthens `failback_delay`. The slow start is no longer than a short outage. */
 struct failback_pace health_pace(const struct failback *failback, int64_t outage_ms,
 				 const struct failover_conf *conf, mono_t now);
 /* `is_needed`: most regions are down, or one is overloaded by clients that were moved. This one

@@ -387,8 +387,7 @@ void nested_health_apply(struct planner *planner)
 			add_nested_part(sum, &part);
 			shares[i] = part.share_pct;
 		}
-		if (planner->conf->rules->health.has_min_share)
-			sum->share_pct = (int8_t)nested_share_pct(name, shares);
+		sum->share_pct = (int8_t)nested_share_pct(name, shares);
 		for (size_t i = 0, n = sum->has ? 0 : name->n_fallback; i < n; i++)
 			sum->has |= nested_family_of(addr_ip(&name->fallback[i]).len);
 	}

@@ -17,14 +17,13 @@ enum {
 enum { NO_SHARE = -1 }; /* as a percentage: everything is drained */
 
 struct nested_name {
-	uint8_t level;   /* 0: it nests no name; otherwise higher than that of each nested name */
-	uint8_t has, up; /* the families of all its addresses, and of the working ones */
-	bool is_enabled; /* an operator has not taken all of it out */
-	bool has_drain;  /* drains of endpoints have taken out one of its regions */
-	bool is_fenced;  /* it or a name below it has a geofence */
-	bool is_pending; /* the first lookup of one of its host names has not finished */
-	/* Only with `min_share`: */
-	int8_t share_pct;   /* of its capacity that works, or NO_SHARE */
+	uint8_t level;    /* 0: it nests no name; otherwise higher than that of each nested name */
+	uint8_t has, up;  /* the families of all its addresses, and of the working ones */
+	bool is_enabled;  /* an operator has not taken all of it out */
+	bool has_drain;   /* drains of endpoints have taken out one of its regions */
+	bool is_fenced;   /* it or a name below it has a geofence */
+	bool is_pending;  /* the first lookup of one of its host names has not finished */
+	int8_t share_pct; /* of its capacity that works, or NO_SHARE */
 	bool has_low_share; /* one of its regions has working addresses, but too few */
 };
 

@@ -118,8 +118,7 @@ static void fill_site_status(const struct planner *planner, const struct planner
 			MAX(utilization_pct(spill->expected_rps, spill->usage.capacity_rps),
 			    total->expected_pct);
 	}
-	if (planner->conf->rules->health.has_min_share &&
-	    (finding_has_endpoints(site->finding) || site->finding == FINDING_STATIC))
+	if (finding_has_endpoints(site->finding) || site->finding == FINDING_STATIC)
 		status->share_pct = (uint16_t)MAX(site->signals.share_pct, 0);
 	status->is_forced = site->finding == FINDING_STARTING ||
 			    (status->is_up && !status->n_works && !finding_works(site->finding));

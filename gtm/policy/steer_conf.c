@@ -17,11 +17,9 @@
 	{ .name = #name_, .type = CONF_TYPE_COUNT, CONF_AT(type_, name_##_pct), .suffix = "%", .has_range = true, .min = (min_), .max = 100, .initial = (initial_), .help = (help_) }
 
 static const struct conf_key health_keys[] = {
-	{ .name = "min_share", .type = CONF_TYPE_COUNT, CONF_AT(struct failover_conf, min_share_pct), .set_offset = offsetof(struct failover_conf, has_min_share), .suffix = "%", .has_range = true, .min = 1, .max = 100, .initial = "30",
-	  .help = "A region is down for a service when less than this percentage of its live edges are healthy and reachable. Edges are weighted by capacity. If this key is set, it also applies to endpoints, static addresses and nested names; otherwise one working address keeps their region up." },
+	PERCENT(struct failover_conf, min_share, 1, "30", "A region is down for a service when less than this percentage of its live edges, endpoints, static addresses or nested names are healthy and reachable. Edges are weighted by capacity."),
 	CONF_DURATION(struct failover_conf, "return_after", return_after_ms, 0, HOUR, "10s", "How long a recovered region must stay healthy before it gets clients again (failback). The wait is skipped while most regions of a name are down, and for a minute after that."),
-	{ .name = "slow_start", .type = CONF_TYPE_DURATION, CONF_AT(struct failover_conf, slow_start_ms), .set_offset = offsetof(struct failover_conf, has_slow_start), .has_range = true, .max = HOUR, .initial = "30s",
-	  .help = "How long a region takes to regain all its clients after `failback_delay`. It gets 10%, 25% and 50% of them, each for a third of this time. 0s returns all at once. Without this key, the slow start is no longer than the outage." },
+	CONF_DURATION(struct failover_conf, "slow_start", slow_start_ms, 0, HOUR, "30s", "How long a region takes to regain all its clients after `failback_delay`. It gets 10%, 25% and 50% of them, each for a third of this time. 0s returns all at once. After an outage of less than 30 s, it is no longer than the outage."),
 	CONF_DURATION(struct failover_conf, "flap_half_life", flap_half_life_ms, 0, 24 * HOUR, "5m", "Flap damping delays the return of a region or address that fails repeatedly. Each failure adds 1 to a penalty that lengthens `failback_delay`, and the penalty halves in this time. 0s turns flap damping off."),
 	CONF_END
 };

@@ -136,7 +136,6 @@ struct steer_rules {
 	struct failover_conf {
 		uint32_t min_share_pct;
 		int64_t return_after_ms, slow_start_ms, flap_half_life_ms;
-		bool has_min_share, has_slow_start;
 	} health;
 	struct spill_conf {
 		int64_t period_ms, hold_ms;

@@ -237,8 +237,7 @@ static void explain_endpoint_share(json_t *steps, const struct steer_table *tabl
 	bool is_static = !steer_name_endpoints(&table->conf->names[name], index);
 	char ip[IP_TEXT_MAX];
 
-	if (rules->has_min_share &&
-	    (finding_has_endpoints(status->finding) || status->finding == FINDING_STATIC))
+	if (finding_has_endpoints(status->finding) || status->finding == FINDING_STATIC)
 		add_explain_step(steps, "health", "%u%% of the %s in %s are up (min_share: %u%%)",
 				 status->share_pct, is_static ? "static addresses" : "endpoints",
 				 region->name, rules->min_share_pct);

@@ -118,13 +118,15 @@ static const struct site_status *first_site(const struct bridge *bridge)
 	return &bridge->table->rows[TOP].statuses[bridge->table->conf->names[TOP].regions[0]];
 }
 
-static void the_default_moves_no_client(void **state)
+static void the_default_share_applies(void **state)
 {
 	BRIDGE bridge = names_new("", POOLS, NULL);
 
 	(void)state;
+	fail_endpoints(bridge, N(1) | N(2), 1);
+	assert_int_equal(answered(bridge), N(3) | N(4));
 	fail_endpoints(bridge, N(1) | N(2) | N(3), 1);
-	assert_int_equal(answered(bridge), N(4));
+	assert_int_equal(answered(bridge), N(5) | N(6) | N(7));
 }
 
 static void a_region_fails_over_below_the_share_and_returns_after_the_delay(void **state)
@@ -330,7 +332,7 @@ static void the_region_probe_alone_takes_a_region_down(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(the_default_moves_no_client),
+		cmocka_unit_test(the_default_share_applies),
 		cmocka_unit_test(a_region_fails_over_below_the_share_and_returns_after_the_delay),
 		cmocka_unit_test(with_all_regions_below_it_clients_get_what_is_up),
 		cmocka_unit_test(a_geofence_keeps_what_is_up),

@@ -40,7 +40,7 @@ static void down_is_at_once_and_up_is_by_steps(void **state)
 static void a_short_outage_has_a_short_slow_start(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new("", "");
+	BRIDGE b = bridge_new("steering: {health: {slow_start: 90s}}", "");
 
 	fail_for(b, 3);
 	bridge_pass(b, 10);
@@ -49,13 +49,13 @@ static void a_short_outage_has_a_short_slow_start(void **state)
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 100);
 }
 
-static void a_configured_slow_start_is_not_shortened(void **state)
+static void a_longer_outage_has_the_whole_slow_start(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new("steering: {health: {slow_start: 30s}}", "");
+	BRIDGE b = bridge_new("steering: {health: {slow_start: 300s}}", "");
 
-	fail_for(b, 3);
-	bridge_pass(b, 25);
+	fail_for(b, 35);
+	bridge_pass(b, 150);
 	assert_int_equal(bridge_share_pct(b, WEB, DUBLIN), 25);
 }
 
@@ -386,7 +386,7 @@ int main(void)
 		cmocka_unit_test(a_shared_failure_costs_no_region_anything),
 		cmocka_unit_test(a_shared_failure_does_not_excuse_a_late_region),
 		cmocka_unit_test(a_short_outage_has_a_short_slow_start),
-		cmocka_unit_test(a_configured_slow_start_is_not_shortened),
+		cmocka_unit_test(a_longer_outage_has_the_whole_slow_start),
 		cmocka_unit_test(down_is_at_once_and_up_is_by_steps),
 		cmocka_unit_test(a_flapping_region_waits_longer_each_time),
 		cmocka_unit_test(falls_during_maintenance_are_not_held_against_it),
