@@ -203,14 +203,14 @@ static int send_eviction(struct evict *evict)
 			evict->ctl, status,
 			"the eviction failed; fix the error above, and run the same command again");
 	evict_confirm(evict);
-	evict_report(evict);
+	size_t n_unconfirmed = evict_report(evict);
 	if (evict->is_partial)
 		return command_fail(evict->ctl, COMMAND_FAILED,
 				    "only the ID is evicted, because the list has no space for "
 				    "what stays valid (at most %d members); revoke its tokens, and "
 				    "for a GTM see \"Revoke a leaked issuer key\" in the manual",
 				    EVICTIONS_MAX_MEMBERS);
-	return COMMAND_OK;
+	return n_unconfirmed ? COMMAND_FAILED : COMMAND_OK; /* the report names them */
 }
 
 int evict_run(struct ctl *ctl, int argc, char **argv)

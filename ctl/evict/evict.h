@@ -60,7 +60,7 @@ bool evict_token_is_valid(const json_t *token); /* it was, at the survey */
 void evict_confirm(struct evict *evict);
 
 /* evict_report.c */
-void evict_report(struct evict *evict);
+size_t evict_report(struct evict *evict); /* returns how many listed members have not confirmed */
 
 /* Declares `item` and loops over the values of `object`. */
 /* NOLINTBEGIN(bugprone-macro-parentheses): a name that is declared */

@@ -204,7 +204,7 @@ static void print_evict_report(const struct evict *evict, const json_t *report, 
 	}
 }
 
-void evict_report(struct evict *evict)
+size_t evict_report(struct evict *evict)
 {
 	CLEANUP(json_drop)
 	json_t *report = json_pack(
@@ -228,4 +228,5 @@ void evict_report(struct evict *evict)
 		command_print_json(evict->ctl, report);
 	else
 		print_evict_report(evict, report, &evict->ctl->out);
+	return json_array_size(json_object_get(report, "unconfirmed"));
 }

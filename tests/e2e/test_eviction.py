@@ -4,6 +4,7 @@ import base64
 import json
 import pathlib
 import shutil
+import subprocess
 import time
 
 import pytest
@@ -13,7 +14,7 @@ from clients import admin_get, dig
 from cluster import LONG_PING_TIMEOUTS
 from issuer import Issuer
 from member_peer import field
-from program import Program, run_tool
+from program import BIN, Program, run_tool
 from wait import until
 
 FORBIDDEN = 77
@@ -71,9 +72,15 @@ class Site:
     def local(self, name: str, *words, status: int = 0) -> str:
         return run_tool("meridianctl", *words, "--admin", f"unix:{self.folder}/{name}.d/admin.sock", status=status)
 
-    def evict(self, name: str, ca: pathlib.Path | None = None, **options) -> dict:
-        lines = self.ctl("cluster", "evict", ca or self.ca, name, "--json", **options).splitlines()
-        return json.loads(next(line for line in lines if line.startswith("{")))
+    def evict(self, name: str, ca: pathlib.Path | None = None, *flags: str, at: str = "gtm-1") -> dict:
+        """Checks the exit status against the report."""
+        done = subprocess.run([BIN / "meridianctl", "cluster", "evict", ca or self.ca, name, *flags, "--json", "--admin",
+                               f"cluster://{address(at)}", "--operator-key", self.ca / "operator.key"],
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120)
+        assert done.stdout, done.stderr
+        report = json.loads(done.stdout)
+        assert done.returncode == bool(report["unconfirmed"]), done.stderr
+        return report
 
     def token(self, role: str, **options) -> str:
         return self.ctl("token", "create", "--role", role, "--region", "eu", **options).strip()
@@ -251,7 +258,7 @@ def test_a_gtm_that_missed_an_eviction_leaves_no_token_or_member_behind(site):
     site.settle("gtm-3", "gtm-4")
     serves("gtm-4", 7, "new.a.test")  # although `update.gtms` lists evicted GTMs, and not this one
     site.stop("gtm-4")
-    site.ctl("cluster", "evict", site.ca, "gtm-1", "--replace-issuer", at="gtm-3")
+    site.evict("gtm-1", site.ca, "--replace-issuer", at="gtm-3")
     site.stop("gtm-3")
     site.start("gtm-4")
     site.join("gtm-5", site.token("gtm", at="gtm-4"), at="gtm-4")  # with the retired issuer key
@@ -282,7 +289,7 @@ def test_long_lists_and_a_full_token_table_of_release_0_2_0_spread(site):
     (site.identity("gtm-3") / "enrolments.json").write_text(json.dumps({"members": {f"{i:016x}": member for i in range(1900)}}))
     (site.identity("gtm-3") / "tokens.json").write_text(json.dumps({"tokens": tokens}))
     site.start("gtm-3")
-    site.ctl("cluster", "evict", site.ca, "gtm-1", "--replace-issuer", at="gtm-3")
+    site.evict("gtm-1", site.ca, "--replace-issuer", at="gtm-3")
     lists = (site.ca / "evictions").read_bytes()
     assert len(lists) > 19000
     site.start("gtm-4")
@@ -297,10 +304,10 @@ def test_long_lists_and_a_full_token_table_of_release_0_2_0_spread(site):
 
 def test_a_repeated_eviction_retires_the_issuers_of_both_sides_of_a_partition(site):
     copy = shutil.copytree(site.ca, site.folder / "other-side")
-    site.ctl("cluster", "evict", copy, "gtm-1", "--replace-issuer", at="gtm-4")
+    site.evict("gtm-1", copy, "--replace-issuer", at="gtm-4")
     site.stop("gtm-4")
     site.start("gtm-3")
-    site.ctl("cluster", "evict", site.ca, "gtm-2", "--replace-issuer", at="gtm-3")
+    site.evict("gtm-2", site.ca, "--replace-issuer", at="gtm-3")
     exposed = {Issuer(copy).id, Issuer(site.ca).id}
     site.evict("gtm-1", copy, at="gtm-3")
     assert Issuer(site.identity("gtm-3")).id not in exposed

@@ -245,7 +245,7 @@ def test_an_evicted_key(site):
 @pytest.mark.parametrize("at", [(), ("--at", EDGE)], ids=["direct", "forwarded"])
 def test_a_key_can_evict_itself(site, at):
     key = OperatorKey(site.keys, f"self-{len(at)}")
-    assert "is evicted" in site.run(GTM, "cluster", "evict", site.keys, key.id, *at, key=key)
+    assert "is evicted" in site.run(GTM, "cluster", "evict", site.keys, key.id, *at, key=key, status=1)
     until(lambda: "evicted" in site.run(GTM, "status", key=key, status=77), "the GTM refuses the key")
 
 

@@ -69,7 +69,7 @@ def test_a_gtm_that_is_cut_off_answers_with_no_evicted_edge(cluster):
     until(lambda: len(dead(cluster, "gtm-1")) == 3, "it has lost the other members", 180, 0.3)
     assert cluster.metric("gtm-1", "meridian_gtm_fail_static") == 1
     assert set(answers(cluster, "gtm-1")) == {"us-east", "ap-southeast"}
-    cluster.ctl("gtm-1", "cluster", "evict", cluster.keys, "us-east-1")
+    assert "Not confirmed" in cluster.ctl("gtm-1", "cluster", "evict", cluster.keys, "us-east-1", status=1)
     until(lambda: set(answers(cluster, "gtm-1")) == {"ap-southeast"}, "an eviction applies to the last known state")
 
 

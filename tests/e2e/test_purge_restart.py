@@ -94,7 +94,7 @@ def test_a_purge_holds_when_its_issuer_is_gone(site, fate):
     purged = site.purge_without(AWAY, *([NEIGHBOUR] if "no witness" in fate else []))
     site.edges[ISSUER].stop()
     if "evicted" in fate:
-        site.ctl(GTM, "cluster", "evict", site.keys, ISSUER)
+        site.ctl(GTM, "cluster", "evict", site.keys, ISSUER, status=1)  # an edge is down
     if "no witness" in fate:
         site.edges[NEIGHBOUR].start()
     site.away.start()

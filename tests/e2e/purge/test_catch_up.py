@@ -65,7 +65,7 @@ def test_a_removed_member_causes_no_wait(site, fate):
     if fate == "forgotten":
         until(lambda: site.ctl(GTM, "forget", OTHER), "it is forgotten")
     else:
-        site.ctl(GTM, "cluster", "evict", site.keys, OTHER)
+        site.ctl(GTM, "cluster", "evict", site.keys, OTHER, status=int(fate == "evicted meanwhile"))
     if fate != "evicted meanwhile":
         until(lambda: OTHER not in [member["name"] for member in site.status(EDGE)["view"]["members"]], "it is removed")
         edge.stop()

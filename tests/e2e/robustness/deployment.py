@@ -39,6 +39,10 @@ RETRY_S = 150  # longer than any fault
 class Refused(AssertionError):
     """meridianctl failed. The change may have been made."""
 
+    def __init__(self, why: str, stdout: str = ""):
+        super().__init__(why)
+        self.stdout = stdout
+
 
 def retry(attempt, what: str):
     """Repeats a command until it succeeds, as an operator would."""
@@ -91,7 +95,7 @@ class Deployment(contextlib.ExitStack):
                                   stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
             if done.returncode:
                 errors = [line for line in done.stderr.splitlines() if ": warning: " not in line]
-                raise Refused(f"exit status {done.returncode}: {' '.join(errors) or done.stdout}")
+                raise Refused(f"exit status {done.returncode}: {' '.join(errors) or done.stdout}", done.stdout)
         return done.stdout
 
     def ctl(self, host: Host, *words):

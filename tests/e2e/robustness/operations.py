@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operator's procedures, as the manual gives them. A command goes to a random GTM, whatever its state."""
 import contextlib
+import json
 import signal
 import time
 
@@ -164,11 +165,25 @@ def join(site, rng, name: str) -> None:
         retry(lambda: site.join(host, rng.choice([gtm for gtm in site.gtms if gtm != host])), f"{name} joins")
 
 
+def _evict(site, rng, name: str) -> dict:
+    """Members that a fault has cut off cannot confirm. The command then fails, but prints its report."""
+    def attempt() -> dict:
+        try:
+            return site.ctl(rng.choice(site.gtms), "cluster", "evict", site.ca, name)
+        except Refused as refused:
+            report = json.loads(refused.stdout or "{}")
+            if not report.get("unconfirmed"):
+                raise
+            return report
+
+    return retry(attempt, f"cluster evict {name}")
+
+
 def evict(site, rng, name: str) -> None:
     """The edge keeps running, so the cluster would take it back if it lost the eviction."""
     with site.locks["gtms"], site.history.record("eviction", host=name):
         site.hosts[name].is_member = False
-        _insist(site, rng, "cluster", "evict", site.ca, name)
+        _evict(site, rng, name)
 
 
 def _destroy(hosts) -> None:
@@ -183,7 +198,7 @@ def replace_gtm(site, rng, name: str) -> None:
     host = site.hosts[name]
     with site.locks["gtms"], site.locks["issuer"], recorded(site, "lost_disk", [host]):
         _destroy([host])
-        until(lambda: _insist(site, rng, "cluster", "evict", site.ca, name)["issuer_holders"],
+        until(lambda: _evict(site, rng, name)["issuer_holders"],
               "a GTM confirms the new issuer key", RETRY_S, 2)
         join(site, rng, name)
         # The lost disk may have had the only copy of a zone's newest records.
