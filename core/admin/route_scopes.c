@@ -27,7 +27,7 @@ static const struct route_scopes {
 	{ "/drill/clients", ADMIN_GET | ADMIN_PUT | ADMIN_DELETE, SCOPE_TRAFFIC },
 	{ "/drill/fault", ADMIN_GET | ADMIN_POST, SCOPE_TRAFFIC },
 	{ "/drill/lease", ADMIN_GET, SCOPE_TRAFFIC },
-	{ "/drill/plan", ADMIN_GET, SCOPE_TRAFFIC },
+	{ "/drill/plan", ADMIN_GET, SCOPE_TRAFFIC | SCOPE_ROLLOUT },
 	{ "/drill/settings", ADMIN_GET, SCOPE_TRAFFIC },
 	{ "/drill/sight", ADMIN_GET, SCOPE_TRAFFIC },
 	{ "/enrolments", ADMIN_GET, READERS },

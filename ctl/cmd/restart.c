@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdarg.h>
 
+#include "cluster/model/view.h"
 #include "core/base/obj.h"
 #include "core/conf/conf.h"
 #include "ctl/lib/did_you_mean.h"
@@ -217,6 +218,33 @@ static bool restart_is_redundant(struct restart_run *run, const json_t *member)
 	       restart_fail(run, "no steered name leads to it, so a drain moves no clients");
 }
 
+/* A GTM forecasts the loads after the edge's drain and the spillover that follows it. */
+static bool restart_has_capacity(struct restart_run *run, const json_t *member)
+{
+	char path[sizeof("/drill/plan?fault=drain&members=") + VIEW_NAME_MAX];
+	struct api_response answer;
+
+	if (restart_is_gtm(member))
+		return true;
+	snprintf(path, sizeof(path), "/drill/plan?fault=drain&members=%s",
+		 string_at(member, "name"));
+	run->ctl->send(&run->ctl->api, &(struct api_request){ .path = path, .at = "@gtm" },
+		       &answer);
+	CLEANUP(json_drop) json_t *plan = answer.json;
+	if (answer.r != 0)
+		return restart_fail(run, "the load without it cannot be forecast: %s",
+				    answer.error);
+	JSON_EACH (region, json_object_get(plan, "regions")) {
+		long long full_pct = number_at(region, "full_after_pct");
+
+		if (full_pct > MAX(100, number_at(region, "full_pct")))
+			return restart_fail(
+				run, "without it, region %s would be at %lld%% of its capacity",
+				string_at(region, "region"), full_pct);
+	}
+	return true;
+}
+
 static bool restart_is_out_of_dns(struct restart_run *run, const json_t *member,
 				  const json_t *state)
 {
@@ -366,7 +394,8 @@ static bool restart_member(struct restart_run *run, const json_t *member, json_t
 	const char *left = "the old process keeps running";
 	char why[sizeof(run->why) + 128];
 
-	if (before && restart_poll_gtms(run) &&
+	if (before && (run->is_forced || restart_has_capacity(run, member)) &&
+	    restart_poll_gtms(run) &&
 	    json_object_set_new(before, "gtms", json_copy(run->gtms)) == 0 &&
 	    restart_drain(run, member)) {
 		restart_print(run->ctl, member, "restarting", "");
@@ -406,7 +435,7 @@ static const char *restart_plan_member(struct restart_run *run, const json_t *me
 	if (!run->is_all &&
 	    !(state ? flag_at(state, "restart_needed") : restart_is_needed_by_old(run->ctl, name)))
 		return NULL;
-	bool is_redundant = restart_is_redundant(run, member);
+	bool is_redundant = restart_is_redundant(run, member) && restart_has_capacity(run, member);
 	size_t len = is_redundant ? 0 : strlen(run->why);
 	run->why[len] = '\0';
 	if (!state)
@@ -561,7 +590,7 @@ const struct command command_restart = {
 		{ "--all", "Includes the members that need no restart." },
 		{ "--region REGION", "Selects only the members in this region." },
 		{ "--dry-run", "Lists the members and any refusals, and changes nothing." },
-		{ "--force", "Also restarts the last serving edge or GTM, whose clients may fail." },
+		{ "--force", "Also restarts the last serving edge or GTM, or an edge whose load the others cannot carry. Clients may fail." },
 		{ "--drain-time DURATION", "How long an edge stays drained before it stops. The default is the longest TTL of its steered names." },
 		{ "--timeout DURATION", "How long a member may take to stop, start and become healthy. The default is 3m." }),
 	.run = cmd_restart,

@@ -36,7 +36,7 @@ ALLOWED = {
         GET:/drill/clients PUT:/drill/clients DELETE:/drill/clients GET:/drill/lease GET:/drill/plan GET:/drill/settings
         GET:/drill/sight""",
     "rollout": READ + """POST:/rollout POST:/rollout/abort GET:/rollout/bundle POST:/rollout/bundle GET:/rollout/check
-        GET:/secrets/inbox PUT:/secrets/inbox GET:/restart POST:/restart""",
+        GET:/secrets/inbox PUT:/secrets/inbox GET:/restart POST:/restart GET:/drill/plan""",
 }
 
 

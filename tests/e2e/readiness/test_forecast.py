@@ -14,7 +14,7 @@ from browser import Page
 from clients import admin_get
 from cluster import WWW, Cluster
 from conductor import Conductor, allow_drills, ask
-from program import now_s
+from program import now_s, run_tool
 from steered_clients import SteeredClients, addresses_for
 from wait import until
 
@@ -197,5 +197,26 @@ def test_many_services_are_checked_in_the_background_with_all_their_load(tmp_pat
         cluster.start().settle()
         until(lambda: "could be lost" in cluster.ctl("gtm-2", "readiness"), "meridianctl waits for the report")
         until(all_load_moves, "all the load moves", 90, 0.5)
+    finally:
+        cluster.stop()
+
+
+def test_restart_refuses_an_edge_whose_load_the_others_cannot_carry(tmp_path):
+    cluster = Uneven(tmp_path, {EU: [1000, 20], US: [20], AP: [20]})
+    for edge in cluster.edges.values():
+        edge.prefix = ["env", "MERIDIAN_SUPERVISED=1"]
+    key = tmp_path / "rollout.key"
+    run_tool("meridianctl", "cluster", "operator", cluster.keys, "--name", "deploy", "--out", key, "--scope", "rollout")
+
+    def plan(*words: str, status: int = 0) -> str:
+        return cluster.ctl("gtm-1", "restart", *words, "--dry-run", "--operator-key", key, status=status)
+
+    try:
+        cluster.start().settle()
+        assert "planned" in plan(f"{EU}-1")
+        with SteeredClients(cluster, NETWORKS):
+            until(lambda: "% of its capacity" in plan(f"{EU}-1", status=1), "the large edge is needed", 90, 0.5)
+            assert "planned" in plan(f"{EU}-1", "--force")
+            until(lambda: "planned" in plan(f"{EU}-2"), "the small edge is not needed", 90, 0.5)
     finally:
         cluster.stop()
