@@ -67,18 +67,12 @@ static void check_endpoint_options(struct conf *conf, const struct gtm_endpoint_
 	if (is_address && item->family != ENDPOINT_ANY_FAMILY)
 		conf_error(conf, &item->family,
 			   "`family` has no effect on the IP address %s: remove it", item->address);
-	if (!conf_is_set(conf, &item->evaluate_target_health))
-		return;
-	if (is_address)
+	if (is_address && !item->evaluate_target_health)
 		conf_error(
 			conf, &item->evaluate_target_health,
 			"`evaluate_target_health` has no effect on the IP address %s: remove it; "
 			"`probe: false` keeps an endpoint up",
 			item->address);
-	else if (item->evaluate_target_health && probe_conf_is_off(&item->probe))
-		conf_error(conf, &item->evaluate_target_health,
-			   "`evaluate_target_health` has no effect, because `probe: false` keeps "
-			   "the endpoint up: remove one of them");
 }
 
 void endpoint_answers_check(struct conf *conf, const struct gtm_conf *gtm,

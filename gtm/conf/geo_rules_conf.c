@@ -196,6 +196,59 @@ static region_set route_regions(const struct geo_rule *route)
 	return regions;
 }
 
+static bool has_country(const struct geo_rule *list, size_t n, country_code country)
+{
+	for (size_t i = 0; i < n; i++) {
+		for (size_t k = 0; k < list[i].n_countries; k++) {
+			if (list[i].countries[k] == country)
+				return true;
+		}
+	}
+	return false;
+}
+
+/* True if `earlier` takes all clients of one of the entries that the rule lists. */
+static bool route_hides_entry(const struct geo_rule *earlier, const struct gtm_override_conf *rule,
+			      const struct geo_rule *route)
+{
+	bool hides = earlier->is_default;
+
+	for (size_t i = 0; i < route->n_clients * earlier->n_clients; i++)
+		hides |= prefix_covers(&earlier->clients[i / route->n_clients],
+				       &route->clients[i % route->n_clients]);
+	for (size_t i = 0; i < rule->n_countries; i++)
+		hides |= has_country(earlier, 1, country_code_of(rule->countries[i]));
+	for (size_t i = 0; i < rule->n_continents; i++)
+		hides |= has_country(earlier, 1, country_code_of_continent(rule->continents[i]));
+	for (enum geo_key_kind kind = 0; kind < N_GEO_KEY_KINDS; kind++) {
+		for (size_t i = 0; i < route->keys[kind].n; i++)
+			hides |= route_covers_key(earlier, kind, route->keys[kind].at[i]);
+	}
+	return hides;
+}
+
+/* An earlier rule may make exceptions to a geofence, but one that takes a whole entry defeats it.
+ */
+static void refuse_hidden_fence(struct conf *conf, const struct gtm_override_conf *rule,
+				struct geo_rule *list, size_t n_earlier)
+{
+	const struct geo_rule *fence = &list[n_earlier];
+
+	for (struct geo_rule *earlier = list; earlier < fence; earlier++) {
+		if (earlier->is_strict && !(route_regions(earlier) & ~route_regions(fence)))
+			continue;
+		if (!route_hides_entry(earlier, rule, fence) ||
+		    !conf_refuse(conf, rule, "that override is confined to this geofence",
+				 "override %zu covers an entry of this geofence, whose clients "
+				 "would leave it: put the geofence first",
+				 (size_t)(earlier - list) + 1))
+			continue;
+		earlier->is_strict = true;
+		earlier->regions = fence->regions;
+		earlier->n_regions = fence->n_regions;
+	}
+}
+
 /* Completes a name's routes, whose countries and regions are compiled, and sets its geofences.
  * Errors: -ENOMEM. */
 static int complete_routes(struct conf *conf, const struct gtm_steer_conf *steer,
@@ -220,6 +273,8 @@ static int complete_routes(struct conf *conf, const struct gtm_steer_conf *steer
 		check_rule_countries(conf, rule, &list[i], steering->countries);
 		list[i].is_strict = rule->strict;
 		list[i].is_default = geo_rules_match_all(&list[i], 1);
+		if (rule->strict && conf_n_errors(conf) == 0)
+			refuse_hidden_fence(conf, rule, list, i);
 		if (rule->strict)
 			fences[name->n_fences++] =
 				route_regions(&list[i]) & steer_name_regions(name);
@@ -417,17 +472,6 @@ static int warn_covered_prefixes(struct conf *conf, const struct geo_rule *list,
 	}
 	geo_rules_free(rules);
 	return 0;
-}
-
-static bool has_country(const struct geo_rule *list, size_t n, country_code country)
-{
-	for (size_t i = 0; i < n; i++) {
-		for (size_t k = 0; k < list[i].n_countries; k++) {
-			if (list[i].countries[k] == country)
-				return true;
-		}
-	}
-	return false;
 }
 
 static void warn_covered_places(struct conf *conf, const struct gtm_override_conf *override,

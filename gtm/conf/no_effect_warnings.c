@@ -19,29 +19,14 @@ static void warn_fraction(struct conf *conf, const int64_t *ms)
 			  (long long)*ms, (long long)(*ms / MS_PER_S));
 }
 
-static void warn_unix(struct conf *conf, const struct addr *addr)
+static void refuse_unix(struct conf *conf, const struct addr *addr)
 {
 	char text[ADDR_TEXT_MAX];
 
 	if (!addr_ip(addr).len)
-		conf_warn(conf, addr, "%s cannot be used for DNS: give an IP address and a port",
-			  addr_text(addr, text));
-}
-
-static void warn_not_unicast(struct conf *conf, const struct addr *list, size_t n)
-{
-	char text[ADDR_TEXT_MAX];
-
-	for (const struct addr *addr = list; n > 0; n--, addr++) {
-		struct span ip = addr_ip(addr);
-		bool is_multicast = ip.len == 4 ? ip.at[0] >> 4 == 0xe : ip.len && ip.at[0] == 0xff;
-
-		if (is_multicast || addr_is_any(addr) || span_eq(ip, SPAN_LIT("\xff\xff\xff\xff")))
-			conf_warn(conf, addr,
-				  "%s is not a unicast address, so clients that get it cannot "
-				  "connect: give the server's public address",
-				  addr_ip_text(addr, text));
-	}
+		(void)conf_refuse(conf, addr, "nothing is sent to it",
+				  "%s cannot be used for DNS: give an IP address and a port",
+				  addr_text(addr, text));
 }
 
 /* ---- steered names ---- */
@@ -141,7 +126,7 @@ static void warn_health(struct conf *conf, const struct gtm_conf *gtm,
 
 	for (size_t i = 0; !gtm->cluster.set && i < steer->n_needs; i++) {
 		if (!is_probed(gtm, steer->needs[i]))
-			conf_warn(
+			conf_error(
 				conf, &steer->needs[i],
 				"`depends_on` has no effect for \"%s\": without `cluster`, only a "
 				"`probe` reports the health of a service. Add one, or remove this",
@@ -170,21 +155,13 @@ static void warn_fallback(struct conf *conf, const struct gtm_conf *gtm,
 }
 
 static void warn_steer(struct conf *conf, const struct gtm_conf *gtm,
-		       const struct gtm_zone_conf *zone, const struct gtm_steer_conf *steer)
+		       const struct gtm_steer_conf *steer)
 {
-	const struct gtm_dnssec_conf *dnssec = &zone->dnssec;
-
 	warn_fraction(conf, &steer->ttl_ms);
 	warn_fraction(conf, &steer->failover_ttl_ms);
 	if (steer->has_failover_ttl && steer->failover_ttl_ms > steer->ttl_ms)
 		conf_warn(conf, &steer->failover_ttl_ms,
 			  "`failover_ttl` has no effect, because it is longer than `ttl`");
-	if (dnssec->set && dnssec->policy != GTM_POLICY_FILES &&
-	    steer->ttl_ms > dnssec->max_zone_ttl_ms)
-		conf_warn(
-			conf, &steer->ttl_ms,
-			"`ttl` is longer than `dnssec.max_zone_ttl`, so cached answers can outlive "
-			"their key in a rollover: lower it, or raise `max_zone_ttl`");
 	if (steer->policy == STEER_LATENCY && !gtm->cluster.set)
 		conf_warn(conf, &steer->policy,
 			  "`policy: latency` needs the measurements of edges: without `cluster`, "
@@ -253,7 +230,7 @@ static void warn_zone(struct conf *conf, const struct gtm_conf *gtm,
 			"`allow_unsigned` has no effect while `dnssec` signs the zone: remove it, "
 			"or remove `dnssec` to stop signing");
 	for (size_t i = 0; i < zone->n_secondaries; i++)
-		warn_unix(conf, &zone->secondaries[i].address);
+		refuse_unix(conf, &zone->secondaries[i].address);
 	for (size_t i = 0; i < zone->n_acme; i++)
 		warn_acme(conf, gtm, &zone->acme[i], baseline);
 }
@@ -333,7 +310,7 @@ static void warn_dns(struct conf *conf, const struct gtm_conf *gtm)
 	for (size_t i = 0; i < dns->n_zones; i++)
 		has_secondaries |= dns->zones[i].n_secondaries > 0;
 	for (size_t i = 0; i < dns->n_ds_resolvers; i++)
-		warn_unix(conf, &dns->ds_resolvers[i]);
+		refuse_unix(conf, &dns->ds_resolvers[i]);
 	if (dns->n_notify_source && !has_secondaries)
 		conf_warn(conf, &dns->notify_source,
 			  "`notify_source` has no effect: no zone has `secondaries`");
@@ -367,10 +344,10 @@ static void warn_repeated_names(struct conf *conf, const struct gtm_conf *gtm)
 		while (strcmp(first->name, key->name) != 0)
 			first++;
 		if (first != key)
-			conf_warn(conf, &key->name,
-				  "key \"%s\" is defined twice, and only the first is used: give "
-				  "it another name",
-				  key->name);
+			(void)conf_refuse(conf, &key->name, "this secret is not accepted",
+					  "key \"%s\" is defined twice: give it another name, or "
+					  "remove the old secret",
+					  key->name);
 	}
 	for (size_t i = 0; i < gtm->n_fallback; i++) {
 		const struct gtm_fallback_conf *fallback = &gtm->fallback[i];
@@ -392,11 +369,6 @@ static void warn_regions(struct conf *conf, const struct gtm_conf *gtm)
 				"`addresses` has no effect without `cluster`: it only limits what "
 				"edges may publish. List fixed servers in `static_addresses`");
 	}
-	for (size_t i = 0; i < gtm->n_regions; i++)
-		warn_not_unicast(conf, gtm->regions[i].static_addresses,
-				 gtm->regions[i].n_static_addresses);
-	for (size_t i = 0; i < gtm->n_fallback; i++)
-		warn_not_unicast(conf, gtm->fallback[i].addresses, gtm->fallback[i].n_addresses);
 	if (gtm->geography.n_country_path && !gtm->geography.database)
 		conf_warn(conf, &gtm->geography.country_path,
 			  "`country_path` has no effect without `database`");
@@ -458,7 +430,7 @@ int conf_warnings_add(struct conf *conf, const struct gtm_conf *gtm,
 
 		warn_zone(conf, gtm, zone, &steering->baseline);
 		for (size_t k = 0; r == 0 && k < zone->n_steer; k++, name++) {
-			warn_steer(conf, gtm, zone, &zone->steer[k]);
+			warn_steer(conf, gtm, &zone->steer[k]);
 			warn_weights(conf, &zone->steer[k], &steering->conf, name);
 			warn_ipv6_only(conf, &zone->steer[k], &steering->conf, name);
 			warn_health(conf, gtm, &zone->steer[k]);

@@ -4,12 +4,31 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/obj.h"
+#include "core/conf/conf_empty_list.h"
 #include "core/geo/cloud_region.h"
 #include "gtm/conf/endpoint_answers.h"
+#include "gtm/conf/endpoints_conf.h"
 #include "gtm/conf/failback_conf.h"
 #include "gtm/conf/geo_rules_conf.h"
 #include "gtm/conf/geoip_load.h"
 #include "gtm/proximity/coordinates.h"
+
+/* A client that gets 0.0.0.0 or :: connects to its own host. */
+static void keep_unicast(struct conf *conf, struct addr *list, size_t *n)
+{
+	char text[ADDR_TEXT_MAX];
+	size_t n_kept = 0;
+
+	for (size_t i = 0; i < *n; i++) {
+		if (!list[i].len || endpoints_conf_is_unicast(&list[i]) ||
+		    !conf_refuse(conf, &list[i], "it is not answered",
+				 "%s is not a unicast address, so clients that get it cannot reach "
+				 "the server: give its public address",
+				 addr_ip_text(&list[i], text)))
+			list[n_kept++] = list[i];
+	}
+	*n = n_kept;
+}
 
 static int compile_regions(struct conf *conf, const struct gtm_conf *gtm, struct steer_conf *steer)
 {
@@ -19,7 +38,9 @@ static int compile_regions(struct conf *conf, const struct gtm_conf *gtm, struct
 	if (!regions)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < gtm->n_regions; i++) {
-		const struct gtm_region_conf *region = &gtm->regions[i];
+		struct gtm_region_conf *region = &gtm->regions[i];
+
+		keep_unicast(conf, region->static_addresses, &region->n_static_addresses);
 		regions[i] = (struct steer_region_conf){
 			.name = region->name,
 			.name_hash = hash_fixed(span_str(region->name), 0),
@@ -44,7 +65,9 @@ static int set_regions(struct conf *conf, const struct gtm_conf *gtm,
 
 	if (!regions || !weights)
 		return err_new(-ENOMEM);
-	if (steer->n_regions) {
+	if (steer->n_regions ||
+	    (!steer->n_weights &&
+	     conf_refuse_empty(conf, &steer->regions, 0, "no region serves the name"))) {
 		region_set seen = 0;
 
 		name->regions = regions;
@@ -152,6 +175,18 @@ static int compile_name(struct conf *conf, const struct gtm_conf *gtm,
 	return err_pass(r);
 }
 
+/* A cached answer must not outlive its key in a rollover. */
+static void limit_ttl(struct conf *conf, const struct gtm_dnssec_conf *dnssec,
+		      struct gtm_steer_conf *steer)
+{
+	if (!dnssec->set || dnssec->policy == GTM_POLICY_FILES ||
+	    steer->ttl_ms <= dnssec->max_zone_ttl_ms)
+		return;
+	conf_warn(conf, &steer->ttl_ms,
+		  "`ttl` is cut to `dnssec.max_zone_ttl`: lower it, or raise `max_zone_ttl`");
+	steer->ttl_ms = dnssec->max_zone_ttl_ms;
+}
+
 /* In file order, so that a name's index matches the one in its zone node. */
 static int compile_names(struct conf *conf, const struct gtm_conf *gtm,
 			 struct gtm_steering *steering)
@@ -171,6 +206,7 @@ static int compile_names(struct conf *conf, const struct gtm_conf *gtm,
 		const struct gtm_zone_conf *zone = &gtm->dns.zones[i];
 		for (size_t k = 0; r == 0 && k < zone->n_steer; k++) {
 			zone_of_name[steering->conf.n_names] = (uint32_t)i;
+			limit_ttl(conf, &zone->dnssec, &zone->steer[k]);
 			r = compile_name(conf, gtm, &zone->steer[k], steering,
 					 &names[steering->conf.n_names++]);
 		}
@@ -233,6 +269,8 @@ int gtm_steering_read(struct conf *conf, const struct gtm_conf *gtm,
 	int r = compile_regions(conf, gtm, &ret_steering->conf);
 
 	ret_steering->conf.rules = &gtm->steering;
+	for (size_t i = 0; i < gtm->n_fallback; i++)
+		keep_unicast(conf, gtm->fallback[i].addresses, &gtm->fallback[i].n_addresses);
 	if (r == 0)
 		r = geo_rules_load(conf, gtm, ret_steering);
 	if (r == 0)

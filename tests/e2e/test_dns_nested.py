@@ -173,7 +173,7 @@ def test_all_levels_fail_over_together(site):
         assert (set(spread(site, "mixed")), set(spread(site, "all"))) == ({FIXED}, {SPARE})
         for name in "blind", "unprobed", "x.wild":
             assert answer(site, name) == {BLUE}, name
-        assert answer(site, "families", "AAAA") == {V6}
+        assert answer(site, "families", "AAAA") == set(), "by min_share, IPv4 decides for the region"
         assert answer(site, "fence", "A", INSIDE) == answer(site, "to-fence", "A", INSIDE) == {GREEN}
         assert explain(site, "to-fence", INSIDE)["answer"]["addresses"] == [GREEN]
         assert "main is down: its nested steered names are down" in ctl(site, "explain", ZONE, "--client", OUTSIDE)
@@ -236,7 +236,6 @@ def test_unbound_validates_answers_and_denials(tmp_path, denial):
     ({"a": over("b") | FLAT, "b": over("hop"), "*.wild": over("a")}, 78, "form a loop"),
     ({"a": over("pool") | {"policy": "all", "answers": 2}}, 78, "cannot combine the nested name"),
     ({"a": over("host", evaluate_target_health=False)}, 78, "does not lead to a steered name"),
-    ({"a": over("pool", evaluate_target_health=True, probe=False)}, 78, "`probe: false` keeps the endpoint up"),
     ({"a": over("", address=BLUE, evaluate_target_health=False)}, 78, "no effect on the IP address"),
     ({"a": over("", address=BLUE, family="ipv4")}, 78, "no effect on the IP address"),
     ({"a": over("pool", family="ipv4") | {"flatten": False}}, 78, "an endpoint has a `family`"),
