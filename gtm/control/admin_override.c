@@ -76,6 +76,18 @@ static const char *parse_override_action(const struct admin_request *request,
 	return NULL;
 }
 
+/* A restart would put a drained endpoint or region back into DNS, unnoticed. */
+static const char *check_override_lasts(const struct gtm_control *control,
+					const struct region_override *override)
+{
+	const struct gtm_conf *gtm = control->initial->gtm;
+
+	if (override->kind == OVERRIDE_CLEAR || gtm->state_folder || gtm->cluster.set)
+		return NULL;
+	return "nothing was changed, because this GTM could not keep it across a restart: set "
+	       "`state_directory`, and restart the GTM";
+}
+
 /* An override can be cleared even if its region or service is no longer configured. */
 static const char *parse_override_target(const struct admin_request *request,
 					 const struct gtm_control *control,
@@ -119,6 +131,7 @@ static const char *set_override(const struct admin_request *request, struct gtm_
 	const char *error = parse_override_action(request, &override);
 
 	error = error ? error : parse_override_target(request, control, &override);
+	error = error ? error : check_override_lasts(control, &override);
 	if (error)
 		return error;
 	if (override.bad_content_number &&
@@ -217,6 +230,9 @@ static const char *set_endpoint_drain(const struct admin_request *request,
 		return "no steered name of this GTM has that endpoint or static address; give it "
 		       "as in `endpoints` or `static_addresses`, or use `meridianctl drain edge` "
 		       "for an edge";
+	error = check_override_lasts(control, drain);
+	if (error)
+		return error;
 	_Static_assert(MAX_NEW_ENDPOINT_DRAINS == 64, "the message names it");
 	if (!is_drained && drain->kind == OVERRIDE_DRAIN &&
 	    planner_decision(control->planner)->drains.n >= MAX_NEW_ENDPOINT_DRAINS)

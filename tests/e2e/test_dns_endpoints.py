@@ -61,6 +61,7 @@ def make_site(folder, resolver, names: dict, denial: str = "nsec") -> SignedSite
     config = site.gtm.config
     config["dns"]["resolvers"] = [resolver.address]
     config["dns"]["zones"][0]["steer"] = [{"name": full(name), "policy": "failover", **steer} for name, steer in names.items()]
+    config["state_directory"] = str(folder)
     config["steering"] = {"default_probe": False, "health": {"failback_delay": "0s", "slow_start": "0s", "flap_half_life": "0s"}}
     config["admin"]["socket"] = str(folder / "admin.sock")
     if "spare" in names:

@@ -33,7 +33,7 @@ def test_start_failover_status_and_reload(tmp_path):
     site = SignedSite(tmp_path, "nsec", [("ECDSAP256SHA256", "-k")])
     gtm, admin = site.gtm, ["--admin", f"unix:{tmp_path}/admin.sock"]
     gtm.config["admin"]["socket"] = str(tmp_path / "admin.sock")
-    gtm.config["steering"] = {"default_probe": False}
+    gtm.config.update(steering={"default_probe": False}, state_directory=str(tmp_path))
     gtm.config["dns"]["resolvers"] = [resolver.address]
     names = gtm.config["dns"]["zones"][0]["steer"] = [steered(i) for i in range(N_NAMES)]
     gtm.config["fallback"] = {name["name"]: ["127.9.0.1"] for name in names}

@@ -61,7 +61,7 @@ def site(tmp_path_factory):
     site.gtm.config["dns"]["zones"][0]["steer"] = [{"name": f"{name.upper()}.{ZONE}.", "service": "web", **steer}
                                                    for name, steer in NAMES.items()]
     site.gtm.config.update(
-        geography={"database": str(folder / "geo.mmdb")},
+        geography={"database": str(folder / "geo.mmdb")}, state_directory=str(folder),
         steering={"default_probe": False, "pins": [{"clients": ["10.8.0.0/16"], "regions": ["eu", "west"]}]},
         regions=[{"name": "east", "location": {"latitude": 38.9, "longitude": -77.4}, "static_addresses": [EAST]},
                  {"name": "west", "location": {"latitude": 37.4, "longitude": -122}, "static_addresses": [WEST, WEST_V6]},

@@ -42,7 +42,7 @@ def geo_site(folder, *overrides: dict, layout=maxmind, steer: dict | None = None
         "regions": [{"name": "us", "static_addresses": [US, "2001:db8::2"]}, {"name": "eu", "static_addresses": [EU]},
                     {"name": "empty", "addresses": ["198.51.100.0/24"]}],
         "geography": {"database": str(folder / "geo.mmdb")}, "fallback": {APP: [FALLBACK]},
-        "steering": {"default_probe": False}}
+        "steering": {"default_probe": False}, "state_directory": str(folder)}
     site.gtm.config["dns"]["zones"][0]["steer"] = [
         {"name": APP, "service": "web", "policy": "failover", "overrides": list(overrides)} | (steer or {})]
     site.gtm.write_config()

@@ -39,7 +39,8 @@ def make_site(folder, names: dict, denial: str = "nsec", **config) -> SignedSite
     site.gtm.config["dns"]["zones"][0]["steer"] = [{"name": f"{name}.{ZONE}", **steer} for name, steer in names.items()]
     site.gtm.config["dns"] |= {"query_log": {}, "resolvers": [f"127.0.0.1:{free_port()}"]}
     site.gtm.config["admin"]["socket"] = str(folder / "admin.sock")
-    site.gtm.config |= {"geography": {"database": str(folder / "geo.mmdb")}, "steering": {"default_probe": False}} | config
+    site.gtm.config |= {"geography": {"database": str(folder / "geo.mmdb")}, "steering": {"default_probe": False},
+                        "state_directory": str(folder)} | config
     site.gtm.write_config()
     return site
 

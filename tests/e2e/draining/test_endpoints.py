@@ -80,6 +80,17 @@ def test_a_drain_applies_to_every_name_and_survives_a_restart(site):
     assert "fully validated" in site.delv(f"a.{ZONE}", "A")
 
 
+def test_a_drain_that_a_restart_would_undo_is_refused(site):
+    site.gtm.stop()
+    del site.gtm.config["state_directory"]
+    site.gtm.write_config()
+    site.start()
+    for words in ["drain", "endpoint", ONE], ["drain", "region", "east"], ["override", "east", "down"]:
+        assert "set `state_directory`" in site.ctl(*words, status=1)
+    assert site.answer("b") == {ONE}
+    site.ctl("override", "east", "clear")
+
+
 def test_errors_the_last_endpoint_and_wait(site):
     assert "no drains are active" in site.ctl("drain", "list")
     assert "127.9.9.9: no steered name" in site.ctl("drain", "endpoint", "127.9.9.9", status=1)
