@@ -232,7 +232,7 @@ static bool is_geofence_source(const struct view *view, const struct view_member
 
 void geofences_from_view(const struct view *view, struct span last, struct buf *record)
 {
-	bool has_gtm = false, may_have_source = view->is_regional || view->is_joining;
+	bool may_have_source = view->is_regional || view->is_joining;
 	bool any_starting = false;
 
 	buf_reset(record);
@@ -243,7 +243,6 @@ void geofences_from_view(const struct view *view, struct span last, struct buf *
 		if (is_geofence_source(view, member))
 			geofences_merge(record, member->records[RECORD_GEOFENCES]);
 		if (member->roles & ROLE_GTM) {
-			has_gtm = true;
 			any_starting |= gtm_is_starting(member);
 			may_have_source |=
 				member_is_live(member->state) && !gtm_is_starting(member);
@@ -262,6 +261,4 @@ void geofences_from_view(const struct view *view, struct span last, struct buf *
 		    member->records[RECORD_GEOFENCES].len)
 			geofences_merge(record, member->records[RECORD_GEOFENCES]);
 	}
-	if (record->len == 0 && !has_gtm)
-		geofences_begin(record);
 }

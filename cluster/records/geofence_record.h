@@ -40,5 +40,5 @@ bool geofences_allow_host(struct span record, const char *service, struct span h
 
 /* Builds an edge's record: the union of those of the live GTMs, or of a local member's reporters.
  * While all GTMs are down or starting, it is the union of `last` and of the live edges' records.
- * `record` is left empty if the view is too incomplete to tell. */
+ * `record` is left empty if the view is too incomplete to tell, or if no edge has seen a GTM. */
 void geofences_from_view(const struct view *view, struct span last, struct buf *record);

@@ -155,11 +155,12 @@ static void without_gtms_the_strictest_copy_applies(void **state)
 	assert_string_equal(verdict(buf_span(&none)), "fenced");
 }
 
-static void a_cluster_that_never_had_a_gtm_shares_once_joined(void **state)
+static void an_edge_that_has_never_seen_a_gtm_knows_no_geofence(void **state)
 {
 	(void)state;
 	view.n_members = 1;
-	assert_string_equal(verdict(SPAN_NONE), "open");
+	assert_string_equal(verdict(SPAN_NONE), "unknown");
+	assert_string_equal(verdict(buf_span(&none)), "open");
 	view.is_joining = true;
 	assert_string_equal(verdict(buf_span(&none)), "unknown");
 }
@@ -188,7 +189,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_starting_gtm_changes_nothing, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(without_gtms_the_strictest_copy_applies, set_up,
 						tear_down),
-		cmocka_unit_test_setup_teardown(a_cluster_that_never_had_a_gtm_shares_once_joined,
+		cmocka_unit_test_setup_teardown(an_edge_that_has_never_seen_a_gtm_knows_no_geofence,
 						set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_local_member_needs_a_reporter, set_up, tear_down),
 	};
