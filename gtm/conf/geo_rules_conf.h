@@ -21,6 +21,3 @@ int geo_rules_warn_overrides(struct conf *conf, const struct gtm_steer_conf *ste
 			     const struct country_map *countries);
 int geo_rules_warn_pins(struct conf *conf, const struct gtm_conf *gtm,
 			const struct steer_conf *steer);
-/* For a name whose zone is transferred: warns if its `fallback` is outside a geofence. */
-void geo_rules_warn_secondaries(struct conf *conf, const struct gtm_steer_conf *steer,
-				const struct steer_conf *all, const struct steer_name_conf *name);

@@ -436,9 +436,6 @@ int conf_warnings_add(struct conf *conf, const struct gtm_conf *gtm,
 			warn_health(conf, gtm, &zone->steer[k]);
 			if (gtm_zone_allows_transfers(zone))
 				warn_fallback(conf, gtm, &steering->conf, name);
-			if (gtm_zone_allows_transfers(zone))
-				geo_rules_warn_secondaries(conf, &zone->steer[k], &steering->conf,
-							   name);
 			if (!has_warned_of_nearest)
 				has_warned_of_nearest =
 					warn_nearest(conf, gtm, &zone->steer[k], name,

@@ -124,23 +124,6 @@ def test_a_geofence_needs_a_database_with_its_data(tmp_path, match):
     assert "no client" in check(site, 0)
 
 
-def test_check_warns_if_secondaries_serve_a_fallback_outside_the_geofence(tmp_path):
-    site = geo_site(tmp_path, {"countries": ["DE"], "regions": ["eu"], "strict": True})
-    site.gtm.config["dns"]["zones"][0]["secondaries"] = [{"address": "127.0.0.1:5300"}]
-    assert f"{FALLBACK}, which is outside this geofence" in check(site, 0)
-    site.gtm.config["fallback"][APP] = [EU]
-    assert "geofence" not in check(site, 0)
-
-
-@pytest.mark.parametrize("endpoint, fallback, warns", [
-    (FALLBACK, FALLBACK, False), ("192.0.2.1", FALLBACK, True), ("lb.example.net", FALLBACK, False), ("lb.example.net", US, True)])
-def test_the_fallback_is_compared_with_the_endpoints_of_the_geofence(tmp_path, endpoint, fallback, warns):
-    site = geo_site(tmp_path, {"countries": ["DE"], "regions": ["eu"], "strict": True}, steer={"endpoints": {"eu": [endpoint]}})
-    site.gtm.config["dns"]["zones"][0]["secondaries"] = [{"address": "127.0.0.1:5300"}]
-    site.gtm.config["fallback"][APP] = [fallback]
-    assert ("outside this geofence" in check(site, 0)) == warns
-
-
 def test_a_geofence_keeps_its_region_for_every_type_while_that_is_out(tmp_path):
     steer = {"policy": "all", "answers": 8, "https": {"alpn": ["h2"]}}
     site = geo_site(tmp_path, {"countries": ["DE"], "regions": ["eu"], "strict": True}, steer=steer)

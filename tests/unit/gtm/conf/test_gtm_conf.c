@@ -42,39 +42,10 @@ static void what_tables_cannot_say_is_checked(void **state)
 	conf_free(conf);
 }
 
-static void a_steered_name_without_an_address_at_secondaries_is_warned_of(void **state)
-{
-	(void)state;
-	static const char text[] = "node: {name: gtm-1, region: eu}\n"
-				   "dns:\n  listen: ['127.0.0.1:5353']\n  zones:\n"
-				   "    - name: example.test\n      file: z\n"
-				   "      secondaries: [{address: '192.0.2.53:53'}]\n      steer:\n"
-				   "        - {name: www.example.test, service: web}\n"
-				   "        - {name: api.example.test, service: api}\n"
-				   "regions: [{name: eu, static_addresses: [192.0.2.1]}]\n"
-				   "fallback: {WWW.example.test: [192.0.2.9]}\n";
-	struct conf *conf;
-	struct buf said;
-	void *root;
-
-	assert_int_equal(conf_read_text(span_str(text), "gtm.yaml", &gtm_section, &conf, &root), 0);
-	gtm_conf_check(conf, root);
-	assert_int_equal(conf_n_errors(conf), 0);
-	buf_init(&said, 65536);
-	conf_print_warnings(conf, &said);
-	print_message("%s", buf_text(&said));
-	assert_non_null(strstr(buf_text(&said), "gtm.yaml:10:"));
-	assert_non_null(strstr(buf_text(&said), "\"api.example.test\" has no address"));
-	assert_null(strstr(buf_text(&said), "www"));
-	buf_fini(&said);
-	conf_free(conf);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_tables_cannot_say_is_checked),
-		cmocka_unit_test(a_steered_name_without_an_address_at_secondaries_is_warned_of),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
