@@ -388,11 +388,32 @@ static bool is_plain_test(const struct hap_test *test)
 	       !test->sample.is_list;
 }
 
+/* A route's `path` sees the normalized path, and refuses what looks like a mistake. Such a test
+ * becomes a condition on `$path`, which is the client's spelling, as in HAProxy. */
+static bool fits_route_path(const struct hap_test *test)
+{
+	static const char *const raw[] = { "%", "//", "/./", "\\.\\.", "/\\./", "\\?" };
+
+	for (size_t i = 0; i < test->n_patterns; i++) {
+		const char *pattern = test->patterns[i];
+		if (test->method <= HAP_BEG && pattern[0] != '/')
+			return false;
+		if (test->method != HAP_REG &&
+		    (strpbrk(pattern, "?\\{([$") || strstr(pattern, "..") || strstr(pattern, "/:")))
+			return false;
+		for (size_t k = 0; k < ARRAY_LEN(raw); k++) {
+			if (strstr(pattern, raw[k]))
+				return false;
+		}
+	}
+	return true;
+}
+
 static void write_path(struct import *import, const struct hap_test *test, json_t *route)
 {
 	const char *pattern = test->patterns[0];
 
-	if (is_plain_test(test) && pattern[0] == '/' && !strpbrk(pattern, "*?#% "))
+	if (is_plain_test(test) && !strpbrk(pattern, "*# "))
 		tree_set_text(route, test->method == HAP_STR ? "path.exact" : "path.prefix",
 			      pattern);
 	else
@@ -466,7 +487,8 @@ void hap_write_match(struct import *import, const struct hap_literal *facts, jso
 		} else if (hap_is(text, "$scheme") && is_plain_test(test) &&
 			   hap_is(test->patterns[0], "https")) {
 			tree_set_text(route, "match.scheme", fact->is_negated ? "http" : "https");
-		} else if (hap_is(text, "$path") && !fact->is_negated && !tree_get(route, "path")) {
+		} else if (hap_is(text, "$path") && !fact->is_negated && !tree_get(route, "path") &&
+			   fits_route_path(test)) {
 			write_path(import, test, route);
 		} else if (hap_is(text, "$method") && !fact->is_negated &&
 			   test->method == HAP_STR && !tree_get(route, "match.methods")) {

@@ -192,7 +192,7 @@ static const struct hap_keyword keywords[] = {
 	KEYWORD(ACTION, IGNORED, "set-nice, wait-for-handshake", TUNING),
 	KEYWORD(ACTION, LOST, "set-status, set-tos, set-mark, early-hint, disable-l7-retry", "the edge has no equivalent; remove the rule"),
 	KEYWORD(ACTION, UNSAFE, "expect-proxy", "list the proxies in `listeners[].proxy_protocol.trusted`"),
-	KEYWORD(ACTION, UNSAFE, "normalize-uri", "use `services[].normalize_paths`"),
+	KEYWORD(ACTION, UNSAFE, "normalize-uri", "routes always match the normalized path; remove the action"),
 	KEYWORD(ACTION, UNSAFE, "sc-inc-gpc0, sc-inc-gpc1, sc-set-gpt0, set-bandwidth-limit", "use `guards[].limits`"),
 	KEYWORD(ACTION, UNSAFE, "lua.*, send-spoe-group", SCRIPTS),
 

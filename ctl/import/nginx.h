@@ -219,6 +219,7 @@ struct nginx_request {
 	bool is_early;      /* variables of the response are still empty */
 	bool is_subrequest; /* for authentication or an error page: only the action matters */
 	const struct directive *passed_limit; /* a limit_except that lists its method */
+	bool is_before_locations;             /* nginx has not checked the body's size yet */
 	bool is_fallback; /* the last entry of try_files, which is assumed to exist */
 };
 
@@ -279,8 +280,6 @@ bool nginx_is_path_variable(struct nginx *nginx, const struct nginx_condition *c
 /* The condition's text in the spelling that its subject has in the edge. NULL after an error. */
 const char *nginx_compared_text(struct nginx *nginx, const struct nginx_request *request,
 				struct directive *directive, struct nginx_condition condition);
-/* nginx writes paths decoded. This escapes what the edge would read differently. */
-const char *nginx_encoded_path(struct nginx *nginx, const char *path);
 /* The template of a numbered group, escaped for a query. */
 const char *nginx_escaped_group(struct nginx *nginx, const char *template);
 /* A new route for the requests that match what is known. */

@@ -42,7 +42,7 @@ static void add_access_rules(struct nginx *nginx, struct directive *scope, bool 
 		if (strcmp(rule->args[0], "unix:") == 0)
 			continue;
 		if (is_all && strcmp(action, "allow") == 0)
-			return;
+			break;
 		if (is_all || strcmp(tree_text(last, "action"), action) != 0) {
 			size_t n = json_array_size(tree_get(guard, "access")) + 1;
 			last = tree_append(
@@ -52,10 +52,16 @@ static void add_access_rules(struct nginx *nginx, struct directive *scope, bool 
 					"action", action));
 		}
 		if (is_all)
-			return;
+			break;
 		tree_append_text(last, "clients",
 				 import_value_network(nginx->import, rule->args[0]));
 	}
+	/* A client that matches no rule is allowed too. */
+	json_t *rules = tree_get(guard, "access");
+	if (strcmp(tree_text(last, "action"), "allow") == 0)
+		(void)json_array_remove(rules, json_array_size(rules) - 1);
+	if (!json_array_size(rules))
+		(void)json_object_del(guard, "access");
 }
 
 /* ---- authentication ---- */
@@ -84,20 +90,24 @@ static void add_basic_auth(struct nginx *nginx, const struct nginx_request *requ
 	nginx_of(realm)->is_enforced = true;
 }
 
-/* Where `error_page 401` sends the client. */
+/* Where `error_page 401` sends the client. `*status` changes if the redirect has its own. */
 static const char *sign_in_url(struct nginx *nginx, const struct nginx_request *request,
-			       struct directive *page)
+			       struct directive *page, const char **status)
 {
 	const char *target = page->args[page->n_args - 1];
 	struct nginx_request inner = *request;
 
-	if (!strchr("/@", target[0]))
+	if (!strchr("/@", target[0])) {
+		*status = nginx_option(page, "");
 		return nginx_template(nginx, request, page, target);
+	}
 	inner.is_subrequest = true;
 	CLEANUP(json_drop) json_t *routes = nginx_redirect(nginx, inner, page, target);
 	const json_t *route = json_array_size(routes) == 1 ? json_array_get(routes, 0) : NULL;
-	if (tree_get(route, "redirect"))
+	if (tree_get(route, "redirect")) {
+		*status = import_copy(nginx->import, span_str(tree_text(route, "redirect.status")));
 		return import_copy(nginx->import, span_str(tree_text(route, "redirect.location")));
+	}
 	if (tree_get(route, "proxy") && target[0] == '/' && !strpbrk(target, "?$")) {
 		NGINX_WARN(nginx, page,
 			   "the client is redirected to %s?rd=URL, whereas nginx shows that page "
@@ -156,8 +166,11 @@ static void add_forward_auth(struct nginx *nginx, const struct nginx_request *re
 				       nginx_header_name(nginx, set->args[1] + len));
 	}
 	struct directive *page = nginx_error_page(request->scope, "401");
+	const char *status = NULL;
 	if (page)
-		tree_set_text(section, "sign_in", sign_in_url(nginx, request, page));
+		tree_set_text(section, "sign_in", sign_in_url(nginx, request, page, &status));
+	if (status && word_list_has("301 303 307 308", status))
+		tree_set_text(section, "sign_in_status", status);
 }
 
 /* ---- limits ---- */

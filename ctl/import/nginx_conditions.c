@@ -93,9 +93,11 @@ static const char *percent_encode(struct nginx *nginx, const char *text, const c
 	return import_copy(nginx->import, buf_span(&encoded));
 }
 
-const char *nginx_encoded_path(struct nginx *nginx, const char *path)
+/* nginx writes paths decoded. This escapes what the edge would read differently, or would refuse as
+ * a pattern, such as "/:id". */
+static const char *route_path_text(struct nginx *nginx, const char *path)
 {
-	return percent_encode(nginx, path, "%?#*");
+	return percent_encode(nginx, path, strstr(path, "/:") ? "%?#*\\{([$:" : "%?#*\\{([$");
 }
 
 const char *nginx_escaped_group(struct nginx *nginx, const char *template)
@@ -484,9 +486,9 @@ json_t *nginx_route_new(struct nginx *nginx, const struct nginx_request *request
 
 	nginx->import->exhausted |= ++nginx->n_routes > IMPORT_MAX_ROUTES;
 	if (!request->exact && (!request->regex || request->prefix[1]))
-		tree_set_text(route, "path.prefix", nginx_encoded_path(nginx, request->prefix));
+		tree_set_text(route, "path.prefix", route_path_text(nginx, request->prefix));
 	tree_set_text(route, "path.exact",
-		      request->exact ? nginx_encoded_path(nginx, request->exact) : NULL);
+		      request->exact ? route_path_text(nginx, request->exact) : NULL);
 	tree_set_text(route, "path.regex", request->regex);
 	add_match_conditions(nginx->import, route, request->conditions);
 	return route;

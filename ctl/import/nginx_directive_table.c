@@ -195,7 +195,7 @@ const struct nginx_rule nginx_rules[] = {
 	REFUSED("proxy_cookie_flags", "the edge sets attributes for all cookies of a route; use `cookies`", .harmless = "off"),
 	REFUSED("proxy_method proxy_set_body proxy_pass_request_headers proxy_bind proxy_store* proxy_force_ranges", "the edge forwards the client's request; change it at the origin"),
 	REFUSED("slice", "remove the directive and its `proxy_set_header Range`, import again, and set `cache.slice`", .harmless = "0"),
-	REFUSED("merge_slashes", "remove the directive, import again, and then remove `normalize_paths` from the output", .harmless = "on"),
+	REFUSED("merge_slashes", "routes always match the path with merged slashes; remove the directive", .harmless = "on"),
 	REFUSED("ssl_conf_command ssl_password_file ssl_session_ticket_key proxy_ssl_ciphers", "use `listeners[].tls` and `pools[].tls`, with unencrypted keys"),
 	REFUSED("mail", "mail protocols are not supported; use `listeners[].tcp`"),
 	{ .names = NULL },

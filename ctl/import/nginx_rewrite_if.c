@@ -46,6 +46,7 @@ static void locate_again(struct nginx *nginx, struct nginx_request request)
 
 static void end_script(struct nginx *nginx, struct nginx_request request)
 {
+	request.is_before_locations = false;
 	if (!nginx_enclosing(request.scope, "location"))
 		nginx_locate(nginx, request);
 	else if (request.is_rerouted)

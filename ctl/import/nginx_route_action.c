@@ -23,6 +23,8 @@ void nginx_finish_route(struct nginx *nginx, const struct nginx_request *request
 		nginx_headers_add(nginx, request, route);
 		nginx_compression_add(nginx, request->scope, route);
 		nginx_apply(nginx, request->scope, NGINX_TO_ROUTE, route);
+		if (request->is_before_locations)
+			tree_set_text(route, "max_body", "0");
 		nginx_add_error_pages(nginx, request, route);
 		nginx_route_access_log(nginx, request->scope, route);
 		nginx->lost_access = false;

@@ -179,6 +179,7 @@ static json_t *translate_server(struct nginx *nginx, struct directive *server)
 	if (!request.routes)
 		return service;
 	add_server_settings(nginx, server, service);
+	request.is_before_locations = true;
 	nginx_run(nginx, request, server);
 	if (!nginx_account_block(nginx, server)) {
 		/* It is not known which requests the lost rule was meant for. */

@@ -191,7 +191,7 @@ static bool ranks_before(const struct route_rank *a, const struct route_rank *b)
 	return a->n_conditions >= b->n_conditions;
 }
 
-static void choose_route_order(struct import *import, json_t *service)
+static void choose_route_order(json_t *service)
 {
 	json_t *routes = json_object_get(service, "routes");
 	struct route_rank ranks[MAX_COMPARED_ROUTES];
@@ -204,11 +204,7 @@ static void choose_route_order(struct import *import, json_t *service)
 		for (size_t k = i + 1; is_same && k < n; k++)
 			is_same = ranks_before(&ranks[i], &ranks[k]);
 	}
-	/* Only in file order does a regular expression that exceeds its step limit fail closed. */
-	is_same &= tree_get(service, "normalize_paths") ||
-		   !strstr(tree_flow(import, routes), "regex: ");
 	if (!is_same)
-
 		tree_set_text(service, "route_order", "file");
 	for (size_t i = 0; is_same && i < n; i++) {
 		if (ranks[i].kind == 1)
@@ -216,7 +212,7 @@ static void choose_route_order(struct import *import, json_t *service)
 	}
 }
 
-static void simplify_service(struct import *import, json_t *service, size_t n_http_listeners)
+static void simplify_service(json_t *service, size_t n_http_listeners)
 {
 	static const char *const shared_keys[] = { "guards",          "max_body",
 						   "timeouts",        "access_log",
@@ -225,7 +221,7 @@ static void simplify_service(struct import *import, json_t *service, size_t n_ht
 
 	if (json_array_size(json_object_get(service, "listeners")) == n_http_listeners)
 		(void)json_object_del(service, "listeners");
-	choose_route_order(import, service);
+	choose_route_order(service);
 	for (size_t i = 0; i < ARRAY_LEN(shared_keys); i++)
 		move_to_service(service, shared_keys[i]);
 	JSON_EACH (route, json_object_get(service, "routes")) {
@@ -316,5 +312,5 @@ void import_simplify(struct import *import)
 		shorten_header_rules(json_object_get(guard, "forward_auth"), "request_headers");
 	use_forwarded_section(config);
 	JSON_EACH (service, json_object_get(config, "services"))
-		simplify_service(import, service, n_http_listeners);
+		simplify_service(service, n_http_listeners);
 }

@@ -46,6 +46,7 @@ CASES = [
         Request(WWW + "/", 503),
         *get(WWW, 200, "/css/a", "/A.PNG", "/x/media/y", "/media"),
         *get(WWW, 503, "/multimedia", "/admin/ping"),
+        *get(WWW, 403, "/css/a..b", "/css/a%2fb", "/a//b", "/users/:id"),
         Request(WWW + "/css/a", 503, method="POST"),
         Request(WWW + "/old", 302),
         Request(WWW + "/old", 405, method="PUT"),

@@ -125,6 +125,18 @@ CASES = [
         plain("", "202 Accepted", X_Auth_Request_User="alice", Set_Cookie="session=new"),
         plain("", "401 Unauthorized"))}),
 
+    case("moved", [
+        Request("http://old.example.com/file", 308, method="PUT", body=OVER_1_MIB),
+        Request("http://shop.example.com/v1/file", 301, method="PUT", body=OVER_1_MIB),
+        Request("http://shop.example.com/file?away=1", 307, method="PUT", body=OVER_1_MIB),
+        Request("http://shop.example.com/old/file", 413, method="PUT", body=OVER_1_MIB),
+        Request("http://shop.example.com/form", 413, SIGNED_IN, method="PUT", body=OVER_1_MIB),
+        Request("http://shop.example.com/form", 307, method="POST", body=b"a=1"),
+        Request("http://shop.example.com/api/form", 308, method="POST", body=b"a=1"),
+        Request("http://shop.example.com/help/form", 303, method="POST", body=b"a=1"),
+        Request("http://shop.example.com/office/", 200, client=ELSEWHERE),
+    ], answers={"/check": auth_service(plain(""), plain("", "401 Unauthorized"))}),
+
     case("authelia", [
         Request("https://notes.example.com/n/1?edit", 302),
         Request("https://notes.example.com/n/1", 200, {**SIGNED_IN, "Remote-User": "admin", "Remote-Groups": "admins"}),

@@ -128,7 +128,7 @@ def is_forward_auth(d: Difference) -> bool:
     if "auth_request" not in d.case.file.read_text() + "".join(
             path.read_text() for path in d.case.file.with_suffix("").glob("*.conf")):
         return False
-    is_sign_in = d.is_header("cache-control") and d.ours.status == 302 and d.actual == ["no-store"]
+    is_sign_in = d.is_header("cache-control") and d.ours.status // 100 == 3 and d.actual == ["no-store"]
     is_failure = d.part == "status" and (d.expected, d.actual) == (500, 503) and not d.theirs.received
     return is_sign_in or is_failure or (d.is_header("set-cookie") and d.expected is None)
 
