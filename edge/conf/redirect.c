@@ -90,12 +90,11 @@ void redirect_target_warn(struct conf *conf, const struct route_redirect_conf *r
 	if (redirect->host &&
 	    (strchr(redirect->host, '/') || (!strchr(redirect->host, '$') &&
 					     !authority_is_valid(span_str(redirect->host), &port))))
-		conf_warn(conf, &redirect->host,
-			  "`host` is not a host with an optional port, so requests get 400: use "
-			  "`location` for a URL");
+		conf_refuse(conf, &redirect->host, "requests get 400",
+			    "`host` is not a host with an optional port: use `location` for a URL");
 	if (span_starts(span_str(redirect->location), SPAN_LIT("www.")) ||
 	    span_starts(span_str(redirect->location), SPAN_LIT("$host")))
-		conf_warn(conf, &redirect->location,
-			  "clients read a location without a scheme as a relative path: begin it "
-			  "with \"https://\"");
+		conf_refuse(conf, &redirect->location, "it is sent as written",
+			    "clients read a location without a scheme as a relative path: begin it "
+			    "with \"https://\"");
 }
