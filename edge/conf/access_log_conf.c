@@ -3,6 +3,7 @@
  * access_log_conf: keys and validation of `access_log`: destination, format, sampling and
  * redaction.
  */
+#include "core/conf/conf_empty_list.h"
 #include "core/conf/path_warnings.h"
 #include "core/conf/status_set.h"
 #include "edge/conf/conf_priv.h"
@@ -32,10 +33,10 @@ static const struct conf_key access_log_keys[] = {
 	CONF_TEMPLATE(struct access_log_conf, template, CONF_OPTIONAL, CONF_NO_INITIAL, "A custom log format with variables, like nginx's `log_format`: `$client_address \"$method $target\" $status`. `format` then selects only how values are escaped."),
 	CONF_LIST_OF(struct access_log_conf, services, n_services, CONF_TYPE_STRING, CONF_OPTIONAL, "Logs only the requests of these services. Without it, all requests are logged, including those that match no service."),
 	CONF_SECTION(struct access_log_conf, sample, &sample_section, CONF_OPTIONAL, "Logs only a sample of the requests."),
-	{ .name = "truncate_addresses", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.truncate_addresses), .initial = "false", .help = "Anonymizes client IP addresses to their /24 (IPv4) or /48 (IPv6) network, also in headers such as `X-Forwarded-For`." },
+	{ .name = "truncate_addresses", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.truncate_addresses), .help = "Anonymizes client IP addresses to their /24 (IPv4) or /48 (IPv6) network, also in headers such as `X-Forwarded-For`. `true` here or in the `log` section applies to all logs. `false` exempts this access log." },
 	{ .name = "drop_query", .type = CONF_TYPE_BOOL, .offset = offsetof(struct access_log_conf, redact.drop_query), .initial = "false", .help = "Omits query strings, also in headers such as `Referer` and `Location`." },
-	{ .name = "secrets", .type = CONF_TYPE_LIST, .offset = offsetof(struct access_log_conf, redact.secrets), .n_offset = offsetof(struct access_log_conf, redact.n_secrets), .item = CONF_TYPE_STRING,
-	  .set_offset = offsetof(struct access_log_conf, redact.secrets_set), .max_items = 256, .help = "Query parameters, cookies and headers whose values are redacted as `***`. Case is ignored, and `-` equals `_`. The list replaces the built-in one (`token`, `password` and others), and `[]` disables the built-in list. The names in a guard's `jwt` are always redacted." },
+	{ .name = "secrets", .type = CONF_TYPE_LIST, .offset = offsetof(struct access_log_conf, secrets), .n_offset = offsetof(struct access_log_conf, n_secrets), .item = CONF_TYPE_STRING,
+	  .max_items = 256, .help = "More query parameters, cookies and headers whose values all logs redact as `***`, besides the built-in names. An entry matches whole words of a name: `iban` matches `payee_iban` and `payeeIban`." },
 	CONF_END
 };
 const struct conf_section access_log_section = {
@@ -54,7 +55,7 @@ static bool service_exists(const struct edge_conf *edge, const char *name)
 }
 
 static void access_log_check(struct conf *conf, const struct edge_conf *edge,
-			     const struct access_log_conf *log)
+			     struct access_log_conf *log)
 {
 	if (log->target.file && log->target.to_syslog)
 		conf_error(conf, &log->target.file, "expected either \"file\" or \"syslog\"");
@@ -66,6 +67,7 @@ static void access_log_check(struct conf *conf, const struct edge_conf *edge,
 	path_output_warn(conf, &log->target.file, "access_log");
 	template_check(conf, &log->template);
 	status_ranges_check(conf, log->sample.always, log->sample.n_always);
+	conf_refuse_empty_names(conf, &log->services, &log->n_services);
 }
 
 void access_logs_check(struct conf *conf, const struct edge_conf *edge)

@@ -23,12 +23,12 @@ static const struct conf_key waf_keys[] = {
 	CONF_LIST_OF(struct waf_conf, settings, n_settings, CONF_TYPE_PATH, CONF_OPTIONAL, "ModSecurity files that are loaded before the CRS rules, to configure them or add to their anomaly score. A path may contain `*`."),
 	CONF_LIST_OF(struct waf_conf, rules, n_rules, CONF_TYPE_PATH, CONF_OPTIONAL, "ModSecurity files with custom rules, which are loaded after the CRS rules. A path may contain `*`."),
 	CONF_SIZE   (struct waf_conf, "max_body", max_body_bytes, 0, 64 << 20, "128KiB", "The largest request body that the WAF inspects, not counting the files of an upload within `max_upload`. 0 disables body inspection."),
-	CONF_SIZE   (struct waf_conf, "max_upload", max_upload_bytes, 0, 1 << 30, "12800KiB", "The largest `multipart/form-data` body, including its files. With 0, or if only `max_body` is set, files count towards `max_body`."),
+	CONF_SIZE   (struct waf_conf, "max_upload", max_upload_bytes, 0, 1 << 30, "12800KiB", "The largest upload: a `multipart/form-data` body including its files, or a body that is one file. With 0, files count towards `max_body`."),
 	CONF_CHOICE (struct waf_conf, large_body, overflow_choices, "refuse", "What happens to a request whose body exceeds `max_body` or `max_upload`. `refuse` responds with 413, and `pass` inspects only the URL and the headers."),
 	CONF_COUNT  (struct waf_conf, max_waiting, 1, 100000, "256", "The maximum number of requests that are being inspected or are queued for inspection."),
 	CONF_CHOICE (struct waf_conf, when_busy, overflow_choices, "refuse", "What happens to a request beyond `max_waiting`, or to an upload while half of `limits.buffers` is in use. `refuse` responds with 503 (fail closed), and `pass` skips inspection (fail open)."),
 	CONF_OUTPUT_PATH(struct waf_conf, audit_log, CONF_OPTIONAL, CONF_NO_INITIAL, "A file that receives one JSON line for each request that matched a rule, or that the WAF refuses or would refuse."),
-	CONF_LIST_OF(struct waf_conf, masked, n_masked, CONF_TYPE_STRING, CONF_OPTIONAL, "The audit log masks matched data if the data or its parameter name contains one of these words. Built-in words such as `pass`, `token` and `cookie` always apply."),
+	CONF_LIST_OF(struct waf_conf, masked, n_masked, CONF_TYPE_STRING, CONF_OPTIONAL, "More words that mark a secret, like `access_log.secrets`, but an entry matches anywhere in a name. All logs mask such a value, and the audit log also masks matched data that contains the word."),
 	CONF_END
 };
 const struct conf_section waf_section = {
@@ -49,8 +49,6 @@ static void waf_ignored_warn(struct conf *conf, const struct waf_conf *waf)
 	    (!waf->max_body_bytes || waf->max_upload_bytes <= waf->max_body_bytes))
 		guard_ignored_warn(conf, &waf->max_upload_bytes, "max_upload",
 				   "a smaller `max_body` above 0");
-	if (!waf->audit_log)
-		guard_ignored_warn(conf, &waf->masked, "masked", "`audit_log`");
 	path_output_warn(conf, &waf->audit_log, "audit_log");
 }
 
@@ -61,8 +59,6 @@ void guard_waf_check(struct conf *conf, struct waf_conf *waf, struct name_set **
 	unique_name_check(conf, rules, &waf->name, "rule");
 	if (waf->mode == WAF_OFF)
 		return;
-	if (conf_is_set(conf, &waf->max_body_bytes) && !conf_is_set(conf, &waf->max_upload_bytes))
-		waf->max_upload_bytes = 0;
 	waf_ignored_warn(conf, waf);
 	waf_confine(conf, waf);
 	if (!waf->core_rules && !waf->n_rules)

@@ -13,48 +13,51 @@
 #include "core/base/obj.h"
 #include "edge/guard/waf_dlopen.h"
 #include "edge/guard/waf_match_log_parse.h"
+#include "edge/guard/waf_regex.h"
 #include "edge/guard/waf_rule_files.h"
-#include "edge/log/redact.h"
+#include "edge/guard/waf_upload.h"
 
 #define WAF_ENGINE_KIND OBJ_KIND('w', 'a', 'f', 'r')
+
+enum { MAX_NAMES_BYTES = 16 << 20 };
 
 struct waf_engine {
 	uint32_t kind;
 	const struct waf_lib *lib;
 	RulesSet *set;
-	char **masked; /* owned, including the strings: keywords, then the token parameters */
-	size_t n_masked, n_keywords;
+	bool has_invalid_rule; /* only in a stored revision; every request is refused */
 	struct redact redact;
+	struct arena names; /* of `redact`, because an engine may outlive its configuration */
 };
 
-/* Matched data that contains one of these keywords is redacted. */
-static const char *const always_masked[] = { "authorization", "cookie", "pass",    "pwd",
-					     "secret",        "token",  "session", "api_key",
-					     "apikey",        "card" };
-
-static bool waf_copy_keywords(struct waf_engine *engine, const char *const *keywords, size_t n)
+/* False: out of memory. */
+static bool waf_copy_names(struct arena *arena, const char ***names, size_t n)
 {
-	for (size_t i = 0; i < n; i++) {
-		char *copy = strdup(keywords[i]);
-		if (!copy)
+	const char **copy = arena_take(arena, (n + 1) * sizeof(*copy));
+
+	for (size_t i = 0; copy && i < n; i++) {
+		copy[i] = arena_copy_str(arena, span_str((*names)[i]));
+		if (!copy[i])
 			return false;
-		engine->masked[engine->n_masked++] = copy;
 	}
-	return true;
+	*names = copy;
+	return copy != NULL;
 }
 
-static int waf_init_masked(struct waf_engine *engine, const struct waf_conf *conf)
+static int waf_init_redaction(struct waf_engine *engine, const struct waf_conf *conf)
 {
-	engine->n_keywords = ARRAY_LEN(always_masked) + conf->n_masked + conf->n_token_headers;
-	engine->masked = calloc(engine->n_keywords + conf->n_token_parameters, sizeof(char *));
-	if (!engine->masked ||
-	    !waf_copy_keywords(engine, always_masked, ARRAY_LEN(always_masked)) ||
-	    !waf_copy_keywords(engine, conf->masked, conf->n_masked) ||
-	    !waf_copy_keywords(engine, conf->token_headers, conf->n_token_headers) ||
-	    !waf_copy_keywords(engine, conf->token_parameters, conf->n_token_parameters))
-		return err_new(-ENOMEM);
-	engine->redact = redact_of(&(struct redact_conf){ 0 });
-	return 0;
+	struct secret_names *names = &engine->redact.names;
+
+	engine->redact = redact_of(&conf->redact);
+	return waf_copy_names(&engine->names, &names->words, names->n_words) &&
+			       waf_copy_names(&engine->names, &names->parts, names->n_parts)
+		       ? 0
+		       : err_new(-ENOMEM);
+}
+
+const struct redact *waf_engine_redact(const struct waf_engine *engine)
+{
+	return &engine->redact;
 }
 
 /* ---- inspection ---- */
@@ -63,18 +66,14 @@ struct waf_matches {
 	const struct waf_engine *engine;
 	const struct waf_input *input;
 	bool is_request_searched, request_has_secret;
+	struct waf_regex_watch watch;
 	json_t *matches; /* NULL: none yet */
 };
 
 /* Rules log in any format, so a name counts wherever it stands. */
 static bool waf_names_secret(const struct waf_engine *engine, struct span text)
 {
-	const char *const *masked = (const char *const *)engine->masked;
-
-	return waf_match_has(text, masked, engine->n_keywords, false) ||
-	       waf_match_has(text, masked + engine->n_keywords,
-			     engine->n_masked - engine->n_keywords, true) ||
-	       waf_match_has(text, engine->redact.secrets, engine->redact.n_secrets, true);
+	return secret_names_occur_in(&engine->redact.names, text);
 }
 
 static bool waf_request_has_secret(struct waf_matches *found)
@@ -117,7 +116,7 @@ static void waf_set_data(struct waf_matches *found, const struct waf_match *matc
 {
 	const struct redact *redact = &found->engine->redact;
 	struct span variable = redact_text(redact, waf_match_variable(match), found->input->arena);
-	struct span data = redact_text(redact, match->data, found->input->arena);
+	struct span data = redact_header(redact, match->data, found->input->arena);
 
 	if (waf_is_secret(found, match)) {
 		variable = waf_plain_name(variable);
@@ -131,6 +130,8 @@ static void waf_add_match(struct waf_matches *found, struct span text)
 {
 	struct waf_match match;
 
+	if (found->watch.has_failed) /* negated rules then match anything */
+		return;
 	if (!found->matches)
 		found->matches = json_array();
 	if (json_array_size(found->matches) >= WAF_MAX_MATCHES)
@@ -143,7 +144,9 @@ static void waf_add_match(struct waf_matches *found, struct span text)
 						"contains text in ModSecurity's log format"));
 	} else {
 		json_object_set_new(object, "rule", json_integer((json_int_t)match.rule));
-		json_set_span(object, "message", match.message);
+		json_set_span(
+			object, "message",
+			redact_header(&found->engine->redact, match.message, found->input->arena));
 		json_set_span(object, "severity", match.severity);
 		waf_set_data(found, &match, object);
 	}
@@ -198,8 +201,15 @@ static int waf_process_head(const struct waf_lib *lib, Transaction *tx,
 	lib->msc_process_uri(tx, target, method, version);
 	if (request->authority.len)
 		waf_add_header(lib, tx, SPAN_LIT("Host"), request->authority);
-	for (size_t i = 0; i < request->n_headers; i++)
-		waf_add_header(lib, tx, request->headers[i].name, request->headers[i].value);
+	for (size_t i = 0; i < request->n_headers; i++) {
+		const struct http_header *header = &request->headers[i];
+		char type[UPLOAD_MAX_TYPE_BYTES];
+
+		waf_add_header(lib, tx, header->name,
+			       header->id == HTTP_NAME_CONTENT_TYPE
+				       ? waf_upload_normalize_type(header->value, type)
+				       : header->value);
+	}
 	waf_add_framing(lib, tx, input);
 	lib->msc_process_request_headers(tx);
 	return 0;
@@ -223,6 +233,17 @@ static bool waf_intervened(struct waf_matches *found, Transaction *tx, struct wa
 	return true;
 }
 
+/* The rules could not judge the request. */
+static void waf_fail_closed(struct waf_result *result, const char *cause)
+{
+	free(TAKE(result->location));
+	result->status = 403;
+	if (!result->matches)
+		result->matches = json_array();
+	json_array_append_new(result->matches,
+			      json_pack("{s:i, s:s}", "rule", 0, "message", cause));
+}
+
 int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 		       struct waf_result *ret_result)
 {
@@ -240,7 +261,9 @@ int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 	lib->msc_process_connection(tx, addr_ip_text(input->client, client),
 				    addr_port(input->client), addr_ip_text(input->server, server),
 				    addr_port(input->server));
-	int r = waf_process_head(lib, tx, input);
+	int r = waf_regex_watch_begin(&found.watch);
+	if (r == 0)
+		r = waf_process_head(lib, tx, input);
 	if (r == 0 && !waf_intervened(&found, tx, &result)) {
 		if (input->has_body && input->body.len)
 			lib->msc_append_request_body(tx, input->body.at, input->body.len);
@@ -248,7 +271,16 @@ int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 		waf_intervened(&found, tx, &result);
 	}
 	lib->msc_transaction_cleanup(tx);
+	waf_regex_watch_end(&found.watch);
 	result.matches = found.matches;
+	if (engine->has_invalid_rule)
+		waf_fail_closed(&result, "a rule is invalid; `meridianctl status` names it");
+	else if (found.watch.has_failed)
+		waf_fail_closed(
+			&result,
+			*found.watch.invalid
+				? "a regular expression is invalid after its macros are expanded"
+				: "a regular expression exceeded its limit");
 	if (r < 0)
 		waf_result_fini(&result);
 	else
@@ -272,20 +304,23 @@ int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 
 	if (!engine)
 		return err_new(-ENOMEM);
+	arena_init(&engine->names, MAX_NAMES_BYTES);
 	engine->lib = waf_lib_load(on_waf_match, reterr);
 	if (!engine->lib) {
 		*ret_place = conf;
 		waf_engine_free(engine);
 		return err_new(-ENOTSUP);
 	}
-	int r = waf_init_masked(engine, conf);
+	int r = waf_init_redaction(engine, conf);
 	if (r == 0)
 		r = waf_ruleset_new(engine->lib, &engine->set, conf, warnings, ret_place, reterr);
-	if (r < 0)
+	if (r < 0) {
 		waf_engine_free(engine);
-	else
-		*ret_engine = engine;
-	return err_pass(r);
+		return err_pass(r);
+	}
+	engine->has_invalid_rule = r == WAF_RULES_INVALID;
+	*ret_engine = engine;
+	return 0;
 }
 
 void waf_engine_free(struct waf_engine *engine)
@@ -294,8 +329,6 @@ void waf_engine_free(struct waf_engine *engine)
 		return;
 	if (engine->set)
 		engine->lib->msc_rules_cleanup(engine->set);
-	for (size_t i = 0; i < engine->n_masked; i++)
-		free(engine->masked[i]);
-	free(engine->masked);
+	arena_fini(&engine->names);
 	OBJ_FREE(engine);
 }

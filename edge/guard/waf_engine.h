@@ -11,6 +11,7 @@
 #include "edge/guard/guard_conf.h"
 #include "edge/guard/warnings.h"
 #include "edge/http/message.h"
+#include "edge/log/redact.h"
 
 struct waf_engine;
 
@@ -19,6 +20,7 @@ struct waf_engine;
 int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 		   struct guard_warnings *warnings, const void **ret_place, char *reterr);
 void waf_engine_free(struct waf_engine *engine); /* NULL is fine; it must not be in use */
+const struct redact *waf_engine_redact(const struct waf_engine *engine);
 
 /* Borrowed for the call. */
 struct waf_input {

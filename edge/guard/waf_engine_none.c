@@ -23,6 +23,12 @@ void waf_engine_free(struct waf_engine *engine)
 	MUST(!engine);
 }
 
+const struct redact *waf_engine_redact(const struct waf_engine *engine)
+{
+	(void)engine;
+	UNREACHABLE();
+}
+
 int waf_engine_inspect(struct waf_engine *engine, const struct waf_input *input,
 		       struct waf_result *ret_result)
 {

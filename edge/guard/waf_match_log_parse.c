@@ -8,7 +8,6 @@
 #include <ctype.h>
 
 #include "core/base/obj.h"
-#include "edge/log/redact.h"
 
 /* Returns the index of `needle` at or after `from`, or text.len. */
 static size_t waf_match_find(struct span text, struct span needle, size_t from)
@@ -61,35 +60,6 @@ bool waf_match_read(struct span text, struct waf_match *ret_match)
 		match.target = SPAN_NONE;
 	*ret_match = match;
 	return true;
-}
-
-/* An escape, such as %22 or \x22, stands for punctuation. */
-static bool waf_match_is_word(struct span text, size_t at, size_t len)
-{
-	bool follows_escape = (at >= 3 && text.at[at - 3] == '%') ||
-			      (at >= 4 && span_starts(span_from(text, at - 4), SPAN_LIT("\\x")));
-
-	return (at == 0 || !isalnum(text.at[at - 1]) || follows_escape) &&
-	       (at + len == text.len || !isalnum(text.at[at + len]));
-}
-
-bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords,
-		   bool whole_words)
-{
-	for (size_t i = 0; i < n_keywords; i++) {
-		struct span needle = span_str(keywords[i]);
-		for (size_t at = 0; at + needle.len <= text.len; at++) {
-			size_t n = 0;
-
-			while (n < needle.len &&
-			       redact_fold(text.at[at + n]) == redact_fold(needle.at[n]))
-				n++;
-			if (n == needle.len &&
-			    (!whole_words || waf_match_is_word(text, at, needle.len)))
-				return true;
-		}
-	}
-	return false;
 }
 
 struct span waf_match_variable(const struct waf_match *match)

@@ -18,9 +18,6 @@ struct waf_match {
 /* The result is borrowed from `text`. Returns false if the line is malformed or ambiguous. */
 bool waf_match_read(struct span text, struct waf_match *ret_match);
 
-/* True if the text contains one of the keywords, compared as by redact_fold(). */
-bool waf_match_has(struct span text, const char *const *keywords, size_t n_keywords,
-		   bool whole_words);
 /* Returns the variable that matched, such as "ARGS:name". May be empty. */
 struct span waf_match_variable(const struct waf_match *match);
 

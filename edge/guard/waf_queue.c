@@ -114,8 +114,8 @@ static void waf_job_free(struct waf_job *job)
 
 static void waf_job_audit(struct waf_job *job)
 {
-	const struct redact_conf defaults = { 0 };
-	const struct redact redact = redact_of(&defaults);
+	const struct redact *redact = waf_engine_redact(job->waf->engine);
+	const struct addr client = redact_addr(redact, &job->client);
 	const struct http_head *request = &job->request;
 	CLEANUP(json_drop) json_t *record = json_object();
 	char text[IP_TEXT_MAX];
@@ -126,10 +126,10 @@ static void waf_job_audit(struct waf_job *job)
 		json_object_set_new(record, "time", json_string(text));
 	if (*job->id)
 		json_set_span(record, "request", span_str(job->id));
-	json_object_set_new(record, "client", json_string(addr_ip_text(&job->client, text)));
+	json_object_set_new(record, "client", json_string(addr_ip_text(&client, text)));
 	json_set_span(record, "host", request->host);
 	json_set_span(record, "method", request->method_text);
-	json_set_span(record, "path", redact_text(&redact, request->path, &job->arena));
+	json_set_span(record, "path", redact_text(redact, request->path, &job->arena));
 	json_object_set_new(record, "rule", json_string(job->waf->name));
 	json_object_set_new(record, "outcome",
 			    json_string(job->reason == REASON_DONE    ? "passed"
@@ -248,7 +248,7 @@ static bool waf_job_add_body(struct waf_job *job, struct waf_upload *upload)
 	job->body = upload ? TAKE(upload->kept.at) : malloc(job->body_bytes);
 	if (job->body && !upload)
 		body_buffer_read(body, job->body);
-	return job->body != NULL;
+	return job->body || !job->body_bytes;
 }
 
 /* ---- the rule ---- */
@@ -374,6 +374,21 @@ static enum guard_outcome waf_admit_upload(struct waf *waf, struct guard_request
 			     MIN(req->max_body_bytes + UPLOAD_STEP_BYTES, waf->max_upload_bytes));
 }
 
+static enum guard_outcome waf_begin_body(struct waf *waf, struct guard_request *req)
+{
+	const struct http_head *request = req->info->request;
+	struct waf_upload_wait *wait = waf_upload_wait_new(waf, req);
+
+	req->waiting = wait;
+	if (!request->has_length || request->body_length <= waf->max_body_bytes)
+		return waf_want_body(req, waf->max_body_bytes);
+	if (!wait || request->body_length > waf->max_upload_bytes)
+		return waf_skip_body(waf, req, REASON_CLIENT_BODY_LARGE);
+	if (wait->upload.state == UPLOAD_WHOLE_BODY) /* it has nothing to inspect or to count */
+		return waf_start_job(waf, req, NULL, REASON_DONE);
+	return waf_want_body(req, waf->max_body_bytes);
+}
+
 static enum guard_outcome waf_admit(struct guard_rule *rule, struct guard_request *req)
 {
 	struct waf *waf = CONTAINER_OF(rule, struct waf, rule);
@@ -385,14 +400,8 @@ static enum guard_outcome waf_admit(struct guard_rule *rule, struct guard_reques
 	if (request->body == HTTP_BODY_NONE || !waf->max_body_bytes ||
 	    (waf->large_body == WAF_PASS && http_head_is_grpc(request)))
 		return waf_start_job(waf, req, NULL, REASON_DONE);
-	if (!req->body) {
-		req->waiting = waf_upload_wait_new(waf, req);
-		if (request->has_length &&
-		    request->body_length >
-			    (req->waiting ? waf->max_upload_bytes : waf->max_body_bytes))
-			return waf_skip_body(waf, req, REASON_CLIENT_BODY_LARGE);
-		return waf_want_body(req, waf->max_body_bytes);
-	}
+	if (!req->body)
+		return waf_begin_body(waf, req);
 	if (!req->body_is_large && req->body->n_bytes <= waf->max_body_bytes)
 		return waf_start_job(waf, req, NULL, REASON_DONE);
 	return req->waiting ? waf_admit_upload(waf, req, req->waiting)

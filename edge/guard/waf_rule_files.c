@@ -15,12 +15,15 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "edge/guard/lines.h"
+#include "edge/guard/waf_regex.h"
 #include "edge/guard/waf_rule_warnings.h"
+#include "edge/guard/waf_upload.h"
 
 enum { RETERR_BYTES = 160, MAX_FILE_BYTES = 4 << 20 };
 
 /* Built-in rules have ids from 8500000. The number of arguments is limited, because the cost of
- * inspection grows faster than linearly with it. */
+ * inspection grows faster than linearly with it. The first value of a setting wins, so a
+ * file cannot turn the engine off. */
 static const char basics[] =
 	"SecRuleEngine On\n"
 	"SecRequestBodyAccess On\n"
@@ -35,7 +38,13 @@ static const char basics[] =
 	"severity:2,msg:'The body does not match its "
 	"Content-Type',logdata:'%{reqbody_error_msg}'\"\n"
 	"SecRule MULTIPART_STRICT_ERROR \"!@eq 0\" \"id:8500003,phase:2,t:none,log,deny,status:400,"
-	"severity:2,msg:'Invalid multipart/form-data body'\"\n"
+	"severity:2,msg:'Invalid multipart/form-data body (1 marks the cause): "
+	"quoted boundary %{MULTIPART_BOUNDARY_QUOTED}, "
+	"space in boundary %{MULTIPART_BOUNDARY_WHITESPACE}, "
+	"data before %{MULTIPART_DATA_BEFORE}, data after %{MULTIPART_DATA_AFTER}, "
+	"folded header %{MULTIPART_HEADER_FOLDING}, bare LF %{MULTIPART_LF_LINE}, "
+	"missing semicolon %{MULTIPART_MISSING_SEMICOLON}, "
+	"invalid quoting %{MULTIPART_INVALID_QUOTING}, invalid part %{MULTIPART_INVALID_PART}'\"\n"
 	"SecRule &ARGS \"@ge 1000\" \"id:8500004,phase:2,t:none,log,deny,status:400,"
 	"severity:2,msg:'Too many arguments to inspect'\"\n";
 
@@ -56,6 +65,15 @@ static const char core_defaults[] =
 	"|application/grpc| |application/grpc+proto| |application/grpc-web| "
 	"|application/grpc-web+proto| |application/grpc-web-text| |application/octet-stream| "
 	"|text/plain|'\"\n"
+	"SecRule REQUEST_HEADERS:Content-Type \"@rx ^((?:" UPLOAD_FILE_TYPES "|" UPLOAD_TEXT_TYPES
+	")[a-z0-9._-]*) *(?:;|$)\" \"id:8500032,phase:1,nolog,pass,capture,t:none,t:lowercase,"
+	"setvar:'tx.allowed_request_content_type=%{tx.allowed_request_content_type} |%{tx.1}|'\"\n"
+	/* Java's HTTP clients send this header, with values that encode nothing. */
+	"SecRule MULTIPART_PART_HEADERS \"@rx ^content-transfer-encoding:(?! "
+	"*(?:binary|[78]bit)\\s*\\z)\" "
+	"\"id:8500033,phase:2,nolog,pass,t:none,t:lowercase,setvar:tx.has_encoded_part=1\"\n"
+	"SecRule &TX:has_encoded_part \"@eq 0\" "
+	"\"id:8500034,phase:2,nolog,pass,t:none,ctl:ruleRemoveById=922120\"\n"
 	/* CRS 3.3 predates HTTP/3: it refuses the version, and expects a Content-Length in a POST.
 	 */
 	"SecAction \"id:8500030,phase:1,nolog,pass,t:none,"
@@ -82,6 +100,7 @@ struct waf_loader {
 	const struct waf_lib *lib;
 	RulesSet *set;
 	struct waf_scan *scan;
+	struct waf_regex_watch *watch;
 	const void **ret_place;
 	char *reterr;
 	const char *conflict; /* why CRS_AFTER is left out; NULL: it is loaded */
@@ -169,8 +188,8 @@ static int ruleset_read_error(const struct waf_loader *loader, const void *place
 	return ruleset_error(loader, place, text);
 }
 
-static int ruleset_add_file(const struct waf_loader *loader, const void *place, const char *path,
-			    enum waf_file kind)
+static int ruleset_load_file(const struct waf_loader *loader, const void *place, const char *path,
+			     enum waf_file kind)
 {
 	CLEANUP(buf_fini) struct buf text;
 	const char *error = NULL;
@@ -185,20 +204,27 @@ static int ruleset_add_file(const struct waf_loader *loader, const void *place, 
 	if (lines_are_utf16(content))
 		return ruleset_error(loader, place, LINES_UTF16);
 	waf_scan_file(loader->scan, kind, place, path, content);
-	if (kind == WAF_FILE_CRS) {
-		if (r < 0)
-			return ruleset_read_error(loader, place, path, r);
-		/* Some CRS regular expressions take seconds on a few KiB of `<`, and the library
-		 * sets no limit. PCRE2 accepts one in the pattern, and exceeding it counts as no
-		 * match. */
-		insert_after_each(&text, SPAN_LIT("@rx "), SPAN_LIT("(*LIMIT_MATCH=1000)"), 0);
-		return err_pass(ruleset_add_edited(loader, place, path, &text));
-	}
-	if (span_skip_bom(content).len < content.len) /* the library refuses a byte order mark */
+	if (kind == WAF_FILE_CRS && r < 0)
+		return ruleset_read_error(loader, place, path, r);
+	/* The library refuses a byte order mark, and prefers data files in the working directory.
+	 */
+	if (kind == WAF_FILE_CRS || span_skip_bom(content).len < content.len)
 		return err_pass(ruleset_add_edited(loader, place, path, &text));
 	return loader->lib->msc_rules_add_file(loader->set, path, &error) < 0
 		       ? ruleset_lib_error(loader, place, error)
 		       : 0;
+}
+
+static int ruleset_add_file(const struct waf_loader *loader, const void *place, const char *path,
+			    enum waf_file kind)
+{
+	int r = ruleset_load_file(loader, place, path, kind);
+
+	if (*loader->watch->invalid)
+		waf_scan_refuse(loader->scan, place,
+				"%s: invalid regular expression %s; correct the rule",
+				basename(path), loader->watch->invalid);
+	return err_pass(r);
 }
 
 /* Returns how many files match. */
@@ -408,6 +434,10 @@ static int ruleset_add_all(const struct waf_loader *loader, const struct waf_con
 	char text[64];
 	int r = ruleset_add_builtin(loader, conf, basics);
 
+	if (r == 0 && !loader->watch->n_compiled)
+		r = ruleset_error(loader, conf,
+				  "the installed libmodsecurity does not use the system's PCRE2, "
+				  "so the edge cannot limit its rules; install libmodsecurity3");
 	if (r == 0 && conf->core_rules)
 		r = crs_setup_add(loader, conf, &crs);
 	if (r == 0)
@@ -432,16 +462,27 @@ static int ruleset_build(struct waf_loader loader, const struct waf_conf *conf,
 				 .warnings = warnings,
 				 .is_excluded_found = calloc(conf->n_exclude + 1, sizeof(bool)) };
 
+	struct waf_regex_watch watch;
+
 	loader.scan = &scan;
+	loader.watch = &watch;
 	loader.set = loader.lib->msc_create_rules_set();
-	int r = loader.set && scan.is_excluded_found ? ruleset_add_all(&loader, conf)
-						     : err_new(-ENOMEM);
+	int r = waf_regex_watch_begin(&watch) == 0 && loader.set && scan.is_excluded_found
+			? ruleset_add_all(&loader, conf)
+			: err_new(-ENOMEM);
+	waf_regex_watch_end(&watch);
 	free(scan.is_excluded_found);
 	if (r == 0)
 		*ret_set = loader.set;
 	else if (loader.set)
 		loader.lib->msc_rules_cleanup(loader.set);
-	return err_pass(r);
+	if (r < 0 || !scan.invalid.place)
+		return err_pass(r);
+	/* Takes the last slot if all are in use, because this one must be reported. */
+	scan.invalid.effect = "the WAF refuses every request";
+	warnings->at[MIN(warnings->n, (size_t)GUARD_MAX_WARNINGS - 1)] = scan.invalid;
+	warnings->n++;
+	return WAF_RULES_INVALID;
 }
 
 int waf_ruleset_new(const struct waf_lib *lib, RulesSet **ret_set, const struct waf_conf *conf,

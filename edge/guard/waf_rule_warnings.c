@@ -11,7 +11,7 @@
 #include "edge/guard/lines.h"
 
 /* The variables that CRS 4 renamed, by enum waf_crs. */
-enum { VARIABLE_SCORE, N_VARIABLES = 3 };
+enum { VARIABLE_SCORE, VARIABLE_BLOCKING_LEVEL, VARIABLE_DETECTION_LEVEL, N_VARIABLES };
 static const char *const variables[N_VARIABLES][WAF_CRS_4 + 1] = {
 	{ NULL, "tx.anomaly_score_pl", "tx.inbound_anomaly_score_pl" },
 	{ NULL, "tx.paranoia_level", "tx.blocking_paranoia_level" },
@@ -21,7 +21,7 @@ static const char *const variables[N_VARIABLES][WAF_CRS_4 + 1] = {
 /* Line numbers; 0: not found. */
 struct waf_findings {
 	size_t sets[N_VARIABLES][WAF_CRS_4 + 1];
-	size_t other_setup, engine_off, response_rule, late_score;
+	size_t other_setup, response_rule, late_score;
 	bool is_phase_1; /* the last rule that named a phase */
 };
 
@@ -105,10 +105,6 @@ static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *foun
 			  action_number(phase) > 2 || starts_with_nocase(phase, "response") ||
 				  starts_with_nocase(phase, "logging"),
 			  number);
-	record_first_line(&found->engine_off,
-			  starts_with_nocase(line, "SecRuleEngine") &&
-				  !text_after_word(line, "On").at,
-			  number);
 	record_first_line(
 		&found->other_setup,
 		setup.at && !starts_with_nocase(setup, scan->crs == WAF_CRS_3 ? "3" : "4"), number);
@@ -123,7 +119,20 @@ static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *foun
 	}
 }
 
-static void waf_warn_version(const struct waf_scan *scan, const struct waf_findings *found,
+void waf_scan_refuse(struct waf_scan *scan, const void *place, const char *format, ...)
+{
+	va_list args;
+
+	if (scan->invalid.place)
+		return;
+	scan->invalid.place = place;
+	va_start(args, format);
+	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
+	vsnprintf(scan->invalid.text, sizeof(scan->invalid.text), format, args);
+	va_end(args);
+}
+
+static void waf_warn_version(struct waf_scan *scan, const struct waf_findings *found,
 			     const void *place, const char *name)
 {
 	enum waf_crs loaded = scan->crs, other = loaded == WAF_CRS_3 ? WAF_CRS_4 : WAF_CRS_3;
@@ -137,11 +146,17 @@ static void waf_warn_version(const struct waf_scan *scan, const struct waf_findi
 			   name, found->other_setup, version);
 	for (size_t i = 0; i < N_VARIABLES; i++) {
 		const char *level = i == VARIABLE_SCORE ? "N" : "";
-		if (found->sets[i][other] && !found->sets[i][loaded])
-			guard_warn(scan->warnings, place,
-				   "%s: line %zu: CRS %s ignores %s%s; set %s%s instead", name,
-				   found->sets[i][other], version, variables[i][other], level,
-				   variables[i][loaded], level);
+		char text[GUARD_WARNING_BYTES];
+
+		if (!found->sets[i][other] || found->sets[i][loaded])
+			continue;
+		snprintf(text, sizeof(text), "%s: line %zu: CRS %s ignores %s%s; set %s%s instead",
+			 name, found->sets[i][other], version, variables[i][other], level,
+			 variables[i][loaded], level);
+		if (i == VARIABLE_DETECTION_LEVEL) /* it only adds to the audit log */
+			guard_warn(scan->warnings, place, "%s", text);
+		else
+			waf_scan_refuse(scan, place, "%s", text);
 	}
 }
 
@@ -162,11 +177,6 @@ void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place,
 	}
 	if (scan->crs != WAF_CRS_UNKNOWN)
 		waf_warn_version(scan, &found, place, name);
-	if (found.engine_off && scan->conf->mode == WAF_BLOCK)
-		guard_warn(scan->warnings, place,
-			   "%s: line %zu: SecRuleEngine overrides `mode: block`, so no request is "
-			   "refused; remove the line and use `mode`",
-			   name, found.engine_off);
 	if (found.response_rule)
 		guard_warn(
 			scan->warnings, place,
@@ -174,8 +184,8 @@ void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place,
 			"inspected; use phase 1 or 2, or remove them",
 			name, found.response_rule);
 	if (found.late_score && kind == WAF_FILE_AFTER && scan->conf->core_rules)
-		guard_warn(
-			scan->warnings, place,
+		waf_scan_refuse(
+			scan, place,
 			"%s: line %zu: this anomaly score is added after the CRS has evaluated the "
 			"total; list the file in `settings`, or use `deny`",
 			name, found.late_score);

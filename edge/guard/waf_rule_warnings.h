@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * waf_rule_warnings: finds what libmodsecurity loads without complaint and never acts on. It
- * searches lines for words and does not parse them, so its findings are only warnings. Pure.
+ * searches lines for words and does not parse them. Pure.
  */
 #pragma once
 
@@ -23,6 +23,8 @@ struct waf_scan {
 	enum waf_crs crs;
 	bool *is_excluded_found; /* one for each of conf->exclude */
 	bool has_include;        /* so not every rule was seen */
+	/* The first rule that should refuse requests and cannot. */
+	struct guard_warning invalid; /* .place is NULL: none */
 };
 
 /* From SecComponentSignature in the CRS's initialization file. *ret_version points into `text`, and
@@ -31,5 +33,7 @@ enum waf_crs waf_scan_version(struct span text, struct span *ret_version);
 /* `place`: the configuration value that names the file. */
 void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place, const char *path,
 		   struct span text);
+__attribute__((format(printf, 3, 4))) void waf_scan_refuse(struct waf_scan *scan, const void *place,
+							   const char *format, ...);
 /* After the last file: warns about ids in `exclude` that no rule has. */
 void waf_scan_end(const struct waf_scan *scan);

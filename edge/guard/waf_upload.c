@@ -5,6 +5,9 @@
  */
 #include "edge/guard/waf_upload.h"
 
+#include <ctype.h>
+#include <stdio.h>
+
 #include "core/base/obj.h"
 
 #define CRLF SPAN_LIT("\r\n")
@@ -38,27 +41,127 @@ static struct span upload_take_value(struct span *text)
 	return value;
 }
 
+static bool has_only_alnum_and(struct span text, const char *signs)
+{
+	for (size_t i = 0; i < text.len; i++) {
+		if (!isalnum(text.at[i]) && !(text.at[i] && strchr(signs, text.at[i])))
+			return false;
+	}
+	return text.len > 0;
+}
+
+/* Some origins take the first "boundary" anywhere in the header for the parameter. */
+static bool mentions_boundary(struct span text)
+{
+	for (; text.len; text = span_from(text, 1)) {
+		if (span_ieq(span_first(text, strlen("boundary")), SPAN_LIT("boundary")))
+			return true;
+	}
+	return false;
+}
+
+struct multipart_type {
+	struct span boundary, charset;
+};
+
+static bool multipart_type_add(struct multipart_type *type, struct span name, struct span value)
+{
+	if (span_eq(name, SPAN_LIT("boundary")) ||
+	    (span_ieq(name, SPAN_LIT("boundary")) && !mentions_boundary(value))) {
+		bool is_first = !type->boundary.len;
+
+		type->boundary = value;
+		/* RFC 2046 also allows a comma, at which PHP ends a boundary. */
+		return is_first && value.len <= UPLOAD_MAX_BOUNDARY_BYTES &&
+		       has_only_alnum_and(value, "'()+_-./:=? ") &&
+		       span_trim(value).len == value.len;
+	}
+	if (span_ieq(name, SPAN_LIT("charset"))) {
+		if (type->charset.len)
+			return false;
+		type->charset = value;
+	}
+	return has_only_alnum_and(name, "-") && has_only_alnum_and(value, "+_-./") &&
+	       !mentions_boundary(name) && !mentions_boundary(value);
+}
+
+static bool multipart_type_parse(struct span text, struct multipart_type *ret_type)
+{
+	*ret_type = (struct multipart_type){ 0 };
+	if (!upload_skip(&text, "multipart/form-data"))
+		return false;
+	while (upload_skip(&text, ";") && text.len) {
+		struct span name = span_first(text, span_find(text, '='));
+
+		text = span_from(text, name.len + 1);
+		if (!multipart_type_add(ret_type, name, upload_take_value(&text)))
+			return false;
+	}
+	return !text.len && ret_type->boundary.len;
+}
+
+/* Whether `text` begins like one of the `prefixes`, which "|" separates. */
+static bool begins_like_any(struct span text, const char *prefixes)
+{
+	for (struct span rest = span_str(prefixes); rest.len;) {
+		struct span prefix = span_first(rest, span_find(rest, '|'));
+
+		if (span_ieq(span_first(text, prefix.len), prefix))
+			return true;
+		rest = span_from(rest, prefix.len + 1);
+	}
+	return false;
+}
+
+/* Other charsets stay, for the rules to judge, because they can hide an attack. */
+struct span waf_upload_normalize_type(struct span type, char text[UPLOAD_MAX_TYPE_BYTES])
+{
+	struct multipart_type parsed;
+
+	if (!multipart_type_parse(type, &parsed))
+		return type;
+	if (begins_like_any(parsed.charset, "utf-8|us-ascii|iso-8859-|windows-125"))
+		parsed.charset.len = 0;
+	int len = snprintf(text, UPLOAD_MAX_TYPE_BYTES, "multipart/form-data; boundary=%.*s%s%.*s",
+			   SPAN_FMT(parsed.boundary), parsed.charset.len ? "; charset=" : "",
+			   SPAN_FMT(parsed.charset));
+	return len < UPLOAD_MAX_TYPE_BYTES ? span_str(text) : type;
+}
+
+/* A suffix such as "+json", or a second type, could make the origin parse the body. */
+static bool is_file_type(struct span type, enum http_method method)
+{
+	struct span media = span_trim(span_first(type, span_find(type, ';')));
+
+	if (method == HTTP_METHOD_PUT && !type.len)
+		return true;
+	return has_only_alnum_and(media, "/_-.") && span_find(type, ',') == type.len &&
+	       (begins_like_any(media, UPLOAD_FILE_TYPES) ||
+		(method == HTTP_METHOD_PUT && begins_like_any(media, UPLOAD_TEXT_TYPES)));
+}
+
 bool waf_upload_init(struct waf_upload *upload, const struct http_head *request, size_t max_bytes)
 {
 	struct span type = SPAN_NONE;
+	struct multipart_type parsed;
 	size_t n_types = 0;
 
 	for (size_t i = 0; i < request->n_headers; i++) {
 		if (request->headers[i].id == HTTP_NAME_CONTENT_TYPE && n_types++ == 0)
 			type = request->headers[i].value;
 	}
-	if (n_types != 1 || !upload_skip(&type, "multipart/form-data") ||
-	    !upload_skip(&type, ";") || !upload_skip(&type, "boundary="))
+	if (n_types > 1)
 		return false;
-	struct span boundary = upload_take_value(&type);
-	/* PHP ends a boundary at a comma. */
-	if (!boundary.len || boundary.len > UPLOAD_MAX_BOUNDARY_BYTES ||
-	    span_find(boundary, ',') < boundary.len)
+	if (is_file_type(type, request->method)) {
+		*upload = (struct waf_upload){ .state = UPLOAD_WHOLE_BODY };
+	} else if (multipart_type_parse(type, &parsed)) {
+		*upload = (struct waf_upload){ .max_bytes = max_bytes,
+					       .delimiter = "--",
+					       .delimiter_len = 2 + parsed.boundary.len };
+		memcpy(upload->delimiter + 2, parsed.boundary.at, parsed.boundary.len);
+	} else {
 		return false;
-	*upload = (struct waf_upload){ .max_bytes = max_bytes,
-				       .delimiter = "--",
-				       .delimiter_len = 2 + boundary.len };
-	memcpy(upload->delimiter + 2, boundary.at, boundary.len);
+	}
 	buf_init(&upload->kept, SIZE_MAX);
 	return true;
 }
@@ -134,6 +237,8 @@ static bool upload_drop_file(struct waf_upload *upload)
 
 bool waf_upload_add(struct waf_upload *upload, struct span bytes)
 {
+	if (upload->state == UPLOAD_WHOLE_BODY)
+		return true;
 	buf_add(&upload->kept, bytes);
 	/* A long line is not searched again for each piece. */
 	bool has_work = upload->state == UPLOAD_FILE || span_find(bytes, '\n') < bytes.len;

@@ -70,7 +70,9 @@ struct access_log_conf {
 		bool always_set;        /* not set: "5xx" */
 		int64_t slower_than_ms; /* 0: disabled */
 	} sample;
-	struct redact_conf redact;
+	const char **secrets;
+	size_t n_secrets;
+	struct redact_conf redact; /* `names` is derived, and so is an unset `truncate_addresses` */
 };
 
 /* One log's compiled format, service filter, sampling and redaction. Immutable; any thread. */

@@ -9,68 +9,21 @@
 #include "core/base/obj.h"
 #include "core/base/url_userinfo.h"
 
-/* clang-format off */
-const char *const redact_default_secrets[] = {
-	"access_token", "api_key", "apikey", "auth_token", "client_secret", "id_token", "jsessionid", "jwt",
-	"passwd", "password", "phpsessid", "pwd", "refresh_token", "secret", "session", "session_id",
-	"sessionid", "sid", "sig", "signature", "token", "x_amz_security_token", "x_amz_signature",
-	"x_api_key", "x_auth_token", "x_goog_signature", NULL
-};
-static const char *const secret_headers[] = {
-	"authorization", "proxy_authorization", "cookie", "set_cookie",
-};
-/* clang-format on */
-
 struct redact redact_of(const struct redact_conf *conf)
 {
-	struct redact redact = { .secrets = redact_default_secrets,
-				 .token_headers = conf->token_headers,
-				 .n_token_headers = conf->n_token_headers,
-				 .token_parameters = conf->token_parameters,
-				 .n_token_parameters = conf->n_token_parameters,
-				 .truncate_addresses = conf->truncate_addresses,
-				 .drop_query = conf->drop_query };
-
-	if (conf->secrets_set) {
-		redact.secrets = conf->secrets;
-		redact.n_secrets = conf->n_secrets;
-		return redact;
-	}
-	while (redact_default_secrets[redact.n_secrets])
-		redact.n_secrets++;
-	return redact;
-}
-
-static bool secret_name_equals(struct span name, const char *secret)
-{
-	size_t i = 0;
-
-	while (i < name.len && secret[i] &&
-	       redact_fold(name.at[i]) == redact_fold((uint8_t)secret[i]))
-		i++;
-	return i == name.len && !secret[i];
-}
-
-static bool secret_list_has(struct span name, const char *const *secrets, size_t n)
-{
-	for (size_t i = 0; i < n; i++) {
-		if (secret_name_equals(name, secrets[i]))
-			return true;
-	}
-	return false;
+	return (struct redact){ .names = conf->names,
+				.truncate_addresses = conf->truncate_addresses,
+				.drop_query = conf->drop_query };
 }
 
 bool redact_is_secret(const struct redact *redact, struct span name)
 {
-	return secret_list_has(name, redact->secrets, redact->n_secrets) ||
-	       secret_list_has(name, redact->token_parameters, redact->n_token_parameters);
+	return redact->masks_every_parameter || secret_names_match(&redact->names, name);
 }
 
 bool redact_is_secret_header(const struct redact *redact, struct span name)
 {
-	return secret_list_has(name, secret_headers, ARRAY_LEN(secret_headers)) ||
-	       secret_list_has(name, redact->token_headers, redact->n_token_headers) ||
-	       redact_is_secret(redact, name);
+	return redact_is_secret(redact, name);
 }
 
 /* Returns the text before the first byte that is in `ends`, or all of it. */
@@ -93,17 +46,56 @@ struct redaction {
 	size_t keep, hide;
 };
 
-static struct redaction parameter_redaction(const struct redact *redact, struct span text,
-					    uint8_t before)
+/* The length of the text before the first byte in `ends` whose spelling has at most `max_len`
+ * bytes. */
+static size_t len_until_escaped(struct span text, const char *ends, size_t max_len)
 {
-	struct span name = until_any(text, "=?#&;");
+	size_t at = 0;
 
-	if (name.len == text.len || text.at[name.len] != '=' || !redact_is_secret(redact, name))
+	while (at < text.len) {
+		struct escaped_byte next = secret_names_next_byte(span_from(text, at));
+		if (next.len <= max_len && next.byte && strchr(ends, next.byte))
+			break;
+		at += next.len;
+	}
+	return at;
+}
+
+/* `before` began the parameter. If it is escaped, the parameter is in another parameter's value. */
+static struct redaction parameter_redaction(const struct redact *redact, struct span text,
+					    struct escaped_byte before)
+{
+	size_t len = len_until_escaped(text, "=?#&;", before.len);
+
+	if (len == text.len)
+		return (struct redaction){ 0 };
+	struct escaped_byte sign = secret_names_next_byte(span_from(text, len));
+	if (sign.byte != '=' || !redact_is_secret(redact, span_first(text, len)))
 		return (struct redaction){ 0 };
 	/* A path parameter ends with its segment. A query parameter may contain ';' or '?'. */
-	struct span value =
-		until_any(span_from(text, name.len + 1), before == ';' ? "/?#&;" : "&#");
-	return (struct redaction){ .keep = name.len + 1, .hide = value.len };
+	const char *ends = before.byte == ';' ? "/?#&;" : "&#";
+	return (struct redaction){ .keep = len + sign.len,
+				   .hide = len_until_escaped(span_from(text, len + sign.len), ends,
+							     sign.len) };
+}
+
+/* After a quotation mark: `password":…`. The JSON is not parsed, so the rest of it is masked. */
+static struct redaction json_member_redaction(const struct redact *redact, struct span text)
+{
+	size_t len = len_until_escaped(text, "\"&#", SIZE_MAX), keep = len;
+
+	for (const char *wanted = "\":"; *wanted; wanted++) {
+		if (keep == text.len)
+			return (struct redaction){ 0 };
+		struct escaped_byte next = secret_names_next_byte(span_from(text, keep));
+		if (next.byte != (uint8_t)*wanted)
+			return (struct redaction){ 0 };
+		keep += next.len;
+	}
+	if (!redact_is_secret(redact, span_first(text, len)))
+		return (struct redaction){ 0 };
+	return (struct redaction){ .keep = keep,
+				   .hide = until_any(span_from(text, keep), "&#").len };
 }
 
 static bool may_need_redaction(const struct redact *redact, struct span text)
@@ -115,32 +107,39 @@ static bool may_need_redaction(const struct redact *redact, struct span text)
 	return false;
 }
 
-/* `before` is the byte that preceded the text, or 0. A mask is never longer than what it replaces,
+/* `first` is the byte that preceded the text, or 0. A mask is never longer than what it replaces,
  * so the copy needs at most text.len bytes. */
-static struct span redact_after(const struct redact *redact, struct span text, uint8_t before,
+static struct span redact_after(const struct redact *redact, struct span text, uint8_t first,
 				struct arena *arena)
 {
 	if (!may_need_redaction(redact, text))
 		return text;
 	uint8_t *out = arena_take_bytes(arena, text.len);
+	struct escaped_byte before = { first, 1 };
 	size_t len = 0;
 	bool after_slash = false;
 	while (out && text.len) {
 		struct redaction redaction = { 0 };
-		if (begins_parameter(before))
+		if (begins_parameter(before.byte))
 			redaction = parameter_redaction(redact, text, before);
-		else if (before == '/' && after_slash)
+		else if (before.byte == '"')
+			redaction = json_member_redaction(redact, text);
+		else if (before.byte == '/' && before.len == 1 && after_slash)
 			redaction.hide = url_userinfo_len(text);
-		memcpy(out + len, text.at, redaction.keep);
-		len += redaction.keep;
-		memcpy(out + len, REDACT_MASK.at, MIN(redaction.hide, REDACT_MASK.len));
-		len += MIN(redaction.hide, REDACT_MASK.len);
-		text = span_from(text, redaction.keep + redaction.hide);
+		if (redaction.hide) {
+			memcpy(out + len, text.at, redaction.keep);
+			len += redaction.keep;
+			memcpy(out + len, REDACT_MASK.at, MIN(redaction.hide, REDACT_MASK.len));
+			len += MIN(redaction.hide, REDACT_MASK.len);
+			text = span_from(text, redaction.keep + redaction.hide);
+		}
 		if (!text.len || (redact->drop_query && (text.at[0] == '?' || text.at[0] == '#')))
 			break;
-		after_slash = before == '/';
-		before = out[len++] = text.at[0];
-		text = span_from(text, 1);
+		after_slash = before.byte == '/';
+		before = secret_names_next_byte(text);
+		for (size_t i = 0; i < before.len; i++)
+			out[len++] = text.at[i];
+		text = span_from(text, before.len);
 	}
 	return span_of(out, len);
 }

@@ -94,7 +94,7 @@ static void otlp_number(struct otlp_attributes *attrs, const char *key, uint64_t
 
 static void otlp_add_http(struct otlp_attributes *attrs, const struct trace_record *record)
 {
-	const struct redact redact = redact_of(&(struct redact_conf){ .secrets_set = false });
+	const struct redact redact = { .masks_every_parameter = true };
 	struct span method = http_method_text(record->method);
 	const char *version = record->version_major == 3   ? "3"
 			      : record->version_major == 2 ? "2"

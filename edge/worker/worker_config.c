@@ -143,8 +143,6 @@ static int init_service_metrics(const struct edge_conf *edge, struct worker_conf
 static void init_recording(const struct edge_conf *edge, struct worker_config *instance)
 {
 	instance->truncates_clients = edge->log.truncate_addresses;
-	for (size_t i = 0; i < edge->n_access_logs; i++)
-		instance->truncates_clients |= edge->access_logs[i].redact.truncate_addresses;
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (!edge->services[i].record_requests)
 			instance->unrecorded += hash_fixed(span_str(edge->services[i].name), 0);

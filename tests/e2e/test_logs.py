@@ -42,6 +42,8 @@ def edge(transport, tmp_path_factory):
         {"file": str(folder / "mute.log"), "services": ["mute"]},
         {"file": "/dev/full"},
     ]
+    for log in edge.program.config["access_log"]:
+        log.setdefault("truncate_addresses", False)
     edge.program.write_config()
     yield edge.over(transport).start()
     edge.stop()

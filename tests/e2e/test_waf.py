@@ -135,7 +135,7 @@ def test_http2_is_looked_at_likewise(edge, tmp_path):
 
 def test_what_makes_expressions_slow_is_answered(edge):
     """Without a bound one of the core rules takes minutes for it."""
-    assert ask(edge, "/slow", *FORM, "-d", "q=" + 20000 * "%3C") in (200, 403)
+    assert ask(edge, "/slow", *FORM, "-d", "q=" + 20000 * "%3C") == 403
 
 
 def records(edge, path: str) -> list[dict]:

@@ -94,17 +94,22 @@ def check(edge: OneEdge, wafs: list[dict], exit_status: int) -> str:
 def test_check_names_what_the_crs_would_ignore(edge):
     assert "CRS" not in check(edge, [], 0)
     write_crs(edge.program.folder / "5.0.0", "5.0.0", NAMES["4.1.0"])
-    (edge.program.folder / "own.conf").write_text(
-        '# setvar:tx.paranoia_level=2\nSecRule ARGS "@rx x" "id:1,phase:2,pass,setvar:tx.anomaly_score_pl1=+5"\n'
-        'SecRuleEngine DetectionOnly\nSecRule RESPONSE_BODY "@rx x" "id:2,phase:4,deny"\n')
+    (edge.program.folder / "own.conf").write_text('# setvar:tx.paranoia_level=2\nSecRule RESPONSE_BODY "@rx x" "id:2,phase:4,deny"\n')
     text = check(edge, [{"crs_directory": "5.0.0"}, {"crs_directory": "4.1.0", "crs_setup": "3.3.7/crs-setup.conf"},
                         {"crs_directory": "4.1.0", "rules": ["own.conf"], "exclude": [930002, 932100, 8500020]}], 0)
     for warning in ['the CRS version "5.0.0" is not supported', "crs-setup.conf: line 1: this setup file is not for CRS 4",
-                    "own.conf: line 2: CRS 4 ignores tx.anomaly_score_plN; set tx.inbound_anomaly_score_plN",
-                    "own.conf: line 2: this anomaly score is added after", "own.conf: line 3: SecRuleEngine overrides",
-                    "own.conf: line 4: rules in phases 3 to 5", "no loaded rule has the id 932100"]:
+                    "own.conf: line 2: rules in phases 3 to 5", "no loaded rule has the id 932100"]:
         assert warning in text
     assert text.count("no loaded rule") == 1 and "own.conf: line 1" not in text
+
+
+@pytest.mark.parametrize("key, variable, error", [
+    ("settings", "anomaly_score_pl1=+5", "CRS 4 ignores tx.anomaly_score_plN; set tx.inbound_anomaly_score_plN"),
+    ("settings", "paranoia_level=2", "CRS 4 ignores tx.paranoia_level"),
+    ("rules", "inbound_anomaly_score_pl1=+5", "this anomaly score is added after")])
+def test_a_rule_that_cannot_refuse_is_an_error(edge, key, variable, error):
+    (edge.program.folder / "own.conf").write_text(f'SecRule ARGS "@rx x" "id:1,phase:2,pass,setvar:tx.{variable}"\n')
+    assert f"own.conf: line 1: {error}" in check(edge, [{"crs_directory": "4.1.0", key: ["own.conf"]}], 78)
 
 
 def test_a_wrong_path_is_an_error(edge):

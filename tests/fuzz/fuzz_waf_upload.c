@@ -23,8 +23,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct http_header type = { .id = HTTP_NAME_CONTENT_TYPE };
 	const struct http_head request = { .headers = &type, .n_headers = 1 };
 	struct waf_upload whole, split;
+	char once[UPLOAD_MAX_TYPE_BYTES], twice[UPLOAD_MAX_TYPE_BYTES];
 
-	if (!span_cut(&body, '\n', &type.value) || !waf_upload_init(&whole, &request, size) ||
+	if (!span_cut(&body, '\n', &type.value))
+		return 0;
+	struct span normal = waf_upload_normalize_type(type.value, once);
+	MUST(span_eq(waf_upload_normalize_type(normal, twice), normal));
+	if (!waf_upload_init(&whole, &request, size) || whole.state == UPLOAD_WHOLE_BODY ||
 	    !waf_upload_init(&split, &request, size))
 		return 0;
 	MUST(waf_upload_add(&whole, body));

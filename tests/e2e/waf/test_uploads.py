@@ -19,8 +19,8 @@ PHOTO = random.Random(1).randbytes(14 * MB)
 MULTIPART = "multipart/form-data; boundary=XyZ"
 OWN = {"core_rules": False, "rules": ["own.conf"]}
 WAFS = {"block": {}, "detect": {"mode": "detect"}, "pass": {"large_body": "pass"},
-        "explicit": OWN | {"max_body": "128KiB"}, "both": OWN | {"max_body": "1KiB", "max_upload": "1MiB"},
-        "busy": OWN | {"max_waiting": 1}, "busy-detect": OWN | {"max_waiting": 1, "mode": "detect"}}
+        "explicit": OWN | {"max_upload": 0}, "both": OWN | {"max_body": "1KiB", "max_upload": "1MiB"},
+        "small": OWN | {"max_body": "1KiB"}, "busy": OWN | {"max_waiting": 1}, "busy-detect": OWN | {"max_waiting": 1, "mode": "detect"}}
 FRAMINGS = {"length": (), "chunked": ("-H", "Transfer-Encoding: chunked"),
             "http2": ("--http2-prior-knowledge", "-H", "Content-Length:")}
 
@@ -52,12 +52,13 @@ def form(*parts: bytes) -> bytes:
     return b"".join(parts) + b"--XyZ--\r\n"
 
 
-def post(edge, path: str, body: bytes, framing: str = "length", content_type: str = MULTIPART) -> int:
+def post(edge, path: str, body: bytes, framing: str = "length", content_type: str = MULTIPART,
+         method: str = "POST") -> int:
     """A request that passes has reached the origin unchanged, and any other has not reached it."""
     (stored := edge.program.folder / "body").write_bytes(body)
     edge.origin.seen.clear()
     status = curl(edge.url + path, "-H", f"Host: {WWW}", "-H", f"Content-Type: {content_type}", "--max-time", "38",
-                  "--data-binary", f"@{stored}", *FRAMINGS[framing]).status
+                  "-X", method, "--data-binary", f"@{stored}", *FRAMINGS[framing]).status
     assert [seen.body == body for seen in edge.origin.seen] == [True] * (status == 200)
     return status
 
@@ -95,6 +96,56 @@ def test_the_default_limits(edge, framing, name, parts, status):
         assert audited(edge, path) == [("refused", "guard-waf" if status == 403 else "client-body-large")]
 
 
+FIREFOX = "----geckoformboundary5f0c"
+DOTNET_FILE = b"; filename=a.jpg; filename*=utf-8''a.jpg"
+JAVA_FILE = b'; filename="a.jpg"\r\nContent-Type: image/jpeg\r\nContent-Transfer-Encoding: binary'
+
+
+@tcp_only
+@pytest.mark.parametrize("size", [5000, 600_000])
+@pytest.mark.parametrize("parameters, boundary, headers", [
+    ('boundary="XyZ"', "XyZ", DOTNET_FILE), ("charset=UTF-8; boundary=XyZ", "XyZ", JAVA_FILE),
+    ('charset="ISO-8859-1";Boundary="----=_Part_0.1"', "----=_Part_0.1", JAVA_FILE),
+    (f"boundary={FIREFOX};charset=UTF-8", FIREFOX, b'; filename="a.jpg"')], ids=["dotnet", "feign", "quoted", "firefox"])
+def test_uploads_of_libraries_pass_and_are_inspected(edge, parameters, boundary, headers, size):
+    for value, status in (b"holiday", 200), (ATTACK, 403):
+        body = form(field(PHOTO[:size], headers), field(value)).replace(b"--XyZ", b"--" + boundary.encode())
+        assert post(edge, "/block/library", body, content_type=f"multipart/form-data; {parameters}") == status
+
+
+@tcp_only
+@pytest.mark.parametrize("parameters", [
+    "boundary=XyZ; boundary=other", 'boundary=other; Boundary="XyZ"', 'type="boundary=other"; boundary=XyZ',
+    'boundary="XyZ;other"', "boundary= XyZ", "boundary=XyZ; charset=utf-16", "charset=ibm037; boundary=XyZ"])
+def test_a_content_type_that_origins_read_differently_is_refused(edge, parameters):
+    assert post(edge, "/block/ambiguous", form(field(b"a")), content_type=f"multipart/form-data; {parameters}") in (400, 403)
+
+
+@tcp_only
+def test_an_encoded_part_is_refused(edge):
+    assert post(edge, "/block/encoded", form(field(b"a", JAVA_FILE), field(b"YQ==", b"\r\nContent-Transfer-Encoding: base64"))) == 403
+
+
+@tcp_only
+def test_the_audit_log_says_what_is_wrong_with_an_upload(edge):
+    assert post(edge, "/block/cause", b"preamble\r\n" + form(field(b"a"))) == 400
+    until(lambda: "data before 1" in (edge.program.folder / "audit.log").read_text(), "the audit log has the cause")
+
+
+@tcp_only
+@pytest.mark.parametrize("framing", ["length", "chunked"])
+def test_a_body_that_is_one_file_is_an_upload(edge, framing):
+    def put(content_type: str, size: int = 600_000, method: str = "PUT", query: str = "") -> int:
+        return post(edge, "/block/whole" + query, b"x" * size, framing, content_type, method)
+
+    assert [put(kind) for kind in ("application/octet-stream", "image/jpeg", "text/csv; charset=utf-8", "")] == [200] * 4
+    assert put("application/pdf", method="POST") == put("image/png", 5000) == 200
+    assert put("image/png", query="?q=%3Cscript%3Ealert(1)") == 403
+    assert put("application/octet-stream", 14 * MB) == 413
+    assert [put(kind) for kind in ("application/json", "image/png+json", "application/x-www-form-urlencoded")] == [413] * 3
+    assert put("text/plain", method="POST") == put("", method="POST") == 413
+
+
 @tcp_only
 def test_a_body_that_only_claims_to_be_an_upload_is_refused(edge):
     text = json.dumps({"a": "b" * 1_300_000}).encode()
@@ -111,6 +162,7 @@ def test_a_body_that_only_claims_to_be_an_upload_is_refused(edge):
 @pytest.mark.parametrize("framing", ["length", "chunked"])
 def test_configured_limits(edge, framing):
     assert post(edge, "/explicit/", form(file(300_000)), framing) == 413
+    assert post(edge, "/small/", form(file(300_000)), framing) == 200
     overhead = len(form(file(0)))
     assert [post(edge, "/both/", form(file(2 ** 20 - overhead + more)), framing) for more in (0, 1)] == [200, 413]
     assert post(edge, "/both/", form(file(5000), field(b"a" * 1024)), framing) == 413

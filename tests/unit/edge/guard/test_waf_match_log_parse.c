@@ -56,30 +56,12 @@ static void test_places_hold_no_values(void **state)
 	}
 }
 
-static void test_words_are_found_in_any_case(void **state)
-{
-	const char *const words[] = { "passw", "token" };
-
-	(void)state;
-	assert_true(waf_match_has(SPAN_LIT("ARGS:userPassword=x"), words, 2, false));
-	assert_true(waf_match_has(SPAN_LIT("a TOKEN"), words, 2, false));
-	assert_false(waf_match_has(SPAN_LIT("toke"), words, 2, false));
-	assert_false(waf_match_has(SPAN_NONE, words, 2, false));
-	assert_true(waf_match_has(SPAN_LIT("token"), words, 2, true));
-	assert_true(waf_match_has(SPAN_LIT("tokens ARGS:json.Token"), words, 2, true));
-	assert_true(waf_match_has(SPAN_LIT("\\x22token\\x22"), words, 2, true));
-	assert_true(waf_match_has(SPAN_LIT("%26token%3D"), words, 2, true));
-	assert_true(waf_match_has(SPAN_LIT("My-Key"), (const char *[]){ "my_key" }, 1, true));
-	assert_false(waf_match_has(SPAN_LIT("mytoken tokens"), words, 2, true));
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_a_line_says_what_was_found_and_where),
 		cmocka_unit_test(test_a_client_cannot_write_one),
 		cmocka_unit_test(test_places_hold_no_values),
-		cmocka_unit_test(test_words_are_found_in_any_case),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -180,6 +180,23 @@ static void test_a_body_is_wanted_up_to_a_size(void **state)
 	scene_close(&scene);
 }
 
+/* Only a stored revision gets this far. */
+static void test_an_invalid_rule_refuses_every_request(void **state)
+{
+	struct scene scene;
+
+	(void)state;
+	if (!scene_open(&scene, WAF_BLOCK))
+		SKIP_BECAUSE("libmodsecurity is not installed");
+	visitor_fini(&scene.visitor);
+	unlink(scene.path);
+	edge_test_file(scene.path, "SecRule ARGS \"@rx (bad\" \"id:1,phase:2,deny\"\n");
+	visitor_init(&scene.visitor, &scene.conf, NULL);
+	scene.visitor.request.method_text = SPAN_LIT("GET");
+	assert_int_equal(ask_and_wait(&scene, "/?q=good"), GUARD_REFUSED);
+	scene_close(&scene);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -188,6 +205,7 @@ int main(void)
 		cmocka_unit_test(test_a_client_may_go_meanwhile),
 		cmocka_unit_test(test_who_finds_no_room_is_refused_or_passes),
 		cmocka_unit_test(test_a_body_is_wanted_up_to_a_size),
+		cmocka_unit_test(test_an_invalid_rule_refuses_every_request),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

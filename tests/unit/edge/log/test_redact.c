@@ -27,8 +27,13 @@ static const struct {
 	{ &usual, TEXT, "/a?token=", "/a?token=" },
 	{ &usual, TEXT, "/a?token=a", "/a?token=*" },
 	{ &usual, TEXT, "/a?token", "/a?token" },
-	{ &usual, TEXT, "/a?tokens=abcdef", "/a?tokens=abcdef" },
-	{ &usual, TEXT, "/a?xtoken=abcdef", "/a?xtoken=abcdef" },
+	{ &usual, TEXT, "/a?xtoken=abcdef&keyword=abcdef", "/a?xtoken=***&keyword=abcdef" },
+	{ &usual, TEXT, "/a?user%5Bpw%5D=ab%26cd&e=f", "/a?user%5Bpw%5D=***&e=f" },
+	{ &usual, TEXT, "/a?rd=%2Fb%3Ftoken%3Dab%2526cd%26e%3Df&g=h", "/a?rd=%2Fb%3Ftoken%3D***%26e%3Df&g=h" },
+	{ &usual, TEXT, "/a?rd=%253Fc%253Dd%2526otp%253D123456&g=h", "/a?rd=%253Fc%253Dd%2526otp%253D***&g=h" },
+	{ &usual, TEXT, "/a?rd=/b%3Ftoken=abcdef", "/a?rd=/b%3Ftoken=***" },
+	{ &usual, TEXT, "/a?v=%7B%22id%22%3A1%2C%22pin%22%3A%221234%22%7D&g=h", "/a?v=%7B%22id%22%3A1%2C%22pin%22%3A***&g=h" },
+	{ &usual, TEXT, "/a?q=%22password%22+reset", "/a?q=%22password%22+reset" },
 	{ &usual, TEXT, "/token=abcdef", "/token=abcdef" },
 	{ &usual, TEXT, "/a?b=1;token=abcdef;c=2", "/a?b=1;token=***;c=2" },
 	{ &usual, TEXT, "/a;jsessionid=1234/b?c=d", "/a;jsessionid=***/b?c=d" },
@@ -78,19 +83,50 @@ static void secrets_and_people_are_not_told(void **state)
 	arena_fini(&arena);
 }
 
-static void names_of_ones_own_replace_the_usual_but_not_all(void **state)
+static void assert_secrets(const struct secret_names *names, const char *list, bool is_secret)
 {
-	const char *own[] = { "Key" };
-	struct redact scrub = redact_of(
-		&(struct redact_conf){ .secrets = own, .n_secrets = 1, .secrets_set = true });
+	for (struct span rest = span_str(list); rest.len;) {
+		struct span name = span_first(rest, span_find(rest, ' '));
+
+		if (secret_names_match(names, name) != is_secret ||
+		    secret_names_occur_in(names, name) != is_secret)
+			fail_msg("%.*s", SPAN_FMT(name));
+		rest = span_from(rest, name.len + 1);
+	}
+}
+
+static void secrets_are_found_inside_names(void **state)
+{
+	const struct secret_names none = { 0 };
 
 	(void)state;
-	assert_true(redact_is_secret(&scrub, SPAN_LIT("key")));
-	assert_false(redact_is_secret(&scrub, SPAN_LIT("token")));
-	assert_false(redact_is_secret(&scrub, SPAN_LIT("authorization")));
-	assert_true(redact_is_secret_header(&scrub, SPAN_LIT("Proxy-Authorization")));
-	assert_true(redact_is_secret_header(&scrub, SPAN_LIT("set_cookie")));
-	assert_false(redact_is_secret_header(&scrub, SPAN_LIT("User-Agent")));
+	assert_secrets(
+		&none,
+		"new_password private_token accessToken user[password] otp key code pw pass2 "
+		"user[otp_attempt] OTPCode api_key APIKEY authcode newpw code_verifier key[0] "
+		"csrfmiddlewaretoken PHPSESSID jsessionid sid new_sid sig X-Amz-Signature jwt "
+		"X-Amz-Credential p%61sswd login_by_password secret_arn bypass_code SAMLResponse "
+		"Proxy-Authorization set_cookie session_id cardnumber _csrf pwd client_secret",
+		true);
+	assert_secrets(
+		&none,
+		"keyword keywords author authority monkey key_name barcode zipcode zip_code "
+		"countryCode sort_key encoding passenger compass bypass secretary design signal "
+		"shipping inside news_id users_id hotpot q User-Agent Referer X-Cache-Key "
+		"X-Auth-User WWW-Authenticate",
+		false);
+	assert_true(secret_names_occur_in(&none, SPAN_LIT("{\\x22key\\x22:1}")));
+	assert_true(secret_names_occur_in(&none, SPAN_LIT("a%26sig%3Db")));
+}
+
+static void configured_names_add_to_the_builtin_ones(void **state)
+{
+	const char *words[] = { "IBAN", "x-id", "t", "" }, *parts[] = { "ssn" };
+	const struct secret_names names = { words, ARRAY_LEN(words), parts, ARRAY_LEN(parts) };
+
+	(void)state;
+	assert_secrets(&names, "iban payeeIban X_Id t myssn password token", true);
+	assert_secrets(&names, "taliban text id", false);
 }
 
 static void addresses_keep_their_network(void **state)
@@ -117,7 +153,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(secrets_and_people_are_not_told),
-		cmocka_unit_test(names_of_ones_own_replace_the_usual_but_not_all),
+		cmocka_unit_test(secrets_are_found_inside_names),
+		cmocka_unit_test(configured_names_add_to_the_builtin_ones),
 		cmocka_unit_test(addresses_keep_their_network),
 	};
 

@@ -124,7 +124,7 @@ static void what_it_is_made_of_may_change_on_the_way(void **state)
 static void a_map_may_be_made_of_another_and_of_what_a_log_would_hide(void **state)
 {
 	static const char *secrets[] = { "b" };
-	const struct redact_conf conf = { .secrets = secrets, .n_secrets = 1, .secrets_set = true };
+	const struct redact_conf conf = { .names = { .words = secrets, .n_words = 1 } };
 	struct redact scrub = redact_of(&conf);
 	struct stage stage;
 
