@@ -448,7 +448,9 @@ static void guard_warnings_report(struct conf *conf, const struct guard_conf *gu
 	for (size_t i = 0; i < n; i++) {
 		const struct guard_warning *warning = &warnings->at[i];
 
-		if (strstr(warning->text, LINES_INVALID))
+		if (warning->effect)
+			conf_refuse(conf, warning->place, warning->effect, "%s", warning->text);
+		else if (strstr(warning->text, LINES_INVALID))
 			conf_tolerate(conf, warning->place, CONF_SKIPPED, "%s, then reload",
 				      warning->text);
 		else

@@ -88,7 +88,7 @@ static void header_template_check(struct conf *conf, const struct header_conf *h
 	struct var_template *template = NULL;
 	char reterr[HEADER_RULES_TEXT];
 
-	if (!header->name || !redact_is_secret_header(&redact, span_str(header->name)))
+	if (!header->name || !redact_is_secret(&redact, span_str(header->name)))
 		template_check(conf, &header->value);
 	else if (header->value &&
 		 var_compile(edge_vars, span_str(header->value), &template, reterr) < 0)

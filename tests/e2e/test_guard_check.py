@@ -80,7 +80,6 @@ WAF_ROWS = [
     ({"waf": WAF}, None),
     ({"waf": WAF | {"paranoia": 2}}, "`paranoia` has no effect without `core_rules`"),
     ({"waf": WAF | {"threshold": 9}}, "`threshold` has no effect"),
-    ({"waf": WAF | {"masked": ["pin"]}}, "`masked` has no effect"),
     ({"waf": WAF | {"audit_log": "missing/waf.log"}}, "does not exist"),
 ]
 
