@@ -60,7 +60,7 @@ static const struct conf_key log_keys[] = {
 	CONF_PATH  (struct log_section, file, CONF_OPTIONAL, CONF_NO_INITIAL, "The log file, with `target: file`. SIGUSR1 reopens it after rotation."),
 	{ .name = "syslog", .type = CONF_TYPE_SECTION, .offset = offsetof(struct log_section, syslog.conf), .section = &syslog_section,
 	  .set_offset = offsetof(struct log_section, syslog.set), .help = "The syslog server, with `target: syslog`. The default is the local one." },
-	CONF_BOOL  (struct log_section, truncate_addresses, "false", "Anonymizes client IP addresses in this log, by truncating IPv4 to /24 and IPv6 to /48."),
+	CONF_BOOL  (struct log_section, truncate_addresses, "false", "Anonymizes client IP addresses in all logs, by truncating IPv4 to /24 and IPv6 to /48."),
 	CONF_END
 };
 const struct conf_section log_section = {
