@@ -357,20 +357,30 @@ static int strip_url_credentials(const struct edge_conf *edge, struct http_head 
 	return err_pass(r);
 }
 
-/* Percent-encodes non-ASCII bytes with the given hexadecimal digits. */
-static int encode_purge_target(struct http_head *head, const char *hex)
+/* Percent-encodes non-ASCII bytes, and gives all escapes of the path and of the query one case. */
+static int encode_purge_target(struct http_head *head, bool lowers_path, bool lowers_query)
 {
-	uint8_t *out = arena_take_bytes(head->arena, 3 * head->target.len);
+	const struct span in = head->target;
+	uint8_t *out = arena_take_bytes(head->arena, 3 * in.len);
 	size_t len = 0;
 
 	if (!out)
 		return err_new(-ENOBUFS);
-	for (size_t i = 0; i < head->target.len; i++) {
-		uint8_t byte = head->target.at[i];
-		out[len++] = byte < 0x80 ? byte : '%';
+	for (size_t i = 0; i < in.len; i++) {
+		bool lowers = i < head->path.len ? lowers_path : lowers_query;
+		const char *digits = lowers ? "0123456789abcdef" : "0123456789ABCDEF";
+		uint8_t byte = in.at[i];
+		bool is_in_escape =
+			(i > 0 && in.at[i - 1] == '%') || (i > 1 && in.at[i - 2] == '%');
+
 		if (byte >= 0x80) {
-			out[len++] = (uint8_t)hex[byte >> 4];
-			out[len++] = (uint8_t)hex[byte & 15];
+			out[len++] = '%';
+			out[len++] = (uint8_t)digits[byte >> 4];
+			out[len++] = (uint8_t)digits[byte & 15];
+		} else if (is_in_escape && isxdigit(byte)) {
+			out[len++] = (uint8_t)(lowers ? tolower(byte) : toupper(byte));
+		} else {
+			out[len++] = byte;
 		}
 	}
 	set_purge_target(head, span_of(out, len));
@@ -378,33 +388,76 @@ static int encode_purge_target(struct http_head *head, const char *hex)
 }
 
 /* Purges the URL as it was typed, and in each other spelling under which it may be stored. Browsers
- * percent-encode in upper case, curl in lower case. */
+ * percent-encode in upper case, curl in lower case, and WordPress only its paths in lower case. */
 static int purge_each_spelling(const struct edge_config *config, const struct service *service,
 			       const struct edge_purge *purge, struct match_request *request,
 			       unsigned *n)
 {
-	static const char *const digits[] = { "0123456789ABCDEF", "0123456789abcdef" };
-	struct http_head heads[2 * (1 + ARRAY_LEN(digits))] = { *request->head, *request->head };
+	enum { N_CASES = 4 };
+	struct http_head heads[2 * (1 + N_CASES)] = { *request->head, *request->head };
 	size_t n_heads = 2;
 	int r = purge->kind == PURGE_URL ? strip_url_credentials(config->edge, &heads[1]) : 0;
 
 	for (; r == 0 && n_heads < ARRAY_LEN(heads); n_heads++) {
+		size_t cases = n_heads / 2 - 1;
+
 		heads[n_heads] = heads[n_heads % 2];
-		r = encode_purge_target(&heads[n_heads], digits[n_heads / 2 - 1]);
+		r = encode_purge_target(&heads[n_heads], cases & 1, cases & 2);
 	}
 	for (size_t i = 0; r == 0 && i < n_heads; i++) {
 		struct match_request spelled = *request;
 		bool is_new = true;
 		for (size_t k = 0; k < i; k++)
 			is_new &= !span_eq(heads[k].target, heads[i].target);
+		if (!is_new)
+			continue;
 		spelled.head = &heads[i];
 		spelled.path = heads[i].path;
 		/* An invalid path stays as it is. */
-		if (service->conf->normalize_paths &&
-		    path_resolve(heads[i].path, request->arena, &spelled.path) < 0)
+		if (path_resolve(heads[i].path, request->arena, &spelled.path) < 0)
 			return err_new(-ENOBUFS);
-		if (is_new)
-			r = purge_matching_routes(service, purge, &spelled, n);
+		r = purge_matching_routes(service, purge, &spelled, n);
+	}
+	return err_pass(r);
+}
+
+/* Returns the port that a listener's clients write in their URLs, by index: each listener has its
+ * own and its public one. 0: none. */
+static uint16_t written_port(const struct edge_conf *edge, size_t i)
+{
+	const struct listener_section *listener = &edge->listeners[i / 2];
+	uint16_t port = i % 2 ? (uint16_t)listener->public_port : addr_port(&listener->address);
+
+	return listener->tcp.set || listener->rescue || port == (listener->tls.set ? 443 : 80)
+		       ? 0
+		       : port;
+}
+
+/* The port is part of the cache key, so a URL without one stands for each listener's too. */
+static int purge_each_port(const struct edge_config *config, const struct service *service,
+			   const struct edge_purge *purge, struct match_request *request,
+			   unsigned *n)
+{
+	struct http_head head = *request->head;
+	struct match_request ported = *request;
+	struct span after_host = span_from(head.authority, head.host.len);
+	size_t n_ports =
+		span_find(after_host, ':') < after_host.len ? 0 : 2 * config->edge->n_listeners;
+	int r = purge_each_spelling(config, service, purge, request, n);
+
+	ported.head = &head;
+	for (size_t i = 0; r == 0 && i < n_ports; i++) {
+		uint16_t port = written_port(config->edge, i);
+		size_t first = 0;
+
+		while (written_port(config->edge, first) != port)
+			first++;
+		if (!port || first < i)
+			continue;
+		head.authority = span_str(
+			arena_printf(request->arena, "%.*s:%u", SPAN_FMT(head.host), port));
+		r = head.authority.len ? purge_each_spelling(config, service, purge, &ported, n)
+				       : err_new(-ENOBUFS);
 	}
 	return err_pass(r);
 }
@@ -435,7 +488,7 @@ static int purge_url_or_prefix(const struct edge_config *config, const struct ed
 	/* The host may belong to another service here than on the edge that checked the purge. */
 	for (; r == 0 && n && *services; services++) {
 		if (may_purge_service(purge, *services))
-			r = purge_each_spelling(config, *services, purge, &request, n);
+			r = purge_each_port(config, *services, purge, &request, n);
 	}
 	regex_scratch_free(request.scratch);
 	return err_pass(r);

@@ -28,15 +28,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct h1_parsed parsed;
 	struct http_head head;
 	struct arena arena;
-	enum purge_kind kind;
-	struct span target;
+	struct purge_selection selection;
 
 	if (!text.len)
 		return 0;
 	arena_init(&arena, HTTP_ARENA_BYTES);
 	int r = h1_parse_request(text, SPAN_LIT("http"), &fuzz_limits, &arena, &head, &parsed);
-	if (r == H1_PARSED && !purge_request_parse(&head, &kind, &target))
-		check_purge(&head, kind, target);
+	if (r == H1_PARSED && !purge_request_parse(&head, &(struct client_conf){ 0 }, &selection))
+		check_purge(&head, selection.kind, selection.target);
 	arena_fini(&arena);
 	return 0;
 }

@@ -24,24 +24,38 @@ bool purge_stage_applies(const struct exchange *x, enum close_reason reason)
 
 /* ---- what to purge ---- */
 
-/* Such as X-Magento-Tags-Pattern. The URL alone would purge less than the client expects. */
-static bool selects_other_responses(struct span name)
+/* Each Varnish site names its own selecting headers, so only the others can be listed: those of
+ * HTTP itself, and those that client libraries, proxies and tracers add to every request. */
+static bool selects_nothing(const struct http_header *header, const struct client_conf *client)
 {
-	static const char *const endings[] = {
-		"-tag",          "-tags", "-pattern",   "-regex",
-		"surrogate-key", "xkey",  "xkey-purge", "-softpurge"
+	static const char *const beginnings[] = {
+		"accept",       "origin",           "sec-",           "postman-token",
+		"x-forwarded-", "x-correlation-id", "x-envoy-",       "x-amzn-",
+		"cf-",          "cdn-loop",         "true-client-ip", "meridian-",
+		"traceparent",  "tracestate",       "baggage",        "b3",
+		"x-b3-",        "uber-trace-id",    "sentry-trace",   "x-datadog-",
+		"newrelic",     "x-newrelic-",      "elastic-apm-",   "x-instana-",
+		"x-dynatrace",  "x-cloud-trace-",
 	};
 
-	if (span_ieq(name, SPAN_LIT("x-datadog-tags"))) /* a tracer adds it to every request */
-		return false;
-	for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-		struct span ending = span_str(endings[i]);
+	for (size_t i = 0; i < ARRAY_LEN(beginnings); i++) {
+		struct span beginning = span_str(beginnings[i]);
 
-		if (name.len >= ending.len &&
-		    span_ieq(span_from(name, name.len - ending.len), ending))
+		if (span_ieq(span_first(header->name, beginning.len), beginning))
 			return true;
 	}
-	return false;
+	return header->id != HTTP_NAME_OTHER || span_ieq(header->name, span_str(client->header)) ||
+	       span_ieq(header->name, span_str(client->request_id_header));
+}
+
+static bool resembles_pattern(struct span target)
+{
+	bool is_pattern =
+		span_ends(target, SPAN_LIT("$")) || memmem(target.at, target.len, ".+", 2);
+
+	for (size_t i = 0; i < target.len; i++)
+		is_pattern |= strchr("*\\^|{", target.at[i]) != NULL;
+	return is_pattern;
 }
 
 /* Returns an error text, or NULL. */
@@ -55,34 +69,42 @@ static const char *parse_purge_pattern(struct span *target)
 	return is_prefix ? NULL : "the only supported pattern is a path that ends in .* or *";
 }
 
-const char *purge_request_parse(const struct http_head *head, enum purge_kind *ret_kind,
-				struct span *ret_target)
+const char *purge_request_parse(const struct http_head *head, const struct client_conf *client,
+				struct purge_selection *ret_selection)
 {
+	struct purge_selection *selection = ret_selection;
 	struct span method = SPAN_LIT("default");
-	bool is_pattern = span_ends(head->target, SPAN_LIT("*")) && !head->query.len;
+	bool is_exact = false;
 
+	*selection = (struct purge_selection){ .kind = PURGE_URL, .target = head->target };
+	if (head->body != HTTP_BODY_NONE && !(head->has_length && !head->body_length))
+		selection->ignored = SPAN_LIT("the request body");
 	for (size_t i = 0; i < head->n_headers; i++) {
 		const struct http_header *header = &head->headers[i];
 
-		if (selects_other_responses(header->name))
-			return "tags and patterns in headers are not supported; use meridianctl "
-			       "purge";
 		if (span_ieq(header->name, SPAN_LIT("X-Purge-Method")))
 			method = header->value;
+		else if (!selects_nothing(header, client))
+			selection->ignored = header->name;
 		/* Any visitor can make a wiki purge its page with the title "*". */
-		if (span_ieq(header->name, SPAN_LIT("User-Agent")) &&
-		    span_starts(header->value, SPAN_LIT("MediaWiki/")))
-			is_pattern = false;
+		is_exact |= header->id == HTTP_NAME_USER_AGENT &&
+			    span_starts(header->value, SPAN_LIT("MediaWiki/"));
 	}
-	if (span_ieq(method, SPAN_LIT("regex")) || span_ieq(method, SPAN_LIT("exact")))
-		is_pattern = span_ieq(method, SPAN_LIT("regex"));
-	else if (!span_ieq(method, SPAN_LIT("default")))
-		return "X-Purge-Method must be default, exact or regex";
+	bool is_regex = span_ieq(method, SPAN_LIT("regex"));
+	is_exact = !is_regex && (is_exact || span_ieq(method, SPAN_LIT("exact")));
+	if (!is_regex && !span_ieq(method, SPAN_LIT("exact")) &&
+	    !span_ieq(method, SPAN_LIT("default")))
+		return "X-Purge-Method must be default, exact or regex; for tags, use meridianctl "
+		       "purge";
 	if (head->authority.len + head->target.len + strlen("https://:65535") > PURGE_MAX_BYTES)
 		return "the URL is too long";
-	*ret_kind = is_pattern ? PURGE_PREFIX : PURGE_URL;
-	*ret_target = head->target;
-	return is_pattern ? parse_purge_pattern(ret_target) : NULL;
+	if (is_regex || (!is_exact && span_ends(head->target, SPAN_LIT("*")) && !head->query.len)) {
+		selection->kind = PURGE_PREFIX;
+		return parse_purge_pattern(&selection->target);
+	}
+	if (!is_exact && resembles_pattern(head->target))
+		selection->ignored = SPAN_LIT("the pattern in the URL");
+	return NULL;
 }
 
 /* ---- waiting for the control thread ---- */
@@ -123,13 +145,31 @@ static void on_purge_timeout(void *x)
 	respond_to_purge(x, REASON_PURGE_FAILED, "the purge was not confirmed in time");
 }
 
+/* What was ignored may be harmless, so the URL is purged, but success is not claimed. */
+static void respond_to_done_purge(const struct purge_request *request)
+{
+	struct exchange *x = request->x;
+	const char *text = arena_printf(x->arena, "purged //%s%s", request->text,
+					request->kind == PURGE_PREFIX ? "*" : "");
+
+	if (text && request->ignored.len)
+		text = arena_printf(
+			x->arena,
+			"%s, but ignored %.*s, which may select other responses; for tags "
+			"and patterns, use meridianctl purge",
+			text, SPAN_FMT(request->ignored));
+	respond_to_purge(x, request->ignored.len ? REASON_PURGE_INVALID : REASON_DONE,
+			 text ?: "purged");
+}
+
 static void on_purge_reply(struct mail *mail, bool dropped)
 {
 	struct purge_request *request = CONTAINER_OF(mail, struct purge_request, mail);
 
-	if (!dropped && request->x)
-		respond_to_purge(request->x, request->reason,
-				 request->reason == REASON_DONE ? "purged" : request->error);
+	if (!dropped && request->x && request->reason == REASON_DONE)
+		respond_to_done_purge(request);
+	else if (!dropped && request->x)
+		respond_to_purge(request->x, request->reason, request->error);
 	purge_request_unref(request);
 }
 
@@ -145,15 +185,14 @@ enum exchange_step step_purge(struct exchange *x)
 	const struct http_head *head = x->request;
 	struct purge_inbox *inbox = x->ctx->purge_inbox;
 	struct purge_request *request = NULL;
-	enum purge_kind kind = PURGE_URL;
-	struct span target = SPAN_NONE;
+	struct purge_selection selection;
 
 	if (!prefixes_have(x->config->purge_allow, x->config->n_purge_allow, x->client.addr))
 		return exchange_refuse(x, REASON_METHOD_REFUSED);
-	const char *error = purge_request_parse(head, &kind, &target);
+	const char *error = purge_request_parse(head, &x->config->forward->client, &selection);
 	if (error)
 		return respond_to_purge(x, REASON_PURGE_INVALID, error);
-	size_t size = head->authority.len + target.len + 1;
+	size_t size = head->authority.len + selection.target.len + 1;
 	if (atomic_fetch_add(&inbox->n_pending, 1) < PURGE_REQUESTS_MAX)
 		request = malloc(sizeof(*request) + size);
 	if (!request) {
@@ -164,7 +203,8 @@ enum exchange_step step_purge(struct exchange *x)
 		.mail.fn = inbox->fn,
 		.n_refs = 2,
 		.inbox = inbox,
-		.kind = kind,
+		.kind = selection.kind,
+		.ignored = selection.ignored,
 		.reply_to = x->ctx->mailbox,
 		.x = x,
 		.cleanup = { .release = purge_request_release,
@@ -174,7 +214,7 @@ enum exchange_step step_purge(struct exchange *x)
 	struct span port = span_from(head->authority, head->host.len);
 	port = span_from(port, span_find(port, ':')); /* a final dot may precede it */
 	snprintf(request->text, size, "%.*s%.*s%.*s", SPAN_FMT(head->host), SPAN_FMT(port),
-		 SPAN_FMT(target));
+		 SPAN_FMT(selection.target));
 	request->host = span_of(request->text, head->host.len);
 	request->port = span_of(request->text + head->host.len, port.len);
 	request->target = request->text + head->host.len + port.len;

@@ -34,7 +34,8 @@ struct purge_request {
 
 	/* The worker's. */
 	struct mailbox *reply_to;
-	struct exchange *x; /* NULL: it has another response, or has ended */
+	struct exchange *x;  /* NULL: it has another response, or has ended */
+	struct span ignored; /* see purge_selection; valid with `x` */
 	struct exchange_cleanup cleanup;
 	struct loop_timer timeout;
 	char text[];
@@ -43,9 +44,16 @@ struct purge_request {
 /* `reason` is the result of identifying the client and the service. */
 bool purge_stage_applies(const struct exchange *x, enum close_reason reason);
 enum exchange_step step_purge(struct exchange *x);
-/* Returns an error text, or NULL. The target is borrowed from `head`. */
-const char *purge_request_parse(const struct http_head *head, enum purge_kind *ret_kind,
-				struct span *ret_target);
+
+/* Its spans are static, or borrowed from the request. */
+struct purge_selection {
+	enum purge_kind kind;
+	struct span target;
+	struct span ignored; /* names a part of the request that may select more; empty: none */
+};
+/* Returns an error text, or NULL. */
+const char *purge_request_parse(const struct http_head *head, const struct client_conf *client,
+				struct purge_selection *ret_selection);
 
 /* Both release the control thread's reference. Only the second is safe after the workers' end. */
 void purge_request_reply(struct purge_request *request);

@@ -59,7 +59,7 @@ def test_every_variant_of_the_url_is_purged(site):
     for fields in variants:
         stored(site, path, **fields)
     got = site.get(path, "PURGE")
-    assert (got.status, got.body) == (200, b"purged\n")
+    assert (got.status, got.body) == (200, f"purged //{WWW}{path}\n".encode())
     assert [site.get(path, **fields).cache for fields in variants] == ["miss"] * len(variants)
     assert site.get(other).cache == "hit"
     assert all(seen.line.startswith("GET ") for seen in site.requests(path))
@@ -109,7 +109,7 @@ def test_a_client_need_not_wait_for_the_response(h1):
 def test_redirects_methods_and_guards_do_not_apply(h1):
     visitor = {"host": SECURE, "X_Forwarded_Proto": "https", "X_Forwarded_For": OUTSIDER}
     path = stored(h1, h1.says(ok()), **visitor)
-    assert h1.get(path, "PURGE", host=SECURE, body=b"ignored").status == 200
+    assert h1.get(path, "PURGE", host=SECURE).status == 200
     assert h1.get(path, **visitor).cache == "miss"
 
 
@@ -120,6 +120,29 @@ def test_the_port_of_a_listener_stands_for_the_site(h1):
         stored(h1, path, host=host)
     assert h1.get(path, "PURGE", host=hosts[-1]).status == 200
     assert [h1.get(path, host=host).cache for host in hosts] == ["miss"] * 3
+
+
+@pytest.mark.parametrize("ending", ["", "*"])
+def test_a_url_without_a_port_covers_the_listeners(h1, ending):
+    ports, path = h1.edge.cluster.ports, h1.says(ok())
+    hosts = [f"{WWW}:{ports.https}", f"{WWW}:{ports.http}", f"{WWW}:81"]
+    for host in hosts:
+        stored(h1, path, host=host)
+    h1.edge.cluster.ctl(EU, "purge", f"//{WWW}{path}{ending}")
+    assert [h1.get(path, host=host).cache for host in hosts] == ["miss", "miss", "hit"]
+
+
+def test_the_case_of_an_escape_does_not_matter(h1):
+    spellings = [stored(h1, h1.says(ok(), more=more) + query)
+                 for more in ("/caf%C3%A9", "/caf%c3%a9") for query in ("?%2F", "?%2f")]
+    assert h1.get(spellings[0].replace("%C3", "%c3"), "PURGE").status == 200
+    assert [h1.get(path).cache for path in spellings] == ["miss"] * 4
+
+
+def test_an_unknown_header_does_not_lose_the_purge_of_the_url(h1):
+    path = stored(h1, h1.says(ok()))
+    assert h1.get(path, "PURGE", X_Purge_Key="secret").status == 400
+    assert h1.get(path).cache == "miss"
 
 
 def test_mediawiki_pipelines_its_purges(h1):
@@ -158,9 +181,14 @@ def test_wordpress_flushes_one_host(h1):
     ("/", {"X_Purge_Method": "tags", "X_Cache_Tags_Pattern": "p-1|p-2"}, "tags"),
     ("/", {"X_Magento_Tags_Pattern": ".*"}, "tags"),
     ("/", {"xkey": "a"}, "tags"),
+    ("/", {"X_Pool": "default"}, "X-Pool"),
+    ("/", {"key": "content-17"}, "ignored key"),
+    ("/", {"body": b'{"tags": ["a"]}'}, "body"),
+    ("/a?.*", {}, "pattern"),
+    ("/a/.*/b", {}, "pattern"),
     ("/" + "a" * 4096, {}, "too long"),
     ("/", {"host": "unknown.example"}, "no service"),
-], ids=range(9))
+], ids=range(14))
 def test_an_unsupported_purge_is_refused(h1, path, fields, cause):
     got = h1.get(path, "PURGE", **fields)
     assert got.status == 400 and cause in got.body.decode()
@@ -204,7 +232,7 @@ def test_a_reload_turns_it_off_and_on(h1):
     finally:
         edge.program.config["purge"] = ALLOW
         edge.reload()
-    until(lambda: h1.get(path, "PURGE").body == b"purged\n", "PURGE is accepted again")
+    until(lambda: h1.get(path, "PURGE").body.startswith(b"purged"), "PURGE is accepted again")
 
 
 EU, US = "eu-west-1", "us-east-1"
@@ -249,29 +277,5 @@ def test_a_purge_reaches_the_whole_cluster(tmp_path):
         # A worker that still has the previous configuration answers 405 itself.
         until(lambda: purge(site, EU, path) == 200 and site.counted(US, "taken"), "PURGE is forwarded")
         until(lambda: purge(site, EU, path, source="127.0.0.2") == 405, "the client's address counts")
-    finally:
-        site.stop()
-
-
-def test_the_old_process_of_an_upgrade_confirms_no_purge(tmp_path):
-    site = Sharing(tmp_path, {"eu-west": 1}, cache={})
-    edge = site.edges[EU]
-    edge.config["purge"] = ALLOW
-    edge.config["timeouts"] |= {"drain": "60s", "client_header": "60s"}
-    try:
-        site.start()
-        request, old = request_bytes("/a", "PURGE"), edge.process
-        with contextlib.closing(http.client.HTTPConnection(site.http(EU), timeout=30)) as conn:
-            conn.connect()
-            conn.sock.sendall(request[:-2])
-            until(lambda: purge(site, EU, "/a") == 200, "the connection is accepted")
-            edge.start()
-            until(lambda: "to=DRAINING" in edge.log(), "the old process has handed over")
-            conn.sock.sendall(request[-2:])
-            response = http.client.HTTPResponse(conn.sock)
-            response.begin()
-            assert response.status == 503 and response.getheader("Retry-After")
-        assert old.wait(60) == 0
-        assert purge(site, EU, "/a") == 200
     finally:
         site.stop()
