@@ -154,6 +154,27 @@ static void on_admin_accept_timer(void *arg)
 		admin_pause_accepts(admin, mono_add_ms(loop_now(admin->loop), JOIN_POLL_MS));
 }
 
+void admin_set_accepting(struct admin *admin, bool accepts)
+{
+	for (size_t i = 0; i < ADMIN_N_LISTENERS; i++) {
+		struct evconnlistener *acceptor = admin->listeners[i].acceptor;
+
+		if (acceptor && accepts && i == ADMIN_VIA_CLUSTER)
+			on_admin_accept_timer(admin);
+		else if (acceptor)
+			(accepts ? evconnlistener_enable : evconnlistener_disable)(acceptor);
+	}
+	if (!accepts)
+		loop_timer_stop(&admin->accept_timer);
+}
+
+void admin_limit_to_route(struct admin *admin, const char *path)
+{
+	admin->only_route = path;
+	loop_timer_stop(&admin->socket_retry);
+	admin_set_accepting(admin, false);
+}
+
 /* Handshakes use the control thread, which also runs health checks or steering. */
 static void admin_count_handshake(struct admin *admin)
 {
@@ -300,6 +321,8 @@ static void send_admin_response(struct admin_request *request, void *arg)
 	char length[24];
 
 	admin_add_headers(req, request->content_type);
+	if (request->admin->only_route)
+		evhttp_add_header(headers, "Connection", "close");
 	if (evhttp_request_get_command(req) == EVHTTP_REQ_HEAD) { /* evhttp would send the body */
 		snprintf(length, sizeof(length), "%zu", request->out->len);
 		evhttp_add_header(headers, "Content-Length", length);

@@ -27,6 +27,11 @@ struct admin_section; /* core/conf/common_conf.h */
 int admin_open(struct loop *loop, struct sock_registry *socks, const struct admin_section *conf,
 	       struct admin **ret_admin);
 void admin_close(struct admin *admin); /* NULL is fine */
+/* While it is false, new connections wait in the kernel's queue, or go to another process. */
+void admin_set_accepting(struct admin *admin, bool accepts);
+/* Stops accepting. Open connections get one more response, which is 503 except for `path` (static)
+ * and /healthz. */
+void admin_limit_to_route(struct admin *admin, const char *path);
 /* The plain listener's bound address; len 0: none. It is valid as long as `admin`. */
 const struct addr *admin_addr(const struct admin *admin);
 

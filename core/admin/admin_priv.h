@@ -58,7 +58,8 @@ struct admin {
 	struct sock_registry *socks;    /* borrowed */
 	struct loop_timer socket_retry; /* while the disk of admin.socket is unwritable */
 	struct audit *audit;
-	char *unhealthy; /* owned; NULL: healthy */
+	const char *only_route; /* see admin_limit_to_route(); NULL: all are served */
+	char *unhealthy;        /* owned; NULL: healthy */
 
 	/* The cluster TLS endpoint. */
 	struct admin_cluster cluster;   /* can_verify NULL: none */

@@ -277,13 +277,22 @@ static void admin_dispatch(struct admin_request *request, void *signer)
 	evhttp_clear_headers(&pairs);
 }
 
+static void serve_shutdown(struct admin_request *request, void *arg)
+{
+	(void)arg;
+	admin_fail(request, 503, "the member is shutting down");
+}
+
 void admin_serve(struct admin *admin, const struct admin_request *original)
 {
 	struct admin_request request = *original;
 	struct admin_signer signer;
 
 	request.admin = OBJ_CAST(struct admin, admin, ADMIN_KIND);
-	run_admin_handler(&request, admin_dispatch, &signer);
+	struct span path = span_of(request.target, strcspn(request.target, "?"));
+	bool is_closed = admin->only_route && !span_eq(path, span_str(admin->only_route)) &&
+			 !span_eq(path, SPAN_LIT("/healthz"));
+	run_admin_handler(&request, is_closed ? serve_shutdown : admin_dispatch, &signer);
 }
 
 struct admin_deferred *admin_defer(struct admin_request *request)
@@ -371,12 +380,6 @@ static void serve_audit(struct admin_request *request, void *arg)
 	else
 		admin_reply_json(request,
 				 json_pack("{s:o}", "changes", audit_latest(admin->audit)));
-}
-
-static void serve_shutdown(struct admin_request *request, void *arg)
-{
-	(void)arg;
-	admin_fail(request, 503, "the member is shutting down");
 }
 
 int admin_routes_open(struct admin *admin)

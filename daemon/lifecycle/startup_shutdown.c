@@ -22,7 +22,7 @@
 
 #define DAEMON_KIND OBJ_KIND('d', 'm', 'o', 'n')
 
-enum { SUCCESSOR_POLL_MS = 100 };
+enum { SUCCESSOR_POLL_MS = 100, ADMIN_CLOSE_POLL_MS = 100 };
 
 /* ---- phases ---- */
 
@@ -66,11 +66,46 @@ static void daemon_end(struct daemon *daemon)
 	loop_stop(daemon->start.loop);
 }
 
+static void end_if_drained(struct daemon *daemon)
+{
+	if (daemon->n_drained == daemon->n_workers && !daemon->closing_admin)
+		daemon_end(daemon);
+}
+
 static void on_worker_drained(struct daemon *daemon)
 {
 	MUST(daemon->phase >= DAEMON_DRAINING && daemon->n_drained < daemon->n_workers);
-	if (++daemon->n_drained == daemon->n_workers)
-		daemon_end(daemon);
+	daemon->n_drained++;
+	end_if_drained(daemon);
+}
+
+/* Two idle ticks give an accepted connection time for its request, and a response time to leave. */
+static void on_admin_closing_timer(void *arg)
+{
+	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
+	bool was_forwarding = daemon->was_forwarding;
+
+	daemon->was_forwarding = daemon->ops->is_forwarding(daemon->arg);
+	if (was_forwarding || daemon->was_forwarding) {
+		loop_timer_set(&daemon->closing_timer,
+			       mono_add_ms(loop_now(daemon->start.loop), ADMIN_CLOSE_POLL_MS));
+		return;
+	}
+	admin_close(TAKE(daemon->closing_admin));
+	end_if_drained(daemon);
+}
+
+static void close_admin_port(struct daemon *daemon)
+{
+	if (!daemon->ops->forwarded_route) {
+		admin_close(TAKE(daemon->admin));
+		return;
+	}
+	daemon->closing_admin = TAKE(daemon->admin);
+	admin_limit_to_route(daemon->closing_admin, daemon->ops->forwarded_route);
+	daemon->was_forwarding = true;
+	loop_timer_set(&daemon->closing_timer,
+		       mono_add_ms(loop_now(daemon->start.loop), ADMIN_CLOSE_POLL_MS));
 }
 
 static void drain_workers(struct daemon *daemon)
@@ -78,8 +113,8 @@ static void drain_workers(struct daemon *daemon)
 	daemon_enter_phase(daemon, DAEMON_DRAINING);
 	for (size_t i = 0; i < daemon->n_workers; i++)
 		worker_thread_drain(daemon->workers[i], on_worker_drained);
-	if (daemon->ops->phase_ms)
-		set_phase_timer(daemon, daemon->ops->phase_ms(daemon->arg));
+	if (daemon->ops->phase_step)
+		set_phase_timer(daemon, 0);
 }
 
 static void on_stop_signal(void *arg, bool at_once)
@@ -92,13 +127,14 @@ static void on_stop_signal(void *arg, bool at_once)
 		daemon_end(daemon);
 		return;
 	}
+	daemon->is_stopping = true;
 	if (daemon->phase != DAEMON_SERVING)
 		return;
 	reload_stop(daemon->reload);
 	process_notify("STOPPING=1");
-	if (daemon->ops->phase_ms) {
+	if (daemon->ops->phase_step) {
 		daemon_enter_phase(daemon, DAEMON_NOTICE);
-		set_phase_timer(daemon, daemon->ops->phase_ms(daemon->arg));
+		set_phase_timer(daemon, 0);
 	}
 	fault_injector_close(daemon->faults);
 	if (daemon->phase != DAEMON_NOTICE)
@@ -128,12 +164,12 @@ static void on_phase_timer(void *arg)
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
 
 	MUST(daemon->phase != DAEMON_SERVING && daemon->phase != DAEMON_ENDED);
-	if (daemon->phase == DAEMON_NOTICE) {
+	int64_t ms = daemon->ops->phase_step(daemon->arg);
+	if (ms > 0)
+		set_phase_timer(daemon, ms);
+	else if (daemon->phase == DAEMON_NOTICE)
 		end_notice(daemon);
-		return;
-	}
-	daemon->ops->timed_out(daemon->arg);
-	if (daemon->phase == DAEMON_STARTING)
+	else if (daemon->phase == DAEMON_STARTING)
 		daemon_serve(daemon);
 	else
 		daemon_end(daemon);
@@ -150,7 +186,7 @@ static void on_upgrade_begins(void *arg)
 }
 
 /* The new process is the same member, so this one does not announce that it leaves. The admin port
- * closes, because a change made here, such as a purge, would not reach the new process. */
+ * closes, because a change made here, such as a drain, would not reach the new process. */
 static void on_upgrade_complete(void *arg)
 {
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
@@ -167,7 +203,7 @@ static void on_upgrade_complete(void *arg)
 	daemon->has_successor = true;
 	daemon->ops->upgrade_complete(daemon->arg);
 	dashboard_free(TAKE(daemon->dashboard));
-	admin_close(TAKE(daemon->admin));
+	close_admin_port(daemon);
 	if (daemon->phase < DAEMON_DRAINING)
 		drain_workers(daemon);
 }
@@ -223,6 +259,7 @@ static int start_serving(struct daemon *daemon)
 	if (daemon->offer)
 		sock_offer_on_successor(daemon->offer, on_upgrade_begins);
 	sock_drop_unclaimed(daemon->socks);
+	admin_set_accepting(daemon->admin, true);
 	process_finish_upgrade(TAKE(daemon->predecessor));
 	if (daemon->ops->announce)
 		daemon->ops->announce(daemon->arg);
@@ -414,9 +451,11 @@ static int daemon_start(struct daemon *daemon)
 	if (r < 0)
 		return err_pass(r);
 	watchdog_start(&daemon->watchdog, daemon->start.loop);
-	if (!daemon->ops->phase_ms)
+	if (!daemon->ops->start_ms)
 		return err_pass(start_serving(daemon));
-	set_phase_timer(daemon, daemon->ops->phase_ms(daemon->arg));
+	if (daemon->predecessor) /* the old process answers until this one serves */
+		admin_set_accepting(daemon->admin, false);
+	set_phase_timer(daemon, daemon->ops->start_ms(daemon->arg));
 	return 0;
 }
 
@@ -425,7 +464,7 @@ int daemon_new(const struct daemon_ops *ops, const struct program_start *start,
 {
 	/* These hooks run late or rarely, so a missing one must not wait to be noticed. */
 	MUST(ops->start_failed && ops->upgrade_complete && ops->stop && ops->fini && ops->destroy);
-	MUST(!ops->phase_ms == !ops->timed_out);
+	MUST(!ops->start_ms == !ops->phase_step && !ops->forwarded_route == !ops->is_forwarding);
 	struct daemon *daemon = ops->create(start);
 
 	*ret_exit = PROCESS_EXIT_FAILED;
@@ -436,6 +475,7 @@ int daemon_new(const struct daemon_ops *ops, const struct program_start *start,
 	daemon->start = *start;
 	daemon->mailbox.fd = -1;
 	loop_timer_init(&daemon->phase_timer, start->loop, on_phase_timer, daemon);
+	loop_timer_init(&daemon->closing_timer, start->loop, on_admin_closing_timer, daemon);
 	int r = daemon_start(daemon);
 	if (r < 0) {
 		*ret_exit = report_start_error(daemon, r);
@@ -458,6 +498,7 @@ enum process_exit daemon_run(struct daemon *daemon)
 void daemon_free(struct daemon *daemon)
 {
 	loop_timer_stop(&daemon->phase_timer);
+	loop_timer_stop(&daemon->closing_timer);
 	fault_injector_close(daemon->faults);
 	features_save(&daemon->features);
 	features_close(&daemon->features);
@@ -480,7 +521,7 @@ void daemon_free(struct daemon *daemon)
 	daemon->ops->fini(daemon->arg);
 	sock_successor_abort(daemon->predecessor, daemon->socks);
 	dashboard_free(daemon->dashboard);
-	admin_close(daemon->admin);
+	admin_close(daemon->admin ?: daemon->closing_admin);
 	rpc_free(daemon->rpc);
 	fault_injector_free(daemon->faults);
 	sock_registry_free(daemon->socks);

@@ -58,10 +58,14 @@ struct daemon {
 	struct reload *reload;
 	struct sock_registry *socks;
 	struct sock_successor
-		*predecessor;     /* the old process, until this one serves; may be NULL */
-	struct sock_offer *offer; /* of the sockets, to a new process; may be NULL */
-	bool has_successor;       /* a new process has taken over the sockets and serves */
-	struct admin *admin;      /* NULL after a binary upgrade */
+		*predecessor;        /* the old process, until this one serves; may be NULL */
+	struct sock_offer *offer;    /* of the sockets, to a new process; may be NULL */
+	bool has_successor;          /* a new process has taken over the sockets and serves */
+	bool is_stopping;            /* it has got a stop signal, or restarts */
+	struct admin *admin;         /* NULL after a binary upgrade */
+	struct admin *closing_admin; /* see forwarded_route; NULL: none */
+	struct loop_timer closing_timer;
+	bool was_forwarding; /* at the previous tick of that timer */
 	struct rpc *rpc;
 	struct dashboard *dashboard;
 	struct keyring_routes keyring;
@@ -108,11 +112,18 @@ struct daemon_ops {
 	void (*upgrade_complete)(void *arg); /* just before the admin port closes */
 	void (*drain_to_restart)(void *arg, bool is_set); /* optional; only in phase SERVING */
 
-	/* Optional, but both or neither. phase_ms() gives the time limit of STARTING, NOTICE or
-	 * DRAINING, and timed_out() logs that STARTING or DRAINING has reached it. Without them, a
-	 * daemon serves at once, skips NOTICE and drains without a limit. */
-	int64_t (*phase_ms)(void *arg);
-	void (*timed_out)(void *arg);
+	/* Optional, but both or neither. start_ms() gives the time limit of STARTING. phase_step()
+	 * is called at that limit, and at the beginning of NOTICE and DRAINING. It returns the time
+	 * until its next call, or 0 to end the phase. Without them, a daemon serves at once, skips
+	 * NOTICE and drains without a limit. */
+	int64_t (*start_ms)(void *arg);
+	int64_t (*phase_step)(void *arg);
+
+	/* Optional, but both or neither. After a binary upgrade, the old process passes the
+	 * requests for this admin route on. Its admin connections stay open while is_forwarding()
+	 * is true. */
+	const char *forwarded_route;
+	bool (*is_forwarding)(void *arg);
 
 	/* Shutdown, in this order, after the loop has stopped. */
 	void (*stop)(void *arg);         /* the cluster and the workers are still running */

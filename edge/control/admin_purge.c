@@ -8,7 +8,7 @@
 #include "cluster/agent/cluster.h"
 #include "core/admin/route_scopes.h"
 #include "core/base/json.h"
-#include "edge/control/control_priv.h"
+#include "edge/control/purge_queue.h"
 
 /* False unless there is exactly one of url, prefix, tag and all. */
 static bool parse_purge_query(const struct admin_request *request, struct edge_purge *ret_purge)
@@ -122,10 +122,8 @@ static bool limit_purge_to_scopes(struct admin_request *request, const struct ed
 }
 
 struct purge_reply {
-	int r; /* of edge_purge_local() or edge_purge_cluster() */
-	const struct purge_result *purged;
+	const struct purge_outcome *outcome;
 	const struct edge_control *control;
-	const char *reterr;
 };
 
 static json_t *purge_ack_json(const char *name, const char *region, const char *state, bool done)
@@ -193,7 +191,7 @@ static json_t *purge_acks_json(const struct edge_control *control, uint64_t numb
 static void reply_purge_done(struct admin_request *request, void *arg)
 {
 	const struct purge_reply *reply = arg;
-	const struct purge_result *purged = reply->purged;
+	const struct purge_result *purged = &reply->outcome->result;
 
 	if (purged->r == -EAGAIN || purged->r == -ENOMEM) {
 		admin_fail(request, 503,
@@ -217,28 +215,28 @@ static void reply_purge_done(struct admin_request *request, void *arg)
 
 static void reply_purge_refused(struct admin_request *request, void *arg)
 {
-	const struct purge_reply *reply = arg;
+	const struct purge_outcome *outcome = ((const struct purge_reply *)arg)->outcome;
 
-	if (reply->r == EDGE_PURGE_KNOWN) {
+	if (outcome->refusal == EDGE_PURGE_KNOWN) {
 		request->content_type = "application/json";
 		buf_add_str(request->out, "{\"records\":0,\"known\":true}");
 		return;
 	}
 	admin_fail(request,
-		   reply->r == EDGE_PURGE_GAP ? 409
-		   : reply->r == -EAGAIN      ? 503
-		   : reply->r == -ENOMEM      ? 500
-					      : 400,
-		   reply->reterr[0] ? reply->reterr
-				    : "the purge is too long, or the edge is out of memory");
+		   outcome->refusal == EDGE_PURGE_GAP ? 409
+		   : outcome->refusal == -EAGAIN      ? 503
+		   : outcome->refusal == -ENOMEM      ? 500
+						      : 400,
+		   outcome->error[0] ? outcome->error
+				     : "the purge is too long, or the edge is out of memory");
 }
 
 static void on_admin_purge_done(struct edge_control *control, void *arg,
-				const struct purge_result *purged)
+				const struct purge_outcome *outcome)
 {
-	struct purge_reply reply = { .purged = purged, .control = control };
+	struct purge_reply reply = { outcome, control };
 
-	admin_complete(arg, reply_purge_done, &reply);
+	admin_complete(arg, outcome->refusal ? reply_purge_refused : reply_purge_done, &reply);
 }
 
 static void on_purge_post(struct admin_request *request, void *arg)
@@ -264,8 +262,8 @@ static void on_purge_post(struct admin_request *request, void *arg)
 		return;
 	}
 	/* A caller that numbers its purges sends them to each edge itself. */
-	bool only_here =
-		!control->daemon.cluster || purge.source.len || (here && strcmp(here, "1") == 0);
+	bool only_here = !control->daemon.conf.cluster || purge.source.len ||
+			 (here && strcmp(here, "1") == 0);
 	if (!limit_purge_to_scopes(request, control, only_here, &purge))
 		return;
 	struct admin_deferred *later = admin_defer(request);
@@ -273,13 +271,7 @@ static void on_purge_post(struct admin_request *request, void *arg)
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
-	struct purge_reply reply = {
-		.r = (only_here ? edge_purge_local : edge_purge_cluster)(
-			control, &purge, reterr, on_admin_purge_done, later),
-		.reterr = reterr,
-	};
-	if (reply.r != EDGE_PURGE_DONE)
-		admin_complete(later, reply_purge_refused, &reply);
+	purge_queue_add(control->purge_queue, &purge, only_here, on_admin_purge_done, later);
 }
 
 /* GET reports which edges have confirmed a purge that was issued here. */

@@ -12,6 +12,7 @@
 #include "core/listen/sock_state_channel.h"
 #include "daemon/lifecycle/worker_thread.h"
 #include "edge/control/control_priv.h"
+#include "edge/control/upgrade_link.h"
 
 /* One read holds the positions of PURGE_SOURCES_MAX members. */
 enum { READ_BYTES = 128 << 10, BUFFER_MAX_BYTES = 4 << 20 };
@@ -106,13 +107,17 @@ static void on_channel_readable(void *arg)
 	mailbox_post(&control->daemon.workers[turn]->thread.mailbox, &upgrade->mail);
 }
 
+void cache_upgrade_connect(struct edge_control *control)
+{
+	control->cache_upgrade.from_fd = sock_successor_take_channel(control->daemon.predecessor);
+	upgrade_link_connect(control->upgrade_link, control->cache_upgrade.from_fd);
+}
+
 void cache_upgrade_receive(struct edge_control *control)
 {
 	struct cache_upgrade *upgrade = &control->cache_upgrade;
 	struct transfer_reader *reader = &upgrade->reader;
 
-	upgrade->from_fd = sock_successor_take_channel(control->daemon.predecessor);
-	purge_relay_connect(control, upgrade->from_fd);
 	if (upgrade->from_fd < 0)
 		return;
 	reader->stores = list_transferable(control->config, &reader->n_stores);
@@ -132,31 +137,39 @@ void cache_upgrade_receive(struct edge_control *control)
 void cache_upgrade_offer(struct edge_control *control)
 {
 	int fd = sock_offer_channel(control->daemon.offer);
+	bool offers = !control->is_provisional && owner_publish_is_wanted(control);
 
-	control->cache_upgrade.has_offered = fd >= 0 && !control->is_provisional &&
-					     owner_publish_is_wanted(control) &&
-					     transfer_send_positions(fd, &control->purge_positions);
+	control->cache_upgrade.has_offered =
+		transfer_send_positions(fd, offers ? &control->purge_positions : NULL) && offers;
+	upgrade_link_listen(control->upgrade_link, fd);
 }
 
 void cache_upgrade_commit(struct edge_control *control)
 {
-	purge_relay_accept(control, sock_offer_channel(control->daemon.offer));
+	upgrade_link_commit(control->upgrade_link);
 	if (control->cache_upgrade.has_offered && !control->is_provisional)
 		control->cache_upgrade.to_fd =
 			fcntl(sock_offer_channel(control->daemon.offer), F_DUPFD_CLOEXEC, 0);
 }
 
-void cache_upgrade_finish(struct edge_control *control)
+void cache_upgrade_transfer(struct edge_control *control)
 {
 	struct cache_upgrade *upgrade = &control->cache_upgrade;
 	size_t n;
 
-	purge_relay_close(&control->purge_relay);
-	stop_receiving(upgrade);
 	if (upgrade->to_fd < 0)
 		return;
 	struct cache **stores = list_transferable(control->config, &n);
+	for (size_t i = 0; i < n; i++)
+		cache_disable(stores[i]);
 	transfer_send_stores(upgrade->to_fd, stores, n, loop_wall_s(control->loop));
 	free(stores);
 	fd_drop(&upgrade->to_fd);
+}
+
+void cache_upgrade_finish(struct edge_control *control)
+{
+	purge_relay_close(&control->purge_relay);
+	stop_receiving(&control->cache_upgrade);
+	cache_upgrade_transfer(control);
 }

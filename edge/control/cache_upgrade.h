@@ -23,10 +23,14 @@ struct cache_upgrade {
 	bool has_more;
 };
 
+/* Early in the new process, so that the old one can keep purging. */
+void cache_upgrade_connect(struct edge_control *control);
 /* In the new process, before any purge, and before it joins the cluster. */
 void cache_upgrade_receive(struct edge_control *control);
 /* In the old process, when the new one connects, and when it serves. */
 void cache_upgrade_offer(struct edge_control *control);
 void cache_upgrade_commit(struct edge_control *control);
+/* In an old process that stays for long. It blocks, and requests then bypass the moved stores. */
+void cache_upgrade_transfer(struct edge_control *control);
 /* After the workers are freed. If a new process serves, this blocks while it sends the cache. */
 void cache_upgrade_finish(struct edge_control *control);

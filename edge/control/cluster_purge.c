@@ -13,7 +13,7 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
-#include "edge/control/control_priv.h"
+#include "edge/control/purge_queue.h"
 
 /* ---- the event's format ---- */
 
@@ -192,13 +192,19 @@ static int apply_unknown_event(struct edge_control *control, const struct cluste
 
 /* An edge that has applied the event after the gap has also dealt with the gap, so its objects need
  * no revalidation here (edge/cache/coherence.h). */
-static int revalidate_for_gap(const struct edge_config *config, const struct cluster_task *task)
+static int revalidate_for_gap(const struct edge_control *control, const struct cluster_task *task)
 {
+	const struct edge_config *config = control->config;
 	struct purge all = { .kind = PURGE_ALL, .mode = PURGE_MODE_REVALIDATE };
 	char name[SOURCE_BYTES];
 	uint64_t number;
 	int r = 0;
 
+	if (strcmp(task->revalidate, "isolated") == 0 && !control->initial->edge->purge.strict_ms) {
+		for (size_t i = 0; i < config->edge->n_stores; i++)
+			cache_doubt(config->caches[i]);
+		return 0;
+	}
 	/* If the issuer lost its log, another edge may have seen no gap at all. */
 	if (task->number && strcmp(task->revalidate, "behind") == 0)
 		all.mark = purge_marks_make(member_source_name(&task->issuer, name), task->number);
@@ -215,12 +221,12 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	int r = 0;
 
 	*ret_n = 0;
-	if (!daemon_is_settled(&control->daemon))
+	if (!purge_queue_may_write(control->purge_queue))
 		return err_new(-EAGAIN);
 	if (task->revalidate) {
 		log_revalidation(control->config, task->revalidate);
 		purge_relay_send(control, NULL, 0);
-		r = revalidate_for_gap(control->config, task);
+		r = revalidate_for_gap(control, task);
 	}
 	if (r < 0 || task->number == 0)
 		return err_pass(r);
@@ -320,7 +326,7 @@ void cluster_purge_stop(struct edge_control *control)
 int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
 		       purge_done_fn fn, void *arg)
 {
-	if (!daemon_is_settled(&control->daemon))
+	if (!purge_queue_may_write(control->purge_queue))
 		return err_pass(edge_purge_refuse(reterr));
 	int r = edge_purge_check(control->config, purge, reterr);
 	return err_pass(r < 0 ? r : cluster_purge_issue(control, purge, fn, arg));

@@ -13,7 +13,11 @@
 #include "core/state/state_file.h"
 #include "edge/conf/probe_offer.h"
 #include "edge/control/bad_content.h"
+#include "edge/control/cert_upgrade.h"
 #include "edge/control/control_priv.h"
+#include "edge/control/purge_queue.h"
+#include "edge/control/shutdown_wait.h"
+#include "edge/control/upgrade_link.h"
 #include "edge/listen/listener.h"
 #include "edge/trace/exporter.h"
 
@@ -116,7 +120,11 @@ static int edge_init(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	control->self_check = self_check_new(control);
-	if (!control->self_check)
+	control->purge_queue = purge_queue_new(control);
+	control->upgrade_link = upgrade_link_new(control);
+	control->shutdown_wait = shutdown_wait_new(control);
+	if (!control->self_check || !control->purge_queue || !control->upgrade_link ||
+	    !control->shutdown_wait)
 		return err_new(-ENOMEM);
 	int r = thread_pool_new(&control->daemon.mailbox, &control->readers);
 	if (r == 0)
@@ -142,6 +150,7 @@ static int edge_listen(void *arg, size_t n_workers)
 	};
 	int r = 0;
 
+	cache_upgrade_connect(control);
 	self_check_setup_workers(control->self_check, &setup);
 	control->outcomes.n_workers = n_workers;
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
@@ -167,11 +176,11 @@ static int edge_prepare(void *arg)
 	if (r == 0)
 		r = edge_tracing_prepare(control, control->config);
 	if (r == 0)
-		r = crypto_random(control->secret, sizeof(control->secret));
-	if (r == 0)
 		r = origin_stats_table_new(&control->stats);
 	if (r == 0)
 		r = edge_start_ejector(control);
+	if (r == 0)
+		r = cert_upgrade_check(control);
 	if (r == 0)
 		r = edge_restore_origins(control);
 	if (r == 0)
@@ -236,10 +245,13 @@ static int edge_start(void *arg)
 					"pool's host names or discovery source"));
 		return err_new(-EHOSTUNREACH);
 	}
+	int r = upgrade_link_pause_old(control->upgrade_link);
+	if (r < 0)
+		return err_pass(r);
 	edge_cache_start(control);
 	cache_upgrade_receive(control);
 	control->follow = follow_publish_new(control);
-	int r = control->follow ? edge_join_cluster(control) : err_new(-ENOMEM);
+	r = control->follow ? edge_join_cluster(control) : err_new(-ENOMEM);
 	if (r == 0)
 		r = edge_acme_start(control);
 	if (r == 0)
@@ -318,26 +330,26 @@ static void edge_drain_to_restart(void *arg, bool is_set)
 	edge_set_drain(OBJ_CAST(struct edge_control, arg, CONTROL_KIND), DRAIN_TO_STOP, is_set);
 }
 
-static int64_t edge_phase_ms(void *arg)
+static int64_t edge_start_ms(void *arg)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct timeouts_conf *timeouts = &control->config->edge->timeouts;
 
-	if (control->daemon.phase == DAEMON_STARTING)
-		return control->upgrade_waits ? ORIGINS_WAIT_MS : RESOLVE_WAIT_MS;
-	return control->daemon.phase == DAEMON_NOTICE ? timeouts->drain_notice_ms
-						      : timeouts->drain_ms;
+	return control->upgrade_waits ? ORIGINS_WAIT_MS : RESOLVE_WAIT_MS;
 }
 
-static void edge_timed_out(void *arg)
+static int64_t edge_phase_step(void *arg)
 {
-	const struct daemon *daemon = &OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->daemon;
+	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	if (daemon->phase == DAEMON_STARTING)
-		LOG_WARN("origins.slow", kv_uint("waited_ms", (uint64_t)edge_phase_ms(arg)));
-	else
-		LOG_WARN("edge.drain-timeout",
-			 kv_uint("workers_left", daemon->n_workers - daemon->n_drained));
+	if (control->daemon.phase != DAEMON_STARTING)
+		return shutdown_wait_step(control->shutdown_wait);
+	LOG_WARN("origins.slow", kv_uint("waited_ms", (uint64_t)edge_start_ms(arg)));
+	return 0;
+}
+
+static bool edge_is_forwarding(void *arg)
+{
+	return !purge_queue_is_empty(OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->purge_queue);
 }
 
 static void edge_view_changed(void *arg)
@@ -349,6 +361,8 @@ static void edge_view_changed(void *arg)
 	edge_rescue_update(control);
 	edge_probe_trust_update(control);
 	bad_content_update(control);
+	edge_drains_gossip(control);
+	shutdown_wait_view_changed(control->shutdown_wait);
 }
 
 static void edge_upgrade_begins(void *arg)
@@ -358,7 +372,9 @@ static void edge_upgrade_begins(void *arg)
 	edge_usual_save(control);
 	state_files_flush(); /* the new process reads these files next */
 	edge_save_for_successor(control);
+	cert_upgrade_offer(control);
 	cluster_purge_hand_over(control);
+	purge_queue_upgrade_begins(control->purge_queue);
 	cache_upgrade_offer(control);
 }
 
@@ -369,7 +385,7 @@ static void edge_upgrade_complete(void *arg)
 	prober_free(TAKE(control->prober));
 	primary_publish_stop(&control->primary);
 	edge_acme_stop(control);
-	edge_purge_cancel(control);
+	purge_queue_upgrade_complete(control->purge_queue);
 	edge_cache_hand_over(control);
 	cache_upgrade_commit(control);
 }
@@ -381,6 +397,9 @@ static void edge_stop(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	control->loader.is_stopping = true;
+	if (control->upgrade_link)
+		upgrade_link_leave(control->upgrade_link);
+	shutdown_wait_free(TAKE(control->shutdown_wait));
 	edge_reload_cancel(control);
 	loop_timer_stop(&control->report);
 	follow_publish_stop(control->follow);
@@ -410,6 +429,8 @@ static void edge_fini(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	cluster_purge_stop(control);
+	purge_queue_free(control->purge_queue);
+	free(control->upgrade_link);
 	purge_requests_close(control);
 	edge_logs_close(control);
 	trace_exporter_free(control->exporter);
@@ -458,8 +479,10 @@ const struct daemon_ops edge_daemon_ops = {
 	.upgrade_begins = edge_upgrade_begins,
 	.upgrade_complete = edge_upgrade_complete,
 	.drain_to_restart = edge_drain_to_restart,
-	.phase_ms = edge_phase_ms,
-	.timed_out = edge_timed_out,
+	.start_ms = edge_start_ms,
+	.phase_step = edge_phase_step,
+	.forwarded_route = "/purge",
+	.is_forwarding = edge_is_forwarding,
 	.stop = edge_stop,
 	.join_threads = edge_join_threads,
 	.fini = edge_fini,

@@ -1,31 +1,76 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * drain_traffic: one mail carries the census to each worker in turn, and back after each.
+ * The old process of a binary upgrade comes last.
  */
 #include "edge/control/drain_traffic.h"
 
+#include "core/base/json_fields.h"
 #include "edge/control/control_priv.h"
+#include "edge/control/upgrade_link.h"
 #include "edge/fetch/open_traffic.h"
+
+enum { MAX_CLIENTS = 10 };
 
 struct census_mail {
 	struct mail mail;
 	struct edge_control *control;
 	struct worker_context *ctx;   /* of the worker that has the mail; NULL: on its way back */
 	size_t n_visited;             /* workers */
-	struct admin_deferred *later; /* NULL: nobody waits for the result */
+	struct admin_deferred *later; /* NULL: no admin request waits for the result */
+	json_int_t call_id;           /* 0: the new process does not wait for it */
 	struct traffic_census census;
 	char service[];
 };
 
-static void census_respond(struct admin_request *request, void *arg)
+static json_t *census_json(const struct census_mail *msg)
 {
-	const struct census_mail *msg = arg;
+	return json_pack("{s:b, s:I, s:I, s:O*}", "draining", edge_is_draining(msg->control),
+			 "open", (json_int_t)msg->census.n_open, "finished",
+			 (json_int_t)msg->census.n_finished, "clients", msg->census.clients);
+}
 
-	admin_reply_json(request, json_pack("{s:b, s:I, s:I, s:O*}", "draining",
-					    edge_is_draining(msg->control), "open",
-					    (json_int_t)msg->census.n_open, "finished",
-					    (json_int_t)msg->census.n_finished, "clients",
-					    msg->census.clients));
+static void census_respond(struct admin_request *request, void *msg)
+{
+	admin_reply_json(request, census_json(msg));
+}
+
+static void census_mail_free(struct census_mail *msg)
+{
+	json_decref(msg->census.clients);
+	free(msg);
+}
+
+/* `old` is the census of the previous process, or NULL. */
+static void census_finish(const json_t *old, void *arg)
+{
+	struct census_mail *msg = arg;
+
+	msg->census.n_open += (uint64_t)number_at(old, "open");
+	JSON_EACH (row, json_object_get(old, "clients")) {
+		if (json_array_size(msg->census.clients) < MAX_CLIENTS)
+			json_array_append_new(msg->census.clients, json_deep_copy(row));
+	}
+	if (msg->later && msg->control->daemon.admin) /* else admin_close() responds */
+		admin_complete(msg->later, census_respond, msg);
+	if (msg->call_id)
+		upgrade_link_reply(msg->control->upgrade_link, UPGRADE_NEW, msg->call_id,
+				   census_json(msg));
+	census_mail_free(msg);
+}
+
+/* An old process that cannot be asked has something open, or it would have exited. */
+static void census_ask_old_process(struct census_mail *msg)
+{
+	struct edge_control *control = msg->control;
+	json_t *call =
+		json_pack("{s:s, s:s, s:b, s:b}", "call", "census", "service", msg->service, "ends",
+			  msg->census.ends_streams, "clients", msg->census.clients != NULL);
+
+	if (upgrade_link_call(control->upgrade_link, UPGRADE_OLD, call, census_finish, msg))
+		return;
+	msg->census.n_open += purge_relay_has_old_process(&control->purge_relay);
+	census_finish(NULL, msg);
 }
 
 static void on_census_mail(struct mail *mail, bool dropped)
@@ -41,11 +86,10 @@ static void on_census_mail(struct mail *mail, bool dropped)
 
 		msg->ctx = edge_worker_context(worker);
 		mailbox_post(&worker->thread.mailbox, mail);
+	} else if (dropped || msg->census.idle_since.ns) { /* each process has its own idle limit */
+		census_mail_free(msg);
 	} else {
-		if (!dropped && msg->later && daemon->admin) /* else admin_close() responds */
-			admin_complete(msg->later, census_respond, msg);
-		json_decref(msg->census.clients);
-		free(msg);
+		census_ask_old_process(msg);
 	}
 }
 
@@ -71,10 +115,37 @@ void drain_traffic_end(struct edge_control *control, const char *service)
 	mailbox_post(&control->daemon.mailbox, &msg->mail);
 }
 
+void drain_traffic_end_idle(struct edge_control *control, mono_t since)
+{
+	struct census_mail *msg = census_mail_new(control, "");
+
+	if (!msg)
+		return;
+	msg->census.idle_since = since;
+	mailbox_post(&control->daemon.mailbox, &msg->mail);
+}
+
+void drain_traffic_serve_link(struct edge_control *control, json_int_t id, const json_t *call)
+{
+	struct census_mail *msg = census_mail_new(control, string_at(call, "service"));
+
+	if (!msg) {
+		upgrade_link_reply(control->upgrade_link, UPGRADE_NEW, id,
+				   json_pack("{s:i}", "open", 1));
+		return;
+	}
+	msg->call_id = id;
+	msg->census.ends_streams = flag_at(call, "ends");
+	msg->census.clients = flag_at(call, "clients") ? json_array() : NULL;
+	mailbox_post(&control->daemon.mailbox, &msg->mail);
+}
+
 /* Routes from before a restart may be of a drain that has ended. */
 void drain_traffic_follow_region(struct edge_control *control)
 {
-	const struct target_snapshot *targets = control->rescue.targets;
+	/* After a binary upgrade they are no longer updated, and the new process follows them. */
+	const struct target_snapshot *targets =
+		control->daemon.has_successor ? NULL : control->rescue.targets;
 
 	for (size_t i = 0; targets && !targets->source.is_unconfirmed && i < targets->routes.n_rows;
 	     i++) {

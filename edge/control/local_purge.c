@@ -9,7 +9,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/cache/purge_log_file.h"
-#include "edge/control/control_priv.h"
+#include "edge/control/purge_queue.h"
 
 enum { SYNC_TIMEOUT_MS = 5000 };
 
@@ -73,7 +73,6 @@ void edge_purge_cancel(struct edge_control *control)
 	TAILQ_FOREACH (wait, &control->purge_waits, link)
 		wait->fn = NULL;
 	cluster_purge_cancel(control);
-	purge_requests_cancel(control);
 }
 
 /* The oldest purge has timed out, and its disk has not answered since. */
@@ -131,7 +130,7 @@ int edge_purge_local(struct edge_control *control, const struct edge_purge *purg
 {
 	unsigned n;
 
-	if (!daemon_is_settled(&control->daemon))
+	if (!purge_queue_may_write(control->purge_queue))
 		return err_pass(edge_purge_refuse(reterr));
 	int r = edge_purge(control->config, purge, &n, reterr);
 

@@ -18,6 +18,14 @@ static const struct edge_purge unknown_purge = { .kind = PURGE_ALL, .how = PURGE
 
 /* ---- the new process ---- */
 
+static void purge_relay_read_confirmations(struct purge_relay *relay)
+{
+	uint8_t byte;
+
+	while (recv(relay->old_fd, &byte, 1, 0) == 1)
+		relay->n_unconfirmed -= relay->n_unconfirmed > 0;
+}
+
 /* It blocks, so that no purge is confirmed early. A frozen process causes only one wait. */
 void purge_relay_send(struct edge_control *control, const struct edge_purge *purge,
 		      unsigned n_records)
@@ -26,35 +34,38 @@ void purge_relay_send(struct edge_control *control, const struct edge_purge *pur
 	struct edge_purge event = purge ? *purge : unknown_purge;
 	struct pollfd reply = { .fd = relay->old_fd, .events = POLLIN };
 	CLEANUP(buf_fini) struct buf packet;
-	uint8_t byte;
 
 	buf_init(&packet, PACKET_BYTES);
 	if (relay->old_fd < 0 || control->daemon.phase == DAEMON_STARTING)
 		return;
-	while (recv(relay->old_fd, &byte, 1, 0) == 1)
-		relay->n_unconfirmed--;
+	purge_relay_read_confirmations(relay);
 	/* The scopes cover the URL here. Its service may have another name there. */
 	if (n_records && (event.kind == PURGE_URL || event.kind == PURGE_PREFIX))
 		event.scopes = SPAN_NONE;
 	purge_event_put(&packet, &event);
+	relay->n_unconfirmed++;
 	if (packet.failed || send(relay->old_fd, packet.at, packet.len, MSG_NOSIGNAL) < 0)
 		fd_drop(&relay->old_fd);
-	else if (++relay->n_unconfirmed == 1)
+	else if (relay->n_unconfirmed == 1)
 		(void)poll(&reply, 1, CONFIRM_MS);
 }
 
-void purge_relay_connect(struct edge_control *control, int channel)
+void purge_relay_adopt(struct edge_control *control, int fd)
 {
-	uint8_t byte = 0;
-	int pair[2];
+	struct purge_relay *relay = &control->purge_relay;
 
-	if (channel < 0 ||
-	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
-		return;
-	if (sock_send_fds(channel, (struct iovec){ &byte, 1 }, &pair[1], 1))
-		control->purge_relay.old_fd = TAKE_FD(pair[0]);
-	fd_drop(&pair[0]);
-	fd_drop(&pair[1]);
+	purge_relay_read_confirmations(relay);
+	bool has_missed = relay->n_unconfirmed > 0;
+	fd_drop(&relay->old_fd);
+	relay->old_fd = fd;
+	relay->n_unconfirmed = 0;
+	if (has_missed)
+		purge_relay_send(control, NULL, 0);
+}
+
+bool purge_relay_has_old_process(const struct purge_relay *relay)
+{
+	return relay->old_fd >= 0 && poll(&(struct pollfd){ .fd = relay->old_fd }, 1, 0) == 0;
 }
 
 /* ---- the old process ---- */
@@ -99,15 +110,17 @@ static void purge_relay_on_readable(void *arg)
 		purge_relay_fail(control);
 }
 
-void purge_relay_accept(struct edge_control *control, int channel)
+void purge_relay_accept(struct edge_control *control, int fd)
+{
+	fd_drop(&control->purge_relay.new_fd);
+	control->purge_relay.new_fd = fd;
+}
+
+void purge_relay_start(struct edge_control *control)
 {
 	struct purge_relay *relay = &control->purge_relay;
-	unsigned n_fds = 1;
-	uint8_t byte;
 
-	if (channel < 0 ||
-	    sock_receive_fds(channel, (struct iovec){ &byte, 1 }, &relay->new_fd, &n_fds) <= 0 ||
-	    !n_fds) {
+	if (relay->new_fd < 0) {
 		purge_relay_fail(control);
 		return;
 	}

@@ -16,10 +16,11 @@ struct purge_relay {
 	struct loop_io io;    /* of `new_fd` */
 };
 
-/* `channel` is the upgrade's state channel, or -1. The new process calls the first function before
- * it serves, and the old one the second after that. */
-void purge_relay_connect(struct edge_control *control, int channel);
-void purge_relay_accept(struct edge_control *control, int channel);
+/* These take ownership of the socket to the old and to the new process, which may be -1. */
+void purge_relay_adopt(struct edge_control *control, int fd);
+void purge_relay_accept(struct edge_control *control, int fd);
+void purge_relay_start(struct edge_control *control); /* in the old process, once the new serves */
+bool purge_relay_has_old_process(const struct purge_relay *relay);
 /* Call it before a purge is confirmed, with the count from edge_purge(). If `purge` is NULL, any
  * object may have been purged. */
 void purge_relay_send(struct edge_control *control, const struct edge_purge *purge,

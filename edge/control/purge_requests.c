@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * purge_requests: a request becomes one purge, for both schemes. If it names a port, that may be
- * only the listener that it was sent to, so the edge's other ports get a purge each.
+ * only the listener that it was sent to, so the URL without a port is purged too.
  */
 #include "edge/control/purge_requests.h"
 
 #include <stdio.h>
 
 #include "core/base/obj.h"
-#include "edge/control/control_priv.h"
+#include "edge/control/purge_queue.h"
 
 static void fail_purge_request(struct purge_request *request, enum close_reason reason,
 			       const char *error)
@@ -26,10 +26,15 @@ static void end_requested_purge(struct purge_request *request)
 }
 
 static void on_requested_purge_done(struct edge_control *control, void *request,
-				    const struct purge_result *purged)
+				    const struct purge_outcome *outcome)
 {
 	(void)control;
-	if (purged->r < 0)
+	if (outcome->refusal)
+		fail_purge_request(
+			request,
+			outcome->refusal == -EINVAL ? REASON_PURGE_INVALID : REASON_PURGE_FAILED,
+			outcome->error[0] ? outcome->error : "the edge is out of memory");
+	else if (outcome->result.r < 0)
 		fail_purge_request(request, REASON_PURGE_FAILED,
 				   "this edge has not applied or saved the purge");
 	end_requested_purge(request);
@@ -38,39 +43,13 @@ static void on_requested_purge_done(struct edge_control *control, void *request,
 static void start_requested_purge(struct edge_control *control, struct purge_request *request,
 				  struct span port)
 {
-	char url[PURGE_MAX_BYTES], reterr[EDGE_PURGE_ERROR_MAX] = "";
+	char url[PURGE_MAX_BYTES];
 
 	snprintf(url, sizeof(url), "//%.*s%.*s%s", SPAN_FMT(request->host), SPAN_FMT(port),
 		 request->target);
 	const struct edge_purge purge = { .kind = request->kind, .text = span_str(url) };
 	request->n_running++;
-	/* The old process of a binary upgrade could purge only itself. */
-	int r = control->daemon.has_successor
-			? edge_purge_refuse(reterr)
-			: (control->daemon.cluster ? edge_purge_cluster : edge_purge_local)(
-				  control, &purge, reterr, on_requested_purge_done, request);
-	if (r == EDGE_PURGE_DONE)
-		return;
-	request->n_running--;
-	fail_purge_request(request, r == -EINVAL ? REASON_PURGE_INVALID : REASON_PURGE_FAILED,
-			   reterr[0] ? reterr : "the edge is out of memory");
-}
-
-static void purge_other_ports(struct edge_control *control, struct purge_request *request)
-{
-	const struct edge_conf *edge = control->config->edge;
-	char text[sizeof(":65535")];
-
-	start_requested_purge(control, request, SPAN_LIT(""));
-	for (size_t i = 0; i < edge->n_listeners; i++) {
-		const struct listener_section *listener = &edge->listeners[i];
-		uint16_t port = (uint16_t)listener->public_port ?: addr_port(&listener->address);
-
-		snprintf(text, sizeof(text), ":%u", port);
-		if (port && port != (listener->tls.set ? 443 : 80) && !listener->tcp.set &&
-		    !listener->rescue && !span_eq(request->port, span_str(text)))
-			start_requested_purge(control, request, span_str(text));
-	}
+	purge_queue_add(control->purge_queue, &purge, false, on_requested_purge_done, request);
 }
 
 static void on_purge_request(struct mail *mail, bool dropped)
@@ -87,8 +66,8 @@ static void on_purge_request(struct mail *mail, bool dropped)
 	LIST_INSERT_HEAD(&request->inbox->started, request, link);
 	request->n_running = 1;
 	start_requested_purge(control, request, request->port);
-	if (request->port.len && request->reason == REASON_DONE)
-		purge_other_ports(control, request);
+	if (request->port.len)
+		start_requested_purge(control, request, SPAN_LIT(""));
 	end_requested_purge(request);
 }
 
@@ -98,17 +77,6 @@ struct purge_inbox *purge_requests_open(struct edge_control *control)
 						     .fn = on_purge_request,
 						     .arg = control };
 	return &control->purge_inbox;
-}
-
-void purge_requests_cancel(struct edge_control *control)
-{
-	struct purge_request *request;
-
-	while ((request = LIST_FIRST(&control->purge_inbox.started))) {
-		LIST_REMOVE(request, link);
-		fail_purge_request(request, REASON_PURGE_FAILED, DAEMON_UNSETTLED);
-		purge_request_reply(request);
-	}
 }
 
 void purge_requests_close(struct edge_control *control)

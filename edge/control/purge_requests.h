@@ -10,6 +10,4 @@
 struct edge_control;
 
 struct purge_inbox *purge_requests_open(struct edge_control *control);
-/* Fails the started requests, whose purges' callbacks have been dropped. */
-void purge_requests_cancel(struct edge_control *control);
 void purge_requests_close(struct edge_control *control); /* after the mailbox has closed */

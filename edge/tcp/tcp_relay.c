@@ -198,11 +198,16 @@ static bool tcp_duplex_has_ended(const struct tcp_duplex *duplex)
 	return duplex->up.pump.ended && duplex->down.pump.ended;
 }
 
+static mono_t duplex_moved_at(const struct tcp_duplex *duplex)
+{
+	return mono_max(duplex->up.moved_at, duplex->down.moved_at);
+}
+
 static mono_t duplex_idle_at(const struct tcp_duplex *duplex)
 {
 	bool half = duplex->up.pump.ended || duplex->down.pump.ended;
 
-	return mono_add_ms(mono_max(duplex->up.moved_at, duplex->down.moved_at),
+	return mono_add_ms(duplex_moved_at(duplex),
 			   half ? duplex->half_closed_ms : duplex->idle_ms);
 }
 
@@ -553,6 +558,9 @@ static void relay_visit(struct open_traffic *open, struct traffic_census *census
 	     mono_diff_ms(census->now, relay->begun_at) >= TRAFFIC_STREAM_MS) &&
 	    traffic_census_add(census, &item))
 		relay_end(relay, REASON_DRAIN_DEADLINE);
+	else if (mono_before(mono_max(relay->begun_at, duplex_moved_at(&relay->duplex)),
+			     census->idle_since))
+		relay_end(relay, REASON_SHUTDOWN);
 }
 
 void tcp_relays_close(struct tcp_relays *relays, enum close_reason reason)

@@ -159,7 +159,7 @@ class Cluster:
         config["node"]["capacity"] = {"requests_per_second": 1000}
         config.update({
             "workers": 2,
-            "timeouts": {"drain_notice": "500ms", "drain": "10s"},
+            "timeouts": {"drain_notice": "0s", "drain": "10s"},
             "listeners": [
                 {"name": "http", "address": f"{address}:{self.ports.http}"},
                 {"name": "https", "address": f"{address}:{self.ports.https}",

@@ -66,12 +66,14 @@ def test_fast_client_that_slows_down_does_not_time_out(edge):
 
 def test_tls_response_that_is_logged_as_done_survives_an_exit(tmp_path_factory):
     size = 2 * MIB - 10 * KIB  # the last write is large
-    with file_server(tmp_path_factory, size, drain="500ms") as edge, contextlib.ExitStack() as stack:
+    with file_server(tmp_path_factory, size, drain_notice="0s") as edge, contextlib.ExitStack() as stack:
         streams = {}
         for left in range(64 * KIB, 640 * KIB, 24 * KIB):  # for some, the socket refuses the last records
             streams[left] = stack.enter_context(download(edge, str(left), True, b"Connection: close\r\n"))
             streams[left].read(size - left)
-        assert edge.program.stop() == 0
+        edge.program.signal(signal.SIGTERM)
+        until(lambda: edge.program.says("to=DRAINING"), "it drains")
+        assert edge.program.stop() == 0  # the second signal ends it at once
         done = [left for left in streams if f"/big?{left} {size} done" in edge.access_log()]
         assert done and not [left for left in done if len(streams[left].read(left)) < left]
 

@@ -117,18 +117,24 @@ def test_a_purge_follows_one_whose_key_is_too_long(site):
     assert finish(second) == b"newest"
 
 
-def test_the_oldest_of_three_processes_gets_purges_until_the_second_exits_and_then_bypasses_its_cache(site):
+def test_the_oldest_of_three_processes_gets_purges_also_after_the_second_has_exited(site):
     path, kept = site.outdated(), site.outdated()
-    first, second, third, other = (site.begin(each) for each in (path, path, path, kept))
+    first, second, other = (site.begin(each) for each in (path, path, kept))
     site.upgrade()
     holder = until(lambda: site.begin(path, b"new"), "the second process accepts a connection")
     middle = site.upgrade()
     site.purge(path)
-    assert (finish(first), finish(other)) == (b"new", b"old")
+    assert finish(first) == b"new"
     finish(holder)
     assert middle.wait(60) == 0
-    assert finish(second) == b"new"
     site.publish("newest", path)
     site.purge(path)
-    assert finish(third) == b"newest"
-    assert site.edge.says("cache.disabled")
+    assert (finish(second), finish(other)) == (b"newest", b"old")
+
+
+def test_the_old_process_bypasses_its_cache_if_the_new_one_exits(site):
+    client = site.begin(site.outdated())
+    site.upgrade()
+    assert site.edge.stop() == 0
+    until(lambda: site.edge.says("cache.disabled"), "the old process has noticed")
+    assert finish(client) == b"new"

@@ -13,7 +13,7 @@ spec:
       nodeSelector: {meridian-edge: "true"}
       serviceAccountName: meridian-edge
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60 # more than timeouts.drain_notice and timeouts.drain
+      terminationGracePeriodSeconds: 180 # timeouts.drain_notice or the TTL, plus 2 min for requests
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

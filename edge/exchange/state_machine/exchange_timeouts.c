@@ -28,5 +28,6 @@ void exchange_timeouts_touch_tunnel(struct exchange *x)
 	const struct request_timeouts *own = x->route->conf->merged_timeouts;
 	int64_t idle_ms = timeout_or(own ? own->tunnel_idle_ms : 0, x->config->tunnel_idle_ms);
 
+	machine_of(x)->tunnel_moved_at = loop_now(x->ctx->loop);
 	loop_timer_set(&machine_of(x)->timeout, mono_add_ms(loop_now(x->ctx->loop), idle_ms));
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * lifetime: retires a connection at its listener's maximum age or request count, or when no origin
- * can be reached, and ends an exchange at a drain's deadline.
+ * can be reached, and ends an exchange at a drain's deadline or a shutdown.
  */
 #include "core/base/hash.h"
 #include "core/base/obj.h"
@@ -31,7 +31,7 @@ static bool end_grpc_stream(struct exchange *x)
 	    http_head_add_other(trailers, SPAN_LIT("grpc-status"), SPAN_LIT("14")) < 0)
 		return false;
 	x->is_local = true; /* the rest of the origin's response is ignored */
-	x->reason = REASON_DRAIN_DEADLINE;
+	x->reason = machine_of(x)->ends_for;
 	exchange_send_trailers(x, trailers);
 	return exchange_send_body(x, &none, true) == 0;
 }
@@ -39,12 +39,26 @@ static bool end_grpc_stream(struct exchange *x)
 static void on_lifetime_timer(void *arg)
 {
 	struct exchange *x = OBJ_CAST(struct exchange, arg, EXCHANGE_KIND);
-	bool ends = machine_of(x)->is_past_deadline;
+	bool ends = machine_of(x)->ends_for != REASON_DONE;
 
 	/* The GOAWAY comes first, so that the client retries on a new connection. */
 	(void)exchange_retire(x, ends ? EDGE_METRIC_RETIRED_DNS : EDGE_METRIC_RETIRED_AGE);
 	if (ends && !end_grpc_stream(x))
-		exchange_fail(x, REASON_DRAIN_DEADLINE);
+		exchange_fail(x, machine_of(x)->ends_for);
+}
+
+/* MONO_NEVER: the exchange is expected to finish. An event stream is never idle, because it has a
+ * read timeout. */
+static mono_t exchange_idle_since(const struct exchange_machine *m, mono_t now)
+{
+	if (m->state == EXCHANGE_TUNNEL)
+		return m->tunnel_moved_at;
+	if (!m->x.head_sent || !m->response || m->response->has_length)
+		return MONO_NEVER;
+	const struct http_header *type = http_head_find(m->response, HTTP_NAME_CONTENT_TYPE);
+	bool has_events = type && span_starts(type->value, SPAN_LIT("text/event-stream"));
+
+	return has_events || http_head_is_grpc(m->x.request) ? now : MONO_NEVER;
 }
 
 static void exchange_visit(struct open_traffic *open, struct traffic_census *census)
@@ -64,9 +78,12 @@ static void exchange_visit(struct open_traffic *open, struct traffic_census *cen
 		.began_at = x->began_at,
 		.is_stream = x->head_sent,
 	};
-	if (!traffic_census_add(census, &item))
+	if (traffic_census_add(census, &item))
+		m->ends_for = REASON_DRAIN_DEADLINE;
+	else if (mono_before(exchange_idle_since(m, census->now), census->idle_since))
+		m->ends_for = REASON_SHUTDOWN;
+	else
 		return;
-	m->is_past_deadline = true;
 	loop_timer_set(&m->lifetime, census->now); /* ending it here could end others too */
 }
 

@@ -60,7 +60,8 @@ struct exchange_machine {
 	struct loop_timer timeout;  /* the total timeout; in TUNNEL, the idle timeout */
 	struct open_traffic open;   /* this and the next two are for lifetime.c */
 	struct loop_timer lifetime; /* the connection's maximum age, or a drain's deadline */
-	bool is_past_deadline;
+	enum close_reason ends_for; /* when `lifetime` fires; REASON_DONE: it only retires */
+	mono_t tunnel_moved_at;
 	SLIST_ENTRY(exchange_machine) free_link;
 };
 

@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * upgrade_link: the new process sends the old one two packet sockets through the state channel, one
+ * for the purge relay and one for this link. A call has "call" and "id", and its reply "reply_to".
+ */
+#include "edge/control/upgrade_link.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include "core/base/error.h"
+#include "core/base/json_fields.h"
+#include "core/base/obj.h"
+#include "edge/cache/transfer.h"
+#include "edge/control/control_priv.h"
+#include "edge/control/drain_traffic.h"
+#include "edge/control/purge_queue.h"
+
+enum { LINK_PACKET_BYTES = 32 << 10, PAUSE_MS = 15000 /* a hung disk fails a purge after 5 s */ };
+enum { FD_RELAY, FD_LINK, N_FDS };
+
+struct link_end {
+	struct upgrade_link *link;
+	int fd; /* -1: no peer */
+	struct loop_io io;
+	struct link_call {
+		json_int_t id;
+		upgrade_reply_fn fn; /* NULL: the slot is free */
+		void *arg;
+	} calls[UPGRADE_MAX_CALLS];
+};
+
+struct upgrade_link {
+	struct edge_control *control;
+	struct link_end ends[UPGRADE_N_PEERS];
+	int channel; /* until the new process has connected; else -1 */
+	struct loop_io channel_io;
+	json_int_t last_id;
+};
+
+static void on_link_readable(void *arg);
+
+static void link_end_close(struct link_end *end)
+{
+	loop_io_stop(&end->io);
+	fd_drop(&end->fd);
+	for (size_t i = 0; i < UPGRADE_MAX_CALLS; i++) {
+		upgrade_reply_fn fn = TAKE(end->calls[i].fn);
+
+		if (fn)
+			fn(NULL, end->calls[i].arg);
+	}
+}
+
+/* Takes ownership of `fd`, which may be -1. */
+static void link_end_open(struct link_end *end, int fd)
+{
+	link_end_close(end);
+	end->fd = fd;
+	if (fd < 0)
+		return;
+	loop_io_init(&end->io, end->link->control->loop, fd, on_link_readable, NULL, end);
+	if (loop_io_want(&end->io, true, false) < 0)
+		link_end_close(end);
+}
+
+/* Takes ownership of `message`. */
+static bool link_end_send(const struct link_end *end, json_t *message, const int *fds,
+			  unsigned n_fds)
+{
+	CLEANUP(buf_fini) struct buf text;
+
+	buf_init(&text, LINK_PACKET_BYTES);
+	json_into(&text, message);
+	json_decref(message);
+	return end->fd >= 0 && !text.failed &&
+	       sock_send_fds(end->fd, (struct iovec){ text.at, text.len }, fds, n_fds);
+}
+
+bool upgrade_link_call(struct upgrade_link *link, enum upgrade_peer to, json_t *call,
+		       upgrade_reply_fn fn, void *arg)
+{
+	struct link_end *end = &link->ends[to];
+	size_t i = 0;
+
+	while (i < UPGRADE_MAX_CALLS && end->calls[i].fn)
+		i++;
+	if (i == UPGRADE_MAX_CALLS ||
+	    json_object_set_new(call, "id", json_integer(++link->last_id)) < 0) {
+		json_decref(call);
+		return false;
+	}
+	if (!link_end_send(end, call, &end->fd, 0))
+		return false;
+	end->calls[i] = (struct link_call){ link->last_id, fn, arg };
+	return true;
+}
+
+void upgrade_link_reply(struct upgrade_link *link, enum upgrade_peer to, json_int_t id,
+			json_t *reply)
+{
+	const struct link_end *end = &link->ends[to];
+
+	json_object_set_new(reply, "reply_to", json_integer(id));
+	if (!link_end_send(end, reply, &end->fd, 0) && end->fd >= 0)
+		shutdown(end->fd, SHUT_RDWR); /* the caller must not wait for ever */
+}
+
+bool upgrade_link_is_open(const struct upgrade_link *link, enum upgrade_peer to)
+{
+	return link->ends[to].fd >= 0;
+}
+
+static void link_end_take_reply(struct link_end *end, const json_t *reply)
+{
+	for (size_t i = 0; i < UPGRADE_MAX_CALLS; i++) {
+		struct link_call *call = &end->calls[i];
+
+		if (call->fn && call->id == number_at(reply, "reply_to")) {
+			upgrade_reply_fn fn = TAKE(call->fn);
+
+			fn(reply, call->arg);
+			return;
+		}
+	}
+}
+
+static void link_end_dispatch(struct link_end *end, const json_t *message, int fds[N_FDS])
+{
+	struct edge_control *control = end->link->control;
+	json_int_t id = number_at(message, "id");
+
+	if (has_text(message, "call", "purge")) {
+		purge_queue_serve(control->purge_queue, id, message);
+	} else if (has_text(message, "call", "pause")) {
+		purge_queue_pause(control->purge_queue, id);
+	} else if (has_text(message, "call", "census")) {
+		drain_traffic_serve_link(control, id, message);
+	} else if (has_text(message, "call", "adopt")) {
+		purge_relay_adopt(control, TAKE_FD(fds[FD_RELAY]));
+		link_end_open(end, TAKE_FD(fds[FD_LINK]));
+	} else {
+		link_end_take_reply(end, message);
+	}
+}
+
+static void on_link_readable(void *arg)
+{
+	struct link_end *end = arg;
+	struct purge_queue *queue = end->link->control->purge_queue;
+	uint8_t packet[LINK_PACKET_BYTES];
+	int fds[N_FDS] = { -1, -1 };
+	unsigned n_fds = N_FDS;
+	char error[160];
+	int n = sock_receive_fds(end->fd, (struct iovec){ packet, sizeof(packet) }, fds, &n_fds);
+
+	/* A peer that exits with unread packets causes one reset, before its last packets. */
+	if (n == -EAGAIN || n == -ECONNRESET)
+		return;
+	CLEANUP(json_drop)
+	json_t *message =
+		n > 0 ? json_from(span_of(packet, (size_t)n), sizeof(packet), error, sizeof(error))
+		      : NULL;
+	if (message)
+		link_end_dispatch(end, message, fds);
+	else
+		link_end_close(end);
+	fd_drop(&fds[FD_RELAY]);
+	fd_drop(&fds[FD_LINK]);
+	purge_queue_run(queue);
+}
+
+/* ---- the new process ---- */
+
+void upgrade_link_connect(struct upgrade_link *link, int channel)
+{
+	unsigned n = transfer_announces_link(channel) ? N_FDS : 1;
+	int ours[N_FDS] = { -1, -1 }, theirs[N_FDS] = { -1, -1 }, pair[2];
+	uint8_t byte = 0;
+
+	for (unsigned i = 0; channel >= 0 && i < n; i++) {
+		if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) !=
+		    0)
+			break;
+		ours[i] = pair[0];
+		theirs[i] = pair[1];
+	}
+	if (theirs[n - 1] >= 0 && sock_send_fds(channel, (struct iovec){ &byte, 1 }, theirs, n)) {
+		purge_relay_adopt(link->control, TAKE_FD(ours[FD_RELAY]));
+		link_end_open(&link->ends[UPGRADE_OLD], TAKE_FD(ours[FD_LINK]));
+	}
+	for (size_t i = 0; i < N_FDS; i++) {
+		fd_drop(&ours[i]);
+		fd_drop(&theirs[i]);
+	}
+}
+
+static void on_old_process_paused(const json_t *reply, void *is_paused)
+{
+	(void)reply; /* a process that has exited writes nothing either */
+	*(bool *)is_paused = true;
+}
+
+int upgrade_link_pause_old(struct upgrade_link *link)
+{
+	struct link_end *end = &link->ends[UPGRADE_OLD];
+	mono_t until = mono_add_ms(mono_read(), PAUSE_MS);
+	bool is_paused = false;
+
+	if (!upgrade_link_call(link, UPGRADE_OLD, json_pack("{s:s}", "call", "pause"),
+			       on_old_process_paused, &is_paused))
+		return 0;
+	while (!is_paused && mono_before(mono_read(), until)) {
+		(void)poll(&(struct pollfd){ .fd = end->fd, .events = POLLIN }, 1, MS_PER_S);
+		on_link_readable(end);
+	}
+	if (is_paused)
+		return 0;
+	link_end_close(end);
+	LOG_ERROR("takeover.pause_timeout",
+		  kv_str("msg",
+			 "the old process did not finish its purges within 15 s, so it keeps "
+			 "serving; check its disks, and repeat the upgrade"));
+	return err_new(-ETIMEDOUT);
+}
+
+/* ---- the old process ---- */
+
+static void link_close_channel(struct upgrade_link *link)
+{
+	loop_io_stop(&link->channel_io);
+	fd_drop(&link->channel);
+}
+
+static void on_link_channel_readable(void *arg)
+{
+	struct upgrade_link *link = arg;
+	int fds[N_FDS] = { -1, -1 };
+	unsigned n_fds = N_FDS;
+	uint8_t byte;
+
+	if (sock_receive_fds(link->channel, (struct iovec){ &byte, 1 }, fds, &n_fds) == -EAGAIN)
+		return;
+	link_close_channel(link);
+	purge_relay_accept(link->control, fds[FD_RELAY]);
+	link_end_open(&link->ends[UPGRADE_NEW], fds[FD_LINK]);
+	purge_queue_run(link->control->purge_queue);
+}
+
+void upgrade_link_listen(struct upgrade_link *link, int channel)
+{
+	link_close_channel(link); /* these three may remain from a failed upgrade */
+	link_end_close(&link->ends[UPGRADE_NEW]);
+	purge_relay_accept(link->control, -1);
+	link->channel = fcntl(channel, F_DUPFD_CLOEXEC, 0);
+	if (link->channel < 0)
+		return;
+	loop_io_init(&link->channel_io, link->control->loop, link->channel,
+		     on_link_channel_readable, NULL, link);
+	(void)loop_io_want(&link->channel_io, true, false); /* or else the commit reads it */
+}
+
+void upgrade_link_commit(struct upgrade_link *link)
+{
+	if (link->channel >= 0)
+		on_link_channel_readable(link);
+	link_close_channel(link);
+	purge_relay_start(link->control);
+}
+
+void upgrade_link_leave(struct upgrade_link *link)
+{
+	const int fds[N_FDS] = { link->control->purge_relay.old_fd, link->ends[UPGRADE_OLD].fd };
+
+	if (link->control->daemon.has_successor && fds[FD_RELAY] >= 0)
+		(void)link_end_send(&link->ends[UPGRADE_NEW], json_pack("{s:s}", "call", "adopt"),
+				    fds, fds[FD_LINK] >= 0 ? N_FDS : 1);
+	link_close_channel(link);
+	for (size_t i = 0; i < UPGRADE_N_PEERS; i++)
+		link_end_close(&link->ends[i]);
+}
+
+struct upgrade_link *upgrade_link_new(struct edge_control *control)
+{
+	struct upgrade_link *link = malloc(sizeof(*link));
+
+	if (!link)
+		return NULL;
+	*link = (struct upgrade_link){
+		.control = control,
+		.ends = { { .link = link, .fd = -1 }, { .link = link, .fd = -1 } },
+		.channel = -1,
+		/* An adopted process may still reply to the calls of the one that has left. */
+		.last_id = (json_int_t)getpid() << 32,
+	};
+	return link;
+}
