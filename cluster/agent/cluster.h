@@ -55,7 +55,7 @@ struct cluster_event_handler {
 	bool has_horizon; /* from the process that this one replaces, which saved `positions` */
 	mono_t horizon;
 	int64_t keep_ms;    /* how long events are kept for members that missed them */
-	uint32_t strict_ms; /* revalidate after this long without other regions; 0: never */
+	uint32_t strict_ms; /* not 0: revalidate at the start, and after at most this long alone */
 };
 
 /* ---- secrets that the members of one role share ---- */

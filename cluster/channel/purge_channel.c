@@ -322,7 +322,11 @@ static void purge_channel_members_changed(struct agent *agent)
 	channel->evicted_bytes = MIN(channel->evicted_bytes, view->evicted.len);
 	for (size_t i = 0; i < view->n_members + view->n_forgotten; i++) {
 		const struct view_member *member = &view->members[i];
+		bool is_remote = strcmp(member->region, agent->node->region) != 0;
+		bool is_live_gtm = (member->roles & ROLE_GTM) && member_is_known_live(member);
 
+		event.sees_gtm |= is_live_gtm;
+		event.sees_remote_gtm |= is_live_gtm && is_remote;
 		if (!(member->roles & ROLE_EDGE) || member_id_equal(&member->id, &view->self))
 			continue;
 		members[event.n_members++] = (struct events_member){
@@ -331,7 +335,7 @@ static void purge_channel_members_changed(struct agent *agent)
 			.is_live = member_is_live(member->state),
 			.has_left = member->state == MEMBER_LEFT || i >= view->n_members,
 			.is_forgotten = i >= view->n_members,
-			.is_remote = strcmp(member->region, agent->node->region) != 0,
+			.is_remote = is_remote,
 			.role = member->gossip_role,
 			.is_indirect = member->is_indirect,
 			.reporter = member_is_disputed(view, i) ? member->id : member->reporter,
@@ -415,7 +419,10 @@ static int start_events(struct agent *agent, struct purge_channel *channel)
 
 	channel->conf = events_conf_default;
 	channel->conf.window_ms = channel->handler.keep_ms;
-	channel->conf.strict_ms = channel->handler.strict_ms;
+	channel->conf.is_strict = channel->handler.strict_ms != 0;
+	if (channel->conf.is_strict)
+		channel->conf.isolation_ms =
+			MIN(channel->conf.isolation_ms, channel->handler.strict_ms);
 	channel->env = (struct events_env){
 		.arg = agent, .sign = sign_event, .verify = verify_event, .name = name_laggard
 	};

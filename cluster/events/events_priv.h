@@ -79,10 +79,11 @@ struct events {
 	size_t n_peers;
 	bool is_incomplete;
 	bool has_remote;
+	bool awaits_any, awaits_remote; /* such peers may be running, and issuing events */
 	bool knows_of_remote; /* local member: stays set if it is cut off from its reporters */
 	size_t stored_bytes;
-	mono_t sync_at, remote_contact_at;
-	mono_t validated_at; /* strict mode: the last remote contact or revalidation */
+	mono_t sync_at, contact_at, remote_contact_at;
+	mono_t validated_at;               /* the last contact or revalidation */
 	enum events_revalidate revalidate; /* a pending revalidation that has no event */
 	mono_t revalidate_at;
 
@@ -168,8 +169,9 @@ void horizon_on_reply(struct events *events, struct event_peer *from,
 mono_t horizon_run(struct events *events);
 
 /* purge_apply.c: dispatch, and repair of gaps. */
-/* Checks for contact with other regions in strict mode. It runs before the step's input, which may
- * date from before a pause of this process. */
+/* Returns the last contact with other regions, or else with any peer; now, if none is awaited. */
+mono_t events_contact_at(const struct events *events);
+/* It runs before the step's input, which may date from before a pause of this process. */
 mono_t events_check_isolation(struct events *events);
 mono_t events_apply_run(struct events *events);
 void events_on_done(struct events *events, const struct events_event *event);

@@ -148,18 +148,23 @@ static mono_t repair_event_gap(struct events *events, struct event_issuer *issue
 
 /* ---- step ---- */
 
+mono_t events_contact_at(const struct events *events)
+{
+	if (events->awaits_remote || events->knows_of_remote)
+		return events->remote_contact_at;
+	return events->awaits_any ? events->contact_at : events->now;
+}
+
 mono_t events_check_isolation(struct events *events)
 {
-	uint32_t strict_ms = events->conf->strict_ms;
+	uint32_t limit_ms = events->conf->isolation_ms;
 
-	if (!strict_ms || (!events->has_remote && !events->knows_of_remote))
-		return MONO_NEVER;
-	events->validated_at = mono_max(events->validated_at, events->remote_contact_at);
-	if (events_is_due(events, mono_add_ms(events->validated_at, strict_ms))) {
+	events->validated_at = mono_max(events->validated_at, events_contact_at(events));
+	if (events_is_due(events, mono_add_ms(events->validated_at, limit_ms))) {
 		request_revalidation(events, EVENTS_ISOLATED);
-		events->validated_at = events->now; /* repeats every strict_ms */
+		events->validated_at = events->now; /* repeats every isolation_ms */
 	}
-	return mono_add_ms(events->validated_at, strict_ms);
+	return mono_add_ms(events->validated_at, limit_ms);
 }
 
 static mono_t dispatch_revalidation(struct events *events)

@@ -13,6 +13,7 @@ const struct events_conf events_conf_default = {
 	.fetch_retry_ms = 500,
 	.fetch_timeout_ms = 15000,
 	.retry_ms = 1000,
+	.isolation_ms = 10000,
 	.window_ms = 3600 * MS_PER_S,
 	.max_events = 16384,
 	.max_bytes = (size_t)64 * 1024 * 1024,
@@ -202,6 +203,18 @@ static bool implies_remote_region(const struct events *events, const struct even
 							   member->role >= GOSSIP_GATEWAY));
 }
 
+/* A dead peer may only be cut off from this member. That is unlikely while this member reaches a
+ * GTM, whose gossip would keep the peer alive. A whole region can be cut off with its own GTM. */
+static void track_awaited_peer(struct events *events, const struct events_event *event,
+			       const struct events_member *member)
+{
+	bool is_remote = implies_remote_region(events, member);
+
+	events->has_remote |= is_remote;
+	events->awaits_remote |= is_remote && (member->is_live || !event->sees_remote_gtm);
+	events->awaits_any |= !member->has_left && (member->is_live || !event->sees_gtm);
+}
+
 /* Syncs immediately with peers that have become reachable, up to MAX_EAGER_SYNCS of them. */
 static void set_event_peers(struct events *events, const struct events_event *event)
 {
@@ -217,7 +230,7 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 	events->is_incomplete = event->is_incomplete;
 	events->lists_all_members = !event->is_incomplete && event->role != GOSSIP_LOCAL;
 	events->has_evictions = event->has_evictions;
-	events->has_remote = false;
+	events->has_remote = events->awaits_any = events->awaits_remote = false;
 	for (size_t i = 0; i < events->n_peers; i++)
 		n_unheard += !events->peers[i].has_sent_horizon;
 	for (size_t i = 0; i < event->n_members; i++) {
@@ -240,7 +253,7 @@ static void set_event_peers(struct events *events, const struct events_event *ev
 		bool syncs_now = member->is_live && !member->is_indirect &&
 				 !peer_is_reachable(peer) && n_synced < MAX_EAGER_SYNCS;
 		peer->member = *member;
-		events->has_remote |= implies_remote_region(events, member);
+		track_awaited_peer(events, event, member);
 		if (syncs_now) {
 			n_synced++;
 			events_sync_with(events, peer);
@@ -346,7 +359,7 @@ static void events_first_step(struct events *events)
 	events->sync_at = events->now;
 	events->validated_at = events->now;
 	/* Strict mode revalidates everything that was cached before the start. */
-	if (events->conf->strict_ms)
+	if (events->conf->is_strict)
 		events->revalidate = EVENTS_ISOLATED;
 }
 

@@ -24,7 +24,8 @@ struct events_conf {
 	uint32_t retry_ms;                 /* delay after a failed task */
 	int64_t window_ms;                 /* how long events are kept */
 	size_t max_events, max_bytes;      /* per issuer; for all issuers */
-	uint32_t strict_ms; /* revalidate after this long without other regions; 0: never */
+	uint32_t isolation_ms;             /* revalidate after this long without contact */
+	bool is_strict;                    /* also revalidate at the start */
 };
 extern const struct events_conf events_conf_default;
 
@@ -94,10 +95,11 @@ struct events_event {
 	enum gossip_role role; /* MEMBERS: this member's */
 	bool is_incomplete;    /* MEMBERS: more members exist that are not known yet */
 	bool has_evictions;    /* MEMBERS: an edge may have issued events, and been evicted since */
-	uint32_t event_kind;   /* ISSUE */
-	struct span bytes;     /* ISSUE: at most EVENT_MAX_BYTES */
-	void *token;           /* ISSUE: returned in the event's task */
-	struct member_id issuer; /* DONE, FAILED: as in the task */
+	bool sees_gtm, sees_remote_gtm; /* MEMBERS: a live one; one in another region */
+	uint32_t event_kind;            /* ISSUE */
+	struct span bytes;              /* ISSUE: at most EVENT_MAX_BYTES */
+	void *token;                    /* ISSUE: returned in the event's task */
+	struct member_id issuer;        /* DONE, FAILED: as in the task */
 	uint64_t number;
 };
 
@@ -106,7 +108,7 @@ enum events_revalidate {
 	EVENTS_NO_GAP = 0,
 	EVENTS_BEHIND = 1,   /* no member still has the missed events */
 	EVENTS_UNPROVEN = 2, /* the issuer lost its log, so its last events are unknown */
-	EVENTS_ISOLATED = 3, /* strict mode: no contact with other regions */
+	EVENTS_ISOLATED = 3, /* no contact with the other members */
 };
 const char *events_revalidate_name(enum events_revalidate reason);
 

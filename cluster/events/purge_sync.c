@@ -266,6 +266,7 @@ static void answer_event_fetch(struct events *events, const struct events_event 
 static void track_remote_contact(struct events *events, const struct event_peer *from,
 				 const struct events_message *message)
 {
+	events->contact_at = events->now;
 	if (from->member.is_remote) {
 		events->remote_contact_at = events->now;
 	} else if (events->role == GOSSIP_LOCAL && message->remote_silence_ms) {
@@ -357,13 +358,18 @@ static bool peer_is_remote(const struct event_peer *peer)
 	return peer->member.is_remote;
 }
 
-/* Picks a random peer, preferring one that provides contact with other regions. A local member has
- * that contact only indirectly, so in strict mode it and its gateways always prefer such a peer. */
+/* Half of the time until this member counts as isolated has passed. */
+static bool contact_is_overdue(const struct events *events)
+{
+	return mono_diff_ms(events->now, events_contact_at(events)) >=
+	       events->conf->isolation_ms / 2;
+}
+
+/* Picks a random peer, preferring one that provides contact with other regions. */
 static const struct event_peer *pick_sync_peer(struct events *events)
 {
-	bool is_strict = events->conf->strict_ms != 0, has_role = events->role != GOSSIP_WAN_ONLY;
-	bool outwards =
-		(is_strict && has_role) || ((is_strict || has_role) && rng_below(&events->rng, 2));
+	bool outwards = contact_is_overdue(events) ||
+			(events->role != GOSSIP_WAN_ONLY && rng_below(&events->rng, 2));
 	const struct event_peer *peer =
 		outwards ? events_random_peer(events, events->role == GOSSIP_LOCAL ? peer_is_gateway
 										   : peer_is_remote)
@@ -374,9 +380,9 @@ static const struct event_peer *pick_sync_peer(struct events *events)
 
 static uint32_t events_sync_period_ms(const struct events *events)
 {
-	uint32_t ms = events->conf->sync_ms, strict_ms = events->conf->strict_ms;
+	uint32_t part = contact_is_overdue(events) ? 16 : 4;
 
-	return strict_ms ? MIN(ms, MAX(strict_ms / 8, 50U)) : ms;
+	return MIN(events->conf->sync_ms, MAX(events->conf->isolation_ms / part, 50U));
 }
 
 mono_t events_sync_run(struct events *events)

@@ -128,7 +128,10 @@ enum purge_verdict coherence_check(const struct cache_inflight *inflight, struct
 		return PURGE_HARD;
 	enum purge_verdict verdict =
 		purge_check_foreign(inflight->cache->purges, &subject, fetch_seq, &claim.passed);
-	if (verdict == PURGE_NO_MATCH && both_may_have_missed(inflight, claim.flags, fetch_seq))
+	bool is_doubted =
+		fetch_seq < __atomic_load_n(&inflight->cache->doubt_seq, __ATOMIC_RELAXED);
+	if (verdict == PURGE_NO_MATCH &&
+	    (is_doubted || both_may_have_missed(inflight, claim.flags, fetch_seq)))
 		return PURGE_REVALIDATE;
 	return verdict;
 }

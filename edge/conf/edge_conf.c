@@ -12,20 +12,23 @@
 #include "edge/conf/conf_priv.h"
 #include "edge/conf/error_advice.h"
 #include "edge/conf/memory_check.h"
+#include "edge/conf/redaction.h"
 #include "edge/conf/shorthand.h"
 #include "edge/http/header_validation.h"
+
+enum { DRAIN_NOTICE_MS = 5000 };
 
 /* clang-format off */
 static const struct conf_key purge_keys[] = {
 	CONF_LIST_OF (struct purge_section_conf, allow, n_allow, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Networks (CIDR) whose clients may purge a URL on all edges with the HTTP method PURGE, as with Varnish. Other clients get 405. Behind a `forwarded.trusted` proxy, the real client IP is used. Without this key, PURGE is proxied like any other method."),
 	CONF_DURATION(struct purge_section_conf, "keep", keep_ms, 1 * S, 7 * DAY_MS, "1h", "How long purges are kept for an edge that is down or disconnected, up to 16,384 from each edge. After a longer absence, that edge revalidates its whole cache. A change needs a restart."),
-	CONF_DURATION(struct purge_section_conf, "strict", strict_ms, 0, DAY_MS, "0s", "After this long without contact with other regions, the edge revalidates cached responses before serving them, because it may have missed a purge. With this key set, the edge also revalidates them after it starts, and does not serve them if that fails. 0s turns both off. A change needs a restart."),
+	CONF_STRING  (struct purge_section_conf, strict, CONF_OPTIONAL, "false", "An edge that may have missed a purge, because it is cut off from the cluster or has restarted, revalidates its cached responses. If the origin is down too, `false` serves them, and `true` gives an error. A duration also means `true`, and can shorten the 10 s after which an edge counts as cut off; 0s means `false`. A change needs a restart."),
 	CONF_END
 };
 static const struct conf_section purge_section = {
 	.name = "purge", .struct_size = sizeof(struct purge_section_conf), .keys = purge_keys,
 	.aliases = CONF_ALIASES({ "keep", "retention" }),
-	.help = "Purge commands do not reach an edge that is down or cut off from the cluster. The cluster keeps them for the time set by `retention`, and the edge applies them when it reconnects. To keep an edge from serving purged content while it is still cut off, set `strict`, which makes it revalidate cached responses with the origin. See docs/guides/proxy/purge.md.",
+	.help = "Purge commands do not reach an edge that is down or cut off from the cluster. The cluster keeps them for the time set by `retention`, and the edge applies them when it reconnects. While it is cut off, it revalidates its cached responses every 10 s. See docs/guides/proxy/purge.md.",
 };
 
 static const struct conf_key timeouts_keys[] = {
@@ -37,8 +40,8 @@ static const struct conf_key timeouts_keys[] = {
 	CONF_DURATION(struct timeouts_conf, "linger",        linger_ms,        0,  600 * S,  "5s",  "Time to wait for the client to close after the last response (lingering close). Data that arrives meanwhile is read and discarded."),
 	CONF_DURATION(struct timeouts_conf, "total",         total_ms,         0,  DAY_MS,   "0s",  "Total request timeout: the longest time for a whole request and its response. Tunnels such as WebSocket are exempt. 0s means no limit."),
 	CONF_DURATION(struct timeouts_conf, "tunnel_idle",   tunnel_idle_ms,   10, 7 * DAY_MS, "1h", "Time to wait for data in either direction of a WebSocket or other tunnel before it is closed."),
-	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   "5s",  "Time after SIGTERM during which the edge keeps serving, while it waits for GTMs to move clients away. On an edge with neither `node.name` nor `admin`, the default is 0s."),
-	CONF_DURATION(struct timeouts_conf, "drain",         drain_ms,         0,  DAY_MS,   "30s", "Time to wait for requests in flight, tunnels and TCP connections during a graceful shutdown or binary upgrade. At a shutdown it follows `drain_notice`."),
+	CONF_DURATION(struct timeouts_conf, "drain_notice",  drain_notice_ms,  0,  DAY_MS,   CONF_NO_INITIAL, "Time after SIGTERM during which the edge fails `/healthz` but keeps serving, so that a load balancer can remove it. In a cluster with GTMs, it serves at least until its DNS answers have expired. 0s skips both waits. Without this key it is 5s, or 0s on an edge with neither `node.name` nor `admin`."),
+	CONF_DURATION(struct timeouts_conf, "drain",         drain_ms,         0,  DAY_MS,   "30s", "After a binary upgrade, the old process closes a tunnel or TCP connection that has been idle for this long. A shutdown closes them all after this time, and also event streams and gRPC streams. Other requests finish within their own timeouts, but a shutdown waits at most 2m, or this time if it is longer."),
 	CONF_END
 };
 static const struct conf_section timeouts_section = {
@@ -218,9 +221,10 @@ static void request_id_check(struct conf *conf, const struct forward_conf *forwa
 			*header);
 }
 
-static void node_addresses_warn(struct conf *conf, const struct node_conf *node)
+static void node_addresses_check(struct conf *conf, struct node_conf *node)
 {
 	char text[IP_TEXT_MAX];
+	size_t n = 0;
 
 	if (node->name && !node->n_addresses)
 		conf_warn(conf, node,
@@ -228,23 +232,41 @@ static void node_addresses_warn(struct conf *conf, const struct node_conf *node)
 			  "does not count as capacity; set them, unless the GTMs list "
 			  "`static_addresses` for its region",
 			  node->name);
-	for (size_t i = 0; node->name && i < node->n_addresses; i++) {
-		if (addr_is_any(&node->addresses[i]))
-			conf_warn(conf, &node->addresses[i],
-				  "edge %s publishes %s, which no client can connect to; set the "
-				  "address that DNS should answer with",
-				  node->name, addr_ip_text(&node->addresses[i], text));
+	for (size_t i = 0; i < node->n_addresses; i++) {
+		if (!addr_is_any(&node->addresses[i]))
+			node->addresses[n++] = node->addresses[i];
+		else
+			(void)conf_refuse(conf, &node->addresses[i], "it is not published",
+					  "%s would send clients to their own host; set the "
+					  "address that DNS should answer with",
+					  addr_ip_text(&node->addresses[i], text));
 	}
+	node->n_addresses = n;
+}
+
+static void purge_strict_derive(struct conf *conf, struct purge_section_conf *purge)
+{
+	struct span text = span_str(purge->strict);
+
+	if (span_ieq(text, SPAN_LIT("true")))
+		purge->strict_ms = DAY_MS;
+	else if (text.len && !span_ieq(text, SPAN_LIT("false")) &&
+		 (!conf_parse_duration_ms(text, &purge->strict_ms) || purge->strict_ms > DAY_MS))
+		conf_error(conf, &purge->strict,
+			   "\"%s\" is not valid for `strict`: write true or false", purge->strict);
 }
 
 void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 {
+	if (!conf_is_set(conf, &edge->timeouts.drain_notice_ms))
+		edge->timeouts.drain_notice_ms = DRAIN_NOTICE_MS;
+	purge_strict_derive(conf, &edge->purge);
 	shorthand_expand(conf, edge);
 	node_section_check(conf, &edge->node);
 	if (edge->cluster.set) {
 		cluster_section_check(conf, &edge->cluster.conf);
 		cluster_credentials_check(conf, &edge->node, &edge->cluster.conf, ROLE_EDGE);
-		node_addresses_warn(conf, &edge->node);
+		node_addresses_check(conf, &edge->node);
 	}
 	drift_section_check(conf, &edge->drift, ROLE_EDGE, edge->cluster.set);
 	drills_section_check(conf, &edge->drills, edge->cluster.set);
@@ -271,6 +293,7 @@ void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 		error_pages_check(conf, edge->services[i].error_pages,
 				  edge->services[i].n_error_pages);
 	access_logs_check(conf, edge);
+	redaction_derive(conf, edge);
 	tracing_check(conf, edge);
 	via_check(conf, &edge->forwarded);
 	request_id_check(conf, &edge->forwarded);

@@ -70,7 +70,8 @@ static void stage_open(struct stage *stage, uint32_t strict_ms, uint64_t done)
 	const struct events_self self = { .id = me, .min_number = 1000 };
 
 	*stage = (struct stage){ .conf = events_conf_default, .now = { 1000 * NS_PER_MS } };
-	stage->conf.strict_ms = strict_ms;
+	stage->conf.is_strict = strict_ms != 0;
+	stage->conf.isolation_ms = strict_ms ?: INT32_MAX;
 	assert_int_equal(events_new(&stage->conf, &env, &self, 1, &stage->events), 0);
 	if (done)
 		assert_int_equal(events_restore(stage->events, &other, done), 0);
