@@ -183,6 +183,7 @@ int share_header_add_response(struct http_head *head, const struct share_respons
 	at = share_put_uint(at, response->n_tags, 2);
 	for (size_t i = 0; i < response->n_tags; i++)
 		at = share_put_uint(at, response->tags[i], 4);
+	*at++ = response->is_checked;
 	return err_pass(share_append(head, bytes, at));
 }
 
@@ -211,6 +212,7 @@ bool share_header_take_response(struct http_head *head, struct share_response *r
 	if (c.failed || !tags || response.result >= SHARE_N_RESULTS ||
 	    !http_all(response.detail, HTTP_CHAR_VALUE))
 		return false;
+	response.is_checked = cursor_u8(&c); /* 0 if it is missing */
 	share_restore_case(head, bits);
 	response.tags = tags;
 	*ret_response = response;

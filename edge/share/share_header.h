@@ -44,6 +44,7 @@ enum share_result {
 
 struct share_response {
 	enum share_result result;
+	bool is_checked; /* the owner has checked the object's scope; 0.4.0 does not */
 	bool is_same_region;
 	uint8_t version_major, version_minor; /* the origin's HTTP version, with SHARE_PASS */
 	uint64_t variant;                     /* share_header_variant() */

@@ -10,6 +10,7 @@ import pytest
 from cache_origin import PATIENCE_S, Crowd, Pieces, chunk, chunked, date, head, in_turn, ok, play
 from cache_site import CacheEdge, Site, read_head, read_response, request_bytes
 from origin import plain
+from shield_site import ShieldedEdge
 from wait import until
 
 SLICE = 64 << 10
@@ -222,7 +223,8 @@ def test_an_etag_does_not_validate_another_users_page(site1, kind):
 def test_the_headers_of_a_304_without_a_lifetime_go_to_its_client_only(site1):
     path = site1.says(in_turn(ok("page", ETag='"1"', Age="100", X_Token="none"), head("304 Not Modified", X_Token="alice")))
     answers = [site1.get(path) for _ in range(3)]
-    assert [got.field("X-Token") for got in answers] == ["none", "alice", "none"] and answers[2].cache == "hit"
+    own = "none" if isinstance(site1.edge, ShieldedEdge) else "alice"  # an owner sends only what may be stored
+    assert [got.field("X-Token") for got in answers] == ["none", own, "none"] and answers[2].cache == "hit"
 
 
 @pytest.mark.parametrize("etag", [{}, {"ETag": '"alice"'}], ids=["bare", "etag"])

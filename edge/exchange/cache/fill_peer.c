@@ -170,14 +170,14 @@ static void adopt_expiry(const struct fill *fill, struct share_response *respons
 /* An owner of release 0.4.0 or earlier also stores responses that nobody has declared shared. */
 static bool is_shared_by_owner(const struct fill *fill, const struct http_head *head)
 {
-	const struct reuse_expiry *expiry = &fill->peer->response.expiry;
+	const struct share_response *response = &fill->peer->response;
 	struct http_head full = *head;
 	struct reuse_expiry own;
 
 	if (head->status == 304 && fill->stored)
 		full.status = fill->stored->status;
-	return (expiry->flags & REUSE_CONFIGURED_TTL) ||
-	       cache_rules_may_share(fill->rules, &full, expiry->generated_s, &own);
+	return response->is_checked ||
+	       cache_rules_may_share(fill->rules, &full, response->expiry.generated_s, &own);
 }
 
 /* Returns false, and begins another fetch, if this edge must not use the object. */

@@ -186,6 +186,7 @@ static bool describe_response(struct exchange *x, struct http_head *head,
 static int mark_peer_response(struct exchange *x, struct http_head *head)
 {
 	struct share_response response = {
+		.is_checked = true,
 		.is_same_region = strcmp(x->from_edge->region, x->ctx->region) == 0,
 		.now_s = lookup_now_s(x),
 	};

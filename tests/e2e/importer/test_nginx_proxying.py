@@ -126,11 +126,12 @@ SITES = {
             proxy_cache_valid 200 1m;
             {PASS}
         }}""",
-        [*get("/ /unbuffered /any /cdn /mine", times=2), *get("/key", headers={"Cookie": "user=a"}, times=2),
+        [*get("/ /unbuffered /any /cdn /mine /accel-0 /mine-accel /aged", times=2), *get("/key", headers={"Cookie": "user=a"}, times=2),
          *get("/key", headers={"Cookie": "user=b"})]),
 }
 ANSWERS = {"/cdn": plain("mine", Cache_Control="private", CDN_Cache_Control="max-age=60"),
-           "/mine": plain("mine", Cache_Control="max-age=0")}
+           "/mine": plain("mine", Cache_Control="max-age=0"), "/accel-0": plain("mine", X_Accel_Expires="0"),
+           "/mine-accel": plain("ours", X_Accel_Expires="60"), "/aged": plain("ours", Age="600")}
 
 
 @pytest.mark.parametrize("name", SITES)
