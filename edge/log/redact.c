@@ -21,11 +21,6 @@ bool redact_is_secret(const struct redact *redact, struct span name)
 	return redact->masks_every_parameter || secret_names_match(&redact->names, name);
 }
 
-bool redact_is_secret_header(const struct redact *redact, struct span name)
-{
-	return redact_is_secret(redact, name);
-}
-
 /* Returns the text before the first byte that is in `ends`, or all of it. */
 static struct span until_any(struct span text, const char *ends)
 {

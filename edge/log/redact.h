@@ -31,7 +31,6 @@ struct redact redact_of(const struct redact_conf *conf);
 #define REDACT_MASK SPAN_LIT("***")
 
 bool redact_is_secret(const struct redact *redact, struct span name);
-bool redact_is_secret_header(const struct redact *redact, struct span name);
 
 struct addr redact_addr(const struct redact *redact, const struct addr *addr);
 

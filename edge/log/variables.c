@@ -298,7 +298,7 @@ static struct span header_variable(const struct request_info *info, const struct
 
 	if (!value.len)
 		return SPAN_NONE;
-	if (info->redact && redact_is_secret_header(info->redact, name))
+	if (info->redact && redact_is_secret(info->redact, name))
 		return REDACT_MASK;
 	if (info->redact)
 		value = redact_header(info->redact, value, arena);
