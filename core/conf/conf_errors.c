@@ -70,8 +70,7 @@ static const struct conf_pos *error_pos(const struct conf *conf, const struct co
 	return errors->n < CONF_MAX_ERRORS ? conf_pos_find(conf, value) : NULL;
 }
 
-/* Whether the value is in, or contains, a section that binding left incomplete. */
-static bool in_damaged_section(const struct conf *conf, const void *value)
+bool conf_is_in_damaged_section(const struct conf *conf, const void *value)
 {
 	const struct conf_pos *pos = conf->n_damaged ? conf_pos_find(conf, value) : NULL;
 
@@ -90,7 +89,7 @@ void conf_error(struct conf *conf, const void *value, const char *fmt, ...)
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
-	if (conf->errors.more || in_damaged_section(conf, value))
+	if (conf->errors.more || conf_is_in_damaged_section(conf, value))
 		return;
 	va_start(args, fmt);
 	insert_conf_error(conf, &conf->errors, error_pos(conf, &conf->errors, value), fmt, args);
@@ -102,7 +101,7 @@ void conf_warn(struct conf *conf, const void *value, const char *fmt, ...)
 	va_list args;
 
 	MUST(conf->kind == CONF_KIND);
-	if (conf->warnings.more || in_damaged_section(conf, value))
+	if (conf->warnings.more || conf_is_in_damaged_section(conf, value))
 		return;
 	va_start(args, fmt);
 	insert_conf_error(conf, &conf->warnings, error_pos(conf, &conf->warnings, value), fmt,

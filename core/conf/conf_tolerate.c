@@ -90,7 +90,7 @@ bool conf_refuse(struct conf *conf, const void *value, const char *effect, const
 	// NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it was started the line before
 	vsnprintf(text, sizeof(text), fmt, args);
 	va_end(args);
-	if (conf_is_from_bundle(conf, value))
+	if (conf_is_from_bundle(conf, value) && !conf_is_in_damaged_section(conf, value))
 		return conf_tolerate(conf, value, effect, "%s", text);
 	conf_error(conf, value, "%s", text);
 	return false;
@@ -107,7 +107,7 @@ void conf_report_removed_key(struct conf *conf, const struct conf_removed_key *k
 	bool is_stored = conf_mark_is_stored(conf, mark);
 
 	conf_report(conf, is_stored ? &conf->warnings : &conf->errors, conf_pos_at(mark),
-		    "\"%s\" was removed, because %s; delete it%s", key->name, key->reason,
+		    "\"%s\"" CONF_REMOVED_LABEL "%s; delete it%s", key->name, key->reason,
 		    is_stored ? " before the next rollout" : "");
 }
 

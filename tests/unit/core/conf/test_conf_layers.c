@@ -142,6 +142,11 @@ static void only_a_stored_revision_may_have_a_refused_value(void **state)
 	load_new_revision();
 	assert_false(conf_refuse(conf, &root->services[0].hosts, "it is closed", "written"));
 	expect_error(": written");
+	put("rev/edge.yaml", "services: [{name: s, hosts: {}}]\n");
+	load(LAYERED_LOCAL "rollout: {}\n");
+	assert_false(
+		conf_refuse(conf, &root->services[0].hosts, "it is closed", "follows an error"));
+	assert_int_equal(conf_tolerate_count(conf), 0);
 }
 
 static void rollout_has_requirements(void **state)
