@@ -16,6 +16,7 @@
 #include "ctl/rollout/rollout_follow.h"
 #include "ctl/rollout/source_dir.h"
 #include "ctl/rollout/status_history_tables.h"
+#include "ctl/rollout/upgrade_preview.h"
 
 enum { ABORT_SETTLE_MS = 120000, CONFIRM_MS = 5000 };
 
@@ -477,6 +478,7 @@ static int run_plan(struct change *change)
 	json_object_set_new(client->result, "valid", json_boolean(is_valid));
 	if (!is_valid)
 		return report_failed_rollout(change, is_invalid);
+	upgrade_preview_show(client, &change->bundle);
 	rollout_say(change->ctl,
 		    "the configuration is valid; this was a dry run, so nothing was applied");
 	if (flag_at(client->result, "loses_traffic") && !revision_allows_loss(&plan))
