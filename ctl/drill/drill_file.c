@@ -11,6 +11,7 @@
 #include "core/base/clock.h"
 #include "core/base/error.h"
 #include "core/base/small_file.h"
+#include "core/conf/conf_empty_list.h"
 
 enum { NAME_MAX_BYTES = 63, HOUR_MS = 3600 * 1000, DEFAULT_RECOVERED_MS = 300 * 1000 };
 
@@ -227,6 +228,7 @@ static void check_drill_target(struct conf *conf, const struct drill *drill)
 {
 	const struct drill_target *target = &drill->target;
 
+	(void)conf_refuse_empty(conf, &target->members, target->n_members, "");
 	if (target->region && target->n_members)
 		conf_error(conf, &target->members, "set either `region` or `members`, not both");
 	if (target->pick && (target->region || target->n_members))

@@ -62,6 +62,8 @@ static void route_regex_decode(struct conf *conf, struct route_path_conf *path)
 {
 	const struct span regex = span_str(path->regex);
 	char *decoded = conf_alloc(conf, 2 * regex.len + 1), *end = decoded;
+	struct regex *compiled = NULL;
+	char reterr[REGEX_ERROR_BYTES];
 	bool is_escaped = false;
 
 	if (!decoded) {
@@ -85,7 +87,10 @@ static void route_regex_decode(struct conf *conf, struct route_path_conf *path)
 		}
 		is_escaped = !is_escaped && at - from == 1 && byte == '\\';
 	}
-	path->decoded_regex = decoded;
+	/* In a class such as "[%ab-c]", the text was no escape. */
+	if (regex_new(span_str(decoded), &compiled, reterr) == 0)
+		path->decoded_regex = decoded;
+	regex_free(compiled);
 }
 
 void route_path_derive(struct conf *conf, struct route_conf *route)

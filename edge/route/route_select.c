@@ -65,6 +65,11 @@ bool route_respell_captures(const struct route *route, const struct match_reques
 
 /* ---- URLs that an origin could read as those of a more restricted route ---- */
 
+static bool route_is_stricter(const struct route_conf *route, const struct route_conf *than)
+{
+	return route_refuses(route) || !route_has_guards_of(than, route);
+}
+
 /* As in nginx, `//api/` may reach the origin of `/api/` although all other paths are refused. */
 static bool is_refused_by_default(const struct route *route, struct match_request request,
 				  const struct route_selection *found)
@@ -87,7 +92,7 @@ static bool reading_evades_route(const struct route_table *table, struct match_r
 						URL_KEEPS_ENCODED_DOTS);
 	if (deviations == URL_KEEPS_EMPTY_SEGMENTS && is_refused_by_default(other, *request, found))
 		return false;
-	return route_refuses(other->conf) || !route_has_guards_of(found->route->conf, other->conf);
+	return route_is_stricter(other->conf, found->route->conf);
 }
 
 /* Returns the deviations that can make a difference on this route. */
@@ -104,6 +109,24 @@ static unsigned route_deviations(const struct route_table *table, const struct r
 	return of_path | of_query;
 }
 
+/* A regular expression such as `^/private/[a-z0-9%]+$` is written for the path as it is sent. */
+static bool escapes_evade_regex(const struct route_table *table, struct match_request request,
+				const struct route_selection *found)
+{
+	const struct route_conf *conf = found->route->conf;
+	struct request_captures captures;
+	const struct route *other;
+
+	request.path = request.head->path;
+	if (conf->rewrites_normalized || !table->max_captures ||
+	    span_find(request.path, '%') == request.path.len)
+		return false;
+	int r = route_find(table, &request, &other, &captures);
+	return r < 0 || request.n_limits ||
+	       (r == ROUTE_FOUND && other->regex && strchr(other->conf->path.regex, '%') &&
+		route_is_stricter(other->conf, conf));
+}
+
 static bool url_evades_route(const struct route_table *table, struct match_request *request,
 			     const struct route_selection *found)
 {
@@ -113,6 +136,8 @@ static bool url_evades_route(const struct route_table *table, struct match_reque
 	if (table->is_open || route_refuses(found->route->conf) ||
 	    !url_is_ambiguous(received, table->has_conditions))
 		return false;
+	if (escapes_evade_regex(table, *request, found))
+		return true;
 	const struct http_head *sent =
 		route_rewrite_input(found->route, received, found->path, request->arena);
 	int r = sent ? url_readings_begin(&readings, sent,

@@ -6,6 +6,7 @@
 #include "core/base/must.h"
 #include "edge/http/path_normalize.h"
 #include "edge/http/uri_escape.h"
+#include "edge/http/url_readings.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -47,6 +48,28 @@ static void resolved_path_check(struct span path, struct arena *arena)
 	MUST(r < 0 || (r == PATH_OK && span_eq(again, resolved)));
 }
 
+/* The first reading is the edge's own, and an unambiguous URL has no other. */
+static void url_readings_check(struct span target, struct arena *arena)
+{
+	size_t mark = span_find(target, '?');
+	const struct http_head head = { .path = span_first(target, mark),
+					.query = span_from(target, mark + 1) };
+	struct url_readings readings;
+	struct span resolved;
+
+	if (!span_starts(target, SPAN_LIT("/")) ||
+	    path_resolve(head.path, arena, &resolved) != PATH_OK)
+		return;
+	MUST(path_sent_offset(head.path, resolved) <= head.path.len);
+	for (int r = url_readings_begin(&readings, &head, ~0U, arena); r == URL_READING;
+	     r = url_readings_next(&readings)) {
+		MUST(readings.path.len <= head.path.len &&
+		     readings.head.query.len <= head.query.len);
+		MUST(readings.deviations ? url_is_ambiguous(&head, true)
+					 : span_eq(readings.path, resolved));
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct span normal, again;
@@ -67,6 +90,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		else
 			MUST(size > 1000);
 	}
+	url_readings_check(span_of(data, size), &arena);
 	arena_fini(&arena);
 	return 0;
 }

@@ -113,7 +113,7 @@ def site(tmp_path_factory):
                 proxies("/large", guards=["large"]), proxies("/asks", guards=["asks"]),
                 {"path": "/route", "match": {"query": [{"name": "debug", "value": "on"}]}, **FORBIDDEN},
                 proxies("/git/", rewrite={"prefix": "/"}), proxies({"regex": "^/s3/([^/]+)/(.*)$"}, rewrite={"path": "/$capture_2"}),
-                proxies({"regex": "^/caf%C3%A9/a%20b"}, guards=["deny"])),
+                proxies({"regex": "^/caf%C3%A9/a%20b"}, guards=["deny"]), proxies({"regex": "^/own/[a-z0-9%]+$"}, guards=["deny"])),
     ], guards=GUARDS, maps=[{"name": "admin", "from": "$path", "prefix": {"/app/admin/": "1"}},
                             {"name": "banned", "from": "$header_x_probe", "regex": {BANNED: "1"}}]) as site:
         yield site
@@ -170,7 +170,7 @@ def test_a_rewrite_keeps_the_spelling_of_the_rest(site, path, received):
 
 
 @pytest.mark.parametrize("target", ["/caf%C3%A9/a%20b", "/caf%c3%a9/%61%20b", "/rule?%64ebug=on", "/rule?debug=%6Fn", "/route?de%62ug=o%6e",
-                                    "/asks/public/../admin", "/large/admin" + "!" * 7900],
+                                    "/own/a%20b", "/asks/public/../admin", "/large/admin" + "!" * 7900],
                          ids=lambda target: target[:24])
 def test_other_spellings_are_judged(site, target):
     assert forwarded(site, target) is None
