@@ -182,10 +182,6 @@ struct waf_conf {
 	const char *audit_log;     /* NULL: none */
 	const char **masked;       /* keywords to redact, besides the built-in ones */
 	size_t n_masked;
-	const char *const *token_headers; /* derived: every `jwt.header`; masked too */
-	size_t n_token_headers;
-	const char *const *token_parameters; /* likewise: every `jwt.query` and `jwt.cookie` */
-	size_t n_token_parameters;
 	struct redact_conf redact; /* derived: what all logs hide */
 };
 
