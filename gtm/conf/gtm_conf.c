@@ -144,8 +144,8 @@ static const struct conf_key allow_transfer_keys[] = {
 	{ .name = "clients", .type = CONF_TYPE_LIST, CONF_AT(struct gtm_allow_transfer_conf, clients), .n_offset = offsetof(struct gtm_allow_transfer_conf, n_clients), .set_offset = offsetof(struct gtm_allow_transfer_conf, has_clients),
 	  .item = CONF_TYPE_PREFIX, .help = "The addresses or networks that may transfer the zone. Without it, `key` is accepted from any address." },
 	CONF_STRING(struct gtm_allow_transfer_conf, key, CONF_OPTIONAL, CONF_NO_INITIAL, "The name of the TSIG key in `dns.keys` that must sign the request. Without it, only the source address is checked."),
-	{ .name = "fallback", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_allow_transfer_conf, fallback), .set_offset = offsetof(struct gtm_allow_transfer_conf, has_fallback), .initial = "true",
-	  .help = "Whether the transfer has the `fallback` addresses of steered names. Name servers need them. Set it to false for a tool such as octoDNS, which deletes the records that it does not know." },
+	{ .name = "fallback", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_allow_transfer_conf, fallback), .initial = "true",
+	  .help = "Whether the transfer has addresses for steered names and in place of ALIAS records. Name servers need them. Set it to false for a tool such as octoDNS, which deletes the records that it does not know." },
 	CONF_END
 };
 static const struct conf_section allow_transfer_section = {

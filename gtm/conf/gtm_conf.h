@@ -100,7 +100,7 @@ struct gtm_allow_transfer_conf {
 	size_t n_clients;
 	bool has_clients; /* the key is in the file */
 	const char *key;
-	bool fallback, has_fallback;
+	bool fallback;
 };
 
 /* The hosts for which the edges of these regions may obtain certificates. */
