@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster of the release runs a revision that the current version would refuse. The package's check and a plan say
+so before anything stops. The tests share the cluster and run in order."""
+import json
+
+import pytest
+
+from clients import curl
+from program import ROOT, run_tool
+from test_rollouts_and_tokens import ADDRESS, Site, members_at
+from versions import CURRENT, EDGE, RELEASED
+from wait import until
+
+CONFIG = 78
+EMPTY_RULE = {"name": "nobody", "action": "allow", "clients": []}
+SERVICES = """guards: [{name: office, access: [{name: staff, action: allow, clients: [%s]}, {name: others, action: deny}]}]
+services: [{name: web, request_headers: {set: {X-Key: "${secret.api}"}},
+            routes: [{path: /admin/, guards: [office], respond: {body: private}}, {respond: {body: first}}]}]
+access_log: {file: "${state_directory}/data/access.log"}
+timeouts: {drain_notice: 0s}
+forwarded: {trusted: [192.0.2.0/24], client_from: any} # the default in only one version
+"""
+
+
+def roll_out(site: Site, version, command: str, clients: str, *options: str, status: int = 0) -> str:
+    directory = site.directory("first")
+    (directory / "regions/eu-west/edge.yaml").write_text(SERVICES % clients)
+    return site.ctl(version, "rollout", command, directory, *options, status=status)
+
+
+def check(site: Site, name: str, status: int) -> str:
+    return run_tool(ROOT / "deploy/debian/check-upgrade", CURRENT.bin / EDGE, site.members[name].pid, status=status)
+
+
+def private_status(name: str) -> int:
+    return curl(f"http://{ADDRESS[name]}:8080/admin/").status
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    site = Site(tmp_path_factory.mktemp("check"))
+    site.add(RELEASED, "gtm-1", f"@{site.ca}/bootstrap.token")
+    site.ctl(RELEASED, "rollout", "apply", site.directory("first"), "--wait")
+    for name in ("edge-1", "edge-2"):
+        site.add(RELEASED, name, site.token(RELEASED, "edge"))
+    site.await_revision("first")
+    (site.folder / "api").write_text("token")
+    site.ctl(RELEASED, "secret", "set", "api", site.folder / "api", "--role", "edge", "--wait")
+    roll_out(site, RELEASED, "apply", "", "--wait")
+    return site
+
+
+def test_a_plan_names_the_rule_before_any_member_is_upgraded(site):
+    findings = json.loads(roll_out(site, CURRENT, "plan", "", "--json").splitlines()[0])["upgrade_findings"]
+    assert [finding["text"].split(":")[:2] for finding in findings] == [["regions/eu-west/edge.yaml", "1"]]
+    assert "correct them before you upgrade" in roll_out(site, CURRENT, "plan", "")
+
+
+def test_the_check_names_a_rule_that_would_fail_closed(site):
+    finding, = check(site, "edge-1", 1).splitlines()
+    assert finding.startswith("regions/eu-west/edge.yaml:1:") and "invalid entry" in finding
+    assert private_status("edge-1") == 200
+
+
+@pytest.mark.parametrize("local, finding", [({"timeouts": {"drain_notice": "1s"}}, "`timeouts.drain_notice` has no effect"),
+                                            ({"guards": [{"name": "own", "access": [EMPTY_RULE]}]}, "empty")])
+def test_the_check_names_a_local_key(site, local, finding):
+    edge = site.members["edge-1"]
+    config, edge.config = edge.config, edge.config | local
+    edge.write_config()
+    said = check(site, "edge-1", 1)
+    edge.config = config
+    edge.write_config()
+    assert any(line.startswith(f"{edge.path}:") and finding in line for line in said.splitlines())
+
+
+def test_an_upgraded_edge_fails_closed_without_drift(site):
+    edge = site.members["edge-1"]
+    old = edge.process
+    CURRENT.start(edge)
+    assert old.wait(60) == 0
+    assert private_status("edge-1") == 403
+    until(lambda: "edge-1 runs with an invalid entry" in site.ctl(CURRENT, "status", "--at", "edge-1"), "status names it", 60, 0.3)
+    for viewer in site.running:
+        until(lambda: len({member["config_hash"] for member in members_at(viewer).values()} - {None, ""}) == 3, "the hashes differ", 60, 0.3)
+        assert not any(member.get("drift") for member in members_at(viewer).values())
+
+
+def test_a_plan_names_the_fixes_and_one_revision_suits_both_versions(site):
+    said = roll_out(site, CURRENT, "plan", "", status=CONFIG)
+    assert "regions/eu-west/edge.yaml:1:" in said
+    roll_out(site, CURRENT, "apply", "127.0.0.0/8", "--wait")
+    assert private_status("edge-1") == private_status("edge-2") == 200
+    assert check(site, "edge-2", 0) == ""
+    until(lambda: any(site.folder.glob("edge-2/rollout/current/.sealed/*")), "the release's secret has a copy")
