@@ -486,7 +486,9 @@ static void registry_send(struct registry *registry)
 	bool is_complete =
 		!request->path.failed && !request->body.failed && !request->header.failed;
 	int r = is_complete ? registry_start_call(registry) : err_new(-ENOMEM);
-	if (r < 0)
+	if (r == -EPROTONOSUPPORT)
+		registry_fail(registry, "not queried in clear, because `tls` is set; use https://");
+	else if (r < 0)
 		registry_fail(registry, err_text(r));
 	else if (request->streams)
 		loop_timer_set(&registry->timer,

@@ -305,7 +305,7 @@ def h3_is_withdrawn(run: Run) -> None:
 
 ANY = "."
 loss = partial(faults.dropping, match="numgen random mod 100 < 30")
-expiry = partial(faults.certificate, valid_s=6)
+expiry = partial(faults.certificate, valid_s=10)
 
 # These affect every service, so a cluster runs one at a time, on the service "web". Each request opens a connection.
 EDGE_SCENARIOS = {

@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from one_edge import OneEdge
 from ports import free_port
+from program import NotReady
 from wait import until
 
 DAY_S = 86400
@@ -103,6 +104,13 @@ def test_a_valid_certificate_is_not_replaced_by_an_expired_or_future_one(site):
     site.reload()
     site.renew("b-rsa")
     site.reports("the certificate has expired")
+    old = site.program.process
+    try:
+        with pytest.raises(NotReady, match="certificates.outdated"):
+            site.program.start()
+    finally:
+        site.program.process = old
+    site.renew("b-rsa")
 
 
 def test_a_future_certificate_is_loaded_when_it_becomes_valid(site):

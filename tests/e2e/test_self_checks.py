@@ -188,6 +188,7 @@ def test_a_lost_certificate_takes_out_only_its_service(site):
     site.expect("down", "up")
     site.certify(US, from_s=600)
     site.restart(edge=US)  # a running edge keeps its valid certificate
+    until(lambda: "unknown" not in site.health(US), "its origins are checked", DEADLINE_S, 0.3)
     site.expect("degraded", "up")
     assert site.health(US) == ["degraded", "up"]
     (site.edges[EU].folder / "identity/certified-hosts.json").unlink()  # as if it had always been expired

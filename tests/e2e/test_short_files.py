@@ -149,10 +149,10 @@ def test_implicit_pools_can_be_operated_and_survive_a_reload(tmp_path):
 
         ctl("drain", "origin", both, a.address)
         routes[0]["proxy"].reverse()
-        routes.insert(0, {"path": "/new", "proxy": a.address})
+        routes.insert(0, {"path": "/new", "respond": {"body": "reloaded"}})
         edge.write_config()
         edge.signal(signal.SIGHUP)
-        until(lambda: curl(f"{url}/new") and a.requests("/new"), "the reload")
+        until(lambda: curl(f"{url}/new").body == "reloaded", "the reload")
         assert only_b_answers("/reloaded") and not edge.says("restart-needed")
     finally:
         assert edge.stop() == 0

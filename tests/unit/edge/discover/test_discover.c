@@ -100,9 +100,30 @@ static void failure_leaves_the_last_list_and_its_reason_until_the_next_answer(vo
 	discover_stage_close(&stage);
 }
 
+/* Only a stored revision can have both. The stage has no HTTP client to connect with. */
+static void a_registry_with_tls_is_not_queried_in_clear(void **state)
+{
+	const char *endpoints[] = { "http://127.0.0.1:1" };
+	const struct discover_conf conf = { .set = true,
+					    .etcd = { .set = true,
+						      .endpoints = endpoints,
+						      .n_endpoints = 1,
+						      .prefix = "/",
+						      .tls.ca = "ca.pem" } };
+	struct discover_stage stage;
+
+	(void)state;
+	discover_stage_open(&stage, &conf);
+	discover_stage_start(&stage, NULL, 0);
+	EDGE_LOOP_UNTIL(stage.loop, discover_answered(stage.discover));
+	assert_non_null(strstr(discover_report(stage.discover).error, "in clear"));
+	discover_stage_close(&stage);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_registry_with_tls_is_not_queried_in_clear),
 		cmocka_unit_test(list_is_copied),
 		cmocka_unit_test(same_list_again_is_no_change),
 		cmocka_unit_test(short_list_changes_nothing_while_a_longer_one_is_known),
