@@ -330,7 +330,7 @@ static const struct conf_key fallback_keys[] = {
 static const struct conf_section fallback_section = {
 	.name = "fallback", .struct_size = sizeof(struct gtm_fallback_conf), .keys = fallback_keys,
 	.key_offset = offsetof(struct gtm_fallback_conf, name),
-	.help = "Addresses of last resort for steered names, such as `{www.example.com: [203.0.113.10]}`. The GTM answers with them when it has no edge address, endpoint or static address for the name, for example after all edges have left the cluster. A name without a fallback then gets SERVFAIL with the extended error \"not ready\". Secondary name servers cannot steer, so they always answer with the fallback addresses.",
+	.help = "Addresses of last resort for steered names, such as `{www.example.com: [203.0.113.10]}`. The GTM answers with them when it has no edge address, endpoint or static address for the name, for example after all edges have left the cluster. A name without a fallback then gets SERVFAIL with the extended error \"not ready\". Secondary name servers always answer with the fallback addresses, unless the name has a geofence.",
 };
 
 #define IN_GEOGRAPHY(field_) (offsetof(struct gtm_conf, field_) - offsetof(struct gtm_conf, geography))
