@@ -198,7 +198,7 @@ def test_websocket(raised):
 
 
 def test_revalidation_replaces_the_stored_headers(raised):
-    control = [("Cache-Control", "no-cache"), ("ETag", '"1"')]
+    control = [("Cache-Control", "public, no-cache"), ("ETag", '"1"')]
     raised.origin.answers["/cached/stale"] = response(control + LARGE)
     passes(raised, http1, "/cached/stale")
     newer = [(name.upper(), "new") for name, _ in LARGE[1:]]

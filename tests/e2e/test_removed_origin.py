@@ -39,12 +39,13 @@ class MovingSite(Site):
 
     def point_at(self, origin) -> None:
         config, is_old = self.program.config, origin is self.old
-        pools = {"same": origin, "blue": self.old, "green": self.new, origin.name: self.old}
+        pools = {"same": origin, "blue": self.old, "green": self.new}
         config["pools"] = [{"name": name, "origins": [{"address": each.address}]} for name, each in pools.items()] + [
+            {"name": "grown", "origins": sorted({self.old.address, origin.address})},
             {"name": "app", "discover": {"file": str(self.list)}},
             {"name": "queue", "origins": [{"address": origin.address, "max_connections": 1}], "queue": {"max": 2, "timeout": "60s"}}]
         proxies = {"": "green", "same": "same", "implicit": origin.address, "switch": "blue" if is_old else "green", "file": "app",
-                   "renamed": origin.name, "slices": "same", "secret": "same", **({"added": "blue"} if is_old else {})}
+                   "grown": "grown", "slices": "same", "secret": "same", **({"added": "blue"} if is_old else {})}
         routes = {name: {"path": {"prefix": f"/{name}"}, "proxy": proxy, "cache": {"store": "main"}} for name, proxy in proxies.items()}
         routes["slices"]["cache"]["slice"] = "64KiB"
         routes["secret"]["request_headers"] = {"set": {"X-Key": origin.name}}
@@ -88,18 +89,18 @@ def site(tmp_path):
 
 def test_waiting_and_new_requests_get_the_new_origin(site):
     paths = ("/same", "/same/private", "/implicit", "/switch", "/added", "/slices")
-    for path in (*paths, "/queue", "/renamed"):
+    for path in (*paths, "/queue", "/grown"):
         site.stall(path)
     site.new.answers["/same/private"] = plain("new", Cache_Control="private")
-    in_flight, slow = site.send("/queue"), site.send("/renamed")
+    in_flight, slow = site.send("/queue"), site.send("/grown")
     waiting = [(path, site.send(path)) for path in (*paths, "/queue") * 2]
     site.remove_old()
-    joined = site.send("/renamed")
+    joined = site.send("/grown")
     for path, client in waiting + [(path, site.send(path)) for path in paths]:
         assert body(client) == "new", path
     site.may_answer.set()
     assert [body(client) for client in (in_flight, slow, joined)] == ["old"] * 3
-    assert len(site.old.requests("/renamed")) == 1, "an origin that stays keeps request collapsing"
+    assert len(site.old.requests("/grown")) == 1, "an origin that stays keeps request collapsing"
 
 
 def test_discovery_frees_waiting_requests_and_a_background_refresh(site):

@@ -49,11 +49,12 @@ def test_a_fault_on_a_small_route_is_rolled_back(cluster, fault):
 def test_errors_that_stale_if_error_hides_are_rolled_back(tmp_path):
     def prepare(cluster):
         cluster.origins[OLD].answers["/cart"] = plain("cart", cache_control="max-age=1")
-        cluster.routes.insert(0, {**cluster.routes[-1], "path": {"exact": "/cart"}, "cache": {"store": "main"}})
+        cluster.routes.insert(0, {**cluster.routes[-1], "path": {"exact": "/cart"}, "proxy": "cart", "cache": {"store": "main"}})
+        cluster.files["regions/eu-west/edge.yaml"]["pools"].append({"name": "cart", "origins": [cluster.origins[OLD].address]})
 
     with small_cluster(tmp_path, prepare) as cluster, shoppers(cluster) as traffic:
         cluster.origins["new"].answers["/cart"] = b"HTTP/1.1 500 Error\r\nContent-Length: 0\r\n\r\n"
-        cluster.routes[0]["proxy"] = {"pool": "new"}
+        cluster.files["regions/eu-west/edge.yaml"]["pools"][-1]["origins"] = [cluster.origins["new"].address]
         assert "sampled origin requests" in cluster.apply("--stage-wait", "5s", status=ROLLED_BACK)
         assert set(traffic.results["cart"]) == {200}
 

@@ -28,7 +28,7 @@ KINDS = {
     "missing": {"cache-control": "max-age=3600"},
     "broken": {"cache-control": "max-age=3600"},  # the origin aborts each body
     "expired": {"cache-control": "max-age=60, stale-while-revalidate=3600", "age": "100"},
-    "revalidated": {"cache-control": "no-cache"},
+    "revalidated": {"cache-control": "public, no-cache"},
     "private": {"cache-control": "private, max-age=3600"},
     "cookie": {"cache-control": "max-age=3600", "set-cookie": "a=1\nb=2"},
     "no-store": {"cache-control": "no-store"},
