@@ -333,10 +333,10 @@ void route53_print_settings(struct route53 *r53, const char *zone_file, struct b
 
 	buf_add_str(out, "node: {name: gtm-1, region: " ROUTE53_GTM_REGION "}\n");
 	if (r53->steer.len)
-		buf_add_str(out,
-			    "steering:  # as in Route 53, a recovered endpoint gets all its "
-			    "clients back at once\n"
-			    "  health: {failback_delay: 0s, slow_start: 0s, flap_half_life: 0s}\n");
+		buf_add_str(out, "steering:  # as in Route 53, a recovered endpoint gets all its "
+				 "clients back at once\n"
+				 "  health: {min_share: 1, failback_delay: 0s, slow_start: 0s, "
+				 "flap_half_life: 0s}\n");
 	if (r53->needs_geography)
 		buf_printf(out, "geography: {database: %s}\n", tree_flow(&r53->import, database));
 	buf_printf(out,

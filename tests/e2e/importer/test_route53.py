@@ -105,7 +105,7 @@ def test_record_text_stays_text(tmp_path):
 
 def test_health_checks_become_probes(tmp_path):
     result = Imported(tmp_path, [each for check in ("tcp", "http", "text", "off", "down", "not") for each in pair(check, check)])
-    assert result.config["steering"]["health"] == {"failback_delay": "0s", "slow_start": "0s", "flap_half_life": "0s"}
+    assert result.config["steering"]["health"] == {"min_share": 1, "failback_delay": "0s", "slow_start": "0s", "flap_half_life": "0s"}
     assert result.steer["tcp"]["ttl"] == result.steer["tcp"]["failover_ttl"] == "60s"
     assert list(result.steer["tcp"]["endpoints"].items()) == [("main", [{"address": "192.0.2.1", "probe": TCP_PROBE}]),
                                                               ("backup", [{"address": "192.0.2.2", "probe": False}])]
