@@ -32,6 +32,8 @@ static void withhold_lost_zone(const struct gtm_zone_conf *conf, struct gtm_sign
 	signing->keys.lost_tag = tag;
 	signing->keys.is_lost = signing->keys.is_placeholder = signing->keys.is_tentative = true;
 	signing->base.is_withheld = true;
+	if (conf->dnssec.is_shared) /* a new GTM of a cluster is about to get them */
+		return;
 	LOG_ERROR("dnssec.keys_lost", kv_str("zone", conf->name), kv_uint("key", tag),
 		  kv_str("msg",
 			 "the zone was signed with this key, which this GTM lacks, so queries "
