@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * presigned_check: warns of missing, expired and not yet valid signatures in a pre-signed zone.
+ * presigned_check: finds missing, expired and not yet valid signatures in a pre-signed zone. The
+ * last two only warn, because the time alone must not fail a reload.
  */
 #include <stdio.h>
 #include <time.h>
 
+#include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/zone_checks.h"
 #include "gtm/dnssec/rrsig.h"
@@ -48,31 +50,35 @@ struct bad_rrsets {
 	uint16_t type;
 };
 
-static void warn_of_signatures(struct conf *conf, const struct gtm_zone_conf *zone_conf,
-			       const struct zone *zone, const struct bad_rrsets *found,
-			       const char *problem)
-{
-	char name[ZONE_MAX_NAME + 1], type[ZONE_TYPE_TEXT], more[48] = "";
-	uint8_t wire[ZONE_MAX_NAME];
-
-	if (found->n > 1)
-		snprintf(more, sizeof(more), " and %zu more", found->n - 1);
-	conf_warn(conf, &zone_conf->file,
-		  "pre-signed zone %s has %s for the RRset %s %s%s, so validating resolvers fail: "
-		  "sign the file again",
-		  zone_conf->name, problem,
-		  zone_name_to_text(zone_node_name(zone, found->node, wire), name, sizeof(name)),
-		  zone_type_text(found->type, type), more);
-}
-
-void check_signatures(struct conf *conf, const struct gtm_zone_conf *zone_conf,
-		      const struct zone *zone)
+static void report_signatures(struct conf *conf, const struct gtm_zone_conf *zone_conf,
+			      const struct zone *zone, const struct bad_rrsets *found,
+			      enum signed_state state)
 {
 	static const char *const problems[VALID] = {
 		[UNSIGNED] = "no RRSIG",
 		[EXPIRED] = "only expired signatures",
 		[NOT_YET_VALID] = "signatures that are not yet valid by this host's clock",
 	};
+	char name[ZONE_MAX_NAME + 1], type[ZONE_TYPE_TEXT], more[48] = "", text[4 * ZONE_MAX_NAME];
+	uint8_t wire[ZONE_MAX_NAME];
+
+	if (found->n > 1)
+		snprintf(more, sizeof(more), " and %zu more", found->n - 1);
+	snprintf(text, sizeof(text),
+		 "pre-signed zone %s has %s for the RRset %s %s%s, so validating resolvers fail: "
+		 "sign the file again",
+		 zone_conf->name, problems[state],
+		 zone_name_to_text(zone_node_name(zone, found->node, wire), name, sizeof(name)),
+		 zone_type_text(found->type, type), more);
+	if (state == UNSIGNED)
+		conf_tolerate(conf, &zone_conf->file, "it is served", "%s", text);
+	else
+		conf_warn(conf, &zone_conf->file, "%s", text);
+}
+
+void check_signatures(struct conf *conf, const struct gtm_zone_conf *zone_conf,
+		      const struct zone *zone)
+{
 	struct bad_rrsets found[VALID] = { 0 };
 	uint32_t now_s = (uint32_t)time(NULL);
 
@@ -88,9 +94,9 @@ void check_signatures(struct conf *conf, const struct gtm_zone_conf *zone_conf,
 				found[state] = (struct bad_rrsets){ 1, node, set->type };
 		}
 	}
-	for (size_t i = 0; i < VALID; i++) {
+	for (enum signed_state i = 0; i < VALID; i++) {
 		if (found[i].n)
-			warn_of_signatures(conf, zone_conf, zone, &found[i], problems[i]);
+			report_signatures(conf, zone_conf, zone, &found[i], i);
 	}
 }
 
