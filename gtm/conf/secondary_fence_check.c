@@ -31,7 +31,7 @@ static bool host_has_common_answer(struct fence_search *search, struct span host
 static bool name_has_common_answer(struct fence_search *search, size_t index)
 {
 	const struct steer_name_conf *name = &search->config->steering.conf.names[index];
-	bool has = name->n_fallback && !name->n_fences;
+	bool has = gtm_transfers_use_fallback(name);
 
 	if (search->verdicts[index] || search->depth > TARGET_MAX_CHAIN)
 		return search->verdicts[index] != FENCES_CONFLICT;

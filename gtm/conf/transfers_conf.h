@@ -31,9 +31,11 @@ void gtm_transfers_record_diffs(const struct xfr_zones *now, const struct xfr_zo
 				struct dynamic_zone *const *dynamic);
 
 /* The addresses that secondaries always have for the name. NULL: they follow its steering, as they
- * do if it has a geofence. */
+ * do if it has a geofence, or its `fallback` has no IPv4 address. */
 const struct gtm_fallback_conf *gtm_transfers_fallback(const struct gtm_conf *gtm,
 						       const struct gtm_steer_conf *steer);
+/* The same for a compiled name. */
+bool gtm_transfers_use_fallback(const struct steer_name_conf *name);
 /* The regions of the name that lie within all its geofences. */
 region_set gtm_transfers_regions(const struct steer_name_conf *name);
 /* The ALIAS at a name, if it gives the name's addresses; otherwise NULL. */

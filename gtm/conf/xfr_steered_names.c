@@ -73,6 +73,18 @@ static void on_secondary_view_error(struct zone_pos place, const char *why, void
 	buf_printf(sink->errors, "zone %s, in the version for secondaries: %s\n", sink->zone, why);
 }
 
+static bool has_ipv4_address(const struct addr *addresses, size_t n)
+{
+	while (n && addr_ip(&addresses[n - 1]).len != 4)
+		n--;
+	return n > 0;
+}
+
+bool gtm_transfers_use_fallback(const struct steer_name_conf *name)
+{
+	return !name->n_fences && has_ipv4_address(name->fallback, name->n_fallback);
+}
+
 const struct gtm_fallback_conf *gtm_transfers_fallback(const struct gtm_conf *gtm,
 						       const struct gtm_steer_conf *steer)
 {
@@ -82,7 +94,8 @@ const struct gtm_fallback_conf *gtm_transfers_fallback(const struct gtm_conf *gt
 		if (steer->overrides[i].strict)
 			return NULL;
 	}
-	return fallback && fallback->n_addresses ? fallback : NULL;
+	return fallback && has_ipv4_address(fallback->addresses, fallback->n_addresses) ? fallback
+											: NULL;
 }
 
 region_set gtm_transfers_regions(const struct steer_name_conf *name)

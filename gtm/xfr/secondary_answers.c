@@ -141,7 +141,7 @@ static void find_name_answer(struct answer_walk *walk, size_t index,
 	const struct steer_row *row = &table->rows[index];
 	uint64_t best = UINT64_MAX;
 
-	if (name->n_fallback && !name->n_fences) {
+	if (gtm_transfers_use_fallback(name)) {
 		add_secondary_addrs(walk, name->fallback, name->n_fallback, answer);
 		return;
 	}
@@ -156,8 +156,11 @@ static void find_name_answer(struct answer_walk *walk, size_t index,
 		if (secondary_rank(name, row, i) == best)
 			add_secondary_site(walk, &row->sites[name->regions[i]], answer);
 	}
-	if (best == UINT64_MAX)
-		note_empty_regions(walk, name, answer);
+	if (best != UINT64_MAX)
+		return;
+	note_empty_regions(walk, name, answer);
+	if (!name->n_fences)
+		add_secondary_addrs(walk, name->fallback, name->n_fallback, answer);
 }
 
 static void *take_zeroed(struct arena *arena, size_t len)

@@ -97,6 +97,7 @@ def test_a_secondary_has_every_kind_of_name_and_follows_it(site, resolver, progr
     gtm, = (site.sign(denial) if denial else site).gtms
     if not is_dynamic:
         del gtm.zone["update"]
+    gtm.config["fallback"] = {full("all"): ["2001:db8::9"], full("fenced"): [EU]}
     gtm.write_zone(f"@ ALIAS {LB}.\n*.wild ALIAS first\n")
     gtm.zone["steer"] += [steered("first"), steered("all", "all"), steered("near", "nearest"),
                           steered("canary", "weighted", weights={"eu": 1, "us": 99}),
