@@ -137,23 +137,6 @@ static void warn_health(struct conf *conf, const struct gtm_conf *gtm,
 			  "`verify` has no effect without TLS: use `scheme: https`, or remove it");
 }
 
-static void warn_fallback(struct conf *conf, const struct gtm_conf *gtm,
-			  const struct steer_conf *all, const struct steer_name_conf *name)
-{
-	const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, name->name);
-	bool is_missed = false;
-
-	for (size_t i = 0; fallback && i < name->n_regions; i++)
-		is_missed |= steer_site_may_have(all, name, name->regions[i], STEER_A);
-	for (size_t i = 0; fallback && i < fallback->n_addresses; i++)
-		is_missed &= addr_ip(&fallback->addresses[i]).len != 4;
-	if (is_missed)
-		conf_warn(conf, &fallback->addresses,
-			  "the `fallback` of %s has no IPv4 address, so the zone's secondaries "
-			  "answer A queries with NODATA: add one",
-			  name->name);
-}
-
 static void warn_steer(struct conf *conf, const struct gtm_conf *gtm,
 		       const struct gtm_steer_conf *steer)
 {
@@ -434,8 +417,6 @@ int conf_warnings_add(struct conf *conf, const struct gtm_conf *gtm,
 			warn_weights(conf, &zone->steer[k], &steering->conf, name);
 			warn_ipv6_only(conf, &zone->steer[k], &steering->conf, name);
 			warn_health(conf, gtm, &zone->steer[k]);
-			if (gtm_zone_allows_transfers(zone))
-				warn_fallback(conf, gtm, &steering->conf, name);
 			if (!has_warned_of_nearest)
 				has_warned_of_nearest =
 					warn_nearest(conf, gtm, &zone->steer[k], name,

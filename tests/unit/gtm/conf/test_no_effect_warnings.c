@@ -159,7 +159,6 @@ static void settings_without_effect_are_named(void **state)
 		{ NULL, .steer = "policy: nearest, regions: [a]" },
 		{ "missing cannot be read: No such", .top = "geography: {database: missing}" },
 		{ "is not a MaxMind DB", .top = "geography: {database: zone}" },
-		{ "A queries with NODATA", .zone = "secondaries: [192.0.2.53]", .top = "fallback: {www.x.test: ['fd00::1']}" },
 		{ "192.0.2.8 is used only", .zone = "secondaries: [192.0.2.53]", .top = "fallback: {www.x.test: [192.0.2.1]}",
 		  .dns = "notify_source: [192.0.2.7, 'fd00::7', 192.0.2.8]" },
 		{ NULL, .zone = KEYS("algorithm: 13") },
