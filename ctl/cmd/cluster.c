@@ -308,7 +308,7 @@ const struct command command_cluster = {
 		  "Revokes a member or an operator key, by name or id, with the tokens that it created. "
 		  "For a GTM, also replaces the issuer key and revokes the used GTM tokens. "
 		  "Prints which members have "
-		  "confirmed, and what was exposed. Given an issuer's id, revokes every member whose "
+		  "confirmed, and what was exposed. Exits with 1 unless all have. Given an issuer's id, revokes every member whose "
 		  "certificate the issuer signed. Needs the cluster key in DIRECTORY and a connection "
 		  "to a member that stays." }),
 	.options = COMMAND_FORMS(
