@@ -27,10 +27,11 @@ NGINX_SETTINGS = "SecResponseBodyAccess Off\nSecRequestBodyLimit 13107200\nSecRe
 
 def builtin_rules() -> str:
     """The rules that the edge loads before the CRS, from the string literals in its source."""
-    source = (ROOT / "edge/guard/waf_rule_files.c").read_text()
-    score = re.findall(r"#define SCORE_CRITICAL(.*?)\n\n", source, re.DOTALL)[0]
+    source = "".join((ROOT / "edge/guard" / name).read_text() for name in ("waf_upload.h", "waf_rule_files.c"))
     arrays = "".join(re.findall(r"char (?:basics|core_defaults)\[\] =(.*?);\n\n", source, re.DOTALL))
-    return "".join(map(ast.literal_eval, re.findall(r'"(?:\\.|[^"\\])*"', arrays.replace("SCORE_CRITICAL", score))))
+    for name, text in re.findall(r"#define (\w+)((?:.*\\\n)*.*)", source):
+        arrays = arrays.replace(name, text)
+    return "".join(map(ast.literal_eval, re.findall(r'"(?:\\.|[^"\\])*"', arrays)))
 
 
 @functools.cache
