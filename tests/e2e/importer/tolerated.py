@@ -130,7 +130,8 @@ def is_forward_auth(d: Difference) -> bool:
         return False
     is_sign_in = d.is_header("cache-control") and d.ours.status // 100 == 3 and d.actual == ["no-store"]
     is_failure = d.part == "status" and (d.expected, d.actual) == (500, 503) and not d.theirs.received
-    return is_sign_in or is_failure or (d.is_header("set-cookie") and d.expected is None)
+    is_dotdot = "/../" in urllib.parse.unquote(d.theirs.request.url) and d.ours.status == 400 and not d.ours.received
+    return is_sign_in or is_failure or is_dotdot or (d.is_header("set-cookie") and d.expected is None)
 
 
 def is_ambiguous_path(d: Difference) -> bool:
