@@ -208,8 +208,9 @@ static void presigned_zones_need_valid_signatures(void **state)
 	assert_int_equal(small_file_path(directory, "more", path), 0);
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		assert_int_equal(small_file_write_nosync(path, span_str(rows[i][0]), 0600), 0);
-		check_row(
-			&(struct row){ rows[i][1], .more_zones = "{name: y.test, file: signed}" });
+		check_row(&(struct row){ rows[i][1],
+					 strstr(or_empty(rows[i][1]), "no RRSIG") != NULL,
+					 .more_zones = "{name: y.test, file: signed}" });
 	}
 }
 
