@@ -12,7 +12,7 @@ from program import Program
 US, EU, STATIC = "127.0.9.1", "127.0.9.2", "192.0.2.1"
 IRISH, BRITISH = "20.0.0.0/24", "30.0.0.0/24"
 HEAD = "$TTL 60\n@ SOA ns.example.net. h.example.net. 1 60 60 60 60\n@ NS ns.example.net.\n"
-SIGNED = "@ RRSIG SOA 13 2 60 20900101000000 20200101000000 1 test. AAAA\n"
+SIGNED = "".join(f"@ RRSIG {rdtype} 13 2 60 20900101000000 20200101000000 1 test. AAAA\n" for rdtype in ("SOA", "NS"))
 TO_A = "TYPE65401 \\# 3 016100"
 TO_ITSELF = "TYPE65401 \\# 13 " + b"\1x\4loop\4test\0".hex()
 PASSWORD_HASH = "$apr1$salt$VEpBc9VHGUKwI9.yg13Iu0"  # of "secret"
