@@ -136,7 +136,7 @@ static void scan_included_file(struct include_scan *scan, size_t i, enum include
 static void scan_include(struct include_scan *scan, size_t parent, const char *written,
 			 unsigned depth)
 {
-	const char *from = scan->bundle->files[parent].path, *end;
+	const char *from = scan->bundle->files[parent].path;
 	enum include_kind kind = strstr(written, "${") ? INCLUDED_BY_SOME : scan->kinds[parent];
 	char pattern[BUNDLE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf path;
@@ -144,10 +144,10 @@ static void scan_include(struct include_scan *scan, size_t parent, const char *w
 	buf_init(&path, PATH_MAX);
 	buf_add(&path, span_of(from, (size_t)(basename(from) - from)));
 	for (const char *at = written; *at; at++) {
-		bool is_reference = at[0] == '$' && at[1] == '{' && (end = strchr(at, '}'));
+		const char *end = at[0] == '$' && at[1] == '{' ? strchr(at, '}') : NULL;
 
-		buf_add_byte(&path, is_reference ? '*' : (uint8_t)*at);
-		at = is_reference ? end : at;
+		buf_add_byte(&path, end ? '*' : (uint8_t)*at);
+		at = end ?: at;
 	}
 	if (written[0] == '/' || !secret_ref_file_name(buf_span(&path), pattern, sizeof(pattern)))
 		return;
