@@ -300,17 +300,17 @@ void waf_result_fini(struct waf_result *result)
 int waf_engine_new(const struct waf_conf *conf, struct waf_engine **ret_engine,
 		   struct guard_warnings *warnings, const void **ret_place, char *reterr)
 {
-	struct waf_engine *engine = OBJ_NEW(struct waf_engine, WAF_ENGINE_KIND);
+	const struct waf_lib *lib = waf_lib_load(on_waf_match, reterr);
 
-	if (!engine)
-		return err_new(-ENOMEM);
-	arena_init(&engine->names, MAX_NAMES_BYTES);
-	engine->lib = waf_lib_load(on_waf_match, reterr);
-	if (!engine->lib) {
+	if (!lib) {
 		*ret_place = conf;
-		waf_engine_free(engine);
 		return err_new(-ENOTSUP);
 	}
+	struct waf_engine *engine = OBJ_NEW(struct waf_engine, WAF_ENGINE_KIND);
+	if (!engine)
+		return err_new(-ENOMEM);
+	engine->lib = lib;
+	arena_init(&engine->names, MAX_NAMES_BYTES);
 	int r = waf_init_redaction(engine, conf);
 	if (r == 0)
 		r = waf_ruleset_new(engine->lib, &engine->set, conf, warnings, ret_place, reterr);
