@@ -5,11 +5,14 @@ from urllib.parse import quote
 
 import pytest
 
+from bound_site import fetch, service
 from clients import curl
 from cluster import WWW
+from managed_cluster import ManagedCluster
 from need import need_waf
 from one_edge import OneEdge
 from program import run_tool
+from wait import until
 
 RULES = r"""
 SecRuleEngine DetectionOnly
@@ -78,3 +81,28 @@ def test_an_invalid_pattern_is_an_error(edge, rule):
     text = run_tool("meridian-edge", "--check", edge.program.path, status=78)
     (edge.program.folder / "own.conf").write_text(RULES)
     assert "own.conf: invalid regular expression" in text and "evil" in text
+
+
+@pytest.mark.usefixtures("edge")  # skips without a WAF
+def test_a_stored_revision_with_an_invalid_pattern_loads_and_refuses(tmp_path):
+    cluster = ManagedCluster(tmp_path)
+    cluster.add_region("eu-west", 1)
+    cluster.add_gtm("gtm-1")
+    member, file = cluster.edges["eu-west-1"], cluster.files["edge.yaml"]
+    at = file["listeners"][0]["address"].replace("${node.address}", member.config["node"]["addresses"][0])
+    try:
+        cluster.deploy()
+        cluster.files["own.conf"] = 'SecRule ARGS "@rx (evil" "id:1,phase:2,deny"\n'
+        file["guards"] = [{"name": "waf", "waf": {"core_rules": False, "rules": ["own.conf"]}}]
+        file["services"] += [service("guarded", ["guarded.test"], guards=["waf"]), service("open", ["open.test"])]
+        cluster.set_version("2")
+        assert "invalid regular expression" in cluster.apply(status=78)
+        member.shut_down()
+        cluster.await_members(["gtm-1"])
+        cluster.apply("--stage-wait", "0s", "--force")  # no edge checks it
+        member.start()
+        until(lambda: cluster.versions() == {"2"}, "the edge loads the stored revision")
+        assert [fetch(at, "/", host=host).status for host in ("guarded.test", "open.test")] == [403, 200]
+        assert "own.conf" in str(cluster.status(member.name)["invalid_entries"])
+    finally:
+        cluster.stop()
