@@ -173,7 +173,11 @@ int cache_rules_new(const struct cache_rules_conf *conf, struct cache *store,
 	rules->conf = conf;
 	rules->store = store ? cache_ref(store) : NULL;
 	rules->valid = calloc(conf->n_valid + 1, sizeof(*rules->valid));
-	int r = rules->valid ? compile_cache_conditions(rules, reterr) : err_new(-ENOMEM);
+	if (!rules->valid) {
+		cache_rules_free(rules);
+		return err_new(-ENOMEM);
+	}
+	int r = compile_cache_conditions(rules, reterr);
 	for (size_t i = 0; r == 0 && i < conf->n_valid; i++) {
 		if (parse_status_ttl(&conf->valid[i], &rules->valid[i]))
 			continue;
