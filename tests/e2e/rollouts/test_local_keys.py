@@ -73,3 +73,11 @@ def test_a_removal_is_refused_while_the_local_file_would_keep_the_key(cluster):
     edge.write_config()
     cluster.apply()
     assert "old.test" not in cluster.ctl(EDGE, "config", "show")
+
+
+def test_a_member_without_its_link_starts_and_loads_the_revision(cluster):
+    edge = cluster.edges[EDGE]
+    edge.shut_down()
+    (edge.folder / "state/rollout/current").unlink()
+    edge.start()
+    until(lambda: cluster.versions() == {"4"}, "the edge runs the revision", 60, 0.2)
