@@ -149,6 +149,9 @@ static enum guard_outcome on_forward_auth_response(struct guard_request *req,
 	unsigned status = response ? response->status : 0;
 
 	if (status / 100 == 2) {
+		/* The service may have taken the URI `/public/../admin` for a public path. */
+		if (uri_path_has_dotdot(req->info->request->path))
+			return guard_refuse(req, auth->label, REASON_GUARD_BAD_PATH);
 		if (forward_auth_identify(auth->conf, req, response) < 0 ||
 		    forward_auth_copy_headers(req, response, SPAN_LIT("Set-Cookie")) < 0)
 			return guard_refuse(req, auth->label, REASON_CLIENT_HEAD_LARGE);
@@ -171,9 +174,6 @@ static enum close_reason forward_auth_address(const struct forward_auth *auth,
 
 	if (r != HTTP_HOST_OK)
 		return r < 0 ? REASON_CLIENT_HEAD_LARGE : REASON_CLIENT_MALFORMED;
-	/* The service could take the X-Forwarded-Uri `/public/../admin` for a public path. */
-	if (uri_path_has_dotdot(req->info->request->path))
-		return REASON_GUARD_BAD_PATH;
 	if (!auth->path || var_constant(auth->path, &subrequest->target))
 		return REASON_DONE;
 	struct span target =

@@ -123,7 +123,8 @@ def forwarded(site: Site, target: str, host: str = "other", **headers: str) -> s
     """The target that the origin receives for a request."""
     before = len(site.origin.seen)
     fetch(site.at["public"], target, host=host, **headers)
-    return site.origin.seen[-1].line.split(" ")[1] if len(site.origin.seen) > before else None
+    targets = [seen.line.split(" ")[1] for seen in site.origin.seen[before:]]
+    return next((received for received in targets if received != "/verify"), None)
 
 
 def spell(rng: random.Random) -> str:
