@@ -443,6 +443,16 @@ void routes_check(struct conf *conf, const struct edge_conf *edge,
 		conf_error(conf, &service->routes, "expected at least one route");
 }
 
+/* The lookup reads `is_closed` from the configuration, so a compiled route may still be closed. */
+static void route_conf_close(const struct edge_conf *edge, const struct route_conf *route)
+{
+	for (size_t i = 0; i < edge->n_services; i++) {
+		for (size_t k = 0; k < edge->services[i].n_routes; k++)
+			edge->services[i].routes[k].is_closed |=
+				&edge->services[i].routes[k] == route;
+	}
+}
+
 #define IS_COVERED                                                                                 \
 	"this route can never match: the route on line %u takes precedence for all of its "        \
 	"requests"
@@ -456,8 +466,7 @@ static void covered_route_report(struct conf *conf, const void *place, const str
 		conf_warn(conf, place, IS_COVERED, line);
 	else if (conf_refuse(conf, place, "that route refuses every request",
 			     IS_COVERED ", and lacks its guards", line))
-		((struct route_conf *)(uintptr_t)by->conf)->is_closed =
-			true; /* not yet published */
+		route_conf_close(conf_root(conf), by->conf);
 }
 
 static void on_unreachable_route(void *arg, enum route_shadow reason, const void *place,
