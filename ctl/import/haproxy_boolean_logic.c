@@ -385,7 +385,7 @@ static const char *cookie_line_regex(struct import *import, const struct hap_tes
 static bool is_plain_test(const struct hap_test *test)
 {
 	return test->n_patterns == 1 && test->method <= HAP_BEG && !test->sample.ignores_case &&
-	       !test->sample.is_list;
+	       !test->sample.is_list && !strchr(test->patterns[0], '*');
 }
 
 /* A route's `path` sees the normalized path, and refuses what looks like a mistake. Such a test
@@ -399,7 +399,8 @@ static bool fits_route_path(const struct hap_test *test)
 		if (test->method <= HAP_BEG && pattern[0] != '/')
 			return false;
 		if (test->method != HAP_REG &&
-		    (strpbrk(pattern, "?\\{([$") || strstr(pattern, "..") || strstr(pattern, "/:")))
+		    (strpbrk(pattern, "?\\{([$") || strstr(pattern, "..") ||
+		     span_ends(span_str(pattern), SPAN_LIT("/.")) || strstr(pattern, "/:")))
 			return false;
 		for (size_t k = 0; k < ARRAY_LEN(raw); k++) {
 			if (strstr(pattern, raw[k]))
@@ -413,7 +414,7 @@ static void write_path(struct import *import, const struct hap_test *test, json_
 {
 	const char *pattern = test->patterns[0];
 
-	if (is_plain_test(test) && !strpbrk(pattern, "*# "))
+	if (is_plain_test(test) && !strpbrk(pattern, "# "))
 		tree_set_text(route, test->method == HAP_STR ? "path.exact" : "path.prefix",
 			      pattern);
 	else

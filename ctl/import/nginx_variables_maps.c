@@ -352,6 +352,14 @@ const char *nginx_next_variable(struct nginx *nginx, const char **text)
 	return import_copy(nginx->import, span_of(name, (size_t)(*text - name)));
 }
 
+/* The edge refuses a bare $query_string, which means the whole query in nginx. */
+static const char *parameter_template(struct nginx *nginx, const char *parameter)
+{
+	return strcmp(parameter, "string") == 0
+		       ? "${query_string}"
+		       : import_printf(nginx->import, "$query_%s", parameter);
+}
+
 /* $args, $is_args and $arg_NAME, which follow rewrites; NULL for other names. */
 static const char *query_variable(struct nginx *nginx, const char *query, const char *name)
 {
@@ -362,9 +370,8 @@ static const char *query_variable(struct nginx *nginx, const char *query, const 
 	if (strcmp(name, "is_args") != 0 && strncmp(name, "arg_", strlen("arg_")) != 0)
 		return NULL;
 	if (is_clients)
-		return name[0] == 'i'
-			       ? "$is_args"
-			       : import_printf(nginx->import, "$query_%s", name + strlen("arg_"));
+		return name[0] == 'i' ? "$is_args"
+				      : parameter_template(nginx, name + strlen("arg_"));
 	if (!query[0])
 		return "";
 	if (name[0] == 'a')
