@@ -9,7 +9,7 @@ static void hosts_that_a_ca_refuses_are_reported(void **state)
 	(void)state;
 	static const struct report_row rows[] = {
 		{ "hosts: [a.test]", "no HTTP listener without `tls`", false },
-		{ "hosts: [192.0.2.1]", "is an IP address", false },
+		{ "hosts: [192.0.2.1]", "is an IP address", true },
 	};
 
 	reports_assert(
