@@ -470,8 +470,10 @@ static int purge_url_or_prefix(const struct edge_config *config, const struct ed
 		arena_take(arena, (config->edge->n_listeners + 1) * sizeof(const struct service *));
 	struct http_head head;
 	struct match_request request = { .head = &head, .arena = arena };
-	int r = services ? parse_purge_url(purge->text, arena, &head, reterr) : err_new(-ENOBUFS);
 
+	if (!services)
+		return err_new(-ENOBUFS);
+	int r = parse_purge_url(purge->text, arena, &head, reterr);
 	if (r == 0)
 		r = regex_scratch_new(REGEX_MAX_STEPS, &request.scratch);
 	if (r != 0)

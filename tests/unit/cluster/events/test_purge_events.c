@@ -319,6 +319,35 @@ static void strict_one_doubts_while_it_hears_no_other_region(void **state)
 	events_free(stage.events);
 }
 
+static void dead_peers_mean_isolation_only_without_a_gtm(void **state)
+{
+	static const struct {
+		bool is_remote, sees_gtm, sees_remote_gtm, is_isolated;
+	} cases[] = {
+		{ false, false, false, true },
+		{ false, true, false, false },
+		{ true, true, false, true },
+		{ true, true, true, false },
+	};
+	struct stage stage;
+
+	(void)state;
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		const struct events_member dead = { .id = other, .is_remote = cases[i].is_remote };
+
+		stage_open(&stage, 0, 0);
+		stage.conf.isolation_ms = events_conf_default.isolation_ms;
+		step(&stage, &(struct events_event){ .kind = EVENTS_MEMBERS,
+						     .members = &dead,
+						     .n_members = 1,
+						     .sees_gtm = cases[i].sees_gtm,
+						     .sees_remote_gtm = cases[i].sees_remote_gtm });
+		tick(&stage, 11000);
+		assert_int_equal(stage.did.n_tasks, cases[i].is_isolated);
+		events_free(stage.events);
+	}
+}
+
 static void who_asks_gets_what_is_kept_and_is_told_what_is_not(void **state)
 {
 	struct stage stage;
@@ -577,6 +606,7 @@ int main(void)
 		cmocka_unit_test(our_own_lost_memory_is_admitted),
 		cmocka_unit_test(hearsay_is_doubted_once_and_no_more),
 		cmocka_unit_test(strict_one_doubts_while_it_hears_no_other_region),
+		cmocka_unit_test(dead_peers_mean_isolation_only_without_a_gtm),
 		cmocka_unit_test(who_asks_gets_what_is_kept_and_is_told_what_is_not),
 		cmocka_unit_test(many_at_once_come_in_several_steps),
 		cmocka_unit_test(what_an_earlier_life_said_is_still_kept),
