@@ -197,6 +197,7 @@ def test_an_evicted_gtm_admits_no_member_and_the_others_stay(site):
     site.start("gtm-2", "gtm-3")
     assert "evicted" in site.ctl("status", at="gtm-2", status=FORBIDDEN)
     late = site.token("edge", at="gtm-2", key="old-ca/operator")
+    until(lambda: "gtm-3" in alive_at("gtm-2"), "gtm-2 can name gtm-3 as a seed")
     site.join("edge-8", late, at="gtm-2")
     until(lambda: len(page("gtm-3", "/tokens")["tokens"]) == 5, "gtm-3 has the token")
     site.stop("gtm-2")

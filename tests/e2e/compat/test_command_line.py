@@ -65,7 +65,7 @@ def test_every_subcommand_accepts_its_options(tmp_path):
     assert len(lines) >= (130 if since("0.2.0") else 90)
     released = {line: exit_code(RELEASED, line, tmp_path) for line in lines}
     assert [line for line, code in released.items() if code == USAGE] == []
-    assert {line: exit_code(CURRENT, line, tmp_path) for line in lines} == released
+    assert {line: exit_code(CURRENT, line, tmp_path) for line in lines} == released | {"pool save": USAGE}  # removed in 0.5.0
 
 
 def test_a_lost_subcommand_or_option_is_detected(tmp_path):

@@ -37,12 +37,17 @@ CHANGED_IN_0_4_0 = {GTM: {"steering.errors.hold": ("1m", "10s"),
                           "steering.health.return_after": ("30s", "10s"),
                           "steering.health.slow_start": ("90s", "30s")}}
 CHANGED_IN_0_5_0 = {
-    EDGE: {"forwarded.client_from": ("any", "x_forwarded_for"),
+    EDGE: {"access_log.truncate_addresses": ("false", ""),
+           "purge.strict": ("0s", "false"),
+           "services.routes.cache.max_object": ("64MiB", ""),
+           "timeouts.drain_notice": ("5s", ""),
+           "forwarded.client_from": ("any", "x_forwarded_for"),
            "services.hide_server": ("false", ""),
            "services.routes.hide_server": ("false", ""),
            "services.routes.rewrite.redirects": ("true", "")},
     GTM: {"dns.zones.steer.probe.(value)": ("true", ""),
           "dns.zones.steer.endpoints.(value).probe.(value)": ("true", "")}}
+WIDENED_IN_0_5_0 = ["purge.strict"]  # a duration or a boolean
 # Derived defaults for cases that had none: a cloud region's location, and the host of a wildcard or a `target`.
 DERIVED_IN_0_3_0 = {GTM: {"regions.location": ("", "`eu-west-1`"), "dns.zones.steer.probe.host": ("", "`probe` `target`")}}
 
@@ -126,7 +131,8 @@ def test_every_key_accepts_its_released_values(program):
     assert len(released) >= MIN_KEYS[program]
     assert sum(len(key.limits) == 2 for key in released.values()) >= MIN_KEYS[program] / 5
     assert sum(len(key.choices) for key in released.values()) >= MIN_KEYS[program] / 5 or program == "rollout"
-    assert breaks(released, parse(reference(CURRENT, program))) == set()
+    assert breaks(released, parse(reference(CURRENT, program))) == {
+        f"{path}: type changed" for path in WIDENED_IN_0_5_0 if path in released}
 
 
 EDITS_OF_THE_RELEASE = [

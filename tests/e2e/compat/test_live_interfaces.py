@@ -238,5 +238,6 @@ def test_every_admin_route_exists(sites, name):
     assert len(routes) >= 25
     expected = {route: route_status(released, *route) for route in routes}
     assert None not in expected.values()
-    assert {route: route_status(current, *route) for route in routes} == expected
+    assert {route: route_status(current, *route) for route in routes} == expected | {
+        route: None for route in routes if route == ("POST", "/pools/save")}  # removed in 0.5.0
     assert route_status(current, "GET", "/removed") is route_status(current, "DELETE", "/status") is None

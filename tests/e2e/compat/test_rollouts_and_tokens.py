@@ -21,7 +21,7 @@ FORBIDDEN = 77
 # The edges and GTMs answer with the text that replaces MARK.
 FILES = {
     "rollout.yaml": "wait: 0s",
-    "edge.yaml": 'listeners: [{name: http, address: "${node.address}:8080"}]',
+    "edge.yaml": 'listeners: [{name: http, address: "${node.address}:8080"}]\ntimeouts: {drain_notice: 0s}',
     "regions/eu-west/edge.yaml": "services: [{name: web, routes: [{respond: {body: MARK}}]}]",
     "gtm.yaml": 'dns: {listen: "${node.address}:5353", zones: [{name: example.test, file: zones/main}]}',
     "zones/main": "$TTL 60\n@ SOA ns hostmaster 1 7200 900 1209600 60\n@ NS ns\nns A 127.0.53.1\n@ TXT MARK",

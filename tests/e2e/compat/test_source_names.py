@@ -9,6 +9,8 @@ import pytest
 
 from versions import CURRENT, RELEASED, Version, only_if, since
 
+REMOVED_IN_0_5_0 = {"zone.unsteered"}  # its configuration is refused
+
 STRING = r'"(?:[^"\\\n]|\\.)*"'
 TOKEN = re.compile(rf"/\*.*?\*/|//[^\n]*|'(?:[^'\\]|\\.)+'|{STRING}|[(){{}}]", re.S)
 NOT_PRODUCT = {"tests", "build", "docs", "deploy", "state"}
@@ -60,7 +62,7 @@ def released_json_fields() -> set[str]:
     (released_json_fields, keys, 300, "room_rps"),
 ], ids=["log events", "JSON fields"])
 def test_every_released_name_is_in_the_source(released, current, minimum, example):
-    names, text = released(), source(CURRENT)
+    names, text = released() - REMOVED_IN_0_5_0, source(CURRENT)
     assert len(names) >= minimum, len(names)
     assert names - current(text) == set()
     assert names - current(text.replace(f'"{example}"', f'"renamed" /* "{example}" */')) == {example}
@@ -72,4 +74,4 @@ def test_every_documented_log_event_is_still_documented():
     released, current = (set(re.findall(r"^\| `(\S+)` \|", (version.source / "docs/reference/log-events.md").read_text(), re.M))
                          for version in (RELEASED, CURRENT))
     assert len(released) >= 300
-    assert released - current == set()
+    assert released - current - REMOVED_IN_0_5_0 == set()

@@ -163,5 +163,6 @@ def test_the_cluster_key_admits_and_evicts_and_an_eviction_stays_in_force(cluste
     cluster.admit(cluster.evicted.name, "eu-west", "edge", CURRENT)
     CURRENT.start(cluster.evicted)
     until(lambda: cluster.evicted.name in cluster.members_seen_by(cluster.gtm), "it joins with a new identity")
-    CURRENT.ctl(cluster.gtm, "cluster", "evict", cluster.keys, cluster.evicted.name)
+    assert f"{cluster.evicted.name} is evicted" in CURRENT.run(
+        CTL, "cluster", "evict", cluster.keys, cluster.evicted.name, "--admin", "unix:" + cluster.gtm.config["admin"]["socket"]).stdout
     until(lambda: cluster.evicted.name not in cluster.members_seen_by(cluster.gtm), "the longer list is accepted")
