@@ -43,9 +43,13 @@ bool route_respell_captures(const struct route *route, const struct match_reques
 	if (!route->regex || path.at == sent.at || !span_starts(sent, SPAN_LIT("/")) ||
 	    !keeps_spelling(route->conf, sent))
 		return true;
-	struct span *values = arena_take(request->arena, captures->n * sizeof(*values));
+	struct span *values = arena_take(request->arena, 2 * captures->n * sizeof(*values));
 	if (!values)
 		return false;
+	struct span *as_sent = values + captures->n;
+	/* `^/old(/.*)` must not capture "%2F@evil.test". */
+	if (regex_match(route->regex, request->scratch, sent, as_sent) != REGEX_MATCH)
+		return true;
 	memcpy(values, captures->values, captures->n * sizeof(*values));
 	if (regex_match(route->regex, request->scratch, path, values) != REGEX_MATCH)
 		return false;
@@ -53,11 +57,13 @@ bool route_respell_captures(const struct route *route, const struct match_reques
 		if (!values[i].at)
 			continue;
 		size_t from = (size_t)(values[i].at - path.at), to = from + values[i].len;
+		size_t begin = path_sent_offset(sent, span_first(path, from));
 		size_t end =
 			to == path.len ? sent.len : path_sent_offset(sent, span_first(path, to));
+		bool is_same_part =
+			as_sent[i].at == sent.at + begin && as_sent[i].len == end - begin;
 
-		values[i] = span_from(span_first(sent, end),
-				      path_sent_offset(sent, span_first(path, from)));
+		values[i] = is_same_part ? as_sent[i] : captures->values[i];
 	}
 	captures->values = values;
 	return true;

@@ -29,8 +29,8 @@ enum close_reason route_select(const struct service *service, struct match_reque
  * is that of the selection. */
 const struct http_head *route_rewrite_input(const struct route *route, const struct http_head *head,
 					    struct span path, struct arena *arena);
-/* Gives the path's captures the client's spelling, if the route's `rewrite` keeps it too.
- * Conditions and guards see the normalized ones. False: the arena is full. */
+/* Gives the path's captures the client's spelling, if the route's `rewrite` keeps it too and
+ * the group accepts it. Conditions and guards see the normalized ones. False: the arena is full. */
 bool route_respell_captures(const struct route *route, const struct match_request *request,
 			    struct request_captures *captures);
 

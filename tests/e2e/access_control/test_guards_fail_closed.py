@@ -113,6 +113,8 @@ def site(tmp_path_factory):
                 proxies("/large", guards=["large"]), proxies("/asks", guards=["asks"]),
                 {"path": "/route", "match": {"query": [{"name": "debug", "value": "on"}]}, **FORBIDDEN},
                 proxies("/git/", rewrite={"prefix": "/"}), proxies({"regex": "^/s3/([^/]+)/(.*)$"}, rewrite={"path": "/$capture_2"}),
+                {"path": {"regex": "^/old(/.*)$"}, "redirect": {"location": "https://new.test$capture_1"}},
+                {"path": {"regex": "^/to/+([a-z]+)/"}, "redirect": {"location": "https://$capture_1.test/"}},
                 proxies({"regex": "^/caf%C3%A9/a%20b"}, guards=["deny"]), proxies({"regex": "^/own/[a-z0-9%]+$"}, guards=["deny"])),
     ], guards=GUARDS, maps=[{"name": "admin", "from": "$path", "prefix": {"/app/admin/": "1"}},
                             {"name": "banned", "from": "$header_x_probe", "regex": {BANNED: "1"}}]) as site:
@@ -165,9 +167,16 @@ def test_applications_get_their_own_spellings(site, path):
 
 @pytest.mark.parametrize("path, received", [
     ("/git/api/group%2Fproject", "/api/group%2Fproject"), ("//%67it/a//b", "/a//b"), ("/git/a/../b", "/b"),
-    ("/s3/bucket/a//b%2Bc%2F/", "/a//b%2Bc%2F/"), ("/./s%33//bucket/a/./b", "/a/./b")])
+    ("/s3/bucket/a//b%2Bc%2F/", "/a//b%2Bc%2F/"), ("/s3/%62ucket/a/./b", "/a/./b")])
 def test_a_rewrite_keeps_the_spelling_of_the_rest(site, path, received):
     assert forwarded(site, path) == received
+
+
+@pytest.mark.parametrize("path, location", [
+    ("/old%2F@evil.test/", "https://new.test/@evil.test/"), ("/old/a%2Fb", "https://new.test/a%2Fb"),
+    ("/to/./%61bc/", "https://abc.test/"), ("/to//abc/", "https://abc.test/")])
+def test_a_capture_has_only_text_that_its_group_accepts(site, path, location):
+    assert fetch(site.at["public"], path, host="other").headers["Location"] == location
 
 
 @pytest.mark.parametrize("target", ["/caf%C3%A9/a%20b", "/caf%c3%a9/%61%20b", "/rule?%64ebug=on", "/rule?debug=%6Fn", "/route?de%62ug=o%6e",
