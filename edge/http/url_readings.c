@@ -136,9 +136,9 @@ bool url_is_ambiguous(const struct http_head *head, bool with_query)
 	for (size_t i = 1; i < path.len; i++) {
 		uint8_t byte = path.at[i];
 
-		if (byte > '\\') /* lower case */
+		if (byte > '\\' && byte < 0x80) /* lower case */
 			continue;
-		if (byte == '%' || byte == ';' || byte == '\\' ||
+		if (byte >= 0x80 || byte == '%' || byte == ';' || byte == '\\' ||
 		    ((byte == '/' || byte == '.') && path.at[i - 1] == '/'))
 			return true;
 	}

@@ -18,6 +18,7 @@ static void each_combination_is_read(void **state)
 {
 	static const char *const rows[][2] = {
 		{ "/%61/.b", "/a/.b " },
+		{ "/caf\xc3\xa9", "/caf%C3%A9 " },
 		{ "//a/", "/a/ //a/ " },
 		{ "/a/../..", "/ /a/../.. " },
 		{ "/a%2Fb/../c", "/a/c /a/b/../c /c /a%2Fb/../c " },
