@@ -199,6 +199,12 @@ static inline size_t http_find_target_end(struct span s, size_t from)
 	HTTP_FIND(s, from, http_lane_not_target(lane), !http_char_is(s.at[at], HTTP_CHAR_TARGET));
 }
 
+/* Skips letters, digits and '-'. */
+static inline size_t http_find_not_name(struct span s, size_t from)
+{
+	HTTP_FIND(s, from, http_lane_not_name(lane), !http_char_is(s.at[at], HTTP_CHAR_NAME));
+}
+
 static inline size_t http_find_cr(struct span s, size_t from)
 {
 	HTTP_FIND(s, from, http_lane_equal(lane, '\r'), s.at[at] == '\r');

@@ -5,6 +5,7 @@
 #include "edge/http/path_normalize.h"
 
 #include "core/base/error.h"
+#include "edge/http/http_char.h"
 #include "edge/http/uri_escape.h"
 
 static int path_hex_digit(uint8_t byte)
@@ -18,7 +19,7 @@ static int path_hex_digit(uint8_t byte)
 /* A normal path has no escapes, and no segment that is empty or starts with a dot. */
 static bool path_is_normal(struct span path)
 {
-	for (size_t i = 0; i < path.len; i++) {
+	for (size_t i = 0; i < path.len; i = http_find_not_name(path, i + 1)) {
 		if (path.at[i] == '%' || path.at[i] == '\0')
 			return false;
 		if (path.at[i] == '/' && i + 1 < path.len &&

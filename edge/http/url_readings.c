@@ -8,6 +8,7 @@
 #include <ctype.h>
 
 #include "core/base/error.h"
+#include "edge/http/http_char.h"
 #include "edge/http/uri_escape.h"
 
 enum {
@@ -133,11 +134,9 @@ bool url_is_ambiguous(const struct http_head *head, bool with_query)
 
 	if (!span_starts(path, SPAN_LIT("/")))
 		return false;
-	for (size_t i = 1; i < path.len; i++) {
+	for (size_t i = 1; i < path.len; i = http_find_not_name(path, i + 1)) {
 		uint8_t byte = path.at[i];
 
-		if (byte > '\\' && byte < 0x80) /* lower case */
-			continue;
 		if (byte >= 0x80 || byte == '%' || byte == ';' || byte == '\\' ||
 		    ((byte == '/' || byte == '.') && path.at[i - 1] == '/'))
 			return true;
