@@ -51,13 +51,6 @@ static void condition_list_close(const struct rule_check *check, const void *lis
 
 /* ---- texts that look like patterns ---- */
 
-static bool text_is_ascii(const char *text)
-{
-	while (*text && isascii(*text))
-		text++;
-	return !*text;
-}
-
 /* A glob, a regular expression, or a placeholder such as "/{id}" or "/:id". */
 static bool looks_like_pattern(const char *path)
 {
@@ -130,21 +123,6 @@ void regex_syntax_warn(struct conf *conf, const char *const *regex)
 
 /* ---- headers, query parameters, cookies and variables ---- */
 
-static bool query_has_mistake(const struct rule_check *check, const struct match_value_conf *query,
-			      const char *const *value)
-{
-	if (strpbrk(query->name, "?&=# ") || !text_is_ascii(query->name))
-		return mistake_report(check, &query->name,
-				      "no query parameter is named \"%.80s\": write only the name, "
-				      "percent-encoded, and the value in `value`",
-				      query->name);
-	return *value && (strpbrk(*value, "&# ") || !text_is_ascii(*value)) &&
-	       mistake_report(check, value,
-			      "the query is compared without decoding: percent-encode \"%.80s\" as "
-			      "clients do",
-			      *value);
-}
-
 /* Accept, If-Match and their relatives have a literal `*` in their values. */
 static bool header_has_mistake(const struct rule_check *check,
 			       const struct match_value_conf *header, const char *const *value)
@@ -181,7 +159,11 @@ static bool value_has_mistake(struct rule_check check, const struct match_value_
 	case MATCH_HEADER:
 		return header_has_mistake(&check, condition, value);
 	case MATCH_QUERY:
-		return query_has_mistake(&check, condition, value);
+		return strpbrk(condition->name, "?&=#") &&
+		       mistake_report(&check, &condition->name,
+				      "no query parameter is named \"%.80s\": write only the name, "
+				      "and the value in `value`",
+				      condition->name);
 	case MATCH_COOKIE:
 		return strpbrk(condition->name, "=;") &&
 		       mistake_report(

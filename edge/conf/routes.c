@@ -37,7 +37,7 @@ const struct conf_section match_headers_section = {
 };
 static const struct conf_section match_query_section = {
 	.name = "services[].routes[].match.query[]", .struct_size = sizeof(struct match_value_conf), .keys = match_value_keys,
-	.help = "A condition on a query parameter, compared without percent-decoding. If you set only `name`, any request that has the parameter matches. If the query repeats the parameter, only one of its values has to match.",
+	.help = "A condition on a query parameter. `name`, `value` and `prefix` match every percent-encoding of their text, in which `+` is a space; `regex` sees the value as it was sent. If you set only `name`, any request that has the parameter matches. If the query repeats the parameter, only one of its values has to match.",
 };
 static const struct conf_section match_cookies_section = {
 	.name = "services[].routes[].match.cookies[]", .struct_size = sizeof(struct match_value_conf), .keys = match_value_keys,

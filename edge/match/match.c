@@ -270,13 +270,51 @@ static bool match_any_header(const struct match_condition *c, struct match_reque
 	return false;
 }
 
-static bool match_any_pair(const struct match_condition *c, struct http_pairs pairs,
-			   struct match_request *request, struct span *groups)
+static bool match_any_cookie(const struct match_condition *c, struct match_request *request,
+			     struct span *groups)
 {
+	struct http_pairs pairs = http_cookie_pairs(request->head);
 	struct http_pair pair;
 
 	while (http_pairs_next(&pairs, &pair)) {
 		if (span_eq(pair.name, c->name) && match_value(c, pair.value, request, groups))
+			return true;
+	}
+	return false;
+}
+
+static uint8_t query_decode_byte(struct span text, size_t *at)
+{
+	bool is_plus = text.at[*at] == '+';
+	uint8_t byte = uri_decode_byte(text, at);
+
+	return is_plus ? ' ' : byte;
+}
+
+/* Compares two parts of a query as origins do, after decoding both. */
+static bool query_text_matches(struct span text, struct span wanted, bool is_prefix)
+{
+	size_t i = 0, k = 0;
+
+	while (i < text.len && k < wanted.len) {
+		if (query_decode_byte(text, &i) != query_decode_byte(wanted, &k))
+			return false;
+	}
+	return k == wanted.len && (is_prefix || i == text.len);
+}
+
+static bool match_any_parameter(const struct match_condition *c, struct match_request *request,
+				struct span *groups)
+{
+	struct http_pairs pairs = http_query_pairs(request->head->query);
+	bool is_text = c->test == MATCH_EQUAL || c->test == MATCH_PREFIX;
+	struct http_pair pair;
+
+	while (http_pairs_next(&pairs, &pair)) {
+		if (!query_text_matches(pair.name, c->name, false))
+			continue;
+		if (is_text ? query_text_matches(pair.value, c->text, c->test == MATCH_PREFIX)
+			    : match_value(c, pair.value, request, groups))
 			return true;
 	}
 	return false;
@@ -324,9 +362,9 @@ bool match_one_condition(const struct match_condition *c, struct match_request *
 	case MATCH_HEADER:
 		return match_any_header(c, request, groups);
 	case MATCH_QUERY:
-		return match_any_pair(c, http_query_pairs(request->head->query), request, groups);
+		return match_any_parameter(c, request, groups);
 	case MATCH_COOKIE:
-		return match_any_pair(c, http_cookie_pairs(request->head), request, groups);
+		return match_any_cookie(c, request, groups);
 	case MATCH_VARIABLE:
 		return match_variable(c, request, groups);
 	}

@@ -112,6 +112,7 @@ def site(tmp_path_factory):
         service("other", ["*"], proxies(), proxies("/rule", guards=["by-query"]), proxies("/each", guards=["one-each"]),
                 proxies("/large", guards=["large"]), proxies("/asks", guards=["asks"]),
                 {"path": "/route", "match": {"query": [{"name": "debug", "value": "on"}]}, **FORBIDDEN},
+                {"path": "/rest", "match": {"query": [{"name": "r[0]", "prefix": "/wp/all users"}]}, **FORBIDDEN},
                 proxies("/git/", rewrite={"prefix": "/"}), proxies({"regex": "^/s3/([^/]+)/(.*)$"}, rewrite={"path": "/$capture_2"}),
                 {"path": {"regex": "^/old(/.*)$"}, "redirect": {"location": "https://new.test$capture_1"}},
                 {"path": {"regex": "^/to/+([a-z]+)/"}, "redirect": {"location": "https://$capture_1.test/"}},
@@ -180,6 +181,7 @@ def test_a_capture_has_only_text_that_its_group_accepts(site, path, location):
 
 
 @pytest.mark.parametrize("target", ["/caf%C3%A9/a%20b", "/caf%c3%a9/%61%20b", "/rule?%64ebug=on", "/rule?debug=%6Fn", "/route?de%62ug=o%6e",
+                                    "/rest?r[0]=%2Fwp/all+users/1", "/rest?r%5b0%5D=/wp%2fall%20users",
                                     "/own/a%20b", "/asks/public/../admin", "/large/admin" + "!" * 7900],
                          ids=lambda target: target[:24])
 def test_other_spellings_are_judged(site, target):

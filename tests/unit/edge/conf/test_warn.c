@@ -41,8 +41,6 @@ static const struct {
 	  "^/a\\?b", "^/a[^\\?]b?", "excludes the query" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, match: {query: [{name: @}]}}"),
 	  "a=b", "a", "no query parameter" },
-	{ ROUTE("{path: {prefix: /}, respond: {}, match: {query: [{name: a, value: @}]}}"),
-	  "b c", "b+c", "without decoding" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, match: {cookies: [{name: @}]}}"),
 	  "a=b", "a", "no cookie name" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, match: {methods: [@]}}"),

@@ -160,8 +160,10 @@ static void parameters_and_cookies_fit_by_one_of_their_name(void **state)
 	assert_int_equal(http_head_add(&stage->head, HTTP_NAME_COOKIE, SPAN_LIT("x=1; beta")), 0);
 	assert_true(holds(stage, &cookies));
 	assert_true(holds(stage, &both));
-	stage->head.query = SPAN_LIT("V=2&v=%32");
+	stage->head.query = SPAN_LIT("V=2&v=%322");
 	assert_false(holds(stage, &both));
+	stage->head.query = SPAN_LIT("%76=%32");
+	assert_true(holds(stage, &both));
 }
 
 static void groups_of_all_expressions_stand_in_a_row(void **state)
