@@ -15,6 +15,7 @@ struct dns_reply {
 	struct span message; /* borrowed */
 	uint16_t type;       /* of the question */
 	bool is_nxdomain;
+	bool is_from_fallback; /* set by name_servers: not from the first server in the list */
 	size_t n_records;
 	uint32_t ttl_s;        /* the lowest, with those of CNAME records and of RFC 2308 5 */
 	struct cursor answers; /* the unread part of the answer section */

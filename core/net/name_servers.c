@@ -293,6 +293,7 @@ static void finish_name_query(struct name_query *query)
 	if (query->answered && !response.failed) {
 		rate_name_servers(query);
 		r = parse_name_reply(query, buf_span(&response), &reply);
+		reply.is_from_fallback = query->answered->rank > 0;
 	}
 	buf_init(&query->response, 0);
 	name_servers_cancel(query);

@@ -159,6 +159,7 @@ static void on_lookup_reply(int r, struct dns_reply *reply, void *arg)
 	struct span ip;
 
 	part->query = NULL;
+	lookup->result.used_fallback |= r == 0 && reply->is_from_fallback;
 	if (r == 0 && reply->n_records && part->type == ns_t_srv) {
 		lookup->result.r = srv_parse(reply->message, &lookup->result.srv);
 		lookup->must_stop = true;

@@ -25,6 +25,7 @@ struct resolved {
 	size_t n_dropped;      /* addresses beyond the limit */
 	struct srv_answer srv; /* the callback may sort the records */
 	bool is_tcp;
+	bool used_fallback; /* a reply was not from the first name server in the list */
 };
 typedef void (*resolver_fn)(const struct resolved *resolved, void *arg);
 /* For qsort() of struct addr: IPv4 first, then by value. Ports are ignored. */

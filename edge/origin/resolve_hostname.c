@@ -126,8 +126,9 @@ static void on_origin_resolved(const struct resolved *resolved, void *arg)
 {
 	struct resolve *resolve = OBJ_CAST(struct resolve, arg, RESOLVE_KIND);
 	bool first = !resolve->answered;
-	/* The addresses of a deleted name may be given to another server. */
-	bool is_answer = resolved->r == 0 || resolved->r == -ENOENT;
+	/* The addresses of a deleted name may be given to another server. But a fallback name
+	 * server may be a public one, which denies every private name. */
+	bool is_answer = resolved->r == 0 || (resolved->r == -ENOENT && !resolved->used_fallback);
 	int r = is_answer ? replace_addrs(resolve, resolved->addrs, resolved->n_addrs) : 0;
 
 	resolve->answered = true;

@@ -298,6 +298,25 @@ def test_a_deleted_host_name_loses_its_address_but_a_failed_lookup_keeps_it(tmp_
         names.stop()
 
 
+def test_a_public_fallback_resolver_does_not_delete_a_private_name(tmp_path):
+    private, public = NameServer(), NameServer()
+    site = Site(tmp_path, None, {"resolver": {"servers": [private.address, public.address], "timeout": "300ms"}})
+    try:
+        server = site.server()
+        private.records["app.test", "A"] = ["127.0.0.1"]
+        site.program.config["pools"][0]["origins"] = [server.address.replace("127.0.0.1", "app.test")]
+        site.program.write_config()
+        site.start()
+        assert_served(site, server)
+        private.silent = True
+        until(lambda: site.program.says("origin.unresolved"), "the fallback resolver denies the name")
+        assert_served(site, server)
+    finally:
+        site.stop()
+        private.stop()
+        public.stop()
+
+
 def test_an_empty_list_in_a_file_differs_from_an_unreadable_file(tmp_path):
     path = tmp_path / "app.json"
     site = Site(tmp_path, {"file": str(path)})
