@@ -137,9 +137,12 @@ void edge_drains_gossip(struct edge_control *control)
 					    buf_span(&record));
 }
 
-/* In a cluster, an origin's drain is remembered after its end, because gossip may repeat it. */
+/* In a cluster, an origin's drain is remembered after its end, because gossip may repeat it.
+ * The region's drain is repeated for as long as it lasts, so what overrides it is kept. */
 static bool drain_is_needed(const struct edge_control *control, const json_t *drain)
 {
+	if (flag_at(drain, "overrides_region"))
+		return true;
 	if (drain_text(drain, "pool") && control->initial->edge->cluster.set)
 		return !origin_drain_is_obsolete(drain, loop_wall_s(control->loop));
 	return drain_is_in_force(control, drain);
@@ -243,8 +246,13 @@ static size_t drain_index(const struct edge_control *control, const json_t *drai
  */
 static void put_drain(struct edge_control *control, size_t i, json_t *drain)
 {
-	int64_t at_us = number_at(json_array_get(control->drains, i), "at_us") + 1;
+	const json_t *old = json_array_get(control->drains, i);
+	int64_t at_us = number_at(old, "at_us") + 1;
 
+	if (!drain_text(drain, "region") &&
+	    (flag_at(old, "overrides_region") ||
+	     (drain_text(old, "region") && drain_is_in_force(control, old))))
+		json_object_set_new(drain, "overrides_region", json_true());
 	if (drain_text(drain, "pool"))
 		json_object_set_new(drain, "at_us", json_integer(MAX(at_us, wall_read_us())));
 	if (json_array_set(control->drains, i, drain) < 0)
@@ -343,6 +351,7 @@ static json_t *drains_json(const struct edge_control *control, bool with_who)
 			json_object_del(drain, "who");
 		json_object_del(drain, "at_us");
 		json_object_del(drain, "shared_with");
+		json_object_del(drain, "overrides_region");
 		drain_add_left_s(control, drain, "until_s", "left_s");
 		drain_add_left_s(control, drain, "deadline_at_s", "deadline_s");
 		json_array_append_new(drains, drain);

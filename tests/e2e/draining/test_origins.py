@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An origin that is drained or removed gets no requests after an upgrade, a new pool name, or on a new edge."""
+import json
+
 import pytest
 
 from clients import curl
@@ -119,5 +121,28 @@ def test_the_drain_of_a_region_reaches_edges_that_start_later(tmp_path):
         first.start()  # with the saved drain, which must not spread
         serves(first, a, b)
         serves(third, a, b)
+    finally:
+        cluster.stop()
+
+
+def test_an_undrain_on_one_edge_still_overrides_the_region_after_a_week(tmp_path):
+    cluster = Cluster(tmp_path)
+    cluster.add_region("eu-west", 1, origins=2)
+    gtm = cluster.add_gtm("gtm-1")
+    (edge,), origins = cluster.edges.values(), list(cluster.origins.values())
+    words = ("origin", "app", origins[1].address)
+    try:
+        cluster.start()
+        until(lambda: cluster.sees_all(gtm.name), "the GTM sees the edge")
+        cluster.ctl(gtm.name, "drain", *words, "--region", "eu-west")
+        cluster.ctl(edge.name, "undrain", *words)
+        assert edge.stop() == 0
+        (path,) = tmp_path.rglob("drains.json")
+        (undrain,) = json.loads(path.read_text())
+        undrain["at_us"] -= 8 * 86400 * 10**6
+        path.write_text(json.dumps([undrain]))
+        gtm.stop()  # its copy of the drain has not been aged
+        edge.start()
+        assert json.loads(path.read_text()) == [undrain], "without it, gossip brings the drain back"
     finally:
         cluster.stop()
