@@ -129,7 +129,7 @@ int edge_restore_origins(struct edge_control *control)
 
 /* ---- the key of sticky cookies ---- */
 
-enum { MAX_KEY_FILE_BYTES = 1024 };
+enum { MAX_KEY_FILE_BYTES = 1024, MACHINE_ID_BYTES = 32 };
 
 /* All members have the CA's public key, no client is given it, and no rotation changes it. */
 static bool read_cluster_sticky_key(const struct edge_conf *edge, struct buf *key)
@@ -158,11 +158,20 @@ static int create_sticky_key(const char *path, struct buf *key)
 	return err_pass(state_file_create(&state_plain, path, buf_span(key)));
 }
 
+/* It outlasts a reboot, unlike a file beside the upgrade socket. A container may lack it. */
+static bool read_machine_id(struct buf *key)
+{
+	if (small_file_read("/etc/machine-id", key) == 0 && key->len >= MACHINE_ID_BYTES)
+		return true;
+	buf_reset(key);
+	return false;
+}
+
 static bool read_saved_sticky_key(const struct edge_control *control, struct buf *key)
 {
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (edge_state_path(control, "sticky.key", path) < 0)
+	if (edge_changes_path(control, "sticky.key", path) < 0)
 		return false;
 	int r = state_file_load(&state_plain, path, key);
 	if (r == -ENOENT)
@@ -170,8 +179,8 @@ static bool read_saved_sticky_key(const struct edge_control *control, struct buf
 	if (r == 0)
 		return true;
 	LOG_ERROR("sticky.key", kv_str("file", path), kv_err(r),
-		  kv_str("msg", "cannot read or create the key of sticky cookies, so the machine "
-				"ID is used; check state_directory"));
+		  kv_str("msg", "cannot read or create the key of sticky cookies, so a restart may "
+				"end the sessions; check state_directory"));
 	buf_reset(key);
 	return false;
 }
@@ -192,9 +201,12 @@ int edge_load_sticky_key(struct edge_control *control, const struct edge_conf *e
 	buf_init(&key, MAX_KEY_FILE_BYTES);
 	if (control->has_secret || !needs_sticky_key(edge))
 		return 0;
-	if (!read_cluster_sticky_key(edge, &key) && !read_saved_sticky_key(control, &key))
-		(void)small_file_read("/etc/machine-id", &key); /* a container may lack it */
-	int r = crypto_sha256(buf_span(&key), control->secret);
+	bool has_key = read_cluster_sticky_key(edge, &key) ||
+		       (edge->state_folder && read_saved_sticky_key(control, &key)) ||
+		       read_machine_id(&key) ||
+		       (!edge->state_folder && read_saved_sticky_key(control, &key));
+	int r = has_key ? crypto_sha256(buf_span(&key), control->secret)
+			: crypto_random(control->secret, sizeof(control->secret));
 	control->has_secret = r == 0;
 	return err_pass(r);
 }

@@ -73,3 +73,14 @@ def test_on_a_standalone_edge(cluster, has_state):
     assert_kept_by_new_processes(cluster, one, sessions)
     if has_state:
         assert not sessions.keys() & new_sessions(cluster, two.start()).keys(), "the key is random"
+
+
+def test_the_key_is_secret_without_a_machine_id(cluster):
+    one, two = cluster.edges.values()
+    for edge in one, two:
+        del edge.config["cluster"]
+        edge.prefix = ["unshare", "-rm", "sh", "-c", 'mount --bind /dev/null /etc/machine-id; exec "$@"', "-"]
+        edge.write_config()
+    sessions = new_sessions(cluster, one.start())
+    assert not sessions.keys() & new_sessions(cluster, two.start()).keys()
+    assert_kept_by_new_processes(cluster, one, sessions)
