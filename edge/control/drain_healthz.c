@@ -160,6 +160,44 @@ static bool drop_ended_drains(struct edge_control *control)
 	return json_array_size(control->drains) != n;
 }
 
+/* An edge without pools is still waiting for its configuration. */
+static bool address_is_retired(const struct edge_control *control, const char *address)
+{
+	const size_t n_pools = control->config->edge->n_pools;
+
+	for (size_t i = 0; i < n_pools; i++) {
+		if (!origin_watch_pool_answered(control->watch, i) ||
+		    origin_watch_lists(control->watch, i, address))
+			return false;
+	}
+	return n_pools > 0;
+}
+
+/* An address that has left all pools may come back as another server, in an unrelated pool. */
+static void unfollow_retired_addresses(struct edge_control *control)
+{
+	const struct origin_edit *edit;
+	bool has_changed = false;
+
+	JSON_EACH (drain, control->drains) {
+		if (drain_text(drain, "shared_with") &&
+		    address_is_retired(control, string_at(drain, "server")))
+			has_changed |= json_object_del(drain, "shared_with") == 0;
+	}
+	if (has_changed)
+		(void)save_drains(control);
+	has_changed = false;
+	for (size_t i = 0; (edit = origin_edits_at(control->edits, i)); i++) {
+		struct origin_edit named = *edit;
+
+		named.shared_with = NULL;
+		if (edit->shared_with && address_is_retired(control, edit->address))
+			has_changed |= origin_edits_put(control->edits, &named) == 0;
+	}
+	if (has_changed)
+		(void)edge_save_origin_edits(control); /* the next process repeats this */
+}
+
 static void on_drains_timer(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
@@ -167,6 +205,8 @@ static void on_drains_timer(void *arg)
 	apply_drains(control);
 	if (drop_ended_drains(control))
 		(void)save_drains(control);
+	if (control->watch && daemon_is_settled(&control->daemon))
+		unfollow_retired_addresses(control);
 	edge_drains_gossip(control);
 	drain_traffic_follow_region(control);
 	loop_timer_set(&control->drains_timer,

@@ -87,6 +87,22 @@ def test_it_outlasts_a_change_of_the_origins_of_a_route(site, how):
     site.serves(a, c)
 
 
+@pytest.mark.parametrize("how", TAKE_OUT)
+def test_it_does_not_reach_a_later_pool_that_reuses_the_address(site, how, tmp_path):
+    a, b, _ = site.origins
+    site.config["pools"][1]["origins"] = [a.address]
+    site.reload()
+    site.ctl(*TAKE_OUT[how][0], "app", b.address)
+    (saved,) = tmp_path.rglob("*drains.json" if how == "drain" else "*origins.json")
+    site.config["pools"][0]["origins"] = [a.address]
+    site.reload()
+    until(lambda: "shared_with" not in saved.read_text(), "the address is retired")
+    site.config["pools"][0] = {"name": "shop", "origins": [b.address]}
+    site.routes[0]["proxy"] = "shop"
+    site.reload()
+    site.serves(b)
+
+
 def test_the_drain_of_a_region_reaches_edges_that_start_later(tmp_path):
     cluster = Cluster(tmp_path)
     cluster.add_region("eu-west", 3, origins=2)
