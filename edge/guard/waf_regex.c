@@ -76,13 +76,16 @@ pcre2_code *pcre2_compile(PCRE2_SPTR pattern, PCRE2_SIZE len, uint32_t options, 
 	if (!watch)
 		return code;
 	watch->n_compiled++;
-	if (code || watch->has_failed)
+	if (code)
 		return code;
-	watch->has_failed = true;
 	pcre2_get_error_message(*ret_error, cause, sizeof(cause));
-	snprintf(watch->invalid, sizeof(watch->invalid), "\"%.*s\" (%s)",
-		 (int)MIN(len, (PCRE2_SIZE)60), pattern, cause);
-	return NULL;
+	if (!watch->has_failed)
+		snprintf(watch->invalid, sizeof(watch->invalid), "\"%.*s\" (%s)",
+			 (int)MIN(len, (PCRE2_SIZE)60), pattern, cause);
+	watch->has_failed = true;
+	/* libmodsecurity leaks memory for an invalid pattern, which a macro lets clients send. */
+	return real_compile((PCRE2_SPTR) "(*FAIL)", PCRE2_ZERO_TERMINATED, PCRE2_USE_OFFSET_LIMIT,
+			    ret_error, ret_offset, context);
 }
 
 static int64_t thread_cpu_us(void)
