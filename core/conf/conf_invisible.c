@@ -56,6 +56,8 @@ static void check_plain_scalar(struct conf *conf, yaml_node_t *node)
 		conf, is_stored ? &conf->warnings : &conf->errors, conf_pos_at(node->start_mark),
 		"this value has %s beside it: delete that character, or quote the value to keep it",
 		name);
+	if (!text.len) /* an empty value is an error, but a stored revision must load */
+		return;
 	memmove(node->data.scalar.value, text.at, text.len);
 	node->data.scalar.value[text.len] = '\0';
 	node->data.scalar.length = text.len;

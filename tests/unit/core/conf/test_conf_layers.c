@@ -149,6 +149,17 @@ static void only_a_stored_revision_may_have_a_refused_value(void **state)
 	assert_int_equal(conf_tolerate_count(conf), 0);
 }
 
+static void a_stored_revision_loads_with_an_invisible_value(void **state)
+{
+	(void)state;
+	put("rev/edge.yaml", "note: \u00a0\n");
+	load(LAYERED_LOCAL "rollout: {}\n");
+	expect_error(NULL);
+	assert_string_equal(root->note, "\u00a0");
+	load_new_revision();
+	expect_error("this value has a no-break space");
+}
+
 static void rollout_has_requirements(void **state)
 {
 	(void)state;
@@ -172,6 +183,7 @@ int main(void)
 		STAGED_TEST(a_member_is_idle_until_it_has_a_revision),
 		STAGED_TEST(only_a_stored_revision_may_have_a_removed_key),
 		STAGED_TEST(only_a_stored_revision_may_have_a_refused_value),
+		STAGED_TEST(a_stored_revision_loads_with_an_invisible_value),
 		STAGED_TEST(rollout_has_requirements),
 	};
 
