@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * endpoint_share: a region with both families is judged by IPv4, as a host name is. Otherwise a
- * dual-stack server would count twice, and as up where the vantage points lack IPv6.
+ * dual-stack server would count twice, and as up where the vantage points lack IPv6. Once
+ * no IPv4 address is up, IPv6 may keep the region up: it then passes A queries on.
  */
 #include "gtm/policy/endpoint_share.h"
 
@@ -19,9 +20,12 @@ static void tally_address(struct share_tally *tally, const struct addr *addr,
 	tally->sum_pct[family] += state == ENDPOINT_UP ? 100 : 0;
 }
 
-static int tally_pct(const struct share_tally *tally)
+static int tally_pct(const struct share_tally *tally, bool allows_ipv6_alone)
 {
-	enum target_family family = tally->n[TARGET_IPV4] ? TARGET_IPV4 : TARGET_IPV6;
+	bool is_ipv6_alone =
+		allows_ipv6_alone && tally->sum_pct[TARGET_IPV4] <= 0 && tally->n[TARGET_IPV6];
+	enum target_family family =
+		tally->n[TARGET_IPV4] && !is_ipv6_alone ? TARGET_IPV4 : TARGET_IPV6;
 
 	/* Thirds must not add up to just below an integer. */
 	return tally->n[family] ? (int)(tally->sum_pct[family] / tally->n[family] + 1e-6)
@@ -44,7 +48,8 @@ static double host_passing_share(const struct endpoint_host *host, enum target_f
 }
 
 int endpoint_share_pct(const struct endpoints *endpoints, const struct endpoint_signals *signals,
-		       const struct nested_health *nested, size_t parent, bool pending_is_up)
+		       const struct nested_health *nested, size_t parent, bool pending_is_up,
+		       bool allows_ipv6_alone)
 {
 	struct share_tally tally = { 0 };
 
@@ -71,12 +76,13 @@ int endpoint_share_pct(const struct endpoints *endpoints, const struct endpoint_
 		else if (state == ENDPOINT_PENDING && pending_is_up)
 			tally.sum_pct[family] += 100;
 	}
-	return tally_pct(&tally);
+	return tally_pct(&tally, allows_ipv6_alone);
 }
 
 enum finding endpoint_share_of_static(const struct steer_region_conf *region,
 				      const struct endpoint_signals *signals,
-				      const struct failover_conf *conf, int *ret_share_pct)
+				      const struct failover_conf *conf, bool allows_ipv6_alone,
+				      int *ret_share_pct)
 {
 	static const struct endpoint_options options;
 	struct share_tally tally = { 0 };
@@ -84,7 +90,7 @@ enum finding endpoint_share_of_static(const struct steer_region_conf *region,
 	for (size_t i = 0; i < region->n_static_addresses; i++)
 		tally_address(&tally, &region->static_addresses[i],
 			      endpoint_state_at(&region->static_addresses[i], &options, signals));
-	*ret_share_pct = tally_pct(&tally);
+	*ret_share_pct = tally_pct(&tally, allows_ipv6_alone);
 	if (*ret_share_pct == NO_SHARE)
 		return region->n_static_addresses ? FINDING_DRAINED : FINDING_UNKNOWN;
 	if (tally.sum_pct[TARGET_IPV4] + tally.sum_pct[TARGET_IPV6] <= 0)

@@ -232,9 +232,9 @@ void site_apply_min_share(const struct planner *planner, struct planner_site *si
 
 	site->signals.share_pct = 0;
 	if (finding_has_endpoints(site->finding)) {
-		site->signals.share_pct =
-			endpoint_share_pct(endpoints, signals, parent ? planner->trees.draft : NULL,
-					   parent ? *parent : 0, site->health.is_up);
+		site->signals.share_pct = endpoint_share_pct(
+			endpoints, signals, parent ? planner->trees.draft : NULL,
+			parent ? *parent : 0, site->health.is_up, site->signals.allows_ipv6_alone);
 		site->finding = endpoint_share_is_low(conf, site->signals.share_pct)
 					? FINDING_LOW_SHARE
 					: FINDING_ENDPOINTS;
@@ -336,6 +336,9 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 			site->health.fails_probe && address_probes_decide(planner, service, i, now);
 		site->health.fails_probe &= !site->health.is_probe_overruled;
 		planner->has_failed_probe |= site->health.fails_probe;
+		/* A standby answers no A queries, and a failed region probe has tried IPv6 too. */
+		site->signals.allows_ipv6_alone =
+			!service->conf->is_active_passive && !site->health.is_probe_overruled;
 		bool is_drained = site_is_drained_by_ipv4(planner, service, i);
 		if (endpoints) {
 			evaluate_endpoints(planner, service, i, endpoints, is_drained);
@@ -350,6 +353,7 @@ static void collect_findings(struct planner *planner, struct planner_service *se
 			is_drained ? FINDING_DRAINED
 				   : endpoint_share_of_static(region, &statics,
 							      &planner->conf->rules->health,
+							      site->signals.allows_ipv6_alone,
 							      &site->signals.share_pct);
 		site->signals.has_static = site->signals.statics == FINDING_STATIC;
 		site->finding = health_finding(&site->health, &planner->conf->rules->health,

@@ -35,6 +35,7 @@ struct health_signals {
 	enum finding statics;       /* as from endpoint_share_of_static() */
 	int share_pct;              /* of the endpoints or static addresses */
 	bool has_static;
+	bool allows_ipv6_alone; /* IPv6 may keep the region up once all IPv4 addresses fail */
 };
 
 /* With `failback: manual`; see active_passive.h. The last two are passive. */

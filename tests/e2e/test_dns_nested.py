@@ -173,7 +173,7 @@ def test_all_levels_fail_over_together(site):
         assert (set(spread(site, "mixed")), set(spread(site, "all"))) == ({FIXED}, {SPARE})
         for name in "blind", "unprobed", "x.wild":
             assert answer(site, name) == {BLUE}, name
-        assert answer(site, "families", "AAAA") == set(), "by min_share, IPv4 decides for the region"
+        assert answer(site, "families", "AAAA") == {V6}
         assert answer(site, "fence", "A", INSIDE) == answer(site, "to-fence", "A", INSIDE) == {GREEN}
         assert explain(site, "to-fence", INSIDE)["answer"]["addresses"] == [GREEN]
         assert "main is down: its nested steered names are down" in ctl(site, "explain", ZONE, "--client", OUTSIDE)

@@ -20,6 +20,7 @@ enum { TOP = N_SERVICES, CHILD };
 	"policy: failover, endpoints: {dublin: [192.0.2.1, 192.0.2.2, 192.0.2.3, 192.0.2.4], "     \
 	"paris: [192.0.2.5, 192.0.2.6, 192.0.2.7]}"
 #define TO_CHILD "policy: failover, endpoints: {dublin: [child.test], paris: [192.0.2.9]}"
+#define DUAL     "policy: failover, endpoints: {dublin: [192.0.2.1, 'fd00::1'], paris: [192.0.2.2]}"
 #define FENCE    ", overrides: [{clients: [0.0.0.0/0], regions: [dublin], strict: true}]"
 #define N(n)     (1U << (n))
 
@@ -191,6 +192,18 @@ static void a_host_name_counts_by_its_addresses_and_ipv4_decides(void **state)
 	assert_int_equal(answered(bridge), N(9));
 }
 
+static void ipv6_keeps_a_region_up_unless_it_has_a_standby(void **state)
+{
+	(void)state;
+	for (int is_manual = 0; is_manual < 2; is_manual++) {
+		BRIDGE bridge = names_new(HALF, is_manual ? DUAL ", failback: manual" : DUAL, NULL);
+
+		fail_endpoints(bridge, N(1), 30);
+		assert_int_equal(answered(bridge), N(2));
+		assert_int_equal(first_site(bridge)->is_up, !is_manual);
+	}
+}
+
 static void a_nested_name_counts_by_its_weights(void **state)
 {
 	BRIDGE bridge = names_new(HALF, TO_CHILD,
@@ -337,6 +350,7 @@ int main(void)
 		cmocka_unit_test(with_all_regions_below_it_clients_get_what_is_up),
 		cmocka_unit_test(a_geofence_keeps_what_is_up),
 		cmocka_unit_test(a_host_name_counts_by_its_addresses_and_ipv4_decides),
+		cmocka_unit_test(ipv6_keeps_a_region_up_unless_it_has_a_standby),
 		cmocka_unit_test(a_nested_name_counts_by_its_weights),
 		cmocka_unit_test(a_nested_name_below_the_share_is_better_than_a_dead_region),
 		cmocka_unit_test(drained_endpoints_are_not_counted_and_return_when_the_drain_ends),
