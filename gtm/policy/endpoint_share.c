@@ -27,6 +27,8 @@ static int tally_pct(const struct share_tally *tally, bool allows_ipv6_alone)
 	enum target_family family =
 		tally->n[TARGET_IPV4] && !is_ipv6_alone ? TARGET_IPV4 : TARGET_IPV6;
 
+	if (tally->sum_pct[family] > 0 && tally->sum_pct[family] < tally->n[family])
+		return 1; /* one working address satisfies `min_share: 1` */
 	/* Thirds must not add up to just below an integer. */
 	return tally->n[family] ? (int)(tally->sum_pct[family] / tally->n[family] + 1e-6)
 				: NO_SHARE;

@@ -365,7 +365,7 @@ static int nested_share_pct(const struct steer_name_conf *name, const int8_t *sh
 		total += weight;
 		first = first > 0 ? first : shares[i];
 	}
-	return sum ? (int)(sum / total) : first;
+	return sum ? (int)MAX(sum / total, 1) : first;
 }
 
 void nested_health_apply(struct planner *planner)

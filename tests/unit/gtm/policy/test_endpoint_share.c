@@ -204,6 +204,17 @@ static void ipv6_keeps_a_region_up_unless_it_has_a_standby(void **state)
 	}
 }
 
+static void the_lowest_share_is_met_by_any_working_endpoint(void **state)
+{
+	BRIDGE bridge = names_new("steering: {health: {min_share: 1}}", TO_CHILD,
+				  "policy: weighted, weights: {dublin: 255, paris: 1}, endpoints: "
+				  "{dublin: [192.0.2.1], paris: [192.0.2.2, 192.0.2.3]}");
+
+	(void)state;
+	fail_endpoints(bridge, N(1) | N(2), 100);
+	assert_int_equal(answered(bridge), N(3));
+}
+
 static void a_nested_name_counts_by_its_weights(void **state)
 {
 	BRIDGE bridge = names_new(HALF, TO_CHILD,
@@ -351,6 +362,7 @@ int main(void)
 		cmocka_unit_test(a_geofence_keeps_what_is_up),
 		cmocka_unit_test(a_host_name_counts_by_its_addresses_and_ipv4_decides),
 		cmocka_unit_test(ipv6_keeps_a_region_up_unless_it_has_a_standby),
+		cmocka_unit_test(the_lowest_share_is_met_by_any_working_endpoint),
 		cmocka_unit_test(a_nested_name_counts_by_its_weights),
 		cmocka_unit_test(a_nested_name_below_the_share_is_better_than_a_dead_region),
 		cmocka_unit_test(drained_endpoints_are_not_counted_and_return_when_the_drain_ends),
