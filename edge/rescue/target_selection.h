@@ -113,10 +113,3 @@ bool rescue_targets_trust(const struct rescue_targets *targets, const struct edg
 bool rescue_targets_accepts(const struct rescue_targets *targets, size_t service);
 /* Returns true, and takes a token, if the budget allows one more rescued request. */
 bool rescue_targets_take_token(struct rescue_targets *targets, size_t service);
-
-static inline struct rescue_target *rescue_targets_next(struct rescue_targets *targets,
-							size_t service, bool is_last_resort,
-							struct rescue_tried *tried)
-{
-	return rescue_targets_select(targets, service, SPAN_NONE, is_last_resort, tried);
-}
