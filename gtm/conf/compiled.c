@@ -17,6 +17,7 @@
 #include "gtm/conf/dot_certificate.h"
 #include "gtm/conf/lost_keys.h"
 #include "gtm/conf/no_effect_warnings.h"
+#include "gtm/conf/steered_aliases.h"
 #include "gtm/conf/zone_checks.h"
 
 enum { MAX_IDENTITY_BYTES = 255, MAX_SECRETS_BYTES = 4096 };
@@ -193,6 +194,8 @@ static int compile_gtm_sections(struct gtm_config *config, const struct gtm_conf
 			   config->gtm->geography.database);
 	if (r == 0 && conf_n_errors(config->conf) == 0)
 		r = secondary_fences_check(config);
+	if (r == 0 && conf_n_errors(config->conf) == 0)
+		r = steered_aliases_list(config);
 	if (r == 0 && conf_n_errors(config->conf) == 0)
 		r = conf_warnings_add(config->conf, config->gtm, &config->steering);
 	if (r == 0)

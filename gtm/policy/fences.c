@@ -132,12 +132,11 @@ static void pack_name_of_service(const struct planner *planner, size_t of_name, 
 }
 
 /* The requests for a parent arrive at the services of its nested names, in any of their regions. */
-static void pack_name_regions(const struct planner *planner, size_t index, bool lists_host,
+static void pack_name_regions(const struct planner *planner, size_t index, struct span host,
 			      struct fenced_names *nested, struct buf *record)
 {
 	const struct steer_name_conf *name = &planner->conf->names[index];
 	region_set regions = steer_name_regions(name);
-	struct span host = lists_host ? span_str(name->name) : SPAN_NONE;
 
 	regions |= fences_find_nested(planner, index, regions, nested);
 	pack_name_of_service(planner, index, host, regions, record);
@@ -145,10 +144,14 @@ static void pack_name_regions(const struct planner *planner, size_t index, bool 
 		pack_name_of_service(planner, nested->all[i], host, regions, record);
 }
 
-static void pack_fences(const struct planner *planner, bool lists_hosts, struct buf *record)
+enum listed_hosts { LISTS_NO_HOST, LISTS_NAMES, LISTS_ALIASES_TOO };
+
+static void pack_fences(const struct planner *planner, enum listed_hosts listed, struct buf *record)
 {
 	CLEANUP(fenced_names_fini) struct fenced_names nested = { 0 };
-	size_t n_names = planner->has_narrower_name ? planner->conf->n_names : 0;
+	const struct steer_conf *conf = planner->conf;
+	size_t n_names = planner->has_narrower_name ? conf->n_names : 0;
+	size_t n_aliases = n_names && listed == LISTS_ALIASES_TOO ? conf->n_aliases : 0;
 
 	geofences_begin(record);
 	if (fences_each(planner, pack_geofence, record) < 0 ||
@@ -157,7 +160,13 @@ static void pack_fences(const struct planner *planner, bool lists_hosts, struct 
 		return;
 	}
 	for (size_t i = 0; i < n_names; i++)
-		pack_name_regions(planner, i, lists_hosts, &nested, record);
+		pack_name_regions(planner, i,
+				  listed == LISTS_NO_HOST ? SPAN_NONE
+							  : span_str(conf->names[i].name),
+				  &nested, record);
+	for (size_t i = 0; i < n_aliases; i++)
+		pack_name_regions(planner, conf->aliases[i].name, span_str(conf->aliases[i].host),
+				  &nested, record);
 	geofences_end(record);
 }
 
@@ -165,7 +174,10 @@ static void pack_fences(const struct planner *planner, bool lists_hosts, struct 
  * the records of GTMs, which differ during a rollout. */
 void fences_pack(const struct planner *planner, struct buf *record)
 {
-	pack_fences(planner, true, record);
-	if (!geofences_are_known(buf_span(record)) || record->len > GOSSIP_RECORD_MAX_BYTES / 2)
-		pack_fences(planner, false, record);
+	for (int listed = LISTS_ALIASES_TOO; listed >= LISTS_NO_HOST; listed--) {
+		pack_fences(planner, (enum listed_hosts)listed, record);
+		if (geofences_are_known(buf_span(record)) &&
+		    record->len <= GOSSIP_RECORD_MAX_BYTES / 2)
+			return;
+	}
 }

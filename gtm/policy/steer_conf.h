@@ -159,11 +159,19 @@ extern const struct conf_section steer_rules_section;
 /* Checks the constraints between keys, and adds to conf's errors. */
 void steer_rules_check(struct conf *conf, const struct steer_rules *rules);
 
+/* A host whose CNAME or ALIAS record leads to a steered name. */
+struct steer_alias {
+	const char *host; /* in lower case, without a final dot */
+	size_t name;      /* an index into `names` */
+};
+
 struct steer_conf {                              /* must outlive everything that is built from it */
 	const struct steer_region_conf *regions; /* in the configured order */
 	size_t n_regions;
 	const struct steer_name_conf *names; /* steer_choose() takes an index into this */
 	size_t n_names;
+	const struct steer_alias *aliases;
+	size_t n_aliases;
 	const struct steer_service_conf *services; /* sorted by name */
 	size_t n_services;
 	const struct steer_rules *rules;

@@ -4,7 +4,7 @@ import json
 import signal
 
 from clients import curl
-from cluster import CLIENTS, WWW
+from cluster import CLIENTS, WWW, ZONE_NAME
 from rescue_site import AP, EU, US, Rescuing
 from wait import until
 
@@ -59,9 +59,12 @@ def test_a_request_stays_in_the_regions_of_its_name(tmp_path):
     cluster = Rescuing(tmp_path, {"eu-west": 1, "us-east": 1})
     gtm, steer = cluster.gtms["gtm-1"], cluster.gtms["gtm-1"].config["dns"]["zones"][0]["steer"]
     steer += [steer[0] | {"name": f"EU.{WWW}", "regions": ["eu-west"]}, steer[0] | {"name": f"*.shops.{WWW}"}]
-    expected = {WWW: "us-east", f"a.b.shops.{WWW}": "us-east", f"eu.{WWW}": None, f"Eu.{WWW}.:80": None, f"alias.{WWW}": None}
+    expected = {WWW: "us-east", f"a.b.shops.{WWW}": "us-east", f"eu.{WWW}": None, f"Eu.{WWW}.:80": None, f"alias.{WWW}": None,
+                ZONE_NAME: "us-east", f"cname.{WWW}": "us-east", f"eu.shops.{WWW}": None}
+    with open(cluster.folder / "zone", "a") as zone:
+        zone.write("@ ALIAS www\nCNAME.www CNAME @\neu.shops.www CNAME eu.www\n")
     for edge in cluster.edges.values():
-        edge.config["services"][0]["hosts"] = [WWW, f"eu.{WWW}", f"alias.{WWW}", f"a.b.shops.{WWW}"]
+        edge.config["services"][0]["hosts"] = [ZONE_NAME, WWW, f"*.{WWW}"]
 
     def region_of(host):
         answer = cluster.ask("/", body=b"order", Host=host)
