@@ -17,6 +17,8 @@ enum {
 	FIRST_WAIT_MS = 1000,
 	MAX_TRIES = 6, /* a minute in all */
 	TICK_MS = 20,
+	POSTPONE_MS = 100,
+	REPEAT_MS = 2000,
 	PER_TICK = 50,
 	FLAGS = 0x2400, /* opcode 4, AA */
 	MAX_MESSAGE = 1232,
@@ -28,7 +30,8 @@ struct notice {
 	struct addr source; /* of the last try; none: the kernel's choice */
 	uint16_t id;
 	uint8_t n_tries;
-	mono_t at; /* of the next try */
+	mono_t at;            /* of the next try */
+	mono_t repeats_until; /* an earlier acknowledgement does not end the tries */
 };
 
 struct notifier {
@@ -79,7 +82,8 @@ static void on_notify_response(struct notifier *notifier, const struct addr *fro
 		if (notice->id == id && notice->n_tries && addr_eq(&notice->peer->address, from)) {
 			if (rcode)
 				log_notify_refused(notice, rcode);
-			drop_notify(notifier, i);
+			if (rcode || !mono_before(loop_now(notifier->loop), notice->repeats_until))
+				drop_notify(notifier, i);
 			return;
 		}
 	}
@@ -254,6 +258,18 @@ static void abandon_notify(struct notifier *notifier, size_t i)
 	drop_notify(notifier, i);
 }
 
+/* Transfers are refused while a zone awaits addresses. BIND ignores a NOTIFY that closely follows
+ * such a refusal, so the next one is repeated. */
+static void postpone_if_refused(const struct notifier *notifier, struct notice *notice, mono_t now)
+{
+	const struct zone_set *zones = notifier->config->zones; /* NULL: it has been replaced */
+
+	if (!zones || !zone_awaits_addresses(zone_set_exact(zones, notice->zone)))
+		return;
+	notice->at = mono_add_ms(now, POSTPONE_MS);
+	notice->repeats_until = mono_add_ms(now, REPEAT_MS);
+}
+
 static void on_notify_timer(void *arg)
 {
 	struct notifier *notifier = OBJ_CAST(struct notifier, arg, NOTIFIER_KIND);
@@ -262,6 +278,8 @@ static void on_notify_timer(void *arg)
 
 	for (size_t i = 0; i < notifier->n;) {
 		struct notice *notice = &notifier->notices[i];
+		if (!mono_before(now, notice->at))
+			postpone_if_refused(notifier, notice, now);
 		bool is_due = !mono_before(now, notice->at);
 		if (is_due && notice->n_tries == MAX_TRIES) {
 			abandon_notify(notifier, i);
@@ -358,11 +376,17 @@ void notifier_zone_changed(struct notifier *notifier, struct span zone)
 
 	if (!rule)
 		return;
+	mono_t repeats_until = loop_now(notifier->loop);
 	for (size_t i = notifier->n; i > 0; i--) {
-		if (span_eq(notifier->notices[i - 1].zone, zone))
-			drop_notify(notifier, i - 1);
+		if (!span_eq(notifier->notices[i - 1].zone, zone))
+			continue;
+		repeats_until = mono_max(repeats_until, notifier->notices[i - 1].repeats_until);
+		drop_notify(notifier, i - 1);
 	}
-	notifier->n = queue_notifies(notifier, rule, notifier->notices, notifier->n);
+	size_t first = notifier->n;
+	notifier->n = queue_notifies(notifier, rule, notifier->notices, first);
+	for (size_t i = first; i < notifier->n; i++)
+		notifier->notices[i].repeats_until = repeats_until;
 	loop_timer_set(&notifier->timer, loop_now(notifier->loop));
 }
 

@@ -76,7 +76,7 @@ acl:\n  - id: gtm\n    address: 127.0.0.1\n    action: notify
 zone:\n  - domain: {ZONE}\n    storage: {folder}\n    master: gtm\n    acl: gtm
 """)
         site.run("knotd", "-c", folder / "knot.conf")
-    until(lambda: serial_at(f"127.0.0.1:{port}"), "the secondary has the zone", 60)
+    until(lambda: serial_at(f"127.0.0.1:{port}"), "the secondary has the zone, long before its retry interval")
     return port
 
 
@@ -130,12 +130,12 @@ def test_a_secondary_has_every_kind_of_name_and_follows_it(site, resolver, progr
         awaits(port, "@", [])
 
 
-@pytest.mark.parametrize("denial", [None, "nsec"])
-def test_updates_add_and_replace_an_alias(site, denial):
+@pytest.mark.parametrize("program, denial", [("named", None), ("nsd", "nsec")])
+def test_updates_add_and_replace_an_alias(site, program, denial):
     gtm, = (site.sign(denial) if denial else site).gtms
     del gtm.zone["steer"]
     with contextlib.ExitStack() as stack:
-        port = start_secondary(site, "nsd", stack)
+        port = start_secondary(site, program, stack)
         gtm.ctl("record", "add", full("app"), "ALIAS", f"{LB}.")
         awaits(port, "app", ["192.0.2.1"])
         gtm.ctl("record", "add", full("app"), "ALIAS", full("ns1"), "--replace")
