@@ -30,6 +30,13 @@ static uint64_t geofence_key(enum key_kind kind, const char *service, struct spa
 
 /* ---- building ---- */
 
+struct span geofences_none(void)
+{
+	static const uint8_t header = COMPLETE;
+
+	return span_of(&header, sizeof(header));
+}
+
 void geofences_begin(struct buf *record)
 {
 	buf_reset(record);

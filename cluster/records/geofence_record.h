@@ -11,6 +11,7 @@
 
 enum { GEOFENCES_BUF_BYTES = 32 * GOSSIP_RECORD_MAX_BYTES }; /* for a record that is being built */
 
+struct span geofences_none(void);         /* a known record without entries */
 void geofences_begin(struct buf *record); /* empties it */
 void geofences_add(struct buf *record, const char *service, const char *const *regions, size_t n);
 struct name_regions {

@@ -149,6 +149,18 @@ static bool save_geofences(const char *path, struct span record)
 	return true;
 }
 
+/* `primary` needs no GTM, so its writes cannot wait for one, as fills do. Rollouts need one. */
+static bool cluster_may_have_gtm(const struct edge_control *control)
+{
+	const struct view *view = control->daemon.view;
+
+	for (size_t i = 0; i < view->n_members; i++) {
+		if (view->members[i].roles & ROLE_GTM)
+			return true;
+	}
+	return view->is_joining || conf_is_managed(control->initial->conf);
+}
+
 /* Without a geofence, rescue, a shield or a primary, there is no file. */
 static void update_edge_geofences(struct edge_control *control, bool is_needed)
 {
@@ -168,6 +180,7 @@ static void update_edge_geofences(struct edge_control *control, bool is_needed)
 	}
 	geofences_from_view(control->daemon.view, buf_span(last), &publish->geofences);
 	struct span record = buf_span(&publish->geofences);
+	publish->lacks_gtm = !record.len && !last->len && !cluster_may_have_gtm(control);
 	if (record.len == 0)
 		return;
 	if (publish->is_saved ? !span_eq(record, buf_span(last)) : is_needed || record.len > 1)

@@ -17,6 +17,7 @@ struct owner_publish {
 	struct buf owners;         /* cluster/records/owner_record.h; this edge's region is first */
 	struct buf geofences;      /* cluster/records/geofence_record.h */
 	struct buf last_geofences; /* the last that were not empty */
+	bool lacks_gtm;            /* the cluster seems to run without one */
 	mono_t cold_until;         /* other edges may have newer objects for this edge's keys */
 
 	/* Private. */

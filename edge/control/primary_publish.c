@@ -5,6 +5,7 @@
  */
 #include "edge/control/primary_publish.h"
 
+#include "cluster/records/geofence_record.h"
 #include "cluster/records/primary_record.h"
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
@@ -267,7 +268,9 @@ static void primary_report_row(const struct edge_control *control, const struct 
 			       const struct primary_row *row, struct problem_list *list)
 {
 	const char *home = control->initial->edge->node.region;
-	enum primary_way way = primary_way_of(row, buf_span(&control->owners.geofences), home);
+	struct span geofences =
+		control->owners.lacks_gtm ? geofences_none() : buf_span(&control->owners.geofences);
+	enum primary_way way = primary_way_of(row, geofences, home);
 	int64_t age_ms =
 		primary_now_ms(control) -
 		json_integer_value(json_object_get(control->primary.changed_ms, row->service));

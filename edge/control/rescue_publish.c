@@ -148,6 +148,7 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.owners = buf_span(&control->owners.owners),
 		.geofences = buf_span(&control->owners.geofences),
 		.last_geofences = buf_span(&control->owners.last_geofences),
+		.lacks_gtm = control->owners.lacks_gtm,
 		.primaries = buf_span(&control->primary.own),
 		.cold_until = control->owners.cold_until,
 	};

@@ -223,7 +223,8 @@ static void rescue_targets_find_primary(struct rescue_targets *targets, size_t s
 
 	(void)primary_record_find(source->primaries,
 				  targets->setup.config->service_confs[service].name, &row);
-	route->way = primary_way_of(&row, source->geofences, targets->setup.ctx->region);
+	route->way = primary_way_of(&row, source->lacks_gtm ? geofences_none() : source->geofences,
+				    targets->setup.ctx->region);
 	route->region_hash = (uint32_t)hash_fixed(span_str(row.region), 0);
 	route->prefers_peers = source->is_drained;
 	route->target = route->way == PRIMARY_WAY_HERE || route->way == PRIMARY_WAY_THERE
@@ -388,6 +389,8 @@ uint32_t rescue_targets_forward(const struct rescue_targets *targets, size_t ser
 bool rescue_targets_allow_host(const struct rescue_targets *targets, size_t service,
 			       struct span host, const char *region)
 {
+	if (targets->snap->source.lacks_gtm)
+		return true;
 	return geofences_allow_host(targets->snap->source.last_geofences,
 				    targets->setup.config->service_confs[service].name, host,
 				    targets->setup.ctx->region, region);

@@ -129,6 +129,7 @@ bool target_snapshot_matches(const struct target_snapshot *snap, const struct ta
 	       span_eq(snap->source.evicted, source->evicted) &&
 	       span_eq(snap->source.retirement.keys, source->retirement.keys) &&
 	       span_eq(snap->source.retirement.kept, source->retirement.kept) &&
+	       snap->source.lacks_gtm == source->lacks_gtm &&
 	       snap->source.is_drained == source->is_drained &&
 	       snap->source.has_bad_content == source->has_bad_content &&
 	       snap->source.is_unconfirmed == source->is_unconfirmed &&

@@ -21,6 +21,7 @@ struct target_source {
 	struct retirement retirement;
 	struct span owners, geofences; /* as in struct owner_publish */
 	struct span last_geofences;    /* likewise; they restrict the saved routes too */
+	bool lacks_gtm;                /* likewise; geofences then restrict only fills */
 	struct span primaries;         /* as primary_publish.own */
 	mono_t cold_until;
 	bool has_bad_content; /* this edge's own drain forbids cache hits */

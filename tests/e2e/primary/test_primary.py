@@ -388,6 +388,18 @@ def test_a_write_stays_in_the_regions_of_its_name(site):
         gtm.signal(signal.SIGHUP)
 
 
+def test_writes_need_no_gtm(tmp_path):
+    site = PrimarySite(tmp_path, {HOME: 1, EAST: 1}, **PATIENT)
+    del site.gtms["gtm-1"]
+    for edge in site.edges.values():
+        edge.config["cluster"]["join"] = [site.edges[EU].config["cluster"]["listen"]]
+    try:
+        site.start()
+        until(lambda: site.send(US, "POST", "/rows?1", b"x").text == HOME, "the write is forwarded", 60)
+    finally:
+        site.stop()
+
+
 def test_losing_the_primary_leaves_reads_and_dns_alone(site, later):
     site.switch(FAR)
     wrote = site.send(US, "POST", "/rows?last", b"x")

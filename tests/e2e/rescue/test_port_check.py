@@ -61,9 +61,7 @@ def test_each_worker_keeps_a_connection_to_each_edge_of_a_shield(tmp_path):
     site = Sharing(tmp_path, {"eu-west": 1, "us-east": 2}, {"shield": "us-east"})
     shield = [edge.name for edge in site.edges_of("us-east")]
     site.edges[EU].config["workers"] = 3
-    del site.gtms["gtm-1"]  # without one, there are no rescue targets
-    for edge in site.edges.values():
-        edge.config["cluster"]["join"] = [site.edges[EU].config["cluster"]["listen"]]
+    site.gtms["gtm-1"].config["dns"]["zones"][0]["steer"] = []  # so that there are no rescue targets
 
     def replaced(old: set[tuple[str, str]]) -> set[tuple[str, str]]:
         return until(lambda: len(now := site.rescue_connections_of(EU)) == 3 * 2 and not now & old and now,
