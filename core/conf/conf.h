@@ -54,12 +54,6 @@ struct conf_alias {
 	const char *name, *preferred;
 };
 
-/* A released key that no longer exists. It is an error, but a stored revision loads without it. */
-struct conf_removed_key {
-	const char *name;
-	const char *reason; /* "paths are always normalized" */
-};
-
 struct conf_section;
 struct conf_layers; /* conf_layers.h */
 
@@ -101,9 +95,8 @@ struct conf_advice {
 struct conf_section {
 	const char *name; /* for the reference page: "pools[]" */
 	size_t struct_size;
-	const struct conf_key *keys;            /* ends with CONF_TYPE_END */
-	const struct conf_alias *aliases;       /* CONF_ALIASES(), or NULL */
-	const struct conf_removed_key *removed; /* CONF_REMOVED(), or NULL */
+	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
+	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
 	const char *shorthand; /* the key that takes a value written without keys; NULL: none */
 	/* The key that such a value stands for if it is a plain name; NULL: `shorthand`. */
 	const char *shorthand_name;
@@ -158,7 +151,6 @@ struct conf_section {
 #define CONF_MAP(type_, field_, count_, section_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_MAP, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .section = (section_), .help = (help_) }
 #define CONF_ALIASES(...) ((const struct conf_alias[]){ __VA_ARGS__, { NULL, NULL } })
-#define CONF_REMOVED(...) ((const struct conf_removed_key[]){ __VA_ARGS__, { NULL, NULL } })
 #define CONF_END { .type = CONF_TYPE_END }
 /* clang-format on */
 

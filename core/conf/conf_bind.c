@@ -268,19 +268,6 @@ struct section_binding {
 	bool merging; /* in a `<<` mapping, whose keys do not override those already set */
 };
 
-/* False: the section never had this key. */
-static bool skip_removed_key(struct conf *conf, const struct conf_section *section,
-			     struct span name, yaml_mark_t mark)
-{
-	for (const struct conf_removed_key *key = section->removed; key && key->name; key++) {
-		if (!span_eq(name, span_str(key->name)))
-			continue;
-		conf_report_removed_key(conf, key, mark);
-		return true;
-	}
-	return false;
-}
-
 static void bind_pair(struct conf *conf, struct section_binding *binding,
 		      const yaml_node_pair_t *pair)
 {
@@ -294,8 +281,6 @@ static void bind_pair(struct conf *conf, struct section_binding *binding,
 	const struct conf_key *key = conf_key_find(section, name);
 	if (!key) {
 		if (conf->skips_unknown_keys)
-			return;
-		if (skip_removed_key(conf, section, name, key_node->start_mark))
 			return;
 		key = conf_report_unknown_key(conf, section, name, key_node->start_mark);
 		if (key)

@@ -144,9 +144,6 @@ int conf_compose(struct conf *conf, const struct conf_source *source, int root);
 /* conf_tolerate.c */
 /* Whether the mark is in a revision that the cluster has accepted, which must load. */
 bool conf_mark_is_stored(const struct conf *conf, yaml_mark_t mark);
-/* An error, but only a warning in a stored revision. */
-void conf_report_removed_key(struct conf *conf, const struct conf_removed_key *key,
-			     yaml_mark_t mark);
 
 /* conf_invisible.c */
 /* Checks the nodes from `first` to the end of conf->yaml. In a stored revision it trims them. */

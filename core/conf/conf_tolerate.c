@@ -101,16 +101,6 @@ bool conf_mark_is_stored(const struct conf *conf, yaml_mark_t mark)
 	return conf->files && conf->files[mark.index]->is_bundle && !conf->is_new_revision;
 }
 
-void conf_report_removed_key(struct conf *conf, const struct conf_removed_key *key,
-			     yaml_mark_t mark)
-{
-	bool is_stored = conf_mark_is_stored(conf, mark);
-
-	conf_report(conf, is_stored ? &conf->warnings : &conf->errors, conf_pos_at(mark),
-		    "\"%s\"" CONF_REMOVED_LABEL "%s; delete it%s", key->name, key->reason,
-		    is_stored ? " before the next rollout" : "");
-}
-
 void conf_tolerate_only(struct conf *conf, const struct conf *running)
 {
 	conf->running = running;

@@ -11,9 +11,7 @@
 
 /* Follows the position in the output of conf_print_warnings(). */
 #define CONF_TOLERATED_LABEL "warning: invalid entry: "
-/* Follows the quoted key in the message about a removed one. */
-#define CONF_REMOVED_LABEL " was removed, because "
-#define CONF_SKIPPED       "it is skipped"
+#define CONF_SKIPPED         "it is skipped"
 
 /* As conf_error(). `effect` says what the caller does with the entry, usually CONF_SKIPPED. That
  * must never loosen an access rule or a geofence. False: the entry was reported as an error. */

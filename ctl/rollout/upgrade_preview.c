@@ -2,7 +2,7 @@
  *
  * upgrade_preview: runs --check on the bundle as a stored revision, with a stand-in for a member's
  * local file. This host lacks the member's files, secrets and environment, so errors mean nothing,
- * and only invalid entries and removed keys count.
+ * and only invalid entries count.
  */
 #include "ctl/rollout/upgrade_preview.h"
 
@@ -87,7 +87,7 @@ static int preview_member(const struct temp_tree *tree, const json_t *member, js
 		char text[1024];
 
 		snprintf(text, sizeof(text), "%.*s", SPAN_FMT(line));
-		if (strstr(text, ": " CONF_TOLERATED_LABEL) || strstr(text, CONF_REMOVED_LABEL))
+		if (strstr(text, ": " CONF_TOLERATED_LABEL))
 			check_report_add_finding(findings, text, string_at(member, "name"));
 	}
 	return err_pass(r);

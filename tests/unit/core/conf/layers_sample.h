@@ -83,7 +83,6 @@ static const struct conf_layers layered_layers = {
 static const struct conf_section layered_section = {
 	.name = "layered", .struct_size = sizeof(struct layered_root), .keys = layered_keys,
 	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }), .layers = &layered_layers,
-	.removed = CONF_REMOVED({ "turbo", "it is always on" }),
 };
 /* clang-format on */
 

@@ -116,18 +116,6 @@ static void load_new_revision(void)
 		.has_revision = true, .revision_dir = "rev", .is_new_revision = true });
 }
 
-static void only_a_stored_revision_may_have_a_removed_key(void **state)
-{
-	(void)state;
-	put("rev/edge.yaml", "turbo: true\nnote: rev\n");
-	load(LAYERED_LOCAL "rollout: {}\n");
-	expect_json("note", "'rev'");
-	load_new_revision();
-	expect_error("edge.yaml:1:1: \"turbo\" was removed, because it is always on; delete it");
-	load(LAYERED_LOCAL "rollout: {}\nturbo: true\n");
-	expect_error("main.yaml:5:1: \"turbo\" was removed");
-}
-
 static void only_a_stored_revision_may_have_a_refused_value(void **state)
 {
 	(void)state;
@@ -181,7 +169,6 @@ int main(void)
 		STAGED_TEST(sealed_text_reads_nothing_from_the_host),
 		STAGED_TEST(layers_apply_in_order),
 		STAGED_TEST(a_member_is_idle_until_it_has_a_revision),
-		STAGED_TEST(only_a_stored_revision_may_have_a_removed_key),
 		STAGED_TEST(only_a_stored_revision_may_have_a_refused_value),
 		STAGED_TEST(a_stored_revision_loads_with_an_invisible_value),
 		STAGED_TEST(rollout_has_requirements),
