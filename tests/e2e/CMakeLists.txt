@@ -41,8 +41,8 @@ set(serial
 	outage_origins platforms primary/patroni robustness/mutants scale soak)
 # compat/ and `package` run against each release, except for these.
 set(not_0.1.0 compat/error_reports compat/drill_digest compat/update_replication compat/rollouts_and_tokens
-	compat/primary_setting compat/upgrade_check)
-set(not_0.2.0 compat/signed_requests compat/upgrade_check)
+	compat/primary_setting compat/upgrade_check compat/probe_header)
+set(not_0.2.0 compat/signed_requests compat/upgrade_check compat/probe_header)
 set(not_0.3.0 compat/signed_requests compat/upgrade_check)
 set(not_0.4.0 compat/signed_requests compat/drain_deadline compat/drill_keep_alive compat/endpoint_drain
 	compat/primary_setting compat/probe_header compat/readiness compat/top_tail)

@@ -88,6 +88,7 @@ def test_a_signed_change_passes_through_the_other_edge(cluster, sides):
     assert "operator alice" in one.version.json(other.edge, "audit")["changes"][-1]["who"]
 
 
+@only_if(since("0.3.0"))  # rescue waits for the geofences, which earlier GTMs do not publish
 def test_failed_origins_cause_failover_and_rescue(cluster, sides):
     one, other = sides
     origin, rescuer = (cluster.origins[f"{side.region}-origin-1"] for side in sides)
