@@ -79,7 +79,8 @@ def test_conditions_choose_among_routes_of_one_path(get):
     assert get("/m").startswith("origin=")
     assert get("/m", "-X", "PUT") == "head"
     assert get("/m?v=1&v=2") == "v2"
-    assert get("/m?v=%32").startswith("origin=")
+    assert get("/m?v=%32") == "v2"
+    assert get("/m?v=%2532").startswith("origin=")
     assert get("/m", "-H", "Cookie: a=1; beta") == "beta"
     assert get("/m", "-A", "a Robot") == "bot"
     assert get("/m?v=2", "-A", "a Robot") == "bot 2"
