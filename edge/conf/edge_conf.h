@@ -153,6 +153,7 @@ struct edge_conf {
 	struct forward_conf forwarded;
 	struct access_log_conf *access_logs;
 	size_t n_access_logs;
+	struct secret_names secret_names; /* derived: what the logs and guards add */
 	struct trace_conf tracing;
 	struct error_page_conf *error_pages;
 	size_t n_error_pages;

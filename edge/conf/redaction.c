@@ -50,6 +50,7 @@ void redaction_derive(struct conf *conf, struct edge_conf *edge)
 {
 	const struct secret_names names = collect_secret_names(conf, edge);
 
+	edge->secret_names = names;
 	for (size_t i = 0; i < edge->n_access_logs; i++)
 		edge->log.truncate_addresses |= edge->access_logs[i].redact.truncate_addresses;
 	for (size_t i = 0; i < edge->n_access_logs; i++) {

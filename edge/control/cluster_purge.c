@@ -238,10 +238,7 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 		return err_pass(apply_unknown_event(control, task, &purge));
 	r = apply_cluster_purge(control->config, &purge, ret_n);
 	purge_relay_send(control, &purge, *ret_n);
-	LOG_INFO("cache.purge", kv_str("kind", purge_kind_names[purge.kind]),
-		 kv_span("what", purge.text), kv_bool("soft", purge.how != PURGE_MODE_DELETE),
-		 kv_span("source", purge.source), kv_uint("number", purge.number),
-		 kv_uint("records", *ret_n));
+	edge_purge_log(control, &purge, *ret_n);
 	return err_pass(r);
 }
 

@@ -334,6 +334,9 @@ typedef void (*purge_done_fn)(struct edge_control *control, void *arg,
  * its successor is starting and would miss the purge. */
 int edge_purge_local(struct edge_control *control, const struct edge_purge *purge, char *reterr,
 		     purge_done_fn fn, void *arg);
+/* Logs an applied purge, without the secrets in its URL. */
+void edge_purge_log(const struct edge_control *control, const struct edge_purge *purge,
+		    unsigned n_records);
 /* Fails the purges that have waited too long for a disk. Call often. */
 void edge_purge_expire(struct edge_control *control);
 /* Drops the callbacks of pending purges, because the new process has taken over. */

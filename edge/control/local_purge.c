@@ -125,6 +125,25 @@ int edge_purge_refuse(char *reterr)
 	return err_new(-EAGAIN);
 }
 
+void edge_purge_log(const struct edge_control *control, const struct edge_purge *purge,
+		    unsigned n_records)
+{
+	const struct redact redact = { .names = control->config->edge->secret_names };
+	const char *kind = purge_kind_names[purge->kind];
+	bool is_soft = purge->how != PURGE_MODE_DELETE;
+	CLEANUP(arena_fini) struct arena arena;
+
+	arena_init(&arena, 4 * (size_t)PURGE_MAX_BYTES);
+	struct span what = redact_text(&redact, purge->text, &arena);
+	if (purge->source.len)
+		LOG_INFO("cache.purge", kv_str("kind", kind), kv_span("what", what),
+			 kv_bool("soft", is_soft), kv_span("source", purge->source),
+			 kv_uint("number", purge->number), kv_uint("records", n_records));
+	else
+		LOG_INFO("cache.purge", kv_str("kind", kind), kv_span("what", what),
+			 kv_bool("soft", is_soft), kv_uint("records", n_records));
+}
+
 int edge_purge_local(struct edge_control *control, const struct edge_purge *purge, char *reterr,
 		     purge_done_fn fn, void *arg)
 {
@@ -137,9 +156,7 @@ int edge_purge_local(struct edge_control *control, const struct edge_purge *purg
 	if (r != EDGE_PURGE_DONE)
 		return r;
 	purge_relay_send(control, purge, n);
-	LOG_INFO("cache.purge", kv_str("kind", purge_kind_names[purge->kind]),
-		 kv_span("what", purge->text), kv_bool("soft", purge->how != PURGE_MODE_DELETE),
-		 kv_uint("records", n));
+	edge_purge_log(control, purge, n);
 	edge_purge_sync(control, n, fn, arg);
 	return 0;
 }

@@ -33,7 +33,7 @@ static struct span until_any(struct span text, const char *ends)
 
 static bool begins_parameter(uint8_t before)
 {
-	return before == '?' || before == '#' || before == '&' || before == ';';
+	return before == '?' || before == '#' || before == '&' || before == ';' || before == '=';
 }
 
 /* The bytes to keep at a position, and the bytes to mask after them. */
@@ -56,22 +56,40 @@ static size_t len_until_escaped(struct span text, const char *ends, size_t max_l
 	return at;
 }
 
-/* `before` began the parameter. If it is escaped, the parameter is in another parameter's value. */
+/* `before` began the parameter. If its `=` is escaped, it is in another parameter's value. */
 static struct redaction parameter_redaction(const struct redact *redact, struct span text,
-					    struct escaped_byte before)
+					    uint8_t before)
 {
-	size_t len = len_until_escaped(text, "=?#&;", before.len);
+	size_t len = len_until_escaped(text, "=?#&;", SIZE_MAX);
 
 	if (len == text.len)
 		return (struct redaction){ 0 };
 	struct escaped_byte sign = secret_names_next_byte(span_from(text, len));
 	if (sign.byte != '=' || !redact_is_secret(redact, span_first(text, len)))
 		return (struct redaction){ 0 };
+	struct span value = span_from(text, len + sign.len);
+	if (before == '=' && value.len && secret_names_next_byte(value).byte == '=')
+		return (struct redaction){ 0 }; /* the padding of base64 */
 	/* A path parameter ends with its segment. A query parameter may contain ';' or '?'. */
-	const char *ends = before.byte == ';' ? "/?#&;" : "&#";
+	const char *ends = before == ';' ? "/?#&;" : "&#";
 	return (struct redaction){ .keep = len + sign.len,
-				   .hide = len_until_escaped(span_from(text, len + sign.len), ends,
-							     sign.len) };
+				   .hide = len_until_escaped(value, ends, sign.len) };
+}
+
+/* After `%2F%2F`: the length of an encoded URL's user name and password. */
+static size_t encoded_userinfo_len(struct span text)
+{
+	struct span authority = span_first(text, len_until_escaped(text, "/?#& \"", SIZE_MAX));
+	size_t len = 0;
+
+	for (size_t at = 0; at < authority.len;) {
+		struct escaped_byte next = secret_names_next_byte(span_from(authority, at));
+
+		if (next.byte == '@')
+			len = at;
+		at += next.len;
+	}
+	return len;
 }
 
 /* After a quotation mark: `password":…`. The JSON is not parsed, so the rest of it is masked. */
@@ -79,11 +97,13 @@ static struct redaction json_member_redaction(const struct redact *redact, struc
 {
 	size_t len = len_until_escaped(text, "\"&#", SIZE_MAX), keep = len;
 
-	for (const char *wanted = "\":"; *wanted; wanted++) {
+	for (const char *wanted = "\":"; *wanted;) {
 		if (keep == text.len)
 			return (struct redaction){ 0 };
 		struct escaped_byte next = secret_names_next_byte(span_from(text, keep));
-		if (next.byte != (uint8_t)*wanted)
+		if (next.byte == (uint8_t)*wanted)
+			wanted++;
+		else if (next.byte != ' ' && next.byte != '+')
 			return (struct redaction){ 0 };
 		keep += next.len;
 	}
@@ -95,7 +115,7 @@ static struct redaction json_member_redaction(const struct redact *redact, struc
 
 static bool may_need_redaction(const struct redact *redact, struct span text)
 {
-	for (const char *byte = redact->drop_query ? "@=?#" : "@="; *byte; byte++) {
+	for (const char *byte = redact->drop_query ? "@=%\"?#" : "@=%\""; *byte; byte++) {
 		if (span_find(text, (uint8_t)*byte) < text.len)
 			return true;
 	}
@@ -116,11 +136,12 @@ static struct span redact_after(const struct redact *redact, struct span text, u
 	while (out && text.len) {
 		struct redaction redaction = { 0 };
 		if (begins_parameter(before.byte))
-			redaction = parameter_redaction(redact, text, before);
+			redaction = parameter_redaction(redact, text, before.byte);
 		else if (before.byte == '"')
 			redaction = json_member_redaction(redact, text);
-		else if (before.byte == '/' && before.len == 1 && after_slash)
-			redaction.hide = url_userinfo_len(text);
+		else if (before.byte == '/' && after_slash)
+			redaction.hide = before.len == 1 ? url_userinfo_len(text)
+							 : encoded_userinfo_len(text);
 		if (redaction.hide) {
 			memcpy(out + len, text.at, redaction.keep);
 			len += redaction.keep;

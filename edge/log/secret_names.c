@@ -27,17 +27,18 @@ static const struct term *const dictionary['z' - 'a' + 1] = {
 	TERMS('a', { "access", PREFIX }, { "activation", PREFIX }, { "admin", PREFIX },
 	      { "allowcredentials", HARMLESS }, { "api", PREFIX }, { "apikey", PART }, { "app", PREFIX },
 	      { "areacode", HARMLESS }, { "assertion", LAST }, { "auth", LAST }, { "auth", PREFIX },
-	      { "authorization", PART }),
+	      { "authheader", PART }, { "authorization", PART }),
 	TERMS('b', { "bearer", WORD }, { "bypass", HARMLESS }),
-	TERMS('c', { "cachekey", HARMLESS }, { "card", WORD }, { "cardno", PART }, { "cardnum", PART },
-	      { "client", PREFIX }, { "code", LAST }, { "compass", HARMLESS }, { "confirm", PREFIX },
-	      { "cookie", PART }, { "countrycode", HARMLESS }, { "credential", PART }, { "creditcard", PART },
+	TERMS('c', { "cachekey", HARMLESS }, { "card", PART }, { "cardinality", HARMLESS }, { "client", PREFIX },
+	      { "code", LAST }, { "codes", LAST }, { "compass", HARMLESS }, { "confirm", PREFIX },
+	      { "cookie", PART }, { "countrycode", HARMLESS }, { "credential", PART },
 	      { "csrf", PART }, { "currencycode", HARMLESS }, { "cvc", WORD }, { "cvv", WORD }),
-	TERMS('e', { "errorcode", HARMLESS }),
+	TERMS('d', { "discard", HARMLESS }),
+	TERMS('e', { "encryption", PREFIX }, { "errorcode", HARMLESS }),
 	TERMS('h', { "hmac", WORD }),
 	TERMS('i', { "idempotencykey", HARMLESS }, { "invite", PREFIX }),
 	TERMS('j', { "jwt", PART }),
-	TERMS('k', { "key", LAST }),
+	TERMS('k', { "key", LAST }, { "keys", LAST }),
 	TERMS('l', { "langcode", HARMLESS }, { "languagecode", HARMLESS }, { "license", PREFIX },
 	      { "login", PREFIX }),
 	TERMS('m', { "master", PREFIX }, { "mfa", PREFIX }),
@@ -46,7 +47,7 @@ static const struct term *const dictionary['z' - 'a' + 1] = {
 	TERMS('p', { "pass", PART }, { "passage", HARMLESS }, { "passenger", HARMLESS },
 	      { "passengers", HARMLESS }, { "passive", HARMLESS },
 	      { "pin", WORD }, { "postalcode", HARMLESS }, { "postcode", HARMLESS }, { "private", PREFIX },
-	      { "productcode", HARMLESS }, { "psw", WORD }, { "pw", WORD }, { "pwd", PART }),
+	      { "privatekey", PART }, { "productcode", HARMLESS }, { "psw", WORD }, { "pw", WORD }, { "pwd", PART }),
 	TERMS('r', { "regioncode", HARMLESS }, { "reset", PREFIX }),
 	TERMS('s', { "samlart", PART }, { "samlresponse", PART }, { "secret", PART }, { "secretary", HARMLESS },
 	      { "security", PREFIX }, { "sess", WORD }, { "sessid", PART }, { "session", PART },
@@ -55,6 +56,7 @@ static const struct term *const dictionary['z' - 'a' + 1] = {
 	TERMS('t', { "ticket", LAST }, { "token", PART }, { "tokenizer", HARMLESS }, { "totp", WORD }),
 	TERMS('u', { "user", PREFIX }),
 	TERMS('v', { "verification", PREFIX }, { "verifier", LAST }, { "verify", PREFIX }),
+	TERMS('w', { "wildcard", HARMLESS }),
 	TERMS('x', { "xsrf", PART }),
 	TERMS('z', { "zipcode", HARMLESS }),
 };
@@ -212,6 +214,15 @@ bool secret_names_match(const struct secret_names *names, struct span name)
 	       has_configured_term(&words, names->parts, names->n_parts, false);
 }
 
+/* ModSecurity calls an element of a JSON array `NAME.array_0`. Empty for other names. */
+static struct span name_of_array(struct span name)
+{
+	const struct span mark = SPAN_LIT(".array_");
+	const uint8_t *at = memmem(name.at, name.len, mark.at, mark.len);
+
+	return span_first(name, at ? (size_t)(at - name.at) : 0);
+}
+
 bool secret_names_occur_in(const struct secret_names *names, struct span text)
 {
 	for (size_t start = 0, at = 0; start < text.len;) {
@@ -221,7 +232,10 @@ bool secret_names_occur_in(const struct secret_names *names, struct span text)
 
 		if (class_of_byte(next.byte) == SEPARATOR &&
 		    !(next.byte && strchr("_-.[]", next.byte))) {
-			if (secret_names_match(names, span_of(text.at + start, at - start)))
+			struct span name = span_of(text.at + start, at - start);
+
+			if (secret_names_match(names, name) ||
+			    secret_names_match(names, name_of_array(name)))
 				return true;
 			start = at + next.len;
 		}

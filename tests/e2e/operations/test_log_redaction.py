@@ -27,6 +27,7 @@ def edge(tmp_path_factory):
     config["guards"] = [{"name": "site", "waf": {"core_rules": False, "rules": ["own.conf"], "audit_log": "audit.log",
                                                  "masked": ["ssn"]}}]
     config["services"][0]["guards"] = ["site"]
+    config["purge"] = {"allow": ["127.0.0.0/8"]}
     edge.program.write_config()
     need_waf(edge)
     yield edge.start()
@@ -48,6 +49,11 @@ def test_every_log_hides_the_secrets_and_shows_the_rest(edge):
     lines = logged(edge, "/names", query, "-e", "https://a.example/login?next=%2Freset%3FresetCode%3Dhidden")
     assert [name for name, line in lines.items() if "hidden" in line] == []
     assert all(f"{name}=shown-value" in lines["second"] for name in HARMLESS)
+
+
+def test_a_purge_is_logged_without_its_secrets(edge):
+    assert curl(f"{edge.url}/purged?token=hidden&iban=hidden&page=2", "-X", "PURGE", "-H", f"Host: {WWW}").status == 200
+    until(lambda: edge.program.says("/purged?token=***&iban=***&page=2"), "the process log has the purge")
 
 
 @pytest.mark.parametrize("name", SECRETS + HARMLESS)

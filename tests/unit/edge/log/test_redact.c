@@ -33,6 +33,14 @@ static const struct {
 	{ &usual, TEXT, "/a?rd=%253Fc%253Dd%2526otp%253D123456&g=h", "/a?rd=%253Fc%253Dd%2526otp%253D***&g=h" },
 	{ &usual, TEXT, "/a?rd=/b%3Ftoken=abcdef", "/a?rd=/b%3Ftoken=***" },
 	{ &usual, TEXT, "/a?v=%7B%22id%22%3A1%2C%22pin%22%3A%221234%22%7D&g=h", "/a?v=%7B%22id%22%3A1%2C%22pin%22%3A***&g=h" },
+	{ &usual, TEXT, "/a?state=access_token%3Dabcdef&g=h", "/a?state=access_token%3D***&g=h" },
+	{ &usual, TEXT, "/a?next=/r?token%3Dabcdef", "/a?next=/r?token%3D***" },
+	{ &usual, TEXT, "/a?next=https%3A%2F%2Fzoe%3Aab%40cd%40h%2Fi%40j", "/a?next=https%3A%2F%2F***%40h%2Fi%40j" },
+	{ &usual, TEXT, "/a?next=https%3A%2F%2Fh&to=zoe%40h", "/a?next=https%3A%2F%2Fh&to=zoe%40h" },
+	{ &usual, TEXT, "/a?v=%22pin%22%20%3A%20%221234%22", "/a?v=%22pin%22%20%3A***" },
+	{ &usual, TEXT, "/a?image=aJwt%3D%3D&b=aPwd==", "/a?image=aJwt%3D%3D&b=aPwd==" },
+	{ &usual, TEXT, "%2Freset%3Ftoken%3Dabcdef", "%2Freset%3Ftoken%3D***" },
+	{ &usual, FIELD, "{\"password\":\"abcdef\"}", "{\"password\":***" },
 	{ &usual, TEXT, "/a?q=%22password%22+reset", "/a?q=%22password%22+reset" },
 	{ &usual, TEXT, "/token=abcdef", "/token=abcdef" },
 	{ &usual, TEXT, "/a?b=1;token=abcdef;c=2", "/a?b=1;token=***;c=2" },
@@ -106,17 +114,19 @@ static void secrets_are_found_inside_names(void **state)
 		"user[otp_attempt] OTPCode api_key APIKEY authcode newpw code_verifier key[0] "
 		"csrfmiddlewaretoken PHPSESSID jsessionid sid new_sid sig X-Amz-Signature jwt "
 		"X-Amz-Credential p%61sswd login_by_password secret_arn bypass_code SAMLResponse "
-		"Proxy-Authorization set_cookie session_id cardnumber _csrf pwd client_secret",
+		"Proxy-Authorization set_cookie session_id cardnumber _csrf pwd client_secret "
+		"giftcard encryptionkey access_keys recovery_codes private_key_pem auth_header",
 		true);
 	assert_secrets(
 		&none,
 		"keyword keywords author authority monkey key_name barcode zipcode zip_code "
 		"countryCode sort_key encoding passenger compass bypass secretary design signal "
 		"shipping inside news_id users_id hotpot q User-Agent Referer X-Cache-Key "
-		"X-Auth-User WWW-Authenticate",
+		"X-Auth-User WWW-Authenticate discard wildcard",
 		false);
 	assert_true(secret_names_occur_in(&none, SPAN_LIT("{\\x22key\\x22:1}")));
 	assert_true(secret_names_occur_in(&none, SPAN_LIT("a%26sig%3Db")));
+	assert_true(secret_names_occur_in(&none, SPAN_LIT("ARGS:json.accessKey.array_0")));
 }
 
 static void configured_names_add_to_the_builtin_ones(void **state)
