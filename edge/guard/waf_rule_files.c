@@ -74,6 +74,12 @@ static const char core_defaults[] =
 	"\"id:8500033,phase:2,nolog,pass,t:none,t:lowercase,setvar:tx.has_encoded_part=1\"\n"
 	"SecRule &TX:has_encoded_part \"@eq 0\" "
 	"\"id:8500034,phase:2,nolog,pass,t:none,ctl:ruleRemoveById=922120\"\n"
+	/* Rule 922110 refuses every charset, because the library's value ends in CRLF. */
+	"SecRule MULTIPART_PART_HEADERS \"@rx ^content-type\\s*:(?! *[\\w.+-]+/[\\w.+-]+"
+	"(?: *; *charset=(?:utf-8|us-ascii|iso-8859-15?|windows-1252))?\\s*\\z)\" "
+	"\"id:8500035,phase:2,nolog,pass,t:none,t:lowercase,setvar:tx.has_unusual_part_type=1\"\n"
+	"SecRule &TX:has_unusual_part_type \"@eq 0\" "
+	"\"id:8500036,phase:2,nolog,pass,t:none,ctl:ruleRemoveById=922110\"\n"
 	/* CRS 3.3 predates HTTP/3: it refuses the version, and expects a Content-Length in a POST.
 	 */
 	"SecAction \"id:8500030,phase:1,nolog,pass,t:none,"

@@ -22,7 +22,8 @@ static const char *const variables[N_VARIABLES][WAF_CRS_4 + 1] = {
 struct waf_findings {
 	size_t sets[N_VARIABLES][WAF_CRS_4 + 1];
 	size_t other_setup, response_rule, late_score;
-	bool is_phase_1; /* the last rule that named a phase */
+	bool is_phase_2; /* the last rule that named a phase */
+	bool denies;     /* some rule of the file blocks by itself */
 };
 
 /* Returns the text after the first `needle` at a word start, ignoring case; .at is NULL if none. */
@@ -90,6 +91,30 @@ static void record_first_line(size_t *first, bool is_found, size_t number)
 		*first = number;
 }
 
+static bool line_sets_variable(struct span line, const char *name)
+{
+	while ((line = text_after_word(line, "setvar:")).at) {
+		if (starts_with_nocase(span_from(line, starts_with_nocase(line, "'")), name))
+			return true;
+	}
+	return false;
+}
+
+static void waf_warn_late_score(struct waf_scan *scan, const struct waf_findings *found,
+				const void *place, const char *name)
+{
+	char text[GUARD_WARNING_BYTES];
+
+	snprintf(text, sizeof(text),
+		 "%s: line %zu: this anomaly score is added after the CRS has evaluated the total; "
+		 "list the file in `settings`, or use `deny`",
+		 name, found->late_score);
+	if (found->denies) /* that rule may be the one that does */
+		guard_warn(scan->warnings, place, "%s", text);
+	else
+		waf_scan_refuse(scan, place, "%s", text);
+}
+
 static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *found, struct span line,
 			  size_t number)
 {
@@ -97,10 +122,11 @@ static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *foun
 				    ? SPAN_NONE
 				    : text_after_word(line, "phase:");
 	struct span setup = text_after_word(line, "tx.crs_setup_version=");
-	struct span action = text_after_word(line, "setvar:");
 
 	if (phase.at)
-		found->is_phase_1 = action_number(phase) == 1;
+		found->is_phase_2 =
+			action_number(phase) == 2 || starts_with_nocase(phase, "request");
+	found->denies |= text_after_word(line, "deny").at || text_after_word(line, "drop").at;
 	record_first_line(&found->response_rule,
 			  action_number(phase) > 2 || starts_with_nocase(phase, "response") ||
 				  starts_with_nocase(phase, "logging"),
@@ -110,10 +136,10 @@ static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *foun
 		setup.at && !starts_with_nocase(setup, scan->crs == WAF_CRS_3 ? "3" : "4"), number);
 	for (size_t i = 0; i < N_VARIABLES; i++) {
 		for (int crs = WAF_CRS_3; crs <= WAF_CRS_4; crs++) {
-			bool is_set = text_after_word(action, variables[i][crs]).at;
+			bool is_set = line_sets_variable(line, variables[i][crs]);
 			record_first_line(&found->sets[i][crs], is_set, number);
 			record_first_line(&found->late_score,
-					  is_set && i == VARIABLE_SCORE && !found->is_phase_1,
+					  is_set && i == VARIABLE_SCORE && found->is_phase_2,
 					  number);
 		}
 	}
@@ -184,11 +210,7 @@ void waf_scan_file(struct waf_scan *scan, enum waf_file kind, const void *place,
 			"inspected; use phase 1 or 2, or remove them",
 			name, found.response_rule);
 	if (found.late_score && kind == WAF_FILE_AFTER && scan->conf->core_rules)
-		waf_scan_refuse(
-			scan, place,
-			"%s: line %zu: this anomaly score is added after the CRS has evaluated the "
-			"total; list the file in `settings`, or use `deny`",
-			name, found.late_score);
+		waf_warn_late_score(scan, &found, place, name);
 }
 
 void waf_scan_end(const struct waf_scan *scan)

@@ -112,6 +112,13 @@ def test_a_rule_that_cannot_refuse_is_an_error(edge, key, variable, error):
     assert f"own.conf: line 1: {error}" in check(edge, [{"crs_directory": "4.1.0", key: ["own.conf"]}], 78)
 
 
+@pytest.mark.parametrize("actions", ["phase:2,deny,setvar:tx.inbound_anomaly_score_pl1=+5", "pass,setvar:tx.inbound_anomaly_score_pl1=+5",
+                                     "phase:2,pass,setvar:tx.mine=%{tx.inbound_anomaly_score_pl1}"])
+def test_a_rule_that_works_is_no_error(edge, actions):
+    (edge.program.folder / "own.conf").write_text(f'SecRule ARGS "@rx x" "id:1,{actions}"\n')
+    assert "error" not in check(edge, [{"crs_directory": "4.1.0", "rules": ["own.conf"]}], 0)
+
+
 def test_a_wrong_path_is_an_error(edge):
     text = check(edge, [{"crs_directory": "."}, {"crs_directory": "4.1.0", "crs_setup": "missing.conf"}], 78)
     assert "point crs_directory at an unpacked CRS release" in text and "copy crs-setup.conf.example" in text

@@ -122,6 +122,15 @@ def test_a_content_type_that_origins_read_differently_is_refused(edge, parameter
 
 
 @tcp_only
+@pytest.mark.parametrize("content_type, value, status", [
+    (b"text/plain; charset=utf-8", b"holiday", 200), (b"application/json; charset=UTF-8", b"{}", 200),
+    (b"text/plain; charset=US-ASCII", b"holiday", 200), (b"text/plain; charset=utf-8", ATTACK, 403),
+    (b"text/plain; charset=utf-7", b"holiday", 403), (b"text/plain; charset=utf-8; charset=ibm037", b"holiday", 403)])
+def test_a_field_may_name_a_charset_that_the_rules_can_read(edge, content_type, value, status):
+    assert post(edge, "/block/charset", form(field(value, b"\r\nContent-Type: " + content_type))) == status
+
+
+@tcp_only
 def test_an_encoded_part_is_refused(edge):
     assert post(edge, "/block/encoded", form(field(b"a", JAVA_FILE), field(b"YQ==", b"\r\nContent-Transfer-Encoding: base64"))) == 403
 
