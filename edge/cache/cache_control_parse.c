@@ -6,6 +6,7 @@
 #include "edge/cache/cache_control_parse.h"
 
 #include "core/base/obj.h"
+#include "edge/http/http_char.h"
 #include "edge/http/structured_fields.h"
 
 static const struct span flag_names[] = {
@@ -88,6 +89,23 @@ static bool apply_flag_directive(struct cache_control *control, const struct dir
 	return false;
 }
 
+/* A missing comma, as in `private max-age=60` or `no-cache;no-store`, must not share a response. */
+static void apply_run_on_directives(struct cache_control *control, struct span text)
+{
+	static const enum cache_flag restrictions[] = { CACHE_NO_STORE, CACHE_NO_CACHE,
+							CACHE_PRIVATE };
+
+	while (text.len) {
+		struct span word = span_first(text, http_token_len(text, 0));
+
+		for (size_t i = 0; i < ARRAY_LEN(restrictions); i++) {
+			if (span_ieq(word, flag_names[restrictions[i]]))
+				control->flags |= 1u << restrictions[i];
+		}
+		text = span_from(text, word.len + 1);
+	}
+}
+
 static void apply_directive(struct cache_control *control, const struct directive *directive)
 {
 	control->any = true;
@@ -102,6 +120,7 @@ static void apply_directive(struct cache_control *control, const struct directiv
 					 : cache_delta_seconds(directive->argument));
 		return;
 	}
+	apply_run_on_directives(control, directive->name);
 }
 
 static struct span next_directive(struct span *rest)

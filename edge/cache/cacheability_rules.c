@@ -270,23 +270,32 @@ static struct span join_header_values(const struct http_head *head, struct span 
 	return text->failed ? SPAN_NONE : buf_span(text);
 }
 
-/* nginx's X-Accel-Expires has seconds, or "@" and a Unix time. Returns -1 without a valid one. */
+/* nginx's X-Accel-Expires has seconds, or "@" and a Unix time. Returns the shortest TTL of the
+ * valid values, or -1. */
 static int64_t accel_expires_s(const struct cache_rules *rules, const struct http_head *response,
 			       int64_t now_s)
 {
+	int64_t shortest_s = -1;
+
 	for (uint16_t i = 0; i < response->n_headers; i++) {
-		const struct http_header *header = &response->headers[i];
+		struct span rest = response->headers[i].value, value;
 		uint64_t number;
 
-		if (!span_ieq(header->name, ACCEL_EXPIRES))
+		if (!span_ieq(response->headers[i].name, ACCEL_EXPIRES) ||
+		    cache_rules_ignore(rules, ACCEL_EXPIRES))
 			continue;
-		bool is_time = span_starts(header->value, SPAN_LIT("@"));
-		if (cache_rules_ignore(rules, ACCEL_EXPIRES) ||
-		    !span_to_u64(span_from(header->value, is_time), INT64_MAX, &number))
-			return -1;
-		return MIN(MAX((int64_t)number - (is_time ? now_s : 0), 0), CACHE_FOREVER_S);
+		while (span_cut(&rest, ',', &value)) {
+			value = span_trim(value);
+			bool is_time = span_starts(value, SPAN_LIT("@"));
+
+			if (!span_to_u64(span_from(value, is_time), INT64_MAX, &number))
+				continue;
+			int64_t ttl_s = MIN(MAX((int64_t)number - (is_time ? now_s : 0), 0),
+					    CACHE_FOREVER_S);
+			shortest_s = shortest_s < 0 ? ttl_s : MIN(shortest_s, ttl_s);
+		}
 	}
-	return -1;
+	return shortest_s;
 }
 
 /* RFC 9213 2.2: the first valid targeted header replaces Cache-Control and Expires. */
