@@ -139,6 +139,12 @@ static bool header_has_mistake(const struct rule_check *check,
 		       *value);
 }
 
+/* `value` may be NULL. OPTIONS has the path "*". */
+static bool path_lacks_slash(const char *variable, const char *value)
+{
+	return strcmp(variable, "$path") == 0 && value && !strchr("/*", value[0]);
+}
+
 static bool value_has_mistake(struct rule_check check, const struct match_value_conf *condition,
 			      enum match_source source)
 {
@@ -171,7 +177,9 @@ static bool value_has_mistake(struct rule_check check, const struct match_value_
 			       "no cookie name contains \"=\" or \";\": write only the name, "
 			       "and the value in `value`");
 	case MATCH_VARIABLE:
-		return false;
+		return path_lacks_slash(condition->name, *value) &&
+		       mistake_report(&check, value,
+				      "\"%.80s\" can never match: $path begins with \"/\"", *value);
 	}
 	UNREACHABLE();
 }

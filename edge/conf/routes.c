@@ -58,7 +58,7 @@ const struct conf_section match_variables_section = {
 };
 
 static const struct conf_key match_keys[] = {
-	CONF_LIST_OF(struct match_conf, methods, n_methods, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches requests with one of these methods, such as `[GET, HEAD]`. Standard methods may be written in lower case."),
+	CONF_LIST_OF(struct match_conf, methods, n_methods, CONF_TYPE_STRING, CONF_OPTIONAL, "Matches requests with one of these methods, such as `[GET, HEAD]`. `GET` does not include `HEAD`. Standard methods may be written in lower case."),
 	CONF_CHOICE (struct match_conf, scheme, schemes, "any", "Matches requests by their scheme. Behind a `forwarded.trusted` proxy, X-Forwarded-Proto gives the scheme."),
 	CONF_LIST_OF(struct match_conf, clients, n_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients in one of these networks, such as `[10.0.0.0/8]`. Behind a `forwarded.trusted` proxy, the real client IP is used."),
 	CONF_LIST_OF(struct match_conf, except_clients, n_except_clients, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Matches clients outside all of these networks. It takes precedence over `clients`."),

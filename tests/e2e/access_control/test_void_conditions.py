@@ -33,6 +33,7 @@ GUARDS = [
     (allow(clients=["127.0.0.0/8"], dry_run=True), "really lets clients in"),
     ({"access": [{"name": "office", "action": "allow", **OFFICE}]}, "add {name: others, action: deny}"),
     (deny(headers=[{"name": "User-Agent", "value": "*curl*"}]), "not a wildcard"),
+    (deny(variables=[{"name": "$path", "prefix": "admin"}]), "begins with"),
     (allow(headers=[{"name": "User-Agent", "regex": "~*bot", "not": True}]), "nginx operator"),
     (limit("$user"), "always empty here"), (limit("$status"), "has no value yet"), (limit("client_address"), "is a constant"),
 ]
