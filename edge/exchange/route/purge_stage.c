@@ -29,13 +29,39 @@ bool purge_stage_applies(const struct exchange *x, enum close_reason reason)
 static bool selects_nothing(const struct http_header *header, const struct client_conf *client)
 {
 	static const char *const beginnings[] = {
-		"accept",       "origin",           "sec-",           "postman-token",
-		"x-forwarded-", "x-correlation-id", "x-envoy-",       "x-amzn-",
-		"cf-",          "cdn-loop",         "true-client-ip", "meridian-",
-		"traceparent",  "tracestate",       "baggage",        "b3",
-		"x-b3-",        "uber-trace-id",    "sentry-trace",   "x-datadog-",
-		"newrelic",     "x-newrelic-",      "elastic-apm-",   "x-instana-",
-		"x-dynatrace",  "x-cloud-trace-",
+		"accept",
+		"origin",
+		"sec-",
+		"postman-token",
+		"x-forwarded-",
+		"x-correlation-id",
+		"x-envoy-",
+		"x-amzn-",
+		"cf-ray",
+		"cf-connecting-",
+		"cf-ip",
+		"cf-visitor",
+		"cf-worker",
+		"cf-ew-via",
+		"cdn-loop",
+		"true-client-ip",
+		"meridian-",
+		"traceparent",
+		"tracestate",
+		"baggage",
+		"b3",
+		"x-b3-",
+		"uber-trace-id",
+		"sentry-trace",
+		"x-datadog-",
+		"newrelic",
+		"x-newrelic-",
+		"elastic-apm-",
+		"x-instana-",
+		"x-dynatrace",
+		"x-cloud-trace-",
+		"proxy-authorization",
+		"content-md5",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(beginnings); i++) {
@@ -50,12 +76,15 @@ static bool selects_nothing(const struct http_header *header, const struct clien
 
 static bool resembles_pattern(struct span target)
 {
-	bool is_pattern =
-		span_ends(target, SPAN_LIT("$")) || memmem(target.at, target.len, ".+", 2);
-
-	for (size_t i = 0; i < target.len; i++)
-		is_pattern |= strchr("*\\^|{", target.at[i]) != NULL;
-	return is_pattern;
+	if (span_ends(target, SPAN_LIT("$")) || span_ends(target, SPAN_LIT(")?")))
+		return true;
+	if (memmem(target.at, target.len, ".+", 2) || memmem(target.at, target.len, "]+", 2))
+		return true;
+	for (size_t i = 0; i < target.len; i++) {
+		if (strchr("*\\^|{", target.at[i]))
+			return true;
+	}
+	return false;
 }
 
 /* Returns an error text, or NULL. */

@@ -184,11 +184,14 @@ def test_wordpress_flushes_one_host(h1):
     ("/", {"X_Pool": "default"}, "X-Pool"),
     ("/", {"key": "content-17"}, "ignored key"),
     ("/", {"body": b'{"tags": ["a"]}'}, "body"),
+    ("/", {"CF_Cache_Tag": "a"}, "tags"),
     ("/a?.*", {}, "pattern"),
+    ("/p[0-9]+", {}, "pattern"),
+    ("/(a)?", {}, "pattern"),
     ("/a/.*/b", {}, "pattern"),
     ("/" + "a" * 4096, {}, "too long"),
     ("/", {"host": "unknown.example"}, "no service"),
-], ids=range(14))
+], ids=range(17))
 def test_an_unsupported_purge_is_refused(h1, path, fields, cause):
     got = h1.get(path, "PURGE", **fields)
     assert got.status == 400 and cause in got.body.decode()
