@@ -66,9 +66,18 @@ static void daemon_end(struct daemon *daemon)
 	loop_stop(daemon->start.loop);
 }
 
+bool daemon_is_drained(const struct daemon *daemon)
+{
+	return daemon->n_drained == daemon->n_workers && !daemon->closing_admin;
+}
+
 static void end_if_drained(struct daemon *daemon)
 {
-	if (daemon->n_drained == daemon->n_workers && !daemon->closing_admin)
+	if (daemon->phase != DAEMON_DRAINING || !daemon_is_drained(daemon))
+		return;
+	if (daemon->ops->phase_step)
+		set_phase_timer(daemon, 0);
+	else
 		daemon_end(daemon);
 }
 
@@ -295,13 +304,16 @@ static void on_reload_signal(void *arg)
 	reload_request(OBJ_CAST(struct daemon, arg, DAEMON_KIND)->reload);
 }
 
-static void on_reopen_signal(void *arg)
+void daemon_reopen_logs(struct daemon *daemon)
 {
-	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
-
 	log_reopen();
 	if (daemon->ops->reopen_logs)
 		daemon->ops->reopen_logs(daemon->arg);
+}
+
+static void on_reopen_signal(void *arg)
+{
+	daemon_reopen_logs(OBJ_CAST(struct daemon, arg, DAEMON_KIND));
 }
 
 static int init_process(struct daemon *daemon)

@@ -113,9 +113,9 @@ struct daemon_ops {
 	void (*drain_to_restart)(void *arg, bool is_set); /* optional; only in phase SERVING */
 
 	/* Optional, but both or neither. start_ms() gives the time limit of STARTING. phase_step()
-	 * is called at that limit, and at the beginning of NOTICE and DRAINING. It returns the time
-	 * until its next call, or 0 to end the phase. Without them, a daemon serves at once, skips
-	 * NOTICE and drains without a limit. */
+	 * is called at that limit, at the beginning of NOTICE and DRAINING, and once
+	 * daemon_is_drained(). It returns the time until its next call, or 0 to end the phase.
+	 * Without them, a daemon serves at once, skips NOTICE and drains without a limit. */
 	int64_t (*start_ms)(void *arg);
 	int64_t (*phase_step)(void *arg);
 
@@ -143,6 +143,9 @@ enum process_exit daemon_main(const struct daemon_ops *ops, const struct program
 
 /* Ends phase STARTING before its time limit. A failure stops the daemon. */
 void daemon_serve(struct daemon *daemon);
+/* Whether the workers and the admin port have no connection left. */
+bool daemon_is_drained(const struct daemon *daemon);
+void daemon_reopen_logs(struct daemon *daemon);
 /* Shuts down as after SIGTERM, but with PROCESS_EXIT_RESTART. */
 void daemon_restart(struct daemon *daemon);
 /* Adds what all members share to `start`, and joins. Does nothing if no cluster is configured.

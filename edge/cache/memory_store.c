@@ -381,6 +381,12 @@ void cache_disable(struct cache *cache)
 	__atomic_store_n(&cache->is_disabled, true, __ATOMIC_RELAXED);
 }
 
+void cache_abandon(struct cache *cache)
+{
+	cache_disable(cache);
+	cache_set_max(cache, 0);
+}
+
 bool cache_is_disabled(const struct cache *cache)
 {
 	return __atomic_load_n(&cache->is_disabled, __ATOMIC_RELAXED);

@@ -244,6 +244,7 @@ void cache_doubt(struct cache *cache);
 bool cache_is_restored(const struct cache *cache); /* its disk is from an earlier run */
 /* Makes all later requests bypass the store, for when purges no longer reach it. */
 void cache_disable(struct cache *cache);
+void cache_abandon(struct cache *cache); /* also evicts its objects */
 bool cache_is_disabled(const struct cache *cache);
 /* Returns the senders of numbered purges (purge_sequence_numbers.h). */
 const struct purge_sources *cache_purge_sources(const struct cache *cache);

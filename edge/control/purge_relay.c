@@ -70,6 +70,11 @@ bool purge_relay_has_old_process(const struct purge_relay *relay)
 
 /* ---- the old process ---- */
 
+bool purge_relay_has_new_process(const struct purge_relay *relay)
+{
+	return relay->new_fd >= 0;
+}
+
 /* Later purges cannot reach this process, nor any older one. */
 static void purge_relay_fail(struct edge_control *control)
 {

@@ -20,6 +20,7 @@ struct purge_relay {
 void purge_relay_adopt(struct edge_control *control, int fd);
 void purge_relay_accept(struct edge_control *control, int fd);
 void purge_relay_start(struct edge_control *control); /* in the old process, once the new serves */
+bool purge_relay_has_new_process(const struct purge_relay *relay);
 bool purge_relay_has_old_process(const struct purge_relay *relay);
 /* Call it before a purge is confirmed, with the count from edge_purge(). If `purge` is NULL, any
  * object may have been purged. */

@@ -11,6 +11,7 @@
 #include "edge/control/control_priv.h"
 #include "edge/control/lost_pool.h"
 #include "edge/control/undo_purge.h"
+#include "edge/control/upgrade_link.h"
 #include "edge/listen/listener.h"
 #include "edge/predict/predict.h"
 #include "edge/trace/exporter.h"
@@ -139,6 +140,7 @@ void edge_logs_reopen(void *arg)
 		if (r < 0)
 			LOG_ERROR("access_log.reopen", kv_err(r));
 	}
+	upgrade_link_tell_old(control->upgrade_link, "reopen");
 }
 
 void edge_logs_close(struct edge_control *control)

@@ -3,9 +3,13 @@
  * shutdown_wait: the notice lasts until resolvers no longer have the edge's address, so a GTM is
  * asked for the TTL. Requests then end within their own timeouts. A shutdown also has a limit,
  * because nothing serves the listeners meanwhile, and one slow client must not prolong that.
+ *
+ * The old processes of binary upgrades still hold the listening sockets, which would keep the next
+ * start from binding them. So a shutdown includes them, and they end if their successor crashes.
  */
 #include "edge/control/shutdown_wait.h"
 
+#include <malloc.h>
 #include <stdio.h>
 
 #include "cluster/codec/rpc_codec.h"
@@ -13,9 +17,12 @@
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/drain_traffic.h"
+#include "edge/control/purge_queue.h"
+#include "edge/control/upgrade_link.h"
 
 enum {
 	STEP_MS = 250,
+	LAST_STEP_MS = 20, /* while only other processes are awaited */
 	ASK_GAP_MS = 1000,
 	GOSSIP_MS = 2000,       /* until all GTMs know of the drain */
 	DEFAULT_TTL_MS = 30000, /* that of a steered name, while no GTM answers */
@@ -30,7 +37,8 @@ struct shutdown_wait {
 	mono_t stop_at;       /* when it got SIGTERM, or closed its listeners after that */
 	mono_t draining_at, ask_at;
 	struct rpc_call *call; /* NULL: not pending */
-	int64_t ttl_ms;        /* -1: unknown; 0: no name leads to this region */
+	bool is_cache_dropped;
+	int64_t ttl_ms; /* -1: unknown; 0: no name leads to this region */
 };
 
 static const struct timeouts_conf *wait_timeouts(const struct shutdown_wait *wait)
@@ -123,6 +131,26 @@ static int64_t notice_step(struct shutdown_wait *wait, mono_t now)
 
 /* ---- open requests ---- */
 
+static bool is_all_done(const struct edge_control *control)
+{
+	if (!daemon_is_drained(&control->daemon) || !purge_queue_is_empty(control->purge_queue))
+		return false;
+	return control->daemon.has_successor ||
+	       !upgrade_link_is_open(control->upgrade_link, UPGRADE_OLD);
+}
+
+/* No new request arrives any more, and the new process needs the memory. */
+static void drop_caches(struct shutdown_wait *wait)
+{
+	const struct edge_config *config = wait->control->config;
+
+	cache_upgrade_transfer(wait->control);
+	for (size_t i = 0; i < config->edge->n_stores; i++)
+		cache_abandon(config->caches[i]);
+	malloc_trim(0);
+	wait->is_cache_dropped = true;
+}
+
 static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 {
 	struct edge_control *control = wait->control;
@@ -133,6 +161,10 @@ static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 		wait->draining_at = now;
 		wait->stop_at = MONO_NEVER;
 	}
+	if (is_all_done(control))
+		return 0;
+	if (daemon->is_stopping && !daemon->has_successor && wait->stop_at.ns == MONO_NEVER.ns)
+		upgrade_link_tell_old(control->upgrade_link, "stop");
 	if (daemon->is_stopping)
 		wait->stop_at = mono_min(wait->stop_at, now);
 	int64_t stopping_ms = daemon->is_stopping ? mono_diff_ms(now, wait->stop_at) : -1;
@@ -141,9 +173,18 @@ static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 			 kv_uint("workers_left", daemon->n_workers - daemon->n_drained));
 		return 0;
 	}
+	if (daemon_is_drained(daemon))
+		return LAST_STEP_MS;
 	if (mono_diff_ms(now, wait->draining_at) < drain_ms)
 		return STEP_MS;
-	cache_upgrade_transfer(control);
+	if (daemon->has_successor && !purge_relay_has_new_process(&control->purge_relay)) {
+		LOG_WARN("takeover.orphaned",
+			 kv_str("msg", "the new process has ended, so this old one closes its "
+				       "connections and frees the ports"));
+		return 0;
+	}
+	if (daemon->has_successor && !wait->is_cache_dropped)
+		drop_caches(wait);
 	drain_traffic_end_idle(control,
 			       stopping_ms >= drain_ms ? MONO_NEVER : mono_add_ms(now, -drain_ms));
 	return MS_PER_S;

@@ -107,6 +107,13 @@ void upgrade_link_reply(struct upgrade_link *link, enum upgrade_peer to, json_in
 		shutdown(end->fd, SHUT_RDWR); /* the caller must not wait for ever */
 }
 
+void upgrade_link_tell_old(struct upgrade_link *link, const char *notice)
+{
+	const struct link_end *end = &link->ends[UPGRADE_OLD];
+
+	(void)link_end_send(end, json_pack("{s:s}", "call", notice), &end->fd, 0);
+}
+
 bool upgrade_link_is_open(const struct upgrade_link *link, enum upgrade_peer to)
 {
 	return link->ends[to].fd >= 0;
@@ -137,6 +144,11 @@ static void link_end_dispatch(struct link_end *end, const json_t *message, int f
 		purge_queue_pause(control->purge_queue, id);
 	} else if (has_text(message, "call", "census")) {
 		drain_traffic_serve_link(control, id, message);
+	} else if (has_text(message, "call", "stop")) {
+		control->daemon.is_stopping = true;
+		upgrade_link_tell_old(end->link, "stop");
+	} else if (has_text(message, "call", "reopen")) {
+		daemon_reopen_logs(&control->daemon);
 	} else if (has_text(message, "call", "adopt")) {
 		purge_relay_adopt(control, TAKE_FD(fds[FD_RELAY]));
 		link_end_open(end, TAKE_FD(fds[FD_LINK]));

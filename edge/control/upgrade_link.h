@@ -27,6 +27,8 @@ bool upgrade_link_call(struct upgrade_link *link, enum upgrade_peer to, json_t *
 /* Takes ownership of `reply`. */
 void upgrade_link_reply(struct upgrade_link *link, enum upgrade_peer to, json_int_t id,
 			json_t *reply);
+/* A call without a reply, which reaches all older processes: "stop" or "reopen". */
+void upgrade_link_tell_old(struct upgrade_link *link, const char *notice);
 bool upgrade_link_is_open(const struct upgrade_link *link, enum upgrade_peer to);
 
 /* ---- the new process ---- */

@@ -132,9 +132,9 @@ def test_the_oldest_of_three_processes_gets_purges_also_after_the_second_has_exi
     assert (finish(second), finish(other)) == (b"newest", b"old")
 
 
-def test_the_old_process_bypasses_its_cache_if_the_new_one_exits(site):
+def test_the_old_process_bypasses_its_cache_if_the_new_one_crashes(site):
     client = site.begin(site.outdated())
     site.upgrade()
-    assert site.edge.stop() == 0
+    site.edge.kill()
     until(lambda: site.edge.says("cache.disabled"), "the old process has noticed")
     assert finish(client) == b"new"

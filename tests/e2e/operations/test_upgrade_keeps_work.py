@@ -2,9 +2,11 @@
 """A binary upgrade and a graceful shutdown cut off no request, and an upgrade refuses no purge."""
 import concurrent.futures
 import contextlib
+import glob
 import http.client
 import itertools
 import json
+import os
 import signal
 import socket
 import threading
@@ -114,6 +116,10 @@ def is_closed(peer: Peer) -> bool:
     return True
 
 
+def open_files(pid: int) -> list[str]:
+    return [os.path.realpath(path) for path in glob.glob(f"/proc/{pid}/fd/*")]
+
+
 def echoes(tunnel: Peer) -> bool:
     tunnel.sock.sendall(b"ping")
     return tunnel.exactly(4) == b"ping"
@@ -150,6 +156,44 @@ def test_the_old_process_keeps_active_streams_until_it_is_stopped(site):
     old.send_signal(signal.SIGTERM)
     until(lambda: is_closed(events), "a shutdown ends endless streams")
     assert old.wait(60) == 0
+
+
+def test_a_shutdown_includes_the_old_processes(site):
+    site.start()
+    report = Pieces(head(Content_Length="4") + b"done")
+    post, events = site.begin(report, "POST", {"Content-Length": "0"}), site.stream()
+    first = site.upgrade()
+    later_events = site.stream()
+    second = site.upgrade()
+    site.edge.signal(signal.SIGTERM)
+    until(lambda: is_closed(events) and is_closed(later_events), "the shutdown ends their streams")
+    assert second.wait(60) == 0 and site.edge.alive()
+    report.let()
+    assert read_response(post).body == b"done"
+    assert site.edge.wait(60) == 0 and first.wait(60) == 0
+    site.edge.start()
+
+
+def test_the_old_process_frees_the_ports_if_the_new_one_crashes(site):
+    site.start()
+    events = site.stream()
+    old = site.upgrade()
+    site.edge.kill()
+    assert old.wait(60) == 0 and is_closed(events)
+    site.edge.start()
+
+
+def test_a_log_rotation_reaches_the_old_process(site):
+    log = site.edge.folder / "rotated.log"
+    site.edge.config["access_log"] = [{"file": str(log)}]
+    site.start()
+    events = site.stream()
+    old = site.upgrade()
+    rotated = log.rename(log.with_suffix(".1"))
+    site.edge.signal(signal.SIGUSR1)
+    until(lambda: str(rotated) not in open_files(old.pid), "the old process has closed the file")
+    events.finish()
+    until(lambda: "/live/" in log.read_text(), "the stream is in the new file")
 
 
 def test_a_drain_counts_and_ends_the_streams_of_old_processes(site):
