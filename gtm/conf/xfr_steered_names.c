@@ -126,7 +126,8 @@ bool gtm_transfers_need_static(const struct gtm_zone_conf *conf, const struct zo
 }
 
 struct static_records {
-	const struct zone *before; /* a version for secondaries; may be NULL */
+	const struct zone *zone;
+	const struct zone *before; /* may be NULL */
 	struct arena names;
 	struct buf list; /* of struct zone_record */
 	bool awaits_addresses;
@@ -144,10 +145,25 @@ static void add_static_address(struct static_records *records, struct span name,
 	buf_add(&records->list, span_of(&record, sizeof(record)));
 }
 
+static bool is_steered_or_alias(const struct zone *zone, struct span name)
+{
+	const struct zone_node *node = zone_exact(zone, name);
+
+	return node && (node->steer != ZONE_NO_STEER || gtm_transfers_alias(zone, name));
+}
+
+/* True if the name was looked up for secondaries, even if it had no addresses. */
+static bool was_looked_up(const struct zone *before, struct span name)
+{
+	return before && zone_static(before) != before && !zone_awaits_addresses(before) &&
+	       is_steered_or_alias(before, name);
+}
+
 static void add_last_known(struct static_records *records, struct span name, uint32_t max_ttl_s)
 {
 	static const uint16_t types[] = { DNS_TYPE_A, DNS_TYPE_AAAA };
-	const struct zone_node *node = records->before ? zone_exact(records->before, name) : NULL;
+	const struct zone *before = records->before;
+	const struct zone_node *node = before ? zone_exact(zone_static(before), name) : NULL;
 	size_t len = records->list.len;
 	struct span ip;
 
@@ -159,12 +175,14 @@ static void add_last_known(struct static_records *records, struct span name, uin
 			add_static_address(records, name, ip, MIN(rrset_ttl_s(set), max_ttl_s));
 		}
 	}
-	records->awaits_addresses |= records->list.len == len;
+	if (records->list.len == len && is_steered_or_alias(records->zone, name))
+		records->awaits_addresses |= !was_looked_up(before, name);
 }
 
-static void collect_static_records(const struct static_zone_setup *setup, const struct zone *zone,
+static void collect_static_records(const struct static_zone_setup *setup,
 				   struct static_records *records)
 {
+	const struct zone *zone = records->zone;
 	const struct zone_aliases aliases = zone_alias_names(zone);
 	uint32_t limit_s = (setup->signer ? setup->signer->max_ttl_s : 0) ?: UINT32_MAX;
 	uint8_t wire[ZONE_MAX_NAME];
@@ -195,16 +213,16 @@ int gtm_transfers_make_static(const struct static_zone_setup *setup, struct buf 
 {
 	struct zone_signer signer = setup->signer ? *setup->signer : (struct zone_signer){ 0 };
 	struct view_errors sink = { setup->conf->name, errors };
-	struct static_records records = { 0 };
+	struct static_records records = { .zone = zone };
 
 	if (zone_static(zone) != zone || !gtm_transfers_need_static(setup->conf, zone))
 		return 0;
 	if (setup->before && !zone_is_absent(setup->before))
-		records.before = zone_static(setup->before);
+		records.before = setup->before;
 	signer.old = zone; /* most signatures can be reused */
 	arena_init(&records.names, SIZE_MAX);
 	buf_init(&records.list, SIZE_MAX);
-	collect_static_records(setup, zone, &records);
+	collect_static_records(setup, &records);
 	const struct zone_static_source source = {
 		.records = (const void *)records.list.at,
 		.n_records = records.list.len / sizeof(struct zone_record),

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """BIND, Knot and NSD have the addresses of steered names and ALIAS records, and follow their changes."""
 import contextlib
+import time
 
 import dns.exception
 import dns.query
@@ -172,6 +173,40 @@ def test_no_transfer_lacks_an_address_that_is_being_resolved(site, resolver):
     resolver.silent = False
     assert not early or gtm.says("target.query_failed"), "only a lookup that has failed ends the wait"
     until(lambda: transferred(gtm.port)["@"] == ["192.0.2.1"], "the transfer has the address")
+
+
+def test_a_name_without_addresses_lets_the_serial_settle(tmp_path, resolver):
+    first_seen: dict[int, float] = {}
+
+    def is_settled() -> bool:
+        """For longer than the interval at which the GTMs poll each other."""
+        serial, now = first.serial(), time.monotonic()
+        return now - first_seen.setdefault(serial, now) > 6 and second.serial() == serial
+
+    with UpdateSite(tmp_path, 2) as site:
+        prepare(site, resolver)
+        for gtm in site.gtms:
+            gtm.zone["allow_transfer"] = ANYONE
+            gtm.write_zone("old ALIAS gone.cloud.test.\n")
+        first, second = site.gtms
+        first.start()
+        started = time.monotonic()
+        until(lambda: time.monotonic() > started + 2, "the clock gives the second GTM a higher serial")
+        second.start()
+        until(lambda: all(transferred(gtm.port) for gtm in site.gtms), "both allow transfers")
+        until(is_settled, "both keep one serial", 30)
+
+
+def test_a_name_without_addresses_keeps_the_serial_in_a_reload(site):
+    gtm, = site.gtms
+    gtm.zone["allow_transfer"] = ANYONE
+    gtm.write_zone("old ALIAS gone.cloud.test.\n")
+    gtm.start()
+    until(lambda: transferred(gtm.port), "the first transfer")
+    serial = gtm.serial()
+    gtm.reload()
+    until(lambda: transferred(gtm.port), "the next transfer")
+    assert gtm.serial() == serial
 
 
 def test_geofences_without_a_common_region_are_refused(site):
