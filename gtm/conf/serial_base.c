@@ -5,6 +5,7 @@
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/conf/transfers_conf.h"
 #include "gtm/dnssec/soa_serial.h"
 #include "gtm/dnssec/zone_update_incremental.h"
 #include "gtm/zone/ixfr_history.h"
@@ -182,7 +183,7 @@ static uint64_t hash_zone_source(const struct gtm_conf *gtm, const struct gtm_zo
 		hash = hash_fixed(zone_name(file), hash + (uint64_t)conf->dnssec.max_zone_ttl_ms);
 	for (size_t i = 0; i < conf->n_steer; i++) {
 		const struct gtm_steer_conf *steer = &conf->steer[i];
-		const struct gtm_fallback_conf *fallback = gtm_fallback_of(gtm, steer->name);
+		const struct gtm_fallback_conf *fallback = gtm_transfers_fallback(gtm, steer);
 		uint64_t seed = hash_fixed(span_str(steer->name), (uint64_t)steer->ttl_ms);
 
 		hash += seed;

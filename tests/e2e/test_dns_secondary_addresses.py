@@ -209,6 +209,21 @@ def test_a_name_without_addresses_keeps_the_serial_in_a_reload(site):
     assert gtm.serial() == serial
 
 
+def test_removing_a_geofence_raises_the_serial(site):
+    gtm, = site.gtms
+    fenced = steered("fenced", overrides=[fence("10.0.0.0/8", "us")])
+    gtm.zone["steer"].append(fenced)
+    gtm.zone["allow_transfer"] = ANYONE
+    gtm.config["fallback"] = {full("fenced"): ["192.0.2.99"]}
+    gtm.start()
+    assert until(lambda: transferred(gtm.port), "the first transfer")["fenced"] == [US]
+    serial = gtm.serial()
+    del fenced["overrides"]
+    gtm.reload()
+    until(lambda: transferred(gtm.port)["fenced"] == ["192.0.2.99"], "the transfer has the fallback")
+    assert gtm.serial() > serial
+
+
 def test_geofences_without_a_common_region_are_refused(site):
     gtm, = site.gtms
     fenced = steered("fenced", overrides=[fence("10.0.0.0/8", "us"), fence("11.0.0.0/8", "eu")])
