@@ -8,6 +8,7 @@
 #include "core/conf/conf_tolerate.h"
 #include "core/log/log.h"
 #include "gtm/conf/compiled.h"
+#include "gtm/conf/geofence_change.h"
 #include "gtm/conf/transfers_conf.h"
 #include "gtm/dnssec/sig_store_file.h"
 #include "gtm/zone/wire.h"
@@ -66,24 +67,6 @@ static bool tolerate_zone_line(const char *message, void *arg)
 static bool is_fatal_load_error(int r)
 {
 	return r == -ENOMEM || r == -ECANCELED;
-}
-
-/* `signing` and `old` may be NULL. */
-static int finish_zone(struct gtm_config *config, const struct gtm_zone_conf *conf,
-		       struct gtm_signing *signing, const struct zone *old, struct buf *zone_errors,
-		       struct zone **zone)
-{
-	const struct static_zone_setup setup = { config->gtm, conf,
-						 signing ? &signing->signer : NULL, old };
-	int r = signing ? gtm_signing_set_serial(signing, old, zone) : 0;
-
-	if (r == 0)
-		r = gtm_transfers_make_static(&setup, zone_errors, *zone);
-	if (r < 0)
-		return err_pass(r);
-	if (signing)
-		zone_attach(*zone, snapshot_ref(&signing->base.snapshot));
-	return 0;
 }
 
 /* Reuses the signatures of unchanged RRsets, from this process or an earlier one. */
@@ -194,8 +177,10 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 	if (r < 0)
 		return err_pass(r);
 	r = serial_base_choose(config, i, served, signing ? &signing->signer : NULL, &loaded);
-	if (r == 0)
-		r = finish_zone(config, zone, signing, old, zone_errors, &loaded);
+	if (r == 0 && signing)
+		r = gtm_signing_set_serial(signing, old, &loaded);
+	if (r == 0 && signing)
+		zone_attach(loaded, snapshot_ref(&signing->base.snapshot));
 	if (signing)
 		signing->signer.stop = NULL;
 	if (r < 0)
@@ -205,8 +190,9 @@ static int sign_and_load(struct gtm_config *config, size_t i,
 	return err_pass(r);
 }
 
+/* config->zones owns *ret_zone, which is valid if the zone was added to it. */
 static int load_zone(struct gtm_config *config, size_t i, const struct gtm_config_served *served,
-		     struct buf *zone_errors)
+		     struct buf *zone_errors, struct zone **ret_zone)
 {
 	const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
 	struct gtm_signing *signing = NULL;
@@ -227,6 +213,7 @@ static int load_zone(struct gtm_config *config, size_t i, const struct gtm_confi
 		r = make_absent_zone(zone, r, span_from(buf_span(zone_errors), before), &loaded);
 		zone_errors->len = before;
 	}
+	*ret_zone = loaded;
 	if (r == 0)
 		return err_pass(zone_set_add(config->zones, loaded));
 	if (is_fatal_load_error(r))
@@ -270,13 +257,40 @@ static void warn_of_removed_zones(const struct gtm_config *config,
 	}
 }
 
+/* It follows the loading of all zones, because a name may lead to a geofence in another zone. */
+static int make_versions_for_secondaries(const struct gtm_config *config, struct zone *const *zones,
+					 const struct gtm_config_served *served,
+					 struct buf *zone_errors)
+{
+	CLEANUP(geofence_change_fini) struct geofence_change fences;
+	int r = geofence_change_init(&fences, config, served);
+
+	for (size_t i = 0; r == 0 && i < config->gtm->dns.n_zones; i++) {
+		const struct gtm_zone_conf *conf = &config->gtm->dns.zones[i];
+		struct zone *zone = zones[i];
+		const struct zone_signer *own = gtm_signer_of(zone);
+		struct zone_signer signer = own ? *own : (struct zone_signer){ 0 };
+		const struct static_zone_setup setup = { config->gtm, conf, own ? &signer : NULL,
+							 find_served_zone(served, conf->name),
+							 &fences };
+
+		signer.stop = served->ending;
+		if (!zone_is_absent(zone))
+			r = gtm_transfers_make_static(&setup, zone_errors, zone);
+	}
+	return err_pass(r);
+}
+
 int load_zones(struct gtm_config *config, const struct gtm_config_served *served,
 	       struct buf *zone_errors)
 {
+	CLEANUP(free_drop)
+	struct zone **loaded = calloc(config->gtm->dns.n_zones + 1, sizeof(struct zone *));
+
 	config->dynamic = calloc(config->gtm->dns.n_zones + 1, sizeof(struct dynamic_zone *));
 	config->serials = calloc(config->gtm->dns.n_zones + 1, sizeof(*config->serials));
 	config->saved_serials = serial_base_load(config->gtm);
-	if (!config->dynamic || !config->serials)
+	if (!loaded || !config->dynamic || !config->serials)
 		return err_new(-ENOMEM);
 	int r = zone_set_new(&config->zones);
 
@@ -284,14 +298,17 @@ int load_zones(struct gtm_config *config, const struct gtm_config_served *served
 		const struct gtm_zone_conf *zone = &config->gtm->dns.zones[i];
 		config->serials[i].is_sealed = zone->n_primaries > 0;
 		if (is_loadable(zone))
-			r = load_zone(config, i, served, zone_errors);
+			r = load_zone(config, i, served, zone_errors, &loaded[i]);
 		if (r == -EEXIST)
 			conf_error(config->conf, &zone->name,
 				   "zone \"%s\" is defined twice: remove one", zone->name);
 		if (r == -EEXIST)
 			r = 0;
 	}
-	if (r == 0 && zone_set_n_zones(config->zones) == config->gtm->dns.n_zones)
-		warn_of_removed_zones(config, served);
-	return err_pass(r);
+	if (r < 0 || zone_set_n_zones(config->zones) < config->gtm->dns.n_zones)
+		return err_pass(r);
+	warn_of_removed_zones(config, served);
+	if (conf_n_errors(config->conf))
+		return 0;
+	return err_pass(make_versions_for_secondaries(config, loaded, served, zone_errors));
 }

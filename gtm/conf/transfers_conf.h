@@ -10,6 +10,7 @@
 #include "gtm/zone/zone_file_parse.h"
 
 struct dynamic_zone;
+struct geofence_change;
 
 struct gtm_transfers {
 	struct tsig_keys keys;
@@ -46,8 +47,9 @@ bool gtm_transfers_need_static(const struct gtm_zone_conf *conf, const struct zo
 struct static_zone_setup {
 	const struct gtm_conf *gtm;
 	const struct gtm_zone_conf *conf;
-	const struct zone_signer *signer; /* NULL: the zone is unsigned */
-	const struct zone *before;        /* has the last known addresses; may be NULL */
+	const struct zone_signer *signer;     /* NULL: the zone is unsigned */
+	const struct zone *before;            /* has the last known addresses; may be NULL */
+	const struct geofence_change *fences; /* since `before`; NULL: the same configuration */
 };
 /* Makes that version if it is needed and missing. The zone must have its serial. Adds a line to
  * `errors` for each problem. Blocks. Errors: -ENOMEM, -EIO. */

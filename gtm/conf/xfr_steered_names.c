@@ -10,6 +10,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "gtm/conf/allow_unsigned_check.h"
+#include "gtm/conf/geofence_change.h"
 #include "gtm/conf/signer_setup.h"
 #include "gtm/conf/transfers_conf.h"
 #include "gtm/resolve/target_local_zones.h"
@@ -127,7 +128,8 @@ bool gtm_transfers_need_static(const struct gtm_zone_conf *conf, const struct zo
 
 struct static_records {
 	const struct zone *zone;
-	const struct zone *before; /* may be NULL */
+	const struct zone *before;            /* may be NULL */
+	const struct geofence_change *fences; /* may be NULL */
 	struct arena names;
 	struct buf list; /* of struct zone_record */
 	bool awaits_addresses;
@@ -162,7 +164,8 @@ static bool was_looked_up(const struct zone *before, struct span name)
 static void add_last_known(struct static_records *records, struct span name, uint32_t max_ttl_s)
 {
 	static const uint16_t types[] = { DNS_TYPE_A, DNS_TYPE_AAAA };
-	const struct zone *before = records->before;
+	bool has_new_fences = records->fences && geofence_change_affects(records->fences, name);
+	const struct zone *before = has_new_fences ? NULL : records->before;
 	const struct zone_node *node = before ? zone_exact(zone_static(before), name) : NULL;
 	size_t len = records->list.len;
 	struct span ip;
@@ -213,7 +216,7 @@ int gtm_transfers_make_static(const struct static_zone_setup *setup, struct buf 
 {
 	struct zone_signer signer = setup->signer ? *setup->signer : (struct zone_signer){ 0 };
 	struct view_errors sink = { setup->conf->name, errors };
-	struct static_records records = { .zone = zone };
+	struct static_records records = { .zone = zone, .fences = setup->fences };
 
 	if (zone_static(zone) != zone || !gtm_transfers_need_static(setup->conf, zone))
 		return 0;

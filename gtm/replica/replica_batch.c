@@ -334,8 +334,10 @@ static bool needs_ixfr_history(const struct replica *replica)
 
 static int make_version_for_secondaries(struct next_zone *next, struct zone *zone)
 {
-	const struct static_zone_setup setup = { next->replica->set->config->gtm,
-						 next->replica->conf, next->signer, next->served };
+	const struct static_zone_setup setup = { .gtm = next->replica->set->config->gtm,
+						 .conf = next->replica->conf,
+						 .signer = next->signer,
+						 .before = next->served };
 	int r = gtm_transfers_make_static(&setup, &next->errors, zone);
 
 	return r == 0 && next->errors.len ? err_new(-EINVAL) : err_pass(r);

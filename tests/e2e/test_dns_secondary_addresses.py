@@ -224,6 +224,33 @@ def test_removing_a_geofence_raises_the_serial(site):
     assert gtm.serial() > serial
 
 
+def test_a_new_geofence_drops_the_last_known_addresses_outside_it(site):
+    gtm, = site.gtms
+    gtm.config["regions"].append({"name": "empty", "addresses": ["127.3.0.0/16"]})
+    fenced, child = ({"name": full(name), "service": "web", "policy": "failover", "regions": ["eu", "empty"]}
+                     for name in ("fenced", "child"))
+    kept = {**fenced, "name": full("kept"), "regions": ["us"], "overrides": [fence("10.0.0.0/8", "us")]}
+    (site.folder / "child").write_text(gtm.zone_file.read_text())
+    gtm.config["dns"]["zones"].append({"name": full("child"), "file": str(site.folder / "child"), "steer": [child]})
+    gtm.zone["steer"] += [fenced, kept, steered("tree", endpoints={"eu": [full("fenced")]})]
+    gtm.zone["allow_transfer"] = ANYONE
+    gtm.write_zone("@ ALIAS child\n")
+    gtm.start()
+    names = "fenced", "tree", "@"
+    until(lambda: [transferred(gtm.port).get(name) for name in names] == [[EU]] * 3, "the names have the first region")
+
+    fenced["overrides"] = child["overrides"] = [fence("10.0.0.0/8", "empty")]
+    gtm.config["regions"][2] = {"name": "us", "addresses": ["127.2.0.0/16"]}
+    serial = gtm.serial()
+    gtm.reload()
+    addresses = until(lambda: transferred(gtm.port), "the next transfer")
+    assert not addresses.keys() & names and addresses["kept"] == [US] and gtm.serial() > serial
+
+    serial = gtm.serial()
+    gtm.reload()
+    assert transferred(gtm.port) == addresses and gtm.serial() == serial
+
+
 def test_geofences_without_a_common_region_are_refused(site):
     gtm, = site.gtms
     fenced = steered("fenced", overrides=[fence("10.0.0.0/8", "us"), fence("11.0.0.0/8", "eu")])
