@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * geofence_change: finds the names to which a reload gives other geofences, so that their last known
- * addresses may lie outside them. A name has its own geofences, and those of the steered names that
- * its ALIAS or its host names lead to, in any zone. One thread at a time.
+ * geofence_change: finds the names to which a reload gives other geofences, so that their last
+ * known addresses may lie outside them. A name has its own geofences, and those of the steered
+ * names that its ALIAS or its host names lead to, in any zone. One thread at a time.
  */
 #pragma once
 

@@ -41,14 +41,30 @@ static void withhold_lost_zone(const struct gtm_zone_conf *conf, struct gtm_sign
 			 "dnssec reset` and replace the DS record"));
 }
 
+static void withhold_for_ds(const struct ds_lookup *lookup, struct span rdata)
+{
+	if (rdata.len >= sizeof(uint16_t))
+		withhold_lost_zone(lookup->conf, lookup->signing, wire_get_u16(rdata.at));
+}
+
+/* The DS records in the enclosing zone, if this GTM serves it. A resolver may be unable to get them
+ * while the GTM starts. */
+static const struct rrset_wire *find_own_parent_ds(const struct zone_set *zones, struct span apex)
+{
+	const struct zone *parent = apex.len > 1 ? zone_set_find(zones, wire_parent(apex)) : NULL;
+	const struct zone_node *node = parent ? zone_exact(parent, apex) : NULL;
+
+	return node ? zone_node_rrset(node, DNS_TYPE_DS) : NULL;
+}
+
 static void on_parent_ds(int r, struct dns_reply *reply, void *arg)
 {
 	const struct ds_lookup *lookup = arg;
 	struct span rdata;
 
 	lookup->all->n_left--;
-	if (r == 0 && dns_reply_next(reply, &rdata) && rdata.len >= sizeof(uint16_t))
-		withhold_lost_zone(lookup->conf, lookup->signing, wire_get_u16(rdata.at));
+	if (r == 0 && dns_reply_next(reply, &rdata))
+		withhold_for_ds(lookup, rdata);
 }
 
 static int open_ds_lookups(struct ds_lookups *all, const struct gtm_dns_conf *dns)
@@ -79,6 +95,17 @@ static int start_ds_lookup(struct ds_lookup *lookup, const struct gtm_dns_conf *
 	return r == -EINVAL ? 0 : err_pass(r); /* such a name has no parent on the Internet */
 }
 
+static int check_parent_ds(struct ds_lookup *lookup, const struct gtm_config *config,
+			   struct span apex)
+{
+	const struct rrset_wire *ds = find_own_parent_ds(config->zones, apex);
+
+	if (!ds)
+		return err_pass(start_ds_lookup(lookup, &config->gtm->dns));
+	withhold_for_ds(lookup, rrset_record_data(ds->bytes));
+	return 0;
+}
+
 int lost_keys_detect(const struct gtm_config *config)
 {
 	const struct gtm_dns_conf *dns = &config->gtm->dns;
@@ -102,7 +129,7 @@ int lost_keys_detect(const struct gtm_config *config)
 			withhold_lost_zone(&dns->zones[i], signing,
 					   (uint16_t)json_integer_value(tag));
 		else if (!signing->keys.keys.has_other_signer) /* the DS would be that signer's */
-			r = start_ds_lookup(&lookups[i], dns);
+			r = check_parent_ds(&lookups[i], config, zone_name(zone));
 	}
 	mono_t deadline = mono_add_ms(mono_read(), WAIT_MS);
 	while (r == 0 && all.n_left && mono_before(mono_read(), deadline))

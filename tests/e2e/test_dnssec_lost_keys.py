@@ -6,7 +6,7 @@ import pytest
 
 from name_server import NameServer
 from signed_site import ZONE
-from update_site import UpdateSite
+from update_site import UpdateSite, full
 from wait import until
 
 
@@ -49,3 +49,12 @@ def test_after_the_loss_of_the_disk_the_ds_record_demands_a_reset(gtm, parent):
     assert gtm.records("www") == ["127.0.0.80"]
     gtm.stop()
     assert gtm.start().records("@", "DNSKEY") == keys
+
+
+def test_a_ds_record_in_a_parent_zone_of_the_same_gtm_counts(gtm, tmp_path):
+    (tmp_path / "child").write_text(gtm.zone_file.read_text())
+    gtm.config["dns"]["zones"] += [{"name": full(name), "file": str(tmp_path / "child"), "dnssec": {"policy": "csk"}}
+                                   for name in ("lost", "new")]
+    gtm.write_zone(f"lost NS ns1\nlost DS 4712 13 2 {'ab' * 32}\nnew NS ns1\n")
+    assert gtm.start().rcode("lost", "SOA") == "SERVFAIL" and gtm.says("key=4712")
+    assert gtm.records("new", "DNSKEY")
