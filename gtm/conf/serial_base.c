@@ -84,9 +84,14 @@ static json_t *read_saved_serials(const char *path)
 	return json_object();
 }
 
+const char *serial_base_directory(const struct gtm_conf *gtm)
+{
+	return gtm->state_folder ?: gtm->cluster.conf.identity;
+}
+
 json_t *serial_base_load(const struct gtm_conf *gtm)
 {
-	const char *dir = gtm->state_folder ?: gtm->cluster.conf.identity;
+	const char *dir = serial_base_directory(gtm);
 	char path[SMALL_FILE_PATH_MAX];
 
 	return dir && small_file_path(dir, SERIAL_BASE_FILE, path) == 0 ? read_saved_serials(path)

@@ -29,6 +29,8 @@ struct serial_base {
 	uint64_t rollback_source; /* of the version before this one */
 };
 
+/* NULL: the bases are not saved. */
+const char *serial_base_directory(const struct gtm_conf *gtm);
 /* The saved bases by zone name; empty if the file is missing or damaged. NULL without memory. */
 json_t *serial_base_load(const struct gtm_conf *gtm);
 /* Writes them if they have changed, and logs errors. Control thread. */

@@ -5,6 +5,8 @@
 #include "core/conf/conf_tolerate.h"
 #include "gtm/conf/allow_unsigned_check.h"
 #include "gtm/conf/transferable_check.h"
+#include "gtm/conf/transfers_conf.h"
+#include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/wire.h"
 
 /* ---- before loading ---- */
@@ -134,6 +136,33 @@ static void check_sealed_serial(struct conf *conf, const struct gtm_zone_conf *z
 			zone_conf->name, zone_serial(old));
 }
 
+static bool has_changing_addresses(const struct gtm_conf *gtm, const struct gtm_zone_conf *conf,
+				   const struct zone *zone)
+{
+	bool has = zone_alias_names(zone).n > 0;
+
+	for (size_t k = 0; k < conf->n_steer; k++)
+		has |= !gtm_transfers_fallback(gtm, &conf->steer[k]);
+	return has && gtm_transfers_need_static(conf, zone);
+}
+
+/* New addresses raise the base far above the file's serial. Unless it is saved, it falls back at
+ * the first start without such names. A signer adds its clock at every start. */
+static void check_serial_is_saved(const struct gtm_config *config, size_t i)
+{
+	const struct gtm_zone_conf *conf = &config->gtm->dns.zones[i];
+
+	if (serial_base_directory(config->gtm) || config->serials[i].has_clock ||
+	    !has_changing_addresses(config->gtm, conf, zone_set_at(config->zones, i)))
+		return;
+	(void)conf_refuse(
+		config->conf, &conf->name, "a restart may lower its serial",
+		"the GTM raises the serial of zone %s when the addresses of an ALIAS or a "
+		"steered name change, and secondaries ignore a serial that falls after a "
+		"restart: set `state_directory`",
+		conf->name);
+}
+
 void zone_checks_run(const struct gtm_config *config, const struct gtm_config_served *served)
 {
 	size_t index = 0;
@@ -160,6 +189,8 @@ void zone_checks_run(const struct gtm_config *config, const struct gtm_config_se
 			check_steered(config, zone, &conf->steer[k].name, index++);
 		if (config->serials[i].is_sealed)
 			check_sealed_serial(config->conf, conf, zone, served);
+		else
+			check_serial_is_saved(config, i);
 		if (is_presigned(conf, zone))
 			check_signatures(config->conf, conf, zone);
 	}

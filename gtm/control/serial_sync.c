@@ -53,7 +53,7 @@ static int update_with_base(struct gtm_control *control, size_t i, uint32_t base
 	return 0;
 }
 
-/* The clock keeps GTMs without a cluster, or without saved state, close to each other. */
+/* The clock keeps GTMs without a cluster, or after the loss of a disk, close to each other. */
 int serial_sync_update(struct gtm_control *control, size_t i, const struct zone_update *update,
 		       char ret_reason[ZONE_UPDATE_REASON_MAX])
 {

@@ -251,6 +251,20 @@ def test_a_new_geofence_drops_the_last_known_addresses_outside_it(site):
     assert transferred(gtm.port) == addresses and gtm.serial() == serial
 
 
+def test_changing_addresses_need_a_directory_for_the_serial(site):
+    gtm, = site.gtms
+    del gtm.zone["update"], gtm.config["state_directory"]
+    gtm.check()
+    gtm.zone["allow_transfer"] = ANYONE
+    assert "set `state_directory`" in gtm.check(78)
+    gtm.config["fallback"] = {full("www"): ["192.0.2.99"]}
+    gtm.check()
+    gtm.write_zone(f"@ ALIAS {LB}.\n")
+    assert "set `state_directory`" in gtm.check(78)
+    site.sign()
+    gtm.check()
+
+
 def test_geofences_without_a_common_region_are_refused(site):
     gtm, = site.gtms
     fenced = steered("fenced", overrides=[fence("10.0.0.0/8", "us"), fence("11.0.0.0/8", "eu")])
