@@ -185,6 +185,9 @@ static void gtm_phase_changed(void *arg, enum daemon_phase from)
 	}
 	gtm_xdp_start(control->xdp);
 	notifier_update(control->notifier, control->config, NULL);
+	/* The old process may still answer a secondary's first query, with its own serial. */
+	if (control->daemon.features.env.is_upgrade)
+		notifier_repeat(control->notifier);
 	gtm_zones_watch(control);
 	LOG_INFO("gtm.serving", kv_uint("zones", zone_set_n_zones(control->config->zones)),
 		 kv_uint("workers", control->daemon.n_workers));

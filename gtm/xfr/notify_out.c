@@ -369,6 +369,13 @@ void notifier_update(struct notifier *notifier, struct gtm_config *config,
 		loop_timer_set(&notifier->timer, loop_now(notifier->loop));
 }
 
+void notifier_repeat(struct notifier *notifier)
+{
+	for (size_t i = 0; i < notifier->n; i++)
+		notifier->notices[i].repeats_until =
+			mono_add_ms(loop_now(notifier->loop), REPEAT_MS);
+}
+
 void notifier_zone_changed(struct notifier *notifier, struct span zone)
 {
 	const struct xfr_rule *rule =

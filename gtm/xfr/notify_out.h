@@ -15,5 +15,7 @@ void notifier_free(struct notifier *notifier); /* NULL is fine */
 /* Notifies for the zones that are new since `old_config` (NULL: none), or have another serial. */
 void notifier_update(struct notifier *notifier, struct gtm_config *config,
 		     const struct gtm_config *old_config);
+/* Sends the pending notices again, also if they are acknowledged. */
+void notifier_repeat(struct notifier *notifier);
 /* Notifies for one changed zone of the configuration that was last passed in. */
 void notifier_zone_changed(struct notifier *notifier, struct span zone);

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """BIND, Knot and NSD have the addresses of steered names and ALIAS records, and follow their changes."""
 import contextlib
+import socket
 import time
 
 import dns.exception
+import dns.message
 import dns.query
 import dns.zone
 import pytest
@@ -173,6 +175,23 @@ def test_no_transfer_lacks_an_address_that_is_being_resolved(site, resolver):
     resolver.silent = False
     assert not early or gtm.says("target.query_failed"), "only a lookup that has failed ends the wait"
     until(lambda: transferred(gtm.port)["@"] == ["192.0.2.1"], "the transfer has the address")
+
+
+def test_a_binary_upgrade_notifies_again_after_the_old_process_may_have_answered(site):
+    def acknowledge() -> int:
+        notice, _, sender = dns.query.receive_udp(secondary, expiration=time.time() + 30)
+        dns.query.send_udp(secondary, dns.message.make_response(notice), sender)
+        return notice.id
+
+    gtm, = site.gtms
+    with socket.socket(type=socket.SOCK_DGRAM) as secondary:
+        gtm.zone["steer"], gtm.zone["allow_transfer"] = [], ANYONE
+        gtm.start()
+        secondary.bind(("127.0.0.1", 0))
+        secondary.setblocking(False)
+        gtm.zone["secondaries"] = [f"127.0.0.1:{secondary.getsockname()[1]}"]
+        gtm.start()
+        assert acknowledge() == acknowledge()
 
 
 def test_a_name_without_addresses_lets_the_serial_settle(tmp_path, resolver):
