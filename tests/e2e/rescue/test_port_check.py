@@ -63,21 +63,24 @@ def test_each_worker_keeps_a_connection_to_each_edge_of_a_shield(tmp_path):
     site.edges[EU].config["workers"] = 3
     site.gtms["gtm-1"].config["dns"]["zones"][0]["steer"] = []  # so that there are no rescue targets
 
-    def replaced(old: set[tuple[str, str]]) -> set[tuple[str, str]]:
-        return until(lambda: len(now := site.rescue_connections_of(EU)) == 3 * 2 and not now & old and now,
+    def connections(edges: list[str]) -> set[tuple[str, str]]:
+        return {pair for pair in site.rescue_connections_of(EU) if pair[1] in map(site.door, edges)}
+
+    def replaced(old: set[tuple[str, str]], edges: list[str]) -> set[tuple[str, str]]:
+        return until(lambda: len(now := connections(edges)) == 3 * len(edges) and not now & old and now,
                      "each worker has new connections", 60)
 
     try:
         site.start()
-        before = replaced(set())
+        before = replaced(set(), shield)
         site.reload(EU)
-        before = replaced(before)
+        before = replaced(before, shield)
         until(lambda: site.get(EU, site.publish("new")) and all(site.metric(edge, PEER_REQUESTS) for edge in shield),
               "both edges have served a miss")
         assert site.rescue_connections_of(EU) >= before  # a miss opens its own during their TLS handshakes
         site.edges[US].kill()
         site.edges[US].start()
-        replaced({pair for pair in before if pair[1] == site.door(US)})
+        replaced(before, [US])
     finally:
         site.stop()
 
