@@ -284,45 +284,62 @@ static void check_update_zone(const struct update_reader *reader)
 	check_update_gtms(reader);
 }
 
-/* `replicated` has a zone's name for each key that is a `replication_key`. */
-static void refuse_shared_key(const struct update_reader *reader, const char *const *replicated,
+struct key_use {
+	const char *replicated_zone; /* NULL: the key is not a `replication_key` */
+	bool is_shared;
+};
+
+/* `uses` has an entry for each key. */
+static void refuse_shared_key(const struct update_reader *reader, struct key_use *uses,
 			      const char *const *setting)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct span name = optional_wire_name(*setting, wire);
 	const struct tsig_key *key = name.len ? tsig_key_find(reader->keys, name) : NULL;
-	const char *zone = key ? replicated[key - reader->keys->keys] : NULL;
+	struct key_use *use = key ? &uses[key - reader->keys->keys] : NULL;
 
-	if (zone)
-		(void)conf_refuse(
-			reader->conf, setting, "whoever has the key keeps that permission",
-			"\"%s\" is the `replication_key` of the zone %s, so each server or client "
-			"that has it can change every record there: give replication a key of its "
-			"own",
-			*setting, zone);
+	if (!use || !use->replicated_zone)
+		return;
+	use->is_shared = true;
+	(void)conf_refuse(
+		reader->conf, setting, "replication with this key is refused",
+		"\"%s\" is the `replication_key` of the zone %s, so each server or client "
+		"that has it can change every record there: give replication a key of "
+		"its own",
+		*setting, use->replicated_zone);
 }
 
-static void check_replication_keys(struct update_reader *reader, const struct update_rules *rules)
+static void check_replication_keys(struct update_reader *reader, const struct update_rules *rules,
+				   struct deferred_zone *zones, size_t n_zones)
 {
 	const struct gtm_dns_conf *dns = &reader->gtm->dns;
-	const char **replicated = update_reader_alloc(reader, dns->n_keys, sizeof(char *));
+	const struct tsig_keys *keys = reader->keys;
+	struct key_use *uses = update_reader_alloc(reader, dns->n_keys, sizeof(*uses));
 
-	for (size_t i = 0; replicated && i < dns->n_zones; i++) {
+	if (!uses)
+		return;
+	for (size_t i = 0; i < dns->n_zones; i++) {
 		if (rules[i].replication_key)
-			replicated[rules[i].replication_key - reader->keys->keys] =
+			uses[rules[i].replication_key - keys->keys].replicated_zone =
 				dns->zones[i].name;
 	}
-	for (size_t i = 0; replicated && i < dns->n_zones; i++) {
+	for (size_t i = 0; i < dns->n_zones; i++) {
 		const struct gtm_zone_conf *zone = &dns->zones[i];
 
 		for (size_t k = 0; k < zone->update.n_allow; k++)
-			refuse_shared_key(reader, replicated, &zone->update.allow[k].key);
+			refuse_shared_key(reader, uses, &zone->update.allow[k].key);
 		for (size_t k = 0; k < zone->n_allow_transfer; k++)
-			refuse_shared_key(reader, replicated, &zone->allow_transfer[k].key);
+			refuse_shared_key(reader, uses, &zone->allow_transfer[k].key);
 		for (size_t k = 0; k < zone->n_secondaries; k++)
-			refuse_shared_key(reader, replicated, &zone->secondaries[k].key);
+			refuse_shared_key(reader, uses, &zone->secondaries[k].key);
 		for (size_t k = 0; k < zone->n_primaries; k++)
-			refuse_shared_key(reader, replicated, &zone->primaries[k].key);
+			refuse_shared_key(reader, uses, &zone->primaries[k].key);
+	}
+	for (size_t i = 0; i < n_zones; i++) {
+		const struct tsig_key *key = tsig_key_find(keys, zones[i].replication_key);
+
+		if (key && uses[key - keys->keys].is_shared)
+			zones[i].replication_key = SPAN_NONE;
 	}
 }
 
@@ -346,7 +363,7 @@ int update_conf_read(struct conf *conf, const struct gtm_conf *gtm, const struct
 		if (reader.apex.len)
 			read_update_rules(&reader, &rules[i], &zones[n++]);
 	}
-	check_replication_keys(&reader, rules);
+	check_replication_keys(&reader, rules, zones, n);
 	qsort(zones, n, sizeof(*zones), deferred_zone_compare);
 	*ret_updates = (struct gtm_updates){ rules, { zones, n } };
 	return reader.is_out_of_memory ? err_new(-ENOMEM) : 0;

@@ -1,14 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster of the release runs a revision that the current version would refuse. The package's check and a plan say
 so before anything stops. The tests share the cluster and run in order."""
+import base64
 import json
 
+import dns.query
+import dns.rcode
+import dns.tsig
+import dns.update
 import pytest
 
 from clients import curl
 from program import ROOT, run_tool
 from test_rollouts_and_tokens import ADDRESS, Site, members_at
-from versions import CURRENT, EDGE, RELEASED
+from versions import CURRENT, EDGE, GTM, RELEASED
 from wait import until
 
 CONFIG = 78
@@ -19,6 +24,13 @@ services: [{name: web, request_headers: {set: {X-Key: "${secret.api}"}},
 access_log: {file: "${state_directory}/data/access.log"}
 timeouts: {drain_notice: 0s}
 forwarded: {trusted: [192.0.2.0/24], client_from: any} # the default in only one version
+"""
+SHARED_KEY = """dns:
+  listen: "${node.address}:5353"
+  keys: [{name: client, secret: client.key}, {name: gtms, secret: gtms.key}]
+  zones:
+    - {name: example.test, file: zones/main, allow_transfer: [{key: gtms}],
+       update: {allow: [{key: client}], replication_key: gtms, gtms: [{name: gtm-1, address: "127.0.53.1:5353"}]}}
 """
 
 
@@ -93,3 +105,23 @@ def test_a_plan_names_the_fixes_and_one_revision_suits_both_versions(site):
     assert private_status("edge-1") == private_status("edge-2") == 200
     assert check(site, "edge-2", 0) == ""
     until(lambda: any(site.folder.glob("edge-2/rollout/current/.sealed/*")), "the release's secret has a copy")
+
+
+def test_a_replication_key_that_a_secondary_has_loses_its_permission(site):
+    def update(key: str) -> str:
+        message = dns.update.UpdateMessage("example.test", keyring=dns.tsig.Key(key, key.encode() * 8))
+        message.add(key, 60, "A", "192.0.2.1")
+        return dns.rcode.to_text(dns.query.tcp(message, ADDRESS["gtm-1"], 20, 5353).rcode())
+
+    gtm, directory = site.members["gtm-1"], site.directory("first")
+    (directory / "gtm.yaml").write_text(SHARED_KEY)
+    for key in ("client", "gtms"):
+        (directory / f"{key}.key").write_bytes(base64.b64encode(key.encode() * 8))
+    site.ctl(RELEASED, "rollout", "apply", directory, "--wait")
+    until(lambda: update("gtms") == "NOERROR", "the release accepts the key")
+    assert "a key of its own" in run_tool(ROOT / "deploy/debian/check-upgrade", CURRENT.bin / GTM, gtm.pid, status=1)
+    old = gtm.process
+    CURRENT.start(gtm)
+    assert old.wait(60) == 0
+    until(lambda: update("client") == "NOERROR", "the new process accepts updates")
+    assert update("gtms") == "REFUSED"
