@@ -206,14 +206,45 @@ static uint64_t timeline_subject_of(const struct audit_entry *entry)
 	return hash_fixed(span_first(target, span_find(target, '=')), (uint64_t)entry->status);
 }
 
+static bool may_hold_url_secret(struct span parameter)
+{
+	static const char *const signs[] = { "?",   "#",   ";",   "@",   "%3F",
+					     "%3f", "%23", "%3B", "%3b", "%40" };
+
+	if (!span_starts(parameter, SPAN_LIT("url=")) &&
+	    !span_starts(parameter, SPAN_LIT("prefix=")))
+		return false;
+	for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+		if (memmem(parameter.at, parameter.len, signs[i], strlen(signs[i])))
+			return true;
+	}
+	return false;
+}
+
+/* Only an edge knows the names of a purged URL's secrets. It logs the URL as `cache.purge`. */
+static struct span target_without_secrets(struct span target)
+{
+	const struct span route = SPAN_LIT("/purge?");
+	struct span query = span_from(target, route.len), parameter;
+
+	if (!span_starts(target, route))
+		return target;
+	while (span_cut(&query, '&', &parameter)) {
+		if (may_hold_url_secret(parameter))
+			return span_first(target, span_find(target, '='));
+	}
+	return target;
+}
+
 /* Bypasses the log's rate limit, or ten harmless changes could hide the eleventh. */
 static void log_audit_entry(const struct audit_entry *entry, const char *hash)
 {
 	struct log_site site = { .max_per_s = UINT32_MAX, .subject = timeline_subject_of(entry) };
-	const struct log_field fields[] = { kv_str("who", entry->actor),
-					    kv_str("method", entry->method),
-					    kv_str("target", entry->target),
-					    kv_int("status", entry->status), kv_str("hash", hash) };
+	const struct log_field fields[] = {
+		kv_str("who", entry->actor), kv_str("method", entry->method),
+		kv_span("target", target_without_secrets(span_str(entry->target))),
+		kv_int("status", entry->status), kv_str("hash", hash)
+	};
 
 	log_write(&site, LOG_LEVEL_INFO, "admin.change", fields, ARRAY_LEN(fields));
 }

@@ -8,6 +8,7 @@ from clients import curl
 from cluster import WWW
 from need import need_waf
 from one_edge import OneEdge
+from program import run_tool
 from wait import until
 
 SECRETS = ["new_password", "private_token", "accessToken", "user%5Bpassword%5D", "otp", "key", "code", "pw", "token",
@@ -54,6 +55,11 @@ def test_every_log_hides_the_secrets_and_shows_the_rest(edge):
 def test_a_purge_is_logged_without_its_secrets(edge):
     assert curl(f"{edge.url}/purged?token=hidden&iban=hidden&page=2", "-X", "PURGE", "-H", f"Host: {WWW}").status == 200
     until(lambda: edge.program.says("/purged?token=***&iban=***&page=2"), "the process log has the purge")
+    for url in f"//{WWW}/plain", f"//{WWW}/admin?iban=hidden":
+        run_tool("meridianctl", "purge", url, "--here", "--admin", "unix:" + edge.program.config["admin"]["socket"])
+    until(lambda: edge.program.log().count("admin.change") == 2, "the process log has both changes")
+    assert "hidden" not in edge.program.log()
+    assert any("admin.change" in line and "plain" in line for line in edge.program.log().splitlines())
 
 
 @pytest.mark.parametrize("name", SECRETS + HARMLESS)
