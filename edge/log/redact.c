@@ -76,10 +76,11 @@ static struct redaction parameter_redaction(const struct redact *redact, struct 
 				   .hide = len_until_escaped(value, ends, sign.len) };
 }
 
-/* After `%2F%2F`: the length of an encoded URL's user name and password. */
-static size_t encoded_userinfo_len(struct span text)
+/* After `%2F%2F`: the length of an encoded URL's user name and password. Their own delimiters
+ * are escaped once more than the slash. */
+static size_t encoded_userinfo_len(struct span text, size_t slash_len)
 {
-	struct span authority = span_first(text, len_until_escaped(text, "/?#& \"", SIZE_MAX));
+	struct span authority = span_first(text, len_until_escaped(text, "/?#& \"", slash_len));
 	size_t len = 0;
 
 	for (size_t at = 0; at < authority.len;) {
@@ -141,7 +142,7 @@ static struct span redact_after(const struct redact *redact, struct span text, u
 			redaction = json_member_redaction(redact, text);
 		else if (before.byte == '/' && after_slash)
 			redaction.hide = before.len == 1 ? url_userinfo_len(text)
-							 : encoded_userinfo_len(text);
+							 : encoded_userinfo_len(text, before.len);
 		if (redaction.hide) {
 			memcpy(out + len, text.at, redaction.keep);
 			len += redaction.keep;

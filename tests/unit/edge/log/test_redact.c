@@ -36,6 +36,7 @@ static const struct {
 	{ &usual, TEXT, "/a?state=access_token%3Dabcdef&g=h", "/a?state=access_token%3D***&g=h" },
 	{ &usual, TEXT, "/a?next=/r?token%3Dabcdef", "/a?next=/r?token%3D***" },
 	{ &usual, TEXT, "/a?next=https%3A%2F%2Fzoe%3Aab%40cd%40h%2Fi%40j", "/a?next=https%3A%2F%2F***%40h%2Fi%40j" },
+	{ &usual, TEXT, "/a?next=https%3A%2F%2Fzoe%3Aa%252Fb%2523c%40h", "/a?next=https%3A%2F%2F***%40h" },
 	{ &usual, TEXT, "/a?next=https%3A%2F%2Fh&to=zoe%40h", "/a?next=https%3A%2F%2Fh&to=zoe%40h" },
 	{ &usual, TEXT, "/a?v=%22pin%22%20%3A%20%221234%22", "/a?v=%22pin%22%20%3A***" },
 	{ &usual, TEXT, "/a?image=aJwt%3D%3D&b=aPwd==", "/a?image=aJwt%3D%3D&b=aPwd==" },
