@@ -108,7 +108,11 @@ static void apply_run_on_directives(struct cache_control *control, struct span t
 
 static void apply_directive(struct cache_control *control, const struct directive *directive)
 {
+	const struct span argument = directive->argument;
+
 	control->any = true;
+	if (!directive->quoted)
+		apply_run_on_directives(control, span_from(argument, http_token_len(argument, 0)));
 	if (apply_flag_directive(control, directive))
 		return;
 	for (size_t i = 0; i < CACHE_N_TIMES; i++) {
@@ -116,8 +120,7 @@ static void apply_directive(struct cache_control *control, const struct directiv
 			continue;
 		bool any = i == CACHE_MAX_STALE && !directive->has_argument;
 		apply_time_directive(control, (enum cache_time)i,
-				     any ? CACHE_FOREVER_S
-					 : cache_delta_seconds(directive->argument));
+				     any ? CACHE_FOREVER_S : cache_delta_seconds(argument));
 		return;
 	}
 	apply_run_on_directives(control, directive->name);

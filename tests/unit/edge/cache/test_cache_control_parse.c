@@ -104,7 +104,7 @@ static void directives_are_read_as_the_clauses_say(void **state)
 		  "max-age=1 stale-while-revalidate=2 stale-if-error=3 " },
 		{ "8246", "immutable", "immutable " },
 		{ "9111 5.2.1", "only-if-cached, no-transform", "no-transform only-if-cached " },
-		{ "9110 5.6.4 a quote that does not end", "x=\"no-store, max-age=1", "" },
+		{ "9110 5.6.4 a quote that does not end", "x=\"no-store, max-age=1", "no-store " },
 		{ "9110 5.6.4 an escape", "x=\"\\\", no-store\", max-age=1", "max-age=1 " },
 		{ "9111 5.2 blanks around", "max-age = 60", "max-age=60 " },
 	};
