@@ -139,6 +139,15 @@ static bool is_all_done(const struct edge_control *control)
 	       !upgrade_link_is_open(control->upgrade_link, UPGRADE_OLD);
 }
 
+/* The relay also closes when it overflows, and release 0.4.0 has no link. */
+static bool is_orphaned(const struct edge_control *control)
+{
+	if (!control->daemon.has_successor)
+		return false;
+	return !upgrade_link_is_open(control->upgrade_link, UPGRADE_NEW) &&
+	       !purge_relay_has_new_process(&control->purge_relay);
+}
+
 /* No new request arrives any more, and the new process needs the memory. */
 static void drop_caches(struct shutdown_wait *wait)
 {
@@ -163,7 +172,8 @@ static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 	}
 	if (is_all_done(control))
 		return 0;
-	if (daemon->is_stopping && !daemon->has_successor && wait->stop_at.ns == MONO_NEVER.ns)
+	/* At every step, because a process that leaves passes on a still older one. */
+	if (daemon->is_stopping && !daemon->has_successor)
 		upgrade_link_tell_old(control->upgrade_link, "stop");
 	if (daemon->is_stopping)
 		wait->stop_at = mono_min(wait->stop_at, now);
@@ -177,7 +187,7 @@ static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 		return LAST_STEP_MS;
 	if (mono_diff_ms(now, wait->draining_at) < drain_ms)
 		return STEP_MS;
-	if (daemon->has_successor && !purge_relay_has_new_process(&control->purge_relay)) {
+	if (is_orphaned(control)) {
 		LOG_WARN("takeover.orphaned",
 			 kv_str("msg", "the new process has ended, so this old one closes its "
 				       "connections and frees the ports"));

@@ -9,6 +9,7 @@ import json
 import os
 import signal
 import socket
+import subprocess
 import threading
 
 import pytest
@@ -181,6 +182,25 @@ def test_the_old_process_frees_the_ports_if_the_new_one_crashes(site):
     site.edge.kill()
     assert old.wait(60) == 0 and is_closed(events)
     site.edge.start()
+
+
+def test_an_old_process_that_missed_purges_finishes_its_requests(site):
+    site.start()
+    report = Pieces(head(Content_Length="4") + b"done")
+    post, idle = site.begin(report, "POST", {"Content-Length": "0"}), site.tunnel()
+    old = site.upgrade()
+    until(lambda: is_closed(idle), "timeouts.drain has passed")
+    old.send_signal(signal.SIGSTOP)
+    try:
+        assert {site.purge(f"/{n}/{'a' * 3000}") for n in range(200)} == {200}  # more than a socket buffer holds
+    finally:
+        old.send_signal(signal.SIGCONT)
+    until(lambda: site.edge.says("cache.disabled"), "the old process has noticed")
+    with pytest.raises(subprocess.TimeoutExpired):
+        old.wait(2)
+    report.let()
+    assert read_response(post).body == b"done"
+    assert old.wait(60) == 0
 
 
 def test_a_log_rotation_reaches_the_old_process(site):
