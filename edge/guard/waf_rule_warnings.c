@@ -100,6 +100,21 @@ static bool line_sets_variable(struct span line, const char *name)
 	return false;
 }
 
+/* `name` is an action without a value. The same word in a pattern or message does not count. */
+static bool line_has_action(struct span line, const char *name)
+{
+	size_t start = 0;
+
+	for (size_t at = 0; at <= line.len; at++) {
+		if (at < line.len && !strchr(",\"\\", line.at[at]))
+			continue;
+		if (span_ieq(span_trim(span_from(span_first(line, at), start)), span_str(name)))
+			return true;
+		start = at + 1;
+	}
+	return false;
+}
+
 static void waf_warn_late_score(struct waf_scan *scan, const struct waf_findings *found,
 				const void *place, const char *name)
 {
@@ -126,7 +141,7 @@ static void waf_scan_line(const struct waf_scan *scan, struct waf_findings *foun
 	if (phase.at)
 		found->is_phase_2 =
 			action_number(phase) == 2 || starts_with_nocase(phase, "request");
-	found->denies |= text_after_word(line, "deny").at || text_after_word(line, "drop").at;
+	found->denies |= line_has_action(line, "deny") || line_has_action(line, "drop");
 	record_first_line(&found->response_rule,
 			  action_number(phase) > 2 || starts_with_nocase(phase, "response") ||
 				  starts_with_nocase(phase, "logging"),

@@ -108,7 +108,7 @@ def test_check_names_what_the_crs_would_ignore(edge):
     ("settings", "paranoia_level=2", "CRS 4 ignores tx.paranoia_level"),
     ("rules", "inbound_anomaly_score_pl1=+5", "this anomaly score is added after")])
 def test_a_rule_that_cannot_refuse_is_an_error(edge, key, variable, error):
-    (edge.program.folder / "own.conf").write_text(f'SecRule ARGS "@rx x" "id:1,phase:2,pass,setvar:tx.{variable}"\n')
+    (edge.program.folder / "own.conf").write_text(f'SecRule ARGS "@rx drop table" "id:1,phase:2,pass,setvar:tx.{variable}"\n')
     assert f"own.conf: line 1: {error}" in check(edge, [{"crs_directory": "4.1.0", key: ["own.conf"]}], 78)
 
 
