@@ -37,12 +37,7 @@ static bool selects_nothing(const struct http_header *header, const struct clien
 		"x-correlation-id",
 		"x-envoy-",
 		"x-amzn-",
-		"cf-ray",
-		"cf-connecting-",
-		"cf-ip",
-		"cf-visitor",
-		"cf-worker",
-		"cf-ew-via",
+		"cf-",
 		"cdn-loop",
 		"true-client-ip",
 		"meridian-",
@@ -63,7 +58,10 @@ static bool selects_nothing(const struct http_header *header, const struct clien
 		"proxy-authorization",
 		"content-md5",
 	};
+	const struct span cloudflare_selector = SPAN_LIT("cf-cache-");
 
+	if (span_ieq(span_first(header->name, cloudflare_selector.len), cloudflare_selector))
+		return false;
 	for (size_t i = 0; i < ARRAY_LEN(beginnings); i++) {
 		struct span beginning = span_str(beginnings[i]);
 

@@ -197,6 +197,10 @@ def test_an_unsupported_purge_is_refused(h1, path, fields, cause):
     assert got.status == 400 and cause in got.body.decode()
 
 
+def test_the_headers_of_a_proxy_select_nothing(h1):
+    assert h1.get("/", "PURGE", CF_Ray="1", CF_Region="Leinster", Cf_Access_Jwt_Assertion="a.b.c").status == 200
+
+
 def test_a_burst_succeeds_and_clients_may_leave(h1):
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(H2(h1.edge.at)) for _ in range(8)]
