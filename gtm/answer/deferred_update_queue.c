@@ -121,8 +121,9 @@ static struct deferred_refusal check_deferred_access(const struct answer_context
 	if (span_eq(zone->replication_key, key->name))
 		return (struct deferred_refusal){ 0 };
 	if (query->class == CLASS_REPLICATION)
-		return deferred_not_allowed(RCODE_REFUSED,
-					    "the key is not the zone's `update.replication_key`");
+		return deferred_not_allowed(
+			RCODE_REFUSED, "the key is not the zone's `update.replication_key`, or "
+				       "another setting uses it too");
 	if (!deferred_zone_lists_key(zone, key->name))
 		return deferred_not_allowed(RCODE_REFUSED,
 					    "the key may not update this zone; see `update.allow`");
