@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rollouts when members are down, processes are killed or the cluster is partitioned, and in a large region."""
 import json
-import re
 import select
 import signal
 import socket
@@ -219,10 +218,10 @@ def test_secondaries_are_notified_only_of_a_complete_rollout(empty_cluster):
         """Acknowledges the next NOTIFY, and returns the serial that a secondary would then see."""
         notify, _, gtm = dns.query.receive_udp(secondary, expiration=time.time() + 60)
         secondary.sendto(dns.message.make_response(notify).to_wire(), gtm)
-        return serial()
-
-    def serial() -> int:
         return int(dig(cluster.dns("gtm-1"), ZONE_NAME, "SOA").text.split("SOA\t")[-1].split()[2])
+
+    def has_new_record() -> bool:
+        return "192.0.2.9" in dig(cluster.dns("gtm-1"), f"new.{ZONE_NAME}").addresses
 
     cluster = empty_cluster
     cluster.add_region("eu-west", 1)
@@ -236,16 +235,17 @@ def test_secondaries_are_notified_only_of_a_complete_rollout(empty_cluster):
         cluster.rollouts()  # the GTM has read the acknowledgement, so it repeats the NOTIFY no more
         while select.select([secondary], [], [], 0)[0]:
             secondary.recv(512)
-        zone = cluster.files["zones/main.zone"]
-        cluster.files["zones/main.zone"] = re.sub(rf"(SOA\s+\S+\s+\S+[\s(]+){first}", rf"\g<1>{first + 1}", zone)
+        cluster.files["zones/main.zone"] += "new IN A 192.0.2.9\n"
         cluster.rollout("apply", cluster.write_directory(), "--stage-wait", "1h")
-        until(lambda: serial() == first + 1, "the GTM tries the revision", 60)
+        until(has_new_record, "the GTM tries the revision", 60)
         cluster.rollouts()
         assert not select.select([secondary], [], [], 0)[0]
         cluster.rollout("undo", "--wait")
-        until(lambda: serial() == first, "the GTM has rolled back", 60)
+        until(lambda: not has_new_record(), "the GTM has rolled back", 60)
+        while select.select([secondary], [], [], 0)[0]:
+            notified_serial()
         cluster.apply()
-        until(lambda: notified_serial() == first + 1, "the complete rollout is notified", 60)
+        until(lambda: notified_serial() > first and has_new_record(), "the complete rollout is notified", 60)
 
 
 def test_removing_a_file_that_a_pattern_matched_gets_a_stage(empty_cluster):
