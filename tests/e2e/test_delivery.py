@@ -256,7 +256,8 @@ def test_a_rollback_to_the_last_release_and_an_upgrade_from_it_lose_no_request(h
     for package, version in ("released.deb", "0.4.0"), ("meridian_*.deb", "0.5.0"):
         with nobody_notices(hosts, "edge"), nobody_notices(hosts, "gtm"):
             for name in "gtm-1", "gtm-2", *EDGES:
-                assert "OLD VERSION" not in hosts[name].run(f"apt-get install -y --allow-downgrades ./{package}")
+                said = hosts[name].run(f"apt-get install -y --allow-downgrades ./{package}")
+                assert "OLD VERSION" not in said, f"{name}, {version}: {said}"
             for name in "gtm-1", "gtm-2", *EDGES:
                 until(lambda: f'version="{version}' in hosts[name].run("curl -fsS http://127.0.0.1:9101/metrics | grep ^meridian_build"),
                       f"{name} runs {version}", 60, 0.5)
@@ -269,7 +270,8 @@ def test_an_upgrade_loses_no_request_and_no_edit(hosts, program):
     old, life = host.unit(name, "MainPID"), host.unit(name, "InvocationID")
     host.run(f"echo '# mine' >>{file}")
     with nobody_notices(hosts, program):
-        assert "OLD VERSION" not in host.run("apt-get install -y ./next.deb")
+        said = host.run("apt-get install -y ./next.deb")
+        assert "OLD VERSION" not in said, said
         until(lambda: host.run(f"test ! -e /proc/{old}; echo gone"), "the old process has ended", 60)
     assert host.run(f"readlink /proc/{host.unit(name, 'MainPID')}/exe") == f"/usr/bin/{name}"
     assert (host.unit(name, "ActiveState"), host.unit(name, "InvocationID")) == ("active", life)
