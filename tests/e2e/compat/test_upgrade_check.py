@@ -11,6 +11,7 @@ import dns.update
 import pytest
 
 from clients import curl
+from mmdb import write_mmdb
 from program import ROOT, run_tool
 from test_rollouts_and_tokens import ADDRESS, Site, members_at
 from versions import CURRENT, EDGE, GTM, RELEASED
@@ -30,7 +31,10 @@ SHARED_KEY = """dns:
   keys: [{name: client, secret: client.key}, {name: gtms, secret: gtms.key}]
   zones:
     - {name: example.test, file: zones/main, allow_transfer: [{key: gtms}],
+       steer: [{name: www.example.test, service: web, policy: nearest}],
        update: {allow: [{key: client}], replication_key: gtms, gtms: [{name: gtm-1, address: "127.0.53.1:5353"}]}}
+regions: [{name: eu-west, location: {latitude: 53, longitude: -6}, addresses: [127.1.0.0/24]}]
+geography: {database: countries.mmdb} # loading it writes a log line, which is no finding
 """
 
 
@@ -115,11 +119,13 @@ def test_a_replication_key_that_a_secondary_has_loses_its_permission(site):
 
     gtm, directory = site.members["gtm-1"], site.directory("first")
     (directory / "gtm.yaml").write_text(SHARED_KEY)
+    write_mmdb(directory / "countries.mmdb", {"192.0.2.0/24": {"country": {"iso_code": "IE"}}})
     for key in ("client", "gtms"):
         (directory / f"{key}.key").write_bytes(base64.b64encode(key.encode() * 8))
     site.ctl(RELEASED, "rollout", "apply", directory, "--wait")
     until(lambda: update("gtms") == "NOERROR", "the release accepts the key")
-    assert "a key of its own" in run_tool(ROOT / "deploy/debian/check-upgrade", CURRENT.bin / GTM, gtm.pid, status=1)
+    finding, = run_tool(ROOT / "deploy/debian/check-upgrade", CURRENT.bin / GTM, gtm.pid, status=1).splitlines()
+    assert "a key of its own" in finding
     old = gtm.process
     CURRENT.start(gtm)
     assert old.wait(60) == 0
