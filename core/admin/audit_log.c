@@ -222,16 +222,16 @@ static bool may_hold_url_secret(struct span parameter)
 }
 
 /* Only an edge knows the names of a purged URL's secrets. It logs the URL as `cache.purge`. */
-static struct span target_without_secrets(struct span target)
+static const char *target_without_secrets(const char *target)
 {
 	const struct span route = SPAN_LIT("/purge?");
-	struct span query = span_from(target, route.len), parameter;
+	struct span query = span_from(span_str(target), route.len), parameter;
 
-	if (!span_starts(target, route))
+	if (!span_starts(span_str(target), route))
 		return target;
 	while (span_cut(&query, '&', &parameter)) {
 		if (may_hold_url_secret(parameter))
-			return span_first(target, span_find(target, '='));
+			return "/purge";
 	}
 	return target;
 }
@@ -240,11 +240,10 @@ static struct span target_without_secrets(struct span target)
 static void log_audit_entry(const struct audit_entry *entry, const char *hash)
 {
 	struct log_site site = { .max_per_s = UINT32_MAX, .subject = timeline_subject_of(entry) };
-	const struct log_field fields[] = {
-		kv_str("who", entry->actor), kv_str("method", entry->method),
-		kv_span("target", target_without_secrets(span_str(entry->target))),
-		kv_int("status", entry->status), kv_str("hash", hash)
-	};
+	const struct log_field fields[] = { kv_str("who", entry->actor),
+					    kv_str("method", entry->method),
+					    kv_str("target", target_without_secrets(entry->target)),
+					    kv_int("status", entry->status), kv_str("hash", hash) };
 
 	log_write(&site, LOG_LEVEL_INFO, "admin.change", fields, ARRAY_LEN(fields));
 }
