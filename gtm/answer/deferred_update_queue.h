@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * deferred_update_queue: requests that a worker cannot answer from its snapshot: UPDATE (RFC 2136),
- * and queries and NOTIFY in CLASS_REPLICATION. The worker verifies TSIG and the key's access to the
+ * and queries in CLASS_REPLICATION. The worker verifies TSIG and the key's access to the
  * zone, and mails a copy to the control thread. It signs and sends the response that comes back.
  */
 #pragma once

@@ -192,9 +192,7 @@ static enum query_outcome read_notify(struct cursor *c, struct query *query, uns
 	if (!has_question || c->failed || query->type != DNS_TYPE_SOA)
 		return QUERY_FORMERR;
 	enum query_outcome outcome = read_additionals(c, query, n_additionals);
-	if (outcome != QUERY_OK)
-		return outcome;
-	return query->class == CLASS_REPLICATION ? QUERY_DEFERRED : QUERY_NOTIFY;
+	return outcome == QUERY_OK ? QUERY_NOTIFY : outcome;
 }
 
 /* RFC 2136 3.1.1. The records are only skipped, to reach OPT and TSIG. */

@@ -45,7 +45,6 @@ static const char *parse_override_action(const struct admin_request *request,
 	const char *kind = admin_query(request, "kind"), *share = admin_query(request, "share");
 	uint64_t share_pct = 100;
 
-	/* Not a parameter of its own, which older releases would ignore. */
 	if (kind && strcmp(kind, "bad-content") == 0) {
 		kind = "drain";
 		override->bad_content_number = 1;
@@ -111,20 +110,6 @@ static const char *parse_override_target(const struct admin_request *request,
 	return NULL;
 }
 
-/* Releases up to 0.2.0 report no commit in their version. */
-static bool older_member_affects(const struct view *view, const char *region)
-{
-	for (size_t i = 0; view && i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-
-		if (member_is_live(member->state) && member->version && member->version[0] &&
-		    !strchr(member->version, '+') &&
-		    ((member->roles & ROLE_GTM) || strcmp(member->region, region) == 0))
-			return true;
-	}
-	return false;
-}
-
 static const char *set_override(const struct admin_request *request, struct gtm_control *control)
 {
 	struct region_override override = { .ramp_s = DEFAULT_RAMP_S };
@@ -134,11 +119,6 @@ static const char *set_override(const struct admin_request *request, struct gtm_
 	error = error ? error : check_override_lasts(control, &override);
 	if (error)
 		return error;
-	if (override.bad_content_number &&
-	    older_member_affects(control->daemon.view, override.region))
-		return "nothing was drained: a GTM, or an edge of this region, runs release 0.2.0 "
-		       "or older, which would keep the bad content; use `meridianctl override "
-		       "REGION down`, and then `meridianctl purge --all`";
 	if (overrides_add(planner_overrides(control->planner), &override, gtm_now(control)) < 0)
 		return "too many overrides are in force: clear one first";
 	LOG_INFO("steer.override", kv_str("region", override.region),

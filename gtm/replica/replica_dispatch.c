@@ -180,17 +180,6 @@ static void pause_for_promotion(struct replica *replica)
 		       mono_add_ms(loop_now(replica->set->setup.loop), REPLICA_POLL_MS));
 }
 
-/* Only a primary of release 0.2.0 sends NOTIFY. */
-static void on_replica_notify(struct replica *replica)
-{
-	struct replica_peer *primary = replica_peer_find(replica, replica_primary(replica));
-
-	if (primary)
-		replica_peer_sync(primary);
-	else
-		replica_peers_sync(replica);
-}
-
 void replica_dispatch_on_request(struct deferred_request *request, void *arg)
 {
 	const struct replica_set *set = OBJ_CAST(struct replica_set, arg, REPLICA_SET_KIND);
@@ -205,11 +194,6 @@ void replica_dispatch_on_request(struct deferred_request *request, void *arg)
 		deferred_respond(request, RCODE_REFUSED,
 				 "`update.gtms` lists an evicted GTM, so the replication key works "
 				 "only from the other GTMs' addresses");
-		return;
-	}
-	if (query->opcode == OPCODE_NOTIFY) {
-		on_replica_notify(replica);
-		deferred_respond(request, RCODE_NOERROR, NULL);
 		return;
 	}
 	struct replica_task *task = replica_task_new(

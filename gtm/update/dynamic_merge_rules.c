@@ -133,7 +133,8 @@ static void collect_slots(struct view_builder *builder, const struct dynamic_vie
 	}
 }
 
-/* A primary of release 0.2.0 changes the name's entries but not its marks, which are then void. */
+/* A journal that release 0.2.0 wrote may have changed entries with unchanged marks, which are void.
+ */
 static void collect_intent(struct view_builder *builder)
 {
 	struct dynamic_view *view = builder->view;

@@ -23,7 +23,7 @@ enum {
 	SOA_BYTES = 22, /* two root names and five numbers */
 	SOA_SERIAL_AT = 2,
 	N_ADDITIONALS_AT = 10,
-	TYPE_PUSH = 65296, /* in the additional section, where release 0.2.0 ignores it */
+	TYPE_PUSH = 65296, /* in the additional section */
 };
 
 struct transfer_head {

@@ -96,7 +96,7 @@ int update_intent_write(const struct update_intent *intent, struct span name, st
 
 	for (next.digest = 0; old && old->type != none.type; old = dynamic_entry_next_of_name(old))
 		next.digest += dynamic_entry_hash(old);
-	if (old && !dynamic_entry_is_intent(old)) /* release 0.2.0 accepted records of this type */
+	if (old && !dynamic_entry_is_intent(old)) /* 0.2.0 stored records of this type */
 		return 0;
 	if (!encode_intent(&next, arena, &entry))
 		return err_new(-ENOMEM);

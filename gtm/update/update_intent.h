@@ -2,8 +2,7 @@
  *
  * update_intent: what the updates of one name mean for zone files other than the one that they were
  * applied to, as a list of marks (docs/internals/dns-updates.md). The marks are stored as the
- * deleted records of an entry of DYNAMIC_INTENT_TYPE, which release 0.2.0 stores and replicates
- * without effect. One thread at a time.
+ * deleted records of an entry of DYNAMIC_INTENT_TYPE. One thread at a time.
  */
 #pragma once
 
