@@ -72,22 +72,9 @@ static bool parse_purge_source(const struct admin_request *request, struct edge_
 	return true;
 }
 
-/* Releases up to 0.2.0 report no commit in their version. NULL: no such edge is known. */
-static const char *find_edge_without_scopes(const struct view *view)
-{
-	for (size_t i = 0; view && i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-
-		if ((member->roles & ROLE_EDGE) && member->version && member->version[0] &&
-		    !strchr(member->version, '+'))
-			return member->name;
-	}
-	return NULL;
-}
-
 /* Limits the purge to the services of the caller's key. False: the request has been refused. */
 static bool limit_purge_to_scopes(struct admin_request *request, const struct edge_control *control,
-				  bool only_here, struct edge_purge *purge)
+				  struct edge_purge *purge)
 {
 	char text[EDGE_PURGE_ERROR_MAX] = "out of memory";
 
@@ -105,20 +92,7 @@ static bool limit_purge_to_scopes(struct admin_request *request, const struct ed
 		route_scopes_refuse(request, SCOPE_PURGE, text, NULL);
 	else if (r < 0)
 		admin_fail(request, r == -EINVAL ? 400 : 500, text);
-	const char *old = only_here ? NULL : find_edge_without_scopes(control->daemon.view);
-	if (r < 0 || !old)
-		return r == 0;
-	/* That edge cannot read an event with scopes, and would revalidate its whole cache. */
-	if (purge->kind == PURGE_URL || purge->kind == PURGE_PREFIX) {
-		purge->scopes = SPAN_NONE;
-		return true;
-	}
-	snprintf(text, sizeof(text),
-		 "%s runs a release that would purge all services; upgrade it, or purge by URL or "
-		 "prefix",
-		 old);
-	route_scopes_refuse(request, SCOPE_PURGE, NULL, text);
-	return false;
+	return r == 0;
 }
 
 struct purge_reply {
@@ -264,7 +238,7 @@ static void on_purge_post(struct admin_request *request, void *arg)
 	/* A caller that numbers its purges sends them to each edge itself. */
 	bool only_here = !control->daemon.conf.cluster || purge.source.len ||
 			 (here && strcmp(here, "1") == 0);
-	if (!limit_purge_to_scopes(request, control, only_here, &purge))
+	if (!limit_purge_to_scopes(request, control, &purge))
 		return;
 	struct admin_deferred *later = admin_defer(request);
 	if (!later) {

@@ -343,7 +343,6 @@ static const char *handle_drain_post(const struct admin_request *request,
 	const char *on = admin_query(request, "on");
 	CLEANUP(json_drop) json_t *drain = json_object();
 
-	/* Not a parameter of its own, which older releases would ignore. */
 	if (on && strcmp(on, "bad-content") == 0) {
 		if (admin_query(request, "pool"))
 			return "bad-content does not apply to an origin; drain it, and then purge";

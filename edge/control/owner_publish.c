@@ -269,9 +269,9 @@ static const struct {
 	const char *name, *cause;
 } sharing_states[] = {
 	[SHARING_ACTIVE]         = { "active", NULL },
-	[SHARING_NO_OWNER]       = { "no-owner", "no usable edge is known there: check the region's name, and that its edges are up, undrained and newer than release 0.2.0" },
+	[SHARING_NO_OWNER]       = { "no-owner", "no usable edge is known there: check the region's name, and that its edges are up and not drained" },
 	[SHARING_FENCED]         = { "geofence", "a geofence separates it from the edge's region: only `share: region` works there" },
-	[SHARING_FENCES_UNKNOWN] = { "geofences-unknown", "the geofences are not known: start a GTM, and upgrade members of release 0.2.0 or earlier" },
+	[SHARING_FENCES_UNKNOWN] = { "geofences-unknown", "the geofences are not known: start a GTM" },
 };
 /* clang-format on */
 

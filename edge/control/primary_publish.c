@@ -289,7 +289,7 @@ static void primary_report_row(const struct edge_control *control, const struct 
 	else if (way == PRIMARY_WAY_HOLD)
 		problem_add(list, held, "primary",
 			    "Service %s: writes are not forwarded while the geofences are unknown; "
-			    "start a GTM, and upgrade members of release 0.2.0 or earlier",
+			    "start a GTM",
 			    row->service);
 	else if (way == PRIMARY_WAY_FENCED)
 		problem_add(list, PROBLEM_WARNING, "primary",

@@ -46,12 +46,6 @@ static bool edge_is_gateway(const struct view_member *edge)
 	return edge->gossip_role == GOSSIP_GATEWAY || edge->gossip_role == GOSSIP_REPORTER;
 }
 
-static bool edge_lacks_self_checks(const struct view_member *edge)
-{
-	return (edge->roles & ROLE_EDGE) && member_is_live(edge->state) &&
-	       member_is_older(edge, "0.3.");
-}
-
 static uint64_t peer_group_key(const struct withdrawal_group *group)
 {
 	const struct view_member *edge = group->edge;
@@ -70,14 +64,12 @@ bool withdrawal_find_peers(const struct view *view, struct withdrawal_peers *ret
 {
 	size_t n_members = view ? view->n_members : 0, n = 0, n_groups = 0;
 	struct withdrawal_group *groups = calloc(n_members + 1, sizeof(*groups));
-	bool has_older_edge = false;
 
 	if (!groups)
 		return false;
 	for (size_t i = 0; i < n_members; i++) {
 		const struct view_member *edge = &view->members[i];
 
-		has_older_edge |= edge_lacks_self_checks(edge);
 		if (member_is_known_live(edge) && !edge->draining &&
 		    !member_id_equal(&edge->id, &view->self))
 			groups[n++] = (struct withdrawal_group){ edge, 1 };
@@ -89,8 +81,7 @@ bool withdrawal_find_peers(const struct view *view, struct withdrawal_peers *ret
 		else
 			groups[n_groups++] = groups[i];
 	}
-	*ret_peers = (struct withdrawal_peers){ groups, n_groups, view && view->is_regional,
-						has_older_edge };
+	*ret_peers = (struct withdrawal_peers){ groups, n_groups, view && view->is_regional };
 	return true;
 }
 
@@ -167,8 +158,6 @@ void withdrawal_step(struct withdrawal *withdrawal, enum self_fault fault,
 	const struct peer_counts counts = count_peer_states(peers, service, is_full, least_mark);
 	bool is_out = (withdrawal->is_out || may_leave) && peers_can_take_over(&counts, fault);
 
-	/* An older edge reports as healthy with the same certificate. */
-	is_out &= fault != SELF_FAULT_NEVER_VALID || !peers->has_older_edge;
 	/* Its gateway has waited already, and a return needs no wait. */
 	bool waits = withdrawal->is_starting || (is_out && !counts.gateways[PEER_WITHDRAWN]);
 

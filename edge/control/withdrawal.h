@@ -32,7 +32,6 @@ struct withdrawal_peers {
 	} * groups; /* the caller frees it */
 	size_t n_groups;
 	bool is_regional;
-	bool has_older_edge; /* one that does not check itself */
 };
 /* Borrows the view, which may be NULL. False: out of memory. */
 bool withdrawal_find_peers(const struct view *view, struct withdrawal_peers *ret_peers);

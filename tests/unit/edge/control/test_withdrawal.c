@@ -12,7 +12,6 @@ struct fleet {
 	struct withdrawal edges[MAX_EDGES];
 	/* '+' up, '~' impaired, '-' withdrawn, 'o' down by its origins. */
 	char reports[MAX_EDGES + 1];
-	const char *version;
 	size_t n_local; /* if not 0: edge 0 is a gateway, and this many more see only its region */
 };
 
@@ -36,7 +35,6 @@ static struct view *fleet_view(const struct fleet *fleet, size_t self)
 			(struct view_member){ .id = { { (uint8_t)i } },
 					      .services = web,
 					      .roles = ROLE_EDGE,
-					      .version = fleet->version,
 					      .n_services = 1,
 					      .gossip_role = i ? GOSSIP_LOCAL : GOSSIP_GATEWAY };
 		view_hash_services(&view->members[i]);
@@ -181,12 +179,9 @@ static void single_refusals_do_not_prolong_a_fault(void **state)
 	}
 }
 
-static void an_upgrade_with_an_expired_certificate_moves_nobody(void **state)
+static void a_certificate_that_was_never_valid_needs_a_healthy_peer(void **state)
 {
-	struct fleet fleet = { .reports = "+++", .version = "0.2.0" };
-
 	(void)state;
-	assert_string_equal(run_fleet(&fleet, "NN.", 10), "~~+");
 	expect_fleet(0, "NN.", "--+");
 	expect_fleet(0, "CCN", "~~~");
 }
@@ -201,7 +196,7 @@ int main(void)
 		cmocka_unit_test(a_crowd_is_not_passed_from_edge_to_edge),
 		cmocka_unit_test(a_repeated_fault_is_held_for_longer),
 		cmocka_unit_test(single_refusals_do_not_prolong_a_fault),
-		cmocka_unit_test(an_upgrade_with_an_expired_certificate_moves_nobody),
+		cmocka_unit_test(a_certificate_that_was_never_valid_needs_a_healthy_peer),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
