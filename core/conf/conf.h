@@ -49,11 +49,6 @@ struct conf_preset {
 	double value; /* in the unit of the key's range */
 };
 
-/* A second name of a key. The reference and messages use `preferred`; JSON keeps `name`. */
-struct conf_alias {
-	const char *name, *preferred;
-};
-
 struct conf_section;
 struct conf_layers; /* conf_layers.h */
 
@@ -95,8 +90,7 @@ struct conf_advice {
 struct conf_section {
 	const char *name; /* for the reference page: "pools[]" */
 	size_t struct_size;
-	const struct conf_key *keys;      /* ends with CONF_TYPE_END */
-	const struct conf_alias *aliases; /* CONF_ALIASES(), or NULL */
+	const struct conf_key *keys; /* ends with CONF_TYPE_END */
 	const char *shorthand; /* the key that takes a value written without keys; NULL: none */
 	/* The key that such a value stands for if it is a plain name; NULL: `shorthand`. */
 	const char *shorthand_name;
@@ -150,7 +144,6 @@ struct conf_section {
 /* {name: …}: section_'s struct receives the name; its key named "" receives a value that is not a mapping. */
 #define CONF_MAP(type_, field_, count_, section_, help_) \
 	{ .name = #field_, .type = CONF_TYPE_MAP, CONF_AT(type_, field_), .n_offset = offsetof(type_, count_), .section = (section_), .help = (help_) }
-#define CONF_ALIASES(...) ((const struct conf_alias[]){ __VA_ARGS__, { NULL, NULL } })
 #define CONF_END { .type = CONF_TYPE_END }
 /* clang-format on */
 
@@ -228,9 +221,6 @@ bool conf_parse_size(struct span text, uint64_t *ret_bytes);
 bool conf_parse_rate(struct span text, double *ret_per_s);
 /* An address and port. `:443`, `*:443` and `443` are all addresses of the host. */
 bool conf_parse_listen(struct span text, struct addr *ret_addr);
-
-/* The key's preferred name: its alias, if it has one. */
-const char *conf_key_name(const struct conf_section *section, const struct conf_key *key);
 
 /* Whether the key takes a section or a list of them; see `next_offset`. */
 bool conf_key_is_chain(const struct conf_key *key);

@@ -218,20 +218,10 @@ static bool bind_scalar(struct conf *conf, const struct conf_key *key, enum conf
 	return true;
 }
 
-const char *conf_key_name(const struct conf_section *section, const struct conf_key *key)
-{
-	for (const struct conf_alias *alias = section->aliases; alias && alias->name; alias++) {
-		if (strcmp(alias->name, key->name) == 0)
-			return alias->preferred;
-	}
-	return key->name;
-}
-
 const struct conf_key *conf_key_find(const struct conf_section *section, struct span name)
 {
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (key->name[0] && (span_eq(span_str(key->name), name) ||
-				     span_eq(span_str(conf_key_name(section, key)), name)))
+		if (key->name[0] && span_eq(span_str(key->name), name))
 			return key;
 	}
 	return NULL;
@@ -279,6 +269,8 @@ static void bind_pair(struct conf *conf, struct section_binding *binding,
 	if (!may_bind(conf, ref, 0) || !pair_name(conf, key_node, &name))
 		return;
 	const struct conf_key *key = conf_key_find(section, name);
+	if (!key && (key = conf_former_key(section, name)))
+		conf_bind_error(conf, key_node->start_mark, CONF_RENAMED, name.at, key->name);
 	if (!key) {
 		if (conf->skips_unknown_keys)
 			return;
@@ -293,8 +285,7 @@ static void bind_pair(struct conf *conf, struct section_binding *binding,
 		return;
 	if (*given) {
 		conf_bind_error(conf, key_node->start_mark,
-				"\"%s\" is given twice: first on line %zu",
-				conf_key_name(section, key), *given);
+				"\"%s\" is given twice: first on line %zu", key->name, *given);
 		mark_key_unset(conf, key);
 		return;
 	}
@@ -353,8 +344,7 @@ static void bind_absent(struct conf *conf, struct section_binding *binding,
 		/* The keys that are present can still be checked. */
 		conf->current = (struct conf_pos){ .at = section.at + key->offset, .len = 1 };
 		conf->lacks_names |= strcmp(key->name, "name") == 0;
-		conf_bind_error(conf, mark, "\"%s\" is missing: %s",
-				conf_key_name(binding->section, key),
+		conf_bind_error(conf, mark, "\"%s\" is missing: %s", key->name,
 				key->help ? key->help : "it is required");
 		conf->current = section;
 	}

@@ -410,8 +410,7 @@ static void list_section_keys(const struct conf_section *section, struct buf *li
 	buf_init(list, 400);
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
 		if (key->name[0])
-			buf_printf(list, "%s%s", list->len ? ", " : "",
-				   conf_key_name(section, key));
+			buf_printf(list, "%s%s", list->len ? ", " : "", key->name);
 	}
 }
 
@@ -439,7 +438,7 @@ const struct conf_key *conf_report_unknown_key(struct conf *conf,
 					       const struct conf_section *section, struct span name,
 					       yaml_mark_t mark)
 {
-	const char *words[2 * CONF_MAX_KEYS];
+	const char *words[CONF_MAX_KEYS];
 	char quote[CONF_QUOTE_BYTES];
 	char word[CONF_QUOTE_BYTES];
 	size_t n = 0;
@@ -458,10 +457,8 @@ const struct conf_key *conf_report_unknown_key(struct conf *conf,
 	}
 	list_section_keys(section, &list);
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++) {
-		if (!key->name[0])
-			continue;
-		words[n++] = conf_key_name(section, key);
-		words[n++] = key->name;
+		if (key->name[0])
+			words[n++] = key->name;
 	}
 	snprintf(word, sizeof(word), "%.*s", SPAN_FMT(span_first(name, 63)));
 	const char *nearest = conf_nearest(word, words, n);
@@ -469,7 +466,7 @@ const struct conf_key *conf_report_unknown_key(struct conf *conf,
 	const struct conf_section *home = conf_key_home(section, name);
 	if (meant)
 		conf_bind_error(conf, mark, "unknown key %s: did you mean \"%s\"?",
-				conf_quote(name, quote), conf_key_name(section, meant));
+				conf_quote(name, quote), meant->name);
 	else if (home)
 		conf_bind_error(conf, mark, "unknown key %s: it belongs in `%s`",
 				conf_quote(name, quote), home->name);

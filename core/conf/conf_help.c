@@ -107,16 +107,14 @@ static void presets_print(struct buf *out, const struct conf_key *key)
 	}
 }
 
-static void print_key_row(struct conf_reference *ref, const struct conf_section *section,
-			  const struct conf_key *key)
+static void print_key_row(struct conf_reference *ref, const struct conf_key *key)
 {
-	const char *name = conf_key_name(section, key);
 	struct buf *out = ref->out;
 
 	if (key->section)
 		queue_section(ref, key->section);
 	if (key->name[0])
-		buf_printf(out, "| `%s` | ", name);
+		buf_printf(out, "| `%s` | ", key->name);
 	else
 		buf_add_str(out, "| (the value itself) | ");
 	key_type_print(out, key);
@@ -129,8 +127,6 @@ static void print_key_row(struct conf_reference *ref, const struct conf_section 
 		presets_print(out, key);
 	buf_add_str(out, " | ");
 	print_markdown_cell(out, key->help);
-	if (name != key->name)
-		buf_printf(out, " Former name: `%s`.", key->name);
 	buf_add_str(out, " |\n");
 }
 
@@ -144,7 +140,7 @@ static void print_section_table(struct conf_reference *ref, const struct conf_se
 		buf_printf(out, "%s\n\n", section->help);
 	buf_add_str(out, "| Key | Type | Default | Description |\n|---|---|---|---|\n");
 	for (const struct conf_key *key = section->keys; key->type != CONF_TYPE_END; key++)
-		print_key_row(ref, section, key);
+		print_key_row(ref, key);
 }
 
 void conf_print_reference(const struct conf_section *section, struct buf *out)

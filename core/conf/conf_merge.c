@@ -174,9 +174,9 @@ static bool key_is_under_any(const char *path, const char *const *patterns)
 bool compose_key_is_local(const char *path)
 {
 	static const char *const local[] = {
-		"cluster",     "admin",        "process",   "rollout",
-		"drills",      "state_folder", "node.name", "node.addresses",
-		"node.region", "tls.key_log",  NULL
+		"cluster",     "admin",           "process",   "rollout",
+		"drills",      "state_directory", "node.name", "node.addresses",
+		"node.region", "tls.key_log",     NULL
 	};
 
 	return key_is_under_any(path, local) ||
@@ -222,13 +222,31 @@ static int normalize_scalar(struct composer *c, const struct conf_key *key, int 
 	const char *text = scalar_string(c, index);
 
 	if (text && *text && key->type == CONF_TYPE_PATH && compose_key_is_local(path)) {
-		bool is_state = strcmp(path, "state_folder") == 0;
+		bool is_state = strcmp(path, "state_directory") == 0;
 
 		text = conf_path_join(c->conf, compose_file_of(c, index)->dir, span_str(text));
 		conf_protect(c->conf,
 			     is_state ? conf_path_join(c->conf, text, SPAN_LIT("rollout")) : text);
 	}
 	return index;
+}
+
+/* A stored revision is signed and cannot be rewritten, so its former key names are replaced here.
+ * Returns the node of the key's current name. */
+static int migrate_key(struct composer *c, const struct conf_section *section, int index)
+{
+	const struct conf_key *key = conf_former_key(section, span_str(scalar_string(c, index)));
+	yaml_node_t node = compose_node(c, index);
+
+	if (!key)
+		return index;
+	if (!conf_mark_is_stored(c->conf, node.start_mark))
+		compose_error(c, index, CONF_RENAMED, scalar_string(c, index), key->name);
+	node.data.scalar.value =
+		(yaml_char_t *)arena_copy_str(&c->conf->yaml.arena, span_str(key->name));
+	node.data.scalar.length = strlen(key->name);
+	c->conf->no_memory |= !node.data.scalar.value;
+	return c->conf->no_memory ? index : add_composed_node(c, node);
 }
 
 /* Appends the pair to `out`, unless it is consumed or refused. */
@@ -241,7 +259,6 @@ static void normalize_pair(struct composer *c, const struct conf_key *key, yaml_
 	if (strcmp(path, "include") == 0 || strcmp(path, "interpolate") == 0)
 		return;
 	if (compose_file_of(c, pair.key)->is_bundle && compose_key_is_local(path)) {
-		key_path_join(parent, scalar_string(c, pair.key), path);
 		compose_error(c, pair.key,
 			      "a bundle cannot set `%s`, because identity, privileges, logging and "
 			      "admin access are local: move it to the member's own file",
@@ -271,8 +288,9 @@ static int normalize_section(struct composer *c, const struct conf_section *sect
 		const yaml_node_pair_t merge = merge_pair_of(c, &node);
 
 		for (size_t i = 0; i < node_n_entries(&node); i++) {
-			const yaml_node_pair_t pair = node.data.mapping.pairs.start[i];
+			yaml_node_pair_t pair = node.data.mapping.pairs.start[i];
 
+			pair.key = migrate_key(c, section, pair.key);
 			key = key_of_pair(c, section, pair);
 			if (!key && !is_merge_key(c, pair.key)) {
 				*out.data.mapping.pairs.top++ = pair;
@@ -281,8 +299,7 @@ static int normalize_section(struct composer *c, const struct conf_section *sect
 				normalize_pair(c, key, pair, path, &out);
 			} else if (key && !is_merged) {
 				compose_error(c, pair.key,
-					      "\"%s\" is given twice: first on line %zu",
-					      conf_key_name(section, key),
+					      "\"%s\" is given twice: first on line %zu", key->name,
 					      compose_node(c, first[key - section->keys])
 							      .start_mark.line +
 						      1);

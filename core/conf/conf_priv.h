@@ -145,6 +145,11 @@ int conf_compose(struct conf *conf, const struct conf_source *source, int root);
 /* Whether the mark is in a revision that the cluster has accepted, which must load. */
 bool conf_mark_is_stored(const struct conf *conf, yaml_mark_t mark);
 
+/* conf_former_keys.c */
+/* The key of `section` that once had this name, or NULL. */
+const struct conf_key *conf_former_key(const struct conf_section *section, struct span name);
+#define CONF_RENAMED "the key \"%s\" has been renamed: write \"%s\""
+
 /* conf_invisible.c */
 /* Checks the nodes from `first` to the end of conf->yaml. In a stored revision it trims them. */
 void conf_check_invisible_spaces(struct conf *conf, yaml_node_t *first);
@@ -216,7 +221,7 @@ void conf_quantity_print(enum conf_type type, uint64_t value, struct buf *out);
 /* conf_bind.c */
 /* YAML's null: an unquoted empty value, ~ or null. */
 bool conf_node_is_null(const yaml_node_t *node);
-/* The key with this name or alias, or NULL. */
+/* The key with this name, or NULL. */
 const struct conf_key *conf_key_find(const struct conf_section *section, struct span name);
 /* The key that takes a value which is written without keys: the one named "", or the `address` of
  * a section that requires nothing else. NULL: the node must be a mapping. */

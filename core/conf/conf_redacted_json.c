@@ -88,14 +88,14 @@ static const yaml_node_t *walk_node(struct json_walk walk, int index)
 
 /* Searches the mapping and those that it merges. NULL: absent. */
 static const yaml_node_t *mapping_lookup(struct json_walk walk, const yaml_node_t *mapping,
-					 const char *name, const char *alias)
+					 const char *name)
 {
 	while (mapping && mapping->type == YAML_MAPPING_NODE) {
 		const yaml_node_t *merged = NULL;
 		for (const yaml_node_pair_t *pair = mapping->data.mapping.pairs.start;
 		     pair < mapping->data.mapping.pairs.top; pair++) {
 			struct span key = conf_node_text(walk_node(walk, pair->key));
-			if (span_eq(key, span_str(name)) || span_eq(key, span_str(alias)))
+			if (span_eq(key, span_str(name)))
 				return walk_node(walk, pair->value);
 			if (span_eq(key, SPAN_LIT("<<")))
 				merged = walk_node(walk, pair->value);
@@ -127,8 +127,7 @@ static json_t *section_to_json(struct json_walk walk, const struct conf_section 
 		return value_to_json(walk, key, node);
 	CLEANUP(json_drop) json_t *tree = json_object();
 	for (key = section->keys; key->type != CONF_TYPE_END; key++) {
-		const yaml_node_t *value =
-			mapping_lookup(walk, node, key->name, conf_key_name(section, key));
+		const yaml_node_t *value = mapping_lookup(walk, node, key->name);
 		if (value &&
 		    json_object_set_new(tree, key->name, value_to_json(walk, key, value)) < 0)
 			return NULL;

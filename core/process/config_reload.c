@@ -20,12 +20,12 @@
 #include "core/base/json_fields.h"
 #include "core/base/small_file.h"
 #include "core/conf/common_conf.h"
+#include "core/conf/conf_changed_keys.h"
 #include "core/conf/conf_confine_paths.h"
 #include "core/conf/conf_diff.h"
 #include "core/conf/conf_layers.h"
 #include "core/conf/conf_local_keys.h"
 #include "core/conf/conf_redacted_json.h"
-#include "core/conf/conf_standard_names.h"
 #include "core/conf/conf_tolerate.h"
 #include "core/event/thread_pool.h"
 #include "core/log/log.h"
@@ -65,8 +65,7 @@ struct reload_attempt {
 	void *done_arg;
 	/* Owned; NULL until it is read, or if it is invalid: */
 	json_t *tree, *changes, *prediction;
-	json_t *restart;                             /* the keys that would need a restart */
-	json_t *standard_changes, *standard_restart; /* both with the documented key names */
+	json_t *restart; /* the keys that would need a restart */
 	/* From reload_end(): */
 	int r;
 	struct span messages;
@@ -118,8 +117,8 @@ static bool is_under_any(const char *key, const char *const *patterns)
 
 static bool key_needs_restart(const struct reload *reload, const char *key)
 {
-	static const char *const fixed[] = { "node", "cluster",      "admin", "process",
-					     "log",  "state_folder", NULL };
+	static const char *const fixed[] = { "node", "cluster",         "admin", "process",
+					     "log",  "state_directory", NULL };
 	static const char *const exceptions[] = { "node.addresses", "node.capacity", "node.zone",
 						  "process.watch",  "log.level",     NULL };
 
@@ -202,12 +201,7 @@ static int read_and_compare(const struct reload *reload, struct reload_attempt *
 		return err_new(-ENOMEM);
 	attempt->changes = conf_diff(reload->tree, attempt->tree);
 	attempt->restart = list_restart_keys(reload, attempt);
-	if (!attempt->changes || !attempt->restart)
-		return err_new(-ENOMEM);
-	attempt->standard_changes =
-		conf_standard_changes(reload->program->section, attempt->changes);
-	attempt->standard_restart = conf_standard_paths(reload->program->section, attempt->restart);
-	return attempt->standard_changes && attempt->standard_restart ? 0 : err_new(-ENOMEM);
+	return attempt->changes && attempt->restart ? 0 : err_new(-ENOMEM);
 }
 
 /* ---- watching files ---- */
@@ -357,12 +351,11 @@ static void commit_reload(struct reload *reload, const struct reload_attempt *at
 	reload->restart = json_incref(attempt->restart);
 	note_started_items(reload);
 	log_set_level((enum log_level)log->level);
-	log_changed_keys(attempt->standard_changes);
+	log_changed_keys(attempt->changes);
 	json_array_foreach(reload->restart, i, key)
 	{
 		LOG_WARN("config.restart-needed", kv_str("key", json_string_value(key)),
-			 kv_str("setting",
-				json_string_value(json_array_get(attempt->standard_restart, i))));
+			 kv_str("setting", json_string_value(key)));
 	}
 	report_tolerated_entries(reload);
 	LOG_INFO("config.loaded", kv_str("file", reload->path),
@@ -402,12 +395,6 @@ static void write_reload_result(struct admin_request *request, void *arg)
 	if (attempt->r == 0) {
 		json_object_set(result, "changes", attempt->changes);
 		json_object_set(result, "restart_needed", attempt->restart);
-		if (!json_equal(attempt->changes, attempt->standard_changes) ||
-		    !json_equal(attempt->restart, attempt->standard_restart))
-			json_object_set_new(result, "standard_names",
-					    json_pack("{s:O, s:O}", "changes",
-						      attempt->standard_changes, "restart_needed",
-						      attempt->standard_restart));
 	} else {
 		json_object_set_new(result, "error", json_string(reload_reason(attempt->r)));
 		request->status = attempt->r > 0 ? RELOAD_STATUS_INVALID : RELOAD_STATUS_FAILED;
@@ -424,8 +411,8 @@ static void report_revision_outcome(struct reload_attempt *attempt)
 	buf_init(&used, SIZE_MAX);
 	if (attempt->r == 0) {
 		conf_used_files(attempt->conf, &used);
-		outcome.changes = attempt->standard_changes;
-		outcome.restart_needed = attempt->standard_restart;
+		outcome.changes = attempt->changes;
+		outcome.restart_needed = attempt->restart;
 		outcome.prediction = attempt->prediction;
 		outcome.used_files = buf_span(&used);
 	} else if (!outcome.messages.len) {
@@ -450,8 +437,6 @@ static void finish_reload_attempt(struct reload_attempt *attempt)
 	json_decref(attempt->prediction);
 	json_decref(attempt->changes);
 	json_decref(attempt->restart);
-	json_decref(attempt->standard_changes);
-	json_decref(attempt->standard_restart);
 	free(attempt);
 }
 
@@ -699,18 +684,13 @@ static void serve_config(struct admin_request *request, void *arg)
 			   "socket, a token or a client certificate, or an operator key");
 		return;
 	}
-	const struct conf_section *root =
-		admin_query(request, "standard_names") ? reload->program->section : NULL;
-
-	admin_reply_json(
-		request,
-		json_pack("{s:s, s:I, s:I, s:I, s:o, s:o*}", "file", reload->path, "file_stamp",
-			  (json_int_t)hash_file_stamp(reload->path, 0), "program_stamp",
-			  (json_int_t)reload->exe_version, "watchdog_usec",
-			  (json_int_t)env_number("WATCHDOG_USEC"), "restart_needed",
-			  conf_standard_paths(root, reload->restart), "config",
-			  admin_query(request, "brief") ? NULL
-							: conf_standard_tree(root, reload->tree)));
+	admin_reply_json(request,
+			 json_pack("{s:s, s:I, s:I, s:I, s:O, s:O*}", "file", reload->path,
+				   "file_stamp", (json_int_t)hash_file_stamp(reload->path, 0),
+				   "program_stamp", (json_int_t)reload->exe_version,
+				   "watchdog_usec", (json_int_t)env_number("WATCHDOG_USEC"),
+				   "restart_needed", reload->restart, "config",
+				   admin_query(request, "brief") ? NULL : reload->tree));
 }
 
 /* NULL: an error response has been written. */

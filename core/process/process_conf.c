@@ -17,7 +17,7 @@ static const struct conf_choice sandboxes[] = {
 static const struct conf_key process_keys[] = {
 	CONF_STRING(struct process_section, user, CONF_OPTIONAL, CONF_NO_INITIAL, "The user to drop privileges to after binding the sockets. This user must be able to read `cluster.identity` and every file that a reload reads, such as TLS keys."),
 	CONF_PATH  (struct process_section, pid_file, CONF_OPTIONAL, CONF_NO_INITIAL, "The file that the process ID is written to."),
-	CONF_PATH  (struct process_section, takeover, CONF_OPTIONAL, CONF_NO_INITIAL, "The Unix socket for zero-downtime binary upgrades. A new process receives the listening sockets through it, and the old process then shuts down gracefully."),
+	{ .name = "upgrade_socket", .type = CONF_TYPE_PATH, CONF_AT(struct process_section, takeover), .help = "The Unix socket for zero-downtime binary upgrades. A new process receives the listening sockets through it, and the old process then shuts down gracefully." },
 	CONF_BOOL  (struct process_section, watch, "no", "Reloads automatically when the configuration file, an included file or a zone file has changed and then stayed unchanged for 1 second."),
 	CONF_CHOICE(struct process_section, sandbox, sandboxes, "enforce", "The seccomp filter for system calls that the program does not need. `enforce` refuses, counts and logs them. `log` allows them, and the kernel logs them."),
 	CONF_BOOL  (struct process_section, core_dumps, "no", "Allows core dumps, and debuggers of the same user. Both expose the private keys in memory, so use it only for debugging."),
@@ -25,7 +25,6 @@ static const struct conf_key process_keys[] = {
 };
 const struct conf_section process_section = {
 	.name = "process", .struct_size = sizeof(struct process_section), .keys = process_keys,
-	.aliases = CONF_ALIASES({ "takeover", "upgrade_socket" }),
 	.help = "The user, PID file, binary upgrades and sandbox of the process.",
 };
 /* clang-format on */

@@ -97,8 +97,8 @@ static int submit_config(struct ctl *ctl, struct api_request req, const struct c
 	req.timeout_ms = RELOAD_TIMEOUT_MS;
 	ctl->send(&ctl->api, &req, &answer);
 	CLEANUP(json_drop) json_t *result = answer.json;
-	if (!ctl->as_json)
-		json_object_update(result, json_object_get(result, "standard_names"));
+	/* Release 0.4.0 sends the current key names apart from the former ones. */
+	json_object_update(result, json_object_get(result, "standard_names"));
 	json_object_del(result, "standard_names");
 	const json_t *changes = json_object_get(result, "changes");
 	if (ctl->as_json && result) {
@@ -130,8 +130,8 @@ static int config_show(struct ctl *ctl, const struct config_input *input)
 {
 	static const struct command_view view = { print_config,
 						  "the response contains no configuration" };
-	const struct api_request req = { .path = ctl->as_json ? "/config"
-							      : "/config?standard_names=1" };
+	/* Without the parameter, release 0.4.0 sends former key names. */
+	const struct api_request req = { .path = "/config?standard_names=1" };
 
 	return input->path ? command_usage(ctl) : command_show(ctl, &req, &view);
 }

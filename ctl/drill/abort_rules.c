@@ -59,10 +59,10 @@ static bool region_is_overloaded(const struct abort_sample *sample, char *ret_re
 		const char *name = record_region_name(record, i);
 		const long long pct = number_at(gtm_region(record->gtms, gtm, name), "full_pct");
 
-		if (!is_drill_region(record, name) && pct > record->drill->abort.full)
+		if (!is_drill_region(record, name) && pct > record->drill->abort.utilization)
 			return set_reason(ret_reason,
 					  "%s is at %lld%% utilization (abort.utilization: %u)",
-					  name, pct, record->drill->abort.full);
+					  name, pct, record->drill->abort.utilization);
 	}
 	return false;
 }

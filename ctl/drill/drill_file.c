@@ -72,13 +72,12 @@ static const struct conf_key limits_keys[] = {
 	CONF_COUNT(struct drill_limits, regions, 1, 255, "1", "Sets the maximum number of regions whose edges may be targets."),
 	CONF_COUNT(struct drill_limits, regions_up, 1, 255, "2", "Sets the minimum number of regions that must stay up during the fault."),
 	CONF_COUNT(struct drill_limits, capacity, 0, 100, "30", "Sets the maximum percentage of the total capacity that the fault may affect."),
-	CONF_COUNT(struct drill_limits, full, 1, 1000, "85", "Sets the maximum predicted utilization of any other region after clients have moved, in percent."),
+	CONF_COUNT(struct drill_limits, utilization, 1, 1000, "85", "Sets the maximum predicted utilization of any other region after clients have moved, in percent."),
 	CONF_COUNT(struct drill_limits, geofences, 0, 1000000, "0", "Sets the maximum number of steered names in which a geofence (a `strict` override) or a rule of `policy: geolocation` may lose its last region. Its clients get the failed region, or no usable address, during the fault."),
 	CONF_END,
 };
 static const struct conf_section limits_section = {
 	.name = "limits", .struct_size = sizeof(struct drill_limits), .keys = limits_keys,
-	.aliases = CONF_ALIASES({ "full", "utilization" }),
 	.help = "These limits bound the blast radius. A drill does not start if its dry run (`meridianctl drill plan`) predicts that a limit would be exceeded, or that no GTM would be left to answer queries.",
 };
 
@@ -86,13 +85,12 @@ static const struct conf_key abort_keys[] = {
 	TEXT_KEY(struct drill_abort, "errors", errors_text, "5", "Aborts the drill when more than this percentage of all synthetic requests fails: 0 to 100, or `auto`. `auto` is the percentage of clients that use the target, plus 25 points."),
 	CONF_REAL(struct drill_abort, p99_factor, CONF_OPTIONAL, 1, 1000, "2", "Aborts the drill when the p99 latency of synthetic requests exceeds both this multiple of the baseline's p99 and `p99_floor`."),
 	CONF_DURATION(struct drill_abort, "p99_floor", p99_floor_ms, 0, 60e3, "100ms", "Prevents a latency abort while the p99 latency is at most this value. Allow for the longer round trip to the region that clients fail over to."),
-	CONF_COUNT(struct drill_abort, full, 1, 1000, "95", "Aborts the drill when the utilization of a region other than the target exceeds this percentage."),
-	CONF_DURATION(struct drill_abort, "blind", blind_ms, 2e3, 60e3, "5s", "Sets how long to wait for data from an observer or the coordinating GTM. One timeout aborts the drill. The value must exceed `clients.timeout` by at least 1 s."),
+	CONF_COUNT(struct drill_abort, utilization, 1, 1000, "95", "Aborts the drill when the utilization of a region other than the target exceeds this percentage."),
+	CONF_DURATION(struct drill_abort, "observer_timeout", blind_ms, 2e3, 60e3, "5s", "Sets how long to wait for data from an observer or the coordinating GTM. One timeout aborts the drill. The value must exceed `clients.timeout` by at least 1 s."),
 	CONF_END,
 };
 static const struct conf_section abort_section = {
 	.name = "abort", .struct_size = sizeof(struct drill_abort), .keys = abort_keys,
-	.aliases = CONF_ALIASES({ "full", "utilization" }, { "blind", "observer_timeout" }),
 	.help = "Every second, the drill checks errors, latency and utilization against the thresholds below. It also checks that the regions that should survive the fault are still up. If the same check fails in 3 of the last 5 seconds, the drill is aborted and the fault is removed.",
 };
 

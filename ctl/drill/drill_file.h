@@ -56,13 +56,13 @@ struct drill {
 		unsigned weekdays; /* derived: bit 0 is Sunday */
 	} schedule;
 	struct drill_limits {
-		uint32_t regions, regions_up, capacity, full, geofences;
+		uint32_t regions, regions_up, capacity, utilization, geofences;
 	} limits;
 	struct drill_abort {
 		const char *errors_text;
 		double errors, p99_factor;
 		int64_t p99_floor_ms, blind_ms;
-		uint32_t full;
+		uint32_t utilization;
 	} abort;
 	struct drill_objectives {
 		const char *decided_within, *moved_within, *errors_end_within, *recovered_within;

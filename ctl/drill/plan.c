@@ -191,11 +191,11 @@ static void check_headroom(json_t *plan, const struct drill *drill)
 		}
 	}
 	if (fullest)
-		add_check(plan, "headroom", full_pct <= drill->limits.full,
+		add_check(plan, "headroom", full_pct <= drill->limits.utilization,
 			  "the busiest region, %s, would be at %lld%% utilization "
 			  "(limits.utilization: "
 			  "%u)",
-			  fullest, full_pct, drill->limits.full);
+			  fullest, full_pct, drill->limits.utilization);
 	else
 		add_check(plan, "headroom", true,
 			  "utilization is unknown because no edge reports a capacity");

@@ -52,7 +52,7 @@ static void outlier_eject(const struct outlier_pass *pass, struct outlier_member
 			  enum outlier_cause cause)
 {
 	struct outlier *outlier = member->outlier;
-	const struct outliers_conf *conf = &pass->conf->outliers;
+	const struct outliers_conf *conf = &pass->conf->outlier_detection;
 	int64_t time_ms = pass->conf->fail_timeout_ms;
 
 	outlier->n_ejections++;
@@ -73,7 +73,7 @@ static void outlier_restore(const struct outlier_pass *pass, struct outlier_memb
 
 	outlier->state = ORIGIN_ACTIVE;
 	outlier->window = member->counts;
-	outlier->decay_at = mono_add_ms(pass->now, pass->conf->outliers.ejection_time_ms);
+	outlier->decay_at = mono_add_ms(pass->now, pass->conf->outlier_detection.ejection_time_ms);
 	memset(outlier->unanswered, 0, sizeof(outlier->unanswered));
 	snprintf(outlier->reason, sizeof(outlier->reason), "%s", reason);
 	member->event = OUTLIER_RETURNED;
@@ -92,7 +92,7 @@ static bool outlier_may_eject(const struct outlier_pass *pass, const struct outl
 	if (n_usable == 0)
 		return false;
 	return cause == OUTLIER_MAX_FAILS || n_ejected == 0 ||
-	       (n_ejected + 1) * 100 <= pass->n * pass->conf->outliers.max_ejected_pct;
+	       (n_ejected + 1) * 100 <= pass->n * pass->conf->outlier_detection.max_ejected_pct;
 }
 
 /* Ejects the member if the limits allow it. */
@@ -105,7 +105,7 @@ static void outlier_try_eject(const struct outlier_pass *pass, struct outlier_me
 		outlier_eject(pass, member, cause);
 	} else if (!mono_before(pass->now, outlier->withhold_at)) {
 		outlier->withhold_at =
-			mono_add_ms(pass->now, pass->conf->outliers.ejection_time_ms);
+			mono_add_ms(pass->now, pass->conf->outlier_detection.ejection_time_ms);
 		member->event = OUTLIER_WITHHELD;
 	} else {
 		return;
@@ -120,7 +120,7 @@ static void evaluate_ejected(const struct outlier_pass *pass, struct outlier_mem
 	struct outlier *outlier = member->outlier;
 
 	/* A passed check proves only that the origin responds, not that requests succeed. */
-	if (member->passed && pass->conf->outliers.return_on_check &&
+	if (member->passed && pass->conf->outlier_detection.return_on_check &&
 	    outlier->cause <= OUTLIER_UNANSWERED) {
 		outlier_restore(pass, member, "a health check passed");
 	} else if (!mono_before(pass->now, outlier->until)) {
@@ -198,7 +198,7 @@ static bool at_threshold(uint32_t n, uint32_t limit)
 static void evaluate_failures(const struct outlier_pass *pass, struct outlier_member *member,
 			      uint32_t n_unanswered)
 {
-	const struct outliers_conf *conf = &pass->conf->outliers;
+	const struct outliers_conf *conf = &pass->conf->outlier_detection;
 	const uint32_t *longest = member->counts.longest;
 	char reason[OUTLIER_REASON_BYTES];
 
@@ -239,7 +239,8 @@ static void evaluate_origin(const struct outlier_pass *pass, struct outlier_memb
 	}
 	if (outlier->n_ejections && !mono_before(pass->now, outlier->decay_at)) {
 		outlier->n_ejections--;
-		outlier->decay_at = mono_add_ms(pass->now, pass->conf->outliers.ejection_time_ms);
+		outlier->decay_at =
+			mono_add_ms(pass->now, pass->conf->outlier_detection.ejection_time_ms);
 	}
 	if (member->up)
 		evaluate_failures(pass, member, n_unanswered);
@@ -357,7 +358,7 @@ static void eject_above_median(const struct outlier_pass *pass, const struct out
 
 static void evaluate_window(const struct outlier_pass *pass)
 {
-	const struct outliers_conf *conf = &pass->conf->outliers;
+	const struct outliers_conf *conf = &pass->conf->outlier_detection;
 	const struct outlier_metric by_failures = {
 		OUTLIER_FAILURE_RATE,
 		measure_failure_rate,
@@ -389,7 +390,7 @@ static void outlier_advance_window(const struct outlier_pass *pass)
 		return;
 	if (pool->window_until.ns)
 		evaluate_window(pass);
-	pool->window_until = mono_add_ms(pass->now, pass->conf->outliers.window_ms);
+	pool->window_until = mono_add_ms(pass->now, pass->conf->outlier_detection.window_ms);
 	for (size_t i = 0; i < pass->n; i++)
 		pass->members[i].outlier->window = pass->members[i].counts;
 }

@@ -481,7 +481,7 @@ enum storable cache_rules_evaluate(const struct cache_rules *rules, const struct
 	if (is_later_verdict && cache_rules_has_token(conf, request) &&
 	    !storable_with_credentials(&fresh))
 		return STORABLE_NOT_AUTHORIZED;
-	if (verdict == STORABLE_NOT_REQUEST && !conf->requests)
+	if (verdict == STORABLE_NOT_REQUEST && !conf->client_cache_control)
 		verdict = STORABLE;
 	if (verdict == STORABLE && !set_cookie_is_storable(rules, response, source))
 		return STORABLE_NOT_COOKIE;

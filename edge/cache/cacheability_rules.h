@@ -65,8 +65,8 @@ struct cache_rules_conf {
 	const char **targets; /* names of targeted headers; the first one present applies */
 	size_t n_targets;
 	bool targets_set;
-	bool requests;  /* honour the request's Cache-Control */
-	int set_cookie; /* enum cache_set_cookie */
+	bool client_cache_control; /* honour the request's Cache-Control */
+	int set_cookie;            /* enum cache_set_cookie */
 	uint32_t min_uses;
 	uint64_t max_object_bytes; /* see cache_rules_max_object() */
 	bool max_object_set;
@@ -76,7 +76,7 @@ struct cache_rules_conf {
 	int64_t lock_timeout_ms; /* the longest wait for other requests' fetches */
 	uint32_t heuristic_pct;
 	int64_t heuristic_max_ms;
-	bool status_field;                /* send Cache-Status */
+	bool status_header;               /* send Cache-Status */
 	const char *const *token_headers; /* derived: every `jwt.header`; like Authorization */
 	size_t n_token_headers;
 	struct cache_scope scope; /* derived */

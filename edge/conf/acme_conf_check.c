@@ -49,14 +49,13 @@ static const struct conf_key acme_keys[] = {
 	CONF_STRING  (struct acme_conf, profile, CONF_OPTIONAL, CONF_NO_INITIAL, "A certificate profile that the CA's directory lists, such as `shortlived`. Without it, the CA chooses. Changing it orders new certificates."),
 	CONF_PATH    (struct acme_conf, directory_ca, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with the CAs to trust for the ACME server's own HTTPS certificate. Without it, the system's CAs are used."),
 	CONF_PATH    (struct acme_conf, roots, CONF_OPTIONAL, CONF_NO_INITIAL, "A PEM file with the root CAs that an issued certificate must chain to. Without it, the system's roots are used. Staging and private CAs need it."),
-	CONF_DURATION(struct acme_conf, "settle", settle_ms, 100, 300 * S, "10s", "The time that gossip is given to reach all members. An edge in a cluster waits this long before it orders a certificate, and again before it asks the CA to validate."),
+	CONF_DURATION(struct acme_conf, "propagation_delay", settle_ms, 100, 300 * S, "10s", "The time that gossip is given to reach all members. An edge in a cluster waits this long before it orders a certificate, and again before it asks the CA to validate."),
 	CONF_DURATION(struct acme_conf, "retry", retry_ms, 1 * S, 12 * 3600 * S, "5m", "How long the edges wait after a failed order, in whole seconds. The delay doubles with each of the next eight failures (three while the CA is down), and stays under a day."),
 	CONF_NAMED_LIST(struct acme_conf, certificates, n_certificates, &acme_certificate_section, CONF_REQUIRED, "The certificates to obtain and renew, at most 256."),
 	CONF_END
 };
 const struct conf_section acme_section = {
 	.name = "acme", .struct_size = sizeof(struct acme_conf), .keys = acme_keys,
-	.aliases = CONF_ALIASES({ "settle", "propagation_delay" }),
 	.help = "Obtains and renews TLS certificates automatically from Let's Encrypt or another ACME CA (RFC 8555). They are stored in `acme/` under `state_directory`.",
 };
 /* clang-format on */

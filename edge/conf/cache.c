@@ -71,7 +71,7 @@ static const struct conf_key cache_keys[] = {
 	CONF_LIST_OF (struct cache_rules_conf, ignore, n_ignore, CONF_TYPE_STRING, CONF_OPTIONAL, "Response headers that the cache ignores: `Cache-Control`, `Expires`, `X-Accel-Expires`, `Age` or `Vary`. Ignoring `Cache-Control` also ignores `private` and `no-store`, so personal responses may be shared."),
 	{ .name = "targets", .type = CONF_TYPE_LIST, .offset = offsetof(struct cache_rules_conf, targets), .n_offset = offsetof(struct cache_rules_conf, n_targets), .item = CONF_TYPE_STRING,
 	  .set_offset = offsetof(struct cache_rules_conf, targets_set), .max_items = 8, .help = "Response headers that give caching directives to the edge rather than to browsers (RFC 9213). The first one present in a response replaces `Cache-Control` and `Expires`. `X-Accel-Expires` is read as by nginx. The default is `[CDN-Cache-Control]`." },
-	CONF_BOOL    (struct cache_rules_conf, requests, "true", "Obeys the client's `Cache-Control` (`no-cache`, `no-store`, `max-age`, `min-fresh`, `max-stale`, `stale-if-error`, `only-if-cached`) and `Pragma: no-cache`. With `false`, clients cannot force a request to the origin."),
+	CONF_BOOL    (struct cache_rules_conf, client_cache_control, "true", "Obeys the client's `Cache-Control` (`no-cache`, `no-store`, `max-age`, `min-fresh`, `max-stale`, `stale-if-error`, `only-if-cached`) and `Pragma: no-cache`. With `false`, clients cannot force a request to the origin."),
 	CONF_CHOICE  (struct cache_rules_conf, set_cookie, cache_set_cookies, "refuse", "What happens to a response with `Set-Cookie`. `refuse` does not store it. `strip` stores it without the cookie. `explicit` stores it if it states its own lifetime, and every client receives the cookie."),
 	CONF_COUNT   (struct cache_rules_conf, min_uses, 1, 1000000, "1", "The number of requests for a cache key before its response is stored."),
 	{ .name = "max_object", .type = CONF_TYPE_SIZE, CONF_AT(struct cache_rules_conf, max_object_bytes), .has_range = true, .min = 0, .max = 1ULL << 40,
@@ -80,16 +80,15 @@ static const struct conf_key cache_keys[] = {
 	CONF_DURATION(struct cache_rules_conf, "stale_while_revalidate", swr_ms, 0, 3650.0 * DAY_MS, "0s", "How long after the end of its TTL a response may be served during revalidation, unless it has its own `stale-while-revalidate`."),
 	CONF_DURATION(struct cache_rules_conf, "stale_if_error", sie_ms, 0, 3650.0 * DAY_MS, "1h", "How long after the end of its TTL a response may be served when the origin fails or answers 500, 502, 503 or 504, unless it has its own `stale-if-error`."),
 	CONF_DURATION(struct cache_rules_conf, "lock_timeout", lock_timeout_ms, 0, DAY_MS, "5s", "The longest time that a request waits for the response to another request for the same key (request collapsing). It then goes to the origin, and its response may be stored. With 0s, no request waits."),
-	CONF_DURATION(struct cache_rules_conf, "pass",  pass_ms,  0, DAY_MS, "10s", "How long requests for a key go straight to the origin, without request collapsing, after an uncacheable response. The first cacheable response ends it. The actual time may be up to 2 s longer. 0s disables hit-for-pass."),
+	CONF_DURATION(struct cache_rules_conf, "hit_for_pass",  pass_ms,  0, DAY_MS, "10s", "How long requests for a key go straight to the origin, without request collapsing, after an uncacheable response. The first cacheable response ends it. The actual time may be up to 2 s longer. 0s disables hit-for-pass."),
 	{ .name = "heuristic_pct", .type = CONF_TYPE_COUNT, CONF_AT(struct cache_rules_conf, heuristic_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "10",
 	  .help = "The cache TTL of a `public` response that states no lifetime, as a percentage of the time since `Last-Modified`. 0 disables it." },
 	CONF_DURATION(struct cache_rules_conf, "heuristic_max", heuristic_max_ms, 0, 3650.0 * DAY_MS, "1d", "The longest time that a response stays fresh by `heuristic_pct`."),
-	CONF_BOOL    (struct cache_rules_conf, status_field, "true", "Adds the `Cache-Status` response header (RFC 9211), which reports a cache hit or miss."),
+	CONF_BOOL    (struct cache_rules_conf, status_header, "true", "Adds the `Cache-Status` response header (RFC 9211), which reports a cache hit or miss."),
 	CONF_END
 };
 const struct conf_section cache_section = {
 	.name = "services[].routes[].cache", .struct_size = sizeof(struct cache_rules_conf), .keys = cache_keys,
-	.aliases = CONF_ALIASES({ "status_field", "status_header" }, { "pass", "hit_for_pass" }, { "requests", "client_cache_control" }),
 	.help = "Caches the route's responses according to RFC 9111. See docs/guides/proxy/cache.md.",
 };
 /* clang-format on */
@@ -246,7 +245,7 @@ static void scope_add_guards(struct cache_scope *scope, const struct edge_conf *
 		for (size_t k = 0; names[i] && k < edge->n_guards; k++) {
 			const struct guard_conf *guard = &edge->guards[k];
 			bool admits = guard->n_access || guard->basic.set || guard->jwt.set ||
-				      guard->signed_url.set || guard->ask.set;
+				      guard->signed_url.set || guard->forward_auth.set;
 
 			if (admits && guard->name && strcmp(guard->name, names[i]) == 0)
 				scope_add_guard(scope, names[i]);

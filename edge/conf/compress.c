@@ -25,7 +25,7 @@ static const struct conf_choice codings[] = { { "zstd", CODING_ZSTD }, { "br", C
 	{ .name = (name_), .type = CONF_TYPE_LIST, CONF_AT(struct compress_conf, codings), .n_offset = offsetof(struct compress_conf, n_codings), .item = CONF_TYPE_CHOICE, .choices = codings, .max_items = N_CODINGS, .help = (help_) }
 static const struct conf_key compress_keys[] = {
 	CODINGS_KEY("", "A list in place of the section is short for `encodings`."),
-	CODINGS_KEY("codings", "Encodings to offer, such as `[zstd, br, gzip]`. Among those that a client prefers equally, the first is used."),
+	CODINGS_KEY("encodings", "Encodings to offer, such as `[zstd, br, gzip]`. Among those that a client prefers equally, the first is used."),
 	{ .name = "types", .type = CONF_TYPE_LIST, CONF_AT(struct compress_conf, types), .n_offset = offsetof(struct compress_conf, n_types), .item = CONF_TYPE_STRING,
 	  .set_offset = offsetof(struct compress_conf, types_set), .max_items = 64, .help = "Content types to compress, each with at most one `*`. The list replaces the default: `text/*`, JSON, JavaScript, XML, SVG, WebAssembly, TTF and OTF. `text/event-stream` must be named in full." },
 	CONF_SIZE   (struct compress_conf, "min_size", min_bytes, 1, 1 << 30, "1KiB", "Minimum body size to compress. A body of unknown length is compressed whatever its size."),
@@ -34,7 +34,6 @@ static const struct conf_key compress_keys[] = {
 };
 const struct conf_section compress_section = {
 	.name = "services[].routes[].compress", .struct_size = sizeof(struct compress_conf), .keys = compress_keys,
-	.aliases = CONF_ALIASES({ "codings", "encodings" }),
 	.help = "Compresses responses with gzip, Brotli or Zstandard for clients that accept it. See docs/guides/proxy/compression.md.",
 };
 /* clang-format on */

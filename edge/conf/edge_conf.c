@@ -21,13 +21,12 @@ enum { DRAIN_NOTICE_MS = 5000 };
 /* clang-format off */
 static const struct conf_key purge_keys[] = {
 	CONF_LIST_OF (struct purge_section_conf, allow, n_allow, CONF_TYPE_PREFIX, CONF_OPTIONAL, "Networks (CIDR) whose clients may purge a URL on all edges with the HTTP method PURGE, as with Varnish. Other clients get 405. Behind a `forwarded.trusted` proxy, the real client IP is used. Without this key, PURGE is proxied like any other method."),
-	CONF_DURATION(struct purge_section_conf, "keep", keep_ms, 1 * S, 7 * DAY_MS, "1h", "How long purges are kept for an edge that is down or disconnected, up to 16,384 from each edge. After a longer absence, that edge revalidates its whole cache. A change needs a restart."),
+	CONF_DURATION(struct purge_section_conf, "retention", keep_ms, 1 * S, 7 * DAY_MS, "1h", "How long purges are kept for an edge that is down or disconnected, up to 16,384 from each edge. After a longer absence, that edge revalidates its whole cache. A change needs a restart."),
 	CONF_STRING  (struct purge_section_conf, strict, CONF_OPTIONAL, "false", "An edge that may have missed a purge, because it is cut off from the cluster or has restarted, revalidates its cached responses. If the origin is down too, `false` serves them, and `true` gives an error. A duration also means `true`, and can shorten the 10 s after which an edge counts as cut off; 0s means `false`. A change needs a restart."),
 	CONF_END
 };
 static const struct conf_section purge_section = {
 	.name = "purge", .struct_size = sizeof(struct purge_section_conf), .keys = purge_keys,
-	.aliases = CONF_ALIASES({ "keep", "retention" }),
 	.help = "Purge commands do not reach an edge that is down or cut off from the cluster. The cluster keeps them for the time set by `retention`, and the edge applies them when it reconnects. While it is cut off, it revalidates its cached responses every 10 s. See docs/guides/proxy/purge.md.",
 };
 
@@ -51,16 +50,16 @@ static const struct conf_section timeouts_section = {
 
 static const struct conf_key limits_keys[] = {
 	CONF_SIZE (struct limits_conf, "request_line",  request_line_bytes,  256,  HTTP_MAX_HEAD_BYTES, "8KiB",  "Maximum size of the request line, which contains the URL. A longer line gets 414. It also counts towards `request_header_size`."),
-	CONF_SIZE (struct limits_conf, "request_head",  request_head_bytes,  1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of the request line and all request headers together. A larger request gets 431."),
-	CONF_COUNT(struct limits_conf, request_fields,  1, HTTP_MAX_RECEIVED_HEADERS, "1000", "Maximum number of request headers. A request with more gets 431. HTTP/2 cookie crumbs count as one header."),
-	CONF_SIZE (struct limits_conf, "response_head", response_head_bytes, 1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of an origin's status line and response headers together. A larger response becomes 502."),
-	CONF_COUNT(struct limits_conf, response_fields, 1, HTTP_MAX_RECEIVED_HEADERS, "1000", "Maximum number of headers in an origin's response. A response with more becomes 502."),
+	CONF_SIZE (struct limits_conf, "request_header_size",  request_head_bytes,  1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of the request line and all request headers together. A larger request gets 431."),
+	CONF_COUNT(struct limits_conf, request_header_count,  1, HTTP_MAX_RECEIVED_HEADERS, "1000", "Maximum number of request headers. A request with more gets 431. HTTP/2 cookie crumbs count as one header."),
+	CONF_SIZE (struct limits_conf, "response_header_size", response_head_bytes, 1024, HTTP_MAX_HEAD_BYTES, "32KiB", "Maximum size of an origin's status line and response headers together. A larger response becomes 502."),
+	CONF_COUNT(struct limits_conf, response_header_count, 1, HTTP_MAX_RECEIVED_HEADERS, "1000", "Maximum number of headers in an origin's response. A response with more becomes 502."),
 	CONF_COUNT(struct limits_conf, connections, 1, 10000000, "1000000", "Maximum number of client connections over all listeners and workers. At the limit, an idle connection is closed to admit a new one. If none is idle, the new one is closed."),
 	CONF_COUNT(struct limits_conf, client_connections, 0, 1000000, "0", "Maximum number of connections per client IP address; further ones are closed at once. 0 means no limit. Leave it at 0 behind a proxy that does not use the PROXY protocol."),
 	CONF_COUNT(struct limits_conf, client_v4_bits, 8, 32, "32", "IPv4 prefix length that identifies one client for connection limits."),
 	CONF_COUNT(struct limits_conf, client_v6_bits, 16, 128, "56", "IPv6 prefix length that identifies one client for connection limits. A household usually has a whole /56."),
 	CONF_BANDWIDTH(struct limits_conf, "client_rate",   client_rate_bytes, 0, 1 << 20, "100B", "Minimum bytes per second for uploads and downloads, averaged over `timeouts.client_body` or `client_write`. Slower clients time out. gRPC requests, and uploads whose response has begun, are exempt. 0 accepts any progress."),
-	CONF_DURATION(struct limits_conf, "lag", lag_ms, 0, 60 * S, "1s", "Longest time that requests may wait for a busy worker before load shedding starts. Shed requests get 503, lowest route `priority` first. 0s turns load shedding off."),
+	CONF_DURATION(struct limits_conf, "max_queue_delay", lag_ms, 0, 60 * S, "1s", "Longest time that requests may wait for a busy worker before load shedding starts. Shed requests get 503, lowest route `priority` first. 0s turns load shedding off."),
 	CONF_SIZE (struct limits_conf, "buffers",       buffers_bytes, 1 << 20, 1ULL << 40, "512MiB", "Memory per worker for request and response data in transit. A change needs a restart."),
 	CONF_COUNT(struct limits_conf, splice_pipes, 0, 1024, "32", "Number of 1 MiB kernel pipes per worker for zero-copy transfer (splice) of large bodies without TLS. A body that gets no pipe is copied. 0 turns splicing off."),
 	CONF_SIZE (struct limits_conf, "compression", compression_bytes, 0, 1ULL << 40, "128MiB", "Memory per worker for streaming compression. A response takes about 0.5 MiB with gzip, and 1.5 MiB with br or zstd. Beyond the limit, responses are sent uncompressed."),
@@ -68,9 +67,6 @@ static const struct conf_key limits_keys[] = {
 };
 static const struct conf_section limits_section = {
 	.name = "limits", .struct_size = sizeof(struct limits_conf), .keys = limits_keys,
-	.aliases = CONF_ALIASES({ "request_head", "request_header_size" }, { "request_fields", "request_header_count" },
-				{ "response_head", "response_header_size" }, { "response_fields", "response_header_count" },
-				{ "lag", "max_queue_delay" }),
 	.help = "Limits on header sizes, client connections, queueing and memory. See docs/guides/proxy/load-shedding.md.",
 };
 
@@ -160,7 +156,7 @@ static const struct conf_key edge_keys[] = {
 	CONF_SECTION_OPTIONAL(struct edge_conf, tracing, &tracing_section, "OpenTelemetry tracing of requests. Without this section, `traceparent` is forwarded like any other header."),
 	CONF_SECTION(struct edge_conf, geography, &geography_section, CONF_OPTIONAL, "The GeoIP database that maps client addresses to countries."),
 	CONF_SECTION(struct edge_conf, resolver,  &resolver_section,  CONF_OPTIONAL, "The DNS resolver for the host names of origins."),
-	CONF_PATH   (struct edge_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "Directory for state that survives a restart: ACME certificates, discovered origins, their resolved addresses, usual response times, and saved runtime changes. A change needs a restart."),
+	{ .name = "state_directory", .type = CONF_TYPE_PATH, CONF_AT(struct edge_conf, state_folder), .help = "Directory for state that survives a restart: ACME certificates, discovered origins, their resolved addresses, usual response times, and saved runtime changes. A change needs a restart." },
 	CONF_LAYER_KEYS(struct edge_conf),
 	CONF_END
 };
@@ -170,7 +166,6 @@ static const struct conf_layers edge_layers = {
 };
 const struct conf_section edge_section = {
 	.name = "meridian-edge", .struct_size = sizeof(struct edge_conf), .keys = edge_keys, .layers = &edge_layers, .advice = &edge_advice,
-	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
 	.help = "The configuration file of meridian-edge.",
 };
 /* clang-format on */

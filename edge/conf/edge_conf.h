@@ -87,7 +87,7 @@ struct timeouts_conf {
 
 struct limits_conf {
 	uint64_t request_line_bytes, request_head_bytes, response_head_bytes;
-	uint32_t request_fields, response_fields;
+	uint32_t request_header_count, response_header_count;
 	uint32_t connections;                    /* from all clients together */
 	uint32_t client_connections;             /* per client; 0: no limit */
 	uint32_t client_v4_bits, client_v6_bits; /* prefix length that identifies a client */

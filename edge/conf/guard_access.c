@@ -33,14 +33,13 @@ static const struct conf_key access_keys[] = {
 	CONF_LIST   (struct access_conf, variables, n_variables, &match_variables_section, CONF_OPTIONAL, "Matches a request that satisfies all of these conditions on variables."),
 	CONF_LIST   (struct access_conf, headers, n_headers, &match_headers_section, CONF_OPTIONAL, "Matches a request that satisfies all of these header conditions."),
 	CONF_SECTION_OPTIONAL(struct access_conf, certificate, &certificate_section, "Matches the client's TLS certificate (mTLS authorization)."),
-	CONF_DURATION(struct access_conf, "hold", hold_ms, 100, 600 * S, "10s", "How long `action: tarpit` makes a client wait for its 403 response."),
-	CONF_COUNT  (struct access_conf, max_held, 1, 1000000, "1000", "The maximum number of requests that this rule holds in the tarpit at once. Further requests get 403 immediately."),
+	CONF_DURATION(struct access_conf, "tarpit_delay", hold_ms, 100, 600 * S, "10s", "How long `action: tarpit` makes a client wait for its 403 response."),
+	CONF_COUNT  (struct access_conf, tarpit_max_clients, 1, 1000000, "1000", "The maximum number of requests that this rule holds in the tarpit at once. Further requests get 403 immediately."),
 	CONF_BOOL   (struct access_conf, dry_run, "false", "Dry run: logs and counts the requests that the rule would refuse, and continues with the next rule. It is an error with `allow` and `exempt`."),
 	CONF_END
 };
 const struct conf_section guard_access_section = {
 	.name = "guards[].access[]", .struct_size = sizeof(struct access_conf), .keys = access_keys,
-	.aliases = CONF_ALIASES({ "hold", "tarpit_delay" }, { "max_held", "tarpit_max_clients" }),
 	.help = "An access rule, which matches if all of its conditions match. A rule without conditions matches every client. The first matching rule decides, and a client that matches none is allowed.",
 };
 /* clang-format on */
@@ -80,7 +79,7 @@ static void access_action_warn(struct conf *conf, const struct access_conf *acce
 {
 	if (access->action != ACCESS_TARPIT) {
 		guard_ignored_warn(conf, &access->hold_ms, "tarpit_delay", "`action: tarpit`");
-		guard_ignored_warn(conf, &access->max_held, "tarpit_max_clients",
+		guard_ignored_warn(conf, &access->tarpit_max_clients, "tarpit_max_clients",
 				   "`action: tarpit`");
 	}
 }

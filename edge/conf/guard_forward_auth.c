@@ -27,7 +27,7 @@ static const struct conf_key forward_auth_keys[] = {
 	CONF_TEMPLATE(struct forward_auth_conf, sign_in, CONF_OPTIONAL, CONF_NO_INITIAL, "Turns a 401 into a redirect to this URL, such as `/oauth2/start?rd=$url_encoded`. If the URL expands to nothing, the client gets the 401."),
 	CONF_CHOICE  (struct forward_auth_conf, sign_in_status, sign_in_statuses, "302", "The status of the `sign_in` redirect. With 307 or 308, the client repeats its method and body."),
 	CONF_DURATION(struct forward_auth_conf, "timeout", timeout_ms, 10, 60 * S, "5s", "How long the edge waits for the authentication service's response before it applies `on_error`."),
-	CONF_CHOICE  (struct forward_auth_conf, when_unheard, on_error_choices, "refuse", "What happens if the authentication service fails, times out or returns an unexpected status. `refuse` responds with 503 (fail closed), and `pass` allows the request (fail open)."),
+	CONF_CHOICE  (struct forward_auth_conf, on_error, on_error_choices, "refuse", "What happens if the authentication service fails, times out or returns an unexpected status. `refuse` responds with 503 (fail closed), and `pass` allows the request (fail open)."),
 	CONF_STRING  (struct forward_auth_conf, user, CONF_OPTIONAL, CONF_NO_INITIAL, "The header of the authentication service's 2xx response whose value becomes `$user`."),
 	CONF_MAP     (struct forward_auth_conf, claims, n_claims, &claims_section, "Maps claim names to headers of the authentication service's 2xx or 401 response. `{email: X-Auth-Email}` sets `$claim_email`."),
 	CONF_BOOL    (struct forward_auth_conf, dry_run, "false", "Dry run: lets every request pass, but logs and counts the requests that the rule would refuse."),
@@ -38,7 +38,6 @@ const struct conf_section forward_auth_section = {
 	.name = "guards[].forward_auth",
 	.struct_size = sizeof(struct forward_auth_conf),
 	.keys = forward_auth_keys,
-	.aliases = CONF_ALIASES({ "when_unheard", "on_error" }),
 	.help = "Forward authentication, like nginx's `auth_request`. An external service receives "
 		"the headers of each request. It allows the request with 2xx, or refuses it with "
 		"401, 403 or a redirect.",

@@ -21,14 +21,13 @@ static const struct conf_key limit_keys[] = {
 	CONF_SIZE  (struct limit_conf, "after", after_bytes, 0, 0x1p50, "0", "How much of each response is sent at full speed before `bandwidth` applies."),
 	CONF_CHOICE(struct limit_conf, scope, limit_scopes, "edge", "`edge` gives each edge the whole limit. `cluster` applies a `rate` to each key over all edges together, approximately. `region` divides the limit among the region's edges, which suits only keys whose requests reach all of them."),
 	CONF_COUNT (struct limit_conf, status, 400, 599, "429", "The status code for a request that exceeds `rate` or `concurrent`."),
-	CONF_CHOICE(struct limit_conf, announce, limit_announces, "refused", "Which responses carry the `RateLimit` and `RateLimit-Policy` headers, with which clients can pace themselves."),
+	CONF_CHOICE(struct limit_conf, ratelimit_headers, limit_announces, "refused", "Which responses carry the `RateLimit` and `RateLimit-Policy` headers, with which clients can pace themselves."),
 	CONF_COUNT (struct limit_conf, max_keys, 1, 100000000, "100000", "How many keys the limit tracks at once. Each takes 64 bytes (194 with `scope: cluster`), allocated when the configuration is loaded. Changing it resets the counters."),
 	CONF_BOOL  (struct limit_conf, dry_run, "false", "Dry run: refuses and delays nothing, but logs and counts the requests that exceed the limit."),
 	CONF_END
 };
 const struct conf_section limit_section = {
 	.name = "guards[].limits[]", .struct_size = sizeof(struct limit_conf), .keys = limit_keys,
-	.aliases = CONF_ALIASES({ "announce", "ratelimit_headers" }),
 	.help = "A rate limit, concurrency limit or bandwidth limit. A request must satisfy every limit that applies to it. All workers share the counters. Those of an unchanged limit survive a reload.",
 };
 /* clang-format on */
@@ -74,7 +73,7 @@ static void limit_ignored_warn(struct conf *conf, const struct edge_conf *edge,
 {
 	if (limit->bandwidth_bytes) {
 		guard_ignored_warn(conf, &limit->status, "status", "`rate` or `concurrent`");
-		guard_ignored_warn(conf, &limit->announce, "ratelimit_headers",
+		guard_ignored_warn(conf, &limit->ratelimit_headers, "ratelimit_headers",
 				   "`rate` or `concurrent`");
 	}
 	if (!limit->key)

@@ -37,8 +37,8 @@ static void guard_uses_add_route(const struct edge_conf *edge, const struct serv
 			continue;
 		guards[n++] = guard;
 		has_basic |= guard->basic.set && !guard->basic.dry_run && !guard->n_access;
-		has_identity |= guard->basic.set || guard->jwt.set || guard->ask.user ||
-				guard->ask.n_claims;
+		has_identity |= guard->basic.set || guard->jwt.set || guard->forward_auth.user ||
+				guard->forward_auth.n_claims;
 	}
 	for (size_t i = 0; i < n; i++) {
 		struct guard_use *use = &uses[guards[i] - edge->guards];

@@ -50,13 +50,12 @@ static const struct conf_key guard_keys[] = {
 	CONF_SECTION_OPTIONAL(struct guard_conf, basic, &basic_section, "Requires HTTP basic authentication against an htpasswd file."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, jwt, &jwt_section, "Requires a valid JSON Web Token (JWT)."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, signed_url, &signed_section, "Requires a signed URL that has not expired."),
-	CONF_SECTION_OPTIONAL(struct guard_conf, ask, &forward_auth_section, "Lets an external authentication service decide on each request, like nginx's `auth_request`."),
+	CONF_SECTION_OPTIONAL(struct guard_conf, forward_auth, &forward_auth_section, "Lets an external authentication service decide on each request, like nginx's `auth_request`."),
 	CONF_SECTION_OPTIONAL(struct guard_conf, waf, &waf_section, "Inspects requests with a web application firewall (ModSecurity and the OWASP CRS)."),
 	CONF_END
 };
 const struct conf_section guard_section = {
 	.name = "guards[]", .struct_size = sizeof(struct guard_conf), .keys = guard_keys,
-	.aliases = CONF_ALIASES({ "ask", "forward_auth" }),
 	.help = "A guard is a named set of access rules, limits, authentication and WAF settings. It applies to the listeners, services and routes that list it in their `guards`.",
 };
 /* clang-format on */
@@ -210,7 +209,7 @@ void guards_check(struct conf *conf, const struct edge_conf *edge)
 			guard_limit_check(conf, edge, &guard->limits[j]);
 		}
 		guard_auth_check(conf, guard, &rules);
-		guard_forward_auth_check(conf, edge, &edge->guards[i].ask, &rules);
+		guard_forward_auth_check(conf, edge, &edge->guards[i].forward_auth, &rules);
 		guard_waf_check(conf, &edge->guards[i].waf, &rules);
 		if (guard->name && !guard_is_used(edge, guard->name))
 			conf_warn(conf, &guard->name,

@@ -153,22 +153,24 @@ static void ejection_audit(struct pool_audit *audit, const struct origin_summary
 	audit_when(audit, !pool->max_fails,
 		   "without `max_fails`, which is 0 by default; set that too");
 	IGNORED(audit, fail_timeout_ms, "fail_timeout");
-	audit_when(audit, !pool->outliers.failure_rate.set && !pool->outliers.latency.set,
+	audit_when(audit,
+		   !pool->outlier_detection.failure_rate.set &&
+			   !pool->outlier_detection.latency.set,
 		   "without `failure_rate` or `latency`; add one, or remove the key");
-	IGNORED(audit, outliers.window_ms, "outlier_detection.window");
+	IGNORED(audit, outlier_detection.window_ms, "outlier_detection.window");
 	audit_when(audit, !pool->health_check.set,
 		   "without `health_check`; add one, or remove the key");
-	IGNORED(audit, outliers.return_on_check, "outlier_detection.return_on_check");
+	IGNORED(audit, outlier_detection.return_on_check, "outlier_detection.return_on_check");
 	IGNORED(audit, close_on_failback, "close_on_failback");
 	audit_when(audit, origins->max_addresses == 1,
 		   "with a single origin, because the last origin is never ejected; use "
 		   "`health_check`");
 	IGNORED(audit, max_fails, "max_fails");
-	IGNORED_SECTION(audit, outliers, "outlier_detection");
+	IGNORED_SECTION(audit, outlier_detection, "outlier_detection");
 	audit_when(audit, origins->max_addresses == 2,
 		   "with two origins, because a comparison needs three; use `consecutive_5xx`");
-	IGNORED_SECTION(audit, outliers.failure_rate, "outlier_detection.failure_rate");
-	IGNORED_SECTION(audit, outliers.latency, "outlier_detection.latency");
+	IGNORED_SECTION(audit, outlier_detection.failure_rate, "outlier_detection.failure_rate");
+	IGNORED_SECTION(audit, outlier_detection.latency, "outlier_detection.latency");
 }
 
 /* ---- HTTP ---- */
@@ -210,7 +212,7 @@ static void retry_audit(struct pool_audit *audit, const struct origin_summary *o
 			   "with `retries: 0`; raise that, or remove the key");
 	IGNORED(audit, retry.on, "retry.on");
 	if (!pool->hedge.set)
-		IGNORED(audit, breaker.retries, "circuit_breaker.retries");
+		IGNORED(audit, circuit_breaker.retries, "circuit_breaker.retries");
 	audit_when(audit, !repeats && !pool->hedge.set,
 		   "unless `retry.on` lists `reset`, `timeout` or a status, or `hedge` is set; add "
 		   "one, "
@@ -231,7 +233,7 @@ static void retry_audit(struct pool_audit *audit, const struct origin_summary *o
 static void connections_audit(struct pool_audit *audit)
 {
 	const struct pool_conf *pool = audit->pool;
-	const struct pool_breaker_conf *breaker = &pool->breaker;
+	const struct pool_breaker_conf *breaker = &pool->circuit_breaker;
 
 	audit_when(audit, pool->protocol == POOL_HTTP2,
 		   "with `protocol: http2`, whose connections are shared; use `idle_timeout`");
@@ -256,7 +258,7 @@ static void connections_audit(struct pool_audit *audit)
 			   !breaker->retries,
 		   "while all its limits are 0; set `connections`, `connecting`, `requests` or "
 		   "`retries`");
-	IGNORED_SECTION(audit, breaker, "circuit_breaker");
+	IGNORED_SECTION(audit, circuit_breaker, "circuit_breaker");
 }
 
 /* ---- TCP ---- */
@@ -268,7 +270,7 @@ static void tcp_audit(struct pool_audit *audit, const struct origin_summary *ori
 		"in a pool that only `tcp` listeners use, because it is for HTTP; remove the key");
 	IGNORED_SECTION(audit, sticky, "sticky");
 	IGNORED_SECTION(audit, hedge, "hedge");
-	IGNORED_SECTION(audit, breaker, "circuit_breaker");
+	IGNORED_SECTION(audit, circuit_breaker, "circuit_breaker");
 	IGNORED(audit, retry.on, "retry.on");
 	IGNORED(audit, retry.max_body_bytes, "retry.max_body");
 	retry_limits_audit(audit);
@@ -309,7 +311,7 @@ static void pool_use_add(struct conf *conf, struct name_set **used, const char *
 static void http_uses_add(struct conf *conf, const struct edge_conf *edge, struct name_set **used)
 {
 	for (size_t i = 0; i < edge->n_guards; i++)
-		pool_use_add(conf, used, edge->guards[i].ask.pool);
+		pool_use_add(conf, used, edge->guards[i].forward_auth.pool);
 	for (size_t i = 0; i < edge->n_services; i++) {
 		for (size_t j = 0; j < edge->services[i].n_routes; j++) {
 			const struct route_conf *route = &edge->services[i].routes[j];

@@ -47,7 +47,7 @@ static const struct conf_key pool_keys[] = {
 	CONF_COUNT   (struct pool_conf, retries, 0, 8, "2", "The maximum number of retries of a request, each at a different origin. 0 disables retries."),
 	CONF_SECTION (struct pool_conf, retry, &pool_retry_section, CONF_OPTIONAL, "Which failures and methods are retried, and the retry budget."),
 	CONF_SECTION_OPTIONAL(struct pool_conf, hedge, &pool_hedge_section, "Enables hedged requests: a request with a slow response is also sent to a second origin."),
-	CONF_SECTION_OPTIONAL(struct pool_conf, breaker, &pool_breaker_section, "Circuit breaker limits. An origin that is at a limit is skipped."),
+	CONF_SECTION_OPTIONAL(struct pool_conf, circuit_breaker, &pool_breaker_section, "Circuit breaker limits. An origin that is at a limit is skipped."),
 	CONF_COUNT   (struct pool_conf, max_idle_connections, 0, 65536, "256", "The maximum number of idle HTTP/1.1 keep-alive connections per origin and worker. 0 closes the origin connection after each response."),
 	CONF_DURATION(struct pool_conf, "idle_timeout",       idle_timeout_ms,       10, DAY_MS,  "60s", "How long an idle keep-alive connection to an origin waits for its next request. Set it below the origin's own keep-alive timeout."),
 	CONF_CHOICE  (struct pool_conf, proxy_protocol, proxy_versions, "off", "Starts each origin connection with a PROXY protocol header that names the client. Each origin connection then serves only one request. With NTLM or Negotiate authentication, it serves all requests of one client connection. Health checks always send version 1."),
@@ -57,8 +57,8 @@ static const struct conf_key pool_keys[] = {
 	CONF_SECTION_OPTIONAL(struct pool_conf, health_check, &health_check_section, "Enables active health checks of each origin."),
 	CONF_COUNT   (struct pool_conf, max_fails, 0, 100000, "0", "Passive health check: an origin is ejected after this many requests get no response (connection failure, timeout or reset) within `fail_timeout`. 0 disables it."),
 	CONF_DURATION(struct pool_conf, "fail_timeout", fail_timeout_ms, 100, DAY_MS, "10s", "The period in which `max_fails` counts failures, and how long the origin then stays ejected."),
-	CONF_SECTION_OPTIONAL(struct pool_conf, outliers, &outliers_section, "Enables outlier detection, which ejects origins that fail repeatedly, or are slower or fail more often than the rest of the pool."),
-	{ .name = "panic_below", .type = CONF_TYPE_COUNT, .offset = offsetof(struct pool_conf, panic_below_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "0",
+	CONF_SECTION_OPTIONAL(struct pool_conf, outlier_detection, &outliers_section, "Enables outlier detection, which ejects origins that fail repeatedly, or are slower or fail more often than the rest of the pool."),
+	{ .name = "panic_threshold", .type = CONF_TYPE_COUNT, .offset = offsetof(struct pool_conf, panic_below_pct), .suffix = "%", .has_range = true, .min = 0, .max = 100, .initial = "0",
 	  .help = "The panic threshold. While less than this percentage of the pool's origins is up, by weight, requests go to all origins, including those that are down or ejected. 0 disables it." },
 	CONF_BOOL    (struct pool_conf, close_on_down, "false", "Closes the connections of `tcp` listeners to an origin that fails its `health_check` or leaves the pool, so that their clients reconnect to another origin."),
 	CONF_BOOL    (struct pool_conf, close_on_failback, "false", "Closes the connections of `tcp` listeners to backup origins once another origin passes its `health_check`."),
@@ -66,7 +66,6 @@ static const struct conf_key pool_keys[] = {
 };
 const struct conf_section pool_section = {
 	.name = "pools[]", .struct_size = sizeof(struct pool_conf), .keys = pool_keys,
-	.aliases = CONF_ALIASES({ "breaker", "circuit_breaker" }, { "outliers", "outlier_detection" }, { "panic_below", "panic_threshold" }),
 	.help = "A named group of interchangeable origins, like an nginx `upstream` or an HAProxy `backend`. See docs/guides/proxy/load-balancing.md.",
 };
 /* clang-format on */
@@ -145,7 +144,7 @@ void pools_check(struct conf *conf, const struct edge_conf *edge)
 		discover_check(conf, pool);
 		balance_check(conf, pool, edge->node.zone);
 		health_check_check(conf, pool);
-		outliers_check(conf, &pool->outliers);
+		outliers_check(conf, &pool->outlier_detection);
 		retry_check(conf, &pool->retry);
 		pool_tls_check(conf, &pool->tls);
 	}

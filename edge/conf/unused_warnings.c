@@ -90,7 +90,7 @@ void unused_warn(struct conf *conf, const struct edge_conf *edge)
 	for (size_t i = 0; i < edge->n_services; i++)
 		service_uses_add(conf, &edge->services[i], &pools, &stores);
 	for (size_t i = 0; i < edge->n_guards; i++)
-		used_name_add(conf, &pools, edge->guards[i].ask.pool);
+		used_name_add(conf, &pools, edge->guards[i].forward_auth.pool);
 	for (size_t i = 0; i < edge->n_listeners; i++) {
 		const struct tcp_conf *tcp = &edge->listeners[i].tcp;
 

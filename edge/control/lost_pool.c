@@ -29,7 +29,7 @@ static bool guards_use_pool(const struct edge_conf *edge, const char *const *nam
 			    const char *pool)
 {
 	for (size_t i = 0; n && i < edge->n_guards; i++) {
-		if (span_eq(span_str(edge->guards[i].ask.pool), span_str(pool)) &&
+		if (span_eq(span_str(edge->guards[i].forward_auth.pool), span_str(pool)) &&
 		    names_include(names, n, edge->guards[i].name))
 			return true;
 	}

@@ -487,9 +487,10 @@ static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 	}
 }
 
-static const char *const fixed_keys[] = { "workers",        "purge.keep",  "purge.strict",
-					  "limits.buffers", "tls.key_log", "tls.ticket_rotation",
-					  "stores[].disk",  NULL };
+static const char *const fixed_keys[] = { "workers",       "purge.retention",
+					  "purge.strict",  "limits.buffers",
+					  "tls.key_log",   "tls.ticket_rotation",
+					  "stores[].disk", NULL };
 
 const struct reload_program edge_reload_program = {
 	.section = &edge_section,

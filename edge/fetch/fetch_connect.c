@@ -63,7 +63,7 @@ static bool try_passes_breaker(const struct fetch_try *try, enum breaker breaker
 
 bool fetch_breaker_allows(const struct fetch_try *try, bool is_retry)
 {
-	const struct pool_breaker_conf *conf = &try->fetch->pool->conf->breaker;
+	const struct pool_breaker_conf *conf = &try->fetch->pool->conf->circuit_breaker;
 
 	return !conf->set ||
 	       try_passes_breaker(try, breaker_for_request(conf, try->pick.stats, is_retry));
@@ -282,7 +282,7 @@ static void on_try_leader_done(void *arg, enum close_reason reason)
 static enum close_reason try_open_connection(struct fetch_try *try)
 {
 	const struct fetch *fetch = try->fetch;
-	const struct pool_breaker_conf *breaker = &fetch->pool->conf->breaker;
+	const struct pool_breaker_conf *breaker = &fetch->pool->conf->circuit_breaker;
 	enum proxy_version version = (enum proxy_version)fetch->pool->conf->proxy_protocol;
 	uint8_t header[PROXY_WRITE_BYTES];
 	size_t len = version ? proxy_write(version, fetch->from, fetch->to, header) : 0;
@@ -423,7 +423,7 @@ enum close_reason fetch_try_begin(struct fetch_try *try)
 
 	try->reused = try->is_named = try->is_http1_fallback = false;
 	try->sent_at = loop_now(fetch->ctx->loop);
-	if (fetch->pool->conf->breaker.set) {
+	if (fetch->pool->conf->circuit_breaker.set) {
 		bool is_retry = fetch->n_tries > 1;
 		if (!fetch_breaker_allows(try, is_retry))
 			return REASON_BREAKER_OPEN;

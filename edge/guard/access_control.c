@@ -210,7 +210,7 @@ static bool tarpit_start(struct access_entry *entry, struct guard_request *req)
 	if (!tarpit)
 		return false;
 	if (atomic_fetch_add_explicit(&entry->n_held, 1, memory_order_relaxed) >=
-	    entry->conf->max_held) {
+	    entry->conf->tarpit_max_clients) {
 		atomic_fetch_sub_explicit(&entry->n_held, 1, memory_order_relaxed);
 		return false;
 	}

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * forward_auth: `guards[].ask`: an external service authorizes each request. A 2xx response allows
- * it; a challenge, a redirect to a login page or a 403 is passed on to the client. `sign_in` turns
- * a 401 into a redirect.
+ * forward_auth: `guards[].forward_auth`: an external service authorizes each request. A 2xx
+ * response allows it; a challenge, a redirect to a login page or a 403 is passed on to the client.
+ * `sign_in` turns a 401 into a redirect.
  */
 #include <stdlib.h>
 
@@ -125,7 +125,7 @@ static enum guard_outcome forward_auth_failed(const struct forward_auth *auth,
 {
 	LOG_WARN("guard.unheard", kv_str("rule", auth->label->name),
 		 kv_str("pool", auth->conf->pool), kv_uint("status", status));
-	if (auth->conf->when_unheard == FORWARD_AUTH_PASS)
+	if (auth->conf->on_error == FORWARD_AUTH_PASS)
 		return GUARD_PASSED;
 	return guard_refuse(req, auth->label, REASON_AUTH_UNAVAILABLE);
 }
@@ -246,7 +246,7 @@ static int forward_auth_compile(struct forward_auth *auth, struct guard_builder 
 
 int forward_auth_rules_make(struct guard_builder *builder)
 {
-	const struct forward_auth_conf *conf = &builder->conf->ask;
+	const struct forward_auth_conf *conf = &builder->conf->forward_auth;
 
 	if (!conf->set)
 		return 0;

@@ -43,8 +43,8 @@ struct access_conf {
 	struct match_value_conf *headers, *variables;
 	size_t n_headers, n_variables;
 	struct access_certificate_conf certificate;
-	int64_t hold_ms;   /* ACCESS_TARPIT: the delay */
-	uint32_t max_held; /* concurrent delayed requests; more are rejected at once */
+	int64_t hold_ms;             /* ACCESS_TARPIT: the delay */
+	uint32_t tarpit_max_clients; /* concurrent delayed requests; more are rejected at once */
 	bool dry_run;
 	bool is_closed; /* invalid, in a stored revision: it admits no request */
 };
@@ -71,8 +71,8 @@ struct limit_conf {
 	uint64_t bandwidth_bytes; /* per second */
 	uint64_t after_bytes;
 	uint32_t status, max_keys;
-	int announce; /* enum limit_announce */
-	int scope;    /* enum limit_scope */
+	int ratelimit_headers; /* enum limit_announce */
+	int scope;             /* enum limit_scope */
 	bool dry_run;
 };
 
@@ -152,7 +152,7 @@ struct forward_auth_conf {
 	const char *user; /* the response header with the user name; NULL: none */
 	struct forward_auth_claim_conf *claims;
 	size_t n_claims;
-	int when_unheard; /* enum forward_auth_on_error */
+	int on_error; /* enum forward_auth_on_error */
 	bool dry_run;
 };
 
@@ -197,6 +197,6 @@ struct guard_conf {
 	struct basic_conf basic;
 	struct jwt_conf jwt;
 	struct signed_conf signed_url;
-	struct forward_auth_conf ask;
+	struct forward_auth_conf forward_auth;
 	struct waf_conf waf;
 };

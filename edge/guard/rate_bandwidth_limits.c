@@ -226,11 +226,11 @@ static enum guard_outcome requests_admit(struct guard_rule *rule, struct guard_r
 		return GUARD_PASSED;
 	struct gcra_result verdict = requests_take(limit, &rate, key, now, &full_at_ns);
 	if (!verdict.passes) {
-		if (conf->announce != LIMIT_ANNOUNCE_NEVER && !conf->dry_run)
+		if (conf->ratelimit_headers != LIMIT_ANNOUNCE_NEVER && !conf->dry_run)
 			limit_announce(limit, req, remaining_text(req, &rate, 0, verdict.ns));
 		return limit_refuse(limit, req, REASON_GUARD_RATE, limit_seconds(verdict.ns));
 	}
-	if (conf->announce == LIMIT_ANNOUNCE_ALWAYS && !conf->dry_run) {
+	if (conf->ratelimit_headers == LIMIT_ANNOUNCE_ALWAYS && !conf->dry_run) {
 		uint32_t n_left = gcra_remaining(&rate, now, full_at_ns);
 		limit_announce(limit, req, remaining_text(req, &rate, n_left, rate.interval_ns));
 	}
@@ -302,8 +302,8 @@ static enum guard_outcome concurrent_admit(struct guard_rule *rule, struct guard
 		hold->cleanup.end = concurrent_release;
 		guard_add_cleanup(req, &hold->cleanup);
 	}
-	bool announces = passes ? conf->announce == LIMIT_ANNOUNCE_ALWAYS
-				: conf->announce != LIMIT_ANNOUNCE_NEVER;
+	bool announces = passes ? conf->ratelimit_headers == LIMIT_ANNOUNCE_ALWAYS
+				: conf->ratelimit_headers != LIMIT_ANNOUNCE_NEVER;
 	if (announces && !conf->dry_run)
 		concurrent_announce(limit, req, n);
 	return passes ? GUARD_PASSED : limit_refuse(limit, req, REASON_GUARD_CONCURRENT, 1);

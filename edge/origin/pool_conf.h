@@ -88,7 +88,7 @@ struct pool_conf {
 	uint32_t retries; /* at other origins */
 	struct pool_retry_conf retry;
 	struct pool_hedge_conf hedge;
-	struct pool_breaker_conf breaker;
+	struct pool_breaker_conf circuit_breaker;
 	uint32_t max_idle_connections; /* per origin and worker */
 	int64_t idle_timeout_ms;
 	int protocol;       /* enum pool_protocol */
@@ -99,14 +99,14 @@ struct pool_conf {
 	/* Passive health checks. */
 	uint32_t max_fails; /* within fail_timeout_ms; 0: no limit */
 	int64_t fail_timeout_ms;
-	struct outliers_conf outliers;
+	struct outliers_conf outlier_detection;
 	uint32_t panic_below_pct; /* below this healthy share, all origins are used; 0: never */
 	bool close_on_down, close_on_failback; /* for the connections of TCP listeners */
 };
 
 static inline bool pool_ejects(const struct pool_conf *pool)
 {
-	const struct outliers_conf *listed_by = &pool->outliers;
+	const struct outliers_conf *listed_by = &pool->outlier_detection;
 
 	return pool->max_fails || listed_by->consecutive_5xx ||
 	       listed_by->consecutive_gateway_errors || listed_by->consecutive_unanswered ||

@@ -78,7 +78,7 @@ bool replay_rule_is_enforced(const struct guard_link *link)
 			return !conf->basic.dry_run;
 		return rule_is(link, "jwt") ? !conf->jwt.dry_run : !conf->signed_url.dry_run;
 	case GUARD_STAGE_FORWARD_AUTH:
-		return !conf->ask.dry_run;
+		return !conf->forward_auth.dry_run;
 	case GUARD_STAGE_INSPECT:
 		return conf->waf.mode == WAF_BLOCK;
 	}

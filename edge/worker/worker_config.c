@@ -69,12 +69,13 @@ static int init_worker_pool(const struct worker_context *ctx, const struct edge_
 			    .first_byte_timeout_ms = conf->first_byte_timeout_ms,
 			    .read_timeout_ms = conf->read_timeout_ms,
 			    .max_head_bytes = config->edge->limits.response_head_bytes,
-			    .max_headers = (uint16_t)config->edge->limits.response_fields,
+			    .max_headers = (uint16_t)config->edge->limits.response_header_count,
 			    .accept_invalid = conf->accept_invalid_responses },
 		.connect_timeout_ms = conf->connect_timeout_ms,
 		.max_idle = conf->proxy_protocol ? 0 : conf->max_idle_connections,
 		.idle_timeout_ms = conf->idle_timeout_ms,
-		.has_connection_limit = conf->breaker.connections || conf->breaker.connecting,
+		.has_connection_limit =
+			conf->circuit_breaker.connections || conf->circuit_breaker.connecting,
 		.max_fd = ctx->origin_max_fd,
 	};
 

@@ -89,7 +89,7 @@ int dnstap_new(const struct dnstap_conf *conf, struct dnstap **ret_tap)
 
 	if (!tap)
 		return err_new(-ENOMEM);
-	tap->what = conf->what;
+	tap->what = conf->messages;
 	tap->one_in = conf->one_in;
 	if (conf->identity) {
 		tap->identity_len = MIN(strlen(conf->identity), (size_t)MAX_IDENTITY);

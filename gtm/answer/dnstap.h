@@ -13,7 +13,7 @@ enum dnstap_transport { DNSTAP_UDP, DNSTAP_TCP, DNSTAP_TLS };
 struct dnstap_conf {
 	bool set;
 	struct addr listener; /* a Unix socket or a TCP address; reconnected as needed */
-	int what;             /* a bit mask */
+	int messages;         /* a bit mask */
 	uint32_t one_in;      /* the sampling ratio */
 	const char *identity; /* NULL: none */
 };

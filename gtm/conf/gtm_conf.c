@@ -74,7 +74,7 @@ static const struct conf_key steer_keys[] = {
 	CONF_CHOICE (struct gtm_steer_conf, failback, failbacks, "auto", "How clients return after a failover. With `auto`, a recovered region regains them gradually. With `manual`, which needs `policy: failover`, one region has all clients, and they return only with `meridianctl failback`. See docs/guides/dns/active-passive.md."),
 	{ .name = "explore", .type = CONF_TYPE_BOOL, CONF_AT(struct gtm_steer_conf, explore), .initial = "true",
 	  .help = "With `policy: nearest` or `latency`, allows the GTM to send some clients temporarily to a region that may be nearer, to measure its latency. See `steering.latency`." },
-	CONF_LIST_OF(struct gtm_steer_conf, needs, n_needs, CONF_TYPE_STRING, CONF_OPTIONAL, "Services that this service depends on. In a region where one of them is down, this service counts as down for all its steered names."),
+	CONF_LIST_OF(struct gtm_steer_conf, depends_on, n_depends_on, CONF_TYPE_STRING, CONF_OPTIONAL, "Services that this service depends on. In a region where one of them is down, this service counts as down for all its steered names."),
 	CONF_LIST_OF(struct gtm_steer_conf, regions, n_regions, CONF_TYPE_STRING, CONF_OPTIONAL, "The regions that may serve this name, in failover order. The default is all regions or, for a name without `service`, the regions in its `endpoints`."),
 	CONF_MAP    (struct gtm_steer_conf, weights, n_weights, &weight_section, "The share of clients for each region with `policy: weighted`, such as `{eu-west: 3, us-east: 1}`."),
 	CONF_LIST   (struct gtm_steer_conf, overrides, n_overrides, &override_section, CONF_OPTIONAL, "Rules that send clients to fixed regions by network, autonomous system, subdivision, country or continent."),
@@ -87,7 +87,6 @@ static const struct conf_key steer_keys[] = {
 };
 static const struct conf_section steer_section = {
 	.name = "dns.zones[].steer[]", .struct_size = sizeof(struct gtm_steer_conf), .keys = steer_keys,
-	.aliases = CONF_ALIASES({ "needs", "depends_on" }),
 	.help = "A steered name: the GTM chooses its A and AAAA records for each client by health, load and routing policy (GSLB).",
 };
 
@@ -216,14 +215,13 @@ static const struct conf_choice dnstap_whats[] = {
 };
 static const struct conf_key dnstap_keys[] = {
 	CONF_SCALAR(struct dnstap_conf, CONF_TYPE_ADDRESS, listener, CONF_REQUIRED, "The address of the dnstap collector: `unix:/run/dnstap.sock`, or an IP address and TCP port. The GTM reconnects automatically."),
-	CONF_CHOICE(struct dnstap_conf, what, dnstap_whats, "both", "Selects whether queries, responses or both are sent to the collector."),
+	CONF_CHOICE(struct dnstap_conf, messages, dnstap_whats, "both", "Selects whether queries, responses or both are sent to the collector."),
 	CONF_COUNT (struct dnstap_conf, one_in, 1, 1000000000, "1", "The sampling ratio: one in this many queries is sent, together with its response."),
 	CONF_STRING(struct dnstap_conf, identity, CONF_OPTIONAL, CONF_NO_INITIAL, "The server identity that is included in each dnstap message."),
 	CONF_END
 };
 static const struct conf_section dnstap_section = {
 	.name = "dns.dnstap", .struct_size = sizeof(struct dnstap_conf), .keys = dnstap_keys,
-	.aliases = CONF_ALIASES({ "what", "messages" }),
 	.help = "Export of queries and responses in wire format to a dnstap collector. Messages that the collector does not read in time are dropped.",
 };
 
@@ -360,7 +358,7 @@ static const struct conf_key gtm_keys[] = {
 	CONF_MAP    (struct gtm_conf, fallback,  n_fallback, &fallback_section, "The fallback addresses of steered names, keyed by name."),
 	CONF_SECTION(struct gtm_conf, geography, &gtm_geography_section, CONF_OPTIONAL, "The GeoIP database that locates clients."),
 	CONF_SECTION(struct gtm_conf, steering,  &steer_rules_section, CONF_OPTIONAL, "The settings for failover, failback, spillover, error steering and latency measurement."),
-	CONF_PATH   (struct gtm_conf, state_folder, CONF_OPTIONAL, CONF_NO_INITIAL, "The directory for state that survives a restart: DNSSEC keys and signatures, overrides and measured latency. Without it, zones are signed again at each start and the other state is kept in the `cluster.identity` directory. A change needs a restart."),
+	{ .name = "state_directory", .type = CONF_TYPE_PATH, CONF_AT(struct gtm_conf, state_folder), .help = "The directory for state that survives a restart: DNSSEC keys and signatures, overrides and measured latency. Without it, zones are signed again at each start and the other state is kept in the `cluster.identity` directory. A change needs a restart." },
 	CONF_LAYER_KEYS(struct gtm_conf),
 	CONF_END
 };
@@ -370,7 +368,6 @@ static const struct conf_layers gtm_layers = {
 };
 const struct conf_section gtm_section = {
 	.name = "meridian-gtm", .struct_size = sizeof(struct gtm_conf), .keys = gtm_keys, .layers = &gtm_layers,
-	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }),
 	.help = "The configuration file of meridian-gtm.",
 };
 /* clang-format on */

@@ -34,8 +34,8 @@ struct gtm_steer_conf {
 	const char *name, *service;
 	int policy, failback;
 	bool explore;
-	const char **needs;
-	size_t n_needs;
+	const char **depends_on;
+	size_t n_depends_on;
 	const char **regions;
 	size_t n_regions;
 	struct gtm_weight_conf *weights;

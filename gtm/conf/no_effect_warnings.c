@@ -124,13 +124,13 @@ static void warn_health(struct conf *conf, const struct gtm_conf *gtm,
 {
 	const struct probe_conf *probe = &steer->probe;
 
-	for (size_t i = 0; !gtm->cluster.set && i < steer->n_needs; i++) {
-		if (!is_probed(gtm, steer->needs[i]))
+	for (size_t i = 0; !gtm->cluster.set && i < steer->n_depends_on; i++) {
+		if (!is_probed(gtm, steer->depends_on[i]))
 			conf_error(
-				conf, &steer->needs[i],
+				conf, &steer->depends_on[i],
 				"`depends_on` has no effect for \"%s\": without `cluster`, only a "
 				"`probe` reports the health of a service. Add one, or remove this",
-				steer->needs[i]);
+				steer->depends_on[i]);
 	}
 	if (probe->set && probe->scheme != PROBE_HTTPS && conf_is_set(conf, &probe->verify))
 		conf_warn(conf, &probe->verify,
@@ -366,7 +366,7 @@ static void warn_rules_without_cluster(struct conf *conf, const struct steer_rul
 	for (const struct conf_key *part = steer_rules_section.keys; part->type; part++) {
 		const void *base = (const char *)rules + part->offset;
 
-		if (base != &rules->room && base != &rules->errors && base != &rules->latency)
+		if (base != &rules->spillover && base != &rules->errors && base != &rules->latency)
 			continue;
 		for (const struct conf_key *key = part->section->keys; key->type; key++) {
 			const void *value = (const char *)base + key->offset;
@@ -375,7 +375,7 @@ static void warn_rules_without_cluster(struct conf *conf, const struct steer_rul
 				conf_warn(conf, value,
 					  "`%s.%s` has no effect without `cluster`, because "
 					  "it needs the measurements of edges: remove it",
-					  part->section->name, conf_key_name(part->section, key));
+					  part->section->name, key->name);
 		}
 	}
 }

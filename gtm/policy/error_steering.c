@@ -47,7 +47,7 @@ static bool is_over_capacity(const struct planner *planner, const struct planner
 	return service->sites[region]->evidence.is_swamped ||
 	       (steer_name_can_spill(service->conf->lead) &&
 		!service->spill.sites[region]->keeps_own &&
-		100 * full > planner->conf->rules->room.high_pct &&
+		100 * full > planner->conf->rules->spillover.high_pct &&
 		failure_share(service->sites[region]->evidence.all) <
 			1 - HEADROOM_PCT / 200.0 / full);
 }

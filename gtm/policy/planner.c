@@ -423,7 +423,7 @@ int planner_step(struct planner *planner, struct view *view, struct steer_time m
 		return err_pass(r);
 
 	if (is_period)
-		planner->period_at = mono_add_ms(moment.now, rules->room.period_ms);
+		planner->period_at = mono_add_ms(moment.now, rules->spillover.period_ms);
 	bool is_count_due = client_count_advance(&planner->count, moment.wall_ms);
 	if (is_period || is_count_due || slot != planner->slot) {
 		review_distances(planner, moment);

@@ -123,7 +123,7 @@ static void fill_site_status(const struct planner *planner, const struct planner
 	status->is_forced = site->finding == FINDING_STARTING ||
 			    (status->is_up && !status->n_works && !finding_works(site->finding));
 	status->has_headroom = in_contact && status->admits.spill_permille == ALL_PERMILLE &&
-			       status->expected_pct < planner->conf->rules->room.target_pct;
+			       status->expected_pct < planner->conf->rules->spillover.target_pct;
 }
 
 /* Returns the regions whose utilization has changed. */

@@ -547,7 +547,7 @@ static void settle_service(struct planner *planner, struct planner_service *serv
 	bool is_planned = model_spillover(planner, service, now);
 	uint64_t round = spill->round;
 
-	spill_settle(spill, &planner->conf->rules->room, &planner->flow, planner->totals, now);
+	spill_settle(spill, &planner->conf->rules->spillover, &planner->flow, planner->totals, now);
 	if (spill->round != round)
 		planner_agree_on_demand(planner, service, is_planned);
 }
@@ -580,7 +580,7 @@ void planner_expect_keep_alive(struct planner *planner, size_t service, mono_t n
 
 void plan_spillover(struct planner *planner, mono_t now)
 {
-	const struct spill_conf *conf = &planner->conf->rules->room;
+	const struct spill_conf *conf = &planner->conf->rules->spillover;
 
 	for (size_t i = 0; i < planner->conf->n_regions; i++)
 		planner->totals[i] = (struct spill_total){ planner->usages[i].capacity_rps,

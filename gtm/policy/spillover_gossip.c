@@ -189,8 +189,8 @@ static void merge_admission_row(struct planner *planner, const Meridian__Service
 				mono_add_ms(now, PEER_MOVE_TTLS * MS_PER_S *
 							 spill->epochs[spill->n_past - 1].ttl_s);
 		if (row->round > spill->round || row->closed[i] > site->closed)
-			spill_set_limit(site, &planner->conf->rules->room, (uint16_t)row->closed[i],
-					now);
+			spill_set_limit(site, &planner->conf->rules->spillover,
+					(uint16_t)row->closed[i], now);
 	}
 	merge_agreed_demand(spill, row, regions);
 	spill->round = MAX(spill->round, row->round);

@@ -18,14 +18,13 @@
 
 static const struct conf_key health_keys[] = {
 	PERCENT(struct failover_conf, min_share, 1, "30", "A region is down for a service when less than this percentage of its live edges, endpoints, static addresses or nested names are healthy and reachable. Edges are weighted by capacity."),
-	CONF_DURATION(struct failover_conf, "return_after", return_after_ms, 0, HOUR, "10s", "How long a recovered region must stay healthy before it gets clients again (failback). The wait is skipped while most regions of a name are down, and for a minute after that."),
+	CONF_DURATION(struct failover_conf, "failback_delay", return_after_ms, 0, HOUR, "10s", "How long a recovered region must stay healthy before it gets clients again (failback). The wait is skipped while most regions of a name are down, and for a minute after that."),
 	CONF_DURATION(struct failover_conf, "slow_start", slow_start_ms, 0, HOUR, "30s", "How long a region takes to regain all its clients after `failback_delay`. It gets 10%, 25% and 50% of them, each for a third of this time. 0s returns all at once. After an outage of less than 30 s, it is no longer than the outage."),
 	CONF_DURATION(struct failover_conf, "flap_half_life", flap_half_life_ms, 0, 24 * HOUR, "5m", "Flap damping delays the return of a region or address that fails repeatedly. Each failure adds 1 to a penalty that lengthens `failback_delay`, and the penalty halves in this time. 0s turns flap damping off."),
 	CONF_END
 };
 static const struct conf_section health_section = {
 	.name = "steering.health", .struct_size = sizeof(struct failover_conf), .keys = health_keys,
-	.aliases = CONF_ALIASES({ "return_after", "failback_delay" }),
 	.help = "Sets when the GTM takes an unhealthy region out of DNS answers (failover), and how quickly clients return after the region recovers (failback). See docs/guides/dns/failover.md.",
 };
 
@@ -63,15 +62,14 @@ static const struct conf_key latency_keys[] = {
 	CONF_DURATION(struct latency_conf, "min_margin", margin_ms, 0, 10 * S, "2ms", "The smallest difference in round-trip time that moves a region ahead of another in a client network's ranking. It applies in addition to `margin`."),
 	CONF_DURATION(struct latency_conf, "hold", hold_ms, 0, 24 * HOUR, "5m", "How long a region must remain faster than another before the GTM ranks it higher for a client network."),
 	CONF_DURATION(struct latency_conf, "max_age", max_age_ms, S, 2160 * HOUR, "3d", "How long the GTM keeps a latency measurement after its last sample. Use at least 2h, because edges resend unchanged measurements only once an hour."),
-	CONF_DURATION(struct latency_conf, "trial", trial_ms, S, HOUR, "1m", "How long the GTM sends a client network to another region to measure its latency there (an exploration). Make it longer than the TTL."),
-	{ .name = "trial_share", .type = CONF_TYPE_REAL, CONF_AT(struct latency_conf, trial_pct), .suffix = "%", .has_range = true, .min = 0, .max = 10, .initial = "1",
+	CONF_DURATION(struct latency_conf, "exploration_time", trial_ms, S, HOUR, "1m", "How long the GTM sends a client network to another region to measure its latency there (an exploration). Make it longer than the TTL."),
+	{ .name = "exploration_share", .type = CONF_TYPE_REAL, CONF_AT(struct latency_conf, trial_pct), .suffix = "%", .has_range = true, .min = 0, .max = 10, .initial = "1",
 	  .help = "The largest percentage of a day for which a client network is sent to other regions to measure its latency (exploration). 0 turns exploration off." },
 	CONF_COUNT   (struct latency_conf, max_networks, 2, 100000000, "1000000", "The most client networks whose measurements the GTM keeps, at about 250 bytes of memory each. Measurements of further networks are dropped."),
 	CONF_END
 };
 static const struct conf_section latency_section = {
 	.name = "steering.latency", .struct_size = sizeof(struct latency_conf), .keys = latency_keys,
-	.aliases = CONF_ALIASES({ "trial", "exploration_time" }, { "trial_share", "exploration_share" }),
 	.help = "Latency-based routing ranks the regions for each client network by the round-trip times that edges measure. These keys set when a measurement changes the ranking, and how long a network is sent to another region to measure its latency there (exploration). See docs/guides/dns/steering.md.",
 };
 
@@ -88,7 +86,7 @@ static const struct conf_section pin_section = {
 static const struct conf_key rules_keys[] = {
 	CONF_BOOL   (struct steer_rules, default_probe, "true", "Probes every address from other regions: by TCP, and at an edge also as a client. An address that has worked and then fails is left out of DNS answers. See docs/guides/dns/probes.md."),
 	CONF_SECTION(struct steer_rules, health,  &health_section,  CONF_OPTIONAL, "The settings for failover, failback and flap damping."),
-	CONF_SECTION(struct steer_rules, room,    &spillover_section,    CONF_OPTIONAL, "The utilization thresholds for moving clients out of a region that nears its capacity."),
+	CONF_SECTION(struct steer_rules, spillover, &spillover_section,    CONF_OPTIONAL, "The utilization thresholds for moving clients out of a region that nears its capacity."),
 	CONF_SECTION(struct steer_rules, errors,  &errors_section,  CONF_OPTIONAL, "The settings for moving clients out of a region with a high error rate."),
 	CONF_SECTION(struct steer_rules, latency, &latency_section, CONF_OPTIONAL, "The settings for latency-based routing and for latency exploration."),
 	CONF_LIST   (struct steer_rules, pins, n_pins, &pin_section, CONF_OPTIONAL, "Client networks that are sent to fixed regions, regardless of latency and geography."),
@@ -96,14 +94,13 @@ static const struct conf_key rules_keys[] = {
 };
 const struct conf_section steer_rules_section = {
 	.name = "steering", .struct_size = sizeof(struct steer_rules), .keys = rules_keys,
-	.aliases = CONF_ALIASES({ "room", "spillover" }),
 	.help = "The rules for choosing a region (GSLB), for all steered names. Use the same settings on every GTM.",
 };
 /* clang-format on */
 
 void steer_rules_check(struct conf *conf, const struct steer_rules *rules)
 {
-	const struct spill_conf *spill = &rules->room;
+	const struct spill_conf *spill = &rules->spillover;
 
 	if (spill->low_pct > spill->target_pct || spill->target_pct > spill->high_pct)
 		conf_error(conf, &spill->target_pct,

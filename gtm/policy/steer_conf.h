@@ -141,7 +141,7 @@ struct steer_rules {
 		int64_t period_ms, hold_ms;
 		uint32_t high_pct, target_pct, low_pct, step_pct;
 		double lag;
-	} room;
+	} spillover;
 	struct errors_conf {
 		uint32_t threshold_pct, max_capacity_pct;
 		int64_t hold_ms, step_ms;

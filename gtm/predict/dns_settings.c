@@ -32,7 +32,7 @@ static void predict_spillover(json_t *report, const struct decision *before, uin
 		const struct site_status *site = &before->statuses[i];
 
 		if (site->has_capacity && site->full_pct > high_pct &&
-		    high_pct < conf->rules->room.high_pct)
+		    high_pct < conf->rules->spillover.high_pct)
 			prediction_append(report, EFFECT_WARNING,
 					  "steering.spillover.high: %u%% of capacity is below the "
 					  "current load of region %s; clients would move to other "
@@ -110,7 +110,8 @@ static json_t *caa_names_of(const struct zone_set *zones)
 void dns_settings_predict(json_t *report, const struct dns_effects_side *before,
 			  const struct dns_effects_side *after)
 {
-	predict_spillover(report, before->decision, after->decision->conf->rules->room.high_pct);
+	predict_spillover(report, before->decision,
+			  after->decision->conf->rules->spillover.high_pct);
 	json_object_set_new(report, "caa_before", caa_names_of(before->zones));
 	json_object_set_new(report, "caa", caa_names_of(after->zones));
 }

@@ -148,7 +148,7 @@ def haproxy(way: str):
 
 
 def contenders(build: pathlib.Path) -> dict:
-    key, slow = {"key": "$header_x_user"}, {"outliers": {"latency": {}}}
+    key, slow = {"key": "$header_x_user"}, {"outlier_detection": {"latency": {}}}
     return {
         "round_robin": ours(build, {"balance": "round_robin"}),
         "least_connections": ours(build, {"balance": "least_connections"}),

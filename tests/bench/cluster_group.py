@@ -56,7 +56,7 @@ class Group:
                         "keyring": str(folder / "keys/cluster.keys"), "identity": str(folder / name / "identity"),
                         "timing": {"preset": preset}},
             "admin": {"socket": str(folder / name / "admin.sock")},
-            "process": {"takeover": str(folder / name / "takeover.sock")},
+            "process": {"upgrade_socket": str(folder / name / "takeover.sock")},
             "workers": 1,
             "listeners": [{"name": "http", "address": f"{address(host)}:8080"}],
             "services": [{"name": "web", "hosts": ["www.meridian.example"],

@@ -137,7 +137,7 @@ int main(void)
 						 .rate_per_s = 1e6,
 						 .burst = 1000000,
 						 .max_keys = CLIENTS,
-						 .announce = LIMIT_ANNOUNCE_ALWAYS });
+						 .ratelimit_headers = LIMIT_ANNOUNCE_ALWAYS });
 	limit_print("concurrent", (struct limit_conf){ .name = "a",
 						       .key = "$client_address",
 						       .concurrent = 10,

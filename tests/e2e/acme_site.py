@@ -49,7 +49,7 @@ class AcmeCluster(Cluster):
             self.add_gtm(f"gtm-{number}")
         self._sign()
         for edge in self.edges.values():
-            edge.config.update(workers=1, state_folder=str(edge.folder))
+            edge.config.update(workers=1, state_directory=str(edge.folder))
             edge.config["pools"][0]["health_check"].update(interval="2s", timeout="5s")
             edge.write_config()
 
@@ -105,7 +105,7 @@ class AcmeCluster(Cluster):
         """These, and no others, from now on."""
         edge.config["acme"] = {
             "directory": f"https://localhost:{self.ca_port}/dir", "directory_ca": str(self.authority.ca), "roots": str(self.roots),
-            "agree_to_terms": True, "contact": f"ops@{ZONE_NAME}", "settle": "1s", "retry": "1s",
+            "agree_to_terms": True, "contact": f"ops@{ZONE_NAME}", "propagation_delay": "1s", "retry": "1s",
             "certificates": json.loads(json.dumps(certificates)), **acme}
         edge.config["listeners"][1]["tls"]["certificates"] = [{"acme": wanted["name"]} for wanted in certificates]
         edge.write_config()

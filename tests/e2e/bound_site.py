@@ -51,7 +51,7 @@ class Site:
         self.config = {
             "node": {"name": "edge", "region": "here"}, "workers": 1,
             "admin": {"listen": self.admin, "socket": str(self.socket)},
-            "process": {"takeover": str(folder / "takeover.sock")}, "timeouts": {"drain_notice": "0s"},
+            "process": {"upgrade_socket": str(folder / "takeover.sock")}, "timeouts": {"drain_notice": "0s"},
             "listeners": [{"name": name, "address": at} for name, at in self.at.items()],
             "pools": [{"name": "app", "origins": [self.origin.address]}], "services": services, **sections}
         self.scheme, self.bridges = "http", []

@@ -15,8 +15,8 @@ from origin import Answer, Peer, Seen
 # What a route is called, and its `cache` beside the store.
 ROUTES = {
     "plain": {},
-    "quiet": {"status_field": False},
-    "deaf": {"requests": False},
+    "quiet": {"status_header": False},
+    "deaf": {"client_cache_control": False},
     "valid": {"valid": {"404": "1m", "5xx": "1m", "any": "1h"}},
     "explicit": {"set_cookie": "explicit"},
     "sie": {"stale_if_error": "1h"},
@@ -37,9 +37,9 @@ ROUTES = {
     "ignore": {"ignore": ["Cache-Control", "Expires", "Vary", "Age"], "valid": {"200": "1h"}},
     "uses": {"min_uses": 3},
     "small": {"max_object": "64KiB"},
-    "pass": {"pass": "1s"},
-    "longpass": {"pass": "1h"},
-    "nopass": {"pass": "0s"},
+    "pass": {"hit_for_pass": "1s"},
+    "longpass": {"hit_for_pass": "1h"},
+    "nopass": {"hit_for_pass": "0s"},
     "compress": {},
     "swr": {"stale_while_revalidate": "1m"},
     "nosie": {"stale_if_error": "0s"},

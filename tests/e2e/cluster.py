@@ -146,7 +146,7 @@ class Cluster:
                 "timing": dict(self.timing),
             },
             "admin": {"listen": f"{address}:{self.ports.admin}", "socket": str(self.folder / name / "admin.sock")},
-            "process": {"takeover": str(self.folder / name / "takeover.sock")},
+            "process": {"upgrade_socket": str(self.folder / name / "takeover.sock")},
             "log": {"level": "info"},
         }
 
@@ -202,7 +202,7 @@ class Cluster:
                  "addresses": [f"127.{self.octet}.{number}.0/24"]}
                 for number, region in enumerate(self.regions, 1)],
             "geography": {"database": str(self.database)},
-            "steering": {"health": {"return_after": "0s", "slow_start": "0s", "flap_half_life": "0s"}},
+            "steering": {"health": {"failback_delay": "0s", "slow_start": "0s", "flap_half_life": "0s"}},
         })
         gtm = Program(name, "meridian-gtm", config, self.folder)
         self.gtms[name] = gtm

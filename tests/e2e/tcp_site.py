@@ -88,7 +88,7 @@ class TcpEdge:
         self.admin = f"127.0.0.1:{free_port()}"
         self.config = {
             "node": {"name": "edge", "region": "here"}, "workers": 1,
-            "admin": {"listen": self.admin}, "process": {"takeover": str(folder / "takeover.sock")},
+            "admin": {"listen": self.admin}, "process": {"upgrade_socket": str(folder / "takeover.sock")},
             "access_log": {"file": str(folder / "access.log")},
             "listeners": [{"name": name, "address": "%s:%d" % self.at[name],
                            **(section if "tcp" in section else {"tcp": section})}

@@ -41,14 +41,14 @@ class TestTogether:
         cluster.shared(edges, WWW)
         n_orders = sum(edge.log().count("acme.issued") for edge in edges)
         print(f"dns-01: at {len(edges)} edges after {now_s() - began:.1f} s, by {n_orders} order")
-        assert n_orders < len(edges) - 1  # one, but for stalls that are longer than `settle`
+        assert n_orders < len(edges) - 1  # one, but for stalls that are longer than `propagation_delay`
         for gtm in cluster.gtms.values():
             assert gtm.says("acme.answered")
             until(lambda: texts(cluster, gtm.name) == 1, "the challenges are gone")
         assert not (late.folder / "acme").exists()
 
         late.kill()
-        cluster.want(late, WILD, settle="5m").start()
+        cluster.want(late, WILD, propagation_delay="5m").start()
         serial = cluster.shared([*edges, late], WWW)
         assert late.says("acme.received") and not late.says("acme.ordering")
         print(until(lambda: "7/7" in (shown := cluster.ctl("gtm-1", "certificates")) and shown, "all but the ward are counted"))

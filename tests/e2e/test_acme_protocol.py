@@ -51,7 +51,7 @@ def edges(site, ca):
         edge.config.pop("cluster", None)
         edge.config["pools"][0].pop("health_check", None)
         edge.config["listeners"][1]["tls"]["certificates"] = [{"acme": "web"}]
-        edge.config.update(workers=1, state_folder=str(edge.folder), timeouts={"drain_notice": "0s"}, acme={
+        edge.config.update(workers=1, state_directory=str(edge.folder), timeouts={"drain_notice": "0s"}, acme={
             **ca.config, "external_account": {"key_id": "kid-1", "hmac_key_file": str(key)},
             "certificates": [{"name": "web", "hosts": [WWW]}]})
     yield list(site.edges.values())
@@ -162,7 +162,7 @@ def test_another_edge_renews_if_the_first_in_the_queue_does_not_know_the_window(
     ca.has_ari = True
     for edge in edges:
         edge.config["cluster"] = {**site.membership[edge.name], "join": [member["listen"] for member in site.membership.values()]}
-        configure(edge, settle="300ms", retry="1h")
+        configure(edge, propagation_delay="300ms", retry="1h")
     old = until(lambda: cert_id(edges[0]) == cert_id(edges[1]) and cert_id(edges[0]), "both edges have one certificate", 120)
     first, second = sorted(edges, key=lambda edge: not edge.says("acme.issued"))
     until(lambda: first.says("acme.renewal_info_failed"), "it will not ask again for hours", 60)
@@ -193,7 +193,7 @@ def test_an_account_serves_only_certificates_with_the_same_regions(site, ca, edg
     del certificates[2]["regions"]
     edge.config["cluster"] = membership
     configure(edge)
-    configure(other, certificates=certificates, settle="5m")
+    configure(other, certificates=certificates, propagation_delay="5m")
     until(lambda: other.log().count("acme.received") == 3, "the other edge has the certificates", 120)
     assert [len(private_keys(other, f"{name}.pem")) for name in ("web", "pay", "shop")] == [2, 2, 1]
     site.ctl(edge.name, "certificates", "renew", "shop")
@@ -283,7 +283,7 @@ def test_an_unpause_link_stays_whole_on_every_edge(site, ca, edges):
     seed = site.membership[edges[0].name]["listen"]
     for edge in edges:
         edge.config["cluster"] = {**site.membership[edge.name], "join": [seed]}
-        configure(edge, settle="1s", retry="1h")
+        configure(edge, propagation_delay="1s", retry="1h")
     for edge in edges:
         until(lambda: link in (state(site, edge)["problem"] or ""), f"{edge.name} has the link", 120, 0.5)
         until(lambda: link in site.ctl(edge.name, "status"), "status has the link", 60, 1)

@@ -22,8 +22,8 @@ class Busy(Cluster):
             edge.config["services"][0]["routes"] = [{"path": {"prefix": "/"}, "respond": {"status": 200}}]
         for gtm in self.gtms.values():
             gtm.config["dns"]["zones"][0]["steer"][0]["ttl"] = "1s"
-            gtm.config["steering"] = {"room": {"period": "1s", "hold": "1s", "step": 20, "lag": 3},
-                                      "latency": {"trial_share": 0}}
+            gtm.config["steering"] = {"spillover": {"period": "1s", "hold": "1s", "step": 20, "lag": 3},
+                                      "latency": {"exploration_share": 0}}
         for program in self.programs:
             program.write_config()
         self.home = self.edges[f"{HOME}-1"]

@@ -21,7 +21,7 @@ def edge(tmp_path_factory):
         return {"path": {"prefix": prefix}, "proxy": {"pool": pool}} | more
     edge = OneEdge(tmp_path_factory.mktemp("isolation"), [
         route("/"), route("/single/", "single"), route("/h2", "h2"), route("/introduced", "introduced"),
-        route("/compressed", compress={"codings": ["gzip"]}),
+        route("/compressed", compress={"encodings": ["gzip"]}),
         route("/mirrored", mirror={"pool": "other"}),
         route("/sticky", "sticky", cache={"store": "main"}),
         route("/guarded", guards=["login"], cache={"store": "main"}),
@@ -37,7 +37,7 @@ def edge(tmp_path_factory):
         {"name": "h2", "protocol": "http2", "origins": [{"address": edge.h2.address}]},
         {"name": "introduced", "proxy_protocol": "v1", "origins": [{"address": edge.introduced.address}]}]
     config["stores"] = [{"name": "main", "memory": "16MiB"}]
-    config["guards"] = [{"name": "login", "ask": {"pool": "other", "path": "/verify"}}]
+    config["guards"] = [{"name": "login", "forward_auth": {"pool": "other", "path": "/verify"}}]
     edge.program.write_config()
     yield edge.start()
     edge.stop()

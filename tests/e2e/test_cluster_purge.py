@@ -114,7 +114,7 @@ def stored_on_disk(site, edge: str) -> bool:
 
 
 def test_who_was_away_for_too_long_asks_about_all_that_it_has(empty_cluster):
-    site = Site(empty_cluster, keep="1s").start()
+    site = Site(empty_cluster, retention="1s").start()
     site.purge("--tag", "any", "--wait")
     site.store_and_change()
     away = site.cluster.edges[AWAY]

@@ -28,7 +28,7 @@ def cache_edge(tmp_path_factory):
         {"path": {"prefix": "/"}, "proxy": proxy},
         {"path": {"prefix": "/all/"}, "proxy": proxy, "compress": ["zstd", "br", "gzip"]},
         {"path": {"prefix": "/events/"}, "proxy": proxy,
-         "compress": {"codings": ["gzip"], "types": ["text/event-stream"], "levels": {"gzip": 4}}},
+         "compress": {"encodings": ["gzip"], "types": ["text/event-stream"], "levels": {"gzip": 4}}},
         {"path": {"prefix": "/own"}, "respond": {"body": "again " * 1000}, "compress": ["gzip"]},
         {"path": {"prefix": "/folder/"}, "files": {"root": str(root)}, "compress": ["gzip"]},
     ]

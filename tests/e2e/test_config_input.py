@@ -120,7 +120,7 @@ listeners:
   name: http
   address: :{port}
 limits: {{client_rate: 100B/s}}
-pools: {{name: app, panic_below: 50%, origins: "{origin.address}"}}
+pools: {{name: app, panic_threshold: 50%, origins: "{origin.address}"}}
 services:
   name: web
   hosts: a.test
@@ -152,7 +152,7 @@ services:
 
 def test_a_binary_upgrade_takes_over_a_dual_stack_listener(tmp_path):
     port = free_port()
-    edge = from_text(tmp_path, "edge", EDGE.replace("127.0.0.1:8080", f":{port}") + f"process: {{takeover: {tmp_path}/t}}")
+    edge = from_text(tmp_path, "edge", EDGE.replace("127.0.0.1:8080", f":{port}") + f"process: {{upgrade_socket: {tmp_path}/t}}")
     try:
         old = edge.start().process
         edge.start()

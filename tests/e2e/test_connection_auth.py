@@ -40,7 +40,7 @@ class Site(OneEdge):
         self.shadow.answers["/mirrored"] = self.logins
         config = self.program.config
         config["stores"] = [{"name": "main", "memory": "16MiB"}]
-        config["guards"] = [{"name": "login", "ask": {"pool": "verify", "path": "/verify", "user": "X-User"}}]
+        config["guards"] = [{"name": "login", "forward_auth": {"pool": "verify", "path": "/verify", "user": "X-User"}}]
         self.program.write_config()
 
     def add(self, name: str, origins: list, pool: dict | None = None, **route) -> None:

@@ -30,7 +30,7 @@ class Listed:
 def by_file(tmp_path_factory):
     folder = tmp_path_factory.mktemp("file")
     site = Site(folder, {"file": str(folder / "app.json"), "min_servers": 1})
-    site.program.config["state_folder"] = str(folder)
+    site.program.config["state_directory"] = str(folder)
     site.program.write_config()
     site.tell = Listed(folder / "app.json")
     site.tell(site.server())

@@ -32,7 +32,7 @@ def by_srv(tmp_path_factory):
     folder = tmp_path_factory.mktemp("srv")
     site = Site(folder, {"srv": SERVICE, "min_servers": 1},
                 {"resolver": {"servers": [names.address], "timeout": "300ms", "tries": 1}})
-    site.program.config["state_folder"] = str(folder)
+    site.program.config["state_directory"] = str(folder)
     site.program.write_config()
     site.tell = Named(names)
     site.tell(site.server())

@@ -54,8 +54,8 @@ class Pods:
         (folder / "token").write_text(TOKEN)
         self.site = Site(folder, {"kubernetes": {"service": "app", "namespace": "shop", "server": self.api.url,
                                                  "token_file": str(folder / "token")}},
-                         sticky={"cookie": "pod"}, panic_below=100)
-        self.site.program.config["state_folder"] = str(folder)
+                         sticky={"cookie": "pod"}, panic_threshold=100)
+        self.site.program.config["state_directory"] = str(folder)
         self.site.program.write_config()
         self.pool = self.site.program.config["pools"][0]
 
@@ -255,7 +255,7 @@ def test_the_last_key_of_etcd_is_deleted(tmp_path):
 def test_the_last_srv_record_is_removed(tmp_path):
     names = NameServer()
     site = Site(tmp_path, {"srv": "_web._tcp.app.test"}, {"resolver": {"servers": [names.address]}})
-    site.program.config["state_folder"] = str(tmp_path)
+    site.program.config["state_directory"] = str(tmp_path)
     site.program.write_config()
     try:
         server = site.server()

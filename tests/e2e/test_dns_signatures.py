@@ -15,7 +15,7 @@ QUESTIONS = [(f"www.{ZONE}", "A"), (ZONE, "SOA"), (ZONE, "DNSKEY"), (f"nobody.{Z
 def site(tmp_path):
     """ECDSA: two signatures of the same are never the same."""
     site = SignedSite(tmp_path, "nsec", [("ECDSAP256SHA256", "-k")])
-    site.gtm.config["state_folder"] = str(tmp_path)
+    site.gtm.config["state_directory"] = str(tmp_path)
     site.gtm.write_config()
     try:
         yield site.start()

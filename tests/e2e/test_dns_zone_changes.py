@@ -52,8 +52,8 @@ def make_key(gtm: Gtm, directory: str = ".") -> int:
                                        cwd=gtm.folder / directory, text=True).split("+")[-1])
 
 
-@pytest.mark.parametrize("config, list_file", [({"state_folder": "."}, "signed-zones"),
-                                               ({"process": {"takeover": "t"}}, "t.signed-zones")])
+@pytest.mark.parametrize("config, list_file", [({"state_directory": "."}, "signed-zones"),
+                                               ({"process": {"upgrade_socket": "t"}}, "t.signed-zones")])
 def test_a_signed_zone_becomes_unsigned_only_with_allow_unsigned(tmp_path, config, list_file):
     gtm = Gtm(tmp_path, {"name": CLASSLESS, "dnssec": {"keys": ".", "zsk_lifetime": "30d"}}, **config)
     make_key(gtm)
@@ -75,7 +75,7 @@ def test_a_signed_zone_becomes_unsigned_only_with_allow_unsigned(tmp_path, confi
 
 
 def test_replacing_every_ksk_is_refused_or_warned_of(tmp_path):
-    gtm = Gtm(tmp_path, {"dnssec": {"keys": "keys", "dnskey_ttl": "1s", "propagation_delay": "0s"}}, state_folder=".")
+    gtm = Gtm(tmp_path, {"dnssec": {"keys": "keys", "dnskey_ttl": "1s", "propagation_delay": "0s"}}, state_directory=".")
     old, new = make_key(gtm, "old"), make_key(gtm, "new")
     (gtm.folder / "keys").symlink_to("old")
     os.utime(gtm.folder / "old", (1, 1))  # the GTM notices a change by the directory's time

@@ -51,7 +51,7 @@ def test_nobody_listens_and_nobody_waits(tmp_path):
 
 def test_one_in_so_many(tmp_path):
     with Listener(tmp_path) as listener:
-        tap = {"listener": f"unix:{listener.socket}", "one_in": 5, "what": "answers"}
+        tap = {"listener": f"unix:{listener.socket}", "one_in": 5, "messages": "answers"}
         with NameSite(tmp_path, dnstap=tap) as site:
             for i in range(10):
                 dig(site.server, f"n{i}.example.test")

@@ -59,7 +59,7 @@ def test_discovered_clients_are_served_and_a_failed_objective_is_explained(site)
     file = site.root / "short.yaml"
     file.write_text(yaml.dump(yaml.safe_load((site.drills / "brownout.yaml").read_text()) | {
         "baseline": "3s", "ramp": "0s", "duration": "3s", "fault": {"kind": "brownout", "latency": "100ms"},
-        "abort": {"errors": 100, "p99_floor": "30s", "blind": "30s"}, "objectives": {"moved_within": "2s"}}))
+        "abort": {"errors": 100, "p99_floor": "30s", "observer_timeout": "30s"}, "objectives": {"moved_within": "2s"}}))
     until(lambda: site.ctl("drill", "plan", file), "the pre-checks hold", 60, pause_s=0.5)
     report = json.loads(site.ctl("drill", "run", file, "--json", status=2, deadline_s=400))
     assert report["outcome"] == "fail", report["reason"]

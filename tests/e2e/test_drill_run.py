@@ -18,7 +18,7 @@ CLIENTS = {"url": "https://www.meridian.example:8443/", "ca": "state/demo/ca.pem
 DUBLIN = {"name": "dublin", "subnet": "193.1.0.0/24", "clients": 5}
 DRILL = {"name": "trial", "owner": "ana", "hypothesis": "<b>Nothing</b> happens.", "baseline": "3s", "duration": "10m",
          "target": {"region": "eu-west"}, "fault": {"kind": "brownout", "latency": "50ms"}, "limits": {"capacity": 34},
-         "abort": {"p99_floor": "20s", "blind": "30s"}, "clients": CLIENTS, "observers": [{**DUBLIN, "member": "gtm-2"}]}
+         "abort": {"p99_floor": "20s", "observer_timeout": "30s"}, "clients": CLIENTS, "observers": [{**DUBLIN, "member": "gtm-2"}]}
 
 
 @pytest.fixture(scope="module")
@@ -162,7 +162,7 @@ def test_fault_and_clients_end_without_the_operator(demo):
     assert get(demo, "gtm-2", "/drill/clients")["room"] < 50
     drill.kill()
     drill.communicate()
-    until(lambda: not any(faults(demo)) and get(demo, "gtm-2", "/drill/clients")["room"] == 50, "all ends", pause_s=0.5)
+    until(lambda: not any(faults(demo)) and get(demo, "gtm-2", "/drill/clients")["spillover"] == 50, "all ends", pause_s=0.5)
 
 
 def test_an_observer_that_may_no_longer_leaves_it_blind(demo):

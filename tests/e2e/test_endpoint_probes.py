@@ -32,7 +32,7 @@ class Site(Cluster):
         self.gtm = self.add_gtm("gtm-1")
         del self.gtm.config["cluster"], self.gtm.config["regions"]
         (folder / "state").mkdir()
-        self.gtm.config.update(steering=AT_ONCE, state_folder=str(folder / "state"))
+        self.gtm.config.update(steering=AT_ONCE, state_directory=str(folder / "state"))
         self.gtm.config["dns"]["resolvers"] = [self.resolver.address]
 
     def probe(self, **keys) -> dict:

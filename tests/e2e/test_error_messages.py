@@ -81,7 +81,7 @@ def test_bad_paths_addresses_and_users(site, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         for section, key, value, remedy in (
                 ("process", "pid_file", f"{tmp_path}/none/pid", "check the path"),
-                ("process", "takeover", f"{tmp_path}/short", "move it away"),
+                ("process", "upgrade_socket", f"{tmp_path}/short", "move it away"),
                 ("process", "user", "no-such-user", "check process.user"),
                 ("admin", "socket", f"{tmp_path}/none/admin.sock", "check the path"),
                 ("admin", "audit_log", str(tmp_path), "a file is expected"),

@@ -59,7 +59,7 @@ def site(template: Cluster, tmp_path) -> Iterator[Cluster]:
     configs = {program.name: json.dumps(program.config) for program in template.programs}
     for program in template.programs:
         (tmp_path / program.name).mkdir()
-        program.config["state_folder"] = str(tmp_path / program.name)
+        program.config["state_directory"] = str(tmp_path / program.name)
         program.write_config()
     yield template
     for program in template.programs:

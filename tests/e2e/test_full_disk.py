@@ -72,7 +72,7 @@ def site(disk, empty_cluster) -> Cluster:
         shutil.copytree(config["cluster"]["identity"], home / "identity")
         (home / "state").mkdir()
         config["cluster"]["identity"] = str(home / "identity")
-        config["state_folder"] = str(home / "state")
+        config["state_directory"] = str(home / "state")
         config["log"].update(target="file", file=str(home / "log"))
         config["process"]["pid_file"] = str(home / "pid")
         config["admin"]["audit_log"] = str(home / "audit.log")
@@ -195,7 +195,7 @@ def test_a_key_rotation_waits_until_the_new_key_is_saved(site, disk):
 def test_unix_sockets_are_created_once_there_are_inodes(site, disk):
     edge = site.edges[EDGE]
     sockets = disk.path / "admin.sock", disk.path / "takeover.sock"
-    edge.config["admin"]["socket"], edge.config["process"]["takeover"] = map(str, sockets)
+    edge.config["admin"]["socket"], edge.config["process"]["upgrade_socket"] = map(str, sockets)
     edge.write_config()
     disk.exhaust("inodes")
     edge.start()

@@ -28,7 +28,7 @@ def site(tmp_path_factory):
             **FAST, "grpc": {"service": service} if service else {}})
     site.ill, well = H2Origin(), H2Origin()
     site.servers += [site.ill, well]
-    site.pool("errors", [site.ill.address, well.address], protocol="http2", outliers={
+    site.pool("errors", [site.ill.address, well.address], protocol="http2", outlier_detection={
         "consecutive_gateway_errors": 3, "ejection_time": "1m"})
     site.program.write_config()
     site.start()

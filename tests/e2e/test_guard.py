@@ -28,7 +28,7 @@ KINDS = {
     "basic": ({"name": "rule", "users": "secrets"}, "401 guard-unknown"),
     "jwt": ({"name": "rule", "keys": "secrets", "algorithm": "HS256"}, "401 guard-unknown"),
     "signed_url": ({"name": "rule", "keys": "secrets"}, "403 guard-unsigned"),
-    "ask": ({"name": "rule", "pool": "app", "path": "/never"}, "403 guard-asked"),
+    "forward_auth": ({"name": "rule", "pool": "app", "path": "/never"}, "403 guard-asked"),
     "waf": ({"name": "rule", "core_rules": False, "rules": ["all.conf"]}, "403 guard-waf"),
 }
 ROUTES += [{"path": {"prefix": f"/{kind}/"}, "proxy": {"pool": "app"}, "guards": [kind]} for kind in KINDS]

@@ -28,7 +28,7 @@ RULES = {
     "none": [{"name": "anonymous", "certificate": {"missing": True}}],
     "finger": [{"name": "one", "certificate": {"fingerprints": ["?"]}}],
     "drop": [{"name": "gone", "action": "drop", "clients": ["192.0.2.0/24"]}],
-    "pit": [{"name": "slow", "action": "tarpit", "clients": ["192.0.2.0/24"], "hold": "1s", "max_held": 1}],
+    "pit": [{"name": "slow", "action": "tarpit", "clients": ["192.0.2.0/24"], "tarpit_delay": "1s", "tarpit_max_clients": 1}],
     "door": [{"name": "early", "clients": ["127.0.0.66/32", "127.0.0.77/32", "198.51.100.0/24"]}],
 }
 

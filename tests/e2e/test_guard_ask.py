@@ -42,9 +42,9 @@ def edge(transport, tmp_path_factory):
                         {"name": "dead", "origins": [{"address": f"127.0.0.1:{free_port()}"}]}]
     ask = {"pool": "login", "path": "/verify?a=b", "user": "X-Auth-User", "claims": {"email": "X-Auth-Email"}, "timeout": "1s"}
     config["stores"] = [{"name": "memory", "memory": "16MiB"}]
-    config["guards"] = [{"name": "login", "ask": ask}, {"name": "trial", "ask": ask | {"dry_run": True}},
-                        {"name": "dead", "ask": {"pool": "dead"}},
-                        {"name": "lenient", "ask": ask | {"when_unheard": "pass"}}]
+    config["guards"] = [{"name": "login", "forward_auth": ask}, {"name": "trial", "forward_auth": ask | {"dry_run": True}},
+                        {"name": "dead", "forward_auth": {"pool": "dead"}},
+                        {"name": "lenient", "forward_auth": ask | {"on_error": "pass"}}]
     edge.program.write_config()
     yield edge.over(transport).start()
     edge.stop()

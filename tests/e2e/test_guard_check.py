@@ -33,7 +33,7 @@ def limit(**rule) -> dict:
 
 # A guard, and the words of its warning; None: it has none.
 ROWS = [
-    (access(**NET, action="tarpit", hold="1500ms"), None),
+    (access(**NET, action="tarpit", tarpit_delay="1500ms"), None),
     (access(**NET, tarpit_delay="7s"), "`tarpit_delay` has no effect without `action: tarpit`"),
     (access(**NET, tarpit_max_clients=5), "`tarpit_max_clients` has no effect"),
     (access(headers=[{"name": "User-Agent", "value": "*curl*"}], action="allow"), "not a wildcard"),
@@ -71,9 +71,9 @@ ROWS = [
     ({"jwt": URL | {"query": "?token"}}, "no query parameter can be named"),
     ({"signed_url": {"keys": "colon"}}, "line 1: the secret ends at the second colon"),
     ({"signed_url": {"keys": "spaced"}}, "line 1: the key ID cannot appear in a URL"),
-    ({"ask": {"pool": "app", "path": "/verify?u=$url_encoded", "sign_in": "/login"}}, None),
-    ({"ask": {"pool": "app", "path": "/verify?u=$request_uri"}}, "use $target"),
-    ({"ask": {"pool": "app", "path": "/$metadata"}}, "sent as literal text"),
+    ({"forward_auth": {"pool": "app", "path": "/verify?u=$url_encoded", "sign_in": "/login"}}, None),
+    ({"forward_auth": {"pool": "app", "path": "/verify?u=$request_uri"}}, "use $target"),
+    ({"forward_auth": {"pool": "app", "path": "/$metadata"}}, "sent as literal text"),
 ]
 WAF = {"core_rules": False, "rules": ["rules"]}
 WAF_ROWS = [

@@ -20,7 +20,7 @@ KEY = "$header_x_key"
 BODY = random.Random(1).randbytes(96 << 10)  # compressed it is no shorter
 LIMITS = {
     "rate": {"rate": "1/h", "burst": 5},
-    "told": {"rate": "1/m", "burst": 2, "announce": "always", "status": 503},
+    "told": {"rate": "1/m", "burst": 2, "ratelimit_headers": "always", "status": 503},
     "trial": {"rate": "1/h", "dry_run": True},
     "slow": {"rate": "20/s", "burst": 1000, "delay_after": 2},
     "hand": {"concurrent": 2},
@@ -34,7 +34,7 @@ def edge(tmp_path_factory):
     routes = [{"path": {"prefix": "/"}, "proxy": {"pool": "app"}},
               *({"path": {"prefix": f"/{name}/"}, "proxy": {"pool": "app"}, "guards": [name]} for name in LIMITS),
               {"path": {"prefix": "/coded/"}, "proxy": {"pool": "app"}, "guards": ["each"], 
-               "compress": {"codings": ["gzip"], "types": ["application/x-bytes"]}}]
+               "compress": {"encodings": ["gzip"], "types": ["application/x-bytes"]}}]
     edge = OneEdge(tmp_path_factory.mktemp("limit"), routes,
                    access_log={"template": "$path $status $reason $guard"})
     config = edge.program.config

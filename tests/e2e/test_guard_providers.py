@@ -73,7 +73,7 @@ def edge(transport, tmp_path_factory):
         "hidden": {"jwt": rsa_keys | {"header": HEADER, "forward": False}},
         "exempt": {"jwt": rsa_keys | {"header": HEADER}, "access": [{"name": "all", "action": "exempt"}]},
         "nested": {"jwt": rsa_keys | {"claims": {"realm_access.roles": "admin", "https://a.example/org": "7"}}},
-        "asked": {"ask": {"pool": "app", "path": "/verify", "user": "X-User"},
+        "asked": {"forward_auth": {"pool": "app", "path": "/verify", "user": "X-User"},
                   "limits": [{"name": "each", "key": "$user", "rate": "1/h"}]},
     }
     routes = {name: {"path": {"prefix": f"/{name}/"}, "proxy": {"pool": "app"}, "guards": [name]} for name in rules}

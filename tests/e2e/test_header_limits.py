@@ -52,7 +52,7 @@ def raised(tmp_path_factory):
         {"name": "hedged", "balance": "first_available", "hedge": {"percentile": 50}, "retry": {"budget_floor": 1000},
          "origins": both}]
     (folder / "rules.conf").write_text('SecRule REQUEST_HEADERS:X-Last "@streq evil" "id:100,phase:1,deny,status:451"\n')
-    config["guards"] = [{"name": "login", "ask": {"pool": "other", "path": "/verify", "timeout": "60s"}},
+    config["guards"] = [{"name": "login", "forward_auth": {"pool": "other", "path": "/verify", "timeout": "60s"}},
                         {"name": "waf", "waf": {"core_rules": False, "rules": [str(folder / "rules.conf")]}}]
     config["stores"] = [{"name": "main", "memory": "16MiB", "disk": {"path": str(folder / "disk"), "size": "256MiB"}}]
     config["access_log"]["template"] = "$path $status $header_x_f0000"

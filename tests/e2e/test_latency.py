@@ -34,7 +34,7 @@ class Measured(FarCluster):
             {"name": "tcp", "address": f"{self.address[EDGE]}:{self.tcp_port}", "tcp": {"pool": "app"}},
             {"name": "off", "address": f"{self.address[EDGE]}:{self.unmeasured_port}", "measure_latency": False}]
         gtm = self.gtms["gtm-1"]
-        gtm.config["steering"] = {"latency": {"hold": "1s", "trial": "3s"}}
+        gtm.config["steering"] = {"latency": {"hold": "1s", "exploration_time": "3s"}}
         names = gtm.config["dns"]["zones"][0]["steer"]
         names[0]["ttl"] = "1s"
         names.append({**names[0], "name": FASTEST, "policy": "latency", "explore": False})

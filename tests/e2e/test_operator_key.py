@@ -306,7 +306,7 @@ def test_a_drill_runs_through_an_edge_that_knows_no_gtm(site, tmp_path):
     path.write_text(yaml.safe_dump({
         "name": "trial", "owner": "alice", "hypothesis": "Nothing happens.", "baseline": "2s", "duration": "3s",
         "target": {"region": "eu-west"}, "fault": {"kind": "brownout", "latency": "10ms"},
-        "limits": {"capacity": 100, "regions_up": 1}, "abort": {"p99_floor": "1m", "blind": "1m"},
+        "limits": {"capacity": 100, "regions_up": 1}, "abort": {"p99_floor": "1m", "observer_timeout": "1m"},
         "objectives": {"availability": 50},
         "clients": {"url": f"http://{WWW}:{site.ports.http}/", "resolvers": [site.dns(GTM)], "timeout": "10s"},
         "observers": [{"name": "dublin", "subnet": CLIENTS["eu-west"], "clients": 5, "member": EDGE}]}))

@@ -233,7 +233,7 @@ def test_traffic_runs_drills_and_drains(site, tmp_path):
     path.write_text(yaml.safe_dump({
         "name": "trial", "owner": "alice", "hypothesis": "Nothing happens.", "baseline": "2s", "duration": "1s",
         "target": {"region": "eu-west"}, "fault": {"kind": "brownout", "latency": "10ms"},
-        "limits": {"capacity": 100, "regions_up": 1}, "abort": {"p99_floor": "1m", "blind": "1m"},
+        "limits": {"capacity": 100, "regions_up": 1}, "abort": {"p99_floor": "1m", "observer_timeout": "1m"},
         "objectives": {"availability": 50},
         "clients": {"url": f"http://{WWW}:{site.ports.http}/", "resolvers": [site.dns(GTM)], "timeout": "10s"},
         "observers": [{"name": "dublin", "subnet": CLIENTS["eu-west"], "clients": 3, "member": FAR_EDGE}]}))

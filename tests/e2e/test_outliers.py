@@ -15,13 +15,13 @@ def site(tmp_path_factory):
     site.program.config["workers"] = 3
     for pool, keys in {
         "fails": {"max_fails": 2, "fail_timeout": "1s"},
-        "errors": {"outliers": {"consecutive_5xx": 3, "ejection_time": "1h", "max_ejection_time": "1h"}},
+        "errors": {"outlier_detection": {"consecutive_5xx": 3, "ejection_time": "1h", "max_ejection_time": "1h"}},
         "kept": {"max_fails": 2, "fail_timeout": "1h"},
-        "slow": {"outliers": {"latency": {"factor": 3, "above": "20ms", "min_requests": 5}, "window": "1s",
+        "slow": {"outlier_detection": {"latency": {"factor": 3, "above": "20ms", "min_requests": 5}, "window": "1s",
                               "ejection_time": "1h", "max_ejection_time": "1h"}},
         "checked": {"max_fails": 2, "fail_timeout": "1h", "health_check": {
             "http": {"path": "/health"}, "interval": "100ms", "timeout": "2s", "fall": 100}},
-        "panic": {"panic_below": 60, "health_check": {
+        "panic": {"panic_threshold": 60, "health_check": {
             "http": {"path": "/health"}, "interval": "100ms", "timeout": "2s"}},
     }.items():
         origins = [site.make(f"{pool}{i}") for i in range(3)]
@@ -137,7 +137,7 @@ def test_with_too_few_up_all_are_used(site):
 def test_reload_keeps_who_is_out_and_lets_back_who_is_judged_no_more(site):
     assert out(site, "errors")[0] and out(site, "slow")[2]
     pools = {pool["name"]: pool for pool in site.program.config["pools"]}
-    del pools["slow"]["outliers"]
+    del pools["slow"]["outlier_detection"]
     site.program.write_config()
     site.program.signal(1)
     until(lambda: not any(out(site, "slow")), "it is back")

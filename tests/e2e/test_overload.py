@@ -20,7 +20,7 @@ ROUTES = [
 
 @pytest.fixture
 def edge(tmp_path, request):
-    edge = OneEdge(tmp_path, routes=ROUTES, limits={"lag": request.param}).start()
+    edge = OneEdge(tmp_path, routes=ROUTES, limits={"max_queue_delay": request.param}).start()
     yield edge
     edge.stop()
 

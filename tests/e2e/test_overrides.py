@@ -60,7 +60,7 @@ def test_who_was_handed_over_for_room_stays_so_when_the_only_gtm_is_killed(empty
     edge, gtm, metric = cluster.edges["eu-west-1"], cluster.gtms["gtm-1"], tmp_path / "metric"
     metric.write_text("0")
     edge.config["node"]["capacity"]["metric"] = {"file": str(metric), "limit": 100}
-    gtm.config["steering"]["room"] = {"period": "1s", "hold": "1h"}
+    gtm.config["steering"]["spillover"] = {"period": "1s", "hold": "1h"}
     for program in (edge, gtm):
         program.write_config()
     cluster.start().settle()

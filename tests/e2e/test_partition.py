@@ -19,7 +19,7 @@ def cluster(tmp_path):
     cluster = DefaultTiming(tmp_path, dict.fromkeys(PLACES, 1), gtms=2, subnets=[IRISH])
     try:
         for gtm in cluster.gtms.values():
-            gtm.config["steering"] |= {"latency": {"hold": "0s", "trial_share": 0}, "room": {"period": "1s"}}
+            gtm.config["steering"] |= {"latency": {"hold": "0s", "exploration_share": 0}, "spillover": {"period": "1s"}}
             gtm.write_config()
         yield cluster.start().settle()
     finally:

@@ -20,7 +20,7 @@ class ByHand(Site):
         super().__init__(folder, None, origins=[{"address": first.address}])
         self.first = first
         self.servers.append(first)
-        self.program.config["state_folder"] = str(folder)
+        self.program.config["state_directory"] = str(folder)
         self.program.write_config()
 
     def ctl(self, *words: object, status: int = 0, command: str = "pool") -> str:

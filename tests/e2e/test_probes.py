@@ -15,7 +15,7 @@ from program import Program, run_tool
 from wait import until
 
 FAR = "ap-southeast"
-SOON_BACK = {"health": {"return_after": "1s", "slow_start": "0s", "flap_half_life": "0s"}}
+SOON_BACK = {"health": {"failback_delay": "1s", "slow_start": "0s", "flap_half_life": "0s"}}
 # With it, no handshake with our certificates succeeds.
 NO_ECDSA = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nSignatureAlgorithms = RSA-PSS+SHA256\n"
 

@@ -109,7 +109,7 @@ def test_an_explicit_probe_removes_a_static_address_that_never_worked(static, sc
 
 def test_the_default_probe_of_static_addresses_survives_a_restart_and_can_be_turned_off(static):
     gtm, (first, second) = static.gtms["gtm-1"], static.static
-    gtm.config["state_folder"] = str(static.folder)
+    gtm.config["state_directory"] = str(static.folder)
     gtm.write_config()
     with socket.create_server((first, 443)):
         with socket.create_server((second, 443)):

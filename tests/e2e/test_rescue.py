@@ -59,7 +59,7 @@ def configure(cluster: Rescuing, edge: Program, dead: str, users: str) -> None:
     config["services"][0]["routes"] += [route(f"/{name}/", name) for name in DEAD_IN] + [
         route("/meridian.Play/", "grpc"),
         route("/facts", request_headers={"set": {"X-Facts": FACTS}}),
-        route("/once/", rewrite={"prefix": "/once/more/"}, compress={"codings": ["gzip"]}, mirror={"pool": "app"},
+        route("/once/", rewrite={"prefix": "/once/more/"}, compress={"encodings": ["gzip"]}, mirror={"pool": "app"},
               request_headers={"add": {"X-By": "$node"}}, response_headers={"add": {"X-By": "$node"}}),
         route("/staff", guards=["staff"] + ["embargo"] * (region == "us-east"),
               request_headers={"set": {"X-User": "$user"}}),

@@ -95,7 +95,7 @@ def test_a_successor_sends_nobody_to_an_origin_that_is_down(edge):
 def a_successor_begins(edge):
     """He has the sockets, and never comes to serve."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as heir:
-        heir.connect(edge.program.config["process"]["takeover"])
+        heir.connect(edge.program.config["process"]["upgrade_socket"])
         heir.send(ASK_FOR_SOCKETS)
         assert heir.recv(65536)
         yield

@@ -62,10 +62,10 @@ class Site(OneEdge):
         self.red.answers["/hedged/slow"] = self.slow
         self.deaf = Deaf()
         for limit in ("connections", "requests"):
-            self.add(config, limit, self.red.address, {"breaker": {limit: 1}})
+            self.add(config, limit, self.red.address, {"circuit_breaker": {limit: 1}})
             self.red.answers[f"/{limit}/stall"] = self.green.answers[f"/{limit}/stall"] = self.stall
-        self.add(config, "connecting", self.deaf.address, {"breaker": {"connecting": 1}, "connect_timeout": "60s"})
-        self.add(config, "retries", f"127.0.0.1:{free_port()}", {"breaker": {"retries": 1}})
+        self.add(config, "connecting", self.deaf.address, {"circuit_breaker": {"connecting": 1}, "connect_timeout": "60s"})
+        self.add(config, "retries", f"127.0.0.1:{free_port()}", {"circuit_breaker": {"retries": 1}})
         self.green.answers["/retries/stall"] = self.stall
         self.many = [H2Origin(), H2Origin()]  # connections that many requests share
         config["pools"].append({"name": "many", "balance": "first_available", "protocol": "http2",

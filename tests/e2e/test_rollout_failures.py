@@ -265,7 +265,7 @@ def test_a_certificate_is_ordered_only_when_every_member_can_answer_its_challeng
         return min((line.split()[0] for line in lines), default="")
 
     edge = cluster.files["edge.yaml"]
-    edge["acme"] = {"directory": f"https://127.0.0.1:{free_port()}/dir", "agree_to_terms": True, "settle": "1s",
+    edge["acme"] = {"directory": f"https://127.0.0.1:{free_port()}/dir", "agree_to_terms": True, "propagation_delay": "1s",
                     "certificates": [{"name": "www", "hosts": [f"www.{ZONE_NAME}"]}]}
     edge["listeners"][1]["tls"]["certificates"].append({"acme": "www"})
     cluster.apply("--stage-wait", "4s")

@@ -83,7 +83,7 @@ def test_rolling_upgrades_without_traffic_keep_bodies_ages_and_tags(site):
     bodies = [site.get(EU, path).body for path in paths]
     before = site.fetches(*paths)
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as failed:  # a new process that exits
-        failed.connect(site.edges[EU].config["process"]["takeover"])
+        failed.connect(site.edges[EU].config["process"]["upgrade_socket"])
         ours, theirs = socket.socketpair()
         with ours, theirs:
             socket.send_fds(failed, [b"MSCK\1\1"], [theirs.fileno()])

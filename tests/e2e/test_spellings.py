@@ -141,7 +141,7 @@ def test_check_names_faults_of_certificates_and_ciphers(tmp_path):
     covered = [".a.test", "X.b.test", "old.test", "new.test", "*", "localhost", "127.0.0.1"]
     path = tmp_path / "edge.yaml"
     path.write_text(yaml.safe_dump({
-        "node": {"name": "e", "region": "r"}, "state_folder": str(tmp_path),
+        "node": {"name": "e", "region": "r"}, "state_directory": str(tmp_path),
         "acme": {"directory": "https://127.0.0.1/directory", "agree_to_terms": True,
                  "certificates": [{"name": "new", "hosts": ["new.test"]}]},
         "listeners": [{"name": "http", "address": "127.0.0.1:80"},

@@ -31,7 +31,7 @@ def test_an_override_during_an_upgrade_is_kept_or_refused(empty_cluster, takeove
     gtm.config["dns"]["zones"][0]["steer"][0].update(policy="failover", regions=["eu-west", "us-east"], failback="manual")
     gtm.write_config()
     gtm.start()
-    old, path = gtm.process, gtm.config["process"]["takeover"]
+    old, path = gtm.process, gtm.config["process"]["upgrade_socket"]
     os.rename(path, f"{path}2")
     listener.bind(path)
     listener.listen()

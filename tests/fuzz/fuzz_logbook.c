@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	BRIDGE bridge = bridge_new("steering: {room: {period: 1s}}\nstate_directory: /state",
+	BRIDGE bridge = bridge_new("steering: {spillover: {period: 1s}}\nstate_directory: /state",
 				   "policy: latency}, {name: db.test, service: db, policy: "
 				   "failover, failback: manual");
 

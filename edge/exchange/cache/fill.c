@@ -145,7 +145,7 @@ static const struct cache_control *leader_directives(const struct fill *fill,
 						     struct cache_control *control)
 {
 	reuse_read_request(&fill->cache_req, control);
-	return cache_rules_conf(fill->rules)->requests ? control : NULL;
+	return cache_rules_conf(fill->rules)->client_cache_control ? control : NULL;
 }
 
 /* Serves the stored object after an error. Returns false if it may not be served stale. */

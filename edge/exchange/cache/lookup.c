@@ -323,7 +323,7 @@ static int lookup_create(struct exchange *x)
 	lookup->waits_since = MONO_NEVER;
 	loop_timer_init(&lookup->wait_timer, x->ctx->loop, exchange_on_wakeup, x);
 	lookup->hits_only = x->rescue && rescue_out_is_deferred(x);
-	if (cache_rules_conf(rules)->requests) {
+	if (cache_rules_conf(rules)->client_cache_control) {
 		reuse_read_request(x->cache_req, &lookup->control);
 		lookup->directives = &lookup->control;
 	}

@@ -226,7 +226,7 @@ int serve_add_cache_status(struct exchange *x, struct http_head *head)
 		[SHARE_PASS] = LOOKUP_PASS,
 	};
 
-	if (!lookup || !cache_rules_conf(lookup->rules)->status_field ||
+	if (!lookup || !cache_rules_conf(lookup->rules)->status_header ||
 	    lookup->outcome == LOOKUP_NONE)
 		return 0;
 	struct span text = texts[lookup->outcome];

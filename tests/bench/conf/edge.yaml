@@ -13,5 +13,5 @@ services:
     hosts: ['*']
     routes:
       - {path: {prefix: /c/}, proxy: {pool: origin}, cache: {store: main}}
-      - {path: {prefix: /z/}, proxy: {pool: origin}, compress: {codings: [gzip], levels: {gzip: 1}}}
+      - {path: {prefix: /z/}, proxy: {pool: origin}, compress: {encodings: [gzip], levels: {gzip: 1}}}
       - {path: {prefix: /}, proxy: {pool: origin}}

@@ -21,7 +21,7 @@ SLICE = 1 << 20
 FILE = os.urandom(3 * SLICE)
 ROUTES = {"brief": {"lock_timeout": "1s"}, "brief-sliced": {"lock_timeout": "1s", "slice": "1MiB"},
           "long": {"lock_timeout": "15s"}, "patient": {"lock_timeout": "1h"}, "unlocked": {"lock_timeout": "0s"},
-          "marked": {"lock_timeout": "1h", "pass": "1h"}, "marked-sliced": {"pass": "1h", "slice": "1MiB"},
+          "marked": {"lock_timeout": "1h", "hit_for_pass": "1h"}, "marked-sliced": {"hit_for_pass": "1h", "slice": "1MiB"},
           "tiny": {"store": "tiny"}}
 EARLY = {"404": plain("no", "404 Not Found"), "503": plain("no", "503 Service Unavailable"),
          "private": ok("no", Cache_Control="private"), "no-store": ok("no", Cache_Control="no-store"),

@@ -17,7 +17,7 @@ def test_a_drain_with_an_older_edge_passes_without_keep_alive_clients(tmp_path):
     file.write_text(yaml.safe_dump({
         "name": "drain", "owner": "ana", "hypothesis": "Clients move.", "baseline": "2s", "duration": "4s",
         "target": {"region": "eu-west"}, "fault": {"kind": "drain"}, "limits": {"capacity": 100, "regions_up": 1},
-        "abort": {"p99_floor": "1m", "blind": "1m"},
+        "abort": {"p99_floor": "1m", "observer_timeout": "1m"},
         "clients": {"url": f"http://{WWW}:{cluster.ports.http}/", "resolvers": [cluster.dns("gtm-1")], "timeout": "10s"},
         "observers": [observer | {"name": "local"}, observer | {"name": "remote", "member": "gtm-1"}]}))
     note = "No keep-alive clients: us-east-1 runs a release before 0.4.0"

@@ -70,7 +70,7 @@ class Site(ReleasedCluster):
                 {"name": "rescue", "address": f"{self.address[name]}:{free_port()}", "rescue": True})
         (folder / "servers.json").write_text('{"origins": [{"address": "127.0.0.1:2"}]}')
         (folder / "rules.conf").write_text('SecRule ARGS "@streq attack" "id:1,phase:1,deny"\n')
-        self.edge.config["pools"][0]["outliers"] = {"consecutive_5xx": 5}
+        self.edge.config["pools"][0]["outlier_detection"] = {"consecutive_5xx": 5}
         self.edge.config["pools"].append({"name": "spare", "discover": {"file": str(folder / "servers.json")}})
         self.edge.config["services"][0]["routes"].append(
             {"path": {"prefix": "/guarded"}, "proxy": {"pool": "spare"}, "guards": ["limit", "waf"]})
@@ -80,7 +80,7 @@ class Site(ReleasedCluster):
             tracing={"endpoint": f"http://{self.origins['eu-west-origin-1'].address}/v1/traces", "one_in": 0},
             access_log={"file": str(folder / "access.log"), "format": "json"},
             acme={"directory": f"https://127.0.0.1:{free_port()}/", "agree_to_terms": True,
-                  "settle": "100ms", "retry": "1h", "certificates": [{"name": "web", "hosts": [f"acme.{WWW}"]}]})
+                  "propagation_delay": "100ms", "retry": "1h", "certificates": [{"name": "web", "hosts": [f"acme.{WWW}"]}]})
         self.edge.config["listeners"][1]["tls"]["certificates"].append({"acme": "web"})
         self.origins["eu-west-origin-1"].answers["/cached/page"] = plain("page", Cache_Control="max-age=3600")
         self.resolver = NameServer(ttl=3600)

@@ -19,7 +19,7 @@ def test_a_rollback_loses_no_address_and_sends_no_request(tmp_path):
     try:
         for member in cluster.gtms["gtm-1"], *cluster.edges.values():
             CURRENT.assign(member)
-        del edge.config["stores"], edge.config["services"][0]["routes"][1], edge.config["state_folder"]
+        del edge.config["stores"], edge.config["services"][0]["routes"][1], edge.config["state_directory"]
         cluster.start()
         run_probes(10, 20)
         assert edge.stop() == 0

@@ -34,7 +34,7 @@ def totals(cluster) -> tuple[int, int]:
 def test_certificate_account_and_retry_delay_are_kept(cluster):
     edge = cluster.edges["eu-west-1"]
     del edge.config["cluster"]
-    RELEASED.start(cluster.want(edge, *CERTIFICATES, retry="1h", settle="100ms"))
+    RELEASED.start(cluster.want(edge, *CERTIFICATES, retry="1h", propagation_delay="100ms"))
     serial = cluster.shared([edge], HOST)
     until(lambda: (row := cluster.standing(edge, "failing"))["failures"] and not row["ordering"], "an order fails", 120)
     before = cluster.standing(edge, "failing")

@@ -24,7 +24,7 @@ class Site(ReleasedCluster):
         self.load = folder / "load"
         self.load.write_text("0")
         self.full.config["node"]["capacity"]["metric"] = {"file": str(self.load), "limit": 100}
-        self.gtm.config["steering"].update(room={"period": "1s", "hold": "1h"}, latency={"min_samples": 1})
+        self.gtm.config["steering"].update(spillover={"period": "1s", "hold": "1h"}, latency={"min_samples": 1})
 
     def evict_and_replace_the_secret(self) -> None:
         stop(self.evicted)

@@ -39,7 +39,7 @@ def key_states(site: SignedSite, version: Version) -> dict[int, list]:
 def test_the_same_keys_sign_and_signatures_are_reused(tmp_path, policy, algorithm, denial):
     (tmp_path / "keys").mkdir()
     site = SignedSite(tmp_path, denial, [], policy=policy, algorithm=algorithm, ksk_lifetime="365d")
-    site.gtm.config["state_folder"] = str(tmp_path)
+    site.gtm.config["state_directory"] = str(tmp_path)
     site.gtm.config["admin"]["socket"] = str(tmp_path / "admin.sock")
     RELEASED.start(site.gtm)
     until(lambda: list(tmp_path.glob("signatures-*.")), "the signatures are saved")

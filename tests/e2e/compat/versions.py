@@ -95,7 +95,7 @@ class ReleasedCluster(Cluster):
         for number in range(1, gtms + 1):
             self.add_gtm(f"gtm-{number}").config["geography"]["database"] = str(database)
         for member in self.programs:
-            member.config["state_folder"] = str(member.folder)
+            member.config["state_directory"] = str(member.folder)
             member.config["admin"]["audit_log"] = str(member.folder / "audit.log")
             member.config["drills"] = {"allow": True}
             RELEASED.assign(member)
@@ -128,7 +128,7 @@ class ReleasedCluster(Cluster):
         file.write_text(yaml.safe_dump({
             "name": "brownout", "owner": "ana", "hypothesis": "Clients are served.", "baseline": "2s", "duration": "1s",
             "target": {"region": "eu-west"}, "fault": {"kind": "brownout", "latency": "10ms"},
-            "limits": {"capacity": 100, "regions_up": 1}, "abort": {"p99_floor": "1m", "blind": "1m"},
+            "limits": {"capacity": 100, "regions_up": 1}, "abort": {"p99_floor": "1m", "observer_timeout": "1m"},
             "objectives": {"availability": 50},
             "clients": {"url": f"http://{WWW}:{self.ports.http}/", "resolvers": [self.dns(gtm.name)], "timeout": "10s"},
             "observers": [{"name": "dublin", "subnet": CLIENTS["eu-west"], "clients": 3, "member": gtm.name}]}))

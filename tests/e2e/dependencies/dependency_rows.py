@@ -237,7 +237,7 @@ class AcmeCa(TlsRow):
         tls.load_cert_chain(files["certificate"], files["key"])
         self.relay = FaultyRelay(f"127.0.0.1:{self.site.ca.server.server_port}", tls=(tls, self.site.ca.trust))
         url = f"https://localhost:{self.relay.port}/dir"
-        self.edge.config["acme"] = {**self.site.ca.config, "directory": url, "settle": "100ms", "retry": "1s",
+        self.edge.config["acme"] = {**self.site.ca.config, "directory": url, "propagation_delay": "100ms", "retry": "1s",
                                     "certificates": [{"name": "web", "hosts": [self.host]}]}
         self.edge.config["listeners"][1]["tls"]["certificates"].append({"acme": "web"})
         self.lines, self.old = [f"ACME CA {url} fails, .*: ."], ""

@@ -30,7 +30,7 @@ def test_a_reload_clears_the_lines_while_a_request_keeps_the_old_configuration(e
             resolver={"servers": [server]}, tracing={"endpoint": f"http://{server}/v1/traces", "one_in": 1},
             access_log=[{"syslog": {"server": server, "transport": "tcp"}}],
             guards=[{"name": "jwt", "jwt": {"keys_url": f"http://{server}/jwks"}}],
-            acme={"directory": f"https://{server}/dir", "agree_to_terms": True, "settle": "100ms",
+            acme={"directory": f"https://{server}/dir", "agree_to_terms": True, "propagation_delay": "100ms",
                   "certificates": [{"name": "web", "hosts": ["acme.test"]}]})
         edge.write_config()
         site.start()

@@ -30,7 +30,7 @@ def test_no_output_has_the_secret_of_a_failing_url(empty_cluster, log_format):
         tracing={"endpoint": f"http://{server}/v1/traces?key={SECRET}", "one_in": 1},
         guards=[{"name": "jwt", "jwt": {"keys_url": f"https://user:{SECRET}@{server}/jwks?a=1&key={SECRET}{'x' * 2000}{SECRET}"}},
                 {"name": "ask", "forward_auth": {"pool": "auth", "path": f"/auth?key={SECRET}"}}],
-        acme={"directory": f"https://{server}/dir?key={SECRET}", "agree_to_terms": True, "settle": "100ms",
+        acme={"directory": f"https://{server}/dir?key={SECRET}", "agree_to_terms": True, "propagation_delay": "100ms",
               "certificates": [{"name": "web", "hosts": ["acme.test"]}]})
     for program in site.programs:
         program.config["log"] = {"level": "debug", "format": log_format}

@@ -39,7 +39,7 @@ def write_drill(cluster: Cluster, **changes):
     file.write_text(yaml.dump({
         "name": "trial", "owner": "ana", "hypothesis": "Clients move.", "baseline": "3s", "duration": "1s",
         "target": {"region": "eu-west"}, "fault": {"kind": "drain"}, "limits": {"capacity": 50, "regions_up": 1},
-        "abort": {"errors": 100, "p99_floor": "1m", "blind": "1m"}, "objectives": {"availability": 100},
+        "abort": {"errors": 100, "p99_floor": "1m", "observer_timeout": "1m"}, "objectives": {"availability": 100},
         "clients": {"url": f"https://{WWW}:{cluster.ports.https}/", "ca": str(cluster.authority.ca),
                     "resolvers": [cluster.dns("gtm-1")], "timeout": "10s"},
         "observers": [observer | {"name": "local"}, observer | {"name": "remote", "member": "gtm-2"}]} | changes))

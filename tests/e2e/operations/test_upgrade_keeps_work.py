@@ -309,7 +309,7 @@ def test_a_purge_waits_out_a_failed_upgrade(site):
     site.start()
     path = site.outdated()
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as starting:
-        starting.connect(site.edge.config["process"]["takeover"])
+        starting.connect(site.edge.config["process"]["upgrade_socket"])
         starting.send(b"MSCK\x01\x01")  # core/listen/sock_binary_upgrade.c
         assert starting.recv(65536)
         purge = site.send(request_bytes(path, "PURGE"))

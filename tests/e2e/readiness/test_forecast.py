@@ -37,7 +37,7 @@ class Uneven(Cluster):
                 edge.config["node"]["capacity"] = {"requests_per_second": rps} if rps else {}
         for gtm in self.add_gtm("gtm-1", US), self.add_gtm("gtm-2", AP):
             gtm.config["dns"]["zones"][0]["steer"][0]["ttl"] = "1s"
-            gtm.config["steering"]["latency"] = {"trial_share": 0}
+            gtm.config["steering"]["latency"] = {"exploration_share": 0}
         allow_drills(self)
 
     def report(self) -> dict:

@@ -169,7 +169,7 @@ class Deployment(contextlib.ExitStack):
                     "zones": [{"name": ZONE_NAME, "file": "zone", "dnssec": dnssec, "update": update, "steer": steer}]},
             "regions": [{"name": name, "location": {"latitude": place[0], "longitude": place[1]},
                          "addresses": [f"10.{number}.0.0/24"]} for number, (name, place) in enumerate(PLACES.items(), 1)],
-            "steering": {"health": {"return_after": "2s", "slow_start": "3s", "flap_half_life": "2s"}},
+            "steering": {"health": {"failback_delay": "2s", "slow_start": "3s", "flap_half_life": "2s"}},
             "geography": {"database": "countries.mmdb"}}
 
     def next_version(self) -> list:

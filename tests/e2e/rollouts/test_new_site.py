@@ -41,7 +41,7 @@ def test_one_rollout_adds_a_site_with_acme_and_a_probe(site):
 
     site.files["roots.pem"], site.files["ca.pem"] = site.roots.read_text(), site.authority.ca.read_text()
     edge["acme"] = {"directory": f"https://localhost:{site.ca_port}/dir", "directory_ca": "ca.pem", "roots": "roots.pem",
-                    "agree_to_terms": True, "settle": "1s", "retry": "1s",
+                    "agree_to_terms": True, "propagation_delay": "1s", "retry": "1s",
                     "certificates": [{"name": "all", "hosts": [WWW, SHOP]}]}
     edge["listeners"].append({**https, "tls": {"certificates": [{"acme": "all"}]}})
     edge["services"].append({**edge["services"][0], "name": "shop", "hosts": [SHOP]})

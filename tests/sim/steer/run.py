@@ -5,7 +5,7 @@
     tests/sim/steer/run.py                              all of them, on the release build
     tests/sim/steer/run.py flash-crowd --seed 7 --trace each region's load over time
     tests/sim/steer/run.py --without damping            must miss a target
-    tests/sim/steer/run.py --rules '{room: {high: 95}}' with another section `steering`
+    tests/sim/steer/run.py --rules '{spillover: {high: 95}}' with another section `steering`
 
 Parameters were chosen on seeds below 3000; tests/sim/steer/numbers reports others.
 """
@@ -82,11 +82,11 @@ STEPPED = {"brownout": [VICTIM], "flash-crowd": EUROPE, "stale-state": EUROPE}
 
 # What is taken out, by a user's configuration, and the scenario that must show it.
 WITHOUT = {
-    "in-flight": ("{room: {lag: 0}}", "flash-crowd"),
-    "damping": ("{room: {low: 82, high: 82, step: 100, hold: 0s}}", "flash-crowd"),
+    "in-flight": ("{spillover: {lag: 0}}", "flash-crowd"),
+    "damping": ("{spillover: {low: 82, high: 82, step: 100, hold: 0s}}", "flash-crowd"),
     "hold": ("{latency: {hold: 0s}}", "jams"),
-    "trials": ("{latency: {trial_share: 0}}", "wrong-geography"),
-    "patience": ("{health: {return_after: 0s, slow_start: 0s, flap_half_life: 0s}}", "flapping-edge"),
+    "trials": ("{latency: {exploration_share: 0}}", "wrong-geography"),
+    "patience": ("{health: {failback_delay: 0s, slow_start: 0s, flap_half_life: 0s}}", "flapping-edge"),
     "errors": ("{errors: {max_capacity: 0}}", "origin-errors"),
 }
 

@@ -33,7 +33,7 @@ struct layered_root {
 	struct log_section log;
 	struct process_section process;
 	uint32_t workers;
-	const char *note, *state_folder;
+	const char *note, *state_directory;
 	struct layered_service *services;
 	size_t n_services;
 	struct conf_layer_keys layers;
@@ -71,7 +71,7 @@ static const struct conf_key layered_keys[] = {
 	CONF_SECTION(struct layered_root, process, &process_section, CONF_OPTIONAL, ""),
 	CONF_COUNT(struct layered_root, workers, 1, 64, "1", ""),
 	CONF_STRING(struct layered_root, note, CONF_OPTIONAL, NULL, ""),
-	CONF_PATH(struct layered_root, state_folder, CONF_OPTIONAL, NULL, ""),
+	CONF_PATH(struct layered_root, state_directory, CONF_OPTIONAL, NULL, ""),
 	CONF_NAMED_LIST(struct layered_root, services, n_services, &layered_service, CONF_OPTIONAL, ""),
 	CONF_LAYER_KEYS(struct layered_root),
 	CONF_END
@@ -82,7 +82,7 @@ static const struct conf_layers layered_layers = {
 };
 static const struct conf_section layered_section = {
 	.name = "layered", .struct_size = sizeof(struct layered_root), .keys = layered_keys,
-	.aliases = CONF_ALIASES({ "state_folder", "state_directory" }), .layers = &layered_layers,
+	.layers = &layered_layers,
 };
 /* clang-format on */
 

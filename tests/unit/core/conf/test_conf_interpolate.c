@@ -26,7 +26,7 @@ static void references_are_substituted(void **state)
 		  "${node.address}:80 ${node.listen_address}",
 		  "192.0.2.1:80 10.0.0.1" },
 		{ "cluster: {listen: '10.0.0.1:1'}\nnote: ${node.address}", "10.0.0.1" },
-		{ "state_folder: /s\nnote: ${state_directory}/x", "/s/x" },
+		{ "state_directory: /s\nnote: ${state_directory}/x", "/s/x" },
 	};
 	char text[256];
 

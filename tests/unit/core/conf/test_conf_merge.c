@@ -20,10 +20,10 @@ static void named_items_merge_and_other_lists_are_replaced(void **state)
 static void aliases_merge_keys_and_single_items_take_part(void **state)
 {
 	(void)state;
-	put("low.yaml", "state_folder: /low\nservices: {name: b, body: low, hosts: x}\n");
+	put("low.yaml", "state_directory: /low\nservices: {name: b, body: low, hosts: x}\n");
 	load("include: low.yaml\nstate_directory: /high\nservices:\n- &a {name: a, body: high}\n- "
 	     "{<<: *a, name: b}\n");
-	expect_json("state_folder", "'/high'");
+	expect_json("state_directory", "'/high'");
 	expect_json("services",
 		    "[{'name':'b','body':'high','hosts':['x']},{'name':'a','body':'high'}]");
 }
@@ -58,7 +58,7 @@ static void merging_hides_no_mistake(void **state)
 static void a_bundle_cannot_set_local_keys(void **state)
 {
 	static const char *const texts[] = {
-		"cluster: {}",           "state_folder: /x",
+		"cluster: {}",           "state_directory: /x",
 		"state_directory: /x",   "rollout: {}",
 		"process: {user: root}", "log: {target: syslog}",
 		"node: {name: b}",       "node: {<<: {addresses: [\"::1\"]}}",

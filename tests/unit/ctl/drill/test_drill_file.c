@@ -59,8 +59,8 @@ static void standard_key_names_are_accepted(void **state)
 		   "limits: {utilization: 70}\n"
 		   "abort: {utilization: 80, observer_timeout: 9s}\n" STAGE_KILL);
 	assert_int_equal(conf_n_errors(stage->conf), 0);
-	assert_int_equal(stage->drill->limits.full, 70);
-	assert_int_equal(stage->drill->abort.full, 80);
+	assert_int_equal(stage->drill->limits.utilization, 70);
+	assert_int_equal(stage->drill->abort.utilization, 80);
 	assert_int_equal(stage->drill->abort.blind_ms, 9000);
 }
 

@@ -33,17 +33,17 @@ static inline void outlier_stage_open(struct outlier_stage *stage, size_t n)
 
 	*stage = (struct outlier_stage){
 		.conf = { .fail_timeout_ms = 10000,
-			  .outliers = { .window_ms = 10000,
-					.ejection_time_ms = 30000,
-					.max_ejection_time_ms = 300000,
-					.max_ejected_pct = 50,
-					.return_on_check = true } },
+			  .outlier_detection = { .window_ms = 10000,
+						 .ejection_time_ms = 30000,
+						 .max_ejection_time_ms = 300000,
+						 .max_ejected_pct = 50,
+						 .return_on_check = true } },
 		.n = n,
 		.now = { 1000000 * NS_PER_MS },
 	};
 	assert_true(n <= OUTLIER_STAGE_MAX);
 	for (size_t i = 0; i < n; i++) {
-		outlier_init(&stage->outliers[i], &none);
+		outlier_init(&stage->outlier_detection[i], &none);
 		stage->members[i] = (struct outlier_member){ .up = true, .has_weight = true };
 	}
 }
@@ -79,11 +79,11 @@ static inline void outlier_stage_look(struct outlier_stage *stage)
 {
 	for (size_t i = 0; i < stage->n; i++) {
 		struct outlier_member *member = &stage->members[i];
-		member->outlier = &stage->outliers[i];
+		member->outlier = &stage->outlier_detection[i];
 		origin_outcomes_read(&stage->records[i], &member->counts);
 		member->counts.n_requests = stage->n_requests[i];
 		member->counts.n_failed = stage->n_failed[i];
-		member->trial_done = stage->outliers[i].state == ORIGIN_HALF_OPEN &&
+		member->trial_done = stage->outlier_detection[i].state == ORIGIN_HALF_OPEN &&
 				     origin_half_open_result(&stage->records[i], &member->trial);
 	}
 	outlier_evaluate(&stage->conf, &stage->pool, stage->members, stage->n, stage->now);

@@ -10,7 +10,7 @@
 
 static enum ejection_state standing(const struct outlier_stage *stage, size_t i)
 {
-	return stage->outliers[i].state;
+	return stage->outlier_detection[i].state;
 }
 
 static void rows_eject_as_configured(void **state)
@@ -39,16 +39,16 @@ static void rows_eject_as_configured(void **state)
 		struct outlier_stage stage;
 		outlier_stage_open(&stage, 3);
 		stage.conf.max_fails = rows[i].max_fails;
-		stage.conf.outliers.consecutive_5xx = rows[i].by_5xx;
-		stage.conf.outliers.consecutive_gateway_errors = rows[i].by_gateway;
-		stage.conf.outliers.consecutive_unanswered = rows[i].by_unanswered;
+		stage.conf.outlier_detection.consecutive_5xx = rows[i].by_5xx;
+		stage.conf.outlier_detection.consecutive_gateway_errors = rows[i].by_gateway;
+		stage.conf.outlier_detection.consecutive_unanswered = rows[i].by_unanswered;
 		outlier_stage_run(&stage, 1, rows[i].results);
 		outlier_stage_look(&stage);
 		assert_int_equal(standing(&stage, 1),
 				 rows[i].ejected ? ORIGIN_EJECTED : ORIGIN_ACTIVE);
 		assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 		if (rows[i].ejected)
-			assert_int_equal(stage.outliers[1].cause, rows[i].cause);
+			assert_int_equal(stage.outlier_detection[1].cause, rows[i].cause);
 	}
 }
 
@@ -69,7 +69,8 @@ static void fails_count_within_their_time_alone(void **state)
 		outlier_stage_wait(&stage, 2000);
 	}
 	assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
-	assert_string_equal(stage.outliers[0].reason, "3 requests without a response within 10 s");
+	assert_string_equal(stage.outlier_detection[0].reason,
+			    "3 requests without a response within 10 s");
 }
 
 static void max_fails_puts_out_for_its_time_and_then_one_request_tries(void **state)
@@ -112,8 +113,8 @@ static void time_grows_up_to_its_limit_and_is_forgotten(void **state)
 
 	(void)state;
 	outlier_stage_open(&stage, 2);
-	stage.conf.outliers.consecutive_5xx = 2;
-	stage.conf.outliers.max_ejection_time_ms = 100000;
+	stage.conf.outlier_detection.consecutive_5xx = 2;
+	stage.conf.outlier_detection.max_ejection_time_ms = 100000;
 	for (size_t i = 0; i < ARRAY_LEN(expected_ms); i++) {
 		/* By a trial that fails, or anew when it was just back. */
 		outlier_stage_run(&stage, 0, i % 2 ? "e" : ".ee");
@@ -121,14 +122,14 @@ static void time_grows_up_to_its_limit_and_is_forgotten(void **state)
 		outlier_stage_run(&stage, 0, i % 2 ? "" : "ee");
 		outlier_stage_look(&stage);
 		assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
-		assert_int_equal(out_ms(&stage.outliers[0]), expected_ms[i]);
+		assert_int_equal(out_ms(&stage.outlier_detection[0]), expected_ms[i]);
 		outlier_stage_wait(&stage, expected_ms[i]);
 	}
 	outlier_stage_run(&stage, 0, ".");
 	outlier_stage_wait(&stage, 5 * 30000 + OUTLIER_STAGE_LOOK_MS);
 	outlier_stage_run(&stage, 0, "ee");
 	outlier_stage_look(&stage);
-	assert_int_equal(out_ms(&stage.outliers[0]), 30000);
+	assert_int_equal(out_ms(&stage.outlier_detection[0]), 30000);
 }
 
 static void passing_check_brings_back_who_did_not_answer(void **state)
@@ -137,8 +138,8 @@ static void passing_check_brings_back_who_did_not_answer(void **state)
 
 	(void)state;
 	outlier_stage_open(&stage, 4);
-	stage.conf.outliers.consecutive_5xx = 5;
-	stage.conf.outliers.consecutive_unanswered = 2;
+	stage.conf.outlier_detection.consecutive_5xx = 5;
+	stage.conf.outlier_detection.consecutive_unanswered = 2;
 	outlier_stage_run(&stage, 0, "--");
 	outlier_stage_run(&stage, 1, "eeeee");
 	outlier_stage_look(&stage);
@@ -147,7 +148,7 @@ static void passing_check_brings_back_who_did_not_answer(void **state)
 	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
 	assert_int_equal(standing(&stage, 1), ORIGIN_EJECTED);
 
-	stage.conf.outliers.return_on_check = false;
+	stage.conf.outlier_detection.return_on_check = false;
 	outlier_stage_run(&stage, 0, "--");
 	outlier_stage_wait(&stage, 1000);
 	assert_int_equal(standing(&stage, 0), ORIGIN_EJECTED);
@@ -179,9 +180,9 @@ static void no_more_than_the_ceiling_is_out(void **state)
 		struct outlier_stage stage;
 		size_t n_withheld = 0;
 		outlier_stage_open(&stage, rows[i / 2].n);
-		stage.conf.outliers.max_ejected_pct = rows[i / 2].max_ejected_pct;
+		stage.conf.outlier_detection.max_ejected_pct = rows[i / 2].max_ejected_pct;
 		stage.conf.max_fails = by_fails ? 2 : 0;
-		stage.conf.outliers.consecutive_unanswered = by_fails ? 0 : 2;
+		stage.conf.outlier_detection.consecutive_unanswered = by_fails ? 0 : 2;
 		for (int round = 0; round < 10; round++) {
 			for (size_t j = 0; j < stage.n; j++)
 				outlier_stage_run(&stage, j, "--");
@@ -202,7 +203,7 @@ static void who_is_out_is_used_when_nobody_else_is_left(void **state)
 
 	(void)state;
 	outlier_stage_open(&stage, 3);
-	stage.conf.outliers.consecutive_5xx = 3;
+	stage.conf.outlier_detection.consecutive_5xx = 3;
 	outlier_stage_run(&stage, 0, "eee");
 	stage.members[2].has_weight = false; /* new clients cannot go there */
 	outlier_stage_look(&stage);
@@ -210,7 +211,7 @@ static void who_is_out_is_used_when_nobody_else_is_left(void **state)
 	stage.members[1].up = false;
 	outlier_stage_look(&stage);
 	assert_int_equal(standing(&stage, 0), ORIGIN_ACTIVE);
-	assert_string_equal(stage.outliers[0].reason, "no other origin is usable");
+	assert_string_equal(stage.outlier_detection[0].reason, "no other origin is usable");
 }
 
 static void who_gets_no_new_clients_needs_no_trial(void **state)
@@ -219,7 +220,7 @@ static void who_gets_no_new_clients_needs_no_trial(void **state)
 
 	(void)state;
 	outlier_stage_open(&stage, 3);
-	stage.conf.outliers.consecutive_5xx = 3;
+	stage.conf.outlier_detection.consecutive_5xx = 3;
 	stage.members[0].has_weight = false;
 	outlier_stage_run(&stage, 0, "eee");
 	outlier_stage_look(&stage);
@@ -247,7 +248,7 @@ static void failure_rate_is_compared_with_the_median(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct outlier_stage stage;
 		outlier_stage_open(&stage, rows[i].n);
-		stage.conf.outliers.failure_rate = (struct outlier_rate_conf){
+		stage.conf.outlier_detection.failure_rate = (struct outlier_rate_conf){
 			.set = true, .factor = 3, .above_pct = 20, .min_requests = 100
 		};
 		outlier_stage_look(&stage);
@@ -277,7 +278,7 @@ static void latency_is_compared_with_the_median(void **state)
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
 		struct outlier_stage stage;
 		outlier_stage_open(&stage, 4);
-		stage.conf.outliers.latency = (struct outlier_latency_conf){
+		stage.conf.outlier_detection.latency = (struct outlier_latency_conf){
 			.set = true, .factor = 3, .above_ms = 50, .min_requests = 100
 		};
 		outlier_stage_look(&stage);
@@ -285,8 +286,9 @@ static void latency_is_compared_with_the_median(void **state)
 			outlier_stage_result(&stage, j % 4, ORIGIN_OK, rows[i].ms[j % 4] * 1000);
 		outlier_stage_wait(&stage, 10000);
 		assert_int_equal(n_out(&stage), rows[i].n_out);
-		assert_int_equal(strncmp(stage.outliers[0].reason, "responses take ", 15) == 0,
-				 rows[i].n_out > 0);
+		assert_int_equal(
+			strncmp(stage.outlier_detection[0].reason, "responses take ", 15) == 0,
+			rows[i].n_out > 0);
 	}
 }
 
@@ -334,7 +336,7 @@ static void sim_look(struct sim *sim)
 static void the_bad_are_out_most_of_the_time_and_the_good_never(void **state)
 {
 	struct sim sim = { 0 };
-	struct outliers_conf *conf = &sim.stage.conf.outliers;
+	struct outliers_conf *conf = &sim.stage.conf.outlier_detection;
 
 	(void)state;
 	rng_seed(&sim.rng, 7);

@@ -67,11 +67,11 @@ static void stage_open(struct stage *stage)
 			  .max_fails = 2,
 			  .fail_timeout_ms = 100,
 			  .panic_below_pct = 70,
-			  .outliers = { .window_ms = 1000,
-					.ejection_time_ms = 100,
-					.max_ejection_time_ms = 100,
-					.max_ejected_pct = 100,
-					.return_on_check = true } },
+			  .outlier_detection = { .window_ms = 1000,
+						 .ejection_time_ms = 100,
+						 .max_ejection_time_ms = 100,
+						 .max_ejected_pct = 100,
+						 .return_on_check = true } },
 	};
 	assert_int_equal(loop_new("test", &stage->loop), 0);
 	for (size_t i = 0; i < N_ORIGINS; i++) {

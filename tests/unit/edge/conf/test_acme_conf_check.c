@@ -13,7 +13,7 @@ static void hosts_that_a_ca_refuses_are_reported(void **state)
 	};
 
 	reports_assert(
-		"state_folder: /\nlisteners: [{name: https, address: '127.0.0.1:443', tls: "
+		"state_directory: /\nlisteners: [{name: https, address: '127.0.0.1:443', tls: "
 		"{certificates: [{acme: w}]}}]\n"
 		"acme: {directory: 'https://ca/', agree_to_terms: true, certificates: [{name: w, ",
 		"}]}", rows, ARRAY_LEN(rows));
@@ -26,7 +26,7 @@ static void account_and_timing_settings_are_checked(void **state)
 		{ "profile: shortlived, retry: 2s", NULL, false },
 		{ "profile: ''", "profile is empty", true },
 		{ "retry: 1500ms", "rounded up to 2s", false },
-		{ "settle: 1s", "without `cluster`", false },
+		{ "propagation_delay: 1s", "without `cluster`", false },
 		{ "external_account: {key_id: k, hmac_key_file: /missing}",
 		  "cannot use the HMAC key in /missing", true },
 		{ "external_account: {key_id: '', hmac_key_file: /missing}", "key ID is empty",
@@ -34,7 +34,7 @@ static void account_and_timing_settings_are_checked(void **state)
 		{ "external_account: {key_id: k}", "hmac_key_file", true },
 	};
 
-	reports_assert("state_folder: /\nlisteners: [{name: https, address: '127.0.0.1:443', "
+	reports_assert("state_directory: /\nlisteners: [{name: https, address: '127.0.0.1:443', "
 		       "tls: {certificates: [{acme: w}]}}, {name: http, address: '127.0.0.1:80'}]\n"
 		       "acme: {directory: 'https://ca/', agree_to_terms: true, certificates: "
 		       "[{name: w, hosts: [a.test]}], ",

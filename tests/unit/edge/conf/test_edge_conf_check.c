@@ -216,12 +216,12 @@ static void each_mistake_is_told_at_its_line(void **state)
 		  "twice" },
 		{ { .services =
 			    "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: {pool: "
-			    "app}, compress: {codings: [br], types: [html]}}]}]" },
+			    "app}, compress: {encodings: [br], types: [html]}}]}]" },
 		  4,
 		  "is not a valid content type" },
 		{ { .services =
 			    "[{name: web, hosts: [a], routes: [{path: {prefix: /}, proxy: {pool: "
-			    "app}, compress: {codings: [br], levels: {br: 11}}}]}]" },
+			    "app}, compress: {encodings: [br], levels: {br: 11}}}]}]" },
 		  4,
 		  "1 to 6" },
 	};

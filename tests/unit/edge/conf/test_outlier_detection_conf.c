@@ -34,14 +34,14 @@ static void what_is_right_passes_and_says_whether_anybody_is_ejected(void **stat
 		const char *keys;
 		bool ejects;
 	} rows[] = {
-		{ "panic_below: 50", false },
+		{ "panic_threshold: 50", false },
 		{ "max_fails: 3", true },
 		{ "max_fails: 0, fail_timeout: 30s", false },
-		{ "outliers: {consecutive_5xx: 5, max_ejected: 10}", true },
-		{ "outliers: {consecutive_gateway_errors: 5}", true },
-		{ "outliers: {consecutive_unanswered: 5, return_on_check: false}", true },
-		{ "outliers: {failure_rate: {}}", true },
-		{ "outliers: {latency: {factor: 5, above: 100ms}, window: 30s}", true },
+		{ "outlier_detection: {consecutive_5xx: 5, max_ejected: 10}", true },
+		{ "outlier_detection: {consecutive_gateway_errors: 5}", true },
+		{ "outlier_detection: {consecutive_unanswered: 5, return_on_check: false}", true },
+		{ "outlier_detection: {failure_rate: {}}", true },
+		{ "outlier_detection: {latency: {factor: 5, above: 100ms}, window: 30s}", true },
 	};
 
 	(void)state;
@@ -52,7 +52,7 @@ static void what_is_right_passes_and_says_whether_anybody_is_ejected(void **stat
 			print_message("%s: %s\n", rows[i].keys, conf_error_at(conf, 0)->text);
 		assert_int_equal(conf_n_errors(conf), 0);
 		assert_int_equal(pool_ejects(&edge->pools[0]), rows[i].ejects);
-		assert_int_equal(edge->pools[0].outliers.ejection_time_ms, 30000);
+		assert_int_equal(edge->pools[0].outlier_detection.ejection_time_ms, 30000);
 		conf_free(conf);
 	}
 }
@@ -62,12 +62,12 @@ static void each_mistake_is_told(void **state)
 	static const struct {
 		const char *keys, *word;
 	} rows[] = {
-		{ "outliers: {}", "has no rule" },
-		{ "outliers: {ejection_time: 1s}", "has no rule" },
-		{ "outliers: {consecutive_5xx: 5, ejection_time: 10m}",
+		{ "outlier_detection: {}", "has no rule" },
+		{ "outlier_detection: {ejection_time: 1s}", "has no rule" },
+		{ "outlier_detection: {consecutive_5xx: 5, ejection_time: 10m}",
 		  "at least \"ejection_time\"" },
-		{ "outliers: {consecutive_5xx: 5, max_ejected: 0}", "1" },
-		{ "panic_below: 101", "100" },
+		{ "outlier_detection: {consecutive_5xx: 5, max_ejected: 0}", "1" },
+		{ "panic_threshold: 101", "100" },
 	};
 
 	(void)state;

@@ -81,11 +81,11 @@ static const struct {
 	  "false", "true", "`except` has no effect" },
 	{ ROUTE("{path: {prefix: /}, respond: {}, cookies: {except: ['@'], http_only: true}}"),
 	  "a*", "a", "list each cookie" },
-	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], levels: {@: 4}}}"),
+	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {encodings: [gzip], levels: {@: 4}}}"),
 	  "br", "gzip", "not in `encodings`" },
-	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], types: [@]}}"),
+	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {encodings: [gzip], types: [@]}}"),
 	  "", "text/html", "nothing is compressed" },
-	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {codings: [gzip], types: [application/@]}}"),
+	{ ROUTE("{path: {prefix: /}, respond: {}, compress: {encodings: [gzip], types: [application/@]}}"),
 	  "grpc", "json", "gRPC" },
 	{ ROUTE("{path: {prefix: /}, files: {root: /, expires: @}}"),
 	  "500ms", "1s", "whole seconds" },
@@ -272,7 +272,7 @@ static const struct {
 	{ POOL "listeners: [{name: t, address: 'unix:@/a.sock', tcp: {pool: app}}]",
 	  "/nonexistent", "/run/meridian-edge", "does not exist" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nlimits: {@}",
-	  "request_line: 64KiB", "request_head: 4KiB", "raise `request_header_size`" },
+	  "request_line: 64KiB", "request_header_size: 4KiB", "raise `request_header_size`" },
 };
 /* clang-format on */
 

@@ -93,7 +93,7 @@ static void test_all_that_a_rule_names_must_hold(void **state)
 static void test_a_tarpit_holds_some_and_refuses_the_rest(void **state)
 {
 	struct access_conf access = {
-		.name = "pit", .action = ACCESS_TARPIT, .hold_ms = 20, .max_held = 1
+		.name = "pit", .action = ACCESS_TARPIT, .hold_ms = 20, .tarpit_max_clients = 1
 	};
 	struct guard_conf conf = { .name = "door", .access = &access, .n_access = 1 };
 	struct visitor first, second;

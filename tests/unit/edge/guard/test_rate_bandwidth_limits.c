@@ -83,7 +83,7 @@ static void test_who_passes_can_be_told_too(void **state)
 	fixture_init(&fixture,
 		     (struct limit_conf){ .rate_per_s = 1.0 / 60,
 					  .burst = 3,
-					  .announce = LIMIT_ANNOUNCE_ALWAYS },
+					  .ratelimit_headers = LIMIT_ANNOUNCE_ALWAYS },
 		     NULL);
 	assert_int_equal(comes(&fixture, here), GUARD_PASSED);
 	assert_string_equal(said(&fixture, "RateLimit"), "\"most\";r=3;t=180");
@@ -113,7 +113,7 @@ static void test_a_dry_run_refuses_and_delays_nobody(void **state)
 					  .burst = 1,
 					  .delays = true,
 					  .dry_run = true,
-					  .announce = LIMIT_ANNOUNCE_ALWAYS },
+					  .ratelimit_headers = LIMIT_ANNOUNCE_ALWAYS },
 		     NULL);
 	for (int i = 0; i < 2; i++) {
 		assert_int_equal(comes(&fixture, here), GUARD_PASSED);

@@ -6,8 +6,8 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
+#include "core/conf/conf_changed_keys.h"
 #include "core/conf/conf_diff.h"
-#include "core/conf/conf_standard_names.h"
 #include "edge/predict/predict.h"
 #include "gtm/conf/gtm_conf.h"
 #include "gtm/predict/dns_settings.h"
@@ -79,7 +79,7 @@ static void walk_section(struct schema_walk *walk, const struct conf_section *se
 		char shown[256];
 
 		snprintf(shown, sizeof(shown), "%s%s%s%s", prefix, depth && key->name[0] ? "." : "",
-			 conf_key_name(section, key),
+			 key->name,
 			 key->type == CONF_TYPE_LIST && key->section && key->name[0] ? "[]" : "");
 		walk->path[depth] = key;
 		if (key->section)

@@ -98,7 +98,7 @@ static void the_last_region_does_not_wait(void **state)
 static void a_service_is_down_where_what_it_needs_is(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new("", "needs: [api]");
+	BRIDGE b = bridge_new("", "depends_on: [api]");
 
 	b->edges[DUBLIN].health[API] = HEALTH_DOWN;
 	bridge_pass(b, 1);

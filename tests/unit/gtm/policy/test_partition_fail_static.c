@@ -71,7 +71,7 @@ static void a_region_that_says_goodbye_brings_no_silent_one_back(void **state)
 static void where_some_edge_is_always_lost_he_does_not_go_back_for_hours(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new("steering: {room: {lag: 0}}", "");
+	BRIDGE b = bridge_new("steering: {spillover: {lag: 0}}", "");
 
 	b->has_second = true;
 	bridge_pass(b, 1);

@@ -24,7 +24,7 @@ static const char *const services[] = { "a", "b", "c", "d", "e" };
 
 static const char config[] =
 	"node: {name: gtm, region: control}\n"
-	"steering: {health: {return_after: 6s, slow_start: 9s, flap_half_life: 60s}}\n"
+	"steering: {health: {failback_delay: 6s, slow_start: 9s, flap_half_life: 60s}}\n"
 	"regions:\n"
 	"- {name: x, addresses: [10.0.0.0/16, 'fd00::/16']}\n"
 	"- {name: y, addresses: [10.1.0.0/16, 'fd01::/16']}\n"

@@ -10,7 +10,7 @@
 #include "proto/steering.pb-c.h"
 
 enum { N_BLOCKS = 100, UNMEASURED = 1000 };
-#define RULES "steering: {latency: {hold: 0s, trial_share: 0}, room: {lag: 0}}"
+#define RULES "steering: {latency: {hold: 0s, exploration_share: 0}, spillover: {lag: 0}}"
 
 /* Of a /20. */
 static uint32_t block_ip(uint32_t block)

@@ -67,9 +67,9 @@ static void a_lost_region_fills_its_neighbour_no_further_than_is_good(void **sta
 static void who_has_moved_stays_until_there_is_room_and_a_pin_never_moves(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new(
-		"steering: {pins: [{clients: [193.1.0.0/16], regions: [dublin]}], room: {lag: 0}}",
-		"");
+	BRIDGE b = bridge_new("steering: {pins: [{clients: [193.1.0.0/16], regions: [dublin]}], "
+			      "spillover: {lag: 0}}",
+			      "");
 
 	b->edges[DUBLIN].load_rps[WEB] = 1640;
 	bridge_pass(b, 10);
@@ -115,7 +115,7 @@ static void keep_alive_clients_get_time_to_follow(void **state)
 /* What the first step brings, if after a crowd Dublin has so much. */
 static uint32_t taken_back_rps(uint32_t load_rps)
 {
-	BRIDGE b = bridge_new("steering: {room: {lag: 0}}", "");
+	BRIDGE b = bridge_new("steering: {spillover: {lag: 0}}", "");
 
 	b->edges[DUBLIN].load_rps[WEB] = 1640;
 	bridge_pass(b, 10);

@@ -86,9 +86,10 @@ static void a_resolver_that_keeps_to_scopes_never_differs_from_us(void **state)
 {
 	(void)state;
 	BRIDGE b = bridge_new(
-		GEOGRAPHY "steering: {latency: {hold: 0s, max_age: 100s, trial: 10s}, pins: ["
-			  "{clients: [193.1.8.128/25, '2001:770:100::/44'], regions: [singapore]},"
-			  "{clients: [193.1.8.0/22], regions: [virginia]}]}",
+		GEOGRAPHY
+		"steering: {latency: {hold: 0s, max_age: 100s, exploration_time: 10s}, pins: ["
+		"{clients: [193.1.8.128/25, '2001:770:100::/44'], regions: [singapore]},"
+		"{clients: [193.1.8.0/22], regions: [virginia]}]}",
 		"overrides: [{clients: [193.2.64.0/19], regions: [singapore]}]");
 	int n_hits = 0, n_spilled = 0, n_trials = 0, unused = 0;
 	struct rng rng;
@@ -125,7 +126,8 @@ static void scopes_are_wide_again_when_measurements_are_forgotten(void **state)
 static void a_measured_private_network_is_not_located_by_its_resolver(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new(GEOGRAPHY "steering: {latency: {hold: 0s, trial_share: 0}}", "");
+	BRIDGE b =
+		bridge_new(GEOGRAPHY "steering: {latency: {hold: 0s, exploration_share: 0}}", "");
 	const struct addr resolver = addr_from_ip(SPAN_LIT("\xa5\x15\x00\x35"), 0);
 	const struct client_net client =
 		client_net_of_ecs(1, 24, SPAN_LIT("\x0a\x01\x02"), &resolver);

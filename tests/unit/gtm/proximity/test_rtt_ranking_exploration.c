@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#define NO_TRIALS "steering: {latency: {trial_share: 0}}\n"
+#define NO_TRIALS "steering: {latency: {exploration_share: 0}}\n"
 
 static void a_ranking_needs_samples_a_margin_and_time_and_ages_into_geography(void **state)
 {
@@ -70,8 +70,8 @@ static int minutes_at(struct bridge *b, int region, int n_minutes)
 static void trials_are_few_never_absurd_and_end(void **state)
 {
 	(void)state;
-	BRIDGE b =
-		bridge_new(GEOGRAPHY "steering: {latency: {trial_share: 0.15}}", "explore: false");
+	BRIDGE b = bridge_new(GEOGRAPHY "steering: {latency: {exploration_share: 0.15}}",
+			      "explore: false");
 
 	bridge_measure(b, IRISH, DUBLIN, 30, 64);
 	b->edges[PARIS].load_rps[WEB] = 850;

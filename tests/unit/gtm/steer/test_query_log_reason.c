@@ -74,7 +74,8 @@ static void the_word_names_what_ranked_the_region_first(void **state)
 static void measurements_that_change_the_ranking_are_named(void **state)
 {
 	(void)state;
-	BRIDGE b = bridge_new(GEOGRAPHY "steering: {latency: {hold: 0s, trial_share: 0}}", "");
+	BRIDGE b =
+		bridge_new(GEOGRAPHY "steering: {latency: {hold: 0s, exploration_share: 0}}", "");
 
 	bridge_measure(b, IRISH, DUBLIN, 60, 64);
 	bridge_measure(b, IRISH, PARIS, 20, 64);

@@ -21,7 +21,7 @@ static const struct cache_rules_conf usual_rules = {
 	.set = true,
 	.store = "memory",
 	.key = { .scheme = true, .host = true },
-	.requests = true,
+	.client_cache_control = true,
 	.min_uses = 1,
 	.max_object_bytes = 8 << 20,
 	.max_object_set = true,
@@ -29,7 +29,7 @@ static const struct cache_rules_conf usual_rules = {
 	.lock_timeout_ms = 5000,
 	.heuristic_pct = 10,
 	.heuristic_max_ms = 86400000,
-	.status_field = true,
+	.status_header = true,
 };
 
 /* What is on its way within the process comes. */

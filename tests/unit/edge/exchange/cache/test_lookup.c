@@ -293,7 +293,7 @@ static void clients_wishes_count_for_nothing_where_the_rules_say_so(void **state
 	struct guest guest;
 
 	(void)state;
-	rules.requests = false;
+	rules.client_cache_control = false;
 	stage_open_with(&stage, &rules);
 	stage_stores(&stage, "/app", FRESH, "hello");
 	guest_init(&guest, &stage, "/app");

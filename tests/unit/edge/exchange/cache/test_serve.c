@@ -51,7 +51,7 @@ static void cache_status_is_said_where_the_rules_want_it(void **state)
 	struct guest guest;
 
 	(void)state;
-	rules.status_field = false;
+	rules.status_header = false;
 	stage_open_with(&stage, &rules);
 	stage_stores(&stage, "/app", FRESH, "hello");
 	guest_comes(&guest, &stage, "/app");
