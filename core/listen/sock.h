@@ -95,8 +95,9 @@ struct sock_successor; /* the connection to the old process */
 /* Blocks for at most 5 s. Returns SOCK_NO_OLD_PROCESS if nothing listens at `path`. */
 int sock_inherit(struct sock_registry *registry, const char *path,
 		 struct sock_successor **ret_successor);
-/* Reports to the old process that this one is serving. Frees `successor`. NULL is fine. */
-void sock_successor_ready(struct sock_successor *successor);
+/* Reports to the old process that this one is serving. It then waits up to `wait_ms` for that
+ * process to close the connection, which follows its last save. Frees `successor`. NULL is fine. */
+void sock_successor_ready(struct sock_successor *successor, int64_t wait_ms);
 /* For a new process that exits before serving: the old process continues, and the Unix socket files
  * stay. Frees `successor`. NULL is fine. */
 void sock_successor_abort(struct sock_successor *successor, struct sock_registry *registry);

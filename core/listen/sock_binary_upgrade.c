@@ -254,6 +254,7 @@ static void successor_disconnect(struct sock_offer *offer, const char *why)
 	loop_io_stop(&offer->successor_io);
 	loop_timer_stop(&offer->successor_deadline);
 	fd_drop(&offer->channel_fd);
+	state_dir_set(offer->registry->handed_over ? STATE_DIR_RELEASED : STATE_DIR_OWNED);
 	close(offer->successor_fd);
 	offer->successor_fd = -1;
 	loop_io_want(&offer->io, true, false);
@@ -327,7 +328,6 @@ static void next_batch_send(struct sock_offer *offer)
 static void upgrade_complete(struct sock_offer *offer)
 {
 	offer->registry->handed_over = true;
-	state_files_stop_retries();
 	int channel_fd = TAKE_FD(offer->channel_fd);
 	successor_disconnect(offer, NULL);
 	offer->channel_fd = channel_fd;
@@ -392,6 +392,7 @@ static void on_offer_readable(void *arg)
 		return;
 	}
 	offer->successor_fd = TAKE_FD(fd);
+	state_dir_set(STATE_DIR_OFFERED);
 	offer->n_sent = 0;
 	offer->all_sent = false;
 	offer->n_changes = offer->registry->n_changes;
@@ -720,7 +721,7 @@ int sock_successor_take_channel(struct sock_successor *successor)
 	return successor ? TAKE_FD(successor->channel_fd) : -1;
 }
 
-void sock_successor_ready(struct sock_successor *successor)
+void sock_successor_ready(struct sock_successor *successor, int64_t wait_ms)
 {
 	if (!successor)
 		return;
@@ -728,6 +729,7 @@ void sock_successor_ready(struct sock_successor *successor)
 	int r = upgrade_message_send(successor->fd, SOCK_MESSAGE_READY, -1);
 	if (r < 0)
 		LOG_WARN("takeover.ready_unsaid", kv_err(r));
+	(void)readable_wait(successor->fd, mono_add_ms(mono_read(), wait_ms));
 	close(successor->fd);
 	fd_drop(&successor->channel_fd);
 	OBJ_FREE(successor);

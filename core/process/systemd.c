@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
+#include "core/base/disk_call.h"
 #include "core/base/env.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
@@ -60,7 +61,7 @@ void process_finish_upgrade(struct sock_successor *successor)
 		return;
 	snprintf(state, sizeof(state), "MAINPID=%d", (int)getpid());
 	process_notify(state);
-	sock_successor_ready(successor);
+	sock_successor_ready(successor, DISK_LIMIT_MS);
 }
 
 void process_ready(int ready_fd)

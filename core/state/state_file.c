@@ -29,6 +29,9 @@ const struct state_file state_plain = { .format = &format_plain, .mode = 0600 },
 			state_json_cache = { .format = &format_json,
 					     .mode = 0600,
 					     .no_sync = true };
+const struct state_file state_json_message = {
+	.format = &format_json, .mode = 0600, .no_sync = true, .no_retry = true, .is_shared = true
+};
 
 /* ---- retries ---- */
 
@@ -130,7 +133,7 @@ static int join_retry_thread(const struct disk_op *op)
 	return -pthread_join((pthread_t)op->args[0], NULL);
 }
 
-void state_files_stop_retries(void)
+static void state_files_stop_retries(void)
 {
 	struct pending_save *file, *next;
 
@@ -195,6 +198,31 @@ void state_file_retry(const struct state_file *kind, const char *path, struct sp
 	if (disk_call_hung()) /* the disk may be only slow, so the retry starts at once */
 		pthread_cond_signal(&retries.wake);
 	pthread_mutex_unlock(&retries.lock);
+}
+
+/* ---- ownership ---- */
+
+static _Atomic enum state_dir_phase dir_phase;
+
+enum state_dir_phase state_dir_phase(void)
+{
+	return dir_phase;
+}
+
+bool state_dir_is_owned(void)
+{
+	enum state_dir_phase phase = dir_phase;
+
+	return phase == STATE_DIR_OWNED || phase == STATE_DIR_OFFERED;
+}
+
+void state_dir_set(enum state_dir_phase next)
+{
+	if (next == STATE_DIR_RELEASED)
+		state_files_flush();
+	dir_phase = next;
+	if (next == STATE_DIR_RELEASED)
+		state_files_stop_retries();
 }
 
 /* ---- loading and saving ---- */
@@ -417,6 +445,7 @@ void state_files_stop(void)
 		pthread_join(writer.thread, NULL);
 	MUST(!writer.queue);
 	state_files_stop_retries();
+	dir_phase = STATE_DIR_OWNED;
 }
 
 struct bytes_write {

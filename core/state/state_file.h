@@ -21,15 +21,34 @@
 struct conf;
 struct conf_section;
 
+/* One process at a time owns the state files. In a binary upgrade, it is the old one until that
+ * closes the upgrade connection, having seen the new one ready. If the upgrade fails, it remains
+ * the owner. */
+enum state_dir_phase {
+	STATE_DIR_OWNED,    /* also in programs without binary upgrades */
+	STATE_DIR_OFFERED,  /* owned, but a new process is starting, and may have read the files */
+	STATE_DIR_AWAITED,  /* another process may own them */
+	STATE_DIR_RELEASED, /* a new process owns them, for good */
+};
+enum { STATE_ENOT_OWNER = ECANCELED };
+void state_dir_set(enum state_dir_phase next); /* control thread */
+enum state_dir_phase state_dir_phase(void);
+bool state_dir_is_owned(void); /* OWNED or OFFERED */
+
 /* How one kind of file is stored. */
 struct state_file {
 	const struct format *format;
 	mode_t mode;   /* exact, whatever the umask; only the owner may write */
 	bool no_sync;  /* for state that can be rebuilt: a power cut may leave the file empty */
 	bool no_retry; /* for a caller that treats a failed save as not having happened */
+	/* Either process of a binary upgrade may write it: its name determines its content, it has
+	 * a lock of its own, or it is a message between the two. */
+	bool is_shared;
 };
 /* The usual kinds, with mode 0600. A cache has no_sync. */
 extern const struct state_file state_plain, state_plain_cache, state_json, state_json_cache;
+/* JSON that an old process leaves for the new one, which removes it. */
+extern const struct state_file state_json_message;
 
 /* Appends the content to `buf`. Errors: -ENOENT, -EFBIG (over the limit of `buf`), -errno. */
 int state_file_load(const struct state_file *file, const char *path, struct buf *buf);
@@ -75,5 +94,3 @@ void state_files_each_unsaved(void (*fn)(struct span dir, int r, void *arg), voi
  * at once. The stop finishes the submitted writes and discards the retries. */
 void state_files_start(void);
 void state_files_stop(void);
-/* Ends only the retries: after a binary upgrade, the files belong to the new process. */
-void state_files_stop_retries(void);

@@ -14,7 +14,7 @@
 #include "core/log/log.h"
 #include "core/log/log_queue.h"
 #include "core/net/conn_limit.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "core/tls/skipped_certs.h"
 #include "daemon/dashboard/dashboard_server.h"
 #include "daemon/lifecycle/exit_deadline.h"
@@ -189,7 +189,7 @@ static void on_upgrade_begins(void *arg)
 	struct daemon *daemon = OBJ_CAST(struct daemon, arg, DAEMON_KIND);
 
 	features_save(&daemon->features);
-	state_files_flush();
+	saved_states_flush();
 	if (daemon->ops->upgrade_begins)
 		daemon->ops->upgrade_begins(daemon->arg);
 }
@@ -269,7 +269,10 @@ static int start_serving(struct daemon *daemon)
 		sock_offer_on_successor(daemon->offer, on_upgrade_begins);
 	sock_drop_unclaimed(daemon->socks);
 	admin_set_accepting(daemon->admin, true);
-	process_finish_upgrade(TAKE(daemon->predecessor));
+	if (daemon->predecessor) {
+		process_finish_upgrade(TAKE(daemon->predecessor));
+		saved_states_acquire();
+	}
 	if (daemon->ops->announce)
 		daemon->ops->announce(daemon->arg);
 	skipped_certs_log(false);
@@ -277,6 +280,7 @@ static int start_serving(struct daemon *daemon)
 	reload_start(daemon->reload);
 	disk_call_set_limit(DISK_LIMIT_MS); /* start-up needs its files, however long they take */
 	log_queue_start();
+	daemon->has_served = true;
 	daemon_enter_phase(daemon, DAEMON_SERVING);
 	return 0;
 }
@@ -334,6 +338,10 @@ static int init_process(struct daemon *daemon)
 		reload_use_text(daemon->reload, daemon->start.path, daemon->start.text);
 	if (r == 0)
 		r = conn_counts_new(&daemon->conn_counts);
+	state_dir_set(STATE_DIR_AWAITED);
+	saved_states_start(daemon->start.loop, daemon->conf.state_dir,
+			   daemon->conf.cluster ? daemon->conf.cluster->identity : NULL,
+			   daemon->conf.process->takeover);
 	process_raise_fd_limit();
 	daemon->gauges = (struct metric_source){ .fn = ops->gauges, .arg = daemon->arg };
 	metric_source_add(&daemon->gauges);
@@ -456,6 +464,8 @@ static int daemon_start(struct daemon *daemon)
 	skipped_certs_allow(false);
 	if (r == 0) /* drops privileges and enters the sandbox */
 		r = process_confine(daemon->process, daemon->conf.process, daemon->conf.file);
+	if (r == 0 && !daemon->predecessor)
+		saved_states_acquire();
 	if (r == 0)
 		r = open_features(daemon);
 	if (r == 0 && daemon->ops->prepare)
@@ -513,6 +523,8 @@ void daemon_free(struct daemon *daemon)
 	loop_timer_stop(&daemon->closing_timer);
 	fault_injector_close(daemon->faults);
 	features_save(&daemon->features);
+	if (daemon->has_served)
+		saved_states_flush();
 	features_close(&daemon->features);
 	daemon->ops->stop(daemon->arg);
 	cluster_stop(TAKE(daemon->cluster));

@@ -58,9 +58,10 @@ struct daemon {
 	struct reload *reload;
 	struct sock_registry *socks;
 	struct sock_successor
-		*predecessor;        /* the old process, until this one serves; may be NULL */
-	struct sock_offer *offer;    /* of the sockets, to a new process; may be NULL */
-	bool has_successor;          /* a new process has taken over the sockets and serves */
+		*predecessor;     /* the old process, until this one serves; may be NULL */
+	struct sock_offer *offer; /* of the sockets, to a new process; may be NULL */
+	bool has_successor;       /* a new process has taken over the sockets and serves */
+	bool has_served;
 	bool is_stopping;            /* it has got a stop signal, or restarts */
 	struct admin *admin;         /* NULL after a binary upgrade */
 	struct admin *closing_admin; /* see forwarded_route; NULL: none */

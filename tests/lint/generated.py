@@ -52,6 +52,8 @@ def log_calls() -> Iterator[tuple[str, str, str]]:
     for path in tree.files("*.c", tests=False):
         text = re.sub(r'"\s*\n\s*"', "", pathlib.Path(path).read_text())
         calls = re.findall(rf"\bLOG_(?:LEVEL_)?(ERROR|WARN|INFO|DEBUG)[(,]\s*{EVENT}{ARGUMENTS}", text)
+        calls += [(level, event, f'"msg", {message})')  # struct saved_event
+                  for level, event, message in re.findall(rf'{{\s*LOG_LEVEL_(ERROR|WARN),\s*{EVENT},\s*("(?:\\.|[^"\\])*")', text)]
         calls += [("INFO", event, "") for event in re.findall(rf"\borigin_log\({EVENT}", text)]
         yield from ((event, level.lower(), arguments) for level, event, arguments in calls)
 

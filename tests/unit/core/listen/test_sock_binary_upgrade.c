@@ -130,7 +130,7 @@ static void heir_gets_every_socket_and_its_address(void **state)
 	}
 	assert_false(bench->taken);
 	assert_true(sock_offer_has_successor(bench->offer));
-	sock_successor_ready(heir);
+	sock_successor_ready(heir, 0);
 	LOOP_UNTIL(bench->loop, bench->taken);
 	assert_false(sock_offer_has_successor(bench->offer));
 	sock_drop_unclaimed(bench->fresh);
@@ -150,7 +150,7 @@ static void connection_that_waits_in_the_queue_is_not_lost(void **state)
 	int client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(connect(client, &addr.any, addr.len), 0);
 	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
-	sock_successor_ready(heir);
+	sock_successor_ready(heir, 0);
 	LOOP_UNTIL(bench->loop, bench->taken);
 	sock_offer_close(TAKE(bench->offer));
 	sock_registry_free(TAKE(bench->old));
@@ -198,7 +198,7 @@ static void heir_that_dies_leaves_the_old_one_serving(void **state)
 	char byte;
 	assert_int_equal(recv(fd, &byte, 1, MSG_DONTWAIT), 0); /* it was dropped */
 	close(fd);
-	sock_successor_ready(heir);
+	sock_successor_ready(heir, 0);
 	LOOP_UNTIL(bench->loop, bench->taken);
 }
 
@@ -226,7 +226,7 @@ static void old_one_that_ends_meanwhile_leaves_the_files_of_sockets(void **state
 	assert_int_equal(take_over(bench, &heir), SOCK_INHERITED);
 	sock_offer_close(TAKE(bench->offer));
 	sock_registry_free(TAKE(bench->old));
-	sock_successor_ready(heir);
+	sock_successor_ready(heir, 0);
 	assert_int_equal(stat(path, &st), 0);
 }
 
@@ -260,7 +260,7 @@ static void next_process_offers_at_the_same_path(void **state)
 	assert_int_equal(
 		sock_offer_open(bench->fresh, bench->loop, bench->path, on_taken, &other, &second),
 		0);
-	sock_successor_ready(heir);
+	sock_successor_ready(heir, 0);
 	LOOP_UNTIL(bench->loop, bench->taken);
 	sock_offer_close(TAKE(bench->offer));
 	assert_int_equal(stat(bench->path, &st), 0);
