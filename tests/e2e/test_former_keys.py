@@ -18,7 +18,8 @@ purge: {keep>retention: 2h}
 limits: {request_head>request_header_size: 8KiB, request_fields>request_header_count: 50, lag>max_queue_delay: 2s,
          response_head>response_header_size: 8KiB, response_fields>response_header_count: 60}
 stores: [{name: main, memory: 16MiB}]
-listeners: [{name: web, address: "127.0.0.1:8080"}]
+listeners: [{name: web, address: "127.0.0.1:8080"},
+            {name: secure, address: "127.0.0.1:8443", tls: {certificates: [{acme: web}]}}]
 pools:
   - &pool
     name: app
@@ -30,7 +31,7 @@ pools:
 guards:
   name: login
   access: {name: pit, action: tarpit, clients: 192.0.2.0/24, hold>tarpit_delay: 1s, max_held>tarpit_max_clients: 5}
-  limits: [{name: slow, rate: 1/s, announce>ratelimit_headers: always}]
+  limits: [{name: slow, key: all, rate: 1/s, announce>ratelimit_headers: always}]
   ask>forward_auth: {pool: breaker, path: /verify, when_unheard>on_error: pass}
 services:
   - name: web
