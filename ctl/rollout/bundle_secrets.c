@@ -81,16 +81,6 @@ static const struct bundle_file *find_bundle_ref(const struct bundle *bundle, co
 
 /* ---- a directory ---- */
 
-static const char *find_gtm_without_secrets(const json_t *members)
-{
-	JSON_EACH (member, members) {
-		if (flag_at(member, "managed") && has_text(member, "role", "gtm") &&
-		    !flag_at(member, "supports_secrets"))
-			return string_at(member, "name");
-	}
-	return NULL;
-}
-
 static bool coordinator_holds(const json_t *listing, const struct secret_ref *ref)
 {
 	JSON_EACH (secret, json_object_get(listing, "secrets")) {
@@ -132,19 +122,6 @@ static int add_gtm_file(struct bundle_draft *draft, const struct bundle_file *fi
 		       : COMMAND_OK;
 }
 
-static int add_key_for_old_gtm(struct bundle_draft *draft, const struct bundle_file *file,
-			       const char *old_gtm, bool may_expose)
-{
-	command_warn(draft->ctl,
-		     "%s%s %s the edges, because %s or the coordinator runs release 0.2.0; "
-		     "upgrade or forget those GTMs, %s",
-		     may_expose ? "warning: " : "", file->path,
-		     may_expose ? "also reaches" : "would reach", old_gtm,
-		     may_expose ? "and then replace the key" : "or use --force");
-	bundle_draft_add(draft, *file);
-	return may_expose ? COMMAND_OK : COMMAND_FAILED;
-}
-
 /* A key that the configuration no longer names stays a secret. */
 static bool was_gtm_file(const struct bundle *head, const struct bundle_file *file)
 {
@@ -177,7 +154,6 @@ int bundle_secrets_from_dir(struct rollout_client *client, const struct bundle *
 			scan.unknown_file_at);
 		return COMMAND_CONFIG;
 	}
-	const char *old_gtm = find_gtm_without_secrets(draft.members);
 	for (size_t i = 0; i < head->n_files; i++) {
 		if (secret_ref_of_file(head->files[i].path, head->files[i].content, &ref) &&
 		    !secret_ref_is_file(&ref))
@@ -189,9 +165,7 @@ int bundle_secrets_from_dir(struct rollout_client *client, const struct bundle *
 
 		if (kind == SECRET_FOR_GTMS || (kind == SECRET_NONE && was_gtm_file(head, file))) {
 			listing = listing ? listing : command_try_get(client->ctl, list);
-			status = old_gtm ? add_key_for_old_gtm(&draft, file, old_gtm,
-							       force || !was_gtm_file(head, file))
-					 : add_gtm_file(&draft, file, listing);
+			status = add_gtm_file(&draft, file, listing);
 		} else {
 			bundle_draft_add(&draft, *file);
 		}
