@@ -28,7 +28,6 @@ static const char *const kind_names[N_HEALTH_ROW_KINDS] = {
 	[ROW_STEERED_SERVICE] = "steered_service",
 	[ROW_FAILED_PROBE] = "failed_probe",
 	[ROW_SERVICE_PROBES] = "service_probes",
-	[ROW_PROBES] = "probes",
 };
 
 void health_sample_fini(struct health_sample *sample)
@@ -231,7 +230,7 @@ static bool health_row_parse(json_t *item, struct health_sample *sample)
 		return true;
 	struct health_row *row = health_sample_add(sample, kind, span_str(name));
 	bool ok = row && sample->n_rows > n_rows && strcmp(row->name, name) == 0 &&
-		  (kind >= ROW_PROBES) == (name[0] == '\0') &&
+		  (kind >= ROW_HTTP) == (name[0] == '\0') &&
 		  health_state_parse(health, &row->health) &&
 		  health_state_parse(worst, &row->worst) &&
 		  health_count_parse(json_array_get(item, at++), &row->counts.total);
@@ -240,7 +239,6 @@ static bool health_row_parse(json_t *item, struct health_sample *sample)
 	return ok;
 }
 
-/* Release 0.2.0 does not send it. */
 static void changed_probes_parse(json_t *json, struct changed_probes *probes)
 {
 	const char *text;

@@ -28,11 +28,10 @@ enum health_row_kind {
 	ROW_FAILED_PROBE,    /* a GTM's; named "EDGE SERVICE", or "EDGE " for the default probe */
 	ROW_SERVICE_PROBES,  /* the probes that an edge got for a service; class 0: 5xx */
 	/* These have no name. */
-	ROW_PROBES, /* from edges before 0.4.0: the probes in ROW_HTTP's total */
-	ROW_HTTP,   /* all responses; its failures are only those that no service's row has */
-	ROW_TLS,    /* handshakes with clients; class 0 */
-	ROW_TCP,    /* proxied connections; class 0 */
-	ROW_DNS,    /* all answers */
+	ROW_HTTP, /* all responses; its failures are only those that no service's row has */
+	ROW_TLS,  /* handshakes with clients; class 0 */
+	ROW_TCP,  /* proxied connections; class 0 */
+	ROW_DNS,  /* all answers */
 	N_HEALTH_ROW_KINDS,
 };
 
@@ -79,7 +78,7 @@ struct health_sample {
 	size_t n_rows;
 	struct changed_probes changed_probes;
 	/* A reference: the texts of `status` that a configuration can cause, as {kind: [text]}.
-	 * NULL: unknown, as for releases up to 0.3.0. */
+	 * NULL: unknown. */
 	json_t *problems;
 };
 void health_sample_fini(struct health_sample *sample); /* leaves zeros */

@@ -447,25 +447,17 @@ static bool marks_cover(struct span marks, const struct rollout_entry *entry)
 	return false;
 }
 
-/* Release 0.2.0 stops reading at the first entry whose author has scopes. A plan or a failed
- * rollout must not hide the head from it. A complete one must hide its outdated ancestors. */
-static bool entry_is_packed_last(const struct rollout_entry *entry)
-{
-	return entry->revision.author.scopes[0] && !entry_is_complete(entry);
-}
-
 int rollout_log_pack(const struct rollout_log *log, struct span marks, mono_t now, struct buf *out)
 {
 	Meridian__RolloutEntry entries[ROLLOUT_LOG_MAX_ENTRIES], *list[ROLLOUT_LOG_MAX_ENTRIES];
 	Meridian__RolloutLog message = MERIDIAN__ROLLOUT_LOG__INIT;
 
 	message.entries = list;
-	for (size_t i = 0; i < 2 * log->n_entries; i++) {
-		const struct rollout_entry *from =
-			log->entries[i < log->n_entries ? i : i - log->n_entries];
+	for (size_t i = 0; i < log->n_entries; i++) {
+		const struct rollout_entry *from = log->entries[i];
 		Meridian__RolloutEntry *to = &entries[message.n_entries];
 
-		if (entry_is_packed_last(from) != (i >= log->n_entries) || marks_cover(marks, from))
+		if (marks_cover(marks, from))
 			continue;
 		meridian__rollout_entry__init(to);
 		to->revision = pb_borrow(buf_span(&from->signed_revision));

@@ -14,7 +14,7 @@ enum {
 	CANNOT_LOAD_HEAD = 4,
 	IS_GTM = 8,
 	ON_TRIAL = 16,
-	KNOWS_SCOPES = 32,
+	KNOWS_SCOPES = 32, /* always set: without it, release 0.4.0 refuses keys with scopes */
 	PREDICTS_LOSS = 64,
 	CHANGING = 128,
 };
@@ -63,8 +63,7 @@ struct span rollout_record_pack(const struct rollout_record *record, uint8_t *at
 				 (record->predicts_loss ? PREDICTS_LOSS : 0u) |
 				 (record->is_changing ? CHANGING : 0u) |
 				 (record->is_gtm ? IS_GTM : 0u) |
-				 (record->is_on_trial ? ON_TRIAL : 0u) |
-				 (record->refuses_scopes ? 0u : KNOWS_SCOPES),
+				 (record->is_on_trial ? ON_TRIAL : 0u) | KNOWS_SCOPES,
 			 1);
 	MUST(end - at == RECORD_BYTES);
 	return span_of(at, RECORD_BYTES);
@@ -92,23 +91,7 @@ bool rollout_record_read(const struct view_member *member, struct rollout_record
 	ret_record->is_changing = flags & CHANGING;
 	ret_record->is_gtm = flags & IS_GTM;
 	ret_record->is_on_trial = flags & ON_TRIAL;
-	ret_record->refuses_scopes = !(flags & KNOWS_SCOPES);
 	return true;
-}
-
-/* The member cache has no records, only versions. Those of releases up to 0.2.0 lack the commit. */
-const struct view_member *rollout_record_find_refuser(const struct view *view)
-{
-	for (size_t i = 0; i < view->n_members; i++) {
-		const struct view_member *member = &view->members[i];
-		struct rollout_record record;
-
-		if (rollout_record_read(member, &record)
-			    ? record.refuses_scopes
-			    : member->is_cached && member->version && !strchr(member->version, '+'))
-			return member;
-	}
-	return NULL;
 }
 
 bool rollout_record_offers(const struct rollout_record *record, uint64_t bundle)

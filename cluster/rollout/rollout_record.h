@@ -31,22 +31,18 @@ struct rollout_record {
 	bool is_catching_up;                     /* it stays out of DNS meanwhile */
 	bool needs_restart;                      /* a changed key waits for a new process */
 	bool cannot_load_head;
-	/* The attempt would lose real traffic. If that forbids it, `result` is RESULT_INVALID,
-	 * which also stops a coordinator of release 0.2.0. It stays RESULT_CHECKED if a change of
-	 * the edges could prevent the loss. */
+	/* The attempt would lose real traffic. If that forbids it, `result` is RESULT_INVALID. It
+	 * stays RESULT_CHECKED if a change of the edges could prevent the loss. */
 	bool predicts_loss;
 	/* What it serves may yet differ from `running`: it has not seen the end of `attempt`, or a
-	 * load has not reached all workers. Releases up to 0.3.0 never set it. */
+	 * load has not reached all workers. */
 	bool is_changing;
 	bool is_gtm;
-	bool is_on_trial;    /* `running` is newer than the head */
-	bool refuses_scopes; /* release 0.2.0 cannot verify a revision whose author has scopes */
+	bool is_on_trial; /* `running` is newer than the head */
 };
 
 /* Writes at most SUMMARY_RECORD_MAX_BYTES to `at`. */
 struct span rollout_record_pack(const struct rollout_record *record, uint8_t *at);
 /* False if the member has no valid record. It allocates nothing. */
 bool rollout_record_read(const struct view_member *member, struct rollout_record *ret_record);
-/* A member that has, or may have, `refuses_scopes`, even if it is down. NULL: none. */
-const struct view_member *rollout_record_find_refuser(const struct view *view);
 bool rollout_record_offers(const struct rollout_record *record, uint64_t bundle);

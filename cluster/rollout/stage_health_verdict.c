@@ -452,8 +452,7 @@ static enum stage_verdict judge_outcomes(const struct judged_group *group,
 		return STAGE_NOT_WORSE;
 	const struct row_counts all = gather_service_counts(group, ROW_SERVICE, *row, *service);
 	struct row_counts counts = gather_service_counts(group, ROW_OUTCOMES, *row, *service);
-	/* Edges of release 0.2.0 report no samples, nor do those that forward all their requests.
-	 */
+	/* Edges that forward all their requests report no samples. */
 	uint64_t n_peer_errors = all.peers.failed[FAILED_5XX] + all.peers.failed[FAILED_RESCUED];
 	if (!counts.peers.total && n_peer_errors) {
 		counts.peers.total = all.peers.total;
@@ -847,7 +846,7 @@ int stage_health_baseline(const struct health_sample *oldest, const struct healt
 
 void stage_totals_add(struct stage_totals *totals, const struct health_sample *period)
 {
-	uint64_t n = 0, n_probes = 0, n_errors = 0, n_estimated = 0, n_sampled = 0;
+	uint64_t n = 0, n_errors = 0, n_estimated = 0, n_sampled = 0;
 
 	for (size_t i = 0; i < period->n_rows; i++) {
 		const struct health_row *row = &period->rows[i];
@@ -855,7 +854,6 @@ void stage_totals_add(struct stage_totals *totals, const struct health_sample *p
 		if (row->kind == ROW_ZONE || row->kind == ROW_TLS)
 			continue;
 		n += row->kind >= ROW_HTTP ? row->counts.total : 0;
-		n_probes += row->kind == ROW_PROBES ? row->counts.total : 0;
 		if (row->kind == ROW_OUTCOMES) {
 			n_sampled += row->counts.total;
 			n_estimated += row->counts.failed[N_ESTIMATED];
@@ -865,7 +863,6 @@ void stage_totals_add(struct stage_totals *totals, const struct health_sample *p
 				n_errors += row->counts.failed[k];
 		}
 	}
-	n -= MIN(n, n_probes);
 	n = MAX(n, n_sampled); /* a request that hangs has no response */
 	uint64_t n_failures = MAX(n_errors, n_estimated);
 	totals->n_requests += n;

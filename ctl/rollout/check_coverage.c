@@ -1,35 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * check_coverage: the coordinator reports `runs_checks` for itself and for each managed member.
+ * check_coverage: a check runs only on the members that the revision changes.
  */
 #include "ctl/rollout/check_coverage.h"
 
 #include "daemon/rollout/rollout_yaml.h"
-
-int check_coverage_require(const struct rollout_client *client, const struct conf *conf)
-{
-	if (!conf)
-		return COMMAND_OK;
-	const struct rollout_settings *settings = conf_root(conf);
-	const char *old = flag_at(client->state, "runs_checks") ? NULL : client->coordinator;
-
-	JSON_EACH (member, json_object_get(client->state, "members")) {
-		enum member_role role = has_text(member, "role", "gtm") ? ROLE_GTM : ROLE_EDGE;
-
-		if (!old && member_takes_part(member) &&
-		    json_is_false(json_object_get(member, "runs_checks")) &&
-		    check_list_applies_in(rollout_yaml_checks(conf, role),
-					  string_at(member, "region")))
-			old = string_at(member, "name");
-	}
-	if (!old || settings->requests.n + settings->queries.n == 0)
-		return COMMAND_OK;
-	command_warn(client->ctl,
-		     "%s runs release 0.2.0, which would ignore the checks in rollout.yaml; "
-		     "nothing has changed. Upgrade it, remove the checks, or use --force",
-		     old);
-	return COMMAND_FAILED;
-}
 
 static bool region_has_role(const json_t *members, const char *region, const char *role)
 {

@@ -14,8 +14,6 @@ struct effects_role {
 	const char *name, *label, *unit, *not_evaluated;
 };
 
-static const char older_keys[] = "caching, timeouts, capacity, CAA and other keys (older release)";
-
 static const char *why_unpredicted(const json_t *check)
 {
 	if (json_object_get(check, "reason"))
@@ -27,7 +25,7 @@ static const char *why_unpredicted(const json_t *check)
 	if (!flag_at(check, "reported"))
 		return "no response within 10 s";
 	/* A failed load replaces the report of the check. */
-	return json_object_get(check, "changes") ? "older release" : "cannot load the revision";
+	return "cannot load the revision";
 }
 
 static void check_all_caa(const json_t *checks)
@@ -38,32 +36,15 @@ static void check_all_caa(const json_t *checks)
 
 		JSON_EACH (gtm, has_text(edge, "role", "edge") ? checks : NULL) {
 			json_t *theirs = json_object_get(gtm, "prediction");
-			const json_t *records = json_object_get(theirs, "caa");
 
-			if (!records)
+			if (!json_object_get(theirs, "caa"))
 				continue;
 			has_gtm = true;
 			caa_check(report, theirs);
-			if (report && !json_object_get(report, "not_evaluated") &&
-			    !json_equal(records, json_object_get(theirs, "caa_before")))
-				prediction_append(
-					theirs, EFFECT_UNKNOWN,
-					"could not evaluate CAA records for %s: older release",
-					string_at(edge, "name"));
 		}
 		if (!has_gtm)
 			caa_check(report, NULL);
 	}
-}
-
-static void add_unevaluated_keys(json_t *findings, const json_t *report, const char *member)
-{
-	const json_t *keys = json_object_get(report, "not_evaluated");
-
-	if (!keys)
-		check_report_add_finding(findings, older_keys, member);
-	JSON_EACH (key, keys)
-		check_report_add_finding(findings, json_string_value(key) ?: "", member);
 }
 
 /* NULL: the revision changes no member of the role. */
@@ -83,7 +64,8 @@ static json_t *sum_predictions(const json_t *checks, const struct effects_role *
 		is_changed |= has_text(check, "result", "changes");
 		if (report) {
 			prediction_merge(&sum, report, name);
-			add_unevaluated_keys(keys, report, name);
+			JSON_EACH (key, json_object_get(report, "not_evaluated"))
+				check_report_add_finding(keys, json_string_value(key) ?: "", name);
 			json_array_append_new(members, json_string(name));
 		} else if (!has_text(check, "result", "unchanged")) {
 			check_report_add_finding(missing, why_unpredicted(check), name);
@@ -126,8 +108,7 @@ static void print_effects(struct buf *out, const json_t *sum, const struct effec
 	buf_add_str(out, "  not evaluated:");
 	JSON_EACH (key, json_object_get(sum, "not_evaluated")) {
 		text_add_after(out, " ", string_at(key, "text"));
-		if (json_array_size(json_object_get(key, "members")) < n_members ||
-		    has_text(key, "text", older_keys))
+		if (json_array_size(json_object_get(key, "members")) < n_members)
 			check_report_print_members(out, json_object_get(key, "members"));
 		buf_add_byte(out, ',');
 	}

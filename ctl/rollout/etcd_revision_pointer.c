@@ -303,7 +303,7 @@ static int fail_without_etcd(const struct revision_pointer *pointer, struct ctl 
 			     pointer->conf->endpoints[pointer->endpoint],
 			     pointer->user ? "the user " : "", pointer->user ?: "anonymous",
 			     pointer->conf->key, error, etcd_denial_remedy(error));
-		return COMMAND_UNREACHABLE; /* as in release 0.2.0 */
+		return COMMAND_UNREACHABLE;
 	}
 	command_warn(ctl,
 		     "cannot use etcd at %s: %s; nothing has changed. Check etcd, and the `etcd` "

@@ -375,9 +375,7 @@ static int submit_change(struct change *change)
 	const struct submission submission = { &change->revision,
 					       change->saved_revision.len ? NULL : change->key,
 					       change->saved_revision, &pointer };
-	int status = check_coverage_require(change->client, change_checks(change));
-	if (status == COMMAND_OK)
-		status = revision_submit(change->client, &submission);
+	int status = revision_submit(change->client, &submission);
 	temp_tree_remove(&change->file.tree); /* an interrupted wait then leaves no files */
 	return status;
 }
@@ -455,8 +453,6 @@ static int run_plan(struct change *change)
 
 	buf_init(&saved, REVISION_MAX_BYTES);
 	int status = prepare_from_dir(change);
-	if (status == COMMAND_OK)
-		status = check_coverage_require(client, change_checks(change));
 	if (status != COMMAND_OK)
 		return status;
 	show_diff_from_head(change);

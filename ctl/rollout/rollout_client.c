@@ -147,10 +147,6 @@ int rollout_client_connect(struct rollout_client *client, const char *path, bool
 			     string_at(client->state, "member"));
 		return COMMAND_OK;
 	}
-	if (answer.status == 404 && !req.at && !client->ctl->api.at)
-		return command_fail(client->ctl, COMMAND_FAILED,
-				    "%s: this member's release has no rollouts; upgrade it",
-				    api_address(&client->ctl->api));
 	return answer.r < 0 ? command_failure(client->ctl, &req, &answer)
 			    : explain_no_coordinator(client);
 }

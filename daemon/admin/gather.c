@@ -159,12 +159,8 @@ static void on_gather_part(const struct rpc_response *response, void *arg)
 	char error[160];
 
 	call->call = NULL;
-	if (response->status == 404)
-		gather_miss(gather, call->member, call->region,
-			    "it runs a release before 0.4.0; upgrade it");
-	else
-		gather_add(gather, call->member, call->region,
-			   json_from(response->body, MAX_PART_BYTES, error, sizeof(error)));
+	gather_add(gather, call->member, call->region,
+		   json_from(response->body, MAX_PART_BYTES, error, sizeof(error)));
 	if (--gather->n_pending == 0)
 		on_gather_timer(gather);
 }

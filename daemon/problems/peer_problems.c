@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "cluster/records/config_record.h"
-#include "daemon/problems/cluster_problems.h"
 #include "daemon/problems/own_problems.h"
 
 enum { MAX_RESPONSE_BYTES = 256 << 10, MAX_LINES = 4096, RETRY_MS = 2000 };
@@ -174,19 +173,6 @@ bool peer_problems_fetch(struct peer_problems *peers, const struct view *view)
 
 /* ---- reporting ---- */
 
-static void peer_problems_report_old(const struct view_member *member, struct problem_list *list)
-{
-	struct config_record record;
-
-	problem_list_about(list, member->name);
-	problem_add(list, PROBLEM_INFO, "incomplete",
-		    "The problems of {member} are unknown: it has just joined, or it or its "
-		    "gateways run a release before 0.3.0");
-	if (config_record_read(member, &record))
-		cluster_problems_add_reload(list, record.flags & CONFIG_RELOAD_FAILED,
-					    record.flags & CONFIG_RESTART_NEEDED);
-}
-
 void peer_problems_report(struct peer_problems *peers, const struct view *view,
 			  struct problem_list *list)
 {
@@ -197,7 +183,9 @@ void peer_problems_report(struct peer_problems *peers, const struct view *view,
 	for (const struct peer_row *run = rows; run && run->member; run += n) {
 		n = run->digest ? peer_run_length(run) : 1;
 		if (!run->digest) {
-			peer_problems_report_old(run->member, list);
+			problem_list_about(list, run->member->name);
+			problem_add(list, PROBLEM_INFO, "incomplete",
+				    "The problems of {member} are unknown: it has just joined");
 			continue;
 		}
 		const struct peer_list *entry = peer_list_find(peers, run->digest);

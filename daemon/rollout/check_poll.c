@@ -72,8 +72,7 @@ static void poll_checked_member(struct check_poll *poll, struct checked_member *
 	else if (mono_diff_ms(now, member->heard_at) > MAX_SILENCE_MS ||
 		 mono_diff_ms(now, member->began_at) > member->budget_ms + MAX_SILENCE_MS)
 		snprintf(poll->result.failure, sizeof(poll->result.failure),
-			 "%s reported no result for the checks in rollout.yaml; it is unreachable, "
-			 "or runs release 0.2.0",
+			 "%s reported no result for the checks in rollout.yaml; it is unreachable",
 			 member->name);
 	else if (!member->call) /* after an error, the next step tries again */
 		(void)rpc_call_start(poll->env->rpc, &request, on_check_round_polled, member,

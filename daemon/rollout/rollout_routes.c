@@ -87,11 +87,8 @@ static json_t *rollout_member_json(const struct view_member *member)
 		json_object_set_new(json, "predicts_loss", json_true());
 	if (is_managed && record.is_changing)
 		json_object_set_new(json, "changing", json_true());
-	if (is_managed) /* checks and scopes came in the same release */
-		json_object_set_new(json, "runs_checks", json_boolean(!record.refuses_scopes));
-	/* Release 0.2.0 reports this version too. */
-	json_object_set_new(json, "supports_secrets",
-			    json_boolean(!span_eq(span_str(member->version), SPAN_LIT("0.1.0"))));
+	/* Without it, meridianctl 0.4.0 sends TSIG keys to the edges. */
+	json_object_set_new(json, "supports_secrets", json_true());
 	return json;
 }
 
@@ -199,6 +196,7 @@ static json_t *rollout_state_json(const struct rollout *rollout, bool with_histo
 			"latest", rollout_entry_json(rollout, latest), "conflicts", conflicts,
 			"next", next_revision_json(rollout), "history", history, "progress",
 			rollout->coordinator ? coordinator_json(rollout->coordinator) : NULL));
+	/* Without it, meridianctl 0.4.0 refuses a rollout.yaml that has checks. */
 	json_object_set_new(json, "runs_checks", json_true());
 	return json;
 }
@@ -257,21 +255,6 @@ static bool check_author(const struct rollout *rollout, struct admin_request *re
 		return refuse_request(request, 403, "the key of operator %s has expired",
 				      revision->author.name);
 	return true;
-}
-
-/* Even with --force: such a member would never load the revision, or take part in a later one. */
-static bool check_scopes_known(const struct rollout *rollout, struct admin_request *request,
-			       const struct revision *revision)
-{
-	const struct view_member *old = rollout_record_find_refuser(*rollout->env->view);
-
-	if (!old || !revision->author.scopes[0])
-		return true;
-	return refuse_request(
-		request, 403,
-		"%s runs an older release, which accepts revisions only from a key with the scope "
-		"admin; use such a key, or upgrade or forget that member",
-		old->name);
 }
 
 static bool check_chain(const struct rollout *rollout, struct admin_request *request,
@@ -391,7 +374,6 @@ static void submit_revision(struct rollout *rollout, struct admin_request *reque
 			   check_author(rollout, request, &revision) &&
 			   check_chain(rollout, request, &revision) &&
 			   check_reach(rollout, request, &revision) &&
-			   check_scopes_known(rollout, request, &revision) &&
 			   check_recipient(rollout, request, &revision);
 	request->skips_audit = revision.plan_serial != 0 || request->status == 503;
 	if (!is_accepted)

@@ -38,7 +38,7 @@ struct polled_member {
 	struct rpc_call *call; /* NULL: none is pending */
 	mono_t polled_at;
 	bool has_final_answer; /* to a poll after the wait */
-	bool has_new_process;  /* an older release hands it no baseline, so `before` stays */
+	bool has_new_process;  /* it may have lost its baseline, so `before` stays */
 	unsigned n_silent_rounds, n_answers;
 	struct health_sample first, before, during;
 	struct health_sample earlier, next_earlier; /* former values of `during` */

@@ -5,7 +5,7 @@
 
 static void the_layout_is_fixed_and_may_grow(void **state)
 {
-	static const char wire[] = "DIGEST..RUNNING.\0\0\1\2ATTEMPT.\4BUNDLE.1BUNDLE.2\5later";
+	static const char wire[] = "DIGEST..RUNNING.\0\0\1\2ATTEMPT.\4BUNDLE.1BUNDLE.2\45later";
 	struct view_member member = { .records[RECORD_ROLLOUT] = SPAN_LIT(wire) };
 	uint8_t bytes[SUMMARY_RECORD_MAX_BYTES];
 	struct rollout_record record;
