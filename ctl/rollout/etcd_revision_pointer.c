@@ -11,47 +11,69 @@
 
 enum { ETCD_TIMEOUT_MS = 5000, ETCD_MAX_RESPONSE_BYTES = 64 << 10, ETCD_MAX_LOGINS = 3 };
 
+/* The gateway's `code`. etcd has executed no request that fails with one of these. */
+enum {
+	GRPC_INVALID_ARGUMENT = 3, /* a wrong password, or a token that is missing or outdated */
+	GRPC_PERMISSION_DENIED = 7,
+	GRPC_FAILED_PRECONDITION = 9, /* of a login: authentication is not enabled */
+	GRPC_UNAUTHENTICATED = 16,
+};
+
+struct etcd_error {
+	long long code;     /* 0: none */
+	const char *remedy; /* NULL unless etcd has denied access */
+	char text[API_ERROR_MAX];
+};
+
 struct pointer_call {
 	struct loop *loop;
+	bool has_certificate;
 	json_t *json; /* NULL: it failed */
-	char error[API_ERROR_MAX];
+	struct etcd_error *error;
 };
 
 static void on_pointer_response(const struct http_call_response *response, void *arg)
 {
 	struct pointer_call *call = arg;
+	struct etcd_error *error = call->error;
 	char why[160];
 	CLEANUP(json_drop)
 	json_t *json = json_from(response->body, ETCD_MAX_RESPONSE_BYTES, why, sizeof(why));
 
-	if (response->r < 0)
-		snprintf(call->error, sizeof(call->error), "%.400s",
+	if (response->r < 0) {
+		snprintf(error->text, sizeof(error->text), "%.400s",
 			 response->error ? response->error : err_text(response->r));
-	else if (response->status == 200 && json_object_get(json, "header"))
+	} else if (response->status == 200 && json_object_get(json, "header")) {
 		call->json = TAKE(json);
-	else if (span_starts(response->body, SPAN_LIT("CommonName")))
-		snprintf(call->error, sizeof(call->error),
-			 "the client certificate has a common name");
-	else
-		snprintf(call->error, sizeof(call->error), "status %ld: %.400s", response->status,
+	} else if (response->status == 400 && !json && call->has_certificate) {
+		snprintf(error->text, sizeof(error->text),
+			 "status 400: the client certificate probably has a common name");
+		error->remedy =
+			"With authentication, etcd's JSON gateway needs a certificate without one";
+	} else {
+		error->code = number_at(json, "code");
+		snprintf(error->text, sizeof(error->text), "status %ld: %.400s", response->status,
 			 json_object_get(json, "message")
 				 ? string_at(json, "message")
 				 : "not the JSON gateway of etcd 3.4 or later");
+	}
 	loop_stop(call->loop);
 }
 
 /* Blocks. `header` may be NULL. The caller owns the result. NULL: `reterr` has the cause. */
 static json_t *send_to_etcd(const struct revision_pointer *pointer, const char *method,
-			    const char *header, const json_t *body, char reterr[API_ERROR_MAX])
+			    const char *header, const json_t *body, struct etcd_error *reterr)
 {
 	const struct pointer_conf *conf = pointer->conf;
 	struct span base = span_str(conf->endpoints[pointer->endpoint]);
-	struct pointer_call call = { .json = NULL };
+	struct pointer_call call = { .has_certificate = conf->certificate != NULL,
+				     .error = reterr };
 	struct http_client *client = NULL;
 	struct http_call *pending;
 	const char *const headers[] = { header, NULL };
 	CLEANUP(secret_buf_fini) struct buf url, text;
 
+	*reterr = (struct etcd_error){ .code = 0 };
 	buf_init(&url, COMMAND_MAX_PATH_BYTES);
 	buf_init(&text, ETCD_MAX_RESPONSE_BYTES);
 	base.len -= span_ends(base, SPAN_LIT("/"));
@@ -76,13 +98,14 @@ static json_t *send_to_etcd(const struct revision_pointer *pointer, const char *
 	if (client)
 		http_client_free(client);
 	loop_free(call.loop);
-	snprintf(reterr, API_ERROR_MAX, "%.500s", r < 0 ? err_text(r) : call.error);
+	if (r < 0)
+		snprintf(reterr->text, sizeof(reterr->text), "%.400s", err_text(r));
 	return call.json;
 }
 
 /* Leaves `header` empty if etcd needs no login, so that a user can be set before it does. */
 static bool log_in_to_etcd(const struct revision_pointer *pointer, struct buf *header,
-			   char reterr[API_ERROR_MAX])
+			   struct etcd_error *reterr)
 {
 	CLEANUP(json_drop)
 	json_t *login =
@@ -93,13 +116,15 @@ static bool log_in_to_etcd(const struct revision_pointer *pointer, struct buf *h
 	buf_reset(header);
 	if (response)
 		text_add_after(header, "Authorization: ", string_at(response, "token"));
-	return response || strstr(reterr, "authentication is not enabled");
+	if (reterr->code == GRPC_INVALID_ARGUMENT)
+		reterr->remedy = "The password is wrong, or etcd has no such user";
+	return response || reterr->code == GRPC_FAILED_PRECONDITION;
 }
 
 /* Each request has its own login, because a token can expire or be unknown to the next endpoint.
  * etcd has not executed a request whose token it rejects, so that one is safe to repeat. */
 static json_t *post_to_etcd(const struct revision_pointer *pointer, const char *method,
-			    const json_t *body, char reterr[API_ERROR_MAX])
+			    const json_t *body, struct etcd_error *reterr)
 {
 	CLEANUP(secret_buf_fini) struct buf header;
 
@@ -109,36 +134,29 @@ static json_t *post_to_etcd(const struct revision_pointer *pointer, const char *
 			return NULL;
 		json_t *response = send_to_etcd(
 			pointer, method, header.len ? buf_text(&header) : NULL, body, reterr);
-		if (response ||
-		    !(strstr(reterr, "invalid auth token") || strstr(reterr, " is old")))
+		if (reterr->code == GRPC_PERMISSION_DENIED)
+			reterr->remedy =
+				"Grant one of the user's roles readwrite permission on that key";
+		if (reterr->code != GRPC_UNAUTHENTICATED && reterr->code != GRPC_INVALID_ARGUMENT)
 			return response;
+		if (!pointer->user) {
+			reterr->remedy =
+				"etcd requires a login: set `etcd.user` and `etcd.password_file` "
+				"in "
+				"rollout.yaml, or MERIDIAN_ETCD_USER and MERIDIAN_ETCD_PASSWORD";
+			return NULL;
+		}
 	}
-	return NULL;
-}
-
-/* NULL unless etcd has denied access. etcd's own client also tells these errors by their text. */
-static const char *etcd_denial_remedy(const char *error)
-{
-	if (strstr(error, "user name is empty"))
-		return "etcd requires a login: set `etcd.user` and `etcd.password_file` in "
-		       "rollout.yaml, or MERIDIAN_ETCD_USER and MERIDIAN_ETCD_PASSWORD";
-	if (strstr(error, "authentication failed"))
-		return "The password is wrong, or etcd has no such user";
-	if (strstr(error, "etcdserver: permission denied"))
-		return "Grant one of the user's roles readwrite permission on that key";
-	if (strstr(error, "has a common name"))
-		return "With authentication, etcd's JSON gateway needs a certificate without one";
 	return NULL;
 }
 
 /* For requests that are safe to repeat. */
 static json_t *post_to_any_etcd(struct revision_pointer *pointer, const char *method,
-				const json_t *body, char reterr[API_ERROR_MAX])
+				const json_t *body, struct etcd_error *reterr)
 {
 	json_t *response = post_to_etcd(pointer, method, body, reterr);
 
-	for (size_t i = 1;
-	     !response && !etcd_denial_remedy(reterr) && i < pointer->conf->n_endpoints; i++) {
+	for (size_t i = 1; !response && !reterr->remedy && i < pointer->conf->n_endpoints; i++) {
 		pointer->endpoint = (pointer->endpoint + 1) % pointer->conf->n_endpoints;
 		response = post_to_etcd(pointer, method, body, reterr);
 	}
@@ -226,7 +244,7 @@ static json_t *pointer_transaction(const struct pointer_conf *conf, json_t *comp
 
 void revision_pointer_release(struct revision_pointer *pointer, struct ctl *ctl)
 {
-	char error[API_ERROR_MAX];
+	struct etcd_error error;
 
 	if (!pointer->conf->set)
 		return;
@@ -234,13 +252,13 @@ void revision_pointer_release(struct revision_pointer *pointer, struct ctl *ctl)
 		json_pack("{s:s, s:o}", "target", "VALUE", "value", base64_json(pointer->claimed));
 	CLEANUP(json_drop)
 	json_t *body = pointer_transaction(pointer->conf, compare, pointer->previous);
-	CLEANUP(json_drop) json_t *response = post_to_any_etcd(pointer, "kv/txn", body, error);
+	CLEANUP(json_drop) json_t *response = post_to_any_etcd(pointer, "kv/txn", body, &error);
 	if (!response)
 		command_warn(
 			ctl,
 			"warning: cannot move the pointer in etcd back: %s; the next rollout may "
 			"need --reset-pointer",
-			error);
+			error.text);
 }
 
 /* Sets `previous`, and returns the ID. 0: the value is not an ID. */
@@ -295,27 +313,27 @@ static int check_pointer_target(struct revision_pointer *pointer, struct rollout
 }
 
 static int fail_without_etcd(const struct revision_pointer *pointer, struct ctl *ctl,
-			     const char *error)
+			     const struct etcd_error *error)
 {
-	if (etcd_denial_remedy(error)) {
+	if (error->remedy) {
 		command_warn(ctl,
 			     "etcd at %s denies %s%s access to %s (%s); nothing has changed. %s",
 			     pointer->conf->endpoints[pointer->endpoint],
 			     pointer->user ? "the user " : "", pointer->user ?: "anonymous",
-			     pointer->conf->key, error, etcd_denial_remedy(error));
+			     pointer->conf->key, error->text, error->remedy);
 		return COMMAND_UNREACHABLE;
 	}
 	command_warn(ctl,
 		     "cannot use etcd at %s: %s; nothing has changed. Check etcd, and the `etcd` "
 		     "section of rollout.yaml",
-		     pointer->conf->endpoints[pointer->endpoint], error);
+		     pointer->conf->endpoints[pointer->endpoint], error->text);
 	return COMMAND_UNREACHABLE;
 }
 
 int revision_pointer_claim(struct revision_pointer *pointer, struct rollout_client *client,
 			   uint64_t id)
 {
-	char error[API_ERROR_MAX];
+	struct etcd_error error;
 
 	if (!pointer->conf->set)
 		return COMMAND_OK;
@@ -324,9 +342,9 @@ int revision_pointer_claim(struct revision_pointer *pointer, struct rollout_clie
 		return status;
 	CLEANUP(json_drop)
 	json_t *query = json_pack("{s:o}", "key", base64_json(pointer->conf->key));
-	CLEANUP(json_drop) json_t *range = post_to_any_etcd(pointer, "kv/range", query, error);
+	CLEANUP(json_drop) json_t *range = post_to_any_etcd(pointer, "kv/range", query, &error);
 	if (!range)
-		return fail_without_etcd(pointer, client->ctl, error);
+		return fail_without_etcd(pointer, client->ctl, &error);
 	const json_t *pair = json_array_get(json_object_get(range, "kvs"), 0);
 	pointer->previous[0] = '\0';
 	status = pair ? check_pointer_target(pointer, client, pair) : COMMAND_OK;
@@ -337,10 +355,10 @@ int revision_pointer_claim(struct revision_pointer *pointer, struct rollout_clie
 				    pair ? string_at(pair, "mod_revision") : "0");
 	CLEANUP(json_drop)
 	json_t *claim = pointer_transaction(pointer->conf, compare, pointer->claimed);
-	CLEANUP(json_drop) json_t *response = post_to_etcd(pointer, "kv/txn", claim, error);
+	CLEANUP(json_drop) json_t *response = post_to_etcd(pointer, "kv/txn", claim, &error);
 	if (!response) {
-		status = fail_without_etcd(pointer, client->ctl, error);
-		if (!etcd_denial_remedy(error)) /* etcd may have committed it */
+		status = fail_without_etcd(pointer, client->ctl, &error);
+		if (!error.remedy) /* etcd may have committed it */
 			revision_pointer_release(pointer, client->ctl);
 		return status;
 	}

@@ -193,6 +193,21 @@ def test_a_failed_login_names_its_cause(cluster, guarded, change, status, error)
     assert error in output and "hunter2" not in output and "--reset-pointer" not in output
 
 
+def test_a_client_certificate_with_a_common_name_is_explained(cluster, tmp_path):
+    etcd, files, port = Etcd(tmp_path / "etcd"), cluster.authority.issue("localhost"), free_port()
+    etcd.flags = [f"--listen-client-urls={etcd.url},https://127.0.0.1:{port}", "--client-cert-auth",
+                  f"--trusted-ca-file={cluster.authority.ca}", f"--cert-file={files['certificate']}", f"--key-file={files['key']}"]
+    cluster.files["rollout.yaml"]["etcd"] = {"endpoints": [f"https://localhost:{port}"], "ca": str(cluster.authority.ca),
+                                             "certificate": files["certificate"], "client_key": files["key"]}
+    cluster.set_version("common name")
+    try:
+        etcd.start().ctl("user", "add", "root:root")
+        etcd.ctl("auth", "enable")
+        assert "needs a certificate without one" in cluster.apply(status=69)
+    finally:
+        etcd.kill()
+
+
 def test_a_rejected_token_is_replaced_and_the_environment_overrides_the_revision(cluster, guarded, monkeypatch):
     relay = Origin("relay")
 
