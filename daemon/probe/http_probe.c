@@ -90,6 +90,7 @@ static void on_probe_response(const struct http_call_response *response, void *a
 	struct http_probe_result result = classify_probe_response(attempt, response);
 
 	attempt->fetch = NULL;
+	result.status = response->status;
 	if (probe->result.outcome < result.outcome)
 		result = probe->result;
 	probe->result = result;

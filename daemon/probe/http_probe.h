@@ -21,6 +21,7 @@ enum { HTTP_PROBE_REASON_MAX = 160 };
 struct http_probe_result {
 	enum probe_outcome outcome;
 	enum reach_outcome detail;          /* REACH_NO_ROUTE comes with PROBE_INCONCLUSIVE */
+	long status;                        /* with REACH_BAD_STATUS */
 	struct addr addr;                   /* the address that gave the outcome */
 	char reason[HTTP_PROBE_REASON_MAX]; /* printable; "" on success */
 };

@@ -186,7 +186,7 @@ static bool edge_fails_test(struct address_test *test, const struct view_member 
 			continue;
 		struct http_probe_result result =
 			run_test(test, &(struct reach_check){ .http = &request }, &target, header);
-		bool lacks_host = strcmp(result.reason, "status 421") == 0;
+		bool lacks_host = result.status == 421;
 
 		if (result.outcome == PROBE_PASSED || result.detail == REACH_TIMEOUT)
 			return false;
