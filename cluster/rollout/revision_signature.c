@@ -182,6 +182,7 @@ int rollout_status_sign(const struct rollout_status *status, const struct revisi
 	body.stages = pb_borrow(
 		span_first(span_str(status->stages), ROLLOUT_STAGES_MAX - body.reason.len));
 	body.has_stages = body.stages.len > 0;
+	body.has_is_invalid = body.is_invalid = status->is_invalid;
 	return err_pass(sign_message(&body.base, coordinator, status_domain, out));
 }
 
@@ -206,7 +207,8 @@ bool rollout_status_open(const struct revision *revision, struct span bytes,
 		return false;
 	*ret_status = (struct rollout_status){ .step = body->step,
 					       .phase = (enum rollout_phase)body->phase,
-					       .at_s = body->at_s };
+					       .at_s = body->at_s,
+					       .is_invalid = body->is_invalid };
 	return pb_read_id(body->member, &ret_status->member) &&
 	       pb_read_text(body->member_name, ret_status->member_name,
 			    sizeof(ret_status->member_name)) &&

@@ -78,6 +78,7 @@ struct rollout_status {
 	char region[CERTIFICATE_NAME_MAX]; /* the canary's */
 	char reason[ROLLOUT_REASON_MAX];   /* for a final phase; printable ASCII */
 	char stages[ROLLOUT_STAGES_MAX];   /* see stage_summary.h */
+	bool is_invalid; /* it was refused because a member rejects the configuration */
 };
 
 /* Appends the signed status. Errors: -ENOMEM, -EIO. */

@@ -92,7 +92,7 @@ static bool is_error_count(const char *line)
 }
 
 /* A release cannot tell a later release's key from a misspelt one. */
-static void explain_unknown_key(struct rollout_client *client, const char *name)
+static void explain_earlier_release(struct rollout_client *client, const char *name)
 {
 	CLEANUP(json_drop)
 	json_t *status = command_try_get(
@@ -103,11 +103,12 @@ static void explain_unknown_key(struct rollout_client *client, const char *name)
 
 		if (has_text(member, "name", name) && version[0] &&
 		    strverscmp(version, MERIDIAN_VERSION) < 0)
-			check_report_add_finding(json_object_get(client->result, "messages"),
-						 "a release before " MERIDIAN_VERSION
-						 " rejects newer keys; if the key is "
-						 "spelt correctly, upgrade these members first",
-						 name);
+			check_report_add_finding(
+				json_object_get(client->result, "messages"),
+				"a release before " MERIDIAN_VERSION
+				" rejects newer keys; if the configuration is correct, "
+				"upgrade these members first",
+				name);
 	}
 }
 
@@ -141,8 +142,8 @@ static void fetch_member_check(struct rollout_client *client, json_t *check, uin
 			check_report_add_finding(json_object_get(client->result, "messages"),
 						 buf_text(&text), name);
 	}
-	if (strstr(string_at(report, "messages"), ": unknown key "))
-		explain_unknown_key(client, name);
+	if (has_text(check, "result", "invalid"))
+		explain_earlier_release(client, name);
 	JSON_EACH (key, json_object_get(report, "restart_needed")) {
 		if (json_is_string(key))
 			check_report_add_finding(json_object_get(client->result, "restart_needed"),
@@ -250,14 +251,25 @@ static void warn_if_role_unchecked(struct ctl *ctl, const json_t *checks,
 			     file, role);
 }
 
+/* A later plan may have replaced the members' results, so the entry has a flag. A coordinator of
+ * release 0.4.0 does not set it. */
+static bool is_refused_as_invalid(const json_t *entry, const json_t *checks)
+{
+	if (!has_text(entry, "state", "refused"))
+		return false;
+	JSON_EACH (check, checks) {
+		if (has_text(check, "result", "invalid"))
+			return true;
+	}
+	return flag_at(entry, "invalid");
+}
+
 bool check_report_show(struct rollout_client *client, const struct bundle *bundle, bool with_table)
 {
 	const json_t *entry = json_object_get(client->state, "rollout");
 	uint64_t id = revision_id_at(entry, "id");
 	CLEANUP(json_drop)
 	json_t *checks = list_checks(json_object_get(client->state, "members"), id);
-	/* A later plan may have replaced the members' results. */
-	bool is_invalid = strstr(string_at(entry, "reason"), " rejects the configuration") != NULL;
 	struct ctl *ctl = client->ctl;
 
 	json_object_update_new(client->result, json_pack("{s:O, s:[], s:[]}", "checks", checks,
@@ -277,7 +289,7 @@ bool check_report_show(struct rollout_client *client, const struct bundle *bundl
 	warn_if_role_unchecked(ctl, checks, bundle, "edge", "edge.yaml");
 	warn_if_role_unchecked(ctl, checks, bundle, "gtm", "gtm.yaml");
 	(void)command_flush(ctl);
-	return is_invalid;
+	return is_refused_as_invalid(entry, checks);
 }
 
 void check_report_show_failure(struct rollout_client *client)

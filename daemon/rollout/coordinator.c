@@ -355,11 +355,6 @@ static bool list_participants(struct coordinator *coordinator)
 	return coordinator->participants != NULL;
 }
 
-static const char *member_objection(const struct view_member *member)
-{
-	return member_predicts_loss(member) ? "would lose traffic" : "rejects the configuration";
-}
-
 static void step_check(struct coordinator *coordinator)
 {
 	const struct view *view = coordinator_view(coordinator);
@@ -380,8 +375,11 @@ static void step_check(struct coordinator *coordinator)
 	}
 	if ((pending || view->is_incomplete) && !stage_has_timed_out(coordinator))
 		return;
-	if (invalid)
-		abort_with_report(coordinator, invalid->name, member_objection(invalid));
+	coordinator->status.is_invalid = invalid && !member_predicts_loss(invalid);
+	if (coordinator->status.is_invalid)
+		abort_with_report(coordinator, invalid->name, "rejects the configuration");
+	else if (invalid)
+		abort_with_report(coordinator, invalid->name, "would lose traffic");
 	else if (lost && !is_forced && !coordinator->revision.plan_serial)
 		coordinator_abort(coordinator,
 				  "%s crashed or became unreachable during the check; see its log, "

@@ -58,6 +58,8 @@ static json_t *rollout_entry_json(const struct rollout *rollout, const struct ro
 		status->member_name, "stage_region", status->region, "reason", status->reason);
 	json_object_set_new(json, "author_id",
 			    json_string(member_id_text(&revision->author.id).at));
+	if (status->is_invalid)
+		json_object_set_new(json, "invalid", json_true());
 	json_set_span(json, "message", span_str(revision->message));
 	json_object_set_new(json, "stages", stage_summary_json(status, revision));
 	return json;

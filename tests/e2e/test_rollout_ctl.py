@@ -3,10 +3,11 @@
 import copy
 import json
 import os
+import signal
 
 import pytest
 
-from managed_cluster import ManagedCluster
+from managed_cluster import COMMAND_S, ManagedCluster
 from program import run_tool
 
 EDGE = "eu-west-1"
@@ -91,6 +92,22 @@ def test_an_error_is_printed_once_with_its_file(cluster, verb):
     errors = [line for line in lines if line.startswith("edge.yaml:") and "listners" in line]
     assert len(errors) == 1 and errors[0].endswith(f"[{EDGE}, eu-west-2]"), lines
     assert not any("1 error" in line for line in lines)
+
+
+def test_a_later_plan_does_not_change_the_exit_code_of_an_invalid_revision(cluster):
+    cluster.files["edge.yaml"]["listners"] = []
+    process = cluster.spawn_ctl("gtm-1", "rollout", "apply", cluster.write_directory())
+    try:
+        assert "checking on all members" in process.stdout.readline()
+        process.send_signal(signal.SIGSTOP)
+        assert cluster.await_end()["invalid"]
+        del cluster.files["edge.yaml"]["listners"]
+        cluster.rollout("plan", cluster.write_directory())
+        process.send_signal(signal.SIGCONT)
+        assert process.wait(COMMAND_S) == 78
+    finally:
+        process.kill()
+        process.communicate()
 
 
 def test_plan_names_the_keys_that_need_a_restart(cluster):

@@ -54,6 +54,8 @@ static void the_largest_revision_and_status_fit(void **state)
 	memset(status.member_name, 'n', sizeof(status.member_name) - 1);
 	memset(status.region, 'r', sizeof(status.region) - 1);
 	memset(status.reason, 'w', sizeof(status.reason) - 1);
+	memset(status.stages, 's', sizeof(status.stages) - 1);
+	status.is_invalid = true;
 	sign_key_public(signers.coordinator, revision.coordinator_key);
 	assert_true(sign_with_scopes("rollout", &revision));
 	assert_true(sign_and_open(&signers, &revision));
@@ -63,6 +65,7 @@ static void the_largest_revision_and_status_fit(void **state)
 	assert_int_equal(rollout_status_sign(&status, &revision, signers.coordinator, &bytes), 0);
 	assert_true(rollout_status_open(&revision, buf_span(&bytes), &opened));
 	assert_string_equal(opened.reason, status.reason);
+	assert_true(opened.is_invalid);
 }
 
 static void refuses_another_ca_an_expired_key_and_invalid_fields(void **state)
