@@ -238,7 +238,8 @@ enum {
 
 static const struct state_file journal_file = { .format = &format_plain,
 						.mode = 0600,
-						.no_retry = true };
+						.no_retry = true,
+						.is_shared = true };
 
 struct dynamic_journal {
 	char dir[SMALL_FILE_PATH_MAX], path[SMALL_FILE_PATH_MAX];
