@@ -108,6 +108,18 @@ static bool run_confirmation_round(struct evict *evict)
 	return outcome == (POLL_ANSWERED | POLL_PENDING);
 }
 
+/* Only an evicted reporter has listed such a member, so the GTMs no longer do. If the two share an
+ * issuer, it is evicted too, and cannot answer. */
+static void unlist_silent_members(struct evict *evict)
+{
+	EVICT_EACH (member, evict->keys) {
+		const json_t *reporter = json_object_get(evict->keys, string_at(member, "told_by"));
+
+		if (reporter && !evict_is_remaining(evict, reporter) && flag_at(member, "silent"))
+			json_object_del(member, "state");
+	}
+}
+
 void evict_confirm(struct evict *evict)
 {
 	const mono_t deadline = mono_add_ms(mono_read(), evict->ctl->wait_ms);
@@ -116,4 +128,5 @@ void evict_confirm(struct evict *evict)
 		return;
 	while (run_confirmation_round(evict) && evict_pause(deadline))
 		continue;
+	unlist_silent_members(evict);
 }

@@ -25,6 +25,7 @@ static struct {
 	long status;        /* not 0: all but a GET are refused with this status and `error` */
 	char asked[2048];   /* the last request */
 	char changed[2048]; /* the last one that was not a GET */
+	void (*amend)(const struct api_request *request, struct api_response *answer); /* or NULL */
 } fixture;
 
 static inline void fixture_ask(const struct api_endpoint *door, const struct api_request *ask,
@@ -43,6 +44,8 @@ static inline void fixture_ask(const struct api_endpoint *door, const struct api
 			json_from(span_str(fixture.answer), API_MAX_BYTES, why, sizeof(why));
 	else
 		snprintf(ret_answer->error, API_ERROR_MAX, "%s", fixture.error);
+	if (fixture.amend)
+		fixture.amend(ask, ret_answer);
 }
 
 /* Words after "meridianctl", separated by one space. The caller frees ret_output: both streams. */

@@ -3,6 +3,7 @@
  * cmd_cluster: a cluster is made and a member admitted, from the command line.
  */
 #include "cluster/identity/issuer_key.h"
+#include "core/base/json_base64.h"
 #include "tests/unit/cluster/fixture.h"
 #include "tests/unit/ctl/cmd/fixture.h"
 
@@ -88,6 +89,45 @@ static void member_is_evicted_by_name_or_id(void **state)
 	fixture_folder_free(folder);
 }
 
+static json_t *posted_lists;
+
+/* The GTM adopts the lists that it gets, and no other member answers. */
+static void answer_only_at_the_gtm(const struct api_request *request, struct api_response *answer)
+{
+	if (request->method) {
+		json_decref(posted_lists);
+		posted_lists = json_base64_new(request->body);
+	}
+	json_object_set(answer->json, "lists", posted_lists);
+	if (request->at)
+		answer->r = -EHOSTUNREACH;
+}
+
+#define ID_OF(n) "\"000000000000000" #n "\""
+#define MEMBER(name, n, role)                                                                      \
+	"{\"name\":\"" name "\",\"id\":" ID_OF(n) ",\"state\":\"alive\",\"roles\":[\"" role "\"]"
+
+static void silent_member_of_an_evicted_reporter_is_absent(void **state)
+{
+	char *folder = fixture_folder();
+	char line[1024];
+
+	(void)state;
+	(void)fixture_authority(folder, "keys");
+	fixture.amend = answer_only_at_the_gtm;
+	/* clang-format off */
+	fixture.answer = "{\"confirmed\":[" ID_OF(1) "],\"view\":{\"self\":" ID_OF(1) ",\"members\":["
+			 MEMBER("g", 1, "gtm") "},"
+			 MEMBER("reporter", 2, "edge") "},"
+			 MEMBER("local", 3, "edge") ",\"told_by\":" ID_OF(2) "}]}}";
+	/* clang-format on */
+	snprintf(line, sizeof(line), "cluster evict %s/keys reporter", folder);
+	EXPECT(line, COMMAND_OK, "Confirmed by: g\n", "not in the member list: local\n");
+	fixture.amend = NULL;
+	json_decref(TAKE(posted_lists));
+	fixture_folder_free(folder);
+}
+
 static void wrong_words_are_named(void **state)
 {
 	(void)state;
@@ -108,6 +148,7 @@ int main(void)
 		cmocka_unit_test(cluster_is_made_and_member_admitted),
 		cmocka_unit_test(operator_and_issuer_keys_are_never_overwritten),
 		cmocka_unit_test(member_is_evicted_by_name_or_id),
+		cmocka_unit_test(silent_member_of_an_evicted_reporter_is_absent),
 		cmocka_unit_test(wrong_words_are_named),
 	};
 
