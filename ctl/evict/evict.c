@@ -187,12 +187,10 @@ static int find_evict_target(struct evict *evict)
 
 static int send_eviction(struct evict *evict)
 {
-	const json_t *self = json_object_get(evict->keys, member_id_text(&evict->self).at);
 	const struct api_request request = {
 		.path = "/evictions",
 		.method = "POST",
-		.body = evict_is_older(self) ? evictions_short_bytes(&evict->lists)
-					     : evictions_bytes(&evict->lists),
+		.body = evictions_bytes(&evict->lists),
 	};
 	CLEANUP(json_drop) json_t *answer = NULL;
 

@@ -47,7 +47,6 @@ json_t *evict_get(struct evict *evict, const json_t *member, const char *path); 
 bool evict_is_synced(const struct evict *evict, const json_t *answer);
 json_t *evict_note_key(struct evict *evict, const char *id, json_t *fields); /* takes `fields` */
 struct member_id evict_id_of(const json_t *key);
-bool evict_is_older(const json_t *member); /* it runs release 0.1.0 or 0.2.0 */
 bool evict_is_remaining(const struct evict *evict, const json_t *key); /* a member that stays */
 bool evict_pause(mono_t deadline); /* between polls; false: the time is over */
 

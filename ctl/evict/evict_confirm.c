@@ -54,18 +54,8 @@ static unsigned poll_confirmations(struct evict *evict, json_t *member)
 
 	if (!state)
 		return 0;
-	if (!evict_is_synced(evict, state)) {
-		const struct api_request post = { .path = "/evictions",
-						  .method = "POST",
-						  .body = evictions_bytes(&evict->lists),
-						  .at = evict_at(evict, member) };
-
-		/* A connected member on an older release has taken only the short list. */
-		if (evict->lists.len > EVICTIONS_SHORT_BYTES && !flag_at(member, "posted"))
-			json_decref(command_try_get(evict->ctl, post));
-		json_object_set_new(member, "posted", json_true());
+	if (!evict_is_synced(evict, state))
 		return POLL_ANSWERED | POLL_PENDING;
-	}
 	flag_listed_keys(evict, json_object_get(state, "confirmed"), "confirmed");
 	flag_listed_keys(evict, json_object_get(state, "evicted"), "rejected");
 	bool lacks_issuer = json_object_get(state, "issuer_request") != NULL;

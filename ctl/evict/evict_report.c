@@ -83,8 +83,6 @@ static void report_remaining_member(const struct evict *evict, json_t *report, c
 				name);
 	else
 		add_report_name(report, "absent", name);
-	if (evict_is_older(member))
-		add_report_name(report, "older_release", name);
 	if (flag_at(member, "has_issuer") && flag_at(report, "issuer_retired"))
 		add_report_name(report, "issuer_holders", name);
 	if (flag_at(member, "lacks_issuer"))
@@ -157,9 +155,6 @@ static void print_evict_report(const struct evict *evict, const json_t *report, 
 	print_report_names(out, report, "unconfirmed",
 			   "Not confirmed (they accept it until gossip reaches them; repeat the "
 			   "command to check): ");
-	print_report_names(out, report, "older_release",
-			   "On an older release, which rejects only the ID itself (upgrade them, "
-			   "and repeat the command): ");
 	print_report_names(out, report, "absent", "Not confirmed, and not in the member list: ");
 	if (flag_at(report, "issuer_retired"))
 		buf_printf(out,
@@ -208,13 +203,13 @@ size_t evict_report(struct evict *evict)
 {
 	CLEANUP(json_drop)
 	json_t *report = json_pack(
-		"{s:s, s:O?, s:s, s:b, s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "id",
+		"{s:s, s:O?, s:s, s:b, s:[], s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "id",
 		member_id_text(&evict->id).at, "name", json_object_get(evict->target, "name"),
 		"kind", string_at(evict->target, "kind"), "issuer_retired",
 		(target_is(evict, "gtm") || evict->replaces_issuer) && evict->lists.n_issuers > 0 &&
 			!evict->is_partial,
-		"confirmed", "absent", "unconfirmed", "older_release", "issuer_holders",
-		"issuer_missing", "tokens", "members", "secrets");
+		"confirmed", "absent", "unconfirmed", "issuer_holders", "issuer_missing", "tokens",
+		"members", "secrets");
 
 	EVICT_EACH (key, evict->keys) {
 		if (evict_is_remaining(evict, key))

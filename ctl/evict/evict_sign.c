@@ -21,7 +21,7 @@ static void retire_in_draft(struct evict *evict, struct member_id id)
 
 /* ---- revisions ---- */
 
-/* An evicted coordinator has no name, and older releases give no ID for the author. */
+/* An evicted coordinator has no name. */
 static bool revision_needs_mark(const struct evict *evict, const json_t *revision)
 {
 	struct member_id author;

@@ -17,12 +17,6 @@ struct member_id evict_id_of(const json_t *key)
 	return id;
 }
 
-/* Both releases report this version. */
-bool evict_is_older(const json_t *member)
-{
-	return has_text(member, "version", "0.1.0");
-}
-
 bool evict_is_remaining(const struct evict *evict, const json_t *key)
 {
 	const struct member_id id = evict_id_of(key);
@@ -241,13 +235,8 @@ int evict_survey(struct evict *evict)
 			survey_source(evict, member);
 	}
 	JSON_EACH (member, sources) {
-		if (!evict_is_source(evict, member))
-			continue;
-		if (has_text(member, "kind", "gtm"))
+		if (evict_is_source(evict, member) && has_text(member, "kind", "gtm"))
 			survey_tokens(evict, member);
-		/* Older releases keep revoked revisions, so they are the last resort. */
-		if (json_object_size(evict->histories) == 0)
-			survey_revisions(evict, member);
 	}
 	/* A list that names too little would revoke valid members and revisions. */
 	if (flag_at(json_object_get(evict->keys, member_id_text(&evict->self).at), "silent"))
