@@ -27,12 +27,12 @@ static void on_acme_tokens(struct snapshot *tokens, void *arg)
 int edge_acme_start(struct edge_control *control)
 {
 	const struct acme_manager_setup setup = {
-		.loop = control->loop,
-		.node = control->initial->edge->node.name,
+		.loop = control->env.loop,
+		.node = control->env.initial->edge->node.name,
 		.cluster = control->daemon.cluster,
 		.view = &control->daemon.view,
 		.calls = control->daemon.rpc,
-		.is_provisional = &control->is_provisional,
+		.is_provisional = &control->env.is_provisional,
 		.on_files = on_acme_files,
 		.on_tokens = on_acme_tokens,
 		.arg = control,
@@ -40,8 +40,8 @@ int edge_acme_start(struct edge_control *control)
 	int r = acme_manager_new(&setup, &control->acme);
 
 	if (r == 0)
-		acme_manager_set(control->acme, &control->config->edge->acme,
-				 &control->config->snapshot);
+		acme_manager_set(control->acme, &control->env.config->edge->acme,
+				 &control->env.config->snapshot);
 	return err_pass(r);
 }
 
@@ -52,8 +52,8 @@ void edge_acme_stop(struct edge_control *control)
 
 json_t *edge_certificates_json(const struct edge_control *control)
 {
-	return json_pack("{s:s, s:I, s:o, s:o}", "node", control->initial->edge->node.name, "now",
-			 (json_int_t)loop_wall_s(control->loop), "served",
+	return json_pack("{s:s, s:I, s:o, s:o}", "node", control->env.initial->edge->node.name,
+			 "now", (json_int_t)loop_wall_s(control->env.loop), "served",
 			 cert_expiry_json(control->expiries), "acme",
 			 control->acme ? acme_manager_json(control->acme) : json_array());
 }

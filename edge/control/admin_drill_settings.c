@@ -73,7 +73,7 @@ static void add_health_check_times(json_t *root, const struct edge_conf *edge,
 static void on_edge_drill_settings_route(struct admin_request *request, void *arg)
 {
 	const struct edge_conf *edge =
-		OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge;
+		OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->env.config->edge;
 	const char *service = admin_query(request, "service");
 	json_t *root = json_object();
 

@@ -42,7 +42,7 @@ static json_t *health_check_json(const struct edge_control *control,
 {
 	struct check_report report;
 
-	if (!origin_watch_report(control->watch, origin->id, &report) || report.checked_s == 0)
+	if (!origin_watch_report(control->env.watch, origin->id, &report) || report.checked_s == 0)
 		return json_null();
 	json_t *check = json_pack("{s:b, s:s, s:I, s:f}", "passed", report.passed, "reason",
 				  report.reason, "at_s", (json_int_t)report.checked_s, "took_ms",
@@ -92,16 +92,17 @@ static json_t *discover_json(const struct discover *discover)
 /* The servers that an operator has removed, although the configuration or discovery lists them. */
 static json_t *removed_origins_json(const struct edge_control *control, size_t number)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	struct origin_place place = { edge->pools, &edge->pools[number], edge->n_pools, NULL };
 	const struct origin_edit *edit;
 	json_t *removed = json_array();
 
 	for (size_t i = 0; (edit = origin_edits_at(control->edits, i)); i++) {
 		place.address = edit->address;
-		if (edit->removed && (strcmp(edit->pool, place.pool->name) == 0 ||
-				      (origin_watch_lists(control->watch, number, edit->address) &&
-				       origin_edits_for(control->edits, &place) == edit)))
+		if (edit->removed &&
+		    (strcmp(edit->pool, place.pool->name) == 0 ||
+		     (origin_watch_lists(control->env.watch, number, edit->address) &&
+		      origin_edits_for(control->edits, &place) == edit)))
 			json_array_append_new(removed, json_string(edit->address));
 	}
 	return removed;
@@ -109,8 +110,8 @@ static json_t *removed_origins_json(const struct edge_control *control, size_t n
 
 json_t *edge_pool_json(const struct edge_control *control, size_t number)
 {
-	const struct origin_pool_info *pool = &control->origins->pools[number];
-	const struct wait_queue_shared *queue = control->config->pool_queues[number];
+	const struct origin_pool_info *pool = &control->env.origins->pools[number];
+	const struct wait_queue_shared *queue = control->env.config->pool_queues[number];
 	json_t *origins = json_array();
 
 	for (size_t i = 0; i < pool->n_origins; i++)
@@ -118,15 +119,15 @@ json_t *edge_pool_json(const struct edge_control *control, size_t number)
 	return json_pack("{s:s, s:i, s:b, s:i, s:o, s:o, s:o}", "name", pool->name, "unresolved",
 			 (int)pool->n_servers_unresolved, "panics", pool->panics, "waiting",
 			 (int)wait_queue_shared_length(queue), "discover",
-			 discover_json(origin_watch_discover(control->watch, number)), "removed",
-			 removed_origins_json(control, number), "origins", origins);
+			 discover_json(origin_watch_discover(control->env.watch, number)),
+			 "removed", removed_origins_json(control, number), "origins", origins);
 }
 
 json_t *edge_pools_json(const struct edge_control *control)
 {
 	json_t *pools = json_array();
 
-	for (size_t i = 0; i < control->origins->n_pools; i++)
+	for (size_t i = 0; i < control->env.origins->n_pools; i++)
 		json_array_append_new(pools, edge_pool_json(control, i));
 	return pools;
 }
@@ -179,21 +180,21 @@ int edge_change_origin(struct edge_control *control, enum origin_change change,
 	struct origin_place place;
 
 	buf_init(&shared_with, SIZE_MAX);
-	if (!origin_watch_place(control->watch, edit->pool, edit->address, &place))
+	if (!origin_watch_place(control->env.watch, edit->pool, edit->address, &place))
 		return ORIGIN_NO_POOL;
-	const char *source = origin_watch_listed_by(control->watch, edit->pool, edit->address);
+	const char *source = origin_watch_listed_by(control->env.watch, edit->pool, edit->address);
 	if (change == ORIGIN_ADD && source)
 		return ORIGIN_EXISTS;
 	const struct origin_edit *before = origin_edits_for(control->edits, &place);
 	if (change != ORIGIN_ADD && !source && !(change == ORIGIN_RESET && before))
 		return ORIGIN_NO_SERVER;
-	origin_watch_shared_with(control->watch, edit->pool, edit->address, &shared_with);
+	origin_watch_shared_with(control->env.watch, edit->pool, edit->address, &shared_with);
 	named.shared_with = buf_text(&shared_with);
 	struct origin_edit next = next_origin_edit(change, before, &named, source);
 	int r = origin_edits_put(control->edits, &next);
 	if (r < 0)
 		return err_pass(r);
-	origin_watch_edited(control->watch);
+	origin_watch_edited(control->env.watch);
 	return ORIGIN_CHANGED;
 }
 

@@ -87,7 +87,7 @@ static bool limit_purge_to_scopes(struct admin_request *request, const struct ed
 				    "with this key, the source must be the name of its service");
 		return false;
 	}
-	int r = edge_purge_check(control->config, purge, text);
+	int r = edge_purge_check(control->env.config, purge, text);
 	if (r == -EACCES)
 		route_scopes_refuse(request, SCOPE_PURGE, text, NULL);
 	else if (r < 0)

@@ -17,7 +17,7 @@ static json_t *edge_services_json(const struct edge_control *control)
 {
 	json_t *services = json_array();
 
-	for (size_t i = 0; i < control->config->edge->n_services; i++) {
+	for (size_t i = 0; i < control->env.config->edge->n_services; i++) {
 		struct service_report report = edge_service_report(control, i);
 		json_array_append_new(
 			services, json_pack("{s:s, s:s, s:i, s:i, s:i}", "name", report.name,
@@ -42,7 +42,7 @@ static json_t *purge_sources_json(const struct purge_sources *sources)
 
 static json_t *stores_json(const struct edge_control *control)
 {
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	json_t *stores = json_array();
 
 	for (size_t i = 0; i < config->edge->n_stores; i++) {
@@ -64,28 +64,28 @@ static json_t *stores_json(const struct edge_control *control)
 static void on_edge_status_route(struct admin_request *request, void *arg)
 {
 	const struct edge_control *control = arg;
-	const struct node_conf *node = &control->config->edge->node;
+	const struct node_conf *node = &control->env.config->edge->node;
 	const struct view *view = control->daemon.view;
 	CLEANUP(json_drop)
-	json_t *root =
-		json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program", "meridian-edge",
-			  "version", MERIDIAN_VERSION, "commit", version_commit, "node", node->name,
-			  "region", node->region, "draining", edge_is_draining(control), "pools",
-			  edge_pools_json(control), "services", edge_services_json(control));
+	json_t *root = json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:o, s:o}", "program",
+				 "meridian-edge", "version", MERIDIAN_VERSION, "commit",
+				 version_commit, "node", node->name, "region", node->region,
+				 "draining", edge_is_draining(&control->env), "pools",
+				 edge_pools_json(control), "services", edge_services_json(control));
 
 	if (root) {
 		json_object_set_new(
 			root, "invalid_entries",
-			skipped_certs_append(conf_tolerate_list(control->config->conf)));
+			skipped_certs_append(conf_tolerate_list(control->env.config->conf)));
 		json_object_set_new(root, "catching_up",
-				    json_boolean(control->drain_causes & DRAIN_TO_CATCH_UP));
+				    json_boolean(control->env.drain_causes & DRAIN_TO_CATCH_UP));
 		json_object_set_new(root, "stores", stores_json(control));
 		json_object_set_new(root, "probes", prober_to_json(control->prober));
 		json_object_set_new(root, "drill_fault",
 				    fault_injector_to_json(control->daemon.faults));
 		json_object_set_new(root, "busy_permille",
 				    utilization_to_json(&control->utilization,
-							&control->config->edge->node.capacity));
+							&control->env.config->edge->node.capacity));
 		json_object_set_new(root, "certificates", edge_certificates_json(control));
 		json_object_set_new(root, "rescue", edge_rescue_json(control));
 		json_object_set_new(root, "primary", primary_publish_json(control));

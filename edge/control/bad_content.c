@@ -30,7 +30,7 @@ struct bad_content {
 
 static bool bad_content_path(const struct edge_control *control, char *ret_path)
 {
-	const struct edge_conf *edge = control->initial->edge;
+	const struct edge_conf *edge = control->env.initial->edge;
 	const char *dir = edge->state_folder ? edge->state_folder : edge->cluster.conf.identity;
 
 	return dir && small_file_path(dir, "bad-content.json", ret_path) == 0;
@@ -90,7 +90,7 @@ static bool bad_content_has_spread(const struct edge_control *control,
 		const struct cache_rules_conf *cache = &service->routes[i].cache;
 
 		if ((cache->shield &&
-		     strcmp(cache->shield, control->initial->edge->node.region) == 0) ||
+		     strcmp(cache->shield, control->env.initial->edge->node.region) == 0) ||
 		    (cache->share != CACHE_SHARE_NONE && !bad->is_regional))
 			return true;
 	}
@@ -111,7 +111,7 @@ static struct edge_purge bad_content_purge_of(const char *service, char scopes[S
 
 static int bad_content_purge_copies(struct edge_control *control, const struct bad_content *bad)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	char scopes[SCOPES_MAX], reterr[EDGE_PURGE_ERROR_MAX];
 	int r = 0;
 
@@ -173,7 +173,7 @@ void bad_content_update(struct edge_control *control)
 	if (!control->bad_content_stamps)
 		control->bad_content_stamps = bad_content_load(control);
 	uint64_t stamp = MAX(bad_content_stamp(control, "edge"), UINT64_C(1));
-	if ((stamp % 2 == 0) != ((control->drain_causes & DRAIN_BAD_CONTENT) != 0))
+	if ((stamp % 2 == 0) != ((control->env.drain_causes & DRAIN_BAD_CONTENT) != 0))
 		bad_content_apply(control, "edge",
 				  &(struct bad_content){ .service = "", .stamp = stamp + 1 });
 	for (size_t i = 0; targets && i < targets->routes.n_rows; i++)

@@ -102,7 +102,7 @@ static void on_channel_readable(void *arg)
 	size_t turn = upgrade->n_reads++ % control->daemon.n_workers;
 
 	loop_io_want(&upgrade->io, false, false);
-	upgrade->now_s = loop_wall_s(control->loop);
+	upgrade->now_s = loop_wall_s(control->env.loop);
 	upgrade->mail.fn = on_channel_turn;
 	mailbox_post(&control->daemon.workers[turn]->thread.mailbox, &upgrade->mail);
 }
@@ -120,11 +120,11 @@ void cache_upgrade_receive(struct edge_control *control)
 
 	if (upgrade->from_fd < 0)
 		return;
-	reader->stores = list_transferable(control->config, &reader->n_stores);
+	reader->stores = list_transferable(control->env.config, &reader->n_stores);
 	for (size_t i = 0; i < reader->n_stores; i++)
 		cache_ref(reader->stores[i]);
 	buf_init(&upgrade->in, BUFFER_MAX_BYTES);
-	loop_io_init(&upgrade->io, control->loop, upgrade->from_fd, on_channel_readable, NULL,
+	loop_io_init(&upgrade->io, control->env.loop, upgrade->from_fd, on_channel_readable, NULL,
 		     control);
 	if (!reader->n_stores || !read_channel(upgrade) || !reader->has_positions ||
 	    loop_io_want(&upgrade->io, true, false) < 0)
@@ -137,7 +137,7 @@ void cache_upgrade_receive(struct edge_control *control)
 void cache_upgrade_offer(struct edge_control *control)
 {
 	int fd = sock_offer_channel(control->daemon.offer);
-	bool offers = !control->is_provisional && owner_publish_is_wanted(control);
+	bool offers = !control->env.is_provisional && owner_publish_is_wanted(control);
 
 	control->cache_upgrade.has_offered =
 		transfer_send_positions(fd, offers ? &control->purge_positions : NULL) && offers;
@@ -147,7 +147,7 @@ void cache_upgrade_offer(struct edge_control *control)
 void cache_upgrade_commit(struct edge_control *control)
 {
 	upgrade_link_commit(control->upgrade_link);
-	if (control->cache_upgrade.has_offered && !control->is_provisional)
+	if (control->cache_upgrade.has_offered && !control->env.is_provisional)
 		control->cache_upgrade.to_fd =
 			fcntl(sock_offer_channel(control->daemon.offer), F_DUPFD_CLOEXEC, 0);
 }
@@ -159,10 +159,10 @@ void cache_upgrade_transfer(struct edge_control *control)
 
 	if (upgrade->to_fd < 0)
 		return;
-	struct cache **stores = list_transferable(control->config, &n);
+	struct cache **stores = list_transferable(control->env.config, &n);
 	for (size_t i = 0; i < n; i++)
 		cache_disable(stores[i]);
-	transfer_send_stores(upgrade->to_fd, stores, n, loop_wall_s(control->loop));
+	transfer_send_stores(upgrade->to_fd, stores, n, loop_wall_s(control->env.loop));
 	free(stores);
 	fd_drop(&upgrade->to_fd);
 }

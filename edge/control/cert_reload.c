@@ -22,7 +22,7 @@ static size_t list_stapling_contexts(const struct edge_control *control,
 
 	for (size_t i = 0; i < certs->n_sets; i++) {
 		const struct cert_set *set = certs->sets[i];
-		bool staples = control->config->edge->listeners[i].tls.ocsp_stapling;
+		bool staples = control->env.config->edge->listeners[i].tls.ocsp_stapling;
 		for (size_t k = 0; set && staples && k < cert_set_count(set); k++) {
 			if (contexts)
 				contexts[n] = cert_set_at(set, k);
@@ -137,7 +137,7 @@ static bool certs_log_kept(const struct edge_certs *certs)
 
 static void certs_job_finish(struct edge_control *control, const struct certs_job *job)
 {
-	MUST(job->config == control->config); /* a later reload finishes later */
+	MUST(job->config == control->env.config); /* a later reload finishes later */
 	control->loader.hash_loaded = job->hash_loaded;
 	control->loader.hash_seen = job->hash_seen;
 	if (job->certs) {
@@ -145,7 +145,7 @@ static void certs_job_finish(struct edge_control *control, const struct certs_jo
 		certs_watch(control, job->certs);
 		certs_send(control, job->certs);
 		cert_reload_set_served(control, job->certs);
-		if (control->origins)
+		if (control->env.origins)
 			edge_report_services(control);
 	}
 	bool has_failed = !job->certs || certs_log_kept(job->certs);
@@ -180,7 +180,7 @@ static void certs_check(struct edge_control *control)
 	*job = (struct certs_job){
 		.job = { .run = certs_job_run, .mail = { .fn = on_certs_job_done } },
 		.control = control,
-		.config = edge_config_ref(control->config),
+		.config = edge_config_ref(control->env.config),
 		.served = loader->served,
 		.hash_loaded = loader->hash_loaded,
 		.hash_seen = loader->hash_seen,
@@ -208,28 +208,28 @@ static void on_certs_timer(void *arg)
 		acme_manager_restore(control->acme);
 	if (control->daemon.phase != DAEMON_STARTING)
 		certs_check(control);
-	loop_timer_set(&control->certs_timer, mono_add_ms(loop_now(control->loop), CHECK_MS));
+	loop_timer_set(&control->certs_timer, mono_add_ms(loop_now(control->env.loop), CHECK_MS));
 }
 
 void cert_reload_apply(struct edge_control *control)
 {
 	/* A reload clears the report of a kept certificate, so the next check repeats it. */
-	for (const struct skipped_cert *at = control->config->certs->skipped; at; at = at->next)
+	for (const struct skipped_cert *at = control->env.config->certs->skipped; at; at = at->next)
 		control->loader.must_read_certs |= at->is_harmless;
-	certs_watch(control, control->config->certs);
+	certs_watch(control, control->env.config->certs);
 	if (control->acme)
-		acme_manager_set(control->acme, &control->config->edge->acme,
-				 &control->config->snapshot);
+		acme_manager_set(control->acme, &control->env.config->edge->acme,
+				 &control->env.config->snapshot);
 }
 
 void cert_reload_start(struct edge_control *control)
 {
-	int r = stapler_new(control->loop, &control->stapler);
+	int r = stapler_new(control->env.loop, &control->stapler);
 
 	if (r < 0)
 		LOG_ERROR("ocsp.start", kv_err(r));
 	cert_reload_apply(control);
-	loop_timer_init(&control->certs_timer, control->loop, on_certs_timer, control);
+	loop_timer_init(&control->certs_timer, control->env.loop, on_certs_timer, control);
 	on_certs_timer(control);
 	edge_tickets_start(control);
 }

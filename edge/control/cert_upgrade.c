@@ -18,7 +18,7 @@ enum { MAX_FILE_BYTES = 64 << 20, ID_BYTES = 17 };
 static void cert_upgrade_path(const struct edge_control *control, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.certificates",
-		 control->initial->edge->process.takeover);
+		 control->env.initial->edge->process.takeover);
 }
 
 /* An object from the ID of each valid, or else each invalid, certificate to one of its names. */
@@ -32,7 +32,7 @@ static json_t *certs_by_validity(const struct edge_control *control, bool is_val
 		const struct cert_set *set = certs->sets[i];
 
 		for (size_t k = 0; set && k < cert_set_count(set); k++) {
-			if (cert_set_is_current(set, k, loop_wall_s(control->loop)) != is_valid)
+			if (cert_set_is_current(set, k, loop_wall_s(control->env.loop)) != is_valid)
 				continue;
 			snprintf(id, sizeof(id), "%016" PRIx64, cert_set_names_id(set, k));
 			json_set_span(

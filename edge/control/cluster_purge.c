@@ -180,7 +180,7 @@ static int apply_cluster_purge(const struct edge_config *config, const struct ed
 static int apply_unknown_event(struct edge_control *control, const struct cluster_task *task,
 			       const struct edge_purge *purge)
 {
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 
 	LOG_WARN("cluster.event_unknown", kv_uint("kind", task->kind));
 	if (task->kind != CLUSTER_PURGE)
@@ -194,13 +194,14 @@ static int apply_unknown_event(struct edge_control *control, const struct cluste
  * no revalidation here (edge/cache/coherence.h). */
 static int revalidate_for_gap(const struct edge_control *control, const struct cluster_task *task)
 {
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	struct purge all = { .kind = PURGE_ALL, .mode = PURGE_MODE_REVALIDATE };
 	char name[SOURCE_BYTES];
 	uint64_t number;
 	int r = 0;
 
-	if (strcmp(task->revalidate, "isolated") == 0 && !control->initial->edge->purge.strict_ms) {
+	if (strcmp(task->revalidate, "isolated") == 0 &&
+	    !control->env.initial->edge->purge.strict_ms) {
 		for (size_t i = 0; i < config->edge->n_stores; i++)
 			cache_doubt(config->caches[i]);
 		return 0;
@@ -224,7 +225,7 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	if (!purge_queue_may_write(control->purge_queue))
 		return err_new(-EAGAIN);
 	if (task->revalidate) {
-		log_revalidation(control->config, task->revalidate);
+		log_revalidation(control->env.config, task->revalidate);
 		purge_relay_send(control, NULL, 0);
 		r = revalidate_for_gap(control, task);
 	}
@@ -236,7 +237,7 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	purge.after = task->previous;
 	if (!known)
 		return err_pass(apply_unknown_event(control, task, &purge));
-	r = apply_cluster_purge(control->config, &purge, ret_n);
+	r = apply_cluster_purge(control->env.config, &purge, ret_n);
 	purge_relay_send(control, &purge, *ret_n);
 	edge_purge_log(control, &purge, *ret_n);
 	return err_pass(r);
@@ -325,7 +326,7 @@ int edge_purge_cluster(struct edge_control *control, const struct edge_purge *pu
 {
 	if (!purge_queue_may_write(control->purge_queue))
 		return err_pass(edge_purge_refuse(reterr));
-	int r = edge_purge_check(control->config, purge, reterr);
+	int r = edge_purge_check(control->env.config, purge, reterr);
 	return err_pass(r < 0 ? r : cluster_purge_issue(control, purge, fn, arg));
 }
 
@@ -358,10 +359,10 @@ enum { CATCH_UP_MAX_MS = 30000, CATCH_UP_LOG_MS = 1000 };
 static void set_store_horizons(const struct edge_control *control)
 {
 	bool is_strict =
-		control->purge_catch_up.awaited[0] || control->initial->edge->purge.strict_ms;
+		control->purge_catch_up.awaited[0] || control->env.initial->edge->purge.strict_ms;
 
-	for (size_t i = 0; i < control->config->edge->n_stores; i++)
-		cache_set_horizon(control->config->caches[i], control->purge_horizon_us,
+	for (size_t i = 0; i < control->env.config->edge->n_stores; i++)
+		cache_set_horizon(control->env.config->caches[i], control->purge_horizon_us,
 				  is_strict ? CACHE_HOLD_STRICT : CACHE_HOLD_FALLBACK);
 }
 
@@ -369,8 +370,8 @@ static bool has_restored_store(const struct edge_control *control)
 {
 	bool has_disk = false;
 
-	for (size_t i = 0; i < control->config->edge->n_stores; i++)
-		has_disk |= cache_is_restored(control->config->caches[i]);
+	for (size_t i = 0; i < control->env.config->edge->n_stores; i++)
+		has_disk |= cache_is_restored(control->env.config->caches[i]);
 	return has_disk;
 }
 
@@ -396,7 +397,7 @@ static void on_catch_up_timer(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	struct purge_catch_up *catch_up = &control->purge_catch_up;
-	mono_t now = loop_now(control->loop);
+	mono_t now = loop_now(control->env.loop);
 
 	if (!mono_before(now, catch_up->until)) {
 		if (catch_up_affects_clients(control))
@@ -423,7 +424,7 @@ static void catch_up_start(struct edge_control *control)
 		.problems = { .fn = catch_up_report, .arg = control },
 	};
 	problem_source_add(&catch_up->problems);
-	loop_timer_init(&catch_up->timer, control->loop, on_catch_up_timer, control);
+	loop_timer_init(&catch_up->timer, control->env.loop, on_catch_up_timer, control);
 	loop_timer_set(&catch_up->timer, mono_add_ms(mono_read(), CATCH_UP_LOG_MS));
 }
 
@@ -452,7 +453,7 @@ static const struct state_file horizon_file = {
 static void horizon_file_path(const struct edge_control *control, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.horizon",
-		 control->initial->edge->process.takeover);
+		 control->env.initial->edge->process.takeover);
 }
 
 void cluster_purge_hand_over(const struct edge_control *control)
@@ -464,7 +465,7 @@ void cluster_purge_hand_over(const struct edge_control *control)
 	if (control->daemon.cluster &&
 	    state_file_save(&horizon_file, path, span_of(horizon_us, sizeof(*horizon_us))) < 0 &&
 	    *horizon_us)
-		(void)revalidate_stores(control->config, SPAN_NONE, 0);
+		(void)revalidate_stores(control->env.config, SPAN_NONE, 0);
 }
 
 /* Issuers keep waiting for an edge during its binary upgrade, so the old horizon stays valid.
@@ -507,7 +508,7 @@ void cluster_purge_align(const struct edge_control *control)
 
 	set_store_horizons(control);
 	for (size_t i = 0; i < positions->n; i++)
-		(void)revalidate_stores(control->config, span_str(positions->at[i].name),
+		(void)revalidate_stores(control->env.config, span_str(positions->at[i].name),
 					positions->at[i].number);
 }
 
@@ -515,7 +516,7 @@ void cluster_purge_align(const struct edge_control *control)
  * repeated. */
 static size_t read_purge_positions(const struct edge_control *control, struct cluster_position *all)
 {
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	size_t n = 0;
 
 	for (size_t i = 0; i < config->edge->n_stores; i++) {
@@ -567,8 +568,8 @@ int cluster_purge_start(struct edge_control *control, struct cluster_event_handl
 									    1000 +
 								    1)
 				   : HORIZON_UNLIMITED,
-		.keep_ms = control->initial->edge->purge.keep_ms,
-		.strict_ms = (uint32_t)control->initial->edge->purge.strict_ms,
+		.keep_ms = control->env.initial->edge->purge.keep_ms,
+		.strict_ms = (uint32_t)control->env.initial->edge->purge.strict_ms,
 	};
 	*ret_positions = positions;
 	return 0;

@@ -44,7 +44,7 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 static bool on_guard_files_check(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	bool soon = false;
 
 	for (size_t i = 0; i < config->edge->n_guards; i++)
@@ -65,13 +65,14 @@ static int edge_guards_start(struct edge_control *control)
 {
 	struct cred_updater *refresh = &control->guard_refresh;
 
-	refresh->loop = control->loop;
+	refresh->loop = control->env.loop;
 	refresh->readers = control->readers;
 	refresh->defer_unref = on_guard_data_retired;
 	refresh->arg = control;
-	int r = http_client_new(control->loop, &refresh->fetcher);
+	int r = http_client_new(control->env.loop, &refresh->fetcher);
 	if (r == 0)
-		r = file_watch_new(control->loop, on_guard_files_check, control, &refresh->watch);
+		r = file_watch_new(control->env.loop, on_guard_files_check, control,
+				   &refresh->watch);
 	if (r == 0)
 		on_guard_files_check(control);
 	return err_pass(r);
@@ -94,17 +95,18 @@ static struct daemon *edge_create(const struct program_start *start)
 
 	if (!control)
 		return NULL;
-	control->loop = start->loop;
-	control->initial = edge_config_ref(start->config);
-	control->config = edge_config_ref(start->config);
+	control->env.daemon = &control->daemon;
+	control->env.loop = start->loop;
+	control->env.initial = edge_config_ref(start->config);
+	control->env.config = edge_config_ref(start->config);
 	TAILQ_INIT(&control->purge_waits);
 	control->cache_upgrade.from_fd = control->cache_upgrade.to_fd = -1;
 	control->purge_relay.old_fd = control->purge_relay.new_fd = -1;
 	edge_rescue_init(control);
-	const struct edge_conf *edge = control->initial->edge;
+	const struct edge_conf *edge = control->env.initial->edge;
 	control->daemon.arg = control;
 	control->daemon.conf = (struct daemon_conf){
-		.file = control->initial->conf,
+		.file = control->env.initial->conf,
 		.node = &edge->node,
 		.admin = &edge->admin,
 		.process = &edge->process,
@@ -129,15 +131,15 @@ static int edge_init(void *arg)
 	int r = thread_pool_new(&control->daemon.mailbox, &control->readers);
 	if (r == 0)
 		r = thread_pool_new_cpu(&control->daemon.mailbox, &control->loader.thread);
-	loader_keep_certs(&control->loader, control->initial->certs);
-	cert_reload_set_served(control, control->initial->certs);
+	loader_keep_certs(&control->loader, control->env.initial->certs);
+	cert_reload_set_served(control, control->env.initial->certs);
 	return err_pass(r);
 }
 
 static int edge_listen(void *arg, size_t n_workers)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct edge_conf *edge = control->initial->edge;
+	const struct edge_conf *edge = control->env.initial->edge;
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
 	struct edge_worker_setup setup = {
 		.max_blocks = (size_t)(edge->limits.buffers_bytes / BLOCK_BYTES),
@@ -146,7 +148,7 @@ static int edge_listen(void *arg, size_t n_workers)
 		.outcomes = &control->outcomes,
 		.purge_inbox = purge_requests_open(control),
 		.on_samples = edge->cluster.set ? edge_report_rtts : NULL,
-		.predicts = conf_is_managed(control->initial->conf),
+		.predicts = conf_is_managed(control->env.initial->conf),
 	};
 	int r = 0;
 
@@ -155,7 +157,7 @@ static int edge_listen(void *arg, size_t n_workers)
 	control->outcomes.n_workers = n_workers;
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
 		r = edge_worker_new(&control->daemon, &setup);
-	return err_pass(r < 0 ? r : edge_bind_sockets(control, control->initial, &sockets));
+	return err_pass(r < 0 ? r : edge_bind_sockets(control, control->env.initial, &sockets));
 }
 
 static int edge_add_routes(void *arg)
@@ -171,10 +173,10 @@ static int edge_add_routes(void *arg)
 static int edge_prepare(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	int r = edge_logs_open(control, control->config);
+	int r = edge_logs_open(control, control->env.config);
 
 	if (r == 0)
-		r = edge_tracing_prepare(control, control->config);
+		r = edge_tracing_prepare(control, control->env.config);
 	if (r == 0)
 		r = origin_stats_table_new(&control->stats);
 	if (r == 0)
@@ -198,7 +200,7 @@ static int edge_prepare(void *arg)
 
 static int edge_join_cluster(struct edge_control *control)
 {
-	const struct edge_conf *edge = control->initial->edge;
+	const struct edge_conf *edge = control->env.initial->edge;
 	CLEANUP(free_drop) struct cluster_position *positions = NULL;
 	struct cluster_event_handler handler = { .fn = NULL };
 	const struct secrets_subscriber secrets = { .mailbox = &control->daemon.mailbox,
@@ -208,8 +210,8 @@ static int edge_join_cluster(struct edge_control *control)
 	const struct cluster_start start = {
 		.rescue_addr = edge_conf_rescue_addr(edge),
 		.can_own_keys = owner_publish_is_wanted(control),
-		.ports = probe_offer_ports(edge, control->initial->certs),
-		.is_draining = edge_is_draining(control),
+		.ports = probe_offer_ports(edge, control->env.initial->certs),
+		.is_draining = edge_is_draining(&control->env),
 		.event_handler = &handler,
 		.secrets_subscriber = &secrets,
 	};
@@ -229,14 +231,16 @@ static int edge_joined(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	return err_pass(prober_new(control->loop, report_probe_record, control, &control->prober));
+	return err_pass(
+		prober_new(control->env.loop, report_probe_record, control, &control->prober));
 }
 
 static int edge_start(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	CLEANUP(free_drop) struct worker_socket *sockets = NULL;
-	const char *lost = control->upgrade_waits ? origin_watch_lost_pool(control->watch) : NULL;
+	const char *lost =
+		control->upgrade_waits ? origin_watch_lost_pool(control->env.watch) : NULL;
 
 	if (lost) {
 		LOG_ERROR("origins.lost", kv_str("pool", lost),
@@ -255,18 +259,18 @@ static int edge_start(void *arg)
 	if (r == 0)
 		r = edge_acme_start(control);
 	if (r == 0)
-		r = edge_rescue_prepare(control, control->config);
+		r = edge_rescue_prepare(control, control->env.config);
 	if (r < 0)
 		return err_pass(r);
 	edge_rescue_update(control); /* from the member cache, for the first request */
 	edge_probe_trust_update(control);
 	edge_guards_set_share(control);
-	if (edge_conf_has_http3(control->config->edge))
+	if (edge_conf_has_http3(control->env.config->edge))
 		listener_quic_warn_if_old();
-	r = edge_bind_sockets(control, control->config, &sockets);
+	r = edge_bind_sockets(control, control->env.config, &sockets);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++) {
-		r = edge_worker_set_config(control->daemon.workers[i], control->config,
-					   control->origins, sockets);
+		r = edge_worker_set_config(control->daemon.workers[i], control->env.config,
+					   control->env.origins, sockets);
 		if (r == 0)
 			r = worker_thread_start(control->daemon.workers[i]);
 	}
@@ -298,8 +302,8 @@ static void edge_announce(void *arg)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	if (conf_is_generated(control->config->conf))
-		edge_log_listening(control->config->edge);
+	if (conf_is_generated(control->env.config->conf))
+		edge_log_listening(control->env.config->edge);
 	self_check_start(control->self_check);
 	edge_report_services(arg);
 	edge_report_start(arg);
@@ -435,9 +439,9 @@ static void edge_fini(void *arg)
 	edge_logs_close(control);
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
-	origin_watch_free(control->watch);
+	origin_watch_free(control->env.watch);
 	state_files_flush();
-	origin_view_unref(control->origins);
+	origin_view_unref(control->env.origins);
 	origin_stats_table_free(control->stats);
 	origin_edits_free(control->edits);
 	edge_rescue_fini(control);
@@ -451,8 +455,8 @@ static void edge_destroy(void *arg)
 
 	self_check_free(control->self_check);
 	cache_upgrade_finish(control);
-	edge_config_unref(control->config);
-	edge_config_unref(control->initial);
+	edge_config_unref(control->env.config);
+	edge_config_unref(control->env.initial);
 	OBJ_FREE(control);
 }
 

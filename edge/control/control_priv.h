@@ -9,7 +9,7 @@
 #include "daemon/feature/feature_hooks.h"
 #include "daemon/probe/prober.h"
 #include "edge/balance/outlier_detection.h"
-#include "edge/conf/compiled.h"
+#include "edge/conf/edge_env.h"
 #include "edge/control/cache_upgrade.h"
 #include "edge/control/capacity_utilization.h"
 #include "edge/control/cluster_purge.h"
@@ -32,11 +32,9 @@
 struct edge_control {
 	uint32_t kind;
 	struct daemon daemon;
-	struct loop *loop; /* the daemon's */
+	struct edge_env env;
 	struct edge_loader loader;
 	struct thread_pool *readers; /* read the files of guards and discovery */
-	struct edge_config *initial; /* for settings that need a restart */
-	struct edge_config *config;
 	struct self_check *self_check;
 
 	/* Origins: origin_publish.c. */
@@ -45,15 +43,12 @@ struct edge_control {
 	struct origin_stats_table *stats; /* outlives reloads */
 	struct origin_edits *edits;       /* outlives reloads; saved_edits_addresses.c */
 	uint64_t addresses_hash;          /* hash of the addresses last saved */
-	struct origin_watch *watch;
-	struct edge_reload_job *staged; /* a reload that waits for its origins; NULL: none */
+	struct edge_reload_job *staged;   /* a reload that waits for its origins; NULL: none */
 	bool upgrade_waits; /* this new process began with origins that the old one lacked */
-	struct origin_view *origins;
 	struct ejector *ejector;
 
 	/* The cluster: load_report.c. */
 	struct prober *prober; /* NULL without a cluster */
-	unsigned drain_causes; /* bits of enum drain_cause */
 	struct loop_timer report;
 	uint64_t n_requests; /* at the last report */
 	double requests_per_s;
@@ -114,7 +109,6 @@ struct edge_control {
 	struct stapler *stapler; /* NULL: out of memory */
 	struct cert_expiry *expiries;
 	struct acme_manager *acme; /* NULL before serving, and after a binary upgrade */
-	bool is_provisional;       /* a rollout of `config` is not complete */
 	bool is_undo; /* of the last revision that began to load; see feature_hooks.h */
 };
 
@@ -153,7 +147,7 @@ int edge_stage_origins(struct edge_control *control, const struct edge_config *c
 /* Takes ownership of `watch` on success. Errors: -ENOMEM. */
 int edge_activate_origins(struct edge_control *control, struct origin_watch *watch);
 int edge_start_ejector(struct edge_control *control);
-/* Call after control->config or control->origins has changed. */
+/* Call after control->env.config or control->env.origins has changed. */
 void edge_origins_changed(struct edge_control *control);
 
 /* ---- admin*.c, gauges.c ---- */
@@ -214,24 +208,9 @@ void edge_save_for_successor(const struct edge_control *control);
 
 /* ---- drain_healthz.c ---- */
 
-/* The edge drains while any cause is set. */
-enum drain_cause {
-	DRAIN_BY_OPERATOR = 1,
-	DRAIN_TO_STOP = 2,
-	DRAIN_FOR_DRILL = 4,
-	DRAIN_TO_CATCH_UP = 8,        /* with the cluster's revision; /healthz still passes */
-	DRAIN_BAD_CONTENT = 16,       /* with DRAIN_BY_OPERATOR */
-	DRAIN_DRILL_BAD_CONTENT = 32, /* with DRAIN_FOR_DRILL; it purges nothing */
-	DRAINS_WITHOUT_HITS = DRAIN_BAD_CONTENT | DRAIN_DRILL_BAD_CONTENT,
-	DRAINS_WITH_RESCUE = DRAIN_BY_OPERATOR | DRAIN_FOR_DRILL, /* they forward what arrives */
-};
 void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool is_set);
-static inline bool edge_is_draining(const struct edge_control *control)
-{
-	return control->drain_causes != 0;
-}
 
-/* Call after control->config has changed. */
+/* Call after control->env.config has changed. */
 void edge_update_healthz(struct edge_control *control);
 /* Adds /drain and restores the saved drains, before the first watch. Errors: -ENOMEM. */
 int edge_drains_start(struct edge_control *control);
@@ -245,7 +224,7 @@ extern const struct feature_hooks edge_feature_hooks;
 
 /* ---- cert_reload.c ---- */
 
-/* Call after control->config has changed. */
+/* Call after control->env.config has changed. */
 void cert_reload_apply(struct edge_control *control);
 void cert_reload_start(struct edge_control *control);
 void cert_reload_stop(struct edge_control *control);

@@ -20,23 +20,23 @@ void edge_update_healthz(struct edge_control *control)
 {
 	const char *problem = self_check_unready(control->self_check);
 
-	if (control->drain_causes & ~(unsigned)DRAIN_TO_CATCH_UP)
+	if (control->env.drain_causes & ~(unsigned)DRAIN_TO_CATCH_UP)
 		problem = "draining";
-	else if (control->config->edge->n_listeners == 0)
+	else if (control->env.config->edge->n_listeners == 0)
 		problem = "no listeners: waiting for the cluster's configuration";
-	else if (edge_certs_lack_listener(control->config->edge, control->loader.served))
+	else if (edge_certs_lack_listener(control->env.config->edge, control->loader.served))
 		problem = "a TLS listener has no valid certificate";
 	liveness_set_unready(&control->daemon, problem);
 }
 
 void edge_set_drain(struct edge_control *control, enum drain_cause cause, bool is_set)
 {
-	if (is_set == ((control->drain_causes & cause) != 0))
+	if (is_set == ((control->env.drain_causes & cause) != 0))
 		return;
-	control->drain_causes ^= cause;
-	bool draining = edge_is_draining(control);
+	control->env.drain_causes ^= cause;
+	bool draining = edge_is_draining(&control->env);
 	LOG_INFO("edge.drain", kv_bool("draining", draining),
-		 kv_bool("catching_up", (control->drain_causes & DRAIN_TO_CATCH_UP) != 0));
+		 kv_bool("catching_up", (control->env.drain_causes & DRAIN_TO_CATCH_UP) != 0));
 	edge_update_healthz(control);
 	edge_rescue_update(control);
 	int r = control->daemon.cluster ? cluster_report_drain(control->daemon.cluster, draining)
@@ -63,12 +63,12 @@ static int64_t drain_left_s(const struct edge_control *control, const json_t *dr
 {
 	int64_t until_s = json_integer_value(json_object_get(drain, key));
 
-	return until_s > 0 ? until_s - loop_wall_s(control->loop) : INT64_MAX;
+	return until_s > 0 ? until_s - loop_wall_s(control->env.loop) : INT64_MAX;
 }
 
 static bool drain_is_in_force(const struct edge_control *control, const json_t *drain)
 {
-	return !origin_drain_has_ended(drain, loop_wall_s(control->loop));
+	return !origin_drain_has_ended(drain, loop_wall_s(control->env.loop));
 }
 
 /* Call after control->drains has changed, or a drain has expired. */
@@ -90,8 +90,8 @@ static void apply_drains(struct edge_control *control)
 	bad_content_update(control);
 	if (own && drain_left_s(control, own, "deadline_at_s") < 0)
 		drain_traffic_end(control, "");
-	if (origins && origin_edits_set_drains(control->edits, origins) && control->watch)
-		origin_watch_edited(control->watch);
+	if (origins && origin_edits_set_drains(control->edits, origins) && control->env.watch)
+		origin_watch_edited(control->env.watch);
 }
 
 /* ---- saving, gossip and expiry ---- */
@@ -121,14 +121,14 @@ static bool save_drains(const struct edge_control *control)
 void edge_drains_gossip(struct edge_control *control)
 {
 	const struct daemon *daemon = &control->daemon;
-	const int64_t now_s = loop_wall_s(control->loop);
+	const int64_t now_s = loop_wall_s(control->env.loop);
 	CLEANUP(buf_fini) struct buf record;
 
 	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
 	if (!daemon->cluster || !daemon->view)
 		return;
-	if (origin_drains_gather(control->drains, daemon->view, control->initial->edge->node.region,
-				 now_s)) {
+	if (origin_drains_gather(control->drains, daemon->view,
+				 control->env.initial->edge->node.region, now_s)) {
 		apply_drains(control);
 		(void)save_drains(control);
 	}
@@ -143,8 +143,8 @@ static bool drain_is_needed(const struct edge_control *control, const json_t *dr
 {
 	if (flag_at(drain, "overrides_region"))
 		return true;
-	if (drain_text(drain, "pool") && control->initial->edge->cluster.set)
-		return !origin_drain_is_obsolete(drain, loop_wall_s(control->loop));
+	if (drain_text(drain, "pool") && control->env.initial->edge->cluster.set)
+		return !origin_drain_is_obsolete(drain, loop_wall_s(control->env.loop));
 	return drain_is_in_force(control, drain);
 }
 
@@ -163,11 +163,11 @@ static bool drop_ended_drains(struct edge_control *control)
 /* An edge without pools is still waiting for its configuration. */
 static bool address_is_retired(const struct edge_control *control, const char *address)
 {
-	const size_t n_pools = control->config->edge->n_pools;
+	const size_t n_pools = control->env.config->edge->n_pools;
 
 	for (size_t i = 0; i < n_pools; i++) {
-		if (!origin_watch_pool_answered(control->watch, i) ||
-		    origin_watch_lists(control->watch, i, address))
+		if (!origin_watch_pool_answered(control->env.watch, i) ||
+		    origin_watch_lists(control->env.watch, i, address))
 			return false;
 	}
 	return n_pools > 0;
@@ -205,12 +205,12 @@ static void on_drains_timer(void *arg)
 	apply_drains(control);
 	if (drop_ended_drains(control))
 		(void)save_drains(control);
-	if (control->watch && daemon_is_settled(&control->daemon))
+	if (control->env.watch && daemon_is_settled(&control->daemon))
 		unfollow_retired_addresses(control);
 	edge_drains_gossip(control);
 	drain_traffic_follow_region(control);
 	loop_timer_set(&control->drains_timer,
-		       mono_add_ms(loop_now(control->loop), EXPIRY_CHECK_MS));
+		       mono_add_ms(loop_now(control->env.loop), EXPIRY_CHECK_MS));
 }
 
 /* Returns an empty array if nothing can be read, and NULL without memory. */
@@ -321,14 +321,14 @@ static const char *update_origin_drain(struct edge_control *control, json_t *dra
 	const json_t *old = json_array_get(control->drains, i);
 	CLEANUP(buf_fini) struct buf shared_with;
 	struct origin_place place;
-	bool has_pool = origin_watch_place(control->watch, pool, server, &place);
-	bool is_known = has_pool && (origin_watch_listed_by(control->watch, pool, server) ||
+	bool has_pool = origin_watch_place(control->env.watch, pool, server, &place);
+	bool is_known = has_pool && (origin_watch_listed_by(control->env.watch, pool, server) ||
 				     origin_edits_drain(control->edits, &place));
 
 	buf_init(&shared_with, SIZE_MAX);
 	if (!is_known && !(old && (!on || drain_is_in_force(control, old))))
 		return "no such pool, or no such server in it; see meridianctl pool list";
-	origin_watch_shared_with(control->watch, pool, server, &shared_with);
+	origin_watch_shared_with(control->env.watch, pool, server, &shared_with);
 	if (on)
 		json_set_span(drain, "shared_with", buf_span(&shared_with));
 	put_drain(control, i, drain);
@@ -351,8 +351,9 @@ static const char *handle_drain_post(const struct admin_request *request,
 	} else if (!on || (strcmp(on, "0") != 0 && strcmp(on, "1") != 0)) {
 		return "expected ?on=1 or ?on=0, or ?on=bad-content";
 	}
-	const char *error = drain ? parse_drain_query(request, loop_wall_s(control->loop), drain)
-				  : "out of memory";
+	const char *error =
+		drain ? parse_drain_query(request, loop_wall_s(control->env.loop), drain)
+		      : "out of memory";
 	if (error)
 		return error;
 	if (on[0] == '0')
@@ -363,7 +364,7 @@ static const char *handle_drain_post(const struct admin_request *request,
 	}
 	if (span_eq(span_str(admin_query(request, "scope")), SPAN_LIT("region")))
 		json_object_set_new(drain, "region",
-				    json_string(control->initial->edge->node.region));
+				    json_string(control->env.initial->edge->node.region));
 	return update_origin_drain(control, drain, on[0] != '0');
 }
 
@@ -430,14 +431,14 @@ static void on_edge_drain_route(struct admin_request *request, void *arg)
 	}
 	bool is_unsaved = request->method == ADMIN_POST && !commit_drains(control);
 	json_t *drains = drains_json(control, request->caller.may_change);
-	if (control->drain_causes & DRAIN_TO_CATCH_UP)
+	if (control->env.drain_causes & DRAIN_TO_CATCH_UP)
 		json_array_append_new(drains, json_pack("{s:s}", "reason",
 							"it is catching up with the cluster's "
 							"configuration; this ends automatically"));
 	admin_reply_json(request, json_pack("{s:s, s:b, s:o, s:o*}", "node",
-					    control->initial->edge->node.name, "draining",
-					    edge_is_draining(control), "drains", drains, "unsaved",
-					    is_unsaved ? json_true() : NULL));
+					    control->env.initial->edge->node.name, "draining",
+					    edge_is_draining(&control->env), "drains", drains,
+					    "unsaved", is_unsaved ? json_true() : NULL));
 }
 
 int edge_drains_start(struct edge_control *control)
@@ -456,7 +457,7 @@ int edge_drains_start(struct edge_control *control)
 	control->drains = load_drains(control);
 	if (!control->drains)
 		return err_new(-ENOMEM);
-	loop_timer_init(&control->drains_timer, control->loop, on_drains_timer, control);
+	loop_timer_init(&control->drains_timer, control->env.loop, on_drains_timer, control);
 	on_drains_timer(control);
 	return 0;
 }

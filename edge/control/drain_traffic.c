@@ -25,7 +25,7 @@ struct census_mail {
 
 static json_t *census_json(const struct census_mail *msg)
 {
-	return json_pack("{s:b, s:I, s:I, s:O*}", "draining", edge_is_draining(msg->control),
+	return json_pack("{s:b, s:I, s:I, s:O*}", "draining", edge_is_draining(&msg->control->env),
 			 "open", (json_int_t)msg->census.n_open, "finished",
 			 (json_int_t)msg->census.n_finished, "clients", msg->census.clients);
 }

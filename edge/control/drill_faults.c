@@ -24,14 +24,15 @@ uint32_t edge_drill_capacity_rps(const struct edge_control *control,
 
 	if (!dose->capacity_cut_pct || !fault_level_is_for(dose, service->name))
 		return service->capacity.requests_per_second;
-	return fault_level_capacity_rps(dose, service_capacity_rps(control->config->edge, service));
+	return fault_level_capacity_rps(dose,
+					service_capacity_rps(control->env.config->edge, service));
 }
 
 uint32_t edge_drill_busy_permille(const struct edge_control *control)
 {
 	const struct fault_level *dose = &control->drill.dose;
 	uint32_t left_rps = fault_level_capacity_rps(
-		dose, control->config->edge->node.capacity.requests_per_second);
+		dose, control->env.config->edge->node.capacity.requests_per_second);
 
 	if (!dose->capacity_cut_pct || dose->service[0] || !left_rps)
 		return 0;
@@ -87,7 +88,7 @@ static bool fault_hits_pool(const struct edge_conf *edge, const struct fault_lev
 static void mark_failing_origins(struct edge_control *control)
 {
 	struct edge_drill *drill = &control->drill;
-	struct origin_view *origins = drill->dose.origins_pct ? control->origins : NULL;
+	struct origin_view *origins = drill->dose.origins_pct ? control->env.origins : NULL;
 
 	for (size_t i = 0; drill->marked && drill->marked != origins && i < drill->marked->n_pools;
 	     i++)
@@ -95,7 +96,7 @@ static void mark_failing_origins(struct edge_control *control)
 	for (size_t i = 0; origins && i < origins->n_pools; i++) {
 		const struct origin_pool_info *pool = &origins->pools[i];
 
-		if (fault_hits_pool(control->config->edge, &drill->dose, pool->name))
+		if (fault_hits_pool(control->env.config->edge, &drill->dose, pool->name))
 			mark_failing_in_pool(pool, &drill->dose);
 	}
 	if (origins)
@@ -109,7 +110,7 @@ static void mark_failing_origins(struct edge_control *control)
 static int apply_edge_fault(const struct fault_effect *effect, void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	const struct fault_level *dose = &effect->level;
 	bool capacity_changes = dose->capacity_cut_pct != control->drill.dose.capacity_cut_pct;
 
@@ -134,7 +135,7 @@ static int apply_edge_fault(const struct fault_effect *effect, void *arg)
 static const char *check_edge_fault(struct fault_spec *msg, void *arg)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	bool has_service = false, has_capacity = false, has_origins = false;
 
 	msg->notice_ms = edge->timeouts.drain_notice_ms;
@@ -160,7 +161,7 @@ static const char *check_edge_fault(struct fault_spec *msg, void *arg)
 
 static const struct drills_conf *edge_drills_conf(void *arg)
 {
-	return &OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge->drills;
+	return &OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->env.config->edge->drills;
 }
 
 int edge_drill_open(struct edge_control *control)

@@ -25,8 +25,8 @@ static bool has_failed_lately(const struct origin_stats *stats)
 static void edge_problems_report_pool(const struct edge_control *control, size_t number,
 				      struct problem_list *list)
 {
-	const struct origin_pool_info *pool = &control->origins->pools[number];
-	const struct discover *discover = origin_watch_discover(control->watch, number);
+	const struct origin_pool_info *pool = &control->env.origins->pools[number];
+	const struct discover *discover = origin_watch_discover(control->env.watch, number);
 	bool has_fault = pool->panics || pool->n_servers_unresolved || pool->n_origins == 0 ||
 			 (discover && discover_report(discover).error[0]);
 
@@ -50,7 +50,7 @@ static void edge_problems_report_certificates(const struct edge_control *control
 {
 	const struct edge_certs *certs = control->loader.served;
 	CLEANUP(json_drop) json_t *acme = control->acme ? acme_manager_json(control->acme) : NULL;
-	int64_t now_s = loop_wall_s(control->loop);
+	int64_t now_s = loop_wall_s(control->env.loop);
 
 	proxy_problems_add_acme(list, acme);
 	for (size_t i = 0; certs && i < certs->n_sets; i++) {
@@ -58,8 +58,8 @@ static void edge_problems_report_certificates(const struct edge_control *control
 			expiry_report_tls(list, cert_set_at(certs->sets[i], k), "a listener",
 					  now_s);
 	}
-	for (size_t i = 0; i < control->config->edge->n_pools; i++)
-		expiry_report_tls(list, control->config->pool_tls[i], "TLS to origins", now_s);
+	for (size_t i = 0; i < control->env.config->edge->n_pools; i++)
+		expiry_report_tls(list, control->env.config->pool_tls[i], "TLS to origins", now_s);
 }
 
 static void edge_problems_report_impact(struct edge_control *control, const char *service,
@@ -112,25 +112,26 @@ void edge_problems_report(struct problem_list *list, void *arg)
 	edge_problems_report_certificates(control, list);
 	owner_publish_report(control, list);
 	edge_problems_report_limits(&control->daemon, list);
-	if (!control->daemon.conf.cluster && edge_is_draining(control)) /* otherwise in the view */
+	if (!control->daemon.conf.cluster &&
+	    edge_is_draining(&control->env)) /* otherwise in the view */
 		problem_add(list, PROBLEM_INFO, "drain", "Edge {member} is draining");
-	if (control->drain_causes & DRAINS_WITHOUT_HITS)
+	if (control->env.drain_causes & DRAINS_WITHOUT_HITS)
 		problem_add(list, PROBLEM_INFO, "drain",
 			    "Edge {member} is drained for bad content");
-	if (!control->origins)
+	if (!control->env.origins)
 		return;
-	for (size_t i = 0; i < control->config->edge->n_stores; i++) {
-		if (cache_disk_is_off(control->config->caches[i]))
+	for (size_t i = 0; i < control->env.config->edge->n_stores; i++) {
+		if (cache_disk_is_off(control->env.config->caches[i]))
 			problem_add(list, PROBLEM_WARNING, "cache",
 				    "Store %s: " DISK_CACHE_OFF_TEXT,
-				    control->config->edge->stores[i].name);
+				    control->env.config->edge->stores[i].name);
 	}
-	for (size_t i = 0; i < control->config->edge->n_services; i++) {
+	for (size_t i = 0; i < control->env.config->edge->n_services; i++) {
 		const struct service_report report = edge_origin_report(control, i);
 
 		edge_problems_report_impact(control, report.name, list);
 		proxy_problems_add_service(list, report.name, health_state_name(report.health));
 	}
-	for (size_t i = 0; i < control->origins->n_pools; i++)
+	for (size_t i = 0; i < control->env.origins->n_pools; i++)
 		edge_problems_report_pool(control, i, list);
 }

@@ -167,7 +167,7 @@ static void on_round_due(void *arg)
 {
 	struct follow_publish *publish = arg;
 	struct daemon *daemon = publish->daemon;
-	const struct node_conf *node = &publish->control->initial->edge->node;
+	const struct node_conf *node = &publish->control->env.initial->edge->node;
 	const mono_t now = loop_now(publish->loop);
 	CLEANUP(buf_fini) struct buf target;
 
@@ -243,7 +243,7 @@ static void update_gtms(struct follow_publish *publish, const struct view *view)
 
 void follow_publish_tick(struct follow_publish *publish)
 {
-	bool is_drained = publish->control->drain_causes & DRAINS_WITH_RESCUE;
+	bool is_drained = publish->control->env.drain_causes & DRAINS_WITH_RESCUE;
 	const mono_t now = loop_now(publish->loop);
 	bool has_changed = is_drained != (publish->drained_since.ns != MONO_NEVER.ns);
 
@@ -268,7 +268,7 @@ struct follow_publish *follow_publish_new(struct edge_control *control)
 		return NULL;
 	publish->control = control;
 	publish->daemon = &control->daemon;
-	publish->loop = control->loop;
+	publish->loop = control->env.loop;
 	publish->drained_since = MONO_NEVER;
 	loop_timer_init(&publish->timer, publish->loop, on_round_due, publish);
 	return publish;

@@ -31,9 +31,10 @@ void edge_write_gauges(struct metric_scrape *sheet, void *arg)
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	metric_emit(sheet, &defs[BUSY], NULL, control->busy_permille / 1000.0);
-	metric_emit(sheet, &defs[DRAINING], NULL, edge_is_draining(control));
-	metric_emit(sheet, &defs[MAX_CONNECTIONS], NULL, control->config->edge->limits.connections);
-	for (size_t i = 0; i < control->origins->n_pools; i++)
-		write_pool_gauges(sheet, &control->origins->pools[i]);
+	metric_emit(sheet, &defs[DRAINING], NULL, edge_is_draining(&control->env));
+	metric_emit(sheet, &defs[MAX_CONNECTIONS], NULL,
+		    control->env.config->edge->limits.connections);
+	for (size_t i = 0; i < control->env.origins->n_pools; i++)
+		write_pool_gauges(sheet, &control->env.origins->pools[i]);
 	primary_publish_gauges(control, sheet);
 }

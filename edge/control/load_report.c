@@ -13,8 +13,8 @@ static unsigned count_stale_pools(const struct edge_control *control)
 {
 	unsigned n = 0;
 
-	for (size_t i = 0; i < control->origins->n_pools; i++) {
-		const struct discover *discover = origin_watch_discover(control->watch, i);
+	for (size_t i = 0; i < control->env.origins->n_pools; i++) {
+		const struct discover *discover = origin_watch_discover(control->env.watch, i);
 		n += discover && discover_report(discover).error[0];
 	}
 	return n;
@@ -23,14 +23,14 @@ static unsigned count_stale_pools(const struct edge_control *control)
 /* Workers beyond the number of CPUs add no CPU time. */
 static uint32_t sample_utilization(struct edge_control *control, uint32_t n_open)
 {
-	struct utilization_sample sample = { .at = loop_now(control->loop), .n_open = n_open };
+	struct utilization_sample sample = { .at = loop_now(control->env.loop), .n_open = n_open };
 	size_t n_cpus = process_n_workers(0, 0);
 
 	for (size_t i = 0; i < control->daemon.n_workers; i++)
 		sample.cpu_ns += loop_thread_cpu_ns(&control->daemon.workers[i]->thread) /
 				 (int64_t)MIN(control->daemon.n_workers, n_cpus);
-	control->busy_permille = utilization_update(&control->utilization,
-						    &control->config->edge->node.capacity, &sample);
+	control->busy_permille = utilization_update(
+		&control->utilization, &control->env.config->edge->node.capacity, &sample);
 	control->busy_permille = MAX(control->busy_permille, edge_drill_busy_permille(control));
 	return control->busy_permille;
 }
@@ -89,8 +89,8 @@ static void sample_service_errors(struct edge_control *control, const struct ser
 		if (view->members[i].errors && member_is_known_live(&view->members[i]))
 			outcome_windows_watch(&control->outcomes.windows, view->members[i].errors);
 	}
-	for (size_t i = 0; i < n && !edge_is_draining(control); i++) {
-		if (!control->config->edge->services[i].error_steering ||
+	for (size_t i = 0; i < n && !edge_is_draining(&control->env); i++) {
+		if (!control->env.config->edge->services[i].error_steering ||
 		    !outcome_windows_count(&control->outcomes.windows, loads[i].name, &counts) ||
 		    edge_service_report(control, i).health == HEALTH_DOWN)
 			continue;
@@ -101,15 +101,16 @@ static void sample_service_errors(struct edge_control *control, const struct ser
 
 static void report_edge_load(struct edge_control *control, uint32_t n_open)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	CLEANUP(free_drop)
 	struct service_load *loads = calloc(edge->n_services + 1, sizeof(*loads));
 	size_t n = loads ? edge->n_services : 0;
 	const struct traffic traffic = sample_traffic(control);
 
 	for (size_t i = 0; i < n; i++)
-		loads[i] = (struct service_load){ edge->services[i].name,
-						  request_rate_sample(control->config->demand, i) };
+		loads[i] = (struct service_load){
+			edge->services[i].name, request_rate_sample(control->env.config->demand, i)
+		};
 	edge_rescue_set_load(control, loads, n);
 	struct error_report errors = { .is_present = true };
 	sample_service_errors(control, loads, n, &errors);
@@ -136,7 +137,7 @@ static void on_load_report_timer(void *arg)
 	control->n_requests = n_requests;
 	metric_set(control->daemon.metrics, CONTROL_METRIC_POOLS_STALE, count_stale_pools(control));
 	control->requests_per_s = request_rate_smooth(control->requests_per_s, now_per_s);
-	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
+	loop_timer_set(&control->report, mono_add_ms(loop_now(control->env.loop), REPORT_MS));
 	follow_publish_tick(control->follow);
 	edge_guards_set_share(control);
 	if (control->daemon.cluster)
@@ -148,8 +149,8 @@ static void on_load_report_timer(void *arg)
 void edge_report_start(struct edge_control *control)
 {
 	edge_usual_load(control);
-	loop_timer_init(&control->report, control->loop, on_load_report_timer, control);
-	loop_timer_set(&control->report, mono_add_ms(loop_now(control->loop), REPORT_MS));
+	loop_timer_init(&control->report, control->env.loop, on_load_report_timer, control);
+	loop_timer_set(&control->report, mono_add_ms(loop_now(control->env.loop), REPORT_MS));
 }
 
 /* Samples are dropped if memory is short; more will follow. */

@@ -60,7 +60,7 @@ void edge_purge_expire(struct edge_control *control)
 	struct purge_wait *wait;
 
 	TAILQ_FOREACH (wait, &control->purge_waits, link) {
-		if (mono_before(loop_now(control->loop), wait->until))
+		if (mono_before(loop_now(control->env.loop), wait->until))
 			return;
 		finish_purge_wait(wait, -ETIMEDOUT);
 	}
@@ -86,7 +86,7 @@ static bool purge_disk_hangs(const struct edge_control *control)
 void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_done_fn fn, void *arg)
 {
 	const struct purge_result hangs = { .n_records = n_records, .r = -ETIMEDOUT };
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	size_t n = config->edge->n_stores;
 	struct purge_wait *wait = purge_disk_hangs(control)
 					  ? NULL
@@ -97,7 +97,7 @@ void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_don
 		return;
 	}
 	wait->control = control;
-	wait->until = mono_add_ms(loop_now(control->loop), SYNC_TIMEOUT_MS);
+	wait->until = mono_add_ms(loop_now(control->env.loop), SYNC_TIMEOUT_MS);
 	wait->fn = fn;
 	wait->arg = arg;
 	wait->n_records = n_records;
@@ -128,7 +128,7 @@ int edge_purge_refuse(char *reterr)
 void edge_purge_log(const struct edge_control *control, const struct edge_purge *purge,
 		    unsigned n_records)
 {
-	const struct redact redact = { .names = control->config->edge->secret_names };
+	const struct redact redact = { .names = control->env.config->edge->secret_names };
 	const char *kind = purge_kind_names[purge->kind];
 	bool is_soft = purge->how != PURGE_MODE_DELETE;
 	CLEANUP(arena_fini) struct arena arena;
@@ -151,7 +151,7 @@ int edge_purge_local(struct edge_control *control, const struct edge_purge *purg
 
 	if (!purge_queue_may_write(control->purge_queue))
 		return err_pass(edge_purge_refuse(reterr));
-	int r = edge_purge(control->config, purge, &n, reterr);
+	int r = edge_purge(control->env.config, purge, &n, reterr);
 
 	if (r != EDGE_PURGE_DONE)
 		return r;

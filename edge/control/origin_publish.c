@@ -13,18 +13,18 @@ static void on_origins_change(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	struct origin_view *view;
-	int r = origin_watch_view(control->watch, &view);
+	int r = origin_watch_view(control->env.watch, &view);
 
 	if (r < 0) {
 		LOG_ERROR("origins.view", kv_err(r));
 		return;
 	}
-	origin_view_unref(control->origins);
-	control->origins = view;
+	origin_view_unref(control->env.origins);
+	control->env.origins = view;
 	edge_origins_changed(control);
 	if (control->daemon.phase == DAEMON_STARTING) {
-		if (control->upgrade_waits ? origin_watch_is_ready(control->watch)
-					   : origin_watch_answered(control->watch))
+		if (control->upgrade_waits ? origin_watch_is_ready(control->env.watch)
+					   : origin_watch_answered(control->env.watch))
 			daemon_serve(&control->daemon);
 		return;
 	}
@@ -40,13 +40,13 @@ static mono_t origin_passed_at(uint64_t id, void *arg)
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 	struct check_report report;
 
-	return origin_watch_report(control->watch, id, &report) ? report.passed_at : MONO_ZERO;
+	return origin_watch_report(control->env.watch, id, &report) ? report.passed_at : MONO_ZERO;
 }
 
 int edge_start_ejector(struct edge_control *control)
 {
 	const struct ejector_setup setup = {
-		.loop = control->loop,
+		.loop = control->env.loop,
 		.on_change = on_origins_change,
 		.passed_at = origin_passed_at,
 		.arg = control,
@@ -57,7 +57,8 @@ int edge_start_ejector(struct edge_control *control)
 
 void edge_origins_changed(struct edge_control *control)
 {
-	int r = ejector_set(control->ejector, control->config->edge->pools, control->origins);
+	int r = ejector_set(control->ejector, control->env.config->edge->pools,
+			    control->env.origins);
 
 	if (r < 0)
 		LOG_ERROR("origins.judge", kv_err(r));
@@ -89,7 +90,7 @@ int edge_stage_origins(struct edge_control *control, const struct edge_config *c
 		return err_pass(r);
 	buf_init(&text, SERVERS_BYTES);
 	const struct origin_watch_setup setup = {
-		.loop = control->loop,
+		.loop = control->env.loop,
 		.pools = config->edge->pools,
 		.n_pools = config->edge->n_pools,
 		.pool_tls = config->pool_tls,
@@ -103,10 +104,10 @@ int edge_stage_origins(struct edge_control *control, const struct edge_config *c
 		.state_dir = config->edge->state_folder,
 		.readers = control->readers,
 		.secret = span_of(control->secret, sizeof(control->secret)),
-		.before = control->origins,
-		.previous = control->watch,
-		.is_upgrade = control->daemon.predecessor && !control->watch,
-		.is_revert = control->watch && !reload_may_refuse(control->daemon.reload),
+		.before = control->env.origins,
+		.previous = control->env.watch,
+		.is_upgrade = control->daemon.predecessor && !control->env.watch,
+		.is_revert = control->env.watch && !reload_may_refuse(control->daemon.reload),
 		.on_change = on_change,
 		.arg = control,
 	};
@@ -123,19 +124,20 @@ int edge_activate_origins(struct edge_control *control, struct origin_watch *wat
 	if (r < 0)
 		return err_pass(r);
 	origin_watch_activate(watch, on_origins_change);
-	control->watch = watch;
-	origin_view_unref(control->origins);
-	control->origins = view;
+	control->env.watch = watch;
+	origin_view_unref(control->env.origins);
+	control->env.origins = view;
 	return 0;
 }
 
 int edge_watch_origins(struct edge_control *control)
 {
-	int r = edge_stage_origins(control, control->config, on_origins_change, &control->watch);
+	int r = edge_stage_origins(control, control->env.config, on_origins_change,
+				   &control->env.watch);
 
 	if (r < 0)
 		return err_pass(r);
 	control->upgrade_waits =
-		control->daemon.predecessor && !origin_watch_is_ready(control->watch);
-	return err_pass(edge_activate_origins(control, control->watch));
+		control->daemon.predecessor && !origin_watch_is_ready(control->env.watch);
+	return err_pass(edge_activate_origins(control, control->env.watch));
 }

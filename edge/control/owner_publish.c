@@ -45,7 +45,7 @@ bool owner_publish_shares(const struct service_conf *service)
 
 bool owner_publish_is_wanted(const struct edge_control *control)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (owner_publish_shares(&edge->services[i]))
@@ -84,7 +84,7 @@ static void add_shared_row(struct buf *out, const char *region, const char *serv
 /* Returns true if a route has a shield. */
 static bool list_shared_rows(const struct edge_control *control, struct buf *out)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	bool has_shield = false;
 
 	buf_reset(out);
@@ -98,7 +98,7 @@ static bool list_shared_rows(const struct edge_control *control, struct buf *out
 			if (cache->shield)
 				add_shared_row(out, cache->shield, service->name);
 			if (cache->share == CACHE_SHARE_REGION)
-				add_shared_row(out, control->initial->edge->node.region,
+				add_shared_row(out, control->env.initial->edge->node.region,
 					       service->name);
 		}
 	}
@@ -158,7 +158,7 @@ static bool cluster_may_have_gtm(const struct edge_control *control)
 		if (view->members[i].roles & ROLE_GTM)
 			return true;
 	}
-	return view->is_joining || conf_is_managed(control->initial->conf);
+	return view->is_joining || conf_is_managed(control->env.initial->conf);
 }
 
 /* Without a geofence, rescue, a shield or a primary, there is no file. */
@@ -168,7 +168,8 @@ static void update_edge_geofences(struct edge_control *control, bool is_needed)
 	struct buf *last = &publish->last_geofences;
 	char path[SMALL_FILE_PATH_MAX];
 
-	if (small_file_path(control->initial->edge->cluster.conf.identity, "geofences", path) < 0)
+	if (small_file_path(control->env.initial->edge->cluster.conf.identity, "geofences", path) <
+	    0)
 		return;
 	if (!publish->is_loaded) {
 		int r = state_file_load(&state_plain, path, last);
@@ -212,7 +213,8 @@ static void update_edge_owners(struct edge_control *control, struct buf *shields
 
 	buf_reset(&publish->owners);
 	for (size_t first = 0, end = 0; first < n; first = end) {
-		bool is_home = strcmp(rows[first].region, control->initial->edge->node.region) == 0;
+		bool is_home =
+			strcmp(rows[first].region, control->env.initial->edge->node.region) == 0;
 
 		while (end < n && strcmp(rows[end].region, rows[first].region) == 0)
 			end++;
@@ -240,13 +242,14 @@ void owner_publish_update(struct edge_control *control)
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
 	bool needs_geofences = list_shared_rows(control, &publish->rows) ||
-			       primary_publish_is_wanted(control) || control->config->rescue.budget;
+			       primary_publish_is_wanted(control) ||
+			       control->env.config->rescue.budget;
 	bool is_reporter = self && self->gossip_role == GOSSIP_REPORTER;
 	bool is_owner = self && !self->draining && publish->rows.len;
 	struct buf shields;
 
 	if (is_owner && !publish->is_owner)
-		publish->cold_until = mono_add_ms(loop_now(control->loop), COLD_MS);
+		publish->cold_until = mono_add_ms(loop_now(control->env.loop), COLD_MS);
 	publish->is_owner = is_owner;
 	buf_init(&shields, GOSSIP_RECORD_MAX_BYTES);
 	update_edge_geofences(control, needs_geofences);
@@ -283,7 +286,7 @@ static enum sharing_state sharing_state_of(const struct edge_control *control,
 	struct span geofences = buf_span(&control->owners.geofences);
 	struct owner_region region;
 
-	if (!geofences_allow(geofences, row->service, control->initial->edge->node.region,
+	if (!geofences_allow(geofences, row->service, control->env.initial->edge->node.region,
 			     row->region))
 		return geofences_are_known(geofences) ? SHARING_FENCED : SHARING_FENCES_UNKNOWN;
 	while (owner_record_next(&record, &region)) {
@@ -320,7 +323,7 @@ json_t *owner_publish_json(const struct edge_control *control)
  * Behind a geofence, sharing within the region is the best that is possible. */
 void owner_publish_report(const struct edge_control *control, struct problem_list *list)
 {
-	const char *home = control->initial->edge->node.region;
+	const char *home = control->env.initial->edge->node.region;
 	size_t n;
 	const struct owner_row *rows = shared_rows(&control->owners.rows, &n);
 

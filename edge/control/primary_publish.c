@@ -22,7 +22,7 @@ static bool primary_is_local_member(const struct edge_control *control)
 static bool primary_check_passes(const struct edge_control *control,
 				 const struct primary_conf *conf)
 {
-	const struct origin_pool_info *pool = origin_view_pool(control->origins, conf->pool);
+	const struct origin_pool_info *pool = origin_view_pool(control->env.origins, conf->pool);
 
 	for (size_t i = 0; pool && i < pool->n_origins; i++) {
 		if (primary_checks_report(&control->primary.checks, conf, pool->origins[i].id)
@@ -35,7 +35,7 @@ static bool primary_check_passes(const struct edge_control *control,
 static void primary_gossip(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	CLEANUP(buf_fini) struct buf record;
@@ -68,12 +68,12 @@ static void primary_gossip(void *arg)
 
 void primary_publish_check(struct edge_control *control)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 
 	if (control->primary.is_stopped)
 		return;
-	int r = primary_checks_update(&control->primary.checks, control->watch, control->origins,
-				      edge->services,
+	int r = primary_checks_update(&control->primary.checks, control->env.watch,
+				      control->env.origins, edge->services,
 				      primary_is_local_member(control) ? 0 : edge->n_services);
 	if (r < 0) /* the next view tries again */
 		LOG_WARN("probe.failed", kv_str("server", "a primary"), kv_err(r));
@@ -84,7 +84,7 @@ void primary_publish_check(struct edge_control *control)
 
 bool primary_publish_is_wanted(const struct edge_control *control)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (edge->services[i].primary.set)
@@ -95,7 +95,7 @@ bool primary_publish_is_wanted(const struct edge_control *control)
 
 static int64_t primary_now_ms(const struct edge_control *control)
 {
-	return loop_now(control->loop).ns / NS_PER_MS;
+	return loop_now(control->env.loop).ns / NS_PER_MS;
 }
 
 static void primary_note_change(struct edge_control *control, const struct primary_row *row,
@@ -118,7 +118,7 @@ static void primary_note_change(struct edge_control *control, const struct prima
 /* A service without a row has a check on its way to the view, unless reporters make the table. */
 static void primary_select_own(struct edge_control *control, enum primary_state missing)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	struct primary_publish *publish = &control->primary;
 	json_t *changed_ms = json_object();
 	struct buf own;
@@ -183,7 +183,7 @@ void primary_publish_fini(struct primary_publish *publish)
 static bool primary_own_row(const struct edge_control *control, size_t i,
 			    struct primary_row *ret_row)
 {
-	const struct service_conf *service = &control->config->edge->services[i];
+	const struct service_conf *service = &control->env.config->edge->services[i];
 
 	return service->primary.set &&
 	       primary_record_find(buf_span(&control->primary.own), service->name, ret_row);
@@ -192,7 +192,7 @@ static bool primary_own_row(const struct edge_control *control, size_t i,
 static json_t *primary_origins_json(const struct edge_control *control,
 				    const struct primary_conf *conf)
 {
-	const struct origin_pool_info *pool = origin_view_pool(control->origins, conf->pool);
+	const struct origin_pool_info *pool = origin_view_pool(control->env.origins, conf->pool);
 	json_t *origins = json_array();
 	char text[ADDR_TEXT_MAX];
 
@@ -218,7 +218,7 @@ json_t *primary_publish_json(const struct edge_control *control)
 		{ "waiting", "meridian_edge_writes_waiting" },
 		{ "refused", "meridian_edge_writes_refused_total" },
 	};
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	struct primary_row row;
 
 	if (!primary_publish_is_wanted(control))
@@ -244,7 +244,7 @@ static void primary_report_silent(const struct edge_control *control,
 				  const struct primary_conf *conf, const char *service,
 				  struct problem_list *list)
 {
-	const struct origin_pool_info *pool = origin_view_pool(control->origins, conf->pool);
+	const struct origin_pool_info *pool = origin_view_pool(control->env.origins, conf->pool);
 	char text[ADDR_TEXT_MAX];
 
 	for (size_t i = 0; pool && i < pool->n_origins; i++) {
@@ -267,7 +267,7 @@ static void primary_report_silent(const struct edge_control *control,
 static void primary_report_row(const struct edge_control *control, const struct primary_conf *conf,
 			       const struct primary_row *row, struct problem_list *list)
 {
-	const char *home = control->initial->edge->node.region;
+	const char *home = control->env.initial->edge->node.region;
 	struct span geofences =
 		control->owners.lacks_gtm ? geofences_none() : buf_span(&control->owners.geofences);
 	enum primary_way way = primary_way_of(row, geofences, home);
@@ -299,7 +299,7 @@ static void primary_report_row(const struct edge_control *control, const struct 
 	if (row->state == PRIMARY_NONE && held == PROBLEM_CRITICAL)
 		primary_report_silent(control, conf, row->service, list);
 	if (row->state != PRIMARY_CONFLICT && row->other[0])
-		problem_add(list, control->is_provisional ? PROBLEM_INFO : PROBLEM_WARNING,
+		problem_add(list, control->env.is_provisional ? PROBLEM_INFO : PROBLEM_WARNING,
 			    "primary",
 			    "Service %s: region %s does not check for a primary, and keeps its "
 			    "writes; set `primary` on all of its edges",
@@ -310,9 +310,9 @@ void primary_publish_report(const struct edge_control *control, struct problem_l
 {
 	struct primary_row row;
 
-	for (size_t i = 0; i < control->config->edge->n_services; i++) {
+	for (size_t i = 0; i < control->env.config->edge->n_services; i++) {
 		if (primary_own_row(control, i, &row))
-			primary_report_row(control, &control->config->edge->services[i].primary,
+			primary_report_row(control, &control->env.config->edge->services[i].primary,
 					   &row, list);
 	}
 }

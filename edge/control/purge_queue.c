@@ -69,7 +69,7 @@ static void purge_job_report(const struct purge_job *job, const struct purge_out
 
 static void purge_queue_run_soon(struct purge_queue *queue)
 {
-	loop_timer_set(&queue->retry, loop_now(queue->control->loop));
+	loop_timer_set(&queue->retry, loop_now(queue->control->env.loop));
 }
 
 static void purge_job_finish(struct purge_job *job, const struct purge_outcome *outcome)
@@ -219,7 +219,7 @@ void purge_queue_run(struct purge_queue *queue)
 		edge_purge_sync(control, 0, on_purge_files_synced, queue);
 	}
 	if (job)
-		loop_timer_set(&queue->retry, mono_add_ms(loop_now(control->loop), RETRY_MS));
+		loop_timer_set(&queue->retry, mono_add_ms(loop_now(control->env.loop), RETRY_MS));
 }
 
 static void on_purge_queue_retry(void *queue)
@@ -326,7 +326,7 @@ struct purge_queue *purge_queue_new(struct edge_control *control)
 	queue->control = control;
 	TAILQ_INIT(&queue->waiting);
 	TAILQ_INIT(&queue->running);
-	loop_timer_init(&queue->retry, control->loop, on_purge_queue_retry, queue);
+	loop_timer_init(&queue->retry, control->env.loop, on_purge_queue_retry, queue);
 	return queue;
 }
 

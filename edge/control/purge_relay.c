@@ -78,9 +78,9 @@ bool purge_relay_has_new_process(const struct purge_relay *relay)
 /* Later purges cannot reach this process, nor any older one. */
 static void purge_relay_fail(struct edge_control *control)
 {
-	for (size_t i = 0; i < control->config->edge->n_stores; i++)
-		cache_disable(control->config->caches[i]);
-	if (control->config->edge->n_stores)
+	for (size_t i = 0; i < control->env.config->edge->n_stores; i++)
+		cache_disable(control->env.config->caches[i]);
+	if (control->env.config->edge->n_stores)
 		LOG_WARN("cache.disabled");
 	purge_relay_close(&control->purge_relay);
 }
@@ -93,9 +93,9 @@ static bool purge_relay_apply(struct edge_control *control, struct span packet)
 
 	if (!purge_event_read(packet, &purge))
 		purge = unknown_purge;
-	int r = edge_purge(control->config, &purge, &n, reterr);
+	int r = edge_purge(control->env.config, &purge, &n, reterr);
 	if (r == -EMSGSIZE)
-		r = edge_purge(control->config, &unknown_purge, &n, reterr);
+		r = edge_purge(control->env.config, &unknown_purge, &n, reterr);
 	purge_relay_send(control, &purge, n);
 	return r == 0 || r == -EINVAL; /* its host is not served here */
 }
@@ -129,7 +129,7 @@ void purge_relay_start(struct edge_control *control)
 		purge_relay_fail(control);
 		return;
 	}
-	loop_io_init(&relay->io, control->loop, relay->new_fd, purge_relay_on_readable, NULL,
+	loop_io_init(&relay->io, control->env.loop, relay->new_fd, purge_relay_on_readable, NULL,
 		     control);
 	if (loop_io_want(&relay->io, true, false) < 0)
 		purge_relay_fail(control);

@@ -60,7 +60,7 @@ static void share_cluster_limits(const struct edge_config *config, struct cluste
 /* Runs at the start, once a second, and after a reload. */
 void edge_guards_set_share(const struct edge_control *control)
 {
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	uint32_t share = region_share(control->daemon.view);
 
 	for (size_t i = 0; i < config->edge->n_guards; i++)

@@ -30,7 +30,7 @@ enum { UDP_BUFFER_BYTES = 4 * 1024 * 1024 };
 
 int edge_tracing_prepare(struct edge_control *control, struct edge_config *config)
 {
-	const struct node_conf *node = &control->initial->edge->node;
+	const struct node_conf *node = &control->env.initial->edge->node;
 
 	config->tracer.conf = &config->edge->tracing;
 	if (!config->edge->tracing.endpoint)
@@ -45,7 +45,7 @@ int edge_tracing_prepare(struct edge_control *control, struct edge_config *confi
 
 void edge_tracing_apply(struct edge_control *control)
 {
-	struct edge_config *config = control->config;
+	struct edge_config *config = control->env.config;
 
 	if (!control->exporter)
 		return;
@@ -126,8 +126,8 @@ static void mark_configured_log_writers(struct edge_control *control)
 {
 	for (size_t i = 0; i < control->n_logs; i++)
 		access_log_writer_set_configured(control->logs[i], false);
-	for (size_t i = 0; i < control->config->edge->n_access_logs; i++)
-		access_log_writer_set_configured(control->config->logs[i].writer, true);
+	for (size_t i = 0; i < control->env.config->edge->n_access_logs; i++)
+		access_log_writer_set_configured(control->env.config->logs[i].writer, true);
 }
 
 void edge_logs_reopen(void *arg)
@@ -246,12 +246,12 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
-	if (edge_conf_has_http3(config->edge) && !edge_conf_has_http3(control->config->edge))
+	if (edge_conf_has_http3(config->edge) && !edge_conf_has_http3(control->env.config->edge))
 		listener_quic_warn_if_old();
 	config->is_revert = !reload_may_refuse(control->daemon.reload);
 	edge_cache_release_removed(control, config);
-	edge_config_unref(control->config);
-	control->config = edge_config_ref(config);
+	edge_config_unref(control->env.config);
+	control->env.config = edge_config_ref(config);
 	edge_rescue_update(control);
 	cert_reload_set_served(control, config->certs);
 	cert_reload_apply(control);
@@ -260,7 +260,7 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	mark_configured_log_writers(control);
 	edge_guards_set_share(control);
 	for (size_t i = 0; i < control->daemon.n_workers; i++) {
-		r = edge_worker_set_config(control->daemon.workers[i], config, control->origins,
+		r = edge_worker_set_config(control->daemon.workers[i], config, control->env.origins,
 					   sockets);
 		if (r < 0) /* this worker keeps its configuration until the next reload */
 			LOG_ERROR("worker.plan", kv_uint("worker", i), kv_err(r));
@@ -378,7 +378,7 @@ static void refuse_lost_pool(struct edge_reload_job *job, size_t i)
 static bool edge_reload_decide(struct edge_control *control, struct edge_reload_job *job)
 {
 	const struct edge_conf *edge = job->config->edge;
-	bool may_wait = mono_before(loop_now(control->loop), job->deadline);
+	bool may_wait = mono_before(loop_now(control->env.loop), job->deadline);
 
 	if (may_wait && !origin_watch_is_ready(job->watch))
 		return false;
@@ -417,7 +417,7 @@ static void on_staged_origins_change(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	loop_timer_set(&control->staged->timer, loop_now(control->loop));
+	loop_timer_set(&control->staged->timer, loop_now(control->env.loop));
 }
 
 static void on_edge_reload_done(struct mail *mail, bool dropped)
@@ -430,7 +430,7 @@ static void on_edge_reload_done(struct mail *mail, bool dropped)
 		job->r = edge_stage_origins(control, job->config, on_staged_origins_change,
 					    &job->watch);
 	if (job->watch) { /* it reports a first change in the next turn */
-		job->deadline = mono_add_ms(loop_now(control->loop),
+		job->deadline = mono_add_ms(loop_now(control->env.loop),
 					    reload_may_refuse(control->daemon.reload)
 						    ? ORIGINS_WAIT_MS
 						    : ORIGINS_REVERT_WAIT_MS);
@@ -455,7 +455,7 @@ static void copy_request_samples(const struct edge_control *control, struct edge
 	buf_init(&job->sample, SIZE_MAX / 2); /* bounded by the samplers */
 	for (size_t i = 0; i < control->daemon.n_workers; i++)
 		sampler_copy(edge_worker_sampler(control->daemon.workers[i]),
-			     loop_now(control->loop), &job->sample);
+			     loop_now(control->env.loop), &job->sample);
 }
 
 static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
@@ -472,11 +472,11 @@ static void edge_reload_begin(struct conf *conf, bool is_dry_run, void *arg)
 		.job = { .run = edge_reload_run, .mail = { .fn = on_edge_reload_done } },
 		.control = control,
 		.conf = conf,
-		.before = edge_config_ref(control->config),
+		.before = edge_config_ref(control->env.config),
 		.is_dry_run = is_dry_run,
 	};
 	buf_init(&job->errors, MAX_ERRORS_BYTES);
-	loop_timer_init(&job->timer, control->loop, on_staged_reload_timer, control);
+	loop_timer_init(&job->timer, control->env.loop, on_staged_reload_timer, control);
 	if (reload_wants_prediction(control->daemon.reload))
 		copy_request_samples(control, job);
 	control->loader.n_jobs++;

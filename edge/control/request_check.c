@@ -135,7 +135,7 @@ static bool accept_check_certificate(const struct request_check *attempt,
 				     const struct edge_control *control,
 				     const struct listener_section *listener)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	const struct cert_set *set = control->loader.served->sets[listener - edge->listeners];
 	const char *host = attempt->check->host;
 	const struct tls_context *tls = cert_set_find(set, span_str(host));
@@ -147,8 +147,9 @@ static bool accept_check_certificate(const struct request_check *attempt,
 			check_runner_skip(attempt->runner);
 		return can_connect;
 	}
-	const char *fault = is_covered ? check_certificate_fault(tls, loop_wall_s(control->loop))
-				       : "none covers the host";
+	const char *fault = is_covered
+				    ? check_certificate_fault(tls, loop_wall_s(control->env.loop))
+				    : "none covers the host";
 	if (!fault || !attempt->check->verify)
 		return true;
 	check_runner_fail(attempt->runner, "expected a valid certificate on listener %s, but %s%s",
@@ -235,19 +236,20 @@ static bool check_writes_to_replica(const struct rollout_check *check,
 				    const struct edge_control *control,
 				    const struct listener_section *listener)
 {
-	const struct service *service = listener_service(control->config, listener, check->host);
+	const struct service *service =
+		listener_service(control->env.config, listener, check->host);
 	struct primary_row row;
 
 	return service && !http_method_is_safe(http_method_lookup(span_str(check->method))) &&
 	       primary_record_find(buf_span(&control->primary.own), service->conf->name, &row) &&
-	       strcmp(row.region, control->initial->edge->node.region) != 0;
+	       strcmp(row.region, control->env.initial->edge->node.region) != 0;
 }
 
 static int send_request_check(struct request_check *attempt, const struct edge_control *control,
 			      const struct listener_section *listener)
 {
 	const struct rollout_check *check = attempt->check;
-	const struct addr to = check_listener_address(control->config->edge, listener);
+	const struct addr to = check_listener_address(control->env.config->edge, listener);
 	const char *headers[CHECK_LIST_MAX_HEADERS + 3] = { NULL };
 	struct http_call_request request = { .url = check->url,
 					     .method = check->method,
@@ -275,7 +277,7 @@ static int send_request_check(struct request_check *attempt, const struct edge_c
 	if (check->n_expect_headers < HTTP_CALL_MAX_HEADERS &&
 	    check_writes_to_replica(check, control, listener))
 		request.response_headers[check->n_expect_headers] = RETRY_READ_ONLY_HEADER;
-	int r = http_client_new(control->loop, &attempt->client);
+	int r = http_client_new(control->env.loop, &attempt->client);
 	if (r == 0)
 		r = http_call_start(attempt->client, &request, on_request_check_response, attempt,
 				    &call);
@@ -286,7 +288,7 @@ static void *request_check_start(void *arg, const struct rollout_check *check,
 				 struct check_runner *runner)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct listener_section *listener = choose_check_listener(control->config, check);
+	const struct listener_section *listener = choose_check_listener(control->env.config, check);
 	struct request_check *attempt = listener ? malloc(sizeof(*attempt)) : NULL;
 
 	if (!attempt) {
@@ -298,7 +300,7 @@ static void *request_check_start(void *arg, const struct rollout_check *check,
 	}
 	const struct client_certificate_conf *client = &listener->tls.client_certificate;
 	*attempt = (struct request_check){ check, runner, NULL, "" };
-	if (!listener_service(control->config, listener, check->host))
+	if (!listener_service(control->env.config, listener, check->host))
 		attempt->hint = "; no service has this host here; if that is intended, set the "
 				"check's `regions`";
 	else if (client->set && client->verify == CLIENT_VERIFY_REQUIRED)

@@ -17,7 +17,7 @@ static void report_rescue_problems(struct problem_list *list, void *arg)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	if (control->rescue.targets && control->config->rescue.budget)
+	if (control->rescue.targets && control->env.config->rescue.budget)
 		rescue_port_check_report(control->rescue.targets, list);
 	primary_publish_report(control, list);
 }
@@ -61,7 +61,7 @@ static void update_rescue_budget(const struct edge_control *control,
 
 void edge_rescue_set_load(struct edge_control *control, const struct service_load *loads, size_t n)
 {
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 
 	if (!config->rescue.budget)
 		return;
@@ -120,7 +120,7 @@ static bool routes_are_unconfirmed(const struct edge_control *control)
 
 	if (last ? !last->source.is_unconfirmed : control->daemon.predecessor != NULL)
 		return false;
-	if (!mono_before(loop_now(control->loop), control->rescue.confirm_until))
+	if (!mono_before(loop_now(control->env.loop), control->rescue.confirm_until))
 		return false;
 	for (size_t i = 0; i < view->n_members; i++) {
 		if (member_is_known_live(&view->members[i]) && view->members[i].records[kind].len)
@@ -141,8 +141,8 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.routes = !routes.len && rescue->targets ? rescue->targets->source.routes : routes,
 		.evicted = control->daemon.view->evicted,
 		.retirement = control->daemon.view->retirement,
-		.is_drained = (control->drain_causes & DRAINS_WITH_RESCUE) != 0,
-		.has_bad_content = (control->drain_causes & DRAINS_WITHOUT_HITS) != 0,
+		.is_drained = (control->env.drain_causes & DRAINS_WITH_RESCUE) != 0,
+		.has_bad_content = (control->env.drain_causes & DRAINS_WITHOUT_HITS) != 0,
 		.certificate_hash = hash_fixed(certificate, 0),
 		.is_unconfirmed = routes_are_unconfirmed(control),
 		.owners = buf_span(&control->owners.owners),
@@ -152,12 +152,12 @@ static int update_rescue_targets(struct edge_control *control, struct span route
 		.primaries = buf_span(&control->primary.own),
 		.cold_until = control->owners.cold_until,
 	};
-	int r = update_rescue_certificate(control->config, certificate);
+	int r = update_rescue_certificate(control->env.config, certificate);
 
 	if (r < 0 || (rescue->targets && target_snapshot_matches(rescue->targets, &source)))
 		return err_pass(r);
-	struct target_snapshot *snapshot = target_snapshot_new(&source, &control->daemon.view->self,
-							       control->initial->edge->node.region);
+	struct target_snapshot *snapshot = target_snapshot_new(
+		&source, &control->daemon.view->self, control->env.initial->edge->node.region);
 	if (!snapshot)
 		return err_new(-ENOMEM);
 	target_snapshot_inherit(snapshot, rescue->targets);
@@ -192,7 +192,7 @@ void edge_rescue_update(struct edge_control *control)
 		return;
 	if (!control->rescue.targets)
 		control->rescue.confirm_until =
-			mono_add_ms(loop_now(control->loop), CONFIRM_ROUTES_MS);
+			mono_add_ms(loop_now(control->env.loop), CONFIRM_ROUTES_MS);
 	buf_init(&routes, GOSSIP_RECORD_MAX_BYTES);
 	primary_publish_update(control);
 	int found = rescue_routes_find(control->daemon.view, buf_span(&control->primary.table),
@@ -250,7 +250,7 @@ json_t *edge_rescue_json(const struct edge_control *control)
 		{ "taken", "meridian_edge_rescue_taken_total" },
 		{ "declined", "meridian_edge_rescue_declined_total" },
 	};
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	const struct target_snapshot *snapshot = control->rescue.targets;
 
 	if (!config->rescue.budget)

@@ -21,7 +21,7 @@ static bool origin_is_in_doubt(const struct edge_control *control, const struct 
 	struct check_report report;
 
 	return origin->state != ORIGIN_DOWN &&
-	       origin_watch_report(control->watch, origin->id, &report) && !report.passed;
+	       origin_watch_report(control->env.watch, origin->id, &report) && !report.passed;
 }
 
 /* The share of a pool that stays healthy if every origin in doubt goes down; -1: none is in doubt.
@@ -47,7 +47,7 @@ static int pool_worst_pct(const struct edge_control *control, const struct origi
 static bool mark_pool_services(const struct edge_control *control, struct health_sample *sample,
 			       const char *pool, int worst_pct)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	bool is_used = false;
 
 	for (size_t i = 0; i < MIN(edge->n_services, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++) {
@@ -89,7 +89,7 @@ static void sample_pool_health(const struct edge_control *control, struct health
 static void sample_origin_health(const struct edge_control *control, struct health_sample *sample)
 {
 	for (size_t i = 0;
-	     i < MIN(control->config->edge->n_services, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++) {
+	     i < MIN(control->env.config->edge->n_services, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++) {
 		const struct service_report report = edge_service_report(control, i);
 		struct health_row *row =
 			health_sample_add(sample, ROW_SERVICE, span_str(report.name));
@@ -97,14 +97,15 @@ static void sample_origin_health(const struct edge_control *control, struct heal
 		if (row)
 			row->health = row->worst = report.health;
 	}
-	for (size_t i = 0; i < MIN(control->origins->n_pools, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++)
-		sample_pool_health(control, sample, &control->origins->pools[i]);
+	for (size_t i = 0; i < MIN(control->env.origins->n_pools, (size_t)HEALTH_MAX_ROWS_OF_KIND);
+	     i++)
+		sample_pool_health(control, sample, &control->env.origins->pools[i]);
 }
 
 /* A server counts as down until its name is resolved. */
 static void excuse_pending_names(const struct edge_control *control, struct health_sample *sample)
 {
-	if (origin_watch_answered(control->watch))
+	if (origin_watch_answered(control->env.watch))
 		return;
 	for (size_t i = 0; i < sample->n_rows; i++) {
 		if (sample->rows[i].health > HEALTH_UP)
@@ -173,7 +174,7 @@ static void add_overdue_count(struct span service, uint64_t n, void *sample)
 
 static void sample_outcomes(struct edge_control *control, struct health_sample *sample)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 
 	for (size_t i = 0; i < MIN(edge->n_services, (size_t)HEALTH_MAX_ROWS_OF_KIND); i++) {
 		const char *name = edge->services[i].name;
@@ -218,10 +219,10 @@ static void add_connection_row(struct health_sample *sample, enum health_row_kin
 static void edge_sample_health(void *arg, struct health_sample *sample)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	const struct public_ports ports = edge_conf_public_ports(control->config->edge);
+	const struct public_ports ports = edge_conf_public_ports(control->env.config->edge);
 	int64_t n_tls_failed = metric_read("meridian_edge_tls_handshake_failures_total", NULL);
 
-	sample->is_draining = edge_is_draining(control);
+	sample->is_draining = edge_is_draining(&control->env);
 	for (size_t i = 0; i < ports.n; i++)
 		health_sample_add_port(sample, ports.at[i].port);
 	(void)health_sample_add(sample, ROW_HTTP, SPAN_NONE);
@@ -231,7 +232,7 @@ static void edge_sample_health(void *arg, struct health_sample *sample)
 	add_connection_row(sample, ROW_TCP,
 			   metric_read("meridian_edge_tcp_connections_total", NULL),
 			   metric_read("meridian_edge_tcp_failures_total", NULL));
-	if (!control->origins) /* before prepare() */
+	if (!control->env.origins) /* before prepare() */
 		return;
 	sample_origin_health(control, sample);
 	excuse_pending_names(control, sample);
@@ -251,7 +252,7 @@ static void edge_set_catching_up(void *arg, bool is_catching_up)
 
 static void edge_set_provisional(void *arg, bool is_provisional)
 {
-	OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->is_provisional = is_provisional;
+	OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->env.is_provisional = is_provisional;
 }
 
 static void edge_revision_loads(void *arg, bool is_new, bool is_undo)
@@ -263,7 +264,7 @@ static void edge_revision_loads(void *arg, bool is_new, bool is_undo)
 static const char *edge_why_unrecorded(void *arg, const char *service)
 {
 	const struct edge_conf *edge =
-		OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->config->edge;
+		OBJ_CAST(struct edge_control, arg, CONTROL_KIND)->env.config->edge;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
 		if (strcmp(edge->services[i].name, service) == 0)

@@ -17,14 +17,14 @@ static const char edits_name[] = "origins.json", addresses_name[] = "addresses.j
 /* -ENOENT: no state directory is configured. */
 static int edge_state_path(const struct edge_control *control, const char *name, char *ret_path)
 {
-	const char *dir = control->config->edge->state_folder;
+	const char *dir = control->env.config->edge->state_folder;
 
 	return dir ? err_pass(small_file_path(dir, name, ret_path)) : err_new(-ENOENT);
 }
 
 int edge_changes_path(const struct edge_control *control, const char *name, char *ret_path)
 {
-	const struct edge_conf *edge = control->initial->edge;
+	const struct edge_conf *edge = control->env.initial->edge;
 	const char *dir = edge->state_folder ?: edge->cluster.conf.identity;
 
 	if (dir)
@@ -68,15 +68,15 @@ static void addresses_write_free(struct state_write *write)
 /* Also saves an empty list, so that a restart does not bring a removed address back. */
 void edge_save_addresses(struct edge_control *control)
 {
-	uint64_t hash = dns_cache_hash(control->origins);
+	uint64_t hash = dns_cache_hash(control->env.origins);
 
-	if (!control->config->edge->state_folder || hash == control->addresses_hash)
+	if (!control->env.config->edge->state_folder || hash == control->addresses_hash)
 		return;
 	CLEANUP(free_drop) struct addresses_write *job = malloc(sizeof(*job));
 	if (!job)
 		return; /* the next change tries again */
 	*job = (struct addresses_write){
-		{ .run = addresses_write_run, .free = addresses_write_free }, control->origins
+		{ .run = addresses_write_run, .free = addresses_write_free }, control->env.origins
 	};
 	control->addresses_hash = hash;
 	int r = edge_state_path(control, addresses_name, job->write.path);
@@ -92,7 +92,7 @@ void edge_save_addresses(struct edge_control *control)
 static void upgrade_origins_path(const struct edge_control *control, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.origins",
-		 control->initial->edge->process.takeover);
+		 control->env.initial->edge->process.takeover);
 }
 
 void edge_save_for_successor(const struct edge_control *control)
@@ -100,7 +100,7 @@ void edge_save_for_successor(const struct edge_control *control)
 	char path[SMALL_FILE_PATH_MAX];
 
 	upgrade_origins_path(control, path);
-	int r = dns_cache_write(control->origins, true, path);
+	int r = dns_cache_write(control->env.origins, true, path);
 	if (r < 0)
 		LOG_ERROR("origins.remember", kv_str("file", path), kv_err(r));
 }
@@ -112,17 +112,17 @@ int edge_restore_origins(struct edge_control *control)
 
 	if (r == 0 && control->daemon.predecessor) {
 		upgrade_origins_path(control, path);
-		r = dns_cache_read(path, &control->origins);
+		r = dns_cache_read(path, &control->env.origins);
 		(void)state_file_remove(&state_json_cache, path); /* valid only for this upgrade */
 	}
 	if (r == 0 && edge_changes_path(control, edits_name, path) == 0)
 		r = origin_edits_load(control->edits, path);
-	if (r < 0 || !control->config->edge->state_folder)
+	if (r < 0 || !control->env.config->edge->state_folder)
 		return err_pass(r);
 	r = edge_state_path(control, addresses_name, path);
-	if (r == 0 && !control->origins)
-		r = dns_cache_read(path, &control->origins);
-	if (control->origins && dns_cache_hash(control->origins))
+	if (r == 0 && !control->env.origins)
+		r = dns_cache_read(path, &control->env.origins);
+	if (control->env.origins && dns_cache_hash(control->env.origins))
 		control->addresses_hash = UINT64_MAX; /* the first view replaces the file */
 	return err_pass(r);
 }

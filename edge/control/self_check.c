@@ -53,7 +53,7 @@ struct self_check {
 static unsigned limits_used_to_pct(const struct self_check *check, unsigned pct)
 {
 	const struct edge_control *control = check->control;
-	int64_t max_conns = (int64_t)control->config->edge->limits.connections;
+	int64_t max_conns = (int64_t)control->env.config->edge->limits.connections;
 	unsigned causes = 0;
 
 	if (control->n_open * 100 >= max_conns * pct)
@@ -196,7 +196,7 @@ static void prune_and_count_impaired(struct self_check *check)
 		n_left += clients_have_left(check, service);
 	}
 	check->control->daemon.liveness.has_no_clients =
-		n_left && n_left == check->control->config->edge->n_services;
+		n_left && n_left == check->control->env.config->edge->n_services;
 }
 
 static void report_self_faults(struct self_check *check)
@@ -215,11 +215,12 @@ static void report_self_faults(struct self_check *check)
 static void step_service_faults(struct self_check *check)
 {
 	struct edge_control *control = check->control;
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	struct withdrawal_peers peers;
 	bool has_changed = false;
 
-	host_certs_check(&check->certs, edge, control->loader.served, loop_wall_s(control->loop));
+	host_certs_check(&check->certs, edge, control->loader.served,
+			 loop_wall_s(control->env.loop));
 	size_t n_faulty =
 		edge_wide_fault(check) ? edge->n_services : json_object_size(check->certs.faults);
 	if ((!n_faulty && !check->services) || !withdrawal_find_peers(control->daemon.view, &peers))
@@ -246,7 +247,7 @@ static void on_self_check_timer(void *arg)
 	step_service_faults(check);
 	if (self_check_is_full(check) != was_full) /* a full edge offers no client probes */
 		edge_report_services(check->control);
-	loop_timer_set(&check->timer, mono_add_ms(loop_now(check->control->loop), STEP_MS));
+	loop_timer_set(&check->timer, mono_add_ms(loop_now(check->control->env.loop), STEP_MS));
 }
 
 /* ---- results ---- */
@@ -273,7 +274,8 @@ const char *self_check_unready(const struct self_check *check)
 	/* A failed Kubernetes startup probe restarts the edge, which fixes no certificate. */
 	if (check->uptime_s < check->crash_hold_s + STARTUP_PROBE_S && !edge_wide_fault(check))
 		return NULL;
-	return check->n_withdrawn && check->n_withdrawn == check->control->config->edge->n_services
+	return check->n_withdrawn &&
+			       check->n_withdrawn == check->control->env.config->edge->n_services
 		       ? self_fault_cause(check)
 		       : NULL;
 }
@@ -307,7 +309,7 @@ static void list_refusal_problems(struct problem_list *list, const struct self_c
 
 static void list_service_problems(struct problem_list *list, const struct self_check *check)
 {
-	const struct edge_conf *edge = check->control->config->edge;
+	const struct edge_conf *edge = check->control->env.config->edge;
 	size_t n_certs = 0, n_uncovered = 0, n_pools = 0;
 
 	for (size_t i = 0; i < edge->n_services; i++) {
@@ -339,7 +341,7 @@ static void list_service_problems(struct problem_list *list, const struct self_c
 static void list_self_check_problems(struct problem_list *list, void *arg)
 {
 	const struct self_check *check = arg;
-	const struct edge_config *config = check->control->config;
+	const struct edge_config *config = check->control->env.config;
 	char text[MEMORY_CHECK_TEXT];
 
 	list_refusal_problems(list, check);
@@ -363,7 +365,7 @@ struct self_check *self_check_new(struct edge_control *control)
 		return NULL;
 	check->control = control;
 	check->problems = (struct problem_source){ .fn = list_self_check_problems, .arg = check };
-	loop_timer_init(&check->timer, control->loop, on_self_check_timer, check);
+	loop_timer_init(&check->timer, control->env.loop, on_self_check_timer, check);
 	fd_reserve_init(&check->fds);
 	return check;
 }
@@ -387,15 +389,15 @@ void self_check_start(struct self_check *check)
 {
 	const struct edge_control *control = check->control;
 
-	self_check_path(control->initial->edge, "crashes.json", check->crashes_path);
-	self_check_path(control->initial->edge, "certified-hosts.json", check->certs.path);
+	self_check_path(control->env.initial->edge, "crashes.json", check->crashes_path);
+	self_check_path(control->env.initial->edge, "certified-hosts.json", check->certs.path);
 	unsigned n_crashes =
 		control->daemon.features.env.is_upgrade ? 0 : crash_loop_count(check->crashes_path);
 	check->crash_hold_s = fault_hold_s(n_crashes ? n_crashes - 1 : 0); /* one is no loop */
 	crash_loop_mark_running(check->crashes_path, n_crashes);
 	step_service_faults(check);
 	problem_source_add(&check->problems);
-	loop_timer_set(&check->timer, mono_add_ms(loop_now(control->loop), STEP_MS));
+	loop_timer_set(&check->timer, mono_add_ms(loop_now(control->env.loop), STEP_MS));
 }
 
 void self_check_stop(struct self_check *check)

@@ -75,8 +75,8 @@ static void count_pool_once(const char *name, void *arg)
 static struct origin_share service_origin_share(const struct edge_control *control,
 						const struct service_conf *service)
 {
-	CLEANUP(free_drop) uint8_t *is_counted = calloc(control->origins->n_pools / 8 + 1, 1);
-	struct pool_sum sum = { .origins = control->origins, .is_counted = is_counted };
+	CLEANUP(free_drop) uint8_t *is_counted = calloc(control->env.origins->n_pools / 8 + 1, 1);
+	struct pool_sum sum = { .origins = control->env.origins, .is_counted = is_counted };
 
 	for_each_pool(service, count_pool_once, &sum);
 	return sum.share;
@@ -101,7 +101,7 @@ enum health_state service_required_health(const struct edge_control *control,
 
 	for (size_t i = 0; i < service->n_required_pools; i++) {
 		const struct origin_pool_info *pool =
-			origin_view_pool(control->origins, service->required_pools[i]);
+			origin_view_pool(control->env.origins, service->required_pools[i]);
 		struct origin_share share = { 0 };
 
 		if (!pool)
@@ -109,7 +109,7 @@ enum health_state service_required_health(const struct edge_control *control,
 		*ret_pool = pool->name;
 		origin_share_add(&share, pool);
 		if (pool->n_origins ? share.n_pending == share.n_origins
-				    : !origin_watch_answered(control->watch))
+				    : !origin_watch_answered(control->env.watch))
 			health = HEALTH_UNKNOWN; /* the first check or look-up is running */
 		else if (share.n_up == 0)
 			return HEALTH_DOWN;
@@ -119,13 +119,13 @@ enum health_state service_required_health(const struct edge_control *control,
 
 struct service_report edge_origin_report(const struct edge_control *control, size_t i)
 {
-	const struct service_conf *service = &control->config->edge->services[i];
+	const struct service_conf *service = &control->env.config->edge->services[i];
 	struct origin_share share = service_origin_share(control, service);
 	const char *pool;
 	enum health_state required = service_required_health(control, service, &pool);
 	bool is_down =
 		required == HEALTH_DOWN ||
-		edge_certs_lack_service(control->config->edge, control->loader.served, service);
+		edge_certs_lack_service(control->env.config->edge, control->loader.served, service);
 	uint16_t share_pct = is_down ? 0 : origin_share_pct(&share);
 	struct service_report report = {
 		.name = service->name,
@@ -152,7 +152,7 @@ struct service_report edge_service_report(const struct edge_control *control, si
 /* Leaves out the services that a report cannot hold, and returns the number of the others. */
 static size_t fill_service_reports(struct edge_control *control, struct service_report *reports)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	size_t n = 0, n_bytes = 0;
 
 	for (size_t i = 0; i < edge->n_services && n < SERVICE_REPORT_MAX_SERVICES; i++) {
@@ -171,24 +171,25 @@ static size_t fill_service_reports(struct edge_control *control, struct service_
 
 void edge_report_services(struct edge_control *control)
 {
-	size_t n = control->config->edge->n_services;
+	size_t n = control->env.config->edge->n_services;
 	CLEANUP(free_drop) struct service_report *reports = calloc(n + 1, sizeof(*reports));
 	struct origin_share all = { 0 };
 
-	for (size_t i = 0; i < control->origins->n_pools; i++)
-		origin_share_add(&all, &control->origins->pools[i]);
+	for (size_t i = 0; i < control->env.origins->n_pools; i++)
+		origin_share_add(&all, &control->env.origins->pools[i]);
 	metric_set(control->daemon.metrics, CONTROL_METRIC_ORIGINS, all.n_origins);
 	metric_set(control->daemon.metrics, CONTROL_METRIC_ORIGINS_UP, all.n_up);
 	if (!control->daemon.cluster || !reports)
 		return;
 	n = fill_service_reports(control, reports);
 	struct public_ports ports =
-		probe_offer_ports(control->config->edge, control->loader.served);
+		probe_offer_ports(control->env.config->edge, control->loader.served);
 	/* A full edge decides itself whether others can take its clients (withdrawal.h). */
 	for (size_t i = 0; i < ports.n && self_check_is_full(control->self_check); i++)
 		ports.offer.ports[i] &= OFFER_QUIC;
-	const struct edge_conf *edge = control->config->edge;
-	const struct addr rescue_addr = edge_conf_rescue_published(control->initial->edge, edge);
+	const struct edge_conf *edge = control->env.config->edge;
+	const struct addr rescue_addr =
+		edge_conf_rescue_published(control->env.initial->edge, edge);
 	int r = cluster_report_services(control->daemon.cluster, reports, n);
 	if (r == 0) /* a reload may have changed the addresses, listeners or capacity */
 		r = cluster_report_node(control->daemon.cluster, &edge->node, &ports, &rescue_addr,

@@ -43,7 +43,7 @@ struct shutdown_wait {
 
 static const struct timeouts_conf *wait_timeouts(const struct shutdown_wait *wait)
 {
-	return &wait->control->config->edge->timeouts;
+	return &wait->control->env.config->edge->timeouts;
 }
 
 static int64_t shutdown_limit_ms(const struct shutdown_wait *wait)
@@ -58,9 +58,9 @@ void shutdown_wait_view_changed(struct shutdown_wait *wait)
 	const struct view *view = wait->control->daemon.view;
 	const struct view_member *self = view_member_by_id(view, &view->self);
 
-	wait->out_of_dns_at = self && self->draining
-				      ? mono_min(wait->out_of_dns_at, loop_now(wait->control->loop))
-				      : MONO_NEVER;
+	wait->out_of_dns_at = self && self->draining ? mono_min(wait->out_of_dns_at,
+								loop_now(wait->control->env.loop))
+						     : MONO_NEVER;
 }
 
 /* A local member of a large region lists no GTM. A dead one may only be cut off from this edge. */
@@ -91,7 +91,7 @@ static void on_gtm_status(const struct rpc_response *response, void *arg)
 		int64_t ttl_ms = MIN(number_at(name, "ttl_s"), MAX_TTL_MS / MS_PER_S) * MS_PER_S;
 
 		JSON_EACH (site, json_object_get(name, "regions")) {
-			if (has_text(site, "region", wait->control->initial->edge->node.region))
+			if (has_text(site, "region", wait->control->env.initial->edge->node.region))
 				wait->ttl_ms = MAX(wait->ttl_ms, ttl_ms);
 		}
 	}
@@ -151,7 +151,7 @@ static bool is_orphaned(const struct edge_control *control)
 /* No new request arrives any more, and the new process needs the memory. */
 static void drop_caches(struct shutdown_wait *wait)
 {
-	const struct edge_config *config = wait->control->config;
+	const struct edge_config *config = wait->control->env.config;
 
 	cache_upgrade_transfer(wait->control);
 	for (size_t i = 0; i < config->edge->n_stores; i++)
@@ -202,7 +202,7 @@ static int64_t draining_step(struct shutdown_wait *wait, mono_t now)
 
 int64_t shutdown_wait_step(struct shutdown_wait *wait)
 {
-	mono_t now = loop_now(wait->control->loop);
+	mono_t now = loop_now(wait->control->env.loop);
 
 	return wait->control->daemon.phase == DAEMON_NOTICE ? notice_step(wait, now)
 							    : draining_step(wait, now);

@@ -7,9 +7,9 @@
 
 static void schedule_ticket_rotation(struct edge_control *control)
 {
-	int64_t wait_ms = control->config->edge->tls.ticket_rotation_ms;
+	int64_t wait_ms = control->env.config->edge->tls.ticket_rotation_ms;
 
-	loop_timer_set(&control->tickets_timer, mono_add_ms(loop_now(control->loop), wait_ms));
+	loop_timer_set(&control->tickets_timer, mono_add_ms(loop_now(control->env.loop), wait_ms));
 }
 
 static bool derive_ticket_key(const uint8_t secret[CLUSTER_SECRET_BYTES],
@@ -34,9 +34,9 @@ void edge_set_ticket_keys(const struct cluster_secrets *secrets, void *arg)
 	for (size_t i = 0; i < CLUSTER_SECRETS; i++)
 		ok &= derive_ticket_key(secrets->keys[i], &keys[i]);
 	if (!control->tickets_shared)
-		n += tls_tickets_find(control->config->tickets, NULL, &keys[n], &old);
+		n += tls_tickets_find(control->env.config->tickets, NULL, &keys[n], &old);
 	if (ok) {
-		tls_tickets_set(control->config->tickets, keys, n);
+		tls_tickets_set(control->env.config->tickets, keys, n);
 		control->tickets_shared = true;
 	}
 	crypto_wipe(keys, sizeof(keys));
@@ -45,7 +45,7 @@ void edge_set_ticket_keys(const struct cluster_secrets *secrets, void *arg)
 static void on_ticket_rotation_timer(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	int r = control->tickets_shared ? 0 : tls_tickets_rotate(control->config->tickets);
+	int r = control->tickets_shared ? 0 : tls_tickets_rotate(control->env.config->tickets);
 
 	if (r < 0)
 		LOG_ERROR("tickets.kept", kv_err(r));
@@ -54,6 +54,7 @@ static void on_ticket_rotation_timer(void *arg)
 
 void edge_tickets_start(struct edge_control *control)
 {
-	loop_timer_init(&control->tickets_timer, control->loop, on_ticket_rotation_timer, control);
+	loop_timer_init(&control->tickets_timer, control->env.loop, on_ticket_rotation_timer,
+			control);
 	schedule_ticket_rotation(control);
 }

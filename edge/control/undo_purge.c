@@ -96,7 +96,7 @@ static void log_undo_failure(const char *name, int r)
 
 static void purge_undone_service(struct edge_control *control, const char *name)
 {
-	const struct edge_config *config = control->config;
+	const struct edge_config *config = control->env.config;
 	char text[PURGE_MAX_BYTES];
 	uint64_t number;
 
@@ -130,7 +130,7 @@ static void purge_undone_copies(struct edge_control *control, const char *name)
 
 void undo_purge(struct edge_control *control, const struct edge_config *undone)
 {
-	const struct edge_config *restored = control->config;
+	const struct edge_config *restored = control->env.config;
 
 	if (!undone->edge->n_stores)
 		return;

@@ -60,7 +60,7 @@ static void link_end_open(struct link_end *end, int fd)
 	end->fd = fd;
 	if (fd < 0)
 		return;
-	loop_io_init(&end->io, end->link->control->loop, fd, on_link_readable, NULL, end);
+	loop_io_init(&end->io, end->link->control->env.loop, fd, on_link_readable, NULL, end);
 	if (loop_io_want(&end->io, true, false) < 0)
 		link_end_close(end);
 }
@@ -268,7 +268,7 @@ void upgrade_link_listen(struct upgrade_link *link, int channel)
 	link->channel = fcntl(channel, F_DUPFD_CLOEXEC, 0);
 	if (link->channel < 0)
 		return;
-	loop_io_init(&link->channel_io, link->control->loop, link->channel,
+	loop_io_init(&link->channel_io, link->control->env.loop, link->channel,
 		     on_link_channel_readable, NULL, link);
 	(void)loop_io_want(&link->channel_io, true, false); /* or else the commit reads it */
 }

@@ -16,7 +16,7 @@ enum { FIRST_SAVE_S = 8, SAVE_EVERY_S = 512, MAX_FILE_BYTES = 64 * 1024 * 1024 }
 
 static bool usual_file_path(const struct edge_control *control, char *ret_path)
 {
-	const struct edge_conf *edge = control->initial->edge;
+	const struct edge_conf *edge = control->env.initial->edge;
 	const char *dir = edge->state_folder ?: edge->cluster.conf.identity;
 
 	return dir && small_file_path(dir, "usual.json", ret_path) == 0;
@@ -41,7 +41,7 @@ static void usual_file_restore(struct usual *usual, const json_t *kinds)
 
 void edge_usual_load(struct edge_control *control)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	char path[SMALL_FILE_PATH_MAX], why[160];
 	CLEANUP(buf_fini) struct buf text;
 
@@ -71,7 +71,7 @@ static void usual_file_add(struct buf *text, const struct usual_kind *kind, cons
 /* Returns the number of services. */
 static size_t usual_file_encode(struct edge_control *control, struct buf *text)
 {
-	const struct edge_conf *edge = control->config->edge;
+	const struct edge_conf *edge = control->env.config->edge;
 	size_t n = 0;
 
 	buf_add_str(text, "{\"version\":1,\"services\":{");

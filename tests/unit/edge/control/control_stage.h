@@ -100,7 +100,7 @@ static inline struct addr control_stage_addr(const struct control_stage *stage)
 	const struct sock_request wish = {
 		.purpose = "http",
 		.type = SOCK_TYPE_STREAM,
-		.addr = stage->control->config->edge->listeners[0].address
+		.addr = stage->control->env.config->edge->listeners[0].address
 	};
 	struct addr addr;
 	int fd;

@@ -8,7 +8,7 @@
 static const char *servers(const struct control_stage *stage)
 {
 	static char text[1024];
-	const struct origin_pool_info *pool = &stage->control->origins->pools[0];
+	const struct origin_pool_info *pool = &stage->control->env.origins->pools[0];
 	size_t len = 0;
 
 	text[0] = '\0';

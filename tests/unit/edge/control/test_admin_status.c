@@ -41,16 +41,16 @@ static void drain_is_switched_on_and_off(void **state)
 	control_stage_open(&stage, control_stage_usual);
 	ask(&stage, "POST", "/drain?on=1", false, &answer);
 	assert_int_equal(answer.status, 403);
-	assert_false(edge_is_draining(stage.control));
+	assert_false(edge_is_draining(&stage.control->env));
 	ask(&stage, "POST", "/drain?on=1", true, &answer);
 	assert_int_equal(answer.status, 200);
-	assert_true(edge_is_draining(stage.control));
+	assert_true(edge_is_draining(&stage.control->env));
 	ask(&stage, "GET", "/healthz", false, &answer);
 	assert_int_equal(answer.status, 503);
 	ask(&stage, "POST", "/drain?on=2", true, &answer);
 	assert_int_equal(answer.status, 400);
 	ask(&stage, "POST", "/drain?on=0", true, &answer);
-	assert_false(edge_is_draining(stage.control));
+	assert_false(edge_is_draining(&stage.control->env));
 	control_stage_close(&stage);
 }
 

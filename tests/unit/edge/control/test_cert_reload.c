@@ -66,7 +66,7 @@ static void ticket_keys_are_replaced_in_time_and_outlive_a_reload(void **state)
 	assert_true(tls_tickets_find(stage.plan->tickets, NULL, &first, &old));
 	assert_true(opens(&stage, &first));
 	control_stage_reload(&stage);
-	assert_ptr_equal(stage.control->config->tickets, stage.plan->tickets);
+	assert_ptr_equal(stage.control->env.config->tickets, stage.plan->tickets);
 	EDGE_LOOP_UNTIL(stage.loop, !opens(&stage, &first));
 	control_stage_close(&stage);
 	test_folder_remove(&folder, files);

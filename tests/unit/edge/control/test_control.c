@@ -27,7 +27,7 @@ static void edge_serves_says_so_and_drains_at_sigterm(void **state)
 	assert_string_equal(text, "ready\n");
 	assert_int_equal(kill(getpid(), SIGTERM), 0);
 	assert_int_equal(daemon_run(&stage.control->daemon), PROCESS_EXIT_OK);
-	assert_true(edge_is_draining(stage.control));
+	assert_true(edge_is_draining(&stage.control->env));
 	assert_int_equal(stage.control->daemon.n_drained, 2);
 	control_stage_close(&stage);
 }

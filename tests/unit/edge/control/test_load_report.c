@@ -21,8 +21,8 @@ struct stage {
 static void stage_make(struct stage *stage, const char *states)
 {
 	*stage = (struct stage){ .control = { .kind = CONTROL_KIND } };
-	stage->control.config = &stage->plan;
-	stage->control.origins = &stage->view;
+	stage->control.env.config = &stage->plan;
+	stage->control.env.origins = &stage->view;
 	stage->plan.edge = &stage->edge;
 	stage->edge.services = &stage->service;
 	stage->edge.n_services = 1;

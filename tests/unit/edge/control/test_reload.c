@@ -23,9 +23,9 @@ static void good_file_is_taken(void **state)
 	control_stage_reload(&stage);
 	assert_int_equal(metric_read("meridian_config_reloads_total", NULL), 1);
 	assert_int_equal(n_failed(), 0);
-	assert_string_equal(stage.control->config->edge->services[0].name, "new");
-	EDGE_LOOP_UNTIL(stage.loop, stage.control->origins->pools[0].n_origins == 1);
-	assert_string_equal(stage.control->origins->pools[0].name, "two");
+	assert_string_equal(stage.control->env.config->edge->services[0].name, "new");
+	EDGE_LOOP_UNTIL(stage.loop, stage.control->env.origins->pools[0].n_origins == 1);
+	assert_string_equal(stage.control->env.origins->pools[0].name, "two");
 	control_stage_close(&stage);
 }
 
@@ -35,11 +35,11 @@ static void bad_file_changes_nothing_and_is_counted(void **state)
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);
-	const struct edge_config *before = stage.control->config;
+	const struct edge_config *before = stage.control->env.config;
 	control_stage_write(&stage, "nonsense: 1\n");
 	control_stage_reload(&stage);
 	assert_int_equal(n_failed(), 1);
-	assert_ptr_equal(stage.control->config, before);
+	assert_ptr_equal(stage.control->env.config, before);
 	unlink(stage.path);
 	control_stage_reload(&stage);
 	assert_int_equal(n_failed(), 2);
@@ -52,14 +52,14 @@ static void new_listener_that_cannot_be_had_changes_nothing(void **state)
 
 	(void)state;
 	control_stage_open(&stage, control_stage_usual);
-	const struct edge_config *before = stage.control->config;
+	const struct edge_config *before = stage.control->env.config;
 	control_stage_write(&stage,
 			    "listeners: [{name: http, address: '192.0.2.1:80'}]\n"
 			    "services: [{name: w, hosts: ['*'], routes: [{path: {prefix: /}, "
 			    "respond: {}}]}]\n");
 	control_stage_reload(&stage);
 	assert_int_equal(n_failed(), 1);
-	assert_ptr_equal(stage.control->config, before);
+	assert_ptr_equal(stage.control->env.config, before);
 	control_stage_close(&stage);
 }
 

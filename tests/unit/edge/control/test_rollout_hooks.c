@@ -172,11 +172,11 @@ static void catching_up_drains_only_in_dns(void **state)
 	trial.env.hooks->set_catching_up(trial.env.arg, true);
 	ask(&trial.stage, "POST", "/drain?on=0", true, &answer);
 	assert_non_null(strstr(answer.body, "catching up"));
-	assert_true(edge_is_draining(trial.stage.control));
+	assert_true(edge_is_draining(&trial.stage.control->env));
 	ask(&trial.stage, "GET", "/healthz", false, &answer);
 	assert_int_equal(answer.status, 200);
 	trial.env.hooks->set_catching_up(trial.env.arg, false);
-	assert_false(edge_is_draining(trial.stage.control));
+	assert_false(edge_is_draining(&trial.stage.control->env));
 }
 
 int main(void)
