@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * admin_purge: the admin route /purge. Parses the query, starts the purge, and reports which edges
- * have confirmed it.
+ * admin_purge: parses the query, starts the purge, and reports which edges have confirmed it.
  */
-#include <stdio.h>
+#include "edge/control/admin_purge.h"
 
 #include "cluster/agent/cluster.h"
 #include "core/admin/route_scopes.h"
-#include "core/base/json.h"
-#include "edge/control/purge_queue.h"
+#include "core/base/error.h"
 
 /* False unless there is exactly one of url, prefix, tag and all. */
 static bool parse_purge_query(const struct admin_request *request, struct edge_purge *ret_purge)
@@ -73,7 +71,7 @@ static bool parse_purge_source(const struct admin_request *request, struct edge_
 }
 
 /* Limits the purge to the services of the caller's key. False: the request has been refused. */
-static bool limit_purge_to_scopes(struct admin_request *request, const struct edge_control *control,
+static bool limit_purge_to_scopes(struct admin_request *request, const struct edge_config *config,
 				  struct edge_purge *purge)
 {
 	char text[EDGE_PURGE_ERROR_MAX] = "out of memory";
@@ -87,7 +85,7 @@ static bool limit_purge_to_scopes(struct admin_request *request, const struct ed
 				    "with this key, the source must be the name of its service");
 		return false;
 	}
-	int r = edge_purge_check(control->env.config, purge, text);
+	int r = edge_purge_check(config, purge, text);
 	if (r == -EACCES)
 		route_scopes_refuse(request, SCOPE_PURGE, text, NULL);
 	else if (r < 0)
@@ -97,7 +95,7 @@ static bool limit_purge_to_scopes(struct admin_request *request, const struct ed
 
 struct purge_reply {
 	const struct purge_outcome *outcome;
-	const struct edge_control *control;
+	const struct view *view;
 };
 
 static json_t *purge_ack_json(const char *name, const char *region, const char *state, bool done)
@@ -138,9 +136,8 @@ static void add_remote_acks(json_t *edges, const struct view_ack_report *remote,
 
 /* Lists the edges that have not left, and whether each has confirmed this edge's purge `number`.
  * `done_here`: this edge has applied it, although the view may not show that yet. */
-static json_t *purge_acks_json(const struct edge_control *control, uint64_t number, bool done_here)
+static json_t *purge_acks_json(const struct view *view, uint64_t number, bool done_here)
 {
-	const struct view *view = control->daemon.view;
 	json_t *edges = json_array();
 
 	for (size_t i = 0; view && i < view->n_members; i++) {
@@ -180,7 +177,7 @@ static void reply_purge_done(struct admin_request *request, void *arg)
 		admin_reply_json(request,
 				 json_pack("{s:i, s:I, s:o}", "records", (int)purged->n_records,
 					   "number", (json_int_t)purged->number, "edges",
-					   purge_acks_json(reply->control, purged->number, true)));
+					   purge_acks_json(reply->view, purged->number, true)));
 	} else {
 		request->content_type = "application/json";
 		buf_printf(request->out, "{\"records\":%u}", purged->n_records);
@@ -205,17 +202,16 @@ static void reply_purge_refused(struct admin_request *request, void *arg)
 				     : "the purge is too long, or the edge is out of memory");
 }
 
-static void on_admin_purge_done(struct edge_control *control, void *arg,
+static void on_admin_purge_done(const struct edge_env *env, void *arg,
 				const struct purge_outcome *outcome)
 {
-	struct purge_reply reply = { outcome, control };
+	struct purge_reply reply = { outcome, env->daemon->view };
 
 	admin_complete(arg, outcome->refusal ? reply_purge_refused : reply_purge_done, &reply);
 }
 
-static void on_purge_post(struct admin_request *request, void *arg)
+static void on_purge_post(struct admin_request *request, const struct admin_purge *route)
 {
-	struct edge_control *control = arg;
 	char reterr[EDGE_PURGE_ERROR_MAX] = "";
 	const char *here = admin_query(request, "here");
 	struct edge_purge purge = { .scopes = SPAN_NONE };
@@ -236,29 +232,46 @@ static void on_purge_post(struct admin_request *request, void *arg)
 		return;
 	}
 	/* A caller that numbers its purges sends them to each edge itself. */
-	bool only_here = !control->daemon.conf.cluster || purge.source.len ||
+	bool only_here = !route->env->daemon->conf.cluster || purge.source.len ||
 			 (here && strcmp(here, "1") == 0);
-	if (!limit_purge_to_scopes(request, control, &purge))
+	if (!limit_purge_to_scopes(request, route->env->config, &purge))
 		return;
 	struct admin_deferred *later = admin_defer(request);
 	if (!later) {
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
-	purge_queue_add(control->purge_queue, &purge, only_here, on_admin_purge_done, later);
+	purge_queue_add(route->queue, &purge, only_here, on_admin_purge_done, later);
 }
 
 /* GET reports which edges have confirmed a purge that was issued here. */
-void on_purge_route(struct admin_request *request, void *arg)
+static void on_purge_route(struct admin_request *request, void *arg)
 {
+	const struct admin_purge *route = arg;
 	const char *text = admin_query(request, "number");
 	uint64_t number;
 
 	if (request->method != ADMIN_GET)
-		on_purge_post(request, arg);
+		on_purge_post(request, route);
 	else if (!text || !span_to_u64(span_str(text), INT64_MAX, &number))
 		admin_fail(request, 400, "expected ?number=, from the response to a purge");
 	else
-		admin_reply_json(request, json_pack("{s:I, s:o}", "number", (json_int_t)number,
-						    "edges", purge_acks_json(arg, number, false)));
+		admin_reply_json(
+			request,
+			json_pack("{s:I, s:o}", "number", (json_int_t)number, "edges",
+				  purge_acks_json(route->env->daemon->view, number, false)));
+}
+
+int admin_purge_add_route(struct admin_purge *route)
+{
+	struct admin *admin = route->env->daemon->admin;
+	int r = admin_route_add(admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_route, route,
+				"?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
+				"responses on all edges, or marks them stale; &here=1: only this "
+				"edge; &source= and &number=: only this edge, exactly once. GET "
+				"?number=: which edges have confirmed");
+
+	if (r == 0)
+		admin_route_share(admin, "/purge", ROLE_EDGE);
+	return err_pass(r);
 }

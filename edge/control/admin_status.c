@@ -104,16 +104,10 @@ int edge_admin_add_routes(struct admin *admin, struct edge_control *control)
 	if (r == 0)
 		r = edge_pools_add_routes(admin, control);
 	if (r == 0)
-		r = admin_route_add(
-			admin, "/purge", ADMIN_GET | ADMIN_POST, on_purge_route, control,
-			"?url=, ?prefix=, ?tag= or ?all=1, and &soft=1: purges cached "
-			"responses on all edges, or marks them stale; &here=1: only this "
-			"edge; &source= and &number=: only this edge, exactly once. GET "
-			"?number=: which edges have confirmed");
+		r = admin_purge_add_route(&control->admin_purge);
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(admin, "/status", 0);
 	admin_route_share(admin, "/pools", 0);
-	admin_route_share(admin, "/purge", ROLE_EDGE);
 	return 0;
 }

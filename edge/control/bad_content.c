@@ -15,12 +15,18 @@
 #include "core/base/error.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
-#include "edge/control/cluster_purge.h"
-#include "edge/control/control_priv.h"
 
 enum { MAX_FILE_BYTES = 1 << 20 };
 
 struct bad_content {
+	const struct edge_env *env;
+	struct local_purge *local;
+	struct cluster_purge *cluster;
+	json_t *stamps;
+	const struct target_snapshot *targets; /* during bad_content_update() */
+};
+
+struct bad_drain {
 	bool is_regional;
 	const char *service; /* "": all */
 	uint64_t stamp;
@@ -28,41 +34,40 @@ struct bad_content {
 
 /* ---- the stamps ---- */
 
-static bool bad_content_path(const struct edge_control *control, char *ret_path)
+static bool bad_content_path(const struct bad_content *content, char *ret_path)
 {
-	const struct edge_conf *edge = control->env.initial->edge;
+	const struct edge_conf *edge = content->env->initial->edge;
 	const char *dir = edge->state_folder ? edge->state_folder : edge->cluster.conf.identity;
 
 	return dir && small_file_path(dir, "bad-content.json", ret_path) == 0;
 }
 
 /* Returns NULL without memory. */
-static json_t *bad_content_load(const struct edge_control *control)
+static json_t *bad_content_load(const struct bad_content *content)
 {
 	char path[SMALL_FILE_PATH_MAX], why[160];
 	CLEANUP(buf_fini) struct buf text;
 	CLEANUP(json_drop) json_t *root = NULL;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (bad_content_path(control, path) && state_file_load(&state_json, path, &text) >= 0)
+	if (bad_content_path(content, path) && state_file_load(&state_json, path, &text) >= 0)
 		root = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
 	return json_is_object(root) ? TAKE(root) : json_object();
 }
 
-static void bad_content_save(struct edge_control *control, void *arg,
-			     const struct purge_result *purged)
+static void bad_content_save(void *arg, const struct purge_result *purged)
 {
+	const struct bad_content *content = arg;
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf text;
 
-	(void)arg;
 	buf_init(&text, MAX_FILE_BYTES);
 	/* The purge has not reached the stores of a new process, which now owns the file. */
-	if (control->daemon.has_successor)
+	if (content->env->daemon->has_successor)
 		return;
-	if (purged->r < 0 || !bad_content_path(control, path))
+	if (purged->r < 0 || !bad_content_path(content, path))
 		return;
-	json_into(&text, control->bad_content_stamps);
+	json_into(&text, content->stamps);
 	int r = text.failed ? err_new(-ENOMEM)
 			    : state_file_save(&state_json, path, buf_span(&text));
 	if (r < 0)
@@ -70,27 +75,26 @@ static void bad_content_save(struct edge_control *control, void *arg,
 			  kv_str("do", "a restart may purge the bad content again"));
 }
 
-static uint64_t bad_content_stamp(const struct edge_control *control, const char *key)
+static uint64_t bad_content_stamp(const struct bad_content *content, const char *key)
 {
-	return (uint64_t)json_integer_value(json_object_get(control->bad_content_stamps, key));
+	return (uint64_t)json_integer_value(json_object_get(content->stamps, key));
 }
 
 /* ---- the purges ---- */
 
 /* May edges outside the drain hold copies from this one? */
-static bool bad_content_has_spread(const struct edge_control *control,
-				   const struct bad_content *bad,
+static bool bad_content_has_spread(const struct bad_content *content, const struct bad_drain *bad,
 				   const struct service_conf *service)
 {
 	/* The drain of a region stops only the fills of services that a GTM steers. */
 	if (bad->stamp % 2 &&
-	    (!bad->is_regional || target_snapshot_row(control->rescue.targets, service->name)))
+	    (!bad->is_regional || target_snapshot_row(content->targets, service->name)))
 		return false;
 	for (size_t i = 0; i < service->n_routes; i++) {
 		const struct cache_rules_conf *cache = &service->routes[i].cache;
 
 		if ((cache->shield &&
-		     strcmp(cache->shield, control->env.initial->edge->node.region) == 0) ||
+		     strcmp(cache->shield, content->env->initial->edge->node.region) == 0) ||
 		    (cache->share != CACHE_SHARE_NONE && !bad->is_regional))
 			return true;
 	}
@@ -109,48 +113,48 @@ static struct edge_purge bad_content_purge_of(const char *service, char scopes[S
 						      : SPAN_NONE };
 }
 
-static int bad_content_purge_copies(struct edge_control *control, const struct bad_content *bad)
+static int bad_content_purge_copies(struct bad_content *content, const struct bad_drain *bad)
 {
-	const struct edge_conf *edge = control->env.config->edge;
+	const struct edge_conf *edge = content->env->config->edge;
 	char scopes[SCOPES_MAX], reterr[EDGE_PURGE_ERROR_MAX];
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && control->daemon.cluster && i < edge->n_services; i++) {
+	for (size_t i = 0; r == 0 && content->env->daemon->cluster && i < edge->n_services; i++) {
 		const struct service_conf *service = &edge->services[i];
 		const struct edge_purge purge = bad_content_purge_of(service->name, scopes);
 
 		if ((!bad->service[0] || strcmp(bad->service, service->name) == 0) &&
-		    bad_content_has_spread(control, bad, service))
-			r = edge_purge_cluster(control, &purge, reterr, NULL, NULL);
+		    bad_content_has_spread(content, bad, service))
+			r = cluster_purge_run(content->cluster, &purge, reterr, NULL, NULL);
 	}
 	return err_pass(r);
 }
 
-static void bad_content_apply(struct edge_control *control, const char *key,
-			      const struct bad_content *bad)
+static void bad_content_apply(struct bad_content *content, const char *key,
+			      const struct bad_drain *bad)
 {
 	char scopes[SCOPES_MAX], reterr[EDGE_PURGE_ERROR_MAX];
-	uint64_t before = bad_content_stamp(control, key);
+	uint64_t before = bad_content_stamp(content, key);
 
-	if (bad->stamp <= before || json_object_set_new(control->bad_content_stamps, key,
-							json_integer((json_int_t)bad->stamp)) < 0)
+	if (bad->stamp <= before ||
+	    json_object_set_new(content->stamps, key, json_integer((json_int_t)bad->stamp)) < 0)
 		return;
 	const struct edge_purge purge = bad_content_purge_of(bad->service, scopes);
 	/* A new edge has supplied no copies during a drain that is over. */
-	int r = before || bad->stamp % 2 == 0 ? bad_content_purge_copies(control, bad) : 0;
+	int r = before || bad->stamp % 2 == 0 ? bad_content_purge_copies(content, bad) : 0;
 	if (r == 0)
-		r = edge_purge_local(control, &purge, reterr, bad_content_save, NULL);
+		r = local_purge_run(content->local, &purge, reterr, bad_content_save, content);
 	if (r == 0)
 		return;
-	json_integer_set(json_object_get(control->bad_content_stamps, key), (json_int_t)before);
+	json_integer_set(json_object_get(content->stamps, key), (json_int_t)before);
 	LOG_ERROR("cache.bad_content", kv_err(r),
 		  kv_str("msg", "cannot purge the bad content; the edge keeps trying"));
 }
 
-static void bad_content_follow_row(struct edge_control *control, const char *name)
+static void bad_content_follow_row(struct bad_content *content, const char *name)
 {
 	const struct span prefix = SPAN_LIT(RESCUE_BAD_CONTENT_PREFIX);
-	struct bad_content bad = { .is_regional = true };
+	struct bad_drain bad = { .is_regional = true };
 	char key[SCOPES_MAX];
 
 	if (!span_starts(span_str(name), prefix))
@@ -161,21 +165,37 @@ static void bad_content_follow_row(struct edge_control *control, const char *nam
 		return;
 	bad.service = name + prefix.len + space + 1;
 	snprintf(key, sizeof(key), "region %s", bad.service);
-	bad_content_apply(control, key, &bad);
+	bad_content_apply(content, key, &bad);
 }
 
-void bad_content_update(struct edge_control *control)
+void bad_content_update(struct bad_content *content, const struct target_snapshot *targets)
 {
-	const struct target_snapshot *targets = control->rescue.targets;
-
-	if (!daemon_is_settled(&control->daemon))
+	if (!daemon_is_settled(content->env->daemon))
 		return;
-	if (!control->bad_content_stamps)
-		control->bad_content_stamps = bad_content_load(control);
-	uint64_t stamp = MAX(bad_content_stamp(control, "edge"), UINT64_C(1));
-	if ((stamp % 2 == 0) != ((control->env.drain_causes & DRAIN_BAD_CONTENT) != 0))
-		bad_content_apply(control, "edge",
-				  &(struct bad_content){ .service = "", .stamp = stamp + 1 });
+	content->targets = targets;
+	if (!content->stamps)
+		content->stamps = bad_content_load(content);
+	uint64_t stamp = MAX(bad_content_stamp(content, "edge"), UINT64_C(1));
+	if ((stamp % 2 == 0) != ((content->env->drain_causes & DRAIN_BAD_CONTENT) != 0))
+		bad_content_apply(content, "edge",
+				  &(struct bad_drain){ .service = "", .stamp = stamp + 1 });
 	for (size_t i = 0; targets && i < targets->routes.n_rows; i++)
-		bad_content_follow_row(control, targets->routes.rows[i].service);
+		bad_content_follow_row(content, targets->routes.rows[i].service);
+}
+
+struct bad_content *bad_content_new(const struct edge_env *env, struct local_purge *local,
+				    struct cluster_purge *cluster)
+{
+	struct bad_content *content = malloc(sizeof(*content));
+
+	if (content)
+		*content = (struct bad_content){ .env = env, .local = local, .cluster = cluster };
+	return content;
+}
+
+void bad_content_free(struct bad_content *content)
+{
+	if (content)
+		json_decref(content->stamps);
+	free(content);
 }

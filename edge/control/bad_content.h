@@ -5,7 +5,12 @@
  */
 #pragma once
 
-struct edge_control;
+#include "edge/control/cluster_purge.h"
+#include "edge/rescue/target_selection.h"
 
-/* Call after the drains or the rescue routes have changed, and periodically to retry. */
-void bad_content_update(struct edge_control *control);
+/* NULL: out of memory. */
+struct bad_content *bad_content_new(const struct edge_env *env, struct local_purge *local,
+				    struct cluster_purge *cluster);
+void bad_content_free(struct bad_content *content); /* accepts NULL */
+/* Call after the drains or `targets` (may be NULL) have changed, and periodically to retry. */
+void bad_content_update(struct bad_content *content, const struct target_snapshot *targets);

@@ -11,11 +11,26 @@
 #include "core/base/obj.h"
 #include "core/listen/sock_state_channel.h"
 #include "daemon/lifecycle/worker_thread.h"
-#include "edge/control/control_priv.h"
-#include "edge/control/upgrade_link.h"
+#include "edge/cache/transfer.h"
+#include "edge/control/cache_stores.h"
 
 /* One read holds the positions of PURGE_SOURCES_MAX members. */
 enum { READ_BYTES = 128 << 10, BUFFER_MAX_BYTES = 4 << 20 };
+
+struct cache_upgrade {
+	const struct edge_env *env;
+	struct upgrade_link *link;
+	int from_fd, to_fd; /* the channels to the previous and the next process; -1: none */
+	bool has_offered;   /* the starting process has the purge positions */
+	struct loop_io io;
+	size_t n_reads;
+	/* These belong to the thread that has the mail: */
+	struct mail mail;
+	struct transfer_reader reader; /* owns `stores`, and a reference to each */
+	struct buf in;
+	int64_t now_s;
+	bool has_more;
+};
 
 static bool store_is_shared(const struct edge_conf *edge, const char *name)
 {
@@ -86,46 +101,44 @@ static void on_channel_read(struct mail *mail, bool dropped)
 /* On a worker. */
 static void on_channel_turn(struct mail *mail, bool dropped)
 {
-	struct edge_control *control = CONTAINER_OF(mail, struct edge_control, cache_upgrade.mail);
+	struct cache_upgrade *upgrade = CONTAINER_OF(mail, struct cache_upgrade, mail);
 
 	if (dropped)
 		return;
-	control->cache_upgrade.has_more = read_channel(&control->cache_upgrade);
+	upgrade->has_more = read_channel(upgrade);
 	mail->fn = on_channel_read;
-	mailbox_post(&control->daemon.mailbox, mail);
+	mailbox_post(&upgrade->env->daemon->mailbox, mail);
 }
 
 static void on_channel_readable(void *arg)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	struct cache_upgrade *upgrade = &control->cache_upgrade;
-	size_t turn = upgrade->n_reads++ % control->daemon.n_workers;
+	struct cache_upgrade *upgrade = arg;
+	size_t turn = upgrade->n_reads++ % upgrade->env->daemon->n_workers;
 
 	loop_io_want(&upgrade->io, false, false);
-	upgrade->now_s = loop_wall_s(control->env.loop);
+	upgrade->now_s = loop_wall_s(upgrade->env->loop);
 	upgrade->mail.fn = on_channel_turn;
-	mailbox_post(&control->daemon.workers[turn]->thread.mailbox, &upgrade->mail);
+	mailbox_post(&upgrade->env->daemon->workers[turn]->thread.mailbox, &upgrade->mail);
 }
 
-void cache_upgrade_connect(struct edge_control *control)
+void cache_upgrade_connect(struct cache_upgrade *upgrade)
 {
-	control->cache_upgrade.from_fd = sock_successor_take_channel(control->daemon.predecessor);
-	upgrade_link_connect(control->upgrade_link, control->cache_upgrade.from_fd);
+	upgrade->from_fd = sock_successor_take_channel(upgrade->env->daemon->predecessor);
+	upgrade_link_connect(upgrade->link, upgrade->from_fd);
 }
 
-void cache_upgrade_receive(struct edge_control *control)
+void cache_upgrade_receive(struct cache_upgrade *upgrade)
 {
-	struct cache_upgrade *upgrade = &control->cache_upgrade;
 	struct transfer_reader *reader = &upgrade->reader;
 
 	if (upgrade->from_fd < 0)
 		return;
-	reader->stores = list_transferable(control->env.config, &reader->n_stores);
+	reader->stores = list_transferable(upgrade->env->config, &reader->n_stores);
 	for (size_t i = 0; i < reader->n_stores; i++)
 		cache_ref(reader->stores[i]);
 	buf_init(&upgrade->in, BUFFER_MAX_BYTES);
-	loop_io_init(&upgrade->io, control->env.loop, upgrade->from_fd, on_channel_readable, NULL,
-		     control);
+	loop_io_init(&upgrade->io, upgrade->env->loop, upgrade->from_fd, on_channel_readable, NULL,
+		     upgrade);
 	if (!reader->n_stores || !read_channel(upgrade) || !reader->has_positions ||
 	    loop_io_want(&upgrade->io, true, false) < 0)
 		stop_receiving(upgrade);
@@ -134,42 +147,52 @@ void cache_upgrade_receive(struct edge_control *control)
 /* ---- the old process ---- */
 
 /* The new process may not know what an unfinished rollout has cached, and so could not undo it. */
-void cache_upgrade_offer(struct edge_control *control)
+void cache_upgrade_offer(struct cache_upgrade *upgrade, const struct purge_sources *positions)
 {
-	int fd = sock_offer_channel(control->daemon.offer);
-	bool offers = !control->env.is_provisional && owner_publish_is_wanted(control);
+	int fd = sock_offer_channel(upgrade->env->daemon->offer);
+	bool offers =
+		!upgrade->env->is_provisional && edge_shares_cache(upgrade->env->config->edge);
 
-	control->cache_upgrade.has_offered =
-		transfer_send_positions(fd, offers ? &control->purge_positions : NULL) && offers;
-	upgrade_link_listen(control->upgrade_link, fd);
+	upgrade->has_offered = transfer_send_positions(fd, offers ? positions : NULL) && offers;
+	upgrade_link_listen(upgrade->link, fd);
 }
 
-void cache_upgrade_commit(struct edge_control *control)
+void cache_upgrade_commit(struct cache_upgrade *upgrade)
 {
-	upgrade_link_commit(control->upgrade_link);
-	if (control->cache_upgrade.has_offered && !control->env.is_provisional)
-		control->cache_upgrade.to_fd =
-			fcntl(sock_offer_channel(control->daemon.offer), F_DUPFD_CLOEXEC, 0);
+	upgrade_link_commit(upgrade->link);
+	if (upgrade->has_offered && !upgrade->env->is_provisional)
+		upgrade->to_fd =
+			fcntl(sock_offer_channel(upgrade->env->daemon->offer), F_DUPFD_CLOEXEC, 0);
 }
 
-void cache_upgrade_transfer(struct edge_control *control)
+void cache_upgrade_transfer(struct cache_upgrade *upgrade)
 {
-	struct cache_upgrade *upgrade = &control->cache_upgrade;
 	size_t n;
 
 	if (upgrade->to_fd < 0)
 		return;
-	struct cache **stores = list_transferable(control->env.config, &n);
+	struct cache **stores = list_transferable(upgrade->env->config, &n);
 	for (size_t i = 0; i < n; i++)
 		cache_disable(stores[i]);
-	transfer_send_stores(upgrade->to_fd, stores, n, loop_wall_s(control->env.loop));
+	transfer_send_stores(upgrade->to_fd, stores, n, loop_wall_s(upgrade->env->loop));
 	free(stores);
 	fd_drop(&upgrade->to_fd);
 }
 
-void cache_upgrade_finish(struct edge_control *control)
+struct cache_upgrade *cache_upgrade_new(const struct edge_env *env, struct upgrade_link *link)
 {
-	purge_relay_close(&control->purge_relay);
-	stop_receiving(&control->cache_upgrade);
-	cache_upgrade_transfer(control);
+	struct cache_upgrade *upgrade = malloc(sizeof(*upgrade));
+
+	if (upgrade)
+		*upgrade = (struct cache_upgrade){ env, link, .from_fd = -1, .to_fd = -1 };
+	return upgrade;
+}
+
+void cache_upgrade_free(struct cache_upgrade *upgrade)
+{
+	if (!upgrade)
+		return;
+	stop_receiving(upgrade);
+	cache_upgrade_transfer(upgrade);
+	free(upgrade);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * cluster_purge: cluster-wide cache purges. A purge is issued as a cluster event, which reaches
- * every edge in order, including this one. Each edge applies it with the issuing member as its
- * source, so the stores themselves record how far they have got with each member.
+ * cluster_purge: a purge is issued as a cluster event, which reaches every edge in order, including
+ * this one. Each edge applies it with the issuing member as its source, so the stores themselves
+ * record how far they have got with each member.
  */
 #include "edge/control/cluster_purge.h"
 
@@ -13,7 +13,28 @@
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
-#include "edge/control/purge_queue.h"
+#include "daemon/problems/problem.h"
+
+/* After a start, the wait for other members to report the purges that this edge has missed. */
+struct purge_catch_up {
+	char awaited[CLUSTER_AWAITED_BYTES]; /* empty: the wait is over */
+	bool is_logged;                      /* with the current `awaited` */
+	mono_t until;
+	struct loop_timer timer;
+	struct problem_source problems;
+};
+
+struct cluster_purge {
+	const struct edge_env *env;
+	const struct upgrade_link *link;
+	struct purge_relay *relay;
+	struct local_purge *local;
+	LIST_HEAD(, pending_purge) pending;
+	struct purge_sources positions; /* of each member */
+	uint64_t horizon_us;            /* see cache_set_horizon() */
+	int64_t booted_us; /* the wall time of MONO_ZERO, which later clock steps do not move */
+	struct purge_catch_up catch_up;
+};
 
 /* ---- the event's format ---- */
 
@@ -84,24 +105,24 @@ static bool parse_member_source(const char *name, struct member_id *ret_owner)
 /* A purge in progress, issued here or by another edge. Those left at shutdown are freed then. */
 struct pending_purge {
 	LIST_ENTRY(pending_purge) link;
-	struct edge_control *control;
+	struct cluster_purge *purges;
 	purge_done_fn fn; /* NULL: no request is waiting */
 	void *arg;
 	struct member_id owner;
 	uint64_t number;
 };
 
-static struct pending_purge *pending_purge_new(struct edge_control *control, purge_done_fn fn,
+static struct pending_purge *pending_purge_new(struct cluster_purge *purges, purge_done_fn fn,
 					       void *arg)
 {
 	struct pending_purge *pending = calloc(1, sizeof(*pending));
 
 	if (!pending)
 		return NULL;
-	pending->control = control;
+	pending->purges = purges;
 	pending->fn = fn;
 	pending->arg = arg;
-	LIST_INSERT_HEAD(&control->pending_purges, pending, link);
+	LIST_INSERT_HEAD(&purges->pending, pending, link);
 	return pending;
 }
 
@@ -118,7 +139,7 @@ static void pending_purge_reply(const struct pending_purge *pending,
 
 	result.number = pending->number;
 	if (pending->fn)
-		pending->fn(pending->control, pending->arg, &result);
+		pending->fn(pending->arg, &result);
 }
 
 /* An edge without a disk cache starts empty, and has nothing to revalidate. */
@@ -177,31 +198,31 @@ static int apply_cluster_purge(const struct edge_config *config, const struct ed
 }
 
 /* An event from a later version. A purge that cannot be parsed may refer to any cached response. */
-static int apply_unknown_event(struct edge_control *control, const struct cluster_task *task,
+static int apply_unknown_event(struct cluster_purge *purges, const struct cluster_task *task,
 			       const struct edge_purge *purge)
 {
-	const struct edge_config *config = control->env.config;
+	const struct edge_config *config = purges->env->config;
 
 	LOG_WARN("cluster.event_unknown", kv_uint("kind", task->kind));
 	if (task->kind != CLUSTER_PURGE)
 		return err_pass(edge_purge_skip(config, purge));
 	log_revalidation(config, "unknown");
-	purge_relay_send(control, NULL, 0);
+	purge_relay_send(purges->relay, NULL, 0);
 	return err_pass(revalidate_stores(config, purge->source, purge->number));
 }
 
 /* An edge that has applied the event after the gap has also dealt with the gap, so its objects need
  * no revalidation here (edge/cache/coherence.h). */
-static int revalidate_for_gap(const struct edge_control *control, const struct cluster_task *task)
+static int revalidate_for_gap(const struct cluster_purge *purges, const struct cluster_task *task)
 {
-	const struct edge_config *config = control->env.config;
+	const struct edge_config *config = purges->env->config;
 	struct purge all = { .kind = PURGE_ALL, .mode = PURGE_MODE_REVALIDATE };
 	char name[SOURCE_BYTES];
 	uint64_t number;
 	int r = 0;
 
 	if (strcmp(task->revalidate, "isolated") == 0 &&
-	    !control->env.initial->edge->purge.strict_ms) {
+	    !purges->env->initial->edge->purge.strict_ms) {
 		for (size_t i = 0; i < config->edge->n_stores; i++)
 			cache_doubt(config->caches[i]);
 		return 0;
@@ -214,7 +235,7 @@ static int revalidate_for_gap(const struct edge_control *control, const struct c
 	return err_pass(r);
 }
 
-static int apply_cluster_task(struct edge_control *control, const struct cluster_task *task,
+static int apply_cluster_task(struct cluster_purge *purges, const struct cluster_task *task,
 			      unsigned *ret_n)
 {
 	char name[SOURCE_BYTES];
@@ -222,12 +243,12 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	int r = 0;
 
 	*ret_n = 0;
-	if (!purge_queue_may_write(control->purge_queue))
+	if (!upgrade_link_may_purge(purges->link))
 		return err_new(-EAGAIN);
 	if (task->revalidate) {
-		log_revalidation(control->env.config, task->revalidate);
-		purge_relay_send(control, NULL, 0);
-		r = revalidate_for_gap(control, task);
+		log_revalidation(purges->env->config, task->revalidate);
+		purge_relay_send(purges->relay, NULL, 0);
+		r = revalidate_for_gap(purges, task);
 	}
 	if (r < 0 || task->number == 0)
 		return err_pass(r);
@@ -236,63 +257,63 @@ static int apply_cluster_task(struct edge_control *control, const struct cluster
 	purge.number = task->number;
 	purge.after = task->previous;
 	if (!known)
-		return err_pass(apply_unknown_event(control, task, &purge));
-	r = apply_cluster_purge(control->env.config, &purge, ret_n);
-	purge_relay_send(control, &purge, *ret_n);
-	edge_purge_log(control, &purge, *ret_n);
+		return err_pass(apply_unknown_event(purges, task, &purge));
+	r = apply_cluster_purge(purges->env->config, &purge, ret_n);
+	purge_relay_send(purges->relay, &purge, *ret_n);
+	edge_purge_log(purges->env->config, &purge, *ret_n);
 	return err_pass(r);
 }
 
-static void confirm_cluster_task(const struct edge_control *control, const struct member_id *owner,
+static void confirm_cluster_task(const struct cluster_purge *purges, const struct member_id *owner,
 				 uint64_t number, int r)
 {
-	if (control->daemon.cluster && cluster_done(control->daemon.cluster, owner, number, r) < 0)
+	if (purges->env->daemon->cluster &&
+	    cluster_done(purges->env->daemon->cluster, owner, number, r) < 0)
 		LOG_ERROR("cluster.event_untold", kv_uint("number", number));
 }
 
 /* A failed disk write does not hold up later purges. The position is stored on the same disk, so
  * the purge is requested again after a restart. */
-static void on_cluster_purge_synced(struct edge_control *control, void *arg,
-				    const struct purge_result *purged)
+static void on_cluster_purge_synced(void *arg, const struct purge_result *purged)
 {
 	struct pending_purge *pending = arg;
 
-	confirm_cluster_task(control, &pending->owner, pending->number, 0);
+	confirm_cluster_task(pending->purges, &pending->owner, pending->number, 0);
 	pending_purge_reply(pending, purged);
 	pending_purge_free(pending);
 }
 
 /* After a failure, a new store finds the gap with that member's next purge. */
-static void remember_purge_position(struct edge_control *control, const struct member_id *issuer,
+static void remember_purge_position(struct cluster_purge *purges, const struct member_id *issuer,
 				    uint64_t number)
 {
 	char name[SOURCE_BYTES];
 
 	if (number)
-		(void)purge_sources_update(&control->purge_positions,
-					   member_source_name(issuer, name), number);
+		(void)purge_sources_update(&purges->positions, member_source_name(issuer, name),
+					   number);
 }
 
 static void on_cluster_purge_task(const struct cluster_task *task, void *arg)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	struct cluster_purge *purges = arg;
 	struct pending_purge *pending =
-		task->token ? task->token : pending_purge_new(control, NULL, NULL);
+		task->token ? task->token : pending_purge_new(purges, NULL, NULL);
 	struct purge_result failed = { .r = -ENOMEM };
 	unsigned n = 0;
 
 	if (pending && (task->number || !task->token)) {
 		pending->owner = task->issuer;
 		pending->number = task->number;
-		failed.r = apply_cluster_task(control, task, &n);
+		failed.r = apply_cluster_task(purges, task, &n);
 	}
 	if (pending && failed.r == 0) {
-		remember_purge_position(control, &task->issuer, task->number);
-		edge_purge_sync(control, n, on_cluster_purge_synced, pending);
+		remember_purge_position(purges, &task->issuer, task->number);
+		local_purge_sync(purges->local, n, on_cluster_purge_synced, pending);
 		return;
 	}
 	if (task->number || !task->token)
-		confirm_cluster_task(control, &task->issuer, task->number,
+		confirm_cluster_task(purges, &task->issuer, task->number,
 				     failed.r); /* it is delivered again */
 	if (pending) {
 		pending_purge_reply(pending, &failed);
@@ -300,40 +321,55 @@ static void on_cluster_purge_task(const struct cluster_task *task, void *arg)
 	}
 }
 
-void cluster_purge_cancel(struct edge_control *control)
+void cluster_purge_cancel(struct cluster_purge *purges)
 {
 	struct pending_purge *pending;
 
-	LIST_FOREACH (pending, &control->pending_purges, link)
+	LIST_FOREACH (pending, &purges->pending, link)
 		pending->fn = NULL;
 }
 
-void cluster_purge_stop(struct edge_control *control)
+struct cluster_purge *cluster_purge_new(const struct edge_env *env, const struct upgrade_link *link,
+					struct purge_relay *relay, struct local_purge *local)
+{
+	struct cluster_purge *purges = malloc(sizeof(*purges));
+
+	if (purges)
+		*purges = (struct cluster_purge){
+			.env = env, .link = link, .relay = relay, .local = local
+		};
+	return purges;
+}
+
+void cluster_purge_free(struct cluster_purge *purges)
 {
 	struct pending_purge *pending;
 
-	while ((pending = LIST_FIRST(&control->pending_purges)))
+	if (!purges)
+		return;
+	while ((pending = LIST_FIRST(&purges->pending)))
 		pending_purge_free(pending);
-	purge_sources_fini(&control->purge_positions);
-	loop_timer_stop(&control->purge_catch_up.timer);
-	problem_source_remove(&control->purge_catch_up.problems);
+	purge_sources_fini(&purges->positions);
+	loop_timer_stop(&purges->catch_up.timer);
+	problem_source_remove(&purges->catch_up.problems);
+	free(purges);
 }
 
 /* ---- issuing ---- */
 
-int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
-		       purge_done_fn fn, void *arg)
+int cluster_purge_run(struct cluster_purge *purges, const struct edge_purge *purge, char *reterr,
+		      purge_done_fn fn, void *arg)
 {
-	if (!purge_queue_may_write(control->purge_queue))
+	if (!upgrade_link_may_purge(purges->link))
 		return err_pass(edge_purge_refuse(reterr));
-	int r = edge_purge_check(control->env.config, purge, reterr);
-	return err_pass(r < 0 ? r : cluster_purge_issue(control, purge, fn, arg));
+	int r = edge_purge_check(purges->env->config, purge, reterr);
+	return err_pass(r < 0 ? r : cluster_purge_issue(purges, purge, fn, arg));
 }
 
-int cluster_purge_issue(struct edge_control *control, const struct edge_purge *purge,
+int cluster_purge_issue(struct cluster_purge *purges, const struct edge_purge *purge,
 			purge_done_fn fn, void *arg)
 {
-	struct pending_purge *pending = pending_purge_new(control, fn, arg);
+	struct pending_purge *pending = pending_purge_new(purges, fn, arg);
 	struct buf bytes;
 
 	if (!pending)
@@ -341,7 +377,7 @@ int cluster_purge_issue(struct edge_control *control, const struct edge_purge *p
 	buf_init(&bytes, CLUSTER_EVENT_BYTES);
 	purge_event_put(&bytes, purge);
 	int r = bytes.failed ? err_new(-ENOMEM)
-			     : cluster_issue(control->daemon.cluster, CLUSTER_PURGE,
+			     : cluster_issue(purges->env->daemon->cluster, CLUSTER_PURGE,
 					     buf_span(&bytes), pending);
 	buf_fini(&bytes);
 	if (r < 0)
@@ -356,131 +392,131 @@ int cluster_purge_issue(struct edge_control *control, const struct edge_purge *p
 
 enum { CATCH_UP_MAX_MS = 30000, CATCH_UP_LOG_MS = 1000 };
 
-static void set_store_horizons(const struct edge_control *control)
+static void set_store_horizons(const struct cluster_purge *purges)
 {
-	bool is_strict =
-		control->purge_catch_up.awaited[0] || control->env.initial->edge->purge.strict_ms;
+	bool is_strict = purges->catch_up.awaited[0] || purges->env->initial->edge->purge.strict_ms;
 
-	for (size_t i = 0; i < control->env.config->edge->n_stores; i++)
-		cache_set_horizon(control->env.config->caches[i], control->purge_horizon_us,
+	for (size_t i = 0; i < purges->env->config->edge->n_stores; i++)
+		cache_set_horizon(purges->env->config->caches[i], purges->horizon_us,
 				  is_strict ? CACHE_HOLD_STRICT : CACHE_HOLD_FALLBACK);
 }
 
-static bool has_restored_store(const struct edge_control *control)
+static bool has_restored_store(const struct cluster_purge *purges)
 {
 	bool has_disk = false;
 
-	for (size_t i = 0; i < control->env.config->edge->n_stores; i++)
-		has_disk |= cache_is_restored(control->env.config->caches[i]);
+	for (size_t i = 0; i < purges->env->config->edge->n_stores; i++)
+		has_disk |= cache_is_restored(purges->env->config->caches[i]);
 	return has_disk;
 }
 
-static bool catch_up_affects_clients(const struct edge_control *control)
+static bool catch_up_affects_clients(const struct cluster_purge *purges)
 {
-	return has_restored_store(control) && control->purge_catch_up.awaited[0];
+	return has_restored_store(purges) && purges->catch_up.awaited[0];
 }
 
 static void catch_up_report(struct problem_list *list, void *arg)
 {
-	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+	const struct cluster_purge *purges = arg;
 
-	if (catch_up_affects_clients(control))
+	if (catch_up_affects_clients(purges))
 		problem_add(
 			list, PROBLEM_WARNING, "cache",
 			"Edge {member} has restarted, and waits up to %d s for %s to report "
 			"missed purges. Meanwhile, it serves responses from its disk only after "
 			"revalidation",
-			CATCH_UP_MAX_MS / 1000, control->purge_catch_up.awaited);
+			CATCH_UP_MAX_MS / 1000, purges->catch_up.awaited);
 }
 
 static void on_catch_up_timer(void *arg)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	struct purge_catch_up *catch_up = &control->purge_catch_up;
-	mono_t now = loop_now(control->env.loop);
+	struct cluster_purge *purges = arg;
+	struct purge_catch_up *catch_up = &purges->catch_up;
+	mono_t now = loop_now(purges->env->loop);
 
 	if (!mono_before(now, catch_up->until)) {
-		if (catch_up_affects_clients(control))
+		if (catch_up_affects_clients(purges))
 			LOG_WARN("cache.purge_wait_timeout",
 				 kv_str("waits_for", catch_up->awaited));
 		catch_up->awaited[0] = '\0';
-		set_store_horizons(control);
+		set_store_horizons(purges);
 		return;
 	}
-	if (!catch_up->is_logged && catch_up_affects_clients(control))
+	if (!catch_up->is_logged && catch_up_affects_clients(purges))
 		LOG_WARN("cache.purge_wait", kv_str("waits_for", catch_up->awaited));
 	catch_up->is_logged = true;
 	loop_timer_set(&catch_up->timer,
 		       mono_min(mono_add_ms(now, CATCH_UP_LOG_MS), catch_up->until));
 }
 
-static void catch_up_start(struct edge_control *control)
+static void catch_up_start(struct cluster_purge *purges)
 {
-	struct purge_catch_up *catch_up = &control->purge_catch_up;
+	struct purge_catch_up *catch_up = &purges->catch_up;
 
 	*catch_up = (struct purge_catch_up){
 		.awaited = "the cluster",
 		.until = mono_add_ms(mono_read(), CATCH_UP_MAX_MS),
-		.problems = { .fn = catch_up_report, .arg = control },
+		.problems = { .fn = catch_up_report, .arg = purges },
 	};
 	problem_source_add(&catch_up->problems);
-	loop_timer_init(&catch_up->timer, control->env.loop, on_catch_up_timer, control);
+	loop_timer_init(&catch_up->timer, purges->env->loop, on_catch_up_timer, purges);
 	loop_timer_set(&catch_up->timer, mono_add_ms(mono_read(), CATCH_UP_LOG_MS));
 }
 
 static void on_purge_horizon(mono_t horizon, const char *awaited, void *arg)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	struct purge_catch_up *catch_up = &control->purge_catch_up;
+	struct cluster_purge *purges = arg;
+	struct purge_catch_up *catch_up = &purges->catch_up;
 	uint64_t horizon_us =
-		(uint64_t)MAX(control->booted_us + mono_diff_us(horizon, MONO_ZERO), 0);
+		(uint64_t)MAX(purges->booted_us + mono_diff_us(horizon, MONO_ZERO), 0);
 
 	if (catch_up->awaited[0] && strcmp(catch_up->awaited, awaited) != 0) {
 		snprintf(catch_up->awaited, sizeof(catch_up->awaited), "%s", awaited);
 		catch_up->is_logged = false;
 	}
-	if (horizon_us < control->purge_horizon_us) {
-		control->purge_horizon_us = horizon_us;
+	if (horizon_us < purges->horizon_us) {
+		purges->horizon_us = horizon_us;
 		LOG_INFO("cache.purge_horizon", kv_uint("revalidate_before", horizon_us / 1000000));
 	}
-	set_store_horizons(control);
+	set_store_horizons(purges);
 }
 
 static const struct state_file horizon_file = {
 	.format = &format_plain, .mode = 0600, .no_sync = true, .no_retry = true
 };
 
-static void horizon_file_path(const struct edge_control *control, char *ret_path)
+static void horizon_file_path(const struct cluster_purge *purges, char *ret_path)
 {
 	snprintf(ret_path, SMALL_FILE_PATH_MAX, "%s.horizon",
-		 control->env.initial->edge->process.takeover);
+		 purges->env->initial->edge->process.takeover);
 }
 
-void cluster_purge_hand_over(const struct edge_control *control)
+const struct purge_sources *cluster_purge_hand_over(const struct cluster_purge *purges)
 {
-	const uint64_t *horizon_us = &control->purge_horizon_us;
+	const uint64_t *horizon_us = &purges->horizon_us;
 	char path[SMALL_FILE_PATH_MAX];
 
-	horizon_file_path(control, path);
-	if (control->daemon.cluster &&
+	horizon_file_path(purges, path);
+	if (purges->env->daemon->cluster &&
 	    state_file_save(&horizon_file, path, span_of(horizon_us, sizeof(*horizon_us))) < 0 &&
 	    *horizon_us)
-		(void)revalidate_stores(control->env.config, SPAN_NONE, 0);
+		(void)revalidate_stores(purges->env->config, SPAN_NONE, 0);
+	return &purges->positions;
 }
 
 /* Issuers keep waiting for an edge during its binary upgrade, so the old horizon stays valid.
  * Without a file, this edge trusts its disk as the old process did, but vouches for nothing. */
-static uint64_t initial_horizon_us(const struct edge_control *control, bool *ret_is_inherited)
+static uint64_t initial_horizon_us(const struct cluster_purge *purges, bool *ret_is_inherited)
 {
 	uint64_t horizon_us = (uint64_t)wall_read_us();
 	char path[SMALL_FILE_PATH_MAX];
 
 	*ret_is_inherited = false;
-	if (!control->daemon.predecessor)
+	if (!purges->env->daemon->predecessor)
 		return horizon_us;
 	CLEANUP(buf_fini) struct buf saved;
 	buf_init(&saved, SMALL_FILE_PATH_MAX);
-	horizon_file_path(control, path);
+	horizon_file_path(purges, path);
 	int r = state_file_load(&horizon_file, path, &saved);
 	*ret_is_inherited = r == 0 && saved.len == sizeof(horizon_us);
 	if (*ret_is_inherited)
@@ -502,21 +538,21 @@ static struct cluster_position *find_purge_position(struct cluster_position *all
 }
 
 /* A store that is behind revalidates its contents, and those of edges that are also behind. */
-void cluster_purge_align(const struct edge_control *control)
+void cluster_purge_align(const struct cluster_purge *purges)
 {
-	const struct purge_sources *positions = &control->purge_positions;
+	const struct purge_sources *positions = &purges->positions;
 
-	set_store_horizons(control);
+	set_store_horizons(purges);
 	for (size_t i = 0; i < positions->n; i++)
-		(void)revalidate_stores(control->env.config, span_str(positions->at[i].name),
+		(void)revalidate_stores(purges->env->config, span_str(positions->at[i].name),
 					positions->at[i].number);
 }
 
 /* A crash may have come between two stores, so the lowest position counts and later purges are
  * repeated. */
-static size_t read_purge_positions(const struct edge_control *control, struct cluster_position *all)
+static size_t read_purge_positions(const struct cluster_purge *purges, struct cluster_position *all)
 {
-	const struct edge_config *config = control->env.config;
+	const struct edge_config *config = purges->env->config;
 	size_t n = 0;
 
 	for (size_t i = 0; i < config->edge->n_stores; i++) {
@@ -536,40 +572,40 @@ static size_t read_purge_positions(const struct edge_control *control, struct cl
 	return n;
 }
 
-int cluster_purge_start(struct edge_control *control, struct cluster_event_handler *ret_handler,
+int cluster_purge_start(struct cluster_purge *purges, struct cluster_event_handler *ret_handler,
 			struct cluster_position **ret_positions)
 {
 	struct cluster_position *positions = calloc(PURGE_SOURCES_MAX, sizeof(*positions));
 
 	if (!positions)
 		return err_new(-ENOMEM);
-	size_t n = read_purge_positions(control, positions);
+	size_t n = read_purge_positions(purges, positions);
 	for (size_t i = 0; i < n; i++)
-		remember_purge_position(control, &positions[i].issuer, positions[i].number);
-	control->booted_us = wall_read_us() - mono_diff_us(mono_read(), MONO_ZERO);
+		remember_purge_position(purges, &positions[i].issuer, positions[i].number);
+	purges->booted_us = wall_read_us() - mono_diff_us(mono_read(), MONO_ZERO);
 	bool is_inherited;
-	control->purge_horizon_us = initial_horizon_us(control, &is_inherited);
-	if (!control->daemon.predecessor) /* a binary upgrade must not fail requests again */
-		catch_up_start(control);
-	cluster_purge_align(control);
+	purges->horizon_us = initial_horizon_us(purges, &is_inherited);
+	if (!purges->env->daemon->predecessor) /* a binary upgrade must not fail requests again */
+		catch_up_start(purges);
+	cluster_purge_align(purges);
 	*ret_handler = (struct cluster_event_handler){
-		.mailbox = &control->daemon.mailbox,
+		.mailbox = &purges->env->daemon->mailbox,
 		.fn = on_cluster_purge_task,
 		.on_horizon = on_purge_horizon,
-		.arg = control,
+		.arg = purges,
 		.positions = positions,
 		.n_positions = n,
 		/* Other edges rely on a horizon together with its positions, which only a disk
 		   keeps. */
-		.has_horizon = is_inherited && has_restored_store(control),
-		.horizon = control->purge_horizon_us
-				   ? mono_add_ms(MONO_ZERO, ((int64_t)control->purge_horizon_us -
-							     control->booted_us) /
-									    1000 +
-								    1)
+		.has_horizon = is_inherited && has_restored_store(purges),
+		.horizon = purges->horizon_us
+				   ? mono_add_ms(MONO_ZERO,
+						 ((int64_t)purges->horizon_us - purges->booted_us) /
+								 1000 +
+							 1)
 				   : HORIZON_UNLIMITED,
-		.keep_ms = control->env.initial->edge->purge.keep_ms,
-		.strict_ms = (uint32_t)control->env.initial->edge->purge.strict_ms,
+		.keep_ms = purges->env->initial->edge->purge.keep_ms,
+		.strict_ms = (uint32_t)purges->env->initial->edge->purge.strict_ms,
 	};
 	*ret_positions = positions;
 	return 0;

@@ -9,15 +9,17 @@
 
 #include "core/base/chain.h"
 #include "core/base/error.h"
+#include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "core/state/state_file.h"
 #include "edge/conf/probe_offer.h"
 #include "edge/control/bad_content.h"
+#include "edge/control/cache_stores.h"
+#include "edge/control/cache_upgrade.h"
 #include "edge/control/cert_upgrade.h"
 #include "edge/control/control_priv.h"
-#include "edge/control/purge_queue.h"
+#include "edge/control/drain_traffic.h"
 #include "edge/control/shutdown_wait.h"
-#include "edge/control/upgrade_link.h"
 #include "edge/listen/listener.h"
 #include "edge/trace/exporter.h"
 
@@ -31,9 +33,6 @@ static const struct metric_def metric_defs[CONTROL_METRIC_N] = {
 	[CONTROL_METRIC_ORIGINS]        = { "meridian_edge_origins",                METRIC_GAUGE,   "Reports the number of origins in all pools. An unresolved host name or an empty pool counts as one origin." },
 	[CONTROL_METRIC_ORIGINS_UP]     = { "meridian_edge_origins_up",             METRIC_GAUGE,   "Reports the number of origins in all pools that are available for requests." },
 	[CONTROL_METRIC_POOLS_STALE]      = { "meridian_edge_pools_old",              METRIC_GAUGE,   "Reports the number of pools whose server list may be stale (old), because service discovery fails or the edge rejected the list that it returned." },
-	[CONTROL_METRIC_CACHE_OBJECTS]  = { "meridian_edge_cache_objects",          METRIC_GAUGE,   "Reports the number of responses held in memory by all cache stores." },
-	[CONTROL_METRIC_CACHE_BYTES]    = { "meridian_edge_cache_bytes",            METRIC_GAUGE,   "Reports the size of the responses held in memory by all cache stores, in bytes." },
-	[CONTROL_METRIC_CACHE_INFLIGHT]  = { "meridian_edge_cache_flights",          METRIC_GAUGE,   "Reports the number of in-flight origin fetches (flights) that are filling the cache." },
 };
 /* clang-format on */
 
@@ -99,9 +98,7 @@ static struct daemon *edge_create(const struct program_start *start)
 	control->env.loop = start->loop;
 	control->env.initial = edge_config_ref(start->config);
 	control->env.config = edge_config_ref(start->config);
-	TAILQ_INIT(&control->purge_waits);
-	control->cache_upgrade.from_fd = control->cache_upgrade.to_fd = -1;
-	control->purge_relay.old_fd = control->purge_relay.new_fd = -1;
+	control->purge_relay = (struct purge_relay){ &control->env, .old_fd = -1, .new_fd = -1 };
 	edge_rescue_init(control);
 	const struct edge_conf *edge = control->env.initial->edge;
 	control->daemon.arg = control;
@@ -117,16 +114,45 @@ static struct daemon *edge_create(const struct program_start *start)
 	return &control->daemon;
 }
 
+static void on_upgrade_call(json_int_t id, const json_t *call, void *arg)
+{
+	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
+
+	if (has_text(call, "call", "purge"))
+		purge_queue_serve(control->purge_queue, id, call);
+	else if (has_text(call, "call", "pause"))
+		purge_queue_pause(control->purge_queue, id);
+	else if (has_text(call, "call", "census"))
+		drain_traffic_serve_link(control, id, call);
+}
+
+/* False: out of memory. The constructors only store their arguments, which may then be NULL. */
+static bool edge_init_purges(struct edge_control *control)
+{
+	const struct edge_env *env = &control->env;
+	struct purge_relay *relay = &control->purge_relay;
+
+	struct upgrade_link *link = control->upgrade_link =
+		upgrade_link_new(env, relay, on_upgrade_call, control);
+	control->cache_upgrade = cache_upgrade_new(env, link);
+	control->local_purge = local_purge_new(env, link, relay);
+	control->cluster_purge = cluster_purge_new(env, link, relay, control->local_purge);
+	control->purge_queue =
+		purge_queue_new(env, link, control->local_purge, control->cluster_purge);
+	control->bad_content = bad_content_new(env, control->local_purge, control->cluster_purge);
+	control->admin_purge = (struct admin_purge){ env, control->purge_queue };
+	purge_requests_open(&control->purge_inbox, &control->daemon.mailbox, control->purge_queue);
+	return link && control->cache_upgrade && control->local_purge && control->cluster_purge &&
+	       control->purge_queue && control->bad_content;
+}
+
 static int edge_init(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	control->self_check = self_check_new(control);
-	control->purge_queue = purge_queue_new(control);
-	control->upgrade_link = upgrade_link_new(control);
 	control->shutdown_wait = shutdown_wait_new(control);
-	if (!control->self_check || !control->purge_queue || !control->upgrade_link ||
-	    !control->shutdown_wait)
+	if (!edge_init_purges(control) || !control->self_check || !control->shutdown_wait)
 		return err_new(-ENOMEM);
 	int r = thread_pool_new(&control->daemon.mailbox, &control->readers);
 	if (r == 0)
@@ -146,13 +172,13 @@ static int edge_listen(void *arg, size_t n_workers)
 		.n_workers = n_workers,
 		.n_open = &control->n_open,
 		.outcomes = &control->outcomes,
-		.purge_inbox = purge_requests_open(control),
+		.purge_inbox = &control->purge_inbox,
 		.on_samples = edge->cluster.set ? edge_report_rtts : NULL,
 		.predicts = conf_is_managed(control->env.initial->conf),
 	};
 	int r = 0;
 
-	cache_upgrade_connect(control);
+	cache_upgrade_connect(control->cache_upgrade);
 	self_check_setup_workers(control->self_check, &setup);
 	control->outcomes.n_workers = n_workers;
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
@@ -209,13 +235,15 @@ static int edge_join_cluster(struct edge_control *control)
 						    .rotation_ms = edge->tls.ticket_rotation_ms };
 	const struct cluster_start start = {
 		.rescue_addr = edge_conf_rescue_addr(edge),
-		.can_own_keys = owner_publish_is_wanted(control),
+		.can_own_keys = edge_shares_cache(control->env.config->edge),
 		.ports = probe_offer_ports(edge, control->env.initial->certs),
 		.is_draining = edge_is_draining(&control->env),
 		.event_handler = &handler,
 		.secrets_subscriber = &secrets,
 	};
-	int r = edge->cluster.set ? cluster_purge_start(control, &handler, &positions) : 0;
+	int r = edge->cluster.set
+			? cluster_purge_start(control->cluster_purge, &handler, &positions)
+			: 0;
 
 	return err_pass(r < 0 ? r : daemon_join_cluster(&control->daemon, start));
 }
@@ -252,8 +280,9 @@ static int edge_start(void *arg)
 	int r = upgrade_link_pause_old(control->upgrade_link);
 	if (r < 0)
 		return err_pass(r);
-	edge_cache_start(control);
-	cache_upgrade_receive(control);
+	cache_stores_apply(control->env.config, loop_wall_s(control->env.loop));
+	local_purge_start_sweep(control->local_purge);
+	cache_upgrade_receive(control->cache_upgrade);
 	control->follow = follow_publish_new(control);
 	r = control->follow ? edge_join_cluster(control) : err_new(-ENOMEM);
 	if (r == 0)
@@ -364,7 +393,7 @@ static void edge_view_changed(void *arg)
 		prober_set_view(control->prober, control->daemon.view);
 	edge_rescue_update(control);
 	edge_probe_trust_update(control);
-	bad_content_update(control);
+	bad_content_update(control->bad_content, control->rescue.targets);
 	edge_drains_gossip(control);
 	shutdown_wait_view_changed(control->shutdown_wait);
 }
@@ -377,9 +406,9 @@ static void edge_upgrade_begins(void *arg)
 	state_files_flush(); /* the new process reads these files next */
 	edge_save_for_successor(control);
 	cert_upgrade_offer(control);
-	cluster_purge_hand_over(control);
 	purge_queue_upgrade_begins(control->purge_queue);
-	cache_upgrade_offer(control);
+	cache_upgrade_offer(control->cache_upgrade,
+			    cluster_purge_hand_over(control->cluster_purge));
 }
 
 static void edge_upgrade_complete(void *arg)
@@ -390,8 +419,8 @@ static void edge_upgrade_complete(void *arg)
 	primary_publish_stop(&control->primary);
 	edge_acme_stop(control);
 	purge_queue_upgrade_complete(control->purge_queue);
-	edge_cache_hand_over(control);
-	cache_upgrade_commit(control);
+	cache_stores_release(control->env.config, NULL);
+	cache_upgrade_commit(control->cache_upgrade);
 }
 
 /* ---- shutdown ---- */
@@ -409,7 +438,6 @@ static void edge_stop(void *arg)
 	follow_publish_stop(control->follow);
 	primary_publish_stop(&control->primary);
 	edge_usual_save(control);
-	loop_timer_stop(&control->sweep);
 	prober_free(TAKE(control->prober));
 	edge_drains_stop(control);
 	edge_acme_stop(control);
@@ -432,10 +460,12 @@ static void edge_fini(void *arg)
 {
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
-	cluster_purge_stop(control);
+	bad_content_free(control->bad_content);
 	purge_queue_free(control->purge_queue);
+	cluster_purge_free(control->cluster_purge);
+	local_purge_free(control->local_purge);
 	free(control->upgrade_link);
-	purge_requests_close(control);
+	purge_requests_close(&control->purge_inbox);
 	edge_logs_close(control);
 	trace_exporter_free(control->exporter);
 	ejector_free(control->ejector);
@@ -454,7 +484,8 @@ static void edge_destroy(void *arg)
 	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
 
 	self_check_free(control->self_check);
-	cache_upgrade_finish(control);
+	purge_relay_close(&control->purge_relay);
+	cache_upgrade_free(control->cache_upgrade);
 	edge_config_unref(control->env.config);
 	edge_config_unref(control->env.initial);
 	OBJ_FREE(control);

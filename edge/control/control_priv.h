@@ -10,17 +10,14 @@
 #include "daemon/probe/prober.h"
 #include "edge/balance/outlier_detection.h"
 #include "edge/conf/edge_env.h"
-#include "edge/control/cache_upgrade.h"
+#include "edge/control/admin_purge.h"
 #include "edge/control/capacity_utilization.h"
-#include "edge/control/cluster_purge.h"
 #include "edge/control/control.h"
 #include "edge/control/follow_publish.h"
 #include "edge/control/loader.h"
 #include "edge/control/owner_publish.h"
 #include "edge/control/primary_publish.h"
-#include "edge/control/purge_relay.h"
 #include "edge/control/purge_requests.h"
-#include "edge/control/purge_url_keys.h"
 #include "edge/control/region_limit_share.h"
 #include "edge/control/self_check.h"
 #include "edge/origin/origin_watch.h"
@@ -62,24 +59,21 @@ struct edge_control {
 	struct trace_exporter *exporter; /* reload.c; NULL until needed */
 	_Atomic int64_t n_open;          /* client connections of all workers */
 
-	struct loop_timer sweep;                   /* cache_stores.c */
-	LIST_HEAD(, pending_purge) pending_purges; /* cluster_purge.c */
-	struct purge_sources purge_positions;      /* of each member; cluster_purge.c */
-	uint64_t purge_horizon_us;                 /* see cache_set_horizon() */
-	int64_t booted_us; /* the wall time of MONO_ZERO, which later clock steps do not move */
-	TAILQ_HEAD(, purge_wait) purge_waits; /* oldest first; local_purge.c */
-	struct cache_upgrade cache_upgrade;
+	/* Purges and the binary upgrade. Pointers are owned. */
 	struct purge_relay purge_relay;
-	struct purge_catch_up purge_catch_up;
+	struct upgrade_link *upgrade_link;
+	struct cache_upgrade *cache_upgrade;
+	struct local_purge *local_purge;
+	struct cluster_purge *cluster_purge;
+	struct purge_queue *purge_queue;
 	struct purge_inbox purge_inbox;
-	struct purge_queue *purge_queue;     /* owned */
-	struct upgrade_link *upgrade_link;   /* owned */
-	struct shutdown_wait *shutdown_wait; /* owned */
+	struct admin_purge admin_purge;
+	struct bad_content *bad_content;
+	struct shutdown_wait *shutdown_wait;
 
 	/* drain_healthz.c. */
 	json_t *drains;
 	struct loop_timer drains_timer;
-	json_t *bad_content_stamps; /* bad_content.c */
 
 	/* drill_faults.c. */
 	struct edge_drill {
@@ -119,9 +113,6 @@ enum edge_control_metric {
 	CONTROL_METRIC_ORIGINS,
 	CONTROL_METRIC_ORIGINS_UP,
 	CONTROL_METRIC_POOLS_STALE,
-	CONTROL_METRIC_CACHE_OBJECTS,
-	CONTROL_METRIC_CACHE_BYTES,
-	CONTROL_METRIC_CACHE_INFLIGHT,
 	CONTROL_METRIC_N
 };
 
@@ -156,8 +147,7 @@ void edge_origins_changed(struct edge_control *control);
 int edge_admin_add_routes(struct admin *admin, struct edge_control *control);
 int edge_pools_add_routes(struct admin *admin, struct edge_control *control);
 int edge_drill_add_route(struct edge_control *control);
-void on_purge_route(struct admin_request *request, void *arg); /* `arg`: the edge_control */
-json_t *edge_pools_json(const struct edge_control *control);   /* owned by the caller */
+json_t *edge_pools_json(const struct edge_control *control); /* owned by the caller */
 void edge_write_gauges(struct metric_scrape *sheet, void *control);
 
 /* ---- reload.c: access logs ---- */
@@ -287,59 +277,6 @@ uint32_t edge_drill_capacity_rps(const struct edge_control *control,
 				 const struct service_conf *service);
 /* Utilization of the edge's capacity as reduced by a drill; 0 if it is not reduced. */
 uint32_t edge_drill_busy_permille(const struct edge_control *control);
-
-/* ---- cache_stores.c ---- */
-
-void edge_cache_start(struct edge_control *control);
-void edge_cache_hand_over(struct edge_control *control); /* releases the disks */
-/* Applies the current configuration's store sizes, and opens new disks. */
-void edge_cache_apply(struct edge_control *control);
-/* Unlocks the disks of the stores that `next` lacks, so that a later store can use them. */
-void edge_cache_release_removed(struct edge_control *control, const struct edge_config *next);
-
-/* ---- local_purge.c ---- */
-
-struct purge_result {
-	unsigned n_records; /* as from edge_purge() */
-	/* 0: recorded on every disk. Otherwise the purge may not survive a restart (-ETIMEDOUT:
-	 * unknown). edge_purge_cluster() also gives -EAGAIN and -ENOMEM: not applied here yet. */
-	int r;
-	uint64_t number; /* of the cluster event; 0: none was issued */
-};
-typedef void (*purge_done_fn)(struct edge_control *control, void *arg,
-			      const struct purge_result *purged);
-/* Calls edge_purge() on this edge only. If that succeeds, `fn` runs once, possibly before this
- * returns, unless the process ends first. Errors: also -EAGAIN with `reterr`, while this process or
- * its successor is starting and would miss the purge. */
-int edge_purge_local(struct edge_control *control, const struct edge_purge *purge, char *reterr,
-		     purge_done_fn fn, void *arg);
-/* Logs an applied purge, without the secrets in its URL. */
-void edge_purge_log(const struct edge_control *control, const struct edge_purge *purge,
-		    unsigned n_records);
-/* Fails the purges that have waited too long for a disk. Call often. */
-void edge_purge_expire(struct edge_control *control);
-/* Drops the callbacks of pending purges, because the new process has taken over. */
-void edge_purge_cancel(struct edge_control *control);
-int edge_purge_refuse(char *reterr); /* sets `reterr`; returns -EAGAIN */
-/* Runs `fn` once, when all purges so far are on disk. */
-void edge_purge_sync(struct edge_control *control, unsigned n_records, purge_done_fn fn, void *arg);
-
-/* ---- cluster_purge.c ---- */
-
-/* Purges on all edges, including those that are down now. `fn` gets this edge's result. */
-int edge_purge_cluster(struct edge_control *control, const struct edge_purge *purge, char *reterr,
-		       purge_done_fn fn, void *arg);
-/* The same without checks, for a purge that the edge has made itself. `fn` may be NULL. */
-int cluster_purge_issue(struct edge_control *control, const struct edge_purge *purge,
-			purge_done_fn fn, void *arg);
-/* Prepares the handler of cluster purges. Free *ret_positions after joining. Errors: -ENOMEM. */
-int cluster_purge_start(struct edge_control *control, struct cluster_event_handler *ret_handler,
-			struct cluster_position **ret_positions);
-/* Tells new stores which purges they have missed. Call before the workers get the stores. */
-void cluster_purge_align(const struct edge_control *control);
-void cluster_purge_hand_over(const struct edge_control *control); /* before a binary upgrade */
-void cluster_purge_cancel(struct edge_control *control);          /* drops the callbacks */
-void cluster_purge_stop(struct edge_control *control);            /* after the mailbox has closed */
 
 /* ---- load_report.c, service_health.c ---- */
 

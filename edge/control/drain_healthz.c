@@ -87,7 +87,7 @@ static void apply_drains(struct edge_control *control)
 	}
 	edge_set_drain(control, DRAIN_BY_OPERATOR, own != NULL);
 	edge_set_drain(control, DRAIN_BAD_CONTENT, flag_at(own, "bad_content"));
-	bad_content_update(control);
+	bad_content_update(control->bad_content, control->rescue.targets);
 	if (own && drain_left_s(control, own, "deadline_at_s") < 0)
 		drain_traffic_end(control, "");
 	if (origins && origin_edits_set_drains(control->edits, origins) && control->env.watch)
@@ -466,5 +466,4 @@ void edge_drains_stop(struct edge_control *control)
 {
 	loop_timer_stop(&control->drains_timer);
 	json_decref(TAKE(control->drains));
-	json_decref(TAKE(control->bad_content_stamps));
 }

@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * gauges: the edge's utilization, drain and per-pool gauges, computed when /metrics is scraped.
+ * gauges: the edge's utilization, drain, cache and pool gauges, computed for each scrape.
  */
 #include "core/base/obj.h"
 #include "edge/control/control_priv.h"
 
-enum { BUSY, DRAINING, MAX_CONNECTIONS, POOL_ORIGINS, POOL_ORIGINS_UP };
 /* clang-format off */
+enum { BUSY, DRAINING, MAX_CONNECTIONS, POOL_ORIGINS, POOL_ORIGINS_UP, CACHE_OBJECTS, CACHE_BYTES, CACHE_INFLIGHT };
 static const struct metric_def defs[] = {
 	[BUSY]            = { "meridian_edge_busy_ratio",      METRIC_GAUGE, "Reports this edge's utilization of connections, CPU or its custom metric, whichever is closest to its limit in node.capacity. 1 means 100%. It is 0 without a cluster." },
 	[DRAINING]        = { "meridian_edge_draining",        METRIC_GAUGE, "Is 1 while this edge is draining and asks the GTMs for no new clients, otherwise 0." },
 	[MAX_CONNECTIONS] = { "meridian_edge_connections_max", METRIC_GAUGE, "Reports the maximum number of open client connections, which is set by limits.connections." },
 	[POOL_ORIGINS]    = { "meridian_edge_pool_origins",    METRIC_GAUGE, "Reports the number of origins in the pool, including unresolved servers. An empty pool reports 1, so that ratios stay defined." },
 	[POOL_ORIGINS_UP] = { "meridian_edge_pool_origins_up", METRIC_GAUGE, "Reports the number of origins in the pool that are available for requests." },
+	[CACHE_OBJECTS]   = { "meridian_edge_cache_objects",   METRIC_GAUGE, "Reports the number of responses held in memory by all cache stores." },
+	[CACHE_BYTES]     = { "meridian_edge_cache_bytes",     METRIC_GAUGE, "Reports the size of the responses held in memory by all cache stores, in bytes." },
+	[CACHE_INFLIGHT]  = { "meridian_edge_cache_flights",   METRIC_GAUGE, "Reports the number of in-flight origin fetches (flights) that are filling the cache." },
 };
 /* clang-format on */
 
@@ -26,6 +29,21 @@ static void write_pool_gauges(struct metric_scrape *sheet, const struct origin_p
 	metric_emit(sheet, &defs[POOL_ORIGINS_UP], labels, share.n_up);
 }
 
+static void write_cache_gauges(struct metric_scrape *sheet, const struct edge_config *config)
+{
+	struct cache_stats stats, sum = { 0 };
+
+	for (size_t i = 0; i < config->edge->n_stores; i++) {
+		cache_stats(config->caches[i], &stats);
+		sum.n_objects += stats.n_objects;
+		sum.bytes += stats.bytes;
+		sum.n_inflight += stats.n_inflight;
+	}
+	metric_emit(sheet, &defs[CACHE_OBJECTS], NULL, (double)sum.n_objects);
+	metric_emit(sheet, &defs[CACHE_BYTES], NULL, (double)sum.bytes);
+	metric_emit(sheet, &defs[CACHE_INFLIGHT], NULL, (double)sum.n_inflight);
+}
+
 void edge_write_gauges(struct metric_scrape *sheet, void *arg)
 {
 	const struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
@@ -36,5 +54,6 @@ void edge_write_gauges(struct metric_scrape *sheet, void *arg)
 		    control->env.config->edge->limits.connections);
 	for (size_t i = 0; i < control->env.origins->n_pools; i++)
 		write_pool_gauges(sheet, &control->env.origins->pools[i]);
+	write_cache_gauges(sheet, control->env.config);
 	primary_publish_gauges(control, sheet);
 }

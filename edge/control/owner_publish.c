@@ -34,26 +34,6 @@ void owner_publish_fini(struct owner_publish *publish)
 
 /* ---- what the configuration shares ---- */
 
-bool owner_publish_shares(const struct service_conf *service)
-{
-	for (size_t i = 0; i < service->n_routes; i++) {
-		if (cache_is_shared(&service->routes[i].cache))
-			return true;
-	}
-	return false;
-}
-
-bool owner_publish_is_wanted(const struct edge_control *control)
-{
-	const struct edge_conf *edge = control->env.config->edge;
-
-	for (size_t i = 0; i < edge->n_services; i++) {
-		if (owner_publish_shares(&edge->services[i]))
-			return true;
-	}
-	return false;
-}
-
 static struct owner_row *shared_rows(const struct buf *rows, size_t *ret_n)
 {
 	*ret_n = rows->len / sizeof(struct owner_row);

@@ -28,9 +28,6 @@ struct owner_publish {
 
 void owner_publish_init(struct owner_publish *publish);
 void owner_publish_fini(struct owner_publish *publish);
-bool owner_publish_is_wanted(const struct edge_control *control); /* a route shares its cache */
-/* True if a route of this service shares its cache. */
-bool owner_publish_shares(const struct service_conf *service);
 /* Needs a view. Call it for each new view and configuration. */
 void owner_publish_update(struct edge_control *control);
 /* For /status: an array with the owners of each shared service in each region. */

@@ -9,7 +9,7 @@
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "core/base/small_file.h"
-#include "edge/control/upgrade_link.h"
+#include "edge/exchange/route/purge_stage.h"
 
 enum {
 	MAX_JOBS = 2 * PURGE_REQUESTS_MAX,
@@ -29,20 +29,22 @@ struct purge_job {
 };
 TAILQ_HEAD(purge_jobs, purge_job);
 
-enum pause_state {
-	PAUSE_NONE,
-	PAUSE_FINISHING, /* running purges finish; no other starts */
-	PAUSE_STOPPED,
-};
-
 struct purge_queue {
-	struct edge_control *control;
+	const struct edge_env *env;
+	struct upgrade_link *link;
+	struct local_purge *local;
+	struct cluster_purge *cluster;
 	struct purge_jobs waiting, running;
 	size_t n_jobs;
-	enum pause_state pause; /* of the latest upgrade */
+	bool is_pausing; /* for the latest upgrade: running purges finish, and no other starts */
 	json_int_t pause_id;
 	struct loop_timer retry;
 };
+
+static bool purge_queue_is_upgrading(const struct purge_queue *queue)
+{
+	return sock_offer_has_successor(queue->env->daemon->offer);
+}
 
 /* ---- one purge ---- */
 
@@ -58,18 +60,16 @@ static json_t *purge_outcome_json(const struct purge_outcome *outcome)
 
 static void purge_job_report(const struct purge_job *job, const struct purge_outcome *outcome)
 {
-	struct edge_control *control = job->queue->control;
-
 	if (job->fn)
-		job->fn(control, job->arg, outcome);
+		job->fn(job->queue->env, job->arg, outcome);
 	else
-		upgrade_link_reply(control->upgrade_link, UPGRADE_OLD, job->call_id,
+		upgrade_link_reply(job->queue->link, UPGRADE_OLD, job->call_id,
 				   purge_outcome_json(outcome));
 }
 
 static void purge_queue_run_soon(struct purge_queue *queue)
 {
-	loop_timer_set(&queue->retry, loop_now(queue->control->env.loop));
+	loop_timer_set(&queue->retry, loop_now(queue->env->loop));
 }
 
 static void purge_job_finish(struct purge_job *job, const struct purge_outcome *outcome)
@@ -88,13 +88,12 @@ static void purge_job_requeue(struct purge_job *job)
 	TAILQ_INSERT_HEAD(&job->queue->waiting, job, link);
 }
 
-static void on_purge_job_done(struct edge_control *control, void *arg,
-			      const struct purge_result *purged)
+static void on_purge_job_done(void *arg, const struct purge_result *purged)
 {
 	struct purge_job *job = arg;
 
 	/* An upgrade began before this edge had applied its own event. Repeating it is harmless. */
-	if (purged->r == -EAGAIN && sock_offer_has_successor(control->daemon.offer)) {
+	if (purged->r == -EAGAIN && purge_queue_is_upgrading(job->queue)) {
 		purge_job_requeue(job);
 		purge_queue_run_soon(job->queue);
 		return;
@@ -104,11 +103,12 @@ static void on_purge_job_done(struct edge_control *control, void *arg,
 
 static void purge_job_start_here(struct purge_job *job)
 {
-	struct edge_control *control = job->queue->control;
+	struct purge_queue *queue = job->queue;
 	char reterr[EDGE_PURGE_ERROR_MAX] = "";
-	int r = (job->only_here || !control->daemon.cluster ? edge_purge_local
-							    : edge_purge_cluster)(
-		control, &job->purge, reterr, on_purge_job_done, job);
+	int r = job->only_here || !queue->env->daemon->cluster
+			? local_purge_run(queue->local, &job->purge, reterr, on_purge_job_done, job)
+			: cluster_purge_run(queue->cluster, &job->purge, reterr, on_purge_job_done,
+					    job);
 
 	if (r != EDGE_PURGE_DONE)
 		purge_job_finish(job, &(struct purge_outcome){ .refusal = r, .error = reterr });
@@ -158,73 +158,54 @@ static void purge_job_forward(struct purge_job *job)
 				 event.failed ? NULL : hex_json(buf_span(&event)), "source",
 				 hex_json(span_first(purge->source, PURGE_SOURCE_BYTES + 1)),
 				 "number", (json_int_t)purge->number, "here", job->only_here);
-	if (!upgrade_link_call(queue->control->upgrade_link, UPGRADE_NEW, call, on_purge_job_reply,
-			       job))
+	if (!upgrade_link_call(queue->link, UPGRADE_NEW, call, on_purge_job_reply, job))
 		on_purge_job_reply(NULL, job);
 }
 
 /* ---- the queue ---- */
-
-static bool purge_queue_is_upgrading(const struct purge_queue *queue)
-{
-	return sock_offer_has_successor(queue->control->daemon.offer);
-}
-
-bool purge_queue_may_write(const struct purge_queue *queue)
-{
-	const struct edge_control *control = queue->control;
-
-	return daemon_is_settled(&control->daemon) ||
-	       (upgrade_link_is_open(control->upgrade_link, UPGRADE_NEW) &&
-		queue->pause != PAUSE_STOPPED);
-}
 
 static bool purge_queue_may_start(const struct purge_queue *queue)
 {
 	const struct purge_job *job;
 	size_t n_running = 0;
 
-	if (!queue->control->daemon.has_successor)
-		return purge_queue_may_write(queue) &&
-		       (queue->pause == PAUSE_NONE || !purge_queue_is_upgrading(queue));
+	if (!queue->env->daemon->has_successor)
+		return upgrade_link_may_purge(queue->link) &&
+		       (!queue->is_pausing || !purge_queue_is_upgrading(queue));
 	TAILQ_FOREACH (job, &queue->running, link)
 		n_running++;
 	return n_running < UPGRADE_MAX_CALLS;
 }
 
-static void on_purge_files_synced(struct edge_control *control, void *arg,
-				  const struct purge_result *purged)
+static void on_purge_files_synced(void *arg, const struct purge_result *purged)
 {
 	const struct purge_queue *queue = arg;
 
 	(void)purged; /* the upgrade may be the way out of a hung disk */
-	upgrade_link_reply(control->upgrade_link, UPGRADE_NEW, queue->pause_id, json_object());
+	upgrade_link_reply(queue->link, UPGRADE_NEW, queue->pause_id, json_object());
 }
 
-void purge_queue_run(struct purge_queue *queue)
+/* Starts the purges that need not wait any more. */
+static void purge_queue_run(void *arg)
 {
-	struct edge_control *control = queue->control;
+	struct purge_queue *queue = arg;
 	struct purge_job *job;
 
 	while ((job = TAILQ_FIRST(&queue->waiting)) && purge_queue_may_start(queue)) {
 		TAILQ_REMOVE(&queue->waiting, job, link);
 		TAILQ_INSERT_TAIL(&queue->running, job, link);
-		if (control->daemon.has_successor)
+		if (queue->env->daemon->has_successor)
 			purge_job_forward(job);
 		else
 			purge_job_start_here(job);
 	}
-	if (queue->pause == PAUSE_FINISHING && TAILQ_EMPTY(&queue->running)) {
-		queue->pause = PAUSE_STOPPED;
-		edge_purge_sync(control, 0, on_purge_files_synced, queue);
+	if (queue->is_pausing && TAILQ_EMPTY(&queue->running)) {
+		queue->is_pausing = false;
+		upgrade_link_pause(queue->link);
+		local_purge_sync(queue->local, 0, on_purge_files_synced, queue);
 	}
 	if (job)
-		loop_timer_set(&queue->retry, mono_add_ms(loop_now(control->env.loop), RETRY_MS));
-}
-
-static void on_purge_queue_retry(void *queue)
-{
-	purge_queue_run(queue);
+		loop_timer_set(&queue->retry, mono_add_ms(loop_now(queue->env->loop), RETRY_MS));
 }
 
 static struct span purge_job_keep(uint8_t **at, struct span bytes)
@@ -297,36 +278,41 @@ bool purge_queue_is_empty(const struct purge_queue *queue)
 
 void purge_queue_upgrade_begins(struct purge_queue *queue)
 {
-	queue->pause = PAUSE_NONE;
+	queue->is_pausing = false;
 }
 
 void purge_queue_pause(struct purge_queue *queue, json_int_t id)
 {
-	queue->pause = PAUSE_FINISHING;
+	queue->is_pausing = true;
 	queue->pause_id = id;
+	purge_queue_run(queue);
 }
 
 void purge_queue_upgrade_complete(struct purge_queue *queue)
 {
 	struct purge_job *job;
 
-	edge_purge_cancel(queue->control);
-	queue->pause = PAUSE_STOPPED;
+	local_purge_cancel(queue->local);
+	cluster_purge_cancel(queue->cluster);
+	queue->is_pausing = false;
 	while ((job = TAILQ_LAST(&queue->running, purge_jobs)))
 		purge_job_requeue(job);
 	purge_queue_run_soon(queue);
 }
 
-struct purge_queue *purge_queue_new(struct edge_control *control)
+struct purge_queue *purge_queue_new(const struct edge_env *env, struct upgrade_link *link,
+				    struct local_purge *local, struct cluster_purge *cluster)
 {
-	struct purge_queue *queue = calloc(1, sizeof(*queue));
+	struct purge_queue *queue = malloc(sizeof(*queue));
 
 	if (!queue)
 		return NULL;
-	queue->control = control;
+	*queue = (struct purge_queue){
+		.env = env, .link = link, .local = local, .cluster = cluster
+	};
 	TAILQ_INIT(&queue->waiting);
 	TAILQ_INIT(&queue->running);
-	loop_timer_init(&queue->retry, control->env.loop, on_purge_queue_retry, queue);
+	loop_timer_init(&queue->retry, env->loop, purge_queue_run, queue);
 	return queue;
 }
 

@@ -6,26 +6,25 @@
  */
 #pragma once
 
-#include "edge/control/control_priv.h"
+#include "edge/control/cluster_purge.h"
 
 struct purge_outcome {
-	int refusal;       /* 0, or what edge_purge() or edge_purge_cluster() has returned */
+	int refusal;       /* 0, or what edge_purge() or cluster_purge_run() has returned */
 	const char *error; /* describes the refusal; may be empty */
 	struct purge_result result;
 };
-typedef void (*purge_outcome_fn)(struct edge_control *control, void *arg,
+typedef void (*purge_outcome_fn)(const struct edge_env *env, void *arg,
 				 const struct purge_outcome *outcome);
 
-struct purge_queue *purge_queue_new(struct edge_control *control); /* NULL: out of memory */
+/* NULL: out of memory. */
+struct purge_queue *purge_queue_new(const struct edge_env *env, struct upgrade_link *link,
+				    struct local_purge *local, struct cluster_purge *cluster);
 void purge_queue_free(struct purge_queue *queue); /* runs no callbacks; accepts NULL */
 
 /* Copies the purge. `fn` runs once, possibly before this returns, unless the process ends first. */
 void purge_queue_add(struct purge_queue *queue, const struct edge_purge *purge, bool only_here,
 		     purge_outcome_fn fn, void *arg);
-void purge_queue_run(struct purge_queue *queue); /* starts the purges that need not wait any more */
 bool purge_queue_is_empty(const struct purge_queue *queue);
-/* Whether this process may write the files that record purges. */
-bool purge_queue_may_write(const struct purge_queue *queue);
 
 void purge_queue_upgrade_begins(struct purge_queue *queue);
 void purge_queue_upgrade_complete(struct purge_queue *queue);

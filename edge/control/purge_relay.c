@@ -10,7 +10,6 @@
 
 #include "core/base/obj.h"
 #include "edge/control/cluster_purge.h"
-#include "edge/control/control_priv.h"
 
 enum { CONFIRM_MS = 250, PACKET_BYTES = 2 * PURGE_MAX_BYTES };
 
@@ -27,16 +26,14 @@ static void purge_relay_read_confirmations(struct purge_relay *relay)
 }
 
 /* It blocks, so that no purge is confirmed early. A frozen process causes only one wait. */
-void purge_relay_send(struct edge_control *control, const struct edge_purge *purge,
-		      unsigned n_records)
+void purge_relay_send(struct purge_relay *relay, const struct edge_purge *purge, unsigned n_records)
 {
-	struct purge_relay *relay = &control->purge_relay;
 	struct edge_purge event = purge ? *purge : unknown_purge;
 	struct pollfd reply = { .fd = relay->old_fd, .events = POLLIN };
 	CLEANUP(buf_fini) struct buf packet;
 
 	buf_init(&packet, PACKET_BYTES);
-	if (relay->old_fd < 0 || control->daemon.phase == DAEMON_STARTING)
+	if (relay->old_fd < 0 || relay->env->daemon->phase == DAEMON_STARTING)
 		return;
 	purge_relay_read_confirmations(relay);
 	/* The scopes cover the URL here. Its service may have another name there. */
@@ -50,17 +47,15 @@ void purge_relay_send(struct edge_control *control, const struct edge_purge *pur
 		(void)poll(&reply, 1, CONFIRM_MS);
 }
 
-void purge_relay_adopt(struct edge_control *control, int fd)
+void purge_relay_adopt(struct purge_relay *relay, int fd)
 {
-	struct purge_relay *relay = &control->purge_relay;
-
 	purge_relay_read_confirmations(relay);
 	bool has_missed = relay->n_unconfirmed > 0;
 	fd_drop(&relay->old_fd);
 	relay->old_fd = fd;
 	relay->n_unconfirmed = 0;
 	if (has_missed)
-		purge_relay_send(control, NULL, 0);
+		purge_relay_send(relay, NULL, 0);
 }
 
 bool purge_relay_has_old_process(const struct purge_relay *relay)
@@ -76,16 +71,16 @@ bool purge_relay_has_new_process(const struct purge_relay *relay)
 }
 
 /* Later purges cannot reach this process, nor any older one. */
-static void purge_relay_fail(struct edge_control *control)
+static void purge_relay_fail(struct purge_relay *relay)
 {
-	for (size_t i = 0; i < control->env.config->edge->n_stores; i++)
-		cache_disable(control->env.config->caches[i]);
-	if (control->env.config->edge->n_stores)
+	for (size_t i = 0; i < relay->env->config->edge->n_stores; i++)
+		cache_disable(relay->env->config->caches[i]);
+	if (relay->env->config->edge->n_stores)
 		LOG_WARN("cache.disabled");
-	purge_relay_close(&control->purge_relay);
+	purge_relay_close(relay);
 }
 
-static bool purge_relay_apply(struct edge_control *control, struct span packet)
+static bool purge_relay_apply(struct purge_relay *relay, struct span packet)
 {
 	char reterr[EDGE_PURGE_ERROR_MAX];
 	struct edge_purge purge;
@@ -93,46 +88,43 @@ static bool purge_relay_apply(struct edge_control *control, struct span packet)
 
 	if (!purge_event_read(packet, &purge))
 		purge = unknown_purge;
-	int r = edge_purge(control->env.config, &purge, &n, reterr);
+	int r = edge_purge(relay->env->config, &purge, &n, reterr);
 	if (r == -EMSGSIZE)
-		r = edge_purge(control->env.config, &unknown_purge, &n, reterr);
-	purge_relay_send(control, &purge, n);
+		r = edge_purge(relay->env->config, &unknown_purge, &n, reterr);
+	purge_relay_send(relay, &purge, n);
 	return r == 0 || r == -EINVAL; /* its host is not served here */
 }
 
 static void purge_relay_on_readable(void *arg)
 {
-	struct edge_control *control = OBJ_CAST(struct edge_control, arg, CONTROL_KIND);
-	struct purge_relay *relay = &control->purge_relay;
+	struct purge_relay *relay = arg;
 	uint8_t packet[PACKET_BYTES];
 	ssize_t n = recv(relay->new_fd, packet, sizeof(packet), 0);
 
 	if (n < 0 && errno == EAGAIN)
 		return;
-	if (n > 0 && purge_relay_apply(control, span_of(packet, (size_t)n)))
+	if (n > 0 && purge_relay_apply(relay, span_of(packet, (size_t)n)))
 		(void)send(relay->new_fd, "", 1, MSG_NOSIGNAL);
 	else
-		purge_relay_fail(control);
+		purge_relay_fail(relay);
 }
 
-void purge_relay_accept(struct edge_control *control, int fd)
+void purge_relay_accept(struct purge_relay *relay, int fd)
 {
-	fd_drop(&control->purge_relay.new_fd);
-	control->purge_relay.new_fd = fd;
+	fd_drop(&relay->new_fd);
+	relay->new_fd = fd;
 }
 
-void purge_relay_start(struct edge_control *control)
+void purge_relay_start(struct purge_relay *relay)
 {
-	struct purge_relay *relay = &control->purge_relay;
-
 	if (relay->new_fd < 0) {
-		purge_relay_fail(control);
+		purge_relay_fail(relay);
 		return;
 	}
-	loop_io_init(&relay->io, control->env.loop, relay->new_fd, purge_relay_on_readable, NULL,
-		     control);
+	loop_io_init(&relay->io, relay->env->loop, relay->new_fd, purge_relay_on_readable, NULL,
+		     relay);
 	if (loop_io_want(&relay->io, true, false) < 0)
-		purge_relay_fail(control);
+		purge_relay_fail(relay);
 }
 
 void purge_relay_close(struct purge_relay *relay)

@@ -5,25 +5,25 @@
  */
 #pragma once
 
-#include "core/event/loop.h"
+#include "edge/conf/edge_env.h"
 
-struct edge_control;
 struct edge_purge;
 
 struct purge_relay {
+	const struct edge_env *env;
 	int old_fd, new_fd;   /* to the previous and the next process; -1: none */
 	size_t n_unconfirmed; /* by the previous process */
 	struct loop_io io;    /* of `new_fd` */
 };
 
 /* These take ownership of the socket to the old and to the new process, which may be -1. */
-void purge_relay_adopt(struct edge_control *control, int fd);
-void purge_relay_accept(struct edge_control *control, int fd);
-void purge_relay_start(struct edge_control *control); /* in the old process, once the new serves */
+void purge_relay_adopt(struct purge_relay *relay, int fd);
+void purge_relay_accept(struct purge_relay *relay, int fd);
+void purge_relay_start(struct purge_relay *relay); /* in the old process, once the new serves */
 bool purge_relay_has_new_process(const struct purge_relay *relay);
 bool purge_relay_has_old_process(const struct purge_relay *relay);
 /* Call it before a purge is confirmed, with the count from edge_purge(). If `purge` is NULL, any
  * object may have been purged. */
-void purge_relay_send(struct edge_control *control, const struct edge_purge *purge,
+void purge_relay_send(struct purge_relay *relay, const struct edge_purge *purge,
 		      unsigned n_records);
 void purge_relay_close(struct purge_relay *relay);

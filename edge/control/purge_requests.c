@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "core/base/obj.h"
-#include "edge/control/purge_queue.h"
 
 static void fail_purge_request(struct purge_request *request, enum close_reason reason,
 			       const char *error)
@@ -25,10 +24,10 @@ static void end_requested_purge(struct purge_request *request)
 	purge_request_reply(request);
 }
 
-static void on_requested_purge_done(struct edge_control *control, void *request,
+static void on_requested_purge_done(const struct edge_env *env, void *request,
 				    const struct purge_outcome *outcome)
 {
-	(void)control;
+	(void)env;
 	if (outcome->refusal)
 		fail_purge_request(
 			request,
@@ -40,8 +39,7 @@ static void on_requested_purge_done(struct edge_control *control, void *request,
 	end_requested_purge(request);
 }
 
-static void start_requested_purge(struct edge_control *control, struct purge_request *request,
-				  struct span port)
+static void start_requested_purge(struct purge_request *request, struct span port)
 {
 	char url[PURGE_MAX_BYTES];
 
@@ -49,7 +47,7 @@ static void start_requested_purge(struct edge_control *control, struct purge_req
 		 request->target);
 	const struct edge_purge purge = { .kind = request->kind, .text = span_str(url) };
 	request->n_running++;
-	purge_queue_add(control->purge_queue, &purge, false, on_requested_purge_done, request);
+	purge_queue_add(request->inbox->arg, &purge, false, on_requested_purge_done, request);
 }
 
 static void on_purge_request(struct mail *mail, bool dropped)
@@ -60,30 +58,25 @@ static void on_purge_request(struct mail *mail, bool dropped)
 		purge_request_unref(request);
 		return;
 	}
-	struct edge_control *control =
-		OBJ_CAST(struct edge_control, request->inbox->arg, CONTROL_KIND);
-
 	LIST_INSERT_HEAD(&request->inbox->started, request, link);
 	request->n_running = 1;
-	start_requested_purge(control, request, request->port);
+	start_requested_purge(request, request->port);
 	if (request->port.len)
-		start_requested_purge(control, request, SPAN_LIT(""));
+		start_requested_purge(request, SPAN_LIT(""));
 	end_requested_purge(request);
 }
 
-struct purge_inbox *purge_requests_open(struct edge_control *control)
+void purge_requests_open(struct purge_inbox *inbox, struct mailbox *mailbox,
+			 struct purge_queue *queue)
 {
-	control->purge_inbox = (struct purge_inbox){ .mailbox = &control->daemon.mailbox,
-						     .fn = on_purge_request,
-						     .arg = control };
-	return &control->purge_inbox;
+	*inbox = (struct purge_inbox){ .mailbox = mailbox, .fn = on_purge_request, .arg = queue };
 }
 
-void purge_requests_close(struct edge_control *control)
+void purge_requests_close(struct purge_inbox *inbox)
 {
 	struct purge_request *request;
 
-	while ((request = LIST_FIRST(&control->purge_inbox.started))) {
+	while ((request = LIST_FIRST(&inbox->started))) {
 		LIST_REMOVE(request, link);
 		purge_request_unref(request);
 	}

@@ -5,9 +5,9 @@
  */
 #pragma once
 
+#include "edge/control/purge_queue.h"
 #include "edge/exchange/route/purge_stage.h"
 
-struct edge_control;
-
-struct purge_inbox *purge_requests_open(struct edge_control *control);
-void purge_requests_close(struct edge_control *control); /* after the mailbox has closed */
+void purge_requests_open(struct purge_inbox *inbox, struct mailbox *mailbox,
+			 struct purge_queue *queue);
+void purge_requests_close(struct purge_inbox *inbox); /* after the mailbox has closed */

@@ -8,10 +8,10 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/log/log.h"
+#include "edge/control/cache_stores.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/lost_pool.h"
 #include "edge/control/undo_purge.h"
-#include "edge/control/upgrade_link.h"
 #include "edge/listen/listener.h"
 #include "edge/predict/predict.h"
 #include "edge/trace/exporter.h"
@@ -249,13 +249,15 @@ static int edge_apply_config(struct edge_control *control, struct edge_config *c
 	if (edge_conf_has_http3(config->edge) && !edge_conf_has_http3(control->env.config->edge))
 		listener_quic_warn_if_old();
 	config->is_revert = !reload_may_refuse(control->daemon.reload);
-	edge_cache_release_removed(control, config);
+	cache_stores_release(control->env.config, config);
 	edge_config_unref(control->env.config);
 	control->env.config = edge_config_ref(config);
 	edge_rescue_update(control);
 	cert_reload_set_served(control, config->certs);
 	cert_reload_apply(control);
-	edge_cache_apply(control);
+	cache_stores_apply(config, loop_wall_s(control->env.loop));
+	cluster_purge_align(control->cluster_purge);
+	local_purge_start_sweep(control->local_purge);
 	edge_tracing_apply(control);
 	mark_configured_log_writers(control);
 	edge_guards_set_share(control);
@@ -319,7 +321,8 @@ static void edge_reload_finish(struct edge_control *control, struct edge_reload_
 	if (r == 0)
 		job->watch = NULL;
 	if (r == 0 && config && config->is_revert && control->is_undo)
-		undo_purge(control, job->before);
+		undo_purge(&control->env, &control->purge_relay, control->cluster_purge,
+			   job->before);
 	if (config && conf_n_errors(config->conf))
 		conf_print_errors(config->conf, &job->errors);
 	reload_set_prediction(control->daemon.reload, TAKE(job->prediction));

@@ -7,6 +7,7 @@
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "edge/conf/probe_offer.h"
+#include "edge/control/cache_stores.h"
 #include "edge/control/control_priv.h"
 
 typedef void (*pool_fn)(const char *pool, void *arg);
@@ -193,7 +194,7 @@ void edge_report_services(struct edge_control *control)
 	int r = cluster_report_services(control->daemon.cluster, reports, n);
 	if (r == 0) /* a reload may have changed the addresses, listeners or capacity */
 		r = cluster_report_node(control->daemon.cluster, &edge->node, &ports, &rescue_addr,
-					owner_publish_is_wanted(control));
+					edge_shares_cache(edge));
 	if (r < 0)
 		LOG_WARN("cluster.report", kv_err(r));
 }

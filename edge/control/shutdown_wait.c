@@ -15,6 +15,7 @@
 #include "cluster/codec/rpc_codec.h"
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
+#include "edge/control/cache_upgrade.h"
 #include "edge/control/control_priv.h"
 #include "edge/control/drain_traffic.h"
 #include "edge/control/purge_queue.h"
@@ -153,7 +154,7 @@ static void drop_caches(struct shutdown_wait *wait)
 {
 	const struct edge_config *config = wait->control->env.config;
 
-	cache_upgrade_transfer(wait->control);
+	cache_upgrade_transfer(wait->control->cache_upgrade);
 	for (size_t i = 0; i < config->edge->n_stores; i++)
 		cache_abandon(config->caches[i]);
 	malloc_trim(0);

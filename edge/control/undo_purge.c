@@ -11,7 +11,7 @@
 #include "core/base/obj.h"
 #include "core/conf/conf_redacted_json.h"
 #include "core/log/log.h"
-#include "edge/control/control_priv.h"
+#include "edge/control/cache_stores.h"
 
 static const char *const host_keys[] = { "hosts", "listeners", NULL };
 static const char *const service_keys[] = { "route_order", "normalize_paths", "request_headers",
@@ -94,9 +94,9 @@ static void log_undo_failure(const char *name, int r)
 				"run `meridianctl purge`"));
 }
 
-static void purge_undone_service(struct edge_control *control, const char *name)
+static void purge_undone_service(const struct edge_config *config, struct purge_relay *relay,
+				 const char *name)
 {
-	const struct edge_config *config = control->env.config;
 	char text[PURGE_MAX_BYTES];
 	uint64_t number;
 
@@ -109,28 +109,29 @@ static void purge_undone_service(struct edge_control *control, const char *name)
 		if (r < 0)
 			log_undo_failure(name, r);
 	}
-	purge_relay_send(control, &(struct edge_purge){ .kind = PURGE_TAG, .text = purge.text }, 0);
+	purge_relay_send(relay, &(struct edge_purge){ .kind = PURGE_TAG, .text = purge.text }, 0);
 	LOG_INFO("cache.purge", kv_str("kind", "undo"), kv_str("what", name),
 		 kv_bool("soft", false), kv_uint("records", config->edge->n_stores));
 }
 
 /* Other edges may have copies, even if the revision changed nothing there. */
-static void purge_undone_copies(struct edge_control *control, const char *name)
+static void purge_undone_copies(struct cluster_purge *cluster, const char *name)
 {
 	char scopes[SCOPES_MAX];
 	int len = snprintf(scopes, sizeof(scopes), "purge:%s", name);
 	const struct edge_purge purge = { .kind = PURGE_ALL,
 					  .scopes =
 						  len < SCOPES_MAX ? span_str(scopes) : SPAN_NONE };
-	int r = cluster_purge_issue(control, &purge, NULL, NULL);
+	int r = cluster_purge_issue(cluster, &purge, NULL, NULL);
 
 	if (r < 0)
 		log_undo_failure(name, r);
 }
 
-void undo_purge(struct edge_control *control, const struct edge_config *undone)
+void undo_purge(const struct edge_env *env, struct purge_relay *relay,
+		struct cluster_purge *cluster, const struct edge_config *undone)
 {
-	const struct edge_config *restored = control->env.config;
+	const struct edge_config *restored = env->config;
 
 	if (!undone->edge->n_stores)
 		return;
@@ -149,8 +150,8 @@ void undo_purge(struct edge_control *control, const struct edge_config *undone)
 		if (json_equal(settings, json_object_get(after, service->name)) &&
 		    !(hosts_differ && has_host_pattern(service)))
 			continue;
-		purge_undone_service(control, service->name);
-		if (control->daemon.cluster && owner_publish_shares(service))
-			purge_undone_copies(control, service->name);
+		purge_undone_service(restored, relay, service->name);
+		if (env->daemon->cluster && service_shares_cache(service))
+			purge_undone_copies(cluster, service->name);
 	}
 }

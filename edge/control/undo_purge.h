@@ -5,9 +5,8 @@
  */
 #pragma once
 
-#include "edge/conf/compiled.h"
-
-struct edge_control;
+#include "edge/control/cluster_purge.h"
 
 /* Call after the workers were sent the restored configuration. Errors are logged. */
-void undo_purge(struct edge_control *control, const struct edge_config *undone);
+void undo_purge(const struct edge_env *env, struct purge_relay *relay,
+		struct cluster_purge *cluster, const struct edge_config *undone);

@@ -13,9 +13,6 @@
 #include "core/base/json_fields.h"
 #include "core/base/obj.h"
 #include "edge/cache/transfer.h"
-#include "edge/control/control_priv.h"
-#include "edge/control/drain_traffic.h"
-#include "edge/control/purge_queue.h"
 
 enum { LINK_PACKET_BYTES = 32 << 10, PAUSE_MS = 15000 /* a hung disk fails a purge after 5 s */ };
 enum { FD_RELAY, FD_LINK, N_FDS };
@@ -32,7 +29,11 @@ struct link_end {
 };
 
 struct upgrade_link {
-	struct edge_control *control;
+	const struct edge_env *env;
+	struct purge_relay *relay;
+	upgrade_call_fn on_call;
+	void *arg;
+	bool is_paused; /* the new process has, or is opening, the files that record purges */
 	struct link_end ends[UPGRADE_N_PEERS];
 	int channel; /* until the new process has connected; else -1 */
 	struct loop_io channel_io;
@@ -60,7 +61,7 @@ static void link_end_open(struct link_end *end, int fd)
 	end->fd = fd;
 	if (fd < 0)
 		return;
-	loop_io_init(&end->io, end->link->control->env.loop, fd, on_link_readable, NULL, end);
+	loop_io_init(&end->io, end->link->env->loop, fd, on_link_readable, NULL, end);
 	if (loop_io_want(&end->io, true, false) < 0)
 		link_end_close(end);
 }
@@ -135,23 +136,18 @@ static void link_end_take_reply(struct link_end *end, const json_t *reply)
 
 static void link_end_dispatch(struct link_end *end, const json_t *message, int fds[N_FDS])
 {
-	struct edge_control *control = end->link->control;
-	json_int_t id = number_at(message, "id");
+	struct upgrade_link *link = end->link;
 
-	if (has_text(message, "call", "purge")) {
-		purge_queue_serve(control->purge_queue, id, message);
-	} else if (has_text(message, "call", "pause")) {
-		purge_queue_pause(control->purge_queue, id);
-	} else if (has_text(message, "call", "census")) {
-		drain_traffic_serve_link(control, id, message);
-	} else if (has_text(message, "call", "stop")) {
-		control->daemon.is_stopping = true;
-		upgrade_link_tell_old(end->link, "stop");
+	if (has_text(message, "call", "stop")) {
+		link->env->daemon->is_stopping = true;
+		upgrade_link_tell_old(link, "stop");
 	} else if (has_text(message, "call", "reopen")) {
-		daemon_reopen_logs(&control->daemon);
+		daemon_reopen_logs(link->env->daemon);
 	} else if (has_text(message, "call", "adopt")) {
-		purge_relay_adopt(control, TAKE_FD(fds[FD_RELAY]));
+		purge_relay_adopt(link->relay, TAKE_FD(fds[FD_RELAY]));
 		link_end_open(end, TAKE_FD(fds[FD_LINK]));
+	} else if (json_object_get(message, "call")) {
+		link->on_call(number_at(message, "id"), message, link->arg);
 	} else {
 		link_end_take_reply(end, message);
 	}
@@ -160,7 +156,6 @@ static void link_end_dispatch(struct link_end *end, const json_t *message, int f
 static void on_link_readable(void *arg)
 {
 	struct link_end *end = arg;
-	struct purge_queue *queue = end->link->control->purge_queue;
 	uint8_t packet[LINK_PACKET_BYTES];
 	int fds[N_FDS] = { -1, -1 };
 	unsigned n_fds = N_FDS;
@@ -180,7 +175,6 @@ static void on_link_readable(void *arg)
 		link_end_close(end);
 	fd_drop(&fds[FD_RELAY]);
 	fd_drop(&fds[FD_LINK]);
-	purge_queue_run(queue);
 }
 
 /* ---- the new process ---- */
@@ -199,7 +193,7 @@ void upgrade_link_connect(struct upgrade_link *link, int channel)
 		theirs[i] = pair[1];
 	}
 	if (theirs[n - 1] >= 0 && sock_send_fds(channel, (struct iovec){ &byte, 1 }, theirs, n)) {
-		purge_relay_adopt(link->control, TAKE_FD(ours[FD_RELAY]));
+		purge_relay_adopt(link->relay, TAKE_FD(ours[FD_RELAY]));
 		link_end_open(&link->ends[UPGRADE_OLD], TAKE_FD(ours[FD_LINK]));
 	}
 	for (size_t i = 0; i < N_FDS; i++) {
@@ -255,37 +249,49 @@ static void on_link_channel_readable(void *arg)
 	if (sock_receive_fds(link->channel, (struct iovec){ &byte, 1 }, fds, &n_fds) == -EAGAIN)
 		return;
 	link_close_channel(link);
-	purge_relay_accept(link->control, fds[FD_RELAY]);
+	purge_relay_accept(link->relay, fds[FD_RELAY]);
 	link_end_open(&link->ends[UPGRADE_NEW], fds[FD_LINK]);
-	purge_queue_run(link->control->purge_queue);
 }
 
 void upgrade_link_listen(struct upgrade_link *link, int channel)
 {
+	link->is_paused = false;
 	link_close_channel(link); /* these three may remain from a failed upgrade */
 	link_end_close(&link->ends[UPGRADE_NEW]);
-	purge_relay_accept(link->control, -1);
+	purge_relay_accept(link->relay, -1);
 	link->channel = fcntl(channel, F_DUPFD_CLOEXEC, 0);
 	if (link->channel < 0)
 		return;
-	loop_io_init(&link->channel_io, link->control->env.loop, link->channel,
-		     on_link_channel_readable, NULL, link);
+	loop_io_init(&link->channel_io, link->env->loop, link->channel, on_link_channel_readable,
+		     NULL, link);
 	(void)loop_io_want(&link->channel_io, true, false); /* or else the commit reads it */
+}
+
+void upgrade_link_pause(struct upgrade_link *link)
+{
+	link->is_paused = true;
+}
+
+bool upgrade_link_may_purge(const struct upgrade_link *link)
+{
+	return daemon_is_settled(link->env->daemon) ||
+	       (upgrade_link_is_open(link, UPGRADE_NEW) && !link->is_paused);
 }
 
 void upgrade_link_commit(struct upgrade_link *link)
 {
+	link->is_paused = true;
 	if (link->channel >= 0)
 		on_link_channel_readable(link);
 	link_close_channel(link);
-	purge_relay_start(link->control);
+	purge_relay_start(link->relay);
 }
 
 void upgrade_link_leave(struct upgrade_link *link)
 {
-	const int fds[N_FDS] = { link->control->purge_relay.old_fd, link->ends[UPGRADE_OLD].fd };
+	const int fds[N_FDS] = { link->relay->old_fd, link->ends[UPGRADE_OLD].fd };
 
-	if (link->control->daemon.has_successor && fds[FD_RELAY] >= 0)
+	if (link->env->daemon->has_successor && fds[FD_RELAY] >= 0)
 		(void)link_end_send(&link->ends[UPGRADE_NEW], json_pack("{s:s}", "call", "adopt"),
 				    fds, fds[FD_LINK] >= 0 ? N_FDS : 1);
 	link_close_channel(link);
@@ -293,14 +299,18 @@ void upgrade_link_leave(struct upgrade_link *link)
 		link_end_close(&link->ends[i]);
 }
 
-struct upgrade_link *upgrade_link_new(struct edge_control *control)
+struct upgrade_link *upgrade_link_new(const struct edge_env *env, struct purge_relay *relay,
+				      upgrade_call_fn on_call, void *arg)
 {
 	struct upgrade_link *link = malloc(sizeof(*link));
 
 	if (!link)
 		return NULL;
 	*link = (struct upgrade_link){
-		.control = control,
+		.env = env,
+		.relay = relay,
+		.on_call = on_call,
+		.arg = arg,
 		.ends = { { .link = link, .fd = -1 }, { .link = link, .fd = -1 } },
 		.channel = -1,
 		/* An adopted process may still reply to the calls of the one that has left. */

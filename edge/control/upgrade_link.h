@@ -7,8 +7,8 @@
 #pragma once
 
 #include "core/base/json.h"
+#include "edge/control/purge_relay.h"
 
-struct edge_control;
 struct upgrade_link;
 
 enum upgrade_peer { UPGRADE_OLD, UPGRADE_NEW, UPGRADE_N_PEERS };
@@ -16,9 +16,12 @@ enum { UPGRADE_MAX_CALLS = 16 }; /* unanswered, to one peer; they fit in the soc
 
 /* `reply` is borrowed, and NULL if the peer has exited. */
 typedef void (*upgrade_reply_fn)(const json_t *reply, void *arg);
+/* Serves a call that the link does not handle itself. `call` is borrowed. */
+typedef void (*upgrade_call_fn)(json_int_t id, const json_t *call, void *arg);
 
 /* NULL: out of memory. Release it with upgrade_link_leave(), and then free(). */
-struct upgrade_link *upgrade_link_new(struct edge_control *control);
+struct upgrade_link *upgrade_link_new(const struct edge_env *env, struct purge_relay *relay,
+				      upgrade_call_fn on_call, void *arg);
 
 /* Takes ownership of `call`. If it returns true, `fn` runs once, later. It returns false without a
  * peer, or with too many unanswered calls. */
@@ -43,6 +46,10 @@ int upgrade_link_pause_old(struct upgrade_link *link);
 
 /* Waits for a starting process to connect through the channel, which is borrowed for the call. */
 void upgrade_link_listen(struct upgrade_link *link, int channel);
+/* Whether this process may write the files that record purges. While a new process starts, it may
+ * until upgrade_link_pause(). */
+bool upgrade_link_may_purge(const struct upgrade_link *link);
+void upgrade_link_pause(struct upgrade_link *link);
 void upgrade_link_commit(struct upgrade_link *link); /* the new process serves */
 /* Before the exit: passes a still older process on to the new one, and fails all calls. */
 void upgrade_link_leave(struct upgrade_link *link);

@@ -32,9 +32,8 @@ static void edge_serves_says_so_and_drains_at_sigterm(void **state)
 	control_stage_close(&stage);
 }
 
-static void on_purged(struct edge_control *control, void *arg, const struct purge_result *purged)
+static void on_purged(void *arg, const struct purge_result *purged)
 {
-	assert_non_null(control);
 	assert_int_equal(purged->n_records, 0); /* there is no store */
 	assert_int_equal(purged->r, 0);
 	++*(int *)arg;
@@ -52,11 +51,14 @@ static void nothing_is_purged_before_it_serves(void **state)
 	control_stage_open(&stage, control_stage_usual);
 	enum daemon_phase phase = stage.control->daemon.phase;
 	stage.control->daemon.phase = DAEMON_STARTING;
-	assert_int_equal(edge_purge_local(stage.control, &purge, reterr, on_purged, &n_purged),
-			 -EAGAIN);
+	assert_int_equal(
+		local_purge_run(stage.control->local_purge, &purge, reterr, on_purged, &n_purged),
+		-EAGAIN);
 	assert_non_null(strstr(reterr, "try again"));
 	stage.control->daemon.phase = phase;
-	assert_int_equal(edge_purge_local(stage.control, &purge, reterr, on_purged, &n_purged), 0);
+	assert_int_equal(
+		local_purge_run(stage.control->local_purge, &purge, reterr, on_purged, &n_purged),
+		0);
 	assert_int_equal(n_purged, 1);
 	assert_int_equal(kill(getpid(), SIGTERM), 0);
 	assert_int_equal(daemon_run(&stage.control->daemon), PROCESS_EXIT_OK);

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * admin_purge: the admin route /purge. Control thread.
+ */
+#pragma once
+
+#include "edge/control/purge_queue.h"
+
+struct admin_purge {
+	const struct edge_env *env;
+	struct purge_queue *queue;
+};
+
+int admin_purge_add_route(struct admin_purge *route); /* borrows `route`. Errors: -ENOMEM. */
