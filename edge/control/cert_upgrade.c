@@ -51,7 +51,7 @@ void cert_upgrade_offer(const struct edge_control *control)
 
 	cert_upgrade_path(control, path);
 	if (json_object_size(json_object_get(root, "valid")))
-		(void)state_file_save_json(&state_json_cache, path, root);
+		(void)state_file_save_json(&state_json_message, path, root);
 }
 
 int cert_upgrade_check(const struct edge_control *control)
@@ -63,9 +63,9 @@ int cert_upgrade_check(const struct edge_control *control)
 
 	buf_init(&text, MAX_FILE_BYTES);
 	cert_upgrade_path(control, path);
-	if (!control->daemon.predecessor || state_file_load(&state_json_cache, path, &text) < 0)
+	if (!control->daemon.predecessor || state_file_load(&state_json_message, path, &text) < 0)
 		return 0;
-	(void)state_file_remove(&state_json_cache, path); /* valid only for this upgrade */
+	(void)state_file_remove(&state_json_message, path); /* valid only for this upgrade */
 	CLEANUP(json_drop)
 	json_t *old = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
 	CLEANUP(json_drop) json_t *valid = certs_by_validity(control, true);

@@ -482,7 +482,7 @@ static void on_purge_horizon(mono_t horizon, const char *awaited, void *arg)
 }
 
 static const struct state_file horizon_file = {
-	.format = &format_plain, .mode = 0600, .no_sync = true, .no_retry = true
+	.format = &format_plain, .mode = 0600, .no_sync = true, .no_retry = true, .is_shared = true
 };
 
 static void horizon_file_path(const struct cluster_purge *purges, char *ret_path)

@@ -113,7 +113,8 @@ int edge_restore_origins(struct edge_control *control)
 	if (r == 0 && control->daemon.predecessor) {
 		upgrade_origins_path(control, path);
 		r = dns_cache_read(path, &control->env.origins);
-		(void)state_file_remove(&state_json_cache, path); /* valid only for this upgrade */
+		(void)state_file_remove(&state_json_message,
+					path); /* valid only for this upgrade */
 	}
 	if (r == 0 && edge_changes_path(control, edits_name, path) == 0)
 		r = origin_edits_load(control->edits, path);
