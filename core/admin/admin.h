@@ -36,6 +36,10 @@ void admin_limit_to_route(struct admin *admin, const char *path);
 const struct addr *admin_addr(const struct admin *admin);
 
 enum admin_method { ADMIN_GET = 1, ADMIN_POST = 2, ADMIN_PUT = 4, ADMIN_DELETE = 8 };
+/* Add it to the methods of a route that changes saved state. Changes then get 503 during a binary
+ * upgrade, because the new process may have read the files already. */
+enum { ADMIN_SAVES = 16 };
+#define ADMIN_UPGRADING "a binary upgrade is in progress; try again"
 
 const char *admin_method_name(unsigned method);
 

@@ -9,6 +9,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
+#include "core/state/state_file.h"
 
 enum { MAX_ANSWER_BYTES = 64 << 20 };
 
@@ -231,6 +232,9 @@ static void admin_route_serve(const struct admin_route *route, struct admin_requ
 		admin_forbid(request, not_shared);
 	else if (request->method != ADMIN_GET && !request->caller.may_change && !request->is_public)
 		admin_forbid(request, not_by_role);
+	else if (request->method != ADMIN_GET && (route->methods & ADMIN_SAVES) &&
+		 state_dir_phase() != STATE_DIR_OWNED)
+		admin_fail(request, 503, ADMIN_UPGRADING);
 	else
 		route->fn(request, route->arg);
 }

@@ -241,7 +241,7 @@ static void on_keyring_route(struct admin_request *request, void *arg)
 int keyring_add_routes(struct admin *admin, struct keyring_routes *routes)
 {
 	int r = admin_route_add(
-		admin, "/keyring", ADMIN_GET | ADMIN_POST, on_keyring_route, routes,
+		admin, "/keyring", ADMIN_GET | ADMIN_POST | ADMIN_SAVES, on_keyring_route, routes,
 		"the gossip secrets and the members that have them; ?install=1, ?use=N, "
 		"?remove=N and &force=1 change them on all members");
 

@@ -104,8 +104,8 @@ static int eviction_routes_open(const struct feature_env *env, void **ret_state)
 		return err_new(-ENOMEM);
 	routes->env = env;
 	int r = admin_route_add(
-		env->admin, "/evictions", ADMIN_GET | ADMIN_POST, serve_evictions, routes,
-		"the evicted IDs; POST merges a list that the cluster key has signed");
+		env->admin, "/evictions", ADMIN_GET | ADMIN_POST | ADMIN_SAVES, serve_evictions,
+		routes, "the evicted IDs; POST merges a list that the cluster key has signed");
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(env->admin, "/evictions", 0);

@@ -157,4 +157,4 @@ void daemon_set_view(struct view *view, void *daemon);
 /* False while this process or its successor is starting. A starting process reads the saved state
  * once, and would miss later changes. */
 bool daemon_is_settled(const struct daemon *daemon);
-#define DAEMON_UNSETTLED "a binary upgrade is in progress; try again"
+#define DAEMON_UNSETTLED ADMIN_UPGRADING
