@@ -17,7 +17,6 @@
 #include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
-#include "core/event/thread_pool.h"
 #include "core/log/log.h"
 #include "core/state/state_file.h"
 
@@ -40,14 +39,10 @@ struct member_cache {
 	mono_t cached_until, saved_at;
 	mono_t all_reported_at; /* the last time that no edge's report was missing */
 	uint64_t saved_hash;
-	bool is_saving;
-	struct thread_pool *pool;
 };
 
 struct member_cache_save {
-	struct job job;
-	struct member_cache *cache;
-	char path[SMALL_FILE_PATH_MAX];
+	struct state_write write;
 	struct buf bytes;
 };
 
@@ -83,7 +78,25 @@ static void member_cache_add_member(struct agent *agent, const struct member *me
 	} while (next < member->facts.n);
 }
 
-static struct member_cache_save *member_cache_save_new(struct agent *agent)
+static void member_cache_write(struct state_write *write)
+{
+	const struct member_cache_save *save = CONTAINER_OF(write, struct member_cache_save, write);
+	int r = state_file_save(&state_plain_cache, write->path, buf_span(&save->bytes));
+
+	if (r < 0)
+		LOG_WARN("cluster.unsaved", kv_str("file", write->path), kv_err(r),
+			 kv_str("do", "check the disk and the directory's permissions"));
+}
+
+static void member_cache_save_free(struct state_write *write)
+{
+	struct member_cache_save *save = CONTAINER_OF(write, struct member_cache_save, write);
+
+	buf_fini(&save->bytes);
+	free(save);
+}
+
+static void member_cache_save(struct agent *agent)
 {
 	struct member_cache_save *save = calloc(1, sizeof(*save));
 	enum group_level level =
@@ -92,43 +105,18 @@ static struct member_cache_save *member_cache_save_new(struct agent *agent)
 	const struct member *const *all = swim_members(groups_swim(agent->groups, level), &n);
 
 	if (!save)
-		return NULL;
+		return;
+	save->write.run = member_cache_write;
+	save->write.free = member_cache_save_free;
 	buf_init(&save->bytes, MAX_FILE_BYTES);
 	for (size_t i = 0; i < n; i++)
 		if (!all[i]->is_self && member_is_live(all[i]->state))
 			member_cache_add_member(agent, all[i], &save->bytes);
 	if (save->bytes.failed ||
-	    small_file_path(agent->conf->identity, "remembered", save->path) < 0) {
-		buf_fini(&save->bytes);
-		free(save);
-		return NULL;
-	}
-	return save;
-}
-
-static void member_cache_save_free(struct member_cache_save *save)
-{
-	buf_fini(&save->bytes);
-	free(save);
-}
-
-static void member_cache_write(struct job *job)
-{
-	struct member_cache_save *save = CONTAINER_OF(job, struct member_cache_save, job);
-
-	int r = state_file_save(&state_plain_cache, save->path, buf_span(&save->bytes));
-	if (r < 0)
-		LOG_WARN("cluster.unsaved", kv_str("file", save->path), kv_err(r),
-			 kv_str("do", "check the disk and the directory's permissions"));
-}
-
-static void on_member_cache_written(struct mail *mail, bool dropped)
-{
-	struct member_cache_save *save = CONTAINER_OF(mail, struct member_cache_save, job.mail);
-
-	if (!dropped)
-		save->cache->is_saving = false;
-	member_cache_save_free(save);
+	    small_file_path(agent->conf->identity, "remembered", save->write.path) < 0)
+		member_cache_save_free(&save->write);
+	else
+		state_file_submit(&save->write);
 }
 
 static bool view_has_live_edge(const struct view *view)
@@ -210,20 +198,6 @@ static uint64_t hash_steering_state(const struct view *view)
 	return hash;
 }
 
-static void member_cache_save_async(struct agent *agent, struct member_cache *channel)
-{
-	struct member_cache_save *save = member_cache_save_new(agent);
-
-	if (!save)
-		return;
-	save->job.run = member_cache_write;
-	save->job.mail.fn = on_member_cache_written;
-	save->cache = channel;
-	channel->is_saving = thread_pool_submit(channel->pool, &save->job) == 0;
-	if (!channel->is_saving)
-		member_cache_save_free(save);
-}
-
 /* ---- loading ---- */
 
 /* Signatures are not verified: write access to the directory also exposes the private key. */
@@ -289,7 +263,7 @@ static int member_cache_start(struct agent *agent, const struct cluster_start *s
 	if (channel->cached && swim_n_live(channel->cached) > 1)
 		LOG_INFO("cluster.remembered",
 			 kv_uint("members", swim_n_live(channel->cached) - 1));
-	return err_pass(thread_pool_new(agent->mailbox, &channel->pool));
+	return 0;
 }
 
 /* ---- expiry and periodic saves ---- */
@@ -321,7 +295,7 @@ static void member_cache_every_second(struct agent *agent)
 	if (waits_for_report(agent, channel))
 		return;
 	int64_t age_ms = mono_diff_ms(now, channel->saved_at);
-	if (channel->is_saving || !view_supersedes_cache(agent) ||
+	if (!view_supersedes_cache(agent) ||
 	    age_ms < MIN_SAVE_MS + MIN_SAVE_MEMBER_MS * (int64_t)agent->view->n_members)
 		return;
 	uint64_t hash = hash_steering_state(agent->view);
@@ -329,20 +303,15 @@ static void member_cache_every_second(struct agent *agent)
 		return;
 	channel->saved_hash = hash;
 	channel->saved_at = now;
-	member_cache_save_async(agent, channel);
+	member_cache_save(agent);
 }
 
 static void member_cache_finish(struct agent *agent)
 {
 	struct member_cache *channel = CHANNEL_STATE(agent, member_cache);
-	bool may_save = view_supersedes_cache(agent) && !waits_for_report(agent, channel);
-	struct member_cache_save *save = may_save ? member_cache_save_new(agent) : NULL;
 
-	thread_pool_free(channel->pool);
-	if (save) {
-		member_cache_write(&save->job);
-		member_cache_save_free(save);
-	}
+	if (view_supersedes_cache(agent) && !waits_for_report(agent, channel))
+		member_cache_save(agent);
 	swim_free(channel->cached);
 }
 

@@ -7,7 +7,7 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "core/metrics/metrics.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 #include "daemon/history/history_codec.h"
 
 enum {
@@ -134,40 +134,40 @@ static void history_keeper_sample_view(struct history_keeper *keeper, const stru
 
 /* ---- the file ---- */
 
-static bool history_keeper_path(const struct feature_env *env, char *ret_path)
+static int history_file_decode(void *arg, struct span bytes)
 {
-	const char *dir = env->state_dir ?: env->cluster_conf ? env->cluster_conf->identity : NULL;
+	struct history_keeper *keeper = arg;
 
-	return dir && small_file_path(dir, "history", ret_path) == 0;
+	return history_decode(bytes, &keeper->history) ? 0 : err_new(-EBADMSG);
 }
 
-static void history_keeper_load(struct history_keeper *keeper)
+static bool history_file_encode(void *arg, struct buf *out)
 {
-	char path[SMALL_FILE_PATH_MAX];
-	CLEANUP(buf_fini) struct buf bytes;
+	struct history_keeper *keeper = arg;
+	const struct feature_env *env = keeper->gatherer.env;
 
-	buf_init(&bytes, HISTORY_FILE_MAX_BYTES);
-	if (history_keeper_path(keeper->gatherer.env, path) &&
-	    state_file_load(&state_plain, path, &bytes) == 0 &&
-	    !history_decode(buf_span(&bytes), &keeper->history))
-		LOG_WARN("saved.wrong", kv_str("file", path));
-}
-
-static void history_keeper_save(struct history_keeper *keeper)
-{
-	char path[SMALL_FILE_PATH_MAX];
-	struct buf bytes;
-
-	if (!keeper->is_unsaved || !history_keeper_path(keeper->gatherer.env, path))
-		return;
-	buf_init(&bytes, HISTORY_FILE_MAX_BYTES);
-	history_encode(&keeper->history, &bytes);
+	if (env->role == ROLE_EDGE)
+		history_keeper_sample(keeper);
+	history_marks_update(keeper);
+	if (!keeper->is_unsaved)
+		return false;
+	history_encode(&keeper->history, out);
 	keeper->is_unsaved = false;
-	keeper->save_at = mono_add_ms(
-		loop_now(keeper->gatherer.env->loop),
-		MIN(MAX((int64_t)bytes.len / SAVE_BYTES_PER_MS, MIN_SAVE_MS), MAX_SAVE_MS));
-	state_file_submit_bytes(&state_plain, path, &bytes);
+	keeper->save_at = mono_add_ms(loop_now(env->loop),
+				      MAX((int64_t)out->len / SAVE_BYTES_PER_MS, MIN_SAVE_MS));
+	return true;
 }
+
+static struct saved_state history_file = {
+	.name = "history",
+	.file = &state_plain,
+	.max_bytes = HISTORY_FILE_MAX_BYTES,
+	.period_ms = MAX_SAVE_MS,
+	.encode = history_file_encode,
+	.decode = history_file_decode,
+	.unread = { LOG_LEVEL_WARN, "saved.wrong",
+		    "the traffic history cannot be read in full; its intact start is kept" },
+};
 
 /* ---- the feature ---- */
 
@@ -193,7 +193,7 @@ static void on_history_timer(void *arg)
 	history_keeper_schedule(keeper);
 	history_marks_update(keeper);
 	if (!mono_before(loop_now(env->loop), keeper->save_at))
-		history_keeper_save(keeper);
+		saved_state_changed(&history_file);
 }
 
 static int history_keeper_open(const struct feature_env *env, void **ret_state)
@@ -205,7 +205,7 @@ static int history_keeper_open(const struct feature_env *env, void **ret_state)
 	keeper->gatherer = (struct gatherer){ .env = env, .arg = keeper };
 	loop_timer_init(&keeper->timer, env->loop, on_history_timer, keeper);
 	history_keeper_schedule(keeper);
-	history_keeper_load(keeper);
+	(void)saved_state_open(&history_file, keeper);
 	open_history = &keeper->history;
 	int r = admin_route_add(env->admin, "/history", ADMIN_GET, history_route_serve, keeper,
 				"?since=1h: requests, errors, latency and cache hits over time");
@@ -214,21 +214,12 @@ static int history_keeper_open(const struct feature_env *env, void **ret_state)
 	return err_pass(r);
 }
 
-static void history_keeper_flush(void *state)
-{
-	struct history_keeper *keeper = state;
-
-	if (keeper->gatherer.env->role == ROLE_EDGE)
-		history_keeper_sample(keeper);
-	history_marks_update(keeper);
-	history_keeper_save(keeper);
-}
-
 static void history_keeper_close(void *state)
 {
 	struct history_keeper *keeper = state;
 	struct history_counters *counters = keeper->counters;
 
+	saved_state_close(&history_file);
 	loop_timer_stop(&keeper->timer);
 	gatherer_fini(&keeper->gatherer);
 	open_history = NULL;
@@ -244,6 +235,5 @@ static void history_keeper_close(void *state)
 extern const struct feature history_feature;
 const struct feature history_feature = {
 	.open = history_keeper_open,
-	.save = history_keeper_flush,
 	.close = history_keeper_close,
 };

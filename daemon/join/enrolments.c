@@ -13,7 +13,7 @@
 #include "core/base/error.h"
 #include "core/base/json_fields.h"
 #include "core/log/log.h"
-#include "core/state/state_file.h"
+#include "core/state/saved_state.h"
 
 enum {
 	MAX_ENROLMENTS = 4096,
@@ -23,21 +23,35 @@ enum {
 	UPDATE_MS_PER_MEMBER = 10,
 };
 
-static void save_enrolments(struct enrolments *enrolments)
+static json_t *enrolments_to_json(void *arg)
 {
-	CLEANUP(json_drop) json_t *root = json_pack("{s:O}", "members", enrolments->members);
-	char path[SMALL_FILE_PATH_MAX];
-	int r = small_file_path(enrolments->env->cluster_conf->identity, ENROLMENTS_FILE, path);
+	const struct enrolments *enrolments = arg;
 
-	if (r == 0 && enrolments->env->role == ROLE_GTM)
-		r = state_file_save_json(&state_json_cache, path, root);
-	if (r < 0 && r != enrolments->save_error)
-		LOG_WARN("cluster.enrolments_unsaved", kv_str("file", path), kv_err(r),
-			 kv_str("msg", "cannot save the list of enrolled members"
-				       "; after a restart, cluster evict may not know members that "
-				       "are down"));
-	enrolments->save_error = r;
+	if (enrolments->env->role != ROLE_GTM)
+		return NULL;
+	return json_pack("{s:O}", "members", enrolments->members);
 }
+
+static int enrolments_from_json(void *arg, json_t *root)
+{
+	struct enrolments *enrolments = arg;
+
+	json_object_update(enrolments->members, json_object_get(root, "members"));
+	return 0;
+}
+
+static struct saved_state enrolments_file = {
+	.name = ENROLMENTS_FILE,
+	.place = SAVED_IN_IDENTITY,
+	.file = &state_json_cache,
+	.max_bytes = MAX_FILE_BYTES,
+	.merges = true,
+	.to_json = enrolments_to_json,
+	.from_json = enrolments_from_json,
+	.unsaved = { LOG_LEVEL_WARN, "cluster.enrolments_unsaved",
+		     "cannot save the list of enrolled members; after a restart, cluster evict may "
+		     "not know members that are down" },
+};
 
 /* Moves the entry to the end, and returns it. */
 static json_t *note_enrolment(struct enrolments *enrolments, const char *id, const char *name,
@@ -116,7 +130,7 @@ static void update_enrolments(struct enrolments *enrolments, const struct view *
 		has_changed = true;
 	}
 	if (prune_enrolments(enrolments) || has_changed)
-		save_enrolments(enrolments);
+		saved_state_changed(&enrolments_file);
 	enrolments->update_at = mono_add_ms(
 		loop_now(enrolments->env->loop),
 		UPDATE_MS_PER_MEMBER * (int64_t)MAX(n, json_object_size(enrolments->members)));
@@ -152,7 +166,7 @@ void enrolments_add(struct enrolments *enrolments, const struct certificate *mem
 	json_object_set_new(entry, "joining_secret", newest_saved_secret(enrolments->env));
 	json_object_set(entry, "creator_id", json_object_get(token, "creator_id"));
 	(void)prune_enrolments(enrolments);
-	save_enrolments(enrolments);
+	(void)saved_state_commit(&enrolments_file);
 }
 
 static void serve_enrolments(struct admin_request *request, void *arg)
@@ -166,18 +180,10 @@ static void serve_enrolments(struct admin_request *request, void *arg)
 
 int enrolments_open(struct enrolments *enrolments, const struct feature_env *env)
 {
-	char path[SMALL_FILE_PATH_MAX], why[160];
-	CLEANUP(json_drop) json_t *saved = NULL;
-	CLEANUP(buf_fini) struct buf text;
-
-	buf_init(&text, MAX_FILE_BYTES);
 	*enrolments = (struct enrolments){ .env = env, .members = json_object() };
 	if (!enrolments->members)
 		return err_new(-ENOMEM);
-	if (small_file_path(env->cluster_conf->identity, ENROLMENTS_FILE, path) == 0 &&
-	    state_file_load(&state_json_cache, path, &text) == 0)
-		saved = json_from(buf_span(&text), MAX_FILE_BYTES, why, sizeof(why));
-	json_object_update(enrolments->members, json_object_get(saved, "members"));
+	(void)saved_state_open(&enrolments_file, enrolments);
 	int r = admin_route_add(env->admin, "/enrolments", ADMIN_GET, serve_enrolments, enrolments,
 				"recent members, and the tokens with which this GTM enrolled them");
 	if (r == 0)
@@ -187,5 +193,6 @@ int enrolments_open(struct enrolments *enrolments, const struct feature_env *env
 
 void enrolments_close(struct enrolments *enrolments)
 {
+	saved_state_close(&enrolments_file);
 	json_decref(TAKE(enrolments->members));
 }

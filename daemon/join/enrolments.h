@@ -14,7 +14,6 @@ struct enrolments {
 	const struct feature_env *env;
 	json_t *members; /* by ID */
 	mono_t update_at;
-	int save_error;
 };
 
 /* Adds GET /enrolments. Close it also after an error. Errors: -ENOMEM. */
