@@ -215,6 +215,7 @@ void identity_close(struct identity *identity)
 
 int identity_raise_incarnation(struct identity *identity, uint64_t incarnation)
 {
+	static const struct state_file file = { &format_plain, .mode = 0600, .is_early = true };
 	char text[32];
 
 	if (incarnation <= identity->incarnation)
@@ -222,7 +223,7 @@ int identity_raise_incarnation(struct identity *identity, uint64_t incarnation)
 	if (incarnation >= identity->saved_incarnation) {
 		uint64_t ahead = incarnation + IDENTITY_INCARNATIONS_AHEAD;
 		int n = snprintf(text, sizeof(text), "%llu\n", (unsigned long long)ahead);
-		int r = state_file_save(&state_plain, identity->incarnation_path,
+		int r = state_file_save(&file, identity->incarnation_path,
 					span_of(text, (size_t)n));
 
 		/* Wrong permissions need an operator; a full or failing disk is an outage to

@@ -68,8 +68,8 @@ struct saved_state {
 	_Atomic int error; /* of the last save */
 };
 
-/* Registers the file and decodes it. Call it once the sockets are bound (daemon_ops.listen or
- * later), because an old process saves for the last time before it passes them on. Errors: -ENOENT
+/* Registers the file and decodes it. In daemon_ops.init, that precedes the saves that an old
+ * process makes before it passes on the sockets. Errors: -ENOENT
  * (no file or no directory); others are logged as `unread`. The file is registered in any case. */
 int saved_state_open(struct saved_state *state, void *arg);
 /* Saves nothing. It is safe on a state that is not open, as are the next three. */

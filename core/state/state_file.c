@@ -40,9 +40,9 @@ struct pending_save {
 	uint64_t round; /* of the last attempt */
 	int r;          /* its error; 0: none was made */
 	bool is_cancelled;
-	const struct format *format;
+	bool is_removal; /* only while it is held */
+	struct state_file kind;
 	char path[SMALL_FILE_PATH_MAX];
-	mode_t mode;
 	size_t len;
 	uint8_t bytes[];
 };
@@ -58,15 +58,33 @@ static struct {
 	      .wake = PTHREAD_COND_INITIALIZER,
 	      .files = TAILQ_HEAD_INITIALIZER(retries.files) };
 
+static struct pending_save *pending_save_new(const struct state_file *kind, const char *path,
+					     struct span bytes)
+{
+	struct pending_save *file = malloc(sizeof(*file) + bytes.len);
+
+	if (!file)
+		return NULL;
+	*file = (struct pending_save){ .kind = *kind, .len = bytes.len };
+	snprintf(file->path, sizeof(file->path), "%s", path);
+	if (bytes.len)
+		memcpy(file->bytes, bytes.at, bytes.len);
+	return file;
+}
+
+static void pending_save_free(struct pending_save *file)
+{
+	explicit_bzero(file->bytes, file->len); /* it may be a keyring */
+	free(file);
+}
+
 static void pending_save_drop(struct pending_save *file)
 {
 	if (!file->is_cancelled)
 		TAILQ_REMOVE(&retries.files, file, link);
 	file->is_cancelled = true;
-	if (file == retries.running)
-		return;
-	explicit_bzero(file->bytes, file->len); /* it may be a keyring */
-	free(file);
+	if (file != retries.running)
+		pending_save_free(file);
 }
 
 /* Returns 1 if the retry was cancelled. */
@@ -79,8 +97,8 @@ static int write_pending_save(const struct disk_op *op)
 		return 1;
 	if (storage_is_unwritable(file->r) && !storage_has_space(op->path))
 		return file->r;
-	int r = format_check(file->format, op->path);
-	return r < 0 ? r : small_file_write(op->path, op->in, file->mode);
+	int r = format_check(file->kind.format, op->path);
+	return r < 0 ? r : small_file_write(op->path, op->in, file->kind.mode);
 }
 
 /* With the lock held, which it releases meanwhile. */
@@ -176,17 +194,11 @@ void state_files_each_unsaved(void (*fn)(struct span dir, int r, void *arg), voi
 
 void state_file_retry(const struct state_file *kind, const char *path, struct span bytes)
 {
-	struct pending_save *file = malloc(sizeof(*file) + bytes.len);
+	struct pending_save *file = pending_save_new(kind, path, bytes);
 
 	MUST(!kind->no_retry);
 	if (!file)
 		return;
-	*file = (struct pending_save){ .format = kind->format,
-				       .mode = kind->mode,
-				       .len = bytes.len };
-	snprintf(file->path, sizeof(file->path), "%s", path);
-	if (bytes.len)
-		memcpy(file->bytes, bytes.at, bytes.len);
 	save_retry_cancel(path);
 	pthread_mutex_lock(&retries.lock);
 	TAILQ_INSERT_TAIL(&retries.files, file, link);
@@ -202,27 +214,110 @@ void state_file_retry(const struct state_file *kind, const char *path, struct sp
 
 /* ---- ownership ---- */
 
-static _Atomic enum state_dir_phase dir_phase;
+static struct {
+	pthread_mutex_t lock; /* protects `held`, and the end of STATE_DIR_AWAITED */
+	_Atomic enum state_dir_phase phase;
+	TAILQ_HEAD(, pending_save) held; /* in the order of the calls */
+} ownership = { .lock = PTHREAD_MUTEX_INITIALIZER, .held = TAILQ_HEAD_INITIALIZER(ownership.held) };
 
 enum state_dir_phase state_dir_phase(void)
 {
-	return dir_phase;
+	return ownership.phase;
 }
 
 bool state_dir_is_owned(void)
 {
-	enum state_dir_phase phase = dir_phase;
+	enum state_dir_phase phase = ownership.phase;
 
 	return phase == STATE_DIR_OWNED || phase == STATE_DIR_OFFERED;
 }
 
+static int write_state_file(const struct state_file *file, const char *path, struct span bytes)
+{
+	save_retry_cancel(path);
+	int r = format_check(file->format, path);
+	if (r == 0 && file->no_sync)
+		r = small_file_write_nosync(path, bytes, file->mode);
+	else if (r == 0)
+		r = small_file_write(path, bytes, file->mode);
+	if (disk_error_is_transient(r) && !file->no_retry)
+		state_file_retry(file, path, bytes);
+	return err_pass(r);
+}
+
+static int unlink_state_file(const struct state_file *file, const char *path)
+{
+	save_retry_cancel(path);
+	int r = format_check(file->format, path);
+
+	if (r == 0)
+		r = disk_unlink(path);
+	return r == -ENOENT ? 0 : err_pass(r);
+}
+
+/* Returns NULL, and enters phase `next`, once nothing is held. */
+static struct pending_save *take_held_change(enum state_dir_phase next)
+{
+	pthread_mutex_lock(&ownership.lock);
+	struct pending_save *file = TAILQ_FIRST(&ownership.held);
+	if (file)
+		TAILQ_REMOVE(&ownership.held, file, link);
+	else
+		ownership.phase = next;
+	pthread_mutex_unlock(&ownership.lock);
+	return file;
+}
+
+static void apply_held_change(const struct pending_save *file)
+{
+	int r = file->is_removal ? unlink_state_file(&file->kind, file->path)
+				 : write_state_file(&file->kind, file->path,
+						    span_of(file->bytes, file->len));
+
+	if (r < 0 && !disk_error_is_transient(r))
+		LOG_ERROR("storage.unsaved", kv_str("file", file->path), kv_err(r),
+			  kv_str("msg", "cannot save the state of start-up; make the directory "
+					"writable for process.user"));
+}
+
 void state_dir_set(enum state_dir_phase next)
 {
-	if (next == STATE_DIR_RELEASED)
+	if (next == STATE_DIR_RELEASED && state_dir_is_owned())
 		state_files_flush();
-	dir_phase = next;
+	for (struct pending_save *file; (file = take_held_change(next));) {
+		if (next == STATE_DIR_OWNED)
+			apply_held_change(file);
+		pending_save_free(file);
+	}
 	if (next == STATE_DIR_RELEASED)
 		state_files_stop_retries();
+}
+
+enum { CHANGE_NOW = 1 };
+
+/* Returns CHANGE_NOW, or else the result of the save or removal. */
+static int admit_change(const struct state_file *kind, const char *path, struct span bytes,
+			bool is_removal)
+{
+	struct pending_save *file;
+	int r = 0;
+
+	pthread_mutex_lock(&ownership.lock);
+	bool is_needed_now = kind->is_early && ownership.phase == STATE_DIR_AWAITED;
+	if (state_dir_is_owned() || kind->is_shared || is_needed_now) {
+		r = CHANGE_NOW;
+	} else if (kind->no_retry) {
+		r = err_new(-STATE_ENOT_OWNER);
+	} else if (ownership.phase == STATE_DIR_RELEASED) {
+		r = 0;
+	} else if ((file = pending_save_new(kind, path, bytes))) {
+		file->is_removal = is_removal;
+		TAILQ_INSERT_TAIL(&ownership.held, file, link);
+	} else {
+		r = err_new(-ENOMEM);
+	}
+	pthread_mutex_unlock(&ownership.lock);
+	return r;
 }
 
 /* ---- loading and saving ---- */
@@ -235,15 +330,8 @@ int state_file_load(const struct state_file *file, const char *path, struct buf 
 int state_file_save(const struct state_file *file, const char *path, struct span bytes)
 {
 	MUST(!(file->mode & ~0644U));
-	save_retry_cancel(path);
-	int r = format_check(file->format, path);
-	if (r == 0 && file->no_sync)
-		r = small_file_write_nosync(path, bytes, file->mode);
-	else if (r == 0)
-		r = small_file_write(path, bytes, file->mode);
-	if (disk_error_is_transient(r) && !file->no_retry)
-		state_file_retry(file, path, bytes);
-	return err_pass(r);
+	int r = admit_change(file, path, bytes, false);
+	return err_pass(r == CHANGE_NOW ? write_state_file(file, path, bytes) : r);
 }
 
 bool state_file_has(const char *path, struct span bytes)
@@ -261,17 +349,16 @@ bool state_file_has(const char *path, struct span bytes)
 int state_file_create(const struct state_file *file, const char *path, struct span bytes)
 {
 	MUST(!(file->mode & ~0644U) && !file->no_sync);
+	if (ownership.phase == STATE_DIR_RELEASED)
+		return err_new(-STATE_ENOT_OWNER);
 	return small_file_create(path, bytes, file->mode);
 }
 
 int state_file_remove(const struct state_file *file, const char *path)
 {
-	save_retry_cancel(path);
-	int r = format_check(file->format, path);
+	int r = admit_change(file, path, SPAN_NONE, true);
 
-	if (r == 0)
-		r = disk_unlink(path);
-	return r == -ENOENT ? 0 : err_pass(r);
+	return err_pass(r == CHANGE_NOW ? unlink_state_file(file, path) : r);
 }
 
 int state_file_save_json(const struct state_file *file, const char *path, const json_t *root)
@@ -292,6 +379,22 @@ static void log_damaged(const char *path, unsigned line, unsigned column, const 
 		  kv_str("so", "the file is ignored"));
 }
 
+int state_json_parse(struct span text, const char *path, const struct conf_section *section,
+		     struct conf **ret_conf, void **ret_root)
+{
+	int r = conf_read_saved(text, path, section, ret_conf, ret_root);
+
+	if (r < 0)
+		return err_pass(r);
+	const struct conf_error *error = conf_error_at(*ret_conf, 0);
+	if (error) {
+		log_damaged(path, error->line, error->column, error->text);
+		conf_free(TAKE(*ret_conf));
+		*ret_root = NULL;
+	}
+	return 0;
+}
+
 int state_file_load_json(const char *path, const struct conf_section *section,
 			 struct conf **ret_conf, void **ret_root)
 {
@@ -305,16 +408,7 @@ int state_file_load_json(const char *path, const struct conf_section *section,
 		log_damaged(path, 0, 0, err_text(r));
 	if (r < 0)
 		return 0;
-	r = conf_read_saved(buf_span(&text), path, section, ret_conf, ret_root);
-	if (r < 0)
-		return err_pass(r);
-	const struct conf_error *error = conf_error_at(*ret_conf, 0);
-	if (error) {
-		log_damaged(path, error->line, error->column, error->text);
-		conf_free(TAKE(*ret_conf));
-		*ret_root = NULL;
-	}
-	return 0;
+	return err_pass(state_json_parse(buf_span(&text), path, section, ret_conf, ret_root));
 }
 
 /* ---- background writes ---- */
@@ -444,8 +538,8 @@ void state_files_stop(void)
 	if (has_thread)
 		pthread_join(writer.thread, NULL);
 	MUST(!writer.queue);
-	state_files_stop_retries();
-	dir_phase = STATE_DIR_OWNED;
+	state_dir_set(STATE_DIR_RELEASED); /* discards the retries, and what is held */
+	ownership.phase = STATE_DIR_OWNED;
 }
 
 struct bytes_write {

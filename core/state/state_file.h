@@ -23,7 +23,9 @@ struct conf_section;
 
 /* One process at a time owns the state files. In a binary upgrade, it is the old one until that
  * closes the upgrade connection, having seen the new one ready. If the upgrade fails, it remains
- * the owner. */
+ * the owner. Every save and removal obeys this rule. Before a process is the owner, it holds them
+ * back in memory; once it is replaced, it discards them. Both return 0, or -STATE_ENOT_OWNER for a
+ * file with no_retry. Creating a file harms no other process, and is refused only when replaced. */
 enum state_dir_phase {
 	STATE_DIR_OWNED,    /* also in programs without binary upgrades */
 	STATE_DIR_OFFERED,  /* owned, but a new process is starting, and may have read the files */
@@ -41,6 +43,7 @@ struct state_file {
 	mode_t mode;   /* exact, whatever the umask; only the owner may write */
 	bool no_sync;  /* for state that can be rebuilt: a power cut may leave the file empty */
 	bool no_retry; /* for a caller that treats a failed save as not having happened */
+	bool is_early; /* a starting process writes it at once, because it cannot serve without */
 	/* Either process of a binary upgrade may write it: its name determines its content, it has
 	 * a lock of its own, or it is a message between the two. */
 	bool is_shared;
@@ -64,6 +67,9 @@ void state_file_retry(const struct state_file *file, const char *path, struct sp
  * file is missing, damaged (logged as `saved.wrong`) or of a newer format. Errors: -ENOMEM. */
 int state_file_load_json(const char *path, const struct conf_section *section,
 			 struct conf **ret_conf, void **ret_root);
+/* The same for content that is loaded already. `path` is for the log. */
+int state_json_parse(struct span text, const char *path, const struct conf_section *section,
+		     struct conf **ret_conf, void **ret_root);
 int state_file_save_json(const struct state_file *file, const char *path, const json_t *root);
 
 /* A background save, embedded in a struct that owns the content. */
@@ -91,6 +97,7 @@ bool state_file_is_unsaved(const char *path);
 void state_files_each_unsaved(void (*fn)(struct span dir, int r, void *arg), void *arg);
 
 /* Control thread. Before the start and after the stop, nothing is retried and submitted writes run
- * at once. The stop finishes the submitted writes and discards the retries. */
+ * at once. The stop finishes the submitted writes and discards the retries and
+ * the held changes. */
 void state_files_start(void);
 void state_files_stop(void);

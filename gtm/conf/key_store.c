@@ -23,9 +23,9 @@
 enum { DIR_MODE = 0750, MAX_LOCK_PAUSES = 50, LOCK_PAUSE_NS = 10 * 1000 * 1000 };
 
 static pthread_mutex_t store_mutex = PTHREAD_MUTEX_INITIALIZER;
-static const struct state_file set_file = { .format = &format_json,
-					    .mode = 0600,
-					    .no_retry = true };
+static const struct state_file set_file = {
+	.format = &format_json, .mode = 0600, .no_retry = true, .is_early = true
+};
 
 /* ---- names ---- */
 

@@ -54,7 +54,8 @@ int dnskey_generate(uint8_t algorithm, uint16_t flags, struct span zone, struct 
 static const char *const suffixes[] = { ".key", ".private" };
 
 #define KEY_FILE(m)                                                                                \
-	(&(struct state_file){ .format = &dnskey_format, .mode = (m), .no_retry = true })
+	(&(struct state_file){                                                                     \
+		.format = &dnskey_format, .mode = (m), .no_retry = true, .is_early = true })
 
 struct key_dir {
 	const char *path;

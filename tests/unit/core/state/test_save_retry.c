@@ -48,10 +48,59 @@ static void retry_never_overwrites_a_later_write(void **state)
 	assert_int_equal(rmdir(directory), 0); /* nothing else was written */
 }
 
+static const struct state_file final_file = { &format_plain, .mode = 0600, .no_retry = true },
+			       early_file = { &format_plain, .mode = 0600, .is_early = true },
+			       shared_file = { &format_plain, .mode = 0600, .is_shared = true };
+
+static void only_the_owner_changes_files(void **state)
+{
+	char directory[] = "/tmp/meridian-storage-XXXXXX";
+
+	(void)state;
+	assert_non_null(mkdtemp(directory));
+	assert_int_equal(chdir(directory), 0);
+	assert_int_equal(state_file_save(&state_plain, "saved", SPAN_LIT("old")), 0);
+	assert_int_equal(state_file_save(&state_plain, "removed", SPAN_LIT("old")), 0);
+
+	state_files_start(); /* a new process that fails */
+	state_dir_set(STATE_DIR_AWAITED);
+	assert_int_equal(state_file_save(&state_plain, "saved", SPAN_LIT("failed")), 0);
+	assert_int_equal(state_file_remove(&state_plain, "removed"), 0);
+	assert_int_equal(state_file_save(&final_file, "saved", SPAN_LIT("")), -STATE_ENOT_OWNER);
+	assert_int_equal(state_file_save(&early_file, "early", SPAN_LIT("failed")), 0);
+	state_files_stop();
+	expect_file("saved", "old");
+	expect_file("removed", "old");
+	expect_file("early", "failed");
+
+	state_files_start(); /* one that succeeds */
+	state_dir_set(STATE_DIR_AWAITED);
+	assert_int_equal(state_file_save(&state_plain, "saved", SPAN_LIT("first")), 0);
+	assert_int_equal(state_file_save(&state_plain, "saved", SPAN_LIT("new")), 0);
+	assert_int_equal(state_file_remove(&state_plain, "removed"), 0);
+	state_dir_set(STATE_DIR_OWNED);
+	expect_file("saved", "new");
+
+	state_dir_set(STATE_DIR_OFFERED); /* and is replaced in turn */
+	assert_int_equal(state_file_save(&final_file, "saved", SPAN_LIT("last")), 0);
+	state_dir_set(STATE_DIR_RELEASED);
+	assert_int_equal(state_file_save(&state_plain, "saved", SPAN_LIT("late")), 0);
+	assert_int_equal(state_file_remove(&state_plain, "saved"), 0);
+	assert_int_equal(state_file_save(&early_file, "early", SPAN_LIT("late")), 0);
+	assert_int_equal(state_file_create(&state_plain, "key", SPAN_LIT("")), -STATE_ENOT_OWNER);
+	assert_int_equal(state_file_save(&shared_file, "shared", SPAN_LIT("late")), 0);
+	state_files_stop();
+	expect_file("saved", "last");
+	expect_file("early", "failed");
+	assert_int_equal(unlink("saved") | unlink("early") | unlink("shared"), 0);
+	assert_int_equal(rmdir(directory), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(retry_never_overwrites_a_later_write),
+		cmocka_unit_test(only_the_owner_changes_files),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
