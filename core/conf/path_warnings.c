@@ -62,15 +62,6 @@ void path_parent_warn(struct conf *conf, const void *pos, const char *path)
 			  path, SPAN_FMT(without_final_slashes(parent)));
 }
 
-void path_dir_warn(struct conf *conf, const char *const *path)
-{
-	if (*path && dir_is_missing(span_str(*path)))
-		conf_warn(conf, path,
-			  "nothing can be saved in the directory %s, which does not exist: create "
-			  "it, or correct the path",
-			  *path);
-}
-
 /* A relative path as it was written; else the whole path. */
 static const char *as_written(const struct conf *conf, const char *const *path)
 {

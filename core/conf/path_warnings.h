@@ -9,8 +9,6 @@
 
 /* Warns if the directory that is to contain the path is missing. */
 void path_parent_warn(struct conf *conf, const void *pos, const char *path);
-/* Warns if this directory itself is missing. */
-void path_dir_warn(struct conf *conf, const char *const *path);
 /* For a file that the program creates: a missing directory, or a keyword such as `off` in place of
  * a name. `key` is what to remove to turn the file off. */
 void path_output_warn(struct conf *conf, const char *const *path, const char *key);

@@ -7,8 +7,10 @@
 
 #include <errno.h>
 #include <grp.h>
+#include <limits.h>
 #include <linux/capability.h>
 #include <pwd.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -85,6 +87,39 @@ void privileges_set_core_dumps(bool allowed)
 	MUST(getrlimit(RLIMIT_CORE, &limit) == 0);
 	limit.rlim_cur = allowed ? limit.rlim_max : 0;
 	MUST(setrlimit(RLIMIT_CORE, &limit) == 0);
+}
+
+/* `owner` may be NULL. */
+static int make_owned_dir(const char *path, mode_t mode, const struct process_user *owner)
+{
+	struct stat st;
+
+	if (stat(path, &st) == 0)
+		return S_ISDIR(st.st_mode) ? 0 : err_new(-ENOTDIR);
+	if (errno == EACCES &&
+	    owner) /* as on NFS, where root has fewer permissions than the user */
+		return 0;
+	if (mkdir(path, mode) < 0) /* another process may be first, or it is a dangling link */
+		return errno == EEXIST && stat(path, &st) == 0 ? 0 : err_new(-errno);
+	return owner && lchown(path, owner->uid, owner->gid) < 0 ? err_new(-errno) : 0;
+}
+
+int privileges_make_dirs(const char *dir, mode_t mode, const char *user_name)
+{
+	struct process_user user;
+	char path[PATH_MAX];
+	bool is_for_other =
+		geteuid() == 0 && privileges_user_find(user_name, &user) == 0 && user.uid;
+	int r = 0;
+
+	if (snprintf(path, sizeof(path), "%s/", dir) >= (int)sizeof(path))
+		return err_new(-ENAMETOOLONG);
+	for (char *at = strchr(path + 1, '/'); r == 0 && at; at = strchr(at + 1, '/')) {
+		*at = '\0';
+		r = make_owned_dir(path, mode, is_for_other ? &user : NULL);
+		*at = '/';
+	}
+	return err_pass(r);
 }
 
 int find_process_user(const struct process_section *section, struct process_user *ret_user)

@@ -25,6 +25,10 @@ int privileges_drop_capabilities(void);
  * same user. Call it again after privileges_drop(). */
 void privileges_set_core_dumps(bool allowed);
 
+/* Creates `dir` and its missing parents. As root, it gives them to the user, who may be NULL. What
+ * exists is left as it is. Errors: -ENOTDIR, those of mkdir(2) and lchown(2). */
+int privileges_make_dirs(const char *dir, mode_t mode, const char *user_name);
+
 /* These look up process.user, and switch to it. Both log their failures. */
 struct process_section; /* core/process/process_conf.h */
 int find_process_user(const struct process_section *section, struct process_user *ret_user);

@@ -14,6 +14,7 @@
 #include "core/log/log.h"
 #include "core/log/log_queue.h"
 #include "core/net/conn_limit.h"
+#include "core/process/privileges.h"
 #include "core/state/saved_state.h"
 #include "core/tls/skipped_certs.h"
 #include "daemon/dashboard/dashboard_server.h"
@@ -320,6 +321,26 @@ static void on_reopen_signal(void *arg)
 	daemon_reopen_logs(OBJ_CAST(struct daemon, arg, DAEMON_KIND));
 }
 
+/* A full, read-only or failing disk is an outage to survive. */
+static int create_state_dir(const struct daemon_conf *conf)
+{
+	int r = conf->state_dir ? privileges_make_dirs(conf->state_dir, 0700, conf->process->user)
+				: 0;
+
+	if (disk_error_is_transient(r)) {
+		LOG_WARN("storage.no_directory", kv_str("directory", conf->state_dir), kv_err(r),
+			 kv_str("msg",
+				"cannot create state_directory, so no state is saved; repair "
+				"the disk, and then create the directory or restart"));
+		return 0;
+	}
+	if (r < 0)
+		LOG_ERROR("storage.no_directory", kv_str("directory", conf->state_dir), kv_err(r),
+			  kv_str("msg", "cannot create state_directory, or it is not a directory; "
+					"correct the path, or create it for process.user"));
+	return err_pass(r);
+}
+
 static int init_process(struct daemon *daemon)
 {
 	const struct daemon_ops *ops = daemon->ops;
@@ -338,6 +359,8 @@ static int init_process(struct daemon *daemon)
 		reload_use_text(daemon->reload, daemon->start.path, daemon->start.text);
 	if (r == 0)
 		r = conn_counts_new(&daemon->conn_counts);
+	if (r == 0)
+		r = create_state_dir(&daemon->conf);
 	state_dir_set(STATE_DIR_AWAITED);
 	saved_states_start(daemon->start.loop, daemon->conf.state_dir,
 			   daemon->conf.cluster ? daemon->conf.cluster->identity : NULL,

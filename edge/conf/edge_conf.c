@@ -274,8 +274,6 @@ void edge_conf_check(struct conf *conf, struct edge_conf *edge)
 	admin_cluster_check(conf, &edge->admin, edge->cluster.set);
 	log_section_check(conf, &edge->log);
 	process_section_check(conf, &edge->process);
-	if (!conf_is_generated(conf)) /* or else the edge creates the directory */
-		path_dir_warn(conf, &edge->state_folder);
 	listeners_check(conf, edge);
 	acme_check(conf, edge);
 	maps_check(conf, edge);

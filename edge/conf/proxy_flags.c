@@ -402,27 +402,16 @@ bool proxy_flags_generate(const struct cli_argument *args, size_t n, struct buf 
 /* The owner of a directory that exists is never changed. */
 static int make_owned_directory(const char *dir, const struct process_user *user)
 {
-	char path[PATH_MAX];
-	size_t len = strlen(dir);
-	bool is_other = user->uid != geteuid();
 	struct stat st;
+	int r = privileges_make_dirs(dir, 0700, user->name);
 
-	while (len > 1 && dir[len - 1] == '/')
-		len--;
-	if (snprintf(path, sizeof(path), "%.*s", (int)len, dir) >= (int)sizeof(path))
-		return err_new(-ENAMETOOLONG);
-	int r = make_parent_dirs(path, 0, is_other ? 0755 : 0700);
 	if (r < 0)
 		return err_pass(r);
-	if (mkdir(path, 0700) == 0)
-		return is_other && lchown(path, user->uid, user->gid) < 0 ? err_new(-errno) : 0;
-	if (errno != EEXIST || stat(path, &st) < 0)
+	if (stat(dir, &st) < 0)
 		return err_new(-errno);
-	if (!S_ISDIR(st.st_mode))
-		return err_new(-ENOTDIR);
-	if (is_other && st.st_uid != user->uid)
+	if (user->uid != geteuid() && st.st_uid != user->uid)
 		return err_new(-EACCES);
-	return access(path, W_OK | X_OK) < 0 ? err_new(-errno) : 0;
+	return access(dir, W_OK | X_OK) < 0 ? err_new(-errno) : 0;
 }
 
 bool state_directory_create(const struct conf *conf, struct buf *error)

@@ -114,25 +114,6 @@ void key_store_list(const char *state, void (*fn)(const char *zone, void *arg), 
 	closedir(dir);
 }
 
-/* `path` ends with a slash. */
-static int make_owned_dirs(char *path, const char *user_name)
-{
-	struct process_user user;
-
-	for (char *at = strchr(path + 1, '/'); at; at = strchr(at + 1, '/')) {
-		*at = '\0';
-		bool is_missing = access(path, F_OK) < 0;
-		if (is_missing && mkdir(path, DIR_MODE) < 0 && errno != EEXIST)
-			return err_new(-errno);
-		if (is_missing && user_name && geteuid() == 0 &&
-		    privileges_user_find(user_name, &user) == 0 && user.uid != 0 &&
-		    lchown(path, user.uid, user.gid) < 0)
-			return err_new(-errno);
-		*at = '/';
-	}
-	return 0;
-}
-
 int key_store_make_dirs(const struct gtm_zone_conf *zone, const char *user)
 {
 	const struct gtm_dnssec_conf *conf = &zone->dnssec;
@@ -140,13 +121,11 @@ int key_store_make_dirs(const struct gtm_zone_conf *zone, const char *user)
 	int r = 0;
 
 	if (conf->state && (conf->is_in_cluster || !conf->dir)) {
-		snprintf(path, sizeof(path), "%s/" KEY_STORE_DIR "/", conf->state);
-		r = make_owned_dirs(path, user);
+		snprintf(path, sizeof(path), "%s/" KEY_STORE_DIR, conf->state);
+		r = privileges_make_dirs(path, DIR_MODE, user);
 	}
-	if (r == 0 && conf->creates_dir) {
-		snprintf(path, sizeof(path), "%s/", conf->dir);
-		r = make_owned_dirs(path, user);
-	}
+	if (r == 0 && conf->creates_dir)
+		r = privileges_make_dirs(conf->dir, DIR_MODE, user);
 	return err_pass(r);
 }
 

@@ -265,8 +265,6 @@ static const struct {
 	  "/nonexistent", "/run/meridian-edge", "does not exist" },
 	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nadmin: {socket: @/a.sock}",
 	  "/nonexistent", "/run/meridian-edge", "does not exist" },
-	{ ROUTE("{path: {prefix: /}, respond: {}}") "\nstate_folder: @",
-	  "/nonexistent", "/var/lib/meridian-edge/", "does not exist" },
 	{ "stores: [{name: s, disk: {path: @, size: 1GiB}}]\n" POOL ROUTE("{path: {prefix: /}, proxy: {pool: app}, cache: {store: s}}"),
 	  "/nonexistent/a/", "/var/cache/meridian-edge/a", "does not exist" },
 	{ POOL "listeners: [{name: t, address: 'unix:@/a.sock', tcp: {pool: app}}]",
