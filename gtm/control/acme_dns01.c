@@ -1,20 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * acme_dns01: serves the ACME DNS-01 challenges that edges request by gossip, and publishes the
- * outcome of each. A challenge is removed when its edge withdraws it or is dead.
+ * acme_dns01: a challenge is removed when its edge withdraws it or is dead.
  */
-#include "core/base/hash.h"
-#include "gtm/conf/acme_hosts_check.h"
-#include "gtm/control/control_priv.h"
+#include "gtm/control/acme_dns01.h"
 
-static void publish_challenge_results(struct gtm_control *control, const struct acme_record *record)
+#include "cluster/records/acme_record.h"
+#include "core/base/error.h"
+#include "core/base/hash.h"
+#include "daemon/lifecycle/startup_shutdown.h"
+#include "gtm/conf/acme_hosts_check.h"
+
+struct acme_dns01 {
+	const struct daemon *daemon;
+	struct acme_registry registry;
+	struct overlay *overlay; /* a reference: the challenge records, or NULL */
+};
+
+static void publish_challenge_results(struct cluster *cluster, const struct acme_record *record)
 {
 	CLEANUP(buf_fini) struct buf bytes;
 
 	buf_init(&bytes, GOSSIP_RECORD_MAX_BYTES);
 	int r = acme_record_pack(record, &bytes);
-	if (r == 0 && control->daemon.cluster)
-		r = cluster_report_record(control->daemon.cluster, RECORD_ACME, buf_span(&bytes));
+	if (r == 0 && cluster)
+		r = cluster_report_record(cluster, RECORD_ACME, buf_span(&bytes));
 	if (r < 0)
 		LOG_ERROR("acme.note", kv_err(r));
 }
@@ -53,16 +62,17 @@ static int gtm_acme_answer(const struct gtm_dns_conf *dns, const struct acme_cha
 }
 
 /* Returns the state unchanged if the challenge could not be added. */
-static enum acme_challenge_state add_dns01_record(struct gtm_control *control,
+static enum acme_challenge_state add_dns01_record(struct acme_dns01 *dns01,
+						  const struct gtm_config *config,
 						  const struct acme_challenge *challenge)
 {
-	const struct gtm_config *config = control->config;
-	int r = control->overlay
-			? 0
-			: overlay_new(config->zones, loop_wall_s(control->loop), &control->overlay);
+	int r = dns01->overlay ? 0
+			       : overlay_new(config->zones, loop_wall_s(dns01->daemon->start.loop),
+					     &dns01->overlay);
 
+	MUST(r < 0 || dns01->overlay->zones == config->zones);
 	if (r == 0)
-		r = gtm_acme_answer(&config->gtm->dns, challenge, control->overlay);
+		r = gtm_acme_answer(&config->gtm->dns, challenge, dns01->overlay);
 	if (r < 0) {
 		LOG_ERROR("acme.unanswered", kv_str("host", challenge->host), kv_err(r));
 		return ACME_REQUESTED;
@@ -83,22 +93,23 @@ static bool is_dns01_request(const struct acme_challenge *challenge)
 	return challenge->kind == ACME_DNS_01 && challenge->state == ACME_REQUESTED;
 }
 
-static void rebuild_acme_overlay(struct gtm_control *control)
+static void rebuild_acme_overlay(struct acme_dns01 *dns01, const struct gtm_config *config)
 {
-	const struct acme_registry *state = &control->acme_state;
+	const struct acme_registry *state = &dns01->registry;
 	struct acme_challenge results[ACME_MAX_CHALLENGES];
 	size_t n = 0;
 
-	overlay_unref(TAKE(control->overlay));
+	overlay_unref(TAKE(dns01->overlay));
 	for (size_t i = 0; i < state->n_challenges && n < ARRAY_LEN(results); i++) {
 		if (!is_dns01_request(&state->challenges[i]))
 			continue;
 		results[n] = state->challenges[i];
-		results[n].state = add_dns01_record(control, &results[n]);
+		results[n].state = add_dns01_record(dns01, config, &results[n]);
 		n += results[n].state != ACME_REQUESTED;
 	}
 	publish_challenge_results(
-		control, &(struct acme_record){ .challenges = results, .n_challenges = n });
+		dns01->daemon->cluster,
+		&(struct acme_record){ .challenges = results, .n_challenges = n });
 }
 
 /* Covers the requested challenges and their regions; 0 if there are none. */
@@ -117,28 +128,51 @@ static uint64_t dns01_requests_hash(const struct acme_registry *state)
 	return hash;
 }
 
-void gtm_challenges_update(struct gtm_control *control)
+bool acme_dns01_update(struct acme_dns01 *dns01, const struct gtm_config *config)
 {
-	uint64_t before = dns01_requests_hash(&control->acme_state);
+	uint64_t before = dns01_requests_hash(&dns01->registry);
 
-	if (!acme_registry_read(&control->acme_state, control->daemon.view) ||
-	    dns01_requests_hash(&control->acme_state) == before)
+	if (!acme_registry_read(&dns01->registry, dns01->daemon->view) ||
+	    dns01_requests_hash(&dns01->registry) == before)
+		return false;
+	rebuild_acme_overlay(dns01, config);
+	return true;
+}
+
+struct overlay *acme_dns01_overlay(struct acme_dns01 *dns01, const struct gtm_config *config)
+{
+	if (dns01->overlay && dns01->overlay->zones != config->zones)
+		rebuild_acme_overlay(dns01, config);
+	if (dns01->overlay)
+		snapshot_ref(&dns01->overlay->snapshot);
+	return dns01->overlay;
+}
+
+bool acme_dns01_awaits_certificate(const struct acme_dns01 *dns01)
+{
+	for (size_t i = 0; i < dns01->registry.n_statuses; i++) {
+		const struct acme_status *status = &dns01->registry.statuses[i];
+
+		if (!status->version && !status->n_failures)
+			return true;
+	}
+	return false;
+}
+
+struct acme_dns01 *acme_dns01_new(const struct daemon *daemon)
+{
+	struct acme_dns01 *dns01 = calloc(1, sizeof(*dns01));
+
+	if (dns01)
+		dns01->daemon = daemon;
+	return dns01;
+}
+
+void acme_dns01_free(struct acme_dns01 *dns01)
+{
+	if (!dns01)
 		return;
-	rebuild_acme_overlay(control);
-	control->table_is_stale = true;
-}
-
-struct overlay *gtm_challenges_overlay(struct gtm_control *control)
-{
-	if (control->overlay && control->overlay->zones != control->config->zones)
-		rebuild_acme_overlay(control);
-	if (control->overlay)
-		snapshot_ref(&control->overlay->snapshot);
-	return control->overlay;
-}
-
-void gtm_challenges_close(struct gtm_control *control)
-{
-	overlay_unref(control->overlay);
-	acme_registry_fini(&control->acme_state);
+	overlay_unref(dns01->overlay);
+	acme_registry_fini(&dns01->registry);
+	free(dns01);
 }

@@ -11,7 +11,7 @@
 #include "cluster/rpc/secret_transfer.h"
 #include "core/base/error.h"
 #include "core/state/state_file.h"
-#include "gtm/control/control_priv.h"
+#include "gtm/control/steering_state_files.h"
 #include "gtm/update/dynamic_journal.h"
 
 enum { MAX_SNAPSHOTS = 4, SNAPSHOT_MAX_BYTES = 1 << 30, SNAPSHOT_ID_BYTES = 8 };
@@ -24,7 +24,7 @@ static struct backup_snapshot {
 static size_t n_displaced;
 
 struct snapshot_call {
-	struct gtm_control *control;
+	const struct daemon *daemon;
 	struct admin_deferred *deferred;
 	char name[SMALL_FILE_PATH_MAX]; /* relative to a joined GTM's state directory */
 	struct buf bytes;
@@ -88,18 +88,18 @@ static void on_records_snapshot(const struct replica_result *result, void *arg)
 	struct snapshot_call *call = arg;
 
 	(void)result;
-	if (call->control->daemon.admin) /* otherwise a binary upgrade has ended the request */
+	if (call->daemon->admin) /* otherwise a binary upgrade has ended the request */
 		admin_complete(call->deferred, reply_with_snapshot, call);
 	buf_fini(&call->bytes);
 	free(call);
 }
 
-static void snapshot_zone(struct admin_request *request, struct gtm_control *control,
+static void snapshot_zone(struct admin_request *request, struct backup_routes *routes,
 			  const char *zone)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	struct replica *replica =
-		replica_find(control->replicas, span_of(wire, zone_name_from_text(zone, wire)));
+		replica_find(routes->replicas, span_of(wire, zone_name_from_text(zone, wire)));
 	struct snapshot_call *call = replica ? malloc(sizeof(*call)) : NULL;
 	struct admin_deferred *deferred = call ? admin_defer(request) : NULL;
 
@@ -109,40 +109,42 @@ static void snapshot_zone(struct admin_request *request, struct gtm_control *con
 			   replica ? "out of memory" : "this GTM has no such dynamic zone");
 		return;
 	}
-	*call = (struct snapshot_call){ control, deferred, "the dynamic records", .r = -EAGAIN };
+	*call = (struct snapshot_call){ routes->daemon, deferred, "the dynamic records",
+					.r = -EAGAIN };
 	buf_init(&call->bytes, SNAPSHOT_MAX_BYTES);
 	replica_dispatch_read(replica, snapshot_dynamic_records,
 			      &(struct replica_caller){ "backup", on_records_snapshot, call });
 }
 
-static bool find_backup_file(const struct gtm_control *control, const char *name, char *ret_path)
+static bool find_backup_file(const struct daemon *daemon, const char *name, char *ret_path)
 {
 	static const char *const names[] = {
 #define X(file) file,
 #include "daemon/feature/backup_files.def"
 #undef X
 	};
-	const char *identity = control->initial->gtm->cluster.conf.identity;
+	const char *identity = daemon->conf.cluster ? daemon->conf.cluster->identity : NULL;
 
 	for (size_t i = 0; name && identity && i < ARRAY_LEN(names); i++) {
 		const char *slash = strchr(names[i], '/');
 
 		if (strcmp(name, names[i]) == 0)
 			return slash ? small_file_path(identity, slash + 1, ret_path) == 0
-				     : gtm_state_path(control, name, ret_path);
+				     : gtm_state_path(daemon, name, ret_path);
 	}
 	return false;
 }
 
-static void serve_backup_snapshot(struct admin_request *request, void *control)
+static void serve_backup_snapshot(struct admin_request *request, void *arg)
 {
+	struct backup_routes *routes = arg;
 	const char *zone = admin_query(request, "zone"), *file = admin_query(request, "file");
 	struct snapshot_call call = { .r = 0 };
 	char path[SMALL_FILE_PATH_MAX];
 
 	if (zone) {
-		snapshot_zone(request, control, zone);
-	} else if (!find_backup_file(control, file, path)) {
+		snapshot_zone(request, routes, zone);
+	} else if (!find_backup_file(routes->daemon, file, path)) {
 		admin_fail(request, 400, "expected a `zone`, or a `file` that backups contain");
 	} else {
 		snprintf(call.name, sizeof(call.name), "%s", file);
@@ -175,10 +177,10 @@ static void serve_backup_data(struct admin_request *request, void *arg)
 	}
 }
 
-int admin_backup_add_routes(struct admin *admin, struct gtm_control *control)
+int admin_backup_add_routes(struct admin *admin, struct backup_routes *routes)
 {
 	int r = admin_route_add(admin, "/backup/snapshot", ADMIN_POST, serve_backup_snapshot,
-				control, "?file=NAME or ?zone=ZONE: takes a snapshot for a backup");
+				routes, "?file=NAME or ?zone=ZONE: takes a snapshot for a backup");
 
 	if (r == 0)
 		r = admin_route_add(admin, "/backup/data", ADMIN_POST, serve_backup_data, NULL,

@@ -4,7 +4,13 @@
  */
 #pragma once
 
-struct admin;
-struct gtm_control;
+#include "daemon/lifecycle/startup_shutdown.h"
+#include "gtm/replica/replica.h"
 
-int admin_backup_add_routes(struct admin *admin, struct gtm_control *control);
+/* Borrowed, like the struct itself, until the replicas are freed. */
+struct backup_routes {
+	const struct daemon *daemon;
+	struct replica_set *replicas;
+};
+
+int admin_backup_add_routes(struct admin *admin, struct backup_routes *routes);

@@ -3,13 +3,12 @@
  * admin_dnssec: the admin routes /dnssec and /dnssec/ds-seen. They list the signed zones with their
  * keys, DS records and signature expiry, and confirm that the parent publishes a DS record.
  */
-#include "gtm/control/control_priv.h"
+#include "gtm/control/admin_dnssec.h"
 
 #include <stdio.h>
 #include <time.h>
 
 #include "core/base/error.h"
-#include "core/base/obj.h"
 #include "core/log/log.h"
 #include "gtm/dnssec/ds_record.h"
 #include "gtm/dnssec/key_roles.h"
@@ -73,10 +72,10 @@ static const char *denial_name(const struct zone_signer *signer)
 	return signer->denial_type == DNS_TYPE_NSEC3 ? "nsec3" : "nsec";
 }
 
-static json_t *signed_zone_json(const struct gtm_control *control, const struct zone *zone,
+static json_t *signed_zone_json(const struct dnssec_routes *routes, const struct zone *zone,
 				int64_t now_s)
 {
-	const struct gtm_zone_conf *conf = &control->config->gtm->dns.zones[zone_index(zone)];
+	const struct gtm_zone_conf *conf = &(*routes->config)->gtm->dns.zones[zone_index(zone)];
 	const struct gtm_signing *signing = gtm_signing_of(zone);
 	const struct dnskeys *keys = &signing->keys.keys;
 	uint32_t spread_s = gtm_keys_policy(&conf->dnssec).key_delay_s;
@@ -93,7 +92,7 @@ static json_t *signed_zone_json(const struct gtm_control *control, const struct 
 		if (key->is_ds_withheld)
 			json_object_set_new(
 				row, "ds_withheld",
-				json_string(delegation_watch_withheld(control->delegations,
+				json_string(delegation_watch_withheld(routes->delegations,
 								      zone_index(zone), key->tag)));
 		json_array_append_new(list, row);
 	}
@@ -103,21 +102,21 @@ static json_t *signed_zone_json(const struct gtm_control *control, const struct 
 			 iso_time_json(zone_signed_until(zone, now_s)), "awaits_ds_of",
 			 awaited && awaited->is_for_parent ? json_integer(awaited->tag)
 							   : json_null(),
-			 "keys", list, "problem", key_sync_explain(control->key_sync, conf->name),
+			 "keys", list, "problem", key_sync_explain(routes->key_sync, conf->name),
 			 "has_other_signer", keys->has_other_signer, "awaits_handover_of",
 			 handed ? json_integer(handed->tag) : json_null());
 }
 
 static void on_dnssec_route(struct admin_request *request, void *arg)
 {
-	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct gtm_config *config = control->config;
+	const struct dnssec_routes *routes = arg;
+	const struct gtm_config *config = *routes->config;
 	json_t *zones = json_array();
 
 	for (size_t i = 0; i < config->gtm->dns.n_zones; i++) {
 		const struct zone *zone = zone_set_at(config->zones, i);
 		if (gtm_signing_of(zone))
-			json_array_append_new(zones, signed_zone_json(control, zone, time(NULL)));
+			json_array_append_new(zones, signed_zone_json(routes, zone, time(NULL)));
 	}
 	CLEANUP(json_drop) json_t *root = json_pack("{s:o}", "signed_zones", zones);
 	admin_reply_json(request, TAKE(root));
@@ -142,8 +141,8 @@ static void fail_ds_seen(struct admin_request *request, const char *directory, i
 
 static void on_ds_seen_route(struct admin_request *request, void *arg)
 {
-	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct zone *served = find_signed_zone(control->config, admin_query(request, "zone"));
+	const struct dnssec_routes *routes = arg;
+	const struct zone *served = find_signed_zone(*routes->config, admin_query(request, "zone"));
 	bool is_handover = admin_query(request, "handover");
 	uint64_t tag;
 
@@ -159,7 +158,7 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 			   "signed zones");
 		return;
 	}
-	const struct gtm_zone_conf *zone = &control->config->gtm->dns.zones[zone_index(served)];
+	const struct gtm_zone_conf *zone = &(*routes->config)->gtm->dns.zones[zone_index(served)];
 	const struct dnskeys *keys = &gtm_signing_of(served)->keys.keys;
 	if (zone->dnssec.policy != GTM_POLICY_FILES &&
 	    (is_handover ? !keys->has_other_signer
@@ -174,7 +173,7 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 	}
 	int r = (is_handover ? gtm_keys_handed_over : gtm_keys_ds_seen)(zone, (uint16_t)tag,
 									time(NULL));
-	key_sync_refresh(control->key_sync, zone->name);
+	key_sync_refresh(routes->key_sync, zone->name);
 	if (r == GTM_DS_NO_KEY)
 		admin_fail(request, 404,
 			   is_handover ? "the GTM has no key with that key tag; `meridianctl "
@@ -194,15 +193,15 @@ static void on_ds_seen_route(struct admin_request *request, void *arg)
 		LOG_INFO("dnssec.ds_seen", kv_str("zone", zone->name), kv_uint("key", tag));
 }
 
-int gtm_dnssec_add_routes(struct admin *admin, struct gtm_control *control)
+int gtm_dnssec_add_routes(struct admin *admin, struct dnssec_routes *routes)
 {
-	int r = admin_route_add(admin, "/dnssec", ADMIN_GET, on_dnssec_route, control,
+	int r = admin_route_add(admin, "/dnssec", ADMIN_GET, on_dnssec_route, routes,
 				"the signed zones, with their keys and DS records");
 
 	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, control,
+		r = admin_route_add(admin, "/dnssec/ds-seen", ADMIN_POST, on_ds_seen_route, routes,
 				    "?zone=NAME&key=TAG[&handover=1]: confirms that the parent "
 				    "zone publishes the DS "
 				    "record of that key, or that the other signer has the key");
-	return err_pass(r < 0 ? r : gtm_dnssec_add_key_routes(admin, control));
+	return err_pass(r < 0 ? r : gtm_dnssec_add_key_routes(admin, routes));
 }

@@ -3,7 +3,8 @@
  * admin_dnssec_keys: the admin routes that change a zone's keys: /dnssec/rollover, /dnssec/import
  * and /dnssec/reset. Each changes this GTM's stored keys, which the other GTMs then pull.
  */
-#include "gtm/control/control_priv.h"
+#include "core/base/error.h"
+#include "gtm/control/admin_dnssec.h"
 
 #include "gtm/dnssec/key_roles.h"
 
@@ -11,7 +12,7 @@ enum { KEY_EDIT_REFUSED = 1 };
 
 struct key_edit {
 	struct admin_request *request;
-	struct gtm_control *control;
+	struct dnssec_routes *routes;
 	struct span name;
 	int64_t now_s;
 	struct buf errors;
@@ -25,11 +26,11 @@ static int refuse_key_edit(const struct key_edit *edit, int status, const char *
 
 static void edit_zone_keys(struct admin_request *request, void *arg, key_store_fn fn)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct gtm_conf *gtm = control->config->gtm;
+	struct dnssec_routes *routes = arg;
+	const struct gtm_conf *gtm = (*routes->config)->gtm;
 	const char *name = admin_query(request, "zone");
 	uint8_t wire[ZONE_MAX_NAME];
-	struct key_edit edit = { request, control,
+	struct key_edit edit = { request, routes,
 				 span_of(wire, name ? zone_name_from_text(name, wire) : 0),
 				 .now_s = time(NULL) };
 
@@ -37,14 +38,14 @@ static void edit_zone_keys(struct admin_request *request, void *arg, key_store_f
 		admin_fail(request, 400, "zone: expected a domain name");
 		return;
 	}
-	const struct zone *zone = zone_set_exact(control->config->zones, edit.name);
+	const struct zone *zone = zone_set_exact((*routes->config)->zones, edit.name);
 	const struct gtm_zone_conf conf = zone && gtm_signing_of(zone)
 						  ? gtm->dns.zones[zone_index(zone)]
 						  : key_store_unsigned_zone(gtm, name);
 	buf_init(&edit.errors, KEY_STORE_MAX_ERROR_BYTES);
 	int r = key_store_edit(&conf, fn, &edit, &edit.errors);
 	if (r == 0)
-		key_sync_refresh(control->key_sync, name);
+		key_sync_refresh(routes->key_sync, name);
 	if (edit.errors.len)
 		edit.errors.len--; /* the final newline */
 	else if (r < 0)
@@ -88,7 +89,7 @@ static int request_rollover(const struct gtm_zone_conf *zone, struct key_set *se
 	if (zone->dnssec.is_shared)
 		return 0;
 	/* Key files cannot record the request, so a standalone GTM must act on it now. */
-	const struct zone *served = zone_set_exact(edit->control->config->zones, edit->name);
+	const struct zone *served = zone_set_exact((*edit->routes->config)->zones, edit->name);
 	set->keys.has_other_signer = gtm_signing_of(served)->keys.keys.has_other_signer;
 	(void)key_roles_assign(&set->keys, edit->now_s, policy.key_delay_s);
 	int r = key_policy_apply(&policy, edit->name, &set->keys, edit->now_s);
@@ -104,7 +105,7 @@ static int reset_lost_keys(const struct gtm_zone_conf *zone, struct key_set *set
 
 	if (require_key_policy(edit, zone))
 		return KEY_EDIT_REFUSED;
-	if (key_set_digest(set) || key_sync_holder(edit->control->key_sync, zone->name))
+	if (key_set_digest(set) || key_sync_holder(edit->routes->key_sync, zone->name))
 		return refuse_key_edit(edit, 409,
 				       "the zone's keys are not lost; to replace them, run "
 				       "`meridianctl dnssec rollover`");
@@ -153,45 +154,45 @@ static int import_zone_keys(const struct gtm_zone_conf *zone, struct key_set *se
 	else if (has_all_keys(&set->keys, &imported.keys))
 		return 0;
 	else if (key_set_digest(set) ? !key_set_is_tentative(set)
-				     : key_sync_holder(edit->control->key_sync, zone->name) != NULL)
+				     : key_sync_holder(edit->routes->key_sync, zone->name) != NULL)
 		return refuse_key_edit(
 			edit, 409,
 			"the zone has other keys; if no DS record points to them, add --replace");
 	return err_pass(key_set_merge(set, &imported));
 }
 
-static void on_key_rollover_route(struct admin_request *request, void *control)
+static void on_key_rollover_route(struct admin_request *request, void *routes)
 {
-	edit_zone_keys(request, control, request_rollover);
+	edit_zone_keys(request, routes, request_rollover);
 }
 
-static void on_key_reset_route(struct admin_request *request, void *control)
+static void on_key_reset_route(struct admin_request *request, void *routes)
 {
-	edit_zone_keys(request, control, reset_lost_keys);
+	edit_zone_keys(request, routes, reset_lost_keys);
 }
 
 /* With `check`, a client learns whether the connection is private before it sends a key. */
-static void on_key_import_route(struct admin_request *request, void *control)
+static void on_key_import_route(struct admin_request *request, void *routes)
 {
 	if (!request->http || !(request->is_public || request->caller.is_at_socket))
 		admin_fail(request, 409,
 			   "private keys must go straight to a GTM; use --admin cluster://GTM or "
 			   "the GTM's admin socket, without --at");
 	else if (!admin_query(request, "check"))
-		edit_zone_keys(request, control, import_zone_keys);
+		edit_zone_keys(request, routes, import_zone_keys);
 }
 
-int gtm_dnssec_add_key_routes(struct admin *admin, struct gtm_control *control)
+int gtm_dnssec_add_key_routes(struct admin *admin, struct dnssec_routes *routes)
 {
 	int r = admin_route_add(admin, "/dnssec/rollover", ADMIN_POST, on_key_rollover_route,
-				control, "?zone=NAME[&zsk=1]: starts a key rollover now");
+				routes, "?zone=NAME[&zsk=1]: starts a key rollover now");
 
 	if (r == 0)
 		r = admin_route_add(admin, "/dnssec/import", ADMIN_POST, on_key_import_route,
-				    control,
+				    routes,
 				    "?zone=NAME[&replace=1]: stores existing keys of a zone");
 	if (r == 0)
-		r = admin_route_add(admin, "/dnssec/reset", ADMIN_POST, on_key_reset_route, control,
+		r = admin_route_add(admin, "/dnssec/reset", ADMIN_POST, on_key_reset_route, routes,
 				    "?zone=NAME: creates keys for a zone whose keys are lost");
 	return err_pass(r);
 }

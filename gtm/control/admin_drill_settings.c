@@ -4,7 +4,7 @@
  * supplies the names, addresses and time limits that a drill file omits. Times are upper bounds
  * without packet loss.
  */
-#include "gtm/control/control_priv.h"
+#include "gtm/control/drill.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -12,7 +12,6 @@
 #include "cluster/conf/gossip_timing_conf.h"
 #include "cluster/model/thresholds.h"
 #include "cluster/records/address_probe_record.h"
-#include "gtm/control/control.h"
 #include "gtm/policy/error_limit.h"
 #include "gtm/policy/recovery_forecast.h"
 #include "gtm/steer/drill_subnets.h"
@@ -104,21 +103,21 @@ static const char *find_service_edge(const struct view *view, const char *region
 	return NULL;
 }
 
-static json_t *drill_regions_json(struct gtm_control *control, size_t index)
+static json_t *drill_regions_json(const struct gtm_drill_setup *setup, size_t index)
 {
-	const struct steer_conf *steer = &control->config->steering.conf;
+	const struct steer_conf *steer = &(*setup->config)->steering.conf;
 	const struct steer_name_conf *name = &steer->names[index];
 	struct prefix subnets[STEER_MAX_REGIONS];
 	char text[PREFIX_TEXT_MAX];
 	json_t *regions = json_array();
 
-	drill_subnets_find(control->data->steer, index, subnets);
+	drill_subnets_find((*setup->data)->steer, index, subnets);
 	for (size_t i = 0; i < name->n_regions; i++) {
 		const uint8_t at = name->regions[i];
 		const char *region = steer->regions[at].name;
 		const struct recovery recovery = recovery_after_failure(
-			control->planner, steer_conf_service(steer, name->service), at,
-			gtm_now(control).now);
+			*setup->planner, steer_conf_service(steer, name->service), at,
+			loop_now(setup->daemon->start.loop));
 		const json_int_t return_after_ms =
 			MIN(steer->rules->health.return_after_ms, recovery.wait_ms);
 
@@ -126,7 +125,7 @@ static json_t *drill_regions_json(struct gtm_control *control, size_t index)
 			regions,
 			json_pack("{s:s, s:s*, s:s*, s:I, s:I, s:I}", "region", region, "subnet",
 				  subnets[at].len ? prefix_text(&subnets[at], text) : NULL, "edge",
-				  find_service_edge(control->daemon.view, region, name->service),
+				  find_service_edge(setup->daemon->view, region, name->service),
 				  "return_after_ms", return_after_ms, "slow_start_ms",
 				  (json_int_t)recovery.slow_start_ms, "flap_penalty_ms",
 				  recovery.wait_ms - return_after_ms));
@@ -153,12 +152,11 @@ static void add_drill_members(json_t *root, const struct view *view)
 	json_object_set_new(root, "member_regions", regions);
 }
 
-void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
+void gtm_drills_serve_settings(struct admin_request *request, const struct gtm_drill_setup *setup)
 {
-	struct gtm_control *control = arg;
-	const struct gtm_config *config = control->config;
+	const struct gtm_config *config = *setup->config;
 	const struct steer_conf *steer = &config->steering.conf;
-	const struct view *view = control->daemon.view;
+	const struct view *view = setup->daemon->view;
 	const char *wanted = admin_query(request, "name");
 	const size_t index = wanted ? steer_conf_name(steer, wanted)
 				    : default_drill_name(steer, admin_query(request, "failback"));
@@ -180,10 +178,10 @@ void on_gtm_drill_settings_route(struct admin_request *request, void *arg)
 	json_t *root =
 		json_pack("{s:s, s:s, s:I, s:b, s:o, s:o, s:o}", "name", name->name, "service",
 			  name->service, "ttl_ms", (json_int_t)name->ttl_s * MS_PER_S, "ipv6",
-			  drill_subnets_is_ipv6_only(control->data->steer, index), "dns",
+			  drill_subnets_is_ipv6_only((*setup->data)->steer, index), "dns",
 			  dns_address_json(&config->gtm->dns, view), "timings",
 			  drill_timings_json(config->gtm, name->service), "regions",
-			  drill_regions_json(control, index));
+			  drill_regions_json(setup, index));
 
 	json_object_set_new(root, "error_return", error_return_json(&steer->rules->errors));
 	if (name->failback == FAILBACK_MANUAL) {

@@ -1,12 +1,10 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * admin_records: the admin routes /records, /zones, and those below it.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "gtm/control/admin_records.h"
+
 #include <stdio.h>
 
 #include "core/admin/route_scopes.h"
-#include "core/base/obj.h"
-#include "gtm/control/control_priv.h"
+#include "core/base/error.h"
 #include "gtm/control/inventory.h"
 #include "gtm/control/record_change_parse.h"
 #include "gtm/zone/rdata_print.h"
@@ -24,7 +22,7 @@ struct record_filter {
 
 /* A request that waits for a replica. */
 struct records_call {
-	struct gtm_control *control;
+	struct record_routes *routes;
 	struct admin_deferred *deferred;
 	const struct replica_result *result;
 	uint8_t zone[ZONE_MAX_NAME], name[ZONE_MAX_NAME];
@@ -38,10 +36,10 @@ struct records_call {
 	char actor[ADMIN_ACTOR_MAX];
 };
 
-static json_t *zone_status_json(const struct gtm_control *control, const struct zone *zone)
+static json_t *zone_status_json(const struct record_routes *routes, const struct zone *zone)
 {
-	const struct replica *replica = replica_find(control->replicas, zone_name(zone));
-	bool is_secondary = control->config->gtm->dns.zones[zone_index(zone)].n_primaries;
+	const struct replica *replica = replica_find(*routes->replicas, zone_name(zone));
+	bool is_secondary = (*routes->config)->gtm->dns.zones[zone_index(zone)].n_primaries;
 	const char *kind = is_secondary ? "secondary" : "static";
 	char name[ZONE_MAX_NAME * 4];
 
@@ -54,12 +52,12 @@ static json_t *zone_status_json(const struct gtm_control *control, const struct 
 
 /* Returns NULL after responding. */
 static const struct zone *find_requested_zone(struct admin_request *request,
-					      const struct gtm_control *control)
+					      const struct record_routes *routes)
 {
 	const char *text = admin_query(request, "zone");
 	uint8_t wire[ZONE_MAX_NAME];
 	const struct span name = span_of(wire, text ? zone_name_from_text(text, wire) : 0);
-	const struct zone *zone = zone_set_exact(control->config->zones, name);
+	const struct zone *zone = zone_set_exact((*routes->config)->zones, name);
 	char error[ERROR_TEXT];
 
 	if (zone)
@@ -72,17 +70,17 @@ static const struct zone *find_requested_zone(struct admin_request *request,
 
 /* Returns NULL after responding. */
 static struct replica *find_requested_replica(struct admin_request *request,
-					      const struct gtm_control *control,
+					      const struct record_routes *routes,
 					      const struct zone *zone)
 {
-	struct replica *replica = replica_find(control->replicas, zone_name(zone));
+	struct replica *replica = replica_find(*routes->replicas, zone_name(zone));
 	char error[ERROR_TEXT];
 
 	if (replica)
 		return replica;
 	snprintf(error, sizeof(error),
 		 "the zone %s accepts no dynamic updates: add `update` to its configuration",
-		 control->config->gtm->dns.zones[zone_index(zone)].name);
+		 (*routes->config)->gtm->dns.zones[zone_index(zone)].name);
 	admin_fail(request, 409, error);
 	return NULL;
 }
@@ -121,7 +119,7 @@ static void write_records_response(struct admin_request *request, void *arg)
 	struct records_call *call = arg;
 	const struct replica_result *result = call->result;
 	const struct span name = span_of(call->zone, call->zone_len);
-	const struct zone *zone = zone_set_exact(call->control->config->zones, name);
+	const struct zone *zone = zone_set_exact((*call->routes->config)->zones, name);
 	const char *warning = result->reason[0] ? result->reason : call->warning;
 	int status = status_of_rcode(result->rcode);
 
@@ -139,8 +137,8 @@ static void write_records_response(struct admin_request *request, void *arg)
 	else
 		admin_reply_json(request,
 				 json_pack("{s:s, s:o?, s:s*}", "gtm",
-					   call->control->initial->gtm->node.name, "zone",
-					   zone ? zone_status_json(call->control, zone) : NULL,
+					   call->routes->daemon->conf.node->name, "zone",
+					   zone ? zone_status_json(call->routes, zone) : NULL,
 					   "warning", warning[0] ? warning : NULL));
 }
 
@@ -149,7 +147,7 @@ static void on_records_call_done(const struct replica_result *result, void *arg)
 	struct records_call *call = arg;
 
 	call->result = result;
-	if (call->control->daemon.admin) /* otherwise a binary upgrade has ended the request */
+	if (call->routes->daemon->admin) /* otherwise a binary upgrade has ended the request */
 		admin_complete(call->deferred, write_records_response, call);
 	json_decref(call->list);
 	buf_fini(&call->audit_target);
@@ -158,7 +156,8 @@ static void on_records_call_done(const struct replica_result *result, void *arg)
 
 /* Returns NULL after responding. */
 static struct records_call *defer_records_call(struct admin_request *request,
-					       struct gtm_control *control, const struct zone *zone)
+					       struct record_routes *routes,
+					       const struct zone *zone)
 {
 	struct records_call *call = calloc(1, sizeof(*call));
 
@@ -169,7 +168,7 @@ static struct records_call *defer_records_call(struct admin_request *request,
 		admin_reply_json(request, NULL);
 		return NULL;
 	}
-	call->control = control;
+	call->routes = routes;
 	call->zone_len = zone_name(zone).len;
 	memcpy(call->zone, zone_name(zone).at, call->zone_len);
 	buf_init(&call->audit_target, AUDIT_TARGET_BYTES);
@@ -346,9 +345,9 @@ static const char *parse_record_filter(const struct admin_request *request, cons
 
 /* Returns NULL after responding. */
 static const struct zone *find_readable_zone(struct admin_request *request,
-					     const struct gtm_control *control)
+					     const struct record_routes *routes)
 {
-	const struct zone *zone = find_requested_zone(request, control);
+	const struct zone *zone = find_requested_zone(request, routes);
 
 	if (!zone || !(scopes_have(request->caller.scopes, SCOPES_THAT_READ) ||
 		       require_zone_scope(request, zone)))
@@ -359,22 +358,22 @@ static const struct zone *find_readable_zone(struct admin_request *request,
 	return NULL;
 }
 
-static void list_requested_records(struct admin_request *request, struct gtm_control *control)
+static void list_requested_records(struct admin_request *request, struct record_routes *routes)
 {
-	const struct zone *zone = find_readable_zone(request, control);
+	const struct zone *zone = find_readable_zone(request, routes);
 	struct record_filter filter = { 0 };
 	uint8_t name[ZONE_MAX_NAME];
 
 	if (!zone)
 		return;
 	const char *error = parse_record_filter(request, zone, name, &filter);
-	struct replica *replica = replica_find(control->replicas, zone_name(zone));
+	struct replica *replica = replica_find(*routes->replicas, zone_name(zone));
 	if (error) {
 		admin_fail(request, 400, error);
 	} else if (!replica) {
 		admin_reply_json(request, record_list_json(zone, NULL, &filter));
 	} else {
-		struct records_call *call = defer_records_call(request, control, zone);
+		struct records_call *call = defer_records_call(request, routes, zone);
 
 		if (!call)
 			return;
@@ -433,15 +432,15 @@ static void describe_body_for_audit(struct records_call *call, json_t *fields)
 }
 
 /* A parent's records at or below a child's apex, such as NS and DS, affect the child too. */
-static const struct zone *closest_zone_of(const struct gtm_control *control, const json_t *fields)
+static const struct zone *closest_zone_of(const struct record_routes *routes, const json_t *fields)
 {
 	uint8_t wire[ZONE_MAX_NAME];
 	size_t len = zone_name_from_text(json_string_value(json_object_get(fields, "name")), wire);
 
-	return zone_set_find(control->config->zones, span_of(wire, len));
+	return zone_set_find((*routes->config)->zones, span_of(wire, len));
 }
 
-static void change_requested_records(struct admin_request *request, struct gtm_control *control)
+static void change_requested_records(struct admin_request *request, struct record_routes *routes)
 {
 	CLEANUP(json_drop) json_t *fields = read_change_fields(request);
 	struct record_change change = { 0 };
@@ -451,15 +450,15 @@ static void change_requested_records(struct admin_request *request, struct gtm_c
 	if (!fields)
 		return;
 	buf_init(&change.message, SIZE_MAX);
-	int r = record_change_parse(fields, request->method == ADMIN_DELETE, control->config->zones,
-				    &change);
+	int r = record_change_parse(fields, request->method == ADMIN_DELETE,
+				    (*routes->config)->zones, &change);
 	if (r != 0)
 		admin_fail(request, r < 0 ? 500 : 400, r < 0 ? err_text(r) : change.error);
 	else if (require_zone_scope(request, change.zone) &&
-		 require_zone_scope(request, closest_zone_of(control, fields)))
-		replica = find_requested_replica(request, control, change.zone);
+		 require_zone_scope(request, closest_zone_of(routes, fields)))
+		replica = find_requested_replica(request, routes, change.zone);
 	if (replica)
-		call = defer_records_call(request, control, change.zone);
+		call = defer_records_call(request, routes, change.zone);
 	if (call) {
 		const struct replica_caller caller = records_caller(call);
 
@@ -471,62 +470,64 @@ static void change_requested_records(struct admin_request *request, struct gtm_c
 	buf_fini(&change.message);
 }
 
-static void on_records_route(struct admin_request *request, void *control)
+static void on_records_route(struct admin_request *request, void *routes)
 {
 	if (request->method == ADMIN_GET)
-		list_requested_records(request, control);
+		list_requested_records(request, routes);
 	else
-		change_requested_records(request, control);
+		change_requested_records(request, routes);
 }
 
 /* ---- /zones ---- */
 
 static void on_zones_route(struct admin_request *request, void *arg)
 {
-	const struct gtm_control *control = arg;
+	const struct record_routes *routes = arg;
 	const struct zone *only = NULL;
 
-	zone_changes_flush(control->changes); /* a transfer that is listed as done must be served */
-	const struct zone_set *zones = control->config->zones;
-	if (admin_query(request, "zone") && !(only = find_requested_zone(request, control)))
+	zone_changes_flush(routes->changes); /* a transfer that is listed as done must be served */
+	const struct zone_set *zones = (*routes->config)->zones;
+	if (admin_query(request, "zone") && !(only = find_requested_zone(request, routes)))
 		return;
 	json_t *list = json_array();
 	for (size_t i = 0; i < zone_set_n_zones(zones); i++) {
 		if (!only || only == zone_set_at(zones, i))
 			json_array_append_new(list,
-					      zone_status_json(control, zone_set_at(zones, i)));
+					      zone_status_json(routes, zone_set_at(zones, i)));
 	}
 	if (only) /* for all zones, it could exceed the size of a relayed response */
 		json_object_set_new(json_array_get(list, 0), "secondary",
-				    zone_refresh_to_json(control->secondary, zone_name(only)));
+				    zone_refresh_to_json(routes->secondary, zone_name(only)));
 	admin_reply_json(request,
-			 json_pack("{s:s, s:o, s:o}", "gtm", control->initial->gtm->node.name,
+			 json_pack("{s:s, s:o, s:o}", "gtm", routes->daemon->conf.node->name,
 				   "zones", list, "problems",
-				   replica_set_problems(control->replicas, only, SIZE_MAX)));
+				   replica_set_problems(*routes->replicas, only, SIZE_MAX)));
 }
 
-static void on_inventory_route(struct admin_request *request, void *control)
+static void on_inventory_route(struct admin_request *request, void *arg)
 {
-	const struct zone *zone = find_readable_zone(request, control);
+	const struct record_routes *routes = arg;
+	const struct zone *zone = find_readable_zone(request, routes);
 
 	if (zone)
-		inventory_respond(request, control, zone);
+		inventory_respond(request, *routes->config, gtm_targets_served(routes->targets),
+				  routes->daemon->view, zone);
 }
 
 static void on_zone_check_route(struct admin_request *request, void *arg)
 {
-	const struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct zone *zone = find_readable_zone(request, control);
+	const struct record_routes *routes = arg;
+	const struct zone *zone = find_readable_zone(request, routes);
 
 	if (zone)
-		delegation_watch_respond(control->delegations, request, zone_index(zone));
+		delegation_watch_respond(routes->delegations, request, zone_index(zone));
 }
 
-static void on_promote_route(struct admin_request *request, void *control)
+static void on_promote_route(struct admin_request *request, void *routes)
 {
-	const struct zone *zone = find_requested_zone(request, control);
-	struct replica *replica = zone ? find_requested_replica(request, control, zone) : NULL;
-	struct records_call *call = replica ? defer_records_call(request, control, zone) : NULL;
+	const struct zone *zone = find_requested_zone(request, routes);
+	struct replica *replica = zone ? find_requested_replica(request, routes, zone) : NULL;
+	struct records_call *call = replica ? defer_records_call(request, routes, zone) : NULL;
 
 	if (!call)
 		return;
@@ -537,48 +538,48 @@ static void on_promote_route(struct admin_request *request, void *control)
 /* A transfer may outlast the request, so the client polls /zones. */
 static void on_retransfer_route(struct admin_request *request, void *arg)
 {
-	const struct gtm_control *control = arg;
-	const struct zone *zone = find_requested_zone(request, control);
+	const struct record_routes *routes = arg;
+	const struct zone *zone = find_requested_zone(request, routes);
 	char error[ERROR_TEXT];
 
 	if (!zone)
 		return;
-	if (zone_refresh_force(control->secondary, zone_name(zone))) {
+	if (zone_refresh_force(routes->secondary, zone_name(zone))) {
 		on_zones_route(request, arg);
 		return;
 	}
 	snprintf(error, sizeof(error),
 		 "%s is not a secondary zone, because it has no `primaries`: reload to read its "
 		 "file",
-		 control->config->gtm->dns.zones[zone_index(zone)].name);
+		 (*routes->config)->gtm->dns.zones[zone_index(zone)].name);
 	admin_fail(request, 409, error);
 }
 
-int gtm_records_add_routes(struct admin *admin, struct gtm_control *control)
+int gtm_records_add_routes(struct admin *admin, struct record_routes *routes)
 {
 	int r = admin_route_add(
-		admin, "/records", ADMIN_GET | ADMIN_POST | ADMIN_DELETE, on_records_route, control,
+		admin, "/records", ADMIN_GET | ADMIN_POST | ADMIN_DELETE, on_records_route, routes,
 		"?zone=ZONE[&name=&type=&dynamic=true]: a zone's records; POST adds "
 		"and DELETE removes ?name=&type=&data=[&ttl=&replace=true]");
 
 	if (r == 0)
 		r = admin_route_add(
-			admin, "/zones", ADMIN_GET, on_zones_route, control,
+			admin, "/zones", ADMIN_GET, on_zones_route, routes,
 			"the zones, their serials and the replication of dynamic updates");
 	if (r == 0)
 		r = admin_route_add(
-			admin, "/zones/check", ADMIN_GET, on_zone_check_route, control,
+			admin, "/zones/check", ADMIN_GET, on_zone_check_route, routes,
 			"?zone=ZONE[&after=]: checks the zone's delegation and name servers");
 	if (r == 0)
 		r = admin_route_add(admin, "/zones/inventory", ADMIN_GET, on_inventory_route,
-				    control,
+				    routes,
 				    "?zone=ZONE[&from=NAME]: the names and types for zone compare");
 	if (r == 0)
-		r = admin_route_add(admin, "/zones/promote", ADMIN_POST, on_promote_route, control,
+		r = admin_route_add(admin, "/zones/promote", ADMIN_POST, on_promote_route, routes,
 				    "?zone=ZONE: makes this GTM the primary for dynamic updates");
 	if (r == 0)
 		r = admin_route_add(admin, "/zones/retransfer", ADMIN_POST, on_retransfer_route,
-				    control,
+				    routes,
 				    "?zone=ZONE: starts a full transfer of a secondary zone");
 	if (r < 0)
 		return err_pass(r);

@@ -13,7 +13,6 @@
 #include "core/tls/skipped_certs.h"
 #include "daemon/dashboard/overview_json.h"
 #include "gtm/control/address_health_status.h"
-#include "gtm/control/admin_backup.h"
 #include "gtm/control/admin_failback.h"
 #include "gtm/control/primary_report.h"
 #include "gtm/resolve/target_local_zones.h"
@@ -57,7 +56,7 @@ static void on_gtm_status_route(struct admin_request *request, void *arg)
 	json_object_set_new(root, "catching_up", json_boolean(control->is_catching_up));
 	json_object_set_new(root, "probes", gtm_probes_json(control));
 	json_object_set_new(root, "addresses", gtm_addresses_json(control));
-	json_object_set_new(root, "targets", gtm_targets_json(control));
+	json_object_set_new(root, "targets", gtm_targets_json(control->targets));
 	json_object_set_new(root, "drill_fault", fault_injector_to_json(control->daemon.faults));
 	json_object_set_new(root, "warnings",
 			    steer_warnings(&control->config->steering.conf, control->daemon.view));
@@ -137,7 +136,7 @@ static void on_explain_route(struct admin_request *request, void *arg)
 		admin_fail(request, 500, "out of memory");
 		return;
 	}
-	primary_report_explain(control, root);
+	primary_report_explain(control->planner, control->daemon.view, root);
 	if (is_alias)
 		json_object_set_new(root, "alias", json_string(name));
 	json_object_set_new(root, "client", json_string(client_text ? client_text : resolver));
@@ -202,15 +201,15 @@ int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control)
 				    "?edge=NAME&region=NAME: the services of which DNS has moved "
 				    "clients away from this edge");
 	if (r == 0)
-		r = gtm_dnssec_add_routes(admin, control);
+		r = gtm_dnssec_add_routes(admin, &control->dnssec_routes);
 	if (r == 0)
 		r = gtm_override_add_route(admin, control);
 	if (r == 0)
 		r = admin_failback_add_route(admin, control);
 	if (r == 0)
-		r = gtm_records_add_routes(admin, control);
+		r = gtm_records_add_routes(admin, &control->record_routes);
 	if (r == 0)
-		r = admin_backup_add_routes(admin, control);
+		r = admin_backup_add_routes(admin, &control->backup_routes);
 	if (r < 0)
 		return err_pass(r);
 	admin_route_share(admin, "/status", 0);

@@ -8,7 +8,8 @@
 #include "core/base/error.h"
 #include "core/log/log.h"
 #include "core/state/state_file.h"
-#include "gtm/control/control_priv.h"
+#include "gtm/conf/compiled.h"
+#include "gtm/control/steering_state_files.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/resolve/target_refresh_cache.h"
 #include "gtm/steer/alias_answers.h"
@@ -19,6 +20,8 @@
 enum { CPU_SHARE_DIVISOR = 10 }; /* of the time that applying changes at once may take */
 
 struct gtm_targets {
+	struct gtm_targets_setup setup;
+	struct loop *loop;
 	struct target_cache *cache; /* owned */
 	struct target_set *set;     /* a reference; NULL: none */
 	/* What `set` was built from. Each configuration has zone sets of its own. */
@@ -188,15 +191,15 @@ static void want_all_targets(struct target_collector *collector, const struct gt
 	want_endpoint_targets(collector, &config->steering.conf);
 }
 
-int gtm_targets_preview(const struct gtm_control *control, const struct gtm_config *config,
+int gtm_targets_preview(const struct gtm_targets *targets, const struct gtm_config *config,
 			const struct zone_set *zones, struct target_set **ret_set)
 {
-	return err_pass(gtm_targets_list(control->targets->cache, config, zones, ret_set));
+	return err_pass(gtm_targets_list(targets->cache, config, zones, ret_set));
 }
 
-void gtm_targets_merge(struct gtm_control *control, const struct target_cache *from)
+void gtm_targets_merge(struct gtm_targets *targets, const struct target_cache *from)
 {
-	target_cache_merge(control->targets->cache, from);
+	target_cache_merge(targets->cache, from);
 }
 
 int gtm_targets_list(struct target_cache *cache, const struct gtm_config *config,
@@ -209,17 +212,16 @@ int gtm_targets_list(struct target_cache *cache, const struct gtm_config *config
 	return err_pass(collector.r);
 }
 
-static void schedule_target_upkeep(struct gtm_control *control)
+static void schedule_target_upkeep(struct gtm_targets *targets)
 {
-	struct loop_timer *timer = &control->targets->upkeep;
+	struct loop_timer *timer = &targets->upkeep;
 
-	loop_timer_set(timer, mono_min(timer->at, mono_add_ms(loop_now(control->loop), MS_PER_S)));
+	loop_timer_set(timer, mono_min(timer->at, mono_add_ms(loop_now(targets->loop), MS_PER_S)));
 }
 
-struct target_set *gtm_targets_current(struct gtm_control *control)
+struct target_set *gtm_targets_served(struct gtm_targets *targets)
 {
-	struct gtm_targets *targets = control->targets;
-	const struct gtm_config *config = control->config;
+	const struct gtm_config *config = *targets->setup.config;
 	struct target_collector collector = { .cache = targets->cache, .zones = config->zones };
 	uint64_t revision = target_cache_count(targets->cache).revision;
 	const struct gtm_dns_conf *dns = &config->gtm->dns;
@@ -243,23 +245,22 @@ struct target_set *gtm_targets_current(struct gtm_control *control)
 	targets->zones = zone_set_of(snapshot_ref(zone_set_snapshot(config->zones)));
 	targets->revision = revision;
 	if ((uintptr_t)targets->set != before)
-		loop_defer_soon(control->loop, &targets->change_task);
+		loop_defer_soon(targets->loop, &targets->change_task);
 	if (targets->set)
-		schedule_target_upkeep(control);
+		schedule_target_upkeep(targets);
 	return targets->set;
 }
 
 static void on_targets_changed(void *arg)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct gtm_targets *targets = arg;
 	mono_t began = mono_read();
 
-	control->targets->has_served |= control->daemon.phase == DAEMON_SERVING;
-	gtm_targets_current(control);
-	loop_undefer(control->loop, &control->targets->change_task);
-	control->table_is_stale |= control->targets->aliases_are_stale;
-	gtm_steer(control);
-	control->targets->rests_until =
+	targets->has_served |= targets->setup.daemon->phase == DAEMON_SERVING;
+	gtm_targets_served(targets);
+	loop_undefer(targets->loop, &targets->change_task);
+	targets->setup.on_change(targets->aliases_are_stale, targets->setup.arg);
+	targets->rests_until =
 		mono_add_ms(began, CPU_SHARE_DIVISOR * mono_diff_ms(mono_read(), began));
 }
 
@@ -267,39 +268,38 @@ static void on_targets_changed(void *arg)
  * second picks up. */
 static void on_target_resolved(void *arg)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct gtm_targets *targets = arg;
 
-	if (!mono_before(loop_now(control->loop), control->targets->rests_until))
-		on_targets_changed(control);
+	if (!mono_before(loop_now(targets->loop), targets->rests_until))
+		on_targets_changed(targets);
 }
 
 /* ---- ALIAS answers ---- */
 
-static bool alias_signatures_are_due(const struct gtm_control *control)
+static bool alias_signatures_are_due(const struct gtm_targets *targets)
 {
-	const struct alias_table_facts facts = alias_table_describe(control->targets->aliases);
-	int64_t now_s = loop_wall_s(control->loop);
+	const struct alias_table_facts facts = alias_table_describe(targets->aliases);
+	int64_t now_s = loop_wall_s(targets->loop);
 
 	return now_s >= facts.renew_s || now_s < facts.signed_s;
 }
 
-int gtm_targets_aliases(struct gtm_control *control, const struct steer_table *steer,
-			struct alias_table **ret_aliases)
+int gtm_targets_aliases(struct gtm_targets *targets, const struct steer_table *steer,
+			const struct target_set *steered, struct alias_table **ret_aliases)
 {
-	struct gtm_targets *targets = control->targets;
 	const struct alias_source source = {
-		.zones = control->config->zones,
-		.targets = gtm_targets_current(control),
+		.zones = (*targets->setup.config)->zones,
+		.targets = gtm_targets_served(targets),
 		.steer = steer,
 		.signer_of = gtm_signer_of,
 		.before = targets->aliases,
-		.now_s = loop_wall_s(control->loop),
+		.now_s = loop_wall_s(targets->loop),
 	};
 	struct alias_table *table;
 
 	if (targets->zones != source.zones) /* the old set may name the wrong steered names */
 		return err_new(-ENOMEM);
-	if (targets->aliases_are_stale || alias_signatures_are_due(control) ||
+	if (targets->aliases_are_stale || alias_signatures_are_due(targets) ||
 	    alias_table_describe(targets->aliases).follows_steering) {
 		int r = alias_table_new(&source, &table);
 		if (r < 0)
@@ -307,8 +307,7 @@ int gtm_targets_aliases(struct gtm_control *control, const struct steer_table *s
 		alias_table_unref(targets->aliases);
 		targets->aliases = table;
 		/* After a change of a zone, the next steering step may find other trees. */
-		targets->aliases_are_stale =
-			planner_decision(control->planner)->targets != source.targets;
+		targets->aliases_are_stale = steered != source.targets;
 		targets->n_signed += alias_table_describe(table).n_signed;
 	}
 	*ret_aliases = alias_table_ref(targets->aliases);
@@ -342,16 +341,14 @@ static void targets_write_free(struct state_write *write)
 	free(entry);
 }
 
-void gtm_targets_save(struct gtm_control *control)
+void gtm_targets_save(struct gtm_targets *targets)
 {
-	struct gtm_targets *targets = control->targets;
-
 	if (!targets || !targets->has_served)
 		return;
 	uint64_t revision = target_cache_count(targets->cache).revision;
 	struct targets_write *entry =
 		revision != targets->revision_saved ? calloc(1, sizeof(*entry)) : NULL;
-	if (!entry || !gtm_state_path(control, TARGETS_FILE, entry->write.path)) {
+	if (!entry || !gtm_state_path(targets->setup.daemon, TARGETS_FILE, entry->write.path)) {
 		free(entry);
 		return;
 	}
@@ -362,17 +359,17 @@ void gtm_targets_save(struct gtm_control *control)
 	state_file_submit(&entry->write);
 }
 
-static void load_saved_targets(struct gtm_control *control)
+static void load_saved_targets(struct gtm_targets *targets)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf file;
 
 	buf_init(&file, TARGET_FILE_MAX_BYTES);
-	int r = gtm_state_path(control, TARGETS_FILE, path)
+	int r = gtm_state_path(targets->setup.daemon, TARGETS_FILE, path)
 			? state_file_load(&state_json, path, &file)
 			: -ENOENT;
 	if (r == 0)
-		r = target_cache_load(control->targets->cache, buf_span(&file));
+		r = target_cache_load(targets->cache, buf_span(&file));
 	if (r < 0 && r != -ENOENT && r != -FORMAT_ENEWER)
 		LOG_WARN("target.unread", kv_str("file", path), kv_err(r),
 			 kv_str("msg",
@@ -384,42 +381,40 @@ static void load_saved_targets(struct gtm_control *control)
 
 static void on_target_upkeep(void *arg)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct gtm_targets *targets = arg;
 
-	control->targets->has_served |= control->daemon.phase == DAEMON_SERVING;
-	gtm_targets_save(control);
-	if (alias_signatures_are_due(control)) {
-		control->table_is_stale = true;
-		gtm_steer(control);
-	}
-	if (control->targets->set)
-		schedule_target_upkeep(control);
+	targets->has_served |= targets->setup.daemon->phase == DAEMON_SERVING;
+	gtm_targets_save(targets);
+	if (alias_signatures_are_due(targets))
+		targets->setup.on_change(true, targets->setup.arg);
+	if (targets->set)
+		schedule_target_upkeep(targets);
 }
 
-int gtm_targets_open(struct gtm_control *control)
+int gtm_targets_open(const struct gtm_targets_setup *setup, struct gtm_targets **ret_targets)
 {
-	struct gtm_targets *targets = control->targets = calloc(1, sizeof(*targets));
+	struct gtm_targets *targets = calloc(1, sizeof(*targets));
 
 	if (!targets)
 		return err_new(-ENOMEM);
-	targets->change_task = (struct loop_task){ .fn = on_targets_changed, .arg = control };
-	loop_timer_init(&targets->upkeep, control->loop, on_target_upkeep, control);
-	int r = target_cache_new(control->loop, on_target_resolved, control, &targets->cache);
+	*targets = (struct gtm_targets){ *setup, .loop = setup->daemon->start.loop };
+	targets->change_task = (struct loop_task){ .fn = on_targets_changed, .arg = targets };
+	loop_timer_init(&targets->upkeep, targets->loop, on_target_upkeep, targets);
+	int r = target_cache_new(targets->loop, on_target_resolved, targets, &targets->cache);
 	if (r < 0) {
-		free(TAKE(control->targets));
+		free(targets);
 		return err_pass(r);
 	}
-	load_saved_targets(control);
+	load_saved_targets(targets);
+	*ret_targets = targets;
 	return 0;
 }
 
-void gtm_targets_close(struct gtm_control *control)
+void gtm_targets_close(struct gtm_targets *targets)
 {
-	struct gtm_targets *targets = TAKE(control->targets);
-
 	if (!targets)
 		return;
-	loop_undefer(control->loop, &targets->change_task);
+	loop_undefer(targets->loop, &targets->change_task);
 	loop_timer_stop(&targets->upkeep);
 	alias_table_unref(targets->aliases);
 	target_set_unref(targets->set);
@@ -431,12 +426,12 @@ void gtm_targets_close(struct gtm_control *control)
 
 /* ---- /status and /metrics ---- */
 
-json_t *gtm_targets_json(const struct gtm_control *control)
+json_t *gtm_targets_json(const struct gtm_targets *targets)
 {
 	json_t *list = json_array();
 	char name[4 * ZONE_MAX_NAME];
 
-	for (const struct target *target = target_set_first(control->targets->set); target;
+	for (const struct target *target = target_set_first(targets->set); target;
 	     target = target_set_next(target))
 		json_array_append_new(
 			list,
@@ -456,9 +451,8 @@ static const struct metric_def target_metric_defs[] = {
 };
 /* clang-format on */
 
-void gtm_targets_write_metrics(const struct gtm_control *control, struct metric_scrape *sheet)
+void gtm_targets_write_metrics(const struct gtm_targets *targets, struct metric_scrape *sheet)
 {
-	const struct gtm_targets *targets = control->targets;
 	const struct target_cache_counts counts = target_cache_count(targets->cache);
 	const struct metric_def *defs = target_metric_defs;
 

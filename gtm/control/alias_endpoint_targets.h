@@ -9,33 +9,43 @@
 #include "gtm/resolve/target_snapshot.h"
 
 struct alias_table;
+struct daemon;
 struct gtm_config;
-struct gtm_control;
+struct gtm_targets;
 struct zone_set;
 struct metric_scrape;
 struct steer_table;
 struct target_cache;
 
+struct gtm_targets_setup {
+	const struct daemon *daemon;
+	struct gtm_config *const *config; /* the program's variable */
+	/* Steers with the new targets. `aliases_are_stale`: gtm_targets_aliases() is due. */
+	void (*on_change)(bool aliases_are_stale, void *arg);
+	void *arg;
+};
+
 /* Loads targets.json. Call it before the first table is published. Errors: -ENOMEM. */
-int gtm_targets_open(struct gtm_control *control);
+int gtm_targets_open(const struct gtm_targets_setup *setup, struct gtm_targets **ret_targets);
 /* Writes targets.json, if it has changed. */
-void gtm_targets_save(struct gtm_control *control);
-void gtm_targets_close(struct gtm_control *control);
+void gtm_targets_save(struct gtm_targets *targets);
+void gtm_targets_close(struct gtm_targets *targets);
 
 /* The targets of the current configuration and zones. Borrowed; NULL: none. The pointer changes
- * only with the content, and gtm_steer() runs soon after each change. */
-struct target_set *gtm_targets_current(struct gtm_control *control);
+ * only with the content, and on_change() runs soon after each change. */
+struct target_set *gtm_targets_served(struct gtm_targets *targets);
 /* The targets of any configuration, from answers that are already known. The caller releases the
  * set, also after -ENOMEM. */
-int gtm_targets_preview(const struct gtm_control *control, const struct gtm_config *config,
+int gtm_targets_preview(const struct gtm_targets *targets, const struct gtm_config *config,
 			const struct zone_set *zones, struct target_set **ret_set);
 /* The same with the answers in `cache`, on that cache's thread. */
 int gtm_targets_list(struct target_cache *cache, const struct gtm_config *config,
 		     const struct zone_set *zones, struct target_set **ret_set);
-void gtm_targets_merge(struct gtm_control *control, const struct target_cache *from);
-/* The answers for the current zones and `steer`: a reference, or NULL. Errors: -ENOMEM, -EIO. */
-int gtm_targets_aliases(struct gtm_control *control, const struct steer_table *steer,
-			struct alias_table **ret_aliases);
+void gtm_targets_merge(struct gtm_targets *targets, const struct target_cache *from);
+/* The answers for the current zones and `steer`, which was decided with the targets `steered`: a
+ * reference, or NULL. Errors: -ENOMEM, -EIO. */
+int gtm_targets_aliases(struct gtm_targets *targets, const struct steer_table *steer,
+			const struct target_set *steered, struct alias_table **ret_aliases);
 
-json_t *gtm_targets_json(const struct gtm_control *control); /* owned by the caller */
-void gtm_targets_write_metrics(const struct gtm_control *control, struct metric_scrape *sheet);
+json_t *gtm_targets_json(const struct gtm_targets *targets); /* owned by the caller */
+void gtm_targets_write_metrics(const struct gtm_targets *targets, struct metric_scrape *sheet);

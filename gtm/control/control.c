@@ -8,6 +8,7 @@
 
 #include "cluster/records/origin_drain_record.h"
 #include "gtm/control/readiness.h"
+#include "gtm/control/socket_bind.h"
 #include "gtm/control/target_prefetch.h"
 
 enum { COOKIE_ROTATION_MS = 24 * 3600 * 1000, EDGES_JOIN_MS = 5000 };
@@ -51,19 +52,32 @@ static struct daemon *gtm_create(const struct program_start *start)
 	return &control->daemon;
 }
 
-static int gtm_init(void *arg)
+static void steer_new_targets(bool aliases_are_stale, void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
+	control->table_is_stale |= aliases_are_stale;
+	gtm_steer(control);
+}
+
+static int gtm_init(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	const struct gtm_targets_setup targets = { &control->daemon, &control->config,
+						   steer_new_targets, control };
+
 	control->moves = moves_new(loop_now(control->loop));
-	int r = control->moves ? gtm_xdp_open(control) : err_new(-ENOMEM);
+	control->dns01 = acme_dns01_new(&control->daemon);
+	int r = control->moves && control->dns01
+			? gtm_xdp_open(&control->daemon, &control->config, &control->xdp)
+			: err_new(-ENOMEM);
 
 	if (r == 0)
 		r = gtm_config_write_keys(control->config, &control->is_stopping);
 	if (r == 0)
 		r = gtm_config_start(control->config);
 	if (r == 0)
-		r = gtm_targets_open(control);
+		r = gtm_targets_open(&targets, &control->targets);
 	if (r == 0)
 		r = gtm_replace_planner(control);
 	if (r == 0)
@@ -87,15 +101,15 @@ static int gtm_listen(void *arg, size_t n_workers)
 		.data = control->data,
 		.askers = control->daemon.conf.cluster ? &control->askers : NULL, /* for edges */
 	};
-	int r = gtm_bind_handover(control, "dns-clients", "tcp", &setup.handover_fd);
+	int r = gtm_bind_handover(&control->daemon, "dns-clients", "tcp", &setup.handover_fd);
 
 	for (size_t i = 0; r == 0 && i < n_workers; i++)
 		r = gtm_worker_new(&control->daemon, &setup);
 	if (r == 0)
-		r = gtm_bind_sockets(control, control->config, &sockets);
+		r = gtm_bind_sockets(&control->daemon, control->config, &sockets);
 	if (r == 0)
 		r = gtm_xdp_attach(control->xdp);
-	return err_pass(r < 0 ? r : gtm_assign_sockets(control, sockets));
+	return err_pass(r < 0 ? r : gtm_assign_sockets(&control->daemon, control->config, sockets));
 }
 
 static int gtm_add_routes(void *arg)
@@ -110,13 +124,45 @@ static int gtm_add_routes(void *arg)
 		.is_provisional = &control->is_provisional,
 		.stopping = &control->is_stopping,
 	};
+	const struct gtm_drill_setup drill = { &control->daemon, control->xdp, &control->config,
+					       &control->data, &control->planner };
 	int r = gtm_admin_add_routes(control->daemon.admin, control);
 
 	if (r == 0)
 		r = key_sync_new(&keys, &control->key_sync);
 	if (r == 0)
-		r = gtm_drills_open(control);
-	return err_pass(r < 0 ? r : readiness_open(control));
+		r = gtm_drills_open(&drill, &control->drill);
+	if (r < 0)
+		return err_pass(r);
+	control->dnssec_routes =
+		(struct dnssec_routes){ &control->config, control->key_sync, control->delegations };
+	control->record_routes =
+		(struct record_routes){ &control->daemon,     control->changes, control->secondary,
+					control->delegations, control->targets, &control->config,
+					&control->replicas };
+	control->backup_routes = (struct backup_routes){ &control->daemon, control->replicas };
+	const struct readiness_setup readiness = { &control->daemon, control->replicas,
+						   gtm_drills_registry(control->drill),
+						   &control->config, &control->planner };
+	return err_pass(readiness_open(&readiness, &control->readiness));
+}
+
+/* In a binary upgrade, resolves the targets that were not saved. */
+static int gtm_prepare(void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	CLEANUP(target_prefetch_fini)
+	struct target_prefetch prefetch = { .known = target_set_ref(
+						    gtm_targets_served(control->targets)) };
+
+	if (!control->daemon.predecessor || !prefetch.known)
+		return 0;
+	int r = target_prefetch_run(&prefetch, control->config, control->config->zones, NULL);
+	if (r < 0)
+		return err_pass(r);
+	gtm_targets_merge(control->targets, prefetch.cache);
+	steer_new_targets(true, control);
+	return 0;
 }
 
 /* The GTMs share their DNS cookie secrets, so each accepts the cookies of the others. */
@@ -224,7 +270,9 @@ static void gtm_upgrade_begins(void *arg)
 
 static void gtm_upgrade_complete(void *arg)
 {
-	readiness_close(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND));
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	readiness_close(TAKE(control->readiness));
 	LOG_INFO("gtm.succeeded");
 }
 
@@ -235,9 +283,9 @@ static void gtm_stop(void *arg)
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
 	control->is_stopping = true;
-	readiness_close(control);
+	readiness_close(TAKE(control->readiness));
 	thread_pool_free(control->background);
-	gtm_targets_save(control);
+	gtm_targets_save(control->targets);
 	gtm_state_save_all(control);
 	notifier_free(control->notifier);
 }
@@ -248,10 +296,11 @@ static void gtm_fini(void *arg)
 
 	gtm_xdp_close(TAKE(control->xdp));
 	buf_fini(&control->refused_included);
-	gtm_targets_close(control);
+	gtm_targets_close(TAKE(control->targets));
 	probe_comparison_free(TAKE(control->probe_comparison));
 	gtm_probes_close(control);
-	gtm_challenges_close(control);
+	acme_dns01_free(TAKE(control->dns01));
+	secondary_addresses_free(TAKE(control->addresses));
 	replica_set_free(TAKE(control->replicas));
 	zone_refresh_free(control->secondary);
 	key_sync_free(TAKE(control->key_sync));
@@ -268,7 +317,6 @@ static void gtm_destroy(void *arg)
 	free(control->drill);
 	loop_undefer(control->loop, &control->steer_task);
 	loop_timer_stop(&control->steer_timer);
-	loop_timer_stop(&control->secondaries_timer);
 	dot_certificate_retry_stop(&control->dot_retry);
 	planner_free(control->planner);
 	moves_free(control->moves);
@@ -292,7 +340,7 @@ const struct daemon_ops gtm_daemon_ops = {
 	.init = gtm_init,
 	.listen = gtm_listen,
 	.add_routes = gtm_add_routes,
-	.prepare = target_prefetch_for_upgrade,
+	.prepare = gtm_prepare,
 	.start = gtm_start,
 	.joined = gtm_joined,
 	.start_failed = gtm_start_failed,

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * control_priv: the state of the GTM's control thread, and the functions that its files share. All
- * run on that thread.
+ * control_priv: the state of the GTM's control thread, for the files that start, reload and steer
+ * the GTM or report on all of it. Any other feature gets what it may use as arguments of its open
+ * function, and does not include this header. All functions run on that thread.
  */
 #pragma once
 
-#include "cluster/records/acme_record.h"
 #include "core/base/error.h"
 #include "core/base/obj.h"
 #include "core/event/thread_pool.h"
@@ -13,10 +13,17 @@
 #include "daemon/feature/feature_hooks.h"
 #include "gtm/conf/compiled.h"
 #include "gtm/conf/dot_certificate.h"
+#include "gtm/control/acme_dns01.h"
+#include "gtm/control/admin_backup.h"
+#include "gtm/control/admin_dnssec.h"
+#include "gtm/control/admin_records.h"
 #include "gtm/control/alias_endpoint_targets.h"
 #include "gtm/control/control.h"
 #include "gtm/control/delegation_watch.h"
+#include "gtm/control/drill.h"
+#include "gtm/control/secondary_addresses.h"
 #include "gtm/control/serial_sync.h"
+#include "gtm/control/steering_state_files.h"
 #include "gtm/control/xdp_lifecycle.h"
 #include "gtm/keys/ds_check.h"
 #include "gtm/keys/key_sync.h"
@@ -71,31 +78,33 @@ struct gtm_control {
 	mono_t save_at;           /* the next full save */
 	/* Owned. One thread for slow jobs: reloads, loading transferred zones, signing. */
 	struct thread_pool *background;
-	_Atomic bool is_stopping;             /* the running job should give up */
-	struct zone_changes *changes;         /* owned */
-	uint64_t n_zone_changes;              /* by transfers and signing, not by reloads */
-	struct resigner *resigner;            /* owned */
-	struct notifier *notifier;            /* owned */
-	struct loop_timer secondaries_timer;  /* secondary_addresses.h */
-	mono_t secondaries_rest_until;        /* likewise */
-	struct zone_refresh *secondary;       /* owned */
-	struct replica_set *replicas;         /* owned */
-	struct ds_check *ds_check;            /* owned */
-	struct delegation_watch *delegations; /* owned */
-	struct key_sync *key_sync;            /* owned */
-	struct gtm_probes *probes;            /* owned */
-	struct gtm_targets *targets;          /* owned */
-	struct gtm_drill *drill;              /* owned */
-	struct readiness *readiness;          /* owned */
-	struct gtm_xdp *xdp;                  /* owned; may be NULL */
+	_Atomic bool is_stopping;     /* the running job should give up */
+	struct zone_changes *changes; /* owned */
+	uint64_t n_zone_changes;      /* by transfers and signing, not by reloads */
+	struct resigner *resigner;    /* owned */
+	struct notifier *notifier;    /* owned */
+	struct serial_sync serials;
+	struct secondary_addresses *addresses; /* owned */
+	struct zone_refresh *secondary;        /* owned */
+	struct replica_set *replicas;          /* owned */
+	struct ds_check *ds_check;             /* owned */
+	struct delegation_watch *delegations;  /* owned */
+	struct key_sync *key_sync;             /* owned */
+	struct gtm_probes *probes;             /* owned */
+	struct gtm_targets *targets;           /* owned */
+	struct gtm_drill *drill;               /* owned */
+	struct readiness *readiness;           /* owned */
+	struct gtm_xdp *xdp;                   /* owned; may be NULL */
 	mono_t knows_edges_at; /* from then on, an unknown edge is missing rather than joining */
 	/* Owned. NULL unless a new revision is on trial. */
 	struct probe_comparison *probe_comparison;
-	struct acme_registry acme_state;
-	struct overlay *overlay; /* a reference: the ACME challenge records, or NULL */
-	struct moves *moves;     /* owned */
-	uint64_t moves_serial;   /* the content of RECORD_MOVES */
-	struct askers askers;    /* shared with the workers */
+	struct acme_dns01 *dns01; /* owned */
+	struct moves *moves;      /* owned */
+	uint64_t moves_serial;    /* the content of RECORD_MOVES */
+	struct dnssec_routes dnssec_routes;
+	struct record_routes record_routes;
+	struct backup_routes backup_routes;
+	struct askers askers; /* shared with the workers */
 };
 
 #define CONTROL_KIND OBJ_KIND('g', 'c', 't', 'l')
@@ -133,11 +142,7 @@ void gtm_on_rtt_digest(const char *region, const struct member_id *from,
 
 /* These register routes. Errors: those of admin_route_add(). */
 int gtm_admin_add_routes(struct admin *admin, struct gtm_control *control);
-int gtm_dnssec_add_routes(struct admin *admin, struct gtm_control *control);
-int gtm_dnssec_add_key_routes(struct admin *admin, struct gtm_control *control);
-int gtm_records_add_routes(struct admin *admin, struct gtm_control *control);
 int gtm_override_add_route(struct admin *admin, struct gtm_control *control);
-void on_gtm_drill_settings_route(struct admin_request *request, void *control);
 json_t *gtm_overview(void *control); /* owned by the caller; NULL: out of memory */
 void gtm_write_gauges(struct metric_scrape *sheet, void *control);
 
@@ -149,9 +154,6 @@ void on_gtm_moves_route(struct admin_request *request, void *arg);
 
 /* ---- steering_state_files.c ---- */
 
-/* Writes a state file's path into SMALL_FILE_PATH_MAX bytes. False if there is no directory for it,
- * or a successor owns the files. */
-bool gtm_state_path(const struct gtm_control *control, const char *name, char *ret_path);
 /* These four log their errors. */
 void gtm_state_load(struct gtm_control *control);
 /* Reads the saved overrides again. */
@@ -163,27 +165,6 @@ void gtm_state_save_due(struct gtm_control *control);
 bool gtm_overrides_are_unsaved(const struct gtm_control *control);
 /* Writes all parts, and waits for the disk. */
 void gtm_state_save_all(struct gtm_control *control);
-
-/* ---- steered_sig_renewal.c ---- */
-
-/* Starts re-signing the steered names if that is due. The answers change when it has finished. */
-void gtm_resign_steered(struct gtm_control *control);
-
-/* ---- drill.c ---- */
-
-/* The running and past drills, and the incident flag. Owned by the caller. */
-json_t *gtm_drills_json(const struct gtm_control *control);
-int gtm_drills_open(struct gtm_control *control); /* Errors: -ENOMEM. */
-/* Call with each view, and once a second. */
-void gtm_drills_update(struct gtm_control *control);
-
-/* ---- acme_dns01.c ---- */
-
-/* Call with each view. The next steering step serves the changes. */
-void gtm_challenges_update(struct gtm_control *control);
-/* The challenge records for the current zones: a reference, or NULL. */
-struct overlay *gtm_challenges_overlay(struct gtm_control *control);
-void gtm_challenges_close(struct gtm_control *control);
 
 /* ---- probe_setup.c ---- */
 
@@ -202,19 +183,6 @@ int gtm_probes_plan(const struct gtm_control *control, const struct gtm_conf *gt
 void gtm_probes_schedule(struct gtm_control *control);
 void gtm_probes_update(struct gtm_control *control);
 
-/* ---- socket_bind.c ---- */
-
-/* Binds the sockets of all workers; the caller frees the array. Errors: those of sock_get(), which
- * are logged and added to the configuration's errors. */
-int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *config,
-		     struct dns_socket **ret_sockets);
-/* A socket as in gtm/transport/tcp_handover.h, at the path of the upgrade socket plus `suffix`, or
- * HANDOVER_NONE if binary upgrades are off. Errors: those of sock_get(), which are logged. */
-int gtm_bind_handover(struct gtm_control *control, const char *purpose, const char *suffix,
-		      int *ret_fd);
-/* Gives each worker its sockets. Errors: those of gtm_worker_set_sockets(). */
-int gtm_assign_sockets(struct gtm_control *control, const struct dns_socket *sockets);
-
 /* ---- rollout_hooks.c ---- */
 
 extern const struct feature_hooks gtm_feature_hooks;
@@ -222,3 +190,7 @@ extern const struct feature_hooks gtm_feature_hooks;
 /* ---- reload.c ---- */
 
 extern const struct reload_program gtm_reload_program;
+
+#define gtm_drills_json(control)                                                                   \
+	drills_to_json(gtm_drills_registry((control)->drill), loop_now((control)->loop))
+#define gtm_targets_current(control) gtm_targets_served((control)->targets)

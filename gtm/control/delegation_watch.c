@@ -7,12 +7,13 @@
 
 #include <stdatomic.h>
 
+#include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/json_fields.h"
 #include "core/state/state_file.h"
 #include "daemon/problems/problem.h"
 #include "gtm/answer/query_sample.h"
-#include "gtm/control/control_priv.h"
+#include "gtm/control/steering_state_files.h"
 #include "gtm/delegation/delegation.h"
 #include "gtm/delegation/delegation_alerts.h"
 #include "gtm/resolve/target_refresh_cache.h"
@@ -43,7 +44,10 @@ struct watch_run {
 };
 
 struct delegation_watch {
-	struct gtm_control *control;
+	const struct daemon *daemon;
+	struct loop *loop;
+	struct gtm_worker_config *const *data;
+	struct resigner *resigner;
 	struct gtm_config *config;  /* a reference; NULL until the GTM serves */
 	struct watched_zone *zones; /* owned; as in `config` */
 	struct buf resolvers, ds_resolvers;
@@ -74,7 +78,7 @@ static void watch_save(const struct delegation_watch *watch)
 	char path[SMALL_FILE_PATH_MAX];
 	struct buf text;
 
-	if (!gtm_state_path(watch->control, DELEGATIONS_FILE, path))
+	if (!gtm_state_path(watch->daemon, DELEGATIONS_FILE, path))
 		return;
 	for (size_t i = 0; i < watch_n_zones(watch); i++)
 		json_object_set(json_object_get(root, "zones"),
@@ -92,7 +96,7 @@ static size_t watch_load(struct delegation_watch *watch)
 	CLEANUP(buf_fini) struct buf text;
 
 	buf_init(&text, MAX_FILE_BYTES);
-	if (!gtm_state_path(watch->control, DELEGATIONS_FILE, path) ||
+	if (!gtm_state_path(watch->daemon, DELEGATIONS_FILE, path) ||
 	    state_file_load(&state_json_cache, path, &text) < 0)
 		return 0;
 	CLEANUP(json_drop)
@@ -217,7 +221,7 @@ static void watch_tell_signer(const struct delegation_watch *watch, size_t i)
 							signing->keys.keys.keys[k].tag)
 			    << k;
 	if (signing && atomic_exchange(&signing->keys.unserved, unserved) != unserved)
-		resigner_wake(watch->control->resigner);
+		resigner_wake(watch->resigner);
 }
 
 static void watch_set_due(const struct delegation_watch *watch, struct watched_zone *zone,
@@ -226,18 +230,17 @@ static void watch_set_due(const struct delegation_watch *watch, struct watched_z
 	int64_t interval_ms = watch->config->gtm->dns.delegation_check_ms;
 
 	zone->pause_ms = is_unsettled ? MIN(2 * zone->pause_ms ?: FIRST_PAUSE_MS, interval_ms) : 0;
-	zone->due_at = mono_add_ms(loop_now(watch->control->loop), zone->pause_ms ?: interval_ms);
+	zone->due_at = mono_add_ms(loop_now(watch->loop), zone->pause_ms ?: interval_ms);
 }
 
 static void watch_take_report(struct delegation_watch *watch, size_t i, const json_t *report)
 {
 	const struct gtm_dns_conf *dns = &watch->config->gtm->dns;
 	struct watched_zone *zone = &watch->zones[i];
-	struct loop *loop = watch->control->loop;
 	CLEANUP(json_drop) json_t *raised = json_incref(zone->alerts.raised);
 
 	if (delegation_alerts_update(&zone->alerts, report,
-				     loop_now(loop).ns / NS_PER_MS / MS_PER_S,
+				     loop_now(watch->loop).ns / NS_PER_MS / MS_PER_S,
 				     MIN(dns->delegation_check_ms, (int64_t)SETTLE_MS) / MS_PER_S))
 		watch_save(watch);
 	watch_log(dns->zones[i].name, raised, zone->alerts.raised);
@@ -279,7 +282,7 @@ static void watch_on_survey(struct survey *survey, void *arg)
 		return;
 	zone->version = watch_version_of(zone_set_at(watch->config->zones, run->index));
 	if (zone->version != watch_version_of(zone_set_at(run->data->zones, run->index)))
-		zone->due_at = loop_now(watch->control->loop); /* the result is obsolete */
+		zone->due_at = loop_now(watch->loop); /* the result is obsolete */
 	else if (report && watch_is_on(watch, run->index) && run->number > zone->report_number)
 		watch_take_report(watch, run->index, report);
 	if (run != watch->runs) {
@@ -293,21 +296,20 @@ static void watch_on_survey(struct survey *survey, void *arg)
 
 static void watch_start_run(struct delegation_watch *watch, struct watch_run *run, size_t i)
 {
-	struct gtm_control *control = watch->control;
+	struct gtm_worker_config *data = *watch->data;
 	const struct gtm_conf *gtm = watch->config->gtm;
-	const struct survey_setup setup = { control->loop,
+	const struct survey_setup setup = { watch->loop,
 					    buf_text(&watch->resolvers),
 					    buf_text(&watch->ds_resolvers),
 					    watch_answer,
 					    watch_on_survey,
 					    run };
 
-	if (control->data->config != watch->config ||
-	    zone_is_unavailable(zone_set_at(control->data->zones, i)))
+	MUST(!run->survey && i < watch_n_zones(watch));
+	if (data->config != watch->config || zone_is_unavailable(zone_set_at(data->zones, i)))
 		return;
-	const struct gtm_signing *signing = gtm_signing_of(zone_set_at(control->data->zones, i));
-	*run = (struct watch_run){ watch, .data = control->data, .index = i,
-				   .number = ++watch->n_started };
+	const struct gtm_signing *signing = gtm_signing_of(zone_set_at(data->zones, i));
+	*run = (struct watch_run){ watch, .data = data, .index = i, .number = ++watch->n_started };
 	snapshot_ref(&run->data->snapshot);
 	run->input = (struct delegation_input){
 		.zone = ldns_dname_new_frm_str(gtm->dns.zones[i].name),
@@ -321,7 +323,7 @@ static void watch_start_run(struct delegation_watch *watch, struct watch_run *ru
 		.serial_slack = signing && signing->signer.bumps_serial && gtm->cluster.set
 					? signing->signer.validity_s
 					: 0,
-		.now_s = loop_wall_s(control->loop),
+		.now_s = loop_wall_s(watch->loop),
 	};
 	run->survey = run->input.zone ? survey_start(&setup) : NULL;
 	if (!run->survey)
@@ -332,7 +334,7 @@ static void watch_on_timer(void *arg)
 {
 	struct delegation_watch *watch = arg;
 	struct watched_zone *zone = watch_most_overdue(watch);
-	const mono_t now = loop_now(watch->control->loop);
+	const mono_t now = loop_now(watch->loop);
 
 	watch->next_at = mono_add_ms(now, GAP_MS);
 	zone->due_at = mono_add_ms(now, watch->config->gtm->dns.delegation_check_ms);
@@ -346,10 +348,10 @@ static void watch_on_timer(void *arg)
 
 const char *delegation_watch_withheld(const struct delegation_watch *watch, size_t i, uint16_t tag)
 {
-	return watch->config == watch->control->config
-		       ? json_string_value(
-				 json_object_get(watch_withheld(&watch->zones[i], tag), "reason"))
-		       : NULL;
+	if (!watch->config)
+		return NULL;
+	MUST(i < watch_n_zones(watch));
+	return json_string_value(json_object_get(watch_withheld(&watch->zones[i], tag), "reason"));
 }
 
 static void watch_report_problems(struct problem_list *list, void *arg)
@@ -389,8 +391,7 @@ void delegation_watch_respond(struct delegation_watch *watch, struct admin_reque
 	struct watch_run *free_run = NULL;
 	bool is_running = false;
 
-	if (watch->config != watch->control->config ||
-	    zone_is_unavailable(zone_set_at(watch->config->zones, i))) {
+	if (!watch->config || zone_is_unavailable(zone_set_at(watch->config->zones, i))) {
 		admin_fail(request, 503, "this GTM does not serve the zone yet; see its status");
 		return;
 	}
@@ -415,7 +416,7 @@ void delegation_watch_respond(struct delegation_watch *watch, struct admin_reque
 
 void delegation_watch_keys(struct delegation_watch *watch)
 {
-	const mono_t now = loop_now(watch->control->loop);
+	const mono_t now = loop_now(watch->loop);
 
 	for (size_t i = 0; i < watch_n_zones(watch); i++) {
 		const struct zone *served = zone_set_at(watch->config->zones, i);
@@ -458,9 +459,9 @@ static void watch_stop(struct delegation_watch *watch)
 		watch_end_run(&watch->runs[i]);
 }
 
-int delegation_watch_reload(struct delegation_watch *watch)
+int delegation_watch_reload(struct delegation_watch *watch, struct gtm_config *config)
 {
-	struct gtm_config *config = watch->control->config, *old = watch->config;
+	struct gtm_config *old = watch->config;
 	const struct gtm_dns_conf *dns = &config->gtm->dns;
 	struct watched_zone *zones = calloc(dns->n_zones + 1, sizeof(*zones)),
 			    *before = watch->zones;
@@ -498,17 +499,19 @@ int delegation_watch_reload(struct delegation_watch *watch)
 	return zones ? 0 : err_new(-ENOMEM);
 }
 
-int delegation_watch_new(struct gtm_control *control, struct delegation_watch **ret_watch)
+int delegation_watch_new(const struct daemon *daemon, struct gtm_worker_config *const *data,
+			 struct resigner *resigner, struct delegation_watch **ret_watch)
 {
 	struct delegation_watch *watch = calloc(1, sizeof(*watch));
 
 	if (!watch)
 		return err_new(-ENOMEM);
-	watch->control = control;
+	*watch =
+		(struct delegation_watch){ daemon, daemon->start.loop, data, .resigner = resigner };
 	watch->problems = (struct problem_source){ watch_report_problems, .arg = watch };
 	buf_init(&watch->resolvers, SIZE_MAX);
 	buf_init(&watch->ds_resolvers, SIZE_MAX);
-	loop_timer_init(&watch->timer, control->loop, watch_on_timer, watch);
+	loop_timer_init(&watch->timer, watch->loop, watch_on_timer, watch);
 	problem_source_add(&watch->problems);
 	*ret_watch = watch;
 	return 0;

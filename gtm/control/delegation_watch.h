@@ -5,18 +5,17 @@
  */
 #pragma once
 
-#include <stddef.h>
-#include <stdint.h>
+#include "daemon/lifecycle/startup_shutdown.h"
+#include "gtm/keys/resign_timer.h"
 
-struct admin_request;
 struct delegation_watch;
-struct gtm_control;
 
-/* Errors: -ENOMEM. */
-int delegation_watch_new(struct gtm_control *control, struct delegation_watch **ret_watch);
+/* `data` points to the program's variable: what the workers answer from. Errors: -ENOMEM. */
+int delegation_watch_new(const struct daemon *daemon, struct gtm_worker_config *const *data,
+			 struct resigner *resigner, struct delegation_watch **ret_watch);
 void delegation_watch_free(struct delegation_watch *watch); /* accepts NULL */
-/* Switches to the current configuration. -ENOMEM stops the checks until the next call. */
-int delegation_watch_reload(struct delegation_watch *watch);
+/* Call with each new configuration. -ENOMEM stops the checks until the next call. */
+int delegation_watch_reload(struct delegation_watch *watch, struct gtm_config *config);
 /* Call when zones have changed. Those with other keys or NS records are checked soon. */
 void delegation_watch_keys(struct delegation_watch *watch);
 /* Why the DS record of this key of zone i must not be offered; NULL if it may. */

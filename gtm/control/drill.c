@@ -1,18 +1,20 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * drill: a GTM's part in drills. It merges, gossips and saves the drill registry, serves the /drill
- * routes, and applies a fault to itself.
- */
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "gtm/control/drill.h"
+
 #include <inttypes.h>
 
+#include "core/base/error.h"
 #include "core/base/hash.h"
 #include "core/base/small_file.h"
 #include "core/state/state_file.h"
-#include "gtm/control/control_priv.h"
+#include "gtm/control/steering_state_files.h"
+#include "gtm/control/xdp_lifecycle.h"
 #include "gtm/drill/plan_forecast.h"
-#include "gtm/drill/registry.h"
+#include "gtm/steer/steer_clock.h"
 
 struct gtm_drill {
+	struct gtm_drill_setup setup;
+	struct loop *loop;
 	struct drill_registry registry;
 	uint64_t saved_hash; /* of the packed registry */
 	uint32_t lost_pct;   /* of queries over UDP */
@@ -22,30 +24,31 @@ struct gtm_drill {
 
 static const char file_name[] = "drills.json";
 
-static void load_drill_registry(struct gtm_control *control)
+static void load_drill_registry(struct gtm_drill *drill)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	CLEANUP(buf_fini) struct buf file;
 
 	buf_init(&file, GOSSIP_RECORD_MAX_BYTES);
-	int r = gtm_state_path(control, file_name, path) ? state_file_load(&state_json, path, &file)
-							 : -ENOENT;
+	int r = gtm_state_path(drill->setup.daemon, file_name, path)
+			? state_file_load(&state_json, path, &file)
+			: -ENOENT;
 	if (r == 0)
-		drills_restore(&control->drill->registry, buf_span(&file), gtm_now(control));
+		drills_restore(&drill->registry, buf_span(&file), steer_clock_read(drill->loop));
 	else if (r != -ENOENT)
 		LOG_WARN("drill.unread", kv_str("file", path), kv_err(r),
 			 kv_str("then",
 				"past drills and the incident flag are learned from other GTMs"));
 }
 
-static void save_drill_registry(struct gtm_control *control, struct span record)
+static void save_drill_registry(struct gtm_drill *drill, struct span record)
 {
 	char path[SMALL_FILE_PATH_MAX];
 	uint64_t hash = hash_fixed(record, 0);
 
-	if (hash == control->drill->saved_hash || !gtm_state_path(control, file_name, path))
+	if (hash == drill->saved_hash || !gtm_state_path(drill->setup.daemon, file_name, path))
 		return;
-	control->drill->saved_hash = hash;
+	drill->saved_hash = hash;
 	int r = state_file_save(&state_json, path, record);
 	if (r < 0)
 		LOG_WARN("drill.unsaved", kv_str("file", path), kv_err(r),
@@ -66,42 +69,43 @@ static void merge_peer_drills(struct drill_registry *registry, const struct view
 
 /* This GTM's own fault ends with its drill, so that an abort works on a GTM that is playing dead. A
  * failed report is repeated a second later. */
-void gtm_drills_update(struct gtm_control *control)
+void gtm_drills_update(struct gtm_drill *drill)
 {
-	struct drill_registry *registry = &control->drill->registry;
+	struct drill_registry *registry = &drill->registry;
 	CLEANUP(buf_fini) struct buf record;
 
 	buf_init(&record, GOSSIP_RECORD_MAX_BYTES);
-	merge_peer_drills(registry, control->daemon.view, loop_now(control->loop));
-	drills_abort_due(registry, gtm_now(control));
+	merge_peer_drills(registry, drill->setup.daemon->view, loop_now(drill->loop));
+	drills_abort_due(registry, steer_clock_read(drill->loop));
 	for (size_t i = 0; i < registry->n_drills; i++) {
 		if (registry->drills[i].ended_at_ms || registry->incident.is_open)
-			fault_injector_end(control->daemon.faults,
+			fault_injector_end(drill->setup.daemon->faults,
 					   registry->drills[i].texts[DRILL_ID],
 					   "the drill has ended");
 	}
 	drills_pack(registry, &record);
 	if (record.failed || record.len == 0)
 		return;
-	if (control->daemon.cluster)
-		(void)cluster_report_record(control->daemon.cluster, RECORD_DRILLS,
+	if (drill->setup.daemon->cluster)
+		(void)cluster_report_record(drill->setup.daemon->cluster, RECORD_DRILLS,
 					    buf_span(&record));
-	save_drill_registry(control, buf_span(&record));
+	save_drill_registry(drill, buf_span(&record));
 }
 
 /* ---- admin routes ---- */
 
 static void on_drill_route(struct admin_request *request, void *arg)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct drills_request req = { request, &control->drill->registry,
-					    control->initial->gtm->node.name,
-					    control->config->gtm->drills.allow, gtm_now(control) };
+	struct gtm_drill *drill = arg;
+	const struct drills_request req = { request, &drill->registry,
+					    drill->setup.daemon->conf.node->name,
+					    (*drill->setup.config)->gtm->drills.allow,
+					    steer_clock_read(drill->loop) };
 
 	drills_abort_due(req.registry, req.moment);
 	if (request->method == ADMIN_POST) {
 		drills_serve_post(&req);
-		gtm_drills_update(control);
+		gtm_drills_update(drill);
 	}
 	if (request->status != 200)
 		return;
@@ -111,25 +115,30 @@ static void on_drill_route(struct admin_request *request, void *arg)
 	admin_reply_json(request, root);
 }
 
-json_t *gtm_drills_json(const struct gtm_control *control)
+struct drill_registry *gtm_drills_registry(struct gtm_drill *drill)
 {
-	return drills_to_json(&control->drill->registry, gtm_now(control).now);
+	return &drill->registry;
 }
 
 static void on_drill_lease_route(struct admin_request *request, void *arg)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	const struct drill_lease *drill =
-		drills_find(&control->drill->registry, admin_query(request, "id"));
+	struct gtm_drill *drill = arg;
+	const struct drill_lease *lease = drills_find(&drill->registry, admin_query(request, "id"));
 
-	buf_printf(request->out, "%" PRId64, drill_fault_lease_ms(drill, loop_now(control->loop)));
+	buf_printf(request->out, "%" PRId64, drill_fault_lease_ms(lease, loop_now(drill->loop)));
 }
 
 static void on_drill_plan_route(struct admin_request *request, void *arg)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct gtm_drill *drill = arg;
 
-	drill_plan_serve(request, control->planner, control->daemon.view, gtm_now(control));
+	drill_plan_serve(request, *drill->setup.planner, drill->setup.daemon->view,
+			 steer_clock_read(drill->loop));
+}
+
+static void on_drill_settings_route(struct admin_request *request, void *arg)
+{
+	gtm_drills_serve_settings(request, &((const struct gtm_drill *)arg)->setup);
 }
 
 static const struct {
@@ -145,7 +154,7 @@ static const struct {
 	  "?id=: the remaining lease of that drill's faults, in milliseconds" },
 	{ "/drill/plan", ADMIN_GET, on_drill_plan_route,
 	  "?fault=&region=: dry run: the traffic that a fault would move" },
-	{ "/drill/settings", ADMIN_GET, on_gtm_drill_settings_route,
+	{ "/drill/settings", ADMIN_GET, on_drill_settings_route,
 	  "[?name=]: the settings from which a drill derives its clients and objectives" },
 };
 
@@ -153,14 +162,14 @@ static const struct {
 
 static int apply_gtm_fault(const struct fault_effect *effect, void *arg)
 {
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+	struct gtm_drill *drill = arg;
 	uint32_t pct = effect->level.error_pct;
-	int r = pct == control->drill->lost_pct
+	int r = pct == drill->lost_pct
 			? 0
-			: sock_fault_set_loss(control->daemon.socks, "dns", pct);
+			: sock_fault_set_loss(drill->setup.daemon->socks, "dns", pct);
 
-	gtm_xdp_suspend(control->xdp, pct || effect->sock_fault != SOCK_FAULT_NONE);
-	control->drill->lost_pct = r == 0 ? pct : UINT32_MAX;
+	gtm_xdp_suspend(drill->setup.xdp, pct || effect->sock_fault != SOCK_FAULT_NONE);
+	drill->lost_pct = r == 0 ? pct : UINT32_MAX;
 	return err_pass(r);
 }
 
@@ -177,25 +186,28 @@ static const char *check_gtm_fault(struct fault_spec *fault, void *arg)
 
 static const struct drills_conf *gtm_drills_conf(void *arg)
 {
-	return &OBJ_CAST(struct gtm_control, arg, CONTROL_KIND)->config->gtm->drills;
+	return &(*((const struct gtm_drill *)arg)->setup.config)->gtm->drills;
 }
 
-int gtm_drills_open(struct gtm_control *control)
+int gtm_drills_open(const struct gtm_drill_setup *setup, struct gtm_drill **ret_drill)
 {
-	const struct fault_hooks host = { control->daemon.rpc, control->daemon.socks,
-					  gtm_drills_conf,     check_gtm_fault,
-					  apply_gtm_fault,     control };
+	struct gtm_drill *drill = *ret_drill = calloc(1, sizeof(*drill));
+	struct daemon *daemon = setup->daemon;
+	const struct fault_hooks host = { daemon->rpc,     daemon->socks,   gtm_drills_conf,
+					  check_gtm_fault, apply_gtm_fault, drill };
 
-	control->drill = calloc(1, sizeof(*control->drill));
-	if (!control->drill)
+	MUST(!daemon->faults);
+	if (!drill)
 		return err_new(-ENOMEM);
-	load_drill_registry(control);
-	int r = fault_injector_new(&host, &control->daemon.faults);
+	drill->setup = *setup;
+	drill->loop = daemon->start.loop;
+	load_drill_registry(drill);
+	int r = fault_injector_new(&host, &daemon->faults);
 	for (size_t i = 0; r == 0 && i < ARRAY_LEN(routes); i++) {
-		r = admin_route_add(control->daemon.admin, routes[i].path, routes[i].methods,
-				    routes[i].fn, control, routes[i].help);
+		r = admin_route_add(daemon->admin, routes[i].path, routes[i].methods, routes[i].fn,
+				    drill, routes[i].help);
 		if (r == 0)
-			admin_route_share(control->daemon.admin, routes[i].path, ROLE_GTM);
+			admin_route_share(daemon->admin, routes[i].path, ROLE_GTM);
 	}
 	return err_pass(r);
 }

@@ -81,5 +81,5 @@ void gtm_write_gauges(struct metric_scrape *sheet, void *arg)
 	for (size_t i = 0; i < zone_set_n_zones(control->config->zones); i++)
 		write_zone_gauges(sheet, control, i);
 	replica_set_write_gauges(control->replicas, sheet);
-	gtm_targets_write_metrics(control, sheet);
+	gtm_targets_write_metrics(control->targets, sheet);
 }

@@ -264,7 +264,7 @@ void gtm_problems_report(struct problem_list *list, void *arg)
 		else
 			gtm_problems_report_signatures(control, i, list);
 	}
-	serial_sync_report(control, list);
+	serial_sync_report(config, list);
 	CLEANUP(json_drop)
 	json_t *updates = replica_set_problems(control->replicas, NULL, MAX_UPDATE_PROBLEMS);
 	size_t n_listed = 0; /* the gaps come first */

@@ -7,7 +7,6 @@
 
 #include <ctype.h>
 
-#include "gtm/control/control_priv.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/zone/alias_owner_list.h"
 #include "gtm/zone/wire.h"
@@ -232,11 +231,9 @@ static json_t *inventory_describe(struct inventory *list, const struct zone_node
 	return list->entry;
 }
 
-static json_t *inventory_server(const struct admin_request *request,
-				const struct gtm_control *control)
+static json_t *inventory_server(const struct admin_request *request, const struct gtm_conf *gtm,
+				const struct view *view)
 {
-	const struct gtm_conf *gtm = control->config->gtm;
-	const struct view *view = control->daemon.view;
 	const struct view_member *self = view ? view_member_by_id(view, &view->self) : NULL;
 	json_t *listen = json_array();
 	char text[ADDR_TEXT_MAX];
@@ -259,7 +256,8 @@ static json_t *inventory_server(const struct admin_request *request,
 			 gtm->dns.cookie_secrets != NULL);
 }
 
-void inventory_respond(struct admin_request *request, struct gtm_control *control,
+void inventory_respond(struct admin_request *request, const struct gtm_config *config,
+		       const struct target_set *targets, const struct view *view,
 		       const struct zone *zone)
 {
 	const char *from = admin_query(request, "from");
@@ -280,8 +278,8 @@ void inventory_respond(struct admin_request *request, struct gtm_control *contro
 		admin_reply_json(request, NULL);
 		return;
 	}
-	list->config = control->config;
-	list->targets = gtm_targets_current(control);
+	list->config = config;
+	list->targets = targets;
 	for (size_t len = 0; node; node = zone_next(zone, node)) {
 		if (node->flags & (ZONE_OCCLUDED | ZONE_NSEC3_OWNER))
 			continue;
@@ -296,6 +294,6 @@ void inventory_respond(struct admin_request *request, struct gtm_control *contro
 	admin_reply_json(request, list->has_failed
 					  ? NULL
 					  : json_pack("{s:o, s:O, s:s*}", "gtm",
-						      inventory_server(request, control), "names",
-						      names, "next", node ? text : NULL));
+						      inventory_server(request, config->gtm, view),
+						      "names", names, "next", node ? text : NULL));
 }

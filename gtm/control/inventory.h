@@ -5,10 +5,10 @@
  */
 #pragma once
 
-struct admin_request;
-struct gtm_control;
-struct zone;
+#include "core/admin/admin.h"
+#include "gtm/conf/compiled.h"
 
 /* Responds with one page of names. It starts at the parameter `from`, or at the apex. */
-void inventory_respond(struct admin_request *request, struct gtm_control *control,
+void inventory_respond(struct admin_request *request, const struct gtm_config *config,
+		       const struct target_set *targets, const struct view *view,
 		       const struct zone *zone);

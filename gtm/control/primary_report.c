@@ -16,17 +16,18 @@ struct primary_report {
 	struct buf resolved, geofences, text;
 };
 
-static void primary_report_init(struct primary_report *report, const struct gtm_control *control)
+static void primary_report_init(struct primary_report *report, const struct planner *planner,
+				const struct view *view)
 {
-	report->decision = planner_decision(control->planner);
+	report->decision = planner_decision(planner);
 	buf_init(&report->resolved, GOSSIP_RECORD_MAX_BYTES);
 	buf_init(&report->geofences, GEOFENCES_BUF_BYTES);
 	buf_init(&report->text, REGIONS_TEXT_MAX);
-	if (control->daemon.view)
-		(void)primary_record_resolve(control->daemon.view, &report->resolved);
+	if (view)
+		(void)primary_record_resolve(view, &report->resolved);
 	report->table = buf_span(&report->resolved);
 	if (report->table.len)
-		geofences_from_view(control->daemon.view, SPAN_NONE, &report->geofences);
+		geofences_from_view(view, SPAN_NONE, &report->geofences);
 }
 
 static void primary_report_fini(struct primary_report *report)
@@ -113,7 +114,8 @@ static json_t *client_writes_text(const struct primary_report *report,
 			    region, row->region, row->service);
 }
 
-void primary_report_explain(const struct gtm_control *control, json_t *explanation)
+void primary_report_explain(const struct planner *planner, const struct view *view,
+			    json_t *explanation)
 {
 	CLEANUP(primary_report_fini) struct primary_report report;
 	const json_t *path = json_object_get(explanation, "path"),
@@ -122,7 +124,7 @@ void primary_report_explain(const struct gtm_control *control, json_t *explanati
 		json_object_get(leaf ?: json_object_get(explanation, "answer"), "region");
 	struct primary_row row;
 
-	primary_report_init(&report, control);
+	primary_report_init(&report, planner, view);
 	const struct steer_conf *conf = report.decision->conf;
 	size_t name = steer_conf_name(conf, string_at(leaf ?: explanation, "name"));
 
@@ -134,12 +136,12 @@ void primary_report_explain(const struct gtm_control *control, json_t *explanati
 				  client_writes_text(&report, &row, json_string_value(region))));
 }
 
-void primary_report_notes(const struct gtm_control *control, json_t *notes)
+void primary_report_notes(const struct planner *planner, const struct view *view, json_t *notes)
 {
 	CLEANUP(primary_report_fini) struct primary_report report;
 	struct primary_row row;
 
-	primary_report_init(&report, control);
+	primary_report_init(&report, planner, view);
 	while (primary_record_next(&report.table, &row)) {
 		const char *fenced =
 			fenced_regions_text(&report, row.service,
@@ -167,13 +169,13 @@ static void report_writes_fenced(struct primary_report *report, const char *serv
 			      service, primary, fenced);
 }
 
-void primary_report_loss(const struct gtm_control *control, size_t lost, region_set targets,
-			 json_t *entry)
+void primary_report_loss(const struct planner *planner, const struct view *view, size_t lost,
+			 region_set targets, json_t *entry)
 {
 	CLEANUP(primary_report_fini) struct primary_report report;
 	struct primary_row row;
 
-	primary_report_init(&report, control);
+	primary_report_init(&report, planner, view);
 	const struct steer_region_conf *regions = report.decision->conf->regions;
 
 	while (primary_record_next(&report.table, &row)) {

@@ -75,7 +75,7 @@ static int on_gtm_probe_record(enum record_kind record, struct span bytes, void 
 /* `path` has SMALL_FILE_PATH_MAX bytes. NULL: this process keeps no state on disk. */
 static const char *reachability_path(const struct gtm_control *control, char *path)
 {
-	return gtm_state_path(control, "steering.reachable", path) ? path : NULL;
+	return gtm_state_path(&control->daemon, "steering.reachable", path) ? path : NULL;
 }
 
 static void on_reachability_save_timer(void *arg)
@@ -88,34 +88,24 @@ static void on_reachability_save_timer(void *arg)
 }
 
 /* A first certificate is ordered only after its rollout, and may need the new DNS answers. */
-static bool edges_await_certificate(const struct gtm_control *control)
-{
-	for (size_t i = 0; i < control->acme_state.n_statuses; i++) {
-		const struct acme_status *status = &control->acme_state.statuses[i];
-
-		if (!status->version && !status->n_failures)
-			return true;
-	}
-	return false;
-}
-
 int gtm_probes_plan(const struct gtm_control *control, const struct gtm_conf *gtm,
 		    const struct target_set *targets, struct probe_plan **ret_plan)
 {
 	const struct probe_plan *running = address_health_plan(control->probes->addresses);
 
 	return err_pass(probe_plan_new_held(
-		gtm, targets, edges_await_certificate(control) ? running : NULL, ret_plan));
+		gtm, targets, acme_dns01_awaits_certificate(control->dns01) ? running : NULL,
+		ret_plan));
 }
 
 static int request_address_probes(struct gtm_control *control)
 {
 	struct gtm_probes *probes = control->probes;
-	struct target_set *targets = gtm_targets_current(control);
+	struct target_set *targets = gtm_targets_served(control->targets);
 
 	if (probes->config != control->config || probes->targets != targets ||
 	    (address_health_plan(probes->addresses)->holds_back &&
-	     !edges_await_certificate(control))) {
+	     !acme_dns01_awaits_certificate(control->dns01))) {
 		struct probe_plan *plan;
 		int r = gtm_probes_plan(control, control->config->gtm, targets, &plan);
 

@@ -8,6 +8,7 @@
 
 #include <stdarg.h>
 
+#include "core/base/error.h"
 #include "core/base/plain_text.h"
 #include "daemon/history/history_keeper.h"
 #include "daemon/problems/peer_problems.h"
@@ -26,7 +27,6 @@ enum {
 
 struct readiness {
 	struct readiness_round round;
-	struct gtm_config *config;  /* a reference, while the regions are checked */
 	struct region_check *check; /* owned; of the draft's last region, until it is done */
 	struct peer_problems *peers;
 	struct metric_source source;
@@ -80,7 +80,7 @@ static json_t *readiness_new_entry(const struct readiness *readiness, const char
 	json_t *entry = json_pack("{s:s, s:b, s:[], s:i}", "name", name, "ready", true, "findings",
 				  "findings_left_out", 0);
 
-	if (planner_decision(round->control->planner)->is_cut_off || round->view->is_isolated)
+	if (planner_decision(*round->setup.planner)->is_cut_off || round->view->is_isolated)
 		readiness_add(entry, READINESS_BLOCKS, "cut_off",
 			      "This GTM is cut off from the cluster, so it cannot tell: query "
 			      "another with --at");
@@ -103,7 +103,7 @@ static void readiness_add_gtm(const struct readiness *readiness, const char *nam
 static bool readiness_read_edges(struct readiness *readiness, size_t region)
 {
 	struct readiness_round *round = &readiness->round;
-	const char *name = readiness->config->steering.conf.regions[region].name;
+	const char *name = round->config->steering.conf.regions[region].name;
 	struct view *edges = view_new(round->view->n_members);
 	CLEANUP(problem_list_fini) struct problem_list list;
 	struct traffic traffic = { 0 };
@@ -154,26 +154,25 @@ static void readiness_drop_round(struct readiness *readiness)
 	drift_report_fini(&round->drift);
 	json_decref(round->problems);
 	json_decref(round->drills);
-	*round = (struct readiness_round){ .control = round->control };
+	gtm_config_unref(round->config);
+	*round = (struct readiness_round){ .setup = round->setup };
 	json_decref(TAKE(readiness->draft));
-	if (readiness->config)
-		gtm_config_unref(TAKE(readiness->config));
 }
 
 static int readiness_begin_round(struct readiness *readiness)
 {
 	struct readiness_round *round = &readiness->round;
-	struct gtm_control *control = round->control;
-	const struct steer_conf *conf = &control->config->steering.conf;
-	const struct node_conf *node = &control->initial->gtm->node;
+	const struct daemon *daemon = round->setup.daemon;
+	const struct steer_conf *conf = &(*round->setup.config)->steering.conf;
+	const struct node_conf *node = daemon->conf.node;
 
 	readiness_drop_round(readiness);
-	readiness->config = gtm_config_ref(control->config);
+	round->config = gtm_config_ref(*round->setup.config);
 	readiness->draft =
 		json_pack("{s:s, s:[], s:[], s:[]}", "gtm", node->name, "regions", "gtms", "notes");
-	round->view = control->daemon.view ? view_ref(control->daemon.view) : view_new(0);
+	round->view = daemon->view ? view_ref(daemon->view) : view_new(0);
 	round->problems = json_array();
-	round->drills = gtm_drills_json(control);
+	round->drills = drills_to_json(round->setup.drills, loop_now(daemon->start.loop));
 	if (!readiness->draft || !round->view || drift_compare(round->view, &round->drift) < 0)
 		return err_new(-ENOMEM);
 	for (size_t i = 0; i < conf->n_regions; i++) {
@@ -181,16 +180,17 @@ static int readiness_begin_round(struct readiness *readiness)
 			return err_new(-ENOMEM);
 	}
 	region_latency_init(&round->latency, conf->baseline, round->view);
-	round->now.at_s = (uint32_t)loop_wall_s(control->loop);
+	round->now.at_s = (uint32_t)loop_wall_s(daemon->start.loop);
 	readiness_note_history(readiness);
-	primary_report_notes(control, json_object_get(readiness->draft, "notes"));
+	primary_report_notes(*round->setup.planner, daemon->view,
+			     json_object_get(readiness->draft, "notes"));
 	for (size_t i = 0; i < round->view->n_members; i++) {
 		const struct view_member *gtm = &round->view->members[i];
 
 		if ((gtm->roles & ROLE_GTM) && member_is_known_live(gtm))
 			readiness_add_gtm(readiness, gtm->name, gtm->region);
 	}
-	if (!control->daemon.view)
+	if (!daemon->view)
 		readiness_add_gtm(readiness, node->name, node->region);
 	return 0;
 }
@@ -228,12 +228,12 @@ static void readiness_end_round(struct readiness *readiness, bool is_complete)
 /* Returns as forecast_step() does, for the whole round. A reload starts the round again. */
 static int readiness_step(struct readiness *readiness)
 {
-	const struct gtm_config *config = readiness->round.control->config;
+	const struct gtm_config *config = *readiness->round.setup.config;
 	const struct steer_conf *conf = &config->steering.conf;
 	size_t next = json_array_size(json_object_get(readiness->draft, "regions"));
 	int r = 0;
 
-	if (readiness->config != config) {
+	if (readiness->round.config != config) {
 		r = readiness_begin_round(readiness);
 	} else if (readiness->check) {
 		r = region_check_step(readiness->check);
@@ -256,6 +256,7 @@ static void on_readiness_timer(void *arg)
 	int64_t began_ns = thread_cpu_ns(), work_ns = 0;
 	int r = FORECAST_CONTINUES;
 
+	MUST(readiness->is_running);
 	while (r == FORECAST_CONTINUES && work_ns < (int64_t)SLICE_MS * NS_PER_MS) {
 		r = readiness_step(readiness);
 		work_ns = thread_cpu_ns() - began_ns;
@@ -279,7 +280,7 @@ static void on_readiness_peers(void *arg)
 /* Afterwards the report is fresh, or a round is running. */
 static void readiness_refresh(struct readiness *readiness)
 {
-	const struct view *view = readiness->round.control->daemon.view;
+	const struct view *view = readiness->round.setup.daemon->view;
 
 	if (readiness->is_running || mono_before(mono_read(), readiness->fresh_until))
 		return;
@@ -332,31 +333,30 @@ static void readiness_write_gauges(struct metric_scrape *scrape, void *arg)
 			    flag_at(gtm, "ready"));
 }
 
-int readiness_open(struct gtm_control *control)
+int readiness_open(const struct readiness_setup *setup, struct readiness **ret_readiness)
 {
-	struct readiness *readiness = control->readiness = calloc(1, sizeof(*readiness));
+	struct readiness *readiness = *ret_readiness = calloc(1, sizeof(*readiness));
+	const struct daemon *daemon = setup->daemon;
 
 	if (!readiness)
 		return err_new(-ENOMEM);
-	readiness->round.control = control;
+	readiness->round.setup = *setup;
 	readiness->source =
 		(struct metric_source){ .fn = readiness_write_gauges, .arg = readiness };
 	metric_source_add(&readiness->source);
-	loop_timer_init(&readiness->timer, control->loop, on_readiness_timer, readiness);
-	readiness->peers = peer_problems_new(control->daemon.rpc, on_readiness_peers, readiness);
+	loop_timer_init(&readiness->timer, daemon->start.loop, on_readiness_timer, readiness);
+	readiness->peers = peer_problems_new(daemon->rpc, on_readiness_peers, readiness);
 	if (!readiness->peers)
 		return err_new(-ENOMEM);
-	int r = admin_route_add(control->daemon.admin, "/readiness", ADMIN_GET, on_readiness_route,
+	int r = admin_route_add(daemon->admin, "/readiness", ADMIN_GET, on_readiness_route,
 				readiness, "whether each region and each GTM could be lost");
 	if (r == 0)
-		admin_route_share(control->daemon.admin, "/readiness", 0);
+		admin_route_share(daemon->admin, "/readiness", 0);
 	return err_pass(r);
 }
 
-void readiness_close(struct gtm_control *control)
+void readiness_close(struct readiness *readiness)
 {
-	struct readiness *readiness = TAKE(control->readiness);
-
 	if (!readiness)
 		return;
 	metric_source_remove(&readiness->source);

@@ -5,9 +5,22 @@
  */
 #pragma once
 
-struct gtm_control;
+#include "daemon/lifecycle/startup_shutdown.h"
+#include "gtm/drill/registry.h"
+#include "gtm/replica/replica.h"
 
-/* Errors: -ENOMEM. */
-int readiness_open(struct gtm_control *control);
-/* Just before the admin port closes. A second call does nothing. */
-void readiness_close(struct gtm_control *control);
+struct readiness;
+
+/* Everything is borrowed until readiness_close(). */
+struct readiness_setup {
+	const struct daemon *daemon;
+	const struct replica_set *replicas;
+	struct drill_registry *drills;
+	/* These point to the program's variables. */
+	struct gtm_config *const *config;
+	struct planner *const *planner;
+};
+
+/* Errors: -ENOMEM; *ret_readiness must be closed even then. */
+int readiness_open(const struct readiness_setup *setup, struct readiness **ret_readiness);
+void readiness_close(struct readiness *readiness); /* before the admin port closes; accepts NULL */

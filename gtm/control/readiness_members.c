@@ -153,13 +153,13 @@ static void check_gtm_zones(const struct gtm_loss *loss, const struct view_membe
 /* Queries are answered without a zone's primary, provided that a follower has its updates. */
 static void check_update_primary(const struct gtm_loss *loss, const struct view_member *lost)
 {
-	const struct gtm_control *control = loss->round->control;
+	const struct gtm_config *config = loss->round->config;
 
-	for (size_t i = 0; i < zone_set_n_zones(control->config->zones); i++) {
-		if (!control->config->dynamic[i])
+	for (size_t i = 0; i < zone_set_n_zones(config->zones); i++) {
+		if (!config->dynamic[i])
 			continue;
 		const struct replica *replica = replica_find(
-			control->replicas, zone_name(zone_set_at(control->config->zones, i)));
+			loss->round->setup.replicas, zone_name(zone_set_at(config->zones, i)));
 		CLEANUP(json_drop) json_t *state = replica ? replica_to_json(replica) : NULL;
 		bool has_copy = has_text(state, "role", "primary") ? number_at(state, "copies") > 1
 								   : flag_at(state, "complete");
@@ -167,7 +167,7 @@ static void check_update_primary(const struct gtm_loss *loss, const struct view_
 		if (has_text(state, "primary", lost->name))
 			readiness_add(loss->entry, has_copy ? READINESS_WARNS : READINESS_BLOCKS,
 				      "primary", "%s is the primary of zone %s%s", lost->name,
-				      control->config->gtm->dns.zones[i].name,
+				      config->gtm->dns.zones[i].name,
 				      has_copy ? ": dynamic updates would fail until meridianctl "
 						 "zone promote"
 					       : ", and no follower is known to have its dynamic "
@@ -257,7 +257,7 @@ static void check_target_problems(const struct readiness_round *round, size_t lo
 					      ? READINESS_BLOCKS
 					      : READINESS_WARNS,
 				      kind, "In region %s: %s",
-				      round->control->config->steering.conf.regions[region].name,
+				      round->config->steering.conf.regions[region].name,
 				      string_at(problem, "text"));
 	}
 }
@@ -282,7 +282,7 @@ static void check_target_edges(const struct readiness_round *round, const char *
 static void check_target_addresses(const struct readiness_round *round, region_set targets,
 				   region_set regions, json_t *entry)
 {
-	const struct decision *decision = planner_decision(round->control->planner);
+	const struct decision *decision = planner_decision(*round->setup.planner);
 	const struct unreachable *set = decision->unreachable;
 	char text[UNREACHABLE_TEXT_MAX];
 
@@ -331,7 +331,7 @@ static bool problem_names_region(const json_t *problem, const struct steer_conf 
 static void check_rescue_path(const struct readiness_round *round, size_t lost, region_set targets,
 			      json_t *entry)
 {
-	const struct steer_conf *conf = &round->control->config->steering.conf;
+	const struct steer_conf *conf = &round->config->steering.conf;
 
 	JSON_EACH (problem, json_array_get(round->problems, lost)) {
 		if (targets && has_text(problem, "kind", "rescue_unreachable"))
@@ -354,7 +354,7 @@ static void check_rescue_path(const struct readiness_round *round, size_t lost, 
 void readiness_check_edges(const struct readiness_round *round, size_t lost, region_set targets,
 			   region_set others, json_t *entry)
 {
-	const struct steer_conf *conf = &round->control->config->steering.conf;
+	const struct steer_conf *conf = &round->config->steering.conf;
 	region_set regions = (targets | others) & ~region_bit(lost);
 
 	check_rescue_path(round, lost, targets, entry);

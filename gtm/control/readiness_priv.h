@@ -7,7 +7,8 @@
 #include "cluster/records/drift_findings.h"
 #include "core/base/json_fields.h"
 #include "daemon/history/history.h"
-#include "gtm/control/control_priv.h"
+#include "gtm/control/readiness.h"
+#include "gtm/policy/planner.h"
 
 struct readiness_load { /* by region */
 	uint32_t at_s;
@@ -17,11 +18,12 @@ struct readiness_load { /* by region */
 
 /* Taken when the round starts. Each forecast uses the planner and the view of its own start. */
 struct readiness_round {
-	struct gtm_control *control;
+	struct readiness_setup setup;
+	struct gtm_config *config; /* a reference; the current one during each step */
 	struct view *view;         /* a reference; an empty one without a cluster */
 	struct drift_report drift; /* of `view` */
 	json_t *problems;          /* owned; for each region, the list of its edges' problems */
-	json_t *drills;            /* owned; as from gtm_drills_json() */
+	json_t *drills;            /* owned; as from drills_to_json() */
 	struct region_latency latency;
 	struct readiness_load now;
 };

@@ -7,11 +7,13 @@
  */
 #include <math.h>
 
+#include "core/base/error.h"
 #include "daemon/history/history_keeper.h"
 #include "gtm/control/primary_report.h"
 #include "gtm/control/readiness_priv.h"
 #include "gtm/policy/endpoint_share.h"
 #include "gtm/policy/what_if_forecast.h"
+#include "gtm/steer/steer_clock.h"
 
 #define IDLE_RPS 1e-6 /* so that the clients of an idle service count too */
 
@@ -227,7 +229,7 @@ static bool loss_is_noticed(const struct decision *decision, const struct steer_
 /* The forecast assumes that the GTM takes the region out of DNS. */
 static void check_loss_detection(const struct region_loss *loss)
 {
-	const struct decision *decision = planner_decision(loss->round->control->planner);
+	const struct decision *decision = planner_decision(*loss->round->setup.planner);
 
 	for (size_t i = 0; i < loss->conf->n_names; i++) {
 		const struct steer_name_conf *name = &loss->conf->names[i];
@@ -238,9 +240,9 @@ static void check_loss_detection(const struct region_loss *loss)
 			decision, steer_conf_service(loss->conf, name->service))[loss->lost];
 		if (!site->admits.rest)
 			continue;
-		if (overrides_for(planner_overrides(loss->round->control->planner), name->service,
+		if (overrides_for(planner_overrides(*loss->round->setup.planner), name->service,
 				  loss->conf->regions[loss->lost].name,
-				  gtm_now(loss->round->control).now)
+				  loop_now(loss->round->setup.daemon->start.loop))
 			    .is_forced_up)
 			readiness_add(loss->entry, READINESS_BLOCKS, "undetected",
 				      "An override forces the region up for %s, so DNS would not "
@@ -293,11 +295,11 @@ static void add_peak_loss(struct region_check *check, region_set regions)
 
 static void begin_loss(struct region_check *check, struct region_loss *loss)
 {
-	const struct gtm_control *control = loss->round->control;
+	const struct daemon *daemon = loss->round->setup.daemon;
 
 	view_unref(check->view);
-	check->view = control->daemon.view ? view_ref(control->daemon.view) : NULL;
-	loss->moment = gtm_now(control);
+	check->view = daemon->view ? view_ref(daemon->view) : NULL;
+	loss->moment = steer_clock_read(daemon->start.loop);
 	loss->forecast = (struct forecast){ .views = { check->view, check->view },
 					    .service = "",
 					    .lost_region = loss->conf->regions[loss->lost].name,
@@ -322,7 +324,8 @@ static void report_region_check(const struct region_check *check)
 			peak = each;
 	}
 	check_loss_detection(now);
-	primary_report_loss(now->round->control, now->lost, now->targets | peak->targets, entry);
+	primary_report_loss(*now->round->setup.planner, now->round->setup.daemon->view, now->lost,
+			    now->targets | peak->targets, entry);
 	readiness_check_gtms(now->round, NULL, name, entry);
 	readiness_check_edges(now->round, now->lost, now->targets | peak->targets,
 			      now->forecast.stranded, entry);
@@ -343,8 +346,8 @@ struct region_check *region_check_new(const struct readiness_round *round, size_
 
 	if (check)
 		check->losses[check->n_losses++] =
-			(struct region_loss){ round, &round->control->config->steering.conf, lost,
-					      entry, .load = round->now };
+			(struct region_loss){ round, &round->config->steering.conf, lost, entry,
+					      .load = round->now };
 	return check;
 }
 
@@ -352,9 +355,10 @@ int region_check_step(struct region_check *check)
 {
 	struct region_loss *loss = &check->losses[check->n_done];
 
+	MUST(check->n_done < check->n_losses && loss->round->config == *loss->round->setup.config);
 	if (!loss->forecast.arg)
 		begin_loss(check, loss);
-	int r = forecast_step(&loss->forecast, loss->round->control->planner, loss->moment);
+	int r = forecast_step(&loss->forecast, *loss->round->setup.planner, loss->moment);
 	if (r != 0)
 		return err_pass(r);
 	if (!loss->is_peak) {

@@ -5,6 +5,7 @@
  */
 #include "gtm/control/control_priv.h"
 
+#include "gtm/control/socket_bind.h"
 #include "gtm/control/target_prefetch.h"
 #include "gtm/predict/dns_effects.h"
 #include "gtm/predict/dns_settings.h"
@@ -99,7 +100,7 @@ static bool preview_steering(const struct gtm_control *control, const struct gtm
 	*side = (struct dns_effects_side){ .dns = &config->gtm->dns,
 					   .zones = zones,
 					   .is_stopping = &control->is_stopping };
-	if (gtm_targets_preview(control, config, zones, &targets) == 0)
+	if (gtm_targets_preview(control->targets, config, zones, &targets) == 0)
 		side->decision = planner_preview(control->planner, &config->steering.conf, targets,
 						 control->daemon.view, gtm_now(control));
 	target_set_unref(targets);
@@ -178,14 +179,14 @@ static int gtm_apply_with_sockets(struct gtm_control *control, struct gtm_config
 	CLEANUP(free_drop) struct dns_socket *sockets = NULL;
 
 	sock_reload_begin(control->daemon.socks, "dns");
-	int r = gtm_bind_sockets(control, config, &sockets);
+	int r = gtm_bind_sockets(&control->daemon, config, &sockets);
 	if (r == 0)
 		r = gtm_apply_config(control, config);
 	sock_reload_end(control->daemon.socks, r == 0);
 	if (r < 0)
 		return err_pass(r);
 	gtm_xdp_update(control->xdp);
-	r = gtm_assign_sockets(control, sockets);
+	r = gtm_assign_sockets(&control->daemon, config, sockets);
 	if (r < 0) /* the next reload tries again */
 		LOG_ERROR("listener.open", kv_err(r));
 	return 0;
@@ -197,7 +198,7 @@ static void gtm_reload_finish(struct gtm_control *control, struct gtm_reload_job
 	int r = reload->r;
 
 	if (reload->prefetch.cache)
-		gtm_targets_merge(control, reload->prefetch.cache);
+		gtm_targets_merge(control->targets, reload->prefetch.cache);
 	if (r == GTM_CONFIG_OK && !reload->is_dry_run)
 		r = sock_offer_has_successor(control->daemon.offer)
 			    ? -EBUSY
@@ -244,7 +245,10 @@ static void gtm_reload_submit(struct gtm_reload_job *reload)
 		reload->before = gtm_config_ref(control->config);
 		reload->zones_before =
 			zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones)));
-		target_prefetch_init(&reload->prefetch, control);
+		reload->prefetch.known = target_set_ref(gtm_targets_served(control->targets));
+		reload->prefetch.may_refuse = reload_may_refuse(control->daemon.reload);
+		reload->prefetch.is_trial =
+			control->is_provisional && zone_set_n_zones(control->config->zones) > 0;
 		reload->view = control->daemon.view ? view_ref(control->daemon.view) : NULL;
 	}
 	int r = thread_pool_submit(control->background, &reload->job);

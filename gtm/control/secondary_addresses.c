@@ -5,7 +5,7 @@
  */
 #include "gtm/control/secondary_addresses.h"
 
-#include "gtm/control/control_priv.h"
+#include "core/base/error.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/resolve/target_refresh_cache.h"
 #include "gtm/resolve/target_response_parse.h"
@@ -15,6 +15,12 @@
 
 /* A serial that follows the clock can rise once a second. */
 enum { AFTER_CHANGE_MS = 1000, AFTER_SCAN_MS = 100, BUSY_MS = 5 };
+
+struct secondary_addresses {
+	struct secondary_addresses_setup setup;
+	struct loop_timer timer;
+	mono_t rests_until;
+};
 
 struct address_scan {
 	struct secondary_source source;
@@ -133,7 +139,7 @@ static int scan_zone_addresses(struct address_scan *scan, const struct gtm_confi
 }
 
 /* Returns true if the next zone version is queued. */
-static bool apply_address_edits(struct gtm_control *control, size_t i,
+static bool apply_address_edits(const struct serial_sync *serials, size_t i,
 				const struct address_scan *scan)
 {
 	struct zone_update update = { .edits = (const void *)scan->edits.at,
@@ -141,20 +147,20 @@ static bool apply_address_edits(struct gtm_control *control, size_t i,
 				      .is_for_secondaries = true,
 				      .is_initial = true };
 	char reason[ZONE_UPDATE_REASON_MAX];
-	int r = serial_sync_update(control, i, &update, reason);
+	int r = serial_sync_update(serials, i, &update, reason);
 
 	if (r < 0)
-		LOG_ERROR("zone.change", kv_str("zone", control->config->gtm->dns.zones[i].name),
+		LOG_ERROR("zone.change", kv_str("zone", (*serials->config)->gtm->dns.zones[i].name),
 			  kv_err(r), kv_str("reason", reason),
 			  kv_str("then", "secondaries keep their addresses; this is retried"));
 	return r == 0;
 }
 
 /* Returns the time after which it must run again, in ms; 0: only after a change. */
-static int64_t update_zone_addresses(struct gtm_control *control, struct address_scan *scan,
-				     bool *ret_has_changed)
+static int64_t update_zone_addresses(const struct secondary_addresses_setup *setup,
+				     struct address_scan *scan, bool *ret_has_changed)
 {
-	const struct gtm_config *config = control->config;
+	const struct gtm_config *config = *setup->serials->config;
 	int64_t again_ms = 0;
 
 	for (size_t k = 0; k < config->transfers.out.n; k++) {
@@ -170,11 +176,11 @@ static int64_t update_zone_addresses(struct gtm_control *control, struct address
 		}
 		if (!awaits && !scan->edits.len)
 			continue;
-		if (control->is_reloading || resigner_is_running(control->resigner))
+		if (*setup->is_reloading || resigner_is_running(setup->resigner))
 			return AFTER_SCAN_MS;
-		if (!replica_set_hold(control->replicas, REPLICA_HOLD_ADDRESSES))
+		if (!replica_set_hold(setup->replicas, REPLICA_HOLD_ADDRESSES))
 			return BUSY_MS;
-		if (apply_address_edits(control, i, scan))
+		if (apply_address_edits(setup->serials, i, scan))
 			*ret_has_changed = true;
 		else
 			again_ms = AFTER_CHANGE_MS;
@@ -182,51 +188,67 @@ static int64_t update_zone_addresses(struct gtm_control *control, struct address
 	return again_ms;
 }
 
-void secondary_addresses_update(struct gtm_control *control)
+void secondary_addresses_update(struct secondary_addresses *addresses)
 {
-	const struct view *view = control->daemon.view;
-	mono_t now = loop_now(control->loop);
+	const struct secondary_addresses_setup *setup = &addresses->setup;
+	const struct daemon *daemon = setup->serials->daemon;
+	mono_t now = loop_now(daemon->start.loop);
 	CLEANUP(arena_fini) struct arena arena;
 	bool has_changed = false;
 
 	arena_init(&arena, SIZE_MAX);
-	replica_set_release(control->replicas, REPLICA_HOLD_ADDRESSES);
-	if (control->daemon.phase != DAEMON_SERVING)
+	replica_set_release(setup->replicas, REPLICA_HOLD_ADDRESSES);
+	if (daemon->phase != DAEMON_SERVING)
 		return;
-	zone_changes_flush(control->changes); /* an edit must build on the newest version */
+	zone_changes_flush(setup->serials->changes); /* an edit must build on the newest version */
 	struct address_scan scan = {
-		.source = { .table = control->data->steer,
-			    .targets = gtm_targets_current(control),
-			    .awaits_edges = control->daemon.conf.cluster &&
-					    (!view || mono_before(now, control->knows_edges_at)),
+		.source = { .table = (*setup->data)->steer,
+			    .targets = gtm_targets_served(setup->targets),
+			    .awaits_edges =
+				    daemon->conf.cluster &&
+				    (!daemon->view || mono_before(now, *setup->knows_edges_at)),
 			    .arena = &arena },
 	};
 	buf_init(&scan.edits, SIZE_MAX);
-	int64_t again_ms = update_zone_addresses(control, &scan, &has_changed);
+	int64_t again_ms = update_zone_addresses(setup, &scan, &has_changed);
 	buf_fini(&scan.edits);
-	control->secondaries_rest_until =
-		mono_add_ms(now, has_changed ? AFTER_CHANGE_MS : AFTER_SCAN_MS);
-	zone_changes_flush(control->changes);
+	addresses->rests_until = mono_add_ms(now, has_changed ? AFTER_CHANGE_MS : AFTER_SCAN_MS);
+	zone_changes_flush(setup->serials->changes);
 	if (again_ms != BUSY_MS)
-		replica_set_release(control->replicas, REPLICA_HOLD_ADDRESSES);
+		replica_set_release(setup->replicas, REPLICA_HOLD_ADDRESSES);
 	if (again_ms)
-		loop_timer_set(&control->secondaries_timer, mono_add_ms(now, again_ms));
+		loop_timer_set(&addresses->timer, mono_add_ms(now, again_ms));
 }
 
-void secondary_addresses_wake(struct gtm_control *control)
+void secondary_addresses_wake(struct secondary_addresses *addresses)
 {
-	struct loop_timer *timer = &control->secondaries_timer;
-
-	if (control->daemon.phase == DAEMON_SERVING && control->config->transfers.out.n)
-		loop_timer_set(timer, mono_min(timer->at, control->secondaries_rest_until));
+	if ((*addresses->setup.serials->config)->transfers.out.n)
+		loop_timer_set(&addresses->timer,
+			       mono_min(addresses->timer.at, addresses->rests_until));
 }
 
-static void on_secondaries_timer(void *arg)
+static void on_secondaries_timer(void *addresses)
 {
-	secondary_addresses_update(OBJ_CAST(struct gtm_control, arg, CONTROL_KIND));
+	secondary_addresses_update(addresses);
 }
 
-void secondary_addresses_open(struct gtm_control *control)
+int secondary_addresses_new(const struct secondary_addresses_setup *setup,
+			    struct secondary_addresses **ret_addresses)
 {
-	loop_timer_init(&control->secondaries_timer, control->loop, on_secondaries_timer, control);
+	struct secondary_addresses *addresses = calloc(1, sizeof(*addresses));
+
+	if (!addresses)
+		return err_new(-ENOMEM);
+	addresses->setup = *setup;
+	loop_timer_init(&addresses->timer, setup->serials->daemon->start.loop, on_secondaries_timer,
+			addresses);
+	*ret_addresses = addresses;
+	return 0;
+}
+
+void secondary_addresses_free(struct secondary_addresses *addresses)
+{
+	if (addresses)
+		loop_timer_stop(&addresses->timer);
+	free(addresses);
 }

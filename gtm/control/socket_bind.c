@@ -1,10 +1,9 @@
-/* SPDX-License-Identifier: Apache-2.0
- *
- * socket_bind: binds each worker's UDP, TCP and TLS sockets for the configured DNS addresses.
- */
-#include "gtm/control/control_priv.h"
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "gtm/control/socket_bind.h"
 
 #include <stdio.h>
+
+#include "core/base/error.h"
 
 enum { UDP_BUFFER_BYTES = 4 << 20 };
 
@@ -14,7 +13,7 @@ static size_t sockets_per_worker(const struct gtm_config *config)
 }
 
 /* A worker's sockets are UDP and TCP for each plain address, followed by the TLS addresses. */
-static int bind_dns_socket(struct gtm_control *control, const struct gtm_config *config,
+static int bind_dns_socket(const struct daemon *daemon, const struct gtm_config *config,
 			   unsigned slot, size_t i, struct dns_socket *socket)
 {
 	const struct gtm_dns_conf *dns = &config->gtm->dns;
@@ -30,7 +29,7 @@ static int bind_dns_socket(struct gtm_control *control, const struct gtm_config 
 		wish.type = SOCK_TYPE_DATAGRAM;
 		wish.receive_bytes = wish.send_bytes = UDP_BUFFER_BYTES;
 	}
-	int r = sock_get(control->daemon.socks, &wish, &socket->fd, &socket->addr);
+	int r = sock_get(daemon->socks, &wish, &socket->fd, &socket->addr);
 	if (r < 0) {
 		sock_error_log(&wish, r);
 		conf_error(config->conf, addr, "cannot listen on this address: %s", err_text(r));
@@ -38,17 +37,17 @@ static int bind_dns_socket(struct gtm_control *control, const struct gtm_config 
 	return err_pass(r);
 }
 
-int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *config,
+int gtm_bind_sockets(const struct daemon *daemon, const struct gtm_config *config,
 		     struct dns_socket **ret_sockets)
 {
 	size_t n = sockets_per_worker(config);
 	CLEANUP(free_drop)
-	struct dns_socket *all = calloc(control->daemon.n_workers * n + 1, sizeof(*all));
+	struct dns_socket *all = calloc(daemon->n_workers * n + 1, sizeof(*all));
 
 	if (!all)
 		return err_new(-ENOMEM);
-	for (size_t i = 0; i < control->daemon.n_workers * n; i++) {
-		int r = bind_dns_socket(control, config, (unsigned)(i / n), i % n, &all[i]);
+	for (size_t i = 0; i < daemon->n_workers * n; i++) {
+		int r = bind_dns_socket(daemon, config, (unsigned)(i / n), i % n, &all[i]);
 		if (r < 0)
 			return err_pass(r);
 	}
@@ -56,10 +55,10 @@ int gtm_bind_sockets(struct gtm_control *control, const struct gtm_config *confi
 	return 0;
 }
 
-int gtm_bind_handover(struct gtm_control *control, const char *purpose, const char *suffix,
+int gtm_bind_handover(const struct daemon *daemon, const char *purpose, const char *suffix,
 		      int *ret_fd)
 {
-	const char *upgrade_path = control->initial->gtm->process.takeover;
+	const char *upgrade_path = daemon->conf.process->takeover;
 	struct sock_request wish = { .purpose = purpose, .type = SOCK_TYPE_DATAGRAM };
 	char text[ADDR_TEXT_MAX];
 	struct addr bound;
@@ -72,7 +71,7 @@ int gtm_bind_handover(struct gtm_control *control, const char *purpose, const ch
 	snprintf(text, sizeof(text), "unix:%s.%s", upgrade_path, suffix);
 	int r = addr_parse(span_str(text), &wish.addr) ? 0 : err_new(-ENAMETOOLONG);
 	if (r == 0)
-		r = sock_get(control->daemon.socks, &wish, &fd, &bound);
+		r = sock_get(daemon->socks, &wish, &fd, &bound);
 	if (r == 0)
 		r = handover_open(fd, &bound);
 	if (r < 0) {
@@ -83,12 +82,13 @@ int gtm_bind_handover(struct gtm_control *control, const char *purpose, const ch
 	return 0;
 }
 
-int gtm_assign_sockets(struct gtm_control *control, const struct dns_socket *sockets)
+int gtm_assign_sockets(const struct daemon *daemon, const struct gtm_config *config,
+		       const struct dns_socket *sockets)
 {
-	size_t n = sockets_per_worker(control->config);
+	size_t n = sockets_per_worker(config);
 	int r = 0;
 
-	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
-		r = gtm_worker_set_sockets(control->daemon.workers[i], &sockets[i * n], n);
+	for (size_t i = 0; r == 0 && i < daemon->n_workers; i++)
+		r = gtm_worker_set_sockets(daemon->workers[i], &sockets[i * n], n);
 	return err_pass(r);
 }

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * steered_sig_renewal: renews the DNSSEC signatures of steered names before they expire. There may
- * be many, so the background thread fills a new signature cache before any answer uses it.
+ * steered_sig_renewal: there may be many signatures, so the background thread fills a new cache
+ * before any answer uses it.
  */
-#include "gtm/control/control_priv.h"
+#include "gtm/control/steered_sig_renewal.h"
 
 struct resign_job {
 	struct job job;
-	struct gtm_control *control;
+	steered_sigs_fn done;
+	void *arg;
 	/* References to what was in use when the job began. */
 	struct gtm_config *config;
 	struct zone_set *zones;
@@ -42,55 +43,43 @@ static void log_steered_signing_error(int r)
 static void on_steered_resigned(struct mail *mail, bool dropped)
 {
 	struct resign_job *resign = CONTAINER_OF(mail, struct resign_job, job.mail);
-	struct gtm_control *control = resign->control;
+	int r = dropped ? 0 : resign->r;
 
-	if (!dropped && resign->config == control->config) { /* no reload since */
-		int r = resign->r;
-		if (r == 0) {
-			gtm_config_set_sig_cache(control->config, TAKE(resign->sigs));
-			r = gtm_publish_table(control);
-		}
-		if (r < 0)
-			log_steered_signing_error(r);
-	}
+	if (!dropped && r == 0)
+		r = resign->done(resign->config, &resign->sigs, resign->arg);
+	if (r < 0)
+		log_steered_signing_error(r);
 	resign_steered_free(resign);
 }
 
-static int resign_steered_begin(struct gtm_control *control, int64_t now_s)
+void steered_sigs_renew(const struct daemon *daemon, struct thread_pool *pool,
+			struct gtm_config *config, steered_sigs_fn done, void *arg)
 {
-	struct resign_job *resign = calloc(1, sizeof(*resign));
+	int64_t now_s = loop_wall_s(daemon->start.loop);
 
-	if (!resign)
-		return err_new(-ENOMEM);
+	if (!config->sigs)
+		return;
+	if (!sig_cache_has_grown(config->sigs) &&
+	    !gtm_signing_is_old(config->zones, sig_cache_began_s(config->sigs), now_s))
+		return;
+	struct resign_job *resign = calloc(1, sizeof(*resign));
+	if (!resign) {
+		log_steered_signing_error(-ENOMEM);
+		return;
+	}
 	*resign = (struct resign_job){
 		.job = { .run = resign_steered_run, .mail = { .fn = on_steered_resigned } },
-		.control = control,
-		.config = gtm_config_ref(control->config),
-		.zones = zone_set_of(snapshot_ref(zone_set_snapshot(control->config->zones))),
-		.view = control->daemon.view ? view_ref(control->daemon.view) : NULL,
+		.done = done,
+		.arg = arg,
+		.config = gtm_config_ref(config),
+		.zones = zone_set_of(snapshot_ref(zone_set_snapshot(config->zones))),
+		.view = daemon->view ? view_ref(daemon->view) : NULL,
 	};
 	int r = sig_cache_new(now_s, &resign->sigs);
 	if (r == 0)
-		r = thread_pool_submit(control->background, &resign->job);
-	if (r < 0)
+		r = thread_pool_submit(pool, &resign->job);
+	if (r < 0) {
 		resign_steered_free(resign);
-	return err_pass(r);
-}
-
-static bool gtm_config_sigs_are_old(const struct gtm_config *config, int64_t now_s)
-{
-	return config->sigs &&
-	       (sig_cache_has_grown(config->sigs) ||
-		gtm_signing_is_old(config->zones, sig_cache_began_s(config->sigs), now_s));
-}
-
-void gtm_resign_steered(struct gtm_control *control)
-{
-	int64_t now_s = loop_wall_s(control->loop);
-	int r = gtm_config_sigs_are_old(control->config, now_s)
-			? resign_steered_begin(control, now_s)
-			: 0;
-
-	if (r < 0)
 		log_steered_signing_error(r);
+	}
 }

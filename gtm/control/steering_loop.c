@@ -11,12 +11,13 @@
 #include "core/base/whole_second.h"
 #include "gtm/policy/fences.h"
 #include "gtm/steer/edge_mismatch_warnings.h"
+#include "gtm/steer/steer_clock.h"
 
 enum { WARNINGS_MS = 2000, TRIM_MS = 2000 };
 
 struct steer_time gtm_now(const struct gtm_control *control)
 {
-	return (struct steer_time){ loop_now(control->loop), wall_read_us() / 1000 };
+	return steer_clock_read(control->loop);
 }
 
 static void update_decision_metrics(struct gtm_control *control)
@@ -77,7 +78,7 @@ static void publish_geofences(struct gtm_control *control)
 
 void gtm_steer(struct gtm_control *control)
 {
-	struct target_set *targets = gtm_targets_current(control);
+	struct target_set *targets = gtm_targets_served(control->targets);
 	const struct endpoint_drains drains = planner_decision(control->planner)->drains;
 
 	/* A new address of a failed host name must be left out of the first table that has it. */
@@ -144,8 +145,10 @@ static void on_steer_timer(void *arg)
 
 	loop_timer_set(&control->steer_timer, is_idle ? whole_second_before(next_at) : next_at);
 	gtm_steer(control);
-	gtm_drills_update(control);
-	serial_sync_step(control);
+	gtm_drills_update(control->drill);
+	if (control->daemon.phase == DAEMON_SERVING && !control->is_reloading &&
+	    !resigner_is_running(control->resigner))
+		serial_sync_step(&control->serials);
 	log_steering_warnings(control);
 	if (mono_before(control->trim_at, loop_now(control->loop))) {
 		control->trim_at = MONO_NEVER;
@@ -159,7 +162,7 @@ void gtm_view_changed(void *arg)
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
 
 	gtm_probes_schedule(control);
-	gtm_challenges_update(control);
+	control->table_is_stale |= acme_dns01_update(control->dns01, control->config);
 	loop_defer_soon(control->loop, &control->steer_task);
 }
 
@@ -193,7 +196,7 @@ int gtm_replace_planner(struct gtm_control *control)
 		start_steering(control);
 	else
 		gtm_probes_update(control);
-	planner_set_targets(control->planner, gtm_targets_current(control));
+	planner_set_targets(control->planner, gtm_targets_served(control->targets));
 	r = planner_step(control->planner, control->daemon.view, gtm_now(control));
 	if (r >= 0)
 		r = gtm_publish_table(control);

@@ -18,12 +18,13 @@ struct steering_write {
 	struct buf bytes;
 };
 
-bool gtm_state_path(const struct gtm_control *control, const char *name, char *ret_path)
+bool gtm_state_path(const struct daemon *daemon, const char *name, char *ret_path)
 {
-	const struct gtm_conf *gtm = control->initial->gtm;
-	const char *dir = gtm->state_folder ? gtm->state_folder : gtm->cluster.conf.identity;
+	const char *dir = daemon->conf.state_dir;
 
-	return dir && !control->daemon.has_successor && small_file_path(dir, name, ret_path) == 0;
+	if (!dir && daemon->conf.cluster)
+		dir = daemon->conf.cluster->identity;
+	return dir && !daemon->has_successor && small_file_path(dir, name, ret_path) == 0;
 }
 
 /* False if there is no state directory or no steered name. */
@@ -34,7 +35,7 @@ static bool steering_state_path(const struct gtm_control *control, enum saved_pa
 							  "steering.latency" };
 
 	return control->config->steering.conf.n_names &&
-	       gtm_state_path(control, names[part], ret_path);
+	       gtm_state_path(&control->daemon, names[part], ret_path);
 }
 
 static uint64_t hash_probe_holds(const struct buf *holds)
@@ -48,7 +49,7 @@ static void load_probe_holds(struct gtm_control *control)
 	CLEANUP(buf_fini) struct buf file;
 
 	buf_init(&file, HOLDS_MAX_BYTES);
-	int r = gtm_state_path(control, HOLDS_FILE, path)
+	int r = gtm_state_path(&control->daemon, HOLDS_FILE, path)
 			? state_file_load(&state_plain_cache, path, &file)
 			: -ENOENT;
 	if (r == 0)
@@ -67,7 +68,8 @@ void gtm_state_save_holds(struct gtm_control *control)
 	buf_init(&file, HOLDS_MAX_BYTES);
 	probe_hold_save(control->planner, &file);
 	if (hash_probe_holds(&file) == control->holds_saved ||
-	    control->daemon.phase == DAEMON_STARTING || !gtm_state_path(control, HOLDS_FILE, path))
+	    control->daemon.phase == DAEMON_STARTING ||
+	    !gtm_state_path(&control->daemon, HOLDS_FILE, path))
 		return;
 	control->holds_saved = hash_probe_holds(&file);
 	int r = file.failed ? -ENOMEM : state_file_save(&state_plain_cache, path, buf_span(&file));

@@ -5,6 +5,7 @@
  */
 #include "gtm/control/target_prefetch.h"
 
+#include "core/base/error.h"
 #include "gtm/resolve/target_local_zones.h"
 #include "gtm/resolve/target_refresh_cache.h"
 
@@ -92,8 +93,9 @@ int target_prefetch_run(struct target_prefetch *prefetch, const struct gtm_confi
 	const struct gtm_dns_conf *dns = &config->gtm->dns;
 	struct target_change change = { .added = NULL };
 	char name[4 * ZONE_MAX_NAME];
-	int r = loop_new("targets", &prefetch->loop);
 
+	MUST(!prefetch->loop && (errors || !prefetch->may_refuse));
+	int r = loop_new("targets", &prefetch->loop);
 	if (r == 0)
 		r = target_cache_new(prefetch->loop, NULL, NULL, &prefetch->cache);
 	if (r == 0)
@@ -112,35 +114,9 @@ int target_prefetch_run(struct target_prefetch *prefetch, const struct gtm_confi
 	return r;
 }
 
-void target_prefetch_init(struct target_prefetch *prefetch, struct gtm_control *control)
-{
-	*prefetch = (struct target_prefetch){
-		.known = target_set_ref(gtm_targets_current(control)),
-		.may_refuse = reload_may_refuse(control->daemon.reload),
-		.is_trial = control->is_provisional && zone_set_n_zones(control->config->zones) > 0,
-	};
-}
-
 void target_prefetch_fini(struct target_prefetch *prefetch)
 {
 	target_set_unref(prefetch->known);
 	target_cache_free(prefetch->cache);
 	loop_free(prefetch->loop);
-}
-
-int target_prefetch_for_upgrade(void *arg)
-{
-	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
-	CLEANUP(target_prefetch_fini)
-	struct target_prefetch prefetch = { .known = target_set_ref(gtm_targets_current(control)) };
-
-	if (!control->daemon.predecessor || !prefetch.known)
-		return 0;
-	int r = target_prefetch_run(&prefetch, control->config, control->config->zones, NULL);
-	if (r < 0)
-		return err_pass(r);
-	gtm_targets_merge(control, prefetch.cache);
-	control->table_is_stale = true;
-	gtm_steer(control);
-	return 0;
 }

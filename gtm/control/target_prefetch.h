@@ -5,8 +5,10 @@
  */
 #pragma once
 
-#include "gtm/control/control_priv.h"
+#include "gtm/conf/compiled.h"
+#include "gtm/control/alias_endpoint_targets.h"
 
+/* The caller sets the first three fields, and zeroes the others. */
 struct target_prefetch {
 	struct target_set *known; /* a reference to the served targets */
 	bool may_refuse;
@@ -15,12 +17,8 @@ struct target_prefetch {
 	struct target_cache *cache;
 };
 
-/* Control thread. */
-void target_prefetch_init(struct target_prefetch *prefetch, struct gtm_control *control);
 /* Blocks for up to 5 s. `served` are the zones in use. Returns a gtm_config outcome, with the
  * reason in `errors`, or -errno. */
 int target_prefetch_run(struct target_prefetch *prefetch, const struct gtm_config *config,
 			const struct zone_set *served, struct buf *errors);
 void target_prefetch_fini(struct target_prefetch *prefetch); /* accepts a zeroed one */
-/* For daemon_ops.prepare: in a binary upgrade, resolves the targets that were not saved. */
-int target_prefetch_for_upgrade(void *control);

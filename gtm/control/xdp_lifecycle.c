@@ -6,16 +6,18 @@
  */
 #include "gtm/control/xdp_lifecycle.h"
 
+#include "core/base/error.h"
 #include "core/process/privileges.h"
 #include "daemon/problems/problem.h"
-#include "gtm/control/control_priv.h"
+#include "gtm/control/socket_bind.h"
 #include "gtm/transport/xdp_interface_attach.h"
 
 enum { SOON_MS = 50, RETRY_MS = 1000, BIND_OVERDUE_MS = 15000, MAX_EVENTS_PER_TURN = 64 };
 
 struct gtm_xdp {
 	uint32_t kind;
-	struct gtm_control *control;
+	const struct daemon *daemon;
+	struct gtm_config *const *config;
 	int handover_fd; /* owned by the registry, or HANDOVER_NONE */
 	int watch_fd;
 	struct loop_io watch_io;
@@ -36,14 +38,14 @@ static void schedule_xdp_update(struct gtm_xdp *xdp, int64_t delay_ms)
 {
 	if (!xdp->is_update_due)
 		loop_timer_set(&xdp->update_timer,
-			       mono_add_ms(loop_now(xdp->control->loop), delay_ms));
+			       mono_add_ms(loop_now(xdp->daemon->start.loop), delay_ms));
 	xdp->is_update_due = true;
 }
 
 void gtm_xdp_update(struct gtm_xdp *xdp)
 {
 	for (size_t i = 0; xdp && i < xdp->n; i++) {
-		const struct gtm_dns_conf *dns = &xdp->control->config->gtm->dns;
+		const struct gtm_dns_conf *dns = &(*xdp->config)->gtm->dns;
 
 		if (!xdp_interface_redirect(&xdp->interfaces[i], dns->listen,
 					    xdp->is_suspended ? 0 : dns->n_listen))
@@ -120,8 +122,8 @@ void gtm_xdp_offer(struct gtm_xdp *xdp)
 static void bind_xdp_queues(void *arg)
 {
 	struct gtm_xdp *xdp = OBJ_CAST(struct gtm_xdp, arg, XDP_KIND);
-	const struct daemon *daemon = &xdp->control->daemon;
-	const mono_t now = loop_now(xdp->control->loop);
+	const struct daemon *daemon = xdp->daemon;
+	const mono_t now = loop_now(xdp->daemon->start.loop);
 	const bool is_overdue = mono_before(xdp->bind_deadline, now);
 
 	for (size_t i = 0; daemon->phase == DAEMON_SERVING && i < xdp->n; i++) {
@@ -158,10 +160,12 @@ static void report_xdp_fallbacks(struct problem_list *list, void *arg)
 	}
 }
 
-int gtm_xdp_open(struct gtm_control *control)
+int gtm_xdp_open(const struct daemon *daemon, struct gtm_config *const *config,
+		 struct gtm_xdp **ret_xdp)
 {
-	const struct gtm_xdp_conf *conf = &control->initial->gtm->dns.xdp;
+	const struct gtm_xdp_conf *conf = &(*config)->gtm->dns.xdp;
 
+	MUST(daemon->n_workers == 0);
 	if (!conf->set)
 		return 0;
 	struct gtm_xdp *xdp =
@@ -169,14 +173,15 @@ int gtm_xdp_open(struct gtm_control *control)
 	if (!xdp)
 		return err_new(-ENOMEM);
 	*xdp = (struct gtm_xdp){ .kind = XDP_KIND,
-				 .control = control,
+				 .daemon = daemon,
+				 .config = config,
 				 .watch_fd = -1,
 				 .metrics = { .fn = write_xdp_metrics, .arg = xdp },
 				 .problems = { .fn = report_xdp_fallbacks, .arg = xdp },
 				 .n = conf->n_interfaces };
-	control->xdp = xdp;
-	loop_timer_init(&xdp->bind_timer, control->loop, bind_xdp_queues, xdp);
-	loop_timer_init(&xdp->update_timer, control->loop, on_xdp_update_timer, xdp);
+	*ret_xdp = xdp;
+	loop_timer_init(&xdp->bind_timer, daemon->start.loop, bind_xdp_queues, xdp);
+	loop_timer_init(&xdp->update_timer, daemon->start.loop, on_xdp_update_timer, xdp);
 	for (size_t i = 0; i < xdp->n; i++)
 		xdp_interface_open(&xdp->interfaces[i],
 				   (struct xdp_socket_conf){ .interface = conf->interfaces[i],
@@ -186,8 +191,8 @@ int gtm_xdp_open(struct gtm_control *control)
 	problem_source_add(&xdp->problems);
 	int r = xdp_netdev_watch(&xdp->watch_fd);
 	if (r == 0) {
-		loop_io_init(&xdp->watch_io, control->loop, xdp->watch_fd, on_netdev_event, NULL,
-			     xdp);
+		loop_io_init(&xdp->watch_io, daemon->start.loop, xdp->watch_fd, on_netdev_event,
+			     NULL, xdp);
 		r = loop_io_want(&xdp->watch_io, true, false);
 	}
 	for (size_t i = 0; r < 0 && i < xdp->n; i++)
@@ -200,7 +205,7 @@ int gtm_xdp_attach(struct gtm_xdp *xdp)
 {
 	if (!xdp)
 		return 0;
-	int r = gtm_bind_handover(xdp->control, "xdp-links", "xdp", &xdp->handover_fd);
+	int r = gtm_bind_handover(xdp->daemon, "xdp-links", "xdp", &xdp->handover_fd);
 	if (r < 0)
 		return err_pass(r);
 	if (xdp->handover_fd != HANDOVER_NONE)
@@ -214,10 +219,11 @@ void gtm_xdp_start(struct gtm_xdp *xdp)
 {
 	if (!xdp)
 		return;
+	MUST(xdp->daemon->phase == DAEMON_SERVING && xdp->daemon->n_workers > 0);
 	for (size_t i = 0; i < xdp->n; i++)
 		xdp_interface_take_over(&xdp->interfaces[i]);
 	gtm_xdp_update(xdp);
-	xdp->bind_deadline = mono_add_ms(loop_now(xdp->control->loop), BIND_OVERDUE_MS);
+	xdp->bind_deadline = mono_add_ms(loop_now(xdp->daemon->start.loop), BIND_OVERDUE_MS);
 	bind_xdp_queues(xdp);
 }
 

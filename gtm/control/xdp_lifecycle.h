@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * xdp_lifecycle: the life cycle of `dns.xdp`. Without that section, control->xdp is NULL and these
+ * xdp_lifecycle: the life cycle of `dns.xdp`. Without that section, `xdp` is NULL and these
  * functions do nothing. The control thread.
  */
 #pragma once
 
 #include <stdbool.h>
 
-struct gtm_control;
+struct daemon;
+struct gtm_config;
 struct gtm_xdp;
 
 /* Loads the filters and creates the sockets, and then drops the capabilities that this needed. Call
- * it before any other thread starts. Errors: -ENOMEM, the kernel's. */
-int gtm_xdp_open(struct gtm_control *control);
+ * it before any other thread starts. `config` points to the program's variable. Errors: -ENOMEM,
+ * the kernel's; *ret_xdp must be closed even then. */
+int gtm_xdp_open(const struct daemon *daemon, struct gtm_config *const *config,
+		 struct gtm_xdp **ret_xdp);
 /* Call it before entering the sandbox. Errors: those of gtm_bind_handover(). */
 int gtm_xdp_attach(struct gtm_xdp *xdp);
 /* Call it once this process serves. The workers get the queues as these become free. */

@@ -6,7 +6,7 @@
 #include "gtm/control/control_priv.h"
 
 #include "gtm/conf/allow_unsigned_check.h"
-#include "gtm/control/secondary_addresses.h"
+#include "gtm/control/steered_sig_renewal.h"
 
 int gtm_publish_table(struct gtm_control *control)
 {
@@ -20,18 +20,20 @@ int gtm_publish_table(struct gtm_control *control)
 
 	if (r < 0)
 		return err_pass(r);
-	r = gtm_targets_aliases(control, data->steer, &data->aliases);
+	r = gtm_targets_aliases(control->targets, data->steer,
+				planner_decision(control->planner)->targets, &data->aliases);
 	if (r < 0) {
 		gtm_worker_config_unref(data);
 		return err_pass(r);
 	}
-	data->overlay = gtm_challenges_overlay(control);
+	data->overlay = acme_dns01_overlay(control->dns01, control->config);
 	data->holds_queries = control->is_catching_up;
 	steer_log_changes(control->data ? control->data->steer : NULL, data->steer);
 	gtm_moves_update(control, data->steer);
 	gtm_worker_config_unref(control->data);
 	control->data = data;
-	secondary_addresses_wake(control);
+	if (control->daemon.phase == DAEMON_SERVING)
+		secondary_addresses_wake(control->addresses);
 	metric_add(control->daemon.metrics, METRIC_TABLES, 1);
 	for (size_t i = 0; r == 0 && i < control->daemon.n_workers; i++)
 		r = gtm_worker_set_data(control->daemon.workers[i], data);
@@ -42,7 +44,7 @@ int gtm_publish_table(struct gtm_control *control)
 
 void gtm_save_zone_state(const struct gtm_control *control)
 {
-	serial_sync_save(control);
+	serial_sync_save(&control->serials);
 	if (!control->is_provisional)
 		signed_zones_save(control->initial->gtm, control->config);
 }
@@ -84,6 +86,16 @@ static void on_zone_transferred(const struct gtm_config *config, size_t i, struc
 	zone_changes_add(control->changes, config, i, zone);
 }
 
+static int on_steered_sigs(const struct gtm_config *config, struct sig_cache **sigs, void *arg)
+{
+	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
+
+	if (config != control->config) /* a reload has replaced it */
+		return 0;
+	gtm_config_set_sig_cache(control->config, TAKE(*sigs));
+	return err_pass(gtm_publish_table(control));
+}
+
 static void on_zones_resigned(const struct gtm_config *config, struct zone **resigned, void *arg)
 {
 	struct gtm_control *control = OBJ_CAST(struct gtm_control, arg, CONTROL_KIND);
@@ -94,7 +106,8 @@ static void on_zones_resigned(const struct gtm_config *config, struct zone **res
 	}
 	zone_changes_flush(control->changes); /* before the next update builds on the zones */
 	replica_set_release(control->replicas, REPLICA_HOLD_RESIGN);
-	gtm_resign_steered(control);
+	steered_sigs_renew(&control->daemon, control->background, control->config, on_steered_sigs,
+			   control);
 }
 
 static bool hold_updates_for_resigning(void *arg)
@@ -114,7 +127,7 @@ static int publish_updated_zone(size_t i, struct zone *zone, void *arg)
 	if (r < 0)
 		return err_pass(r);
 	gtm_config_set_zones(control->config, zones);
-	serial_sync_updated(control, i);
+	serial_sync_updated(&control->serials, i);
 	if (gtm_publish_table(control) < 0) /* the next steering step tries again, and logs */
 		control->table_is_stale = true;
 	if (!control->is_provisional)
@@ -154,7 +167,8 @@ int gtm_zones_open(struct gtm_control *control)
 	};
 	int r = zone_changes_new(control->loop, on_zones_changed, control, &control->changes);
 
-	secondary_addresses_open(control);
+	control->serials = (struct serial_sync){ &control->daemon, &control->config,
+						 control->changes, control->notifier };
 	if (r == 0)
 		r = resigner_new(&resigner, &control->resigner);
 	if (r == 0)
@@ -162,12 +176,22 @@ int gtm_zones_open(struct gtm_control *control)
 	if (r == 0)
 		r = ds_check_new(control->loop, &control->ds_check);
 	if (r == 0)
-		r = delegation_watch_new(control, &control->delegations);
+		r = delegation_watch_new(&control->daemon, &control->data, control->resigner,
+					 &control->delegations);
 	if (r == 0)
 		r = replica_set_new(&replicas, &control->replicas);
 	if (r == 0)
 		r = replica_set_watch(control->replicas, control->config);
-	return err_pass(r);
+	const struct secondary_addresses_setup addresses = {
+		.serials = &control->serials,
+		.targets = control->targets,
+		.replicas = control->replicas,
+		.resigner = control->resigner,
+		.data = &control->data,
+		.is_reloading = &control->is_reloading,
+		.knows_edges_at = &control->knows_edges_at,
+	};
+	return err_pass(r < 0 ? r : secondary_addresses_new(&addresses, &control->addresses));
 }
 
 void gtm_zones_watch(struct gtm_control *control)
@@ -177,14 +201,14 @@ void gtm_zones_watch(struct gtm_control *control)
 		zone_changes_watch(control->changes, control->config),
 		zone_refresh_watch(control->secondary, control->config),
 		ds_check_watch(control->ds_check, control->config),
-		delegation_watch_reload(control->delegations),
+		delegation_watch_reload(control->delegations, control->config),
 	};
 
 	gtm_save_zone_state(control);
 	gtm_probes_schedule(control);
 	replica_set_release(control->replicas, REPLICA_HOLD_RESIGN); /* a pass is obsolete now */
 	resigner_watch(control->resigner, control->config);
-	secondary_addresses_update(control);
+	secondary_addresses_update(control->addresses);
 	for (size_t i = 0; i < ARRAY_LEN(results); i++) {
 		if (results[i] < 0)
 			LOG_ERROR("zone.watch", kv_err(results[i]),
